@@ -81,8 +81,8 @@ func (l *lostMessages) regain(positions []backingqueue.Range) bool {
 	return n > 0
 }
 
-// uncounted returns how many of the positions are not yet recorded as lost.
-func (l *lostMessages) uncounted(rs []backingqueue.Range) uint64 {
+// countNotYetLost returns how many of the positions are not yet recorded as lost.
+func (l *lostMessages) countNotYetLost(rs []backingqueue.Range) uint64 {
 	return uint64(positionsIn(rs) - positionsIn(intersect(l.wanted, rs)))
 }
 
@@ -94,7 +94,7 @@ func (l *lostMessages) wantsBelow(seq uint64) bool { return l.wantsBetween(0, se
 
 // wantsBetween reports whether a position in [from, to) is wanted.
 func (l *lostMessages) wantsBetween(from, to uint64) bool {
-	rest := reaching(l.wanted, from)
+	rest := runsEndingFrom(l.wanted, from)
 	return from < to && len(rest) > 0 && rest[0].First < to
 }
 

@@ -71,9 +71,9 @@ func (r *Replica) mayHold(first, end uint64) bool {
 	return holdsOne || !r.Synchronised() || r.meta.lost.wantsBelow(end)
 }
 
-// dateUnmarked gives messages that have no mark, such as those stored before version 0.5, a mark that says "arrived no later than now". It
+// markUndatedArrivals gives messages that have no mark, such as those stored before version 0.5, a mark that says "arrived no later than now". It
 // also stores the marks that are not stored yet.
-func (r *Replica) dateUnmarked() error {
+func (r *Replica) markUndatedArrivals() error {
 	if r.cfg.Calendar == nil {
 		return nil
 	}
@@ -121,13 +121,15 @@ func (r *Replica) broadcastArrivals() error {
 		return nil
 	}
 	table := r.arrivals.table
+	// A mark is three numbers of at most 9 bytes each.
 	b := fastmsgpack.AppendArray(head(start(27*len(table)), 1, opArrivals), 3*len(table))
 	for _, m := range table {
 		b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, m.Seq), uint64(m.From)), uint64(m.To))
 	}
-	return r.tell(b)
+	return r.broadcastControl(b)
 }
 
+// readArrivals decodes the marks that broadcastArrivals has encoded.
 func readArrivals(r *fastmsgpack.Reader) (table ages.Table) {
 	for n := r.Array() / 3; n > 0 && r.Err() == nil; n-- {
 		table = append(table, ages.Mark{Seq: r.Uint(), Arrival: ages.Arrival{From: clock.Even(r.Uint()), To: clock.Even(r.Uint())}})
@@ -139,7 +141,7 @@ func readArrivals(r *fastmsgpack.Reader) (table ages.Table) {
 // may have held other messages.
 func (r *Replica) awaitArrivals() error {
 	r.arrivals = arrivals{stored: r.arrivals.stored, awaited: true}
-	return r.dateUnmarked()
+	return r.markUndatedArrivals()
 }
 
 // applyArrivals adopts the master's marks if this mirror has just joined. Other mirrors keep their own.

@@ -29,6 +29,7 @@ func (r *Replica) Assign(a Assignment) error {
 		}
 		return nil
 	}
+	// A change of the policy lifts an operator's cancellations.
 	if a.Sync != prev.Sync {
 		for m, j := range r.joiners {
 			j.cancelled = false
@@ -42,14 +43,14 @@ func (r *Replica) Assign(a Assignment) error {
 	if err := r.connect(); err != nil {
 		return err
 	}
-	r.reconcile()
+	r.reconcileWithRecord()
 	if err := r.reviewRetrievals(); err != nil {
 		return err
 	}
-	if err := r.dateUnmarked(); err != nil {
+	if err := r.markUndatedArrivals(); err != nil {
 		return err
 	}
-	r.appoint(prev)
+	r.updateRole(prev)
 	if r.role == Master && (a.View.Version != prev.View.Version || a.TwoDisks != prev.TwoDisks) {
 		if err := r.sendPosition(); err != nil {
 			return err
@@ -83,11 +84,11 @@ func (r *Replica) connect() error {
 		if err != nil {
 			return r.failed("join the ring", err)
 		}
-		r.ring, r.view, r.fresh, r.hadRing = ring, gm.View{}, true, true
+		r.ring, r.view, r.fresh, r.wasInRing = ring, gm.View{}, true, true
 	case !r.a.Mirrored && r.ring != nil:
 		r.ring.Leave()
 		r.ring, r.view, r.fresh = nil, gm.View{}, false
-		r.persist.want(r.term.makeLocal(), needNow)
+		r.persist.want(r.term.waitForLocalDiskOnly(), needNow)
 		r.persist.reset()
 		r.incoming = nil
 		r.dropRuns()
@@ -106,6 +107,7 @@ func (r *Replica) connect() error {
 		}
 	}
 	r.view = r.a.View
+	// The oldest member of a view has nobody from whom it could learn where the broadcasts begin.
 	if r.view.Members[0] == r.self {
 		r.fresh = false
 	}
@@ -115,21 +117,22 @@ func (r *Replica) connect() error {
 	return nil
 }
 
-// reconcile compares the new record with this copy's state. It forgets the joining mirrors that are recorded as synchronised, distrusts
+// reconcileWithRecord compares the new record with this copy's state. It forgets the joining mirrors that are recorded as synchronised, distrusts
 // this copy if it is named master but has found no store, and lets a first member of a new queue apply the master's operations at once. The
 // record alone never makes a copy synchronised, because its disk may have lost a message since the master declared it complete.
-func (r *Replica) reconcile() {
+func (r *Replica) reconcileWithRecord() {
 	for i, m := range r.a.View.Members {
 		if i < len(r.a.Synchronised) && r.a.Synchronised[i] {
 			delete(r.joiners, m)
 		}
 	}
 	empty := r.role == Idle && !r.cfg.Recovery.Found && r.a.Epoch > 1 && r.a.Master == r.self
-	r.unlisted.more = r.unlisted.more || empty // the store is missing, so an unknown number of messages is lost
-	if !r.recorded(r.self) || r.lossy() {
-		r.contested = false
+	r.lackingUnlisted.more = r.lackingUnlisted.more || empty // the store is missing, so an unknown number of messages is lost
+	if !r.recordedAsSynchronised(r.self) || r.lossy() {
+		r.unsyncProposed = false
 		return
 	}
+	// The record counts this copy as synchronised, but its store is gone, so the copy must not be trusted (Disown).
 	if empty {
 		r.standing.Disown()
 	}
@@ -139,18 +142,18 @@ func (r *Replica) reconcile() {
 	}
 }
 
-// appoint sets the role by the new record: Promoting if the record names this copy master of a new epoch, and Slave if it names another
+// updateRole sets the role by the new record: Promoting if the record names this copy master of a new epoch, and Slave if it names another
 // copy or none. If the previous master is still in the view, this is a planned move, and this copy must wait for that master's last
 // operation, MasterEnds.
-func (r *Replica) appoint(prev Assignment) {
+func (r *Replica) updateRole(prev Assignment) {
 	if r.a.Epoch > prev.Epoch {
-		r.acting = false
+		r.masterActingProposed = false
 		switch {
 		case r.role == Promoting && prev.Master == r.self: // named again before it acted, so it still waits for the same things
 		case r.ring != nil && prev.Status == Running && prev.Master != r.self && holds(r.view, prev.Master):
-			r.awaitEnds = stream{prev.Epoch, prev.Master, true} // the old master lives: a planned move
+			r.awaitedMasterEnd = stream{prev.Epoch, prev.Master, true} // the old master lives: a planned move
 		default:
-			r.awaitEnds = stream{}
+			r.awaitedMasterEnd = stream{}
 		}
 	}
 	if r.a.Status != Running || r.a.Master != r.self {

@@ -71,8 +71,8 @@ func (r *Replica) AwaitsMirror() bool {
 // waits.
 func (r *Replica) ConfirmAlone(alone bool) { r.term.second.alone = alone }
 
-// holdsBack reports whether the confirm of a publish has to wait for a second copy.
-func (s *secondCopies) holdsBack(w *waiting) bool {
+// delaysConfirm reports whether the confirm of a publish has to wait for a second copy.
+func (s *secondCopies) delaysConfirm(w *waiting) bool {
 	return w.single && !(s.alone && s.from == math.MaxUint64)
 }
 
@@ -116,12 +116,12 @@ func (r *Replica) sendBackfill(w *waiting) error {
 	if err != nil || !held {
 		return err
 	}
-	number, err := r.bulk(entryParts(opBackfill, &e))
+	number, err := r.broadcastBulk(entryParts(opBackfill, &e))
 	if err != nil {
 		return err
 	}
 	w.number, w.unsent = number, false
-	r.track(*w)
+	r.trackDurability(*w)
 	if s.lowest == 0 || seq < s.lowest {
 		s.lowest = seq
 	}

@@ -9,16 +9,16 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// cast broadcasts to the queue's other copies an operation that this copy has already applied, and that uses none of the ring's
+// broadcastApplied broadcasts to the queue's other copies an operation that this copy has already applied, and that uses none of the ring's
 // flow-control credit. n says how urgently the local store must make the operation durable. If the ring has no room, the operation waits in
 // the outbox, a FIFO of deferred broadcasts.
-func (r *Replica) cast(class gm.Class, payload []byte, n need) error {
+func (r *Replica) broadcastApplied(class gm.Class, payload []byte, n need) error {
 	return r.castDeferred(deferred{class: class, payload: payload, lsn: r.q.Last(), need: r.durable(n)})
 }
 
-// gather collects small, frequent operations for which nobody waits. For example, each dead letter opens and closes an origin (a source of
+// gatherSmallOp collects small, frequent operations for which nobody waits. For example, each dead letter opens and closes an origin (a source of
 // publishes). They are broadcast as one message before any other broadcast, at the next Flush, or when they reach Limits.GatherBytes.
-func (r *Replica) gather(payload []byte) error {
+func (r *Replica) gatherSmallOp(payload []byte) error {
 	r.term.gathered = joinOps(r.term.gathered, payload)
 	if !r.limits.Hit("GatherBytes", len(r.term.gathered) >= r.limits.GatherBytes) {
 		return nil
@@ -33,7 +33,7 @@ func (r *Replica) broadcastGathered() error {
 		return nil
 	}
 	r.term.gathered = nil
-	return r.tell(payload)
+	return r.broadcastControl(payload)
 }
 
 // castDeferred broadcasts d behind all earlier operations. If the ring is full or others wait already, d joins the outbox. An

@@ -41,7 +41,7 @@ func (r *Replica) broadcastConsumerStats() error {
 	if err := r.storeConsumerStats(stats); err != nil {
 		return err
 	}
-	return r.tell(encodeConsumerStats(stats))
+	return r.broadcastControl(encodeConsumerStats(stats))
 }
 
 // encodeConsumerStats encodes the ring operation that carries the statistics.

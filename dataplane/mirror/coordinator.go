@@ -17,7 +17,7 @@ func (r *Replica) sendPosition() error {
 	}
 	var to []gm.Member
 	for _, m := range r.a.View.Members {
-		if _, ok := r.joiners[m]; !ok && m != r.self && !r.recorded(m) {
+		if _, ok := r.joiners[m]; !ok && m != r.self && !r.recordedAsSynchronised(m) {
 			to = append(to, m)
 		}
 	}
@@ -45,7 +45,7 @@ func (r *Replica) sendPosition() error {
 		if r.limits.Hit("OriginsPerMessage", n > r.limits.OriginsPerMessage) {
 			n = r.limits.OriginsPerMessage
 		}
-		if err := r.cast(gm.Control, encodeOrigins(first, lines[:n]), needNothing); err != nil {
+		if err := r.broadcastApplied(gm.Control, encodeOrigins(first, lines[:n]), needNothing); err != nil {
 			return err
 		}
 		lines = lines[n:]
@@ -54,7 +54,7 @@ func (r *Replica) sendPosition() error {
 		epoch: r.term.Epoch, seq: r.next, oldest: st.FirstSeq, count: st.Messages, ref: r.meta.nextRef, members: to,
 		epochs: r.meta.epochs, floor: r.meta.floor, lost: r.meta.lost, held: held,
 	}
-	if err := r.cast(gm.Barrier, encodePosition(p), needNow); err != nil {
+	if err := r.broadcastApplied(gm.Barrier, encodePosition(p), needNow); err != nil {
 		return err
 	}
 	r.returns.resend()
@@ -67,7 +67,7 @@ func (r *Replica) sendPosition() error {
 	}
 	r.safety.told = 0
 	for _, m := range to {
-		r.joiners[m] = joiner{baseline: r.next, number: r.newest(), whole: empty && st.Messages == 0}
+		r.joiners[m] = joiner{baseline: r.next, number: r.lastBroadcastNumber(), whole: empty && st.Messages == 0}
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ func (r *Replica) proposeSynchronised() error {
 	if len(r.joiners) == 0 {
 		return nil
 	}
-	if err := r.endDrained(); err != nil {
+	if err := r.completeDrainedJoiners(); err != nil {
 		return err
 	}
 	for _, m := range r.a.View.Members {
@@ -105,9 +105,9 @@ func (r *Replica) proposeSynchronised() error {
 	return nil
 }
 
-// endDrained declares those joiners complete that need nothing copied, because consumers have emptied the queue below their
+// completeDrainedJoiners declares those joiners complete that need nothing copied, because consumers have emptied the queue below their
 // baselines.
-func (r *Replica) endDrained() error {
+func (r *Replica) completeDrainedJoiners() error {
 	if r.hasUnannouncedRecoveries() {
 		return nil
 	}
@@ -148,7 +148,7 @@ func (r *Replica) HandOver(to gm.Member) error {
 	if r.role != Master || r.ring == nil {
 		return fmt.Errorf("hand over queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
 	}
-	if to == r.self || !r.recorded(to) || r.term.behind[to] {
+	if to == r.self || !r.recordedAsSynchronised(to) || r.term.staleMirrors[to] {
 		return fmt.Errorf("hand over queue %q to %s: %w", r.cfg.Name, to.Node, ErrNoTarget)
 	}
 	if err := r.broadcastCounts(true); err != nil {
@@ -161,10 +161,10 @@ func (r *Replica) HandOver(to gm.Member) error {
 	r.dropRuns()
 	r.stream.ended = true
 	r.env.Resigned(Suspended)
-	if err := r.tell(encodeMasterEnds(r.term.Epoch)); err != nil {
+	if err := r.broadcastControl(encodeMasterEnds(r.term.Epoch)); err != nil {
 		return err
 	}
-	r.term.move = move{to: to, number: r.newest()}
+	r.term.move = move{to: to, number: r.lastBroadcastNumber()}
 	r.tryTransfer()
 	return nil
 }

@@ -73,7 +73,7 @@ func (t *returns) get(seq uint64) returnCount {
 
 // set records a count in memory, and notes that the store is out of date.
 func (t *returns) set(c returnCount) {
-	t.touch(c.seq)
+	t.markDirty(c.seq)
 	if c.seq == queue.DoubtLine {
 		t.line = c.count
 		return
@@ -89,8 +89,8 @@ func (t *returns) set(c returnCount) {
 	page[i].count, page[i].due = int32(min(c.count, math.MaxInt32)), c.due
 }
 
-// touch notes that the stored count of a position is out of date.
-func (t *returns) touch(seq uint64) {
+// markDirty notes that the stored count of a position is out of date.
+func (t *returns) markDirty(seq uint64) {
 	if t.changed == nil {
 		t.changed = map[uint64]uint64{}
 	}
@@ -121,7 +121,7 @@ func (t *returns) forget(rs []backingqueue.Range) {
 			t.forgetIf(within)
 		default:
 			for number := first; number <= last; number++ {
-				t.forgetOn(number, within)
+				t.forgetOnPage(number, within)
 			}
 		}
 	}
@@ -130,18 +130,18 @@ func (t *returns) forget(rs []backingqueue.Range) {
 // forgetIf drops the counts of all positions for which gone is true.
 func (t *returns) forgetIf(gone func(seq uint64) bool) {
 	for number := range t.pages {
-		t.forgetOn(number, gone)
+		t.forgetOnPage(number, gone)
 	}
 }
 
-// forgetOn is forgetIf for one page. It deletes a page that becomes empty, and shrinks one that is mostly unused.
-func (t *returns) forgetOn(number uint64, gone func(seq uint64) bool) {
+// forgetOnPage is forgetIf for one page. It deletes a page that becomes empty, and shrinks one that is mostly unused.
+func (t *returns) forgetOnPage(number uint64, gone func(seq uint64) bool) {
 	page := slices.DeleteFunc(t.pages[number], func(c tally) bool {
 		seq := c.on(number).seq
 		if !gone(seq) {
 			return false
 		}
-		t.touch(seq)
+		t.markDirty(seq)
 		return true
 	})
 	switch {

@@ -11,16 +11,16 @@ import (
 // While it is being synchronised, a copy deletes a message that may have been confirmed only if the queue is known to have removed it
 // (mirroring.md, What a returning copy deletes). Every such decision is in this file, in two steps:
 //
-//   - The copy keeps only the history that it shares with the master (keepShared), and quarantines messages that the queue may have lost.
+//   - The copy keeps only the history that it shares with the master (keepSharedHistory), and quarantines messages that the queue may have lost.
 //   - Within that history the master knows the position of every message that it has lost. It fetches those from the copy, and
-//     treats all other messages that it lacks as removed (removedOf).
+//     treats all other messages that it lacks as removed (splitAbsent).
 //
 // A position is a message's sequence number, and the epoch table says which master's term assigned which positions. A floor is left by the
 // promotion of a copy that could not name its losses: below it, an absent message may be lost or removed.
 
-// removedOf divides positions at which this master holds no message: removed are those that the queue is known to have removed,
+// splitAbsent divides positions at which this master holds no message: removed are those that the queue is known to have removed,
 // and wanted are those whose messages it has lost and wants back.
-func (r *Replica) removedOf(absent []backingqueue.Range) (removed, wanted []backingqueue.Range, err error) {
+func (r *Replica) splitAbsent(absent []backingqueue.Range) (removed, wanted []backingqueue.Range, err error) {
 	if len(absent) == 0 {
 		return nil, nil, nil
 	}
@@ -43,17 +43,18 @@ func (r *Replica) removedAllBelow(end uint64) (bool, error) {
 	if !drained(r.q.Stats(), end) {
 		return false, nil
 	}
-	_, wanted, err := r.removedOf([]backingqueue.Range{{First: 0, Last: max(end, 1) - 1}})
+	_, wanted, err := r.splitAbsent([]backingqueue.Range{{First: 0, Last: max(end, 1) - 1}})
 	return len(wanted) == 0, err
 }
 
 // drained reports whether a store holds nothing below a position.
 func drained(st backingqueue.Stats, end uint64) bool { return st.Messages == 0 || st.FirstSeq >= end }
 
-// shared returns the positions [lo, hi) at which this copy has the same history as the master that sent the Position operation p
+// sharedHistory returns the positions [lo, hi) at which this copy has the same history as the master that sent the Position operation p
 // (mirroring.md, Delta). The range ends with the newest epoch that both know, at the earlier of its two ends. It begins at the floor of a
 // loss that this copy has not seen, or else at 0.
-func (r *Replica) shared(p *op) (lo, hi uint64) {
+func (r *Replica) sharedHistory(p *op) (lo, hi uint64) {
+	// Foreign content is not known to be the queue's at all.
 	if r.standing.Content() == standing.Foreign {
 		return 0, 0
 	}
@@ -98,23 +99,23 @@ func commonEnd(a []epochStart, nextA uint64, b []epochStart, nextB uint64) uint6
 	return 0
 }
 
-// isCut reports whether an epoch table has dropped its oldest entries (Limits.Epochs).
-func isCut(epochs []epochStart) bool { return len(epochs) > 0 && epochs[0].first > 1 }
+// isTruncated reports whether an epoch table has dropped its oldest entries (Limits.Epochs).
+func isTruncated(epochs []epochStart) bool { return len(epochs) > 0 && epochs[0].first > 1 }
 
 // wasSynchronised reports whether a copy that is about to rejoin was the master or a synchronised mirror in its last membership.
 func (r *Replica) wasSynchronised() bool {
 	return len(r.meta.epochs) > 0 && !r.meta.baselineKnown && r.meta.baseline == wholeHistory
 }
 
-// keepShared is called when a copy rejoins with the Position operation p, and returns how many messages the copy keeps. Of the history that
+// keepSharedHistory is called when a copy rejoins with the Position operation p, and returns how many messages the copy keeps. Of the history that
 // it shares with the master, it keeps the messages that the master holds or has lost, and deletes the others, which the queue has removed.
-func (r *Replica) keepShared(p *op, lines []originLine) (kept int, err error) {
+func (r *Replica) keepSharedHistory(p *op, lines []originLine) (kept int, err error) {
 	mine := r.allHeld()
 	r.returner = r.returner || r.wasSynchronised() || len(mine) > 0
 	if len(mine) == 0 {
 		return 0, nil
 	}
-	lo, hi := r.shared(p)
+	lo, hi := r.sharedHistory(p)
 	theirs, exact := p.mayHold()
 	needed := backingqueue.Union(theirs, p.lost.wanted)
 	removed := subtract(intersect(mine, span(lo, hi)), needed)
@@ -128,27 +129,28 @@ func (r *Replica) keepShared(p *op, lines []originLine) (kept int, err error) {
 		}
 	}
 	if len(unshared) > 0 {
-		err = r.leaveUnshared(p, lines, unshared, hi)
+		err = r.removeUnshared(p, lines, unshared, hi)
 	}
 	return r.q.Stats().Messages, err
 }
 
-// leaveUnshared removes from this copy the messages that lie outside the shared history. It quarantines them if the queue may have lost
+// removeUnshared removes from this copy the messages that lie outside the shared history. It quarantines them if the queue may have lost
 // them or if the histories cannot be compared, and otherwise deletes them. common is where the common history ends.
-func (r *Replica) leaveUnshared(p *op, lines []originLine, unshared []backingqueue.Range, common uint64) error {
+func (r *Replica) removeUnshared(p *op, lines []originLine, unshared []backingqueue.Range, common uint64) error {
 	unseenFloor := p.floor.epoch > 0 && p.floor != r.meta.floor
-	forgotten := common == 0 && (isCut(p.epochs) || isCut(r.meta.epochs))
+	forgotten := common == 0 && (isTruncated(p.epochs) || isTruncated(r.meta.epochs))
 	incomparable := forgotten || r.standing.Content() == standing.Foreign
+	// Late.Concerns reports whether the queue has continued after an outage without comparing this copy.
 	mayLack := p.lost.missing() > 0 || p.lost.more || r.a.Late.Concerns(r.meta.lastEpoch())
 	switch {
 	case r.a.LastLossEpoch > r.meta.lastEpoch() || unseenFloor:
-		return r.quarantine(unshared, r.owedBack(WhyDiverged))
+		return r.quarantine(unshared, r.giveBackLabel(WhyDiverged))
 	case incomparable && mayLack:
-		return r.quarantine(unshared, r.owedBack(WhyDiverged))
+		return r.quarantine(unshared, r.giveBackLabel(WhyDiverged))
 	case incomparable:
 		return r.quarantine(unshared, Quarantine{Why: WhyIncomparable})
 	}
-	if err := r.keepLateEnd(unshared, common, lines); err != nil {
+	if err := r.quarantineDivergedTail(unshared, common, lines); err != nil {
 		return err
 	}
 	dropped, _, err := r.drop(unshared)

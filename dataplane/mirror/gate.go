@@ -69,7 +69,7 @@ func (r *Replica) Transfers() iter.Seq[Transfer] {
 // transferOf describes the synchronisation of one mirror as a Transfer.
 func (r *Replica) transferOf(run *syncRun) Transfer {
 	t := Transfer{Mirror: run.mirror, Run: run.id, Sent: run.progress.Bytes, Unanswered: len(run.unanswered) > 0}
-	t.Bytes = t.Sent + uint64(r.stillLacked(run))*r.averageSize()
+	t.Bytes = t.Sent + uint64(r.estimateRemaining(run))*r.averageSize()
 	for _, b := range run.unanswered {
 		if b.large {
 			t.Large += len(b.entries)
@@ -83,9 +83,9 @@ func (r *Replica) transferFrom(m gm.Member, v *retrieval) Transfer {
 	return Transfer{Mirror: m, Bytes: v.fetched + uint64(r.limits.BatchBytes), Unanswered: v.asked}
 }
 
-// stillLacked estimates how many messages a run has yet to send.
-func (r *Replica) stillLacked(run *syncRun) int {
-	return max(1, r.below(run.baseline)-int(run.progress.Done)-run.uncompared)
+// estimateRemaining estimates how many messages a run has yet to send.
+func (r *Replica) estimateRemaining(run *syncRun) int {
+	return max(1, r.messagesBelow(run.baseline)-int(run.progress.Done)-run.uncompared)
 }
 
 // entryOverhead is about what a message takes in a batch beside its body.

@@ -78,7 +78,7 @@ func TestWaitingRunHoldsNothingAndLetsItsQueueServe(t *testing.T) {
 	if sent := steps(p.a); len(sent) > 0 || gate.lent != 0 || p.a.rep.Blocked() {
 		t.Fatalf("%d batches are sent and %d buffers held; blocked: %t", len(sent), gate.lent, p.a.rep.Blocked())
 	}
-	p.ticks(3 * stalledAfter)
+	p.ticks(3 * stalledTicks)
 	if s := p.a.rep.SyncState(); s.Node != "" || p.a.timesReported(SyncInterrupted) > 0 {
 		t.Errorf("the wait for a turn counts as a stall: %+v", s)
 	}
@@ -178,7 +178,7 @@ func TestMirrorWithoutRoomWaitsWithoutAPlace(t *testing.T) {
 		if len(left) > 0 || p.a.rep.Blocked() || p.a.rep.SyncState().NoRoom != "b" {
 			t.Fatalf("transfers %+v, blocked %t, state %+v", left, p.a.rep.Blocked(), p.a.rep.SyncState())
 		}
-		p.ticks(noRoomFor)
+		p.ticks(noRoomRetryTicks)
 		p.offers()
 		if sent := steps(p.a); len(sent) > 0 {
 			t.Fatal("a mirror that is still full is sent a batch")
@@ -188,7 +188,7 @@ func TestMirrorWithoutRoomWaitsWithoutAPlace(t *testing.T) {
 		t.Errorf("the full disk was reported %d times", n)
 	}
 	p.b.store.Full(false)
-	p.ticks(noRoomFor)
+	p.ticks(noRoomRetryTicks)
 	p.finish()
 }
 
@@ -197,7 +197,7 @@ func TestWaitForRoomCanBeCancelled(t *testing.T) {
 	if was, err := p.a.rep.CancelSync(); !was || err != nil {
 		t.Fatalf("cancel: %t, %v", was, err)
 	}
-	p.ticks(noRoomFor)
+	p.ticks(noRoomRetryTicks)
 	if len(p.a.rep.runs) > 0 || p.a.rep.SyncState().NoRoom != "" {
 		t.Errorf("the synchronisation goes on: %+v", p.a.rep.SyncState())
 	}
@@ -216,7 +216,7 @@ func TestFullMirrorIsSilentBeforeTheFeatureFlag(t *testing.T) {
 		t.Fatal("the mirror has said that it has no room")
 	}
 	p.b.store.Full(false)
-	p.ticks(stalledAfter + 1 + pausedFor)
+	p.ticks(stalledTicks + 1 + retryTicks)
 	p.finish()
 }
 
@@ -246,12 +246,12 @@ func TestMirrorWaitsForRoomForTheRefusedBatch(t *testing.T) {
 	})
 	p.offers()
 	p.take(steps(p.a))
-	p.ticks(noRoomFor)
+	p.ticks(noRoomRetryTicks)
 	p.offers()
 	if sent := steps(p.a); len(sent) > 0 || p.a.rep.SyncState().NoRoom != "b" {
 		t.Fatalf("%d batches are sent, state %+v", len(sent), p.a.rep.SyncState())
 	}
 	room = 1 << 20
-	p.ticks(noRoomFor)
+	p.ticks(noRoomRetryTicks)
 	p.finish()
 }

@@ -22,6 +22,7 @@ type History struct {
 
 // History returns how far this copy has followed its queue.
 func (r *Replica) History() History {
+	// Partial is the state of a reserve copy whose synchronisation was cut short; see AcceptReserve.
 	partial := r.standing.Extent() == standing.Partial
 	return History{Epoch: r.meta.lastEpoch(), Next: r.next, Partial: partial, Held: r.q.Stats().Persistent}
 }
@@ -59,7 +60,7 @@ func (r *Replica) KeepEnd(late state.LateCopy) error {
 	if !r.isLate(late.Next) {
 		return nil
 	}
-	return r.keepLateEnd([]backingqueue.Range{{First: late.Next, Last: math.MaxUint64}}, late.Next, nil)
+	return r.quarantineDivergedTail([]backingqueue.Range{{First: late.Next, Last: math.MaxUint64}}, late.Next, nil)
 }
 
 // isLate reports whether this copy may hold confirmed messages from parting on, the position at which its history diverges from the
@@ -70,10 +71,10 @@ func (r *Replica) isLate(parting uint64) bool {
 	return late.Concerns(epoch) || (epoch < late.Epoch && late.Next > 0 && parting == late.Next)
 }
 
-// keepLateEnd quarantines this copy's messages in the ranges, which lie beyond the master's history, if the queue has continued from a disk
+// quarantineDivergedTail quarantines this copy's messages in the ranges, which lie beyond the master's history, if the queue has continued from a disk
 // without comparing it with this copy. It skips the publishes that the master has already accepted or refused, according to lines, its
 // table of origins (publishers). Messages that may have been confirmed are labelled to be given back to the queue.
-func (r *Replica) keepLateEnd(end []backingqueue.Range, parting uint64, lines []originLine) error {
+func (r *Replica) quarantineDivergedTail(end []backingqueue.Range, parting uint64, lines []originLine) error {
 	late := r.isLate(parting)
 	if !late && !r.outdated() {
 		return nil
@@ -87,7 +88,7 @@ func (r *Replica) keepLateEnd(end []backingqueue.Range, parting uint64, lines []
 		if err != nil {
 			return r.failed("read the end of this copy", err)
 		}
-		if s := r.origin.byRef[e.Ref]; s == nil || !theirs[s.ID].settles(e.Number, r.a.Late.Proven) {
+		if s := r.origin.byRef[e.Ref]; s == nil || !theirs[s.ID].showsAnswered(e.Number, r.a.Late.Proven) {
 			unknown = extend(unknown, e.Seq)
 		}
 	}
@@ -98,13 +99,13 @@ func (r *Replica) keepLateEnd(end []backingqueue.Range, parting uint64, lines []
 	if comparedAndProven := late && r.a.Late.Proven && !r.a.Late.Alone; comparedAndProven {
 		return r.setAsidePart(unknown, n, Quarantine{Why: WhyUnconfirmed})
 	}
-	return r.setAsidePart(unknown, n, r.owedBack(WhyLate))
+	return r.setAsidePart(unknown, n, r.giveBackLabel(WhyLate))
 }
 
-// settles reports whether an entry of the master's table of origins, which may be nil, shows a publish as accepted or refused. A channel
+// showsAnswered reports whether an entry of the master's table of origins, which may be nil, shows a publish as accepted or refused. A channel
 // that attaches raises the entry's number beyond all its confirmed publishes. So the number proves nothing unless proven says that the
 // master's disk has lost nothing.
-func (l *originLine) settles(number uint64, proven bool) bool {
+func (l *originLine) showsAnswered(number uint64, proven bool) bool {
 	if l == nil || number > l.origin.Number {
 		return false
 	}

@@ -46,6 +46,7 @@ func (r *Replica) Attempts(each func(position uint64, count int, due clock.Even)
 func (r *Replica) Gaps() []backingqueue.Range {
 	gaps := slices.Clone(r.q.Lost())
 	switch m := &r.meta; {
+	// Recovery.More says that the disk has lost messages at unknown positions.
 	case r.cfg.Recovery.More, m.unreconciled && !m.baselineKnown:
 		gaps = append(gaps, backingqueue.Range{First: 1, Last: math.MaxUint64 - 1})
 	case m.unreconciled && m.baseline > 1:

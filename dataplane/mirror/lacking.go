@@ -32,9 +32,9 @@ func (l *lacking) count() shortfall {
 	return shortfall{messages: uint64(max(0, n-l.surplus)), more: n > 0 && l.surplus > 0}
 }
 
-// suspect adds positions to the list at which this copy may lack a message. It leaves out those that the copy holds or has recorded as
+// addPossiblyLacking adds positions to the list at which this copy may lack a message. It leaves out those that the copy holds or has recorded as
 // lost.
-func (r *Replica) suspect(positions []backingqueue.Range) {
+func (r *Replica) addPossiblyLacking(positions []backingqueue.Range) {
 	l := &r.lacking
 	unknown := subtract(positions, backingqueue.Union(r.allHeld(), r.meta.lost.wanted, l.positions))
 	l.positions, l.surplus = backingqueue.Union(l.positions, unknown), l.surplus+positionsIn(unknown)
@@ -50,7 +50,7 @@ func (r *Replica) loadLacking() {
 	if stored == nil {
 		stored = span(1, cmp.Or(m.baseline, r.next))
 	}
-	r.suspect(intersect(stored, span(1, r.next)))
+	r.addPossiblyLacking(intersect(stored, span(1, r.next)))
 	r.lacking.surplus = max(0, r.lacking.surplus-int(m.lacks.messages))
 }
 
@@ -59,22 +59,22 @@ func (r *Replica) loadLacking() {
 func (r *Replica) lacks() shortfall {
 	lacks := r.lacking.count()
 	if !r.standing.Follows() {
-		lacks.messages += r.unlisted.messages
-		lacks.more = lacks.more || r.unlisted.more
+		lacks.messages += r.lackingUnlisted.messages
+		lacks.more = lacks.more || r.lackingUnlisted.more
 	}
 	return lacks
 }
 
-// lacksWith returns lacks, including the damaged positions that neither the list nor the account has yet.
-func (r *Replica) lacksWith(damaged []backingqueue.Range) shortfall {
+// lacksIncludingDamage returns lacks, including the damaged positions that neither the list nor the account has yet.
+func (r *Replica) lacksIncludingDamage(damaged []backingqueue.Range) shortfall {
 	lacks := r.lacks()
-	lacks.messages += r.meta.lost.uncounted(subtract(damaged, r.lacking.positions))
+	lacks.messages += r.meta.lost.countNotYetLost(subtract(damaged, r.lacking.positions))
 	return lacks
 }
 
 // Lacks returns how many of the master's messages this copy does not have, for operators. more says that it may lack others.
 func (r *Replica) Lacks() (messages int, more bool) {
-	lacks := r.lacksWith(r.q.Lost())
+	lacks := r.lacksIncludingDamage(r.q.Lost())
 	return int(lacks.messages) + positionsIn(r.owed), lacks.more
 }
 
@@ -87,18 +87,18 @@ func (r *Replica) applyLoss(of lostMessages) {
 	r.lacking.remove(of.wanted...) // the master no longer holds these messages, and has counted them as lost
 }
 
-// settleOwed is called when a synchronisation has ended, so that nothing is owed any more. It reports whether the account has
+// clearOwed is called when a synchronisation has ended, so that nothing is owed any more. It reports whether the account has
 // changed.
-func (r *Replica) settleOwed() bool {
+func (r *Replica) clearOwed() bool {
 	owed := r.owed
 	r.owed = nil
 	return r.meta.lost.regain(owed)
 }
 
-// unwantRemoved takes the positions of a Remove off the list of lost messages, before the Remove is applied, and reports whether the
+// unmarkLostIfRemoved takes the positions of a Remove off the list of lost messages, before the Remove is applied, and reports whether the
 // account has changed. A message that leaves the queue in the ordinary way was not lost, because the master had got it back or this copy
 // holds it.
-func (r *Replica) unwantRemoved(p *op) (changed bool) {
+func (r *Replica) unmarkLostIfRemoved(p *op) (changed bool) {
 	removed := backingqueue.Union(intersect(r.meta.lost.wanted, p.ranges))
 	if len(removed) == 0 {
 		return false

@@ -75,7 +75,7 @@ func TestMasterFailsWhileItPassesOnAFoundMessage(t *testing.T) {
 			}
 			whole := newRig(t, mB, nil)
 			whole.mirror(3)
-			if kept, err := whole.rep.keepShared(g.lastOf(opPosition), nil); kept != 3 || err != nil {
+			if kept, err := whole.rep.keepSharedHistory(g.lastOf(opPosition), nil); kept != 3 || err != nil {
 				t.Errorf("a whole copy keeps %d of its 3 messages under the new master (%v)", kept, err)
 			}
 		})

@@ -24,7 +24,7 @@ func (b backing) Consumed(seq uint64) error {
 	if err := r.saveMeta(); err != nil {
 		return err
 	}
-	return r.tell(encodeRemove(position, uint8(queue.ReasonAcked), 1))
+	return r.broadcastControl(encodeRemove(position, uint8(queue.ReasonAcked), 1))
 }
 
 // read returns a message of the master's store. If the message is damaged and a synchronised mirror exists, this copy fails, so
@@ -32,22 +32,22 @@ func (b backing) Consumed(seq uint64) error {
 func (r *Replica) read(seq uint64) (e backingqueue.Entry, ok bool, err error) {
 	e, ok, err = r.q.Get(seq)
 	if err != nil {
-		return e, false, r.unreadable(err)
+		return e, false, r.handleReadError(err)
 	}
 	return e, ok, nil
 }
 
-// unreadable handles the error of a read. It returns nil if the message now counts as lost, and this copy goes on.
-func (r *Replica) unreadable(err error) error {
-	if !errors.Is(err, backingqueue.ErrDamaged) || r.role == Expelled || r.backedUp() {
+// handleReadError handles the error of a read. It returns nil if the message now counts as lost, and this copy goes on.
+func (r *Replica) handleReadError(err error) error {
+	if !errors.Is(err, backingqueue.ErrDamaged) || r.role == Expelled || r.hasSynchronisedMirror() {
 		return r.failed("read a message", err)
 	}
 	return r.writeOffDamage()
 }
 
-// backedUp reports whether the metadata count another member of the view as synchronised.
-func (r *Replica) backedUp() bool {
-	return slices.ContainsFunc(r.a.View.Members, func(m gm.Member) bool { return m != r.self && r.recorded(m) })
+// hasSynchronisedMirror reports whether the metadata count another member of the view as synchronised.
+func (r *Replica) hasSynchronisedMirror() bool {
+	return slices.ContainsFunc(r.a.View.Members, func(m gm.Member) bool { return m != r.self && r.recordedAsSynchronised(m) })
 }
 
 // DiskDamaged handles messages that the store has lost (backingqueue.Options.OnDamage). A master fails if a synchronised mirror
@@ -60,7 +60,7 @@ func (r *Replica) DiskDamaged() error {
 	why := fmt.Sprintf("the disk has lost %d messages, from position %d on", positionsIn(lost), lost[0].First)
 	switch r.role {
 	case Master:
-		if r.backedUp() {
+		if r.hasSynchronisedMirror() {
 			return r.failed("keep the queue", fmt.Errorf("%s: %w", why, backingqueue.ErrDamaged))
 		}
 		return r.writeOffDamage()
@@ -87,12 +87,13 @@ func (r *Replica) AcceptDamage() error {
 
 // KnowsItsDamage reports whether this copy is synchronised except for messages that its disk has lost, and knows their positions.
 func (r *Replica) KnowsItsDamage() bool {
-	return r.standing.Content() == standing.Holed && !r.outdated() && !r.lacks().more && r.namesItsLosses()
+	// Holed means that the disk has lost messages, and the store knows the position of each.
+	return r.standing.Content() == standing.Holed && !r.outdated() && !r.lacks().more && r.knowsLostPositions()
 }
 
-// namesItsLosses reports whether this copy was synchronised, has seen every loss of its queue, and knows the position of every message that
+// knowsLostPositions reports whether this copy was synchronised, has seen every loss of its queue, and knows the position of every message that
 // its disk has lost since.
-func (r *Replica) namesItsLosses() bool {
+func (r *Replica) knowsLostPositions() bool {
 	return r.standing.NamesItsHoles() && !r.meta.unreconciled && !r.missedLoss()
 }
 
@@ -114,13 +115,13 @@ func (r *Replica) writeOffDamage() error {
 	if n == 0 {
 		return nil
 	}
-	r.meta.lost.add(shortfall{messages: r.meta.lost.uncounted(lost)}, lost)
+	r.meta.lost.add(shortfall{messages: r.meta.lost.countNotYetLost(lost)}, lost)
 	r.term.lossUnsent = true
 	if err := r.forgetLost(lost); err != nil {
 		return err
 	}
 	r.env.Report(r.event(Lost, r.self, n, fmt.Sprintf("positions %s", describe(lost))))
-	r.askAll(lost)
+	r.askMirrorsForLost(lost)
 	return nil
 }
 
@@ -135,11 +136,11 @@ func (r *Replica) broadcastLoss() error {
 		return nil // a mirror that joins later gets the account with its own Position
 	}
 	p := &op{epoch: r.term.Epoch, seq: r.next, ref: r.meta.nextRef, epochs: r.meta.epochs, floor: r.meta.floor, lost: r.meta.lost}
-	if err := r.cast(gm.Barrier, encodePosition(p), needNow); err != nil {
+	if err := r.broadcastApplied(gm.Barrier, encodePosition(p), needNow); err != nil {
 		return err
 	}
 	for m, j := range r.joiners {
-		j.number = r.newest()
+		j.number = r.lastBroadcastNumber()
 		r.joiners[m] = j
 	}
 	return nil

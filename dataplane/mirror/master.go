@@ -32,8 +32,8 @@ type term struct {
 	unknown    unknownLoss
 	// syncSteps counts the answers of mirrors that have advanced a synchronisation or a retrieval.
 	syncSteps uint64
-	// behind are the mirrors that the metadata count as synchronised, although they lack lost messages that this master has got back.
-	behind map[gm.Member]bool
+	// staleMirrors are the mirrors that the metadata count as synchronised, although they lack lost messages that this master has got back.
+	staleMirrors map[gm.Member]bool
 }
 
 // waiting is a publish or a removal that is not stable yet. It becomes stable when all members have received it or, with persist,
@@ -50,9 +50,9 @@ type waiting struct {
 	single  bool // possibly no mirror has the message; see backfill.go
 }
 
-// makeLocal is called when the queue stops being mirrored. Pending operations then wait only for the local disk. It returns the
+// waitForLocalDiskOnly is called when the queue stops being mirrored. Pending operations then wait only for the local disk. It returns the
 // change up to which that disk must be synced for them.
-func (t *term) makeLocal() (lsn backingqueue.LSN) {
+func (t *term) waitForLocalDiskOnly() (lsn backingqueue.LSN) {
 	for _, ws := range [][]waiting{t.pending, t.removes} {
 		for i := range ws {
 			ws[i].number, ws[i].unsent = 0, false
@@ -91,7 +91,7 @@ func (t *term) replaced() {
 // stable reports whether every member has received w or, if w must be persisted, has it on disk.
 func (r *Replica) stable(w *waiting) bool {
 	switch {
-	case w.unsent, r.term.second.holdsBack(w):
+	case w.unsent, r.term.second.delaysConfirm(w):
 		return false
 	case w.number == 0:
 		return !w.persist || w.lsn <= r.q.Durable()
@@ -101,9 +101,9 @@ func (r *Replica) stable(w *waiting) bool {
 	return w.number <= r.term.received
 }
 
-// emit tells the queue process which publishes can be confirmed and which removals are stable. Both lists are taken in order, up
+// emitStableEvents tells the queue process which publishes can be confirmed and which removals are stable. Both lists are taken in order, up
 // to the first entry that is not stable. Each origin gets one event, with its highest number.
-func (r *Replica) emit() {
+func (r *Replica) emitStableEvents() {
 	t := &r.term
 	var touched []*originState
 	var end uint64
@@ -119,7 +119,7 @@ func (r *Replica) emit() {
 		}
 		o.due = max(o.due, t.pending[n].n)
 	}
-	t.pending = shift(t.pending, n)
+	t.pending = dropFirst(t.pending, n)
 	if end > 0 && t.stored != nil {
 		t.stored(end)
 	}
@@ -136,13 +136,13 @@ func (r *Replica) emit() {
 	}
 	if n > 0 {
 		op := queue.Op(t.removes[n-1].n)
-		t.removes = shift(t.removes, n)
+		t.removes = dropFirst(t.removes, n)
 		t.events.OpStable(op)
 	}
 }
 
-// shift drops the first n elements of s, and clears them so that their memory can be freed.
-func shift(s []waiting, n int) []waiting {
+// dropFirst drops the first n elements of s, and clears them so that their memory can be freed.
+func dropFirst(s []waiting, n int) []waiting {
 	if n == len(s) {
 		clear(s)
 		return s[:0]
@@ -195,7 +195,7 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 	e.Seq, e.Ref = r.next, s.Ref
 	switch err := r.q.Admit(e); {
 	case errors.Is(err, backingqueue.ErrFull):
-		r.starved = true
+		r.diskFull = true
 		return queue.TakenFull, 0, nil
 	case errors.Is(err, backingqueue.ErrTooLarge):
 		taken, err := b.Refuse(id, e.Number)
@@ -211,7 +211,7 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 		if r.ring.Full() { // checked first, to save the encoding
 			return queue.TakenFull, 0, nil
 		}
-		if w.number, err = r.bulk(publishParts(&e)); err != nil {
+		if w.number, err = r.broadcastBulk(publishParts(&e)); err != nil {
 			if errors.Is(err, gm.ErrWindowFull) {
 				return queue.TakenFull, 0, nil
 			}
@@ -226,19 +226,19 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 	}
 	r.next++
 	s.Number = e.Number
-	r.track(w)
+	r.trackDurability(w)
 	w.single = r.term.second.isSingle(&w)
 	r.term.pending = append(r.term.pending, w)
 	return queue.TakenNew, e.Seq, nil
 }
 
 // Starved reports whether publishes wait because this master's disk has no room for them. If so, the owner calls Retry from time to time.
-func (r *Replica) Starved() bool { return r.starved && r.role == Master }
+func (r *Replica) Starved() bool { return r.diskFull && r.role == Master }
 
 // Retry lets the queue process try the publishes again that found no room on the disk.
 func (r *Replica) Retry() {
 	if r.Starved() {
-		r.starved = false
+		r.diskFull = false
 		r.term.events.WindowOpen()
 	}
 }
@@ -278,9 +278,9 @@ func (r *Replica) wait(w waiting, n need) waiting {
 	return w
 }
 
-// bulk broadcasts an operation that uses the ring's credit, and returns its number. It returns gm.ErrWindowFull while the outbox
+// broadcastBulk broadcasts an operation that uses the ring's credit, and returns its number. It returns gm.ErrWindowFull while the outbox
 // holds operations, which must not be overtaken.
-func (r *Replica) bulk(head, tail []byte) (uint64, error) {
+func (r *Replica) broadcastBulk(head, tail []byte) (uint64, error) {
 	if err := r.broadcastGathered(); err != nil {
 		return 0, err
 	}
@@ -298,8 +298,8 @@ func (r *Replica) bulk(head, tail []byte) (uint64, error) {
 	return 0, r.failed("broadcast a publish", err)
 }
 
-// track notes what the local disk must sync for a publish or a refusal of this master.
-func (r *Replica) track(w waiting) {
+// trackDurability notes what the local disk must sync for a publish or a refusal of this master.
+func (r *Replica) trackDurability(w waiting) {
 	if r.ring != nil {
 		r.persist.push(r.self, w.number, w.lsn, needFor(w.persist, needNow))
 	} else if w.persist {
@@ -324,7 +324,7 @@ func (b backing) Refuse(id backingqueue.OriginID, number uint64) (queue.Taken, e
 	}
 	w := waiting{}
 	if r.ring != nil {
-		if w.number, err = r.bulk(encodeRefused(s.Ref, number), nil); err != nil {
+		if w.number, err = r.broadcastBulk(encodeRefused(s.Ref, number), nil); err != nil {
 			if errors.Is(err, gm.ErrWindowFull) {
 				return queue.TakenFull, nil
 			}
@@ -335,7 +335,7 @@ func (b backing) Refuse(id backingqueue.OriginID, number uint64) (queue.Taken, e
 		return 0, err
 	}
 	w.lsn = r.q.Last()
-	r.track(w)
+	r.trackDurability(w)
 	return queue.TakenNew, nil
 }
 
@@ -352,7 +352,7 @@ func (b backing) AttachOrigin(id backingqueue.OriginID, lowest uint64) error {
 		ref = s.Ref
 	}
 	ref = max(ref, 1)
-	if s == nil || number > s.Number || r.unsettled(ref, number) {
+	if s == nil || number > s.Number || r.hasStaleLossOrRefusal(ref, number) {
 		if err := r.open(ref, number, id); err != nil {
 			return err
 		}
@@ -371,11 +371,11 @@ func (r *Replica) broadcastOrigin(id backingqueue.OriginID, payload []byte, n ne
 	case r.ring == nil:
 		return nil
 	case n != needNothing:
-		return r.cast(gm.Barrier, payload, n)
+		return r.broadcastApplied(gm.Barrier, payload, n)
 	case queue.IsLetter(id):
-		return r.gather(payload)
+		return r.gatherSmallOp(payload)
 	}
-	return r.tell(payload)
+	return r.broadcastControl(payload)
 }
 
 // openedNeed says whether an OriginOpened must be durable. A channel repeats its numbers to each master, so its origin need not be. But the
@@ -389,9 +389,9 @@ func openedNeed(id backingqueue.OriginID, number uint64) need {
 // origin that comes back after a crash is simply closed again.
 func closedNeed(id backingqueue.OriginID) need { return needFor(queue.IsRestore(id), needSoon) }
 
-// unsettled reports whether the meta still has a loss or a refusal of the origin's publishes up to number. The origin will not
+// hasStaleLossOrRefusal reports whether the meta still has a loss or a refusal of the origin's publishes up to number. The origin will not
 // repeat those publishes, so such entries can be dropped.
-func (r *Replica) unsettled(ref, number uint64) bool {
+func (r *Replica) hasStaleLossOrRefusal(ref, number uint64) bool {
 	l, ok := r.meta.losses[ref]
 	rs := r.meta.refused[ref]
 	oldLoss := ok && l <= number
@@ -420,13 +420,13 @@ func (r *Replica) closeOrigin(s *originState) error {
 	return r.broadcastOrigin(s.ID, encodeOriginClosed(s.Ref), closedNeed(s.ID))
 }
 
-// tell broadcasts a control operation that this copy has applied and that need not be durable. It does nothing for an unmirrored
+// broadcastControl broadcasts a control operation that this copy has applied and that need not be durable. It does nothing for an unmirrored
 // queue.
-func (r *Replica) tell(payload []byte) error {
+func (r *Replica) broadcastControl(payload []byte) error {
 	if r.ring == nil {
 		return nil
 	}
-	return r.cast(gm.Control, payload, needNothing)
+	return r.broadcastApplied(gm.Control, payload, needNothing)
 }
 
 // Remove implements queue.Backing.

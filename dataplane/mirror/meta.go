@@ -87,7 +87,7 @@ func (m *meta) republishedFrom() (from uint64, ok bool) {
 	switch {
 	case len(m.epochs) == 0:
 		return 0, false
-	case isCut(m.epochs): // the epochs of the oldest positions are forgotten, so those are searched as well
+	case isTruncated(m.epochs): // the epochs of the oldest positions are forgotten, so those are searched as well
 		return 0, true
 	case m.epochs[0].epoch > 1:
 		return m.epochs[0].first, true
@@ -196,7 +196,7 @@ func (r *Replica) saveMeta() error {
 	if err != nil {
 		return r.failed("write meta", err)
 	}
-	r.storedRef = stored.nextRef
+	r.storedNextRef = stored.nextRef
 	return nil
 }
 
@@ -255,6 +255,7 @@ func decodeMeta(b []byte) (meta, error) {
 		m.refused[ref] = readRanges(&r)
 	}
 	rest := n - 9
+	// Fields 10 and 11 hold lacks, and the account of lost messages follows; see metaFields.
 	if n >= 13 {
 		m.lacks = readShortfall(&r)
 		var known int

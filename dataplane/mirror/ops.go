@@ -185,6 +185,7 @@ func readDues(r *fastmsgpack.Reader, counts []returnCount) {
 	}
 }
 
+// readReturns decodes the positions and the delivery counts that encodeReturns has written.
 func readReturns(r *fastmsgpack.Reader) (counts []returnCount) {
 	for n := r.Array(); n > 0 && r.Err() == nil; n-- {
 		counts = append(counts, returnCount{seq: r.Uint()})
@@ -209,6 +210,7 @@ func encodeOriginClosed(ref uint64) []byte {
 
 func encodeNeedPosition() []byte { return head(start(4), 0, opNeedPosition) }
 
+// encodeOrigins encodes one chunk of the table of origins. first marks the chunk with which the table begins.
 func encodeOrigins(first bool, lines []originLine) []byte {
 	b := head(start(64*len(lines)), 2, opOrigins)
 	b = fastmsgpack.AppendArray(fastmsgpack.AppendBool(b, first), len(lines))
@@ -224,6 +226,7 @@ func encodeOrigins(first bool, lines []originLine) []byte {
 // positionFields is how many fields a Position has before the ranges of held messages: eight, and four for the account of losses.
 const positionFields = 12
 
+// encodePosition encodes a Position. If the ranges of held messages follow, the account of losses is written with all four of its fields.
 func encodePosition(o *op) []byte {
 	more := o.lost.fields()
 	fields := 8 + more
@@ -285,6 +288,7 @@ func readMembers(r *fastmsgpack.Reader) (ms []gm.Member) {
 	return ms
 }
 
+// appendRanges encodes each range as its first position and its length less one. readRanges decodes them.
 func appendRanges(b []byte, rs []backingqueue.Range) []byte {
 	b = fastmsgpack.AppendArray(b, 2*len(rs))
 	for _, r := range rs {
@@ -422,6 +426,7 @@ func (o *op) decode(r *fastmsgpack.Reader, n int) (fields int, err error) {
 	return 0, fmt.Errorf("unknown operation")
 }
 
+// decodePosition reads the eight fields that every Position has.
 func (o *op) decodePosition(r *fastmsgpack.Reader) error {
 	o.epoch, o.seq, o.oldest, o.count, o.ref = r.Uint(), r.Uint(), r.Uint(), int(r.Uint()), r.Uint()
 	o.members = readMembers(r)
@@ -429,6 +434,7 @@ func (o *op) decodePosition(r *fastmsgpack.Reader) error {
 	return r.Err()
 }
 
+// decodeOrigins reads the chunk that encodeOrigins has written.
 func (o *op) decodeOrigins(r *fastmsgpack.Reader) error {
 	o.first = r.Bool()
 	for n := r.Array(); n > 0 && r.Err() == nil; n-- {

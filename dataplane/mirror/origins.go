@@ -80,7 +80,7 @@ func (r *Replica) open(ref, number uint64, id backingqueue.OriginID) error {
 	}
 	r.meta.settle(ref, number)
 	r.meta.nextRef = max(r.meta.nextRef, ref+1)
-	if ref >= r.storedRef {
+	if ref >= r.storedNextRef {
 		if err := r.saveMeta(); err != nil {
 			return err
 		}

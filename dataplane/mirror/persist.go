@@ -83,8 +83,8 @@ func (p *persistQueue) replaced() {
 	p.needed, p.urgent, p.asked, p.soon = 0, 0, 0, 0
 }
 
-// drain tells the ring which messages have become durable here, with one call for each run of one sender's entries.
-func (r *Replica) drain() {
+// reportPersisted tells the ring which messages have become durable here, with one call for each run of one sender's entries.
+func (r *Replica) reportPersisted() {
 	p := &r.persist
 	if len(p.entries) == 0 || r.ring == nil {
 		return

@@ -32,7 +32,7 @@ const (
 // obstacle returns the first reason why this copy, which the metadata name as master, may not act yet (docs/design/metadata.md, Never two
 // masters).
 func (r *Replica) obstacle() obstacle {
-	ends := r.awaitEnds
+	ends := r.awaitedMasterEnd
 	switch {
 	case r.fresh:
 		return streamUnknown
@@ -40,7 +40,7 @@ func (r *Replica) obstacle() obstacle {
 		return senderOpen
 	case ends.ended && r.stream != ends && holds(r.view, ends.master):
 		return masterActs
-	case r.hadRing && r.grants < r.a.View.Version && !r.handedOver():
+	case r.wasInRing && r.grants < r.a.View.Version && !r.handedOver():
 		return leasesLeft
 	case !r.lossy() && (!r.Synchronised() || r.missedLoss()):
 		return contentLacking
@@ -72,10 +72,10 @@ func (r *Replica) WaitsFor() string {
 	}[r.obstacle()]
 }
 
-// tryAct makes a promoted copy the acting master if nothing stands in the way. A copy that lacks content tells the metadata so,
+// tryBeginTerm makes a promoted copy the acting master if nothing stands in the way. A copy that lacks content tells the metadata so,
 // unless no better copy exists and it can count its damage as lost. A copy that continues a queue which was down proposes
 // MasterActing first.
-func (r *Replica) tryAct() error {
+func (r *Replica) tryBeginTerm() error {
 	if r.standing.Trusted() && !r.lossy() && len(r.q.Lost()) > 0 { // DiskDamaged has not been called yet
 		r.standing.Damage()
 	}
@@ -83,17 +83,17 @@ func (r *Replica) tryAct() error {
 	case none:
 		return r.act()
 	case contentLacking:
-		if r.KnowsItsDamage() && !r.backedUp() && !r.a.Recovering { // no better copy can be chosen
-			r.contested = false
+		if r.KnowsItsDamage() && !r.hasSynchronisedMirror() && !r.a.Recovering { // no better copy can be chosen
+			r.unsyncProposed = false
 			if err := r.acceptDamage(); err != nil {
 				return err
 			}
-			return r.tryAct()
+			return r.tryBeginTerm()
 		}
 		r.proposeSelfUnsynchronised("named master, but its content does not match the metadata")
 	case uncommitted:
-		if !r.acting {
-			r.acting = true
+		if !r.masterActingProposed {
+			r.masterActingProposed = true
 			r.env.Propose(&state.MasterActing{
 				Queue: uint64(r.cfg.Queue), Epoch: r.a.Epoch, Node: r.self.Node, Incarnation: r.self.Incarnation,
 			})
@@ -127,7 +127,7 @@ func (r *Replica) act() error {
 		received: t.received, persisted: t.persisted, last: t.last, outbox: t.outbox,
 	}
 	damaged, lostBefore := r.q.Lost(), r.meta.lost.messages
-	loss := shortfall{messages: r.meta.lost.uncounted(damaged)}
+	loss := shortfall{messages: r.meta.lost.countNotYetLost(damaged)}
 	missing := damaged
 	if lossy {
 		var err error
@@ -155,7 +155,7 @@ func (r *Replica) act() error {
 	r.persist.want(r.q.Last(), r.durable(needNow)) // synced at once, because a queue that is not found on a damaged disk counts as lost
 	r.stream = stream{epoch: r.a.Epoch, master: r.self}
 	if r.ring != nil {
-		if err := r.cast(gm.Barrier, encodeNewMaster(r.a.Epoch, r.next, flags, r.meta.lost), needNow); err != nil {
+		if err := r.broadcastApplied(gm.Barrier, encodeNewMaster(r.a.Epoch, r.next, flags, r.meta.lost), needNow); err != nil {
 			return err
 		}
 	}
@@ -163,10 +163,11 @@ func (r *Replica) act() error {
 	for m, j := range r.joiners {
 		r.joiners[m] = joiner{baseline: j.baseline}
 	}
-	r.askAll(r.meta.lost.wanted)
+	r.askMirrorsForLost(r.meta.lost.wanted)
 	for _, ref := range r.origin.refs() {
 		s := r.origin.byRef[ref]
 		s.attached, s.confirmed, s.due = false, 0, 0
+		// Origins without a node belong to dead letters and restores, which outlive every node.
 		if s.ID.Node != "" && !r.env.IncarnationUp(s.ID.Node, s.ID.Incarnation) {
 			if err := r.closeOrigin(s); err != nil {
 				return err
@@ -177,7 +178,7 @@ func (r *Replica) act() error {
 		return err
 	}
 	r.reviewSecondCopies()
-	r.announce(int(r.meta.lost.messages - lostBefore))
+	r.reportPromotion(int(r.meta.lost.messages - lostBefore))
 	return nil
 }
 
@@ -188,16 +189,18 @@ func (r *Replica) acceptLoss() (loss shortfall, missing []backingqueue.Range, er
 		return loss, nil, err
 	}
 	damaged := r.q.Lost()
-	loss = r.lacksWith(damaged)
-	loss.more = loss.more || r.missedAllSinceLeaving()
+	loss = r.lacksIncludingDamage(damaged)
+	loss.more = loss.more || r.receivedNothingSinceLeaving()
 	missing = backingqueue.Union(damaged, r.lacking.positions)
+	// Without the positions of its losses, this copy can only set a floor.
 	if !r.standing.NamesItsHoles() {
 		// The other copies must not treat the messages that this copy lacks as removed.
 		r.meta.floor, loss.more = floor{epoch: r.a.Epoch}, true
 	}
+	// Foreign content has positions that cannot be trusted, so it counts as lost and is quarantined.
 	if held := r.q.Stats().Messages; held > 0 && r.standing.Content() == standing.Foreign {
 		loss.messages += uint64(held)
-		if err := r.setAside(held, r.owedBack(WhyForeign)); err != nil {
+		if err := r.setAside(held, r.giveBackLabel(WhyForeign)); err != nil {
 			return loss, nil, err
 		}
 	}
@@ -210,25 +213,25 @@ func (r *Replica) acceptLoss() (loss shortfall, missing []backingqueue.Range, er
 	return loss, missing, nil
 }
 
-// missedAllSinceLeaving reports, at a promotion with loss, whether this copy has received nothing since it left the view. It then cannot know which
+// receivedNothingSinceLeaving reports, at a promotion with loss, whether this copy has received nothing since it left the view. It then cannot know which
 // messages the queue has accepted meanwhile, even if it knows its own damage. That also applies to a queue without mirrors, whose policy or
 // disk may have changed since.
-func (r *Replica) missedAllSinceLeaving() bool {
+func (r *Replica) receivedNothingSinceLeaving() bool {
 	return (r.Synchronised() || r.a.Absent) && !r.standing.Follows() && r.meta.lastEpoch() < r.a.Epoch
 }
 
-// newest returns the ring's number of this master's last broadcast. While the outbox holds operations it returns unsentNumber,
+// lastBroadcastNumber returns the ring's number of this master's last broadcast. While the outbox holds operations it returns unsentNumber,
 // which windowOpen replaces.
-func (r *Replica) newest() uint64 {
+func (r *Replica) lastBroadcastNumber() uint64 {
 	if len(r.term.outbox) > 0 {
 		return unsentNumber
 	}
 	return r.term.last
 }
 
-// announce reports the promotion, and starts the queue process through Env.Acting. lost is how many messages the promotion is
+// reportPromotion reports the promotion, and starts the queue process through Env.Acting. lost is how many messages the promotion is
 // known to have lost.
-func (r *Replica) announce(lost int) {
+func (r *Replica) reportPromotion(lost int) {
 	held := r.q.Stats().Messages
 	if r.term.Lossy {
 		e := r.event(PromotedWithLoss, r.self, r.term.Lost, fmt.Sprintf("not synchronised; continues with %d messages", held))

@@ -19,19 +19,19 @@ func TestObstacle(t *testing.T) {
 		{"a member left and may still be heard", func(r *Replica) { r.departed[old] = false }, senderOpen},
 		{"it left and is closed", func(r *Replica) { r.departed[old] = true }, none},
 		{"a planned move, and the old master acts", func(r *Replica) {
-			r.awaitEnds, r.stream = stream{1, old, true}, stream{1, old, false}
+			r.awaitedMasterEnd, r.stream = stream{1, old, true}, stream{1, old, false}
 			r.view.Members = append(r.view.Members, old)
 		}, masterActs},
 		{"a planned move, and the old master has ended", func(r *Replica) {
-			r.awaitEnds, r.stream = stream{1, old, true}, stream{1, old, true}
+			r.awaitedMasterEnd, r.stream = stream{1, old, true}, stream{1, old, true}
 			r.view.Members = append(r.view.Members, old)
 		}, none},
-		{"a planned move, and the old master has died", func(r *Replica) { r.awaitEnds = stream{1, old, true} }, none},
+		{"a planned move, and the old master has died", func(r *Replica) { r.awaitedMasterEnd = stream{1, old, true} }, none},
 		{"grants of an older view are gone", func(r *Replica) { r.grants = 4 }, leasesLeft},
 		{"the master of the previous epoch has ended its term", func(r *Replica) { r.grants, r.stream = 4, stream{2, old, true} }, none},
 		{"it has ended an earlier term, and may act in a later one", func(r *Replica) { r.grants, r.stream = 4, stream{1, old, true} }, leasesLeft},
 		{"it has taken its move back", func(r *Replica) { r.grants, r.stream = 4, stream{2, old, false} }, leasesLeft},
-		{"there was no ring, so nobody granted anything", func(r *Replica) { r.ring, r.hadRing, r.grants = nil, false, 0 }, none},
+		{"there was no ring, so nobody granted anything", func(r *Replica) { r.ring, r.wasInRing, r.grants = nil, false, 0 }, none},
 		{"the policy was removed after the promotion", func(r *Replica) { r.ring, r.grants = nil, 0 }, leasesLeft},
 		{"it is damaged", func(r *Replica) { r.standing.Disown() }, contentLacking},
 		{"it was not brought up to date", func(r *Replica) { r.meta.unreconciled = true }, contentLacking},
@@ -42,7 +42,7 @@ func TestObstacle(t *testing.T) {
 		{"grants before content", func(r *Replica) { r.standing.Disown(); r.grants = 4 }, leasesLeft},
 	} {
 		r := &Replica{
-			self: mA, ring: simRing{}, hadRing: true, grants: 5, departed: map[gm.Member]bool{}, view: gm.View{Version: 5, Members: []gm.Member{mA}},
+			self: mA, ring: simRing{}, wasInRing: true, grants: 5, departed: map[gm.Member]bool{}, view: gm.View{Version: 5, Members: []gm.Member{mA}},
 			meta: meta{epochs: []epochStart{{1, 1}}},
 			a: Assignment{
 				Mirrored: true, Status: Running, Epoch: 3, Master: mA, Synchronised: []bool{true}, View: gm.View{Version: 5, Members: []gm.Member{mA}},

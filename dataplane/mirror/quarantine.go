@@ -37,9 +37,9 @@ type Owed struct {
 	Epochs []state.Span
 }
 
-// owedBack returns the label for quarantined messages that the queue may lack, and that are to be given back to it. It must be called
+// giveBackLabel returns the label for quarantined messages that the queue may lack, and that are to be given back to it. It must be called
 // before the copy adopts the master's epochs.
-func (r *Replica) owedBack(why string) Quarantine {
+func (r *Replica) giveBackLabel(why string) Quarantine {
 	since := max(r.a.LastLossEpoch, r.a.Late.Epoch, r.a.Late.Again)
 	if since <= r.meta.lastEpoch() {
 		since = r.a.Epoch

@@ -22,8 +22,8 @@ func positionsIn(rs []backingqueue.Range) (n int) {
 	return n
 }
 
-// reaching returns the tail of rs that begins with the first run that ends at or after seq.
-func reaching(rs []backingqueue.Range, seq uint64) []backingqueue.Range {
+// runsEndingFrom returns the tail of rs that begins with the first run that ends at or after seq.
+func runsEndingFrom(rs []backingqueue.Range, seq uint64) []backingqueue.Range {
 	return rs[sort.Search(len(rs), func(i int) bool { return rs[i].Last >= seq }):]
 }
 
@@ -31,7 +31,7 @@ func reaching(rs []backingqueue.Range, seq uint64) []backingqueue.Range {
 // with that of rs.
 func intersect(rs, others []backingqueue.Range) (both []backingqueue.Range) {
 	for _, o := range others {
-		for _, r := range reaching(rs, o.First) {
+		for _, r := range runsEndingFrom(rs, o.First) {
 			if r.First > o.Last {
 				break
 			}
@@ -48,7 +48,7 @@ func subtract(rs, others []backingqueue.Range) (rest []backingqueue.Range) {
 	}
 	for _, r := range rs {
 		covered := false
-		for _, o := range reaching(others, r.First) {
+		for _, o := range runsEndingFrom(others, r.First) {
 			if o.First > r.Last {
 				break
 			}
@@ -89,7 +89,7 @@ func span(first, end uint64) []backingqueue.Range {
 // cut removes the positions of g from rs in place. Unlike subtract, it allocates nothing, and is fast for the first positions of a
 // long list.
 func cut(rs []backingqueue.Range, g backingqueue.Range) []backingqueue.Range {
-	from := len(rs) - len(reaching(rs, g.First))
+	from := len(rs) - len(runsEndingFrom(rs, g.First))
 	to := from
 	for to < len(rs) && rs[to].First <= g.Last {
 		to++

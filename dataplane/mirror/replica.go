@@ -28,34 +28,34 @@ type Replica struct {
 	role Role
 	self gm.Member
 	// a is the queue's newest record in the cluster's metadata.
-	a        Assignment
-	lastLoss uint64 // the LastLossEpoch of assignments before this epoch
-	ring     Ring
-	view     gm.View // the newest view that was installed in the ring
-	fresh    bool    // the ring has not yet said from which message on this member receives broadcasts
-	hadRing  bool    // the copy has been in a ring, so another node may have been master and hold leases
-	persist  persistQueue
+	a         Assignment
+	lastLoss  uint64 // the LastLossEpoch of assignments before this epoch
+	ring      Ring
+	view      gm.View // the newest view that was installed in the ring
+	fresh     bool    // the ring has not yet said from which message on this member receives broadcasts
+	wasInRing bool    // the copy has been in a ring, so another node may have been master and hold leases
+	persist   persistQueue
 
-	stream   stream
-	standing standing.Standing
-	lacking  lacking
-	unlisted shortfall // messages at unknown positions that the copy lacks while it does not follow the master
+	stream          stream
+	standing        standing.Standing
+	lacking         lacking
+	lackingUnlisted shortfall // messages at unknown positions that the copy lacks while it does not follow the master
 	// lines collects the master's table of origins from Origins operations, until the Position that follows them.
 	lines []originLine
 	// table is set if lines began with the first chunk, and so is complete when the Position comes.
 	table    bool
 	joiners  map[gm.Member]joiner
 	departed map[gm.Member]bool // members that left the view; true once no more of their messages can come
-	// awaitEnds is, in a planned move, the state that stream must reach before this copy acts: the old master has ended its epoch.
-	awaitEnds stream
-	grants    uint64 // the newest view version that GrantsClear has covered
-	contested bool   // MirrorUnsynchronised is proposed and not committed
-	acting    bool   // MasterActing is proposed and not committed
+	// awaitedMasterEnd is, in a planned move, the state that stream must reach before this copy acts: the old master has ended its epoch.
+	awaitedMasterEnd     stream
+	grants               uint64 // the newest view version that GrantsClear has covered
+	unsyncProposed       bool   // MirrorUnsynchronised is proposed and not committed
+	masterActingProposed bool   // MasterActing is proposed and not committed
 
 	arrivals      arrivals
 	consumerStats consumerStats
 	storedWanted  wantedRecords
-	storedRef     uint64 // meta.nextRef as the disk has it, which may be ahead
+	storedNextRef uint64 // meta.nextRef as the disk has it, which may be ahead
 
 	catchUp
 	gate       Gate
@@ -63,9 +63,9 @@ type Replica struct {
 	retrievals map[gm.Member]*retrieval // a master's retrievals of lost messages under way
 	lastRun    uint64                   // the number of the newest run
 
-	term    term
-	starved bool  // a publish found no room on the disk
-	err     error // why this copy has failed
+	term     term
+	diskFull bool  // a publish found no room on the disk
+	err      error // why this copy has failed
 }
 
 // stream is the state of the sequence of operations on the ring: which master sends them, in which epoch, and whether it has ended that
@@ -107,8 +107,9 @@ func New(c Config) (*Replica, error) {
 		standing: standing.Open(standing.Disk{Damaged: c.Recovery.Damaged, Unnamed: c.Recovery.More, Outdated: c.Outdated}),
 		joiners:  map[gm.Member]joiner{}, departed: map[gm.Member]bool{},
 	}
+	// The store may have lost more messages than it can name positions for.
 	unnamed := c.Recovery.Lost - min(c.Recovery.Lost, uint64(positionsIn(r.q.Lost())))
-	r.unlisted = shortfall{unnamed, m.lacks.more || c.Recovery.More || c.Outdated}
+	r.lackingUnlisted = shortfall{unnamed, m.lacks.more || c.Recovery.More || c.Outdated}
 	r.next = max(1, r.q.Stats().NextSeq)
 	if err := r.loadRecords(); err != nil {
 		return nil, fmt.Errorf("open copy of queue %q in vhost %q: %w", c.Name, c.VHost, err)
@@ -116,7 +117,7 @@ func New(c Config) (*Replica, error) {
 	r.loadLacking()
 	r.assumeUnstoredLosses()
 	r.forgetClosed()
-	r.storedRef = m.nextRef
+	r.storedNextRef = m.nextRef
 	return r, nil
 }
 
@@ -151,6 +152,7 @@ func (r *Replica) Store() backingqueue.Queue { return r.q }
 
 // Synchronised reports whether this copy, by its own knowledge, has the whole content of the queue. The record may say otherwise.
 func (r *Replica) Synchronised() bool {
+	// A Partial copy is a reserve copy that has every confirmed message; see AcceptReserve.
 	reconciled := !r.meta.unreconciled || r.standing.Extent() == standing.Partial
 	return r.standing.Trusted() && reconciled
 }
@@ -160,7 +162,7 @@ func (r *Replica) Synchronised() bool {
 func (r *Replica) settle() error {
 	switch r.role {
 	case Promoting:
-		return r.tryAct()
+		return r.tryBeginTerm()
 	case Master:
 		if err := r.sendPosition(); err != nil {
 			return err
@@ -169,20 +171,20 @@ func (r *Replica) settle() error {
 			return err
 		}
 		r.resumeRetrievals()
-		if err := r.settleRuns(); err != nil {
+		if err := r.endFinishedRuns(); err != nil {
 			return err
 		}
 		return r.startRuns()
 	case Ending:
 		r.tryTransfer()
 	case Slave:
-		if r.standing.Follows() && !r.standing.Trusted() && !r.recorded(r.self) {
+		if r.standing.Follows() && !r.standing.Trusted() && !r.recordedAsSynchronised(r.self) {
 			return r.stopFollowing((*standing.Standing).Detach, "the disk has lost messages")
 		}
-		if complete := r.standing.Follows() && r.Synchronised(); r.recorded(r.self) && r.ring != nil && !complete {
+		if complete := r.standing.Follows() && r.Synchronised(); r.recordedAsSynchronised(r.self) && r.ring != nil && !complete {
 			r.proposeSelfUnsynchronised("this copy does not follow the stream")
 		}
-		if r.recorded(r.self) && len(r.owed) > 0 {
+		if r.recordedAsSynchronised(r.self) && len(r.owed) > 0 {
 			r.proposeSelfUnsynchronised("the master has recovered lost messages that this copy lacks")
 		}
 	}
@@ -210,10 +212,11 @@ func (r *Replica) Output(o gm.Output) error {
 		}
 	case gm.Joined:
 		err = r.joined(o.Baselines)
+	// The ring has skipped messages for this member, so the copy has missed operations.
 	case gm.BaselineRaised:
 		r.table = false
 		if r.standing.Follows() {
-			err = r.lose(fmt.Sprintf("baseline of %s raised from %d to %d", o.Sender.Node, o.From, o.Number))
+			err = r.requestNewBaseline(fmt.Sprintf("baseline of %s raised from %d to %d", o.Sender.Node, o.From, o.Number))
 		}
 	case gm.Expelled:
 		r.stop("expelled from the ring", true)
@@ -251,6 +254,7 @@ func (r *Replica) joined(bs []gm.Baseline) error {
 		return nil
 	}
 	r.standing.AwaitBaseline()
+	// The note is on disk already, unless the disk has since lost messages at unknown positions (Unsure).
 	if noted := r.meta.unreconciled && !r.meta.baselineKnown; noted && r.standing.Content() != standing.Unsure {
 		return nil
 	}
@@ -260,7 +264,7 @@ func (r *Replica) joined(bs []gm.Baseline) error {
 // DurableMoved is called when more of the store's changes have become durable. It tells the ring, and the master of a
 // synchronisation. Confirms follow at the next Flush.
 func (r *Replica) DurableMoved() {
-	r.drain()
+	r.reportPersisted()
 	if r.role != Expelled && r.batchesStored() {
 		r.ackBatches()
 	}
@@ -286,12 +290,12 @@ func (r *Replica) ProposalFailed(c state.Command) error {
 	case *state.MirrorUnsynchronised:
 		m := gm.Member{Node: c.Node, Incarnation: c.Incarnation, JoinIndex: c.JoinIndex}
 		if m == r.self {
-			r.contested = false
-		} else if r.term.behind[m] {
-			r.proposeBehind(m)
+			r.unsyncProposed = false
+		} else if r.term.staleMirrors[m] {
+			r.proposeStaleMirror(m)
 		}
 	case *state.MasterActing:
-		r.acting = false
+		r.masterActingProposed = false
 	case *state.TransferMaster:
 		if c.Epoch == r.term.Epoch {
 			r.HandOverTimeout()
@@ -325,7 +329,7 @@ func (r *Replica) Flush() error {
 	if err := r.settle(); err != nil {
 		return err
 	}
-	r.drain()
+	r.reportPersisted()
 	r.sync()
 	if r.role != Master || r.ring != nil && !r.env.LeasesHeld() {
 		return nil
@@ -333,14 +337,14 @@ func (r *Replica) Flush() error {
 	if err := r.proposeSynchronised(); err != nil {
 		return err
 	}
-	r.emit()
+	r.emitStableEvents()
 	if err := r.broadcastGathered(); err != nil { // an event may have closed origins
 		return err
 	}
 	if err := r.broadcastSafe(); err != nil {
 		return err
 	}
-	r.drain() // again, for the changes that the queue process made in response to the events
+	r.reportPersisted() // again, for the changes that the queue process made in response to the events
 	r.sync()
 	return nil
 }
@@ -348,7 +352,7 @@ func (r *Replica) Flush() error {
 // Close ends the copy and keeps what it has on disk.
 func (r *Replica) Close() error {
 	if r.role != Idle && r.err == nil {
-		_ = r.dateUnmarked() // a release before 0.5 has stored no arrival times; a failure costs only those
+		_ = r.markUndatedArrivals() // a release before 0.5 has stored no arrival times; a failure costs only those
 	}
 	if r.role == Slave && r.standing.Follows() && r.meta.unreconciled {
 		_ = r.saveMeta() // stores that fewer messages are lacking now; if that fails, the older, higher number stays
@@ -413,8 +417,8 @@ func (r *Replica) find(v gm.View) (gm.Member, bool) {
 	return gm.Member{}, false
 }
 
-// recorded reports whether the metadata count m as synchronised.
-func (r *Replica) recorded(m gm.Member) bool {
+// recordedAsSynchronised reports whether the metadata count m as synchronised.
+func (r *Replica) recordedAsSynchronised(m gm.Member) bool {
 	for i, x := range r.a.View.Members {
 		if x == m {
 			return i < len(r.a.Synchronised) && r.a.Synchronised[i]
@@ -425,7 +429,7 @@ func (r *Replica) recorded(m gm.Member) bool {
 
 // lossy reports whether this copy is named master although it was not synchronised.
 func (r *Replica) lossy() bool {
-	return r.a.Status == Running && r.a.Master == r.self && (r.a.LastLossEpoch == r.a.Epoch || !r.recorded(r.self))
+	return r.a.Status == Running && r.a.Master == r.self && (r.a.LastLossEpoch == r.a.Epoch || !r.recordedAsSynchronised(r.self))
 }
 
 // holds reports whether m is a member of the view.
@@ -441,8 +445,8 @@ func holds(v gm.View, m gm.Member) bool {
 // proposeSelfUnsynchronised proposes MirrorUnsynchronised for this copy, which the record counts as synchronised although it is not. Only one such
 // proposal is under way at a time.
 func (r *Replica) proposeSelfUnsynchronised(why string) {
-	if !r.contested {
-		r.contested = true
+	if !r.unsyncProposed {
+		r.unsyncProposed = true
 		r.env.Propose(&state.MirrorUnsynchronised{
 			Queue: uint64(r.cfg.Queue), Node: r.self.Node, Incarnation: r.self.Incarnation, JoinIndex: r.self.JoinIndex, Reason: why,
 			UnlessLast: r.KnowsItsDamage() && (r.standing.Follows() || r.role == Promoting),

@@ -49,7 +49,7 @@ func (r *Replica) retrieve(m gm.Member, wanted []backingqueue.Range) {
 	if v == nil {
 		v = &retrieval{}
 		r.retrievals[m] = v
-		if r.recorded(m) { // it has made no offer, so only its progress on the ring shows that it knows this master
+		if r.recordedAsSynchronised(m) { // it has made no offer, so only its progress on the ring shows that it knows this master
 			v.after = r.term.last + uint64(len(r.term.outbox))
 		}
 	}
@@ -57,9 +57,9 @@ func (r *Replica) retrieve(m gm.Member, wanted []backingqueue.Range) {
 	r.sendWant(m, v)
 }
 
-// askAll asks the mirrors for lost messages that no offer will name. A mirror that can answer Want is asked directly. Any other joining
+// askMirrorsForLost asks the mirrors for lost messages that no offer will name. A mirror that can answer Want is asked directly. Any other joining
 // mirror whose offer would not cover the positions is made to join anew, so that it offers all that it holds.
-func (r *Replica) askAll(lost []backingqueue.Range) {
+func (r *Replica) askMirrorsForLost(lost []backingqueue.Range) {
 	if len(lost) == 0 || r.role != Master {
 		return
 	}
@@ -67,7 +67,7 @@ func (r *Replica) askAll(lost []backingqueue.Range) {
 		j, joins := r.joiners[m]
 		switch {
 		case m == r.self:
-		case j.offered, r.recorded(m):
+		case j.offered, r.recordedAsSynchronised(m):
 			r.retrieve(m, lost)
 		case joins && (j.whole || lost[len(lost)-1].Last >= j.baseline):
 			r.resetJoiner(m)
@@ -121,7 +121,7 @@ func (r *Replica) pauseRetrievals(node string, incarnation uint64) error {
 // reviewRetrievals is called for each new Assignment. It ends the retrievals from mirrors that have left the view, and removes mirrors from
 // term.behind once the metadata count them as unsynchronised.
 func (r *Replica) reviewRetrievals() error {
-	maps.DeleteFunc(r.term.behind, func(m gm.Member, _ bool) bool { return !r.recorded(m) })
+	maps.DeleteFunc(r.term.staleMirrors, func(m gm.Member, _ bool) bool { return !r.recordedAsSynchronised(m) })
 	for m, v := range r.retrievals {
 		if holds(r.a.View, m) {
 			continue
@@ -134,9 +134,9 @@ func (r *Replica) reviewRetrievals() error {
 	return nil
 }
 
-// giveFound answers a Want, as a mirror. A copy that does not follow the master's operations sends no message now, and offers its messages
+// answerWant answers a Want, as a mirror. A copy that does not follow the master's operations sends no message now, and offers its messages
 // when it has joined again.
-func (r *Replica) giveFound(node string, incarnation uint64, m *syncMessage) {
+func (r *Replica) answerWant(node string, incarnation uint64, m *syncMessage) {
 	master := r.stream.master
 	if r.role != Slave || master.Node != node || master.Incarnation != incarnation || m.epoch != r.stream.epoch || len(m.gone) == 0 {
 		return
@@ -167,8 +167,8 @@ func (r *Replica) giver(node string, incarnation uint64, m *syncMessage) (gm.Mem
 	return gm.Member{}, nil
 }
 
-// takeFound stores a message of a Found at its old position, if it is still wanted. A full disk pauses the retrieval.
-func (r *Replica) takeFound(v *retrieval, e *backingqueue.Entry) error {
+// storeFound stores a message of a Found at its old position, if it is still wanted. A full disk pauses the retrieval.
+func (r *Replica) storeFound(v *retrieval, e *backingqueue.Entry) error {
 	if v.paused || !r.meta.lost.wants(e.Seq) {
 		return nil
 	}
@@ -259,8 +259,8 @@ func (r *Replica) announceRecovered(from gm.Member, v *retrieval) error {
 	for _, m := range r.a.View.Members {
 		switch {
 		case m == r.self || m == from:
-		case r.recorded(m):
-			r.proposeBehind(m)
+		case r.recordedAsSynchronised(m):
+			r.proposeStaleMirror(m)
 		default:
 			r.resetJoiner(m)
 		}
@@ -268,13 +268,13 @@ func (r *Replica) announceRecovered(from gm.Member, v *retrieval) error {
 	return nil
 }
 
-// proposeBehind proposes MirrorUnsynchronised for a mirror that lacks messages which this master has got back. Until the record
+// proposeStaleMirror proposes MirrorUnsynchronised for a mirror that lacks messages which this master has got back. Until the record
 // has changed, no planned move goes to that mirror, and a proposal that fails is repeated.
-func (r *Replica) proposeBehind(m gm.Member) {
-	if r.term.behind == nil {
-		r.term.behind = map[gm.Member]bool{}
+func (r *Replica) proposeStaleMirror(m gm.Member) {
+	if r.term.staleMirrors == nil {
+		r.term.staleMirrors = map[gm.Member]bool{}
 	}
-	r.term.behind[m] = true
+	r.term.staleMirrors[m] = true
 	r.env.Propose(&state.MirrorUnsynchronised{
 		Queue: uint64(r.cfg.Queue), Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex,
 		Reason: "the master has recovered lost messages",

@@ -59,7 +59,7 @@ func (r *Replica) broadcastUrgentCounts() error {
 	}
 	r.limits.Hit("CountsPerMessage", len(counts) > r.limits.CountsPerMessage)
 	for part := range slices.Chunk(counts, r.limits.CountsPerMessage) {
-		if err := r.cast(gm.Barrier, encodeReturns(part), needSoon); err != nil {
+		if err := r.broadcastApplied(gm.Barrier, encodeReturns(part), needSoon); err != nil {
 			return err
 		}
 	}
@@ -113,7 +113,7 @@ func (r *Replica) broadcastCounts(lastChance bool) error {
 		if len(counts) == 0 {
 			break
 		}
-		if err := r.tell(encodeReturns(counts)); err != nil || waits() {
+		if err := r.broadcastControl(encodeReturns(counts)); err != nil || waits() {
 			return err
 		}
 	}

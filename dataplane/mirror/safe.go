@@ -41,7 +41,7 @@ func (r *Replica) broadcastSafe() error {
 		return nil
 	}
 	s.told = s.end
-	return r.tell(encodePositionOp(opSafe, s.end))
+	return r.broadcastControl(encodePositionOp(opSafe, s.end))
 }
 
 // skipTo leaves the positions below seq unused.
@@ -72,7 +72,7 @@ func (b backing) SkipTo(seq uint64) error {
 	if err := r.skipTo(seq); err != nil {
 		return err
 	}
-	return r.tell(encodePositionOp(opSkip, seq))
+	return r.broadcastControl(encodePositionOp(opSkip, seq))
 }
 
 // BodySize implements queue.LogBacking.

@@ -94,7 +94,7 @@ func (g *rig) deletedByAWholeCopy(n uint64) int {
 	whole.mirror(n)
 	whole.rep.a.LastLossEpoch = r.a.LastLossEpoch
 	position := op{seq: r.next, count: r.q.Stats().Messages, held: r.allHeld(), epochs: r.meta.epochs, floor: r.meta.floor, lost: r.meta.lost}
-	kept, err := whole.rep.keepShared(&position, nil)
+	kept, err := whole.rep.keepSharedHistory(&position, nil)
 	g.must(err)
 	return int(n) - kept - whole.label.Messages
 }
@@ -102,7 +102,7 @@ func (g *rig) deletedByAWholeCopy(n uint64) int {
 func TestCopyFromAForgottenEpochIsQuarantined(t *testing.T) {
 	g := newRig(t, mB, nil)
 	g.mirror(3)
-	kept, err := g.rep.keepShared(&op{seq: 900, count: 2, epochs: []epochStart{{300, 700}}}, nil)
+	kept, err := g.rep.keepSharedHistory(&op{seq: 900, count: 2, epochs: []epochStart{{300, 700}}}, nil)
 	g.must(err)
 	if last := g.reports[len(g.reports)-1]; kept != 0 || last.Kind != SetAside || last.Messages != 3 {
 		t.Errorf("it keeps %d messages, and reports %+v", kept, last)

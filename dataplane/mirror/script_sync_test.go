@@ -391,13 +391,13 @@ func TestSilentMirror(t *testing.T) {
 	if p.a.rep.runs[p.self] != nil {
 		t.Fatal("waits for a mirror that cannot be reached")
 	}
-	for range pausedFor {
+	for range retryTicks {
 		p.a.must(p.a.rep.SyncTick())
 	}
 	if p.a.rep.runs[p.self] == nil {
 		t.Fatal("is not tried again")
 	}
-	for range stalledAfter + 1 {
+	for range stalledTicks + 1 {
 		p.a.must(p.a.rep.SyncTick())
 	}
 	steps(p.a)

@@ -213,7 +213,7 @@ func (s *sim) admin(n *simNode) {
 
 func (s *sim) handOver(n *simNode) {
 	for _, m := range s.rec().members {
-		if g := s.gmMember(m); m.up && m.synced && m.node != n.id && n.rep.recorded(g) {
+		if g := s.gmMember(m); m.up && m.synced && m.node != n.id && n.rep.recordedAsSynchronised(g) {
 			s.tracef("%s hands over to %s", n.name, g.Node)
 			n.do("hand over", func(r *Replica) error { return r.HandOver(g) })
 			return

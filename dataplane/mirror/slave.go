@@ -81,7 +81,7 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 		return r.applyRemove(p)
 	case opDelivered:
 		if r.incoming != nil {
-			r.noteBelow(r.incoming.delivered, p.ranges)
+			r.addBelowBaseline(r.incoming.delivered, p.ranges)
 		}
 		if _, err := r.q.SetDelivered(p.ranges); err != nil {
 			return needNothing, r.failed("mark as delivered", err)
@@ -126,10 +126,10 @@ func (r *Replica) applyNewMaster(sender gm.Member, p *op) error {
 	}
 	if p.seq != r.next {
 		why := fmt.Sprintf("epoch %d begins at %d, this copy is at %d", p.epoch, p.seq, r.next)
-		if r.recorded(r.self) {
+		if r.recordedAsSynchronised(r.self) {
 			return r.defect(why)
 		}
-		return r.lose(why)
+		return r.requestNewBaseline(why)
 	}
 	r.meta.begin(p.epoch, p.seq, r.limits)
 	r.applyLoss(p.lost)
@@ -163,7 +163,7 @@ func (r *Replica) applyPublish(p *op) error {
 // applyRemove removes messages with their counts. During a synchronisation it remembers the positions, so that a batch that is
 // under way does not bring the messages back.
 func (r *Replica) applyRemove(p *op) (need, error) {
-	unwanted := r.unwantRemoved(p)
+	unwanted := r.unmarkLostIfRemoved(p)
 	if unwanted {
 		if err := r.saveMeta(); err != nil {
 			return needNothing, err
@@ -175,7 +175,7 @@ func (r *Replica) applyRemove(p *op) (need, error) {
 	}
 	r.returns.forget(p.ranges)
 	if r.incoming != nil {
-		r.noteBelow(r.incoming.removed, p.ranges)
+		r.addBelowBaseline(r.incoming.removed, p.ranges)
 	}
 	if len(r.lacking.positions) > 0 {
 		r.lacking.remove(p.ranges...)
@@ -206,7 +206,7 @@ func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 		}
 	}
 	if named && !whole {
-		return r.lose("a position came without its table of origins")
+		return r.requestNewBaseline("a position came without its table of origins")
 	}
 	if named {
 		return r.adoptBaseline(sender, p, lines)
@@ -225,18 +225,19 @@ func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 // messages that belong to the history it shares with the master, and adopts the master's epoch table, losses and table of origins (lines).
 // It stays unreconciled unless neither copy holds anything below the baseline.
 func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) error {
-	r.sayIfComplete(sender, p)
-	kept, err := r.keepShared(p, lines)
+	r.reportIfComplete(sender, p)
+	kept, err := r.keepSharedHistory(p, lines)
 	if err != nil {
 		return err
 	}
 	if p.seq > r.next { // after a crash before the last write below, the disk must not claim the skipped positions as its history
 		r.meta.baseline = 0
-		r.suspect(span(r.next, p.seq))
+		r.addPossiblyLacking(span(r.next, p.seq))
 		if err := r.noteUnreconciled(); err != nil {
 			return err
 		}
 	}
+	// The store now ends exactly at the baseline, whether it was longer or shorter.
 	if _, err := r.q.Truncate(p.seq); err != nil {
 		return r.failed("discard an earlier content", err)
 	}
@@ -262,9 +263,9 @@ func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) err
 		return err
 	}
 	r.standing.Follow()
-	r.noteUnsent()
+	r.noteDamagedPositions()
 	if !r.meta.unreconciled {
-		if err := r.forgetUnsent(); err != nil {
+		if err := r.dropUnrepairedPositions(); err != nil {
 			return err
 		}
 	}
@@ -301,14 +302,14 @@ func (r *Replica) defect(why string) error {
 	return r.stopFollowing((*standing.Standing).Disown, why)
 }
 
-// lose is called when the copy has missed a part of the stream. It stops following, and asks the master for a new baseline.
-func (r *Replica) lose(why string) error {
+// requestNewBaseline is called when the copy has missed a part of the stream. It stops following, and asks the master for a new baseline.
+func (r *Replica) requestNewBaseline(why string) error {
 	return r.stopFollowing((*standing.Standing).AwaitBaseline, why)
 }
 
 // stopFollowing applies a transition that ends the state "following", and asks the master for a new baseline.
 func (r *Replica) stopFollowing(transition func(*standing.Standing), why string) error {
-	r.unlisted = shortfall{}
+	r.lackingUnlisted = shortfall{}
 	transition(&r.standing)
 	r.incoming = nil
 	r.setSafe(0)
@@ -316,10 +317,10 @@ func (r *Replica) stopFollowing(transition func(*standing.Standing), why string)
 		return err
 	}
 	r.persist.want(r.q.Last(), r.durable(needNow)) // operations that it skips from now on count as persisted only once that note is on disk
-	if r.recorded(r.self) {
+	if r.recordedAsSynchronised(r.self) {
 		r.proposeSelfUnsynchronised(why)
 	}
-	return r.tell(encodeNeedPosition())
+	return r.broadcastControl(encodeNeedPosition())
 }
 
 // awaitBaseline notes on disk that this copy does not follow the stream. Until it gets a new baseline, the old one says
@@ -328,7 +329,7 @@ func (r *Replica) awaitBaseline() error {
 	switch {
 	case !r.standing.NamesItsHoles():
 		r.meta.baseline = 0
-		r.suspect(span(1, r.next))
+		r.addPossiblyLacking(span(1, r.next))
 	case !r.meta.unreconciled:
 		r.meta.baseline = wholeHistory
 	}
@@ -337,7 +338,7 @@ func (r *Replica) awaitBaseline() error {
 
 // noteUnreconciled stores that this copy is not up to date, has no baseline, and lacks an unknown number of messages.
 func (r *Replica) noteUnreconciled() error {
-	r.meta.unreconciled, r.meta.baselineKnown, r.unlisted.more = true, false, true
+	r.meta.unreconciled, r.meta.baselineKnown, r.lackingUnlisted.more = true, false, true
 	return r.saveMeta()
 }
 

@@ -109,6 +109,7 @@ func (t *returns) storeSingly(s recordStore, number, slots uint64) (err error) {
 
 // storePage writes a page in which some slots have changed, and then drops the single counts that it replaces.
 func (t *returns) storePage(s recordStore, number, slots uint64) (err error) {
+	// The doubt line lies on page 0, but has a record of its own.
 	if number == 0 {
 		if err := t.storeSingly(s, 0, slots&(1<<queue.DoubtLine)); err != nil {
 			return err

@@ -12,12 +12,12 @@ import (
 )
 
 // In a synchronisation, a mirror offers the positions that it holds, and the master walks through its own messages and sends the difference
-// in batches. Times are in ticks of SyncTick. A mirror that keeps the master waiting for stalledAfter ticks is left out, and is tried again
-// after pausedFor ticks. A mirror whose disk has no room is tried again after noRoomFor ticks.
+// in batches. Times are in ticks of SyncTick. A mirror that keeps the master waiting for stalledTicks ticks is left out, and is tried again
+// after retryTicks ticks. A mirror whose disk has no room is tried again after noRoomRetryTicks ticks.
 const (
-	stalledAfter = 10
-	pausedFor    = 2
-	noRoomFor    = 5
+	stalledTicks     = 10
+	retryTicks       = 2
+	noRoomRetryTicks = 5
 )
 
 // SyncPolicy is what the queue's policy says of synchronisation.
@@ -79,6 +79,7 @@ type syncMessage struct {
 // encode encodes the message without a batch's entries, which the caller sends after it.
 func (m *syncMessage) encode() []byte {
 	b := make([]byte, 0, 64+20*len(m.gone))
+	// Every message begins with four fields: version, kind, epoch and id.
 	fields := map[syncKind]int{syncOffer: 9, syncBatch: 7 + m.count, syncAck: 6, syncWant: 5, syncFound: 5 + m.count, syncNoRoom: 4, syncComplete: 4}[m.kind]
 	b = fastmsgpack.AppendUint(fastmsgpack.AppendArray(b, fields), syncVersion)
 	b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, uint64(m.kind)), m.epoch), m.id)
@@ -197,23 +198,23 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 	if r.role == Expelled {
 		return nil
 	}
-	take, end := r.takeEntry, func() error { r.endBatch(len(payload)); return nil }
+	take, end := r.storeBatchEntry, func() error { r.endBatch(len(payload)); return nil }
 	err := decodeSync(payload, func(m *syncMessage) (bool, error) {
 		switch m.kind {
 		case syncOffer, syncAck, syncNoRoom:
-			return false, r.takeAnswer(r.runOf(node, incarnation, m), m)
+			return false, r.handleMirrorAnswer(r.runOf(node, incarnation, m), m)
 		case syncComplete:
-			r.takeComplete(node, incarnation, m)
+			r.handleSyncComplete(node, incarnation, m)
 		case syncBatch:
 			return r.beginBatch(node, incarnation, m, len(payload))
 		case syncWant:
-			r.giveFound(node, incarnation, m)
+			r.answerWant(node, incarnation, m)
 		case syncFound:
 			from, v := r.giver(node, incarnation, m)
 			if v == nil {
 				return false, nil
 			}
-			take = func(e *backingqueue.Entry) error { return r.takeFound(v, e) }
+			take = func(e *backingqueue.Entry) error { return r.storeFound(v, e) }
 			end = func() error { return r.endFound(from, v, m.to) }
 			return true, nil
 		}
@@ -235,16 +236,16 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 	return r.failed(fmt.Sprintf("receive synchronisation data from %s", node), err)
 }
 
-// takeAnswer applies a mirror's message to its synchronisation, which is nil if it has ended.
-func (r *Replica) takeAnswer(run *syncRun, m *syncMessage) error {
+// handleMirrorAnswer applies a mirror's message to its synchronisation, which is nil if it has ended.
+func (r *Replica) handleMirrorAnswer(run *syncRun, m *syncMessage) error {
 	switch {
 	case run == nil:
 	case m.kind == syncOffer:
-		return r.takeOffer(run, m)
+		return r.handleOffer(run, m)
 	case m.kind == syncNoRoom:
-		return r.leaveOut(run, whyNoRoom, noRoomFor)
+		return r.postponeRun(run, whyNoRoom, noRoomRetryTicks)
 	default:
-		r.takeAck(run, m)
+		r.handleBatchAck(run, m)
 	}
 	return nil
 }
@@ -282,8 +283,8 @@ func (r *Replica) SyncTick() error {
 			continue
 		}
 		run.ticks++
-		if run.ticks > stalledAfter {
-			if err := r.leaveOut(run, "it does not answer", pausedFor); err != nil {
+		if run.ticks > stalledTicks {
+			if err := r.postponeRun(run, "it does not answer", retryTicks); err != nil {
 				return err
 			}
 		}
@@ -301,7 +302,7 @@ func (r *Replica) LinkDown(node string, incarnation uint64) error {
 	}
 	for _, m := range r.a.View.Members {
 		if run := r.runs[m]; run != nil && m.Node == node && m.Incarnation == incarnation {
-			if err := r.leaveOut(run, "the link to it ended", pausedFor); err != nil {
+			if err := r.postponeRun(run, "the link to it ended", retryTicks); err != nil {
 				return err
 			}
 		}

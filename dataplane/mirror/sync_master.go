@@ -93,20 +93,20 @@ func (n *syncRun) took(number, stored uint64, gate Gate) {
 // cancelled, or has nothing and nobody has asked for a copy. A cancelled mirror still takes part if it is only asked for lost
 // messages.
 func (r *Replica) needsRun(m gm.Member, j joiner) bool {
-	wanted := !j.declined || r.copiesTo(m, j)
+	wanted := !j.declined || r.copiesBacklogTo(m, j)
 	repaired := wanted && !j.cancelled
-	return !j.whole && (repaired || r.asks(j))
+	return !j.whole && (repaired || r.needsRunForLostOnly(j))
 }
 
-// copiesTo reports whether the backlog is copied to a mirror even if the mirror holds nothing.
-func (r *Replica) copiesTo(m gm.Member, j joiner) bool {
+// copiesBacklogTo reports whether the backlog is copied to a mirror even if the mirror holds nothing.
+func (r *Replica) copiesBacklogTo(m gm.Member, j joiner) bool {
 	automatic := r.a.Sync.Automatic && !slices.Contains(r.a.Temporary, m.Node)
 	return j.requested || automatic || slices.Contains(r.a.Repaired, m.Node)
 }
 
-// asks reports whether a joiner needs a run only so that its offer shows whether it has the master's lost messages. The master holds
+// needsRunForLostOnly reports whether a joiner needs a run only so that its offer shows whether it has the master's lost messages. The master holds
 // nothing below the joiner's baseline, so nothing is copied, and neither the policy nor a cancellation applies.
-func (r *Replica) asks(j joiner) bool {
+func (r *Replica) needsRunForLostOnly(j joiner) bool {
 	return !j.declined && r.meta.lost.wantsBelow(j.baseline) && drained(r.q.Stats(), j.baseline)
 }
 
@@ -125,7 +125,7 @@ func (r *Replica) startRuns() error {
 		}
 		r.lastRun++
 		r.runs[m] = &syncRun{id: r.lastRun, mirror: m, baseline: j.baseline, reader: r.q.Cursor()}
-		if err := r.cast(gm.Control, encodeSyncStart(r.lastRun, []gm.Member{m}), needNothing); err != nil {
+		if err := r.broadcastApplied(gm.Control, encodeSyncStart(r.lastRun, []gm.Member{m}), needNothing); err != nil {
 			return err
 		}
 	}
@@ -147,10 +147,10 @@ func (r *Replica) dropRuns() {
 	}
 }
 
-// abandon ends a run whose mirror is not complete, and tells the mirror so.
-func (r *Replica) abandon(run *syncRun) error {
+// abandonRun ends a run whose mirror is not complete, and tells the mirror so.
+func (r *Replica) abandonRun(run *syncRun) error {
 	r.dropRun(run.mirror)
-	return r.cast(gm.Control, encodeSyncEnd(run.id, flagOver, nil), needNothing)
+	return r.broadcastApplied(gm.Control, encodeSyncEnd(run.id, flagOver, nil), needNothing)
 }
 
 // declareComplete broadcasts a SyncEnd that names the mirrors as complete, and ends their runs.
@@ -160,13 +160,13 @@ func (r *Replica) declareComplete(mirrors []gm.Member, flags uint64) error {
 	}
 	// SyncEnd needs no sync of this disk. Earlier operations have already asked for the syncs that a synchronised mirror relies on, and
 	// SyncEnd does not count as persisted before them.
-	if err := r.cast(gm.Barrier, encodeSyncEnd(0, flags, mirrors), needNothing); err != nil {
+	if err := r.broadcastApplied(gm.Barrier, encodeSyncEnd(0, flags, mirrors), needNothing); err != nil {
 		return err
 	}
 	for _, m := range mirrors {
 		r.dropRun(m)
 		if j, ok := r.joiners[m]; ok {
-			j.whole, j.number = true, r.newest()
+			j.whole, j.number = true, r.lastBroadcastNumber()
 			r.joiners[m] = j
 		}
 	}
@@ -176,8 +176,8 @@ func (r *Replica) declareComplete(mirrors []gm.Member, flags uint64) error {
 // whyNoRoom is why a mirror with a full disk is left out.
 const whyNoRoom = "its disk has no room"
 
-// leaveOut ends a run, and has the mirror tried again after that many ticks. A disk that stays full is reported once.
-func (r *Replica) leaveOut(run *syncRun, why string, ticks int) error {
+// postponeRun ends a run, and has the mirror tried again after that many ticks. A disk that stays full is reported once.
+func (r *Replica) postponeRun(run *syncRun, why string, ticks int) error {
 	if j, ok := r.joiners[run.mirror]; ok {
 		if why != whyNoRoom || j.interrupted != whyNoRoom {
 			r.env.Report(r.event(SyncInterrupted, run.mirror, 0, why))
@@ -185,7 +185,7 @@ func (r *Replica) leaveOut(run *syncRun, why string, ticks int) error {
 		j.paused, j.interrupted = ticks, why
 		r.joiners[run.mirror] = j
 	}
-	return r.abandon(run)
+	return r.abandonRun(run)
 }
 
 // runOf returns the run to which a mirror's message belongs, or nil if that run has ended.
@@ -198,19 +198,20 @@ func (r *Replica) runOf(node string, incarnation uint64, m *syncMessage) *syncRu
 	return nil
 }
 
-// takeOffer notes which messages a mirror holds. A mirror that holds nothing is synchronised only if the policy or an operator asks for it.
-func (r *Replica) takeOffer(run *syncRun, m *syncMessage) error {
+// handleOffer notes which messages a mirror holds. A mirror that holds nothing is synchronised only if the policy or an operator asks for it.
+func (r *Replica) handleOffer(run *syncRun, m *syncMessage) error {
 	j := r.joiners[run.mirror]
 	j.offered = true
-	declines := !run.copying && !r.copiesTo(run.mirror, j) && !m.returner && m.from == 0 && r.onlyBackfilled(m.held)
+	// The mirror is left empty if this is its first offer, nobody has asked for a copy, and it brings nothing from an earlier membership.
+	declines := !run.copying && !r.copiesBacklogTo(run.mirror, j) && !m.returner && m.from == 0 && r.onlyBackfilled(m.held)
 	j.declined, j.interrupted = j.declined || declines, ""
 	r.joiners[run.mirror] = j
 	if declines {
-		return r.abandon(run)
+		return r.abandonRun(run)
 	}
 	if !run.copying {
 		run.copying, run.cursor = true, m.from // an earlier run has covered the positions below
-		r.env.Report(r.event(SyncStarted, run.mirror, r.below(run.baseline), ""))
+		r.env.Report(r.event(SyncStarted, run.mirror, r.messagesBelow(run.baseline), ""))
 	}
 	run.ticks = 0
 	run.offers = append(run.offers, offer{m.to, m.held})
@@ -218,8 +219,8 @@ func (r *Replica) takeOffer(run *syncRun, m *syncMessage) error {
 	return nil
 }
 
-// takeAck applies a mirror's answer to its batches, and counts it as progress if it says anything new.
-func (r *Replica) takeAck(run *syncRun, m *syncMessage) {
+// handleBatchAck applies a mirror's answer to its batches, and counts it as progress if it says anything new.
+func (r *Replica) handleBatchAck(run *syncRun, m *syncMessage) {
 	if m.number > run.sent {
 		return
 	}
@@ -229,14 +230,14 @@ func (r *Replica) takeAck(run *syncRun, m *syncMessage) {
 	run.took(m.number, m.stored, r.gate)
 }
 
-// below estimates how many messages this master holds below a baseline.
-func (r *Replica) below(baseline uint64) int {
+// messagesBelow estimates how many messages this master holds below a baseline.
+func (r *Replica) messagesBelow(baseline uint64) int {
 	st := r.q.Stats()
 	return max(0, st.Messages-int(min(r.next-baseline, uint64(st.Messages))))
 }
 
-// settleRuns ends the runs that are finished, and those whose mirrors have gone or have begun anew. It follows every input.
-func (r *Replica) settleRuns() error {
+// endFinishedRuns ends the runs that are finished, and those whose mirrors have gone or have begun anew. It follows every input.
+func (r *Replica) endFinishedRuns() error {
 	for m, run := range r.runs {
 		if j, ok := r.joiners[m]; !ok || j.whole || j.baseline != run.baseline || !holds(r.a.View, m) {
 			r.dropRun(m)
@@ -304,7 +305,7 @@ func (r *Replica) CancelSync() (bool, error) {
 			r.joiners[m] = j
 		}
 		if run != nil {
-			if err := r.abandon(run); err != nil {
+			if err := r.abandonRun(run); err != nil {
 				return true, err
 			}
 		}
@@ -322,7 +323,7 @@ func (r *Replica) Syncing() (p Progress, ok bool) {
 		if run == nil || !run.copying {
 			continue
 		}
-		if toGo := uint64(max(0, r.below(run.baseline)-int(run.progress.Done))); !ok || toGo > p.ToGo {
+		if toGo := uint64(max(0, r.messagesBelow(run.baseline)-int(run.progress.Done))); !ok || toGo > p.ToGo {
 			p, ok = run.progress, true
 			p.ToGo = toGo
 		}

@@ -81,8 +81,8 @@ func (r *Replica) applySyncEnd(p *op) (need, error) {
 		return needNothing, nil
 	}
 	r.incoming = nil
-	regained := r.settleOwed()
-	if err := r.forgetUnsent(); err != nil {
+	regained := r.clearOwed()
+	if err := r.dropUnrepairedPositions(); err != nil {
 		return needNothing, err
 	}
 	if !r.meta.unreconciled && !regained {
@@ -147,6 +147,7 @@ func (r *Replica) beginBatch(node string, incarnation uint64, m *syncMessage, by
 		r.refusedBytes = bytes
 		return false, errNoRoom
 	}
+	// in.to must not be 0, which would mean that no batch is being read.
 	in.to, in.batch = max(m.to, 1), m.number
 	return true, nil
 }
@@ -180,8 +181,8 @@ func (r *Replica) mayFill(bytes int) bool {
 	return r.cfg.MayFill == nil || !r.release8() || r.cfg.MayFill(bytes)
 }
 
-// takeEntry stores an entry of a batch, unless it was removed since it was read.
-func (r *Replica) takeEntry(e *backingqueue.Entry) error {
+// storeBatchEntry stores an entry of a batch, unless it was removed since it was read.
+func (r *Replica) storeBatchEntry(e *backingqueue.Entry) error {
 	if e.Seq >= r.meta.baseline {
 		return fmt.Errorf("%w: position %d is synchronised, the baseline is %d", ErrDefect, e.Seq, r.meta.baseline)
 	}
@@ -208,8 +209,8 @@ func (r *Replica) insert(e *backingqueue.Entry) error {
 	return nil
 }
 
-// noteUnsent is called at a new baseline. It remembers the positions that the disk has lost, which the master may send again.
-func (r *Replica) noteUnsent() {
+// noteDamagedPositions is called at a new baseline. It remembers the positions that the disk has lost, which the master may send again.
+func (r *Replica) noteDamagedPositions() {
 	r.unsent = nil
 	for _, g := range r.q.Lost() {
 		if r.unsent == nil {
@@ -219,9 +220,9 @@ func (r *Replica) noteUnsent() {
 	}
 }
 
-// forgetUnsent is called once this copy has all that the master holds. A damaged message that the master has not sent again was
+// dropUnrepairedPositions is called once this copy has all that the master holds. A damaged message that the master has not sent again was
 // removed meanwhile, or counts as lost there. So its position is removed here, since the store would go on reporting it as damage.
-func (r *Replica) forgetUnsent() error {
+func (r *Replica) dropUnrepairedPositions() error {
 	if r.unsent == nil {
 		return nil
 	}
@@ -278,8 +279,8 @@ func (r *Replica) ackBatches() {
 	r.env.SendSync(in.master, m.encode(), nil)
 }
 
-// noteBelow adds to a set of the synchronisation under way those of the positions that are below the baseline.
-func (r *Replica) noteBelow(set *roaring64.Bitmap, rs []backingqueue.Range) {
+// addBelowBaseline adds to a set of the synchronisation under way those of the positions that are below the baseline.
+func (r *Replica) addBelowBaseline(set *roaring64.Bitmap, rs []backingqueue.Range) {
 	for _, g := range rs {
 		if g.First < r.meta.baseline {
 			set.AddRange(g.First, min(g.Last+1, r.meta.baseline))

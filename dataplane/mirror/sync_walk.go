@@ -45,7 +45,7 @@ func (r *Replica) walk(run *syncRun) (more bool, err error) {
 	run.sending(w.batch)
 	head := syncMessage{kind: syncBatch, epoch: r.term.Epoch, id: run.id, number: run.sent, to: min(run.cursor, run.baseline), gone: gone, count: w.count}
 	if !r.env.SendSync(run.mirror, head.encode(), w.entries) {
-		return false, r.leaveOut(run, "nothing can be sent to it", pausedFor)
+		return false, r.postponeRun(run, "nothing can be sent to it", retryTicks)
 	}
 	return true, nil
 }
@@ -98,7 +98,7 @@ func (w *window) add(seq uint64) (passed bool, err error) {
 	most := int64(r.limits.BatchBytes)
 	if !w.admitted {
 		size := r.q.BodySize(seq)
-		expected := min(most, int64(min(r.stillLacked(run), w.mostMessages()))*int64(r.averageSize()))
+		expected := min(most, int64(min(r.estimateRemaining(run), w.mostMessages()))*int64(r.averageSize()))
 		run.verdict = r.gate.Admit(r.transferOf(run), int(max(size, expected)))
 		if run.verdict != Proceed {
 			return false, nil
@@ -107,7 +107,7 @@ func (w *window) add(seq uint64) (passed bool, err error) {
 	}
 	e, beyond, held, err := run.reader.GetWithin(seq, most)
 	if err != nil {
-		return true, r.unreadable(err)
+		return true, r.handleReadError(err)
 	}
 	if !held || beyond > 0 {
 		return !held, nil
@@ -155,7 +155,7 @@ func (w *window) gone() (removed []backingqueue.Range, err error) {
 			absent = extend(absent, seq)
 		}
 	}
-	removed, wanted, err := r.removedOf(absent)
+	removed, wanted, err := r.splitAbsent(absent)
 	if err != nil {
 		return nil, err
 	}

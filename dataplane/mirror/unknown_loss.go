@@ -26,9 +26,9 @@ type unknownLoss struct {
 	complete gm.Member
 }
 
-// sayIfComplete is called when a copy that was just opened joins as a mirror. It notifies the master if the copy lacked nothing at the end
+// reportIfComplete is called when a copy that was just opened joins as a mirror. It notifies the master if the copy lacked nothing at the end
 // of its last epoch, and its disk has lost nothing since.
-func (r *Replica) sayIfComplete(master gm.Member, p *op) {
+func (r *Replica) reportIfComplete(master gm.Member, p *op) {
 	complete := r.wasSynchronised() && r.standing.Link() != standing.Following && r.standing.Trusted() && len(r.q.Lost()) == 0
 	if !complete || !p.lost.more || r.meta.lost.more || r.meta.lost.missing() > 0 || !r.release8() {
 		return
@@ -37,8 +37,8 @@ func (r *Replica) sayIfComplete(master gm.Member, p *op) {
 	r.env.SendSync(master, m.encode(), nil)
 }
 
-// takeComplete notes a mirror's syncComplete, if it comes from the master of the epoch before.
-func (r *Replica) takeComplete(node string, incarnation uint64, m *syncMessage) {
+// handleSyncComplete notes a mirror's syncComplete, if it comes from the master of the epoch before.
+func (r *Replica) handleSyncComplete(node string, incarnation uint64, m *syncMessage) {
 	before := r.term.unknown.predecessor
 	if r.role != Master || node != before.Node || m.epoch != r.term.Epoch || m.id < before.LastLossEpoch || m.id >= r.term.Epoch {
 		return
@@ -53,7 +53,7 @@ func (r *Replica) takeComplete(node string, incarnation uint64, m *syncMessage) 
 // resolveUnknownLoss removes the mark once the complete copy is synchronised, and has given back the lost messages that it was asked for.
 func (r *Replica) resolveUnknownLoss() {
 	m := r.term.unknown.complete
-	if m == (gm.Member{}) || r.retrievals[m] != nil || (!r.joiners[m].whole && !r.recorded(m)) {
+	if m == (gm.Member{}) || r.retrievals[m] != nil || (!r.joiners[m].whole && !r.recordedAsSynchronised(m)) {
 		return
 	}
 	r.meta.lost.more, r.term.lossUnsent, r.term.unknown = false, true, unknownLoss{}

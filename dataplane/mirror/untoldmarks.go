@@ -38,7 +38,7 @@ func (r *Replica) broadcastDelivered(marked []backingqueue.Range) error {
 	for len(marked) > 0 {
 		part := r.limits.rangesInMessage(marked)
 		marked = marked[len(part):]
-		if err := r.tell(encodeDelivered(part)); err != nil {
+		if err := r.broadcastControl(encodeDelivered(part)); err != nil {
 			return err
 		}
 	}

@@ -27,7 +27,7 @@ func (r *Replica) SyncState() SyncState {
 		if j := r.joiners[m]; j.cancelled && !j.whole {
 			s.Cancelled = append(s.Cancelled, m.Node)
 		}
-		cause, active := r.awaitedOf(m)
+		cause, active := r.syncWaitCause(m)
 		if active && s.Cause == "" {
 			s.Node, s.Cause = m.Node, cause
 		}
@@ -45,10 +45,10 @@ func (r *Replica) mirrorWithoutRoom() string {
 	return ""
 }
 
-// awaitedOf says in a clause what this master waits for before the member is synchronised, or has handed back lost messages. cause
+// syncWaitCause says in a clause what this master waits for before the member is synchronised, or has handed back lost messages. cause
 // is empty if the next step is the master's. active is false if the master has nothing to finish with that member, or if other
 // transfers come first.
-func (r *Replica) awaitedOf(m gm.Member) (cause string, active bool) {
+func (r *Replica) syncWaitCause(m gm.Member) (cause string, active bool) {
 	j, joins := r.joiners[m]
 	t := r.runs[m]
 	switch v := r.retrievals[m]; {

@@ -42,12 +42,12 @@ func TestMasterSaysWhatASynchronisationWaitsFor(t *testing.T) {
 
 func TestMasterSaysWhyAMirrorWasLeftOutOfASynchronisation(t *testing.T) {
 	p := newPair(t, 4, SyncPolicy{Automatic: true}, nil)
-	for range 2 * stalledAfter {
+	for range 2 * stalledTicks {
 		p.a.rep.SyncSending(p.self.Node, p.self.Incarnation)
 		p.a.must(p.a.rep.SyncTick())
 		p.a.waitsFor("b", "does not say which messages it holds")
 	}
-	for range stalledAfter {
+	for range stalledTicks {
 		p.a.rep.SyncSending(p.self.Node, p.self.Incarnation+1)
 		p.a.rep.SyncSending("c", p.self.Incarnation)
 		p.a.must(p.a.rep.SyncTick())

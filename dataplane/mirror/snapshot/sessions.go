@@ -113,8 +113,8 @@ func (s *Sessions) Watch(id uint64, t *Tap, target Target) error {
 	return nil
 }
 
-// watchOf returns a session's watch of a queue, or nil. It is called with mu held.
-func (s *Sessions) watchOf(id, queue uint64) *watch {
+// findWatch returns a session's watch of a queue, or nil. It is called with mu held.
+func (s *Sessions) findWatch(id, queue uint64) *watch {
 	if one := s.find(id); one != nil {
 		return one.watches[queue]
 	}
@@ -126,7 +126,7 @@ func (s *Sessions) Mark(id, queue uint64, t *Tap) (next uint64, err error) {
 	next = max(t.Stats().NextSeq, 1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	w := s.watchOf(id, queue)
+	w := s.findWatch(id, queue)
 	if w == nil || w.broken || w.tap != t {
 		return 0, errNoWatch
 	}
@@ -138,14 +138,14 @@ func (s *Sessions) Mark(id, queue uint64, t *Tap) (next uint64, err error) {
 func (s *Sessions) DeletedIdle(id, queue uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	w := s.watchOf(id, queue)
+	w := s.findWatch(id, queue)
 	return w != nil && w.deleted && !w.removed
 }
 
 // Getter finds messages in a copy's store, or among those that were kept for a session.
 func (s *Sessions) Getter(id, queue uint64, store backingqueue.Cursor) Getter {
 	s.mu.Lock()
-	w := s.watchOf(id, queue)
+	w := s.findWatch(id, queue)
 	s.mu.Unlock()
 	var spilled window
 	return func(position uint64) (backingqueue.Entry, bool, error) {
@@ -165,7 +165,7 @@ func (s *Sessions) Getter(id, queue uint64, store backingqueue.Cursor) Getter {
 func (s *Sessions) Served(id, queue uint64, b Block) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	w := s.watchOf(id, queue)
+	w := s.findWatch(id, queue)
 	if w == nil || len(b.Positions) == 0 {
 		return
 	}

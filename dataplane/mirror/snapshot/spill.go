@@ -37,7 +37,7 @@ func (s *Sessions) makeRoom(half int) {
 	largest := &watch{}
 	for _, one := range s.open {
 		for _, w := range one.watches {
-			if w.half == half && !w.spoiled && w.bytes-w.indexed > largest.bytes-largest.indexed {
+			if w.half == half && !w.overflowed && w.bytes-w.indexed > largest.bytes-largest.indexed {
 				largest = w
 			}
 		}
@@ -119,6 +119,7 @@ func (r *run) read(i int, w *window) (message.Message, error) {
 	return detached(m), err
 }
 
+// freeRuns gives the watch's extents back to the spool.
 func (w *watch) freeRuns() {
 	for _, r := range w.runs {
 		w.sessions.spilled -= r.extent.Size()

@@ -31,18 +31,18 @@ type watch struct {
 	tap      *Tap
 	half     int // which half of Sessions.Pool it uses
 	// Removed messages are kept if their positions are in [from, end). end is MaxPosition until Sessions.Mark sets the end of the backup.
-	from, end uint64
-	served    Set // the backup has read these positions, so they are not kept
-	kept      map[uint64]message.Message
-	bytes     int    // memory in use
-	runs      []*run // the kept messages that are in files
-	indexed   int    // the part of bytes that the index of the runs takes
-	lastRun   int    // index of the run in which a message was last found
-	spoiled   bool   // a message has found no room, so the backup needs another snapshot
-	ended     bool   // the backup no longer needs the watch
-	broken    bool   // the copy has stopped following the queue
-	deleted   bool
-	removed   bool // a message has left the queue since the watch began
+	from, end  uint64
+	served     Set // the backup has read these positions, so they are not kept
+	kept       map[uint64]message.Message
+	bytes      int    // memory in use
+	runs       []*run // the kept messages that are in files
+	indexed    int    // the part of bytes that the index of the runs takes
+	lastRun    int    // index of the run in which a message was last found
+	overflowed bool   // a message has found no room, so the backup needs another snapshot
+	ended      bool   // the backup no longer needs the watch
+	broken     bool   // the copy has stopped following the queue
+	deleted    bool
+	removed    bool // a message has left the queue since the watch began
 }
 
 // Remove implements backingqueue.Queue.
@@ -68,7 +68,7 @@ func (t *Tap) PublishedBy(ref uint64, within backingqueue.Range) []backingqueue.
 // keep saves the messages that are about to be removed and that w needs, and reports whether w is still active. A message that finds no
 // room, or cannot be read, is not kept. The backup then notices that it is missing.
 func (t *Tap) keep(w *watch, rs []backingqueue.Range) bool {
-	wanted, active := w.removing(rs)
+	wanted, active := w.noteRemoval(rs)
 	if !active {
 		return false
 	}
@@ -122,6 +122,7 @@ func (t *Tap) Delete() error {
 	return t.Queue.Delete()
 }
 
+// stop breaks off all watches, because the copy no longer follows the queue or has been deleted.
 func (t *Tap) stop(deleted bool) {
 	for _, w := range t.watches {
 		w.sessions.mu.Lock()
@@ -132,8 +133,8 @@ func (t *Tap) stop(deleted bool) {
 	t.removals.Release()
 }
 
-// removing returns the positions among rs that the backup has yet to read.
-func (w *watch) removing(rs []backingqueue.Range) (wanted Set, active bool) {
+// noteRemoval returns the positions among rs that the backup has yet to read.
+func (w *watch) noteRemoval(rs []backingqueue.Range) (wanted Set, active bool) {
 	w.sessions.mu.Lock()
 	defer w.sessions.mu.Unlock()
 	w.removed = true
@@ -144,17 +145,18 @@ func (w *watch) removing(rs []backingqueue.Range) (wanted Set, active bool) {
 func (w *watch) hasRoom() bool {
 	w.sessions.mu.Lock()
 	defer w.sessions.mu.Unlock()
-	for !w.spoiled && int64(w.sessions.kept[w.half]) >= w.sessions.Pool.Limit()/2 {
+	for !w.overflowed && int64(w.sessions.kept[w.half]) >= w.sessions.Pool.Limit()/2 {
 		before := w.sessions.kept[w.half]
 		w.sessions.makeRoom(w.half)
-		w.spoiled = w.sessions.kept[w.half] >= before
+		w.overflowed = w.sessions.kept[w.half] >= before
 	}
-	return !w.spoiled
+	return !w.overflowed
 }
 
 // keptOverhead is the memory that a kept message takes beside its bytes.
 const keptOverhead = 160
 
+// add keeps a removed message in memory, unless the watch has ended.
 func (w *watch) add(position uint64, m message.Message) {
 	w.sessions.mu.Lock()
 	defer w.sessions.mu.Unlock()
@@ -189,6 +191,7 @@ func (w *watch) charge(bytes int) {
 	}
 }
 
+// release ends the watch, and frees its memory and its spilled messages.
 func (w *watch) release() {
 	w.charge(-w.bytes)
 	w.freeRuns()

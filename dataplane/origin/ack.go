@@ -51,7 +51,7 @@ func (a *Attachment) MarkUnseen(key Channel, ids []uint64) {
 // master.
 func (a *Attachment) Annotate(key Channel, id uint64, note []byte) {
 	if ch := a.channels[key]; ch != nil {
-		ch.noted, ch.note = id, note
+		ch.noteDeliveryID, ch.note = id, note
 	}
 }
 
@@ -74,7 +74,7 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 		if d.unseen {
 			v = neverSeen
 		}
-		if id == ch.noted {
+		if id == ch.noteDeliveryID {
 			v.note, ch.note = ch.note, nil
 		}
 		if v.outcome == protocol.Requeued {
@@ -94,7 +94,7 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 // number, which is 0 for requeues. bySeq says that the present master made the delivery, so that the position alone identifies it.
 func (a *Attachment) sendAck(n protocol.Named, v verdict, bySeq bool) uint64 {
 	ack := a.openAck
-	if ack == nil || !v.matches(ack) || a.batchFull(a.openCovered) {
+	if ack == nil || !v.matches(ack) || a.batchFull(a.openAckItems) {
 		ack = &protocol.Ack{Header: a.head(), Outcome: v.outcome, Asked: v.asked, Unseen: v.unseen, Cause: v.cause, Note: v.note}
 		if v.outcome != protocol.Requeued {
 			a.ackNumber++
@@ -102,10 +102,10 @@ func (a *Attachment) sendAck(n protocol.Named, v verdict, bySeq bool) uint64 {
 		} else {
 			a.recent.acks++
 		}
-		a.openAck, a.openCovered = ack, 0
+		a.openAck, a.openAckItems = ack, 0
 		a.send(ack)
 	}
-	a.openCovered++
+	a.openAckItems++
 	if !bySeq {
 		ack.Named = append(ack.Named, n)
 		return ack.Number
@@ -118,9 +118,9 @@ func (a *Attachment) sendAck(n protocol.Named, v verdict, bySeq bool) uint64 {
 	return ack.Number
 }
 
-// acksStable forgets the kept acknowledgements that were sent in the Acks up to the number upTo, which the master has
+// dropStableAcks forgets the kept acknowledgements that were sent in the Acks up to the number upTo, which the master has
 // reported as stable.
-func (a *Attachment) acksStable(upTo uint64) {
+func (a *Attachment) dropStableAcks(upTo uint64) {
 	for a.keptAcks.Len() > 0 {
 		if b := a.keptAcks.At(0).batch; b == 0 || b > upTo {
 			return

@@ -36,8 +36,8 @@ type Attachment struct {
 	session uint64
 	state   sessionState
 	links   map[protocol.NodeID]bool
-	// down is why the queue cannot be used, or 0. With ErrDown it has no master, and none is expected soon.
-	down protocol.Code
+	// downCode is why the queue cannot be used, or 0. With ErrDown it has no master, and none is expected soon.
+	downCode protocol.Code
 	// paused is set if the queue has no master, but publishes and consumers wait for one.
 	paused  bool
 	awaited bool // paused, and calls wait too
@@ -53,7 +53,7 @@ type Attachment struct {
 	credit      protocol.Credit
 	room        int64 // bytes that the link to the master can take now
 	keptCount   int
-	keptEver    uint64
+	totalKept   uint64
 	keptBytes   int64
 	unsentBytes int64 // the part of keptBytes that was not sent in this session
 	// blocked lists the channels that got ErrBlocked, and are to be told Unblocked.
@@ -66,12 +66,12 @@ type Attachment struct {
 	window       protocol.Credit // the initial credit of each consumer
 
 	// Acknowledgements until they are stable.
-	keptAcks      deque.Deque[keptAck]
-	recent        recentReturns
-	unsentReturns []unsentReturn
-	keepsReturns  bool   // requeues are held back, from a Pause until a Resume
-	settled       uint64 // total number of deliveries that were acknowledged or rejected
-	ackNumber     uint64
+	keptAcks         deque.Deque[keptAck]
+	recent           recentReturns
+	unsentReturns    []unsentReturn
+	holdsReturnsBack bool   // requeues are held back, from a Pause until a Resume
+	settled          uint64 // total number of deliveries that were acknowledged or rejected
+	ackNumber        uint64
 
 	// Dead letters (letters.go).
 	letters       map[backingqueue.OriginID]*letter
@@ -89,11 +89,12 @@ type Attachment struct {
 	openLetters     *protocol.Attach
 	openLetterItems *protocol.Publish
 	openLetterBytes int64
-	// openCovered is the number of deliveries in openAck.
-	openCovered int
-	openGrant   *protocol.CreditGrant
+	// openAckItems is the number of deliveries in openAck.
+	openAckItems int
+	openGrant    *protocol.CreditGrant
 }
 
+// sessionState says how far the session with the master has come.
 type sessionState uint8
 
 const (
@@ -104,14 +105,14 @@ const (
 
 // channel is what the attachment knows of one local channel.
 type channel struct {
-	key         Channel
-	origin      *originState // nil before the first publish
-	outstanding map[uint64]outstanding
-	tags        map[string]*consumer
-	waits       bool   // the channel is blocked, and is to be told Unblocked
-	noted       uint64 // the delivery that note is about; see Annotate
-	note        []byte
-	noPenalty   bool // see RequeueWithoutPenalty
+	key            Channel
+	origin         *originState // nil before the first publish
+	outstanding    map[uint64]outstanding
+	tags           map[string]*consumer
+	waits          bool   // the channel is blocked, and is to be told Unblocked
+	noteDeliveryID uint64 // the delivery that note is about; see Annotate
+	note           []byte
+	noPenalty      bool // see RequeueWithoutPenalty
 }
 
 // consumer is one consumer of a local channel.
@@ -125,12 +126,12 @@ type consumer struct {
 	// untaken counts the deliveries that the channel has yet to pass on, and owed the credit that has yet to be granted to the master.
 	// Together with the master's own credit and the deliveries in flight they add up to the window. So owed is negative while untaken alone
 	// exceeds the window.
-	untaken, owed protocol.Credit
-	// rationed is set if a delivery has come while the node was short of memory (Config.Short).
-	rationed bool
+	untaken, creditToGrant protocol.Credit
+	// receivedWhileShort is set if a delivery has come while the node was short of memory (Config.Short).
+	receivedWhileShort bool
 	// allowed is how many deliveries a credited consumer may have in all (see Allow), and received how many it has had.
 	// before is the value of received when this session began.
-	allowed, received, before uint64
+	allowed, received, receivedBeforeSession uint64
 }
 
 // outstanding is a delivery that its channel has not settled yet.
@@ -176,8 +177,8 @@ func (a *Attachment) Idle() bool {
 // Blocked reports whether Publish would return ErrBlocked now.
 func (a *Attachment) Blocked() bool {
 	l := &a.cfg.Limits
-	return l.hit("Publishes", a.keptCount >= l.Publishes) || l.hit("Bytes", a.keptBytes >= l.Bytes) ||
-		l.hit("Unsent", a.linkFull() && a.unsentBytes >= l.Unsent)
+	return l.checkReached("Publishes", a.keptCount >= l.Publishes) || l.checkReached("Bytes", a.keptBytes >= l.Bytes) ||
+		l.checkReached("Unsent", a.linkFull() && a.unsentBytes >= l.Unsent)
 }
 
 // linkFull reports whether publishes wait because the link to the master has no room.
@@ -190,7 +191,7 @@ func (a *Attachment) Room(node protocol.NodeID, bytes int64) {
 		return
 	}
 	a.room = bytes
-	a.pump()
+	a.sendPending()
 	a.unblock()
 }
 
@@ -201,7 +202,7 @@ func (a *Attachment) Kept() (publishes int, bytes int64, acks int) {
 
 // Publishes returns how many publishes the attachment has ever kept, and how many of those the master has answered.
 func (a *Attachment) Publishes() (all, answered uint64) {
-	return a.keptEver, a.keptEver - uint64(a.keptCount)
+	return a.totalKept, a.totalKept - uint64(a.keptCount)
 }
 
 // Session is the state of the session with the master: its epoch, and whether the node has attached.
@@ -272,7 +273,7 @@ func (a *Attachment) Publish(key Channel, m message.Message) (number uint64, err
 		return 0, fmt.Errorf("publish: %w", ErrClosed)
 	}
 	ch := a.channel(key)
-	if a.Blocked() && a.down == 0 {
+	if a.Blocked() && a.downCode == 0 {
 		if !ch.waits {
 			ch.waits = true
 			a.blocked = append(a.blocked, ch)
@@ -284,7 +285,7 @@ func (a *Attachment) Publish(key Channel, m message.Message) (number uint64, err
 		o = a.newOrigin(ch)
 	}
 	number = o.base + uint64(o.kept.Len())
-	if a.down != 0 {
+	if a.downCode != 0 {
 		o.base++
 		a.outs = append(a.outs, Output{Kind: Nacked, Channel: key, First: number, Last: number, Refused: []message.Message{m}})
 		return number, nil
@@ -292,11 +293,11 @@ func (a *Attachment) Publish(key Channel, m message.Message) (number uint64, err
 	size := protocol.Size(&m)
 	o.kept.Push(keptPublish{message: m, size: size})
 	a.keptCount++
-	a.keptEver++
+	a.totalKept++
 	a.keptBytes += size
 	a.unsentBytes += size
 	a.unsent.Push(o)
-	a.pump()
+	a.sendPending()
 	return number, nil
 }
 
@@ -310,23 +311,23 @@ func (a *Attachment) Taken(consumer uint64, count, bytes int64) {
 	}
 	c.untaken.Count -= count
 	c.untaken.Bytes -= bytes
-	c.owed.Count += count
-	c.owed.Bytes += bytes
-	halfRead := c.owed.Count*2 >= a.window.Count || c.owed.Bytes*2 >= a.window.Bytes
-	rationRead := c.rationed && c.untaken.Count == 0
+	c.creditToGrant.Count += count
+	c.creditToGrant.Bytes += bytes
+	halfRead := c.creditToGrant.Count*2 >= a.window.Count || c.creditToGrant.Bytes*2 >= a.window.Bytes
+	rationRead := c.receivedWhileShort && c.untaken.Count == 0
 	if a.state == open && (halfRead || rationRead) {
 		a.grantOwed(c)
-		c.rationed = false
+		c.receivedWhileShort = false
 	}
 }
 
 // grantOwed sends the master the credit that a consumer owes it, as far as that is positive.
 func (a *Attachment) grantOwed(c *consumer) {
-	credit := protocol.Credit{Count: max(0, c.owed.Count), Bytes: max(0, c.owed.Bytes)}
+	credit := protocol.Credit{Count: max(0, c.creditToGrant.Count), Bytes: max(0, c.creditToGrant.Bytes)}
 	if credit != (protocol.Credit{}) {
 		a.grant(c, credit)
-		c.owed.Count -= credit.Count
-		c.owed.Bytes -= credit.Bytes
+		c.creditToGrant.Count -= credit.Count
+		c.creditToGrant.Bytes -= credit.Bytes
 	}
 }
 
@@ -334,10 +335,10 @@ func (a *Attachment) grantOwed(c *consumer) {
 // sessions that the channel has not taken yet still need their part of that window, so the master's credit is reduced
 // by them.
 func (a *Attachment) correctCredit(c *consumer) {
-	c.owed = protocol.Credit{}
+	c.creditToGrant = protocol.Credit{}
 	if c.untaken.Count > 0 {
 		a.grant(c, protocol.Credit{}) // takes the window away
-		c.owed = protocol.Credit{Count: a.window.Count - c.untaken.Count, Bytes: a.window.Bytes - c.untaken.Bytes}
+		c.creditToGrant = protocol.Credit{Count: a.window.Count - c.untaken.Count, Bytes: a.window.Bytes - c.untaken.Bytes}
 		a.grantOwed(c)
 	}
 }

@@ -47,20 +47,20 @@ func (a *Attachment) SetPrefetch(key Channel, tag string, n uint32) {
 			cl.Consumer.Prefetch = n
 		}
 	}
-	a.update(c)
+	a.sendConsumerUpdate(c)
 }
 
 // Allow sets the total number of deliveries that a consumer with Consume.Credited may receive. Deliveries in flight arrive in any case.
 func (a *Attachment) Allow(key Channel, tag string, total uint64) {
 	if c := a.channel(key).tags[tag]; c != nil {
 		c.allowed = total
-		a.update(c)
+		a.sendConsumerUpdate(c)
 	}
 }
 
-// update tells the master a consumer's prefetch and quota, and wants no reply. Without a session, they are sent when the next session
+// sendConsumerUpdate tells the master a consumer's prefetch and quota, and wants no reply. Without a session, they are sent when the next session
 // begins.
-func (a *Attachment) update(c *consumer) {
+func (a *Attachment) sendConsumerUpdate(c *consumer) {
 	if a.state == open {
 		wire := c.wire()
 		wire.Call = 0
@@ -81,6 +81,7 @@ func (a *Attachment) Cancel(key Channel, tag string) (call uint64, err error) {
 
 // Get asks for one message; Replied with OpGet follows.
 func (a *Attachment) Get(key Channel, noAck bool) (call uint64, err error) {
+	// The master needs only ResendMark, the flag that the caller is a shovel, a federation link or a migration worker.
 	marks := protocol.Consumer{Channel: key.Channel & protocol.ResendMark}
 	return a.request(key, protocol.Call{Op: protocol.OpGet, NoAck: noAck, Consumer: marks}, "")
 }
@@ -105,6 +106,7 @@ func (a *Attachment) PrepareDelete(key Channel, ifUnused, ifEmpty bool) (call ui
 
 // PrepareExpiry is PrepareDelete for a queue whose master has found it unused. Replied tells ErrInUse if it has been used since.
 func (a *Attachment) PrepareExpiry(key Channel) (call uint64, err error) {
+	// With OpPrepareDelete, NoAck marks an expiry; see protocol.Call.IfExpired.
 	return a.request(key, protocol.Call{Op: protocol.OpPrepareDelete, IfUnused: true, NoAck: true}, "")
 }
 
@@ -119,7 +121,7 @@ func (a *Attachment) AbortDelete() {
 // Abandon gives up a call whose caller has timed out. The call will not be answered, a message that it fetches is requeued, and a consumer
 // that it made ends.
 func (a *Attachment) Abandon(id uint64) {
-	c := a.takeCall(id)
+	c := a.removeCall(id)
 	if c == nil {
 		return
 	}
@@ -160,8 +162,8 @@ func (a *Attachment) submit(c *call) {
 		a.reply(c, &Reply{Code: protocol.ErrDown})
 		return
 	}
-	if a.down != 0 {
-		a.reply(c, &Reply{Code: a.down})
+	if a.downCode != 0 {
+		a.reply(c, &Reply{Code: a.downCode})
 		return
 	}
 	a.calls = append(a.calls, c)
@@ -181,8 +183,8 @@ func (a *Attachment) sendCall(c *call) {
 	a.send(&wire)
 }
 
-// takeCall removes the unanswered call with this ID and returns it, or nil.
-func (a *Attachment) takeCall(id uint64) *call {
+// removeCall removes the unanswered call with this ID and returns it, or nil.
+func (a *Attachment) removeCall(id uint64) *call {
 	for i, c := range a.calls {
 		if c.ID == id {
 			a.calls = append(a.calls[:i], a.calls[i+1:]...)
@@ -207,16 +209,16 @@ func (a *Attachment) reply(c *call, r *Reply) {
 	a.outs = append(a.outs, Output{Kind: Replied, Channel: c.ch.key, Reply: r})
 }
 
-// replied handles a Reply of the master, which answers a call or gives a consumer its place among single active consumers. The message of a
+// handleReply handles a Reply of the master, which answers a call or gives a consumer its place among single active consumers. The message of a
 // get that nobody waits for any more is requeued.
-func (a *Attachment) replied(m *protocol.Reply) {
+func (a *Attachment) handleReply(m *protocol.Reply) {
 	if k := a.consumers[m.Consumer]; k != nil {
 		k.turn = m.Turn
 	}
-	c := a.takeCall(m.ID)
+	c := a.removeCall(m.ID)
 	if c == nil { // abandoned, or its channel is closed
 		if m.Get != nil {
-			a.giveBack(m.Get.Items)
+			a.requeueUnwanted(m.Get.Items)
 		}
 		return
 	}
@@ -238,7 +240,7 @@ func (c *consumer) wire() protocol.Consumer {
 	return protocol.Consumer{
 		ID: c.id, Call: c.pending, Tag: c.args.Tag, Prefetch: c.args.Prefetch, NoAck: c.args.NoAck,
 		Exclusive: c.args.Exclusive, Priority: c.args.Priority, Args: c.args.Args, Connection: c.ch.key.Connection, Channel: c.ch.key.Channel,
-		Turn: c.turn, Credited: c.args.Credited, Quota: c.allowed - min(c.allowed, c.before),
+		Turn: c.turn, Credited: c.args.Credited, Quota: c.allowed - min(c.allowed, c.receivedBeforeSession),
 	}
 }
 
@@ -268,8 +270,8 @@ func (a *Attachment) cancelConsumers(code protocol.Code, which func(*consumer) b
 	}
 }
 
-// cancelled ends the consumer that the master has ended or refused.
-func (a *Attachment) cancelled(m *protocol.Cancelled) {
+// handleCancelled ends the consumer that the master has ended or refused.
+func (a *Attachment) handleCancelled(m *protocol.Cancelled) {
 	a.cancelConsumers(m.Code, func(c *consumer) bool { return c.id == m.Consumer })
 }
 
@@ -282,7 +284,7 @@ func (a *Attachment) deliver(m *protocol.Deliver) {
 		item := &m.Items[i]
 		c := a.consumers[item.Consumer]
 		if c == nil {
-			a.giveBack(m.Items[i : i+1])
+			a.requeueUnwanted(m.Items[i : i+1])
 			continue
 		}
 		d := a.newDelivery(item)
@@ -290,11 +292,12 @@ func (a *Attachment) deliver(m *protocol.Deliver) {
 		if !d.NoAck {
 			c.ch.outstanding[d.ID] = a.outstandingOf(m, item)
 		}
-		c.rationed = c.rationed || short
+		c.receivedWhileShort = c.receivedWhileShort || short
 		c.received++
 		c.untaken.Count++
 		c.untaken.Bytes += d.Size
 		ds = append(ds, d)
+		// The last output is a slice of ds, so lengthening that slice adds the new delivery to it.
 		if k := len(a.outs); len(ds) > 1 && a.outs[k-1].Kind == Deliveries && a.outs[k-1].Channel == c.ch.key {
 			a.outs[k-1].Deliveries = a.outs[k-1].Deliveries[:len(a.outs[k-1].Deliveries)+1]
 		} else {
@@ -323,8 +326,8 @@ func (a *Attachment) outstandingOf(m *protocol.Deliver, item *protocol.DeliverIt
 	return d
 }
 
-// giveBack requeues deliveries that nobody here waits for any more. The master ignores that for a consumer without acknowledgements.
-func (a *Attachment) giveBack(items []protocol.DeliverItem) {
+// requeueUnwanted requeues deliveries that nobody here waits for any more. The master ignores that for a consumer without acknowledgements.
+func (a *Attachment) requeueUnwanted(items []protocol.DeliverItem) {
 	for i := range items {
 		a.sendAck(protocol.Named{Position: items[i].Position}, neverSeen, true)
 	}

@@ -31,7 +31,7 @@ type letter struct {
 // PublishLetter takes a dead letter. Exactly one output Lettered answers it, however often the master changes. again says that an earlier
 // master of its source may have sent it. kept says that the source keeps it if it is refused.
 func (a *Attachment) PublishLetter(id backingqueue.OriginID, m message.Message, again, kept bool) {
-	a.takeLetter(Moved{ID: id, Message: m, Again: again}, kept)
+	a.keepLetter(Moved{ID: id, Message: m, Again: again}, kept)
 }
 
 // Moved is a message that an operator moves to this queue. It travels like a dead letter that its source keeps. With Spare, a full queue
@@ -45,14 +45,14 @@ type Moved struct {
 // PublishMoved is PublishLetter for several moved messages.
 func (a *Attachment) PublishMoved(all []Moved) {
 	for _, m := range all {
-		a.takeLetter(m, true)
+		a.keepLetter(m, true)
 	}
 }
 
-// takeLetter keeps a letter, and has it sent if a session is open. A letter that is known already is sent again. If the
+// keepLetter keeps a letter, and has it sent if a session is open. A letter that is known already is sent again. If the
 // queue is down or deleted, the letter is answered at once.
-func (a *Attachment) takeLetter(m Moved, kept bool) {
-	id, code := m.ID, a.down
+func (a *Attachment) keepLetter(m Moved, kept bool) {
+	id, code := m.ID, a.downCode
 	if a.closed {
 		code = protocol.ErrDeleted
 	}
@@ -70,7 +70,7 @@ func (a *Attachment) takeLetter(m Moved, kept bool) {
 	l.message, l.done, l.tried, l.kept, l.spares = m.Message, false, l.tried || m.Again, kept, m.Spare
 	if a.state == open {
 		a.queueLetter(l)
-		a.pump()
+		a.sendPending()
 	}
 }
 
@@ -150,9 +150,9 @@ func (a *Attachment) sendLetter(l *letter) {
 	a.room -= size
 }
 
-// letterResult outputs the master's confirm or nack of a letter, and lets go of its message. The letter's origin stays
+// handleLetterResult outputs the master's confirm or nack of a letter, and lets go of its message. The letter's origin stays
 // until CloseLetter.
-func (a *Attachment) letterResult(r protocol.Result) {
+func (a *Attachment) handleLetterResult(r protocol.Result) {
 	l := a.letterRefs[r.Ref]
 	if l == nil || l.done {
 		return

@@ -40,8 +40,8 @@ func (l Limits) WithDefaults() Limits {
 	}
 }
 
-// hit returns reached. If reached is true, it also calls Reached with the name of the limit.
-func (l *Limits) hit(name string, reached bool) bool {
+// checkReached returns reached. If reached is true, it also calls Reached with the name of the limit.
+func (l *Limits) checkReached(name string, reached bool) bool {
 	if reached && l.Reached != nil {
 		l.Reached(name)
 	}
@@ -50,10 +50,10 @@ func (l *Limits) hit(name string, reached bool) bool {
 
 // batchFull reports whether a message to the master that has so many items takes no further one.
 func (a *Attachment) batchFull(items int) bool {
-	return a.cfg.Limits.hit("BatchItems", items >= a.cfg.Limits.BatchItems)
+	return a.cfg.Limits.checkReached("BatchItems", items >= a.cfg.Limits.BatchItems)
 }
 
 // publishBatchFull is batchFull for a Publish, whose items have so many bytes.
 func (a *Attachment) publishBatchFull(m *protocol.Publish, bytes int64) bool {
-	return a.batchFull(len(m.Items)) || a.cfg.Limits.hit("BatchBytes", bytes >= int64(a.cfg.Limits.BatchBytes))
+	return a.batchFull(len(m.Items)) || a.cfg.Limits.checkReached("BatchBytes", bytes >= int64(a.cfg.Limits.BatchBytes))
 }

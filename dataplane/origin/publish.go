@@ -21,14 +21,14 @@ func (a *Attachment) newOrigin(ch *channel) *originState {
 	return o
 }
 
-// pump sends waiting messages as far as the link has room: first dead letters, which need no credit, then publishes while there is credit,
+// sendPending sends waiting messages as far as the link has room: first dead letters, which need no credit, then publishes while there is credit,
 // oldest first. A message with a large fan-out that has to wait (turns.go) blocks those behind it.
-func (a *Attachment) pump() {
+func (a *Attachment) sendPending() {
 	if a.state != open {
 		return
 	}
 	for a.unsentLetters.Len() > 0 && a.room > 0 {
-		if l := *a.unsentLetters.At(0); a.awaitsAnswer(l) && !a.takeTurn(&l.message, &l.turn) {
+		if l := *a.unsentLetters.At(0); a.awaitsAnswer(l) && !a.acquireTurn(&l.message, &l.turn) {
 			break
 		}
 		a.sendLetter(a.unsentLetters.Pop())
@@ -36,7 +36,7 @@ func (a *Attachment) pump() {
 	for a.unsent.Len() > 0 && a.room > 0 && a.hasCredit() {
 		o := *a.unsent.At(0)
 		k := o.kept.At(o.sent)
-		if !a.takeTurn(&k.message, &k.turn) {
+		if !a.acquireTurn(&k.message, &k.turn) {
 			return
 		}
 		a.unsent.Pop()
@@ -84,15 +84,15 @@ func (o *originState) wire() protocol.AttachOrigin {
 // hasCredit reports whether the master's window has room for another publish.
 func (a *Attachment) hasCredit() bool {
 	l := &a.cfg.Limits
-	return !l.hit("PublishCount", a.credit.Count <= 0) && !l.hit("PublishBytes", a.credit.Bytes <= 0)
+	return !l.checkReached("PublishCount", a.credit.Count <= 0) && !l.checkReached("PublishBytes", a.credit.Bytes <= 0)
 }
 
-// result takes the master's confirm or nack for publishes of one origin, or for a dead letter. It applies only to
+// handleResult takes the master's confirm or nack for publishes of one origin, or for a dead letter. It applies only to
 // publishes that were sent in this session.
-func (a *Attachment) result(r protocol.Result) {
+func (a *Attachment) handleResult(r protocol.Result) {
 	o := a.byRef[r.Ref]
 	if o == nil {
-		a.letterResult(r)
+		a.handleLetterResult(r)
 	}
 	if o == nil || o.sent == 0 {
 		return
@@ -169,7 +169,7 @@ func (a *Attachment) popKept(o *originState) {
 func (a *Attachment) unblock() {
 	low := a.keptCount <= a.cfg.Limits.Publishes*3/4 && a.keptBytes <= a.cfg.Limits.Bytes*3/4 &&
 		(!a.linkFull() || a.unsentBytes <= a.cfg.Limits.Unsent/2)
-	if len(a.blocked) == 0 || (!low && a.down == 0 && !a.closed) {
+	if len(a.blocked) == 0 || (!low && a.downCode == 0 && !a.closed) {
 		return
 	}
 	for _, ch := range a.blocked {

@@ -19,7 +19,7 @@ type unsentReturn struct {
 // sendReturn sends a return, or keeps it for the next session. A return that counts as an attempt is remembered for
 // repeatReturns. bySeq says that the present master made the delivery.
 func (a *Attachment) sendReturn(r unsentReturn, bySeq bool) {
-	if a.state != open || a.keepsReturns {
+	if a.state != open || a.holdsReturnsBack {
 		a.unsentReturns = append(a.unsentReturns, r)
 		return
 	}
@@ -33,7 +33,7 @@ func (a *Attachment) sendReturn(r unsentReturn, bySeq bool) {
 // these are not repeated. The next master could mistake such a repeat for the return of a later delivery, and delay the message again.
 func (a *Attachment) pauseOrResume(m protocol.Message) {
 	pause, paused := m.(*protocol.Pause)
-	a.keepsReturns = paused
+	a.holdsReturnsBack = paused
 	if !paused {
 		a.sendUnsentReturns()
 		return
@@ -60,6 +60,7 @@ type recentReturns struct {
 	acks  uint64 // how many Acks with Requeued the session has had
 }
 
+// recentReturn is a return that was sent, and may have to be repeated.
 type recentReturn struct {
 	at    protocol.Position
 	cause protocol.Cause
@@ -68,7 +69,7 @@ type recentReturn struct {
 
 // add remembers a return, and forgets the oldest one beyond Limits.RecentReturns.
 func (r *recentReturns) add(at protocol.Position, cause protocol.Cause, limits *Limits) {
-	if limits.hit("RecentReturns", r.list.Len() >= limits.RecentReturns) {
+	if limits.checkReached("RecentReturns", r.list.Len() >= limits.RecentReturns) {
 		r.list.Pop()
 	}
 	r.list.Push(recentReturn{at, cause, r.acks})

@@ -15,11 +15,11 @@ func (a *Attachment) SetMaster(node protocol.NodeID, epoch uint64) {
 		return
 	}
 	moved := a.epoch != 0 && a.master != node
-	a.master, a.epoch, a.down, a.paused = node, epoch, 0, false
+	a.master, a.epoch, a.downCode, a.paused = node, epoch, 0, false
 	if moved {
 		a.cancelConsumers(protocol.ErrFailover, func(c *consumer) bool { return c.args.CancelOnFailover && c.active })
 	}
-	a.greet()
+	a.beginSession()
 }
 
 // LinkUp says that messages can be sent to node; a link to the own node is always up.
@@ -29,7 +29,7 @@ func (a *Attachment) LinkUp(node protocol.NodeID) {
 	}
 	a.links[node] = true
 	if node == a.master && a.epoch != 0 {
-		a.greet()
+		a.beginSession()
 	}
 }
 
@@ -50,7 +50,7 @@ func (a *Attachment) LinkDown(node protocol.NodeID) {
 // and consumers end. Acknowledgements and deliveries are kept for the next master (SetMaster with a higher epoch). That master's Ready may
 // arrive before this node's metadata report the time without a master; such a late Down is ignored.
 func (a *Attachment) Down(epoch uint64) {
-	if a.loseMaster(epoch) {
+	if a.noteNoMaster(epoch) {
 		a.fail(protocol.ErrDown)
 	}
 }
@@ -64,10 +64,10 @@ func (a *Attachment) Await(epoch uint64) { a.pause(epoch, true) }
 // pause ends the session while publishes and consumers wait for the next master. Calls wait too if awaited is true, and
 // otherwise fail.
 func (a *Attachment) pause(epoch uint64, awaited bool) {
-	if a.closed || !a.loseMaster(epoch) {
+	if a.closed || !a.noteNoMaster(epoch) {
 		return
 	}
-	a.down, a.paused, a.awaited, a.state = 0, true, awaited, detached
+	a.downCode, a.paused, a.awaited, a.state = 0, true, awaited, detached
 	a.closeBatches()
 	if !awaited {
 		a.failCalls(protocol.ErrDown)
@@ -75,9 +75,9 @@ func (a *Attachment) pause(epoch uint64, awaited bool) {
 	a.unblock() // channels may have waited for room on the link
 }
 
-// loseMaster notes that the master of epoch has no successor. It reports false if a later master is known, so that the
+// noteNoMaster notes that the master of epoch has no successor. It reports false if a later master is known, so that the
 // news is outdated.
-func (a *Attachment) loseMaster(epoch uint64) bool {
+func (a *Attachment) noteNoMaster(epoch uint64) bool {
 	if epoch < a.epoch {
 		return false
 	}
@@ -103,7 +103,7 @@ func (a *Attachment) fail(code protocol.Code) {
 	if a.closed {
 		return
 	}
-	a.down, a.paused, a.state = code, false, detached
+	a.downCode, a.paused, a.state = code, false, detached
 	a.closeBatches()
 	a.answerAll(code == protocol.ErrDeleted)
 	a.failLetters(code)
@@ -126,11 +126,11 @@ func (a *Attachment) Master() protocol.NodeID { return a.master }
 // Attached reports whether this node has reported its state to the master, so that the session is open.
 func (a *Attachment) Attached() bool { return a.state == open }
 
-// greet ends the present session, and begins a new one with a Hello if there is a master and a link to it.
-func (a *Attachment) greet() {
+// beginSession ends the present session, and begins a new one with a Hello if there is a master and a link to it.
+func (a *Attachment) beginSession() {
 	a.state = detached
 	a.closeBatches()
-	if a.closed || a.down != 0 || a.paused || !a.links[a.master] {
+	if a.closed || a.downCode != 0 || a.paused || !a.links[a.master] {
 		return
 	}
 	if a.cfg.NextSession != nil {
@@ -147,7 +147,7 @@ func (a *Attachment) greet() {
 func (a *Attachment) Handle(from protocol.NodeID, m protocol.Message) {
 	h := m.Head()
 	if _, ok := m.(*protocol.Ready); ok {
-		a.ready(from, h.Epoch)
+		a.handleReady(from, h.Epoch)
 		return
 	}
 	current := !a.closed && from == a.master && h.Epoch == a.epoch && h.Session == a.session && a.state != detached
@@ -164,43 +164,43 @@ func (a *Attachment) Handle(from protocol.NodeID, m protocol.Message) {
 	}
 	switch m := m.(type) {
 	case *protocol.Welcome:
-		a.welcome(m)
+		a.handleWelcome(m)
 	case *protocol.Deliver:
 		a.deliver(m)
 	case *protocol.Confirm:
 		a.credit.Count += m.Credit.Count
 		a.credit.Bytes += m.Credit.Bytes
 		for _, r := range m.Results {
-			a.result(r)
+			a.handleResult(r)
 		}
-		a.acksStable(m.AckStable)
-		a.pump()
+		a.dropStableAcks(m.AckStable)
+		a.sendPending()
 	case *protocol.Reply:
-		a.replied(m)
+		a.handleReply(m)
 	case *protocol.Cancelled:
-		a.cancelled(m)
+		a.handleCancelled(m)
 	}
 }
 
-// ready takes a master's Ready: the master has begun its term, or asks for a new session. A later epoch is believed
+// handleReady takes a master's Ready: the master has begun its term, or asks for a new session. A later epoch is believed
 // even before this node's metadata know it, since the master has it from the metadata.
-func (a *Attachment) ready(from protocol.NodeID, epoch uint64) {
+func (a *Attachment) handleReady(from protocol.NodeID, epoch uint64) {
 	a.links[from] = true
 	switch {
 	case epoch > a.epoch:
 		a.SetMaster(from, epoch)
 	case epoch == a.epoch && from == a.master:
-		a.greet()
+		a.beginSession()
 	}
 }
 
-// welcome opens the session, and reports the node's state to the master: origins (publishing channels), kept acknowledgements, recent
+// handleWelcome opens the session, and reports the node's state to the master: origins (publishing channels), kept acknowledgements, recent
 // requeues, consumers, outstanding deliveries and unanswered calls. It then sends the kept dead letters and publishes again.
-func (a *Attachment) welcome(w *protocol.Welcome) {
+func (a *Attachment) handleWelcome(w *protocol.Welcome) {
 	if a.state != greeting {
 		return
 	}
-	a.state, a.keepsReturns = open, false
+	a.state, a.holdsReturnsBack = open, false
 	a.closeBatches()
 	a.credit, a.window = w.Publish, w.Consumer
 	a.attachOrigins()
@@ -224,7 +224,7 @@ func (a *Attachment) welcome(w *protocol.Welcome) {
 		}
 	}
 	a.resendLetters()
-	a.pump()
+	a.sendPending()
 }
 
 // attachOrigins names all origins of channels in a new session, and puts all their kept publishes in line to be sent
@@ -260,7 +260,7 @@ func (a *Attachment) attachConsumers() {
 			at = &protocol.Attach{Header: a.head()}
 			a.send(at)
 		}
-		c.before = c.received
+		c.receivedBeforeSession = c.received
 		at.Consumers = append(at.Consumers, c.wire())
 	}
 	for _, c := range consumers {
@@ -291,6 +291,7 @@ func (a *Attachment) heldDeliveries() (all []heldDelivery) {
 
 // held describes an outstanding delivery of the channel for a new session.
 func (ch *channel) held(id uint64, d *outstanding) heldDelivery {
+	// ResendMark flags the channel of a shovel, a federation link or a migration worker, whose deliveries count as no attempts.
 	carried := ch.key.Channel&protocol.ResendMark != 0
 	return heldDelivery{id, protocol.Outstanding{Consumer: d.consumer, Named: d.Named, Carried: carried}}
 }

@@ -21,13 +21,13 @@ type Turn uint64
 
 // Resume sends the messages that have waited for a turn. It may cause outputs.
 func (a *Attachment) Resume() {
-	a.pump()
+	a.sendPending()
 	a.unblock()
 }
 
-// takeTurn reports whether a message may be sent now. A message that goes to many queues needs a turn, which is stored
+// acquireTurn reports whether a message may be sent now. A message that goes to many queues needs a turn, which is stored
 // in *turn.
-func (a *Attachment) takeTurn(m *message.Message, turn *Turn) bool {
+func (a *Attachment) acquireTurn(m *message.Message, turn *Turn) bool {
 	if !m.FansOut || a.cfg.Turns == nil {
 		return true
 	}

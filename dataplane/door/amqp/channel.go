@@ -170,7 +170,7 @@ func (ch *channel) handleCommand(ctx context.Context, c *command) error {
 		}
 		ch.backend.Flush()
 		if err = ch.waitRoom(ctx); err == nil {
-			err = ch.callAndDeferCancels(ctx, c.m)
+			err = ch.callMethod(ctx, c.m)
 		}
 	}
 	return withMethod(err, c.id)
@@ -203,12 +203,12 @@ func (ch *channel) waitRoom(ctx context.Context) error {
 func (ch *channel) wait(ctx context.Context, ok func(*outbox) bool) error {
 	for {
 		ch.out.mu.Lock()
-		fine, fetched := ok(&ch.out), ch.out.fetched > maxReplyBytes
-		if fine && fetched {
-			ch.out.fetched = 0
+		fine, getReturnBytes := ok(&ch.out), ch.out.getReturnBytes > maxReplyBytes
+		if fine && getReturnBytes {
+			ch.out.getReturnBytes = 0
 		}
 		ch.out.mu.Unlock()
-		if fine && fetched && ch.conn.nc.Spooled() {
+		if fine && getReturnBytes && ch.conn.nc.Spooled() {
 			ch.backend.Flush()
 			ch.conn.client.AwaitSent(ctx)
 		}

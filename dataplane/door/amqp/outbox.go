@@ -55,22 +55,22 @@ type outbox struct {
 	channel uint16
 	drained func(tag string, messages int, bytes int64) // reopens a consumer's window at the backend
 
-	mu           sync.Mutex
-	items        []item
-	uncounted    outgoing.Tally // new messages that are not yet counted in the connection's memory account
-	fetched      int            // octets of gets and returns since the channel last waited for the client to read its spooled output
-	replyBytes   int            // octets, roughly, of replies, gets and returns
-	queued       bool           // the outbox is in the writer's list
-	closed       bool           // the channel has ended, and push drops further items
-	confirms     confirms
-	unacked      door.Deliveries // the deliveries that the client has not settled
-	nextTag      uint64          // the last delivery tag that was given out
-	consumers    map[string]*consumer
-	replyPending bool          // the channel is carrying out a method that has a reply
-	cancelled    []*consumer   // consumers that the backend cancelled during calling; the client is told after the reply
-	tx           txWait        // in a transactional channel, the commit takes the place of confirms
-	room         chan struct{} // signalled when weight or the number of unconfirmed publishes has fallen
-	window       int           // the most deliveries that one consumer may have in the outbox
+	mu             sync.Mutex
+	items          []item
+	uncounted      outgoing.Tally // new messages that are not yet counted in the connection's memory account
+	getReturnBytes int            // octets of gets and returns since the channel last waited for the client to read its spooled output
+	replyBytes     int            // octets, roughly, of replies, gets and returns
+	queued         bool           // the outbox is in the writer's list
+	closed         bool           // the channel has ended, and push drops further items
+	confirms       confirms
+	unacked        door.Deliveries // the deliveries that the client has not settled
+	nextTag        uint64          // the last delivery tag that was given out
+	consumers      map[string]*consumer
+	replyPending   bool          // the channel is carrying out a method that has a reply
+	cancelled      []*consumer   // consumers that the backend cancelled during calling; the client is told after the reply
+	tx             txWait        // in a transactional channel, the commit takes the place of confirms
+	room           chan struct{} // signalled when weight or the number of unconfirmed publishes has fallen
+	window         int           // the most deliveries that one consumer may have in the outbox
 
 	// serverClosed and clientClosed say which sides have sent channel.close; see answerCrossedClose.
 	serverClosed, clientClosed bool
@@ -96,7 +96,7 @@ func (o *outbox) push(it item) {
 		o.uncounted.Add(&it.msg)
 	}
 	if it.kind == itemGet || it.kind == itemReturn {
-		o.fetched += itemOverhead + len(it.msg.Body) + len(it.msg.Properties)
+		o.getReturnBytes += itemOverhead + len(it.msg.Body) + len(it.msg.Properties)
 	}
 	if it.kind != itemDeliver {
 		o.replyBytes += itemOverhead + len(it.msg.Body) + len(it.msg.Properties)

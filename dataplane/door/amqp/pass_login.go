@@ -77,11 +77,11 @@ func (f *far) logIn(login codec.ConnectionStartOk, client *door.ConnectionInfo) 
 	if _, err := io.WriteString(f, codec.ProtocolHeader); err != nil {
 		return err
 	}
-	if err := f.callAndDeferCancels(&codec.ConnectionStart{}); err != nil {
+	if err := f.callMethod(&codec.ConnectionStart{}); err != nil {
 		return err
 	}
 	var offer codec.ConnectionTune
-	if err := f.callAndDeferCancels(&offer, &login); err != nil {
+	if err := f.callMethod(&offer, &login); err != nil {
 		return err
 	}
 	if offer.FrameMax != 0 && offer.FrameMax < client.FrameMax {
@@ -91,11 +91,11 @@ func (f *far) logIn(login codec.ConnectionStartOk, client *door.ConnectionInfo) 
 	if offer.ChannelMax != 0 {
 		tuned.ChannelMax = min(tuned.ChannelMax, offer.ChannelMax)
 	}
-	return f.callAndDeferCancels(&codec.ConnectionOpenOk{}, &tuned, &codec.ConnectionOpen{VirtualHost: client.VHost})
+	return f.callMethod(&codec.ConnectionOpenOk{}, &tuned, &codec.ConnectionOpen{VirtualHost: client.VHost})
 }
 
-// callAndDeferCancels sends methods and reads the answer into want. A refusal is an *Error.
-func (f *far) callAndDeferCancels(want codec.Method, send ...codec.Method) error {
+// callMethod sends methods and reads the answer into want. A refusal is an *Error.
+func (f *far) callMethod(want codec.Method, send ...codec.Method) error {
 	err := codec.ExchangeMethods(f, &f.fr, want, send...)
 	if refusal, ok := err.(*door.Error); ok {
 		return door.Errorf(refusal.Code, "the old cluster says: %v", refusal)

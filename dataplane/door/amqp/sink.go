@@ -96,9 +96,9 @@ func (ch *channel) ConsumerCancelled(tag string) {
 	o.ready()
 }
 
-// callAndDeferCancels carries out a method. Consumers that end meanwhile, such as those of a queue that the method deletes, are cancelled after its reply,
+// callMethod carries out a method. Consumers that end meanwhile, such as those of a queue that the method deletes, are cancelled after its reply,
 // because some clients treat a basic.cancel that arrives before the expected reply as a failure.
-func (ch *channel) callAndDeferCancels(ctx context.Context, m codec.Method) error {
+func (ch *channel) callMethod(ctx context.Context, m codec.Method) error {
 	o := &ch.out
 	o.mu.Lock()
 	o.replyPending = true

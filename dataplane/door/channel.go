@@ -36,7 +36,7 @@ type Channel struct {
 // OpenChannel begins a channel; it may be called from any goroutine. Exactly one Close follows if err is nil.
 func (c *Client) OpenChannel(ctx context.Context, info ChannelInfo, front Front) (*Channel, error) {
 	if info.ID > 1 { // the memory for the first channel was checked with its connection
-		if refusal := c.affordMemory("channel", channelCost, PreconditionFailed); refusal != nil {
+		if refusal := c.checkMemory("channel", channelCost, PreconditionFailed); refusal != nil {
 			return nil, refusal
 		}
 	}
@@ -182,7 +182,7 @@ func (ch *Channel) Consume(ctx context.Context, c Consume, others int) error {
 	if cfg.MaxConsumers > 0 && others >= cfg.MaxConsumers {
 		return Errorf(NotAllowed, "reached maximum (%d) of consumers per channel", cfg.MaxConsumers)
 	}
-	if refusal := ch.client.affordMemory("consumer", consumerCost, PreconditionFailed); refusal != nil {
+	if refusal := ch.client.checkMemory("consumer", consumerCost, PreconditionFailed); refusal != nil {
 		return refusal
 	}
 	c.Queue, c.WindowMessages, c.WindowBytes = CleanName(c.Queue), cfg.WindowMessages, cfg.WindowBytes
@@ -230,7 +230,7 @@ func (ch *Channel) Flush() { ch.backend.Flush() }
 // postponed until the client has read it.
 func (ch *Channel) Drained(tag string, messages int, bytes int64) {
 	if c := ch.client; c.Socket.Spooled() {
-		c.postponedDrains.add(postponedDrain{ch, tag, messages, bytes}, c.Socket.backlog)
+		c.postponedDrains.add(postponedDrain{ch, tag, messages, bytes}, c.Socket.spoolConn)
 		return
 	}
 	ch.backend.Drained(tag, messages, bytes)

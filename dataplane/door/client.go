@@ -82,7 +82,7 @@ func newClient(d *Door, nc net.Conn, local *User) *Client {
 		door: d, connected: clock.Read(d.cfg.Clock).Real, returnTicket: func() {},
 	}
 	// The account tracks the socket's spooled output as well as the messages that the protocol holds.
-	c.Held = d.cfg.Memory.Pager.Open(c.Socket.backlog)
+	c.Held = d.cfg.Memory.Pager.Open(c.Socket.spoolConn)
 	c.Context, c.cancel = context.WithCancelCause(context.Background())
 	c.Bodies = d.intake.Open(c.Context, publisher{c})
 	return c
@@ -226,7 +226,7 @@ func (c *Client) Open(vhost string, passThrough func() error) *Error {
 	if c.loggedInWhileSealed { // even if the cluster has been unsealed since
 		return Errorf(ConnectionForced, "%v", ErrSealed)
 	}
-	if refusal := c.affordMemory("connection", connectionCost, ResourceError); refusal != nil {
+	if refusal := c.checkMemory("connection", connectionCost, ResourceError); refusal != nil {
 		return refusal
 	}
 	c.lookUpHosts()

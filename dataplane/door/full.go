@@ -21,7 +21,7 @@ const (
 
 // Shortage says which limit a client would meet if it connected now. It predicts the decision of admit, and changes nothing.
 func (d *Door) Shortage() Shortage {
-	if affordMemory := d.cfg.Memory.Afford; affordMemory != nil && affordMemory(0) != nil {
+	if checkMemory := d.cfg.Memory.Afford; checkMemory != nil && checkMemory(0) != nil {
 		return ShortOfMemory
 	}
 	next := 0

@@ -48,7 +48,7 @@ func (ch *Channel) Links() LinkBackend { return ch.backend.(LinkBackend) }
 
 // AdmitLink refuses a link without a consumer if the node cannot spare its memory.
 func (ch *Channel) AdmitLink() error {
-	if refusal := ch.client.affordMemory("link", consumerCost, PreconditionFailed); refusal != nil {
+	if refusal := ch.client.checkMemory("link", consumerCost, PreconditionFailed); refusal != nil {
 		return refusal
 	}
 	return nil

@@ -71,14 +71,14 @@ func (p publisher) Waits(waits bool) {
 	}
 }
 
-// affordMemory returns a refusal with the given code if the node cannot spare the bytes for a new object; what is "connection", "channel",
+// checkMemory returns a refusal with the given code if the node cannot spare the bytes for a new object; what is "connection", "channel",
 // "consumer" or "link". Local connections are never refused, because other limits bound them.
-func (c *Client) affordMemory(what string, bytes int64, code uint16) *Error {
-	affordMemory := c.door.cfg.Memory.Afford
-	if affordMemory == nil || c.Local != nil {
+func (c *Client) checkMemory(what string, bytes int64, code uint16) *Error {
+	checkMemory := c.door.cfg.Memory.Afford
+	if checkMemory == nil || c.Local != nil {
 		return nil
 	}
-	if err := affordMemory(bytes); err != nil {
+	if err := checkMemory(bytes); err != nil {
 		return Errorf(code, "no new %s: %v; use another node, or try again later", what, err).OfKind(Overloaded)
 	}
 	return nil
@@ -98,7 +98,7 @@ func (c *Client) cleanUp() {
 		c.AwaitSent(ctx)
 	}
 	c.Cut()
-	c.Socket.backlog.Wait()
+	c.Socket.spoolConn.Wait()
 }
 
 // postponedDrains records the deliveries that were written to the spool instead of the socket. Their consumers' windows reopen only when the client

@@ -25,7 +25,7 @@ type Traffic struct {
 type Meter struct {
 	net.Conn
 	data, out                     net.Conn       // the connections that Read and Write use
-	backlog                       *outgoing.Conn // the layer that spools output
+	spoolConn                     *outgoing.Conn // the layer that spools output
 	received, reads, sent, writes atomic.Uint64
 }
 
@@ -33,16 +33,16 @@ type Meter struct {
 // beneath, where the listener has put it, so newMeter looks for it there.
 func newMeter(nc net.Conn) *Meter {
 	m := &Meter{Conn: nc, data: socket.Wrap(nc)}
-	m.backlog = outgoing.Wrap(m.data)
+	m.spoolConn = outgoing.Wrap(m.data)
 	_, secure := nc.(*tls.Conn)
 	if _, web := nc.(upgrader); !secure && !web {
-		m.out = m.backlog
+		m.out = m.spoolConn
 		return m
 	}
 	m.out = nc
 	for upper, ok := nc.(layer); ok; upper, ok = upper.NetConn().(layer) {
 		if c, found := upper.(*outgoing.Conn); found {
-			m.backlog = c
+			m.spoolConn = c
 		}
 	}
 	return m
@@ -51,8 +51,8 @@ func newMeter(nc net.Conn) *Meter {
 // Close implements net.Conn. If data are spooled, it closes the lowest layer first, because the closing alert of TLS would wait
 // behind them.
 func (m *Meter) Close() error {
-	if m.backlog.Spooled() > 0 {
-		_ = m.backlog.Close() // the Close below reports any error
+	if m.spoolConn.Spooled() > 0 {
+		_ = m.spoolConn.Close() // the Close below reports any error
 	}
 	return m.Conn.Close()
 }
@@ -75,11 +75,11 @@ func (m *Meter) CloseWrite() error {
 }
 
 // Spooled reports whether the client has yet to read what was written to the spool; see package outgoing.
-func (m *Meter) Spooled() bool { return m.backlog.Spooled() > 0 }
+func (m *Meter) Spooled() bool { return m.spoolConn.Spooled() > 0 }
 
 // awaitSent waits until nothing is spooled for the connection, or stop is closed. stop may be nil.
 func (m *Meter) awaitSent(stop <-chan struct{}) {
-	for sent := m.backlog.Sent(); sent != nil; sent = m.backlog.Sent() {
+	for sent := m.spoolConn.Sent(); sent != nil; sent = m.spoolConn.Sent() {
 		select {
 		case <-sent:
 		case <-stop:

@@ -123,12 +123,12 @@ func (p *Postponed) takeRecord() (run []postponed, err error) {
 // could run out of memory.
 func (p *Postponed) admit(bytes int64) error {
 	c := p.channel.client
-	switch affordMemory := c.door.cfg.Memory.Afford; {
+	switch checkMemory := c.door.cfg.Memory.Afford; {
 	case !c.Alarmed():
 	case c.Context.Err() == nil:
 		return incoming.ErrAlarm
-	case affordMemory != nil:
-		return affordMemory(bytes)
+	case checkMemory != nil:
+		return checkMemory(bytes)
 	}
 	return nil
 }

@@ -16,12 +16,12 @@ import (
 type address struct {
 	exchange, key string
 	// first is set for an address in the first format. Only that format uses the next two fields.
-	first     bool
-	bySubject bool // each message's subject is its routing key
-	declares  bool // a missing queue is declared
+	first          bool
+	keyFromSubject bool // each message's subject is its routing key
+	declares       bool // a missing queue is declared
 }
 
-func (a address) isQueue() bool { return a.exchange == "" && !a.bySubject }
+func (a address) isQueue() bool { return a.exchange == "" && !a.keyFromSubject }
 
 // parseAddress reads both of RabbitMQ's formats.
 func parseAddress(text string) (address, error) {
@@ -45,6 +45,7 @@ func checkNames(names ...string) error {
 	return nil
 }
 
+// parseSecondFormat parses /queues/NAME and /exchanges/NAME/KEY, whose names are percent-encoded.
 func parseSecondFormat(text string) (a address, ok bool) {
 	key, toQueue := strings.CutPrefix(text, "/queues/")
 	var exchange string
@@ -62,6 +63,7 @@ func parseSecondFormat(text string) (a address, ok bool) {
 	return a, err == nil
 }
 
+// parseFirstFormat parses RabbitMQ's older addresses, such as /queue/NAME, /topic/KEY or a bare queue name. Only %2F is decoded.
 func parseFirstFormat(text string) (a address, ok bool) {
 	parts := strings.Split(text, "/")
 	for i := range parts {
@@ -74,24 +76,24 @@ func parseFirstFormat(text string) (a address, ok bool) {
 	case parts[0] != "":
 		return a, false
 	case n == 2 && parts[1] == "queue":
-		a.key, a.bySubject = "", true
+		a.key, a.keyFromSubject = "", true
 	case n == 3 && parts[1] == "queue":
 		a.declares = true
 	case n == 4 && parts[1] == "amq" && parts[2] == "queue", n == 3 && parts[1] == "reply-queue":
 	case n == 3 && parts[1] == "topic":
-		a.exchange, a.bySubject = "amq.topic", a.key == ""
+		a.exchange, a.keyFromSubject = "amq.topic", a.key == ""
 	case n == 3 && parts[1] == "exchange":
-		a.exchange, a.key, a.bySubject = parts[2], "", true
+		a.exchange, a.key, a.keyFromSubject = parts[2], "", true
 	case n == 4 && parts[1] == "exchange":
-		a.exchange, a.bySubject = parts[2], a.key == ""
+		a.exchange, a.keyFromSubject = parts[2], a.key == ""
 	default:
 		return a, false
 	}
 	return a, true
 }
 
-// nameDynamic fills in a dynamic terminus with the address of the temporary queue that the broker has created for it.
-func nameDynamic(t *amqp10wire.Terminus, queue string) {
+// setDynamicAddress fills in a dynamic terminus with the address of the temporary queue that the broker has created for it.
+func setDynamicAddress(t *amqp10wire.Terminus, queue string) {
 	t.Address, t.Durable, t.ExpiryPolicy = convert.QueueAddress(queue), 0, expiresWithLink
 	t.NodeProperties = amqp10wire.Map{{Key: amqp10wire.Symbol("lifetime-policy"), Value: amqp10wire.KindDeleteOnClose.With()}}
 }

@@ -12,10 +12,10 @@ func TestAddresses(t *testing.T) {
 		"/exchanges/x/a%20b": {exchange: "x", key: "a b"},
 		"q":                  {key: "q", first: true, declares: true},
 		"/queue/a%2Fb%20":    {key: "a/b%20", first: true, declares: true},
-		"/queue":             {first: true, bySubject: true},
+		"/queue":             {first: true, keyFromSubject: true},
 		"/amq/queue/q":       {key: "q", first: true},
 		"/topic/k":           {exchange: "amq.topic", key: "k", first: true},
-		"/exchange/x":        {exchange: "x", first: true, bySubject: true},
+		"/exchange/x":        {exchange: "x", first: true, keyFromSubject: true},
 		"/exchange/x/k":      {exchange: "x", key: "k", first: true},
 	} {
 		if got, err := parseAddress(text); got != want || err != nil {

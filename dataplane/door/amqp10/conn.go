@@ -74,11 +74,11 @@ func (c *conn) Serve() {
 	if err == nil {
 		err = c.read()
 	}
-	if isRefusal(err) {
+	if isReportable(err) {
 		c.fail(err)
 	}
 	c.release(err)
-	c.hangUp(nil, nil)
+	c.sendClose(nil, nil)
 	// Closing a socket with unread input would reset the connection, which could destroy the last frames sent.
 	_, _ = io.Copy(io.Discard, c.client.Socket) // how it ends does not matter
 	writing.Wait()
@@ -153,19 +153,20 @@ func (c *conn) release(cause error) {
 // Fail implements door.Conn.
 func (c *conn) Fail(e *door.Error) { c.fail(e) }
 
+// fail closes the connection with an error, which the client receives in the close frame.
 func (c *conn) fail(err error) {
-	told := errorOf(err)
+	wireErr := toWireError(err)
 	logged, ok := errors.AsType[*door.Error](err)
 	if !ok {
 		logged = door.Errorf(door.NotAllowed, "%v", err)
 	}
-	c.hangUp(logged, told)
+	c.sendClose(logged, wireErr)
 	c.client.Cancel()
 }
 
-// hangUp queues a close frame as the writer's last output, and cuts the connection after CloseTimeout. logged is the error for the log, and
+// sendClose queues a close frame as the writer's last output, and cuts the connection after CloseTimeout. logged is the error for the log, and
 // told the one for the client. Only the first call has an effect.
-func (c *conn) hangUp(logged *door.Error, told *amqp10wire.Error) {
+func (c *conn) sendClose(logged *door.Error, wireErr *amqp10wire.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.linger != nil {
@@ -174,7 +175,7 @@ func (c *conn) hangUp(logged *door.Error, told *amqp10wire.Error) {
 	c.failure, c.linger = logged, time.AfterFunc(c.client.Limits().CloseTimeout, c.client.Cut)
 	last := batch{last: true}
 	if c.opened {
-		last.control(0, &amqp10wire.Close{Error: told})
+		last.control(0, &amqp10wire.Close{Error: wireErr})
 	}
 	c.out.push(&last)
 }

@@ -34,7 +34,7 @@ type consumer struct {
 	// used counts the deliveries that were started or returned to the queue. allowed is the total that the queue was last permitted to
 	// deliver.
 	used, allowed uint64
-	echo          bool
+	echoRequested bool
 
 	draining  atomic.Bool
 	unwritten atomic.Int64 // messages that wait in the writer
@@ -53,21 +53,22 @@ type delivery struct {
 }
 
 func (l *consumer) transfer(*frame) {
-	l.session.refuse(l, amqp10wire.Errorf(amqp10wire.IllegalState, "a receiver cannot send"))
+	l.session.detachWithError(l, amqp10wire.Errorf(amqp10wire.IllegalState, "a receiver cannot send"))
 }
 
+// flow handles the client's flow frame, which sets the link's credit and may request a drain or an echo.
 func (l *consumer) flow(f *amqp10wire.Flow) {
 	if f.LinkCredit.Set {
 		l.credit = amqp10wire.Remaining(f.LinkCredit.Value, l.count-f.DeliveryCount.Value)
 	}
 	l.draining.Store(f.Drain)
-	l.echo = l.echo || f.Echo
-	l.session.delivering.activate(l)
+	l.echoRequested = l.echoRequested || f.Echo
+	l.session.delivering.markBusy(l)
 }
 
-// written is called by the writer when it has written messages of the link. It reopens the consumer's window, and wakes a drain that waited
+// onWritten is called by the writer when it has written messages of the link. It reopens the consumer's window, and wakes a drain that waited
 // for them.
-func (l *consumer) written(messages int) {
+func (l *consumer) onWritten(messages int) {
 	if l.tag != "" {
 		l.session.channel.Drained(l.tag, messages, 0)
 	}
@@ -76,30 +77,30 @@ func (l *consumer) written(messages int) {
 	}
 }
 
-// work passes the credit on to the queue, sends pending deliveries, and answers drain and echo requests. It reports whether the link has
+// step passes the credit on to the queue, sends pending deliveries, and answers drain and echo requests. It reports whether the link has
 // nothing left to do.
-func (l *consumer) work() (idle bool) {
-	if l.allow(l.credit) && l.removesMessages && l.giveBack(int(l.credit)) {
-		l.allow(l.credit)
+func (l *consumer) step() (idle bool) {
+	if l.setQueueCredit(l.credit) && l.removesMessages && l.requeueUnsent(int(l.credit)) {
+		l.setQueueCredit(l.credit)
 	}
-	if l.echo && l.tag != "" {
+	if l.echoRequested && l.tag != "" {
 		l.sync()
 	}
 	l.send()
 	if l.draining.Load() && !l.ended {
 		l.drain()
 	}
-	if l.echo && !l.ended && !l.begun && !l.draining.Load() {
-		l.echo = false
+	if l.echoRequested && !l.ended && !l.begun && !l.draining.Load() {
+		l.echoRequested = false
 		l.sendFlow(false)
 	}
 	l.parkPending()
 	return l.ended || l.pending.Len() == 0 && !l.draining.Load()
 }
 
-// allow permits the queue to deliver more messages beyond those already used. If that lowers the earlier limit, it waits for the deliveries
+// setQueueCredit permits the queue to deliver more messages beyond those already used. If that lowers the earlier limit, it waits for the deliveries
 // in flight, and returns true.
-func (l *consumer) allow(more uint32) (fewer bool) {
+func (l *consumer) setQueueCredit(more uint32) (fewer bool) {
 	total, before := l.used+uint64(more), l.allowed
 	if total == before || l.tag == "" {
 		return false
@@ -112,14 +113,14 @@ func (l *consumer) allow(more uint32) (fewer bool) {
 	return total < before
 }
 
-// giveBack returns the unsent deliveries beyond the first keep to the queue, and reports whether there were any. It returns the oldest
+// requeueUnsent returns the unsent deliveries beyond the first keep to the queue, and reports whether there were any. It returns the oldest
 // first, because the queue may hand each to another consumer at once.
-func (l *consumer) giveBack(keep int) (some bool) {
+func (l *consumer) requeueUnsent(keep int) (some bool) {
 	if l.begun {
 		keep++
 	}
 	for i := keep; i < l.pending.Len(); i++ {
-		l.session.delivering.giveBack(l.tag, l.pending.At(i))
+		l.session.delivering.requeueUnsent(l.tag, l.pending.At(i))
 	}
 	for l.parked = min(l.parked, keep); l.pending.Len() > keep; l.used, some = l.used+1, true {
 		l.pending.PopBack()
@@ -127,7 +128,8 @@ func (l *consumer) giveBack(keep int) (some bool) {
 	return some
 }
 
-// sync waits until all deliveries that the queue can make to the link now have arrived. It returns door.Backlog.Due.
+// sync waits until all deliveries that the queue can make to the link now have arrived. It reports whether the link is still entitled to
+// ready messages (door.Backlog.Due).
 func (l *consumer) sync() (due bool) {
 	s := l.session
 	s.flush()
@@ -155,14 +157,14 @@ func (l *consumer) drain() {
 	}
 	if l.credit > 0 {
 		if l.pending.Len() == 0 {
-			l.allow(0)
+			l.setQueueCredit(0)
 		}
 		if l.pending.Len() > 0 || l.ended {
 			l.send() // the writer or the client's window wakes the session for the next round
 			return
 		}
 	}
-	l.count, l.credit, l.echo = l.count+l.credit, 0, false
+	l.count, l.credit, l.echoRequested = l.count+l.credit, 0, false
 	l.draining.Store(false)
 	l.sendFlow(true)
 }
@@ -182,7 +184,7 @@ func (l *consumer) send() {
 			return
 		}
 		if l.settled {
-			s.delivering.conclude(door.Acked, d.receipt)
+			s.delivering.reportOutcome(door.Acked, d.receipt)
 		}
 		s.delivering.release(d)
 		l.pending.Pop()
@@ -211,7 +213,7 @@ func (l *consumer) load() (m message.Message, at int64, err error) {
 		defer shared.Release()
 		m = shared.Message
 	}
-	s.delivering.hold(&m)
+	s.delivering.chargeMemory(&m)
 	return m, at, nil
 }
 
@@ -228,6 +230,7 @@ func (l *consumer) readSpool(parked *outgoing.Parked, sent int64) (shared *outgo
 	return shared, at, err
 }
 
+// parkPending parks all pending deliveries that are not parked yet.
 func (l *consumer) parkPending() {
 	for ; l.parked < l.pending.Len(); l.parked++ {
 		d := l.pending.At(l.parked)
@@ -246,7 +249,7 @@ func (l *consumer) render(m *message.Message, redelivered bool) convert.Rendered
 func (l *consumer) begin(d *delivery, m *message.Message) (complete bool) {
 	s, r := l.session, l.render(m, d.redelivered)
 	if l.maxSize > 0 && uint64(r.Size) > l.maxSize {
-		s.refuse(l, amqp10wire.Errorf(amqp10wire.MessageSizeExceeded,
+		s.detachWithError(l, amqp10wire.Errorf(amqp10wire.MessageSizeExceeded,
 			"a message has %d bytes, and the link's max-message-size is %d", r.Size, l.maxSize))
 		return false
 	}
@@ -305,13 +308,13 @@ func moveBytes(to, from [][]byte, n int) (_, rest [][]byte) {
 func (l *consumer) end() {
 	s := l.session
 	l.credit = 0
-	l.allow(0)
+	l.setQueueCredit(0)
 	s.delivering.requeueAll(l)
 	if l.begun && !l.settled {
 		l.pending.At(0).receipt = receipt{} // requeueAll has already returned it
 	}
 	l.begun = false
-	l.giveBack(0)
+	l.requeueUnsent(0)
 	if l.tag == "" {
 		return
 	}

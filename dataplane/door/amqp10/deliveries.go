@@ -26,33 +26,33 @@ type delivering struct {
 
 // receipt holds the data that are needed to settle a delivery.
 type receipt struct {
-	link     *consumer
-	token    door.Token // zero if no queue waits for the outcome
-	watched  uint64     // the tag from inbox.watch; 0 if the consumer timeout does not apply
-	releases int64      // see property.Releases
+	link       *consumer
+	token      door.Token // zero if no queue waits for the outcome
+	timeoutTag uint64     // the tag from inbox.watch; 0 if the consumer timeout does not apply
+	releases   int64      // see property.Releases
 }
 
-// activate schedules a link for the next sendAll.
-func (d *delivering) activate(l *consumer) {
+// markBusy schedules a link for the next sendAll.
+func (d *delivering) markBusy(l *consumer) {
 	if !l.busy {
 		l.busy, d.busy = true, append(d.busy, l)
 	}
 }
 
-// arrive queues a delivery from the broker at its link, or returns it to its queue if the link is gone. The connection's memory account
+// enqueue queues a delivery from the broker at its link, or returns it to its queue if the link is gone. The connection's memory account
 // already counts the message.
-func (d *delivering) arrive(from *door.Delivery) {
+func (d *delivering) enqueue(from *door.Delivery) {
 	l := d.byTag[from.ConsumerTag]
 	next := delivery{receipt: receipt{link: l, token: from.Token}, redelivered: from.Redelivered, message: from.Message}
 	if l == nil {
-		d.giveBack(from.ConsumerTag, &next)
+		d.requeueUnsent(from.ConsumerTag, &next)
 		return
 	}
 	if l.removesMessages {
-		next.watched = d.session.inbox.watch(from.Token)
+		next.timeoutTag = d.session.inbox.startTimeout(from.Token)
 	}
 	l.pending.Push(next)
-	d.activate(l)
+	d.markBusy(l)
 }
 
 // sendAll lets each busy link work once. Links that had none of the session's window go first in the next round.
@@ -61,7 +61,7 @@ func (d *delivering) sendAll() {
 	for i := 0; i < len(d.busy); i++ { // the list may grow during the loop
 		l, hadWindow := d.busy[i], d.session.remoteWindow > 0
 		switch {
-		case l.ended || l.work():
+		case l.ended || l.step():
 			l.busy = false
 		case hadWindow:
 			served = append(served, l)
@@ -91,7 +91,7 @@ func (d *delivering) parkDuring(wait func()) {
 	defer signal(s.inbox.wake) // restores a wake-up that the loop may have consumed
 	for {
 		for _, from := range s.inbox.takeDeliveries() {
-			d.arrive(&from)
+			d.enqueue(&from)
 		}
 		for _, l := range d.busy {
 			l.parkPending()
@@ -105,8 +105,8 @@ func (d *delivering) parkDuring(wait func()) {
 	}
 }
 
-// hold charges a message to the connection's memory account.
-func (d *delivering) hold(m *message.Message) {
+// chargeMemory charges a message to the connection's memory account.
+func (d *delivering) chargeMemory(m *message.Message) {
 	var t outgoing.Tally
 	t.Add(m)
 	d.session.client.Held.Hold(&t)
@@ -124,10 +124,10 @@ func (d *delivering) release(of *delivery) {
 	of.message = message.Message{}
 }
 
-// giveBack returns a message that never reached the client to its queue.
-func (d *delivering) giveBack(tag string, of *delivery) {
+// requeueUnsent returns a message that never reached the client to its queue.
+func (d *delivering) requeueUnsent(tag string, of *delivery) {
 	d.release(of)
-	d.conclude(door.Unseen, of.receipt)
+	d.reportOutcome(door.Unseen, of.receipt)
 	if tag != "" {
 		d.session.channel.Drained(tag, 1, 0)
 	}
@@ -142,10 +142,10 @@ func (d *delivering) begin(r receipt) (id uint32) {
 	return id
 }
 
-// conclude stops a delivery's consumer timeout, and reports its outcome to the queue.
-func (d *delivering) conclude(o door.Outcome, r receipt) {
-	if r.watched != 0 {
-		d.session.inbox.unwatch(r.watched)
+// reportOutcome stops a delivery's consumer timeout, and reports its outcome to the queue.
+func (d *delivering) reportOutcome(o door.Outcome, r receipt) {
+	if r.timeoutTag != 0 {
+		d.session.inbox.stopTimeout(r.timeoutTag)
 	}
 	if r.token.Ref != nil {
 		d.session.channel.Settle(o, []door.Token{r.token})
@@ -205,6 +205,7 @@ func (d *delivering) settle(p *amqp10wire.Disposition) {
 	}
 }
 
+// settleOne applies the client's outcome to one delivery. An unknown or already settled ID is ignored.
 func (d *delivering) settleOne(id uint32, o *amqp10wire.Outcome) {
 	r, open := d.unsettled[id]
 	if !open {
@@ -225,7 +226,7 @@ func (d *delivering) settleOne(id uint32, o *amqp10wire.Outcome) {
 		}
 	}
 	delete(d.unsettled, id)
-	d.conclude(outcome, r)
+	d.reportOutcome(outcome, r)
 }
 
 // annotate passes the annotations of an outcome to a quorum queue, which keeps them with the message. released means that the requeue does

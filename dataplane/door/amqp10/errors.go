@@ -15,8 +15,8 @@ var conditions = map[uint16]amqp10wire.Symbol{
 	door.SyntaxError: amqp10wire.InvalidField, door.CommandInvalid: amqp10wire.InvalidField,
 }
 
-// errorOf converts an error into the AMQP 1.0 error that the client receives.
-func errorOf(err error) *amqp10wire.Error {
+// toWireError converts an error into the AMQP 1.0 error that the client receives.
+func toWireError(err error) *amqp10wire.Error {
 	if own, ok := errors.AsType[*amqp10wire.Error](err); ok {
 		return own
 	}
@@ -35,8 +35,8 @@ func errorOf(err error) *amqp10wire.Error {
 	return amqp10wire.Errorf(condition, "%v", e)
 }
 
-// isRefusal reports whether err can be reported to the client, unlike a failure of the socket.
-func isRefusal(err error) bool {
+// isReportable reports whether err can be reported to the client, unlike a failure of the socket.
+func isReportable(err error) bool {
 	_, own := errors.AsType[*amqp10wire.Error](err)
 	_, common := errors.AsType[*door.Error](err)
 	return own || common
@@ -54,8 +54,8 @@ func hasKind(err error, kind door.ErrorKind) bool {
 
 // endsConnection reports whether the node is at fault, so that the client should try another one.
 func endsConnection(err error) bool {
-	told := errorOf(err).Condition
-	return told == amqp10wire.ConnectionForced || told == amqp10wire.InternalError && !hasKind(err, door.QueueDown)
+	wireErr := toWireError(err).Condition
+	return wireErr == amqp10wire.ConnectionForced || wireErr == amqp10wire.InternalError && !hasKind(err, door.QueueDown)
 }
 
 // endsSession reports whether an error of one link also ends its session. As in RabbitMQ, a missing permission does.

@@ -28,21 +28,21 @@ type inbox struct {
 	mu     sync.Mutex
 	frames []frame
 	weight int64
-	news   news
+	events events
 	last   bool // the client has ended the session
 	closed bool // the session accepts no more frames or deliveries
 	// waiting are the deliveries that the consumer timeout applies to.
 	waiting door.Deliveries
 	tags    uint64
-	shown   info.Channel
+	stats   info.Channel
 }
 
-// news collects the broker's events for a session: deliveries, the sequence numbers of confirmed (taken) and refused publishes, and
-// consumers that have ended.
-type news struct {
-	deliveries      []door.Delivery
-	taken, refused  []uint64
-	cancelled, down []string // the tags of consumers whose queues were deleted or are down
+// events collects the broker's events for a session: deliveries, the sequence numbers of confirmed and refused publishes, and consumers that
+// have ended.
+type events struct {
+	deliveries         []door.Delivery
+	confirmed, refused []uint64
+	cancelled, down    []string // the tags of consumers whose queues were deleted or are down
 }
 
 // push queues a frame for the session. If the session is closed, it drops the frame and returns false.
@@ -81,17 +81,17 @@ func (in *inbox) takeFrames() (frames []frame) {
 	return frames
 }
 
-func (in *inbox) takeNews() (n news) {
+func (in *inbox) takeEvents() (n events) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	n, in.news = in.news, news{}
+	n, in.events = in.events, events{}
 	return n
 }
 
 func (in *inbox) takeDeliveries() (ds []door.Delivery) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	ds, in.news.deliveries = in.news.deliveries, nil
+	ds, in.events.deliveries = in.events.deliveries, nil
 	return ds
 }
 
@@ -113,7 +113,7 @@ func (in *inbox) Deliver(ds []door.Delivery) {
 		arrived.Add(&ds[i].Message)
 	}
 	in.held.Hold(&arrived)
-	in.news.deliveries = append(in.news.deliveries, ds...)
+	in.events.deliveries = append(in.events.deliveries, ds...)
 	signal(in.wake)
 }
 
@@ -122,9 +122,9 @@ func (in *inbox) Confirm(seqs []uint64, ok bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if ok {
-		in.news.taken = append(in.news.taken, seqs...)
+		in.events.confirmed = append(in.events.confirmed, seqs...)
 	} else {
-		in.news.refused = append(in.news.refused, seqs...)
+		in.events.refused = append(in.events.refused, seqs...)
 	}
 	signal(in.wake)
 }
@@ -136,7 +136,7 @@ func (in *inbox) Return(uint16, string, message.Message) { in.returned = true }
 func (in *inbox) ConsumerCancelled(tag string) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.news.cancelled = append(in.news.cancelled, tag)
+	in.events.cancelled = append(in.events.cancelled, tag)
 	signal(in.wake)
 }
 
@@ -144,15 +144,15 @@ func (in *inbox) ConsumerCancelled(tag string) {
 func (in *inbox) QueueDown(tag string) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.news.down = append(in.news.down, tag)
+	in.events.down = append(in.events.down, tag)
 	signal(in.wake)
 }
 
 // Fail implements door.Sink.
 func (in *inbox) Fail(err error) { in.fail(err) }
 
-// watch starts the consumer timeout of a delivery, and unwatch ends it.
-func (in *inbox) watch(t door.Token) (tag uint64) {
+// startTimeout starts the consumer timeout of a delivery, and unwatch ends it.
+func (in *inbox) startTimeout(t door.Token) (tag uint64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.tags++
@@ -160,7 +160,7 @@ func (in *inbox) watch(t door.Token) (tag uint64) {
 	return in.tags
 }
 
-func (in *inbox) unwatch(tag uint64) {
+func (in *inbox) stopTimeout(tag uint64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	var one [1]door.Unsettled
@@ -174,16 +174,16 @@ func (in *inbox) Waiting(now time.Time) door.Ages {
 	return in.waiting.Look(now, nil)
 }
 
-// show stores the statistics that Describe returns.
-func (in *inbox) show(c info.Channel) {
+// setStats stores the statistics that Describe returns.
+func (in *inbox) setStats(c info.Channel) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.shown = c
+	in.stats = c
 }
 
 // Describe implements door.Front.
 func (in *inbox) Describe() info.Channel {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.shown
+	return in.stats
 }

@@ -55,9 +55,9 @@ func (l *linkState) declareTemporary() error {
 	return err
 }
 
-// provideQueue finds the queue of an address, and declares a missing one if the address asks for that. The new queue is always durable,
+// findOrDeclareQueue finds the queue of an address, and declares a missing one if the address asks for that. The new queue is always durable,
 // because client libraries leave the terminus transient even when they send durable messages, which a restart must not delete.
-func (l *linkState) provideQueue(to address) (door.QueueDetails, error) {
+func (l *linkState) findOrDeclareQueue(to address) (door.QueueDetails, error) {
 	s := l.session
 	l.queue = to.key
 	q, err := s.channel.Links().FindQueue(s.ctx, to.key, false)
@@ -122,7 +122,7 @@ func (s *session) attach(a *amqp10wire.Attach) {
 	if err == nil {
 		s.send(answer)
 		if p, publishes := l.(*publisher); publishes {
-			p.grant()
+			p.renewCredit()
 		}
 		return
 	}
@@ -130,9 +130,10 @@ func (s *session) attach(a *amqp10wire.Attach) {
 		answer.Source, answer.Target = nil, nil
 		s.send(answer)
 	}
-	s.refuse(l, err)
+	s.detachWithError(l, err)
 }
 
+// checkAttach refuses an attach that is invalid, or asks for an unsupported feature.
 func checkAttach(a *amqp10wire.Attach) error {
 	switch {
 	case a.Target != nil && a.Target.Kind == amqp10wire.KindCoordinator:
@@ -149,17 +150,18 @@ func checkAttach(a *amqp10wire.Attach) error {
 	return nil
 }
 
-// refuse detaches a link with an error, or fails the whole session if the error requires that; see endsSession.
-func (s *session) refuse(l link, err error) {
-	switch told := errorOf(err); {
+// detachWithError detaches a link with an error, or fails the whole session if the error requires that; see endsSession.
+func (s *session) detachWithError(l link, err error) {
+	switch wireErr := toWireError(err); {
 	case endsSession(err) || s.ctx.Err() != nil:
 		s.inbox.fail(err)
 	case !l.state().ended:
 		s.client.Log.Warn("link detached by the server", "link", l.state().shortName(), "error", err)
-		s.detach(l, &amqp10wire.Detach{Handle: l.state().handle, Closed: true, Error: told})
+		s.detach(l, &amqp10wire.Detach{Handle: l.state().handle, Closed: true, Error: wireErr})
 	}
 }
 
+// detach ends a link, and sends d. The handle stays reserved until the client has detached too.
 func (s *session) detach(l link, d *amqp10wire.Detach) {
 	s.endLink(l)
 	delete(s.links, d.Handle)

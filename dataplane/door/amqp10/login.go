@@ -26,7 +26,7 @@ func (c *conn) logIn() error {
 	switch {
 	case err != nil:
 	case header == amqp10wire.HeaderSASL:
-		if err = c.negotiate(); err == nil {
+		if err = c.negotiateSASL(); err == nil {
 			header, err = c.in.header()
 		}
 	case c.cfg.Anonymous.Username == "":
@@ -74,8 +74,8 @@ func (c *conn) mechanisms() (offered []amqp10wire.Symbol) {
 	return offered
 }
 
-// negotiate runs the SASL exchange, and logs the client in.
-func (c *conn) negotiate() error {
+// negotiateSASL runs the SASL exchange, and logs the client in.
+func (c *conn) negotiateSASL() error {
 	c.out.sendHeader(amqp10wire.HeaderSASL)
 	c.out.send(amqp10wire.KindSASLMechanisms.With(amqp10wire.ArrayOf(c.mechanisms()...)))
 	init, err := expect[*amqp10wire.SASLInit](c)
@@ -99,6 +99,7 @@ func (c *conn) negotiate() error {
 	return err
 }
 
+// credentials determines the user for the SASL mechanism that the client has chosen. PLAIN without an initial response needs a challenge.
 func (c *conn) credentials(init *amqp10wire.SASLInit) (cred door.Credentials, err error) {
 	if !slices.Contains(c.mechanisms(), init.Mechanism) {
 		return cred, door.Errorf(door.AccessRefused, "the mechanism %.40q is not offered", init.Mechanism)

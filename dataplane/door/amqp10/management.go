@@ -51,7 +51,7 @@ func (m management) serve(pair string, request *amqp10wire.Message) error {
 	}
 	m.flush()
 	method := request.Properties.Text(amqp10wire.Subject)
-	r, err := m.carryOut(method, request.Properties.Text(amqp10wire.To), request.Encoded(amqp10wire.KindValue))
+	r, err := m.dispatch(method, request.Properties.Text(amqp10wire.To), request.Encoded(amqp10wire.KindValue))
 	if err != nil {
 		if r, err = refusal(method, err); err != nil {
 			return err
@@ -61,9 +61,9 @@ func (m management) serve(pair string, request *amqp10wire.Message) error {
 	b := amqp10wire.Append(nil, amqp10wire.KindProperties.With(properties[:]...))
 	b = amqp10wire.Append(b, amqp10wire.KindApplicationProperties.Of(amqp10wire.Map{{Key: "http:response", Value: "1.1"}}))
 	answer := message.Message{Body: amqp10wire.Append(b, amqp10wire.KindValue.Of(withLongBools(r.body)))}
-	m.delivering.hold(&answer)
+	m.delivering.chargeMemory(&answer)
 	to.pending.Push(delivery{receipt: receipt{link: to}, message: answer})
-	m.delivering.activate(to)
+	m.delivering.markBusy(to)
 	return nil
 }
 
@@ -87,8 +87,8 @@ func withLongBools(v any) any {
 
 // refusal converts the error of a request into the response that RabbitMQ gives. An error that ends the session is returned instead.
 func refusal(method string, err error) (response, error) {
-	told := errorOf(err)
-	r := response{"400", told.Description}
+	wireErr := toWireError(err)
+	r := response{"400", wireErr.Description}
 	e, fromDoor := errors.AsType[*door.Error](err)
 	if fromDoor {
 		r.body = strings.ToValidUTF8(e.Text, "?")
@@ -98,16 +98,16 @@ func refusal(method string, err error) (response, error) {
 		r.status = "403"
 	case endsSession(err):
 		return r, err
-	case told.Condition == amqp10wire.NotFound && method != "POST":
+	case wireErr.Condition == amqp10wire.NotFound && method != "POST":
 		r.status = "404"
-	case told.Condition == amqp10wire.PreconditionFailed && method == "PUT":
+	case wireErr.Condition == amqp10wire.PreconditionFailed && method == "PUT":
 		r.status = "409"
 	}
 	return r, nil
 }
 
-// carryOut dispatches a request by its method and path. section is the encoded body.
-func (m management) carryOut(method, target string, section []byte) (response, error) {
+// dispatch dispatches a request by its method and path. section is the encoded body.
+func (m management) dispatch(method, target string, section []byte) (response, error) {
 	body, err := bodyOf(section)
 	if err != nil {
 		return response{}, err
@@ -129,9 +129,9 @@ func (m management) carryOut(method, target string, section []byte) (response, e
 	case "PUT /queues/*":
 		return m.declareQueue(name, body)
 	case "DELETE /queues/*":
-		return counted(m.channel.QueueDelete(m.ctx, door.QueueDelete{Name: name}))
+		return countResponse(m.channel.QueueDelete(m.ctx, door.QueueDelete{Name: name}))
 	case "DELETE /queues/*/messages":
-		return counted(m.channel.QueuePurge(m.ctx, name))
+		return countResponse(m.channel.QueuePurge(m.ctx, name))
 	case "PUT /exchanges/*":
 		return noContent, m.declareExchange(name, body)
 	case "DELETE /exchanges/*":
@@ -148,6 +148,7 @@ func (m management) carryOut(method, target string, section []byte) (response, e
 	return response{}, badRequest("there is no operation %.20s %.200q", method, path)
 }
 
+// bodyOf decodes the amqp-value section of a request. It returns nil if there is none.
 func bodyOf(section []byte) (any, error) {
 	if section == nil {
 		return nil, nil
@@ -190,8 +191,8 @@ func readFields(body any, fields map[string]any) (err error) {
 	return nil
 }
 
-// counted builds the response that reports how many messages were deleted.
-func counted(messages uint32, err error) (response, error) {
+// countResponse builds the response that reports how many messages were deleted.
+func countResponse(messages uint32, err error) (response, error) {
 	return response{"200", amqp10wire.Map{{Key: "message_count", Value: uint64(messages)}}}, err
 }
 

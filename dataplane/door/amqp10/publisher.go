@@ -76,11 +76,11 @@ func (p *publishing) reject(sequences []uint64) {
 // resume publishes as much of the blocked links' backlogs as is possible now.
 func (p *publishing) resume() {
 	p.blocked = slices.DeleteFunc(p.blocked, func(l *publisher) bool {
-		for l.backlog.Len() > 0 && p.session.ctx.Err() == nil && l.ready(l.backlog.At(0)) {
+		for l.backlog.Len() > 0 && p.session.ctx.Err() == nil && l.tryLoad(l.backlog.At(0)) {
 			f := l.takeBacklog()
 			l.publish(&f)
 		}
-		l.grant()
+		l.renewCredit()
 		l.parkBacklog()
 		return l.backlog.Len() == 0
 	})
@@ -110,6 +110,7 @@ type publisher struct {
 	waiting   atomic.Bool // the link waits for a queue or for the end of an alarm
 }
 
+// attach sets up a sending link: it resolves the target, and checks that the client may publish to it.
 func (l *publisher) attach(a, answer *amqp10wire.Attach) (err error) {
 	s, target := l.session, a.Target
 	l.count, l.window = a.InitialDeliveryCount, firstCredit
@@ -121,7 +122,7 @@ func (l *publisher) attach(a, answer *amqp10wire.Attach) (err error) {
 	case target.Dynamic:
 		err = l.declareTemporary()
 		l.to.key = l.queue
-		nameDynamic(target, l.queue)
+		setDynamicAddress(target, l.queue)
 	case target.Address == managementAddress:
 		l.management, answer.Properties = true, a.Properties
 		return nil
@@ -135,7 +136,7 @@ func (l *publisher) attach(a, answer *amqp10wire.Attach) (err error) {
 		err = s.channel.Links().CheckTarget(s.ctx, l.to.exchange)
 	}
 	if err == nil && l.to.isQueue() {
-		_, err = l.provideQueue(l.to)
+		_, err = l.findOrDeclareQueue(l.to)
 	}
 	return err
 }
@@ -147,40 +148,41 @@ func (l *publisher) flow(f *amqp10wire.Flow) {
 	if used := f.DeliveryCount.Or(l.count) - l.count; used <= l.credit { // a sender may give up credit
 		l.count, l.credit = l.count+used, l.credit-used
 	}
-	l.grant()
+	l.renewCredit()
 	if f.Echo {
 		l.sendFlow(false)
 	}
 }
 
-// grant renews the link's credit once half of it is used, unless the link has a backlog.
-func (l *publisher) grant() {
+// renewCredit renews the link's credit once half of it is used, unless the link has a backlog.
+func (l *publisher) renewCredit() {
 	if !l.ended && l.backlog.Len() == 0 && l.credit <= l.window/2 {
 		l.credit = l.window
 		l.sendFlow(false)
 	}
 }
 
+// transfer handles a complete message from the client. It uses up one credit, and publishes the message or adds it to the backlog.
 func (l *publisher) transfer(f *frame) {
 	s, t := l.session, f.Performative.(*amqp10wire.Transfer)
 	if err := l.checkTransfer(t); err != nil {
-		s.refuse(l, err)
+		s.detachWithError(l, err)
 		return
 	}
 	l.count, l.credit = l.count+1, l.credit-1
 	l.window = uint32(min(max(creditBytes/(f.size+frameWeight), minCredit), maxCredit))
 	switch {
 	case t.Aborted:
-	case l.backlog.Len() == 0 && l.ready(f):
+	case l.backlog.Len() == 0 && l.tryLoad(f):
 		l.publish(f)
 	default:
-		l.postpone(f)
+		l.addToBacklog(f)
 	}
-	l.grant()
+	l.renewCredit()
 }
 
-// postpone moves a message to the backlog.
-func (l *publisher) postpone(f *frame) {
+// addToBacklog moves a message to the backlog.
+func (l *publisher) addToBacklog(f *frame) {
 	s := l.session
 	if len(f.payload) > 0 {
 		f.body = s.client.Bodies.Begin(int64(len(f.payload)))
@@ -194,11 +196,12 @@ func (l *publisher) postpone(f *frame) {
 	if !slices.Contains(s.publishing.blocked, l) {
 		s.publishing.blocked = append(s.publishing.blocked, l)
 	}
-	s.conn.in.stalled.Add(f.size + frameWeight)
+	s.conn.in.backlogBytes.Add(f.size + frameWeight)
 	l.backlog.Push(*f)
 	f.body = nil
 }
 
+// checkTransfer refuses a transfer that exceeds the credit, is invalid, or uses an unsupported feature.
 func (l *publisher) checkTransfer(t *amqp10wire.Transfer) error {
 	switch {
 	case l.credit == 0:
@@ -219,7 +222,7 @@ func (l *publisher) checkTransfer(t *amqp10wire.Transfer) error {
 
 func (l *publisher) takeBacklog() frame {
 	f, c := l.backlog.Pop(), l.session.conn
-	c.in.stalled.Add(-f.size - frameWeight)
+	c.in.backlogBytes.Add(-f.size - frameWeight)
 	f.body.Free()
 	signal(c.room)
 	return f
@@ -231,9 +234,9 @@ func (l *publisher) dropBacklog() {
 	}
 }
 
-// ready reports whether a message can be published now, and if so loads its body into f.payload. Otherwise the link is blocked, and its
+// tryLoad reports whether a message can be published now, and if so loads its body into f.payload. Otherwise the link is blocked, and its
 // session is woken when that ends.
-func (l *publisher) ready(f *frame) bool {
+func (l *publisher) tryLoad(f *frame) bool {
 	s := l.session
 	var err error
 	switch {
@@ -278,19 +281,20 @@ func (l *publisher) publish(f *frame) {
 	if err == nil {
 		return
 	}
-	if told := errorOf(err); !t.Settled && !endsSession(err) {
+	if wireErr := toWireError(err); !t.Settled && !endsSession(err) {
 		if l.anonymous {
-			l.answer(t.DeliveryID.Value, 1, amqp10wire.Outcome{State: amqp10wire.KindRejected, Error: told})
+			l.answer(t.DeliveryID.Value, 1, amqp10wire.Outcome{State: amqp10wire.KindRejected, Error: wireErr})
 			return
 		}
-		if told.Condition == amqp10wire.NotFound {
+		if wireErr.Condition == amqp10wire.NotFound {
 			l.answer(t.DeliveryID.Value, 1, amqp10wire.Outcome{State: amqp10wire.KindReleased})
 		}
 	}
 	l.dropBacklog()
-	s.refuse(l, err)
+	s.detachWithError(l, err)
 }
 
+// parse decodes a message. A frame with a size but no payload stands for a message that was too large to keep.
 func (l *publisher) parse(f *frame) (*amqp10wire.Message, error) {
 	if f.payload == nil && f.size > 0 {
 		return nil, l.checkSize(f.size)
@@ -313,17 +317,17 @@ func (l *publisher) checkSize(size int64) error {
 	return nil
 }
 
-// addressed sets a message's exchange and routing key, from the link's target or the message's own address.
-func (l *publisher) addressed(m *message.Message, p *amqp10wire.Properties) (err error) {
+// setRouting sets a message's exchange and routing key, from the link's target or the message's own address.
+func (l *publisher) setRouting(m *message.Message, p *amqp10wire.Properties) (err error) {
 	to := l.to
 	if l.anonymous {
 		if to, err = parseAddress(p.Text(amqp10wire.To)); err != nil {
 			return amqp10wire.Errorf(amqp10wire.PreconditionFailed, "a link without a target needs the property 'to': %s",
-				errorOf(err).Description)
+				toWireError(err).Description)
 		}
 	}
 	m.Exchange, m.RoutingKey = to.exchange, to.key
-	if to.bySubject {
+	if to.keyFromSubject {
 		m.RoutingKey = p.Text(amqp10wire.Subject)
 		return checkNames(m.RoutingKey)
 	}
@@ -335,7 +339,7 @@ func (l *publisher) addressed(m *message.Message, p *amqp10wire.Properties) (err
 func (l *publisher) route(t *amqp10wire.Transfer, m *amqp10wire.Message) error {
 	s, p := l.session, &l.session.publishing
 	stored, claims, err := s.conn.cfg.Convert.Store(m)
-	if err = cmp.Or(err, l.checkSize(int64(len(stored.Body))), l.addressed(&stored, &m.Properties)); err != nil {
+	if err = cmp.Or(err, l.checkSize(int64(len(stored.Body))), l.setRouting(&stored, &m.Properties)); err != nil {
 		return err
 	}
 	accepted, err := s.channel.Accept(door.Publish{Mandatory: !t.Settled, Message: stored}, claims)

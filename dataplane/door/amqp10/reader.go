@@ -48,8 +48,8 @@ type reader struct {
 	maxFrame   uint32
 	timeout    time.Duration     // for one read; 0 or less: none
 	unfinished map[linkID]*frame // messages whose last frames have not come
-	// stalled is the size of the messages that wait at blocked links.
-	stalled atomic.Int64
+	// backlogBytes is the size of the messages that wait at blocked links.
+	backlogBytes atomic.Int64
 }
 
 func newReader(c *conn, read []byte) *reader {
@@ -81,8 +81,8 @@ func (r *reader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// take reads n bytes into a new buffer.
-func (r *reader) take(n int) ([]byte, error) {
+// readBytes reads n bytes into a new buffer.
+func (r *reader) readBytes(n int) ([]byte, error) {
 	b := make([]byte, min(n, firstRead))
 	_, err := io.ReadFull(r.buffer, b)
 	for have := len(b); err == nil && have < n; have = len(b) { // grow as the bytes arrive, so that announcing a large frame costs no memory
@@ -93,14 +93,14 @@ func (r *reader) take(n int) ([]byte, error) {
 }
 
 func (r *reader) header() (string, error) {
-	b, err := r.take(len(amqp10wire.HeaderAMQP))
+	b, err := r.readBytes(len(amqp10wire.HeaderAMQP))
 	return string(b), err
 }
 
 // next reads the next frame, and skips empty ones. The result shares no memory with the reader.
 func (r *reader) next() (frame, error) {
 	for {
-		b, err := r.take(amqp10wire.FrameHeadSize)
+		b, err := r.readBytes(amqp10wire.FrameHeadSize)
 		if err != nil {
 			return frame{}, err
 		}
@@ -108,7 +108,7 @@ func (r *reader) next() (frame, error) {
 		if err != nil {
 			return frame{}, amqp10wire.Errorf(amqp10wire.FramingError, "%v", err)
 		}
-		if b, err = r.take(head.Size); err != nil {
+		if b, err = r.readBytes(head.Size); err != nil {
 			return frame{}, err
 		}
 		if head.Size == head.Extension {
@@ -130,7 +130,7 @@ func (r *reader) route(s *session, f frame) error {
 	switch p := f.Performative.(type) {
 	case *amqp10wire.Transfer:
 		s.nextIncoming.Add(1)
-		if complete, err := r.join(&f, p); !complete {
+		if complete, err := r.joinTransfer(&f, p); !complete {
 			return err
 		}
 	case *amqp10wire.Flow:
@@ -139,11 +139,11 @@ func (r *reader) route(s *session, f frame) error {
 			p.DeliveryCount.Value--
 		}
 	case *amqp10wire.Detach:
-		r.abandon(linkID{f.channel, p.Handle})
+		r.dropUnfinished(linkID{f.channel, p.Handle})
 	case *amqp10wire.End:
 		for id := range r.unfinished {
 			if id.channel == f.channel {
-				r.abandon(id)
+				r.dropUnfinished(id)
 			}
 		}
 	}
@@ -151,7 +151,7 @@ func (r *reader) route(s *session, f frame) error {
 	if !s.inbox.push(f) {
 		f.body.Free()
 	}
-	for s.inbox.full() || r.conn.out.full() || r.stalled.Load() > client.Limits().Memory.Incoming.Limit()/2 {
+	for s.inbox.full() || r.conn.out.full() || r.backlogBytes.Load() > client.Limits().Memory.Incoming.Limit()/2 {
 		select {
 		case <-r.conn.room:
 		case <-client.Context.Done():
@@ -161,8 +161,8 @@ func (r *reader) route(s *session, f frame) error {
 	return nil
 }
 
-// join adds a transfer frame to its message. Once the message is complete, it replaces *f.
-func (r *reader) join(f *frame, t *amqp10wire.Transfer) (complete bool, _ error) {
+// joinTransfer adds a transfer frame to its message. Once the message is complete, it replaces *f.
+func (r *reader) joinTransfer(f *frame, t *amqp10wire.Transfer) (complete bool, _ error) {
 	id, client := linkID{f.channel, t.Handle}, r.conn.client
 	u := r.unfinished[id]
 	if u == nil && (!t.More || t.Aborted) {
@@ -195,7 +195,7 @@ func (r *reader) join(f *frame, t *amqp10wire.Transfer) (complete bool, _ error)
 	return true, nil
 }
 
-func (r *reader) abandon(id linkID) {
+func (r *reader) dropUnfinished(id linkID) {
 	if u := r.unfinished[id]; u != nil {
 		u.body.Free()
 		delete(r.unfinished, id)

@@ -80,7 +80,7 @@ func (s *session) run(about door.ChannelInfo) {
 		s.conn.fail(err)
 	case err != nil:
 		s.client.Log.Warn("session ended by the server", "channel", about.Number, "error", err)
-		s.send(&amqp10wire.End{Error: errorOf(err)})
+		s.send(&amqp10wire.End{Error: toWireError(err)})
 	case ended:
 		s.send(&amqp10wire.End{})
 	}
@@ -127,7 +127,7 @@ func (s *session) serve() error {
 // flush sends the session's batched work to the queues and to the client, and updates its statistics. It is called before every wait.
 func (s *session) flush() {
 	s.channel.Flush()
-	s.inbox.show(info.Channel{
+	s.inbox.setStats(info.Channel{
 		Confirm: s.publishing.sequence > 0, Unconfirmed: uint64(len(s.publishing.unconfirmed)),
 		Consumers: uint64(len(s.delivering.byTag)), Unacknowledged: uint64(len(s.delivering.unsettled)),
 	})
@@ -136,24 +136,25 @@ func (s *session) flush() {
 
 // handleEvents processes the broker's events: confirms, deliveries, and consumers whose queues were deleted or are down.
 func (s *session) handleEvents() {
-	n := s.inbox.takeNews()
-	s.publishing.answer(n.taken, amqp10wire.Outcome{State: amqp10wire.KindAccepted})
+	n := s.inbox.takeEvents()
+	s.publishing.answer(n.confirmed, amqp10wire.Outcome{State: amqp10wire.KindAccepted})
 	s.publishing.reject(n.refused)
 	for i := range n.deliveries {
-		s.delivering.arrive(&n.deliveries[i])
+		s.delivering.enqueue(&n.deliveries[i])
 	}
 	for _, tag := range n.cancelled {
 		if l := s.delivering.byTag[tag]; l != nil {
-			s.refuse(l, amqp10wire.Errorf(amqp10wire.ResourceDeleted, "queue '%s' was deleted", l.queue))
+			s.detachWithError(l, amqp10wire.Errorf(amqp10wire.ResourceDeleted, "queue '%s' was deleted", l.queue))
 		}
 	}
 	for _, tag := range n.down {
 		if l := s.delivering.byTag[tag]; l != nil {
-			s.refuse(l, amqp10wire.Errorf(amqp10wire.IllegalState, "queue '%s' is down; attach again when its node is back", l.queue))
+			s.detachWithError(l, amqp10wire.Errorf(amqp10wire.IllegalState, "queue '%s' is down; attach again when its node is back", l.queue))
 		}
 	}
 }
 
+// handle dispatches one frame from the client.
 func (s *session) handle(f *frame) {
 	switch p := f.Performative.(type) {
 	case *amqp10wire.Transfer:
@@ -211,7 +212,7 @@ func (s *session) close() {
 	for _, f := range s.inbox.takeFrames() {
 		f.body.Free()
 	}
-	for _, d := range s.inbox.takeNews().deliveries {
+	for _, d := range s.inbox.takeEvents().deliveries {
 		s.delivering.release(&delivery{message: d.Message})
 	}
 	for _, l := range s.publishing.blocked {

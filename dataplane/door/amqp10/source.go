@@ -33,7 +33,7 @@ var outcomes = amqp10wire.ArrayOf[amqp10wire.Symbol](
 // attach sets up a receiving link: it resolves the source to a queue, and starts a consumer on it.
 func (l *consumer) attach(a, answer *amqp10wire.Attach) (err error) {
 	if a.Source == nil {
-		if a.Source, err = l.recallSource(); err != nil {
+		if a.Source, err = l.storedSource(); err != nil {
 			return err
 		}
 		answer.Source = a.Source
@@ -74,7 +74,7 @@ func (l *consumer) attach(a, answer *amqp10wire.Attach) (err error) {
 		l.queue = s.channel.Links().ReplyName(l.tag)
 	}
 	if source.Dynamic {
-		nameDynamic(source, l.queue)
+		setDynamicAddress(source, l.queue)
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ func (l *consumer) findQueue(source *amqp10wire.Terminus, request *door.Consume)
 		err = l.declareTemporary()
 	case err != nil:
 	case from.isQueue():
-		q, err = l.provideQueue(from)
+		q, err = l.findOrDeclareQueue(from)
 	case !from.first || from.exchange == "":
 		err = amqp10wire.Errorf(amqp10wire.InvalidField, "bad address %.200q: a source is /queues/NAME", source.Address)
 	case len(source.Filter) > 0:

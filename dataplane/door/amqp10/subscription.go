@@ -58,9 +58,9 @@ func (l *consumer) bindingTo(from address) door.Binding {
 	return door.Binding{Destination: l.queue, Source: from.exchange, RoutingKey: from.key}
 }
 
-// makeWayFor deletes the subscription so that one with a new address can replace it. It first binds the old queue to that address, to check
+// deleteForReplacement deletes the subscription so that one with a new address can replace it. It first binds the old queue to that address, to check
 // that the address exists and may be read.
-func (l *consumer) makeWayFor(from address) error {
+func (l *consumer) deleteForReplacement(from address) error {
 	if err := l.bind(from); err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (l *consumer) subscribeDurably(text string, from address) (door.QueueDetail
 		l.durable = err == nil
 		return q, err
 	case err == nil:
-		err = l.makeWayFor(from)
+		err = l.deleteForReplacement(from)
 	case hasCode(err, door.NotFound):
 		err = nil
 	}
@@ -103,9 +103,9 @@ func (l *consumer) subscribeDurably(text string, from address) (door.QueueDetail
 	return s.channel.Links().FindQueue(s.ctx, l.queue, false)
 }
 
-// recallSource returns the source of an existing durable subscription, for an attach without a source. JMS sends such an attach to find the
+// storedSource returns the source of an existing durable subscription, for an attach without a source. JMS sends such an attach to find the
 // subscription that it wants to end.
-func (l *consumer) recallSource() (*amqp10wire.Terminus, error) {
+func (l *consumer) storedSource() (*amqp10wire.Terminus, error) {
 	q, err := l.session.channel.Links().FindQueue(l.session.ctx, l.subscriptionQueue(), false)
 	if hasCode(err, door.NotFound) {
 		return nil, amqp10wire.Errorf(amqp10wire.NotFound, "a receiver needs a source, and this container has no durable subscription %q", l.shortName())
@@ -127,7 +127,7 @@ func (s *session) answerDetach(l link, request *amqp10wire.Detach) {
 	if c, receives := l.(*consumer); receives && c.durable && request.Closed && request.Error == nil {
 		s.endLink(l)
 		if err := c.unsubscribe(); err != nil {
-			answer.Error = errorOf(err)
+			answer.Error = toWireError(err)
 		}
 	}
 	s.detach(l, answer)

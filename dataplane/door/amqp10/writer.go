@@ -10,8 +10,8 @@ import (
 	"warren/dataplane/message/amqp10wire"
 )
 
-// maxUnread is how many bytes of control frames may wait for a client before the reader stops reading from it.
-const maxUnread = 256 << 10
+// maxControlBytes is how many bytes of control frames may wait for a client before the reader stops reading from it.
+const maxControlBytes = 256 << 10
 
 // batch is a sequence of encoded frames, with the memory and consumer windows to release once they are written.
 type batch struct {
@@ -90,7 +90,7 @@ func (w *writer) send(p amqp10wire.Performative) {
 
 func (w *writer) sendHeader(header string) { w.push(&batch{parts: [][]byte{[]byte(header)}}) }
 
-func (w *writer) full() bool { return w.weight.Load() > maxUnread }
+func (w *writer) full() bool { return w.weight.Load() > maxControlBytes }
 
 func (w *writer) keepAlive(idle time.Duration) {
 	w.mu.Lock()
@@ -125,6 +125,7 @@ func (w *writer) run() {
 	}
 }
 
+// write writes batches to the socket, and releases their memory and consumer windows.
 func (w *writer) write(batches []batch) error {
 	out := door.NewSendBuffer(w.client.Socket)
 	out.Begin()
@@ -139,9 +140,9 @@ func (w *writer) write(batches []batch) error {
 		}
 		w.client.Held.Release(&b.held)
 		for _, f := range b.finished {
-			f.link.written(f.messages)
+			f.link.onWritten(f.messages)
 		}
-		if w.weight.Add(-b.weight)+b.weight > maxUnread {
+		if w.weight.Add(-b.weight)+b.weight > maxControlBytes {
 			signal(w.room)
 		}
 		*b = batch{}

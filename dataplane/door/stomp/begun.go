@@ -2,16 +2,16 @@ package stomp
 
 import "sync"
 
-// begunMessages counts the messages that the writer has started to send, and has not yet reported to the channel. The report reopens their
+// unreportedMessages counts the messages that the writer has started to send, and has not yet reported to the channel. The report reopens their
 // consumers' windows, and acknowledges those with ack:auto. The writer reports after each write. When the connection ends in an orderly
 // way, the reader reports the rest before it closes the channel, which requeues all other messages.
-type begunMessages struct {
+type unreportedMessages struct {
 	mu      sync.Mutex
 	runs    []run
 	stopped bool
-	// withholds is set once a message was skipped so that it stays in its queue. No later message may be written, because a report only
+	// skipping is set once a message was skipped so that it stays in its queue. No later message may be written, because a report only
 	// counts messages, in their order.
-	withholds bool
+	skipping bool
 }
 
 // run counts successive messages for one subscription.
@@ -22,11 +22,11 @@ type run struct {
 }
 
 // begin counts a message and returns true, unless the connection is ending and the message is to stay in its queue.
-func (b *begunMessages) begin(it *item) (send bool) {
+func (b *unreportedMessages) begin(it *item) (send bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.withholds = b.withholds || (b.stopped && !it.to.private)
-	if b.withholds {
+	b.skipping = b.skipping || (b.stopped && !it.to.private)
+	if b.skipping {
 		return false
 	}
 	if len(b.runs) == 0 || b.runs[len(b.runs)-1].to != it.to {
@@ -39,14 +39,14 @@ func (b *begunMessages) begin(it *item) (send bool) {
 }
 
 // stop records that the channel is about to close.
-func (b *begunMessages) stop() {
+func (b *unreportedMessages) stop() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.stopped = true
 }
 
 // report passes the counted messages to the channel's Drained.
-func (b *begunMessages) report(c *conn) {
+func (b *unreportedMessages) report(c *conn) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, r := range b.runs {

@@ -33,7 +33,7 @@ type Config struct {
 
 // Attach implements door.Protocol.
 func (cfg *Config) Attach(client *door.Client) door.Conn {
-	c := &conn{cfg: cfg, client: client, ctx: client.Context, busy: make(chan struct{}, 1)}
+	c := &conn{cfg: cfg, client: client, ctx: client.Context, channelLock: make(chan struct{}, 1)}
 	c.web, _ = client.Socket.Conn.(*websocket.Conn)
 	c.out.init(client.Limits().MaxUnconfirmed, client.Held)
 	return c
@@ -51,16 +51,16 @@ type conn struct {
 	version, session string
 	channel          *door.Channel
 
-	// busy is the lock for calling the channel, and guards the following fields. The reader holds it except while it waits for input. So a
+	// channelLock is the lock for calling the channel, and guards the following fields. The reader holds it except while it waits for input. So a
 	// failing connection can requeue its messages at once, whatever its client does.
-	busy       chan struct{}
-	released   bool
-	readErr    error
-	begun      begunMessages
-	timeout    time.Duration // the read timeout; 0: none
-	loginTimer *time.Timer
+	channelLock   chan struct{}
+	channelClosed bool
+	readErr       error
+	unreported    unreportedMessages
+	timeout       time.Duration // the read timeout; 0: none
+	loginTimer    *time.Timer
 
-	complaints   int
+	softErrors   int
 	prefetch     uint16
 	declared     map[string]*door.QueueDeclare // the /queue destinations that this connection has declared
 	transactions map[string]*transaction
@@ -97,15 +97,15 @@ func (c *conn) Serve() {
 	tasks.Add(1)
 	context.AfterFunc(c.ctx, func() {
 		defer tasks.Done()
-		c.busy <- struct{}{}
-		defer func() { <-c.busy }()
-		c.release()
+		c.channelLock <- struct{}{}
+		defer func() { <-c.channelLock }()
+		c.closeChannel()
 	})
-	c.busy <- struct{}{}
+	c.channelLock <- struct{}{}
 	c.readErr = c.read()
-	<-c.busy
+	<-c.channelLock
 	c.client.Cancel()
-	c.hangUp(nil)
+	c.stopWriter(nil)
 	// Closing a socket with unread input would reset the connection, which could destroy the last frames sent.
 	_, _ = io.Copy(io.Discard, c.client.Socket) // how it ends does not matter
 	tasks.Wait()
@@ -120,9 +120,9 @@ func (c *conn) read() error {
 	var f frame
 	for c.ctx.Err() == nil {
 		if err := c.readFrame(&p, &f); err != nil {
-			return c.failToRead(err)
+			return c.reportReadError(err)
 		}
-		if err := c.answer(&f, c.handle(&f)); err != nil {
+		if err := c.reportError(&f, c.handle(&f)); err != nil {
 			return err
 		}
 		f.body = nil
@@ -130,6 +130,8 @@ func (c *conn) read() error {
 	return context.Cause(c.ctx)
 }
 
+// readFrame reads the next frame. It logs in a client that may leave out CONNECT, and waits before the body of a SEND while an alarm blocks
+// publishers.
 func (c *conn) readFrame(p *parser, f *frame) error {
 	if err := p.readHead(f); err != nil {
 		return err
@@ -140,7 +142,7 @@ func (c *conn) readFrame(p *parser, f *frame) error {
 		}
 	}
 	if f.command == "SEND" && c.channel == nil { // no body is read before the login
-		return complain("Illegal command", "You must log in using CONNECT first")
+		return softErrorf("Illegal command", "You must log in using CONNECT first")
 	}
 	if f.command == "SEND" {
 		if err := c.client.AwaitAdmission(); err != nil {
@@ -152,7 +154,7 @@ func (c *conn) readFrame(p *parser, f *frame) error {
 
 // Read fills the parser's buffer. Its timeout covers only the wait for the client, not the time in which the reader is blocked.
 func (c *conn) Read(b []byte) (n int, err error) {
-	if c.channel != nil && !c.released {
+	if c.channel != nil && !c.channelClosed {
 		c.channel.Flush()
 	}
 	if c.timeout > 0 {
@@ -160,26 +162,26 @@ func (c *conn) Read(b []byte) (n int, err error) {
 			return 0, err
 		}
 	}
-	<-c.busy
+	<-c.channelLock
 	n, err = c.client.Read(b)
-	c.busy <- struct{}{}
+	c.channelLock <- struct{}{}
 	if c.ctx.Err() != nil {
 		return 0, door.ErrGone
 	}
 	return n, err
 }
 
-// failToRead reports a read error to the client, if it is still connected, and returns the error.
-func (c *conn) failToRead(err error) error {
+// reportReadError reports a read error to the client, if it is still connected, and returns the error.
+func (c *conn) reportReadError(err error) error {
 	var (
 		syntax  malformed
 		size    tooLarge
-		refusal *complaint
+		refusal *softError
 		timeout interface{ Timeout() bool }
 	)
 	switch {
 	case errors.As(err, &refusal):
-		c.refuse(refusal)
+		c.refuseLogin(refusal)
 	case errors.As(err, &syntax):
 		c.Fail(door.Errorf(door.FrameError, "%s", syntax))
 	case errors.As(err, &size):
@@ -199,12 +201,13 @@ func isConnect(f *frame) bool { return f.command == "CONNECT" || f.command == "S
 // maxID limits the length in bytes of the identifiers that the connection has to store, such as receipts and transaction names.
 const maxID = 512
 
+// handle executes one frame. SEND, ACK and NACK may stay batched in the channel; any other command flushes it first.
 func (c *conn) handle(f *frame) error {
 	switch {
 	case c.channel == nil && isConnect(f):
 		return c.connect(f)
 	case c.channel == nil:
-		return complain("Illegal command", "You must log in using CONNECT first")
+		return softErrorf("Illegal command", "You must log in using CONNECT first")
 	}
 	if c.version == "1.0" {
 		f.trim()
@@ -221,26 +224,26 @@ func (c *conn) handle(f *frame) error {
 	case "SEND":
 		return c.send(f)
 	case "ACK", "NACK":
-		return c.receipted(f, c.acknowledge(f))
+		return c.sendReceipt(f, c.acknowledge(f))
 	}
 	c.channel.Flush()
 	switch f.command {
 	case "SUBSCRIBE":
 		return c.subscribe(f)
 	case "UNSUBSCRIBE":
-		return c.receipted(f, c.unsubscribe(f))
+		return c.sendReceipt(f, c.unsubscribe(f))
 	case "BEGIN":
-		return c.receipted(f, c.begin(f))
+		return c.sendReceipt(f, c.begin(f))
 	case "ABORT":
-		return c.receipted(f, c.abort(f))
+		return c.sendReceipt(f, c.abort(f))
 	case "COMMIT":
 		return c.commit(f)
 	case "DISCONNECT":
 		return c.disconnect(f)
 	case "CONNECT", "STOMP":
-		return complain("Illegal command", "You are logged in already")
+		return softErrorf("Illegal command", "You are logged in already")
 	}
-	return complain("Bad command", "Could not interpret command %.80q\n", f.command)
+	return softErrorf("Bad command", "Could not interpret command %.80q\n", f.command)
 }
 
 // trim drops the spaces that clients of STOMP 1.0 write after a header's colon.
@@ -250,8 +253,8 @@ func (f *frame) trim() {
 	}
 }
 
-// receipted sends the receipt that a frame asks for, unless err is set. It returns err.
-func (c *conn) receipted(f *frame, err error) error {
+// sendReceipt sends the receipt that a frame asks for, unless err is set. It returns err.
+func (c *conn) sendReceipt(f *frame, err error) error {
 	if r := receiptOf(f); err == nil && r.wanted {
 		c.channel.Flush()
 		c.out.send(receiptFrame(r.id))
@@ -259,13 +262,13 @@ func (c *conn) receipted(f *frame, err error) error {
 	return err
 }
 
-// loggedComplaints is how many ERROR frames of a connection are logged as warnings; a client must not fill the log.
-const loggedComplaints = 10
+// maxLoggedSoftErrors is how many ERROR frames of a connection are logged as warnings; a client must not fill the log.
+const maxLoggedSoftErrors = 10
 
-// answer reports a frame's error to the client. A *complaint only causes an ERROR frame; for any other error, the connection ends and
+// reportError reports a frame's error to the client. A *complaint only causes an ERROR frame; for any other error, the connection ends and
 // answer returns the error.
-func (c *conn) answer(f *frame, err error) error {
-	var soft *complaint
+func (c *conn) reportError(f *frame, err error) error {
+	var soft *softError
 	switch {
 	case err == nil || errors.Is(err, errDisconnect) || c.ctx.Err() != nil:
 		return err
@@ -273,13 +276,13 @@ func (c *conn) answer(f *frame, err error) error {
 		c.failWith(err, receiptOf(f).header()...)
 		return err
 	case c.channel == nil:
-		c.refuse(soft)
+		c.refuseLogin(soft)
 		return err
 	}
 	c.failTransaction(f)
 	level := slog.LevelWarn
-	c.complaints++
-	if c.complaints > loggedComplaints {
+	c.softErrors++
+	if c.softErrors > maxLoggedSoftErrors {
 		level = slog.LevelDebug
 	}
 	c.client.Log.Log(c.ctx, level, "STOMP frame refused", "error", soft)
@@ -289,7 +292,7 @@ func (c *conn) answer(f *frame, err error) error {
 
 // await blocks the reader until ok returns true or late fires. ok is called under the outbox's lock whenever the outbox has changed.
 func (c *conn) await(ok func(*outbox) bool, late <-chan time.Time) error {
-	for !c.out.is(ok) {
+	for !c.out.satisfies(ok) {
 		c.channel.Flush()
 		select {
 		case <-c.out.changed:

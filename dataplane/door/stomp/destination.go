@@ -26,8 +26,8 @@ const (
 // destination is the parsed target of a SEND, or source of a SUBSCRIBE. For a queue, key is its name.
 type destination struct{ kind, exchange, key string }
 
-// subscribed reports whether each subscriber to the destination gets a queue of its own.
-func (d destination) subscribed() bool { return d.kind == toTopic || d.kind == toExchange }
+// hasOwnQueue reports whether each subscriber to the destination gets a queue of its own.
+func (d destination) hasOwnQueue() bool { return d.kind == toTopic || d.kind == toExchange }
 
 // parseDestination parses the header destination. topics is the exchange that replaces amq.topic.
 func parseDestination(text, topics string) (destination, error) {
@@ -36,13 +36,13 @@ func parseDestination(text, topics string) (destination, error) {
 		d.exchange = topics
 	}
 	if err == nil && !(validName(d.exchange) && validName(d.key)) {
-		err = complain("Invalid destination", "Names and routing keys have at most %d bytes\n", maxName)
+		err = softErrorf("Invalid destination", "Names and routing keys have at most %d bytes\n", maxName)
 	}
 	if d.kind == toQueue { // declaring a queue strips line breaks, so the routing key must too
 		d.key = withoutLineBreaks(d.key)
 	}
 	if err == nil && d.kind == toQueue && d.key == "" {
-		err = complain("Invalid destination", "Destination cannot be blank")
+		err = softErrorf("Invalid destination", "Destination cannot be blank")
 	}
 	return d, err
 }
@@ -53,6 +53,7 @@ func withoutLineBreaks(name string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(name, "\n", ""), "\r", "")
 }
 
+// splitDestination splits a destination into its kind, exchange and key. A text without a slash is the name of a /queue.
 func splitDestination(text string) (destination, error) {
 	if !strings.Contains(text, "/") {
 		return destination{kind: toQueue, key: unescapeName(text)}, nil
@@ -70,7 +71,7 @@ func splitDestination(text string) (destination, error) {
 		first, second, two := strings.Cut(strings.TrimPrefix(rest, "/"), "/")
 		switch {
 		case first == "" || strings.Contains(second, "/") || two && kind.prefix != toExchange:
-			return destination{}, complain("Invalid destination", "'%.600s' is not a valid %s destination\n", rest, kind.name)
+			return destination{}, softErrorf("Invalid destination", "'%.600s' is not a valid %s destination\n", rest, kind.name)
 		case kind.prefix == toExchange:
 			return destination{toExchange, unescapeName(first), unescapeName(second)}, nil
 		case kind.prefix == toTopic:
@@ -78,7 +79,7 @@ func splitDestination(text string) (destination, error) {
 		}
 		return destination{kind: kind.prefix, key: unescapeName(first)}, nil
 	}
-	return destination{}, complain("Unknown destination", "'%.600s' is not a valid destination.\nValid destination types are: %s.\n",
+	return destination{}, softErrorf("Unknown destination", "'%.600s' is not a valid destination.\nValid destination types are: %s.\n",
 		text, strings.Join([]string{toTempQueue, toExchange, toTopic, toQueue, toExistingQueue, toReplyQueue}, ", "))
 }
 
@@ -98,6 +99,7 @@ func destinationOf(exchange, key string) string {
 	return toExchange + "/" + escapeName(exchange) + "/" + escapeName(key)
 }
 
+// escapeName percent-encodes slashes, percent signs, control characters and bytes beyond ASCII.
 func escapeName(name string) string {
 	special := func(c rune) bool { return c == '/' || c == '%' || c < 32 || c > 127 }
 	if !strings.ContainsFunc(name, special) {

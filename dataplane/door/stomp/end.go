@@ -17,7 +17,7 @@ const disconnectWait = 30 * time.Second
 // disconnect handles DISCONNECT. It sends the receipt last, when every message is confirmed or refused, and the exclusive queues are
 // deleted.
 func (c *conn) disconnect(f *frame) error {
-	c.begun.stop()
+	c.unreported.stop()
 	var last *frame
 	if r := receiptOf(f); r.wanted {
 		err := c.await((*outbox).allAnswered, time.After(disconnectWait))
@@ -30,8 +30,8 @@ func (c *conn) disconnect(f *frame) error {
 		last = receiptFrame(r.id)
 	}
 	c.readErr = errDisconnect
-	c.release()
-	c.hangUp(last)
+	c.closeChannel()
+	c.stopWriter(last)
 	return errDisconnect
 }
 
@@ -47,8 +47,8 @@ func (c *conn) failWith(err error, more ...header) {
 	c.end(e, errorFrame(strings.ToLower(door.CodeName(e.Code)), e.Error(), more...))
 }
 
-// refuse ends a connection that has not logged in.
-func (c *conn) refuse(why *complaint) {
+// refuseLogin ends a connection that has not logged in.
+func (c *conn) refuseLogin(why *softError) {
 	last := errorFrame(why.message, why.detail)
 	if why.reason != "" {
 		last.headers = append(last.headers, header{"reason", why.reason})
@@ -56,6 +56,7 @@ func (c *conn) refuse(why *complaint) {
 	c.end(door.Errorf(door.AccessRefused, "%v", why), last)
 }
 
+// end fails the connection. last is its final frame, which is sent unless the TLS or WebSocket handshake is still under way.
 func (c *conn) end(failure *door.Error, last *frame) {
 	c.mu.Lock()
 	if c.failure == nil {
@@ -64,15 +65,15 @@ func (c *conn) end(failure *door.Error, last *frame) {
 	speaking := c.speaking
 	c.mu.Unlock()
 	if speaking {
-		c.hangUp(last)
+		c.stopWriter(last)
 	} else {
 		c.client.Cut()
 	}
 	c.client.Cancel()
 }
 
-// hangUp makes the writer stop after the queued frames and last, which may be nil. Only the first call has an effect.
-func (c *conn) hangUp(last *frame) {
+// stopWriter makes the writer stop after the queued frames and last, which may be nil. Only the first call has an effect.
+func (c *conn) stopWriter(last *frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.linger == nil {
@@ -90,20 +91,20 @@ func (c *conn) failed() *door.Error {
 	return c.failure
 }
 
-// release closes the channel and the session, once. The caller holds busy.
-func (c *conn) release() {
-	if c.released {
+// closeChannel closes the channel and the session, once. The caller holds busy.
+func (c *conn) closeChannel() {
+	if c.channelClosed {
 		return
 	}
 	for _, tx := range c.transactions {
 		tx.messages.Drop()
 	}
-	c.released, c.transactions = true, nil
-	c.begun.stop()
+	c.channelClosed, c.transactions = true, nil
+	c.unreported.stop()
 	if c.channel != nil {
 		// On an intact socket, the writer finishes the messages that it has begun. Without this report, their queues would redeliver them.
 		if c.failed() != nil || errors.Is(c.readErr, errDisconnect) {
-			c.begun.report(c)
+			c.unreported.report(c)
 		}
 		c.channel.Flush()
 		c.channel.Close()

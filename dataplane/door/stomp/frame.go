@@ -58,23 +58,23 @@ func parseClamped(name, value string, least, most int64) (int64, error) {
 	return min(max(n, least), most), nil
 }
 
-// complaint is a non-fatal error in one frame, which is answered with an ERROR frame. As in RabbitMQ, the connection stays open.
-type complaint struct {
+// softError is a non-fatal error in one frame, which is answered with an ERROR frame. As in RabbitMQ, the connection stays open.
+type softError struct {
 	message, detail string
 	// reason is sent as an extra header, with information that RabbitMQ's detail text lacks.
 	reason string
 }
 
-func (c *complaint) Error() string {
+func (c *softError) Error() string {
 	return strings.TrimSuffix(c.message+": "+strings.TrimSpace(c.detail)+": "+c.reason, ": ")
 }
 
-func complain(message, format string, args ...any) *complaint {
-	return &complaint{message: message, detail: fmt.Sprintf(format, args...)}
+func softErrorf(message, format string, args ...any) *softError {
+	return &softError{message: message, detail: fmt.Sprintf(format, args...)}
 }
 
-func invalidHeader(name, value, want string) *complaint {
-	return complain("Invalid header", "'%s' must be %s, not %.80q\n", name, want, value)
+func invalidHeader(name, value, want string) *softError {
+	return softErrorf("Invalid header", "'%s' must be %s, not %.80q\n", name, want, value)
 }
 
 // errorFrame builds an ERROR frame with RabbitMQ's headers, followed by more.

@@ -62,9 +62,9 @@ func propertiesOf(f *frame) (p property.List, err error) {
 			n, err = parseClamped(h.name, h.value, 0, math.MaxInt64)
 			p.Timestamp, p.Present = door.Timestamp(n), p.Present|property.Timestamp
 		case h.name == "message-id":
-			err = complain("Invalid header", "'message-id' is not allowed on 'SEND'.\n")
+			err = softErrorf("Invalid header", "'message-id' is not allowed on 'SEND'.\n")
 		case len(h.name) > maxName:
-			err = complain("Invalid header", "The name of a header has more than %d bytes\n", maxName)
+			err = softErrorf("Invalid header", "The name of a header has more than %d bytes\n", maxName)
 		case h.name != "persistent" && h.name != "destination":
 			p.Headers[h.name] = h.value
 		}
@@ -126,6 +126,7 @@ func (f *frame) addProperties(encoded []byte) {
 	}
 }
 
+// propertyText formats the property that a header maps to, and reports whether the message has it.
 func propertyText(p *property.List, name string) (value string, present bool) {
 	switch name {
 	case "timestamp":

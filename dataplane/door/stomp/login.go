@@ -30,14 +30,14 @@ func (c *conn) connect(f *frame) error {
 		return err
 	}
 	c.out.send(connected)
-	return c.receipted(f, nil)
+	return c.sendReceipt(f, nil)
 }
 
 // logIn opens the session and its channel, and returns the frame CONNECTED.
 func (c *conn) logIn(f *frame) (*frame, error) {
 	c.version = bestVersion(f.text("accept-version", "1.0"))
 	if c.version == "" {
-		return nil, complain("Version mismatch", "Supported versions are %s\n", supportedVersions)
+		return nil, softErrorf("Version mismatch", "Supported versions are %s\n", supportedVersions)
 	}
 	if c.version == "1.0" {
 		f.trim()
@@ -61,7 +61,7 @@ func (c *conn) logIn(f *frame) (*frame, error) {
 		return nil, err
 	}
 	c.timeout = door.MissedHeartbeats * receive
-	c.out.beatEvery(send / 2)
+	c.out.setHeartBeat(send / 2)
 	connected := &frame{command: "CONNECTED", headers: []header{
 		{"session", c.session}, {"heart-beat", fmt.Sprintf("%d,%d", send.Milliseconds(), receive.Milliseconds())}, {"version", c.version},
 	}}
@@ -126,30 +126,31 @@ func (c *conn) authenticate(f *frame, vhost string) (source string, err error) {
 	}
 	if err != nil {
 		c.client.Log.Warn("login refused", "user", bounds.LoginName(cred.Username), "mechanism", cred.Mechanism, "error", err)
-		return "", complain("Bad CONNECT", "Access refused for user '%.255s'", cred.Username)
+		return "", softErrorf("Bad CONNECT", "Access refused for user '%.255s'", cred.Username)
 	}
 	return source, nil
 }
 
+// open opens the virtual host and the connection's only channel, which completes the login.
 func (c *conn) open(vhost string) error {
 	if !validName(vhost) {
 		return invalidHeader("host", vhost, "the name of a virtual host")
 	}
 	if e := c.client.Open(vhost, nil); e != nil && e.Code == door.ResourceError {
-		return complain("Bad CONNECT", "%v", e)
+		return softErrorf("Bad CONNECT", "%v", e)
 	} else if e != nil {
-		return &complaint{"Bad CONNECT", fmt.Sprintf("Virtual host '%s' access denied", vhost), e.Error()}
+		return &softError{"Bad CONNECT", fmt.Sprintf("Virtual host '%s' access denied", vhost), e.Error()}
 	}
 	channel, err := c.client.OpenChannel(c.ctx, door.ChannelInfo{Connection: c.client.Info.ID, Number: 1, ID: 1}, front{&c.out, c})
 	if err != nil {
 		e, _ := door.AsError(err)
-		return complain("Bad CONNECT", "%v", e)
+		return softErrorf("Bad CONNECT", "%v", e)
 	}
 	c.channel = channel
 	if c.prefetch, _, err = channel.DefaultQos(c.ctx); err != nil {
 		return err
 	}
-	c.out.show(func(shown *info.Channel) { shown.Prefetch = c.prefetch })
+	c.out.updateStats(func(stats *info.Channel) { stats.Prefetch = c.prefetch })
 	c.loginTimer.Stop()
 	c.client.Established()
 	return nil

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// maxWeight is how many bytes of receipts and errors may wait for the client before the reader blocks.
-	maxWeight = 1 << 20
+	// maxControlBytes is how many bytes of receipts and errors may wait for the client before the reader blocks.
+	maxControlBytes = 1 << 20
 	// frameWeight is the estimated size of a frame without its body and header values.
 	frameWeight = 128
 )
 
 // outbox collects the frames and messages for the client, in order, from the reader and from the broker. It is the channel's door.Sink, so
-// none of its methods blocks. The consumers' windows limit the messages, and maxWeight limits all other frames.
+// none of its methods blocks. The consumers' windows limit the messages, and maxControlBytes limits all other frames.
 type outbox struct {
 	wake           chan struct{} // wakes the writer
 	changed        chan struct{} // wakes the reader in conn.await
@@ -33,12 +33,12 @@ type outbox struct {
 	closed        bool
 	beat          time.Duration // an idle writer sends a heart-beat after this time; 0: never
 	subscriptions map[string]*subscription
-	held          map[string][]*holding // unsettled deliveries by consumer tag, which a later subscription may reuse
+	held          map[string][]*unackedSet // unsettled deliveries by consumer tag, which a later subscription may reuse
 	deliveries    uint64
 	published     uint64
 	returned      bool // see takeReturned
 	unconfirmed   map[uint64]unconfirmed
-	shown         info.Channel
+	stats         info.Channel
 }
 
 // item is a frame, or a message for a subscription.
@@ -50,8 +50,8 @@ type item struct {
 	message     message.Message
 }
 
-// holding holds the unsettled deliveries of one subscription. It outlasts an UNSUBSCRIBE.
-type holding struct {
+// unackedSet holds the unsettled deliveries of one subscription. It outlasts an UNSUBSCRIBE.
+type unackedSet struct {
 	door.Deliveries
 	cumulative bool
 }
@@ -69,7 +69,7 @@ type outcome struct{ open, refused int }
 func (o *outbox) init(maxUnconfirmed int, account *outgoing.Account) {
 	o.account = account
 	o.wake, o.changed, o.maxUnconfirmed = make(chan struct{}, 1), make(chan struct{}, 1), maxUnconfirmed
-	o.subscriptions, o.held, o.unconfirmed = map[string]*subscription{}, map[string][]*holding{}, map[uint64]unconfirmed{}
+	o.subscriptions, o.held, o.unconfirmed = map[string]*subscription{}, map[string][]*unackedSet{}, map[uint64]unconfirmed{}
 }
 
 func signal(c chan<- struct{}) {
@@ -79,14 +79,14 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// is evaluates a condition, such as hasRoom, under the lock.
-func (o *outbox) is(ok func(*outbox) bool) bool {
+// satisfies evaluates a condition, such as hasRoom, under the lock.
+func (o *outbox) satisfies(ok func(*outbox) bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return ok(o)
 }
 
-func (o *outbox) hasRoom() bool     { return o.weight <= maxWeight }
+func (o *outbox) hasRoom() bool     { return o.weight <= maxControlBytes }
 func (o *outbox) mayPublish() bool  { return len(o.unconfirmed) < o.maxUnconfirmed }
 func (o *outbox) allAnswered() bool { return len(o.unconfirmed) == 0 }
 
@@ -120,7 +120,7 @@ func (o *outbox) close(last *frame) {
 	signal(o.wake)
 }
 
-func (o *outbox) beatEvery(interval time.Duration) {
+func (o *outbox) setHeartBeat(interval time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.beat = interval
@@ -226,6 +226,7 @@ func (o *outbox) start(s *subscription, r receipt) {
 	}
 }
 
+// remove unregisters a subscription, and releases the deliveries that were held back for its receipt.
 func (o *outbox) remove(s *subscription) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -242,14 +243,14 @@ func (o *outbox) remove(s *subscription) {
 // forgetSettled drops a tag's empty holdings, except that of its current subscription. The caller holds the lock.
 func (o *outbox) forgetSettled(tag string) {
 	s := o.subscriptions[tag]
-	o.held[tag] = slices.DeleteFunc(o.held[tag], func(h *holding) bool { return h.Len() == 0 && (s == nil || s.holding != h) })
+	o.held[tag] = slices.DeleteFunc(o.held[tag], func(h *unackedSet) bool { return h.Len() == 0 && (s == nil || s.unackedSet != h) })
 	if len(o.held[tag]) == 0 {
 		delete(o.held, tag)
 	}
 }
 
-// holdings iterates over all holdings. The caller holds the lock.
-func (o *outbox) holdings(yield func(*holding) bool) {
+// unackedSets iterates over all holdings. The caller holds the lock.
+func (o *outbox) unackedSets(yield func(*unackedSet) bool) {
 	for _, all := range o.held {
 		for _, h := range all {
 			if !yield(h) {
@@ -259,8 +260,8 @@ func (o *outbox) holdings(yield func(*holding) bool) {
 	}
 }
 
-// holder returns the holding that contains a delivery, or nil. The caller holds the lock.
-func (o *outbox) holder(tag string, delivery uint64) *holding {
+// unackedSetOf returns the holding that contains a delivery, or nil. The caller holds the lock.
+func (o *outbox) unackedSetOf(tag string, delivery uint64) *unackedSet {
 	for _, h := range o.held[tag] {
 		if h.Has(delivery) {
 			return h
@@ -295,11 +296,11 @@ func (o *outbox) deliver(s *subscription, d *door.Delivery) {
 	}
 	o.deliveries++
 	if s.mode != ackAuto {
-		if s.holding == nil {
-			s.holding = &holding{cumulative: s.mode == ackCumulative}
-			o.held[s.tag] = append(o.held[s.tag], s.holding)
+		if s.unackedSet == nil {
+			s.unackedSet = &unackedSet{cumulative: s.mode == ackCumulative}
+			o.held[s.tag] = append(o.held[s.tag], s.unackedSet)
 		}
-		s.holding.Add(o.deliveries, d.Token)
+		s.unackedSet.Add(o.deliveries, d.Token)
 	}
 	o.items = append(o.items, item{to: s, number: o.deliveries, redelivered: d.Redelivered, message: d.Message})
 	signal(o.wake)
@@ -326,19 +327,19 @@ func (o *outbox) cancelled(s *subscription) {
 	o.push(errorFrame("Server cancelled subscription", detail, header{"subscription", s.tag[len(namedTag):]}))
 }
 
-// knows reports whether a tag belongs to a subscription, or still has unsettled deliveries.
-func (o *outbox) knows(tag string) bool {
+// knowsTag reports whether a tag belongs to a subscription, or still has unsettled deliveries.
+func (o *outbox) knowsTag(tag string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.subscriptions[tag] != nil || o.held[tag] != nil
 }
 
-// take removes the deliveries that an ACK or a NACK settles, and returns their tokens; none if the delivery is unknown. As the standard
+// takeSettled removes the deliveries that an ACK or a NACK settles, and returns their tokens; none if the delivery is unknown. As the standard
 // says, a cumulative one covers only its own subscription.
-func (o *outbox) take(tag string, delivery uint64) (tokens []door.Token) {
+func (o *outbox) takeSettled(tag string, delivery uint64) (tokens []door.Token) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	h := o.holder(tag, delivery)
+	h := o.unackedSetOf(tag, delivery)
 	if h == nil {
 		return nil
 	}
@@ -351,13 +352,13 @@ func (o *outbox) take(tag string, delivery uint64) (tokens []door.Token) {
 	return tokens
 }
 
-// check returns the error that the settlements would cause if they were carried out in order.
-func (o *outbox) check(settlements []settlement) error {
+// checkSettlements returns the error that the settlements would cause if they were carried out in order.
+func (o *outbox) checkSettlements(settlements []settlement) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	settled, upTo := map[uint64]bool{}, map[*holding]uint64{}
+	settled, upTo := map[uint64]bool{}, map[*unackedSet]uint64{}
 	for _, s := range settlements {
-		h := o.holder(s.tag, s.delivery)
+		h := o.unackedSetOf(s.tag, s.delivery)
 		if h == nil || settled[s.delivery] || s.delivery <= upTo[h] {
 			return s.unknown()
 		}
@@ -373,26 +374,26 @@ func (o *outbox) check(settlements []settlement) error {
 func (o *outbox) Waiting(now time.Time) (ages door.Ages) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for h := range o.holdings {
+	for h := range o.unackedSets {
 		ages = h.Look(now, ages)
 	}
 	return ages
 }
 
-// show updates the statistics that only the reader knows.
-func (o *outbox) show(change func(*info.Channel)) {
+// updateStats updates the statistics that only the reader knows.
+func (o *outbox) updateStats(change func(*info.Channel)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	change(&o.shown)
+	change(&o.stats)
 }
 
 // Describe implements door.Front.
 func (o *outbox) Describe() info.Channel {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	d := o.shown
+	d := o.stats
 	d.Confirm, d.Unconfirmed, d.Consumers = o.published > 0, uint64(len(o.unconfirmed)), uint64(len(o.subscriptions))
-	for h := range o.holdings {
+	for h := range o.unackedSets {
 		d.Unacknowledged += uint64(h.Len())
 	}
 	return d

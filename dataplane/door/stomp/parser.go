@@ -44,7 +44,7 @@ type parser struct {
 
 // readHead reads a frame's command and headers. Their strings share one buffer, so a caller that keeps one must clone it.
 func (p *parser) readHead(f *frame) error {
-	if err := p.skipNoise(); err != nil {
+	if err := p.skipHeartBeats(); err != nil {
 		return err
 	}
 	p.head = p.head[:0]
@@ -70,8 +70,8 @@ func (p *parser) readHead(f *frame) error {
 	return parseHead(f, text)
 }
 
-// skipNoise skips heart-beats, and the NULs that some clients send between frames.
-func (p *parser) skipNoise() error {
+// skipHeartBeats skips heart-beats, and the NULs that some clients send between frames.
+func (p *parser) skipHeartBeats() error {
 	for {
 		c, err := p.in.ReadByte()
 		if err != nil {
@@ -167,19 +167,20 @@ func (p *parser) readBody(f *frame) (err error) {
 	return err
 }
 
-// waiting returns the buffered input, and blocks while there is none.
-func (p *parser) waiting() ([]byte, error) {
+// peekBuffered returns the buffered input, and blocks while there is none.
+func (p *parser) peekBuffered() ([]byte, error) {
 	if _, err := p.in.Peek(1); err != nil {
 		return nil, unexpected(err)
 	}
 	return p.in.Peek(p.in.Buffered())
 }
 
+// readUntilNUL reads a body of at most most bytes that ends with a NUL. Unless keep is set, the body is discarded.
 func (p *parser) readUntilNUL(most int64, keep bool) (body []byte, err error) {
 	var unfinished *incoming.Body
 	defer func() { unfinished.Free() }()
 	for size := int64(0); ; {
-		part, err := p.waiting()
+		part, err := p.peekBuffered()
 		if err != nil {
 			return nil, err
 		}
@@ -210,6 +211,7 @@ func (p *parser) readUntilNUL(most int64, keep bool) (body []byte, err error) {
 	}
 }
 
+// readCounted reads a body whose size content-length has given, and the NUL after it.
 func (p *parser) readCounted(size int64) (body []byte, err error) {
 	if size <= readSize {
 		body = make([]byte, size)

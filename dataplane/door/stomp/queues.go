@@ -17,11 +17,11 @@ func declarationOf(kind string, f *frame) (d door.QueueDeclare, err error) {
 		case "durable", "persistent":
 			durable = h
 		case "x-dead-letter-exchange", "x-dead-letter-routing-key", "x-max-age", "x-queue-type":
-			d.Arguments = with(d.Arguments, h.name, strings.Clone(strings.TrimSpace(h.value)))
+			d.Arguments = withArgument(d.Arguments, h.name, strings.Clone(strings.TrimSpace(h.value)))
 		case "x-expires", "x-max-length", "x-max-length-bytes", "x-max-priority", "x-message-ttl",
 			"x-stream-max-segment-size-bytes", "x-stream-filter-size-bytes":
 			n, err = parseClamped(h.name, h.value, math.MinInt64, math.MaxInt64)
-			d.Arguments = with(d.Arguments, h.name, n)
+			d.Arguments = withArgument(d.Arguments, h.name, n)
 		}
 		if err != nil {
 			return d, err
@@ -44,7 +44,7 @@ func declarationOf(kind string, f *frame) (d door.QueueDeclare, err error) {
 	return d, nil
 }
 
-func with(t door.Table, name string, value any) door.Table {
+func withArgument(t door.Table, name string, value any) door.Table {
 	if t == nil {
 		t = door.Table{}
 	}
@@ -56,7 +56,7 @@ func with(t door.Table, name string, value any) door.Table {
 func isDurable(f *frame) (bool, error) {
 	durable := f.flag("durable", false) || f.flag("persistent", false)
 	if _, named := f.header("id"); durable && !named {
-		return false, complain("Missing Header", "Header 'id' is required for durable subscriptions")
+		return false, softErrorf("Missing Header", "Header 'id' is required for durable subscriptions")
 	}
 	return durable, nil
 }
@@ -83,7 +83,7 @@ func consumerArguments(f *frame) (args door.Table, err error) {
 		return nil, invalidHeader(offset, f.text(offset, ""), "first, last, next, offset=NUMBER or timestamp=SECONDS")
 	}
 	if start != nil {
-		args = with(args, offset, start)
+		args = withArgument(args, offset, start)
 	}
 	if text, present := f.header(filter); present {
 		var values []any
@@ -91,12 +91,12 @@ func consumerArguments(f *frame) (args door.Table, err error) {
 			values = append(values, value)
 		}
 		if len(values) > maxHeaders {
-			return nil, complain("Invalid header", "'%s' has more than %d values\n", filter, maxHeaders)
+			return nil, softErrorf("Invalid header", "'%s' has more than %d values\n", filter, maxHeaders)
 		}
-		args = with(args, filter, values)
+		args = withArgument(args, filter, values)
 	}
 	if text := f.text(unfiltered, ""); isBoolean(text) {
-		args = with(args, unfiltered, boolean(text, false))
+		args = withArgument(args, unfiltered, boolean(text, false))
 	}
 	return args, nil
 }

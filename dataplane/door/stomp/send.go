@@ -33,7 +33,7 @@ func (r receipt) header() []header {
 func (c *conn) destination(f *frame) (destination, error) {
 	text, present := f.header("destination")
 	if !present {
-		return destination{}, complain("Missing destination", "%q must include a 'destination' header\n", f.command)
+		return destination{}, softErrorf("Missing destination", "%q must include a 'destination' header\n", f.command)
 	}
 	if text == c.last.text && text != "" {
 		return c.last.destination, nil
@@ -43,7 +43,7 @@ func (c *conn) destination(f *frame) (destination, error) {
 	case err != nil:
 		return d, err
 	case d.kind == toTempQueue:
-		return d, complain("Invalid destination", "'%s' is not a valid destination for '%s'\n", text, f.command)
+		return d, softErrorf("Invalid destination", "'%s' is not a valid destination for '%s'\n", text, f.command)
 	}
 	c.last.text, c.last.destination = strings.Clone(text), d
 	return d, nil
@@ -70,6 +70,7 @@ func (c *conn) ensureQueue(name string, f *frame) error {
 	return nil
 }
 
+// send handles SEND: it publishes the message, or adds it to its transaction.
 func (c *conn) send(f *frame) error {
 	properties, err := propertiesOf(f)
 	if err != nil {
@@ -93,27 +94,28 @@ func (c *conn) send(f *frame) error {
 	if err != nil {
 		return err
 	}
+	// A mandatory message is returned if its queue is missing, which is how publish finds that out.
 	publish.Mandatory = to.kind == toQueue || to.kind == toExistingQueue
 	accepted, err := c.channel.Accept(publish, claims)
 	if err != nil {
 		return err
 	}
-	m := sending{accepted, unconfirmed{receipt: receiptOf(f), destination: c.last.text}}
+	m := outboundMessage{accepted, unconfirmed{receipt: receiptOf(f), destination: c.last.text}}
 	if tx != nil {
 		return c.postponeSend(tx, m)
 	}
 	return c.publish(&m)
 }
 
-// sending is a message on its way to the broker.
-type sending struct {
+// outboundMessage is a message on its way to the broker.
+type outboundMessage struct {
 	door.Accepted
 	unconfirmed
 }
 
 // publish hands a message to the broker. If its queue has been deleted since the connection declared it, publish declares the queue
 // again. A message for any other missing queue is refused.
-func (c *conn) publish(m *sending) error {
+func (c *conn) publish(m *outboundMessage) error {
 	if err := c.offer(m); err != nil || !c.out.takeReturned() {
 		return err
 	}
@@ -133,7 +135,7 @@ func (c *conn) publish(m *sending) error {
 
 // offer publishes a message, and waits while the broker applies back-pressure. It asks for a confirm even without a receipt, so that the
 // client learns of a refusal.
-func (c *conn) offer(m *sending) error {
+func (c *conn) offer(m *outboundMessage) error {
 	if err := c.await((*outbox).mayPublish, nil); err != nil {
 		return err
 	}

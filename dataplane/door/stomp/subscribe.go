@@ -34,10 +34,10 @@ type subscription struct {
 	private          bool // its queue is deleted with it, so unwritten messages need not be kept there
 
 	// Under the outbox's lock.
-	starting  bool            // its receipt is not queued yet
-	held      []door.Delivery // deliveries that arrived before the receipt was queued
-	holding   *holding        // its unsettled deliveries; nil before the first
-	cancelled bool            // the broker cancelled it while it was starting
+	starting   bool            // its receipt is not queued yet
+	held       []door.Delivery // deliveries that arrived before the receipt was queued
+	unackedSet *unackedSet     // its unsettled deliveries; nil before the first
+	cancelled  bool            // the broker cancelled it while it was starting
 }
 
 func (s *subscription) id() (id string, named bool) { return strings.CutPrefix(s.tag, namedTag) }
@@ -58,7 +58,7 @@ func tagOf(f *frame) (string, error) {
 	id, to = withoutNUL(id), withoutNUL(to) // a MESSAGE replaces NULs too, and an ACK repeats the tag in that form
 	switch {
 	case strings.HasPrefix(id, toTempQueue+"/"):
-		return "", complain("Invalid id", "%s 'id' may not start with %s/\n", f.command, toTempQueue)
+		return "", softErrorf("Invalid id", "%s 'id' may not start with %s/\n", f.command, toTempQueue)
 	case len(id) > maxID:
 		return "", invalidHeader("id", id, fmt.Sprintf("at most %d bytes long", maxID))
 	case named:
@@ -66,9 +66,10 @@ func tagOf(f *frame) (string, error) {
 	case addressed:
 		return unnamedTag + to, nil
 	}
-	return "", complain("Missing destination or id", "%s must include a 'destination' or 'id' header", f.command)
+	return "", softErrorf("Missing destination or id", "%s must include a 'destination' or 'id' header", f.command)
 }
 
+// subscribe handles SUBSCRIBE. A duplicate subscription identifier ends the connection.
 func (c *conn) subscribe(f *frame) (err error) {
 	s := &subscription{mode: strings.Clone(f.text("ack", ackAuto))}
 	if s.to, err = c.destination(f); err != nil {
@@ -92,7 +93,7 @@ func (c *conn) subscribe(f *frame) (err error) {
 	if err := c.setPrefetch(f); err != nil {
 		return err
 	}
-	if s.to.subscribed() {
+	if s.to.hasOwnQueue() {
 		return c.subscribeToExchange(s, f, args)
 	}
 	return c.subscribeToQueue(s, f, args)
@@ -109,16 +110,17 @@ func (c *conn) setPrefetch(f *frame) error {
 		return err
 	}
 	c.prefetch = uint16(n)
-	c.out.show(func(shown *info.Channel) { shown.Prefetch = c.prefetch })
+	c.out.updateStats(func(stats *info.Channel) { stats.Prefetch = c.prefetch })
 	return c.channel.Qos(c.ctx, 0)
 }
 
+// subscribeToQueue consumes from a named queue. Only the queue of a /queue destination is declared if it is missing.
 func (c *conn) subscribeToQueue(s *subscription, f *frame, args door.Table) error {
 	s.queue = s.to.key
 	if s.to.kind != toQueue {
 		return c.consume(s, args, receiptOf(f))
 	}
-	if c.declared[s.queue] != nil && !c.exists(s.queue) { // for example, an auto-delete queue after an UNSUBSCRIBE
+	if c.declared[s.queue] != nil && !c.mayExist(s.queue) { // for example, an auto-delete queue after an UNSUBSCRIBE
 		delete(c.declared, s.queue)
 	}
 	if err := c.ensureQueue(s.queue, f); err != nil {
@@ -127,8 +129,8 @@ func (c *conn) subscribeToQueue(s *subscription, f *frame, args door.Table) erro
 	return c.consume(s, args, receiptOf(f))
 }
 
-// exists is false only for a queue that is known to be missing.
-func (c *conn) exists(queue string) bool {
+// mayExist is false only for a queue that is known to be missing.
+func (c *conn) mayExist(queue string) bool {
 	_, err := c.channel.QueueDeclare(c.ctx, door.QueueDeclare{Name: queue, Passive: true})
 	var e *door.Error
 	return !errors.As(err, &e) || e.Code != door.NotFound
@@ -154,8 +156,8 @@ func (c *conn) subscribeToExchange(s *subscription, f *frame, args door.Table) e
 	}
 	// The queue is deleted after a failure only if it is disposable. One that outlives its consumers may be another client's durable
 	// subscription as soon as it exists.
-	disposable := private || (d.AutoDelete || d.Exclusive) && !c.exists(d.Name)
-	if err := c.declareOwn(d); err != nil {
+	disposable := private || (d.AutoDelete || d.Exclusive) && !c.mayExist(d.Name)
+	if err := c.declareUninterrupted(d); err != nil {
 		return err
 	}
 	s.queue, s.private = d.Name, private && d.AutoDelete
@@ -164,14 +166,14 @@ func (c *conn) subscribeToExchange(s *subscription, f *frame, args door.Table) e
 		err = c.consume(s, args, receiptOf(f))
 	}
 	if err != nil && disposable {
-		c.abandon(door.QueueDelete{Name: s.queue, IfUnused: !private, IfEmpty: !private})
+		c.deleteFailedQueue(door.QueueDelete{Name: s.queue, IfUnused: !private, IfEmpty: !private})
 	}
 	return err
 }
 
-// declareOwn declares a subscription's queue, and keeps waiting even if the client leaves. The cluster creates the queue regardless, and it
+// declareUninterrupted declares a subscription's queue, and keeps waiting even if the client leaves. The cluster creates the queue regardless, and it
 // can be deleted only afterwards.
-func (c *conn) declareOwn(d door.QueueDeclare) error {
+func (c *conn) declareUninterrupted(d door.QueueDeclare) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.ctx))
 	defer cancel()
 	stop := context.AfterFunc(c.ctx, func() { time.AfterFunc(c.client.Limits().CloseTimeout, cancel) })
@@ -180,8 +182,8 @@ func (c *conn) declareOwn(d door.QueueDeclare) error {
 	return err
 }
 
-// abandon deletes the new queue of a failed subscription, even if the client has left.
-func (c *conn) abandon(d door.QueueDelete) {
+// deleteFailedQueue deletes the new queue of a failed subscription, even if the client has left.
+func (c *conn) deleteFailedQueue(d door.QueueDelete) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), c.client.Limits().CloseTimeout)
 	defer cancel()
 	if _, err := c.channel.QueueDelete(ctx, d); err != nil {
@@ -203,6 +205,7 @@ func (c *conn) consume(s *subscription, args door.Table, r receipt) error {
 	return nil
 }
 
+// unsubscribe handles UNSUBSCRIBE. If the frame marks a topic subscription as durable, its queue is deleted too.
 func (c *conn) unsubscribe(f *frame) error {
 	tag, err := tagOf(f)
 	if err != nil {
@@ -210,7 +213,7 @@ func (c *conn) unsubscribe(f *frame) error {
 	}
 	s := c.out.subscription(tag)
 	if s == nil {
-		return complain("No subscription found",
+		return softErrorf("No subscription found",
 			"UNSUBSCRIBE must refer to an existing subscription.\nSubscription to %.600s not found.\n", describeTag(tag))
 	}
 	durable, err := isDurable(f)
@@ -242,6 +245,7 @@ func (s settlement) unknown() error {
 	return door.Errorf(door.PreconditionFailed, "unknown delivery tag %d", s.delivery)
 }
 
+// acknowledge handles ACK and NACK, at once or at the commit of their transaction.
 func (c *conn) acknowledge(f *frame) error {
 	s, err := c.settlementOf(f)
 	if err != nil {
@@ -257,6 +261,7 @@ func (c *conn) acknowledge(f *frame) error {
 	return c.settle(s)
 }
 
+// settlementOf parses an ACK or a NACK, whose message id consists of the consumer tag, the session and the delivery number.
 func (c *conn) settlementOf(f *frame) (s settlement, err error) {
 	name := "message-id"
 	if c.version == "1.2" {
@@ -264,16 +269,16 @@ func (c *conn) settlementOf(f *frame) (s settlement, err error) {
 	}
 	id, present := f.header(name)
 	if !present {
-		return s, complain("Missing header", "%q must include the %q header\n", f.command, name)
+		return s, softErrorf("Missing header", "%q must include the %q header\n", f.command, name)
 	}
 	rest, digits := cutLast(id)
 	tag, session := cutLast(rest)
 	if s.delivery, err = strconv.ParseUint(digits, 10, 64); err != nil || tag == "" || s.delivery == 0 {
-		return s, complain("Invalid header", "%q must include a valid %q header\n", f.command, name)
+		return s, softErrorf("Invalid header", "%q must include a valid %q header\n", f.command, name)
 	}
 	// The session must match, because delivery numbers from an earlier connection would refer to other messages here.
-	if session != c.session || !c.out.knows(tag) {
-		return s, complain("Subscription not found", "Message with id %.600q has no subscription", id)
+	if session != c.session || !c.out.knowsTag(tag) {
+		return s, softErrorf("Subscription not found", "Message with id %.600q has no subscription", id)
 	}
 	s.tag, s.outcome = tag, door.Acked
 	if f.command == "ACK" {
@@ -295,7 +300,7 @@ func cutLast(id string) (before, after string) {
 }
 
 func (c *conn) settle(s settlement) error {
-	tokens := c.out.take(s.tag, s.delivery)
+	tokens := c.out.takeSettled(s.tag, s.delivery)
 	if len(tokens) == 0 {
 		return s.unknown()
 	}

@@ -24,7 +24,7 @@ func (c *conn) transactionOf(f *frame) (*transaction, error) {
 		return nil, nil
 	}
 	if tx == nil {
-		return nil, complain("Bad transaction", "Invalid transaction identifier: %q\n", name)
+		return nil, softErrorf("Bad transaction", "Invalid transaction identifier: %q\n", name)
 	}
 	return tx, nil
 }
@@ -32,7 +32,7 @@ func (c *conn) transactionOf(f *frame) (*transaction, error) {
 func transactionName(f *frame) (string, error) {
 	name, present := f.header("transaction")
 	if !present {
-		return "", complain("Missing transaction", "%q must include a 'transaction' header\n", f.command)
+		return "", softErrorf("Missing transaction", "%q must include a 'transaction' header\n", f.command)
 	}
 	return name, nil
 }
@@ -52,36 +52,37 @@ func (c *conn) begin(f *frame) error {
 	}
 	tx := &transaction{messages: c.channel.Postpone()}
 	c.transactions[strings.Clone(name)] = tx
-	return c.count(tx, len(name))
+	return c.addTxEntry(tx, len(name))
 }
 
-// count adds an entry to a transaction. The limit holds for all open transactions of the connection together.
-func (c *conn) count(tx *transaction, bytes int) error {
+// addTxEntry adds an entry to a transaction. The limit holds for all open transactions of the connection together.
+func (c *conn) addTxEntry(tx *transaction, bytes int) error {
 	tx.size.Entries++
 	tx.size.Bytes += int64(bytes)
 	return c.uncommitted.Add(bytes)
 }
 
-func (c *conn) postponeSend(tx *transaction, m sending) error {
+// postponeSend checks a message, and keeps it for the commit.
+func (c *conn) postponeSend(tx *transaction, m outboundMessage) error {
 	if err := c.channel.Check(&m.Accepted); err != nil {
 		return err
 	}
-	if err := c.count(tx, m.Size()+len(m.destination)); err != nil {
+	if err := c.addTxEntry(tx, m.Size()+len(m.destination)); err != nil {
 		return err
 	}
 	notes := []string{m.destination}
 	if m.receipt.wanted {
 		notes = append(notes, m.receipt.id)
 	}
-	c.out.show(func(shown *info.Channel) { shown.Uncommitted++ })
+	c.out.updateStats(func(stats *info.Channel) { stats.Uncommitted++ })
 	return tx.messages.Add(m.Accepted, notes...)
 }
 
 func (c *conn) postponeSettlement(tx *transaction, s settlement) error {
 	s.tag = strings.Clone(s.tag)
 	tx.settlements = append(tx.settlements, s)
-	c.out.show(func(shown *info.Channel) { shown.AcksOpen++ })
-	return c.count(tx, len(s.tag))
+	c.out.updateStats(func(stats *info.Channel) { stats.AcksOpen++ })
+	return c.addTxEntry(tx, len(s.tag))
 }
 
 // failTransaction marks the transaction of a frame that got an ERROR, so that its COMMIT fails. A client need not wait for answers before its COMMIT,
@@ -105,9 +106,9 @@ func (c *conn) endTransaction(f *frame) (*transaction, error) {
 	delete(c.transactions, name)
 	c.uncommitted.Entries -= tx.size.Entries
 	c.uncommitted.Bytes -= tx.size.Bytes
-	c.out.show(func(shown *info.Channel) {
-		shown.Uncommitted -= uint64(tx.messages.Len())
-		shown.AcksOpen -= uint64(len(tx.settlements))
+	c.out.updateStats(func(stats *info.Channel) {
+		stats.Uncommitted -= uint64(tx.messages.Len())
+		stats.AcksOpen -= uint64(len(tx.settlements))
 	})
 	return tx, nil
 }
@@ -129,14 +130,14 @@ func (c *conn) commit(f *frame) error {
 	}
 	defer tx.messages.Drop()
 	if tx.refused > 0 {
-		return complain("Transaction failed", "%d of its frames got an ERROR. None of the others was carried out.\n", tx.refused)
+		return softErrorf("Transaction failed", "%d of its frames got an ERROR. None of the others was carried out.\n", tx.refused)
 	}
-	if err := c.out.check(tx.settlements); err != nil {
+	if err := c.out.checkSettlements(tx.settlements); err != nil {
 		return err
 	}
 	var result outcome
 	err = tx.messages.Commit(func(a door.Accepted, notes []string) error {
-		m := sending{a, unconfirmed{destination: notes[0], commit: &result}}
+		m := outboundMessage{a, unconfirmed{destination: notes[0], commit: &result}}
 		if len(notes) > 1 {
 			m.receipt = receipt{notes[1], true}
 		}
@@ -152,7 +153,7 @@ func (c *conn) commit(f *frame) error {
 		return err
 	}
 	if result.refused > 0 {
-		return complain("Transaction failed", "%d of its %d messages were refused. Its ACK and NACK frames were not carried out.\n",
+		return softErrorf("Transaction failed", "%d of its %d messages were refused. Its ACK and NACK frames were not carried out.\n",
 			result.refused, tx.messages.Len())
 	}
 	for _, s := range tx.settlements {
@@ -160,5 +161,5 @@ func (c *conn) commit(f *frame) error {
 			return err
 		}
 	}
-	return c.receipted(f, nil)
+	return c.sendReceipt(f, nil)
 }

@@ -14,8 +14,8 @@ type writer struct {
 	*conn
 	buf     door.SendBuffer
 	message frame // reused for each MESSAGE frame
-	// gathered counts the memory of the messages in buf.
-	gathered outgoing.Tally
+	// buffered counts the memory of the messages in buf.
+	buffered outgoing.Tally
 }
 
 // write is the writer's goroutine. It sends the outbox's items until the outbox is closed or a write fails.
@@ -48,6 +48,7 @@ func (c *conn) write() {
 	}
 }
 
+// writeAll encodes and writes items. It skips messages that are to stay in their queues because the connection is ending.
 func (w *writer) writeAll(items []item) {
 	if len(items) == 0 {
 		return
@@ -58,8 +59,8 @@ func (w *writer) writeAll(items []item) {
 		if it.frame != nil {
 			w.frame(it.frame)
 		} else {
-			w.gathered.Add(&it.message)
-			if w.begun.begin(it) {
+			w.buffered.Add(&it.message)
+			if w.unreported.begin(it) {
 				w.frame(w.messageFrame(it))
 			}
 		}
@@ -76,11 +77,12 @@ func (w *writer) writeAll(items []item) {
 // reportWritten releases the memory of the written messages, and reports them to the channel. It is called when the buffer is empty.
 func (w *writer) reportWritten() {
 	if w.buf.Err() == nil {
-		w.client.Held.Release(&w.gathered)
-		w.begun.report(w.conn)
+		w.client.Held.Release(&w.buffered)
+		w.unreported.report(w.conn)
 	}
 }
 
+// messageFrame builds the MESSAGE frame of a delivery. The result is valid until the next call.
 func (w *writer) messageFrame(it *item) *frame {
 	f, m := &w.message, &it.message
 	f.command, f.headers, f.body = "MESSAGE", f.headers[:0], m.Body

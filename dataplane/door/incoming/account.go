@@ -66,7 +66,7 @@ type Account struct {
 	ctx    context.Context
 	from   Publisher
 
-	shelved atomic.Int64 // bytes that the connection's transactions hold in memory
+	txBytes atomic.Int64 // bytes that the connection's transactions hold in memory
 
 	mu         sync.Mutex
 	bodies     map[*Body]struct{}
@@ -101,9 +101,9 @@ func (a *Account) charge(bytes int64) error {
 	return nil
 }
 
-// take reserves bytes in the pool without waiting, and reports success. It succeeds if the pool has room, if the connection has the
+// tryReserve reserves bytes in the pool without waiting, and reports success. It succeeds if the pool has room, if the connection has the
 // exemption, or if the connection then holds at most allowed bytes.
-func (a *Account) take(bytes, allowed int64) bool {
+func (a *Account) tryReserve(bytes, allowed int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if pool := a.intake.cfg.Pool; a.exempt || a.memory+bytes <= allowed {
@@ -115,8 +115,8 @@ func (a *Account) take(bytes, allowed int64) bool {
 	return true
 }
 
-// give returns memory to the pool. A connection that is back within its allowance gives up the exemption.
-func (a *Account) give(bytes int64) {
+// releaseMemory returns memory to the pool. A connection that is back within its allowance gives up the exemption.
+func (a *Account) releaseMemory(bytes int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.memory -= bytes
@@ -127,9 +127,9 @@ func (a *Account) give(bytes int64) {
 	a.intake.cfg.Pool.Give(bytes)
 }
 
-// await waits until the pool has room for the bytes or the connection gets the exemption, and then reserves them. Meanwhile it calls
+// awaitMemory waits until the pool has room for the bytes or the connection gets the exemption, and then reserves them. Meanwhile it calls
 // spooled once per diskRetry, to try the disk again. It returns false, and reserves nothing, if spooled succeeds or the connection ends.
-func (a *Account) await(bytes int64, spooled func() bool) (taken bool) {
+func (a *Account) awaitMemory(bytes int64, spooled func() bool) (taken bool) {
 	granted := make(chan struct{})
 	ticket := a.intake.cfg.Pool.Enqueue(bytes, "connection "+a.from.Name(), func() { close(granted) })
 	exempt := false

@@ -13,9 +13,9 @@ import (
 const (
 	// overhead is the memory that is charged for a body in addition to its bytes. It is also the minimum charge for a piece in the spool.
 	overhead = 512
-	// Read reads at least leastRead bytes at a time, and at most mostRead unless their memory is counted already.
-	leastRead = 2 << 10
-	mostRead  = 32 << 10
+	// Read reads at least minRead bytes at a time, and at most maxRead unless their memory is counted already.
+	minRead = 2 << 10
+	maxRead = 32 << 10
 )
 
 // Unknown is the size of a body that its client has not announced.
@@ -42,7 +42,7 @@ type Body struct {
 // account.
 func (a *Account) Begin(size int64) *Body {
 	b := &Body{account: a, size: size, charged: overhead}
-	a.take(overhead, math.MaxInt64)
+	a.tryReserve(overhead, math.MaxInt64)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.bodies == nil {
@@ -71,7 +71,7 @@ func (b *Body) Append(p []byte) error {
 		return err
 	}
 	if !b.makeRoom(len(p), allowance) {
-		return b.overflow(p)
+		return b.appendWithoutRoom(p)
 	}
 	b.tail = bigcopy.Append(b.tail, p)
 	return nil
@@ -90,7 +90,7 @@ func (b *Body) Receive(n int, read func([]byte) error) error {
 	if err := read(p); err != nil {
 		return err
 	}
-	return b.overflow(p)
+	return b.appendWithoutRoom(p)
 }
 
 // Read reads a whole body of a known size from r, and returns it as Body.Take does. Memory is taken as the bytes come.
@@ -99,7 +99,7 @@ func (a *Account) Read(r io.Reader, size int64) ([]byte, error) {
 	defer b.Free()
 	read := func(p []byte) error { _, err := io.ReadFull(r, p); return err }
 	for b.length() < size {
-		n := max(int64(cap(b.tail)-len(b.tail)), min(b.length(), mostRead), leastRead)
+		n := max(int64(cap(b.tail)-len(b.tail)), min(b.length(), maxRead), minRead)
 		if err := b.Receive(int(min(n, size-b.length())), read); err != nil {
 			return nil, err
 		}
@@ -128,23 +128,23 @@ func (b *Body) makeRoom(n int, allowed int64) bool {
 		return true
 	}
 	by := b.growth(n)
-	if !b.account.take(by, allowed) {
+	if !b.account.tryReserve(by, allowed) {
 		return false
 	}
 	b.grow(by)
 	return true
 }
 
-// overflow adds p when the pool has no room for it. It moves the body to the spool if it can. Otherwise it uses the connection's
+// appendWithoutRoom adds p when the pool has no room for it. It moves the body to the spool if it can. Otherwise it uses the connection's
 // larger allowance, and beyond that waits for memory or disk space.
-func (b *Body) overflow(p []byte) error {
+func (b *Body) appendWithoutRoom(p []byte) error {
 	spooled := func() bool { return b.spool(p) }
 	if spooled() {
 		return b.charge(max(0, overhead-len(p)))
 	}
 	if !b.makeRoom(len(p), allowanceWithoutDisk+overhead) {
 		by := b.growth(len(p))
-		if !b.account.await(by, spooled) {
+		if !b.account.awaitMemory(by, spooled) {
 			return context.Cause(b.account.ctx)
 		}
 		b.grow(by)
@@ -163,18 +163,18 @@ func (b *Body) spool(p []byte) bool {
 		}
 		e, err := b.account.intake.cfg.Spool.Put(part)
 		if err != nil {
-			b.unspool(before)
+			b.freeExtents(before)
 			return false
 		}
 		b.spooled = append(b.spooled, e)
 	}
-	b.account.give(int64(cap(b.tail)))
+	b.account.releaseMemory(int64(cap(b.tail)))
 	b.onDisk, b.tail = b.length()+int64(len(p)), nil
 	return true
 }
 
-// unspool frees the body's extents in the spool, except for the first keep.
-func (b *Body) unspool(keep int) {
+// freeExtents frees the body's extents in the spool, except for the first keep.
+func (b *Body) freeExtents(keep int) {
 	for _, e := range b.spooled[keep:] {
 		b.account.intake.cfg.Spool.Free(e)
 	}
@@ -255,8 +255,8 @@ func (b *Body) Free() {
 	}
 	a := b.account
 	b.End()
-	b.unspool(0)
-	a.give(overhead + int64(cap(b.tail)))
+	b.freeExtents(0)
+	a.releaseMemory(overhead + int64(cap(b.tail)))
 	*b = Body{}
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -26,7 +26,7 @@ func (a *Account) Shelf() Shelf { return Shelf{account: a} }
 // if it is full.
 func (s *Shelf) Count(bytes int64) {
 	s.memory += bytes
-	s.account.shelved.Add(bytes)
+	s.account.txBytes.Add(bytes)
 	if pool := s.account.intake.cfg.Pool; bytes > 0 {
 		pool.Add(bytes)
 	} else {
@@ -38,14 +38,14 @@ func (s *Shelf) Count(bytes int64) {
 // the pool to the bodies that are still arriving.
 func (s *Shelf) Crowded() bool {
 	pool := s.account.intake.cfg.Pool
-	return pool.Used() > pool.Limit()/2 && (s.memory > shelfAllowance || s.account.shelved.Load() > allowanceWithoutDisk)
+	return pool.Used() > pool.Limit()/2 && (s.memory > shelfAllowance || s.account.txBytes.Load() > allowanceWithoutDisk)
 }
 
 // Overdrawn reports whether the pool is so far beyond its limit, and this connection holds so much, that the transaction must be refused if
 // it cannot be spooled.
 func (s *Shelf) Overdrawn() bool {
 	pool := s.account.intake.cfg.Pool
-	return pool.Used()/overdraft > pool.Limit() && s.account.shelved.Load() > allowanceWithoutDisk
+	return pool.Used()/overdraft > pool.Limit() && s.account.txBytes.Load() > allowanceWithoutDisk
 }
 
 // HasDisk reports whether a Put of so many bytes is worth trying.

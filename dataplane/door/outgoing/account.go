@@ -48,7 +48,7 @@ type Account struct {
 	conn          *Conn
 	park          atomic.Pointer[func()] // see OnStall
 	own, shared   [classes]atomic.Int64  // by class: the bytes of unshared messages, and the number of shared ones
-	moved         atomic.Bool            // something was released since the pager's last check
+	madeProgress  atomic.Bool            // something was released since the pager's last check
 	listed        atomic.Bool            // the account is in the pager's list
 	closed        atomic.Bool
 	stalledChecks int // the pager's checks since it last saw moved; only the pager uses it
@@ -66,7 +66,7 @@ func (a *Account) Hold(t *Tally) {
 	if *t == (Tally{}) {
 		return
 	}
-	a.change(t, 1)
+	a.applyTally(t, 1)
 	if !a.listed.Load() {
 		a.pager.list(a)
 	}
@@ -78,16 +78,16 @@ func (a *Account) Release(t *Tally) {
 	if *t == (Tally{}) {
 		return
 	}
-	a.change(t, -1)
-	a.moved.Store(true)
+	a.applyTally(t, -1)
+	a.madeProgress.Store(true)
 	if !a.holds(small) && !a.holds(large) {
 		a.conn.endDiversion()
 	}
 }
 
-// change adds a tally to the account and the pools (sign 1) or subtracts it (sign -1), and empties the tally. A closed account
+// applyTally adds a tally to the account and the pools (sign 1) or subtracts it (sign -1), and empties the tally. A closed account
 // undoes the change at once.
-func (a *Account) change(t *Tally, sign int64) {
+func (a *Account) applyTally(t *Tally, sign int64) {
 	for class, pool := range a.pager.pools {
 		if n := t.shared[class]; n != 0 {
 			a.shared[class].Add(sign * n)
@@ -103,7 +103,7 @@ func (a *Account) change(t *Tally, sign int64) {
 	}
 	*t = Tally{}
 	if a.closed.Load() {
-		a.settle()
+		a.returnAllBytes()
 	}
 }
 
@@ -113,12 +113,12 @@ func (a *Account) holds(class int) bool { return a.own[class].Load() > 0 || a.sh
 // Close returns all of the account's bytes to the pools. Later calls of Hold and Release have no net effect on the pools.
 func (a *Account) Close() {
 	a.closed.Store(true)
-	a.settle()
+	a.returnAllBytes()
 	a.pager.unlist(a)
 }
 
-// settle sets the account's bytes to zero, and gives them back to the pools.
-func (a *Account) settle() {
+// returnAllBytes sets the account's bytes to zero, and gives them back to the pools.
+func (a *Account) returnAllBytes() {
 	for class, pool := range a.pager.pools {
 		pool.Give(a.own[class].Swap(0))
 	}

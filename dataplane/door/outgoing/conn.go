@@ -106,7 +106,7 @@ func (c *Conn) wasInterrupted(err error) bool {
 // them to the socket once the backlog is sent.
 func (c *Conn) writeSlowPath(parts *net.Buffers) (written int64, err error) {
 	for len(*parts) > 0 {
-		pager, err := c.awaitTurn()
+		pager, err := c.awaitWritable()
 		if err != nil {
 			return written, err
 		}
@@ -123,9 +123,9 @@ func (c *Conn) writeSlowPath(parts *net.Buffers) (written int64, err error) {
 	return written, nil
 }
 
-// awaitTurn waits until the writer may go on. It returns the pager if the write has to go to the spool, and nil if the backlog is
+// awaitWritable waits until the writer may go on. It returns the pager if the write has to go to the spool, and nil if the backlog is
 // empty and the write may go to the socket. It also restores the user's deadline after an interruption.
-func (c *Conn) awaitTurn() (*Pager, error) {
+func (c *Conn) awaitWritable() (*Pager, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.err == nil && !c.diverted && c.backlog.Len() > 0 {
@@ -153,9 +153,9 @@ func (c *Conn) nextChange() <-chan struct{} {
 	return c.changed
 }
 
-// announce wakes the goroutines that wait for the backlog, after it has been sent, or the connection is diverted or has failed. The caller
+// notifyWaiters wakes the goroutines that wait for the backlog, after it has been sent, or the connection is diverted or has failed. The caller
 // holds mu.
-func (c *Conn) announce() {
+func (c *Conn) notifyWaiters() {
 	if c.changed != nil {
 		close(c.changed)
 		c.changed = nil
@@ -205,7 +205,7 @@ func (c *Conn) sendBacklog(pager *Pager, e spool.Extent) {
 		} else {
 			c.backlog, c.diverted = deque.Deque[spool.Extent]{}, false
 			sent, c.whenSent = c.whenSent, nil
-			c.announce()
+			c.notifyWaiters()
 		}
 		c.mu.Unlock()
 	}
@@ -236,7 +236,7 @@ func (c *Conn) fail(err error) {
 	if c.err == nil {
 		c.err = err
 	}
-	c.announce()
+	c.notifyWaiters()
 	c.mu.Unlock()
 	_ = c.Conn.Close() // err says what has happened
 }
@@ -258,7 +258,7 @@ func (c *Conn) divert(pager *Pager) {
 		c.interrupted = true
 		_ = c.Conn.SetWriteDeadline(time.Unix(1, 0)) // on a closed connection the write has already ended
 	}
-	c.announce()
+	c.notifyWaiters()
 }
 
 // endDiversion lets later writes go to the socket again, behind the backlog. It is called when the connection holds no more

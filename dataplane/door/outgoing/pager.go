@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// lookInterval is how often the pager checks the connections while memory is short. idleInterval applies instead if it finds nothing to
+	// checkInterval is how often the pager checks the connections while memory is short. idleInterval applies instead if it finds nothing to
 	// move.
-	lookInterval = 20 * time.Millisecond
-	idleInterval = 250 * time.Millisecond
+	checkInterval = 20 * time.Millisecond
+	idleInterval  = 250 * time.Millisecond
 	// stalledAfter is the value of Account.stalledChecks at which a connection counts as stalled. It has then released nothing between
 	// two checks.
 	stalledAfter = 2
@@ -38,30 +38,30 @@ type Config struct {
 // Pager frees memory while a pool of deliveries is full, by moving the messages that clients do not read to the spool on disk. It diverts
 // the output of stalled connections (see Conn), and pages out Parked messages. Its methods may be called from any goroutine.
 type Pager struct {
-	pools  [classes]*memory.Pool
-	spool  *spool.Spool
-	idle   bool // the pager has no disk, so Run has nothing to do
-	short  func() bool
-	log    *slog.Logger
-	wake   chan struct{}
-	failed atomic.Pointer[error] // the error of the last write to the spool, or nil
-	warned atomic.Int64          // when that refusal was last logged, in nanoseconds since 1970
+	pools       [classes]*memory.Pool
+	spool       *spool.Spool
+	noDisk      bool // the pager has no disk, so Run has nothing to do
+	memoryAlarm func() bool
+	log         *slog.Logger
+	wake        chan struct{}
+	failed      atomic.Pointer[error] // the error of the last write to the spool, or nil
+	warned      atomic.Int64          // when that refusal was last logged, in nanoseconds since 1970
 
-	mu       sync.Mutex
-	accounts list.List                  // of *Account: includes all that hold messages
-	places   map[*Account]*list.Element // each account's element in accounts
-	parked   [classes]list.List         // of *Parked that are in memory, the oldest first
-	known    map[fingerprint]*Parked    // the messages of ParkOnce
-	seeds    seeds
-	unused   []spool.Extent // the extents of released messages, which Run frees
+	mu            sync.Mutex
+	accounts      list.List                  // of *Account: includes all that hold messages
+	places        map[*Account]*list.Element // each account's element in accounts
+	parked        [classes]list.List         // of *Parked that are in memory, the oldest first
+	byFingerprint map[fingerprint]*Parked    // the messages of ParkOnce
+	seeds         seeds
+	unused        []spool.Extent // the extents of released messages, which Run frees
 }
 
 // NewPager makes a pager; Run does its work. The zero Config gives one that has no limits and need not run.
 func NewPager(cfg Config) *Pager {
 	p := &Pager{
 		pools: [classes]*memory.Pool{small: cfg.Pools.Small, large: cfg.Pools.Large}, spool: spool.New(cfg.Disk),
-		idle: cfg.Disk == nil, short: cfg.Short, log: cfg.Log, wake: make(chan struct{}, 1),
-		places: map[*Account]*list.Element{}, known: map[fingerprint]*Parked{}, seeds: newSeeds(),
+		noDisk: cfg.Disk == nil, memoryAlarm: cfg.Short, log: cfg.Log, wake: make(chan struct{}, 1),
+		places: map[*Account]*list.Element{}, byFingerprint: map[fingerprint]*Parked{}, seeds: newSeeds(),
 	}
 	if p.log == nil {
 		p.log = slog.New(slog.DiscardHandler)
@@ -100,7 +100,7 @@ func (p *Pager) Fault() error {
 // Run is the pager's goroutine, and returns when ctx ends. Once woken, it moves messages to the spool at short intervals for as
 // long as memory is short.
 func (p *Pager) Run(ctx context.Context) {
-	if p.idle {
+	if p.noDisk {
 		return
 	}
 	defer p.freeUnused()
@@ -112,8 +112,8 @@ func (p *Pager) Run(ctx context.Context) {
 		}
 		for p.freeUnused(); p.underPressure(small) || p.underPressure(large); p.freeUnused() {
 			pause := idleInterval
-			if found := p.look(); found && p.failed.Load() == nil {
-				pause = lookInterval
+			if found := p.relievePressure(); found && p.failed.Load() == nil {
+				pause = checkInterval
 			}
 			if !retry.Sleep(ctx, pause) {
 				return
@@ -124,12 +124,12 @@ func (p *Pager) Run(ctx context.Context) {
 
 // underPressure reports whether the pool of a class is full, or the node has a memory alarm.
 func (p *Pager) underPressure(class int) bool {
-	return p.pools[class].Full() || (p.short != nil && p.short())
+	return p.pools[class].Full() || (p.memoryAlarm != nil && p.memoryAlarm())
 }
 
-// look makes one pass while memory is short. It diverts the stalled connections that hold messages of a class under pressure, and
+// relievePressure makes one pass while memory is short. It diverts the stalled connections that hold messages of a class under pressure, and
 // moves parked messages to the spool. It reports whether more may have to be moved soon.
-func (p *Pager) look() (found bool) {
+func (p *Pager) relievePressure() (found bool) {
 	underPressure := [classes]bool{p.underPressure(small), p.underPressure(large)}
 	for _, a := range p.holders() {
 		holdsScarceSmall := underPressure[small] && a.holds(small)
@@ -138,7 +138,7 @@ func (p *Pager) look() (found bool) {
 			continue
 		}
 		found = true
-		if a.moved.Swap(false) {
+		if a.madeProgress.Swap(false) {
 			a.stalledChecks = 0
 		}
 		a.stalledChecks++

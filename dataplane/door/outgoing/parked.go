@@ -24,11 +24,11 @@ type Shared struct {
 // Share charges a message to its memory pool. The caller is its first holder.
 func (p *Pager) Share(m message.Message) *Shared {
 	p.pools[classOf(&m)].Add(sizeOf(&m))
-	return p.counted(m)
+	return p.newShared(m)
 }
 
-// counted wraps a message whose memory is counted in its pool already. The caller is its first holder.
-func (p *Pager) counted(m message.Message) *Shared {
+// newShared wraps a message whose memory is counted in its pool already. The caller is its first holder.
+func (p *Pager) newShared(m message.Message) *Shared {
 	s := &Shared{Message: m, pager: p}
 	s.holders.Store(1)
 	return s
@@ -79,14 +79,14 @@ func (s *Shared) Park() *Parked {
 	k.head.Properties, k.head.Body = nil, nil
 	// Without a copy, the names would keep alive the buffer in which the message arrived.
 	k.head.Exchange, k.head.RoutingKey = strings.Clone(m.Exchange), strings.Clone(m.RoutingKey)
-	k.keep(s)
+	k.attachInMemory(s)
 	p.mu.Unlock()
 	return k
 }
 
-// keep makes s the copy of k in memory, and puts k at the end of the pager's list. k takes over one hold on s. The caller holds
+// attachInMemory makes s the copy of k in memory, and puts k at the end of the pager's list. k takes over one hold on s. The caller holds
 // the pager's lock.
-func (k *Parked) keep(s *Shared) {
+func (k *Parked) attachInMemory(s *Shared) {
 	k.shared, s.parked = s, k
 	k.place = k.pager.parked[k.class].PushBack(k)
 }
@@ -113,7 +113,7 @@ func (s seeds) sum(b []byte) [2]uint64 {
 func (p *Pager) ParkOnce(m message.Message) *Parked {
 	key := fingerprint{m.Exchange, m.RoutingKey, m.Expiry, m.Persistent, p.seeds.sum(m.Properties), p.seeds.sum(m.Body)}
 	p.mu.Lock()
-	k := p.known[key]
+	k := p.byFingerprint[key]
 	if k != nil {
 		k.holders++
 	}
@@ -124,8 +124,8 @@ func (p *Pager) ParkOnce(m message.Message) *Parked {
 	k = p.Park(m)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.known[key] == nil {
-		p.known[key], k.key = k, key
+	if p.byFingerprint[key] == nil {
+		p.byFingerprint[key], k.key = k, key
 	}
 	return k
 }
@@ -162,12 +162,12 @@ func (k *Parked) Load(ctx context.Context, who string) (*Shared, error) {
 		pool.Give(k.size)
 		return nil, err
 	}
-	s := p.counted(m)
+	s := p.newShared(m)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if k.shared == nil {
 		s.Retain()
-		k.keep(s)
+		k.attachInMemory(s)
 	}
 	return s, nil
 }
@@ -223,9 +223,9 @@ func (k *Parked) Release() {
 	var s *Shared
 	k.holders--
 	if k.holders == 0 {
-		s = k.forget()
-		if p.known[k.key] == k {
-			delete(p.known, k.key)
+		s = k.detachInMemory()
+		if p.byFingerprint[k.key] == k {
+			delete(p.byFingerprint, k.key)
 		}
 		if k.stored != nil {
 			p.unused = append(p.unused, k.stored...)
@@ -238,9 +238,9 @@ func (k *Parked) Release() {
 	}
 }
 
-// forget detaches k's copy in memory and returns it, or nil if there is none. The caller holds the pager's lock, and releases the
+// detachInMemory detaches k's copy in memory and returns it, or nil if there is none. The caller holds the pager's lock, and releases the
 // result.
-func (k *Parked) forget() *Shared {
+func (k *Parked) detachInMemory() *Shared {
 	s := k.shared
 	if s != nil {
 		k.pager.parked[k.class].Remove(k.place)
@@ -277,7 +277,7 @@ func (p *Pager) pageOut(class int) bool {
 	}
 	p.mu.Lock()
 	k.stored = stored
-	s := k.forget()
+	s := k.detachInMemory()
 	p.mu.Unlock()
 	s.Release()
 	return true

@@ -22,12 +22,13 @@ func originOf(r *http.Request) string {
 	return cmp.Or(r.Header.Get("Origin"), r.Header.Get("Sec-WebSocket-Origin"))
 }
 
-// allows reports whether a page with this origin may connect.
-func (o *Options) allows(origin string) bool {
-	return origin == "" || len(o.Origins) == 0 || o.lists(origin)
+// allowsOrigin reports whether a page with this origin may connect.
+func (o *Options) allowsOrigin(origin string) bool {
+	return origin == "" || len(o.Origins) == 0 || o.listsOrigin(origin)
 }
 
-func (o *Options) lists(origin string) bool {
+// listsOrigin reports whether an origin matches one of the patterns in Origins, ignoring case.
+func (o *Options) listsOrigin(origin string) bool {
 	return slices.ContainsFunc(o.Origins, func(pattern string) bool {
 		matches, _ := path.Match(strings.ToLower(pattern), strings.ToLower(origin)) // a bad pattern matches nothing
 		return matches || pattern == "*" || strings.EqualFold(pattern, origin)
@@ -39,7 +40,7 @@ func (o *Options) lists(origin string) bool {
 // frame.
 func (o *Options) isForeign(r *http.Request) bool {
 	origin := originOf(r)
-	if origin == "" || o.lists(origin) {
+	if origin == "" || o.listsOrigin(origin) {
 		return false
 	}
 	page, err := url.Parse(origin)

@@ -12,8 +12,8 @@ import (
 	library "github.com/coder/websocket"
 )
 
-// compressedStart is how many bytes the first write of a message needs for the WebSocket library to compress it.
-const compressedStart = 1024
+// minCompressedWrite is how many bytes the first write of a message needs for the WebSocket library to compress it.
+const minCompressedWrite = 1024
 
 // WriteMessage sends parts as one WebSocket message, without copying them. A UTF-8 character must not span two parts.
 func (c *Conn) WriteMessage(parts [][]byte) (size int64, err error) {
@@ -59,8 +59,8 @@ func (c *Conn) writeFragments(kind library.MessageType, parts [][]byte) error {
 	}
 	var start []byte
 	parts = slices.Clone(parts)
-	for i := 0; i < len(parts) && len(start) < compressedStart; i++ {
-		n := min(len(parts[i]), compressedStart)
+	for i := 0; i < len(parts) && len(start) < minCompressedWrite; i++ {
+		n := min(len(parts[i]), minCompressedWrite)
 		start, parts[i] = append(start, parts[i][:n]...), parts[i][n:]
 	}
 	for _, part := range slices.Insert(parts, 0, start) {

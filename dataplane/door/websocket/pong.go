@@ -40,6 +40,7 @@ func (c *Conn) answerPing(_ context.Context, payload []byte) bool {
 	return false
 }
 
+// writePongs writes the queued pongs until none is left.
 func (c *Conn) writePongs() {
 	c.writing <- struct{}{}
 	defer func() { <-c.writing }()
@@ -72,8 +73,8 @@ func (c *Conn) Close() error {
 	return err
 }
 
-// adopt stores the library's connection after the upgrade. It fails if Close was called first.
-func (c *Conn) adopt(socket *library.Conn) error {
+// setSocket stores the library's connection after the upgrade. It fails if Close was called first.
+func (c *Conn) setSocket(socket *library.Conn) error {
 	c.pongs.mu.Lock()
 	closed := c.pongs.closed
 	c.socket = socket

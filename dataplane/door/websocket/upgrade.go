@@ -38,16 +38,16 @@ func (c *Conn) Upgrade() error {
 		return w.refuse(http.StatusRequestHeaderFieldsTooLarge, fmt.Sprintf("the request has more than %d bytes", MaxRequest))
 	case err != nil: // the error is not shown, because it may quote a password
 		return w.refuse(http.StatusBadRequest, "this port serves WebSockets, and the client has sent no whole HTTP request")
-	case !c.options.serves(request.URL.Path):
+	case !c.options.matchesPath(request.URL.Path):
 		return w.refuse(http.StatusNotFound, "the path of the WebSocket is "+c.options.Path)
-	case !c.options.allows(originOf(request)):
+	case !c.options.allowsOrigin(originOf(request)):
 		return w.refuse(http.StatusForbidden, fmt.Sprintf("the origin %.200q is not allowed", originOf(request)))
-	case c.options.NeedSubprotocol && !c.options.agrees(request.Header.Values("Sec-WebSocket-Protocol")):
+	case c.options.NeedSubprotocol && !c.options.acceptsSubprotocol(request.Header.Values("Sec-WebSocket-Protocol")):
 		return w.refuse(http.StatusBadRequest, "the client must offer the subprotocol "+strings.Join(c.options.Subprotocols, " or "))
 	}
 	accept := library.AcceptOptions{Subprotocols: c.options.Subprotocols, InsecureSkipVerify: true} // the origin was checked above
 	accept.OnPingReceived = c.answerPing
-	w.key = conform(request)
+	w.key = normaliseRequest(request)
 	if c.options.Compress {
 		accept.CompressionMode = library.CompressionNoContextTakeover // this mode keeps no memory between messages
 	}
@@ -55,7 +55,7 @@ func (c *Conn) Upgrade() error {
 	if err != nil {
 		return errors.Join(err, w.send())
 	}
-	if err := c.adopt(socket); err != nil {
+	if err := c.setSocket(socket); err != nil {
 		return err
 	}
 	c.socket.SetReadLimit(cmp.Or(c.options.MaxMessage, -1))
@@ -66,9 +66,9 @@ func (c *Conn) Upgrade() error {
 	return nil
 }
 
-// serves reports whether a requested path matches Options.Path, by the rules of RabbitMQ's web server: a trailing slash is ignored, a
+// matchesPath reports whether a requested path matches Options.Path, by the rules of RabbitMQ's web server: a trailing slash is ignored, a
 // segment that begins with a colon matches any one segment, and [...] matches the rest.
-func (o *Options) serves(asked string) bool {
+func (o *Options) matchesPath(asked string) bool {
 	asked, _, _ = strings.Cut(asked, "#")
 	have := strings.Split(path.Clean("/"+asked), "/")
 	wanted := strings.Split(path.Clean(o.Path), "/")
@@ -83,9 +83,9 @@ func (o *Options) serves(asked string) bool {
 	return len(have) == len(wanted)
 }
 
-// conform rewrites the parts of a request that RabbitMQ accepts and the library would refuse: any HTTP method, a key of any form, and the
+// normaliseRequest rewrites the parts of a request that RabbitMQ accepts and the library would refuse: any HTTP method, a key of any form, and the
 // draft versions 7 and 8, whose frames equal the standard's. It returns the client's original key.
-func conform(r *http.Request) (key string) {
+func normaliseRequest(r *http.Request) (key string) {
 	const keyHeader, versionHeader = "Sec-WebSocket-Key", "Sec-WebSocket-Version"
 	r.Method, key = http.MethodGet, r.Header.Get(keyHeader)
 	if len(r.Header.Values(keyHeader)) > 0 {
@@ -97,8 +97,8 @@ func conform(r *http.Request) (key string) {
 	return key
 }
 
-// agrees says whether one of the subprotocols is among a client's offers.
-func (o *Options) agrees(offers []string) bool {
+// acceptsSubprotocol says whether one of the subprotocols is among a client's offers.
+func (o *Options) acceptsSubprotocol(offers []string) bool {
 	for offer := range strings.SplitSeq(strings.Join(offers, ","), ",") {
 		if slices.ContainsFunc(o.Subprotocols, func(own string) bool { return strings.EqualFold(own, strings.TrimSpace(offer)) }) {
 			return true
@@ -134,6 +134,7 @@ func (r *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return r.conn, bufio.NewReadWriter(r.reader, bufio.NewWriter(r.frames)), r.send()
 }
 
+// send writes the collected response to the connection.
 func (r *response) send() error {
 	answer := http.Response{
 		StatusCode: r.status, ProtoMajor: 1, ProtoMinor: 1, Header: r.header, Close: r.status != http.StatusSwitchingProtocols,

@@ -82,7 +82,7 @@ func (c *Conn) BasicAuth() (user, password string, ok bool) {
 func (c *Conn) Read(b []byte) (n int, err error) {
 	for n == 0 && err == nil && len(b) > 0 {
 		if c.message == nil {
-			if c.message, err = c.next(); err != nil {
+			if c.message, err = c.nextMessage(); err != nil {
 				break
 			}
 		}
@@ -99,7 +99,8 @@ func (c *Conn) Read(b []byte) (n int, err error) {
 // ErrText reports that the client has sent a text message although the listener has RefuseText.
 var ErrText = errors.New("the client has sent a text message, and this protocol has only binary ones")
 
-func (c *Conn) next() (io.Reader, error) {
+// nextMessage returns a reader for the client's next message. With RefuseText, a text message closes the WebSocket.
+func (c *Conn) nextMessage() (io.Reader, error) {
 	kind, message, err := c.socket.Reader(context.Background())
 	if err != nil || kind != library.MessageText || !c.options.RefuseText {
 		return message, err

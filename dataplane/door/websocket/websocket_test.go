@@ -55,7 +55,7 @@ func TestPaths(t *testing.T) {
 		{"/ws", "/ws/", true}, {"/ws/", "/ws", true}, {"/ws", "/a/../ws#top", true}, {"/", "", true}, {"/ws/:id/[...]", "/ws/7/a/b", true},
 		{"/ws", "/ws/a", false}, {"/ws", "/wss", false}, {"/ws", "/", false}, {"/ws/:id", "/ws", false},
 	} {
-		if (&Options{Path: c.path}).serves(c.asked) != c.served {
+		if (&Options{Path: c.path}).matchesPath(c.asked) != c.served {
 			t.Errorf("%+v is not so", c)
 		}
 	}

@@ -88,7 +88,7 @@ func (s spread) stayed(failed map[uint64]error, unavailableNodes []string) map[s
 			reason = err.Error()
 		} else if mirror, found := s.unsynchronisedTarget(q); found {
 			reason = fmt.Sprintf("the mirror of %s on %s is not synchronised", nameOf(q), mirror.Node)
-		} else if to := s.lighter(q); to != "" {
+		} else if to := s.lessLoadedMirror(q); to != "" {
 			reason = fmt.Sprintf("%s has changed meanwhile, and could now move to %s", nameOf(q), to)
 		} else {
 			continue

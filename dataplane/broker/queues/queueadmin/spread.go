@@ -85,7 +85,7 @@ func (m *Masters) Rebalance(
 
 // moveMasterToMirror moves the master of q to a synchronised mirror, if that makes the numbers of masters more even.
 func (m *Masters) moveMasterToMirror(ctx context.Context, s spread, q *state.Queue) error {
-	if to := s.lighter(q); to != "" {
+	if to := s.lessLoadedMirror(q); to != "" {
 		return m.transferUnlessDeleting(ctx, q, to)
 	}
 	return nil
@@ -190,7 +190,7 @@ func (s spread) newMasterNode(q *state.Queue) (from, to string) {
 	return givesPlace(to), to
 }
 
-// lighter returns the node of the synchronised mirror to which the master of q should move, or "".
-func (s spread) lighter(q *state.Queue) string {
+// lessLoadedMirror returns the node of the synchronised mirror to which the master of q should move, or "".
+func (s spread) lessLoadedMirror(q *state.Queue) string {
 	return s.place(q, mastership.Candidates(q, func(string) bool { return true })...)
 }

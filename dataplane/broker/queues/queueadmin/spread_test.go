@@ -133,15 +133,15 @@ func TestLighter(t *testing.T) {
 		c.Declare("m2", "b", "c")
 		c.Declare("m3", "b", "c")
 		q := c.Declare("m4", "b", "c", brokertest.Self)
-		lighter := func(q *state.Queue) string { return m.spread(all).lighter(c.Queue(q.ID)) }
-		if to := lighter(q); to != brokertest.Self && to != "c" {
+		lessLoadedMirror := func(q *state.Queue) string { return m.spread(all).lessLoadedMirror(c.Queue(q.ID)) }
+		if to := lessLoadedMirror(q); to != brokertest.Self && to != "c" {
 			t.Errorf("with two empty nodes it goes to %q", to)
 		}
 		c.Must(&state.SetDraining{Node: "c", On: true})
-		if to := lighter(q); to != brokertest.Self {
+		if to := lessLoadedMirror(q); to != brokertest.Self {
 			t.Errorf("with one node drained it goes to %q", to)
 		}
-		if to := lighter(narrow); to != "" {
+		if to := lessLoadedMirror(narrow); to != "" {
 			t.Errorf("its only mirror is on a drained node, and it goes to %q", to)
 		}
 	})
@@ -217,11 +217,11 @@ func TestSpreadCounts(t *testing.T) {
 			"synchronised": {queue("a", mirror), "b"}, "joining": {queue("a", joining), ""}, "not synchronised": {queue("a", behind), ""},
 			"down": {down, ""}, "on a node that is gone": {queue("gone", mirror), ""}, "where there are few": {queue("b", mirror), ""},
 		} {
-			if to := s.lighter(tc.q); to != tc.want {
+			if to := s.lessLoadedMirror(tc.q); to != tc.want {
 				t.Errorf("%s: goes to %q", name, to)
 			}
 		}
-		if s := spreadOf(nil, queues, all); s.lighter(queues[0]) != "" || len(s.nodes) > 0 {
+		if s := spreadOf(nil, queues, all); s.lessLoadedMirror(queues[0]) != "" || len(s.nodes) > 0 {
 			t.Errorf("without nodes: %+v", s)
 		}
 	})

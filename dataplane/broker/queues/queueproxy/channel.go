@@ -43,16 +43,16 @@ type Channel struct {
 
 	noPenalty atomic.Bool
 
-	mu   sync.Mutex
-	uses map[*Proxy]*queueUse // an entry stays until its queue is deleted
+	mu        sync.Mutex
+	queueUses map[*Proxy]*queueUse // an entry stays until its queue is deleted
 	// votes gather the queues' answers to publishes that are mandatory or went to more than one queue, by sequence number.
 	votes   map[uint64]*vote
 	resends *resends // nil unless ExpectResends was called
 	retries *retries // nil unless RetryRefusals was called
 	closed  bool
 	// held are the publishes that each proxy could not take yet.
-	held  map[*Proxy][]heldPublish
-	rooms map[uint64]*room // the waits for held publishes, by heldPublish.number
+	held      map[*Proxy][]heldPublish
+	heldWaits map[uint64]*room // the waits for held publishes, by heldPublish.number
 }
 
 // queueUse is a channel's record of a queue that it has used.
@@ -70,15 +70,15 @@ const requeueWaitTimeout = time.Second
 
 // NewChannel makes a channel. The key must never be used twice in an incarnation of the node.
 func (t *Table) NewChannel(key origin.Channel, to Receiver) *Channel {
-	return &Channel{table: t, key: key, to: to, uses: map[*Proxy]*queueUse{}, votes: map[uint64]*vote{}}
+	return &Channel{table: t, key: key, to: to, queueUses: map[*Proxy]*queueUse{}, votes: map[uint64]*vote{}}
 }
 
 // registerQueue creates the channel's record of a queue when it first uses the queue. It is called under the proxy's lock.
 func (c *Channel) registerQueue(p *Proxy) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.uses[p] == nil {
-		c.uses[p] = &queueUse{published: numbering{base: 1}, repeated: numbering{base: 1}}
+	if c.queueUses[p] == nil {
+		c.queueUses[p] = &queueUse{published: numbering{base: 1}, repeated: numbering{base: 1}}
 	}
 }
 
@@ -86,7 +86,7 @@ func (c *Channel) registerQueue(p *Proxy) {
 func (c *Channel) forget(p *Proxy) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.uses, p)
+	delete(c.queueUses, p)
 }
 
 // noteConsuming notes that the channel takes messages from a queue, so that Close waits until that queue has got the unsettled ones back.
@@ -96,7 +96,7 @@ func (c *Channel) noteConsuming(p *Proxy) {
 	p.registerChannel(c)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if u := c.uses[p]; u != nil {
+	if u := c.queueUses[p]; u != nil {
 		u.consumed = true
 	}
 }
@@ -137,9 +137,9 @@ func (c *Channel) PublishMandatory(targets []*Proxy, seq uint64, m message.Messa
 func (c *Channel) publishToAll(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
 	m = m.For(len(targets))
 	c.published++
-	came := c.arrivalTime(seq)
+	arrivedAt := c.arrivalTime(seq)
 	for _, p := range targets {
-		c.publishTo(p, &heldPublish{number: c.published, seq: seq, m: m, came: came})
+		c.publishTo(p, &heldPublish{number: c.published, seq: seq, m: m, arrivedAt: arrivedAt})
 		c.cork(p)
 	}
 	if len(c.corked) > maxCorked {
@@ -147,7 +147,7 @@ func (c *Channel) publishToAll(targets []*Proxy, seq uint64, m message.Message) 
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r := c.rooms[c.published]; r != nil {
+	if r := c.heldWaits[c.published]; r != nil {
 		return r.closed
 	}
 	return nil
@@ -246,9 +246,9 @@ func (c *Channel) output(p *Proxy, o *origin.Output) {
 func (c *Channel) Close(ctx context.Context) {
 	c.Flush()
 	c.mu.Lock()
-	rooms := slices.Collect(maps.Values(c.rooms))
+	heldWaits := slices.Collect(maps.Values(c.heldWaits))
 	c.mu.Unlock()
-	for _, r := range rooms {
+	for _, r := range heldWaits {
 		select {
 		case <-r.closed:
 		case <-ctx.Done():
@@ -256,9 +256,9 @@ func (c *Channel) Close(ctx context.Context) {
 	}
 	c.mu.Lock()
 	c.endRetries()
-	uses := maps.Clone(c.uses)
+	queueUses := maps.Clone(c.queueUses)
 	c.mu.Unlock()
-	for p := range uses {
+	for p := range queueUses {
 		p.closeChannel(c)
 	}
 	timeout := requeueWaitTimeout
@@ -268,7 +268,7 @@ func (c *Channel) Close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var wg sync.WaitGroup
-	for p, u := range uses {
+	for p, u := range queueUses {
 		if u.consumed {
 			wg.Go(func() { p.awaitRequeues(ctx) })
 		}

@@ -15,11 +15,11 @@ import (
 // heldPublish is a publish for one queue. number is its place among the channel's publishes, and seq its number for the
 // confirm, or 0.
 type heldPublish struct {
-	number uint64
-	seq    uint64
-	m      message.Message
-	came   time.Duration // when the publish arrived; see arrival
-	repeat bool          // the queue has refused it before
+	number    uint64
+	seq       uint64
+	m         message.Message
+	arrivedAt time.Duration // when the publish arrived; see arrival
+	repeat    bool          // the queue has refused it before
 }
 
 // room lets a publisher wait for a held publish. missing counts the queues that have not taken the publish yet, and closed is closed when
@@ -75,14 +75,14 @@ func (c *Channel) hold(p *Proxy, h *heldPublish) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.held == nil {
-		c.held, c.rooms = map[*Proxy][]heldPublish{}, map[uint64]*room{}
+		c.held, c.heldWaits = map[*Proxy][]heldPublish{}, map[uint64]*room{}
 	}
 	c.held[p] = append(c.held[p], *h)
 	p.held++
-	if c.rooms[h.number] == nil {
-		c.rooms[h.number] = &room{closed: make(chan struct{})}
+	if c.heldWaits[h.number] == nil {
+		c.heldWaits[h.number] = &room{closed: make(chan struct{})}
 	}
-	c.rooms[h.number].missing++
+	c.heldWaits[h.number].missing++
 }
 
 // retryHeld offers a proxy the publishes that wait for it, in their order, until it has no room again.
@@ -105,11 +105,11 @@ func (c *Channel) release(p *Proxy, count int) {
 	line := c.held[p]
 	p.held -= uint64(count)
 	for _, h := range line[:count] {
-		r := c.rooms[h.number]
+		r := c.heldWaits[h.number]
 		r.missing--
 		if r.missing == 0 {
 			close(r.closed)
-			delete(c.rooms, h.number)
+			delete(c.heldWaits, h.number)
 		}
 	}
 	clear(line[:count]) // so that the rest of the line does not keep their bodies in memory

@@ -54,6 +54,6 @@ func (p *Proxy) awaitedSince(since time.Duration) (node string, awaited bool) {
 func (c *Channel) awaitsConfirm(p *Proxy, since time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	open := &c.uses[p].published.seqs
-	return open.Len() > 0 && open.At(0).seq != 0 && open.At(0).came <= since
+	open := &c.queueUses[p].published.seqs
+	return open.Len() > 0 && open.At(0).seq != 0 && open.At(0).arrivedAt <= since
 }

@@ -46,27 +46,27 @@ func (p *Proxy) prepareConfirmTiming(h *heldPublish) {
 		p.confirms = &confirmTimes{}
 	}
 	if h.m.Persistent {
-		p.confirms.persistentUntil = h.came + persistentFor
+		p.confirms.persistentUntil = h.arrivedAt + persistentFor
 	}
 }
 
 // confirmTimer times the publishes that one answer of a queue confirms. Publishes with the same time of arrival are recorded together. It
 // is used under the proxy's lock.
 type confirmTimer struct {
-	proxy *Proxy
-	now   time.Time
-	came  time.Duration
+	proxy     *Proxy
+	now       time.Time
+	arrivedAt time.Duration
 	// taken counts the publishes that this queue has confirmed, and complete those of them that wait for no other queue.
 	taken, complete int
 }
 
 // add counts a publish that the queue has taken, and that arrived at came. complete says that the publish is confirmed
 // with this answer.
-func (t *confirmTimer) add(came time.Duration, complete bool) {
-	if came != t.came {
+func (t *confirmTimer) add(arrivedAt time.Duration, complete bool) {
+	if arrivedAt != t.arrivedAt {
 		t.flush()
 	}
-	t.came = came
+	t.arrivedAt = arrivedAt
 	t.taken++
 	if complete {
 		t.complete++
@@ -84,7 +84,7 @@ func (t *confirmTimer) flush() {
 	}
 	table := t.proxy.table
 	t.proxy.confirms.last = t.now.Sub(table.began)
-	took := t.proxy.confirms.last - t.came
+	took := t.proxy.confirms.last - t.arrivedAt
 	t.proxy.confirms.recent.Add(t.now, took, t.taken)
 	if t.complete > 0 && table.cfg.Confirmed != nil {
 		table.cfg.Confirmed(took, t.complete)

@@ -18,8 +18,8 @@ type numbering struct {
 
 // numbered is a publish that a queue has not answered yet.
 type numbered struct {
-	seq  uint64
-	came time.Duration // when the publish arrived; see arrival
+	seq       uint64
+	arrivedAt time.Duration // when the publish arrived; see arrival
 }
 
 // numbering returns the numbering of the channel's repeats, or that of its other publishes.
@@ -62,7 +62,7 @@ func (c *Channel) notePublished(p *Proxy, h *heldPublish) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.uses[p].numbering(h.repeat).seqs.Push(numbered{h.seq, h.came})
+	c.queueUses[p].numbering(h.repeat).seqs.Push(numbered{h.seq, h.arrivedAt})
 }
 
 // answered handles one queue's answer to the publishes that o names. It notifies the Receiver of each publish for which all queues have
@@ -70,7 +70,7 @@ func (c *Channel) notePublished(p *Proxy, h *heldPublish) {
 func (c *Channel) answered(p *Proxy, o *origin.Output, a answer) {
 	c.mu.Lock()
 	repeats := o.Channel != c.key
-	q := c.uses[p].numbering(repeats)
+	q := c.queueUses[p].numbering(repeats)
 	var taken, refused []uint64
 	timer := confirmTimer{proxy: p}
 	for n := max(o.First, q.base); n <= o.Last && n < q.base+uint64(q.seqs.Len()); n++ {
@@ -80,12 +80,12 @@ func (c *Channel) answered(p *Proxy, o *origin.Output, a answer) {
 		if seq == 0 || seq == wasAnswered {
 			continue
 		}
-		if a == answerRefused && c.retryLater(p, heldPublish{seq: seq, m: o.Refused[n-o.First], came: at.came, repeat: true}) {
+		if a == answerRefused && c.retryLater(p, heldPublish{seq: seq, m: o.Refused[n-o.First], arrivedAt: at.arrivedAt, repeat: true}) {
 			continue
 		}
 		complete, all := c.count(p, seq, a)
 		if a == answerTaken {
-			timer.add(at.came, complete && all)
+			timer.add(at.arrivedAt, complete && all)
 		}
 		if a == answerTaken && repeats {
 			c.retries.pauses.Reset()

@@ -16,13 +16,13 @@ const FrameHold link.FrameKind = 44
 // holds is the back-pressure on deliveries between nodes. While this node's memory pools for deliveries are full, it asks the sending nodes
 // to hold theirs back. It also records the holds that other nodes have asked of this node.
 type holds struct {
-	links       *link.Transport
-	present     func() *Local
-	holderCount atomic.Int64 // the length of by, readable without the lock
+	links        *link.Transport
+	currentLocal func() *Local
+	holderCount  atomic.Int64 // the length of by, readable without the lock
 
-	mu   sync.Mutex
-	told map[link.PeerID]memory.Shortage
-	by   map[string]*holder // the holds that other nodes have asked for, by node
+	mu             sync.Mutex
+	holdsRequested map[link.PeerID]memory.Shortage
+	by             map[string]*holder // the holds that other nodes have asked for, by node
 }
 
 // holder is a node that has asked for deliveries to be held back, with the queues that wait for it in order of arrival.
@@ -46,13 +46,13 @@ func (h *holds) holdIfFull(from link.PeerID, l *Local) {
 func (h *holds) requestHold(to link.PeerID, which memory.Shortage, held bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.told[to]&which != 0 == held {
+	if h.holdsRequested[to]&which != 0 == held {
 		return false
 	}
-	now := h.told[to] ^ which
-	h.told[to] = now
+	now := h.holdsRequested[to] ^ which
+	h.holdsRequested[to] = now
 	if now == 0 {
-		delete(h.told, to)
+		delete(h.holdsRequested, to)
 	}
 	_ = h.links.SendTo(to, FrameHold, []byte{byte(now)}) // a link that cannot take the frame is about to end
 	return true
@@ -73,7 +73,7 @@ func (h *holds) take(node string, now memory.Shortage) {
 	}
 	h.holderCount.Store(int64(len(h.by)))
 	h.mu.Unlock()
-	if l := h.present(); l != nil && before != nil {
+	if l := h.currentLocal(); l != nil && before != nil {
 		for _, queue := range before.queues {
 			l.Resume(queue)
 		}
@@ -82,7 +82,7 @@ func (h *holds) take(node string, now memory.Shortage) {
 
 func (h *holds) linkDown(p link.PeerID) {
 	h.mu.Lock()
-	delete(h.told, p)
+	delete(h.holdsRequested, p)
 	h.mu.Unlock()
 	h.take(p.Node, 0)
 }

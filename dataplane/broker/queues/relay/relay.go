@@ -92,19 +92,19 @@ func (l *Local) ToProxy(to protocol.NodeID, queue backingqueue.ID, m protocol.Me
 
 // Relay sends and receives the messages over the links of a node. Its methods may be called from any goroutine.
 type Relay struct {
-	log     *slog.Logger
-	links   *link.Transport
-	present func() *Local
-	replies replies
-	holds   holds
+	log          *slog.Logger
+	links        *link.Transport
+	currentLocal func() *Local
+	replies      replies
+	holds        holds
 }
 
 // New makes a relay, and registers its handlers with the links, which must not have been started yet. present returns the node's current
 // incarnation, or nil while the node takes no part in its cluster. Messages that arrive then are dropped, because both ends begin anew with
 // the next incarnation.
-func New(log *slog.Logger, links *link.Transport, present func() *Local) *Relay {
-	r := &Relay{log: log, links: links, present: present, replies: replies{links: links}}
-	r.holds = holds{links: links, present: present, told: map[link.PeerID]memory.Shortage{}, by: map[string]*holder{}}
+func New(log *slog.Logger, links *link.Transport, currentLocal func() *Local) *Relay {
+	r := &Relay{log: log, links: links, currentLocal: currentLocal, replies: replies{links: links}}
+	r.holds = holds{links: links, currentLocal: currentLocal, holdsRequested: map[link.PeerID]memory.Shortage{}, by: map[string]*holder{}}
 	links.HandleFrame(FrameHold, func(from link.PeerID, body []byte) {
 		if len(body) > 0 {
 			r.holds.take(from.Node, memory.Shortage(body[0]))
@@ -125,7 +125,7 @@ func New(log *slog.Logger, links *link.Transport, present func() *Local) *Relay 
 	})
 	links.HandleFrame(FrameReply, r.takeReply)
 	links.HandleCall(callReplies, func(_ context.Context, _ link.PeerID, name []byte) ([]byte, error) {
-		if l := present(); l != nil && l.Replies.AwaitsReplies(string(name)) {
+		if l := currentLocal(); l != nil && l.Replies.AwaitsReplies(string(name)) {
 			return []byte{1}, nil
 		}
 		return []byte{0}, nil
@@ -164,7 +164,7 @@ func (r *Relay) take(from link.PeerID, body []byte, to func(*Local, protocol.Nod
 		r.links.Reset(from.Node)
 		return
 	}
-	if l := r.present(); l != nil {
+	if l := r.currentLocal(); l != nil {
 		to(l, protocol.NodeID{Name: from.Node, Incarnation: from.Incarnation}, backingqueue.ID(queue), m)
 	}
 }
@@ -175,7 +175,7 @@ func (r *Relay) LinkRoom(p link.PeerID, f link.Flow, room int) {
 		r.replies.room(p, f)
 		return
 	}
-	l := r.present()
+	l := r.currentLocal()
 	if l == nil {
 		return
 	}
@@ -208,7 +208,7 @@ func (r *Relay) takeReply(from link.PeerID, body []byte) {
 		r.log.Error("reply from another node is unreadable", "peer", from.Node, "error", err)
 		return
 	}
-	if l := r.present(); l != nil {
+	if l := r.currentLocal(); l != nil {
 		l.Replies.TakeReply(&m)
 	}
 }

@@ -22,9 +22,9 @@ import (
 // node is a node whose queues and clients note what they are told.
 type node struct {
 	*Local
-	links  *link.Transport
-	told   chan string
-	absent atomic.Bool
+	links          *link.Transport
+	holdsRequested chan string
+	absent         atomic.Bool
 
 	reading sync.Mutex // held: what arrives waits, and so does its link
 }
@@ -32,7 +32,7 @@ type node struct {
 func (n *node) note(format string, args ...any) {
 	n.reading.Lock()
 	defer n.reading.Unlock()
-	n.told <- fmt.Sprintf(format, args...)
+	n.holdsRequested <- fmt.Sprintf(format, args...)
 }
 
 // masters and proxies are the two halves of a queue on a node.
@@ -65,7 +65,7 @@ func (n *node) AwaitsReplies(name string) bool { return name == "amq.rabbitmq.re
 func (n *node) expect(t *testing.T, want string) {
 	t.Helper()
 	select {
-	case got := <-n.told:
+	case got := <-n.holdsRequested:
 		if got != want {
 			t.Errorf("%s was told %q, want %q", n.Self.Name, got, want)
 		}
@@ -82,7 +82,7 @@ func (w watcher) LinkDown(p link.PeerID, _ link.Cause) { w.Relay.LinkDown(p) }
 
 func pair(t *testing.T) (a, b *node) {
 	newNode := func(name string) *node {
-		n := &node{links: brokertest.NewLink(t, name), told: make(chan string, 100)}
+		n := &node{links: brokertest.NewLink(t, name), holdsRequested: make(chan string, 100)}
 		r := New(slog.New(slog.DiscardHandler), n.links, func() *Local {
 			if n.absent.Load() {
 				return nil
@@ -128,7 +128,7 @@ func TestRoom(t *testing.T) {
 			room = tc.send(b.Self, 7, &protocol.Publish{Items: []protocol.PublishItem{{Message: message.Message{Body: make([]byte, 64<<10)}}}})
 		}
 		go func() {
-			for range b.told {
+			for range b.holdsRequested {
 			}
 		}()
 		b.reading.Unlock()
@@ -167,8 +167,8 @@ func TestAbsent(t *testing.T) {
 	if a.Relay.AwaitsReplies(t.Context(), "b", "amq.rabbitmq.reply-to.x") {
 		t.Error("a client of a node that is absent awaits replies")
 	}
-	if len(b.told) > 0 {
-		t.Errorf("told %q", <-b.told)
+	if len(b.holdsRequested) > 0 {
+		t.Errorf("told %q", <-b.holdsRequested)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -185,7 +185,7 @@ func TestRepliesWaitForTheLink(t *testing.T) {
 	}
 	b.expect(t, "reply to x: hello")
 	go func() {
-		for range b.told {
+		for range b.holdsRequested {
 		}
 	}()
 	fill := func(receiver string) <-chan struct{} {
@@ -245,8 +245,8 @@ func TestRoomWithoutAnIncarnation(t *testing.T) {
 	for lane := range uint8(4) {
 		a.Relay.LinkRoom(link.PeerID{Node: "b", Incarnation: 1}, link.Flow{Queue: 7, Lane: lane}, 100)
 	}
-	if len(a.told) > 0 {
-		t.Error(<-a.told)
+	if len(a.holdsRequested) > 0 {
+		t.Error(<-a.holdsRequested)
 	}
 }
 

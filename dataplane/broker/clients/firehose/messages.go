@@ -31,6 +31,7 @@ func (p *Publisher) Delivered(ch Channel, m message.Message, queue string, redel
 // maxRoutingKey is the length of AMQP's short strings.
 const maxRoutingKey = 255
 
+// trace queues a copy of m for the trace exchange, with the routing key key and one further header.
 func (p *Publisher) trace(ch Channel, m message.Message, key, header string, value any) {
 	if m.Exchange == state.TraceExchange {
 		return // tracing the trace would cause a loop

@@ -62,12 +62,13 @@ func New(cfg Config) *Publisher {
 	return &Publisher{cfg: cfg, buffer: make(chan pending, bufferMessages)}
 }
 
+// enqueue buffers a message without waiting. If the buffer or the pool is full, the message is dropped and counted.
 func (p *Publisher) enqueue(m pending) {
 	if p.cfg.Pool.TryTake(m.size) {
 		select {
 		case p.buffer <- m:
 			if p.ended.Load() {
-				p.discard()
+				p.discardBuffered()
 			}
 			return
 		default:
@@ -79,8 +80,8 @@ func (p *Publisher) enqueue(m pending) {
 	}
 }
 
-// discard empties the buffer for good and returns its bytes to the pool, which outlives the Publisher.
-func (p *Publisher) discard() {
+// discardBuffered empties the buffer for good and returns its bytes to the pool, which outlives the Publisher.
+func (p *Publisher) discardBuffered() {
 	for p.ended.Store(true); ; {
 		select {
 		case m := <-p.buffer:
@@ -95,7 +96,7 @@ func (p *Publisher) discard() {
 func (p *Publisher) Run(ctx context.Context) {
 	tick := time.NewTicker(tidyInterval)
 	defer tick.Stop()
-	defer p.discard()
+	defer p.discardBuffered()
 	defer p.closeChannel(ctx)
 	for idle := true; ; {
 		select {
@@ -117,6 +118,7 @@ func (p *Publisher) Run(ctx context.Context) {
 	}
 }
 
+// publish builds, routes and publishes one message without a confirm. It waits while a queue or the node's store has no room.
 func (p *Publisher) publish(ctx context.Context, next pending) {
 	var targets []*queueproxy.Proxy
 	m, err := next.build()

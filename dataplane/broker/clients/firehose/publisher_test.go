@@ -24,7 +24,7 @@ func TestBufferHasLimits(t *testing.T) {
 			t.Errorf("%s: %d messages of %d bytes wait and %d were dropped; want %d and 5",
 				name, len(p.buffer), pool.Used(), p.dropped.Load(), tc.kept)
 		}
-		p.discard()
+		p.discardBuffered()
 		if pool.Used() != 0 {
 			t.Errorf("%s: %d bytes outlast the publisher", name, pool.Used())
 		}

@@ -19,10 +19,10 @@ type access struct {
 	vhost     string
 }
 
-// enter checks that the user may still use the virtual host at all, which is enough for passive declarations and direct replies. For a user
+// checkVHost checks that the user may still use the virtual host at all, which is enough for passive declarations and direct replies. For a user
 // of an external service, the decision made at login remains valid, unless the user has a token, which may have been renewed with fewer
 // scopes.
-func (a *access) enter() error {
+func (a *access) checkVHost() error {
 	decidedAtLogin := !a.principal.Internal() && a.principal.User().Pass == nil
 	if decidedAtLogin || a.principal.MayEnter(a.vhost) {
 		return nil
@@ -38,8 +38,8 @@ func (a *access) configure(name string) error {
 // read checks the permission to take messages from a queue.
 func (a *access) read(name string) error { return a.check(rights.Read, state.KindQueue, name) }
 
-// anyPermission checks that the user may configure, write to or read a queue.
-func (a *access) anyPermission(name string) error {
+// checkAnyPermission checks that the user may configure, write to or read a queue.
+func (a *access) checkAnyPermission(name string) error {
 	if a.configure(name) == nil || a.check(rights.Write, state.KindQueue, name) == nil {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (a *access) binding(b door.Binding, kind state.Kind) error {
 	if err := a.exchange(rights.Read, b.Source); err != nil {
 		return err
 	}
-	return a.topic(rights.Read, b.Source, b.RoutingKey)
+	return a.checkTopic(rights.Read, b.Source, b.RoutingKey)
 }
 
 // exchange checks a permission on an exchange; act is configure, write or read.
@@ -84,10 +84,10 @@ func (a *access) publish(m *message.Message) error {
 	if err := a.exchange(rights.Write, m.Exchange); err != nil {
 		return err
 	}
-	if err := a.buffer(m); err != nil {
+	if err := a.checkBridgeQueue(m); err != nil {
 		return err
 	}
-	return a.topics(m)
+	return a.checkAllTopics(m)
 }
 
 // MayPublish returns a refusal if the principal lacks a permission that publishing m on a channel would need.
@@ -95,9 +95,9 @@ func (s *Service) MayPublish(p *rights.Principal, vhost string, m *message.Messa
 	return (&access{service: s, principal: p, vhost: vhost}).publish(m)
 }
 
-// buffer checks a publish that names the internal queue of a shovel or federation link through the default exchange. The message
+// checkBridgeQueue checks a publish that names the internal queue of a shovel or federation link through the default exchange. The message
 // goes on as if it had come from the exchanges that feed that queue, so the user needs the right to publish to each of them.
-func (a *access) buffer(m *message.Message) error {
+func (a *access) checkBridgeQueue(m *message.Message) error {
 	if m.Exchange != "" || !state.IsBuffer(m.RoutingKey) {
 		return nil
 	}
@@ -105,15 +105,15 @@ func (a *access) buffer(m *message.Message) error {
 		if err := a.exchange(rights.Write, source); err != nil {
 			return err
 		}
-		if err := a.topic(rights.Write, source, m.RoutingKey); err != nil {
+		if err := a.checkTopic(rights.Write, source, m.RoutingKey); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// topics checks the topic permissions for all routing keys of a message: its own, and those in the headers CC and BCC.
-func (a *access) topics(m *message.Message) error {
+// checkAllTopics checks the topic permissions for all routing keys of a message: its own, and those in the headers CC and BCC.
+func (a *access) checkAllTopics(m *message.Message) error {
 	q, restricted := a.topicQuestion(rights.Write, m.Exchange, m.RoutingKey)
 	if !restricted {
 		return nil
@@ -134,9 +134,9 @@ func (a *access) topics(m *message.Message) error {
 	return nil
 }
 
-// topic checks the topic permission for a routing key, if the exchange has such permissions. act is write for a publish, and read
+// checkTopic checks the topic permission for a routing key, if the exchange has such permissions. act is write for a publish, and read
 // for a binding.
-func (a *access) topic(act, name, key string) error {
+func (a *access) checkTopic(act, name, key string) error {
 	q, restricted := a.topicQuestion(act, name, key)
 	if !restricted {
 		return nil
@@ -160,7 +160,7 @@ func (a *access) topicQuestion(act, name, key string) (_ door.Question, restrict
 // operations that wait for such a queue. Other operations ask for their permission each time.
 func (s *Session) CheckConsumers() {
 	s.checkConsumers(func(string) bool { return true })
-	if err := s.access.enter(); err != nil {
+	if err := s.access.checkVHost(); err != nil {
 		for _, c := range s.openChannels() {
 			if c.replies.end("") {
 				c.sink.Fail(err)

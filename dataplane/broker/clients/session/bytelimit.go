@@ -50,9 +50,9 @@ func (b *byteLimit) count(ds []door.Delivery) {
 	}
 }
 
-// withholds reports whether the limit is reached. If so, it remembers that so many deliveries of the consumer were written, and
+// withholdsCredit reports whether the limit is reached. If so, it remembers that so many deliveries of the consumer were written, and
 // the caller must not report them to their queue yet. b may be nil.
-func (b *byteLimit) withholds(tag string, messages int) bool {
+func (b *byteLimit) withholdsCredit(tag string, messages int) bool {
 	if b == nil || b.limit.Load() == 0 {
 		return false
 	}

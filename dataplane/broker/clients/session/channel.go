@@ -25,17 +25,17 @@ type channel struct {
 	info    door.ChannelInfo
 	sink    door.Sink
 	replies replyConsumer
-	bytes   *byteLimit // nil unless the client is a shovel or link
+	bytes   *byteLimit // the limit on unsettled bytes; nil unless the client is a shovel or link
 
 	// Only the channel's own goroutine uses these fields.
-	targets []*queueproxy.Proxy // the result of the last route
-	scratch exchange.Scratch
-	ids     []uint64 // a buffer that Settle reuses
-	via     string   // the hash exchange that an adoption's mover publishes through
+	targets       []*queueproxy.Proxy // the result of the last route
+	scratch       exchange.Scratch
+	ids           []uint64 // a buffer that Settle reuses
+	moverExchange string   // the hash exchange that an adoption's mover publishes through
 
 	meters  meters
 	streams sync.WaitGroup // the goroutines of the consumers of streams
-	loading sync.WaitGroup // see loadWaiting
+	loading sync.WaitGroup // the goroutine of loadWaiting, which reads a held-back message from the spool
 
 	mu sync.Mutex
 	// unwritten holds, by consumer tag and in order, the deliveries that the connection has not written yet. Drained uses it to give
@@ -68,7 +68,7 @@ func newChannel(s *Session, i door.ChannelInfo, sink door.Sink) *channel {
 		topology: topology{service: s.service, sess: s, vhost: s.info.VHost, access: s.access}, info: i, sink: sink,
 		consumers: map[string]consumer{}, unwritten: map[string]*deque.Deque[unwritten]{}, selfAcked: map[string]bool{},
 	}
-	c.queues = s.service.cfg.Queues.NewChannel(origin.Channel{Connection: s.number, Channel: i.ID | marksOf(&s.info)}, c)
+	c.queues = s.service.cfg.Queues.NewChannel(origin.Channel{Connection: s.number, Channel: i.ID | channelMarksOf(&s.info)}, c)
 	if s.info.ClientProperties[door.Inspects] == true {
 		c.RequeueWithoutPenalty()
 	}
@@ -164,8 +164,8 @@ func (c *channel) unwrittenOf(tag string) *deque.Deque[unwritten] {
 	return line
 }
 
-// dropIdleLine forgets the list of unwritten deliveries of a consumer that has ended, once the list is empty. It is called under mu.
-func (c *channel) dropIdleLine(tag string) {
+// dropEmptyUnwritten forgets the list of unwritten deliveries of a consumer that has ended, once the list is empty. It is called under mu.
+func (c *channel) dropEmptyUnwritten(tag string) {
 	if line := c.unwritten[tag]; line != nil && line.Len() == 0 {
 		if _, consumes := c.consumers[tag]; !consumes {
 			delete(c.unwritten, tag)
@@ -178,7 +178,7 @@ func (c *channel) ended(tag string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.selfAcked, tag)
-	c.dropIdleLine(tag)
+	c.dropEmptyUnwritten(tag)
 }
 
 // Drained implements door.ChannelBackend. The consumer's oldest deliveries have been written, so their queue or stream gets its
@@ -191,7 +191,7 @@ func (c *channel) Drained(tag string, messages int, _ int64) {
 		acks         []uint64
 	}
 	var credits []credit
-	if c.replies.drained(tag, messages) || c.bytes.withholds(tag, messages) {
+	if c.replies.noteDrained(tag, messages) || c.bytes.withholdsCredit(tag, messages) {
 		return
 	}
 	c.mu.Lock()
@@ -202,7 +202,7 @@ func (c *channel) Drained(tag string, messages int, _ int64) {
 		}
 		d := line.Pop()
 		if d.stream != nil {
-			d.stream.written(d.size)
+			d.stream.noteWritten(d.size)
 			continue
 		}
 		if n := len(credits); n == 0 || credits[n-1].from != d.from || credits[n-1].consumer != d.consumer {
@@ -215,7 +215,7 @@ func (c *channel) Drained(tag string, messages int, _ int64) {
 			last.acks = append(last.acks, d.ack)
 		}
 	}
-	c.dropIdleLine(tag)
+	c.dropEmptyUnwritten(tag)
 	c.mu.Unlock()
 	for _, cr := range credits {
 		if len(cr.acks) > 0 {
@@ -225,9 +225,9 @@ func (c *channel) Drained(tag string, messages int, _ int64) {
 	}
 }
 
-// excuseUnwritten is called when the channel closes. The deliveries that the node would have acknowledged after writing them go back to
+// markUnwrittenUnseen is called when the channel closes. The deliveries that the node would have acknowledged after writing them go back to
 // their queues without counting as an attempt, since no client has seen them.
-func (c *channel) excuseUnwritten() {
+func (c *channel) markUnwrittenUnseen() {
 	unseen := map[*queueproxy.Proxy][]uint64{}
 	c.mu.Lock()
 	for _, line := range c.unwritten {
@@ -299,7 +299,8 @@ func (c *channel) Flush() { c.queues.Flush() }
 // Publish implements door.ChannelBackend. It routes and counts a message, and hands it to its queues. The publisher is asked to
 // wait if one of the queues or the node's store has no room.
 func (c *channel) Publish(p door.Publish) (<-chan struct{}, error) {
-	if err := c.replies.name(&p.Message); err != nil && c.into == nil { // a message copied from the old cluster keeps its reply-to address
+	// A request for a direct reply gets the address of this channel's mailbox as its reply-to.
+	if err := c.replies.name(&p.Message); err != nil && c.moverQueue == nil { // a message copied from the old cluster keeps its reply-to address
 		return nil, err
 	}
 	if p.Retain {
@@ -321,7 +322,7 @@ func (c *channel) Publish(p door.Publish) (<-chan struct{}, error) {
 		return c.publishForDevice(targets, &p)
 	}
 	if len(targets) == 0 {
-		return c.unrouted(&p), nil
+		return c.handleUnrouted(&p), nil
 	}
 	// the exchange's history queue does not count as a destination
 	if p.Mandatory && p.Message.Exchange != "" && len(targets) == len(c.scratch.Remembered()) {
@@ -343,14 +344,14 @@ func (c *channel) Publish(p door.Publish) (<-chan struct{}, error) {
 
 // route checks that the user may publish m, and returns the queues that m goes to. The result is valid until the next call.
 func (c *channel) route(m *message.Message) ([]*queueproxy.Proxy, error) {
-	if c.into != nil {
+	if c.moverQueue != nil {
 		return c.routeMoved(m)
 	}
 	if err := c.access.publish(m); err != nil {
 		return nil, err
 	}
 	if m.Exchange != "" {
-		if err := c.notInternal(m.Exchange); err != nil {
+		if err := c.refuseIfInternal(m.Exchange); err != nil {
 			return nil, err
 		}
 	}
@@ -364,9 +365,9 @@ func (c *channel) route(m *message.Message) ([]*queueproxy.Proxy, error) {
 	return c.targets, nil
 }
 
-// unrouted handles a message that goes to no queue. A direct reply is sent to its requester. Any other message is returned if it
+// handleUnrouted handles a message that goes to no queue. A direct reply is sent to its requester. Any other message is returned if it
 // is mandatory, and otherwise dropped. The publish is confirmed in each case.
-func (c *channel) unrouted(p *door.Publish) (wait <-chan struct{}) {
+func (c *channel) handleUnrouted(p *door.Publish) (wait <-chan struct{}) {
 	replied := false
 	if isReply(&p.Message) && reachableFrom(c.vhost, p.Message.RoutingKey) {
 		c.Flush() // another node may have to be asked

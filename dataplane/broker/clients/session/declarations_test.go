@@ -141,7 +141,7 @@ func TestExclusiveQueues(t *testing.T) {
 			t.Error("the queue went with another connection")
 		}
 		owner.declare("shared", nil)
-		for i := range 3 * deletions { // more than are deleted at a time
+		for i := range 3 * maxConcurrentDeletions { // more than are deleted at a time
 			if _, err := owner.QueueDeclare(ctx, door.QueueDeclare{Name: fmt.Sprint(i), Exclusive: true}); err != nil {
 				t.Fatal(err)
 			}

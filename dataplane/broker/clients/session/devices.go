@@ -24,7 +24,7 @@ func (c *channel) publishForDevice(targets []*queueproxy.Proxy, p *door.Publish)
 	if p.Retain {
 		table, exists := c.service.cfg.Routes.Queue(c.vhost, state.RetainedTable)
 		if !exists {
-			return nil, noQueue(state.RetainedTable, c.vhost)
+			return nil, noQueueError(state.RetainedTable, c.vhost)
 		}
 		targets = append(targets, c.service.proxy(table))
 	}
@@ -49,7 +49,7 @@ func (s *Service) AwaitRetained(ctx context.Context, vhost string) {
 // May refuses what the user may not do in the session's virtual host.
 func (s *Session) May(q door.Question) error {
 	if q.Kind == door.KindTopic {
-		return s.access.topic(q.Permission, q.Name, q.RoutingKey)
+		return s.access.checkTopic(q.Permission, q.Name, q.RoutingKey)
 	}
 	return s.access.check(q.Permission, state.Kind(q.Kind), q.Name)
 }

@@ -12,8 +12,8 @@ import (
 	"warren/metadata/state"
 )
 
-// noQueue is the refusal for a queue that does not exist.
-func noQueue(name, vhost string) error {
+// noQueueError is the refusal for a queue that does not exist.
+func noQueueError(name, vhost string) error {
 	return door.Errorf(door.NotFound, "no queue '%s' in vhost '%s'", name, vhost)
 }
 
@@ -81,7 +81,7 @@ func callError(q *state.Queue, err error) error {
 	case errors.Is(err, protocol.ErrDown):
 		return down(q)
 	case errors.Is(err, protocol.ErrDeleted), errors.Is(err, origin.ErrClosed):
-		return noQueue(q.Name, q.Vhost)
+		return noQueueError(q.Name, q.Vhost)
 	}
 	return err
 }

@@ -144,15 +144,15 @@ func (c *topology) publishHistory(ctx context.Context, history []message.Message
 	if err := publisher.AwaitAnswers(ctx); err != nil {
 		return err
 	}
-	if why := c.shortfall(used, len(publisher.Refused()) > 0); why != "" {
+	if why := c.whyReplayIncomplete(used, len(publisher.Refused()) > 0); why != "" {
 		return replayFailed(b, why)
 	}
 	return nil
 }
 
-// shortfall returns why the queues that have answered a replay did not receive the history. refused says whether any message was nacked.
+// whyReplayIncomplete returns why the queues that have answered a replay did not receive the history. refused says whether any message was nacked.
 // The result is "" if the queues have the history, or if a length limit can explain the nacks.
-func (c *topology) shortfall(queues map[string]bool, refused bool) string {
+func (c *topology) whyReplayIncomplete(queues map[string]bool, refused bool) string {
 	unexplained := refused
 	for name := range queues {
 		switch q, exists := c.service.cfg.Routes.Queue(c.vhost, name); {

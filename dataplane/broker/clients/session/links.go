@@ -24,11 +24,11 @@ func (c *topology) CheckTarget(ctx context.Context, exchange string) error {
 	if err := c.find(ctx, exchange, state.KindExchange); err != nil {
 		return err
 	}
-	return c.notInternal(exchange)
+	return c.refuseIfInternal(exchange)
 }
 
-// notInternal refuses an internal exchange, to which clients may not publish.
-func (c *topology) notInternal(exchange string) error {
+// refuseIfInternal refuses an internal exchange, to which clients may not publish.
+func (c *topology) refuseIfInternal(exchange string) error {
 	if x, _ := c.service.cfg.Routes.Exchange(c.vhost, exchange); x.Internal {
 		return door.Errorf(door.AccessRefused, "cannot publish to internal exchange '%s' in vhost '%s'",
 			exchange, c.vhost).OfKind(door.ReservedName)
@@ -40,14 +40,14 @@ func (c *topology) notInternal(exchange string) error {
 // messages and consumers, for which the user needs a permission on the queue. The name of a waiting consumer of direct replies is
 // described as a volatile queue.
 func (c *topology) FindQueue(ctx context.Context, name string, count bool) (d door.QueueDetails, err error) {
-	if err := c.access.enter(); err != nil {
+	if err := c.access.checkVHost(); err != nil {
 		return d, err
 	}
 	if isReplyName(name) && reachableFrom(c.vhost, name) && c.service.awaitsReplies(ctx, name) {
 		return door.QueueDetails{Type: "rabbit_volatile_queue", Exclusive: true, AutoDelete: true, Consumers: 1}, nil
 	}
 	if count && !isReplyName(name) { // checked before the lookup, so that a refusal does not reveal whether the queue exists
-		if err := c.access.anyPermission(name); err != nil {
+		if err := c.access.checkAnyPermission(name); err != nil {
 			return d, err
 		}
 	}
@@ -58,7 +58,7 @@ func (c *topology) FindQueue(ctx context.Context, name string, count bool) (d do
 		}
 		q, exists = c.service.cfg.Routes.Queue(c.vhost, name)
 		if !exists {
-			return d, noQueue(name, c.vhost)
+			return d, noQueueError(name, c.vhost)
 		}
 	}
 	d = door.QueueDetails{
@@ -101,8 +101,8 @@ func (c *topology) BindingArguments(ctx context.Context, b door.Binding, toExcha
 // ReplyName implements door.LinkBackend.
 func (c *channel) ReplyName(tag string) string { return c.replies.nameOf(tag) }
 
-// consumerOf returns the consumer with the tag, or the zero consumer if no consumer of a queue or stream has that tag.
-func (c *channel) consumerOf(tag string) consumer {
+// consumerByTag returns the consumer with the tag, or the zero consumer if no consumer of a queue or stream has that tag.
+func (c *channel) consumerByTag(tag string) consumer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.consumers[tag]
@@ -111,7 +111,7 @@ func (c *channel) consumerOf(tag string) consumer {
 // Allow implements door.LinkBackend. It sets the total number of deliveries that the consumer may receive, including past ones. That total
 // expresses the link's credit in AMQP 1.0.
 func (c *channel) Allow(tag string, total uint64) {
-	if k := c.consumerOf(tag); k.stream != nil {
+	if k := c.consumerByTag(tag); k.stream != nil {
 		k.stream.allowed.Store(int64(min(total, math.MaxInt64)))
 		k.stream.wake()
 	} else if k.queue != nil {
@@ -122,18 +122,18 @@ func (c *channel) Allow(tag string, total uint64) {
 // Sync implements door.LinkBackend. It returns when the consumer has got what its credit allows at present. For a queue it asks
 // the master for the depth, because a master sends its deliveries before it answers a call.
 func (c *channel) Sync(ctx context.Context, tag string) door.Backlog {
-	if k := c.consumerOf(tag); k.stream != nil {
+	if k := c.consumerByTag(tag); k.stream != nil {
 		k.stream.sync(ctx)
 	} else if k.queue != nil {
 		ready, consumers, err := c.queues.Depth(ctx, k.queue) // a queue that cannot answer delivers nothing
-		return door.Backlog{Known: err == nil, Ready: ready, Due: ready > 0 && c.servesAll(k.Queue, consumers == 1)}
+		return door.Backlog{Known: err == nil, Ready: ready, Due: ready > 0 && c.servesEveryConsumer(k.Queue, consumers == 1)}
 	}
 	return door.Backlog{}
 }
 
-// servesAll reports whether each consumer of a queue can expect messages. That is not so if the queue is paused, or has a single
+// servesEveryConsumer reports whether each consumer of a queue can expect messages. That is not so if the queue is paused, or has a single
 // active consumer and several consumers. alone says that the queue has only one.
-func (c *channel) servesAll(queue string, alone bool) (all bool) {
+func (c *channel) servesEveryConsumer(queue string, alone bool) (all bool) {
 	c.service.cfg.Node.View(func(s *state.State) {
 		q, found := s.Queue(c.vhost, queue)
 		all = found && !q.Paused && (alone || !declare.SingleActive(q))

@@ -13,9 +13,9 @@ import (
 // This file has the special rules for the channels of shovels, federation links and movers. A mover is the connection that copies messages
 // from the old cluster during an adoption (adoption.md, Moving messages).
 
-// marksOf returns the bits that are set in the IDs of a connection's channels to tell the queues that the publisher resends
+// channelMarksOf returns the bits that are set in the IDs of a connection's channels to tell the queues that the publisher resends
 // refused messages, or is a mover.
-func marksOf(c *door.ConnectionInfo) (marks uint64) {
+func channelMarksOf(c *door.ConnectionInfo) (marks uint64) {
 	if c.Resends() {
 		marks |= protocol.ResendMark
 	}
@@ -28,15 +28,15 @@ func marksOf(c *door.ConnectionInfo) (marks uint64) {
 // QueueDeclare implements door.ChannelBackend. A mover declares each queue before it sends that queue's messages, so the
 // declaration also ends the routing through the previous queue's hash exchange.
 func (c *channel) QueueDeclare(ctx context.Context, d door.QueueDeclare) (door.QueueInfo, error) {
-	c.via = ""
+	c.moverExchange = ""
 	return c.topology.QueueDeclare(ctx, d)
 }
 
 // ExchangeDeclare implements door.ChannelBackend. If a mover declares an exchange after a queue, the messages that follow are
 // routed through that exchange; see routeMoved.
 func (c *channel) ExchangeDeclare(ctx context.Context, d door.ExchangeDeclare) error {
-	if c.into != nil {
-		c.via = d.Name
+	if c.moverQueue != nil {
+		c.moverExchange = d.Name
 	}
 	return c.topology.ExchangeDeclare(ctx, d)
 }
@@ -45,9 +45,9 @@ func (c *channel) ExchangeDeclare(ctx context.Context, d door.ExchangeDeclare) e
 // hash exchange c.via sends it, or else to the queue c.into.
 func (c *channel) routeMoved(m *message.Message) ([]*queueproxy.Proxy, error) {
 	c.targets = c.targets[:0]
-	if c.via != "" {
+	if c.moverExchange != "" {
 		hashed := *m
-		hashed.Exchange = c.via
+		hashed.Exchange = c.moverExchange
 		err := c.service.cfg.Routes.Route(c.vhost, &hashed, &c.scratch, func(q *state.Queue) {
 			if !q.Exclusive && !q.AutoDelete { // after a forced move, clients bind such queues while the backlog arrives
 				c.targets = append(c.targets, c.service.proxy(q))
@@ -57,7 +57,7 @@ func (c *channel) routeMoved(m *message.Message) ([]*queueproxy.Proxy, error) {
 			return c.targets, err
 		}
 	}
-	q, err := c.sess.queue(c.into.Name)
+	q, err := c.sess.queue(c.moverQueue.Name)
 	if err != nil {
 		return nil, err
 	}

@@ -16,8 +16,8 @@ const (
 	// orphanWatch is how long the comparisons go on after the end of a connection that may have left an exclusive queue. The
 	// connection's declaration may still be executed during that time.
 	orphanWatch = time.Minute
-	// deletions is how many queues are deleted concurrently.
-	deletions = 16
+	// maxConcurrentDeletions is how many queues are deleted concurrently.
+	maxConcurrentDeletions = 16
 )
 
 // owners is the set of this incarnation's open connections. An exclusive queue whose connection is not in the set is an orphan.
@@ -91,13 +91,13 @@ func (s *Service) DeleteOrphans(ctx context.Context) {
 // QueueChanged starts a search for orphans if q is exclusive to a connection that has ended. No read of the metadata can rule out such a
 // late declaration: a leader whose followers cannot write still answers reads, and commits the pending entries of its log later.
 func (s *Service) QueueChanged(q *state.Queue) {
-	if s.hasOwned(q) && !s.owners.isOpen(q.Owner.Connection) {
+	if s.isOwnedHere(q) && !s.owners.isOpen(q.Owner.Connection) {
 		s.owners.suspectOrphans()
 	}
 }
 
-// hasOwned says whether a queue is exclusive to a connection of this incarnation, open or not.
-func (s *Service) hasOwned(q *state.Queue) bool {
+// isOwnedHere says whether a queue is exclusive to a connection of this incarnation, open or not.
+func (s *Service) isOwnedHere(q *state.Queue) bool {
 	return q.Exclusive && q.Owner.Node == s.cfg.Self.Name && q.Owner.Incarnation == s.cfg.Self.Incarnation
 }
 
@@ -107,7 +107,7 @@ func (s *Service) orphans() (queues []*state.Queue) {
 		s.owners.mu.Lock()
 		defer s.owners.mu.Unlock()
 		for _, q := range st.Queues() {
-			if s.hasOwned(q) && !s.owners.open[q.Owner.Connection] {
+			if s.isOwnedHere(q) && !s.owners.open[q.Owner.Connection] {
 				queues = append(queues, q)
 			}
 		}
@@ -121,7 +121,7 @@ func (s *Service) deleteOwned(ctx context.Context, queues []*state.Queue) bool {
 	var mu sync.Mutex
 	var last error
 	failed := 0
-	room := make(chan struct{}, deletions)
+	room := make(chan struct{}, maxConcurrentDeletions)
 	for _, q := range queues {
 		room <- struct{}{}
 		wg.Go(func() {

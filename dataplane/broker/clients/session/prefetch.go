@@ -118,12 +118,12 @@ func (c *channel) deliverWaiting() {
 			c.loadWaiting()
 			return
 		}
-		c.deliverFirst(s)
+		c.deliverOldestWaiting(s)
 	}
 }
 
-// deliverFirst hands the oldest waiting delivery to the client, and releases s, which holds its message. It is called under mu.
-func (c *channel) deliverFirst(s *outgoing.Shared) {
+// deliverOldestWaiting hands the oldest waiting delivery to the client, and releases s, which holds its message. It is called under mu.
+func (c *channel) deliverOldestWaiting(s *outgoing.Shared) {
 	g := &c.global
 	d := g.waiting[0]
 	g.waiting[0], g.waiting = heldDelivery{}, g.waiting[1:]
@@ -159,7 +159,7 @@ func (c *channel) loadWaiting() {
 		defer c.mu.Unlock()
 		g.stopLoading = nil
 		if len(g.waiting) > 0 && g.waiting[0].parked == first && g.hasRoom() {
-			c.deliverFirst(s)
+			c.deliverOldestWaiting(s)
 		} else {
 			s.Release()
 		}
@@ -167,9 +167,9 @@ func (c *channel) loadWaiting() {
 	})
 }
 
-// endWaiting drops the waiting deliveries of a closing channel, and waits for the goroutine of loadWaiting. It is called after the
+// dropWaitingDeliveries drops the waiting deliveries of a closing channel, and waits for the goroutine of loadWaiting. It is called after the
 // queues have forgotten the channel.
-func (c *channel) endWaiting() {
+func (c *channel) dropWaitingDeliveries() {
 	c.mu.Lock()
 	c.global.close()
 	c.mu.Unlock()

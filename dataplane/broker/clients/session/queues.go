@@ -18,7 +18,7 @@ func (c *channel) Consume(ctx context.Context, r door.Consume) error {
 		c.bytes.consume(r)
 	}
 	if r.Queue == replyTo {
-		if err := c.access.enter(); err != nil {
+		if err := c.access.checkVHost(); err != nil {
 			return err
 		}
 		return c.replies.consume(r)
@@ -32,7 +32,7 @@ func (c *channel) Consume(ctx context.Context, r door.Consume) error {
 // KeepsUnwritten, a no-ack consumer is attached with acknowledgements, and the node acknowledges each delivery once it is written to the
 // client.
 func (c *channel) consume(ctx context.Context, r door.Consume) error {
-	q, from, err := c.readable(r.Queue)
+	q, from, err := c.readableQueue(r.Queue)
 	if err != nil {
 		return err
 	}
@@ -79,8 +79,8 @@ func (c *channel) consume(ctx context.Context, r door.Consume) error {
 	return nil
 }
 
-// readable finds a queue that the client may read from.
-func (c *channel) readable(name string) (*state.Queue, *queueproxy.Proxy, error) {
+// readableQueue finds a queue that the client may read from.
+func (c *channel) readableQueue(name string) (*state.Queue, *queueproxy.Proxy, error) {
 	if err := c.access.read(name); err != nil {
 		return nil, nil, err
 	}
@@ -111,7 +111,7 @@ func (c *channel) Cancel(ctx context.Context, tag string) error {
 func (c *channel) Get(ctx context.Context, name string, noAck bool) (door.Got, bool, error) {
 	ctx, done := c.sess.whileAllowed(ctx, name, c.access.read)
 	defer done()
-	q, from, err := c.readable(name)
+	q, from, err := c.readableQueue(name)
 	if err == nil {
 		err = declare.NotForStreams("basic.get", q)
 	}
@@ -141,7 +141,7 @@ func (c *channel) QueuePurge(ctx context.Context, name string) (uint32, error) {
 	}
 	ctx, done := c.sess.whileAllowed(ctx, name, c.access.read)
 	defer done()
-	q, from, err := c.readable(name)
+	q, from, err := c.readableQueue(name)
 	if err != nil {
 		return 0, err
 	}
@@ -189,12 +189,12 @@ func (c *channel) Qos(_ context.Context, globalPrefetch uint16) error {
 
 // Close implements door.ChannelBackend. Publishes that were accepted are completed, and unsettled deliveries go back to their queues.
 func (c *channel) Close(ctx context.Context) {
-	defer c.sess.closedChannel(c)
+	defer c.sess.removeChannel(c)
 	c.replies.end("")
 	c.endStreams()
-	c.excuseUnwritten()
+	c.markUnwrittenUnseen()
 	c.queues.Close(ctx)
-	c.endWaiting()
+	c.dropWaitingDeliveries()
 	c.meters.close()
-	c.closedEvents()
+	c.publishCloseEvents()
 }

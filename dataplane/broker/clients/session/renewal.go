@@ -21,7 +21,7 @@ func (c *topology) renewWhileWaiting(ctx context.Context, name string) (stop fun
 	ended := make(chan struct{})
 	timer := time.AfterFunc(renewalInterval, func() {
 		defer close(ended)
-		c.renew(ctx, name)
+		c.keepFromExpiring(ctx, name)
 	})
 	return func() {
 		cancel()
@@ -31,9 +31,9 @@ func (c *topology) renewWhileWaiting(ctx context.Context, name string) (stop fun
 	}
 }
 
-// renew keeps a queue with x-expires alive by asking for its depth four times per expiry, which counts as a use. It returns when
+// keepFromExpiring keeps a queue with x-expires alive by asking for its depth four times per expiry, which counts as a use. It returns when
 // ctx ends or the queue does not answer, and at once for a queue that cannot expire.
-func (c *topology) renew(ctx context.Context, name string) {
+func (c *topology) keepFromExpiring(ctx context.Context, name string) {
 	q, err := c.sess.queue(name)
 	if err != nil {
 		return

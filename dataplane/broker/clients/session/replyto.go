@@ -93,8 +93,8 @@ func reachableFrom(vhost, name string) bool {
 	return !strings.Contains(strings.TrimPrefix(name, replyToPrefix), ".") || strings.HasSuffix(name, vhostSuffix(vhost))
 }
 
-// box returns the mailbox with the tag, or the first mailbox for "", or nil. The caller holds mu.
-func (r *replyConsumer) box(tag string) *mailbox {
+// mailboxByTag returns the mailbox with the tag, or the first mailbox for "", or nil. The caller holds mu.
+func (r *replyConsumer) mailboxByTag(tag string) *mailbox {
 	for _, b := range r.boxes {
 		if tag == "" || b.tag == tag {
 			return b
@@ -107,7 +107,7 @@ func (r *replyConsumer) box(tag string) *mailbox {
 func (r *replyConsumer) nameOf(tag string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if b := r.box(tag); b != nil {
+	if b := r.mailboxByTag(tag); b != nil {
 		return b.name
 	}
 	return ""
@@ -118,7 +118,7 @@ func (r *replyConsumer) end(tag string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	before := len(r.boxes)
-	for b := r.box(tag); b != nil; b = r.box(tag) {
+	for b := r.mailboxByTag(tag); b != nil; b = r.mailboxByTag(tag) {
 		r.service.replies.set(b.name, nil)
 		r.boxes = slices.DeleteFunc(r.boxes, func(other *mailbox) bool { return other == b })
 	}
@@ -143,12 +143,12 @@ func (r *replyConsumer) name(m *message.Message) error {
 	return err
 }
 
-// drained notes that n replies were written to the client, which makes room for more. It reports whether the tag belongs to a
+// noteDrained notes that n replies were written to the client, which makes room for more. It reports whether the tag belongs to a
 // mailbox.
-func (r *replyConsumer) drained(tag string, n int) bool {
+func (r *replyConsumer) noteDrained(tag string, n int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	b := r.box(tag)
+	b := r.mailboxByTag(tag)
 	if b != nil {
 		b.unread -= int64(n)
 	}

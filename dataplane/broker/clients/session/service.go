@@ -84,13 +84,13 @@ type Config struct {
 
 // Service carries out what clients ask for during one incarnation of the node. All methods may be called from any goroutine.
 type Service struct {
-	cfg         Config
-	users       atomic.Uint64 // grows when users or permissions change
-	connections atomic.Uint64 // the last Session.Number that was given out
-	replies     replies
-	owners      owners
-	declarers   declarers
-	noted       sync.Map // see firstOccurrence
+	cfg           Config
+	users         atomic.Uint64 // grows when users or permissions change
+	connections   atomic.Uint64 // the last Session.Number that was given out
+	replies       replies
+	owners        owners
+	declarers     declarers
+	loggedReasons sync.Map // the reasons of the warnings that were logged already
 	// retaining is read-locked from the routing of a retained message until the table's proxy has that message.
 	retaining sync.RWMutex
 }
@@ -109,7 +109,7 @@ func New(cfg Config) *Service {
 // firstOccurrence reports whether this is the first warning with the note's reason. Clients may declare a queue without a name for
 // each request, which must not flood the log.
 func (s *Service) firstOccurrence(note declare.Note) bool {
-	_, known := s.noted.LoadOrStore(note.Reason, true)
+	_, known := s.loggedReasons.LoadOrStore(note.Reason, true)
 	return !known
 }
 

@@ -25,7 +25,7 @@ type Session struct {
 	closed        bool
 	countChannels func(change int) // may be nil
 	channels      map[uint64]*channel
-	waiting       map[*waitingCall]bool // see whileAllowed
+	waiting       map[*waitingCall]bool // the operations that wait for a master, and end if a permission is lost
 }
 
 var _ door.Session = (*Session)(nil)
@@ -47,16 +47,16 @@ func (s *Session) OpenChannel(_ context.Context, c door.ChannelInfo, sink door.S
 	ch := newChannel(s, c, sink)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.recount(len(s.channels))
+	defer s.reportChannelCount(len(s.channels))
 	s.channels[c.ID] = ch
 	return ch, nil
 }
 
-// closedChannel removes a channel that has closed from the session.
-func (s *Session) closedChannel(c *channel) {
+// removeChannel removes a channel that has closed from the session.
+func (s *Session) removeChannel(c *channel) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.recount(len(s.channels))
+	defer s.reportChannelCount(len(s.channels))
 	delete(s.channels, c.info.ID)
 }
 
@@ -64,8 +64,8 @@ func (s *Session) closedChannel(c *channel) {
 // channel opens, and count must not call the session.
 func (s *Session) CountChannels(count func(change int)) { s.countChannels = count }
 
-// recount passes the change in the number of channels since before to the callback of CountChannels. It is called under mu.
-func (s *Session) recount(before int) {
+// reportChannelCount passes the change in the number of channels since before to the callback of CountChannels. It is called under mu.
+func (s *Session) reportChannelCount(before int) {
 	if s.countChannels != nil {
 		s.countChannels(len(s.channels) - before)
 	}
@@ -123,7 +123,7 @@ func (s *Session) Close(ctx context.Context) {
 // declareExclusive proposes an exclusive queue, and records it so that Close deletes it. A proposal that fails may still be
 // executed later, so it stays counted as unsettled, and Close then starts a search for orphans.
 func (s *Session) declareExclusive(ctx context.Context, cmd *state.DeclareQueue) (state.Result, error) {
-	s.noteUnsettled(+1)
+	s.countPendingExclusive(+1)
 	r, err := s.service.cfg.Node.Propose(ctx, cmd)
 	if err != nil {
 		return r, err
@@ -131,13 +131,13 @@ func (s *Session) declareExclusive(ctx context.Context, cmd *state.DeclareQueue)
 	if q, ok := s.service.cfg.Routes.Queue(cmd.Vhost, cmd.Name); ok && r.Created && q.ID == r.Queue {
 		s.own(q)
 	}
-	s.noteUnsettled(-1)
+	s.countPendingExclusive(-1)
 	return r, nil
 }
 
-// noteUnsettled changes the count of exclusive declarations with an unknown outcome. If the session has closed meanwhile, it
+// countPendingExclusive changes the count of exclusive declarations with an unknown outcome. If the session has closed meanwhile, it
 // starts a search for orphans.
-func (s *Session) noteUnsettled(change int) {
+func (s *Session) countPendingExclusive(change int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unsettled += change
@@ -168,7 +168,7 @@ func (s *Session) queue(name string) (*state.Queue, error) {
 	q, ok := s.service.cfg.Routes.Queue(s.info.VHost, name)
 	switch {
 	case !ok:
-		return nil, noQueue(name, s.info.VHost)
+		return nil, noQueueError(name, s.info.VHost)
 	case q.Exclusive && q.Owner != s.owner():
 		return nil, locked(name, s.info.VHost)
 	}

@@ -47,12 +47,12 @@ type streamConsumer struct {
 	prefetch int64
 	meter    *traffic.Meter
 
-	unsettled atomic.Int64       // deliveries that the client has not settled
-	unwritten atomic.Int64       // bytes that the connection has not written yet
-	underWay  atomic.Int64       // deliveries that are not written
-	allowed   atomic.Int64       // the total of deliveries that the credit permits; see door.LinkBackend.Allow
-	room      chan struct{}      // wakes run when the consumer may take more
-	syncs     chan chan struct{} // see sync
+	unsettled      atomic.Int64       // deliveries that the client has not settled
+	unwritten      atomic.Int64       // bytes that the connection has not written yet
+	unwrittenCount atomic.Int64       // deliveries that are not written
+	allowed        atomic.Int64       // the total of deliveries that the credit permits; see door.LinkBackend.Allow
+	room           chan struct{}      // wakes run when the consumer may take more
+	syncs          chan chan struct{} // the requests of sync, each closed when it has been served
 
 	progress readerProgress
 
@@ -151,34 +151,34 @@ func (s *streamConsumer) run(reader StreamReader) {
 		s.mu.Unlock()
 		s.answerSync(reader)
 		for ctx.Err() == nil {
-			if room := s.roomNow(); room == 0 {
+			if room := s.deliverableNow(); room == 0 {
 				select {
 				case <-s.room:
 				case <-ctx.Done():
 				}
-			} else if s.pass(ctx, reader, reader.Read, room) != nil && ctx.Err() == nil {
+			} else if s.deliverNext(ctx, reader, reader.Read, room) != nil && ctx.Err() == nil {
 				return
 			}
 		}
 	}
 }
 
-// roomNow returns how many messages the consumer may be given now, by its prefetch, its window and its credit. While the node is
+// deliverableNow returns how many messages the consumer may be given now, by its prefetch, its window and its credit. While the node is
 // short of memory, a consumer with unwritten deliveries reads nothing new.
-func (s *streamConsumer) roomNow() int {
+func (s *streamConsumer) deliverableNow() int {
 	unwritten := s.unwritten.Load()
 	waitsForMemory := unwritten > 0 && len(s.read) == 0 && s.channel.service.cfg.Pools.Small.Full()
 	if unwritten >= streamWindow || waitsForMemory {
 		return 0
 	}
 	window := min(streamWindowMessages, s.channel.service.cfg.ConsumerWindow)
-	room := min(s.prefetch-s.unsettled.Load(), window-s.underWay.Load(), s.allowed.Load()-s.delivered)
+	room := min(s.prefetch-s.unsettled.Load(), window-s.unwrittenCount.Load(), s.allowed.Load()-s.delivered)
 	return int(max(room, 0))
 }
 
-// pass delivers at most room messages. If none are left from the last read, it first gets more with read, which is reader.Read or
+// deliverNext delivers at most room messages. If none are left from the last read, it first gets more with read, which is reader.Read or
 // reader.Poll.
-func (s *streamConsumer) pass(
+func (s *streamConsumer) deliverNext(
 	ctx context.Context, reader StreamReader, read func(context.Context, int) ([]stream.Record, error), room int,
 ) (err error) {
 	if len(s.read) == 0 {
@@ -226,8 +226,8 @@ func (s *streamConsumer) answerSync(reader StreamReader) {
 		defer close(done)
 		ctx, cancel := context.WithTimeout(s.ctx, syncTimeout)
 		defer cancel()
-		if room := s.roomNow(); room > 0 {
-			_ = s.pass(ctx, reader, reader.Poll, room) // if the error persists, the next Read reports it
+		if room := s.deliverableNow(); room > 0 {
+			_ = s.deliverNext(ctx, reader, reader.Poll, room) // if the error persists, the next Read reports it
 		}
 	default:
 	}
@@ -250,7 +250,7 @@ func (s *streamConsumer) deliver(records []stream.Record) {
 	if s.unsettled.Add(int64(len(out))) == int64(len(out)) {
 		s.progress.note(s.now(), 0)
 	}
-	s.underWay.Add(int64(len(out)))
+	s.unwrittenCount.Add(int64(len(out)))
 	c.mu.Lock()
 	line, traced := c.unwrittenOf(s.tag), c.traced()
 	for i := range out {
@@ -265,10 +265,10 @@ func (s *streamConsumer) deliver(records []stream.Record) {
 	c.sink.Deliver(out)
 }
 
-// written says that the client's connection has taken a delivery.
-func (s *streamConsumer) written(size int64) {
+// noteWritten says that the client's connection has taken a delivery.
+func (s *streamConsumer) noteWritten(size int64) {
 	s.unwritten.Add(-size)
-	s.underWay.Add(-1)
+	s.unwrittenCount.Add(-1)
 	s.wake()
 }
 
@@ -296,17 +296,17 @@ func queueOf(ref any) *queueproxy.Proxy {
 
 // readerProgress records when a consumer of a stream last made progress, and its rate of acknowledgements.
 type readerProgress struct {
-	mu    sync.Mutex
-	quiet clock.Even // the last settlement, or the last delivery while nothing was unsettled
-	acks  traffic.Pace
+	mu             sync.Mutex
+	lastProgressAt clock.Even // the last settlement, or the last delivery while nothing was unsettled
+	acks           traffic.Pace
 }
 
 // note records progress at now, with so many acknowledgements.
 func (p *readerProgress) note(now clock.Even, acked int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.quiet = now
-	p.acks.Add(p.quiet, acked)
+	p.lastProgressAt = now
+	p.acks.Add(p.lastProgressAt, acked)
 }
 
 // holding describes the consumer's unsettled messages for listings. Their age counts from the last progress and is only a lower
@@ -316,8 +316,8 @@ func (s *streamConsumer) holding() *info.Holding {
 	defer s.progress.mu.Unlock()
 	now := s.now()
 	h := &info.Holding{Messages: s.unsettled.Load(), AckRate: s.progress.acks.Rate(now)}
-	if h.Messages > 0 && s.progress.quiet > 0 {
-		h.Age, h.AgeAtLeast = max(now.Sub(s.progress.quiet), 0)/1000, true
+	if h.Messages > 0 && s.progress.lastProgressAt > 0 {
+		h.Age, h.AgeAtLeast = max(now.Sub(s.progress.lastProgressAt), 0)/1000, true
 	}
 	return h
 }

@@ -38,7 +38,7 @@ func TestStreamWaitsForAClientThatDoesNotRead(t *testing.T) {
 			c := r.client()
 			defer c.Close(t.Context())
 			c.declare("s", nil) // the rig has no streams, and their masters only count the consumers
-			q, from, err := c.readable("s")
+			q, from, err := c.readableQueue("s")
 			if err == nil {
 				err = c.consumeStream(t.Context(), q, from, door.Consume{Queue: "s", Tag: "t", Prefetch: 1000}, origin.Consume{Tag: "t"})
 			}

@@ -25,9 +25,9 @@ type topology struct {
 	vhost   string
 	access  *access
 	queues  *queueproxy.Channel
-	// into is the queue that a mover, which copies messages from the old cluster during an adoption, has declared last. The mover's
+	// moverQueue is the queue that a mover, which copies messages from the old cluster during an adoption, has declared last. The mover's
 	// messages go there regardless of their exchange (adoption.md, Moving messages).
-	into *state.Queue
+	moverQueue *state.Queue
 }
 
 // propose has a command executed; the error is a *state.Error if it was refused.
@@ -39,7 +39,7 @@ func (c *topology) propose(ctx context.Context, cmd state.Command) (state.Result
 // is declared together with its own queue, and arguments without effect are logged.
 func (c *topology) ExchangeDeclare(ctx context.Context, d door.ExchangeDeclare) error {
 	if d.Passive {
-		if err := c.access.enter(); err != nil {
+		if err := c.access.checkVHost(); err != nil {
 			return err
 		}
 		return c.find(ctx, d.Name, state.KindExchange)
@@ -130,7 +130,7 @@ func (c *topology) bind(ctx context.Context, b door.Binding, kind state.Kind) er
 	}
 	source, _ := c.service.cfg.Routes.Exchange(c.vhost, b.Source)
 	if err := declare.CheckBinding(source.Type, b); err != nil {
-		return cmp.Or(c.missingDestination(b.Destination, kind), err) // in RabbitMQ's order
+		return cmp.Or(c.refuseIfMissing(b.Destination, kind), err) // in RabbitMQ's order
 	}
 	if kind == state.KindExchange && source.Type == exchange.LocalRandom {
 		return door.Errorf(door.PreconditionFailed, "only queues can be bound to an exchange of the type %s", source.Type)
@@ -150,25 +150,25 @@ func (c *topology) bind(ctx context.Context, b door.Binding, kind state.Kind) er
 // node has may have been deleted, so find refreshes first. For a queue, the later call to its master shows that.
 func (c *topology) find(ctx context.Context, name string, kind state.Kind) error {
 	node := c.service.cfg.Node
-	if kind == state.KindExchange && c.missingDestination(name, kind) == nil {
+	if kind == state.KindExchange && c.refuseIfMissing(name, kind) == nil {
 		if err := node.Refresh(ctx); err != nil {
 			return refusalOr(ctx, err)
 		}
 	}
-	if c.missingDestination(name, kind) != nil {
+	if c.refuseIfMissing(name, kind) != nil {
 		if err := node.CatchUp(ctx); err != nil {
 			return refusalOr(ctx, err)
 		}
-		if err := c.missingDestination(name, kind); err != nil {
+		if err := c.refuseIfMissing(name, kind); err != nil {
 			return err
 		}
 	}
 	return node.AwaitRoute(ctx, state.RouteOf(kind, c.vhost, name))
 }
 
-// missingDestination returns the refusal for a queue or exchange that this node does not know, or for another connection's
+// refuseIfMissing returns the refusal for a queue or exchange that this node does not know, or for another connection's
 // exclusive queue. Otherwise it returns nil.
-func (c *topology) missingDestination(name string, kind state.Kind) error {
+func (c *topology) refuseIfMissing(name string, kind state.Kind) error {
 	if kind == state.KindQueue {
 		_, err := c.sess.queue(name)
 		return err
@@ -212,7 +212,7 @@ func (c *topology) QueueDeclare(ctx context.Context, d door.QueueDeclare) (door.
 	c.service.cfg.Traffic.Node.Count(info.QueueDeclared, 1)
 	if isReplyName(d.Name) { // clients declare such a name to check whether the requester is still there
 		if !c.service.awaitsReplies(ctx, d.Name) {
-			return door.QueueInfo{}, noQueue(d.Name, c.vhost)
+			return door.QueueInfo{}, noQueueError(d.Name, c.vhost)
 		}
 		return door.QueueInfo{Name: d.Name, Consumers: 1}, nil
 	}
@@ -244,7 +244,7 @@ func (c *topology) provideQueue(ctx context.Context, d door.QueueDeclare) (creat
 	if !d.Passive {
 		return c.createQueue(ctx, d)
 	}
-	if err := c.access.enter(); err != nil {
+	if err := c.access.checkVHost(); err != nil {
 		return false, err
 	}
 	return false, c.find(ctx, d.Name, state.KindQueue)
@@ -259,13 +259,13 @@ func (c *topology) describeQueue(ctx context.Context, d door.QueueDeclare) (_ do
 		return door.QueueInfo{}, errors.As(err, &e) && e.Code == door.NotFound, err
 	}
 	if c.sess.info.Mover() {
-		c.into = q
+		c.moverQueue = q
 	}
 	if q.Status == state.QueueDown && !q.AwaitsRecovery() {
 		return door.QueueInfo{}, false, down(q)
 	}
 	// This check precedes the count, so that the count includes the messages that another copy has brought back.
-	if err := c.checkWhole(ctx, q, d); err != nil {
+	if err := c.refuseIfWholeRequired(ctx, q, d); err != nil {
 		return door.QueueInfo{}, false, err
 	}
 	messages, consumers, err := c.queues.Depth(ctx, c.service.proxy(q))
@@ -275,8 +275,8 @@ func (c *topology) describeQueue(ctx context.Context, d door.QueueDeclare) (_ do
 	return door.QueueInfo{Name: d.Name, Messages: uint32(messages), Consumers: uint32(consumers)}, false, nil
 }
 
-// checkWhole refuses a passive declaration with the argument queue.IfWhole while lost messages may still come back.
-func (c *topology) checkWhole(ctx context.Context, q *state.Queue, d door.QueueDeclare) error {
+// refuseIfWholeRequired refuses a passive declaration with the argument queue.IfWhole while lost messages may still come back.
+func (c *topology) refuseIfWholeRequired(ctx context.Context, q *state.Queue, d door.QueueDeclare) error {
 	if !d.Passive || d.Arguments[queue.IfWhole] != true || len(q.Members) < 2 {
 		return nil
 	}
@@ -342,6 +342,7 @@ func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (create
 	if err != nil {
 		return false, err
 	}
+	// Home, if set, is the node on whose behalf the connection declares its queues.
 	if home := c.sess.info.User.Home; home != "" {
 		cmd.Node = home
 	}

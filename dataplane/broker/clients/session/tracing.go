@@ -53,8 +53,8 @@ func (c *channel) event(name string, fields ...any) {
 	}
 }
 
-// closedEvents tells observers that the channel is closed, and its consumers with it.
-func (c *channel) closedEvents() {
+// publishCloseEvents tells observers that the channel is closed, and its consumers with it.
+func (c *channel) publishCloseEvents() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, k := range c.consumers {

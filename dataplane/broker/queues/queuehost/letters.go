@@ -19,11 +19,11 @@ import (
 // (batches.go). A target remembers each letter in order to deduplicate it, until the source queue says that it will never send the letter
 // again.
 type letters struct {
-	c       *queueCopy
-	to      declare.DeadLetters
-	out     *deadletter.Outbox  // created for the first letter, because most queues never have one
-	nowhere []protocol.Position // Letters that are routed to no queue. The queue process is told after the current Flush.
-	retry   *time.Timer
+	c        *queueCopy
+	to       declare.DeadLetters
+	out      *deadletter.Outbox  // created for the first letter, because most queues never have one
+	unrouted []protocol.Position // Letters that are routed to no queue. The queue process is told after the current Flush.
+	retry    *time.Timer
 
 	batches []*batch // the messages that operators are moving or deleting
 }
@@ -41,7 +41,7 @@ func (l *letters) send(letter *queue.Letter) {
 	}
 	letter.Arrived = l.c.replica.Arrivals().Of(letter.Position.Seq, l.c.now).From
 	if !l.out.Send(l.c.q, l.to, letter, clock.Read(l.c.host.cfg.Clock)) {
-		l.nowhere = append(l.nowhere, letter.Position)
+		l.unrouted = append(l.unrouted, letter.Position)
 	}
 }
 
@@ -54,7 +54,7 @@ func (l *letters) report() error {
 		return nil
 	}
 	done, parked := l.out.Take()
-	done, l.nowhere = append(done, l.nowhere...), nil
+	done, l.unrouted = append(done, l.unrouted...), nil
 	if l.out.Busy() && l.retry == nil {
 		l.retry = time.AfterFunc(deadletter.RetryInterval, func() {
 			l.c.do(func() error {
@@ -114,7 +114,7 @@ func (l *letters) forget() {
 	if l.out != nil {
 		l.out.Forget()
 	}
-	l.nowhere = nil
+	l.unrouted = nil
 	if l.retry != nil {
 		l.retry.Stop()
 		l.retry = nil

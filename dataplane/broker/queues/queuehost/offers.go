@@ -87,7 +87,7 @@ func (o *offers) run(master string, l *offerList) {
 		case ended:
 			return
 		case len(ids) > 0:
-			o.hurry(l, o.call(master, ids))
+			o.prioritise(l, o.call(master, ids))
 			continue
 		}
 		select {
@@ -133,9 +133,9 @@ func (o *offers) repeat(l *offerList) int {
 	return len(l.open)
 }
 
-// hurry puts the copies of the queues that clients use at the master's node ahead of the idle ones.
-func (o *offers) hurry(l *offerList, used []uint64) {
-	hurried := o.host.hurry(used)
+// prioritise puts the copies of the queues that clients use at the master's node ahead of the idle ones.
+func (o *offers) prioritise(l *offerList, used []uint64) {
+	hurried := o.host.prioritise(used)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	l.busy = append(l.busy, slices.DeleteFunc(hurried, func(c *queueCopy) bool { return !l.open[c] })...)

@@ -122,14 +122,14 @@ func TestLettersWait(t *testing.T) {
 		a, b := w.nodes[0], w.nodes[1]
 		w.SetPolicy("^s$", `{"dead-letter-exchange":"x","dead-letter-routing-key":"t"}`)
 		w.SetPolicy("^n$", `{"dead-letter-exchange":"x","dead-letter-routing-key":"-"}`)
-		source, nowhere, target := w.declare(a, "s"), w.declare(a, "n"), w.declare(b, "t")
+		source, unrouted, target := w.declare(a, "s"), w.declare(a, "n"), w.declare(b, "t")
 		w.kill(b)
 		w.fill(a, source, 1)
-		w.fill(a, nowhere, 1)
+		w.fill(a, unrouted, 1)
 		a.reject(source)
-		a.reject(nowhere)
+		a.reject(unrouted)
 		time.Sleep(time.Minute)
-		if n, m := a.messages(source), a.messages(nowhere); n != 1 || m != 0 {
+		if n, m := a.messages(source), a.messages(unrouted); n != 1 || m != 0 {
 			t.Errorf("%d letters wait for their queue, want 1; %d for none", n, m)
 		}
 		b = w.restart(1)

@@ -88,7 +88,7 @@ func (p *probes) tick(now, late time.Duration, used []*queueCopy) {
 			}
 		}
 	}
-	leavesOut := len(stalled) > 0 && p.host.leavesOut()
+	mayDropSlowMirrors := len(stalled) > 0 && p.host.mayDropSlowMirrors()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.pace.Delayed(now, late)
@@ -105,7 +105,7 @@ func (p *probes) tick(now, late time.Duration, used []*queueCopy) {
 		}
 	}
 	p.sample(now)
-	if len(quiet) > 0 && leavesOut {
+	if len(quiet) > 0 && mayDropSlowMirrors {
 		for _, c := range stalled {
 			p.judgeSilence(now, c, quiet)
 		}
@@ -200,7 +200,7 @@ func (p *probes) judgeSpeed(c mastership.Comparison) mastership.Cause {
 // that it asks about, as a witness of their silence.
 func (p *probes) answer(from string, r probe) {
 	h := p.host
-	h.hurry(r.Waiting[:min(len(r.Waiting), maxNamed)])
+	h.prioritise(r.Waiting[:min(len(r.Waiting), maxNamed)])
 	about := slices.DeleteFunc(r.About[:min(len(r.About), maxNamed)], func(node string) bool {
 		return node == h.cfg.Self.Name || !h.knowsNode(node)
 	})
@@ -244,8 +244,8 @@ func probeFrame[T any](s Server, take func(*probes, string, T)) func(link.PeerID
 	}
 }
 
-// leavesOut reports whether masters on this node may drop silent and slow mirrors from their rings.
-func (h *Host) leavesOut() bool { return h.cfg.ReplaceLeader != nil }
+// mayDropSlowMirrors reports whether masters on this node may drop silent and slow mirrors from their rings.
+func (h *Host) mayDropSlowMirrors() bool { return h.cfg.ReplaceLeader != nil }
 
 func (h *Host) diskWork() (w mastership.DiskWork) {
 	w.Commits, w.Bytes, w.Time = h.cfg.Store.Commits()

@@ -194,7 +194,7 @@ func (s *stall) checkPace() error {
 	}
 	load, held, lasting := s.roundTimer.Look(c.host.age(), s.diskWritten)
 	s.diskWritten = false
-	if !held || s.watchLevel != watchedUsed || !c.host.leavesOut() {
+	if !held || s.watchLevel != watchedUsed || !c.host.mayDropSlowMirrors() {
 		return nil
 	}
 	if m, cause := c.host.probes.slowMirror(c.q, load, lasting); cause != "" {

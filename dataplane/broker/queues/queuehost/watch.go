@@ -190,9 +190,9 @@ func (h *Host) Awaited() (nodes []string) {
 // age returns the time since the host was made, plus a second so that it is never 0. The watches of rings use it as their clock.
 func (h *Host) age() time.Duration { return time.Since(h.createdAt) + time.Second }
 
-// hurry gives priority to the copies of queues that clients use at another node. It returns the copies that did not have priority
+// prioritise gives priority to the copies of queues that clients use at another node. It returns the copies that did not have priority
 // yet.
-func (h *Host) hurry(queues []uint64) (hurried []*queueCopy) {
+func (h *Host) prioritise(queues []uint64) (hurried []*queueCopy) {
 	for _, id := range queues {
 		if c := h.copy(backingqueue.ID(id)); c != nil && !c.actor.IsBusy() {
 			c.actor.Busy()

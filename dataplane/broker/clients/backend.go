@@ -35,6 +35,7 @@ func (b backend) Authenticate(ctx context.Context, c door.Credentials) (door.Use
 	return user, err
 }
 
+// authenticate checks the credentials, by certificate or by password, and then the rule that some users may connect only from this machine.
 func (b backend) authenticate(ctx context.Context, c door.Credentials) (door.User, error) {
 	var user *accounts.Account
 	if c.Mechanism == door.MechanismExternal || c.Mechanism == door.MechanismAnonymous && c.Password == "" {
@@ -80,7 +81,7 @@ func (b backend) Open(ctx context.Context, info door.ConnectionInfo) (door.Sessi
 		return nil, err
 	}
 	c := &connection{Session: s, server: b.s}
-	if err := b.s.admit(ctx, c); err != nil {
+	if err := b.s.admitConnection(ctx, c); err != nil {
 		s.Close(ctx)
 		return nil, limitReached(err)
 	}
@@ -91,9 +92,10 @@ func (b backend) Open(ctx context.Context, info door.ConnectionInfo) (door.Sessi
 	}
 	accounts.OnLoss(info.User, c.permissionLost)
 	c.event("connection.created", "name", info.Name(), "node", b.s.cfg.Self.Name)
+	// A Pass is a login that expires, such as an access token.
 	if pass := info.User.Pass; pass != nil {
-		c.ending = time.AfterFunc(math.MaxInt64, c.expire) // expire reads c.ending, so the field is set before the timer can fire
-		c.ending.Reset(time.Until(pass.Expires()))
+		c.expiryTimer = time.AfterFunc(math.MaxInt64, c.expire) // expire reads c.ending, so the field is set before the timer can fire
+		c.expiryTimer.Reset(time.Until(pass.Expires()))
 	}
 	return c, nil
 }
@@ -107,9 +109,9 @@ func limitReached(err error) error {
 // connection is a client's connection that has opened a virtual host.
 type connection struct {
 	*session.Session
-	server *Server
-	ending *time.Timer // fires when the login expires; nil if it never does
-	device atomic.Pointer[mqttsession.Device]
+	server      *Server
+	expiryTimer *time.Timer // fires when the login expires; nil if it never does
+	device      atomic.Pointer[mqttsession.Device]
 }
 
 // Device implements door.DeviceSession.
@@ -122,7 +124,7 @@ func (c *connection) Device(sink door.DeviceSink) door.Device {
 // CheckConsumers checks the permissions of the session's consumers again, and those of an MQTT client's subscriptions that have no queue.
 func (c *connection) CheckConsumers() {
 	c.Session.CheckConsumers()
-	c.checkListening()
+	c.checkMQTTSubscriptions()
 }
 
 // permissionLost ends the consumers that needed a permission which an external authorisation service no longer grants. It checks in the
@@ -137,11 +139,11 @@ func (c *connection) permissionLost(q door.Question) {
 			return
 		}
 		c.CheckConsumersOf(q.Name)
-		c.checkListening()
+		c.checkMQTTSubscriptions()
 	})
 }
 
-func (c *connection) checkListening() {
+func (c *connection) checkMQTTSubscriptions() {
 	if d := c.device.Load(); d != nil {
 		d.CheckListening()
 	}
@@ -151,7 +153,7 @@ func (c *connection) checkListening() {
 func (c *connection) expire() {
 	about := c.Info()
 	if left := time.Until(about.User.Pass.Expires()); left > 0 {
-		c.ending.Reset(left)
+		c.expiryTimer.Reset(left)
 		return
 	}
 	why := "the access token has expired; connect with a new one"
@@ -160,7 +162,7 @@ func (c *connection) expire() {
 	} else if about.Protocol == info.ProtocolAMQP10 {
 		why = "credential expired: " + why + ", or renew it in time through the management link"
 	}
-	if v := c.server.current(); v != nil {
+	if v := c.server.currentServing(); v != nil {
 		v.amqp.CloseConnection(about.ID, why)
 	}
 }
@@ -175,11 +177,12 @@ func (c *connection) UpdateSecret(ctx context.Context, secret, reason string) er
 		c.server.cfg.Log.Warn("new secret refused", "user", info.User.Name, "peer", addressText(info.Remote), "reason", reason, "error", err)
 		return door.Errorf(door.NotAllowed, "New secret was refused by one of the backends")
 	}
-	c.ending.Reset(time.Until(info.User.Pass.Expires()))
+	c.expiryTimer.Reset(time.Until(info.User.Pass.Expires()))
 	c.CheckConsumers() // the new token may allow less
 	return nil
 }
 
+// event publishes an event for operators, with the connection's user, virtual host and peer.
 func (c *connection) event(name string, fields ...any) {
 	info := c.Info()
 	c.server.cfg.Node.Event(name, append([]any{"user", info.User.Name, "vhost", info.VHost, "peer", addressText(info.Remote)}, fields...)...)
@@ -201,8 +204,8 @@ func (c *connection) OpenChannel(ctx context.Context, info door.ChannelInfo, sin
 
 // Close implements door.Session.
 func (c *connection) Close(ctx context.Context) {
-	if c.ending != nil {
-		c.ending.Stop()
+	if c.expiryTimer != nil {
+		c.expiryTimer.Stop()
 	}
 	c.Session.Close(ctx)
 	c.event("connection.closed", "name", c.Info().Name(), "node", c.server.cfg.Self.Name)

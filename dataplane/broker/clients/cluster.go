@@ -42,7 +42,7 @@ type Cluster struct {
 func (c *Cluster) Register() {
 	c.Links.HandleCall(callList, link.Answer(func(_ context.Context, q listQuestion) ([]Client, error) { return c.here(q), nil }))
 	c.Links.HandleCall(callClose, link.Answer(func(ctx context.Context, which Selection) (uint64, error) {
-		return c.closeHere(ctx, which)
+		return c.closeLocal(ctx, which)
 	}))
 	c.Links.HandleCall(callCount, link.Answer(func(_ context.Context, q countQuestion) (n counts, _ error) {
 		if s := c.Server(); s != nil {
@@ -52,6 +52,7 @@ func (c *Cluster) Register() {
 	}))
 }
 
+// here returns one page of this node's connections. A list of connections also includes the long-lived HTTP requests.
 func (c *Cluster) here(q listQuestion) (page []Client) {
 	if s := c.Server(); s != nil {
 		page = s.list(q)
@@ -62,7 +63,8 @@ func (c *Cluster) here(q listQuestion) (page []Client) {
 	return page[:min(len(page), listPage)]
 }
 
-func (c *Cluster) closeHere(ctx context.Context, which Selection) (closed uint64, err error) {
+// closeLocal closes the selected connections and long-lived HTTP requests of this node, up to the selection's limit.
+func (c *Cluster) closeLocal(ctx context.Context, which Selection) (closed uint64, err error) {
 	if s := c.Server(); s != nil {
 		closed, err = s.CloseSelected(ctx, which)
 	}

@@ -37,8 +37,8 @@ func addTally[K comparable](to map[K]tally, key K, change tally) {
 	}
 }
 
-// note adds change to the totals that include c. The caller holds mu.
-func (t *connections) note(c *connection, change tally) {
+// addToTotals adds change to the totals that include c. The caller holds mu.
+func (t *connections) addToTotals(c *connection, change tally) {
 	t.total = t.total.plus(change)
 	addTally(t.ofVhost, c.Info().VHost, change)
 	addTally(t.ofUser, accounts.IdentityOf(c.Info().User), change)
@@ -53,7 +53,7 @@ func (t *connections) add(c *connection) {
 		t.all, t.ofVhost, t.ofUser = map[*connection]int{}, map[string]tally{}, map[accounts.Identity]tally{}
 	}
 	t.all[c] = 0
-	t.note(c, tally{connections: 1})
+	t.addToTotals(c, tally{connections: 1})
 }
 
 func (t *connections) noteChannels(c *connection, change int) {
@@ -61,7 +61,7 @@ func (t *connections) noteChannels(c *connection, change int) {
 	defer t.mu.Unlock()
 	if _, open := t.all[c]; open {
 		t.all[c] += change
-		t.note(c, tally{channels: int64(change)})
+		t.addToTotals(c, tally{channels: int64(change)})
 	}
 }
 
@@ -70,7 +70,7 @@ func (t *connections) remove(c *connection) {
 	defer t.mu.Unlock()
 	if channels, open := t.all[c]; open {
 		delete(t.all, c)
-		t.note(c, tally{-1, -int64(channels)})
+		t.addToTotals(c, tally{-1, -int64(channels)})
 	}
 }
 
@@ -113,8 +113,8 @@ func limitsOwner(st *state.State, user door.User) string {
 	return user.Name
 }
 
-// admit counts a new connection, and refuses it if a limit of its virtual host or user is reached.
-func (s *Server) admit(ctx context.Context, c *connection) error {
+// admitConnection counts a new connection, and refuses it if a limit of its virtual host or user is reached.
+func (s *Server) admitConnection(ctx context.Context, c *connection) error {
 	vhost, user := c.Info().VHost, c.Info().User.Name
 	var ofVhost, ofUser int64
 	var hasVhost, hasUser bool

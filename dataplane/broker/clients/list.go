@@ -37,7 +37,7 @@ func (s *Server) Clients() (out []Client) {
 
 // Briefs is like Clients, for frequent callers that need only names and figures; see door.Door.Briefs.
 func (s *Server) Briefs(each func(Client)) {
-	if v := s.current(); v != nil {
+	if v := s.currentServing(); v != nil {
 		v.amqp.Briefs(func(d door.Description) { each(s.client(d, Channels)) })
 	}
 }
@@ -45,7 +45,7 @@ func (s *Server) Briefs(each func(Client)) {
 // SystemChannels describes the channels of the broker's own connections, by virtual host and connection name.
 func (s *Server) SystemChannels() map[[2]string][]info.Channel {
 	all := map[[2]string][]info.Channel{}
-	if v := s.current(); v != nil {
+	if v := s.currentServing(); v != nil {
 		for _, d := range v.amqp.DescribeSystem() {
 			name, _ := d.ClientProperties["connection_name"].(string)
 			key, c := [2]string{d.VHost, name}, s.client(d, Channels)
@@ -59,14 +59,14 @@ func (s *Server) SystemChannels() map[[2]string][]info.Channel {
 }
 
 func (s *Server) openClients() []*door.Client {
-	if v := s.current(); v != nil {
+	if v := s.currentServing(); v != nil {
 		return v.amqp.Clients()
 	}
 	return nil
 }
 
-// longestName is how many characters of a client's own name are repeated for each of its consumers.
-const longestName = 100
+// maxClientName is how many characters of a client's own name are repeated for each of its consumers.
+const maxClientName = 100
 
 // client builds the Client for the protocol server's description of a connection, in the requested detail.
 func (s *Server) client(d door.Description, detail Detail) Client {
@@ -92,7 +92,7 @@ func (s *Server) client(d door.Description, detail Detail) Client {
 		for _, k := range c.Consumers(id) {
 			k.VHost, k.Channel = d.VHost, ch.PID
 			name, _ := d.ClientProperties["connection_name"].(string)
-			k.Client = fmt.Sprintf("%.*s", longestName, cmp.Or(name, d.User.ClientID))
+			k.Client = fmt.Sprintf("%.*s", maxClientName, cmp.Or(name, d.User.ClientID))
 			out.Consumers = append(out.Consumers, k)
 		}
 	}
@@ -103,7 +103,7 @@ func (s *Server) client(d door.Description, detail Detail) Client {
 func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uint64, err error) {
 	if which.User != "" && which.Number == 0 && which.Limit == 0 {
 		defer s.endLogins(which)
-		if v := s.current(); v != nil {
+		if v := s.currentServing(); v != nil {
 			closed = v.amqp.ClosePassed(which.selectsUser, which.Reason)
 		}
 	}
@@ -117,7 +117,7 @@ func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uin
 				return closed, ctx.Err()
 			}
 		}
-		if v := s.current(); v != nil && v.amqp.CloseConnection(c.Info.ID, which.Reason) {
+		if v := s.currentServing(); v != nil && v.amqp.CloseConnection(c.Info.ID, which.Reason) {
 			closed++
 		}
 	}
@@ -127,7 +127,7 @@ func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uin
 // CloseNumbered is CloseSelected for many connections, by their numbers.
 func (s *Server) CloseNumbered(numbers map[uint64]bool, reason string) (closed uint64) {
 	for _, c := range s.openClients() {
-		if v := s.current(); numbers[c.Session.(*connection).Number()] && v != nil && v.amqp.CloseConnection(c.Info.ID, reason) {
+		if v := s.currentServing(); numbers[c.Session.(*connection).Number()] && v != nil && v.amqp.CloseConnection(c.Info.ID, reason) {
 			closed++
 		}
 	}
@@ -138,6 +138,7 @@ func (s *Server) pid(c *connection) info.PID {
 	return info.PID{Node: s.cfg.Self.Name, Creation: s.cfg.Self.Incarnation, ID: c.Number()}
 }
 
+// selects reports whether the selection includes a connection: by its number, else by its user, else by its virtual host.
 func (which Selection) selects(pid info.PID, user door.User, vhost string) bool {
 	switch {
 	case which.Number != 0:

@@ -24,9 +24,9 @@ type Listeners struct {
 	plain, secure []config.Listener
 	tcp           config.TCP
 	files         *clienttls.Files // the certificates; nil if no listener uses TLS
-	// proxied is how long a load balancer may take to send its PROXY header. It is 0 if the PROXY protocol is off.
-	proxied time.Duration
-	log     *slog.Logger
+	// proxyHeaderTimeout is how long a load balancer may take to send its PROXY header. It is 0 if the PROXY protocol is off.
+	proxyHeaderTimeout time.Duration
+	log                *slog.Logger
 
 	cfg      *config.Config
 	web      map[string]*webPorts // by plugin
@@ -46,7 +46,7 @@ func NewListeners(cfg *config.Config, on machine.Machine, log *slog.Logger) (*Li
 	l.web = map[string]*webPorts{info.PluginWebSTOMP: {}, info.PluginWebMQTT: {}}
 	l.plugins.Store(&cfg.Plugins)
 	if cfg.ProxyProtocol {
-		l.proxied = cfg.HandshakeTimeout
+		l.proxyHeaderTimeout = cfg.HandshakeTimeout
 	}
 	if cfg.Witness {
 		return l, nil
@@ -101,7 +101,7 @@ func network(l config.Listener, all []config.Listener) string {
 func (l *Listeners) open() (open []net.Listener, err error) {
 	all := slices.Concat(l.plain, l.secure)
 	for i, at := range all {
-		ln, err := l.listen(at, network(at, all), l.tcp, l.proxied)
+		ln, err := l.listen(at, network(at, all), l.tcp, l.proxyHeaderTimeout)
 		if err != nil {
 			for _, before := range open {
 				_ = before.Close() // nothing was accepted
@@ -117,7 +117,7 @@ func (l *Listeners) open() (open []net.Listener, err error) {
 }
 
 // listen opens one address. proxied is as in Listeners.
-func (l *Listeners) listen(at config.Listener, network string, tcp config.TCP, proxied time.Duration) (net.Listener, error) {
+func (l *Listeners) listen(at config.Listener, network string, tcp config.TCP, proxyHeaderTimeout time.Duration) (net.Listener, error) {
 	settings := net.ListenConfig{KeepAlive: -1}
 	if tcp.KeepAlive {
 		settings.KeepAlive = 0 // the usual interval
@@ -133,8 +133,8 @@ func (l *Listeners) listen(at config.Listener, network string, tcp config.TCP, p
 		l.log.Warn("option of a listener has no effect", "address", at.Address(), "error", err)
 	}
 	ln = tunedListener{ln, tcp}
-	if proxied > 0 {
-		ln = newProxiedListener(ln, proxied, l.log)
+	if proxyHeaderTimeout > 0 {
+		ln = newProxiedListener(ln, proxyHeaderTimeout, l.log)
 	}
 	return ln, nil
 }

@@ -36,7 +36,7 @@ func TestSecretsEndConnections(t *testing.T) {
 		p := &pass{}
 		p.until.Store(new(time.Now().Add(time.Hour)))
 		near, far := net.Pipe()
-		r.server.current().amqp.ServeLocal(far, door.User{Name: "guest", Pass: p})
+		r.server.currentServing().amqp.ServeLocal(far, door.User{Name: "guest", Pass: p})
 		c, err := client.Open(near, client.Config{Vhost: "/", SASL: []client.Authentication{&client.ExternalAuth{}}})
 		if err != nil {
 			t.Fatal(err)

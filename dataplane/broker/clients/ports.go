@@ -40,17 +40,18 @@ func (l *Listeners) Plugins() []string { return *l.plugins.Load() }
 // Ports returns the ports that should be open, given the enabled plugins.
 func (l *Listeners) Ports() []config.Port { return l.cfg.Ports(l.Plugins()) }
 
+// openPort opens a port of STOMP or MQTT, and wraps it as configured: the PROXY protocol first, then TLS, then WebSocket.
 func (l *Listeners) openPort(p config.Port) (net.Listener, error) {
 	s := l.cfg.ServingAt(p)
 	tcp, behindProxy, files := s.TCP, s.ProxyProtocol, l.files
 	if p.Web {
 		tcp, behindProxy, files = config.TCP{NoDelay: true, KeepAlive: true, Backlog: s.Web.Backlog}, s.Web.ProxyProtocol, l.web[p.Plugin()].files
 	}
-	var proxied time.Duration
+	var proxyHeaderTimeout time.Duration
 	if behindProxy {
-		proxied = l.cfg.HandshakeTimeout
+		proxyHeaderTimeout = l.cfg.HandshakeTimeout
 	}
-	ln, err := l.listen(p.Listener, network(p.Listener, slices.Concat(s.Listeners, s.SSLListeners)), tcp, proxied)
+	ln, err := l.listen(p.Listener, network(p.Listener, slices.Concat(s.Listeners, s.SSLListeners)), tcp, proxyHeaderTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("open the port for %s: %w; free it, or set another with %s", p.Purpose(), err, p.Key())
 	}
@@ -157,6 +158,7 @@ type mapping struct {
 	decoded map[string]any
 }
 
+// of returns the decoded value of a parameter. It decodes again only when the value has changed.
 func (m *mappings) of(parameter, value string) map[string]any {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -248,7 +250,7 @@ func (s *Server) logPort(p config.Port) {
 
 // Ports returns the ports of STOMP and MQTT that should be open now, each with its state.
 func (s *Server) Ports() []Port {
-	if v := s.current(); v != nil {
+	if v := s.currentServing(); v != nil {
 		return *v.ports.Load()
 	}
 	return nil

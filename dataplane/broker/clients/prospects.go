@@ -40,7 +40,7 @@ func (s *Server) Prospects(now time.Time) []Prospect {
 	all := s.cfg.Listeners.prospects(s.Ports(), now)
 	for i := range all {
 		if p := &all[i]; !p.AMQP && p.Obstacle == NoObstacle {
-			p.Obstacle, p.Text, p.Partly = s.afterLogin(p.at)
+			p.Obstacle, p.Text, p.Partly = s.obstacleAfterLogin(p.at)
 		}
 	}
 	return all
@@ -55,6 +55,7 @@ func (l *Listeners) Prospects(now time.Time) []Prospect {
 	return l.prospects(ports, now)
 }
 
+// prospects checks the ports of AMQP and the other given ports for obstacles that a client meets before its login.
 func (l *Listeners) prospects(others []Port, now time.Time) (all []Prospect) {
 	for _, at := range l.plain {
 		all = append(all, Prospect{Protocol: "amqp", Port: at.Port, AMQP: true})
@@ -69,13 +70,14 @@ func (l *Listeners) prospects(others []Port, now time.Time) (all []Prospect) {
 	}
 	for _, at := range others {
 		p := Prospect{Protocol: at.Protocol(), Port: at.Port.Port, at: at.Port}
-		p.Obstacle, p.Text = l.beforeLogin(at, now)
+		p.Obstacle, p.Text = l.obstacleBeforeLogin(at, now)
 		all = append(all, p)
 	}
 	return all
 }
 
-func (l *Listeners) beforeLogin(p Port, now time.Time) (Obstacle, string) {
+// obstacleBeforeLogin returns what would stop a client at a port before it logs in: a closed port, a bad certificate, or the limit on connections.
+func (l *Listeners) obstacleBeforeLogin(p Port, now time.Time) (Obstacle, string) {
 	if p.Err != nil {
 		return PortClosed, "it cannot open the port"
 	}
@@ -96,8 +98,8 @@ const (
 	certificateMapping = "mqtt_default_vhosts"
 )
 
-// home is the default virtual host and exchange for the clients of a port.
-type home struct {
+// portDefaults is the default virtual host and exchange for the clients of a port.
+type portDefaults struct {
 	vhost, key string // key is the setting that names vhost
 	exchange   string // "" if the clients need no exchange
 	// avoidable is set if all clients may be choosing other virtual hosts, so that the default need not exist. Operators who name virtual
@@ -105,12 +107,13 @@ type home struct {
 	avoidable bool
 }
 
-func (s *Server) homeAt(p config.Port) home {
+// defaultsAt returns the default virtual host and exchange for the clients of a port.
+func (s *Server) defaultsAt(p config.Port) portDefaults {
 	cfg := s.cfg.Listeners.cfg
 	if !p.MQTT {
-		return home{vhost: cfg.STOMP.DefaultVHost, key: "stomp.default_vhost", avoidable: cfg.STOMP.DefaultVHost == "/"}
+		return portDefaults{vhost: cfg.STOMP.DefaultVHost, key: "stomp.default_vhost", avoidable: cfg.STOMP.DefaultVHost == "/"}
 	}
-	h := home{vhost: cfg.MQTT.VHost, key: "mqtt.vhost", exchange: cfg.MQTT.Exchange}
+	h := portDefaults{vhost: cfg.MQTT.VHost, key: "mqtt.vhost", exchange: cfg.MQTT.Exchange}
 	h.avoidable = h.vhost == "/" && !cfg.MQTT.IgnoreColons
 	if vhost, mapped := s.mappedVHost(portMapping, strconv.Itoa(int(p.Port))); mapped {
 		h.vhost, h.key, h.avoidable = vhost, portMapping, false
@@ -122,8 +125,8 @@ func (s *Server) homeAt(p config.Port) home {
 	return h
 }
 
-// lacks returns why vhost cannot serve as the clients' default, or "" if it can.
-func (h home) lacks(st *state.State, vhost string) string {
+// whyUnusable returns why vhost cannot serve as the clients' default, or "" if it can.
+func (h portDefaults) whyUnusable(st *state.State, vhost string) string {
 	if _, exists := st.Vhost(vhost); !exists {
 		return "the virtual host that " + h.key + " names does not exist"
 	}
@@ -133,13 +136,14 @@ func (h home) lacks(st *state.State, vhost string) string {
 	return ""
 }
 
-func (s *Server) afterLogin(p config.Port) (o Obstacle, text string, partly bool) {
-	h := s.homeAt(p)
+// obstacleAfterLogin reports a missing default virtual host or exchange of a port. partly says that clients can still use another virtual host.
+func (s *Server) obstacleAfterLogin(p config.Port) (o Obstacle, text string, partly bool) {
+	h := s.defaultsAt(p)
 	s.cfg.Node.View(func(st *state.State) {
-		text = h.lacks(st, h.vhost)
+		text = h.whyUnusable(st, h.vhost)
 		if text != "" {
 			o = DefaultMissing
-			partly = h.avoidable && slices.ContainsFunc(st.Vhosts(), func(v *state.Vhost) bool { return h.lacks(st, v.Name) == "" })
+			partly = h.avoidable && slices.ContainsFunc(st.Vhosts(), func(v *state.Vhost) bool { return h.whyUnusable(st, v.Name) == "" })
 		}
 	})
 	return o, text, partly

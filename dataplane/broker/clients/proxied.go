@@ -14,9 +14,9 @@ import (
 	"warren/dataplane/base/network/connlimit"
 )
 
-// maxHeaders limits how many connections may be waiting to send their PROXY header. At the limit, silent connections are closed to make
+// maxPendingHeaders limits how many connections may be waiting to send their PROXY header. At the limit, silent connections are closed to make
 // room for new ones.
-const maxHeaders = 1024
+const maxPendingHeaders = 1024
 
 // proxiedListener accepts connections from a load balancer, which first sends a header with the client's address (the PROXY protocol,
 // version 1 or 2). Each header is read on its own goroutine, so that a slow one delays no other connection.
@@ -25,24 +25,25 @@ type proxiedListener struct {
 	timeout time.Duration
 	log     *slog.Logger
 
-	ready  chan net.Conn
-	failed chan error
-	places *connlimit.Set
-	ctx    context.Context // until Close
-	close  context.CancelFunc
-	tasks  sync.WaitGroup
+	ready       chan net.Conn
+	failed      chan error
+	headerSlots *connlimit.Set
+	ctx         context.Context // until Close
+	close       context.CancelFunc
+	tasks       sync.WaitGroup
 }
 
 func newProxiedListener(ln net.Listener, timeout time.Duration, log *slog.Logger) *proxiedListener {
 	l := &proxiedListener{
 		Listener: ln, timeout: timeout, log: log,
-		ready: make(chan net.Conn), failed: make(chan error), places: connlimit.New(connlimit.Afford(maxHeaders)),
+		ready: make(chan net.Conn), failed: make(chan error), headerSlots: connlimit.New(connlimit.Afford(maxPendingHeaders)),
 	}
 	l.ctx, l.close = context.WithCancel(context.Background())
 	l.tasks.Go(l.run)
 	return l
 }
 
+// run accepts connections, and reads the header of each on its own goroutine. It passes the listener's errors on to Accept.
 func (l *proxiedListener) run() {
 	for {
 		nc, err := l.Listener.Accept()
@@ -57,16 +58,16 @@ func (l *proxiedListener) run() {
 				return
 			}
 		}
-		place, err := l.places.Take(l.ctx, nc)
+		place, err := l.headerSlots.Take(l.ctx, nc)
 		if err != nil {
 			return
 		}
-		l.tasks.Go(func() { l.greet(nc, place) })
+		l.tasks.Go(func() { l.readProxyHeader(nc, place) })
 	}
 }
 
-// greet reads a connection's PROXY header, and then hands the connection to Accept.
-func (l *proxiedListener) greet(nc net.Conn, place *connlimit.Place) {
+// readProxyHeader reads a connection's PROXY header, and then hands the connection to Accept.
+func (l *proxiedListener) readProxyHeader(nc net.Conn, place *connlimit.Place) {
 	defer place.Leave()
 	stop := context.AfterFunc(l.ctx, func() { _ = nc.Close() }) // ends the wait for the header
 	defer stop()

@@ -62,6 +62,7 @@ func (r *Requests) list(after uint64) (out []Client) {
 	return out
 }
 
+// close ends the selected requests, and returns how many there were.
 func (r *Requests) close(which Selection) (closed uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

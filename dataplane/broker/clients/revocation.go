@@ -16,8 +16,8 @@ type revocations struct {
 	underWay map[chan struct{}]bool
 }
 
-// revoke runs f in the background, because the caller applies changes of the metadata and must not block. Settle waits for f.
-func (s *Server) revoke(f func()) {
+// revokeInBackground runs f in the background, because the caller applies changes of the metadata and must not block. Settle waits for f.
+func (s *Server) revokeInBackground(f func()) {
 	r, done := &s.revocations, make(chan struct{})
 	r.mu.Lock()
 	if r.underWay == nil {
@@ -61,12 +61,12 @@ func (s *Server) UserDeleted(user string) {
 func (s *Server) VhostDeleted(vhost string) {
 	which := Selection{Vhost: vhost, ByVhost: true, Reason: "vhost '" + vhost + "' is deleted"}
 	s.closeInBackground(which)
-	s.revoke(func() { s.closeUnlisted(which.Reason, func(c door.ConnectionInfo) bool { return c.VHost == vhost }) })
+	s.revokeInBackground(func() { s.closeUnlisted(which.Reason, func(c door.ConnectionInfo) bool { return c.VHost == vhost }) })
 }
 
 func (s *Server) closeInBackground(which Selection) {
 	s.cfg.Cluster.Requests.close(which)
-	s.revoke(func() {
+	s.revokeInBackground(func() {
 		if n, err := s.CloseSelected(s.ctx, which); err != nil || n > 0 {
 			s.cfg.Log.Info("client connections closed", "connections", n, "reason", which.Reason, "error", err)
 		}
@@ -85,7 +85,7 @@ func (s *Server) endLogins(which Selection) {
 
 // closeUnlisted closes the selected connections, including those that CloseSelected does not see, such as the connections of shovels.
 func (s *Server) closeUnlisted(reason string, selects func(door.ConnectionInfo) bool) {
-	v := s.current()
+	v := s.currentServing()
 	for _, c := range s.open.list() {
 		if info := c.Info(); v != nil && selects(info) {
 			v.amqp.CloseConnection(info.ID, reason)
@@ -96,12 +96,13 @@ func (s *Server) closeUnlisted(reason string, selects func(door.ConnectionInfo) 
 // PermissionsChanged ends the consumers whose users may no longer read their queues; it does not wait.
 func (s *Server) PermissionsChanged() {
 	s.cfg.Accounts.ForgetApprovals()
-	if s.checkDue.Swap(true) { // a check is already pending; an import changes thousands of permissions at once
+	if s.consumerCheckPending.Swap(true) { // a check is already pending; an import changes thousands of permissions at once
 		return
 	}
-	s.revoke(func() {
-		s.checkDue.Store(false)
+	s.revokeInBackground(func() {
+		s.consumerCheckPending.Store(false)
 		for _, c := range s.open.list() {
+			// Rights is nil for the cluster's own users, whose permissions are in the metadata.
 			if user := c.Info().User; user.Rights == nil && !user.System {
 				c.CheckConsumers()
 			}
@@ -112,7 +113,7 @@ func (s *Server) PermissionsChanged() {
 // BufferBound is called when the internal queue of a shovel or federation link is bound to a new source. It ends the queue's consumers
 // whose users may not read that source. It does not wait.
 func (s *Server) BufferBound(vhost, queue string) {
-	s.revoke(func() {
+	s.revokeInBackground(func() {
 		for _, c := range s.open.list() {
 			if c.Info().VHost == vhost {
 				c.CheckConsumersOf(queue)

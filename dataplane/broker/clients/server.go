@@ -77,9 +77,9 @@ type Server struct {
 	ctx  context.Context
 	cfg  Config
 	open connections
-	// checkDue is set while a check of all consumers' permissions is scheduled but has not begun.
-	checkDue    atomic.Bool
-	revocations revocations
+	// consumerCheckPending is set while a check of all consumers' permissions is scheduled but has not begun.
+	consumerCheckPending atomic.Bool
+	revocations          revocations
 
 	// changing is a lock that is held while serving is started, stopped or suspended, which may take until the clients have closed. Readers
 	// take only mu.
@@ -144,11 +144,11 @@ func (s *Server) Started() bool {
 
 // Serving says whether clients are served at present. That ends when the closing of their connections begins.
 func (s *Server) Serving() bool {
-	v := s.current()
+	v := s.currentServing()
 	return v != nil && !v.closing.Load()
 }
 
-func (s *Server) current() *serving {
+func (s *Server) currentServing() *serving {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.serving
@@ -173,7 +173,7 @@ func (s *Server) Dial(ctx context.Context, user, password string) (net.Conn, err
 
 // DialAs is Dial for a user who has logged in already.
 func (s *Server) DialAs(user door.User) (net.Conn, error) {
-	v := s.current()
+	v := s.currentServing()
 	if v == nil {
 		return nil, ErrNotServing
 	}
@@ -184,7 +184,7 @@ func (s *Server) DialAs(user door.User) (net.Conn, error) {
 
 // DialSystem is Dial for the broker itself.
 func (s *Server) DialSystem() (net.Conn, error) {
-	v := s.current()
+	v := s.currentServing()
 	if v == nil {
 		return nil, ErrNotServing
 	}
@@ -210,7 +210,7 @@ func (s *Server) Follow() {
 		s.cfg.Log.Warn("closing client connections", "reason", why)
 		s.close(why)
 	case why == "" && s.serving == nil:
-		if err := s.begin(); err != nil {
+		if err := s.startServing(); err != nil {
 			s.cfg.Fail(err)
 			return
 		}
@@ -235,14 +235,14 @@ func (s *Server) block(v *serving) {
 	}
 }
 
-// begin makes the protocol server and opens all ports. Its caller holds s.changing, as do the callers of close and accept.
-func (s *Server) begin() error {
+// startServing makes the protocol server and opens all ports. Its caller holds s.changing, as do the callers of close and accept.
+func (s *Server) startServing() error {
 	s.mu.Lock()
 	v := &serving{amqp: amqp.NewServer(s.cfg.AMQP, backend{s})}
 	s.mu.Unlock()
 	v.ports.Store(new([]Port))
 	s.block(v) // before the first client
-	if err := s.accept(v); err != nil {
+	if err := s.openAMQPListeners(v); err != nil {
 		return err
 	}
 	_ = s.setPorts(v, s.cfg.Listeners.Ports()) // it logs what it cannot open, and Ports reports it
@@ -250,8 +250,8 @@ func (s *Server) begin() error {
 	return nil
 }
 
-// accept opens the listeners.
-func (s *Server) accept(v *serving) (err error) {
+// openAMQPListeners opens the listeners.
+func (s *Server) openAMQPListeners(v *serving) (err error) {
 	if v.listeners, err = s.cfg.Listeners.open(); err != nil {
 		return err
 	}
@@ -266,6 +266,7 @@ func (s *Server) accept(v *serving) (err error) {
 	return nil
 }
 
+// close closes the listeners and all connections, with text as the reason, and waits up to closeTimeout for the clients.
 func (s *Server) close(text string) {
 	if s.serving == nil {
 		return
@@ -310,7 +311,7 @@ func (s *Server) Resume() error {
 		return nil
 	}
 	if s.serving.suspended.Swap(false) {
-		if err := s.accept(s.serving); err != nil {
+		if err := s.openAMQPListeners(s.serving); err != nil {
 			s.serving.suspended.Store(true)
 			return err
 		}
@@ -320,7 +321,7 @@ func (s *Server) Resume() error {
 
 // Connections are the clients' connections, those that have not opened a virtual host yet included.
 func (s *Server) Connections() []door.ConnectionInfo {
-	if v := s.current(); v != nil {
+	if v := s.currentServing(); v != nil {
 		return v.amqp.Connections()
 	}
 	return nil

@@ -170,7 +170,7 @@ func (n node) Event(name string, fields ...any) {
 // address is where the server listens.
 func (r *rig) address() string {
 	r.t.Helper()
-	v := r.server.current()
+	v := r.server.currentServing()
 	if v == nil {
 		r.t.Fatalf("no clients are served: %v", r.failed)
 	}

@@ -4,13 +4,13 @@ import "warren/dataplane/door"
 
 // Suspended reports whether an operator has closed the listeners with Suspend.
 func (s *Server) Suspended() bool {
-	serving := s.current()
+	serving := s.currentServing()
 	return serving != nil && serving.suspended.Load()
 }
 
 // Shortage returns the exhausted resource for which a new client would be refused now, or door.NoShortage.
 func (s *Server) Shortage() door.Shortage {
-	if v := s.current(); v != nil {
+	if v := s.currentServing(); v != nil {
 		return v.amqp.Shortage()
 	}
 	return door.NoShortage

@@ -31,8 +31,8 @@ type claim struct {
 	readAt    time.Time
 	readAfter uint64
 	noRows    bool
-	// blank is set if the table has no rows of the client, and no earlier connection can add any.
-	blank bool
+	// tableHasNoRows is set if the table has no rows of the client, and no earlier connection can add any.
+	tableHasNoRows bool
 }
 
 // eviction is the request to one node to close the older connections. It may outlive the connection that made it.
@@ -45,15 +45,15 @@ type eviction struct {
 }
 
 // Claim implements door.Device.
-func (d *Device) Claim(ctx context.Context, isNew func() bool, seize func() error) (complete bool, err error) {
+func (d *Device) Claim(ctx context.Context, isNew func() bool, mayTakeOver func() error) (complete bool, err error) {
 	s := d.service
-	d.seize = seize
-	s.note(d)
+	d.mayTakeOver = mayTakeOver
+	s.registerClaim(d)
 	d.claim.evictions = map[protocol.NodeID]*eviction{}
 	if _, err := d.beginEvictions(ctx); err != nil {
 		return false, err
 	}
-	d.readAhead(ctx)
+	d.prereadRows(ctx)
 	if complete, err = d.awaitEvictions(ctx, true); err != nil {
 		return false, err
 	}
@@ -69,7 +69,7 @@ func (d *Device) AwaitClaim(ctx context.Context) error {
 		return err
 	}
 	d.admitted.Store(true)
-	d.claim = claim{blank: d.readStillHolds()}
+	d.claim = claim{tableHasNoRows: d.prereadStillValid()}
 	return nil
 }
 
@@ -130,7 +130,7 @@ func (d *Device) evictAt(node protocol.NodeID) (lastEnded time.Time, err error) 
 	if err != nil || !foreign {
 		return lastEnded, err
 	}
-	denied := d.seize()
+	denied := d.mayTakeOver()
 	q.Displaces = denied == nil
 	if denied != nil {
 		d.denied.Store(true)
@@ -159,10 +159,10 @@ func (d *Device) askUntilEnded(node protocol.NodeID, q claimQuestion) (lastEnded
 		if err != nil {
 			return err
 		}
-		s.hear(a.Clock, a.Applied)
+		s.mergeRemoteClock(a.Clock, a.Applied)
 		switch {
 		case a.Newer:
-			d.yield()
+			d.closeAsTakenOver()
 		case a.Ending:
 			return errStillEnding
 		case a.Foreign:
@@ -176,8 +176,8 @@ func (d *Device) askUntilEnded(node protocol.NodeID, q claimQuestion) (lastEnded
 
 var errStillEnding = errors.New("the client's last connection has not ended yet")
 
-// yield ends the connection, because a newer one has its identity.
-func (d *Device) yield() {
+// closeAsTakenOver ends the connection, because a newer one has its identity.
+func (d *Device) closeAsTakenOver() {
 	if !d.isClosed() {
 		d.sink.TakenOver()
 	}
@@ -197,7 +197,7 @@ func (d *Device) awaitEvictions(ctx context.Context, spareSilent bool) (complete
 			}
 			complete = complete && ended
 		}
-		if err := s.cfg.Node.WaitApplied(ctx, s.newestEntry()); err != nil {
+		if err := s.cfg.Node.WaitApplied(ctx, s.highestRemoteIndex()); err != nil {
 			return false, err
 		}
 		if more, err = d.beginEvictions(ctx); err != nil {
@@ -210,6 +210,7 @@ func (d *Device) awaitEvictions(ctx context.Context, spareSilent bool) (complete
 	return complete, context.Cause(ctx)
 }
 
+// await waits for the node's answer. It returns false without an error as soon as wanted becomes false.
 func (e *eviction) await(ctx context.Context, wanted func() bool) (ended bool, err error) {
 	watched, stop := retry.Watch(ctx, wanted)
 	defer stop()
@@ -221,36 +222,36 @@ func (e *eviction) await(ctx context.Context, wanted func() bool) (ended bool, e
 	}
 }
 
-// readAhead checks in one round trip whether the table of sessions has rows of the client. If it cannot establish that there are none,
+// prereadRows checks in one round trip whether the table of sessions has rows of the client. If it cannot establish that there are none,
 // Recall reads them properly.
-func (d *Device) readAhead(ctx context.Context) {
+func (d *Device) prereadRows(ctx context.Context) {
 	s, c := d.service, &d.claim
-	c.readAt, c.readAfter, c.noRows = time.Now(), s.nodesChanged(), false
+	c.readAt, c.readAfter, c.noRows = time.Now(), s.lastNodeChangeIndex(), false
 	if table, exists := s.cfg.Routes.Queue(d.id.VHost, state.SessionTable); exists && table.Status == state.QueueRunning {
 		s.cfg.Node.AwaitReachable(ctx, c.readAfter)
 		ctx, stop := retry.Watch(ctx, func() bool { return !s.cfg.Links.Silent(table.Master) })
 		defer stop()
-		a, err := s.askMaster(ctx, table, d.rows())
+		a, err := s.askMaster(ctx, table, d.rowsRequest())
 		c.noRows = err == nil && a.Leased && len(a.Rows) == 0 && !a.More && !a.Leaving
 	}
 }
 
-// readStillHolds reports whether the empty result of readAhead is still valid: no answering node has had a connection of the client since,
+// prereadStillValid reports whether the empty result of prereadRows is still valid: no answering node has had a connection of the client since,
 // and no node has come up or gone down.
-func (d *Device) readStillHolds() bool {
+func (d *Device) prereadStillValid() bool {
 	c := &d.claim
 	for _, e := range c.evictions {
 		if e.ended() && !e.lastEnded.Before(c.readAt) {
 			return false
 		}
 	}
-	return c.noRows && c.readAfter == d.service.nodesChanged()
+	return c.noRows && c.readAfter == d.service.lastNodeChangeIndex()
 }
 
 // hasNoRows reports whether the table of sessions certainly has no rows of the client. It is used when silent nodes have not answered the
 // claim.
 func (d *Device) hasNoRows(ctx context.Context) bool {
-	if d.readStillHolds() {
+	if d.prereadStillValid() {
 		return true
 	}
 	s := d.service
@@ -258,12 +259,12 @@ func (d *Device) hasNoRows(ctx context.Context) bool {
 		mentioned, err := s.remote.Mentions(ctx, s.cfg.Self.Name, table.ID, d.id.ClientID)
 		return err == nil && !mentioned
 	}
-	a, err := s.lookup(ctx, d.id.VHost, state.SessionTable, d.rows())
+	a, err := s.lookup(ctx, d.id.VHost, state.SessionTable, d.rowsRequest())
 	return err == nil && len(a.Rows) == 0 && !a.More && !a.Leaving
 }
 
-// rows selects the client's rows in the table of sessions.
-func (d *Device) rows() queuehost.LookupRequest {
+// rowsRequest selects the client's rows in the table of sessions.
+func (d *Device) rowsRequest() queuehost.LookupRequest {
 	return queuehost.LookupRequest{Prefix: d.id.ClientID + queue.KeySeparator}
 }
 
@@ -276,12 +277,13 @@ func (s *Service) hearsMajority() bool {
 }
 
 func (s *Service) upNodes() (up []*state.Node) {
+	// The clone is needed because the result is filtered in place.
 	s.cfg.Node.View(func(st *state.State) { up = slices.Clone(st.Nodes()) })
 	return slices.DeleteFunc(up, func(n *state.Node) bool { return !n.Status.Up() })
 }
 
-// nodesChanged returns the index of the newest Raft entry in which a node came up or went down.
-func (s *Service) nodesChanged() (index uint64) {
+// lastNodeChangeIndex returns the index of the newest Raft entry in which a node came up or went down.
+func (s *Service) lastNodeChangeIndex() (index uint64) {
 	s.cfg.Node.View(func(st *state.State) {
 		for _, n := range st.Nodes() {
 			index = max(index, n.Since)

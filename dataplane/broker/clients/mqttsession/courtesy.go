@@ -19,22 +19,22 @@ const (
 	courtesyWait = 100 * time.Millisecond
 	// courtesyPause is the minimum time between two waits of the same publisher.
 	courtesyPause = time.Second
-	// mostAnnounced is how many subscriptions in progress are tracked at a time.
-	mostAnnounced = 16
+	// maxPendingSubscriptions is how many subscriptions in progress are tracked at a time.
+	maxPendingSubscriptions = 16
 )
 
-// announcement is a subscription in progress. done is closed when it has finished.
-type announcement struct {
+// pendingSubscription is a subscription in progress. done is closed when it has finished.
+type pendingSubscription struct {
 	vhost, pattern string
 	done           chan struct{}
 }
 
-type announcements struct {
+type subscriptionSet struct {
 	mu  sync.Mutex
-	all atomic.Pointer[[]announcement] // replaced under mu, never changed
+	all atomic.Pointer[[]pendingSubscription] // replaced under mu, never changed
 }
 
-func (a *announcements) list() []announcement {
+func (a *subscriptionSet) list() []pendingSubscription {
 	if all := a.all.Load(); all != nil {
 		return *all
 	}
@@ -43,30 +43,30 @@ func (a *announcements) list() []announcement {
 
 // Subscribing implements door.Device.
 func (d *Device) Subscribing(pattern string) (done func()) {
-	a := &d.service.announced
+	a := &d.service.pendingSubscriptions
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.list()) >= mostAnnounced {
+	if len(a.list()) >= maxPendingSubscriptions {
 		return func() {}
 	}
-	own := announcement{d.id.VHost, pattern, make(chan struct{})}
+	own := pendingSubscription{d.id.VHost, pattern, make(chan struct{})}
 	a.all.Store(new(append(slices.Clone(a.list()), own)))
 	return func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		a.all.Store(new(slices.DeleteFunc(slices.Clone(a.list()), func(other announcement) bool { return other == own })))
+		a.all.Store(new(slices.DeleteFunc(slices.Clone(a.list()), func(other pendingSubscription) bool { return other == own })))
 		close(own.done)
 	}
 }
 
 // AwaitSubscribers implements door.Device.
 func (d *Device) AwaitSubscribers(ctx context.Context, key string) {
-	if d.waited.IsZero() { // a first message may have arrived together with a SUBSCRIBE; let that goroutine run first
-		d.waited = time.Now().Add(-courtesyPause)
+	if d.lastCourtesyWait.IsZero() { // a first message may have arrived together with a SUBSCRIBE; let that goroutine run first
+		d.lastCourtesyWait = time.Now().Add(-courtesyPause)
 		runtime.Gosched()
 	}
-	all := d.service.announced.list()
-	if len(all) == 0 || time.Since(d.waited) < courtesyPause {
+	all := d.service.pendingSubscriptions.list()
+	if len(all) == 0 || time.Since(d.lastCourtesyWait) < courtesyPause {
 		return
 	}
 	var late <-chan time.Time
@@ -75,7 +75,7 @@ func (d *Device) AwaitSubscribers(ctx context.Context, key string) {
 			continue
 		}
 		if late == nil {
-			late, d.waited = time.After(courtesyWait), time.Now()
+			late, d.lastCourtesyWait = time.After(courtesyWait), time.Now()
 		}
 		select {
 		case <-a.done:

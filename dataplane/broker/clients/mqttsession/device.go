@@ -21,29 +21,29 @@ type Device struct {
 	user    string
 	gone    chan struct{} // closed when the connection has ended and its last writes are answered
 	stamp   stamp         // set by Claim
-	// seize is set by Claim. It returns an error if the user may not close another user's connection.
-	seize    func() error
-	admitted atomic.Bool // all nodes have accepted the claim
-	denied   atomic.Bool // seize has refused, so this claim does not block other users
+	// mayTakeOver is set by Claim. It returns an error if the user may not close another user's connection.
+	mayTakeOver func() error
+	admitted    atomic.Bool // all nodes have accepted the claim
+	denied      atomic.Bool // seize has refused, so this claim does not block other users
 
 	// Only the connection's goroutine uses these fields.
-	claim  claim
-	hub    *hub
-	keys   []string  // the binding keys passed to Listen
-	waited time.Time // when a publish last waited for a subscription in progress
-	// overtakes is set while the will of an earlier connection may not have reached the table of retained messages.
-	overtakes bool
+	claim            claim
+	hub              *hub
+	keys             []string  // the binding keys passed to Listen
+	lastCourtesyWait time.Time // when a publish last waited for a subscription in progress
+	// mayOvertakeWill is set while the will of an earlier connection may not have reached the table of retained messages.
+	mayOvertakeWill bool
 
-	mu         sync.Mutex
-	listensAs  string // the queue name against which the permission for Listen is checked
-	closed     bool
-	writes     int // changes of the table that are not answered yet
-	will       string
-	expiry     time.Duration
-	subscribed bool
-	remembered bool // the table has the session's row
-	owned      bool // the row has had child rows for QoS 2, and therefore names its user
-	renewal    *time.Timer
+	mu                    sync.Mutex
+	listenPermissionQueue string // the queue name against which the permission for Listen is checked
+	closed                bool
+	pendingWrites         int // changes of the table that are not answered yet
+	will                  string
+	expiry                time.Duration
+	subscribed            bool
+	hasSessionRow         bool // the table has the session's row
+	rowNamesUser          bool // the row has had child rows for QoS 2, and therefore names its user
+	renewal               *time.Timer
 }
 
 var _ door.Device = (*Device)(nil)
@@ -76,9 +76,10 @@ func (d *Device) CheckListening() {
 	}
 }
 
+// mayListen checks the permission to read for the client's subscriptions with QoS 0, if it has any.
 func (d *Device) mayListen() error {
 	d.mu.Lock()
-	queue := d.listensAs
+	queue := d.listenPermissionQueue
 	d.mu.Unlock()
 	if queue == "" {
 		return nil
@@ -115,7 +116,7 @@ func (d *Device) Close() {
 	defer d.mu.Unlock()
 	d.startRowExpiry()
 	d.closed = true
-	d.endIfDone()
+	d.releaseClaimIfDone()
 }
 
 // isClosed reports whether the connection has ended. Its claim stays until its last changes are stored.
@@ -125,10 +126,10 @@ func (d *Device) isClosed() bool {
 	return d.closed
 }
 
-// endIfDone gives up the claim once the connection has ended and all its writes are answered. The caller holds mu.
-func (d *Device) endIfDone() {
-	if d.closed && d.writes == 0 {
-		d.service.unclaim(d)
+// releaseClaimIfDone gives up the claim once the connection has ended and all its writes are answered. The caller holds mu.
+func (d *Device) releaseClaimIfDone() {
+	if d.closed && d.pendingWrites == 0 {
+		d.service.releaseClaim(d)
 		close(d.gone)
 	}
 }

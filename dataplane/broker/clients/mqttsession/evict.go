@@ -42,6 +42,7 @@ type claimQuestion struct {
 	Displaces bool   `msgpack:"d,omitempty"`
 }
 
+// claimAnswer is a node's answer to a claimQuestion.
 type claimAnswer struct {
 	Newer   bool   `msgpack:"n"`           // a newer connection is here
 	Ending  bool   `msgpack:"e"`           // an older one has not ended yet
@@ -71,7 +72,7 @@ func newClaims() *claims {
 	}
 }
 
-func (c *claims) endOf(id identity) *time.Duration {
+func (c *claims) lastEndSlot(id identity) *time.Duration {
 	return &c.ended[maphash.Comparable(c.seed, id)%uint64(len(c.ended))]
 }
 
@@ -92,9 +93,11 @@ func Register(handle func(method string, h link.CallHandler), present func() *Se
 	}))
 }
 
+// answerClaim closes this node's older connections of the identity, unless a newer one is here or an older one belongs to another user. It
+// waits up to endingWait for them to end.
 func (s *Service) answerClaim(ctx context.Context, q claimQuestion) (a claimAnswer) {
-	s.hear(q.Stamp.Clock, q.Applied)
-	older, newer := s.rivals(q.Identity, q.Stamp)
+	s.mergeRemoteClock(q.Stamp.Clock, q.Applied)
+	older, newer := s.connectionsAround(q.Identity, q.Stamp)
 	isForeign := func(d *Device) bool { return q.User != "" && d.user != q.User }
 	// Another user's newer claim may still be refused, so it does not count yet. If it is accepted, its own request closes the connection
 	// that asks here.
@@ -108,12 +111,12 @@ func (s *Service) answerClaim(ctx context.Context, q claimQuestion) (a claimAnsw
 	a.Applied = s.cfg.Node.Applied()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	a.Clock, a.Idle = s.claims.clock, time.Since(s.claims.began)-*s.claims.endOf(q.Identity)
+	a.Clock, a.Idle = s.claims.clock, time.Since(s.claims.began)-*s.claims.lastEndSlot(q.Identity)
 	return a
 }
 
-// rivals are this node's connections of an identity that are older than a stamp, and those that are newer.
-func (s *Service) rivals(id identity, than stamp) (older, newer []*Device) {
+// connectionsAround are this node's connections of an identity that are older than a stamp, and those that are newer.
+func (s *Service) connectionsAround(id identity, than stamp) (older, newer []*Device) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, d := range s.claims.of[id] {
@@ -141,21 +144,21 @@ func evict(ctx context.Context, devices []*Device) error {
 	return nil
 }
 
-// hear records the stamp clock and the applied Raft index from another node's request or answer.
-func (s *Service) hear(clock int64, applied uint64) {
+// mergeRemoteClock records the stamp clock and the applied Raft index from another node's request or answer.
+func (s *Service) mergeRemoteClock(clock int64, applied uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.claims.clock, s.claims.applied = max(s.claims.clock, clock), max(s.claims.applied, applied)
 }
 
-func (s *Service) newestEntry() uint64 {
+func (s *Service) highestRemoteIndex() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.claims.applied
 }
 
-// note gives a connection its stamp and registers its claim, so that other claims find it.
-func (s *Service) note(d *Device) {
+// registerClaim gives a connection its stamp and registers its claim, so that other claims find it.
+func (s *Service) registerClaim(d *Device) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.claims
@@ -164,11 +167,12 @@ func (s *Service) note(d *Device) {
 	c.of[d.id] = append(c.of[d.id], d)
 }
 
-func (s *Service) unclaim(d *Device) {
+// releaseClaim removes the claim of a connection that has ended, and records when it ended.
+func (s *Service) releaseClaim(d *Device) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.claims
-	*c.endOf(d.id) = time.Since(c.began)
+	*c.lastEndSlot(d.id) = time.Since(c.began)
 	c.of[d.id] = slices.DeleteFunc(c.of[d.id], func(other *Device) bool { return other == d })
 	if len(c.of[d.id]) == 0 {
 		delete(c.of, d.id)

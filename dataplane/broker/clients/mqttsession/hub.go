@@ -20,8 +20,8 @@ const (
 	// These are the limits of a hub's queue, which fills only if the node cannot keep up with all its subscribers together.
 	hubMessages = 100_000
 	hubBytes    = 256 << 20
-	// unbindings is how many bindings a hub removes at a time.
-	unbindings = 64
+	// maxConcurrentUnbinds is how many bindings a hub removes at a time.
+	maxConcurrentUnbinds = 64
 	// closeTimeout limits the deletion of a hub's queue. If the deletion fails, package session later removes the queue as an orphan.
 	closeTimeout = 5 * time.Second
 
@@ -44,8 +44,8 @@ type hub struct {
 	channel door.ChannelBackend
 	wake    chan struct{}
 
-	arriving sync.Mutex // guards arrived; taken under the lock of the queue's proxy, which must not wait for a fan-out
-	arrived  []door.Delivery
+	arrivedMu sync.Mutex // guards arrived; taken under the lock of the queue's proxy, which must not wait for a fan-out
+	arrived   []door.Delivery
 
 	mu       sync.Mutex
 	filters  map[string]*filter
@@ -65,7 +65,7 @@ type filter struct {
 // Listen implements door.Device.
 func (d *Device) Listen(ctx context.Context, b door.Binding) error {
 	d.mu.Lock()
-	d.listensAs = b.Destination
+	d.listenPermissionQueue = b.Destination
 	d.mu.Unlock()
 	if err := d.mayListen(); err != nil { // again: CheckListening may have run before the queue was noted
 		return err
@@ -96,6 +96,7 @@ func (d *Device) Unlisten(key string) {
 	}
 }
 
+// joinHub adds a device to the hub of an exchange, and starts that hub if none is running.
 func (s *Service) joinHub(key hubKey) *hub {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,7 +138,7 @@ func (h *hub) listen(ctx context.Context, d *Device, key string) error {
 	if f == nil {
 		f = &filter{key: key, listeners: map[*Device]struct{}{}}
 		h.filters[key] = f
-		_ = h.table.Bind(h.route(key)) // the exchange exists
+		_ = h.table.Bind(h.localBinding(key)) // the exchange exists
 	}
 	f.listeners[d] = struct{}{}
 	unbound := f.unbound
@@ -159,7 +160,8 @@ func (h *hub) listen(ctx context.Context, d *Device, key string) error {
 	return h.channel.QueueBind(ctx, h.binding(key))
 }
 
-func (h *hub) route(key string) exchange.Binding {
+// localBinding returns a filter's binding in the hub's own table, whose destination is the filter's key.
+func (h *hub) localBinding(key string) exchange.Binding {
 	return exchange.Binding{Source: h.exchange, Destination: key, Key: key}
 }
 
@@ -167,6 +169,7 @@ func (h *hub) binding(key string) door.Binding {
 	return door.Binding{Source: h.exchange, Destination: h.queue, RoutingKey: key}
 }
 
+// unlisten removes a device from a filter. The binding of a filter without listeners is removed later, by the hub's goroutine.
 func (h *hub) unlisten(d *Device, key string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -212,6 +215,8 @@ func (h *hub) run() {
 	closing()
 }
 
+// open declares the hub's exclusive queue in a session of the broker's own, and consumes from it. closing must be called even after an
+// error.
 func (h *hub) open() (closing func(), err error) {
 	s, err := h.service.cfg.Sessions.Open(door.ConnectionInfo{
 		VHost: h.vhost, User: door.User{Name: "mqtt", System: true}, Protocol: info.ProtocolFanOut,
@@ -247,23 +252,24 @@ func (h *hub) failListeners() {
 
 // fanOut offers each message that has arrived to the matching listeners, once to each.
 func (h *hub) fanOut(scratch *exchange.Scratch) {
-	h.arriving.Lock()
+	h.arrivedMu.Lock()
 	arrived := h.arrived
 	h.arrived = nil
-	h.arriving.Unlock()
+	h.arrivedMu.Unlock()
 	if len(arrived) == 0 {
 		return
 	}
 	for i := range arrived {
 		s := h.service.cfg.Pager.Share(arrived[i].Message)
 		arrived[i] = door.Delivery{}
-		h.offer(s, scratch)
+		h.offerToListeners(s, scratch)
 		s.Release()
 	}
 	h.channel.Drained(hubConsumer, len(arrived), 0)
 }
 
-func (h *hub) offer(s *outgoing.Shared, scratch *exchange.Scratch) {
+// offerToListeners hands a message to each device that has a matching filter, only once even if several match.
+func (h *hub) offerToListeners(s *outgoing.Shared, scratch *exchange.Scratch) {
 	m := &s.Message
 	cc, bcc, _ := property.ExtraKeys(m.Properties) // cannot fail: routing has already read them
 	h.mu.Lock()
@@ -289,7 +295,7 @@ func (h *hub) listensToAny(d *Device, keys []string) bool {
 func (h *hub) unbindUnused(tasks *sync.WaitGroup) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for len(h.unused) > 0 && h.removing < unbindings {
+	for len(h.unused) > 0 && h.removing < maxConcurrentUnbinds {
 		f := h.unused[0]
 		h.unused[0], h.unused = nil, h.unused[1:]
 		f.listed = false
@@ -301,6 +307,7 @@ func (h *hub) unbindUnused(tasks *sync.WaitGroup) {
 	}
 }
 
+// unbind removes a filter's binding, and then the filter unless it has got a new listener meanwhile.
 func (h *hub) unbind(f *filter) {
 	if err := h.channel.QueueUnbind(h.ctx, h.binding(f.key)); err != nil {
 		h.end(err) // the unbind may still be executed, and remove a later subscriber's binding
@@ -312,15 +319,15 @@ func (h *hub) unbind(f *filter) {
 	h.removing--
 	if len(f.listeners) == 0 {
 		delete(h.filters, f.key)
-		h.table.Unbind(h.route(f.key))
+		h.table.Unbind(h.localBinding(f.key))
 	}
 	signal(h.wake)
 }
 
 // Deliver implements door.Sink.
 func (h *hub) Deliver(ds []door.Delivery) {
-	h.arriving.Lock()
-	defer h.arriving.Unlock()
+	h.arrivedMu.Lock()
+	defer h.arrivedMu.Unlock()
 	h.arrived = append(h.arrived, ds...)
 	signal(h.wake)
 }

@@ -19,10 +19,10 @@ import (
 // exchanges with QoS 2, and rows for wills. A row's key is the client identifier followed by one of these suffixes (docs/design/mqtt.md,
 // Formats).
 const (
-	sessionPart = queue.KeySeparator + "s"
-	heldPart    = sessionPart + queue.KeySeparator + "i" // a received message that awaits its release; the packet identifier follows
-	sentPart    = sessionPart + queue.KeySeparator + "o" // a message sent to the client; the packet identifier follows
-	willPart    = queue.KeySeparator + "w"               // a will; its willInfo follows as JSON
+	sessionPart  = queue.KeySeparator + "s"
+	receivedPart = sessionPart + queue.KeySeparator + "i" // a received message that awaits its release; the packet identifier follows
+	sentPart     = sessionPart + queue.KeySeparator + "o" // a message sent to the client; the packet identifier follows
+	willPart     = queue.KeySeparator + "w"               // a will; its willInfo follows as JSON
 )
 
 const (
@@ -43,26 +43,26 @@ const (
 )
 
 // Recall implements door.Device.
-func (d *Device) Recall(ctx context.Context, clean bool, seize func() error) (m door.Memory, err error) {
+func (d *Device) Recall(ctx context.Context, clean bool, mayTakeOver func() error) (m door.Memory, err error) {
 	s := d.service
-	if _, exists := s.cfg.Routes.Queue(d.id.VHost, state.SessionTable); !exists || d.claim.blank {
+	if _, exists := s.cfg.Routes.Queue(d.id.VHost, state.SessionTable); !exists || d.claim.tableHasNoRows {
 		return m, nil
 	}
 	// Until masters learn that a node is down, they accept its changes and keep its consumers' messages. Wait until they all know.
-	s.cfg.Node.AwaitReachable(ctx, s.nodesChanged())
+	s.cfg.Node.AwaitReachable(ctx, s.lastNodeChangeIndex())
 	var wills []string
-	var owned bool
-	leaving, err := s.walk(ctx, d.id.VHost, state.SessionTable, d.rows(), func(r *queuehost.Row) error {
+	var rowNamesUser bool
+	leaving, err := s.walkRows(ctx, d.id.VHost, state.SessionTable, d.rowsRequest(), func(r *queuehost.Row) error {
 		part := r.Key[len(d.id.ClientID):]
 		switch {
 		case part == sessionPart:
-			m.Known, m.Subscribed, owned = true, isSet(r.Body), len(r.Body) > 1
-			if owned && !m.Subscribed && string(r.Body[1:]) != d.user {
-				return seize()
+			m.Known, m.Subscribed, rowNamesUser = true, isFlagSet(r.Body), len(r.Body) > 1
+			if rowNamesUser && !m.Subscribed && string(r.Body[1:]) != d.user {
+				return mayTakeOver()
 			}
 		case strings.HasPrefix(part, sentPart) && len(r.Body) > 0:
 			id, _ := strconv.ParseUint(part[len(sentPart):], 10, 16)
-			m.Sent = append(m.Sent, door.Sent{ID: uint16(id), Received: isSet(r.Body), Message: string(r.Body[1:])})
+			m.Sent = append(m.Sent, door.Sent{ID: uint16(id), Received: isFlagSet(r.Body), Message: string(r.Body[1:])})
 		case strings.HasPrefix(part, willPart):
 			wills = append(wills, r.Key)
 		}
@@ -72,18 +72,20 @@ func (d *Device) Recall(ctx context.Context, clean bool, seize func() error) (m 
 		return m, err
 	}
 	d.mu.Lock()
-	d.remembered, d.owned = m.Known, owned
+	d.hasSessionRow, d.rowNamesUser = m.Known, rowNamesUser
 	d.mu.Unlock()
-	sent, err := d.endWills(ctx, wills, clean, seize)
+	sent, err := d.endWills(ctx, wills, clean, mayTakeOver)
 	if err == nil && (leaving || sent) {
-		d.overtakes, err = d.awaitReleased(ctx, leavingWait)
+		d.mayOvertakeWill, err = d.awaitReleased(ctx, leavingWait)
 	}
 	return m, err
 }
 
-func isSet(body []byte) bool { return len(body) > 0 && body[0] == '1' }
+// isFlagSet reads the first byte of a row's body. In a session's row it says that the session has subscriptions, and in the row of a sent
+// message that the client has received it.
+func isFlagSet(body []byte) bool { return len(body) > 0 && body[0] == '1' }
 
-func flag(set bool) []byte {
+func flagByte(set bool) []byte {
 	if set {
 		return []byte{'1'}
 	}
@@ -106,18 +108,18 @@ func (d *Device) awaitReleased(ctx context.Context, timeout time.Duration) (leav
 	return true, nil
 }
 
-// followWill makes a retained message wait for the will of an earlier connection, which would otherwise replace it. The will may be waiting
+// awaitEarlierWill makes a retained message wait for the will of an earlier connection, which would otherwise replace it. The will may be waiting
 // for the table of retained messages. If it is still in flight after that table has been available for a while, it is waiting for a
-// subscriber instead, and followWill returns.
-func (d *Device) followWill(ctx context.Context) error {
-	if !d.overtakes {
+// subscriber instead, and awaitEarlierWill returns.
+func (d *Device) awaitEarlierWill(ctx context.Context) error {
+	if !d.mayOvertakeWill {
 		return nil
 	}
 	_, err := d.service.lookup(ctx, d.id.VHost, state.RetainedTable, queuehost.LookupRequest{Prefix: queue.KeySeparator})
 	if err == nil {
 		_, err = d.awaitReleased(ctx, retriedWait)
 	}
-	d.overtakes = err != nil
+	d.mayOvertakeWill = err != nil
 	return err
 }
 
@@ -128,10 +130,10 @@ func (d *Device) Describe(expiry time.Duration, subscribed bool) {
 	changed := d.expiry != expiry || d.subscribed != subscribed || d.renewal == nil
 	d.expiry, d.subscribed = expiry, subscribed
 	switch {
-	case d.remembered && subscribed && !d.owned: // the session's queues now make the row redundant
-		d.forget()
-	case d.remembered && changed:
-		d.renew(d.onFailure())
+	case d.hasSessionRow && subscribed && !d.rowNamesUser: // the session's queues now make the row redundant
+		d.deleteSessionRow()
+	case d.hasSessionRow && changed:
+		d.renewSessionRow(d.closeOnFailedWrite())
 	}
 }
 
@@ -139,12 +141,12 @@ func (d *Device) Describe(expiry time.Duration, subscribed bool) {
 func (d *Device) Remember(ctx context.Context) {
 	answer := make(chan bool, 1)
 	d.mu.Lock()
-	if d.remembered {
+	if d.hasSessionRow {
 		d.mu.Unlock()
 		return
 	}
-	d.remembered = true
-	d.renew(func(ok bool) { answer <- ok })
+	d.hasSessionRow = true
+	d.renewSessionRow(func(ok bool) { answer <- ok })
 	d.mu.Unlock()
 	select {
 	case <-answer:
@@ -155,14 +157,14 @@ func (d *Device) Remember(ctx context.Context) {
 
 // own writes the session's row with the name of its user, which must happen before the first child row. The caller holds mu.
 func (d *Device) own() {
-	if !d.owned {
-		d.remembered, d.owned = true, true
-		d.renew(d.onFailure())
+	if !d.rowNamesUser {
+		d.hasSessionRow, d.rowNamesUser = true, true
+		d.renewSessionRow(d.closeOnFailedWrite())
 	}
 }
 
-// renew writes the session's row, and schedules the next renewal. The caller holds mu.
-func (d *Device) renew(done func(bool)) {
+// renewSessionRow writes the session's row, and schedules the next renewal. The caller holds mu.
+func (d *Device) renewSessionRow(done func(bool)) {
 	period := min(max(d.expiry/2, soonestRenewal), latestRenewal)
 	d.writeSession(2*period, done)
 	if d.renewal != nil {
@@ -171,15 +173,16 @@ func (d *Device) renew(done func(bool)) {
 	d.renewal = time.AfterFunc(period, func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if d.remembered && !d.closed {
-			d.renew(d.onFailure())
+		if d.hasSessionRow && !d.closed {
+			d.renewSessionRow(d.closeOnFailedWrite())
 		}
 	})
 }
 
+// writeSession stores the session's row, which expires margin after the session would. The caller holds mu.
 func (d *Device) writeSession(margin time.Duration, done func(bool)) {
-	m := message.Message{Body: flag(d.subscribed)}
-	if d.owned {
+	m := message.Message{Body: flagByte(d.subscribed)}
+	if d.rowNamesUser {
 		m.Body = append(m.Body, d.user...)
 	}
 	if d.subscribed {
@@ -191,10 +194,10 @@ func (d *Device) writeSession(margin time.Duration, done func(bool)) {
 	d.change(mqtttable.Change{Key: d.id.ClientID + sessionPart, Kind: queue.Put, Message: m}, done)
 }
 
-// onFailure returns a callback that closes the connection if a write fails, because its exchanges with QoS 2 would be forgotten. It returns
+// closeOnFailedWrite returns a callback that closes the connection if a write fails, because its exchanges with QoS 2 would be forgotten. It returns
 // nil if the session has had none. The caller holds mu.
-func (d *Device) onFailure() func(stored bool) {
-	if !d.owned {
+func (d *Device) closeOnFailedWrite() func(stored bool) {
+	if !d.rowNamesUser {
 		return nil
 	}
 	return func(stored bool) {
@@ -215,11 +218,11 @@ func (d *Device) startRowExpiry() {
 	}
 	d.renewal.Stop()
 	switch {
-	case !d.remembered:
+	case !d.hasSessionRow:
 	case d.expiry == 0:
 		d.change(mqtttable.Change{Key: d.id.ClientID + sessionPart, Kind: queue.End}, nil)
 	default:
-		d.writeSession(0, d.onFailure())
+		d.writeSession(0, d.closeOnFailedWrite())
 	}
 }
 
@@ -227,41 +230,42 @@ func (d *Device) startRowExpiry() {
 func (d *Device) Forget() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.forget()
+	d.deleteSessionRow()
 }
 
-func (d *Device) forget() {
-	d.change(mqtttable.Change{Key: d.id.ClientID + sessionPart, Kind: queue.End}, d.onFailure())
-	d.remembered, d.owned = false, false
+func (d *Device) deleteSessionRow() {
+	d.change(mqtttable.Change{Key: d.id.ClientID + sessionPart, Kind: queue.End}, d.closeOnFailedWrite())
+	d.hasSessionRow, d.rowNamesUser = false, false
 }
 
 // Hold implements door.Device.
 func (d *Device) Hold(id uint16, m message.Message, done func(bool)) {
-	d.changeChild(heldPart, id, mqtttable.Change{Kind: queue.Hold, Message: m}, done)
+	d.changeChildRow(receivedPart, id, mqtttable.Change{Kind: queue.Hold, Message: m}, done)
 }
 
 // Release implements door.Device.
 func (d *Device) Release(id uint16, done func(bool)) {
-	d.changeChild(heldPart, id, mqtttable.Change{Kind: queue.Release}, done)
+	d.changeChildRow(receivedPart, id, mqtttable.Change{Kind: queue.Release}, done)
 }
 
 // DropHeld implements door.Device.
 func (d *Device) DropHeld(id uint16) {
-	d.changeChild(heldPart, id, mqtttable.Change{Kind: queue.Delete}, nil)
+	d.changeChildRow(receivedPart, id, mqtttable.Change{Kind: queue.Delete}, nil)
 }
 
 // NoteSent implements door.Device.
 func (d *Device) NoteSent(s door.Sent, done func(bool)) {
-	m := message.Message{Body: append(flag(s.Received), s.Message...)}
-	d.changeChild(sentPart, s.ID, mqtttable.Change{Kind: queue.Put, Message: m}, done)
+	m := message.Message{Body: append(flagByte(s.Received), s.Message...)}
+	d.changeChildRow(sentPart, s.ID, mqtttable.Change{Kind: queue.Put, Message: m}, done)
 }
 
 // ForgetSent implements door.Device.
 func (d *Device) ForgetSent(id uint16) {
-	d.changeChild(sentPart, id, mqtttable.Change{Kind: queue.Delete}, nil)
+	d.changeChildRow(sentPart, id, mqtttable.Change{Kind: queue.Delete}, nil)
 }
 
-func (d *Device) changeChild(part string, id uint16, c mqtttable.Change, done func(bool)) {
+// changeChildRow changes the child row of a packet identifier. Before it creates one, it makes sure that the session's row names its user.
+func (d *Device) changeChildRow(part string, id uint16, c mqtttable.Change, done func(bool)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if creates(c.Kind) && !d.closed {
@@ -278,15 +282,15 @@ func (d *Device) change(c mqtttable.Change, done func(bool)) {
 	if d.closed {
 		return
 	}
-	d.writes++
+	d.pendingWrites++
 	d.service.change(d.id.VHost, c, func(ok bool) {
 		if done != nil {
 			done(ok)
 		}
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.writes--
-		d.endIfDone()
+		d.pendingWrites--
+		d.releaseClaimIfDone()
 	})
 }
 
@@ -301,8 +305,8 @@ func (s *Service) change(vhost string, c mqtttable.Change, done func(bool)) {
 	s.write(tableKey{vhost, state.SessionTable}, write{message: m, creates: creates(c.Kind), done: done})
 }
 
-// changeNow makes a change and waits until it is stored.
-func (d *Device) changeNow(ctx context.Context, c mqtttable.Change) error {
+// changeAndWait makes a change and waits until it is stored.
+func (d *Device) changeAndWait(ctx context.Context, c mqtttable.Change) error {
 	answer := make(chan bool, 1)
 	d.mu.Lock()
 	d.change(c, func(ok bool) { answer <- ok })

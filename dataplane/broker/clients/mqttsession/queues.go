@@ -57,6 +57,7 @@ func (d *Device) Prolong(ctx context.Context, name string, quorum bool, expires 
 	return d.provide(ctx, name, quorum, expires, true)
 }
 
+// provide declares a session's queue if it is missing, and otherwise sets its expiry. With onlyLonger, the expiry is never shortened.
 func (d *Device) provide(ctx context.Context, name string, quorum bool, expires time.Duration, onlyLonger bool) error {
 	routes := d.service.cfg.Routes
 	if _, exists := routes.Queue(d.id.VHost, name); !exists {
@@ -88,6 +89,7 @@ func (d *Device) provide(ctx context.Context, name string, quorum bool, expires 
 	return d.session.Propose(ctx, cmd)
 }
 
+// declare creates a session's durable queue, if the user may configure it.
 func (d *Device) declare(ctx context.Context, name string, quorum bool, expires time.Duration) error {
 	if err := d.mayQueue(rights.Configure, name); err != nil {
 		return err

@@ -20,13 +20,13 @@ func (s *Service) SubscriptionRemoved(b *state.Binding) {
 	}
 	if s.removed == nil {
 		s.removed = map[subscription]bool{}
-		s.cfg.Go(s.tellRemoved)
+		s.cfg.Go(s.checkRemovedSubscriptions)
 	}
 	s.removed[one] = true
 }
 
-// tellRemoved has every connection check its subscriptions against the collected removals.
-func (s *Service) tellRemoved() {
+// checkRemovedSubscriptions has every connection check its subscriptions against the collected removals.
+func (s *Service) checkRemovedSubscriptions() {
 	s.mu.Lock()
 	removed := s.removed
 	s.removed = nil

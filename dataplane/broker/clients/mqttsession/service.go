@@ -71,8 +71,8 @@ type Service struct {
 	cfg    Config
 	remote queuehost.Remote
 
-	announced        announcements
-	awaitingRetained rounds
+	pendingSubscriptions subscriptionSet
+	awaitingRetained     rounds
 
 	mu          sync.Mutex
 	claims      *claims

@@ -63,6 +63,7 @@ func (s *Service) lookup(ctx context.Context, vhost, name string, r queuehost.Lo
 	}
 }
 
+// tryLookup makes one attempt of lookup.
 func (s *Service) tryLookup(ctx context.Context, vhost, name string, r queuehost.LookupRequest) (a queuehost.LookupAnswer, err error) {
 	q, exists := s.cfg.Routes.Queue(vhost, name)
 	if !exists {
@@ -92,8 +93,8 @@ func (s *Service) askMaster(ctx context.Context, table *state.Queue, r queuehost
 	return s.remote.Lookup(ctx, table.Master, r)
 }
 
-// walk calls each for the rows of all pages. It reports whether messages with the prefix that the table has released were still in flight.
-func (s *Service) walk(
+// walkRows calls each for the rows of all pages. It reports whether messages with the prefix that the table has released were still in flight.
+func (s *Service) walkRows(
 	ctx context.Context, vhost, name string, r queuehost.LookupRequest, each func(*queuehost.Row) error,
 ) (leaving bool, err error) {
 	for {
@@ -122,21 +123,21 @@ func (d *Device) ProvideRetained(ctx context.Context) error {
 	if _, err := d.service.provide(ctx, d.id.VHost, state.RetainedTable); err != nil {
 		return err
 	}
-	return d.followWill(ctx)
+	return d.awaitEarlierWill(ctx)
 }
 
 // ListRetained calls each for the retained messages of a virtual host that match a binding key, without their bodies.
 func (s *Service) ListRetained(ctx context.Context, vhost, pattern string, each func(*queuehost.Row) error) error {
 	r := retainedRequest(pattern)
 	r.NoBodies = true
-	_, err := s.walk(ctx, vhost, state.RetainedTable, r, each)
+	_, err := s.walkRows(ctx, vhost, state.RetainedTable, r, each)
 	return err
 }
 
 // DeleteRetained deletes the retained messages that match a binding key, and returns how many deletions were confirmed. Subscribers are not
 // notified.
 func (s *Service) DeleteRetained(ctx context.Context, vhost, pattern string) (deleted int, err error) {
-	answers, open := make(chan bool, deletions), 0
+	answers, open := make(chan bool, maxConcurrentDeletions), 0
 	collect := func(leave int) error {
 		for ; open > leave; open-- {
 			select {
@@ -155,7 +156,7 @@ func (s *Service) DeleteRetained(ctx context.Context, vhost, pattern string) (de
 		open++
 		empty := message.Message{RoutingKey: r.Key, Properties: []byte{0, 0}, Persistent: true}
 		s.write(tableKey{vhost, state.RetainedTable}, write{message: empty, done: func(ok bool) { answers <- ok }})
-		return collect(deletions - 1)
+		return collect(maxConcurrentDeletions - 1)
 	})
 	if err == nil {
 		err = collect(0)
@@ -163,5 +164,5 @@ func (s *Service) DeleteRetained(ctx context.Context, vhost, pattern string) (de
 	return deleted, err
 }
 
-// deletions is how many retained messages are deleted at a time.
-const deletions = 1024
+// maxConcurrentDeletions is how many retained messages are deleted at a time.
+const maxConcurrentDeletions = 1024

@@ -31,15 +31,15 @@ func MayRelease(view func(func(*state.State)), vhost string, stored *message.Mes
 	if !strings.Contains(key, willPart) {
 		return nil
 	}
-	if err := mayPublish(view, vhost, key, stored); err != nil {
+	if err := checkInternalWill(view, vhost, key, stored); err != nil {
 		clientID, _ := parseWillKey(key)
 		return fmt.Errorf("client '%s': %w", clientID, err)
 	}
 	return nil
 }
 
-// mayPublish checks the permissions for a will of one of the cluster's own users. It accepts the wills of other users.
-func mayPublish(view func(func(*state.State)), vhost, key string, will *message.Message) error {
+// checkInternalWill checks the permissions for a will of one of the cluster's own users. It accepts the wills of other users.
+func checkInternalWill(view func(func(*state.State)), vhost, key string, will *message.Message) error {
 	clientID, t := parseWillKey(key)
 	if t.User == "" {
 		return nil
@@ -47,9 +47,9 @@ func mayPublish(view func(func(*state.State)), vhost, key string, will *message.
 	return checkWill(view, door.User{Name: t.User, ClientID: clientID}, vhost, will)
 }
 
-// stillGranted checks the permissions for a will of an external login service's user, and waits for that service. It accepts the wills of
+// checkExternalWill checks the permissions for a will of an external login service's user, and waits for that service. It accepts the wills of
 // other users.
-func (s *Service) stillGranted(vhost, key string, will *message.Message) error {
+func (s *Service) checkExternalWill(vhost, key string, will *message.Message) error {
 	clientID, t := parseWillKey(key)
 	if t.Grantor == nil {
 		return nil
@@ -58,6 +58,7 @@ func (s *Service) stillGranted(vhost, key string, will *message.Message) error {
 	return checkWill(s.cfg.Node.View, user, vhost, will)
 }
 
+// checkWill checks the user's permissions for the will's virtual host, exchange and topic.
 func checkWill(view func(func(*state.State)), user door.User, vhost string, will *message.Message) error {
 	principal := rights.New(user, nil, rights.Metadata{View: view})
 	if err := principal.Check(door.Question{Kind: door.KindVHost, VHost: vhost}); err != nil {
@@ -77,6 +78,7 @@ type review struct {
 	at         clock.Even
 }
 
+// reviewBeforeRelease schedules a check of a delayed will shortly before its release, if an external service holds its user's permissions.
 func (s *Service) reviewBeforeRelease(vhost string, c mqtttable.Change) {
 	if c.Message.Expiry == 0 || c.Message.Expiry > s.cfg.Node.Time().Add(reviewHorizon.Milliseconds()) {
 		return
@@ -89,7 +91,8 @@ func (s *Service) reviewBeforeRelease(vhost string, c mqtttable.Change) {
 	}
 }
 
-func (s *Service) reviewDue() {
+// runDueReviews checks the wills whose scheduled reviews are due.
+func (s *Service) runDueReviews() {
 	now, due := s.cfg.Node.Time(), map[string][]string{}
 	s.mu.Lock()
 	s.reviews = slices.DeleteFunc(s.reviews, func(r review) bool {
@@ -100,6 +103,6 @@ func (s *Service) reviewDue() {
 	})
 	s.mu.Unlock()
 	for vhost, keys := range due {
-		_ = s.executeAll(vhost, keys) // a table that cannot be read releases nothing, and its next master sweeps it
+		_ = s.reviewWills(vhost, keys) // a table that cannot be read releases nothing, and its next master sweeps it
 	}
 }

@@ -57,7 +57,7 @@ func parseWillKey(key string) (clientID string, t willInfo) {
 func (d *Device) KeepWill(ctx context.Context, m message.Message, retain bool, delay time.Duration) error {
 	self, user := d.service.cfg.Self, d.session.Info().User
 	t := willInfo{Node: self.Name, Incarnation: self.Incarnation, Connection: d.session.Number(), Delay: delay.Milliseconds()}
-	t.Cluster = d.service.cluster()
+	t.Cluster = d.service.clusterID()
 	if user.Rights == nil {
 		t.User = user.Name
 	} else {
@@ -69,7 +69,7 @@ func (d *Device) KeepWill(ctx context.Context, m message.Message, retain bool, d
 	d.mu.Lock()
 	d.will = key
 	d.mu.Unlock()
-	return d.changeNow(ctx, mqtttable.Change{Key: key, Kind: queue.Hold, Retained: retain, Message: m})
+	return d.changeAndWait(ctx, mqtttable.Change{Key: key, Kind: queue.Hold, Retained: retain, Message: m})
 }
 
 // SendWill implements door.Device.
@@ -83,6 +83,7 @@ func (d *Device) SendWill(delay time.Duration, leaving bool) {
 // DropWill implements door.Device.
 func (d *Device) DropWill() { d.endWill(mqtttable.Change{Kind: queue.Delete}) }
 
+// releaseAfter returns the change that makes the table publish a will after the delay.
 func (s *Service) releaseAfter(delay time.Duration) mqtttable.Change {
 	c := mqtttable.Change{Kind: queue.Release}
 	if delay > 0 {
@@ -91,6 +92,7 @@ func (s *Service) releaseAfter(delay time.Duration) mqtttable.Change {
 	return c
 }
 
+// endWill applies c, a release or a deletion, to the connection's will if it has one, and repeats the change until it is stored.
 func (d *Device) endWill(c mqtttable.Change) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -116,17 +118,17 @@ func (s *Service) retryUntilStored(vhost string, c mqtttable.Change) func(ok boo
 
 // endWills deletes the wills of a client that has reconnected. A clean start ends the session, so a delayed will is sent at once instead.
 // The will of another user stays as it is unless seize returns nil.
-func (d *Device) endWills(ctx context.Context, keys []string, clean bool, seize func() error) (sent bool, err error) {
+func (d *Device) endWills(ctx context.Context, keys []string, clean bool, mayTakeOver func() error) (sent bool, err error) {
 	for _, key := range keys {
 		_, t := parseWillKey(key)
-		if !t.isOf(d.session.Info().User) && seize() != nil {
+		if !t.isOf(d.session.Info().User) && mayTakeOver() != nil {
 			continue
 		}
 		c := mqtttable.Change{Key: key, Kind: queue.Delete}
 		if clean && t.Delay > 0 {
 			c.Kind, sent = queue.Release, true
 		}
-		if err := d.changeNow(ctx, c); err != nil {
+		if err := d.changeAndWait(ctx, c); err != nil {
 			return sent, err
 		}
 	}
@@ -153,7 +155,7 @@ func (s *Service) Run() {
 			return
 		}
 		s.retry()
-		s.reviewDue()
+		s.runDueReviews()
 		if looks%sweepRepeat == 0 {
 			swept = nil
 		}
@@ -171,6 +173,8 @@ func (s *Service) retry() {
 	}
 }
 
+// sweepAll sweeps each table of sessions whose master is on this node, unless its epoch, the nodes and the permissions are as swept records
+// them. It returns the record for the next call.
 func (s *Service) sweepAll(swept map[uint64]string) map[uint64]string {
 	var own []*state.Queue
 	var up []protocol.NodeID
@@ -219,7 +223,7 @@ func rightsDigest(st *state.State, vhost string) uint64 {
 func (s *Service) sweep(vhost string) bool {
 	var releasing, orphans []string
 	wills := queuehost.LookupRequest{Part: willPart}
-	_, err := s.walk(s.ctx, vhost, state.SessionTable, wills, func(r *queuehost.Row) error {
+	_, err := s.walkRows(s.ctx, vhost, state.SessionTable, wills, func(r *queuehost.Row) error {
 		if r.Releasing {
 			releasing = append(releasing, r.Key)
 		} else if s.orphaned(r.Key) {
@@ -228,13 +232,13 @@ func (s *Service) sweep(vhost string) bool {
 		return nil
 	})
 	if err == nil { // before CatchUp: their delay keeps running even while there is no leader
-		err = s.executeAll(vhost, releasing)
+		err = s.reviewWills(vhost, releasing)
 	}
 	if err == nil && len(orphans) > 0 {
 		err = s.cfg.Node.CatchUp(s.ctx) // a node may have come up of which this one has not heard yet
 	}
 	if err == nil {
-		err = s.executeAll(vhost, orphans)
+		err = s.reviewWills(vhost, orphans)
 	}
 	if err != nil && s.ctx.Err() == nil {
 		s.cfg.Log.Warn("could not look for the wills of nodes that have gone; trying again", "vhost", vhost, "error", err)
@@ -242,12 +246,13 @@ func (s *Service) sweep(vhost string) bool {
 	return err == nil
 }
 
+// orphaned reports whether the connection that left a will is gone with its node, or belonged to another cluster.
 func (s *Service) orphaned(key string) bool {
 	_, t := parseWillKey(key)
-	return t.Cluster != s.cluster() || !s.cfg.Node.Up(protocol.NodeID{Name: t.Node, Incarnation: t.Incarnation})
+	return t.Cluster != s.clusterID() || !s.cfg.Node.Up(protocol.NodeID{Name: t.Node, Incarnation: t.Incarnation})
 }
 
-func (s *Service) cluster() (id string) {
+func (s *Service) clusterID() (id string) {
 	s.cfg.Node.View(func(st *state.State) { id = st.ClusterID() })
 	return id
 }
@@ -255,17 +260,17 @@ func (s *Service) cluster() (id string) {
 // willsAtOnce is how many wills are checked with a login service concurrently.
 const willsAtOnce = 16
 
-func (s *Service) executeAll(vhost string, keys []string) error {
+func (s *Service) reviewWills(vhost string, keys []string) error {
 	all, ctx := errgroup.WithContext(s.ctx)
 	all.SetLimit(willsAtOnce)
 	for i := 0; i < len(keys) && ctx.Err() == nil; i++ {
-		all.Go(func() error { return s.execute(vhost, keys[i]) })
+		all.Go(func() error { return s.reviewWill(vhost, keys[i]) })
 	}
 	return all.Wait()
 }
 
-// execute drops a will if its user has lost the permission for it. Otherwise, if its node has gone down, it schedules the will's release.
-func (s *Service) execute(vhost, key string) error {
+// reviewWill drops a will if its user has lost the permission for it. Otherwise, if its node has gone down, it schedules the will's release.
+func (s *Service) reviewWill(vhost, key string) error {
 	page, err := s.lookup(s.ctx, vhost, state.SessionTable, queuehost.LookupRequest{Prefix: key, Held: true, NoBodies: true})
 	if err != nil || len(page.Rows) == 0 {
 		return err
@@ -273,7 +278,7 @@ func (s *Service) execute(vhost, key string) error {
 	clientID, t := parseWillKey(key)
 	c := s.releaseAfter(max(time.Duration(t.Delay)*time.Millisecond, s.cfg.WillGrace))
 	will := new(page.Rows[0].Message())
-	if refusal := cmp.Or(mayPublish(s.cfg.Node.View, vhost, key, will), s.stillGranted(vhost, key, will)); refusal != nil {
+	if refusal := cmp.Or(checkInternalWill(s.cfg.Node.View, vhost, key, will), s.checkExternalWill(vhost, key, will)); refusal != nil {
 		s.cfg.Log.Warn("will dropped", "client_id", clientID, "vhost", vhost, "error", refusal)
 		c = mqtttable.Change{Kind: queue.Delete}
 	} else if page.Rows[0].Releasing || !s.orphaned(key) {

@@ -10,8 +10,8 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// writerRest is how often a writer checks whether it is idle, in which case it ends.
-const writerRest = 10 * time.Second
+// writerIdleInterval is how often a writer checks whether it is idle, in which case it ends.
+const writerIdleInterval = 10 * time.Second
 
 type tableKey struct{ vhost, name string }
 
@@ -36,6 +36,7 @@ type writer struct {
 	last    uint64
 }
 
+// write queues a change for a table, and starts the table's writer if there is none.
 func (s *Service) write(to tableKey, change write) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,11 +52,12 @@ func (s *Service) write(to tableKey, change write) {
 	signal(w.wake)
 }
 
+// run sends the queued changes until the writer is idle or the service ends.
 func (w *writer) run() {
 	ctx := w.service.ctx
 	channel := w.service.cfg.Queues.NewInternalChannel(w)
 	defer channel.Close(ctx)
-	rest := time.NewTicker(writerRest)
+	rest := time.NewTicker(writerIdleInterval)
 	defer rest.Stop()
 	for {
 		select {
@@ -84,6 +86,8 @@ func (w *writer) endIfIdle() bool {
 	return true
 }
 
+// send publishes the queued changes in order. It declares a missing table only for a change that creates a row; any other change then
+// counts as stored.
 func (w *writer) send(channel *queueproxy.Channel) {
 	s := w.service
 	w.mu.Lock()
@@ -104,7 +108,7 @@ func (w *writer) send(channel *queueproxy.Channel) {
 			change.done(!change.creates)
 			continue
 		}
-		room := channel.Publish([]*queueproxy.Proxy{s.cfg.Queues.Proxy(backingqueue.ID(table.ID))}, w.expect(change.done), change.message)
+		room := channel.Publish([]*queueproxy.Proxy{s.cfg.Queues.Proxy(backingqueue.ID(table.ID))}, w.registerCallback(change.done), change.message)
 		if room == nil {
 			continue
 		}
@@ -117,7 +121,7 @@ func (w *writer) send(channel *queueproxy.Channel) {
 	}
 }
 
-func (w *writer) expect(done func(bool)) uint64 {
+func (w *writer) registerCallback(done func(bool)) uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.last++

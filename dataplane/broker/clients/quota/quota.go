@@ -42,20 +42,20 @@ type Config struct {
 // Watch compares the cluster-wide size of each virtual host with its quota, and decides which virtual hosts are blocked on this node. Its
 // methods may be called from any goroutine.
 type Watch struct {
-	cfg      Config
-	recounts chan chan struct{} // requests of Recount; each is closed when all nodes have answered again
+	cfg             Config
+	recountRequests chan chan struct{} // requests of Recount; each is closed when all nodes have answered again
 
 	mu     sync.Mutex
 	vhosts map[string]quotaState
 }
 
 // New makes a Watch, which knows of no quota before Run.
-func New(cfg Config) *Watch { return &Watch{cfg: cfg, recounts: make(chan chan struct{})} }
+func New(cfg Config) *Watch { return &Watch{cfg: cfg, recountRequests: make(chan chan struct{})} }
 
 type quotaState struct {
 	info.Quota
-	exceeded time.Time // when the quota was last found exceeded
-	since    time.Time // when the current block began
+	lastExceededAt time.Time // when the quota was last found exceeded
+	since          time.Time // when the current block began
 }
 
 type answer struct {
@@ -68,6 +68,7 @@ type answer struct {
 func (w *Watch) Run(ctx context.Context) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
+	// asked has the nodes with a call in flight, and held the latest answer of each node.
 	answers, asked, held := make(chan answer), map[string]bool{}, map[string]Bytes{}
 	var limits Bytes
 	var nodes []string
@@ -94,7 +95,7 @@ func (w *Watch) Run(ctx context.Context) {
 				judge()
 			}
 			continue
-		case recounted = <-w.recounts:
+		case recounted = <-w.recountRequests:
 			clear(held)
 		case <-timer.C:
 			if len(asked) > 0 {
@@ -127,7 +128,7 @@ func (w *Watch) Recount(ctx context.Context) {
 	timeout := time.NewTimer(askTimeout)
 	defer timeout.Stop()
 	done := make(chan struct{})
-	for request := w.recounts; ; request = nil {
+	for request := w.recountRequests; ; request = nil {
 		select {
 		case request <- done:
 			continue
@@ -150,6 +151,7 @@ func (w *Watch) ask(ctx context.Context, node string, vhosts []string, answers c
 	}
 }
 
+// limits returns the max-bytes of each virtual host that has one.
 func (w *Watch) limits() Bytes {
 	limits := Bytes{}
 	w.cfg.View(func(s *state.State) {
@@ -176,9 +178,9 @@ func (w *Watch) judge(limits Bytes, held map[string]Bytes) {
 			s.Used += ofNode[vhost]
 		}
 		if s.Used > limit {
-			s.exceeded = now
+			s.lastExceededAt = now
 		}
-		s.Blocked = now.Sub(s.exceeded) < unblockDelay
+		s.Blocked = now.Sub(s.lastExceededAt) < unblockDelay
 		s.Near = s.Blocked || float64(s.Used) > nearShare*float64(limit)
 		all[vhost] = s
 	}

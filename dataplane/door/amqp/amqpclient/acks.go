@@ -4,12 +4,12 @@ import (
 	"time"
 )
 
-// ackLead is the head start that an acknowledgement gets before its channel is closed. RabbitMQ relays an acknowledgement to a queue on
+// ackHeadStart is the head start that an acknowledgement gets before its channel is closed. RabbitMQ relays an acknowledgement to a queue on
 // another node through an extra process, but reports the end of the channel directly. If the end arrives first, the queue delivers the
 // messages again. The protocol has no way to wait until an acknowledgement is processed.
-const ackLead = 25 * time.Millisecond
+const ackHeadStart = 25 * time.Millisecond
 
-// noteAck records the time of an acknowledgement, so that Close can give it a head start of ackLead.
+// noteAck records the time of an acknowledgement, so that Close can give it a head start of ackHeadStart.
 func (ch *Channel) noteAck() {
 	if TakesResends(ch.conn.Server) { // a Warren broker keeps them in order
 		return
@@ -20,10 +20,10 @@ func (ch *Channel) noteAck() {
 	ch.conn.lastAck = ch.lastAck
 }
 
-// awaitAcks waits until ackLead has passed since the acknowledgement at *last, or the connection has ended. c.mu guards *last.
-func (c *Conn) awaitAcks(last *time.Time) {
+// awaitAckHeadStart waits until ackHeadStart has passed since the acknowledgement at *last, or the connection has ended. c.mu guards *last.
+func (c *Conn) awaitAckHeadStart(last *time.Time) {
 	c.mu.Lock()
-	wait := time.Until(last.Add(ackLead))
+	wait := time.Until(last.Add(ackHeadStart))
 	c.mu.Unlock()
 	if wait > 0 {
 		select {

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// longestTurn is how long a message that is in memory beyond the budget keeps the next such message waiting.
-	longestTurn = 5 * time.Second
-	// maxTurns is how many messages may be in memory beyond the budget, if each has been there for longestTurn.
+	// turnInterval is how long a message that is in memory beyond the budget keeps the next such message waiting.
+	turnInterval = 5 * time.Second
+	// maxTurns is how many messages may be in memory beyond the budget, if each has been there for turnInterval.
 	maxTurns = 2
-	// longestYield is how long a message that its destination has refused lets other messages take their turns first.
-	longestYield = 30 * time.Second
-	// longestAsk is how long a source broker that has not answered delays the next caller of Ask.
-	longestAsk = time.Second
+	// maxYield is how long a message that its destination has refused lets other messages take their turns first.
+	maxYield = 30 * time.Second
+	// maxAskDelay is how long a source broker that has not answered delays the next caller of Ask.
+	maxAskDelay = time.Second
 )
 
 // Budget is the memory that all windows of a node share; a Window bounds the deliveries of one channel. A window never blocks in the pool,
@@ -29,10 +29,10 @@ type Budget struct {
 	// Spool, if not nil, stores the bodies for which the budget has no room.
 	Spool Spool
 
-	mu     sync.Mutex
-	turns  map[any]time.Time // when each turn began, by its holder: a *Window or a *Spooled
-	wanted time.Time         // when a message that does not yield was last denied a turn
-	asking chan struct{}     // holds a token during Ask
+	mu         sync.Mutex
+	turns      map[any]time.Time // when each turn began, by its holder: a *Window or a *Spooled
+	lastDenied time.Time         // when a message that does not yield was last denied a turn
+	asking     chan struct{}     // holds a token during Ask
 }
 
 // takeTurn reports whether holder may keep a message in memory although the budget has no room, and if so begins its turn. Such messages go
@@ -41,13 +41,13 @@ type Budget struct {
 func (b *Budget) takeTurn(holder any, yields bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	free := len(b.turns) < maxTurns && (!yields || time.Since(b.wanted) > 3*LookAgain)
+	free := len(b.turns) < maxTurns && (!yields || time.Since(b.lastDenied) > 3*LookAgain)
 	for _, began := range b.turns {
-		free = free && time.Since(began) >= longestTurn
+		free = free && time.Since(began) >= turnInterval
 	}
 	if !free {
 		if !yields {
-			b.wanted = time.Now()
+			b.lastDenied = time.Now()
 		}
 		return false
 	}
@@ -67,7 +67,7 @@ func (b *Budget) endTurn(holder any) {
 
 // Ask waits until the caller may request a message of unknown size from a source broker. The caller calls answered when the message has
 // arrived. Such a message takes memory before any window can count it, so shovels and links that start together ask one after the other.
-// Each delays the next for longestAsk at most. b may be nil.
+// Each delays the next for maxAskDelay at most. b may be nil.
 func (b *Budget) Ask(ctx context.Context) (answered func()) {
 	if b == nil {
 		return func() {}
@@ -83,7 +83,7 @@ func (b *Budget) Ask(ctx context.Context) (answered func()) {
 		return func() {}
 	}
 	next := sync.OnceFunc(func() { <-b.asking })
-	late := time.AfterFunc(longestAsk, next)
+	late := time.AfterFunc(maxAskDelay, next)
 	return func() {
 		late.Stop()
 		next()

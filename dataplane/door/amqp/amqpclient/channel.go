@@ -57,30 +57,30 @@ type unconfirmed struct {
 // Channel is a channel of a Conn. Its methods may be called from any goroutine. It buffers deliveries and verdicts until they are read. So
 // its user must limit deliveries with a prefetch count and a Window, and verdicts by how much it publishes.
 type Channel struct {
-	conn    *Conn
-	id      uint16
-	news    chan struct{} // see News; has a capacity of one
-	done    chan struct{}
-	turn    chan struct{} // holds a token while a call waits for its answer
-	answers chan answer
-	gate    atomic.Pointer[bodyGate] // set while a GetWithin waits for its message
+	conn     *Conn
+	id       uint16
+	news     chan struct{} // see News; has a capacity of one
+	done     chan struct{}
+	callLock chan struct{} // holds a token while a call waits for its answer
+	answers  chan answer
+	gate     atomic.Pointer[bodyGate] // set while a GetWithin waits for its message
 
 	// Guarded by conn.mu.
-	err        error
-	closing    bool // this side has sent channel.close
-	lastAck    time.Time
-	requests   requests
-	arriving   *arriving // nil unless a message's frames are coming
-	deliveries []Received
-	window     *Window
-	awaits     bool // a call waits for its answer, and is counted in conn.awaited
-	cancelled  bool // the broker has cancelled a consumer
-	confirming bool
-	observing  bool          // see Observe
-	returns    int           // see TakeReturns
-	sent       []unconfirmed // the publishes whose verdicts have not been read, oldest first
-	read       uint64        // verdicts that were read: sent[0] has the sequence number read+1
-	decided    int           // sent[:decided] all have their verdicts
+	err               error
+	closing           bool // this side has sent channel.close
+	lastAck           time.Time
+	requests          requests
+	arriving          *arriving // nil unless a message's frames are coming
+	deliveries        []Received
+	window            *Window
+	awaits            bool // a call waits for its answer, and is counted in conn.awaited
+	cancelled         bool // the broker has cancelled a consumer
+	confirming        bool
+	countsReturnsOnly bool          // see Observe
+	returns           int           // see TakeReturns
+	sent              []unconfirmed // the publishes whose verdicts have not been read, oldest first
+	read              uint64        // verdicts that were read: sent[0] has the sequence number read+1
+	decided           int           // sent[:decided] all have their verdicts
 }
 
 // answer is the broker's reply to a call. Only basic.get-ok has a message.
@@ -100,7 +100,7 @@ type arriving struct {
 // Channel opens a channel under the lowest free number.
 func (c *Conn) Channel() (*Channel, error) {
 	ch := &Channel{
-		conn: c, id: 1, news: make(chan struct{}, 1), done: make(chan struct{}), turn: make(chan struct{}, 1), answers: make(chan answer, 1),
+		conn: c, id: 1, news: make(chan struct{}, 1), done: make(chan struct{}), callLock: make(chan struct{}, 1), answers: make(chan answer, 1),
 	}
 	c.mu.Lock()
 	for c.channels[ch.id] != nil && ch.id < c.tuned.ChannelMax {
@@ -134,12 +134,12 @@ func (ch *Channel) News() <-chan struct{} { return ch.news }
 func (ch *Channel) Err() error {
 	ch.conn.mu.Lock()
 	defer ch.conn.mu.Unlock()
-	return ch.usable()
+	return ch.closedErr()
 }
 
 // Close ends the channel, and returns when the broker has requeued the unacknowledged deliveries.
 func (ch *Channel) Close() {
-	ch.conn.awaitAcks(&ch.lastAck)
+	ch.conn.awaitAckHeadStart(&ch.lastAck)
 	if ch.beginClose() {
 		defer ch.conn.expectAnswer()()
 		select {
@@ -153,7 +153,7 @@ func (ch *Channel) Close() {
 func (ch *Channel) beginClose() (first bool) {
 	ch.conn.mu.Lock()
 	defer ch.conn.mu.Unlock()
-	if ch.usable() != nil {
+	if ch.closedErr() != nil {
 		return false
 	}
 	ch.closing = true
@@ -176,31 +176,31 @@ func (ch *Channel) end(cause error) {
 	ch.err, ch.deliveries = cause, nil
 	close(ch.done)
 	notify(ch.news)
-	ch.conn.drained.Broadcast()
+	ch.conn.changed.Broadcast()
 }
 
-// usable returns nil while the channel is open, and otherwise why it is not. It is called with conn.mu held.
-func (ch *Channel) usable() error {
+// closedErr returns nil while the channel is open, and otherwise why it is not. It is called with conn.mu held.
+func (ch *Channel) closedErr() error {
 	if ch.err == nil && ch.closing {
 		return ErrClosed
 	}
 	return ch.err
 }
 
-// cast queues a method for the broker without waiting for an answer.
-func (ch *Channel) cast(m codec.Method) error {
+// sendNoWait queues a method for the broker without waiting for an answer.
+func (ch *Channel) sendNoWait(m codec.Method) error {
 	ch.conn.mu.Lock()
 	defer ch.conn.mu.Unlock()
-	err := ch.usable()
+	err := ch.closedErr()
 	if err == nil {
-		ch.requests.note(m)
+		ch.requests.recordSent(m)
 		ch.conn.send(ch.id, m)
 	}
 	return err
 }
 
-// ask sends a method and waits for the broker's answer.
-func (ch *Channel) ask(m codec.Method) (answer, error) { return ch.askWithin(m, nil) }
+// roundTrip sends a method and waits for the broker's answer.
+func (ch *Channel) roundTrip(m codec.Method) (answer, error) { return ch.roundTripWithin(m, nil) }
 
 // bodyGate lets a GetWithin decide, once the size is known, whether and when the reader takes the body of its message.
 type bodyGate struct {
@@ -208,9 +208,9 @@ type bodyGate struct {
 	read chan bool  // to the reader: true to keep the body; closed to discard it
 }
 
-// admits tells the waiting call the size of the body, and waits for its decision whether to keep the body. A nil gate admits
+// awaitDecision tells the waiting call the size of the body, and waits for its decision whether to keep the body. A nil gate admits
 // everything. It is called with conn.mu held, and releases that lock while it waits.
-func (g *bodyGate) admits(c *Conn, size int64) bool {
+func (g *bodyGate) awaitDecision(c *Conn, size int64) bool {
 	if g == nil {
 		return true
 	}
@@ -220,12 +220,12 @@ func (g *bodyGate) admits(c *Conn, size int64) bool {
 	return <-g.read
 }
 
-// askWithin sends a method and waits for its answer, after any other call of the channel has finished. room is the callback of GetWithin,
+// roundTripWithin sends a method and waits for its answer, after any other call of the channel has finished. room is the callback of GetWithin,
 // and may be nil. If the answer does not come within the timeout, the channel is closed, because a late answer would be mistaken for that
 // of the next call.
-func (ch *Channel) askWithin(m codec.Method, room func(body int64) error) (answer, error) {
-	ch.turn <- struct{}{}
-	defer func() { <-ch.turn }()
+func (ch *Channel) roundTripWithin(m codec.Method, room func(body int64) error) (answer, error) {
+	ch.callLock <- struct{}{}
+	defer func() { <-ch.callLock }()
 	var gate bodyGate
 	if room != nil {
 		gate = bodyGate{make(chan int64, 1), make(chan bool, 1)}
@@ -233,7 +233,7 @@ func (ch *Channel) askWithin(m codec.Method, room func(body int64) error) (answe
 		defer close(gate.read)
 		defer ch.gate.Store(nil)
 	}
-	if err := ch.cast(m); err != nil {
+	if err := ch.sendNoWait(m); err != nil {
 		return answer{}, err
 	}
 	defer ch.expectAnswer()()
@@ -257,7 +257,7 @@ func (ch *Channel) askWithin(m codec.Method, room func(body int64) error) (answe
 
 // call sends a method and waits for an answer of type T.
 func call[T codec.Method](ch *Channel, m codec.Method) (T, error) {
-	a, err := ch.ask(m)
+	a, err := ch.roundTrip(m)
 	reply, ok := a.method.(T)
 	if err == nil && !ok {
 		err = fmt.Errorf("the broker answered %s with %s", m.Name(), a.method.Name())
@@ -282,9 +282,9 @@ func (ch *Channel) receive(p codec.Packet) error {
 		}
 		ch.arriving = &arriving{answer: answer{method: m}}
 	case *codec.BasicAck:
-		ch.decide(m.DeliveryTag, m.Multiple, Confirmed)
+		ch.recordVerdict(m.DeliveryTag, m.Multiple, Confirmed)
 	case *codec.BasicNack:
-		ch.decide(m.DeliveryTag, m.Multiple, Nacked)
+		ch.recordVerdict(m.DeliveryTag, m.Multiple, Nacked)
 	case *codec.BasicCancel:
 		ch.cancelled = true
 		notify(ch.news)
@@ -334,7 +334,7 @@ func (ch *Channel) receiveContent(p codec.Packet) error {
 			in.message.Spooled, in.dropped = spooled, !keep
 		}
 		if _, got := in.method.(*codec.BasicGetOk); got {
-			in.dropped = !ch.gate.Swap(nil).admits(ch.conn, int64(in.size))
+			in.dropped = !ch.gate.Swap(nil).awaitDecision(ch.conn, int64(in.size))
 		}
 		if !in.dropped && in.message.Spooled == nil { // the announced size is not trusted with more memory than a large frame takes
 			in.message.Body = make([]byte, 0, min(in.size, codec.LargestFrame))
@@ -376,9 +376,9 @@ func (ch *Channel) receiveContent(p codec.Packet) error {
 	return nil
 }
 
-// decide records the broker's verdict on the publish seq and, with multiple, on all earlier publishes that have none. The confirm
+// recordVerdict records the broker's verdict on the publish seq and, with multiple, on all earlier publishes that have none. The confirm
 // of a publish that has come back becomes Returned. Unknown numbers are ignored. It is called with conn.mu held.
-func (ch *Channel) decide(seq uint64, multiple bool, v Verdict) {
+func (ch *Channel) recordVerdict(seq uint64, multiple bool, v Verdict) {
 	if seq <= ch.read || seq-ch.read > uint64(len(ch.sent)) {
 		return
 	}

@@ -63,7 +63,7 @@ type Conn struct {
 	pending   chan struct{} // signals the writer that out is not empty
 
 	mu       sync.Mutex
-	drained  *sync.Cond // signalled when out has shrunk, a window has room, an answer is awaited, or the connection or a channel has ended
+	changed  *sync.Cond // signalled when out has shrunk, a window has room, an answer is awaited, or the connection or a channel has ended
 	out      []byte     // encoded frames that the writer has not taken yet
 	methods  int        // how many methods out holds; see maxUnwrittenMethods
 	channels map[uint16]*Channel
@@ -82,7 +82,7 @@ func Connect(nc net.Conn, l Login) (*Conn, error) {
 		fr:   codec.FrameReader{In: bufio.NewReaderSize(nc, bufferSize), Max: codec.LargestFrame},
 		done: make(chan struct{}), pending: make(chan struct{}, 1), channels: map[uint16]*Channel{},
 	}
-	c.drained = sync.NewCond(&c.mu)
+	c.changed = sync.NewCond(&c.mu)
 	err := c.logIn(l)
 	if err == nil {
 		err = nc.SetDeadline(time.Time{})
@@ -174,7 +174,7 @@ func (c *Conn) Blocked() string {
 
 // Close ends the connection. When it returns, the broker has read all output, unless that took longer than limit.
 func (c *Conn) Close(limit time.Duration) {
-	c.awaitAcks(&c.lastAck)
+	c.awaitAckHeadStart(&c.lastAck)
 	defer c.expectAnswer()()
 	c.mu.Lock()
 	c.send(0, &codec.ConnectionClose{ReplyCode: door.ReplySuccess, ReplyText: "Goodbye"})
@@ -193,7 +193,7 @@ func (c *Conn) fail(cause error) {
 		for _, ch := range c.channels {
 			ch.end(cause)
 		}
-		c.drained.Broadcast()
+		c.changed.Broadcast()
 	}
 	c.mu.Unlock()
 	_ = c.nc.Close() // cause is the error that matters
@@ -235,7 +235,7 @@ func (c *Conn) write() error {
 		case <-c.pending:
 			c.mu.Lock()
 			batch, c.out, c.methods = c.out, batch[:0], 0
-			c.drained.Broadcast()
+			c.changed.Broadcast()
 			c.mu.Unlock()
 		}
 		if _, err := c.nc.Write(batch); err != nil {

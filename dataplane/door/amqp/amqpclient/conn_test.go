@@ -216,7 +216,7 @@ func TestAnAcknowledgementLeadsTheClose(t *testing.T) {
 		began := time.Now()
 		must(t, b.ch.Ack(1, false))
 		b.ch.Close()
-		if time.Since(began) != ackLead {
+		if time.Since(began) != ackHeadStart {
 			t.Errorf("the channel was closed after %v", time.Since(began))
 		}
 	})

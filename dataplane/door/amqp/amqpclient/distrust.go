@@ -34,14 +34,14 @@ func RecoverPanic(handle func() error) (err error) {
 
 // requests records which messages a channel has asked its broker for, so that admit can refuse all others.
 type requests struct {
-	prefetch       uint64 // the sum of all prefetch counts that the channel has set
-	gets           uint64 // the basic.get requests since the last get-ok
-	taken, settled uint64 // the highest delivery tags that were received and that were settled
-	largestSent    uint64 // the size of the largest body that was published; no return can be larger
+	prefetch               uint64 // the sum of all prefetch counts that the channel has set
+	gets                   uint64 // the basic.get requests since the last get-ok
+	lastDelivered, settled uint64 // the highest delivery tags that were received and that were settled
+	largestSent            uint64 // the size of the largest body that was published; no return can be larger
 }
 
-// note records the requests and acknowledgements in a method that the channel sends.
-func (r *requests) note(m codec.Method) {
+// recordSent records the requests and acknowledgements in a method that the channel sends.
+func (r *requests) recordSent(m codec.Method) {
 	switch m := m.(type) {
 	case *codec.BasicQos:
 		r.prefetch += uint64(m.PrefetchCount)
@@ -51,9 +51,9 @@ func (r *requests) note(m codec.Method) {
 	case *codec.BasicGet:
 		r.gets++
 	case *codec.BasicAck:
-		r.settled = max(r.settled, min(m.DeliveryTag, r.taken))
+		r.settled = max(r.settled, min(m.DeliveryTag, r.lastDelivered))
 	case *codec.BasicNack:
-		r.settled = max(r.settled, min(m.DeliveryTag, r.taken))
+		r.settled = max(r.settled, min(m.DeliveryTag, r.lastDelivered))
 	}
 }
 
@@ -62,11 +62,11 @@ func (r *requests) admit(m codec.Method, size uint64) error {
 	asked := false
 	switch m.(type) {
 	case *codec.BasicDeliver:
-		r.taken++
-		asked = r.prefetch > 0 && r.taken-r.settled <= r.prefetch+PrefetchSlack
+		r.lastDelivered++
+		asked = r.prefetch > 0 && r.lastDelivered-r.settled <= r.prefetch+PrefetchSlack
 	case *codec.BasicGetOk:
 		asked = r.gets > 0
-		r.taken, r.gets = r.taken+1, 0
+		r.lastDelivered, r.gets = r.lastDelivered+1, 0
 	case *codec.BasicReturn:
 		asked = size <= r.largestSent
 	}

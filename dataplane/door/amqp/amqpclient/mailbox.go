@@ -24,7 +24,7 @@ type readable interface {
 // NewMailbox returns an empty mailbox. The budget may be nil.
 func NewMailbox(budget *Budget) *Mailbox {
 	c := &Conn{budget: budget}
-	c.drained = sync.NewCond(&c.mu)
+	c.changed = sync.NewCond(&c.mu)
 	ch := &Channel{conn: c, news: make(chan struct{}, 1), done: make(chan struct{})}
 	return &Mailbox{ch, ch}
 }

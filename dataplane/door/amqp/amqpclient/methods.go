@@ -54,7 +54,7 @@ func (ch *Channel) QueueBind(b door.Binding, noWait bool) error {
 		return err
 	}
 	if noWait {
-		return ch.cast(m)
+		return ch.sendNoWait(m)
 	}
 	_, err := call[*codec.QueueBindOk](ch, m)
 	return err
@@ -123,7 +123,7 @@ func (ch *Channel) GetWithin(queue string, room func(body int64) error) (d Recei
 	if err := field.CheckShort(nil, queue); err != nil {
 		return d, false, err
 	}
-	a, err := ch.askWithin(&codec.BasicGet{Queue: queue}, room)
+	a, err := ch.roundTripWithin(&codec.BasicGet{Queue: queue}, room)
 	_, ok = a.method.(*codec.BasicGetOk)
 	return a.message, ok, err
 }
@@ -131,12 +131,12 @@ func (ch *Channel) GetWithin(queue string, room func(body int64) error) (d Recei
 // Ack acknowledges a delivery; with multiple, also all before it.
 func (ch *Channel) Ack(tag uint64, multiple bool) error {
 	defer ch.noteAck()
-	return ch.cast(&codec.BasicAck{DeliveryTag: tag, Multiple: multiple})
+	return ch.sendNoWait(&codec.BasicAck{DeliveryTag: tag, Multiple: multiple})
 }
 
 // Nack rejects a delivery and all before it.
 func (ch *Channel) Nack(tag uint64, requeue bool) error {
-	return ch.cast(&codec.BasicNack{DeliveryTag: tag, Multiple: true, Requeue: requeue})
+	return ch.sendNoWait(&codec.BasicNack{DeliveryTag: tag, Multiple: true, Requeue: requeue})
 }
 
 // Confirm puts the channel into confirm mode: the broker answers each later publish with a Verdict.
@@ -154,7 +154,7 @@ func (ch *Channel) Observe() error {
 	err := ch.Confirm()
 	ch.conn.mu.Lock()
 	defer ch.conn.mu.Unlock()
-	ch.observing = true
+	ch.countsReturnsOnly = true
 	return err
 }
 
@@ -207,7 +207,7 @@ func (ch *Channel) Publish(m Content, mandatory bool) error {
 		start := len(c.out)
 		c.out = codec.CloseFrame(append(codec.OpenFrame(c.out, codec.FrameBody, ch.id), rest[:min(room, len(rest))]...), start)
 	}
-	if !mandatory || ch.observing {
+	if !mandatory || ch.countsReturnsOnly {
 		m = Content{}
 	}
 	if ch.confirming {

@@ -14,7 +14,7 @@ import (
 // noteReturn marks every unconfirmed mandatory publish with the same routing key, body and headersDigest. If none has that digest, the
 // routing key and the body decide. At worst, a message is published twice. It is called with conn.mu held.
 func (ch *Channel) noteReturn(c Content) {
-	if ch.observing {
+	if ch.countsReturnsOnly {
 		ch.returns++
 		return
 	}

@@ -39,9 +39,9 @@ type Spooled struct {
 	sum      uint32 // the CRC-32 of what has been written
 
 	// Guarded by the lock of the window's connection.
-	lent      bool      // it counts as being in memory; see Window.Lend
-	refused   bool      // the destination has refused it before, so other bodies get their turns first
-	waitsFrom time.Time // since when it waits for a turn; otherwise zero
+	lent         bool      // it counts as being in memory; see Window.Lend
+	refused      bool      // the destination has refused it before, so other bodies get their turns first
+	waitingSince time.Time // since when it waits for a turn; otherwise zero
 }
 
 // BodySize returns the length of the body, whether it is in memory or spooled.
@@ -127,16 +127,16 @@ func (w *Window) Lend(s *Spooled) bool {
 	if s.lent {
 		return true
 	}
-	if s.waitsFrom.IsZero() {
-		s.waitsFrom = time.Now()
+	if s.waitingSince.IsZero() {
+		s.waitingSince = time.Now()
 	}
 	// Blocked windows may fill the budget indefinitely, so loans may exceed it by one window's size.
 	fitsBudget := s.size <= w.size && w.budget.Used()+s.size <= w.budget.Limit()+w.size
 	within := w.lent+s.size <= minWindow || fitsBudget
-	if !within && !w.budget.takeTurn(s, s.refused && time.Since(s.waitsFrom) < longestYield) {
+	if !within && !w.budget.takeTurn(s, s.refused && time.Since(s.waitingSince) < maxYield) {
 		return false
 	}
-	s.lent, s.waitsFrom = true, time.Time{}
+	s.lent, s.waitingSince = true, time.Time{}
 	w.lent += s.size
 	w.budget.Add(s.size)
 	return true
@@ -149,11 +149,11 @@ func (w *Window) TakeBack(s *Spooled) {
 	}
 	w.ch.conn.mu.Lock()
 	defer w.ch.conn.mu.Unlock()
-	w.takeBack(s)
+	w.endLoan(s)
 }
 
-// takeBack returns the memory and the turn of a lent body to the budget. It is called with conn.mu held.
-func (w *Window) takeBack(s *Spooled) {
+// endLoan returns the memory and the turn of a lent body to the budget. It is called with conn.mu held.
+func (w *Window) endLoan(s *Spooled) {
 	if !s.lent {
 		return
 	}
@@ -171,12 +171,12 @@ func (w *Window) Unspool(s *Spooled) {
 	w.ch.conn.mu.Lock()
 	defer w.ch.conn.mu.Unlock()
 	w.unspool(s)
-	w.ch.conn.drained.Broadcast()
+	w.ch.conn.changed.Broadcast()
 }
 
 // unspool ends the body's loan, forgets the body, and closes its file if that holds no other. It is called with conn.mu held.
 func (w *Window) unspool(s *Spooled) {
-	w.takeBack(s)
+	w.endLoan(s)
 	delete(w.spooled, s)
 	w.onDisk -= s.size
 	s.file.bodies--
@@ -225,8 +225,8 @@ func (ch *Channel) sendSpooled(s *Spooled, room int) error {
 
 // awaitBuffer waits until the connection's send buffer has room, and fails if the channel ends. It is called with conn.mu held.
 func (ch *Channel) awaitBuffer() error {
-	for len(ch.conn.out) > maxOutboundBuffer && ch.usable() == nil {
-		ch.conn.drained.Wait()
+	for len(ch.conn.out) > maxOutboundBuffer && ch.closedErr() == nil {
+		ch.conn.changed.Wait()
 	}
-	return ch.usable()
+	return ch.closedErr()
 }

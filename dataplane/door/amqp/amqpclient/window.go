@@ -74,7 +74,7 @@ func (w *Window) Release(bytes int64) {
 	w.ch.conn.mu.Lock()
 	defer w.ch.conn.mu.Unlock()
 	w.add(-min(bytes, w.held))
-	w.ch.conn.drained.Broadcast()
+	w.ch.conn.changed.Broadcast()
 }
 
 // Overflowed reports whether deliveries were thrown away.
@@ -108,7 +108,7 @@ func (w *Window) Close() {
 	for s := range w.spooled {
 		w.unspool(s)
 	}
-	w.ch.conn.drained.Broadcast()
+	w.ch.conn.changed.Broadcast()
 }
 
 // add changes the bytes that the window and the budget count in memory. A window that holds nothing any more ends its turn. It is
@@ -136,7 +136,7 @@ func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
 	c := w.ch.conn
 	c.admitting = true
 	defer func() { w.starved, c.admitting = false, false }()
-	for !w.overflowed && w.ch.usable() == nil {
+	for !w.overflowed && w.ch.closedErr() == nil {
 		factor := int64(1)
 		if c.awaited > 0 {
 			factor = 2
@@ -148,7 +148,7 @@ func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
 		}
 		w.starved = !full && c.awaited == 0 && !c.local && w.budget.Short != nil && w.budget.Short()
 		if !full && !w.starved {
-			s, keep = w.place(properties, body, factor)
+			s, keep = w.findRoom(properties, body, factor)
 			if keep {
 				return s, true
 			}
@@ -157,7 +157,7 @@ func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
 		case c.awaited > 0:
 			w.overflow()
 		case used > 0 && !w.starved:
-			c.drained.Wait()
+			c.changed.Wait()
 		default:
 			c.mu.Unlock()
 			time.Sleep(LookAgain)
@@ -168,9 +168,9 @@ func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
 	return nil, false
 }
 
-// place finds room for a delivery in a window that is not full, and counts the delivery. It prefers memory within the ordinary
+// findRoom finds room for a delivery in a window that is not full, and counts the delivery. It prefers memory within the ordinary
 // limits, then the spool, and then memory within the limits times factor. An empty window may also exceed its size.
-func (w *Window) place(properties, body, factor int64) (s *Spooled, found bool) {
+func (w *Window) findRoom(properties, body, factor int64) (s *Spooled, found bool) {
 	bytes := properties + body
 	if !w.fits(bytes, 1) {
 		s = w.spool(properties, body)
@@ -203,7 +203,7 @@ func (c *Conn) expectAnswer() (answered func()) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.awaited += n
-		c.drained.Broadcast()
+		c.changed.Broadcast()
 	}
 	count(1)
 	return func() { count(-1) }
@@ -228,7 +228,7 @@ func (ch *Channel) setAwaits(awaits bool) {
 	switch {
 	case awaits && !ch.awaits:
 		ch.conn.awaited++
-		ch.conn.drained.Broadcast()
+		ch.conn.changed.Broadcast()
 	case !awaits && ch.awaits:
 		ch.conn.awaited--
 	}

@@ -37,14 +37,14 @@ func AddAnnotations(headers door.Table, annotations amqp10wire.Map) {
 			if at, isTime := e.Value.(amqp10wire.Timestamp); isTime {
 				headers[property.HeaderTimestamp] = int64(at)
 			}
-		case isOrdinary(name):
+		case mapsToHeader(name):
 			headers[name] = v
 		}
 	}
 }
 
-// isOrdinary reports whether an annotation maps directly to the header of the same name.
-func isOrdinary(name string) bool {
+// mapsToHeader reports whether an annotation maps directly to the header of the same name.
+func mapsToHeader(name string) bool {
 	switch name {
 	case exchangeName, routingKey, deaths, "x-death", deliveryCount, extraKeys, receivedTime:
 		return false
@@ -58,7 +58,7 @@ func isOrdinary(name string) bool {
 func KeepTypes(headers door.Table, annotations amqp10wire.Map) {
 	for _, e := range annotations {
 		name, _ := amqp10wire.Text(e.Key)
-		if key := property.AnnotationPrefix + name; isOrdinary(name) && len(key) <= maxShort {
+		if key := property.AnnotationPrefix + name; mapsToHeader(name) && len(key) <= maxShort {
 			headers[key] = ""
 			if !reflect.DeepEqual(Value(headers[name]), e.Value) {
 				headers[key] = string(amqp10wire.Append(nil, e.Value))
@@ -71,7 +71,7 @@ func KeepTypes(headers door.Table, annotations amqp10wire.Map) {
 func restoreTypes(headers door.Table, set map[string]any) {
 	for key, kept := range headers {
 		name, typed := strings.CutPrefix(key, property.AnnotationPrefix)
-		if encoded, _ := kept.(string); typed && encoded != "" && isOrdinary(name) {
+		if encoded, _ := kept.(string); typed && encoded != "" && mapsToHeader(name) {
 			v, _, err := amqp10wire.Decode([]byte(encoded))
 			if header, has := Field(v); err == nil && (!has || reflect.DeepEqual(header, headers[name])) {
 				set[text(name)] = v
@@ -80,9 +80,9 @@ func restoreTypes(headers door.Table, set map[string]any) {
 	}
 }
 
-// annotate returns the annotations for a delivery: the message's own, overridden by set and by the headers that were added or changed since
+// deliveryAnnotations returns the annotations for a delivery: the message's own, overridden by set and by the headers that were added or changed since
 // the publish. Unchanged annotations keep their original types.
-func annotate(own, applicationProperties amqp10wire.Map, headers door.Table, set map[string]any) amqp10wire.Map {
+func deliveryAnnotations(own, applicationProperties amqp10wire.Map, headers door.Table, set map[string]any) amqp10wire.Map {
 	var published door.Table
 	if len(own)+len(applicationProperties) > 0 {
 		published = Table(applicationProperties)

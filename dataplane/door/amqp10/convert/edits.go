@@ -30,9 +30,9 @@ const headerPrefix = "header:"
 // edits updates the kept sections of a message to match its other headers and its properties.
 type edits struct {
 	stored property.List
-	// follows is called for each difference, and reports whether the section should be updated.
-	follows func(name string) bool
-	out     *property.Editor
+	// shouldUpdate is called for each difference, and reports whether the section should be updated.
+	shouldUpdate func(name string) bool
+	out          *property.Editor
 }
 
 // Differences lists the properties and headers of a message that differ from its kept sections. The broker itself causes some differences,
@@ -48,7 +48,7 @@ func Differences(properties []byte) (names []string) {
 
 // Headerless lists the application properties of a message if none of them has a corresponding header, and returns nil otherwise.
 func Headerless(properties []byte) (names []string) {
-	p, _ := withSections(properties)
+	p, _ := decodeIfSectionsKept(properties)
 	for name := range Table(kept(&p, amqp10wire.KindApplicationProperties).ApplicationProperties) {
 		if _, has := p.Headers[name]; has {
 			return nil
@@ -67,7 +67,7 @@ func ApplyEdits(properties []byte, before []string) ([]byte, error) {
 // EditedBody re-encodes the body as an AMQP 1.0 string value, if an edit has replaced its encoded sections with plain text. Any other body
 // is returned unchanged.
 func EditedBody(properties, body []byte) []byte {
-	p, _ := withSections(properties)
+	p, _ := decodeIfSectionsKept(properties)
 	if p.Headers[property.FormatTag] == nil || p.Type != encodedBody || len(body) == 0 || body[0] == 0 || !utf8.Valid(body) {
 		return body
 	}
@@ -76,7 +76,7 @@ func EditedBody(properties, body []byte) []byte {
 
 // Unshared returns the properties and application properties that only receivers of AMQP 1.0 see, in the notation of JSON.
 func Unshared(properties []byte) map[string]string {
-	p, ok := withSections(properties)
+	p, ok := decodeIfSectionsKept(properties)
 	if !ok {
 		return nil
 	}
@@ -98,8 +98,8 @@ func Unshared(properties []byte) map[string]string {
 	return all
 }
 
-// withSections decodes the properties, and reports whether they may contain kept sections.
-func withSections(properties []byte) (p property.List, ok bool) {
+// decodeIfSectionsKept decodes the properties, and reports whether they may contain kept sections.
+func decodeIfSectionsKept(properties []byte) (p property.List, ok bool) {
 	if !bytes.Contains(properties, []byte(property.FormatTag)) && !bytes.Contains(properties, []byte(property.SectionPrefix)) {
 		return p, false
 	}
@@ -107,12 +107,13 @@ func withSections(properties []byte) (p property.List, ok bool) {
 	return p, err == nil
 }
 
-func edit(properties []byte, follows func(string) bool) ([]byte, error) {
-	p, ok := withSections(properties)
+// edit returns the properties with updated kept sections. The callback gets the name of each difference, and decides whether it is applied.
+func edit(properties []byte, shouldUpdate func(string) bool) ([]byte, error) {
+	p, ok := decodeIfSectionsKept(properties)
 	if !ok {
 		return properties, nil
 	}
-	e := edits{stored: p, follows: follows, out: property.Edit(properties)}
+	e := edits{stored: p, shouldUpdate: shouldUpdate, out: property.Edit(properties)}
 	// As in Render, a message without the format tag has only the sections that its headers keep.
 	tag, _ := p.Headers[property.FormatTag].(string)
 	if m := kept(&p, amqp10wire.KindProperties); tag != "" || m != noSections {
@@ -122,33 +123,34 @@ func edit(properties []byte, follows func(string) bool) ([]byte, error) {
 	if m := kept(&p, amqp10wire.KindApplicationProperties); tag != "" || m != noSections {
 		e.applicationProperties(m.ApplicationProperties, annotations)
 	}
-	if now, changed := e.entries(annotations, isOrdinary); changed {
-		e.keep(amqp10wire.KindMessageAnnotations, amqp10wire.KindMessageAnnotations.Of(now))
+	if now, changed := e.updateEntries(annotations, mapsToHeader); changed {
+		e.storeSection(amqp10wire.KindMessageAnnotations, amqp10wire.KindMessageAnnotations.Of(now))
 	}
 	return e.out.Bytes()
 }
 
-func (e *edits) keep(kind amqp10wire.Kind, section amqp10wire.Described) {
+func (e *edits) storeSection(kind amqp10wire.Kind, section amqp10wire.Described) {
 	e.out.SetHeader(keptSections[kind], string(amqp10wire.Append(nil, section)))
 }
 
+// properties updates the kept properties section where the readable properties differ from it.
 func (e *edits) properties(section amqp10wire.Properties) {
 	published := property.List{Headers: field.Table{}}
 	storeProperties(&published, &section)
-	was, now, changed := withOddIDs(&published, &published), withOddIDs(&e.stored, &published), false
+	was, now, changed := namedWithHeaderIDs(&published, &published), namedWithHeaderIDs(&e.stored, &published), false
 	for name, position := range sharedProperties {
-		if !sameField(was[name], now[name]) && e.follows(name) {
+		if !sameField(was[name], now[name]) && e.shouldUpdate(name) {
 			section[position], changed = editedProperty(position, section[position], now[name]), true
 		}
 	}
 	if changed {
-		e.keep(amqp10wire.KindProperties, amqp10wire.KindProperties.With(section[:]...))
+		e.storeSection(amqp10wire.KindProperties, amqp10wire.KindProperties.With(section[:]...))
 	}
 }
 
-// withOddIDs returns the properties of p by name, including the IDs that were stored as headers at the publish because they are no short
+// namedWithHeaderIDs returns the properties of p by name, including the IDs that were stored as headers at the publish because they are no short
 // strings.
-func withOddIDs(p, published *property.List) field.Table {
+func namedWithHeaderIDs(p, published *property.List) field.Table {
 	named := p.Named()
 	for name, header := range map[string]string{"message_id": "x-message-id", "correlation_id": "x-correlation-id"} {
 		if named[name] == nil && published.Headers[header] != nil {
@@ -171,32 +173,33 @@ func editedProperty(position int, was, now any) any {
 	case position == amqp10wire.ReplyTo && !strings.HasPrefix(s, "/") && (address == "" || replyQueue(address) != address):
 		return QueueAddress(s)
 	}
-	return retyped(was, now)
+	return withOriginalType(was, now)
 }
 
+// applicationProperties updates the kept application properties for changed, removed and added headers.
 func (e *edits) applicationProperties(section, annotations amqp10wire.Map) {
 	shared := func(name string) bool {
-		hidden := isOrdinary(name) && annotations.Get(name) != nil
+		hidden := mapsToHeader(name) && annotations.Get(name) != nil
 		return name != "CC" && name != "BCC" && !property.IsInternal(name) && len(name) <= maxShort && !hidden
 	}
-	now, changed := e.entries(section, shared)
+	now, changed := e.updateEntries(section, shared)
 	had := map[any]bool{property.HeaderTimestamp: true} // this header maps to an annotation
 	for _, entry := range section {
 		name, _ := amqp10wire.Text(entry.Key)
 		had[name] = true
 	}
 	for _, entry := range Map[string](simpleHeaders(e.stored.Headers)) {
-		if name, _ := amqp10wire.Text(entry.Key); !had[name] && e.follows(headerPrefix+name) {
+		if name, _ := amqp10wire.Text(entry.Key); !had[name] && e.shouldUpdate(headerPrefix+name) {
 			now, changed = append(now, entry), true
 		}
 	}
 	if changed {
-		e.keep(amqp10wire.KindApplicationProperties, amqp10wire.KindApplicationProperties.Of(now))
+		e.storeSection(amqp10wire.KindApplicationProperties, amqp10wire.KindApplicationProperties.Of(now))
 	}
 }
 
-// entries updates or removes the entries of a section whose headers were changed or removed. shared selects the entries that have headers.
-func (e *edits) entries(section amqp10wire.Map, shared func(name string) bool) (now amqp10wire.Map, changed bool) {
+// updateEntries updates or removes the entries of a section whose headers were changed or removed. shared selects the entries that have headers.
+func (e *edits) updateEntries(section amqp10wire.Map, shared func(name string) bool) (now amqp10wire.Map, changed bool) {
 	now = amqp10wire.Map{}
 	for _, entry := range section {
 		name, named := amqp10wire.Text(entry.Key)
@@ -204,10 +207,10 @@ func (e *edits) entries(section amqp10wire.Map, shared func(name string) bool) (
 		header, present := e.stored.Headers[name]
 		same := present == hasForm && (!present || sameField(was, header))
 		switch {
-		case !named || !shared(name) || same || !e.follows(headerPrefix+name):
+		case !named || !shared(name) || same || !e.shouldUpdate(headerPrefix+name):
 			now = append(now, entry)
 		case present:
-			now, changed = append(now, amqp10wire.Entry{Key: entry.Key, Value: retyped(entry.Value, header)}), true
+			now, changed = append(now, amqp10wire.Entry{Key: entry.Key, Value: withOriginalType(entry.Value, header)}), true
 		default:
 			changed = true
 		}
@@ -221,8 +224,8 @@ func sameField(a, b any) bool {
 	return bytes.Equal(x, y)
 }
 
-// retyped converts a new value to the type of the old one, if that is a type that headers cannot express.
-func retyped(was, now any) any {
+// withOriginalType converts a new value to the type of the old one, if that is a type that headers cannot express.
+func withOriginalType(was, now any) any {
 	s, isText := now.(string)
 	switch was.(type) {
 	case amqp10wire.Symbol:

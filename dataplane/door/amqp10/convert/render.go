@@ -51,7 +51,7 @@ func (o Options) Render(m *message.Message, redelivered bool) Rendered {
 	}
 	b := amqp10wire.Append(make([]byte, 0, 128+len(m.Properties)), headerOf(&p, redelivered, r.Releases).Section())
 	own := kept(&p, amqp10wire.KindMessageAnnotations).Annotations
-	b = amqp10wire.Append(b, amqp10wire.KindMessageAnnotations.Of(annotate(own, application.ApplicationProperties, p.Headers, set)))
+	b = amqp10wire.Append(b, amqp10wire.KindMessageAnnotations.Of(deliveryAnnotations(own, application.ApplicationProperties, p.Headers, set)))
 
 	switch user := userOf(&properties.Properties); {
 	case !native:
@@ -103,6 +103,7 @@ func headerOf(p *property.List, redelivered bool, releases int64) amqp10wire.Hea
 	return h
 }
 
+// appendProperties appends the properties section for a message of another protocol, unless it would be empty. key is the routing key.
 func (o Options) appendProperties(b []byte, p *property.List, key string) []byte {
 	var to amqp10wire.Properties
 	empty := !o.KeyAsSubject

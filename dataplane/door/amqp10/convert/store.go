@@ -50,6 +50,7 @@ func (o Options) Store(m *amqp10wire.Message) (message.Message, door.Claims, err
 	return stored, claims, nil
 }
 
+// storeHeader translates the header section: durability, priority and time to live.
 func storeHeader(p *property.List, h amqp10wire.Header) (claims door.Claims) {
 	if h.Durable {
 		p.Present, p.DeliveryMode = p.Present|property.DeliveryMode, 2
@@ -70,6 +71,7 @@ func setText(p *property.List, flag uint16, field *string, value string) {
 	}
 }
 
+// storeProperties translates the properties section, and returns the user-id for the door to check, or nil.
 func storeProperties(p *property.List, from *amqp10wire.Properties) (user []byte) {
 	setText(p, property.MessageID, &p.MessageID, storeID(p, "x-message-id", from[amqp10wire.MessageID]))
 	setText(p, property.CorrelationID, &p.CorrelationID, storeID(p, "x-correlation-id", from[amqp10wire.CorrelationID]))

@@ -131,6 +131,7 @@ func (r *reader) list(p *Packet, v Version) {
 	}
 }
 
+// hasFilter reports whether a whole filter is left. In a SUBSCRIBE, its options byte must follow it.
 func (r *reader) hasFilter(of Type) bool {
 	if len(r.rest) < 2 {
 		return false
@@ -147,6 +148,7 @@ func (r *reader) options(f *Filter, v Version) {
 	}
 }
 
+// connect reads the body of a CONNECT.
 func (r *reader) connect(p *Packet) {
 	name := string(r.binary())
 	level := r.byte()

@@ -51,6 +51,7 @@ func appendProperties(b []byte, ps Properties, v Version) []byte {
 	return ps.Append(b)
 }
 
+// appendOutcome encodes the reason code and properties of MQTT 5. A success without properties needs neither.
 func appendOutcome(b []byte, p *Packet, v Version) []byte {
 	if v < V5 || p.Reason == Success && len(p.Properties) == 0 {
 		return b
@@ -75,6 +76,8 @@ func connAckCode(r Reason, v Version) byte {
 	return 3
 }
 
+// appendList encodes the body of a SUBSCRIBE, UNSUBSCRIBE, SUBACK or UNSUBACK. Before MQTT 5, an UNSUBACK has no codes, and a SUBACK only
+// one for failure.
 func appendList(b []byte, p *Packet, v Version) []byte {
 	b = appendProperties(appendShort(b, p.ID), p.Properties, v)
 	for _, f := range p.Filters {

@@ -149,7 +149,7 @@ func (r *reader) properties(of Type) (ps Properties) {
 		p := inner.property()
 		repeats := p.ID == UserProperty || p.ID == SubscriptionID && of == Publish
 		switch {
-		case inner.err != nil || !p.means(of):
+		case inner.err != nil || !p.isValidIn(of):
 		case places[p.ID] > 0 && !repeats:
 			ps[places[p.ID]-1] = p
 		default:
@@ -163,8 +163,8 @@ func (r *reader) properties(of Type) (ps Properties) {
 	return ps
 }
 
-// means reports whether the property is valid in a packet of the type, and its number is in range.
-func (p *Property) means(in Type) bool {
+// isValidIn reports whether the property is valid in a packet of the type, and its number is in range.
+func (p *Property) isValidIn(in Type) bool {
 	rule := &rules[p.ID]
 	return rule.in&(1<<in) != 0 && rule.low <= p.Number && p.Number <= rule.high
 }

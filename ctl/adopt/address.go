@@ -81,7 +81,7 @@ func (a *addresser) noteExpiry(expiration string) {
 func (a *addresser) open() (*amqpclient.Channel, error) {
 	l := queueInspector{conn: a.to}
 	_, err := l.look(a.queue.Name)
-	if amqpclient.Missing(err) && a.queue.reserved() && !a.to.URI.Local {
+	if amqpclient.Missing(err) && a.queue.hasReservedName() && !a.to.URI.Local {
 		return nil, fmt.Errorf("RabbitMQ cannot declare queues whose names begin with 'amq.'; %s: %w", cureForReserved, err)
 	}
 	if amqpclient.Refused(err, door.NotFound) {
@@ -105,13 +105,14 @@ func (a *addresser) close() {
 	}
 }
 
-// address turns a delivery into the message that is published in the other cluster. It removes the headers that the source
-// or an earlier way back has added, and chooses the route.
+// address turns a delivery into the message that is published in the other cluster. It chooses the route, and removes the headers that the
+// source, or an earlier move back to the old cluster, has added.
 func (a *addresser) address(d *amqpclient.Received) bridge.Letter {
 	l := bridge.Letter{Content: d.Content, Mandatory: true}
 	p := property.Edit(d.Properties)
 	a.noteExpiry(p.Text(property.Expiration))
-	// A quorum queue adds this header to each delivery, and so does Warren's queue with retries. The destination counts anew.
+	// A quorum queue adds this header to each delivery, and so does Warren's queue with retries. The destination counts anew, so it is
+	// removed. On a first delivery, a count above 0 can only come from the publisher, and stays.
 	counts := a.queue.Type == quorum || !a.to.URI.Local && a.queue.has(policy.RetryType)
 	if count, counted := p.Header(deliveryCountHeader); counted && counts && (d.Redelivered || count == int64(0)) {
 		p.DeleteHeader(deliveryCountHeader)
@@ -123,11 +124,13 @@ func (a *addresser) address(d *amqpclient.Received) bridge.Letter {
 		}
 	}
 	l.Via = a.hashes[l.Exchange]
+	// URI.Local means that the destination is Warren. Otherwise the message moves back to RabbitMQ.
 	if !a.to.URI.Local {
-		a.backward(&l, p)
+		a.routeToOldCluster(&l, p)
 	}
 	l.Properties, l.Err = p.Bytes()
 	mayBeClassic := a.queue.Type != quorum && !a.queue.isStream() || l.Via != ""
+	// RabbitMQ keeps a large message of a classic queue in the virtual host's shared store, apart from the queue's own files.
 	l.StoredApart = !a.to.URI.Local && mayBeClassic && len(l.Body)+len(l.Properties) >= sharedStoreSize
 	return l
 }
@@ -136,10 +139,10 @@ func (a *addresser) address(d *amqpclient.Received) bridge.Letter {
 // left unchanged.
 const federatedInletSuffix = ".federated"
 
-// backward routes a message on the way back so that it reaches only its queue, or the hash exchange that chooses the queue,
+// routeToOldCluster routes a message on the way back so that it reaches only its queue, or the hash exchange that chooses the queue,
 // and keeps its routing key. Its own exchange might lead to other queues too, so it mostly goes through an inlet. backward
 // also changes the properties that RabbitMQ would refuse.
-func (a *addresser) backward(l *bridge.Letter, p *property.Editor) {
+func (a *addresser) routeToOldCluster(l *bridge.Letter, p *property.Editor) {
 	_, cc := p.Header("CC")
 	_, bcc := p.Header("BCC")
 	direct := l.Exchange == "" && l.RoutingKey == a.queue.Name && !cc && !bcc
@@ -157,18 +160,18 @@ func (a *addresser) backward(l *bridge.Letter, p *property.Editor) {
 		p.Delete(property.UserID)
 	}
 	if state.IsSessionQueue(a.queue.Name) {
-		dateIfExpiring(l.Properties, p, a.now())
+		addTimestampIfExpiring(l.Properties, p, a.now())
 	}
 	if a.queue.isStream() {
-		renameUnfitFilter(p)
+		renameNonTextFilter(p)
 	}
 }
 
 // longestFilter is the length in bytes up to which RabbitMQ treats a header as text.
 const longestFilter = 4096
 
-// renameUnfitFilter moves a filter value to another header if it is no text. RabbitMQ 3.13.7 crashes the channel that publishes one.
-func renameUnfitFilter(p *property.Editor) {
+// renameNonTextFilter moves a filter value to another header if it is no text. RabbitMQ 3.13.7 crashes the channel that publishes one.
+func renameNonTextFilter(p *property.Editor) {
 	value, has := p.Header(stream.FilterHeader)
 	text, isString := value.(string)
 	if has && (!isString || len(text) > longestFilter || !utf8.ValidString(text) || strings.ContainsRune(text, 0)) {
@@ -177,9 +180,9 @@ func renameUnfitFilter(p *property.Editor) {
 	}
 }
 
-// dateIfExpiring gives a message with an expiration a timestamp. RabbitMQ 3.13.7 counts MQTT's expiry from that, and without one
+// addTimestampIfExpiring gives a message with an expiration a timestamp. RabbitMQ 3.13.7 counts MQTT's expiry from that, and without one
 // crashes the subscriber's connection at each delivery.
-func dateIfExpiring(properties []byte, p *property.Editor, now time.Time) {
+func addTimestampIfExpiring(properties []byte, p *property.Editor, now time.Time) {
 	scan, _ := property.Scan(properties) // the editor reports what cannot be read
 	if scan.Present&(property.Expiration|property.Timestamp) == property.Expiration {
 		p.Replace(property.List{Present: property.Timestamp, Timestamp: door.Timestamp(now.Unix())})

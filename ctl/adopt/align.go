@@ -25,7 +25,7 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 	if err := g.Wait(); err != nil {
 		return want, err
 	}
-	if want, err = compared(ctx, home, want, have, types); err != nil {
+	if want, err = targetTopology(ctx, home, want, have, types); err != nil {
 		return want, err
 	}
 	atHome := want.objects()
@@ -36,11 +36,11 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 	}
 	outdated := have.outdated(want)
 	if replaced := except(outdated, precious); len(replaced) > 0 {
-		if have, err = withoutExchanges(ctx, other, replaced, want.without(have).Queues); err != nil {
+		if have, err = deleteExchanges(ctx, other, replaced, want.without(have).Queues); err != nil {
 			return want, err
 		}
 	}
-	want = want.fitting(have).declarable(have)
+	want = want.withPortableSubscriptions(have).declarable(have)
 	if err := rebind(ctx, other, have, want, own); err != nil {
 		return want, err
 	}
@@ -70,17 +70,17 @@ func alignDuringMove(ctx context.Context, home, other side) (topology, error) {
 	return align(ctx, home, other)
 }
 
-// compared returns the topology that the destination should have: the part of whole, the home's topology, that the destination's exchange
+// targetTopology returns the topology that the destination should have: the part of whole, the home's topology, that the destination's exchange
 // types allow. have is the destination's current topology. The result also lists the destination's objects that keep their bindings, and
 // the notes for the operator.
-func compared(ctx context.Context, home side, whole, have topology, types []string) (want topology, err error) {
-	want = whole.within(types)
-	want.there, want.ofOld, want.diverting = have.Queues, whole.ofOld, have.feedsStaying
+func targetTopology(ctx context.Context, home side, whole, have topology, types []string) (want topology, err error) {
+	want = whole.withExchangeTypes(types)
+	want.there, want.isOldCluster, want.diverting = have.Queues, whole.isOldCluster, have.feedsStaying
 	extra := have.without(whole)
-	if want.spared, err = home.cannotHave(ctx, extra.bound(have.stale(want))); err != nil {
+	if want.keepBindings, err = home.cannotHave(ctx, extra.bound(have.stale(want))); err != nil {
 		return want, err
 	}
-	maps.Copy(want.spared, whole.without(want).objects())
+	maps.Copy(want.keepBindings, whole.without(want).objects())
 	var unbound []string
 	for o := range extra.bound(have.stale(want)).objects() {
 		unbound = append(unbound, fmt.Sprintf("%s '%s'", o.kind, o.name))
@@ -108,7 +108,7 @@ func compared(ctx context.Context, home side, whole, have topology, types []stri
 // and only if that exchange gets another binding.
 func rebind(ctx context.Context, of side, have, want topology, own dependents) (err error) {
 	stale := have.stale(want)
-	if first := except(stale, own.fragile); len(first) > 0 {
+	if first := except(stale, own.riskyToUnbind); len(first) > 0 {
 		if err = of.unbind(ctx, first); err == nil {
 			have, err = of.topology(ctx) // an auto-delete exchange goes with its last binding
 		}
@@ -117,7 +117,7 @@ func rebind(ctx context.Context, of side, have, want topology, own dependents) (
 		err = of.declare(ctx, lacking)
 	}
 	last := except(stale, func(b binding) bool {
-		return !own.fragile(b) || !slices.ContainsFunc(want.Bindings, func(other binding) bool { return other.Source == b.Source })
+		return !own.riskyToUnbind(b) || !slices.ContainsFunc(want.Bindings, func(other binding) bool { return other.Source == b.Source })
 	})
 	if err == nil && len(last) > 0 {
 		err = of.unbind(ctx, last)
@@ -125,9 +125,9 @@ func rebind(ctx context.Context, of side, have, want topology, own dependents) (
 	return err
 }
 
-// withoutExchanges deletes exchanges, and returns the topology that is left. It first declares the queues that are lacking: if one
+// deleteExchanges deletes exchanges, and returns the topology that is left. It first declares the queues that are lacking: if one
 // is refused, the exchanges would not be declared again either.
-func withoutExchanges(ctx context.Context, of side, all []info.Exchange, lacking []queue) (topology, error) {
+func deleteExchanges(ctx context.Context, of side, all []info.Exchange, lacking []queue) (topology, error) {
 	if len(lacking) > 0 {
 		if err := of.declare(ctx, topology{Queues: lacking}); err != nil {
 			return topology{}, err

@@ -21,8 +21,8 @@ type queuePair struct{ from, to queue }
 // load is a number of messages and their total size.
 type load struct{ messages, bytes uint64 }
 
-// tighter reports whether the destination has a limit that the source lacks, or a lower one.
-func (p queuePair) tighter(key string) bool {
+// tighterAtDestination reports whether the destination has a limit that the source lacks, or a lower one.
+func (p queuePair) tighterAtDestination(key string) bool {
 	there, limited := p.to.limit(key)
 	was, wasLimited := p.from.limit(key)
 	return limited && (!wasLimited || there < was)
@@ -47,7 +47,7 @@ func (p queuePair) threats(now, most load) (all []string) {
 		all = append(all, fmt.Sprint(key, " ", n))
 	}
 	if p.to.isStream() {
-		if p.tighter("max-length-bytes") { // RabbitMQ does not tell a stream's size
+		if p.tighterAtDestination("max-length-bytes") { // RabbitMQ does not tell a stream's size
 			name("max-length-bytes")
 		}
 		there, text := p.to.maxAge()
@@ -57,7 +57,7 @@ func (p queuePair) threats(now, most load) (all []string) {
 		return all
 	}
 	exceeds := func(key string, now, most uint64) {
-		if p.tighter(key) || !p.from.dropsHead() {
+		if p.tighterAtDestination(key) || !p.from.dropsHead() {
 			now = most
 		}
 		if n, limited := p.to.limit(key); limited && p.to.dropsHead() && now > uint64(n) {
@@ -67,11 +67,11 @@ func (p queuePair) threats(now, most load) (all []string) {
 	exceeds("max-length", now.messages, most.messages)
 	exceeds("max-length-bytes", now.bytes, most.bytes)
 	for _, key := range []string{"message-ttl", "expires"} {
-		if p.tighter(key) {
+		if p.tighterAtDestination(key) {
 			name(key)
 		}
 	}
-	if n, _ := p.to.limit("delivery-limit"); p.tighter("delivery-limit") && n < lowDeliveryLimit {
+	if n, _ := p.to.limit("delivery-limit"); p.tighterAtDestination("delivery-limit") && n < lowDeliveryLimit {
 		name("delivery-limit")
 	}
 	if p.from.Durable && !p.to.Durable || p.to.AutoDelete || p.to.Exclusive {
@@ -93,7 +93,7 @@ func (p queuePair) deadLetterThreats() (all []string) {
 			all = append(all, "another "+key)
 		}
 	}
-	if p.from.keepsDeadLetters() && !p.to.keepsDeadLetters() {
+	if p.from.deadLettersAtLeastOnce() && !p.to.deadLettersAtLeastOnce() {
 		all = append(all, "another dead-letter-strategy")
 	}
 	return all
@@ -147,10 +147,10 @@ func predictDestination(ctx context.Context, home, other side, queues []queue, r
 	return all, nil
 }
 
-// threatened names the queues whose destination can drop the moved messages. The source's figures are seconds old, and publishers continue
+// queuesAtRisk names the queues whose destination can drop the moved messages. The source's figures are seconds old, and publishers continue
 // until the cutover, so a tighter limit must leave a margin. shared is the load of all queues behind hash exchanges, because any one of
 // them may receive all of it.
-func (e inventory) threatened(sharded []string, shared load) (all []string) {
+func (e inventory) queuesAtRisk(sharded []string, shared load) (all []string) {
 	for _, p := range queuePairs(e.queues, e.there) {
 		now := load{p.from.Messages + p.to.Messages, p.from.Bytes + p.to.Bytes}
 		most := now
@@ -180,7 +180,7 @@ const unknownSize = 1 << 62
 func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, there []queue) error {
 	source = except(source, func(q queue) bool {
 		t := c.ledger.tally(q.Name)
-		return t.moved == t.checked && (!t.sharded || c.sweeping) && !c.inherits(q.Name)
+		return t.moved == t.arrivalsChecked && (!t.sharded || c.sweeping) && !c.hasUncheckedPredecessor(q.Name)
 	})
 	if len(source) == 0 {
 		return nil
@@ -209,8 +209,8 @@ func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, ther
 	return nil
 }
 
-// inherits reports whether the previous worker may have moved messages of a queue without checking their arrival.
-func (c *carrier) inherits(queue string) (may bool) {
+// hasUncheckedPredecessor reports whether the previous worker may have moved messages of a queue without checking their arrival.
+func (c *carrier) hasUncheckedPredecessor(queue string) (may bool) {
 	c.ledger.locked(func() { may = !c.sweeping && c.ledger.interrupted(queue) })
 	return may
 }
@@ -219,8 +219,8 @@ func (c *carrier) inherits(queue string) (may bool) {
 // of the moved messages are missing there, if that can be counted, and which settings can have dropped them.
 func (c *carrier) checkArrival(p queuePair) {
 	t := c.ledger.tally(p.from.Name)
-	sent := t.moved - t.checked
-	defer c.ledger.update(t.Name, func(u *tally) { u.checked = t.moved })
+	sent := t.moved - t.arrivalsChecked
+	defer c.ledger.update(t.Name, func(u *tally) { u.arrivalsChecked = t.moved })
 	if all := (load{unknownSize, unknownSize}); len(p.threats(all, all)) == 0 {
 		return
 	}
@@ -229,7 +229,7 @@ func (c *carrier) checkArrival(p queuePair) {
 	// The count proves nothing if clients consume, if a hash exchange routes messages to other queues, or for a stream in RabbitMQ, whose
 	// figures are seconds old.
 	countable := (err == nil || amqpclient.Missing(err)) && !c.sweeping && q.Consumers == 0 &&
-		!c.inherits(t.Name) && len(hashes) == 0 && (c.to.URI.Local || !p.to.isStream())
+		!c.hasUncheckedPredecessor(t.Name) && len(hashes) == 0 && (c.to.URI.Local || !p.to.isStream())
 	var dropped uint64
 	if countable {
 		dropped = sent - min(sent, uint64(q.Messages))

@@ -129,7 +129,7 @@ func TestLimitsAreCheckedForWhatAnEarlierWorkerHasMoved(t *testing.T) {
 		there := c.listed
 		c.listed = []queue{{Name: "q"}}
 		c.cut(true)
-		c.ledger.inherited = &parameter.Adoption{Phase: parameter.Cutting}
+		c.ledger.stateAtTakeover = &parameter.Adoption{Phase: parameter.Cutting}
 		bt.Check(t, c.carrier(true).checkArrivals(t.Context(), unruled{}, unruled{}, c.listed, there))
 		bt.Says(t, c.account("q"), "may have dropped some, or can do so: it has max-length 2")
 	})

@@ -30,19 +30,19 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 		return err
 	}
 	// The figures of an at-least-once queue may not yet include messages that were dead-lettered just before the cutover.
-	if slices.ContainsFunc(all, queue.keepsDeadLetters) && !c.from.URI.Local && retry.Sleep(ctx, statisticsLag) {
+	if slices.ContainsFunc(all, queue.deadLettersAtLeastOnce) && !c.from.URI.Local && retry.Sleep(ctx, statisticsLag) {
 		if all, err = c.listWithFigures(ctx, from); err != nil {
 			return err
 		}
 	}
 	var unseen error
 	if o, isOld := from.(old); isOld {
-		unseen = o.allRun(ctx)
-		if unseen != nil && !errors.Is(unseen, errUnseen) {
+		unseen = o.checkAllNodesRun(ctx)
+		if unseen != nil && !errors.Is(unseen, errNodesUnreachable) {
 			return unseen
 		}
 	}
-	c.ledger.locked(func() { c.ledger.delays, c.ledger.unseen = delayed.outside(all), unseen })
+	c.ledger.locked(func() { c.ledger.delays, c.ledger.unseen = delayed.withoutHoldingQueues(all), unseen })
 	streams := names(all, queue.isStream)
 	holds := func(q queue) bool {
 		if t := c.ledger.tally(q.Name); t.skipped { // its ready messages are in the account already
@@ -52,7 +52,7 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 	}
 	suspects := names(all, holds)
 	for end := time.Now().Add(auditTimeout); len(suspects) > 0 && time.Now().Before(end) && retry.Sleep(ctx, rest/2); {
-		if _, err := c.round(ctx, suspects, false); err != nil { // the messages may have just arrived
+		if _, err := c.moveRound(ctx, suspects, false); err != nil { // the messages may have just arrived
 			return err
 		}
 		if all, err = c.listWithFigures(ctx, from); err != nil {
@@ -100,8 +100,8 @@ func whole(conn *bridge.Connection, name string) (err error) {
 	return err
 }
 
-// keepsDeadLetters reports whether dead letters stay in the queue until their target has confirmed them (at-least-once).
-func (q queue) keepsDeadLetters() bool {
+// deadLettersAtLeastOnce reports whether dead letters stay in the queue until their target has confirmed them (at-least-once).
+func (q queue) deadLettersAtLeastOnce() bool {
 	return q.Type == quorum && slices.Contains([]string{
 		textOf(q.Arguments, "x-dead-letter-strategy"), textOf(q.Policy, "dead-letter-strategy"),
 	}, "at-least-once")

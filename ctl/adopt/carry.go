@@ -22,8 +22,8 @@ const (
 	windowBytes = 8 << 20
 	// windowsPerRun is the number of windows after which the window is adjusted to the message size again.
 	windowsPerRun = 50
-	// idle is how long the mover waits for a message that it has counted, which may have expired since.
-	idle = 250 * time.Millisecond
+	// idleTimeout is how long the mover waits for a message that it has counted, which may have expired since.
+	idleTimeout = 250 * time.Millisecond
 	// recountInterval is how often a run checks that the messages it waits for still exist.
 	recountInterval = time.Second
 	// publishAttempts is how often a message is published before it counts as blocking its queue.
@@ -51,27 +51,27 @@ func (c *carrier) close() {
 	c.to.Close()
 }
 
-// carry moves count messages of a queue. got holds the first messages, if the caller has already fetched them on source. carry ends early
+// moveBatch moves count messages of a queue. got holds the first messages, if the caller has already fetched them on source. carry ends early
 // when the queue is empty, because counted messages can expire or be removed. The caller closes source.
-func (c *carrier) carry(ctx context.Context, source *amqpclient.Channel, name string, count int, got []amqpclient.Received) error {
+func (c *carrier) moveBatch(ctx context.Context, source *amqpclient.Channel, name string, count int, got []amqpclient.Received) error {
 	to := c.addresser(name)
 	defer to.close()
-	most, release, err := c.makeRoom(c.ledger.tally(name), count)
+	most, release, err := c.bypassLengthLimit(c.ledger.tally(name), count)
 	if err != nil {
 		return err
 	}
 	defer release()
 	t := c.ledger.update(name, func(t *tally) { t.firstLength = cmp.Or(t.firstLength, uint64(count)) })
-	most = min(most, t.sparingWindow(count))
+	most = min(most, t.windowWithinLimit(count))
 	for count > 0 {
 		t = c.ledger.tally(name)
 		started, moved, largest, taken := got != nil, 0, 1, t.taken
 		deliveries := c.deliveryCounts(t.queue)
 		flow := bridge.Flow{
-			Source: source, Queue: name, Got: got, Open: to.open, Prepare: to.prepare, Mode: transfer.OnConfirm, Idle: idle,
+			Source: source, Queue: name, Got: got, Open: to.open, Prepare: to.prepare, Mode: transfer.OnConfirm, Idle: idleTimeout,
 			Attempts: publishAttempts, Refused: c.refused, Recount: recountInterval,
 			CancelReorders: t.Type == quorum && deliveries.limit < 0 && !amqpclient.TakesResends(c.from.Server),
-			Started:        func() { started = true; c.ledger.update(name, func(t *tally) { t.touched = true }) },
+			Started:        func() { started = true; c.ledger.update(name, func(t *tally) { t.headMayHaveMoved = true }) },
 			Moved:          func(n int) { moved += n; c.ledger.moved(name, n); c.moved(n) },
 			Address: func(d *amqpclient.Received) bridge.Letter {
 				largest = max(largest, len(d.Body)+len(d.Properties))
@@ -81,7 +81,7 @@ func (c *carrier) carry(ctx context.Context, source *amqpclient.Channel, name st
 			},
 		}
 		flow.Window, flow.Count = 1, 1 // Start with a single message: it shows the message size, and another failure requeues only that one.
-		if proven := t.moved > 0 || !t.has("delivery-limit"); t.attempts == 0 && t.size > 0 && proven && !t.lastDeliveries {
+		if proven := t.moved > 0 || !t.has("delivery-limit"); t.attempts == 0 && t.size > 0 && proven && !t.atLastDelivery {
 			flow.Window = min(max(c.from.Share(parallelQueues, windowBytes)/t.size, 1), most)
 			flow.Count = int64(min(count, flow.Window*windowsPerRun))
 		}
@@ -97,13 +97,13 @@ func (c *carrier) carry(ctx context.Context, source *amqpclient.Channel, name st
 		unread = unread || (endedShort && deliveries.limit == 0)
 		c.ledger.update(name, func(t *tally) {
 			t.size, t.taken = max(largest, t.size/2), taken
-			deliveries.giveBack(t, moved)
+			deliveries.recordRequeues(t, moved)
 			if unread {
-				deliveries.giveBackUnread(t)
+				deliveries.recordUnreadRequeues(t)
 			}
 		})
 		if err != nil && (started || unread) {
-			c.noteFull(t, err)
+			c.recordFullDestination(t, err)
 			return attemptError{err}
 		}
 		if err != nil || moved < int(flow.Count) || moved == count {
@@ -118,9 +118,9 @@ func (c *carrier) carry(ctx context.Context, source *amqpclient.Channel, name st
 	return nil
 }
 
-// awaitConfirms waits while a queue with a delivery limit has a destination that lacks the copies for a confirm. Messages
+// awaitDestinationCopies waits while a queue with a delivery limit has a destination that lacks the copies for a confirm. Messages
 // that the mover took now would be given back if it restarted, and each return counts against that limit.
-func (c *carrier) awaitConfirms(ctx context.Context, t tally) error {
+func (c *carrier) awaitDestinationCopies(ctx context.Context, t tally) error {
 	if c.stalls == nil || !t.has("delivery-limit") || !c.stalls(t.Name) {
 		return nil
 	}
@@ -135,10 +135,10 @@ func (c *carrier) awaitConfirms(ctx context.Context, t tally) error {
 	return nil
 }
 
-// noteFull records the length of a destination queue that has rejected a publish, so that further messages are consumed only when it has
+// recordFullDestination records the length of a destination queue that has rejected a publish, so that further messages are consumed only when it has
 // room.
-func (c *carrier) noteFull(t tally, err error) {
-	if !errors.Is(err, bridge.ErrNacked) || !t.rejects() {
+func (c *carrier) recordFullDestination(t tally, err error) {
+	if !errors.Is(err, bridge.ErrNacked) || !t.rejectsWhenFull() {
 		return
 	}
 	if q, err := c.to.Inspect(t.Name); err == nil {
@@ -146,11 +146,11 @@ func (c *carrier) noteFull(t tally, err error) {
 	}
 }
 
-// makeRoom lets a queue of the old cluster that rejects publishes take more than its length limit. The limit counts only
+// bypassLengthLimit lets a queue of the old cluster that rejects publishes take more than its length limit. The limit counts only
 // ready messages, so a consumer holds the excess until release is called. most is the largest window that the move may use.
 // Warren needs none of this: it exempts its own mover from limits.
-func (c *carrier) makeRoom(t tally, count int) (most int, release func(), err error) {
-	if c.to.URI.Local || c.sweeping || !t.rejects() {
+func (c *carrier) bypassLengthLimit(t tally, count int) (most int, release func(), err error) {
+	if c.to.URI.Local || c.sweeping || !t.rejectsWhenFull() {
 		return window, func() {}, nil
 	}
 	q, err := c.to.Inspect(t.Name)

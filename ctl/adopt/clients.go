@@ -32,15 +32,15 @@ type client struct {
 	via string
 }
 
-// speaks reports whether the name of the client's protocol contains one of the names, as "Web STOMP 1.2" contains "STOMP".
-func (c client) speaks(names ...string) bool {
+// usesProtocol reports whether the name of the client's protocol contains one of the names, as "Web STOMP 1.2" contains "STOMP".
+func (c client) usesProtocol(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return strings.Contains(c.Protocol, name) })
 }
 
 // label names a client for people: a device by its client identifier, and others by their addresses, after the
 // names that they have given their connections.
 func (c client) label() string {
-	if id := textOf(c.Properties, "client_id"); id != "" && c.speaks("MQTT") {
+	if id := textOf(c.Properties, "client_id"); id != "" && c.usesProtocol("MQTT") {
 		return fmt.Sprintf("device %q", id)
 	}
 	if name := textOf(c.Properties, "connection_name"); name != "" {
@@ -93,7 +93,7 @@ func (o old) clients(ctx context.Context) (all []client, err error) {
 	if !slices.ContainsFunc(all, func(c client) bool { return c.via == "" }) {
 		return all, nil
 	}
-	links, err := o.clearedLinks(ctx)
+	links, err := o.linksEndedBySwitch(ctx)
 	own := o.outgoing(ctx)
 	for i, c := range all {
 		address, _, _ := strings.Cut(c.Name, " -> ")
@@ -101,7 +101,7 @@ func (o old) clients(ctx context.Context) (all []client, err error) {
 		case c.via != "":
 		case own[address] != "" && len(c.Properties) == 0:
 			all[i].via = own[address]
-		case o.takesLinks && c.belongsTo(links):
+		case o.clearsLinks && c.belongsTo(links):
 			all[i].via = viaLink
 		}
 	}
@@ -164,9 +164,9 @@ func (o old) consumers(ctx context.Context) (all []consumer, known bool, err err
 	return all, true, err
 }
 
-// noConsumers returns an error if a directly connected client consumes from a queue that moves, because the cutover would wait for that
+// checkNoConsumers returns an error if a directly connected client consumes from a queue that moves, because the cutover would wait for that
 // consumer. Without statistics, the consumer is only detected during the cutover.
-func (o old) noConsumers(ctx context.Context, theirs stock) error {
+func (o old) checkNoConsumers(ctx context.Context, theirs snapshot) error {
 	all, _, err := o.consumers(ctx)
 	moving, direct := names(theirs.queues, queue.movesOrIsCopied), map[string]string{}
 	for _, c := range theirs.clients {

@@ -60,7 +60,7 @@ func (r *markReader) pop() (m mark, ok bool) {
 // has in the other stream. A match elsewhere counts only if the messages of head all differ from each other. With whole, all of head must
 // match there, and not just its first message.
 func (r *markReader) locate(head []mark, whole bool) (offset int64, found bool) {
-	if there := r.at(head[0].offset); agree(there, head) && there[0].offset == head[0].offset {
+	if there := r.at(head[0].offset); sameMessages(there, head) && there[0].offset == head[0].offset {
 		return head[0].offset, true
 	}
 	distinct := map[uint64]bool{}
@@ -75,7 +75,7 @@ func (r *markReader) locate(head []mark, whole bool) (offset int64, found bool) 
 		return offset, found
 	}
 	there := r.at(offset)
-	return offset, len(there) >= len(head) && agree(there, head)
+	return offset, len(there) >= len(head) && sameMessages(there, head)
 }
 
 // find returns the offset of the first message that is equal to one of the other stream.
@@ -89,9 +89,9 @@ func (r *markReader) find(other mark) (offset int64, found bool) {
 	return 0, false
 }
 
-// proves reports whether a match of head at an offset is more than a coincidence, such as a recurring heartbeat message. A head shorter
+// isConclusiveMatch reports whether a match of head at an offset is more than a coincidence, such as a recurring heartbeat message. A head shorter
 // than headLength must be at its original offset, and must either end this stream or not occur earlier in it.
-func (r *markReader) proves(head []mark, offset int64) bool {
+func (r *markReader) isConclusiveMatch(head []mark, offset int64) bool {
 	switch {
 	case len(head) >= headLength:
 		return true
@@ -104,8 +104,8 @@ func (r *markReader) proves(head []mark, offset int64) bool {
 	return earliest == offset
 }
 
-// agree reports whether two runs have the same messages, as far as both go.
-func agree(a, b []mark) bool {
+// sameMessages reports whether two runs have the same messages, as far as both go.
+func sameMessages(a, b []mark) bool {
 	for i := range min(len(a), len(b)) {
 		if a[i].fingerprint != b[i].fingerprint {
 			return false
@@ -158,7 +158,7 @@ func compare(source, destination *markReader) difference {
 	}
 	if theirs[0].offset > 0 { // the destination's retention has removed messages, which must not be copied again
 		if offset, found := source.locate(theirs, true); found {
-			if offset > first && !source.proves(theirs, offset) {
+			if offset > first && !source.isConclusiveMatch(theirs, offset) {
 				// Copy even the messages that the destination has, because its retention might remove them to make room for older ones.
 				return lacksFrom(first)
 			}

@@ -20,9 +20,9 @@ func (l link) otherVHosts(own string) []string {
 	return pick(uris, func(u parameter.URI) (string, bool) { return u.VHost, u.Local && u.HasVHost && u.VHost != own })
 }
 
-// awaitedBy names the other virtual hosts that a link uses and that Warren still serves. They have to go back before the
+// vhostsAwaitedBy names the other virtual hosts that a link uses and that Warren still serves. They have to go back before the
 // link does.
-func (s *Service) awaitedBy(l link, own string) []string {
+func (s *Service) vhostsAwaitedBy(l link, own string) []string {
 	return except(l.otherVHosts(own), func(vhost string) bool {
 		r, err := s.record(vhost)
 		return err != nil || !r.Here
@@ -35,11 +35,11 @@ func (s *Service) waitingLinks(r record) []string {
 	if r.Here || !r.Handover {
 		return nil
 	}
-	return pick(s.links(r.vhost), func(l link) (string, bool) { return l.Name, len(s.awaitedBy(l, r.vhost)) > 0 })
+	return pick(s.links(r.vhost), func(l link) (string, bool) { return l.Name, len(s.vhostsAwaitedBy(l, r.vhost)) > 0 })
 }
 
-// strandedLinks names the links that use a virtual host of Warren which is not being adopted, and so cannot go back.
-func (s *Service) strandedLinks(own string) []string {
+// linksToUnadoptedVHosts names the links that use a virtual host of Warren which is not being adopted, and so cannot go back.
+func (s *Service) linksToUnadoptedVHosts(own string) []string {
 	stays := func(vhost string) bool {
 		_, err := s.record(vhost)
 		return errors.Is(err, errNotAdopted) && s.knowsVHost(vhost)
@@ -52,17 +52,17 @@ func (s *Service) knowsVHost(name string) (exists bool) {
 	return exists
 }
 
-// usedBy names the other virtual hosts that the links of the virtual host own use.
-func (s *Service) usedBy(own string) (all []string) {
+// vhostsUsedByLinks names the other virtual hosts that the links of the virtual host own use.
+func (s *Service) vhostsUsedByLinks(own string) (all []string) {
 	for _, l := range s.links(own) {
 		all = append(all, l.otherVHosts(own)...)
 	}
 	return all
 }
 
-// visitors names the links that use this virtual host and are defined in another virtual host of the old cluster, except in those listed in
+// foreignLinks names the links that use this virtual host and are defined in another virtual host of the old cluster, except in those listed in
 // moved.
-func (o old) visitors(ctx context.Context, moved []string) (all []string, _ error) {
+func (o old) foreignLinks(ctx context.Context, moved []string) (all []string, _ error) {
 	byVHost, err := o.linksByVHost(ctx)
 	for vhost, links := range byVHost {
 		all = append(all, pick(links, func(l link) (string, bool) {
@@ -72,9 +72,9 @@ func (o old) visitors(ctx context.Context, moved []string) (all []string, _ erro
 	return all, err
 }
 
-// clearedLinks returns the links whose connections to this virtual host end with the switch: its own links, and those of the virtual
+// linksEndedBySwitch returns the links whose connections to this virtual host end with the switch: its own links, and those of the virtual
 // hosts that move first.
-func (o old) clearedLinks(ctx context.Context) ([]link, error) {
+func (o old) linksEndedBySwitch(ctx context.Context) ([]link, error) {
 	byVHost, err := o.linksByVHost(ctx)
 	links := byVHost[o.vhost]
 	for _, vhost := range o.movedFirst {
@@ -93,7 +93,7 @@ func (s *Service) checkForeignLinks(r record) error {
 		bothInWarren := err != nil && r.Here
 		sameHome := err == nil && other.Here == r.Here && other.Phase == parameter.Settled
 		together := bothInWarren || sameHome
-		return v.Name, !together && slices.Contains(s.usedBy(v.Name), r.vhost)
+		return v.Name, !together && slices.Contains(s.vhostsUsedByLinks(v.Name), r.vhost)
 	})
 	if len(apart) > 0 {
 		return fmt.Errorf("shovels or upstreams of the virtual hosts %s use it from the other cluster: bring both into one cluster, "+
@@ -102,9 +102,9 @@ func (s *Service) checkForeignLinks(r record) error {
 	return nil
 }
 
-// tiedLinks names the links that connect to the old cluster by one of the record's addresses, and so would still connect to it when they
+// linksToOldNodes names the links that connect to the old cluster by one of the record's addresses, and so would still connect to it when they
 // run in Warren.
-func (r record) tiedLinks(links []link) []string {
+func (r record) linksToOldNodes(links []link) []string {
 	endpoint := func(u parameter.URI) string {
 		if host := strings.ToLower(u.Host); host != "127.0.0.1" && host != "::1" {
 			return host + " " + u.Port

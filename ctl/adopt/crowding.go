@@ -7,9 +7,9 @@ package adopt
 // narrowestWindow is the smallest window used. It still moves a short queue within the time that clients may wait.
 const narrowestWindow = 32
 
-// sparingWindow returns the largest window for a queue of count messages that leaves room under the length limit for the duplicates of two
+// windowWithinLimit returns the largest window for a queue of count messages that leaves room under the length limit for the duplicates of two
 // interruptions.
-func (t *tally) sparingWindow(count int) int {
+func (t *tally) windowWithinLimit(count int) int {
 	most := window
 	for count <= cutMessages && most > narrowestWindow && t.wouldDrop(uint64(count+2*most)) {
 		most = max(most/2, narrowestWindow)
@@ -17,9 +17,9 @@ func (t *tally) sparingWindow(count int) int {
 	return most
 }
 
-// crowds reports whether a destination queue with held messages is longer than the source was at first, and must drop its oldest messages
+// outgrowsLimit reports whether a destination queue with held messages is longer than the source was at first, and must drop its oldest messages
 // because of its length limit.
-func (t *tally) crowds(held uint64, inWarren bool) bool {
+func (t *tally) outgrowsLimit(held uint64, inWarren bool) bool {
 	if held <= t.firstLength || t.taken.messages == 0 {
 		return false
 	}

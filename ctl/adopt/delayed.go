@@ -50,9 +50,9 @@ func (o old) delays(ctx context.Context) (delays, error) {
 // delays returns nothing for Warren, whose delayed messages wait in queues.
 func (here) delays(context.Context) (delays, error) { return nil, nil }
 
-// outside returns d without the exchanges whose delayed messages wait in one of the given queues, as they do if the old cluster is a
+// withoutHoldingQueues returns d without the exchanges whose delayed messages wait in one of the given queues, as they do if the old cluster is a
 // Warren.
-func (d delays) outside(all []queue) delays {
+func (d delays) withoutHoldingQueues(all []queue) delays {
 	out := maps.Clone(d)
 	maps.DeleteFunc(out, func(name string, _ uint64) bool {
 		return slices.ContainsFunc(all, func(q queue) bool { return q.Name == state.HoldingQueue(name) })

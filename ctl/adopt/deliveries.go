@@ -14,9 +14,9 @@ import (
 // This file keeps the mover from using up that limit. The count arrives with each delivery, so it covers all attempts of all movers.
 
 const (
-	// spareReturns is how many requeues the mover leaves unused for a message: one for the next mover, and one for an operator who inspects
+	// reservedRequeues is how many requeues the mover leaves unused for a message: one for the next mover, and one for an operator who inspects
 	// the message.
-	spareReturns = 2
+	reservedRequeues = 2
 	// deliveryCountHeader says how often a message was requeued in a quorum queue.
 	deliveryCountHeader = "x-delivery-count"
 )
@@ -50,27 +50,27 @@ func (d *deliveryCounts) take(r *amqpclient.Received) {
 	d.counts = append(d.counts, count)
 }
 
-// giveBack records in t the cost of requeueing the run's deliveries, except the first moved ones, which have arrived. The source drops a
+// recordRequeues records in t the cost of requeueing the run's deliveries, except the first moved ones, which have arrived. The source drops a
 // message beyond the limit, and a message near the limit stops further attempts.
-func (d *deliveryCounts) giveBack(t *tally, moved int) {
-	t.lastDeliveries = d.limit > 0 && slices.ContainsFunc(d.counts, func(count int64) bool { return count >= d.limit })
+func (d *deliveryCounts) recordRequeues(t *tally, moved int) {
+	t.atLastDelivery = d.limit > 0 && slices.ContainsFunc(d.counts, func(count int64) bool { return count >= d.limit })
 	for _, count := range d.counts[min(moved, len(d.counts)):] {
 		switch returnsLeft := d.limit - count - 1; {
 		case returnsLeft < 0:
-			t.spent++
-		case returnsLeft <= spareReturns:
+			t.droppedAtDeliveryLimit++
+		case returnsLeft <= reservedRequeues:
 			t.nearLimit = true
 		}
 	}
 }
 
-// giveBackUnread records in t that deliveries with unknown counts may have been in flight when the run ended. It records nothing if the
+// recordUnreadRequeues records in t that deliveries with unknown counts may have been in flight when the run ended. It records nothing if the
 // last delivery seen was a first delivery: a quorum queue delivers requeued messages first, so those that follow are first deliveries too.
-func (d *deliveryCounts) giveBackUnread(t *tally) {
+func (d *deliveryCounts) recordUnreadRequeues(t *tally) {
 	if n := len(d.counts); n > 0 && d.counts[n-1] == 0 && d.limit > 0 {
 		return
 	}
-	t.perhapsSpent = true
+	t.perhapsDroppedAtLimit = true
 	t.nearLimit = t.nearLimit || t.attempts >= len(attemptPauses)
 }
 
@@ -81,8 +81,8 @@ func (t *tally) mustStopRetrying() bool {
 	return t.nearLimit && (!given || limit >= lowDeliveryLimit)
 }
 
-// obstacle says why a queue does not move. t.problem must not be nil.
-func (t *retries) obstacle() string {
+// problemText says why a queue does not move. t.problem must not be nil.
+func (t *retries) problemText() string {
 	if t.nearLimit && t.halted {
 		return fmt.Sprintf("%v; it is not tried again, because the source could soon drop a message at its delivery limit: "+
 			"consume the message there, or remove the cause and run the command with --accept delivery-limit", t.problem)
@@ -92,22 +92,22 @@ func (t *retries) obstacle() string {
 
 var errInherited = errors.New("this worker does not know how often those before it have given its messages back")
 
-// takeOver records that this mover continues the work of another, and the adoption's state at that moment.
-func (l *Ledger) takeOver(a parameter.Adoption) { l.locked(func() { l.inherited = &a }) }
+// recordTakeover records that this mover continues the work of another, and the adoption's state at that moment.
+func (l *Ledger) recordTakeover(a parameter.Adoption) { l.locked(func() { l.stateAtTakeover = &a }) }
 
-// inherit updates the tally of a queue with a delivery limit when a mover that has taken the work over first looks at it.
+// applyTakeover updates the tally of a queue with a delivery limit when a mover that has taken the work over first looks at it.
 // The source has got back what the previous mover held, and may have dropped some of it. A queue that still has messages
 // after the cut is halted: the previous mover may have left them to spare their last deliveries.
-func (c *carrier) inherit(t tally) tally {
+func (c *carrier) applyTakeover(t tally) tally {
 	var found *parameter.Adoption
-	c.ledger.locked(func() { found = c.ledger.inherited })
+	c.ledger.locked(func() { found = c.ledger.stateAtTakeover })
 	if found == nil || t.seen || c.deliveryCounts(t.queue).limit < 0 {
 		return t
 	}
 	c.ledger.note("what the source has dropped at a delivery limit before this node took over is not counted")
 	return c.ledger.update(t.Name, func(t *tally) {
 		t.seen = true
-		t.perhapsSpent = c.ledger.interrupted(t.Name)
+		t.perhapsDroppedAtLimit = c.ledger.interrupted(t.Name)
 		if found.Phase == parameter.Settled && t.left > 0 {
 			t.problem, t.skipped, t.halted, t.nearLimit = errInherited, true, true, true
 		}
@@ -117,10 +117,10 @@ func (c *carrier) inherit(t tally) tally {
 // lossByDeliveries says why a queue's result needs the risk "delivery-limit"; "" if it does not.
 func (t *sourceLosses) lossByDeliveries() string {
 	switch {
-	case t.spent > 0:
+	case t.droppedAtDeliveryLimit > 0:
 		return fmt.Sprintf("the source has dropped or dead-lettered %d at its delivery limit, after the migration "+
-			"worker had to give them back; those that it had sent on may have arrived", t.spent)
-	case t.perhapsSpent:
+			"worker had to give them back; those that it had sent on may have arrived", t.droppedAtDeliveryLimit)
+	case t.perhapsDroppedAtLimit:
 		return "the move was interrupted by the end of a node or a connection; if messages were on their last delivery then, " +
 			"the source has dropped or dead-lettered them, and they cannot be counted"
 	}

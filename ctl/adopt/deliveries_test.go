@@ -36,7 +36,7 @@ func (c *clusters) refusedSweeper(limit int) *carrier {
 func (c *clusters) retry(sweeper *carrier, accepted bool) (account admin.NodeAdoption) {
 	c.ledger.Answer(admin.AdoptionVersion{Retry: true, RiskDeliveries: accepted}, new(admin.NodeAdoption))
 	for range 5 {
-		_, _ = sweeper.round(c.t.Context(), []string{"q"}, true) // the account has the failures
+		_, _ = sweeper.moveRound(c.t.Context(), []string{"q"}, true) // the account has the failures
 		bt.Pass(time.Minute)
 	}
 	c.ledger.Answer(admin.AdoptionVersion{Account: true}, &account)
@@ -97,7 +97,7 @@ func TestMessageThatTheSourceDropsIsALoss(t *testing.T) {
 func (c *clusters) succeed(mover *carrier, found parameter.Adoption) {
 	c.ledger = newLedger()
 	c.ledger.begin(found)
-	c.ledger.takeOver(found)
+	c.ledger.recordTakeover(found)
 	c.ledger.list(c.listed, true)
 	mover.ledger = c.ledger
 }
@@ -143,7 +143,7 @@ func TestLastDeliveriesMoveOneByOne(t *testing.T) {
 			}
 		}
 		var moving sync.WaitGroup
-		moving.Go(func() { _, _ = mover.round(t.Context(), []string{"q"}, false) }) // it ends with its connections
+		moving.Go(func() { _, _ = mover.moveRound(t.Context(), []string{"q"}, false) }) // it ends with its connections
 		bt.Settle()
 		mover.close()
 		c.here.Queues.Release(c.here.ID("q"))
@@ -160,7 +160,7 @@ func TestBrokenConnectionLeavesDeliveriesInDoubt(t *testing.T) {
 		c.old.Disconnect()
 		bt.Settle()
 		for range len(attemptPauses) + 1 {
-			c.ledger.failed("q", mover.carry(t.Context(), source, "q", 2, nil))
+			c.ledger.failed("q", mover.moveBatch(t.Context(), source, "q", 2, nil))
 		}
 		c.ledger.Answer(admin.AdoptionVersion{Retry: true}, new(admin.NodeAdoption))
 		bt.Says(t, c.account("q"), "it is not tried again")
@@ -178,16 +178,16 @@ func TestUnreadDeliveriesBehindAFreshOneAreSafe(t *testing.T) {
 		{deliveryCounts{0, []int64{0}}, true},
 	} {
 		var q tally
-		row.read.giveBackUnread(&q)
-		if q.perhapsSpent != row.doubt {
-			t.Errorf("behind %+v there is doubt: %t, want %t", row.read, q.perhapsSpent, row.doubt)
+		row.read.recordUnreadRequeues(&q)
+		if q.perhapsDroppedAtLimit != row.doubt {
+			t.Errorf("behind %+v there is doubt: %t, want %t", row.read, q.perhapsDroppedAtLimit, row.doubt)
 		}
 	}
 }
 
 func TestTwoKindsOfLossNameBothRisks(t *testing.T) {
 	both := tally{queue: queue{Name: "q", Durable: true}, moved: 2}
-	both.missing, both.spent = 1, 1
+	both.missing, both.droppedAtDeliveryLimit = 1, 1
 	if _, risk := both.row(); risk != "limits,delivery-limit" {
 		t.Errorf("the risk is %q", risk)
 	}

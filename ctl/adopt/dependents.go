@@ -56,8 +56,8 @@ func (s dependents) of(o object) object {
 	return object{}
 }
 
-// fragile reports whether removing a binding may delete its auto-delete exchange, and so harm an own object.
-func (s dependents) fragile(b binding) bool {
+// riskyToUnbind reports whether removing a binding may delete its auto-delete exchange, and so harm an own object.
+func (s dependents) riskyToUnbind(b binding) bool {
 	source := object{kindExchange, b.Source}
 	return s.autoDelete[source] && (s.own(source) || s.of(source) != object{})
 }

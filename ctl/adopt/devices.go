@@ -24,18 +24,18 @@ const (
 	bindingKey = "x-binding-key"
 	// largestID is the largest subscription identifier that is looked for. Each further one costs time, and makes a wrong match likelier.
 	largestID = 10_000
-	// mostRemembered limits the size of a node's cache of subscription options.
-	mostRemembered = 1 << 18
+	// maxCachedOptions limits the size of a node's cache of subscription options.
+	maxCachedOptions = 1 << 18
 )
 
-// passesThrough reports whether a queue stands for a connected subscriber with QoS 0. It holds nothing, and RabbitMQ does not always
+// isQoS0Subscriber reports whether a queue stands for a connected subscriber with QoS 0. It holds nothing, and RabbitMQ does not always
 // list it as exclusive.
-func (q queue) passesThrough() bool {
+func (q queue) isQoS0Subscriber() bool {
 	return q.Type == "MQTT QoS 0" || q.Type == "rabbit_mqtt_qos0_queue"
 }
 
-// subscribes reports whether a binding is the subscription of an MQTT session.
-func (b binding) subscribes() bool {
+// isMQTTSubscription reports whether a binding is the subscription of an MQTT session.
+func (b binding) isMQTTSubscription() bool {
 	return b.DestinationKind == string(state.KindQueue) && state.IsSessionQueue(b.Destination)
 }
 
@@ -102,7 +102,7 @@ func (s *optionsCache) optionsOf(b binding) options {
 		return o
 	}
 	o = optionsIn(b, asked.qos)
-	if s.found == nil || len(s.found) >= mostRemembered {
+	if s.found == nil || len(s.found) >= maxCachedOptions {
 		s.found = map[search]options{}
 	}
 	if o.id > 0 || !o.known { // options without an identifier are found quickly, and need no cache
@@ -114,7 +114,7 @@ func (s *optionsCache) optionsOf(b binding) options {
 // translate gives RabbitMQ's subscriptions of MQTT 5 the arguments that they have in Warren.
 func (s *optionsCache) translate(ctx context.Context, all []binding) error {
 	for i, b := range all {
-		if !b.subscribes() || len(b.Arguments) != 1 || b.Arguments[0].Name != bindingKey {
+		if !b.isMQTTSubscription() || len(b.Arguments) != 1 || b.Arguments[0].Name != bindingKey {
 			continue
 		}
 		if err := ctx.Err(); err != nil {
@@ -130,18 +130,18 @@ func (s *optionsCache) translate(ctx context.Context, all []binding) error {
 	return nil
 }
 
-// fitting returns t with MQTT subscriptions that the other cluster accepts. RabbitMQ fails to resume a session whose binding has arguments
+// withPortableSubscriptions returns t with MQTT subscriptions that the other cluster accepts. RabbitMQ fails to resume a session whose binding has arguments
 // but lacks RabbitMQ's own Erlang record. So a subscription that RabbitMQ does not have yet is copied without options, and a shared
 // subscription is left out.
-func (t topology) fitting(other topology) topology {
-	if !other.ofOld {
+func (t topology) withPortableSubscriptions(other topology) topology {
+	if !other.isOldCluster {
 		return t
 	}
 	has, all := other.objects(), t.Bindings
 	t.Bindings = nil
 	for _, b := range all {
 		switch {
-		case !b.subscribes() || has[object{"binding", identity(b.Binding)}]:
+		case !b.isMQTTSubscription() || has[object{"binding", identity(b.Binding)}]:
 		case slices.ContainsFunc(b.Arguments, func(a info.Argument) bool { return mqtt.MarksGroup(a.Name) }):
 			continue
 		default:
@@ -162,7 +162,7 @@ func (v overview) mqttPorts() []string {
 // deviceFindings adds the findings about MQTT clients, sessions, wills and retained messages.
 func (e inventory) deviceFindings(add func(risk, text string, about []string)) {
 	sessions := names(e.queues, func(q queue) bool { return q.moves() && state.IsSessionQueue(q.Name) })
-	clients := e.speaking("MQTT")
+	clients := e.clientsUsing("MQTT")
 	if e.back {
 		add("", "MQTT clients are closed and cannot be passed through; point them to the old cluster afterwards", clients)
 		add("mqtt", "retained messages and wills stay in Warren, and so do messages with QoS 2 that wait for their publisher's PUBREL, "+

@@ -60,10 +60,10 @@ func TestNewSubscriptionsGoBackWithoutOptions(t *testing.T) {
 	}
 	ours := topology{Bindings: []binding{kept, fresh, member}}
 	whole := subscriptionsOf(t, ours)
-	if got := subscriptionsOf(t, ours.fitting(theirs)); !slices.Equal(got, []string{whole[0], "new {}"}) {
+	if got := subscriptionsOf(t, ours.withPortableSubscriptions(theirs)); !slices.Equal(got, []string{whole[0], "new {}"}) {
 		t.Errorf("RabbitMQ gets %q", got)
 	}
-	if got := subscriptionsOf(t, ours.fitting(topology{})); !slices.Equal(got, whole) {
+	if got := subscriptionsOf(t, ours.withPortableSubscriptions(topology{})); !slices.Equal(got, whole) {
 		t.Errorf("Warren gets %q", got)
 	}
 }
@@ -71,8 +71,8 @@ func TestNewSubscriptionsGoBackWithoutOptions(t *testing.T) {
 func TestWayBackAsksBeforeItLeavesMQTTBehind(t *testing.T) {
 	session, group := queue{Name: "mqtt-subscription-aqos1"}, queue{Name: "mqtt-subscription-$share/g/a"}
 	for about, e := range map[string]inventory{
-		"":                  {stock: stock{queues: []queue{session}}},
-		group.Name:          {stock: stock{queues: []queue{session, group}}},
+		"":                  {snapshot: snapshot{queues: []queue{session}}},
+		group.Name:          {snapshot: snapshot{queues: []queue{session, group}}},
 		"amq.mqtt.sessions": {tables: []string{"amq.mqtt.sessions"}},
 	} {
 		e.back = true

@@ -13,7 +13,7 @@ func TestExchangesWithoutAPluginStayBehind(t *testing.T) {
 		"/api/bindings/v": `[{"source":"plain","destination":"q","destination_type":"queue"},
 			{"source":"dice","destination":"q","destination_type":"queue"}]`,
 	})
-	e, err := survey(t.Context(), home, stock{})
+	e, err := takeInventory(t.Context(), home, snapshot{})
 	bt.Check(t, err)
 	backTo := func(types string) {
 		e.back = true
@@ -27,7 +27,7 @@ func TestExchangesWithoutAPluginStayBehind(t *testing.T) {
 	backTo(`[{"name":"fanout"}]`)
 	bt.Says(t, e.accepted(nil), ": dice (--accept exchange-types)")
 	bt.Check(t, e.accepted([]string{"exchange-types"}))
-	moving := e.topology.within(e.types)
+	moving := e.topology.withExchangeTypes(e.types)
 	if len(moving.Exchanges) != 1 || moving.Exchanges[0].Name != "plain" || len(moving.Bindings) != 1 || moving.Bindings[0].Source != "plain" {
 		t.Errorf("%+v moves, want the exchange plain and its binding", moving)
 	}

@@ -37,7 +37,7 @@ func (e inventory) expiryFindings(add func(risk, text string, about []string), s
 		"finish, or route the dead letters to a queue with room", e.overdueLosses())
 	add("limits", "messages of these queues are older than their message-ttl policy, and would get that time to live by moving; "+
 		"consume them, or remove the policy", pick(e.queues, func(q queue) (string, bool) {
-		return fmt.Sprintf("%s (%d)", q.Name, q.ageless), q.moves() && q.ageless > 0
+		return fmt.Sprintf("%s (%d)", q.Name, q.predatesTTL), q.moves() && q.predatesTTL > 0
 	}))
 	add("limits", "a hash exchange can give these queues the messages of others that keep them longer or safer; let those get empty first",
 		s.weakerSiblings(e.queues))
@@ -47,11 +47,12 @@ func (e inventory) expiryFindings(add func(risk, text string, about []string), s
 		names(e.queues, func(q queue) bool { return q.Type == quorum && q.expiresWithin(longestMove) }))
 }
 
-// keep declares queues with x-expires passively until ctx ends, so that they do not expire. During a move it renews the old cluster's
+// keepQueuesAlive declares queues with x-expires passively until ctx ends, so that they do not expire. During a move it renews the old cluster's
 // queues, and otherwise the queues whose messages have yet to be moved. It uses its own connection, because a resource alarm blocks a
 // connection that publishes.
-func (j *job) keep(ctx context.Context, r record) {
+func (j *job) keepQueuesAlive(ctx context.Context, r record) {
 	_, in := j.sides(r)
+	// Split means that a move is under way, so that messages may be in both clusters.
 	if r.Split() {
 		in = j.old(r)
 	}
@@ -108,7 +109,7 @@ func (l *Ledger) noteMissing(t topology, withheld []string) {
 	for _, q := range t.without(topology{Queues: t.there}).Queues {
 		l.update(q.Name, func(t *tally) {
 			if q.moves() && (t.moved > 0 || !whole && slices.Contains(withheld, q.Name)) {
-				t.missing, t.checked, t.threats = t.moved, t.moved,
+				t.missing, t.arrivalsChecked, t.threats = t.moved, t.moved,
 					"deleted the queue during the move, or let it expire"
 			}
 		})

@@ -33,7 +33,7 @@ func TestQueueThatHasExpiredAtItsSourceIsInTheAccount(t *testing.T) {
 	c := &clusters{t: t, ledger: newLedger()}
 	c.ledger.list([]queue{{Name: "withheld", Arguments: expires}, {Name: "waiting", Arguments: expires}, {Name: "empty", Arguments: expires}}, true)
 	c.ledger.counted("waiting", 3)
-	c.ledger.update("waiting", func(t *tally) { t.swept = true })
+	c.ledger.update("waiting", func(t *tally) { t.countedInSweep = true })
 	if due := c.ledger.dueForRenewal(false); !slices.Equal(due, []string{"waiting"}) {
 		t.Errorf("after a move, the mover keeps %q", due)
 	}
@@ -47,6 +47,6 @@ func TestQueueThatHasExpiredAtItsSourceIsInTheAccount(t *testing.T) {
 }
 
 func TestQuorumQueueThatExpiresIsARisk(t *testing.T) {
-	e := inventory{stock: stock{queues: []queue{{Name: "q", Type: quorum, Arguments: door.Table{"x-expires": int64(3_600_000)}.Describe()}}}}
+	e := inventory{snapshot: snapshot{queues: []queue{{Name: "q", Type: quorum, Arguments: door.Table{"x-expires": int64(3_600_000)}.Describe()}}}}
 	bt.Says(t, e.accepted(nil), "lets these quorum queues expire")
 }

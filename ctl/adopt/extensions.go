@@ -85,7 +85,7 @@ func (e inventory) extensionFindings(add func(risk, text string, about []string)
 	add("paused", "RabbitMQ cannot pause a queue, so the consumers of these get their messages",
 		names(e.queues, func(q queue) bool { return q.moves() && q.paused }))
 	add("", "these queues admit former declarations too, and RabbitMQ admits only one; update their clients, and run alter_queue --finish",
-		names(e.queues, func(q queue) bool { return q.moves() && q.altered }))
+		names(e.queues, func(q queue) bool { return q.moves() && q.acceptsFormerArguments }))
 	add("retries", "the messages that wait for a retry in these queues are due at once, and lose their counts; "+
 		"those whose time to live has passed expire now instead of then",
 		names(e.queues, func(q queue) bool { return q.moves() && q.delayed }))

@@ -16,7 +16,7 @@ import (
 )
 
 // recountTimeout is how long a finish waits for the mover to count the streams.
-const recountTimeout = 2*auditTimeout + statusLimit
+const recountTimeout = 2*auditTimeout + statusTimeout
 
 // Finish answers admin.FinishAdoption.
 func (s *Service) Finish(ctx context.Context, c admin.AdoptionChange) error {
@@ -28,7 +28,7 @@ func (s *Service) Finish(ctx context.Context, c admin.AdoptionChange) error {
 func (s *Service) finish(ctx context.Context, c admin.AdoptionChange) error {
 	r, err := s.record(c.VHost)
 	if err == nil && !c.Force {
-		if err = s.nothingLeft(ctx, r, c.IgnoreClients); err != nil {
+		if err = s.checkNothingLeft(ctx, r, c.IgnoreClients); err != nil {
 			err = fmt.Errorf("%w (--force finishes anyway)", err)
 		}
 	}
@@ -46,8 +46,8 @@ func (s *Service) finish(ctx context.Context, c admin.AdoptionChange) error {
 	return err
 }
 
-// nothingLeft checks that no clients, links or messages depend on the cluster being retired.
-func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool) error {
+// checkNothingLeft checks that no clients, links or messages depend on the cluster being retired.
+func (s *Service) checkNothingLeft(ctx context.Context, r record, ignoreClients bool) error {
 	if r.Phase != parameter.Settled {
 		return errors.New("it is moving: wait for the move to finish")
 	}
@@ -56,18 +56,18 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 		refusals = append(refusals,
 			fmt.Errorf("the shovels or upstreams %s wait for another virtual host to go back: move that, or clear them", listNames(waiting)))
 	}
-	clients, messages := s.noClientsLeft(ctx, r, ignoreClients), s.noMessagesLeft(ctx, r, ignoreClients)
+	clients, messages := s.checkNoClientsLeft(ctx, r, ignoreClients), s.checkNoMessagesLeft(ctx, r, ignoreClients)
 	if clients != nil && messages != nil && clients.Error() == messages.Error() { // both checks failed because the cluster does not answer
 		messages = nil
 	}
 	return errors.Join(append(refusals, s.checkForeignLinks(r), clients, messages)...)
 }
 
-// noMessagesLeft checks that the cluster being retired has no messages.
-func (s *Service) noMessagesLeft(ctx context.Context, r record, ignoreClients bool) error {
+// checkNoMessagesLeft checks that the cluster being retired has no messages.
+func (s *Service) checkNoMessagesLeft(ctx context.Context, r record, ignoreClients bool) error {
 	_, other := s.sides(r)
 	if warren, isHere := other.(here); isHere {
-		if left, err := warren.tablesWith(ctx, func(q info.Queue) uint64 { return q.MessagesDLX }); err != nil || len(left) > 0 {
+		if left, err := warren.nonEmptyMQTTTables(ctx, func(q info.Queue) uint64 { return q.MessagesDLX }); err != nil || len(left) > 0 {
 			return cmp.Or(err, fmt.Errorf("wills or messages with QoS 2 wait in %s for a queue that is full or down", listNames(left)))
 		}
 	}
@@ -79,36 +79,36 @@ func (s *Service) noMessagesLeft(ctx context.Context, r record, ignoreClients bo
 	if err != nil {
 		return err
 	}
-	if left := delayed.outside(all).waiting(); len(left) > 0 {
+	if left := delayed.withoutHoldingQueues(all).waiting(); len(left) > 0 {
 		return fmt.Errorf("delayed messages are left in the cluster being retired, in the exchanges %s", listNames(left))
 	}
-	if err := queuesEmpty(ctx, other, all, ignoreClients); err != nil {
+	if err := checkQueuesEmpty(ctx, other, all, ignoreClients); err != nil {
 		return err
 	}
 	if streams := names(all, queue.isStream); len(streams) > 0 {
-		return s.streamsCopied(ctx, r.vhost, streams)
+		return s.checkStreamsCopied(ctx, r.vhost, streams)
 	}
 	return nil
 }
 
-// noClientsLeft checks that no client still uses the cluster being retired.
-func (s *Service) noClientsLeft(ctx context.Context, r record, ignore bool) error {
+// checkNoClientsLeft checks that no client still uses the cluster being retired.
+func (s *Service) checkNoClientsLeft(ctx context.Context, r record, ignore bool) error {
 	if !r.Here {
-		theirs, err := takeStock(ctx, s.old(r))
+		theirs, err := takeSnapshot(ctx, s.old(r))
 		if err == nil && theirs.Passed > 0 {
 			err = fmt.Errorf("clients that Warren passes through to the old cluster: %d. Switch, or point them back", theirs.Passed)
 		}
 		return err
 	}
-	if err := s.old(r).oneCluster(ctx); err != nil {
+	if err := s.old(r).checkSingleCluster(ctx); err != nil {
 		return err
 	}
-	if err := s.old(r).allRun(ctx); err != nil {
+	if err := s.old(r).checkAllNodesRun(ctx); err != nil {
 		return err
 	}
-	theirs, err := s.old(r).noClients(ctx, ignore)
+	theirs, err := s.old(r).checkNoClients(ctx, ignore)
 	if err == nil && !ignore && theirs.Passed > 0 && retry.Sleep(ctx, statisticsLag) { // the switch may have only just closed them
-		theirs, err = s.old(r).noClients(ctx, ignore)
+		theirs, err = s.old(r).checkNoClients(ctx, ignore)
 	}
 	if err == nil && !ignore && theirs.Passed > 0 {
 		err = fmt.Errorf("clients that a node of Warren still passes through, because it has missed the switch: %d. Bring that node back, "+
@@ -117,8 +117,8 @@ func (s *Service) noClientsLeft(ctx context.Context, r record, ignore bool) erro
 	return err
 }
 
-// queuesEmpty makes sure that a side's queues have neither messages nor consumers.
-func queuesEmpty(ctx context.Context, other side, all []queue, ignoreClients bool) error {
+// checkQueuesEmpty makes sure that a side's queues have neither messages nor consumers.
+func checkQueuesEmpty(ctx context.Context, other side, all []queue, ignoreClients bool) error {
 	// The listed figures are checked too, because a passive declaration omits unacknowledged messages, and reports a quorum queue as empty
 	// if its leader is slow or down.
 	held := func(q queue) bool {
@@ -149,8 +149,8 @@ func queuesEmpty(ctx context.Context, other side, all []queue, ignoreClients boo
 	})
 }
 
-// streamsCopied fails if streams of the cluster being retired have messages that the home lacks.
-func (s *Service) streamsCopied(ctx context.Context, vhost string, streams []string) error {
+// checkStreamsCopied fails if streams of the cluster being retired have messages that the home lacks.
+func (s *Service) checkStreamsCopied(ctx context.Context, vhost string, streams []string) error {
 	left, err := s.leftInStreams(ctx, vhost, streams)
 	if len(left) > 0 {
 		return fmt.Errorf("messages that the other cluster lacks are left in the streams %s; copy them with a shovel", listNames(left))

@@ -23,9 +23,9 @@ func followsDuringMove(key string) bool {
 	}, withdrawalOf("", key).kind)
 }
 
-// followSettings imports users, permissions, policies and limits again just before a cutover. Copying can take hours, and a permission that
+// reimportSettings imports users, permissions, policies and limits again just before a cutover. Copying can take hours, and a permission that
 // was revoked meanwhile must not come back. The caller writes the record.
-func (j *job) followSettings(ctx context.Context, r *record) error {
+func (j *job) reimportSettings(ctx context.Context, r *record) error {
 	settings, err := j.old(*r).settings(ctx)
 	if err != nil && r.Here { // the move back to the old cluster may be urgent, and does not need the settings
 		j.ledger.note("the old cluster's users and permissions could not be read; run warren adopt start before you change them")
@@ -57,7 +57,7 @@ func (j *job) followSettings(ctx context.Context, r *record) error {
 			j.ledger.note(line.Subject + ": " + line.Reason)
 		}
 	}
-	for _, note := range j.appendSurplus(nil, *r, settings) {
+	for _, note := range j.appendWarrenOnlyNotes(nil, *r, settings) {
 		j.ledger.note(note)
 	}
 	return nil
@@ -135,13 +135,13 @@ func (s *Service) noteUsers(p plan, r *record) (changed bool) {
 	return changed
 }
 
-// routesPause is the shortest pause between two alignments by followRoutes, which spends at most a third of its time aligning.
+// routesPause is the shortest pause between two alignments by keepAligning, which spends at most a third of its time aligning.
 const routesPause = 250 * time.Millisecond
 
-// followRoutes keeps copying the topology to the destination until ctx ends, if a queue that is copied before the cutover has a dead letter
+// keepAligning keeps copying the topology to the destination until ctx ends, if a queue that is copied before the cutover has a dead letter
 // exchange. Its messages can be dead-lettered at the destination, and then need the bindings that clients have made at the source since the
 // copying began.
-func (j *job) followRoutes(ctx context.Context, r record) error {
+func (j *job) keepAligning(ctx context.Context, r record) error {
 	if !slices.ContainsFunc(r.Withheld, func(name string) bool { return j.ledger.tally(name).has(deadLetterKey) }) {
 		<-ctx.Done()
 	}

@@ -44,7 +44,7 @@ func (h here) named(ctx context.Context, name string, figures bool) (all []queue
 		one := queue{
 			Name: q.Name, VHost: q.VHost, Type: textOf(q.Arguments, "x-queue-type"), Durable: q.Durable, AutoDelete: q.AutoDelete,
 			Exclusive: q.Exclusive, Arguments: q.Arguments, Messages: q.Messages, Bytes: q.MessageBytes, Unacknowledged: q.MessagesUnacknowledged,
-			paused: q.Paused, delayed: q.MessagesDelayed > 0, altered: q.Former > 0,
+			paused: q.Paused, delayed: q.MessagesDelayed > 0, acceptsFormerArguments: q.Former > 0,
 		}
 		if q.ReturnLoss != nil {
 			for _, messages := range q.ReturnLoss.Expired {
@@ -55,8 +55,8 @@ func (h here) named(ctx context.Context, name string, figures bool) (all []queue
 			one.Messages, one.letters = max(q.Messages, q.MessagesDLX), q.MessagesDLX > 0 // only an at-least-once queue counts its own dead letters
 			one.uncounted, one.lost = q.State == "down" || q.State == "unknown", q.Lost
 			_ = json.Unmarshal([]byte(q.EffectivePolicy), &one.Policy) // a queue without a policy has no definition
-			if millis, _ := one.limit("message-ttl"); one.expiresByPolicy() && one.overdue == 0 && !one.delayed && outlived(q.OldestAge, millis) {
-				one.ageless = q.MessagesReady
+			if millis, _ := one.limit("message-ttl"); one.expiresByPolicy() && one.overdue == 0 && !one.delayed && exceedsTTL(q.OldestAge, millis) {
+				one.predatesTTL = q.MessagesReady
 			}
 		}
 		all = append(all, one)
@@ -74,8 +74,8 @@ func (h here) stalls(name string) (stalls bool) {
 	return stalls
 }
 
-// tablesWith names the internal queues that hold MQTT's tables, if count is not 0 for them or they cannot be counted.
-func (h here) tablesWith(ctx context.Context, count func(info.Queue) uint64) (filled []string, err error) {
+// nonEmptyMQTTTables names the internal queues that hold MQTT's tables, if count is not 0 for them or they cannot be counted.
+func (h here) nonEmptyMQTTTables(ctx context.Context, count func(info.Queue) uint64) (filled []string, err error) {
 	err = admin.ListQueues.Each(ctx, h.Node(h.Self), admin.QueueQuery{VHost: h.vhost, Figures: true}, func(q info.Queue) error {
 		if state.IsTable(q.Name) && (count(q) > 0 || q.State == "down" || q.State == "unknown") {
 			filled = append(filled, q.Name)
@@ -104,6 +104,7 @@ func (h here) links(context.Context) ([]link, error) { return h.Service.links(h.
 
 func (here) exchangeTypes(context.Context) ([]string, error) { return nil, nil }
 
+// topology lists Warren's exchanges, queues and bindings that move.
 func (h here) topology(ctx context.Context) (t topology, err error) {
 	if t.Queues, err = h.queues(ctx, false); err != nil {
 		return t, err
@@ -128,6 +129,7 @@ func describe(b *state.Binding) info.Binding {
 	}
 }
 
+// clients lists Warren's connections to the virtual host, except those of the HTTP API.
 func (h here) clients(ctx context.Context) (all []client, err error) {
 	err = admin.ListConnections.Each(ctx, h.Node(h.Self), admin.None{}, func(c info.Connection) error {
 		if c.VHost == h.vhost && c.Protocol != info.ProtocolHTTP {
@@ -181,6 +183,7 @@ func (h here) declare(ctx context.Context, t topology) error {
 	return err
 }
 
+// unbind deletes bindings in Warren. A binding that is gone already is no error.
 func (h here) unbind(ctx context.Context, all []binding) error {
 	stale := topology{Bindings: all}.objects()
 	for _, b := range h.bindings() {

@@ -61,9 +61,9 @@ func (o old) checkID(ctx context.Context) error {
 	return err
 }
 
-// recognise makes sure that a connection leads to the cluster that the HTTP API describes. With several addresses it
+// checkSameCluster makes sure that a connection leads to the cluster that the HTTP API describes. With several addresses it
 // declares a probe, an exchange with a random name, which each address that answers must list.
-func (o old) recognise(ctx context.Context, conn *bridge.Connection) error {
+func (o old) checkSameCluster(ctx context.Context, conn *bridge.Connection) error {
 	if len(o.record.URIs) == 1 && len(o.record.Management) == 1 {
 		return o.checkID(ctx)
 	}
@@ -75,12 +75,12 @@ func (o old) recognise(ctx context.Context, conn *bridge.Connection) error {
 		return fmt.Errorf("declare an exchange at %s, to recognise its cluster: %w", conn.URI.Redacted(), err)
 	}
 	defer remove()
-	return o.listsAll(ctx, map[string]string{name: conn.URI.Redacted()})
+	return o.checkProbesListed(ctx, map[string]string{name: conn.URI.Redacted()})
 }
 
-// oneCluster checks that all reachable addresses lead to the same cluster. The HTTP API lists what has to move, so the API of another
+// checkSingleCluster checks that all reachable addresses lead to the same cluster. The HTTP API lists what has to move, so the API of another
 // cluster would make a move seem complete. Equal names of queues prove nothing, since an import copies them.
-func (o old) oneCluster(ctx context.Context) error {
+func (o old) checkSingleCluster(ctx context.Context) error {
 	probes := map[string]string{} // the URIs, by the exchange that was declared through each
 	var failure error
 	for _, uri := range o.record.URIs {
@@ -102,12 +102,12 @@ func (o old) oneCluster(ctx context.Context) error {
 	if len(probes) == 0 {
 		return failure
 	}
-	return o.listsAll(ctx, probes)
+	return o.checkProbesListed(ctx, probes)
 }
 
-// listsAll fails if an address of the HTTP API does not list every probe, or if no address answers. Once one address has listed them all,
+// checkProbesListed fails if an address of the HTTP API does not list every probe, or if no address answers. Once one address has listed them all,
 // the others get only probeWait to answer.
-func (o old) listsAll(ctx context.Context, probes map[string]string) error {
+func (o old) checkProbesListed(ctx context.Context, probes map[string]string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	timeout := time.AfterFunc(2*requestTimeout, cancel)

@@ -29,9 +29,9 @@ const inexactBindings = "these bindings have a key or a header's value that may 
 func (e inventory) bindingFindings(add func(risk, text string, about []string)) {
 	add("binding-values", inexactBindings, e.topology.inexact())
 	add("temporary-queues", "RabbitMQ cannot declare these server-named queues, so they stay behind, and what is published for them is lost",
-		names(e.there, func(q queue) bool { return e.back && q.absent && q.reserved() && q.moves() }))
+		names(e.there, func(q queue) bool { return e.back && q.absent && q.hasReservedName() && q.moves() }))
 	add("", "the arguments of these bindings can get other types, and then a client's unbind does not find them; delete them by the HTTP API instead",
-		e.topology.retyped())
+		e.topology.retypedBindings())
 }
 
 // inexact names the bindings of t that may route differently in the other cluster.
@@ -40,10 +40,10 @@ func (t topology) inexact() []string {
 	return t.bindingsWith(func(b binding) bool { return !isText(b.RoutingKey) || matching[b.Source] && !t.exact(b) })
 }
 
-// retyped names the bindings whose arguments change their types in the move, so that a client's unbind no longer finds them.
-func (t topology) retyped() []string {
+// retypedBindings names the bindings whose arguments change their types in the move, so that a client's unbind no longer finds them.
+func (t topology) retypedBindings() []string {
 	return t.bindingsWith(func(b binding) bool {
-		return !b.subscribes() && slices.ContainsFunc(b.Arguments, func(a info.Argument) bool {
+		return !b.isMQTTSubscription() && slices.ContainsFunc(b.Arguments, func(a info.Argument) bool {
 			return a.Value.Kind != info.KindLongStr && a.Value.Kind != info.KindBool
 		})
 	})
@@ -72,16 +72,16 @@ func (t topology) exact(b binding) bool {
 	}
 	withX := strings.HasSuffix(textOf(b.Arguments, "x-match"), "-with-x")
 	for name, v := range values {
-		if (withX || !strings.HasPrefix(name, "x-")) && (!isText(name) || !survives(v, t.ofOld)) {
+		if (withX || !strings.HasPrefix(name, "x-")) && (!isText(name) || !survivesJSON(v, t.isOldCluster)) {
 			return false
 		}
 	}
 	return true
 }
 
-// survives reports whether an argument's value matches the same headers after a trip through JSON. listed says that the
+// survivesJSON reports whether an argument's value matches the same headers after a trip through JSON. listed says that the
 // value comes from the old cluster's HTTP API, which writes some values as special strings.
-func survives(value any, listed bool) bool {
+func survivesJSON(value any, listed bool) bool {
 	switch v := value.(type) {
 	case nil, door.Table, []any: // within lists and tables, the types must be equal, too
 		return false
@@ -104,14 +104,14 @@ func isText(s string) bool { return !strings.ContainsRune(s, utf8.RuneError) }
 // declarable returns t without the parts for which RabbitMQ would refuse the whole import: bindings to a queue that it cannot declare, and
 // void arguments. A binding whose matching depends on a void argument is left out entirely.
 func (t topology) declarable(other topology) topology {
-	if !other.ofOld {
+	if !other.isOldCluster {
 		return t
 	}
 	has, matching, all := other.objects(), t.matchingHeaders(), t.Bindings
 	t.Bindings = nil
 	for _, b := range all {
 		to := object{b.DestinationKind, b.Destination}
-		if to.kind == kindQueue && (queue{Name: to.name}).reserved() && !has[to] {
+		if to.kind == kindQueue && (queue{Name: to.name}).hasReservedName() && !has[to] {
 			continue
 		}
 		if !has[object{"binding", identity(b.Binding)}] && slices.ContainsFunc(b.Arguments, hasVoid) {

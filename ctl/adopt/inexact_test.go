@@ -15,11 +15,11 @@ func TestListedBindingsThatMayHaveLostTheirType(t *testing.T) {
 		`"a":1.15`: true, `"a":[1]`: true, `"a":{"b":1}`: true, `"x-match":"any-with-x","x-a":"undefined"`: true,
 	} {
 		to := `","destination":"q","destination_type":"queue","arguments":{` + arguments + `}}`
-		e, err := survey(t.Context(), listing(t, map[string]string{
+		e, err := takeInventory(t.Context(), listing(t, map[string]string{
 			"/api/exchanges/v": `[{"name":"h","type":"headers"},{"name":"f","type":"fanout"}]`,
 			"/api/queues/v":    `[{"name":"q"}]`,
 			"/api/bindings/v":  `[{"source":"h` + to + `,{"source":"f` + to + `]`,
-		}), stock{})
+		}), snapshot{})
 		bt.Check(t, err)
 		if risky {
 			bt.Says(t, e.accepted(nil), ": from 'h' to 'q' (--accept binding-values)")
@@ -54,7 +54,7 @@ func TestWhatRabbitMQWouldRefuseStaysBehind(t *testing.T) {
 		Exchanges: []info.Exchange{{Name: "h", Type: "headers"}, {Name: "f", Type: "fanout"}},
 		Bindings:  []binding{boundBy("h", "q", void), boundBy("f", "q", void), boundBy("f", "amq.gen-new", nil), boundBy("f", "amq.gen-old", nil)},
 	}
-	got := pick(ours.declarable(topology{ofOld: true, Queues: []queue{{Name: "amq.gen-old"}}}).Bindings, func(b binding) (string, bool) {
+	got := pick(ours.declarable(topology{isOldCluster: true, Queues: []queue{{Name: "amq.gen-old"}}}).Bindings, func(b binding) (string, bool) {
 		return identity(b.Binding), true
 	})
 	if want := []string{identity(boundBy("f", "q", nil).Binding), identity(ours.Bindings[3].Binding)}; !slices.Equal(got, want) {

@@ -24,10 +24,10 @@ const (
 	rest = time.Second
 	// copyRounds limits the rounds of the copying phase, which would never end if publishers are as fast as the mover.
 	copyRounds = 10
-	// cutoverTimeout is how long a cut may keep failing before publishers are let in again; cutLimit, how long one
+	// cutoverTimeout is how long a cut may keep failing before publishers are let in again; cutAttemptTimeout, how long one
 	// attempt may take.
-	cutoverTimeout = 5 * time.Second
-	cutLimit       = 30 * time.Second
+	cutoverTimeout    = 5 * time.Second
+	cutAttemptTimeout = 30 * time.Second
 	// stallTimeout is how long a cancelled move may make no progress before it is abandoned, which costs the order of its messages.
 	stallTimeout = 15 * time.Second
 	// closeClientsTimeout is how long nodes have to close their clients' connections.
@@ -38,14 +38,14 @@ const (
 // record: preparing, copying, cutting (the cutover, during which clients wait) or settled (late messages are swept to the serving cluster).
 type job struct {
 	*Service
-	vhost    string
-	term     uint64
-	progress *bridge.Progress
-	ledger   *Ledger
-	version  uint64    // the record's version in the last step
-	since    time.Time // when the first step with that version began
-	refused  time.Time // since when the import before the cut has been failing; zero if it has not
-	steady   bool      // the last step succeeded
+	vhost             string
+	term              uint64
+	progress          *bridge.Progress
+	ledger            *Ledger
+	version           uint64    // the record's version in the last step
+	since             time.Time // when the first step with that version began
+	refused           time.Time // since when the import before the cut has been failing; zero if it has not
+	lastStepSucceeded bool      // the last step succeeded
 	// takenOver is when the job was taken from a node that may still be running it. It is zero once that node holds no messages.
 	takenOver time.Time
 }
@@ -102,7 +102,7 @@ func (j *job) step(ctx context.Context, r record) error {
 		j.version, j.since, j.refused = r.version, time.Now(), time.Time{}
 		j.ledger.begin(r.Adoption)
 		if takesOver {
-			j.ledger.takeOver(r.Adoption)
+			j.ledger.recordTakeover(r.Adoption)
 			j.ledger.note(fmt.Sprintf("node %s has taken the work over: found and moved leave out what was moved before that, "+
 				"and it has not checked that the destination still has it", j.Self))
 		}
@@ -112,7 +112,7 @@ func (j *job) step(ctx context.Context, r record) error {
 	defer watching.Wait()
 	current, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	watching.Go(func() { j.keep(current, r) })
+	watching.Go(func() { j.keepQueuesAlive(current, r) })
 	if repeats && r.Phase != parameter.Cutting {
 		retry.Sleep(ctx, rest)
 	}
@@ -126,7 +126,7 @@ func (j *job) step(ctx context.Context, r record) error {
 		}
 	})
 	next, err := j.work(current, r)
-	j.steady = err == nil
+	j.lastStepSucceeded = err == nil
 	switch {
 	case err != nil && r.Return && (errors.Is(context.Cause(current), errStalled) || j.stalls()):
 		j.Log.Warn("move dropped; its messages return out of order", "vhost", j.vhost, "error", err)
@@ -134,7 +134,7 @@ func (j *job) step(ctx context.Context, r record) error {
 	case err != nil && current.Err() != nil:
 		return nil
 	case err != nil && j.overdue(r):
-		return errors.Join(err, j.retreat(ctx, r))
+		return errors.Join(err, j.revertToCopying(ctx, r))
 	case errors.Is(err, errNewResults):
 		next = r.Adoption
 	case err != nil:
@@ -173,7 +173,7 @@ func (j *job) overdue(r record) bool {
 func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err error) {
 	if r.Phase == parameter.Cutting {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, cutLimit)
+		ctx, cancel = context.WithTimeout(ctx, cutAttemptTimeout)
 		defer cancel()
 	}
 	if r.Phase == parameter.Preparing {
@@ -183,7 +183,7 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 	if r.Phase == parameter.Settled {
 		from, to = to, from
 	}
-	if err := j.predecessorGone(ctx, r, from); err != nil {
+	if err := j.checkPredecessorGone(ctx, r, from); err != nil {
 		return next, err
 	}
 	c, err := j.connect(ctx, from, to)
@@ -191,8 +191,8 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		return next, err
 	}
 	defer c.close()
-	if r.Phase != parameter.Cutting || !j.steady { // skip the check while clients wait, if the previous step has just used that node
-		if err := j.old(r).recognise(ctx, c.toOld(from)); err != nil {
+	if r.Phase != parameter.Cutting || !j.lastStepSucceeded { // skip the check while clients wait, if the previous step has just used that node
+		if err := j.old(r).checkSameCluster(ctx, c.oldClusterConn(from)); err != nil {
 			return next, err
 		}
 	}
@@ -218,14 +218,15 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		j.ledger.note("these queues have other arguments at the destination, so a client's declaration can fail: " + listNames(unlike))
 	}
 	c.shards = t.shards()
+	// Return means that the operator has cancelled the move. If no message has moved, nothing has to be brought back.
 	if r.Return && c.nothingArrived(ctx, names(t.Queues, queue.moves)) {
 		return r.SettledAt(r.Here), nil
 	}
-	return j.advance(ctx, c, r, t)
+	return j.moveMessages(ctx, c, r, t)
 }
 
-// advance moves what a phase has to move of an aligned topology, and returns the next phase.
-func (j *job) advance(ctx context.Context, c *carrier, r record, t topology) (next parameter.Adoption, err error) {
+// moveMessages moves what a phase has to move of an aligned topology, and returns the next phase.
+func (j *job) moveMessages(ctx context.Context, c *carrier, r record, t topology) (next parameter.Adoption, err error) {
 	from, to := j.sides(r)
 	queues := names(t.Queues, queue.moves)
 	c.noteSharded(queues)
@@ -257,16 +258,16 @@ func (j *job) advance(ctx context.Context, c *carrier, r record, t topology) (ne
 		if err := drain(ctx, c, queues); err != nil {
 			return next, err
 		}
-		c.noteShortfall(ctx, queues)
+		c.recordShortfall(ctx, queues)
 		return next, c.checkArrivals(ctx, from, to, t.Queues, t.there)
 	case parameter.Copying:
-		follow := func(ctx context.Context) error { return j.followRoutes(ctx, r) }
+		follow := func(ctx context.Context) error { return j.keepAligning(ctx, r) }
 		if err := bridge.Beside(ctx, follow, func(ctx context.Context) error { return copyAhead(ctx, c, queues, r.Withheld) }); err != nil {
 			return next, err
 		}
-		c.noteShortfall(ctx, r.Withheld)
+		c.recordShortfall(ctx, r.Withheld)
 	}
-	if err := j.followSettings(ctx, &r); err != nil {
+	if err := j.reimportSettings(ctx, &r); err != nil {
 		j.refused = cmp.Or(j.refused, time.Now())
 		return next, err
 	}
@@ -304,8 +305,8 @@ func (j *job) connect(ctx context.Context, from, to side) (c *carrier, err error
 	return c, nil
 }
 
-// toOld is the connection to the old cluster.
-func (c *carrier) toOld(from side) *bridge.Connection {
+// oldClusterConn is the connection to the old cluster.
+func (c *carrier) oldClusterConn(from side) *bridge.Connection {
 	if _, isOld := from.(old); isOld {
 		return c.from
 	}
@@ -346,17 +347,17 @@ func (j *job) sweep(ctx context.Context, c *carrier, from, to side, r record) er
 		waited := waiting
 		waiting = j.waitingLinks(r)
 		if r.Handover && (awaited || !slices.Equal(waiting, waited)) {
-			if all, err := j.handOver(ctx, r); all || err != nil {
+			if all, err := j.handOverLinks(ctx, r); all || err != nil {
 				return err
 			}
 		}
 		found, err := j.sweepOnce(ctx, c, from, to, awaited)
-		audited := err == nil && awaited && j.ledger.drained()
+		audited := err == nil && awaited && j.ledger.allDrained()
 		if audited {
 			err = c.audit(ctx, from)
 		}
 		if err == nil {
-			err = c.checkArrivals(ctx, from, to, j.ledger.queuesListed(), nil)
+			err = c.checkArrivals(ctx, from, to, j.ledger.listedQueues(), nil)
 		}
 		if err != nil {
 			return err
@@ -387,14 +388,14 @@ func (j *job) sweepOnce(ctx context.Context, c *carrier, from, to side, thorough
 	if thorough || c.shards.hashes == nil {
 		t, err := here{Service: j.Service, vhost: j.vhost}.topology(ctx)
 		if err == nil {
-			t, err = t.towards(ctx, to)
+			t, err = t.withDivertingExchanges(ctx, to)
 		}
 		if err != nil {
 			return 0, err
 		}
 		c.shards = t.shards()
 	}
-	if err := c.countFormer(ctx); err != nil {
+	if err := c.countAbandonedMove(ctx); err != nil {
 		return 0, err
 	}
 	all, err := from.queues(ctx, thorough)
@@ -402,7 +403,7 @@ func (j *job) sweepOnce(ctx context.Context, c *carrier, from, to side, thorough
 		return 0, err
 	}
 	j.ledger.list(all, thorough)
-	return c.round(ctx, names(all, queue.moves), thorough)
+	return c.moveRound(ctx, names(all, queue.moves), thorough)
 }
 
 // prepare counts the queues in both clusters, so that a problem which would fail the cutover shows before clients are affected. It returns
@@ -431,7 +432,7 @@ func copyAhead(ctx context.Context, c *carrier, queues, withheld []string) error
 	queues = except(queues, func(name string) bool { _, ok := slices.BinarySearch(withheld, name); return !ok })
 
 	for range copyRounds {
-		if found, err := c.round(ctx, queues, false); err != nil || found <= cutMessages {
+		if found, err := c.moveRound(ctx, queues, false); err != nil || found <= cutMessages {
 			return err
 		}
 	}
@@ -442,15 +443,15 @@ func copyAhead(ctx context.Context, c *carrier, queues, withheld []string) error
 // queue meanwhile.
 func drain(ctx context.Context, c *carrier, queues []string) error {
 	for verify := false; ; verify = true {
-		if found, err := c.round(ctx, queues, verify); err != nil || found == 0 && verify {
+		if found, err := c.moveRound(ctx, queues, verify); err != nil || found == 0 && verify {
 			return err
 		}
 	}
 }
 
-// retreat returns from a failing cutover to the copying phase, which admits clients again. It withholds from consumers the queues whose
+// revertToCopying returns from a failing cutover to the copying phase, which admits clients again. It withholds from consumers the queues whose
 // oldest messages have moved already. If another node began the move, any queue may be affected, so it withholds all that exist in Warren.
-func (j *job) retreat(ctx context.Context, r record) error {
+func (j *job) revertToCopying(ctx context.Context, r record) error {
 	split, known := j.ledger.split()
 	if !known {
 		all, err := j.here(r).queues(ctx, false)

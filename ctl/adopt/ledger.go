@@ -38,15 +38,15 @@ type Ledger struct {
 	progress time.Time // when a message was last moved, or a queue counted
 	retries  int       // how many retries operators have requested
 	complete uint64    // version of the record under which every queue was found empty or given up
-	unseen   error     // errUnseen, as of the last audit
+	unseen   error     // errNodesUnreachable, as of the last audit
 	delays   delays    // as of the last audit
 	notes    []string
 	faults   []string
 
-	inherited *parameter.Adoption // the adoption's state when this mover took over; nil if it did not take over
+	stateAtTakeover *parameter.Adoption // the adoption's state when this mover took over; nil if it did not take over
 
 	sweeping bool // the destination serves the clients
-	shown    bool // an operator has received the complete report
+	reported bool // an operator has received the complete report
 	// earlier are the results of the workers before this one, and of the moves before former.
 	earlier   []result
 	former    *Ledger // the previous move's ledger, if no operator has received its report
@@ -65,11 +65,11 @@ type tally struct {
 	awaitsCopy         bool        // a copy that is away may still restore messages, as of the last audit
 	checkpoint         *checkpoint // how far a stream was copied; nil if the streams must be compared
 	size               int         // the estimated message size; 0 if unknown
-	lastDeliveries     bool        // the last run saw a message that one more requeue would drop
+	atLastDelivery     bool        // the last run saw a message that one more requeue would drop
 	seen               bool        // a worker that took over has examined the queue; see inherit
-	touched            bool        // the queue's oldest messages may have moved
-	swept              bool        // counted after the clients had left, so no client has emptied the queue since
-	carried            time.Time   // when the worker last consumed from it
+	headMayHaveMoved   bool        // the queue's oldest messages may have moved
+	countedInSweep     bool        // counted after the clients had left, so no client has emptied the queue since
+	lastConsumed       time.Time   // when the worker last consumed from it
 	used               time.Time   // when the worker last kept it from expiring
 }
 
@@ -82,7 +82,7 @@ type retries struct {
 	// skipped means that the move does not wait for the queue. halted means that the queue is not retried either, until the operator asks
 	// or its destination has room.
 	skipped, halted bool
-	nearLimit       bool // a requeued message is near its delivery limit; see spareReturns
+	nearLimit       bool // a requeued message is near its delivery limit; see reservedRequeues
 	capacity        int  // the destination's length when it was full; 0 if it never was
 }
 
@@ -101,12 +101,12 @@ func (l *Ledger) begin(a parameter.Adoption) {
 	toWarren := a.Here == sweeping
 	l.locked(func() {
 		if l.progress.IsZero() {
-			l.toWarren, l.shown, l.earlier = a.Report.ToWarren, a.Report.Shown, slices.Clone(a.Report.Queues)
+			l.toWarren, l.reported, l.earlier = a.Report.ToWarren, a.Report.Shown, slices.Clone(a.Report.Queues)
 		}
 		if newMove || toWarren != l.toWarren {
-			l.keepUnshown(sweeping)
+			l.keepUnreported(sweeping)
 			l.toWarren, l.whole, l.queues, l.notes, l.faults = toWarren, newMove, map[string]*tally{}, nil, nil
-			l.delays, l.unseen, l.inherited = nil, nil, nil
+			l.delays, l.unseen, l.stateAtTakeover = nil, nil, nil
 		}
 		l.sweeping, l.progress = sweeping, time.Now()
 	})
@@ -132,14 +132,14 @@ func (l *Ledger) list(all []queue, figures bool) {
 			}
 			if figures {
 				t.queue = q
-				t.followLosses()
+				t.updateLosses()
 			}
 			if q.Bytes > 0 && q.Messages > 0 {
 				t.size = max(t.size, int(q.Bytes/q.Messages), 1)
 			}
 		}
 		for name, t := range gone {
-			t.expired = t.expired || t.swept && t.left > 0 && t.moves() && t.has("expires")
+			t.expired = t.expired || t.countedInSweep && t.left > 0 && t.moves() && t.has("expires")
 			t.left, t.hidden, t.problem, t.Messages = 0, 0, nil, 0
 			if t.found == 0 && t.movesOrIsCopied() && !t.expired {
 				delete(l.queues, name)
@@ -163,8 +163,8 @@ func (l *Ledger) update(name string, f func(*tally)) (t tally) {
 // tally returns a copy of a queue's tally, and creates the tally if there is none.
 func (l *Ledger) tally(name string) tally { return l.update(name, func(*tally) {}) }
 
-// queuesListed are the source's queues, as they were listed last.
-func (l *Ledger) queuesListed() (all []queue) {
+// listedQueues are the source's queues, as they were listed last.
+func (l *Ledger) listedQueues() (all []queue) {
 	l.locked(func() {
 		for _, name := range slices.Sorted(maps.Keys(l.queues)) {
 			all = append(all, l.queues[name].queue)
@@ -192,8 +192,8 @@ func (l *Ledger) moved(name string, n int) {
 	})
 }
 
-// settled notes that a queue was emptied, or found empty.
-func (l *Ledger) settled(name string) {
+// recordEmptied notes that a queue was emptied, or found empty.
+func (l *Ledger) recordEmptied(name string) {
 	l.update(name, func(t *tally) { t.problem, t.attempts, t.skipped, t.halted = nil, 0, false, false })
 }
 
@@ -236,7 +236,7 @@ func (l *Ledger) failed(name string, err error) (skipped bool) {
 // lasting reports whether the destination will refuse a message again until somebody does something.
 func lasting(cause error, q queue) bool {
 	return errors.Is(cause, field.ErrUnsendable) || amqpclient.Refused(cause, door.PreconditionFailed) || amqpclient.Refused(cause, door.AccessRefused) ||
-		errors.Is(cause, bridge.ErrNacked) && q.rejects()
+		errors.Is(cause, bridge.ErrNacked) && q.rejectsWhenFull()
 }
 
 // split returns the queues whose oldest messages may have moved. ok is false if another node began the move, so that the list may be
@@ -244,7 +244,7 @@ func lasting(cause error, q queue) bool {
 func (l *Ledger) split() (all []string, ok bool) {
 	l.locked(func() {
 		for name, t := range l.queues {
-			if t.touched {
+			if t.headMayHaveMoved {
 				all = append(all, name)
 			}
 		}
@@ -265,7 +265,7 @@ func (l *Ledger) open(version uint64) (awaited bool, done func()) {
 	var retries int
 	l.locked(func() { awaited, retries = l.complete != version, l.retries })
 	return awaited, func() {
-		if !l.drained() {
+		if !l.allDrained() {
 			return
 		}
 		l.locked(func() {
@@ -276,8 +276,8 @@ func (l *Ledger) open(version uint64) (awaited bool, done func()) {
 	}
 }
 
-// drained reports whether every queue was found empty, or was given up.
-func (l *Ledger) drained() bool {
+// allDrained reports whether every queue was found empty, or was given up.
+func (l *Ledger) allDrained() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, t := range l.queues {
@@ -298,7 +298,7 @@ func (t *tally) row() (row info.QueueAccount, risk string) {
 			row.Problem = bridge.ErrAwaitsCopy.Error()
 		case state.IsHoldingQueue(t.Name):
 			row.Problem = "they are delayed, and follow when they are due"
-		case ofLink(t.Name):
+		case isLinkBuffer(t.Name):
 			row.Problem, risk = "they wait for a shovel or a federation link", "links"
 		default:
 			row.Problem, risk = "exclusive and auto-delete queues do not move", "temporary-queues"
@@ -309,7 +309,7 @@ func (t *tally) row() (row info.QueueAccount, risk string) {
 	row = info.QueueAccount{Queue: t.Name, Found: max(t.found, t.moved+left), Moved: t.moved - t.missing, Left: left}
 	switch {
 	case t.problem != nil:
-		row.Problem = t.obstacle()
+		row.Problem = t.problemText()
 	case t.awaitsCopy:
 		row.Problem = bridge.ErrAwaitsCopy.Error()
 	case t.hidden > 0 && t.isStream():
@@ -351,7 +351,7 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 		t := l.queues[name]
 		out.Left += t.left + t.hidden
 		if t.skipped && t.problem != nil && out.Problem == "" {
-			out.Problem = fmt.Sprintf("queue '%s' cannot move: %s", name, t.obstacle())
+			out.Problem = fmt.Sprintf("queue '%s' cannot move: %s", name, t.problemText())
 		}
 		if !v.Account || !t.movesOrIsCopied() && t.Messages == 0 && !t.awaitsCopy {
 			continue
@@ -364,24 +364,24 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 	}
 	if v.Account {
 		out.Queues = append(out.Queues, l.delays.rows()...)
-		out.Notes = slices.Concat(out.Notes, l.delays.notes(), l.vanished())
+		out.Notes = slices.Concat(out.Notes, l.delays.notes(), l.vanishedNotes())
 		if l.unseen != nil {
 			out.Notes = append(out.Notes, l.unseen.Error())
 		}
 		l.addResults(out)
-		l.shown = l.shown || out.Complete
+		l.reported = l.reported || out.Complete
 	}
 	if out.Problem == "" && len(l.faults) > 0 {
 		out.Problem = l.faults[0]
 	}
 }
 
-// vanished returns a note on the messages that were counted, but were neither moved nor are still at the source. The note lists the
+// vanishedNotes returns a note on the messages that were counted, but were neither moved nor are still at the source. The note lists the
 // possible causes, because the source does not report the actual one.
-func (l *Ledger) vanished() []string {
+func (l *Ledger) vanishedNotes() []string {
 	gone := pick(slices.Sorted(maps.Keys(l.queues)), func(name string) (string, bool) {
 		t := l.queues[name]
-		n := t.found - min(t.found, t.moved+t.left+t.hidden+t.spent+t.damaged)
+		n := t.found - min(t.found, t.moved+t.left+t.hidden+t.droppedAtDeliveryLimit+t.damaged)
 		return fmt.Sprintf("%s (%d)", name, n), n > 0 && t.moves()
 	})
 	if len(gone) == 0 {

@@ -45,7 +45,7 @@ func (q queue) limits() (l loss.Limits) {
 func (e inventory) predict(among []queue, arrivals []loss.Arrival, adjust func(queue, *loss.Queue)) loss.Outcome {
 	facts := map[string]*loss.Queue{}
 	for _, q := range among {
-		f := &loss.Queue{Refuses: q.rejects(), Holds: q.amount(q.Messages), KeepsLetters: q.has(deadLetterKey) && q.keepsDeadLetters()}
+		f := &loss.Queue{Refuses: q.rejectsWhenFull(), Holds: q.amount(q.Messages), KeepsLetters: q.has(deadLetterKey) && q.deadLettersAtLeastOnce()}
 		if q.has(deadLetterKey) {
 			f.DeadLetters = &loss.Address{Exchange: q.setting(deadLetterKey), Key: q.setting(deadLetterRoutingKey), HasKey: q.has(deadLetterRoutingKey)}
 		}
@@ -61,30 +61,30 @@ func (e inventory) predict(among []queue, arrivals []loss.Arrival, adjust func(q
 	return loss.TopologyOf(facts, e.topology.Exchanges, bindings, e.alternates).Predict(arrivals...)
 }
 
-// dying describes a number of the queue's messages as being dead-lettered, as input for predict.
-func (q queue) dying(messages uint64) loss.Arrival {
+// deadLetterArrival describes a number of the queue's messages as being dead-lettered, as input for predict.
+func (q queue) deadLetterArrival(messages uint64) loss.Arrival {
 	return loss.Arrival{Queue: loss.Name{Name: q.Name}, Amount: q.amount(messages), Dying: true}
 }
 
 // overdueLosses names the queues whose overdue messages (held by consumers beyond their time to live) would be dead-lettered to no queue,
 // or to a full one.
 func (e inventory) overdueLosses() []string {
-	overdue := pick(e.queues, func(q queue) (loss.Arrival, bool) { return q.dying(q.overdue), q.moves() && q.overdue > 0 })
+	overdue := pick(e.queues, func(q queue) (loss.Arrival, bool) { return q.deadLetterArrival(q.overdue), q.moves() && q.overdue > 0 })
 	risks := e.predict(e.queues, overdue, func(queue, *loss.Queue) {}).Risks()
 	return pick(overdue, func(a loss.Arrival) (string, bool) {
 		return fmt.Sprintf("%s (%d)", a.Queue.Name, a.Messages), slices.ContainsFunc(risks, func(l loss.Loss) bool { return l.Origin == a.Queue })
 	})
 }
 
-// floodedTargets names the queues that lack room for all messages in the delay queues that dead-letter to them. A delay queue has a
+// overflowingDelayTargets names the queues that lack room for all messages in the delay queues that dead-letter to them. A delay queue has a
 // message-ttl and no consumers.
-func (e inventory) floodedTargets() []string {
+func (e inventory) overflowingDelayTargets() []string {
 	consumed := map[string]bool{}
 	for _, c := range e.consumers {
 		consumed[c.Queue.Name] = true
 	}
 	delays := func(q queue) bool { return q.moves() && q.has("message-ttl") && !consumed[q.Name] }
-	due := pick(e.queues, func(q queue) (loss.Arrival, bool) { return q.dying(q.Messages), delays(q) })
+	due := pick(e.queues, func(q queue) (loss.Arrival, bool) { return q.deadLetterArrival(q.Messages), delays(q) })
 	// Assume that a target's present messages have been consumed when the delayed ones fall due.
 	outcome := e.predict(e.queues, due, func(q queue, f *loss.Queue) { f.Holds, f.Expires = loss.Amount{}, delays(q) && f.DeadLetters != nil })
 	risks := outcome.Risks()
@@ -100,7 +100,7 @@ func (e inventory) floodedTargets() []string {
 func (e inventory) waitingLosses(ahead []string) []string {
 	soon, passing := names(e.queues, e.expiresSoon), names(e.queues, func(q queue) bool { return q.has(deadLetterKey) })
 	expiring := pick(e.queues, func(q queue) (loss.Arrival, bool) {
-		return q.dying(2 * q.Messages), slices.Contains(ahead, q.Name) && (e.expiresSoon(q) || !q.has("message-ttl"))
+		return q.deadLetterArrival(2 * q.Messages), slices.Contains(ahead, q.Name) && (e.expiresSoon(q) || !q.has("message-ttl"))
 	})
 	there := pick(queuePairs(e.queues, e.there), func(p queuePair) (queue, bool) { // the limits of both clusters apply
 		p.to.Messages, p.to.Bytes = p.to.Messages+p.from.Messages, p.to.Bytes+p.from.Bytes

@@ -27,6 +27,7 @@ func (o old) links(ctx context.Context) ([]link, error) {
 	return all[o.vhost], err
 }
 
+// linksByVHost lists the shovels and federation upstreams of all virtual hosts of the old cluster.
 func (o old) linksByVHost(ctx context.Context) (map[string][]link, error) {
 	var listed []struct {
 		link
@@ -72,14 +73,14 @@ func (j *job) prepareLinks(ctx context.Context, r record) error {
 	if r.Here {
 		return nil
 	}
-	if err := j.markShovels(ctx, r); err != nil || !r.Split() || !r.Handover {
+	if err := j.resetShovelPositions(ctx, r); err != nil || !r.Split() || !r.Handover {
 		return err
 	}
-	return j.takeLinks(ctx, r)
+	return j.clearOldLinks(ctx, r)
 }
 
-// takeLinks clears those shovels and upstreams in the old cluster that Warren has too.
-func (j *job) takeLinks(ctx context.Context, r record) error {
+// clearOldLinks clears those shovels and upstreams in the old cluster that Warren has too.
+func (j *job) clearOldLinks(ctx context.Context, r record) error {
 	ours := j.links(r.vhost)
 	if len(ours) == 0 {
 		return nil
@@ -120,8 +121,8 @@ func (j *job) whenLinkRuns(l link) string {
 	return "runs in Warren if it can connect from there: look at its status"
 }
 
-// returnLinks sets Warren's shovels and upstreams in the old cluster. faults name those that it refuses.
-func (j *job) returnLinks(ctx context.Context, r record) (faults []string, err error) {
+// restoreOldLinks sets Warren's shovels and upstreams in the old cluster. faults name those that it refuses.
+func (j *job) restoreOldLinks(ctx context.Context, r record) (faults []string, err error) {
 	ours := j.links(r.vhost)
 	if len(ours) == 0 {
 		return nil, nil
@@ -133,12 +134,12 @@ func (j *job) returnLinks(ctx context.Context, r record) (faults []string, err e
 	}
 	var set []link
 	for _, l := range except(ours, func(l link) bool { return slices.ContainsFunc(theirs, l.same) }) {
-		if awaited := j.awaitedBy(l, r.vhost); len(awaited) > 0 {
+		if awaited := j.vhostsAwaitedBy(l, r.vhost); len(awaited) > 0 {
 			j.ledger.note(fmt.Sprintf("%s '%s' waits until vhost '%s' has gone back, too",
 				l.Component, l.Name, awaited[0]))
 			continue
 		}
-		l, start := j.resumed(ctx, r, l)
+		l, start := j.withResumeOffset(ctx, r, l)
 		if start != nil {
 			j.ledger.note(fmt.Sprintf("shovel '%s' has x-stream-offset %v in the old cluster, so that it skips nothing. "+
 				"RabbitMQ begins there at each of its starts", l.Name, start))
@@ -169,14 +170,14 @@ func (j *job) returnLinks(ctx context.Context, r record) (faults []string, err e
 	return faults, nil
 }
 
-// handOver transfers the links to the cluster that serves the virtual host after a move, and reports whether all of them were transferred.
-func (j *job) handOver(ctx context.Context, r record) (done bool, err error) {
+// handOverLinks transfers the links to the cluster that serves the virtual host after a move, and reports whether all of them were transferred.
+func (j *job) handOverLinks(ctx context.Context, r record) (done bool, err error) {
 	if r.Here {
-		err = j.takeLinks(ctx, r)
+		err = j.clearOldLinks(ctx, r)
 		return err == nil, err
 	}
 	waiting := j.waitingLinks(r) // ask first, because the awaited virtual hosts may move back meanwhile
-	faults, err := j.returnLinks(ctx, r)
+	faults, err := j.restoreOldLinks(ctx, r)
 	j.ledger.locked(func() { j.ledger.faults = faults })
 	return err == nil && len(faults)+len(waiting)+len(j.waitingLinks(r)) == 0, err
 }

@@ -28,7 +28,7 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 	path := "queues/" + url.PathEscape(o.vhost)
 	if !figures {
 		err = o.get(ctx, path+"?disable_stats=true&"+queueColumns, &all)
-		return except(all, queue.passesThrough), err
+		return except(all, queue.isQoS0Subscriber), err
 	}
 	var totals []total
 	var statistics []queue
@@ -50,9 +50,9 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 	if err != nil {
 		return nil, err
 	}
-	all = measure(slices.Concat(totals, absent), statistics, rules)
+	all = withFigures(slices.Concat(totals, absent), statistics, rules)
 	o.recountEmpty(ctx, all, queue.isStream)
-	return except(all, queue.passesThrough), nil
+	return except(all, queue.isQoS0Subscriber), nil
 }
 
 // omittedFromTotals returns the queues that the totals leave out, without figures. others are the queues in the statistics. While a node is
@@ -83,13 +83,13 @@ func (o old) omittedFromTotals(ctx context.Context, totals []total, others []que
 	return absent, nil
 }
 
-// measure gives the queues their figures and policies.
-func measure(totals []total, statistics []queue, rules policies) (all []queue) {
+// withFigures gives the queues their figures and policies.
+func withFigures(totals []total, statistics []queue, rules policies) (all []queue) {
 	measured := map[string]queue{}
 	for _, q := range statistics {
 		measured[q.Name] = q
 	}
-	operatorPolicy, userPolicy := chooser(rules.operator, true), chooser(rules.user, true)
+	operatorPolicy, userPolicy := definitionChooser(rules.operator, true), definitionChooser(rules.user, true)
 	for _, t := range totals {
 		q, m := t.queue, measured[t.Name]
 		q.inOld = true

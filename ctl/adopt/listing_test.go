@@ -57,9 +57,9 @@ func TestDeletionOfAnExchangeIsNoSetting(t *testing.T) {
 func TestQueueDoesNotGoBackIntoAStream(t *testing.T) {
 	var e inventory
 	e.queues, e.there = []queue{{Name: "q"}}, []queue{{Name: "q", Type: "stream"}}
-	bt.Check(t, e.streamsFit())
+	bt.Check(t, e.checkStreamTypes())
 	e.back = true
-	bt.Says(t, e.streamsFit(), "are streams in the old cluster")
+	bt.Says(t, e.checkStreamTypes(), "are streams in the old cluster")
 }
 
 // RabbitMQ's totals have no figure for a stream, whether it runs or not.

@@ -83,15 +83,15 @@ func (o old) checkListingComplete(ctx context.Context, t topology, unready []str
 	return err
 }
 
-// errUnseen reports nodes of the old cluster whose messages cannot be counted. With RabbitMQ's default settings, a node that is cut off
+// errNodesUnreachable reports nodes of the old cluster whose messages cannot be counted. With RabbitMQ's default settings, a node that is cut off
 // goes on confirming messages, but looks to the others as if it were down.
-var errUnseen = errors.New("these nodes of the old cluster are down or cut off, and messages that only they hold are not counted")
+var errNodesUnreachable = errors.New("these nodes of the old cluster are down or cut off, and messages that only they hold are not counted")
 
-// allRun fails with errUnseen unless every member runs.
-func (o old) allRun(ctx context.Context) error {
+// checkAllNodesRun fails with errNodesUnreachable unless every member runs.
+func (o old) checkAllNodesRun(ctx context.Context) error {
 	down, err := o.downNodes(ctx)
 	if len(down) > 0 {
-		return fmt.Errorf("%w: %s. Start them, or empty them and remove them with forget_cluster_node", errUnseen, listNames(down))
+		return fmt.Errorf("%w: %s. Start them, or empty them and remove them with forget_cluster_node", errNodesUnreachable, listNames(down))
 	}
 	return err
 }

@@ -28,31 +28,31 @@ func (s *Service) CheckMove(ctx context.Context, c admin.AdoptionChange) error {
 // obstacles inspects a virtual host, and returns every reason against its move in one error. next says that the move begins at once, so
 // that its own import will report unsupported definitions.
 func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChange, settings []entry, next bool) (e inventory, err error) {
-	if err := s.old(r).oneCluster(ctx); err != nil {
+	if err := s.old(r).checkSingleCluster(ctx); err != nil {
 		return e, err
 	}
 	from := s.old(r)
 	from.movedFirst = c.Earlier
-	has, clientsLeft := from.noClients(ctx, c.IgnoreClients)
+	has, clientsLeft := from.checkNoClients(ctx, c.IgnoreClients)
 	if !has.Known { // the old cluster has not answered
 		return e, clientsLeft
 	}
 	home, other := s.sides(r)
 	if c.Back {
-		has, err = takeStock(ctx, home)
+		has, err = takeSnapshot(ctx, home)
 	}
 	if err != nil {
 		return e, err
 	}
-	e, err = survey(ctx, home, has)
+	e, err = takeInventory(ctx, home, has)
 	if c.Back {
-		e.stranded = s.strandedLinks(r.vhost)
+		e.unmovableLinks = s.linksToUnadoptedVHosts(r.vhost)
 		if err == nil {
 			e.release, err = s.old(r).release(ctx)
 		}
 	} else if err == nil {
-		e.tied = r.tiedLinks(e.links)
-		e.visitors, err = s.old(r).visitors(ctx, c.Earlier)
+		e.linkedToOldNodes = r.linksToOldNodes(e.links)
+		e.foreignLinks, err = s.old(r).foreignLinks(ctx, c.Earlier)
 	}
 	e.back = c.Back
 	if err == nil {
@@ -62,7 +62,7 @@ func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChang
 		e.there, err = predictDestination(ctx, home, other, e.queues, r)
 	}
 	if err == nil {
-		e.topology, err = e.topology.towards(ctx, other)
+		e.topology, err = e.topology.withDivertingExchanges(ctx, other)
 	}
 	if err == nil && !slices.Contains(c.Accept, "limits") {
 		err = e.compareAlternates(ctx, home, other, r)
@@ -71,9 +71,9 @@ func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChang
 	if err != nil {
 		return e, errors.Join(clientsLeft, err)
 	}
-	err = errors.Join(clientsLeft, e.streamsFit(), e.namesFit(), e.accepted(c.Accept))
+	err = errors.Join(clientsLeft, e.checkStreamTypes(), e.checkReservedNames(), e.accepted(c.Accept))
 	if !c.Back && (err != nil || !next) { // otherwise the move's own import reports unsupported definitions
-		err = errors.Join(err, s.unsupported(ctx, r, settings))
+		err = errors.Join(err, s.checkSupported(ctx, r, settings))
 	}
 	return e, err
 }

@@ -33,10 +33,10 @@ const (
 	requestTimeout = time.Minute
 	// callTimeout is how long one queue may keep the mover waiting for an answer.
 	callTimeout = 15 * time.Second
-	// metadataWritten is how long it takes until all nodes of RabbitMQ have written a new queue to disk. Mnesia buffers its log for two
+	// metadataFlushTime is how long it takes until all nodes of RabbitMQ have written a new queue to disk. Mnesia buffers its log for two
 	// seconds, so a crash of all nodes before then would lose the queue with the messages that it has confirmed.
-	metadataWritten = 3 * time.Second
-	moverName       = "warren adopt"
+	metadataFlushTime = 3 * time.Second
+	moverName         = "warren adopt"
 )
 
 // old is a virtual host in the old cluster, the RabbitMQ from which Warren adopts it. It is reached by AMQP and by the management plugin's
@@ -49,8 +49,8 @@ type old struct {
 	optionsCache *optionsCache
 	// outgoing returns the kinds of Warren's own connections by their local addresses.
 	outgoing func(context.Context) map[string]string
-	// takesLinks is true if a switch to Warren is still to clear the cluster's shovels and upstreams.
-	takesLinks bool
+	// clearsLinks is true if a switch to Warren is still to clear the cluster's shovels and upstreams.
+	clearsLinks bool
 	// movedFirst are the virtual hosts that the same command switches before this one. Their links will be gone by then.
 	movedFirst []string
 }
@@ -58,8 +58,8 @@ type old struct {
 // lastWorking holds the indexes of the AMQP and HTTP addresses that worked last, which are tried first.
 type lastWorking struct{ amqp, http atomic.Int32 }
 
-// anyOf calls try for each address until one succeeds, beginning with the index in last.
-func anyOf(addresses []string, last *atomic.Int32, try func(string) error) (err error) {
+// tryAddresses calls try for each address until one succeeds, beginning with the index in last.
+func tryAddresses(addresses []string, last *atomic.Int32, try func(string) error) (err error) {
 	first := int(last.Load())
 	for n := range addresses {
 		i := (first + n) % len(addresses)
@@ -106,7 +106,7 @@ func managementOf(uris, given []string) (usual []string, err error) {
 }
 
 func (o old) dial(ctx context.Context) (c *bridge.Connection, err error) {
-	err = anyOf(o.record.URIs, &o.last.amqp, func(text string) error {
+	err = tryAddresses(o.record.URIs, &o.last.amqp, func(text string) error {
 		uri, err := parameter.ParseURI(text)
 		if err == nil {
 			uri.HasVHost = false
@@ -126,7 +126,7 @@ func (o old) firstURI() parameter.URI {
 func (o old) request(ctx context.Context, method, path string, body []byte, answer any) error {
 	first := o.firstURI()
 	user, password := first.Credentials()
-	return anyOf(o.record.Management, &o.last.http, func(base string) error {
+	return tryAddresses(o.record.Management, &o.last.http, func(base string) error {
 		r, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(base, "/")+"/api/"+path, bytes.NewReader(body))
 		if err != nil {
 			return err
@@ -183,7 +183,7 @@ func readAnswer(r *http.Response, answer any) error {
 // get reads a path of the HTTP API into answer. It accepts the answer only from a node that has the cluster ID of the
 // record.
 func (o old) get(ctx context.Context, path string, answer any) error {
-	return anyOf(o.record.Management, &o.last.http, func(address string) error {
+	return tryAddresses(o.record.Management, &o.last.http, func(address string) error {
 		one := o.at(address)
 		var check errgroup.Group // check concurrently, because clients may be waiting
 		check.Go(func() error { return one.checkID(ctx) })
@@ -272,7 +272,7 @@ func (o old) topology(ctx context.Context) (t topology, err error) {
 		err = o.checkListingComplete(ctx, t, unready)
 	}
 	t = t.moving()
-	t.ofOld = true
+	t.isOldCluster = true
 	return t, err
 }
 
@@ -295,11 +295,12 @@ func (o old) declare(ctx context.Context, t topology) error {
 	}
 	err = o.request(ctx, http.MethodPost, "definitions", body, nil)
 	if err == nil && slices.ContainsFunc(t.Queues, func(q queue) bool { return q.Durable }) {
-		retry.Sleep(ctx, metadataWritten)
+		retry.Sleep(ctx, metadataFlushTime)
 	}
 	return err
 }
 
+// unbind deletes bindings in the old cluster, through its HTTP API.
 func (o old) unbind(ctx context.Context, all []binding) error {
 	for _, b := range all {
 		path := fmt.Sprintf("bindings/%s/e/%s/%.1s/%s/%s", url.PathEscape(o.vhost), url.PathEscape(b.Source), b.DestinationKind,

@@ -19,7 +19,7 @@ func TestNewQueueOfTheOldClusterIsNotUsedBeforeItIsWritten(t *testing.T) {
 	var q queue
 	q.Name, q.Durable = "new", true
 	bt.Check(t, o.declare(t.Context(), topology{Queues: []queue{q}}))
-	if waited := time.Since(<-declared); waited < metadataWritten {
+	if waited := time.Since(<-declared); waited < metadataFlushTime {
 		t.Errorf("the move goes on after %v", waited)
 	}
 }

@@ -66,8 +66,8 @@ func (q queue) expiresByPolicy() bool {
 	return q.expires() && slices.ContainsFunc(q.Policy, func(a info.Argument) bool { return a.Name == "message-ttl" })
 }
 
-// outlived reports whether a message's age is surely above a time to live. The age is known only within a second or 2 %.
-func outlived(ageSeconds int64, ttlMillis int) bool { return (ageSeconds-1)*980 > int64(ttlMillis) }
+// exceedsTTL reports whether a message's age is surely above a time to live. The age is known only within a second or 2 %.
+func exceedsTTL(ageSeconds int64, ttlMillis int) bool { return (ageSeconds-1)*980 > int64(ttlMillis) }
 
 // earlier returns a lower bound for the unacknowledged messages that were delivered before the oldest sample.
 func (d recentDeliveries) earlier() uint64 {
@@ -98,7 +98,7 @@ func (o old) countOverdue(ctx context.Context, all []queue) {
 				url.PathEscape(o.vhost), url.PathEscape(q.Name), (millis/1000/sampleSeconds+1)*sampleSeconds, sampleSeconds), &d)
 			all[i].overdue = min(q.Unacknowledged, d.earlier())
 			if waiting {
-				all[i].ageless = min(ready, d.lasting())
+				all[i].predatesTTL = min(ready, d.lasting())
 			}
 			return err
 		})

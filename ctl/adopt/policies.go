@@ -68,7 +68,7 @@ func (p policies) refreshed(theirs policies, imported map[string]string) policie
 // apply returns the queues with the policies that they would get. Of policies with equal priority, Warren takes the
 // first by name and RabbitMQ any; with anyOfEqual, a queue gets the limits of all of them.
 func (p policies) apply(all []queue, anyOfEqual bool) []queue {
-	user, operator := chooser(p.user, anyOfEqual), chooser(p.operator, anyOfEqual)
+	user, operator := definitionChooser(p.user, anyOfEqual), definitionChooser(p.operator, anyOfEqual)
 	all = slices.Clone(all)
 	for i, q := range all {
 		all[i].Policy = slices.Concat(operator(q), user(q))
@@ -99,9 +99,9 @@ func ranked(all []listedPolicy, anyOfEqual bool) func(name string, fits func(lis
 	}
 }
 
-// chooser returns a function that gives the definition which a queue gets from these policies. If several may apply, it
+// definitionChooser returns a function that gives the definition which a queue gets from these policies. If several may apply, it
 // assumes the worst.
-func chooser(all []listedPolicy, anyOfEqual bool) func(queue) info.Arguments {
+func definitionChooser(all []listedPolicy, anyOfEqual bool) func(queue) info.Arguments {
 	choose := ranked(all, anyOfEqual)
 	return func(q queue) (definition info.Arguments) {
 		chosen := choose(q.Name, func(l listedPolicy) bool { return l.fits(q) })
@@ -122,7 +122,7 @@ func worstOf(definitions info.Arguments, q queue) info.Arguments {
 		return a.Name == deadLetterKey || a.Name == "overflow" && (q.Type != quorum || a.Value.Text == rejectPublish)
 	})
 	for _, a := range q.Arguments {
-		if key, known := strings.CutPrefix(a.Name, "x-"); known && q.policyFirst(key) {
+		if key, known := strings.CutPrefix(a.Name, "x-"); known && q.policyOverrides(key) {
 			worst = append(worst, info.Argument{Name: key, Value: a.Value})
 		}
 	}

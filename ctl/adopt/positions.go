@@ -35,7 +35,7 @@ func (l link) counts() bool {
 
 // streamShovels names the shovels whose source is a stream, or whose source cannot be reached to find out.
 func streamShovels(ctx context.Context, home side, links []link) []string {
-	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	found := make([]string, len(links))
 	var asking errgroup.Group
@@ -97,9 +97,9 @@ func (o old) outward() bridge.Dialer { return o.dialer }
 
 func (h here) outward() bridge.Dialer { return h.dialer() }
 
-// resumed returns the definition of a shovel for the move back to the old cluster. RabbitMQ would start reading a stream at its end, so the
+// withResumeOffset returns the definition of a shovel for the move back to the old cluster. RabbitMQ would start reading a stream at its end, so the
 // definition gets a start offset, which is also returned. start is nil if the definition is unchanged.
-func (s *Service) resumed(ctx context.Context, r record, l link) (_ link, start any) {
+func (s *Service) withResumeOffset(ctx context.Context, r record, l link) (_ link, start any) {
 	settings, ok := l.shovel()
 	if !ok || settings.Source.Queue == nil {
 		return l, nil
@@ -118,14 +118,14 @@ func (s *Service) resumed(ctx context.Context, r record, l link) (_ link, start 
 	if at == nil || at.Source == "" {
 		return l, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	start = "first"
 	if *at == state.UnknownPosition(*settings.Source.Queue) { // shovels from ordinary queues have this mark too
 		if is, err := readsStream(ctx, s.here(r), settings); err == nil && !is {
 			return l, nil
 		}
-	} else if s.sameOffsets(ctx, r, settings, at.Next-1) {
+	} else if s.offsetMatchesInBoth(ctx, r, settings, at.Next-1) {
 		start = at.Next
 	}
 	var value, arguments map[string]json.RawMessage
@@ -142,8 +142,8 @@ func (s *Service) resumed(ctx context.Context, r record, l link) (_ link, start 
 
 const consumerArguments = "src-consumer-args"
 
-// sameOffsets reports whether a shovel finds the same message at an offset of its source, whichever cluster runs it.
-func (s *Service) sameOffsets(ctx context.Context, r record, settings parameter.Shovel, offset int64) bool {
+// offsetMatchesInBoth reports whether a shovel finds the same message at an offset of its source, whichever cluster runs it.
+func (s *Service) offsetMatchesInBoth(ctx context.Context, r record, settings parameter.Shovel, offset int64) bool {
 	if offset < 0 || len(settings.Source.URIs) == 0 || !settings.Source.URIs[0].Local {
 		return true
 	}
@@ -158,15 +158,15 @@ func (s *Service) sameOffsets(ctx context.Context, r record, settings parameter.
 		if err != nil || d == nil {
 			return false
 		}
-		marks = append(marks, markOf(d))
+		marks = append(marks, fingerprintedOffset(d))
 	}
 	return marks[0] == marks[1]
 }
 
-// markShovels sets the positions of the imported shovels to unknown before Warren runs them. A shovel from a stream then begins at the
+// resetShovelPositions sets the positions of the imported shovels to unknown before Warren runs them. A shovel from a stream then begins at the
 // stream's first message instead of its end, and skips nothing. A position left from an earlier run in Warren is overwritten, because it
 // may refer to another source.
-func (s *Service) markShovels(ctx context.Context, r record) error {
+func (s *Service) resetShovelPositions(ctx context.Context, r record) error {
 	var marks []*state.ReplaceParameter
 	s.View(func(st *state.State) {
 		for _, p := range st.Parameters(r.vhost) {

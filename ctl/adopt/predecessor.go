@@ -20,8 +20,8 @@ const predecessorGrace = 20 * time.Second
 
 var errPredecessor = errors.New("the previous worker fell silent, and the old cluster still has its connection")
 
-// predecessorGone returns errPredecessor while a mover that was declared down may hold messages of the source.
-func (j *job) predecessorGone(ctx context.Context, r record, from side) error {
+// checkPredecessorGone returns errPredecessor while a mover that was declared down may hold messages of the source.
+func (j *job) checkPredecessorGone(ctx context.Context, r record, from side) error {
 	source, isOld := from.(old)
 	takesMessages := r.Phase == parameter.Copying || r.Phase == parameter.Cutting
 	if j.takenOver.IsZero() || !isOld || !takesMessages {

@@ -23,7 +23,7 @@ func TestMoverWaitsForTheConnectionOfItsSilentPredecessor(t *testing.T) {
 		j := &job{takenOver: time.Now().Add(-c.since)}
 		var r record
 		r.Phase = parameter.Copying
-		err := j.predecessorGone(t.Context(), r, listing(t, map[string]string{"/api/connections": c.connections}))
+		err := j.checkPredecessorGone(t.Context(), r, listing(t, map[string]string{"/api/connections": c.connections}))
 		if !errors.Is(err, c.want) || j.takenOver.IsZero() != (c.want == nil) {
 			t.Errorf("%s: %v; in doubt since %v", name, err, j.takenOver)
 		}
@@ -39,7 +39,7 @@ func TestMoverWaitsForTheLongestHeartbeatOfAllAddresses(t *testing.T) {
 	j := &job{takenOver: time.Now().Add(-time.Minute)}
 	var r record
 	r.Phase = parameter.Copying
-	if err := j.predecessorGone(t.Context(), r, source); !errors.Is(err, errPredecessor) {
+	if err := j.checkPredecessorGone(t.Context(), r, source); !errors.Is(err, errPredecessor) {
 		t.Errorf("the mover goes on while the old cluster has its predecessor's connection: %v", err)
 	}
 }

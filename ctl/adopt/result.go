@@ -29,16 +29,16 @@ const (
 
 // sourceLosses are the messages of a queue that its source has lost during the move.
 type sourceLosses struct {
-	lostBefore   *uint64 // the source's count of lost messages when the move first read it; nil before that
-	damaged      uint64  // by how much that count has grown
-	spent        uint64  // requeued at their delivery limit, so that the source dropped them
-	perhapsSpent bool    // messages may have been dropped at the limit unnoticed: in flight, or held by the previous worker
-	expired      bool    // the queue has vanished, possibly with messages
+	lostBefore             *uint64 // the source's count of lost messages when the move first read it; nil before that
+	damaged                uint64  // by how much that count has grown
+	droppedAtDeliveryLimit uint64  // requeued at their delivery limit, so that the source dropped them
+	perhapsDroppedAtLimit  bool    // messages may have been dropped at the limit unnoticed: in flight, or held by the previous worker
+	expired                bool    // the queue has vanished, possibly with messages
 }
 
-// followLosses updates how many messages the source has lost since the move began. The source's count falls when a returning copy restores
+// updateLosses updates how many messages the source has lost since the move began. The source's count falls when a returning copy restores
 // messages.
-func (t *tally) followLosses() {
+func (t *tally) updateLosses() {
 	if t.uncounted {
 		return
 	}
@@ -51,12 +51,12 @@ func (t *tally) followLosses() {
 
 // result is the outcome of the move for this queue. verified means that nothing is missing or in doubt.
 func (t *tally) result() (r result, verified bool) {
-	r = result{Queue: t.Name, Short: t.missing + t.spent + t.damaged, Reason: t.lossByLimits()}
+	r = result{Queue: t.Name, Short: t.missing + t.droppedAtDeliveryLimit + t.damaged, Reason: t.lossByLimits()}
 	if r.Reason != "" {
 		r.Risks = "limits"
 	}
 	if loss := t.lossByDeliveries(); loss != "" {
-		r.Reason, r.Risks = strings.Trim(loss+"; "+r.Reason, "; "), bothRisks(r.Risks, "delivery-limit")
+		r.Reason, r.Risks = strings.Trim(loss+"; "+r.Reason, "; "), joinRisks(r.Risks, "delivery-limit")
 	}
 	r.Short = cmp.Or(r.Short, t.shortfall)
 	return r, r.Short == 0 && r.Risks == "" && !t.unverifiable
@@ -77,7 +77,7 @@ func (t *tally) lossByLimits() string {
 	case t.damaged > 0:
 		return fmt.Sprintf("Warren has lost %d during the move, to a damaged disk or to the promotion of an "+
 			"unsynchronised mirror", t.damaged)
-	case t.crowded:
+	case t.outgrewLimit:
 		return "it has outgrown its length limit, by new messages or by those that an interruption has copied twice; " +
 			"the other cluster drops its oldest ones for them, at the next publish at the latest"
 	case t.threats != "":
@@ -97,7 +97,7 @@ func (l *Ledger) ownResults() []result {
 
 // interrupted reports whether a queue may have been moving when this worker took over. The caller holds l.mu.
 func (l *Ledger) interrupted(name string) bool {
-	return l.inherited != nil && (l.inherited.Phase == parameter.Cutting || slices.Contains(l.inherited.Withheld, name))
+	return l.stateAtTakeover != nil && (l.stateAtTakeover.Phase == parameter.Cutting || slices.Contains(l.stateAtTakeover.Withheld, name))
 }
 
 // pastResults returns the results of earlier workers, and of earlier moves whose reports no operator has seen. The caller holds l.mu.
@@ -113,43 +113,43 @@ func asFormer(all []result) []result {
 	return pick(all, func(r result) (result, bool) { r.Former = true; return r, true })
 }
 
-// keepUnshown carries the results over to the next move, unless an operator has received them. The caller holds l.mu.
-func (l *Ledger) keepUnshown(nextIsSweep bool) {
-	if l.shown {
-		l.earlier, l.former, l.uncounted, l.shown = nil, nil, false, false
+// keepUnreported carries the results over to the next move, unless an operator has received them. The caller holds l.mu.
+func (l *Ledger) keepUnreported(nextIsSweep bool) {
+	if l.reported {
+		l.earlier, l.former, l.uncounted, l.reported = nil, nil, false, false
 		return
 	}
-	former := &Ledger{queues: l.queues, notes: l.notes, inherited: l.inherited}
+	former := &Ledger{queues: l.queues, notes: l.notes, stateAtTakeover: l.stateAtTakeover}
 	if l.former != nil {
 		former.notes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.former.notes, l.notes))))
 	}
-	l.earlier, l.former, l.uncounted = bounded(asFormer(l.pastResults())), former, nextIsSweep && !l.sweeping
+	l.earlier, l.former, l.uncounted = limitResults(asFormer(l.pastResults())), former, nextIsSweep && !l.sweeping
 }
 
-// countFormer checks the arrivals of a previous move that was abandoned before its cutover. It must run before the sweep moves those
+// countAbandonedMove checks the arrivals of a previous move that was abandoned before its cutover. It must run before the sweep moves those
 // messages back.
-func (c *carrier) countFormer(ctx context.Context) error {
+func (c *carrier) countAbandonedMove(ctx context.Context) error {
 	outward, due := &carrier{from: c.to, to: c.from, shards: c.shards, now: c.now}, false
 	c.ledger.locked(func() { outward.ledger, due = c.ledger.former, c.ledger.uncounted })
 	if !due {
 		return nil
 	}
-	outward.noteShortfall(ctx, names(outward.ledger.queuesListed(), queue.moves))
+	outward.recordShortfall(ctx, names(outward.ledger.listedQueues(), queue.moves))
 	err := cmp.Or(ctx.Err(), c.from.Err())
 	c.ledger.locked(func() { c.ledger.uncounted = err != nil })
 	return err
 }
 
-// bounded sorts the results so that those with risks, which fail the operator's command, come first. It merges the results beyond
+// limitResults sorts the results so that those with risks, which fail the operator's command, come first. It merges the results beyond
 // storedResults into one that has all their risks.
-func bounded(all []result) []result {
+func limitResults(all []result) []result {
 	slices.SortStableFunc(all, func(a, b result) int { return cmp.Compare(b.Risks, a.Risks) })
 	if len(all) <= storedResults {
 		return all
 	}
 	sum := result{Queue: "further queues", Reason: "they are too many to be listed"}
 	for _, r := range all[storedResults-1:] {
-		sum.Short, sum.Risks = sum.Short+r.Short, bothRisks(sum.Risks, r.Risks)
+		sum.Short, sum.Risks = sum.Short+r.Short, joinRisks(sum.Risks, r.Risks)
 	}
 	return append(all[:storedResults-1], sum)
 }
@@ -158,8 +158,8 @@ func bounded(all []result) []result {
 // because they change with each message that moves.
 func (l *Ledger) report(stored parameter.MoveReport) (now parameter.MoveReport, differs bool) {
 	l.locked(func() {
-		if all := bounded(append(l.pastResults(), l.ownResults()...)); len(all) > 0 {
-			now = parameter.MoveReport{ToWarren: l.toWarren, Shown: l.shown, Queues: all}
+		if all := limitResults(append(l.pastResults(), l.ownResults()...)); len(all) > 0 {
+			now = parameter.MoveReport{ToWarren: l.toWarren, Shown: l.reported, Queues: all}
 		}
 	})
 	same := slices.EqualFunc(now.Queues, stored.Queues, func(a, b result) bool {
@@ -186,7 +186,7 @@ func (l *Ledger) addResults(out *admin.NodeAdoption) {
 		}
 		if i < len(past) && r.Risks != "" {
 			out.Queues = append(out.Queues, info.QueueAccount{Queue: r.Queue, Found: r.Short, Problem: r.Reason})
-			out.Risks[r.Queue] = bothRisks(out.Risks[r.Queue], r.Risks)
+			out.Risks[r.Queue] = joinRisks(out.Risks[r.Queue], r.Risks)
 		}
 	}
 	if len(short) > 0 {
@@ -203,8 +203,8 @@ func (l *Ledger) addResults(out *admin.NodeAdoption) {
 	}
 }
 
-// bothRisks returns the union of two comma-separated lists of risks.
-func bothRisks(a, b string) string {
+// joinRisks returns the union of two comma-separated lists of risks.
+func joinRisks(a, b string) string {
 	all := strings.Split(a, ",")
 	more := except(strings.Split(b, ","), func(risk string) bool { return slices.Contains(all, risk) })
 	return strings.Trim(strings.Join(append(all, more...), ","), ",")

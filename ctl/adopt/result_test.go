@@ -43,7 +43,7 @@ func TestResultsOutlastTheWorker(t *testing.T) {
 
 	back := parameter.Adoption{Here: true, Phase: parameter.Preparing}
 	bt.Says(t, reportOf(successor(t, l, back)).Risks, "map[short ("+beforeThisMove+"):limits]")
-	l.shown = true
+	l.reported = true
 	if got := reportOf(successor(t, l, back)); len(got.Queues)+len(got.Notes) > 0 {
 		t.Errorf("the next move repeats what was shown: %+v", got)
 	}
@@ -56,7 +56,7 @@ func TestBoundOfTheRecordHidesNoLoss(t *testing.T) {
 		l.update(fmt.Sprint("a", i), func(t *tally) { t.unverifiable = true })
 		l.update(fmt.Sprint("b", i), func(t *tally) { t.moved, t.missing = 1, 1 })
 	}
-	l.update("z", func(t *tally) { t.spent = 1 })
+	l.update("z", func(t *tally) { t.droppedAtDeliveryLimit = 1 })
 	got, short := reportOf(successor(t, l, switched)), uint64(0)
 	for _, q := range got.Queues {
 		short += q.Found

@@ -40,18 +40,18 @@ func (f finding) String() string {
 // inventory describes a virtual host in the cluster that serves it (its home), before a move. The findings are derived from it. "The way
 // back" is the move from Warren to the old cluster, and links are shovels and federation upstreams.
 type inventory struct {
-	stock
+	snapshot
 	topology  topology
 	consumers []consumer
 	links     []link
 	// streamShovels names the shovels that may read a stream.
 	streamShovels []string
-	// stranded names the links that use a virtual host which cannot move back with them.
-	stranded []string
-	// visitors are the links of other virtual hosts that would go on using this one in the old cluster.
-	visitors []string
-	// tied names the links whose URIs point to a node of the old cluster. It is set before a switch to Warren.
-	tied []string
+	// unmovableLinks names the links that use a virtual host which cannot move back with them.
+	unmovableLinks []string
+	// foreignLinks are the links of other virtual hosts that would go on using this one in the old cluster.
+	foreignLinks []string
+	// linkedToOldNodes names the links whose URIs point to a node of the old cluster. It is set before a switch to Warren.
+	linkedToOldNodes []string
 	// alternates maps each exchange to its alternate exchange, from an argument or a policy.
 	alternates map[string]string
 	// losingAlternate are the exchanges whose alternate exchange the other cluster's policies change.
@@ -71,9 +71,9 @@ type inventory struct {
 	back  bool
 }
 
-// survey lists the topology, consumers and links of the home, in addition to the queues and clients in has.
-func survey(ctx context.Context, home side, has stock) (e inventory, err error) {
-	e.stock = has
+// takeInventory lists the topology, consumers and links of the home, in addition to the queues and clients in has.
+func takeInventory(ctx context.Context, home side, has snapshot) (e inventory, err error) {
+	e.snapshot = has
 	if e.topology, err = home.topology(ctx); err == nil {
 		e.consumers, _, err = home.consumers(ctx)
 	}
@@ -81,7 +81,7 @@ func survey(ctx context.Context, home side, has stock) (e inventory, err error) 
 		e.links, err = home.links(ctx)
 	}
 	if warren, isHere := home.(here); isHere && err == nil {
-		e.tables, err = warren.tablesWith(ctx, func(q info.Queue) uint64 { return q.Messages })
+		e.tables, err = warren.nonEmptyMQTTTables(ctx, func(q info.Queue) uint64 { return q.Messages })
 	}
 	// whether a quorum queue behind a hash exchange is empty decides the risks for the other shards
 	if o, isOld := home.(old); isOld && err == nil {
@@ -127,13 +127,13 @@ func (e inventory) findings() (all []finding) {
 		return fmt.Sprintf("%s (%d of %d held)", q.Name, q.Unacknowledged, q.Messages), q.moves() && q.Unacknowledged > 0 && q.wouldDrop(q.Messages)
 	}))
 	add("limits", "the other cluster's policies or arguments for these queues can drop what arrives; change them there",
-		e.threatened(sharded, hashed))
+		e.queuesAtRisk(sharded, hashed))
 	add("limits", "the other cluster's policies take the alternate exchange from these exchanges, which can then drop what no binding matches; "+
 		"change them there", e.losingAlternate)
 	add("limits", "these queues can drop, by length or age, what expires in long queues while their consumers wait; let the long queues get short, "+
 		"or raise the limits and route the dead letters to a queue that keeps them, in both clusters, unless no message expires during the move", e.waitingLosses(ahead))
 	add("limits", "the messages of delay queues begin their time to live anew and fall due together, which overflows these queues; "+
-		"raise their limits, or let the delay queues get shorter", e.floodedTargets())
+		"raise their limits, or let the delay queues get shorter", e.overflowingDelayTargets())
 	e.expiryFindings(add, shards, ahead)
 	add("delivery-limit", fmt.Sprintf("a move that is interrupted counts as a delivery; raise the limit to %d first", lowDeliveryLimit),
 		queues(func(q queue) bool {
@@ -149,7 +149,7 @@ func (e inventory) findings() (all []finding) {
 		}))
 	e.linkFindings(add)
 	add("hash-order", "waiting messages stay in their queue, and the later ones of their key may reach another; let the queues get empty first",
-		shards.disordered(e.queues))
+		shards.orderBreakingExchanges(e.queues))
 	add("exchange-types", "the old cluster lacks the plugin for these exchanges, which stay behind with their bindings",
 		e.exchanges(func(_, kind string) bool { return len(e.types) > 0 && !slices.Contains(e.types, kind) }))
 	e.bindingFindings(add)
@@ -165,9 +165,9 @@ func (e inventory) findings() (all []finding) {
 	add("", "the history of exchanges starts empty", e.exchanges(func(_, kind string) bool { return kind == exchange.History }))
 	add("", "logins by certificate cannot be passed through; stop these clients for the switch",
 		pick(e.clients, func(c client) (string, bool) { return c.label(), c.Mechanism == "EXTERNAL" }))
-	add("", e.fateOfClients("STOMP", "queues and durable subscriptions"), e.speaking("STOMP"))
-	add("", e.fateOfClients("AMQP 1.0", "queues"), e.speaking("AMQP 1"))
-	add("", "Warren does not speak the protocol of these clients, so they cannot follow the switch", e.speaking("stream"))
+	add("", e.protocolWarning("STOMP", "queues and durable subscriptions"), e.clientsUsing("STOMP"))
+	add("", e.protocolWarning("AMQP 1.0", "queues"), e.clientsUsing("AMQP 1"))
+	add("", "Warren does not speak the protocol of these clients, so they cannot follow the switch", e.clientsUsing("stream"))
 	e.deviceFindings(add)
 	add("", "shovels with src-delete-after begin their count again", pick(e.links, func(l link) (string, bool) { return l.Name, l.counts() }))
 	add("", "shovels and federation upstreams move with the virtual host", pick(e.links, func(l link) (string, bool) { return l.Name, true }))
@@ -192,30 +192,32 @@ func (e inventory) linkFindings(add func(risk, text string, about []string)) {
 	add("links", "shovels from an exchange and federated exchanges lose what waits for them, and what is published until they run again",
 		pick(e.links, func(l link) (string, bool) { return l.Name, e.fromExchange(l) }))
 	add("links", "these queues do not move, so the shovels and federation links that read them, wherever those run, lose what is published "+
-		"until they have declared them in the other cluster; RabbitMQ cannot federate an exchange from Warren at all", names(e.queues, func(q queue) bool { return ofLink(q.Name) }))
-	unnamed := slices.ContainsFunc(e.queues, func(q queue) bool { return q.reserved() && (q.Exclusive || q.AutoDelete) })
+		"until they have declared them in the other cluster; RabbitMQ cannot federate an exchange from Warren at all", names(e.queues, func(q queue) bool { return isLinkBuffer(q.Name) }))
+	unnamed := slices.ContainsFunc(e.queues, func(q queue) bool { return q.hasReservedName() && (q.Exclusive || q.AutoDelete) })
 	add("links", "these shovels are defined elsewhere, and if they read an exchange, they lose what is published until they have reconnected",
 		pick(e.clients, func(c client) (string, bool) {
 			name := textOf(c.Properties, "connection_name")
 			return name, unnamed && strings.HasPrefix(name, "Shovel ") && !c.belongsTo(e.links)
 		}))
 	add("links", "these shovels or upstreams use a virtual host that is not being adopted, and would use its namesake in the old cluster",
-		e.stranded)
+		e.unmovableLinks)
 	add("links", "these shovels or upstreams go on using the old cluster, which drops what only a newer binding matches; switch their "+
-		"virtual hosts first", e.visitors)
+		"virtual hosts first", e.foreignLinks)
 	add("links", "these shovels or upstreams name a node of the old cluster, so they miss Warren's messages and newer bindings; "+
-		"give them a URI without a host, such as amqp://", e.tied)
-	add("stream-shovels", e.fateOfStreamShovels(), e.streamShovels)
+		"give them a URI without a host, such as amqp://", e.linkedToOldNodes)
+	add("stream-shovels", e.streamShovelWarning(), e.streamShovels)
 }
 
-// speaking names the clients of some protocols.
-func (e inventory) speaking(protocols ...string) []string {
-	return pick(e.clients, func(c client) (string, bool) { return c.label() + " (" + c.Protocol + ")", c.speaks(protocols...) })
+// clientsUsing names the clients of some protocols.
+func (e inventory) clientsUsing(protocols ...string) []string {
+	return pick(e.clients, func(c client) (string, bool) {
+		return c.label() + " (" + c.Protocol + ")", c.usesProtocol(protocols...)
+	})
 }
 
-// fateOfClients returns the warning for clients of a protocol that Warren cannot pass through. kept names what the clients will find in
+// protocolWarning returns the warning for clients of a protocol that Warren cannot pass through. kept names what the clients will find in
 // Warren after the switch.
-func (e inventory) fateOfClients(protocol, kept string) string {
+func (e inventory) protocolWarning(protocol, kept string) string {
 	if e.back {
 		return protocol + " clients are closed and cannot be passed through; point them to the old cluster afterwards"
 	}
@@ -223,7 +225,7 @@ func (e inventory) fateOfClients(protocol, kept string) string {
 		"and they find their " + kept + " at Warren's " + protocol + " port afterwards"
 }
 
-func (e inventory) fateOfStreamShovels() string {
+func (e inventory) streamShovelWarning() string {
 	const cure = "; with a recent number as x-stream-offset they begin there"
 	if e.back {
 		return "shovels from a stream get a fixed x-stream-offset, and repeat the messages from there whenever RabbitMQ starts them"
@@ -276,9 +278,9 @@ func (e inventory) accepted(accept []string) error {
 		strings.Join(lines, "\n  "), strings.Join(slices.Concat(accept, missing), ","))
 }
 
-// streamsFit refuses a move if a name belongs to a stream in one cluster and to another type of queue in the other. The two could never be
+// checkStreamTypes refuses a move if a name belongs to a stream in one cluster and to another type of queue in the other. The two could never be
 // compared, so the move would not end.
-func (e inventory) streamsFit() error {
+func (e inventory) checkStreamTypes() error {
 	emptied := names(e.queues, queue.moves)
 	if unfit := names(e.there, func(q queue) bool { return e.back && q.isStream() && slices.Contains(emptied, q.Name) }); len(unfit) > 0 {
 		return fmt.Errorf("these queues are streams in the old cluster; delete them there: %s", listNames(unfit))
@@ -294,10 +296,10 @@ func (e inventory) streamsFit() error {
 // cureForReserved is the advice for queues whose names the old cluster cannot declare.
 const cureForReserved = "consume their messages in Warren, or move them to a queue with another name"
 
-// namesFit refuses a way back on which messages would find no queue, because the old cluster cannot declare its name.
-func (e inventory) namesFit() error {
+// checkReservedNames refuses a way back on which messages would find no queue, because the old cluster cannot declare its name.
+func (e inventory) checkReservedNames() error {
 	holding := names(e.queues, func(q queue) bool { return q.movesOrIsCopied() && q.mayHold() })
-	unfit := names(e.there, func(q queue) bool { return q.absent && q.reserved() && slices.Contains(holding, q.Name) })
+	unfit := names(e.there, func(q queue) bool { return q.absent && q.hasReservedName() && slices.Contains(holding, q.Name) })
 	if !e.back || len(unfit) == 0 {
 		return nil
 	}

@@ -21,14 +21,14 @@ func TestShovelsOfOthersAreARisk(t *testing.T) {
 
 func TestHeldMessagesBeyondALimitAreARisk(t *testing.T) {
 	q := queue{Name: "orders", Durable: true, Arguments: door.Table{"x-max-length": int32(100)}.Describe(), Messages: 90, Unacknowledged: 50}
-	bt.Check(t, inventory{stock: stock{queues: []queue{q}}}.accepted(nil))
+	bt.Check(t, inventory{snapshot: snapshot{queues: []queue{q}}}.accepted(nil))
 	q.Messages = 140
-	bt.Says(t, inventory{stock: stock{queues: []queue{q}}}.accepted(nil), "orders (50 of 140 held) (--accept limits)")
+	bt.Says(t, inventory{snapshot: snapshot{queues: []queue{q}}}.accepted(nil), "orders (50 of 140 held) (--accept limits)")
 }
 
 func TestDelayQueueBeforeABoundedOneIsARisk(t *testing.T) {
 	delay := door.Table{"x-message-ttl": int32(20_000), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "work"}
-	e := inventory{stock: stock{queues: []queue{
+	e := inventory{snapshot: snapshot{queues: []queue{
 		{Name: "waiting", Durable: true, Arguments: delay.Describe(), Messages: 100},
 		{Name: "work", Durable: true, Arguments: door.Table{"x-max-length": int32(100)}.Describe()},
 	}}}
@@ -42,7 +42,7 @@ func TestDelayQueueBeforeABoundedOneIsARisk(t *testing.T) {
 
 func TestOverdueMessagesNeedADeadLetterQueueWithRoom(t *testing.T) {
 	letters := door.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
-	e := inventory{stock: stock{queues: []queue{
+	e := inventory{snapshot: snapshot{queues: []queue{
 		{Name: "work", Durable: true, Arguments: letters.Describe(), Messages: 50, Unacknowledged: 5, overdue: 5},
 		{Name: "dead", Durable: true, Arguments: door.Table{"x-max-length": int32(10)}.Describe(), Messages: 5},
 	}}}
@@ -56,7 +56,7 @@ func TestOverdueMessagesNeedADeadLetterQueueWithRoom(t *testing.T) {
 // sharing is a layout in which "work" has some arguments, and its dead letter exchange leads to "dead" for one key.
 func sharing(work queue, arguments door.Table, boundKey string) inventory {
 	work.Name, work.Durable, work.Arguments = "work", true, arguments.Describe()
-	e := inventory{stock: stock{queues: []queue{work, {Name: "dead", Durable: true, Arguments: door.Table{"x-max-length": int32(100)}.Describe()}}}}
+	e := inventory{snapshot: snapshot{queues: []queue{work, {Name: "dead", Durable: true, Arguments: door.Table{"x-max-length": int32(100)}.Describe()}}}}
 	e.topology.Exchanges = []info.Exchange{{Name: "dlx", Type: "direct"}}
 	e.topology.Bindings = []binding{{Binding: info.Binding{Source: "dlx", Destination: "dead", DestinationKind: kindQueue, RoutingKey: boundKey}}}
 	return e

@@ -52,6 +52,7 @@ type queueInspector struct {
 	ch   *amqpclient.Channel
 }
 
+// look returns a queue's numbers of ready messages and consumers, by a passive declaration.
 func (l *queueInspector) look(name string) (q door.QueueInfo, err error) {
 	if l.ch == nil || l.ch.Err() != nil {
 		if l.ch, err = l.conn.Channel(); err != nil {
@@ -80,9 +81,9 @@ func (l *queueInspector) close() {
 	}
 }
 
-// each calls f for the queues, several at once, and records their failures in the ledger. It skips queues whose next attempt is not due
+// eachMovableQueue calls f for the queues, several at once, and records their failures in the ledger. It skips queues whose next attempt is not due
 // and, except in a sweep, queues that were given up. A queue's failure is returned until the queue is given up.
-func (c *carrier) each(ctx context.Context, conn *bridge.Connection, queues []string, f func(l *queueInspector, name string) error) error {
+func (c *carrier) eachMovableQueue(ctx context.Context, conn *bridge.Connection, queues []string, f func(l *queueInspector, name string) error) error {
 	return eachQueue(ctx, conn, queues, func(l *queueInspector, name string) error {
 		t := c.ledger.tally(name)
 		if t.skipped && !c.sweeping {
@@ -104,23 +105,23 @@ func (c *carrier) each(ctx context.Context, conn *bridge.Connection, queues []st
 	})
 }
 
-// round moves the messages that the queues hold now to the other cluster. It returns how many it found in the queues that are not given up.
+// moveRound moves the messages that the queues hold now to the other cluster. It returns how many it found in the queues that are not given up.
 // With verify, it checks each quorum queue that is reported empty.
-func (c *carrier) round(ctx context.Context, queues []string, verify bool) (int64, error) {
+func (c *carrier) moveRound(ctx context.Context, queues []string, verify bool) (int64, error) {
 	var found atomic.Int64
-	err := c.each(ctx, c.from, queues, func(l *queueInspector, name string) error {
-		n, err := c.visit(ctx, l, name, verify)
+	err := c.eachMovableQueue(ctx, c.from, queues, func(l *queueInspector, name string) error {
+		n, err := c.moveQueue(ctx, l, name, verify)
 		found.Add(int64(n))
 		return err
 	})
 	return found.Load(), err
 }
 
-// visit counts one queue at the source and moves its ready messages, as far as allowance permits. It returns how many it
+// moveQueue counts one queue at the source and moves its ready messages, as far as allowance permits. It returns how many it
 // set out to move, and fails while the queue has another consumer.
-func (c *carrier) visit(ctx context.Context, l *queueInspector, name string, verify bool) (found int, err error) {
+func (c *carrier) moveQueue(ctx context.Context, l *queueInspector, name string, verify bool) (found int, err error) {
 	q, err := l.look(name)
-	for err == nil && q.Consumers > 0 && time.Since(c.ledger.tally(name).carried) < ownConsumerTimeout &&
+	for err == nil && q.Consumers > 0 && time.Since(c.ledger.tally(name).lastConsumed) < ownConsumerTimeout &&
 		retry.Sleep(ctx, pollInterval/5) {
 		q, err = l.look(name)
 	}
@@ -132,33 +133,33 @@ func (c *carrier) visit(ctx context.Context, l *queueInspector, name string, ver
 		return 0, err
 	}
 	c.ledger.counted(name, q.Messages)
-	t := c.ledger.update(name, func(t *tally) { t.swept = c.sweeping })
+	t := c.ledger.update(name, func(t *tally) { t.countedInSweep = c.sweeping })
 	// A consumer may hold messages that are older than the ready ones. So may the mover of a dead node, until the source notices.
 	if q.Consumers > 0 {
 		return 0, errConsumers
 	}
-	t = c.inherit(t)
+	t = c.applyTakeover(t)
 	if q.Messages == 0 {
-		c.ledger.settled(name)
+		c.ledger.recordEmptied(name)
 		return 0, nil
 	}
-	if found, err = c.allowance(t); err != nil || found == 0 && got == nil {
+	if found, err = c.movableCount(t); err != nil || found == 0 && got == nil {
 		return 0, err
 	}
-	defer c.ledger.update(name, func(t *tally) { t.carried = time.Now() })
+	defer c.ledger.update(name, func(t *tally) { t.lastConsumed = time.Now() })
 	defer l.close() // closing requeues the messages that were not moved
-	if err := c.awaitConfirms(ctx, t); err != nil {
+	if err := c.awaitDestinationCopies(ctx, t); err != nil {
 		return 0, err
 	}
-	if err = c.carry(ctx, l.ch, name, max(found, 1), got); err == nil && found == int(q.Messages) {
-		c.ledger.settled(name)
+	if err = c.moveBatch(ctx, l.ch, name, max(found, 1), got); err == nil && found == int(q.Messages) {
+		c.ledger.recordEmptied(name)
 	}
 	return found, err
 }
 
-// allowance returns how many of a queue's messages can be consumed now without having to requeue them. That is normally all of them, none
+// movableCount returns how many of a queue's messages can be consumed now without having to requeue them. That is normally all of them, none
 // for a halted queue, and only as many as fit if the destination was found full.
-func (c *carrier) allowance(t tally) (int, error) {
+func (c *carrier) movableCount(t tally) (int, error) {
 	switch {
 	case !t.halted && (t.capacity == 0 || t.attempts > 0):
 		return int(t.left), nil
@@ -171,7 +172,7 @@ func (c *carrier) allowance(t tally) (int, error) {
 
 // count notes the lengths of queues, and makes sure that each answers in both clusters.
 func (c *carrier) count(ctx context.Context, queues []string) error {
-	errSource := c.each(ctx, c.from, queues, func(l *queueInspector, name string) error {
+	errSource := c.eachMovableQueue(ctx, c.from, queues, func(l *queueInspector, name string) error {
 		q, err := l.look(name)
 		if t := c.ledger.tally(name); err == nil && t.Type == quorum && t.uncounted && q.Messages+q.Consumers == 0 {
 			q, _, err = l.verify(name) // if the queue has no leader, fail now, before a cutover closes the clients
@@ -182,9 +183,9 @@ func (c *carrier) count(ctx context.Context, queues []string) error {
 		}
 		return err
 	})
-	return cmp.Or(errSource, c.each(ctx, c.to, queues, func(l *queueInspector, name string) error {
+	return cmp.Or(errSource, c.eachMovableQueue(ctx, c.to, queues, func(l *queueInspector, name string) error {
 		_, err := l.look(name)
-		if t := c.ledger.tally(name); amqpclient.Refused(err, door.NotFound) && t.reserved() && t.left == 0 && !c.to.URI.Local {
+		if t := c.ledger.tally(name); amqpclient.Refused(err, door.NotFound) && t.hasReservedName() && t.left == 0 && !c.to.URI.Local {
 			return nil // the old cluster cannot have this queue, and it is empty
 		}
 		return err

@@ -161,7 +161,7 @@ func TestOneQueueHoldsUpOnlyItself(t *testing.T) {
 		sweeper := c.carrier(false)
 		sweeper.sweeping = true
 		for range 30 {
-			_, err := sweeper.round(t.Context(), names(c.listed, queue.moves), true)
+			_, err := sweeper.moveRound(t.Context(), names(c.listed, queue.moves), true)
 			bt.Check(t, err)
 			bt.Pass(time.Minute)
 		}
@@ -173,7 +173,7 @@ func TestOneQueueHoldsUpOnlyItself(t *testing.T) {
 
 		c.here.Get("blocked")
 		c.ledger.Answer(admin.AdoptionVersion{Retry: true}, new(admin.NodeAdoption))
-		_, err = sweeper.round(t.Context(), []string{"blocked"}, true)
+		_, err = sweeper.moveRound(t.Context(), []string{"blocked"}, true)
 		bt.Check(t, err)
 		c.old.Holds("blocked", "abcd")
 		if row := c.account("blocked"); row.Left != 0 || row.Problem != "" {
@@ -194,7 +194,7 @@ func TestSweepWaitsForRoom(t *testing.T) {
 		sweeper.sweeping = true
 		for _, want := range "12abcde" {
 			for range 3 {
-				_, err := sweeper.round(t.Context(), []string{"q"}, false)
+				_, err := sweeper.moveRound(t.Context(), []string{"q"}, false)
 				bt.Check(t, err)
 			}
 			bt.Says(t, string(c.old.Get("q").Body), string(want))
@@ -302,7 +302,7 @@ func TestFailingAttemptsStop(t *testing.T) {
 		c.here.Queues.Hold(c.here.ID("q"))
 		defer c.here.Queues.Release(c.here.ID("q"))
 		for range 10 {
-			ctx, cancel := context.WithTimeout(t.Context(), cutLimit)
+			ctx, cancel := context.WithTimeout(t.Context(), cutAttemptTimeout)
 			mover := c.carrier(true)
 			_ = drain(ctx, mover, []string{"q"}) // the ledger has it
 			cancel()
@@ -337,7 +337,7 @@ func TestOnlyAForeignSourceGetsTimeForTheLastAcknowledgement(t *testing.T) {
 			var acknowledged time.Time
 			mover := c.carrier(toWarren)
 			mover.moved = func(int) { acknowledged = time.Now() }
-			found, err := mover.round(t.Context(), []string{"q"}, false)
+			found, err := mover.moveRound(t.Context(), []string{"q"}, false)
 			if lead := time.Since(acknowledged); found != 1 || err != nil || (lead > 0) != toWarren {
 				t.Errorf("to Warren: %t; %d found, the channel was closed after %v: %v", toWarren, found, lead, err)
 			}
@@ -370,7 +370,7 @@ func TestMoveDoesNotWaitForMessagesThatHaveVanished(t *testing.T) {
 				source, err := worker.from.Channel()
 				bt.Check(t, err)
 				to.Queues.Hold(to.ID("q")) // more is published while the run waits for its last confirms
-				go func() { ended <- worker.carry(t.Context(), source, "q", 5000, nil) }()
+				go func() { ended <- worker.moveBatch(t.Context(), source, "q", 5000, nil) }()
 				ch, _ := from.Channel()
 				for i := 0; len(ended) == 0 && i < 50; i++ {
 					bt.Check(t, ch.Publish("", "q", false, false, rabbit.Publishing{Body: []byte{'A' + byte(i)}}))

@@ -95,7 +95,7 @@ func (s *Service) dialer() bridge.Dialer {
 func (s *Service) old(r record) old {
 	return old{
 		vhost: r.vhost, record: r.Adoption, dialer: s.dialer(), last: &s.last, optionsCache: &s.optionsCache, outgoing: s.outgoing,
-		takesLinks: !r.Here,
+		clearsLinks: !r.Here,
 	}
 }
 
@@ -109,8 +109,8 @@ func (s *Service) sides(r record) (home, other side) {
 	return s.old(r), s.here(r)
 }
 
-// statusLimit is how long a status request waits for other nodes and for the old cluster.
-const statusLimit = 10 * time.Second
+// statusTimeout is how long a status request waits for other nodes and for the old cluster.
+const statusTimeout = 10 * time.Second
 
 // List answers admin.ListAdoptions. If the status of an adoption cannot be determined, its row has a Problem.
 func (s *Service) List(ctx context.Context, q admin.AdoptionQuery) ([]info.Adoption, error) {
@@ -119,7 +119,7 @@ func (s *Service) List(ctx context.Context, q admin.AdoptionQuery) ([]info.Adopt
 	all = except(all, func(p *state.Parameter) bool {
 		return p.Component != state.ComponentAdoption || q.VHost != "" && p.Vhost != q.VHost
 	})
-	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	out := make([]info.Adoption, len(all))
 	var g errgroup.Group
@@ -148,10 +148,10 @@ func (s *Service) status(ctx context.Context, p *state.Parameter, census bool) (
 	r := record{Adoption: a, vhost: p.Vhost}
 	runner, err := admin.AdoptionOfNode.Ask(ctx, s.Node(p.Runner.Node), admin.AdoptionVersion{VHost: p.Vhost})
 	out := Describe(p, a, runner)
-	out.Uses = s.usedBy(p.Vhost)
+	out.Uses = s.vhostsUsedByLinks(p.Vhost)
 	if census {
-		ours, errHere := takeStock(ctx, s.here(r))
-		theirs, errOld := takeStock(ctx, s.old(r))
+		ours, errHere := takeSnapshot(ctx, s.here(r))
+		theirs, errOld := takeSnapshot(ctx, s.old(r))
 		out.Warren, out.Old, err = ours.Census, theirs.Census, cmp.Or(err, errHere, errOld)
 		if uncounted := slices.Concat(theirs.uncounted(), ours.uncounted()); err == nil && len(uncounted) > 0 {
 			err = fmt.Errorf("%s: %s", uncountedQueues, listNames(uncounted))
@@ -175,7 +175,7 @@ func (s *Service) askMover(ctx context.Context, v admin.AdoptionVersion) (admin.
 	if p == nil {
 		return admin.NodeAdoption{}, errNotAdopted
 	}
-	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	v.Version = p.Version
 	answer, err := admin.AdoptionOfNode.Ask(ctx, s.Node(p.Runner.Node), v)
@@ -212,7 +212,7 @@ func (s *Service) move(ctx context.Context, c admin.AdoptionChange) (report admi
 			return report, fmt.Errorf("--accept takes %s, and not %q", strings.Join(risks, ", "), name)
 		}
 	}
-	if err := s.notSealed(); err != nil {
+	if err := s.checkNotSealed(); err != nil {
 		return report, err
 	}
 	r, err := s.record(c.VHost)
@@ -225,7 +225,7 @@ func (s *Service) move(ctx context.Context, c admin.AdoptionChange) (report admi
 		return report, err
 	case c.Force && !there:
 		if !c.Back {
-			if err := s.markShovels(ctx, r); err != nil {
+			if err := s.resetShovelPositions(ctx, r); err != nil {
 				return report, err
 			}
 		}
@@ -246,7 +246,7 @@ func (s *Service) move(ctx context.Context, c admin.AdoptionChange) (report admi
 // alignIfPossible copies the topology before a forced move, which has no phase that does so. Otherwise new queues would get neither their
 // backlog nor later publishes. The old cluster may well be down, so a failure is only reported.
 func (s *Service) alignIfPossible(ctx context.Context, r record) (report admin.ImportReport) {
-	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	home, other := s.sides(r)
 	t, err := align(ctx, home, other)
@@ -269,7 +269,7 @@ func (s *Service) alignIfPossible(ctx context.Context, r record) (report admin.I
 func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (report admin.ImportReport, err error) {
 	var settings []entry
 	if c.Back {
-		if err := s.noRestore(); err != nil {
+		if err := s.checkNoRestore(); err != nil {
 			return report, err
 		}
 	} else {
@@ -286,9 +286,9 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 	}
 	r.Phase = parameter.Preparing
 	if !c.Back {
-		return s.refresh(ctx, r, settings)
+		return s.reimport(ctx, r, settings)
 	}
-	known := e.topology.within(e.types).keys()
+	known := e.topology.withExchangeTypes(e.types).keys()
 	for _, l := range e.links {
 		known[keyOf(l.Component, l.Name)] = ""
 	}
@@ -301,17 +301,17 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 // statisticsLag is how old RabbitMQ's statistics may be.
 const statisticsLag = 6 * time.Second
 
-// noClients returns an error if clients use the old cluster directly. With ignore, only clients that consume from a moving queue count.
-func (o old) noClients(ctx context.Context, ignore bool) (stock, error) {
-	theirs, err := takeStock(ctx, o)
+// checkNoClients returns an error if clients use the old cluster directly. With ignore, only clients that consume from a moving queue count.
+func (o old) checkNoClients(ctx context.Context, ignore bool) (snapshot, error) {
+	theirs, err := takeSnapshot(ctx, o)
 	if err == nil && ignore {
-		return theirs, o.noConsumers(ctx, theirs)
+		return theirs, o.checkNoConsumers(ctx, theirs)
 	}
 	// Behind address translation, a connection that Warren has just opened is recognised only when the statistics have it.
 	unnamed := func(c client) bool { return c.via == "" && len(c.Properties) == 0 }
 	named := func(c client) bool { return c.via == "" && !unnamed(c) }
 	if err == nil && slices.ContainsFunc(theirs.clients, unnamed) && !slices.ContainsFunc(theirs.clients, named) && retry.Sleep(ctx, statisticsLag) {
-		theirs, err = takeStock(ctx, o)
+		theirs, err = takeSnapshot(ctx, o)
 	}
 	if err == nil && theirs.Clients > 0 {
 		err = fmt.Errorf("clients left on the old cluster: %d (%s). Point them to Warren, or leave them behind with --ignore-clients",
@@ -320,8 +320,8 @@ func (o old) noClients(ctx context.Context, ignore bool) (stock, error) {
 	return theirs, err
 }
 
-// notSealed returns an error if this cluster is sealed, because its clients have left for another site and would not get adopted messages.
-func (s *Service) notSealed() (err error) {
+// checkNotSealed returns an error if this cluster is sealed, because its clients have left for another site and would not get adopted messages.
+func (s *Service) checkNotSealed() (err error) {
 	s.View(func(st *state.State) {
 		if seal := st.Seal(); seal.Set() {
 			err = fmt.Errorf("this cluster is sealed, because %s; adopt at the site that serves, or run warren standby unseal first", seal.Why())
@@ -330,10 +330,10 @@ func (s *Service) notSealed() (err error) {
 	return err
 }
 
-// noRestore returns an error while a restore is unfinished, so that no virtual host is handed to the old cluster then. The mover would pass
+// checkNoRestore returns an error while a restore is unfinished, so that no virtual host is handed to the old cluster then. The mover would pass
 // the restored messages on to queues whose limits the restore does not see. The check covers all virtual hosts, because a restore's record
 // does not say which ones it fills.
-func (s *Service) noRestore() (err error) {
+func (s *Service) checkNoRestore() (err error) {
 	s.View(func(st *state.State) {
 		for _, g := range st.Globals() {
 			if r, ok := parameter.ParseRestore(g.Name, g.Value); ok {

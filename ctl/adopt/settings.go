@@ -14,16 +14,16 @@ import (
 
 const rejectPublish = "reject-publish"
 
-// policyFirst reports whether a policy overrides the queue's argument for a key. Otherwise the smaller of two limits applies, and of two
+// policyOverrides reports whether a policy overrides the queue's argument for a key. Otherwise the smaller of two limits applies, and of two
 // texts the argument.
-func (q queue) policyFirst(key string) bool {
+func (q queue) policyOverrides(key string) bool {
 	return q.isStream() || q.Type == quorum && (key == "overflow" || key == "expires")
 }
 
 // values returns the argument and the policy entries that apply for a key such as "max-length", the argument first.
 func (q queue) values(key string) (all info.Arguments) {
 	all = except(q.Policy, func(a info.Argument) bool { return a.Name != key })
-	if len(all) > 0 && q.policyFirst(key) {
+	if len(all) > 0 && q.policyOverrides(key) {
 		return all
 	}
 	return append(except(q.Arguments, func(a info.Argument) bool { return a.Name != "x-"+key }), all...)
@@ -37,8 +37,8 @@ func (q queue) setting(key string) string {
 	return ""
 }
 
-// rejects reports whether the queue has a length limit and refuses messages when it is full.
-func (q queue) rejects() bool {
+// rejectsWhenFull reports whether the queue has a length limit and refuses messages when it is full.
+func (q queue) rejectsWhenFull() bool {
 	overflow := q.setting("overflow")
 	if q.inOld && q.Type == quorum && overflow != rejectPublish { // RabbitMQ's quorum queues treat reject-publish-dlx as drop-head
 		return false
@@ -47,7 +47,9 @@ func (q queue) rejects() bool {
 }
 
 // dropsHead reports whether the queue has a length limit and drops its oldest messages when it is full.
-func (q queue) dropsHead() bool { return q.has("max-length", "max-length-bytes") && !q.rejects() }
+func (q queue) dropsHead() bool {
+	return q.has("max-length", "max-length-bytes") && !q.rejectsWhenFull()
+}
 
 // expires reports whether the queue loses old messages: it has a message-ttl and no dead letter exchange.
 func (q queue) expires() bool { return q.has("message-ttl") && !q.has(deadLetterKey) }

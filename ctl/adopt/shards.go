@@ -58,9 +58,9 @@ func (t topology) feedingStreams() map[string]bool {
 	return all
 }
 
-// towards returns t with diverting set: the exchanges that, at the destination, could route a message to a stream or to a queue that does
+// withDivertingExchanges returns t with diverting set: the exchanges that, at the destination, could route a message to a stream or to a queue that does
 // not move, such as an exclusive one.
-func (t topology) towards(ctx context.Context, destination side) (topology, error) {
+func (t topology) withDivertingExchanges(ctx context.Context, destination side) (topology, error) {
 	if len(t.shards().hashes) == 0 {
 		return t, nil
 	}
@@ -138,9 +138,9 @@ func (c *carrier) avoidLimitedNewcomers(queues []queue, withheld []string) {
 	}
 }
 
-// disordered returns the sorted hash exchanges through which waiting messages cannot be published again. Those messages keep their queue,
+// orderBreakingExchanges returns the sorted hash exchanges through which waiting messages cannot be published again. Those messages keep their queue,
 // while later ones with the same key may reach another.
-func (s shards) disordered(queues []queue) []string {
+func (s shards) orderBreakingExchanges(queues []queue) []string {
 	all := map[string]bool{}
 	for _, q := range queues {
 		if !q.mayHold() {

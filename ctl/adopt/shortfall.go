@@ -12,16 +12,16 @@ import (
 
 // arrivals is the part of a queue's tally that compares the messages moved with those that the destination holds.
 type arrivals struct {
-	shortfall    uint64   // moved, but absent from the destination at the last count
-	missing      uint64   // the part of the shortfall that the source would have kept
-	unverifiable bool     // the length at the destination is unknown, or may include dead letters
-	expiries     expiries // when the moved messages can expire
-	sharded      bool     // the queue was behind a hash exchange, so it may have swapped messages with other queues
-	checked      uint64   // moved messages that were checked against the destination's limits; see checkArrivals
-	threats      string   // the destination's settings that can drop the queue's messages
-	firstLength  uint64   // the length at the source when this worker began to consume
-	taken        load     // consumed from the source, including repeats
-	crowded      bool     // duplicates or new messages have exceeded the length limit; see crowds
+	shortfall       uint64   // moved, but absent from the destination at the last count
+	missing         uint64   // the part of the shortfall that the source would have kept
+	unverifiable    bool     // the length at the destination is unknown, or may include dead letters
+	expiries        expiries // when the moved messages can expire
+	sharded         bool     // the queue was behind a hash exchange, so it may have swapped messages with other queues
+	arrivalsChecked uint64   // moved messages that were checked against the destination's limits; see checkArrivals
+	threats         string   // the destination's settings that can drop the queue's messages
+	firstLength     uint64   // the length at the source when this worker began to consume
+	taken           load     // consumed from the source, including repeats
+	outgrewLimit    bool     // duplicates or new messages have exceeded the length limit; see crowds
 }
 
 // noteSharded remembers which of the queues are behind hash exchanges now.
@@ -33,27 +33,27 @@ func (c *carrier) noteSharded(queues []string) {
 	}
 }
 
-// noteShortfall counts the queues at the destination, and records in the ledger which hold fewer messages than were sent to them. A
+// recordShortfall counts the queues at the destination, and records in the ledger which hold fewer messages than were sent to them. A
 // shortfall fails the move, unless the messages may have expired or met a limit, as they would have at the source. Queues behind hash
 // exchanges are counted together.
-func (c *carrier) noteShortfall(ctx context.Context, queues []string) {
+func (c *carrier) recordShortfall(ctx context.Context, queues []string) {
 	alone := except(queues, func(name string) bool { t := c.ledger.tally(name); return t.sharded || t.moved == 0 })
-	sharded := names(c.ledger.queuesListed(), func(q queue) bool { return c.ledger.tally(q.Name).sharded })
+	sharded := names(c.ledger.listedQueues(), func(q queue) bool { return c.ledger.tally(q.Name).sharded })
 	held := c.countArrived(ctx, slices.Concat(alone, sharded))
 	c.noteDeadLetters(held)
 	for _, name := range alone {
 		c.compareArrived(held, name)
-		c.ledger.update(name, func(t *tally) { t.crowded = t.crowds(held[name], c.to.URI.Local) })
+		c.ledger.update(name, func(t *tally) { t.outgrewLimit = t.outgrowsLimit(held[name], c.to.URI.Local) })
 	}
 	c.compareArrived(held, sharded...)
 }
 
 // noteDeadLetters marks a queue as unverifiable if dead letters from other queues could hide a shortfall in its length.
 func (c *carrier) noteDeadLetters(held map[string]uint64) {
-	e := inventory{stock: stock{queues: c.ledger.queuesListed()}, topology: c.shards.topology}
+	e := inventory{snapshot: snapshot{queues: c.ledger.listedQueues()}, topology: c.shards.topology}
 	died := pick(e.queues, func(q queue) (loss.Arrival, bool) {
 		moved := c.ledger.tally(q.Name).moved
-		return q.dying(moved - min(moved, held[q.Name])), true
+		return q.deadLetterArrival(moved - min(moved, held[q.Name])), true
 	})
 	incoming := map[string]uint64{}
 	for _, v := range e.predict(e.queues, died, func(_ queue, f *loss.Queue) { f.Expires = true }).Visits {
@@ -104,16 +104,16 @@ func (c *carrier) compareArrived(held map[string]uint64, together ...string) {
 			expired := t.expiries.due()
 			missing := t.shortfall - min(t.shortfall, expired)
 			exact := !t.unverifiable && expired == 0 // only an exact count may lower an earlier one
-			if !t.metLimit(held[name]+expired) && !uncounted && (exact || missing > t.missing) {
+			if !t.lengthLimitExplains(held[name]+expired) && !uncounted && (exact || missing > t.missing) {
 				t.missing = missing
 			}
 		})
 	}
 }
 
-// metLimit reports whether a length limit can explain that the queue has kept only the given number of messages. Such a queue must be full,
+// lengthLimitExplains reports whether a length limit can explain that the queue has kept only the given number of messages. Such a queue must be full,
 // but for a limit in bytes that is known only roughly.
-func (t *tally) metLimit(kept uint64) bool {
+func (t *tally) lengthLimitExplains(kept uint64) bool {
 	return t.wouldDrop(2*t.moved) && (t.has("max-length-bytes") || t.wouldDrop(kept+1))
 }
 

@@ -40,7 +40,7 @@ func TestOnlyWhatCanHaveGoneExcusesAShortfall(t *testing.T) {
 				c.here.Take("q")
 			}
 			time.Sleep(59 * time.Second)
-			c.carrier(true).noteShortfall(t.Context(), []string{"q"})
+			c.carrier(true).recordShortfall(t.Context(), []string{"q"})
 			if got := c.ledger.tally("q").missing; got != row.missing {
 				t.Errorf("%s: %d messages count as missing, not %d", row.name, got, row.missing)
 			}

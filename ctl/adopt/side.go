@@ -47,8 +47,8 @@ func listNames(all []string) string {
 	return strings.Join(all, ", ")
 }
 
-// stock is a side's queues and clients at one moment, with their totals.
-type stock struct {
+// snapshot is a side's queues and clients at one moment, with their totals.
+type snapshot struct {
 	info.Census
 	queues  []queue
 	clients []client
@@ -56,13 +56,13 @@ type stock struct {
 
 const uncountedQueues = "the figures leave out these queues, which are down or did not answer"
 
-func (s stock) uncounted() []string {
+func (s snapshot) uncounted() []string {
 	return names(s.queues, func(q queue) bool { return q.uncounted })
 }
 
-// takeStock lists and counts a side's queues and clients. The connections of movers, and of the old cluster's own shovels and federation
+// takeSnapshot lists and counts a side's queues and clients. The connections of movers, and of the old cluster's own shovels and federation
 // links, do not count as clients.
-func takeStock(ctx context.Context, of side) (s stock, err error) {
+func takeSnapshot(ctx context.Context, of side) (s snapshot, err error) {
 	if s.queues, err = of.queues(ctx, true); err != nil {
 		return s, err
 	}

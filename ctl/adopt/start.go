@@ -220,7 +220,7 @@ func (s *Service) Start(ctx context.Context, q admin.AdoptionStart) (report admi
 // start examines the selected virtual hosts of the old cluster, imports their definitions, and writes their records. It
 // imports nothing if one of them is refused.
 func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admin.AdoptionReport, err error) {
-	if err := s.notSealed(); err != nil {
+	if err := s.checkNotSealed(); err != nil {
 		return report, err
 	}
 	a := parameter.Adoption{URIs: q.URIs, MapNodes: q.MapNodes, Skip: q.SkipUnsupported, Phase: parameter.Settled}
@@ -242,7 +242,7 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 		}
 		r, err := s.look(ctx, e.VHost, a, settings, &report)
 		if err == nil && len(all) == 0 { // the addresses are the same for all
-			if err = s.old(r).oneCluster(ctx); amqpclient.Refused(err, door.AccessRefused) {
+			if err = s.old(r).checkSingleCluster(ctx); amqpclient.Refused(err, door.AccessRefused) {
 				err = nil // a read-only user may inspect and start; the switch repeats the check
 			}
 		}
@@ -304,7 +304,7 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 		return r, err
 	}
 	defer conn.Close() // if the address is this cluster's own, the connection is counted below
-	ours, err := takeStock(ctx, s.here(r))
+	ours, err := takeSnapshot(ctx, s.here(r))
 	if err != nil {
 		return r, err
 	}
@@ -315,10 +315,10 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 	if unknown := names(ours.queues, queue.mayHold); fresh && len(unknown) > 0 {
 		return r, fmt.Errorf("it may be in use in Warren: the queues %s are down or do not answer. Start their nodes, or delete them", listNames(unknown))
 	}
-	if err := s.noRestore(); fresh && err != nil {
+	if err := s.checkNoRestore(); fresh && err != nil {
 		return r, err
 	}
-	theirs, err := takeStock(ctx, s.old(r))
+	theirs, err := takeSnapshot(ctx, s.old(r))
 	if err != nil {
 		return r, err
 	}
@@ -326,8 +326,8 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 	if err != nil {
 		return r, err
 	}
-	e, err := survey(ctx, s.old(r), theirs)
-	e.release, e.mqttPorts, e.tied = v.Release, v.mqttPorts(), r.tiedLinks(e.links)
+	e, err := takeInventory(ctx, s.old(r), theirs)
+	e.release, e.mqttPorts, e.linkedToOldNodes = v.Release, v.mqttPorts(), r.linksToOldNodes(e.links)
 	if err == nil && !r.Here && !fresh { // before the start, Warren may lack the virtual host
 		e.there, err = predictDestination(ctx, s.old(r), s.here(r), e.queues, r)
 	}
@@ -336,13 +336,13 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 		report.Notes = append(report.Notes, fmt.Sprintf("vhost '%s': %s", vhost, f))
 	}
 	if !r.Here {
-		report.Notes = s.appendSurplus(report.Notes, r, settings)
+		report.Notes = s.appendWarrenOnlyNotes(report.Notes, r, settings)
 	}
 	return r, err
 }
 
-// refresh brings Warren's definitions in line with the old cluster's, and writes the record with them.
-func (s *Service) refresh(ctx context.Context, r record, settings []entry) (report admin.ImportReport, err error) {
+// reimport brings Warren's definitions in line with the old cluster's, and writes the record with them.
+func (s *Service) reimport(ctx context.Context, r record, settings []entry) (report admin.ImportReport, err error) {
 	p, err := s.plan(ctx, settings, []*record{&r}, false)
 	if err != nil {
 		return report, err
@@ -361,8 +361,8 @@ func (s *Service) refresh(ctx context.Context, r record, settings []entry) (repo
 	return report, err
 }
 
-// unsupported says which definitions refresh would refuse, and changes nothing.
-func (s *Service) unsupported(ctx context.Context, r record, settings []entry) error {
+// checkSupported says which definitions refresh would refuse, and changes nothing.
+func (s *Service) checkSupported(ctx context.Context, r record, settings []entry) error {
 	p, err := s.plan(ctx, settings, []*record{&r}, false)
 	if err != nil || r.Skip {
 		return err

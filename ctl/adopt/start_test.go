@@ -38,7 +38,7 @@ func listing(t *testing.T, answers map[string]string) old {
 	t.Cleanup(web.Close)
 	return old{
 		vhost: "v", record: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL}}, last: new(lastWorking),
-		takesLinks: true, optionsCache: new(optionsCache),
+		clearsLinks: true, optionsCache: new(optionsCache),
 		outgoing: func(context.Context) map[string]string {
 			return map[string]string{"w:1": "client", "w:2": door.ViaMover}
 		},
@@ -61,7 +61,7 @@ func TestWhatOnlyWarrenHasIsNoted(t *testing.T) {
 
 // Without statistics RabbitMQ lists no connections of a virtual host, and no figures. Neither means that there are none.
 func TestCensusWithoutStatistics(t *testing.T) {
-	got, err := takeStock(t.Context(), listing(t, map[string]string{
+	got, err := takeSnapshot(t.Context(), listing(t, map[string]string{
 		"/api/overview": `{"disable_stats":true}`,
 		"/api/connections": `[{"name":"app:1 -> old:5672","vhost":"v","user":"u"},{"name":"app:2 -> old:5672","vhost":"other"},
 			{"name":"w:1 -> old:5672","vhost":"v"},{"name":"w:2 -> old:5672","vhost":"v"},{"name":"<rabbit@old.1.2.0>","vhost":"v"}]`,
@@ -80,7 +80,7 @@ func TestShovelOfAVirtualHostThatMovesFirstIsNoClient(t *testing.T) {
 	})
 	for movedFirst, clients := range map[string]int{"a": 0, "b": 1} {
 		from.movedFirst = []string{movedFirst}
-		if got, err := takeStock(t.Context(), from); err != nil || got.Clients != clients {
+		if got, err := takeSnapshot(t.Context(), from); err != nil || got.Clients != clients {
 			t.Errorf("if %s moves first, %d clients are left, want %d; %v", movedFirst, got.Clients, clients, err)
 		}
 	}
@@ -124,9 +124,9 @@ func TestRisks(t *testing.T) {
 		},
 	} {
 		o := listing(t, answers)
-		has, err := takeStock(t.Context(), o)
+		has, err := takeSnapshot(t.Context(), o)
 		bt.Check(t, err)
-		e, err := survey(t.Context(), o, has)
+		e, err := takeInventory(t.Context(), o, has)
 		bt.Check(t, err)
 		e.back = true
 		if risk != "" {
@@ -147,19 +147,19 @@ func TestWayBackRefusesQueuesWithReservedNames(t *testing.T) {
 	var err error
 	e.there, err = predictDestination(t.Context(), nil, other, e.queues, record{Adoption: parameter.Adoption{Here: true}})
 	bt.Check(t, err)
-	if got := fmt.Sprint(e.namesFit()); !strings.HasSuffix(got, "another name: amq.gen-new") {
+	if got := fmt.Sprint(e.checkReservedNames()); !strings.HasSuffix(got, "another name: amq.gen-new") {
 		t.Errorf("the way back: %s", got)
 	}
 	e.back = false
-	bt.Check(t, e.namesFit())
+	bt.Check(t, e.checkReservedNames())
 }
 
 func TestAnAdministratorWhomOnlyWarrenHasIsNoted(t *testing.T) {
 	settings, err := listing(t, map[string]string{"/api/definitions": `{"users":[{"name":"stays","tags":["administrator"]}]}`}).settings(t.Context())
 	tags := []string{"administrator"}
 	users := []*state.User{{Name: "stays", Tags: tags}, {Name: "left", Tags: tags}}
-	got := surplusUsers(settings, users, nil)
-	if err != nil || len(got) != 1 || len(surplusUsers(settings, users, got)) > 0 {
+	got := warrenOnlyUsers(settings, users, nil)
+	if err != nil || len(got) != 1 || len(warrenOnlyUsers(settings, users, got)) > 0 {
 		t.Fatalf("%q, %v", got, err)
 	}
 	bt.Says(t, got[0], "user 'left', with the tags administrator")

@@ -27,9 +27,9 @@ var (
 	fingerprintSeed = maphash.MakeSeed()
 )
 
-// markOf returns a delivery's offset and fingerprint. The fingerprint leaves out the headers and the exchange, which change when a message
+// fingerprintedOffset returns a delivery's offset and fingerprint. The fingerprint leaves out the headers and the exchange, which change when a message
 // moves back to RabbitMQ.
-func markOf(d *amqpclient.Received) mark {
+func fingerprintedOffset(d *amqpclient.Received) mark {
 	offset, _ := bridge.Offset(d)
 	id := property.Edit(d.Properties).Text(property.MessageID)
 	both := [2]uint64{maphash.Bytes(fingerprintSeed, d.Body), maphash.String(fingerprintSeed, id)}
@@ -86,8 +86,8 @@ func (c *carrier) examineStream(ctx context.Context, name string) (p *streamPair
 	p = &streamPair{carrier: c, name: name}
 	var errDestination error
 	var asking sync.WaitGroup
-	asking.Go(func() { p.destinationEnd, errDestination = c.to.StreamEnd(ctx, name, idle) })
-	p.sourceEnd, err = c.from.StreamEnd(ctx, name, idle)
+	asking.Go(func() { p.destinationEnd, errDestination = c.to.StreamEnd(ctx, name, idleTimeout) })
+	p.sourceEnd, err = c.from.StreamEnd(ctx, name, idleTimeout)
 	asking.Wait()
 	// it was deleted, or redeclared as another type of queue
 	if c.sweeping && (amqpclient.Missing(errDestination) || amqpclient.Refused(errDestination, door.PreconditionFailed)) {
@@ -115,7 +115,7 @@ func (p *streamPair) holds(ctx context.Context, at checkpoint) (bool, error) {
 		return false, nil
 	}
 	d, err := p.from.StreamMessage(ctx, p.name, at.last.offset)
-	return d != nil && markOf(d) == at.last, err
+	return d != nil && fingerprintedOffset(d) == at.last, err
 }
 
 // compare reads both streams, and sets a checkpoint if nothing is lacking.
@@ -147,7 +147,7 @@ func (p *streamPair) reader(ctx context.Context, c *bridge.Connection, end int64
 		}
 		flow := bridge.Flow{Window: min(most, window), Open: c.Channel, Moved: func(int) {}, Refused: func(error) {}}
 		err = p.follow(ctx, c, from, flow, func(d *amqpclient.Received) (_ bridge.Letter, enough bool) {
-			m := markOf(d)
+			m := fingerprintedOffset(d)
 			if m.offset >= from && m.offset < end && len(marks) < most {
 				marks = append(marks, m)
 			}
@@ -210,7 +210,7 @@ func (p *streamPair) copy(ctx context.Context) error {
 		}
 	}
 	err := p.follow(ctx, p.from, p.lacking[0].first, flow, func(d *amqpclient.Received) (bridge.Letter, bool) {
-		at.last = markOf(d)
+		at.last = fingerprintedOffset(d)
 		enough, lacks := at.last.offset >= p.sourceEnd-1, p.lacks(at.last.offset)
 		underWay = append(underWay, lacks)
 		if !lacks {

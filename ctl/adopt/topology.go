@@ -26,35 +26,35 @@ type queue struct {
 	Messages   uint64         `json:"messages,omitempty"`
 	Bytes      uint64         `json:"message_bytes,omitempty"`
 	// Unacknowledged is included in Messages. uncounted means that the cluster has listed no figures, so the queue may not be empty.
-	Unacknowledged uint64 `json:"messages_unacknowledged,omitempty"`
-	uncounted      bool
-	lost           uint64 // messages lost so far to disks and promotions; known only for Warren
-	overdue        uint64 // unacknowledged messages past their time to live, which expire when requeued
-	ageless        uint64 // messages that arrived before the message-ttl was set, and so have none
-	inOld          bool   // the queue is in the old cluster, so RabbitMQ's rules apply to its settings
-	letters        bool   // dead letters wait in the queue
-	paused         bool   // only Warren pauses queues
-	delayed        bool   // messages wait for a retry; known only for Warren
-	altered        bool   // it admits former declarations, which only Warren can do
-	absent         bool   // in a prediction for the destination: the queue does not exist there yet
+	Unacknowledged         uint64 `json:"messages_unacknowledged,omitempty"`
+	uncounted              bool
+	lost                   uint64 // messages lost so far to disks and promotions; known only for Warren
+	overdue                uint64 // unacknowledged messages past their time to live, which expire when requeued
+	predatesTTL            uint64 // messages that arrived before the message-ttl was set, and so have none
+	inOld                  bool   // the queue is in the old cluster, so RabbitMQ's rules apply to its settings
+	letters                bool   // dead letters wait in the queue
+	paused                 bool   // only Warren pauses queues
+	delayed                bool   // messages wait for a retry; known only for Warren
+	acceptsFormerArguments bool   // the queue's arguments were changed, and it also accepts its former declarations, which only Warren can do
+	absent                 bool   // in a prediction for the destination: the queue does not exist there yet
 }
 
 const quorum = "quorum"
 
-// ofLink reports whether a shovel or a federation link has declared a queue or an exchange for itself.
-func ofLink(name string) bool {
+// isLinkBuffer reports whether a shovel or a federation link has declared a queue or an exchange for itself.
+func isLinkBuffer(name string) bool {
 	return strings.HasPrefix(name, federation.BufferPrefix) || strings.HasPrefix(name, shovel.BufferPrefix) && strings.Contains(name, " -> ")
 }
 
 // moves says whether the queue outlives its clients' connections, can exist in both clusters, and is emptied by a move.
 func (q queue) moves() bool {
-	return !q.Exclusive && !q.AutoDelete && !q.isStream() && !ofLink(q.Name) && !state.IsHoldingQueue(q.Name)
+	return !q.Exclusive && !q.AutoDelete && !q.isStream() && !isLinkBuffer(q.Name) && !state.IsHoldingQueue(q.Name)
 }
 
 func (q queue) movesOrIsCopied() bool { return q.moves() || q.isStream() }
 
-// reserved reports whether RabbitMQ refuses to declare a queue of this name, and skips it in an import.
-func (q queue) reserved() bool { return strings.HasPrefix(q.Name, "amq.") }
+// hasReservedName reports whether RabbitMQ refuses to declare a queue of this name, and skips it in an import.
+func (q queue) hasReservedName() bool { return strings.HasPrefix(q.Name, "amq.") }
 
 // mayHold reports whether the queue has messages, or could not be counted.
 func (q queue) mayHold() bool { return q.Messages > 0 || q.uncounted }
@@ -135,15 +135,15 @@ type topology struct {
 	hasExchangePolicy bool
 	// there are the queues that the other cluster had when it was aligned.
 	there []queue
-	// spared are exchanges and queues of the other cluster that keep their bindings, because they cannot be copied.
-	spared map[object]bool
+	// keepBindings are exchanges and queues of the other cluster that keep their bindings, because they cannot be copied.
+	keepBindings map[object]bool
 	// feedsStaying are the exchanges that lead to a stream or to a queue which does not move. diverting is the same set for the other
 	// cluster.
 	feedsStaying, diverting map[string]bool
 	// notes tell the operator where the other cluster, after aligning, routes differently than before or than this cluster.
 	notes []string
-	// ofOld is true for the old cluster's topology.
-	ofOld bool
+	// isOldCluster is true for the old cluster's topology.
+	isOldCluster bool
 }
 
 // object identifies an exchange, a queue or a binding within a virtual host. A binding's name is its identity.
@@ -172,7 +172,7 @@ func except[T any](all []T, f func(T) bool) []T { return slices.DeleteFunc(slice
 func (t topology) moving() (out topology) {
 	out.Queues = except(t.Queues, func(q queue) bool { return !q.movesOrIsCopied() })
 	out.Exchanges = except(t.Exchanges, func(x info.Exchange) bool {
-		return x.Name == "" || isMoverExchange(x.Name) || ofLink(x.Name)
+		return x.Name == "" || isMoverExchange(x.Name) || isLinkBuffer(x.Name)
 	})
 	out.hasExchangePolicy = slices.ContainsFunc(out.Exchanges, func(x info.Exchange) bool { return x.Policy != "" })
 	has := out.objects()
@@ -205,7 +205,7 @@ func (t topology) without(other topology) topology {
 func (t topology) stale(home topology) []binding {
 	has := home.objects()
 	return except(t.without(home).Bindings, func(b binding) bool {
-		return !has[object{"exchange", b.Source}] || home.spared[object{b.DestinationKind, b.Destination}]
+		return !has[object{"exchange", b.Source}] || home.keepBindings[object{b.DestinationKind, b.Destination}]
 	})
 }
 
@@ -248,8 +248,8 @@ func (t topology) unlike() []string {
 	return names(t.Queues, func(q queue) bool { was, exists := there[q.Name]; return exists && was != properties(q) })
 }
 
-// within returns the moving part of t, restricted to exchanges of the given types. An empty list allows all types.
-func (t topology) within(types []string) topology {
+// withExchangeTypes returns the moving part of t, restricted to exchanges of the given types. An empty list allows all types.
+func (t topology) withExchangeTypes(types []string) topology {
 	if len(types) > 0 {
 		t.Exchanges = except(t.Exchanges, func(x info.Exchange) bool { return !slices.Contains(types, x.Type) })
 	}

@@ -78,9 +78,9 @@ func (s *Service) checkUnadopted(ctx context.Context, r record, ignoreClients bo
 		return
 	}
 	ours, err := s.here(r).queues(ctx, true)
-	var theirs stock
+	var theirs snapshot
 	if err == nil {
-		theirs, err = takeStock(ctx, s.old(r))
+		theirs, err = takeSnapshot(ctx, s.old(r))
 	}
 	if err != nil {
 		fault("cannot be counted: %v", err)
@@ -92,7 +92,7 @@ func (s *Service) checkUnadopted(ctx context.Context, r record, ignoreClients bo
 	copied := func(q queue) bool { return q.isStream() && slices.Contains(filled, q.Name) }
 	if left := names(theirs.queues, func(q queue) bool { return q.mayHold() && !copied(q) }); len(left) > 0 {
 		fault("has messages in %s", listNames(left))
-	} else if err := s.nothingHidden(ctx, r, theirs.queues, ignoreClients); err != nil {
+	} else if err := s.checkNoHiddenMessages(ctx, r, theirs.queues, ignoreClients); err != nil {
 		fault("%v", err)
 	} else if theirs.Clients > 0 && !ignoreClients {
 		fault("has %d clients", theirs.Clients)
@@ -102,8 +102,8 @@ func (s *Service) checkUnadopted(ctx context.Context, r record, ignoreClients bo
 	}
 }
 
-// nothingHidden checks for messages that the list of queues does not show: delayed ones, and those of the last few seconds.
-func (s *Service) nothingHidden(ctx context.Context, r record, all []queue, ignoreClients bool) error {
+// checkNoHiddenMessages checks for messages that the list of queues does not show: delayed ones, and those of the last few seconds.
+func (s *Service) checkNoHiddenMessages(ctx context.Context, r record, all []queue, ignoreClients bool) error {
 	delayed, err := s.old(r).delays(ctx)
 	if err == nil {
 		err = delayed.countable(ctx, s.old(r))
@@ -115,7 +115,7 @@ func (s *Service) nothingHidden(ctx context.Context, r record, all []queue, igno
 		return fmt.Errorf("has delayed messages in %s", listNames(left))
 	}
 	if replicated := except(all, func(q queue) bool { return q.Type != quorum }); len(replicated) > 0 {
-		if err := queuesEmpty(ctx, s.old(r), replicated, ignoreClients); err != nil {
+		if err := checkQueuesEmpty(ctx, s.old(r), replicated, ignoreClients); err != nil {
 			return fmt.Errorf("is not known to be empty: %w", err)
 		}
 	}

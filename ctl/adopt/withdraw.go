@@ -48,6 +48,7 @@ type withdrawal struct {
 	dependent object
 }
 
+// withdrawalOf is the inverse of keyOf: it describes the definition that a key names.
 func withdrawalOf(vhost, key string) withdrawal {
 	parts := append(strings.SplitN(key, "\x00", 3), "", "")
 	return withdrawal{vhost: vhost, kind: parts[0], name: parts[1], exchange: parts[2]}
@@ -213,15 +214,15 @@ func (s *Service) withdrawInitialGuest(p *plan, settings []entry) {
 	})
 }
 
-// appendSurplus adds notes about the permissions, policies and users with tags that only Warren has.
-func (s *Service) appendSurplus(notes []string, r record, settings []entry) []string {
+// appendWarrenOnlyNotes adds notes about the permissions, policies and users with tags that only Warren has.
+func (s *Service) appendWarrenOnlyNotes(notes []string, r record, settings []entry) []string {
 	s.View(func(st *state.State) {
 		notes = append(notes, surplus(r, settings, st.Permissions(r.vhost), st.Policies(r.vhost, false), st.Policies(r.vhost, true))...)
 		own := except(st.Users(), func(u *state.User) bool {
 			_, imported := r.Imported[keyOf(admin.SectionUsers, u.Name)]
 			return imported
 		})
-		notes = append(notes, surplusUsers(settings, own, notes)...)
+		notes = append(notes, warrenOnlyUsers(settings, own, notes)...)
 	})
 	return notes
 }
@@ -253,9 +254,9 @@ func surplus(r record, settings []entry, permissions []*state.Permission, polici
 	return out
 }
 
-// surplusUsers notes the users who can manage Warren and are not in the old cluster, such as one who was deleted there
+// warrenOnlyUsers notes the users who can manage Warren and are not in the old cluster, such as one who was deleted there
 // and is still in a file of definitions. They need no permission in a virtual host to be dangerous.
-func surplusUsers(settings []entry, users []*state.User, noted []string) (out []string) {
+func warrenOnlyUsers(settings []entry, users []*state.User, noted []string) (out []string) {
 	theirs := map[string]bool{}
 	for _, e := range settings {
 		theirs[e.key()] = true

@@ -46,19 +46,19 @@ func isMoverExchange(exchange string) bool {
 // Moving messages).
 type addresser struct {
 	*carrier
-	queue  queue
-	hashes map[string]string // the hash exchange that led a message to the queue, by the exchange that it was published to
-	via    string            // the hash exchange that the channel to Warren has declared last
-	life   int64             // the queue's time to live for messages, in milliseconds
-	inlets map[string]bool   // by name: whether the inlet is known to exist in the old cluster
+	queue      queue
+	hashes     map[string]string // the hash exchange that led a message to the queue, by the exchange that it was published to
+	via        string            // the hash exchange that the channel to Warren has declared last
+	timeToLive int64             // the queue's time to live for messages, in milliseconds
+	inlets     map[string]bool   // by name: whether the inlet is known to exist in the old cluster
 }
 
 // addresser prepares the addressing of one queue's messages.
 func (c *carrier) addresser(name string) *addresser {
 	hashes, _ := c.shards.hashesOf(name)
-	a := &addresser{carrier: c, queue: c.ledger.tally(name).queue, hashes: hashes, inlets: map[string]bool{}, life: unlimitedTTL}
+	a := &addresser{carrier: c, queue: c.ledger.tally(name).queue, hashes: hashes, inlets: map[string]bool{}, timeToLive: unlimitedTTL}
 	if ttl, limited := a.queue.limit("message-ttl"); limited {
-		a.life = int64(ttl)
+		a.timeToLive = int64(ttl)
 	}
 	return a
 }
@@ -66,21 +66,21 @@ func (c *carrier) addresser(name string) *addresser {
 // noteExpiry records in the ledger when a message that is about to be published can expire, so that a later count does not report it as
 // lost. expiration is the message's property, and may be empty.
 func (a *addresser) noteExpiry(expiration string) {
-	life := a.life
+	timeToLive := a.timeToLive
 	if expiration != "" {
 		if own, err := strconv.ParseInt(expiration, 10, 64); err == nil {
-			life = min(life, own)
+			timeToLive = min(timeToLive, own)
 		}
 	}
-	if life < unlimitedTTL {
-		a.ledger.update(a.queue.Name, func(t *tally) { t.expiries = t.expiries.with(time.Duration(life) * time.Millisecond) })
+	if timeToLive < unlimitedTTL {
+		a.ledger.update(a.queue.Name, func(t *tally) { t.expiries = t.expiries.with(time.Duration(timeToLive) * time.Millisecond) })
 	}
 }
 
 // open returns a channel for the queue's messages. The declaration also tells Warren which queue they are for.
 func (a *addresser) open() (*amqpclient.Channel, error) {
 	l := queueInspector{conn: a.to}
-	_, err := l.look(a.queue.Name)
+	_, err := l.inspect(a.queue.Name)
 	if amqpclient.Missing(err) && a.queue.hasReservedName() && !a.to.URI.Local {
 		return nil, fmt.Errorf("RabbitMQ cannot declare queues whose names begin with 'amq.'; %s: %w", cureForReserved, err)
 	}

@@ -59,9 +59,9 @@ func alignDuringMove(ctx context.Context, home, other side) (topology, error) {
 	if err != nil || !isHere {
 		return t, err
 	}
-	unlike := t.unlike()
+	differingQueues := t.differingQueues()
 	deleted, err := warren.deleteDiffering(ctx, except(t.Queues, func(q queue) bool {
-		_, found := slices.BinarySearch(unlike, q.Name)
+		_, found := slices.BinarySearch(differingQueues, q.Name)
 		return !found
 	}))
 	if err != nil || !deleted {
@@ -77,12 +77,12 @@ func targetTopology(ctx context.Context, home side, whole, have topology, types 
 	want = whole.withExchangeTypes(types)
 	want.there, want.isOldCluster, want.diverting = have.Queues, whole.isOldCluster, have.feedsStaying
 	extra := have.without(whole)
-	if want.keepBindings, err = home.cannotHave(ctx, extra.bound(have.stale(want))); err != nil {
+	if want.keepBindings, err = home.unsupportedObjects(ctx, extra.destinationsOf(have.stale(want))); err != nil {
 		return want, err
 	}
 	maps.Copy(want.keepBindings, whole.without(want).objects())
 	var unbound []string
-	for o := range extra.bound(have.stale(want)).objects() {
+	for o := range extra.destinationsOf(have.stale(want)).objects() {
 		unbound = append(unbound, fmt.Sprintf("%s '%s'", o.kind, o.name))
 	}
 	slices.Sort(unbound)

@@ -65,7 +65,7 @@ func (c *carrier) moveBatch(ctx context.Context, source *amqpclient.Channel, nam
 	most = min(most, t.windowWithinLimit(count))
 	for count > 0 {
 		t = c.ledger.tally(name)
-		started, moved, largest, taken := got != nil, 0, 1, t.taken
+		started, moved, largest, readFromSource := got != nil, 0, 1, t.readFromSource
 		deliveries := c.deliveryCounts(t.queue)
 		flow := bridge.Flow{
 			Source: source, Queue: name, Got: got, Open: to.open, Prepare: to.prepare, Mode: transfer.OnConfirm, Idle: idleTimeout,
@@ -75,7 +75,7 @@ func (c *carrier) moveBatch(ctx context.Context, source *amqpclient.Channel, nam
 			Moved:          func(n int) { moved += n; c.ledger.moved(name, n); c.moved(n) },
 			Address: func(d *amqpclient.Received) bridge.Letter {
 				largest = max(largest, len(d.Body)+len(d.Properties))
-				taken = load{taken.messages + 1, taken.bytes + uint64(len(d.Body))}
+				readFromSource = load{readFromSource.messages + 1, readFromSource.bytes + uint64(len(d.Body))}
 				deliveries.take(d)
 				return to.address(d)
 			},
@@ -96,7 +96,7 @@ func (c *carrier) moveBatch(ctx context.Context, source *amqpclient.Channel, nam
 		endedShort := err == nil && moved < int(flow.Count)
 		unread = unread || (endedShort && deliveries.limit == 0)
 		c.ledger.update(name, func(t *tally) {
-			t.size, t.taken = max(largest, t.size/2), taken
+			t.size, t.readFromSource = max(largest, t.size/2), readFromSource
 			deliveries.recordRequeues(t, moved)
 			if unread {
 				deliveries.recordUnreadRequeues(t)

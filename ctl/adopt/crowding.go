@@ -20,13 +20,13 @@ func (t *tally) windowWithinLimit(count int) int {
 // outgrowsLimit reports whether a destination queue with held messages is longer than the source was at first, and must drop its oldest messages
 // because of its length limit.
 func (t *tally) outgrowsLimit(held uint64, inWarren bool) bool {
-	if held <= t.firstLength || t.taken.messages == 0 {
+	if held <= t.firstLength || t.readFromSource.messages == 0 {
 		return false
 	}
 	if !inWarren { // RabbitMQ has dropped the excess already, so the queue is exactly full
 		held++
 	}
 	q := t.queue
-	q.Messages, q.Bytes, q.uncounted = t.taken.messages, max(t.taken.bytes, 1), false
+	q.Messages, q.Bytes, q.uncounted = t.readFromSource.messages, max(t.readFromSource.bytes, 1), false
 	return q.wouldDrop(held)
 }

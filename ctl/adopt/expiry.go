@@ -70,7 +70,7 @@ func (j *job) keepQueuesAlive(ctx context.Context, r record) {
 			continue
 		}
 		_ = eachQueue(ctx, conn, queues, func(l *queueInspector, name string) error { // the mover's next round reports failures
-			_, err := l.look(name)
+			_, err := l.inspect(name)
 			if err == nil || amqpclient.Refused(err, door.NotFound) {
 				j.ledger.update(name, func(t *tally) { t.used = time.Now() })
 			}
@@ -105,7 +105,7 @@ func (l *Ledger) noteMissing(t topology, withheld []string) {
 	for _, name := range except(withheld, func(name string) bool { return has[object{kindQueue, name}] }) {
 		l.update(name, func(t *tally) { t.expired = t.expired || t.has("expires") })
 	}
-	_, whole := l.split()
+	_, whole := l.partlyMoved()
 	for _, q := range t.without(topology{Queues: t.there}).Queues {
 		l.update(q.Name, func(t *tally) {
 			if q.moves() && (t.moved > 0 || !whole && slices.Contains(withheld, q.Name)) {

@@ -135,9 +135,9 @@ func checkQueuesEmpty(ctx context.Context, other side, all []queue, ignoreClient
 	defer conn.Close()
 	replicated := names(all, func(q queue) bool { return q.Type == quorum })
 	return eachQueue(ctx, conn, names(all, func(q queue) bool { return !q.Exclusive && !q.isStream() }), func(l *queueInspector, name string) error {
-		q, err := l.look(name)
+		q, err := l.inspect(name)
 		if _, doubtful := slices.BinarySearch(replicated, name); err == nil && doubtful && q.Messages+q.Consumers == 0 {
-			q, _, err = l.verify(name)
+			q, _, err = l.verifyEmpty(name)
 		}
 		if q.Messages > 0 || q.Consumers > 0 {
 			return fmt.Errorf("%d messages and %d consumers are left in the cluster being retired", q.Messages, q.Consumers)

@@ -149,9 +149,9 @@ func (t topology) entries() ([]admin.Definition, error) {
 	return definitions.Parse(text)
 }
 
-// cannotHave returns the exchanges and queues of t that Warren would refuse. It tries an import as a dry run, and bisects
+// unsupportedObjects returns the exchanges and queues of t that Warren would refuse. It tries an import as a dry run, and bisects
 // what is refused.
-func (h here) cannotHave(ctx context.Context, t topology) (map[object]bool, error) {
+func (h here) unsupportedObjects(ctx context.Context, t topology) (map[object]bool, error) {
 	all, err := t.entries()
 	if err != nil || len(all) == 0 {
 		return map[object]bool{}, err
@@ -164,8 +164,8 @@ func (h here) cannotHave(ctx context.Context, t topology) (map[object]bool, erro
 		return t.objects(), nil
 	}
 	x, q := (len(t.Exchanges)+1)/2, len(t.Queues)/2
-	refused, errFirst := h.cannotHave(ctx, topology{Exchanges: t.Exchanges[:x], Queues: t.Queues[:q]})
-	more, errRest := h.cannotHave(ctx, topology{Exchanges: t.Exchanges[x:], Queues: t.Queues[q:]})
+	refused, errFirst := h.unsupportedObjects(ctx, topology{Exchanges: t.Exchanges[:x], Queues: t.Queues[:q]})
+	more, errRest := h.unsupportedObjects(ctx, topology{Exchanges: t.Exchanges[x:], Queues: t.Queues[q:]})
 	maps.Copy(refused, more)
 	return refused, cmp.Or(errFirst, errRest)
 }

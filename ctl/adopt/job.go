@@ -214,8 +214,8 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 	for _, note := range t.notes {
 		j.ledger.note(note)
 	}
-	if unlike := t.unlike(); len(unlike) > 0 && r.Phase == parameter.Cutting {
-		j.ledger.note("these queues have other arguments at the destination, so a client's declaration can fail: " + listNames(unlike))
+	if differingQueues := t.differingQueues(); len(differingQueues) > 0 && r.Phase == parameter.Cutting {
+		j.ledger.note("these queues have other arguments at the destination, so a client's declaration can fail: " + listNames(differingQueues))
 	}
 	c.shards = t.shards()
 	// Return means that the operator has cancelled the move. If no message has moved, nothing has to be brought back.
@@ -232,7 +232,7 @@ func (j *job) moveMessages(ctx context.Context, c *carrier, r record, t topology
 	c.noteSharded(queues)
 	// the first read can find damaged messages, so Warren's loss counters are recorded before it
 	firstRead := r.Here && r.Phase == parameter.Preparing
-	if _, whole := j.ledger.split(); r.Phase == parameter.Copying || !whole || firstRead {
+	if _, whole := j.ledger.partlyMoved(); r.Phase == parameter.Copying || !whole || firstRead {
 		if _, err := c.listWithFigures(ctx, from); err != nil {
 			return next, err
 		}
@@ -442,8 +442,8 @@ func copyAhead(ctx context.Context, c *carrier, queues, withheld []string) error
 // drain empties queues that no client uses. It ends only after a round that finds nothing, because dead letters can pass from queue to
 // queue meanwhile.
 func drain(ctx context.Context, c *carrier, queues []string) error {
-	for verify := false; ; verify = true {
-		if found, err := c.moveRound(ctx, queues, verify); err != nil || found == 0 && verify {
+	for verifyEmpty := false; ; verifyEmpty = true {
+		if found, err := c.moveRound(ctx, queues, verifyEmpty); err != nil || found == 0 && verifyEmpty {
 			return err
 		}
 	}
@@ -452,14 +452,14 @@ func drain(ctx context.Context, c *carrier, queues []string) error {
 // revertToCopying returns from a failing cutover to the copying phase, which admits clients again. It withholds from consumers the queues whose
 // oldest messages have moved already. If another node began the move, any queue may be affected, so it withholds all that exist in Warren.
 func (j *job) revertToCopying(ctx context.Context, r record) error {
-	split, known := j.ledger.split()
+	partlyMoved, known := j.ledger.partlyMoved()
 	if !known {
 		all, err := j.here(r).queues(ctx, false)
 		if err != nil {
 			return err
 		}
-		split = names(all, queue.moves)
+		partlyMoved = names(all, queue.moves)
 	}
-	r.Phase, r.Withheld = parameter.Copying, slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Withheld, split))))
+	r.Phase, r.Withheld = parameter.Copying, slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Withheld, partlyMoved))))
 	return j.save(ctx, r)
 }

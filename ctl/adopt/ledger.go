@@ -239,9 +239,9 @@ func lasting(cause error, q queue) bool {
 		errors.Is(cause, bridge.ErrNacked) && q.rejectsWhenFull()
 }
 
-// split returns the queues whose oldest messages may have moved. ok is false if another node began the move, so that the list may be
+// partlyMoved returns the queues whose oldest messages may have moved. ok is false if another node began the move, so that the list may be
 // incomplete.
-func (l *Ledger) split() (all []string, ok bool) {
+func (l *Ledger) partlyMoved() (all []string, ok bool) {
 	l.locked(func() {
 		for name, t := range l.queues {
 			if t.headMayHaveMoved {

@@ -241,8 +241,8 @@ func (o old) exchangeTypes(ctx context.Context) (all []string, err error) {
 	return all, err
 }
 
-// cannotHave returns the exchanges of t whose types the old cluster lacks.
-func (o old) cannotHave(ctx context.Context, t topology) (map[object]bool, error) {
+// unsupportedObjects returns the exchanges of t whose types the old cluster lacks.
+func (o old) unsupportedObjects(ctx context.Context, t topology) (map[object]bool, error) {
 	if len(t.Exchanges) == 0 {
 		return map[object]bool{}, nil
 	}

@@ -52,8 +52,8 @@ type queueInspector struct {
 	ch   *amqpclient.Channel
 }
 
-// look returns a queue's numbers of ready messages and consumers, by a passive declaration.
-func (l *queueInspector) look(name string) (q door.QueueInfo, err error) {
+// inspect returns a queue's numbers of ready messages and consumers, by a passive declaration.
+func (l *queueInspector) inspect(name string) (q door.QueueInfo, err error) {
 	if l.ch == nil || l.ch.Err() != nil {
 		if l.ch, err = l.conn.Channel(); err != nil {
 			return q, err
@@ -62,13 +62,13 @@ func (l *queueInspector) look(name string) (q door.QueueInfo, err error) {
 	return l.ch.QueueDeclare(door.QueueDeclare{Name: name, Passive: true})
 }
 
-// verify checks by a basic.get that a quorum queue which was reported empty is empty. RabbitMQ also reports a queue as empty while its
+// verifyEmpty checks by a basic.get that a quorum queue which was reported empty is empty. RabbitMQ also reports a queue as empty while its
 // leader is slow or down, but only the leader can answer a get. A message in got is unacknowledged on the inspector's channel.
-func (l *queueInspector) verify(name string) (q door.QueueInfo, got []amqpclient.Received, err error) {
+func (l *queueInspector) verifyEmpty(name string) (q door.QueueInfo, got []amqpclient.Received, err error) {
 	d, ok, err := l.ch.Get(name)
 	switch {
 	case amqpclient.Refused(err, door.ResourceLocked): // the leader has answered that it has a single active consumer
-		q, err = l.look(name)
+		q, err = l.inspect(name)
 	case ok:
 		q.Messages, got = d.Remaining+1, []amqpclient.Received{d}
 	}
@@ -107,10 +107,10 @@ func (c *carrier) eachMovableQueue(ctx context.Context, conn *bridge.Connection,
 
 // moveRound moves the messages that the queues hold now to the other cluster. It returns how many it found in the queues that are not given up.
 // With verify, it checks each quorum queue that is reported empty.
-func (c *carrier) moveRound(ctx context.Context, queues []string, verify bool) (int64, error) {
+func (c *carrier) moveRound(ctx context.Context, queues []string, verifyEmpty bool) (int64, error) {
 	var found atomic.Int64
 	err := c.eachMovableQueue(ctx, c.from, queues, func(l *queueInspector, name string) error {
-		n, err := c.moveQueue(ctx, l, name, verify)
+		n, err := c.moveQueue(ctx, l, name, verifyEmpty)
 		found.Add(int64(n))
 		return err
 	})
@@ -119,15 +119,15 @@ func (c *carrier) moveRound(ctx context.Context, queues []string, verify bool) (
 
 // moveQueue counts one queue at the source and moves its ready messages, as far as allowance permits. It returns how many it
 // set out to move, and fails while the queue has another consumer.
-func (c *carrier) moveQueue(ctx context.Context, l *queueInspector, name string, verify bool) (found int, err error) {
-	q, err := l.look(name)
+func (c *carrier) moveQueue(ctx context.Context, l *queueInspector, name string, verifyEmpty bool) (found int, err error) {
+	q, err := l.inspect(name)
 	for err == nil && q.Consumers > 0 && time.Since(c.ledger.tally(name).lastConsumed) < ownConsumerTimeout &&
 		retry.Sleep(ctx, pollInterval/5) {
-		q, err = l.look(name)
+		q, err = l.inspect(name)
 	}
 	var got []amqpclient.Received
-	if t := c.ledger.tally(name); err == nil && verify && q.Messages == 0 && q.Consumers == 0 && t.Type == quorum && !t.halted {
-		q, got, err = l.verify(name)
+	if t := c.ledger.tally(name); err == nil && verifyEmpty && q.Messages == 0 && q.Consumers == 0 && t.Type == quorum && !t.halted {
+		q, got, err = l.verifyEmpty(name)
 	}
 	if err != nil {
 		return 0, err
@@ -173,9 +173,9 @@ func (c *carrier) movableCount(t tally) (int, error) {
 // count notes the lengths of queues, and makes sure that each answers in both clusters.
 func (c *carrier) count(ctx context.Context, queues []string) error {
 	errSource := c.eachMovableQueue(ctx, c.from, queues, func(l *queueInspector, name string) error {
-		q, err := l.look(name)
+		q, err := l.inspect(name)
 		if t := c.ledger.tally(name); err == nil && t.Type == quorum && t.uncounted && q.Messages+q.Consumers == 0 {
-			q, _, err = l.verify(name) // if the queue has no leader, fail now, before a cutover closes the clients
+			q, _, err = l.verifyEmpty(name) // if the queue has no leader, fail now, before a cutover closes the clients
 			l.close()
 		}
 		if err == nil {
@@ -184,7 +184,7 @@ func (c *carrier) count(ctx context.Context, queues []string) error {
 		return err
 	})
 	return cmp.Or(errSource, c.eachMovableQueue(ctx, c.to, queues, func(l *queueInspector, name string) error {
-		_, err := l.look(name)
+		_, err := l.inspect(name)
 		if t := c.ledger.tally(name); amqpclient.Refused(err, door.NotFound) && t.hasReservedName() && t.left == 0 && !c.to.URI.Local {
 			return nil // the old cluster cannot have this queue, and it is empty
 		}
@@ -195,7 +195,7 @@ func (c *carrier) count(ctx context.Context, queues []string) error {
 // nothingArrived reports whether the destination is known to hold no message of the queues.
 func (c *carrier) nothingArrived(ctx context.Context, queues []string) bool {
 	return eachQueue(ctx, c.to, queues, func(l *queueInspector, name string) error {
-		q, err := l.look(name)
+		q, err := l.inspect(name)
 		if q.Messages > 0 {
 			return errors.New("it has messages")
 		}

@@ -20,7 +20,7 @@ type arrivals struct {
 	arrivalsChecked uint64   // moved messages that were checked against the destination's limits; see checkArrivals
 	threats         string   // the destination's settings that can drop the queue's messages
 	firstLength     uint64   // the length at the source when this worker began to consume
-	taken           load     // consumed from the source, including repeats
+	readFromSource  load     // consumed from the source, including repeats
 	outgrewLimit    bool     // duplicates or new messages have exceeded the length limit; see crowds
 }
 
@@ -70,7 +70,7 @@ func (c *carrier) countArrived(ctx context.Context, queues []string) map[string]
 	var mu sync.Mutex
 	held := map[string]uint64{}
 	_ = eachQueue(ctx, c.to, queues, func(l *queueInspector, name string) error { // the account reports queues that do not answer
-		q, err := l.look(name)
+		q, err := l.inspect(name)
 		if err == nil && q.Consumers == 0 {
 			mu.Lock()
 			defer mu.Unlock()
@@ -125,15 +125,15 @@ type expiries map[int64]uint64
 
 // with counts one more message with this time to live, and returns the map. Distant times are rounded down by up to a tenth of the time to
 // live, so that the map stays small.
-func (e expiries) with(life time.Duration) expiries {
+func (e expiries) with(timeToLive time.Duration) expiries {
 	if e == nil {
 		e = expiries{}
 	}
 	grain := time.Second
-	for grain*100 <= life {
+	for grain*100 <= timeToLive {
 		grain *= 10
 	}
-	e[time.Now().Add(life).Truncate(grain).Unix()]++
+	e[time.Now().Add(timeToLive).Truncate(grain).Unix()]++
 	return e
 }
 

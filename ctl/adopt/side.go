@@ -28,9 +28,9 @@ type side interface {
 	policies(ctx context.Context) (policies, error)
 	// exchangeTypes returns the types that can be declared, or nil if only an import can find that out.
 	exchangeTypes(ctx context.Context) ([]string, error)
-	// cannotHave returns the exchanges and queues of t that this side would refuse. Their absence here does not mean that they were
+	// unsupportedObjects returns the exchanges and queues of t that this side would refuse. Their absence here does not mean that they were
 	// deleted.
-	cannotHave(ctx context.Context, t topology) (map[object]bool, error)
+	unsupportedObjects(ctx context.Context, t topology) (map[object]bool, error)
 	declare(ctx context.Context, t topology) error
 	unbind(ctx context.Context, all []binding) error
 	deleteExchange(ctx context.Context, name string) error

@@ -240,7 +240,7 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 		if e.definition.Section != admin.SectionVHosts || q.VHost != "" && e.VHost != q.VHost {
 			continue
 		}
-		r, err := s.look(ctx, e.VHost, a, settings, &report)
+		r, err := s.inspect(ctx, e.VHost, a, settings, &report)
 		if err == nil && len(all) == 0 { // the addresses are the same for all
 			if err = s.old(r).checkSingleCluster(ctx); amqpclient.Refused(err, door.AccessRefused) {
 				err = nil // a read-only user may inspect and start; the switch repeats the check
@@ -281,9 +281,9 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 	return report, err
 }
 
-// look examines one virtual host in both clusters, and adds its figures and findings to the report. It returns the record
+// inspect examines one virtual host in both clusters, and adds its figures and findings to the report. It returns the record
 // with the addresses and options of a. It refuses a new adoption of a virtual host that is in use in Warren.
-func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, settings []entry, report *admin.AdoptionReport) (record, error) {
+func (s *Service) inspect(ctx context.Context, vhost string, a parameter.Adoption, settings []entry, report *admin.AdoptionReport) (record, error) {
 	r, err := s.record(vhost)
 	fresh := errors.Is(err, errNotAdopted)
 	if !fresh {

@@ -209,8 +209,8 @@ func (t topology) stale(home topology) []binding {
 	})
 }
 
-// bound are the exchanges and queues of t that are the destination of one of the bindings.
-func (t topology) bound(by []binding) topology {
+// destinationsOf are the exchanges and queues of t that are the destination of one of the bindings.
+func (t topology) destinationsOf(by []binding) topology {
 	destinations := map[object]bool{}
 	for _, b := range by {
 		destinations[object{b.DestinationKind, b.Destination}] = true
@@ -236,8 +236,8 @@ func (t topology) outdated(home topology) []info.Exchange {
 	})
 }
 
-// unlike names the queues that the other cluster had with other properties when it was aligned.
-func (t topology) unlike() []string {
+// differingQueues names the queues that the other cluster had with other properties when it was aligned.
+func (t topology) differingQueues() []string {
 	properties := func(q queue) string {
 		return canonical(except(q.Arguments, func(a info.Argument) bool { return a.Name == state.ArgQueueType }), cmp.Or(q.Type, "classic"), q.Durable)
 	}

@@ -69,9 +69,9 @@ func KeepTypes(headers door.Table, annotations amqp10wire.Map) {
 
 // restoreTypes adds the typed annotations that KeepTypes has stored to set, except those whose headers have changed since.
 func restoreTypes(headers door.Table, set map[string]any) {
-	for key, kept := range headers {
+	for key, keptSection := range headers {
 		name, typed := strings.CutPrefix(key, property.AnnotationPrefix)
-		if encoded, _ := kept.(string); typed && encoded != "" && mapsToHeader(name) {
+		if encoded, _ := keptSection.(string); typed && encoded != "" && mapsToHeader(name) {
 			v, _, err := amqp10wire.Decode([]byte(encoded))
 			if header, has := Field(v); err == nil && (!has || reflect.DeepEqual(header, headers[name])) {
 				set[text(name)] = v

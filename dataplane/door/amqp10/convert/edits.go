@@ -49,7 +49,7 @@ func Differences(properties []byte) (names []string) {
 // Headerless lists the application properties of a message if none of them has a corresponding header, and returns nil otherwise.
 func Headerless(properties []byte) (names []string) {
 	p, _ := decodeIfSectionsKept(properties)
-	for name := range Table(kept(&p, amqp10wire.KindApplicationProperties).ApplicationProperties) {
+	for name := range Table(keptSection(&p, amqp10wire.KindApplicationProperties).ApplicationProperties) {
 		if _, has := p.Headers[name]; has {
 			return nil
 		}
@@ -80,7 +80,7 @@ func Unshared(properties []byte) map[string]string {
 	if !ok {
 		return nil
 	}
-	all, section := map[string]string{}, kept(&p, amqp10wire.KindProperties).Properties
+	all, section := map[string]string{}, keptSection(&p, amqp10wire.KindProperties).Properties
 	for name, position := range map[string]int{
 		"to": amqp10wire.To, "subject": amqp10wire.Subject, "absolute_expiry_time": amqp10wire.AbsoluteExpiryTime, "group_sequence": amqp10wire.GroupSequence,
 		"reply_to_group_id": amqp10wire.ReplyToGroupID,
@@ -89,7 +89,7 @@ func Unshared(properties []byte) map[string]string {
 			all[name] = amqp10text.Scalar(section[position])
 		}
 	}
-	for _, e := range kept(&p, amqp10wire.KindApplicationProperties).ApplicationProperties {
+	for _, e := range keptSection(&p, amqp10wire.KindApplicationProperties).ApplicationProperties {
 		name, _ := amqp10wire.Text(e.Key)
 		if v, ok := Field(e.Value); !ok || !sameField(v, p.Headers[name]) {
 			all["property "+name] = amqp10text.Scalar(e.Value)
@@ -116,11 +116,11 @@ func edit(properties []byte, shouldUpdate func(string) bool) ([]byte, error) {
 	e := edits{stored: p, shouldUpdate: shouldUpdate, out: property.Edit(properties)}
 	// As in Render, a message without the format tag has only the sections that its headers keep.
 	tag, _ := p.Headers[property.FormatTag].(string)
-	if m := kept(&p, amqp10wire.KindProperties); tag != "" || m != noSections {
+	if m := keptSection(&p, amqp10wire.KindProperties); tag != "" || m != noSections {
 		e.properties(m.Properties)
 	}
-	annotations := kept(&p, amqp10wire.KindMessageAnnotations).Annotations
-	if m := kept(&p, amqp10wire.KindApplicationProperties); tag != "" || m != noSections {
+	annotations := keptSection(&p, amqp10wire.KindMessageAnnotations).Annotations
+	if m := keptSection(&p, amqp10wire.KindApplicationProperties); tag != "" || m != noSections {
 		e.applicationProperties(m.ApplicationProperties, annotations)
 	}
 	if now, changed := e.updateEntries(annotations, mapsToHeader); changed {

@@ -39,7 +39,7 @@ func (o Options) Render(m *message.Message, redelivered bool) Rendered {
 	r := Rendered{Parts: make([][]byte, 0, 4)}
 	r.Releases, _ = field.Integer(p.Headers[property.Releases])
 
-	properties, application := kept(&p, amqp10wire.KindProperties), kept(&p, amqp10wire.KindApplicationProperties)
+	properties, application := keptSection(&p, amqp10wire.KindProperties), keptSection(&p, amqp10wire.KindApplicationProperties)
 	native := tag != "" || properties != noSections
 	set := map[string]any{exchangeName: text(m.Exchange), routingKey: text(m.RoutingKey)}
 	delete(p.Headers, "x-mqtt") // only MQTT can read this header
@@ -50,7 +50,7 @@ func (o Options) Render(m *message.Message, redelivered bool) Rendered {
 		set[basicType] = text(p.Type)
 	}
 	b := amqp10wire.Append(make([]byte, 0, 128+len(m.Properties)), headerOf(&p, redelivered, r.Releases).Section())
-	own := kept(&p, amqp10wire.KindMessageAnnotations).Annotations
+	own := keptSection(&p, amqp10wire.KindMessageAnnotations).Annotations
 	b = amqp10wire.Append(b, amqp10wire.KindMessageAnnotations.Of(deliveryAnnotations(own, application.ApplicationProperties, p.Headers, set)))
 
 	switch user := userOf(&properties.Properties); {
@@ -69,14 +69,14 @@ func (o Options) Render(m *message.Message, redelivered bool) Rendered {
 	}
 	r.add(b)
 	r.addBody(m.Body, p.Type, tag)
-	r.add(kept(&p, amqp10wire.KindFooter).Encoded(amqp10wire.KindFooter))
+	r.add(keptSection(&p, amqp10wire.KindFooter).Encoded(amqp10wire.KindFooter))
 	return r
 }
 
 var noSections = &amqp10wire.Message{}
 
-// kept parses the original section of a kind from the header that stores it. It returns noSections if the header is missing or malformed.
-func kept(p *property.List, kind amqp10wire.Kind) *amqp10wire.Message {
+// keptSection parses the original section of a kind from the header that stores it. It returns noSections if the header is missing or malformed.
+func keptSection(p *property.List, kind amqp10wire.Kind) *amqp10wire.Message {
 	if section, _ := p.Headers[keptSections[kind]].(string); section != "" {
 		if m, err := amqp10wire.ParseMessage([]byte(section)); err == nil {
 			return m

@@ -70,10 +70,10 @@ type conn struct {
 		destination
 	}
 
-	mu       sync.Mutex
-	speaking bool // the TLS and WebSocket handshakes are done, so frames can be sent
-	failure  *door.Error
-	linger   *time.Timer // cuts the connection if the client does not close it
+	mu            sync.Mutex
+	canSendFrames bool // the TLS and WebSocket handshakes are done, so frames can be sent
+	failure       *door.Error
+	linger        *time.Timer // cuts the connection if the client does not close it
 }
 
 // errDisconnect ends the reader when the client has sent DISCONNECT.
@@ -86,7 +86,7 @@ func (c *conn) Serve() {
 		return
 	}
 	c.mu.Lock()
-	c.speaking = true
+	c.canSendFrames = true
 	c.mu.Unlock()
 	c.loginTimer = time.AfterFunc(c.cfg.LoginTimeout, func() {
 		c.Fail(door.Errorf(door.ConnectionForced, "the client has not logged in within %v", c.cfg.LoginTimeout))

@@ -62,9 +62,9 @@ func (c *conn) end(failure *door.Error, last *frame) {
 	if c.failure == nil {
 		c.failure = failure
 	}
-	speaking := c.speaking
+	canSendFrames := c.canSendFrames
 	c.mu.Unlock()
-	if speaking {
+	if canSendFrames {
 		c.stopWriter(last)
 	} else {
 		c.client.Cut()

@@ -78,11 +78,11 @@ func TestBatchBounds(t *testing.T) {
 // TestLargeBodiesAreNotCopied: a frame refers to a large body where it stands, alone, in a batch and in fragments, and is read as one
 // that was copied together.
 func TestLargeBodiesAreNotCopied(t *testing.T) {
-	r := newRing(2, Config{Fragment: 4 * inPlace})
+	r := newRing(2, Config{Fragment: 4 * noCopyBytes})
 	r.settle()
 	a := r.groups[0]
 	var bodies [][]byte
-	for i, sizes := range [][]int{{inPlace}, {inPlace, 1, 2, inPlace, inPlace}, {1, inPlace, 3}, {9 * inPlace}} {
+	for i, sizes := range [][]int{{noCopyBytes}, {noCopyBytes, 1, 2, noCopyBytes, noCopyBytes}, {1, noCopyBytes, 3}, {9 * noCopyBytes}} {
 		for _, size := range sizes {
 			body := bytes.Repeat([]byte{byte(len(bodies))}, size)
 			if _, err := a.Broadcast(body, Bulk); err != nil {
@@ -96,7 +96,7 @@ func TestLargeBodiesAreNotCopied(t *testing.T) {
 				continue
 			}
 			for _, p := range append([][]byte{o.Frame}, o.Rest...) {
-				if len(p) >= inPlace && !slices.ContainsFunc(bodies, func(b []byte) bool { return within(p, b) }) {
+				if len(p) >= noCopyBytes && !slices.ContainsFunc(bodies, func(b []byte) bool { return within(p, b) }) {
 					copied++
 				}
 			}
@@ -204,11 +204,11 @@ func TestR5BatchOfAnOlderView(t *testing.T) {
 // A payload in two parts arrives as one, alone, in a batch and in fragments, and its tail is not copied. The frame of a fragment may be
 // overwritten as soon as the receiver says that it has copied it.
 func TestBroadcastParts(t *testing.T) {
-	r := newRing(2, Config{Fragment: 4 * inPlace})
+	r := newRing(2, Config{Fragment: 4 * noCopyBytes})
 	r.settle()
 	a, b := r.groups[0], r.groups[1]
 	for _, run := range [][][2]int{
-		{{5, 600}}, {{5, 600}, {7, 0}, {inPlace, 1}, {0, 9}}, {{5, 9 * inPlace}}, {{4 * inPlace, inPlace}}, {{5 * inPlace, 3}},
+		{{5, 600}}, {{5, 600}, {7, 0}, {noCopyBytes, 1}, {0, 9}}, {{5, 9 * noCopyBytes}}, {{4 * noCopyBytes, noCopyBytes}}, {{5 * noCopyBytes, 3}},
 	} {
 		var want, tails, got [][]byte
 		for i, sizes := range run {
@@ -218,7 +218,7 @@ func TestBroadcastParts(t *testing.T) {
 			}
 			want, tails = append(want, slices.Concat(head, tail)), append(tails, tail)
 		}
-		inPlaceBytes, fragmented := 0, len(want[0]) > 4*inPlace
+		inPlaceBytes, fragmented := 0, len(want[0]) > 4*noCopyBytes
 		for _, o := range a.Take(nil) {
 			if o.Kind != Send {
 				continue
@@ -249,10 +249,10 @@ func TestBroadcastParts(t *testing.T) {
 
 // A fragment of a view that the receiver does not have yet is kept, not copied.
 func TestFragmentKeptAsideIsNotCopied(t *testing.T) {
-	r := newRing(2, Config{Fragment: inPlace})
+	r := newRing(2, Config{Fragment: noCopyBytes})
 	r.settle()
-	e := &entry{s: r.groups[0].me, num: 1, payload: make([]byte, 2*inPlace)}
-	frame := append(fragmentHead(2, e, 0, inPlace), e.payload[:inPlace]...)
+	e := &entry{s: r.groups[0].me, num: 1, payload: make([]byte, 2*noCopyBytes)}
+	frame := append(fragmentHead(2, e, 0, noCopyBytes), e.payload[:noCopyBytes]...)
 	if err := r.groups[1].Receive(r.members[0], frame); err != nil || r.groups[1].Copied() {
 		t.Errorf("error %v, copied %v", err, r.groups[1].Copied())
 	}

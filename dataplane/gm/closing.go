@@ -11,6 +11,7 @@ import (
 func (g *Group) startTokens() {
 	for i := 0; i < len(g.senders); i++ {
 		if s := g.senders[i]; s.state == stateClosing {
+			// A mutation is a rule that the simulator breaks on purpose. In production g.rule is zero.
 			if g.rule == mutation.CloseWithoutToken {
 				g.broadcast(message{payload: encodeClosed(s.id, s.recv)}, classClosed)
 				continue
@@ -18,18 +19,19 @@ func (g *Group) startTokens() {
 			g.startToken(s)
 		}
 	}
-	g.sendTokens(func(s *sender) bool { return s.tokOut })
+	g.sendTokens(func(s *sender) bool { return s.tokenInFlight })
 }
 
+// startToken begins a round of the token for s, with this member's own number as both the lowest and the highest.
 func (g *Group) startToken(s *sender) {
 	s.token, s.tokMin, s.tokMax = true, s.recv, s.recv
-	s.tokOut, s.tokStart = true, s.recv
+	s.tokenInFlight, s.recvAtTokenStart = true, s.recv
 }
 
-// noteToken sends a token that has returned without agreement round the ring again, once the closer has received more messages of s than
+// repeatTokenIfAdvanced sends a token that has returned without agreement round the ring again, once the closer has received more messages of s than
 // when it last started the token (R8).
-func (g *Group) noteToken(s *sender) {
-	if s.state != stateClosing || g.me.index != 0 || g.succ == nil || s.tokOut || !s.token || s.recv == s.tokStart {
+func (g *Group) repeatTokenIfAdvanced(s *sender) {
+	if s.state != stateClosing || g.me.index != 0 || g.succ == nil || s.tokenInFlight || !s.token || s.recv == s.recvAtTokenStart {
 		return
 	}
 	g.startToken(s)
@@ -52,7 +54,7 @@ func (g *Group) sendTokens(which func(*sender) bool) {
 	}
 	if n > 0 {
 		f := fastmsgpack.AppendArray(appendHead(make([]byte, 0, 16+len(b)), frameClosing, g.view.Version), 3*n)
-		g.addMark(mark{pos: g.log.pos, frame: append(f, b...), token: true})
+		g.queueBehindLog(mark{pos: g.log.pos, frame: append(f, b...), token: true})
 	}
 }
 
@@ -70,7 +72,7 @@ func (g *Group) onTokens(p *parsed) {
 			continue
 		}
 		if closer {
-			g.tokenBack(s, it.a, it.b)
+			g.onTokenReturned(s, it.a, it.b)
 			continue
 		}
 		s.token, s.tokMin, s.tokMax = true, min(it.a, s.recv), max(it.b, s.recv)
@@ -81,22 +83,22 @@ func (g *Group) onTokens(p *parsed) {
 	}
 }
 
-// tokenBack handles a token that has returned to the closer with the lowest and the highest number. If they agree, it broadcasts
+// onTokenReturned handles a token that has returned to the closer with the lowest and the highest number. If they agree, it broadcasts
 // SenderClosed. Otherwise it repeats the round once more messages have arrived.
-func (g *Group) tokenBack(s *sender, lo, hi uint64) {
+func (g *Group) onTokenReturned(s *sender, lo, hi uint64) {
 	if s.state != stateClosing {
 		return
 	}
 	equal := lo == hi
 	if g.rule == mutation.CloseMinOnly {
-		equal = lo == s.tokStart
+		equal = lo == s.recvAtTokenStart
 	}
 	if equal {
 		g.broadcast(message{payload: encodeClosed(s.id, lo)}, classClosed)
 		return
 	}
-	s.tokOut = false
-	g.noteToken(s)
+	s.tokenInFlight = false
+	g.repeatTokenIfAdvanced(s)
 }
 
 // deliverClosed applies a SenderClosed, which is the closer's message with the number num (R8). A second one for the same sender is

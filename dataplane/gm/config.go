@@ -53,8 +53,8 @@ type LimitWatcher interface {
 	Reached(name string)
 }
 
-// hit returns reached, and tells the Watcher the name of the limit if reached is true.
-func (c *Config) hit(name string, reached bool) bool {
+// checkReached returns reached, and tells the Watcher the name of the limit if reached is true.
+func (c *Config) checkReached(name string, reached bool) bool {
 	if reached && c.Watcher != nil {
 		c.Watcher.Reached(name)
 	}

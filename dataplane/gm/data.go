@@ -26,8 +26,8 @@ func (g *Group) BroadcastParts(head, tail []byte, c Class) (uint64, error) {
 	case size > g.cfg.MaxMessage:
 		return 0, fmt.Errorf("gm: broadcast %d bytes, limit %d: %w", size, g.cfg.MaxMessage, ErrTooLarge)
 	case g.succ == nil:
-	case c == Bulk && g.Full(), c != Bulk && g.cfg.hit("ControlWindow", g.control >= int64(g.cfg.ControlWindow)):
-		g.wantOpen = true
+	case c == Bulk && g.Full(), c != Bulk && g.cfg.checkReached("ControlWindow", g.controlBytes >= int64(g.cfg.ControlWindow)):
+		g.windowOpenWanted = true
 		return 0, ErrWindowFull
 	}
 	n := g.broadcast(message{payload: head, tail: tail}, c)
@@ -39,8 +39,8 @@ func (g *Group) BroadcastParts(head, tail []byte, c Class) (uint64, error) {
 // WindowOpen follows when there is room.
 func (g *Group) Full() bool {
 	hasSuccessor := !g.expelled && !g.fresh && g.succ != nil
-	full := hasSuccessor && (!g.out.started || g.cfg.hit("Window", g.unstable >= int64(g.cfg.Window)))
-	g.wantOpen = g.wantOpen || full
+	full := hasSuccessor && (!g.out.started || g.cfg.checkReached("Window", g.unstableBulkBytes >= int64(g.cfg.Window)))
+	g.windowOpenWanted = g.windowOpenWanted || full
 	return full
 }
 
@@ -52,11 +52,12 @@ func (g *Group) Lazy(number uint64) {
 	}
 }
 
+// broadcast gives an own message the next number, and accepts it. A member that is alone completes the message at once.
 func (g *Group) broadcast(m message, c Class) uint64 {
 	n := g.me.recv + 1
 	g.accept(g.me, n, c, m)
 	if g.succ == nil {
-		g.complete()
+		g.updateOwnProgress()
 	}
 	return n
 }
@@ -98,18 +99,19 @@ func (g *Group) accept(s *sender, num uint64, c Class, m message) {
 	} else {
 		g.emit(Output{Kind: Deliver, Sender: s.id, Number: num, Class: c, Payload: m.payload, Tail: m.tail})
 	}
-	g.noteToken(s)
+	g.repeatTokenIfAdvanced(s)
 }
 
 // count adds an own message to the bytes that count against Window or ControlWindow, or subtracts it if sign is -1.
 func (g *Group) count(e *entry, sign int64) {
 	if e.class == Bulk {
-		g.unstable += sign * e.size()
+		g.unstableBulkBytes += sign * e.size()
 	} else {
-		g.control += sign * e.size()
+		g.controlBytes += sign * e.size()
 	}
 }
 
+// remove takes a message out of the log. An own message also stops counting against its window.
 func (g *Group) remove(e *entry) {
 	if e.s == g.me {
 		g.count(e, -1)
@@ -126,20 +128,20 @@ const (
 	refused          // a gap: the link was reset
 )
 
-// judge checks an incoming message's number against the last one received from its sender (R2). It returns the credit of a dropped message
+// checkNumber checks an incoming message's number against the last one received from its sender (R2). It returns the credit of a dropped message
 // at once (R10). whole is false while more fragments of the message follow.
-func (g *Group) judge(from Member, s *sender, num uint64, credit int64, whole bool) verdict {
+func (g *Group) checkNumber(from Member, s *sender, num uint64, credit int64, whole bool) verdict {
 	switch {
 	case s == nil || num <= s.recv:
 		if whole {
 			g.repeats++
-			g.giveBack(credit)
+			g.freeCredit(credit)
 		}
 		return dropped
 	case s.state == stateRemembered:
 		g.defects.AfterClose++
 		if whole {
-			g.giveBack(credit)
+			g.freeCredit(credit)
 		}
 		return dropped
 	case num != s.recv+1 || s == g.me:
@@ -162,7 +164,7 @@ func creditOf(c Class, size uint64) int64 {
 func (g *Group) onData(from Member, p *parsed) string {
 	s, ok := g.resolve(p.view, p.ref)
 	if !ok {
-		return g.unreadable(from, p)
+		return g.handleUnknownSender(from, p)
 	}
 	size := uint64(len(p.body))
 	if p.typ == frameFragment {
@@ -171,12 +173,12 @@ func (g *Group) onData(from Member, p *parsed) string {
 	g.arrived += uint64(len(p.body))
 	credit := creditOf(p.class, size)
 	whole := p.typ == frameData || p.offset+uint64(len(p.body)) == p.total
-	if g.judge(from, s, p.num, credit, whole) != accepted {
+	if g.checkNumber(from, s, p.num, credit, whole) != accepted {
 		return ""
 	}
 	m := message{view: p.view, frame: p.raw, of: 1, payload: p.body, credit: credit}
 	if p.typ == frameFragment {
-		whole, why := g.gather(s, p)
+		whole, why := g.reassemble(s, p)
 		if why != "" || whole == nil {
 			return why
 		}
@@ -185,7 +187,7 @@ func (g *Group) onData(from Member, p *parsed) string {
 	} else if g.in.partial.s != nil {
 		return "message between fragments"
 	}
-	g.noteBulk(s, p.class)
+	g.checkSingleBulkSender(s, p.class)
 	g.accept(s, p.num, p.class, m)
 	return ""
 }
@@ -194,7 +196,7 @@ func (g *Group) onData(from Member, p *parsed) string {
 func (g *Group) onBatch(from Member, p *parsed) string {
 	s, ok := g.resolve(p.view, p.ref)
 	if !ok {
-		return g.unreadable(from, p)
+		return g.handleUnknownSender(from, p)
 	}
 	m := message{view: p.view, frame: p.raw, of: uint16(p.count)}
 	r := newReader(p.body)
@@ -204,7 +206,7 @@ func (g *Group) onBatch(from Member, p *parsed) string {
 		m.at, m.payload = uint16(i), r.Bytes()
 		g.arrived += uint64(len(m.payload))
 		m.credit = creditOf(c, uint64(len(m.payload)))
-		switch g.judge(from, s, num, m.credit, true) {
+		switch g.checkNumber(from, s, num, m.credit, true) {
 		case refused:
 			return ""
 		case dropped:
@@ -213,22 +215,22 @@ func (g *Group) onBatch(from Member, p *parsed) string {
 		if g.in.partial.s != nil {
 			return "message between fragments"
 		}
-		g.noteBulk(s, c)
+		g.checkSingleBulkSender(s, c)
 		g.accept(s, num, c, m)
 	}
 	return ""
 }
 
-// noteBulk counts a defect if another member broadcasts Bulk while this member has Bulk in flight (R10).
-func (g *Group) noteBulk(s *sender, c Class) {
-	if c == Bulk && g.unstable > 0 && s.state == stateMember {
+// checkSingleBulkSender counts a defect if another member broadcasts Bulk while this member has Bulk in flight (R10).
+func (g *Group) checkSingleBulkSender(s *sender, c Class) {
+	if c == Bulk && g.unstableBulkBytes > 0 && s.state == stateMember {
 		g.defects.BulkSenders++
 	}
 }
 
-// gather collects the fragments of one message (R11) and returns it once it is whole. Up to finalBufferFrom, memory is taken for
+// reassemble collects the fragments of one message (R11) and returns it once it is whole. Up to finalBufferFrom, memory is taken for
 // what has arrived, not for what a frame announces.
-func (g *Group) gather(s *sender, p *parsed) (whole []byte, why string) {
+func (g *Group) reassemble(s *sender, p *parsed) (whole []byte, why string) {
 	f := &g.in.partial
 	if f.s == nil {
 		*f = partial{s: s, num: p.num, class: p.class, total: p.total, view: p.view}

@@ -38,6 +38,7 @@ type ref struct {
 	inc, join uint64
 }
 
+// member reads a sender that is named in full.
 func (r *reader) member() ref {
 	if r.array(3) != 1 {
 		r.Fail("member expected")
@@ -46,6 +47,7 @@ func (r *reader) member() ref {
 	return ref{index: -1, node: r.node(), inc: r.Uint(), join: r.Uint()}
 }
 
+// ref reads a sender that is named either by its index in the view, or in full.
 func (r *reader) ref() ref {
 	if r.AtArray() {
 		return r.member()
@@ -131,6 +133,8 @@ func (p *parsed) parse(frame []byte, maxMessage int) string {
 	return ""
 }
 
+// anyRef, fullRef and indexRef read a sender for parseItems: in either form, only in full, or only by index. They return the advanced
+// reader.
 func (r reader) anyRef() (ref, reader)  { f := r.ref(); return f, r }
 func (r reader) fullRef() (ref, reader) { f := r.member(); return f, r }
 func (r reader) indexRef() (ref, reader) {
@@ -141,6 +145,7 @@ func (r reader) indexRef() (ref, reader) {
 	return f, r
 }
 
+// parseItems reads a list into p.items. Each item has per elements: a sender, which name reads, and one or two numbers.
 func (p *parsed) parseItems(r *reader, per int, name func(reader) (ref, reader)) {
 	n := r.array(per)
 	for i := 0; i < n && r.Err() == nil; i++ {
@@ -172,6 +177,7 @@ func (p *parsed) parseBatch(r *reader, maxMessage uint64) {
 	}
 }
 
+// parseData reads and validates a Data or Fragment frame, including the body of a SenderClosed.
 func (p *parsed) parseData(r *reader, maxMessage uint64) {
 	p.ref, p.num = r.ref(), r.Uint()
 	c := r.Uint()

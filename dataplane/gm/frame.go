@@ -32,7 +32,7 @@ const (
 	batchBytes = 64 << 10 // most bytes of bodies in one Batch
 	maxBatch   = 1024     // most messages in one Batch
 
-	inPlace = 1 << 10 // size at which a body is referred to instead of copied into a frame
+	noCopyBytes = 1 << 10 // size at which a body is referred to instead of copied into a frame
 )
 
 func appendHead(b []byte, t frameType, view uint64) []byte {
@@ -54,6 +54,7 @@ func appendRef(b []byte, s *sender) []byte {
 	return appendMember(b, s.id)
 }
 
+// refBytes is how much room appendRef needs beyond headBytes.
 func refBytes(s *sender) int {
 	if s.index >= 0 {
 		return 0
@@ -77,12 +78,12 @@ func dataHead(view uint64, s *sender, num uint64, c Class, size, room int) []byt
 }
 
 // encodeBatch encodes n consecutive log entries of one sender, beginning with e, as one Batch frame. The frame consists of frame followed
-// by the parts in rest. Large bodies (inPlace) and tails are parts of their own, and are not copied.
+// by the parts in rest. Large bodies (noCopyBytes) and tails are parts of their own, and are not copied.
 func encodeBatch(view uint64, e *entry, n int) (frame []byte, rest [][]byte) {
 	size, large := headBytes+refBytes(e.s), 0
 	for x, i := e, 0; i < n; x, i = x.next, i+1 {
 		size += 6 // the class, and the longest length prefix of a body
-		if len(x.payload) < inPlace {
+		if len(x.payload) < noCopyBytes {
 			size += len(x.payload)
 		} else {
 			large++
@@ -101,7 +102,7 @@ func encodeBatch(view uint64, e *entry, n int) (frame []byte, rest [][]byte) {
 	}
 	for x, i := e, 0; i < n; x, i = x.next, i+1 {
 		b = fastmsgpack.AppendBytesHeader(append(b, byte(x.class)), x.len())
-		if len(x.payload) < inPlace {
+		if len(x.payload) < noCopyBytes {
 			b = append(b, x.payload...)
 		} else {
 			parts = append(parts, b, x.payload)

@@ -20,27 +20,27 @@ type Group struct {
 	fresh     bool
 	expelled  bool
 
-	links []linkID
-	in    inLink
-	out   outLink
-	hist  []viewNames
-	aside asideFrames
+	links     []linkID
+	in        inLink
+	out       outLink
+	pastViews []pastView
+	aside     asideFrames
 
-	log      messageLog
-	unstable int64 // bytes of own Bulk messages in the log
-	control  int64 // bytes of other own messages in the log
-	held     int64 // bytes of credit not yet returned to the predecessor
+	log               messageLog
+	unstableBulkBytes int64 // bytes of own Bulk messages in the log
+	controlBytes      int64 // bytes of other own messages in the log
+	held              int64 // bytes of credit not yet returned to the predecessor
 
-	outputs   []Output
-	spare     []Output
-	small     int // consecutive calls of Take that used little of a large buffer
-	rx        parsed
-	copied    bool // see Copied
-	scratch   []byte
-	wantOpen  bool // a caller found the window full, and waits for WindowOpen
-	userDirty bool // a Progress output is pending
-	userRecv  uint64
-	userPers  uint64
+	outputs          []Output
+	spare            []Output
+	small            int // consecutive calls of Take that used little of a large buffer
+	parsedFrame      parsed
+	copied           bool // see Copied
+	scratch          []byte
+	windowOpenWanted bool // a caller found the window full, and waits for WindowOpen
+	progressPending  bool // a Progress output is pending
+	reportedRecv     uint64
+	reportedPers     uint64
 
 	forwards, repeats, discarded, raised uint64
 	arrived                              uint64 // bytes of messages, incomplete ones included
@@ -54,8 +54,8 @@ type linkID struct {
 	room        int64 // bytes that the link accepts now
 }
 
-// viewNames keeps the members of an older view, to resolve the sender indexes in frames of that view.
-type viewNames struct {
+// pastView keeps the members of an older view, to resolve the sender indexes in frames of that view.
+type pastView struct {
 	version uint64
 	ring    []*sender
 }
@@ -76,11 +76,11 @@ func (g *Group) Install(v View) {
 		return
 	}
 	g.flush()
-	g.finish()
+	g.finishPartialMessage()
 	if g.in.started {
-		g.hist = append(g.hist, viewNames{g.view.Version, g.ring})
-		if g.cfg.hit("Views", len(g.hist) > g.cfg.Views) {
-			g.hist = g.hist[1:]
+		g.pastViews = append(g.pastViews, pastView{g.view.Version, g.ring})
+		if g.cfg.checkReached("Views", len(g.pastViews) > g.cfg.Views) {
+			g.pastViews = g.pastViews[1:]
 		}
 	}
 	if !g.newRing(v) {
@@ -100,12 +100,12 @@ func (g *Group) Install(v View) {
 	}
 	switch {
 	case len(g.ring) == 1:
-		g.alone()
+		g.closeAllAsOnlyMember()
 	case g.me.index == 0:
 		g.startTokens()
 	}
 	if g.rule == mutation.KeepWatermarks {
-		g.complete()
+		g.updateOwnProgress()
 	}
 	g.sendResume()
 	g.replayAside()
@@ -143,12 +143,12 @@ func (g *Group) newRing(v View) bool {
 	if pred != g.pred {
 		g.pred = pred
 		if g.rule != mutation.KeepStarted || pred == nil {
-			g.stopIn()
+			g.stopInLink()
 		}
 	}
 	if succ != g.succ {
 		g.succ = succ
-		g.stopOut()
+		g.stopOutLink()
 	}
 	return true
 }
@@ -162,9 +162,9 @@ func (g *Group) expel() {
 	g.emit(Output{Kind: Expelled})
 }
 
-// alone handles a view in which this is the only member: senders that have left are closed at once (R8), and its own messages need no
+// closeAllAsOnlyMember handles a view in which this is the only member: senders that have left are closed at once (R8), and its own messages need no
 // acknowledgement from others (R4).
-func (g *Group) alone() {
+func (g *Group) closeAllAsOnlyMember() {
 	for i := 0; i < len(g.senders); {
 		s := g.senders[i]
 		if s == g.me {
@@ -178,7 +178,7 @@ func (g *Group) alone() {
 		g.dropStable(s)
 		g.forget(s)
 	}
-	g.complete()
+	g.updateOwnProgress()
 }
 
 // grow completes the joining of a member that is the oldest of its view (R9). No other member knows more, so its own numbers become its
@@ -277,7 +277,7 @@ func (g *Group) Idle() bool {
 	if len(g.senders) > len(g.ring) || g.in.partial.s != nil {
 		return false
 	}
-	return len(g.ring) == 1 || g.in.started && g.out.started && g.out.cursor == nil && len(g.out.marks) == 0
+	return len(g.ring) == 1 || g.in.started && g.out.started && g.out.cursor == nil && len(g.out.waitingFrames) == 0
 }
 
 // Take appends the outputs since the last call to dst and returns it. Progress, Stable and credit that arose since then
@@ -351,7 +351,7 @@ func (g *Group) Rest(b *Buffers) {
 		*b = Buffers{g.outputs, g.spare[:0]}
 	}
 	g.Cool()
-	g.log.free, g.log.nfree, g.rx.items, g.scratch = nil, 0, nil, nil
+	g.log.free, g.log.nfree, g.parsedFrame.items, g.scratch = nil, 0, nil, nil
 }
 
 // Wake gives the buffers in b to a group that has released its own by Rest.

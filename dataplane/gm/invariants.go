@@ -28,7 +28,7 @@ func (g *Group) check() {
 		bytes += e.size()
 		n++
 	}
-	if !unsent || n != g.log.count || bytes != g.log.bytes || own != g.unstable || ctl != g.control {
+	if !unsent || n != g.log.count || bytes != g.log.bytes || own != g.unstableBulkBytes || ctl != g.controlBytes {
 		panic("gm: the log's totals do not match its entries")
 	}
 	held := int64(0)
@@ -45,6 +45,7 @@ func (g *Group) check() {
 	}
 }
 
+// checkSender panics if the state of one sender is inconsistent. It returns the credit that the sender's messages still hold.
 func (g *Group) checkSender(s *sender) (held int64) {
 	if s.stable > s.recv && s.state != stateRemembered || s.persisted > s.recv {
 		panic(fmt.Sprintf("gm: %v received %d, stable %d, persisted %d", s.id, s.recv, s.stable, s.persisted))

@@ -31,16 +31,16 @@ type partial struct {
 
 // outLink is the link to the successor.
 type outLink struct {
-	started bool
-	session uint64 // of the Resume that was answered
-	window  int64
-	sent    int64  // bytes of Bulk sent in this session
-	credit  int64  // bytes that may still be sent; the last message may take it below zero
-	cursor  *entry // the first message not yet sent
-	offset  int    // bytes of cursor's message already sent in fragments
-	waits   bool   // cursor's message waits for room on the link
-	marks   []mark // frames that wait for the messages before them
-	pending resume // the successor's unanswered Resume; none if its session is 0
+	started       bool
+	session       uint64 // of the Resume that was answered
+	window        int64
+	sent          int64  // bytes of Bulk sent in this session
+	credit        int64  // bytes that may still be sent; the last message may take it below zero
+	cursor        *entry // the first message not yet sent
+	offset        int    // bytes of cursor's message already sent in fragments
+	waits         bool   // cursor's message waits for room on the link
+	waitingFrames []mark // frames that wait for the messages before them
+	pending       resume // the successor's unanswered Resume; none if its session is 0
 }
 
 // mark is a queued frame that must not overtake the messages that were in the log when it was created (R8, R10). pos is the log position of
@@ -52,6 +52,7 @@ type mark struct {
 	rise  []rise // for a Start with the flag again: the successor's numbers once it has the frame
 }
 
+// rise says that the successor needs no message of the sender s up to the number to.
 type rise struct {
 	s  *sender
 	to uint64
@@ -65,16 +66,17 @@ type resume struct {
 	has     []Baseline // resolved to senders only when answered, as a new member learns of them from its own Start
 }
 
+// dropTokens removes the waiting frames that carry closing tokens, which are valid in one view only (R8).
 func (o *outLink) dropTokens() {
 	k := 0
-	for _, m := range o.marks {
+	for _, m := range o.waitingFrames {
 		if !m.token {
-			o.marks[k] = m
+			o.waitingFrames[k] = m
 			k++
 		}
 	}
-	clear(o.marks[k:])
-	o.marks = o.marks[:k]
+	clear(o.waitingFrames[k:])
+	o.waitingFrames = o.waitingFrames[:k]
 }
 
 func (g *Group) link(node string, inc uint64) *linkID {
@@ -130,10 +132,10 @@ func (g *Group) LinkDown(node string, incarnation uint64) {
 	}
 	g.aside.drop(node, incarnation)
 	if g.pred.is(node, incarnation) {
-		g.stopIn()
+		g.stopInLink()
 	}
 	if g.succ.is(node, incarnation) {
-		g.stopOut()
+		g.stopOutLink()
 	}
 	g.check()
 }
@@ -148,16 +150,17 @@ func (g *Group) reset(m Member) {
 	g.emit(Output{Kind: ResetLink, To: m})
 }
 
-func (g *Group) stopIn() {
+// stopInLink closes the link from the predecessor, so that it needs a new handshake, and drops a message that has arrived in part.
+func (g *Group) stopInLink() {
 	g.in.started = false
 	if g.rule != mutation.KeepPartial {
 		g.in.partial = partial{}
 	}
-	g.hist = nil
+	g.pastViews = nil
 }
 
-// stopOut closes the link to the successor and drops the messages that were kept for it alone.
-func (g *Group) stopOut() {
+// stopOutLink closes the link to the successor and drops the messages that were kept for it alone.
+func (g *Group) stopOutLink() {
 	g.out = outLink{}
 	for e := g.log.head; e != nil; {
 		next := e.next
@@ -169,7 +172,7 @@ func (g *Group) stopOut() {
 	for _, s := range g.senders {
 		g.returnCredit(s)
 	}
-	g.settleForgotten()
+	g.returnForgottenCredit()
 }
 
 // sendResume asks the predecessor to start its link, if there is one that is up and not started (R7).
@@ -202,48 +205,48 @@ func (g *Group) onResume(p *parsed) {
 	for _, it := range p.items {
 		r.has = append(r.has, Baseline{it.ref.member(), it.a})
 	}
-	g.stopOut()
+	g.stopOutLink()
 	g.out.pending = r
 }
 
-// answer starts the link to the successor by answering its Resume (R7). It sends a Start, the messages that the successor lacks in log
+// answerResume starts the link to the successor by answering its Resume (R7). It sends a Start, the messages that the successor lacks in log
 // order, Progress, and the closing tokens.
-func (g *Group) answer() {
+func (g *Group) answerResume() {
 	r := g.out.pending
 	if r.session == 0 || g.fresh && g.rule != mutation.FreshAnswers {
 		return
 	}
 	g.out = outLink{started: true, session: r.session, window: r.window, credit: r.window, cursor: g.log.head}
 	for _, s := range g.senders {
-		s.told, s.stableDirty, s.stableSent = false, false, s.stable
-		s.fwd = s.stable
+		s.progressSent, s.stableDirty, s.stableSent = false, false, s.stable
+		s.forwardedUpTo = s.stable
 		if !r.fresh {
-			s.fwd = ^uint64(0) // unless the Resume lists it, the successor has forgotten this sender and would drop its messages
+			s.forwardedUpTo = ^uint64(0) // unless the Resume lists it, the successor has forgotten this sender and would drop its messages
 		}
 	}
 	if !r.fresh {
 		for _, h := range r.has {
 			if s := g.find(h.Sender); s != nil {
-				s.fwd = max(h.Number, s.stable)
+				s.forwardedUpTo = max(h.Number, s.stable)
 			}
 		}
 	}
 	g.send(g.succ, g.encodeStart(r.session, false))
 	if g.rule == mutation.ResumeUnordered {
-		g.unorder()
+		g.sendLogBySender()
 	}
 	g.pump()
 	g.flushProgress()
 	g.sendTokens(func(s *sender) bool { return s.token })
 }
 
-// unorder is mutation.ResumeUnordered: it sorts the log by sender.
-func (g *Group) unorder() {
+// sendLogBySender is mutation.ResumeUnordered: it sorts the log by sender.
+func (g *Group) sendLogBySender() {
 	room := int64(math.MaxInt64)
 	for _, s := range g.senders {
 		for e := s.first; e != nil; e = e.after {
-			if e.num > s.fwd && s != g.succ {
-				g.charge(e, 1)
+			if e.num > s.forwardedUpTo && s != g.succ {
+				g.chargeCredit(e, 1)
 				g.transmit(e, 1, &room)
 			}
 		}
@@ -251,6 +254,8 @@ func (g *Group) unorder() {
 	g.out.cursor = nil
 }
 
+// encodeStart encodes a Start with the stable number of each sender. again marks a Start that answers no Resume, and only raises those
+// numbers.
 func (g *Group) encodeStart(session uint64, again bool) []byte {
 	b := appendHead(make([]byte, 0, 64+48*len(g.senders)), frameStart, g.view.Version)
 	b = fastmsgpack.AppendUint(b, session)
@@ -271,27 +276,27 @@ func (g *Group) onStart(p *parsed) {
 			return
 		}
 		g.in.started = true
-		g.hist = nil
+		g.pastViews = nil
 		if g.rule != mutation.KeepPartial {
 			g.in.partial = partial{}
 		}
 		if g.fresh {
-			g.adopt(p)
+			g.adoptBaselines(p)
 			return
 		}
 	}
-	if g.raise(p) && g.out.started {
+	if g.raiseBaselines(p) && g.out.started {
 		m := mark{pos: g.log.pos, frame: g.encodeStart(0, true)}
 		for _, s := range g.senders {
 			m.rise = append(m.rise, rise{s, s.stable})
 		}
-		g.addMark(m)
+		g.queueBehindLog(m)
 	}
 }
 
-// adopt applies a new member's first Start, from which the member takes its baselines: the numbers after which it receives each sender's
+// adoptBaselines applies a new member's first Start, from which the member takes its baselines: the numbers after which it receives each sender's
 // messages (R9).
-func (g *Group) adopt(p *parsed) {
+func (g *Group) adoptBaselines(p *parsed) {
 	g.fresh = false
 	for _, s := range g.senders {
 		s.listed = false
@@ -304,17 +309,17 @@ func (g *Group) adopt(p *parsed) {
 			g.senders = append(g.senders, s)
 		}
 		s.listed = true
-		s.jump(it.a)
+		s.setBaseline(it.a)
 		base = append(base, Baseline{s.id, it.a})
 	}
 	g.emit(Output{Kind: Joined, Baselines: base})
 	g.closeUnlisted(g.view.Version)
-	g.userRecv, g.userPers = g.me.stable, g.me.persisted
+	g.reportedRecv, g.reportedPers = g.me.stable, g.me.persisted
 }
 
-// raise applies any Start after the first. It raises the stable numbers, and the baselines where this member has missed messages (R7, R9).
+// raiseBaselines applies any Start after the first. It raises the stable numbers, and the baselines where this member has missed messages (R7, R9).
 // It reports whether anything changed.
-func (g *Group) raise(p *parsed) bool {
+func (g *Group) raiseBaselines(p *parsed) bool {
 	changed := false
 	for _, s := range g.senders {
 		s.listed = false
@@ -333,10 +338,10 @@ func (g *Group) raise(p *parsed) bool {
 			continue
 		case it.a > s.recv:
 			from := s.recv
-			s.jump(it.a)
+			s.setBaseline(it.a)
 			g.raised++
 			g.emit(Output{Kind: BaselineRaised, Sender: s.id, From: from, Number: it.a})
-			g.noteToken(s)
+			g.repeatTokenIfAdvanced(s)
 		default:
 			s.stable = it.a
 		}
@@ -367,15 +372,15 @@ func (g *Group) closeUnlisted(view uint64) bool {
 	return changed
 }
 
-// addMark queues a frame behind the messages in the log, and sends all that can be sent.
-func (g *Group) addMark(m mark) {
+// queueBehindLog queues a frame behind the messages in the log, and sends all that can be sent.
+func (g *Group) queueBehindLog(m mark) {
 	if !g.out.started {
 		return
 	}
-	if g.cfg.hit("WaitingFrames", len(g.out.marks) >= g.cfg.WaitingFrames) {
+	if g.cfg.checkReached("WaitingFrames", len(g.out.waitingFrames) >= g.cfg.WaitingFrames) {
 		g.reset(g.succ.id)
 		return
 	}
-	g.out.marks = append(g.out.marks, m)
+	g.out.waitingFrames = append(g.out.waitingFrames, m)
 	g.pump()
 }

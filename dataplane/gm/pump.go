@@ -16,8 +16,8 @@ func (g *Group) pump() {
 	}
 	room := &g.link(g.succ.id.Node, g.succ.id.Incarnation).room
 	for o.waits = false; ; {
-		if len(o.marks) > 0 && (o.cursor == nil || o.cursor.pos > o.marks[0].pos) {
-			g.passMark()
+		if len(o.waitingFrames) > 0 && (o.cursor == nil || o.cursor.pos > o.waitingFrames[0].pos) {
+			g.sendWaitingFrame()
 			continue
 		}
 		e := o.cursor
@@ -25,43 +25,43 @@ func (g *Group) pump() {
 			return
 		}
 		n := 1
-		if e.num > e.s.fwd && e.s != g.succ {
+		if e.num > e.s.forwardedUpTo && e.s != g.succ {
 			o.waits = *room <= 0
 			if o.waits {
 				return
 			}
 			if o.offset == 0 {
-				n = g.inOneFrame(e)
+				n = g.frameMessageCount(e)
 				if n == 0 {
 					return
 				}
-				g.charge(e, n)
+				g.chargeCredit(e, n)
 			}
 			o.waits = !g.transmit(e, n, room)
 			if o.waits {
 				return
 			}
 		}
-		g.passed(n)
+		g.advanceCursor(n)
 	}
 }
 
-// finish sends the rest of a partly sent message regardless of the link's room, because the frames that follow may belong to another view.
-func (g *Group) finish() {
+// finishPartialMessage sends the rest of a partly sent message regardless of the link's room, because the frames that follow may belong to another view.
+func (g *Group) finishPartialMessage() {
 	if g.out.offset > 0 {
 		room := int64(math.MaxInt64)
 		g.transmit(g.out.cursor, 1, &room)
-		g.passed(1)
+		g.advanceCursor(1)
 	}
 }
 
-// passed moves the cursor over n messages of one sender that were sent to the successor, or that it does not need.
-func (g *Group) passed(n int) {
+// advanceCursor moves the cursor over n messages of one sender that were sent to the successor, or that it does not need.
+func (g *Group) advanceCursor(n int) {
 	o := &g.out
 	s := o.cursor.s
 	for range n {
 		e := o.cursor
-		s.fwd = max(s.fwd, e.num)
+		s.forwardedUpTo = max(s.forwardedUpTo, e.num)
 		o.cursor = e.next
 		if e.num <= s.stable {
 			g.remove(e)
@@ -70,14 +70,15 @@ func (g *Group) passed(n int) {
 	g.returnCredit(s)
 }
 
-func (g *Group) passMark() {
-	m := g.out.marks[0]
-	g.out.marks = g.out.marks[1:]
-	if len(g.out.marks) == 0 {
-		g.out.marks = nil
+// sendWaitingFrame sends the first of the frames that have waited behind messages.
+func (g *Group) sendWaitingFrame() {
+	m := g.out.waitingFrames[0]
+	g.out.waitingFrames = g.out.waitingFrames[1:]
+	if len(g.out.waitingFrames) == 0 {
+		g.out.waitingFrames = nil
 	}
 	for _, r := range m.rise {
-		r.s.fwd = max(r.s.fwd, r.to)
+		r.s.forwardedUpTo = max(r.s.forwardedUpTo, r.to)
 	}
 	g.send(g.succ, m.frame)
 }
@@ -88,13 +89,13 @@ func (g *Group) forwardsUnchanged(e *entry) bool {
 	return e.frame != nil && e.at == 0 && e.view == g.view.Version
 }
 
-// inOneFrame returns how many messages, beginning with e, are sent in one frame: those that arrived in one frame, or adjacent messages of
+// frameMessageCount returns how many messages, beginning with e, are sent in one frame: those that arrived in one frame, or adjacent messages of
 // one sender up to the batch limits. Credit is checked for each message (R10), so no message is sent that could not be sent alone. A batch
 // ends at a mark, so that the waiting frame keeps its place.
-func (g *Group) inOneFrame(e *entry) int {
+func (g *Group) frameMessageCount(e *entry) int {
 	limit := uint64(math.MaxUint64)
-	if len(g.out.marks) > 0 {
-		limit = g.out.marks[0].pos
+	if len(g.out.waitingFrames) > 0 {
+		limit = g.out.waitingFrames[0].pos
 	}
 	most, room := 1, 0
 	whole := g.forwardsUnchanged(e)
@@ -114,7 +115,7 @@ func (g *Group) inOneFrame(e *entry) int {
 		}
 		if n > 0 && !whole {
 			room -= x.len()
-			if g.cfg.hit("BatchBytes", room < 0) || g.forwardsUnchanged(x) || !g.batchable(x) {
+			if g.cfg.checkReached("BatchBytes", room < 0) || g.forwardsUnchanged(x) || !g.batchable(x) {
 				break
 			}
 		} else {
@@ -122,7 +123,7 @@ func (g *Group) inOneFrame(e *entry) int {
 		}
 		n++
 	}
-	g.cfg.hit("BatchMessages", !whole && n == g.cfg.BatchMessages)
+	g.cfg.checkReached("BatchMessages", !whole && n == g.cfg.BatchMessages)
 	return n
 }
 
@@ -131,8 +132,8 @@ func (g *Group) batchable(e *entry) bool {
 	return e.class != classClosed && e.len() <= g.cfg.BatchBytes
 }
 
-// charge deducts the credit for n messages of the log, beginning with e.
-func (g *Group) charge(e *entry, n int) {
+// chargeCredit deducts the credit for n messages of the log, beginning with e.
+func (g *Group) chargeCredit(e *entry, n int) {
 	g.forwards += uint64(n)
 	for x := e; n > 0; x, n = x.next, n-1 {
 		if x.class == Bulk {
@@ -158,7 +159,7 @@ func (g *Group) transmit(e *entry, n int, room *int64) bool {
 	case n > 1:
 		frame, rest := encodeBatch(v, e, n)
 		g.emit(Output{Kind: Send, To: g.succ.id, Frame: frame, Rest: rest, Lazy: lazy})
-	case g.cfg.hit("Fragment", e.len() > g.cfg.Fragment):
+	case g.cfg.checkReached("Fragment", e.len() > g.cfg.Fragment):
 		return g.fragment(e, room)
 	default:
 		g.encode(e)
@@ -188,7 +189,7 @@ const leastFragment = 16 << 10
 func (g *Group) encode(e *entry) {
 	v := g.view.Version
 	e.frame, e.at, e.of, e.view = nil, 0, 1, v
-	if size := e.len(); size >= inPlace || len(e.tail) > 0 {
+	if size := e.len(); size >= noCopyBytes || len(e.tail) > 0 {
 		g.emit(Output{Kind: Send, To: g.succ.id, Frame: dataHead(v, e.s, e.num, e.class, size, 0), Rest: e.parts(0, size), Lazy: e.lazy})
 		return
 	}

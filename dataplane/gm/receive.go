@@ -34,6 +34,7 @@ func (g *Group) Leftover() []Kept {
 	return k
 }
 
+// drop discards the buffered frames that came from an incarnation of a node.
 func (a *asideFrames) drop(node string, inc uint64) {
 	k := 0
 	for _, f := range a.frames {
@@ -61,13 +62,13 @@ func (g *Group) Receive(from Member, frame []byte) error {
 	}
 	why := "longer than the limit"
 	if len(frame) <= g.cfg.MaxFrame {
-		why = g.rx.parse(frame, g.cfg.MaxMessage)
+		why = g.parsedFrame.parse(frame, g.cfg.MaxMessage)
 	}
 	if why == "" {
-		g.copied = g.rx.typ == frameFragment && g.rx.view <= g.view.Version
-		why = g.dispatch(from, &g.rx)
+		g.copied = g.parsedFrame.typ == frameFragment && g.parsedFrame.view <= g.view.Version
+		why = g.dispatch(from, &g.parsedFrame)
 	}
-	g.rx.raw, g.rx.body = nil, nil // an idle group holds no frame
+	g.parsedFrame.raw, g.parsedFrame.body = nil, nil // an idle group holds no frame
 	if why != "" {
 		return &FrameError{From: from, Reason: why}
 	}
@@ -95,11 +96,12 @@ func (g *Group) dispatch(from Member, p *parsed) string {
 		g.keepAside(from, p)
 		return ""
 	}
+	// A view's version and a member's JoinIndex are both Raft indexes, so this frame is from before this member joined.
 	if p.view < g.cfg.Self.JoinIndex {
 		g.discarded++
 		return ""
 	}
-	if p.view < g.view.Version && !g.takesOlder(p) {
+	if p.view < g.view.Version && !g.acceptsOlderView(p) {
 		g.discarded++
 		return ""
 	}
@@ -111,6 +113,7 @@ func (g *Group) dispatch(from Member, p *parsed) string {
 		g.onResume(p)
 		return ""
 	}
+	// A Start without the flag again answers this member's Resume. It is the only frame that may come before the link is started.
 	answering := p.typ == frameStart && !p.flag
 	if g.rule == mutation.AcceptAnybody && (p.typ == frameData || p.typ == frameBatch || p.typ == frameStable) {
 		isPred, answering = true, true
@@ -119,7 +122,7 @@ func (g *Group) dispatch(from Member, p *parsed) string {
 		g.discarded++
 		return ""
 	}
-	g.trimHist(p.view)
+	g.trimPastViews(p.view)
 	switch p.typ {
 	case frameStart:
 		g.onStart(p)
@@ -137,8 +140,8 @@ func (g *Group) dispatch(from Member, p *parsed) string {
 	return ""
 }
 
-// takesOlder reports whether a frame of an older view than this member's is accepted (R5).
-func (g *Group) takesOlder(p *parsed) bool {
+// acceptsOlderView reports whether a frame of an older view than this member's is accepted (R5).
+func (g *Group) acceptsOlderView(p *parsed) bool {
 	switch p.typ {
 	case frameData, frameFragment, frameBatch, frameStable:
 		return true
@@ -152,6 +155,7 @@ func (g *Group) takesOlder(p *parsed) bool {
 	return false
 }
 
+// keepAside buffers a frame of a view that is not installed yet. If the buffer exceeds its limit, the frame's link is reset (R5).
 func (g *Group) keepAside(from Member, p *parsed) {
 	g.aside.frames = append(g.aside.frames, asideFrame{from, p.raw})
 	g.aside.bytes += int64(len(p.raw)) + MessageOverhead
@@ -175,9 +179,9 @@ func (g *Group) replayAside() {
 		if !g.linkUp(f.from.Node, f.from.Incarnation) {
 			continue
 		}
-		why := g.rx.parse(f.frame, g.cfg.MaxMessage)
+		why := g.parsedFrame.parse(f.frame, g.cfg.MaxMessage)
 		if why == "" {
-			why = g.dispatch(f.from, &g.rx)
+			why = g.dispatch(f.from, &g.parsedFrame)
 		}
 		if why != "" {
 			g.defects.UnknownView++
@@ -186,14 +190,14 @@ func (g *Group) replayAside() {
 	}
 }
 
-// trimHist drops the member lists of views before the given one, which the predecessor no longer uses.
-func (g *Group) trimHist(view uint64) {
+// trimPastViews drops the member lists of views before the given one, which the predecessor no longer uses.
+func (g *Group) trimPastViews(view uint64) {
 	k := 0
-	for k < len(g.hist) && g.hist[k].version < view {
+	for k < len(g.pastViews) && g.pastViews[k].version < view {
 		k++
 	}
 	if k > 0 {
-		g.hist = g.hist[k:]
+		g.pastViews = g.pastViews[k:]
 	}
 }
 
@@ -206,7 +210,7 @@ func (g *Group) resolve(view uint64, r ref) (s *sender, ok bool) {
 	ring := g.ring
 	if view != g.view.Version {
 		ring = nil
-		for _, h := range g.hist {
+		for _, h := range g.pastViews {
 			if h.version == view {
 				ring = h.ring
 			}
@@ -222,9 +226,9 @@ func (g *Group) resolve(view uint64, r ref) (s *sender, ok bool) {
 	return s, true
 }
 
-// unreadable handles a frame whose sender resolve could not find. A frame of the present view is malformed. For any other view, it resets
+// handleUnknownSender handles a frame whose sender resolve could not find. A frame of the present view is malformed. For any other view, it resets
 // the link.
-func (g *Group) unreadable(from Member, p *parsed) string {
+func (g *Group) handleUnknownSender(from Member, p *parsed) string {
 	if p.view == g.view.Version {
 		return "member index outside of the view"
 	}

@@ -2,6 +2,7 @@ package gm
 
 import "math"
 
+// senderState says whether a sender is in the view, or else how far its closing has come.
 type senderState uint8
 
 const (
@@ -26,28 +27,28 @@ type sender struct {
 
 	recv, stable, persisted uint64
 
-	upKnown        bool // the predecessor has reported upRecv and upPers in this view (R3)
-	upRecv, upPers uint64
-	told           bool // toldRecv and toldPers were sent to the successor in this view, since the last Start (R3)
-	toldRecv       uint64
-	toldPers       uint64
-	awaited        uint64 // the receipt of this number is reported without waiting for the disk
-	fwd            uint64 // messages up to here need not be sent to the successor
-	stableDirty    bool   // the new value of stable has yet to be forwarded
-	stableSent     uint64
-	userPersisted  uint64 // highest number given to Persisted
-	lastDurable    uint64 // the newest Bulk or Barrier message that is persisted here
-	queue          []held // in order of numbers; [0,owed) is finished, [owed,durable) is durable but not forwarded
-	owed, durable  int
-	first, last    *entry
-	logged         int
-	closer         *sender // in stateRemembered: who broadcast its SenderClosed, whose number is closedAt
-	closedAt       uint64
-	token          bool // tokMin and tokMax hold this view's latest closing token (R8)
-	tokMin, tokMax uint64
-	tokOut         bool   // at the closer (the oldest member): the token is going round the ring
-	tokStart       uint64 // at the closer: recv when the token was started
-	listed         bool   // temporary mark while a Start or Closing frame is processed
+	predReported       bool // the predecessor has reported predRecv and predPers in this view (R3)
+	predRecv, predPers uint64
+	progressSent       bool // sentRecv and sentPers were sent to the successor in this view, since the last Start (R3)
+	sentRecv           uint64
+	sentPers           uint64
+	awaited            uint64 // the receipt of this number is reported without waiting for the disk
+	forwardedUpTo      uint64 // messages up to here need not be sent to the successor
+	stableDirty        bool   // the new value of stable has yet to be forwarded
+	stableSent         uint64
+	userPersisted      uint64 // highest number given to Persisted
+	lastDurable        uint64 // the newest Bulk or Barrier message that is persisted here
+	queue              []held // in order of numbers; [0,owed) is finished, [owed,durable) is durable but not forwarded
+	owed, durable      int
+	first, last        *entry
+	logged             int
+	closer             *sender // in stateRemembered: who broadcast its SenderClosed, whose number is closedAt
+	closedAt           uint64
+	token              bool // tokMin and tokMax hold this view's latest closing token (R8)
+	tokMin, tokMax     uint64
+	tokenInFlight      bool   // at the closer (the oldest member): the token is going round the ring
+	recvAtTokenStart   uint64 // at the closer: recv when the token was started
+	listed             bool   // temporary mark while a Start or Closing frame is processed
 }
 
 // refreshPersisted recomputes persisted, the number up to which all messages are durable, and reports whether it has risen. A Control
@@ -73,7 +74,7 @@ func (s *sender) forwarded() uint64 {
 	if s.first == nil {
 		return math.MaxUint64
 	}
-	return max(s.fwd, s.first.num-1)
+	return max(s.forwardedUpTo, s.first.num-1)
 }
 
 // takeCredit returns the credit of the messages that are now both forwarded and persisted (R10), and removes them from queue.
@@ -97,8 +98,8 @@ func (s *sender) takeCredit() int64 {
 	return n
 }
 
-// jump sets the baseline: all messages up to the given number count as received, stable and persisted (R9).
-func (s *sender) jump(to uint64) {
+// setBaseline sets the baseline: all messages up to the given number count as received, stable and persisted (R9).
+func (s *sender) setBaseline(to uint64) {
 	s.recv, s.stable = to, to
 	s.userPersisted = max(s.userPersisted, to)
 	s.persisted = max(s.persisted, to)
@@ -108,11 +109,11 @@ func (s *sender) jump(to uint64) {
 // newView resets the state that is valid for only one view (R3, R8).
 func (s *sender) newView(keepWatermarks, keepToken bool) {
 	if !keepWatermarks {
-		s.upKnown, s.upRecv, s.upPers = false, 0, 0
+		s.predReported, s.predRecv, s.predPers = false, 0, 0
 	}
-	s.told = false
+	s.progressSent = false
 	if !keepToken {
 		s.token = false
 	}
-	s.tokOut = false
+	s.tokenInFlight = false
 }

@@ -31,10 +31,10 @@ func (g *Group) Persisted(m Member, upTo uint64) {
 	changed := s.refreshPersisted()
 	g.returnCredit(s)
 	if s.state == stateForgotten {
-		g.settleForgotten()
+		g.returnForgottenCredit()
 	}
 	if changed && s == g.me {
-		g.complete()
+		g.updateOwnProgress()
 	}
 	g.check()
 }
@@ -61,9 +61,9 @@ func (g *Group) onProgress(p *parsed) string {
 		if !ok || s == nil {
 			continue
 		}
-		s.upKnown, s.upRecv, s.upPers = true, it.a, it.b
+		s.predReported, s.predRecv, s.predPers = true, it.a, it.b
 		if s == g.me {
-			g.complete()
+			g.updateOwnProgress()
 		}
 	}
 	return ""
@@ -83,23 +83,23 @@ func (g *Group) flushProgress() {
 		}
 		recv, pers := s.recv, s.persisted
 		if s != g.pred && g.rule != mutation.ProgressAlone {
-			if !s.upKnown {
+			if !s.predReported {
 				continue
 			}
-			recv, pers = min(recv, s.upRecv), min(pers, s.upPers)
+			recv, pers = min(recv, s.predRecv), min(pers, s.predPers)
 		}
 		// A sender that has sent nothing needs no report.
-		if recv == 0 || s.told && recv == s.toldRecv && pers == s.toldPers {
+		if recv == 0 || s.progressSent && recv == s.sentRecv && pers == s.sentPers {
 			continue
 		}
 		// A mere receipt is not reported while an earlier message is not durable; it is reported together with that message's durability.
 		// Users learn of completed messages in order, so they could not use it sooner, unless the sender waits for this very receipt
 		// (Awaited). Control messages need only be received, so their report likewise waits for a later message that is not durable yet.
-		awaited := s.toldRecv < s.awaited && s.awaited <= recv
-		if s.told && (pers == s.toldPers || s.lastDurable <= s.toldPers) && pers < recv && !awaited {
+		awaited := s.sentRecv < s.awaited && s.awaited <= recv
+		if s.progressSent && (pers == s.sentPers || s.lastDurable <= s.sentPers) && pers < recv && !awaited {
 			continue
 		}
-		s.told, s.toldRecv, s.toldPers = true, recv, pers
+		s.progressSent, s.sentRecv, s.sentPers = true, recv, pers
 		b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(appendRef(b, s), recv), pers)
 		n++
 	}
@@ -110,18 +110,18 @@ func (g *Group) flushProgress() {
 	}
 }
 
-// complete works out up to which number all members have received and persisted this member's own messages (R4). It drops the stable ones
+// updateOwnProgress works out up to which number all members have received and persisted this member's own messages (R4). It drops the stable ones
 // from the log, and schedules a Progress output.
-func (g *Group) complete() {
+func (g *Group) updateOwnProgress() {
 	me := g.me
 	recv, pers := me.recv, me.persisted
 	if g.succ != nil {
-		if !me.upKnown {
+		if !me.predReported {
 			return
 		}
-		recv, pers = min(me.upRecv, me.recv), min(me.upPers, me.persisted)
+		recv, pers = min(me.predRecv, me.recv), min(me.predPers, me.persisted)
 		if g.rule == mutation.PersistedByOthers {
-			pers = me.upPers
+			pers = me.predPers
 		}
 	}
 	if recv > me.stable {
@@ -130,9 +130,9 @@ func (g *Group) complete() {
 		g.dropStable(me)
 		g.forgetClosedBy(me)
 	}
-	if recv > g.userRecv || pers > g.userPers {
-		g.userRecv, g.userPers = max(recv, g.userRecv), max(pers, g.userPers)
-		g.userDirty = true
+	if recv > g.reportedRecv || pers > g.reportedPers {
+		g.reportedRecv, g.reportedPers = max(recv, g.reportedRecv), max(pers, g.reportedPers)
+		g.progressPending = true
 	}
 }
 
@@ -141,7 +141,7 @@ func (g *Group) complete() {
 func (g *Group) onStable(from Member, p *parsed) string {
 	for i := range p.items {
 		if _, ok := g.resolve(p.view, p.items[i].ref); !ok {
-			return g.unreadable(from, p)
+			return g.handleUnknownSender(from, p)
 		}
 	}
 	for i := range p.items {
@@ -176,7 +176,7 @@ func (g *Group) flushStable() {
 		}
 		to := s.stable
 		if s.first != nil && g.rule != mutation.StableOvertakes {
-			to = min(to, s.fwd)
+			to = min(to, s.forwardedUpTo)
 		}
 		s.stableDirty = to < s.stable
 		if s == g.succ || to <= s.stableSent {
@@ -198,17 +198,17 @@ func (g *Group) flush() {
 	if g.expelled || g.view.Version == 0 {
 		return
 	}
-	g.answer()
+	g.answerResume()
 	g.pump()
 	g.flushStable()
 	g.flushProgress()
 	g.flushCredit()
-	if g.userDirty {
-		g.userDirty = false
-		g.emit(Output{Kind: Progress, Received: g.userRecv, Persisted: g.userPers})
+	if g.progressPending {
+		g.progressPending = false
+		g.emit(Output{Kind: Progress, Received: g.reportedRecv, Persisted: g.reportedPers})
 	}
-	if g.wantOpen && (g.succ == nil || g.out.started && g.unstable <= int64(g.cfg.Window)/2 && g.control <= int64(g.cfg.ControlWindow)/2) {
-		g.wantOpen = false
+	if g.windowOpenWanted && (g.succ == nil || g.out.started && g.unstableBulkBytes <= int64(g.cfg.Window)/2 && g.controlBytes <= int64(g.cfg.ControlWindow)/2) {
+		g.windowOpenWanted = false
 		g.emit(Output{Kind: WindowOpen})
 	}
 }
@@ -217,12 +217,12 @@ func (g *Group) flush() {
 func (g *Group) returnCredit(s *sender) {
 	if n := s.takeCredit(); n > 0 {
 		g.held -= n
-		g.giveBack(n)
+		g.freeCredit(n)
 	}
 }
 
-// settleForgotten returns the credit of the senders in Group.forgotten, and drops those for which none is owed any more.
-func (g *Group) settleForgotten() {
+// returnForgottenCredit returns the credit of the senders in Group.forgotten, and drops those for which none is owed any more.
+func (g *Group) returnForgottenCredit() {
 	k := 0
 	for _, s := range g.forgotten {
 		g.returnCredit(s)
@@ -235,7 +235,8 @@ func (g *Group) settleForgotten() {
 	g.forgotten = g.forgotten[:k]
 }
 
-func (g *Group) giveBack(n int64) {
+// freeCredit frees n bytes of the predecessor's credit, which flushCredit reports later.
+func (g *Group) freeCredit(n int64) {
 	g.in.returned += n
 }
 

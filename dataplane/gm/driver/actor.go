@@ -66,13 +66,13 @@ type Actor struct {
 	waiting   atomic.Bool  // the actor waits in workers.line
 	listed    atomic.Bool  // the actor is in audience.busy
 
-	closed  atomic.Bool // set under mu
-	mu      sync.Mutex
-	queue   []event
-	bytes   int // of ring frames in queue
-	running bool
-	noticed *notice       // the last notice (event for all actors) that was put into queue
-	shut    []link.PeerID // links whose ring frames are dropped until the peer has answered a reset
+	closed       atomic.Bool // set under mu
+	mu           sync.Mutex
+	queue        []event
+	bytes        int // of ring frames in queue
+	running      bool
+	lastNotice   *notice       // the last notice (event for all actors) that was put into queue
+	blockedLinks []link.PeerID // links whose ring frames are dropped until the peer has answered a reset
 }
 
 type eventKind uint8
@@ -86,7 +86,7 @@ const (
 	evReset     // take the group's link down, and ask the peer to restart it
 	evPeerReset // the peer asks for a restart of the group's link
 	evResetDone // the peer has restarted; later frames belong to the new start
-	evLate      // the member's lazy frames must be sent now
+	evFlushLazy // the member's lazy frames must be sent now
 	evRoom      // a link that was full takes frames again
 )
 
@@ -127,7 +127,7 @@ func (a *Actor) Busy() {
 	if !a.listed.Load() {
 		a.host.audience.list(a)
 	}
-	a.host.workers.hurry(a)
+	a.host.workers.runNowIfWaiting(a)
 }
 
 // IsBusy says whether the actor counts as busy. It may be called from any goroutine.
@@ -152,6 +152,7 @@ func (a *Actor) Do(ctx context.Context, f func()) error {
 	}
 }
 
+// closure is a function that Do has posted. done is closed once it has run, or can no longer run.
 type closure struct {
 	f    func()
 	ran  bool
@@ -170,6 +171,7 @@ func (a *Actor) Close() {
 	}
 }
 
+// post puts an event into the mailbox. If limited is set, a full mailbox refuses it.
 func (a *Actor) post(e event, limited bool) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -190,11 +192,11 @@ func (a *Actor) postFrame(m *Member, from link.PeerID, frame []byte) {
 	if a.closed.Load() {
 		return
 	}
-	if slices.Contains(a.shut, from) {
+	if slices.Contains(a.blockedLinks, from) {
 		return
 	}
 	if len(a.queue) >= a.host.cfg.MailboxEvents || a.bytes+len(frame) > a.host.cfg.MailboxBytes {
-		a.shut = append(a.shut, from)
+		a.blockedLinks = append(a.blockedLinks, from)
 		_ = a.push(event{kind: evReset, member: m, from: from})
 		a.host.overflows.Add(1)
 		return
@@ -213,6 +215,7 @@ func (a *Actor) push(e event) error {
 	return nil
 }
 
+// append adds an event to the mailbox, whose slice comes from the host's pool. a.mu is held.
 func (a *Actor) append(e event) {
 	if a.queue == nil {
 		a.queue = *a.host.queues.Get().(*[]event)
@@ -220,6 +223,7 @@ func (a *Actor) append(e event) {
 	a.queue = append(a.queue, e)
 }
 
+// start asks the workers to run the actor, unless it is running already. a.mu is held.
 func (a *Actor) start() error {
 	if a.running {
 		return nil
@@ -245,7 +249,7 @@ func (a *Actor) run() {
 		a.queue, a.bytes = nil, 0
 		// ended is read only once, because after running is false another goroutine may use the member, unless the actor had ended by then.
 		if ended := a.ended(); ended || len(batch) == 0 {
-			a.trim()
+			a.trimBuffers()
 			a.running = false
 			a.mu.Unlock()
 			if ended {
@@ -259,7 +263,7 @@ func (a *Actor) run() {
 			a.member.group.Wake(a.buffers)
 		}
 		for rest := batch; len(rest) > 0 && !a.ended(); {
-			n := batchOf(rest)
+			n := batchLength(rest)
 			a.batch(rest[:n])
 			rest = rest[n:]
 		}
@@ -274,8 +278,8 @@ func (a *Actor) run() {
 	}
 }
 
-// batchOf is how many of the events make a batch.
-func batchOf(events []event) int {
+// batchLength is how many of the events make a batch.
+func batchLength(events []event) int {
 	bytes := 0
 	for i := range events {
 		if i == batchLimit || bytes >= batchBytes {
@@ -296,9 +300,11 @@ func (a *Actor) end(batch []event) {
 	if a.member != nil {
 		a.member.Leave()
 	}
-	a.cool()
+	a.releaseWarmSlot()
 }
 
+// batch handles one batch of events, sends the member's frames, and calls Handler.EndBatch until that causes no further output for the
+// handler.
 func (a *Actor) batch(events []event) {
 	for i := range events {
 		e := &events[i]
@@ -310,8 +316,8 @@ func (a *Actor) batch(events []event) {
 			}
 			continue
 		}
-		if m := a.member; m != nil && (m == e.member || m.concerned(e)) {
-			m.ring(a, e)
+		if m := a.member; m != nil && (m == e.member || m.watchesLinkOf(e)) {
+			m.handleLinkEvent(a, e)
 			if m.group.Waiting() >= readyLimit {
 				a.drainReady()
 			}
@@ -330,6 +336,7 @@ func (a *Actor) batch(events []event) {
 	}
 }
 
+// user hands a posted event to the handler, or runs the function of a Do.
 func (a *Actor) user(e *event) {
 	if e.kind == evPosted {
 		a.handler.HandleEvent(e.ev)
@@ -345,12 +352,14 @@ func (a *Actor) user(e *event) {
 // group coalesces: messages for the successor, progress and credit.
 //
 // It uses Outputs and not Take, because Outputs copies nothing, and does not give up its buffer after empty results.
-func (a *Actor) drain() bool { return a.carry((*gm.Group).Outputs) }
+func (a *Actor) drain() bool { return a.carryOutOutputs((*gm.Group).Outputs) }
 
 // drainReady is like drain, but leaves the outputs that the group coalesces for the end of the batch.
-func (a *Actor) drainReady() { a.carry((*gm.Group).Ready) }
+func (a *Actor) drainReady() { a.carryOutOutputs((*gm.Group).Ready) }
 
-func (a *Actor) carry(outputs func(*gm.Group) []gm.Output) bool {
+// carryOutOutputs carries out the member's outputs, which it gets from the given method, until there are none. It reports whether the handler saw
+// any.
+func (a *Actor) carryOutOutputs(outputs func(*gm.Group) []gm.Output) bool {
 	seen, bulk := false, false
 	for a.member != nil {
 		m := a.member
@@ -382,9 +391,9 @@ func (a *Actor) carry(outputs func(*gm.Group) []gm.Output) bool {
 	return seen
 }
 
-// trim frees buffers when the actor goes idle, at which point it has no outputs. A member's buffers that grew in a burst are kept for the
+// trimBuffers frees buffers when the actor goes idle, at which point it has no outputs. A member's buffers that grew in a burst are kept for the
 // next burst, on at most maxWarm actors, until the actor has gone idle quietRuns times without a burst.
-func (a *Actor) trim() {
+func (a *Actor) trimBuffers() {
 	if a.member != nil && !a.warm && !a.IsBusy() { // there may be a hundred thousand idle actors, so they keep no buffers
 		if a.buffers == nil {
 			a.buffers = new(gm.Buffers)
@@ -414,10 +423,11 @@ func (a *Actor) trim() {
 	if a.member != nil {
 		a.member.group.Cool()
 	}
-	a.cool()
+	a.releaseWarmSlot()
 }
 
-func (a *Actor) cool() {
+// releaseWarmSlot notes that the actor keeps no grown buffers any more, so that it no longer counts against maxWarm.
+func (a *Actor) releaseWarmSlot() {
 	a.grown = false
 	if a.warm {
 		a.warm = false
@@ -425,38 +435,38 @@ func (a *Actor) cool() {
 	}
 }
 
-// shutOut drops ring frames of a link from now on.
-func (a *Actor) shutOut(id link.PeerID) {
+// blockLink drops ring frames of a link from now on.
+func (a *Actor) blockLink(id link.PeerID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !slices.Contains(a.shut, id) {
-		a.shut = append(a.shut, id)
+	if !slices.Contains(a.blockedLinks, id) {
+		a.blockedLinks = append(a.blockedLinks, id)
 	}
 }
 
-// reopen lets ring frames of a link in again.
-func (a *Actor) reopen(id link.PeerID) {
+// unblockLink lets ring frames of a link in again.
+func (a *Actor) unblockLink(id link.PeerID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.letIn(id)
+	a.unblockLocked(id)
 }
 
-func (a *Actor) reopenAll() {
+func (a *Actor) unblockAllLinks() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.shut = nil
+	a.blockedLinks = nil
 }
 
 // postResetDone posts the peer's answer to a reset, and accepts the link's ring frames again after that event.
 func (a *Actor) postResetDone(m *Member, id link.PeerID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.closed.Load() && slices.Contains(a.shut, id) {
-		a.letIn(id)
+	if !a.closed.Load() && slices.Contains(a.blockedLinks, id) {
+		a.unblockLocked(id)
 		_ = a.push(event{kind: evResetDone, member: m, from: id})
 	}
 }
 
-func (a *Actor) letIn(id link.PeerID) {
-	a.shut = slices.DeleteFunc(a.shut, func(s link.PeerID) bool { return s == id })
+func (a *Actor) unblockLocked(id link.PeerID) {
+	a.blockedLinks = slices.DeleteFunc(a.blockedLinks, func(s link.PeerID) bool { return s == id })
 }

@@ -13,6 +13,7 @@ type endedGroups struct {
 
 func (e *endedGroups) has(group uint64) bool { return slices.Contains(e.groups, group) }
 
+// add remembers a group, in place of the oldest one if endedKept are remembered already.
 func (e *endedGroups) add(group uint64) {
 	if len(e.groups) < endedKept {
 		e.groups = append(e.groups, group)

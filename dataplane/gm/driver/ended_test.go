@@ -11,9 +11,9 @@ func TestForgottenGroupLeavesNothing(t *testing.T) {
 	const group = 7
 	frame := []byte{group, 'x'}
 	h.noteLeft(group)
-	h.ringFrame(link.PeerID{Node: "b"}, frame)
+	h.onRingFrame(link.PeerID{Node: "b"}, frame)
 	h.Forget(group)
-	h.ringFrame(link.PeerID{Node: "b"}, frame)
+	h.onRingFrame(link.PeerID{Node: "b"}, frame)
 	if h.aside.count > 0 || len(h.left) > 0 {
 		t.Errorf("%d frames and %d groups are kept", h.aside.count, len(h.left))
 	}

@@ -80,7 +80,7 @@ type Host struct {
 
 	workers  workers
 	audience audience
-	late     lateMembers
+	late     lazyFlusher
 
 	// queues pools the slices of mailboxes. Only a running actor needs one, so 10,000 idle actors hold none.
 	queues  sync.Pool
@@ -117,9 +117,9 @@ func NewHost(links Links, cfg Config) *Host {
 	h.log = h.cfg.Log.With("node", h.node)
 	h.queues.New = func() any { q := make([]event, 0, 4); return &q }
 	h.buffers.New = func() any { return new(gm.Buffers) }
-	links.HandleFrame(KindRing, h.ringFrame)
-	links.HandleFrame(KindReset, h.resetFrame)
-	links.HandleFrame(KindResetDone, h.resetDoneFrame)
+	links.HandleFrame(KindRing, h.onRingFrame)
+	links.HandleFrame(KindReset, h.onResetFrame)
+	links.HandleFrame(KindResetDone, h.onResetDoneFrame)
 	links.Watch(h)
 	return h
 }
@@ -136,6 +136,8 @@ func (h *Host) Close() {
 // age is the time since the host was made, in nanoseconds.
 func (h *Host) age() int64 { return int64(time.Since(h.made)) }
 
+// register adds a member, and posts to it the frames that were buffered for its group. Where frames may have been lost, it first has the
+// group's links reset.
 func (h *Host) register(m *Member) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -211,12 +213,13 @@ func (h *Host) linkTo(node string) *memberLink {
 }
 
 // LinkUp is called by the links.
-func (h *Host) LinkUp(id link.PeerID) { h.change(id, true) }
+func (h *Host) LinkUp(id link.PeerID) { h.setLinkState(id, true) }
 
 // LinkDown is called by the links. Frames kept for groups that are not hosted go with their link (R5).
-func (h *Host) LinkDown(id link.PeerID, _ link.Cause) { h.change(id, false) }
+func (h *Host) LinkDown(id link.PeerID, _ link.Cause) { h.setLinkState(id, false) }
 
-func (h *Host) change(id link.PeerID, up bool) {
+// setLinkState records that a link is up or down, and notifies all actors.
+func (h *Host) setLinkState(id link.PeerID, up bool) {
 	h.mu.Lock()
 	n := h.at(id.Node)
 	n.id, n.up, n.evicted = id, up, false
@@ -254,7 +257,8 @@ func (h *Host) resetPeer(id link.PeerID) {
 	}
 }
 
-func (h *Host) ringFrame(from link.PeerID, body []byte) {
+// onRingFrame posts a ring frame to the member of its group. Without a member the frame is buffered, unless the group has ended.
+func (h *Host) onRingFrame(from link.PeerID, body []byte) {
 	group, n := binary.Uvarint(body)
 	if n <= 0 {
 		h.log.Error("ring frame without a group, closing the link", "peer", from.Node)
@@ -288,7 +292,8 @@ func (h *Host) ringFrame(from link.PeerID, body []byte) {
 	}
 }
 
-func (h *Host) resetFrame(from link.PeerID, body []byte) {
+// onResetFrame handles a peer's request to restart one group's link. The group's member answers it, or else the host does.
+func (h *Host) onResetFrame(from link.PeerID, body []byte) {
 	group, n := binary.Uvarint(body)
 	if n <= 0 {
 		h.malformedReset(from)
@@ -318,13 +323,15 @@ func (h *Host) answerReset(to link.PeerID, group uint64) {
 	}
 }
 
+// noteAnswered records that the member has answered a peer's reset.
 func (h *Host) noteAnswered(m *Member, peer link.PeerID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m.unanswered = slices.DeleteFunc(m.unanswered, func(id link.PeerID) bool { return id == peer })
 }
 
-func (h *Host) resetDoneFrame(from link.PeerID, body []byte) {
+// onResetDoneFrame posts a peer's answer to a reset to the group's member.
+func (h *Host) onResetDoneFrame(from link.PeerID, body []byte) {
 	group, n := binary.Uvarint(body)
 	if n <= 0 {
 		h.malformedReset(from)

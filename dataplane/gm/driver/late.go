@@ -13,17 +13,17 @@ const lateness = link.Lateness
 // maxLazy is how many lazy frames of a member may wait for one node.
 const maxLazy = 64
 
-// lateMembers tracks the members that are holding back lazy frames, and makes them send those frames in time. Its timer runs only while
+// lazyFlusher tracks the members that are holding back lazy frames, and makes them send those frames in time. Its timer runs only while
 // there are such members.
-type lateMembers struct {
+type lazyFlusher struct {
 	mu      sync.Mutex
 	due     map[*Member]time.Time
 	timer   *time.Timer
 	stopped bool
 }
 
-// add schedules evLate for a member after lateness, unless the member is removed first.
-func (l *lateMembers) add(m *Member) {
+// add schedules evFlushLazy for a member after lateness, unless the member is removed first.
+func (l *lazyFlusher) add(m *Member) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.stopped {
@@ -41,14 +41,14 @@ func (l *lateMembers) add(m *Member) {
 	}
 }
 
-func (l *lateMembers) remove(m *Member) {
+func (l *lazyFlusher) remove(m *Member) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.due, m)
 }
 
-// release posts evLate to the members whose time is up. It includes those whose time is nearly up, so that the timer fires seldom.
-func (l *lateMembers) release() {
+// release posts evFlushLazy to the members whose time is up. It includes those whose time is nearly up, so that the timer fires seldom.
+func (l *lazyFlusher) release() {
 	var members []*Member
 	l.mu.Lock()
 	now, next := time.Now(), lateness
@@ -67,11 +67,11 @@ func (l *lateMembers) release() {
 	}
 	l.mu.Unlock()
 	for _, m := range members {
-		_ = m.actor.post(event{kind: evLate, member: m}, false)
+		_ = m.actor.post(event{kind: evFlushLazy, member: m}, false)
 	}
 }
 
-func (l *lateMembers) stop() {
+func (l *lazyFlusher) stop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.stopped = true

@@ -23,7 +23,7 @@ type Member struct {
 	group *gm.Group
 	links []*memberLink
 	left  bool
-	late  bool // the host will post evLate
+	late  bool // the host will post evFlushLazy
 	parts [][]byte
 	// broadcast is set if the member has broadcast since the last flush.
 	broadcast bool
@@ -130,7 +130,7 @@ func (m *Member) Leave() {
 		m.host.answerReset(peer, m.id)
 	}
 	if m.actor.member == m {
-		m.actor.reopenAll() // the answers to its resets may arrive when there is no member to reopen the links
+		m.actor.unblockAllLinks() // the answers to its resets may arrive when there is no member to reopen the links
 		m.actor.member = nil
 	}
 }
@@ -170,8 +170,8 @@ func (m *Member) link(node string) *memberLink {
 	return l
 }
 
-// concerned reports whether an event is a change of a link that the member watches, and is newer than the member's record of that link.
-func (m *Member) concerned(e *event) bool {
+// watchesLinkOf reports whether an event is a change of a link that the member watches, and is newer than the member's record of that link.
+func (m *Member) watchesLinkOf(e *event) bool {
 	return e.notice != 0 && slices.ContainsFunc(m.links, func(l *memberLink) bool { return l.node == e.from.Node && l.since < e.notice })
 }
 
@@ -183,10 +183,10 @@ func (m *Member) linkUp(l *memberLink) {
 	m.group.Room(l.node, l.id.Incarnation, firstRoom)
 }
 
-// ring handles one event from the links. It drains the outputs before a link changes, so that no earlier output is sent over the new link.
+// handleLinkEvent handles one event from the links. It drains the outputs before a link changes, so that no earlier output is sent over the new link.
 // It does not drain them after each frame, so that the group can coalesce progress and credit.
-func (m *Member) ring(a *Actor, e *event) {
-	if e.kind == evLate {
+func (m *Member) handleLinkEvent(a *Actor, e *event) {
+	if e.kind == evFlushLazy {
 		m.late = false
 		for _, l := range m.links {
 			l.lazy = false
@@ -211,7 +211,7 @@ func (m *Member) ring(a *Actor, e *event) {
 			m.group.Room(l.node, l.id.Incarnation, int64(e.room))
 		}
 	case evLinkDown:
-		a.reopen(e.from)
+		a.unblockLink(e.from)
 		if l.id != e.from || !l.up {
 			return
 		}
@@ -231,7 +231,7 @@ func (m *Member) ring(a *Actor, e *event) {
 func (m *Member) restartLink(l *memberLink, why eventKind) {
 	switch why {
 	case evReset:
-		m.actor.shutOut(l.id)
+		m.actor.blockLink(l.id)
 		if l.reset {
 			return
 		}
@@ -248,6 +248,7 @@ func (m *Member) restartLink(l *memberLink, why eventKind) {
 	}
 }
 
+// receive hands a frame to the group. A malformed frame ends the whole link to its node.
 func (m *Member) receive(l *memberLink, frame []byte) {
 	if err := m.group.Receive(gm.Member{Node: l.node, Incarnation: l.id.Incarnation}, frame); err != nil {
 		m.host.log.Error("malformed ring frame, closing the link", "queue", m.id, "peer", l.node, "error", err)
@@ -270,6 +271,7 @@ func (m *Member) resetLink(to gm.Member) {
 	_ = m.actor.post(event{kind: evReset, member: m, from: l.id}, false)
 }
 
+// send queues a frame for the next flush. The frame is dropped if the link to its addressee is not up.
 func (m *Member) send(o *gm.Output) {
 	if l := m.link(o.To.Node); l.up && l.id.Incarnation == o.To.Incarnation {
 		l.lazy = o.Lazy && (l.lazy || len(l.queue) == 0) && len(l.queue) < maxLazy
@@ -277,7 +279,7 @@ func (m *Member) send(o *gm.Output) {
 	}
 }
 
-// flush gives the collected frames to the links. Lazy frames stay until an urgent frame joins them, or until evLate.
+// flush gives the collected frames to the links. Lazy frames stay until an urgent frame joins them, or until evFlushLazy.
 func (m *Member) flush() {
 	keeps := false
 	for _, l := range m.links {

@@ -83,7 +83,7 @@ func (s *audience) add(e event) {
 func (h *Host) wake() {
 	s := &h.audience
 	s.mu.Lock()
-	maps.DeleteFunc(s.busy, func(a *Actor, _ struct{}) bool { return a.unlist() })
+	maps.DeleteFunc(s.busy, func(a *Actor, _ struct{}) bool { return a.clearBusyIfExpired() })
 	now := s.all
 	if len(s.all) >= manyActors && len(s.busy) > 0 {
 		now = s.busy
@@ -100,6 +100,7 @@ func (h *Host) wake() {
 	}
 }
 
+// wakeAll runs all actors that have notices left, once the head start of the busy ones is over.
 func (h *Host) wakeAll() {
 	s := &h.audience
 	s.mu.Lock()
@@ -122,7 +123,7 @@ func (s *audience) stop() {
 func (s *audience) enter(a *Actor) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	a.noticed, s.all[a] = s.last.Load(), struct{}{}
+	a.lastNotice, s.all[a] = s.last.Load(), struct{}{}
 }
 
 func (s *audience) leave(a *Actor) {
@@ -142,8 +143,8 @@ func (s *audience) list(a *Actor) {
 	}
 }
 
-// unlist reports whether the actor is no longer busy. In that case its next call of Busy adds it to audience.busy again.
-func (a *Actor) unlist() bool {
+// clearBusyIfExpired reports whether the actor is no longer busy. In that case its next call of Busy adds it to audience.busy again.
+func (a *Actor) clearBusyIfExpired() bool {
 	a.listed.Store(false)
 	if !a.IsBusy() { // in this order, so that a Busy in between is not missed
 		return true
@@ -156,15 +157,15 @@ func (a *Actor) unlist() bool {
 func (a *Actor) wake() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.closed.Load() && a.noticed.next.Load() != nil {
+	if !a.closed.Load() && a.lastNotice.next.Load() != nil {
 		_ = a.start() // fails only if the host is closing
 	}
 }
 
 // takeNotices puts the new notices into the mailbox. a.mu is held.
 func (a *Actor) takeNotices() {
-	for n := a.noticed.next.Load(); n != nil; n = n.next.Load() {
-		a.noticed = n
+	for n := a.lastNotice.next.Load(); n != nil; n = n.next.Load() {
+		a.lastNotice = n
 		a.append(n.event)
 	}
 }

@@ -63,7 +63,7 @@ func TestFullLinkHoldsMessagesBack(t *testing.T) {
 		_ = m.Install(gm.View{Version: 1, Members: []gm.Member{self, peer}})
 	})
 	// The peer's Resume opens the link: session 1, from a member that is new, with a window of 64 MiB.
-	h.ringFrame(peerB, []byte{1, 1, 6, 1, 1, 0xc3, 0xce, 4, 0, 0, 0, 0x90})
+	h.onRingFrame(peerB, []byte{1, 1, 6, 1, 1, 0xc3, 0xce, 4, 0, 0, 0, 0x90})
 	const size, step = 10 << 20, 1 << 20
 	do(func() {
 		for range 3 {
@@ -93,7 +93,7 @@ func TestAsideIsBoundedAndEndsWithItsLink(t *testing.T) {
 	h, _ := fakeHost(t, Config{AsideFrames: 100, AsideBytes: 1000})
 	for g := range uint64(120) {
 		for range 3 {
-			h.ringFrame(peerB, []byte{byte(g), 1, 2, 3, 4, 5, 6, 7, 8, 9, 10})
+			h.onRingFrame(peerB, []byte{byte(g), 1, 2, 3, 4, 5, 6, 7, 8, 9, 10})
 		}
 		if s := h.Stats(); s.AsideFrames > 100 || s.AsideBytes > 1000 {
 			t.Fatalf("over the limits: %v", s)

@@ -29,17 +29,17 @@ const (
 type workers struct {
 	all sync.WaitGroup
 
-	mu      sync.Mutex
-	stopped bool
-	line    []*Actor // an entry whose Actor.waiting is false was already run by hurry
-	serving int      // workers that take from the line
-	extra   int      // how many workers beyond baseWorkers may serve the line
-	served  int      // actors of the line that have run since watch was set
-	watch   *time.Timer
-	set     time.Time // when watch was last set
-	paused  time.Time // until when the line is not served
-	resting []chan job
-	dismiss *time.Timer
+	mu          sync.Mutex
+	stopped     bool
+	line        []*Actor // an entry whose Actor.waiting is false was already run by hurry
+	serving     int      // workers that take from the line
+	extra       int      // how many workers beyond baseWorkers may serve the line
+	served      int      // actors of the line that have run since watch was set
+	watch       *time.Timer
+	set         time.Time // when watch was last set
+	paused      time.Time // until when the line is not served
+	idleWorkers []chan job
+	idleTimer   *time.Timer
 }
 
 // job tells a worker to run an actor, if one is set, and then to serve the line, if serves is set.
@@ -56,7 +56,7 @@ func (w *workers) add(a *Actor, busy bool) bool {
 	case w.stopped:
 		return false
 	case busy || w.serving < baseWorkers && w.paused.IsZero():
-		w.give(job{a, !busy})
+		w.assignJob(job{a, !busy})
 	default:
 		a.waiting.Store(true)
 		w.line = append(w.line, a)
@@ -84,30 +84,30 @@ func (w *workers) pause(d time.Duration) {
 func (w *workers) resume() {
 	w.paused = time.Time{}
 	for range min(baseWorkers-w.serving, len(w.line)) {
-		w.give(job{serves: true})
+		w.assignJob(job{serves: true})
 	}
 }
 
-// hurry has an actor run now if it waits in the line.
-func (w *workers) hurry(a *Actor) {
+// runNowIfWaiting has an actor run now if it waits in the line.
+func (w *workers) runNowIfWaiting(a *Actor) {
 	if !a.waiting.Load() {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.stopped && a.waiting.Swap(false) {
-		w.give(job{actor: a})
+		w.assignJob(job{actor: a})
 	}
 }
 
-// give hands a job to an idle worker, or starts a new one. mu is held.
-func (w *workers) give(j job) {
+// assignJob hands a job to an idle worker, or starts a new one. mu is held.
+func (w *workers) assignJob(j job) {
 	if j.serves {
 		w.serving++
 	}
-	if last := len(w.resting) - 1; last >= 0 {
-		w.resting[last] <- j
-		w.resting = w.resting[:last]
+	if last := len(w.idleWorkers) - 1; last >= 0 {
+		w.idleWorkers[last] <- j
+		w.idleWorkers = w.idleWorkers[:last]
 		return
 	}
 	jobs := make(chan job, 1)
@@ -115,6 +115,7 @@ func (w *workers) give(j job) {
 	w.all.Go(func() { w.work(jobs) })
 }
 
+// work is the goroutine of one worker. It runs the jobs that it is given until its channel is closed.
 func (w *workers) work(jobs chan job) {
 	for j := range jobs {
 		if j.actor != nil {
@@ -183,7 +184,7 @@ func (w *workers) adaptSize() {
 		w.extra /= 2
 	case w.served <= w.serving && time.Since(w.set) < 2*growAfter:
 		for range min(w.serving, len(w.line), most-w.serving) {
-			w.give(job{serves: true})
+			w.assignJob(job{serves: true})
 		}
 		w.extra = max(w.serving-baseWorkers, 0)
 	}
@@ -195,26 +196,27 @@ func (w *workers) adaptSize() {
 func (w *workers) rest(jobs chan job) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.stopped || len(w.resting) == maxResting {
+	if w.stopped || len(w.idleWorkers) == maxResting {
 		close(jobs)
 		return
 	}
-	w.resting = append(w.resting, jobs)
-	if w.dismiss == nil {
-		w.dismiss = time.AfterFunc(restFor, w.endResting)
+	w.idleWorkers = append(w.idleWorkers, jobs)
+	if w.idleTimer == nil {
+		w.idleTimer = time.AfterFunc(restFor, w.endIdleWorkers)
 	}
 }
 
-func (w *workers) endResting() {
+// endIdleWorkers ends all idle workers.
+func (w *workers) endIdleWorkers() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, jobs := range w.resting {
+	for _, jobs := range w.idleWorkers {
 		close(jobs)
 	}
-	if w.dismiss != nil {
-		w.dismiss.Stop()
+	if w.idleTimer != nil {
+		w.idleTimer.Stop()
 	}
-	w.resting, w.dismiss = nil, nil
+	w.idleWorkers, w.idleTimer = nil, nil
 }
 
 // stop takes no more actors, and waits until those that were taken have run.
@@ -223,6 +225,6 @@ func (w *workers) stop() {
 	w.stopped = true
 	w.resume()
 	w.mu.Unlock()
-	w.endResting()
+	w.endIdleWorkers()
 	w.all.Wait()
 }

@@ -56,6 +56,7 @@ func (in *inst) row(id int) *row {
 	return &in.rows[id]
 }
 
+// deps returns, for each member, the number of its last message that was delivered here.
 func (in *inst) deps() []uint64 {
 	d := make([]uint64, len(in.rows))
 	for i := range in.rows {
@@ -126,6 +127,7 @@ func (in *inst) leave(id int) {
 	in.leaving[id] = true
 }
 
+// onView records a newly installed view: which members have joined or left, and from which number on this member counts the new ones.
 func (w *world) onView(in *inst, o gm.Output) {
 	if in.needFrom == nil {
 		in.needFrom = map[int]uint64{}
@@ -226,7 +228,7 @@ func (w *world) onClosed(in *inst, o gm.Output) {
 	delete(in.leaving, id)
 	w.res.Covered.Closed++
 	for _, other := range w.insts {
-		if other == in || id >= len(other.rows) || !w.lives(other.self) || other.node.inst != other || other.raised || in.raised {
+		if other == in || id >= len(other.rows) || !w.isRunning(other.self) || other.node.inst != other || other.raised || in.raised {
 			continue
 		}
 		q := &other.rows[id]
@@ -241,7 +243,7 @@ func (w *world) checkStep() {
 	v := w.latest()
 	for _, m := range v.Members {
 		in := w.insts[w.ids[m]]
-		if !w.lives(m) || in.g == nil {
+		if !w.isRunning(m) || in.g == nil {
 			continue
 		}
 		for id := range in.rows {
@@ -267,7 +269,7 @@ func (w *world) checkHeld(q, s *inst) {
 	most, logged := have, false
 	for _, m := range w.latest().Members {
 		p := w.insts[w.ids[m]]
-		if p.g == nil || !w.lives(m) {
+		if p.g == nil || !w.isRunning(m) {
 			continue
 		}
 		got := p.g.Received(s.self)
@@ -335,6 +337,8 @@ func (w *world) checkRest() {
 	}
 }
 
+// checkRestRow checks what the member in has of the sender s at the end of a history. It must have all messages of a present member. It
+// must have closed a sender that has left, after the same messages as the other members.
 func (w *world) checkRestRow(in, s *inst) {
 	r := &in.rows[s.id]
 	switch {

@@ -7,8 +7,8 @@ import (
 	"warren/dataplane/gm"
 )
 
-// decide appends a view to the metadata log.
-func (w *world) decide(v gm.View) {
+// appendView appends a view to the metadata log.
+func (w *world) appendView(v gm.View) {
 	slices.SortFunc(v.Members, func(a, b gm.Member) int {
 		return cmp.Or(cmp.Compare(a.JoinIndex, b.JoinIndex), cmp.Compare(a.Node, b.Node))
 	})
@@ -27,14 +27,14 @@ func (w *world) someChange() {
 	old := w.latest()
 	v := gm.View{Version: old.Version + 1 + w.rng.Uint64N(3)}
 	dead, expel := 0, -1
-	if w.chance(15) && w.alive() > 1 {
+	if w.chance(15) && w.runningMembers() > 1 {
 		expel = w.rng.IntN(len(old.Members))
 	}
 	for i, m := range old.Members {
 		switch {
-		case !w.lives(m) && w.chance(80):
+		case !w.isRunning(m) && w.chance(80):
 			dead++
-		case i == expel && w.lives(m):
+		case i == expel && w.isRunning(m):
 			w.res.Covered.Expelled++
 		default:
 			v.Members = append(v.Members, m)
@@ -48,17 +48,18 @@ func (w *world) someChange() {
 	for ; joins > 0; joins-- {
 		joined += w.join(&v)
 	}
-	if len(v.Members) == len(old.Members) && joined == 0 && dead == 0 || !slices.ContainsFunc(v.Members, w.lives) {
+	if len(v.Members) == len(old.Members) && joined == 0 && dead == 0 || !slices.ContainsFunc(v.Members, w.isRunning) {
 		return
 	}
-	w.decide(v)
+	w.appendView(v)
 	w.noteJoins(joined, dead)
 }
 
+// noteJoins counts the kinds of join in the newest view, for Coverage.
 func (w *world) noteJoins(joined, dead int) {
 	c := &w.res.Covered
 	c.Joins += joined
-	if joined > 0 && (dead > 0 || w.alive() < len(w.latest().Members)) {
+	if joined > 0 && (dead > 0 || w.runningMembers() < len(w.latest().Members)) {
 		c.JoinsWithFault++
 	}
 	fresh := 0
@@ -103,6 +104,7 @@ func (w *world) join(v *gm.View) int {
 	return 1
 }
 
+// restart brings a crashed node up as a new incarnation, and connects it to the running nodes.
 func (w *world) restart(n *node) {
 	n.inc++
 	n.up, n.inst, n.aside = true, nil, nil
@@ -122,14 +124,14 @@ func (w *world) restart(n *node) {
 // someCrash kills a random member, two members at once, the closer (the oldest member) while it closes a sender, or a new member's
 // predecessor.
 func (w *world) someCrash() {
-	if w.alive() < 2 {
+	if w.runningMembers() < 2 {
 		return
 	}
 	ms := w.latest().Members
 	at := w.rng.IntN(len(ms))
 	switch w.rng.IntN(4) {
 	case 0:
-		if in := w.insts[w.ids[ms[0]]]; in.g != nil && w.lives(in.self) && in.g.Stats().Closing > 0 {
+		if in := w.insts[w.ids[ms[0]]]; in.g != nil && w.isRunning(in.self) && in.g.Stats().Closing > 0 {
 			w.res.Covered.CloserClosing++
 			at = 0
 		}
@@ -139,18 +141,18 @@ func (w *world) someCrash() {
 			at = len(ms) - 2
 		}
 	case 2:
-		if w.alive() > 2 {
+		if w.runningMembers() > 2 {
 			w.res.Covered.TwoAtOnce++
 			w.crashMember(ms[(at+1)%len(ms)])
 		}
 	}
-	if w.alive() > 1 {
+	if w.runningMembers() > 1 {
 		w.crashMember(ms[at])
 	}
 }
 
 func (w *world) crashMember(m gm.Member) {
-	if w.lives(m) {
+	if w.isRunning(m) {
 		w.crash(w.nodes[m.Node[0]-'a'])
 	}
 }
@@ -200,7 +202,7 @@ func (w *world) settle() {
 	old := w.latest()
 	v := gm.View{Version: old.Version + 1}
 	for _, m := range old.Members {
-		if w.lives(m) {
+		if w.isRunning(m) {
 			v.Members = append(v.Members, m)
 		}
 	}
@@ -208,7 +210,7 @@ func (w *world) settle() {
 		return
 	}
 	if len(v.Members) < len(old.Members) {
-		w.decide(v)
+		w.appendView(v)
 	}
 	const limit = 50_000
 	for end := w.res.Steps + limit; ; {
@@ -249,7 +251,7 @@ func (w *world) atRest() bool {
 		}
 		outs := n.inst.g.Take(nil)
 		for _, o := range outs {
-			w.carry(n, o)
+			w.carryOutOutput(n, o)
 			if n.inst == nil {
 				return false
 			}

@@ -19,17 +19,18 @@ func Run(seed uint64, opt Options) (res Result, err error) {
 			err = v
 		}
 	}()
-	for w.res.Steps < w.plan.steps && w.alive() > 0 {
+	for w.res.Steps < w.plan.steps && w.runningMembers() > 0 {
 		w.step()
 	}
 	w.settle()
 	return w.res, nil
 }
 
-func (w *world) alive() int {
+// runningMembers counts the members of the newest view whose processes are running.
+func (w *world) runningMembers() int {
 	n := 0
 	for _, m := range w.latest().Members {
-		if w.lives(m) {
+		if w.isRunning(m) {
 			n++
 		}
 	}
@@ -38,8 +39,8 @@ func (w *world) alive() int {
 
 func (w *world) latest() gm.View { return w.views[len(w.views)-1] }
 
-// lives tells whether the process of a member is still there.
-func (w *world) lives(m gm.Member) bool {
+// isRunning tells whether the process of a member is still there.
+func (w *world) isRunning(m gm.Member) bool {
 	n := w.nodes[m.Node[0]-'a']
 	return n.up && n.inc == m.Incarnation
 }
@@ -91,6 +92,7 @@ func (w *world) step() {
 	w.checkStep()
 }
 
+// someArrival delivers a few items from a random link. It reports whether any were in flight.
 func (w *world) someArrival() bool {
 	n := len(w.nodes)
 	at := w.rng.IntN(n * n)
@@ -118,6 +120,7 @@ func (w *world) someNode() *node {
 	return nil
 }
 
+// someView lets a random node that lags behind apply one or two views. It reports whether a node did.
 func (w *world) someView() bool {
 	at := w.rng.IntN(len(w.nodes))
 	for d := range w.nodes {
@@ -146,7 +149,7 @@ func (w *world) apply(n *node) {
 	if n.inst == nil {
 		for _, m := range v.Members {
 			if m.Node == n.name && m.Incarnation == n.inc && m.JoinIndex == v.Version {
-				w.instance(n, m, v)
+				w.createMember(n, m, v)
 			}
 		}
 		return
@@ -169,8 +172,8 @@ func (w *world) apply(n *node) {
 	}
 }
 
-// instance creates a node's member, as a driver does when a view adds the node to the group.
-func (w *world) instance(n *node, self gm.Member, v gm.View) {
+// createMember creates a node's member, as a driver does when a view adds the node to the group.
+func (w *world) createMember(n *node, self gm.Member, v gm.View) {
 	cfg := w.plan.config
 	cfg.Self = self
 	if w.plan.oneBulk && w.chance(50) {
@@ -226,11 +229,11 @@ func (w *world) drain(n *node) {
 			return
 		}
 		for _, o := range outs {
-			if w.plan.sudden > 0 && !w.quiet && w.rng.IntN(w.plan.sudden) == 0 && w.alive() > 1 {
+			if w.plan.crashOneIn > 0 && !w.quiet && w.rng.IntN(w.plan.crashOneIn) == 0 && w.runningMembers() > 1 {
 				w.crash(n)
 				return
 			}
-			w.carry(n, o)
+			w.carryOutOutput(n, o)
 			if n.inst == nil {
 				return
 			}
@@ -239,7 +242,8 @@ func (w *world) drain(n *node) {
 	}
 }
 
-func (w *world) carry(n *node, o gm.Output) {
+// carryOutOutput carries out one output of a node's member: it sends a frame, resets a link, or passes the output to the checkers and the user.
+func (w *world) carryOutOutput(n *node, o gm.Output) {
 	in := n.inst
 	switch o.Kind {
 	case gm.Send:
@@ -298,6 +302,7 @@ func (w *world) broadcast(n *node) {
 	w.tracef("%s: broadcasts %d class %d size %d", n.name, num, c, len(body))
 }
 
+// somePersist makes delivered messages durable at a random member. It reports whether any were waiting.
 func (w *world) somePersist() bool {
 	at := w.rng.IntN(len(w.nodes))
 	for d := range w.nodes {

@@ -123,17 +123,18 @@ type plan struct {
 	broadcast, viewIn int
 	arrive            int        // weight of arrivals: low ones fill the links
 	ambush            int        // percent of first Starts right after which the link breaks or the sender dies
-	sudden            int        // a member crashes at one in so many outputs; 0: never
+	crashOneIn        int        // a member crashes at one in so many outputs; 0: never
 	warm              bool       // the ring of the first view is started before anything else happens
 	slow              int        // slot whose metadata lags far behind, or -1
-	crowd             *rand.Rand // draws the links' small amounts of room; nil if their room is unlimited
+	roomRand          *rand.Rand // draws the links' small amounts of room; nil if their room is unlimited
 }
 
+// newWorld builds the cluster for a seed, with all links up and the first view decided.
 func newWorld(seed uint64, opt Options) *world {
 	w := &world{rng: rand.New(rand.NewPCG(seed, 0x6a09e667f3bcc908)), opt: opt, ids: map[gm.Member]int{}}
 	w.plan = w.drawPlan()
 	if seed%8 == 7 {
-		w.plan.crowd = rand.New(rand.NewPCG(seed, 0xbb67ae8584caa73b))
+		w.plan.roomRand = rand.New(rand.NewPCG(seed, 0xbb67ae8584caa73b))
 	}
 	if opt.KeepAside > 0 {
 		w.plan.config.KeepAside = opt.KeepAside
@@ -157,7 +158,7 @@ func newWorld(seed uint64, opt Options) *world {
 	for i := range w.plan.members {
 		first.Members = append(first.Members, gm.Member{Node: w.nodes[i].name, Incarnation: 1, JoinIndex: first.Version})
 	}
-	w.decide(first)
+	w.appendView(first)
 	for w.plan.warm && (w.someView() || w.someArrival() || w.drainAll()) {
 	}
 	return w
@@ -184,7 +185,7 @@ func (w *world) drawPlan() plan {
 	p.arrive = []int{20, 40, 60, 100}[r.IntN(4)]
 	p.ambush = []int{0, 20, 60}[r.IntN(3)]
 	if p.crash > 0 {
-		p.sudden = []int{300, 2500}[r.IntN(2)]
+		p.crashOneIn = []int{300, 2500}[r.IntN(2)]
 	}
 	p.warm = r.IntN(4) > 0
 	p.slow = r.IntN(2*p.members) - p.members
@@ -243,12 +244,12 @@ func (w *world) send(from *node, to gm.Member, frame []byte) {
 	if g == 0 || from.known[j] != g || w.nodes[j].inc != to.Incarnation {
 		return
 	}
-	w.once(from.slot, j, frame)
+	w.checkSentOnce(from.slot, j, frame)
 	w.queue[from.slot][j] = append(w.queue[from.slot][j], item{kind: itemFrame, inc: from.inc, frame: frame})
 }
 
-// once checks that a message crosses a link only once between two Starts, since duplicates are not forwarded (R2).
-func (w *world) once(i, j int, frame []byte) {
+// checkSentOnce checks that a message crosses a link only once between two Starts, since duplicates are not forwarded (R2).
+func (w *world) checkSentOnce(i, j int, frame []byte) {
 	const data, fragment, start, batch = 1, 2, 7, 9
 	switch frame[1] {
 	case start:
@@ -259,7 +260,7 @@ func (w *world) once(i, j int, frame []byte) {
 		if w.wire[i][j] == nil {
 			w.wire[i][j] = map[string]bool{}
 		}
-		for _, name := range w.carried(frame) {
+		for _, name := range w.messageKeys(frame) {
 			if w.wire[i][j][name] {
 				w.fail("cost", "%s sends %s twice: %s in %s", w.nodes[i].name, w.nodes[j].name, name, gm.Describe(frame))
 			}
@@ -268,8 +269,8 @@ func (w *world) once(i, j int, frame []byte) {
 	}
 }
 
-// carried returns a key for each message or fragment in a frame.
-func (w *world) carried(frame []byte) []string {
+// messageKeys returns a key for each message or fragment in a frame.
+func (w *world) messageKeys(frame []byte) []string {
 	var view, from, n uint64
 	var sender string
 	kind, rest, _ := strings.Cut(strings.NewReplacer(":", " ", "+", " ").Replace(gm.Describe(frame)), " ")
@@ -324,7 +325,7 @@ func (w *world) arrive(i, j int) {
 // raised baseline.
 func (w *world) ambush(from, to *node) {
 	w.tracef("ambush behind the Start from %s to %s", from.name, to.name)
-	if w.plan.crash > 0 && w.alive() > 2 && w.chance(30) {
+	if w.plan.crash > 0 && w.runningMembers() > 2 && w.chance(30) {
 		w.crash(from)
 		return
 	}
@@ -345,10 +346,10 @@ func (w *world) ambush(from, to *node) {
 
 // room tells a member how little room its link to another slot has, in histories that limit the room.
 func (w *world) room(n *node, slot int) {
-	if w.plan.crowd == nil || n.inst == nil || n.known[slot] == 0 {
+	if w.plan.roomRand == nil || n.inst == nil || n.known[slot] == 0 {
 		return
 	}
-	if n.inst.g.Room(w.nodes[slot].name, n.peer[slot], w.plan.crowd.Int64N(400)) {
+	if n.inst.g.Room(w.nodes[slot].name, n.peer[slot], w.plan.roomRand.Int64N(400)) {
 		w.res.Covered.Crowded++
 	}
 }
@@ -363,6 +364,7 @@ func (n *node) dropAside(slot int) {
 	n.aside = k
 }
 
+// frame hands a frame to a node's member, or buffers it if the node has none yet.
 func (w *world) frame(to *node, slot int, inc uint64, frame []byte) {
 	if to.inst == nil {
 		to.aside = append(to.aside, asideItem{slot, inc, frame})

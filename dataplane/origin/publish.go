@@ -47,6 +47,7 @@ func (a *Attachment) sendPending() {
 		}
 		item := protocol.PublishItem{Ref: o.ref, Number: o.base + uint64(o.sent), Void: k.void}
 		if !k.void {
+			// From here on the message goes to one queue only, which resets FansOut.
 			item.Message = k.message.For(1)
 		}
 		o.tried = max(o.tried, item.Number)

@@ -36,8 +36,8 @@ func (a diskAlarm) after(free, limit, margin int64, now time.Time) diskAlarm {
 // alarmMargin returns how many bytes beyond the limit end a disk alarm at once.
 func (d *space) alarmMargin() int64 { return d.floor / 2 }
 
-// needed returns the free space below which the disk alarm begins. A refused message raises that limit until the message fits.
-func (d *space) needed() int64 { return max(d.alarm(), d.floor+d.wanted.Load()) }
+// alarmLimit returns the free space below which the disk alarm begins. A refused message raises that limit until the message fits.
+func (d *space) alarmLimit() int64 { return max(d.alarm(), d.floor+d.wanted.Load()) }
 
 // spareFloors is the free space, in multiples of the floor, that background work must leave above the alarm's limit. It covers what the
 // journal allocates in one step, and leaves some room for publishers.
@@ -51,12 +51,12 @@ func (s *Store) CanSpare(n int64) bool {
 	return fits() || (s.measure() == nil && fits())
 }
 
-// noteMissing computes how many more bytes must become free to end the disk alarm. If the alarm is still on although the free space is
+// updateBytesToEndAlarm computes how many more bytes must become free to end the disk alarm. If the alarm is still on although the free space is
 // above the limit, the result includes the margin, so that a purge of that size ends the alarm without the wait for alarmSettleTime. The
 // caller holds space.mu.
-func (s *Store) noteMissing() {
+func (s *Store) updateBytesToEndAlarm() {
 	d := &s.space
-	free, goal := d.free.Load(), d.needed()
+	free, goal := d.free.Load(), d.alarmLimit()
 	if d.alarmState.on && free >= goal {
 		goal += d.alarmMargin()
 	}
@@ -66,15 +66,15 @@ func (s *Store) noteMissing() {
 	d.missing.Store(max(0, belowQuota, onDisk))
 }
 
-// judgeAlarm updates the disk alarm from the last measurement. It returns the free space, and the free space that is needed to end
+// updateAlarm updates the disk alarm from the last measurement. It returns the free space, and the free space that is needed to end
 // the alarm, which is 0 if there is no alarm.
-func (s *Store) judgeAlarm() (free, toEnd int64) {
+func (s *Store) updateAlarm() (free, toEnd int64) {
 	d := &s.space
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	free, limit := d.free.Load(), d.needed()
+	free, limit := d.free.Load(), d.alarmLimit()
 	d.alarmState = d.alarmState.after(free, limit, d.alarmMargin(), time.Now())
-	s.noteMissing()
+	s.updateBytesToEndAlarm()
 	switch {
 	case !d.alarmState.on:
 		return free, 0

@@ -60,11 +60,11 @@ func (s *Store) ExpireAsides(expires func(*AsideSet) bool) {
 		}
 		set, isSet, err := s.asideSet(name)
 		kept := err != nil || (isSet && !expires(&set))
-		if kept || !s.beginAside(name) {
+		if kept || !s.claimSet(name) {
 			continue
 		}
 		err = s.fs.RemoveAll(s.dir("aside", name))
-		s.endAside(name)
+		s.releaseSet(name)
 		if err != nil {
 			s.log.Warn("cannot delete set-aside messages", "file", s.dir("aside", name), "error", err)
 			continue
@@ -187,7 +187,7 @@ func (s *Store) setAsideByRename(q *queue, l Label) (string, error) {
 	if err := s.j.Flush(); err != nil {
 		return "", err
 	}
-	if err := q.gather(); err != nil {
+	if err := q.copyJournalToSegments(); err != nil {
 		return "", err
 	}
 	q.mu.Lock()
@@ -249,9 +249,9 @@ func (s *Store) renameAside(from, to string) error {
 	return nil
 }
 
-// gather makes the queue's segments complete by themselves, because the journal does not go into the set. It copies the messages that are
+// copyJournalToSegments makes the queue's segments complete by themselves, because the journal does not go into the set. It copies the messages that are
 // in the journal to the segments, followed by the removals and the delivered marks.
-func (q *queue) gather() error {
+func (q *queue) copyJournalToSegments() error {
 	g := &moving{q: q}
 	err := q.copyJournal(g)
 	if err == nil {
@@ -312,9 +312,10 @@ func (q *queue) journaled() (entries []moved, removed, delivered []backingqueue.
 		if it.delivered {
 			delivered = backingqueue.JoinRanges(delivered, backingqueue.Range{First: seq, Last: seq})
 		}
+		// A file ID without segmentBits names a journal file, and 0 means that the message is only in memory.
 		if it.file != 0 && it.file&segmentBits == 0 {
 			entries = append(entries, moved{seq: seq, from: it.slot})
 		}
 	}
-	return entries, q.stillTrue(record.TypeRemove, []backingqueue.Range{{Last: ^uint64(0)}}), delivered
+	return entries, q.stillValidRanges(record.TypeRemove, []backingqueue.Range{{Last: ^uint64(0)}}), delivered
 }

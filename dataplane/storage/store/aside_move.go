@@ -116,7 +116,7 @@ func (m *asideMover) ensureSet() error {
 		return err
 	}
 	m.path = s.newSetPath(m.q.id)
-	s.beginAside(path.Base(m.path)) // cannot fail, because the name is new
+	s.claimSet(path.Base(m.path)) // cannot fail, because the name is new
 	if m.ofDeleted {
 		held := (&handle{q: m.q}).Stats()
 		s.growingSets.Store(path.Base(m.path), asideCount{held.Messages, held.Bytes})
@@ -137,7 +137,7 @@ func (m *asideMover) end() {
 		_ = m.s.fs.RemoveAll(m.path) // after a failure, the set expires in seven days
 	}
 	m.s.growingSets.Delete(path.Base(m.path))
-	m.s.endAside(path.Base(m.path))
+	m.s.releaseSet(path.Base(m.path))
 	m.path, m.count, m.segments = "", asideCount{}, 0
 }
 
@@ -227,7 +227,7 @@ func (m *asideMover) add(e *backingqueue.Entry) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	s.wrote(int64(size))
+	s.noteJanitorWrite(int64(size))
 	step.size += int64(size)
 	step.count.messages++
 	step.count.bytes += int64(len(e.Message.Body))
@@ -240,7 +240,7 @@ func (m *asideMover) commitStep() error {
 	if err := m.addStepToSet(); err != nil {
 		return err
 	}
-	return m.q.giveUp(m.step.positions)
+	return m.q.removeMovedAsLost(m.step.positions)
 }
 
 // addStepToSet makes the step's segments durable, renames them into the set's directory, and updates the counts in the set's NOTE.
@@ -270,9 +270,9 @@ func (m *asideMover) addStepToSet() error {
 	return nil
 }
 
-// giveUp removes messages that have been moved to a set. The queue records them as lost, so that it is not mistaken for a complete copy
+// removeMovedAsLost removes messages that have been moved to a set. The queue records them as lost, so that it is not mistaken for a complete copy
 // after a crash.
-func (q *queue) giveUp(positions []backingqueue.Range) error {
+func (q *queue) removeMovedAsLost(positions []backingqueue.Range) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, r := range positions {
@@ -281,7 +281,7 @@ func (q *queue) giveUp(positions []backingqueue.Range) error {
 	if !q.durable {
 		return nil
 	}
-	q.lose(positions)
+	q.markLost(positions)
 	return q.putState()
 }
 

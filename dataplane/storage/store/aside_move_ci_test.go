@@ -81,7 +81,7 @@ func TestPowerFailsAtEachStepOfAnAlarm(t *testing.T) {
 		r.flush()
 		before := r.s.packs.Next()
 		r.failAfter(calls)
-		done = r.s.tend() == nil
+		done = r.s.runJanitor() == nil
 		if done && r.s.packs.Next() == before {
 			t.Fatal("nothing was copied")
 		}

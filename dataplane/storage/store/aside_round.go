@@ -95,7 +95,7 @@ func (r *moveRound) run() {
 		}
 	}
 	s.endMove()
-	s.returnReserve()
+	s.endLoan()
 }
 
 // takeSteps copies messages to the movers' steps until the round is large enough or has roundSources files. A small round takes further
@@ -169,6 +169,7 @@ func (r *moveRound) moverWithNextSource() (chosen *asideMover) {
 // file. A journal file is turned into a pack first.
 func (r *moveRound) addSourceOf(m *asideMover) error {
 	s, source := r.s, m.nextSource()
+	// A file ID without segmentBits names a journal file.
 	if source.file != 0 && source.file&segmentBits == 0 {
 		if err := s.failUnlessNoRoom(s.retireThrough(source.file)); err != nil {
 			return err

@@ -48,7 +48,7 @@ func TestBacklog(t *testing.T) {
 	start := time.Now()
 	p.run(t, n, 10_000, false)
 	t.Logf("published %d in %v", n, time.Since(start).Round(time.Millisecond))
-	if err := s.tend(); err != nil { // until the backlog has moved to segments
+	if err := s.runJanitor(); err != nil { // until the backlog has moved to segments
 		t.Fatal(err)
 	}
 	after := rate(p)

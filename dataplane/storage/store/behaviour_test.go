@@ -22,7 +22,7 @@ func TestConsumedAsFilled(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.flush()
-		if err := r.s.tend(); err != nil {
+		if err := r.s.runJanitor(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -60,7 +60,7 @@ func TestBudget(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.flush()
-	if err := r.s.tend(); err != nil {
+	if err := r.s.runJanitor(); err != nil {
 		t.Fatal(err)
 	}
 	r.check(q, 991, 1000)
@@ -144,7 +144,7 @@ func TestTransientSpill(t *testing.T) {
 	if _, err := transient.Remove([]backingqueue.Range{{First: 1, Last: 200}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(r.s.page(), r.s.tend()); err != nil {
+	if err := errors.Join(r.s.page(), r.s.runJanitor()); err != nil {
 		t.Fatal(err)
 	}
 	if names, _ := r.fs.ReadDir("data/queues/2"); len(names) > 0 { // the janitor may have removed the empty directory, too
@@ -197,7 +197,7 @@ func TestDeleteGivesBack(t *testing.T) {
 	if err := q.Delete(); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.s.tend(); err != nil {
+	if err := r.s.runJanitor(); err != nil {
 		t.Fatal(err)
 	}
 	if names := r.files("data/queues"); len(names) != 0 {
@@ -228,7 +228,7 @@ func TestSparseSegments(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.flush()
-	if err := r.s.tend(); err != nil {
+	if err := r.s.runJanitor(); err != nil {
 		t.Fatal(err)
 	}
 	if after := len(r.s.lookup(1).segs.Files()); after > 2 || after >= before {
@@ -265,7 +265,7 @@ func (r *rig) rotate() {
 			r.t.Fatal(err)
 		}
 		r.flush()
-		if err := r.s.tend(); err != nil {
+		if err := r.s.runJanitor(); err != nil {
 			r.t.Fatal(err)
 		}
 	}

@@ -38,6 +38,7 @@ func (s *Store) waitsForBurst() bool {
 		size, wanted = size+f.Size, wanted+f.Wanted
 	}
 	oldestIsDead := len(files) > 0 && files[0].Live == 0
+	// Wanted is the size of a file's live records.
 	frees := oldestIsDead || wanted <= size/2
 	return !frees && size <= s.o.Burst && s.space.free.Load()-s.space.alarm() >= burstRoom*size && s.inBurst()
 }
@@ -53,7 +54,7 @@ func (s *Store) inBurst() bool {
 		return false
 	}
 	if s.burst.over == nil {
-		s.burst.over = time.AfterFunc(left, func() { s.kick(s.tendC) })
+		s.burst.over = time.AfterFunc(left, func() { s.signal(s.wakeJanitor) })
 	} else {
 		s.burst.over.Reset(left)
 	}

@@ -32,7 +32,7 @@ func TestBacklogMovesAfterItsBurst(t *testing.T) {
 						}
 					}
 					r.flush()
-					if err := r.s.tend(); err != nil {
+					if err := r.s.runJanitor(); err != nil {
 						t.Fatal(err)
 					}
 					var bytes int64

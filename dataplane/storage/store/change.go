@@ -30,14 +30,14 @@ func (h *handle) Admit(e backingqueue.Entry) error {
 		return nil
 	}
 	h.q.st.published.Store(true)
-	return h.secure(cost(&e), 0)
+	return h.ensureAdmitted(cost(&e), 0)
 }
 
-// secure makes sure that n bytes of disk space are reserved (admitted) for the handle, and asks the store for the missing bytes. Up to
+// ensureAdmitted makes sure that n bytes of disk space are reserved (admitted) for the handle, and asks the store for the missing bytes. Up to
 // fromFloor bytes may come from the floor, the free space below which messages are normally refused. After every coverEvery bytes, secure
 // also extends the cover, the file that holds disk space for unwritten messages. Both may wait for the disk, so the caller must not hold
 // the queue's lock.
-func (h *handle) secure(n, fromFloor int64) error {
+func (h *handle) ensureAdmitted(n, fromFloor int64) error {
 	missing := h.missingRoom(n)
 	if missing <= 0 {
 		return nil
@@ -48,7 +48,7 @@ func (h *handle) secure(n, fromFloor int64) error {
 	if coverDue := h.addRoom(missing); !coverDue {
 		return nil
 	}
-	return h.claim(n)
+	return h.claimCover(n)
 }
 
 // missingRoom is how many of n bytes have not been admitted yet. A closed queue needs none.
@@ -84,12 +84,13 @@ func (h *handle) addRoom(n int64) (coverDue bool) {
 func (h *handle) giveBackRoom() {
 	h.q.st.space.left.Add(h.admitted)
 	h.admitted = 0
-	h.unclaim()
+	h.unclaimCover()
 }
 
 // Append implements backingqueue.Queue.
 func (h *handle) Append(e backingqueue.Entry) (backingqueue.LSN, error) {
 	q := h.q
+	// A mirror cannot refuse what its master has accepted, so an append may use three quarters of the floor (space.go).
 	if err := h.prepare(&e, q.st.space.floor/4*3); err != nil {
 		return 0, fmt.Errorf("append to queue %d at %d: %w", q.id, e.Seq, err)
 	}
@@ -105,7 +106,7 @@ func (h *handle) Append(e backingqueue.Entry) (backingqueue.LSN, error) {
 		return 0, fmt.Errorf("append to queue %d at %d: %w", q.id, e.Seq, err)
 	}
 	q.nextSeq = e.Seq + 1
-	q.raise(e.Ref, e.Number)
+	q.raisePublishNumber(e.Ref, e.Number)
 	return backingqueue.LSN(q.lsn), nil
 }
 
@@ -142,7 +143,7 @@ func (h *handle) prepare(e *backingqueue.Entry, fromFloor int64) error {
 	if !h.q.durable || !e.Message.Persistent {
 		return nil
 	}
-	return h.secure(cost(e), fromFloor)
+	return h.ensureAdmitted(cost(e), fromFloor)
 }
 
 // store logs an appended or inserted entry, and adds it to the index. Of a transient message, an append logs only the position and the
@@ -152,16 +153,17 @@ func (q *queue) store(e *backingqueue.Entry, t record.Type) error {
 	var err error
 	switch {
 	case q.durable && e.Message.Persistent:
-		if s, err = q.put(record.AppendEntry(q.begin(t), e), e.Message.Body, true); err == nil {
+		if s, err = q.put(record.AppendEntry(q.recordHead(t), e), e.Message.Body, true); err == nil {
 			q.h.admitted -= cost(e)
-			q.h.unclaim()
+			q.h.unclaimCover()
 		}
 	case t == record.TypeAppend:
-		b := binary.AppendUvarint(q.begin(record.TypePassed), e.Seq)
+		// TypePassed records that a transient message has used up a position and a publish number.
+		b := binary.AppendUvarint(q.recordHead(record.TypePassed), e.Seq)
 		b = binary.AppendUvarint(b, e.Ref)
 		_, err = q.put(binary.AppendUvarint(b, e.Number), nil, false)
 	default:
-		err = q.touch()
+		err = q.countUnloggedChange()
 	}
 	if err != nil {
 		return err
@@ -184,9 +186,9 @@ func (h *handle) Remove(rs []backingqueue.Range) (backingqueue.LSN, error) {
 			onDisk = q.found(r.First, r.Last) || onDisk
 		}
 		if !onDisk {
-			return q.touch()
+			return q.countUnloggedChange()
 		}
-		_, err := q.put(record.AppendRanges(q.begin(record.TypeRemove), valid(rs)), nil, false)
+		_, err := q.put(record.AppendRanges(q.recordHead(record.TypeRemove), valid(rs)), nil, false)
 		return err
 	})
 }
@@ -202,7 +204,7 @@ func valid(rs []backingqueue.Range) []backingqueue.Range {
 // Truncate implements backingqueue.Queue.
 func (h *handle) Truncate(seq uint64) (backingqueue.LSN, error) {
 	return h.do("truncate", func(q *queue) error {
-		if _, err := q.put(binary.AppendUvarint(q.begin(record.TypeTruncate), seq), nil, false); err != nil {
+		if _, err := q.put(binary.AppendUvarint(q.recordHead(record.TypeTruncate), seq), nil, false); err != nil {
 			return err
 		}
 		q.release(seq, ^uint64(0))
@@ -216,9 +218,9 @@ func (h *handle) Truncate(seq uint64) (backingqueue.LSN, error) {
 func (h *handle) SkipTo(seq uint64) (backingqueue.LSN, error) {
 	return h.do("skip in", func(q *queue) error {
 		if seq <= q.nextSeq {
-			return q.touch()
+			return q.countUnloggedChange()
 		}
-		if _, err := q.put(binary.AppendUvarint(q.begin(record.TypeSkip), seq), nil, false); err != nil {
+		if _, err := q.put(binary.AppendUvarint(q.recordHead(record.TypeSkip), seq), nil, false); err != nil {
 			return err
 		}
 		q.nextSeq = seq
@@ -234,9 +236,9 @@ func (h *handle) SetDelivered(rs []backingqueue.Range) (backingqueue.LSN, error)
 			q.idx.markDelivered(r.First, r.Last, func(it item) { onDisk = onDisk || it.persistent })
 		}
 		if !onDisk {
-			return q.touch()
+			return q.countUnloggedChange()
 		}
-		_, err := q.put(record.AppendRanges(q.begin(record.TypeDelivered), valid(rs)), nil, false)
+		_, err := q.put(record.AppendRanges(q.recordHead(record.TypeDelivered), valid(rs)), nil, false)
 		return err
 	})
 }
@@ -244,7 +246,7 @@ func (h *handle) SetDelivered(rs []backingqueue.Range) (backingqueue.LSN, error)
 // SetOrigin implements backingqueue.Queue.
 func (h *handle) SetOrigin(o backingqueue.Origin) (backingqueue.LSN, error) {
 	return h.do("set origin of", func(q *queue) error {
-		if _, err := q.put(record.AppendOrigin(q.begin(record.TypeOrigin), o), nil, false); err != nil {
+		if _, err := q.put(record.AppendOrigin(q.recordHead(record.TypeOrigin), o), nil, false); err != nil {
 			return err
 		}
 		q.origins[o.Ref] = o
@@ -256,9 +258,9 @@ func (h *handle) SetOrigin(o backingqueue.Origin) (backingqueue.LSN, error) {
 func (h *handle) CloseOrigin(ref uint64) (backingqueue.LSN, error) {
 	return h.do("close origin of", func(q *queue) error {
 		if _, ok := q.origins[ref]; !ok {
-			return q.touch()
+			return q.countUnloggedChange()
 		}
-		if _, err := q.put(binary.AppendUvarint(q.begin(record.TypeCloseOrigin), ref), nil, false); err != nil {
+		if _, err := q.put(binary.AppendUvarint(q.recordHead(record.TypeCloseOrigin), ref), nil, false); err != nil {
 			return err
 		}
 		delete(q.origins, ref)
@@ -281,7 +283,7 @@ func (h *handle) MakeDurable() (backingqueue.LSN, error) {
 		if err := q.putState(); err != nil {
 			return err
 		}
-		return q.touch()
+		return q.countUnloggedChange()
 	})
 }
 
@@ -291,7 +293,7 @@ func (h *handle) SetMeta(meta []byte) (backingqueue.LSN, error) {
 		if len(meta) > backingqueue.MaxMeta {
 			return fmt.Errorf("%d bytes: %w", len(meta), backingqueue.ErrTooLarge)
 		}
-		b := binary.AppendUvarint(q.begin(record.TypeMeta), uint64(len(meta)))
+		b := binary.AppendUvarint(q.recordHead(record.TypeMeta), uint64(len(meta)))
 		if _, err := q.put(append(b, meta...), nil, false); err != nil {
 			return err
 		}
@@ -330,7 +332,7 @@ func (h *handle) Close() error {
 	err := s.j.Flush()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	q.shut()
+	q.closeHandle()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.durable {
@@ -357,6 +359,6 @@ func (h *handle) Delete() error {
 	h.read.reset(&s.ahead)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h.q.shut()
+	h.q.closeHandle()
 	return s.forget(h.q)
 }

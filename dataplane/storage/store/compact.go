@@ -10,11 +10,11 @@ import (
 	"warren/dataplane/storage/pack"
 )
 
-// tendPacks runs each job of the janitor, the goroutine that frees disk space, once in a store with packs, and reports whether any made
+// runPackJobs runs each job of the janitor, the goroutine that frees disk space, once in a store with packs, and reports whether any made
 // progress. A pack is a file with messages that outlived the journal, and it is dead when all of them are removed or copied elsewhere.
 //
 // A job that finds no disk space does not stop the others, which may free some. Its error is returned only if no job made progress.
-func (s *Store) tendPacks() (worked bool, short error) {
+func (s *Store) runPackJobs() (worked bool, short error) {
 	defer s.endMove()
 	for _, job := range []func() (bool, error){s.retireDue, s.dropDead, s.compact, s.dropDead, s.convert} {
 		if s.stopping.Load() {
@@ -53,7 +53,7 @@ func (s *Store) dropDead() (worked bool, err error) {
 	if err := s.commitManifest(dead); err != nil {
 		return false, err
 	}
-	hurry := s.hurries() || len(dead) > 2
+	hurry := s.deletesAtOnce() || len(dead) > 2
 	for _, p := range dead {
 		if err := s.deletePack(p, hurry); err != nil {
 			return false, fmt.Errorf("drop a pack: %w", err)
@@ -88,7 +88,7 @@ func (s *Store) policy() pack.Policy {
 	now := time.Now()
 	p := pack.Policy{
 		Most: s.o.JournalFileSize, Slack: int64(s.o.JournalFiles-s.keptFiles()) * s.o.JournalFileSize,
-		Tight: s.space.tight.Load(), Blocked: s.reclaims(now), Now: now,
+		Tight: s.space.tight.Load(), Blocked: s.canEndAlarm(now), Now: now,
 	}
 	if p.Blocked {
 		p.Most = min(p.Most, s.space.floor/2)
@@ -104,6 +104,7 @@ func (s *Store) compact() (worked bool, err error) {
 	packs, policy := s.packs.Files(), s.policy()
 	sources, err := s.plan(packs, policy)
 	if noRoom(err) { // Smaller packs may still fit, and compacting them makes room for the others.
+		// Ahead is the space that the journal has preallocated, which other files cannot use.
 		room := s.space.left.Load() - s.j.Ahead() + s.leeway()
 		policy.Most = min(policy.Most, room)
 		fitting := slices.DeleteFunc(slices.Clone(packs), func(p pack.Info) bool { return copySize(p) > room })
@@ -148,7 +149,7 @@ func (s *Store) promisePack(size int64, gains bool) error {
 	if !gains {
 		return s.promise(size, 0)
 	}
-	if err := s.promiseGain(size); err != nil {
+	if err := s.promiseForFreeingCopy(size); err != nil {
 		s.stuckAt = cmp.Or(s.stuckAt, time.Now())
 		return err
 	}
@@ -174,7 +175,7 @@ func (s *Store) copyPacks(packs []pack.Info) error {
 	if err := s.writePack(fill, func(_ *queue, file uint32) bool { return isSource[file] }); err != nil {
 		return err
 	}
-	return s.condemnAll(found)
+	return s.dropAllDamaged(found)
 }
 
 // writePack writes a new pack with the messages that fill adds. It then points the queues' indexes to the new pack, for each message that
@@ -190,8 +191,8 @@ func (s *Store) writePack(fill func(*pack.Writer) error, isOld func(q *queue, fi
 	defer s.pace.release()
 	w := s.packs.Create(func(bytes int64) {
 		written += bytes
-		s.wrote(bytes)
-		s.paceBy(bytes)
+		s.noteJanitorWrite(bytes)
+		s.pacePublishers(bytes)
 	})
 	if err := fill(w); err != nil {
 		w.Abandon()

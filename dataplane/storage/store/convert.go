@@ -109,7 +109,7 @@ func (s *Store) copySegment(w *pack.Writer, g oldSegment) error {
 		if err != nil || rec.Queue != g.q.id || !isEntry {
 			return err
 		}
-		if _, _, ok := g.q.wants(rec.Entry.Seq, g.ID, uint32(off)); ok {
+		if _, _, ok := g.q.holdsRecordAt(rec.Entry.Seq, g.ID, uint32(off)); ok {
 			w.Add(record.Locate(&rec, off, size), payload)
 		}
 		return nil

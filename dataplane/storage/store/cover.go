@@ -40,8 +40,8 @@ func (s *Store) coverNeeded() int64 {
 	return max(0, claims+s.unwritten()-s.space.floor/2)
 }
 
-// claim extends the cover for an admitted message of n bytes. It may wait for the disk, so the caller must not hold the queue's lock.
-func (h *handle) claim(n int64) error {
+// claimCover extends the cover for an admitted message of n bytes. It may wait for the disk, so the caller must not hold the queue's lock.
+func (h *handle) claimCover(n int64) error {
 	s := h.q.st
 	s.cover.claims.Add(n - h.claimed.Swap(n))
 	err := s.growCover()
@@ -56,8 +56,8 @@ func (h *handle) claim(n int64) error {
 	return fmt.Errorf("message of %d bytes: %w: %w", n, backingqueue.ErrFull, err)
 }
 
-// unclaim ends the handle's claim on the cover, when its message has been handed to the journal or will not be stored.
-func (h *handle) unclaim() {
+// unclaimCover ends the handle's claim on the cover, when its message has been handed to the journal or will not be stored.
+func (h *handle) unclaimCover() {
 	if h.claimed.Load() != 0 {
 		h.q.st.cover.claims.Add(-h.claimed.Swap(0))
 	}

@@ -285,7 +285,7 @@ func aged(t *testing.T, format int) *rig {
 		r.fill(q, seq, 1, 60)
 		r.flush()
 	}
-	if err := r.s.tend(); err != nil {
+	if err := r.s.runJanitor(); err != nil {
 		t.Fatal(err)
 	}
 	if n := q.Files(); n < 3 {
@@ -366,7 +366,7 @@ func TestDamageWhileMoving(t *testing.T) {
 	}
 	r.flip(firstJournal, 1, 1, 4)
 	r.keepFiles(1)
-	if err := r.s.tend(); err != nil {
+	if err := r.s.runJanitor(); err != nil {
 		t.Fatal(err)
 	}
 	<-told
@@ -403,7 +403,7 @@ func TestFilesVanishWhileRunning(t *testing.T) {
 				t.Fatalf("lost %v: what is in memory is written again", lost)
 			}
 			r.keepFiles(1)
-			if err := r.s.tend(); err != nil {
+			if err := r.s.runJanitor(); err != nil {
 				t.Fatal(err)
 			}
 			for range 2 {

@@ -89,7 +89,7 @@ func (h *harmed) work(steps int) {
 			h.flush()
 		}
 		if h.rng.IntN(10) == 0 {
-			if err := h.s.tend(); err != nil {
+			if err := h.s.runJanitor(); err != nil {
 				h.t.Fatal(err)
 			}
 		}

@@ -450,10 +450,10 @@ func (x *index) bounds() (first, last uint64) {
 	return first, first
 }
 
-// fromEnd calls f for each message that is in memory, from the highest position down, until f returns false. inRAM is the number of such
+// eachInRAMFromEnd calls f for each message that is in memory, from the highest position down, until f returns false. inRAM is the number of such
 // messages, which lets the walk end early. f may evict the message that it is called for. With cached, chunks are skipped in which no
 // message is both in memory and on disk.
-func (x *index) fromEnd(inRAM int, cached bool, f func(seq uint64, it item) bool) {
+func (x *index) eachInRAMFromEnd(inRAM int, cached bool, f func(seq uint64, it item) bool) {
 	for i := len(x.dir) - 1; i >= 0 && inRAM > 0; i-- {
 		r := x.dir[i]
 		if r.c.inRAM == 0 || (cached && r.c.cached == 0) {

@@ -31,7 +31,7 @@ func (s *Store) untidy(q *queue) {
 	}
 	s.chores.untidy[q] = struct{}{}
 	s.chores.mu.Unlock()
-	s.kick(s.tendC)
+	s.signal(s.wakeJanitor)
 }
 
 // discard asks the janitor to free the memory and the files of a deleted queue.
@@ -43,7 +43,7 @@ func (s *Store) discard(q *queue) {
 	}
 	s.chores.uncleared[q.id]++
 	s.chores.mu.Unlock()
-	s.kick(s.tendC)
+	s.signal(s.wakeJanitor)
 }
 
 // cleared records that the janitor has freed everything of one deleted queue with this ID.
@@ -76,9 +76,9 @@ func (c *chores) takeDeleted(id backingqueue.ID) (mine []*queue) {
 	return mine
 }
 
-// makeRoom clears the deleted queues with this ID before a queue with the same ID is opened. The new queue uses the same directory, and the
+// clearDeletedWithID clears the deleted queues with this ID before a queue with the same ID is opened. The new queue uses the same directory, and the
 // deletion must be durable before the old files go.
-func (s *Store) makeRoom(id backingqueue.ID) error {
+func (s *Store) clearDeletedWithID(id backingqueue.ID) error {
 	if !s.chores.hasUncleared(id) {
 		return nil
 	}
@@ -135,18 +135,18 @@ func (s *Store) startHelpers() {
 		return
 	}
 	s.helpers.Go(s.scrub)
-	s.help(s.tendC, func() error {
+	s.runOnSignal(s.wakeJanitor, func() error {
 		s.noteJournal()
-		err := s.tend()
-		s.undone.Store(noRoom(err))
+		err := s.runJanitor()
+		s.workLeftUndone.Store(noRoom(err))
 		return err
 	})
-	s.help(s.pageC, s.page)
+	s.runOnSignal(s.wakePager, s.page)
 }
 
-// help starts a goroutine that calls work once for each signal on asked. A lack of disk space is logged once, and the work is repeated at
+// runOnSignal starts a goroutine that calls work once for each signal on asked. A lack of disk space is logged once, and the work is repeated at
 // the next signal, which Usage sends while work is left. Any other error ends the store.
-func (s *Store) help(asked <-chan struct{}, work func() error) {
+func (s *Store) runOnSignal(asked <-chan struct{}, work func() error) {
 	s.helpers.Go(func() {
 		short := false
 		for range asked {
@@ -173,21 +173,21 @@ func (s *Store) help(asked <-chan struct{}, work func() error) {
 func (s *Store) stop() {
 	s.stopping.Store(true)
 	close(s.end)
-	s.kick(s.tendC)
-	s.kick(s.pageC)
+	s.signal(s.wakeJanitor)
+	s.signal(s.wakePager)
 	s.helpers.Wait()
 	if s.burst.over != nil {
 		s.burst.over.Stop()
 	}
 }
 
-// tend is the janitor's work, and loops until nothing is left to do. Deleted queues are cleared first, because a queue's directory must be
+// runJanitor is the janitor's work, and loops until nothing is left to do. Deleted queues are cleared first, because a queue's directory must be
 // gone before the journal drops the record of its deletion. A queue that finds no disk space for tidying stays on the list, since the other
 // work may free some.
-func (s *Store) tend() error {
+func (s *Store) runJanitor() error {
 	s.work.Lock()
 	defer s.work.Unlock()
-	defer s.returnReserve()
+	defer s.endLoan()
 	var short error
 	waiting := map[*queue]struct{}{}
 	defer s.chores.giveBack(waiting, nil)
@@ -208,9 +208,9 @@ func (s *Store) tend() error {
 		if err := s.raiseLayout(); err != nil {
 			return err
 		}
-		step := s.tendSegments
+		step := s.retireOneToSegments
 		if s.packing.Load() {
-			step = s.tendPacks
+			step = s.runPackJobs
 		}
 		if worked, err := step(); err != nil || !worked {
 			return cmp.Or(err, short)
@@ -228,8 +228,8 @@ func (s *Store) wasteful() bool {
 		enough = s.space.floor
 	}
 	restated := s.restatedSize()
-	if s.reclaims(time.Now()) {
-		enough = leastFromJournal
+	if s.canEndAlarm(time.Now()) {
+		enough = minJournalGain
 	}
 	return s.j.Wasteful(restated, enough)
 }
@@ -292,7 +292,7 @@ func (s *Store) forget(q *queue) error {
 	q.gone = true
 	var err error
 	if q.durable {
-		_, err = q.put(q.begin(record.TypeDelete), nil, false)
+		_, err = q.put(q.recordHead(record.TypeDelete), nil, false)
 		s.j.Sync()
 	}
 	s.discard(q)

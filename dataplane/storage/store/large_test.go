@@ -38,7 +38,7 @@ func (r *rig) tended() uint64 {
 	r.t.Helper()
 	r.flush()
 	r.free()
-	if err := r.s.tend(); err != nil && !noRoom(err) {
+	if err := r.s.runJanitor(); err != nil && !noRoom(err) {
 		r.t.Fatal(err)
 	}
 	return r.free()

@@ -31,20 +31,20 @@ func (s *Store) leeway() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	leeway := d.janitorsFloor() + d.unspentLoan()
-	if s.waitedForRoom() {
+	if s.mayBorrowReserve() {
 		leeway += d.workspace + sizeOf(s.fs, s.dir(reserveFile))
 	}
 	return leeway
 }
 
-// waitedForRoom reports whether the janitor has been without room for loanDelay, after which it may borrow the reserve.
-func (s *Store) waitedForRoom() bool {
+// mayBorrowReserve reports whether the janitor has been without room for loanDelay, after which it may borrow the reserve.
+func (s *Store) mayBorrowReserve() bool {
 	return !s.stuckAt.IsZero() && time.Since(s.stuckAt) >= loanDelay
 }
 
-// promiseGain reserves n bytes for a copy that frees more than it takes. It tries the ordinary room first, then the workspace and the
+// promiseForFreeingCopy reserves n bytes for a copy that frees more than it takes. It tries the ordinary room first, then the workspace and the
 // floor, and after loanDelay also the reserve. The workspace comes before the floor, so that messages are not refused meanwhile.
-func (s *Store) promiseGain(n int64) error {
+func (s *Store) promiseForFreeingCopy(n int64) error {
 	d := &s.space
 	err := s.promise(n, 0)
 	if !errors.Is(err, backingqueue.ErrFull) {
@@ -54,7 +54,8 @@ func (s *Store) promiseGain(n int64) error {
 		s.borrowWorkspace()
 	}
 	err = s.promise(n, d.janitorsFloor())
-	if !errors.Is(err, backingqueue.ErrFull) || !s.waitedForRoom() || n > d.left.Load()-s.j.Ahead()+s.leeway() {
+	// The reserve is borrowed only after the wait, and only if the copy would then fit.
+	if !errors.Is(err, backingqueue.ErrFull) || !s.mayBorrowReserve() || n > d.left.Load()-s.j.Ahead()+s.leeway() {
 		return err
 	}
 	s.borrowWorkspace()
@@ -83,9 +84,9 @@ func (s *Store) borrowReserve() {
 	}
 }
 
-// returnReserve ends the janitor's loan by allocating the workspace and the reserve again. If the disk has no room for them now, measure
+// endLoan ends the janitor's loan by allocating the workspace and the reserve again. If the disk has no room for them now, measure
 // does it later.
-func (s *Store) returnReserve() {
+func (s *Store) endLoan() {
 	d := &s.space
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -12,9 +12,9 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// lose records the positions in the ranges as lost, which means that the queue should have messages there and the disk no longer has them.
+// markLost records the positions in the ranges as lost, which means that the queue should have messages there and the disk no longer has them.
 // Positions that the queue holds are left out, because another record of those messages was found.
-func (q *queue) lose(rs []backingqueue.Range) {
+func (q *queue) markLost(rs []backingqueue.Range) {
 	for _, r := range rs {
 		at := r.First
 		for seq, ok := q.idx.next(at); ok && seq <= r.Last; seq, ok = q.idx.next(at) {
@@ -27,9 +27,9 @@ func (q *queue) lose(rs []backingqueue.Range) {
 	}
 }
 
-// holdOnly applies the list of held positions from a State record during recovery. Messages outside the list are dropped, even if the
+// applyHeldList applies the list of held positions from a State record during recovery. Messages outside the list are dropped, even if the
 // record of their removal is lost. Listed positions whose messages were not found become the queue's lost positions.
-func (q *queue) holdOnly(held []backingqueue.Range) {
+func (q *queue) applyHeldList(held []backingqueue.Range) {
 	q.lost = nil
 	at := uint64(0)
 	for _, r := range held {
@@ -39,7 +39,7 @@ func (q *queue) holdOnly(held []backingqueue.Range) {
 		at = r.Last + 1
 	}
 	q.release(at, ^uint64(0))
-	q.lose(held)
+	q.markLost(held)
 }
 
 // addLost records the positions from first up to, but not including, end as lost.
@@ -88,29 +88,29 @@ func (q *queue) lostCount() uint64 {
 	return q.lost.GetCardinality()
 }
 
-// mostNamed is how many ranges of positions a log line lists at most.
-const mostNamed = 20
+// maxLoggedRanges is how many ranges of positions a log line lists at most.
+const maxLoggedRanges = 20
 
 // losses returns the attributes for a log line about the queue's lost messages.
 func (q *queue) losses() []any {
 	rs := q.lostRanges()
-	named := make([]string, 0, mostNamed+1)
-	for _, r := range rs[:min(len(rs), mostNamed)] {
+	named := make([]string, 0, maxLoggedRanges+1)
+	for _, r := range rs[:min(len(rs), maxLoggedRanges)] {
 		if r.First == r.Last {
 			named = append(named, fmt.Sprint(r.First))
 		} else {
 			named = append(named, fmt.Sprintf("%d-%d", r.First, r.Last))
 		}
 	}
-	if len(rs) > mostNamed {
+	if len(rs) > maxLoggedRanges {
 		named = append(named, "…")
 	}
 	return []any{"messages_lost", q.lostCount(), "perhaps_more", q.more, "positions", strings.Join(named, " ")}
 }
 
-// condemn drops unreadable messages from the queue, records their positions as lost, and notifies the queue's owner. All damage that is
+// dropAsLost drops unreadable messages from the queue, records their positions as lost, and notifies the queue's owner. All damage that is
 // found while the store runs is handled here. The caller holds the queue's lock.
-func (q *queue) condemn(seqs []uint64) error {
+func (q *queue) dropAsLost(seqs []uint64) error {
 	for _, seq := range seqs {
 		q.release(seq, seq)
 		q.addLost(seq, seq+1)
@@ -167,7 +167,7 @@ func (q *queue) condemnIn(file uint32, holes []record.Hole) error {
 	if len(gone) == 0 {
 		return nil
 	}
-	err := q.condemn(gone)
+	err := q.dropAsLost(gone)
 	q.st.log.Error("messages have become unreadable", append([]any{"queue", uint64(q.id), "file", q.path(file)}, q.losses()...)...)
 	return err
 }
@@ -177,7 +177,7 @@ func (q *queue) condemnIn(file uint32, holes []record.Hole) error {
 func (q *queue) again(seq uint64, it item) error {
 	e := *it.ram
 	e.Delivered = it.delivered
-	to, err := q.put(record.AppendEntry(q.begin(record.TypeInsert), &e), e.Message.Body, true)
+	to, err := q.put(record.AppendEntry(q.recordHead(record.TypeInsert), &e), e.Message.Body, true)
 	if err != nil {
 		return err
 	}

@@ -339,7 +339,7 @@ func (p *pair) crash(power bool) {
 			}
 			return nil
 		})
-		_ = p.disk.tend()
+		_ = p.disk.runJanitor()
 		p.fs.Fault(func(memfs.Op) error { return errPower })
 	}
 	err := p.disk.Close()
@@ -397,7 +397,7 @@ func (p *pair) match(id backingqueue.ID, from, to backingqueue.LSN) {
 
 // settle lets the janitor finish, and checks what the packs take.
 func (p *pair) settle() {
-	if err := errors.Join(p.disk.j.Flush(), p.disk.tend()); err != nil {
+	if err := errors.Join(p.disk.j.Flush(), p.disk.runJanitor()); err != nil {
 		p.fatalf("tend: %v", err)
 	}
 	var size, live int64

@@ -79,6 +79,7 @@ func (g *moving) add(it moved) {
 	*last = append(*last, it)
 }
 
+// all yields the picked records in their order.
 func (g *moving) all(yield func(*moved) bool) {
 	for _, step := range g.items {
 		for i := range step {
@@ -103,7 +104,7 @@ func (m *mover) pickJournal(id uint32) ([]record.Hole, error) {
 		}
 		switch rec.Type {
 		case record.TypeAppend, record.TypeInsert:
-			if from, _, ok := q.wants(rec.Entry.Seq, id, pos.Off); ok {
+			if from, _, ok := q.holdsRecordAt(rec.Entry.Seq, id, pos.Off); ok {
 				m.add(q, moved{payload: p, seq: rec.Entry.Seq, from: from})
 			}
 		case record.TypeRemove, record.TypeDelivered:
@@ -119,9 +120,9 @@ func (m *mover) pickJournal(id uint32) ([]record.Hole, error) {
 	return holes, nil
 }
 
-// wants reports whether the queue still holds the message seq in the record at this file and offset. It also returns the message's slot and
+// holdsRecordAt reports whether the queue still holds the message seq in the record at this file and offset. It also returns the message's slot and
 // delivered mark.
-func (q *queue) wants(seq uint64, file, off uint32) (s slot, delivered, ok bool) {
+func (q *queue) holdsRecordAt(seq uint64, file, off uint32) (s slot, delivered, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	it, ok := q.idx.get(seq)
@@ -138,7 +139,7 @@ func (m *mover) pickSegment(q *queue, id uint32) ([]record.Hole, error) {
 		}
 		switch rec.Type {
 		case record.TypeAppend, record.TypeInsert:
-			from, delivered, ok := q.wants(rec.Entry.Seq, id, uint32(off))
+			from, delivered, ok := q.holdsRecordAt(rec.Entry.Seq, id, uint32(off))
 			if !ok {
 				return nil
 			}
@@ -150,7 +151,7 @@ func (m *mover) pickSegment(q *queue, id uint32) ([]record.Hole, error) {
 			m.add(q, moved{payload: p, seq: rec.Entry.Seq, from: from})
 		case record.TypeRemove, record.TypeDelivered:
 			q.mu.Lock()
-			rs := q.stillTrue(rec.Type, clip(rec.Ranges, q.segs.Spans(id)))
+			rs := q.stillValidRanges(rec.Type, clip(rec.Ranges, q.segs.Spans(id)))
 			q.mu.Unlock()
 			if len(rs) > 0 {
 				m.add(q, moved{control: &control{rec.Type, rs}})
@@ -168,7 +169,7 @@ func (m *mover) pickSegment(q *queue, id uint32) ([]record.Hole, error) {
 // file may have lost.
 func (m *mover) restate(q *queue) {
 	q.mu.Lock()
-	rs := q.stillTrue(record.TypeRemove, backingqueue.JoinRanges(nil, q.segs.Spans(0)...))
+	rs := q.stillValidRanges(record.TypeRemove, backingqueue.JoinRanges(nil, q.segs.Spans(0)...))
 	q.mu.Unlock()
 	m.add(q, moved{control: &control{record.TypeRemove, rs}})
 }
@@ -201,9 +202,9 @@ func clip(rs, spans []backingqueue.Range) []backingqueue.Range {
 	return out
 }
 
-// stillTrue returns the part of an old record's ranges that is still true. For a removal, that is the positions which the queue does not
+// stillValidRanges returns the part of an old record's ranges that is still true. For a removal, that is the positions which the queue does not
 // hold. For a delivered mark, it is the positions which are held and marked. The caller holds the queue's lock.
-func (q *queue) stillTrue(t record.Type, rs []backingqueue.Range) []backingqueue.Range {
+func (q *queue) stillValidRanges(t record.Type, rs []backingqueue.Range) []backingqueue.Range {
 	var out []backingqueue.Range
 	for _, r := range rs {
 		at := r.First
@@ -232,7 +233,7 @@ func (q *queue) stillTrue(t record.Type, rs []backingqueue.Range) []backingqueue
 func (m *mover) write(gains bool) error {
 	size, promise := m.size(), func(n int64) error { return m.s.promise(n, 0) }
 	if gains {
-		promise = m.s.promiseGain
+		promise = m.s.promiseForFreeingCopy
 	}
 	if size > 0 {
 		if err := promise(size); err != nil {

@@ -55,7 +55,7 @@ func benchOldMessages(b *testing.B, queues, mebibytes int) {
 		}
 	}
 	b.ReportMetric(float64(mebibytes)/time.Since(began).Seconds(), "MiB/s")
-	must(s.tend())
+	must(s.runJanitor())
 	live := busy.q.Stats().Stored
 	for _, p := range away {
 		live += p.q.Stats().Stored

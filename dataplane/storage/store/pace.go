@@ -48,8 +48,8 @@ func (s *Store) notePace(packs []pack.Info, slack int64) {
 	p.behind = behind
 }
 
-// paceBy blocks or unblocks the publishers after the janitor has copied a further number of bytes.
-func (s *Store) paceBy(copied int64) {
+// pacePublishers blocks or unblocks the publishers after the janitor has copied a further number of bytes.
+func (s *Store) pacePublishers(copied int64) {
 	p := &s.pace
 	if !p.behind {
 		return

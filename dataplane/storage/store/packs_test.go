@@ -223,7 +223,7 @@ func TestPowerFailsAtEachStepOfTheJanitor(t *testing.T) {
 			return nil
 		})
 		r.s.UsePacks()
-		done = r.s.tend() == nil
+		done = r.s.runJanitor() == nil
 		for range 2 {
 			r.powerFailure(rand.New(rand.NewPCG(uint64(calls), 1)))
 			q, rec := r.open(1)

@@ -21,9 +21,9 @@ const (
 // SetBudget changes how many bytes of memory message bodies may take, from 0 up. Any excess is paged out soon.
 func (s *Store) SetBudget(bytes int64) {
 	s.budget.Store(bytes)
-	s.subside()
+	s.unblockIfWithinBudget()
 	if !s.stopping.Load() {
-		s.kick(s.pageC)
+		s.signal(s.wakePager)
 	}
 }
 
@@ -62,10 +62,10 @@ func (s *Store) page() error {
 	}
 }
 
-// willRead reports whether the messages of the commit that begins should stay in the page cache. That is so if the store's own cache is
+// keepInPageCache reports whether the messages of the commit that begins should stay in the page cache. That is so if the store's own cache is
 // full and a master has published since the last commit. Mirrors do not read their messages, so the page cache would only cost them a copy
 // and new memory.
-func (s *Store) willRead() bool { return s.published.Swap(false) && s.cached.Load() > s.o.Cache }
+func (s *Store) keepInPageCache() bool { return s.published.Swap(false) && s.cached.Load() > s.o.Cache }
 
 // shrinkCache drops messages from memory that are also on disk, until they fit into Options.Cache, so that a long backlog does not take the
 // memory that other queues need.
@@ -122,13 +122,14 @@ func (q *queue) pageOut(want int64, cached bool) (int64, error) {
 	var freed int64
 	var out []*backingqueue.Entry
 	var outBytes int64
-	q.idx.fromEnd(q.inRAM, cached, func(seq uint64, it item) bool {
+	q.idx.eachInRAMFromEnd(q.inRAM, cached, func(seq uint64, it item) bool {
 		c := cost(it.ram)
 		switch {
 		case it.file == 0 && cached:
 		case it.file == 0:
 			out = append(out, it.ram)
 			outBytes += c
+		// The message is on disk: in a spill file, a segment or a pack, whose IDs are that high, or in the written part of the journal.
 		case it.file >= segment.VolatileBit || q.st.j.Written(it.file, it.off):
 			q.evict(seq, it)
 			freed += c
@@ -152,7 +153,7 @@ func (q *queue) evict(seq uint64, it item) {
 	if it.cached() {
 		q.st.cached.Add(-cost(it.ram))
 	}
-	q.st.subside()
+	q.st.unblockIfWithinBudget()
 }
 
 // spillOut writes transient messages to the queue's spill files, without a sync, and drops them from memory.
@@ -161,12 +162,12 @@ func (q *queue) spillOut(out []*backingqueue.Entry) (freed int64, err error) {
 	for i, e := range out {
 		id, off, size, err := q.spill.Append(entryHead(q.id, e), e.Message.Body, e.Seq)
 		if err != nil {
-			return 0, q.unspill(err)
+			return 0, q.undoSpill(err)
 		}
 		to[i] = slot{file: id, off: off, size: size, body: uint32(len(e.Message.Body))}
 	}
 	if err := q.spill.Commit(); err != nil {
-		return 0, q.unspill(err)
+		return 0, q.undoSpill(err)
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -182,9 +183,9 @@ func (q *queue) spillOut(out []*backingqueue.Entry) (freed int64, err error) {
 	return freed, nil
 }
 
-// unspill undoes a write to the spill files that has failed with err, and returns the error. It returns nil if the cause is that the queue
+// undoSpill undoes a write to the spill files that has failed with err, and returns the error. It returns nil if the cause is that the queue
 // was deleted meanwhile.
-func (q *queue) unspill(err error) error {
+func (q *queue) undoSpill(err error) error {
 	if errors.Is(err, backingqueue.ErrClosed) {
 		return nil
 	}
@@ -214,26 +215,26 @@ func (s *Store) Calm() <-chan struct{} {
 	return nil
 }
 
-// added is called when the messages in memory have grown by bytes, to a total of ram. Above the budget it wakes the pager. Above five
+// noteMemoryGrowth is called when the messages in memory have grown by bytes, to a total of ram. Above the budget it wakes the pager. Above five
 // quarters of the budget it makes publishers wait, and on crossing twice the budget it calls OnFlood.
-func (s *Store) added(ram, bytes int64) {
+func (s *Store) noteMemoryGrowth(ram, bytes int64) {
 	budget := s.budget.Load()
 	if ram <= budget {
 		return
 	}
-	s.kick(s.pageC)
+	s.signal(s.wakePager)
 	if ram > budget/4*5 && s.calm.Load() == nil {
 		c := make(chan struct{})
 		s.calm.CompareAndSwap(nil, &c)
-		s.subside() // the pager may have finished just before the channel was set
+		s.unblockIfWithinBudget() // the pager may have finished just before the channel was set
 	}
 	if 2*budget < ram && 2*budget >= ram-bytes && s.o.OnFlood != nil {
 		s.o.OnFlood()
 	}
 }
 
-// subside unblocks the publishers that wait because of a flood, if the messages in memory fit into the budget again.
-func (s *Store) subside() {
+// unblockIfWithinBudget unblocks the publishers that wait because of a flood, if the messages in memory fit into the budget again.
+func (s *Store) unblockIfWithinBudget() {
 	c := s.calm.Load()
 	if c != nil && s.ram.Load() <= s.budget.Load() && s.calm.CompareAndSwap(c, nil) {
 		close(*c)
@@ -260,14 +261,14 @@ type Usage struct {
 func (s *Store) Usage() (Usage, error) {
 	u := Usage{Bodies: s.ram.Load(), Budget: s.budget.Load(), Pending: s.j.Pending()}
 	err := s.measure()
-	if s.space.tight.Load() || s.undone.Load() {
-		s.kick(s.tendC)
+	if s.space.tight.Load() || s.workLeftUndone.Load() {
+		s.signal(s.wakeJanitor)
 	}
 	if u.Bodies > u.Budget { // The pager may have found no disk space, and waiting publishers cause no commit that would wake it again.
-		s.kick(s.pageC)
+		s.signal(s.wakePager)
 	}
 	sp, err2 := s.fs.Space(s.o.Dir)
-	free, toEnd := s.judgeAlarm()
+	free, toEnd := s.updateAlarm()
 	forMessages := s.space.floor + max(s.space.floor, s.space.wanted.Load())
 	u.Free, u.Total, u.Least = uint64(free), sp.Total, uint64(max(forMessages, toEnd))
 	if toEnd > 0 && s.packing.Load() {

@@ -14,6 +14,7 @@ type priorities struct {
 	unknown *bitmap           // the messages from a pack whose index has no priorities; nil as long as there are none
 }
 
+// get returns the priority of the message at a bit. The zero record.Priority means that it is unknown.
 func (p *priorities) get(bit int) record.Priority {
 	switch {
 	case p.unknown != nil && p.unknown.has(bit):
@@ -24,6 +25,7 @@ func (p *priorities) get(bit int) record.Priority {
 	return record.KnownPriority(p.of[bit])
 }
 
+// put records the priority of the message at a bit, and allocates each part when it is first needed.
 func (p *priorities) put(bit int, priority record.Priority) {
 	value, known := priority.Get()
 	if p.unknown == nil && !known {

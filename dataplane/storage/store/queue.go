@@ -114,14 +114,14 @@ func (q *queue) open(o backingqueue.Options, fresh bool) (*handle, error) {
 	return q.h, nil
 }
 
-// mostStated is how many runs of positions a State lists at most, unless it is exact. Messages that are consumed in order form a single
+// maxStateRuns is how many runs of positions a State lists at most, unless it is exact. Messages that are consumed in order form a single
 // run.
-const mostStated = 256
+const maxStateRuns = 256
 
 // putState logs the queue's State, which is all of the queue but its entries. The caller holds the queue's lock.
 func (q *queue) putState() error {
 	state := q.state()
-	head := record.AppendState(q.begin(record.TypeState), state)
+	head := record.AppendState(q.recordHead(record.TypeState), state)
 	pos, err := q.st.j.Put(q.stream, q.lsn, head, nil, false)
 	if err == nil {
 		q.number++
@@ -131,13 +131,13 @@ func (q *queue) putState() error {
 }
 
 // state builds the queue's State. In a store with packs the State is exact. Otherwise it lists the held positions only if they form at most
-// mostStated runs.
+// maxStateRuns runs.
 func (q *queue) state() record.State {
 	st := record.State{
 		NextSeq: q.nextSeq, Origins: q.originList(), Meta: q.meta, Damaged: q.damaged, Lost: q.lostRanges(), More: q.more,
 	}
 	st.NextSegment, st.Segments = q.segs.State()
-	most := mostStated
+	most := maxStateRuns
 	if q.st.packing.Load() {
 		most = math.MaxInt
 		st.Exact, st.Delivered, st.FirstPack = true, q.idx.deliveredRuns(), q.firstPack
@@ -154,8 +154,8 @@ func (q *queue) originList() []backingqueue.Origin {
 	return os
 }
 
-// begin returns the head of the queue's next record, in the queue's scratch buffer.
-func (q *queue) begin(t record.Type) []byte {
+// recordHead returns the head of the queue's next record, in the queue's scratch buffer.
+func (q *queue) recordHead(t record.Type) []byte {
 	return record.Head(q.scratch[:0], t, q.id, q.number+1)
 }
 
@@ -164,7 +164,7 @@ func (q *queue) begin(t record.Type) []byte {
 func (q *queue) put(head, body []byte, entry bool) (slot, error) {
 	q.scratch = head[:0]
 	if !q.durable {
-		return slot{}, q.touch()
+		return slot{}, q.countUnloggedChange()
 	}
 	pos, err := q.st.j.Put(q.stream, q.lsn+1, head, body, entry)
 	if err != nil {
@@ -175,8 +175,8 @@ func (q *queue) put(head, body []byte, entry bool) (slot, error) {
 	return slot{file: pos.File, off: pos.Off, size: pos.Size}, nil
 }
 
-// touch counts a change that needs no record.
-func (q *queue) touch() error {
+// countUnloggedChange counts a change that needs no record.
+func (q *queue) countUnloggedChange() error {
 	if err := q.st.j.Touch(q.stream, q.lsn+1); err != nil {
 		return err
 	}
@@ -187,6 +187,7 @@ func (q *queue) touch() error {
 // hold adds a message to the index and to the queue's counts. s is its record on disk, or empty if it has none. ram says whether the entry
 // also stays in memory.
 func (q *queue) hold(e *backingqueue.Entry, s slot, ram bool) {
+	// File 0 means that the message is only in memory. An ID without segmentBits names a journal file.
 	s.body = uint32(len(e.Message.Body))
 	if s.file == 0 {
 		s.size = uint32(e.Size())
@@ -195,14 +196,14 @@ func (q *queue) hold(e *backingqueue.Entry, s slot, ram bool) {
 	}
 	priority := record.KnownPriority(e.Message.Priority)
 	if ram {
-		q.holdAt(e, s, priority, e)
+		q.addToIndexAt(e, s, priority, e)
 	} else {
-		q.holdAt(e, s, priority, nil)
+		q.addToIndexAt(e, s, priority, nil)
 	}
 }
 
-// holdAt is like hold, but takes the sizes from s, so e needs no body. ram is the entry that stays in memory, or nil.
-func (q *queue) holdAt(e *backingqueue.Entry, s slot, priority record.Priority, ram *backingqueue.Entry) {
+// addToIndexAt is like hold, but takes the sizes from s, so e needs no body. ram is the entry that stays in memory, or nil.
+func (q *queue) addToIndexAt(e *backingqueue.Entry, s slot, priority record.Priority, ram *backingqueue.Entry) {
 	n := int64(s.body)
 	q.stored += int64(s.size)
 	it := item{slot: s, persistent: e.Message.Persistent, delivered: e.Delivered, priority: priority}
@@ -210,7 +211,7 @@ func (q *queue) holdAt(e *backingqueue.Entry, s slot, priority record.Priority, 
 		it.ram = ram
 		q.inRAM++
 		q.ramBytes += n
-		q.st.added(q.st.ram.Add(cost(e)), cost(e))
+		q.st.noteMemoryGrowth(q.st.ram.Add(cost(e)), cost(e))
 	}
 	if it.cached() {
 		q.st.cached.Add(cost(e))
@@ -258,7 +259,7 @@ func (q *queue) releaseAs(how pack.Removal, first, last uint64) (onDisk bool) {
 	})
 	q.st.ram.Add(-ram)
 	q.st.cached.Add(-cached)
-	q.st.subside()
+	q.st.unblockIfWithinBudget()
 	q.flushFreed()
 	return onDisk
 }
@@ -291,7 +292,7 @@ func (q *queue) reportFreed(f freed) {
 	switch {
 	case pack.Is(file):
 		if q.st.packs.Free(file, bytes, f.how) {
-			q.st.kick(q.st.tendC)
+			q.st.signal(q.st.wakeJanitor)
 		}
 	case file&segment.Bit != 0:
 		if q.segs.Free(file, n) {
@@ -306,8 +307,8 @@ func (q *queue) reportFreed(f freed) {
 	}
 }
 
-// raise raises the highest publish number of the origin ref to number. An unknown origin is ignored.
-func (q *queue) raise(ref, number uint64) {
+// raisePublishNumber raises the highest publish number of the origin ref to number. An unknown origin is ignored.
+func (q *queue) raisePublishNumber(ref, number uint64) {
 	if o, ok := q.origins[ref]; ok && o.Number < number {
 		o.Number = number
 		q.origins[ref] = o
@@ -323,9 +324,9 @@ func (q *queue) stats() backingqueue.Stats {
 	return st
 }
 
-// shut closes the queue's handle, if it has one, and returns the disk space that the handle has not used. The caller has waited for the
+// closeHandle closes the queue's handle, if it has one, and returns the disk space that the handle has not used. The caller has waited for the
 // queue's changes, or does so afterwards.
-func (q *queue) shut() {
+func (q *queue) closeHandle() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.h != nil {

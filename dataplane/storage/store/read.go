@@ -67,6 +67,7 @@ type reading struct {
 	names record.Names
 }
 
+// cursor is a reader with a read-ahead window of its own. It implements backingqueue.Cursor.
 type cursor struct {
 	h *handle
 	reading
@@ -159,7 +160,7 @@ func (h *handle) unreadable(seq uint64, at slot, why error) error {
 	}
 	err := fmt.Errorf("get %d from queue %d: %w: %w", seq, q.id, backingqueue.ErrDamaged, why)
 	q.st.log.Error("message has become unreadable", "queue", uint64(q.id), "position", seq, "error", why)
-	return errors.Join(err, q.condemn([]uint64{seq}))
+	return errors.Join(err, q.dropAsLost([]uint64{seq}))
 }
 
 // load reads and checks the entry seq in the slot s. It uses the reader's window if that has the record, and refills the window otherwise.

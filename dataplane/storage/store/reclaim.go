@@ -12,8 +12,8 @@ import (
 // it frees. So the janitor makes it only if the copies together can end the alarm, and pack.Info.Gain decides which dead bytes count for
 // that.
 
-// leastFromJournal is how many bytes must be dead in the journal for its current file to be retired early.
-const leastFromJournal = 64 << 10
+// minJournalGain is how many bytes must be dead in the journal for its current file to be retired early.
+const minJournalGain = 64 << 10
 
 // reclaimable returns how many bytes of removed messages the janitor could give back by copying or deleting packs and journal files,
 // including the packs that consumers still work on. It does not wait for the disk.
@@ -32,14 +32,14 @@ func (s *Store) deadInJournal() (dead int64) {
 		dead += f.Size - f.Wanted
 	}
 	restated := s.space.restated.Load()
-	if dead < max(2*restated, leastFromJournal) {
+	if dead < max(2*restated, minJournalGain) {
 		return 0
 	}
 	return dead - restated
 }
 
-// reclaims reports whether there is a disk alarm that the janitor can end now by copying files that are mostly alive.
-func (s *Store) reclaims(now time.Time) bool {
+// canEndAlarm reports whether there is a disk alarm that the janitor can end now by copying files that are mostly alive.
+func (s *Store) canEndAlarm(now time.Time) bool {
 	missing := s.space.missing.Load()
 	if missing == 0 || !s.packing.Load() {
 		return false

@@ -55,7 +55,7 @@ func (s *Store) start() error {
 		FS: s.fs, Dir: s.dir("journal"), Digests: s.dir("digests"), FileSize: s.o.JournalFileSize, Version: s.o.Format, Log: s.log,
 		By: s.owner, Kept: s.kept(), OnFatal: s.o.OnFatal, OnCommit: s.committed, MakeRoom: s.makeRoomFor, Spare: s.space.left.Load,
 		Large: s.o.LargeMessage, OnSynced: s.o.OnSynced,
-		Keep: s.willRead,
+		Keep: s.keepInPageCache,
 	}, survey{r})
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (s *Store) start() error {
 	}
 	s.noteBoot()
 	s.startHelpers()
-	s.kick(s.tendC)
+	s.signal(s.wakeJanitor)
 	return nil
 }
 
@@ -108,10 +108,10 @@ func (s *Store) noteBoot() {
 func (s *Store) committed(rotated bool) {
 	if rotated {
 		s.burst.turn()
-		s.kick(s.tendC)
+		s.signal(s.wakeJanitor)
 	}
 	if s.ram.Load() > s.budget.Load() || s.cached.Load() > s.o.Cache {
-		s.kick(s.pageC)
+		s.signal(s.wakePager)
 	}
 	s.trimCoverIfShort()
 }
@@ -121,6 +121,7 @@ func (s *Store) committed(rotated bool) {
 func (r *recovery) run() error {
 	for _, d := range r.damages {
 		r.s.log.Error("a journal file "+d.What, "file", r.s.j.Path(d.File))
+		// A foreign file was not written here under this name.
 		if d.Foreign {
 			if err := r.s.moveAside(r.s.j.Path(d.File)); err != nil {
 				return err
@@ -234,7 +235,7 @@ type survey struct{ r *recovery }
 // Record implements journal.Visitor.
 func (v survey) Record(pos journal.Pos, payload []byte) error {
 	r := v.r
-	if t := record.Type(payload[0]); t != record.TypeState && t != record.TypeDelete && !ofStore(t) {
+	if t := record.Type(payload[0]); t != record.TypeState && t != record.TypeDelete && !isStoreRecord(t) {
 		return nil
 	}
 	rec, err := record.Decode(payload)
@@ -257,8 +258,8 @@ func (v survey) Record(pos journal.Pos, payload []byte) error {
 	return nil
 }
 
-// ofStore says whether records of a type belong to no queue.
-func ofStore(t record.Type) bool { return t == record.TypeManifest || t == record.TypeOldest }
+// isStoreRecord says whether records of a type belong to no queue.
+func isStoreRecord(t record.Type) bool { return t == record.TypeManifest || t == record.TypeOldest }
 
 // Lost implements journal.Visitor.
 func (v survey) Lost(uint32, record.Op) error { return nil }

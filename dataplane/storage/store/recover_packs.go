@@ -37,6 +37,7 @@ func (r *recovery) loadPacks() error {
 	return nil
 }
 
+// packLoader is the pack.Loader that adds the packs' messages to the queues that are being rebuilt.
 type packLoader struct{ r *recovery }
 
 // Message implements pack.Loader. It adds a message to its queue, in place of one at the same position from an older file. Messages of a
@@ -53,6 +54,7 @@ func (p packLoader) Message(pack uint32, l record.Location, lost bool) {
 		}
 		rq, r.damaged = r.get(l.Queue), true
 	}
+	// Older packs have only messages of an earlier queue with the same ID.
 	if pack < rq.state.FirstPack {
 		return
 	}
@@ -66,7 +68,7 @@ func (p packLoader) Message(pack uint32, l record.Location, lost bool) {
 	e := backingqueue.Entry{Seq: l.Seq, Ref: l.Ref, Number: l.Number, Delivered: !rq.stated}
 	e.Message.Persistent = true
 	r.s.packs.Hold(pack, int64(l.Size))
-	q.holdAt(&e, slot{file: pack, off: l.Off, size: l.Size, body: l.Body}, l.Priority, nil)
+	q.addToIndexAt(&e, slot{file: pack, off: l.Off, size: l.Size, body: l.Body}, l.Priority, nil)
 	if !rq.stated {
 		q.nextSeq = max(q.nextSeq, l.Seq+1)
 	}

@@ -72,7 +72,7 @@ func (r *recovery) life(id backingqueue.ID) *recovering {
 // Record implements journal.Visitor for the second reading of the journal, which replays it. It checks the record's number, and applies the
 // record to its queue.
 func (r *recovery) Record(pos journal.Pos, payload []byte) error {
-	if ofStore(record.Type(payload[0])) {
+	if isStoreRecord(record.Type(payload[0])) {
 		return nil
 	}
 	rec, err := record.DecodeSlim(payload)
@@ -86,7 +86,7 @@ func (r *recovery) Record(pos journal.Pos, payload []byte) error {
 		}
 		return nil
 	}
-	rq.follow(rec.Number, 1)
+	rq.checkRecordNumbers(rec.Number, 1)
 	rq.q.replay(rec, pos)
 	if rec.Type == record.TypeState {
 		rq.q.stateFile, rq.q.stateSize, rq.q.stateExact = pos.File, pos.Size, rec.State.Exact
@@ -102,7 +102,7 @@ func (r *recovery) Lost(file uint32, op record.Op) error {
 	if rq == nil {
 		return nil
 	}
-	rq.follow(op.Number, op.Count)
+	rq.checkRecordNumbers(op.Number, op.Count)
 	if rq.what == "" {
 		rq.note("messages were in "+r.s.j.Path(file), false)
 	}
@@ -113,7 +113,7 @@ func (r *recovery) Lost(file uint32, op record.Op) error {
 			rq.q.release(seq, seq)
 		}
 	}
-	rq.q.lose([]backingqueue.Range{{First: op.Seq, Last: op.Seq + op.Count - 1}})
+	rq.q.markLost([]backingqueue.Range{{First: op.Seq, Last: op.Seq + op.Count - 1}})
 	rq.q.nextSeq = max(rq.q.nextSeq, op.Seq+op.Count)
 	return nil
 }
@@ -127,9 +127,9 @@ func (r *recovery) Unknown(file uint32) {
 	}
 }
 
-// follow checks that the next count records of the queue, numbered from number on, continue its earlier records. If they do, the queue lost
+// checkRecordNumbers checks that the next count records of the queue, numbered from number on, continue its earlier records. If they do, the queue lost
 // nothing in a gap of the journal. Otherwise the damage is noted.
-func (rq *recovering) follow(number, count uint64) {
+func (rq *recovering) checkRecordNumbers(number, count uint64) {
 	q := rq.q
 	switch {
 	case number == 1, rq.begun && number == q.number+1:
@@ -174,11 +174,12 @@ func (q *queue) replay(rec record.Record, pos journal.Pos) {
 		q.hold(&rec.Entry, slot{file: pos.File, off: pos.Off, size: pos.Size}, false)
 		if rec.Type == record.TypeAppend {
 			q.nextSeq = max(q.nextSeq, rec.Entry.Seq+1)
-			q.raise(rec.Entry.Ref, rec.Entry.Number)
+			q.raisePublishNumber(rec.Entry.Ref, rec.Entry.Number)
 		}
+	// A transient message has used up a position and a publish number.
 	case record.TypePassed:
 		q.nextSeq = max(q.nextSeq, rec.At+1)
-		q.raise(rec.Origin.Ref, rec.Origin.Number)
+		q.raisePublishNumber(rec.Origin.Ref, rec.Origin.Number)
 	case record.TypeRemove:
 		for _, r := range rec.Ranges {
 			q.release(r.First, r.Last)
@@ -208,12 +209,13 @@ func (q *queue) replay(rec record.Record, pos journal.Pos) {
 		}
 		q.meta = append([]byte(nil), rec.State.Meta...)
 		q.damaged, q.more = rec.State.Damaged, rec.State.More
+		// Stated means that the State lists the positions which the queue held.
 		if rec.State.Stated {
-			q.holdOnly(rec.State.Held)
+			q.applyHeldList(rec.State.Held)
 		}
 		for _, r := range rec.State.Delivered {
 			q.idx.markDelivered(r.First, r.Last, func(item) {})
 		}
-		q.lose(rec.State.Lost)
+		q.markLost(rec.State.Lost)
 	}
 }

@@ -124,8 +124,8 @@ func (s *Store) reserve(name string, size int64) (taken int64, done bool) {
 
 // noteUnreserved records that the file system cannot allocate space ahead, and warns once.
 func (s *Store) noteUnreserved(why error) {
-	if !s.space.unreserved {
-		s.space.unreserved = true
+	if !s.space.cannotReserve {
+		s.space.cannotReserve = true
 		s.log.Warn("the file system cannot reserve disk space, so messages cannot be removed if another program fills the disk; "+
 			"give the data directory a volume of its own, or on ZFS a dataset with a reservation", "dir", s.o.Dir, "error", why)
 	}
@@ -136,7 +136,7 @@ func (s *Store) noteUnreserved(why error) {
 func (s *Store) keepReserves(free int64) int64 {
 	d := &s.space
 	if free < d.floor { // UsingReserve may have shrunk both files.
-		d.reserved, d.forStart = false, false
+		d.reserved, d.startReserveFull = false, false
 	}
 	var first, second int64
 	if d.lent == 0 && !d.reserved && free >= 2*d.floor {
@@ -144,8 +144,8 @@ func (s *Store) keepReserves(free int64) int64 {
 		first, d.reserved = s.reserve(reserveFile, d.floor)
 		d.releasing = false
 	}
-	if !d.forStart && free-first > 4*d.floor {
-		second, d.forStart = s.reserve(startFile, d.floor/2)
+	if !d.startReserveFull && free-first > 4*d.floor {
+		second, d.startReserveFull = s.reserve(startFile, d.floor/2)
 		d.startedFull = false
 	}
 	return first + second
@@ -176,6 +176,6 @@ func (s *Store) MakeRoom() bool { return s.makeRoomFor(0) }
 // makeRoomFor is MakeRoom for a write that is known to lack that many bytes.
 func (s *Store) makeRoomFor(lacking int64) bool {
 	s.NoteNoRoom(0)
-	s.kick(s.tendC)
+	s.signal(s.wakeJanitor)
 	return s.releaseCover() || s.releaseReserveFor(lacking)
 }

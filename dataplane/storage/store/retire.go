@@ -33,6 +33,7 @@ func (s *Store) retireDue() (worked bool, err error) {
 	if s.space.tight.Load() {
 		keep, share = 0, restateShareTight
 		if len(s.j.Complete()) == 0 && s.wasteful() {
+			// Turn completes the current file, so that it can be retired.
 			if err := s.j.Turn(); err != nil {
 				return false, err
 			}
@@ -54,9 +55,11 @@ func (s *Store) retireDue() (worked bool, err error) {
 	return true, s.measureIfTight()
 }
 
-// hurries reports whether files should be deleted at once instead of gradually, because their space is needed or the janitor has fallen
+// deletesAtOnce reports whether files should be deleted at once instead of gradually, because their space is needed or the janitor has fallen
 // behind.
-func (s *Store) hurries() bool { return s.space.tight.Load() || len(s.j.Complete()) > s.keptFiles()+1 }
+func (s *Store) deletesAtOnce() bool {
+	return s.space.tight.Load() || len(s.j.Complete()) > s.keptFiles()+1
+}
 
 func (s *Store) journalSize() (size int64) {
 	for _, f := range s.j.Files() {
@@ -92,11 +95,11 @@ func (s *Store) retire(f journal.FileInfo) error {
 	for _, q := range queues {
 		q.addAlive(alive, f.ID)
 	}
-	if err := s.supersede(f.ID, queues); err != nil {
+	if err := s.relogNewestRecords(f.ID, queues); err != nil {
 		return err
 	}
 	if alive.Len() == 0 {
-		return s.j.Drop(f.ID, s.hurries())
+		return s.j.Drop(f.ID, s.deletesAtOnce())
 	}
 	err := s.j.HandOver(f.ID, func(path string, frames record.Frames, damaged bool) error {
 		id, err := s.packs.Adopt(path, frames, f.Size, alive)
@@ -108,7 +111,7 @@ func (s *Store) retire(f journal.FileInfo) error {
 		}
 		s.relocate(id, alive, func(_ *queue, file uint32) bool { return file == f.ID })
 		// A purge that is meant to end a disk alarm may have removed messages from this file.
-		if s.space.missing.Load() > 0 && f.Size-f.Wanted >= leastFromJournal {
+		if s.space.missing.Load() > 0 && f.Size-f.Wanted >= minJournalGain {
 			s.packs.CountGarbageAsRemoved(id)
 		}
 		return nil
@@ -122,10 +125,10 @@ func (s *Store) retire(f journal.FileInfo) error {
 	return s.commitManifest(nil)
 }
 
-// supersede makes the oldest journal file dispensable, apart from its messages. It logs again the States and the manifest whose newest
+// relogNewestRecords makes the oldest journal file dispensable, apart from its messages. It logs again the States and the manifest whose newest
 // records are in that file, and waits until they are durable. The wait also covers the removals of the messages that the caller has just
 // found dead.
-func (s *Store) supersede(file uint32, queues []*queue) error {
+func (s *Store) relogNewestRecords(file uint32, queues []*queue) error {
 	if err := s.restate(queues, file); err != nil {
 		return err
 	}

@@ -224,7 +224,7 @@ func (s *Store) scanAside(dir string) (places []asidePlace, damage []string, err
 			continue
 		}
 		holes, _, err := frames.Scan(content, int64(len(content)), func(off int64, size int, p []byte) error {
-			return holdAside(held, id, off, size, p)
+			return applySetRecord(held, id, off, size, p)
 		})
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", name, err)
@@ -240,9 +240,9 @@ func (s *Store) scanAside(dir string) (places []asidePlace, damage []string, err
 	return places, damage, nil
 }
 
-// holdAside applies one record of a set's segments to held, which maps positions to places. An entry is added, and a removal deletes its
+// applySetRecord applies one record of a set's segments to held, which maps positions to places. An entry is added, and a removal deletes its
 // positions by walking the range or the map, whichever is smaller.
-func holdAside(held map[uint64]asidePlace, file uint32, off int64, size int, p []byte) error {
+func applySetRecord(held map[uint64]asidePlace, file uint32, off int64, size int, p []byte) error {
 	rec, err := record.Decode(p)
 	if err != nil {
 		return err

@@ -39,19 +39,19 @@ func (s *Store) OpenAside(name string) (*Aside, error) {
 	if _, growing := s.growingSets.Load(name); growing {
 		return nil, fmt.Errorf("open set-aside messages %s: they are still being moved into quarantine, so try again later: %w", name, backingqueue.ErrOpen)
 	}
-	if !s.beginAside(name) {
+	if !s.claimSet(name) {
 		return nil, fmt.Errorf("open set-aside messages %s: %w", name, backingqueue.ErrOpen)
 	}
 	a, err := s.openAside(name)
 	if err != nil {
-		s.endAside(name)
+		s.releaseSet(name)
 		return nil, fmt.Errorf("open set-aside messages %s: %w", name, err)
 	}
 	return a, nil
 }
 
-// beginAside claims a set until endAside. It reports false if somebody else has it.
-func (s *Store) beginAside(name string) bool {
+// claimSet claims a set until releaseSet. It reports false if somebody else has it.
+func (s *Store) claimSet(name string) bool {
 	s.asideMu.Lock()
 	defer s.asideMu.Unlock()
 	if s.asideUsed[name] {
@@ -64,14 +64,15 @@ func (s *Store) beginAside(name string) bool {
 	return true
 }
 
-func (s *Store) endAside(name string) {
+// releaseSet releases a set that claimSet has claimed.
+func (s *Store) releaseSet(name string) {
 	s.asideMu.Lock()
 	defer s.asideMu.Unlock()
 	delete(s.asideUsed, name)
 }
 
 // openAside reads the description of a set, finds its messages, and lists what is damaged or missing. The caller has claimed the set with
-// beginAside.
+// claimSet.
 func (s *Store) openAside(name string) (*Aside, error) {
 	set, ok, err := s.asideSet(name)
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && !ok) {
@@ -251,6 +252,6 @@ func (a *Aside) closeFile() error {
 
 // Close releases the set, so that others can open it.
 func (a *Aside) Close() error {
-	a.s.endAside(a.Set.Name)
+	a.s.releaseSet(a.Set.Name)
 	return a.closeFile()
 }

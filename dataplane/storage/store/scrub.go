@@ -119,7 +119,7 @@ func (s *Store) checkPack(p record.Pack) error {
 	if !s.packs.Has(p.ID) {
 		return nil
 	}
-	defer s.kick(s.tendC)
+	defer s.signal(s.wakeJanitor)
 	fault, err := s.packs.Inspect(p)
 	if err != nil {
 		return err
@@ -138,7 +138,7 @@ func (s *Store) checkPack(p record.Pack) error {
 			found.add(p.ID, l)
 		}
 	})
-	return errors.Join(err, s.condemnAll(found))
+	return errors.Join(err, s.dropAllDamaged(found))
 }
 
 // scrubFile checks one file. It first reads the file slowly into the page cache, without a lock. Then it calls scan under Store.work, and

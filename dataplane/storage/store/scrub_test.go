@@ -87,7 +87,7 @@ func TestDamageIsFoundTwiceAtOnce(t *testing.T) {
 		if reads == 2 {
 			inner.mu.Lock()
 			defer inner.mu.Unlock()
-			if err := inner.condemn([]uint64{2}); err != nil {
+			if err := inner.dropAsLost([]uint64{2}); err != nil {
 				t.Error(err)
 			}
 		}

@@ -13,8 +13,8 @@ import (
 // by copying its live messages to segments, which are files of a single queue. A file is dead if it has no live messages, and sparse if it
 // has few. This file and move.go contain that work of the janitor.
 
-// tendSegments retires one journal file, if one is due.
-func (s *Store) tendSegments() (worked bool, err error) {
+// retireOneToSegments retires one journal file, if one is due.
+func (s *Store) retireOneToSegments() (worked bool, err error) {
 	f, ok, err := s.oldest()
 	if err != nil || !ok || s.stopping.Load() {
 		return false, err
@@ -31,17 +31,18 @@ func (s *Store) oldest() (f journal.FileInfo, ok bool, err error) {
 		return f, false, nil
 	}
 	if complete == 0 {
+		// Turn completes the current file, so that it can be retired.
 		if err := s.j.Turn(); err != nil {
 			return f, false, err
 		}
 	}
 	f = s.j.Files()[0]
-	return f, !tight || !s.stillStuck(f), nil
+	return f, !tight || !s.retryIsPointless(f), nil
 }
 
-// stillStuck reports whether another attempt to retire a journal file is pointless: the last attempt found no disk space, more than three
+// retryIsPointless reports whether another attempt to retire a journal file is pointless: the last attempt found no disk space, more than three
 // quarters of the entries of that time are still alive, and their size still does not fit.
-func (s *Store) stillStuck(f journal.FileInfo) bool {
+func (s *Store) retryIsPointless(f journal.FileInfo) bool {
 	if s.stuck.ID != f.ID || f.Live <= s.stuck.Live/4*3 {
 		return false
 	}
@@ -94,6 +95,7 @@ func (s *Store) rewrite(q *queue, f segment.Info) error {
 		return err // the file could be detached, but not deleted
 	}
 	m := newMover(s)
+	// Controls are removals and delivered marks, which may apply to messages in older segments.
 	concernsOlderFiles := f.Controls && len(q.segs.Spans(f.ID)) > 0
 	if f.Live > 0 || concernsOlderFiles {
 		holes, err := m.pickSegment(q, f.ID)

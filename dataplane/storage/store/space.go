@@ -35,16 +35,16 @@ type space struct {
 	asideCopies atomic.Int64 // Total size of the queues that are being copied into quarantine in one go.
 	quota       quota
 
-	mu          vfs.DiskLock // one measurement at a time
-	alarmState  diskAlarm    // the disk alarm, as Usage has last reported it
-	reserved    bool         // the reserve file is known to have its full size
-	forStart    bool         // so is the reserve file for the next start
-	unreserved  bool         // the file system cannot reserve space, which has been logged
-	releasing   bool         // the use of the reserve has been logged
-	startedFull bool         // The disk has had no room since the start, so the reserve for a start may be used too.
-	workspace   int64        // size of the workspace file (workspace.go)
-	lent        int64        // bytes that the janitor has borrowed; see promiseGain
-	tight       atomic.Bool  // the disk is near its alarm, so the janitor frees space eagerly
+	mu               vfs.DiskLock // one measurement at a time
+	alarmState       diskAlarm    // the disk alarm, as Usage has last reported it
+	reserved         bool         // the reserve file is known to have its full size
+	startReserveFull bool         // so is the reserve file for the next start
+	cannotReserve    bool         // the file system cannot reserve space, which has been logged
+	releasing        bool         // the use of the reserve has been logged
+	startedFull      bool         // The disk has had no room since the start, so the reserve for a start may be used too.
+	workspace        int64        // size of the workspace file (workspace.go)
+	lent             int64        // bytes that the janitor has borrowed; see promiseForFreeingCopy
+	tight            atomic.Bool  // the disk is near its alarm, so the janitor frees space eagerly
 }
 
 // fileSize returns the default size of a journal file on a disk of total bytes. The files that are kept must leave most of a small disk to
@@ -98,8 +98,8 @@ func (s *Store) measure() error {
 	d.free.Store(max(0, free-max(0, pending)))
 	d.quota.hidden.Store(hidden)
 	d.told.Store(d.free.Load() < d.alarm())
-	s.noteMissing()
-	d.tight.Store(free < d.needed()+int64(s.o.JournalFiles+1)*s.o.JournalFileSize)
+	s.updateBytesToEndAlarm()
+	d.tight.Store(free < d.alarmLimit()+int64(s.o.JournalFiles+1)*s.o.JournalFileSize)
 	return nil
 }
 
@@ -170,8 +170,8 @@ func (s *Store) promise(n, fromFloor int64) error {
 	return nil
 }
 
-// wrote records that the janitor has written bytes of its promised space, to a file that the store does not list yet.
-func (s *Store) wrote(bytes int64) {
+// noteJanitorWrite records that the janitor has written bytes of its promised space, to a file that the store does not list yet.
+func (s *Store) noteJanitorWrite(bytes int64) {
 	d := &s.space
 	d.moving.Store(max(0, d.moving.Load()-bytes))
 	d.moved.Add(bytes)

@@ -111,15 +111,15 @@ type Store struct {
 	burst     burst
 	pace      pace
 	// The journal file that could not be retired for lack of disk space, with the size that it needed; guarded by work.
-	stuck    journal.FileInfo
-	stuckAt  time.Time                     // since when the janitor has lacked disk space; guarded by work
-	undone   atomic.Bool                   // the janitor has left work undone for lack of disk space
-	tendC    chan struct{}                 // wakes the janitor
-	pageC    chan struct{}                 // wakes the pager
-	calm     atomic.Pointer[chan struct{}] // Publishers wait on this channel while too many bodies are in memory; nil otherwise.
-	stopping atomic.Bool
-	end      chan struct{}  // closed when stopping is set
-	helpers  sync.WaitGroup // janitor, pager and scrubber
+	stuck          journal.FileInfo
+	stuckAt        time.Time                     // since when the janitor has lacked disk space; guarded by work
+	workLeftUndone atomic.Bool                   // the janitor has left work undone for lack of disk space
+	wakeJanitor    chan struct{}                 // wakes the janitor
+	wakePager      chan struct{}                 // wakes the pager
+	calm           atomic.Pointer[chan struct{}] // Publishers wait on this channel while too many bodies are in memory; nil otherwise.
+	stopping       atomic.Bool
+	end            chan struct{}  // closed when stopping is set
+	helpers        sync.WaitGroup // janitor, pager and scrubber
 
 	deletedMoves *moveGroup // the deleted queues that are being moved into quarantine
 	// For each set in quarantine that a deleted queue is still being moved into, by name, the asideCount that it will have when it is
@@ -156,7 +156,7 @@ func Open(o Options) (*Store, error) {
 	}
 	s := &Store{opened: time.Now(),
 		o: o, log: o.Log, queues: map[backingqueue.ID]*queue{},
-		tendC: make(chan struct{}, 1), pageC: make(chan struct{}, 1), end: make(chan struct{}),
+		wakeJanitor: make(chan struct{}, 1), wakePager: make(chan struct{}, 1), end: make(chan struct{}),
 		ahead: readAhead{pool: o.Pools.ReadAhead}, deletedMoves: newMoveGroup(),
 	}
 	s.fs = vfs.NewDescriptors(o.FS, cachedFiles, func(err error) {
@@ -215,7 +215,7 @@ func (s *Store) Upgrade() {
 func (s *Store) UsePacks() {
 	s.Upgrade()
 	if !s.mayPack.Swap(true) {
-		s.kick(s.tendC)
+		s.signal(s.wakeJanitor)
 	}
 }
 
@@ -225,8 +225,8 @@ func (s *Store) queueDir(id backingqueue.ID) string {
 	return s.dir("queues", strconv.FormatUint(uint64(id), 10))
 }
 
-// kick wakes a background goroutine without waiting for it.
-func (s *Store) kick(c chan struct{}) {
+// signal wakes a background goroutine without waiting for it.
+func (s *Store) signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
@@ -242,8 +242,9 @@ func (s *Store) Open(id backingqueue.ID, o backingqueue.Options) (backingqueue.Q
 	return h, rec, nil
 }
 
+// open opens a queue, which it creates if necessary, and says what recovery has found of it.
 func (s *Store) open(id backingqueue.ID, o backingqueue.Options) (*handle, backingqueue.Recovery, error) {
-	if err := s.makeRoom(id); err != nil {
+	if err := s.clearDeletedWithID(id); err != nil {
 		return nil, backingqueue.Recovery{}, err
 	}
 	s.mu.Lock()
@@ -297,7 +298,7 @@ func (s *Store) Close() error {
 	qs := slices.Collect(maps.Values(s.queues))
 	s.mu.Unlock()
 	for _, q := range qs {
-		q.shut()
+		q.closeHandle()
 	}
 	s.ahead.dropAll()
 	s.fs.StopWaiting()

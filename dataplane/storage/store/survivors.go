@@ -61,9 +61,9 @@ func (d damage) add(pack uint32, l record.Location) {
 	d[pack].owners[l.Queue] = true
 }
 
-// condemnAll drops the damaged messages from their queues as lost. It marks their packs as damaged, so that the janitor copies the intact
+// dropAllDamaged drops the damaged messages from their queues as lost. It marks their packs as damaged, so that the janitor copies the intact
 // messages elsewhere.
-func (s *Store) condemnAll(found damage) error {
+func (s *Store) dropAllDamaged(found damage) error {
 	for _, id := range slices.Sorted(maps.Keys(found)) {
 		s.packs.MarkDamaged(id)
 		holes := found[id].holes

@@ -15,7 +15,7 @@ const workspaceFile = "journal/workspace.dropped" // every version removes a fil
 // workspaceNeeded returns the size that the workspace should have, or 0 if none is needed. The size is rounded up, so that the file seldom
 // changes.
 func (s *Store) workspaceNeeded() (size int64) {
-	if s.j == nil || s.space.unreserved {
+	if s.j == nil || s.space.cannotReserve {
 		return 0
 	}
 	for _, f := range s.j.Files() {

@@ -28,10 +28,10 @@ type Listeners struct {
 	proxyHeaderTimeout time.Duration
 	log                *slog.Logger
 
-	cfg      *config.Config
-	web      map[string]*webPorts // by plugin
-	mappings mappings
-	plugins  atomic.Pointer[[]string]
+	cfg           *config.Config
+	web           map[string]*webPorts // by plugin
+	vhostMappings vhostMappings
+	plugins       atomic.Pointer[[]string]
 }
 
 // webPorts is the state shared by the WebSocket ports of one protocol.

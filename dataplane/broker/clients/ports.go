@@ -142,13 +142,13 @@ func (s *Server) mappedVHost(parameter, key string) (vhost string, ok bool) {
 			}
 		}
 	})
-	vhost, ok = s.cfg.Listeners.mappings.of(parameter, value)[key].(string)
+	vhost, ok = s.cfg.Listeners.vhostMappings.of(parameter, value)[key].(string)
 	return vhost, ok
 }
 
-// mappings caches the decoded global parameters that map MQTT clients to virtual hosts. One parameter may name thousands of devices, which
+// vhostMappings caches the decoded global parameters that map MQTT clients to virtual hosts. One parameter may name thousands of devices, which
 // all connect at once.
-type mappings struct {
+type vhostMappings struct {
 	mu     sync.Mutex
 	byName map[string]mapping
 }
@@ -159,7 +159,7 @@ type mapping struct {
 }
 
 // of returns the decoded value of a parameter. It decodes again only when the value has changed.
-func (m *mappings) of(parameter, value string) map[string]any {
+func (m *vhostMappings) of(parameter, value string) map[string]any {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if known := m.byName[parameter]; known.value == value {

@@ -30,8 +30,8 @@ func (a *access) checkVHost() error {
 	return door.Errorf(door.AccessRefused, "access to vhost '%s' refused for user '%s'", a.vhost, a.principal.User().Name)
 }
 
-// configure checks the permission to declare or delete a queue.
-func (a *access) configure(name string) error {
+// checkConfigure checks the permission to declare or delete a queue.
+func (a *access) checkConfigure(name string) error {
 	return a.check(rights.Configure, state.KindQueue, name)
 }
 
@@ -40,7 +40,7 @@ func (a *access) read(name string) error { return a.check(rights.Read, state.Kin
 
 // checkAnyPermission checks that the user may configure, write to or read a queue.
 func (a *access) checkAnyPermission(name string) error {
-	if a.configure(name) == nil || a.check(rights.Write, state.KindQueue, name) == nil {
+	if a.checkConfigure(name) == nil || a.check(rights.Write, state.KindQueue, name) == nil {
 		return nil
 	}
 	return a.read(name)

@@ -122,19 +122,19 @@ func TestExclusiveQueues(t *testing.T) {
 		if _, err := second.QueueDeclare(ctx, door.QueueDeclare{Name: "mine", Exclusive: true}); err != nil {
 			t.Errorf("another channel of the same connection: %v", err)
 		}
-		const locked = "cannot obtain exclusive access to locked queue 'mine' in vhost '/'"
+		const lockedError = "cannot obtain exclusive access to locked queue 'mine' in vhost '/'"
 		_, err := other.QueueDeclare(ctx, door.QueueDeclare{Name: "mine", Exclusive: true})
-		refused(t, "declare", err, door.ResourceLocked, locked)
+		refused(t, "declare", err, door.ResourceLocked, lockedError)
 		_, err = other.QueueDeclare(ctx, door.QueueDeclare{Name: "mine", Passive: true})
-		refused(t, "declare passively", err, door.ResourceLocked, locked)
-		refused(t, "consume", other.Consume(ctx, door.Consume{Queue: "mine", Tag: "t"}), door.ResourceLocked, locked)
+		refused(t, "declare passively", err, door.ResourceLocked, lockedError)
+		refused(t, "consume", other.Consume(ctx, door.Consume{Queue: "mine", Tag: "t"}), door.ResourceLocked, lockedError)
 		_, _, err = other.Get(ctx, "mine", true)
-		refused(t, "get", err, door.ResourceLocked, locked)
+		refused(t, "get", err, door.ResourceLocked, lockedError)
 		_, err = other.QueuePurge(ctx, "mine")
-		refused(t, "purge", err, door.ResourceLocked, locked)
+		refused(t, "purge", err, door.ResourceLocked, lockedError)
 		_, err = other.QueueDelete(ctx, door.QueueDelete{Name: "mine"})
-		refused(t, "delete", err, door.ResourceLocked, locked)
-		refused(t, "bind", other.QueueBind(ctx, door.Binding{Source: "amq.direct", Destination: "mine"}), door.ResourceLocked, locked)
+		refused(t, "delete", err, door.ResourceLocked, lockedError)
+		refused(t, "bind", other.QueueBind(ctx, door.Binding{Source: "amq.direct", Destination: "mine"}), door.ResourceLocked, lockedError)
 
 		other.sess.Close(ctx)
 		if _, ok := r.service.cfg.Routes.Queue("/", "mine"); !ok {

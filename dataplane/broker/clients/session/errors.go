@@ -17,8 +17,8 @@ func noQueueError(name, vhost string) error {
 	return door.Errorf(door.NotFound, "no queue '%s' in vhost '%s'", name, vhost)
 }
 
-// locked is the refusal for a queue that is exclusive to another connection.
-func locked(name, vhost string) error {
+// lockedError is the refusal for a queue that is exclusive to another connection.
+func lockedError(name, vhost string) error {
 	e := &state.Error{Code: state.CodeLocked, Kind: state.KindQueue, Name: name, Vhost: vhost}
 	return door.Errorf(door.ResourceLocked, "%s", e.Error())
 }

@@ -125,10 +125,10 @@ func (r *rig) connectTo(s *Service, user string) *Session {
 }
 
 // user makes a user with these patterns for configure, write and read.
-func (r *rig) user(name, configure, write, read string) {
+func (r *rig) user(name, checkConfigure, write, read string) {
 	r.t.Helper()
 	r.meta.Must(&state.PutUser{User: state.User{Name: name}})
-	r.meta.Must(&state.SetPermission{Permission: state.Permission{User: name, Vhost: "/", Configure: configure, Write: write, Read: read}})
+	r.meta.Must(&state.SetPermission{Permission: state.Permission{User: name, Vhost: "/", Configure: checkConfigure, Write: write, Read: read}})
 }
 
 // client is a client's channel.

@@ -170,7 +170,7 @@ func (s *Session) queue(name string) (*state.Queue, error) {
 	case !ok:
 		return nil, noQueueError(name, s.info.VHost)
 	case q.Exclusive && q.Owner != s.owner():
-		return nil, locked(name, s.info.VHost)
+		return nil, lockedError(name, s.info.VHost)
 	}
 	return q, nil
 }

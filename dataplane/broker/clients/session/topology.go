@@ -317,13 +317,13 @@ func (c *topology) awaitRecovery(ctx context.Context, name string) error {
 	if err := c.service.cfg.Node.CatchUp(ctx); err != nil {
 		return err
 	}
-	return c.access.configure(name)
+	return c.access.checkConfigure(name)
 }
 
 // createQueue checks and proposes a queue, and reports whether that has created it. An equivalent queue that exists already is no
 // error. The arguments of a new queue that have no effect are logged.
 func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (created bool, _ error) {
-	if err := c.access.configure(d.Name); err != nil {
+	if err := c.access.checkConfigure(d.Name); err != nil {
 		return false, err
 	}
 	if c.mayDeclare(d) != nil { // the queue that is in the way may have been deleted through another node
@@ -370,9 +370,9 @@ func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (create
 
 // QueueDelete implements door.ChannelBackend. Deleting a queue that does not exist is no error.
 func (c *topology) QueueDelete(ctx context.Context, d door.QueueDelete) (uint32, error) {
-	ctx, done := c.sess.whileAllowed(ctx, d.Name, c.access.configure)
+	ctx, done := c.sess.whileAllowed(ctx, d.Name, c.access.checkConfigure)
 	defer done()
-	if err := c.access.configure(d.Name); err != nil {
+	if err := c.access.checkConfigure(d.Name); err != nil {
 		return 0, err
 	}
 	if err := c.service.cfg.Node.CatchUp(ctx); err != nil { // the queue may have been declared through another node

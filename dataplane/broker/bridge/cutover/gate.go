@@ -51,8 +51,8 @@ func alike(a, b parameter.Adoption) bool {
 	return a.Here == b.Here && (a.Phase == parameter.Cutting) == (b.Phase == parameter.Cutting) && slices.Equal(a.Withheld, b.Withheld)
 }
 
-// follow updates v from the adoption's current record, and revokes its tickets if the routing has changed. The caller holds mu.
-func (g *Gate) follow(name string, v *vhost) {
+// refreshRouting updates v from the adoption's current record, and revokes its tickets if the routing has changed. The caller holds mu.
+func (g *Gate) refreshRouting(name string, v *vhost) {
 	now, version := parameter.Adoption{Here: true}, uint64(0)
 	if p := g.record(name); p != nil {
 		version = p.Version
@@ -70,6 +70,7 @@ func (g *Gate) follow(name string, v *vhost) {
 	v.record, v.version = now, version
 }
 
+// revokeAll revokes the tickets that are out, which ends their connections. Later tickets are valid again.
 func (v *vhost) revokeAll(cause error) {
 	v.revoke(cause)
 	v.valid, v.revoke = context.WithCancelCause(context.Background())
@@ -81,7 +82,7 @@ func (g *Gate) Follow() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for name, v := range g.vhosts {
-		g.follow(name, v)
+		g.refreshRouting(name, v)
 	}
 }
 
@@ -97,21 +98,23 @@ func (g *Gate) Obeys(name string, version uint64) bool {
 	if v == nil {
 		return true
 	}
-	g.follow(name, v)
+	g.refreshRouting(name, v)
 	return v.revoked == 0
 }
 
 // Admit is door.Config.Admit. It waits while neither cluster serves the virtual host.
 func (g *Gate) Admit(ctx context.Context, name string) (door.Ticket, error) {
 	for {
-		t, record := g.issue(name)
+		t, record := g.issueTicket(name)
 		if g.sealed() { // checked after the ticket is issued, so that Empty misses no connection
 			t.Return()
 			return door.Ticket{}, door.Errorf(door.ConnectionForced, "%v", door.ErrSealed)
 		}
+		// Cutting is the phase of the switch, in which neither cluster serves. Here says that this cluster does, and otherwise the client
+		// is proxied.
 		if record.Phase != parameter.Cutting {
 			if !record.Here {
-				t.Elsewhere, t.Passed = g.dialers(record.URIs), func(answered bool) { g.reach.note(name, answered) }
+				t.Elsewhere, t.Passed = g.dialers(record.URIs), func(answered bool) { g.reach.noteProxyResult(name, answered) }
 			}
 			return t, nil
 		}
@@ -125,7 +128,8 @@ func (g *Gate) Admit(ctx context.Context, name string) (door.Ticket, error) {
 	}
 }
 
-func (g *Gate) issue(name string) (door.Ticket, parameter.Adoption) {
+// issueTicket makes a ticket for a connection to a virtual host, and returns it with the adoption's record under which it was issued.
+func (g *Gate) issueTicket(name string) (door.Ticket, parameter.Adoption) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	v := g.vhosts[name]
@@ -134,7 +138,7 @@ func (g *Gate) issue(name string) (door.Ticket, parameter.Adoption) {
 		v.valid, v.revoke = context.WithCancelCause(context.Background())
 		g.vhosts[name] = v
 	}
-	g.follow(name, v)
+	g.refreshRouting(name, v)
 	v.tickets++
 	valid := v.valid
 	return door.Ticket{Adopted: v.version != 0, Withheld: v.record.Withheld, Revoked: valid, Return: func() {

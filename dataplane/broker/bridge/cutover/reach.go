@@ -30,7 +30,8 @@ type probe struct {
 	answered bool
 }
 
-func (r *reach) note(vhost string, answered bool) {
+// noteProxyResult records whether the old cluster answered when a client of the virtual host was proxied to it.
+func (r *reach) noteProxyResult(vhost string, answered bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.refused, vhost)
@@ -70,6 +71,7 @@ func (g *Gate) Refuses(ctx context.Context, vhost string, a parameter.Adoption) 
 	return !last.answered
 }
 
+// anyAnswers reports whether any of the addresses accepts a connection within probeTimeout.
 func (g *Gate) anyAnswers(ctx context.Context, uris []string) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
 	defer cancel()

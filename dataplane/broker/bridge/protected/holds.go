@@ -28,7 +28,7 @@ type hold struct {
 	// The queues in targets accept dead letters beyond their length limits.
 	targets parameter.Holds
 	// The queues in emptied are read by no client, and their messages have to move to another cluster.
-	emptied parameter.Holds
+	beingEmptied parameter.Holds
 	// seal is set if the hold covers all queues, shovels and links.
 	seal bool
 }
@@ -40,9 +40,9 @@ type Set []hold
 
 // Read returns the holds that the metadata have.
 func Read(s *state.State) Set {
-	set := ofGlobals(s)
+	set := globalHolds(s)
 	for _, v := range s.Vhosts() {
-		set = append(set, ofAdoption(s, v.Name)...)
+		set = append(set, adoptionHold(s, v.Name)...)
 	}
 	return set
 }
@@ -52,9 +52,9 @@ func Read(s *state.State) Set {
 func (set Set) After(s *state.State, c state.Change) Set {
 	others := slices.DeleteFunc(slices.Clone(set), func(h hold) bool { return h.vhost == c.Vhost })
 	if c.Vhost == global {
-		return append(ofGlobals(s), others...)
+		return append(globalHolds(s), others...)
 	}
-	set = append(others, ofAdoption(s, c.Vhost)...)
+	set = append(others, adoptionHold(s, c.Vhost)...)
 	slices.SortStableFunc(set, func(a, b hold) int { return strings.Compare(a.vhost, b.vhost) })
 	return set
 }
@@ -64,7 +64,8 @@ func (set Set) Equal(other Set) bool {
 	return len(set)+len(other) == 0 || reflect.DeepEqual(set, other)
 }
 
-func ofGlobals(s *state.State) (set Set) {
+// globalHolds returns the hold of the cluster's seal if there is one, and otherwise those of the restores in progress.
+func globalHolds(s *state.State) (set Set) {
 	if s.Seal().Set() {
 		return Set{{vhost: global, seal: true}}
 	}
@@ -78,25 +79,26 @@ func ofGlobals(s *state.State) (set Set) {
 	return set
 }
 
-// ofAdoption returns the hold on a virtual host whose messages may be in two clusters, or belong in the other one. Such a virtual host has
+// adoptionHold returns the hold on a virtual host whose messages may be in two clusters, or belong in the other one. Such a virtual host has
 // no shovels or links.
-func ofAdoption(s *state.State, vhost string) Set {
+func adoptionHold(s *state.State, vhost string) Set {
 	p := s.Adoption(vhost)
 	if p == nil {
 		return nil
 	}
 	h, all := hold{vhost: vhost, owner: "the adoption"}, parameter.Holds{vhost: {AllQueues: true}}
 	a, err := parameter.ParseAdoption(p.Value)
+	// Split means that the virtual host's messages may be in both clusters. Here, below, means that this cluster serves the clients.
 	if err != nil || a.Split() {
 		h.kept = all
 	}
 	switch {
 	case a.Here && a.Phase == parameter.Copying:
-		h.emptied = parameter.Holds{vhost: {Queues: a.Withheld}}
+		h.beingEmptied = parameter.Holds{vhost: {Queues: a.Withheld}}
 	case a.Here && a.Phase == parameter.Cutting, !a.Here && a.Phase == parameter.Settled:
-		h.emptied = all
+		h.beingEmptied = all
 	}
-	if h.kept == nil && h.emptied == nil {
+	if h.kept == nil && h.beingEmptied == nil {
 		return nil
 	}
 	return Set{h}
@@ -116,7 +118,7 @@ func Whereabouts(s *state.State, vhost string) (away, moving bool) {
 // Empties reports whether an adoption moves all messages of a queue away. If so, neither a pause nor a delayed retry may hold them back.
 func (set Set) Empties(q *state.Queue) bool {
 	return slices.ContainsFunc(set, func(h hold) bool {
-		return h.emptied.HasQueue(q.Vhost, func(name string) bool { return name == q.Name })
+		return h.beingEmptied.HasQueue(q.Vhost, func(name string) bool { return name == q.Name })
 	})
 }
 

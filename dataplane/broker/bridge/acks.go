@@ -12,7 +12,8 @@ import (
 func (r *run) acknowledge() error {
 	most := int64(math.MaxInt32)
 	if r.Count >= 0 && r.consumer != "" && !r.fromStream() {
-		most = min(most, r.Count-int64(r.prefetch)-r.passed)
+		// Each acknowledgement lets the source deliver one more message, so those of the last prefetch are withheld.
+		most = min(most, r.Count-int64(r.prefetch)-r.ackedOrKept)
 	}
 	moved, err := r.acknowledgeKept()
 	var acked, kept int
@@ -20,7 +21,7 @@ func (r *run) acknowledge() error {
 		acked, kept, err = r.sendAcks(int(most))
 	}
 	moved += acked
-	r.passed += int64(acked + kept)
+	r.ackedOrKept += int64(acked + kept)
 	if moved+kept > 0 && r.Passed != nil {
 		r.Passed(acked+kept, r.oldestKept())
 	}
@@ -30,7 +31,7 @@ func (r *run) acknowledge() error {
 		}
 		r.Moved(moved)
 	}
-	r.showKept()
+	r.reportKept()
 	return closed("source", err)
 }
 
@@ -50,7 +51,7 @@ func (r *run) sendAcks(most int) (acked, kept int, _ error) {
 			continue
 		}
 		step, multiple := most-acked-kept, r.kept.count == 0 || r.fromStream()
-		if r.lastRepeat > 0 || !multiple {
+		if r.lastRedeliveryTag > 0 || !multiple {
 			step = 1
 		}
 		tag, n := r.transfer.Acknowledge(step)
@@ -61,8 +62,8 @@ func (r *run) sendAcks(most int) (acked, kept int, _ error) {
 			return acked, kept, err
 		}
 		acked += n
-		if tag >= r.lastRepeat {
-			r.lastRepeat = 0
+		if tag >= r.lastRedeliveryTag {
+			r.lastRedeliveryTag = 0
 		}
 	}
 	return acked, kept, nil

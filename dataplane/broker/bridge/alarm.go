@@ -20,11 +20,11 @@ type alarmWatch struct {
 	refused func(error)
 	source  *amqpclient.Window
 
-	mu          sync.Mutex
-	destination *amqpclient.Conn
-	reported    string    // the alarm last reported, until ended sees that it has gone
-	awaited     time.Time // since when a confirm has been awaited; zero if none is
-	noCredit    time.Time // since when a message has waited for credit; zero if none does
+	mu                   sync.Mutex
+	destination          *amqpclient.Conn
+	reported             string    // the alarm last reported, until ended sees that it has gone
+	awaitingConfirmSince time.Time // since when a confirm has been awaited; zero if none is
+	noCreditSince        time.Time // since when a message has waited for credit; zero if none does
 }
 
 // lacksCredit notes whether the next message waits for credit from a destination of AMQP 1.0.
@@ -32,9 +32,9 @@ func (w *alarmWatch) lacksCredit(lacks bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !lacks {
-		w.noCredit = time.Time{}
-	} else if w.noCredit.IsZero() {
-		w.noCredit = time.Now()
+		w.noCreditSince = time.Time{}
+	} else if w.noCreditSince.IsZero() {
+		w.noCreditSince = time.Now()
 	}
 }
 
@@ -42,8 +42,8 @@ func (w *alarmWatch) lacksCredit(lacks bool) {
 func (w *alarmWatch) published() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.awaited.IsZero() {
-		w.awaited = time.Now()
+	if w.awaitingConfirmSince.IsZero() {
+		w.awaitingConfirmSince = time.Now()
 	}
 }
 
@@ -51,14 +51,14 @@ func (w *alarmWatch) published() {
 func (w *alarmWatch) answered(more bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.awaited = time.Time{}
+	w.awaitingConfirmSince = time.Time{}
 	if more {
-		w.awaited = time.Now()
+		w.awaitingConfirmSince = time.Now()
 	}
 }
 
-// follow switches the watch to the connection of a newly opened destination.
-func (w *alarmWatch) follow(destination *amqpclient.Conn) {
+// watchDestination switches the watch to the connection of a newly opened destination.
+func (w *alarmWatch) watchDestination(destination *amqpclient.Conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.destination = destination
@@ -95,9 +95,9 @@ func (w *alarmWatch) report() (blocked bool) {
 		alarm = "the destination blocks publishers: " + reason
 	} else if w.source.Starved() {
 		alarm = "this node is low on memory, and takes no messages from the source"
-	} else if !w.awaited.IsZero() && time.Since(w.awaited) >= confirmStallLimit {
+	} else if !w.awaitingConfirmSince.IsZero() && time.Since(w.awaitingConfirmSince) >= confirmStallLimit {
 		alarm = "the destination has confirmed nothing for " + confirmStallLimit.String()
-	} else if !w.noCredit.IsZero() && time.Since(w.noCredit) >= confirmStallLimit {
+	} else if !w.noCreditSince.IsZero() && time.Since(w.noCreditSince) >= confirmStallLimit {
 		alarm = "the destination has granted no credit for " + confirmStallLimit.String()
 	}
 	if alarm != "" && alarm != w.reported {

@@ -71,7 +71,7 @@ type link10 struct {
 	endSent, closeSent         bool
 	keepAlive                  time.Duration // 0: the broker wants no empty frames
 	maxPayload                 int
-	needsBody                  bool // the broker is RabbitMQ, which ends a link for a message without one
+	brokerNeedsBody            bool // the broker is RabbitMQ, which ends a link for a message without one
 	nextIncoming, nextOutgoing uint32
 	remoteWindow               uint32 // how many more frames the broker accepts
 }
@@ -82,14 +82,14 @@ func (l *link10) Close() {
 	l.mu.Lock()
 	l.endSession(amqpclient.ErrClosed) // the broker's answer proves that it has read all outcomes
 	l.mu.Unlock()
-	defer time.AfterFunc(finishTimeout, func() { l.cut(amqpclient.ErrClosed) }).Stop()
+	defer time.AfterFunc(finishTimeout, func() { l.closeSocket(amqpclient.ErrClosed) }).Stop()
 	l.workers.Wait()
-	l.cut(amqpclient.ErrClosed)
+	l.closeSocket(amqpclient.ErrClosed)
 	l.cutter.release()
 }
 
-// cut closes the socket at once. If the link has ended already, Err keeps the earlier cause.
-func (l *link10) cut(cause error) {
+// closeSocket closes the socket at once. If the link has ended already, Err keeps the earlier cause.
+func (l *link10) closeSocket(cause error) {
 	l.mu.Lock()
 	l.endConnection(cause)
 	l.mu.Unlock()
@@ -181,7 +181,7 @@ func (l *link10) write() {
 			case <-l.readerDone:
 			case <-time.After(time.Second):
 			}
-			l.cut(fmt.Errorf("the connection was lost: %w", err))
+			l.closeSocket(fmt.Errorf("the connection was lost: %w", err))
 			return
 		}
 		idle.Reset(keepAlive)
@@ -271,7 +271,7 @@ func closeReason(p amqp10wire.Performative) error {
 }
 
 // dispatch handles one frame. It answers a detach, end or close by shutting down, ignores all frames once the session has
-// ended, and passes the others to handOver.
+// ended, and passes the others to passToRole.
 func (l *link10) dispatch(f frame10) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -294,11 +294,11 @@ func (l *link10) dispatch(f frame10) error {
 	case f.channel != l.channel:
 		return fmt.Errorf("the broker sent %s on channel %d, which has no session", amqp10wire.Name(f.Performative), f.channel)
 	}
-	return l.handOver(f)
+	return l.passToRole(f)
 }
 
-// handOver passes a frame of the session to the link's role.
-func (l *link10) handOver(f frame10) error {
+// passToRole passes a frame of the session to the link's role.
+func (l *link10) passToRole(f frame10) error {
 	switch p := f.Performative.(type) {
 	case *amqp10wire.Attach:
 		if !l.handle.Set {

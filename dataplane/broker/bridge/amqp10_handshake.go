@@ -33,7 +33,7 @@ func (l *link10) open(ctx context.Context, d Dialer, name string, r role, a *amq
 		err = l.handshake(ctx, d, name, a)
 	}
 	if err != nil {
-		return fmt.Errorf("connect to %s: %w", l.URI.Redacted(), explain(err, l.URI))
+		return fmt.Errorf("connect to %s: %w", l.URI.Redacted(), explainDialError(err, l.URI))
 	}
 	return nil
 }
@@ -43,9 +43,9 @@ func (l *link10) open(ctx context.Context, d Dialer, name string, r role, a *amq
 func (l *link10) handshake(ctx context.Context, d Dialer, name string, a *amqp10wire.Attach) error {
 	o := l.URI.Options()
 	l.in = bufio.NewReader(watchedSocket{l.socket, o.IdleTimeout})
-	l.cutter.cutAfter(ctx, l.socket)
+	l.cutter.closeAfter(ctx, l.socket)
 	l.workers.Go(l.write)
-	defer context.AfterFunc(ctx, func() { l.cut(ctx.Err()) })()
+	defer context.AfterFunc(ctx, func() { l.closeSocket(ctx.Err()) })()
 	err := l.step("log in", o.ConnectTimeout, func() error { return l.logIn(d, name) })
 	if err == nil {
 		err = l.step("attach the link", callTimeout, func() error { return l.attach(a) })
@@ -53,7 +53,7 @@ func (l *link10) handshake(ctx context.Context, d Dialer, name string, a *amqp10
 	l.workers.Go(func() {
 		defer close(l.readerDone)
 		if err := amqpclient.RecoverPanic(l.read); err != nil {
-			l.cut(err)
+			l.closeSocket(err)
 		}
 	})
 	if err != nil {
@@ -64,9 +64,9 @@ func (l *link10) handshake(ctx context.Context, d Dialer, name string, a *amqp10
 
 // step runs one part of the handshake, and cuts the connection if the part fails or exceeds the time limit.
 func (l *link10) step(what string, limit time.Duration, do func() error) error {
-	defer time.AfterFunc(limit, func() { l.cut(fmt.Errorf("the broker has not answered within %v", limit)) }).Stop()
+	defer time.AfterFunc(limit, func() { l.closeSocket(fmt.Errorf("the broker has not answered within %v", limit)) }).Stop()
 	if err := amqpclient.RecoverPanic(do); err != nil {
-		l.cut(err)
+		l.closeSocket(err)
 	}
 	if err := l.Err(); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
@@ -74,8 +74,8 @@ func (l *link10) step(what string, limit time.Duration, do func() error) error {
 	return nil
 }
 
-// say is send for a caller that does not hold mu.
-func (l *link10) say(p amqp10wire.Performative) {
+// sendLocking is send for a caller that does not hold mu.
+func (l *link10) sendLocking(p amqp10wire.Performative) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.send(p)
@@ -143,7 +143,7 @@ func (l *link10) authenticate() error {
 		return fmt.Errorf("the broker offers the mechanisms %.200q, and not %s: change the URI's user, or its option sasl",
 			fmt.Sprint(amqp10wire.Items(offered)), init.Mechanism)
 	}
-	l.say(init)
+	l.sendLocking(init)
 	switch outcome, err := l.expectSASL(amqp10wire.KindSASLOutcome); {
 	case err != nil || outcome == amqp10wire.SASLOK:
 		return err
@@ -166,7 +166,7 @@ func (l *link10) logIn(d Dialer, name string) error {
 		return err
 	}
 	o := l.URI.Options()
-	l.say(&amqp10wire.Open{
+	l.sendLocking(&amqp10wire.Open{
 		ContainerID: cmp.Or(o.ContainerID, uniqueName()), Hostname: o.Hostname, ChannelMax: 1<<16 - 1,
 		MaxFrameSize: uint32(min(cmp.Or(o.FrameMax, usualFrame), largestFrame)),
 		IdleTimeout:  uint32(o.IdleTimeout.Milliseconds() / 2), // as section 2.4.5 advises
@@ -189,7 +189,7 @@ func (l *link10) logIn(d Dialer, name string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	platform, _ := amqp10wire.Text(open.Properties.Get("platform")) // not "product", where Warren gives the same name as RabbitMQ
-	l.needsBody = strings.HasPrefix(platform, "Erlang")
+	l.brokerNeedsBody = strings.HasPrefix(platform, "Erlang")
 	l.maxPayload = int(min(open.MaxFrameSize, largestFrame)) - amqp10wire.MaxTransferHead
 	if open.IdleTimeout > 0 {
 		l.keepAlive = max(time.Duration(open.IdleTimeout)*time.Millisecond/2, replyPace)
@@ -200,7 +200,7 @@ func (l *link10) logIn(d Dialer, name string) error {
 // attach begins the session and attaches the link. If the broker refuses the link with a detach, attach returns nil, and
 // Err has the broker's reason.
 func (l *link10) attach(a *amqp10wire.Attach) error {
-	l.say(&amqp10wire.Begin{IncomingWindow: sessionWindow, OutgoingWindow: sessionWindow, HandleMax: 1<<32 - 1})
+	l.sendLocking(&amqp10wire.Begin{IncomingWindow: sessionWindow, OutgoingWindow: sessionWindow, HandleMax: 1<<32 - 1})
 	f, err := l.expect(amqp10wire.KindBegin)
 	if err != nil {
 		return err
@@ -208,7 +208,7 @@ func (l *link10) attach(a *amqp10wire.Attach) error {
 	begin := f.Performative.(*amqp10wire.Begin)
 	l.channel, l.nextIncoming, l.remoteWindow = f.channel, begin.NextOutgoingID, begin.IncomingWindow
 	a.Name = uniqueName()
-	l.say(a)
+	l.sendLocking(a)
 	for attached := false; !attached && l.Err() == nil; {
 		if f, err = l.next(); err != nil {
 			return err

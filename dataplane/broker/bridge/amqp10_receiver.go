@@ -34,18 +34,18 @@ type Receiver struct {
 	granted, begun, acked uint64 // running totals of messages, without aborted ones
 	count                 uint32 // the standard's delivery-count
 	draining              bool
-	arriving              *arrival
+	arriving              *partialMessage
 	// unacked holds the broker's IDs of the deliveries from the tag acked+1 on. The ID is unset for a delivery that the broker has settled
 	// itself.
 	unacked deque.Deque[amqp10wire.Optional[uint32]]
-	// kept holds, by tag, the IDs of the deliveries that passOver has left unsettled. They are included in acked.
+	// kept holds, by tag, the IDs of the deliveries that leaveUnsettled has left unsettled. They are included in acked.
 	kept map[uint64]amqp10wire.Optional[uint32]
 	// withheld is how many deliveries were passed over since the last Consume. As in AMQP 0-9-1, they use up the prefetch.
 	withheld uint64
 }
 
-// arrival is a message whose first frames have arrived.
-type arrival struct {
+// partialMessage is a message whose first frames have arrived.
+type partialMessage struct {
 	id         uint32
 	settled    bool
 	encoded    []byte
@@ -110,7 +110,7 @@ func (r *Receiver) transfer(t *amqp10wire.Transfer, payload []byte) error {
 	case !t.DeliveryID.Set:
 		return errors.New("the broker has sent a message without a delivery-id")
 	default:
-		r.arriving, r.begun, r.count = &arrival{id: t.DeliveryID.Value}, r.begun+1, r.count+1
+		r.arriving, r.begun, r.count = &partialMessage{id: t.DeliveryID.Value}, r.begun+1, r.count+1
 	}
 	a := r.arriving
 	a.settled = a.settled || t.Settled
@@ -177,7 +177,7 @@ func (r *Receiver) Cancel(tag string) error {
 	}
 	defer r.ExpectAnswer()()
 	late := false
-	defer time.AfterFunc(owedTimeout, func() {
+	defer time.AfterFunc(fullPrefetchTimeout, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		late = true
@@ -196,8 +196,8 @@ func (r *Receiver) Cancel(tag string) error {
 	return r.Err()
 }
 
-// passOver leaves the oldest delivery, which has this tag, unsettled until Ack names it.
-func (r *Receiver) passOver(tag uint64) {
+// leaveUnsettled leaves the oldest delivery, which has this tag, unsettled until Ack names it.
+func (r *Receiver) leaveUnsettled(tag uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.kept == nil {

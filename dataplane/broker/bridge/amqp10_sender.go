@@ -129,7 +129,7 @@ func (s *Sender) encode(c amqpclient.Content) ([]byte, error) {
 			return nil, fmt.Errorf("%w: %w", field.ErrUnsendable, err)
 		}
 	}
-	if s.needsBody {
+	if s.brokerNeedsBody {
 		encoded = amqp10wire.WithBody(encoded)
 	}
 	return encoded, s.checkSize(len(encoded))

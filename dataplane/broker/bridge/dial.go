@@ -47,7 +47,7 @@ func (d Dialer) Dial(ctx context.Context, to parameter.URI, vhost, name string) 
 	c := &Connection{URI: to, VHost: vhostOf(to, vhost), budget: d.Budget}
 	if err := c.open(ctx, d, name); err != nil {
 		c.release()
-		return nil, fmt.Errorf("connect to %s: %w", to.Redacted(), explain(err, to))
+		return nil, fmt.Errorf("connect to %s: %w", to.Redacted(), explainDialError(err, to))
 	}
 	return c, nil
 }
@@ -93,9 +93,9 @@ type cutter struct {
 	timer *time.Timer
 }
 
-// cutAfter closes the socket some seconds after ctx has ended, so that a broker that hangs cannot hold up the connection's
+// closeAfter closes the socket some seconds after ctx has ended, so that a broker that hangs cannot hold up the connection's
 // owner.
-func (c *cutter) cutAfter(ctx context.Context, nc net.Conn) {
+func (c *cutter) closeAfter(ctx context.Context, nc net.Conn) {
 	c.stop = context.AfterFunc(ctx, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -113,6 +113,7 @@ func (c *Connection) open(ctx context.Context, d Dialer, name string) (err error
 	}
 	maps.Copy(login.Properties, d.Properties)
 	var nc net.Conn
+	// A local URI names no host, and means this node, which is reached without a socket.
 	if c.URI.Local {
 		login.Local, login.Mechanisms = true, []string{"EXTERNAL"}
 		nc, err = d.Local(ctx, c.URI.User, c.URI.Password())
@@ -127,12 +128,12 @@ func (c *Connection) open(ctx context.Context, d Dialer, name string) (err error
 	if err != nil {
 		return err
 	}
-	c.cutAfter(ctx, nc)
+	c.closeAfter(ctx, nc)
 	c.Conn, err = amqpclient.Connect(nc, login)
 	return err
 }
 
-// release cancels cutAfter.
+// release cancels closeAfter.
 func (c *cutter) release() {
 	if c.stop != nil {
 		c.stop()
@@ -174,8 +175,8 @@ func (c *Connection) Site() string {
 // shortWord matches a secret so short that ordinary words may contain it. Masking it inside those words would give it away.
 var shortWord = regexp.MustCompile(`^\w{1,7}$`)
 
-// hide replaces a secret in a text with an ellipsis. A short secret is replaced only where it is a whole word.
-func hide(text, secret string) string {
+// maskSecret replaces a secret in a text with an ellipsis. A short secret is replaced only where it is a whole word.
+func maskSecret(text, secret string) string {
 	switch {
 	case secret == "":
 		return text
@@ -185,11 +186,11 @@ func hide(text, secret string) string {
 	return strings.ReplaceAll(text, secret, "…")
 }
 
-// explain hides the password in an error, and says what to do where the protocol's text does not.
-func explain(err error, to parameter.URI) error {
+// explainDialError hides the password in an error, and says what to do where the protocol's text does not.
+func explainDialError(err error, to parameter.URI) error {
 	text, cause := err.Error(), err
 	for _, secret := range []string{to.Secret(), to.Password(), url.QueryEscape(to.Password())} {
-		if shown := hide(text, secret); shown != text {
+		if shown := maskSecret(text, secret); shown != text {
 			text, err = shown, errors.New(shown)
 		}
 	}

@@ -74,7 +74,7 @@ func TestFailedDialsAreExplained(t *testing.T) {
 
 func TestPasswordIsHiddenInEveryForm(t *testing.T) {
 	u := uri(t, "amqp://u:top%2fsecret@h")
-	if err := explain(errors.New(u.Secret()+" top/secret top%2Fsecret"), u); strings.Contains(err.Error(), "secret") {
+	if err := explainDialError(errors.New(u.Secret()+" top/secret top%2Fsecret"), u); strings.Contains(err.Error(), "secret") {
 		t.Error(err)
 	}
 }
@@ -178,7 +178,7 @@ func TestConnect(t *testing.T) {
 }
 
 func TestShortPasswordLeavesNoGapsInWords(t *testing.T) {
-	if got := hide("login u:k is not known", "k"); got != "login u:… is not known" {
+	if got := maskSecret("login u:k is not known", "k"); got != "login u:… is not known" {
 		t.Error(got)
 	}
 }

@@ -11,10 +11,10 @@ import (
 
 // In the ack modes on-publish and no-ack, the source forgets a message whatever the destination does with it. A run still asks for
 // confirms, without waiting for them, in order to count which messages have arrived and which were dropped. Such an unanswered publish is
-// called watched.
+// called observed, and run.watched counts them.
 
-// maxWatched limits the watched publishes that have no answer yet. The run waits at that limit.
-const maxWatched = 1 << 16
+// maxObserved limits the observed publishes that have no answer yet. The run waits at that limit.
+const maxObserved = 1 << 16
 
 // A job that has dropped a message shows as blocked for at least dropsShownAtLeast, so that a destination which accepts only some messages
 // is noticed. After that, the status ends when the destination has accepted a later message, or else after dropsShownAtMost.
@@ -28,9 +28,9 @@ var (
 	errDropUnanswered = errors.New("the destination did not answer")
 )
 
-// readWatched counts the destination's answers to watched publishes, which are those that the source was told to forget
-// without waiting for a confirm. Confirmed ones count as moved, and nacked or returned ones as dropped.
-func (r *run) readWatched() {
+// readObservedAnswers counts the destination's answers to observed publishes, which are those that the source was told to forget without waiting
+// for a confirm. Confirmed ones count as moved, and nacked or returned ones as dropped.
+func (r *run) readObservedAnswers() {
 	refused, lastRefused := 0, false
 	for ; r.watched > 0; r.watched-- {
 		v, ok := r.to.NextVerdict()
@@ -41,27 +41,27 @@ func (r *run) readWatched() {
 		if lastRefused {
 			refused++
 		} else {
-			r.taken++
+			r.confirmedUncounted++
 		}
 	}
 	returned := r.to.TakeReturns() // read after the confirms, because a return arrives before its confirm
-	r.taken -= returned
-	r.queueGone = r.queueGone || returned > 0 && r.Depth != nil
+	r.confirmedUncounted -= returned
+	r.destinationQueueGone = r.destinationQueueGone || returned > 0 && r.Depth != nil
 	r.Progress.dropped(returned, errUnroutable)
 	r.Progress.dropped(refused, r.refusalOr(errDropRefused))
-	if r.taken > 0 {
-		r.Progress.arrived(r.taken, !lastRefused && returned == 0)
-		r.taken = 0
+	if r.confirmedUncounted > 0 {
+		r.Progress.arrived(r.confirmedUncounted, !lastRefused && returned == 0)
+		r.confirmedUncounted = 0
 	}
 }
 
-// awaitWatched gives the destination a little time for its last answers.
-func (r *run) awaitWatched(ctx context.Context) {
+// awaitObserved gives the destination a little time for its last answers.
+func (r *run) awaitObserved(ctx context.Context) {
 	late := time.After(finishTimeout)
 	for r.watched > 0 && r.to.Err() == nil {
 		select {
 		case <-r.to.News():
-			r.readWatched()
+			r.readObservedAnswers()
 		case <-late:
 			return
 		case <-ctx.Done():
@@ -70,28 +70,28 @@ func (r *run) awaitWatched(ctx context.Context) {
 	}
 }
 
-// abandonWatched counts as dropped the watched publishes that still have no answer when the run ends.
-func (r *run) abandonWatched() {
+// dropUnansweredObserved counts as dropped the observed publishes that still have no answer when the run ends.
+func (r *run) dropUnansweredObserved() {
 	cause := closed("destination", r.to.Err())
 	if cause == nil {
 		cause = errDropUnanswered
 	}
-	r.readWatched()
+	r.readObservedAnswers()
 	r.Progress.dropped(r.watched, cause)
 }
 
 // drops counts a job's messages that the source has forgotten and the destination has not confirmed.
 type drops struct {
-	count  uint64
-	cause  error     // the cause of the last drop
-	last   time.Time // when the last drop happened; zero if the drops were dismissed
-	mended bool      // the destination has accepted a later message
+	count         uint64
+	cause         error     // the cause of the last drop
+	last          time.Time // when the last drop happened; zero if the drops were dismissed
+	laterAccepted bool      // the destination has accepted a later message
 }
 
 // shown reports whether the drops are recent enough to make the job's status blocked.
 func (d drops) shown() bool {
 	since := time.Since(d.last)
-	return since < dropsShownAtLeast || !d.mended && since < dropsShownAtMost
+	return since < dropsShownAtLeast || !d.laterAccepted && since < dropsShownAtMost
 }
 
 func (d drops) reason() string {
@@ -119,7 +119,7 @@ func (p *Progress) arrived(n int, newest bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.status.Moved += uint64(n)
-	p.drops.mended = p.drops.mended || newest
+	p.drops.laterAccepted = p.drops.laterAccepted || newest
 }
 
 func (p *Progress) readDrops() drops {

@@ -48,7 +48,7 @@ func (c *Connection) Retire(name string, move func(Backlog) (more bool, err erro
 		err = c.Do(func(in *amqpclient.Channel) (err error) {
 			left.Source = in
 			if left.Ready == 0 {
-				if left.got, err = straggler(in, name); err != nil || left.got == nil {
+				if left.got, err = fetchStraggler(in, name); err != nil || left.got == nil {
 					return err
 				}
 				left.Ready = 1
@@ -84,9 +84,9 @@ func (c *Connection) RetireWhole(ctx context.Context, name string, p *Progress, 
 	}
 }
 
-// straggler fetches a message from a queue that was reported as empty, if it has one after all. Messages may still have been in flight to
+// fetchStraggler fetches a message from a queue that was reported as empty, if it has one after all. Messages may still have been in flight to
 // it, and RabbitMQ reports the length 0 for a quorum queue that is slow to answer.
-func straggler(in *amqpclient.Channel, queue string) ([]amqpclient.Received, error) {
+func fetchStraggler(in *amqpclient.Channel, queue string) ([]amqpclient.Received, error) {
 	time.Sleep(stragglerTime)
 	d, ok, err := in.Get(queue)
 	if ok {

@@ -10,10 +10,10 @@ import (
 
 // hold carries the current value of Job.Held, the reason why a job must not run, to the job's goroutine.
 type hold struct {
-	changed chan struct{} // has a buffer of one
-	mu      sync.Mutex
-	reason  string
-	obeyed  atomic.Bool // the job has stopped, and waits to be released
+	changed    chan struct{} // has a buffer of one
+	mu         sync.Mutex
+	reason     string
+	jobStopped atomic.Bool // the job has stopped, and waits to be released
 }
 
 func newHold(reason string) *hold { return &hold{changed: make(chan struct{}, 1), reason: reason} }
@@ -45,9 +45,9 @@ func (h *hold) take() string {
 
 // awaitRelease waits until the job is no longer held. It returns false if ctx has ended.
 func (now *running) awaitRelease(ctx context.Context) bool {
-	defer now.hold.obeyed.Store(false)
+	defer now.hold.jobStopped.Store(false)
 	for reason := now.hold.take(); reason != ""; reason = now.hold.take() {
-		now.hold.obeyed.Store(true)
+		now.hold.jobStopped.Store(true)
 		now.progress.log.Warn("shovel, link or adoption is held back", "reason", reason)
 		now.progress.change(func(s *Status) { s.State, s.Reason, s.From, s.To = Terminated, reason, "", "" })
 		if !retry.SleepOr(ctx, forever, now.hold.changed) {
@@ -63,7 +63,7 @@ func (r *Runner) AllHeld(kind string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for key, now := range r.jobs {
-		if key.Kind == kind && !now.hold.obeyed.Load() {
+		if key.Kind == kind && !now.hold.jobStopped.Load() {
 			return false
 		}
 	}

@@ -32,18 +32,18 @@ func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, 
 	case reflect.DeepEqual(other.URI, c.URI):
 		return true, nil
 	}
-	same, err := c.locksOut(other, queue)
+	same, err := c.sharesVHostWith(other, queue)
 	// the probe was refused by a permission or a limit
 	if amqpclient.Refused(err, door.AccessRefused) || amqpclient.Refused(err, door.PreconditionFailed) {
-		return c.looksLike(other, queue)
+		return c.guessSameQueue(other, queue)
 	}
 	return same, err
 }
 
-// locksOut reports whether two connections lead to the same virtual host of the same cluster. It declares an exclusive
+// sharesVHostWith reports whether two connections lead to the same virtual host of the same cluster. It declares an exclusive
 // queue through c, and looks whether other is locked out of it. The probe's name begins with that of queue, so that the
 // users' permissions cover it.
-func (c *Connection) locksOut(other *Connection, queue string) (bool, error) {
+func (c *Connection) sharesVHostWith(other *Connection, queue string) (bool, error) {
 	name := FitName(fmt.Sprintf("%s (probe %s)", queue, rand.Text()))
 	probe := door.QueueDeclare{Name: name, Exclusive: true, Arguments: door.Table{state.ArgQueueType: "classic"}}
 	if _, err := c.Declare(probe); err != nil {
@@ -65,9 +65,9 @@ func (c *Connection) locksOut(other *Connection, queue string) (bool, error) {
 	return false, nil
 }
 
-// looksLike guesses whether two connections lead to the same queue, where locksOut is not permitted. They do if their
+// guessSameQueue guesses whether two connections lead to the same queue, where sharesVHostWith is not permitted. They do if their
 // clusters have the same name, or if the figures that other sees lie between two readings through c.
-func (c *Connection) looksLike(other *Connection, queue string) (_ bool, err error) {
+func (c *Connection) guessSameQueue(other *Connection, queue string) (_ bool, err error) {
 	if other.Cluster() == c.Cluster() {
 		return true, nil
 	}

@@ -34,7 +34,7 @@ func TestFiguresTellQueuesApart(t *testing.T) {
 		old := bt.New(t, "old")
 		c, other := withQueue(t, old), withQueue(t, bt.New(t, "new"))
 		old.Publish("", "q", "1")
-		if same, err := c.looksLike(other, "q"); same || err != nil {
+		if same, err := c.guessSameQueue(other, "q"); same || err != nil {
 			t.Errorf("same is %t, error %v", same, err)
 		}
 	})

@@ -13,20 +13,20 @@ import (
 // redialEvery is how often a run that has lost its source tries to reach it again.
 const redialEvery = 2 * time.Second
 
-// keeper keeps a source queue from expiring (x-expires) while a run waits without a consumer: before the consumer starts, or after it was
+// queueKeeper keeps a source queue from expiring (x-expires) while a run waits without a consumer: before the consumer starts, or after it was
 // lost to a consumer timeout or with the connection. Starting a new consumer instead would redeliver the same messages, and use up their
 // delivery limit.
-type keeper struct {
+type queueKeeper struct {
 	flow *Flow
 	// consuming is the run's memory window while the run believes that it has a consumer, and nil otherwise.
 	consuming atomic.Pointer[amqpclient.Window]
-	spare     *Connection
+	spareConn *Connection
 	dialled   time.Time
 }
 
-// touch declares the source queue passively if the run has no working consumer, which restarts the queue's x-expires.
+// renewQueue declares the source queue passively if the run has no working consumer, which restarts the queue's x-expires.
 // Failures are ignored: the next run reports them.
-func (k *keeper) touch(ctx context.Context) {
+func (k *queueKeeper) renewQueue(ctx context.Context) {
 	if _, declares := k.flow.Source.(*amqpclient.Channel); !declares {
 		return
 	}
@@ -40,7 +40,7 @@ func (k *keeper) touch(ctx context.Context) {
 		if !k.redial(ctx) {
 			return
 		}
-		conn = k.spare.Conn
+		conn = k.spareConn.Conn
 	}
 	if ch, err := conn.Channel(); err == nil {
 		defer ch.Close()
@@ -49,26 +49,26 @@ func (k *keeper) touch(ctx context.Context) {
 }
 
 // redial opens a spare connection to the source unless it has tried recently, and reports whether there is one.
-func (k *keeper) redial(ctx context.Context) bool {
-	if k.spare != nil && k.spare.Err() != nil {
+func (k *queueKeeper) redial(ctx context.Context) bool {
+	if k.spareConn != nil && k.spareConn.Err() != nil {
 		k.close()
 	}
-	if k.spare == nil && k.flow.Redial != nil && time.Since(k.dialled) >= redialEvery {
+	if k.spareConn == nil && k.flow.Redial != nil && time.Since(k.dialled) >= redialEvery {
 		k.dialled = time.Now()
-		k.spare, _ = k.flow.Redial(ctx)
+		k.spareConn, _ = k.flow.Redial(ctx)
 	}
-	return k.spare != nil
+	return k.spareConn != nil
 }
 
-func (k *keeper) close() {
-	if k.spare != nil {
-		k.spare.Close()
-		k.spare = nil
+func (k *queueKeeper) close() {
+	if k.spareConn != nil {
+		k.spareConn.Close()
+		k.spareConn = nil
 	}
 }
 
 // start calls touch every second, until stop is called.
-func (k *keeper) start(ctx context.Context) (stop func()) {
+func (k *queueKeeper) start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // a cancelled run may still be blocked in a write
 	done := make(chan struct{})
 	go func() {
@@ -76,7 +76,7 @@ func (k *keeper) start(ctx context.Context) (stop func()) {
 
 		defer k.close()
 		for retry.Sleep(ctx, alarmEvery) {
-			k.touch(ctx)
+			k.renewQueue(ctx)
 		}
 	}()
 	return func() {

@@ -227,9 +227,9 @@ func (r *Runner) newRunning(j Job, cancel context.CancelFunc) *running {
 	return now
 }
 
-// queueUp puts a job in line behind the last one of its key. It returns the channel that is closed when the predecessor has
+// lineUpBehindPredecessor puts a job in line behind the last one of its key. It returns the channel that is closed when the predecessor has
 // ended, or nil, and the function that lets the successor begin. The caller holds mu.
-func (r *Runner) queueUp(key Key) (before chan struct{}, end func()) {
+func (r *Runner) lineUpBehindPredecessor(key Key) (before chan struct{}, end func()) {
 	before, ended := r.last[key], make(chan struct{})
 	r.last[key] = ended
 	return before, sync.OnceFunc(func() { r.ended(key, ended) })
@@ -240,7 +240,7 @@ func (r *Runner) queueUp(key Key) (before chan struct{}, end func()) {
 func (r *Runner) start(j Job) {
 	ctx, cancel := context.WithCancel(context.Background())
 	now := r.newRunning(j, cancel)
-	before, ended := r.queueUp(j.Key)
+	before, ended := r.lineUpBehindPredecessor(j.Key)
 	r.jobs[j.Key] = now
 	r.all.Go(func() {
 		defer cancel()
@@ -248,7 +248,7 @@ func (r *Runner) start(j Job) {
 		if before != nil {
 			<-before
 		}
-		if retry.Sleep(ctx, j.Wait) && r.admit(ctx, now) {
+		if retry.Sleep(ctx, j.Wait) && r.delayAfterCrashes(ctx, now) {
 			r.work(ctx, now)
 		}
 		if j.Clean == nil {

@@ -20,8 +20,8 @@ type leftover struct {
 
 const leftoverWaits = "messages wait in the queue at an earlier source"
 
-// track registers a leftover until forget is called.
-func (r *Runner) track(key Key) (l leftover, forget func()) {
+// trackLeftover registers a leftover until forget is called.
+func (r *Runner) trackLeftover(key Key) (l leftover, forget func()) {
 	l = leftover{Unwatched(), make(chan struct{})}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -80,7 +80,7 @@ const (
 func (r *Runner) clean(now *running, ended func()) {
 	defer r.releaseSource(now)
 	defer ended()
-	left, forget := r.track(now.Key)
+	left, forget := r.trackLeftover(now.Key)
 	defer forget()
 	var emptying *Progress
 	for attempt, wait := 0, time.Second; r.life.Err() == nil; {

@@ -19,10 +19,10 @@ const (
 	finishTimeout = 5 * time.Second
 	// ackDelay is how long a run with a Count withholds its last acknowledgements while it waits for the remaining messages.
 	ackDelay = 100 * time.Millisecond
-	// owedTimeout is how long a stopped run waits for deliveries that it has asked for.
-	owedTimeout = time.Second
-	// maxKinds bounds how many combinations of exchange and user a run remembers.
-	maxKinds = 256
+	// fullPrefetchTimeout is how long a stopped run waits for deliveries that it has asked for.
+	fullPrefetchTimeout = time.Second
+	// maxPublishedKinds bounds how many combinations of exchange and user a run remembers.
+	maxPublishedKinds = 256
 )
 
 // Letter is an outgoing message: a delivery from the source, in the form in which it is published to the destination.
@@ -121,7 +121,7 @@ type Flow struct {
 	// Two goroutines may call it at once.
 	Refused func(error)
 
-	mostKept int // replaces maxKept if it is not 0; only tests set it
+	maxKeptOverride int // replaces maxKept if it is not 0; only tests set it
 }
 
 var (
@@ -140,18 +140,18 @@ func (f *Flow) Run(ctx context.Context) error {
 	if f.Progress == nil {
 		f.Progress = Unwatched()
 	}
-	keep := &keeper{flow: f}
+	keep := &queueKeeper{flow: f}
 	defer keep.start(ctx)()
 	if err := r.open(); err != nil {
 		return err
 	}
 	defer func() { r.to.Close() }()
-	defer r.abandonWatched()
+	defer r.dropUnansweredObserved()
 	r.held = f.Source.OpenWindow()
 	defer r.held.Close()
 	r.kept.shelf = r.held.NewShelf()
 	defer r.forgetKept()
-	r.alarm.source, r.keeper = r.held, keep
+	r.alarm.source, r.queueKeeper = r.held, keep
 	keep.consuming.Store(r.held) // from now on, a call on its connection would let deliveries past the window
 	defer keep.consuming.Store(nil)
 	r.take(f.Got, false)
@@ -169,9 +169,9 @@ func (f *Flow) Run(ctx context.Context) error {
 	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
 		return err
 	}
-	r.awaitOwed()
+	r.awaitFullPrefetch()
 	if f.OwnQueue && r.consumer != "" {
-		r.abandon()
+		r.ignoreConsumer()
 	}
 	if err := r.unsubscribe(); err != nil {
 		return err
@@ -188,30 +188,30 @@ func (f *Flow) Run(ctx context.Context) error {
 type run struct {
 	*Flow
 	retries
-	transfer   *transfer.Transfer[Letter]
-	held       *amqpclient.Window
-	to         destination
-	consumer   string // the consumer's tag; "" if there is no consumer
-	prefetch   int
-	passed     int64 // deliveries that were acknowledged in their turn, or kept
-	kept       keptMessages
-	shownKept  keptStatus
-	keeper     *keeper
-	paused     bool   // Flow.Pause has ended the consumer
-	lastRepeat uint64 // the tag of the last redelivery, until that is acknowledged; see sendAcks
-	ending     bool
-	recount    <-chan time.Time
-	abandoned  bool // the consumer and further deliveries are ignored until the channel closes
-	overflowed bool // the window has discarded deliveries that came after the accepted ones
-	alarm      alarmWatch
-	answered   func() // see amqpclient.Budget.Ask
+	transfer          *transfer.Transfer[Letter]
+	held              *amqpclient.Window
+	to                destination
+	consumer          string // the consumer's tag; "" if there is no consumer
+	prefetch          int
+	ackedOrKept       int64 // deliveries that were acknowledged in their turn, or kept
+	kept              keptMessages
+	reportedKept      keptStatus
+	queueKeeper       *queueKeeper
+	paused            bool   // Flow.Pause has ended the consumer
+	lastRedeliveryTag uint64 // the tag of the last redelivery, until that is acknowledged; see sendAcks
+	ending            bool
+	recount           <-chan time.Time
+	consumerIgnored   bool // the consumer and further deliveries are ignored until the channel closes
+	overflowed        bool // the window has discarded deliveries that came after the accepted ones
+	alarm             alarmWatch
+	answered          func() // ends the run's turn among the starting runs; see prepareSource
 	// watched counts the unanswered publishes whose messages the source has already forgotten. taken counts those that are confirmed and
-	// not yet added to Progress; it is negative while returned ones lack their confirms. queueGone is set if the destination queue has to
+	// not yet added to Progress; it is negative while returned ones lack their confirms. destinationQueueGone is set if the destination queue has to
 	// be declared again.
-	watched, taken int
-	queueGone      bool
-	// turnWanted is the time since which the next letter has waited for memory, or zero.
-	turnWanted time.Time
+	watched, confirmedUncounted int
+	destinationQueueGone        bool
+	// awaitingMemorySince is the time since which the next letter has waited for memory, or zero.
+	awaitingMemorySince time.Time
 	// These describe what has been published on the destination's channel.
 	largestBody, largestProperties int
 	kinds                          map[[2]string]bool
@@ -224,8 +224,8 @@ func (r *run) open() error {
 	if err != nil {
 		return err
 	}
-	r.alarm.follow(ch.Connection())
-	r.to, r.broken, r.largestBody, r.largestProperties, r.kinds = ch, false, 0, 0, map[[2]string]bool{}
+	r.alarm.watchDestination(ch.Connection())
+	r.to, r.destinationBroken, r.largestBody, r.largestProperties, r.kinds = ch, false, 0, 0, map[[2]string]bool{}
 	return nil
 }
 
@@ -236,7 +236,7 @@ func (r *run) subscribe() error {
 	if left == 0 || r.overflowed {
 		return r.unsubscribe()
 	}
-	r.prefetch = r.fitting()
+	r.prefetch = r.fittingPrefetch()
 	if left > 0 {
 		r.prefetch = int(min(int64(r.prefetch), left))
 	}
@@ -254,10 +254,10 @@ func (r *run) subscribe() error {
 	return err
 }
 
-// awaitOwed waits until the source has filled the prefetch of a run with a Count, so that no delivery is in flight when the consumer is
+// awaitFullPrefetch waits until the source has filled the prefetch of a run with a Count, so that no delivery is in flight when the consumer is
 // cancelled. A quorum queue of RabbitMQ would requeue such deliveries behind all other messages.
-func (r *run) awaitOwed() {
-	timeout := time.After(owedTimeout)
+func (r *run) awaitFullPrefetch() {
+	timeout := time.After(fullPrefetchTimeout)
 	for r.consumer != "" && !r.fromStream() {
 		deliveries, cancelled := r.Source.Deliveries()
 		r.take(deliveries, true)
@@ -299,8 +299,8 @@ func (r *run) loop(ctx context.Context) error {
 		}
 		var err error
 		switch {
-		case r.consumer == "" && r.transfer.UnderWay() == 0 && !r.awaitsRoutes():
-			r.awaitWatched(ctx)
+		case r.consumer == "" && r.transfer.UnderWay() == 0 && !r.waitsForKeptMessages():
+			r.awaitObserved(ctx)
 			if r.held.Overflowed() { // a later acknowledgement on the channel would include the discarded deliveries
 				return errOverflow
 			}
@@ -324,8 +324,8 @@ func (r *run) loop(ctx context.Context) error {
 func (r *run) advance() error {
 	before := r.transfer.Unanswered() + r.watched
 	r.readVerdicts()
-	r.readWatched()
-	if r.queueGone && r.watched == 0 {
+	r.readObservedAnswers()
+	if r.destinationQueueGone && r.watched == 0 {
 		return errUnroutable
 	}
 	if left := r.transfer.Unanswered() + r.watched; left < before || left == 0 {
@@ -334,11 +334,11 @@ func (r *run) advance() error {
 	r.overflowed = r.held.Overflowed()
 	var deliveries []amqpclient.Received
 	var cancelled bool
-	if !r.fromStream() || !r.keepsEnough() { // kept messages use up the prefetch of a queue, but not that of a stream
+	if !r.fromStream() || !r.keptLimitReached() { // kept messages use up the prefetch of a queue, but not that of a stream
 		deliveries, cancelled = r.Source.Deliveries()
 	}
 	r.take(deliveries, true)
-	adjust := r.widen
+	adjust := r.raisePrefetch
 	if r.transfer.Left() == 0 || r.overflowed {
 		adjust = r.unsubscribe
 	}
@@ -357,7 +357,7 @@ func (r *run) advance() error {
 	if cancelled && !onlyCopy && r.failures == 0 && r.refusal == nil && r.transfer.Unanswered() == 0 {
 		return errCancelled
 	}
-	if err := r.to.Err(); err != nil && !r.broken && (r.Mode != transfer.OnConfirm || r.transfer.UnderWay()+r.kept.count == 0) {
+	if err := r.to.Err(); err != nil && !r.destinationBroken && (r.Mode != transfer.OnConfirm || r.transfer.UnderWay()+r.kept.count == 0) {
 		return closed("destination", err)
 	}
 	if r.alarm.ended() && r.failures == 0 {
@@ -368,7 +368,7 @@ func (r *run) advance() error {
 			return err
 		}
 	}
-	if err := r.repeatKept(); err != nil {
+	if err := r.republishKept(); err != nil {
 		return err
 	}
 	if err := r.publish(); err != nil {
@@ -380,14 +380,15 @@ func (r *run) advance() error {
 // take turns deliveries into letters and adds them to the transfer. held says that the window has counted them, which it
 // has not for Flow.Got.
 func (r *run) take(deliveries []amqpclient.Received, held bool) {
-	if r.abandoned {
+	if r.consumerIgnored {
 		return
 	}
 	for i := range deliveries {
 		d := &deliveries[i]
 		r.Sizes.note(int64(len(d.Properties) + d.BodySize()))
+		// A source that is not a Warren gets single acknowledgements up to its last redelivery; see sendAcks.
 		if d.Redelivered && !amqpclient.TakesResends(r.Source.Connection().Server) {
-			r.lastRepeat = d.Tag
+			r.lastRedeliveryTag = d.Tag
 		}
 		l := Letter{Err: d.Unreadable}
 		if l.Err == nil {
@@ -416,15 +417,15 @@ func (r *run) await(ctx context.Context) error {
 	var quiet <-chan time.Time
 	pause, then := r.Pause, r.unsubscribe
 	var turn <-chan time.Time
-	if !r.turnWanted.IsZero() {
+	if !r.awaitingMemorySince.IsZero() {
 		turn = time.After(amqpclient.LookAgain)
 	}
 	switch {
 	case r.consumer == "":
-		if !r.awaitsRoutes() {
+		if !r.waitsForKeptMessages() {
 			pause = nil
 		} else if r.transfer.UnderWay() == 0 {
-			r.keeper.consuming.Store(nil) // the queue must not expire with the kept messages
+			r.queueKeeper.consuming.Store(nil) // the queue must not expire with the kept messages
 		}
 	case r.transfer.Unanswered() > 0 || turn != nil:
 	case r.Idle > 0 && r.kept.count == 0 && (r.Drained == nil || !r.transfer.Acknowledgeable()):
@@ -479,25 +480,27 @@ func (r *run) endIfCaughtUp() error {
 	case !r.CancelReorders:
 		return r.unsubscribe()
 	}
-	r.abandon()
+	r.ignoreConsumer()
 	return nil
 }
 
-// abandon takes the deliveries that have arrived, and then ignores the consumer. Closing the channel ends it and returns any further
+// ignoreConsumer takes the deliveries that have arrived, and then ignores the consumer. Closing the channel ends it and returns any further
 // deliveries.
-func (r *run) abandon() {
+func (r *run) ignoreConsumer() {
 	deliveries, _ := r.Source.Deliveries() // a cancel by the source ends the run no sooner
 	r.take(deliveries, true)
-	r.consumer, r.abandoned = "", true
+	r.consumer, r.consumerIgnored = "", true
 }
 
 // publish sends the waiting letters in order, until one has to wait: for earlier confirms, for credit, for memory, or for
 // the retry after a refusal.
 func (r *run) publish() error {
 	queueFound := false
-	for r.refusal == nil && r.watched < maxWatched && !r.queueGone {
+	for r.refusal == nil && r.watched < maxObserved && !r.destinationQueueGone {
 		l, ok := r.transfer.Peek()
-		awaitsConfirms := ok && (r.novel(l) || l.StoredApart != r.storedApart) && r.transfer.Unanswered() > 0
+		// A letter waits for the earlier confirms if it may close the channel, or if the destination stores it apart from the earlier
+		// letters.
+		awaitsConfirms := ok && (r.mayCloseChannel(l) || l.StoredApart != r.storedApart) && r.transfer.Unanswered() > 0
 		if !ok || awaitsConfirms {
 			return nil
 		}
@@ -505,7 +508,7 @@ func (r *run) publish() error {
 			return nil
 		}
 		if !queueFound && r.hidesMissingQueue(l) {
-			queueFound = r.findQueue()
+			queueFound = r.destinationQueueExists()
 			if !queueFound {
 				r.held.TakeBack(l.Spooled)
 				return nil
@@ -544,27 +547,27 @@ func (r *run) hidesMissingQueue(l Letter) bool {
 	return copied
 }
 
-// findQueue reports whether the destination queue may still exist. If it is gone and all publishes have their answers,
-// findQueue marks the destination as broken, so that the retry opens it again.
-func (r *run) findQueue() bool {
+// destinationQueueExists reports whether the destination queue may still exist. If it is gone and all publishes have their answers,
+// destinationQueueExists marks the destination as broken, so that the retry opens it again.
+func (r *run) destinationQueueExists() bool {
 	if _, err := r.Depth(); !amqpclient.Refused(err, door.NotFound) {
 		return true // the publish will report any other failure
 	}
 	if r.transfer.Unanswered() == 0 {
-		r.refusal, r.broken = errUnroutable, true
+		r.refusal, r.destinationBroken = errUnroutable, true
 	}
 	return false
 }
 
-// novel reports whether a letter is larger than, or of another kind than, those published before, so that the destination might close the
+// mayCloseChannel reports whether a letter is larger than, or of another kind than, those published before, so that the destination might close the
 // channel because of it. Such a letter waits for the earlier confirms, which would be lost with the channel and cause duplicates.
-func (r *run) novel(l Letter) bool {
+func (r *run) mayCloseChannel(l Letter) bool {
 	return l.Err != nil || l.BodySize() > r.largestBody || len(l.Properties) > r.largestProperties ||
-		len(r.kinds) < maxKinds && !r.kinds[kindOf(l)]
+		len(r.kinds) < maxPublishedKinds && !r.kinds[exchangeAndUser(l)]
 }
 
-// kindOf returns a letter's exchange and user_id. A broker may close the channel for either of them.
-func kindOf(l Letter) [2]string {
+// exchangeAndUser returns a letter's exchange and user_id. A broker may close the channel for either of them.
+func exchangeAndUser(l Letter) [2]string {
 	return [2]string{l.Exchange, property.Edit(l.Properties).Text(property.UserID)}
 }
 
@@ -584,8 +587,8 @@ func (r *run) send(l *Letter) error {
 	}
 	r.largestBody, r.largestProperties = max(r.largestBody, l.BodySize()), max(r.largestProperties, len(l.Properties))
 	r.storedApart = l.StoredApart
-	if len(r.kinds) < maxKinds {
-		r.kinds[kindOf(*l)] = true
+	if len(r.kinds) < maxPublishedKinds {
+		r.kinds[exchangeAndUser(*l)] = true
 	}
 	return nil
 }

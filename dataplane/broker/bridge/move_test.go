@@ -465,7 +465,7 @@ func TestStoppedRunWaitsForOwedDeliveries(t *testing.T) {
 		m.Count = 10
 		m.start("a")
 		m.stop()
-		bt.Pass(owedTimeout / 2)
+		bt.Pass(fullPrefetchTimeout / 2)
 		m.from.Publish("", "q", "bcdef")
 		if err := m.end(); !errors.Is(err, context.Canceled) {
 			t.Errorf("the run ends with %v", err)

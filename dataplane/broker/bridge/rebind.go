@@ -26,11 +26,11 @@ type Rebinder struct {
 	Dial     func(context.Context) (*Connection, error) // opens a second connection to the source
 	Progress *Progress
 
-	aside   *Connection
-	last    time.Time
-	renewed time.Time
-	logged  string
-	unbound bool // Progress currently reports a missing binding
+	secondConn *Connection
+	last       time.Time
+	renewed    time.Time
+	logged     string
+	unbound    bool // Progress currently reports a missing binding
 	// rivalsSeen counts the consecutive checks that have found another consumer on the job's queue.
 	rivalsSeen int
 }
@@ -60,15 +60,15 @@ func (r *Rebinder) Rebind(ctx context.Context, bind func(*amqpclient.Channel) er
 	if err == nil {
 		r.Bound()
 	} else if amqpclient.Refused(err, door.NotFound) { // any other failure leaves open whether the binding is there
-		r.show(err)
+		r.reportMissingBinding(err)
 	}
 }
 
 // Bound notes that no binding is missing.
-func (r *Rebinder) Bound() { r.show(nil) }
+func (r *Rebinder) Bound() { r.reportMissingBinding(nil) }
 
-// show puts the reason for a missing binding into the job's status, or with nil takes it out.
-func (r *Rebinder) show(missing error) {
+// reportMissingBinding puts the reason for a missing binding into the job's status, or with nil takes it out.
+func (r *Rebinder) reportMissingBinding(missing error) {
 	if r.unbound != (missing != nil) {
 		r.unbound = missing != nil
 		r.Progress.change(func(*Status) { r.Progress.unbound = missing })
@@ -102,16 +102,16 @@ func (r *Rebinder) KeepRenewing(ctx context.Context, queues []string) {
 // connection returns the connection for a request. While the node holds messages of transfers, that is a second connection:
 // on the first one, the answer would come behind deliveries, and reading those could overflow the window.
 func (r *Rebinder) connection(ctx context.Context) (c *Connection, err error) {
-	if r.aside != nil && r.aside.Err() != nil {
+	if r.secondConn != nil && r.secondConn.Err() != nil {
 		r.closeSecond()
 	}
-	if r.aside == nil && (r.Source.budget == nil || r.Source.budget.Used() == 0) {
+	if r.secondConn == nil && (r.Source.budget == nil || r.Source.budget.Used() == 0) {
 		return r.Source, nil
 	}
-	if r.aside == nil {
-		r.aside, err = r.Dial(ctx)
+	if r.secondConn == nil {
+		r.secondConn, err = r.Dial(ctx)
 	}
-	return r.aside, err
+	return r.secondConn, err
 }
 
 // Close closes the second connection, and clears the warnings in the job's status. The next Rebinder detects any problems anew.
@@ -122,8 +122,8 @@ func (r *Rebinder) Close() {
 }
 
 func (r *Rebinder) closeSecond() {
-	if r.aside != nil {
-		r.aside.Close()
-		r.aside = nil
+	if r.secondConn != nil {
+		r.secondConn.Close()
+		r.secondConn = nil
 	}
 }

@@ -53,9 +53,9 @@ func (r *run) stuck(l Letter, cause error) *Stuck {
 
 // retries is the state of a run while its destination refuses messages.
 type retries struct {
-	refusal  error // why a message must be published again; nil once the wait is over
-	broken   bool  // the destination's channel must be reopened
-	failures int   // refusals since the last confirm
+	refusal           error // why a message must be published again; nil once the wait is over
+	destinationBroken bool  // the destination's channel must be reopened
+	failures          int   // refusals since the last confirm
 }
 
 // readVerdicts applies the destination's answers (confirms, nacks and returns) to the transfer. A confirmed message frees its room in the
@@ -70,7 +70,7 @@ func (r *run) readVerdicts() {
 			return
 		case !ok:
 			r.held.TakeBack(r.transfer.Refused().Spooled)
-			r.refusal, r.broken = closed("destination", ended), true
+			r.refusal, r.destinationBroken = closed("destination", ended), true
 		case v == amqpclient.Confirmed, v == amqpclient.Returned && r.Unroutable != AwaitQueue:
 			r.noteVerdict(v)
 			if r.failures > 0 {
@@ -79,7 +79,7 @@ func (r *run) readVerdicts() {
 			}
 		case v == amqpclient.Returned:
 			r.held.TakeBack(r.transfer.Refused().Spooled)
-			r.refusal, r.broken = errUnroutable, true
+			r.refusal, r.destinationBroken = errUnroutable, true
 		default:
 			r.held.TakeBack(r.transfer.Refused().Spooled)
 			r.refusal = r.refusalOr(ErrNacked)
@@ -110,6 +110,7 @@ func (r *run) retry(ctx context.Context) error {
 		}
 	}
 	r.failures++
+	// At a broker that is not a Warren, each refused attempt may leave a dead letter or a copy in other queues.
 	costly := errors.Is(r.refusal, ErrNacked) && !amqpclient.TakesResends(r.to.Connection().Server)
 	if r.Attempts > 0 && (r.failures >= r.Attempts || costly) {
 		return stuck
@@ -123,13 +124,13 @@ func (r *run) retry(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	if r.broken || r.to.Err() != nil {
+	if r.destinationBroken || r.to.Err() != nil {
 		r.to.Close()
 		if err := r.open(); err != nil {
 			if !r.RetryOpen || r.Source.Err() != nil {
 				return fmt.Errorf("%w; open it again: %w", r.refusal, err)
 			}
-			r.refusal, r.broken = err, true
+			r.refusal, r.destinationBroken = err, true
 			return nil
 		}
 	}

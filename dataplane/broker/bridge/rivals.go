@@ -49,6 +49,7 @@ func (r *Rebinder) forgetRivals() {
 
 // DeleteUnshared is DeleteQueue for a job that has ended. It fails while somebody else reads the queue at another broker.
 func (c *Connection) DeleteUnshared(ctx context.Context, queue string) error {
+	// A local URI means this cluster, whose own queue no other cluster shares by name.
 	if !c.URI.Local {
 		if err := c.AwaitUnused(ctx, queue); err != nil {
 			return err

@@ -38,26 +38,26 @@ func (r *run) fromStream() bool {
 	return named
 }
 
-// fitting is the prefetch to ask for: as many messages of the average size as the window holds, between 1 and Flow.Window.
-func (r *run) fitting() int {
+// fittingPrefetch is the prefetch to ask for: as many messages of the average size as the window holds, between 1 and Flow.Window.
+func (r *run) fittingPrefetch() int {
 	if r.Sizes == nil || r.Sizes.mean == 0 || r.fromStream() {
 		return r.Window
 	}
 	return int(max(1, min(int64(r.Window), r.held.Size()/r.Sizes.mean)))
 }
 
-// widen replaces the consumer with one of a higher prefetch when the messages have become much smaller.
-func (r *run) widen() error {
-	if r.consumer == "" || r.Count >= 0 || r.prefetch == r.Window || r.fitting() < min(4*r.prefetch, r.Window) {
+// raisePrefetch replaces the consumer with one of a higher prefetch when the messages have become much smaller.
+func (r *run) raisePrefetch() error {
+	if r.consumer == "" || r.Count >= 0 || r.prefetch == r.Window || r.fittingPrefetch() < min(4*r.prefetch, r.Window) {
 		return nil
 	}
 	return r.subscribe()
 }
 
-// turnStallLimit is how long an outgoing message may wait for memory before the run counts as blocked.
-const turnStallLimit = 10 * time.Second
+// memoryStallLimit is how long an outgoing message may wait for memory before the run counts as blocked.
+const memoryStallLimit = 10 * time.Second
 
-var errNoTurn = errors.New("a large message waits for memory, which other shovels and links of this node hold")
+var errAwaitsMemory = errors.New("a large message waits for memory, which other shovels and links of this node hold")
 
 // prepareSource lets the window spool large bodies, before the first consumer starts. A source on this node reads its first
 // message into memory before the window can count it, so the run first waits for its turn among the runs that are starting.
@@ -98,22 +98,22 @@ func (r *run) limitsBytes() bool {
 }
 
 // hasMemory reports whether a letter may be published now. A spooled body must be read into memory if it goes to this node
-// or to a Sender, and borrows that memory from the budget. After turnStallLimit the wait shows in the job's status.
+// or to a Sender, and borrows that memory from the budget. After memoryStallLimit the wait shows in the job's status.
 func (r *run) hasMemory(l Letter) bool {
-	waited := !r.turnWanted.IsZero() && time.Since(r.turnWanted) > turnStallLimit && r.failures == 0
+	waited := !r.awaitingMemorySince.IsZero() && time.Since(r.awaitingMemorySince) > memoryStallLimit && r.failures == 0
 	needsMemory := l.Spooled != nil && (r.to.Connection().Local() || r.Attach != nil)
 	if !needsMemory || r.held.Lend(l.Spooled) {
 		if waited {
 			r.Refused(nil)
 		}
-		r.turnWanted = time.Time{}
+		r.awaitingMemorySince = time.Time{}
 		return true
 	}
 	if waited {
-		r.Refused(errNoTurn)
+		r.Refused(errAwaitsMemory)
 	}
-	if r.turnWanted.IsZero() {
-		r.turnWanted = time.Now()
+	if r.awaitingMemorySince.IsZero() {
+		r.awaitingMemorySince = time.Now()
 	}
 	return false
 }

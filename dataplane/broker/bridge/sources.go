@@ -90,7 +90,7 @@ func (r *Runner) Inherit(ended []Job) {
 		ended := func() {}
 		var before chan struct{}
 		if !succeeded {
-			before, ended = r.queueUp(j.Key)
+			before, ended = r.lineUpBehindPredecessor(j.Key)
 		}
 		r.all.Go(func() {
 			if before != nil {

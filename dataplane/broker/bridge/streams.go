@@ -113,6 +113,7 @@ func (c *Connection) StreamMessage(ctx context.Context, name string, offset int6
 func messagesFrom(
 	ctx context.Context, ch *amqpclient.Channel, name string, start any, wait time.Duration,
 ) ([]amqpclient.Received, error) {
+	// The consumer waits for its turn in the node's memory budget, and holds that turn until the function returns.
 	defer ch.Connection().Budget().Ask(ctx)()
 	tag, err := ch.Consume(name, "", 1, door.Table{stream.OffsetHeader: start})
 	if err != nil {

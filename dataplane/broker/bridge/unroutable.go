@@ -125,7 +125,7 @@ func (r *run) noteVerdict(v amqpclient.Verdict) {
 	switch l := r.transfer.Awaited(); {
 	case l.kept != nil:
 		r.transfer.Confirmed()
-		r.noteRepeated(l, !keep)
+		r.noteRepublished(l, !keep)
 	case keep:
 		r.transfer.SetAside()
 		r.held.TakeBack(l.Spooled)
@@ -165,18 +165,20 @@ func (r *run) keep(tag uint64, l Letter) error {
 	}
 	k.sinceSubscribe++
 	if receiver, ok := r.Source.(*Receiver); ok {
-		receiver.passOver(tag)
+		receiver.leaveUnsettled(tag)
 	}
 	return nil
 }
 
-// keepsEnough reports whether the run has reached a limit for kept messages, and so asks for no further deliveries.
-func (r *run) keepsEnough() bool {
-	return r.kept.count >= cmp.Or(r.mostKept, maxKept) || r.kept.windowBytes >= r.held.Size()/2
+// keptLimitReached reports whether the run has reached a limit for kept messages, and so asks for no further deliveries.
+func (r *run) keptLimitReached() bool {
+	return r.kept.count >= cmp.Or(r.maxKeptOverride, maxKept) || r.kept.windowBytes >= r.held.Size()/2
 }
 
-// awaitsRoutes reports whether the run goes on for the sake of kept messages. A run that has to end leaves them to the source.
-func (r *run) awaitsRoutes() bool { return r.kept.count > 0 && !r.ending && !r.paused && !r.overflowed }
+// waitsForKeptMessages reports whether the run goes on for the sake of kept messages. A run that has to end leaves them to the source.
+func (r *run) waitsForKeptMessages() bool {
+	return r.kept.count > 0 && !r.ending && !r.paused && !r.overflowed
+}
 
 // needsNewConsumer reports whether kept messages use up half of the consumer's prefetch, by number or by bytes. Prefetches count
 // per consumer, and a cancelled consumer's messages stay with the channel. So a new consumer brings the messages behind them.
@@ -189,22 +191,22 @@ func (r *run) needsNewConsumer() bool {
 	step := r.held.Size() / 4
 	byteLimitIsOff := k.shelvedBytes-k.allowedBytes >= step || k.allowedBytes >= step && k.shelvedBytes <= k.allowedBytes/2
 	due := 2*k.sinceSubscribe >= r.prefetch || byteLimitIsOff && r.limitsBytes()
-	return due && 2*r.transfer.UnderWay() <= r.prefetch && !r.keepsEnough() && !r.held.Congested()
+	return due && 2*r.transfer.UnderWay() <= r.prefetch && !r.keptLimitReached() && !r.held.Congested()
 }
 
-// repeatKept begins and ends rounds, and adds the next messages of the present round to the transfer.
-func (r *run) repeatKept() error {
+// republishKept begins and ends rounds, and adds the next messages of the present round to the transfer.
+func (r *run) republishKept() error {
 	k := &r.kept
-	if k.round == nil && r.awaitsRoutes() && !time.Now().Before(k.nextRound) {
+	if k.round == nil && r.waitsForKeptMessages() && !time.Now().Before(k.nextRound) {
 		k.round = &round{began: time.Now(), left: k.all, returned: map[uint64]bool{}, underWay: map[*keptMessage]*amqpclient.Spooled{}}
 	}
 	now := k.round
 	if now == nil {
 		return nil
 	}
-	for len(now.left) > 0 && len(now.underWay) < min(now.answered+1, r.Window) && now.underWayBytes < maxRepeatedBytes && r.awaitsRoutes() {
+	for len(now.left) > 0 && len(now.underWay) < min(now.answered+1, r.Window) && now.underWayBytes < maxRepeatedBytes && r.waitsForKeptMessages() {
 		m := now.left[0]
-		if r.Attach == nil && !now.returned[m.route] && now.mayConfuse(m) {
+		if r.Attach == nil && !now.returned[m.route] && now.returnWouldBeAmbiguous(m) {
 			break
 		}
 		now.left = now.left[1:]
@@ -225,9 +227,9 @@ func (r *run) repeatKept() error {
 	return nil
 }
 
-// mayConfuse reports whether a message in flight has the same routing key and body as m, but another route. A return of one of them could
+// returnWouldBeAmbiguous reports whether a message in flight has the same routing key and body as m, but another route. A return of one of them could
 // be attributed to both, and the other one would then be duplicated in every round.
-func (now *round) mayConfuse(m *keptMessage) bool {
+func (now *round) returnWouldBeAmbiguous(m *keptMessage) bool {
 	for other := range now.underWay {
 		if other.bodySum == m.bodySum && other.key == m.key && other.route != m.route {
 			return true
@@ -263,14 +265,14 @@ func (k *keptMessages) endRound() {
 
 // roundDue returns a channel that fires when the next round is to begin, or nil if no round is waiting to begin.
 func (r *run) roundDue() <-chan time.Time {
-	if r.kept.round != nil || !r.awaitsRoutes() {
+	if r.kept.round != nil || !r.waitsForKeptMessages() {
 		return nil
 	}
 	return time.After(time.Until(r.kept.nextRound))
 }
 
-// noteRepeated records whether a kept message that was published again has arrived.
-func (r *run) noteRepeated(l Letter, arrived bool) {
+// noteRepublished records whether a kept message that was published again has arrived.
+func (r *run) noteRepublished(l Letter, arrived bool) {
 	k, m := &r.kept, l.kept
 	r.held.TakeBack(l.Spooled)
 	delete(k.round.underWay, m)
@@ -319,15 +321,15 @@ func (r *run) oldestKept() *StreamPosition {
 	return &r.kept.all[0].resume
 }
 
-// showKept puts the number of kept messages into the job's status.
-func (r *run) showKept() {
+// reportKept puts the number of kept messages into the job's status.
+func (r *run) reportKept() {
 	var now keptStatus
 	if r.kept.count > 0 {
 		oldest := r.kept.all[0]
-		now = keptStatus{count: r.kept.count, queue: r.Queue, exchange: oldest.exchange, key: oldest.key, full: r.keepsEnough()}
+		now = keptStatus{count: r.kept.count, queue: r.Queue, exchange: oldest.exchange, key: oldest.key, full: r.keptLimitReached()}
 	}
-	if now != r.shownKept {
-		r.shownKept = now
+	if now != r.reportedKept {
+		r.reportedKept = now
 		r.Progress.setKept(r, now)
 	}
 }
@@ -341,7 +343,7 @@ func (r *run) forgetKept() {
 	}
 	r.kept.shelf.Close()
 	r.kept = keptMessages{}
-	r.showKept()
+	r.reportKept()
 }
 
 // keptStatus describes the kept messages of a run by the oldest one.

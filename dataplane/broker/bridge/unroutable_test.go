@@ -130,7 +130,7 @@ func TestWithoutDiskSpaceKeptMessagesFillHalfTheWindow(t *testing.T) {
 func TestRunStopsTakingMessagesAtTheLimitOfKeptOnes(t *testing.T) {
 	withMove(t, nil, func(t *testing.T, m *move) {
 		m.keepUnroutable()
-		m.mostKept = 20
+		m.maxKeptOverride = 20
 		many := strings.Repeat("u", 30)
 		m.start(many + "g")
 		bt.Pass(time.Minute)

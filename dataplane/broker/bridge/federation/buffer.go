@@ -19,8 +19,8 @@ import (
 // identifies this cluster (see bridge.Site).
 const BufferPrefix = "federation: "
 
-// interims is how many interim queues can stand in for a buffer at once, each with different arguments.
-const interims = 4
+// maxInterimQueues is how many interim queues can stand in for a buffer at once, each with different arguments.
+const maxInterimQueues = 4
 
 // buffer is the queue at the upstream in which the messages for a federated exchange wait.
 type buffer struct {
@@ -33,12 +33,12 @@ type buffer struct {
 	rival string
 	// earlier names the queues that this one has replaced. They are unbound, and their messages are moved first.
 	earlier []string
-	// takesOverFor is the name for bridge.Connection.EndTakeover if earlier includes claimed queues, and otherwise "".
-	takesOverFor string
+	// takeoverName is the name for bridge.Connection.EndTakeover if earlier includes claimed queues, and otherwise "".
+	takeoverName string
 }
 
-// presentSite returns the site that the buffer's name should contain now.
-func (l *link) presentSite() (site string) {
+// currentSite returns the site that the buffer's name should contain now.
+func (l *link) currentSite() (site string) {
 	l.View(func(s *state.State) { site = l.site.Follow(s) })
 	return site
 }
@@ -54,7 +54,7 @@ func (l *link) bufferNames(site, upstreamVHost string) (names []string, legacy s
 		name += ":" + l.Name
 	}
 	names = []string{bridge.FitName(name), bridge.FitName(name + " (interim)")}
-	for i := 2; i <= interims; i++ {
+	for i := 2; i <= maxInterimQueues; i++ {
 		names = append(names, bridge.FitName(fmt.Sprintf("%s (interim %d)", name, i)))
 	}
 	return names, bridge.FitName(legacy)
@@ -63,7 +63,7 @@ func (l *link) bufferNames(site, upstreamVHost string) (names []string, legacy s
 // openBuffer declares and binds a buffer, and only then unbinds its predecessors. Each step can be repeated after a failure.
 func (l *link) openBuffer(ctx context.Context, control *amqpclient.Channel) (*buffer, error) {
 	before := l.site.Name()
-	names, legacy := l.bufferNames(l.presentSite(), l.up.VHost)
+	names, legacy := l.bufferNames(l.currentSite(), l.up.VHost)
 	claimed, err := l.claimPlainQueues(ctx, names)
 	if err != nil {
 		return nil, err
@@ -80,12 +80,12 @@ func (l *link) openBuffer(ctx context.Context, control *amqpclient.Channel) (*bu
 	}
 	b.control = control
 	if claimed != nil {
-		b.takesOverFor = marked
+		b.takeoverName = marked
 	}
 	if err := l.bind(b, l.bindings()); err != nil {
 		return nil, err
 	}
-	l.dropInlets(b.name)
+	l.deleteRabbitMQExchanges(b.name)
 	candidates := slices.Concat(claimed, []string{legacy}, names)
 	// The cluster may have been renamed since the link began, or have taken the name of one that it replaces.
 	for _, site := range slices.Compact(append(l.site.Others(l.Cluster, l.OwnSite), before)) {
@@ -126,7 +126,7 @@ func (l *link) chooseBuffer(ctx context.Context, names []string) (*buffer, error
 		if err == nil {
 			return &buffer{name: name, interim: i > 0}, l.refuseStream(name)
 		}
-		if !inequivalent(err) {
+		if !isInequivalent(err) {
 			return nil, fmt.Errorf("declare queue '%s' at the upstream: %w", name, err)
 		}
 		if i > 0 {
@@ -140,7 +140,7 @@ func (l *link) chooseBuffer(ctx context.Context, names []string) (*buffer, error
 	}
 	last := names[len(names)-1]
 	l.progress.Warn("link keeps earlier settings until its messages have arrived",
-		fmt.Errorf("queue '%s' and %d others with other settings are still to be emptied", last, interims))
+		fmt.Errorf("queue '%s' and %d others with other settings are still to be emptied", last, maxInterimQueues))
 	return &buffer{name: last, interim: true}, nil
 }
 
@@ -181,7 +181,7 @@ func (l *link) refuseStream(name string) error {
 // rival finds another link of the exchange that uses the same upstream queue with other arguments. Each of the two links would otherwise
 // unbind the other's queue.
 func (l *link) rival(ctx context.Context, queue string) (Link, bool) {
-	for _, other := range l.siblings() {
+	for _, other := range l.linksOfThisExchange() {
 		if other.Upstream.Name == l.Upstream.Name || other.Source() != l.Source() ||
 			reflect.DeepEqual(other.Upstream.QueueArgs, l.Upstream.QueueArgs) {
 			continue
@@ -193,13 +193,13 @@ func (l *link) rival(ctx context.Context, queue string) (Link, bool) {
 	return Link{}, false
 }
 
-// siblings are the links that the exchange has now, on all nodes.
-func (l *link) siblings() (all []Link) {
+// linksOfThisExchange are the links that the exchange has now, on all nodes.
+func (l *link) linksOfThisExchange() (all []Link) {
 	l.View(func(s *state.State) { all = linksOfExchange(s, l.VHost, l.Name) })
 	return all
 }
 
-func inequivalent(err error) bool {
+func isInequivalent(err error) bool {
 	return amqpclient.Refused(err, door.PreconditionFailed) && strings.Contains(err.Error(), "inequivalent")
 }
 
@@ -209,14 +209,14 @@ func (l *link) unbind(queues []string, control *amqpclient.Channel) error {
 		if err := l.bind(&buffer{name: name, control: control, bound: l.bindings()}, nil); err != nil {
 			return err
 		}
-		l.dropInlets(name)
+		l.deleteRabbitMQExchanges(name)
 	}
 	return nil
 }
 
-// dropInlets deletes the internal exchanges through which a federation link of RabbitMQ has bound the queue. They would otherwise keep its
+// deleteRabbitMQExchanges deletes the internal exchanges through which a federation link of RabbitMQ has bound the queue. They would otherwise keep its
 // bindings for ever.
-func (l *link) dropInlets(queue string) {
+func (l *link) deleteRabbitMQExchanges(queue string) {
 	for _, suffix := range []string{" A", " B"} {
 		inlet := door.ExchangeDelete{Name: queue + suffix}
 		// a user who may not delete it has not declared it either
@@ -237,8 +237,8 @@ func (l *link) retireEarlier(ctx context.Context, b *buffer) error {
 			return err
 		}
 	}
-	if b.takesOverFor != "" {
-		l.up.EndTakeover(b.takesOverFor)
+	if b.takeoverName != "" {
+		l.up.EndTakeover(b.takeoverName)
 	}
 	return nil
 }
@@ -256,7 +256,7 @@ func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time)
 		return nil
 	}
 	err := l.up.Do(func(in *amqpclient.Channel) error {
-		flow := l.flow(in, b.name, l.forward)
+		flow := l.flow(in, b.name, l.addressToExchange)
 		flow.Sizes = &bridge.Sizes{} // l.sizes is in use by the concurrent run
 		flow.OwnQueue = true
 		return flow.Run(ctx)
@@ -269,21 +269,21 @@ func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time)
 
 // retire moves the messages of a queue that is unbound, and deletes it.
 func (l *link) retire(ctx context.Context, name string) error {
-	return l.up.RetireWhole(ctx, name, l.progress, l.emptier(ctx, name))
+	return l.up.RetireWhole(ctx, name, l.progress, l.backlogMover(ctx, name))
 }
 
-// emptier returns the function that moves the backlog of a queue that is being retired.
-func (l *link) emptier(ctx context.Context, name string) func(bridge.Backlog) (bool, error) {
+// backlogMover returns the function that moves the backlog of a queue that is being retired.
+func (l *link) backlogMover(ctx context.Context, name string) func(bridge.Backlog) (bool, error) {
 	return func(left bridge.Backlog) (more bool, err error) {
 		l.progress.Warn("link empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, left.Ready))
-		flow := l.flow(left.Source, name, l.forward)
-		flow.Started = l.connected
+		flow := l.flow(left.Source, name, l.addressToExchange)
+		flow.Started = l.reportConnected
 		return true, flow.Empty(ctx, left)
 	}
 }
 
-// outdated reports whether the link would choose another buffer now: the cluster has another name, or the rival is gone.
-func (l *link) outdated(b *buffer) (is bool) {
+// bufferIsOutdated reports whether the link would choose another buffer now: the cluster has another name, or the rival is gone.
+func (l *link) bufferIsOutdated(b *buffer) (is bool) {
 	l.View(func(s *state.State) { is = l.site.Outdated(s) })
-	return is || b.rival != "" && !slices.ContainsFunc(l.siblings(), func(other Link) bool { return other.Version == b.rival })
+	return is || b.rival != "" && !slices.ContainsFunc(l.linksOfThisExchange(), func(other Link) bool { return other.Version == b.rival })
 }

@@ -18,23 +18,24 @@ import (
 // upstream.
 type cleaner struct {
 	link
-	// elsewhere remembers addresses that were found not to lead to the buffer. The check cannot be repeated: once a link runs there, a
+	// unrelatedURIs remembers addresses that were found not to lead to the buffer. The check cannot be repeated: once a link runs there, a
 	// cluster of the same name looks like this one.
-	elsewhere [][]parameter.URI
+	unrelatedURIs [][]parameter.URI
 }
 
-// outlook describes, from the current metadata, whether an ended link's buffer and messages are still needed.
-type outlook struct {
+// bufferNeeds describes, from the current metadata, whether an ended link's buffer and messages are still needed.
+type bufferNeeds struct {
 	// heirs are the addresses of the current links that would use the same buffer if they led to the same upstream broker.
 	heirs [][]parameter.URI
 	// wanted is set if the buffer's messages must still be moved, because neither the upstream nor the exchange's federation was removed.
 	wanted bool
-	// otherSite is set if the exchange has a link from the same source under another site (see bridge.Site), which does not use this link's
+	// hasLinkAtOtherSite is set if the exchange has a link from the same source under another site (see bridge.Site), which does not use this link's
 	// queue.
-	otherSite bool
+	hasLinkAtOtherSite bool
 }
 
-func (l *cleaner) outlook() (o outlook) {
+// bufferNeeds reads from the current metadata whether the ended link's buffer is still needed.
+func (l *cleaner) bufferNeeds() (o bufferNeeds) {
 	l.View(func(s *state.State) {
 		links := linksOfExchange(s, l.VHost, l.Name)
 		_, defined := s.Parameter(l.VHost, parameter.ComponentUpstream, l.Upstream.Name)
@@ -43,7 +44,7 @@ func (l *cleaner) outlook() (o outlook) {
 			switch {
 			case h.Source() != l.Source():
 			case cmp.Or(h.Record.Site, l.Cluster) != cmp.Or(l.Record.Site, l.Cluster):
-				o.otherSite = true
+				o.hasLinkAtOtherSite = true
 			default:
 				o.heirs = append(o.heirs, h.Upstream.URIs)
 			}
@@ -58,7 +59,7 @@ func includes(all [][]parameter.URI, one []parameter.URI) bool {
 
 // clean deletes the buffer unless a link on any node still needs it. An abandoned buffer would receive a copy of every message for ever.
 func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err error) {
-	now := l.outlook()
+	now := l.bufferNeeds()
 	if includes(now.heirs, l.Upstream.URIs) {
 		return nil
 	}
@@ -70,17 +71,17 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 		return err
 	}
 	defer l.up.Close()
-	edited := func() bool { return !reflect.DeepEqual(l.outlook(), now) }
+	edited := func() bool { return !reflect.DeepEqual(l.bufferNeeds(), now) }
 	l.Dialer.Guard(ctx, l.up, edited)
 	names, legacy := l.bufferNames(l.site.Name(), l.up.VHost)
 	queues, err := l.up.Existing(append([]string{legacy}, names...)...)
 	if err != nil || len(queues) == 0 {
 		return err
 	}
-	if used, err := l.inherited(ctx, now.heirs, queues[len(queues)-1]); used || err != nil {
+	if used, err := l.usedBySuccessor(ctx, now.heirs, queues[len(queues)-1]); used || err != nil {
 		return err
 	}
-	if now.otherSite {
+	if now.hasLinkAtOtherSite {
 		if err := l.up.AwaitUnused(ctx, queues[0]); err != nil { // unbinding it would cost a cluster of the same name its messages
 			return err
 		}
@@ -102,20 +103,21 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 	return bridge.EmptyUntil(ctx, edited, func(ctx context.Context) error { return l.empty(ctx, queues) })
 }
 
-// inherited reports whether the addresses of one of the heirs lead to this queue.
-func (l *cleaner) inherited(ctx context.Context, heirs [][]parameter.URI, queue string) (bool, error) {
+// usedBySuccessor reports whether the addresses of one of the heirs lead to this queue.
+func (l *cleaner) usedBySuccessor(ctx context.Context, heirs [][]parameter.URI, queue string) (bool, error) {
 	for _, uris := range heirs {
-		if includes(l.elsewhere, uris) {
+		if includes(l.unrelatedURIs, uris) {
 			continue
 		}
 		if same, err := l.Dialer.LeadsTo(ctx, uris, l.VHost, l.up, queue); same || err != nil {
 			return same, err
 		}
-		l.elsewhere = append(l.elsewhere, uris)
+		l.unrelatedURIs = append(l.unrelatedURIs, uris)
 	}
 	return false, nil
 }
 
+// delete deletes the queues with their messages. It fails while somebody else consumes from one.
 func (l *cleaner) delete(ctx context.Context, queues []string) error {
 	for _, name := range queues {
 		// a queue that the user may not access was never declared
@@ -138,7 +140,7 @@ func (l *cleaner) empty(ctx context.Context, queues []string) (err error) {
 			l.rebinder().KeepRenewing(ctx, queues[i+1:])
 			return nil
 		}
-		retire := func(ctx context.Context) error { return l.up.Retire(name, l.emptier(ctx, name)) }
+		retire := func(ctx context.Context) error { return l.up.Retire(name, l.backlogMover(ctx, name)) }
 		if err := bridge.Beside(ctx, keep, retire); err != nil {
 			return err
 		}

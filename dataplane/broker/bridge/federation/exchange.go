@@ -50,17 +50,17 @@ func (l *link) followExchange(ctx context.Context) error {
 	if b.interim {
 		return errOtherBuffer
 	}
-	flow := l.flow(in, b.name, l.forward)
+	flow := l.flow(in, b.name, l.addressToExchange)
 	flow.OwnQueue = true
-	flow.Started = l.connected
+	flow.Started = l.reportConnected
 	return bridge.Beside(ctx, func(ctx context.Context) error { return l.followBindings(ctx, b, nil) }, flow.Run)
 }
 
-func (l *link) connected() { l.progress.Connected(l.up.URI.Redacted(), l.Name) }
+func (l *link) reportConnected() { l.progress.Connected(l.up.URI.Redacted(), l.Name) }
 
-// forward addresses a message to the local exchange. It drops a message that has reached max-hops, or has passed through this exchange
+// addressToExchange addresses a message to the local exchange. It drops a message that has reached max-hops, or has passed through this exchange
 // before.
-func (l *link) forward(d *amqpclient.Received) bridge.Letter {
+func (l *link) addressToExchange(d *amqpclient.Received) bridge.Letter {
 	p := property.Edit(d.Properties)
 	header, _ := p.Header(receivedFrom)
 	visits, _ := header.([]any)
@@ -104,6 +104,7 @@ func (l *link) ensureExchange() error {
 	return nil
 }
 
+// rebinder returns a Rebinder that repeats the link's bindings at the upstream.
 func (l *link) rebinder() *bridge.Rebinder {
 	return &bridge.Rebinder{Source: l.up, Progress: l.progress, Dial: func(ctx context.Context) (*bridge.Connection, error) {
 		return l.Dialer.Dial(ctx, l.up.URI, l.VHost, l.name())
@@ -119,7 +120,7 @@ func (l *link) followBindings(ctx context.Context, b *buffer, waiting []string) 
 		if !retry.Sleep(ctx, bindingsEvery) {
 			return nil
 		}
-		if waiting == nil && l.outdated(b) {
+		if waiting == nil && l.bufferIsOutdated(b) {
 			return errOtherBuffer
 		}
 		again.Renew(ctx, waiting)

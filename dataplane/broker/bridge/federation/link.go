@@ -103,6 +103,8 @@ func (l Link) ConnectionName() string {
 	return fmt.Sprintf("Federation link (upstream: %s, policy of %s %s)", l.Upstream.Name, l.Kind, l.Name)
 }
 
+// run makes one attempt: it connects to the upstream and to this node, and federates the queue or exchange. The link of an exchange starts
+// over whenever it needs another buffer.
 func (l *link) run(ctx context.Context, uri parameter.URI) (err error) {
 	if l.up, err = l.Dialer.Dial(ctx, uri, l.VHost, l.name()); err != nil {
 		return err

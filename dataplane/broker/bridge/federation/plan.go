@@ -55,9 +55,10 @@ func Defined(s *state.State) []Link {
 	return links
 }
 
-func plan(s *state.State, counts func(runner state.Place) bool) (links []Link, faults []error) {
+// plan returns the links whose runner, the node that is to run them, the given function selects.
+func plan(s *state.State, includesRunner func(runner state.Place) bool) (links []Link, faults []error) {
 	for _, v := range s.Vhosts() {
-		p := newPlanner(s, v.Name, counts)
+		p := newPlanner(s, v.Name, includesRunner)
 		if len(p.upstreams) == 0 {
 			continue
 		}
@@ -69,7 +70,7 @@ func plan(s *state.State, counts func(runner state.Place) bool) (links []Link, f
 			if m, ok := q.MasterMember(); ok {
 				runner = state.Place{Node: m.Node, Incarnation: m.Incarnation}
 			}
-			if !q.Exclusive && counts(runner) {
+			if !q.Exclusive && includesRunner(runner) {
 				p.add(Link{Kind: state.KindQueue, VHost: v.Name, Name: q.Name, Runner: runner.Node}, q.Effective)
 			}
 		}
@@ -92,8 +93,8 @@ func linksOfExchange(s *state.State, vhost, name string) []Link {
 	return p.links
 }
 
-func newPlanner(s *state.State, vhost string, counts func(runner state.Place) bool) *planner {
-	p := &planner{state: s, counts: counts, vhost: vhost}
+func newPlanner(s *state.State, vhost string, includesRunner func(runner state.Place) bool) *planner {
+	p := &planner{state: s, includesRunner: includesRunner, vhost: vhost}
 	for _, x := range s.Parameters(vhost) {
 		if x.Component == parameter.ComponentUpstream {
 			p.upstreams = append(p.upstreams, x)
@@ -104,14 +105,15 @@ func newPlanner(s *state.State, vhost string, counts func(runner state.Place) bo
 
 // planner collects the links of one virtual host.
 type planner struct {
-	state     *state.State
-	counts    func(runner state.Place) bool // selects the nodes whose links of exchanges are planned
-	vhost     string
-	upstreams []*state.Parameter
-	links     []Link
-	faults    []error
+	state          *state.State
+	includesRunner func(runner state.Place) bool // selects the nodes whose links of exchanges are planned
+	vhost          string
+	upstreams      []*state.Parameter
+	links          []Link
+	faults         []error
 }
 
+// add plans a copy of l for each upstream that the policy d names.
 func (p *planner) add(l Link, d policy.Definition) {
 	wanted, ok := d.Upstreams()
 	if !ok {
@@ -119,7 +121,7 @@ func (p *planner) add(l Link, d policy.Definition) {
 	}
 	for _, m := range p.members(wanted) {
 		for _, u := range p.upstreams {
-			if u.Name != m.Upstream || l.Kind == state.KindExchange && !p.counts(u.Runner) {
+			if u.Name != m.Upstream || l.Kind == state.KindExchange && !p.includesRunner(u.Runner) {
 				continue
 			}
 			up, err := parameter.ParseUpstream(u.Name, u.Value, m.Value)

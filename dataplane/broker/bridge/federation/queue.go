@@ -21,8 +21,8 @@ import (
 
 // A link polls its queue's demand at an interval that grows from soonest to latest while the queue has no consumers.
 const (
-	soonest = 20 * time.Millisecond
-	latest  = 500 * time.Millisecond
+	minDemandPoll = 20 * time.Millisecond
+	maxDemandPoll = 500 * time.Millisecond
 )
 
 // upstreamPriority is the priority of the link's consumer, so that the upstream's own consumers get its messages first. It also keeps the
@@ -45,13 +45,13 @@ func (l *link) followQueue(ctx context.Context) error {
 		return fmt.Errorf("upstream: %w", err)
 	}
 	l.progress.Connected(l.up.URI.Redacted(), l.Name)
-	for backoff := (retry.Backoff{First: soonest, Max: latest}); ; {
+	for backoff := (retry.Backoff{First: minDemandPoll, Max: maxDemandPoll}); ; {
 		need, err := l.demand(ctx)
 		if err != nil {
 			return err
 		}
 		if need.Waiting && need.Ready == 0 {
-			if err := l.drain(ctx); err != nil {
+			if err := l.pullWhileDemanded(ctx); err != nil {
 				return err
 			}
 		}
@@ -87,6 +87,7 @@ func (l *link) ensureQueue(like *state.Queue) error {
 	return nil
 }
 
+// demand asks the local queue's master how many messages are ready, and whether consumers wait.
 func (l *link) demand(ctx context.Context) (queue.Demand, error) {
 	var q *state.Queue
 	l.View(func(s *state.State) { q, _ = s.Queue(l.VHost, l.Name) })
@@ -100,9 +101,9 @@ func (l *link) demand(ctx context.Context) (queue.Demand, error) {
 	return need, nil
 }
 
-// drain takes messages until no consumer of the local queue waits for more, and then returns nil. Messages that it has taken are not
+// pullWhileDemanded takes messages until no consumer of the local queue waits for more, and then returns nil. Messages that it has taken are not
 // requeued, because the upstream may count that against a delivery limit.
-func (l *link) drain(ctx context.Context) error {
+func (l *link) pullWhileDemanded(ctx context.Context) error {
 	in, err := l.up.Channel()
 	if err != nil {
 		return err
@@ -113,7 +114,7 @@ func (l *link) drain(ctx context.Context) error {
 	enough, watched := make(chan struct{}), make(chan error, 1)
 	arrived := make(chan struct{}, 1)
 	go func() {
-		err := l.watch(run, arrived)
+		err := l.awaitEndOfDemand(run, arrived)
 		close(enough)
 		if err != nil {
 			stop()
@@ -125,7 +126,7 @@ func (l *link) drain(ctx context.Context) error {
 		case arrived <- struct{}{}:
 		default:
 		}
-		return l.enqueue(d)
+		return l.addressToQueue(d)
 	})
 	flow.Arguments, flow.Pause = door.Table{"x-priority": int32(upstreamPriority)}, enough
 	err = flow.Run(run)
@@ -133,13 +134,13 @@ func (l *link) drain(ctx context.Context) error {
 	return cmp.Or(<-watched, err)
 }
 
-// watch returns nil when no local consumer has room for a message. It checks more often while messages arrive.
-func (l *link) watch(ctx context.Context, arrived <-chan struct{}) error {
+// awaitEndOfDemand returns nil when no local consumer has room for a message. It checks more often while messages arrive.
+func (l *link) awaitEndOfDemand(ctx context.Context, arrived <-chan struct{}) error {
 	for {
 		select {
-		case <-time.After(5 * soonest):
+		case <-time.After(5 * minDemandPoll):
 		case <-arrived:
-			time.Sleep(soonest / 4)
+			time.Sleep(minDemandPoll / 4)
 		case <-ctx.Done():
 			return nil
 		}
@@ -153,9 +154,9 @@ func (l *link) watch(ctx context.Context, arrived <-chan struct{}) error {
 	}
 }
 
-// enqueue addresses a message to the local queue. A message that crosses the same link several times has only one entry for it in
+// addressToQueue addresses a message to the local queue. A message that crosses the same link several times has only one entry for it in
 // x-received-from, with a count.
-func (l *link) enqueue(d *amqpclient.Received) bridge.Letter {
+func (l *link) addressToQueue(d *amqpclient.Received) bridge.Letter {
 	p := property.Edit(d.Properties)
 	if _, ok := p.Header("x-original-exchange"); !ok {
 		p.SetHeader("x-original-exchange", d.Exchange)

@@ -30,7 +30,7 @@ func (s *shovel) address(d *amqpclient.Received) bridge.Letter {
 	p := property.Edit(d.Properties)
 	p.Replace(s.properties)
 	if s.AddForwardHeaders {
-		p.PrependHeader("x-shovelled", s.entry())
+		p.PrependHeader("x-shovelled", s.shovelledHeaderEntry())
 	}
 	if s.AddTimestamp {
 		p.SetHeader("x-shovelled-timestamp", s.now().Seconds())
@@ -39,8 +39,8 @@ func (s *shovel) address(d *amqpclient.Received) bridge.Letter {
 	return l
 }
 
-// unroutable says what becomes of a message that reaches no queue at the destination.
-func (s *shovel) unroutable() bridge.Unroutable {
+// unroutablePolicy says what becomes of a message that reaches no queue at the destination.
+func (s *shovel) unroutablePolicy() bridge.Unroutable {
 	switch {
 	case transfer.ModeOf(s.AckMode) != transfer.OnConfirm || s.Destination.IsQueue():
 		return bridge.AwaitQueue
@@ -50,8 +50,8 @@ func (s *shovel) unroutable() bridge.Unroutable {
 	return bridge.KeepUnroutable
 }
 
-// entry returns this shovel's entry for the header x-shovelled.
-func (s *shovel) entry() door.Table {
+// shovelledHeaderEntry returns this shovel's entry for the header x-shovelled.
+func (s *shovel) shovelledHeaderEntry() door.Table {
 	from, to := s.uris()
 	t := door.Table{
 		"shovelled-by": s.Cluster, "shovel-type": s.Type, "shovel-name": s.key.Name, "src-uri": from, "dest-uri": to,

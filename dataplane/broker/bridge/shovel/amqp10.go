@@ -30,6 +30,7 @@ func (s *shovel) followAddress(ctx context.Context) error {
 	return s.flow(ctx, in, s.Source.Address).Run(ctx)
 }
 
+// attachDestination connects to a destination of AMQP 1.0, and has the messages edited if the shovel's settings ask for that.
 func (s *shovel) attachDestination(ctx context.Context) (*bridge.Sender, error) {
 	out, err := bridge.FirstOf(s.Destination.URIs, s.attempt, func(u parameter.URI) (*bridge.Sender, error) {
 		return s.Dialer.Send(ctx, u, s.Destination.Address, "Shovel "+s.key.Name)
@@ -82,6 +83,7 @@ func (s *shovel) editSections(encoded []byte) ([]byte, error) {
 	), nil
 }
 
+// withEntries encodes a section of m that is a map, whose entries are all, with the entries of set added or replaced.
 func withEntries[Key string | amqp10wire.Symbol](m *amqp10wire.Message, kind amqp10wire.Kind, all amqp10wire.Map, set map[string]any) []byte {
 	if len(set) == 0 {
 		return m.Encoded(kind)
@@ -96,6 +98,7 @@ func withEntries[Key string | amqp10wire.Symbol](m *amqp10wire.Message, kind amq
 	return amqp10wire.Append(nil, kind.Of(all))
 }
 
+// withProperties encodes the properties of m, with those replaced that set has as text.
 func withProperties(m *amqp10wire.Message, set map[string]any) []byte {
 	if len(set) == 0 {
 		return m.Encoded(amqp10wire.KindProperties)

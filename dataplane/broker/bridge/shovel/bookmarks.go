@@ -24,6 +24,7 @@ func (b *Bookmarks) file(shovel string) string {
 	return path.Join(b.Dir, fmt.Sprintf("shovel-%.8x.v1", sha256.Sum256([]byte(shovel))))
 }
 
+// write replaces the file of a shovel with its position.
 func (b *Bookmarks) write(shovel string, at state.Position) error {
 	if at.Source == "" { // the shovel reads no stream
 		return nil

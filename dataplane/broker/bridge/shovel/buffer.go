@@ -54,21 +54,21 @@ func bindingOf(source parameter.End, queue string) door.Binding {
 	return b
 }
 
-// presentSite returns the site that the buffer's name should contain now.
-func (s *shovel) presentSite() (site string) {
+// currentSite returns the site that the buffer's name should contain now.
+func (s *shovel) currentSite() (site string) {
 	s.View(func(st *state.State) { site = s.site.Follow(st) })
 	return site
 }
 
 // followExchange moves the messages that are published to the source exchange.
 func (s *shovel) followExchange(ctx context.Context) error {
-	chosen := s.presentSite()
+	chosen := s.currentSite()
 	b, err := s.bindBuffer(ctx, buffer{})
 	if err == nil && !b.exclusive {
 		err = s.unbindFormer(ctx, b.name)
 	}
 	if err != nil {
-		return s.atSource(err)
+		return s.wrapSourceError(err)
 	}
 	ctx, stop := context.WithCancelCause(ctx)
 	background := &retirements{fail: stop}
@@ -92,7 +92,7 @@ func (s *shovel) followBuffers(ctx context.Context, b buffer, chosen *string, ba
 			return err
 		}
 		if next == nil || s.count.reached() {
-			return s.awaitLacking(ctx, b.name)
+			return s.awaitMissingMessages(ctx, b.name)
 		}
 		b = *next
 	}
@@ -101,14 +101,14 @@ func (s *shovel) followBuffers(ctx context.Context, b buffer, chosen *string, ba
 // moveBuffer moves the messages of a buffer until the shovel ends, or until a change of the site makes a new buffer necessary, which it
 // returns.
 func (s *shovel) moveBuffer(ctx context.Context, b buffer, chosen *string) (next *buffer, err error) {
-	if err := s.noteLacking(b.name); err != nil {
-		return nil, s.atSource(err)
+	if err := s.noteAwaitedCopies(b.name); err != nil {
+		return nil, s.wrapSourceError(err)
 	}
 	q, err := s.from.Inspect(b.name)
 	if err != nil {
-		return nil, s.atSource(err)
+		return nil, s.wrapSourceError(err)
 	}
-	s.count.learn(q)
+	s.count.setFromLength(q)
 	run, stop := context.WithCancel(ctx)
 	defer stop()
 	replaced, watched := make(chan struct{}), make(chan error, 1)
@@ -119,7 +119,7 @@ func (s *shovel) moveBuffer(ctx context.Context, b buffer, chosen *string) (next
 		} else if next != nil {
 			close(replaced)
 		}
-		watched <- s.atSource(err)
+		watched <- s.wrapSourceError(err)
 	}()
 	err = s.from.Do(func(in *amqpclient.Channel) error {
 		flow := s.flow(run, in, b.name)
@@ -140,7 +140,7 @@ func (s *shovel) awaitSuccessor(ctx context.Context, b buffer, chosen *string) (
 		if !retry.Sleep(ctx, siteEvery) {
 			return nil, nil
 		}
-		if now := s.presentSite(); now != *chosen {
+		if now := s.currentSite(); now != *chosen {
 			*chosen = now
 			if next, err := s.bindBuffer(ctx, b); err != nil || next.name != b.name {
 				return &next, err
@@ -156,8 +156,10 @@ func (s *shovel) rebinder() *bridge.Rebinder {
 	}}
 }
 
+// keepBound repeats the buffer's binding if it may be missing. At another broker it also checks whether somebody else consumes from the
+// buffer. A local URI means a source in this cluster.
 func (s *shovel) keepBound(ctx context.Context, b buffer, again *bridge.Rebinder) {
-	if want := bindingOf(s.Source, b.name); s.mayLack(want, again) {
+	if want := bindingOf(s.Source, b.name); s.bindingMayBeMissing(want, again) {
 		again.Rebind(ctx, func(ch *amqpclient.Channel) error { return ch.QueueBind(want, false) })
 		if !s.from.URI.Local && s.Type == Dynamic && !b.exclusive {
 			again.FindRivals(ctx, b.name, 1)
@@ -167,9 +169,9 @@ func (s *shovel) keepBound(ctx context.Context, b buffer, again *bridge.Rebinder
 	}
 }
 
-// mayLack reports whether the binding should be repeated. In this cluster it looks the binding up. Another broker cannot be asked, so there
+// bindingMayBeMissing reports whether the binding should be repeated. In this cluster it looks the binding up. Another broker cannot be asked, so there
 // the binding is repeated periodically.
-func (s *shovel) mayLack(want door.Binding, again *bridge.Rebinder) (lacks bool) {
+func (s *shovel) bindingMayBeMissing(want door.Binding, again *bridge.Rebinder) (lacks bool) {
 	if !s.from.URI.Local {
 		return again.Due(1)
 	}

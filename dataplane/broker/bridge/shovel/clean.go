@@ -19,12 +19,12 @@ import (
 type cleaner struct {
 	shovel
 	emptying *bridge.Progress // nil until messages may be moved
-	// finite is set if the shovel, in its last known definition, deletes itself when it is done.
-	finite  bool
-	present *state.Parameter // nil if the shovel was deleted
-	// elsewhere remembers addresses that were found not to lead to the buffer. The check cannot be repeated: once the shovel runs there, a
+	// deletesItself is set if the shovel, in its last known definition, deletes itself when it is done.
+	deletesItself bool
+	present       *state.Parameter // nil if the shovel was deleted
+	// unrelatedURIs remembers addresses that were found not to lead to the buffer. The check cannot be repeated: once the shovel runs there, a
 	// cluster of the same name looks like this one.
-	elsewhere []parameter.URI
+	unrelatedURIs []parameter.URI
 }
 
 // clean deals with the buffers of a shovel that was deleted or edited.
@@ -37,8 +37,8 @@ func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 		if err != nil || reflect.DeepEqual(*now, s.Source) {
 			return nil
 		}
-		s.finite = next.WholeQueue || next.Count >= 0
-	} else if s.finite { // it may have finished on another node, so nobody chose to discard these messages
+		s.deletesItself = next.WholeQueue || next.Count >= 0
+	} else if s.deletesItself { // it may have finished on another node, so nobody chose to discard these messages
 		return nil
 	}
 	c, err := s.dial(ctx, s.Source.URIs)
@@ -73,7 +73,7 @@ func (s *cleaner) cleanBuffer(ctx context.Context, c *bridge.Connection, name st
 	if _, err := c.Inspect(name); err != nil {
 		return err
 	}
-	used, unreachable := s.finds(ctx, *now, c, name)
+	used, unreachable := s.wouldUseBuffer(ctx, *now, c, name)
 	was := bindingOf(s.Source, name)
 	if unreachable != nil || used && reflect.DeepEqual(was, bindingOf(*now, name)) {
 		return unreachable
@@ -91,14 +91,14 @@ func (s *cleaner) cleanBuffer(ctx context.Context, c *bridge.Connection, name st
 	return s.empty(ctx, c, name)
 }
 
-// finds reports whether a shovel with the given source would use the buffer that c reaches under this name.
-func (s *cleaner) finds(ctx context.Context, source parameter.End, c *bridge.Connection, name string) (bool, error) {
-	if source.Exchange == nil || reflect.DeepEqual(source.URIs, s.elsewhere) {
+// wouldUseBuffer reports whether a shovel with the given source would use the buffer that c reaches under this name.
+func (s *cleaner) wouldUseBuffer(ctx context.Context, source parameter.End, c *bridge.Connection, name string) (bool, error) {
+	if source.Exchange == nil || reflect.DeepEqual(source.URIs, s.unrelatedURIs) {
 		return false, nil
 	}
 	found, err := s.Dialer.LeadsTo(ctx, source.URIs, "/", c, name)
 	if !found && err == nil {
-		s.elsewhere = source.URIs
+		s.unrelatedURIs = source.URIs
 	}
 	return found, err
 }
@@ -119,9 +119,10 @@ func (s *cleaner) empty(ctx context.Context, c *bridge.Connection, name string) 
 		return err
 	}
 	defer last.closeDestination()
-	return bridge.EmptyUntil(ctx, s.edited, func(ctx context.Context) error { return c.Retire(name, last.emptier(ctx, name)) })
+	return bridge.EmptyUntil(ctx, s.edited, func(ctx context.Context) error { return c.Retire(name, last.backlogMover(ctx, name)) })
 }
 
+// edited reports whether the shovel's definition has changed again since this clean-up began.
 func (s *cleaner) edited() bool {
 	p := s.Find(s.key.VHost, s.key.Name)
 	if p == nil || s.present == nil {

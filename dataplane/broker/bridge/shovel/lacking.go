@@ -16,31 +16,31 @@ func (s *shovel) awaitsCopies() bool {
 	return s.WholeQueue && s.ConsumerArgs[stream.AwaitCopies] != false
 }
 
-// noteLacking records whether the queue awaits lost messages from another copy. It is called before the queue is counted.
-func (s *shovel) noteLacking(queue string) error {
+// noteAwaitedCopies records whether the queue awaits lost messages from another copy. It is called before the queue is counted.
+func (s *shovel) noteAwaitedCopies(queue string) error {
 	if !s.awaitsCopies() {
 		return nil
 	}
 	_, err := s.from.InspectWhole(queue)
 	switch {
 	case errors.Is(err, bridge.ErrAwaitsCopy):
-		s.count.lacking = true
+		s.count.awaitedCopies = true
 	case !amqpclient.Missing(err): // the shovel may be about to declare it
 		return err
 	}
 	return nil
 }
 
-// awaitLacking waits until no other copy can bring lost messages back. It is called when the shovel has moved all the messages that it had
+// awaitMissingMessages waits until no other copy can bring lost messages back. It is called when the shovel has moved all the messages that it had
 // counted.
-func (s *shovel) awaitLacking(ctx context.Context, queue string) error {
+func (s *shovel) awaitMissingMessages(ctx context.Context, queue string) error {
 	if !s.awaitsCopies() {
 		return nil
 	}
 	waited, err := s.from.AwaitCopies(ctx, queue, s.progress)
-	s.count.lacking = s.count.lacking || waited
-	if amqpclient.Missing(err) && !s.count.lacking { // an auto-delete queue has gone with the consumer
+	s.count.awaitedCopies = s.count.awaitedCopies || waited
+	if amqpclient.Missing(err) && !s.count.awaitedCopies { // an auto-delete queue has gone with the consumer
 		return nil
 	}
-	return s.atSource(err)
+	return s.wrapSourceError(err)
 }

@@ -12,23 +12,23 @@ import (
 // survives an edit of the shovel, and a period without a majority. Its methods may be called from any goroutine, and on nil.
 type Memory struct {
 	mu       sync.Mutex
-	counting map[tenure]bool // see countsAgain
+	counting map[assignment]bool // see hasCountedBefore
 }
 
-// tenure identifies the period for which a shovel is assigned to this node.
-type tenure struct {
+// assignment identifies the period for which a shovel is assigned to this node.
+type assignment struct {
 	key  bridge.Key
 	term uint64
 }
 
-func (t tenure) over(find func(vhost, name string) *state.Parameter) bool {
+func (t assignment) hasEnded(find func(vhost, name string) *state.Parameter) bool {
 	p := find(t.key.VHost, t.key.Name)
 	return p == nil || p.Term != t.term
 }
 
-// countsAgain records that a shovel begins to move as many messages as its queue holds. It reports whether the shovel has done so before in
+// hasCountedBefore records that a shovel begins to move as many messages as its queue holds. It reports whether the shovel has done so before in
 // this tenure, that is, before an edit or a period without a majority.
-func (m *Memory) countsAgain(t tenure, find func(vhost, name string) *state.Parameter) bool {
+func (m *Memory) hasCountedBefore(t assignment, find func(vhost, name string) *state.Parameter) bool {
 	if m == nil {
 		return false
 	}
@@ -38,9 +38,9 @@ func (m *Memory) countsAgain(t tenure, find func(vhost, name string) *state.Para
 		return true
 	}
 	if m.counting == nil {
-		m.counting = map[tenure]bool{}
+		m.counting = map[assignment]bool{}
 	}
-	maps.DeleteFunc(m.counting, func(t tenure, _ bool) bool { return t.over(find) })
+	maps.DeleteFunc(m.counting, func(t assignment, _ bool) bool { return t.hasEnded(find) })
 	m.counting[t] = true
 	return false
 }

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// noteEvery is how often a changed position is replicated. Messages moved since the last time are moved again after a crash.
-	noteEvery = time.Second
-	// lastNoteTimeout is how long a stopping shovel tries to replicate its position for the next node.
-	lastNoteTimeout = 2 * time.Second
+	// replicateEvery is how often a changed position is replicated. Messages moved since the last time are moved again after a crash.
+	replicateEvery = time.Second
+	// lastReplicateTimeout is how long a stopping shovel tries to replicate its position for the next node.
+	lastReplicateTimeout = 2 * time.Second
 	// emptyStreamDoubt is how long the shovel waits for a message from a stream that RabbitMQ reports as empty.
 	emptyStreamDoubt = 2 * time.Second
 	// unknownEnd stands for the end of a stream that has lost its last message. No position is beyond it.
@@ -35,12 +35,12 @@ const (
 type position struct {
 	// note replicates the position, or writes the bookmark of a static shovel. It may be nil.
 	note func(context.Context, state.Position) error
-	// tenure is the shovel's key in the node's Memory.
-	tenure tenure
+	// assignment is the shovel's key in the node's Memory.
+	assignment assignment
 	// loaded is set once the position left by earlier nodes has been read.
 	loaded bool
-	// noStream is set if the source was found not to be a stream, and has not been consumed since.
-	noStream bool
+	// knownNotStream is set if the source was found not to be a stream, and has not been consumed since.
+	knownNotStream bool
 
 	mu        sync.Mutex
 	at, noted state.Position
@@ -82,7 +82,7 @@ func (s *shovel) keepReplicated(ctx context.Context) (stop func()) {
 	noting.Go(func() {
 		for {
 			select {
-			case <-time.After(noteEvery):
+			case <-time.After(replicateEvery):
 				_ = s.position.replicate(running) // the next round repeats it
 			case <-running.Done():
 				return
@@ -92,7 +92,7 @@ func (s *shovel) keepReplicated(ctx context.Context) (stop func()) {
 	return func() {
 		cancel()
 		noting.Wait()
-		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastNoteTimeout)
+		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastReplicateTimeout)
 		defer cancel()
 		if err := s.position.replicate(late); err != nil {
 			s.progress.Warn("next node of a shovel may move its last messages again", err)
@@ -134,11 +134,11 @@ func (s *shovel) isStream(queue string) (is bool, err error) {
 		})
 		return is, nil
 	}
-	if s.position.noStream { // cached, because the source logs each such probe as an error
+	if s.position.knownNotStream { // cached, because the source logs each such probe as an error
 		return false, nil
 	}
 	is, err = s.from.IsStream(queue)
-	s.position.noStream = err == nil && !is
+	s.position.knownNotStream = err == nil && !is
 	return is, err
 }
 
@@ -161,7 +161,7 @@ func (s *shovel) streamName(queue string) string {
 }
 
 // sameStream reports whether two results of streamName mean the same stream. The cluster's name or its addresses may have changed. If both
-// have, only the messages can show it (see claimPosition).
+// have, only the messages can show it (see adoptUncertainPosition).
 func sameStream(a, b string) bool {
 	x, y := strings.Split(a, "\n"), strings.Split(b, "\n")
 	return sameStart(a, b) && (x[1] == y[1] || x[2] == y[2])
@@ -170,11 +170,11 @@ func sameStream(a, b string) bool {
 // sameStart is sameStream without regard to the cluster.
 func sameStart(a, b string) bool {
 	x, y := strings.Split(a, "\n"), strings.Split(b, "\n")
-	return len(x) == 3 && len(y) == 3 && explicit(x[0]) == explicit(y[0])
+	return len(x) == 3 && len(y) == 3 && withDefaultStart(x[0]) == withDefaultStart(y[0])
 }
 
-// explicit spells out the default start in the first line of a streamName.
-func explicit(line string) string {
+// withDefaultStart spells out the default start in the first line of a streamName.
+func withDefaultStart(line string) string {
 	if rest, unnamed := strings.CutSuffix(line, ` "<nil>"`); unnamed {
 		return rest + ` "next"`
 	}
@@ -183,9 +183,9 @@ func explicit(line string) string {
 
 // streamCursor tracks the offsets during one attempt that reads a stream.
 type streamCursor struct {
-	name     string
-	due      int64 // the offset that should come next; 0: any
-	caughtUp bool  // it began at the stream's end
+	name           string
+	expectedOffset int64 // the offset that should come next; 0: any
+	caughtUp       bool  // it began at the stream's end
 	// received is the position after the last delivery, and passed is the position after the last delivery that was moved or kept. underWay
 	// holds the positions after the deliveries in between.
 	received, passed bridge.StreamPosition
@@ -226,10 +226,10 @@ func (s *shovel) checkPosition(ctx context.Context, queue string, at state.Posit
 	return at, nil
 }
 
-// claimPosition decides whether to keep a position that was recorded under another cluster name and other addresses, which may still mean
+// adoptUncertainPosition decides whether to keep a position that was recorded under another cluster name and other addresses, which may still mean
 // the same cluster. With a start relative to the stream's end or the current time, starting anew would skip messages, so the position is
 // kept unless the stream contradicts it. With any other start, starting anew at worst repeats messages.
-func (s *shovel) claimPosition(ctx context.Context, queue string, at state.Position, end int64) (state.Position, error) {
+func (s *shovel) adoptUncertainPosition(ctx context.Context, queue string, at state.Position, end int64) (state.Position, error) {
 	if sameStream(at.Source, s.cursor.name) || !sameStart(at.Source, s.cursor.name) {
 		return at, nil
 	}
@@ -256,10 +256,10 @@ func (s *shovel) claimPosition(ctx context.Context, queue string, at state.Posit
 	return at, nil
 }
 
-// enterStream returns the arguments of a consumer that starts at the shovel's position. If the shovel has no position, and its start is
+// streamConsumerArgs returns the arguments of a consumer that starts at the shovel's position. If the shovel has no position, and its start is
 // relative to the stream's end or the current time, it first resolves and replicates the offset. Otherwise its next attempt would skip
 // messages.
-func (s *shovel) enterStream(ctx context.Context, queue string) (door.Table, error) {
+func (s *shovel) streamConsumerArgs(ctx context.Context, queue string) (door.Table, error) {
 	args := bridge.Table(s.ConsumerArgs)
 	if _, chosen := args[stream.AwaitCopies]; !chosen && amqpclient.TakesResends(s.from.Server) {
 		args[stream.AwaitCopies] = true // the shovel never returns to an offset that it has passed
@@ -273,7 +273,7 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (door.Table, err
 	if err != nil {
 		return nil, fmt.Errorf("find the end of stream '%s': %w", queue, err)
 	}
-	at, err := s.claimPosition(ctx, queue, s.position.read(), end)
+	at, err := s.adoptUncertainPosition(ctx, queue, s.position.read(), end)
 	if err != nil {
 		return nil, err
 	}
@@ -293,7 +293,7 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (door.Table, err
 		at.Next, at.Last = end, 0
 	case !sameStream(at.Source, s.cursor.name) && atEnd:
 		at.Last = 0
-		if at.Next, err = s.nearEnd(ctx, queue); err != nil {
+		if at.Next, err = s.estimateStreamEnd(ctx, queue); err != nil {
 			return nil, err
 		}
 	case !sameStream(at.Source, s.cursor.name) && named && !atEnd && start != "first":
@@ -316,14 +316,14 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (door.Table, err
 		s.count.left = min(s.count.left, end-at.Next)
 	}
 	s.position.change(func(p *state.Position) { p.Source, p.Next, p.Last = s.cursor.name, at.Next, at.Last })
-	args[stream.OffsetHeader], s.cursor.due = at.Next, at.Next
+	args[stream.OffsetHeader], s.cursor.expectedOffset = at.Next, at.Next
 	s.cursor.caughtUp, s.cursor.received = at.Next >= end, bridge.StreamPosition{Next: at.Next, Last: at.Last}
 	return args, s.position.replicate(ctx)
 }
 
-// nearEnd estimates the end of a stream that has lost its last message. The result is too low by the number of lost messages, so the shovel
+// estimateStreamEnd estimates the end of a stream that has lost its last message. The result is too low by the number of lost messages, so the shovel
 // may copy that many old messages, but skips none.
-func (s *shovel) nearEnd(ctx context.Context, queue string) (int64, error) {
+func (s *shovel) estimateStreamEnd(ctx context.Context, queue string) (int64, error) {
 	first, err := s.from.StreamStart(ctx, queue, "first", unknownEnd)
 	if err != nil {
 		return 0, fmt.Errorf("find the start of stream '%s': %w", queue, err)
@@ -342,8 +342,8 @@ func (s *shovel) streamDrained(ctx context.Context, queue string) (bool, error) 
 	return err == nil && (end == 0 || at.Source == s.cursor.name && at.Next >= end), err
 }
 
-// delivered notes the offset of a message from a stream, and returns the position just before that message.
-func (s *shovel) delivered(ctx context.Context, d *amqpclient.Received) (before bridge.StreamPosition) {
+// noteStreamDelivery notes the offset of a message from a stream, and returns the position just before that message.
+func (s *shovel) noteStreamDelivery(ctx context.Context, d *amqpclient.Received) (before bridge.StreamPosition) {
 	if s.cursor == nil {
 		return before
 	}
@@ -364,14 +364,14 @@ func (s *shovel) delivered(ctx context.Context, d *amqpclient.Received) (before 
 
 // noteGap warns if the stream has skipped offsets. A single offset is no gap at RabbitMQ, which uses those for records of its own.
 func (s *shovel) noteGap(offset int64) {
-	due := s.cursor.due
-	s.cursor.due = offset + 1
+	expectedOffset := s.cursor.expectedOffset
+	s.cursor.expectedOffset = offset + 1
 	_, filtered := s.ConsumerArgs["x-stream-filter"]
-	if due == 0 || offset <= due || filtered || offset == due+1 && !amqpclient.TakesResends(s.from.Server) {
+	if expectedOffset == 0 || offset <= expectedOffset || filtered || offset == expectedOffset+1 && !amqpclient.TakesResends(s.from.Server) {
 		return
 	}
 	s.progress.Warn("shovel has missed messages of its stream",
-		fmt.Errorf("the stream has removed or lost the offsets %d to %d: check its retention and messages_lost", due, offset-1))
+		fmt.Errorf("the stream has removed or lost the offsets %d to %d: check its retention and messages_lost", expectedOffset, offset-1))
 }
 
 // passed advances the position in the stream by n deliveries, but not beyond an unroutable message that the shovel keeps.
@@ -383,8 +383,8 @@ func (s *shovel) passed(n int, oldestKept *bridge.StreamPosition) {
 	s.position.change(func(p *state.Position) { p.Next, p.Last = at.Next, at.Last })
 }
 
-// moved counts n messages that have reached the destination.
-func (s *shovel) moved(n int) {
+// countMoved counts n messages that have reached the destination.
+func (s *shovel) countMoved(n int) {
 	if s.count.left > 0 {
 		s.count.left -= int64(n)
 	}

@@ -33,7 +33,7 @@ func (s *shovel) retireEarlier(ctx context.Context, b buffer, background *retire
 			}
 		}
 		err := bridge.Beside(ctx, keep, func(waiting context.Context) error {
-			if s.WholeQueue || s.countsMessages() || s.unroutable() != bridge.KeepUnroutable {
+			if s.WholeQueue || s.countsMessages() || s.unroutablePolicy() != bridge.KeepUnroutable {
 				return s.retire(waiting, b, name)
 			}
 			return s.retireUntilKept(ctx, b, name, background)
@@ -65,15 +65,15 @@ func (s *shovel) retireUntilKept(ctx context.Context, b buffer, name string, bac
 
 // retire moves the messages of one of a buffer's predecessors, and deletes that queue.
 func (s *shovel) retire(ctx context.Context, b buffer, name string) error {
-	err := s.from.RetireWhole(ctx, name, s.progress, s.emptier(ctx, name))
+	err := s.from.RetireWhole(ctx, name, s.progress, s.backlogMover(ctx, name))
 	if err == nil && name == b.claimed && !s.count.reached() { // a shovel that has reached its count may have left messages there
 		s.from.EndTakeover(b.name)
 	}
 	return err
 }
 
-// emptier returns the function that moves the backlog of an earlier buffer.
-func (s *shovel) emptier(ctx context.Context, name string) func(bridge.Backlog) (bool, error) {
+// backlogMover returns the function that moves the backlog of an earlier buffer.
+func (s *shovel) backlogMover(ctx context.Context, name string) func(bridge.Backlog) (bool, error) {
 	return func(left bridge.Backlog) (more bool, err error) {
 		s.progress.Warn("shovel empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, left.Ready))
 		flow := s.flow(ctx, left.Source, name)

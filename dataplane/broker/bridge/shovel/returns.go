@@ -12,10 +12,10 @@ import (
 // shovel with src-delete-after = queue-length therefore counts the queue for the last time only when the source must have closed the
 // shovel's former connections.
 
-// awaitReturns waits until the source must have requeued the messages of a lost connection. It is called when a shovel that was interrupted
+// awaitRequeues waits until the source must have requeued the messages of a lost connection. It is called when a shovel that was interrupted
 // has moved all the messages that it had counted.
-func (s *shovel) awaitReturns(ctx context.Context, lost bridge.LostConnection) error {
-	until := lost.ClosedBy(s.Source.URIs...).Add(drainedAfter)
+func (s *shovel) awaitRequeues(ctx context.Context, lost bridge.LostConnection) error {
+	until := lost.ClosedBy(s.Source.URIs...).Add(drainedAfter_)
 	if s.cursor != nil || !time.Now().Before(until) { // a stream requeues nothing
 		return nil
 	}

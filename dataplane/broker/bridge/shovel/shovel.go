@@ -58,10 +58,10 @@ const (
 	Static  = "static"
 )
 
-// A shovel with src-delete-after = queue-length ends early when it has been idle for drainedAfter and the queue is empty. After a failure
+// A shovel with src-delete-after = queue-length ends early when it has been idle for drainedAfter_ and the queue is empty. After a failure
 // it waits for drainedAfterFailure, because the source may take that long to requeue the messages of the last connection.
 const (
-	drainedAfter        = 2 * time.Second
+	drainedAfter_       = 2 * time.Second
 	drainedAfterFailure = 2 * time.Minute
 )
 
@@ -94,8 +94,9 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 		n.Position = &at
 		return c.Note(ctx, n)
 	}}
-	s.position.tenure = tenure{j.Key, p.Term}
-	j = complete(j, s, p.Term > p.Version || p.Doubt)
+	s.position.assignment = assignment{j.Key, p.Term}
+	// A term that began after the definition's version means that another node has run this shovel before.
+	j = withRunFunc(j, s, p.Term > p.Version || p.Doubt)
 	return c.Sources.Record(j, p, state.JobSource{Value: p.Value}, func(s *state.State) bool {
 		now, exists := s.Parameter(p.Vhost, p.Component, p.Name)
 		return exists && now.Value == p.Value
@@ -121,14 +122,14 @@ func (c Config) StaticJob(s parameter.StaticShovel) bridge.Job {
 	if c.Bookmarks != nil {
 		first.position.note = func(_ context.Context, at state.Position) error { return c.Bookmarks.write(s.Name, at) }
 	}
-	return complete(j, first, false)
+	return withRunFunc(j, first, false)
 }
 
-// complete sets a job's Run, in which each attempt begins as a copy of first. takenOver says that another node has run the job before.
-func complete(j bridge.Job, first shovel, takenOver bool) bridge.Job {
+// withRunFunc sets a job's Run, in which each attempt begins as a copy of first. takenOver says that another node has run the job before.
+func withRunFunc(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 	settings := first.Definition
 	j.Retry, j.About = settings.ReconnectDelay, settings
-	counted := &count{left: settings.Count, known: !settings.WholeQueue, most: math.MaxInt64, short: takenOver}
+	counted := &count{left: settings.Count, known: !settings.WholeQueue, most: math.MaxInt64, mayBeTooLow: takenOver}
 	first.count, first.sizes = counted, &bridge.Sizes{}
 	attempts := 0
 	var lost bridge.LostConnection
@@ -145,28 +146,29 @@ func complete(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 			if s.Type == Static && s.Source.Queue != nil {
 				s.openBookmark()
 			}
-			if settings.WholeQueue && s.Type == Dynamic && s.Memory.countsAgain(s.position.tenure, s.Find) {
-				counted.short, takenOver, lost.At = true, true, time.Now()
+			if settings.WholeQueue && s.Type == Dynamic && s.Memory.hasCountedBefore(s.position.assignment, s.Find) {
+				counted.mayBeTooLow, takenOver, lost.At = true, true, time.Now()
 			}
 		}
 		attempts++
 		err := s.run(ctx)
-		if err == nil && settings.WholeQueue && counted.short {
-			err = s.awaitReturns(ctx, lost)
+		if err == nil && settings.WholeQueue && counted.mayBeTooLow {
+			err = s.awaitRequeues(ctx, lost)
 		}
-		if err == nil && settings.WholeQueue && counted.short && !counted.lacking {
+		// If the count may have been too low, the queue is counted and moved once more.
+		if err == nil && settings.WholeQueue && counted.mayBeTooLow && !counted.awaitedCopies {
 			*counted = (count{most: int64(attempts * settings.Prefetch)})
 			if takenOver {
 				counted.most = math.MaxInt64 // any number of nodes may have held a prefetch each
 			}
 			err = s.run(ctx)
 		}
-		for err == nil && counted.lacking {
+		for err == nil && counted.awaitedCopies {
 			*counted = count{most: math.MaxInt64}
 			err = s.run(ctx)
 		}
 		if err != nil && counted.known {
-			counted.short = true
+			counted.mayBeTooLow = true
 			if s.from != nil { // an attempt that did not reach the source has taken nothing
 				lost.At = time.Now()
 			}
@@ -181,15 +183,15 @@ type count struct {
 	left  int64 // negative: no limit
 	known bool  // if false, left is yet to be taken from the queue's length, up to most
 	most  int64
-	// short is set if the count may be too low, so that the queue is counted once more at the end. The queue's length leaves out the
+	// mayBeTooLow is set if the count may be too low, so that the queue is counted once more at the end. The queue's length leaves out the
 	// messages that the previous node still held, and after a failure, messages whose acknowledgements were lost are counted twice.
-	short bool
-	// lacking is set if the queue has awaited lost messages from another copy since it was counted. It is counted again when they are back.
-	lacking bool
+	mayBeTooLow bool
+	// awaitedCopies is set if the queue has awaited lost messages from another copy since it was counted. It is counted again when they are back.
+	awaitedCopies bool
 }
 
-// learn takes the count from the length of the source queue, if that is still to be done.
-func (c *count) learn(q door.QueueInfo) {
+// setFromLength takes the count from the length of the source queue, if that is still to be done.
+func (c *count) setFromLength(q door.QueueInfo) {
 	if !c.known {
 		c.left, c.known = min(int64(q.Messages), c.most), true
 	}
@@ -216,6 +218,7 @@ type shovel struct {
 	kept       func()           // see bridge.Flow.Kept; it may be nil
 }
 
+// run makes one attempt. It connects to the source, and moves the messages of its address (AMQP 1.0), exchange or queue.
 func (s *shovel) run(ctx context.Context) (err error) {
 	if s.properties, err = property.FromNamed(bridge.Table(s.Properties)); err != nil {
 		return fmt.Errorf("dest-publish-properties: %w", err)
@@ -244,8 +247,8 @@ func (s *shovel) closeDestination() {
 	}
 }
 
-// atSource wraps an error with the source's address.
-func (s *shovel) atSource(err error) error {
+// wrapSourceError wraps an error with the source's address.
+func (s *shovel) wrapSourceError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -254,18 +257,18 @@ func (s *shovel) atSource(err error) error {
 
 // followQueue moves the messages of the source queue, or copies those of a stream.
 func (s *shovel) followQueue(ctx context.Context) error {
-	in, last, err := declared(s.from, s.Source.Declarations)
+	in, last, err := openWithDeclarations(s.from, s.Source.Declarations)
 	if err != nil {
-		return s.atSource(err)
+		return s.wrapSourceError(err)
 	}
 	defer in.Close()
 	name := cmp.Or(*s.Source.Queue, last)
-	if err := s.noteLacking(name); err != nil {
-		return s.atSource(err)
+	if err := s.noteAwaitedCopies(name); err != nil {
+		return s.wrapSourceError(err)
 	}
 	q, err := s.from.EnsureQueue(name, !s.declaresSource(name), s.Source.QueueArgs)
 	if err != nil {
-		return s.atSource(err)
+		return s.wrapSourceError(err)
 	}
 	isStream, err := s.isStream(q.Name)
 	start := s.ConsumerArgs[stream.OffsetHeader]
@@ -274,15 +277,15 @@ func (s *shovel) followQueue(ctx context.Context) error {
 		q.Messages, err = s.streamLength(ctx, q.Name)
 	}
 	if err != nil {
-		return s.atSource(err)
+		return s.wrapSourceError(err)
 	}
-	s.count.learn(q)
+	s.count.setFromLength(q)
 	args := bridge.Table(s.ConsumerArgs)
 	if isStream {
-		args, err = s.enterStream(ctx, q.Name)
+		args, err = s.streamConsumerArgs(ctx, q.Name)
 	}
 	if err != nil {
-		return s.atSource(err)
+		return s.wrapSourceError(err)
 	}
 	if isStream || s.countsMessages() {
 		defer s.keepReplicated(ctx)()
@@ -290,12 +293,12 @@ func (s *shovel) followQueue(ctx context.Context) error {
 	flow := s.flow(ctx, in, q.Name)
 	flow.Arguments, flow.CaughtUp = args, isStream && s.cursor.caughtUp
 	if readsBacklog {
-		flow.Idle, flow.Drained = drainedAfter, func() (bool, error) { return s.streamDrained(ctx, q.Name) }
+		flow.Idle, flow.Drained = drainedAfter_, func() (bool, error) { return s.streamDrained(ctx, q.Name) }
 	}
 	if err := flow.Run(ctx); err != nil {
 		return err
 	}
-	return s.awaitLacking(ctx, q.Name)
+	return s.awaitMissingMessages(ctx, q.Name)
 }
 
 // streamLength counts a stream by its offsets, which include RabbitMQ's own records.
@@ -316,30 +319,30 @@ func (s *shovel) flow(ctx context.Context, in bridge.Source, queue string) *brid
 	flow := &bridge.Flow{
 		Source: in, Queue: queue, Arguments: bridge.Table(s.ConsumerArgs), Window: s.Prefetch, Sizes: s.sizes,
 		Mode: transfer.ModeOf(s.AckMode), Count: s.count.left, RetryOpen: s.ReconnectDelay > 0,
-		Moved: s.moved, Progress: s.progress, Refused: s.progress.Refused,
+		Moved: s.countMoved, Progress: s.progress, Refused: s.progress.Refused,
 		Open:   func() (*amqpclient.Channel, error) { return s.openDestination(ctx) },
 		Redial: func(ctx context.Context) (*bridge.Connection, error) { return s.dial(ctx, s.Source.URIs) },
 		Started: func() {
-			s.position.noStream = false
+			s.position.knownNotStream = false
 			s.progress.Connected(s.uris())
 		},
 		Address: func(d *amqpclient.Received) bridge.Letter {
 			l := s.address(d)
-			l.Resume = s.delivered(ctx, d)
+			l.Resume = s.noteStreamDelivery(ctx, d)
 			return l
 		},
-		Unroutable: s.unroutable(), Kept: s.kept,
+		Unroutable: s.unroutablePolicy(), Kept: s.kept,
 	}
 	if s.cursor != nil {
 		flow.Passed = s.passed
 	}
 	if s.WholeQueue && s.cursor == nil { // counted messages may expire, be lost, or go to another consumer
-		flow.Idle = drainedAfter
-		if s.count.short {
+		flow.Idle = drainedAfter_
+		if s.count.mayBeTooLow {
 			flow.Idle = drainedAfterFailure
 		}
 		flow.Drained = func() (bool, error) {
-			if err := s.noteLacking(queue); err != nil {
+			if err := s.noteAwaitedCopies(queue); err != nil {
 				return false, err
 			}
 			q, err := s.from.Inspect(queue)
@@ -371,7 +374,7 @@ func (s *shovel) openDestination(ctx context.Context) (*amqpclient.Channel, erro
 		s.closeDestination()
 		s.to = to
 	}
-	ch, _, err := declared(s.to, s.Destination.Declarations)
+	ch, _, err := openWithDeclarations(s.to, s.Destination.Declarations)
 	if q := s.Destination.Queue; err == nil && q != nil {
 		if _, err = s.to.EnsureQueue(*q, s.Destination.Predeclared, s.Destination.QueueArgs); err != nil {
 			ch.Close()
@@ -383,9 +386,9 @@ func (s *shovel) openDestination(ctx context.Context) (*amqpclient.Channel, erro
 	return ch, nil
 }
 
-// declared opens a channel and makes the declarations on it. It also returns the name of the last queue declared, for which the name ""
+// openWithDeclarations opens a channel and makes the declarations on it. It also returns the name of the last queue declared, for which the name ""
 // stands in AMQP.
-func declared(c *bridge.Connection, all []parameter.Declaration) (ch *amqpclient.Channel, last string, err error) {
+func openWithDeclarations(c *bridge.Connection, all []parameter.Declaration) (ch *amqpclient.Channel, last string, err error) {
 	if ch, err = c.Channel(); err != nil {
 		return nil, "", err
 	}

@@ -270,7 +270,7 @@ func TestStreamPositionStaysBeforeTheOldestKeptMessage(t *testing.T) {
 		d := &amqpclient.Received{}
 		d.Properties = property.WithIntegerHeader(message.Message{}, stream.OffsetHeader, 10+offset).Properties
 		d.Body = []byte{byte(offset)}
-		before = append(before, s.delivered(t.Context(), d))
+		before = append(before, s.noteStreamDelivery(t.Context(), d))
 	}
 	s.passed(3, &before[1])
 	if at := s.position.read(); at.Next != 11 || at.Last == 0 || at.Last != before[1].Last {

@@ -28,9 +28,9 @@ type Transfer[M any] struct {
 	under  []*message[M] // the messages that are taken and not acknowledged
 	next   int           // the messages before under[next] need no publish at present
 	sent   []*message[M] // the publishes that await the destination's answer
-	// careful is the number of confirms for which messages are still published one at a time. That keeps the order after a refusal, since a
+	// oneByOne is the number of confirms for which messages are still published one at a time. That keeps the order after a refusal, since a
 	// full queue may refuse one message and accept the next.
-	careful int
+	oneByOne int
 }
 
 type message[M any] struct {
@@ -94,7 +94,7 @@ func (t *Transfer[M]) Peek() (content M, ok bool) {
 // Next returns the message to publish now, if there is one. With OnConfirm, the caller must later call Confirmed, Refused or SetAside for
 // each, in the same order.
 func (t *Transfer[M]) Next() (content M, ok bool) {
-	if _, ok := t.Peek(); !ok || t.careful > 0 && len(t.sent) > 0 {
+	if _, ok := t.Peek(); !ok || t.oneByOne > 0 && len(t.sent) > 0 {
 		return content, false
 	}
 	m := t.under[t.next]
@@ -113,7 +113,7 @@ func (t *Transfer[M]) Awaited() M { return t.sent[0].content }
 func (t *Transfer[M]) Confirmed() (content M) {
 	content = t.sent[0].content
 	*t.sent[0] = message[M]{tag: t.sent[0].tag, safe: true, repeat: t.sent[0].repeat}
-	t.sent, t.careful = t.sent[1:], max(t.careful-1, 0)
+	t.sent, t.oneByOne = t.sent[1:], max(t.oneByOne-1, 0)
 	t.remove(0)
 	return content
 }
@@ -121,7 +121,7 @@ func (t *Transfer[M]) Confirmed() (content M) {
 // SetAside records that the destination has not accepted the oldest unanswered publish, and that later messages are to go on without it.
 func (t *Transfer[M]) SetAside() {
 	t.sent[0].safe, t.sent[0].aside = true, true
-	t.sent, t.careful = t.sent[1:], max(t.careful-1, 0)
+	t.sent, t.oneByOne = t.sent[1:], max(t.oneByOne-1, 0)
 }
 
 // TakeAside removes and returns the oldest message if that was set aside. From then on, an acknowledgement of several deliveries
@@ -148,7 +148,7 @@ func (t *Transfer[M]) remove(n int) {
 // will be published again.
 func (t *Transfer[M]) Refused() (content M) {
 	content = t.sent[0].content
-	t.sent, t.next, t.careful = t.sent[1:], 0, len(t.sent)+t.window
+	t.sent, t.next, t.oneByOne = t.sent[1:], 0, len(t.sent)+t.window
 	return content
 }
 

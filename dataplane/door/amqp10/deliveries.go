@@ -28,7 +28,7 @@ type delivering struct {
 type receipt struct {
 	link       *consumer
 	token      door.Token // zero if no queue waits for the outcome
-	timeoutTag uint64     // the tag from inbox.watch; 0 if the consumer timeout does not apply
+	timeoutTag uint64     // the tag from inbox.startTimeout; 0 if the consumer timeout does not apply
 	releases   int64      // see property.Releases
 }
 

@@ -151,7 +151,7 @@ func (in *inbox) QueueDown(tag string) {
 // Fail implements door.Sink.
 func (in *inbox) Fail(err error) { in.fail(err) }
 
-// startTimeout starts the consumer timeout of a delivery, and unwatch ends it.
+// startTimeout starts the consumer timeout of a delivery, and stopTimeout ends it.
 func (in *inbox) startTimeout(t door.Token) (tag uint64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

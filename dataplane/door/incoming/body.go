@@ -122,7 +122,7 @@ func (b *Body) grow(by int64) {
 }
 
 // makeRoom reports whether n more bytes fit into the tail, and grows the tail if the account gets the memory without waiting. See
-// Account.take for allowed.
+// Account.tryReserve for allowed.
 func (b *Body) makeRoom(n int, allowed int64) bool {
 	if len(b.tail)+n <= cap(b.tail) {
 		return true

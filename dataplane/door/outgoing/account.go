@@ -51,7 +51,7 @@ type Account struct {
 	madeProgress  atomic.Bool            // something was released since the pager's last check
 	listed        atomic.Bool            // the account is in the pager's list
 	closed        atomic.Bool
-	stalledChecks int // the pager's checks since it last saw moved; only the pager uses it
+	stalledChecks int // the pager's checks since it last saw madeProgress; only the pager uses it
 }
 
 // Open begins the account of a connection.

@@ -145,7 +145,7 @@ func (c *Conn) awaitWritable() (*Pager, error) {
 	return nil, nil
 }
 
-// nextChange returns a channel that the next announce closes. The caller holds mu.
+// nextChange returns a channel that the next notifyWaiters closes. The caller holds mu.
 func (c *Conn) nextChange() <-chan struct{} {
 	if c.changed == nil {
 		c.changed = make(chan struct{})

@@ -265,8 +265,8 @@ func (c *conn) sendReceipt(f *frame, err error) error {
 // maxLoggedSoftErrors is how many ERROR frames of a connection are logged as warnings; a client must not fill the log.
 const maxLoggedSoftErrors = 10
 
-// reportError reports a frame's error to the client. A *complaint only causes an ERROR frame; for any other error, the connection ends and
-// answer returns the error.
+// reportError reports a frame's error to the client. A *softError only causes an ERROR frame; for any other error, the connection ends and
+// it returns the error.
 func (c *conn) reportError(f *frame, err error) error {
 	var soft *softError
 	switch {

@@ -91,7 +91,7 @@ func (c *conn) failed() *door.Error {
 	return c.failure
 }
 
-// closeChannel closes the channel and the session, once. The caller holds busy.
+// closeChannel closes the channel and the session, once. The caller holds channelLock.
 func (c *conn) closeChannel() {
 	if c.channelClosed {
 		return

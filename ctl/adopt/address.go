@@ -139,9 +139,9 @@ func (a *addresser) address(d *amqpclient.Received) bridge.Letter {
 // left unchanged.
 const federatedInletSuffix = ".federated"
 
-// routeToOldCluster routes a message on the way back so that it reaches only its queue, or the hash exchange that chooses the queue,
-// and keeps its routing key. Its own exchange might lead to other queues too, so it mostly goes through an inlet. backward
-// also changes the properties that RabbitMQ would refuse.
+// routeToOldCluster routes a message on the way back so that it reaches only its queue, or the hash exchange that chooses the queue, and
+// keeps its routing key. Its own exchange might lead to other queues too, so it mostly goes through an inlet. It also changes the
+// properties that RabbitMQ would refuse.
 func (a *addresser) routeToOldCluster(l *bridge.Letter, p *property.Editor) {
 	_, cc := p.Header("CC")
 	_, bcc := p.Header("BCC")

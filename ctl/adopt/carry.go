@@ -51,7 +51,7 @@ func (c *carrier) close() {
 	c.to.Close()
 }
 
-// moveBatch moves count messages of a queue. got holds the first messages, if the caller has already fetched them on source. carry ends early
+// moveBatch moves count messages of a queue. got holds the first messages, if the caller has already fetched them on source. It ends early
 // when the queue is empty, because counted messages can expire or be removed. The caller closes source.
 func (c *carrier) moveBatch(ctx context.Context, source *amqpclient.Channel, name string, count int, got []amqpclient.Received) error {
 	to := c.addresser(name)

@@ -66,7 +66,7 @@ type tally struct {
 	checkpoint         *checkpoint // how far a stream was copied; nil if the streams must be compared
 	size               int         // the estimated message size; 0 if unknown
 	atLastDelivery     bool        // the last run saw a message that one more requeue would drop
-	seen               bool        // a worker that took over has examined the queue; see inherit
+	seen               bool        // a worker that took over has examined the queue; see applyTakeover
 	headMayHaveMoved   bool        // the queue's oldest messages may have moved
 	countedInSweep     bool        // counted after the clients had left, so no client has emptied the queue since
 	lastConsumed       time.Time   // when the worker last consumed from it

@@ -79,9 +79,9 @@ func (d recentDeliveries) earlier() uint64 {
 	return d.Held - min(d.Held, since)
 }
 
-// countOverdue sets overdue and ageless in the queues. RabbitMQ does not report a message's age. But if a queue has more unacknowledged
-// messages than it has delivered within its message-ttl, the rest must be overdue. Ageless messages are inferred likewise from the queue's
-// length.
+// countOverdue sets overdue and predatesTTL in the queues. RabbitMQ does not report a message's age. But if a queue has more unacknowledged
+// messages than it has delivered within its message-ttl, the rest must be overdue. Messages that predate the policy are inferred likewise
+// from the queue's length.
 func (o old) countOverdue(ctx context.Context, all []queue) {
 	var asking errgroup.Group
 	asking.SetLimit(overdueAtOnce)

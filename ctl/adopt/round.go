@@ -105,8 +105,8 @@ func (c *carrier) eachMovableQueue(ctx context.Context, conn *bridge.Connection,
 	})
 }
 
-// moveRound moves the messages that the queues hold now to the other cluster. It returns how many it found in the queues that are not given up.
-// With verify, it checks each quorum queue that is reported empty.
+// moveRound moves the messages that the queues hold now to the other cluster. It returns how many it found in the queues that are not given
+// up. With verifyEmpty, it checks each quorum queue that is reported empty.
 func (c *carrier) moveRound(ctx context.Context, queues []string, verifyEmpty bool) (int64, error) {
 	var found atomic.Int64
 	err := c.eachMovableQueue(ctx, c.from, queues, func(l *queueInspector, name string) error {
@@ -117,8 +117,8 @@ func (c *carrier) moveRound(ctx context.Context, queues []string, verifyEmpty bo
 	return found.Load(), err
 }
 
-// moveQueue counts one queue at the source and moves its ready messages, as far as allowance permits. It returns how many it
-// set out to move, and fails while the queue has another consumer.
+// moveQueue counts one queue at the source and moves its ready messages, as far as movableCount permits. It returns how many it set out to
+// move, and fails while the queue has another consumer.
 func (c *carrier) moveQueue(ctx context.Context, l *queueInspector, name string, verifyEmpty bool) (found int, err error) {
 	q, err := l.inspect(name)
 	for err == nil && q.Consumers > 0 && time.Since(c.ledger.tally(name).lastConsumed) < ownConsumerTimeout &&

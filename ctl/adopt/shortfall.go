@@ -21,7 +21,7 @@ type arrivals struct {
 	threats         string   // the destination's settings that can drop the queue's messages
 	firstLength     uint64   // the length at the source when this worker began to consume
 	readFromSource  load     // consumed from the source, including repeats
-	outgrewLimit    bool     // duplicates or new messages have exceeded the length limit; see crowds
+	outgrewLimit    bool     // duplicates or new messages have exceeded the length limit; see outgrowsLimit
 }
 
 // noteSharded remembers which of the queues are behind hash exchanges now.

@@ -174,7 +174,7 @@ func (d *Door) admit(c *Client) error {
 // limitReached returns the limit that leaves no place for c, or nil. c itself is not counted yet.
 func (d *Door) limitReached(c *Client) error { return d.limitReachedAt(descriptor(c.Socket.Conn)) }
 
-// limitReachedAt is crowded for a connection whose descriptor has the number fd.
+// limitReachedAt is limitReached for a connection whose descriptor has the number fd.
 func (d *Door) limitReachedAt(fd int) error {
 	// The system assigns the lowest free number, so all descriptors below fd are in use: by clients, by other nodes, or by files.
 	if d.cfg.MaxDescriptor > 0 && fd > d.cfg.MaxDescriptor {

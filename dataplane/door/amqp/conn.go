@@ -47,7 +47,7 @@ type conn struct {
 	// Only the goroutine of Serve uses these fields.
 	channels         map[uint16]*slot
 	running          []*channel    // the channels whose goroutines may still run, including closed ones
-	reapAt           int           // the length of running at which reap removes the ended channels
+	reapAt           int           // the length of running at which removeEndedChannels removes the ended channels
 	channelID        uint64        // the last door.ChannelInfo.ID that was given out
 	timeout          time.Duration // how long a read may wait for the client; 0: no limit
 	gathering        gathering
@@ -57,7 +57,7 @@ type conn struct {
 
 	mu            sync.Mutex
 	successor     door.Conn     // the protocol that has taken the connection over, such as AMQP 1.0
-	passedThrough bool          // the connection is being passed through; see pass
+	passedThrough bool          // the connection is being passed through to the old cluster
 	answered      bool          // close-ok is sent, and only the socket remains to be closed
 	failure       *door.Error   // why the server closes the connection; nil while it does not
 	stopping      chan struct{} // closed when failure is set

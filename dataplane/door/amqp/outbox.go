@@ -47,9 +47,9 @@ type consumer struct {
 	drainedBytes int64
 }
 
-// outbox collects what a channel has to send, in order, from the channel's goroutine and from the backend's goroutines. No method
-// blocks. Its content is bounded all the same: deliveries by the consumers' windows, confirms by MaxUnconfirmed, and everything
-// else because the channel handles no method while weight is above maxReplyBytes.
+// outbox collects what a channel has to send, in order, from the channel's goroutine and from the backend's goroutines. No method blocks.
+// Its content is bounded all the same: deliveries by the consumers' windows, confirms by MaxUnconfirmed, and everything else because the
+// channel handles no method while replyBytes is above maxReplyBytes.
 type outbox struct {
 	w       *writer
 	channel uint16
@@ -67,9 +67,9 @@ type outbox struct {
 	nextTag        uint64          // the last delivery tag that was given out
 	consumers      map[string]*consumer
 	replyPending   bool          // the channel is carrying out a method that has a reply
-	cancelled      []*consumer   // consumers that the backend cancelled during calling; the client is told after the reply
+	cancelled      []*consumer   // consumers that the backend cancelled while replyPending was set; the client is told after the reply
 	tx             txWait        // in a transactional channel, the commit takes the place of confirms
-	room           chan struct{} // signalled when weight or the number of unconfirmed publishes has fallen
+	room           chan struct{} // signalled when replyBytes or the number of unconfirmed publishes has fallen
 	window         int           // the most deliveries that one consumer may have in the outbox
 
 	// serverClosed and clientClosed say which sides have sent channel.close; see answerCrossedClose.
@@ -82,8 +82,7 @@ const maxReplyBytes = 1 << 20
 // itemOverhead is the estimated size of an item without its body and properties.
 const itemOverhead = 256
 
-// push appends an item and counts its weight. An item with last closes the outbox. The caller holds mu, and calls ready
-// afterwards.
+// push appends an item and counts its size. An item with last closes the outbox. The caller holds mu, and calls ready afterwards.
 func (o *outbox) push(it item) {
 	if o.closed {
 		return

@@ -64,8 +64,8 @@ type relay struct {
 	declared               map[uint16]string // the queue that each channel declared last, which an empty queue name stands for
 }
 
-// passThrough relays frames in both directions until either end closes, or the connection is failed. Unless the old cluster has stopped answering,
-// it has processed all relayed frames when pass returns.
+// passThrough relays frames in both directions until either end closes, or the connection is failed. Unless the old cluster has stopped
+// answering, it has processed all relayed frames when passThrough returns.
 func (c *conn) passThrough() {
 	c.client.Note("connection passed through", "user", c.info.User.Name, "vhost", c.info.VHost, "to", c.far.RemoteAddr().String())
 	p := &relay{conn: c, declared: map[uint16]string{}}

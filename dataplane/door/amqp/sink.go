@@ -86,7 +86,7 @@ func (ch *channel) ConsumerCancelled(tag string) {
 	}
 	c.gone = true
 	switch {
-	case c.waiting: // consuming tells the client after consume-ok
+	case c.waiting: // finishConsume tells the client after consume-ok
 	case o.replyPending:
 		o.cancelled = append(o.cancelled, c)
 	default:

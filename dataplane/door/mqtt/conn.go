@@ -127,7 +127,7 @@ func onFreshStack(f func() error) (err error) {
 	return err
 }
 
-// decodeAndHandle decodes a packet, and passes a CONNECT to connect and any other packet to handle.
+// decodeAndHandle decodes a packet, and passes a CONNECT to connect and any other packet to handlePacket.
 func (c *conn) decodeAndHandle(head packet.Head, body []byte) error {
 	p, err := packet.Decode(head, body, c.version)
 	switch {
@@ -248,7 +248,7 @@ func (c *conn) withChannel(f func(*door.Channel) error) error {
 	return f(c.channel)
 }
 
-// flushAndCall is like call, for a request that waits for the broker. It first flushes the batched work.
+// flushAndCall is like withChannel, for a request that waits for the broker. It first flushes the batched work.
 func (c *conn) flushAndCall(f func(*door.Channel) error) error {
 	c.flush()
 	return c.withChannel(f)

@@ -79,7 +79,7 @@ type loading struct {
 	shared *outgoing.Shared
 }
 
-// unpark takes a parked message back, and reports whether it is in memory now. If not, it sets o.missing, and the writer has to load the
+// unpark takes a parked message back, and reports whether it is in memory now. If not, it sets o.toLoad, and the writer has to load the
 // message.
 func (o *outbox) unpark(h *held) bool {
 	if h.parked == nil {
@@ -103,7 +103,7 @@ func (o *outbox) unpark(h *held) bool {
 	return true
 }
 
-// load reads the message o.missing from disk, and lets the outbox prepare it for sending.
+// load reads the message o.toLoad from disk, and lets the outbox prepare it for sending.
 func (w *writer) load(k *outgoing.Parked) {
 	s, err := k.Load(w.ctx, "connection "+w.client.Info.Name())
 	if err != nil {

@@ -224,7 +224,7 @@ func (o *outbox) remove(s *subscription) {
 	})
 }
 
-// addSource makes the outbox accept the deliveries of a source, until forget is called.
+// addSource makes the outbox accept the deliveries of a source, until removeSource is called.
 func (o *outbox) addSource(from *source) {
 	o.update(func() {
 		if o.sources == nil {

@@ -298,7 +298,7 @@ func (t *tally) row() (row info.QueueAccount, risk string) {
 			row.Problem = bridge.ErrAwaitsCopy.Error()
 		case state.IsHoldingQueue(t.Name):
 			row.Problem = "they are delayed, and follow when they are due"
-		case isLinkBuffer(t.Name):
+		case ownedByLink(t.Name):
 			row.Problem, risk = "they wait for a shovel or a federation link", "links"
 		default:
 			row.Problem, risk = "exclusive and auto-delete queues do not move", "temporary-queues"

@@ -192,7 +192,7 @@ func (e inventory) linkFindings(add func(risk, text string, about []string)) {
 	add("links", "shovels from an exchange and federated exchanges lose what waits for them, and what is published until they run again",
 		pick(e.links, func(l link) (string, bool) { return l.Name, e.fromExchange(l) }))
 	add("links", "these queues do not move, so the shovels and federation links that read them, wherever those run, lose what is published "+
-		"until they have declared them in the other cluster; RabbitMQ cannot federate an exchange from Warren at all", names(e.queues, func(q queue) bool { return isLinkBuffer(q.Name) }))
+		"until they have declared them in the other cluster; RabbitMQ cannot federate an exchange from Warren at all", names(e.queues, func(q queue) bool { return ownedByLink(q.Name) }))
 	unnamed := slices.ContainsFunc(e.queues, func(q queue) bool { return q.hasReservedName() && (q.Exclusive || q.AutoDelete) })
 	add("links", "these shovels are defined elsewhere, and if they read an exchange, they lose what is published until they have reconnected",
 		pick(e.clients, func(c client) (string, bool) {

@@ -41,14 +41,14 @@ type queue struct {
 
 const quorum = "quorum"
 
-// isLinkBuffer reports whether a shovel or a federation link has declared a queue or an exchange for itself.
-func isLinkBuffer(name string) bool {
+// ownedByLink reports whether a shovel or a federation link has declared a queue or an exchange for itself.
+func ownedByLink(name string) bool {
 	return strings.HasPrefix(name, federation.BufferPrefix) || strings.HasPrefix(name, shovel.BufferPrefix) && strings.Contains(name, " -> ")
 }
 
 // moves says whether the queue outlives its clients' connections, can exist in both clusters, and is emptied by a move.
 func (q queue) moves() bool {
-	return !q.Exclusive && !q.AutoDelete && !q.isStream() && !isLinkBuffer(q.Name) && !state.IsHoldingQueue(q.Name)
+	return !q.Exclusive && !q.AutoDelete && !q.isStream() && !ownedByLink(q.Name) && !state.IsHoldingQueue(q.Name)
 }
 
 func (q queue) movesOrIsCopied() bool { return q.moves() || q.isStream() }
@@ -172,7 +172,7 @@ func except[T any](all []T, f func(T) bool) []T { return slices.DeleteFunc(slice
 func (t topology) moving() (out topology) {
 	out.Queues = except(t.Queues, func(q queue) bool { return !q.movesOrIsCopied() })
 	out.Exchanges = except(t.Exchanges, func(x info.Exchange) bool {
-		return x.Name == "" || isMoverExchange(x.Name) || isLinkBuffer(x.Name)
+		return x.Name == "" || isMoverExchange(x.Name) || ownedByLink(x.Name)
 	})
 	out.hasExchangePolicy = slices.ContainsFunc(out.Exchanges, func(x info.Exchange) bool { return x.Policy != "" })
 	has := out.objects()

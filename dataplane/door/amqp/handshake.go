@@ -16,15 +16,15 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// errNoCloseMethod marks a handshake failure that ends the connection without connection.close, because the client would not understand
+// errSilent marks a handshake failure that ends the connection without connection.close, because the client would not understand
 // that method or does not expect it.
-var errNoCloseMethod = errors.New("closed without an answer")
+var errSilent = errors.New("closed without an answer")
 
 // handshake runs from the protocol header to connection.open-ok (AMQP 0-9-1 section 2.2.4), under one deadline. It also returns
 // nil if another protocol has taken the connection over; c.successor is then set.
 func (c *conn) handshake() error {
 	if err := c.client.Handshake(); err != nil {
-		return fmt.Errorf("%w: %w", errNoCloseMethod, err)
+		return fmt.Errorf("%w: %w", errSilent, err)
 	}
 	if err := c.nc.SetDeadline(time.Now().Add(c.limits.HandshakeTimeout)); err != nil {
 		return fmt.Errorf("set the handshake deadline: %w", err)
@@ -34,7 +34,7 @@ func (c *conn) handshake() error {
 	}
 	var header [8]byte
 	if _, err := io.ReadFull(c.fr.In, header[:]); err != nil {
-		return fmt.Errorf("read the protocol header: %w: %w", errNoCloseMethod, err)
+		return fmt.Errorf("read the protocol header: %w: %w", errSilent, err)
 	}
 	if given := string(header[:]); given != codec.ProtocolHeader && given != olderHeader {
 		if c.handOver(header[:]) {
@@ -42,9 +42,9 @@ func (c *conn) handshake() error {
 		}
 		_, _ = io.WriteString(c.nc, codec.ProtocolHeader)           // the connection ends in any case
 		if header[0] == 22 && header[1] == 3 && c.info.TLS == nil { // a TLS record: a handshake, version 3.x (RFC 8446, section 5.1)
-			return fmt.Errorf("%w: the client speaks TLS, and this listener (%v) does not; connect to a port of listeners.ssl", errNoCloseMethod, c.info.Local)
+			return fmt.Errorf("%w: the client speaks TLS, and this listener (%v) does not; connect to a port of listeners.ssl", errSilent, c.info.Local)
 		}
-		return fmt.Errorf("%w: not AMQP 0-9-1: the client began with %q", errNoCloseMethod, header[:])
+		return fmt.Errorf("%w: not AMQP 0-9-1: the client began with %q", errSilent, header[:])
 	}
 	start := &codec.ConnectionStart{VersionMajor: 0, VersionMinor: 9, ServerProperties: c.serverProperties(),
 		Mechanisms: strings.Join(c.mechanisms(), " "), Locales: "en_US"}
@@ -144,7 +144,7 @@ func (c *conn) receive(want codec.Method, state string) error {
 			return door.Errorf(door.FrameError, "cannot decode a method: %v", d.Err)
 		case id == codec.IDConnectionClose:
 			_ = c.write(&codec.ConnectionCloseOk{}) // the connection ends in any case
-			return fmt.Errorf("%w: closed by the client", errNoCloseMethod)
+			return fmt.Errorf("%w: closed by the client", errSilent)
 		case id != want.ID():
 			return door.Errorf(door.ChannelError, "unexpected method in connection state %s", state)
 		}
@@ -202,7 +202,7 @@ func (c *conn) authenticate() error {
 		return e
 	}
 	if !c.caps.authenticationFailure {
-		return fmt.Errorf("%w: login refused", errNoCloseMethod)
+		return fmt.Errorf("%w: login refused", errSilent)
 	}
 	return door.Errorf(door.AccessRefused, "Login was refused using authentication mechanism %s. For details see the broker logfile.", ok.Mechanism)
 }
@@ -284,7 +284,7 @@ func (c *conn) refuse(err error) {
 		err = failure
 	}
 	level := slog.LevelWarn
-	if errors.Is(err, errNoCloseMethod) && errors.Is(err, io.EOF) { // no input at all: probably a health check that only connects, every few seconds
+	if errors.Is(err, errSilent) && errors.Is(err, io.EOF) { // no input at all: probably a health check that only connects, every few seconds
 		level = slog.LevelDebug
 	}
 	c.log.Log(c.ctx, level, "handshake failed", "error", err)

@@ -60,8 +60,8 @@ func (l *relayWriter) send(p codec.Packet, flush bool) error {
 // relay relays frames between a client and the old cluster.
 type relay struct {
 	*conn
-	toClient, toOldCluster relayWriter
-	declared               map[uint16]string // the queue that each channel declared last, which an empty queue name stands for
+	toClient, toOld relayWriter
+	declared        map[uint16]string // the queue that each channel declared last, which an empty queue name stands for
 }
 
 // passThrough relays frames in both directions until either end closes, or the connection is failed. Unless the old cluster has stopped
@@ -69,14 +69,14 @@ type relay struct {
 func (c *conn) passThrough() {
 	c.client.Note("connection passed through", "user", c.info.User.Name, "vhost", c.info.VHost, "to", c.far.RemoteAddr().String())
 	p := &relay{conn: c, declared: map[uint16]string{}}
-	p.toClient.w, p.toOldCluster.w = bufio.NewWriterSize(c.nc, readSize), bufio.NewWriterSize(c.far, readSize)
+	p.toClient.w, p.toOld.w = bufio.NewWriterSize(c.nc, readSize), bufio.NewWriterSize(c.far, readSize)
 	var both sync.WaitGroup
 	ended := make(chan struct{}, 2)
-	both.Go(func() { p.fromOldCluster(); ended <- struct{}{} })
+	both.Go(func() { p.fromOld(); ended <- struct{}{} })
 	both.Go(func() {
 		p.fromClient()
 		ended <- struct{}{}
-		_ = p.toOldCluster.send(codec.PacketOf(0, &codec.ConnectionClose{ReplyCode: 200, ReplyText: "the client has disconnected"}), true) // fromOldCluster notices a failure
+		_ = p.toOld.send(codec.PacketOf(0, &codec.ConnectionClose{ReplyCode: 200, ReplyText: "the client has disconnected"}), true) // fromOld notices a failure
 	})
 	select {
 	case <-ended:
@@ -104,15 +104,15 @@ func (p *relay) fromClient() {
 		if err != nil || next.Method() == codec.IDConnectionCloseOk && p.failed() != nil {
 			return
 		}
-		if p.toOldCluster.send(next, p.fr.In.Buffered() == 0) != nil || next.Method() == codec.IDConnectionCloseOk {
+		if p.toOld.send(next, p.fr.In.Buffered() == 0) != nil || next.Method() == codec.IDConnectionCloseOk {
 			return
 		}
 	}
 }
 
-// fromOldCluster forwards the old cluster's frames to the client. It reads on when the client is gone, because only the old cluster's
+// fromOld forwards the old cluster's frames to the client. It reads on when the client is gone, because only the old cluster's
 // close-ok proves that it is done with the connection. If the old cluster is lost, the client is closed with 320.
-func (p *relay) fromOldCluster() {
+func (p *relay) fromOld() {
 	for {
 		next, err := codec.ReadPacket(&p.far.fr)
 		if err != nil {

@@ -236,7 +236,7 @@ func (o *outbox) addSource(from *source) {
 
 func (o *outbox) removeSource(from *source) { o.update(func() { delete(o.sources, from.queue) }) }
 
-func (o *outbox) consumerCount() int {
+func (o *outbox) numSources() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return len(o.sources)

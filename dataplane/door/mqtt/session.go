@@ -292,7 +292,7 @@ func (c *conn) unpairIfAlone(qos byte) error {
 func (c *conn) consume(from *source) error {
 	c.out.addSource(from)
 	return c.flushAndCall(func(ch *door.Channel) error {
-		return ch.Consume(c.ctx, door.Consume{Queue: from.queue, Tag: from.queue, NoAck: from.qos == 0, Prefetch: c.out.prefetch()}, c.out.consumerCount()-1)
+		return ch.Consume(c.ctx, door.Consume{Queue: from.queue, Tag: from.queue, NoAck: from.qos == 0, Prefetch: c.out.prefetch()}, c.out.numSources()-1)
 	})
 }
 

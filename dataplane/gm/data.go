@@ -31,7 +31,7 @@ func (g *Group) BroadcastParts(head, tail []byte, c Class) (uint64, error) {
 		return 0, ErrWindowFull
 	}
 	n := g.broadcast(message{payload: head, tail: tail}, c)
-	g.check()
+	g.checkInvariants()
 	return n, nil
 }
 

@@ -109,7 +109,7 @@ func (g *Group) Install(v View) {
 	}
 	g.sendResume()
 	g.replayAside()
-	g.check()
+	g.checkInvariants()
 }
 
 // newRing replaces the ring with the members of v, and reports whether this member is among them.

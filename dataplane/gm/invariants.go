@@ -4,8 +4,8 @@ package gm
 
 import "fmt"
 
-// check panics if the state is inconsistent. It runs after every input in builds with the tag warren_invariants or with the race detector.
-func (g *Group) check() {
+// checkInvariants panics if the state is inconsistent. It runs after every input in builds with the tag warren_invariants or with the race detector.
+func (g *Group) checkInvariants() {
 	if g.expelled || g.view.Version == 0 {
 		return
 	}

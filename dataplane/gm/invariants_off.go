@@ -2,4 +2,4 @@
 
 package gm
 
-func (g *Group) check() {}
+func (g *Group) checkInvariants() {}

@@ -104,7 +104,7 @@ func (g *Group) LinkUp(node string, incarnation uint64) {
 	}
 	g.links = append(g.links, linkID{node, incarnation, math.MaxInt64})
 	g.sendResume()
-	g.check()
+	g.checkInvariants()
 }
 
 // Room tells the group how many bytes the link to an incarnation of a node accepts now. Once they are used up, messages for the successor
@@ -137,7 +137,7 @@ func (g *Group) LinkDown(node string, incarnation uint64) {
 	if g.succ.is(node, incarnation) {
 		g.stopOutLink()
 	}
-	g.check()
+	g.checkInvariants()
 }
 
 func (s *sender) is(node string, inc uint64) bool {

@@ -72,7 +72,7 @@ func (g *Group) Receive(from Member, frame []byte) error {
 	if why != "" {
 		return &FrameError{From: from, Reason: why}
 	}
-	g.check()
+	g.checkInvariants()
 	return nil
 }
 

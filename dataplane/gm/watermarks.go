@@ -36,7 +36,7 @@ func (g *Group) Persisted(m Member, upTo uint64) {
 	if changed && s == g.me {
 		g.updateOwnProgress()
 	}
-	g.check()
+	g.checkInvariants()
 }
 
 // Awaited tells the group that sender waits until all members have received its message with the given number, whether or not earlier

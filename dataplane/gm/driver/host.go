@@ -149,9 +149,9 @@ func (h *Host) register(m *Member) error {
 	}
 	h.members[m.id] = m
 	// This runs under the lock, so that no frame that arrives now overtakes the buffered ones.
-	rejoins := h.rejoins(m.id)
+	hadMemberBefore := h.hadMemberBefore(m.id)
 	for _, n := range h.nodes {
-		if n.up && (n.evicted || rejoins) {
+		if n.up && (n.evicted || hadMemberBefore) {
 			_ = m.actor.post(event{kind: evReset, member: m, from: n.id}, false)
 		}
 	}
@@ -184,8 +184,8 @@ func (h *Host) noteLeft(group uint64) {
 	h.left[group] = struct{}{}
 }
 
-// rejoins says whether the group may have had a member here before, and forgets it. h.mu is held.
-func (h *Host) rejoins(group uint64) bool {
+// hadMemberBefore says whether the group may have had a member here before, and forgets it. h.mu is held.
+func (h *Host) hadMemberBefore(group uint64) bool {
 	_, was := h.left[group]
 	delete(h.left, group)
 	return was || h.leftUnknown || h.ended.has(group)

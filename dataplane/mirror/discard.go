@@ -111,7 +111,7 @@ func (r *Replica) wasSynchronised() bool {
 // it shares with the master, it keeps the messages that the master holds or has lost, and deletes the others, which the queue has removed.
 func (r *Replica) keepSharedHistory(p *op, lines []originLine) (kept int, err error) {
 	mine := r.allHeld()
-	r.returner = r.returner || r.wasSynchronised() || len(mine) > 0
+	r.isReturningCopy = r.isReturningCopy || r.wasSynchronised() || len(mine) > 0
 	if len(mine) == 0 {
 		return 0, nil
 	}

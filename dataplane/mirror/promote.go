@@ -72,23 +72,23 @@ func (r *Replica) WaitsFor() string {
 	}[r.obstacle()]
 }
 
-// tryBeginTerm makes a promoted copy the acting master if nothing stands in the way. A copy that lacks content tells the metadata so,
+// tryBeginActing makes a promoted copy the acting master if nothing stands in the way. A copy that lacks content tells the metadata so,
 // unless no better copy exists and it can count its damage as lost. A copy that continues a queue which was down proposes
 // MasterActing first.
-func (r *Replica) tryBeginTerm() error {
+func (r *Replica) tryBeginActing() error {
 	if r.standing.Trusted() && !r.lossy() && len(r.q.Lost()) > 0 { // DiskDamaged has not been called yet
 		r.standing.Damage()
 	}
 	switch r.obstacle() {
 	case none:
-		return r.act()
+		return r.beginActing()
 	case contentLacking:
 		if r.KnowsItsDamage() && !r.hasSynchronisedMirror() && !r.a.Recovering { // no better copy can be chosen
 			r.unsyncProposed = false
 			if err := r.acceptDamage(); err != nil {
 				return err
 			}
-			return r.tryBeginTerm()
+			return r.tryBeginActing()
 		}
 		r.proposeSelfUnsynchronised("named master, but its content does not match the metadata")
 	case uncommitted:
@@ -112,10 +112,10 @@ func (r *Replica) closing() bool {
 	return false
 }
 
-// act begins this copy's term as master. It counts the messages that the promotion has lost, stores the new epoch and broadcasts NewMaster
+// beginActing begins this copy's term as master. It counts the messages that the promotion has lost, stores the new epoch and broadcasts NewMaster
 // before anything else happens under that epoch. Then it closes the origins (publishers) of nodes that are down, lets new mirrors join, and
 // starts the queue process.
-func (r *Replica) act() error {
+func (r *Replica) beginActing() error {
 	lossy := r.lossy()
 	fresh := len(r.meta.epochs) == 0 && r.a.Epoch == 1
 	skippedEpochs := !r.standing.Follows() && r.meta.lastEpoch()+1 < r.a.Epoch

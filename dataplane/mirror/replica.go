@@ -162,7 +162,7 @@ func (r *Replica) Synchronised() bool {
 func (r *Replica) settle() error {
 	switch r.role {
 	case Promoting:
-		return r.tryBeginTerm()
+		return r.tryBeginActing()
 	case Master:
 		if err := r.sendPosition(); err != nil {
 			return err

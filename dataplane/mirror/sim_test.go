@@ -424,7 +424,7 @@ func (n *simNode) mail() {
 }
 
 // TestSimulation runs random histories. SEEDS sets how many, SEED runs one and prints its whole trace. It can fail: let
-// stable() compare with received instead of persisted, tryBeginTerm not wait for closing(), Flush not ask for the leases, apply()
+// stable() compare with received instead of persisted, tryBeginActing not wait for closing(), Flush not ask for the leases, apply()
 // go on where a mirror is not anchored, anchor() keep what was there, or applyNewMaster not mark losses, and within 2,500
 // seeds one says so. What it finds too seldom is in the scripts.
 func TestSimulation(t *testing.T) {

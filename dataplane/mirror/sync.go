@@ -64,8 +64,8 @@ type syncMessage struct {
 	epoch uint64
 	id    uint64
 
-	// returner is set in an Offer if the mirror came with content of an earlier membership, or was synchronised then.
-	returner bool
+	// isReturningCopy is set in an Offer if the mirror came with content of an earlier membership, or was synchronised then.
+	isReturningCopy bool
 	// Offer: held covers [from, to). Batch: after this batch the mirror lacks nothing below to. Found: the Want is answered up to to.
 	from, to uint64
 	held     *roaring64.Bitmap
@@ -85,7 +85,7 @@ func (m *syncMessage) encode() []byte {
 	b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, uint64(m.kind)), m.epoch), m.id)
 	switch m.kind {
 	case syncOffer:
-		b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(fastmsgpack.AppendBool(b, m.returner), m.from), m.to)
+		b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(fastmsgpack.AppendBool(b, m.isReturningCopy), m.from), m.to)
 		m.held.RunOptimize()
 		held, err := m.held.ToBytes()
 		if err != nil {
@@ -119,7 +119,7 @@ func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*bac
 	m := &syncMessage{kind: syncKind(r.Uint()), epoch: r.Uint(), id: r.Uint()}
 	switch m.kind {
 	case syncOffer:
-		m.returner, m.from, m.to = r.Bool(), r.Uint(), r.Uint()
+		m.isReturningCopy, m.from, m.to = r.Bool(), r.Uint(), r.Uint()
 		m.held = roaring64.New()
 		err := m.held.UnmarshalBinary(r.Bytes())
 		if err == nil {

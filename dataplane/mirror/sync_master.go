@@ -203,7 +203,7 @@ func (r *Replica) handleOffer(run *syncRun, m *syncMessage) error {
 	j := r.joiners[run.mirror]
 	j.offered = true
 	// The mirror is left empty if this is its first offer, nobody has asked for a copy, and it brings nothing from an earlier membership.
-	declines := !run.copying && !r.copiesBacklogTo(run.mirror, j) && !m.returner && m.from == 0 && r.onlyBackfilled(m.held)
+	declines := !run.copying && !r.copiesBacklogTo(run.mirror, j) && !m.isReturningCopy && m.from == 0 && r.onlyBackfilled(m.held)
 	j.declined, j.interrupted = j.declined || declines, ""
 	r.joiners[run.mirror] = j
 	if declines {

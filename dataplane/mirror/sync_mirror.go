@@ -41,9 +41,9 @@ type storing struct {
 
 // catchUp is a mirror's progress in getting the master's messages below its baseline. It lasts across synchronisations.
 type catchUp struct {
-	incoming *incoming
-	returner bool // the mirror came with content of an earlier membership, or was synchronised then
-	refused  bool // the last synchronisation has ended because the disk had no room
+	incoming        *incoming
+	isReturningCopy bool // the mirror came with content of an earlier membership, or was synchronised then
+	refused         bool // the last synchronisation has ended because the disk had no room
 	// refusedIn is the epoch of that synchronisation.
 	refusedIn uint64
 	// refusedBytes is the size of the last batch if Config.MayFill has refused it, and otherwise 0.
@@ -110,7 +110,7 @@ func (r *Replica) offerStep() (more bool) {
 	}
 	r.refused = false
 	m := syncMessage{
-		kind: syncOffer, epoch: in.epoch, id: in.id, returner: r.returner, from: in.offered, to: r.meta.baseline, held: roaring64.New(),
+		kind: syncOffer, epoch: in.epoch, id: in.id, isReturningCopy: r.isReturningCopy, from: in.offered, to: r.meta.baseline, held: roaring64.New(),
 	}
 	n := 0
 	for seq, ok := r.q.Next(in.offered); ok && seq < r.meta.baseline; seq, ok = r.q.Next(seq + 1) {

@@ -390,9 +390,9 @@ type originState struct {
 	tried    uint64 // highest number that was sent to any master
 }
 
-// spares reports whether a full queue is to refuse this origin's publishes instead of dropping other messages for them. That applies to the
+// mustNotEvict reports whether a full queue is to refuse this origin's publishes instead of dropping other messages for them. That applies to the
 // node's own channels, which repeat refused publishes.
-func (o *originState) spares() bool {
+func (o *originState) mustNotEvict() bool {
 	return o.id.Connection == 0 && o.id.Channel&protocol.ResendMark != 0
 }
 

@@ -16,16 +16,16 @@ import (
 
 // letter is a dead letter on its way to this queue.
 type letter struct {
-	ref     uint64
-	id      backingqueue.OriginID
-	message message.Message
-	turn    Turn
-	done    bool // answered; its origin stays open until CloseLetter
-	tried   bool // it may have been sent to a master before
-	kept    bool // its source keeps it if it is refused
-	spares  bool // a full queue is to refuse it rather than push another message out
-	waits   bool // it is in unsentLetters
-	named   bool // its origin was announced to the master in this session
+	ref          uint64
+	id           backingqueue.OriginID
+	message      message.Message
+	turn         Turn
+	done         bool // answered; its origin stays open until CloseLetter
+	tried        bool // it may have been sent to a master before
+	kept         bool // its source keeps it if it is refused
+	mustNotEvict bool // a full queue is to refuse it rather than push another message out
+	waits        bool // it is in unsentLetters
+	named        bool // its origin was announced to the master in this session
 }
 
 // PublishLetter takes a dead letter. Exactly one output Lettered answers it, however often the master changes. again says that an earlier
@@ -67,7 +67,7 @@ func (a *Attachment) keepLetter(m Moved, kept bool) {
 		a.letters[id] = l
 		a.letterRefs[l.ref] = l
 	}
-	l.message, l.done, l.tried, l.kept, l.spares = m.Message, false, l.tried || m.Again, kept, m.Spare
+	l.message, l.done, l.tried, l.kept, l.mustNotEvict = m.Message, false, l.tried || m.Again, kept, m.Spare
 	if a.state == open {
 		a.queueLetter(l)
 		a.sendPending()
@@ -106,7 +106,7 @@ func (a *Attachment) ForgetLetter(id backingqueue.OriginID) {
 
 // origin describes the letter's origin for the master. The letter is its only publish, with the number 1.
 func (l *letter) origin() protocol.AttachOrigin {
-	o := protocol.AttachOrigin{Ref: l.ref, ID: l.id, Lowest: 1, Kept: l.kept, Spares: l.spares}
+	o := protocol.AttachOrigin{Ref: l.ref, ID: l.id, Lowest: 1, Kept: l.kept, Spares: l.mustNotEvict}
 	if l.tried {
 		o.Tried = 1
 	}

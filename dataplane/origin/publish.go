@@ -79,7 +79,7 @@ func (a *Attachment) announceOrigin(o *originState) {
 
 // wire describes the origin for the master.
 func (o *originState) wire() protocol.AttachOrigin {
-	return protocol.AttachOrigin{Ref: o.ref, ID: o.id, Lowest: o.base, Tried: o.tried, Spares: o.spares()}
+	return protocol.AttachOrigin{Ref: o.ref, ID: o.id, Lowest: o.base, Tried: o.tried, Spares: o.mustNotEvict()}
 }
 
 // hasCredit reports whether the master's window has room for another publish.

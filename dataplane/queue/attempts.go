@@ -46,9 +46,9 @@ type try struct {
 // attempts keeps the marks and counts that say whether, and how often, a message was delivered.
 type attempts struct {
 	*term
-	// doubtful is set by Doubt: any mark may be in doubt. repeatsInDoubt is set by Doubt and DoubtRepeats: messages that nodes publish again
+	// allMarksInDoubt is set by Doubt: any mark may be in doubt. repeatsInDoubt is set by Doubt and DoubtRepeats: messages that nodes publish again
 	// are marked in doubt.
-	doubtful, repeatsInDoubt bool
+	allMarksInDoubt, repeatsInDoubt bool
 	// The marks and counts of the deliveries of this Flush are gathered here, and stored at its end.
 	marks         []backingqueue.Range // to be marked delivered
 	carried       []backingqueue.Range // to be marked delivered without counting an attempt
@@ -87,7 +87,7 @@ func (a *attempts) attemptsMade(e *backingqueue.Entry) int {
 // This concerns the messages that this copy holds, and those that nodes publish again in this term. They get the redelivered flag, but no
 // attempt is counted.
 func (p *Process) Doubt() error {
-	p.attempts.doubtful, p.attempts.repeatsInDoubt = true, true
+	p.attempts.allMarksInDoubt, p.attempts.repeatsInDoubt = true, true
 	if next := p.b.Stats().NextSeq; next > 1 && p.opt.Log == nil {
 		p.attempts.markInDoubt([]backingqueue.Range{{First: 1, Last: next - 1}})
 	}
@@ -101,7 +101,7 @@ func (p *Process) DoubtRepeats() { p.attempts.repeatsInDoubt = true }
 // inDoubt reports whether the mark of a message may have been made without a delivery.
 func (a *attempts) inDoubt(seq uint64) bool {
 	line := uint64(a.b.Returns(DoubtLine))
-	return seq < line || line == 0 && a.doubtful // without Settings.CountDeliveries no doubt line is stored
+	return seq < line || line == 0 && a.allMarksInDoubt // without Settings.CountDeliveries no doubt line is stored
 }
 
 // markDelivered has the Backing mark messages as delivered.

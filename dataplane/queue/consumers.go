@@ -29,8 +29,8 @@ type consumer struct {
 	// make way for one with a higher priority.
 	idle bool
 	at   int // index in turns.waiting, unless the consumer is active
-	// carrierNode is set only in a dummy that represents ended consumers of shovels and links, and is their node; see turns.formerConsumer.
-	carrierNode *node
+	// shovelNode is set only in a dummy that represents ended consumers of shovels and links, and is their node; see turns.formerConsumer.
+	shovelNode *node
 
 	overdrawn bool // it has an unread message that was sent although delivery memory was full
 
@@ -102,7 +102,7 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 	}
 	p.life.had = true
 	// Note since when the queue has had consumers, to tell regular ones from brief visitors. Shovels and links do not count.
-	if v := &p.progress.visits; v.since == 0 && !isCarrier(args) {
+	if v := &p.progress.consumerPresence; v.since == 0 && !isCarrier(args) {
 		v.since = p.now
 	}
 	if p.opt.AutoDelete && !p.life.hadConsumerReported {

@@ -26,9 +26,9 @@ const consumerStatsMillis = 60_000
 // stayMillis is how long consumers must stay at a queue to count as its regular consumers.
 const stayMillis = 60_000
 
-// visits distinguishes a queue's regular consumers from a client that only inspects the queue briefly. Such a visit must not make a queue
+// consumerPresence distinguishes a queue's regular consumers from a client that only inspects the queue briefly. Such a visit must not make a queue
 // that never has consumers, such as a delay queue, seem to have lost its workers.
-type visits struct {
+type consumerPresence struct {
 	// since is the time since which the queue has had consumers, or 0 if it has none.
 	since clock.Even
 	// settled counts the messages that consumers have acknowledged or rejected.
@@ -41,7 +41,7 @@ type visits struct {
 // hasRegularConsumers reports whether the queue has regular consumers: they have stayed for stayMillis, or have come back to work as a periodic job
 // does. A consumer that has taken no message counts only when it leaves, so that an idle queue writes nothing to disk.
 func (p *Process) hasRegularConsumers() bool {
-	v, left := &p.progress.visits, p.consumers.count == 0
+	v, left := &p.progress.consumerPresence, p.consumers.count == 0
 	taken := v.settled + int64(p.stats.tally[info.DeliveredNoAck])
 	if v.taken == 0 {
 		v.takenAt = p.now

@@ -152,10 +152,10 @@ func (p *Process) InTurn(end uint64, skip, count int) (seqs []uint64, known bool
 // the returned messages with the others. It may yield messages that are not ready.
 func (r *ready) inTurn(l int) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
-		early := r.early(l)
+		requeuedInOrder := r.requeuedInOrder(l)
 		upTo := func(seq uint64) bool {
-			for ; len(early) > 0 && early[0].before <= seq; early = early[1:] {
-				if !yield(early[0].seq) {
+			for ; len(requeuedInOrder) > 0 && requeuedInOrder[0].before <= seq; requeuedInOrder = requeuedInOrder[1:] {
+				if !yield(requeuedInOrder[0].seq) {
 					return false
 				}
 			}
@@ -179,8 +179,8 @@ func (r *ready) inTurn(l int) iter.Seq[uint64] {
 	}
 }
 
-// early returns the requeued messages of a level in the order of their delivery, each with the position before which it is delivered.
-func (r *ready) early(l int) (all []requeued) {
+// requeuedInOrder returns the requeued messages of a level in the order of their delivery, each with the position before which it is delivered.
+func (r *ready) requeuedInOrder(l int) (all []requeued) {
 	returned := r.returned
 	if r.levels != nil {
 		returned = r.levels[l].returned

@@ -252,13 +252,13 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 // a planned move has to wait for them.
 func (p *Process) restartTerm() error {
 	last, stable, due := p.lastOp, p.stable, p.stableWithheld
-	doubtful, repeats := p.attempts.doubtful, p.attempts.repeatsInDoubt
+	allMarksInDoubt, repeats := p.attempts.allMarksInDoubt, p.attempts.repeatsInDoubt
 	before := p.order
 	err := p.Promote(p.b, p.epoch, false)
 	for _, n := range before {
 		p.node(n.id).sent = n.sent
 	}
-	p.attempts.doubtful, p.attempts.repeatsInDoubt = doubtful, repeats
+	p.attempts.allMarksInDoubt, p.attempts.repeatsInDoubt = allMarksInDoubt, repeats
 	p.lastOp, p.stable, p.stableWithheld = max(p.lastOp, last), max(p.stable, stable), due
 	return err
 }

@@ -27,7 +27,7 @@ type progress struct {
 	// been delivered before.
 	finished, repeats int64
 	served            bool // the queue has regular consumers; see ConsumerStats
-	visits            visits
+	consumerPresence  consumerPresence
 	// usual and longest are the average and the longest time that a client worked at a message, in milliseconds.
 	usual     float64
 	longest   int64
@@ -147,7 +147,7 @@ func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 		return
 	}
 	if c != nil && !u.carried {
-		g.visits.settled++
+		g.consumerPresence.settled++
 	}
 	g.finished++
 	if took == 0 {

@@ -103,11 +103,11 @@ func (t *turns) holder(c *consumer, n *node, carried bool) *consumer {
 	return c
 }
 
-// formerConsumer returns a dummy consumer without a node, which represents consumers that have ended and still hold messages. carrierNode
+// formerConsumer returns a dummy consumer without a node, which represents consumers that have ended and still hold messages. shovelNode
 // is their node if they belong to a shovel or federation link, and otherwise nil.
-func (t *turns) formerConsumer(carrierNode *node) *consumer {
-	if n := len(t.former); n == 0 || t.former[n-1].node != nil || t.former[n-1].carrierNode != carrierNode {
-		t.former = append(t.former, &consumer{gone: true, carrierNode: carrierNode})
+func (t *turns) formerConsumer(shovelNode *node) *consumer {
+	if n := len(t.former); n == 0 || t.former[n-1].node != nil || t.former[n-1].shovelNode != shovelNode {
+		t.former = append(t.former, &consumer{gone: true, shovelNode: shovelNode})
 	}
 	return t.former[len(t.former)-1]
 }
@@ -160,7 +160,7 @@ func (t *turns) begin() (began bool) {
 // compared.
 func (c *consumer) replacesCarrier(former *consumer) bool {
 	sameChannel := former.node == c.node && former.args.Connection == c.args.Connection && former.args.Channel == c.args.Channel
-	return isCarrier(&c.args) && (sameChannel || former.carrierNode == c.node)
+	return isCarrier(&c.args) && (sameChannel || former.shovelNode == c.node)
 }
 
 // byTurn orders the heap of the consumers that are not active. On top is the consumer that has waited longest among those of the

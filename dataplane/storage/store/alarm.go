@@ -36,8 +36,8 @@ func (a diskAlarm) after(free, limit, margin int64, now time.Time) diskAlarm {
 // alarmMargin returns how many bytes beyond the limit end a disk alarm at once.
 func (d *space) alarmMargin() int64 { return d.floor / 2 }
 
-// alarmLimit returns the free space below which the disk alarm begins. A refused message raises that limit until the message fits.
-func (d *space) alarmLimit() int64 { return max(d.alarm(), d.floor+d.wanted.Load()) }
+// effectiveAlarmLimit returns the free space below which the disk alarm begins. A refused message raises that limit until the message fits.
+func (d *space) effectiveAlarmLimit() int64 { return max(d.alarm(), d.floor+d.wanted.Load()) }
 
 // spareFloors is the free space, in multiples of the floor, that background work must leave above the alarm's limit. It covers what the
 // journal allocates in one step, and leaves some room for publishers.
@@ -56,7 +56,7 @@ func (s *Store) CanSpare(n int64) bool {
 // caller holds space.mu.
 func (s *Store) updateBytesToEndAlarm() {
 	d := &s.space
-	free, goal := d.free.Load(), d.alarmLimit()
+	free, goal := d.free.Load(), d.effectiveAlarmLimit()
 	if d.alarmState.on && free >= goal {
 		goal += d.alarmMargin()
 	}
@@ -72,7 +72,7 @@ func (s *Store) updateAlarm() (free, toEnd int64) {
 	d := &s.space
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	free, limit := d.free.Load(), d.alarmLimit()
+	free, limit := d.free.Load(), d.effectiveAlarmLimit()
 	d.alarmState = d.alarmState.after(free, limit, d.alarmMargin(), time.Now())
 	s.updateBytesToEndAlarm()
 	switch {

@@ -105,7 +105,7 @@ func (s *Store) compact() (worked bool, err error) {
 	sources, err := s.plan(packs, policy)
 	if noRoom(err) { // Smaller packs may still fit, and compacting them makes room for the others.
 		// Ahead is the space that the journal has preallocated, which other files cannot use.
-		room := s.space.left.Load() - s.j.Ahead() + s.leeway()
+		room := s.space.left.Load() - s.j.Ahead() + s.janitorHeadroom()
 		policy.Most = min(policy.Most, room)
 		fitting := slices.DeleteFunc(slices.Clone(packs), func(p pack.Info) bool { return copySize(p) > room })
 		if smaller, _ := s.plan(fitting, policy); len(smaller) > 0 {

@@ -117,7 +117,7 @@ func (s *Store) copySegment(w *pack.Writer, g oldSegment) error {
 	if err != nil {
 		return err
 	}
-	return s.condemnIn(g.ID, holes, []*queue{g.q})
+	return s.dropDamagedIn(g.ID, holes, []*queue{g.q})
 }
 
 // dropSegments deletes segments whose messages are removed or in packs. Each queue first logs a State without its segments, so that a start

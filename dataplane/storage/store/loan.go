@@ -24,17 +24,17 @@ func (d *space) janitorsFloor() int64 { return d.floor / 16 * 15 }
 // aboveFloor reports whether at least the floor is free, which shows that no other program has filled the disk.
 func (d *space) aboveFloor() bool { return d.free.Load() >= d.floor }
 
-// leeway returns how many bytes beyond the room for messages the janitor may use for a copy that frees space: most of the floor, its
+// janitorHeadroom returns how many bytes beyond the room for messages the janitor may use for a copy that frees space: most of the floor, its
 // unspent loan, and what it may borrow by now. The caller holds Store.work.
-func (s *Store) leeway() int64 {
+func (s *Store) janitorHeadroom() int64 {
 	d := &s.space
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	leeway := d.janitorsFloor() + d.unspentLoan()
+	janitorHeadroom := d.janitorsFloor() + d.unspentLoan()
 	if s.mayBorrowReserve() {
-		leeway += d.workspace + sizeOf(s.fs, s.dir(reserveFile))
+		janitorHeadroom += d.workspace + sizeOf(s.fs, s.dir(reserveFile))
 	}
-	return leeway
+	return janitorHeadroom
 }
 
 // mayBorrowReserve reports whether the janitor has been without room for loanDelay, after which it may borrow the reserve.
@@ -55,7 +55,7 @@ func (s *Store) promiseForFreeingCopy(n int64) error {
 	}
 	err = s.promise(n, d.janitorsFloor())
 	// The reserve is borrowed only after the wait, and only if the copy would then fit.
-	if !errors.Is(err, backingqueue.ErrFull) || !s.mayBorrowReserve() || n > d.left.Load()-s.j.Ahead()+s.leeway() {
+	if !errors.Is(err, backingqueue.ErrFull) || !s.mayBorrowReserve() || n > d.left.Load()-s.j.Ahead()+s.janitorHeadroom() {
 		return err
 	}
 	s.borrowWorkspace()

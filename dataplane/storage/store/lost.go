@@ -131,22 +131,22 @@ func (h *handle) Lost() []backingqueue.Range {
 	return h.q.lostRanges()
 }
 
-// condemnIn handles the holes (damaged parts) of a file for each of the queues. Messages whose records overlap a hole are dropped as lost,
+// dropDamagedIn handles the holes (damaged parts) of a file for each of the queues. Messages whose records overlap a hole are dropped as lost,
 // unless they are still in memory, in which case they are written to the journal again.
-func (s *Store) condemnIn(file uint32, holes []record.Hole, queues []*queue) error {
+func (s *Store) dropDamagedIn(file uint32, holes []record.Hole, queues []*queue) error {
 	if len(holes) == 0 {
 		return nil
 	}
 	for _, q := range queues {
-		if err := q.condemnIn(file, holes); err != nil {
+		if err := q.dropDamagedIn(file, holes); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// condemnIn is Store.condemnIn for one queue. It takes the queue's lock.
-func (q *queue) condemnIn(file uint32, holes []record.Hole) error {
+// dropDamagedIn is Store.dropDamagedIn for one queue. It takes the queue's lock.
+func (q *queue) dropDamagedIn(file uint32, holes []record.Hole) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.gone {

@@ -12,10 +12,10 @@ import (
 // dead letters and moved messages. Otherwise each message has a code, which consists of the index of an originLine and the distance of the
 // message's number from that line's base.
 type origins struct {
-	ref, base uint64 // If the field of is nil, the message at bit i has the origin ref and the number base+i.
-	apart     bool   // The second pattern applies: the message at bit i has the origin ref+i and the number base.
-	lines     []originLine
-	of        []uint32 // The codes, parallel to the chunk's slots: line<<lineShift | (number - the line's base).
+	ref, base          uint64 // If the field of is nil, the message at bit i has the origin ref and the number base+i.
+	consecutiveOrigins bool   // The second pattern applies: the message at bit i has the origin ref+i and the number base.
+	lines              []originLine
+	of                 []uint32 // The codes, parallel to the chunk's slots: line<<lineShift | (number - the line's base).
 }
 
 // originLine is an origin's Ref with a publish number, from which the codes of that line count.
@@ -36,9 +36,9 @@ func (o *origins) add(present *bitmap, bit, p int, ref, number uint64) {
 		if o.implied(bit) == (originLine{ref, number}) {
 			return
 		}
-		apart := origins{ref: ref - uint64(bit), base: number, apart: true}
-		if apart.implied(first) == o.implied(first) && present.next(first+1) == chunkSpan {
-			*o = apart
+		consecutiveOrigins := origins{ref: ref - uint64(bit), base: number, consecutiveOrigins: true}
+		if consecutiveOrigins.implied(first) == o.implied(first) && present.next(first+1) == chunkSpan {
+			*o = consecutiveOrigins
 			return
 		}
 		for b := first; b < chunkSpan; b = present.next(b + 1) {
@@ -51,7 +51,7 @@ func (o *origins) add(present *bitmap, bit, p int, ref, number uint64) {
 
 // implied returns the origin and the number of the message at a bit, in a chunk that follows one of the two patterns.
 func (o *origins) implied(bit int) originLine {
-	if o.apart {
+	if o.consecutiveOrigins {
 		return originLine{o.ref + uint64(bit), o.base}
 	}
 	return originLine{o.ref, o.base + uint64(bit)}
@@ -98,7 +98,7 @@ func (o *origins) remove(p, q int) {
 func (o *origins) find(present *bitmap, from int, ref, number uint64) (bit int, ok bool) {
 	if o.of == nil {
 		at := number - o.base
-		if o.apart {
+		if o.consecutiveOrigins {
 			at = ref - o.ref
 		}
 		inRange := uint64(from) <= at && at < chunkSpan

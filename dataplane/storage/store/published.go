@@ -35,7 +35,7 @@ func (c *chunk) publishedBy(ref uint64) (own bitmap) {
 		o.of = c.packed.codes()
 	}
 	if o.of == nil {
-		if !o.apart && o.ref == ref {
+		if !o.consecutiveOrigins && o.ref == ref {
 			return c.present
 		}
 		if bit, ok := o.find(&c.present, 0, ref, o.base); ok {

@@ -96,14 +96,14 @@ func (h *handle) Get(seq uint64) (e backingqueue.Entry, ok bool, err error) {
 
 // get is fetch for ordinary readers: a message that cannot be read is dropped as lost.
 func (h *handle) get(by *reading, seq uint64, most int64) (_ backingqueue.Entry, beyond int64, ok bool, _ error) {
-	return h.fetch(by, seq, most, h.unreadable)
+	return h.fetch(by, seq, most, h.onUnreadable)
 }
 
 // fetch returns the entry at seq from memory, or reads it from disk through the reader's window. A body of more than most bytes is not
 // read, and its length is returned as beyond. A failed read is repeated, since the janitor may have moved the record. If the same place
 // fails twice, unreadable decides: its error is returned, and nil means another attempt.
 func (h *handle) fetch(
-	by *reading, seq uint64, most int64, unreadable func(uint64, slot, error) error,
+	by *reading, seq uint64, most int64, onUnreadable func(uint64, slot, error) error,
 ) (_ backingqueue.Entry, beyond int64, ok bool, _ error) {
 	var before slot
 	for {
@@ -140,7 +140,7 @@ func (h *handle) fetch(
 		}
 		// The record may have been moved between the look-up and the read: only the same place twice is a failure.
 		if it.slot == before {
-			if err := unreadable(seq, it.slot, err); err != nil {
+			if err := onUnreadable(seq, it.slot, err); err != nil {
 				return backingqueue.Entry{}, 0, false, err
 			}
 		}
@@ -149,9 +149,9 @@ func (h *handle) fetch(
 	}
 }
 
-// unreadable drops a message whose record in the slot at cannot be read, records it as lost, and returns ErrDamaged. It returns nil if the
+// onUnreadable drops a message whose record in the slot at cannot be read, records it as lost, and returns ErrDamaged. It returns nil if the
 // message was moved or removed meanwhile, so that the caller looks again.
-func (h *handle) unreadable(seq uint64, at slot, why error) error {
+func (h *handle) onUnreadable(seq uint64, at slot, why error) error {
 	q := h.q
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -118,7 +118,7 @@ func (s *Store) retire(f journal.FileInfo) error {
 	})
 	// Record its messages as lost. The next attempt then finds nothing alive in the file.
 	if errors.Is(err, fs.ErrNotExist) && s.j.Missing(f.ID) {
-		return s.condemnIn(f.ID, wholeFile, queues)
+		return s.dropDamagedIn(f.ID, wholeFile, queues)
 	} else if err != nil {
 		return err
 	}

@@ -150,7 +150,7 @@ func (s *Store) scrubFile(path string, id uint32, queues []*queue, scan func() (
 		defer s.work.Unlock()
 		var holes []record.Hole
 		if holes, err = scan(); err == nil {
-			err = s.condemnIn(id, holes, queues)
+			err = s.dropDamagedIn(id, holes, queues)
 		}
 	}
 	if errors.Is(err, fs.ErrNotExist) { // the file was deleted meanwhile

@@ -48,7 +48,7 @@ func (s *Store) retryIsPointless(f journal.FileInfo) bool {
 	}
 	room := s.space.left.Load() - s.j.Ahead()
 	if s.wasteful() {
-		room += s.leeway()
+		room += s.janitorHeadroom()
 	}
 	return room < s.stuck.Size
 }
@@ -103,7 +103,7 @@ func (s *Store) rewrite(q *queue, f segment.Info) error {
 			return err
 		}
 		if len(holes) > 0 {
-			if err := s.condemnIn(f.ID, holes, []*queue{q}); err != nil {
+			if err := s.dropDamagedIn(f.ID, holes, []*queue{q}); err != nil {
 				return err
 			}
 			m.restate(q)
@@ -141,7 +141,7 @@ func (s *Store) retireToSegments(f journal.FileInfo) error {
 			return err
 		}
 		if len(holes) > 0 {
-			if err := s.condemnIn(f.ID, holes, stale.all); err != nil {
+			if err := s.dropDamagedIn(f.ID, holes, stale.all); err != nil {
 				return err
 			}
 			for _, q := range stale.segmented {

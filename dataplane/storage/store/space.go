@@ -99,7 +99,7 @@ func (s *Store) measure() error {
 	d.quota.hidden.Store(hidden)
 	d.told.Store(d.free.Load() < d.alarm())
 	s.updateBytesToEndAlarm()
-	d.tight.Store(free < d.alarmLimit()+int64(s.o.JournalFiles+1)*s.o.JournalFileSize)
+	d.tight.Store(free < d.effectiveAlarmLimit()+int64(s.o.JournalFiles+1)*s.o.JournalFileSize)
 	return nil
 }
 

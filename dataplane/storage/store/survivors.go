@@ -28,7 +28,7 @@ func (s *Store) survivors(p record.Pack) (pack.Source, error) {
 		return source, nil
 	}
 	s.packs.MarkDamaged(p.ID)
-	return source, s.condemnIn(p.ID, gapsBetween(source.Wanted, p.Size), s.all())
+	return source, s.dropDamagedIn(p.ID, gapsBetween(source.Wanted, p.Size), s.all())
 }
 
 // gapsBetween returns the parts of a file that the given records do not cover.
@@ -69,7 +69,7 @@ func (s *Store) dropAllDamaged(found damage) error {
 		holes := found[id].holes
 		slices.SortFunc(holes, func(a, b record.Hole) int { return cmp.Compare(a.From, b.From) })
 		owners := slices.DeleteFunc(s.all(), func(q *queue) bool { return !found[id].owners[q.id] })
-		if err := s.condemnIn(id, holes, owners); err != nil {
+		if err := s.dropDamagedIn(id, holes, owners); err != nil {
 			return err
 		}
 	}

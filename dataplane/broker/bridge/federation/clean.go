@@ -25,8 +25,8 @@ type cleaner struct {
 
 // bufferNeeds describes, from the current metadata, whether an ended link's buffer and messages are still needed.
 type bufferNeeds struct {
-	// heirs are the addresses of the current links that would use the same buffer if they led to the same upstream broker.
-	heirs [][]parameter.URI
+	// successorURIs are the addresses of the current links that would use the same buffer if they led to the same upstream broker.
+	successorURIs [][]parameter.URI
 	// wanted is set if the buffer's messages must still be moved, because neither the upstream nor the exchange's federation was removed.
 	wanted bool
 	// hasLinkAtOtherSite is set if the exchange has a link from the same source under another site (see bridge.Site), which does not use this link's
@@ -46,7 +46,7 @@ func (l *cleaner) bufferNeeds() (o bufferNeeds) {
 			case cmp.Or(h.Record.Site, l.Cluster) != cmp.Or(l.Record.Site, l.Cluster):
 				o.hasLinkAtOtherSite = true
 			default:
-				o.heirs = append(o.heirs, h.Upstream.URIs)
+				o.successorURIs = append(o.successorURIs, h.Upstream.URIs)
 			}
 		}
 	})
@@ -60,7 +60,7 @@ func includes(all [][]parameter.URI, one []parameter.URI) bool {
 // clean deletes the buffer unless a link on any node still needs it. An abandoned buffer would receive a copy of every message for ever.
 func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err error) {
 	now := l.bufferNeeds()
-	if includes(now.heirs, l.Upstream.URIs) {
+	if includes(now.successorURIs, l.Upstream.URIs) {
 		return nil
 	}
 	l.up, err = l.Dialer.DialAny(ctx, l.Upstream.URIs, 0, l.VHost, l.name())
@@ -78,7 +78,7 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 	if err != nil || len(queues) == 0 {
 		return err
 	}
-	if used, err := l.usedBySuccessor(ctx, now.heirs, queues[len(queues)-1]); used || err != nil {
+	if used, err := l.usedBySuccessor(ctx, now.successorURIs, queues[len(queues)-1]); used || err != nil {
 		return err
 	}
 	if now.hasLinkAtOtherSite {
@@ -104,8 +104,8 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 }
 
 // usedBySuccessor reports whether the addresses of one of the heirs lead to this queue.
-func (l *cleaner) usedBySuccessor(ctx context.Context, heirs [][]parameter.URI, queue string) (bool, error) {
-	for _, uris := range heirs {
+func (l *cleaner) usedBySuccessor(ctx context.Context, successorURIs [][]parameter.URI, queue string) (bool, error) {
+	for _, uris := range successorURIs {
 		if includes(l.unrelatedURIs, uris) {
 			continue
 		}

@@ -42,8 +42,8 @@ type position struct {
 	// knownNotStream is set if the source was found not to be a stream, and has not been consumed since.
 	knownNotStream bool
 
-	mu        sync.Mutex
-	at, noted state.Position
+	mu             sync.Mutex
+	at, replicated state.Position
 }
 
 func (p *position) read() state.Position {
@@ -61,9 +61,9 @@ func (p *position) change(f func(*state.Position)) {
 // replicate notes the position if it has changed.
 func (p *position) replicate(ctx context.Context) error {
 	p.mu.Lock()
-	at, noted := p.at, p.noted
+	at, replicated := p.at, p.replicated
 	p.mu.Unlock()
-	if at == noted || p.note == nil {
+	if at == replicated || p.note == nil {
 		return nil
 	}
 	if err := p.note(ctx, at); err != nil {
@@ -71,7 +71,7 @@ func (p *position) replicate(ctx context.Context) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.noted = at
+	p.replicated = at
 	return nil
 }
 
@@ -113,7 +113,7 @@ func (s *shovel) loadPosition() {
 	}
 	s.position.mu.Lock()
 	defer s.position.mu.Unlock()
-	s.position.at, s.position.noted = *p.Position, *p.Position
+	s.position.at, s.position.replicated = *p.Position, *p.Position
 	if s.countsMessages() {
 		s.count.left = max(0, s.Count-p.Position.Moved)
 	}

@@ -15,7 +15,7 @@ import (
 // awaitRequeues waits until the source must have requeued the messages of a lost connection. It is called when a shovel that was interrupted
 // has moved all the messages that it had counted.
 func (s *shovel) awaitRequeues(ctx context.Context, lost bridge.LostConnection) error {
-	until := lost.ClosedBy(s.Source.URIs...).Add(drainedAfter_)
+	until := lost.ClosedBy(s.Source.URIs...).Add(drainedAfter)
 	if s.cursor != nil || !time.Now().Before(until) { // a stream requeues nothing
 		return nil
 	}

@@ -58,10 +58,10 @@ const (
 	Static  = "static"
 )
 
-// A shovel with src-delete-after = queue-length ends early when it has been idle for drainedAfter_ and the queue is empty. After a failure
+// A shovel with src-delete-after = queue-length ends early when it has been idle for drainedAfter and the queue is empty. After a failure
 // it waits for drainedAfterFailure, because the source may take that long to requeue the messages of the last connection.
 const (
-	drainedAfter_       = 2 * time.Second
+	drainedAfter        = 2 * time.Second
 	drainedAfterFailure = 2 * time.Minute
 )
 
@@ -293,7 +293,7 @@ func (s *shovel) followQueue(ctx context.Context) error {
 	flow := s.flow(ctx, in, q.Name)
 	flow.Arguments, flow.CaughtUp = args, isStream && s.cursor.caughtUp
 	if readsBacklog {
-		flow.Idle, flow.Drained = drainedAfter_, func() (bool, error) { return s.streamDrained(ctx, q.Name) }
+		flow.Idle, flow.Drained = drainedAfter, func() (bool, error) { return s.streamDrained(ctx, q.Name) }
 	}
 	if err := flow.Run(ctx); err != nil {
 		return err
@@ -337,7 +337,7 @@ func (s *shovel) flow(ctx context.Context, in bridge.Source, queue string) *brid
 		flow.Passed = s.passed
 	}
 	if s.WholeQueue && s.cursor == nil { // counted messages may expire, be lost, or go to another consumer
-		flow.Idle = drainedAfter_
+		flow.Idle = drainedAfter
 		if s.count.mayBeTooLow {
 			flow.Idle = drainedAfterFailure
 		}

@@ -51,10 +51,10 @@ type link10 struct {
 	*amqpclient.Mailbox
 	URI parameter.URI
 
-	role    role
-	socket  net.Conn
-	cutter  cutter
-	workers sync.WaitGroup
+	role          role
+	socket        net.Conn
+	delayedCloser delayedCloser
+	workers       sync.WaitGroup
 	// These channels wake the writer. Each has a buffer of one.
 	pending, reportDue chan struct{}
 	readerDone         chan struct{}
@@ -85,7 +85,7 @@ func (l *link10) Close() {
 	defer time.AfterFunc(finishTimeout, func() { l.closeSocket(amqpclient.ErrClosed) }).Stop()
 	l.workers.Wait()
 	l.closeSocket(amqpclient.ErrClosed)
-	l.cutter.release()
+	l.delayedCloser.release()
 }
 
 // closeSocket closes the socket at once. If the link has ended already, Err keeps the earlier cause.

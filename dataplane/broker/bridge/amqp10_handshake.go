@@ -43,7 +43,7 @@ func (l *link10) open(ctx context.Context, d Dialer, name string, r role, a *amq
 func (l *link10) handshake(ctx context.Context, d Dialer, name string, a *amqp10wire.Attach) error {
 	o := l.URI.Options()
 	l.in = bufio.NewReader(watchedSocket{l.socket, o.IdleTimeout})
-	l.cutter.closeAfter(ctx, l.socket)
+	l.delayedCloser.closeAfter(ctx, l.socket)
 	l.workers.Go(l.write)
 	defer context.AfterFunc(ctx, func() { l.closeSocket(ctx.Err()) })()
 	err := l.step("log in", o.ConnectTimeout, func() error { return l.logIn(d, name) })

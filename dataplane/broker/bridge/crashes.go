@@ -13,8 +13,8 @@ import (
 // A job (a shovel, federation link or adoption) that crashes its node would be taken over by one node after the other, and crash them all.
 // This file delays such a job (metadata.md, Jobs).
 const (
-	// steadyAfter_ is how long a job has to run until the deaths of its earlier nodes are forgotten.
-	steadyAfter_ = 2 * time.Minute
+	// steadyAfter is how long a job has to run until the deaths of its earlier nodes are forgotten.
+	steadyAfter = 2 * time.Minute
 	// After pauseFrom of its nodes have died in a row, a job waits for firstPause, and after each further death four times as long. After
 	// stopFrom deaths it waits for an operator.
 	pauseFrom  = 3
@@ -49,7 +49,7 @@ func (j Job) After(p *state.Parameter, doubt time.Duration, note Note) Job {
 }
 
 // delayAfterCrashes delays a job under which several nodes in a row have died, because the job may be the cause. It then records that
-// the job begins, and after steadyAfter_ that it is steady. It returns false if ctx has ended.
+// the job begins, and after steadyAfter that it is steady. It returns false if ctx has ended.
 func (r *Runner) delayAfterCrashes(ctx context.Context, now *running) bool {
 	if now.crashes == 0 {
 		return true
@@ -74,7 +74,7 @@ func (r *Runner) delayAfterCrashes(ctx context.Context, now *running) bool {
 	}
 	report(false)
 	r.all.Go(func() {
-		if retry.Sleep(ctx, steadyAfter_) {
+		if retry.Sleep(ctx, steadyAfter) {
 			report(true)
 		}
 	})

@@ -83,11 +83,11 @@ type Connection struct {
 
 	budget *amqpclient.Budget
 	guard  func() error // see Dialer.Guard; may be nil
-	cutter
+	delayedCloser
 }
 
-// cutter closes a socket a while after its context has ended.
-type cutter struct {
+// delayedCloser closes a socket a while after its context has ended.
+type delayedCloser struct {
 	mu    sync.Mutex
 	stop  func() bool // cancels the wait for the end of the context
 	timer *time.Timer
@@ -95,7 +95,7 @@ type cutter struct {
 
 // closeAfter closes the socket some seconds after ctx has ended, so that a broker that hangs cannot hold up the connection's
 // owner.
-func (c *cutter) closeAfter(ctx context.Context, nc net.Conn) {
+func (c *delayedCloser) closeAfter(ctx context.Context, nc net.Conn) {
 	c.stop = context.AfterFunc(ctx, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -134,7 +134,7 @@ func (c *Connection) open(ctx context.Context, d Dialer, name string) (err error
 }
 
 // release cancels closeAfter.
-func (c *cutter) release() {
+func (c *delayedCloser) release() {
 	if c.stop != nil {
 		c.stop()
 	}

@@ -32,7 +32,7 @@ var (
 // for a confirm. Confirmed ones count as moved, and nacked or returned ones as dropped.
 func (r *run) readObservedAnswers() {
 	refused, lastRefused := 0, false
-	for ; r.watched > 0; r.watched-- {
+	for ; r.observed > 0; r.observed-- {
 		v, ok := r.to.NextVerdict()
 		if !ok {
 			break
@@ -58,7 +58,7 @@ func (r *run) readObservedAnswers() {
 // awaitObserved gives the destination a little time for its last answers.
 func (r *run) awaitObserved(ctx context.Context) {
 	late := time.After(finishTimeout)
-	for r.watched > 0 && r.to.Err() == nil {
+	for r.observed > 0 && r.to.Err() == nil {
 		select {
 		case <-r.to.News():
 			r.readObservedAnswers()
@@ -77,7 +77,7 @@ func (r *run) dropUnansweredObserved() {
 		cause = errDropUnanswered
 	}
 	r.readObservedAnswers()
-	r.Progress.dropped(r.watched, cause)
+	r.Progress.dropped(r.observed, cause)
 }
 
 // drops counts a job's messages that the source has forgotten and the destination has not confirmed.

@@ -121,14 +121,14 @@ func (f *Flow) Empty(ctx context.Context, left Backlog) error {
 func Beside(ctx context.Context, watch, work func(context.Context) error) error {
 	run, stop := context.WithCancel(ctx)
 	defer stop()
-	watched := make(chan error, 1)
+	observed := make(chan error, 1)
 	go func() {
 		defer stop()
-		watched <- watch(run)
+		observed <- watch(run)
 	}()
 	err := work(run)
 	stop()
-	return cmp.Or(<-watched, err)
+	return cmp.Or(<-observed, err)
 }
 
 // EmptyUntil runs move, the part of a Job.Clean that moves messages. It ends with ErrEmptying as soon as the job has been edited again,

@@ -248,7 +248,7 @@ func TestJobAfterCrashes(t *testing.T) {
 			if got := <-began; got != wait {
 				t.Errorf("after %d crashes it began after %v, want %v", crashes, got, wait)
 			}
-			if first, second := <-notes, <-notes; !first.Began || !second.Steady || time.Since(start) != wait+steadyAfter_ {
+			if first, second := <-notes, <-notes; !first.Began || !second.Steady || time.Since(start) != wait+steadyAfter {
 				t.Errorf("noted %+v, and after %v %+v", first, time.Since(start), second)
 			}
 		})

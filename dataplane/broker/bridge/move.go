@@ -205,11 +205,11 @@ type run struct {
 	overflowed        bool // the window has discarded deliveries that came after the accepted ones
 	alarm             alarmWatch
 	answered          func() // ends the run's turn among the starting runs; see prepareSource
-	// watched counts the unanswered publishes whose messages the source has already forgotten. taken counts those that are confirmed and
+	// observed counts the unanswered publishes whose messages the source has already forgotten. taken counts those that are confirmed and
 	// not yet added to Progress; it is negative while returned ones lack their confirms. destinationQueueGone is set if the destination queue has to
 	// be declared again.
-	watched, confirmedUncounted int
-	destinationQueueGone        bool
+	observed, confirmedUncounted int
+	destinationQueueGone         bool
 	// awaitingMemorySince is the time since which the next letter has waited for memory, or zero.
 	awaitingMemorySince time.Time
 	// These describe what has been published on the destination's channel.
@@ -322,13 +322,13 @@ func (r *run) loop(ctx context.Context) error {
 // advance does all that needs no waiting: it reads verdicts, takes new deliveries, adjusts the consumer, acknowledges and
 // publishes. It returns an error if the run cannot go on.
 func (r *run) advance() error {
-	before := r.transfer.Unanswered() + r.watched
+	before := r.transfer.Unanswered() + r.observed
 	r.readVerdicts()
 	r.readObservedAnswers()
-	if r.destinationQueueGone && r.watched == 0 {
+	if r.destinationQueueGone && r.observed == 0 {
 		return errUnroutable
 	}
-	if left := r.transfer.Unanswered() + r.watched; left < before || left == 0 {
+	if left := r.transfer.Unanswered() + r.observed; left < before || left == 0 {
 		r.alarm.answered(left > 0)
 	}
 	r.overflowed = r.held.Overflowed()
@@ -496,7 +496,7 @@ func (r *run) ignoreConsumer() {
 // the retry after a refusal.
 func (r *run) publish() error {
 	queueFound := false
-	for r.refusal == nil && r.watched < maxObserved && !r.destinationQueueGone {
+	for r.refusal == nil && r.observed < maxObserved && !r.destinationQueueGone {
 		l, ok := r.transfer.Peek()
 		// A letter waits for the earlier confirms if it may close the channel, or if the destination stores it apart from the earlier
 		// letters.
@@ -521,7 +521,7 @@ func (r *run) publish() error {
 		err := r.send(&l)
 		switch {
 		case err == nil && r.Mode != transfer.OnConfirm:
-			r.watched++
+			r.observed++
 			r.release(l)
 		case err == nil:
 		case errors.Is(err, amqpclient.ErrSpool):

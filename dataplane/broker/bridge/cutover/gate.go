@@ -33,12 +33,12 @@ type Gate struct {
 
 // vhost is what the gate knows of a virtual host.
 type vhost struct {
-	version uint64 // the version of the adoption's record; 0 if there is none
-	record  parameter.Adoption
-	valid   context.Context // cancelled to revoke the tickets that are issued now
-	revoke  context.CancelCauseFunc
-	tickets int // tickets that are issued and not returned yet
-	revoked int // how many of those are revoked
+	version       uint64 // the version of the adoption's record; 0 if there is none
+	record        parameter.Adoption
+	ticketContext context.Context // cancelled to revoke the tickets that are issued now
+	revoke        context.CancelCauseFunc
+	tickets       int // tickets that are issued and not returned yet
+	revoked       int // how many of those are revoked
 }
 
 // New makes a gate. record finds the record of a virtual host's adoption; nil if it has none.
@@ -73,7 +73,7 @@ func (g *Gate) refreshRouting(name string, v *vhost) {
 // revokeAll revokes the tickets that are out, which ends their connections. Later tickets are valid again.
 func (v *vhost) revokeAll(cause error) {
 	v.revoke(cause)
-	v.valid, v.revoke = context.WithCancelCause(context.Background())
+	v.ticketContext, v.revoke = context.WithCancelCause(context.Background())
 	v.revoked = v.tickets
 }
 
@@ -135,16 +135,16 @@ func (g *Gate) issueTicket(name string) (door.Ticket, parameter.Adoption) {
 	v := g.vhosts[name]
 	if v == nil {
 		v = &vhost{record: parameter.Adoption{Here: true}}
-		v.valid, v.revoke = context.WithCancelCause(context.Background())
+		v.ticketContext, v.revoke = context.WithCancelCause(context.Background())
 		g.vhosts[name] = v
 	}
 	g.refreshRouting(name, v)
 	v.tickets++
-	valid := v.valid
-	return door.Ticket{Adopted: v.version != 0, Withheld: v.record.Withheld, Revoked: valid, Return: func() {
+	ticketContext := v.ticketContext
+	return door.Ticket{Adopted: v.version != 0, Withheld: v.record.Withheld, Revoked: ticketContext, Return: func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if valid != v.valid {
+		if ticketContext != v.ticketContext {
 			v.revoked--
 		}
 		v.tickets--

@@ -130,9 +130,9 @@ func (s *optionsCache) translate(ctx context.Context, all []binding) error {
 	return nil
 }
 
-// withPortableSubscriptions returns t with MQTT subscriptions that the other cluster accepts. RabbitMQ fails to resume a session whose binding has arguments
-// but lacks RabbitMQ's own Erlang record. So a subscription that RabbitMQ does not have yet is copied without options, and a shared
-// subscription is left out.
+// withPortableSubscriptions returns t with only such MQTT subscriptions as the other cluster accepts. RabbitMQ fails to resume a session
+// whose binding has arguments but lacks RabbitMQ's own Erlang record. So a subscription that RabbitMQ does not have yet is copied without
+// options, and a shared subscription is left out.
 func (t topology) withPortableSubscriptions(other topology) topology {
 	if !other.isOldCluster {
 		return t

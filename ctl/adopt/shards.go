@@ -58,8 +58,8 @@ func (t topology) feedingStreams() map[string]bool {
 	return all
 }
 
-// withDivertingExchanges returns t with diverting set: the exchanges that, at the destination, could route a message to a stream or to a queue that does
-// not move, such as an exclusive one.
+// withDivertingExchanges returns t with its field diverting set to the exchanges that, at the destination, could route a message to a
+// stream or to a queue that does not move, such as an exclusive one.
 func (t topology) withDivertingExchanges(ctx context.Context, destination side) (topology, error) {
 	if len(t.shards().hashes) == 0 {
 		return t, nil

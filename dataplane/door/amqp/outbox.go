@@ -103,8 +103,8 @@ func (o *outbox) push(it item) {
 	o.closed = it.last
 }
 
-// pushConfirms turns the answers that the writer has not taken yet into replies, which count towards the outbox's weight.
-// A transaction's answers are never sent. The caller holds mu.
+// pushConfirms turns the answers that the writer has not taken yet into replies, which count towards the outbox's replyBytes. A
+// transaction's answers are never sent. The caller holds mu.
 func (o *outbox) pushConfirms() {
 	if o.tx.active {
 		return

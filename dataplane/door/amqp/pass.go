@@ -31,14 +31,14 @@ const (
 // declares such a name passively, so that the old cluster closes the channel.
 var absentQueues = map[uint32]string{codec.IDQueueDelete: "amq.warren.no-delete", codec.IDQueuePurge: "amq.warren.no-purge"}
 
-// relayWriter writes the frames of one direction of a passage. After connection.close it lets only close-ok through.
+// relayWriter writes the frames of one direction of a relay. After connection.close it lets only close-ok through.
 type relayWriter struct {
 	mu     sync.Mutex
 	w      *bufio.Writer
 	closed bool
 }
 
-// send writes one frame, or drops it if the lane is closed. It flushes if asked to, and always after connection.close or close-ok.
+// send writes one frame, or drops it if this direction is closed. It flushes if asked to, and always after connection.close or close-ok.
 func (l *relayWriter) send(p codec.Packet, flush bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -149,8 +149,8 @@ type sendOptions struct {
 	ids               []uint32
 }
 
-// sendOptionsOf returns the terms for a message from a source. own says that this client has published the message. wanted is false if the client
-// must not receive it.
+// sendOptionsOf returns the send options for a message from a source. own says that this client has published the message. wanted is false
+// if the client must not receive it.
 func (all *subscriptions) sendOptionsOf(m *message.Message, from *source, own bool) (t sendOptions, wanted bool) {
 	matched := false
 	consider := func(s *subscription) {

@@ -50,7 +50,7 @@ type item struct {
 	message     message.Message
 }
 
-// unackedSet holds the unsettled deliveries of one subscription. It outlasts an UNSUBSCRIBE.
+// unackedSet contains the unsettled deliveries of one subscription. It outlasts an UNSUBSCRIBE.
 type unackedSet struct {
 	door.Deliveries
 	cumulative bool
@@ -240,7 +240,7 @@ func (o *outbox) remove(s *subscription) {
 	o.account.Release(&unsent)
 }
 
-// forgetSettled drops a tag's empty holdings, except that of its current subscription. The caller holds the lock.
+// forgetSettled drops a tag's empty sets of unacknowledged deliveries, except that of its current subscription. The caller holds the lock.
 func (o *outbox) forgetSettled(tag string) {
 	s := o.subscriptions[tag]
 	o.held[tag] = slices.DeleteFunc(o.held[tag], func(h *unackedSet) bool { return h.Len() == 0 && (s == nil || s.unackedSet != h) })
@@ -249,7 +249,7 @@ func (o *outbox) forgetSettled(tag string) {
 	}
 }
 
-// unackedSets iterates over all holdings. The caller holds the lock.
+// unackedSets iterates over all sets of unacknowledged deliveries. The caller holds the lock.
 func (o *outbox) unackedSets(yield func(*unackedSet) bool) {
 	for _, all := range o.held {
 		for _, h := range all {
@@ -260,7 +260,7 @@ func (o *outbox) unackedSets(yield func(*unackedSet) bool) {
 	}
 }
 
-// unackedSetOf returns the holding that contains a delivery, or nil. The caller holds the lock.
+// unackedSetOf returns the set that contains a delivery, or nil. The caller holds the lock.
 func (o *outbox) unackedSetOf(tag string, delivery uint64) *unackedSet {
 	for _, h := range o.held[tag] {
 		if h.Has(delivery) {

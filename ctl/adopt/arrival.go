@@ -203,6 +203,7 @@ func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, ther
 	// queues declared since the listing are like the source's
 	there = slices.Concat(there, except(source, func(q queue) bool { return known[q.Name] }))
 	for _, p := range queuePairs(ours.apply(source, false), theirs.apply(there, false)) {
+		// URI.Local means that the connection leads to Warren, so the other end is the old cluster.
 		p.from.inOld, p.to.inOld = c.to.URI.Local, !c.to.URI.Local
 		c.checkArrival(p)
 	}

@@ -43,6 +43,7 @@ func (c *carrier) recordShortfall(ctx context.Context, queues []string) {
 	c.noteDeadLetters(held)
 	for _, name := range alone {
 		c.compareArrived(held, name)
+		// URI.Local is true if the destination is Warren.
 		c.ledger.update(name, func(t *tally) { t.outgrewLimit = t.outgrowsLimit(held[name], c.to.URI.Local) })
 	}
 	c.compareArrived(held, sharded...)

@@ -150,7 +150,7 @@ func (c *carrier) recordFullDestination(t tally, err error) {
 // ready messages, so a consumer holds the excess until release is called. most is the largest window that the move may use.
 // Warren needs none of this: it exempts its own mover from limits.
 func (c *carrier) bypassLengthLimit(t tally, count int) (most int, release func(), err error) {
-	// -x
+	// No room is needed if the destination is Warren (URI.Local), already serves the clients, or does not reject publishes.
 	if c.to.URI.Local || c.sweeping || !t.rejectsWhenFull() {
 		return window, func() {}, nil
 	}

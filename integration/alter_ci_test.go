@@ -205,6 +205,8 @@ func TestAlterQueueUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
 	c.Ctl(1, "set_policy", "mirrored", "^jobs", `{"ha-mode":"all"}`)
+	harness.DeclareQueue(t, c, 1, "dead")
+	harness.OnChannel(t, c.URI(1), func(ch *amqp.Channel) error { return ch.QueueBind("dead", "", "amq.fanout", false, nil) })
 	q, celery := startBusyQueue(t, c, "jobs"), startCelery(t, c, "jobs-celery")
 	q.awaitWork()
 	celery()
@@ -286,7 +288,7 @@ func TestAlterQueuePage(t *testing.T) {
 	// One queue that would lose messages stops the whole pattern.
 	c.Ctl(1, "purge_queue", "orders-1")
 	refused := c.Tool("rabbitmqctl", 1, "alter_queue", "--pattern", "^orders", "--set", "x-max-length=5")
-	harness.RefusedWith(t, refused, 65, "would drop up to 75 of its 80 ready messages")
+	harness.RefusedWith(t, refused, 65, "would drop up to 75 of its 80 messages")
 	if arguments := c.Ctl(1, "list_queues", "arguments"); strings.Contains(arguments, "x-max-length") {
 		t.Errorf("a queue was altered:\n%s", arguments)
 	}
@@ -314,4 +316,52 @@ func TestAlterQueuePage(t *testing.T) {
 	e.shell("warren backup restore " + backups + " --queue jobs")
 	harness.OnChannel(t, c.URI(2), old)
 	harness.OnChannel(t, c.URI(2), ranked)
+}
+
+// TestAlterQueueGuards meets the refusals that need more than one queue or a user with few rights.
+func TestAlterQueueGuards(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	harness.OnChannel(t, c.URI(1), declarationOf("dead", true, amqp.Table{"x-max-length": 50}))
+	letters := amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
+	for _, name := range []string{"orders-1", "orders-2"} {
+		harness.OnChannel(t, c.URI(1), declarationOf(name, true, letters))
+		harness.PublishBodies(t, c, 1, name, 1, 45, 10)
+	}
+	// The dead letter queue has room for the excess of either queue, but not for that of both.
+	harness.HasAll(t, c.Ctl(1, "alter_queue", "orders-1", "--set", "x-max-length=5", "--dry-run"), "This would alter")
+	refused := c.Tool("rabbitmqctl", 1, "alter_queue", "--pattern", "^orders", "--set", "x-max-length=5")
+	harness.RefusedWith(t, refused, 65, "would be lost as dead letters at queue 'dead'")
+	refused = c.Tool("rabbitmqctl", 1, "alter_queue", "orders-1", "--set", "x-dead-letter-exchange=typo")
+	harness.RefusedWith(t, refused, 65, "exchange 'typo' routes them to no queue")
+
+	worker, err := amqp.DialConfig(c.URI(1), amqp.Config{Properties: amqp.Table{"connection_name": "payroll"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer worker.Close()
+	if err := declarationOf("orders-2", true, letters)(harness.ChannelOf(t, worker)); err != nil {
+		t.Fatal(err)
+	}
+	for range 3 {
+		if declarationOf("orders-2", true, nil)(harness.ChannelOf(t, worker)) == nil {
+			t.Fatal("another declaration is admitted")
+		}
+	}
+	c.Ctl(1, "alter_queue", "orders-2", "--set", "x-max-priority=5")
+	c.Ctl(1, "protect_queue", "orders-1")
+	for _, tag := range []string{"administrator", "management"} {
+		c.Ctl(1, "set_user_tags", "guest", tag)
+		for _, r := range [][3]string{
+			{"GET", "queues/%2F/orders-2/ring"}, {"GET", "findings"}, {"POST", "queues/%2F/orders-2/alter", `{"finish":true,"dry_run":true}`},
+		} {
+			if status, body := harness.HTTPAPI(t, c, 1, r[0], r[1], r[2]); status != 200 || strings.Contains(body, "payroll") != (tag == "administrator") {
+				t.Errorf("%s %s with the tag %s: %d %s", r[0], r[1], tag, status, body)
+			}
+		}
+	}
+	status, body := harness.HTTPAPI(t, c, 1, "POST", "queues/%2F/orders-1/alter", `{"set":{"x-max-length":0},"allow_overflow":true}`)
+	if status != 400 || !strings.Contains(body, "protected from deletion") {
+		t.Errorf("altering a protected queue answers %d %s", status, body)
+	}
 }

@@ -28,4 +28,6 @@ type Alteration struct {
 
 	Force         bool `msgpack:"force"`
 	AllowOverflow bool `msgpack:"allow_overflow"`
+	// HideClients leaves the clients' names out of the warnings, for a user who may not see other users' connections.
+	HideClients bool `msgpack:"hide_clients"`
 }

@@ -39,7 +39,7 @@ func alterQueueCommand() command {
 			"--force", "accepts fewer copies, the loss of a policy's settings, and similar risks",
 		},
 		flags: []flag{
-			{"pattern", 0, flagText}, {"set", 0, flagList}, {"unset", 0, flagList}, {"type", 0, flagText}, {"durable", 0, flagBool},
+			{"pattern", 0, flagList}, {"set", 0, flagList}, {"unset", 0, flagList}, {"type", 0, flagText}, {"durable", 0, flagBool},
 			{"finish", 0, flagBool}, {"allow-overflow", 0, flagBool}, {"force", 0, flagBool},
 		},
 		most: 1, running: true, dryRun: true, limit: time.Hour,
@@ -58,6 +58,9 @@ func (c *call) alteration() (admin.Alteration, error) {
 		AllowOverflow: c.set["allow-overflow"],
 	}
 	a.Matching = c.text["pattern"]
+	if len(c.lists["pattern"]) > 1 {
+		return a, &usageError{status: exitUsage, text: "Give one --pattern; join several with |."}
+	}
 	if named := len(c.args) == 1; named == (a.Matching != "") {
 		return a, &usageError{status: exitUsage, text: "Name one queue, or give a --pattern that is not empty."}
 	} else if named {
@@ -192,7 +195,7 @@ func alterationSummary(plans []info.AlterationPlan, finish, dryRun bool) string 
 	case dryRun:
 		return fmt.Sprintf("This would alter %s. Nothing was changed, because of --dry-run.", count)
 	case finish:
-		return fmt.Sprintf("Finished %s. Former declarations are refused from now on.", count)
+		return fmt.Sprintf("Ended the former declarations of %s. They are refused from now on.", count)
 	case tolerant:
 		return fmt.Sprintf("Altered %s. Clients may declare in the former or the new way, until alter_queue --finish.", count)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/monitor/why"
+	"warren/dataplane/broker/auth/rights"
 )
 
 // actionWait is how long a request waits for an operation that it has started. A longer operation continues after the response, and its
@@ -124,6 +125,9 @@ func (r *request) getRing() (any, error) {
 	}
 	// Never null, because an empty list shows that the queue was examined. A node before 0.7.0 omits the list.
 	found.Findings = append([]admin.QueueFinding{}, found.Findings...)
+	if !r.principal.Has(rights.Monitoring) { // the sentences name other users' connections
+		found.Declarations = nil
+	}
 	return ring{found, why.Explain(queue, found)}, nil
 }
 

@@ -3,6 +3,7 @@ package management
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"strings"
 
 	"warren/ctl/admin"
@@ -34,6 +35,9 @@ func (r *request) alterQueue() (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if plan.Protected && !r.principal.Has(rights.Administrator) { // a limit could empty the queue
+		return nil, badRequest("queue '%s' is protected from deletion, so only an administrator may alter it", a.Name)
+	}
 	if err := r.mayDeadLetterTo(plan.DeadLetterExchange); err != nil || dryRun {
 		return plan, err
 	}
@@ -44,13 +48,20 @@ func (r *request) alterQueue() (any, error) {
 	return plan, err
 }
 
+var alterationKeys = []string{"set", "unset", "type", "durable", "finish", "dry_run", "force", "allow_overflow"}
+
 // alteration reads the request's body.
 func (r *request) alteration() (a admin.Alteration, dryRun bool, _ error) {
 	b, err := r.body()
 	if err != nil {
 		return a, false, err
 	}
-	a.VHost, a.Name = r.path["vhost"], r.path["name"]
+	for _, key := range slices.Sorted(maps.Keys(b)) {
+		if !slices.Contains(alterationKeys, key) { // a mistyped dry_run must not make the change
+			return a, false, badRequest("unknown key %q; the keys are %s", key, strings.Join(alterationKeys, ", "))
+		}
+	}
+	a.VHost, a.Name, a.HideClients = r.path["vhost"], r.path["name"], !r.principal.Has(rights.Monitoring)
 	var set info.Arguments
 	queueType, err := b.text("type")
 	err = cmp.Or(err, b.read("set", &set), b.read("unset", &a.Unset))

@@ -46,13 +46,13 @@ func (a alterationAdmin) plan(ctx context.Context, r admin.Alteration, row func(
 		nodes := a.prober.Members()
 		declarers = why.FormerDeclarersOf(a.prober.Gather(ctx, nodes, admin.ReportFormer), nodes)
 	}
-	for _, q := range queues {
-		plan := a.n.Masters.PlanAlteration(ctx, q, alteration)
+	for i, plan := range a.n.Masters.PlanAlterations(ctx, queues, alteration) {
+		q := queues[i]
 		if len(plan.Refusals) > 0 && r.Matching != "" && a.wasDeleted(q) {
 			continue
 		}
 		if r.Finish && plan.Changes {
-			plan.Warnings = append(plan.Warnings, declarers.AtFinish(q)...)
+			plan.Warnings = append(plan.Warnings, declarers.AtFinish(q, r.HideClients)...)
 		}
 		if err := row(plan); err != nil {
 			return err

@@ -58,9 +58,14 @@ func (c *Client) NoteChannelError(channel uint16, e *Error) {
 
 // ClientName is the name by which operators recognise a client across its connections: the name that it gives them, or else its host.
 func (c ConnectionInfo) ClientName() string {
-	if given, _ := c.ClientProperties["connection_name"].(string); given != "" {
-		return fmt.Sprintf("%.*s", longestClientName, given)
-	}
 	host, _ := hostPort(c.Remote)
-	return cmp.Or(c.RemoteName, host)
+	return cmp.Or(c.givenName(), c.RemoteName, host)
+}
+
+// NameOrAddress is the name by which operators find one open connection: the name that its client gave it, or else its address and port.
+func (c ConnectionInfo) NameOrAddress() string { return cmp.Or(c.givenName(), fmt.Sprint(c.Remote)) }
+
+func (c ConnectionInfo) givenName() string {
+	given, _ := c.ClientProperties["connection_name"].(string)
+	return fmt.Sprintf("%.*s", longestClientName, given)
 }

@@ -21,12 +21,16 @@ func (e *examination) refusedDeclarations() {
 				command = e.ctl(append([]string{"alter_queue", "-p", r.VHost, r.Queue, "--dry-run"}, r.Options...)...)
 			}
 		}
-		queues.add(r.VHost, r.Queue, fmt.Sprintf("client '%s' was refused %d times: %s", r.Client, r.Count, r.Difference))
+		client := "client '" + r.Client + "'"
+		if e.Limited { // the user may not see other users' connections
+			client = "a client"
+		}
+		queues.add(r.VHost, r.Queue, fmt.Sprintf("%s was refused %d times: %s", client, r.Count, r.Difference))
 	}
 	e.addAbout(queues, "client cannot declare its queue", "clients cannot declare their queues", admin.Finding{
 		Kind: "declarations_refused", Severity: admin.SeverityWarning,
 		Cause: "The queue exists with other arguments, so each declaration closes the client's channel with PRECONDITION_FAILED.",
-		Cure: "Correct the client. If the client is right, alter the queue: run the command without --dry-run. The queue then admits " +
-			"both declarations.",
+		Cure: "Correct the client. If the client is right and the difference can be altered, alter_queue makes the queue admit both " +
+			"declarations.",
 	}, func(admin.Subject) string { return command })
 }

@@ -17,7 +17,7 @@ func Declarations(q *state.Queue, reports map[string]admin.NodeReport, nodes []s
 	if len(q.Former) > 0 {
 		declarers := FormerDeclarersOf(reports, nodes)
 		text := fmt.Sprintf("It was altered, and also admits %s.", counted(int64(len(q.Former)), "former declaration"))
-		if clients := declarers.describe(q); clients != "" {
+		if clients := declarers.describe(q, false); clients != "" {
 			text += " It was declared in a former way by " + clients + "."
 		} else if len(declarers.unknown) == 0 {
 			text += " No open connection has declared it in a former way. End the tolerance with: " +
@@ -90,8 +90,8 @@ func FormerDeclarersOf(reports map[string]admin.NodeReport, nodes []string) Form
 }
 
 // AtFinish returns the warnings for an operator who ends the former declarations of a queue.
-func (all FormerDeclarers) AtFinish(q *state.Queue) (warnings []string) {
-	if clients := all.describe(q); clients != "" {
+func (all FormerDeclarers) AtFinish(q *state.Queue, hideClients bool) (warnings []string) {
+	if clients := all.describe(q, hideClients); clients != "" {
 		warnings = append(warnings, "the next declaration is refused for "+clients)
 	}
 	if len(all.unknown) > 0 {
@@ -100,12 +100,15 @@ func (all FormerDeclarers) AtFinish(q *state.Queue) (warnings []string) {
 	return warnings
 }
 
-// describe counts and names the former declarers of a queue. It returns the empty string if there are none.
-func (all FormerDeclarers) describe(q *state.Queue) string {
+// describe counts the former declarers of a queue, and names them unless hideClients is set. It returns the empty string if there are none.
+func (all FormerDeclarers) describe(q *state.Queue, hideClients bool) string {
 	d := all.byQueue[q.ID]
 	if d.Count == 0 {
 		return ""
 	}
-	names := slices.Compact(slices.Sorted(slices.Values(d.Clients)))
-	return fmt.Sprintf("%s ('%s')", counted(int64(d.Count), "open connection"), strings.Join(names, "', '"))
+	count := counted(int64(d.Count), "open connection")
+	if hideClients {
+		return count
+	}
+	return fmt.Sprintf("%s ('%s')", count, strings.Join(slices.Compact(slices.Sorted(slices.Values(d.Clients))), "', '"))
 }

@@ -11,6 +11,8 @@ type AlterationPlan struct {
 	Warnings []string `json:"warnings" msgpack:"warnings"`
 	// Former is the number of former declarations that the queue admits afterwards.
 	Former int `json:"former_declarations" msgpack:"former"`
+	// Protected is set if the queue is protected from deletion.
+	Protected bool `json:"-" msgpack:"protected"`
 	// DeadLetterExchange is the argument x-dead-letter-exchange of the new declaration, or nil. Declaring it needs permissions.
 	DeadLetterExchange *string `json:"-" msgpack:"dead_letter_exchange"`
 }

@@ -84,6 +84,26 @@ func (c Change) check(q *state.Queue) error {
 	return nil
 }
 
+// uncheckedArguments are known to Warren, although a declaration is not checked for them.
+var uncheckedArguments = []string{"x-consumer-timeout", "x-consumer-disconnected-timeout"}
+
+// UnknownKeys returns a warning for each key of the change that is probably mistyped: one that is set and means nothing to Warren, or one
+// that is unset and that the queue does not have. Keys for which Ineffective has a note are left to that function.
+func (c Change) UnknownKeys(q *state.Queue) (warnings []string) {
+	for _, key := range slices.Sorted(maps.Keys(c.Set)) {
+		if !isKnown(key) && !slices.Contains(uncheckedArguments, key) && len(Ineffective(door.Table{key: c.Set[key]})) == 0 {
+			warnings = append(warnings, key+" has no effect: Warren does not know this argument, and only stores it")
+		}
+	}
+	have, _ := Arguments(q.Arguments) // Alter refuses arguments that cannot be read
+	for _, key := range c.Unset {
+		if _, has := have[key]; !has {
+			warnings = append(warnings, "it has no argument "+key+" to unset")
+		}
+	}
+	return warnings
+}
+
 // checkAltered checks the new declaration d of a queue, in which the keys changed have other values, and returns its type.
 func checkAltered(q *state.Queue, d door.QueueDeclare, changed []string, types TypeSettings) (state.QueueType, error) {
 	t, err := typeOf(q.Vhost, d)

@@ -203,3 +203,14 @@ func TestArgumentsAreParsedByTheirKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestMistypedKeysAreNamed(t *testing.T) {
+	q := newAlterable(t, TypeSettings{}, durableWith(door.Table{"x-message-ttl": int64(5)})).queue()
+	c := Change{
+		Set:   door.Table{"x-max-priorty": int64(5), "x-max-length": int64(5), "x-consumer-timeout": int64(5), "x-delayed-retry-min": int64(5)},
+		Unset: []string{"x-mesage-ttl", "x-message-ttl"},
+	}
+	if got := c.UnknownKeys(q); len(got) != 2 || !strings.Contains(got[0], "x-max-priorty") || !strings.Contains(got[1], "x-mesage-ttl") {
+		t.Errorf("the warnings are %q", got)
+	}
+}

@@ -85,6 +85,30 @@ func (all *declarers) forget(s *Session) {
 	delete(all.accepted, s)
 }
 
+// declaredWay is one way in which connections have declared the queue with an ID.
+type declaredWay struct {
+	queue     uint64
+	durable   bool
+	arguments string
+}
+
+// waysOf groups the connections that have declared any of the queues by their declaration. Every queue.declare needs the lock, so the
+// caller compares the declarations afterwards.
+func (all *declarers) waysOf(queues map[uint64]*state.Queue) map[declaredWay][]*Session {
+	ways := map[declaredWay][]*Session{}
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for session, own := range all.accepted {
+		for id, d := range own.byQueue {
+			if queues[id] != nil {
+				way := declaredWay{id, d.Durable, string(d.Arguments)}
+				ways[way] = append(ways[way], session)
+			}
+		}
+	}
+	return ways
+}
+
 // FormerDeclarers lists, for each altered queue, this node's open connections whose declaration only a former declaration admits.
 func (s *Service) FormerDeclarers() (out []info.FormerDeclarers) {
 	altered := map[uint64]*state.Queue{}
@@ -96,15 +120,14 @@ func (s *Service) FormerDeclarers() (out []info.FormerDeclarers) {
 		}
 	})
 	clients := map[uint64][]string{}
-	s.declarers.mu.Lock()
-	for session, own := range s.declarers.accepted {
-		for id, declaration := range own.byQueue {
-			if q := altered[id]; q != nil && !declare.Fits(q, declaration) {
-				clients[id] = append(clients[id], session.info.ClientName())
-			}
+	for way, sessions := range s.declarers.waysOf(altered) {
+		if declare.Fits(altered[way.queue], state.Declaration{Durable: way.durable, Arguments: []byte(way.arguments)}) {
+			continue
+		}
+		for _, session := range sessions {
+			clients[way.queue] = append(clients[way.queue], session.info.NameOrAddress())
 		}
 	}
-	s.declarers.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(clients)) {
 		names := slices.Compact(slices.Sorted(slices.Values(clients[id])))
 		out = append(out, info.FormerDeclarers{Queue: id, Count: len(clients[id]), Clients: names[:min(len(names), namedDeclarers)]})

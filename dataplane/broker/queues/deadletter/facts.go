@@ -33,11 +33,10 @@ func forwardsByItself(set declare.Settings) bool {
 // length limit.
 func Prospect(s *state.State, source *state.Queue) (routed bool, bounded []string) {
 	t := TopologyOf(func(look func(*state.State)) { look(s) }, func(q *state.Queue) *loss.Queue {
-		facts := Facts(q.Vhost, declare.SettingsFromRecord(q))
-		if q.ID == source.ID {
-			return facts
+		if q.ID == source.ID { // source may be a record that is only planned
+			return Facts(source.Vhost, declare.SettingsFromRecord(source))
 		}
-		if facts.Limits != (loss.Limits{}) {
+		if Facts(q.Vhost, declare.SettingsFromRecord(q)).Limits != (loss.Limits{}) {
 			bounded = append(bounded, q.Name)
 		}
 		return &loss.Queue{} // modelled as unlimited, since only the operator's tools know whether it has room

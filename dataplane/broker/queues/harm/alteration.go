@@ -18,8 +18,10 @@ type Alteration struct {
 	Nodes         []*state.Node
 	// Figures are those of the queue's master, and must be known.
 	Figures info.Figures
-	// Overflow predicts what becomes of the ready messages under the new length limits.
+	// Overflow predicts what becomes of the Backlog under the new length limits.
 	Overflow loss.Outcome
+	// RoutedBefore and RoutedAfter say whether the queue's dead letters reach another queue.
+	RoutedBefore, RoutedAfter bool
 	// Force and AllowOverflow are the operator's consent to the risks whose refusals name those options.
 	Force, AllowOverflow bool
 }
@@ -47,7 +49,17 @@ func (a Alteration) Judge() (refusals, warnings []string) {
 // risk is a harm that the operator can avoid by the remedy.
 type risk struct{ what, remedy string }
 
-// losses lists the messages that the new limits would drop at once.
+// Backlog returns the messages that the new length limits would meet. If the limits become stricter, that includes the messages that
+// consumers hold, which come back when the consumers are restarted with the new declaration.
+func (a Alteration) Backlog() loss.Amount {
+	f, before, after := a.Figures, declare.SettingsFromRecord(a.Before), declare.SettingsFromRecord(a.After)
+	if tighter(before.MaxLength, after.MaxLength) || tighter(before.MaxBytes, after.MaxBytes) || before.Overflow != after.Overflow {
+		return loss.Amount{Messages: int64(f.Messages), Bytes: int64(f.MessageBytes)}
+	}
+	return loss.Amount{Messages: int64(f.MessagesReady + f.MessagesDelayed), Bytes: int64(f.MessageBytesReady)}
+}
+
+// losses lists the messages that the new limits would drop.
 func (a Alteration) losses() (risks []risk) {
 	if a.After.Type == state.Stream {
 		if rule := Drops(a.Before, a.After, a.Figures); rule != "" {
@@ -56,11 +68,14 @@ func (a Alteration) losses() (risks []risk) {
 		return risks
 	}
 	for _, l := range a.Overflow.Risks() {
-		what := fmt.Sprintf("its length limit would drop up to %d of its %d ready messages", l.Messages, a.Figures.MessagesReady)
+		what := fmt.Sprintf("its length limit would drop up to %d of its %d messages", l.Messages, a.Backlog().Messages)
+		if held := a.Figures.MessagesUnacknowledged; held > 0 {
+			what += fmt.Sprintf(", if consumers give back the %d that they hold", held)
+		}
 		if l.Queue.Name != a.After.Name {
 			what = fmt.Sprintf("up to %d messages beyond its length limit would be lost as dead letters at queue '%s'", l.Messages, l.Queue.Name)
 		}
-		risks = append(risks, risk{what, "let the consumers work the backlog off, choose a higher limit, set x-overflow=reject-publish"})
+		risks = append(risks, risk{what, "let the consumers work the backlog off, choose a higher limit, use x-overflow=reject-publish"})
 	}
 	return risks
 }
@@ -80,12 +95,13 @@ func (a Alteration) weakenings() (risks []risk) {
 			fmt.Sprintf("set a policy with these keys and --apply-to %s first", a.After.Type.PolicyKind()),
 		})
 	}
-	if before.KeepLetters && a.Figures.MessagesDLX > 0 && changesDeadLetters(before.DeadLetters, after.DeadLetters) {
+	if keys := a.gainedPolicyLimits(); len(keys) > 0 {
 		risks = append(risks, risk{
-			fmt.Sprintf("%d dead letters that wait for their target would lose their route or their guarantee", a.Figures.MessagesDLX),
-			"let their target take them first",
+			fmt.Sprintf("as a %s queue, it would get %s from a policy, which can drop messages", a.After.Type, strings.Join(keys, ", ")),
+			fmt.Sprintf("set a policy of a higher priority with --apply-to %s first", a.After.Type.PolicyKind()),
 		})
 	}
+	risks = append(risks, a.deadLetterRisks(before, after)...)
 	if tighter(before.Expires, after.Expires) && a.Figures.Consumers == 0 && !holdsNothing(a.Figures) {
 		risks = append(risks, risk{
 			fmt.Sprintf("it has no consumer, so it would expire with its %d messages after %d ms", a.Figures.Messages, after.Expires.Value),
@@ -93,6 +109,40 @@ func (a Alteration) weakenings() (risks []risk) {
 		})
 	}
 	return risks
+}
+
+// deadLetterRisks lists how the queue's dead letters would lose the route that they have.
+func (a Alteration) deadLetterRisks(before, after declare.Settings) []risk {
+	losesRoute := a.RoutedBefore && !a.RoutedAfter
+	switch f := a.Figures; {
+	case f.MessagesDLX > 0 && (losesRoute || (before.KeepLetters && changesDeadLetters(before.DeadLetters, after.DeadLetters))):
+		what := fmt.Sprintf("%d dead letters that wait for their target would lose their route or their guarantee", f.MessagesDLX)
+		return []risk{{what, "let their target take them first"}}
+	case losesRoute && after.DeadLetters.On:
+		what := fmt.Sprintf("its dead letters would be dropped, because exchange '%s' routes them to no queue", after.DeadLetters.Exchange)
+		return []risk{{what, "declare and bind their target first"}}
+	case losesRoute && before.TTL.Set && f.Messages > 0:
+		what := fmt.Sprintf("its %d messages keep their time to live, and would be dropped instead of dead-lettered", f.Messages)
+		return []risk{{what, "keep the dead letter exchange until these messages have left"}}
+	}
+	return nil
+}
+
+// gainedPolicyLimits lists the stricter limits that a policy gives the queue because of its new type.
+func (a Alteration) gainedPolicyLimits() (keys []string) {
+	before, after := declare.SettingsFromRecord(a.Before), declare.SettingsFromRecord(a.After)
+	for _, l := range []struct {
+		key      string
+		was, now queue.Limit
+	}{
+		{"message-ttl", before.TTL, after.TTL}, {"expires", before.Expires, after.Expires}, {"max-length", before.MaxLength, after.MaxLength},
+		{"max-length-bytes", before.MaxBytes, after.MaxBytes}, {"delivery-limit", before.DeliveryLimit, after.DeliveryLimit},
+	} {
+		if value, _ := a.After.Effective.Raw(l.key); tighter(l.was, l.now) && value == limit(l.now) {
+			keys = append(keys, l.key+" "+value)
+		}
+	}
+	return keys
 }
 
 // idlePolicyKeys have no effect on a running queue, so it is no loss if they go.
@@ -128,6 +178,11 @@ func (a Alteration) consequences() (notes []string) {
 	note(a.Before.StoresAll() && !a.After.StoresAll(), "transient messages will no longer be written to disk")
 	note(a.Before.Type != a.After.Type && !keepsRules(a.Before.Effective.HA(), a.After.Effective.HA()),
 		"its rules for synchronisation and promotion become those of a %s queue with its policy, which are less strict", a.After.Type)
+	note(a.After.CopiesWanted(a.Nodes) > a.Before.CopiesWanted(a.Nodes) && f.Messages > 0,
+		"its new copies are filled in the background; 'rabbitmqctl why' shows when they are complete")
+	note(!a.RoutedBefore && !a.RoutedAfter && after.DeadLetters.On,
+		"its dead letters are dropped, because exchange '%s' routes them to no queue", after.DeadLetters.Exchange)
+	note(a.RoutedBefore && !after.DeadLetters.On, "messages that are rejected or expire are dropped from now on")
 	note(before.TTL != after.TTL && f.Messages > 0, "the %d messages that it holds keep the time to live that they have", f.Messages)
 	note(priorityLevels(a.Before) != priorityLevels(a.After) && f.MessagesReady > 0,
 		"its %d ready messages are put into their new order before the next delivery", f.MessagesReady)

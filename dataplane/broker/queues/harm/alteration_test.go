@@ -47,6 +47,7 @@ func TestRisksAreRefusedUntilTheOperatorConsents(t *testing.T) {
 	keeping := door.Table{
 		"x-queue-type": "quorum", "x-dead-letter-exchange": "dead", "x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish",
 	}
+	delaying := door.Table{"x-message-ttl": int64(5), "x-dead-letter-exchange": "dead"}
 	dropped := loss.Outcome{Losses: []loss.Loss{{Queue: loss.Name{VHost: "/", Name: "q"}, Messages: 4}}}
 	for want, c := range map[string]struct {
 		Alteration
@@ -58,6 +59,13 @@ func TestRisksAreRefusedUntilTheOperatorConsents(t *testing.T) {
 		"from 3 to 1":              {Alteration{Before: record(t, all, nil), After: record(t, "", nil)}, "--force"},
 		"would lose message-ttl 5": {Alteration{Before: record(t, `{"ha-mode":"all","message-ttl":5}`, nil), After: record(t, all, nil)}, "--force"},
 		"would expire with its 9":  {Alteration{Before: record(t, "", nil), After: record(t, "", door.Table{"x-expires": int64(5)}), Figures: backlog}, "--force"},
+		"would get message-ttl 5": {Alteration{Before: record(t, "", nil), After: record(t, `{"message-ttl":5}`, nil)}, "--force"},
+		"exchange 'typo' routes them to no queue": {
+			Alteration{Before: record(t, "", delaying), After: record(t, "", door.Table{"x-dead-letter-exchange": "typo"}), RoutedBefore: true}, "--force",
+		},
+		"dropped instead of dead-lettered": {
+			Alteration{Before: record(t, "", delaying), After: record(t, "", nil), Figures: backlog, RoutedBefore: true}, "--force",
+		},
 		"2 dead letters that wait": {
 			Alteration{Before: record(t, "", keeping), After: record(t, "", door.Table{"x-queue-type": "quorum"}), Figures: info.Figures{MessagesDLX: 2}}, "--force",
 		},
@@ -114,6 +122,16 @@ func TestMessagesThatStayInMemoryAreCounted(t *testing.T) {
 		a.Figures, a.Nodes = figures, threeNodes
 		if _, warnings := a.Judge(); !mentions(warnings, want) {
 			t.Errorf("the warnings are %q, want %q", warnings, want)
+		}
+	}
+}
+
+func TestHeldMessagesCountAgainstAStricterLimitOnly(t *testing.T) {
+	figures := info.Figures{Known: true, Messages: 50, MessagesReady: 2, MessagesUnacknowledged: 48}
+	for limit, want := range map[int64]int64{5: 50, 10: 2, 20: 2} {
+		a := Alteration{Before: record(t, "", door.Table{"x-max-length": int64(10)}), After: record(t, "", door.Table{"x-max-length": limit}), Figures: figures}
+		if got := a.Backlog().Messages; got != want {
+			t.Errorf("a limit that goes from 10 to %d meets %d messages, want %d", limit, got, want)
 		}
 	}
 }

@@ -35,61 +35,88 @@ type Alteration struct {
 	Types declare.TypeSettings
 }
 
-// PlanAlteration says what an alteration would do to a queue, and changes nothing.
-func (m *Masters) PlanAlteration(ctx context.Context, q *state.Queue, a Alteration) info.AlterationPlan {
-	plan, _ := m.planAlteration(ctx, q, a)
-	return plan
+// draft is the alteration of one queue while it is planned. cmd carries it out, and is nil if the change is not possible.
+type draft struct {
+	plan  info.AlterationPlan
+	cmd   *state.AlterQueue
+	facts harm.Alteration
+}
+
+// redeclares reports whether the queue gets another declaration, rather than only losing its former ones.
+func (d *draft) redeclares() bool { return d.cmd != nil && !d.cmd.To.Equal(d.facts.Before.Declaration()) }
+
+// PlanAlterations says what an alteration would do to each of the queues if all of them were altered, and changes nothing.
+func (m *Masters) PlanAlterations(ctx context.Context, queues []*state.Queue, a Alteration) (plans []info.AlterationPlan) {
+	for _, d := range m.planAlterations(ctx, queues, a) {
+		plans = append(plans, d.plan)
+	}
+	return plans
 }
 
 // Alter changes a queue's declaration unless the plan has refusals. It returns when the queue's master serves by the new declaration.
 func (m *Masters) Alter(ctx context.Context, q *state.Queue, a Alteration) (info.AlterationPlan, error) {
 	for attempt := 1; ; attempt++ {
-		plan, cmd := m.planAlteration(ctx, m.latest(q), a)
-		if len(plan.Refusals) > 0 || !plan.Changes {
-			return plan, nil
+		d := m.planAlterations(ctx, []*state.Queue{q}, a)[0]
+		if len(d.plan.Refusals) > 0 || !d.plan.Changes {
+			return d.plan, nil
 		}
-		result, err := m.metadata.Propose(ctx, cmd)
+		result, err := m.metadata.Propose(ctx, d.cmd)
 		if errors.Is(err, state.ErrInUse) && attempt < alterAttempts {
 			if err := m.metadata.CatchUp(ctx); err != nil {
-				return plan, err
+				return d.plan, err
 			}
 			continue
 		}
 		if err != nil || a.Finish {
-			return plan, err
+			return d.plan, err
 		}
-		return plan, m.awaitAltered(ctx, q, result.Index)
+		return d.plan, m.awaitAltered(ctx, q, result.Index)
 	}
 }
 
-// planAlteration returns the plan, and the command that carries it out if it has no refusals.
-func (m *Masters) planAlteration(ctx context.Context, q *state.Queue, a Alteration) (info.AlterationPlan, *state.AlterQueue) {
-	plan := info.AlterationPlan{Queue: q.Name, Settings: []info.SettingChange{}, Refusals: []string{}, Warnings: []string{}}
-	cmd := &state.AlterQueue{Queue: q.ID, Vhost: q.Vhost, Name: q.Name, SeenAltered: q.Altered}
-	facts := harm.Alteration{Before: q, Force: a.Force, AllowOverflow: a.AllowOverflow}
-	var err error
-	if cmd.To, cmd.Former, err = declare.Alter(q, a.Change, a.Types); err == nil {
-		err = m.preview(ctx, cmd, &facts)
+// planAlterations drafts the alteration of each queue, and judges the drafts together, since the queues may share a dead letter queue.
+func (m *Masters) planAlterations(ctx context.Context, queues []*state.Queue, a Alteration) (drafts []*draft) {
+	var changing []*draft
+	for _, q := range queues {
+		d := m.draftAlteration(ctx, m.latest(q), a)
+		drafts = append(drafts, d)
+		if d.redeclares() {
+			changing = append(changing, d)
+		}
 	}
-	redeclares := !cmd.To.Equal(q.Declaration())
-	if err == nil && redeclares {
-		facts.Figures, err = m.awaitFigures(ctx, q)
+	m.predictOverflow(ctx, changing)
+	for _, d := range changing {
+		refusals, warnings := d.facts.Judge()
+		d.plan.Refusals, d.plan.Warnings = append(d.plan.Refusals, refusals...), append(d.plan.Warnings, warnings...)
+	}
+	return drafts
+}
+
+// draftAlteration works out a queue's new declaration, and gathers the facts that concern this queue alone.
+func (m *Masters) draftAlteration(ctx context.Context, q *state.Queue, a Alteration) *draft {
+	d := &draft{
+		plan:  info.AlterationPlan{Queue: q.Name, Protected: q.Protected, Settings: []info.SettingChange{}, Refusals: []string{}, Warnings: []string{}},
+		cmd:   &state.AlterQueue{Queue: q.ID, Vhost: q.Vhost, Name: q.Name, SeenAltered: q.Altered},
+		facts: harm.Alteration{Before: q, Force: a.Force, AllowOverflow: a.AllowOverflow},
+	}
+	var err error
+	if d.cmd.To, d.cmd.Former, err = declare.Alter(q, a.Change, a.Types); err == nil {
+		err = m.preview(ctx, d.cmd, &d.facts)
+	}
+	if err == nil && d.redeclares() {
+		d.facts.Figures, err = m.awaitFigures(ctx, q)
 	}
 	if err != nil {
-		plan.Refusals = append(plan.Refusals, reasonOf(err))
-		return plan, nil
+		d.cmd, d.plan.Refusals = nil, append(d.plan.Refusals, reasonOf(err))
+		return d
 	}
-	plan.Changes, plan.Former, plan.Settings = redeclares || len(cmd.Former) != len(q.Former), len(cmd.Former), facts.Settings()
-	args, _ := declare.Arguments(cmd.To.Arguments) // declare.Alter has decoded them
+	d.plan.Changes, d.plan.Former = d.redeclares() || len(d.cmd.Former) != len(q.Former), len(d.cmd.Former)
+	d.plan.Settings, d.plan.Warnings = d.facts.Settings(), append(d.plan.Warnings, a.UnknownKeys(q)...)
+	args, _ := declare.Arguments(d.cmd.To.Arguments) // declare.Alter has decoded them
 	if exchange, ok := args["x-dead-letter-exchange"].(string); ok {
-		plan.DeadLetterExchange = &exchange
+		d.plan.DeadLetterExchange = &exchange
 	}
-	if redeclares {
-		facts.Overflow = m.predictOverflow(ctx, facts.After, facts.Figures)
-		refusals, warnings := facts.Judge()
-		plan.Refusals, plan.Warnings = append(plan.Refusals, refusals...), append(plan.Warnings, warnings...)
-	}
-	return plan, cmd
+	return d
 }
 
 // reasonOf returns the cause of a refusal without the queue's name, which the plan has already.
@@ -104,7 +131,7 @@ func reasonOf(err error) string {
 	return err.Error()
 }
 
-// preview completes the command, and fills in the record that the queue would get and the nodes.
+// preview completes the command, and fills in the facts that follow from the metadata.
 func (m *Masters) preview(ctx context.Context, cmd *state.AlterQueue, facts *harm.Alteration) (err error) {
 	var matching *state.Preparation
 	m.metadata.View(func(s *state.State) {
@@ -124,8 +151,11 @@ func (m *Masters) preview(ctx context.Context, cmd *state.AlterQueue, facts *har
 		var refusal *state.Error
 		if facts.After, refusal = s.Altered(matched.(*state.AlterQueue)); refusal != nil {
 			err = refusal
+			return
 		}
 		facts.Nodes = s.Nodes()
+		facts.RoutedBefore, _ = deadletter.Prospect(s, facts.Before)
+		facts.RoutedAfter, _ = deadletter.Prospect(s, facts.After)
 	})
 	return err
 }
@@ -158,23 +188,40 @@ func (m *Masters) awaitFigures(ctx context.Context, q *state.Queue) (info.Figure
 	}
 }
 
-// predictOverflow says what becomes of a queue's ready messages under the limits of its record altered. The prediction lets them arrive
-// in an empty queue, and follows the excess through the dead letter queues.
-func (m *Masters) predictOverflow(ctx context.Context, altered *state.Queue, f info.Figures) loss.Outcome {
-	origin := loss.Name{VHost: altered.Vhost, Name: altered.Name}
-	topology := deadletter.TopologyOf(m.metadata.View, func(q *state.Queue) *loss.Queue {
-		if q.ID == altered.ID {
-			facts := deadletter.Facts(q.Vhost, declare.SettingsFromRecord(altered))
-			facts.Refuses = declare.SettingsFromRecord(altered).Overflow != queue.DropHead // no stored message leaves then
-			return facts
-		}
+// predictOverflow fills in what becomes of each queue's backlog under its new length limits. The prediction lets each backlog arrive in an
+// empty queue, and follows the excess through the dead letter queues.
+func (m *Masters) predictOverflow(ctx context.Context, drafts []*draft) {
+	described := map[uint64]loss.Queue{}
+	arrivals := make([]loss.Arrival, len(drafts))
+	for i, d := range drafts {
+		q := d.facts.After
 		facts := deadletter.Facts(q.Vhost, declare.SettingsFromRecord(q))
-		if facts.Limits != (loss.Limits{}) {
-			facts.Holds = readyIn(m.figuresOf(ctx, q))
+		arrivals[i].Queue = loss.Name{VHost: q.Vhost, Name: q.Name}
+		if declare.SettingsFromRecord(q).Overflow == queue.DropHead {
+			arrivals[i].Amount = d.facts.Backlog()
+		} else { // no stored message leaves the queue, but the backlog takes the room of other queues' dead letters
+			facts.Refuses, facts.Holds = true, readyIn(d.facts.Figures)
 		}
-		return facts
+		described[q.ID] = *facts
+	}
+	topology := deadletter.TopologyOf(m.metadata.View, func(q *state.Queue) *loss.Queue {
+		facts, known := described[q.ID]
+		if !known {
+			facts = *deadletter.Facts(q.Vhost, declare.SettingsFromRecord(q))
+			if facts.Limits != (loss.Limits{}) {
+				facts.Holds = readyIn(m.figuresOf(ctx, q))
+			}
+			described[q.ID] = facts
+		}
+		return &facts
 	})
-	return topology.Predict(loss.Arrival{Queue: origin, Amount: readyIn(f)})
+	losses := map[loss.Name][]loss.Loss{}
+	for _, l := range topology.Predict(arrivals...).Losses {
+		losses[l.Origin] = append(losses[l.Origin], l)
+	}
+	for i, d := range drafts {
+		d.facts.Overflow = loss.Outcome{Losses: losses[arrivals[i].Queue], Visits: topology.Predict(arrivals[i]).Visits}
+	}
 }
 
 // readyIn returns the messages that count against a queue's length limits. A queue whose figures are not known may be full.

@@ -37,8 +37,8 @@ const (
 type stage struct {
 	// own is the room below the queue's own length limits.
 	own selection.Room
-	// exits are the limits that the queue's messages meet if they expire. timely is how many more messages would reach its consumers before
-	// they expire.
+	// exits are the limits that the queue's messages meet if they expire. consumableInTime is how many more messages would reach its
+	// consumers before they expire.
 	exits            []exit
 	consumableInTime int64
 	// likelyToExpire is set if the queue's messages are likely to expire.

@@ -24,7 +24,7 @@ import (
 type targetTrouble struct {
 	silent          bool
 	smallestRefused int64  // the size of the smallest body for which it had no room
-	beyond          string // see selection.Room
+	beyond          string // names the full place if that is not the target itself, but a queue that gets its dead letters
 	patience        selection.Patience
 }
 

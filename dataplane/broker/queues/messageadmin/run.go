@@ -44,8 +44,8 @@ type chosen struct {
 	to *state.Queue
 }
 
-// asPublish reports whether the order moves its messages as if their publishers had sent them to the destination; see
-// selection.Destination.
+// asPublish reports whether the order moves its messages like a client that gets them, in the order of delivery, and publishes them to the
+// default exchange.
 func (r *run) asPublish() bool { return r.order.Destination != nil && r.order.Destination.AsPublish }
 
 // runToEnd runs the order to its end, and then records and reports the final status.

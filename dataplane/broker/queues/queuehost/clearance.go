@@ -30,8 +30,8 @@ type clearance struct {
 	waiting map[*queueCopy]struct{} // guarded by clearances.mu
 }
 
-// await makes c wait until all members of its view have answered, after which leases.cleared is called in c's actor. The parameter before
-// is c's earlier question or nil, and c stops waiting for that one. A question for which nobody waits is cancelled.
+// await makes c wait until all members of its view have answered, after which leases.onGrantsCleared is called in c's actor. The parameter
+// before is c's earlier question or nil, and c stops waiting for that one. A question for which nobody waits is cancelled.
 func (cs *clearances) await(c *queueCopy, before *clearance) *clearance {
 	var members []protocol.NodeID
 	for _, m := range c.q.Members {

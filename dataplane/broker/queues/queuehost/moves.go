@@ -23,7 +23,7 @@ type moves struct {
 	pace       mastership.Moves
 	handover   handover
 	timeout    *time.Timer // the timeout of the current move
-	later      *time.Timer // calls review again
+	later      *time.Timer // calls reviewPlacement again
 	leftDiskAt time.Time   // when the master last tried to leave a full disk
 
 	timeoutLoggedEpoch uint64 // the epoch of the last move whose timeout was logged
@@ -57,7 +57,7 @@ func (m *moves) reviewPlacement() {
 	}
 }
 
-// scheduleReview schedules a call of review in the copy's actor after the wait, replacing an earlier such call.
+// scheduleReview schedules a call of reviewPlacement in the copy's actor after the wait, replacing an earlier such call.
 func (m *moves) scheduleReview(wait time.Duration) {
 	again := func() {
 		m.c.do(func() error {

@@ -13,7 +13,7 @@ const (
 	maxBatch = 256
 	// batchesAtOnce is the most batches that a lane has in flight.
 	batchesAtOnce = 4
-	// backgroundProposalsAtOnce is the most background proposals (queueCopy.background) that are in flight.
+	// backgroundProposalsAtOnce is the most background proposals (queueCopy.proposeInBackground) that are in flight.
 	backgroundProposalsAtOnce = 64
 )
 

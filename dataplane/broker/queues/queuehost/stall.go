@@ -29,9 +29,9 @@ type stall struct {
 	diskWritten    bool          // this copy's disk has written for the queue since the last look
 	clientsWaiting bool          // Clients have sent or awaited something since the master last held its leases.
 	lapsed         time.Duration // since when clients have been waiting for a lease; 0 if they are not
-	since          atomic.Int64  // rounds.Since or lapsed, for the host's probes
+	since          atomic.Int64  // roundTimer.Since or lapsed, for the host's probes
 	leaving        atomic.Bool   // a proposal to leave a mirror out is in flight
-	promoting      atomic.Bool   // the last result of vacant, for Host.Awaited
+	promoting      atomic.Bool   // the last result of isPromoting, for Host.Awaited
 }
 
 // idleChecksBeforeUnwatch is the number of looks at an idle ring after which its master is no longer watched. One is not enough, because a ring in use

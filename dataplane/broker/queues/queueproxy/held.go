@@ -18,7 +18,7 @@ type heldPublish struct {
 	number    uint64
 	seq       uint64
 	m         message.Message
-	arrivedAt time.Duration // when the publish arrived; see arrival
+	arrivedAt time.Duration // when the publish arrived; see arrivalTime
 	repeat    bool          // the queue has refused it before
 }
 

@@ -19,7 +19,7 @@ type numbering struct {
 // numbered is a publish that a queue has not answered yet.
 type numbered struct {
 	seq       uint64
-	arrivedAt time.Duration // when the publish arrived; see arrival
+	arrivedAt time.Duration // when the publish arrived; see arrivalTime
 }
 
 // numbering returns the numbering of the channel's repeats, or that of its other publishes.

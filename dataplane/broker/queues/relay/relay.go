@@ -99,9 +99,9 @@ type Relay struct {
 	holds        holds
 }
 
-// New makes a relay, and registers its handlers with the links, which must not have been started yet. present returns the node's current
-// incarnation, or nil while the node takes no part in its cluster. Messages that arrive then are dropped, because both ends begin anew with
-// the next incarnation.
+// New makes a relay, and registers its handlers with the links, which must not have been started yet. currentLocal returns the node's
+// current incarnation, or nil while the node takes no part in its cluster. Messages that arrive then are dropped, because both ends begin
+// anew with the next incarnation.
 func New(log *slog.Logger, links *link.Transport, currentLocal func() *Local) *Relay {
 	r := &Relay{log: log, links: links, currentLocal: currentLocal, replies: replies{links: links}}
 	r.holds = holds{links: links, currentLocal: currentLocal, holdsRequested: map[link.PeerID]memory.Shortage{}, by: map[string]*holder{}}

@@ -103,7 +103,7 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 	return bridge.EmptyUntil(ctx, edited, func(ctx context.Context) error { return l.empty(ctx, queues) })
 }
 
-// usedBySuccessor reports whether the addresses of one of the heirs lead to this queue.
+// usedBySuccessor reports whether the addresses of one of the succeeding links lead to this queue.
 func (l *cleaner) usedBySuccessor(ctx context.Context, successorURIs [][]parameter.URI, queue string) (bool, error) {
 	for _, uris := range successorURIs {
 		if includes(l.unrelatedURIs, uris) {

@@ -19,7 +19,7 @@ import (
 	"warren/metadata/state"
 )
 
-// A link polls its queue's demand at an interval that grows from soonest to latest while the queue has no consumers.
+// A link polls its queue's demand at an interval that grows from minDemandPoll to maxDemandPoll while the queue has no consumers.
 const (
 	minDemandPoll = 20 * time.Millisecond
 	maxDemandPoll = 500 * time.Millisecond

@@ -27,7 +27,7 @@ type hold struct {
 	kept, closed parameter.Holds
 	// The queues in targets accept dead letters beyond their length limits.
 	targets parameter.Holds
-	// The queues in emptied are read by no client, and their messages have to move to another cluster.
+	// The queues in beingEmptied are read by no client, and their messages have to move to another cluster.
 	beingEmptied parameter.Holds
 	// seal is set if the hold covers all queues, shovels and links.
 	seal bool

@@ -85,7 +85,7 @@ func (b backend) Open(ctx context.Context, info door.ConnectionInfo) (door.Sessi
 		s.Close(ctx)
 		return nil, limitReached(err)
 	}
-	if info.User.Ended() { // checked after admit, from when endLogins finds the connection itself
+	if info.User.Ended() { // checked after admitConnection, from when endLogins finds the connection itself
 		b.s.open.remove(c)
 		s.Close(ctx)
 		return nil, door.Errorf(door.NotAllowed, "the login of user '%s' was ended by an operator; log in again", info.User.Name)
@@ -94,13 +94,13 @@ func (b backend) Open(ctx context.Context, info door.ConnectionInfo) (door.Sessi
 	c.event("connection.created", "name", info.Name(), "node", b.s.cfg.Self.Name)
 	// A Pass is a login that expires, such as an access token.
 	if pass := info.User.Pass; pass != nil {
-		c.expiryTimer = time.AfterFunc(math.MaxInt64, c.expire) // expire reads c.ending, so the field is set before the timer can fire
+		c.expiryTimer = time.AfterFunc(math.MaxInt64, c.expire) // expire reads c.expiryTimer, so the field is set before the timer can fire
 		c.expiryTimer.Reset(time.Until(pass.Expires()))
 	}
 	return c, nil
 }
 
-// limitReached marks an error from admit as door.LimitReached, for the protocols that have a special code for that.
+// limitReached marks an error from admitConnection as door.LimitReached, for the protocols that have a special code for that.
 func limitReached(err error) error {
 	e, _ := door.AsError(err)
 	return e.OfKind(door.LimitReached)

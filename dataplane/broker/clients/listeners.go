@@ -116,7 +116,7 @@ func (l *Listeners) open() (open []net.Listener, err error) {
 	return open, nil
 }
 
-// listen opens one address. proxied is as in Listeners.
+// listen opens one address. proxyHeaderTimeout is 0 if the PROXY protocol is off.
 func (l *Listeners) listen(at config.Listener, network string, tcp config.TCP, proxyHeaderTimeout time.Duration) (net.Listener, error) {
 	settings := net.ListenConfig{KeepAlive: -1}
 	if tcp.KeepAlive {

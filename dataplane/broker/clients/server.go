@@ -235,7 +235,8 @@ func (s *Server) block(v *serving) {
 	}
 }
 
-// startServing makes the protocol server and opens all ports. Its caller holds s.changing, as do the callers of close and accept.
+// startServing makes the protocol server and opens all ports. Its caller holds s.changing, as do the callers of close and
+// openAMQPListeners.
 func (s *Server) startServing() error {
 	s.mu.Lock()
 	v := &serving{amqp: amqp.NewServer(s.cfg.AMQP, backend{s})}

@@ -41,8 +41,8 @@ func (c *channel) ExchangeDeclare(ctx context.Context, d door.ExchangeDeclare) e
 	return c.topology.ExchangeDeclare(ctx, d)
 }
 
-// routeMoved is route for a mover. The message keeps the name of its original exchange, but is not routed by it. It goes where the
-// hash exchange c.via sends it, or else to the queue c.into.
+// routeMoved is route for a mover. The message keeps the name of its original exchange, but is not routed by it. It goes where the hash
+// exchange c.moverExchange sends it, or else to the queue c.moverQueue.
 func (c *channel) routeMoved(m *message.Message) ([]*queueproxy.Proxy, error) {
 	c.targets = c.targets[:0]
 	if c.moverExchange != "" {

@@ -6,7 +6,7 @@ import "time"
 type Lag struct {
 	timedSeq       uint64 // the operation that is being timed, which some member lacked at the time since
 	since          time.Time
-	waited, before time.Duration // the wait for mark so far, and the wait for the previous mark
+	waited, before time.Duration // the wait for timedSeq so far, and the wait for the previous one
 }
 
 // Look is called from time to time while the ring is busy. It times how long the newest operation takes to reach all members, and

@@ -48,7 +48,7 @@ func Assignment(q *state.Queue) mirror.Assignment {
 		}
 		switch {
 		case m.Synchronised:
-		// Repaired and Temporary list members that are not synchronised; see mirror.Assignment for their meaning.
+		// Mirrors in Repaired are synchronised whatever the policy says, and those in Temporary never automatically.
 		case m.Holder, m.Filled && !m.Temporary:
 			a.Repaired = append(a.Repaired, m.Node)
 		case m.Temporary:

@@ -2,13 +2,13 @@
 // synchronises mirrors, adds and removes members, and collects the queues' statistics (figures).
 //
 // [Masters] keeps no state of any queue. It reads a queue's record, which is its entry in the metadata, proposes commands, and asks the
-// nodes of the copies through [Copies]. The metadata and the master judge each step again, so an outdated record leads to a refusal.
-// Only one rebalancing runs on a node at a time.
+// nodes of the copies through [Copies]. The metadata and the master judge each step again, so an outdated record leads to a refusal. Only
+// one rebalancing runs on a node at a time.
 //
-// A queue's view is the list of its members that are up, and its epoch grows with each new master. A copy vouches for a queue that
-// is down if the record counts on it to have every confirmed message. A node is absent if it counts as up, but is silent or stopping.
-// A node's share is the number of masters that it has when they are spread evenly. A forecast (package forecast) predicts what
-// the loss of a node or a member would cost.
+// A queue's view is the list of its members that are up, and its epoch grows with each new master. A copy vouches for a queue that is down
+// if the record counts on it to have every confirmed message. A node is unavailable if it counts as up, but is silent or stopping. A node's
+// share is the number of masters that it has when they are spread evenly. A forecast (package forecast) predicts what the loss of a node or
+// a member would cost.
 package queueadmin
 
 import (

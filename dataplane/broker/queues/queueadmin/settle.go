@@ -76,7 +76,7 @@ func (s spread) unsynchronisedTarget(q *state.Queue) (mirror state.Member, found
 }
 
 // stayed returns, by node, a sentence on why a node keeps more masters than the average, given the moves that have failed. A node has no
-// sentence if only the policies keep its masters there. The absent nodes are named in the sentence of the first node.
+// sentence if only the policies keep its masters there. The unavailable nodes are named in the sentence of the first node.
 func (s spread) stayed(failed map[uint64]error, unavailableNodes []string) map[string]string {
 	reasons := map[string]string{}
 	for _, q := range s.queues {

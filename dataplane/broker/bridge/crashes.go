@@ -34,7 +34,7 @@ func NoteOf(p *state.Parameter) *state.NoteProgress {
 }
 
 // After returns the job with the history of its earlier nodes from the metadata. If the last of them was declared down and may still be
-// running the job, the job first waits for the duration doubt. If nodes have died while they ran it, admit delays it.
+// running the job, the job first waits for the duration doubt. If nodes have died while they ran it, delayAfterCrashes delays it.
 func (j Job) After(p *state.Parameter, doubt time.Duration, note Note) Job {
 	if p.Doubt {
 		j.Wait = doubt

@@ -11,7 +11,7 @@ import (
 
 // In the ack modes on-publish and no-ack, the source forgets a message whatever the destination does with it. A run still asks for
 // confirms, without waiting for them, in order to count which messages have arrived and which were dropped. Such an unanswered publish is
-// called observed, and run.watched counts them.
+// called observed, and run.observed counts them.
 
 // maxObserved limits the observed publishes that have no answer yet. The run waits at that limit.
 const maxObserved = 1 << 16

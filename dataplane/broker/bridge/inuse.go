@@ -67,7 +67,7 @@ func (k *queueKeeper) close() {
 	}
 }
 
-// start calls touch every second, until stop is called.
+// start calls renewQueue every second, until stop is called.
 func (k *queueKeeper) start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // a cancelled run may still be blocked in a write
 	done := make(chan struct{})

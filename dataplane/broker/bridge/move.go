@@ -205,9 +205,9 @@ type run struct {
 	overflowed        bool // the window has discarded deliveries that came after the accepted ones
 	alarm             alarmWatch
 	answered          func() // ends the run's turn among the starting runs; see prepareSource
-	// observed counts the unanswered publishes whose messages the source has already forgotten. taken counts those that are confirmed and
-	// not yet added to Progress; it is negative while returned ones lack their confirms. destinationQueueGone is set if the destination queue has to
-	// be declared again.
+	// observed counts the unanswered publishes whose messages the source has already forgotten. confirmedUncounted counts those that are
+	// confirmed and not yet added to Progress; it is negative while returned ones lack their confirms. destinationQueueGone is set if the
+	// destination queue has to be declared again.
 	observed, confirmedUncounted int
 	destinationQueueGone         bool
 	// awaitingMemorySince is the time since which the next letter has waited for memory, or zero.
@@ -571,7 +571,7 @@ func exchangeAndUser(l Letter) [2]string {
 	return [2]string{l.Exchange, property.Edit(l.Properties).Text(property.UserID)}
 }
 
-// send publishes one letter, and records its size and kind for novel.
+// send publishes one letter, and records its size and kind for mayCloseChannel.
 func (r *run) send(l *Letter) error {
 	if l.Err != nil {
 		return fmt.Errorf("%w: %w", field.ErrUnsendable, l.Err)

@@ -26,8 +26,8 @@ func (t assignment) hasEnded(find func(vhost, name string) *state.Parameter) boo
 	return p == nil || p.Term != t.term
 }
 
-// hasCountedBefore records that a shovel begins to move as many messages as its queue holds. It reports whether the shovel has done so before in
-// this tenure, that is, before an edit or a period without a majority.
+// hasCountedBefore records that a shovel begins to move as many messages as its queue holds. It reports whether the shovel has done so
+// before in this assignment, that is, before an edit or a period without a majority.
 func (m *Memory) hasCountedBefore(t assignment, find func(vhost, name string) *state.Parameter) bool {
 	if m == nil {
 		return false

@@ -215,7 +215,7 @@ type shovel struct {
 	receiver   *bridge.Receiver // replaces from for a source of AMQP 1.0
 	sender     *bridge.Sender   // replaces to for a destination of AMQP 1.0
 	properties property.List    // the properties that override those of the messages
-	kept       func()           // see bridge.Flow.Kept; it may be nil
+	kept       func()           // called when a run begins to keep unroutable messages; it may be nil
 }
 
 // run makes one attempt. It connects to the source, and moves the messages of its address (AMQP 1.0), exchange or queue.

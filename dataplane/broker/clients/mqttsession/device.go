@@ -24,7 +24,7 @@ type Device struct {
 	// mayTakeOver is set by Claim. It returns an error if the user may not close another user's connection.
 	mayTakeOver func() error
 	admitted    atomic.Bool // all nodes have accepted the claim
-	denied      atomic.Bool // seize has refused, so this claim does not block other users
+	denied      atomic.Bool // mayTakeOver has refused, so this claim does not block other users
 
 	// Only the connection's goroutine uses these fields.
 	claim            claim

@@ -117,7 +117,7 @@ func (s *Service) retryUntilStored(vhost string, c mqtttable.Change) func(ok boo
 }
 
 // endWills deletes the wills of a client that has reconnected. A clean start ends the session, so a delayed will is sent at once instead.
-// The will of another user stays as it is unless seize returns nil.
+// The will of another user stays as it is unless mayTakeOver returns nil.
 func (d *Device) endWills(ctx context.Context, keys []string, clean bool, mayTakeOver func() error) (sent bool, err error) {
 	for _, key := range keys {
 		_, t := parseWillKey(key)

@@ -70,12 +70,12 @@ type Outbox struct {
 
 // letter is the state of one dead letter, from Send until its removal from the source is on the disks of all copies.
 type letter struct {
-	at              protocol.Position
-	died            clock.Reading
-	arrivedInSource clock.Even // when the message arrived in the source (queue.Letter.Arrived)
-	size            int64      // size of the body
-	totalSize       int64      // size of the whole message
-	order           uint64     // its place in a line, unless the target has refused it
+	at        protocol.Position
+	died      clock.Reading
+	queuedAt  clock.Even // when the message arrived in the source (queue.Letter.Arrived)
+	size      int64      // size of the body
+	totalSize int64      // size of the whole message
+	order     uint64     // its place in a line, unless the target has refused it
 	// targets are the queues that the letter is addressed to, and missing those for which it still waits.
 	targets []backingqueue.ID
 	missing map[backingqueue.ID]bool
@@ -107,7 +107,7 @@ func (o *Outbox) Send(q *state.Queue, to declare.DeadLetters, l *queue.Letter, n
 	if o.tracked == nil {
 		o.tracked, o.flights, o.lines = map[backingqueue.OriginID]*letter{}, map[flight]uint64{}, map[backingqueue.ID]*line{}
 	}
-	sent := &letter{at: l.Position, died: now, arrivedInSource: l.Arrived, size: int64(len(l.Message.Body)), order: o.nextOrder(), missing: map[backingqueue.ID]bool{}}
+	sent := &letter{at: l.Position, died: now, queuedAt: l.Arrived, size: int64(len(l.Message.Body)), order: o.nextOrder(), missing: map[backingqueue.ID]bool{}}
 	sent.totalSize = int64(message.Size(&l.Message))
 	o.tracked[l.ID(o.queue)] = sent
 	o.dispatch(sent, a, l.Again)

@@ -251,7 +251,7 @@ func (o *Outbox) resend(l *letter, target backingqueue.ID) {
 		o.forget(id, l)
 		return
 	}
-	stored.Arrived = l.arrivedInSource
+	stored.Arrived = l.queuedAt
 	a := o.address(&stored, l.died)
 	if slices.Contains(a.targets, target) {
 		o.publish(l, target, a.message.For(len(a.targets)), true)

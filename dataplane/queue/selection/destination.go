@@ -44,6 +44,7 @@ func (d Destination) Rewrite(m message.Message, cutDeaths bool, now clock.Even) 
 		m.Properties = property.Carried(m.Properties)
 	}
 	p := property.Edit(m.Properties)
+	// The target's own dead letters must not look like a cycle.
 	if d.To != "" && cutDeaths {
 		forgetLaterDeaths(p, d.To)
 	}

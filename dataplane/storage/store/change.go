@@ -33,8 +33,8 @@ func (h *handle) Admit(e backingqueue.Entry) error {
 	return h.ensureAdmitted(cost(&e), 0)
 }
 
-// ensureAdmitted makes sure that n bytes of disk space are reserved (admitted) for the handle, and asks the store for the missing bytes. Up to
-// fromFloor bytes may come from the floor, the free space below which messages are normally refused. After every coverEvery bytes, secure
+// ensureAdmitted makes sure that n bytes of disk space are reserved (admitted) for the handle, and asks the store for the missing bytes. Up
+// to fromFloor bytes may come from the floor, the free space below which messages are normally refused. After every coverEvery bytes, it
 // also extends the cover, the file that holds disk space for unwritten messages. Both may wait for the disk, so the caller must not hold
 // the queue's lock.
 func (h *handle) ensureAdmitted(n, fromFloor int64) error {
@@ -130,6 +130,7 @@ func (h *handle) Insert(e backingqueue.Entry) (backingqueue.LSN, error) {
 	if err := q.store(&e, record.TypeInsert); err != nil {
 		return 0, fmt.Errorf("insert into queue %d at %d: %w", q.id, e.Seq, err)
 	}
+	// If the position counted as lost, it no longer does.
 	q.found(e.Seq, e.Seq)
 	return backingqueue.LSN(q.lsn), nil
 }
@@ -183,6 +184,7 @@ func (h *handle) Remove(rs []backingqueue.Range) (backingqueue.LSN, error) {
 		onDisk := false
 		for _, r := range rs {
 			onDisk = q.releaseAs(how, r.First, r.Last) || onDisk
+			// Removing a lost position takes it off the list of losses, which has to be logged too.
 			onDisk = q.found(r.First, r.Last) || onDisk
 		}
 		if !onDisk {

@@ -101,7 +101,7 @@ func (h *handle) get(by *reading, seq uint64, most int64) (_ backingqueue.Entry,
 
 // fetch returns the entry at seq from memory, or reads it from disk through the reader's window. A body of more than most bytes is not
 // read, and its length is returned as beyond. A failed read is repeated, since the janitor may have moved the record. If the same place
-// fails twice, unreadable decides: its error is returned, and nil means another attempt.
+// fails twice, onUnreadable decides: its error is returned, and nil means another attempt.
 func (h *handle) fetch(
 	by *reading, seq uint64, most int64, onUnreadable func(uint64, slot, error) error,
 ) (_ backingqueue.Entry, beyond int64, ok bool, _ error) {

@@ -169,6 +169,7 @@ func (q *queue) replay(rec record.Record, pos journal.Pos) {
 		if _, _, held := q.idx.at(rec.Entry.Seq); held {
 			q.release(rec.Entry.Seq, rec.Entry.Seq)
 		}
+		// If the position counted as lost, it no longer does.
 		q.found(rec.Entry.Seq, rec.Entry.Seq)
 		q.st.j.Hold(pos.File, 1, int64(pos.Size))
 		q.hold(&rec.Entry, slot{file: pos.File, off: pos.Off, size: pos.Size}, false)

@@ -124,6 +124,7 @@ func (s *Store) admit(n, fromFloor int64) error {
 		return fmt.Errorf("message of %d bytes, the disk has %d: %w", n, total, backingqueue.ErrTooLarge)
 	}
 	left := d.left.Add(-n)
+	// OnLow is called once when the space falls below the alarm's limit, and told remembers that.
 	if left < d.alarm()-d.floor && !d.told.Load() && !d.told.Swap(true) && s.o.OnLow != nil {
 		s.o.OnLow()
 	}

@@ -23,7 +23,7 @@ const (
 // readyLimit is how many outputs may accumulate while ring frames are handed to the member.
 const readyLimit = 512
 
-// These constants decide when large output buffers are kept; see trim. More than burstOutputs outputs at once are a burst.
+// These constants decide when large output buffers are kept; see trimBuffers. More than burstOutputs outputs at once are a burst.
 const (
 	burstOutputs = 64
 	quietRuns    = 16
@@ -55,7 +55,7 @@ type Actor struct {
 	handler Handler
 	member  *Member // touched on the actor's goroutine only
 
-	buffers *gm.Buffers // borrowed from the host when the member was woken; empty until trim refills it
+	buffers *gm.Buffers // borrowed from the host when the member was woken; empty until trimBuffers refills it
 
 	grown bool // the member's output buffers have grown in a burst
 	burst bool // there was a burst since the actor last went idle

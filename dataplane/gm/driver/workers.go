@@ -31,7 +31,7 @@ type workers struct {
 
 	mu          sync.Mutex
 	stopped     bool
-	line        []*Actor // an entry whose Actor.waiting is false was already run by hurry
+	line        []*Actor // an entry whose Actor.waiting is false was already run by runNowIfWaiting
 	serving     int      // workers that take from the line
 	extra       int      // how many workers beyond baseWorkers may serve the line
 	served      int      // actors of the line that have run since watch was set

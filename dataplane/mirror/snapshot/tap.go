@@ -141,7 +141,8 @@ func (w *watch) noteRemoval(rs []backingqueue.Range) (wanted Set, active bool) {
 	return Union(rs).And(Between(w.from, w.end)).Without(w.served), !w.ended
 }
 
-// hasRoom reports whether another message may be kept, and spills to files if necessary. Once it has found no room, the watch is spoiled.
+// hasRoom reports whether another message may be kept, and spills to files if necessary. Once it has found no room, the watch has
+// overflowed and keeps nothing more.
 func (w *watch) hasRoom() bool {
 	w.sessions.mu.Lock()
 	defer w.sessions.mu.Unlock()

@@ -123,14 +123,14 @@ type consumer struct {
 	active  bool   // the master has accepted the consumer
 	pending uint64 // the ID of its consume call, until that is answered
 	turn    protocol.Turn
-	// untaken counts the deliveries that the channel has yet to pass on, and owed the credit that has yet to be granted to the master.
-	// Together with the master's own credit and the deliveries in flight they add up to the window. So owed is negative while untaken alone
-	// exceeds the window.
+	// untaken counts the deliveries that the channel has yet to pass on, and creditToGrant the credit that has yet to be granted to the
+	// master. Together with the master's own credit and the deliveries in flight they add up to the window. So creditToGrant is negative
+	// while untaken alone exceeds the window.
 	untaken, creditToGrant protocol.Credit
 	// receivedWhileShort is set if a delivery has come while the node was short of memory (Config.Short).
 	receivedWhileShort bool
-	// allowed is how many deliveries a credited consumer may have in all (see Allow), and received how many it has had.
-	// before is the value of received when this session began.
+	// allowed is how many deliveries a credited consumer may have in all (see Allow), received how many it has had, and
+	// receivedBeforeSession how many it had when this session began.
 	allowed, received, receivedBeforeSession uint64
 }
 

@@ -7,8 +7,8 @@ import (
 )
 
 // pump sends to the successor all that may be sent now: messages in log order, as far as the credit (R10) and the link's room allow, and
-// the frames (marks) that waited behind them. Progress and Stable do not pass through here. Progress may safely overtake a waiting message,
-// because the receiver takes the minimum with its own numbers (R3), and Stable is limited to the messages that were sent.
+// the frames that waited behind them (waitingFrames). Progress and Stable do not pass through here. Progress may safely overtake a waiting
+// message, because the receiver takes the minimum with its own numbers (R3), and Stable is limited to the messages that were sent.
 func (g *Group) pump() {
 	o := &g.out
 	if !o.started {

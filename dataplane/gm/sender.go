@@ -9,7 +9,7 @@ const (
 	stateMember     senderState = iota
 	stateClosing                // has left the view; its last message is not agreed yet (R8)
 	stateRemembered             // closed, but not all members are known to have its SenderClosed (R8)
-	stateForgotten              // only entries and hist still point to it
+	stateForgotten              // only log entries and Group.pastViews still point to it
 )
 
 // held is a message that has yet to be persisted here, or whose credit has yet to be returned to the predecessor.

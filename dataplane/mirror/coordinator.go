@@ -65,6 +65,7 @@ func (r *Replica) sendPosition() error {
 	if err := r.broadcastArrivals(); err != nil {
 		return err
 	}
+	// The new mirrors have yet to be told how far a stream may be read.
 	r.safety.told = 0
 	for _, m := range to {
 		r.joiners[m] = joiner{baseline: r.next, number: r.lastBroadcastNumber(), whole: empty && st.Messages == 0}

@@ -119,7 +119,7 @@ func (r *Replica) pauseRetrievals(node string, incarnation uint64) error {
 }
 
 // reviewRetrievals is called for each new Assignment. It ends the retrievals from mirrors that have left the view, and removes mirrors from
-// term.behind once the metadata count them as unsynchronised.
+// term.staleMirrors once the metadata count them as unsynchronised.
 func (r *Replica) reviewRetrievals() error {
 	maps.DeleteFunc(r.term.staleMirrors, func(m gm.Member, _ bool) bool { return !r.recordedAsSynchronised(m) })
 	for m, v := range r.retrievals {

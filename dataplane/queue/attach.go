@@ -95,6 +95,7 @@ func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 // attachOutstanding notes a delivery that a channel of n still holds. If the process has given the message to somebody
 // else in the meantime, it stays there, and the acknowledgement of either holder counts.
 func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
+	// The node holds a delivery, so a planned move has to wait for the node's receipt (handover.go).
 	n.sent.answers = true
 	c := n.consumers[d.Consumer]
 	if d.Consumer != 0 && p.opt.SingleActive {

@@ -32,7 +32,7 @@ type consumer struct {
 	// shovelNode is set only in a dummy that represents ended consumers of shovels and links, and is their node; see turns.formerConsumer.
 	shovelNode *node
 
-	overdrawn bool // it has an unread message that was sent although delivery memory was full
+	overdrawn bool // it has an unread message that was sent although the memory budget for deliveries (Permits) was used up
 
 	idleSince         clock.Even // since when the consumer has held messages without settling one
 	reached           clock.Even // delivery time of the messages that the consumer is working on
@@ -100,6 +100,7 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 	if args.Exclusive {
 		p.consumers.exclusive = c
 	}
+	// The queue has now had a consumer, so an auto-delete queue ends with its last one.
 	p.life.had = true
 	// Note since when the queue has had consumers, to tell regular ones from brief visitors. Shovels and links do not count.
 	if v := &p.progress.consumerPresence; v.since == 0 && !isCarrier(args) {

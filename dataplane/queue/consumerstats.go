@@ -8,7 +8,7 @@ import (
 // ConsumerStats are the statistics about a queue's consumers that each master passes on to the next. A new master needs them, because it
 // cannot observe consumers that are gone or hang.
 type ConsumerStats struct {
-	// Served is set if the queue has had regular consumers, and not only brief visitors; see visits.
+	// Served is set if the queue has had regular consumers, and not only brief visitors; see consumerPresence.
 	Served bool
 	// Usual and Longest are roughly the average and the longest time that a client needs for a message, in milliseconds (see info.Work).
 	Usual, Longest int64

@@ -141,6 +141,7 @@ func (p *Process) decideAdmission(o *originState, item *protocol.PublishItem) ve
 		return accept
 	}
 	p.endAdoptedExemption()
+	// An origin with spares set wants a refusal rather than to push other messages out.
 	if p.set.Overflow == DropHead && !o.spares {
 		// Dropped messages stay stored until their dead letters have left, so publishers wait if there are too many. Dead letters from
 		// other queues are still accepted, or two full queues might wait for each other for ever.

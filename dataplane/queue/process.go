@@ -442,9 +442,9 @@ func (p *Process) work() (more bool) {
 	return more || due || !p.mayDiscardNow()
 }
 
-// deliverAndTrim expires and delivers messages. When nothing more can be delivered, it tries the held publishes again. When none
-// of those is taken either, every message has had its chance, so offer applies times to live and length limits to all
-// of them. It reports whether another Flush can deliver more at once.
+// deliverAndTrim expires and delivers messages. When nothing more can be delivered, it tries the held publishes again. When none of those
+// is stored either, every message has had its chance, so times to live and length limits are applied to all of them. It reports whether
+// another Flush can deliver more at once.
 func (p *Process) deliverAndTrim() (more bool) {
 	p.nextExpiry = p.kind.expire()
 	more = p.dispatch()

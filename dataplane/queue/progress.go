@@ -72,8 +72,8 @@ func (p *Process) standing() standing {
 	return standing{int64(p.readyCount() + len(p.unacked)), p.progress.finished + taken, p.progress.repeats}
 }
 
-// sampleTrend takes a new milestone whenever a period has passed, so that Work can report the change over at least one
-// period. It is called before the time moves from p.now to now, and nothing has happened between those two times.
+// sampleTrend takes a new sample whenever a period has passed, so that Work can report the change over at least one period. It is called
+// before the time moves from p.now to now, and nothing has happened between those two times.
 func (p *Process) sampleTrend(now clock.Even) {
 	if !p.active() {
 		return
@@ -170,6 +170,7 @@ func (p *Process) taskTime(u *unacked) int64 {
 	switch {
 	case u.carried:
 		return 0
+	// The consumer settles in order, and this message has waited behind many others that the consumer held.
 	case c != nil && u.since >= c.reached && (u.behind || (u.inherited && c.idleSinceObserved && c.unacked > info.Hoard)):
 		return p.now.Sub(max(u.since, c.idleSince))
 	case u.inherited:

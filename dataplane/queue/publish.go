@@ -8,6 +8,10 @@ import (
 
 // originState tracks, within one master's term, the publishes of one origin: a channel, or a dead letter from another queue. An origin
 // numbers its publishes, and its node repeats the unconfirmed ones in each new session.
+//
+// The counters are high-water marks of publish numbers. A publish first arrives (arrived), and may have to wait. It is then handed to the
+// Backing (taken, handledInSession). Unless it is refused, a confirm is owed for it (stored), until the copies have it (confirmed, or first
+// due).
 type originState struct {
 	id      backingqueue.OriginID
 	node    *node
@@ -151,6 +155,7 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) stor
 			p.letters.add(seq, pendingLetter{reason: ReasonDropped, size: int64(len(item.Message.Body))})
 			if !IsLetter(o.id) { // an incoming dead letter counts as accepted, or each retry of it would be dead-lettered here again
 				taken = TakenRefused
+				// A planned move has to wait until the node has the nack, or the next master would confirm the publish (handover.go).
 				n.sent.answers = true
 			}
 		}
@@ -235,7 +240,8 @@ func (p *Process) loseOrigin(o *originState) {
 	}
 }
 
-// closeIfStable closes an origin whose channel is gone, once all its publishes are confirmed and nothing pins it.
+// closeIfStable closes an origin whose channel is gone, once all its publishes are confirmed and no outstanding delivery needs the origin
+// to be found (origins.go).
 func (p *Process) closeIfStable(o *originState) {
 	if o.closing && o.confirmed >= o.stored && p.mayClose(o.id) {
 		delete(p.origins, o.id)

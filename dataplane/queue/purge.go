@@ -27,6 +27,7 @@ type PurgeRecorder interface {
 // servePurge purges the queue for the call id of a node. The answer waits until the removal is on the disks.
 func (p *Process) servePurge(n *node, id uint64) {
 	messages := p.purge(p.kind.overdue()...)
+	// A planned move has to wait until the node has the answer, or the next master would purge again (handover.go).
 	n.sent.answers = true
 	var unrecorded uint64
 	if p.opt.Purges != nil && p.active() {

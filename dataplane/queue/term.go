@@ -22,6 +22,7 @@ const (
 type term struct {
 	opt Options
 	set Settings
+	// now is the owner's time (SetTime), in milliseconds on the cluster's internal clock.
 	now clock.Even
 
 	b            Backing

@@ -27,7 +27,7 @@ func (g *Group) BroadcastParts(head, tail []byte, c Class) (uint64, error) {
 		return 0, fmt.Errorf("gm: broadcast %d bytes, limit %d: %w", size, g.cfg.MaxMessage, ErrTooLarge)
 	case g.succ == nil:
 	case c == Bulk && g.Full(), c != Bulk && g.cfg.checkReached("ControlWindow", g.controlBytes >= int64(g.cfg.ControlWindow)):
-		g.windowOpenWanted = true
+		g.awaitsWindow = true
 		return 0, ErrWindowFull
 	}
 	n := g.broadcast(message{payload: head, tail: tail}, c)
@@ -39,8 +39,8 @@ func (g *Group) BroadcastParts(head, tail []byte, c Class) (uint64, error) {
 // WindowOpen follows when there is room.
 func (g *Group) Full() bool {
 	hasSuccessor := !g.expelled && !g.fresh && g.succ != nil
-	full := hasSuccessor && (!g.out.started || g.cfg.checkReached("Window", g.unstableBulkBytes >= int64(g.cfg.Window)))
-	g.windowOpenWanted = g.windowOpenWanted || full
+	full := hasSuccessor && (!g.out.started || g.cfg.checkReached("Window", g.bulkInFlight >= int64(g.cfg.Window)))
+	g.awaitsWindow = g.awaitsWindow || full
 	return full
 }
 
@@ -105,7 +105,7 @@ func (g *Group) accept(s *sender, num uint64, c Class, m message) {
 // count adds an own message to the bytes that count against Window or ControlWindow, or subtracts it if sign is -1.
 func (g *Group) count(e *entry, sign int64) {
 	if e.class == Bulk {
-		g.unstableBulkBytes += sign * e.size()
+		g.bulkInFlight += sign * e.size()
 	} else {
 		g.controlBytes += sign * e.size()
 	}
@@ -223,7 +223,7 @@ func (g *Group) onBatch(from Member, p *parsed) string {
 
 // checkSingleBulkSender counts a defect if another member broadcasts Bulk while this member has Bulk in flight (R10).
 func (g *Group) checkSingleBulkSender(s *sender, c Class) {
-	if c == Bulk && g.unstableBulkBytes > 0 && s.state == stateMember {
+	if c == Bulk && g.bulkInFlight > 0 && s.state == stateMember {
 		g.defects.BulkSenders++
 	}
 }

@@ -26,21 +26,21 @@ type Group struct {
 	pastViews []pastView
 	aside     asideFrames
 
-	log               messageLog
-	unstableBulkBytes int64 // bytes of own Bulk messages in the log
-	controlBytes      int64 // bytes of other own messages in the log
-	held              int64 // bytes of credit not yet returned to the predecessor
+	log          messageLog
+	bulkInFlight int64 // bytes of own Bulk messages in the log
+	controlBytes int64 // bytes of other own messages in the log
+	held         int64 // bytes of credit not yet returned to the predecessor
 
-	outputs          []Output
-	spare            []Output
-	small            int // consecutive calls of Take that used little of a large buffer
-	parsedFrame      parsed
-	copied           bool // see Copied
-	scratch          []byte
-	windowOpenWanted bool // a caller found the window full, and waits for WindowOpen
-	progressPending  bool // a Progress output is pending
-	reportedRecv     uint64
-	reportedPers     uint64
+	outputs         []Output
+	spare           []Output
+	small           int // consecutive calls of Take that used little of a large buffer
+	parsedFrame     parsed
+	copied          bool // see Copied
+	scratch         []byte
+	awaitsWindow    bool // a caller found the window full, and waits for WindowOpen
+	progressPending bool // a Progress output is pending
+	reportedRecv    uint64
+	reportedPers    uint64
 
 	forwards, repeats, discarded, raised uint64
 	arrived                              uint64 // bytes of messages, incomplete ones included

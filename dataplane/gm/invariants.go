@@ -28,7 +28,7 @@ func (g *Group) checkInvariants() {
 		bytes += e.size()
 		n++
 	}
-	if !unsent || n != g.log.count || bytes != g.log.bytes || own != g.unstableBulkBytes || ctl != g.controlBytes {
+	if !unsent || n != g.log.count || bytes != g.log.bytes || own != g.bulkInFlight || ctl != g.controlBytes {
 		panic("gm: the log's totals do not match its entries")
 	}
 	held := int64(0)

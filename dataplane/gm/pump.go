@@ -46,7 +46,8 @@ func (g *Group) pump() {
 	}
 }
 
-// finishPartialMessage sends the rest of a partly sent message regardless of the link's room, because the frames that follow may belong to another view.
+// finishPartialMessage sends the rest of a partly sent message regardless of the link's room, because the frames that follow may belong to
+// another view.
 func (g *Group) finishPartialMessage() {
 	if g.out.offset > 0 {
 		room := int64(math.MaxInt64)

@@ -70,7 +70,7 @@ type SenderStats struct {
 func (g *Group) Stats() Stats {
 	st := Stats{
 		View: g.view.Version, Members: len(g.view.Members), Fresh: g.Fresh(), Expelled: g.expelled,
-		LogMessages: g.log.count, LogBytes: g.log.bytes, Unstable: g.unstableBulkBytes, Window: int64(g.cfg.Window),
+		LogMessages: g.log.count, LogBytes: g.log.bytes, Unstable: g.bulkInFlight, Window: int64(g.cfg.Window),
 		Predecessor: g.neighbour(g.pred, g.in.started), Successor: g.neighbour(g.succ, g.out.started),
 		Credit: g.out.credit, Held: g.held, AsideFrames: len(g.aside.frames), AsideBytes: g.aside.bytes,
 		Forwarded: g.forwards, Repeats: g.repeats, Discarded: g.discarded, Raised: g.raised, Defects: g.defects,

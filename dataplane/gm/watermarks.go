@@ -207,8 +207,8 @@ func (g *Group) flush() {
 		g.progressPending = false
 		g.emit(Output{Kind: Progress, Received: g.reportedRecv, Persisted: g.reportedPers})
 	}
-	if g.windowOpenWanted && (g.succ == nil || g.out.started && g.unstableBulkBytes <= int64(g.cfg.Window)/2 && g.controlBytes <= int64(g.cfg.ControlWindow)/2) {
-		g.windowOpenWanted = false
+	if g.awaitsWindow && (g.succ == nil || g.out.started && g.bulkInFlight <= int64(g.cfg.Window)/2 && g.controlBytes <= int64(g.cfg.ControlWindow)/2) {
+		g.awaitsWindow = false
 		g.emit(Output{Kind: WindowOpen})
 	}
 }

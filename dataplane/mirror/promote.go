@@ -213,9 +213,9 @@ func (r *Replica) acceptLoss() (loss shortfall, missing []backingqueue.Range, er
 	return loss, missing, nil
 }
 
-// receivedNothingSinceLeaving reports, at a promotion with loss, whether this copy has received nothing since it left the view. It then cannot know which
-// messages the queue has accepted meanwhile, even if it knows its own damage. That also applies to a queue without mirrors, whose policy or
-// disk may have changed since.
+// receivedNothingSinceLeaving reports, at a promotion with loss, whether this copy has received nothing since it left the view. It then
+// cannot know which messages the queue has accepted meanwhile, even if it knows its own damage. That also applies to a queue without
+// mirrors, whose policy or disk may have changed since.
 func (r *Replica) receivedNothingSinceLeaving() bool {
 	return (r.Synchronised() || r.a.Absent) && !r.standing.Follows() && r.meta.lastEpoch() < r.a.Epoch
 }

@@ -34,10 +34,10 @@ type consumer struct {
 
 	overdrawn bool // it has an unread message that was sent although the memory budget for deliveries (Permits) was used up
 
-	idleSince         clock.Even // since when the consumer has held messages without settling one
-	reached           clock.Even // delivery time of the messages that the consumer is working on
-	idleSinceObserved bool       // quiet was observed in this term, and is not just the time of attaching
-	acks              traffic.Pace
+	idleSince    clock.Even // since when the consumer has held messages without settling one
+	reached      clock.Even // delivery time of the messages that the consumer is working on
+	idleObserved bool       // quiet was observed in this term, and is not just the time of attaching
+	acks         traffic.Pace
 }
 
 // consumers holds all consumers of the queue, grouped by priority. In each group, the consumers that have room for a message wait in a line
@@ -330,7 +330,7 @@ func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 	}
 	c.unacked++
 	if c.unacked == 1 {
-		c.idleSince, c.reached, c.idleSinceObserved = p.now, p.now, true
+		c.idleSince, c.reached, c.idleObserved = p.now, p.now, true
 	}
 	p.trackNewDelivery(n, c, e, isCarrier(&c.args))
 }

@@ -10,9 +10,9 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// This file lets operators inspect, move and delete single messages (see package messageadmin). A message that is being moved is "lent" to the goroutine
-// that owns the process, and is withheld from consumers. Its record is kept among the pending dead letters until the message is removed, or
-// is put back as if nothing had happened.
+// This file lets operators inspect, move and delete single messages (see package messageadmin). A message that is being moved is "lent" to
+// the goroutine that owns the process, and is withheld from consumers. Its record is kept among the pending dead letters until the message
+// is removed, or is put back as if nothing had happened.
 
 // ErrIdle means that the process does not belong to an acting master.
 var ErrIdle = errors.New("the queue has no acting master here")

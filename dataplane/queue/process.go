@@ -517,9 +517,9 @@ func (p *Process) closeBatches() {
 	}
 }
 
-// Wake returns when the next Flush is due even if nothing else happens, or 0 for never. It is the earliest of the next
-// expiry, the next retry, the end of a period in which publishers are slowed for the consumers' sake (bias.go), the end of the
-// catching up after a move, the queue's own expiry, and the end of a deletion's wait for dead letters. A queue that has asked for its deletion wakes only to ask again.
+// Wake returns when the next Flush is due even if nothing else happens, or 0 for never. It is the earliest of the next expiry, the next
+// retry, the end of a period in which publishers are slowed for the consumers' sake (bias.go), the end of the catching up after a move, the
+// queue's own expiry, and the end of a deletion's wait for dead letters. A queue that has asked for its deletion wakes only to ask again.
 func (p *Process) Wake() clock.Even {
 	if p.life.ending && p.active() {
 		return p.life.deleteRequestedAt + deleteRetryMillis

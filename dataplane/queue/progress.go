@@ -127,7 +127,7 @@ func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 	took := p.taskTime(u)
 	p.noteOutcome(u, m)
 	if c != nil {
-		c.idleSince, c.reached, c.idleSinceObserved = p.now, max(c.reached, u.since), true
+		c.idleSince, c.reached, c.idleObserved = p.now, max(c.reached, u.since), true
 		if m.Outcome == protocol.Acked {
 			c.acks.Add(p.now, 1)
 		}
@@ -171,7 +171,7 @@ func (p *Process) taskTime(u *unacked) int64 {
 	case u.carried:
 		return 0
 	// The consumer settles in order, and this message has waited behind many others that the consumer held.
-	case c != nil && u.since >= c.reached && (u.behind || (u.inherited && c.idleSinceObserved && c.unacked > info.Hoard)):
+	case c != nil && u.since >= c.reached && (u.behind || (u.inherited && c.idleObserved && c.unacked > info.Hoard)):
 		return p.now.Sub(max(u.since, c.idleSince))
 	case u.inherited:
 		return 0
@@ -250,7 +250,7 @@ func (p *Process) Work() *info.Work {
 func (c *consumer) holder() info.Holder {
 	return info.Holder{
 		Channel: info.PID{Node: c.node.id.Name, Creation: c.node.id.Incarnation, ID: c.args.Connection, Serial: c.args.Channel},
-		Tag:     c.args.Tag, Messages: int64(c.unacked), Since: c.idleSince, Earlier: !c.idleSinceObserved, Reached: c.reached, Prefetch: c.args.Prefetch,
+		Tag:     c.args.Tag, Messages: int64(c.unacked), Since: c.idleSince, Earlier: !c.idleObserved, Reached: c.reached, Prefetch: c.args.Prefetch,
 	}
 }
 

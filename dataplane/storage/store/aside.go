@@ -249,8 +249,8 @@ func (s *Store) renameAside(from, to string) error {
 	return nil
 }
 
-// copyJournalToSegments makes the queue's segments complete by themselves, because the journal does not go into the set. It copies the messages that are
-// in the journal to the segments, followed by the removals and the delivered marks.
+// copyJournalToSegments makes the queue's segments complete by themselves, because the journal does not go into the set. It copies the
+// messages that are in the journal to the segments, followed by the removals and the delivered marks.
 func (q *queue) copyJournalToSegments() error {
 	g := &moving{q: q}
 	err := q.copyJournal(g)

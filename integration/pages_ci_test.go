@@ -137,7 +137,6 @@ channel.queue_declare("tasks", durable=True)
 	traces("publish.amq.direct b'x'")
 }
 
-
 func (e *examples) sites() {
 	harness.DeclareQueue(e.t, e.here, 1, "orders")
 	e.shell(e.take("migrating/shovels.md", 0, 1))

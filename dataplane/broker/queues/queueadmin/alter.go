@@ -43,7 +43,9 @@ type draft struct {
 }
 
 // redeclares reports whether the queue gets another declaration, rather than only losing its former ones.
-func (d *draft) redeclares() bool { return d.cmd != nil && !d.cmd.To.Equal(d.facts.Before.Declaration()) }
+func (d *draft) redeclares() bool {
+	return d.cmd != nil && !d.cmd.To.Equal(d.facts.Before.Declaration())
+}
 
 // PlanAlterations says what an alteration would do to each of the queues if all of them were altered, and changes nothing.
 func (m *Masters) PlanAlterations(ctx context.Context, queues []*state.Queue, a Alteration) (plans []info.AlterationPlan) {

@@ -19,7 +19,7 @@ type ValidationError struct{ Text string }
 // Error is what rabbitmqctl prints below "Error:".
 func (e *ValidationError) Error() string { return "Validation failed\n\n" + e.Text + "\n" }
 
-func refuse(format string, args ...any) error {
+func validationErrorf(format string, args ...any) error {
 	return &ValidationError{Text: fmt.Sprintf(format, args...)}
 }
 
@@ -34,20 +34,20 @@ func Parse(text string, operator bool) (Definition, error) {
 	}
 	object, ok := v.(map[string]any)
 	if !ok {
-		return nil, refuse("definition must be a dictionary: %s", erlang(v))
+		return nil, validationErrorf("definition must be a dictionary: %s", formatErlang(v))
 	}
 	if len(object) == 0 {
-		return nil, refuse("no policy provided")
+		return nil, validationErrorf("no policy provided")
 	}
-	if dups := duplicates(text); len(dups) > 0 {
+	if dups := duplicateKeys(text); len(dups) > 0 {
 		for i, d := range dups {
 			dups[i] = erlangBinary(d)
 		}
-		return nil, refuse("[%s] duplicate keys not allowed", strings.Join(dups, ","))
+		return nil, validationErrorf("[%s] duplicate keys not allowed", strings.Join(dups, ","))
 	}
-	ms := make([]member, 0, len(object))
+	ms := make([]decodedEntry, 0, len(object))
 	for k, v := range object {
-		ms = append(ms, member{k, v})
+		ms = append(ms, decodedEntry{k, v})
 	}
 	sort.Slice(ms, func(i, j int) bool { return ms[i].key < ms[j].key })
 	if err := validate(ms, operator); err != nil {
@@ -55,7 +55,7 @@ func Parse(text string, operator bool) (Definition, error) {
 	}
 	d := make(Definition, len(ms))
 	for i, m := range ms {
-		d[i] = Entry{Key: m.key, Value: compact(m.value)}
+		d[i] = Entry{Key: m.key, Value: encodeCompact(m.value)}
 	}
 	return d, nil
 }
@@ -70,14 +70,15 @@ func Check(pattern string, applyTo ApplyTo) error {
 		return nil
 	}
 	// RabbitMQ's text has the two spaces, too.
-	return refuse("apply-to '%s' unrecognised; should be one of: 'queues', 'classic_queues',  'quorum_queues', 'streams', 'exchanges', "+
+	return validationErrorf("apply-to '%s' unrecognised; should be one of: 'queues', 'classic_queues',  'quorum_queues', 'streams', 'exchanges', "+
 		"or 'all'", applyTo)
 }
 
-func validate(ms []member, operator bool) error {
-	var unknown []member
-	var ha []member
-	locator := member{}
+// validate returns the first fault among the keys of a definition, in the order that Parse describes.
+func validate(ms []decodedEntry, operator bool) error {
+	var unknown []decodedEntry
+	var ha []decodedEntry
+	locator := decodedEntry{}
 	for _, m := range ms {
 		s, plain := settings[m.key]
 		h, mirroring := haSetting(m.key)
@@ -86,7 +87,7 @@ func validate(ms []member, operator bool) error {
 			unknown = append(unknown, m)
 		case plain:
 			if s.valid != nil && !s.valid(m.value) {
-				return refuse("%s is not a valid %s", erlang(m.value), s.what)
+				return validationErrorf("%s is not a valid %s", formatErlang(m.value), s.what)
 			}
 		case mirroring:
 			ha = append(ha, m)
@@ -106,10 +107,10 @@ func validate(ms []member, operator bool) error {
 		return err
 	}
 	if locator.key != "" && !oneOf("client-local", "min-masters", "random")(locator.value) {
-		return refuse("%s invalid queue-master-locator value", erlang(locator.value))
+		return validationErrorf("%s invalid queue-master-locator value", formatErlang(locator.value))
 	}
 	if len(unknown) > 0 {
-		return refuse("%s are not recognised policy settings", erlangPairs(unknown))
+		return validationErrorf("%s are not recognised policy settings", erlangPairs(unknown))
 	}
 	return nil
 }
@@ -175,7 +176,8 @@ func Knows(key string, operator bool) bool {
 
 func isVersion(v any) bool { n, ok := integer(v); return ok && (n == 1 || n == 2) }
 
-func validateHA(ms []member) error {
+// validateHA validates the mirroring keys of a definition. Any such key requires ha-mode.
+func validateHA(ms []decodedEntry) error {
 	if len(ms) == 0 {
 		return nil
 	}
@@ -189,7 +191,7 @@ func validateHA(ms []member) error {
 	}
 	mode, ok := get("ha-mode")
 	if !ok {
-		return refuse("ha-mode must be specified to specify ha-params, ha-sync-mode or ha-promote-on-shutdown")
+		return validationErrorf("ha-mode must be specified to specify ha-params, ha-sync-mode or ha-promote-on-shutdown")
 	}
 	params, given := get("ha-params")
 	if err := validateMode(mode, params, given); err != nil {
@@ -197,7 +199,7 @@ func validateHA(ms []member) error {
 	}
 	for _, c := range haSettings {
 		if v, ok := get(c.key); ok && c.valid != nil && !c.valid(v) {
-			return refuse(c.format, c.key, erlang(v))
+			return validationErrorf(c.format, c.key, formatErlang(v))
 		}
 	}
 	return nil
@@ -234,27 +236,28 @@ func haSetting(key string) (haKey, bool) {
 	return haSettings[i], true
 }
 
+// validateMode checks that ha-params fits ha-mode. given is false if the definition has no ha-params.
 func validateMode(mode, params any, given bool) error {
 	shown := "none"
 	if given {
-		shown = erlang(params)
+		shown = formatErlang(params)
 	}
 	switch mode {
 	case "all":
 		if given {
-			return refuse(`ha-mode="all" does not take parameters`)
+			return validationErrorf(`ha-mode="all" does not take parameters`)
 		}
 	case "exactly":
 		if n, ok := integer(params); !ok || n < 1 {
-			return refuse(`ha-mode="exactly" takes an integer, %s given`, shown)
+			return validationErrorf(`ha-mode="exactly" takes an integer, %s given`, shown)
 		}
 	case "nodes":
 		list, ok := params.([]any)
 		if !ok {
-			return refuse(`ha-mode="nodes" takes a list, %s given`, shown)
+			return validationErrorf(`ha-mode="nodes" takes a list, %s given`, shown)
 		}
 		if len(list) == 0 {
-			return refuse(`ha-mode="nodes" list must be non-empty`)
+			return validationErrorf(`ha-mode="nodes" list must be non-empty`)
 		}
 		var bad []any
 		for _, e := range list {
@@ -263,10 +266,10 @@ func validateMode(mode, params any, given bool) error {
 			}
 		}
 		if len(bad) > 0 {
-			return refuse(`ha-mode="nodes" takes a list of strings, %s was not a string`, erlang(bad))
+			return validationErrorf(`ha-mode="nodes" takes a list of strings, %s was not a string`, formatErlang(bad))
 		}
 	default:
-		return refuse("%s is not a valid ha-mode value", erlang(mode))
+		return validationErrorf("%s is not a valid ha-mode value", formatErlang(mode))
 	}
 	return nil
 }

@@ -162,6 +162,7 @@ const LongestTime = 100 * 365 * 24 * 60 * 60 * 1000
 // DefaultMirrorTimeout is ha-mirror-timeout's default in milliseconds (metadata.md, Promotion).
 const DefaultMirrorTimeout = 5000
 
+// locator returns queue-master-locator, or else queue-leader-locator in the older key's words, or "".
 func (d Definition) locator() string {
 	if v, ok := d.String("queue-master-locator"); ok {
 		return v

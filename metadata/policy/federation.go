@@ -15,13 +15,13 @@ func (d Definition) Upstreams() (u Upstreams, ok bool) {
 	return u, u != Upstreams{}
 }
 
-func validateFederation(ms []member) error {
+func validateFederation(ms []decodedEntry) error {
 	given := 0
 	for _, m := range ms {
 		switch m.key {
 		case "federation-upstream-pattern":
 			if text, at, bad := PatternFault(m.value.(string)); bad { // validate has checked that it is a string
-				return refuse("could not compile pattern %s to a regular expression. Error: {%s,%d}", m.value, quote(text), at)
+				return validationErrorf("could not compile pattern %s to a regular expression. Error: {%s,%d}", m.value, quote(text), at)
 			}
 			given++
 		case "federation-upstream", "federation-upstream-set":
@@ -29,7 +29,7 @@ func validateFederation(ms []member) error {
 		}
 	}
 	if given > 1 {
-		return refuse("cannot specify federation-upstream, federation-upstream-set or federation-upstream-pattern together")
+		return validationErrorf("cannot specify federation-upstream, federation-upstream-set or federation-upstream-pattern together")
 	}
 	return nil
 }

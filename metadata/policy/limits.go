@@ -20,23 +20,23 @@ func ParseLimits(text, what string, known ...string) ([]LimitValue, error) {
 	}
 	object, ok := v.(map[string]any)
 	if !ok {
-		return nil, refuse("%s should be an object, actually was %s", what, erlang(v))
+		return nil, validationErrorf("%s should be an object, actually was %s", what, formatErlang(v))
 	}
 	var out []LimitValue
-	var unknown []member
+	var unknown []decodedEntry
 	for _, name := range sortedKeys(object) {
 		if !slices.Contains(known, name) {
-			unknown = append(unknown, member{name, object[name]})
+			unknown = append(unknown, decodedEntry{name, object[name]})
 			continue
 		}
 		n, err := whole(object[name])
 		if err != nil {
-			return nil, refuse("%s should be a number, actually was %s", name, erlang(object[name]))
+			return nil, validationErrorf("%s should be a number, actually was %s", name, formatErlang(object[name]))
 		}
 		out = append(out, LimitValue{name, n})
 	}
 	if len(unknown) > 0 {
-		return nil, refuse("Unrecognised terms %s in %s", erlangPairs(unknown), what)
+		return nil, validationErrorf("Unrecognised terms %s in %s", erlangPairs(unknown), what)
 	}
 	return out, nil
 }
@@ -61,7 +61,7 @@ func CompactJSON(text string) (string, error) {
 	if err != nil {
 		return "", ErrJSON
 	}
-	return compact(v), nil
+	return encodeCompact(v), nil
 }
 
 // PatternFault returns the error in a pattern, in PCRE's words, and its offset. ok is false if the pattern is valid.

@@ -16,8 +16,8 @@ const MatchTimeout = 50_000_000
 // at all.
 const matchTries = 3
 
-// keptFrames is the largest backtracking stack that a Matcher retains after a match.
-const keptFrames = 1 << 12
+// maxRetainedFrames is the largest backtracking stack that a Matcher retains after a match.
+const maxRetainedFrames = 1 << 12
 
 // ErrTimeout: matching a name took longer than MatchTimeout, each time.
 var ErrTimeout = errors.New("policy: the pattern takes too long to match")
@@ -75,8 +75,8 @@ func (m *Matcher) Match(name string) (bool, error) {
 		return false, memoryError{m.pattern, len(name)}
 	}
 	re := m.re
-	if frames > keptFrames {
-		re = m.disposable()
+	if frames > maxRetainedFrames {
+		re = m.throwawayRegexp()
 	}
 	subject := m.subject(name)
 	for range matchTries {
@@ -87,9 +87,9 @@ func (m *Matcher) Match(name string) (bool, error) {
 	return false, fmt.Errorf("%w: %q on %q", ErrTimeout, m.pattern, name)
 }
 
-// disposable compiles a throwaway copy of the pattern for one match that needs a large stack, because a regexp2.Regexp keeps its stacks as
+// throwawayRegexp compiles a throwaway copy of the pattern for one match that needs a large stack, because a regexp2.Regexp keeps its stacks as
 // long as it lives.
-func (m *Matcher) disposable() *regexp2.Regexp {
+func (m *Matcher) throwawayRegexp() *regexp2.Regexp {
 	re := regexp2.MustCompile(m.translation.Expression, regexp2.None) // it was compiled before
 	re.MatchTimeout = MatchTimeout
 	return re
@@ -104,7 +104,7 @@ func patternError(text string, offset int) error {
 	if len(patternText)+len(tuple) > 80 {
 		tuple = fmt.Sprintf("{%s,\n%*s%d}", quote(text), len(patternText)+1, "", offset)
 	}
-	return refuse("%s", patternText+tuple)
+	return validationErrorf("%s", patternText+tuple)
 }
 
 // Rule is a policy as Choose sees it.

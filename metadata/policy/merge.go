@@ -37,6 +37,7 @@ func Merge(user, operator Definition) Definition {
 	return out
 }
 
+// mergeValue chooses between the user's value u and the operator's value o, both JSON, for a key that both definitions set.
 func mergeValue(key string, user, operator Definition, u, o string) string {
 	if rule := settings[key].operator; rule == smallerWins || rule == largerWins {
 		un, _ := user.Int(key)

@@ -28,17 +28,18 @@ type Retry map[string]any
 
 // Retry returns the keys of delayed retries that the definition has.
 func (d Definition) Retry() Retry {
-	var ms []member
+	var ms []decodedEntry
 	for _, key := range RetryKeys {
 		if raw, ok := d.Raw(key); ok {
 			v, _ := decode(raw) // Parse has read it
-			ms = append(ms, member{key, v})
+			ms = append(ms, decodedEntry{key, v})
 		}
 	}
 	return retryOf(ms)
 }
 
-func retryOf(ms []member) (r Retry) {
+// retryOf picks the keys of delayed retries from a decoded definition, and converts their numbers. It returns nil if there are none.
+func retryOf(ms []decodedEntry) (r Retry) {
 	for _, m := range ms {
 		if !slices.Contains(RetryKeys[:], m.key) {
 			continue
@@ -90,12 +91,12 @@ func (r Retry) Fault(key, prefix string, partial bool) string {
 	return ""
 }
 
-func validateRetry(ms []member, operator bool) error {
+func validateRetry(ms []decodedEntry, operator bool) error {
 	r := retryOf(ms)
 	for _, key := range RetryKeys {
 		if fault := r.Fault(key, "", operator); fault != "" {
-			i := slices.IndexFunc(ms, func(m member) bool { return m.key == key })
-			return refuse("%s is %s, but %s", key, compact(ms[i].value), fault)
+			i := slices.IndexFunc(ms, func(m decodedEntry) bool { return m.key == key })
+			return validationErrorf("%s is %s, but %s", key, encodeCompact(ms[i].value), fault)
 		}
 	}
 	return nil

@@ -10,13 +10,13 @@ func DecodeJSON(text string) (any, error) {
 }
 
 // ErlangTerm formats a decoded JSON value as RabbitMQ's error messages show it.
-func ErlangTerm(v any) string { return erlang(v) }
+func ErlangTerm(v any) string { return formatErlang(v) }
 
 // ErlangPairs formats the given keys of an object, with their values, as RabbitMQ's error messages show them.
 func ErlangPairs(object map[string]any, keys []string) string {
-	ms := make([]member, len(keys))
+	ms := make([]decodedEntry, len(keys))
 	for i, k := range keys {
-		ms[i] = member{k, object[k]}
+		ms[i] = decodedEntry{k, object[k]}
 	}
 	return erlangPairs(ms)
 }

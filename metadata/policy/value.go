@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// member is one key of a parsed definition with its decoded value: string, json.Number, bool, nil, []any or map[string]any.
-type member struct {
+// decodedEntry is one key of a parsed definition with its decoded value: string, json.Number, bool, nil, []any or map[string]any.
+type decodedEntry struct {
 	key   string
 	value any
 }
@@ -29,8 +29,8 @@ func decode(text string) (any, error) {
 	return v, nil
 }
 
-// duplicates are the keys that a JSON object repeats, sorted. The text must be valid JSON.
-func duplicates(text string) []string {
+// duplicateKeys are the keys that a JSON object repeats, sorted. The text must be valid JSON.
+func duplicateKeys(text string) []string {
 	dec := json.NewDecoder(strings.NewReader(text))
 	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
 		return nil
@@ -55,8 +55,8 @@ func duplicates(text string) []string {
 	return dups
 }
 
-// compact is v as JSON without spaces, object keys sorted.
-func compact(v any) string {
+// encodeCompact is v as JSON without spaces, object keys sorted.
+func encodeCompact(v any) string {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
@@ -66,8 +66,8 @@ func compact(v any) string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// erlang renders a JSON value as RabbitMQ's messages do (Erlang's ~p of the decoded term).
-func erlang(v any) string {
+// formatErlang renders a JSON value as RabbitMQ's messages do (Erlang's ~p of the decoded term).
+func formatErlang(v any) string {
 	switch v := v.(type) {
 	case nil:
 		return "null"
@@ -79,7 +79,7 @@ func erlang(v any) string {
 		}
 		parts := make([]string, len(v))
 		for i, e := range v {
-			parts[i] = erlang(e)
+			parts[i] = formatErlang(e)
 		}
 		return "[" + strings.Join(parts, ",") + "]"
 	case map[string]any:
@@ -89,7 +89,7 @@ func erlang(v any) string {
 		}
 		sort.Strings(keys)
 		for i, k := range keys {
-			keys[i] = erlangBinary(k) + " => " + erlang(v[k])
+			keys[i] = erlangBinary(k) + " => " + formatErlang(v[k])
 		}
 		return "#{" + strings.Join(keys, ",") + "}"
 	}
@@ -132,10 +132,10 @@ func printableList(v []any) (string, bool) {
 }
 
 // erlangPairs is a list of key-value pairs.
-func erlangPairs(ms []member) string {
+func erlangPairs(ms []decodedEntry) string {
 	parts := make([]string, len(ms))
 	for i, m := range ms {
-		parts[i] = "{" + erlangBinary(m.key) + "," + erlang(m.value) + "}"
+		parts[i] = "{" + erlangBinary(m.key) + "," + formatErlang(m.value) + "}"
 	}
 	return "[" + strings.Join(parts, ",") + "]"
 }

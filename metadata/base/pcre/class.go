@@ -5,26 +5,26 @@ import "strings"
 // class translates a character class. The opening bracket has been read.
 func (p *parser) class(o options) piece {
 	switch {
-	case p.take("[:<:]]"):
+	case p.accept("[:<:]]"):
 		return assertion(`\b(?=\w)`)
-	case p.take("[:>:]]"):
+	case p.accept("[:>:]]"):
 		return assertion(`\b(?<=\w)`)
 	}
 	if _, ok := p.posixName(p.at - 1); ok {
 		p.failAt("POSIX named classes are supported only within a class", p.at-1)
 	}
-	for p.take(`\E`) || p.take(`\Q\E`) {
+	for p.accept(`\E`) || p.accept(`\Q\E`) {
 	}
-	negate := p.take("^")
+	negate := p.accept("^")
 	var s byteSet
 	for first := true; ; first = false {
 		for p.skipQuoteMarks() {
 		}
-		if !p.more() {
+		if !p.hasMore() {
 			p.fail("missing terminating ] for character class")
 			return piece{}
 		}
-		if !first && !p.quoted && p.take("]") {
+		if !first && !p.quoted && p.accept("]") {
 			break
 		}
 		p.classItem(&s, o)
@@ -40,23 +40,23 @@ func (p *parser) classItem(s *byteSet, o options) {
 	from, named, isSet := p.classMember(o)
 	if isSet {
 		s.merge(named)
-		if p.sees("-") && !p.sees("-]") { // PCRE reads the hyphen as a character, in ways that depend on the set
+		if p.lookingAt("-") && !p.lookingAt("-]") { // PCRE reads the hyphen as a character, in ways that depend on the set
 			p.at++
 			s.add('-', '-')
-			if p.sees("-") && !p.sees("-]") {
+			if p.lookingAt("-") && !p.lookingAt("-]") {
 				p.unsupported("a range that begins with the hyphen after a named set")
 			}
 		}
 		return
 	}
 	to := from
-	for p.take(`\E`) {
+	for p.accept(`\E`) {
 		p.quoted = false
 	}
-	if hyphen := p.at; !p.quoted && p.take("-") {
+	if hyphen := p.at; !p.quoted && p.accept("-") {
 		for p.skipQuoteMarks() {
 		}
-		if !p.more() || !p.quoted && p.sees("]") {
+		if !p.hasMore() || !p.quoted && p.lookingAt("]") {
 			p.at, p.quoted = hyphen, false
 		} else {
 			to, _, isSet = p.classMember(o)
@@ -89,9 +89,9 @@ func (p *parser) classMember(o options) (c byte, s byteSet, isSet bool) {
 		return 0, s, true
 	}
 	switch {
-	case p.take("b"):
+	case p.accept("b"):
 		return '\b', s, false
-	case p.sees("N"):
+	case p.lookingAt("N"):
 		p.fail(`\N is not supported in a class`)
 	}
 	return p.escapedCharacter(), s, false
@@ -116,6 +116,7 @@ func (p *parser) posixName(offset int) (name string, ok bool) {
 	return "", false
 }
 
+// posixClass consumes a POSIX class such as [:alpha:], and returns its characters. marked is the result of posixName.
 func (p *parser) posixClass(marked string, o options) byteSet {
 	if marked[0] != ':' {
 		p.fail("POSIX collating elements are not supported")

@@ -6,9 +6,9 @@ import (
 )
 
 const (
-	octalDigits = "01234567"
-	hexDigits   = digits + "abcdefABCDEF"
-	noNames     = `PCRE does not support \L, \l, \N{name}, \U, or \u`
+	octalDigits           = "01234567"
+	hexDigits             = digits + "abcdefABCDEF"
+	unsupportedEscapeText = `PCRE does not support \L, \l, \N{name}, \U, or \u`
 )
 
 // escape translates an escape sequence outside a character class. The backslash has been read.
@@ -19,7 +19,7 @@ func (p *parser) escape(o options) piece {
 	if number, ok := p.backreference(); ok {
 		return p.reference(number, o)
 	}
-	switch letter := p.span("AGzZbBKNCRX", 1); letter {
+	switch letter := p.acceptRun("AGzZbBKNCRX", 1); letter {
 	case "":
 		return p.literal(p.escapedCharacter(), o)
 	case "G": // a match begins at the start of the name
@@ -28,8 +28,8 @@ func (p *parser) escape(o options) piece {
 		return piece{}
 	case "N":
 		from := p.at
-		if _, _, repeated := p.quantifier(); !repeated && p.sees("{") {
-			p.failAt(noNames, from-1)
+		if _, _, repeated := p.quantifier(); !repeated && p.lookingAt("{") {
+			p.failAt(unsupportedEscapeText, from-1)
 		}
 		if p.err == nil {
 			p.at = from
@@ -38,7 +38,7 @@ func (p *parser) escape(o options) piece {
 	case "C":
 		return oneOf(byteSet{}.negated())
 	case "R":
-		return piece{`(?>\r\n|` + setOf(escapeClasses['v']).String() + ")", variable, true}
+		return piece{`(?>\r\n|` + setOf(escapeClasses['v']).String() + ")", variableLength, true}
 	case "X":
 		return p.unsupported(`\X`)
 	default: // for the first 256 characters, regexp2's \b has the same word characters as Erlang's
@@ -48,7 +48,7 @@ func (p *parser) escape(o options) piece {
 
 // escapedSet reads \d, \p{L} and their like after the backslash.
 func (p *parser) escapedSet() (s byteSet, ok bool) {
-	letter := p.span("dswhvpDSWHVP", 1)
+	letter := p.acceptRun("dswhvpDSWHVP", 1)
 	if letter == "" {
 		return s, false
 	}
@@ -56,14 +56,14 @@ func (p *parser) escapedSet() (s byteSet, ok bool) {
 	s = setOf(escapeClasses[lower])
 	if lower == 'p' {
 		var name string
-		if p.take("{") {
-			negate = negate != p.take("^")
-			name = p.span(nameCharacters+"&", maxName)
-			if !p.take("}") {
+		if p.accept("{") {
+			negate = negate != p.accept("^")
+			name = p.acceptRun(nameCharacters+"&", maxName)
+			if !p.accept("}") {
 				p.fail(`malformed \P or \p sequence`)
 			}
 		} else {
-			name = p.span(nameCharacters, 1)
+			name = p.acceptRun(nameCharacters, 1)
 		}
 		if s, ok = property(name); !ok {
 			p.failAt(`unknown property name after \P or \p`, p.at-1)
@@ -79,32 +79,32 @@ func (p *parser) escapedSet() (s byteSet, ok bool) {
 func (p *parser) backreference() (number int, ok bool) {
 	from := p.at
 	switch {
-	case p.take("k<"):
+	case p.accept("k<"):
 		return p.names[p.name(">")], true
-	case p.take("k'"):
+	case p.accept("k'"):
 		return p.names[p.name("'")], true
-	case p.take("k{"):
+	case p.accept("k{"):
 		return p.names[p.name("}")], true
-	case p.sees("k"):
+	case p.lookingAt("k"):
 		p.fail(`\k is not followed by a braced, angle-bracketed, or quoted name`)
-	case p.sees("g<"), p.sees("g'"):
+	case p.lookingAt("g<"), p.lookingAt("g'"):
 		p.unsupported("recursion")
-	case p.take("g"):
-		braced := p.take("{")
-		relative, text := p.take("-"), p.span(digits, len(p.text))
+	case p.accept("g"):
+		braced := p.accept("{")
+		relative, text := p.accept("-"), p.acceptRun(digits, len(p.text))
 		if braced && !relative && text == "" {
 			return p.names[p.name("}")], true
 		}
 		number, _ = strconv.Atoi(text)
-		if number == 0 || braced && !p.take("}") {
+		if number == 0 || braced && !p.accept("}") {
 			p.fail("a numbered reference must not be zero")
 		}
 		if relative {
 			number = p.groups + 1 - number
 		}
 		return number, true
-	case !p.sees("0"):
-		text := p.span(digits, len(p.text))
+	case !p.lookingAt("0"):
+		text := p.acceptRun(digits, len(p.text))
 		number, _ = strconv.Atoi(text)
 		if text != "" && (number < 8 || number <= p.groups) {
 			return number, true
@@ -116,11 +116,11 @@ func (p *parser) backreference() (number int, ok bool) {
 
 // escapedCharacter reads one character after the backslash. A letter without a meaning stands for itself.
 func (p *parser) escapedCharacter() byte {
-	if !p.more() {
+	if !p.hasMore() {
 		p.fail(`\ at end of pattern`)
 		return 0
 	}
-	if text := p.span(octalDigits, 3); text != "" {
+	if text := p.acceptRun(octalDigits, 3); text != "" {
 		return p.code(text, 8, `octal value is greater than \377 in 8-bit non-UTF-8 mode`)
 	}
 	c := p.text[p.at]
@@ -130,26 +130,26 @@ func (p *parser) escapedCharacter() byte {
 	}
 	switch c {
 	case 'x':
-		if p.take("{") {
+		if p.accept("{") {
 			return p.bracedCode(hexDigits, 16, `non-hex character in \x{} (closing brace missing?)`)
 		}
-		return p.code("0"+p.span(hexDigits, 2), 16, "")
+		return p.code("0"+p.acceptRun(hexDigits, 2), 16, "")
 	case 'o':
-		if !p.take("{") {
+		if !p.accept("{") {
 			p.failAt(`missing opening brace after \o`, p.at-1)
 		}
 		return p.bracedCode(octalDigits, 8, `non-octal character in \o{} (closing brace missing?)`)
 	case 'c':
 		return p.control()
 	case 'L', 'l', 'U', 'u':
-		p.failAt(noNames, p.at-1)
+		p.failAt(unsupportedEscapeText, p.at-1)
 	}
 	return c
 }
 
 func (p *parser) bracedCode(chars string, base int, malformed string) byte {
-	text := p.span(chars, len(p.text))
-	if text == "" || !p.take("}") {
+	text := p.acceptRun(chars, len(p.text))
+	if text == "" || !p.accept("}") {
 		p.fail(malformed)
 	}
 	return p.code(text, base, `character value in \x{} or \o{} is too large`)
@@ -166,7 +166,7 @@ func (p *parser) code(text string, base int, tooLarge string) byte {
 // control reads the letter of \cA.
 func (p *parser) control() byte {
 	switch {
-	case !p.more():
+	case !p.hasMore():
 		p.fail(`\c at end of pattern`)
 	case p.text[p.at] >= 0x80:
 		p.fail(`\c must be followed by an ASCII character`)

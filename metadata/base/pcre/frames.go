@@ -16,8 +16,8 @@ const (
 // fills its stack without reading a byte. All numbers saturate just above maxFrames.
 type frames struct {
 	fixed, perByte int64
-	// passing counts the temporary frames of the largest lookaround, which frees them at its end.
-	passing int64
+	// lookaroundFrames counts the temporary frames of the largest lookaround, which frees them at its end.
+	lookaroundFrames int64
 	// code is a lower bound of the size to which PCRE compiles the part. PCRE repeats a group by copying it.
 	code    int64
 	isGroup bool
@@ -25,11 +25,11 @@ type frames struct {
 
 func capped(n int64) int64 { return min(n, maxFrames+1) }
 
-// kept returns the frames that stay on the stack after matching a subject of length bytes.
-func (f frames) kept(length int) int64 { return capped(f.fixed + f.perByte*int64(length)) }
+// retained returns the frames that stay on the stack after matching a subject of length bytes.
+func (f frames) retained(length int) int64 { return capped(f.fixed + f.perByte*int64(length)) }
 
 // on returns the peak number of frames for a subject of length bytes.
-func (f frames) on(length int) int64 { return capped(f.kept(length) + f.passing) }
+func (f frames) on(length int) int64 { return capped(f.retained(length) + f.lookaroundFrames) }
 
 // tooLarge reports whether a pattern is refused for its size: RabbitMQ would refuse it, and a match on the longest name would exceed
 // maxFrames.
@@ -38,35 +38,35 @@ func (f frames) tooLarge() bool { return f.code > maxCode && f.on(longestName) >
 // Frames estimates the size of the backtracking stack for a match on a subject of length bytes.
 func (t Translation) Frames(length int) int64 {
 	estimate := t.frames.on(length)
-	if t.frames.passing == 0 || length <= longestName && estimate <= fewFrames {
+	if t.frames.lookaroundFrames == 0 || length <= longestName && estimate <= fewFrames {
 		return estimate
 	}
 	p := newParser(t.pattern, length) // parsed again, because the stack of lookarounds is not linear in the length
 	p.alternatives(options{})
-	return p.last.on(length)
+	return p.lastFrames.on(length)
 }
 
 // Fits reports whether a number of Frames is within the bound on memory.
 func Fits(frames int64) bool { return frames <= maxFrames }
 
-// then returns the estimate for two parts in sequence. Each byte is read by only one of them.
-func (f frames) then(next frames) frames {
+// followedBy returns the estimate for two parts in sequence. Each byte is read by only one of them.
+func (f frames) followedBy(next frames) frames {
 	return frames{
 		fixed: capped(f.fixed + next.fixed), perByte: max(f.perByte, next.perByte),
-		passing: max(f.passing, next.passing), code: capped(f.code + next.code),
+		lookaroundFrames: max(f.lookaroundFrames, next.lookaroundFrames), code: capped(f.code + next.code),
 	}
 }
 
 // or returns the estimate for two alternatives, of which only one is on the stack at a time.
 func (f frames) or(other frames) frames {
-	both := f.then(other)
+	both := f.followedBy(other)
 	both.fixed = max(f.fixed, other.fixed)
 	return both
 }
 
 // enclosed returns the estimate for a group around the branches that f describes.
 func (f frames) enclosed() frames {
-	group := f.then(frames{fixed: 1, code: groupCode})
+	group := f.followedBy(frames{fixed: 1, code: groupCode})
 	group.isGroup = true
 	return group
 }
@@ -74,9 +74,9 @@ func (f frames) enclosed() frames {
 // lookedAround returns the estimate for a lookaround around f, on a subject of the given length. The bytes that a lookaround reads are read
 // again after it, and its frames stay on the stack if it keeps captures.
 func (f frames) lookedAround(subject int, keepsCaptures bool) frames {
-	after := frames{fixed: 1, passing: f.on(subject), code: f.code}
+	after := frames{fixed: 1, lookaroundFrames: f.on(subject), code: f.code}
 	if keepsCaptures {
-		after.fixed = f.kept(subject)
+		after.fixed = f.retained(subject)
 	}
 	return after
 }

@@ -13,33 +13,33 @@ const (
 
 // group translates a group. The opening parenthesis has been read.
 func (p *parser) group(o *options) piece {
-	if p.sees("*") && p.at+1 < len(p.text) && strings.IndexByte(nameCharacters[len(digits)+1:]+":", p.text[p.at+1]) >= 0 {
+	if p.lookingAt("*") && p.at+1 < len(p.text) && strings.IndexByte(nameCharacters[len(digits)+1:]+":", p.text[p.at+1]) >= 0 {
 		return p.unsupported("(*VERB)")
 	}
-	if !p.take("?") {
+	if !p.accept("?") {
 		return p.capture("", *o)
 	}
 	for _, kind := range []string{"=", "!", "<=", "<!"} {
-		if p.take(kind) {
+		if p.accept(kind) {
 			return p.lookaround(kind, *o)
 		}
 	}
 	switch {
-	case p.take(">"):
+	case p.accept(">"):
 		return enclose("(?>", p.body(*o))
-	case p.take("P<"), p.take("<"):
+	case p.accept("P<"), p.accept("<"):
 		return p.capture(p.name(">"), *o)
-	case p.take("'"):
+	case p.accept("'"):
 		return p.capture(p.name("'"), *o)
-	case p.take("P="):
+	case p.accept("P="):
 		return p.reference(p.names[p.name(")")], *o)
-	case p.take("("):
+	case p.accept("("):
 		return p.conditional(*o)
-	case p.sees("|"):
+	case p.lookingAt("|"):
 		return p.unsupported("a branch reset group")
-	case p.sees("C"):
+	case p.lookingAt("C"):
 		return p.unsupported("a callout")
-	case p.sees("R"), p.sees("&"), p.sees("P>"), p.span(digits+"+", 1) != "":
+	case p.lookingAt("R"), p.lookingAt("&"), p.lookingAt("P>"), p.acceptRun(digits+"+", 1) != "":
 		return p.unsupported("recursion")
 	}
 	return p.setOptions(o)
@@ -53,7 +53,7 @@ func (p *parser) body(o options) []piece {
 	}
 	branches := p.alternatives(o)
 	p.depth--
-	if !p.take(")") {
+	if !p.accept(")") {
 		p.fail("missing )")
 	}
 	return branches
@@ -65,6 +65,7 @@ func enclose(opening string, branches []piece) piece {
 	return inner
 }
 
+// capture reads the body of a capturing group, and records the group's number, name and length for later references.
 func (p *parser) capture(name string, o options) piece {
 	p.groups++
 	number := p.groups
@@ -75,16 +76,17 @@ func (p *parser) capture(name string, o options) piece {
 		p.names[name] = number
 	}
 	out := enclose("(", p.body(o))
-	p.closed[number] = out.length
+	p.closedGroupLengths[number] = out.length
 	return out
 }
 
+// lookaround reads the body of a lookahead or lookbehind. kind is the text that followed "(?".
 func (p *parser) lookaround(kind string, o options) piece {
 	groups := p.groups
 	branches := p.body(o)
-	p.last = p.last.lookedAround(p.subject, p.groups > groups && !strings.HasSuffix(kind, "!"))
+	p.lastFrames = p.lastFrames.lookedAround(p.subject, p.groups > groups && !strings.HasSuffix(kind, "!"))
 	for _, b := range branches {
-		if kind[0] == '<' && b.length == variable {
+		if kind[0] == '<' && b.length == variableLength {
 			p.failAt("lookbehind assertion is not fixed length", p.at-1)
 		}
 	}
@@ -94,13 +96,13 @@ func (p *parser) lookaround(kind string, o options) piece {
 // name reads the name of a group, and the character that ends it.
 func (p *parser) name(end string) string {
 	from := p.at
-	name := p.span(nameCharacters, len(p.text))
+	name := p.acceptRun(nameCharacters, len(p.text))
 	switch {
 	case name != "" && name[0] <= '9':
 		p.failAt("group name must start with a non-digit", from)
 	case len(name) > maxName:
 		p.fail("subpattern name is too long (maximum 32 characters)")
-	case name == "" || !p.take(end):
+	case name == "" || !p.accept(end):
 		p.fail("syntax error in subpattern name (missing terminator)")
 	}
 	return name
@@ -110,7 +112,7 @@ func (p *parser) name(end string) string {
 func (p *parser) needGroup(number int) {
 	if number < 1 || number > p.groups {
 		p.fail("reference to non-existent subpattern")
-	} else if _, ok := p.closed[number]; !ok {
+	} else if _, ok := p.closedGroupLengths[number]; !ok {
 		p.unsupported("a reference to a group from within it")
 	}
 }
@@ -118,25 +120,25 @@ func (p *parser) needGroup(number int) {
 func (p *parser) reference(number int, o options) piece {
 	p.needGroup(number)
 	if o.caseless {
-		return piece{fmt.Sprintf(`(?i:\k<%d>)`, number), variable, true}
+		return piece{fmt.Sprintf(`(?i:\k<%d>)`, number), variableLength, true}
 	}
-	return piece{fmt.Sprintf(`(?:\k<%d>)`, number), variable, true}
+	return piece{fmt.Sprintf(`(?:\k<%d>)`, number), variableLength, true}
 }
 
 // conditional reads (?(GROUP)yes|no) from its condition on.
 func (p *parser) conditional(o options) piece {
 	var number int
-	switch text := p.span(digits, 5); {
+	switch text := p.acceptRun(digits, 5); {
 	case text != "":
 		number, _ = strconv.Atoi(text) // digits only
-	case p.take("<"):
+	case p.accept("<"):
 		number = p.names[p.name(">")]
-	case p.take("'"):
+	case p.accept("'"):
 		number = p.names[p.name("'")]
 	default:
-		number = p.names[p.span(nameCharacters, maxName)]
+		number = p.names[p.acceptRun(nameCharacters, maxName)]
 	}
-	if number == 0 || !p.take(")") {
+	if number == 0 || !p.accept(")") {
 		return p.unsupported("a condition other than an earlier group")
 	}
 	p.needGroup(number)
@@ -145,7 +147,7 @@ func (p *parser) conditional(o options) piece {
 		p.failAt("conditional group contains more than two branches", p.at-1)
 	}
 	out := enclose(fmt.Sprintf("(?(%d)", number), append(branches, piece{})[:2])
-	out.length = variable
+	out.length = variableLength
 	return out
 }
 
@@ -155,16 +157,16 @@ func (p *parser) setOptions(outer *options) piece {
 	flags := map[byte]*bool{'i': &o.caseless, 'm': &o.multiline, 's': &o.dotAll, 'x': &o.extended, 'U': &o.ungreedy}
 	for {
 		switch {
-		case p.take(")"):
+		case p.accept(")"):
 			*outer = o
 			return piece{}
-		case p.take(":"):
+		case p.accept(":"):
 			return enclose("(?:", p.body(o))
-		case p.take("-"):
+		case p.accept("-"):
 			on = false
-		case p.sees("J"), p.sees("X"):
+		case p.lookingAt("J"), p.lookingAt("X"):
 			return p.unsupported("the option " + p.text[p.at:p.at+1])
-		case p.more() && flags[p.text[p.at]] != nil:
+		case p.hasMore() && flags[p.text[p.at]] != nil:
 			*flags[p.text[p.at]] = on
 			p.at++
 		default:

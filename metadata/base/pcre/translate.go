@@ -45,17 +45,17 @@ func Translate(pattern string) (Translation, error) {
 		return Translation{}, &Error{`a NUL character is not supported; write \x00`, i}
 	}
 	branches := p.alternatives(options{})
-	if p.more() {
+	if p.hasMore() {
 		p.fail("unmatched parentheses")
 	}
-	if p.last.tooLarge() {
+	if p.lastFrames.tooLarge() {
 		p.fail("regular expression is too large")
 	}
 	if p.err != nil {
 		return Translation{}, p.err
 	}
 	// The translation has no named groups, because .NET would number them after all others.
-	return Translation{join(branches).text, pattern, p.last}, nil
+	return Translation{join(branches).text, pattern, p.lastFrames}, nil
 }
 
 // options are those that (?imsxU) sets.
@@ -70,7 +70,7 @@ type piece struct {
 	repeatable bool
 }
 
-const variable = -1
+const variableLength = -1
 
 func assertion(text string) piece { return piece{text: text} }
 
@@ -83,17 +83,17 @@ type parser struct {
 	at   int
 	err  *Error
 
-	depth   int
-	quoted  bool // between \Q and \E
-	groups  int
-	names   map[string]int
-	closed  map[int]int // the lengths of the groups that have ended
-	last    frames      // stack estimate of the item or the alternatives that were read last
-	subject int         // the length of subject for which the stack is estimated
+	depth              int
+	quoted             bool // between \Q and \E
+	groups             int
+	names              map[string]int
+	closedGroupLengths map[int]int // the lengths of the groups that have ended
+	lastFrames         frames      // stack estimate of the item or the alternatives that were read last
+	subject            int         // the length of subject for which the stack is estimated
 }
 
 func newParser(pattern string, subject int) *parser {
-	return &parser{text: pattern, names: map[string]int{}, closed: map[int]int{}, subject: subject}
+	return &parser{text: pattern, names: map[string]int{}, closedGroupLengths: map[int]int{}, subject: subject}
 }
 
 func (p *parser) fail(text string) { p.failAt(text, p.at) }
@@ -110,23 +110,23 @@ func (p *parser) unsupported(what string) piece {
 	return piece{}
 }
 
-func (p *parser) more() bool { return p.at < len(p.text) }
+func (p *parser) hasMore() bool { return p.at < len(p.text) }
 
-func (p *parser) sees(prefix string) bool { return strings.HasPrefix(p.text[p.at:], prefix) }
+func (p *parser) lookingAt(prefix string) bool { return strings.HasPrefix(p.text[p.at:], prefix) }
 
-// take skips a prefix if it is there.
-func (p *parser) take(prefix string) bool {
-	ok := p.sees(prefix)
+// accept skips a prefix if it is there.
+func (p *parser) accept(prefix string) bool {
+	ok := p.lookingAt(prefix)
 	if ok {
 		p.at += len(prefix)
 	}
 	return ok
 }
 
-// span consumes and returns the next characters that are in chars, but no more than most.
-func (p *parser) span(chars string, most int) string {
+// acceptRun consumes and returns the next characters that are in chars, but no more than most.
+func (p *parser) acceptRun(chars string, most int) string {
 	from := p.at
-	for p.more() && p.at-from < most && strings.IndexByte(chars, p.text[p.at]) >= 0 {
+	for p.hasMore() && p.at-from < most && strings.IndexByte(chars, p.text[p.at]) >= 0 {
 		p.at++
 	}
 	return p.text[from:p.at]
@@ -137,9 +137,9 @@ const digits = "0123456789"
 // skipQuoteMarks passes over \Q and \E, and reports whether there was one.
 func (p *parser) skipQuoteMarks() bool {
 	switch {
-	case p.take(`\E`):
+	case p.accept(`\E`):
 		p.quoted = false
-	case !p.quoted && p.take(`\Q`):
+	case !p.quoted && p.accept(`\Q`):
 		p.quoted = true
 	default:
 		return false
@@ -149,18 +149,18 @@ func (p *parser) skipQuoteMarks() bool {
 
 // skipBlanks passes over what matches nothing: quote marks, comments, and with (?x) white space.
 func (p *parser) skipBlanks(o options) {
-	for p.more() {
+	for p.hasMore() {
 		switch {
 		case p.skipQuoteMarks():
 		case p.quoted:
 			return
-		case p.take("(?#"):
+		case p.accept("(?#"):
 			if !p.skipPast(")") {
 				p.fail("missing ) after comment")
 			}
-		case o.extended && p.take("#"):
+		case o.extended && p.accept("#"):
 			p.skipPast("\n")
-		case !o.extended || p.span(" \t\n\v\f\r", len(p.text)) == "":
+		case !o.extended || p.acceptRun(" \t\n\v\f\r", len(p.text)) == "":
 			return
 		}
 	}
@@ -179,21 +179,21 @@ func (p *parser) alternatives(o options) (branches []piece) {
 		var b strings.Builder
 		var branch frames
 		length := 0
-		for p.skipBlanks(o); p.more() && (p.quoted || !p.sees("|") && !p.sees(")")); p.skipBlanks(o) {
-			p.last = frames{}
+		for p.skipBlanks(o); p.hasMore() && (p.quoted || !p.lookingAt("|") && !p.lookingAt(")")); p.skipBlanks(o) {
+			p.lastFrames = frames{}
 			item := p.item(&o)
 			item = p.repeat(item, o)
-			branch = branch.then(p.last)
+			branch = branch.followedBy(p.lastFrames)
 			b.WriteString(item.text)
 			length += item.length
-			if item.length == variable || length < item.length {
-				length = variable
+			if item.length == variableLength || length < item.length {
+				length = variableLength
 			}
 		}
 		branches = append(branches, piece{text: b.String(), length: length})
 		widest = widest.or(branch)
-		if !p.take("|") {
-			p.last = widest.enclosed()
+		if !p.accept("|") {
+			p.lastFrames = widest.enclosed()
 			return branches
 		}
 	}
@@ -204,7 +204,7 @@ func join(branches []piece) piece {
 	for i, b := range branches {
 		texts[i] = b.text
 		if b.length != length {
-			length = variable
+			length = variableLength
 		}
 	}
 	return piece{strings.Join(texts, "|"), length, true}
@@ -264,21 +264,21 @@ func (p *parser) literal(c byte, o options) piece {
 func (p *parser) quantifier() (least, most int, ok bool) {
 	from := p.at
 	switch {
-	case p.take("*"):
-		return 0, variable, true
-	case p.take("+"):
-		return 1, variable, true
-	case p.take("?"):
+	case p.accept("*"):
+		return 0, variableLength, true
+	case p.accept("+"):
+		return 1, variableLength, true
+	case p.accept("?"):
 		return 0, 1, true
-	case !p.take("{"):
+	case !p.accept("{"):
 		return 0, 0, false
 	}
-	first := p.span(digits, len(p.text))
+	first := p.acceptRun(digits, len(p.text))
 	second := first
-	if p.take(",") {
-		second = p.span(digits, len(p.text))
+	if p.accept(",") {
+		second = p.acceptRun(digits, len(p.text))
 	}
-	if first == "" || !p.take("}") {
+	if first == "" || !p.accept("}") {
 		p.at = from
 		return 0, 0, false
 	}
@@ -288,7 +288,7 @@ func (p *parser) quantifier() (least, most int, ok bool) {
 	case max(least, most) > maxRepeat:
 		p.failAt("number too big in {} quantifier", p.at-1)
 	case second == "":
-		most = variable
+		most = variableLength
 	case most < least:
 		p.failAt("numbers out of order in {} quantifier", p.at-1)
 	}
@@ -305,19 +305,19 @@ func (p *parser) repeat(item piece, o options) piece {
 	if !ok {
 		return item
 	}
-	p.last = p.last.repeated(item.length, least, most)
-	out := piece{text: fmt.Sprintf("%s{%d,%d}", item.text, least, most), length: variable}
-	if most == variable {
+	p.lastFrames = p.lastFrames.repeated(item.length, least, most)
+	out := piece{text: fmt.Sprintf("%s{%d,%d}", item.text, least, most), length: variableLength}
+	if most == variableLength {
 		out.text = fmt.Sprintf("%s{%d,}", item.text, least)
-	} else if least == most && item.length != variable && item.length*least <= maxRepeat {
+	} else if least == most && item.length != variableLength && item.length*least <= maxRepeat {
 		out.length = item.length * least
 	}
 	if o.extended {
-		p.span(" \t\n\v\f\r", len(p.text))
+		p.acceptRun(" \t\n\v\f\r", len(p.text))
 	}
-	if p.take("+") {
+	if p.accept("+") {
 		out.text = "(?>" + out.text + ")"
-	} else if p.take("?") != o.ungreedy {
+	} else if p.accept("?") != o.ungreedy {
 		out.text += "?"
 	}
 	return out

@@ -9,8 +9,8 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// The nodes share an even time, which does not jump when a clock is set. This file translates it into the cluster's real time, which is the
-// median of the members' wall clocks (docs/design/time.md). An era is a period with one offset between the two.
+// The nodes share an even time (clock.Even), which does not jump when a clock is set. This file translates it into the cluster's real time,
+// which is the median of the members' wall clocks (docs/design/time.md). An era is a period with one offset between the two.
 
 // eraStep is how far the median of the clocks must move before a new era begins. The nodes' even times can differ by timeTolerance.
 const eraStep = 250 * time.Millisecond
@@ -65,7 +65,7 @@ func (d *Detector) compareClocks(members []string) {
 	for _, member := range members {
 		if member == d.cfg.Self {
 			told = append(told, own)
-		} else if p := d.core.peers[member]; d.core.fresh(now, member) && p.last.Time != 0 && p.last.Wall != 0 {
+		} else if p := d.core.peers[member]; d.core.heardRecently(now, member) && p.last.Time != 0 && p.last.Wall != 0 {
 			told = append(told, clock.Reading{Even: p.last.Time, Real: p.last.Wall}.Offset())
 		}
 	}

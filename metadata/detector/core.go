@@ -24,8 +24,8 @@ func DefaultTiming() Timing {
 		Unreachable: 3 * time.Second, Dial: 500 * time.Millisecond}
 }
 
-// sentKept is how many send times of this node's heartbeats are kept. It is enough for any lease that is still valid.
-const sentKept = 256
+// sendTimesKept is how many send times of this node's heartbeats are kept. It is enough for any lease that is still valid.
+const sendTimesKept = 256
 
 // core holds the failure detector's state: the heartbeats of the peers, the leases, and the health of links and disks. It does no I/O and
 // reads no clock: its methods get the time as the argument now. A tick is one run of the detector's loop. The package comment defines the
@@ -38,18 +38,18 @@ type core struct {
 	started     time.Duration
 	lastTick    time.Duration
 	// led is when this node last knew a leader, or its incarnation was not in the metadata yet.
-	led        time.Duration
-	inMinority bool // the node had paused for lack of contact as of the last tick
-	logLag     logLag
-	disk       diskState
-	elected    time.Duration // when this node began to lead, in the term electedIn
-	electedIn  uint64
+	led              time.Duration
+	pausedInMinority bool // the node had paused for lack of contact as of the last tick
+	logLag           logLag
+	disk             diskState
+	elected          time.Duration // when this node began to lead, in the term electedIn
+	electedIn        uint64
 
 	// These are as of the last tick.
 	unsound, lossy []string // peers with unsound or lossy links, as sent in heartbeats
 	own            report
 	outside        map[string]int  // for how many ticks each node has been in no sound majority
-	limping        map[string]bool // the nodes that lossy links keep out of every sound majority
+	lossyOutsiders map[string]bool // the nodes that lossy links keep out of every sound majority
 	distrust       map[string]distrust
 	// carried is the value of Links.Work up to which traffic has been counted.
 	carried int64
@@ -57,13 +57,13 @@ type core struct {
 	busyUntil time.Duration
 
 	seq  uint64
-	sent [sentKept]time.Duration // send times of the heartbeats, by seq modulo sentKept
+	sent [sendTimesKept]time.Duration // send times of the heartbeats, by seq modulo sendTimesKept
 
-	peers map[string]*peer              // by node name; iterate through order instead
-	nodes map[string]*state.Node        // newest records
-	order []string                      // names of peers, ascending
-	given map[state.Place]time.Duration // leases granted: until when this node honours each
-	over  map[string]uint64             // incarnations of each node up to this one have ended for certain
+	peers        map[string]*peer              // by node name; iterate through order instead
+	nodes        map[string]*state.Node        // newest records
+	sortedPeers  []string                      // names of peers, ascending
+	grantedUntil map[state.Place]time.Duration // leases granted: until when this node honours each
+	endedUpTo    map[string]uint64             // incarnations of each node up to this one have ended for certain
 }
 
 // peer is this node's record of another node's heartbeats.
@@ -71,7 +71,7 @@ type peer struct {
 	incarnation uint64        // of its newest heartbeat, 0: none yet
 	heard       time.Duration // when its newest heartbeat arrived
 	answered    time.Duration // send time of this node's newest heartbeat that the peer has heard
-	ever        bool
+	everHeard   bool
 	last        heartbeat
 	lastSeq     uint64
 	lastAt      time.Duration // when the heartbeat of lastSeq was heard
@@ -81,15 +81,15 @@ type peer struct {
 	pausesBy time.Duration
 
 	// pausedSince is the time since which the peer's heartbeats have said that it is paused, without a break of contact.
-	pausedSince  time.Duration
-	greetedUntil time.Duration // until then it counts as answering on new connections
-	refusal      refusal
-	standstills  standstills
+	pausedSince         time.Duration
+	handshakeValidUntil time.Duration // until then it counts as answering on new connections
+	refusal             refusal
+	standstills         standstills
 }
 
 func newCore(self string, incarnation uint64, t Timing, now time.Duration) *core {
 	return &core{self: self, incarnation: incarnation, t: t, started: now, lastTick: now, distrust: map[string]distrust{},
-		peers: map[string]*peer{}, nodes: map[string]*state.Node{}, given: map[state.Place]time.Duration{}, over: map[string]uint64{}}
+		peers: map[string]*peer{}, nodes: map[string]*state.Node{}, grantedUntil: map[state.Place]time.Duration{}, endedUpTo: map[string]uint64{}}
 }
 
 // peer returns what is known of a node. It adds an unknown node, whose silence then counts from now.
@@ -99,46 +99,46 @@ func (c *core) peer(now time.Duration, node string) *peer {
 		p = &peer{heard: now, answered: now} // the benefit of the doubt: silence counts from now
 		c.peers[node] = p
 		i := 0
-		for i < len(c.order) && c.order[i] < node {
+		for i < len(c.sortedPeers) && c.sortedPeers[i] < node {
 			i++
 		}
-		c.order = append(c.order, "")
-		copy(c.order[i+1:], c.order[i:])
-		c.order[i] = node
+		c.sortedPeers = append(c.sortedPeers, "")
+		copy(c.sortedPeers[i+1:], c.sortedPeers[i:])
+		c.sortedPeers[i] = node
 	}
 	return p
 }
 
-// compose builds the next heartbeat to a node, and grants a lease with it if the node may have one.
-func (c *core) compose(now time.Duration, to string, leader string, term, applied uint64, ask bool) heartbeat {
+// composeHeartbeat builds the next heartbeat to a node, and grants a lease with it if the node may have one.
+func (c *core) composeHeartbeat(now time.Duration, to string, leader string, term, applied uint64, ask bool) heartbeat {
 	c.seq++
-	c.sent[c.seq%sentKept] = now
-	if leader != "" && leader != c.self && c.falters(now, c.peer(now, leader)) {
+	c.sent[c.seq%sendTimesKept] = now
+	if leader != "" && leader != c.self && c.isOverdue(now, c.peer(now, leader)) {
 		leader = "" // this node does not reach the leader either, so no peer should pause for not reaching it
 	}
 	h := heartbeat{Incarnation: c.incarnation, Over: c.before, Seq: c.seq, Leader: leader, Term: term, Applied: applied, Ask: ask}
-	h.Grant, h.Interval, h.Paused = c.t.Grant.Milliseconds(), c.t.Interval.Milliseconds(), c.inMinority
+	h.Grant, h.Interval, h.Paused = c.t.Grant.Milliseconds(), c.t.Interval.Milliseconds(), c.pausedInMinority
 	h.Unsound, h.Lossy = c.unsound, c.lossy
 	r := c.own
-	if age := now - c.disk.proved; c.disk.proved != 0 && age < c.stallLimit() {
+	if age := now - c.disk.lastTestWrite; c.disk.lastTestWrite != 0 && age < c.stallLimit() {
 		r.ProofAge = max(age, 1)
 	}
 	h.Report = &r
 	p := c.peer(now, to)
-	if p.ever {
+	if p.everHeard {
 		h.HeardOf, h.Heard = p.incarnation, p.lastSeq
 	}
-	if p.ever && c.mayGrant(to, p.incarnation) {
+	if p.everHeard && c.mayGrant(to, p.incarnation) {
 		h.Holder, h.Answers = p.incarnation, p.lastSeq
 		// The holder counts its lease from when it sent the heartbeat that is answered here, which was before that heartbeat arrived. So a
 		// node that has fallen silent cannot act beyond this time, however often it is granted a lease afterwards.
-		c.given[state.Place{Node: to, Incarnation: p.incarnation}] = p.lastAt + c.grantTo(to)
+		c.grantedUntil[state.Place{Node: to, Incarnation: p.incarnation}] = p.lastAt + c.grantDurationTo(to)
 	}
 	return h
 }
 
-// falters says whether a peer's heartbeat is missing, or its answers are long overdue.
-func (c *core) falters(now time.Duration, p *peer) bool {
+// isOverdue says whether a peer's heartbeat is missing, or its answers are long overdue.
+func (c *core) isOverdue(now time.Duration, p *peer) bool {
 	return now-p.heard > 2*c.t.Interval || c.quiet(now, p) > 3*c.t.Interval
 }
 
@@ -156,20 +156,20 @@ func (c *core) hear(now time.Duration, from string, h heartbeat) (reply bool) {
 	if h.Incarnation < p.incarnation {
 		return false // a straggler of an earlier incarnation
 	}
-	reply = h.Ask || !p.ever || h.Incarnation > p.incarnation
+	reply = h.Ask || !p.everHeard || h.Incarnation > p.incarnation
 	if h.Incarnation > p.incarnation {
 		p.lastSeq = 0
 	}
 	if !p.last.Paused || h.Incarnation > p.incarnation || !c.reached(now, from) {
 		p.pausedSince = now
 	}
-	p.ever, p.incarnation, p.heard = true, h.Incarnation, now
+	p.everHeard, p.incarnation, p.heard = true, h.Incarnation, now
 	if h.Seq > p.lastSeq {
 		p.lastSeq, p.last, p.lastAt = h.Seq, h, now
 	}
 	c.end(from, h.Over)
-	c.takeGrant(now, p, h)
-	c.takeAnswer(now, p, h)
+	c.recordGrant(now, p, h)
+	c.recordAnswer(now, p, h)
 	return reply
 }
 
@@ -177,13 +177,13 @@ func (c *core) hear(now time.Duration, from string, h heartbeat) (reply bool) {
 func (c *core) heardAll(nodes []string) bool {
 	return !slices.ContainsFunc(nodes, func(node string) bool {
 		p := c.peers[node]
-		return node != c.self && (p == nil || !p.ever)
+		return node != c.self && (p == nil || !p.everHeard)
 	})
 }
 
-// takeAnswer records up to which of this node's heartbeats the sender of h has heard. A sender that names none, as one that has just started, counts
+// recordAnswer records up to which of this node's heartbeats the sender of h has heard. A sender that names none, as one that has just started, counts
 // as hearing this node now.
-func (c *core) takeAnswer(now time.Duration, p *peer, h heartbeat) {
+func (c *core) recordAnswer(now time.Duration, p *peer, h heartbeat) {
 	if h.HeardOf == 0 {
 		p.answered = now
 	} else if sent, ok := c.answered(h); ok {
@@ -193,7 +193,7 @@ func (c *core) takeAnswer(now time.Duration, p *peer, h heartbeat) {
 
 // answered is when this node sent the newest heartbeat that the sender of h had heard; ok is false if that is not known.
 func (c *core) answered(h heartbeat) (sent time.Duration, ok bool) {
-	return c.sent[h.Heard%sentKept], h.HeardOf == c.incarnation && h.Heard <= c.seq && c.seq-h.Heard < sentKept
+	return c.sent[h.Heard%sendTimesKept], h.HeardOf == c.incarnation && h.Heard <= c.seq && c.seq-h.Heard < sendTimesKept
 }
 
 // quiet returns for how long there has been no two-way contact with a peer: it was not heard, or has not heard this node. The second is known only
@@ -202,13 +202,13 @@ func (c *core) quiet(now time.Duration, p *peer) time.Duration {
 	return now - min(p.heard, p.answered+c.t.Interval)
 }
 
-// takeGrant extends the lease that this node holds from a peer, if h has a grant for this incarnation. The lease counts from when this node sent the
+// recordGrant extends the lease that this node holds from a peer, if h has a grant for this incarnation. The lease counts from when this node sent the
 // heartbeat that the grant answers.
-func (c *core) takeGrant(now time.Duration, p *peer, h heartbeat) {
-	if h.Holder == 0 || h.Holder != c.incarnation || h.Answers == 0 || h.Answers > c.seq || c.seq-h.Answers >= sentKept {
+func (c *core) recordGrant(now time.Duration, p *peer, h heartbeat) {
+	if h.Holder == 0 || h.Holder != c.incarnation || h.Answers == 0 || h.Answers > c.seq || c.seq-h.Answers >= sendTimesKept {
 		return
 	}
-	until := c.sent[h.Answers%sentKept] + c.t.Lease
+	until := c.sent[h.Answers%sendTimesKept] + c.t.Lease
 	if p.leaseOf != h.Incarnation {
 		p.leaseOf, p.leaseUntil = h.Incarnation, until
 	}
@@ -234,8 +234,8 @@ func (c *core) heldUntil(of state.Place) time.Duration {
 // outstanding returns the remaining time of the lease that this node has granted to an incarnation, or 0. A process that has just started
 // cannot know its predecessor's grants, so it assumes that it granted a lease to every node at its start.
 func (c *core) outstanding(now time.Duration, to state.Place) time.Duration {
-	left := c.started + c.grantTo(to.Node) - now
-	if until, ok := c.given[to]; ok {
+	left := c.started + c.grantDurationTo(to.Node) - now
+	if until, ok := c.grantedUntil[to]; ok {
 		left = max(left, until-now)
 	}
 	return max(left, 0)
@@ -262,13 +262,13 @@ func (c *core) outstandingUnfenced(now time.Duration) (left time.Duration) {
 
 // end notes that incarnations of a node up to that one have ended for certain.
 func (c *core) end(node string, incarnation uint64) {
-	if incarnation > c.over[node] {
-		c.over[node] = incarnation
+	if incarnation > c.endedUpTo[node] {
+		c.endedUpTo[node] = incarnation
 	}
 }
 
 // ended reports whether an incarnation is known to have ended for certain.
-func (c *core) ended(of state.Place) bool { return of.Incarnation <= c.over[of.Node] }
+func (c *core) ended(of state.Place) bool { return of.Incarnation <= c.endedUpTo[of.Node] }
 
 // renew begins a new incarnation: leases were granted to the old one, so none is held any more.
 func (c *core) renew(incarnation uint64) {
@@ -303,15 +303,15 @@ func (c *core) setNode(now time.Duration, n *state.Node) (deposed bool) {
 func (c *core) wake(now time.Duration) (stalled time.Duration) {
 	gap := now - c.lastTick
 	c.lastTick = now
-	for to, until := range c.given {
+	for to, until := range c.grantedUntil {
 		if now >= until {
-			delete(c.given, to)
+			delete(c.grantedUntil, to)
 		}
 	}
 	if gap <= 2*c.t.Interval {
 		return 0
 	}
-	c.disk.unproven = now // a write that was under way has had no time to return
+	c.disk.noMajorityProofAt = now // a write that was under way has had no time to return
 	for _, p := range c.peers {
 		// A heartbeat that has waited in the socket may have been read before this tick, and must not be dated into the future.
 		p.heard = min(p.heard+gap-c.t.Interval, now)

@@ -89,7 +89,7 @@ func (d *Detector) HandleAskDial(ctx context.Context, node string) DialResult {
 
 // crashed says whether the evidence of a crash is enough for a verdict.
 func (d *Detector) crashed(r refusal) bool {
-	return evidence{ended: d.knowsEnd(r.of), refusedBy: r.voters}.verdict(d.group().majority()) != stays
+	return evidence{ended: d.knownEnded(r.of), refusedBy: r.voters}.verdict(d.group().majority()) != causeNone
 }
 
 // awaitRefusal has the voters dial a node, again after each of crashPauses, until the evidence of a crash is enough. It returns the last result. No
@@ -97,7 +97,7 @@ func (d *Detector) crashed(r refusal) bool {
 func (d *Detector) awaitRefusal(ctx context.Context, of state.Place) refusal {
 	r := refusal{of: of}
 	for _, pause := range crashPauses {
-		if d.crashed(r) || !retry.Sleep(ctx, pause) || d.knowsEnd(of) {
+		if d.crashed(r) || !retry.Sleep(ctx, pause) || d.knownEnded(of) {
 			break
 		}
 		r = d.dialFromAll(ctx, of)
@@ -155,7 +155,7 @@ func (d *Detector) dialOthers(ctx context.Context, not string) []refusal {
 		dialing.Go(func() {
 			refusals[i] = d.dialFromAll(ctx, of)
 			if d.crashed(refusals[i]) {
-				d.seekProof(ctx, of)
+				d.awaitProofOfEnd(ctx, of)
 			}
 		})
 	}
@@ -183,14 +183,14 @@ const proofWait = 250 * time.Millisecond
 func (d *Detector) checkCrash(ctx context.Context, of state.Place) refusal {
 	r := d.awaitRefusal(ctx, of)
 	if d.crashed(r) {
-		d.seekProof(ctx, of)
+		d.awaitProofOfEnd(ctx, of)
 	}
 	return r
 }
 
-// seekProof waits a moment until this node or another one knows for certain that an incarnation has ended.
-func (d *Detector) seekProof(ctx context.Context, of state.Place) {
-	if d.knowsEnd(of) {
+// awaitProofOfEnd waits a moment until this node or another one knows for certain that an incarnation has ended.
+func (d *Detector) awaitProofOfEnd(ctx context.Context, of state.Place) {
+	if d.knownEnded(of) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, proofWait+d.cfg.RoundTrip(of.Node))
@@ -210,8 +210,8 @@ func (d *Detector) seekProof(ctx context.Context, of state.Place) {
 	d.awaitEnd(ctx, of)
 }
 
-// knowsEnd reports whether this node knows for certain that an incarnation has ended.
-func (d *Detector) knowsEnd(of state.Place) bool {
+// knownEnded reports whether this node knows for certain that an incarnation has ended.
+func (d *Detector) knownEnded(of state.Place) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return d.core.ended(of)

@@ -27,7 +27,7 @@ func records(down []downVerdict) (all []state.DownNode) {
 // declare proposes NodesDown in the background, for those of the incarnations for which no such proposal is under way. A failure is logged, and the
 // next tick decides anew.
 func (d *Detector) declare(down []downVerdict) {
-	down = slices.DeleteFunc(down, func(n downVerdict) bool { return !d.claim(n.place()) })
+	down = slices.DeleteFunc(down, func(n downVerdict) bool { return !d.claimTask(n.place()) })
 	if len(down) == 0 {
 		return
 	}

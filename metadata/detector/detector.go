@@ -94,10 +94,10 @@ type Config struct {
 
 // Detector is one node's failure detector. Its methods may be called from any goroutine.
 type Detector struct {
-	cfg  Config
-	log  *slog.Logger
-	work chan func(context.Context) // tasks for Run to start in goroutines
-	idle sync.WaitGroup
+	cfg       Config
+	log       *slog.Logger
+	work      chan func(context.Context) // tasks for Run to start in goroutines
+	taskGroup sync.WaitGroup
 
 	mu   sync.RWMutex
 	core *core
@@ -111,12 +111,12 @@ type Detector struct {
 	applied uint64        // the last index passed to Applied
 	taken   chan struct{} // closed and replaced at each call of Applied
 
-	underWay sync.Map // keys of the running tasks: names, and incarnations that are being declared down
+	runningTasks sync.Map // keys of the running tasks: names, and incarnations that are being declared down
 
 	// Only Run's goroutine uses these.
 	resumption resumption
 	backoff    int           // ticks until another election or forecast may be tried
-	waited     time.Duration // how long the cluster has waited for its disks in the present stall
+	diskWait   time.Duration // how long the cluster has waited for its disks in the present stall
 
 	// These are results of the last tick.
 	mute, keepMirrors atomic.Bool
@@ -146,7 +146,7 @@ func New(cfg Config) *Detector {
 	core.end(cfg.Self, cfg.Before)
 	d := &Detector{cfg: cfg, log: cfg.Logger, core: core,
 		work: make(chan func(context.Context), 64), heard: make(chan struct{}), taken: make(chan struct{})}
-	d.stalls.ticked.Store(int64(cfg.Clock()))
+	d.stalls.lastTickAt.Store(int64(cfg.Clock()))
 	d.guessTime()
 	d.compareClocks(nil)
 	return d
@@ -156,17 +156,17 @@ func New(cfg Config) *Detector {
 func (d *Detector) Run(ctx context.Context) {
 	tick := time.NewTicker(d.cfg.Timing.Interval)
 	defer tick.Stop()
-	defer d.idle.Wait()
+	defer d.taskGroup.Wait()
 	d.mu.Lock()
 	d.core.wake(d.cfg.Clock()) // a slow start is no suspension
 	d.mu.Unlock()
-	d.beat()
+	d.sendHeartbeats()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case fn := <-d.work:
-			d.idle.Go(func() { fn(ctx) })
+			d.taskGroup.Go(func() { fn(ctx) })
 		case ok := <-d.resumption.caughtUp:
 			d.resumption = (resumption{done: ok})
 			if ok {
@@ -191,7 +191,7 @@ func (d *Detector) start(fn func(context.Context)) bool {
 
 // startOnce is start, unless the task of that name is under way.
 func (d *Detector) startOnce(name string, fn func(context.Context)) {
-	if !d.claim(name) {
+	if !d.claimTask(name) {
 		return
 	}
 	ok := d.start(func(ctx context.Context) {
@@ -203,24 +203,24 @@ func (d *Detector) startOnce(name string, fn func(context.Context)) {
 	}
 }
 
-// claim marks a task, which is a name or an incarnation, as under way. It returns false if the task was under way already.
-func (d *Detector) claim(task any) bool {
-	_, taken := d.underWay.LoadOrStore(task, true)
+// claimTask marks a task, which is a name or an incarnation, as under way. It returns false if the task was under way already.
+func (d *Detector) claimTask(task any) bool {
+	_, taken := d.runningTasks.LoadOrStore(task, true)
 	return !taken
 }
 
 // release ends a claim.
-func (d *Detector) release(task any) { d.underWay.Delete(task) }
+func (d *Detector) release(task any) { d.runningTasks.Delete(task) }
 
 // peerNames returns the names of all nodes that the detector has heard of, ascending.
 func (d *Detector) peerNames() []string {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	return slices.Clone(d.core.order)
+	return slices.Clone(d.core.sortedPeers)
 }
 
-// beat sends every known node a heartbeat.
-func (d *Detector) beat() {
+// sendHeartbeats sends every known node a heartbeat.
+func (d *Detector) sendHeartbeats() {
 	for _, node := range d.peerNames() {
 		d.send(node, false)
 	}
@@ -233,15 +233,15 @@ func (d *Detector) send(node string, ask bool) {
 		return
 	}
 	leader, term := d.cfg.Raft.Leader()
-	if leader == d.cfg.Self && !d.leadTime() {
+	if leader == d.cfg.Self && !d.leaderHasTime() {
 		leader = "" // the other nodes would adopt the time of a node that says it leads
 	}
 	applied := d.cfg.Raft.Applied()
 	d.mu.Lock()
 	now, wall := d.cfg.Clock(), d.cfg.Wall()
-	h := d.core.compose(now, node, leader, term, applied, ask)
+	h := d.core.composeHeartbeat(now, node, leader, term, applied, ask)
 	d.mu.Unlock()
-	h.Time, h.Wall = d.time.tell(now), wall
+	h.Time, h.Wall = d.time.timeToSend(now), wall
 	if h.Time == 0 {
 		h.Guess = d.time.at(now)
 	}
@@ -274,7 +274,7 @@ func (d *Detector) HandleHeartbeat(from string, payload []byte) {
 	d.wake()
 	d.mu.Unlock()
 	if h.Report != nil && h.Report.Stalled {
-		d.proveDisk()
+		d.startTestWrite()
 	}
 	if reply || ask {
 		d.send(from, ask)
@@ -331,7 +331,7 @@ func (d *Detector) Renew(incarnation uint64) {
 	d.mu.Lock()
 	d.core.renew(incarnation)
 	d.mu.Unlock()
-	d.beat()
+	d.sendHeartbeats()
 }
 
 // Held reports whether this node holds an unexpired lease from an incarnation. A master on this node may act only while that is true for
@@ -384,7 +384,7 @@ func (d *Detector) Reachable(node string) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	p := d.core.peers[node]
-	return node == d.cfg.Self || (p != nil && p.ever && d.cfg.Clock()-p.heard < 2*d.cfg.Timing.Interval)
+	return node == d.cfg.Self || (p != nil && p.everHeard && d.cfg.Clock()-p.heard < 2*d.cfg.Timing.Interval)
 }
 
 // upIncarnation is the incarnation of a node that counts as up; 0 if none does.

@@ -243,7 +243,7 @@ func TestFrozenLeader(t *testing.T) {
 		now := bootTime()
 		c := newCore("a", 1, DefaultTiming(), now)
 		c.setNode(now, &state.Node{Name: "b", Incarnation: 1, Status: state.NodeRunning})
-		h := c.compose(now, "b", "a", 1, 1, false)
+		h := c.composeHeartbeat(now, "b", "a", 1, 1, false)
 		c.hear(now, "b", heartbeat{Incarnation: 1, Seq: 1, Holder: 1, Answers: h.Seq})
 		if !c.held(now+time.Second, state.Place{Node: "b", Incarnation: 1}) {
 			t.Fatal("no lease")
@@ -444,10 +444,10 @@ func TestGrantOutlivesLease(t *testing.T) {
 	a, b := state.Place{Node: "a", Incarnation: 1}, state.Place{Node: "b", Incarnation: 1}
 	now := time.Hour
 	granter.setNode(now, &state.Node{Name: "a", Incarnation: 1, Status: state.NodeRunning})
-	granter.hear(now+ms, "a", holder.compose(now, "b", "", 0, 0, false))
-	answer := granter.compose(now+ms, "a", "", 0, 0, false)
+	granter.hear(now+ms, "a", holder.composeHeartbeat(now, "b", "", 0, 0, false))
+	answer := granter.composeHeartbeat(now+ms, "a", "", 0, 0, false)
 	granter.setNode(now+2*ms, &state.Node{Name: "a", Incarnation: 1, Status: state.NodeDown})
-	if h := granter.compose(now+3*ms, "a", "", 0, 0, false); h.Holder != 0 {
+	if h := granter.composeHeartbeat(now+3*ms, "a", "", 0, 0, false); h.Holder != 0 {
 		t.Error("a grant to one that is down")
 	}
 	holder.hear(now+40*ms, "b", answer)
@@ -479,11 +479,11 @@ func suspended(t *testing.T, timing Timing) {
 	b := state.Place{Node: "b", Incarnation: 1}
 	now := time.Hour
 	granter.setNode(now, &state.Node{Name: "a", Incarnation: 1, Status: state.NodeRunning})
-	granter.hear(now, "a", holder.compose(now, "b", "", 0, 0, false))
+	granter.hear(now, "a", holder.composeHeartbeat(now, "b", "", 0, 0, false))
 	var buffered []heartbeat
 	for range 10 {
 		now += timing.Interval
-		buffered = append(buffered, granter.compose(now, "a", "", 0, 0, false))
+		buffered = append(buffered, granter.composeHeartbeat(now, "a", "", 0, 0, false))
 	}
 	for i, h := range buffered {
 		holder.hear(now, "b", h)
@@ -495,8 +495,8 @@ func suspended(t *testing.T, timing Timing) {
 		t.Errorf("the granter holds still for another %v, though its grants can be of no use any more", left)
 	}
 	holder.wake(now)
-	granter.hear(now, "a", holder.compose(now, "b", "", 0, 0, false))
-	holder.hear(now, "b", granter.compose(now, "a", "", 0, 0, false))
+	granter.hear(now, "a", holder.composeHeartbeat(now, "b", "", 0, 0, false))
+	holder.hear(now, "b", granter.composeHeartbeat(now, "a", "", 0, 0, false))
 	if !holder.held(now, b) {
 		t.Error("no lease by an answer to what was sent afterwards")
 	}

@@ -33,18 +33,18 @@ const (
 
 // diskState is this node's disk as of the last tick.
 type diskState struct {
-	failure  string
-	alone    time.Duration // for how long it has stalled while a majority proved its disks
-	unproven time.Duration // the last time at which no majority proved its disks
-	proved   time.Duration // when this node's last test write ended; 0 if none has
+	failure           string
+	stalledAloneFor   time.Duration // for how long it has stalled while a majority proved its disks
+	noMajorityProofAt time.Duration // the last time at which no majority proved its disks
+	lastTestWrite     time.Duration // when this node's last test write ended; 0 if none has
 }
 
 // stallLimit is for how long this node's disk may stall while a majority proves its disks, before the node pauses. It leaves room for shared stalls
 // that begin and end 3 s apart on different nodes.
 func (c *core) stallLimit() time.Duration { return max(5*time.Second, 10*c.t.Interval) }
 
-// proofLife is how long a test write counts as proof. The first proofs arrive within that time after a stall is reported.
-func (c *core) proofLife() time.Duration { return 750*time.Millisecond + 2*c.t.Interval }
+// proofValidity is how long a test write counts as proof. The first proofs arrive within that time after a stall is reported.
+func (c *core) proofValidity() time.Duration { return 750*time.Millisecond + 2*c.t.Interval }
 
 // noteDisk updates, at a tick, for how long this node's disk has stalled alone. The count begins anew while no majority proves its disks.
 // Once the node is mute (has stopped its heartbeats), the whole stall counts.
@@ -52,24 +52,24 @@ func (c *core) noteDisk(now time.Duration, g group, o observation) {
 	d := &c.disk
 	d.failure = o.diskFailure
 	switch {
-	case d.failure != "", d.alone > c.stallLimit(): // the node is mute, so its peers make no more test writes for it
-		d.alone = o.stalled
-	case g.count(func(voter string) bool { return c.provesDisk(now, voter) }) < g.majority():
-		d.alone, d.unproven = 0, now
+	case d.failure != "", d.stalledAloneFor > c.stallLimit(): // the node is mute, so its peers make no more test writes for it
+		d.stalledAloneFor = o.stalled
+	case g.count(func(voter string) bool { return c.hasRecentTestWrite(now, voter) }) < g.majority():
+		d.stalledAloneFor, d.noMajorityProofAt = 0, now
 	default:
-		d.alone = min(o.stalled, now-d.unproven-c.t.Interval+c.proofLife())
+		d.stalledAloneFor = min(o.stalled, now-d.noMajorityProofAt-c.t.Interval+c.proofValidity())
 	}
 }
 
-// provesDisk reports whether a peer has made a test write lately. A peer whose heartbeats carry no report counts as proved, because it
+// hasRecentTestWrite reports whether a peer has made a test write lately. A peer whose heartbeats carry no report counts as proved, because it
 // would stop its heartbeats if its disk stalled.
-func (c *core) provesDisk(now time.Duration, node string) bool {
+func (c *core) hasRecentTestWrite(now time.Duration, node string) bool {
 	p := c.peers[node]
-	if p == nil || !c.fresh(now, node) {
+	if p == nil || !c.heardRecently(now, node) {
 		return false
 	}
 	r := p.last.Report
-	return r == nil || r.ProofAge > 0 && now-p.lastAt+r.ProofAge < c.proofLife()
+	return r == nil || r.ProofAge > 0 && now-p.lastAt+r.ProofAge < c.proofValidity()
 }
 
 // anyStalls reports whether this node or a fresh peer reports a stalled disk.
@@ -79,7 +79,7 @@ func (c *core) anyStalls(now time.Duration) bool {
 
 // stallIsShared says whether stalled disks leave no majority that could go on.
 func (c *core) stallIsShared(now time.Duration, g group) bool {
-	works := func(voter string) bool { return c.fresh(now, voter) && !c.reportOf(voter).Stalled }
+	works := func(voter string) bool { return c.heardRecently(now, voter) && !c.reportOf(voter).Stalled }
 	return c.anyStalls(now) && g.count(works) < g.majority()
 }
 
@@ -89,13 +89,13 @@ func (d *Detector) StalledAlone() time.Duration { return time.Duration(d.stalled
 // Stalls counts the time in which the cluster has waited for its disks.
 func (d *Detector) Stalls() *retry.Stalls { return &d.diskStalls }
 
-// proveDisk starts a test write, unless one is under way.
-func (d *Detector) proveDisk() {
+// startTestWrite starts a test write, unless one is under way.
+func (d *Detector) startTestWrite() {
 	d.startOnce("prove the disk", func(ctx context.Context) {
 		if d.cfg.Disk.Answers(ctx) {
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			d.core.disk.proved = d.cfg.Clock()
+			d.core.disk.lastTestWrite = d.cfg.Clock()
 		}
 	})
 }
@@ -103,20 +103,20 @@ func (d *Detector) proveDisk() {
 // waitLogAfter is how long the cluster waits for its disks before that is logged, so that disks that are merely slow stay out of the log.
 const waitLogAfter = 3 * time.Second
 
-// noteWait is called at each tick with the nodes for whose disks the whole cluster waits. It adds the tick to the time for which the
+// noteDiskWait is called at each tick with the nodes for whose disks the whole cluster waits. It adds the tick to the time for which the
 // timeouts of clients' requests are suspended, and logs the beginning and the end of a long wait.
-func (d *Detector) noteWait(stalled []string) {
-	logged := d.waited >= waitLogAfter
+func (d *Detector) noteDiskWait(stalled []string) {
+	logged := d.diskWait >= waitLogAfter
 	if len(stalled) == 0 {
 		if logged {
-			d.log.Info("the wait for the disks is over", "waited", d.waited)
+			d.log.Info("the wait for the disks is over", "waited", d.diskWait)
 		}
-		d.waited = 0
+		d.diskWait = 0
 		return
 	}
 	d.diskStalls.Add(d.cfg.Timing.Interval)
-	d.waited += d.cfg.Timing.Interval
-	if !logged && d.waited >= waitLogAfter {
+	d.diskWait += d.cfg.Timing.Interval
+	if !logged && d.diskWait >= waitLogAfter {
 		d.log.Warn("disks do not respond, and no majority could go on without them; clients stay connected and wait", "nodes", stalled)
 	}
 }
@@ -126,7 +126,7 @@ func (c *core) awaitedDisks(now time.Duration, g group) []string {
 	if !c.stallIsShared(now, g) {
 		return nil
 	}
-	return slices.DeleteFunc(append([]string{c.self}, c.order...), func(name string) bool {
-		return !c.fresh(now, name) || !c.reportOf(name).Stalled
+	return slices.DeleteFunc(append([]string{c.self}, c.sortedPeers...), func(name string) bool {
+		return !c.heardRecently(now, name) || !c.reportOf(name).Stalled
 	})
 }

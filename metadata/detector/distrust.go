@@ -42,7 +42,7 @@ func (d *Detector) Distrusted() []string {
 
 // distrusted lists the nodes, this one included, whose distrust has not ended.
 func (c *core) distrusted(now time.Duration) (nodes []string) {
-	for _, name := range append([]string{c.self}, c.order...) {
+	for _, name := range append([]string{c.self}, c.sortedPeers...) {
 		if now < c.distrust[name].until {
 			nodes = append(nodes, name)
 		}

@@ -24,14 +24,14 @@ func (c *core) observe(now time.Duration, g group, o observation) {
 	c.noteOutsiders(now, g.voters)
 	c.noteTraffic(now, o.carried)
 	c.own = report{Awaited: o.awaited, BusyFor: max(c.busyUntil-now, 0), Slow: o.stalled >= slowCall, Stalled: o.stalled >= stallNotice}
-	for _, name := range c.order {
+	for _, name := range c.sortedPeers {
 		p, n := c.peers[name], c.nodes[name]
 		up := n != nil && n.Status.Up()
 		// A silent peer is reported early, so that the report has reached the leader when the leader's own timeout expires.
 		if c.quiet(now, p) >= max(c.t.Unreachable-2*c.t.Interval, c.t.Unreachable/2) && (up || slices.Contains(g.voters, name)) {
 			c.own.Unheard = append(c.own.Unheard, name)
 		}
-		if up && p.last.Paused && p.incarnation == n.Incarnation && c.fresh(now, name) {
+		if up && p.last.Paused && p.incarnation == n.Incarnation && c.heardRecently(now, name) {
 			c.own.Paused = append(c.own.Paused, name)
 		}
 	}
@@ -68,7 +68,7 @@ func (c *core) reportOf(node string) report {
 
 // anyReports reports whether says is true for this node's own report, or for that of a fresh peer.
 func (c *core) anyReports(now time.Duration, says func(report) bool) bool {
-	return says(c.own) || slices.ContainsFunc(c.order, func(name string) bool { return c.fresh(now, name) && says(c.reportOf(name)) })
+	return says(c.own) || slices.ContainsFunc(c.sortedPeers, func(name string) bool { return c.heardRecently(now, name) && says(c.reportOf(name)) })
 }
 
 // evidence gathers what is known of a peer's incarnation. The peer counts as silent after silence without two-way contact.
@@ -78,14 +78,14 @@ func (c *core) evidence(now time.Duration, g group, of state.Place, silence time
 	serving := g.count(func(voter string) bool { return c.serves(now, voter) })
 	e := evidence{
 		ended:        c.ended(of),
-		superseded:   p.ever && p.incarnation > of.Incarnation,
+		superseded:   p.everHeard && p.incarnation > of.Incarnation,
 		silent:       c.quiet(now, p) >= silence && !justElected,
 		unheardBy:    c.unheardBy(now, g, of.Node),
 		pauseRelayed: c.anyReports(now, func(r report) bool { return slices.Contains(r.Paused, of.Node) }) && serving >= g.majority(),
-		pauseLasts:   p.last.Paused && c.fresh(now, of.Node) && p.lastAt-p.pausedSince >= c.t.Unreachable && serving >= g.majority(),
-		lossy:        c.limping[of.Node] && c.outside[of.Node] >= lossyTicks,
+		pauseLasts:   p.last.Paused && c.heardRecently(now, of.Node) && p.lastAt-p.pausedSince >= c.t.Unreachable && serving >= g.majority(),
+		lossy:        c.lossyOutsiders[of.Node] && c.outside[of.Node] >= lossyTicks,
 		outside:      c.outside[of.Node] >= outsideTicks,
-		awaited:      p.standstills.persist(),
+		awaited:      p.standstills.persistent(),
 	}
 	if r := p.refusal; r.of == of && r.at >= p.lastAt && now-r.at < c.t.Unreachable {
 		e.refusedBy = r.voters
@@ -96,9 +96,9 @@ func (c *core) evidence(now time.Duration, g group, of state.Place, silence time
 // serves says whether a node is heard, and has not paused.
 func (c *core) serves(now time.Duration, node string) bool {
 	if node == c.self {
-		return !c.inMinority
+		return !c.pausedInMinority
 	}
-	return c.fresh(now, node) && !c.peers[node].last.Paused
+	return c.heardRecently(now, node) && !c.peers[node].last.Paused
 }
 
 // unheardBy counts the voters that have no contact with a node. It assumes that the node is silent here, so this node counts if it votes.
@@ -112,7 +112,7 @@ func (c *core) lacksContact(now time.Duration, g group, voter, node string) bool
 	switch {
 	case voter == c.self:
 		return true
-	case voter == node || !c.fresh(now, voter) || !c.reached(now, voter):
+	case voter == node || !c.heardRecently(now, voter) || !c.reached(now, voter):
 		return false
 	case c.peers[voter].last.Report == nil:
 		return c.lacksContactWithoutReport(now, g, voter, node)

@@ -62,5 +62,5 @@ func (d *Detector) classify(then time.Duration, up []state.Place) (down []downVe
 // heardSince says whether that incarnation was heard after then.
 func (c *core) heardSince(then time.Duration, of state.Place) bool {
 	p := c.peers[of.Node]
-	return p != nil && p.ever && p.incarnation == of.Incarnation && p.heard > then
+	return p != nil && p.everHeard && p.incarnation == of.Incarnation && p.heard > then
 }

@@ -21,7 +21,7 @@ func TestLateHeartbeats(t *testing.T) {
 	} {
 		c := newCore("a", 1, DefaultTiming(), 0)
 		c.setNode(0, &state.Node{Name: "b", Incarnation: 1, Status: tc.status})
-		c.peer(0, "b").ever = true
+		c.peer(0, "b").everHeard = true
 		if got := c.late(tc.quiet); got != tc.want {
 			t.Errorf("%s: late is %t, want %t", tc.name, got, tc.want)
 		}

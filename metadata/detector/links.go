@@ -28,17 +28,17 @@ const (
 // links are the cause. The count of a silent node is kept, because a link that flaps is silent half of the time. A node that limps at two
 // ticks in a row is distrusted: it gets no masters for a while.
 func (c *core) noteOutsiders(now time.Duration, voters []string) {
-	before, limped := c.outside, c.limping
-	c.outside, c.limping = map[string]int{}, map[string]bool{c.self: c.limps(now, voters)}
+	before, limped := c.outside, c.lossyOutsiders
+	c.outside, c.lossyOutsiders = map[string]int{}, map[string]bool{c.self: c.limps(now, voters)}
 	for name, ticks := range before {
-		if !c.fresh(now, name) {
+		if !c.heardRecently(now, name) {
 			c.outside[name] = ticks
 		}
 	}
 	for name, lossy := range c.outsiders(now, voters) {
-		c.outside[name], c.limping[name] = before[name]+1, lossy
+		c.outside[name], c.lossyOutsiders[name] = before[name]+1, lossy
 	}
-	for name, limps := range c.limping {
+	for name, limps := range c.lossyOutsiders {
 		if limps && limped[name] { // a single tick may be chance
 			c.distrust[name] = c.distrust[name].renewed(now)
 		}
@@ -49,7 +49,7 @@ func (c *core) noteOutsiders(now time.Duration, voters []string) {
 func (d *Detector) Limping(node string) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	return d.core.limping[node]
+	return d.core.lossyOutsiders[node]
 }
 
 // KeepsMirrors reports whether this node's masters must not drop a mirror when a ring makes no progress, because the fault may be this

@@ -13,8 +13,8 @@ const maxNamedBytes = 4096 / 3
 func (c *core) noteLinks(now time.Duration, sound, lossy map[string]bool) {
 	c.unsound, c.lossy = nil, nil
 	room := maxNamedBytes
-	for _, name := range c.order {
-		if sound[name] && c.fresh(now, name) {
+	for _, name := range c.sortedPeers {
+		if sound[name] && c.heardRecently(now, name) {
 			continue
 		}
 		room -= len(name) + 3
@@ -28,10 +28,10 @@ func (c *core) noteLinks(now time.Duration, sound, lossy map[string]bool) {
 	}
 }
 
-// fresh reports whether a node is this one, or has been heard within the last three intervals.
-func (c *core) fresh(now time.Duration, node string) bool {
+// heardRecently reports whether a node is this one, or has been heard within the last three intervals.
+func (c *core) heardRecently(now time.Duration, node string) bool {
 	p := c.peers[node]
-	return node == c.self || (p != nil && p.ever && now-p.heard < 3*c.t.Interval)
+	return node == c.self || (p != nil && p.everHeard && now-p.heard < 3*c.t.Interval)
 }
 
 // linksOf returns the peers to which a node's links are unsound and lossy, as of its last heartbeat.
@@ -56,17 +56,17 @@ func (c *core) link(a, b string) (sound, lossy bool) {
 // soundMajority searches for a sound majority that includes the node named by with: a group that contains a majority of the voters, and
 // whose members all have sound links to each other. It returns nil if there is none.
 func (c *core) soundMajority(now time.Duration, with string, voters []string) []string {
-	others := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == with || !c.fresh(now, v) })
+	others := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == with || !c.heardRecently(now, v) })
 	missing := len(voters)/2 + 1
 	if slices.Contains(voters, with) {
 		missing--
 	}
-	return c.extend([]string{with}, others, missing)
+	return c.extendSoundGroup([]string{with}, others, missing)
 }
 
-// extend adds missing candidates to a group, by backtracking, so that all links within the group are sound. It returns nil if that is impossible.
+// extendSoundGroup adds missing candidates to a group, by backtracking, so that all links within the group are sound. It returns nil if that is impossible.
 // The candidates are known to have sound links to all members except the last.
-func (c *core) extend(group, candidates []string, missing int) []string {
+func (c *core) extendSoundGroup(group, candidates []string, missing int) []string {
 	if missing == 0 {
 		return group
 	}
@@ -75,7 +75,7 @@ func (c *core) extend(group, candidates []string, missing int) []string {
 		return !sound
 	})
 	for i := 0; i+missing <= len(candidates); i++ {
-		if found := c.extend(append(group, candidates[i]), candidates[i+1:], missing-1); found != nil {
+		if found := c.extendSoundGroup(append(group, candidates[i]), candidates[i+1:], missing-1); found != nil {
 			return found
 		}
 	}
@@ -90,12 +90,12 @@ func (c *core) outsiders(now time.Duration, voters []string) map[string]bool {
 		return nil
 	}
 	outside := map[string]bool{}
-	for _, name := range c.order {
+	for _, name := range c.sortedPeers {
 		lossy := slices.ContainsFunc(own, func(member string) bool {
 			_, lossy := c.link(name, member)
 			return lossy
 		})
-		if (lossy || c.fresh(now, name)) && !slices.Contains(own, name) && c.soundMajority(now, name, voters) == nil {
+		if (lossy || c.heardRecently(now, name)) && !slices.Contains(own, name) && c.soundMajority(now, name, voters) == nil {
 			outside[name] = lossy
 		}
 	}
@@ -104,8 +104,8 @@ func (c *core) outsiders(now time.Duration, voters []string) map[string]bool {
 
 // limps says whether this node has a lossy link, and is in no sound majority.
 func (c *core) limps(now time.Duration, voters []string) bool {
-	return slices.ContainsFunc(c.order, func(name string) bool {
+	return slices.ContainsFunc(c.sortedPeers, func(name string) bool {
 		_, lossy := c.link(c.self, name)
-		return lossy && c.fresh(now, name)
+		return lossy && c.heardRecently(now, name)
 	}) && c.soundMajority(now, c.self, voters) == nil
 }

@@ -2,17 +2,17 @@ package detector
 
 import "time"
 
-// minority returns why this node has to pause for lack of contact, or "". Either it has not reached a majority of the voters for Timing.Grant, or a
+// minorityReason returns why this node has to pause for lack of contact, or "". Either it has not reached a majority of the voters for Timing.Grant, or a
 // peer reaches a current leader that this node does not reach. That leader may declare this node down.
-func (c *core) minority(now time.Duration, g group) (why string) {
+func (c *core) minorityReason(now time.Duration, g group) (why string) {
 	reached := g.count(func(voter string) bool { return voter == c.self || c.reached(now, voter) })
 	if len(g.voters) > 0 && reached < g.majority() {
 		return "cannot reach a majority of the voters"
 	}
-	for _, name := range c.order {
+	for _, name := range c.sortedPeers {
 		p := c.peers[name]
 		leader := p.last.Leader
-		if !p.ever || now-p.heard >= 2*c.t.Interval || leader == "" || leader == c.self || p.last.Term < g.term {
+		if !p.everHeard || now-p.heard >= 2*c.t.Interval || leader == "" || leader == c.self || p.last.Term < g.term {
 			continue
 		}
 		// A leader without a majority is about to be replaced, and can declare nobody down.
@@ -30,10 +30,10 @@ func (c *core) minority(now time.Duration, g group) (why string) {
 // electionWait is how long an election may take that needs the votes of nodes which have started anew.
 const electionWait = 10 * time.Second
 
-// leaderless returns why this node has to pause although it reaches a majority, or "". It pauses if it has had no leader for electionWait, and the
+// leaderlessReason returns why this node has to pause although it reaches a majority, or "". It pauses if it has had no leader for electionWait, and the
 // majority depends on voters whose incarnations are not in the metadata yet. A voter that has come back without its metadata, or with old ones,
 // sends heartbeats but casts no vote.
-func (c *core) leaderless(now time.Duration, voters []string) (why string) {
+func (c *core) leaderlessReason(now time.Duration, voters []string) (why string) {
 	settled := 0
 	for _, v := range voters {
 		if n, known := c.nodes[v]; v == c.self || (known && c.reached(now, v) && n.Incarnation == c.peers[v].incarnation) {

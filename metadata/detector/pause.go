@@ -17,7 +17,7 @@ func (d *Detector) setPaused(why, cure string) {
 		return
 	}
 	if why != "" {
-		d.log.Error("node paused", "reason", why, "cure", d.cureOr(cure))
+		d.log.Error("node paused", "reason", why, "cure", d.adviceOr(cure))
 	} else {
 		d.log.Info("node continues after a pause")
 	}
@@ -26,8 +26,8 @@ func (d *Detector) setPaused(why, cure string) {
 	d.cfg.Events.Pause(why != "", why)
 }
 
-// cureOr returns the advice of Config.Cure if there is any, and otherwise usual.
-func (d *Detector) cureOr(usual string) string {
+// adviceOr returns the advice of Config.Cure if there is any, and otherwise usual.
+func (d *Detector) adviceOr(usual string) string {
 	if d.cfg.Cure == nil {
 		return usual
 	}

@@ -14,15 +14,15 @@ func (d *Detector) Quiet(node string) time.Duration {
 	return now - d.core.started
 }
 
-// lateFor is the longest silence, in heartbeat intervals, that counts as lateness. A longer silence is not caused by this node's workload.
-const lateFor = 12
+// maxLateIntervals is the longest silence, in heartbeat intervals, that counts as lateness. A longer silence is not caused by this node's workload.
+const maxLateIntervals = 12
 
 // late reports whether the heartbeats of a node that is up, or its answers to this node's heartbeats, are overdue. Heartbeats share a link
 // with the frames of all queues, so lateness shows either end that the other has a backlog of frames.
 func (c *core) late(now time.Duration) bool {
 	for name, n := range c.nodes {
-		if p := c.peers[name]; p != nil && p.ever && n.Status.Up() {
-			if quiet := c.quiet(now, p); quiet > c.t.Interval*3/2 && quiet < lateFor*c.t.Interval {
+		if p := c.peers[name]; p != nil && p.everHeard && n.Status.Up() {
+			if quiet := c.quiet(now, p); quiet > c.t.Interval*3/2 && quiet < maxLateIntervals*c.t.Interval {
 				return true
 			}
 		}

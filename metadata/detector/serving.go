@@ -33,7 +33,7 @@ func (c *core) mayServe(now time.Duration, n *state.Node) bool {
 		return false
 	}
 	// The node's last answer may be two intervals older than the loss of contact, and it pauses only at its next tick.
-	return quiet < c.grantTo(n.Name)+3*interval
+	return quiet < c.grantDurationTo(n.Name)+3*interval
 }
 
 // noteDown is called when a node's record changes to down. If the node has been silent here for much longer than the leader waits, this
@@ -41,7 +41,7 @@ func (c *core) mayServe(now time.Duration, n *state.Node) bool {
 // estimated from the time of the verdict.
 func (c *core) noteDown(now time.Duration, node string, p *peer) {
 	if c.quiet(now, p) > c.t.Unreachable+2*c.t.Interval {
-		p.pausesBy = now - c.t.Unreachable + c.grantTo(node) + 3*c.t.Interval
+		p.pausesBy = now - c.t.Unreachable + c.grantDurationTo(node) + 3*c.t.Interval
 	}
 }
 
@@ -58,11 +58,11 @@ func (d *Detector) Interval(of state.Place) time.Duration {
 	return 0
 }
 
-// grantTo returns how long a grant to a node runs. Nodes may have different settings, and the holder counts by its own, so the longer of the two
+// grantDurationTo returns how long a grant to a node runs. Nodes may have different settings, and the holder counts by its own, so the longer of the two
 // settings applies.
-func (c *core) grantTo(node string) time.Duration {
+func (c *core) grantDurationTo(node string) time.Duration {
 	p := c.peers[node]
-	if p == nil || !p.ever {
+	if p == nil || !p.everHeard {
 		return c.t.Grant
 	}
 	return max(c.t.Grant, time.Duration(p.last.Grant)*time.Millisecond)

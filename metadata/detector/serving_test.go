@@ -21,8 +21,8 @@ func TestPeerWithALongerLease(t *testing.T) {
 	} {
 		a := newCore("a", 1, short, 0)
 		a.setNode(now, record)
-		a.hear(now, "b", newCore("b", 1, c.peer, 0).compose(now, "a", "", 0, 0, false))
-		a.compose(now, "b", "", 0, 0, false)
+		a.hear(now, "b", newCore("b", 1, c.peer, 0).composeHeartbeat(now, "a", "", 0, 0, false))
+		a.composeHeartbeat(now, "b", "", 0, 0, false)
 		if got := a.outstanding(now, state.Place{Node: "b", Incarnation: 1}); got != c.grant {
 			t.Errorf("%s: the grant runs for %v", name, got)
 		}

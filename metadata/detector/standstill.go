@@ -17,9 +17,9 @@ const (
 	busyWhileLossy = 6 * time.Second
 	// slowCall is the duration of a call at which a disk counts as slow. A ring can wait for a few such calls in a row.
 	slowCall = 100 * time.Millisecond
-	// probesUnderWay is how far, in bytes, Links.Work may drop temporarily while probes are in flight. A larger drop means that probes were
+	// maxProbeBytesInFlight is how far, in bytes, Links.Work may drop temporarily while probes are in flight. A larger drop means that probes were
 	// lost with their link.
-	probesUnderWay = 512 << 10
+	maxProbeBytesInFlight = 512 << 10
 )
 
 // A standstill is a tick (heartbeat interval) at which clients wait for a node, and neither busy links nor a slow disk explain that. A node
@@ -36,30 +36,30 @@ func (c *core) noteTraffic(now time.Duration, carried int64) {
 	earned := time.Duration(max(carried-c.carried, 0)) * (time.Second / busyRate)
 	until := max(c.busyUntil, now-c.t.Interval) + earned
 	longest := busyFor
-	if c.limping[c.self] {
+	if c.lossyOutsiders[c.self] {
 		longest = busyWhileLossy
 	}
 	c.busyUntil = max(c.busyUntil, min(until, now+longest))
-	c.carried = min(max(c.carried, carried), carried+probesUnderWay)
+	c.carried = min(max(c.carried, carried), carried+maxProbeBytesInFlight)
 }
 
 // standstills has a bit for each of the last ticks, with the newest in the lowest bit. A bit is set if that tick was a standstill. Bad
 // links stop work intermittently, so a single tick proves nothing.
 type standstills uint32
 
-// among counts the standstills within the given number of most recent ticks.
-func (s standstills) among(ticks int) int { return bits.OnesCount32(uint32(s) & (1<<ticks - 1)) }
+// countInLast counts the standstills within the given number of most recent ticks.
+func (s standstills) countInLast(ticks int) int { return bits.OnesCount32(uint32(s) & (1<<ticks - 1)) }
 
-// persist reports whether the newest tick was a standstill, and at least standstillTicks of the last standstillWindow ticks were.
-func (s standstills) persist() bool {
-	return s.among(1) > 0 && s.among(standstillWindow) >= standstillTicks
+// persistent reports whether the newest tick was a standstill, and at least standstillTicks of the last standstillWindow ticks were.
+func (s standstills) persistent() bool {
+	return s.countInLast(1) > 0 && s.countInLast(standstillWindow) >= standstillTicks
 }
 
 // noteStandstills records for each peer whether this tick is a standstill: some node reports that clients wait for the peer, and the peer's links
 // are not busy. A slow disk on any node clears the whole record, because it shows at some ticks only and so explains the earlier ones too.
 func (c *core) noteStandstills(now time.Duration) {
 	slow := c.anyReports(now, func(r report) bool { return r.Slow })
-	for _, name := range c.order {
+	for _, name := range c.sortedPeers {
 		p := c.peers[name]
 		itself := p.last.Report
 		if itself == nil || slow {

@@ -29,7 +29,7 @@ func TestStandstillsThatHaveAnotherCauseDoNotCount(t *testing.T) {
 			c.hear(0, "b", heartbeat{Incarnation: 1, Seq: uint64(i + 1), Report: reports[tick]})
 			c.noteStandstills(0)
 		}
-		if got := c.peers["b"].standstills.persist(); got != want {
+		if got := c.peers["b"].standstills.persistent(); got != want {
 			t.Errorf("%s: work stands still: %t, want %t", ticks, got, want)
 		}
 	}
@@ -43,7 +43,7 @@ func TestSilenceDoesNotProlongAnExcuse(t *testing.T) {
 		for now := c.t.Interval; now <= 3*time.Second; now += c.t.Interval {
 			c.noteStandstills(now)
 		}
-		if got := c.peers["b"].standstills.among(10); got != want {
+		if got := c.peers["b"].standstills.countInLast(10); got != want {
 			t.Errorf("a node that was busy for %v has %d standstills after 3 s of silence, want %d", busyFor, got, want)
 		}
 	}
@@ -52,9 +52,9 @@ func TestSilenceDoesNotProlongAnExcuse(t *testing.T) {
 // TCP pauses for seconds at a rate limit, and the node must not be declared down meanwhile.
 func TestFloodOnLossyLinksIsALongerExcuse(t *testing.T) {
 	c := newCore("a", 1, DefaultTiming(), 0)
-	c.limping = map[string]bool{"a": true}
+	c.lossyOutsiders = map[string]bool{"a": true}
 	c.noteTraffic(time.Minute, 1<<30)
-	c.limping = nil
+	c.lossyOutsiders = nil
 	c.noteTraffic(time.Minute+time.Second, 1<<30)
 	if got := c.busyUntil - time.Minute; got != busyWhileLossy {
 		t.Errorf("the links are busy for %v, want %v", got, busyWhileLossy)

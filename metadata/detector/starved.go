@@ -42,7 +42,7 @@ func (c *core) leaderAhead(now time.Duration, stored, term uint64) string {
 	if own := c.nodes[c.self]; own == nil || own.Incarnation != c.incarnation || !own.Status.Up() {
 		return ""
 	}
-	for _, name := range c.order {
+	for _, name := range c.sortedPeers {
 		if p := c.peers[name]; p.last.Leader == name && p.last.Term >= term && p.last.Applied > stored && now-p.heard < c.t.Grant {
 			return name
 		}

@@ -7,12 +7,12 @@ import (
 
 // stalls detects that this process was suspended for so long that it may have been declared down. ticked is the time of the last tick, and ended the
 // time at which the last such suspension ended.
-type stalls struct{ ticked, ended atomic.Int64 }
+type stalls struct{ lastTickAt, ended atomic.Int64 }
 
 // suspendedAt reports whether the last tick is so long before now that this process must have been suspended.
 func (d *Detector) suspendedAt(now time.Duration) bool {
 	t := &d.cfg.Timing
-	return now-time.Duration(d.stalls.ticked.Load()) > max(t.Unreachable/2, t.Interval*3/2)
+	return now-time.Duration(d.stalls.lastTickAt.Load()) > max(t.Unreachable/2, t.Interval*3/2)
 }
 
 // noteTick records the time of a tick, and whether it ends a suspension.
@@ -20,7 +20,7 @@ func (d *Detector) noteTick(now time.Duration) {
 	if d.suspendedAt(now) {
 		d.stalls.ended.Store(int64(now))
 	}
-	d.stalls.ticked.Store(int64(now))
+	d.stalls.lastTickAt.Store(int64(now))
 }
 
 // AwakeSince returns when, by Now, this process last woke from a suspension during which it may have been declared down, or 0 if it never

@@ -21,9 +21,9 @@ func (d *Detector) tick() {
 	c.observe(now, g, seen)
 	decided := c.decide(now, g)
 	paused := d.paused != ""
-	c.inMinority = paused && decided.pause != ""
+	c.pausedInMinority = paused && decided.pause != ""
 	late, stalled, unheard := c.late(now), c.awaitedDisks(now, g), c.own.Unheard
-	d.stalledAlone.Store(int64(c.disk.alone))
+	d.stalledAlone.Store(int64(c.disk.stalledAloneFor))
 	d.mu.Unlock()
 
 	d.mute.Store(decided.mute)
@@ -31,17 +31,17 @@ func (d *Detector) tick() {
 	if late && d.cfg.Yield != nil {
 		d.cfg.Yield(d.cfg.Timing.Interval * 5 / 4) // until after the next tick
 	}
-	d.beat()
+	d.sendHeartbeats()
 	if gap > 0 {
 		d.log.Warn("this process was suspended", "gap", gap)
 	}
-	d.noteWait(stalled)
-	d.greet(unheard)
+	d.noteDiskWait(stalled)
+	d.probeHandshakes(unheard)
 	d.backoff = max(0, d.backoff-1)
 	if down := decided.down; len(down) == 1 && down[0].cause == ended {
 		d.HandleReport(down[0].place()) // first checks for other nodes that have died at the same moment
 	} else {
-		d.declare(d.worthDeclaring(down))
+		d.declare(d.filterByForecast(down))
 	}
 	if decided.failedLeader != "" && d.backoff == 0 {
 		d.backoff = outsideTicks
@@ -84,9 +84,9 @@ func (d *Detector) observe() observation {
 	return o
 }
 
-// greet finds out which of the silent nodes complete the handshake of a new connection. A node behind a wrong MTU does, because small
+// probeHandshakes finds out which of the silent nodes complete the handshake of a new connection. A node behind a wrong MTU does, because small
 // packets pass.
-func (d *Detector) greet(unheard []string) {
+func (d *Detector) probeHandshakes(unheard []string) {
 	for _, node := range unheard {
 		if d.upIncarnation(node) == 0 {
 			continue
@@ -97,15 +97,15 @@ func (d *Detector) greet(unheard []string) {
 			if d.cfg.Network.Greet(ctx, node) {
 				d.mu.Lock()
 				defer d.mu.Unlock()
-				d.core.peers[node].greetedUntil = d.cfg.Clock() + d.cfg.Timing.Unreachable
+				d.core.peers[node].handshakeValidUntil = d.cfg.Clock() + d.cfg.Timing.Unreachable
 			}
 		})
 	}
 }
 
-// worthDeclaring filters the leader's verdicts. Nodes that only hold up work stay in the list if a forecast (Links.BetterWithout) says that
+// filterByForecast filters the leader's verdicts. Nodes that only hold up work stay in the list if a forecast (Links.BetterWithout) says that
 // the queues gain without them. The forecast is costly, so after a negative one it is not repeated for outsideTicks.
-func (d *Detector) worthDeclaring(down []downVerdict) []downVerdict {
+func (d *Detector) filterByForecast(down []downVerdict) []downVerdict {
 	var lossy []string
 	for _, n := range down {
 		if n.cause == holdsUpWork {
@@ -118,11 +118,11 @@ func (d *Detector) worthDeclaring(down []downVerdict) []downVerdict {
 		}
 		d.backoff = outsideTicks
 	}
-	return absent(down)
+	return withoutLossyNodes(down)
 }
 
-// absent removes the nodes that only hold up work from the list, in place. Those that are left are dead, unreachable or paused.
-func absent(down []downVerdict) []downVerdict {
+// withoutLossyNodes removes the nodes that only hold up work from the list, in place. Those that are left are dead, unreachable or paused.
+func withoutLossyNodes(down []downVerdict) []downVerdict {
 	return slices.DeleteFunc(down, func(n downVerdict) bool { return n.cause == holdsUpWork })
 }
 
@@ -137,5 +137,5 @@ func (d *Detector) absentVerdicts() []downVerdict {
 	defer d.mu.Unlock()
 	now := d.cfg.Clock()
 	d.core.noteGroup(now, g)
-	return absent(d.core.downVerdicts(now, g))
+	return withoutLossyNodes(d.core.downVerdicts(now, g))
 }

@@ -33,11 +33,11 @@ type sharedTime struct {
 	has   atomic.Bool  // the reading is the cluster's time, and no longer a guess from this machine's clock
 	known atomic.Bool  // the start is over: this node has led, has a prompt answer of the leader, or has given up waiting for one
 
-	mu     sync.Mutex
-	doubt  bool          // the heartbeats from which the time was taken may all have been delayed
-	led    time.Duration // when this node first led; 0: never
-	asked  time.Duration // when a node that seemed to be behind was last asked for a prompt answer
-	behind []int64       // by how much the leader's time seemed to be behind, newest last
+	mu           sync.Mutex
+	maybeDelayed bool          // the heartbeats from which the time was taken may all have been delayed
+	led          time.Duration // when this node first led; 0: never
+	asked        time.Duration // when a node that seemed to be behind was last asked for a prompt answer
+	behind       []int64       // by how much the leader's time seemed to be behind, newest last
 }
 
 // at returns the cluster's time when the local elapsed time is now.
@@ -76,8 +76,8 @@ func (c *core) medianGuess(now time.Duration, members []string, own clock.Even) 
 	return own.Add(median)
 }
 
-// tell returns the time to send in a heartbeat, or 0 if this node has only a guess.
-func (t *sharedTime) tell(now time.Duration) clock.Even {
+// timeToSend returns the time to send in a heartbeat, or 0 if this node has only a guess.
+func (t *sharedTime) timeToSend(now time.Duration) clock.Even {
 	if !t.has.Load() {
 		return 0
 	}
@@ -94,7 +94,7 @@ func (t *sharedTime) lead(now, timeout time.Duration, allHeard bool, guess clock
 		t.led = now
 	}
 	memberMayKnow := !t.has.Load() && !allHeard
-	if (t.doubt || memberMayKnow) && now-t.led < timeout {
+	if (t.maybeDelayed || memberMayKnow) && now-t.led < timeout {
 		return false
 	}
 	if !t.has.Load() && !t.known.Load() {
@@ -117,8 +117,8 @@ func (t *sharedTime) hear(now time.Duration, theirs clock.Even, leader, prompt b
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	ahead, doubted := theirs.Sub(t.at(now)), t.doubt
-	t.doubt = !prompt && (doubted || !t.has.Load())
+	ahead, doubted := theirs.Sub(t.at(now)), t.maybeDelayed
+	t.maybeDelayed = !prompt && (doubted || !t.has.Load())
 	switch {
 	case !t.has.Load():
 	// this node has taken a follower's time that is ahead of the leader's
@@ -156,7 +156,7 @@ func (t *sharedTime) mayBeLate(now time.Duration, theirs clock.Even, transit tim
 func (t *sharedTime) ignoreDelayed(now, interval time.Duration) (ask bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.doubt = t.doubt || !t.has.Load()
+	t.maybeDelayed = t.maybeDelayed || !t.has.Load()
 	if now-t.asked < interval {
 		return false
 	}
@@ -164,8 +164,8 @@ func (t *sharedTime) ignoreDelayed(now, interval time.Duration) (ask bool) {
 	return true
 }
 
-// leadTime says whether this node, which leads, has the cluster's time.
-func (d *Detector) leadTime() bool {
+// leaderHasTime says whether this node, which leads, has the cluster's time.
+func (d *Detector) leaderHasTime() bool {
 	now, allHeard := d.cfg.Clock(), true
 	guess := d.time.at(now)
 	if !d.time.has.Load() {
@@ -185,7 +185,7 @@ func (d *Detector) memberWait() time.Duration { return 2 * d.cfg.Timing.Interval
 func (d *Detector) Time() clock.Even { return d.time.at(d.cfg.Clock()) }
 
 // SharedTime is Time, and 0 while that is only this node's guess.
-func (d *Detector) SharedTime() clock.Even { return d.time.tell(d.cfg.Clock()) }
+func (d *Detector) SharedTime() clock.Even { return d.time.timeToSend(d.cfg.Clock()) }
 
 // LearnTime waits until Time is the cluster's: until this node leads, or the leader has answered promptly. It gives up when ctx ends,
 // and after three seconds or six heartbeats. A node calls it before its queues run, since their messages would expire by its own clock.
@@ -200,7 +200,7 @@ func (d *Detector) LearnTime(ctx context.Context) {
 		heard := d.heard
 		d.mu.RUnlock()
 		leader, _ := d.cfg.Raft.Leader()
-		leadsWithTime := leader == d.cfg.Self && d.leadTime()
+		leadsWithTime := leader == d.cfg.Self && d.leaderHasTime()
 		if leadsWithTime || d.time.known.Load() {
 			return
 		}

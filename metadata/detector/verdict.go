@@ -12,17 +12,17 @@ import (
 // (docs/design/verdicts.md). The other files gather the evidence and carry the verdicts out. A sound majority is a majority of the voters
 // whose links to each other are all direct and without packet loss.
 
-// cause is the reason for declaring an incarnation (one life of a node) down, as it is logged. stays means that there is none.
+// cause is the reason for declaring an incarnation (one life of a node) down, as it is logged. causeNone means that the node stays up.
 type cause string
 
 const (
-	stays        cause = ""
-	superseded   cause = "a newer incarnation runs"
-	ended        cause = "its process has ended"
-	refuses      cause = "it refuses the connections of a majority"
-	unreachable  cause = "a majority has no contact with it"
-	pausedItself cause = "it reports that it has paused"
-	holdsUpWork  cause = "work stands still behind its bad links"
+	causeNone          cause = ""
+	superseded         cause = "a newer incarnation runs"
+	ended              cause = "its process has ended"
+	refusesConnections cause = "it refuses the connections of a majority"
+	unreachable        cause = "a majority has no contact with it"
+	pausedItself       cause = "it reports that it has paused"
+	holdsUpWork        cause = "work stands still behind its bad links"
 )
 
 // evidence is what this node knows of another one's incarnation.
@@ -49,7 +49,7 @@ func (e evidence) verdict(majority int) cause {
 	case e.ended:
 		return ended
 	case e.refusedBy >= majority:
-		return refuses
+		return refusesConnections
 	case e.silent && e.unheardBy >= majority:
 		return unreachable
 	case e.silent && e.pauseRelayed, e.pauseLasts:
@@ -57,7 +57,7 @@ func (e evidence) verdict(majority int) cause {
 	case e.outside && e.awaited:
 		return holdsUpWork
 	}
-	return stays
+	return causeNone
 }
 
 // group is this node's view of the Raft group at one moment.
@@ -114,15 +114,15 @@ func (c *core) decide(now time.Duration, g group) (d decision) {
 	switch starved := c.starved(now); {
 	case c.disk.failure != "":
 		d.pause, d.cure, d.mute = c.disk.failure, diskCure, true
-	case c.disk.alone > c.stallLimit():
+	case c.disk.stalledAloneFor > c.stallLimit():
 		d.pause, d.cure, d.mute = DiskStalls, diskCure, true
 	case starved != "":
 		d.pause, d.cure, d.mute = starved, starvedCure, true
 	default:
-		d.pause, d.cure = cmp.Or(c.minority(now, g), c.leaderless(now, g.voters)), MajorityCure
+		d.pause, d.cure = cmp.Or(c.minorityReason(now, g), c.leaderlessReason(now, g.voters)), MajorityCure
 	}
 	hears := func(voter string) bool { return !slices.Contains(c.own.Unheard, voter) }
-	d.keepMirrors = d.pause != "" || c.stallIsShared(now, g) || c.limping[c.self] || g.count(hears) < g.majority()
+	d.keepMirrors = d.pause != "" || c.stallIsShared(now, g) || c.lossyOutsiders[c.self] || g.count(hears) < g.majority()
 	return d
 }
 
@@ -138,13 +138,13 @@ func (c *core) downVerdicts(now time.Duration, g group) []downVerdict {
 
 // downVerdictsAfter returns the peers that count as up and are to be declared down. silence is the timeout after which a peer counts as silent.
 func (c *core) downVerdictsAfter(now time.Duration, g group, silence time.Duration) (down []downVerdict) {
-	for _, name := range c.order {
+	for _, name := range c.sortedPeers {
 		n := c.nodes[name]
 		if n == nil || !n.Status.Up() || name == c.self {
 			continue
 		}
 		of := state.Place{Node: name, Incarnation: n.Incarnation}
-		if why := c.evidence(now, g, of, silence).verdict(g.majority()); why != stays {
+		if why := c.evidence(now, g, of, silence).verdict(g.majority()); why != causeNone {
 			down = append(down, c.down(now, of, why))
 		}
 	}
@@ -154,9 +154,9 @@ func (c *core) downVerdictsAfter(now time.Duration, g group, silence time.Durati
 // down builds the verdict on an incarnation. The incarnation is fenced only if its end is proved. Answers is set if the node seems to be running and
 // so will rejoin, because a queue may then wait for its copy.
 func (c *core) down(now time.Duration, of state.Place, why cause) downVerdict {
-	answers := why != ended && why != refuses
+	answers := why != ended && why != refusesConnections
 	if why == unreachable {
-		answers = c.fresh(now, of.Node) || now < c.peers[of.Node].greetedUntil
+		answers = c.heardRecently(now, of.Node) || now < c.peers[of.Node].handshakeValidUntil
 	}
 	return downVerdict{cause: why, DownNode: state.DownNode{
 		Node: of.Node, Incarnation: of.Incarnation, Reason: state.ReasonFailure, Fenced: c.ended(of), Answers: answers,

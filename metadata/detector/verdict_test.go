@@ -41,9 +41,9 @@ func TestPausesOfAnOutageCondemnNobodyAfterIt(t *testing.T) {
 
 func TestLossCondemnsOnlyWhileWorkStandsStill(t *testing.T) {
 	for e, want := range map[evidence]cause{
-		{lossy: true, outside: true}:   stays,
-		{awaited: true}:                stays,
-		{lossy: true, awaited: true}:   stays,
+		{lossy: true, outside: true}:   causeNone,
+		{awaited: true}:                causeNone,
+		{lossy: true, awaited: true}:   causeNone,
 		{outside: true, awaited: true}: holdsUpWork,
 	} {
 		if got := e.verdict(2); got != want {

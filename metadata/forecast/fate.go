@@ -29,8 +29,8 @@ type Fate struct {
 	masterFailed bool // the node of its last master is down without a clean stop
 }
 
-// conclude fills in the fate from the queue's record after the steps. destroyed lists the nodes whose copies are gone for good.
-func (f *Fate) conclude(after *state.Queue, nodesBefore, nodesAfter []*state.Node, destroyed []string) {
+// setOutcome fills in the fate from the queue's record after the steps. destroyed lists the nodes whose copies are gone for good.
+func (f *Fate) setOutcome(after *state.Queue, nodesBefore, nodesAfter []*state.Node, destroyed []string) {
 	f.After = after
 	f.Replicated = len(f.Before.Members)-len(f.Before.Holders()) > 1 || f.Before.CopiesWanted(nodesBefore) > 1
 	if mode, _, listed := f.Before.Effective.Placement(); mode == placement.ModeNodes {

@@ -66,12 +66,12 @@ func (c Cluster) StoppedExcept(node string) bool {
 // Step is one simulated event, such as the stop or failure of nodes.
 type Step struct {
 	nodes []string
-	take  func(*run)
+	apply func(*simulation)
 }
 
 // Stop stops a node cleanly.
 func Stop(node string) Step {
-	return Step{[]string{node}, func(r *run) {
+	return Step{[]string{node}, func(r *simulation) {
 		r.noteAwaitedVotes(node)
 		r.stop(node)
 	}}
@@ -79,12 +79,12 @@ func Stop(node string) Step {
 
 // Fail has nodes crash or fall silent together.
 func Fail(nodes ...string) Step {
-	return Step{nodes, func(r *run) { r.Close(state.ReasonFailure, nodes...) }}
+	return Step{nodes, func(r *simulation) { r.Close(state.ReasonFailure, nodes...) }}
 }
 
 // LoseDisks has nodes fail together, and lose all that they have stored.
 func LoseDisks(nodes ...string) Step {
-	return Step{nodes, func(r *run) {
+	return Step{nodes, func(r *simulation) {
 		r.Close(state.ReasonFailure, nodes...)
 		r.destroyCopies(nodes...)
 	}}
@@ -92,7 +92,7 @@ func LoseDisks(nodes ...string) Step {
 
 // Remove takes a node out of the cluster for good, after a stop if it is up.
 func Remove(node string) Step {
-	return Step{[]string{node}, func(r *run) {
+	return Step{[]string{node}, func(r *simulation) {
 		r.stop(node)
 		r.countVotes() // the remaining nodes need a majority to commit the removal
 		r.destroyCopies(node)
@@ -102,11 +102,11 @@ func Remove(node string) Step {
 }
 
 // Drain puts a node into maintenance.
-func Drain(node string) Step { return Step{[]string{node}, func(r *run) { r.Drain(node) }} }
+func Drain(node string) Step { return Step{[]string{node}, func(r *simulation) { r.Drain(node) }} }
 
 // DeleteMember takes a node's copy of a quorum queue or stream away.
 func DeleteMember(queue uint64, node string) Step {
-	return Step{[]string{node}, func(r *run) { r.DeleteMember(queue, node) }}
+	return Step{[]string{node}, func(r *simulation) { r.DeleteMember(queue, node) }}
 }
 
 // Outcome is the forecast result of a series of steps.
@@ -141,8 +141,8 @@ func Of(c Cluster, steps ...Step) Outcome {
 	queues := slices.DeleteFunc(slices.Clone(c.Queues), func(q *state.Queue) bool {
 		return !slices.ContainsFunc(q.Members, func(m state.Member) bool { return slices.Contains(touched, m.Node) })
 	})
-	r := &run{Rehearsal: state.NewRehearsal(c.Nodes, c.Features, queues), voters: slices.Clone(c.Voters), closed: c.Closed}
-	r.disputed = len(c.Cuts) > 0
+	r := &simulation{Rehearsal: state.NewRehearsal(c.Nodes, c.Features, queues), voters: slices.Clone(c.Voters), closed: c.Closed}
+	r.upNodesDisputed = len(c.Cuts) > 0
 	r.voteless = c.voteless(touched)
 	r.Cuts = slices.DeleteFunc(slices.Clone(c.Cuts), func(cut Cut) bool {
 		return !cut.OnlyNew && (slices.Contains(touched, cut.From) || slices.Contains(touched, cut.To))
@@ -161,7 +161,7 @@ func Of(c Cluster, steps ...Step) Outcome {
 		}
 	}
 	for _, step := range steps {
-		step.take(r)
+		step.apply(r)
 		r.countVotes()
 	}
 	left := r.serving()
@@ -172,7 +172,7 @@ func Of(c Cluster, steps ...Step) Outcome {
 	}
 	nodes := r.Nodes()
 	for i := range r.Queues {
-		r.Queues[i].conclude(r.Queue(r.Queues[i].Before.ID), c.Nodes, nodes, r.destroyed)
+		r.Queues[i].setOutcome(r.Queue(r.Queues[i].Before.ID), c.Nodes, nodes, r.destroyed)
 	}
 	return r.Outcome
 }
@@ -212,19 +212,19 @@ func (c Cluster) protocolLost(before, after []string) string {
 	return ""
 }
 
-// run is the working state of one forecast.
-type run struct {
+// simulation is the working state of one forecast.
+type simulation struct {
 	*state.Rehearsal
 	Outcome
 	voters    []string
 	voteless  []string // see Cluster.voteless
 	closed    []string
 	destroyed []string // nodes whose copies are gone for good
-	// disputed means that the nodes disagree on who is up. A node that stops may then be paused, or see no need to give up its vote.
-	disputed bool
+	// upNodesDisputed means that the nodes disagree on who is up. A node that stops may then be paused, or see no need to give up its vote.
+	upNodesDisputed bool
 }
 
-func (r *run) nodesThat(are func(*state.Node) bool) (names []string) {
+func (r *simulation) nodesThat(are func(*state.Node) bool) (names []string) {
 	for _, n := range r.Nodes() {
 		if are(n) {
 			names = append(names, n.Name)
@@ -233,32 +233,35 @@ func (r *run) nodesThat(are func(*state.Node) bool) (names []string) {
 	return names
 }
 
-func (r *run) up() []string { return r.nodesThat(func(n *state.Node) bool { return n.Status.Up() }) }
+func (r *simulation) up() []string {
+	return r.nodesThat(func(n *state.Node) bool { return n.Status.Up() })
+}
 
-func (r *run) serving() []string {
+func (r *simulation) serving() []string {
 	return r.nodesThat(func(n *state.Node) bool {
 		return n.Status == state.NodeRunning && !n.Witness && !slices.Contains(r.closed, n.Name)
 	})
 }
 
-func (r *run) stop(node string) {
+// stop simulates a clean stop of a node that is up. If the cluster can still decide, stopped nodes give up their votes as Yielding says.
+func (r *simulation) stop(node string) {
 	if !slices.Contains(r.up(), node) {
 		return
 	}
 	decides := countVotes(r.voters, r.up()).Majority()
 	r.Close(state.ReasonShutdown, node)
-	if decides && !r.disputed {
+	if decides && !r.upNodesDisputed {
 		stopped := r.nodesThat(func(n *state.Node) bool { return n.Status == state.NodeStopped })
 		r.dropVotes(Yielding(r.voters, stopped, r.up(), node)...)
 	}
 }
 
-func (r *run) dropVotes(nodes ...string) {
+func (r *simulation) dropVotes(nodes ...string) {
 	r.voters = slices.DeleteFunc(r.voters, func(v string) bool { return slices.Contains(nodes, v) })
 }
 
 // countVotes notes a lost majority. No later step brings it back, since nothing is decided without it.
-func (r *run) countVotes() {
+func (r *simulation) countVotes() {
 	if r.NoMajority {
 		return
 	}
@@ -269,7 +272,7 @@ func (r *run) countVotes() {
 
 // destroyCopies records that the copies on these nodes, which are down, are gone for good. A queue loses messages if that destroys its last
 // complete copy, or a holder (a copy that may have messages which the queue lacks).
-func (r *run) destroyCopies(nodes ...string) {
+func (r *simulation) destroyCopies(nodes ...string) {
 	r.destroyed = append(r.destroyed, nodes...)
 	survives := func(p state.Place) bool { return !slices.Contains(r.destroyed, p.Node) }
 	for i, f := range r.Queues {

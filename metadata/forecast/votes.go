@@ -65,7 +65,7 @@ func (c Cluster) voteless(going []string) (names []string) {
 }
 
 // noteAwaitedVotes sets AwaitedVotes if a crash of the stopping node would cost the majority before the pending votes are given.
-func (r *run) noteAwaitedVotes(node string) {
+func (r *simulation) noteAwaitedVotes(node string) {
 	voters := slices.DeleteFunc(slices.Clone(r.voters), func(v string) bool { return slices.Contains(r.voteless, v) })
 	others := slices.DeleteFunc(r.up(), func(n string) bool { return n == node })
 	if len(voters) < MaxVoters && !countVotes(voters, others).Majority() {

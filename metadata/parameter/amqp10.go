@@ -80,8 +80,8 @@ func (e End) MayAddress(queue string) bool {
 	return strings.HasSuffix("/"+plain, "/"+queue) || strings.HasSuffix("/"+e.Address, "/"+queue)
 }
 
-// attachTo sets the end's address, which makes it an AMQP 1.0 end unless the address is empty.
-func (e *End) attachTo(address string) {
+// setAMQP10Address sets the end's address, which makes it an AMQP 1.0 end unless the address is empty.
+func (e *End) setAMQP10Address(address string) {
 	e.Address = address
 	for i := range e.URIs {
 		u := &e.URIs[i]
@@ -92,6 +92,7 @@ func (e *End) attachTo(address string) {
 	}
 }
 
+// setAMQP10Defaults sets the AMQP 1.0 options that follow from the URI's host, virtual host and user. The URI's query may override them.
 func (o *Options) setAMQP10Defaults(u URI) {
 	o.Hostname, o.SASL, o.IdleTimeout = u.Host, "anon", time.Minute
 	if u.VHost != "" {
@@ -107,7 +108,7 @@ func (o *Options) setAMQP10Defaults(u URI) {
 func amqp10SourceFields() []field {
 	count := func(name string, v any) string {
 		if v == "queue-length" || deleteAfter(name, v) != "" {
-			return should(name, `a number greater than or equal to 0 or "never"`, v)
+			return mismatchText(name, `a number greater than or equal to 0 or "never"`, v)
 		}
 		return ""
 	}
@@ -129,11 +130,12 @@ func amqp10URIs(name string, v any) string { return checkURIs(name, v, true) }
 
 func linkAddress(name string, v any) string {
 	if v == "" {
-		return should(name, "an address", v)
+		return mismatchText(name, "an address", v)
 	}
 	return text(name, v)
 }
 
+// textTable accepts a JSON object whose values are all strings.
 func textTable(name string, v any) string {
 	fault := table(name, v)
 	all, _ := v.(map[string]any)
@@ -143,6 +145,7 @@ func textTable(name string, v any) string {
 	return fault
 }
 
+// textProperties accepts a JSON object in which every property that a shovel can set is a string. Other keys are ignored.
 func textProperties(name string, v any) string {
 	fault := table(name, v)
 	all, _ := v.(map[string]any)

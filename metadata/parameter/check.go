@@ -118,10 +118,11 @@ func sharedFields() []field {
 
 func upstreamFields() []field { return append([]field{{"uri", true, uris}}, sharedFields()...) }
 
+// shovelFields returns the keys that a shovel accepts, which depend on the protocols that object names for its two ends.
 func shovelFields(object map[string]any) []field {
 	protocol := oneOf("amqp091", amqp10, "local")
 	shared := []field{
-		{"internal", false, boolean}, {"internal_owner", false, anything},
+		{"internal", false, boolean}, {"internal_owner", false, acceptAny},
 		{"reconnect-delay", false, number}, {"ack-mode", false, oneOf("no-ack", "on-publish", "on-confirm")},
 		{"src-protocol", false, protocol}, {"dest-protocol", false, protocol}, {"dest-unroutable", false, oneOf("keep", "drop")},
 	}
@@ -146,6 +147,7 @@ func shovelFields(object map[string]any) []field {
 	return slices.Concat(shared, source, destination)
 }
 
+// checkShovel returns the error texts for a shovel: first for keys that contradict each other, and then for the single keys.
 func checkShovel(name string, v any) (faults []string) {
 	object, _ := v.(map[string]any)
 	has := func(key string) bool { _, ok := object[key]; return ok }

@@ -14,35 +14,35 @@ func decode(text []byte) (any, error) { return policy.DecodeJSON(string(text)) }
 // The functions below validate the value of one key of a parameter. Each returns an error text in RabbitMQ's words, or "" if the value is
 // valid.
 
-func should(name, be string, v any) string {
+func mismatchText(name, be string, v any) string {
 	return fmt.Sprintf("%s should be %s, actually was %s", name, be, policy.ErlangTerm(v))
 }
 
-func anything(string, any) string { return "" }
+func acceptAny(string, any) string { return "" }
 
 func text(name string, v any) string {
 	if _, ok := v.(string); !ok {
-		return should(name, "binary", v)
+		return mismatchText(name, "binary", v)
 	}
 	return ""
 }
 
 func boolean(name string, v any) string {
 	if _, ok := v.(bool); !ok {
-		return should(name, "boolean", v)
+		return mismatchText(name, "boolean", v)
 	}
 	return ""
 }
 
 func number(name string, v any) string {
-	if n, ok := amount(v); !ok || n < 0 {
-		return should(name, "a number", v)
+	if n, ok := jsonNumber(v); !ok || n < 0 {
+		return mismatchText(name, "a number", v)
 	}
 	return ""
 }
 
-// amount returns the value of a JSON number, and false for anything else. Fractions are allowed, because RabbitMQ accepts them.
-func amount(v any) (float64, bool) {
+// jsonNumber returns the value of a JSON number, and false for anything else. Fractions are allowed, because RabbitMQ accepts them.
+func jsonNumber(v any) (float64, bool) {
 	n, ok := v.(json.Number)
 	if !ok {
 		return 0, false
@@ -60,7 +60,7 @@ func oneOf(words ...string) func(string, any) string {
 		for i, w := range words {
 			quoted[i] = policy.ErlangTerm(w)
 		}
-		return should(name, "one of ["+strings.Join(quoted, ",")+"]", v)
+		return mismatchText(name, "one of ["+strings.Join(quoted, ",")+"]", v)
 	}
 }
 
@@ -73,7 +73,7 @@ func deleteAfter(name string, v any) string {
 			return ""
 		}
 	}
-	return should(name, `a number greater than or equal to 0, "never" or "queue-length"`, v)
+	return mismatchText(name, `a number greater than or equal to 0, "never" or "queue-length"`, v)
 }
 
 func table(name string, v any) string {
@@ -81,7 +81,7 @@ func table(name string, v any) string {
 		return ""
 	}
 	if _, ok := v.(map[string]any); !ok {
-		return should(name, "an object", v)
+		return mismatchText(name, "an object", v)
 	}
 	return ""
 }
@@ -89,6 +89,7 @@ func table(name string, v any) string {
 // uris accepts an AMQP 0-9-1 URI, or a list of them.
 func uris(name string, v any) string { return checkURIs(name, v, false) }
 
+// checkURIs accepts a URI or a list of URIs, with the options of AMQP 1.0 or of AMQP 0-9-1. The error text contains no password.
 func checkURIs(name string, v any, ofAMQP10 bool) string {
 	list, ok := v.([]any)
 	if one, single := v.(string); single {
@@ -96,14 +97,14 @@ func checkURIs(name string, v any, ofAMQP10 bool) string {
 	}
 	switch {
 	case !ok:
-		return should(name, "list", v)
+		return mismatchText(name, "list", v)
 	case len(list) == 0:
 		return name + " should be a URI or a list of URIs, actually was an empty list"
 	}
 	for _, one := range list {
 		address, ok := one.(string)
 		if !ok {
-			return should(name, "binary", one)
+			return mismatchText(name, "binary", one)
 		}
 		u, err := ParseURI(address)
 		hidden := Redact(address)
@@ -139,26 +140,27 @@ func shortString(name string, v any) string {
 func wholeNumber(name string, v any) string {
 	if n, ok := v.(json.Number); ok {
 		if _, err := n.Int64(); err != nil {
-			return should(name, "a whole number", v)
+			return mismatchText(name, "a whole number", v)
 		}
 	}
 	return number(name, v)
 }
 
 func deliveryMode(name string, v any) string {
-	if n, ok := amount(v); !ok || n != 1 && n != 2 {
-		return should(name, "1 or 2", v)
+	if n, ok := jsonNumber(v); !ok || n != 1 && n != 2 {
+		return mismatchText(name, "1 or 2", v)
 	}
 	return ""
 }
 
 func octet(name string, v any) string {
-	if n, ok := amount(v); !ok || n < 0 || n > 255 || n != float64(int(n)) {
-		return should(name, "a number from 0 to 255", v)
+	if n, ok := jsonNumber(v); !ok || n < 0 || n > 255 || n != float64(int(n)) {
+		return mismatchText(name, "a number from 0 to 255", v)
 	}
 	return ""
 }
 
+// properties accepts a JSON object whose keys are all in publishProperties, and have valid values.
 func properties(name string, v any) string {
 	if fault := table(name, v); fault != "" {
 		return fault

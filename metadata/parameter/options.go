@@ -52,6 +52,8 @@ func (u URI) CheckOptions() error {
 	return err
 }
 
+// options parses the URI's query, and returns the first error together with all options that are valid. A URI without a host (Local) means
+// this cluster, and takes no options.
 func (u URI) options() (o Options, err error) {
 	o = Options{Heartbeat: 10 * time.Second, ConnectTimeout: 10 * time.Second, ServerName: u.Host, Depth: 10}
 	known := connectionOptions
@@ -91,6 +93,7 @@ func (u URI) options() (o Options, err error) {
 	return o, err
 }
 
+// set validates and stores one known option. Its error completes a sentence that begins with the option's name.
 func (o *Options) set(name, value string) error {
 	between := func(least, most int, set func(int)) error {
 		n, err := strconv.Atoi(value)

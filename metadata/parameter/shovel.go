@@ -124,9 +124,9 @@ func ParseShovel(value string) (Shovel, error) {
 	s := Shovel{
 		Source:       End{Queue: j.SrcQueue, QueueArgs: j.SrcQueueArgs, Exchange: j.SrcExchange, Key: j.SrcKey, Predeclared: j.SrcPredeclared},
 		Destination:  End{Queue: j.DestQueue, QueueArgs: j.DestQueueArgs, Exchange: j.DestExchange, Key: j.DestKey, Predeclared: j.DestPredeclared},
-		ConsumerArgs: j.ConsumerArgs, AckMode: j.AckMode, ReconnectDelay: delay(j.ReconnectDelay),
-		Prefetch: prefetch(or(j.Prefetch, j.OldPrefetch)), AddForwardHeaders: *or(j.ForwardHeaders, &j.OldForward),
-		AddTimestamp: *or(j.TimestampHeader, &j.OldTimestamp), Properties: j.Properties, Count: -1, Sections: j.Sections,
+		ConsumerArgs: j.ConsumerArgs, AckMode: j.AckMode, ReconnectDelay: reconnectDelay(j.ReconnectDelay),
+		Prefetch: prefetch(firstNonNil(j.Prefetch, j.OldPrefetch)), AddForwardHeaders: *firstNonNil(j.ForwardHeaders, &j.OldForward),
+		AddTimestamp: *firstNonNil(j.TimestampHeader, &j.OldTimestamp), Properties: j.Properties, Count: -1, Sections: j.Sections,
 		DropUnroutable: j.DestUnroutable == "drop",
 	}
 	if s.Properties == nil {
@@ -149,14 +149,14 @@ func ParseShovel(value string) (Shovel, error) {
 		}
 	}
 	var err error
-	if s.Source.URIs, err = addresses(j.SrcURI); err != nil {
+	if s.Source.URIs, err = parseURIList(j.SrcURI); err != nil {
 		return s, fmt.Errorf("src-uri: %w", err)
 	}
-	if s.Destination.URIs, err = addresses(j.DestURI); err != nil {
+	if s.Destination.URIs, err = parseURIList(j.DestURI); err != nil {
 		return s, fmt.Errorf("dest-uri: %w", err)
 	}
-	s.Source.attachTo(j.SrcAddress)
-	s.Destination.attachTo(j.DestAddress)
+	s.Source.setAMQP10Address(j.SrcAddress)
+	s.Destination.setAMQP10Address(j.DestAddress)
 	return s, nil
 }
 
@@ -172,14 +172,14 @@ func ShovelForRabbitMQ(value []byte) []byte {
 	return shorter
 }
 
-func or[T any](first, second *T) *T {
+func firstNonNil[T any](first, second *T) *T {
 	if first != nil {
 		return first
 	}
 	return second
 }
 
-func delay(seconds *float64) time.Duration {
+func reconnectDelay(seconds *float64) time.Duration {
 	if seconds == nil {
 		return DefaultReconnectDelay
 	}

@@ -59,7 +59,7 @@ func ParseUpstream(name, value, over string) (Upstream, error) {
 		}
 	}
 	u := Upstream{
-		Name: name, Queue: j.Queue, Exchange: j.Exchange, Prefetch: prefetch(j.Prefetch), ReconnectDelay: delay(j.ReconnectDelay), MaxHops: 1,
+		Name: name, Queue: j.Queue, Exchange: j.Exchange, Prefetch: prefetch(j.Prefetch), ReconnectDelay: reconnectDelay(j.ReconnectDelay), MaxHops: 1,
 		QueueArgs: j.queueArgs(), KeepQueue: j.Cleanup == "never", TrustUserID: j.TrustUserID, AckMode: j.AckMode, ConsumerTag: j.ConsumerTag,
 		BindNoWait: j.BindNoWait, SingleChannel: j.ChannelUse == "single",
 	}
@@ -70,7 +70,7 @@ func ParseUpstream(name, value, over string) (Upstream, error) {
 		u.ConsumerTag = "federation-link-" + name
 	}
 	var err error
-	if u.URIs, err = addresses(j.URI); err != nil {
+	if u.URIs, err = parseURIList(j.URI); err != nil {
 		return u, fmt.Errorf("uri of upstream %s: %w", name, err)
 	}
 	return u, nil

@@ -130,7 +130,7 @@ func Addresses(component, value string) (out []URI, err error) {
 		return nil, nil
 	}
 	for _, key := range []string{"uri", "src-uri", "dest-uri"} {
-		some, err := addresses(object[key])
+		some, err := parseURIList(object[key])
 		if err != nil {
 			return nil, err
 		}
@@ -144,8 +144,8 @@ func Addresses(component, value string) (out []URI, err error) {
 	return out, nil
 }
 
-// addresses reads one address or a list of them.
-func addresses(raw json.RawMessage) (out []URI, err error) {
+// parseURIList reads one address or a list of them.
+func parseURIList(raw json.RawMessage) (out []URI, err error) {
 	if len(raw) == 0 {
 		return nil, nil
 	}

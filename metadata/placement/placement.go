@@ -52,8 +52,8 @@ type Copy struct {
 	Leaving bool
 }
 
-// fresh reports whether the copy was never in a view, and so has no messages.
-func (c Copy) fresh() bool { return !c.InView && c.JoinIndex == 0 }
+// neverInView reports whether the copy was never in a view, and so has no messages.
+func (c Copy) neverInView() bool { return !c.InView && c.JoinIndex == 0 }
 
 // The values of queue-master-locator, which Master takes.
 const (
@@ -81,7 +81,7 @@ func Master(rule Rule, locator, client string, seed uint64, nodes []Node) (node 
 	}
 	switch locator {
 	case MinMasters:
-		return fewest(fit, func(n Node) int { return n.Masters }), true
+		return leastLoaded(fit, func(n Node) int { return n.Masters }), true
 	case Random:
 		return fit[seed%uint64(len(fit))].Name, true
 	}
@@ -93,7 +93,7 @@ func Master(rule Rule, locator, client string, seed uint64, nodes []Node) (node 
 	if rule.Mode == ModeNodes {
 		return fit[0].Name, true // the first of the list that is up
 	}
-	return fewest(fit, func(n Node) int { return n.Masters }), true
+	return leastLoaded(fit, func(n Node) int { return n.Masters }), true
 }
 
 func inListOrder(fit []Node, list []string) []Node {
@@ -108,8 +108,8 @@ func inListOrder(fit []Node, list []string) []Node {
 	return out
 }
 
-// fewest is the node with the smallest load, ties by name.
-func fewest(nodes []Node, load func(Node) int) string {
+// leastLoaded is the node with the smallest load, ties by name.
+func leastLoaded(nodes []Node, load func(Node) int) string {
 	best := nodes[0]
 	for _, n := range nodes[1:] {
 		if load(n) < load(best) || (load(n) == load(best) && n.Name < best.Name) {
@@ -140,7 +140,7 @@ func Adjust(rule Rule, master string, copies []Copy, nodes []Node) (add, drop []
 	switch rule.Mode {
 	case ModeAll:
 		for _, n := range nodes {
-			if n.takes() && !has(copies, n.Name) {
+			if n.takes() && !hasCopyOn(copies, n.Name) {
 				add = append(add, n.Name)
 			}
 		}
@@ -150,7 +150,7 @@ func Adjust(rule Rule, master string, copies []Copy, nodes []Node) (add, drop []
 		add, unwanted = adjustCount(rule.copies(nodes), master, copies, nodes)
 	}
 	if len(unwanted) > 0 && !rule.AsRelease6 {
-		unwanted = dispensable(unwanted, rule.copies(nodes), copies)
+		unwanted = safeToDrop(unwanted, rule.copies(nodes), copies)
 	}
 	return add, append(drop, unwanted...)
 }
@@ -172,9 +172,9 @@ func (r Rule) copies(nodes []Node) (count int) {
 	return max(count, 1)
 }
 
-// dispensable returns those of the unwanted copies that may be deleted now. A copy that may have messages is deleted only if the needed
+// safeToDrop returns those of the unwanted copies that may be deleted now. A copy that may have messages is deleted only if the needed
 // number of other copies is synchronised.
-func dispensable(unwanted []string, needed int, copies []Copy) (drop []string) {
+func safeToDrop(unwanted []string, needed int, copies []Copy) (drop []string) {
 	synchronised := 0
 	for _, c := range copies {
 		if c.InView && c.Synchronised {
@@ -187,7 +187,7 @@ func dispensable(unwanted []string, needed int, copies []Copy) (drop []string) {
 		if c.InView && c.Synchronised {
 			others--
 		}
-		if c.fresh() || others >= needed {
+		if c.neverInView() || others >= needed {
 			drop = append(drop, node)
 			synchronised = others
 		}
@@ -210,7 +210,7 @@ func obsoleteStandIns(copies []Copy) (drop []string) {
 	return drop
 }
 
-func has(copies []Copy, node string) bool {
+func hasCopyOn(copies []Copy, node string) bool {
 	return slices.ContainsFunc(copies, func(c Copy) bool { return c.Node == node })
 }
 
@@ -226,21 +226,21 @@ func adjustCount(n int, master string, copies []Copy, nodes []Node) (add, drop [
 	for ; seats < n; seats++ {
 		var fit []Node
 		for _, x := range nodes {
-			if x.takes() && !has(copies, x.Name) && !slices.Contains(add, x.Name) {
+			if x.takes() && !hasCopyOn(copies, x.Name) && !slices.Contains(add, x.Name) {
 				fit = append(fit, x)
 			}
 		}
 		if len(fit) == 0 {
 			return add, nil
 		}
-		add = append(add, next(fit, append(holders(copies, true), add...), nodes))
+		add = append(add, bestNodeForCopy(fit, append(holders(copies, true), add...), nodes))
 	}
-	return add, surplus(n, seats, master, copies, nodes)
+	return add, surplusCopies(n, seats, master, copies, nodes)
 }
 
-// surplus chooses the copies to drop when a queue has more than n. seats is the number of occupied seats; a copy that is away shares one
+// surplusCopies chooses the copies to drop when a queue has more than n. seats is the number of occupied seats; a copy that is away shares one
 // with its stand-in.
-func surplus(n, seats int, master string, copies []Copy, nodes []Node) (drop []string) {
+func surplusCopies(n, seats int, master string, copies []Copy, nodes []Node) (drop []string) {
 	synchronised := 0
 	var victims []Copy
 	for _, c := range copies {
@@ -257,11 +257,11 @@ func surplus(n, seats int, master string, copies []Copy, nodes []Node) (drop []s
 	}
 	for len(victims) > 0 && len(drop) < excess {
 		staying := slices.DeleteFunc(holders(copies, true), func(node string) bool { return slices.Contains(drop, node) })
-		crowd := func(c Copy) int { return inZone(zoneOf(c.Node, nodes), staying, nodes) }
+		crowd := func(c Copy) int { return countInZone(zoneOf(c.Node, nodes), staying, nodes) }
 		sort.SliceStable(victims, func(i, j int) bool { return dropsBefore(victims[i], victims[j], crowd) })
 		c := victims[0]
 		victims = victims[1:]
-		if c.fresh() && !c.Away || synchronised >= n {
+		if c.neverInView() && !c.Away || synchronised >= n {
 			drop = append(drop, c.Node)
 		}
 	}
@@ -271,8 +271,8 @@ func surplus(n, seats int, master string, copies []Copy, nodes []Node) (drop []s
 // dropsBefore reports whether a is dropped before b. The order is: copies that were never in a view, leaving ones, unsynchronised ones, those
 // whose zone has more copies (crowd), and then the youngest. Ties go by name, the last first.
 func dropsBefore(a, b Copy, crowd func(Copy) int) bool {
-	if a.fresh() != b.fresh() {
-		return a.fresh()
+	if a.neverInView() != b.neverInView() {
+		return a.neverInView()
 	}
 	if a.Leaving != b.Leaving {
 		return a.Leaving
@@ -313,7 +313,7 @@ func adjustNodes(list []string, master string, copies []Copy, nodes []Node) (add
 		if c.Node == master || slices.Contains(list, c.Node) {
 			continue
 		}
-		if wanted > 0 && (synchronised >= wanted || c.fresh() && !c.Away) {
+		if wanted > 0 && (synchronised >= wanted || c.neverInView() && !c.Away) {
 			drop = append(drop, c.Node)
 		}
 	}
@@ -341,14 +341,14 @@ func MoveTo(rule Rule, master string, copies []Copy) (node string, ok bool) {
 func StandIn(copies []Copy, nodes []Node) (node string, ok bool) {
 	var fit []Node
 	for _, n := range nodes {
-		if n.takes() && !has(copies, n.Name) {
+		if n.takes() && !hasCopyOn(copies, n.Name) {
 			fit = append(fit, n)
 		}
 	}
 	if len(fit) == 0 {
 		return "", false
 	}
-	return next(fit, holders(copies, false), nodes), true
+	return bestNodeForCopy(fit, holders(copies, false), nodes), true
 }
 
 // Candidate is a member that could be promoted. Lists of candidates are sorted by age, oldest first.

@@ -17,8 +17,8 @@ func zoneOf(node string, nodes []Node) string {
 	return ""
 }
 
-// inZone counts the nodes in holders that are in a zone.
-func inZone(zone string, holders []string, nodes []Node) (n int) {
+// countInZone counts the nodes in holders that are in a zone.
+func countInZone(zone string, holders []string, nodes []Node) (n int) {
 	for _, h := range holders {
 		if zoneOf(h, nodes) == zone {
 			n++
@@ -39,11 +39,11 @@ func holders(copies []Copy, away bool) (names []string) {
 	return names
 }
 
-// next chooses the node for another copy from fit. It prefers the zone with the fewest of the holders, and then the node with the fewest
+// bestNodeForCopy chooses the node for another copy from fit. It prefers the zone with the fewest of the holders, and then the node with the fewest
 // replicas.
-func next(fit []Node, holders []string, nodes []Node) string {
+func bestNodeForCopy(fit []Node, holders []string, nodes []Node) string {
 	return slices.MinFunc(fit, func(a, b Node) int {
-		return cmp.Or(cmp.Compare(inZone(a.Zone, holders, nodes), inZone(b.Zone, holders, nodes)),
+		return cmp.Or(cmp.Compare(countInZone(a.Zone, holders, nodes), countInZone(b.Zone, holders, nodes)),
 			cmp.Compare(a.Replicas, b.Replicas), cmp.Compare(a.Name, b.Name))
 	}).Name
 }
@@ -56,9 +56,9 @@ func Misplaced(rule Rule, master string, copies []Copy, nodes []Node) (from, to 
 		return "", "", false
 	}
 	all := holders(copies, true)
-	most := inZone(zoneOf(to, nodes), all, nodes) + 1
+	most := countInZone(zoneOf(to, nodes), all, nodes) + 1
 	for _, c := range copies {
-		if n := inZone(zoneOf(c.Node, nodes), all, nodes); c.InView && !c.Leaving && c.Node != master && n > most {
+		if n := countInZone(zoneOf(c.Node, nodes), all, nodes); c.InView && !c.Leaving && c.Node != master && n > most {
 			from, most = c.Node, n
 		}
 	}
@@ -68,7 +68,7 @@ func Misplaced(rule Rule, master string, copies []Copy, nodes []Node) (from, to 
 // KeepsZones says whether the copies are spread over the zones at least as well if the one on from goes to another node.
 func KeepsZones(copies []Copy, from, to string, nodes []Node) bool {
 	all, left, entered := holders(copies, true), zoneOf(from, nodes), zoneOf(to, nodes)
-	return left == entered || inZone(entered, all, nodes) < inZone(left, all, nodes)
+	return left == entered || countInZone(entered, all, nodes) < countInZone(left, all, nodes)
 }
 
 // Reseat returns the mirrors that have to leave a ring and rejoin it, in that order, so that the ring passes through each zone only once.
@@ -96,15 +96,15 @@ func Reseat(ring []string, master string, nodes []Node) (mirrors []string) {
 func Candidates(voters []string, seats int, nodes []Node) (names []string) {
 	most := 0
 	for _, v := range voters {
-		most = max(most, inZone(zoneOf(v, nodes), voters, nodes))
+		most = max(most, countInZone(zoneOf(v, nodes), voters, nodes))
 	}
 	for _, n := range nodes {
-		if n.Up && !slices.Contains(voters, n.Name) && (len(voters) < seats || len(voters) == seats && inZone(n.Zone, voters, nodes)+2 <= most) {
+		if n.Up && !slices.Contains(voters, n.Name) && (len(voters) < seats || len(voters) == seats && countInZone(n.Zone, voters, nodes)+2 <= most) {
 			names = append(names, n.Name)
 		}
 	}
 	slices.SortStableFunc(names, func(a, b string) int {
-		return cmp.Compare(inZone(zoneOf(a, nodes), voters, nodes), inZone(zoneOf(b, nodes), voters, nodes))
+		return cmp.Compare(countInZone(zoneOf(a, nodes), voters, nodes), countInZone(zoneOf(b, nodes), voters, nodes))
 	})
 	return names
 }
@@ -119,7 +119,7 @@ func SurplusVoter(voters []string, leader string, nodes []Node) string {
 		return 1
 	}
 	return slices.MaxFunc(slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == leader }), func(a, b string) int {
-		return cmp.Or(cmp.Compare(inZone(zoneOf(a, nodes), voters, nodes), inZone(zoneOf(b, nodes), voters, nodes)),
+		return cmp.Or(cmp.Compare(countInZone(zoneOf(a, nodes), voters, nodes), countInZone(zoneOf(b, nodes), voters, nodes)),
 			cmp.Compare(down(a), down(b)), cmp.Compare(a, b))
 	})
 }

@@ -37,7 +37,7 @@ func (n *Node) RefreshRights(ctx context.Context) error {
 	}
 	if inc := n.current.Load(); inc == nil || !(sessionNode{inc}).Up(inc.self) { // A node that is down is not told whose logins have ended.
 		n.Accounts.ForgetApprovals()
-		if n.wasUp.Load() && !n.absenceNoted.Swap(true) { // Only once, or every request would end its own login.
+		if n.wasUp.Load() && !n.loginsEnded.Swap(true) { // Only once, or every request would end its own login.
 			n.Accounts.EndAllLogins()
 		}
 	}
@@ -47,27 +47,27 @@ func (n *Node) RefreshRights(ctx context.Context) error {
 // stallGuard holds back the clients' input after the node has stalled, until the leader has confirmed that the node is still up. During the
 // stall the node may have been declared down, and commands that revoke permissions have then completed without waiting for it.
 type stallGuard struct {
-	inc      *incarnation
-	question retry.Question
-	checked  atomic.Int64 // when the incarnation was last known to be up, by the detector's clock
-	asking   atomic.Bool  // a goroutine that passed has started is asking the leader
+	inc           *incarnation
+	question      retry.Question
+	confirmedUpAt atomic.Int64 // when the incarnation was last known to be up, by the detector's clock
+	asking        atomic.Bool  // a goroutine that passed has started is asking the leader
 }
 
-// askAgain is the pause between two attempts to ask a leader that does not answer.
-const askAgain = 100 * time.Millisecond
+// leaderRetryPause is the pause between two attempts to ask a leader that does not answer.
+const leaderRetryPause = 100 * time.Millisecond
 
 // await returns when the incarnation is known to have survived its last stall, or when ctx ends. If it was declared down, its clients are
 // about to be closed.
 func (g *stallGuard) await(ctx context.Context) {
 	n := g.inc.node
-	for woke := n.detector.AwakeSince(); g.checked.Load() < int64(woke) && ctx.Err() == nil; {
-		_ = g.question.Ask(ctx, func() bool { return g.checked.Load() >= int64(woke) }, func() error { return g.ask(ctx) })
+	for woke := n.detector.AwakeSince(); g.confirmedUpAt.Load() < int64(woke) && ctx.Err() == nil; {
+		_ = g.question.Ask(ctx, func() bool { return g.confirmedUpAt.Load() >= int64(woke) }, func() error { return g.ask(ctx) })
 	}
 }
 
-// passed reports whether await would return at once. If not, it starts asking the leader in the background.
-func (g *stallGuard) passed() bool {
-	if g.checked.Load() >= int64(g.inc.node.detector.AwakeSince()) {
+// confirmedUp reports whether await would return at once. If not, it starts asking the leader in the background.
+func (g *stallGuard) confirmedUp() bool {
+	if g.confirmedUpAt.Load() >= int64(g.inc.node.detector.AwakeSince()) {
 		return true
 	}
 	if g.asking.CompareAndSwap(false, true) {
@@ -79,14 +79,15 @@ func (g *stallGuard) passed() bool {
 	return false
 }
 
+// ask catches up with the leader. If the incarnation is still up then, it is known to have been up when the question was sent.
 func (g *stallGuard) ask(ctx context.Context) error {
 	n := g.inc.node
 	asked := n.detector.Now()
-	err := sessionNode{g.inc}.ifUp(n.meta.CatchUp(ctx))
+	err := sessionNode{g.inc}.requireUp(n.meta.CatchUp(ctx))
 	if err == nil {
-		g.checked.Store(int64(asked))
+		g.confirmedUpAt.Store(int64(asked))
 	} else {
-		retry.Sleep(ctx, askAgain)
+		retry.Sleep(ctx, leaderRetryPause)
 	}
 	return err
 }

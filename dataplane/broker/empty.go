@@ -13,31 +13,32 @@ import (
 // This file handles a node that starts with an empty disk, and finds that it was a member of a cluster before (metadata.md, An empty node
 // without peers). Such a node may already have formed a cluster of its own when the old cluster calls it, that is, connects to it.
 
-// callWindow is how long an empty node waits for a call from an old cluster. It is longer than the pause between two attempts of a node to
+// oldClusterWindow is how long an empty node waits for a call from an old cluster. It is longer than the pause between two attempts of a node to
 // connect to a member that is away.
-const callWindow = 1500 * time.Millisecond
+const oldClusterWindow = 1500 * time.Millisecond
 
-// listenForCall returns the value for membership's Config.Listen: how long to wait for a call before forming a new cluster.
-func (c Config) listenForCall() time.Duration {
+// oldClusterWait returns the value for membership's Config.Listen: how long to wait for a call before forming a new cluster.
+func (c Config) oldClusterWait() time.Duration {
 	if c.CookieKnown && len(c.Peers) == 0 {
-		return callWindow
+		return oldClusterWindow
 	}
 	return 0
 }
 
 var errNumberTaken = errors.New("the number of this incarnation is known already, from the node's last disk")
 
-// giveUpNumber implements membership's Config.Renew. It ends the current incarnation (life of the node) if its number was already used with
+// endIfNumberTaken implements membership's Config.Renew. It ends the current incarnation (life of the node) if its number was already used with
 // the node's previous disk. An incarnation that begins later checks that by itself.
-func (n *Node) giveUpNumber() {
+func (n *Node) endIfNumberTaken() {
+	// Above is the highest number that the cluster knows from the node's previous disk.
 	if inc := n.newest.Load(); inc != nil && inc.self.Incarnation <= n.data.Identity().Above {
 		inc.cancel(errNumberTaken)
 	}
 }
 
-// claimChanged is called when another cluster begins or ceases to count this node as its member. While it does, this node's own cluster
+// onClaimChanged is called when another cluster begins or ceases to count this node as its member. While it does, this node's own cluster
 // should not have been formed, and its clients are sent away. If they have stored nothing, the node starts again, empty.
-func (n *Node) claimChanged(ctx context.Context) {
+func (n *Node) onClaimChanged(ctx context.Context) {
 	if inc := n.current.Load(); inc != nil {
 		inc.clients.Follow()
 		inc.tasks.Go(inc.assignJobs)
@@ -57,7 +58,7 @@ func (n *Node) claimChanged(ctx context.Context) {
 		return
 	}
 	n.log.Warn("this node started empty and formed a cluster of its own, which is unused; it returns to the cluster that has called it")
-	n.abandoned.Store(true)
+	n.abandonsOwnCluster.Store(true)
 	n.next.CompareAndSwap(uint32(NextNothing), uint32(NextNode))
 	n.Stop()
 }

@@ -25,6 +25,7 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 	if reason != nil {
 		text = "the node left the cluster temporarily: " + reason.Error()
 	}
+	// The steps of an orderly stop are skipped once inc.ctx has ended, which can happen during any of them.
 	if reason == nil && inc.ctx.Err() == nil {
 		inc.logCostOfStop()
 	}
@@ -39,16 +40,16 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 	if reason == nil && inc.ctx.Err() == nil {
 		inc.handOverMasters(context.Background(), inc.queues.HandOverMasters)
 	}
-	inc.leaveMetadata()
+	inc.stopFollowingMetadata()
 	ctx, cancel := diskwatch.While(running, shutDeadline, inc.node.meta.Stalled)
 	defer cancel()
 	err := inc.queues.Close(ctx)
 	inc.cancel(ErrStopped)
 	if reason == nil && err == nil {
-		inc.announceEnd()
+		inc.recordOrderlyStop()
 	}
 	if failed {
-		inc.announceDiskFailure()
+		inc.recordDiskFailure()
 	}
 	inc.tasks.Wait()
 	inc.queues.Wait()
@@ -59,9 +60,9 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 	return err
 }
 
-// announceDiskFailure tells the cluster that this incarnation is over because its disk has failed, so that nobody has to wait until its silence is
+// recordDiskFailure tells the cluster that this incarnation is over because its disk has failed, so that nobody has to wait until its silence is
 // noticed.
-func (inc *incarnation) announceDiskFailure() {
+func (inc *incarnation) recordDiskFailure() {
 	ctx, cancel := context.WithTimeout(context.Background(), inc.node.links.Timeout(announceTimeout))
 	defer cancel()
 	if err := inc.recordDown(ctx, state.ReasonFailure); err != nil {
@@ -102,20 +103,20 @@ func (inc *incarnation) handOverMasters(ctx context.Context, move func(context.C
 	}
 }
 
-// leaveMetadata stops applying changes of the metadata to this incarnation.
-func (inc *incarnation) leaveMetadata() {
+// stopFollowingMetadata stops applying changes of the metadata to this incarnation.
+func (inc *incarnation) stopFollowingMetadata() {
 	n := inc.node
 	n.applyMu.Lock()
 	defer n.applyMu.Unlock()
-	if n.following == inc {
-		n.following = nil
+	if n.metadataFollower == inc {
+		n.metadataFollower = nil
 		n.current.Store(nil)
 	}
 }
 
-// announceEnd tells the cluster that this incarnation is over, as long as a majority is there to hear it. Its copies are closed, so nobody
+// recordOrderlyStop tells the cluster that this incarnation is over, as long as a majority is there to hear it. Its copies are closed, so nobody
 // has to wait for leases. The node then gives up its vote if the other nodes would otherwise lose their majority.
-func (inc *incarnation) announceEnd() {
+func (inc *incarnation) recordOrderlyStop() {
 	ctx, cancel := context.WithTimeout(context.Background(), inc.node.links.Timeout(announceTimeout))
 	defer cancel()
 	staying := inc.node.members.Staying()

@@ -9,14 +9,14 @@ import (
 	"warren/metadata/state"
 )
 
-// judgedLinks implements detector.Links. It gives the failure detector the evidence about this node's links to other nodes.
-type judgedLinks struct{ n *Node }
+// linkEvidence implements detector.Links. It gives the failure detector the evidence about this node's links to other nodes.
+type linkEvidence struct{ n *Node }
 
 // Work implements detector.Links.
-func (l judgedLinks) Work() int64 { return l.n.links.Work() }
+func (l linkEvidence) Work() int64 { return l.n.links.Work() }
 
 // Awaited implements detector.Links.
-func (l judgedLinks) Awaited(lossy []string) []string {
+func (l linkEvidence) Awaited(lossy []string) []string {
 	inc := l.n.current.Load()
 	if inc == nil {
 		return nil
@@ -25,12 +25,12 @@ func (l judgedLinks) Awaited(lossy []string) []string {
 }
 
 // Quality implements detector.Links.
-func (l judgedLinks) Quality(node string) (sound, lossy bool) { return l.n.links.Quality(node) }
+func (l linkEvidence) Quality(node string) (sound, lossy bool) { return l.n.links.Quality(node) }
 
 // BetterWithout implements detector.Links. It reports whether the cluster would serve better if these nodes were declared down. That is
 // never so if it would promote an unsynchronised mirror, because the nodes still answer. A node that a queue needs would return at once, so
 // it is taken out only if that moves masters away from it.
-func (l judgedLinks) BetterWithout(nodes []string) bool {
+func (l linkEvidence) BetterWithout(nodes []string) bool {
 	c := forecast.Cluster{Voters: l.n.meta.Voters()}
 	l.n.meta.View(func(s *state.State) {
 		c.Nodes, c.Features, c.Queues = s.Nodes(), s.Features(), s.Queues()
@@ -46,21 +46,21 @@ func (l judgedLinks) BetterWithout(nodes []string) bool {
 			after = append(after, f.After)
 		}
 	}
-	return frees || !needs(c.Nodes, after, nodes...)
+	return frees || !clusterNeeds(c.Nodes, after, nodes...)
 }
 
-// judgedDisk implements detector.Disk. It gives the failure detector the evidence about this node's disk.
-type judgedDisk struct{ n *Node }
+// diskEvidence implements detector.Disk. It gives the failure detector the evidence about this node's disk.
+type diskEvidence struct{ n *Node }
 
 // Failure implements detector.Disk.
-func (d judgedDisk) Failure() string { return d.n.storage.Failure() }
+func (d diskEvidence) Failure() string { return d.n.storage.Failure() }
 
 // Stalled implements detector.Disk.
-func (d judgedDisk) Stalled() time.Duration { return d.n.meta.Stalled() }
+func (d diskEvidence) Stalled() time.Duration { return d.n.meta.Stalled() }
 
 // Answers implements detector.Disk. It makes a test write. A full disk counts as answering, but a disk on which another call hangs does
 // not.
-func (d judgedDisk) Answers(ctx context.Context) bool {
+func (d diskEvidence) Answers(ctx context.Context) bool {
 	err := d.n.storage.Prove(ctx)
 	return (err == nil || d.n.storage.NoRoom() != nil) && d.Stalled() < time.Second
 }

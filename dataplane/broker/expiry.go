@@ -22,7 +22,7 @@ const callAwaited = "queue.awaited"
 const awaitedTimeout = 2 * time.Second
 
 // DeleteUnused implements queuehost.Clients.
-func (c clientSide) DeleteUnused(ctx context.Context, q *state.Queue) error {
+func (c queueClients) DeleteUnused(ctx context.Context, q *state.Queue) error {
 	if q.Protected || c.inc.node.mayBeAwaited(ctx, q) {
 		return queuehost.ErrKept
 	}

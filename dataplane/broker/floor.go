@@ -52,7 +52,7 @@ func (inc *incarnation) reachFloor(ctx context.Context) error {
 			blocked = time.Now()
 			n.yieldLeadership(ctx, members.Running(floor.Previous))
 		case time.Since(blocked) >= n.links.Timeout(conversionDelay):
-			n.convert(ctx)
+			n.enableFloorFlags(ctx)
 		}
 		if !retry.Sleep(ctx, floorPoll) {
 			return ctx.Err()
@@ -71,9 +71,9 @@ func (n *Node) yieldLeadership(ctx context.Context, to []string) {
 	}
 }
 
-// convert enables the flags of the floor. If every member has run the previous release, it uses the command which that release knows too, so that
+// enableFloorFlags enables the flags of the floor. If every member has run the previous release, it uses the command which that release knows too, so that
 // the operator can still roll back. After a failure, reachFloor tries again.
-func (n *Node) convert(ctx context.Context) {
+func (n *Node) enableFloorFlags(ctx context.Context) {
 	var older bool
 	n.meta.View(func(s *state.State) {
 		older = slices.ContainsFunc(state.FloorFeatures(), func(name string) bool {
@@ -147,8 +147,8 @@ func (n *Node) logUpgradeStep() {
 	n.floorWait.logged = step
 }
 
-// followFlags lets the store of messages use the formats that the enabled flags allow. Below the floor, it writes what every release reads.
-func (n *Node) followFlags(s *state.State) {
+// enableStoreFormats lets the store of messages use the formats that the enabled flags allow. Below the floor, it writes what every release reads.
+func (n *Node) enableStoreFormats(s *state.State) {
 	if !s.AtFloor() {
 		return
 	}

@@ -41,20 +41,20 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 	return queuehost.Config{
 		Log:  logcategory.Queue.Of(inc.log),
 		Self: inc.self, Store: n.storage.Store(), Rings: n.host, Metadata: n.meta, Leases: n.detector, Clock: n.detector, Peers: n.links,
-		Clients: clientSide{inc}, Leaving: n.members.Leaving, Crashed: n.data.Crashed() || again, Fail: inc.cancel, Event: n.Events.Publish,
+		Clients: queueClients{inc}, Leaving: n.members.Leaving, Crashed: n.data.Crashed() || again, Fail: inc.cancel, Event: n.Events.Publish,
 		PowerLost: n.data.Identity().PowerLost, GiveBack: n.Salvage.Wake,
 		OutdatedBefore: func() uint64 { return n.data.Identity().OutdatedBefore },
-		Block:          n.block,
+		Block:          n.publisherBlock,
 		ReplaceLeader:  n.replaceLeader(),
 		Pools:          n.Alarms.Pools,
 		Held:           n.relay.Held,
 		Limping:        n.detector.Limping,
-		SoundWithout:   n.soundWithout,
+		SoundWithout:   n.mayTakeMastersOf,
 		KeepsMirrors:   n.detector.KeepsMirrors,
 		Stalls:         n.detector.Stalls(),
 		Deaths:         &n.Traffic.Deaths,
 		RetainedLimit:  n.cfg.MQTT.RetainedLimit, RetainedBytes: n.cfg.MQTT.RetainedBytes,
-		WillGrace: n.cfg.MQTT.WillGrace, Behind: func() bool { return n.Paused() != "" || !inc.stall.passed() },
+		WillGrace: n.cfg.MQTT.WillGrace, Behind: func() bool { return n.Paused() != "" || !inc.stall.confirmedUp() },
 		PauseEnded:  func() clock.Even { return clock.Even(n.pauseEnded.Load()) },
 		QueueLimits: n.cfg.Flow.Queue, MirrorLimits: n.cfg.Flow.Mirror, RingLimits: n.cfg.Flow.Ring, Defects: &n.Traffic.Defects,
 		Lease: n.cfg.Timing.Lease, RecoveryWait: n.cfg.Timing.RecoveryWait,
@@ -66,9 +66,9 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 	}
 }
 
-// block returns why the publishers of a virtual host are blocked, and since when. The reason is empty if they are not. If both a quota and
+// publisherBlock returns why the publishers of a virtual host are blocked, and since when. The reason is empty if they are not. If both a quota and
 // an alarm block them, the older one is reported.
-func (n *Node) block(vhost string) (reason string, since time.Time) {
+func (n *Node) publisherBlock(vhost string) (reason string, since time.Time) {
 	reason, since = n.Quotas.Block(vhost)
 	if alarm, raised := n.Alarms.Block(); alarm != "" && (reason == "" || raised.Before(since)) {
 		return alarm, raised
@@ -76,64 +76,64 @@ func (n *Node) block(vhost string) (reason string, since time.Time) {
 	return reason, since
 }
 
-// clientSide is the clients' side of queues, as their copies on this node see it.
-type clientSide struct{ inc *incarnation }
+// queueClients is the clients' side of queues, as their copies on this node see it.
+type queueClients struct{ inc *incarnation }
 
-var _ queuehost.Clients = clientSide{}
+var _ queuehost.Clients = queueClients{}
 
 // Send implements queuehost.Clients.
-func (c clientSide) Send(queue backingqueue.ID, to protocol.NodeID, m protocol.Message) (room int64) {
+func (c queueClients) Send(queue backingqueue.ID, to protocol.NodeID, m protocol.Message) (room int64) {
 	return c.inc.relay.ToProxy(to, queue, m)
 }
 
 // NoteConsumer implements queuehost.Clients.
-func (c clientSide) NoteConsumer(ctx context.Context, q *state.Queue) error {
+func (c queueClients) NoteConsumer(ctx context.Context, q *state.Queue) error {
 	return c.inc.sessions.NoteConsumer(ctx, q)
 }
 
 // Route implements deadletter.Targets.
-func (c clientSide) Route(vhost string, m *message.Message, s *exchange.Scratch, each func(*state.Queue)) error {
+func (c queueClients) Route(vhost string, m *message.Message, s *exchange.Scratch, each func(*state.Queue)) error {
 	return c.inc.routes.Route(vhost, m, s, each)
 }
 
 // Queue implements deadletter.Targets.
-func (c clientSide) Queue(vhost, name string) (*state.Queue, bool) {
+func (c queueClients) Queue(vhost, name string) (*state.Queue, bool) {
 	return c.inc.routes.Queue(vhost, name)
 }
 
 // QueueByID implements deadletter.Targets.
-func (c clientSide) QueueByID(id backingqueue.ID) (q *state.Queue, exists bool) {
+func (c queueClients) QueueByID(id backingqueue.ID) (q *state.Queue, exists bool) {
 	c.inc.node.meta.View(func(s *state.State) { q, exists = s.QueueByID(uint64(id)) })
 	return q, exists
 }
 
 // BindingTimes implements deadletter.Targets.
-func (c clientSide) BindingTimes(vhost, queue string) routing.BindingTimes {
+func (c queueClients) BindingTimes(vhost, queue string) routing.BindingTimes {
 	return c.inc.routes.BindingTimes(vhost, queue)
 }
 
 // MayRelease implements deadletter.Targets.
-func (c clientSide) MayRelease(vhost string, stored *message.Message) error {
+func (c queueClients) MayRelease(vhost string, stored *message.Message) error {
 	return mqttsession.MayRelease(c.inc.node.meta.View, vhost, stored)
 }
 
 // Publish implements deadletter.Targets.
-func (c clientSide) Publish(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again, kept bool) {
+func (c queueClients) Publish(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again, kept bool) {
 	c.inc.proxies.PublishLetter(target, letter, m, again, kept)
 }
 
 // PublishMoved implements queuehost.Clients.
-func (c clientSide) PublishMoved(target backingqueue.ID, all []origin.Moved) {
+func (c queueClients) PublishMoved(target backingqueue.ID, all []origin.Moved) {
 	c.inc.proxies.PublishMoved(target, all)
 }
 
 // Confirm implements deadletter.Targets.
-func (c clientSide) Confirm(target backingqueue.ID, letter backingqueue.OriginID) {
+func (c queueClients) Confirm(target backingqueue.ID, letter backingqueue.OriginID) {
 	c.inc.proxies.CloseLetter(target, letter)
 }
 
 // Forget implements deadletter.Targets.
-func (c clientSide) Forget(target backingqueue.ID, letter backingqueue.OriginID) {
+func (c queueClients) Forget(target backingqueue.ID, letter backingqueue.OriginID) {
 	c.inc.proxies.ForgetLetter(target, letter)
 }
 
@@ -144,7 +144,7 @@ var _ queueproxy.Node = proxyNode{}
 
 // Queue implements queueproxy.Node.
 func (p proxyNode) Queue(id backingqueue.ID) (*state.Queue, bool) {
-	return present{p.inc.node}.queue(id)
+	return currentIncarnation{p.inc.node}.queue(id)
 }
 
 // Had implements queueproxy.Node.
@@ -205,16 +205,17 @@ func (s sessionNode) View(f func(*state.State)) { s.inc.node.meta.View(f) }
 // Propose implements session.Node.
 func (s sessionNode) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
 	r, err := s.inc.node.proposeForUser(ctx, cmd)
-	return r, forClient(err)
+	return r, toClientError(err)
 }
 
 // CatchUp implements session.Node.
-func (s sessionNode) CatchUp(ctx context.Context) error { return s.ifUp(s.inc.node.CatchUp(ctx)) }
+func (s sessionNode) CatchUp(ctx context.Context) error { return s.requireUp(s.inc.node.CatchUp(ctx)) }
 
 // Refresh implements session.Node.
-func (s sessionNode) Refresh(ctx context.Context) error { return s.ifUp(s.inc.node.Refresh(ctx)) }
+func (s sessionNode) Refresh(ctx context.Context) error { return s.requireUp(s.inc.node.Refresh(ctx)) }
 
-func (s sessionNode) ifUp(err error) error {
+// requireUp passes on err, the result of catching up with the metadata, but returns ErrNotUp if the metadata now list this incarnation as down.
+func (s sessionNode) requireUp(err error) error {
 	if err == nil && !s.Up(s.inc.self) { // the incarnation is about to end
 		return ErrNotUp
 	}
@@ -223,12 +224,12 @@ func (s sessionNode) ifUp(err error) error {
 
 // AwaitRoute implements session.Node.
 func (s sessionNode) AwaitRoute(ctx context.Context, route state.Route) error {
-	return forClient(s.inc.node.AwaitRoute(ctx, route))
+	return toClientError(s.inc.node.AwaitRoute(ctx, route))
 }
 
-// forClient converts the error that a change has not reached all nodes to CONNECTION_FORCED, after which client libraries reconnect. Other
+// toClientError converts the error that a change has not reached all nodes to CONNECTION_FORCED, after which client libraries reconnect. Other
 // errors stay as they are.
-func forClient(err error) error {
+func toClientError(err error) error {
 	if lagging, ok := errors.AsType[*proposer.LaggingError](err); ok {
 		return door.Errorf(door.ConnectionForced, "%s", lagging)
 	}
@@ -262,7 +263,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 	server.Memory = door.MemoryPlan{
 		Incoming: n.Alarms.Pools.Incoming, Pager: n.Alarms.Pager, Afford: n.Alarms.Afford, Measure: n.Alarms.MeasureMemory,
 	}
-	server.Clock, server.Admit, server.QueueTimeout = n.detector, inc.gate.Admit, inc.sessions.ConsumerTimeout
+	server.Clock, server.Admit, server.QueueTimeout = n.detector, inc.cutoverGate.Admit, inc.sessions.ConsumerTimeout
 	server.Silent = func(vhost, client string, silence time.Duration) {
 		n.Events.Publish("connection.heartbeats.missed", "node", n.cfg.Node, "vhost", vhost, "client", client, "silence", silence.String())
 	}
@@ -289,7 +290,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 // newClients returns the service that asks all nodes about their clients.
 func newClients(n *Node) *clients.Cluster {
 	return &clients.Cluster{
-		Self: n.cfg.Node, Links: n.links, Log: n.log, Nodes: present{n}.upNodes,
+		Self: n.cfg.Node, Links: n.links, Log: n.log, Nodes: currentIncarnation{n}.upNodes,
 		Reachable: func(node string) bool { return n.detector.Reachable(node) && !n.links.Silent(node) },
 		Silent:    n.Silent,
 		Server: func() *clients.Server {
@@ -302,7 +303,7 @@ func newClients(n *Node) *clients.Cluster {
 }
 
 // upNodes returns the names of the nodes that are up.
-func (p present) upNodes() (names []string) {
+func (p currentIncarnation) upNodes() (names []string) {
 	p.meta.View(func(s *state.State) {
 		for _, node := range s.Nodes() {
 			if node.Status.Up() {
@@ -333,7 +334,7 @@ func (c clientNode) Closed() string {
 	switch why := n.Paused(); {
 	case why != "":
 		return "the node is paused: " + why
-	case n.Maintenance.Active() && !c.inc.reopened.Load():
+	case n.Maintenance.Active() && !c.inc.listenersResumed.Load():
 		return maintenanceText
 	case n.cfg.Witness:
 		return witnessText

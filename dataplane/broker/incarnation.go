@@ -47,22 +47,22 @@ type incarnation struct {
 	tasks    tasks.Group
 	stall    *stallGuard
 
-	queues   *queuehost.Host   // this node's copies of queues
-	proxies  *queueproxy.Table // proxies of all queues, for this node's clients and dead letters
-	routes   *routing.Table
-	sessions *session.Service // serves the requests of this node's clients
-	devices  *mqttsession.Service
-	clients  *clients.Server
-	gate     *cutover.Gate
-	tap      *firehose.Publisher
-	relay    relay.Local // carries the queues' messages to and from other nodes
+	queues      *queuehost.Host   // this node's copies of queues
+	proxies     *queueproxy.Table // proxies of all queues, for this node's clients and dead letters
+	routes      *routing.Table
+	sessions    *session.Service // serves the requests of this node's clients
+	devices     *mqttsession.Service
+	clients     *clients.Server
+	cutoverGate *cutover.Gate
+	tap         *firehose.Publisher
+	relay       relay.Local // carries the queues' messages to and from other nodes
 
 	jobs      *bridge.Runner
 	assigning sync.Mutex // held by assignJobs
 
-	loaded atomic.Uint64 // Changes up to this log index are already part of the state that load has read.
-	// reopened says that an operator has resumed the listeners during the current maintenance.
-	reopened atomic.Bool
+	loadedIndex atomic.Uint64 // Changes up to this log index are already part of the state that load has read.
+	// listenersResumed says that an operator has resumed the listeners during the current maintenance.
+	listenersResumed atomic.Bool
 	// voteless says that the node has no vote in Raft yet. It may serve clients, but does not report itself ready, because an operator who
 	// sees it ready may stop the next node.
 	voteless atomic.Bool
@@ -92,11 +92,11 @@ func newIncarnation(n *Node, again bool) *incarnation {
 		Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go, Calm: sessionNode{inc}.Calm, Pools: n.Alarms.Pools,
 		Timeout: n.links.Timeout, Confirmed: n.vitals.Confirmed, Limits: n.cfg.Flow.Origin,
 	})
-	inc.tap = firehose.New(inc.tapConfig())
+	inc.tap = firehose.New(inc.firehoseConfig())
 	inc.sessions = session.New(inc.sessionConfig())
 	inc.devices = mqttsession.New(ctx, inc.devicesConfig())
-	inc.gate = cutover.New(inc.adoption)
-	inc.gate.Network, inc.gate.Sealed = n.machine.Dial, n.Sealed
+	inc.cutoverGate = cutover.New(inc.adoption)
+	inc.cutoverGate.Network, inc.cutoverGate.Sealed = n.machine.Dial, n.Sealed
 	inc.clients = clients.New(ctx, inc.clientsConfig())
 	inc.jobs = bridge.NewRunner(inc.log)
 	inc.relay = relay.Local{
@@ -115,13 +115,13 @@ func (inc *incarnation) run(ctx context.Context) error {
 	inc.queues.Start()
 	inc.startPlacement(ctx)
 	inc.tasks.Go(func() { inc.sessions.DeleteOrphans(inc.ctx) })
-	inc.tasks.Go(inc.runTap)
+	inc.tasks.Go(inc.runFirehose)
 	inc.tasks.Go(func() { inc.node.Salvage.Run(inc.ctx) })
 	inc.tasks.Go(inc.devices.Run)
 	if !inc.node.cfg.Witness {
 		inc.tasks.Go(func() { inc.node.Accounts.Watch(inc.ctx) })
 		inc.tasks.Go(func() { inc.sessions.ReplaceOwnQueues(inc.ctx) })
-		inc.tasks.Go(inc.closeStranded)
+		inc.tasks.Go(inc.closeStrandedClients)
 	}
 	inc.voteless.Store(inc.node.meta.LacksVote())
 	inc.tasks.Go(func() {
@@ -134,6 +134,7 @@ func (inc *incarnation) run(ctx context.Context) error {
 	return inc.wait(ctx)
 }
 
+// wait blocks until the node is to stop, which returns nil, or until the incarnation is cancelled or the disk fails.
 func (inc *incarnation) wait(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -145,8 +146,8 @@ func (inc *incarnation) wait(ctx context.Context) error {
 	}
 }
 
-// storeBeginning notes on the disk that this incarnation is about to be up.
-func (inc *incarnation) storeBeginning() error {
+// persistIncarnation notes on the disk that this incarnation is about to be up.
+func (inc *incarnation) persistIncarnation() error {
 	n := inc.node
 	n.storage.Store().Begin(inc.self.Incarnation, n.data.Identity().Up)
 	var index uint64
@@ -197,11 +198,11 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	if err := inc.storeBeginning(); err != nil {
+	if err := inc.persistIncarnation(); err != nil {
 		return err
 	}
-	for _, id := range inc.load() { // Done outside load, because it waits for the disk, and the metadata must not be blocked that long.
-		inc.setAside(id)
+	for _, id := range inc.loadMetadata() { // Done outside load, because it waits for the disk, and the metadata must not be blocked that long.
+		inc.quarantineUnknownQueue(id)
 	}
 	amqp, amqps := n.listeners.Addresses()
 	n.Accounts.ForgetApprovals() // a node that is down is not told whose logins were ended
@@ -229,7 +230,7 @@ func (inc *incarnation) begin(ctx context.Context) error {
 		return fmt.Errorf("NodeUp of incarnation %d was refused: %w", inc.self.Incarnation, err)
 	}
 	n.wasUp.Store(true)
-	n.absenceNoted.Store(false)
+	n.loginsEnded.Store(false)
 	n.updateCalendar(starting) // must precede the first message whose time needs the calendar
 	return n.data.SetMember()
 }
@@ -255,9 +256,9 @@ func interrupted(node, incarnation context.Context) error {
 // catchUpAttempt is how long the node waits for a leader before it asks the other members whether they know this node.
 const catchUpAttempt = 3 * time.Second
 
-// quietAttempts is the number of attempts after which the node logs an error. Until then it is normal that the other members have not
+// attemptsBeforeError is the number of attempts after which the node logs an error. Until then it is normal that the other members have not
 // started.
-const quietAttempts = 5
+const attemptsBeforeError = 5
 
 // catchUp waits until this node has applied everything that was committed. It then checks that the cluster accepts this node and its disk.
 func (inc *incarnation) catchUp(ctx context.Context) error {
@@ -282,7 +283,7 @@ func (inc *incarnation) catchUp(ctx context.Context) error {
 			last = text
 		}
 		n.logUpgradeStep()
-		if err := inc.askWhyLeaderless(ctx, attempts == quietAttempts); err != nil {
+		if err := inc.askWhyLeaderless(ctx, attempts == attemptsBeforeError); err != nil {
 			return err
 		}
 	}
@@ -306,25 +307,25 @@ func (inc *incarnation) askWhyLeaderless(ctx context.Context, complain bool) err
 	return n.members.Disowned(ctx)
 }
 
-// load reads the whole state of the metadata, and follows its changes from then on. It returns the queues that are on disk but not in the
+// loadMetadata reads the whole state of the metadata, and follows its changes from then on. It returns the queues that are on disk but not in the
 // state.
-func (inc *incarnation) load() (unknown []backingqueue.ID) {
+func (inc *incarnation) loadMetadata() (unknown []backingqueue.ID) {
 	n := inc.node
 	n.applyMu.Lock()
 	defer n.applyMu.Unlock()
 	n.caughtUp.Store(true)
-	n.following = inc
+	n.metadataFollower = inc
 	n.current.Store(inc)
-	n.meta.View(func(s *state.State) { unknown = inc.takeOver(s) })
+	n.meta.View(func(s *state.State) { unknown = inc.applyInitialState(s) })
 	for _, p := range n.links.Connected() {
 		inc.linkUp(protocol.NodeID{Name: p.ID.Node, Incarnation: p.ID.Incarnation})
 	}
 	return unknown
 }
 
-// takeOver passes the state with which the incarnation begins to its parts. It returns the queues that are on disk but not in the state.
-func (inc *incarnation) takeOver(s *state.State) (unknown []backingqueue.ID) {
-	inc.loaded.Store(s.Index())
+// applyInitialState passes the state with which the incarnation begins to its parts. It returns the queues that are on disk but not in the state.
+func (inc *incarnation) applyInitialState(s *state.State) (unknown []backingqueue.ID) {
+	inc.loadedIndex.Store(s.Index())
 	inc.routes.Reload(s)
 	inc.queues.SetHolds(protected.Read(s))
 	inc.queues.FollowFlags(s)
@@ -346,7 +347,7 @@ func (inc *incarnation) takeOver(s *state.State) (unknown []backingqueue.ID) {
 
 // apply handles the changes of one command. It is called in log order, under Node.applyMu.
 func (inc *incarnation) apply(index uint64, changes []state.Change) {
-	if index > inc.loaded.Load() {
+	if index > inc.loadedIndex.Load() {
 		changes = inc.queues.BusyFirst(changes)
 		// deferred, so that logging does not delay a failover
 		defer events.LogChanges(inc.queueLog, inc.self.Name, inc.node.meta.IsLeader, changes)
@@ -360,7 +361,7 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 			inc.cancel(errSnapshotInstalled)
 			return
 		}
-		if index <= inc.loaded.Load() {
+		if index <= inc.loadedIndex.Load() {
 			continue
 		}
 		inc.routes.Apply(c)
@@ -375,11 +376,11 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 		case state.NodeChanged:
 			inc.nodeChanged(c.Node)
 		case state.ParametersChanged:
-			inc.tasks.Go(inc.gate.Follow)
+			inc.tasks.Go(inc.cutoverGate.Follow)
 		case state.FeaturesChanged:
 			inc.node.meta.View(inc.queues.FollowFlags)
 		case state.GlobalsChanged:
-			inc.tasks.Go(inc.obeySeal)
+			inc.tasks.Go(inc.closeClientsIfSealed)
 		case state.NodeForgotten:
 			inc.queues.NodeForgotten(c.OldNode.Name)
 		case state.QueueCreated, state.QueueChanged:
@@ -405,7 +406,7 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 		case state.VhostDeleted:
 			inc.node.Traffic.ForgetVHost(c.Vhost)
 			inc.clients.VhostDeleted(c.Vhost)
-			inc.tasks.Go(inc.gate.Follow)
+			inc.tasks.Go(inc.cutoverGate.Follow)
 		}
 	}
 }
@@ -423,11 +424,12 @@ func (inc *incarnation) whyHandedOver(node string) (why string) {
 	return why
 }
 
+// nodeChanged passes a node's new metadata to the copies of queues. A change of this node itself may also open or close its listeners.
 func (inc *incarnation) nodeChanged(n *state.Node) {
 	inc.queues.NodeChanged(n)
 	if n.Name == inc.self.Name {
 		if !n.Draining {
-			inc.reopened.Store(false)
+			inc.listenersResumed.Store(false)
 		}
 		inc.clients.Update()
 	}

@@ -20,8 +20,8 @@ import (
 )
 
 // Jobs are the shovels, federation links and adoptions (moves of a virtual host from an old cluster) that the metadata assign to a node.
-// endOfJobs is how long jobs may go on after their node has learnt that it must stop; see bridge.Flow.
-const endOfJobs = 6 * time.Second
+// jobStopGrace is how long jobs may go on after their node has learnt that it must stop; see bridge.Flow.
+const jobStopGrace = 6 * time.Second
 
 // Jobs returns the runner of this node's shovels and federation links, or nil while the node takes no part in its cluster.
 func (n *Node) Jobs() *bridge.Runner {
@@ -38,17 +38,17 @@ func (inc *incarnation) assignJobs() {
 	defer inc.assigning.Unlock()
 	var all, ended []bridge.Job
 	if inc.node.Paused() == "" {
-		inc.node.meta.View(func(s *state.State) { all, ended = inc.assigned(s) })
+		inc.node.meta.View(func(s *state.State) { all, ended = inc.assignedJobs(s) })
 	}
 	inc.jobs.Inherit(ended)
 	inc.jobs.Set(all)
 }
 
-// assigned returns the jobs that this node should run, and the ended jobs that it has to clean up after.
-func (inc *incarnation) assigned(s *state.State) (all, ended []bridge.Job) {
+// assignedJobs returns the jobs that this node should run, and the ended jobs that it has to clean up after.
+func (inc *incarnation) assignedJobs(s *state.State) (all, ended []bridge.Job) {
 	cfg := shovel.Config{
-		Dialer: dialerAfter(inc.node, s.Index()), Cluster: s.ClusterName(), Remove: inc.removeParameter, Doubt: inc.node.cfg.Timing.Lease + endOfJobs,
-		Find: inc.shovel, View: inc.node.meta.View, Note: inc.noteProgress, Memory: &inc.node.positions, Clock: inc.node,
+		Dialer: dialerAfter(inc.node, s.Index()), Cluster: s.ClusterName(), Remove: inc.removeParameter, Doubt: inc.node.cfg.Timing.Lease + jobStopGrace,
+		Find: inc.shovel, View: inc.node.meta.View, Note: inc.noteProgress, Memory: &inc.node.shovelPositions, Clock: inc.node,
 		OwnSite:   s.OwnSite(),
 		Sources:   bridge.Sources{View: inc.node.meta.View, Propose: inc.node.Propose},
 		Bookmarks: &shovel.Bookmarks{Files: inc.node.machine.Files(), Dir: inc.node.cfg.DataDir},
@@ -93,6 +93,7 @@ func (inc *incarnation) assigned(s *state.State) (all, ended []bridge.Job) {
 			all = append(all, adopt(inc.node, p).After(p, cfg.Doubt, cfg.Note))
 		}
 	}
+	// Package protected says which jobs must not run at present.
 	held := protected.Read(s)
 	held.Stop(all)
 	held.Stop(ended)
@@ -113,7 +114,7 @@ func (inc *incarnation) shovel(vhost, name string) (p *state.Parameter) {
 // connection.
 func (n *Node) Outgoing() map[string]string {
 	if inc := n.current.Load(); inc != nil {
-		return inc.gate.Outgoing()
+		return inc.cutoverGate.Outgoing()
 	}
 	return nil
 }
@@ -121,7 +122,7 @@ func (n *Node) Outgoing() map[string]string {
 // Refuses reports whether this node has to pass the clients of a virtual host through to the old cluster, and cannot.
 func (n *Node) Refuses(ctx context.Context, vhost string, a parameter.Adoption) bool {
 	inc := n.current.Load()
-	return inc != nil && inc.gate.Refuses(ctx, vhost, a)
+	return inc != nil && inc.cutoverGate.Refuses(ctx, vhost, a)
 }
 
 // MoverDialer is a Dialer whose connections are listed in Outgoing.
@@ -129,7 +130,7 @@ func (n *Node) MoverDialer() bridge.Dialer {
 	d := n.Dialer()
 	d.Opened = func(nc net.Conn) net.Conn {
 		if inc := n.current.Load(); inc != nil {
-			return inc.gate.Track(nc, door.ViaMover)
+			return inc.cutoverGate.Track(nc, door.ViaMover)
 		}
 		return nc
 	}
@@ -139,7 +140,7 @@ func (n *Node) MoverDialer() bridge.Dialer {
 // Obeys reports whether all of this node's clients of a virtual host follow the given version of its adoption's record.
 func (n *Node) Obeys(vhost string, version uint64) bool {
 	inc := n.current.Load()
-	return inc != nil && inc.gate.Obeys(vhost, version)
+	return inc != nil && inc.cutoverGate.Obeys(vhost, version)
 }
 
 // Dialer returns a dialer that connects to other brokers, and to this node.

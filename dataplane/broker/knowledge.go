@@ -38,7 +38,7 @@ func (n *Node) Hears(node string) bool {
 // Quiet returns how long another node has not answered, at most the time since this node started.
 func (n *Node) Quiet(node string) time.Duration { return n.detector.Quiet(node) }
 
-func (n *Node) upByRecord() (up []*state.Node) {
+func (n *Node) upInMetadata() (up []*state.Node) {
 	n.meta.View(func(s *state.State) {
 		for _, node := range s.Nodes() {
 			if node.Status.Up() {
@@ -51,7 +51,7 @@ func (n *Node) upByRecord() (up []*state.Node) {
 
 // Silent returns the nodes that the metadata count as up, although they do not answer this node or have restarted since.
 func (n *Node) Silent() (names []string) {
-	for _, node := range n.upByRecord() {
+	for _, node := range n.upInMetadata() {
 		if node.Name == n.cfg.Node {
 			continue
 		}
@@ -64,7 +64,7 @@ func (n *Node) Silent() (names []string) {
 
 // Stopping returns the other nodes that are up and have announced their stop.
 func (n *Node) Stopping() (names []string) {
-	for _, node := range n.upByRecord() {
+	for _, node := range n.upInMetadata() {
 		if n.members.Leaving(node.Name, node.Incarnation) {
 			names = append(names, node.Name)
 		}

@@ -27,7 +27,7 @@ func (n *Node) ResumeListeners() error {
 		if n.data.Retiring() {
 			return fmt.Errorf("%w: it is being retired; 'rabbitmq-upgrade revive' ends that", ErrStaysClosed)
 		}
-		inc.reopened.Store(true)
+		inc.listenersResumed.Store(true)
 	}
 	inc.clients.Follow()
 	if err := inc.clients.Resume(); err != nil {

@@ -36,6 +36,7 @@ const (
 	callOperator = "operator.request" // carries a request of package admin
 )
 
+// hello returns what this node says about itself in the handshake of a link.
 func (n *Node) hello() link.Hello {
 	id := n.data.Identity()
 	return link.Hello{
@@ -58,8 +59,8 @@ func (n *Node) enterCluster(id string) error {
 	return nil
 }
 
-// register installs the node's handlers for calls and connections from other nodes. The links must not be started yet.
-func register(n *Node) {
+// registerHandlers installs the node's handlers for calls and connections from other nodes. The links must not be started yet.
+func registerHandlers(n *Node) {
 	n.links.SetEncryption(map[string]link.Encryption{"always": link.EncryptAlways, "off": link.EncryptNever}[n.cfg.Internode.Encryption])
 	n.links.Watch(watcher{n})
 	n.links.HandleCall(callPropose, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {

@@ -84,8 +84,8 @@ type Node struct {
 	cfg     Config
 	machine machine.Machine
 	log     *slog.Logger
-	// wasUp says that an incarnation of this process has been up. absenceNoted says that the logins of the last one have been ended.
-	wasUp, absenceNoted atomic.Bool
+	// wasUp says that an incarnation of this process has been up. loginsEnded says that the logins of the last one have been ended.
+	wasUp, loginsEnded atomic.Bool
 
 	files  *vfs.Watched  // the machine's file system
 	anchor *vfs.Anchored // the layer beneath files, which keeps hold of the data directory that was opened
@@ -112,19 +112,19 @@ type Node struct {
 	vitals    vitals.Meter
 	floorWait floorWait
 
-	caughtUp  atomic.Bool
-	admitted  atomic.Bool // AdmitClients was called
-	abandoned atomic.Bool // the node stops in order to return to its old cluster
-	next      atomic.Uint32
-	positions shovel.Memory
-	stopAsked chan struct{} // closed by Stop
-	stopOnce  sync.Once
+	caughtUp           atomic.Bool
+	admitted           atomic.Bool // AdmitClients was called
+	abandonsOwnCluster atomic.Bool // the node stops in order to return to its old cluster
+	next               atomic.Uint32
+	shovelPositions    shovel.Memory
+	stopAsked          chan struct{} // closed by Stop
+	stopOnce           sync.Once
 
 	// applyMu orders the changes of the metadata with the beginning and the end of incarnations.
-	applyMu   sync.Mutex
-	following *incarnation                // the incarnation that receives the changes of the metadata
-	current   atomic.Pointer[incarnation] // the same as following, for readers that take no lock
-	newest    atomic.Pointer[incarnation] // the newest incarnation, even while it is still starting
+	applyMu          sync.Mutex
+	metadataFollower *incarnation                // the incarnation that receives the changes of the metadata
+	current          atomic.Pointer[incarnation] // the same as following, for readers that take no lock
+	newest           atomic.Pointer[incarnation] // the newest incarnation, even while it is still starting
 
 	pauseEnded atomic.Int64 // when the last pause ended, by the cluster's time
 
@@ -164,7 +164,7 @@ func (n *Node) Run(ctx context.Context) error {
 	detecting, stopDetecting := context.WithCancel(context.Background())
 	background.Go(func() { n.detector.Run(detecting) })
 	background.Go(func() { n.members.Run(detecting) })
-	background.Go(func() { n.members.WatchCallers(detecting, func() { n.claimChanged(detecting) }) })
+	background.Go(func() { n.members.WatchCallers(detecting, func() { n.onClaimChanged(detecting) }) })
 	background.Go(func() { n.data.FollowTime(detecting, n.detector.SharedTime, n.log) })
 	background.Go(func() { n.keepCalendar(detecting) })
 	background.Go(func() { n.Alarms.Run(detecting) })
@@ -172,7 +172,7 @@ func (n *Node) Run(ctx context.Context) error {
 	background.Go(func() { n.storage.RunProofs(detecting) })
 	background.Go(func() { n.storage.RunTimings(detecting) })
 	background.Go(func() { n.Traffic.Run(detecting) })
-	background.Go(func() { n.tendMeters(detecting) })
+	background.Go(func() { n.maintainMeters(detecting) })
 	background.Go(func() {
 		select {
 		case <-n.stopAsked:
@@ -181,7 +181,7 @@ func (n *Node) Run(ctx context.Context) error {
 		}
 	})
 	return n.storage.AwaitStop(ctx, func() error {
-		err := n.incarnate(ctx, &background)
+		err := n.runIncarnations(ctx, &background)
 		stopDetecting()
 		return errors.Join(err, n.storage.AwaitClosing(n.meta.Stalled, func() error {
 			background.Wait()
@@ -190,9 +190,9 @@ func (n *Node) Run(ctx context.Context) error {
 	})
 }
 
-// incarnate runs one incarnation after the other. If one ends by itself, the next begins after a growing pause, so that a recurring fault
+// runIncarnations runs one incarnation after the other. If one ends by itself, the next begins after a growing pause, so that a recurring fault
 // does not keep the cluster busy with this node.
-func (n *Node) incarnate(ctx context.Context, background *sync.WaitGroup) error {
+func (n *Node) runIncarnations(ctx context.Context, background *sync.WaitGroup) error {
 	backoff := retry.Backoff{First: 100 * time.Millisecond, Max: 10 * time.Second}
 	for again := false; ; again = true {
 		inc := newIncarnation(n, again)
@@ -211,7 +211,7 @@ func (n *Node) incarnate(ctx context.Context, background *sync.WaitGroup) error 
 			return errors.Join(err, inc.end(ctx, err))
 		}
 		if errors.Is(err, errDeposed) {
-			n.probation.noteDeposed()
+			n.probation.noteDeclaredDown()
 		}
 		level := slog.LevelWarn
 		if errors.Is(err, errNumberTaken) {
@@ -233,7 +233,7 @@ func (n *Node) incarnate(ctx context.Context, background *sync.WaitGroup) error 
 		renewing, renewed := context.WithCancel(ctx)
 		background.Go(func() { // a stop must not wait here for a disk that hangs
 			defer renewed()
-			n.renewAfter(ctx, err)
+			n.renewWhenDiskWorks(ctx, err)
 		})
 		<-renewing.Done()
 		if ctx.Err() != nil {
@@ -242,18 +242,18 @@ func (n *Node) incarnate(ctx context.Context, background *sync.WaitGroup) error 
 	}
 }
 
-// renewAfter prepares a new incarnation as soon as the disk works, unless ctx ends first. err is the reason why the last incarnation ended.
-func (n *Node) renewAfter(ctx context.Context, err error) {
+// renewWhenDiskWorks prepares a new incarnation as soon as the disk works, unless ctx ends first. err is the reason why the last incarnation ended.
+func (n *Node) renewWhenDiskWorks(ctx context.Context, err error) {
 	if !diskwatch.IsDisk(err) {
-		err = n.renew()
+		err = n.renewIncarnation()
 	}
 	if err != nil {
-		n.storage.Recover(ctx, err, func() int64 { return alarms.BodiesBytes(n.Alarms.MemoryLimit()) }, n.renew)
+		n.storage.Recover(ctx, err, func() int64 { return alarms.BodiesBytes(n.Alarms.MemoryLimit()) }, n.renewIncarnation)
 	}
 }
 
-// renew stores the number of the next incarnation, and passes it to the node's parts.
-func (n *Node) renew() error {
+// renewIncarnation stores the number of the next incarnation, and passes it to the node's parts.
+func (n *Node) renewIncarnation() error {
 	if err := n.anchor.Check(); err != nil {
 		return err
 	}
@@ -268,6 +268,7 @@ func (n *Node) renew() error {
 	return nil
 }
 
+// closeAll closes the parts that have been opened, and records in the data directory if the store of messages was closed cleanly.
 func (n *Node) closeAll() error {
 	var errs []error
 	if n.host != nil {
@@ -289,7 +290,8 @@ func (n *Node) closeAll() error {
 		}
 		errs = append(errs, err)
 	}
-	if n.abandoned.Load() && errors.Join(errs...) == nil && n.unused() {
+	// A node that formed a cluster of its own by mistake gives it up, unless clients have stored something meanwhile.
+	if n.abandonsOwnCluster.Load() && errors.Join(errs...) == nil && n.unused() {
 		errs = append(errs, n.data.Abandon())
 	}
 	if n.data != nil {
@@ -299,8 +301,8 @@ func (n *Node) closeAll() error {
 	return errors.Join(errs...)
 }
 
-// applied receives the changes of the metadata. It is called in the order of the Raft log and must not block.
-func (n *Node) applied(index uint64, at time.Time, changes []state.Change) {
+// onMetadataApplied receives the changes of the metadata. It is called in the order of the Raft log and must not block.
+func (n *Node) onMetadataApplied(index uint64, at time.Time, changes []state.Change) {
 	n.applyMu.Lock()
 	defer n.applyMu.Unlock()
 	if n.cfg.Observe != nil {
@@ -311,22 +313,22 @@ func (n *Node) applied(index uint64, at time.Time, changes []state.Change) {
 		reset = reset || c.Kind == state.Reset
 	}
 	n.meta.View(func(s *state.State) {
-		n.followFlags(s)
+		n.enableStoreFormats(s)
 		n.detector.SetCalendar(s.Calendar())
 		if reset {
 			n.detector.SetNodes(s.Nodes())
 		}
 	})
-	if n.following == nil {
-		// Between incarnations, and after announceEnd, this node already knows that its incarnation is down, so the detector is not told.
+	if n.metadataFollower == nil {
+		// Between incarnations, and after recordOrderlyStop, this node already knows that its incarnation is down, so the detector is not told.
 		changes = slices.DeleteFunc(slices.Clone(changes), func(c state.Change) bool {
 			return c.Kind == state.NodeChanged && c.Node.Name == n.cfg.Node && !c.Node.Status.Up()
 		})
 	}
 	n.detector.Apply(changes)
 	n.detector.Applied(index)
-	if n.following != nil {
-		n.following.apply(index, changes)
+	if n.metadataFollower != nil {
+		n.metadataFollower.apply(index, changes)
 	}
 }
 
@@ -339,14 +341,14 @@ func (n *Node) Deposed(incarnation uint64) {
 	}
 }
 
-var errDeposed error = deposedError{}
+var errDeposed error = declaredDownError{}
 
-// deposedError says that the cluster has declared this incarnation down. It wraps ErrNotUp, so that a call which it interrupts gets the
+// declaredDownError says that the cluster has declared this incarnation down. It wraps ErrNotUp, so that a call which it interrupts gets the
 // same error code as the node's other clients.
-type deposedError struct{}
+type declaredDownError struct{}
 
-func (deposedError) Error() string { return "this incarnation was declared down by the cluster" }
-func (deposedError) Unwrap() error { return ErrNotUp }
+func (declaredDownError) Error() string { return "this incarnation was declared down by the cluster" }
+func (declaredDownError) Unwrap() error { return ErrNotUp }
 
 // Pause implements detector.Events.
 func (n *Node) Pause(paused bool, why string) {

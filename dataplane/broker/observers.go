@@ -20,15 +20,15 @@ func (n *Node) Propose(ctx context.Context, cmd state.Command) (state.Result, er
 	return r, err
 }
 
-func (inc *incarnation) tapConfig() firehose.Config {
+func (inc *incarnation) firehoseConfig() firehose.Config {
 	return firehose.Config{
 		Node: inc.self.Name, Log: inc.log, Routes: inc.routes, Proxies: inc.proxies, Leads: inc.node.meta.IsLeader, Calm: sessionNode{inc}.Calm,
 		Pool: inc.node.Alarms.Pools.Firehose,
 	}
 }
 
-// runTap publishes traced messages and events until the incarnation ends.
-func (inc *incarnation) runTap() {
+// runFirehose publishes traced messages and events until the incarnation ends.
+func (inc *incarnation) runFirehose() {
 	defer inc.node.Events.Connect(inc.tap)()
 	inc.tap.Run(inc.ctx)
 }
@@ -36,7 +36,7 @@ func (inc *incarnation) runTap() {
 // AdmitClients opens the listeners for clients, which Config.HoldClients has kept closed.
 func (n *Node) AdmitClients() {
 	n.admitted.Store(true)
-	present{n}.updateClients()
+	currentIncarnation{n}.updateClients()
 }
 
 // HoldsClients says whether the node waits for AdmitClients.

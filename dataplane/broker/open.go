@@ -49,7 +49,7 @@ func (n *Node) open() (err error) {
 	if err := n.anchor.Hold("."); err != nil {
 		return err
 	}
-	if err := n.takeIdentity(messages); err != nil {
+	if err := n.checkStoreAndTakeNumber(messages); err != nil {
 		return err
 	}
 	links, err := n.cfg.links()
@@ -74,7 +74,7 @@ func (n *Node) open() (err error) {
 	n.host = driver.NewHost(n.links, driver.Config{Log: logcategory.Mirroring.Of(n.cfg.Log)})
 	n.members = membership.New(membership.Config{
 		Self: n.cfg.Node, Address: n.cfg.InternodeAddress(), DataDir: n.cfg.DataDir, Log: n.log, Data: n.data, Links: n.links, Peers: n.cfg.Peers,
-		RecoverCommand: n.cfg.RecoverCommand, Listen: n.cfg.listenForCall(), Renew: n.giveUpNumber,
+		RecoverCommand: n.cfg.RecoverCommand, Listen: n.cfg.oldClusterWait(), Renew: n.endIfNumberTaken,
 		Forget: func(ctx context.Context, node string) error {
 			if err := n.Maintenance.Forget(ctx, node); !errors.Is(err, maintenance.ErrNotMember) {
 				return err
@@ -89,7 +89,7 @@ func (n *Node) open() (err error) {
 		return err
 	}
 	n.openParts()
-	register(n)
+	registerHandlers(n)
 	n.links.Start()
 	if err := n.members.AskAboutDisk(); err != nil {
 		return err
@@ -108,7 +108,7 @@ func (n *Node) openStorage(messages string) error {
 	pools, disk := alarms.NewPools(alarms.Bytes(n.cfg.MemoryLimit)), &spool{node: n}
 	n.transfers = &amqpclient.Budget{Pool: pools.Transfers, Short: n.shortOfMemory, Spool: disk}
 	opening := diskwatch.New(diskwatch.Config{
-		Dir: messages, OtherDirs: others, Files: n.files, InPlace: n.anchor.Check, Log: n.log, Low: wake(flood),
+		Dir: messages, OtherDirs: others, Files: n.files, InPlace: n.anchor.Check, Log: n.log, Low: nonBlockingSignal(flood),
 		Pools: pools, JournalFileSize: n.cfg.JournalFileSize, Synced: n.vitals.DiskCommitted,
 	})
 	if err := opening.Open(alarms.BodiesBytes(alarms.Bytes(n.cfg.MemoryLimit))); err != nil {
@@ -118,15 +118,15 @@ func (n *Node) openStorage(messages string) error {
 	n.Alarms = alarms.New(alarms.Config{
 		Machine: n.machine,
 		Self:    n.cfg.Node, Log: n.log, Store: n.storage, Links: n.links, Up: n.peerUp, Memory: n.cfg.MemoryLimit, DiskFree: n.cfg.DiskFree,
-		Flood: flood, Pools: pools, Spool: disk, Changed: present{n}.updateClients, Event: n.Events.PublishShared,
+		Flood: flood, Pools: pools, Spool: disk, Changed: currentIncarnation{n}.updateClients, Event: n.Events.PublishShared,
 	})
 	n.backups.Pool, n.backups.Spool = pools.Backups, n.Alarms.Pager.Spool()
 	return nil
 }
 
-// takeIdentity checks that the store of messages is not older than the data directory's identity says, and takes the number of the
+// checkStoreAndTakeNumber checks that the store of messages is not older than the data directory's identity says, and takes the number of the
 // process's first incarnation.
-func (n *Node) takeIdentity(messages string) error {
+func (n *Node) checkStoreAndTakeNumber(messages string) error {
 	id := n.data.Identity()
 	if id.StoreSetBack(store.LastBegun(n.files, messages)) {
 		n.log.Warn(datadir.StoreSetBackText, "path", messages)
@@ -141,8 +141,8 @@ func (n *Node) takeIdentity(messages string) error {
 	return err
 }
 
-// wake returns a function that makes the alarms check at once, without blocking.
-func wake(alarms chan<- struct{}) func() {
+// nonBlockingSignal returns a function that makes the alarms check at once, without blocking.
+func nonBlockingSignal(alarms chan<- struct{}) func() {
 	return func() {
 		select {
 		case alarms <- struct{}{}:
@@ -163,9 +163,9 @@ func (n *Node) openMetadata() (err error) {
 		Self: n.cfg.Node, Incarnation: id.Incarnation, Before: n.data.Before(), Clock: n.machine.BootTime,
 		Wall: func() clock.Real { return clock.RealOf(n.machine.Now()) }, TimeAhead: id.TimeAhead, TimeReached: id.TimeReached,
 		Network: n.peers, Raft: group, Events: n, Timing: n.cfg.detectorTiming(), Logger: n.log,
-		Disk: judgedDisk{n}, Yield: n.host.Yield, RoundTrip: n.links.RoundTrip,
+		Disk: diskEvidence{n}, Yield: n.host.Yield, RoundTrip: n.links.RoundTrip,
 		CatchUp: func(ctx context.Context) error { return group.CatchUp(ctx) }, Stored: func() uint64 { return group.Stored() },
-		Links: judgedLinks{n}, Members: func() []string { return group.MemberNames() }, Cure: n.UpgradeStep,
+		Links: linkEvidence{n}, Members: func() []string { return group.MemberNames() }, Cure: n.UpgradeStep,
 	})
 	n.peers.Serve(n.detector)
 	n.Traffic.Clock = n.detector
@@ -212,13 +212,13 @@ func (n *Node) openMetadata() (err error) {
 	}
 	group.Store = n.meta
 	n.members.Open(n.meta)
-	n.meta.Subscribe(n.applied)
+	n.meta.Subscribe(n.onMetadataApplied)
 	return nil
 }
 
 // openParts makes the parts that build on the links, the metadata and the store of messages.
 func (n *Node) openParts() {
-	here := present{n}
+	here := currentIncarnation{n}
 	n.relay = relay.New(n.log, n.links, here.relay)
 	n.Proposer = proposer.New(proposer.Config{
 		Self: n.cfg.Node, Log: n.log, Metadata: guardQuotas(n.meta, n.cfg.Quotas), Links: n.links, Up: here.context,
@@ -232,7 +232,7 @@ func (n *Node) openParts() {
 	})
 	n.Maintenance = &maintenance.Maintenance{Self: n.cfg.Node, Metadata: n.Proposer, Group: n.meta, Node: here, Disk: n.data}
 	n.Masters = queueadmin.New(n.cfg.Node, logcategory.Mirroring.Of(n.log), n.Proposer,
-		queuehost.Remote{Caller: n.links, Self: n.cfg.Node, Host: present{n}.queues}, n, n.Alarms.Pools.Histories)
+		queuehost.Remote{Caller: n.links, Self: n.cfg.Node, Host: currentIncarnation{n}.queues}, n, n.Alarms.Pools.Histories)
 	n.Triage = newTriage(n)
 	n.Salvage = quarantine.New(quarantine.Config{
 		Self: n.cfg.Node, Log: n.log, Store: n.storage, Queue: here.queue, Present: here.salvage, Propose: n.Proposer.Propose,
@@ -274,7 +274,7 @@ func Start(cfg Config) (*Node, error) {
 func (n *Node) readCertificates() error {
 	var ofListeners, ofAccounts error
 	n.listeners, ofListeners = clients.NewListeners(n.cfg.Config, n.machine, n.log)
-	n.Accounts, ofAccounts = accounts.New(n.cfg.Auth, present{n}.user, n.log)
+	n.Accounts, ofAccounts = accounts.New(n.cfg.Auth, currentIncarnation{n}.user, n.log)
 	return errors.Join(ofListeners, ofAccounts)
 }
 

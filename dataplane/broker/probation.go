@@ -23,14 +23,14 @@ const (
 
 // probation is the state of the node's probation. It belongs to the goroutine that runs the node's incarnations (lives).
 type probation struct {
-	deposed  bool          // the last incarnation that was up was declared down
-	returned time.Time     // when the last probation ended
-	length   time.Duration // how long the links must be steady; if 0, one test of them is enough
+	declaredDown bool          // the last incarnation that was up was declared down
+	returned     time.Time     // when the last probation ended
+	length       time.Duration // how long the links must be steady; if 0, one test of them is enough
 }
 
-// noteDeposed records that a running incarnation was declared down, and sets the length of the probation.
-func (p *probation) noteDeposed() {
-	p.deposed = true
+// noteDeclaredDown records that a running incarnation was declared down, and sets the length of the probation.
+func (p *probation) noteDeclaredDown() {
+	p.declaredDown = true
 	if time.Since(p.returned) > relapseWithin {
 		p.length = 0
 	} else {
@@ -42,7 +42,7 @@ func (p *probation) noteDeposed() {
 // if the cluster needs the node, or ctx ends.
 func (n *Node) serveProbation(ctx context.Context) {
 	p := &n.probation
-	if !p.deposed {
+	if !p.declaredDown {
 		return
 	}
 	defer time.AfterFunc(probationMin/2, func() {
@@ -56,7 +56,7 @@ func (n *Node) serveProbation(ctx context.Context) {
 			steady = time.Now()
 		}
 	}
-	p.deposed, p.returned = false, time.Now()
+	p.declaredDown, p.returned = false, time.Now()
 }
 
 // linksAreSteady reports whether this node and the nodes whose links pass the trial form a majority. The nodes in without do not count.
@@ -78,9 +78,9 @@ func (n *Node) linksAreSteady(ctx context.Context, trial func(ctx context.Contex
 	return int(steady.Load()) >= len(nodes)/2 && !n.detector.Limping(n.cfg.Node)
 }
 
-// soundWithout says whether this node may take the masters of a node whose links are lossy. It needs steady links to a majority in
+// mayTakeMastersOf says whether this node may take the masters of a node whose links are lossy. It needs steady links to a majority in
 // which no node has had lossy links lately. So nothing moves when all nodes have the same trouble.
-func (n *Node) soundWithout(ctx context.Context, lossy string) bool {
+func (n *Node) mayTakeMastersOf(ctx context.Context, lossy string) bool {
 	distrusted := n.detector.Distrusted()
 	eligible := !n.cfg.Witness && !slices.Contains(distrusted, n.cfg.Node)
 	return eligible && n.linksAreSteady(ctx, n.links.SteadyUnderLoad, append(distrusted, lossy)...)
@@ -88,13 +88,13 @@ func (n *Node) soundWithout(ctx context.Context, lossy string) bool {
 
 // needed reports whether this node leads the metadata, or the cluster needs it.
 func (n *Node) needed() (needed bool) {
-	n.meta.View(func(s *state.State) { needed = needs(s.Nodes(), s.Queues(), n.cfg.Node) })
+	n.meta.View(func(s *state.State) { needed = clusterNeeds(s.Nodes(), s.Queues(), n.cfg.Node) })
 	return needed || n.meta.IsLeader()
 }
 
-// needs reports whether the cluster needs the nodes in without. It does if at least half of all nodes would be missing without them, or if
+// clusterNeeds reports whether the cluster needs the nodes in without. It does if at least half of all nodes would be missing without them, or if
 // a queue of which they are members is down or cannot confirm without them.
-func needs(nodes []*state.Node, queues []*state.Queue, without ...string) bool {
+func clusterNeeds(nodes []*state.Node, queues []*state.Queue, without ...string) bool {
 	missing := slices.DeleteFunc(slices.Clone(nodes), func(o *state.Node) bool { return o.Status.Up() && !slices.Contains(without, o.Name) })
 	absent := func(m state.Member) bool {
 		return slices.ContainsFunc(missing, func(o *state.Node) bool { return o.Name == m.Node })

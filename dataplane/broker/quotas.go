@@ -11,8 +11,8 @@ import (
 // limited objects one at a time. Nodes that do so at the same moment can each exceed the limit by one command.
 type quotaGuard struct {
 	proposer.Metadata
-	quotas state.Quotas
-	turn   chan struct{}
+	quotas   state.Quotas
+	creating chan struct{}
 }
 
 func guardQuotas(meta proposer.Metadata, quotas state.Quotas) quotaGuard {
@@ -25,8 +25,8 @@ func (g quotaGuard) Propose(ctx context.Context, cmd state.Command) (r state.Res
 		return g.Metadata.Propose(ctx, cmd)
 	}
 	select {
-	case g.turn <- struct{}{}:
-		defer func() { <-g.turn }()
+	case g.creating <- struct{}{}:
+		defer func() { <-g.creating }()
 	case <-ctx.Done():
 		return r, ctx.Err()
 	}

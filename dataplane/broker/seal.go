@@ -13,14 +13,14 @@ func (n *Node) Sealed() (sealed bool) {
 // shovels and federation links as clients, but not the job that moves an adopted virtual host's messages, so that is checked separately.
 func (n *Node) ObeysSeal() bool {
 	inc := n.current.Load()
-	return inc != nil && inc.gate.Empty() && n.Triage.Idle() && inc.jobs.AllHeld(state.ComponentAdoption)
+	return inc != nil && inc.cutoverGate.Empty() && n.Triage.Idle() && inc.jobs.AllHeld(state.ComponentAdoption)
 }
 
-// obeySeal closes the clients if the cluster is sealed. It first waits until all masters know of the seal, because an auto-delete queue
+// closeClientsIfSealed closes the clients if the cluster is sealed. It first waits until all masters know of the seal, because an auto-delete queue
 // would otherwise be deleted with its last consumer.
-func (inc *incarnation) obeySeal() {
+func (inc *incarnation) closeClientsIfSealed() {
 	if inc.node.Sealed() {
 		inc.node.AwaitEverywhere(inc.ctx)
-		inc.gate.Expel()
+		inc.cutoverGate.Expel()
 	}
 }

@@ -27,6 +27,7 @@ func (n *Node) Now() time.Time { return clock.Read(n).Real.Time() }
 // RealTime converts t, which this process got from time.Now, to the real instant, whatever the machine's clock showed.
 func (n *Node) RealTime(t time.Time) time.Time { return n.detector.RealTime(t) }
 
+// keepCalendar calls updateCalendar periodically while the node is up, until ctx ends.
 func (n *Node) keepCalendar(ctx context.Context) {
 	for retry.Sleep(ctx, calendarPoll) {
 		if n.Up() {

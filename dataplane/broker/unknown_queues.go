@@ -11,27 +11,27 @@ import (
 	"warren/metadata/state"
 )
 
-// setAside quarantines the messages of a queue that is on disk but not in the metadata. They are not deleted, because a lost metadata store
+// quarantineUnknownQueue quarantines the messages of a queue that is on disk but not in the metadata. They are not deleted, because a lost metadata store
 // must not destroy messages (storage.md, recovery). The node's start does not wait while a backlog is copied, unless a new queue might get
 // the same ID. It never waits for room on the disk.
-func (inc *incarnation) setAside(id backingqueue.ID) {
+func (inc *incarnation) quarantineUnknownQueue(id backingqueue.ID) {
 	messages := inc.node.storage.Store()
-	mayBeReused := uint64(id) > inc.loaded.Load()
+	mayBeReused := uint64(id) > inc.loadedIndex.Load()
 	if mayBeReused || !messages.HasBacklog(id) {
 		path, err := messages.SetAsideContext(inc.ctx, id, store.Label{Why: mirror.WhyDeleted})
-		if inc.logSetAside(id, path, err) {
+		if inc.logQuarantine(id, path, err) {
 			return
 		}
 	}
-	inc.tasks.Go(func() { inc.keepSettingAside(id) })
+	inc.tasks.Go(func() { inc.retryQuarantine(id) })
 }
 
-// keepSettingAside retries until the queue is quarantined or appears in the metadata, or the node's incarnation ends.
-func (inc *incarnation) keepSettingAside(id backingqueue.ID) {
+// retryQuarantine retries until the queue is quarantined or appears in the metadata, or the node's incarnation ends.
+func (inc *incarnation) retryQuarantine(id backingqueue.ID) {
 	backoff := retry.Backoff{First: time.Second, Max: time.Minute}
 	for inc.ctx.Err() == nil && !inc.knowsQueue(id) {
 		path, err := inc.node.storage.Store().SetDeletedAside(inc.ctx, id, store.Label{Why: mirror.WhyDeleted})
-		if inc.logSetAside(id, path, err) {
+		if inc.logQuarantine(id, path, err) {
 			return
 		}
 		backoff.Wait(inc.ctx)
@@ -43,8 +43,8 @@ func (inc *incarnation) knowsQueue(id backingqueue.ID) (known bool) {
 	return known
 }
 
-// logSetAside logs the result of an attempt, and reports whether no further attempt is needed.
-func (inc *incarnation) logSetAside(id backingqueue.ID, path string, err error) (done bool) {
+// logQuarantine logs the result of an attempt, and reports whether no further attempt is needed.
+func (inc *incarnation) logQuarantine(id backingqueue.ID, path string, err error) (done bool) {
 	switch {
 	case err == nil:
 		inc.queueLog.Warn("messages of a deleted queue set aside for seven days", "queue", id, "path", path)

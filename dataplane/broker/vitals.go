@@ -31,8 +31,8 @@ func (n *Node) Readings() vitals.Readings {
 	return r
 }
 
-// tendMeters samples the processor's use, and drops the meters of deleted nodes, exchanges and streams, until ctx ends.
-func (n *Node) tendMeters(ctx context.Context) {
+// maintainMeters samples the processor's use, and drops the meters of deleted nodes, exchanges and streams, until ctx ends.
+func (n *Node) maintainMeters(ctx context.Context) {
 	const periodsPerSweep = 4
 	for period := 0; retry.Sleep(ctx, vitals.Period); period++ {
 		if machine.IsReal(n.machine) {

@@ -9,8 +9,8 @@ import (
 	"warren/metadata/state"
 )
 
-// zonePause is how long a node waits before it tries again to record its zone.
-const zonePause = 5 * time.Second
+// zoneRetryPause is how long a node waits before it tries again to record its zone.
+const zoneRetryPause = 5 * time.Second
 
 // recordZone records this node's configured availability zone in the metadata, unless it is there already.
 func (inc *incarnation) recordZone(ctx context.Context) error {
@@ -23,7 +23,7 @@ func (inc *incarnation) recordZone(ctx context.Context) error {
 	if recorded == n.cfg.Replication.Zone {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.links.Timeout(zonePause))
+	ctx, cancel := context.WithTimeout(ctx, n.links.Timeout(zoneRetryPause))
 	defer cancel()
 	r, err := n.meta.Propose(ctx, &state.SetZone{Node: inc.self.Name, Zone: n.cfg.Replication.Zone})
 	return errors.Join(err, r.Refusal())
@@ -44,7 +44,7 @@ func (inc *incarnation) startPlacement(ctx context.Context) {
 	}
 	inc.log.Warn("node_tags.zone has no effect yet", "reason", err)
 	inc.tasks.Go(func() {
-		for err != nil && retry.Sleep(inc.ctx, zonePause) {
+		for err != nil && retry.Sleep(inc.ctx, zoneRetryPause) {
 			err = inc.recordZone(inc.ctx)
 		}
 	})

@@ -7,9 +7,9 @@ import (
 	"warren/metadata/state"
 )
 
-// queueDeed returns the counter that a change of the metadata increments on the node self. ok is true only if a queue with its master on
+// queueCounter returns the counter that a change of the metadata increments on the node self. ok is true only if a queue with its master on
 // that node was created, deleted or promoted.
-func queueDeed(c state.Change, self string) (d info.Deed, ok bool) {
+func queueCounter(c state.Change, self string) (d info.Deed, ok bool) {
 	if q := cmp.Or(c.Queue, c.OldQueue); q == nil || q.Master != self {
 		return 0, false
 	}
@@ -24,18 +24,18 @@ func queueDeed(c state.Change, self string) (d info.Deed, ok bool) {
 	return 0, false
 }
 
-// describe publishes the events of a change of the metadata.
-func describe(c state.Change, publish func(name string, fields ...any)) {
+// publishChange publishes the events of a change of the metadata.
+func publishChange(c state.Change, publish func(name string, fields ...any)) {
 	switch c.Kind {
 	case state.NodeChanged:
-		nodeChanged(c.OldNode, c.Node, publish)
+		publishNodeChange(c.OldNode, c.Node, publish)
 	case state.NodeForgotten:
 		publish("node.deleted", "node", c.OldNode.Name)
 	case state.QueueCreated:
 		publish("queue.created", "name", c.Queue.Name, "vhost", c.Queue.Vhost, "durable", c.Queue.Durable,
 			"auto_delete", c.Queue.AutoDelete, "exclusive", c.Queue.Exclusive, "type", c.Queue.DeclaredType().String(), "node", c.Queue.Master)
 	case state.QueueChanged:
-		queueChanged(c.OldQueue, c.Queue, publish)
+		publishQueueChange(c.OldQueue, c.Queue, publish)
 	case state.QueueDeleted:
 		publish("queue.deleted", "name", c.OldQueue.Name, "vhost", c.OldQueue.Vhost)
 	case state.ExchangeCreated, state.ExchangeDeleted:
@@ -66,7 +66,7 @@ func describe(c state.Change, publish func(name string, fields ...any)) {
 	}
 }
 
-func nodeChanged(old, now *state.Node, publish func(string, ...any)) {
+func publishNodeChange(old, now *state.Node, publish func(string, ...any)) {
 	switch {
 	case now.Status.Up() && (old == nil || !old.Status.Up() || old.Incarnation != now.Incarnation):
 		publish("node.up", "node", now.Name)
@@ -77,7 +77,7 @@ func nodeChanged(old, now *state.Node, publish func(string, ...any)) {
 	}
 }
 
-func queueChanged(old, now *state.Queue, publish func(string, ...any)) {
+func publishQueueChange(old, now *state.Queue, publish func(string, ...any)) {
 	if old == nil {
 		return
 	}

@@ -10,7 +10,7 @@ import (
 // resulting changes of the metadata do not say which user, permission, policy or parameter is meant. Passwords are left out, and so are the
 // values of parameters, which may contain passwords.
 func (s *Stream) Executed(cmd state.Command) {
-	if !s.wanted(false) {
+	if !s.hasAudience(false) {
 		return
 	}
 	switch c := cmd.(type) {

@@ -41,10 +41,10 @@ func TestChanges(t *testing.T) {
 	m.Follow(func(_ uint64, changes []state.Change) {
 		LogChanges(logger, self, func() bool { return true }, changes)
 		for _, c := range changes {
-			if d, ok := queueDeed(c, self); ok {
+			if d, ok := queueCounter(c, self); ok {
 				deeds = append(deeds, d.String())
 			}
-			describe(c, func(name string, fields ...any) {
+			publishChange(c, func(name string, fields ...any) {
 				if n := len(fields); n > 0 && fields[n-1] == "b" { // which node, where that matters
 					name += "=b"
 				}

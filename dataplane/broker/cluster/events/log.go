@@ -37,8 +37,8 @@ func logWithoutEffect(log *slog.Logger, before []declare.Note, q *state.Queue) {
 	}
 }
 
-// logMajority logs when a queue begins to block publishers for lack of copies, and when that ends.
-func logMajority(about func() *slog.Logger, old, now *state.Queue) {
+// logMinCopies logs when a queue begins to block publishers for lack of copies, and when that ends.
+func logMinCopies(about func() *slog.Logger, old, now *state.Queue) {
 	switch had, has := old.HasMinCopies(), now.HasMinCopies(); {
 	case had && !has:
 		about().Warn("queue confirms nothing: too few copies are synchronised", "synchronised", now.SynchronisedCopies(), "needed", now.MinCopies())
@@ -47,6 +47,7 @@ func logMajority(about func() *slog.Logger, old, now *state.Queue) {
 	}
 }
 
+// logQueue logs how a queue has changed: that it went down or runs again, and, on its master's node, changes of its settings and mirrors.
 func logQueue(log *slog.Logger, self string, leads func() bool, old, now *state.Queue) {
 	// The logger is made only when a line is logged, because a failover waits while this runs for every queue.
 	about := func() *slog.Logger {
@@ -65,7 +66,7 @@ func logQueue(log *slog.Logger, self string, leads func() bool, old, now *state.
 	if now.Status != state.QueueRunning || now.Master != self {
 		return
 	}
-	logMajority(about, old, now)
+	logMinCopies(about, old, now)
 	if !slices.Equal(old.Effective, now.Effective) {
 		logWithoutEffect(log, declare.SettingsWithoutEffect(old), now)
 		if old.Mirrored() && !now.Mirrored() {
@@ -74,6 +75,7 @@ func logQueue(log *slog.Logger, self string, leads func() bool, old, now *state.
 	}
 	for _, m := range now.Members {
 		was, _ := old.Member(m.Node)
+		// A mirror that has just joined, and is synchronised from the start, is not worth a line.
 		if m.Node == now.Master || was.JoinIndex != m.JoinIndex && m.Synchronised {
 			continue
 		}

@@ -57,6 +57,7 @@ func LogPromotions(log *slog.Logger, self string, handsOver func(node string) st
 	}
 }
 
+// promotionReason says in words why a queue has a new master. ended has the nodes that went down or stopped by the same command.
 func promotionReason(old, now *state.Queue, ended map[string]state.NodeStatus, handsOver func(node string) string) string {
 	status, nodeEnded := ended[old.Master]
 	master, stays := now.Member(old.Master)

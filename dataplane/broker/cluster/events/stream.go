@@ -52,7 +52,8 @@ func (s *Stream) Connect(x Exchange) (disconnect func()) {
 	return func() { s.exchange.CompareAndSwap(&x, nil) }
 }
 
-func (s *Stream) wanted(shared bool) bool {
+// hasAudience reports whether a watcher or the exchange would receive an event. shared says that every node sees the event.
+func (s *Stream) hasAudience(shared bool) bool {
 	x := s.exchange.Load()
 	return s.feed.Followed() || x != nil && (*x).WantsEvents(shared)
 }
@@ -79,7 +80,7 @@ func (s *Stream) Publish(name string, fields ...any) { s.publish(false, name, fi
 func (s *Stream) PublishShared(name string, fields ...any) { s.publish(true, name, fields) }
 
 func (s *Stream) publish(shared bool, name string, fields []any) {
-	if !s.wanted(shared) {
+	if !s.hasAudience(shared) {
 		return
 	}
 	e := Event{Name: name, At: clock.Read(s.traffic.Clock).Real.Time()}
@@ -106,10 +107,10 @@ func (s *Stream) ClientEvent(name string, fields ...any) {
 // Apply publishes the events of a change of the metadata. It also counts the creation, deletion and promotion of queues whose master is or
 // was on this node.
 func (s *Stream) Apply(c state.Change) {
-	if d, ok := queueDeed(c, s.self); ok {
+	if d, ok := queueCounter(c, s.self); ok {
 		s.traffic.Node.Count(d, 1)
 	}
-	if s.wanted(true) { // Skipped if nobody listens, because a node's death may delete thousands of queues, and a failover waits for this.
-		describe(c, s.PublishShared)
+	if s.hasAudience(true) { // Skipped if nobody listens, because a node's death may delete thousands of queues, and a failover waits for this.
+		publishChange(c, s.PublishShared)
 	}
 }

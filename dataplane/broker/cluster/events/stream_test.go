@@ -24,7 +24,7 @@ func TestOneNodeSpeaks(t *testing.T) {
 		m.Follow(func(_ uint64, changes []state.Change) {
 			LogChanges(logger, node, func() bool { return node == self }, changes)
 			for _, c := range changes {
-				if d, ok := queueDeed(c, node); ok && d == info.QueuePromoted {
+				if d, ok := queueCounter(c, node); ok && d == info.QueuePromoted {
 					promoted = append(promoted, node)
 				}
 			}

@@ -77,12 +77,12 @@ func (s *summary) admit(level slog.Level, message string) bool {
 	}
 	r.lines++
 	if r.lines == summaryLines+1 {
-		time.AfterFunc(r.since.Add(summaryPeriod).Sub(now), func() { s.report(level, message, r) })
+		time.AfterFunc(r.since.Add(summaryPeriod).Sub(now), func() { s.logOmitted(level, message, r) })
 	}
 	return r.lines <= summaryLines
 }
 
-func (s *summary) report(level slog.Level, message string, r *repeats) {
+func (s *summary) logOmitted(level slog.Level, message string, r *repeats) {
 	s.mu.Lock()
 	omitted := r.lines - summaryLines
 	s.mu.Unlock()

@@ -54,7 +54,7 @@ type Config struct {
 type Peers struct {
 	cfg       Config
 	detector  Detector
-	lifelines *exitwatch.Keeper
+	exitWatch *exitwatch.Keeper
 }
 
 var _ detector.Network = (*Peers)(nil)
@@ -65,7 +65,7 @@ func New(cfg Config) *Peers { return &Peers{cfg: cfg} }
 // Serve passes the other nodes' messages to the detector. The links must not have been started yet.
 func (p *Peers) Serve(d Detector) {
 	p.detector = d
-	p.lifelines = exitwatch.New(exitwatch.Config{
+	p.exitWatch = exitwatch.New(exitwatch.Config{
 		Self: p.cfg.Self, Incarnation: p.cfg.Incarnation, Log: p.cfg.Log,
 		Dial: func(ctx context.Context, node, addr string) (net.Conn, error) {
 			return p.cfg.Links.DialNode(ctx, node, addr, link.ProtoLife)
@@ -80,7 +80,7 @@ func (p *Peers) Serve(d Detector) {
 		},
 	})
 	links := p.cfg.Links
-	links.Handle(link.ProtoLife, p.lifelines.Serve)
+	links.Handle(link.ProtoLife, p.exitWatch.Serve)
 	links.HandleFrame(FrameHeartbeat, func(from link.PeerID, body []byte) {
 		d.HandleHeartbeat(from.Node, body)
 	})
@@ -123,22 +123,22 @@ func (p *Peers) LinkUp(peer link.PeerID) {
 	if info, ok := p.cfg.Links.Peer(peer.Node); ok && info.Hello.Addr != "" {
 		addr = info.Hello.Addr // prefer the address that the peer itself has announced
 	}
-	p.lifelines.Connect(peer.Node, addr, peer.Incarnation)
+	p.exitWatch.Connect(peer.Node, addr, peer.Incarnation)
 }
 
 // LinkDown tells the detector that a link has ended, if the cause may be the peer's death or stop; see link.Watcher.
 func (p *Peers) LinkDown(peer link.PeerID, cause link.Cause) {
-	p.lifelines.Disconnect(peer.Node)
+	p.exitWatch.Disconnect(peer.Node)
 	if cause.Kind == link.CauseLost || cause.Kind == link.CauseGoodbye {
 		p.detector.LinkEnded(peer.Node, peer.Incarnation)
 	}
 }
 
 // Renew tells the peers that this node has a new incarnation.
-func (p *Peers) Renew() { p.lifelines.Renew() }
+func (p *Peers) Renew() { p.exitWatch.Renew() }
 
 // Close closes the connections that the peers watch, which tells them that this process has ended.
-func (p *Peers) Close() { p.lifelines.Close() }
+func (p *Peers) Close() { p.exitWatch.Close() }
 
 // SendHeartbeat implements detector.Network. It ignores errors, because without a link the other node is meant to notice the silence.
 func (p *Peers) SendHeartbeat(node string, payload []byte) {

@@ -9,8 +9,8 @@ import (
 	"warren/metadata/raftstore"
 )
 
-// absentAfter is how long AbsentPeers waits for an answer.
-const absentAfter = 2 * time.Second
+// absentTimeout is how long AbsentPeers waits for an answer.
+const absentTimeout = 2 * time.Second
 
 // BeganEmpty says whether the node was started with a list of peers and without the data of a cluster.
 func (m *Members) BeganEmpty() bool { return m.beganEmpty }
@@ -21,7 +21,7 @@ func (m *Members) AbsentPeers(ctx context.Context) (absent []string) {
 	if !m.beganEmpty || m.metadata.Answer().Standing != raftstore.Empty || len(m.currentCallers()) > 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, absentAfter)
+	ctx, cancel := context.WithTimeout(ctx, absentTimeout)
 	defer cancel()
 	answers := make([]raftstore.Answer, len(m.cfg.Peers))
 	errs := make([]error, len(m.cfg.Peers))

@@ -21,7 +21,7 @@ func (a *addressBook) note(node, addr string) {
 	a.told[node] = addr
 }
 
-func (a *addressBook) of(node string) string {
+func (a *addressBook) announcedBy(node string) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.told[node]

@@ -69,19 +69,20 @@ func (m *Members) currentCallers() (callers []datadir.Caller) {
 type verdict uint8
 
 const (
-	undecided verdict = iota // the caller does not answer, or its cluster has no leader
-	wanted                   // this node is a member there, or the cluster was recovered and waits for it
-	forgotten                // the cluster's leader says that this node is not a member
-	moved                    // the caller is not in that cluster any more
+	undecided   verdict = iota // the caller does not answer, or its cluster has no leader
+	stillMember                // this node is a member there, or the cluster was recovered and waits for it
+	forgotten                  // the cluster's leader says that this node is not a member
+	callerMoved                // the caller is not in that cluster any more
 )
 
+// askCaller asks a caller whether it is still in the cluster for which it called, and whether that cluster counts this node as a member.
 func (m *Members) askCaller(ctx context.Context, c datadir.Caller) verdict {
 	put := func(kind string) (answer, error) {
-		ctx, cancel := context.WithTimeout(ctx, retry.Backoff{First: claimTimeout, Max: askTimeout}.Delay(int(m.lateCallers.Load())))
+		ctx, cancel := context.WithTimeout(ctx, retry.Backoff{First: claimTimeout, Max: askTimeout}.Delay(int(m.callerTimeouts.Load())))
 		defer cancel()
 		a, err := ask(ctx, m.cfg.Links, c.Address, question{Kind: kind, Node: m.cfg.Self})
 		if ctx.Err() != nil && kind == askStanding { // A timeout of askKnows does not count, because it can also mean that there is no leader.
-			m.lateCallers.Add(1)
+			m.callerTimeouts.Add(1)
 		}
 		return a, err
 	}
@@ -89,15 +90,15 @@ func (m *Members) askCaller(ctx context.Context, c datadir.Caller) verdict {
 	case err != nil:
 		return undecided
 	case a.Shunned:
-		return wanted
+		return stillMember
 	case a.Cluster != c.Cluster:
-		return moved
+		return callerMoved
 	}
 	switch a, err := put(askKnows); {
 	case err != nil:
 		return undecided
 	case a.Known:
-		return wanted
+		return stillMember
 	}
 	return forgotten
 }
@@ -118,12 +119,12 @@ func (m *Members) askCallers(ctx context.Context) (left []datadir.Caller, via *r
 	}
 	m.mu.Lock()
 	for i, c := range callers {
-		if verdicts[i] == moved || disowning[c.Cluster] {
+		if verdicts[i] == callerMoved || disowning[c.Cluster] {
 			delete(m.callers, c.Node)
 			continue
 		}
 		left = append(left, c)
-		if verdicts[i] == wanted && via == nil {
+		if verdicts[i] == stillMember && via == nil {
 			via = &raftstore.Peer{Name: c.Node, Addr: c.Address}
 		}
 	}
@@ -156,8 +157,8 @@ func (m *Members) Claim(ctx context.Context) raftstore.Claim {
 	return raftstore.Claim{Early: m.cfg.Data.Identity().Fresh && time.Now().Before(m.listenUntil)}
 }
 
-// alone says whether this node is the only member of a cluster.
-func (m *Members) alone() bool {
+// isOnlyMember says whether this node is the only member of a cluster.
+func (m *Members) isOnlyMember() bool {
 	members, err := m.metadata.Members()
 	return err == nil && len(members) == 1 && members[0].Name == m.cfg.Self
 }
@@ -165,21 +166,22 @@ func (m *Members) alone() bool {
 // Claimed returns why this node must not serve clients, if it has formed a cluster of its own although another cluster claims it. Otherwise
 // it returns "".
 func (m *Members) Claimed() string {
-	why, _ := m.claimed.Load().(string)
+	why, _ := m.claimReason.Load().(string)
 	return why
 }
 
+// setClaimed computes the result of Claimed from the callers that claim this node, and reports whether it has changed.
 func (m *Members) setClaimed(callers []datadir.Caller) (changed bool) {
 	why, before := "", m.Claimed()
 	own := m.cfg.Data.Identity().Cluster // a node that is just joining this node's cluster calls too
 	callers = slices.DeleteFunc(slices.Clone(callers), func(c datadir.Caller) bool { return c.Cluster == own })
-	if len(callers) > 0 && m.alone() {
+	if len(callers) > 0 && m.isOnlyMember() {
 		why = fmt.Sprintf("it started empty and formed a cluster of its own, but is a member of the cluster of %s. What clients have stored "+
 			"here is kept. To let it rejoin: stop it, save its messages with %s, move %s away, and start it. To keep it apart: run "+
 			"'rabbitmqctl -n %s forget_cluster_node %s'",
 			strings.Join(callerNames(callers), ", "), RescueCommand, m.cfg.DataDir, callers[0].Node, m.cfg.Self)
 	}
-	m.claimed.Store(why)
+	m.claimReason.Store(why)
 	return why != before
 }
 
@@ -199,7 +201,7 @@ func (m *Members) WatchCallers(ctx context.Context, changed func()) {
 		case <-tick.C:
 		}
 		var callers []datadir.Caller
-		if m.alone() {
+		if m.isOnlyMember() {
 			callers, _ = m.askCallers(ctx)
 		}
 		if ctx.Err() == nil && m.setClaimed(callers) {

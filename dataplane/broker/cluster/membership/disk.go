@@ -58,12 +58,12 @@ func (m *Members) AskAboutDisk() error {
 			peers = append(peers, link.Peer{Node: member.Node, Addr: member.Address})
 		}
 	}
-	answered, err := m.askAboutDisk(context.Background(), peers)
-	m.asked.Store(err == nil && (answered || m.votesAlone()))
+	answered, err := m.askPeersAboutDisk(context.Background(), peers)
+	m.asked.Store(err == nil && (answered || m.isOnlyVoter()))
 	return err
 }
 
-func (m *Members) votesAlone() bool {
+func (m *Members) isOnlyVoter() bool {
 	members, _ := m.metadata.Members() // after an error there are no members, and so no wait
 	return !slices.ContainsFunc(members, func(o raftstore.Member) bool { return o.Voter && o.Name != m.cfg.Self })
 }
@@ -79,13 +79,15 @@ func (m *Members) AskWhenCalled(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	_, err := m.askAboutDisk(ctx, m.Peers())
+	_, err := m.askPeersAboutDisk(ctx, m.Peers())
 	err = cmp.Or(err, ctx.Err())
 	m.asked.Store(err == nil)
 	return err
 }
 
-func (m *Members) askAboutDisk(ctx context.Context, peers []link.Peer) (answered bool, _ error) {
+// askPeersAboutDisk asks all peers at once for the newest incarnation of this node that they know, and compares it with the disk's. answered
+// says whether any member of this cluster replied.
+func (m *Members) askPeersAboutDisk(ctx context.Context, peers []link.Peer) (answered bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, newestTimeout)
 	defer cancel()
 	q := question{Kind: askNewest, Node: m.cfg.Self, Incarnation: m.cfg.Data.Identity().Incarnation}
@@ -105,17 +107,17 @@ func (m *Members) askAboutDisk(ctx context.Context, peers []link.Peer) (answered
 		switch {
 		case a == nil:
 		case a.Shunned:
-			return true, m.shunnedBy(peers[i].Node)
+			return true, m.recoveredWithoutError(peers[i].Node)
 		case a.Cluster == "" || own == "" || a.Cluster == own: // answers from other clusters are ignored
 			answered, newest, runs = true, max(newest, a.Newest), runs || a.Runs
 		}
 	}
-	return answered, m.checkDisk(newest, runs)
+	return answered, m.compareIncarnations(newest, runs)
 }
 
-// checkDisk compares known, the newest incarnation of this node that the cluster knows, with the disk's. If that incarnation still runs on
+// compareIncarnations compares known, the newest incarnation of this node that the cluster knows, with the disk's. If that incarnation still runs on
 // another disk, this process gives way, or the two would take the node's name from each other for ever.
-func (m *Members) checkDisk(known uint64, runs bool) error {
+func (m *Members) compareIncarnations(known uint64, runs bool) error {
 	up := m.cfg.Data.Identity().Up
 	if !m.HoldsBack() || known <= up {
 		return nil
@@ -142,7 +144,7 @@ func (m *Members) CheckDisk(incarnation uint64) error {
 			forgotten = s.ForgottenIncarnation()
 		}
 	})
-	if err := m.checkDisk(known, runs); err != nil {
+	if err := m.compareIncarnations(known, runs); err != nil {
 		return err
 	}
 	known = max(known, forgotten)
@@ -152,8 +154,8 @@ func (m *Members) CheckDisk(incarnation uint64) error {
 	return nil
 }
 
-// newestOf returns the newest incarnation of another node that this node knows to have been proposed, including from before its own start.
-func (m *Members) newestOf(node string) (newest uint64) {
+// newestIncarnationOf returns the newest incarnation of another node that this node knows to have been proposed, including from before its own start.
+func (m *Members) newestIncarnationOf(node string) (newest uint64) {
 	m.metadata.View(func(s *state.State) {
 		if r, ok := s.Node(node); ok {
 			newest = r.Incarnation

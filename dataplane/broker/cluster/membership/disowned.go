@@ -29,7 +29,7 @@ func (m *Members) Disowned(ctx context.Context) error {
 		all.Go(func() error {
 			a, err := ask(ctx, m.cfg.Links, p.Addr, question{Kind: askKnows, Node: m.cfg.Self})
 			if err == nil && a.Shunned {
-				return m.shunnedBy(p.Node)
+				return m.recoveredWithoutError(p.Node)
 			}
 			if err != nil || a.Known || own.Cluster != "" && a.Cluster != own.Cluster {
 				return nil
@@ -56,9 +56,9 @@ func (m *Members) CheckMember(ctx context.Context) error {
 	return m.Disowned(ctx)
 }
 
-// shuns reports whether this node's cluster was recovered without another node, which has not been admitted again since. If that node came
+// wasRecoveredWithout reports whether this node's cluster was recovered without another node, which has not been admitted again since. If that node came
 // back on its old disk, it might form a majority of the former cluster together with the other nodes that were given up.
-func (m *Members) shuns(name string) bool {
+func (m *Members) wasRecoveredWithout(name string) bool {
 	if !slices.Contains(m.shunned, name) {
 		return false
 	}
@@ -66,8 +66,8 @@ func (m *Members) shuns(name string) bool {
 	return err == nil && !slices.ContainsFunc(members, func(m raftstore.Member) bool { return m.Name == name })
 }
 
-// shunnedBy returns the error that stops this node because the cluster of other was recovered without it.
-func (m *Members) shunnedBy(other string) error {
+// recoveredWithoutError returns the error that stops this node because the cluster of other was recovered without it.
+func (m *Members) recoveredWithoutError(other string) error {
 	return &UnwelcomeError{fmt.Sprintf("the cluster of %s was recovered without %s (warren recover), which was declared lost: its data "+
 		"can no longer be used. Save messages that only this node has with %s. Then move its data directory %s away and start it empty "+
 		"to let it join", other, m.cfg.Self, RescueCommand, m.cfg.DataDir)}

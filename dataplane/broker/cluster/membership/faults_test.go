@@ -49,13 +49,13 @@ func silence(conn net.Conn) { _, _ = io.Copy(io.Discard, conn) }
 func TestIncarnationsAreKeptWithoutALeader(t *testing.T) {
 	three(t, func(t *testing.T, a, _, _ *node) {
 		go a.Run(t.Context())
-		time.Sleep(time.Minute + refresh/2)
-		if got := a.newestOf("b"); got != 9 {
+		time.Sleep(time.Minute + refreshInterval/2)
+		if got := a.newestIncarnationOf("b"); got != 9 {
 			t.Errorf("without a leader it knows incarnation %d", got)
 		}
 		a.CaughtUp()
-		time.Sleep(refresh)
-		if got := a.newestOf("b"); got != 1 {
+		time.Sleep(refreshInterval)
+		if got := a.newestIncarnationOf("b"); got != 1 {
 			t.Errorf("the metadata know incarnation 1, and it says %d", got)
 		}
 	})
@@ -149,7 +149,7 @@ func TestWhenMembersAreWritten(t *testing.T) {
 	expect := func(when string, writes int) {
 		t.Helper()
 		before := files.Count(memfs.OpRename)
-		a.remember()
+		a.storeMembers()
 		if got := files.Count(memfs.OpRename) - before; got != writes {
 			t.Errorf("%s: written %d times", when, got)
 		}

@@ -18,8 +18,8 @@ const (
 	majorityPoll   = 50 * time.Millisecond
 )
 
-// leavingTold answers callLeaving, by which a peer announces that it is stopping.
-func (m *Members) leavingTold(_ context.Context, from link.PeerID, _ []byte) ([]byte, error) {
+// handleLeaving answers callLeaving, by which a peer announces that it is stopping.
+func (m *Members) handleLeaving(_ context.Context, from link.PeerID, _ []byte) ([]byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.leaving[from.Node] = from.Incarnation
@@ -69,8 +69,8 @@ func (m *Members) Staying() (nodes []string) {
 	return nodes
 }
 
-// majority says whether enough voters are reached for anything to be decided.
-func majority(members []raftstore.Member, reached func(node string) bool) bool {
+// hasMajority says whether enough voters are reached for anything to be decided.
+func hasMajority(members []raftstore.Member, reached func(node string) bool) bool {
 	voters, reachable := 0, 0
 	for _, m := range members {
 		if m.Voter {
@@ -97,7 +97,7 @@ func (m *Members) WhileMajority(ctx context.Context, f func(context.Context) err
 			_, linked := m.cfg.Links.Peer(node)
 			return linked || node == m.cfg.Self
 		}
-		for members, err := m.metadata.Members(); err == nil && majority(members, reached); members, err = m.metadata.Members() {
+		for members, err := m.metadata.Members(); err == nil && hasMajority(members, reached); members, err = m.metadata.Members() {
 			select {
 			case <-tick.C:
 			case <-ctx.Done():

@@ -13,14 +13,14 @@ import (
 // Waiting returns a text for operators if this node cannot start because too many members have lost the cluster's data. Otherwise it
 // returns "".
 func (m *Members) Waiting() string {
-	what, _ := m.waiting.Load().(string)
+	what, _ := m.waitReason.Load().(string)
 	return what
 }
 
 // CaughtUp records that this node has all of the metadata, and clears the result of LostMajority.
 func (m *Members) CaughtUp() {
 	m.caughtUp.Store(true)
-	m.waiting.Store("")
+	m.waitReason.Store("")
 }
 
 // LostMajority asks the other voters whether they still have the cluster's metadata. It is called when no leader is found. If too many do
@@ -64,7 +64,7 @@ func (m *Members) LostMajority(ctx context.Context) {
 			"Otherwise stop this node and make it a cluster of its own: %s --lost %s",
 			len(lost), voters, strings.Join(lost, ", "), RescueCommand, m.cfg.RecoverCommand, strings.Join(lost, " --lost "))
 	}
-	if m.waiting.Swap(what) != what && what != "" {
+	if m.waitReason.Swap(what) != what && what != "" {
 		m.cfg.Log.Error("this node cannot start: the majority of its cluster is lost", "reason", what)
 	}
 }

@@ -77,26 +77,26 @@ type Members struct {
 	shunned    []string // nodes that the cluster was recovered without
 	beganEmpty bool     // see BeganEmpty
 
-	addresses addressBook
-	caughtUp  atomic.Bool
-	asked     atomic.Bool  // see MayVote
-	contacted atomic.Bool  // another node has asked for a link
-	waiting   atomic.Value // a string; see Waiting
-	claimed   atomic.Value // a string; see Claimed
+	addresses   addressBook
+	caughtUp    atomic.Bool
+	asked       atomic.Bool  // see MayVote
+	contacted   atomic.Bool  // another node has asked for a link
+	waitReason  atomic.Value // a string; see Waiting
+	claimReason atomic.Value // a string; see Claimed
 
-	listenUntil time.Time     // see Config.Listen
-	called      chan struct{} // signals a new caller
-	outdated    chan struct{} // signals that the result of Peers has changed
-	// lateCallers counts the questions to callers that have timed out. It lengthens the timeout, because there is no link that could
+	listenUntil  time.Time     // see Config.Listen
+	called       chan struct{} // signals a new caller
+	peersChanged chan struct{} // signals that the result of Peers has changed
+	// callerTimeouts counts the questions to callers that have timed out. It lengthens the timeout, because there is no link that could
 	// measure their round trip.
-	lateCallers atomic.Int32
+	callerTimeouts atomic.Int32
 
 	mu      sync.Mutex
 	callers map[string]datadir.Caller
 	rivals  map[string]time.Time // when each rival last called
 	leaving map[string]uint64    // incarnations that are stopping
 
-	remembered []datadir.Member // the members that the data directory holds; only remember uses it
+	storedMembers []datadir.Member // the members that the data directory holds; only remember uses it
 }
 
 // Standing implements raftstore's Config.Ask.

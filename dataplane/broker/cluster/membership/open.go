@@ -17,14 +17,14 @@ func New(cfg Config) *Members {
 	m := &Members{
 		cfg: cfg, shunned: cfg.Data.Identity().Shunned, addresses: addressBook{told: map[string]string{cfg.Self: cfg.Address}}, leaving: map[string]uint64{},
 		listenUntil: time.Now().Add(cfg.Listen), callers: map[string]datadir.Caller{}, rivals: map[string]time.Time{},
-		called: make(chan struct{}, 1), outdated: make(chan struct{}, 1),
+		called: make(chan struct{}, 1), peersChanged: make(chan struct{}, 1),
 		beganEmpty: cfg.Data.Identity().Cluster == "" && len(cfg.Peers) > 1,
 	}
 	for _, c := range cfg.Data.Identity().Callers {
 		m.callers[c.Node] = c
 	}
-	cfg.Links.HandleFrame(FrameAddress, m.addressTold)
-	cfg.Links.HandleCall(callLeaving, m.leavingTold)
+	cfg.Links.HandleFrame(FrameAddress, m.handleAddress)
+	cfg.Links.HandleCall(callLeaving, m.handleLeaving)
 	cfg.Links.Handle(link.ProtoMembers, func(conn net.Conn) { serve(conn, cfg.Log, m.answer) })
 	return m
 }
@@ -39,7 +39,7 @@ func (m *Members) Open(metadata Metadata) {
 // answer answers another node's question.
 func (m *Members) answer(ctx context.Context, q question) (a answer, err error) {
 	own := m.metadata.Answer()
-	a = answer{Cluster: own.Cluster, Shunned: m.shuns(q.Node)}
+	a = answer{Cluster: own.Cluster, Shunned: m.wasRecoveredWithout(q.Node)}
 	switch q.Kind {
 	case askStanding:
 		a.Standing, a.Members = uint8(own.Standing), own.Members
@@ -54,7 +54,7 @@ func (m *Members) answer(ctx context.Context, q question) (a answer, err error) 
 		err = m.cfg.Forget(ctx, q.Node)
 	case askNewest:
 		a.Behind = q.Current && m.metadata.CatchUp(ctx) != nil
-		a.Newest = m.newestOf(q.Node)
+		a.Newest = m.newestIncarnationOf(q.Node)
 		peer, linked := m.cfg.Links.Peer(q.Node)
 		a.Runs = linked && peer.ID.Incarnation == a.Newest && a.Newest != q.Incarnation
 	default:

@@ -15,29 +15,29 @@ import (
 // FrameAddress is the kind of the frame by which a node announces its inter-node address.
 const FrameAddress link.FrameKind = 37
 
-// refresh is how often the list of peers for the links is updated. Membership changes are rare, and a moment's delay costs nothing.
-const refresh = time.Second
+// refreshInterval is how often the list of peers for the links is updated. Membership changes are rare, and a moment's delay costs nothing.
+const refreshInterval = time.Second
 
 // Run keeps the list of peers up to date, both for the links and in the data directory, until ctx ends.
 func (m *Members) Run(ctx context.Context) {
-	tick := time.NewTicker(refresh)
+	tick := time.NewTicker(refreshInterval)
 	defer tick.Stop()
-	defer m.remember()
+	defer m.storeMembers()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-m.outdated:
+		case <-m.peersChanged:
 			m.Connect()
 		case <-tick.C:
 			m.Connect()
-			m.remember()
+			m.storeMembers()
 		}
 	}
 }
 
 // Refresh makes Run call Connect now, because the node has entered a cluster or has a new incarnation.
-func (m *Members) Refresh() { wake(m.outdated) }
+func (m *Members) Refresh() { wake(m.peersChanged) }
 
 // Connect tells the links which peers to connect to, and moves on to the next address of each peer that is not linked. An empty node makes
 // no links until it is in a cluster and has an incarnation number that is new there.
@@ -100,14 +100,15 @@ func (m *Members) Address(node string) string {
 }
 
 // Told returns the address that a node has announced itself, or "" if it has not.
-func (m *Members) Told(node string) string { return m.addresses.of(node) }
+func (m *Members) Told(node string) string { return m.addresses.announcedBy(node) }
 
 // LinkUp announces this node's address to a peer, so that a node that has moved is found again.
 func (m *Members) LinkUp(p link.PeerID) {
 	_ = m.cfg.Links.SendTo(p, FrameAddress, []byte(m.cfg.Address)) // after a failure, the next link announces it again
 }
 
-func (m *Members) addressTold(from link.PeerID, body []byte) {
+// handleAddress records the address that a peer announces in a FrameAddress.
+func (m *Members) handleAddress(from link.PeerID, body []byte) {
 	addr := string(body)
 	if _, _, err := net.SplitHostPort(addr); err != nil {
 		m.cfg.Log.Warn("cannot read the address of a peer", "peer", from.Node, "error", err)
@@ -116,8 +117,8 @@ func (m *Members) addressTold(from link.PeerID, body []byte) {
 	m.addresses.note(from.Node, addr)
 }
 
-// remember keeps the members in the data directory up to date.
-func (m *Members) remember() {
+// storeMembers keeps the members in the data directory up to date.
+func (m *Members) storeMembers() {
 	members, err := m.metadata.Members()
 	if err != nil || len(members) == 0 {
 		return
@@ -134,10 +135,10 @@ func (m *Members) remember() {
 	})
 	if behind { // until a leader is found, the metadata may know less than this node did before its start
 		for i := range stored {
-			stored[i].Incarnation = m.newestOf(stored[i].Node)
+			stored[i].Incarnation = m.newestIncarnationOf(stored[i].Node)
 		}
 	}
-	if slices.Equal(stored, m.remembered) {
+	if slices.Equal(stored, m.storedMembers) {
 		return
 	}
 	if err := m.cfg.Data.SetMembers(stored); err != nil {
@@ -145,10 +146,11 @@ func (m *Members) remember() {
 		return
 	}
 	if len(stored) > 1 {
+		// Now that it has other members, the node no longer counts as freshly started from an empty disk.
 		if err := m.cfg.Data.Settle(); err != nil {
 			m.cfg.Log.Warn("could not store that this node has found its cluster", "error", err)
 			return
 		}
 	}
-	m.remembered = stored
+	m.storedMembers = stored
 }

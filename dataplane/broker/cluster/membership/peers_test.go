@@ -62,9 +62,9 @@ func TestIncarnationsReachTheDisk(t *testing.T) {
 	three(t, func(t *testing.T, a, _, _ *node) {
 		a.CaughtUp()
 		a.Must(&state.NodeUp{Node: "c", Incarnation: 77, Versions: state.Versions{Features: state.SupportedFeatures()}})
-		a.remember()
+		a.storeMembers()
 		a.Metadata = brokertest.NewMetadata(t)
-		if got := a.newestOf("c"); got != 77 {
+		if got := a.newestIncarnationOf("c"); got != 77 {
 			t.Errorf("without the metadata it knows incarnation %d", got)
 		}
 	})

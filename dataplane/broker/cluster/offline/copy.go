@@ -32,7 +32,7 @@ func Metadata(cfg Config) (s *state.State, err error) {
 		return nil, nil
 	}
 	for range copyAttempts {
-		err = onCopy(cfg.DataDir, func(scratch string) error {
+		err = withTemporaryCopy(cfg.DataDir, func(scratch string) error {
 			dir := filepath.Join(scratch, "raft")
 			if err := raftstore.Verify(dir, id.Cluster, id.Identified); err != nil {
 				return err
@@ -53,8 +53,8 @@ func Metadata(cfg Config) (s *state.State, err error) {
 	return s, err
 }
 
-// onCopy calls use with a temporary data directory that has the identity and the metadata of dataDir.
-func onCopy(dataDir string, use func(scratch string) error) (err error) {
+// withTemporaryCopy calls use with a temporary data directory that has the identity and the metadata of dataDir.
+func withTemporaryCopy(dataDir string, use func(scratch string) error) (err error) {
 	scratch, err := os.MkdirTemp("", "warren-metadata-")
 	if err != nil {
 		return fmt.Errorf("copy the metadata: %w", err)
@@ -75,6 +75,7 @@ func onCopy(dataDir string, use func(scratch string) error) (err error) {
 	return use(scratch)
 }
 
+// copyRaft copies the directory of the metadata, if it exists. It returns ErrChanged if the Raft log was written meanwhile.
 func copyRaft(to, from string) error {
 	if _, err := os.Stat(from); errors.Is(err, fs.ErrNotExist) {
 		return nil

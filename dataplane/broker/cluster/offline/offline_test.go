@@ -202,7 +202,7 @@ func TestGivenUp(t *testing.T) {
 		{"a new cluster without one of its nodes", three, "c", true, map[string]answer{"b": {}}, "c", ""},
 		{"a new cluster whose nodes all answer", three, "", true, map[string]answer{"b": {}, "c": {}}, "", "3 of 3 votes are not lost"},
 	} {
-		gone, err := givenUp("a", tc.members, strings.Fields(tc.lost), tc.empty, func(m raftstore.Member) (bool, bool, error) {
+		gone, err := membersToGiveUp("a", tc.members, strings.Fields(tc.lost), tc.empty, func(m raftstore.Member) (bool, bool, error) {
 			a, answers := tc.answers[m.Name]
 			return answers, a.hasData, a.err
 		})
@@ -260,7 +260,7 @@ func TestQueuesThatAreGivenUp(t *testing.T) {
 	m.Must(&state.DeclareQueue{Vhost: "/", Name: "exclusive", Exclusive: true, Node: "b", Owner: state.Owner{Node: "b", Incarnation: 1, Connection: 1}})
 	var names []string
 	var r Recovered
-	m.View(func(s *state.State) { r.sortQueues(s, brokertest.Self, true) })
+	m.View(func(s *state.State) { r.classifyQueues(s, brokertest.Self, true) })
 	for _, q := range r.Queues {
 		names = append(names, q.Name)
 	}
@@ -283,7 +283,7 @@ func TestCopiesThatAreNotComplete(t *testing.T) {
 	m.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: "b", Incarnation: 1, Reason: state.ReasonFailure}}})
 	for wasUp, want := range map[bool]string{true: "[transient] [behind] 1", false: "[transient] [behind whole] 0"} {
 		var r Recovered
-		m.View(func(s *state.State) { r.sortQueues(s, brokertest.Self, wasUp) })
+		m.View(func(s *state.State) { r.classifyQueues(s, brokertest.Self, wasUp) })
 		if got := fmt.Sprint(namesOf(r.Queues), namesOf(r.Incomplete), r.Complete); got != want {
 			t.Errorf("up before: %v; deleted, incomplete and complete are %s, want %s", wasUp, got, want)
 		}
@@ -396,7 +396,7 @@ func TestPreviewSaysWhichQueuesStayDown(t *testing.T) {
 			m.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: node, Incarnation: 1, Reason: state.ReasonShutdown}}})
 		}
 		var r Recovered
-		m.View(func(s *state.State) { r.sortQueues(s, self, true) })
+		m.View(func(s *state.State) { r.classifyQueues(s, self, true) })
 		if got := fmt.Sprint(namesOf(r.Incomplete), namesOf(r.Down), r.Complete); got != want {
 			t.Errorf("%s stopped first; incomplete, down and complete are %s, want %s", first, got, want)
 		}

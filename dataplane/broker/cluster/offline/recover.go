@@ -53,6 +53,7 @@ func Recover(ctx context.Context, cfg Config, lost []string) (Recovered, error) 
 	return recoverIn(ctx, cfg, cfg.DataDir, lost)
 }
 
+// recoverIn carries out Recover in dataDir, which is the node's data directory or, for Preview, a temporary copy.
 func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (r Recovered, err error) {
 	data, err := datadir.Open(cfg.Files, time.Now, dataDir, cfg.Node)
 	if err != nil {
@@ -66,15 +67,15 @@ func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (
 	}
 	empty := len(members) == 0
 	if empty {
-		members = configured(cfg.Peers)
+		members = configuredMembers(cfg.Peers)
 	}
 	for _, c := range data.Identity().Callers { // the members of the cluster that an empty node is waiting for
 		if !slices.ContainsFunc(members, func(m raftstore.Member) bool { return m.Name == c.Node }) {
 			members = append(members, raftstore.Member{Peer: raftstore.Peer{Name: c.Node, Addr: c.Address}, Voter: true})
 		}
 	}
-	ask := func(m raftstore.Member) (answers, hasData bool, err error) { return dataOf(ctx, cfg, m) }
-	gone, err := givenUp(cfg.Node, members, lost, empty, ask)
+	ask := func(m raftstore.Member) (answers, hasData bool, err error) { return askHasData(ctx, cfg, m) }
+	gone, err := membersToGiveUp(cfg.Node, members, lost, empty, ask)
 	if err != nil {
 		return r, err
 	}
@@ -93,7 +94,7 @@ func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (
 	} else if err == nil {
 		var metadata *state.State
 		if metadata, err = raftstore.Recover(dir, cfg.Node, cfg.Address, cluster); err == nil {
-			r.sortQueues(metadata, cfg.Node, data.Identity().Up > 0)
+			r.classifyQueues(metadata, cfg.Node, data.Identity().Up > 0)
 		}
 	}
 	if err == nil {
@@ -105,10 +106,10 @@ func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (
 	return r, nil
 }
 
-// sortQueues classifies each queue by what becomes of it when only the node self is left. Exclusive queues are skipped, because they end
+// classifyQueues classifies each queue by what becomes of it when only the node self is left. Exclusive queues are skipped, because they end
 // with their clients anyway. wasUp says whether the node has been up on this disk. If not, the metadata describe the copies on its previous
 // disk.
-func (r *Recovered) sortQueues(s *state.State, self string, wasUp bool) {
+func (r *Recovered) classifyQueues(s *state.State, self string, wasUp bool) {
 	rehearsal := state.NewRehearsal(s.Nodes(), s.Features(), s.Queues())
 	rehearsal.Recover(self, wasUp)
 	for _, q := range s.Queues() {
@@ -155,17 +156,17 @@ func Preview(ctx context.Context, cfg Config, lost []string) (r Recovered, err e
 		return r, err
 	}
 	defer data.Close()
-	err = onCopy(cfg.DataDir, func(scratch string) (err error) {
+	err = withTemporaryCopy(cfg.DataDir, func(scratch string) (err error) {
 		r, err = recoverIn(ctx, cfg, scratch, lost)
 		return err
 	})
 	return r, err
 }
 
-// givenUp returns the members that the recovery gives up, or refuses if any of them may still exist. empty says that this node has no data,
+// membersToGiveUp returns the members that the recovery gives up, or refuses if any of them may still exist. empty says that this node has no data,
 // so that members are those of its configuration. ask reports whether another member answers, and whether it has data. It fails for a
 // member that answers but does not say.
-func givenUp(
+func membersToGiveUp(
 	self string, members []raftstore.Member, lost []string, empty bool, ask func(raftstore.Member) (answers, hasData bool, err error),
 ) (gone []string, err error) {
 	if err := checkLost(self, members, lost); err != nil {
@@ -227,16 +228,16 @@ func checkLost(self string, members []raftstore.Member, lost []string) error {
 	return nil
 }
 
-// configured returns the configured peers as the members with which a new cluster begins.
-func configured(peers []config.Peer) (members []raftstore.Member) {
+// configuredMembers returns the configured peers as the members with which a new cluster begins.
+func configuredMembers(peers []config.Peer) (members []raftstore.Member) {
 	for _, p := range peers {
 		members = append(members, raftstore.Member{Peer: raftstore.Peer{Name: p.Node, Addr: p.Address}, Voter: true})
 	}
 	return members
 }
 
-// dataOf asks a member whether it has data of a cluster. It returns an error if the member answers but does not say.
-func dataOf(ctx context.Context, cfg Config, m raftstore.Member) (answers, hasData bool, err error) {
+// askHasData asks a member whether it has data of a cluster. It returns an error if the member answers but does not say.
+func askHasData(ctx context.Context, cfg Config, m raftstore.Member) (answers, hasData bool, err error) {
 	if r, _ := link.Probe(ctx, m.Addr); r != link.Alive {
 		return false, false, nil
 	}

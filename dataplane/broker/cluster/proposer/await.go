@@ -38,10 +38,10 @@ const (
 // progress is the log index that another node is known to have reached. It stays true across that node's restart, because a node serves
 // only when it has applied its own return, which is a later entry.
 type progress struct {
-	question retry.Question
-	enforced atomic.Uint64 // the index that the node itself has confirmed as applied and enforced
-	hearsay  retry.Question
-	applied  atomic.Uint64 // the index that other nodes say it has applied (hearsay.go)
+	directQuestion   retry.Question
+	enforcedIndex    atomic.Uint64 // the index that the node itself has confirmed as applied and enforced
+	indirectQuestion retry.Question
+	applied          atomic.Uint64 // the index that other nodes say it has applied (hearsay.go)
 }
 
 // Await waits until the other nodes have reached a level for the log entry at index, which this node has applied. All waits for other nodes
@@ -49,7 +49,7 @@ type progress struct {
 // Config.Settle.
 func (p *Proposer) Await(ctx context.Context, level Level, index uint64) error {
 	var lagging []string
-	if awaited := p.behind(level, index); len(awaited) > 0 {
+	if awaited := p.laggingNodes(level, index); len(awaited) > 0 {
 		lagging = p.awaitAll(ctx, awaited, level, index)
 	}
 	switch {
@@ -94,8 +94,8 @@ func (p *Proposer) others() (nodes []*state.Node) {
 	return slices.DeleteFunc(nodes, func(n *state.Node) bool { return n.Name == p.cfg.Self })
 }
 
-// behind returns the nodes that have yet to reach a level.
-func (p *Proposer) behind(level Level, index uint64) (names []string) {
+// laggingNodes returns the nodes that have yet to reach a level.
+func (p *Proposer) laggingNodes(level Level, index uint64) (names []string) {
 	for _, n := range p.others() {
 		if p.lags(n, level, index, true) {
 			names = append(names, n.Name)
@@ -108,7 +108,7 @@ func (p *Proposer) behind(level Level, index uint64) (names []string) {
 func (p *Proposer) lags(n *state.Node, level Level, index uint64, early bool) bool {
 	of := p.progressOf(n.Name)
 	switch {
-	case of.enforced.Load() >= index:
+	case of.enforcedIndex.Load() >= index:
 		return false
 	case level == Enforced && n.Status.Up():
 		return true
@@ -157,11 +157,11 @@ func (p *Proposer) awaitNode(ctx context.Context, node string, level Level, inde
 		defer p.askOthersIfSilent(ctx, node, index)()
 	}
 	return retry.While(ctx, lags, func(ctx context.Context) error {
-		return of.question.Ask(ctx, func() bool { return of.enforced.Load() >= index }, func() error {
+		return of.directQuestion.Ask(ctx, func() bool { return of.enforcedIndex.Load() >= index }, func() error {
 			wanted := max(index, p.cfg.Metadata.Applied())
 			_, err := p.cfg.Links.Call(ctx, node, callApplied, binary.AppendUvarint(nil, wanted))
 			if err == nil {
-				of.enforced.Store(wanted)
+				of.enforcedIndex.Store(wanted)
 			}
 			return err
 		})

@@ -18,16 +18,17 @@ import (
 // callProgress names a node, and is answered with the newest log entry that this node is known to have applied.
 const callProgress = "metadata.progress"
 
-// hearsayDelay is how long a wait for a node lasts before it checks whether that node is silent.
-const hearsayDelay = 10 * time.Millisecond
+// indirectQueryDelay is how long a wait for a node lasts before it checks whether that node is silent.
+const indirectQueryDelay = 10 * time.Millisecond
 
-// hearsayPause is the pause after answers that do not suffice yet. The other nodes learn more with the silent node's next heartbeat.
-const hearsayPause = 50 * time.Millisecond
+// indirectQueryPause is the pause after answers that do not suffice yet. The other nodes learn more with the silent node's next heartbeat.
+const indirectQueryPause = 50 * time.Millisecond
 
+// answerProgress answers callProgress. The answer for an unknown node is 0.
 func (p *Proposer) answerProgress(_ context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 	node, applied := string(body), uint64(0)
 	if slices.ContainsFunc(p.others(), func(n *state.Node) bool { return n.Name == node }) {
-		applied = max(p.progressOf(node).enforced.Load(), p.cfg.Nodes.PeerApplied(node))
+		applied = max(p.progressOf(node).enforcedIndex.Load(), p.cfg.Nodes.PeerApplied(node))
 	}
 	return binary.AppendUvarint(nil, applied), nil
 }
@@ -37,7 +38,7 @@ func (p *Proposer) answerProgress(_ context.Context, _ link.PeerID, body []byte)
 func (p *Proposer) askOthersIfSilent(ctx context.Context, node string, index uint64) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
-	timer := time.AfterFunc(hearsayDelay, func() {
+	timer := time.AfterFunc(indirectQueryDelay, func() {
 		defer close(ended)
 		silent := func() bool { return p.cfg.Links.Silent(node) }
 		for ctx.Err() == nil && p.progressOf(node).applied.Load() < index && retry.Until(ctx, silent) {
@@ -52,9 +53,11 @@ func (p *Proposer) askOthersIfSilent(ctx context.Context, node string, index uin
 	}
 }
 
+// askOthers asks the nodes that are up, one by one, how far node has applied the metadata, until an answer reaches index. Concurrent
+// callers share one round of questions.
 func (p *Proposer) askOthers(ctx context.Context, node string, index uint64) {
 	of := p.progressOf(node)
-	_ = of.hearsay.Ask(ctx, func() bool { return of.applied.Load() >= index }, func() error {
+	_ = of.indirectQuestion.Ask(ctx, func() bool { return of.applied.Load() >= index }, func() error {
 		for _, n := range p.others() {
 			if n.Name == node || !n.Status.Up() || of.applied.Load() >= index {
 				continue
@@ -66,7 +69,7 @@ func (p *Proposer) askOthers(ctx context.Context, node string, index uint64) {
 			of.applied.Store(max(of.applied.Load(), applied))
 		}
 		if of.applied.Load() < index { // The pause is part of the shared question, so that many waiters ask no more often than one.
-			retry.Sleep(ctx, hearsayPause)
+			retry.Sleep(ctx, indirectQueryPause)
 		}
 		return nil
 	})

@@ -103,8 +103,8 @@ func (p *Proposer) View(f func(*state.State)) { p.cfg.Metadata.View(f) }
 // Up says whether the node takes part in its cluster.
 func (p *Proposer) Up() bool { return p.cfg.Up() != nil }
 
-// during returns a context that ends with ctx, after the timeout, or with the node's current incarnation.
-func (p *Proposer) during(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc, error) {
+// boundedContext returns a context that ends with ctx, after the timeout, or with the node's current incarnation.
+func (p *Proposer) boundedContext(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc, error) {
 	up := p.cfg.Up()
 	if up == nil {
 		return nil, nil, ErrNotUp
@@ -117,7 +117,7 @@ func (p *Proposer) during(ctx context.Context, timeout time.Duration) (context.C
 // CatchUp returns when this node has applied every change that any node has confirmed before the call. A request for a change needs that
 // before it is answered from this node's own metadata. It returns ErrNotUp, or an error if no leader answers.
 func (p *Proposer) CatchUp(ctx context.Context) error {
-	ctx, cancel, err := p.during(ctx, proposeTimeout)
+	ctx, cancel, err := p.boundedContext(ctx, proposeTimeout)
 	if err != nil {
 		return err
 	}
@@ -128,10 +128,11 @@ func (p *Proposer) CatchUp(ctx context.Context) error {
 // Refresh returns when this node has applied every removal that any client can know of. It usually needs no call to another node. Its
 // errors are those of CatchUp.
 func (p *Proposer) Refresh(ctx context.Context) error {
+	// Promised says that this node's metadata are known to be recent enough without asking the leader.
 	if p.Up() && p.cfg.Metadata.Promised() {
 		return nil
 	}
-	ctx, cancel, err := p.during(ctx, proposeTimeout)
+	ctx, cancel, err := p.boundedContext(ctx, proposeTimeout)
 	if err != nil {
 		return err
 	}
@@ -168,6 +169,7 @@ func (p *Proposer) awaitChange(ctx context.Context, cmd state.Command, index uin
 	switch cmd.(type) {
 	case *state.SetHadConsumers: // No wait: only the next master needs it, and a later entry names that master.
 	case *state.DeclareQueue, *state.DeclareExchange, *state.Bind, *state.Import, *state.SetPolicy:
+		// If the client's request goes on to make a binding, the wait for that binding covers this change too.
 		if !door.HasBindingFollowing(ctx) {
 			return p.Await(ctx, Serving, index)
 		}
@@ -197,11 +199,12 @@ func (p *Proposer) answerRedundant(ctx context.Context, cmd state.Command) (r st
 	return r, answered, err
 }
 
+// propose submits a command to the leader and returns its result, without waiting for the other nodes to apply it.
 func (p *Proposer) propose(ctx context.Context, cmd state.Command) (state.Result, error) {
 	if err := state.CheckSizes(cmd); err != nil {
 		return state.Result{}, err
 	}
-	ctx, cancel, err := p.during(ctx, proposeTimeout+time.Duration(state.ImportedObjects(cmd))*timePerObject)
+	ctx, cancel, err := p.boundedContext(ctx, proposeTimeout+time.Duration(state.ImportedObjects(cmd))*timePerObject)
 	if err != nil {
 		return state.Result{}, err
 	}

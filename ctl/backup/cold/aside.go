@@ -19,8 +19,8 @@ func unsalvaged(s *store.Store) ([]store.AsideSet, error) {
 	return slices.DeleteFunc(all, func(set store.AsideSet) bool { return set.Published >= set.Messages }), err
 }
 
-// setAsideOf returns a sentence that says where messages of a queue were set aside, or "" if none were.
-func setAsideOf(id uint64, dirs []*dataDir) string {
+// setAsideReason returns a sentence that says where messages of a queue were set aside, or "" if none were.
+func setAsideReason(id uint64, dirs []*dataDir) string {
 	for _, d := range dirs {
 		if slices.ContainsFunc(d.aside, func(set store.AsideSet) bool { return uint64(set.Queue) == id }) {
 			return fmt.Sprintf("messages that it went on without are set aside in %s; %s", d.path, salvageCure)
@@ -29,8 +29,8 @@ func setAsideOf(id uint64, dirs []*dataDir) string {
 	return ""
 }
 
-// setAside returns a note for each directory with messages that were set aside.
-func setAside(dirs []*dataDir) (notes []string) {
+// setAsideNotes returns a note for each directory with messages that were set aside.
+func setAsideNotes(dirs []*dataDir) (notes []string) {
 	for _, d := range dirs {
 		left := 0
 		for _, set := range d.aside {
@@ -47,9 +47,9 @@ func setAside(dirs []*dataDir) (notes []string) {
 	return notes
 }
 
-// earlierLosses returns a note if the backup has queues that count as complete, although the cluster had lost some of their messages
+// earlierLossNotes returns a note if the backup has queues that count as complete, although the cluster had lost some of their messages
 // earlier.
-func earlierLosses(b *archive.Backup) []string {
+func earlierLossNotes(b *archive.Backup) []string {
 	var lossy []archive.Name
 	for _, q := range b.Queues {
 		named := func(m archive.Missing) bool { return m.Name == q.Name }

@@ -31,10 +31,10 @@ type piece struct {
 	positions snapshot.Set
 }
 
-// choose sorts the copies, newest first, and returns which messages are taken from which copy, in the order of the queue. The newest copy
+// choosePieces sorts the copies, newest first, and returns which messages are taken from which copy, in the order of the queue. The newest copy
 // decides wherever it has no gap. Older copies fill its gaps, and supply the messages that the queue has lost since; they may also bring
 // back messages that were consumed. doubt holds the positions that are in a gap of every copy.
-func choose(copies []*queueCopy) (pieces []piece, doubt snapshot.Set) {
+func choosePieces(copies []*queueCopy) (pieces []piece, doubt snapshot.Set) {
 	slices.SortStableFunc(copies, func(a, b *queueCopy) int {
 		return cmp.Or(cmp.Compare(b.Epochs.Newest(), a.Epochs.Newest()), cmp.Compare(b.Next, a.Next), cmp.Compare(len(a.gaps), len(b.gaps)),
 			cmp.Compare(a.Held.Count(), b.Held.Count())) // of two copies that received the same messages, the newer has had more removed
@@ -65,7 +65,7 @@ func choose(copies []*queueCopy) (pieces []piece, doubt snapshot.Set) {
 		}
 		doubt = doubt.Without(snapshot.Union(shared.Without(c.gaps), shared.And(c.Held)))
 	}
-	return inOrder(runs), doubt
+	return sortAndJoin(runs), doubt
 }
 
 // endIsKnown reports whether some copy that is not openEnded reaches as far as the newest copy, copies[0].
@@ -84,8 +84,8 @@ func epochsOf(c *queueCopy) []uint64 {
 	return epochs
 }
 
-// inOrder sorts pieces of one run each, and joins neighbours that come from the same copy.
-func inOrder(runs []piece) (pieces []piece) {
+// sortAndJoin sorts pieces of one run each, and joins neighbours that come from the same copy.
+func sortAndJoin(runs []piece) (pieces []piece) {
 	slices.SortFunc(runs, func(a, b piece) int {
 		return cmp.Or(cmp.Compare(a.epoch, b.epoch), cmp.Compare(a.positions.First(), b.positions.First()))
 	})

@@ -43,7 +43,7 @@ func TestChoose(t *testing.T) {
 		for i, one := range c.copies {
 			names[one] = 'a' + rune(i)
 		}
-		pieces, doubt := choose(c.copies)
+		pieces, doubt := choosePieces(c.copies)
 		var got []string
 		for _, p := range pieces {
 			text, _ := p.positions.MarshalText()

@@ -93,7 +93,7 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 		return nil, err
 	}
 	out.Cluster = cmp.Or(out.Cluster, nodes[0].identity.Cluster)
-	out.Notes = slices.Concat(out.Notes, leftOut(nodes), setAside(nodes))
+	out.Notes = slices.Concat(out.Notes, deletedQueueNotes(nodes), setAsideNotes(nodes))
 	if out.ID, err = dir.NewID(time.Now()); err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 		if err != nil {
 			return fmt.Errorf("%s: %w", q.Name, err)
 		}
-		lacks = cmp.Or(lacks, setAsideOf(q.ID, nodes))
+		lacks = cmp.Or(lacks, setAsideReason(q.ID, nodes))
 		out.Queues = append(out.Queues, q)
 		if lacks != "" {
 			out.Missing = append(out.Missing, archive.Missing{Name: q.Name, Reason: lacks})
@@ -193,14 +193,14 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 		return err
 	}
 	out.Missing = append(out.Missing, proof.unknownQueues()...)
-	out.Notes = append(out.Notes, earlierLosses(out.Backup)...)
+	out.Notes = append(out.Notes, earlierLossNotes(out.Backup)...)
 	return nil
 }
 
-// leftOut returns a note for each directory with queues that are deleted in the newest metadata, and so are not backed up. The operator may
+// deletedQueueNotes returns a note for each directory with queues that are deleted in the newest metadata, and so are not backed up. The operator may
 // still want them: the cluster may have given them up with a removed node, and the disks do not show whether the last deletions in the log
 // were committed.
-func leftOut(nodes []*dataDir) (notes []string) {
+func deletedQueueNotes(nodes []*dataDir) (notes []string) {
 	if nodes[0].rescued.lost > 0 { // rescueOrphans backs those queues up
 		return nil
 	}
@@ -263,17 +263,17 @@ func copyQueue(ctx context.Context, w *archive.Writer, proof *evidence, q *archi
 	if len(copies) == 0 {
 		return "none of the data directories has a copy", nil
 	}
-	pieces, doubt := choose(copies)
+	pieces, doubt := choosePieces(copies)
 	q.Next, q.Lost = copies[0].Next, copies[0].Lost
 	if len(doubt) > 0 {
 		lacks = "no copy in the data directories is both synchronised and undamaged"
 	} else if !endIsKnown(copies) {
-		lacks = endUnknown
+		lacks = endUnknownReason
 	} else if proof.queues[q.ID] != nil {
 		lacks = proof.doubt(proof.queues[q.ID], copies)
 	}
 	for _, p := range pieces {
-		get := getter(p.from, copies)
+		get := getterWithFallback(p.from, copies)
 		if unknown {
 			get = withoutExpiry(get)
 		}
@@ -305,8 +305,8 @@ func copyQueue(ctx context.Context, w *archive.Writer, proof *evidence, q *archi
 	return lacks, nil
 }
 
-// getter returns a function that reads messages from one copy, and falls back on the other copies for a damaged message.
-func getter(from *queueCopy, copies []*queueCopy) snapshot.Getter {
+// getterWithFallback returns a function that reads messages from one copy, and falls back on the other copies for a damaged message.
+func getterWithFallback(from *queueCopy, copies []*queueCopy) snapshot.Getter {
 	return func(position uint64) (backingqueue.Entry, bool, error) {
 		e, ok, err := from.store.Get(position)
 		if !errors.Is(err, backingqueue.ErrDamaged) {

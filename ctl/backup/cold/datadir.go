@@ -35,8 +35,8 @@ type dataDir struct {
 	queues        map[backingqueue.ID]bool
 	// doubt says why the directory may lack its newest messages. It is empty if there is no such doubt.
 	doubt string
-	// setBack is true if the message store is older than the rest of the directory.
-	setBack bool
+	// storeIsOlder is true if the message store is older than the rest of the directory.
+	storeIsOlder bool
 	// aside lists the messages that the node has quarantined. asideFault is the error if they cannot be read.
 	aside      []store.AsideSet
 	asideFault error
@@ -57,7 +57,7 @@ func openDataDir(path, scratch string, only bool) (d *dataDir, err error) {
 	if err != nil && !(garbled && only) {
 		return nil, err
 	}
-	if running(path) {
+	if nodeIsRunning(path) {
 		return nil, errors.New("its node is running; stop it, use a snapshot of its volume, or back up without --from-data")
 	}
 	d.metadataFault = d.readMetadata(filepath.Join(scratch, "raft"))
@@ -65,7 +65,7 @@ func openDataDir(path, scratch string, only bool) (d *dataDir, err error) {
 	if err := linkTree(filepath.Join(path, "queues"), messages); err != nil {
 		return nil, err
 	}
-	d.setBack = d.identity.StoreSetBack(store.LastBegun(vfs.OS{}, messages))
+	d.storeIsOlder = d.identity.StoreSetBack(store.LastBegun(vfs.OS{}, messages))
 	journals, _ := os.ReadDir(filepath.Join(messages, "journal")) // an error counts as none
 	// Open the store as passive: compacting it is pointless, because its messages are read only once.
 	if d.store, err = store.Open(store.Options{Dir: messages, FS: overlay{vfs.OS{}}, Passive: true}); err != nil {
@@ -108,8 +108,8 @@ func newestFirst(a, b *dataDir) int {
 	return cmp.Or(cmp.Compare(b.term, a.term), cmp.Compare(b.index(), a.index()))
 }
 
-// running reports whether a process holds the lock of a data directory.
-func running(path string) bool {
+// nodeIsRunning reports whether a process holds the lock of a data directory.
+func nodeIsRunning(path string) bool {
 	f, err := os.Open(filepath.Join(path, "lock"))
 	if err != nil {
 		return false

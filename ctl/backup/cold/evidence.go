@@ -14,7 +14,7 @@ import (
 // This file decides whether the copies of a queue in the data directories have all its confirmed messages. A copy cannot know what its
 // queue confirmed after the copy dropped out, so the decision relies on the metadata, which record the copies that stayed in sync.
 
-const endUnknown = "it is not known whether later messages are missing: the journal of its best copy is damaged, " +
+const endUnknownReason = "it is not known whether later messages are missing: the journal of its best copy is damaged, " +
 	"was being written when its node died, or has no digests, like those of releases before 0.3"
 
 // evidence is what the newest metadata say about the directories.
@@ -23,22 +23,23 @@ type evidence struct {
 	queues map[uint64]*state.Queue
 	// lastDeclared is the ID of the newest queue.
 	lastDeclared uint64
-	// unheard names the Raft voters whose metadata are in no directory, if they are a majority. Such a majority may have continued without
+	// absentVoters names the Raft voters whose metadata are in no directory, if they are a majority. Such a majority may have continued without
 	// the others.
-	unheard []string
-	// early are the directories that were copied while their nodes still ran.
-	early map[*dataDir]bool
+	absentVoters []string
+	// copiedWhileRunning are the directories that were copied while their nodes still ran.
+	copiedWhileRunning map[*dataDir]bool
 }
 
+// newEvidence gathers the evidence from directories that are sorted newest first.
 func newEvidence(dirs []*dataDir) *evidence {
-	e := &evidence{dirs: dirs, queues: map[uint64]*state.Queue{}, unheard: unheardMajority(dirs)}
+	e := &evidence{dirs: dirs, queues: map[uint64]*state.Queue{}, absentVoters: absentMajority(dirs)}
 	for _, q := range dirs[0].metadata.Queues() {
 		e.queues[q.ID] = q
 		e.lastDeclared = max(e.lastDeclared, q.ID)
 	}
-	e.early = map[*dataDir]bool{}
+	e.copiedWhileRunning = map[*dataDir]bool{}
 	for _, d := range dirs {
-		e.early[d] = copiedEarly(d, dirs[0].metadata)
+		e.copiedWhileRunning[d] = copiedEarly(d, dirs[0].metadata)
 	}
 	return e
 }
@@ -59,16 +60,16 @@ func copiedEarly(d *dataDir, newest *state.State) bool {
 	})
 }
 
-// overtaken reports whether another copy has messages beyond the end of c, whose node did not shut down cleanly. c may then be an early
+// isBehindOtherCopy reports whether another copy has messages beyond the end of c, whose node did not shut down cleanly. c may then be an early
 // snapshot, and proves nothing about where the queue ended.
-func overtaken(c *queueCopy, copies []*queueCopy) bool {
+func isBehindOtherCopy(c *queueCopy, copies []*queueCopy) bool {
 	return !c.dir.identity.Closed && slices.ContainsFunc(copies, func(other *queueCopy) bool {
 		return other.Epochs.Newest() == c.Epochs.Newest() && len(other.Held.Without(snapshot.Between(0, c.Next))) > 0
 	})
 }
 
-// unheardMajority names the voters for which no directory has readable metadata, if they are a majority; otherwise nil.
-func unheardMajority(dirs []*dataDir) (unheard []string) {
+// absentMajority names the voters for which no directory has readable metadata, if they are a majority; otherwise nil.
+func absentMajority(dirs []*dataDir) (absentVoters []string) {
 	voters := 0
 	for _, m := range dirs[0].members {
 		if !m.Voter {
@@ -76,23 +77,23 @@ func unheardMajority(dirs []*dataDir) (unheard []string) {
 		}
 		voters++
 		if !slices.ContainsFunc(dirs, func(d *dataDir) bool { return d.identity.Node == m.Name && d.metadata != nil }) {
-			unheard = append(unheard, m.Name)
+			absentVoters = append(absentVoters, m.Name)
 		}
 	}
-	if len(unheard) <= voters/2 {
+	if len(absentVoters) <= voters/2 {
 		return nil
 	}
-	return unheard
+	return absentVoters
 }
 
 func (e *evidence) majorityMissingReason() string {
 	return fmt.Sprintf("no directory has the metadata of %s, which are a majority and may have gone on alone",
-		strings.Join(e.unheard, ", "))
+		strings.Join(e.absentVoters, ", "))
 }
 
 // unknownQueues returns an entry for the backup's Missing if a majority may have declared queues that no directory knows.
 func (e *evidence) unknownQueues() []archive.Missing {
-	if len(e.unheard) == 0 {
+	if len(e.absentVoters) == 0 {
 		return nil
 	}
 	name := archive.Name{Name: fmt.Sprintf("number %d or higher", newestID(e.dirs[0].metadata)+1)}
@@ -119,14 +120,14 @@ func (e *evidence) doubt(q *state.Queue, copies []*queueCopy) string {
 		switch node := c.dir.identity.Node; {
 		case !slices.Contains(vouching, node) && !e.stoppedLast(q, c, copies):
 		case c.openEnded:
-			reason = endUnknown
-		case overtaken(c, copies):
+			reason = endUnknownReason
+		case isBehindOtherCopy(c, copies):
 			reason = fmt.Sprintf("%s may be older than the last disk of %s: a copy that was out of sync has later messages", c.dir.path, node)
-		case c.dir.setBack:
+		case c.dir.storeIsOlder:
 			reason = fmt.Sprintf("the messages in %s are older than the rest of that directory", c.dir.path)
-		case e.early[c.dir] || e.outdated(q, c):
+		case e.copiedWhileRunning[c.dir] || e.isOutdatedDisk(q, c):
 			reason = fmt.Sprintf("%s is not the directory that %s had last, according to the newest metadata", c.dir.path, node)
-		case len(e.unheard) > 0 && !everyMemberHas(q, copies):
+		case len(e.absentVoters) > 0 && !haveAllMembersCopies(q, copies):
 			reason = "it is not known whether its copies here stayed in sync: " + e.majorityMissingReason()
 		default:
 			return ""
@@ -135,8 +136,8 @@ func (e *evidence) doubt(q *state.Queue, copies []*queueCopy) string {
 	return reason
 }
 
-// outdated reports whether the newest metadata refer to a later state of the node's disk than the copy's, or to another disk.
-func (e *evidence) outdated(q *state.Queue, c *queueCopy) bool {
+// isOutdatedDisk reports whether the newest metadata refer to a later state of the node's disk than the copy's, or to another disk.
+func (e *evidence) isOutdatedDisk(q *state.Queue, c *queueCopy) bool {
 	d := c.dir
 	m, _ := q.Member(d.identity.Node)
 	incarnation := m.Incarnation
@@ -163,7 +164,7 @@ func (e *evidence) stoppedLast(q *state.Queue, c *queueCopy, copies []*queueCopy
 	d := c.dir
 	m, _ := q.Member(d.identity.Node)
 	if d != e.dirs[0] || c != copies[0] || !d.identity.Closed || len(e.dirs) == 1 || q.Status != state.QueueRunning ||
-		m.State != state.MemberAway || m.Incarnation != d.identity.Incarnation || !everyMemberHas(q, copies) {
+		m.State != state.MemberAway || m.Incarnation != d.identity.Incarnation || !haveAllMembersCopies(q, copies) {
 		return false
 	}
 	// Each other node must have been stopped cleanly too, and restarted since.
@@ -173,8 +174,8 @@ func (e *evidence) stoppedLast(q *state.Queue, c *queueCopy, copies []*queueCopy
 	})
 }
 
-// everyMemberHas reports whether there is a copy from each member of the queue.
-func everyMemberHas(q *state.Queue, copies []*queueCopy) bool {
+// haveAllMembersCopies reports whether there is a copy from each member of the queue.
+func haveAllMembersCopies(q *state.Queue, copies []*queueCopy) bool {
 	return !slices.ContainsFunc(q.Members, func(m state.Member) bool {
 		return !slices.ContainsFunc(copies, func(c *queueCopy) bool { return c.dir.identity.Node == m.Node })
 	})

@@ -13,13 +13,13 @@ import (
 	"warren/metadata/state"
 )
 
-// blockedFor is how long a resource alarm of the target cluster may stall a planned switch. Both sites are sealed against clients during
+// alarmTimeout is how long a resource alarm of the target cluster may stall a planned switch. Both sites are sealed against clients during
 // the switch, so nobody is served, and no consumer can end the alarm.
-const blockedFor = 30 * time.Second
+const alarmTimeout = 30 * time.Second
 
 var errBlocked = errors.New("the switch cannot be finished")
 
-// watchAlarms calls stop if the restore has made no progress for blockedFor while the target has an alarm. It wraps the
+// watchAlarms calls stop if the restore has made no progress for alarmTimeout while the target has an alarm. It wraps the
 // meter's Progress to see progress, and watches until end is called.
 func (p *promotion) watchAlarms(ctx context.Context, meter *backup.Meter, stop func(error)) (end func()) {
 	var advanced atomic.Bool
@@ -37,7 +37,7 @@ func (p *promotion) watchAlarms(ctx context.Context, meter *backup.Meter, stop f
 			alarms, _ := p.alarms(ctx) // the restore itself reports a target that does not answer
 			if advanced.Swap(false) || len(alarms) == 0 {
 				since = time.Now()
-			} else if time.Since(since) >= blockedFor {
+			} else if time.Since(since) >= alarmTimeout {
 				stop(fmt.Errorf("%w: %s", errBlocked, lines(alarms)))
 			}
 		}
@@ -45,9 +45,9 @@ func (p *promotion) watchAlarms(ctx context.Context, meter *backup.Meter, stop f
 	return func() { cancel(); watching.Wait() }
 }
 
-// giveUp abandons a planned switch during the restore, and unseals the primary. The target has some of the messages, and so
+// abandonSwitch abandons a planned switch during the restore, and unseals the primary. The target has some of the messages, and so
 // stays sealed.
-func (p *promotion) giveUp(ctx context.Context, cause error) error {
+func (p *promotion) abandonSwitch(ctx context.Context, cause error) error {
 	if err := swapSeal(ctx, p.primary, p.seal(state.SealLeaving), state.Seal{}); err != nil {
 		return errors.Join(cause, fmt.Errorf("unseal the primary: %w", err))
 	}

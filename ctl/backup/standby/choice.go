@@ -62,8 +62,8 @@ func onlyIn(b, other *archive.Backup) (byQueue map[archive.Name]uint64, all uint
 	return byQueue, all
 }
 
-// better returns the cut that has all messages of the other. If neither has, it returns an error that asks the operator to choose.
-func (v cutComparison) better() (*Cut, error) {
+// supersetCut returns the cut that has all messages of the other. If neither has, it returns an error that asks the operator to choose.
+func (v cutComparison) supersetCut() (*Cut, error) {
 	switch {
 	case v.onlyPartial == 0 && !v.redefined:
 		return v.complete, nil
@@ -88,22 +88,22 @@ func forcedCut(dir *archive.Dir, r *Record) (*Cut, error) {
 	case r.Partial == nil:
 		return r.Complete, nil
 	case r.Complete == nil:
-		return nil, r.needsPartial()
+		return nil, r.needsPartialError()
 	}
 	v, err := compareCuts(dir, r)
 	if err != nil {
 		return nil, err
 	}
-	return v.better()
+	return v.supersetCut()
 }
 
-// needsPartial is the refusal to take over with a cut that lacks queues.
-func (r *Record) needsPartial() error {
+// needsPartialError is the refusal to take over with a cut that lacks queues.
+func (r *Record) needsPartialError() error {
 	return refuse("%s\nBring those queues back, or take over without their messages with --partial", lines(r.Problems))
 }
 
-// named is the cut that the operator has asked for, or nil.
-func (p *promotion) named() *Cut {
+// requestedCut is the cut that the operator has asked for, or nil.
+func (p *promotion) requestedCut() *Cut {
 	switch {
 	case p.o.Partial:
 		return p.Partial
@@ -117,15 +117,15 @@ func (p *promotion) named() *Cut {
 func (p *promotion) choose() (*Cut, error) {
 	switch {
 	case p.Partial != nil && p.primaryErr == nil && !p.o.Partial:
-		return nil, p.needsPartial()
-	case p.named() != nil:
-		return p.named(), nil
+		return nil, p.needsPartialError()
+	case p.requestedCut() != nil:
+		return p.requestedCut(), nil
 	}
 	return forcedCut(p.dir, p.Record)
 }
 
-// tooLateFor returns the error for an option that names a different cut than the one that the target has already received.
-func (p *promotion) tooLateFor(cut *Cut) error {
+// cutAlreadyChosenError returns the error for an option that names a different cut than the one that the target has already received.
+func (p *promotion) cutAlreadyChosenError(cut *Cut) error {
 	return refuse("the take-over has used the other cut, of %s, and that cannot be changed. To add a queue's messages from this one "+
 		"once it is finished, with repeats, run:\n  warren backup restore %s -n %s --id %s --vhost VHOST --queue QUEUE --if-not-empty append",
 		p.Takeover.Cut.Moment.UTC().Format(time.RFC3339), p.dir.Path(), p.Takeover.Target.Node, cut.Backup)

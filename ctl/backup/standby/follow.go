@@ -99,7 +99,7 @@ func checkUnused(path string) error {
 
 // follower is the state of Follow.
 type follower struct {
-	keeper
+	cutWriter
 	o            FollowOptions
 	compactor    archive.Compactor
 	begun, ended bool
@@ -238,13 +238,15 @@ func (f *follower) sayDelay(text string) {
 	f.sayNew(append(slices.DeleteFunc(slices.Clone(f.said), func(line string) bool { return line == upToDate }), "Warning: "+text)...)
 }
 
-// ownPort matches the local port in a network error, which differs at each attempt.
-var ownPort = regexp.MustCompile(`:\d+->`)
+// localPortPattern matches the local port in a network error, which differs at each attempt.
+var localPortPattern = regexp.MustCompile(`:\d+->`)
 
 // sayNew prints the lines that were not among those of the previous call.
 func (f *follower) sayNew(lines ...string) {
 	for _, line := range lines {
-		same := func(old string) bool { return ownPort.ReplaceAllString(old, "") == ownPort.ReplaceAllString(line, "") }
+		same := func(old string) bool {
+			return localPortPattern.ReplaceAllString(old, "") == localPortPattern.ReplaceAllString(line, "")
+		}
 		if !slices.ContainsFunc(f.said, same) {
 			f.o.Say(line)
 		}
@@ -257,14 +259,16 @@ func (f *follower) sayNew(lines ...string) {
 func (f *follower) superviseTakeover(ctx context.Context) {
 	defer f.disconnect()
 	switch t := f.Takeover; {
+	// Done: the target serves. Fenced: the old cluster is sealed as superseded.
 	case t.Done && t.Fenced:
 		f.sayNew(fmt.Sprintf("The cluster of %s has taken over, and the old one is sealed; there is nothing left to follow", t.Target.Node))
 		f.ended = true
+	// The target is to serve (Accepted) although the old cluster could not be sealed.
 	case t.Forced && t.Accepted && !t.Fenced:
-		if err := f.fence(ctx); err != nil && ctx.Err() == nil {
+		if err := f.sealOldPrimary(ctx); err != nil && ctx.Err() == nil {
 			f.sayNew("Warning: the old cluster is not sealed yet, so both sites can serve; trying again: " + err.Error())
 		}
-	case !t.Forced && f.connect(ctx) == nil && f.abandoned(f.primary.Info().Seal):
+	case !t.Forced && f.connect(ctx) == nil && f.switchAbandoned(f.primary.Info().Seal):
 		f.sayNew("The switch was given up, since the primary serves; following it again")
 		f.Takeover = nil // the next round saves the record before it removes a cut
 	default:

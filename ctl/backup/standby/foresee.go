@@ -46,7 +46,7 @@ func assessCut(b *archive.Backup, primary admin.BackupClusterInfo, mapNodes map[
 	if err != nil {
 		problems = append(problems, err.Error())
 	}
-	if older(b.Version, primary.Version) {
+	if isOlderVersion(b.Version, primary.Version) {
 		problems = append(problems, fmt.Sprintf("the primary runs version %s, and the follower only %s; upgrade the second site",
 			primary.Version, b.Version))
 	}
@@ -65,8 +65,8 @@ func assessCut(b *archive.Backup, primary admin.BackupClusterInfo, mapNodes map[
 	return problems, notes
 }
 
-// older compares two versions without their patch numbers, which change no format.
-func older(version, than string) bool {
+// isOlderVersion compares two versions without their patch numbers, which change no format.
+func isOlderVersion(version, than string) bool {
 	minor := func(text string) []int {
 		v := make([]int, 2)
 		_, _ = fmt.Sscanf(text, "%d.%d", &v[0], &v[1]) // a part that is not a number counts as 0

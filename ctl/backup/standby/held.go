@@ -13,10 +13,11 @@ import (
 	"warren/ctl/monitor/consumerloss"
 )
 
-// heldAtRisk returns a note for each queue in a cut whose unacknowledged messages could expire in a planned switch, which closes their
-// consumers. pause is how long the switch would take. Whether checkHeld will refuse the switch can be decided only by asking the primary.
-func heldAtRisk(b *archive.Backup, pause time.Duration) (notes []string) {
+// unackedExpiryNotes returns a note for each queue in a cut whose unacknowledged messages could expire in a planned switch, which closes their
+// consumers. pause is how long the switch would take. Whether checkUnacked will refuse the switch can be decided only by asking the primary.
+func unackedExpiryNotes(b *archive.Backup, pause time.Duration) (notes []string) {
 	for _, q := range b.Queues {
+		// Skip a queue that dead-letters expired messages (Moves), and one without delivered messages.
 		if q.Moves || !slices.ContainsFunc(q.Blocks, func(b archive.Block) bool { return len(b.Redelivered) > 0 }) {
 			continue
 		}
@@ -29,9 +30,9 @@ func heldAtRisk(b *archive.Backup, pause time.Duration) (notes []string) {
 	return notes
 }
 
-// checkHeld refuses a planned switch if closing the consumers would cost messages that they hold, unless the options accept
+// checkUnacked refuses a planned switch if closing the consumers would cost messages that they hold, unless the options accept
 // that loss. It returns how many of the cut's messages are then given up.
-func (p *promotion) checkHeld(ctx context.Context, cut *Cut) (lost uint64, _ error) {
+func (p *promotion) checkUnacked(ctx context.Context, cut *Cut) (lost uint64, _ error) {
 	plan := consumerloss.Plan{Nodes: slices.Collect(maps.Keys(p.primary.Info().Addresses)), Sheltered: true, Pause: cut.Duration()}
 	var losses consumerloss.Losses
 	err := p.primary.Ask(ctx, func(ctx context.Context, n admin.Node) (err error) {

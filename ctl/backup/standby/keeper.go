@@ -12,22 +12,22 @@ import (
 	"warren/metadata/state"
 )
 
-// keeper holds a standby's directory open for writing, and takes cuts (consistent backups) of the primary cluster into it. Both the
+// cutWriter holds a standby's directory open for writing, and takes cuts (consistent backups) of the primary cluster into it. Both the
 // follower and a take-over embed it.
-type keeper struct {
+type cutWriter struct {
 	*Record
 	dir     *archive.Dir
 	options backup.CreateOptions
 	primary *backup.Site // nil while not connected
 	warn    func(text string)
-	// unswept is true if another command that reads the directory kept the last round from removing old files.
-	unswept bool
+	// sweepBlocked is true if another command that reads the directory kept the last round from removing old files.
+	sweepBlocked bool
 	// outdated is the backup.Round.Outdated of the last round.
 	outdated int64
 }
 
 // save writes the record to the directory.
-func (k *keeper) save() error {
+func (k *cutWriter) save() error {
 	text, err := json.MarshalIndent(k.Record, "", " ")
 	if err != nil {
 		return err
@@ -36,27 +36,27 @@ func (k *keeper) save() error {
 }
 
 // connect reaches the primary through any of its known nodes, unless it is connected already.
-func (k *keeper) connect(ctx context.Context) (err error) {
+func (k *cutWriter) connect(ctx context.Context) (err error) {
 	if k.primary == nil {
 		k.primary, err = backup.Reach(ctx, k.options.Dial, k.Primary.ID, k.Primary.Addresses)
 	}
 	return err
 }
 
-func (k *keeper) disconnect() {
+func (k *cutWriter) disconnect() {
 	if k.primary != nil {
 		k.primary.Close()
 		k.primary = nil
 	}
 }
 
-func (k *keeper) close() {
+func (k *cutWriter) close() {
 	k.disconnect()
 	_ = k.dir.Close() // closing only releases locks
 }
 
-// delayed records and says why the current round is slow.
-func (k *keeper) delayed(reason string) {
+// recordDelay records and says why the current round is slow.
+func (k *cutWriter) recordDelay(reason string) {
 	k.Delay = reason
 	_ = k.save()                                       // the round's own writes report a failing disk
 	if k.Complete != nil || reason != backup.Copying { // a long first round is normal, and shows its own progress
@@ -65,8 +65,8 @@ func (k *keeper) delayed(reason string) {
 }
 
 // round takes a cut and stores it in the record. It then removes the older cuts, except the last complete one.
-func (k *keeper) round(ctx context.Context, compactor *archive.Compactor) error {
-	r, err := k.primary.Round(ctx, k.dir, k.options, compactor, k.delayed)
+func (k *cutWriter) round(ctx context.Context, compactor *archive.Compactor) error {
+	r, err := k.primary.Round(ctx, k.dir, k.options, compactor, k.recordDelay)
 	k.Delay = ""
 	if err != nil {
 		return err
@@ -81,8 +81,8 @@ func (k *keeper) round(ctx context.Context, compactor *archive.Compactor) error 
 	k.Primary.Addresses, k.Failure = k.primary.Info().Addresses, ""
 	k.Problems, k.Notes = assessCut(r.Backup, k.primary.Info(), k.MapNodes)
 	k.Notes = slices.Concat(k.Notes, firstFew(r.Notes))
-	k.Held = firstFew(heldAtRisk(r.Backup, pause))
-	if k.unswept {
+	k.Held = firstFew(unackedExpiryNotes(r.Backup, pause))
+	if k.sweepBlocked {
 		k.Notes = append(k.Notes, "the directory grows for as long as another command reads it")
 	}
 	keep := []*archive.Backup{r.Backup}
@@ -101,16 +101,16 @@ func (k *keeper) round(ctx context.Context, compactor *archive.Compactor) error 
 		return err
 	}
 	err = k.dir.Sweep(keep...)
-	k.unswept = errors.Is(err, vfs.ErrLocked)
-	if k.unswept {
+	k.sweepBlocked = errors.Is(err, vfs.ErrLocked)
+	if k.sweepBlocked {
 		return nil
 	}
 	return err
 }
 
-// fence seals the old cluster as superseded, so that it serves no clients, and records that. After a planned switch, the cluster must still
+// sealOldPrimary seals the old cluster as superseded, so that it serves no clients, and records that. After a planned switch, the cluster must still
 // have the seal under which the last cut was taken.
-func (k *keeper) fence(ctx context.Context) error {
+func (k *cutWriter) sealOldPrimary(ctx context.Context) error {
 	if err := k.connect(ctx); err != nil {
 		return err
 	}

@@ -18,9 +18,9 @@ import (
 // The follower (warren standby follow) and a take-over (warren standby promote) each lock a file in the standby's directory for as long as
 // they run. The follower closes the directory while the take-over's file is locked.
 const (
-	followerLock = ".follow"
-	promoteLock  = ".promote"
-	lookEvery    = 100 * time.Millisecond
+	followerLock     = ".follow"
+	promoteLock      = ".promote"
+	lockPollInterval = 100 * time.Millisecond
 )
 
 // lock locks one of the lock files until the result is closed. It tries a few times, because the function locked takes the
@@ -37,7 +37,7 @@ func lock(ctx context.Context, dir, name string) (*os.File, error) {
 		if err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err == nil {
 			return f, nil
 		}
-		retry.Sleep(ctx, lookEvery/3)
+		retry.Sleep(ctx, lockPollInterval/3)
 	}
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		err = fmt.Errorf("%w: another warren standby %s is running there", vfs.ErrLocked, name[1:])
@@ -77,7 +77,7 @@ func locked(dir, name string) bool {
 
 // awaitPromotion waits until a take-over runs or, if running is false, until none does. It returns false if ctx has ended.
 func awaitPromotion(ctx context.Context, dir string, running bool) bool {
-	for locked(dir, promoteLock) != running && retry.Sleep(ctx, lookEvery) {
+	for locked(dir, promoteLock) != running && retry.Sleep(ctx, lockPollInterval) {
 	}
 	return ctx.Err() == nil
 }

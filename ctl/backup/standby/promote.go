@@ -55,7 +55,7 @@ func (e *UnfinishedError) Unwrap() error { return e.Err }
 
 // promotion is the state of one call of Promote.
 type promotion struct {
-	keeper
+	cutWriter
 	o      PromoteOptions
 	target *backup.Site
 	// primaryErr is the error from connecting to the primary, or nil if it answers.
@@ -75,7 +75,7 @@ func Promote(ctx context.Context, path string, o PromoteOptions) (*Takeover, err
 		return nil, err
 	}
 	defer held.Close()
-	p := &promotion{o: o, keeper: keeper{options: backup.CreateOptions{Dial: o.Primary, Version: o.Version}}}
+	p := &promotion{o: o, cutWriter: cutWriter{options: backup.CreateOptions{Dial: o.Primary, Version: o.Version}}}
 	p.warn = func(text string) { p.sayOnce("Warning: " + text) }
 	if p.dir, err = takeFromFollower(ctx, path); err != nil {
 		return nil, err
@@ -102,7 +102,7 @@ func takeFromFollower(ctx context.Context, path string) (*archive.Dir, error) {
 		if !errors.Is(err, vfs.ErrLocked) {
 			return dir, err
 		}
-		if time.Since(began) > yieldTimeout || !retry.Sleep(ctx, lookEvery/2) {
+		if time.Since(began) > yieldTimeout || !retry.Sleep(ctx, lockPollInterval/2) {
 			return nil, fmt.Errorf("%s is %w: its follower hangs; end that, and run the command again", path, vfs.ErrLocked)
 		}
 	}
@@ -119,8 +119,8 @@ func (p *promotion) sayOnce(text string) {
 
 func lines(all []string) string { return strings.Join(firstFew(all), "\n") }
 
-// accept refuses losses, unless the operator has forced the take-over: then it warns of them.
-func (p *promotion) accept(losses []string, remedy string) error {
+// refuseUnlessForced refuses losses, unless the operator has forced the take-over: then it warns of them.
+func (p *promotion) refuseUnlessForced(losses []string, remedy string) error {
 	if len(losses) > 0 && !p.o.Force {
 		return refuse("%s\n%s", lines(losses), remedy)
 	}
@@ -142,11 +142,13 @@ func (p *promotion) run(ctx context.Context) (*Takeover, error) {
 	if t := p.Takeover; t == nil || !t.Done || !t.Fenced {
 		p.primaryErr = p.connect(ctx)
 	}
-	if p.primary != nil && p.abandoned(p.primary.Info().Seal) {
+	if p.primary != nil && p.switchAbandoned(p.primary.Info().Seal) {
 		p.say("Note: the earlier switch was given up, since the primary no longer has its seal")
 		p.Takeover = nil
 	}
 	t := p.Takeover
+	// A recorded take-over is resumed if it has chosen its cut and has the same target. Its later steps are Accepted (the target is to
+	// serve), Fenced (the old cluster is sealed as superseded) and Done (the target is unsealed).
 	resumed := t != nil && t.Cut != nil && t.Target.ID == p.target.Info().ID
 	switch {
 	case t != nil && t.Accepted && !resumed:
@@ -154,10 +156,10 @@ func (p *promotion) run(ctx context.Context) (*Takeover, error) {
 			t.Target.Node, t.Target.ID)
 	case t != nil && p.o.DryRun:
 		return nil, refuse("a dry run is too late: a take-over by the cluster of %s has begun", t.Target.Node)
-	case resumed && p.named() != nil && p.named().Backup != t.Cut.Backup:
-		return nil, p.tooLateFor(p.named())
+	case resumed && p.requestedCut() != nil && p.requestedCut().Backup != t.Cut.Backup:
+		return nil, p.cutAlreadyChosenError(p.requestedCut())
 	case p.primaryErr != nil && !p.o.Force && (!resumed || !t.Forced && !t.Fenced):
-		return nil, p.needsForce()
+		return nil, p.needsForceError()
 	case resumed:
 		t.Forced = t.Forced || p.primaryErr != nil && !t.Fenced
 	default:
@@ -172,8 +174,8 @@ func (p *promotion) run(ctx context.Context) (*Takeover, error) {
 	return p.Takeover, p.finish(ctx)
 }
 
-// needsForce is the refusal of a take-over without Force while the primary does not answer. It says what Force would do.
-func (p *promotion) needsForce() error {
+// needsForceError is the refusal of a take-over without Force while the primary does not answer. It says what Force would do.
+func (p *promotion) needsForceError() error {
 	cut, err := p.choose()
 	if err != nil {
 		return refuse("the primary does not answer: %v\n%v", p.primaryErr, err)
@@ -207,13 +209,13 @@ func (p *promotion) prepare(ctx context.Context) (*Cut, error) {
 	for _, text := range p.Notes {
 		p.say("Note: %s", text)
 	}
-	if p.Partial != nil && p.named() == nil {
+	if p.Partial != nil && p.requestedCut() == nil {
 		p.say("Note: of the two cuts, this takes the one that is %s old, since it has every message of the other", admin.Span(cut.Age()))
 	}
-	if err := p.try(ctx, cut); err != nil || p.primaryErr != nil {
+	if err := p.dryRunRestore(ctx, cut); err != nil || p.primaryErr != nil {
 		return cut, err
 	}
-	lost, err := p.checkHeld(ctx, cut) // check last, because more messages expire all the time
+	lost, err := p.checkUnacked(ctx, cut) // check last, because more messages expire all the time
 	expected := *cut
 	expected.Messages -= min(lost, cut.Messages)
 	return &expected, err
@@ -229,10 +231,10 @@ func (p *promotion) catchUp(ctx context.Context) error {
 	if len(from.Away)+len(from.Unfinished) > 0 {
 		risks = append(risks, "the primary has an unfinished adoption or restore, and so lacks messages")
 	}
-	if older(to.Version, from.Version) {
+	if isOlderVersion(to.Version, from.Version) {
 		risks = append(risks, fmt.Sprintf("%s runs version %s, and the primary %s", to.Node, to.Version, from.Version))
 	}
-	if err := p.accept(risks, "Nothing was changed; --force switches all the same"); err != nil {
+	if err := p.refuseUnlessForced(risks, "Nothing was changed; --force switches all the same"); err != nil {
 		return err
 	}
 	if err := p.checkTransient(ctx); err != nil {
@@ -253,7 +255,7 @@ func (p *promotion) begin(ctx context.Context) error {
 	}
 	cut, err := p.sealAndCut(ctx)
 	if err != nil {
-		return p.undo(ctx, err)
+		return p.undoSeals(ctx, err)
 	}
 	p.Takeover.Cut, p.Takeover.Forced = cut, p.primaryErr != nil
 	return p.save()
@@ -288,9 +290,9 @@ func (p *promotion) sealAndCut(ctx context.Context) (*Cut, error) {
 	return p.choose()
 }
 
-// undo removes the seals of a switch that has failed, even if ctx has ended, and returns cause. If a seal cannot be
+// undoSeals removes the seals of a switch that has failed, even if ctx has ended, and returns cause. If a seal cannot be
 // removed, the take-over stays in the record.
-func (p *promotion) undo(ctx context.Context, cause error) error {
+func (p *promotion) undoSeals(ctx context.Context, cause error) error {
 	open := func(s *backup.Site, role string) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 		defer cancel()
@@ -317,17 +319,17 @@ func (p *promotion) finish(ctx context.Context) error {
 		if err := p.target.Refresh(ctx); err != nil {
 			return err
 		}
-		defer p.watch(ctx, p.target, "the new cluster does not answer, or has lost its majority; bring its nodes back")()
+		defer p.warnIfUnresponsive(ctx, p.target, "the new cluster does not answer, or has lost its majority; bring its nodes back")()
 	}
 	if !t.Accepted {
 		p.say("Filling the cluster of %s with %d messages in %d queues, from a cut that is %s old",
 			t.Target.Node, t.Cut.Messages, t.Cut.Queues, admin.Span(t.Cut.Age()))
-		if err := p.fill(ctx); errors.Is(err, errBlocked) {
-			return p.giveUp(ctx, err)
+		if err := p.restoreCut(ctx); errors.Is(err, errBlocked) {
+			return p.abandonSwitch(ctx, err)
 		} else if err != nil {
 			return err
 		}
-		if err := p.accept(t.Losses, "To lose nothing, unseal the primary, empty the new cluster and switch again; --force accepts the loss"); err != nil {
+		if err := p.refuseUnlessForced(t.Losses, "To lose nothing, unseal the primary, empty the new cluster and switch again; --force accepts the loss"); err != nil {
 			return err
 		}
 		t.Accepted = true
@@ -336,12 +338,12 @@ func (p *promotion) finish(ctx context.Context) error {
 		return err
 	}
 	if !t.Fenced && p.primaryErr == nil {
-		stop := p.watch(ctx, p.primary, "the primary does not answer, and both sites stay sealed until it does. "+
+		stop := p.warnIfUnresponsive(ctx, p.primary, "the primary does not answer, and both sites stay sealed until it does. "+
 			"To serve now, interrupt this command and run it again with --force")
-		err := p.fence(ctx)
+		err := p.sealOldPrimary(ctx)
 		stop()
 		if err != nil && !t.Forced {
-			if p.primary.Refresh(ctx) == nil && p.abandoned(p.primary.Info().Seal) {
+			if p.primary.Refresh(ctx) == nil && p.switchAbandoned(p.primary.Info().Seal) {
 				p.Takeover = nil // not saved; the follower reaches the same conclusion
 				return refuse("the switch was given up, since somebody has unsealed the primary; empty the new cluster before you try again")
 			}
@@ -358,8 +360,8 @@ func (p *promotion) finish(ctx context.Context) error {
 	return p.save()
 }
 
-// watch says text once if a cluster stops answering, since neither site serves meanwhile. It watches until stop is called.
-func (p *promotion) watch(ctx context.Context, s *backup.Site, text string) (stop func()) {
+// warnIfUnresponsive says text once if a cluster stops answering, since neither site serves meanwhile. It watches until stop is called.
+func (p *promotion) warnIfUnresponsive(ctx context.Context, s *backup.Site, text string) (stop func()) {
 	var watching sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
 	watching.Go(func() {

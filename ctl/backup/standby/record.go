@@ -116,8 +116,8 @@ func (r *Record) seal(role string) state.Seal {
 	return state.Seal{Role: role, Standby: r.ID, Partner: partner.ID, PartnerNode: partner.Node}
 }
 
-// abandoned reports whether a planned switch cannot go on, because the primary has another seal or none, and may have served since.
-func (r *Record) abandoned(primary state.Seal) bool {
+// switchAbandoned reports whether a planned switch cannot go on, because the primary has another seal or none, and may have served since.
+func (r *Record) switchAbandoned(primary state.Seal) bool {
 	t := r.Takeover
 	return t != nil && !t.Forced && !t.Done && primary.Standby != r.ID
 }

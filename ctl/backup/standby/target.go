@@ -49,7 +49,7 @@ func (p *promotion) checkAlarms(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return p.accept(alarms, "Nothing was changed; make room there, and run the command again")
+	return p.refuseUnlessForced(alarms, "Nothing was changed; make room there, and run the command again")
 }
 
 // alarms has a sentence for each alarm of the target.
@@ -103,8 +103,8 @@ func (p *promotion) restoreOptions(cut *Cut) backup.RestoreOptions {
 	return o
 }
 
-// try makes a dry run of the restore, to find out what the target would refuse while the primary still serves.
-func (p *promotion) try(ctx context.Context, cut *Cut) error {
+// dryRunRestore makes a dry run of the restore, to find out what the target would refuse while the primary still serves.
+func (p *promotion) dryRunRestore(ctx context.Context, cut *Cut) error {
 	o := p.restoreOptions(cut)
 	o.DryRun, o.Report = true, nil
 	o.Unverified = p.o.Force && !p.o.DryRun // the clients may be waiting, and damage would not stop a forced take-over
@@ -116,9 +116,9 @@ func (p *promotion) try(ctx context.Context, cut *Cut) error {
 		return refuse("%s\nNothing was changed; enlarge the disks, or lower the limit with rabbitmqctl set_disk_free_limit", lines(r.NoRoom))
 	}
 	if o.Unverified {
-		return p.accept(r.Overflows, "")
+		return p.refuseUnlessForced(r.Overflows, "")
 	}
-	faults := slices.Concat(lacks(r), r.Overflows)
+	faults := slices.Concat(notRestored(r), r.Overflows)
 	if r.TooFewCopies {
 		faults = append(faults, "the new cluster has too few nodes, so queues would refuse publishes: "+admin.CureTooFewCopies)
 	}
@@ -126,11 +126,11 @@ func (p *promotion) try(ctx context.Context, cut *Cut) error {
 		p.say("Warning: the take-over would lack messages: %v", err)
 		faults = append(faults, err.Error())
 	}
-	return p.accept(faults, "Nothing was changed; --force switches without that")
+	return p.refuseUnlessForced(faults, "Nothing was changed; --force switches without that")
 }
 
-// lacks lists what the cut contains but the target does not get.
-func lacks(r *backup.Restored) []string {
+// notRestored lists what the cut contains but the target does not get.
+func notRestored(r *backup.Restored) []string {
 	return slices.DeleteFunc(slices.Concat(r.Losses, r.Failures), func(text string) bool {
 		return slices.Contains(r.NotInBackup, text) || slices.Contains(r.Unrouted, text)
 	})
@@ -149,8 +149,8 @@ func (p *promotion) reread(stop func(error)) func(context.Context, *archive.Queu
 	}
 }
 
-// fill restores the cut. The result is stored while the target still has the restore's record, so a repeat never begins anew.
-func (p *promotion) fill(ctx context.Context) error {
+// restoreCut restores the cut. The result is stored while the target still has the restore's record, so a repeat never begins anew.
+func (p *promotion) restoreCut(ctx context.Context) error {
 	t, begun := p.Takeover, len(p.target.Info().Unfinished) > 0
 	if t.Restored && !begun {
 		return nil
@@ -177,13 +177,13 @@ func (p *promotion) fill(ctx context.Context) error {
 		if len(r.Failures) > 0 || t.Restored {
 			return
 		}
-		t.Restored, t.Losses, t.Drops = true, firstFew(lacks(r)), firstFew(slices.Concat(r.Unrouted, r.Overflows))
+		t.Restored, t.Losses, t.Drops = true, firstFew(notRestored(r)), firstFew(slices.Concat(r.Unrouted, r.Overflows))
 		if err := p.save(); err != nil {
 			stop(err)
 		}
 	}
 	r, err := backup.Restore(ctx, p.dir, o)
-	if err == nil && p.o.Force && len(r.Failures) > 0 && len(lacks(r)) > len(r.Failures) {
+	if err == nil && p.o.Force && len(r.Failures) > 0 && len(notRestored(r)) > len(r.Failures) {
 		o.ForwardAnyway = true // messages wait for a route that the target has refused
 		r, err = backup.Restore(ctx, p.dir, o)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // checkTransient refuses a planned switch if queues that are not durable hold messages, because the standby's backups do not include such
-// queues. Queues that end with their clients' connections are left to checkHeld.
+// queues. Queues that end with their clients' connections are left to checkUnacked.
 func (p *promotion) checkTransient(ctx context.Context) error {
 	if p.o.DiscardTransient || p.o.Force {
 		return nil
@@ -45,5 +45,5 @@ func (p *promotion) checkTransient(ctx context.Context) error {
 			losses = append(losses, fmt.Sprintf("%s is not durable, so its %d messages would stay behind", name, q.Messages))
 		}
 	}
-	return p.accept(losses, "Let their consumers finish, move them to a durable queue, or accept the loss with --discard-transient")
+	return p.refuseUnlessForced(losses, "Let their consumers finish, move them to a durable queue, or accept the loss with --discard-transient")
 }

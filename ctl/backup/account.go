@@ -35,9 +35,9 @@ func (r *restoration) account() {
 		}
 		r.noteOffsets(q)
 		r.forwarder.accountForLetters(q, line)
-		if dropped := line.Dropped - line.Unrouted; dropped > q.excess && !r.rehearsal && !state.IsHoldingQueue(q.Name.Name) {
+		if dropped := line.Dropped - line.Unrouted; dropped > q.expectedDrops && !r.rehearsal && !state.IsHoldingQueue(q.Name.Name) {
 			r.note("%s has dropped %d messages of the backup that no warning has named: they have expired, or other "+
-				"publishes have pushed them over its limit; the backup still has them", q.Name, dropped-q.excess)
+				"publishes have pushed them over its limit; the backup still has them", q.Name, dropped-q.expectedDrops)
 		}
 		if q.refusal == "" && line.Lacking() > 0 {
 			r.out.Losses = append(r.out.Losses, q.damage()...)
@@ -56,7 +56,7 @@ func (q *destination) line(dryRun bool) RestoredQueue {
 	switch {
 	case q.skipped, dryRun && q.failure != nil:
 	case dryRun:
-		line.Dropped = min(q.excess, q.readable())
+		line.Dropped = min(q.expectedDrops, q.readable())
 		line.Messages = q.readable() - line.Dropped
 		if q.rules.Moves {
 			line.Waiting, line.Dropped = line.Dropped, 0
@@ -108,7 +108,7 @@ func (r *restoration) noteMissing(sh *candidates) {
 	if len(missing) == 0 {
 		return
 	}
-	last := sh.lastWith(r.out.Backup)
+	last := sh.lastFullBackups(r.out.Backup)
 	for _, m := range missing {
 		text := fmt.Sprintf("the backup lacks messages of %s", m)
 		if id := last[m.Name]; id != "" {

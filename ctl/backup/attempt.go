@@ -20,10 +20,10 @@ type attempt struct {
 	meter     *meter
 	times     translation
 
-	// announced holds the obstacles already reported, because definitions are checked more than once.
-	announced map[string]bool
-	noting    sync.Mutex // guards out.Notes while queues are filled
-	out       Restored
+	// warned holds the obstacles already reported, because definitions are checked more than once.
+	warned  map[string]bool
+	notesMu sync.Mutex // guards out.Notes while queues are filled
+	out     Restored
 }
 
 // read returns the records of one of a queue's blocks, translated to the target cluster's time, in buffer if they fit. If
@@ -47,8 +47,8 @@ func (a *attempt) read(ctx context.Context, q *destination, block int, buffer []
 
 // note adds a line to the result's Notes.
 func (a *attempt) note(format string, args ...any) {
-	a.noting.Lock()
-	defer a.noting.Unlock()
+	a.notesMu.Lock()
+	defer a.notesMu.Unlock()
 	a.out.Notes = append(a.out.Notes, fmt.Sprintf(format, args...))
 }
 
@@ -59,37 +59,37 @@ func (a *attempt) tell(format string, args ...any) {
 	}
 }
 
-// refuse takes a queue out of the restore, and tells the operator why.
-func (a *attempt) refuse(q *destination, format string, args ...any) {
+// refuseQueue takes a queue out of the restore, and tells the operator why.
+func (a *attempt) refuseQueue(q *destination, format string, args ...any) {
 	q.skipped, q.refusal = true, fmt.Sprintf("%s is left as it is: ", q.Name)+fmt.Sprintf(format, args...)
 	a.announce(q.refusal)
 }
 
-// choice returns what to do if the queue already has messages. It is the option IfNotEmpty, except that a spared queue, which must not be
+// ifNotEmptyFor returns what to do if the queue already has messages. It is the option IfNotEmpty, except that a spared queue, which must not be
 // purged, is appended to.
-func (a *attempt) choice(q *destination) IfNotEmpty {
-	if q.spared {
+func (a *attempt) ifNotEmptyFor(q *destination) IfNotEmpty {
+	if q.noPurge {
 		return Append
 	}
 	return a.IfNotEmpty
 }
 
-// purges reports whether the restore is going to drop the messages that a queue has. A resumed restore purges no queue that
+// willPurge reports whether the restore is going to drop the messages that a queue has. A resumed restore purges no queue that
 // has failed to say whether it has messages.
-func (a *attempt) purges(q *destination) bool {
-	return a.choice(q) == Replace && (q.occupied > 0 || q.unknown && !a.out.Resumed)
+func (a *attempt) willPurge(q *destination) bool {
+	return a.ifNotEmptyFor(q) == Replace && (q.ownMessages > 0 || q.unknown && !a.out.Resumed)
 }
 
 // announce reports an obstacle to the operator, once for each text.
 func (a *attempt) announce(obstacle string) {
-	if a.Obstacle != nil && !a.announced[obstacle] {
-		a.announced[obstacle] = true
+	if a.Obstacle != nil && !a.warned[obstacle] {
+		a.warned[obstacle] = true
 		a.Obstacle(obstacle)
 	}
 }
 
-// announceReport announces each line of the cluster's report about definitions.
-func (a *attempt) announceReport(report admin.ImportReport) {
+// warnOfReport announces each line of the cluster's report about definitions.
+func (a *attempt) warnOfReport(report admin.ImportReport) {
 	for _, line := range report.Lines {
 		a.out.TooFewCopies = a.out.TooFewCopies || line.Cure == admin.CureTooFewCopies
 		subject := line.Subject
@@ -103,8 +103,8 @@ func (a *attempt) announceReport(report admin.ImportReport) {
 	}
 }
 
-// lose announces something that the restore will not give back, and adds it to the result's Losses.
-func (a *attempt) lose(format string, args ...any) {
+// reportLoss announces something that the restore will not give back, and adds it to the result's Losses.
+func (a *attempt) reportLoss(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	a.announce(text)
 	a.out.Losses = append(a.out.Losses, text)
@@ -113,8 +113,8 @@ func (a *attempt) lose(format string, args ...any) {
 // holdBack restores no messages to a queue in this attempt. If an earlier attempt has begun to fill the queue, or the queue is spared, the
 // restore stays unfinished so that it can be resumed. Otherwise the queue is taken out of the restore.
 func (a *attempt) holdBack(q *destination, reason string) {
-	if !q.earlier.Begun && !q.spared {
-		a.refuse(q, "%s", reason)
+	if !q.earlier.Begun && !q.noPurge {
+		a.refuseQueue(q, "%s", reason)
 		return
 	}
 	q.failure = fmt.Errorf("it is held back: %s", reason)

@@ -42,10 +42,10 @@ type Dial func(ctx context.Context, node, address string) (Connection, error)
 
 // cluster sends requests to the nodes of one cluster, over a pool of connections. Its methods may be called from any goroutine.
 type cluster struct {
-	dial      Dial
-	info      admin.BackupClusterInfo // as it was at the start; Node is the one that the operator named
-	described time.Time               // when info was received
-	batchSize batchSize
+	dial        Dial
+	info        admin.BackupClusterInfo // as it was at the start; Node is the one that the operator named
+	describedAt time.Time               // when info was received
+	batchSize   batchSize
 	// distant is true for the cluster of a Site, which is polled every few seconds over a long-distance connection.
 	distant bool
 	delays  delays
@@ -56,6 +56,8 @@ type cluster struct {
 	lastAnswer string               // the node that is asked first when any will do
 }
 
+// connect dials the node that the operator named, and fetches the description of its cluster. It refuses a cluster that is too old for this
+// tool.
 func connect(ctx context.Context, dial Dial) (*cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, failureTimeout)
 	defer cancel()
@@ -66,7 +68,7 @@ func connect(ctx context.Context, dial Dial) (*cluster, error) {
 	info, err := awaitMembers(ctx, conn)
 	if err != nil {
 		_ = conn.Close() // the first error matters more
-		return nil, unanswered(err)
+		return nil, wrapUnanswered(err)
 	}
 	if !info.KeepsSurplus { // a restore or a switch of sites would lose messages there
 		_ = conn.Close()
@@ -74,7 +76,7 @@ func connect(ctx context.Context, dial Dial) (*cluster, error) {
 			info.Node, state.FloorRelease)
 	}
 	return &cluster{
-		dial: dial, info: info, described: time.Now(),
+		dial: dial, info: info, describedAt: time.Now(),
 		idle: map[string][]Connection{info.Node: {conn}}, unreached: map[string]time.Time{}, lastAnswer: info.Node,
 	}, nil
 }
@@ -84,7 +86,7 @@ func connect(ctx context.Context, dial Dial) (*cluster, error) {
 func awaitMembers(ctx context.Context, n admin.Node) (admin.BackupClusterInfo, error) {
 	for began := time.Now(); ; {
 		info, err := admin.BackupCluster.Ask(ctx, n, admin.None{})
-		mayPass := errors.As(err, new(*admin.Error)) && !final(err) && time.Since(began) < callTimeout
+		mayPass := errors.As(err, new(*admin.Error)) && !isPermanent(err) && time.Since(began) < callTimeout
 		failed := err != nil && !mayPass
 		if failed || len(info.Addresses) > 0 {
 			return info, err
@@ -98,8 +100,8 @@ func awaitMembers(ctx context.Context, n admin.Node) (admin.BackupClusterInfo, e
 // ErrConnection marks an error that is not a node's answer.
 var ErrConnection = errors.New("the cluster does not answer")
 
-// unanswered wraps an error in ErrConnection unless it is a node's answer.
-func unanswered(err error) error {
+// wrapUnanswered wraps an error in ErrConnection unless it is a node's answer.
+func wrapUnanswered(err error) error {
 	if err == nil || errors.As(err, new(*admin.Error)) {
 		return err
 	}
@@ -178,9 +180,9 @@ func (c *cluster) dialAs(ctx context.Context, node, name, address string) (Conne
 	return conn, nil
 }
 
-// direct runs a request on a connection to a node. If a reused connection turns out to be closed, it tries another.
-func (c *cluster) direct(ctx context.Context, node string, timeout time.Duration, r request) error {
-	defer c.delays.await(node)()
+// runDirectly runs a request on a connection to a node. If a reused connection turns out to be closed, it tries another.
+func (c *cluster) runDirectly(ctx context.Context, node string, timeout time.Duration, r request) error {
+	defer c.delays.trackRequest(node)()
 	for {
 		conn, fresh, err := c.connection(ctx, node)
 		if err != nil {
@@ -213,7 +215,7 @@ func (c *cluster) through(ctx context.Context, timeout time.Duration, r request)
 	c.mu.Unlock()
 	for i := range nodes {
 		at := (first + i) % len(nodes)
-		if err = c.direct(ctx, nodes[at], timeout, r); errors.Is(err, errUnreached) {
+		if err = c.runDirectly(ctx, nodes[at], timeout, r); errors.Is(err, errUnreached) {
 			continue
 		}
 		if err != nil {
@@ -232,7 +234,7 @@ func (c *cluster) through(ctx context.Context, timeout time.Duration, r request)
 
 // at runs a request that is addressed to a node. If this machine cannot reach that node, the request goes through another.
 func (c *cluster) at(ctx context.Context, node string, r request) error {
-	err := c.direct(ctx, node, callTimeout, r)
+	err := c.runDirectly(ctx, node, callTimeout, r)
 	if errors.Is(err, errUnreached) {
 		err = c.through(ctx, callTimeout, r)
 	}
@@ -242,14 +244,14 @@ func (c *cluster) at(ctx context.Context, node string, r request) error {
 	return nil
 }
 
-// anywhere runs a request that any node can answer, and retries it on the other nodes after a failure.
-func (c *cluster) anywhere(ctx context.Context, r request) error {
+// onAnyNode runs a request that any node can answer, and retries it on the other nodes after a failure.
+func (c *cluster) onAnyNode(ctx context.Context, r request) error {
 	// Skip the probe below for a distant cluster. During a backup's cut, each round trip prolongs the time in which the nodes must keep all
 	// removed messages.
 	if c.distant && c.through(ctx, callTimeout, r) == nil {
 		return nil
 	}
-	return unanswered(repeat(ctx, func() error {
+	return wrapUnanswered(repeat(ctx, func() error {
 		// Probe with a short timeout first, so that a silent node does not cost slowTimeout.
 		err := c.through(ctx, callTimeout, func(ctx context.Context, n admin.Node) error {
 			_, err := admin.BackupCluster.Ask(ctx, n, admin.None{})
@@ -264,7 +266,7 @@ func (c *cluster) anywhere(ctx context.Context, r request) error {
 
 // queues lists the durable queues, with every change that was made before the call.
 func (c *cluster) queues(ctx context.Context) (all []admin.BackupQueue, err error) {
-	err = c.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+	err = c.onAnyNode(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		all, err = admin.BackupQueues.All(ctx, n, admin.None{})
 		return err
 	})
@@ -274,8 +276,8 @@ func (c *cluster) queues(ctx context.Context) (all []admin.BackupQueue, err erro
 	return all, nil
 }
 
-// final reports whether an error is a permanent refusal, so that a retry is pointless.
-func final(err error) bool {
+// isPermanent reports whether an error is a permanent refusal, so that a retry is pointless.
+func isPermanent(err error) bool {
 	var refused *admin.Error
 	return errors.As(err, &refused) &&
 		!slices.Contains([]admin.Code{admin.CodeUnavailable, admin.CodeUnreachable, admin.CodeTimeout, admin.CodeInternal}, refused.Code)
@@ -289,7 +291,7 @@ func repeat(ctx context.Context, try func() error) error {
 		if failing.IsZero() {
 			failing = time.Now()
 		}
-		if err == nil || final(err) || time.Since(failing) > failureTimeout {
+		if err == nil || isPermanent(err) || time.Since(failing) > failureTimeout {
 			return err
 		}
 		if !retry.Sleep(ctx, retryPause) {
@@ -316,7 +318,7 @@ func each[T any](ctx context.Context, atOnce int, items []T, f func(context.Cont
 
 // globals lists the cluster's global parameters, among which are the records of unfinished restores.
 func (c *cluster) globals(ctx context.Context) (all []info.Parameter, err error) {
-	err = c.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+	err = c.onAnyNode(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		all, err = admin.ListGlobalParameters.All(ctx, n, admin.None{})
 		return err
 	})
@@ -326,18 +328,20 @@ func (c *cluster) globals(ctx context.Context) (all []info.Parameter, err error)
 	return all, nil
 }
 
+// setGlobal stores value as JSON in a global parameter.
 func (c *cluster) setGlobal(ctx context.Context, name string, value any) error {
 	text, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
-	return c.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
+	return c.onAnyNode(ctx, func(ctx context.Context, n admin.Node) error {
 		return admin.SetGlobalParameter.Do(ctx, n, info.Parameter{Name: name, Value: info.JSON(text)})
 	})
 }
 
+// clearGlobal removes a global parameter, if it exists.
 func (c *cluster) clearGlobal(ctx context.Context, name string) error {
-	err := c.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
+	err := c.onAnyNode(ctx, func(ctx context.Context, n admin.Node) error {
 		return admin.ClearGlobalParameter.Do(ctx, n, admin.Named{Name: name})
 	})
 	if admin.CodeOf(err) == admin.CodeNotFound {

@@ -44,9 +44,9 @@ type source struct {
 	// lostBefore is the queue's losses at the first survey that reported any. These earlier losses do not make the backup partial.
 	lostBefore *snapshot.Losses
 
-	faults  int       // total so far; after each, another copy is read
-	failing time.Time // since when every pass and cut has failed
-	givenUp error
+	faults     int       // total so far; after each, another copy is read
+	failing    time.Time // since when every pass and cut has failed
+	givenUpErr error
 
 	mu     sync.Mutex      // guards the rest while readers run
 	blocks []archive.Block // ascending between passes; their spans do not overlap
@@ -80,8 +80,8 @@ func (q *source) missing() string {
 	switch {
 	case q.Down:
 		return "the queue is down"
-	case q.givenUp != nil:
-		return q.givenUp.Error()
+	case q.givenUpErr != nil:
+		return q.givenUpErr.Error()
 	}
 	return ""
 }
@@ -137,12 +137,12 @@ func targets(queues []*source) (all []snapshot.Target) {
 	return all
 }
 
-// byNode groups queues by the node whose copy is read, and calls ask with batches of each node's queues. A failed request
+// askByNode groups queues by the node whose copy is read, and calls ask with batches of each node's queues. A failed request
 // becomes the fault of the queues in its batch and in the node's later batches.
-func (c *creation) byNode(ctx context.Context, queues []*source, ask func(context.Context, admin.Node, snapshot.Address, []*source) error) error {
+func (c *creation) askByNode(ctx context.Context, queues []*source, ask func(context.Context, admin.Node, snapshot.Address, []*source) error) error {
 	on := map[string][]*source{}
 	for _, q := range queues {
-		on[q.reader.Node], c.watched[q.reader.Node] = append(on[q.reader.Node], q), true
+		on[q.reader.Node], c.sessionNodes[q.reader.Node] = append(on[q.reader.Node], q), true
 	}
 	return each(ctx, nodesAtOnce, slices.Sorted(maps.Keys(on)), func(ctx context.Context, node string) error {
 		var err error
@@ -163,7 +163,7 @@ func (c *creation) byNode(ctx context.Context, queues []*source, ask func(contex
 // survey asks which messages the queues hold, and drops the blocks that are no longer needed. With watch, the nodes begin
 // to keep the messages that are removed before the tool has read them.
 func (c *creation) survey(ctx context.Context, queues []*source, watch bool) error {
-	return c.byNode(ctx, queues, func(ctx context.Context, n admin.Node, at snapshot.Address, batch []*source) error {
+	return c.askByNode(ctx, queues, func(ctx context.Context, n admin.Node, at snapshot.Address, batch []*source) error {
 		all, err := admin.BackupSurvey.All(ctx, n, snapshot.SurveyRequest{Address: at, Targets: targets(batch), Watch: watch})
 		if err == nil && len(all) != len(batch) {
 			err = errAnswer
@@ -255,7 +255,7 @@ func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (
 		}
 	}
 	c.meter.expect(messages)
-	parts, err := c.copyShort(ctx, parts, throttled)
+	parts, err := c.copyShortParts(ctx, parts, throttled)
 	if err != nil {
 		return 0, err
 	}

@@ -49,27 +49,27 @@ type Created struct {
 // fixes one consistent moment across all queues.
 type creation struct {
 	CreateOptions
-	cluster *cluster
-	dir     *archive.Dir
-	writer  *archive.Writer
-	meter   *meter
-	session uint64
-	earlier map[uint64]earlier
-	queues  map[uint64]*source
-	watched map[string]bool // the nodes that have a session of this backup
-	notes   []string
-	cuts    int
+	cluster      *cluster
+	dir          *archive.Dir
+	writer       *archive.Writer
+	meter        *meter
+	session      uint64
+	earlier      map[uint64]earlier
+	queues       map[uint64]*source
+	sessionNodes map[string]bool // the nodes that have a session of this backup
+	notes        []string
+	cuts         int
 	// previous is the cluster's newest backup in the directory, or nil.
 	previous *archive.Backup
-	// following is true if this backup is a round of a standby. closely is true if the previous round has just ended, so that little is to
+	// forStandby is true if this backup is a round of a standby. closely is true if the previous round has just ended, so that little is to
 	// be copied.
-	following, closely bool
+	forStandby, lastCutIsRecent bool
 	// moment is when the last cut began.
 	moment time.Time
 	// deleted are the queues that held messages during the last cut, and were gone at its end.
 	deleted []archive.Name
-	// unfit maps each damaged or missing data file that the backup would have reused to its error.
-	unfit sync.Map
+	// damagedFiles maps each damaged or missing data file that the backup would have reused to its error.
+	damagedFiles sync.Map
 }
 
 // Create adds a backup of a running cluster to a directory that is open for writing. A queue that cannot be read is not an error, but is
@@ -133,7 +133,7 @@ func newCreation(cluster *cluster, dir *archive.Dir, o CreateOptions) (c *creati
 	}
 	c = &creation{
 		CreateOptions: o, cluster: cluster, dir: dir, writer: dir.NewWriter(b.ID, b.Cluster), meter: o.start(), session: rand.Uint64(),
-		queues: map[uint64]*source{}, watched: map[string]bool{},
+		queues: map[uint64]*source{}, sessionNodes: map[string]bool{},
 	}
 	return c, b, c.loadEarlier(b)
 }
@@ -174,7 +174,7 @@ func (c *creation) run(ctx context.Context, b *archive.Backup) error {
 			return err
 		}
 		last := attempt >= maxCuts
-		if err := c.cut(ctx, b, last); err != nil || len(c.takeFaults(func(*source) bool { return last })) == 0 {
+		if err := c.cut(ctx, b, last); err != nil || len(c.collectFaults(func(*source) bool { return last })) == 0 {
 			return err
 		}
 		if !retry.Sleep(ctx, retryPause) {
@@ -186,10 +186,10 @@ func (c *creation) run(ctx context.Context, b *archive.Backup) error {
 // catchUp makes passes before a cut. It goes on while each pass copies more than smallTail and less than half of the one
 // before, and for a limited time while queues that still exist have faults.
 func (c *creation) catchUp(ctx context.Context, b *archive.Backup) error {
-	hopeless := func(q *source) bool { return final(q.fault) || time.Since(q.failing) > failureTimeout }
+	hopeless := func(q *source) bool { return isPermanent(q.fault) || time.Since(q.failing) > failureTimeout }
 	var failing time.Time
 	err := c.refresh(ctx, b)
-	if err == nil && c.continues() {
+	if err == nil && c.skipFirstPass() {
 		return nil
 	}
 	for before := int64(math.MaxInt64); err == nil; {
@@ -197,7 +197,7 @@ func (c *creation) catchUp(ctx context.Context, b *archive.Backup) error {
 		if bytes, err = c.pass(ctx); err != nil {
 			break
 		}
-		failed := c.takeFaults(hopeless)
+		failed := c.collectFaults(hopeless)
 		if len(failed) > 0 && !retry.Sleep(ctx, retryPause) {
 			return ctx.Err()
 		}
@@ -243,6 +243,7 @@ func (c *creation) refresh(ctx context.Context, b *archive.Backup) error {
 	return nil
 }
 
+// listQueues returns the cluster's durable queues in the virtual hosts that b covers, by ID.
 func (c *creation) listQueues(ctx context.Context, b *archive.Backup) (map[uint64]admin.BackupQueue, error) {
 	all, err := c.cluster.queues(ctx)
 	byID := map[uint64]admin.BackupQueue{}
@@ -256,7 +257,7 @@ func (c *creation) listQueues(ctx context.Context, b *archive.Backup) (map[uint6
 
 // add begins to back up a queue that the cluster has listed.
 func (c *creation) add(record admin.BackupQueue) *source {
-	q := &source{earlier: c.earlier[record.ID], masterFirst: c.following}
+	q := &source{earlier: c.earlier[record.ID], masterFirst: c.forStandby}
 	q.assign(record, c.cluster.info.Node)
 	c.queues[record.ID] = q
 	return q
@@ -272,16 +273,16 @@ func (c *creation) readable() (queues []*source) {
 	return queues
 }
 
-// takeFaults clears the faults after a pass or a cut. It gives up the failed queues for which hopeless returns true, and returns the other
+// collectFaults clears the faults after a pass or a cut. It gives up the failed queues for which hopeless returns true, and returns the other
 // failed queues, which are to be read again.
-func (c *creation) takeFaults(hopeless func(*source) bool) (again []*source) {
+func (c *creation) collectFaults(hopeless func(*source) bool) (again []*source) {
 	for _, q := range c.queues {
 		if q.fault == nil || errors.Is(q.fault, errDamaged) { // damage needs no timeout, because a copy reports each damaged message only once
 			q.failing = time.Time{}
 		} else {
 			q.failing = cmp.Or(q.failing, time.Now())
 			if hopeless(q) {
-				q.givenUp, q.fault = q.fault, nil
+				q.givenUpErr, q.fault = q.fault, nil
 			}
 		}
 		if q.fault != nil {
@@ -326,7 +327,7 @@ func (c *creation) describe(b *archive.Backup) {
 // keep older backups for them. If the cluster does not say, prune keeps those backups.
 func (c *creation) noteExpired(ctx context.Context, b *archive.Backup) error {
 	var ids []uint64
-	err := c.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+	err := c.cluster.onAnyNode(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		ids, err = admin.BackupExpired.Ask(ctx, n, admin.None{})
 		return err
 	})
@@ -341,7 +342,7 @@ func (c *creation) record(ctx context.Context, b *archive.Backup) error {
 	value, err := json.Marshal(admin.LastBackup{
 		ID: b.ID, Time: c.cluster.now().Real.Seconds(), Queues: len(b.Queues), Messages: b.Messages(), VHosts: b.VHosts,
 	})
-	return errors.Join(err, c.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
+	return errors.Join(err, c.cluster.onAnyNode(ctx, func(ctx context.Context, n admin.Node) error {
 		return admin.SetGlobalParameter.Do(ctx, n, info.Parameter{Name: admin.LastBackupParameter, Value: info.JSON(value)})
 	}))
 }

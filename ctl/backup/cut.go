@@ -42,7 +42,7 @@ func (c *creation) cut(ctx context.Context, b *archive.Backup, last bool) error 
 	}
 	defer c.unwatch(ctx)
 	c.moment = time.Now()
-	if err := c.watch(ctx, b); err != nil || c.faulty() && !last {
+	if err := c.watch(ctx, b); err != nil || c.anyFault() && !last {
 		return err
 	}
 	queues := c.readable()
@@ -59,11 +59,11 @@ func (c *creation) cut(ctx context.Context, b *archive.Backup, last bool) error 
 	if err := c.saveDefinitions(ctx, b, earlier); err != nil {
 		return err
 	}
-	return c.confirm(ctx, b, queues)
+	return c.validateCut(ctx, b, queues)
 }
 
-// faulty reports whether a queue that is not given up has a fault.
-func (c *creation) faulty() bool {
+// anyFault reports whether a queue that is not given up has a fault.
+func (c *creation) anyFault() bool {
 	return slices.ContainsFunc(c.readable(), func(q *source) bool { return q.fault != nil })
 }
 
@@ -100,7 +100,7 @@ func (c *creation) watch(ctx context.Context, b *archive.Backup) error {
 
 // mark records where each queue ends, and adds the messages that have arrived since the watch to those that the backup needs.
 func (c *creation) mark(ctx context.Context, queues []*source) error {
-	return c.byNode(ctx, queues, func(ctx context.Context, n admin.Node, at snapshot.Address, batch []*source) error {
+	return c.askByNode(ctx, queues, func(ctx context.Context, n admin.Node, at snapshot.Address, batch []*source) error {
 		marks, err := admin.BackupMark.All(ctx, n, snapshot.MarkRequest{Address: at, Targets: targets(batch)})
 		if err == nil && len(marks) != len(batch) {
 			err = errAnswer
@@ -124,8 +124,8 @@ func (c *creation) mark(ctx context.Context, queues []*source) error {
 	})
 }
 
-// confirm checks against the metadata that the cut is valid. A copy that was read may have left its queue's ring without knowing it yet.
-func (c *creation) confirm(ctx context.Context, b *archive.Backup, queues []*source) error {
+// validateCut checks against the metadata that the cut is valid. A copy that was read may have left its queue's ring without knowing it yet.
+func (c *creation) validateCut(ctx context.Context, b *archive.Backup, queues []*source) error {
 	now, err := c.listQueues(ctx, b)
 	if err != nil {
 		return err
@@ -165,12 +165,12 @@ func (c *creation) handleDeleted(q *source) {
 func (c *creation) unwatch(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	_ = each(ctx, nodesAtOnce, slices.Sorted(maps.Keys(c.watched)), func(ctx context.Context, node string) error {
+	_ = each(ctx, nodesAtOnce, slices.Sorted(maps.Keys(c.sessionNodes)), func(ctx context.Context, node string) error {
 		_ = c.cluster.at(ctx, node, func(ctx context.Context, n admin.Node) error {
 			_, err := admin.BackupEnd.Ask(ctx, n, snapshot.Address{Node: node, Session: c.session})
 			return err
 		})
 		return nil
 	})
-	clear(c.watched)
+	clear(c.sessionNodes)
 }

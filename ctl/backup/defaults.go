@@ -10,10 +10,10 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// clearDefaults removes the default user, permissions, policies and limits that a new cluster has from its configuration, where the backup
+// clearConfigDefaults removes the default user, permissions, policies and limits that a new cluster has from its configuration, where the backup
 // defines them. Otherwise an initial password would override a later one, and a policy could drop restored messages. It must run before the
 // restore's forecasts, which the nodes make from their metadata.
-func (s *objectSet) clearDefaults(ctx context.Context) error {
+func (s *objectSet) clearConfigDefaults(ctx context.Context) error {
 	if s.Queue != "" || s.out.Resumed || s.out.Backup.Cluster == s.cluster.info.ID {
 		return nil
 	}
@@ -27,7 +27,7 @@ func (s *objectSet) clearDefaults(ctx context.Context) error {
 	}
 	wanted := catalog.OfVHosts(all, s.VHosts)
 	for _, o := range slices.Backward(defaults) { // remove a permission before its user
-		if !overrules(all, wanted, o) {
+		if !overridesDefault(all, wanted, o) {
 			continue
 		}
 		if s.DryRun {
@@ -36,7 +36,7 @@ func (s *objectSet) clearDefaults(ctx context.Context) error {
 			continue
 		}
 		s.tell("%s: this default of the configuration is removed, so that the backup decides", catalog.Describe(o))
-		err := s.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error { return clearDefault(ctx, n, o, wanted) })
+		err := s.cluster.onAnyNode(ctx, func(ctx context.Context, n admin.Node) error { return clearDefault(ctx, n, o, wanted) })
 		if err != nil {
 			return fmt.Errorf("remove %s: %w", catalog.Describe(o), err)
 		}
@@ -46,16 +46,16 @@ func (s *objectSet) clearDefaults(ctx context.Context) error {
 
 // defaultsOf lists the objects that the cluster has only from its configuration.
 func defaultsOf(ctx context.Context, c *cluster) (all []catalog.Object, err error) {
-	err = c.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+	err = c.onAnyNode(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		all, err = admin.BackupDefaults.All(ctx, n, admin.None{})
 		return err
 	})
 	return all, err
 }
 
-// overrules reports whether the backup takes precedence over the default object o, so that o must be removed. all are the backup's objects,
+// overridesDefault reports whether the backup takes precedence over the default object o, so that o must be removed. all are the backup's objects,
 // and wanted those that are restored. A user whom the backup does not have is kept, with that user's permissions.
-func overrules(all, wanted []catalog.Object, o catalog.Object) bool {
+func overridesDefault(all, wanted []catalog.Object, o catalog.Object) bool {
 	isUser := func(of catalog.Object) bool { return of.Kind == catalog.User && of.Name == o.Name }
 	isVHost := func(of catalog.Object) bool { return of.Kind == catalog.VHost && of.VHost == o.VHost }
 	if o.Kind == catalog.User {

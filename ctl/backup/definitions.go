@@ -25,6 +25,7 @@ type object struct {
 	User  string `json:"user"`
 }
 
+// readObjects parses the identifying fields of each definition.
 func readObjects(all []admin.Definition) ([]object, error) {
 	objects := make([]object, len(all))
 	for i, d := range all {
@@ -41,7 +42,7 @@ func readObjects(all []admin.Definition) ([]object, error) {
 }
 
 func exportDefinitions(ctx context.Context, c *cluster) (all []admin.Definition, err error) {
-	err = c.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+	err = c.onAnyNode(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		all, err = admin.ExportDefinitions.All(ctx, n, admin.None{})
 		return err
 	})
@@ -60,6 +61,7 @@ func EncodeDefinitions(all []admin.Definition, vhosts []string, version string) 
 	return encodeObjects(ofVHosts(objects, vhosts), version)
 }
 
+// encodeObjects writes objects as a definitions file.
 func encodeObjects(objects []object, version string) ([]byte, error) {
 	var text bytes.Buffer
 	err := definitions.Write(&text, version, func(add func(admin.Definition) error) error {
@@ -124,7 +126,7 @@ func (c *creation) saveDefinitions(ctx context.Context, b *archive.Backup, earli
 
 // exportCatalog returns all objects of the cluster.
 func exportCatalog(ctx context.Context, c *cluster) (all []catalog.Object, err error) {
-	err = c.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+	err = c.onAnyNode(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		all, err = admin.BackupObjects.All(ctx, n, admin.None{})
 		return err
 	})

@@ -27,7 +27,7 @@ const Copying = "it has much to copy for the line or for the directory's disk"
 // delays tracks what the requests to a cluster are waiting for. Its methods may be called from any goroutine.
 type delays struct {
 	mu    sync.Mutex
-	nodes map[string]*awaited
+	nodes map[string]*inFlight
 	// failure is the error of the last request that any node could have answered.
 	failure error
 	// queue is the lowest ID of the queues that had to be read again in this round, and fault describes that queue's last fault.
@@ -35,21 +35,21 @@ type delays struct {
 	fault string
 }
 
-// awaited counts the requests in flight to a node. since is when the last one ended, or the first began.
-type awaited struct {
+// inFlight counts the requests in flight to a node. since is when the last one ended, or the first began.
+type inFlight struct {
 	requests int
 	since    time.Time
 }
 
-// await notes that a request to a node is under way, until ended is called.
-func (d *delays) await(node string) (ended func()) {
+// trackRequest notes that a request to a node is under way, until ended is called.
+func (d *delays) trackRequest(node string) (ended func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.nodes == nil {
-		d.nodes = map[string]*awaited{}
+		d.nodes = map[string]*inFlight{}
 	}
 	if d.nodes[node] == nil {
-		d.nodes[node] = &awaited{since: time.Now()}
+		d.nodes[node] = &inFlight{since: time.Now()}
 	}
 	a := d.nodes[node]
 	a.requests++
@@ -100,9 +100,9 @@ func (d *delays) reason() string {
 	return Copying
 }
 
-// explain is called when a round begins. Once the round has lasted explainAfter, it calls tell with each new reason for the
+// reportDelays is called when a round begins. Once the round has lasted explainAfter, it calls tell with each new reason for the
 // delay. No call of tell outlasts stop.
-func (d *delays) explain(ctx context.Context, tell func(reason string)) (stop func()) {
+func (d *delays) reportDelays(ctx context.Context, tell func(reason string)) (stop func()) {
 	d.mu.Lock()
 	d.failure, d.fault = nil, ""
 	d.mu.Unlock()

@@ -28,9 +28,9 @@ type filler struct {
 	queues  *queueSet
 	objects *objectSet
 
-	losing sync.Mutex // guards emptied within a round
-	// emptied are the virtual hosts in which a queue has lost messages since resendPassedOn last ran.
-	emptied map[string]shortfall
+	emptiedMu sync.Mutex // guards emptied within a round
+	// lossByVHost are the virtual hosts in which a queue has lost messages since resendPassedOn last ran.
+	lossByVHost map[string]lossKind
 }
 
 // fill writes the messages to the queues, and retries in rounds until each queue is filled or given up.
@@ -58,7 +58,7 @@ func (f *filler) fillRound(ctx context.Context) error {
 		moves, long bool
 		atOnce      int
 	}{{false, false, queuesAtOnce}, {false, true, longQueuesAtOnce}, {true, false, queuesAtOnce}, {true, true, longQueuesAtOnce}} {
-		if group.moves && slices.ContainsFunc(unclaimed, f.purges) {
+		if group.moves && slices.ContainsFunc(unclaimed, f.willPurge) {
 			break
 		}
 		queues := filter(f.queues.unfilled(), func(q *destination) bool {
@@ -81,7 +81,7 @@ func (f *filler) claim(ctx context.Context, q *destination) error {
 	switch {
 	case q.rewinds > 0:
 		step = snapshot.StepRewind
-	case f.purges(q):
+	case f.willPurge(q):
 		step = snapshot.StepReplace
 	case q.unknown && f.IfNotEmpty != Append:
 		step = snapshot.StepBegin
@@ -174,8 +174,8 @@ func (f *filler) write(ctx context.Context, q *destination, b archive.Block, dat
 	}
 	_, err := f.queues.step(ctx, q, snapshot.RestoreRequest{
 		Step: snapshot.StepWrite, After: after, First: first, Positions: b.Positions, Redelivered: b.Redelivered, Counts: b.Counts,
-		Dues: b.Dues, Data: data, Spare: !f.rehearsal && !f.AllowOverflow && !state.IsHistoryQueue(q.Name.Name), Exempt: q.exempt,
-		KeepExpiry: f.keepsExpiry(q, f.queues.current(q)),
+		Dues: b.Dues, Data: data, Spare: !f.rehearsal && !f.AllowOverflow && !state.IsHistoryQueue(q.Name.Name), Exempt: q.limitExempt,
+		KeepExpiry: f.keepsSavedExpiry(q, f.queues.current(q)),
 	})
 	if err != nil {
 		return err
@@ -189,7 +189,7 @@ func (f *filler) fillAndCount(ctx context.Context) error {
 		if err := f.fill(ctx); err != nil {
 			return err
 		}
-		if err := f.queues.synchronise(ctx); err != nil {
+		if err := f.queues.awaitMirrors(ctx); err != nil {
 			return err
 		}
 		if err := f.queues.repeatRounds(ctx, f.queues.active(), failureTimeout, f.count); err != nil {
@@ -200,9 +200,9 @@ func (f *filler) fillAndCount(ctx context.Context) error {
 	return nil
 }
 
-// release tells the queues to forget the run, which has ended. Failures are ignored, because a queue that remembers the run only wastes a
+// forgetRun tells the queues to forget the run, which has ended. Failures are ignored, because a queue that remembers the run only wastes a
 // few bytes.
-func (f *filler) release(ctx context.Context) {
+func (f *filler) forgetRun(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, failureTimeout)
 	defer cancel()
 	_ = each(ctx, queuesAtOnce, f.queues.active(), func(ctx context.Context, q *destination) error {
@@ -259,7 +259,7 @@ func (f *filler) countFailed(ctx context.Context) {
 	failed := filter(f.queues.all, func(q *destination) bool {
 		return q.failure != nil && (q.claimed || q.earlier.Begun)
 	})
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	// A queue that does not answer keeps its last count, and its failure is reported already.
 	_ = each(ctx, queuesAtOnce, failed, func(ctx context.Context, q *destination) error {

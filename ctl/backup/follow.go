@@ -27,7 +27,7 @@ type Round struct {
 // Round adds a backup to a standby's directory. With a compactor, it moves the live blocks out of mostly dead files, which the directory's
 // next Sweep then removes. If the round takes long, another goroutine calls delayed with the reason.
 func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, compactor *archive.Compactor, delayed func(string)) (*Round, error) {
-	defer s.cluster.delays.explain(ctx, delayed)()
+	defer s.cluster.delays.reportDelays(ctx, delayed)()
 	if err := s.Refresh(ctx); err != nil {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, com
 	if err != nil {
 		return nil, err
 	}
-	c.following, c.closely = true, time.Since(s.lastCut) < closeBehind
+	c.forStandby, c.lastCutIsRecent = true, time.Since(s.lastCut) < closeBehind
 	s.lastCut = time.Time{}
 	var outdated int64
 	if err = c.run(ctx, b); err == nil {
@@ -49,7 +49,7 @@ func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, com
 		err = cmp.Or(err, closing)
 	}
 	if err != nil {
-		left := c.dropUseless(err)
+		left := c.dropUnusableFiles(err)
 		if isFull(err) {
 			err = fmt.Errorf("the disk of %s is full; the last cut stays until there is room: %w", dir.Path(), syscall.ENOSPC)
 		}
@@ -83,9 +83,9 @@ func (c *creation) commitRound(ctx context.Context, b *archive.Backup, compactor
 
 func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// dropUseless removes the data files of a failed round on which the next round cannot build, or all of them if the disk is
+// dropUnusableFiles removes the data files of a failed round on which the next round cannot build, or all of them if the disk is
 // full. Rounds that fail again and again would otherwise fill the disk.
-func (c *creation) dropUseless(cause error) error {
+func (c *creation) dropUnusableFiles(cause error) error {
 	if len(c.queues) == 0 && !isFull(cause) {
 		return nil
 	}
@@ -102,13 +102,13 @@ func (c *creation) dropUseless(cause error) error {
 	return c.dir.DropUnfinished(useful)
 }
 
-// continues reports whether a standby's round can take its first cut without a copying pass, because the previous round is recent and no
+// skipFirstPass reports whether a standby's round can take its first cut without a copying pass, because the previous round is recent and no
 // master has changed. It then sets for each queue the position from which the nodes have to keep messages. It returns true at most once.
-func (c *creation) continues() bool {
-	if !c.closely || c.previous == nil {
+func (c *creation) skipFirstPass() bool {
+	if !c.lastCutIsRecent || c.previous == nil {
 		return false
 	}
-	c.closely = false
+	c.lastCutIsRecent = false
 	for _, was := range c.previous.Queues {
 		if q := c.queues[was.ID]; q != nil && q.Term != was.Term {
 			return false

@@ -19,7 +19,7 @@ import (
 // known.
 type contents struct {
 	bytes             int64  // total size of the bodies
-	expired, timeless uint64 // messages whose expiry has passed, and those that have none
+	expired, noExpiry uint64 // messages whose expiry has passed, and those that have none
 	waiting           uint64 // expired messages whose retries are not due; a queue that delays retries keeps them until then
 }
 
@@ -27,8 +27,9 @@ type contents struct {
 func (c *contents) add(m *message.Message, due, now clock.Even) {
 	c.bytes += int64(len(m.Body))
 	switch {
+	// An expiry of 0 means never.
 	case m.Expiry == 0:
-		c.timeless++
+		c.noExpiry++
 	case m.Expiry <= now:
 		c.expired++
 		if due > now {
@@ -74,8 +75,8 @@ func (a *attempt) scanBlocks(ctx context.Context, q *destination, visit func(b *
 	return nil
 }
 
-// readAhead reads a queue's messages in the backup to fill in q.contents, unless that was done before.
-func (a *attempt) readAhead(ctx context.Context, q *destination) error {
+// loadContents reads a queue's messages in the backup to fill in q.contents, unless that was done before.
+func (a *attempt) loadContents(ctx context.Context, q *destination) error {
 	if q.contents != nil {
 		return nil
 	}
@@ -112,9 +113,9 @@ func (c *limitCheck) rulesAfter(ctx context.Context, survey admin.BackupDefined)
 	return rules, nil
 }
 
-// announceDrops gives each queue the rules that it has under the restored definitions, and warns of the messages that those
+// warnOfDrops gives each queue the rules that it has under the restored definitions, and warns of the messages that those
 // rules will drop. It may hold a queue back.
-func (c *limitCheck) announceDrops(ctx context.Context, survey admin.BackupDefined) error {
+func (c *limitCheck) warnOfDrops(ctx context.Context, survey admin.BackupDefined) error {
 	rules, err := c.rulesAfter(ctx, survey)
 	if err != nil {
 		return err
@@ -122,7 +123,7 @@ func (c *limitCheck) announceDrops(ctx context.Context, survey admin.BackupDefin
 	for _, q := range c.queues.active() {
 		q.rules = rules[q.Name]
 		for _, foresee := range []func(context.Context, *destination, admin.BackupQueue) error{
-			c.planSurplus, c.foreseeLength, c.foreseeBytes, c.foreseeExpiry, c.foreseeAge, c.foreseeFull,
+			c.planLimitExemption, c.foreseeLength, c.foreseeBytes, c.foreseeExpiry, c.foreseeAge, c.foreseeFull,
 		} {
 			if err := foresee(ctx, q, q.rules); err != nil {
 				return err
@@ -145,8 +146,8 @@ func (c *limitCheck) handleExcess(ctx context.Context, q *destination, key strin
 	if n == 0 {
 		return nil
 	}
-	if !c.AllowOverflow && !c.Sealed && !q.rules.Moves && q.remaining() > 0 && !c.hasOriginalRoom(q, q.rules) {
-		lost, err := c.overLimit(ctx, q, q.rules, n)
+	if !c.AllowOverflow && !c.Sealed && !q.rules.Moves && q.remaining() > 0 && !c.limitsNotLowered(q, q.rules) {
+		lost, err := c.droppedByLimit(ctx, q, q.rules, n)
 		if err != nil {
 			return err
 		}
@@ -156,7 +157,7 @@ func (c *limitCheck) handleExcess(ctx context.Context, q *destination, key strin
 			return nil
 		}
 	}
-	q.excess = max(q.excess, n)
+	q.expectedDrops = max(q.expectedDrops, n)
 	c.announce(fmt.Sprintf("%s: its %s is %d, so it drops the oldest %d of its %d messages unless consumers take "+
 		"them (raise the limit, and restore it with --if-not-empty replace)", q.Name, key, limit, n, q.readable()))
 	return nil
@@ -164,7 +165,7 @@ func (c *limitCheck) handleExcess(ctx context.Context, q *destination, key strin
 
 // foreseeLength finds how many of the backup's messages exceed the queue's max-length.
 func (c *limitCheck) foreseeLength(ctx context.Context, q *destination, rules admin.BackupQueue) error {
-	if most := rules.MaxLength; most != nil && !q.exempt {
+	if most := rules.MaxLength; most != nil && !q.limitExempt {
 		return c.handleExcess(ctx, q, "max-length", *most, q.readable()-min(q.readable(), uint64(*most)))
 	}
 	return nil
@@ -177,10 +178,10 @@ func (c *limitCheck) foreseeBytes(ctx context.Context, q *destination, rules adm
 	for _, b := range q.source.Blocks {
 		atMost += int64(b.Size)
 	}
-	if rules.MaxBytes == nil || q.exempt || atMost <= *rules.MaxBytes {
+	if rules.MaxBytes == nil || q.limitExempt || atMost <= *rules.MaxBytes {
 		return nil
 	}
-	if err := c.readAhead(ctx, q); err != nil {
+	if err := c.loadContents(ctx, q); err != nil {
 		return err
 	}
 	over := q.contents.bytes + overhead*int64(q.readable()) - *rules.MaxBytes
@@ -218,9 +219,9 @@ func (c *limitCheck) foreseeAge(ctx context.Context, q *destination, rules admin
 	return c.handleExcess(ctx, q, "max-age in seconds", *rules.MaxAge/1000, n)
 }
 
-// keepsExpiry reports whether a restored message keeps the expiry that it has in the backup. It does if the original queue had a time to
+// keepsSavedExpiry reports whether a restored message keeps the expiry that it has in the backup. It does if the original queue had a time to
 // live and the new one's is not shorter. In the original queue, too, that time to live did not apply to messages older than the policy.
-func (a *attempt) keepsExpiry(q *destination, rules admin.BackupQueue) bool {
+func (a *attempt) keepsSavedExpiry(q *destination, rules admin.BackupQueue) bool {
 	return !a.ResetExpiry && q.source.TTL != nil && noLower(rules.TTL, q.source.TTL)
 }
 
@@ -232,7 +233,7 @@ func (c *limitCheck) foreseeExpiry(ctx context.Context, q *destination, rules ad
 	if isStream(q.source.Type) || state.IsHoldingQueue(q.Name.Name) || !worthReading {
 		return nil
 	}
-	if err := c.readAhead(ctx, q); err != nil {
+	if err := c.loadContents(ctx, q); err != nil {
 		return err
 	}
 	expired := min(q.contents.expiredUnder(rules), q.readable())
@@ -241,7 +242,7 @@ func (c *limitCheck) foreseeExpiry(ctx context.Context, q *destination, rules ad
 		return nil
 	}
 	if expired > 0 {
-		q.excess = max(q.excess, expired)
+		q.expectedDrops = max(q.expectedDrops, expired)
 		fate := "a dead letter exchange of the queue gets them"
 		if !rules.Moves {
 			fate = "the queue has no dead letter exchange"
@@ -252,14 +253,14 @@ func (c *limitCheck) foreseeExpiry(ctx context.Context, q *destination, rules ad
 		c.announce(fmt.Sprintf("%s: %d of its %d messages have expired since the backup, so it drops them (%s)",
 			q.Name, expired, q.readable(), fate))
 	}
-	if c.keepsExpiry(q, rules) {
+	if c.keepsSavedExpiry(q, rules) {
 		return nil
 	}
 	if n := q.readable() - expired; n > 0 && rules.TTL != nil && *rules.TTL == 0 {
-		q.excess = q.readable()
+		q.expectedDrops = q.readable()
 		c.announce(fmt.Sprintf("%s: its message-ttl is 0, so it drops %d messages that no consumer takes at once "+
 			"(remove the TTL, and restore it again)", q.Name, n))
-	} else if n := q.contents.timeless; n > 0 && rules.TTL != nil && !c.ResetExpiry {
+	} else if n := q.contents.noExpiry; n > 0 && rules.TTL != nil && !c.ResetExpiry {
 		c.announce(fmt.Sprintf("%s: its message-ttl is %d, so %d messages that had no expiry get one "+
 			"(remove the TTL first)", q.Name, *rules.TTL, n))
 	}
@@ -271,8 +272,8 @@ func (c *limitCheck) foreseeFull(ctx context.Context, q *destination, rules admi
 	const text = "%s: its %s is %d; it gets all %d messages, and refuses publishes and dead letters until it is below " +
 		"that (raise the limit)"
 	messages, bytes := int64(q.readable()), int64(0)
-	if !c.purges(q) {
-		messages, bytes = messages+int64(q.occupied), q.bytes
+	if !c.willPurge(q) {
+		messages, bytes = messages+int64(q.ownMessages), q.bytes
 	}
 	if most := rules.FullLength; most != nil && messages > *most {
 		c.announce(fmt.Sprintf(text, q.Name, "max-length", *most, q.readable()))
@@ -280,7 +281,7 @@ func (c *limitCheck) foreseeFull(ctx context.Context, q *destination, rules admi
 	if rules.FullBytes == nil {
 		return nil
 	}
-	if err := c.readAhead(ctx, q); err != nil {
+	if err := c.loadContents(ctx, q); err != nil {
 		return err
 	}
 	if bytes+q.contents.bytes > *rules.FullBytes {

@@ -30,7 +30,7 @@ func TestQueueBeyondTheSurveyKeepsItsSurplus(t *testing.T) {
 	var obstacles []string
 	r := newRestoration(&attempt{
 		RestoreOptions: RestoreOptions{Sealed: true, Obstacle: func(text string) { obstacles = append(obstacles, text) }},
-		announced:      map[string]bool{},
+		warned:         map[string]bool{},
 		cluster: &cluster{
 			info: admin.BackupClusterInfo{KeepsSurplus: true, Addresses: map[string]string{"n": ""}},
 			idle: map[string][]Connection{"n": {node}},
@@ -40,10 +40,10 @@ func TestQueueBeyondTheSurveyKeepsItsSurplus(t *testing.T) {
 	q := &destination{Name: name, source: source}
 	r.queues.all = []*destination{q}
 	survey := admin.BackupDefined{Limited: make([]admin.BackupQueue, admin.MaxImportLines)}
-	if err := r.limits.announceDrops(t.Context(), survey); err != nil {
+	if err := r.limits.warnOfDrops(t.Context(), survey); err != nil {
 		t.Fatal(err)
 	}
-	if !q.exempt {
+	if !q.limitExempt {
 		t.Error("the queue is going to drop one of its three messages")
 	}
 	if !slices.ContainsFunc(obstacles, func(text string) bool { return strings.Contains(text, "--vhost") }) {

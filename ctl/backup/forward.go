@@ -21,9 +21,9 @@ const (
 	// lettersTimeout is how long the restore waits for dead letters that make no progress, before it reports them as waiting for their
 	// targets.
 	lettersTimeout = 3 * time.Second
-	// gapsNamed is how many gaps of a virtual host a message to the operator lists.
-	gapsNamed  = 3
-	anywayCure = "--forward-anyway accepts that messages may reach no queue"
+	// maxGapsListed is how many gaps of a virtual host a message to the operator lists.
+	maxGapsListed = 3
+	anywayCure    = "--forward-anyway accepts that messages may reach no queue"
 )
 
 // gaps lists, by virtual host, the backup's exchanges, queues, bindings and policies that route messages and are missing or different in
@@ -45,17 +45,17 @@ func (g gaps) in(vhosts ...string) (text string) {
 		return ""
 	}
 	all := g[vhosts[i]]
-	for _, o := range all[:min(len(all), gapsNamed)] {
+	for _, o := range all[:min(len(all), maxGapsListed)] {
 		text += ", " + catalog.Describe(o)
 	}
-	if len(all) > gapsNamed {
-		text += fmt.Sprintf(", and %d more", len(all)-gapsNamed)
+	if len(all) > maxGapsListed {
+		text += fmt.Sprintf(", and %d more", len(all)-maxGapsListed)
 	}
 	return "not in place as the backup has it: " + text[len(", "):]
 }
 
-// routesOf adds to the objects of some virtual hosts those of the others in which their shovels publish or read.
-func routesOf(all, wanted []catalog.Object, vhosts []string) []catalog.Object {
+// withShovelRoutes adds to the objects of some virtual hosts those of the others in which their shovels publish or read.
+func withShovelRoutes(all, wanted []catalog.Object, vhosts []string) []catalog.Object {
 	var others []string
 	for _, t := range transfersOf(wanted) {
 		others = append(others, t.Near...)
@@ -122,7 +122,7 @@ func (f *forwarder) foreseeGaps(ctx context.Context, refused []string) error {
 	if err := f.holdBackExpiring(ctx); err != nil {
 		return err
 	}
-	waits, err := f.waitsForGaps(ctx)
+	waits, err := f.describeGapWaits(ctx)
 	for _, text := range waits {
 		f.announce(text)
 	}
@@ -157,10 +157,10 @@ func (f *forwarder) holdBackExpiring(ctx context.Context) error {
 		if i < 0 || !q.source.Moves || q.rules.Moves || isStream(q.source.Type) || state.IsHoldingQueue(q.Name.Name) {
 			continue
 		}
-		if err := f.readAhead(ctx, q); err != nil {
+		if err := f.loadContents(ctx, q); err != nil {
 			return err
 		}
-		if q.letters(q.rules) > 0 {
+		if q.maxDeadLetters(q.rules) > 0 {
 			f.postpone(q, "its dead letters may need "+catalog.Describe(f.gaps[q.VHost][i])+", which is not restored")
 		}
 	}
@@ -173,8 +173,8 @@ func (f *forwarder) postpone(q *destination, reason string) {
 	f.announce(fmt.Sprintf("%s: %v", q.Name, q.failure))
 }
 
-// waitsForGaps returns a sentence for each queue, shovel and upstream that must wait because a gap could lose its messages.
-func (f *forwarder) waitsForGaps(ctx context.Context) (waits []string, _ error) {
+// describeGapWaits returns a sentence for each queue, shovel and upstream that must wait because a gap could lose its messages.
+func (f *forwarder) describeGapWaits(ctx context.Context) (waits []string, _ error) {
 	for _, q := range f.queues.active() {
 		gap := f.gaps.in(q.VHost)
 		if gap == "" {
@@ -205,17 +205,19 @@ func (f *forwarder) waitsForGaps(ctx context.Context) (waits []string, _ error) 
 // messages.
 func (f *forwarder) sendsDeadLetters(ctx context.Context, q *destination) (bool, error) {
 	switch {
+	// Such a queue holds no letters back, or has no dead letter exchange (Moves), or is a stream.
 	case q.claimed && !q.account.Holding, !q.claimed && !q.rules.Moves && !q.source.Moves, isStream(q.source.Type):
 		return false, nil
+	// Of the broker's internal queues, only those of delayed exchanges and MQTT's session table, with its wills, send messages.
 	case state.IsHoldingQueue(q.Name.Name):
-		return holdsDelayed(q.Name.Name) || q.Name.Name == state.SessionTable, nil
+		return isDelayQueue(q.Name.Name) || q.Name.Name == state.SessionTable, nil
 	case q.account.Waiting > 0, q.rules.Moves && q.rules.TTL != nil:
 		return true, nil
 	}
-	if err := f.readAhead(ctx, q); err != nil {
+	if err := f.loadContents(ctx, q); err != nil {
 		return false, err
 	}
-	return q.letters(q.rules) > 0, nil
+	return q.maxDeadLetters(q.rules) > 0, nil
 }
 
 // findGaps determines the gaps again, because clients may have deleted or declared objects since the plan.
@@ -240,14 +242,14 @@ func (f *forwarder) forward(ctx context.Context) (err error) {
 	}
 	f.waits = nil
 	if !f.ForwardAnyway {
-		if f.waits, err = f.waitsForGaps(ctx); err != nil || f.unfinished() {
+		if f.waits, err = f.describeGapWaits(ctx); err != nil || f.unfinished() {
 			return err
 		}
 	}
 	holding := filter(f.queues.active(), func(q *destination) bool { return q.account.Holding })
 	// A skipped queue may hold back the letters of a restore that was given up.
 	left := filter(f.queues.all, func(q *destination) bool {
-		return q.skipped && q.occupied > 0 && f.queues.current(q).Moves
+		return q.skipped && q.ownMessages > 0 && f.queues.current(q).Moves
 	})
 	if len(holding)+len(left) > 0 {
 		f.targets.start(ctx)
@@ -319,15 +321,15 @@ func (f *forwarder) awaitLetters(ctx context.Context) error {
 	return nil
 }
 
-// waitsForGap reports whether an object is a shovel or an upstream that could lead into a gap.
-func (f *forwarder) waitsForGap(o catalog.Object) bool {
+// leadsIntoGap reports whether an object is a shovel or an upstream that could lead into a gap.
+func (f *forwarder) leadsIntoGap(o catalog.Object) bool {
 	t, ok := catalog.TransferOf(o)
 	return ok && !f.ForwardAnyway && f.gaps.in(t.VHosts...) != ""
 }
 
-// withholds reports whether an object is a shovel that must not be created yet, because it reads a queue of this restore,
+// mustWaitForQueues reports whether an object is a shovel that must not be created yet, because it reads a queue of this restore,
 // which is unfinished. With ForwardAnyway only the failed queues count.
-func (f *forwarder) withholds(o catalog.Object) bool {
+func (f *forwarder) mustWaitForQueues(o catalog.Object) bool {
 	t, ok := catalog.TransferOf(o)
 	if !ok || !f.unfinished() {
 		return false

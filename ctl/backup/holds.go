@@ -15,11 +15,11 @@ import (
 // A hold is an entry in a restore's record (a global parameter) that keeps shovels and federation links from running while the restore is
 // unfinished. The nodes enforce it, so it also applies to a shovel that somebody else defines meanwhile.
 
-// A record lists at most heldNames queues, whose names have at most heldNamesSize bytes together. For further queues, it holds all queues
+// A record lists at most maxHeldNames queues, whose names have at most maxHeldNameBytes bytes together. For further queues, it holds all queues
 // of their virtual hosts.
 const (
-	heldNames     = 5000
-	heldNamesSize = 128 << 10
+	maxHeldNames     = 5000
+	maxHeldNameBytes = 128 << 10
 )
 
 // holdsOn lists queues by virtual host, within the limits of a record.
@@ -29,7 +29,7 @@ func holdsOn[Q any](queues []Q, nameOf func(Q) (vhost, name string)) map[string]
 		vhost, name := nameOf(q)
 		holds[vhost] = cmp.Or(holds[vhost], &parameter.Hold{})
 		size += len(name)
-		if i >= heldNames || size > heldNamesSize {
+		if i >= maxHeldNames || size > maxHeldNameBytes {
 			holds[vhost] = &parameter.Hold{AllQueues: true}
 		} else {
 			holds[vhost].Queues = append(holds[vhost].Queues, name)
@@ -38,9 +38,9 @@ func holdsOn[Q any](queues []Q, nameOf func(Q) (vhost, name string)) map[string]
 	return holds
 }
 
-// hold chooses the holds for the run's record: the shovels that read these queues, and the shovels and upstreams among
+// chooseHolds chooses the holds for the run's record: the shovels that read these queues, and the shovels and upstreams among
 // movers, must not run. A restore of one queue has no holds, since it brings no routes that could be missing.
-func (r *run) hold(queues []*destination, movers []catalog.Object) {
+func (r *run) chooseHolds(queues []*destination, movers []catalog.Object) {
 	if r.Queue != "" {
 		return
 	}
@@ -65,7 +65,7 @@ func (r *restoration) releaseHolds(ctx context.Context, waiting []catalog.Object
 	queues := filter(r.queues.toBeFilled(), func(q *destination) bool {
 		return r.forwarder.unfinished() && (!r.ForwardAnyway || q.failure != nil)
 	})
-	r.run.hold(queues, waiting)
+	r.run.chooseHolds(queues, waiting)
 	if !held {
 		return nil
 	}
@@ -89,8 +89,8 @@ func (f *forwarder) readers(present []catalog.Object) []catalog.Transfer {
 	return slices.DeleteFunc(all, func(t catalog.Transfer) bool { return len(readBy(t, f.queues.toBeFilled())) == 0 })
 }
 
-// tellOfHolds tells the operator which of the cluster's shovels are stopped during the restore.
-func (f *forwarder) tellOfHolds() {
+// reportHeldShovels tells the operator which of the cluster's shovels are stopped during the restore.
+func (f *forwarder) reportHeldShovels() {
 	if f.Queue != "" {
 		return
 	}

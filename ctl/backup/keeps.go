@@ -34,8 +34,8 @@ func (s *objectSet) noteCreated(objects []catalog.Object, refused []string) {
 	}
 }
 
-// findGone names the objects that the restore has created, and that the cluster does not have any more.
-func (s *objectSet) findGone(ctx context.Context) (gone []string, _ error) {
+// findVanished names the objects that the restore has created, and that the cluster does not have any more.
+func (s *objectSet) findVanished(ctx context.Context) (gone []string, _ error) {
 	if s.rehearsal || len(s.created) == 0 { // a rehearsal compares everything
 		return nil, nil
 	}

@@ -28,7 +28,7 @@ func (c *limitCheck) predictLimits(ctx context.Context) error {
 		return nil
 	}
 	defined, err := c.objects.askToDefine(ctx, c.objects.early, true, true)
-	c.announceReport(defined.Report)
+	c.warnOfReport(defined.Report)
 	for _, l := range defined.Limited {
 		name := archive.Name{VHost: l.VHost, Name: l.Name}
 		if record, exists := c.queues.records[name]; exists {
@@ -48,38 +48,38 @@ func (c *limitCheck) checkRoom(ctx context.Context) error {
 		if err := c.checkRoomForRest(ctx, q); err != nil {
 			return err
 		}
-		if c.choice(q) != Append || q.occupied == 0 {
+		if c.ifNotEmptyFor(q) != Append || q.ownMessages == 0 {
 			continue
 		}
 		now := c.queues.records[q.Name]
-		if now.MaxLength != nil && int64(q.occupied+q.readable()) > *now.MaxLength {
-			c.lacksRoom(q, "max-length", *now.MaxLength)
+		if now.MaxLength != nil && int64(q.ownMessages+q.readable()) > *now.MaxLength {
+			c.handleNoRoom(q, "max-length", *now.MaxLength)
 			continue
 		}
 		if now.MaxBytes == nil {
 			continue
 		}
-		if err := c.readAhead(ctx, q); err != nil {
+		if err := c.loadContents(ctx, q); err != nil {
 			return err
 		}
-		bytes := q.contents.bytes + overheadOf(now.Type)*int64(q.occupied+q.readable())
+		bytes := q.contents.bytes + overheadOf(now.Type)*int64(q.ownMessages+q.readable())
 		if q.bytes+bytes > *now.MaxBytes {
-			c.lacksRoom(q, "max-length-bytes", *now.MaxBytes)
+			c.handleNoRoom(q, "max-length-bytes", *now.MaxBytes)
 		}
 	}
 	return nil
 }
 
-// lacksRoom handles a queue whose existing messages the restored ones would push over a limit. A spared queue (one that replace must not
+// handleNoRoom handles a queue whose existing messages the restored ones would push over a limit. A spared queue (one that replace must not
 // purge) keeps the restore unfinished, because a new restore would purge it. Any other queue is taken out of the restore.
-func (c *limitCheck) lacksRoom(q *destination, key string, limit int64) {
+func (c *limitCheck) handleNoRoom(q *destination, key string, limit int64) {
 	reason := fmt.Sprintf("the backup's %d messages would push its own %d out, since its %s is %d",
-		q.readable(), q.occupied, key, limit)
-	if q.spared && !state.IsHistoryQueue(q.Name.Name) {
+		q.readable(), q.ownMessages, key, limit)
+	if q.noPurge && !state.IsHistoryQueue(q.Name.Name) {
 		c.holdBack(q, reason+"; raise its length limit, or consume its messages; --allow-overflow accepts the loss")
 		return
 	}
-	c.refuse(q, "%s; raise the limit, or use --queue with --to-queue, or --if-not-empty replace; "+
+	c.refuseQueue(q, "%s; raise the limit, or use --queue with --to-queue, or --if-not-empty replace; "+
 		"--allow-overflow accepts the loss", reason)
 }
 
@@ -90,7 +90,7 @@ func (c *limitCheck) checkRoomForRest(ctx context.Context, q *destination) error
 	if !p.Begun || p.Others == 0 || q.remaining() == 0 || now.MaxLength == nil && now.MaxBytes == nil {
 		return nil
 	}
-	if err := c.readAhead(ctx, q); err != nil { // a damaged block must not look like a loss
+	if err := c.loadContents(ctx, q); err != nil { // a damaged block must not look like a loss
 		return err
 	}
 	fits, err := c.restFits(ctx, q, now)
@@ -99,7 +99,7 @@ func (c *limitCheck) checkRoomForRest(ctx context.Context, q *destination) error
 	}
 	reason := fmt.Sprintf("the remaining %d messages of the backup would push its own out", q.remaining())
 	if state.IsHistoryQueue(q.Name.Name) { // a history queue never gets room, so the restore must be able to end without it
-		c.refuse(q, "%s; a restore with --queue, --if-not-empty append and --allow-overflow accepts the loss", reason)
+		c.refuseQueue(q, "%s; a restore with --queue, --if-not-empty append and --allow-overflow accepts the loss", reason)
 		return nil
 	}
 	c.holdBack(q, fmt.Sprintf("%s; raise its length limit, or consume the %d messages of others; "+

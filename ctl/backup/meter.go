@@ -20,15 +20,15 @@ type Meter struct {
 type meter struct {
 	Meter
 
-	mu          sync.Mutex
-	done, total uint64
-	paidAt      time.Time // when the bytes so far would be complete at exactly the rate limit
+	mu           sync.Mutex
+	done, total  uint64
+	onScheduleAt time.Time // when the bytes so far would be complete at exactly the rate limit
 }
 
 // catchUp is the most unused time that the rate limit credits after a slow period, which allows a short burst.
 const catchUp = 100 * time.Millisecond
 
-func (m Meter) start() *meter { return &meter{Meter: m, paidAt: time.Now()} }
+func (m Meter) start() *meter { return &meter{Meter: m, onScheduleAt: time.Now()} }
 
 // throttle sleeps for as long as these bytes need to keep the rate below BytesPerSecond.
 func (m *meter) throttle(ctx context.Context, bytes int) error {
@@ -36,8 +36,8 @@ func (m *meter) throttle(ctx context.Context, bytes int) error {
 		return nil
 	}
 	m.mu.Lock()
-	wait := max(time.Until(m.paidAt), -catchUp) + time.Duration(float64(bytes)/float64(m.BytesPerSecond)*float64(time.Second))
-	m.paidAt = time.Now().Add(wait)
+	wait := max(time.Until(m.onScheduleAt), -catchUp) + time.Duration(float64(bytes)/float64(m.BytesPerSecond)*float64(time.Second))
+	m.onScheduleAt = time.Now().Add(wait)
 	m.mu.Unlock()
 	retry.Sleep(ctx, wait)
 	return ctx.Err()
@@ -50,6 +50,7 @@ func (m *meter) expect(messages uint64) {
 	m.total = m.done + messages
 }
 
+// advance counts more messages as done, and reports the progress.
 func (m *meter) advance(messages uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

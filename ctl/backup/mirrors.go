@@ -27,9 +27,9 @@ func (s *queueSet) syncMirrors(ctx context.Context, queues []*destination) {
 	})
 }
 
-// synchronise waits until all running mirrors of the restored queues have all messages. It gives up when no further queue has caught up for
+// awaitMirrors waits until all running mirrors of the restored queues have all messages. It gives up when no further queue has caught up for
 // waitTimeout, and leaves behind set in the remaining queues.
-func (s *queueSet) synchronise(ctx context.Context) error {
+func (s *queueSet) awaitMirrors(ctx context.Context) error {
 	fewest := len(s.all)
 	for since := time.Now(); ; {
 		if err := s.list(ctx); err != nil {
@@ -47,7 +47,7 @@ func (s *queueSet) synchronise(ctx context.Context) error {
 		}
 		if time.Since(since) > callTimeout {
 			for _, q := range behind {
-				s.sayWaiting(q, "its mirrors are being synchronised")
+				s.reportWaiting(q, "its mirrors are being synchronised")
 			}
 		}
 		s.syncMirrors(ctx, behind)

@@ -21,8 +21,8 @@ type objectSet struct {
 	created []catalog.Object
 	// routes are the wanted objects, and those of the other virtual hosts to which their shovels lead.
 	routes []catalog.Object
-	// revokes is true if the user guest is to lose the permission that a new cluster gives it.
-	revokes bool
+	// revokesGuest is true if the user guest is to lose the permission that a new cluster gives it.
+	revokesGuest bool
 	// deletesGuest is true if the user guest that a new cluster begins with is to be deleted, because the backup has no such user.
 	deletesGuest bool
 }
@@ -50,7 +50,7 @@ func (s *objectSet) send(
 	if request.Packed, err = catalog.Pack(objects); err != nil {
 		return defined, err
 	}
-	err = s.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+	err = s.cluster.onAnyNode(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		defined, err = admin.BackupDefine.Ask(ctx, n, request)
 		return err
 	})

@@ -32,7 +32,7 @@ func (r *restoration) accountForOverflows(ctx context.Context) error {
 		if r.DryRun {
 			rules = q.rules
 		}
-		n, err := r.overLimit(ctx, q, rules, q.line(r.DryRun).Dropped)
+		n, err := r.droppedByLimit(ctx, q, rules, q.line(r.DryRun).Dropped)
 		if err != nil {
 			return err
 		}
@@ -57,9 +57,9 @@ func (r *restoration) accountForOverflows(ctx context.Context) error {
 	return nil
 }
 
-// overLimit returns how many of a queue's dropped messages were dropped by its length limit. It subtracts those that have expired, and
+// droppedByLimit returns how many of a queue's dropped messages were dropped by its length limit. It subtracts those that have expired, and
 // those that had left the original queue by the end of the backup.
-func (a *attempt) overLimit(ctx context.Context, q *destination, rules admin.BackupQueue, dropped uint64) (uint64, error) {
+func (a *attempt) droppedByLimit(ctx context.Context, q *destination, rules admin.BackupQueue, dropped uint64) (uint64, error) {
 	if dropped == 0 || cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || state.IsHoldingQueue(q.Name.Name) {
 		return 0, nil
 	}

@@ -17,8 +17,8 @@ import (
 	"warren/metadata/state"
 )
 
-// lookTimeout is how long the plan waits for a queue to report whether it is empty. It is short because the whole restore waits meanwhile.
-const lookTimeout = 10 * time.Second
+// queryTimeout is how long the plan waits for a queue to report whether it is empty. It is short because the whole restore waits meanwhile.
+const queryTimeout = 10 * time.Second
 
 // plan works out what the restore has to do, and warns the operator of obstacles. It changes nothing in the cluster, except that it removes
 // the defaults from the configuration.
@@ -50,7 +50,7 @@ func (r *restoration) plan(ctx context.Context, sh *candidates) error {
 	if err := r.verify(ctx); err != nil {
 		return err
 	}
-	if err := r.objects.clearDefaults(ctx); err != nil {
+	if err := r.objects.clearConfigDefaults(ctx); err != nil {
 		return err
 	}
 	if err := r.planObjects(ctx); err != nil {
@@ -78,8 +78,8 @@ func (r *restoration) plan(ctx context.Context, sh *candidates) error {
 		return err
 	}
 	r.planKeeps()
-	r.run.targets = holdsOn(r.targets.sheltered, func(q admin.BackupQueue) (string, string) { return q.VHost, q.Name })
-	r.forwarder.tellOfHolds()
+	r.run.targets = holdsOn(r.targets.limitWaived, func(q admin.BackupQueue) (string, string) { return q.VHost, q.Name })
+	r.forwarder.reportHeldShovels()
 	r.twinPlanner.warnOfSharedQueues()
 	r.run.noteOtherRestores()
 	r.foreseeOffsets()
@@ -89,6 +89,7 @@ func (r *restoration) plan(ctx context.Context, sh *candidates) error {
 // checkServesClients refuses a sealed cluster, whose clients have left for another site. It also refuses a virtual host whose messages an adoption
 // would pass on to the old cluster, because the restore cannot see that cluster's queues and limits.
 func (r *restoration) checkServesClients() error {
+	// A cluster that is sealed as "filling" is the target of a standby's take-over, which needs this restore.
 	if seal := r.cluster.info.Seal; seal.Set() && seal.Role != state.SealFilling {
 		return admin.Errorf(admin.CodeRefused, "nothing was restored: this cluster is sealed, because %s. "+
 			"Restore into that cluster, or run warren standby unseal first", seal.Why())
@@ -111,10 +112,10 @@ func (r *restoration) checkNewName() error {
 		return nil
 	}
 	if strings.HasPrefix(r.ToQueue, "amq.") {
-		return noSuch("--to-queue %q has the reserved prefix \"amq.\"; choose another name", r.ToQueue)
+		return badSelection("--to-queue %q has the reserved prefix \"amq.\"; choose another name", r.ToQueue)
 	}
 	if len(r.ToQueue) > math.MaxUint8 || !utf8.ValidString(r.ToQueue) || strings.ContainsAny(r.ToQueue, "\r\n") {
-		return noSuch("--to-queue %q is no name that a client can use; choose up to 255 bytes of UTF-8 without a line break",
+		return badSelection("--to-queue %q is no name that a client can use; choose up to 255 bytes of UTF-8 without a line break",
 			r.ToQueue)
 	}
 	return nil
@@ -138,9 +139,9 @@ func (r *restoration) selectQueues(sh *candidates) {
 		return
 	}
 	if len(r.queues.all) == 0 {
-		r.note("the backup has no message of the queue; %s", sh.earlierMessages(b, archive.Name{VHost: r.VHosts[0], Name: r.Queue}))
+		r.note("the backup has no message of the queue; %s", sh.earlierBackupHint(b, archive.Name{VHost: r.VHosts[0], Name: r.Queue}))
 	}
-	if hint := r.elsewhere(b); hint != "" {
+	if hint := r.otherVHostsHint(b); hint != "" {
 		r.note("the queue is taken from vhost %q of the backup; %s", r.VHosts[0], hint)
 	}
 }
@@ -153,7 +154,7 @@ func (r *restoration) checkTypes() {
 			r.note("%s is a stream, so --reset-expiry has no effect", q.Name)
 		}
 		if now, exists := r.queues.records[q.Name]; exists && isStream(now.Type) != isStream(q.source.Type) {
-			r.refuse(q, "it is of type %s, and the messages are from one of type %s; delete it and restore it with --queue, or "+
+			r.refuseQueue(q, "it is of type %s, and the messages are from one of type %s; delete it and restore it with --queue, or "+
 				"use --queue with --to-queue and a new name", cmp.Or(now.Type, "classic"), cmp.Or(q.source.Type, "classic"))
 		}
 	}
@@ -175,10 +176,10 @@ func isStream(queueType string) bool { return queueType == state.Stream.String()
 // checkEmpty applies IfNotEmpty to the queues that hold messages which are not from this restore.
 func (r *restoration) checkEmpty(ctx context.Context) error {
 	existing := filter(r.queues.active(), func(q *destination) bool { _, ok := r.queues.records[q.Name]; return ok })
-	err := r.queues.repeatRounds(ctx, existing, lookTimeout, func(ctx context.Context, q *destination) error {
+	err := r.queues.repeatRounds(ctx, existing, queryTimeout, func(ctx context.Context, q *destination) error {
 		p, err := r.queues.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepLook})
 		if err == nil && !p.Begun {
-			q.occupied, q.bytes = uint64(p.Messages), p.Bytes
+			q.ownMessages, q.bytes = uint64(p.Messages), p.Bytes
 		}
 		q.turn, q.earlier = p.Turn, p
 		return err
@@ -196,22 +197,22 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 			r.note("%s was begun by the earlier attempt, so --if-not-empty has no effect on it: it has had %d messages "+
 				"of the backup, and keeps the %d of others", q.Name, q.earlier.Number, q.earlier.Others)
 		}
-		if q.occupied == 0 {
+		if q.ownMessages == 0 {
 			continue
 		}
 		if q.id <= r.run.Counted {
 			q.skipped = true
-			r.note("%s was restored and counted by the earlier attempt, and has %d messages now", q.Name, q.occupied)
+			r.note("%s was restored and counted by the earlier attempt, and has %d messages now", q.Name, q.ownMessages)
 			continue
 		}
-		if r.IfNotEmpty == Replace && r.out.Resumed && r.spare(q) {
+		if r.IfNotEmpty == Replace && r.out.Resumed && r.spareFromPurge(q) {
 			continue
 		}
 		if r.IfNotEmpty == Refuse {
-			refused.Queues = append(refused.Queues, RestoredQueue{Name: q.Name, Messages: q.occupied})
+			refused.Queues = append(refused.Queues, RestoredQueue{Name: q.Name, Messages: q.ownMessages})
 		}
 		q.skipped = r.IfNotEmpty == Skip
-		r.note("%s has %d messages: %s", q.Name, q.occupied, r.IfNotEmpty)
+		r.note("%s has %d messages: %s", q.Name, q.ownMessages, r.IfNotEmpty)
 		if r.IfNotEmpty == Append && state.IsTable(q.Name.Name) {
 			r.note("%s keeps what it has for a topic or a client, and takes only the rest from the backup", q.Name)
 		}
@@ -222,15 +223,16 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 	return nil
 }
 
-// spare is called when a restore with replace is resumed, for a queue that has messages and no record of this restore. Those messages may
+// spareFromPurge is called when a restore with replace is resumed, for a queue that has messages and no record of this restore. Those messages may
 // have been published since the first attempt. spare reports whether they must not be purged; the queue is then appended to, or fails.
-func (r *restoration) spare(q *destination) bool {
+func (r *restoration) spareFromPurge(q *destination) bool {
+	// The queue was declared after the first attempt, or a failover has lost its messages (LossEpoch).
 	renewed := q.id > r.run.Newest || r.queues.records[q.Name].LossEpoch > 0
 	switch {
 	case renewed && q.turn == 0: // with another turn, the messages may come from another restore
-		q.spared = true
+		q.noPurge = true
 		r.note("%s is newer than the earlier attempt, or has lost its messages once, so --if-not-empty has no effect "+
-			"on it: it keeps its %d messages, and those of the backup go behind them", q.Name, q.occupied)
+			"on it: it keeps its %d messages, and those of the backup go behind them", q.Name, q.ownMessages)
 	case r.run.Replaced:
 		q.failure = errUnpurged
 		r.announce(fmt.Sprintf("%s gets no message: %v", q.Name, q.failure))
@@ -242,8 +244,8 @@ func (r *restoration) spare(q *destination) bool {
 
 // verify reads the messages of the queues that are to be purged, and in a dry run those of all.
 func (r *restoration) verify(ctx context.Context) error {
-	queues := filter(r.queues.active(), func(q *destination) bool { return r.DryRun && !r.Unverified || r.purges(q) })
-	err := each(ctx, readers, queues, r.readAhead)
+	queues := filter(r.queues.active(), func(q *destination) bool { return r.DryRun && !r.Unverified || r.willPurge(q) })
+	err := each(ctx, readers, queues, r.loadContents)
 	if err != nil {
 		return err
 	}
@@ -251,13 +253,13 @@ func (r *restoration) verify(ctx context.Context) error {
 	for _, m := range r.out.Backup.Missing {
 		partial[m.Name] = true
 	}
-	for _, q := range filter(queues, r.purges) {
+	for _, q := range filter(queues, r.willPurge) {
 		switch {
 		case partial[q.source.Name]:
-			r.refuse(q, "the backup lacks some of its messages; choose another backup with --id, or take what this one "+
+			r.refuseQueue(q, "the backup lacks some of its messages; choose another backup with --id, or take what this one "+
 				"has with --if-not-empty append, or after a purge")
 		case len(q.damaged) > 0:
-			r.refuse(q, "%s; bring the file back, choose another backup with --id, or take what is left with --if-not-empty append",
+			r.refuseQueue(q, "%s; bring the file back, choose another backup with --id, or take what is left with --if-not-empty append",
 				q.damage()[0])
 		}
 	}
@@ -291,14 +293,14 @@ func (r *restoration) planObjects(ctx context.Context) error {
 		return err
 	}
 	r.objects.leaveOutSuperseded(present)
-	r.objects.present, r.objects.routes = present, routesOf(all, r.objects.wanted, r.VHosts)
+	r.objects.present, r.objects.routes = present, withShovelRoutes(all, r.objects.wanted, r.VHosts)
 	foreign := b.Cluster != r.cluster.info.ID
 	absent, _ := catalog.Compare(r.objects.wanted, present, foreign)
 	if err := r.objects.noteDifferences(present, foreign); err != nil {
 		return err
 	}
 	r.checkTransient(present)
-	r.checkBound(slices.Concat(present, absent))
+	r.warnOfUnboundDelayed(slices.Concat(present, absent))
 	if err := r.twinPlanner.findTwins(ctx); err != nil {
 		return err
 	}
@@ -307,7 +309,7 @@ func (r *restoration) planObjects(ctx context.Context) error {
 		if o.Kind == catalog.QueuePause && !r.pauses(archive.Name{VHost: o.VHost, Name: o.Name}) {
 			continue
 		}
-		r.tellOfShovel(o)
+		r.reportShovelQueues(o)
 		if catalog.Publishes(o) {
 			r.objects.late = append(r.objects.late, o)
 		} else {
@@ -353,8 +355,8 @@ func (r *restoration) checkTransient(present []catalog.Object) {
 	}
 }
 
-// checkBound warns of delayed exchanges that get restored messages and have no binding. objects are all objects that the cluster will have.
-func (r *restoration) checkBound(objects []catalog.Object) {
+// warnOfUnboundDelayed warns of delayed exchanges that get restored messages and have no binding. objects are all objects that the cluster will have.
+func (r *restoration) warnOfUnboundDelayed(objects []catalog.Object) {
 	bound := map[archive.Name]bool{}
 	for _, o := range objects {
 		if source, ok := catalog.SourceOf(o); ok {
@@ -362,20 +364,20 @@ func (r *restoration) checkBound(objects []catalog.Object) {
 		}
 	}
 	for _, q := range r.queues.active() {
-		if holdsDelayed(q.Name.Name) && !bound[q.Name] {
+		if isDelayQueue(q.Name.Name) && !bound[q.Name] {
 			r.announce(fmt.Sprintf("%s: its exchange has no binding, so messages that are due reach no queue, except through "+
 				"an alternate exchange (bind the queues, and restore it again)", q.Name))
 		}
 	}
 }
 
-// holdsDelayed reports whether a name is that of the queue of a delayed exchange.
-func holdsDelayed(name string) bool {
+// isDelayQueue reports whether a name is that of the queue of a delayed exchange.
+func isDelayQueue(name string) bool {
 	return state.IsHoldingQueue(name) && !state.IsHistoryQueue(name) && !state.IsTable(name)
 }
 
-// tellOfShovel names the queues of the cluster that a new shovel is going to use.
-func (r *restoration) tellOfShovel(o catalog.Object) {
+// reportShovelQueues names the queues of the cluster that a new shovel is going to use.
+func (r *restoration) reportShovelQueues(o catalog.Object) {
 	for _, name := range catalog.QueuesOf(o) {
 		if _, exists := r.queues.records[archive.Name{VHost: o.VHost, Name: name}]; exists && !r.out.Resumed {
 			r.tell("%s is created, and moves messages from or to queue %q, which is in the cluster already",

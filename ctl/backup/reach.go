@@ -48,7 +48,7 @@ func (c *limitCheck) askForReach(
 	onlyRestored := map[archive.Name]bool{}
 	for _, q := range c.queues.active() {
 		resumed := q.earlier.Begun && q.earlier.Others == 0
-		onlyRestored[q.Name] = c.purges(q) || resumed || q.unknown && c.out.Resumed
+		onlyRestored[q.Name] = c.willPurge(q) || resumed || q.unknown && c.out.Resumed
 	}
 	defined.Reached = slices.DeleteFunc(defined.Reached, func(to admin.BackupReached) bool {
 		return onlyRestored[nameOf(to.Queue)]
@@ -72,16 +72,16 @@ func (c *limitCheck) holdBackFeeders(ctx context.Context) error {
 	for _, to := range defined.Reached {
 		for _, i := range to.ByAll {
 			held = append(held, feeders[i])
-			c.lose("%s is held back: its messages could push out %s; %s",
-				catalog.Describe(feeders[i]), endangered(to), overflowCure)
+			c.reportLoss("%s is held back: its messages could push out %s; %s",
+				catalog.Describe(feeders[i]), describeEndangered(to), overflowCure)
 		}
 	}
 	c.objects.early, c.objects.late = catalog.Without(c.objects.early, held), catalog.Without(c.objects.late, held)
 	return nil
 }
 
-// endangered describes the messages of a queue that could be pushed out, as a part of a sentence.
-func endangered(to admin.BackupReached) string {
+// describeEndangered describes the messages of a queue that could be pushed out, as a part of a sentence.
+func describeEndangered(to admin.BackupReached) string {
 	if !to.Known {
 		return fmt.Sprintf("those of %s, which has a length limit and does not answer", nameOf(to.Queue))
 	}
@@ -112,8 +112,8 @@ func (q *destination) kept() uint64 {
 // remaining returns how many messages still have to be restored to the queue.
 func (q *destination) remaining() uint64 { return q.readable() - q.readableOf(q.kept()) }
 
-// outstanding returns the most restored messages that the queue can still pass on to other queues.
-func (q *destination) outstanding() uint64 {
+// mayStillPassOn returns the most restored messages that the queue can still pass on to other queues.
+func (q *destination) mayStillPassOn() uint64 {
 	if a := q.earlier.Account; a.Holding {
 		return min(q.readable(), q.remaining()+a.Held+a.Waiting)
 	}
@@ -123,7 +123,7 @@ func (q *destination) outstanding() uint64 {
 // holdBackQueues adds up, for each queue with messages and a length limit, how many messages all restored queues can pass on to it. If they
 // do not fit, it holds the senders back.
 func (c *limitCheck) holdBackQueues(ctx context.Context) error {
-	queues := filter(c.queues.active(), func(q *destination) bool { return q.outstanding() > 0 })
+	queues := filter(c.queues.active(), func(q *destination) bool { return q.mayStillPassOn() > 0 })
 	origins, byName := make([]catalog.Object, len(queues)), map[archive.Name]*destination{}
 	for i, q := range queues {
 		origins[i], byName[q.Name] = catalog.Object{Kind: catalog.Queue, VHost: q.VHost, Name: q.Name.Name}, q
@@ -141,17 +141,18 @@ func (c *limitCheck) holdBackQueues(ctx context.Context) error {
 		for n, i := range slices.Concat(to.ByAll, to.ByLetters) {
 			q := queues[i]
 			copies[q] = int64(to.Copies[i])
-			if err := c.readAhead(ctx, q); err != nil {
+			if err := c.loadContents(ctx, q); err != nil {
 				return err
 			}
-			senders[q] = q.outstanding()
+			senders[q] = q.mayStillPassOn()
+			// The senders after those in ByAll reach the queue only with their dead letters.
 			if n >= len(to.ByAll) {
-				senders[q] = min(q.outstanding(), q.letters(rules[q.Name]))
+				senders[q] = min(q.mayStillPassOn(), q.maxDeadLetters(rules[q.Name]))
 			}
 		}
 		self := byName[nameOf(to.Queue)]
 		if self != nil {
-			if err := c.readAhead(ctx, self); err != nil {
+			if err := c.loadContents(ctx, self); err != nil {
 				return err
 			}
 			senders[self] = self.remaining()
@@ -162,19 +163,20 @@ func (c *limitCheck) holdBackQueues(ctx context.Context) error {
 		for _, q := range c.queues.active() {
 			if q != self && senders[q] > 0 {
 				c.holdBack(q, fmt.Sprintf("%d of its messages can move on and push out %s; %s",
-					senders[q], endangered(to), overflowCure))
+					senders[q], describeEndangered(to), overflowCure))
 			}
 		}
 	}
 	return nil
 }
 
-// letters returns an upper bound for the queue's messages that become dead letters: those that are dead already, can expire or exceed a
-// limit. readAhead must have been called.
-func (q *destination) letters(rules admin.BackupQueue) uint64 {
-	n := q.readable() - min(q.readable(), q.contents.timeless)
+// maxDeadLetters returns an upper bound for the queue's messages that become dead letters: those that are dead already, can expire or exceed a
+// limit. loadContents must have been called.
+func (q *destination) maxDeadLetters(rules admin.BackupQueue) uint64 {
+	n := q.readable() - min(q.readable(), q.contents.noExpiry)
 	for _, b := range q.source.Blocks {
 		for _, count := range b.Counts {
+			// Each entry is a position and a delivery count. A count above DeathMark marks a message that waits to be dead-lettered.
 			if count[1] > queue.DeathMark {
 				n++
 			}

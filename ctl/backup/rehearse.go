@@ -25,14 +25,14 @@ func Rehearse(ctx context.Context, dir *archive.Dir, o RehearseOptions) (*Restor
 	options := RestoreOptions{Selection: Selection{ID: o.ID}, Meter: o.Meter, Sealed: dir.IsStandby()}
 	r := newRestoration(&attempt{RestoreOptions: options, dir: dir, rehearsal: true})
 	r.targets.warnOfTarget = o.Warn
-	sh, err := r.look(dir)
+	sh, err := r.findCandidates(dir)
 	if err != nil {
 		return nil, err
 	}
 	if r.Dial, err = o.Start(ctx, sh.newest[0]); err != nil {
 		return nil, err
 	}
-	return r.perform(ctx, sh)
+	return r.planAndExecute(ctx, sh)
 }
 
 // compare reads the definitions back from the cluster of a rehearsal, and adds those that are missing or differ to the

@@ -11,25 +11,26 @@ import (
 // queue turns out to have lost messages, everything that was passed on in its virtual host is restored again, because a duplicate is better
 // than a loss.
 
-// shortfall says which kind of messages a queue may have lost.
-type shortfall int
+// lossKind says which kind of messages a queue may have lost.
+type lossKind int
 
 const (
 	// transientMessages means that only transient messages may be lost. That excludes the dead letters of a restore, which their targets
 	// keep on disk.
-	transientMessages shortfall = iota + 1
+	transientMessages lossKind = iota + 1
 	anyMessages
 )
 
 // noteLoss records that a queue of a virtual host has lost restored messages, for resendPassedOn.
 func (f *filler) noteLoss(q *destination) {
-	f.losing.Lock()
-	defer f.losing.Unlock()
+	f.emptiedMu.Lock()
+	defer f.emptiedMu.Unlock()
 	lost := transientMessages
+	// A purge, or a failover with loss (LossEpoch), can remove persistent messages too.
 	if q.account.Purged > 0 || f.queues.current(q).LossEpoch > 0 {
 		lost = anyMessages
 	}
-	f.emptied[q.VHost] = max(f.emptied[q.VHost], lost)
+	f.lossByVHost[q.VHost] = max(f.lossByVHost[q.VHost], lost)
 }
 
 // planResend prepares a resumed restore whose earlier attempt has passed messages on. If a queue of their virtual host has
@@ -46,13 +47,13 @@ func (f *filler) planResend(ctx context.Context) error {
 	}
 	for _, o := range f.objects.early {
 		if _, declares := catalog.DeclaredQueue(o); declares && !slices.Contains(defined.Refused, catalog.Describe(o)) {
-			f.emptied[o.VHost] = anyMessages
+			f.lossByVHost[o.VHost] = anyMessages
 		}
 	}
 	for _, q := range f.queues.active() {
 		q.account = q.earlier.Account
-		if f.purges(q) {
-			f.emptied[q.VHost] = anyMessages
+		if f.willPurge(q) {
+			f.lossByVHost[q.VHost] = anyMessages
 		}
 	}
 	f.resendPassedOn()
@@ -61,12 +62,13 @@ func (f *filler) planResend(ctx context.Context) error {
 
 // resendPassedOn rewinds the queues whose messages may have moved to a queue that has lost messages, so that they are filled again.
 func (f *filler) resendPassedOn() {
-	if len(f.emptied) == 0 {
+	if len(f.lossByVHost) == 0 {
 		return
 	}
-	hasLost := func(vhost string) bool { return f.emptied[vhost] >= transientMessages }
+	hasLost := func(vhost string) bool { return f.lossByVHost[vhost] >= transientMessages }
 	shovelled := map[*destination]bool{}
 	for _, t := range transfersOf(f.objects.present) {
+		// The shovel reads a queue of this cluster, and one of its virtual hosts here (Near) has lost messages.
 		if t.Local && slices.ContainsFunc(t.Near, hasLost) {
 			for _, q := range readBy(t, f.queues.active()) {
 				shovelled[q] = q.account.Consumed > 0
@@ -75,12 +77,12 @@ func (f *filler) resendPassedOn() {
 	}
 	for _, q := range f.queues.active() {
 		rewinding := q.rewinds > 0 && !q.claimed
-		lettersMayBeLost := f.emptied[q.VHost] == anyMessages && q.account.PassedOn > 0
+		lettersMayBeLost := f.lossByVHost[q.VHost] == anyMessages && q.account.PassedOn > 0
 		if !rewinding && (shovelled[q] || lettersMayBeLost) {
 			q.rewind()
 			f.note("%s is restored anew, since what it had passed on may have been in a queue that has lost messages; "+
 				"some may come twice", q.Name)
 		}
 	}
-	clear(f.emptied)
+	clear(f.lossByVHost)
 }

@@ -118,23 +118,24 @@ func (e *NotEmptyError) Error() string {
 // restoration is one call of Restore: it makes the plan, and has its parts carry that out in order.
 type restoration struct {
 	*attempt
-	run         *run
-	queues      *queueSet
-	objects     *objectSet
-	filler      *filler
-	targets     *targetWatch
-	limits      *limitCheck
-	twinPlanner *twinPlanner
-	forwarder   *forwarder
-	endIsDue    bool // the restore is complete, and its record is to be cleared after Report
+	run            *run
+	queues         *queueSet
+	objects        *objectSet
+	filler         *filler
+	targets        *targetWatch
+	limits         *limitCheck
+	twinPlanner    *twinPlanner
+	forwarder      *forwarder
+	endAfterReport bool // the restore is complete, and its record is to be cleared after Report
 }
 
+// newRestoration creates the parts of a restore, which all share the attempt a.
 func newRestoration(a *attempt) *restoration {
 	r := &restoration{attempt: a}
 	r.run = &run{attempt: a}
 	r.queues = &queueSet{attempt: a, run: r.run}
 	r.objects = &objectSet{attempt: a}
-	r.filler = &filler{attempt: a, queues: r.queues, objects: r.objects, emptied: map[string]shortfall{}}
+	r.filler = &filler{attempt: a, queues: r.queues, objects: r.objects, lossByVHost: map[string]lossKind{}}
 	r.targets = &targetWatch{attempt: a, queues: r.queues, objects: r.objects}
 	r.limits = &limitCheck{attempt: a, queues: r.queues, objects: r.objects}
 	r.twinPlanner = &twinPlanner{attempt: a, run: r.run, queues: r.queues, objects: r.objects}
@@ -151,22 +152,22 @@ func Restore(ctx context.Context, dir *archive.Dir, o RestoreOptions) (*Restored
 		return nil, err
 	}
 	if o.ResetExpiry && (o.Queue == "" || state.IsHoldingQueue(o.Queue)) {
-		return nil, noSuch("--reset-expiry needs --queue, with a queue that clients consume")
+		return nil, badSelection("--reset-expiry needs --queue, with a queue that clients consume")
 	}
-	sh, err := o.look(dir)
+	sh, err := o.findCandidates(dir)
 	if err != nil {
 		return nil, err
 	}
-	return newRestoration(&attempt{RestoreOptions: o, dir: dir}).perform(ctx, sh)
+	return newRestoration(&attempt{RestoreOptions: o, dir: dir}).planAndExecute(ctx, sh)
 }
 
-// perform connects, plans the restore, carries it out unless it is a dry run, and makes the result.
-func (r *restoration) perform(ctx context.Context, sh *candidates) (_ *Restored, err error) {
+// planAndExecute connects, plans the restore, carries it out unless it is a dry run, and makes the result.
+func (r *restoration) planAndExecute(ctx context.Context, sh *candidates) (_ *Restored, err error) {
 	if r.cluster, err = connect(ctx, r.Dial); err != nil {
 		return nil, err
 	}
 	defer r.cluster.close()
-	r.meter, r.announced = r.start(), map[string]bool{}
+	r.meter, r.warned = r.start(), map[string]bool{}
 	if err := r.run.find(ctx, sh); err != nil {
 		return nil, err
 	}
@@ -177,9 +178,9 @@ func (r *restoration) perform(ctx context.Context, sh *candidates) (_ *Restored,
 		err = r.define(ctx, slices.Concat(r.objects.early, r.objects.late),
 			defineMode{dryRun: true, announce: true, count: true})
 	} else {
-		err = r.carryOut(ctx)
+		err = r.executePlan(ctx)
 		r.filler.countFailed(ctx)
-		r.out.Refused = (err == nil || final(err)) && r.nothingToResume()
+		r.out.Refused = (err == nil || isPermanent(err)) && r.nothingToResume()
 		if r.out.Refused {
 			err = cmp.Or(err, r.run.end(ctx))
 		}
@@ -200,7 +201,7 @@ func (r *restoration) perform(ctx context.Context, sh *candidates) (_ *Restored,
 	if r.Report != nil {
 		r.Report(&r.out)
 	}
-	if r.endIsDue {
+	if r.endAfterReport {
 		if err := r.run.end(ctx); err != nil {
 			return nil, err
 		}
@@ -216,13 +217,13 @@ func (r *restoration) nothingToResume() bool {
 	})
 }
 
-// carryOut does what the plan has found. It records the run, creates the early objects, fills and counts the queues,
+// executePlan does what the plan has found. It records the run, creates the early objects, fills and counts the queues,
 // creates the late objects, and counts once more. If that count finds a loss, it fills again.
-func (r *restoration) carryOut(ctx context.Context) error {
+func (r *restoration) executePlan(ctx context.Context) error {
 	if err := r.begin(ctx); err != nil {
 		return err
 	}
-	if err := r.objects.revoke(ctx); err != nil {
+	if err := r.objects.revokeGuest(ctx); err != nil {
 		return err
 	}
 	if err := r.define(ctx, r.objects.early, defineMode{announce: true, count: true}); err != nil {
@@ -238,12 +239,12 @@ func (r *restoration) carryOut(ctx context.Context) error {
 	}
 	// a rehearsal skips the survey of limits, which would do this
 	for _, q := range filter(r.queues.active(), func(*destination) bool { return r.rehearsal }) {
-		if err := r.planSurplus(ctx, q, r.queues.current(q)); err != nil {
+		if err := r.planLimitExemption(ctx, q, r.queues.current(q)); err != nil {
 			return err
 		}
 	}
 	for before := r.run.Counted; ; {
-		if err := r.settle(ctx); err != nil {
+		if err := r.fillAndForward(ctx); err != nil {
 			return err
 		}
 		if err := r.checkNotTakenOver(ctx); err != nil {
@@ -255,7 +256,7 @@ func (r *restoration) carryOut(ctx context.Context) error {
 		if err := r.targets.awaitRetention(ctx); err != nil {
 			return err
 		}
-		if err := r.conclude(ctx); err != nil {
+		if err := r.recordCounted(ctx); err != nil {
 			return err
 		}
 		// A node may have crashed while the metadata were changed.
@@ -278,23 +279,23 @@ func (r *restoration) carryOut(ctx context.Context) error {
 // finish ends a restore whose queues are counted. If an object that the restore created has vanished, it instead resets the record's
 // Counted to counted, so that a repeat resumes as after any other failure.
 func (r *restoration) finish(ctx context.Context, counted uint64) (err error) {
-	if r.forwarder.waits, err = r.objects.findGone(ctx); err != nil {
+	if r.forwarder.waits, err = r.objects.findVanished(ctx); err != nil {
 		return err
 	}
 	if len(r.forwarder.waits) > 0 {
 		r.run.Counted = counted
 		return r.run.record(ctx)
 	}
-	r.filler.release(ctx)
-	r.endIsDue = r.Report != nil
-	if r.endIsDue {
+	r.filler.forgetRun(ctx)
+	r.endAfterReport = r.Report != nil
+	if r.endAfterReport {
 		return nil
 	}
 	return r.run.end(ctx)
 }
 
-// settle returns when each queue has failed, or was counted and has its messages or has passed them on.
-func (r *restoration) settle(ctx context.Context) error {
+// fillAndForward returns when each queue has failed, or was counted and has its messages or has passed them on.
+func (r *restoration) fillAndForward(ctx context.Context) error {
 	for {
 		if err := r.filler.fillAndCount(ctx); err != nil {
 			return err
@@ -319,9 +320,9 @@ func (r *restoration) defineLate(ctx context.Context) error {
 		case slices.ContainsFunc(catalog.QueuesOf(o), func(name string) bool { return failed[name] }):
 			r.out.Failures = append(r.out.Failures, catalog.Describe(o)+" starts when its queues have their messages")
 			waiting = append(waiting, o)
-		case r.forwarder.waitsForGap(o): // the result reports this already
+		case r.forwarder.leadsIntoGap(o): // the result reports this already
 			waiting = append(waiting, o)
-		case r.forwarder.withholds(o):
+		case r.forwarder.mustWaitForQueues(o):
 			r.out.Failures = append(r.out.Failures, catalog.Describe(o)+" starts when the restore is finished")
 			waiting = append(waiting, o)
 		default:
@@ -363,10 +364,10 @@ func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode
 		r.note("%s was set during the restore, differs from the backup, and stays as it is", subject)
 	}
 	if mode.announce {
-		r.announceReport(defined.Report)
+		r.warnOfReport(defined.Report)
 	}
 	if survey {
-		if err := r.limits.announceDrops(ctx, defined); err != nil {
+		if err := r.limits.warnOfDrops(ctx, defined); err != nil {
 			return err
 		}
 		if err := r.forwarder.foreseeGaps(ctx, defined.Refused); err != nil {

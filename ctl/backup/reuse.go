@@ -73,10 +73,10 @@ func (c *creation) reuse(ctx context.Context, q *source, throttled bool) error {
 		return nil
 	}
 	for term, blocks := range q.earlier {
-		blocks = slices.DeleteFunc(current(blocks, &q.survey), c.isUnfit)
+		blocks = slices.DeleteFunc(current(blocks, &q.survey), c.inDamagedFile)
 		if term != q.Term {
 			var fault error
-			blocks, fault = c.unchanged(ctx, q, blocks, throttled)
+			blocks, fault = c.unchangedBlocks(ctx, q, blocks, throttled)
 			if fault != nil {
 				q.fail(fault)
 				return ctx.Err()
@@ -89,28 +89,28 @@ func (c *creation) reuse(ctx context.Context, q *source, throttled bool) error {
 	return nil
 }
 
-// isUnfit reports whether a block lies in a damaged or missing file. All messages of such a file are copied again, so that only older
+// inDamagedFile reports whether a block lies in a damaged or missing file. All messages of such a file are copied again, so that only older
 // backups depend on it.
-func (c *creation) isUnfit(b archive.Block) bool {
+func (c *creation) inDamagedFile(b archive.Block) bool {
 	err := c.dir.Check(b, archive.TrustFor)
 	if err != nil {
-		c.unfit.Store(b.File, err)
+		c.damagedFiles.Store(b.File, err)
 	}
 	return err != nil
 }
 
-// damageNotes returns a note for each file that isUnfit has rejected.
+// damageNotes returns a note for each file that inDamagedFile has rejected.
 func (c *creation) damageNotes() (notes []string) {
-	for _, err := range c.unfit.Range {
+	for _, err := range c.damagedFiles.Range {
 		notes = append(notes, fmt.Sprintf("%v; its messages were copied again, and verify names any older backup that needs it", err))
 	}
 	slices.Sort(notes)
 	return notes
 }
 
-// unchanged returns the blocks whose messages the queue holds at the same positions. It compares digests of all messages, because a sample
+// unchangedBlocks returns the blocks whose messages the queue holds at the same positions. It compares digests of all messages, because a sample
 // proves nothing: two histories may end with the same message, such as a heartbeat.
-func (c *creation) unchanged(ctx context.Context, q *source, blocks []archive.Block, throttled bool) (same []archive.Block, _ error) {
+func (c *creation) unchangedBlocks(ctx context.Context, q *source, blocks []archive.Block, throttled bool) (same []archive.Block, _ error) {
 	var buffer []byte
 	for len(blocks) > 0 {
 		n := 0
@@ -147,7 +147,7 @@ func (c *creation) digests(ctx context.Context, q *source, blocks []archive.Bloc
 	switch {
 	case err == nil && len(sums) != len(blocks):
 		err = errAnswer
-	case err == nil && throttled && !c.following: // a backup's rate limit also protects the nodes' disks, but a standby's only the network
+	case err == nil && throttled && !c.forStandby: // a backup's rate limit also protects the nodes' disks, but a standby's only the network
 		err = c.meter.throttle(ctx, size)
 	}
 	return sums, err

@@ -31,8 +31,8 @@ func (s *objectSet) planRights(all, present, absent []catalog.Object) {
 	}
 	surplus, known := catalog.SurplusPermission(all, s.wanted, present, whole)
 	surplus = surplus && s.Queue == ""
-	s.revokes = surplus && known && b.Cluster != own.ID
-	if s.revokes && !s.rehearsal {
+	s.revokesGuest = surplus && known && b.Cluster != own.ID
+	if s.revokesGuest && !s.rehearsal {
 		s.tell("guest has no permissions in vhost '/' in the backup, so it loses those that this cluster began with")
 	}
 	// Keep guest in the backup's own cluster, where somebody must have added that user since the backup.
@@ -48,7 +48,7 @@ func (s *objectSet) planRights(all, present, absent []catalog.Object) {
 		!catalog.HasDefaultAdministrator(all):
 		s.note("this cluster has the user guest with its default password, and the backup has no such administrator; " +
 			"it stays as it is, since the restored virtual hosts give it no permission; rabbitmqctl change_password or delete_user ends that")
-	case surplus && !s.revokes:
+	case surplus && !s.revokesGuest:
 		s.note("guest has all permissions in vhost '/' here, and none in the backup; " +
 			"rabbitmqctl clear_permissions guest removes them")
 	}
@@ -83,15 +83,15 @@ func (s *objectSet) leaveOutSuperseded(present []catalog.Object) {
 	s.wanted = catalog.Without(slices.Clone(s.wanted), superseded)
 }
 
-// revoke removes the default user or permission that the backup does not have. It runs before the first message is restored.
-func (s *objectSet) revoke(ctx context.Context) error {
+// revokeGuest removes the default user or permission that the backup does not have. It runs before the first message is restored.
+func (s *objectSet) revokeGuest(ctx context.Context) error {
 	if s.deletesGuest {
 		return s.deleteGuest(ctx)
 	}
-	if !s.revokes {
+	if !s.revokesGuest {
 		return nil
 	}
-	err := s.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
+	err := s.cluster.onAnyNode(ctx, func(ctx context.Context, n admin.Node) error {
 		return admin.ClearPermissions.Do(ctx, n, info.Permission{User: "guest", VHost: "/"})
 	})
 	if err != nil {
@@ -101,7 +101,7 @@ func (s *objectSet) revoke(ctx context.Context) error {
 }
 
 func (s *objectSet) deleteGuest(ctx context.Context) error {
-	err := s.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
+	err := s.cluster.onAnyNode(ctx, func(ctx context.Context, n admin.Node) error {
 		err := admin.DeleteUser.Do(ctx, n, admin.Named{Name: "guest"})
 		if admin.CodeOf(err) == admin.CodeNoSuchUser { // an earlier attempt has succeeded
 			return nil

@@ -61,18 +61,18 @@ type destination struct {
 	source *archive.Queue
 	id     uint64 // the queue's ID in the cluster; 0 until it is found
 
-	occupied uint64            // how many messages the queue held that are not from this restore
-	bytes    int64             // the size of their bodies
-	earlier  snapshot.Progress // the progress of an earlier attempt, if one has begun in this queue
-	turn     uint64            // the queue's snapshot.Progress.Turn when the plan looked at it
-	excess   uint64            // how many of the backup's messages the queue's limits are known to drop
-	exempt   bool              // the queue keeps all restored messages, even beyond its length limit
-	rules    admin.BackupQueue // the queue's limits once the definitions are restored
-	contents *contents         // nil until readAhead has read the backup's messages
-	unknown  bool              // the queue did not report whether it has messages
-	spared   bool              // its messages came after the first attempt, so replace does not purge them
-	skipped  bool              // the restore leaves the queue unchanged
-	refusal  string            // why it is skipped; empty if the operator asked for that
+	ownMessages   uint64            // how many messages the queue held that are not from this restore
+	bytes         int64             // the size of their bodies
+	earlier       snapshot.Progress // the progress of an earlier attempt, if one has begun in this queue
+	turn          uint64            // the queue's snapshot.Progress.Turn when the plan looked at it
+	expectedDrops uint64            // how many of the backup's messages the queue's limits are known to drop
+	limitExempt   bool              // the queue keeps all restored messages, even beyond its length limit
+	rules         admin.BackupQueue // the queue's limits once the definitions are restored
+	contents      *contents         // nil until loadContents has read the backup's messages
+	unknown       bool              // the queue did not report whether it has messages
+	noPurge       bool              // its messages came after the first attempt, so replace does not purge them
+	skipped       bool              // the restore leaves the queue unchanged
+	refusal       string            // why it is skipped; empty if the operator asked for that
 
 	claimed, filled bool
 	number          uint64        // the number of the last restored message that the queue has accepted
@@ -158,19 +158,19 @@ func (s *queueSet) retryLater(ctx context.Context, q *destination, limit time.Du
 	}
 	q.stall.needsMirrors = reason == waitingForMirrors
 	if reason != "" {
-		s.sayWaiting(q, string(reason))
+		s.reportWaiting(q, string(reason))
 	}
 	if reason != "" && reason != snapshot.WaitingForSync && reason != snapshot.WaitingForRoom {
 		limit = waitTimeout
 	}
 	stalled := time.Since(q.stall.since) > limit && q.stall.attempts >= minAttempts
-	if final(err) || stalled {
+	if isPermanent(err) || stalled {
 		q.failure = err
 	}
 }
 
-// sayWaiting tells the operator why a queue waits, unless that reason was the last one told.
-func (s *queueSet) sayWaiting(q *destination, reason string) {
+// reportWaiting tells the operator why a queue waits, unless that reason was the last one told.
+func (s *queueSet) reportWaiting(q *destination, reason string) {
 	if reason != q.waiting && s.Waiting != nil {
 		q.waiting = reason
 		s.Waiting(q.Name, reason)

@@ -40,7 +40,9 @@ type run struct {
 	// superseded are the names of the records of the same selection from other backups.
 	superseded []string
 	// earlier are the superseded records and the run's own, as they were found. others are the records of other selections.
-	earlier, others       []parameter.Restore
+	earlier, others []parameter.Restore
+	// By virtual host: holds are the shovels and links that must not run, keeps the queues that must not expire, and targets the queues
+	// that accept dead letters beyond their length limits.
 	holds, keeps, targets map[string]*parameter.Hold
 }
 
@@ -76,7 +78,7 @@ func (r *run) find(ctx context.Context, sh *candidates) error {
 	r.runRecord = runRecord{Run: rand.Uint64(), Selection: digest(r.text())}
 	for _, p := range all {
 		if strings.HasPrefix(p.Name, admin.RestoreParameters) {
-			if err := r.consider(p); err != nil {
+			if err := r.classifyRecord(p); err != nil {
 				return err
 			}
 		}
@@ -111,7 +113,7 @@ func (r *run) checkSurpassed(sh *candidates) error {
 	case r.ID != "" || r.rehearsal:
 		sh.notes = append(sh.notes, s.String())
 	default:
-		return noSuch("%s, and nothing was restored; choose one with --id %s or --id %s", s, s.By, s.ID)
+		return badSelection("%s, and nothing was restored; choose one with --id %s or --id %s", s, s.By, s.ID)
 	}
 	return nil
 }
@@ -150,9 +152,9 @@ func (r *restoration) checkNotTakenOver(ctx context.Context) error {
 		"cannot count them; see that one's report; "+rivalCure)
 }
 
-// consider classifies the record of an unfinished restore. A record of another selection is only noted. A record of this selection is
+// classifyRecord classifies the record of an unfinished restore. A record of another selection is only noted. A record of this selection is
 // resumed, or is given up if --id names another backup. consider fails if the backup to resume cannot be read.
-func (r *run) consider(p info.Parameter) error {
+func (r *run) classifyRecord(p info.Parameter) error {
 	var record runRecord
 	if err := json.Unmarshal([]byte(p.Value), &record); err != nil {
 		return fmt.Errorf("read the global parameter %s: %w; clear it", p.Name, err)
@@ -176,7 +178,7 @@ func (r *run) consider(p info.Parameter) error {
 			"and queues, its shovels stay missing or start without their offsets, and its due messages stay where they are; "+
 			"restore that backup again to get them", record.Backup))
 	default:
-		return noSuch("the cluster has an unfinished restore of backup %q, which cannot be read from %s; bring it back, or "+
+		return badSelection("the cluster has an unfinished restore of backup %q, which cannot be read from %s; bring it back, or "+
 			"begin anew with --id and --if-not-empty replace", record.Backup, r.dir.Path())
 	}
 	return nil
@@ -191,7 +193,7 @@ func (r *run) record(ctx context.Context) error {
 // shovel can run in between.
 func (r *restoration) begin(ctx context.Context) error {
 	r.run.Replaced = r.run.Replaced || r.IfNotEmpty == Replace
-	r.run.hold(r.queues.toBeFilled(), r.objects.late)
+	r.run.chooseHolds(r.queues.toBeFilled(), r.objects.late)
 	if err := r.run.record(ctx); err != nil {
 		return fmt.Errorf("record the beginning of the restore: %w", err)
 	}
@@ -203,9 +205,9 @@ func (r *restoration) begin(ctx context.Context) error {
 	return nil
 }
 
-// conclude records that all queues were counted. Once a whole backup of another cluster has come back with nothing left
+// recordCounted records that all queues were counted. Once a whole backup of another cluster has come back with nothing left
 // out, this cluster is that one's successor.
-func (r *restoration) conclude(ctx context.Context) error {
+func (r *restoration) recordCounted(ctx context.Context) error {
 	b, own := r.out.Backup, r.cluster.info
 	counted := !slices.ContainsFunc(r.queues.all, func(q *destination) bool {
 		return q.skipped || len(q.damaged) > 0 || q.account.Unrouted > 0

@@ -24,8 +24,11 @@ type SelectionError struct{ Text string }
 // Error implements error.
 func (e *SelectionError) Error() string { return e.Text }
 
-func noSuch(format string, args ...any) error { return &SelectionError{fmt.Sprintf(format, args...)} }
+func badSelection(format string, args ...any) error {
+	return &SelectionError{fmt.Sprintf(format, args...)}
+}
 
+// includes reports whether a queue is selected.
 func (s *Selection) includes(q archive.Name) bool {
 	return (len(s.VHosts) == 0 || slices.Contains(s.VHosts, q.VHost)) && (s.Queue == "" || q.Name == s.Queue)
 }
@@ -35,13 +38,13 @@ func (s *Selection) Normalise() error {
 	s.VHosts = slices.Compact(slices.Sorted(slices.Values(s.VHosts)))
 	switch {
 	case s.Queue == "" && s.ToQueue != "":
-		return noSuch("--to-queue needs --queue")
+		return badSelection("--to-queue needs --queue")
 	case s.Queue != "" && len(s.VHosts) > 1:
-		return noSuch("--queue takes one --vhost")
+		return badSelection("--queue takes one --vhost")
 	case s.ToQueue == s.Queue:
 		s.ToQueue = ""
 	case s.ToQueue != "" && (state.IsHoldingQueue(s.Queue) || state.IsHoldingQueue(s.ToQueue)):
-		return noSuch("--to-queue does not work with an exchange's own queue, or with one of MQTT's")
+		return badSelection("--to-queue does not work with an exchange's own queue, or with one of MQTT's")
 	}
 	if s.Queue != "" && len(s.VHosts) == 0 {
 		s.VHosts = []string{"/"}
@@ -64,16 +67,16 @@ type candidates struct {
 	notes []string
 }
 
-// look finds the backups that match the selection. It fails instead of skipping a newer backup that it cannot read.
-func (s *Selection) look(dir *archive.Dir) (*candidates, error) {
+// findCandidates finds the backups that match the selection. It fails instead of skipping a newer backup that it cannot read.
+func (s *Selection) findCandidates(dir *archive.Dir) (*candidates, error) {
 	ids, err := dir.IDs()
 	switch {
 	case err != nil:
 		return nil, err
 	case len(ids) == 0:
-		return nil, noSuch("%s has no finished backup", dir.Path())
+		return nil, badSelection("%s has no finished backup", dir.Path())
 	case s.ID != "" && !slices.Contains(ids, s.ID):
-		return nil, noSuch("%s has no backup %q; warren backup list shows which it has", dir.Path(), s.ID)
+		return nil, badSelection("%s has no backup %q; warren backup list shows which it has", dir.Path(), s.ID)
 	}
 	sh := &candidates{dir: dir, ids: ids}
 	if s.ID != "" {
@@ -94,7 +97,7 @@ func (s *Selection) look(dir *archive.Dir) (*candidates, error) {
 			sh.unreadable = nil
 		}
 		clusters[b.Cluster] = true
-		why := s.lackedBy(b)
+		why := s.missingFrom(b)
 		switch {
 		case why == nil:
 			sh.offer(b, damaged, len(s.VHosts) == 0)
@@ -107,7 +110,7 @@ func (s *Selection) look(dir *archive.Dir) (*candidates, error) {
 	case len(sh.newest) > 0:
 		return sh, nil
 	case len(ids) > 1:
-		return nil, noSuch("%v; no earlier backup has it either", lacks)
+		return nil, badSelection("%v; no earlier backup has it either", lacks)
 	}
 	return nil, lacks
 }
@@ -139,10 +142,10 @@ func (sh *candidates) offer(b *archive.Backup, damaged []error, everything bool)
 // into the newest backup's cluster, or anyCluster is set.
 func (sh *candidates) choose(anyCluster bool) (*archive.Backup, error) {
 	b := sh.newest[0]
-	unrelated := func(other *archive.Backup) bool { return !succeeds(b, other.Cluster+"/", other.ID) }
+	unrelated := func(other *archive.Backup) bool { return !wasRestoredInto(b, other.Cluster+"/", other.ID) }
 	for _, id := range sh.unreadable {
-		if !anyCluster && !succeeds(b, "", id) {
-			return nil, noSuch("backup %s cannot be read and may be another cluster's, and nothing was restored; bring its "+
+		if !anyCluster && !wasRestoredInto(b, "", id) {
+			return nil, badSelection("backup %s cannot be read and may be another cluster's, and nothing was restored; bring its "+
 				"files back, or choose the newest with --id %s (%d messages)", id, b.ID, b.Messages())
 		}
 	}
@@ -162,17 +165,17 @@ func (sh *candidates) choose(anyCluster bool) (*archive.Backup, error) {
 	return b, nil
 }
 
-// succeeds reports whether the backup id, or a later one, was restored completely into b's cluster. It considers only the entries of
+// wasRestoredInto reports whether the backup id, or a later one, was restored completely into b's cluster. It considers only the entries of
 // b.Predecessors that begin with prefix, which is a cluster's ID and a slash, or empty.
-func succeeds(b *archive.Backup, prefix, id string) bool {
+func wasRestoredInto(b *archive.Backup, prefix, id string) bool {
 	return slices.ContainsFunc(b.Predecessors, func(entry string) bool {
 		_, restored, isBackup := strings.Cut(entry, "/")
 		return isBackup && strings.HasPrefix(entry, prefix) && restored >= id
 	})
 }
 
-// lastWith maps each queue to the ID of the newest backup before b, of the same cluster, that has the queue in full.
-func (sh *candidates) lastWith(b *archive.Backup) map[archive.Name]string {
+// lastFullBackups maps each queue to the ID of the newest backup before b, of the same cluster, that has the queue in full.
+func (sh *candidates) lastFullBackups(b *archive.Backup) map[archive.Name]string {
 	last := map[archive.Name]string{}
 	for _, id := range sh.ids {
 		if id >= b.ID {
@@ -191,8 +194,8 @@ func (sh *candidates) lastWith(b *archive.Backup) map[archive.Name]string {
 	return last
 }
 
-// earlierMessages returns a hint for the operator that names the newest backup before b with messages of a queue.
-func (sh *candidates) earlierMessages(b *archive.Backup, name archive.Name) string {
+// earlierBackupHint returns a hint for the operator that names the newest backup before b with messages of a queue.
+func (sh *candidates) earlierBackupHint(b *archive.Backup, name archive.Name) string {
 	for _, id := range slices.Backward(sh.ids) {
 		if id >= b.ID {
 			continue
@@ -215,8 +218,8 @@ func (sh *candidates) earlierMessages(b *archive.Backup, name archive.Name) stri
 	return "no earlier backup that can be read has one"
 }
 
-// elsewhere returns a hint that names the other virtual hosts in which a backup has a queue of the selected name, or "" if there are none.
-func (s *Selection) elsewhere(b *archive.Backup) string {
+// otherVHostsHint returns a hint that names the other virtual hosts in which a backup has a queue of the selected name, or "" if there are none.
+func (s *Selection) otherVHostsHint(b *archive.Backup) string {
 	var vhosts []string
 	for _, q := range b.Queues {
 		if q.Name.Name == s.Queue && q.VHost != s.VHosts[0] {
@@ -229,17 +232,17 @@ func (s *Selection) elsewhere(b *archive.Backup) string {
 	return fmt.Sprintf("it has a queue of that name in the vhosts %q, which --vhost chooses", vhosts)
 }
 
-// lackedBy returns an error that names the selected queue or virtual host that a backup lacks, or nil.
-func (s *Selection) lackedBy(b *archive.Backup) error {
+// missingFrom returns an error that names the selected queue or virtual host that a backup lacks, or nil.
+func (s *Selection) missingFrom(b *archive.Backup) error {
 	if s.Queue != "" {
 		name := archive.Name{VHost: s.VHosts[0], Name: s.Queue}
 		if slices.ContainsFunc(b.Queues, func(q archive.Queue) bool { return q.Name == name }) {
 			return nil
 		}
-		if hint := s.elsewhere(b); hint != "" {
-			return noSuch("backup %s has no %s; %s", b.ID, name, hint)
+		if hint := s.otherVHostsHint(b); hint != "" {
+			return badSelection("backup %s has no %s; %s", b.ID, name, hint)
 		}
-		return noSuch("backup %s has no %s", b.ID, name)
+		return badSelection("backup %s has no %s", b.ID, name)
 	}
 	if len(s.VHosts) == 0 {
 		return nil
@@ -247,7 +250,7 @@ func (s *Selection) lackedBy(b *archive.Backup) error {
 	has, err := vhostsIn(b)
 	for _, vhost := range s.VHosts {
 		if err == nil && !slices.Contains(has, vhost) {
-			return noSuch("backup %s has no vhost %q", b.ID, vhost)
+			return badSelection("backup %s has no vhost %q", b.ID, vhost)
 		}
 	}
 	return err

@@ -18,15 +18,15 @@ const distantReaders = 4
 
 // atOnce is how many requests may be under way at a time: ofFollower for a follower, and otherwise readers.
 func (c *creation) atOnce(ofFollower int) int {
-	if c.following {
+	if c.forStandby {
 		return ofFollower
 	}
 	return readers
 }
 
-// copyShort reads the short parts of a follower's round in batches, and returns what is left.
-func (c *creation) copyShort(ctx context.Context, parts []part, throttled bool) ([]part, error) {
-	if !c.following {
+// copyShortParts reads the short parts of a follower's round in batches, and returns what is left.
+func (c *creation) copyShortParts(ctx context.Context, parts []part, throttled bool) ([]part, error) {
+	if !c.forStandby {
 		return parts, nil
 	}
 	batches, rest := batchParts(parts, c.cluster.batchSize.limit())

@@ -119,7 +119,7 @@ func (s *Site) Info() admin.BackupClusterInfo { return s.cluster.info }
 
 // Ask runs a short request that every node can answer, until one does. It may be run more than once.
 func (s *Site) Ask(ctx context.Context, r func(context.Context, admin.Node) error) error {
-	return unanswered(repeat(ctx, func() error { return s.cluster.through(ctx, callTimeout, r) }))
+	return wrapUnanswered(repeat(ctx, func() error { return s.cluster.through(ctx, callTimeout, r) }))
 }
 
 // Answers reports whether the cluster has a majority that answers in time through any node. It may be called while another request waits.
@@ -149,7 +149,7 @@ func (s *Site) Refresh(ctx context.Context) error {
 	})
 	if err == nil {
 		now.Node = s.cluster.info.Node
-		s.cluster.info, s.cluster.described = now, time.Now()
+		s.cluster.info, s.cluster.describedAt = now, time.Now()
 	}
 	return err
 }
@@ -197,5 +197,5 @@ func (s *Site) Dial(ctx context.Context, node, _ string) (conn Connection, err e
 			conn, err = s.cluster.dialMember(ctx, other)
 		}
 	}
-	return conn, unanswered(err)
+	return conn, wrapUnanswered(err)
 }

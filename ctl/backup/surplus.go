@@ -11,36 +11,37 @@ import (
 	"warren/metadata/state"
 )
 
-// planSurplus decides whether a restored queue may exceed its length limit, and sets q.exempt if so. A queue is exempt if the original held
+// planLimitExemption decides whether a restored queue may exceed its length limit, and sets q.exempt if so. A queue is exempt if the original held
 // the messages under a limit that was no higher, or if the excess consists of messages that consumers held. In a sealed cluster (one
 // without clients) a queue over its limit is always exempt, and so is a queue within its limit whose consumers held messages.
-func (a *attempt) planSurplus(ctx context.Context, q *destination, rules admin.BackupQueue) error {
-	keepsOthers := q.occupied > 0 && !a.purges(q)
+func (a *attempt) planLimitExemption(ctx context.Context, q *destination, rules admin.BackupQueue) error {
+	keepsOthers := q.ownMessages > 0 && !a.willPurge(q)
 	if cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || isStream(q.source.Type) ||
 		state.IsHoldingQueue(q.Name.Name) || keepsOthers {
 		return nil
 	}
-	all, waiting, err := a.weigh(ctx, q, rules)
+	all, waiting, err := a.measureMessages(ctx, q, rules)
 	if err != nil {
 		return err
 	}
 	held := waiting.Messages < all.Messages
 	if !limitsOf(rules).Exceeded(all) {
-		q.exempt = a.Sealed && held
+		q.limitExempt = a.Sealed && held
 		return nil
 	}
+	// Messages that had left the original queue by the end of the backup did not count towards its limit.
 	waiting.Messages -= int64(q.source.Left)
-	q.exempt = a.Sealed || a.hasOriginalRoom(q, rules) || (held && !limitsOf(rules).Exceeded(waiting))
-	if q.exempt {
+	q.limitExempt = a.Sealed || a.limitsNotLowered(q, rules) || (held && !limitsOf(rules).Exceeded(waiting))
+	if q.limitExempt {
 		a.note("%s has %d messages with those that were held or under way, which is beyond its %s; it keeps them all", q.Name, all.Messages,
-			rulesOf(admin.BackupQueue{MaxLength: rules.MaxLength, MaxBytes: rules.MaxBytes}))
+			describeRules(admin.BackupQueue{MaxLength: rules.MaxLength, MaxBytes: rules.MaxBytes}))
 	}
 	return nil
 }
 
-// hasOriginalRoom reports whether none of a queue's length limits is lower than at the time of the backup. A backup from before 0.6 does
+// limitsNotLowered reports whether none of a queue's length limits is lower than at the time of the backup. A backup from before 0.6 does
 // not record the limits; the answer is then yes, unless the operator accepts drops.
-func (a *attempt) hasOriginalRoom(q *destination, rules admin.BackupQueue) bool {
+func (a *attempt) limitsNotLowered(q *destination, rules admin.BackupQueue) bool {
 	unknown := a.out.Backup.Clocks == nil && !a.AllowOverflow && !isStream(q.source.Type)
 	return unknown || noLower(rules.MaxLength, q.source.MaxLength) && noLower(rules.MaxBytes, q.source.MaxBytes)
 }
@@ -52,9 +53,9 @@ func limitsOf(rules admin.BackupQueue) loss.Limits {
 	return loss.Limits{MaxLength: rules.MaxLength, MaxBytes: rules.MaxBytes}
 }
 
-// weigh returns the number and size of all the queue's messages in the backup, and of those that were not yet delivered. It reads the
+// measureMessages returns the number and size of all the queue's messages in the backup, and of those that were not yet delivered. It reads the
 // bodies only if their sizes matter for a limit.
-func (a *attempt) weigh(ctx context.Context, q *destination, rules admin.BackupQueue) (all, waiting loss.Amount, err error) {
+func (a *attempt) measureMessages(ctx context.Context, q *destination, rules admin.BackupQueue) (all, waiting loss.Amount, err error) {
 	for _, b := range q.source.Blocks {
 		all = all.Plus(loss.Amount{Messages: int64(b.Positions.Count()), Bytes: int64(b.Size)})
 		waiting.Messages += int64(b.Positions.Without(b.Redelivered).Count())

@@ -20,8 +20,8 @@ import (
 // after it has released the messages.
 
 const (
-	// targetsNamed is how many targets get a warning of their own.
-	targetsNamed = 100
+	// maxTargetWarnings is how many targets get a warning of their own.
+	maxTargetWarnings = 100
 	// retentionDelay is how long a stream may take to drop what exceeds its limits.
 	retentionDelay = 3 * time.Second
 )
@@ -47,8 +47,8 @@ type reading struct {
 	info.Figures
 }
 
-// rulesOf lists a queue's limits in words; "" if it has none.
-func rulesOf(q admin.BackupQueue) string {
+// describeRules lists a queue's limits in words; "" if it has none.
+func describeRules(q admin.BackupQueue) string {
 	var rules []string
 	add := func(key string, limit *int64) {
 		if limit != nil {
@@ -73,9 +73,10 @@ type targetWatch struct {
 	objects *objectSet
 	// warnOfTarget, if not nil, gets the warnings in place of Obstacle.
 	warnOfTarget func(text string)
-	reached      []admin.BackupQueue
-	// sheltered are the targets in reached that accept dead letters beyond their length limits during the restore.
-	sheltered []admin.BackupQueue
+	// The targets: the queues that restored messages can reach.
+	reachable []admin.BackupQueue
+	// limitWaived are the targets in reached that accept dead letters beyond their length limits during the restore.
+	limitWaived []admin.BackupQueue
 	// before holds the targets' counters from when the restore released its messages, and is nil until then.
 	before map[archive.Name]reading
 }
@@ -96,7 +97,7 @@ func (w *targetWatch) foresee(ctx context.Context) error {
 	}
 	w.checkDisks(defined.Disks)
 	// A history queue is meant to drop its older messages, so it needs no warning.
-	w.reached = slices.DeleteFunc(defined.Targets, func(q admin.BackupQueue) bool {
+	w.reachable = slices.DeleteFunc(defined.Targets, func(q admin.BackupQueue) bool {
 		return state.IsHistoryQueue(q.Name)
 	})
 	warn := w.announce
@@ -107,30 +108,30 @@ func (w *targetWatch) foresee(ctx context.Context) error {
 	// A sheltered queue still applies its limits to shovelled messages. The restore of a single queue does not look for shovels, so it
 	// assumes that there are some.
 	shovels := !w.Sealed && (w.Queue != "" || len(transfersOf(slices.Concat(w.objects.present, w.objects.late))) > 0)
-	for _, q := range w.reached {
-		if w.shelters(q) {
-			w.sheltered = append(w.sheltered, q)
+	for _, q := range w.reachable {
+		if w.waivesLimit(q) {
+			w.limitWaived = append(w.limitWaived, q)
 			if !shovels {
 				q.MaxLength, q.MaxBytes, q.FullLength, q.FullBytes = nil, nil, nil, nil
 			}
 		}
-		if rulesOf(q) != "" {
+		if describeRules(q) != "" {
 			ruled = append(ruled, q)
 		}
 	}
-	for _, q := range ruled[:min(len(ruled), targetsNamed)] {
+	for _, q := range ruled[:min(len(ruled), maxTargetWarnings)] {
 		warn(fmt.Sprintf("%s has %s, and restored messages that are due, dead or shovelled can reach it all at once; "+
 			"that can cost those, and restored messages of its own (raise the limit until its consumers have caught up)",
-			nameOf(q), rulesOf(q)))
+			nameOf(q), describeRules(q)))
 	}
-	if more := len(ruled) - targetsNamed; more > 0 {
+	if more := len(ruled) - maxTargetWarnings; more > 0 {
 		warn(fmt.Sprintf("restored messages can reach %d more queues with a limit (--vhost restores less at a time)", more))
 	}
 	return nil
 }
 
-// shelters reports whether a target is to take dead letters beyond its length limit.
-func (w *targetWatch) shelters(q admin.BackupQueue) bool {
+// waivesLimit reports whether a target is to take dead letters beyond its length limit.
+func (w *targetWatch) waivesLimit(q admin.BackupQueue) bool {
 	return (w.Sealed || !w.AllowOverflow) && !isStream(q.Type) && !state.IsHoldingQueue(q.Name) &&
 		cmp.Or(q.MaxLength, q.MaxBytes, q.FullLength, q.FullBytes) != nil
 }
@@ -139,13 +140,13 @@ func (w *targetWatch) shelters(q admin.BackupQueue) bool {
 func (w *targetWatch) read(ctx context.Context) map[archive.Name]reading {
 	readings := map[archive.Name]reading{}
 	var names []admin.QueueName
-	for _, q := range w.reached {
+	for _, q := range w.reachable {
 		names = append(names, admin.QueueName{VHost: q.VHost, Name: q.Name})
 	}
 	if len(names) == 0 || w.queues.list(ctx) != nil {
 		return readings
 	}
-	_ = w.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
+	_ = w.cluster.onAnyNode(ctx, func(ctx context.Context, n admin.Node) error {
 		queues, err := admin.DescribeQueues.All(ctx, n, names)
 		for _, q := range queues {
 			if name := (archive.Name{VHost: q.VHost, Name: q.Name}); q.Known {
@@ -174,9 +175,9 @@ func (w *targetWatch) start(ctx context.Context) {
 
 // awaitRetention gives the streams' retention time to drop messages, so that the last count does not report those as restored.
 func (w *targetWatch) awaitRetention(ctx context.Context) error {
-	exceeds := func(q *destination) bool { return isStream(q.source.Type) && q.account.Dropped < q.excess }
-	retains := func(q admin.BackupQueue) bool { return isStream(q.Type) && rulesOf(q) != "" }
-	if slices.ContainsFunc(w.queues.active(), exceeds) || w.hasPassedOn() && slices.ContainsFunc(w.reached, retains) {
+	exceeds := func(q *destination) bool { return isStream(q.source.Type) && q.account.Dropped < q.expectedDrops }
+	retains := func(q admin.BackupQueue) bool { return isStream(q.Type) && describeRules(q) != "" }
+	if slices.ContainsFunc(w.queues.active(), exceeds) || w.hasPassedOn() && slices.ContainsFunc(w.reachable, retains) {
 		retry.Sleep(ctx, retentionDelay)
 		return ctx.Err()
 	}
@@ -194,14 +195,14 @@ func (w *targetWatch) count(ctx context.Context) {
 	}
 	after := w.read(ctx)
 	sending := func(q admin.BackupQueue) bool { return after[nameOf(q)].MessagesDLX > 0 }
-	for since := time.Now(); slices.ContainsFunc(w.reached, sending) && time.Since(since) < lettersTimeout; {
+	for since := time.Now(); slices.ContainsFunc(w.reachable, sending) && time.Since(since) < lettersTimeout; {
 		if !retry.Sleep(ctx, retryPause) {
 			break
 		}
 		after = w.read(ctx)
 	}
-	for _, q := range w.reached {
-		line := TargetDrops{Name: nameOf(q), Rules: rulesOf(q)}
+	for _, q := range w.reachable {
+		line := TargetDrops{Name: nameOf(q), Rules: describeRules(q)}
 		line.Dropped, line.Known = droppedBetween(q, w.before[line.Name], after[line.Name])
 		line.Limited = cmp.Or(q.MaxLength, q.MaxBytes) != nil
 		if line.Known {

@@ -19,12 +19,12 @@ const leastShift = 1000
 
 // clocks are the cluster's time and this machine's at the moment of the cluster's description.
 func (c *cluster) clocks() *archive.Clocks {
-	return &archive.Clocks{Calendar: c.info.Calendar, Even: c.info.Time, Tool: c.described.UTC().Truncate(time.Millisecond)}
+	return &archive.Clocks{Calendar: c.info.Calendar, Even: c.info.Time, Tool: c.describedAt.UTC().Truncate(time.Millisecond)}
 }
 
 // now is the cluster's time.
 func (c *cluster) now() clock.Reading {
-	return c.info.Calendar.Read(c.info.Time.Add(time.Since(c.described).Milliseconds()))
+	return c.info.Calendar.Read(c.info.Time.Add(time.Since(c.describedAt).Milliseconds()))
 }
 
 // translation turns the even times of a backup into those of the target.

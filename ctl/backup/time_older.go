@@ -37,6 +37,7 @@ type clockBounds struct {
 // early.
 func (a *attempt) estimateClocks(ctx context.Context) (*archive.Clocks, error) {
 	b := a.out.Backup
+	// A backup from the data directories of stopped nodes does not show when its cluster last ran.
 	if b.FromData {
 		return &archive.Clocks{}, nil
 	}
@@ -76,7 +77,7 @@ func (a *attempt) estimateClocks(ctx context.Context) (*archive.Clocks, error) {
 // addQueue adds the evidence of the messages in a queue's first and last block. It skips damaged blocks, which the restore
 // reports later.
 func (t *clockBounds) addQueue(dir *archive.Dir, q *archive.Queue, rules admin.BackupQueue) {
-	if len(q.Blocks) == 0 || state.IsHoldingQueue(q.Name.Name) && !holdsDelayed(q.Name.Name) {
+	if len(q.Blocks) == 0 || state.IsHoldingQueue(q.Name.Name) && !isDelayQueue(q.Name.Name) {
 		return
 	}
 	for _, i := range slices.Compact([]int{0, len(q.Blocks) - 1}) {
@@ -87,8 +88,8 @@ func (t *clockBounds) addQueue(dir *archive.Dir, q *archive.Queue, rules admin.B
 		}
 		first := i == 0
 		_ = snapshot.Decode(data, b.Positions, func(position uint64, m message.Message) {
-			arrival, end := lifeOf(&m, q, rules)
-			byItself, _ := lifeOf(&m, q, admin.BackupQueue{})
+			arrival, end := estimateLifetime(&m, q, rules)
+			byItself, _ := estimateLifetime(&m, q, admin.BackupQueue{})
 			t.after, t.surelyAfter = max(t.after, arrival), max(t.surelyAfter, byItself)
 			if b.Redelivered.Has(position) || b.Counts.Of(position) > 0 { // a consumer may have held the message, and held messages do not expire
 				return
@@ -101,15 +102,15 @@ func (t *clockBounds) addQueue(dir *archive.Dir, q *archive.Queue, rules admin.B
 	}
 }
 
-// lifeOf estimates when a message arrived and when its queue drops it. Each result is 0 if it cannot be estimated.
-func lifeOf(m *message.Message, q *archive.Queue, rules admin.BackupQueue) (arrival, end clock.Even) {
+// estimateLifetime estimates when a message arrived and when its queue drops it. Each result is 0 if it cannot be estimated.
+func estimateLifetime(m *message.Message, q *archive.Queue, rules admin.BackupQueue) (arrival, end clock.Even) {
 	if isStream(q.Type) {
 		if rules.MaxAge != nil && q.Messages() > 1 { // the newest message stays
 			end = m.Expiry.Add(*rules.MaxAge)
 		}
 		return m.Expiry, end
 	}
-	if holdsDelayed(q.Name.Name) { // an overdue delayed message may just be waiting for its target
+	if isDelayQueue(q.Name.Name) { // an overdue delayed message may just be waiting for its target
 		headers, _ := property.HeadersOf(m.Properties) // the headers were parsed when the message was delayed
 		return m.Expiry.Add(-exchange.Delay(headers)), 0
 	}

@@ -35,6 +35,7 @@ func (k *twinPlanner) continueTwin(t catalog.Twin, positioned bool) error {
 // hasOwnSite reports whether the site of the cluster's twin is this cluster's name, and not one from an earlier restore.
 func (k *twinPlanner) hasOwnSite(t catalog.Twin) bool {
 	own := k.cluster.info
+	// There is the cluster's version of the twin, and Saved the backup's.
 	return t.There.Site == own.Name || t.There.Site == state.TaggedSite(own.Name, own.ID)
 }
 
@@ -58,10 +59,12 @@ func (k *twinPlanner) planSites() error {
 	})
 	for _, t := range k.twins {
 		subject := catalog.Describe(t.Object)
+		// buffer is the queue through which the backup's shovel read a local exchange, and named says that its name contains the site.
+		// Orphans means that the cluster's twin does not use the queues that the backup's had at other brokers.
 		buffer, named := t.LocalBuffer(k.objects.wanted)
 		switch {
 		case buffer != "" && !t.ReadsAsSaved():
-			k.lose("%s is in the cluster already with another source, so nothing empties its queue %q; %s",
+			k.reportLoss("%s is in the cluster already with another source, so nothing empties its queue %q; %s",
 				subject, buffer, twinCure)
 			continue
 		case named && !t.Orphans():
@@ -69,7 +72,7 @@ func (k *twinPlanner) planSites() error {
 		case !t.Orphans() || k.out.Backup.Cluster == own.ID:
 			continue
 		case (renames || !k.hasOwnSite(t)) && !k.run.mustStillCreate(t.Object):
-			k.lose("%s is in the cluster already, and does not use its queues at other brokers, "+
+			k.reportLoss("%s is in the cluster already, and does not use its queues at other brokers, "+
 				"which are named after %q; %s", subject, t.Saved.Site, twinCure)
 			continue
 		default:
@@ -113,7 +116,7 @@ func (k *twinPlanner) takesPosition(t catalog.Twin) bool {
 	}
 	own, subject := k.cluster.info, catalog.Describe(t.Object)
 	streams := filter(k.queues.active(), func(q *destination) bool {
-		return q.Name == archive.Name{VHost: vhost, Name: name} && isStream(q.source.Type) && q.occupied == 0 && !q.earlier.Begun
+		return q.Name == archive.Name{VHost: vhost, Name: name} && isStream(q.source.Type) && q.ownMessages == 0 && !q.earlier.Begun
 	})
 	// carriesOn is true if the twin already continues the work of the backup's shovel, so that its own position is at least as good.
 	related := k.out.Backup.Cluster == own.ID || slices.Contains(own.Predecessors, k.out.Backup.Cluster)
@@ -129,10 +132,10 @@ func (k *twinPlanner) takesPosition(t catalog.Twin) bool {
 			subject, t.Saved.Position.Next)
 		return true
 	case len(streams) > 0 && (local || !carriesOn):
-		k.refuse(streams[0], "%s is in the cluster already, and would not go on at offset %d; %s",
+		k.refuseQueue(streams[0], "%s is in the cluster already, and would not go on at offset %d; %s",
 			subject, t.Saved.Position.Next, twinCure)
 	case !local && !carriesOn:
-		k.lose("%s is in the cluster already, and does not go on at offset %d of its stream; %s",
+		k.reportLoss("%s is in the cluster already, and does not go on at offset %d of its stream; %s",
 			subject, t.Saved.Position.Next, twinCure)
 	}
 	return false

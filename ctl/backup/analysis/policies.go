@@ -109,33 +109,33 @@ func (c Cluster) tryPolicies(ctx context.Context, t *policyTrial, r check.Result
 	_, err = c.Figures(ctx, changed, func(was *state.Queue, figures info.Figures) error {
 		q, _ := t.after.QueueByID(was.ID)
 		if how := harm.OfPolicy(t.before, was, q, figures); how != "" {
-			t.blame(was, q, fmt.Sprintf("%s of queue %q, which is in the cluster already", how, q.Name))
+			t.recordHarm(was, q, fmt.Sprintf("%s of queue %q, which is in the cluster already", how, q.Name))
 		} else if how := harm.OfPolicy(t.before, was, q, info.Figures{}); how != "" && waiting[q.Vhost] != "" {
-			t.blame(was, q, fmt.Sprintf("%s of queue %q, %s", how, q.Name, mayReach(waiting[q.Vhost])))
+			t.recordHarm(was, q, fmt.Sprintf("%s of queue %q, %s", how, q.Name, mayReachClause(waiting[q.Vhost])))
 		}
 		return nil
 	})
 	if len(t.harms) == 0 && t.intended != t.after {
-		t.findUncovered()
+		t.findFallbackHarms()
 	}
 	return err
 }
 
-// findUncovered blames the policies that apply to a queue only because a milder one is held back.
-func (t *policyTrial) findUncovered() {
+// findFallbackHarms blames the policies that apply to a queue only because a milder one is held back.
+func (t *policyTrial) findFallbackHarms() {
 	for _, q := range t.after.Queues() {
 		meant, exists := t.intended.Queue(q.Vhost, q.Name)
 		if !exists {
 			continue
 		}
 		if how := harm.Drops(meant, q, info.Figures{}); how != "" {
-			t.blame(meant, q, fmt.Sprintf("%s of queue %q, in place of a policy that is held back", how, q.Name))
+			t.recordHarm(meant, q, fmt.Sprintf("%s of queue %q, in place of a policy that is held back", how, q.Name))
 		}
 	}
 }
 
-// blame records a harm for each new policy or operator policy that applies to q and did not apply to was.
-func (t *policyTrial) blame(was, q *state.Queue, how string) {
+// recordHarm records a harm for each new policy or operator policy that applies to q and did not apply to was.
+func (t *policyTrial) recordHarm(was, q *state.Queue, how string) {
 	for kind, names := range map[string][2]string{
 		catalog.Policy: {was.Policy, q.Policy}, catalog.OperatorPolicy: {was.OperatorPolicy, q.OperatorPolicy},
 	} {
@@ -160,8 +160,8 @@ func (t *policyTrial) changes() (lines []admin.ImportLine) {
 			continue
 		}
 		got := slices.Concat(
-			succession(catalog.Policy, was.Policy, q.Policy),
-			succession(catalog.OperatorPolicy, was.OperatorPolicy, q.OperatorPolicy))
+			describePolicyChange(catalog.Policy, was.Policy, q.Policy),
+			describePolicyChange(catalog.OperatorPolicy, was.OperatorPolicy, q.OperatorPolicy))
 		if len(got) > 0 {
 			add("queue", q.Name, q.Vhost, strings.Join(got, " and "), was.Effective, q.Effective)
 		}
@@ -169,7 +169,7 @@ func (t *policyTrial) changes() (lines []admin.ImportLine) {
 	for _, v := range t.before.Vhosts() {
 		for _, was := range t.before.Exchanges(v.Name) {
 			if x, exists := t.after.Exchange(v.Name, was.Name); exists && was.Policy != "" && x.Policy != was.Policy {
-				add("exchange", x.Name, v.Name, succession(catalog.Policy, was.Policy, x.Policy)[0], was.Effective,
+				add("exchange", x.Name, v.Name, describePolicyChange(catalog.Policy, was.Policy, x.Policy)[0], was.Effective,
 					x.Effective)
 			}
 		}
@@ -177,8 +177,8 @@ func (t *policyTrial) changes() (lines []admin.ImportLine) {
 	return lines
 }
 
-// succession describes the change from the policy named was to the one named now. It returns nil if they are the same.
-func succession(kind, was, now string) []string {
+// describePolicyChange describes the change from the policy named was to the one named now. It returns nil if they are the same.
+func describePolicyChange(kind, was, now string) []string {
 	switch was {
 	case now:
 		return nil

@@ -37,7 +37,7 @@ func (c Cluster) reached(
 	places := map[loss.Name]int{}
 	_, err := c.Figures(ctx, limited, func(was *state.Queue, f info.Figures) error {
 		if q, _ := after.QueueByID(was.ID); !f.Known || f.Messages > 0 {
-			places[queueNode(q.Vhost, q.Name)] = len(all)
+			places[queueKey(q.Vhost, q.Name)] = len(all)
 			all = append(all, admin.BackupReached{
 				Queue: backupQueue(q), Known: f.Known, Messages: f.Messages, Bytes: f.MessageBytes,
 				Copies: map[int]int{},
@@ -53,7 +53,7 @@ func (c Cluster) reached(
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		every, letters := r.from(o)
+		every, letters := r.reachedFrom(o)
 		either := map[loss.Name]int{}
 		maps.Copy(either, letters)
 		maps.Copy(either, every)
@@ -75,7 +75,7 @@ func (c Cluster) reached(
 	return slices.DeleteFunc(all, func(q admin.BackupReached) bool { return len(q.ByAll)+len(q.ByLetters) == 0 }), nil
 }
 
-func queueNode(vhost, name string) loss.Name { return loss.Name{VHost: vhost, Name: name} }
+func queueKey(vhost, name string) loss.Name { return loss.Name{VHost: vhost, Name: name} }
 
 // toQueue is the address of a queue at the default exchange.
 func toQueue(vhost, name string) loss.Address {
@@ -89,16 +89,16 @@ const maxCopies = 1 << 16
 type routes struct {
 	s *state.State
 	// shovels are the destinations of shovels, by their source queues.
-	shovels map[loss.Name][]loss.Address
-	reaches map[loss.Address]map[string]bool
-	// shared caches the predictions that do not depend on an origin, keyed by the addresses at which they start.
-	shared map[string]map[loss.Name]int
+	shovels    map[loss.Name][]loss.Address
+	reachCache map[loss.Address]map[string]bool
+	// predictionCache caches the predictions that do not depend on an origin, keyed by the addresses at which they start.
+	predictionCache map[string]map[loss.Name]int
 }
 
 // newRoutes indexes the shovels of the metadata by the queues that they read.
 func newRoutes(s *state.State) *routes {
-	r := &routes{s: s, shovels: map[loss.Name][]loss.Address{}, reaches: map[loss.Address]map[string]bool{}}
-	r.shared = map[string]map[loss.Name]int{}
+	r := &routes{s: s, shovels: map[loss.Name][]loss.Address{}, reachCache: map[loss.Address]map[string]bool{}}
+	r.predictionCache = map[string]map[loss.Name]int{}
 	for _, p := range s.AllParameters() {
 		if p.Component != parameter.ComponentShovel {
 			continue
@@ -109,7 +109,7 @@ func newRoutes(s *state.State) *routes {
 		}
 		for _, vhost := range r.vhostsOf(settings.Source) {
 			for _, name := range r.sourcesOf(p, settings.Source, vhost) {
-				source := queueNode(vhost, name)
+				source := queueKey(vhost, name)
 				r.shovels[source] = append(r.shovels[source], r.destinationsOf(p)...)
 			}
 		}
@@ -122,10 +122,10 @@ func newRoutes(s *state.State) *routes {
 // maxCopies times.
 func (r *routes) copies(origin loss.Name, first ...loss.Address) map[loss.Name]int {
 	key := fmt.Sprintf("%#v", first)
-	if r.shared[key] == nil {
-		r.shared[key] = r.predict(loss.Name{}, first)
+	if r.predictionCache[key] == nil {
+		r.predictionCache[key] = r.predict(loss.Name{}, first)
 	}
-	copies := maps.Clone(r.shared[key])
+	copies := maps.Clone(r.predictionCache[key])
 	if returns := copies[origin]; returns > 0 && returns < maxCopies {
 		copies = r.predict(origin, first)
 	}
@@ -157,15 +157,15 @@ func (r *routes) predict(origin loss.Name, first []loss.Address) map[loss.Name]i
 // reach returns the queues to which an address can route, and caches the answer. The default exchange without a known key
 // can reach every queue of its virtual host.
 func (r *routes) reach(to loss.Address) map[string]bool {
-	if r.reaches[to] == nil {
-		r.reaches[to] = routing.Reach(r.s, to)
+	if r.reachCache[to] == nil {
+		r.reachCache[to] = routing.Reach(r.s, to)
 		if to.Exchange == "" && !to.HasKey {
 			for _, q := range r.s.VhostQueues(to.VHost) {
-				r.reaches[to][q.Name] = false
+				r.reachCache[to][q.Name] = false
 			}
 		}
 	}
-	return r.reaches[to]
+	return r.reachCache[to]
 }
 
 // sourcesOf names the queues of a virtual host from which a shovel reads.
@@ -222,16 +222,17 @@ func (r *routes) destinationsOf(p *state.Parameter) (addresses []loss.Address) {
 	return addresses
 }
 
-// from returns the queues that an origin's messages can reach, with the number of copies. every applies to all its messages, and letters
+// reachedFrom returns the queues that an origin's messages can reach, with the number of copies. every applies to all its messages, and letters
 // only to those that are dead-lettered because they expire or exceed its limit.
-func (r *routes) from(o catalog.Object) (every, letters map[loss.Name]int) {
+func (r *routes) reachedFrom(o catalog.Object) (every, letters map[loss.Name]int) {
 	switch o.Kind {
 	case catalog.Queue:
 		q, exists := r.s.Queue(o.VHost, o.Name)
 		if !exists {
 			return nil, nil
 		}
-		self, settings := queueNode(o.VHost, o.Name), declare.SettingsFromRecord(q)
+		self, settings := queueKey(o.VHost, o.Name), declare.SettingsFromRecord(q)
+		// All messages of a queue with delayed messages (Due) or a time to live can leave as dead letters.
 		if settings.DeadLetters.Due || settings.TTL.Set {
 			return r.copies(self, slices.Concat(r.shovels[self], deadLetterAddresses(q))...), nil
 		}
@@ -256,13 +257,13 @@ func (r *routes) targets(senders []admin.QueueName) (targets []admin.BackupQueue
 	var first []loss.Address
 	for _, name := range senders {
 		if q, exists := r.s.Queue(name.VHost, name.Name); exists {
-			first = append(first, r.shovels[queueNode(q.Vhost, q.Name)]...)
+			first = append(first, r.shovels[queueKey(q.Vhost, q.Name)]...)
 			first = append(first, deadLetterAddresses(q)...)
 		}
 	}
 	reached := r.copies(loss.Name{}, first...)
 	for _, q := range r.s.Queues() {
-		if reached[queueNode(q.Vhost, q.Name)] > 0 {
+		if reached[queueKey(q.Vhost, q.Name)] > 0 {
 			targets = append(targets, backupQueue(q))
 		}
 	}

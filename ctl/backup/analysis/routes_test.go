@@ -28,17 +28,17 @@ func retryLoops(t *testing.T, pairs int) (r *routes) {
 func TestQueuesOfOneDeadLetterExchangeShareAPrediction(t *testing.T) {
 	const pairs = 20
 	r := retryLoops(t, pairs)
-	r.from(catalog.Object{Kind: catalog.Queue, VHost: "/", Name: "work0"})
-	clear(r.reaches)
-	every, _ := r.from(catalog.Object{Kind: catalog.Queue, VHost: "/", Name: "work1"})
-	if len(every) != 2*pairs-1 || every[queueNode("/", "work1")] > 0 || len(r.reaches) > 0 {
-		t.Errorf("the second queue reaches %v, and has routed %d times", every, len(r.reaches))
+	r.reachedFrom(catalog.Object{Kind: catalog.Queue, VHost: "/", Name: "work0"})
+	clear(r.reachCache)
+	every, _ := r.reachedFrom(catalog.Object{Kind: catalog.Queue, VHost: "/", Name: "work1"})
+	if len(every) != 2*pairs-1 || every[queueKey("/", "work1")] > 0 || len(r.reachCache) > 0 {
+		t.Errorf("the second queue reaches %v, and has routed %d times", every, len(r.reachCache))
 	}
 }
 
 func TestMessageThatReturnsToItsQueueCountsOnce(t *testing.T) {
-	every, _ := retryLoops(t, 1).from(catalog.Object{Kind: catalog.Queue, VHost: "/", Name: "work0"})
-	if len(every) != 1 || every[queueNode("/", "retry0")] != 1 {
+	every, _ := retryLoops(t, 1).reachedFrom(catalog.Object{Kind: catalog.Queue, VHost: "/", Name: "work0"})
+	if len(every) != 1 || every[queueKey("/", "retry0")] != 1 {
 		t.Errorf("the queue reaches %v", every)
 	}
 }

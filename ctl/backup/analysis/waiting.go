@@ -31,7 +31,7 @@ func (c Cluster) waitingMessages(ctx context.Context, s *state.State) (map[strin
 	return waiting, err
 }
 
-func mayReach(queue string) string {
+func mayReachClause(queue string) string {
 	return fmt.Sprintf("which the messages that wait in queue %q may reach", queue)
 }
 
@@ -49,7 +49,7 @@ func (t *policyTrial) findLostAlternates(waiting map[string]string) {
 			now, _ := x.Effective.String(key)
 			if i, isNew := t.policies[[3]string{catalog.Policy, vhost, x.Policy}]; isNew && now != before {
 				t.harms[i] = fmt.Sprintf("it would change the alternate exchange of exchange %q, %s",
-					x.Name, mayReach(queue))
+					x.Name, mayReachClause(queue))
 			}
 		}
 	}

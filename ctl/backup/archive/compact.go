@@ -15,10 +15,10 @@ import (
 // directory).
 
 const (
-	// slack is the number of dead bytes that is always tolerated, because a compaction would not be worth it.
-	slack = 256 << 10
-	// mostPerRound limits the bytes that a compaction copies in one round, because it delays the backup.
-	mostPerRound = 2 * fileBytes
+	// toleratedDeadBytes is the number of dead bytes that is always tolerated, because a compaction would not be worth it.
+	toleratedDeadBytes = 256 << 10
+	// maxCompactionBytes limits the bytes that a compaction copies in one round, because it delays the backup.
+	maxCompactionBytes = 2 * fileBytes
 	// mergeFiles is the fewest files with short blocks that are merged, and mergeBytes the most that they may hold together.
 	mergeFiles = 16
 	mergeBytes = fileBytes / 2
@@ -26,11 +26,11 @@ const (
 
 // Compactor compacts a standby's directory. It caches from round to round how much of each block is live. The zero value is ready for use.
 type Compactor struct {
-	files map[string]map[int64]living // by offset
+	files map[string]map[int64]liveCount // by offset
 }
 
-// living counts the messages of a block that the backup still needs, and their bytes.
-type living struct {
+// liveCount counts the messages of a block that the backup still needs, and their bytes.
+type liveCount struct {
 	messages uint64
 	bytes    int64
 }
@@ -49,7 +49,7 @@ func (c *Compactor) Compact(ctx context.Context, w *Writer, b *Backup) (err erro
 		return err
 	}
 	leave := map[string]bool{}
-	for _, f := range slices.Concat(wasteful(files), fragmented(files)) {
+	for _, f := range slices.Concat(wastefulFiles(files), fragmentedFiles(files)) {
 		leave[f.name] = true
 	}
 	queues := slices.Clone(b.Queues)
@@ -80,7 +80,7 @@ func (c *Compactor) measure(d *Dir, b *Backup) (files []usage, _ error) {
 			used[block.File] = usage{block.File, sizes[block.File], u.live + live, u.blocks + 1}
 		}
 	}
-	maps.DeleteFunc(c.files, func(name string, _ map[int64]living) bool { return used[name].blocks == 0 })
+	maps.DeleteFunc(c.files, func(name string, _ map[int64]liveCount) bool { return used[name].blocks == 0 })
 	return slices.SortedFunc(maps.Values(used), func(a, b usage) int { return cmp.Compare(a.name, b.name) }), nil
 }
 
@@ -88,24 +88,24 @@ func (c *Compactor) measure(d *Dir, b *Backup) (files []usage, _ error) {
 // reads the block only if their number has changed since the last call.
 func (c *Compactor) liveBytes(d *Dir, b Block) (int64, error) {
 	if c.files == nil {
-		c.files = map[string]map[int64]living{}
+		c.files = map[string]map[int64]liveCount{}
 	}
 	if c.files[b.File] == nil {
 		index, err := d.ReadIndex(b.File)
 		if err != nil {
 			return 0, err
 		}
-		c.files[b.File] = map[int64]living{}
+		c.files[b.File] = map[int64]liveCount{}
 		for _, s := range index.Blocks {
-			c.files[b.File][s.Offset] = living{s.Positions.Count(), int64(s.Size)}
+			c.files[b.File][s.Offset] = liveCount{s.Positions.Count(), int64(s.Size)}
 		}
 	}
 	if n := b.Positions.Count(); c.files[b.File][b.Offset].messages != n {
-		data, err := d.appendLiving(nil, b)
+		data, err := d.appendLiveRecords(nil, b)
 		if err != nil {
 			return 0, err
 		}
-		c.files[b.File][b.Offset] = living{n, int64(len(data))}
+		c.files[b.File][b.Offset] = liveCount{n, int64(len(data))}
 	}
 	return c.files[b.File][b.Offset].bytes + indexBytes(b), nil
 }
@@ -113,8 +113,8 @@ func (c *Compactor) liveBytes(d *Dir, b Block) (int64, error) {
 // indexBytes estimates the size of a block's entry in its file's index. It counts as live, because a compaction would not save it.
 func indexBytes(b Block) int64 { return 200 + 8*int64(len(b.Positions)) }
 
-// appendLiving reads a block, and appends the records of the messages at its Positions.
-func (d *Dir) appendLiving(to []byte, b Block) ([]byte, error) {
+// appendLiveRecords reads a block, and appends the records of the messages at its Positions.
+func (d *Dir) appendLiveRecords(to []byte, b Block) ([]byte, error) {
 	data, err := d.Read(b, nil)
 	if err == nil {
 		to = slices.Grow(to, b.Size)
@@ -123,15 +123,15 @@ func (d *Dir) appendLiving(to []byte, b Block) ([]byte, error) {
 	return to, err
 }
 
-// wasteful chooses the files with the lowest share of live bytes, until the dead bytes of the others are at most half of all live bytes.
-func wasteful(files []usage) (chosen []usage) {
+// wastefulFiles chooses the files with the lowest share of live bytes, until the dead bytes of the others are at most half of all live bytes.
+func wastefulFiles(files []usage) (chosen []usage) {
 	var dead, live, work int64
 	for _, f := range files {
 		dead, live = dead+f.size-f.live, live+f.live
 	}
 	share := func(f usage) float64 { return float64(f.live) / float64(f.size) }
 	for _, f := range slices.SortedFunc(slices.Values(files), func(a, b usage) int { return cmp.Compare(share(a), share(b)) }) {
-		if dead <= live/2+slack || work >= mostPerRound {
+		if dead <= live/2+toleratedDeadBytes || work >= maxCompactionBytes {
 			break
 		}
 		chosen, dead, work = append(chosen, f), dead-(f.size-f.live), work+f.live
@@ -139,9 +139,9 @@ func wasteful(files []usage) (chosen []usage) {
 	return chosen
 }
 
-// fragmented chooses the newest small files with short blocks for a merge. No chosen file has more than half of the merged bytes, so a
+// fragmentedFiles chooses the newest small files with short blocks for a merge. No chosen file has more than half of the merged bytes, so a
 // message is rewritten only when its file at least doubles in size.
-func fragmented(files []usage) (chosen []usage) {
+func fragmentedFiles(files []usage) (chosen []usage) {
 	var run []usage
 	var sum, largest int64
 	for _, f := range slices.Backward(files) {
@@ -171,7 +171,7 @@ func (w *Writer) rewrite(ctx context.Context, q *Queue, leave map[string]bool) (
 		joined := snapshot.Block{Epoch: rest[0].Epoch}
 		var all snapshot.Survey
 		for ; len(rest) > 0 && leave[rest[0].File] && rest[0].Epoch == joined.Epoch && len(joined.Data) < snapshot.BlockBytes/2; rest = rest[1:] {
-			if joined.Data, err = w.dir.appendLiving(joined.Data, rest[0]); err != nil {
+			if joined.Data, err = w.dir.appendLiveRecords(joined.Data, rest[0]); err != nil {
 				return nil, err
 			}
 			joined.Positions = snapshot.Union(joined.Positions, rest[0].Positions)

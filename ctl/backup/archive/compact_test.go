@@ -20,7 +20,7 @@ func TestCompactKeepsEpochsFlagsAndCounts(t *testing.T) {
 	for i := range uint64(3) {
 		first := 10*i + 1
 		var data []byte
-		for n, size := range []int{1, 1, slack} {
+		for n, size := range []int{1, 1, toleratedDeadBytes} {
 			data = snapshot.AppendRecord(data, first+uint64(n), &message.Message{Body: make([]byte, size)})
 		}
 		block, err := w.Add(1, "", snapshot.Block{Epoch: 1 + i/2, Positions: snapshot.Between(first, first+3), Data: data})

@@ -29,8 +29,8 @@ const (
 	fileTime  = 10 * time.Second
 	// writebackBytes is how much is handed to the disk at a time.
 	writebackBytes = 1 << 20
-	// syncing is how many finished files may wait for the disk while the next is written.
-	syncing = 2
+	// maxSyncingFiles is how many finished files may wait for the disk while the next is written.
+	maxSyncingFiles = 2
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -51,12 +51,12 @@ type Stored struct {
 
 // Writer stores the blocks of one backup. Add may be called from any goroutine.
 type Writer struct {
-	dir     *Dir
-	id      string
-	cluster string
-	sealing errgroup.Group
-	// untouched maps the name of each finished file to its fileState, unless another program was seen to change the file.
-	untouched sync.Map
+	dir             *Dir
+	id              string
+	cluster         string
+	backgroundSyncs errgroup.Group
+	// finishedStates maps the name of each finished file to its fileState, unless another program was seen to change the file.
+	finishedStates sync.Map
 
 	mu      sync.Mutex
 	files   int
@@ -73,7 +73,7 @@ type Writer struct {
 // NewWriter makes the writer of a backup of a cluster. The directory must be open for writing.
 func (d *Dir) NewWriter(id, cluster string) *Writer {
 	w := &Writer{dir: d, id: id, cluster: cluster}
-	w.sealing.SetLimit(syncing)
+	w.backgroundSyncs.SetLimit(maxSyncingFiles)
 	return w
 }
 
@@ -93,7 +93,7 @@ func (w *Writer) Add(queue uint64, term string, b snapshot.Block) (Block, error)
 	w.blocks = append(w.blocks, Stored{queue, term, stored})
 	stored.File = w.name
 	if w.size >= fileBytes || time.Since(w.began) >= fileTime {
-		w.seal()
+		w.finishFile()
 	}
 	return stored, nil
 }
@@ -122,8 +122,8 @@ func (w *Writer) write(b []byte) {
 	}
 }
 
-// seal ends the open file with its index, and then syncs it and renames it into place in the background.
-func (w *Writer) seal() {
+// finishFile ends the open file with its index, and then syncs it and renames it into place in the background.
+func (w *Writer) finishFile() {
 	index, err := json.Marshal(Index{Cluster: w.cluster, Blocks: w.blocks})
 	if w.err == nil {
 		w.err = err
@@ -136,12 +136,12 @@ func (w *Writer) seal() {
 		w.err = errors.Join(w.err, file.Close(), os.Remove(file.Name()))
 		return
 	}
-	w.sealing.Go(func() error {
-		err := w.dir.publish(file, path.Join(dataDir, name))
-		now, unknown := stateOf(w.dir.join(dataDir, name))
+	w.backgroundSyncs.Go(func() error {
+		err := w.dir.syncAndRename(file, path.Join(dataDir, name))
+		now, unknown := fileStateOf(w.dir.join(dataDir, name))
 		watch.compare(os.Stat(w.dir.join(dataDir, name)))
 		if unknown == nil && !watch.changed {
-			w.untouched.Store(name, now)
+			w.finishedStates.Store(name, now)
 		}
 		return err
 	})
@@ -152,9 +152,9 @@ func (w *Writer) Close() (written int64, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.file != nil {
-		w.seal()
+		w.finishFile()
 	}
-	if err := errors.Join(w.err, w.sealing.Wait()); err != nil {
+	if err := errors.Join(w.err, w.backgroundSyncs.Wait()); err != nil {
 		return 0, fmt.Errorf("write to %s: %w", w.dir.path, err)
 	}
 	return w.written, nil
@@ -168,7 +168,7 @@ func (d *Dir) Read(b Block, buffer []byte) ([]byte, error) {
 		buffer, err = readBlock(f, b, buffer)
 	}
 	if err != nil {
-		d.distrust(b.File)
+		d.forceRecheck(b.File)
 		return nil, &DamageError{path.Join(dataDir, b.File), err}
 	}
 	return buffer, nil
@@ -230,7 +230,7 @@ func (d *Dir) ReadIndex(name string) (index Index, err error) {
 		index, err = readIndex(f)
 	}
 	if err != nil {
-		d.distrust(name)
+		d.forceRecheck(name)
 		return Index{}, &DamageError{path.Join(dataDir, name), err}
 	}
 	for i := range index.Blocks {

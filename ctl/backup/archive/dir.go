@@ -72,7 +72,7 @@ func OpenForWriting(path string, create bool) (_ *Dir, err error) {
 			return nil, fmt.Errorf("create the backup directory: %w", err)
 		}
 	}
-	if !create || !d.unused() {
+	if !create || !d.isEmpty() {
 		if err := d.checkFormat(); err != nil {
 			return nil, err
 		}
@@ -89,8 +89,8 @@ func OpenForWriting(path string, create bool) (_ *Dir, err error) {
 	return d, nil
 }
 
-// unused reports whether the directory is empty, apart from the files of a new volume or of an interrupted first start.
-func (d *Dir) unused() bool {
+// isEmpty reports whether the directory is empty, apart from the files of a new volume or of an interrupted first start.
+func (d *Dir) isEmpty() bool {
 	entries, err := os.ReadDir(d.path)
 	for _, e := range entries {
 		if name := e.Name(); name != lockFile && name != "lost+found" && !strings.HasPrefix(name, ".") {
@@ -111,7 +111,7 @@ func (d *Dir) prepare() error {
 		if _, err := fmt.Fprintf(f, formatLine, Format); err != nil {
 			return errors.Join(err, f.Close())
 		}
-		if err := d.publish(f, formatFile); err != nil {
+		if err := d.syncAndRename(f, formatFile); err != nil {
 			return err
 		}
 	}
@@ -190,11 +190,11 @@ func (d *Dir) writeFile(name string, content []byte) error {
 	if _, err := f.Write(content); err != nil {
 		return errors.Join(err, f.Close(), os.Remove(f.Name()))
 	}
-	return d.publish(f, name)
+	return d.syncAndRename(f, name)
 }
 
-// publish syncs and closes a temporary file, and renames it to name.
-func (d *Dir) publish(f *os.File, name string) error {
+// syncAndRename syncs and closes a temporary file, and renames it to name.
+func (d *Dir) syncAndRename(f *os.File, name string) error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}

@@ -106,8 +106,8 @@ func rawOf(n Name) RawName {
 	return RawName{[]byte(n.VHost), []byte(n.Name)}
 }
 
-// or returns the name that r holds, or n if r holds none.
-func (r RawName) or(n Name) Name {
+// nameOr returns the name that r holds, or n if r holds none.
+func (r RawName) nameOr(n Name) Name {
 	if len(r) != 2 {
 		return n
 	}
@@ -291,7 +291,7 @@ func (d *Dir) loadFile(id, file string) (*Backup, error) {
 	if err != nil {
 		return nil, &DamageError{file, err}
 	}
-	b.eachName(func(n *Name, raw *RawName) { *n = raw.or(*n) })
+	b.eachName(func(n *Name, raw *RawName) { *n = raw.nameOr(*n) })
 	return &b, nil
 }
 

@@ -63,7 +63,7 @@ func (d *Dir) PruneTo(r Retention) (p Pruned, _ error) {
 	if err := d.lock(formatFile, os.O_RDWR, unix.LOCK_EX); err != nil {
 		return p, err
 	}
-	needed, err := d.choose(r, &p)
+	needed, err := d.chooseRemovals(r, &p)
 	if err != nil {
 		return Pruned{}, fmt.Errorf("nothing was removed: %w", err)
 	}
@@ -163,8 +163,8 @@ func (d *Dir) NoteExpired(b *Backup, remembered []uint64) error {
 	return err
 }
 
-// choose decides which backups go, and returns the data files that stay.
-func (d *Dir) choose(r Retention, p *Pruned) (needed map[string]bool, _ error) {
+// chooseRemovals decides which backups go, and returns the data files that stay.
+func (d *Dir) chooseRemovals(r Retention, p *Pruned) (needed map[string]bool, _ error) {
 	ids, err := d.IDs()
 	if err != nil {
 		return nil, err
@@ -200,7 +200,7 @@ func (d *Dir) choose(r Retention, p *Pruned) (needed map[string]bool, _ error) {
 				whole: map[uint64]bool{}, partly: map[uint64]bool{}, lost: map[uint64]uint64{}, later: map[uint64]*Queue{},
 			}
 		}
-		if !d.stays(b, all[key], r, p) {
+		if !d.shouldKeep(b, all[key], r, p) {
 			p.Removed = append(p.Removed, id)
 			continue
 		}
@@ -215,14 +215,14 @@ func (d *Dir) choose(r Retention, p *Pruned) (needed map[string]bool, _ error) {
 	return needed, nil
 }
 
-// stays reports whether prune keeps b, which is older than the backups that s has seen. b stays if fewer than r.Keep
+// shouldKeep reports whether prune keeps b, which is older than the backups that s has seen. b stays if fewer than r.Keep
 // complete backups are newer, or if it is the last one with the messages of some queue. stays adds b's queues to s, and its
 // findings to p.
-func (d *Dir) stays(b *Backup, s *series, r Retention, p *Pruned) bool {
+func (d *Dir) shouldKeep(b *Backup, s *series, r Retention, p *Pruned) bool {
 	d.Learn(b)
 	defer s.applyExpired(b)
 	recent := s.complete < r.Keep
-	lacking := b.lacking()
+	missingNames := b.missingNames()
 	surpassed := d.Surpassing(b, nil)
 	var damage error
 	var last []Name
@@ -236,8 +236,8 @@ func (d *Dir) stays(b *Backup, s *series, r Retention, p *Pruned) bool {
 		if err != nil {
 			damage = err
 		}
-		if err != nil || lacking[q.Name] || surpassed != nil {
-			if !s.whole[q.ID] && !s.partly[q.ID] && d.hasSome(q) {
+		if err != nil || missingNames[q.Name] || surpassed != nil {
+			if !s.whole[q.ID] && !s.partly[q.ID] && d.hasReadableBlock(q) {
 				last = append(last, q.Name)
 				s.partly[q.ID] = surpassed == nil // if b is surpassed, an earlier backup has more of the queue
 			}
@@ -264,8 +264,8 @@ func (d *Dir) stays(b *Backup, s *series, r Retention, p *Pruned) bool {
 	return true
 }
 
-// hasSome reports whether a block of the queue can be read.
-func (d *Dir) hasSome(q *Queue) bool {
+// hasReadableBlock reports whether a block of the queue can be read.
+func (d *Dir) hasReadableBlock(q *Queue) bool {
 	return slices.ContainsFunc(q.Blocks, func(b Block) bool {
 		_, err := d.Read(b, nil)
 		return err == nil

@@ -33,8 +33,8 @@ func (w *Writer) Recheck(b *Backup) error {
 				continue
 			}
 			seen[block.File] = true
-			was, _ := w.untouched.Load(block.File)
-			if now, err := stateOf(w.dir.join(dataDir, block.File)); err == nil && was == now {
+			was, _ := w.finishedStates.Load(block.File)
+			if now, err := fileStateOf(w.dir.join(dataDir, block.File)); err == nil && was == now {
 				continue
 			}
 			if err := w.dir.Check(block, math.MaxInt64); err != nil {

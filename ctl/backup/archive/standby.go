@@ -62,7 +62,7 @@ func (b *Backup) SameAs(other *Backup) bool {
 	twin.ID, twin.Finished, twin.Verified, twin.Clocks = other.ID, other.Finished, other.Verified, other.Clocks
 	one, err := json.Marshal(twin)
 	two, otherErr := json.Marshal(other)
-	return err == nil && otherErr == nil && bytes.Equal(one, two) && b.Clocks.agree(other.Clocks)
+	return err == nil && otherErr == nil && bytes.Equal(one, two) && b.Clocks.agreeWith(other.Clocks)
 }
 
 // Outdates returns how many bytes of the blocks that the backup earlier has written are not used by b. earlier may be nil.

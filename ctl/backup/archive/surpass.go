@@ -29,7 +29,7 @@ func (d *Dir) Surpassing(b *Backup, wanted func(Name) bool) *Surpassed {
 	for i := range b.Queues {
 		next[b.Queues[i].ID] = b.Queues[i].Next
 	}
-	lacking := b.lacking()
+	missingNames := b.missingNames()
 	ids, _ := d.IDs() // the caller has listed the IDs too, and has reported any error
 	for _, id := range slices.Backward(ids) {
 		if id >= b.ID {
@@ -39,14 +39,14 @@ func (d *Dir) Surpassing(b *Backup, wanted func(Name) bool) *Surpassed {
 		if err != nil || old.Cluster != b.Cluster {
 			continue
 		}
-		oldLacking := old.lacking()
+		oldLacking := old.missingNames()
 		for _, q := range old.Queues {
 			if !b.Covers(q.VHost) || wanted != nil && !wanted(q.Name) {
 				continue
 			}
 			reached, has := next[q.ID]
 			further := has && q.Next > max(reached, 1)
-			fuller := has && q.Next == reached && len(q.Blocks) > 0 && lacking[q.Name] && !oldLacking[q.Name]
+			fuller := has && q.Next == reached && len(q.Blocks) > 0 && missingNames[q.Name] && !oldLacking[q.Name]
 			newer := !has && b.Index > 0 && q.ID > b.Index
 			if further || fuller || newer {
 				return &Surpassed{ID: b.ID, By: id, Queue: q.Name}
@@ -59,8 +59,8 @@ func (d *Dir) Surpassing(b *Backup, wanted func(Name) bool) *Surpassed {
 	return nil
 }
 
-// lacking returns the set of the names in Missing.
-func (b *Backup) lacking() map[Name]bool {
+// missingNames returns the set of the names in Missing.
+func (b *Backup) missingNames() map[Name]bool {
 	names := map[Name]bool{}
 	for _, m := range b.Missing {
 		names[m.Name] = true

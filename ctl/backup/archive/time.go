@@ -16,8 +16,8 @@ type Clocks struct {
 	Tool time.Time  `json:"tool,omitzero"`
 }
 
-// agree reports whether the clocks of two backups differ only by the time that has passed between them. Either may be nil.
-func (c *Clocks) agree(other *Clocks) bool {
+// agreeWith reports whether the clocks of two backups differ only by the time that has passed between them. Either may be nil.
+func (c *Clocks) agreeWith(other *Clocks) bool {
 	if c == nil || other == nil {
 		return c == other
 	}

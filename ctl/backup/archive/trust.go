@@ -47,7 +47,7 @@ type extent struct {
 
 var errOtherFile = errors.New("it is whole in itself, but not the file that was written under this name")
 
-func stateOf(path string) (fileState, error) {
+func fileStateOf(path string) (fileState, error) {
 	var s unix.Stat_t
 	if err := unix.Stat(path, &s); err != nil {
 		return fileState{}, &os.PathError{Op: "stat", Path: path, Err: err}
@@ -96,7 +96,7 @@ func (d *Dir) checkFile(file string, maxAge time.Duration) error {
 	if err := t.damaged[file]; err != nil {
 		return err
 	}
-	now, err := stateOf(d.join(dataDir, file))
+	now, err := fileStateOf(d.join(dataDir, file))
 	if err != nil {
 		return &DamageError{path.Join(dataDir, file), err}
 	}
@@ -131,9 +131,9 @@ func (d *Dir) readWhole(file string) error {
 	return err
 }
 
-// distrust makes the next backup read a file that was found damaged. It sets the file's mode to the same value, which changes only its
+// forceRecheck makes the next backup read a file that was found damaged. It sets the file's mode to the same value, which changes only its
 // ctime. A failure is ignored, because it means that the directory is a read-only copy or somebody else's.
-func (d *Dir) distrust(file string) {
+func (d *Dir) forceRecheck(file string) {
 	if info, err := os.Stat(d.join(dataDir, file)); err == nil {
 		_ = os.Chmod(d.join(dataDir, file), info.Mode())
 	}
@@ -148,7 +148,7 @@ func (d *Dir) stampsOf(b *Backup) map[string]Stamp {
 		if stamp, ok := d.trust.stamps[file]; ok {
 			stamps[file] = stamp
 		} else if strings.HasPrefix(file, b.ID) {
-			if now, err := stateOf(d.join(dataDir, file)); err == nil {
+			if now, err := fileStateOf(d.join(dataDir, file)); err == nil {
 				stamps[file] = Stamp{time.Now().UTC(), now}
 			}
 		}

@@ -48,7 +48,7 @@ func TestAStampHoldsForAWhile(t *testing.T) {
 		"of another file": func(s *Stamp) { s.Inode++ },
 		"before a write":  func(s *Stamp) { s.Changed-- },
 	} {
-		now, err := stateOf(d.join(dataDir, block.File))
+		now, err := fileStateOf(d.join(dataDir, block.File))
 		must(t, err)
 		stamp := Stamp{fresh.At, now}
 		change(&stamp)

@@ -120,7 +120,7 @@ func Compare(wanted, present []Object, overDefaults bool) (absent, differing []O
 	for _, o := range wanted {
 		now, exists := has[keyOf(o)]
 		switch {
-		case exists && same(now, o):
+		case exists && sameDefinition(now, o):
 		case !exists, overDefaults && isDefault(now):
 			absent = append(absent, o)
 		default:
@@ -140,7 +140,7 @@ func AroundLimits(absent, wanted, present []Object) ([]Object, error) {
 	}
 	var lifted, limits []Object
 	for _, o := range wanted {
-		restored := func(now Object) bool { return keyOf(now) == keyOf(o) && same(now, o) }
+		restored := func(now Object) bool { return keyOf(now) == keyOf(o) && sameDefinition(now, o) }
 		if o.Kind != VHostLimits || !declares[o.VHost] || !slices.ContainsFunc(present, restored) {
 			continue
 		}
@@ -154,9 +154,9 @@ func AroundLimits(absent, wanted, present []Object) ([]Object, error) {
 	return slices.Concat(lifted, absent, limits), nil
 }
 
-// same reports whether two forms of an object are equal. Parameters are compared by their values alone, without a shovel's
+// sameDefinition reports whether two forms of an object are equal. Parameters are compared by their values alone, without a shovel's
 // position.
-func same(a, b Object) bool {
+func sameDefinition(a, b Object) bool {
 	if a.Kind != Parameter {
 		return slices.EqualFunc(a.Commands, b.Commands, bytes.Equal)
 	}

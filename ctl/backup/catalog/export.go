@@ -29,6 +29,7 @@ func orNil[S ~[]E, E any](list S) S {
 	return list
 }
 
+// add appends an object with the commands that create it.
 func (e *exporter) add(o Object, cmds ...state.Command) {
 	for _, cmd := range cmds {
 		data, err := state.Encode(cmd, state.Request{})
@@ -144,6 +145,8 @@ func (e *exporter) declarationOf(q *state.Queue) *state.DeclareQueue {
 	return cmd
 }
 
+// queues adds a virtual host's queues with their pauses and protections. It leaves out exclusive queues, and the declaration of a queue
+// that belongs to an exchange (HoldsFor).
 func (e *exporter) queues(v *state.Vhost) {
 	for _, q := range e.s.VhostQueues(v.Name) {
 		if _, own := q.HoldsFor(); !own && !q.Exclusive {
@@ -158,6 +161,7 @@ func (e *exporter) queues(v *state.Vhost) {
 	}
 }
 
+// bindings adds a virtual host's bindings, except those of exclusive queues.
 func (e *exporter) bindings(v *state.Vhost) {
 	for _, b := range e.s.Bindings(v.Name) {
 		if q, ok := e.s.Queue(v.Name, b.Destination); ok && b.Kind == state.KindQueue && q.Exclusive {
@@ -165,6 +169,7 @@ func (e *exporter) bindings(v *state.Vhost) {
 		}
 		detail := fmt.Sprintf("%q %s %q %x", b.Source, b.Kind, b.RoutingKey, b.Arguments)
 		var cmd state.Command = &state.Bind{Binding: *b}
+		// The binding has yet to get the messages that its recent-history exchange has stored.
 		if e.s.OwesHistory(b) {
 			cmd = &state.ReplayHistory{Binding: *b, Step: state.ReplayClaim}
 		}
@@ -185,14 +190,14 @@ func (e *exporter) settings(v *state.Vhost) {
 	}
 	for _, p := range e.s.Parameters(v.Name) {
 		if p.Component != state.ComponentAdoption {
-			e.add(Object{Kind: Parameter, VHost: v.Name, Name: p.Name, Detail: p.Component}, e.recreationOf(p))
+			e.add(Object{Kind: Parameter, VHost: v.Name, Name: p.Name, Detail: p.Component}, e.setParameterCommand(p))
 		}
 	}
 }
 
-// recreationOf returns the command that sets a parameter again. It marks a shovel's position as unknown if none is recorded and the source
+// setParameterCommand returns the command that sets a parameter again. It marks a shovel's position as unknown if none is recorded and the source
 // may be a stream, because a shovel without a position would begin at the stream's end.
-func (e *exporter) recreationOf(p *state.Parameter) *state.SetParameter {
+func (e *exporter) setParameterCommand(p *state.Parameter) *state.SetParameter {
 	set := e.s.Recreation(p)
 	if e.fromJSON { // the releases whose backups have only definitions had no tagged sites
 		set.Site = e.s.ClusterName()

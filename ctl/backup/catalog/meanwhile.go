@@ -24,7 +24,7 @@ func StillAbsent(objects []Object, now *state.State, mapping map[string]string, 
 	_, differing := Compare(mapped, present, overDefaults)
 	differing = slices.DeleteFunc(differing, func(o Object) bool {
 		// declaring an existing queue, exchange or binding overwrites nothing
-		return o.Kind == Queue || o.Kind == Exchange || o.Kind == Binding || !same(o, last[keyOf(o)])
+		return o.Kind == Queue || o.Kind == Exchange || o.Kind == Binding || !sameDefinition(o, last[keyOf(o)])
 	})
 	for _, o := range differing {
 		kept = append(kept, Describe(o))

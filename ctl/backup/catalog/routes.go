@@ -19,8 +19,8 @@ func Gaps(wanted, present []Object) (gaps []Object) {
 	}
 	for _, o := range wanted {
 		now, exists := has[keyOf(o)]
-		unfit := exists && !same(o, now) && !standsIn(now, o)
-		missing := !exists && routes(o) && !replacedByShovel(o, present)
+		unfit := exists && !sameDefinition(o, now) && !routesAlike(now, o)
+		missing := !exists && affectsRouting(o) && !replacedByShovel(o, present)
 		if unfit || missing {
 			gaps = append(gaps, o)
 		}
@@ -28,8 +28,8 @@ func Gaps(wanted, present []Object) (gaps []Object) {
 	return gaps
 }
 
-// routes reports whether an object affects the routing of messages that move from one queue to another.
-func routes(o Object) bool {
+// affectsRouting reports whether an object affects the routing of messages that move from one queue to another.
+func affectsRouting(o Object) bool {
 	if !IsPolicy(o) {
 		return o.Kind == Queue || o.Kind == Exchange || o.Kind == Binding && !Publishes(o)
 	}
@@ -42,8 +42,8 @@ func routes(o Object) bool {
 	return letters || alternate
 }
 
-// standsIn reports whether the cluster's object now, which differs from the wanted one, still routes or keeps messages in the same way.
-func standsIn(now, wanted Object) bool {
+// routesAlike reports whether the cluster's object now, which differs from the wanted one, still routes or keeps messages in the same way.
+func routesAlike(now, wanted Object) bool {
 	if x, ok := command[*state.DeclareExchange](wanted); ok {
 		other, ok := command[*state.DeclareExchange](now)
 		return ok && other.Type == x.Type && delayedType(other) == delayedType(x)

@@ -77,6 +77,7 @@ func (t Twin) Orphans() bool {
 		return true
 	}
 	s, err := parameter.ParseShovel(t.Saved.Value)
+	// A Local URI names no host, and so means the shovel's own cluster.
 	remote := func(u parameter.URI) bool { return !u.Local }
 	return err == nil && s.Source.Exchange != nil && slices.ContainsFunc(s.Source.URIs, remote)
 }

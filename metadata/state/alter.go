@@ -79,7 +79,7 @@ func (s *State) alterQueue(index uint64, c *AlterQueue) Result {
 
 // Altered returns the record that a queue would get from a command, or the command's refusal. It changes nothing.
 func (s *State) Altered(c *AlterQueue) (*Queue, *Error) {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return nil, r.Err
 	}
@@ -132,7 +132,7 @@ func (s *State) obstacleToAltering(q *Queue, to Declaration) string {
 func (q *Queue) changeType(t QueueType) {
 	q.Type, q.GroupSize, q.Voters = t, 0, 0
 	if t.ByMajority() {
-		q.GroupSize, q.Voters, q.Vacancies = max(declaredSize(q.Compared), q.seats()), 1, 0
+		q.GroupSize, q.Voters, q.Vacancies = max(declaredSize(q.Compared), q.permanentMemberCount()), 1, 0
 	}
 }
 

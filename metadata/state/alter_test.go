@@ -80,7 +80,7 @@ func TestChangeOfTypeKeepsTheMembersAndMatchesPoliciesAgain(t *testing.T) {
 	if q := m.queue(id); q.Type != Quorum || q.HasPolicy || q.Voters != 3 || !q.HasMinCopies() || q.ViewVersion != before.ViewVersion {
 		t.Errorf("the quorum queue is %+v", q)
 	}
-	if _, fits := m.s.planFits("/", "other", stalePlan.(*SetPolicy).Plan); fits {
+	if _, fits := m.s.checkPlanCurrent("/", "other", stalePlan.(*SetPolicy).Plan); fits {
 		t.Error("a policy that was matched against the classic queue is still accepted")
 	}
 

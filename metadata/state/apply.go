@@ -39,18 +39,18 @@ func (s *State) Apply(index uint64, data []byte) (Result, []Change) {
 		panic(fmt.Sprintf("metadata entry %d: %v; this node is too old for the cluster, or its log is damaged", index, err))
 	}
 	s.index = index
-	s.changes, s.touched = nil, nil
+	s.changes, s.changeIndexByQueue = nil, nil
 	if skip {
 		return Result{Index: index}, nil
 	}
-	if r, ok := s.repeated(req); ok {
+	if r, ok := s.rememberedResult(req); ok {
 		return r, nil
 	}
 	r := s.execute(index, cmd)
 	r.Index = index
-	s.remember(req, r)
+	s.rememberResult(req, r)
 	changes := s.changes
-	s.changes, s.touched = nil, nil
+	s.changes, s.changeIndexByQueue = nil, nil
 	return r, changes
 }
 
@@ -185,9 +185,9 @@ func (s *State) executeTopology(index uint64, cmd Command) Result {
 	panic(fmt.Sprintf("metadata entry %d: no case for %T", index, cmd))
 }
 
-// repeated returns the result of a request that was applied before, or CodeForgotten if that result is no longer kept. ok is false for a new
+// rememberedResult returns the result of a request that was applied before, or CodeForgotten if that result is no longer kept. ok is false for a new
 // request.
-func (s *State) repeated(req Request) (r Result, ok bool) {
+func (s *State) rememberedResult(req Request) (r Result, ok bool) {
 	se, ok := tableGet(&s.sessions, req.Session)
 	if !ok || req.Session == 0 {
 		return Result{}, false
@@ -204,10 +204,10 @@ func (s *State) repeated(req Request) (r Result, ok bool) {
 	return Result{}, false
 }
 
-// remember stores a request's result for later duplicates of the request, and forgets the results that the proposer no longer needs or that
+// rememberResult stores a request's result for later duplicates of the request, and forgets the results that the proposer no longer needs or that
 // exceed maxRemembered. A refusal is stored too, because a duplicate can be committed after the proposer was told of the refusal, and must
 // not succeed then. A refusal with CodeStale is not stored, because the leader prepares the command again under the same request.
-func (s *State) remember(req Request, r Result) {
+func (s *State) rememberResult(req Request, r Result) {
 	if req.Session == 0 {
 		return
 	}

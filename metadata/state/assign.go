@@ -93,7 +93,7 @@ func (s *State) assign(q *Queue) {
 		// A stand-in becomes an ordinary member when the member that it replaces is gone. If that member has returned, the stand-in may
 		// still fill another vacant place.
 		original := q.member(m.Replaces)
-		if m.Replaces != "" && (original == nil || release8 && original.State != MemberAway && q.seats() < rule.Count) {
+		if m.Replaces != "" && (original == nil || release8 && original.State != MemberAway && q.permanentMemberCount() < rule.Count) {
 			q.Members[i].Replaces, q.Members[i].Filled = "", m.Filled && release8
 		}
 	}
@@ -105,7 +105,7 @@ func (s *State) lostForGood(q *Queue) bool {
 	return q.Status == QueueDown && !q.Durable && s.dropsLostTransientQueues()
 }
 
-// publish stores q, a changed clone, as the queue's record. It sorts the members, updates the voters, the reserve (see keepReserve) and the
+// publish stores q, a changed clone, as the queue's record. It sorts the members, updates the voters, the reserve (see updateReserve) and the
 // late copies (see LateCopy), and raises the view version if the view has changed. A queue that is lost for good is deleted instead.
 // damaged lists the members that have reported incomplete copies, and so leave the reserve.
 func (s *State) publish(index uint64, q *Queue, damaged ...string) {
@@ -129,9 +129,9 @@ func (s *State) publish(index uint64, q *Queue, damaged ...string) {
 	if ok {
 		s.noteMembers(index, q, was)
 		s.limitVoters(q)
-		s.keepReserve(q, was, damaged)
-		s.forgetLate(q)
-		q.callReserve()
+		s.updateReserve(q, was, damaged)
+		s.pruneLateCopies(q)
+		q.addReserveToVouchers()
 	}
 	if !ok || !sameView(was, q) {
 		q.ViewVersion = index
@@ -185,8 +185,8 @@ func (q *Queue) member(node string) *Member {
 	return nil
 }
 
-// byAge returns the members that are in the given state, oldest first.
-func (q *Queue) byAge(state MemberState) []Member {
+// membersByAge returns the members that are in the given state, oldest first.
+func (q *Queue) membersByAge(state MemberState) []Member {
 	out := make([]Member, 0, len(q.Members))
 	for _, m := range q.Members {
 		if m.State == state {

@@ -11,9 +11,9 @@ func (s *State) restoreGroupSize(q *Queue, size int) {
 		return
 	}
 	q.GroupSize = min(size, maxGroupSize)
-	q.Voters = min(q.GroupSize, s.dataNodes())
+	q.Voters = min(q.GroupSize, s.dataNodeCount())
 	target, _ := q.Effective.Int("target-group-size")
-	q.Effective = withGroup(withoutMirroring(q.Effective), max(q.GroupSize, int(min(target, maxGroupSize))))
+	q.Effective = withQuorumMirroring(withoutMirroring(q.Effective), max(q.GroupSize, int(min(target, maxGroupSize))))
 }
 
 // LacksMembers reports whether ha-min-in-sync asks for more copies than the queue has members, so that waiting does not

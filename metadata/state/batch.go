@@ -75,7 +75,7 @@ func (s *State) batch(index uint64, c *Batch) Result {
 			panic(fmt.Sprintf("metadata entry %d, part %d: %v; this node is too old for the cluster, or its log is damaged", index, i, err))
 		}
 		id, ok := BatchQueue(cmd)
-		if _, changed := s.touched[id]; !ok {
+		if _, changed := s.changeIndexByQueue[id]; !ok {
 			codes[i] = byte(CodeInvalid)
 		} else if changed {
 			codes[i] = byte(CodeStale)

@@ -94,7 +94,7 @@ type SetArguments struct {
 func (*SetArguments) number() uint16 { return numSetArguments }
 
 func (s *State) setArguments(index uint64, c *SetArguments) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}

@@ -15,7 +15,7 @@ type DismissReserve struct {
 func (*DismissReserve) number() uint16 { return numDismissReserve }
 
 func (s *State) dismissReserve(c *DismissReserve) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}

@@ -123,11 +123,12 @@ func FeatureOf(cmd Command) string {
 	return ""
 }
 
+// enableFeature enables the flags if every node supports all of them.
 func (s *State) enableFeature(index uint64, c *EnableFeature) Result {
 	for _, name := range c.Names {
 		if node, missing := s.Unsupported(name); missing {
 			return Result{Err: &Error{Code: CodeFeature, Kind: KindFeature, Name: name, Detail: "not supported by node " + node}}
 		}
 	}
-	return s.switchOn(index, c.Names, c.Vhosts)
+	return s.enableAndConvert(index, c.Names, c.Vhosts)
 }

@@ -29,15 +29,15 @@ func (m Member) StandsInTemporarily() bool { return m.Temporary && !m.Holder }
 
 // noteVacancies counts the places that the policy asks for, and that are empty only because nodes are down or drained.
 func (s *State) noteVacancies(q *Queue) {
-	if q.Mirrored() && !q.Type.ByMajority() && q.seats() < len(s.nodes.vals) && s.FeatureEnabled(FeatureRelease8) {
-		q.Vacancies = max(q.Vacancies, q.CopiesWanted(s.nodes.vals)-q.seats())
+	if q.Mirrored() && !q.Type.ByMajority() && q.permanentMemberCount() < len(s.nodes.vals) && s.FeatureEnabled(FeatureRelease8) {
+		q.Vacancies = max(q.Vacancies, q.CopiesWanted(s.nodes.vals)-q.permanentMemberCount())
 	}
 }
 
-// vacate records that the member m has lost its place because its node is gone. If m was owed the backlog, so is its successor. Only under
+// recordVacancy records that the member m has lost its place because its node is gone. If m was owed the backlog, so is its successor. Only under
 // ha-mode exactly is a successor certain to be added. Under other modes, a mirror that waits for sync_queue counts as the successor, since
 // new hosts often join before the old ones leave.
-func (s *State) vacate(q *Queue, m Member) {
+func (s *State) recordVacancy(q *Queue, m Member) {
 	if !m.Filled || m.Temporary || q.Type.ByMajority() || !s.FeatureEnabled(FeatureRelease8) {
 		return
 	}
@@ -59,7 +59,7 @@ func (s *State) reviewFilling(q *Queue, before []Member) {
 		}
 	}
 	if rule := q.rule(); rule.Mode == placement.ModeExactly {
-		q.Vacancies = min(q.Vacancies, max(0, rule.Count-q.seats()))
+		q.Vacancies = min(q.Vacancies, max(0, rule.Count-q.permanentMemberCount()))
 	} else if !q.Mirrored() {
 		q.Vacancies = 0
 	}

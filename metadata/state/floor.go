@@ -40,5 +40,5 @@ func (s *State) raiseFloor(index uint64, c *RaiseFloor) Result {
 	if !slices.ContainsFunc(c.Names, func(name string) bool { return !s.FeatureEnabled(name) }) {
 		return Result{}
 	}
-	return s.switchOn(index, c.Names, c.Vhosts)
+	return s.enableAndConvert(index, c.Names, c.Vhosts)
 }

@@ -108,7 +108,7 @@ func (q *Queue) Settled(epoch, position uint64) bool {
 }
 
 func (s *State) notePurge(c *NotePurge) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}
@@ -121,7 +121,7 @@ func (s *State) notePurge(c *NotePurge) Result {
 }
 
 func (s *State) giveBack(c *GiveBack) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}

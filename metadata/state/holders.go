@@ -47,8 +47,9 @@ func (s *State) noteHolders(q *Queue) {
 	}
 }
 
+// readmitCopy makes the node a temporary member and a holder. Its copy may also revive a queue that is down and has no complete copy.
 func (s *State) readmitCopy(index uint64, c *ReadmitCopy) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}

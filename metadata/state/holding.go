@@ -56,9 +56,9 @@ func (q *Queue) HoldsFor() (exchange string, ok bool) {
 	return a.Text, ok
 }
 
-// mirroredForAll returns the effective policy of a holding queue, given the definition d of its matching policies. Only the ha- keys of d
+// holdingQueuePolicy returns the effective policy of a holding queue, given the definition d of its matching policies. Only the ha- keys of d
 // apply. Without an ha-mode, the queue has a mirror on every node, since nobody knows yet to which queues its messages will go.
-func mirroredForAll(d policy.Definition) policy.Definition {
+func holdingQueuePolicy(d policy.Definition) policy.Definition {
 	out := slices.DeleteFunc(slices.Clone(d), func(e policy.Entry) bool { return !strings.HasPrefix(e.Key, "ha-") })
 	if _, said := out.Raw("ha-mode"); !said {
 		return policy.Definition{{Key: "ha-mode", Value: `"all"`}, {Key: "ha-sync-mode", Value: `"automatic"`}}
@@ -66,16 +66,16 @@ func mirroredForAll(d policy.Definition) policy.Definition {
 	return out
 }
 
-// dropHolding deletes the queue in which an exchange's messages wait.
-func (s *State) dropHolding(x *Exchange) {
+// dropHoldingQueue deletes the queue in which an exchange's messages wait.
+func (s *State) dropHoldingQueue(x *Exchange) {
 	name := OwnQueue(x.Name, x.Type)
 	if q, ok := s.Queue(x.Vhost, name); ok && name != "" {
 		s.dropQueue(q)
 	}
 }
 
-// holds reports whether q is the holding queue of an exchange that still exists. Such a queue cannot be deleted by itself.
-func (s *State) holds(q *Queue) bool {
+// isLiveHoldingQueue reports whether q is the holding queue of an exchange that still exists. Such a queue cannot be deleted by itself.
+func (s *State) isLiveHoldingQueue(q *Queue) bool {
 	exchange, ok := q.HoldsFor()
 	if ok {
 		_, ok = s.Exchange(q.Vhost, exchange)
@@ -83,9 +83,9 @@ func (s *State) holds(q *Queue) bool {
 	return ok
 }
 
-// spareHoldingSources removes the bindings from exchanges with holding queues to a queue that is lost, before that queue is deleted. An auto-delete
+// unbindHoldingExchanges removes the bindings from exchanges with holding queues to a queue that is lost, before that queue is deleted. An auto-delete
 // exchange then survives with its waiting messages, which the operator needs after restoring the queue.
-func (s *State) spareHoldingSources(lost *Queue) {
+func (s *State) unbindHoldingExchanges(lost *Queue) {
 	if !s.sparesHoldingSources() {
 		return
 	}

@@ -76,7 +76,7 @@ func (s *State) importAll(index uint64, c *Import) Result {
 		panic(fmt.Sprintf("metadata entry %d: %v; this node is too old for the cluster, or its log is damaged", index, err))
 	}
 	for _, v := range c.Vhosts {
-		if r, ok := s.importFits(&v); !ok {
+		if r, ok := s.checkVhostUnchanged(&v); !ok {
 			return r
 		}
 	}
@@ -86,7 +86,7 @@ func (s *State) importAll(index uint64, c *Import) Result {
 	if r.Err == nil {
 		for _, v := range c.Vhosts {
 			if v.Rematch {
-				s.replan(index, v.Name, v.Plan)
+				s.applyPolicyPlan(index, v.Name, v.Plan)
 			}
 		}
 		r = s.importPart(index, cmds[first:])
@@ -97,8 +97,8 @@ func (s *State) importAll(index uint64, c *Import) Result {
 	return r
 }
 
-// importFits refuses an import if the virtual host's policies or objects have changed since its matches were computed.
-func (s *State) importFits(v *VhostPlan) (Result, bool) {
+// checkVhostUnchanged refuses an import if the virtual host's policies or objects have changed since its matches were computed.
+func (s *State) checkVhostUnchanged(v *VhostPlan) (Result, bool) {
 	var now Vhost
 	if is, ok := largeGet(&s.vhosts, v.Name); ok {
 		now = *is
@@ -187,7 +187,7 @@ func NewTrial(im *Image) *Trial {
 // Do executes a command, and reports whether it created an object. If the command is refused, the error is a *Error and nothing changes.
 func (t *Trial) Do(cmd Command) (created bool, err error) {
 	r := t.s.importOne(t.s.index, cmd)
-	t.s.changes, t.s.touched = nil, nil
+	t.s.changes, t.s.changeIndexByQueue = nil, nil
 	return r.Created, r.Refusal()
 }
 
@@ -206,7 +206,7 @@ func (p *Preparation) completeImport(c *Import) (Command, error) {
 		return nil, err
 	}
 	trial := NewTrial(p.image)
-	plans := planned(cmds, trial.s)
+	plans := emptyVhostPlans(cmds, trial.s)
 	first := firstDeclaration(cmds)
 	for _, cmd := range cmds[:first] {
 		_, _ = trial.Do(cmd) // Apply will refuse the same commands, and report the error
@@ -242,8 +242,8 @@ func (p *Preparation) completeImport(c *Import) (Command, error) {
 	return out, err
 }
 
-// planned returns an empty plan, with the present versions, for each virtual host in which the commands declare an object or set a policy.
-func planned(cmds []Command, s *State) (plans []VhostPlan) {
+// emptyVhostPlans returns an empty plan, with the present versions, for each virtual host in which the commands declare an object or set a policy.
+func emptyVhostPlans(cmds []Command, s *State) (plans []VhostPlan) {
 	at := map[string]int{}
 	for _, cmd := range cmds {
 		name, rematch := "", false

@@ -51,6 +51,7 @@ type NoteProgress struct {
 
 func (*NoteProgress) number() uint16 { return numNoteProgress }
 
+// noteProgress executes NoteProgress. A proposal with the parameter's present version and term comes from the present runner.
 func (s *State) noteProgress(c *NoteProgress) Result {
 	was, ok := s.Parameter(c.Vhost, c.Component, c.Name)
 	if !ok {
@@ -137,10 +138,10 @@ func (s *State) rename(name string) {
 	s.clusterName = name
 }
 
-// crashed reports whether the end of a parameter's runner counts as a crash of its job, which requires that the runner's process has
+// runnerCrashed reports whether the end of a parameter's runner counts as a crash of its job, which requires that the runner's process has
 // certainly ended without an orderly stop. After the first crash, it counts only if the runner had begun the job. The reason is that when
 // all nodes restart, each is made the runner in turn before its death is known.
-func (s *State) crashed(p *Parameter) bool {
+func (s *State) runnerCrashed(p *Parameter) bool {
 	n, known := tableGet(&s.nodes, p.Runner.Node)
 	died := known && n.Status == NodeDown && n.Fenced && n.Incarnation == p.Runner.Incarnation
 	return died && (p.Crashes == 0 || p.OnTrial)
@@ -160,9 +161,9 @@ func markedMirrored(compared []Argument) bool {
 // messages were confirmed to publishers whose own queue, at the destination, may be a quorum queue.
 func (q *Queue) StoresAll() bool { return q.DeclaredType().ByMajority() || markedMirrored(q.Compared) }
 
-// withMirrors adds the keys for a mirror on every node to a policy that has no ha-mode.
-func withMirrors(d policy.Definition) policy.Definition {
-	out := append(withoutMirroring(d), mirroredForAll(nil)...)
+// withMirrorsOnAllNodes adds the keys for a mirror on every node to a policy that has no ha-mode.
+func withMirrorsOnAllNodes(d policy.Definition) policy.Definition {
+	out := append(withoutMirroring(d), holdingQueuePolicy(nil)...)
 	slices.SortFunc(out, func(a, b policy.Entry) int { return strings.Compare(a.Key, b.Key) })
 	return out
 }

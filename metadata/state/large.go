@@ -164,7 +164,7 @@ func (s *State) QueueCount() int { return s.queues.size }
 
 // expectChanges preallocates room for changes to the given number of queues, so that a failover is not delayed by growing the lists.
 func (s *State) expectChanges(queues int) {
-	if s.touched == nil {
-		s.changes, s.touched = slices.Grow(s.changes, queues), make(map[uint64]int, queues)
+	if s.changeIndexByQueue == nil {
+		s.changes, s.changeIndexByQueue = slices.Grow(s.changes, queues), make(map[uint64]int, queues)
 	}
 }

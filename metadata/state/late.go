@@ -101,7 +101,7 @@ func (q *Queue) HasCounted(end LateEnd) bool {
 // copies that were not compared are recorded as late.
 func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
 	if s.notesLateCopies() {
-		q.noteLate(c, s.FeatureEnabled(FeatureRelease8))
+		q.recordLateCopies(c, s.FeatureEnabled(FeatureRelease8))
 	}
 	m := q.member(c.Node)
 	m.State, m.JoinIndex = MemberUp, index
@@ -120,9 +120,9 @@ func (s *State) continueWithLoss(index uint64, q *Queue, node string) {
 	s.noteHolders(q)
 }
 
-// noteLate adds to q.Late the members whose copies were not compared when c revived the queue, since they may hold more messages. Unsynchronised
+// recordLateCopies adds to q.Late the members whose copies were not compared when c revived the queue, since they may hold more messages. Unsynchronised
 // copies are added only if c says where the queue continues. A copy that has missed an earlier recovery keeps its entry.
-func (q *Queue) noteLate(c *RecoverQueue, release8 bool) {
+func (q *Queue) recordLateCopies(c *RecoverQueue, release8 bool) {
 	for _, m := range q.Members {
 		vouched := hasPlace(q.LastSynchronised, m.Node) || slices.Contains(q.Torn, m.Node)
 		compared := m.Node == c.Node || slices.Contains(c.Compared, m.Node)
@@ -143,9 +143,9 @@ func (q *Queue) noteLate(c *RecoverQueue, release8 bool) {
 	}
 }
 
-// forgetLate drops the late copies that are synchronised again, or whose nodes were removed from the cluster. A copy whose node is merely no member
+// pruneLateCopies drops the late copies that are synchronised again, or whose nodes were removed from the cluster. A copy whose node is merely no member
 // any more stays, because it is still on that node's disk.
-func (s *State) forgetLate(q *Queue) {
+func (s *State) pruneLateCopies(q *Queue) {
 	q.Late = slices.DeleteFunc(q.Late, func(l LateCopy) bool {
 		_, known := s.Node(l.Node)
 		m := q.member(l.Node)
@@ -154,7 +154,7 @@ func (s *State) forgetLate(q *Queue) {
 }
 
 func (s *State) countLateEnd(c *CountLateEnd) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}
@@ -171,7 +171,7 @@ func (s *State) countLateEnd(c *CountLateEnd) Result {
 }
 
 func (s *State) claimSalvage(c *ClaimSalvage) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}

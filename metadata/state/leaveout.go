@@ -28,7 +28,7 @@ func (q *Queue) CanSpare(node string) bool {
 }
 
 func (s *State) leaveOutMirror(index uint64, c *LeaveOutMirror) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}

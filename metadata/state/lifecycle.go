@@ -39,6 +39,7 @@ func (*SetDraining) number() uint16   { return numSetDraining }
 func (*ForgetNode) number() uint16    { return numForgetNode }
 func (*EnableFeature) number() uint16 { return numEnableFeature }
 
+// lifecycleCommands returns an empty value of some of the commands, for the decoder's table of types.
 func lifecycleCommands() []Command {
 	return []Command{
 		&SetDraining{}, &ForgetNode{}, &EnableFeature{}, &AddMember{}, &DeleteMember{}, &MarkDeparting{}, &CountLateEnd{}, &ClaimSalvage{},
@@ -53,8 +54,8 @@ func (s *State) addFeatures(names []string) {
 	s.features = slices.Compact(all)
 }
 
-// lacks returns the first enabled feature flag that a node with these versions does not support, or "".
-func (s *State) lacks(v Versions) string {
+// unsupportedFeature returns the first enabled feature flag that a node with these versions does not support, or "".
+func (s *State) unsupportedFeature(v Versions) string {
 	for _, f := range s.features {
 		if !slices.Contains(v.Features, f) {
 			return f
@@ -63,6 +64,8 @@ func (s *State) lacks(v Versions) string {
 	return ""
 }
 
+// setDraining records a node's maintenance, and then lets mirrors and jobs follow: jobs leave a draining node, and a node that is back may
+// get mirrors.
 func (s *State) setDraining(index uint64, c *SetDraining) Result {
 	n, ok := tableGet(&s.nodes, c.Node)
 	if !ok {
@@ -78,7 +81,7 @@ func (s *State) setDraining(index uint64, c *SetDraining) Result {
 	}
 	s.putNode(&now)
 	if !c.On {
-		s.reassign(index)
+		s.reassignAllQueues(index)
 	}
 	s.reassignRunners(index)
 	return Result{}
@@ -92,8 +95,8 @@ func upStatus(draining bool) NodeStatus {
 	return NodeRunning
 }
 
-// reassign brings the mirrors of every queue in line with its policy again.
-func (s *State) reassign(index uint64) {
+// reassignAllQueues brings the mirrors of every queue in line with its policy again.
+func (s *State) reassignAllQueues(index uint64) {
 	for _, was := range largeAll(&s.queues) {
 		q := was.clone()
 		s.assign(q)
@@ -107,6 +110,7 @@ func (s *State) reassign(index uint64) {
 // that node's name, and other nodes would take a lower incarnation for one that has ended.
 func (s *State) ForgottenIncarnation() uint64 { return s.forgotten }
 
+// forgetNode deletes the record of a node that is not up, and takes the node out of every queue.
 func (s *State) forgetNode(index uint64, c *ForgetNode) Result {
 	n, ok := tableGet(&s.nodes, c.Node)
 	switch {
@@ -132,19 +136,19 @@ func (s *State) forgetNode(index uint64, c *ForgetNode) Result {
 // or the queue waits for another member; it is deleted if no member has a copy.
 func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 	if was.member(node) == nil && was.Master != node && !slices.ContainsFunc(was.LastSynchronised, func(p Place) bool { return p.Node == node }) {
-		s.assignAgain(index, was)
+		s.reassignQueue(index, was)
 		return
 	}
 	q := was.clone()
 	q.Members = slices.DeleteFunc(q.Members, func(m Member) bool { return m.Node == node })
 	q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p Place) bool { return p.Node == node })
 	forgotten, _ := was.Member(node)
-	s.vacate(q, forgotten)
-	q.recallTorn()
+	s.recordVacancy(q, forgotten)
+	q.promoteTornToVoucher()
 	if q.Status == QueueDown && q.member(q.Master) == nil && !s.reviveWithoutMaster(index, q) {
 		heir, ok := q.heir()
 		if !ok {
-			s.spareHoldingSources(was)
+			s.unbindHoldingExchanges(was)
 			s.dropQueue(was) // nobody has a copy
 			return
 		}
@@ -157,8 +161,8 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 	s.publish(index, q)
 }
 
-// assignAgain brings a queue's mirrors and voters in line with the present nodes, and publishes the queue if they have changed.
-func (s *State) assignAgain(index uint64, was *Queue) {
+// reassignQueue brings a queue's mirrors and voters in line with the present nodes, and publishes the queue if they have changed.
+func (s *State) reassignQueue(index uint64, was *Queue) {
 	q := was.clone()
 	s.limitVoters(q)
 	s.assign(q)

@@ -53,14 +53,14 @@ func (q *Queue) WantedMembers(s *State) int {
 	if n := q.rule().Count; n < maxGroupSize {
 		return n
 	}
-	return s.dataNodes()
+	return s.dataNodeCount()
 }
 
 // SynchronisedCopies is how many copies in the view hold everything, the master included.
-func (q *Queue) SynchronisedCopies() int { return synchronisedUp(q) }
+func (q *Queue) SynchronisedCopies() int { return countSynchronised(q) }
 
 // MembersUp is how many members' nodes are up.
-func (q *Queue) MembersUp() int { return len(q.Members) - len(q.byAge(MemberAway)) }
+func (q *Queue) MembersUp() int { return len(q.Members) - len(q.membersByAge(MemberAway)) }
 
 // HasMinCopies reports whether the queue may confirm.
 func (q *Queue) HasMinCopies() bool { return q.SynchronisedCopies() >= q.MinCopies() }
@@ -72,8 +72,8 @@ func hasPlace(places []Place, node string) bool {
 	return slices.ContainsFunc(places, func(p Place) bool { return p.Node == node })
 }
 
-// seats counts the queue's members, without those that are leaving or temporary, and without the stand-ins for members that still have their places.
-func (q *Queue) seats() (n int) {
+// permanentMemberCount counts the queue's members, without those that are leaving or temporary, and without the stand-ins for members that still have their places.
+func (q *Queue) permanentMemberCount() (n int) {
 	for _, m := range q.Members {
 		if !m.Leaving && !m.Temporary && (m.Replaces == "" || q.member(m.Replaces) == nil) {
 			n++
@@ -82,8 +82,8 @@ func (q *Queue) seats() (n int) {
 	return n
 }
 
-// dataNodes is how many nodes of the cluster can carry queues, up or not.
-func (s *State) dataNodes() (n int) {
+// dataNodeCount is how many nodes of the cluster can carry queues, up or not.
+func (s *State) dataNodeCount() (n int) {
 	for _, node := range tableAll(&s.nodes) {
 		if !node.Witness {
 			n++
@@ -96,21 +96,21 @@ func (s *State) dataNodes() (n int) {
 // remain a majority. So publishers never wait because a group grows.
 func (q *Queue) admitVoters() {
 	if q.Type.ByMajority() {
-		q.Voters = max(q.Voters, min(q.rule().Count, q.seats(), 2*synchronisedUp(q)-1))
+		q.Voters = max(q.Voters, min(q.rule().Count, q.permanentMemberCount(), 2*countSynchronised(q)-1))
 	}
 }
 
 // limitVoters keeps the voters within the group's size and the cluster's.
 func (s *State) limitVoters(q *Queue) {
 	if q.Type.ByMajority() {
-		q.Voters = max(1, min(q.Voters, q.rule().Count, s.dataNodes()))
+		q.Voters = max(1, min(q.Voters, q.rule().Count, s.dataNodeCount()))
 	}
 }
 
-// keepReserve updates q.Reserve; was is the record before the change. While a queue has too few copies to confirm, a synchronised member that leaves
+// updateReserve updates q.Reserve; was is the record before the change. While a queue has too few copies to confirm, a synchronised member that leaves
 // its view misses nothing that is confirmed, so it can continue the queue if the other copies are lost. The reserve ends when the queue can confirm
 // again, or has continued with a loss.
-func (s *State) keepReserve(q, was *Queue, damaged []string) {
+func (s *State) updateReserve(q, was *Queue, damaged []string) {
 	classicWithMinimum := !q.Type.ByMajority() && q.Durable && q.MinCopies() > 1 && s.classicQueuesKeepReserve()
 	keeps := q.Type.ByMajority() || classicWithMinimum
 	if !keeps || q.HasMinCopies() || q.LastLossEpoch != was.LastLossEpoch {
@@ -129,8 +129,8 @@ func (s *State) keepReserve(q, was *Queue, damaged []string) {
 	})
 }
 
-// callReserve adds the reserve of a queue that is down to the members that vouch for it.
-func (q *Queue) callReserve() {
+// addReserveToVouchers adds the reserve of a queue that is down to the members that vouch for it.
+func (q *Queue) addReserveToVouchers() {
 	if q.Status != QueueDown {
 		return
 	}
@@ -141,9 +141,9 @@ func (q *Queue) callReserve() {
 	}
 }
 
-// onGroup returns a clone of the running quorum queue or stream whose members a command changes. If there is none, it returns the refusal and false.
-func (s *State) onGroup(id uint64) (*Queue, Result, bool) {
-	q, r, ok := s.onQueue(id)
+// cloneQuorumQueue returns a clone of the running quorum queue or stream whose members a command changes. If there is none, it returns the refusal and false.
+func (s *State) cloneQuorumQueue(id uint64) (*Queue, Result, bool) {
+	q, r, ok := s.cloneQueueByID(id)
 	switch {
 	case !ok:
 		return nil, r, false
@@ -161,7 +161,7 @@ func groupRefusal(q *Queue, code Code, format string, args ...any) Result {
 }
 
 func (s *State) addMember(index uint64, c *AddMember) Result {
-	q, r, ok := s.onGroup(c.Queue)
+	q, r, ok := s.cloneQuorumQueue(c.Queue)
 	if !ok || q.member(c.Node) != nil {
 		return r
 	}
@@ -175,7 +175,7 @@ func (s *State) addMember(index uint64, c *AddMember) Result {
 		return groupRefusal(q, CodeNoNode, "node %s is in maintenance; revive it first", c.Node)
 	}
 	q.Members = append(q.Members, Member{Node: c.Node, Incarnation: n.Incarnation, State: MemberJoining})
-	q.GroupSize = max(q.GroupSize, q.seats())
+	q.GroupSize = max(q.GroupSize, q.permanentMemberCount())
 	q.setEffective(q.Effective)
 	s.publish(index, q)
 	r.Created = true
@@ -183,7 +183,7 @@ func (s *State) addMember(index uint64, c *AddMember) Result {
 }
 
 func (s *State) deleteMember(index uint64, c *DeleteMember) Result {
-	q, r, ok := s.onGroup(c.Queue)
+	q, r, ok := s.cloneQuorumQueue(c.Queue)
 	if !ok || q.member(c.Node) == nil {
 		return r
 	}
@@ -197,10 +197,10 @@ func (s *State) deleteMember(index uint64, c *DeleteMember) Result {
 	}
 	q.Members = slices.DeleteFunc(q.Members, func(m Member) bool { return m.Node == c.Node })
 	q.forgetVoucher(c.Node)
-	if target, _ := q.Effective.Int("target-group-size"); int(target) > q.seats() {
+	if target, _ := q.Effective.Int("target-group-size"); int(target) > q.permanentMemberCount() {
 		return groupRefusal(q, CodeInvalid, "its policy keeps %d members (target-group-size); lower that first", target)
 	}
-	q.GroupSize = q.seats()
+	q.GroupSize = q.permanentMemberCount()
 	q.setEffective(q.Effective)
 	s.assign(q)
 	s.publish(index, q)

@@ -7,9 +7,9 @@ import (
 	"warren/metadata/placement"
 )
 
-// onQueue returns a clone of the queue that a command is about, which the caller may change, and the result for success. If there is no such queue,
+// cloneQueueByID returns a clone of the queue that a command is about, which the caller may change, and the result for success. If there is no such queue,
 // it returns the refusal and false.
-func (s *State) onQueue(id uint64) (*Queue, Result, bool) {
+func (s *State) cloneQueueByID(id uint64) (*Queue, Result, bool) {
 	q, ok := largeGet(&s.queues, id)
 	if !ok {
 		return nil, Result{Err: &Error{Code: CodeNotFound, Kind: KindQueue, Name: formatID(id)}}, false
@@ -24,8 +24,9 @@ func staleForQueue(q *Queue, what string, args ...any) Result {
 	return r
 }
 
+// mirrorReady adds a joining member to the view, as its youngest member and unsynchronised.
 func (s *State) mirrorReady(index uint64, c *MirrorReady) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}
@@ -43,7 +44,7 @@ func (s *State) mirrorReady(index uint64, c *MirrorReady) Result {
 }
 
 func (s *State) mirrorSynchronised(index uint64, c *MirrorSynchronised) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}
@@ -59,7 +60,7 @@ func (s *State) mirrorSynchronised(index uint64, c *MirrorSynchronised) Result {
 	}
 	m.Synchronised, m.Holder = true, false
 	if s.FeatureEnabled(FeatureRelease8) {
-		s.forgetLate(q) // must precede assign: a late copy that lost its place would ask to be readmitted
+		s.pruneLateCopies(q) // must precede assign: a late copy that lost its place would ask to be readmitted
 	}
 	s.assign(q) // surplus copies may go now
 	q.admitVoters()
@@ -71,7 +72,7 @@ func (s *State) mirrorSynchronised(index uint64, c *MirrorSynchronised) Result {
 // whether the member is the master; see MirrorUnsynchronised. A member vouches for a queue if it is in LastSynchronised, the members that
 // had every confirmed message when the queue went down.
 func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}
@@ -91,16 +92,16 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 			damaged = append(damaged, q.noteWritten()...)
 		}
 		q.forgetVoucher(c.Node)
-		q.recallTorn()
+		q.promoteTornToVoucher()
 		s.noteEmpty(q, c, damaged)
 		s.reviveUnvouched(index, q)
 		s.assign(q)
-	case c.Node == q.Master && c.UnlessLast && m.Synchronised && synchronisedUp(q) == 1 && len(q.LastSynchronised) == 0:
+	case c.Node == q.Master && c.UnlessLast && m.Synchronised && countSynchronised(q) == 1 && len(q.LastSynchronised) == 0:
 		return staleForQueue(q, "%s has the last synchronised copy", c.Node)
 	case c.Node == q.Master && c.UnlessLast && len(q.LastSynchronised) > 0:
 		q.takeDown() // the revived master has not acted yet, so it will report again as a member of LastSynchronised
 	case c.Node == q.Master:
-		s.chooseAgain(q, m)
+		s.rechooseMaster(q, m)
 	default:
 		m.Synchronised = false
 	}
@@ -113,10 +114,10 @@ func (q *Queue) forgetVoucher(node string) {
 	q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p Place) bool { return p.Node == node })
 }
 
-// chooseAgain handles the report of the named master m, which has not acted, that its copy is incomplete. If it was revived and other members still
+// rechooseMaster handles the report of the named master m, which has not acted, that its copy is incomplete. If it was revived and other members still
 // vouch, the queue goes down again. Otherwise the promotion table chooses anew. Unless m is chosen again, it leaves the view, so that its successor
 // takes over as after a crash.
-func (s *State) chooseAgain(q *Queue, m *Member) {
+func (s *State) rechooseMaster(q *Queue, m *Member) {
 	node := m.Node
 	m.Synchronised = false
 	if len(q.LastSynchronised) > 0 {
@@ -132,8 +133,9 @@ func (s *State) chooseAgain(q *Queue, m *Member) {
 	}
 }
 
+// recoverQueue revives a queue that is down from the copy of a member that holds everything confirmed, so without a loss.
 func (s *State) recoverQueue(index uint64, c *RecoverQueue) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}
@@ -152,8 +154,10 @@ func (s *State) recoverQueue(index uint64, c *RecoverQueue) Result {
 	return r
 }
 
+// promoteMirror revives a queue that is down from the member that an operator has named. That counts as a loss unless the member vouches
+// for the queue.
 func (s *State) promoteMirror(index uint64, c *PromoteMirror) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}
@@ -177,8 +181,9 @@ func (s *State) promoteMirror(index uint64, c *PromoteMirror) Result {
 	return r
 }
 
+// masterActing clears LastSynchronised, because the other copies become outdated once the revived master takes an operation.
 func (s *State) masterActing(index uint64, c *MasterActing) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}
@@ -200,7 +205,7 @@ func (s *State) masterActing(index uint64, c *MasterActing) Result {
 }
 
 func (s *State) transferMaster(index uint64, c *TransferMaster) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}
@@ -217,8 +222,9 @@ func (s *State) transferMaster(index uint64, c *TransferMaster) Result {
 	return r
 }
 
+// keepMaster calls off a planned move: the same master continues under a new epoch, which makes a pending TransferMaster stale.
 func (s *State) keepMaster(c *KeepMaster) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}
@@ -230,8 +236,9 @@ func (s *State) keepMaster(c *KeepMaster) Result {
 	return r
 }
 
+// dropMirror takes a mirror out of the view. The mirror stays a member, and may join again.
 func (s *State) dropMirror(index uint64, c *DropMirror) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}
@@ -239,7 +246,7 @@ func (s *State) dropMirror(index uint64, c *DropMirror) Result {
 	switch {
 	case m == nil || m.State != MemberUp || m.JoinIndex != c.JoinIndex || q.ViewVersion != c.View:
 		return staleForQueue(q, "%s joined at %d is not in view %d", c.Node, c.JoinIndex, c.View)
-	case m.Synchronised && synchronisedUp(q) == 1:
+	case m.Synchronised && countSynchronised(q) == 1:
 		return Result{Queue: q.ID, Err: &Error{Code: CodeLastSynchronised, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name, Have: c.Node}}
 	case c.Node == q.Master:
 		return staleForQueue(q, "%s is the master", c.Node)
@@ -249,8 +256,8 @@ func (s *State) dropMirror(index uint64, c *DropMirror) Result {
 	return r
 }
 
-// synchronisedUp counts the synchronised members of the view, including the master.
-func synchronisedUp(q *Queue) (n int) {
+// countSynchronised counts the synchronised members of the view, including the master.
+func countSynchronised(q *Queue) (n int) {
 	for _, m := range q.Members {
 		if m.State == MemberUp && m.Synchronised {
 			n++
@@ -259,8 +266,10 @@ func synchronisedUp(q *Queue) (n int) {
 	return n
 }
 
+// moveMirror adds a member on c.To, and marks the mirror on c.From as leaving. Placement drops that mirror once enough other copies are
+// synchronised.
 func (s *State) moveMirror(index uint64, c *MoveMirror) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}
@@ -271,7 +280,7 @@ func (s *State) moveMirror(index uint64, c *MoveMirror) Result {
 	}
 	n, known := tableGet(&s.nodes, c.To)
 	if !known || n.Status != NodeRunning || n.Witness || q.member(c.To) != nil {
-		return noNode(q, c.To+" has a copy already, or cannot get one")
+		return noNodeRefusal(q, c.To+" has a copy already, or cannot get one")
 	}
 	m.Leaving = true
 	q.Members = append(q.Members, Member{Node: c.To, Incarnation: n.Incarnation, State: MemberJoining})

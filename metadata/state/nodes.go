@@ -17,7 +17,7 @@ func (s *State) nodeUp(index uint64, c *NodeUp) Result {
 		}
 		return stale(KindNode, "", c.Node, "incarnation %d, but %d is known and %s", c.Incarnation, old.Incarnation, old.Status)
 	}
-	if lacking := s.lacks(c.Versions); lacking != "" {
+	if lacking := s.unsupportedFeature(c.Versions); lacking != "" {
 		return Result{Err: &Error{Code: CodeFeature, Kind: KindFeature, Name: lacking,
 			Detail: "enabled in this cluster, but not supported by node " + c.Node + " (version " + c.Versions.Software + ")"}}
 	}
@@ -26,7 +26,7 @@ func (s *State) nodeUp(index uint64, c *NodeUp) Result {
 		replaced = old.Incarnation
 	}
 	if known && old.Status.Up() {
-		s.closeNodes(index, []DownNode{{Node: old.Name, Incarnation: old.Incarnation, Reason: ReasonFailure, Fenced: replaced == 0, Answers: true}})
+		s.markNodesDown(index, []DownNode{{Node: old.Name, Incarnation: old.Incarnation, Reason: ReasonFailure, Fenced: replaced == 0, Answers: true}})
 	}
 	draining := known && old.Draining
 	s.putNode(&Node{Name: c.Node, Incarnation: c.Incarnation, Addresses: c.Addresses, Versions: c.Versions,
@@ -56,6 +56,7 @@ func (s *State) mayStillRun(last *Node, before uint64) bool {
 	return !ended && s.doubtsReplacedIncarnations()
 }
 
+// nodesDown declares down those of the command's incarnations that still count as up.
 func (s *State) nodesDown(index uint64, c *NodesDown) Result {
 	var down []DownNode
 	for _, d := range c.Nodes {
@@ -70,13 +71,13 @@ func (s *State) nodesDown(index uint64, c *NodesDown) Result {
 		}
 		return stale(KindNode, "", name, "none of the %d incarnations is up", len(c.Nodes))
 	}
-	s.closeNodes(index, down)
+	s.markNodesDown(index, down)
 	return Result{}
 }
 
-// closeNodes marks incarnations that are up as down or stopped, takes all of them out of every queue at once, and gives their jobs to other nodes
+// markNodesDown marks incarnations that are up as down or stopped, takes all of them out of every queue at once, and gives their jobs to other nodes
 // (metadata.md, NodesDown).
-func (s *State) closeNodes(index uint64, down []DownNode) {
+func (s *State) markNodesDown(index uint64, down []DownNode) {
 	for _, d := range down {
 		n, _ := tableGet(&s.nodes, d.Node)
 		gone := *n
@@ -89,35 +90,35 @@ func (s *State) closeNodes(index uint64, down []DownNode) {
 	s.expectChanges(s.queues.size)
 	for _, q := range largeAll(&s.queues) {
 		if !s.wentAlong(q) {
-			s.closeInQueue(index, q, down)
+			s.applyNodesDownToQueue(index, q, down)
 		}
 	}
 	s.reassignRunners(index)
 }
 
-// closeInQueue applies the end of some incarnations to one queue. Their members become away, or lose their places if they hold nothing worth
+// applyNodesDownToQueue applies the end of some incarnations to one queue. Their members become away, or lose their places if they hold nothing worth
 // keeping. If the master is among them, a successor is promoted or the queue goes down. An exclusive queue of such a node, and a transient queue
 // without a living copy, are deleted.
-func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
-	if was.Exclusive && closed(down, was.Owner.Node, was.Owner.Incarnation) != nil {
+func (s *State) applyNodesDownToQueue(index uint64, was *Queue, down []DownNode) {
+	if was.Exclusive && findDownNode(down, was.Owner.Node, was.Owner.Incarnation) != nil {
 		s.dropQueue(was)
 		return
 	}
-	if !slices.ContainsFunc(was.Members, func(m Member) bool { return m.State != MemberAway && closed(down, m.Node, m.Incarnation) != nil }) {
+	if !slices.ContainsFunc(was.Members, func(m Member) bool { return m.State != MemberAway && findDownNode(down, m.Node, m.Incarnation) != nil }) {
 		return
 	}
 	q := was.clone()
 	var masterGone *DownNode
 	kept := q.Members[:0]
 	for _, m := range q.Members {
-		d := closed(down, m.Node, m.Incarnation)
+		d := findDownNode(down, m.Node, m.Incarnation)
 		if d != nil && m.State != MemberAway {
 			// With FeatureRelease8, a stand-in that was in the view may have the only second copy of confirmed messages.
 			unfilled := m.Replaces != "" && !m.Synchronised && !m.Filled && !s.FeatureEnabled(FeatureRelease8)
 			if m.Node == q.Master && q.Status == QueueRunning {
 				masterGone = d
 			} else if m.JoinIndex == 0 || unfilled {
-				s.vacate(q, m)
+				s.recordVacancy(q, m)
 				continue // its copy has no messages for which to keep its place
 			}
 			m.State, m.Synchronised = MemberAway, false
@@ -130,7 +131,7 @@ func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 		deferred := always && s.deferPromotion(q, was, down)
 		s.promoteSuccessor(q, always && !deferred, was.vouching)
 		if q.Status == QueueDown && !q.Durable && !slices.ContainsFunc(was.View(), func(v ViewMember) bool {
-			return closed(down, v.Node, v.Incarnation) == nil
+			return findDownNode(down, v.Node, v.Incarnation) == nil
 		}) {
 			s.dropQueue(was) // a transient queue without a living copy
 			return
@@ -146,7 +147,7 @@ func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 // promoteSuccessor promotes the next master by the promotion table. always allows an unsynchronised member to be promoted. If no member qualifies,
 // the queue goes down, and the members that vouching returns become its LastSynchronised.
 func (s *State) promoteSuccessor(q *Queue, always bool, vouching func() []Place) {
-	node, loss, ok := placement.Promote(candidates(q.byAge(MemberUp)), always)
+	node, loss, ok := placement.Promote(candidates(q.membersByAge(MemberUp)), always)
 	if ok {
 		q.promote(node, loss)
 		if loss {
@@ -166,7 +167,7 @@ func (q *Queue) vouching() []Place {
 		return q.LastSynchronised
 	}
 	var out []Place
-	for _, m := range q.byAge(MemberUp) {
+	for _, m := range q.membersByAge(MemberUp) {
 		if m.Synchronised {
 			out = append(out, Place{m.Node, m.Incarnation})
 		}
@@ -174,8 +175,8 @@ func (q *Queue) vouching() []Place {
 	return out
 }
 
-// closed returns the entry of down for an incarnation, or nil if the incarnation is not among them.
-func closed(down []DownNode, node string, incarnation uint64) *DownNode {
+// findDownNode returns the entry of down for an incarnation, or nil if the incarnation is not among them.
+func findDownNode(down []DownNode, node string, incarnation uint64) *DownNode {
 	for i := range down {
 		if down[i].Node == node && down[i].Incarnation == incarnation {
 			return &down[i]
@@ -189,7 +190,7 @@ func closed(down []DownNode, node string, incarnation uint64) *DownNode {
 func (s *State) forgetFormerVouchers(q *Queue) {
 	if len(q.LastSynchronised) > 0 && s.forgetsFormerVouchers() {
 		q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p Place) bool { return q.member(p.Node) == nil })
-		q.recallTorn()
+		q.promoteTornToVoucher()
 	}
 }
 
@@ -199,7 +200,7 @@ func (s *State) reviveUnvouched(index uint64, q *Queue) {
 	if q.Status != QueueDown || len(q.LastSynchronised) > 0 || !q.always(ReasonFailure) || len(q.Awaited()) > 0 {
 		return
 	}
-	members := q.byAge(MemberJoining)
+	members := q.membersByAge(MemberJoining)
 	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(b.LeftIndex, a.LeftIndex) })
 	for _, takeEmpty := range []bool{false, true} {
 		for _, m := range members {

@@ -103,10 +103,10 @@ func (s *State) NotesRecovery() bool { return s.FeatureEnabled(FeatureRelease3) 
 
 // The functions below convert the existing state when a flag is enabled and its rules begin to apply.
 
-// switchOn enables flags, and converts the state to their rules.
-func (s *State) switchOn(index uint64, names []string, plans []VhostPlan) Result {
+// enableAndConvert enables flags, and converts the state to their rules.
+func (s *State) enableAndConvert(index uint64, names []string, plans []VhostPlan) Result {
 	if s.enablesTypes(names) {
-		if r, ok := s.plansFit(plans); !ok {
+		if r, ok := s.checkPlansCurrent(plans); !ok {
 			return r
 		}
 		s.adoptTypes(index, plans)
@@ -155,13 +155,13 @@ func (s *State) adoptTypes(index uint64, plans []VhostPlan) {
 	for _, was := range largeAll(&s.queues) {
 		if t := was.DeclaredType(); t.ByMajority() {
 			q := was.clone()
-			q.Type, q.GroupSize = t, max(declaredSize(q.Compared), q.seats())
-			q.Voters = min(q.GroupSize, s.dataNodes(), max(q.seats(), 1))
+			q.Type, q.GroupSize = t, max(declaredSize(q.Compared), q.permanentMemberCount())
+			q.Voters = min(q.GroupSize, s.dataNodeCount(), max(q.permanentMemberCount(), 1))
 			s.putQueue(q)
 		}
 	}
 	for _, v := range plans {
-		s.replan(index, v.Name, v.Plan)
+		s.applyPolicyPlan(index, v.Name, v.Plan)
 	}
 }
 

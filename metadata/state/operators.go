@@ -150,6 +150,7 @@ func (*ClearGlobalParameter) number() uint16 { return numClearGlobalParameter }
 func (*SetUserTags) number() uint16          { return numSetUserTags }
 func (*SetUserPassword) number() uint16      { return numSetUserPassword }
 
+// operatorCommands returns an empty value of some of the commands, for the decoder's table of types.
 func operatorCommands() []Command {
 	return []Command{&PutVhost{}, &SetVhostLimits{}, &SetUserLimits{}, &SetTopicPermission{}, &ClearTopicPermission{},
 		&SetGlobalParameter{}, &ClearGlobalParameter{}, &SetUserTags{}, &SetUserPassword{}, &PauseQueue{}, &BeginEra{}, &DismissReserve{}}
@@ -269,7 +270,7 @@ func (s *State) setUserLimits(c *SetUserLimits) Result {
 
 func (s *State) setTopicPermission(c *SetTopicPermission) Result {
 	p := c.Permission
-	if r, ok := s.userInVhost(p.User, p.Vhost); !ok {
+	if r, ok := s.checkUserAndVhost(p.User, p.Vhost); !ok {
 		return r
 	}
 	tablePut(&s.topics, key(p.Vhost, p.User, p.Exchange), &p)
@@ -278,7 +279,7 @@ func (s *State) setTopicPermission(c *SetTopicPermission) Result {
 }
 
 func (s *State) clearTopicPermission(c *ClearTopicPermission) Result {
-	if r, ok := s.userInVhost(c.User, c.Vhost); !ok {
+	if r, ok := s.checkUserAndVhost(c.User, c.Vhost); !ok {
 		return r
 	}
 	if c.All {
@@ -292,8 +293,8 @@ func (s *State) clearTopicPermission(c *ClearTopicPermission) Result {
 	return Result{}
 }
 
-// userInVhost returns a refusal and false unless both the virtual host and the user exist.
-func (s *State) userInVhost(user, vhost string) (Result, bool) {
+// checkUserAndVhost returns a refusal and false unless both the virtual host and the user exist.
+func (s *State) checkUserAndVhost(user, vhost string) (Result, bool) {
 	if _, ok := largeGet(&s.vhosts, vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", vhost), false
 	}
@@ -338,8 +339,8 @@ func (s *State) forgetUser(user string) {
 	tableDel(&s.userLimits, user)
 }
 
-// queueLimit returns a refusal and false if a virtual host has as many queues as its limit max-queues allows.
-func (s *State) queueLimit(vhost, name string) (Result, bool) {
+// checkQueueLimit returns a refusal and false if a virtual host has as many queues as its limit max-queues allows.
+func (s *State) checkQueueLimit(vhost, name string) (Result, bool) {
 	limits, _ := tableGet(&s.vhostLimits, vhost)
 	limit, ok := limits.Get(LimitQueues)
 	if !ok || int64(countUnder(&s.queueNames, key(vhost))) < limit {

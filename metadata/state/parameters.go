@@ -101,6 +101,8 @@ func (s *State) executeParameter(index uint64, cmd Command) (r Result, ok bool) 
 	return Result{}, false
 }
 
+// setParameter stores a parameter's new value, and names a runner if the job has none. An edit keeps a shovel's position in its source, but
+// resets its counts of moved messages and of crashes.
 func (s *State) setParameter(index uint64, c *SetParameter) Result {
 	if _, ok := largeGet(&s.vhosts, c.Vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Vhost)
@@ -126,7 +128,7 @@ func (s *State) setParameter(index uint64, c *SetParameter) Result {
 	}
 	now.Position = cmp.Or(c.Position, now.Position)
 	if now.Runner == (Place{}) {
-		s.nameRunner(index, &now, false)
+		s.chooseRunner(index, &now, false)
 	}
 	s.putParameter(&now)
 	return Result{Created: !existed}
@@ -171,10 +173,10 @@ func (s *State) parametersChanged(vhost string) {
 	}
 }
 
-// nameRunner gives a parameter's job to the running node with the fewest jobs, the first by name among equals, under a new term. The job has no
+// chooseRunner gives a parameter's job to the running node with the fewest jobs, the first by name among equals, under a new term. The job has no
 // runner if no node can take it. doubt says that the previous runner may still be at work. An earlier doubt is kept if the job has had no runner
 // since.
-func (s *State) nameRunner(index uint64, p *Parameter, doubt bool) {
+func (s *State) chooseRunner(index uint64, p *Parameter, doubt bool) {
 	runs := map[string]int{}
 	for _, o := range s.parameters.vals {
 		runs[o.Runner.Node]++
@@ -201,11 +203,11 @@ func (s *State) reassignRunners(index uint64) {
 		now := *was
 		restarted := known && n.Incarnation > was.Runner.Incarnation && n.Replaced != was.Runner.Incarnation
 		ended := was.Runner.Node == "" || (known && n.Fenced) || restarted
-		if s.crashed(was) && s.countsCrashes() {
+		if s.runnerCrashed(was) && s.countsCrashes() {
 			now.Crashes++
 		}
 		now.OnTrial = false
-		s.nameRunner(index, &now, !ended)
+		s.chooseRunner(index, &now, !ended)
 		if now.Runner != was.Runner || now.Doubt != was.Doubt {
 			s.putParameter(&now)
 		}

@@ -6,18 +6,20 @@ import (
 	"warren/metadata/policy"
 )
 
+// setPolicy stores a policy, and applies the matches that the leader has computed beforehand (the command's Plan).
 func (s *State) setPolicy(index uint64, c *SetPolicy) Result {
 	p := c.Policy
-	if r, ok := s.planFits(p.Vhost, p.Name, c.Plan); !ok {
+	if r, ok := s.checkPlanCurrent(p.Vhost, p.Name, c.Plan); !ok {
 		return r
 	}
 	tablePut(s.policyTable(c.Operator), key(p.Vhost, p.Name), &p)
-	s.replan(index, p.Vhost, c.Plan)
+	s.applyPolicyPlan(index, p.Vhost, c.Plan)
 	return Result{}
 }
 
+// clearPolicy removes a policy, and applies the matches that the leader has computed beforehand (the command's Plan).
 func (s *State) clearPolicy(index uint64, c *ClearPolicy) Result {
-	if r, ok := s.planFits(c.Vhost, c.Name, c.Plan); !ok {
+	if r, ok := s.checkPlanCurrent(c.Vhost, c.Name, c.Plan); !ok {
 		return r
 	}
 	t := s.policyTable(c.Operator)
@@ -25,13 +27,13 @@ func (s *State) clearPolicy(index uint64, c *ClearPolicy) Result {
 		return refused(CodeNotFound, KindPolicy, c.Vhost, c.Name)
 	}
 	tableDel(t, key(c.Vhost, c.Name))
-	s.replan(index, c.Vhost, c.Plan)
+	s.applyPolicyPlan(index, c.Vhost, c.Plan)
 	return Result{}
 }
 
-// planFits returns a refusal and false unless the virtual host exists, and its policies and objects are still those from which the plan was
+// checkPlanCurrent returns a refusal and false unless the virtual host exists, and its policies and objects are still those from which the plan was
 // computed.
-func (s *State) planFits(vhost, name string, p Plan) (Result, bool) {
+func (s *State) checkPlanCurrent(vhost, name string, p Plan) (Result, bool) {
 	v, ok := largeGet(&s.vhosts, vhost)
 	if !ok {
 		return refused(CodeNotFound, KindVhost, "", vhost), false
@@ -43,9 +45,9 @@ func (s *State) planFits(vhost, name string, p Plan) (Result, bool) {
 	return Result{}, true
 }
 
-// replan applies a Plan after a change of policies: it gives every queue and exchange of the vhost its new effective policy, and every
+// applyPolicyPlan applies a Plan after a change of policies: it gives every queue and exchange of the vhost its new effective policy, and every
 // queue its new mirrors. A match that names a missing policy counts as no match; only a faulty proposer sends one.
-func (s *State) replan(index uint64, vhost string, p Plan) {
+func (s *State) applyPolicyPlan(index uint64, vhost string, p Plan) {
 	v, _ := largeGet(&s.vhosts, vhost)
 	now := *v
 	now.PolicyVersion = index

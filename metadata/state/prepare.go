@@ -171,7 +171,7 @@ func (e *policyEdit) rematch(r rules, kind policy.ApplyTo, name string, m Match)
 			*chosen, *has = was, true
 		}
 	}
-	return m, tooLong(name, err)
+	return m, patternTimeoutRefusal(name, err)
 }
 
 // without returns a copy of the policies without the one of that name.
@@ -218,16 +218,16 @@ func compile(ps []*Policy, byType bool) (map[policy.ApplyTo][]policy.Rule, error
 // match chooses the policy and the operator policy for an object of that kind and name.
 func (r rules) match(kind policy.ApplyTo, name string) (m Match, err error) {
 	if m.Policy, m.HasPolicy, err = policy.Choose(r.user[kind], kind, name); err != nil {
-		return m, tooLong(name, err)
+		return m, patternTimeoutRefusal(name, err)
 	}
 	if m.Operator, m.HasOperator, err = policy.Choose(r.operator[kind], kind, name); err != nil {
-		return m, tooLong(name, err)
+		return m, patternTimeoutRefusal(name, err)
 	}
 	return m, nil
 }
 
-// tooLong turns the timeout of a pattern on a name into a refusal with CodePattern. Other errors, and nil, are returned as they are.
-func tooLong(name string, err error) error {
+// patternTimeoutRefusal turns the timeout of a pattern on a name into a refusal with CodePattern. Other errors, and nil, are returned as they are.
+func patternTimeoutRefusal(name string, err error) error {
 	if !errors.Is(err, policy.ErrTimeout) {
 		return err
 	}

@@ -41,8 +41,8 @@ func (s *State) protect(c *Protect) Result {
 	return Result{}
 }
 
-// protected returns the refusal to delete a virtual host that is protected or has a protected queue, or nil.
-func (s *State) protected(v *Vhost) *Error {
+// protectedVhostRefusal returns the refusal to delete a virtual host that is protected or has a protected queue, or nil.
+func (s *State) protectedVhostRefusal(v *Vhost) *Error {
 	detail := ""
 	if v.Protected {
 		detail = protectedText
@@ -58,8 +58,8 @@ func (s *State) protected(v *Vhost) *Error {
 	return &Error{Code: CodeInvalid, Kind: KindVhost, Name: v.Name, Detail: detail}
 }
 
-// protectedExchange returns the refusal to delete an exchange whose holding queue is protected, or nil.
-func (s *State) protectedExchange(x *Exchange) *Error {
+// protectedExchangeRefusal returns the refusal to delete an exchange whose holding queue is protected, or nil.
+func (s *State) protectedExchangeRefusal(x *Exchange) *Error {
 	name := OwnQueue(x.Name, x.Type)
 	if name == "" || !s.protectsHoldingQueues() {
 		return nil

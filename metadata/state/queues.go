@@ -8,6 +8,8 @@ import (
 	"warren/metadata/policy"
 )
 
+// declareQueue creates a queue with its effective policy and its first members, or compares the declaration with the existing queue. It is
+// refused as stale if the policies have changed since the leader matched the name against them.
 func (s *State) declareQueue(index uint64, c *DeclareQueue) Result {
 	v, ok := largeGet(&s.vhosts, c.Vhost)
 	if !ok {
@@ -16,7 +18,7 @@ func (s *State) declareQueue(index uint64, c *DeclareQueue) Result {
 	if q, ok := s.Queue(c.Vhost, c.Name); ok {
 		return Redeclare(q, c)
 	}
-	if r, ok := s.queueLimit(c.Vhost, c.Name); !ok {
+	if r, ok := s.checkQueueLimit(c.Vhost, c.Name); !ok {
 		return r
 	}
 	if v.PolicyVersion != c.PolicyVersion {
@@ -30,7 +32,7 @@ func (s *State) declareQueue(index uint64, c *DeclareQueue) Result {
 		Arguments: c.Arguments, Compared: c.Compared, Status: QueueRunning, Epoch: 1}
 	if s.hasQueueTypes() {
 		q.Type, q.GroupSize = q.DeclaredType(), declaredSize(c.Compared)
-		q.Voters = min(q.GroupSize, s.dataNodes()) // nodes that are down count: a confirm must not rest on fewer disks because of them
+		q.Voters = min(q.GroupSize, s.dataNodeCount()) // nodes that are down count: a confirm must not rest on fewer disks because of them
 	}
 	q.setEffective(effective)
 	s.restoreGroupSize(q, c.GroupSize)
@@ -143,9 +145,9 @@ func compareArguments(kind Kind, vhost, name string, have, want []Argument) (Res
 		w, isWanted := argument(want, key)
 		switch {
 		case isHad && !isWanted:
-			return inequivalent(kind, vhost, name, key, typed(h), "none"), false
+			return inequivalent(kind, vhost, name, key, describeArgument(h), "none"), false
 		case isWanted && !isHad:
-			return inequivalent(kind, vhost, name, key, "none", typed(w)), false
+			return inequivalent(kind, vhost, name, key, "none", describeArgument(w)), false
 		case typeClass(h.Type) != typeClass(w.Type) || h.Text != w.Text:
 			return inequivalent(kind, vhost, name, key, "'"+h.Text+"'", "'"+w.Text+"'"), false
 		}
@@ -162,8 +164,8 @@ func argument(args []Argument, key string) (Argument, bool) {
 	return args[i], true
 }
 
-// typed describes an argument's value and type in RabbitMQ's words.
-func typed(a Argument) string {
+// describeArgument describes an argument's value and type in RabbitMQ's words.
+func describeArgument(a Argument) string {
 	return fmt.Sprintf("the value '%s' of type '%s'", a.Text, a.Type)
 }
 
@@ -178,6 +180,7 @@ func typeClass(t string) string {
 	return t
 }
 
+// deleteQueue deletes a queue, unless it is exclusive to another connection, is protected, or is the holding queue of an existing exchange.
 func (s *State) deleteQueue(c *DeleteQueue) Result {
 	if _, ok := largeGet(&s.vhosts, c.Vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Vhost)
@@ -193,7 +196,7 @@ func (s *State) deleteQueue(c *DeleteQueue) Result {
 		return Result{Err: &Error{Code: CodeInvalid, Kind: KindQueue, Vhost: c.Vhost, Name: c.Name, Detail: protectedText}}
 	}
 	expiredUnderSeal := c.Expired && q.Durable && s.Seal().Set() // the master proposed the expiry before it learnt that the cluster is sealed
-	if s.holds(q) || expiredUnderSeal {
+	if s.isLiveHoldingQueue(q) || expiredUnderSeal {
 		return refused(CodeInUse, KindQueue, c.Vhost, c.Name)
 	}
 	if c.Expired {
@@ -204,7 +207,7 @@ func (s *State) deleteQueue(c *DeleteQueue) Result {
 }
 
 func (s *State) setHadConsumers(c *SetHadConsumers) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if ok && !q.HadConsumers {
 		q.HadConsumers = true
 		s.putQueue(q)

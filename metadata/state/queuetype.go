@@ -116,20 +116,20 @@ func (q *Queue) setEffective(d policy.Definition) {
 	_, mirrored := d.Raw("ha-mode")
 	switch size := declaredSize(q.Compared); {
 	case q.IsTable(): // a catch-all policy must not reduce the copies of an MQTT table, which all sessions need
-		q.Effective = mirroredForAll(nil)
+		q.Effective = holdingQueuePolicy(nil)
 	case holding:
-		q.Effective = mirroredForAll(d)
+		q.Effective = holdingQueuePolicy(d)
 	case q.Type.ByMajority():
 		if n, ok := d.Int("initial-cluster-size"); ok && n > 0 && len(q.Members) == 0 { // the queue is being declared
 			q.GroupSize = int(min(n, maxGroupSize))
 			q.Voters = min(q.Voters, q.GroupSize)
 		}
 		target, _ := d.Int("target-group-size")
-		q.Effective = withGroup(withoutMirroring(d), max(q.GroupSize, int(min(target, maxGroupSize))))
+		q.Effective = withQuorumMirroring(withoutMirroring(d), max(q.GroupSize, int(min(target, maxGroupSize))))
 	case size > 0 && !mirrored: // before FeatureQueueTypes
-		q.Effective = withGroup(d, size)
+		q.Effective = withQuorumMirroring(d, size)
 	case markedMirrored(q.Compared) && !mirrored:
-		q.Effective = withMirrors(d)
+		q.Effective = withMirrorsOnAllNodes(d)
 	case declaredCopies(q.Compared) > 0 && !mirrored:
 		q.Effective = withCopies(d, declaredCopies(q.Compared))
 	default:
@@ -137,9 +137,9 @@ func (q *Queue) setEffective(d policy.Definition) {
 	}
 }
 
-// withGroup adds to a definition the mirroring keys for size copies that synchronise automatically, and of which only a synchronised one is
+// withQuorumMirroring adds to a definition the mirroring keys for size copies that synchronise automatically, and of which only a synchronised one is
 // promoted. It replaces ha-params, and keeps the other keys that d has.
-func withGroup(d policy.Definition, size int) policy.Definition {
+func withQuorumMirroring(d policy.Definition, size int) policy.Definition {
 	out := slices.DeleteFunc(slices.Clone(d), func(e policy.Entry) bool { return e.Key == "ha-params" })
 	for _, e := range []policy.Entry{
 		{Key: "ha-mode", Value: `"exactly"`}, {Key: "ha-params", Value: strconv.Itoa(size)},
@@ -153,8 +153,8 @@ func withGroup(d policy.Definition, size int) policy.Definition {
 	return out
 }
 
-// plansFit refuses plans that do not cover every virtual host as it is now.
-func (s *State) plansFit(plans []VhostPlan) (Result, bool) {
+// checkPlansCurrent refuses plans that do not cover every virtual host as it is now.
+func (s *State) checkPlansCurrent(plans []VhostPlan) (Result, bool) {
 	if len(plans) != len(largeAll(&s.vhosts)) {
 		return stale(KindFeature, "", FeatureQueueTypes, "%d virtual hosts were matched, and there are %d", len(plans), len(largeAll(&s.vhosts))), false
 	}
@@ -162,7 +162,7 @@ func (s *State) plansFit(plans []VhostPlan) (Result, bool) {
 		if _, ok := largeGet(&s.vhosts, v.Name); !ok {
 			return stale(KindVhost, "", v.Name, "it was deleted"), false
 		}
-		if r, ok := s.importFits(&v); !ok {
+		if r, ok := s.checkVhostUnchanged(&v); !ok {
 			return r, false
 		}
 	}

@@ -14,7 +14,7 @@ func (s *State) Redundant(cmd Command) (r Result, redundant bool) {
 		}
 	case *Bind:
 		if _, exists := largeGet(&s.bindings, bindingKey(&c.Binding)); exists {
-			_, redundant = s.bindable(c.Binding, c.Owner)
+			_, redundant = s.checkBindable(c.Binding, c.Owner)
 		}
 	case *SetHadConsumers:
 		q, exists := s.QueueByID(c.Queue)

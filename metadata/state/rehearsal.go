@@ -36,7 +36,7 @@ func (r *Rehearsal) Close(reason Reason, names ...string) {
 		}
 	}
 	if len(down) > 0 {
-		r.s.closeNodes(r.nextIndex(), down)
+		r.s.markNodesDown(r.nextIndex(), down)
 	}
 }
 

@@ -9,7 +9,7 @@ import "slices"
 // the node of a complete copy is up, or was declared down but still answers. The mirrors of the view are then recorded as Fallbacks. down
 // lists the failed nodes, among them q's master, and was is the queue's record before the failure.
 func (s *State) deferPromotion(q, was *Queue, down []DownNode) (deferred bool) {
-	if !q.Durable || synchronisedUp(q) > 0 || !s.defersPromotions() {
+	if !q.Durable || countSynchronised(q) > 0 || !s.defersPromotions() {
 		return false
 	}
 	returns := func(complete Place) bool {
@@ -17,13 +17,13 @@ func (s *State) deferPromotion(q, was *Queue, down []DownNode) (deferred bool) {
 		if m == nil {
 			return false
 		}
-		d := closed(down, m.Node, m.Incarnation)
+		d := findDownNode(down, m.Node, m.Incarnation)
 		return m.State != MemberAway || (d != nil && d.Answers)
 	}
 	if !slices.ContainsFunc(slices.Concat(was.vouching(), was.Reserve), returns) {
 		return false
 	}
-	for _, m := range q.byAge(MemberUp) {
+	for _, m := range q.membersByAge(MemberUp) {
 		q.Fallbacks = append(q.Fallbacks, m.Node)
 	}
 	return true

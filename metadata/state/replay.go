@@ -46,6 +46,7 @@ func (s *State) ReplayReleases(node string, incarnation uint64) (releases []*Rep
 	return releases
 }
 
+// replayHistory executes one ReplayStep. A release or finish by a connection that does not hold the claim changes nothing.
 func (s *State) replayHistory(c *ReplayHistory) Result {
 	k := bindingKey(&c.Binding)
 	owed, unfinished := tableGet(&s.replays, k)

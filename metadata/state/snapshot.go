@@ -147,12 +147,12 @@ func (snap *snapshot) state() *State {
 	for _, se := range snap.Sessions {
 		tablePut(&s.sessions, se.ID, &se)
 	}
-	s.loadOperators(snap)
+	s.loadOptionalParts(snap)
 	return s
 }
 
-// loadOperators loads the parts of a snapshot that the first version did not have, such as feature flags, limits and parameters.
-func (s *State) loadOperators(snap *snapshot) {
+// loadOptionalParts loads the parts of a snapshot that the first version did not have, such as feature flags, limits and parameters.
+func (s *State) loadOptionalParts(snap *snapshot) {
 	s.features, s.lastQueue, s.forgotten = snap.Features, snap.LastQueue, snap.Forgotten
 	s.expired, s.calendar = slices.Clip(snap.Expired), snap.Calendar
 	for _, p := range snap.Topics {

@@ -36,7 +36,7 @@ func (s *State) FreeNode(q *Queue) (node string, ok bool) {
 }
 
 func (s *State) addStandIn(index uint64, c *AddStandIn) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}
@@ -45,7 +45,7 @@ func (s *State) addStandIn(index uint64, c *AddStandIn) Result {
 	}
 	node, ok := s.FreeNode(q)
 	if !ok {
-		return noNode(q, "no node is free for a second copy")
+		return noNodeRefusal(q, "no node is free for a second copy")
 	}
 	n, _ := tableGet(&s.nodes, node)
 	q.Members = append(q.Members, Member{Node: node, Incarnation: n.Incarnation, State: MemberJoining, Temporary: true})
@@ -74,8 +74,10 @@ func (q *Queue) HasAllCopiesUp() bool {
 	return up >= q.rule().Count
 }
 
+// replaceMirror gives a member that is away a permanent stand-in. A temporary stand-in that is up becomes the permanent one; otherwise
+// placement chooses a node.
 func (s *State) replaceMirror(index uint64, c *ReplaceMirror) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return r
 	}
@@ -85,7 +87,7 @@ func (s *State) replaceMirror(index uint64, c *ReplaceMirror) Result {
 		return staleForQueue(q, "%s is not away without a stand-in", c.Node)
 	}
 	filled := away.Filled && release8
-	if m := q.temporaryUp(); m != nil {
+	if m := q.firstTemporaryMemberUp(); m != nil {
 		m.Temporary, m.Replaces, m.Filled = false, c.Node, m.Filled || filled
 		s.assign(q) // the stand-in may be synchronised already
 		s.publish(index, q)
@@ -93,7 +95,7 @@ func (s *State) replaceMirror(index uint64, c *ReplaceMirror) Result {
 	}
 	name, ok := placement.StandIn(q.copies(), s.placementNodes())
 	if !ok {
-		return noNode(q, "no node is left for a replacement of "+c.Node)
+		return noNodeRefusal(q, "no node is left for a replacement of "+c.Node)
 	}
 	n, _ := tableGet(&s.nodes, name)
 	q.Members = append(q.Members, Member{Node: name, Incarnation: n.Incarnation, State: MemberJoining, Replaces: c.Node, Filled: filled})
@@ -101,13 +103,13 @@ func (s *State) replaceMirror(index uint64, c *ReplaceMirror) Result {
 	return r
 }
 
-// noNode refuses a command because no node can take a copy of the queue.
-func noNode(q *Queue, detail string) Result {
+// noNodeRefusal refuses a command because no node can take a copy of the queue.
+func noNodeRefusal(q *Queue, detail string) Result {
 	return Result{Queue: q.ID, Err: &Error{Code: CodeNoNode, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name, Detail: detail}}
 }
 
-// temporaryUp returns a temporary member whose node is up, or nil. q is an unpublished clone.
-func (q *Queue) temporaryUp() *Member {
+// firstTemporaryMemberUp returns a temporary member whose node is up, or nil. q is an unpublished clone.
+func (q *Queue) firstTemporaryMemberUp() *Member {
 	for i, m := range q.Members {
 		if m.Temporary && m.State != MemberAway {
 			return &q.Members[i]
@@ -137,13 +139,13 @@ func (q *Queue) reviewStandIns() {
 			q.Members[i].Temporary = false
 		}
 	}
-	for m := q.temporaryUp(); m != nil && q.seats() < rule.Count; m = q.temporaryUp() {
+	for m := q.firstTemporaryMemberUp(); m != nil && q.permanentMemberCount() < rule.Count; m = q.firstTemporaryMemberUp() {
 		m.Temporary = false
 	}
 	// A member that is to be filled with the backlog automatically (Filled) takes a free place even while it is away. Otherwise placement
 	// would give that place to a new mirror, which waits for sync_queue.
 	for i, m := range q.Members {
-		if m.Temporary && m.Filled && q.seats() < rule.Count {
+		if m.Temporary && m.Filled && q.permanentMemberCount() < rule.Count {
 			q.Members[i].Temporary = false
 		}
 	}

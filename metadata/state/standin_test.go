@@ -153,8 +153,8 @@ func TestStandInInheritsThePlaceOfAnotherMember(t *testing.T) {
 	m.ready(id, "b")
 	m.synchronised(id, "b")
 	m.up8("c", 2)
-	if q := m.queue(id); len(q.Members) != 3 || q.seats() != 3 {
-		t.Errorf("%d members hold %d places: %+v", len(q.Members), q.seats(), q.Members)
+	if q := m.queue(id); len(q.Members) != 3 || q.permanentMemberCount() != 3 {
+		t.Errorf("%d members hold %d places: %+v", len(q.Members), q.permanentMemberCount(), q.Members)
 	}
 }
 

@@ -42,8 +42,8 @@ type State struct {
 
 	sessionQueues int // see IsSessionQueue
 
-	changes []Change
-	touched map[uint64]int // queue ID → its position in changes; never iterated
+	changes            []Change
+	changeIndexByQueue map[uint64]int // queue ID → its position in changes; never iterated
 }
 
 // New is the empty state, before the first command.
@@ -52,12 +52,12 @@ func New() *State { return &State{replicas: map[string]int{}, masters: map[strin
 // putQueue stores a new record of a queue, and reports the change. now must be complete, and must not be written to afterwards.
 func (s *State) putQueue(now *Queue) {
 	was, _ := largeGet(&s.queues, now.ID)
-	s.recount(was, now)
+	s.updateCopyCounts(was, now)
 	largePut(&s.queues, now.ID, now)
 	if was == nil {
 		largePut(&s.queueNames, key(now.Vhost, now.Name), now.ID)
 	}
-	if i, ok := s.touched[now.ID]; ok {
+	if i, ok := s.changeIndexByQueue[now.ID]; ok {
 		s.changes[i].Queue = now
 		if s.changes[i].Kind == QueueDeleted { // only in old logs: a holding queue that this command has deleted is stored again
 			s.changes[i].Kind = QueueChanged
@@ -68,7 +68,7 @@ func (s *State) putQueue(now *Queue) {
 	if was == nil {
 		kind = QueueCreated
 	}
-	s.touch(now.ID, Change{Kind: kind, Vhost: now.Vhost, Queue: now, OldQueue: was})
+	s.addQueueChange(now.ID, Change{Kind: kind, Vhost: now.Vhost, Queue: now, OldQueue: was})
 }
 
 // wentAlong reports whether a holding queue was deleted earlier in the present command's walk over all queues. That happens when the
@@ -89,32 +89,32 @@ func (s *State) dropQueue(q *Queue) {
 	s.count(q, -1)
 	largeDel(&s.queues, q.ID)
 	largeDel(&s.queueNames, key(q.Vhost, q.Name))
-	if i, ok := s.touched[q.ID]; ok {
+	if i, ok := s.changeIndexByQueue[q.ID]; ok {
 		old := s.changes[i].OldQueue
 		if old == nil {
 			old = q
 		}
 		s.changes[i] = Change{Kind: QueueDeleted, Vhost: q.Vhost, OldQueue: old}
 	} else {
-		s.touch(q.ID, Change{Kind: QueueDeleted, Vhost: q.Vhost, OldQueue: q})
+		s.addQueueChange(q.ID, Change{Kind: QueueDeleted, Vhost: q.Vhost, OldQueue: q})
 	}
 	for _, b := range largeUnder(&s.bindingsTo, key(q.Vhost, string(KindQueue), q.Name)) {
 		s.dropBinding(b)
 	}
 }
 
-// touch adds a queue's change to the command's changes, and remembers its position, so that a further change of that queue updates the same entry.
-func (s *State) touch(id uint64, c Change) {
-	if s.touched == nil {
-		s.touched = map[uint64]int{}
+// addQueueChange adds a queue's change to the command's changes, and remembers its position, so that a further change of that queue updates the same entry.
+func (s *State) addQueueChange(id uint64, c Change) {
+	if s.changeIndexByQueue == nil {
+		s.changeIndexByQueue = map[uint64]int{}
 	}
-	s.touched[id] = len(s.changes)
+	s.changeIndexByQueue[id] = len(s.changes)
 	s.changes = append(s.changes, c)
 }
 
-// recount updates the counts of copies and masters per node for a queue whose record changes from was, which may be nil, to now. It does little if
+// updateCopyCounts updates the counts of copies and masters per node for a queue whose record changes from was, which may be nil, to now. It does little if
 // the copies stay on their nodes, as most changes leave them.
-func (s *State) recount(was, now *Queue) {
+func (s *State) updateCopyCounts(was, now *Queue) {
 	moved := func(m Member) bool { return now.member(m.Node) == nil }
 	if was == nil || len(was.Members) != len(now.Members) || slices.ContainsFunc(was.Members, moved) {
 		s.count(was, -1)
@@ -162,7 +162,7 @@ func (s *State) putExchange(x *Exchange, kind ChangeKind) {
 func (s *State) dropExchange(x *Exchange) {
 	largeDel(&s.exchanges, key(x.Vhost, x.Name))
 	s.changes = append(s.changes, Change{Kind: ExchangeDeleted, Vhost: x.Vhost, Exchange: x})
-	s.dropHolding(x)
+	s.dropHoldingQueue(x)
 	for _, b := range largeUnder(&s.bindings, key(x.Vhost, x.Name)) {
 		s.noteRemovedSubscription(b)
 		s.dropBinding(b)
@@ -197,7 +197,7 @@ func (s *State) dropBinding(b *Binding) {
 	}
 	s.dropBindingAlone(b)
 	x, ok := largeGet(&s.exchanges, key(b.Vhost, b.Source))
-	if ok && x.AutoDelete && countUnder(&s.bindings, key(b.Vhost, b.Source)) == 0 && s.protectedExchange(x) == nil {
+	if ok && x.AutoDelete && countUnder(&s.bindings, key(b.Vhost, b.Source)) == 0 && s.protectedExchangeRefusal(x) == nil {
 		s.dropExchange(x)
 	}
 }

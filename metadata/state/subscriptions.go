@@ -15,7 +15,7 @@ type MendSession struct {
 func (*MendSession) number() uint16 { return numMendSession }
 
 func (s *State) mendSession(c *MendSession) Result {
-	q, r, ok := s.onQueue(c.Queue)
+	q, r, ok := s.cloneQueueByID(c.Queue)
 	if ok && q.Incomplete {
 		q.Incomplete = false
 		s.putQueue(q)

@@ -2,6 +2,8 @@ package state
 
 import "fmt"
 
+// initCluster gives a new cluster its ID, name and feature flags, and creates its first virtual host and user unless the command asks for
+// none.
 func (s *State) initCluster(index uint64, c *InitCluster) Result {
 	if s.clusterID != "" {
 		return refused(CodeExists, "cluster", "", s.clusterName)
@@ -43,12 +45,13 @@ func (s *State) addVhost(index uint64, c *AddVhost) Result {
 	return Result{Created: true}
 }
 
+// deleteVhost deletes a virtual host with all that is in it, unless it or one of its queues is protected.
 func (s *State) deleteVhost(c *DeleteVhost) Result {
 	v, ok := largeGet(&s.vhosts, c.Name)
 	if !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Name)
 	}
-	if err := s.protected(v); err != nil {
+	if err := s.protectedVhostRefusal(v); err != nil {
 		return Result{Err: err}
 	}
 	for _, q := range s.VhostQueues(c.Name) {
@@ -123,6 +126,8 @@ func (s *State) clearPermission(c *ClearPermission) Result {
 	return Result{}
 }
 
+// declareExchange creates an exchange, or compares the declaration with the existing one. It is refused as stale if the policies have
+// changed since the leader matched the name against them.
 func (s *State) declareExchange(index uint64, c *DeclareExchange) Result {
 	v, ok := largeGet(&s.vhosts, c.Vhost)
 	if !ok {
@@ -171,16 +176,16 @@ func (s *State) deleteExchange(c *DeleteExchange) Result {
 	if c.IfUnused && len(s.BindingsFrom(c.Vhost, c.Name)) > 0 {
 		return refused(CodeInUse, KindExchange, c.Vhost, c.Name)
 	}
-	if err := s.protectedExchange(x); err != nil {
+	if err := s.protectedExchangeRefusal(x); err != nil {
 		return Result{Err: err}
 	}
 	s.dropExchange(x)
 	return Result{}
 }
 
-// bindable returns a refusal and false unless both ends of a binding exist, and owner may use the destination. A zero owner may bind an exclusive
+// checkBindable returns a refusal and false unless both ends of a binding exist, and owner may use the destination. A zero owner may bind an exclusive
 // queue.
-func (s *State) bindable(b Binding, owner Owner) (Result, bool) {
+func (s *State) checkBindable(b Binding, owner Owner) (Result, bool) {
 	if _, ok := largeGet(&s.vhosts, b.Vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", b.Vhost), false
 	}
@@ -204,7 +209,7 @@ func (s *State) bindable(b Binding, owner Owner) (Result, bool) {
 }
 
 func (s *State) bind(c *Bind) Result {
-	if r, ok := s.bindable(c.Binding, c.Owner); !ok {
+	if r, ok := s.checkBindable(c.Binding, c.Owner); !ok {
 		return r
 	}
 	if _, ok := largeGet(&s.bindings, bindingKey(&c.Binding)); ok {
@@ -223,7 +228,7 @@ func (s *State) unbind(c *Unbind) Result {
 			return Result{}
 		}
 	}
-	if r, ok := s.bindable(c.Binding, c.Owner); !ok {
+	if r, ok := s.checkBindable(c.Binding, c.Owner); !ok {
 		return r
 	}
 	if b, ok := largeGet(&s.bindings, bindingKey(&c.Binding)); ok {

@@ -16,9 +16,9 @@ func (q *Queue) noteTorn(report *MirrorUnsynchronised) {
 	}
 }
 
-// recallTorn makes one torn copy vouch for a queue that is down when no other member does. It prefers a copy whose node is up. It also drops the
+// promoteTornToVoucher makes one torn copy vouch for a queue that is down when no other member does. It prefers a copy whose node is up. It also drops the
 // torn copies that are no members any more.
-func (q *Queue) recallTorn() {
+func (q *Queue) promoteTornToVoucher() {
 	if len(q.Torn) == 0 {
 		return
 	}

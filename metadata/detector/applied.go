@@ -9,8 +9,8 @@ import (
 func (d *Detector) Applied(index uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	close(d.taken)
-	d.applied, d.taken = index, make(chan struct{})
+	close(d.appliedChanged)
+	d.applied, d.appliedChanged = index, make(chan struct{})
 }
 
 // WaitApplied waits until Applied was called with index or a later one. A node's death changes all its queues, and the detector learns of
@@ -18,13 +18,13 @@ func (d *Detector) Applied(index uint64) {
 func (d *Detector) WaitApplied(ctx context.Context, index uint64) error {
 	for {
 		d.mu.RLock()
-		applied, taken := d.applied, d.taken
+		applied, appliedChanged := d.applied, d.appliedChanged
 		d.mu.RUnlock()
 		if applied >= index {
 			return nil
 		}
 		select {
-		case <-taken:
+		case <-appliedChanged:
 		case <-ctx.Done():
 			return fmt.Errorf("wait for metadata entry %d (at %d): %w", index, applied, ctx.Err())
 		}

@@ -139,7 +139,7 @@ func (c *core) composeHeartbeat(now time.Duration, to string, leader string, ter
 
 // isOverdue says whether a peer's heartbeat is missing, or its answers are long overdue.
 func (c *core) isOverdue(now time.Duration, p *peer) bool {
-	return now-p.heard > 2*c.t.Interval || c.quiet(now, p) > 3*c.t.Interval
+	return now-p.heard > 2*c.t.Interval || c.contactGap(now, p) > 3*c.t.Interval
 }
 
 // mayGrant reports whether an incarnation may get a lease, which it may only if the metadata applied on this node count it as up. An
@@ -196,9 +196,9 @@ func (c *core) answered(h heartbeat) (sent time.Duration, ok bool) {
 	return c.sent[h.Heard%sendTimesKept], h.HeardOf == c.incarnation && h.Heard <= c.seq && c.seq-h.Heard < sendTimesKept
 }
 
-// quiet returns for how long there has been no two-way contact with a peer: it was not heard, or has not heard this node. The second is known only
+// contactGap returns for how long there has been no two-way contact with a peer: it was not heard, or has not heard this node. The second is known only
 // from the peer's next heartbeat, so it gets one interval of grace.
-func (c *core) quiet(now time.Duration, p *peer) time.Duration {
+func (c *core) contactGap(now time.Duration, p *peer) time.Duration {
 	return now - min(p.heard, p.answered+c.t.Interval)
 }
 

@@ -106,10 +106,10 @@ type Detector struct {
 	// paused is why this node is paused; "" if it is not.
 	paused string
 	// deposed is the last incarnation for which Events.Deposed was called.
-	deposed uint64
-	heard   chan struct{} // closed and replaced at each heartbeat
-	applied uint64        // the last index passed to Applied
-	taken   chan struct{} // closed and replaced at each call of Applied
+	deposed        uint64
+	heard          chan struct{} // closed and replaced at each heartbeat
+	applied        uint64        // the last index passed to Applied
+	appliedChanged chan struct{} // closed and replaced at each call of Applied
 
 	runningTasks sync.Map // keys of the running tasks: names, and incarnations that are being declared down
 
@@ -145,7 +145,7 @@ func New(cfg Config) *Detector {
 	core.before = cfg.Before
 	core.end(cfg.Self, cfg.Before)
 	d := &Detector{cfg: cfg, log: cfg.Logger, core: core,
-		work: make(chan func(context.Context), 64), heard: make(chan struct{}), taken: make(chan struct{})}
+		work: make(chan func(context.Context), 64), heard: make(chan struct{}), appliedChanged: make(chan struct{})}
 	d.stalls.lastTickAt.Store(int64(cfg.Clock()))
 	d.guessTime()
 	d.compareClocks(nil)
@@ -205,8 +205,8 @@ func (d *Detector) startOnce(name string, fn func(context.Context)) {
 
 // claimTask marks a task, which is a name or an incarnation, as under way. It returns false if the task was under way already.
 func (d *Detector) claimTask(task any) bool {
-	_, taken := d.runningTasks.LoadOrStore(task, true)
-	return !taken
+	_, appliedChanged := d.runningTasks.LoadOrStore(task, true)
+	return !appliedChanged
 }
 
 // release ends a claim.
@@ -265,6 +265,7 @@ func (d *Detector) HandleHeartbeat(from string, payload []byte) {
 	if answers {
 		transit = now - sent
 	}
+	// A heartbeat that may have been delayed must not set the shared time back, so its sender is asked for a prompt one instead.
 	if (leads && answers || !d.time.has.Load()) && d.time.mayBeLate(now, h.Time, transit) {
 		ask = d.time.ignoreDelayed(now, d.cfg.Timing.Interval)
 	} else {

@@ -28,7 +28,7 @@ func (c *core) observe(now time.Duration, g group, o observation) {
 		p, n := c.peers[name], c.nodes[name]
 		up := n != nil && n.Status.Up()
 		// A silent peer is reported early, so that the report has reached the leader when the leader's own timeout expires.
-		if c.quiet(now, p) >= max(c.t.Unreachable-2*c.t.Interval, c.t.Unreachable/2) && (up || slices.Contains(g.voters, name)) {
+		if c.contactGap(now, p) >= max(c.t.Unreachable-2*c.t.Interval, c.t.Unreachable/2) && (up || slices.Contains(g.voters, name)) {
 			c.own.Unheard = append(c.own.Unheard, name)
 		}
 		if up && p.last.Paused && p.incarnation == n.Incarnation && c.heardRecently(now, name) {
@@ -79,7 +79,7 @@ func (c *core) evidence(now time.Duration, g group, of state.Place, silence time
 	e := evidence{
 		ended:        c.ended(of),
 		superseded:   p.everHeard && p.incarnation > of.Incarnation,
-		silent:       c.quiet(now, p) >= silence && !justElected,
+		silent:       c.contactGap(now, p) >= silence && !justElected,
 		unheardBy:    c.unheardBy(now, g, of.Node),
 		pauseRelayed: c.anyReports(now, func(r report) bool { return slices.Contains(r.Paused, of.Node) }) && serving >= g.majority(),
 		pauseLasts:   p.last.Paused && c.heardRecently(now, of.Node) && p.lastAt-p.pausedSince >= c.t.Unreachable && serving >= g.majority(),
@@ -128,6 +128,6 @@ const detourIntervals = 3
 // silence if it calls its link to the node unsound. The leader also takes it as confirmed once the node must have paused, since a node pauses when
 // it does not reach a leader that its peers reach.
 func (c *core) lacksContactWithoutReport(now time.Duration, g group, voter, node string) bool {
-	hasPaused := c.quiet(now, c.peers[node]) >= c.t.Unreachable+detourIntervals*c.t.Interval
+	hasPaused := c.contactGap(now, c.peers[node]) >= c.t.Unreachable+detourIntervals*c.t.Interval
 	return slices.Contains(c.peers[voter].last.Unsound, node) || (g.leads && hasPaused)
 }

@@ -9,10 +9,10 @@ import (
 
 func TestLateHeartbeats(t *testing.T) {
 	for _, tc := range []struct {
-		name   string
-		status state.NodeStatus
-		quiet  time.Duration
-		want   bool
+		name       string
+		status     state.NodeStatus
+		contactGap time.Duration
+		want       bool
 	}{
 		{"on time", state.NodeRunning, 600 * time.Millisecond, false},
 		{"overdue", state.NodeRunning, time.Second, true},
@@ -22,7 +22,7 @@ func TestLateHeartbeats(t *testing.T) {
 		c := newCore("a", 1, DefaultTiming(), 0)
 		c.setNode(0, &state.Node{Name: "b", Incarnation: 1, Status: tc.status})
 		c.peer(0, "b").everHeard = true
-		if got := c.late(tc.quiet); got != tc.want {
+		if got := c.late(tc.contactGap); got != tc.want {
 			t.Errorf("%s: late is %t, want %t", tc.name, got, tc.want)
 		}
 	}

@@ -48,5 +48,5 @@ func (c *core) leaderlessReason(now time.Duration, voters []string) (why string)
 
 // reached reports whether there has been two-way contact with a node within Timing.Grant.
 func (c *core) reached(now time.Duration, node string) bool {
-	return c.quiet(now, c.peer(now, node)) < c.t.Grant
+	return c.contactGap(now, c.peer(now, node)) < c.t.Grant
 }

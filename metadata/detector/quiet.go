@@ -9,7 +9,7 @@ func (d *Detector) Quiet(node string) time.Duration {
 	defer d.mu.RUnlock()
 	now := d.cfg.Clock()
 	if p := d.core.peers[node]; p != nil {
-		return d.core.quiet(now, p)
+		return d.core.contactGap(now, p)
 	}
 	return now - d.core.started
 }
@@ -22,7 +22,7 @@ const maxLateIntervals = 12
 func (c *core) late(now time.Duration) bool {
 	for name, n := range c.nodes {
 		if p := c.peers[name]; p != nil && p.everHeard && n.Status.Up() {
-			if quiet := c.quiet(now, p); quiet > c.t.Interval*3/2 && quiet < maxLateIntervals*c.t.Interval {
+			if contactGap := c.contactGap(now, p); contactGap > c.t.Interval*3/2 && contactGap < maxLateIntervals*c.t.Interval {
 				return true
 			}
 		}

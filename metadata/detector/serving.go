@@ -22,7 +22,7 @@ func (c *core) mayServe(now time.Duration, n *state.Node) bool {
 	if n.Witness || p == nil {
 		return false
 	}
-	quiet, interval := c.quiet(now, p), max(c.t.Interval, time.Duration(p.last.Interval)*time.Millisecond)
+	contactGap, interval := c.contactGap(now, p), max(c.t.Interval, time.Duration(p.last.Interval)*time.Millisecond)
 	if n.Status.Up() {
 		return !p.last.Paused || now-p.heard >= 2*interval
 	}
@@ -33,14 +33,14 @@ func (c *core) mayServe(now time.Duration, n *state.Node) bool {
 		return false
 	}
 	// The node's last answer may be two intervals older than the loss of contact, and it pauses only at its next tick.
-	return quiet < c.grantDurationTo(n.Name)+3*interval
+	return contactGap < c.grantDurationTo(n.Name)+3*interval
 }
 
 // noteDown is called when a node's record changes to down. If the node has been silent here for much longer than the leader waits, this
 // node's last contact does not show when the node was cut off from the others. The time by which it must have paused, pausesBy, is then
 // estimated from the time of the verdict.
 func (c *core) noteDown(now time.Duration, node string, p *peer) {
-	if c.quiet(now, p) > c.t.Unreachable+2*c.t.Interval {
+	if c.contactGap(now, p) > c.t.Unreachable+2*c.t.Interval {
 		p.pausesBy = now - c.t.Unreachable + c.grantDurationTo(node) + 3*c.t.Interval
 	}
 }

@@ -12,7 +12,7 @@ func TestHeartbeatBeforeFirstTickDoesNotOutlastItsNode(t *testing.T) {
 	c.hear(time.Hour, "b", heartbeat{Incarnation: 1, Seq: 1})
 	c.wake(time.Hour)
 	later := time.Hour + timing.Unreachable
-	if quiet := c.quiet(later, c.peers["b"]); c.heardRecently(later, "b") || quiet != timing.Unreachable {
-		t.Errorf("a node that has been silent for %v counts as heard: %t, and as quiet for %v", timing.Unreachable, c.heardRecently(later, "b"), quiet)
+	if contactGap := c.contactGap(later, c.peers["b"]); c.heardRecently(later, "b") || contactGap != timing.Unreachable {
+		t.Errorf("a node that has been silent for %v counts as heard: %t, and as quiet for %v", timing.Unreachable, c.heardRecently(later, "b"), contactGap)
 	}
 }

@@ -15,9 +15,9 @@ import (
 const (
 	// slowWrite is the disk write time above which it pays to send entries ahead.
 	slowWrite = time.Millisecond
-	// largestAhead is the maximum size in bytes of the entries that one request sends ahead. It is limited because Raft sends each entry a
+	// maxAheadBytes is the maximum size in bytes of the entries that one request sends ahead. It is limited because Raft sends each entry a
 	// second time.
-	largestAhead = 64 << 10
+	maxAheadBytes = 64 << 10
 )
 
 // aheadLog wraps the log that Raft writes to, and sends new entries to the followers before it stores them. Only Raft's main loop calls
@@ -46,7 +46,7 @@ func (l *aheadLog) StoreLogs(entries []*raft.Log) error {
 func (l *aheadLog) sendAhead(entries []*raft.Log) bool {
 	s := l.store
 	r := s.trans.raft.Load()
-	if r == nil || r.State() != raft.Leader || s.disk.usualWrite() < slowWrite || !areSmallCommands(entries) {
+	if r == nil || r.State() != raft.Leader || s.disk.typicalWriteTime() < slowWrite || !areSmallCommands(entries) {
 		return false
 	}
 	var previous raft.Log
@@ -65,7 +65,7 @@ func (l *aheadLog) sendAhead(entries []*raft.Log) bool {
 	return true
 }
 
-// areSmallCommands reports whether there are entries, all of them are commands, and together they do not exceed largestAhead.
+// areSmallCommands reports whether there are entries, all of them are commands, and together they do not exceed maxAheadBytes.
 func areSmallCommands(entries []*raft.Log) bool {
 	size := 0
 	for _, entry := range entries {
@@ -74,7 +74,7 @@ func areSmallCommands(entries []*raft.Log) bool {
 		}
 		size += len(entry.Data)
 	}
-	return len(entries) > 0 && size <= largestAhead
+	return len(entries) > 0 && size <= maxAheadBytes
 }
 
 // sendTo sends a request in the background. A request that fails does no harm, because Raft sends the same entries after the leader's write.
@@ -104,22 +104,22 @@ func (l *aheadLog) sendTo(member raft.Server, request raft.AppendEntriesRequest)
 // in order. Entries that the follower has refused are kept and sent again with the next batch. Otherwise the follower would refuse that
 // batch too, if Raft's own request for the earlier entries had not arrived by then.
 type aheadFollower struct {
-	mu       sync.Mutex
-	unstored raft.AppendEntriesRequest // the entries that the follower is not known to have
-	due      bool                      // entries were added since the last request was taken
-	sending  bool                      // a goroutine is sending the requests
+	mu          sync.Mutex
+	unconfirmed raft.AppendEntriesRequest // the entries that the follower is not known to have
+	due         bool                      // entries were added since the last request was taken
+	sending     bool                      // a goroutine is sending the requests
 }
 
 // add adds the entries of a request. It reports whether the caller has to start the goroutine that takes the requests.
 func (f *aheadFollower) add(next raft.AppendEntriesRequest) (start bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	held := f.unstored
+	held := f.unconfirmed
 	continues := held.Term == next.Term && held.PrevLogEntry+uint64(len(held.Entries)) == next.PrevLogEntry
 	if joined := slices.Concat(held.Entries, next.Entries); continues && areSmallCommands(joined) {
-		f.unstored.Entries = joined
+		f.unconfirmed.Entries = joined
 	} else {
-		f.unstored = next
+		f.unconfirmed = next
 	}
 	start = !f.sending
 	f.due, f.sending = true, true
@@ -131,15 +131,15 @@ func (f *aheadFollower) take() (request raft.AppendEntriesRequest, due bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.sending, f.due = f.due, false
-	return f.unstored, f.sending
+	return f.unconfirmed, f.sending
 }
 
 // stored drops the entries of a request that the follower has accepted.
 func (f *aheadFollower) stored(sent raft.AppendEntriesRequest) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.unstored.Term == sent.Term && f.unstored.PrevLogEntry == sent.PrevLogEntry {
-		f.unstored.PrevLogEntry += uint64(len(sent.Entries))
-		f.unstored.Entries = f.unstored.Entries[len(sent.Entries):]
+	if f.unconfirmed.Term == sent.Term && f.unconfirmed.PrevLogEntry == sent.PrevLogEntry {
+		f.unconfirmed.PrevLogEntry += uint64(len(sent.Entries))
+		f.unconfirmed.Entries = f.unconfirmed.Entries[len(sent.Entries):]
 	}
 }

@@ -189,7 +189,7 @@ func TestBatchesForAFollowerAreSentInOrder(t *testing.T) {
 	}
 	add(1, 13, 1)
 	replaced := take("after a refusal", 11, 3)
-	add(1, 14, largestAhead)
+	add(1, 14, maxAheadBytes)
 	follower.stored(replaced)
 	take("beyond the largest size", 14, 1)
 	add(2, 15, 0)
@@ -203,7 +203,7 @@ func TestWhatIsNotSentAhead(t *testing.T) {
 	next, term := leader.Stored()+1, leader.raft.CurrentTerm()
 	for name, entry := range map[string]*raft.Log{
 		"a change of members":       {Index: next, Term: term, Type: raft.LogConfiguration},
-		"a large command":           {Index: next, Term: term, Data: make([]byte, largestAhead+1)},
+		"a large command":           {Index: next, Term: term, Data: make([]byte, maxAheadBytes+1)},
 		"the first entry of a term": {Index: next, Term: term + 1},
 	} {
 		if newAheadLog(leader).sendAhead([]*raft.Log{entry}) {

@@ -110,7 +110,7 @@ func checkBucket(name []byte, b *bbolt.Bucket) error {
 
 // knownKey reports whether Warren or hashicorp/raft ever writes this key to the stable store.
 func knownKey(key []byte) bool {
-	return bytes.Equal(key, condemnedKey) || bytes.Equal(key, keyRecent) || slices.ContainsFunc(stableKeys, func(name string) bool {
+	return bytes.Equal(key, damagedMarkerKey) || bytes.Equal(key, keyRecent) || slices.ContainsFunc(stableKeys, func(name string) bool {
 		return string(key) == name || bytes.Equal(key, sumKey([]byte(name)))
 	})
 }

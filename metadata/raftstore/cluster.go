@@ -58,8 +58,8 @@ func (s *Store) Waiting() string {
 	return s.cluster.waiting
 }
 
-// waitFor records the text that Waiting returns.
-func (s *Store) waitFor(what string) {
+// setWaitingReason records the text that Waiting returns.
+func (s *Store) setWaitingReason(what string) {
 	s.cluster.mu.Lock()
 	defer s.cluster.mu.Unlock()
 	s.cluster.waiting = what
@@ -98,8 +98,8 @@ func (t *transport) DecodePeer(b []byte) raft.ServerAddress {
 	return t.NetworkTransport.DecodePeer(addr)
 }
 
-// foreign reports whether a message of Raft names another cluster than this node's. A sender that has no cluster yet is accepted.
-func (t *transport) foreign(cmd any) bool {
+// isFromOtherCluster reports whether a message of Raft names another cluster than this node's. A sender that has no cluster yet is accepted.
+func (t *transport) isFromOtherCluster(cmd any) bool {
 	h, ok := cmd.(raft.WithRPCHeader)
 	if !ok {
 		return false

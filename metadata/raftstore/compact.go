@@ -32,7 +32,7 @@ func (s *Store) compactLoop() {
 		if changes < heavyChanges || canWaitForCalm {
 			continue
 		}
-		err := s.await(s.ctx, func() raft.Future { return s.raft.Snapshot() })
+		err := s.awaitFuture(s.ctx, func() raft.Future { return s.raft.Snapshot() })
 		if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && s.ctx.Err() == nil {
 			s.log.Warn("could not take a snapshot of the metadata", "error", err)
 		}

@@ -27,9 +27,9 @@ const (
 	// cluster the present states are compared.
 	markEvery = 4096
 	marksKept = 4
-	// healAgain is the minimum time between two occasions on which a node discards its metadata because its state differs. Without it, a
+	// minDiscardInterval is the minimum time between two occasions on which a node discards its metadata because its state differs. Without it, a
 	// bug could make the node do so for ever.
-	healAgain = time.Hour
+	minDiscardInterval = time.Hour
 )
 
 // marks holds the newest hashes of this node's state. The hash at an index is that of the state after all commands before that index.
@@ -56,8 +56,8 @@ func (m *marks) put(index uint64, image *state.Image) {
 	}
 }
 
-// markLater hashes an image without holding up the log.
-func (s *Store) markLater(index uint64, image *state.Image) {
+// hashStateAsync hashes an image without holding up the log.
+func (s *Store) hashStateAsync(index uint64, image *state.Image) {
 	s.wg.Go(func() { s.marks.put(index, image) })
 }
 
@@ -106,7 +106,7 @@ func (s *Store) compare(ctx context.Context) {
 		})
 	}
 	wg.Wait()
-	odd, index := outvoted(states)
+	odd, index := findDivergentNodes(states)
 	switch {
 	case index == 0 || ctx.Err() != nil:
 	case len(odd) == 0:
@@ -149,7 +149,7 @@ func (s *Store) marksOf(ctx context.Context, node string) (map[uint64][]byte, er
 // notifyDiverged tells a node, which may be this one, that its state differs from that of the majority.
 func (s *Store) notifyDiverged(ctx context.Context, node, why string) error {
 	if node == s.cfg.Self {
-		s.differs(why)
+		s.handleDivergence(why)
 		return nil
 	}
 	_, err := s.askNode(ctx, node, request{Kind: kindDiffers, Name: why})
@@ -175,9 +175,9 @@ func (s *Store) askNode(ctx context.Context, node string, req request) (rep repl
 	return rep, rep.err()
 }
 
-// outvoted finds the newest index at which the nodes' hashes differ, or 0 if they agree everywhere. odd are the nodes that differ from the majority
+// findDivergentNodes finds the newest index at which the nodes' hashes differ, or 0 if they agree everywhere. odd are the nodes that differ from the majority
 // there; it is empty if no hash has a majority.
-func outvoted(states map[string]map[uint64][]byte) (odd []string, index uint64) {
+func findDivergentNodes(states map[string]map[uint64][]byte) (odd []string, index uint64) {
 	hashes := map[uint64]map[string][]string{} // nodes by index and hash
 	for node, marks := range states {
 		for i, h := range marks {
@@ -211,10 +211,10 @@ func outvoted(states map[string]map[uint64][]byte) (odd []string, index uint64) 
 	return odd, index
 }
 
-// differs handles the news that this node's state differs from the majority's: it treats the disk as damaged, so that the node gets the metadata
-// anew. If the metadata were set aside within healAgain, it only logs an error, so that a bug causes no endless loop.
-func (s *Store) differs(why string) {
-	if info, err := os.Stat(s.cfg.Dir + asideSuffix); err == nil && time.Since(info.ModTime()) < healAgain {
+// handleDivergence handles the news that this node's state differs from the majority's: it treats the disk as damaged, so that the node gets the metadata
+// anew. If the metadata were set aside within minDiscardInterval, it only logs an error, so that a bug causes no endless loop.
+func (s *Store) handleDivergence(why string) {
+	if info, err := os.Stat(s.cfg.Dir + asideSuffix); err == nil && time.Since(info.ModTime()) < minDiscardInterval {
 		s.log.Error("this node's metadata differ from those of the others again; please report this as a bug", "reason", why)
 		return
 	}

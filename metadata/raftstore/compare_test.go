@@ -25,7 +25,7 @@ func TestOutvoted(t *testing.T) {
 		"three, three states":    {map[string]map[uint64][]byte{"a": h(5, "x"), "b": h(5, "y"), "c": h(5, "z")}, nil, 5},
 		"the newest one decides": {map[string]map[uint64][]byte{"a": h(5, "x", 9, "x"), "b": h(5, "y", 9, "x"), "c": h(5, "y", 9, "z")}, []string{"c"}, 9},
 	} {
-		if odd, index := outvoted(c.states); index != c.index || !slices.Equal(odd, c.odd) {
+		if odd, index := findDivergentNodes(c.states); index != c.index || !slices.Equal(odd, c.odd) {
 			t.Errorf("%s: %v at %d, want %v at %d", name, odd, index, c.odd, c.index)
 		}
 	}

@@ -82,19 +82,19 @@ func (s *checked) verifyEntries(trailing bool) error {
 	return nil
 }
 
-// condemnedKey is the key in the stable store under which noteDamage records why the disk must not be used again.
-var condemnedKey = []byte("Condemned")
+// damagedMarkerKey is the key in the stable store under which noteDamage records why the disk must not be used again.
+var damagedMarkerKey = []byte("Condemned")
 
 // check wraps a disk in checksums and verifies all that it holds. It repairs the term and the vote from their redundant copies where it
-// can. It returns a *DamageError for damage, including damage that an earlier run has recorded under condemnedKey, and another error if the
+// can. It returns a *DamageError for damage, including damage that an earlier run has recorded under damagedMarkerKey, and another error if the
 // disk cannot be read.
 func check(disk Disk, cfg Config) (*checked, error) {
-	s := &checked{Disk: disk, dir: cfg.Dir, copyOnly: cfg.Identified}
-	why, err := disk.Get(condemnedKey)
+	s := &checked{Disk: disk, dir: cfg.Dir, checksummedOnly: cfg.Identified}
+	why, err := disk.Get(damagedMarkerKey)
 	if err == nil {
 		return nil, &DamageError{Where: cfg.Dir, What: "something", Err: errors.New(string(why))}
 	}
-	if !absent(err) {
+	if !isKeyNotFound(err) {
 		return nil, fmt.Errorf("read the metadata: %w", err)
 	}
 	if err := s.verify(); err != nil {
@@ -108,9 +108,9 @@ func check(disk Disk, cfg Config) (*checked, error) {
 	return s, err
 }
 
-// absent reports whether an error of a stable store means that the key does not exist. Like hashicorp/raft, it also recognises the error by
+// isKeyNotFound reports whether an error of a stable store means that the key does not exist. Like hashicorp/raft, it also recognises the error by
 // its text.
-func absent(err error) bool {
+func isKeyNotFound(err error) bool {
 	return err != nil && (errors.Is(err, raftboltdb.ErrKeyNotFound) || err.Error() == "not found")
 }
 
@@ -121,7 +121,7 @@ func (s *Store) noteDamage(err error) {
 		return
 	}
 	s.log.Error("the metadata on disk are damaged; this node will get them from the others", "error", err)
-	if cerr := s.disk.Disk.Set(condemnedKey, []byte(err.Error())); cerr != nil {
+	if cerr := s.disk.Disk.Set(damagedMarkerKey, []byte(err.Error())); cerr != nil {
 		s.log.Error("could not record the metadata damage; the next start will find it again", "error", cerr)
 	}
 	if s.cfg.Damaged != nil {

@@ -109,7 +109,7 @@ func SetAside(dir string) (to string, err error) {
 		return "", fmt.Errorf("set the damaged metadata aside: %w", err)
 	}
 	now := time.Now()
-	if err := os.Chtimes(to, now, now); err != nil { // records when it was set aside; see healAgain
+	if err := os.Chtimes(to, now, now); err != nil { // records when it was set aside; see minDiscardInterval
 		return "", fmt.Errorf("set the damaged metadata aside: %w", err)
 	}
 	return to, nil

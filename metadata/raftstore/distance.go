@@ -28,11 +28,11 @@ func (s *Store) roundTrip(node string) time.Duration {
 	return s.cfg.RoundTrip(node).Truncate(distanceStep)
 }
 
-// voteWrites estimates how long this node's disk takes to store a vote. That takes three writes, or six while each value is also written for earlier
+// voteWriteTime estimates how long this node's disk takes to store a vote. That takes three writes, or six while each value is also written for earlier
 // versions.
-func (s *Store) voteWrites() time.Duration {
-	took := 3 * s.disk.usualWrite()
-	if !s.disk.copyOnly {
+func (s *Store) voteWriteTime() time.Duration {
+	took := 3 * s.disk.typicalWriteTime()
+	if !s.disk.checksummedOnly {
 		took *= 2
 	}
 	return min(took.Truncate(distanceStep), raftTimeout)
@@ -59,11 +59,11 @@ func (s *Store) adaptTimeouts() {
 			toLeader = s.roundTrip(leader)
 			s.trans.voteTime.Store(0)
 		}
-		vote := max(s.voteWrites(), time.Duration(s.trans.voteTime.Load()).Truncate(distanceStep))
+		vote := max(s.voteWriteTime(), time.Duration(s.trans.voteTime.Load()).Truncate(distanceStep))
 		was := s.raft.ReloadableConfig()
 		now := was
 		now.HeartbeatTimeout = s.cfg.HeartbeatTimeout + 2*toLeader
-		now.ElectionTimeout = s.cfg.HeartbeatTimeout + 2*max(farthest, toLeader) + s.voteWrites() + vote
+		now.ElectionTimeout = s.cfg.HeartbeatTimeout + 2*max(farthest, toLeader) + s.voteWriteTime() + vote
 		if now == was {
 			continue
 		}
@@ -132,7 +132,7 @@ func (t *transport) heartbeatUnderWay(
 		}
 	}
 	f.last[id] = h
-	if !t.aside(func() {
+	if !t.goUntilClosed(func() {
 		err := t.appendEntries(id, to, &args, &raft.AppendEntriesResponse{})
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -148,8 +148,8 @@ func (t *transport) heartbeatUnderWay(
 	return h, h.contact
 }
 
-// toMajority is the round trip within which this node reaches a majority of the voters; ok is false if too few are up.
-func (s *Store) toMajority() (d time.Duration, ok bool) {
+// roundTripToMajority is the round trip within which this node reaches a majority of the voters; ok is false if too few are up.
+func (s *Store) roundTripToMajority() (d time.Duration, ok bool) {
 	voters := s.Voters()
 	var trips []time.Duration
 	for _, voter := range voters {
@@ -164,11 +164,11 @@ func (s *Store) toMajority() (d time.Duration, ok bool) {
 	return trips[len(voters)/2], true
 }
 
-// leadFromNearby runs while this node leads. Every change waits for the leader's round trip to a majority. If that round trip has been long for
+// handOverIfDistant runs while this node leads. Every change waits for the leader's round trip to a majority. If that round trip has been long for
 // distantFor, the leader hands over to a voter that reaches a majority in less than half the time.
-func (s *Store) leadFromNearby(ctx context.Context) {
+func (s *Store) handOverIfDistant(ctx context.Context) {
 	for near := time.Now(); retry.Sleep(ctx, time.Second); {
-		own, _ := s.toMajority()
+		own, _ := s.roundTripToMajority()
 		if own == 0 {
 			near = time.Now()
 		}

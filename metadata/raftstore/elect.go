@@ -52,16 +52,16 @@ func (s *Store) ElectNow(dead string) bool {
 	}
 	if rank > 0 {
 		s.wg.Go(func() {
-			s.standLater(dead, time.Duration(rank)*(s.cfg.StandPause+3*s.voteWrites()+s.roundTrip(nextVoter(ms, dead))))
+			s.forceElectionAfter(dead, time.Duration(rank)*(s.cfg.StandPause+3*s.voteWriteTime()+s.roundTrip(nextVoter(ms, dead))))
 		})
 		return false
 	}
-	return s.challenge(dead, "metadata leader is dead or silent; starting an election")
+	return s.forceElection(dead, "metadata leader is dead or silent; starting an election")
 }
 
-// challenge forces an election, at most once for each leader, and reports whether it did. A forced election has no pre-vote, so it ends
+// forceElection forces an election, at most once for each leader, and reports whether it did. A forced election has no pre-vote, so it ends
 // the term of whichever voter is about to win. A voter whose log is too short to win would otherwise do that again and again.
-func (s *Store) challenge(dead, message string) bool {
+func (s *Store) forceElection(dead, message string) bool {
 	last := s.lastLeader.Load()
 	if last != nil && last.challenged.Swap(true) {
 		return false
@@ -74,17 +74,17 @@ func (s *Store) challenge(dead, message string) bool {
 	return taken
 }
 
-// standLater waits for pause, so that the voters before this one can win, and then forces an election unless there is a new leader. During the pause
+// forceElectionAfter waits for pause, so that the voters before this one can win, and then forces an election unless there is a new leader. During the pause
 // this node asks for no pre-votes.
-func (s *Store) standLater(dead string, pause time.Duration) {
-	s.trans.standsBack.Add(1)
+func (s *Store) forceElectionAfter(dead string, pause time.Duration) {
+	s.trans.deferringCandidacy.Add(1)
 	slept := retry.Sleep(s.ctx, pause)
-	s.trans.standsBack.Add(-1)
+	s.trans.deferringCandidacy.Add(-1)
 	if !slept {
 		return
 	}
 	if leader, _ := s.Leader(); leader == dead || leader == "" {
-		s.challenge(dead, "metadata leader is dead and has no successor yet; starting an election")
+		s.forceElection(dead, "metadata leader is dead and has no successor yet; starting an election")
 	}
 }
 

@@ -18,14 +18,14 @@ func WhileUp(ctx context.Context, node string) context.Context {
 	return context.WithValue(ctx, whileUpKey{}, node)
 }
 
-// mustBeUp returns the node that WhileUp has put into the context, or "".
-func mustBeUp(ctx context.Context) string {
+// whileUpNode returns the node that WhileUp has put into the context, or "".
+func whileUpNode(ctx context.Context) string {
 	node, _ := ctx.Value(whileUpKey{}).(string)
 	return node
 }
 
-// fences reports whether the leader must refuse a proposal, because it was made with WhileUp for a node that is not up.
-func (s *Store) fences(req request) bool { return req.WhileUp != "" && !s.isUp(req.WhileUp) }
+// proposerIsDown reports whether the leader must refuse a proposal, because it was made with WhileUp for a node that is not up.
+func (s *Store) proposerIsDown(req request) bool { return req.WhileUp != "" && !s.isUp(req.WhileUp) }
 
 // isUp reports whether the state that is applied here counts a node as up.
 func (s *Store) isUp(node string) (up bool) {

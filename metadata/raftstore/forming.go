@@ -88,8 +88,8 @@ func (g *gate) set(open, voteless bool) {
 	g.open, g.voteless = open, voteless
 }
 
-// passes reports whether a message may reach Raft. configured reports whether the node has a Raft configuration.
-func (g *gate) passes(cmd any, configured func() bool) bool {
+// admits reports whether a message may reach Raft. configured reports whether the node has a Raft configuration.
+func (g *gate) admits(cmd any, configured func() bool) bool {
 	g.mu.Lock()
 	open, voteless := g.open && !g.held, g.voteless
 	g.mu.Unlock()
@@ -126,10 +126,10 @@ func (s *Store) Answer() Answer {
 // Standing reports whether this node belongs to a cluster and has its metadata.
 func (s *Store) Standing() Standing { return s.Answer().Standing }
 
-// form finds a cluster for an empty node: the node joins a peer's cluster, or forms a new one with its peers. A new cluster is formed only
+// joinOrFormCluster finds a cluster for an empty node: the node joins a peer's cluster, or forms a new one with its peers. A new cluster is formed only
 // when every peer has answered that it is empty too, because a silent peer may have the data of an existing cluster.
-func (s *Store) form() {
-	peers := s.startingList()
+func (s *Store) joinOrFormCluster() {
+	peers := s.initialPeers()
 	began := time.Now()
 	var said delay
 	timeouts := retry.Backoff{First: askTimeout, Max: maxAskTimeout}
@@ -140,7 +140,7 @@ func (s *Store) form() {
 		}
 		done, now := s.formOnce(peers, r)
 		if done {
-			s.waitFor("")
+			s.setWaitingReason("")
 			return
 		}
 		if time.Since(began) > formWarnAfter {
@@ -162,8 +162,10 @@ type delay struct {
 	ordinary string // the reason alone; set only if the delay is normal at a first start
 }
 
-// delayed makes a delay that is not ordinary, and so is logged as a warning.
-func delayed(format string, args ...any) delay { return delay{reason: fmt.Sprintf(format, args...)} }
+// warningDelay makes a delay that is not ordinary, and so is logged as a warning.
+func warningDelay(format string, args ...any) delay {
+	return delay{reason: fmt.Sprintf(format, args...)}
+}
 
 // logDelay logs why this node is not in a cluster yet, and makes that the answer of Waiting.
 func (s *Store) logDelay(d delay) {
@@ -172,7 +174,7 @@ func (s *Store) logDelay(d delay) {
 	} else {
 		s.log.Warn("this node has no data and is not in a cluster yet", "reason", d.reason)
 	}
-	s.waitFor(d.reason)
+	s.setWaitingReason(d.reason)
 }
 
 // formOnce decides on one round of the peers' answers. It enters an existing cluster if there is one, or bootstraps a new one if no peer can have
@@ -185,11 +187,11 @@ func (s *Store) formOnce(peers []Peer, r round) (done bool, _ delay) {
 	}
 	switch via := cmp.Or(r.settled, claim.Via); {
 	case r.settled != nil && own != "" && r.cluster != own:
-		return false, delayed("its data directory belongs to cluster %q, but %s is in cluster %q; to let it join that one, move the "+
+		return false, warningDelay("its data directory belongs to cluster %q, but %s is in cluster %q; to let it join that one, move the "+
 			"data directory away", own, r.settled.Name, r.cluster)
 	case via != nil:
-		if err := s.enter(*via, enterTimeout+3*r.took); err != nil { // allows for two requests, each on a new connection
-			d := delayed("%s belongs to a cluster, which has not admitted this node yet: %v", via.Name, err)
+		if err := s.joinVia(*via, enterTimeout+3*r.took); err != nil { // allows for two requests, each on a new connection
+			d := warningDelay("%s belongs to a cluster, which has not admitted this node yet: %v", via.Name, err)
 			d.ordinary = d.reason
 			return false, d
 		}
@@ -199,19 +201,19 @@ func (s *Store) formOnce(peers []Peer, r round) (done bool, _ delay) {
 	case claim.Early:
 		return false, delay{}
 	case own != "":
-		return false, delayed("it lost the metadata of its cluster %q, and no peer that answers has them: start the other members. "+
+		return false, warningDelay("it lost the metadata of its cluster %q, and no peer that answers has them: start the other members. "+
 			"If there are none, restore the data directory from a backup, or move it away to start empty. "+
 			"'warren backup create DIR --from-data DATA_DIRECTORY' saves its messages for the empty node", own)
 	case s.cfg.JoinOnly && len(s.cfg.Peers) > 0 && !slices.Contains(names(s.cfg.Peers), s.cfg.Self):
 		reason := "it is to join the cluster of " + strings.Join(names(s.cfg.Peers), ", ") + ", which does not answer or has none yet"
 		return false, delay{reason + ": start that node, with the same cookie", reason}
 	case len(r.orphaned) > 0 && r.begun == nil:
-		return false, delayed("%s lost the metadata of a cluster that others may still have", strings.Join(r.orphaned, ", "))
+		return false, warningDelay("%s lost the metadata of a cluster that others may still have", strings.Join(r.orphaned, ", "))
 	case len(r.silent) > 0:
 		silent := strings.Join(r.silent, ", ") + " did not answer, and may have the data of an existing cluster: start it"
 		return false, delay{silent + ". If it is lost for good, or never existed, stop this node and run 'warren recover' with --lost", silent}
 	case r.begun != nil && !slices.Equal(r.members, names(peers)):
-		return false, delayed("%s is forming a cluster of %v, but this node is configured with %v: the configurations of all nodes "+
+		return false, warningDelay("%s is forming a cluster of %v, but this node is configured with %v: the configurations of all nodes "+
 			"need the same cluster_formation.classic_config.nodes", r.begun.Name, r.members, names(peers))
 	case r.begun != nil:
 		return s.bootstrap(peers, r.cluster)
@@ -230,8 +232,8 @@ func (s *Store) newClusterID() string {
 	return s.cfg.Init.ID
 }
 
-// enter asks the peer via to have its cluster admit this node, and then opens the gate for Raft's messages. The node gets its vote once it is up.
-func (s *Store) enter(via Peer, timeout time.Duration) error {
+// joinVia asks the peer via to have its cluster admit this node, and then opens the gate for Raft's messages. The node gets its vote once it is up.
+func (s *Store) joinVia(via Peer, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
 	id, err := s.cfg.Enter(ctx, via)
@@ -246,8 +248,8 @@ func (s *Store) enter(via Peer, timeout time.Duration) error {
 	return nil
 }
 
-// startingList returns the configured peers and this node, sorted by name.
-func (s *Store) startingList() []Peer {
+// initialPeers returns the configured peers and this node, sorted by name.
+func (s *Store) initialPeers() []Peer {
 	peers := slices.Clone(s.cfg.Peers)
 	if !slices.ContainsFunc(peers, func(p Peer) bool { return p.Name == s.cfg.Self }) {
 		peers = append(peers, Peer{s.cfg.Self, s.cfg.Addr})
@@ -330,16 +332,16 @@ func (s *Store) bootstrap(peers []Peer, id string) (done bool, _ delay) {
 	defer s.cluster.setForming(false)
 	if votes && s.cfg.Founding != nil {
 		if err := s.cfg.Founding(); err != nil {
-			return false, delayed("it cannot form a cluster: %v", err)
+			return false, warningDelay("it cannot form a cluster: %v", err)
 		}
 	}
 	if votes {
 		if err := s.raft.BootstrapCluster(conf).Error(); err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
-			return false, delayed("it cannot form a cluster: %v", err)
+			return false, warningDelay("it cannot form a cluster: %v", err)
 		}
 	}
 	if err := s.setCluster(id); err != nil {
-		return false, delayed("it cannot form a cluster: %v", err)
+		return false, warningDelay("it cannot form a cluster: %v", err)
 	}
 	s.log.Info("forming a cluster", "cluster", id, "peers", len(peers))
 	s.trans.gate.set(true, !votes)

@@ -39,9 +39,9 @@ type fsm struct {
 	seed     maphash.Seed
 	restored uint64
 
-	rights   atomic.Uint64 // see Store.RightsChanged
-	changed  atomic.Int64  // changes since the last snapshot
-	progress progress      // advances only after the subscribers, including the failure detector, have seen a command
+	lastRevocationIndex atomic.Uint64 // see Store.RightsChanged
+	changed             atomic.Int64  // changes since the last snapshot
+	progress            progress      // advances only after the subscribers, including the failure detector, have seen a command
 }
 
 func newFSM() *fsm {
@@ -82,7 +82,7 @@ func (f *fsm) noteIndexes(index uint64, changes []state.Change) {
 		}
 	}
 	if slices.ContainsFunc(changes, func(c state.Change) bool { return c.Kind == state.UsersChanged || c.Kind == state.VhostDeleted }) {
-		f.rights.Store(index)
+		f.lastRevocationIndex.Store(index)
 	}
 }
 
@@ -95,7 +95,7 @@ func (s *Store) MadeAt(route state.Route) uint64 {
 }
 
 // RightsChanged returns the index of the newest command applied here that may have revoked a permission.
-func (s *Store) RightsChanged() uint64 { return s.fsm.rights.Load() }
+func (s *Store) RightsChanged() uint64 { return s.fsm.lastRevocationIndex.Load() }
 
 // Apply implements raft.FSM; the value is a state.Result.
 func (f *fsm) Apply(l *raft.Log) any {
@@ -105,7 +105,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	f.changed.Add(int64(len(changes)))
 	if len(changes) > 0 {
 		for _, fn := range f.subs {
-			fn(l.Index, instantOf(l), changes)
+			fn(l.Index, entryTime(l), changes)
 		}
 	}
 	f.progress.advance(l.Index)
@@ -141,7 +141,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	f.mu.Lock()
 	f.st = st
 	f.made, f.restored = map[uint64]uint64{}, st.Index()
-	f.rights.Store(st.Index())
+	f.lastRevocationIndex.Store(st.Index())
 	f.mu.Unlock()
 	for _, fn := range f.subs {
 		fn(st.Index(), time.Time{}, []state.Change{{Kind: state.Reset}})

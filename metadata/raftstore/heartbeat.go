@@ -18,7 +18,7 @@ func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {
 // answerHeartbeat tells a leader whether this node has been in a later term. That needs no write, because Raft raises its term
 // before it votes.
 func (t *transport) answerHeartbeat(rpc raft.RPC) {
-	if err := t.refuses(rpc.Command); err != nil {
+	if err := t.refusalFor(rpc.Command); err != nil {
 		rpc.Respond(nil, err)
 		return
 	}

@@ -46,12 +46,12 @@ type leading struct {
 	gate *semaphore.Weighted
 }
 
-// wholeGate is the weight of all of leading.gate. It exceeds any number of concurrent commands.
-const wholeGate = 1 << 30
+// exclusiveGateWeight is the weight of all of leading.gate. It exceeds any number of concurrent commands.
+const exclusiveGateWeight = 1 << 30
 
 func (l *leading) init() {
 	l.ready = make(chan struct{})
-	l.listeners, l.gate = map[int]func(){}, semaphore.NewWeighted(wholeGate)
+	l.listeners, l.gate = map[int]func(){}, semaphore.NewWeighted(exclusiveGateWeight)
 }
 
 // setReady records whether this node leads and has taken its first steps, and releases the requests that wait for that.
@@ -134,9 +134,9 @@ func (s *Store) watchLeadership(notify <-chan bool) {
 				cancel = stop
 				steps.Go(func() {
 					defer stop()
-					s.takeOver(term)
+					s.becomeReadyLeader(term)
 					steps.Go(func() { s.compareLoop(term) })
-					steps.Go(func() { s.leadFromNearby(term) })
+					steps.Go(func() { s.handOverIfDistant(term) })
 					s.maintainMembers(term)
 				})
 			}
@@ -144,8 +144,8 @@ func (s *Store) watchLeadership(notify <-chan bool) {
 	}
 }
 
-// takeOver repeats firstSteps until they succeed or the leadership ends. After a success, ordinary proposals and reads are served.
-func (s *Store) takeOver(ctx context.Context) {
+// becomeReadyLeader repeats firstSteps until they succeed or the leadership ends. After a success, ordinary proposals and reads are served.
+func (s *Store) becomeReadyLeader(ctx context.Context) {
 	for ctx.Err() == nil {
 		term := s.raft.CurrentTerm()
 		err := s.firstSteps(ctx)
@@ -165,7 +165,7 @@ func (s *Store) takeOver(ctx context.Context) {
 // firstSteps does what a new leader must do before any other change. It waits until all earlier entries are applied, initialises a new cluster, and
 // declares down, in one command, the incarnations that count as up and do not answer (metadata.md, NodesDown).
 func (s *Store) firstSteps(ctx context.Context) error {
-	if err := s.await(ctx, func() raft.Future { return s.raft.Barrier(enqueueTimeout) }); err != nil {
+	if err := s.awaitFuture(ctx, func() raft.Future { return s.raft.Barrier(enqueueTimeout) }); err != nil {
 		return fmt.Errorf("barrier: %w", err)
 	}
 	s.holders(nil) // starts waiting out the read leases (promises) of the previous leader
@@ -210,19 +210,19 @@ func (s *Store) commit(ctx context.Context, cmd state.Command, req state.Request
 		return state.Result{}, err
 	}
 	var f raft.ApplyFuture
-	err = s.await(ctx, func() raft.Future {
+	err = s.awaitFuture(ctx, func() raft.Future {
 		if !state.OnlyAdds(cmd) {
-			resume := s.withdraw(cmd)
+			resume := s.withdrawPromises(cmd)
 			defer resume()
 		}
-		f = s.raft.ApplyLog(raft.Log{Data: data, Extensions: s.instant()}, enqueueTimeout)
+		f = s.raft.ApplyLog(raft.Log{Data: data, Extensions: s.timestampExtension()}, enqueueTimeout)
 		_ = f.Error() // waits for the outcome even if ctx ends, so that no lease is granted before it is known
 		return f
 	})
 	if err != nil {
 		return state.Result{}, fmt.Errorf("commit %T: %w", cmd, err)
 	}
-	s.committed(f.Index())
+	s.notifyCommitted(f.Index())
 	r, ok := f.Response().(state.Result)
 	if !ok {
 		return state.Result{}, fmt.Errorf("commit %T: unexpected response %T", cmd, f.Response())
@@ -240,13 +240,13 @@ func (s *Store) serve(ctx context.Context, req request) reply {
 	case req.Kind == kindMarks:
 		return reply{Marks: s.marks.all(s.fsm)}
 	case req.Kind == kindDiffers:
-		s.differs(req.Name)
+		s.handleDivergence(req.Name)
 		return reply{}
 	case req.Kind == kindWithdraw:
 		s.trust.end()
 		return reply{Yes: true}
 	case req.Kind == kindDistance:
-		distance, known := s.toMajority()
+		distance, known := s.roundTripToMajority()
 		return reply{Yes: known, Distance: distance}
 	case !s.IsLeader():
 		return reply{Retry: true}
@@ -264,38 +264,38 @@ func (s *Store) serve(ctx context.Context, req request) reply {
 	}
 	switch req.Kind {
 	case kindPropose:
-		if s.fences(req) {
+		if s.proposerIsDown(req) {
 			return reply{Down: true}
 		}
-		return s.lead(ctx, req.Data)
+		return s.prepareAndCommit(ctx, req.Data)
 	case kindRead:
 		return s.read(ctx, req)
 	case kindAdd:
-		return configured(s.await(ctx, func() raft.Future {
+		return configured(s.awaitFuture(ctx, func() raft.Future {
 			return s.raft.AddVoter(raft.ServerID(req.Name), raft.ServerAddress(req.Addr), 0, enqueueTimeout)
 		}))
 	case kindRemove:
 		if req.Name == s.cfg.Self {
-			return s.passOn(ctx)
+			return s.stepDownAndRetry(ctx)
 		}
-		return configured(s.await(ctx, func() raft.Future { return s.raft.RemoveServer(raft.ServerID(req.Name), 0, enqueueTimeout) }))
+		return configured(s.awaitFuture(ctx, func() raft.Future { return s.raft.RemoveServer(raft.ServerID(req.Name), 0, enqueueTimeout) }))
 	case kindAdmit:
 		return s.admit(ctx, req)
 	case kindKnows:
 		return s.knows(ctx, req)
 	case kindDemote:
 		if req.Name == s.cfg.Self {
-			return s.passOn(ctx)
+			return s.stepDownAndRetry(ctx)
 		}
-		return configured(s.await(ctx, func() raft.Future { return s.raft.DemoteVoter(raft.ServerID(req.Name), 0, enqueueTimeout) }))
+		return configured(s.awaitFuture(ctx, func() raft.Future { return s.raft.DemoteVoter(raft.ServerID(req.Name), 0, enqueueTimeout) }))
 	}
 	return reply{Failed: fmt.Sprintf("unknown request %d", req.Kind)}
 }
 
-// passOn answers a request to remove or demote the leader itself: it hands the leadership over, and has the request retried at the
+// stepDownAndRetry answers a request to remove or demote the leader itself: it hands the leadership over, and has the request retried at the
 // successor. If only the leader stored that change and then stopped, no leader could be elected again: hashicorp/raft would not let that
 // node be a candidate, and the node would refuse its vote to the others because their logs are shorter.
-func (s *Store) passOn(ctx context.Context) reply {
+func (s *Store) stepDownAndRetry(ctx context.Context) reply {
 	if err := s.StepDown(ctx, s.Voters()); err != nil && !isRetryable(err) {
 		return reply{Failed: "the leader keeps its vote: " + err.Error()}
 	}
@@ -324,10 +324,10 @@ func isRetryable(err error) bool {
 	return false
 }
 
-// lead prepares and commits a command at the leader. A change of policies is matched against all objects of its vhost. The first attempt
+// prepareAndCommit prepares and commits a command at the leader. A change of policies is matched against all objects of its vhost. The first attempt
 // runs concurrently with declarations. If a declaration makes it stale, the further attempts hold declarations back. A command that needs
 // no preparation never waits.
-func (s *Store) lead(ctx context.Context, data []byte) reply {
+func (s *Store) prepareAndCommit(ctx context.Context, data []byte) reply {
 	cmd, req, _, err := state.Decode(data)
 	if err != nil || cmd == nil {
 		return reply{Failed: fmt.Sprintf("the leader cannot read the command: %v", err)}
@@ -338,17 +338,17 @@ func (s *Store) lead(ctx context.Context, data []byte) reply {
 	}
 	defer release()
 	for attempt := 1; ; attempt++ {
-		rep, again := s.tryLead(ctx, cmd, req, attempt > 1)
+		rep, again := s.tryPrepareAndCommit(ctx, cmd, req, attempt > 1)
 		if !again || attempt == prepareAttempts {
 			return rep
 		}
 	}
 }
 
-// tryLead checks the command's feature flags, matches names against policies where the command needs that, and commits it. With alone, a change of
+// tryPrepareAndCommit checks the command's feature flags, matches names against policies where the command needs that, and commits it. With alone, a change of
 // policies holds back all other matched commands meanwhile. again is true if the command was refused as stale and must be matched anew.
-func (s *Store) tryLead(ctx context.Context, cmd state.Command, req state.Request, alone bool) (rep reply, again bool) {
-	if rep, refused := s.unsupported(cmd); refused {
+func (s *Store) tryPrepareAndCommit(ctx context.Context, cmd state.Command, req state.Request, alone bool) (rep reply, again bool) {
+	if rep, refused := s.refuseUnsupported(cmd); refused {
 		return rep, false
 	}
 	var p *state.Preparation
@@ -357,7 +357,7 @@ func (s *Store) tryLead(ctx context.Context, cmd state.Command, req state.Reques
 	if p != nil {
 		part := int64(1)
 		if state.Rematches(cmd) && alone {
-			part = wholeGate
+			part = exclusiveGateWeight
 		}
 		if err := s.leading.gate.Acquire(ctx, part); err != nil {
 			return reply{Failed: fmt.Sprintf("wait for the change of a policy: %v", err)}, false
@@ -384,9 +384,9 @@ func (s *Store) tryLead(ctx context.Context, cmd state.Command, req state.Reques
 	return reply{Result: r}, p != nil && errors.Is(r.Refusal(), state.ErrStale)
 }
 
-// unsupported refuses a command whose feature flag is not enabled (upgrades.md), because a node that does not know the command would have
+// refuseUnsupported refuses a command whose feature flag is not enabled (upgrades.md), because a node that does not know the command would have
 // to stop. It also refuses to enable a flag that some node does not support.
-func (s *Store) unsupported(cmd state.Command) (rep reply, refused bool) {
+func (s *Store) refuseUnsupported(cmd state.Command) (rep reply, refused bool) {
 	var names []string
 	if flag := state.FeatureOf(cmd); flag != "" {
 		names = []string{flag}

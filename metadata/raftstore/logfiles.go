@@ -42,7 +42,7 @@ func openLog(bolt *prefetchingBolt, path string, created bool) (*logFiles, error
 	l := &logFiles{prefetchingBolt: bolt, path: path, onDisk: err == nil}
 	l.pending.Store(new([]*raft.Log))
 	if created {
-		return l, l.retire()
+		return l, l.flushAndRemoveRecent()
 	}
 	if expected, _ := bolt.Get(keyRecent); bytes.Equal(expected, []byte{1}) && (err != nil || file.Size() != slotCount*slotSize) {
 		return nil, &DamageError{Where: path, What: "the end of the log", Err: errors.New("the file is missing or cut short")}
@@ -89,32 +89,32 @@ func (l *logFiles) StoreLogs(entries []*raft.Log) error {
 	if err != nil {
 		return err
 	}
-	if !l.enabled.Load() || last == 0 || !follow(entries, last) {
-		return l.retire(entries...)
+	if !l.enabled.Load() || last == 0 || !continuesLog(entries, last) {
+		return l.flushAndRemoveRecent(entries...)
 	}
 	slot := encodeSlot(entries)
 	switch {
 	case l.recent == nil:
 		return l.begin(entries)
 	case slot == nil || l.used == slotCount:
-		return l.move(entries)
+		return l.flushToBolt(entries)
 	}
 	if err := l.recent.write(slot, l.used*slotSize); err != nil {
-		return l.retire(entries...) // the slot may have been written despite the error
+		return l.flushAndRemoveRecent(entries...) // the slot may have been written despite the error
 	}
 	l.used++
 	l.pending.Store(new(append(*l.pending.Load(), entries...)))
 	return nil
 }
 
-// follow says whether entries continue a log without a gap.
-func follow(entries []*raft.Log, last uint64) bool {
+// continuesLog says whether entries continue a log without a gap.
+func continuesLog(entries []*raft.Log, last uint64) bool {
 	return len(entries) > 0 && entries[0].Index == last+1 && entries[len(entries)-1].Index == last+uint64(len(entries))
 }
 
 // begin stores entries in bbolt, and creates the file "recent" for the following ones.
 func (l *logFiles) begin(entries []*raft.Log) error {
-	if err := l.retire(entries...); err != nil {
+	if err := l.flushAndRemoveRecent(entries...); err != nil {
 		return err
 	}
 	l.recent, _ = createRecent(l.path) // if the disk has no room for the file, all entries go to bbolt
@@ -125,9 +125,9 @@ func (l *logFiles) begin(entries []*raft.Log) error {
 	return nil
 }
 
-// move commits the pending entries, followed by more, to bbolt. All slots of "recent" are free afterwards, because a reader skips the entries that
+// flushToBolt commits the pending entries, followed by more, to bbolt. All slots of "recent" are free afterwards, because a reader skips the entries that
 // bbolt has.
-func (l *logFiles) move(more []*raft.Log) error {
+func (l *logFiles) flushToBolt(more []*raft.Log) error {
 	if all := slices.Concat(*l.pending.Load(), more); len(all) > 0 {
 		if err := l.prefetchingBolt.StoreLogs(all); err != nil {
 			return err
@@ -138,9 +138,9 @@ func (l *logFiles) move(more []*raft.Log) error {
 	return nil
 }
 
-// retire commits the pending entries, followed by more, to bbolt, and then removes the file "recent".
-func (l *logFiles) retire(more ...*raft.Log) error {
-	if err := l.move(more); err != nil || !l.onDisk {
+// flushAndRemoveRecent commits the pending entries, followed by more, to bbolt, and then removes the file "recent".
+func (l *logFiles) flushAndRemoveRecent(more ...*raft.Log) error {
+	if err := l.flushToBolt(more); err != nil || !l.onDisk {
 		return err
 	}
 	l.closeRecent()
@@ -166,7 +166,7 @@ func (l *logFiles) DeleteRange(from, to uint64) error {
 	defer l.writing.Unlock()
 	last, err := l.prefetchingBolt.LastIndex()
 	if err == nil && to >= last {
-		err = l.retire()
+		err = l.flushAndRemoveRecent()
 	}
 	if err != nil {
 		return err
@@ -178,7 +178,7 @@ func (l *logFiles) DeleteRange(from, to uint64) error {
 func (l *logFiles) Close() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	_ = l.retire() // if the disk refuses, the next start reads the file as it does after a crash
+	_ = l.flushAndRemoveRecent() // if the disk refuses, the next start reads the file as it does after a crash
 	l.closeRecent()
 	return l.prefetchingBolt.Close()
 }

@@ -73,7 +73,7 @@ func (s *Store) maintainMembersOnce(ctx context.Context) error {
 		s.log.Info("node gives its vote up, so that the voters are spread over the zones", "node", surplus)
 		return s.serve(ctx, request{Kind: kindDemote, Name: surplus}).err()
 	}
-	fit := s.fitToVote(ctx) // first, since the members may change during its requests
+	fit := s.nextMemberToPromote(ctx) // first, since the members may change during its requests
 	members, err := s.Members()
 	if err != nil {
 		return err
@@ -96,19 +96,19 @@ func (s *Store) maintainMembersOnce(ctx context.Context) error {
 		switch {
 		case m.Voter && moved, !m.Voter && up[m.Name] && m.Name == fit && voters <= MaxVoters:
 			s.log.Info("node is now a voter of the metadata group", "node", m.Name, "address", string(addr))
-			return s.await(ctx, func() raft.Future { return s.raft.AddVoter(raft.ServerID(m.Name), addr, 0, enqueueTimeout) })
+			return s.awaitFuture(ctx, func() raft.Future { return s.raft.AddVoter(raft.ServerID(m.Name), addr, 0, enqueueTimeout) })
 		case moved:
-			return s.await(ctx, func() raft.Future { return s.raft.AddNonvoter(raft.ServerID(m.Name), addr, 0, enqueueTimeout) })
+			return s.awaitFuture(ctx, func() raft.Future { return s.raft.AddNonvoter(raft.ServerID(m.Name), addr, 0, enqueueTimeout) })
 		}
 	}
 	return s.forgetDeparted(ctx, members, nodes)
 }
 
-// fitToVote returns the member that should get a vote next, or "". That is a member that is up and confirms that it has metadata, provided
+// nextMemberToPromote returns the member that should get a vote next, or "". That is a member that is up and confirms that it has metadata, provided
 // that there are fewer than MaxVoters voters or its zone has too few. The member is asked because one that has lost its disk may still
 // count as up. Such a member casts no vote until a leader has sent it the configuration, so a group that needed its vote would never get a
 // leader.
-func (s *Store) fitToVote(ctx context.Context) string {
+func (s *Store) nextMemberToPromote(ctx context.Context) string {
 	members, err := s.Members()
 	if err != nil {
 		return ""
@@ -201,11 +201,11 @@ func (s *Store) admit(ctx context.Context, req request) reply {
 		s.log.Warn("member of the metadata group has lost its disk; adding it again", "node", req.Name)
 		// The node is demoted and not removed. If it were no member even for a moment, it could be forgotten, together with the queues that
 		// only it had.
-		if err := s.await(ctx, func() raft.Future { return s.raft.DemoteVoter(id, 0, enqueueTimeout) }); err != nil {
+		if err := s.awaitFuture(ctx, func() raft.Future { return s.raft.DemoteVoter(id, 0, enqueueTimeout) }); err != nil {
 			return configured(err)
 		}
 	}
-	return configured(s.await(ctx, func() raft.Future { return s.raft.AddNonvoter(id, raft.ServerAddress(req.Addr), 0, enqueueTimeout) }))
+	return configured(s.awaitFuture(ctx, func() raft.Future { return s.raft.AddNonvoter(id, raft.ServerAddress(req.Addr), 0, enqueueTimeout) }))
 }
 
 // KnowsMember asks the leader whether a node is a member of the group.
@@ -225,7 +225,7 @@ func (s *Store) knows(ctx context.Context, req request) reply {
 		return reply{Failed: err.Error()}
 	}
 	// Raft shows a change of the members before it is committed, and the next leader may drop it.
-	if err := s.await(ctx, func() raft.Future { return s.raft.Barrier(enqueueTimeout) }); err != nil || s.raft.CurrentTerm() != term {
+	if err := s.awaitFuture(ctx, func() raft.Future { return s.raft.Barrier(enqueueTimeout) }); err != nil || s.raft.CurrentTerm() != term {
 		return reply{Retry: true}
 	}
 	return reply{Yes: slices.ContainsFunc(ms, func(m Member) bool { return m.Name == req.Name })}
@@ -257,10 +257,10 @@ func (s *Store) StepDown(ctx context.Context, to []string) error {
 func (s *Store) transfer(ctx context.Context, to Member) error {
 	term := s.raft.CurrentTerm()
 	if before, _ := s.transfers.Swap(to.Name, term); before == term {
-		return s.askToStand(ctx, to)
+		return s.requestElection(ctx, to)
 	}
 	for {
-		err := s.await(ctx, func() raft.Future {
+		err := s.awaitFuture(ctx, func() raft.Future {
 			return s.raft.LeadershipTransferToServer(raft.ServerID(to.Name), raft.ServerAddress(to.Addr))
 		})
 		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
@@ -272,12 +272,12 @@ func (s *Store) transfer(ctx context.Context, to Member) error {
 	}
 }
 
-// askToStand has a member start an election, without bringing its log up to date first. A second transfer to a member that
+// requestElection has a member start an election, without bringing its log up to date first. A second transfer to a member that
 // takes no entries would block inside hashicorp/raft, which then refuses every change whenever this node leads.
-func (s *Store) askToStand(ctx context.Context, to Member) error {
+func (s *Store) requestElection(ctx context.Context, to Member) error {
 	ctx, cancel := context.WithTimeout(ctx, s.raft.ReloadableConfig().ElectionTimeout)
 	defer cancel()
-	s.trans.aside(func() {
+	s.trans.goUntilClosed(func() {
 		req := &raft.TimeoutNowRequest{RPCHeader: s.header()}
 		if s.trans.TimeoutNow(raft.ServerID(to.Name), raft.ServerAddress(to.Addr), req, &raft.TimeoutNowResponse{}) != nil {
 			cancel()

@@ -120,8 +120,8 @@ func (s *Store) sendNudge(srv raft.Server, n nudge) (tooEarly bool) {
 	return !resp.Success && resp.Term == n.term
 }
 
-// committed has the followers nudged after the leader has committed the entry at index.
-func (s *Store) committed(index uint64) {
+// notifyCommitted has the followers nudged after the leader has committed the entry at index.
+func (s *Store) notifyCommitted(index uint64) {
 	var l raft.Log
 	if err := s.logs.GetLog(index, &l); err != nil {
 		return // compacted already: the followers are well past it

@@ -26,36 +26,36 @@ func (p *progress) advance(index uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.applied.Store(index)
-	due := p.upTo(index)
+	due := p.waitersUpTo(index)
 	for _, w := range p.waiting[:due] {
 		close(w.reached)
 	}
 	p.waiting = slices.Delete(p.waiting, 0, due)
 }
 
-// upTo counts the waiters for a command and for those before it. mu is held.
-func (p *progress) upTo(index uint64) int {
+// waitersUpTo counts the waiters for a command and for those before it. mu is held.
+func (p *progress) waitersUpTo(index uint64) int {
 	n, _ := slices.BinarySearchFunc(p.waiting, index, func(w *waiter, index uint64) int {
 		return cmp.Or(cmp.Compare(w.index, index), -1)
 	})
 	return n
 }
 
-// expect registers a waiter for the command at index, or returns nil if that command is applied already. A caller that stops waiting early must call
+// addWaiter registers a waiter for the command at index, or returns nil if that command is applied already. A caller that stops waiting early must call
 // abandon.
-func (p *progress) expect(index uint64) *waiter {
+func (p *progress) addWaiter(index uint64) *waiter {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.applied.Load() >= index {
 		return nil
 	}
 	w := &waiter{index, make(chan struct{})}
-	p.waiting = slices.Insert(p.waiting, p.upTo(index), w)
+	p.waiting = slices.Insert(p.waiting, p.waitersUpTo(index), w)
 	return w
 }
 
-// abandon removes a waiter that has not been woken.
-func (p *progress) abandon(w *waiter) {
+// removeWaiter removes a waiter that has not been woken.
+func (p *progress) removeWaiter(w *waiter) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if i := slices.Index(p.waiting, w); i >= 0 {

@@ -8,11 +8,11 @@ import (
 func TestWaitersAreWokenByTheirOwnCommand(t *testing.T) {
 	var p progress
 	p.advance(2)
-	if p.expect(2) != nil {
+	if p.addWaiter(2) != nil {
 		t.Error("a command that has been applied is waited for")
 	}
-	all := []*waiter{p.expect(9), p.expect(3), p.expect(5), p.expect(5), p.expect(5), p.expect(4)}
-	p.abandon(all[3])
+	all := []*waiter{p.addWaiter(9), p.addWaiter(3), p.addWaiter(5), p.addWaiter(5), p.addWaiter(5), p.addWaiter(4)}
+	p.removeWaiter(all[3])
 	for _, step := range []struct {
 		applied uint64
 		woken   []int

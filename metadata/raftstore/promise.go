@@ -23,13 +23,13 @@ const (
 	shortPromise = 50 * time.Millisecond
 )
 
-// trusted returns for how long a node relies on a promise that the leader keeps for kept. The node counts from when it asked, and the leader from
+// holderDuration returns for how long a node relies on a promise that the leader keeps for kept. The node counts from when it asked, and the leader from
 // when it promised. The tenth that is taken off allows for clocks of unequal speed.
-func trusted(kept time.Duration) time.Duration { return kept * 9 / 10 }
+func holderDuration(kept time.Duration) time.Duration { return kept * 9 / 10 }
 
-// promiseFor returns the length of a node's promises: two of its heartbeat intervals, within shortPromise and longestPromise. A new leader waits as
+// promiseDuration returns the length of a node's promises: two of its heartbeat intervals, within shortPromise and longestPromise. A new leader waits as
 // long for the answers of all nodes anyway (Prober), so the promises of its predecessor do not delay a failover.
-func (s *Store) promiseFor(node string) time.Duration {
+func (s *Store) promiseDuration(node string) time.Duration {
 	of := state.Place{Node: node}
 	s.View(func(st *state.State) {
 		if n, known := st.Node(node); known {
@@ -65,11 +65,11 @@ func (s *Store) Refresh(ctx context.Context) error {
 	t.mu.Lock()
 	before := t.begun
 	t.mu.Unlock()
-	return t.question.Ask(ctx, func() bool { return s.fresh(before) }, func() error { return s.askPromise(ctx) })
+	return t.question.Ask(ctx, func() bool { return s.isRefreshed(before) }, func() error { return s.askPromise(ctx) })
 }
 
 // Promised reports whether Refresh would return at once.
-func (s *Store) Promised() bool { return s.fresh(math.MaxUint64) }
+func (s *Store) Promised() bool { return s.isRefreshed(math.MaxUint64) }
 
 // askPromise catches up, and takes the promise that comes with the answer. One caller at a time may do so.
 func (s *Store) askPromise(ctx context.Context) error {
@@ -79,7 +79,7 @@ func (s *Store) askPromise(ctx context.Context) error {
 	own := t.begun
 	t.mu.Unlock()
 	read := request{Kind: kindRead}
-	if wanted := s.promiseFor(s.cfg.Self); s.isWorthIt(wanted) {
+	if wanted := s.promiseDuration(s.cfg.Self); s.promiseIsUseful(wanted) {
 		read.Name, read.Promise = s.cfg.Self, wanted
 	}
 	asked := s.cfg.Clock()
@@ -91,29 +91,29 @@ func (s *Store) askPromise(ctx context.Context) error {
 	defer t.mu.Unlock()
 	t.finished = own
 	if rep.Yes && own > t.withdrawn {
-		t.until = asked + trusted(cmp.Or(rep.Promise, shortPromise))
+		t.until = asked + holderDuration(cmp.Or(rep.Promise, shortPromise))
 	}
 	return nil
 }
 
-// isWorthIt reports whether there is a leader whose promise would still have half of its time left when it arrives. A node that is farther
+// promiseIsUseful reports whether there is a leader whose promise would still have half of its time left when it arrives. A node that is farther
 // away would gain little from a promise, and would delay every removal.
-func (s *Store) isWorthIt(promise time.Duration) bool {
+func (s *Store) promiseIsUseful(promise time.Duration) bool {
 	leader, _ := s.Leader()
-	return leader != "" && s.cfg.RoundTrip(leader) < trusted(promise)/2
+	return leader != "" && s.cfg.RoundTrip(leader) < holderDuration(promise)/2
 }
 
 // renewPromises renews this node's promise halfway through its time, while the node is up and can have clients. It runs until the Store is closed.
 func (s *Store) renewPromises() {
 	for {
-		wanted, serves := s.promiseFor(s.cfg.Self), false
+		wanted, serves := s.promiseDuration(s.cfg.Self), false
 		s.View(func(st *state.State) {
 			n, known := st.Node(s.cfg.Self)
 			serves = known && n.Status.Up() && !n.Witness
 		})
 		next := time.Now().Add(longestPromise / 2)
-		if serves && s.isWorthIt(wanted) {
-			next = time.Now().Add(trusted(wanted) / 2)
+		if serves && s.promiseIsUseful(wanted) {
+			next = time.Now().Add(holderDuration(wanted) / 2)
 			ctx, cancel := context.WithTimeout(s.ctx, wanted) // a promise that came later would have expired
 			_ = s.trust.question.Ask(ctx, func() bool { return false }, func() error { return s.askPromise(ctx) })
 			cancel()
@@ -124,8 +124,8 @@ func (s *Store) renewPromises() {
 	}
 }
 
-// fresh reports whether Refresh may return: a promise holds, or a catch-up with a number above before has succeeded.
-func (s *Store) fresh(before uint64) bool {
+// isRefreshed reports whether Refresh may return: a promise holds, or a catch-up with a number above before has succeeded.
+func (s *Store) isRefreshed(before uint64) bool {
 	t := &s.trust
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -145,7 +145,7 @@ func (s *Store) promise(node string, wanted time.Duration) (kept time.Duration) 
 	if node == "" || !s.atFloor() || !s.isUp(node) {
 		return 0
 	}
-	kept = min(cmp.Or(wanted, shortPromise), s.promiseFor(node))
+	kept = min(cmp.Or(wanted, shortPromise), s.promiseDuration(node))
 	p := &s.promises
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -163,9 +163,9 @@ func (p *promises) extend(node string, until time.Time) {
 	}
 }
 
-// withdraw takes back all promises before the leader commits cmd, which may remove something. It returns when every holder has given up its promise,
+// withdrawPromises takes back all promises before the leader commits cmd, which may remove something. It returns when every holder has given up its promise,
 // or the promise has run out. No promise is given until resume is called, which the caller does once the outcome of cmd is known.
-func (s *Store) withdraw(cmd state.Command) (resume func()) {
+func (s *Store) withdrawPromises(cmd state.Command) (resume func()) {
 	p := &s.promises
 	p.mu.Lock()
 	p.removals++
@@ -198,7 +198,7 @@ func (s *Store) holders(cmd state.Command) map[string]time.Time {
 		s.View(func(st *state.State) { nodes = st.Nodes() })
 		for _, n := range nodes {
 			if n.Status.Up() {
-				p.extend(n.Name, now.Add(s.promiseFor(n.Name)))
+				p.extend(n.Name, now.Add(s.promiseDuration(n.Name)))
 			}
 		}
 	}

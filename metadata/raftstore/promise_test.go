@@ -57,7 +57,7 @@ func TestNewLeaderWithdrawsOldPromises(t *testing.T) {
 func TestNoPromiseDuringARemoval(t *testing.T) {
 	c := promisingCluster(t, state.SupportedFeatures())
 	leader := c.at(c.leader())
-	resume := leader.withdraw(&state.DeleteVhost{})
+	resume := leader.withdrawPromises(&state.DeleteVhost{})
 	if leader.promise("a", 0) > 0 {
 		t.Error("a promise during the removal")
 	}

@@ -42,11 +42,11 @@ func (s *Store) propose(ctx context.Context, cmd state.Command) (state.Result, e
 	case <-s.ctx.Done():
 		return state.Result{}, ErrClosed
 	}
-	if _, refused := s.unsupported(cmd); refused { // the leader may be too old to know that the command needs a flag
+	if _, refused := s.refuseUnsupported(cmd); refused { // the leader may be too old to know that the command needs a flag
 		if err := s.CatchUp(ctx); err != nil { // the flag may have just been enabled
 			return state.Result{}, err
 		}
-		if rep, refused := s.unsupported(cmd); refused {
+		if rep, refused := s.refuseUnsupported(cmd); refused {
 			return state.Result{}, fmt.Errorf("propose %T: %w", cmd, rep.Refused)
 		}
 	}
@@ -67,7 +67,7 @@ func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, e
 		return state.Result{}, err
 	}
 	began := time.Now()
-	rep, err := s.ask(ctx, request{Kind: kindPropose, Data: data, Early: leavesOut(cmd), WhileUp: mustBeUp(ctx), verdict: s.declaresOthersDown(cmd)})
+	rep, err := s.ask(ctx, request{Kind: kindPropose, Data: data, Early: onlyLeavesOutMirrors(cmd), WhileUp: whileUpNode(ctx), notForwardable: s.declaresOthersDown(cmd)})
 	if err != nil {
 		return state.Result{}, fmt.Errorf("propose %T: %w", cmd, err)
 	}
@@ -80,9 +80,9 @@ func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, e
 	return rep.Result, nil
 }
 
-// leavesOut reports whether a command only takes mirrors out of views. Such a command promotes no mirror, so it need not wait for a new
+// onlyLeavesOutMirrors reports whether a command only takes mirrors out of views. Such a command promotes no mirror, so it need not wait for a new
 // leader's firstSteps, which take seconds if the old leader is silent.
-func leavesOut(cmd state.Command) bool {
+func onlyLeavesOutMirrors(cmd state.Command) bool {
 	_, down := cmd.(*state.NodesDown)
 	return state.Urgent(cmd) && !down
 }
@@ -169,7 +169,7 @@ func (s *Store) changeMember(ctx context.Context, req request) error {
 	if _, err := s.ask(ctx, request{Kind: kindKnows, Name: req.Name}); err != nil {
 		return err
 	}
-	rep := s.askOnce(ctx, req)
+	rep := s.askLeaderOnce(ctx, req)
 	if rep.Retry {
 		return errInDoubt
 	}
@@ -208,7 +208,7 @@ type request struct {
 	Term    uint64        `msgpack:"t,omitempty"`
 	Promise time.Duration `msgpack:"p,omitempty"`
 
-	verdict bool // the request must not be forwarded; see declaresOthersDown
+	notForwardable bool // the request must not be forwarded; see declaresOthersDown
 }
 
 // reply is the answer to a request. Retry means that the outcome is unknown and the request should be repeated: the node does not lead, is not
@@ -224,7 +224,7 @@ type reply struct {
 	Down    bool              `msgpack:"w,omitempty"` // see request.WhileUp
 	// Promise is the duration of the read lease that Yes grants; 0 means shortPromise.
 	Promise  time.Duration `msgpack:"p,omitempty"`
-	Distance time.Duration `msgpack:"x,omitempty"` // see Store.toMajority
+	Distance time.Duration `msgpack:"x,omitempty"` // see Store.roundTripToMajority
 }
 
 // err returns the refusal or failure in a reply as an error. A refusal by the state is a result and not an error, except for CodeForgotten.
@@ -247,7 +247,7 @@ func (r reply) err() error {
 // ask sends a request to the leader, and retries until it is answered or ctx ends.
 func (s *Store) ask(ctx context.Context, req request) (reply, error) {
 	for {
-		rep := s.askOnce(ctx, req)
+		rep := s.askLeaderOnce(ctx, req)
 		if !rep.Retry {
 			return rep, rep.err()
 		}
@@ -262,9 +262,9 @@ func (s *Store) ask(ctx context.Context, req request) (reply, error) {
 	}
 }
 
-// askOnce makes one attempt to bring a request to the leader, which may be this node. The reply has Retry if there is no leader, or if the leader
+// askLeaderOnce makes one attempt to bring a request to the leader, which may be this node. The reply has Retry if there is no leader, or if the leader
 // changes before it answers.
-func (s *Store) askOnce(ctx context.Context, req request) reply {
+func (s *Store) askLeaderOnce(ctx context.Context, req request) reply {
 	leader, term := s.Leader()
 	if req.Kind == kindRead {
 		req.Asker, req.Term = s.cfg.Self, term
@@ -272,7 +272,7 @@ func (s *Store) askOnce(ctx context.Context, req request) reply {
 	switch {
 	case leader == s.cfg.Self:
 		return s.serve(ctx, req)
-	case req.verdict:
+	case req.notForwardable:
 		return reply{Failed: "only the metadata leader declares nodes down, and this node does not lead"}
 	case leader == "":
 		return reply{Retry: true}

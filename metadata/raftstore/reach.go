@@ -8,12 +8,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// reachEvery is how often a leader retries a member that does not answer.
-const reachEvery = 50 * time.Millisecond
+// memberRetryInterval is how often a leader retries a member that does not answer.
+const memberRetryInterval = 50 * time.Millisecond
 
 // AppendEntries implements raft.Transport. Raft doubles its pause after each failure, up to ten seconds, so a node that returns could wait
 // that long for the leader's next message. Therefore a failure is not reported to Raft while this node leads and the member belongs to the
-// cluster. The message is retried every reachEvery instead. Heartbeats are not retried here, because they have their own pace.
+// cluster. The message is retried every memberRetryInterval instead. Heartbeats are not retried here, because they have their own pace.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if len(args.Entries) == 0 && args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0 {
 		return t.heartbeat(id, to, args, resp)
@@ -61,14 +61,14 @@ func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, arg
 	return t.NetworkTransport.InstallSnapshot(id, to, args, resp, data)
 }
 
-// retryWhile calls try at each reachEvery until it succeeds or wanted returns false, and then returns the last error.
+// retryWhile calls try at each memberRetryInterval until it succeeds or wanted returns false, and then returns the last error.
 func retryWhile(try func() error, wanted func() bool) error {
 	for {
 		err := try()
 		if err == nil || !wanted() {
 			return err
 		}
-		time.Sleep(reachEvery)
+		time.Sleep(memberRetryInterval)
 		if !wanted() {
 			return err
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A member that comes back after a long time is reached within reachEvery, not after a pause as long as it was away; and what
+// A member that comes back after a long time is reached within memberRetryInterval, not after a pause as long as it was away; and what
 // waits for it ends when this node does not lead any more.
 func TestInsist(t *testing.T) {
 	away := errors.New("away")
@@ -20,13 +20,13 @@ func TestInsist(t *testing.T) {
 				}
 				return nil
 			}, func() bool { return true })
-			if late := time.Since(began) - gone; err != nil || late > reachEvery {
+			if late := time.Since(began) - gone; err != nil || late > memberRetryInterval {
 				t.Errorf("away for %v: reached %v later, %v", gone, late, err)
 			}
 		}
 		began := time.Now()
 		err := retryWhile(func() error { return away }, func() bool { return time.Since(began) < time.Second })
-		if !errors.Is(err, away) || time.Since(began) > time.Second+reachEvery {
+		if !errors.Is(err, away) || time.Since(began) > time.Second+memberRetryInterval {
 			t.Errorf("a leader that is none any more gives up after %v: %v", time.Since(began), err)
 		}
 	})

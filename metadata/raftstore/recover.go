@@ -96,15 +96,15 @@ func Found(dir, self, addr string) error {
 	if err != nil {
 		return err
 	}
-	err = raft.BootstrapCluster(s.conf, s, s, s, s.trans, sole(self, addr))
+	err = raft.BootstrapCluster(s.conf, s, s, s, s.trans, singleVoterConfig(self, addr))
 	if err = errors.Join(err, s.Close()); err != nil {
 		return fmt.Errorf("create a metadata group in %s: %w", dir, err)
 	}
 	return nil
 }
 
-// sole returns the configuration of a group with a single voter.
-func sole(self, addr string) raft.Configuration {
+// singleVoterConfig returns the configuration of a group with a single voter.
+func singleVoterConfig(self, addr string) raft.Configuration {
 	return raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(self), Address: raft.ServerAddress(addr)}}}
 }
 
@@ -117,7 +117,7 @@ func Recover(dir, self, addr, clusterID string) (*state.State, error) {
 		return nil, err
 	}
 	f := &recoveringFSM{fsm: newFSM(), clusterID: clusterID}
-	err = raft.RecoverCluster(s.conf, f, s, s, s, s.trans, sole(self, addr))
+	err = raft.RecoverCluster(s.conf, f, s, s, s, s.trans, singleVoterConfig(self, addr))
 	if err = errors.Join(err, s.Close()); err != nil {
 		return nil, fmt.Errorf("recover the metadata in %s: %w", dir, err)
 	}

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// refusedPause is the pause before a failed disk write is retried.
-const refusedPause = 100 * time.Millisecond
+// writeRetryPause is the pause before a failed disk write is retried.
+const writeRetryPause = 100 * time.Millisecond
 
 // Retrying returns a Disk that retries its writes while the disk is full or failing, because hashicorp/raft ends the process if it cannot
 // store its vote. A failing disk then looks like one that hangs (Store.Stalled), and the other nodes go on without this node. makeRoom
@@ -52,7 +52,7 @@ func (d *retrying) write(f func() error) error {
 			d.log.Error("the metadata cannot be written; trying until it succeeds", "error", err)
 		}
 		select {
-		case <-time.After(refusedPause):
+		case <-time.After(writeRetryPause):
 		case <-d.over:
 			return nil
 		}
@@ -111,7 +111,7 @@ func (s *Store) giveUpWrites(shutDown <-chan struct{}) {
 		select {
 		case <-shutDown:
 			return
-		case <-time.After(refusedPause):
+		case <-time.After(writeRetryPause):
 		}
 	}
 	s.mute.Store(true)

@@ -18,7 +18,7 @@ func TestSnapshotThatIsRemovedDuringCheckIsNoDamage(t *testing.T) {
 	defer disk.Close()
 	_, trans := raft.NewInmemTransport("a")
 	snapshot := func(index uint64) (id string) {
-		sink, err := disk.Create(1, index, 1, sole("a", "a"), 1, trans)
+		sink, err := disk.Create(1, index, 1, singleVoterConfig("a", "a"), 1, trans)
 		if err == nil {
 			err = sink.Close()
 		}

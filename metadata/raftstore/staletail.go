@@ -12,17 +12,17 @@ import (
 // position names an entry.
 type position struct{ index, term uint64 }
 
-// amend changes a leader's request before Raft sees it, because this node's log may end in stale entries of a deposed leader. It limits the commit
+// guardAgainstStaleTail changes a leader's request before Raft sees it, because this node's log may end in stale entries of a deposed leader. It limits the commit
 // index to the entries that the request itself covers. If the request follows directly on the last snapshot that was sent, and that is applied, it
 // turns off the comparison with the previous entry. Only run calls amend.
-func (t *transport) amend(cmd any) {
+func (t *transport) guardAgainstStaleTail(cmd any) {
 	switch req := cmd.(type) {
 	case *raft.InstallSnapshotRequest:
-		t.offered = position{req.LastLogIndex, req.LastLogTerm}
+		t.lastSnapshotSent = position{req.LastLogIndex, req.LastLogTerm}
 	case *raft.AppendEntriesRequest:
 		req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
 		previous := position{req.PrevLogEntry, req.PrevLogTerm}
-		if previous == t.offered && previous.index <= t.raft.Load().AppliedIndex() {
+		if previous == t.lastSnapshotSent && previous.index <= t.raft.Load().AppliedIndex() {
 			req.PrevLogEntry, req.PrevLogTerm = 0, 0 // applied entries match the log of every later leader
 		}
 	}

@@ -77,14 +77,14 @@ func (s *Store) hangs() bool {
 	return s.Stalled() > stallTimeout && (s.cfg.StalledAlone == nil || s.cfg.StalledAlone() > stallTimeout)
 }
 
-// liveConn is a connection to another node that carries nothing while this node's disk hangs.
-type liveConn struct {
+// silenceableConn is a connection to another node that carries nothing while this node's disk hangs.
+type silenceableConn struct {
 	net.Conn
 	hangs func() bool
 }
 
 // Write implements net.Conn.
-func (c liveConn) Write(b []byte) (int, error) {
+func (c silenceableConn) Write(b []byte) (int, error) {
 	if c.hangs() {
 		return 0, errStalled
 	}
@@ -93,7 +93,7 @@ func (c liveConn) Write(b []byte) (int, error) {
 }
 
 // Read implements net.Conn.
-func (c liveConn) Read(b []byte) (int, error) {
+func (c silenceableConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	return n, asBroken(err)
 }
@@ -145,9 +145,9 @@ func (q *openFutures) close() {
 	}
 }
 
-// await calls ask on a goroutine of its own, and waits for the future's answer or the end of ctx, because Raft's futures have no timeout. What was
+// awaitFuture calls ask on a goroutine of its own, and waits for the future's answer or the end of ctx, because Raft's futures have no timeout. What was
 // asked for may still happen after ctx has ended.
-func (s *Store) await(ctx context.Context, ask func() raft.Future) error {
+func (s *Store) awaitFuture(ctx context.Context, ask func() raft.Future) error {
 	if !s.openFutures.begin() {
 		return ErrClosed
 	}

@@ -175,7 +175,7 @@ func Open(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, log: cfg.Logger, over: over, fsm: newFSM(), disk: disk,
 		slots: make(chan struct{}, maxInFlight), urgentSlots: make(chan struct{}, maxUrgent), nudges: make(chan nudge, 1)}
 	disk.damaged = s.noteDamage
-	s.fsm.mark = s.markLater
+	s.fsm.mark = s.hashStateAsync
 	s.fsm.restoring = s.dropStaleEntries
 	s.leading.init()
 	s.promises.until = map[string]time.Time{}
@@ -229,7 +229,7 @@ func (s *Store) start(hlog hclog.Logger) error {
 	s.wg.Go(s.adaptTimeouts)
 	s.wg.Go(s.compactLoop)
 	if empty && !s.cfg.Join {
-		s.wg.Go(s.form)
+		s.wg.Go(s.joinOrFormCluster)
 	}
 	return nil
 }
@@ -304,7 +304,7 @@ func (s *Store) Applied() (index uint64) { return s.fsm.progress.applied.Load() 
 
 // WaitApplied waits until the command at index, as found in a Result, has been applied here and all subscribers have been told.
 func (s *Store) WaitApplied(ctx context.Context, index uint64) error {
-	w := s.fsm.progress.expect(index)
+	w := s.fsm.progress.addWaiter(index)
 	if w == nil {
 		return nil
 	}
@@ -312,10 +312,10 @@ func (s *Store) WaitApplied(ctx context.Context, index uint64) error {
 	case <-w.reached:
 		return nil
 	case <-ctx.Done():
-		s.fsm.progress.abandon(w)
+		s.fsm.progress.removeWaiter(w)
 		return fmt.Errorf("wait for metadata entry %d (at %d): %w", index, s.Applied(), ctx.Err())
 	case <-s.ctx.Done():
-		s.fsm.progress.abandon(w)
+		s.fsm.progress.removeWaiter(w)
 		return ErrClosed
 	}
 }

@@ -270,10 +270,10 @@ func TestOneForcedElectionForEachLeader(t *testing.T) {
 		leader := c.leader()
 		follower := c.at(c.follower())
 		follower.trans.gate.hold(true) // it wins no election, and hears of no new leader
-		if !follower.challenge(leader, "first") {
+		if !follower.forceElection(leader, "first") {
 			t.Error("the follower forced no election")
 		}
-		if follower.challenge(leader, "second") {
+		if follower.forceElection(leader, "second") {
 			t.Error("the follower forced a second election against the same leader")
 		}
 		c.eventually("the follower stands", func() bool { return follower.raft.State() == raft.Candidate })

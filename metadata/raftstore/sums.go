@@ -59,8 +59,8 @@ type checked struct {
 	dir     string // for error messages
 	writes  writes
 	appends [2]atomic.Int64 // durations of the last two appends
-	// copyOnly means that no earlier version will read the disk, so terms and votes are written only as the checksummed copy.
-	copyOnly bool
+	// checksummedOnly means that no earlier version will read the disk, so terms and votes are written only as the checksummed copy.
+	checksummedOnly bool
 	// damaged is called for each damaged entry that is read. It must not block. May be nil.
 	damaged func(error)
 }
@@ -84,8 +84,8 @@ func (s *checked) StoreLogs(logs []*raft.Log) error {
 	return err
 }
 
-// usualWrite estimates how long a synced write takes. It is the shorter of the last two appends, so that a single stall does not count.
-func (s *checked) usualWrite() time.Duration {
+// typicalWriteTime estimates how long a synced write takes. It is the shorter of the last two appends, so that a single stall does not count.
+func (s *checked) typicalWriteTime() time.Duration {
 	return time.Duration(min(s.appends[0].Load(), s.appends[1].Load()))
 }
 
@@ -120,7 +120,7 @@ func (s *checked) GetLog(index uint64, l *raft.Log) error {
 // Set implements raft.StableStore. The copy with the checksum goes first, so that one of the two is right after a crash.
 func (s *checked) Set(key, value []byte) error {
 	return s.writes.run(func() error {
-		if err := s.Disk.Set(sumKey(key), append(bytes.Clone(value), checksum(value)...)); err != nil || s.copyOnly {
+		if err := s.Disk.Set(sumKey(key), append(bytes.Clone(value), checksum(value)...)); err != nil || s.checksummedOnly {
 			return err
 		}
 		return s.Disk.Set(key, value)
@@ -176,29 +176,29 @@ var stableKeys = []string{"CurrentTerm", voteTermKey, voteCandidateKey}
 
 // repairStable compares the term and the vote with their checksummed copies, makes both agree, and returns the keys that it has restored from a
 // copy. If older is true, an earlier version may have changed the values without the copies, so the copies are renewed. Otherwise a copy with a
-// fitting checksum wins. With copyOnly, a damaged copy or a missing earlier key is a *DamageError.
+// fitting checksum wins. With checksummedOnly, a damaged copy or a missing earlier key is a *DamageError.
 func (s *checked) repairStable(older bool) (repaired []string, err error) {
 	missing := ""
 	for _, name := range stableKeys {
 		key := []byte(name)
 		value, err := s.Disk.Get(key)
-		if err != nil && !absent(err) {
+		if err != nil && !isKeyNotFound(err) {
 			return repaired, fmt.Errorf("read %s: %w", name, err)
 		}
 		kept, err := s.Disk.Get(sumKey(key))
-		if err != nil && !absent(err) {
+		if err != nil && !isKeyNotFound(err) {
 			return repaired, fmt.Errorf("read the copy of %s: %w", name, err)
 		}
 		copied, good := splitCopy(kept)
 		switch {
-		case s.copyOnly && kept != nil && missing != "":
+		case s.checksummedOnly && kept != nil && missing != "":
 			return repaired, &DamageError{Where: s.dir, What: missing, Err: errors.New("it is missing")}
-		case s.copyOnly && kept == nil && value == nil:
+		case s.checksummedOnly && kept == nil && value == nil:
 			missing = name
 			continue
-		case s.copyOnly && kept != nil && !good:
+		case s.checksummedOnly && kept != nil && !good:
 			return repaired, &DamageError{Where: s.dir, What: name, Err: errors.New("its checksum does not match")}
-		case s.copyOnly && good, good && bytes.Equal(copied, value), value == nil && (older || !good):
+		case s.checksummedOnly && good, good && bytes.Equal(copied, value), value == nil && (older || !good):
 			continue
 		case good && !older:
 			value = copied

@@ -192,7 +192,7 @@ func TestVoteWithoutItsTermIsDamage(t *testing.T) {
 	dir := t.TempDir()
 	f := openDisk(t, dir)
 	defer f.Close()
-	f.copyOnly = true
+	f.checksummedOnly = true
 	if err := errors.Join(f.SetUint64([]byte("CurrentTerm"), 2), f.Set([]byte("LastVoteCand"), []byte("a"))); err != nil {
 		t.Fatal(err)
 	}
@@ -285,7 +285,7 @@ func TestDamagedNodeIsHealed(t *testing.T) {
 	c.propose("a", vhost(1))
 	c.kill("b")
 	disk := openDisk(t, c.nodes["b"].dir)
-	if err := errors.Join(disk.Disk.Set(condemnedKey, []byte("a test")), disk.Close()); err != nil {
+	if err := errors.Join(disk.Disk.Set(damagedMarkerKey, []byte("a test")), disk.Close()); err != nil {
 		t.Fatal(err)
 	}
 	_, err := Open(Config{Dir: c.nodes["b"].dir, Self: "b", Addr: c.nodes["b"].addr, Stream: newTCP(t)})

@@ -35,7 +35,7 @@ func (l layer) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return liveConn{conn, l.mute}, nil
+	return silenceableConn{conn, l.mute}, nil
 }
 
 func (l layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
@@ -47,7 +47,7 @@ func (l layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 	if err != nil {
 		return nil, err
 	}
-	return barrableConn{liveConn{conn, func() bool { return l.hangs() || l.mute() }}, func() bool { return l.barred(node) }}, nil
+	return barrableConn{silenceableConn{conn, func() bool { return l.hangs() || l.mute() }}, func() bool { return l.barred(node) }}, nil
 }
 
 var errBarred = errors.New("that node's release is too old")
@@ -92,11 +92,11 @@ type transport struct {
 	done       chan struct{}
 	distant    distantFollowers
 
-	heard         chan raft.RPC // an answered heartbeat that Raft has yet to receive
-	lastHeartbeat atomic.Pointer[time.Time]
-	offered       position     // the end of the last snapshot that a leader has sent
-	voteTime      atomic.Int64 // how long the last vote for this node took, while there is no leader
-	standsBack    atomic.Int32 // above 0 while it is another voter's turn to be the candidate; a second one would split the votes
+	heard              chan raft.RPC // an answered heartbeat that Raft has yet to receive
+	lastHeartbeat      atomic.Pointer[time.Time]
+	lastSnapshotSent   position     // the end of the last snapshot that a leader has sent
+	voteTime           atomic.Int64 // how long the last vote for this node took, while there is no leader
+	deferringCandidacy atomic.Int32 // above 0 while it is another voter's turn to be the candidate; a second one would split the votes
 
 	mu         sync.Mutex // orders the start of a heartbeat and the closing of stop
 	heartbeats sync.WaitGroup
@@ -123,11 +123,11 @@ func (t *transport) run() {
 	for {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
-			if err := t.refuses(rpc.Command); err != nil {
+			if err := t.refusalFor(rpc.Command); err != nil {
 				rpc.Respond(nil, err)
 				continue
 			}
-			t.amend(rpc.Command)
+			t.guardAgainstStaleTail(rpc.Command)
 			if !t.answersOldSnapshot(rpc) && !t.put(rpc) {
 				return
 			}
@@ -155,22 +155,22 @@ func (t *transport) answersOldSnapshot(rpc raft.RPC) bool {
 	return true
 }
 
-// refuses returns the error with which a message is answered instead of reaching Raft, or nil if the message may pass.
-func (t *transport) refuses(cmd any) error {
+// refusalFor returns the error with which a message is answered instead of reaching Raft, or nil if the message may pass.
+func (t *transport) refusalFor(cmd any) error {
 	switch {
 	case t.raft.Load() == nil: // Raft takes heartbeats before NewRaft returns, and the answer needs Store.raft
 		return errClosedGate
-	case t.foreign(cmd):
+	case t.isFromOtherCluster(cmd):
 		return errForeign
-	case !t.gate.passes(cmd, t.configured), t.shuns(cmd):
+	case !t.gate.admits(cmd, t.configured), t.shuns(cmd):
 		return errClosedGate
 	}
 	return nil
 }
 
-// aside runs f, which sends a message of Raft, on a goroutine that close waits for. It returns false, and does not run f, if the transport is
+// goUntilClosed runs f, which sends a message of Raft, on a goroutine that close waits for. It returns false, and does not run f, if the transport is
 // closed.
-func (t *transport) aside(f func()) bool {
+func (t *transport) goUntilClosed(f func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	select {
@@ -210,7 +210,7 @@ func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args
 	if t.gate.isHeld() {
 		return errHeld
 	}
-	if t.standsBack.Load() > 0 {
+	if t.deferringCandidacy.Load() > 0 {
 		return errors.New("another voter stands for election first")
 	}
 	return retryOnDeadConnection(func() error { return t.NetworkTransport.RequestPreVote(id, to, args, resp) })

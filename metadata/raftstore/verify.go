@@ -66,7 +66,7 @@ func (s *Store) verify(ctx context.Context, term uint64, read request) bool {
 	defer cancel()
 	wanted, answers := confirmed{term, s.verifications.begun.Add(1)}, make(chan bool, len(unknown))
 	for _, m := range unknown {
-		if !s.trans.aside(func() { answers <- s.confirms(ctx, m, wanted) }) {
+		if !s.trans.goUntilClosed(func() { answers <- s.confirms(ctx, m, wanted) }) {
 			return false
 		}
 	}

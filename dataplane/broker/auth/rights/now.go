@@ -9,6 +9,7 @@ import (
 
 // Now returns the principal with its current permissions and tags, for a long-running request. The error says why the login has ended.
 func (p *Principal) Now() (*Principal, error) {
+	// Pass is set for a login with a credential that expires.
 	if pass := p.user.Pass; pass != nil && !time.Now().Before(pass.Expires()) {
 		return nil, fmt.Errorf("the access token of user '%s' has expired", p.user.Name)
 	}
@@ -21,6 +22,7 @@ func (p *Principal) Now() (*Principal, error) {
 		return nil, fmt.Errorf("user '%s' is deleted", p.user.Name)
 	case p.user.Ended():
 		return nil, fmt.Errorf("the login of user '%s' was ended by an operator, or because the node was declared down; log in again", p.user.Name)
+	// Standing supplies a login's current tags. Without it, the tags cannot change.
 	case p.user.Standing == nil:
 		return p, nil
 	}

@@ -9,10 +9,10 @@ import (
 	"warren/metadata/state"
 )
 
-// checkOwners guards the internal queues that the broker keeps for an exchange, a shovel or a federation link: the user also needs the
+// checkInternalQueue guards the internal queues that the broker keeps for an exchange, a shovel or a federation link: the user also needs the
 // permissions for the exchanges behind such a queue. The broker chooses the names of these queues, so a permission pattern such as ^amq\.
 // may match them by accident.
-func (p *Principal) checkOwners(q door.Question) error {
+func (p *Principal) checkInternalQueue(q door.Question) error {
 	if q.Kind != door.KindQueue || p.user.System {
 		return nil
 	}

@@ -59,7 +59,7 @@ func (p *Principal) Check(q door.Question) error {
 		q.Name = "amq.default"
 	}
 	if p.allows(q) {
-		return p.checkOwners(q)
+		return p.checkInternalQueue(q)
 	}
 	switch q.Kind {
 	case door.KindVHost:
@@ -83,7 +83,7 @@ func (p *Principal) allows(q door.Question) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.storedIn(q.VHost).allows(q)
+	return p.permissionsIn(q.VHost).allows(q)
 }
 
 // RestrictsTopics reports whether Check could refuse any routing key for an exchange. If not, a publish need not decode its headers for
@@ -94,11 +94,11 @@ func (p *Principal) RestrictsTopics(vhost, exchange string) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.storedIn(vhost).topics[exchange] != nil
+	return p.permissionsIn(vhost).topics[exchange] != nil
 }
 
-// storedIn returns the current permissions in a virtual host. The caller holds mu.
-func (p *Principal) storedIn(vhost string) *storedPermissions {
+// permissionsIn returns the current permissions in a virtual host. The caller holds mu.
+func (p *Principal) permissionsIn(vhost string) *storedPermissions {
 	var version uint64
 	if p.meta.Version != nil {
 		version = p.meta.Version.Load()

@@ -36,6 +36,7 @@ type pattern struct {
 	invalid error
 }
 
+// loadPermissions reads a user's permissions in a virtual host from the metadata, and fills the placeholders of the topic permissions.
 func loadPermissions(meta Metadata, login door.User, vhost string, version uint64) *storedPermissions {
 	user := login.Name
 	s := &storedPermissions{version: version, vhost: vhost, answers: map[resource]bool{}}
@@ -50,7 +51,7 @@ func loadPermissions(meta Metadata, login door.User, vhost string, version uint6
 	}
 	if len(topics) > 0 {
 		s.topics = map[string]patterns{}
-		read, write := variables(login, vhost, Read), variables(login, vhost, Write)
+		read, write := placeholderValues(login, vhost, Read), placeholderValues(login, vhost, Write)
 		for _, t := range topics {
 			s.topics[t.Exchange] = patterns{Write: {text: pcre.Fill(t.Write, write)}, Read: {text: pcre.Fill(t.Read, read)}}
 		}
@@ -58,14 +59,16 @@ func loadPermissions(meta Metadata, login door.User, vhost string, version uint6
 	return s
 }
 
-// variables returns the values of the placeholders in a topic permission.
-func variables(login door.User, vhost, permission string) map[string]string {
+// placeholderValues returns the values of the placeholders in a topic permission.
+func placeholderValues(login door.User, vhost, permission string) map[string]string {
 	values := map[string]string{"{username}": login.Name, "{vhost}": vhost, "{client_id}": login.ClientID}
 	q := door.Question{Kind: door.KindTopic, Permission: permission}
 	maps.DeleteFunc(values, func(_, value string) bool { return value == "" || !q.Fills(value) })
 	return values
 }
 
+// allows reports whether the permissions allow an access. An exchange without a topic permission allows every routing key. The results for
+// queues and exchanges are cached.
 func (s *storedPermissions) allows(q door.Question) bool {
 	switch q.Kind {
 	case door.KindVHost:

@@ -44,10 +44,10 @@ type Stopped struct {
 	data  *datadir.Dir
 	links *link.Transport
 
-	changing vfs.DiskLock // one change at a time
-	once     sync.Once
-	asked    chan struct{} // closed by Stop and StartApp
-	start    bool          // asked was closed by StartApp; written before it is closed
+	changing  vfs.DiskLock // one change at a time
+	once      sync.Once
+	stopAsked chan struct{} // closed by Stop and StartApp
+	start     bool          // asked was closed by StartApp; written before it is closed
 }
 
 // The errors of Stopped.Join.
@@ -72,7 +72,7 @@ func (e *UnreachableError) Unwrap() error { return e.Err }
 
 // Start opens the data directory and the inter-node listener. admin serves operators' connections.
 func Start(cfg Config, admin func(*Stopped, net.Conn)) (s *Stopped, err error) {
-	s = &Stopped{cfg: cfg, asked: make(chan struct{})}
+	s = &Stopped{cfg: cfg, stopAsked: make(chan struct{})}
 	if s.data, err = datadir.Open(cfg.Files, time.Now, cfg.DataDir, cfg.Node); err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func (s *Stopped) Run(ctx context.Context) (start bool, err error) {
 	s.cfg.Log.Info("application stopped; the node takes no part in its cluster", "node", s.cfg.Node)
 	select {
 	case <-ctx.Done():
-	case <-s.asked:
+	case <-s.stopAsked:
 		start = s.start
 		// Let the operator's tool read its answer before its connection is closed.
 		retry.Sleep(ctx, answerPause)
@@ -102,18 +102,18 @@ func (s *Stopped) Run(ctx context.Context) (start bool, err error) {
 	return start, err
 }
 
-func (s *Stopped) end(start bool) {
+func (s *Stopped) requestStop(start bool) {
 	s.once.Do(func() {
 		s.start = start
-		close(s.asked)
+		close(s.stopAsked)
 	})
 }
 
 // Stop makes Run return, so that the process ends.
-func (s *Stopped) Stop() { s.end(false) }
+func (s *Stopped) Stop() { s.requestStop(false) }
 
 // StartApp makes Run return, so that the node takes part in its cluster again.
-func (s *Stopped) StartApp() { s.end(true) }
+func (s *Stopped) StartApp() { s.requestStop(true) }
 
 // Members returns the members that the node knew when it stopped, including itself. It returns none if the node belongs to no cluster.
 func (s *Stopped) Members() ([]datadir.Member, error) { return s.data.Members() }

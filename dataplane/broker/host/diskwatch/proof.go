@@ -49,15 +49,15 @@ func (s *Storage) RunProofs(ctx context.Context) {
 			if s.Unwritable() == nil {
 				tried, turn = dirs[turn:turn+1], (turn+1)%len(dirs)
 			}
-		case s.proofs <- done:
+		case s.proofRequests <- done:
 		}
 		if len(tried) == len(dirs) {
 			s.shareProof(done)
 		}
 		if s.failure.Load() == nil { // otherwise Recover tests the disk
 			began := time.Now()
-			s.noteProof(s.tryDirs(tried))
-			s.noteProofTime(time.Since(began))
+			s.recordProofResult(s.testWriteDirs(tried))
+			s.signalIfSlow(time.Since(began))
 		}
 		close(done)
 	}
@@ -71,7 +71,7 @@ func (s *Storage) proofDirs() []string {
 func (s *Storage) shareProof(done <-chan struct{}) {
 	for {
 		select {
-		case s.proofs <- done:
+		case s.proofRequests <- done:
 		default:
 			return
 		}
@@ -84,7 +84,7 @@ func (s *Storage) Prove(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, proofTimeout, ErrSlow)
 	defer cancel()
 	select {
-	case done := <-s.proofs:
+	case done := <-s.proofRequests:
 		select {
 		case <-done:
 		case <-ctx.Done():
@@ -99,7 +99,7 @@ func (s *Storage) Prove(ctx context.Context) error {
 
 // Unwritable returns why the last write to the disk has failed, or nil if it succeeded.
 func (s *Storage) Unwritable() error {
-	if f := s.failing(); f != nil {
+	if f := s.currentFailure(); f != nil {
 		return f.err
 	}
 	return s.NoRoom()
@@ -107,27 +107,28 @@ func (s *Storage) Unwritable() error {
 
 // NoRoom returns an error if the disk works but is too full for new data, whatever it reports as free.
 func (s *Storage) NoRoom() error {
-	if f := s.proofFailure.Load(); f != nil && noRoom(f.err) {
+	if f := s.proofFailure.Load(); f != nil && isDiskFull(f.err) {
 		return f.err
 	}
 	return s.Store().Full()
 }
 
-// failing returns the failure of the store or of the last proof, or nil. A lack of room does not count as a failure, since consumers have
+// currentFailure returns the failure of the store or of the last proof, or nil. A lack of room does not count as a failure, since consumers have
 // to go on.
-func (s *Storage) failing() *failure {
+func (s *Storage) currentFailure() *failure {
 	if f := s.failure.Load(); f != nil {
 		return f
 	}
-	if f := s.proofFailure.Load(); f != nil && !noRoom(f.err) {
+	if f := s.proofFailure.Load(); f != nil && !isDiskFull(f.err) {
 		return f
 	}
 	return nil
 }
 
-func noRoom(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
+func isDiskFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
-func (s *Storage) noteProof(err error) {
+// recordProofResult records the result of a test write. If the disk's state has changed, it logs that and makes the alarms check at once.
+func (s *Storage) recordProofResult(err error) {
 	before := s.proofFailure.Load()
 	switch {
 	case errors.Is(err, unix.EMFILE), errors.Is(err, unix.ENFILE), errors.Is(err, unix.ENOMEM):
@@ -137,48 +138,49 @@ func (s *Storage) noteProof(err error) {
 	case err == nil:
 		s.proofFailure.Store(nil)
 		s.cfg.Log.Info("the disk takes a test write again")
-	case before != nil && noRoom(before.err) == noRoom(err):
+	case before != nil && isDiskFull(before.err) == isDiskFull(err):
 		return
 	default:
 		s.proofFailure.Store(&failure{err, time.Now()})
 		s.cfg.Log.Error("the disk refuses a test write", "error", err)
-		if noRoom(err) {
+		if isDiskFull(err) {
 			s.Store().NoteNoRoom(proofSize)
 		}
 	}
 	s.cfg.Low()
 }
 
-func (s *Storage) tryDisk() error { return s.tryDirs(s.proofDirs()) }
+func (s *Storage) testWriteAll() error { return s.testWriteDirs(s.proofDirs()) }
 
-// tryDirs makes a test write in each of the directories, concurrently, and returns the worst error.
-func (s *Storage) tryDirs(dirs []string) (worst error) {
+// testWriteDirs makes a test write in each of the directories, concurrently, and returns the worst error.
+func (s *Storage) testWriteDirs(dirs []string) (worst error) {
 	errs := make([]error, len(dirs))
 	var trying sync.WaitGroup
 	for i, dir := range dirs {
 		trying.Go(func() {
-			errs[i] = s.tryDir(dir)
+			errs[i] = s.testWriteDir(dir)
 			if errs[i] != nil { // Retry, so that a single error takes no node out of service.
-				errs[i] = s.tryDir(dir)
+				errs[i] = s.testWriteDir(dir)
 			}
 		})
 	}
 	trying.Wait()
-	if err := s.inPlace(); err != nil { // Checked after the writes, because those are watched in case the disk hangs.
+	if err := s.checkDirsInPlace(); err != nil { // Checked after the writes, because those are watched in case the disk hangs.
 		return err
 	}
 	for i, err := range errs {
-		// A simulated machine may keep its metadata elsewhere, so these directories may be absent. Where they are needed, inPlace reports
+		// A simulated machine may keep its metadata elsewhere, so these directories may be absent. Where they are needed, checkDirsInPlace reports
 		// their absence.
 		absent := errors.Is(err, fs.ErrNotExist) && slices.Contains(s.cfg.OtherDirs, dirs[i])
-		if err != nil && !absent && (worst == nil || noRoom(worst)) {
+		if err != nil && !absent && (worst == nil || isDiskFull(worst)) {
 			worst = err
 		}
 	}
 	return worst
 }
 
-func (s *Storage) tryDir(dir string) error {
+// testWriteDir writes, syncs and removes the test file in one directory.
+func (s *Storage) testWriteDir(dir string) error {
 	name := dir + "/" + ProofFile
 	err := vfs.WriteFile(s.cfg.Files, name, make([]byte, proofSize))
 	if errors.Is(err, fs.ErrExist) { // a crash has left the file

@@ -53,9 +53,9 @@ type Storage struct {
 	fatal   <-chan error            // receives the error with which the current store fails
 	failure atomic.Pointer[failure] // nil while the disk works
 
-	proofFailure atomic.Pointer[failure] // the failure of the last test write; nil if it succeeded
-	proofs       chan (<-chan struct{})  // A receive starts a test write. The received channel is closed when the write ends.
-	sluggish     chan struct{}           // signalled after a slow test write
+	proofFailure  atomic.Pointer[failure] // the failure of the last test write; nil if it succeeded
+	proofRequests chan (<-chan struct{})  // A receive starts a test write. The received channel is closed when the write ends.
+	slowProof     chan struct{}           // signalled after a slow test write
 }
 
 // failure records why a disk does not work, and since when.
@@ -82,7 +82,7 @@ func IsDisk(err error) bool {
 
 // New makes a Storage. The caller must call Open next.
 func New(cfg Config) *Storage {
-	return &Storage{cfg: cfg, proofs: make(chan (<-chan struct{})), sluggish: make(chan struct{}, 1)}
+	return &Storage{cfg: cfg, proofRequests: make(chan (<-chan struct{})), slowProof: make(chan struct{}, 1)}
 }
 
 // Open opens the store, whose message bodies may use budget bytes of memory.
@@ -119,7 +119,7 @@ func (s *Storage) Note(cause error) {
 
 // Failure returns why the disk has failed, or "" if it has not.
 func (s *Storage) Failure() string {
-	if f := s.failing(); f != nil {
+	if f := s.currentFailure(); f != nil {
 		return "its disk failed: " + f.err.Error()
 	}
 	return ""
@@ -127,7 +127,7 @@ func (s *Storage) Failure() string {
 
 // Hangs reports whether the disk hangs, so that closing the node's files could block indefinitely.
 func (s *Storage) Hangs(stalled time.Duration) bool {
-	return s.failing() == nil && stalled > Timeout || s.cfg.Files.Stalled() > Timeout
+	return s.currentFailure() == nil && stalled > Timeout || s.cfg.Files.Stalled() > Timeout
 }
 
 // AwaitClosing runs closeAll and waits for it. It gives up once the disk hangs, because the process is about to end anyway.
@@ -172,7 +172,7 @@ func (s *Storage) AwaitStop(ctx context.Context, run func() error) error {
 
 // Stalled returns for how long nothing could be written to the node's files.
 func (s *Storage) Stalled() time.Duration {
-	if f := s.failing(); f != nil {
+	if f := s.currentFailure(); f != nil {
 		return time.Since(f.since)
 	}
 	return s.cfg.Files.Stalled()
@@ -204,7 +204,7 @@ func (s *Storage) Recover(ctx context.Context, cause error, budget func() int64,
 		pause = backoff.Next()
 		s.cfg.Log.Error("the disk still fails", "error", err, "again_in", pause)
 	}
-	s.noteProof(s.tryDisk())
+	s.recordProofResult(s.testWriteAll())
 	s.cfg.Log.Info("the disk works again")
 	s.failure.Store(nil)
 	return true
@@ -215,7 +215,7 @@ func (s *Storage) Recover(ctx context.Context, cause error, budget func() int64,
 func (s *Storage) awaitDirectory(ctx context.Context) bool {
 	for told := ""; ; {
 		var displaced *vfs.DisplacedError
-		if !errors.As(s.inPlace(), &displaced) {
+		if !errors.As(s.checkDirsInPlace(), &displaced) {
 			return true
 		}
 		if told != displaced.Error() {
@@ -229,7 +229,7 @@ func (s *Storage) awaitDirectory(ctx context.Context) bool {
 	}
 }
 
-func (s *Storage) inPlace() error {
+func (s *Storage) checkDirsInPlace() error {
 	if s.cfg.InPlace == nil {
 		return nil
 	}

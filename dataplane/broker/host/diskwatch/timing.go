@@ -17,12 +17,13 @@ import (
 // timingFile is the name of the test file. Like ProofFile, it has a suffix that makes every start remove it.
 const timingFile = "time-test.dropped"
 
-func (s *Storage) noteProofTime(took time.Duration) {
+// signalIfSlow wakes RunTimings if a test write has succeeded, but slowly.
+func (s *Storage) signalIfSlow(took time.Duration) {
 	if took < vitals.SlowDisk || s.Unwritable() != nil {
 		return
 	}
 	select {
-	case s.sluggish <- struct{}{}:
+	case s.slowProof <- struct{}{}:
 	default:
 	}
 }
@@ -33,7 +34,7 @@ func (s *Storage) RunTimings(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.sluggish:
+		case <-s.slowProof:
 		}
 		if err := s.timeCommits(ctx); err != nil { // the test writes report a disk that fails
 			s.cfg.Log.Debug("could not time the disk", "error", err)

@@ -30,8 +30,8 @@ func (r *revocation) checkAncestors(chains [][]*x509.Certificate, presented, con
 				continue
 			}
 			found = append(found, issuer)
-			if r.isNamed(issuer, r.stored()) { // stored lists only: the download addresses in this certificate may be unverified
-				return fmt.Errorf("the certificate of %s %w", nameOrRaw(issuer.RawSubject), errRevoked)
+			if r.isRevokedBy(issuer, r.stored()) { // stored lists only: the download addresses in this certificate may be unverified
+				return fmt.Errorf("the certificate of %s %w", formatName(issuer.RawSubject), errRevoked)
 			}
 		}
 	}
@@ -62,24 +62,24 @@ func (r *revocation) checkUnknownIssuer(cert *x509.Certificate, configured []*x5
 	hasList := slices.ContainsFunc(r.listsFor(cert), func(l *revocationList) bool { return l.issuerKey == key })
 	if hasList && r.mode == config.RevocationChain {
 		return fmt.Errorf("neither %s nor its revocation list can be checked (crl_check): put its certificate into "+
-			"trust_store.directory", nameOrRaw(cert.RawIssuer))
+			"trust_store.directory", formatName(cert.RawIssuer))
 	}
-	if _, told := r.unknownIssuers.LoadOrStore(issuer, true); !told {
+	if _, warned := r.unknownIssuers.LoadOrStore(issuer, true); !warned {
 		r.log.Warn("cannot tell whether the issuer of a stored certificate is revoked; put its certificate into "+
 			"trust_store.directory", "name", issuer)
 	}
 	return nil
 }
 
-// withShownIssuers adds to the chain of a client in the trust store the authorities that clients have presented for its issuer before.
-func (f *Files) withShownIssuers(presented []*x509.Certificate) []*x509.Certificate {
+// withKnownIssuers adds to the chain of a client in the trust store the authorities that clients have presented for its issuer before.
+func (f *Files) withKnownIssuers(presented []*x509.Certificate) []*x509.Certificate {
 	shown, _ := f.shown.Load(string(presented[0].RawIssuer))
 	issuers, _ := shown.([]*x509.Certificate)
 	return slices.Concat(presented, issuers)
 }
 
-// noteShownIssuers remembers the intermediate authorities in the chain of a certificate from the trust store.
-func (f *Files) noteShownIssuers(chain []*x509.Certificate) {
+// rememberIssuers remembers the intermediate authorities in the chain of a certificate from the trust store.
+func (f *Files) rememberIssuers(chain []*x509.Certificate) {
 	if len(chain) > 2 {
 		f.shown.Store(string(chain[0].RawIssuer), chain[1:len(chain)-1])
 	}

@@ -39,19 +39,19 @@ func TestEncryptedKeys(t *testing.T) {
 	want, err := parse(read("plain"))
 	must(t, err)
 	for _, name := range []string{"plain", "aes256", "aes128-sha1", "aes192-sha512", "des3", "rfc1421"} {
-		text, err := decipher(read(name), []byte("secret"))
+		text, err := decryptKey(read(name), []byte("secret"))
 		must(t, err)
 		if got, err := parse(text); err != nil || !want.(*ecdsa.PrivateKey).Equal(got) {
 			t.Errorf("%s: another key, or none: %v", name, err)
 		}
 		for _, password := range []string{"", "wrong", "Secret", "s", "secret "} {
-			if _, err := decipher(read(name), []byte(password)); name != "plain" && !errors.Is(err, errPassword) {
+			if _, err := decryptKey(read(name), []byte(password)); name != "plain" && !errors.Is(err, errPassword) {
 				t.Errorf("%s with password %q: %v", name, password, err)
 			}
 		}
 	}
 	for name, want := range map[string]string{"pbes1": "1.2.840.113549.1.12.1.3", "scrypt": "1.3.6.1.4.1.11591.4.11"} {
-		_, err := decipher(read(name), []byte("secret"))
+		_, err := decryptKey(read(name), []byte("secret"))
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "openssl pkcs8 -topk8 -v2 aes256") {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -64,11 +64,11 @@ func TestDamagedKeys(t *testing.T) {
 	must(t, err)
 	block, _ := pem.Decode(text)
 	for i, b := range block.Bytes {
-		if _, err := decipherPKCS8(block.Bytes[:i], []byte("secret")); err == nil {
+		if _, err := decryptPKCS8(block.Bytes[:i], []byte("secret")); err == nil {
 			t.Errorf("a key of which %d bytes are left was read", i)
 		}
 		block.Bytes[i] = b ^ 1
-		_, _ = decipherPKCS8(block.Bytes, []byte("secret"))
+		_, _ = decryptPKCS8(block.Bytes, []byte("secret"))
 		block.Bytes[i] = b
 	}
 }
@@ -76,7 +76,7 @@ func TestDamagedKeys(t *testing.T) {
 func FuzzDecipher(f *testing.F) {
 	f.Add([]byte("-----BEGIN ENCRYPTED PRIVATE KEY-----\nMAA=\n-----END ENCRYPTED PRIVATE KEY-----\n"))
 	f.Fuzz(func(_ *testing.T, text []byte) {
-		_, _ = decipher(text, []byte("p")) // it does not panic
+		_, _ = decryptKey(text, []byte("p")) // it does not panic
 	})
 }
 

@@ -15,14 +15,14 @@ func Describe(s *tls.ConnectionState) *info.TLS {
 	f.KeyExchange, f.Cipher, f.Hash = suite(tls.CipherSuiteName(s.CipherSuite))
 	if len(s.PeerCertificates) > 0 {
 		c := s.PeerCertificates[0]
-		f.PeerSubject, f.PeerIssuer, f.PeerValidity = nameOrRaw(c.RawSubject), nameOrRaw(c.RawIssuer), validity(c)
+		f.PeerSubject, f.PeerIssuer, f.PeerValidity = formatName(c.RawSubject), formatName(c.RawIssuer), validity(c)
 	}
 	return f
 }
 
-// nameOrRaw formats a distinguished name of a certificate that was already accepted, so parsing should not fail. If it does, the result is
+// formatName formats a distinguished name of a certificate that was already accepted, so parsing should not fail. If it does, the result is
 // the error's text.
-func nameOrRaw(der []byte) string {
+func formatName(der []byte) string {
 	name, err := distinguishedName(der)
 	if err != nil {
 		return err.Error()

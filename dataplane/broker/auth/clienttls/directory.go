@@ -22,19 +22,19 @@ type directory[T any] struct {
 	keep  onFault
 	log   *slog.Logger
 
-	mu     sync.Mutex
-	looked time.Time
-	seen   map[string]stamp
-	byFile map[string][]T
-	items  []T
-	faults map[string]fault // by file; it is replaced, never changed
+	mu          sync.Mutex
+	lastChecked time.Time
+	seen        map[string]stamp
+	byFile      map[string][]T
+	items       []T
+	faults      map[string]fault // by file; it is replaced, never changed
 }
 
 // fault is why a file cannot be used.
 type fault struct {
 	err error
-	// bridged is set if the file was readable earlier, and its earlier contents stay in effect.
-	bridged bool
+	// oldContentsKept is set if the file was readable earlier, and its earlier contents stay in effect.
+	oldContentsKept bool
 }
 
 // onFault says what happens to the contents of a file or directory that can no longer be read. The safe choice is to drop trusted
@@ -47,7 +47,7 @@ const (
 )
 
 func openDirectory[T any](path string, parse func([]byte) ([]T, error), keep onFault, log *slog.Logger) (*directory[T], error) {
-	d := &directory[T]{path: path, parse: parse, keep: keep, log: log, looked: time.Now()}
+	d := &directory[T]{path: path, parse: parse, keep: keep, log: log, lastChecked: time.Now()}
 	return d, d.reload(atStart)
 }
 
@@ -55,8 +55,8 @@ func openDirectory[T any](path string, parse func([]byte) ([]T, error), keep onF
 func (d *directory[T]) current() []T {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if time.Since(d.looked) >= recheckInterval {
-		d.looked = time.Now()
+	if time.Since(d.lastChecked) >= recheckInterval {
+		d.lastChecked = time.Now()
 		if err := d.reload(inService); err != nil && d.seen != nil {
 			d.log.Error("cannot read a directory of certificates or revocation lists", "error", err)
 			d.seen = nil
@@ -75,7 +75,8 @@ func (d *directory[T]) currentFaults() map[string]fault {
 	return d.faults
 }
 
-func (d *directory[T]) reload(from disk) error {
+// reload parses all files again if any has changed, and records those that cannot be used. It fails only if the directory cannot be listed.
+func (d *directory[T]) reload(from timedReader) error {
 	entries, err := from.readDir(d.path)
 	if err != nil {
 		return fmt.Errorf("list the directory: %w", err)
@@ -110,7 +111,7 @@ func (d *directory[T]) reload(from disk) error {
 		if err != nil && d.keep == keepLast {
 			d.log.Error("cannot use a file of revocation lists; what it last held stays in effect", "file", name, "error", err)
 			was, faulty := lastFaults[name]
-			d.faults[name] = fault{err: err, bridged: len(last[name]) > 0 && (!faulty || was.bridged)}
+			d.faults[name] = fault{err: err, oldContentsKept: len(last[name]) > 0 && (!faulty || was.oldContentsKept)}
 			if len(last[name]) > 0 {
 				d.byFile[name] = last[name]
 				items = slices.Concat(items, last[name])

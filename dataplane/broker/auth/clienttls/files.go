@@ -18,39 +18,39 @@ import (
 // Files holds the certificates of the TLS listeners, and reloads them when their files change. Its methods may be called from any
 // goroutine.
 type Files struct {
-	reloading
+	reloadingConfig
 	keys    keyGroups
 	trusted *directory[*x509.Certificate] // nil: there is no trust store
 	revoked *revocation
 	shown   sync.Map // the intermediate authorities that clients of the trust store have sent, by issuer name
-	// proven is the last configuration with which a handshake in memory has succeeded.
-	proven atomic.Pointer[tls.Config]
-	inPool []*x509.Certificate // the authorities of the current configuration; guarded by mu
+	// testedConfig is the last configuration with which a handshake in memory has succeeded.
+	testedConfig atomic.Pointer[tls.Config]
+	inPool       []*x509.Certificate // the authorities of the current configuration; guarded by mu
 }
 
 // keyGroups are the prefixes of the configuration keys that errors name: pair for the certificate and its private key, and rest for all
 // other settings.
 type keyGroups struct{ pair, rest string }
 
-// nodeGroup is the prefix of the configuration keys for listeners that have no TLS settings of their own.
-const nodeGroup = "ssl_options"
+// nodeKeyPrefix is the prefix of the configuration keys for listeners that have no TLS settings of their own.
+const nodeKeyPrefix = "ssl_options"
 
 // Open reads the files that ssl_options name. The error says which of them cannot be used, and why.
 func Open(o config.ClientTLS, log *slog.Logger) (*Files, error) {
-	return open(keyGroups{nodeGroup, nodeGroup}, o, log)
+	return open(keyGroups{nodeKeyPrefix, nodeKeyPrefix}, o, log)
 }
 
 // OpenGroup is Open for a listener with its own group of settings, such as management.ssl. node holds the ssl_options, from which the
 // listener may have inherited its certificate.
 func OpenGroup(group string, o, node config.ClientTLS, log *slog.Logger) (*Files, error) {
 	if o.CertFile == node.CertFile && o.KeyFile == node.KeyFile {
-		return open(keyGroups{nodeGroup, group}, o, log)
+		return open(keyGroups{nodeKeyPrefix, group}, o, log)
 	}
 	return open(keyGroups{group, group}, o, log)
 }
 
 func open(keys keyGroups, o config.ClientTLS, log *slog.Logger) (*Files, error) {
-	f := &Files{reloading: reloading{options: o, log: log}, keys: keys}
+	f := &Files{reloadingConfig: reloadingConfig{options: o, log: log}, keys: keys}
 	var err error
 	if o.TrustStore != "" {
 		if f.trusted, err = openDirectory(o.TrustStore, parseCertificates, dropLast, log); err != nil {
@@ -95,7 +95,8 @@ func (f *Files) InUse() (u InUse) {
 	return u
 }
 
-func (f *Files) load(from disk) (*tls.Config, error) {
+// load reads the certificate, the key and the authorities, and builds a listener's configuration from them.
+func (f *Files) load(from timedReader) (*tls.Config, error) {
 	o := f.options
 	own, err := from.keyPair(f.keys.pair, o)
 	if err != nil {
@@ -134,7 +135,7 @@ func (f *Files) verify(s tls.ConnectionState, pool *x509.CertPool, inPool []*x50
 	if f.trusted != nil {
 		stored := f.trusted.current()
 		if len(presented) > 0 && slices.ContainsFunc(stored, presented[0].Equal) {
-			presented = f.withShownIssuers(presented)
+			presented = f.withKnownIssuers(presented)
 		}
 		if chains, listed, err = verifyWithTrustStore(presented, stored, pool); err != nil {
 			return err
@@ -142,7 +143,7 @@ func (f *Files) verify(s tls.ConnectionState, pool *x509.CertPool, inPool []*x50
 		configured = slices.Concat(inPool, stored)
 	}
 	if listed && f.revoked != nil {
-		f.noteShownIssuers(chains[0])
+		f.rememberIssuers(chains[0])
 	}
 	if err := checkDepth(f.keys.rest, chains, f.options.Depth); err != nil && !listed {
 		return err
@@ -172,7 +173,7 @@ func reportMisplacedLists(file string, text []byte, log *slog.Logger) {
 }
 
 // authorities returns a pool with the text of its file. It is nil if no file is named.
-func (d disk) authorities(group, file string) (*x509.CertPool, []byte, error) {
+func (d timedReader) authorities(group, file string) (*x509.CertPool, []byte, error) {
 	if file == "" {
 		return nil, nil, nil
 	}
@@ -187,7 +188,8 @@ func (d disk) authorities(group, file string) (*x509.CertPool, []byte, error) {
 	return pool, text, nil
 }
 
-func (d disk) keyPair(group string, o config.ClientTLS) (own tls.Certificate, err error) {
+// keyPair reads a certificate and its key, which may be encrypted. group is the prefix of the configuration keys that errors name.
+func (d timedReader) keyPair(group string, o config.ClientTLS) (own tls.Certificate, err error) {
 	chain, err := d.readFile(o.CertFile)
 	if err != nil {
 		return own, fmt.Errorf("%s.certfile: %w", group, err)
@@ -196,7 +198,7 @@ func (d disk) keyPair(group string, o config.ClientTLS) (own tls.Certificate, er
 	if err != nil {
 		return own, fmt.Errorf("%s.keyfile: %w", group, err)
 	}
-	key, err := decipher(text, []byte(o.Password))
+	key, err := decryptKey(text, []byte(o.Password))
 	if err != nil {
 		return own, fmt.Errorf("%s.keyfile: %s: %w", group, o.KeyFile, err)
 	}

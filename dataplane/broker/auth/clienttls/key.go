@@ -22,9 +22,9 @@ const maxIterations = 10_000_000
 
 var errPassword = errors.New("the key cannot be decrypted: ssl_options.password is wrong or missing")
 
-// decipher returns a PEM text whose private key is not encrypted. It understands PKCS #8 (RFC 5958) with PBES2, PBKDF2 and AES or Triple DES
+// decryptKey returns a PEM text whose private key is not encrypted. It understands PKCS #8 (RFC 5958) with PBES2, PBKDF2 and AES or Triple DES
 // (RFC 8018), which is what OpenSSL writes since 1.0, and the encrypted PEM of RFC 1421 from before.
-func decipher(text, password []byte) ([]byte, error) {
+func decryptKey(text, password []byte) ([]byte, error) {
 	for rest := text; ; {
 		var block *pem.Block
 		block, rest = pem.Decode(rest)
@@ -33,7 +33,7 @@ func decipher(text, password []byte) ([]byte, error) {
 		}
 		switch {
 		case block.Type == "ENCRYPTED PRIVATE KEY":
-			der, err := decipherPKCS8(block.Bytes, password)
+			der, err := decryptPKCS8(block.Bytes, password)
 			if err != nil {
 				return nil, err
 			}
@@ -86,7 +86,8 @@ var schemes = map[string]scheme{
 	"1.2.840.113549.3.7": {24, des.NewTripleDESCipher},
 }
 
-func decipherPKCS8(der, password []byte) ([]byte, error) {
+// decryptPKCS8 decrypts the content of a PEM block "ENCRYPTED PRIVATE KEY".
+func decryptPKCS8(der, password []byte) ([]byte, error) {
 	var e encryptedKey
 	var p pbes2Params
 	var k pbkdf2Params
@@ -123,10 +124,11 @@ func decipherPKCS8(der, password []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("decrypt the key: %w", err)
 	}
-	return decipherCBC(e.Data, block, iv)
+	return decryptCBC(e.Data, block, iv)
 }
 
-func decipherCBC(data []byte, block cipher.Block, iv []byte) ([]byte, error) {
+// decryptCBC decrypts a key and removes its padding. A result that is not a valid key means that the password is wrong.
+func decryptCBC(data []byte, block cipher.Block, iv []byte) ([]byte, error) {
 	size := block.BlockSize()
 	if len(iv) != size || len(data) == 0 || len(data)%size != 0 {
 		return nil, errors.New("the encrypted key is damaged")

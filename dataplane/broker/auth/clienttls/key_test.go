@@ -35,7 +35,7 @@ func TestImpossibleKeys(t *testing.T) {
 			Scheme:     pkix.AlgorithmIdentifier{Algorithm: []int{2, 16, 840, 1, 101, 3, 4, 1, tc.mode}, Parameters: raw(make([]byte, tc.iv))},
 		}
 		key := raw(encryptedKey{pkix.AlgorithmIdentifier{Algorithm: oidPBES2, Parameters: raw(how)}, make([]byte, tc.data)})
-		if _, err := decipherPKCS8(key.FullBytes, []byte("password")); !strings.Contains(fmt.Sprint(err), tc.want) {
+		if _, err := decryptPKCS8(key.FullBytes, []byte("password")); !strings.Contains(fmt.Sprint(err), tc.want) {
 			t.Errorf("%+v: %v", tc, err)
 		}
 	}

@@ -22,13 +22,13 @@ const (
 	clockSkew = time.Hour
 )
 
-// understood lists the extensions of a revocation list that may be marked critical (RFC 5280, section 5.2): the authority's key and other
+// knownListExtensions lists the extensions of a revocation list that may be marked critical (RFC 5280, section 5.2): the authority's key and other
 // names, the list's number, and the location of its delta lists.
-var understood = []string{"2.5.29.35", "2.5.29.18", "2.5.29.20", oidDeltaPoints}
+var knownListExtensions = []string{"2.5.29.35", "2.5.29.18", "2.5.29.20", oidDeltaPoints}
 
-// understoodInEntries lists the extensions of an entry that may be marked critical: the reason, the hold instruction, and the invalidity
+// knownEntryExtensions lists the extensions of an entry that may be marked critical: the reason, the hold instruction, and the invalidity
 // date (section 5.3).
-var understoodInEntries = []string{"2.5.29.21", "2.5.29.23", "2.5.29.24"}
+var knownEntryExtensions = []string{"2.5.29.21", "2.5.29.23", "2.5.29.24"}
 
 // entry identifies a certificate as revocation lists do: by issuer and serial number.
 type entry struct{ issuer, number string }
@@ -46,7 +46,7 @@ type revocationList struct {
 	scope             scope
 	delta             bool     // it has only the changes since another list
 	defect            string   // why the list is not fully understood; "" if it is
-	told              sync.Map // the warnings that were already logged
+	warned            sync.Map // the warnings that were already logged
 	// signers caches the result of the signature check for each authority's certificate, because hashing a long list takes milliseconds.
 	signers sync.Map
 }
@@ -89,6 +89,7 @@ func listsWithin(der []byte) (lists [][]byte) {
 	return lists
 }
 
+// parseList parses one revocation list in DER, and indexes its entries. It does not check the signature.
 func parseList(der []byte) (*revocationList, error) {
 	var parts []asn1.RawValue // what is signed, the algorithm, the signature
 	if _, err := asn1.Unmarshal(der, &parts); err != nil || len(parts) != 3 || len(parts[0].Bytes) == 0 {
@@ -132,7 +133,7 @@ func (l *revocationList) readEntries() {
 				if owners == nil || !l.scope.Indirect {
 					l.defect = "an entry names its authority in a way that is not valid"
 				}
-			} else if x.Critical && !slices.Contains(understoodInEntries, id) {
+			} else if x.Critical && !slices.Contains(knownEntryExtensions, id) {
 				l.defect = "an entry has the unknown critical extension " + id
 			}
 		}
@@ -149,6 +150,8 @@ func (l *revocationList) readEntries() {
 	}
 }
 
+// readExtensions finds out whether the list is a delta list, which certificates it covers, and whether it has a critical extension that is
+// unknown here.
 func (l *revocationList) readExtensions() {
 	for _, e := range l.Extensions {
 		switch id := e.Id.String(); {
@@ -158,7 +161,7 @@ func (l *revocationList) readExtensions() {
 			if _, err := asn1.Unmarshal(e.Value, &l.scope); err != nil {
 				l.defect = "its distribution point cannot be read"
 			}
-		case e.Critical && !slices.Contains(understood, id):
+		case e.Critical && !slices.Contains(knownListExtensions, id):
 			l.defect = "it has the unknown critical extension " + id
 		}
 	}
@@ -169,8 +172,8 @@ func (l *revocationList) names(e entry) bool {
 	return l.foreign[e] || l.issuerKey == e.issuer && l.revoked[e.number]
 }
 
-// unusable returns why the list cannot prove that a certificate is not revoked, or "" if it can.
-func (l *revocationList) unusable(now time.Time) string {
+// whyUnusable returns why the list cannot prove that a certificate is not revoked, or "" if it can.
+func (l *revocationList) whyUnusable(now time.Time) string {
 	switch {
 	case l.defect != "":
 		return l.defect
@@ -182,9 +185,9 @@ func (l *revocationList) unusable(now time.Time) string {
 	return ""
 }
 
-// tell logs, once for each reason, that the list is not fully used.
-func (l *revocationList) tell(log *slog.Logger, reason string) {
-	if _, told := l.told.LoadOrStore(reason, true); !told {
+// warnOnce logs, once for each reason, that the list is not fully used.
+func (l *revocationList) warnOnce(log *slog.Logger, reason string) {
+	if _, warned := l.warned.LoadOrStore(reason, true); !warned {
 		log.Warn("a certificate revocation list refuses those that it names, but does not vouch for all others",
 			"name", l.issuer, "reason", reason)
 	}
@@ -205,7 +208,7 @@ func (l *revocationList) signedByOneOf(authorities []*x509.Certificate, log *slo
 		}
 		err = result.(error)
 	}
-	if _, told := l.told.LoadOrStore(err.Error(), true); !told {
+	if _, warned := l.warned.LoadOrStore(err.Error(), true); !warned {
 		log.Error("cannot verify the signature of a certificate revocation list", "name", l.issuer, "error", err)
 	}
 	return false

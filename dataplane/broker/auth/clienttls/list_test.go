@@ -81,7 +81,7 @@ func TestListsThatVouchForNobody(t *testing.T) {
 	} {
 		l := &revocationList{RevocationList: &c.list}
 		l.readExtensions()
-		if got := l.unusable(now) == ""; got != c.covers {
+		if got := l.whyUnusable(now) == ""; got != c.covers {
 			t.Errorf("%s: covers is %v", name, got)
 		}
 	}
@@ -152,7 +152,7 @@ func TestDamagedListStaysInEffect(t *testing.T) {
 	} {
 		log.Reset()
 		damage()
-		d.looked = time.Time{}
+		d.lastChecked = time.Time{}
 		if lists := d.current(); len(lists) != 1 || !strings.Contains(log.String(), "level=ERROR") {
 			t.Errorf("%s: %d lists are left; log: %s", name, len(lists), &log)
 		}

@@ -51,9 +51,9 @@ func (d *damage) concerns(cert *x509.Certificate) (ofIssuer, named bool) {
 type listFile struct {
 	lists  []*revocationList
 	damage damage
-	// described is set after a textual dump of a list, until the encoded list follows. lastSerial is the last serial number in that dump.
-	described  bool
-	lastSerial []byte
+	// awaitsDumpedList is set after a textual dump of a list, until the encoded list follows. lastSerial is the last serial number in that dump.
+	awaitsDumpedList bool
+	lastSerial       []byte
 }
 
 // parseLists reads lists of version 1 or 2, in PEM, DER or base64, alone or within PKCS #7, CMS or S/MIME. With an error,
@@ -63,7 +63,7 @@ func parseLists(content []byte) ([]*revocationList, error) {
 	for len(content) > 0 {
 		content = f.next(content)
 	}
-	f.endDescription(nil)
+	f.endDump(nil)
 	switch {
 	case f.damage.first != nil:
 		return f.lists, &f.damage
@@ -138,6 +138,7 @@ func (f *listFile) readDamaged(content []byte) (rest []byte) {
 	return rest
 }
 
+// readPEM reads the PEM block with which content begins, and returns what follows it. Intact certificates and keys are skipped.
 func (f *listFile) readPEM(content []byte) (rest []byte) {
 	label, rest, _ := bytes.Cut(content[len(pemBegin):], []byte(pemDashes))
 	body := rest
@@ -201,7 +202,7 @@ func parseDER(der []byte) (lists []*revocationList, rest []byte, err error) {
 }
 
 func (f *listFile) add(lists []*revocationList) {
-	f.endDescription(lists)
+	f.endDump(lists)
 	f.lists = append(f.lists, lists...)
 }
 
@@ -210,9 +211,9 @@ func (f *listFile) readText(line string) {
 	serial, isSerial := strings.CutPrefix(line, dumpSerial)
 	switch {
 	case strings.HasPrefix(line, dumpTitle):
-		f.endDescription(nil)
-		f.described = true
-	case isSerial && f.described:
+		f.endDump(nil)
+		f.awaitsDumpedList = true
+	case isSerial && f.awaitsDumpedList:
 		f.lastSerial, _ = hex.DecodeString(serial) // an invalid number is not compared
 	case strings.Contains(line, pemEnd), strings.Contains(line, "CRL"+pemDashes), strings.Contains(line, pemDashes+"BEGIN"):
 		f.fail(errors.New("a PEM block is damaged or cut off"), nil)
@@ -227,13 +228,13 @@ func looksEncoded(word string) bool {
 		strings.Trim(word, "0123456789abcdefABCDEF") != ""
 }
 
-// endDescription checks that a textual dump is followed by the encoded list that it describes.
-func (f *listFile) endDescription(following []*revocationList) {
+// endDump checks that a textual dump is followed by the encoded list that it describes.
+func (f *listFile) endDump(following []*revocationList) {
 	found := slices.ContainsFunc(following, func(l *revocationList) bool { return bytes.Contains(l.Raw, f.lastSerial) })
-	if f.described && !found {
+	if f.awaitsDumpedList && !found {
 		f.fail(errors.New("text describes a list that does not follow it; write it without -noout"), nil)
 	}
-	f.described, f.lastSerial = false, nil
+	f.awaitsDumpedList, f.lastSerial = false, nil
 }
 
 // base64Lines returns the first lines that have nothing but base64, up to an empty one or the padding.

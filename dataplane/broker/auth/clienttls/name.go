@@ -12,8 +12,8 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// attributes are RabbitMQ's short names (rabbit_cert_info) of the parts of a distinguished name.
-var attributes = map[string]string{
+// attributeNames are RabbitMQ's short names (rabbit_cert_info) of the parts of a distinguished name.
+var attributeNames = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.4": "SN", "2.5.4.5": "SERIALNUMBER", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET",
 	"2.5.4.10": "O", "2.5.4.11": "OU", "2.5.4.12": "TITLE", "2.5.4.42": "GIVENNAME", "2.5.4.43": "INITIALS", "2.5.4.44": "GENERATIONQUALIFIER",
 	"2.5.4.65": "PSEUDONYM", "0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID", "1.2.840.113549.1.9.1": "EMAILADDRESS",
@@ -53,6 +53,7 @@ func User(cert *x509.Certificate, l config.CertLogin) (string, error) {
 	return name, err
 }
 
+// alternativeName returns the certificate's subject alternative name of the configured type and index.
 func alternativeName(cert *x509.Certificate, l config.CertLogin) (string, error) {
 	var all []string
 	switch l.SANType {
@@ -113,7 +114,7 @@ func distinguishedName(der []byte) (string, error) {
 		var values []string
 		for _, a := range sequence[i] {
 			name := a.Type.String()
-			if short, ok := attributes[name]; ok {
+			if short, ok := attributeNames[name]; ok {
 				name = short
 			}
 			values = append(values, name+"="+escaped(fmt.Sprint(a.Value)))

@@ -94,7 +94,7 @@ func (r *revocation) unlisted(authorities []*x509.Certificate, now time.Time) []
 	}
 	listed := map[string]bool{}
 	for _, l := range r.stored() {
-		if l.delta || l.unusable(now) != "" || r.mayBeSuperseded(l) {
+		if l.delta || l.whyUnusable(now) != "" || r.mayBeSuperseded(l) {
 			continue
 		}
 		signers := slices.DeleteFunc(slices.Clone(authorities), func(c *x509.Certificate) bool { return nameKey(c.Subject) != l.issuerKey })
@@ -115,7 +115,7 @@ func (r *revocation) mayBeSuperseded(l *revocationList) bool {
 	for _, d := range r.directories {
 		for _, f := range d.currentFaults() {
 			var damaged *damage
-			if !f.bridged && errors.As(f.err, &damaged) && damaged.hasIssuer(l.RawIssuer) {
+			if !f.oldContentsKept && errors.As(f.err, &damaged) && damaged.hasIssuer(l.RawIssuer) {
 				return true
 			}
 		}

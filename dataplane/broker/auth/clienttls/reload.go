@@ -15,33 +15,33 @@ import (
 // recheckInterval is the minimum time between two checks for changed files.
 const recheckInterval = time.Second
 
-// reloading is a TLS configuration that is rebuilt when its files change.
-type reloading struct {
+// reloadingConfig is a TLS configuration that is rebuilt when its files change.
+type reloadingConfig struct {
 	options config.ClientTLS
 	log     *slog.Logger
-	read    func(disk) (*tls.Config, error)
+	read    func(timedReader) (*tls.Config, error)
 
-	mu      sync.Mutex
-	current *tls.Config
-	looked  time.Time
-	seen    [3]stamp // the stamps of the files at the last attempt to read them
+	mu          sync.Mutex
+	current     *tls.Config
+	lastChecked time.Time
+	seen        [3]stamp // the stamps of the files at the last attempt to read them
 }
 
 // start reads the files for the first time.
-func (f *reloading) start(read func(disk) (*tls.Config, error)) (err error) {
-	f.read, f.seen, f.looked = read, atStart.stamps(f.options), time.Now()
+func (f *reloadingConfig) start(read func(timedReader) (*tls.Config, error)) (err error) {
+	f.read, f.seen, f.lastChecked = read, atStart.stamps(f.options), time.Now()
 	f.current, err = read(atStart)
 	return err
 }
 
 // newest reads the files again if they have changed.
-func (f *reloading) newest(now time.Time) *tls.Config {
+func (f *reloadingConfig) newest(now time.Time) *tls.Config {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if now.Sub(f.looked) < recheckInterval {
+	if now.Sub(f.lastChecked) < recheckInterval {
 		return f.current
 	}
-	f.looked = now
+	f.lastChecked = now
 	seen := inService.stamps(f.options)
 	if seen == f.seen {
 		return f.current
@@ -60,6 +60,6 @@ func (f *reloading) newest(now time.Time) *tls.Config {
 	return f.current
 }
 
-func (d disk) stamps(o config.ClientTLS) [3]stamp {
+func (d timedReader) stamps(o config.ClientTLS) [3]stamp {
 	return [3]stamp{d.stampOf(o.CACertFile), d.stampOf(o.CertFile), d.stampOf(o.KeyFile)}
 }

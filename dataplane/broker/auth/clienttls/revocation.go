@@ -98,29 +98,29 @@ func (r *revocation) checkChain(chain, authorities []*x509.Certificate) (missing
 		}
 		revoked, covered := r.lookUp(cert, issuer, authorities)
 		if revoked {
-			return fmt.Errorf("the certificate of %s %w", nameOrRaw(cert.RawSubject), errRevoked)
+			return fmt.Errorf("the certificate of %s %w", formatName(cert.RawSubject), errRevoked)
 		}
-		if file, _ := r.damagedFor(cert); missing == nil && file != "" && issuer != nil && r.mode != config.RevocationBestEffort {
-			missing = fmt.Errorf("a revocation list of %s in %s is damaged (crl_check)", nameOrRaw(cert.RawIssuer), file)
+		if file, _ := r.damagedListOf(cert); missing == nil && file != "" && issuer != nil && r.mode != config.RevocationBestEffort {
+			missing = fmt.Errorf("a revocation list of %s in %s is damaged (crl_check)", formatName(cert.RawIssuer), file)
 		}
 		if missing == nil && !covered && issuer != nil && r.mode != config.RevocationBestEffort {
-			missing = fmt.Errorf("there is no current revocation list of %s (crl_check)", nameOrRaw(cert.RawIssuer))
+			missing = fmt.Errorf("there is no current revocation list of %s (crl_check)", formatName(cert.RawIssuer))
 		}
 	}
 	return missing
 }
 
-// isNamed reports whether one of the lists, or the remains of a damaged one, revokes cert. It ignores the lists' signatures and dates,
+// isRevokedBy reports whether one of the lists, or the remains of a damaged one, revokes cert. It ignores the lists' signatures and dates,
 // because a match can only refuse a client.
-func (r *revocation) isNamed(cert *x509.Certificate, lists []*revocationList) bool {
+func (r *revocation) isRevokedBy(cert *x509.Certificate, lists []*revocationList) bool {
 	e := entryOf(cert)
-	_, inRemains := r.damagedFor(cert)
+	_, inRemains := r.damagedListOf(cert)
 	return inRemains || slices.ContainsFunc(lists, func(l *revocationList) bool { return l.names(e) })
 }
 
-// vouching returns the valid lists that cover a certificate, and so can prove that it is not revoked. complete says whether together they
+// coveringLists returns the valid lists that cover a certificate, and so can prove that it is not revoked. complete says whether together they
 // cover all reasons for revocation.
-func (r *revocation) vouching(cert, issuer *x509.Certificate, lists []*revocationList, authorities []*x509.Certificate,
+func (r *revocation) coveringLists(cert, issuer *x509.Certificate, lists []*revocationList, authorities []*x509.Certificate,
 ) (found []*revocationList, complete bool) {
 	var covered reasons
 	issuerKey := nameKey(cert.Issuer)
@@ -133,14 +133,14 @@ func (r *revocation) vouching(cert, issuer *x509.Certificate, lists []*revocatio
 		if l.issuerKey == issuerKey {
 			signers = append(signers, issuer)
 		}
-		switch why := l.unusable(time.Now()); {
+		switch why := l.whyUnusable(time.Now()); {
 		case !l.signedByOneOf(signers, r.log):
 		case why != "":
-			l.tell(r.log, why)
+			l.warnOnce(r.log, why)
 		case l.delta:
-			l.tell(r.log, "it has only the changes since another list")
+			l.warnOnce(r.log, "it has only the changes since another list")
 		case coverage == 0:
-			l.tell(r.log, "it is for another kind of certificate, or another distribution point")
+			l.warnOnce(r.log, "it is for another kind of certificate, or another distribution point")
 		default:
 			found = append(found, l)
 			covered |= coverage
@@ -153,7 +153,7 @@ func (r *revocation) vouching(cert, issuer *x509.Certificate, lists []*revocatio
 // key, or one that issues lists for others.
 func (r *revocation) authoritiesNamed(key string, issuer *x509.Certificate, all []*x509.Certificate) (named []*x509.Certificate) {
 	for _, c := range all {
-		if !c.Equal(issuer) && nameKey(c.Subject) == key && !r.isNamed(c, r.stored()) {
+		if !c.Equal(issuer) && nameKey(c.Subject) == key && !r.isRevokedBy(c, r.stored()) {
 			named = append(named, c)
 		}
 	}
@@ -166,7 +166,7 @@ func (r *revocation) lookUp(cert, issuer *x509.Certificate, authorities []*x509.
 	deltas := deltaAddresses(cert.Extensions)
 	var found []*revocationList
 	if issuer != nil {
-		found, covered = r.vouching(cert, issuer, lists, authorities)
+		found, covered = r.coveringLists(cert, issuer, lists, authorities)
 		for _, l := range found {
 			deltas = append(deltas, deltaAddresses(l.Extensions)...)
 		}
@@ -175,29 +175,29 @@ func (r *revocation) lookUp(cert, issuer *x509.Certificate, authorities []*x509.
 	for _, base := range found {
 		isItsDelta := func(l *revocationList) bool { return l.delta && l.issuerKey == base.issuerKey }
 		if len(deltas) > 0 && !slices.ContainsFunc(lists, isItsDelta) {
-			base.tell(r.log, "its authority publishes delta lists, and the node has none")
+			base.warnOnce(r.log, "its authority publishes delta lists, and the node has none")
 		}
 	}
-	return r.isNamed(cert, lists), covered
+	return r.isRevokedBy(cert, lists), covered
 }
 
 // parse is parseLists, and also warns of lists that are of limited use for every client.
 func (r *revocation) parse(content []byte) ([]*revocationList, error) {
 	lists, err := parseLists(content)
 	for _, l := range lists {
-		switch why := l.unusable(time.Now()); {
+		switch why := l.whyUnusable(time.Now()); {
 		case why != "":
-			l.tell(r.log, why)
+			l.warnOnce(r.log, why)
 		case reasonsOf(l.scope.Reasons) != allReasons:
-			l.tell(r.log, "it is only for some reasons of revocation")
+			l.warnOnce(r.log, "it is only for some reasons of revocation")
 		}
 	}
 	return lists, err
 }
 
-// damagedFor returns a file with a damaged list of cert's issuer that the node has never read intact, as after a restart. That list may be
+// damagedListOf returns a file with a damaged list of cert's issuer that the node has never read intact, as after a restart. That list may be
 // the newest. named says whether the remains of any damaged list revoke cert.
-func (r *revocation) damagedFor(cert *x509.Certificate) (file string, named bool) {
+func (r *revocation) damagedListOf(cert *x509.Certificate) (file string, named bool) {
 	for _, d := range r.directories {
 		for name, f := range d.currentFaults() {
 			var damaged *damage
@@ -206,7 +206,7 @@ func (r *revocation) damagedFor(cert *x509.Certificate) (file string, named bool
 			}
 			ofIssuer, names := damaged.concerns(cert)
 			named = named || names
-			if ofIssuer && !f.bridged {
+			if ofIssuer && !f.oldContentsKept {
 				file = name
 			}
 		}
@@ -227,6 +227,7 @@ func (r *revocation) stored() (all []*revocationList) {
 	return all
 }
 
+// downloaded returns the lists at those URLs that use HTTP, if downloads are enabled. Concurrent callers share one download.
 func (r *revocation) downloaded(urls []string) (all []*revocationList) {
 	for _, url := range urls {
 		if r.client != nil && strings.HasPrefix(strings.ToLower(url), "http") {

@@ -151,7 +151,7 @@ func TestTrustStore(t *testing.T) {
 		}
 	}
 	must(t, os.Remove(file))
-	f.trusted.looked = time.Time{}
+	f.trusted.lastChecked = time.Time{}
 	if admits(t, f, selfSigned.with()) == nil {
 		t.Error("a certificate that was removed is admitted")
 	}

@@ -122,7 +122,7 @@ func TestFileWithTheSameSizeAndTimeIsReadAgain(t *testing.T) {
 	next := write(t, dir, "next", []byte("new"))
 	must(t, os.Chtimes(next, fixed, fixed))
 	must(t, os.Rename(next, dir+"/list"))
-	d.looked = time.Time{}
+	d.lastChecked = time.Time{}
 	if got := d.current(); !slices.Equal(got, []string{"new"}) {
 		t.Errorf("got %q", got)
 	}

@@ -14,7 +14,7 @@ import (
 
 // Service is the TLS configuration with which the node connects to an external authentication service. It reloads its files when they
 // change. Its methods may be called from any goroutine.
-type Service struct{ reloading }
+type Service struct{ reloadingConfig }
 
 // OpenService reads the files. group is the prefix of the configuration keys that errors name.
 func OpenService(group string, o config.ServiceTLS, log *slog.Logger) (*Service, error) {
@@ -23,8 +23,8 @@ func OpenService(group string, o config.ServiceTLS, log *slog.Logger) (*Service,
 	if err != nil {
 		return nil, err
 	}
-	s := &Service{reloading{options: o.ClientTLS, log: log}}
-	if err := s.start(func(d disk) (*tls.Config, error) { return d.serviceConfig(group, o, revoked, log) }); err != nil {
+	s := &Service{reloadingConfig{options: o.ClientTLS, log: log}}
+	if err := s.start(func(d timedReader) (*tls.Config, error) { return d.serviceConfig(group, o, revoked, log) }); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -62,7 +62,8 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return answer, certhint.Explain(err)
 }
 
-func (d disk) serviceConfig(group string, o config.ServiceTLS, revoked *revocation, log *slog.Logger) (*tls.Config, error) {
+// serviceConfig reads the files, and builds the client's configuration for connections to an external service.
+func (d timedReader) serviceConfig(group string, o config.ServiceTLS, revoked *revocation, log *slog.Logger) (*tls.Config, error) {
 	c := &tls.Config{
 		MinVersion: o.MinVersion, MaxVersion: o.MaxVersion, CipherSuites: o.Ciphers, ServerName: o.ServerName, InsecureSkipVerify: o.SkipVerify,
 	}

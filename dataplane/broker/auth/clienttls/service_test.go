@@ -37,7 +37,7 @@ func TestServiceFollowsItsAuthorities(t *testing.T) {
 		trusted bool
 	}{{other, false}, {right, true}, {[]byte("half written"), true}, {other, false}} {
 		trust(step.file)
-		s.looked, s.seen = time.Time{}, [3]stamp{} // the test is quicker than the clock of the files
+		s.lastChecked, s.seen = time.Time{}, [3]stamp{} // the test is quicker than the clock of the files
 		if _, err := client.Head(server.URL); (err == nil) != step.trusted {
 			t.Errorf("step %d: %v", i, err)
 		}

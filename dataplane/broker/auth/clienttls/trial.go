@@ -29,7 +29,7 @@ func IsUnsuitable(text string) bool {
 // trialRefusal tests the listener's own certificate. It returns why no client can use it, as a clause about the node, or "" if some can.
 func (f *Files) trialRefusal() string {
 	current := f.newest(time.Now())
-	if f.proven.Load() == current {
+	if f.testedConfig.Load() == current {
 		return ""
 	}
 	if own := parsed(current.Certificates[0].Certificate[:1]); len(own) > 0 && !isForServers(own[0]) {
@@ -37,7 +37,7 @@ func (f *Files) trialRefusal() string {
 	}
 	switch err := shakeHands(current); {
 	case err == nil:
-		f.proven.Store(current)
+		f.testedConfig.Store(current)
 	case !errors.Is(err, os.ErrDeadlineExceeded): // a timeout may be a stall of the machine; the next call tries again
 		why, _, _ := strings.Cut(err.Error(), ";") // the rest lists what the client has offered
 		return noHandshake + " (" + why + ")"

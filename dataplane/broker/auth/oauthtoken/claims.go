@@ -17,8 +17,8 @@ const (
 	maxScopes = 2048
 	// maxSkew is how far the issuer's clock may be ahead.
 	maxSkew = time.Minute
-	// grants is the path of the claim in which a requesting party token (UMA 2.0) has its scopes.
-	grants = "authorization.permissions.scopes"
+	// umaScopesPath is the path of the claim in which a requesting party token (UMA 2.0) has its scopes.
+	umaScopesPath = "authorization.permissions.scopes"
 )
 
 // Token holds the contents of a verified access token.
@@ -34,7 +34,7 @@ type Token struct {
 // Allows says whether the token's scopes permit something.
 func (t *Token) Allows(q door.Question) bool {
 	// A token needs no scope with routing keys for a delayed exchange, as in RabbitMQ. But if it has such scopes, they apply.
-	if q.Delayed && !slices.ContainsFunc(t.scopes, func(s scope) bool { return s.namesKeysOf(q, t.claims) }) {
+	if q.Delayed && !slices.ContainsFunc(t.scopes, func(s scope) bool { return s.hasRoutingKeysFor(q, t.claims) }) {
 		q.Kind = door.KindExchange
 	}
 	return slices.ContainsFunc(t.scopes, func(s scope) bool { return s.allows(q, t.claims) })
@@ -43,8 +43,8 @@ func (t *Token) Allows(q door.Question) bool {
 // lastSecond is the end of the year 9999 in Unix time. Claims are capped at it, because much later times overflow.
 const lastSecond = 253402300799
 
-// checkStart refuses a token whose claim nbf ("not before") lies in the future, or is not a number.
-func checkStart(nbf any, now time.Time) error {
+// checkNotBefore refuses a token whose claim nbf ("not before") lies in the future, or is not a number.
+func checkNotBefore(nbf any, now time.Time) error {
 	seconds, isNumber := nbf.(float64)
 	if nbf != nil && !isNumber {
 		return errors.New("the token's start time (nbf) is not a number")
@@ -55,8 +55,8 @@ func checkStart(nbf any, now time.Time) error {
 	return nil
 }
 
-// read interprets the claims of a token whose signature is right.
-func read(cfg *config.OAuth2, claims map[string]any, now time.Time) (*Token, error) {
+// tokenFromClaims interprets the claims of a token whose signature is right.
+func tokenFromClaims(cfg *config.OAuth2, claims map[string]any, now time.Time) (*Token, error) {
 	expires, ok := claims["exp"].(float64)
 	if !ok {
 		return nil, errors.New("the token has no expiry time (exp)")
@@ -65,7 +65,7 @@ func read(cfg *config.OAuth2, claims map[string]any, now time.Time) (*Token, err
 	if !now.Before(t.Expires) {
 		return nil, fmt.Errorf("the token expired at %s", t.Expires.UTC().Format(time.RFC3339))
 	}
-	if err := checkStart(claims["nbf"], now); err != nil {
+	if err := checkNotBefore(claims["nbf"], now); err != nil {
 		return nil, err
 	}
 	if cfg.VerifyAudience && !slices.Contains(words(claims["aud"]), cfg.ResourceServer) {
@@ -108,7 +108,7 @@ func userOf(preferred []string, claims map[string]any) string {
 // scopesOf collects the scopes from all claims that may hold them, and adds the scopes that their aliases stand for.
 func scopesOf(cfg *config.OAuth2, claims map[string]any) []string {
 	all := words(claims["scope"])
-	for _, path := range append(strings.Fields(cfg.AdditionalScopes), grants) {
+	for _, path := range append(strings.Fields(cfg.AdditionalScopes), umaScopesPath) {
 		// Issuers name custom claims by URLs, whose dots do not separate a path, so the whole name is tried too.
 		for _, v := range append(at(claims, strings.Split(path, ".")), claims[path]) {
 			if ofServers, ok := v.(map[string]any); ok {

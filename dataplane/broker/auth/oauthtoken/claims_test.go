@@ -62,7 +62,7 @@ func TestWhatGrants(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), &claims); err != nil {
 			t.Fatal(err)
 		}
-		token, err := read(&cfg, claims, time.Unix(0, 0))
+		token, err := tokenFromClaims(&cfg, claims, time.Unix(0, 0))
 		if got := err == nil && token.Allows(door.Question{Kind: door.KindQueue, Permission: "read", VHost: "v", Name: "q"}); got != want {
 			t.Errorf("%s: allowed %v, %v", text, got, err)
 		}

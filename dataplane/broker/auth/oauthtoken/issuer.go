@@ -39,7 +39,7 @@ func (v *Verifier) checkIssuer(ctx context.Context, claims map[string]any) error
 // discoveredNames returns the names in the issuer's discovery document. If tokens have only used keys from files so far, the document
 // is fetched now.
 func (k *keys) discoveredNames(ctx context.Context) ([]string, error) {
-	if p := k.published(); p.keys != nil || k.cfg.Issuer == "" || k.cfg.JWKS != "" {
+	if p := k.cachedPublication(); p.keys != nil || k.cfg.Issuer == "" || k.cfg.JWKS != "" {
 		return p.names, nil
 	}
 	select {
@@ -49,5 +49,5 @@ func (k *keys) discoveredNames(ctx context.Context) ([]string, error) {
 	}
 	defer func() { <-k.asking }()
 	k.refresh(ctx) // it logs a failure, after which only the configured names count
-	return k.published().names, nil
+	return k.cachedPublication().names, nil
 }

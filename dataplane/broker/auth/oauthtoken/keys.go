@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	// keysLast is how long the issuer's keys are cached before they are fetched again.
-	keysLast = time.Hour
-	// keysPause is the minimum time between two fetches from the issuer, however many unknown keys tokens name.
-	keysPause = 10 * time.Second
+	// keyCacheTTL is how long the issuer's keys are cached before they are fetched again.
+	keyCacheTTL = time.Hour
+	// minFetchInterval is the minimum time between two fetches from the issuer, however many unknown keys tokens name.
+	minFetchInterval = 10 * time.Second
 	// fetchTimeout is the timeout of a request to the issuer.
 	fetchTimeout = 5 * time.Second
 	maxKeys      = 1000
@@ -102,7 +102,7 @@ func (k *keys) find(ctx context.Context, id string) (any, error) {
 	if k.cfg.Issuer == "" && k.cfg.JWKS == "" {
 		return nil, fmt.Errorf("there is no auth_oauth2.signing_keys.%s, with which the token is signed", clip(id))
 	}
-	key, current, _ := k.look(id)
+	key, current, _ := k.cachedKey(id)
 	if key != nil && current {
 		return key, nil
 	}
@@ -120,42 +120,42 @@ func (k *keys) find(ctx context.Context, id string) (any, error) {
 		}
 	}
 	defer func() { <-k.asking }()
-	if key, current, _ := k.look(id); key != nil && current {
+	if key, current, _ := k.cachedKey(id); key != nil && current {
 		return key, nil
 	}
 	k.refresh(ctx)
-	key, _, err := k.look(id)
+	key, _, err := k.cachedKey(id)
 	switch {
 	case key != nil:
 		return key, nil
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrKeys, err)
 	}
-	if why := k.published().unreadable[id]; why != nil {
+	if why := k.cachedPublication().unreadable[id]; why != nil {
 		return nil, fmt.Errorf("the issuer's key %q, with which the token is signed, cannot be read: %w", clip(id), why)
 	}
 	return nil, fmt.Errorf("the issuer has no key %q, with which the token is signed", clip(id))
 }
 
-// look returns the cached key with an id, whether the cache is still fresh, and the error of the last fetch.
-func (k *keys) look(id string) (key any, current bool, failure error) {
+// cachedKey returns the cached key with an id, whether the cache is still fresh, and the error of the last fetch.
+func (k *keys) cachedKey(id string) (key any, current bool, failure error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.issued.keys[id], time.Since(k.got) < keysLast, k.failure
+	return k.issued.keys[id], time.Since(k.got) < keyCacheTTL, k.failure
 }
 
-// published returns the issuer's last answer.
-func (k *keys) published() publication {
+// cachedPublication returns the issuer's last answer.
+func (k *keys) cachedPublication() publication {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.issued
 }
 
-// refresh fetches the issuer's keys, unless that was tried within keysPause. If the fetch fails, the cached keys stay in use. The caller
+// refresh fetches the issuer's keys, unless that was tried within minFetchInterval. If the fetch fails, the cached keys stay in use. The caller
 // holds asking.
 func (k *keys) refresh(ctx context.Context) {
 	k.mu.Lock()
-	recent := !k.asked.IsZero() && time.Since(k.asked) < keysPause
+	recent := !k.asked.IsZero() && time.Since(k.asked) < minFetchInterval
 	k.mu.Unlock()
 	if recent {
 		return

@@ -207,7 +207,7 @@ func TestIssuerHangs(t *testing.T) {
 		}
 		logIn(0)
 		hangs = true
-		time.Sleep(keysLast)
+		time.Sleep(keyCacheTTL)
 		var first sync.WaitGroup
 		first.Go(func() { logIn(fetchTimeout) })
 		synctest.Wait()

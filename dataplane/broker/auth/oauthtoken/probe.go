@@ -10,7 +10,7 @@ import (
 // resource server whose issuer has failed has cached keys or keys from files. some is true if that holds for at least one resource server.
 func (v *Verifier) Probe(ctx context.Context) (usable, some bool, failure error) {
 	usable = true
-	for _, server := range append([]*Verifier{v}, v.others...) {
+	for _, server := range append([]*Verifier{v}, v.otherServers...) {
 		if server.cfg.ResourceServer == "" {
 			continue
 		}
@@ -24,7 +24,7 @@ func (v *Verifier) Probe(ctx context.Context) (usable, some bool, failure error)
 	return usable, some, failure
 }
 
-// probe fetches the issuer's keys, and reports whether any keys are known. It does not count towards keysPause, so that a token with a new
+// probe fetches the issuer's keys, and reports whether any keys are known. It does not count towards minFetchInterval, so that a token with a new
 // key still triggers a fetch at once.
 func (k *keys) probe(ctx context.Context) (known bool, err error) {
 	if k.cfg.Issuer == "" && k.cfg.JWKS == "" {

@@ -39,7 +39,7 @@ func TestAnswerWithoutKeysWithdrawsNone(t *testing.T) {
 			})
 			verify(t, v, sign(t, key, jose.ES256, "1"), "")
 			faulty = true
-			time.Sleep(keysLast)
+			time.Sleep(keyCacheTTL)
 			if usable, _, err := v.Probe(t.Context()); !usable || err == nil {
 				t.Errorf("the probe after %s: usable %t, error %v", answer, usable, err)
 			}

@@ -69,13 +69,13 @@ func parseScope(text string) (s scope, ok bool) {
 // replaced only for topics.
 func (s scope) allows(q door.Question, claims map[string]string) bool {
 	if q.Kind == door.KindTopic {
-		return s.namesKeysOf(q, claims) && s.key.expand(q, claims).match(q.RoutingKey)
+		return s.hasRoutingKeysFor(q, claims) && s.key.expand(q, claims).match(q.RoutingKey)
 	}
 	return s.vhost.match(q.VHost) && (q.Kind == door.KindVHost || s.permission == q.Permission && s.name.match(q.Name))
 }
 
-// namesKeysOf reports whether the scope has routing keys for the exchange and the permission of a question.
-func (s scope) namesKeysOf(q door.Question, claims map[string]string) bool {
+// hasRoutingKeysFor reports whether the scope has routing keys for the exchange and the permission of a question.
+func (s scope) hasRoutingKeysFor(q door.Question, claims map[string]string) bool {
 	return s.hasKey && s.permission == q.Permission && s.vhost.expand(q, claims).match(q.VHost) && s.name.expand(q, claims).match(q.Name)
 }
 

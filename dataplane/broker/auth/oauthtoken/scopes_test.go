@@ -9,7 +9,7 @@ import (
 )
 
 func TestVariablesInTopicScopes(t *testing.T) {
-	token, err := read(&config.OAuth2{}, map[string]any{
+	token, err := tokenFromClaims(&config.OAuth2{}, map[string]any{
 		"exp": float64(time.Now().Unix() + 60), "sub": "ada", "team": "a*", "level": 3.0,
 		"scope": "write:*/x-{vhost}/user.{sub}.* write:*/teams/{team} write:*/other/{level}.{missing} configure:*/q-{sub}",
 	}, time.Now())
@@ -44,7 +44,7 @@ func TestScopesOfADelayedExchange(t *testing.T) {
 	for scopes, want := range map[string]bool{
 		"write:*/x": true, "write:*/x write:*/y/b": true, "write:*/x/a": true, "write:*/x/b": false, "write:*/x write:*/x/b": false, "read:*/x": false,
 	} {
-		token := must(read(&config.OAuth2{}, map[string]any{"exp": float64(time.Now().Unix() + 60), "scope": scopes}, time.Now()))
+		token := must(tokenFromClaims(&config.OAuth2{}, map[string]any{"exp": float64(time.Now().Unix() + 60), "scope": scopes}, time.Now()))
 		q := door.Question{Kind: door.KindTopic, VHost: "v", Permission: "write", Name: "x", RoutingKey: "a", Delayed: true}
 		if got := token.Allows(q); got != want {
 			t.Errorf("%s allows the key a: %t", scopes, got)

@@ -17,7 +17,7 @@ func (v *Verifier) verifyForAudience(ctx context.Context, signed *jwt.JSONWebTok
 		return nil, fmt.Errorf("read the token: %w", err)
 	}
 	var named []*Verifier
-	for _, server := range append([]*Verifier{v}, v.others...) {
+	for _, server := range append([]*Verifier{v}, v.otherServers...) {
 		if server.cfg.ResourceServer != "" && slices.Contains(words(claims["aud"]), server.cfg.ResourceServer) {
 			named = append(named, server)
 		}

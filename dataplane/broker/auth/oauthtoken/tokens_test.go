@@ -97,7 +97,7 @@ func TestClaims(t *testing.T) {
 		if err := json.Unmarshal([]byte(tc.claims), &claims); err != nil {
 			t.Fatal(err)
 		}
-		token, err := read(&cfg, claims, now)
+		token, err := tokenFromClaims(&cfg, claims, now)
 		if tc.fault != "" {
 			if err == nil || !strings.Contains(err.Error(), tc.fault) {
 				t.Errorf("%s: %v", tc.name, err)
@@ -188,7 +188,7 @@ func TestIssuer(t *testing.T) {
 	check(first, "1", true, 1)
 	check(stranger, "1", false, 1)
 	check(second, "2", false, 1) // asked a moment ago
-	later := func() { v.keys.asked = v.keys.asked.Add(-2 * keysPause) }
+	later := func() { v.keys.asked = v.keys.asked.Add(-2 * minFetchInterval) }
 	later()
 	check(second, "2", true, 2)
 	if _, err := v.Verify(t.Context(), sign(t, []byte(strings.Repeat("x", 32)), jose.HS256, "1")); err == nil {
@@ -196,7 +196,7 @@ func TestIssuer(t *testing.T) {
 	}
 	down.Store(true)
 	later()
-	v.keys.got = v.keys.got.Add(-2 * keysLast)
+	v.keys.got = v.keys.got.Add(-2 * keyCacheTTL)
 	check(first, "1", true, 2)
 	if _, err := v.Verify(t.Context(), sign(t, stranger, jose.ES256, "3")); !errors.Is(err, ErrKeys) || !strings.Contains(err.Error(), "status 502") {
 		t.Errorf("a key that cannot be had: %v", err)

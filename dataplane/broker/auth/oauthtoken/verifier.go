@@ -16,11 +16,11 @@ import (
 
 // Verifier checks tokens. All methods may be called from any goroutine.
 type Verifier struct {
-	cfg        config.OAuth2
-	algorithms []jose.SignatureAlgorithm
-	keys       *keys
-	issuersKey string      // the configuration key of cfg.AdditionalIssuers, for errors
-	others     []*Verifier // the verifiers of the further resource servers in cfg.Others
+	cfg          config.OAuth2
+	algorithms   []jose.SignatureAlgorithm
+	keys         *keys
+	issuersKey   string      // the configuration key of cfg.AdditionalIssuers, for errors
+	otherServers []*Verifier // the verifiers of the further resource servers in cfg.Others
 }
 
 // New makes a verifier. It asks the issuer for nothing before it needs a key. Error: a file that the configuration names cannot be used.
@@ -41,7 +41,7 @@ func New(cfg config.OAuth2, log *slog.Logger) (*Verifier, error) {
 		if other.Issuer != cfg.Issuer || other.JWKS != cfg.JWKS { // it has an oauth_provider_id
 			server.issuersKey = strings.Replace(config.ProviderIssuersKey, "*", "PROVIDER", 1)
 		}
-		v.others = append(v.others, server)
+		v.otherServers = append(v.otherServers, server)
 	}
 	return v, nil
 }
@@ -56,12 +56,13 @@ func (v *Verifier) Verify(ctx context.Context, token string) (*Token, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the token: %w", err)
 	}
-	if len(v.others) > 0 {
+	if len(v.otherServers) > 0 {
 		return v.verifyForAudience(ctx, signed)
 	}
 	return v.verify(ctx, signed)
 }
 
+// verify checks a token's signature, issuer and claims by the settings of this one resource server.
 func (v *Verifier) verify(ctx context.Context, signed *jwt.JSONWebToken) (*Token, error) {
 	id := signed.Headers[0].KeyID
 	if id == "" {
@@ -81,5 +82,5 @@ func (v *Verifier) verify(ctx context.Context, signed *jwt.JSONWebToken) (*Token
 	if err := v.checkIssuer(ctx, claims); err != nil {
 		return nil, err
 	}
-	return read(&v.cfg, claims, time.Now())
+	return tokenFromClaims(&v.cfg, claims, time.Now())
 }

@@ -26,8 +26,8 @@ import (
 
 // The resources are measured every interval, or every hurried when a limit is near.
 const (
-	interval = time.Second
-	hurried  = 100 * time.Millisecond
+	interval     = time.Second
+	fastInterval = 100 * time.Millisecond
 )
 
 // diskTimeout is how long a report of the resources waits for the disk.
@@ -79,13 +79,13 @@ type Alarms struct {
 	Pools memory.Pools
 	Pager *outgoing.Pager
 
-	cfg      Config
-	allowed  func() uint64 // measures the value for total
-	total    atomic.Uint64 // bytes of memory that the node may use
-	planned  uint64        // the memory limit for which the pools are sized; guarded by measuring
-	headroom atomic.Int64  // see Afford
-	refused  atomic.Uint64 // how many requests Afford has refused
-	alarmed  chan struct{} // wakes runBrake
+	cfg          Config
+	measureTotal func() uint64 // measures the value for total
+	total        atomic.Uint64 // bytes of memory that the node may use
+	planned      uint64        // the memory limit for which the pools are sized; guarded by measuring
+	headroom     atomic.Int64  // see Afford
+	refused      atomic.Uint64 // how many requests Afford has refused
+	wakeBrake    chan struct{} // wakes runBrake
 
 	mu               sync.Mutex
 	byNode           map[string]Set
@@ -96,23 +96,23 @@ type Alarms struct {
 	diskReports   watchdog.Guard
 
 	measuring vfs.DiskLock // allows one measurement at a time; taken before mu
-	telling   sync.Mutex   // Ensures that the newest Set is sent last; taken before mu.
+	sendMu    sync.Mutex   // Ensures that the newest Set is sent last; taken before mu.
 
-	hearing  sync.Mutex      // guards unlinked; taken before mu
-	unlinked map[string]loss // the peers that have sent no Set since their link ended
+	unlinkedMu sync.Mutex          // guards unlinked; taken before mu
+	unlinked   map[string]linkLoss // the peers that have sent no Set since their link ended
 }
 
 // New makes the alarms of a node, and registers the handler for the alarms of other nodes.
 func New(cfg Config) *Alarms {
-	a := &Alarms{cfg: cfg, byNode: map[string]Set{}, unlinked: map[string]loss{}, memory: cfg.Memory, diskFree: cfg.DiskFree}
-	a.Pools, a.allowed = cfg.Pools, func() uint64 { return Bytes(config.Limit{Relative: 1, Total: cfg.Memory.Total}) }
-	a.total.Store(a.allowed())
+	a := &Alarms{cfg: cfg, byNode: map[string]Set{}, unlinked: map[string]linkLoss{}, memory: cfg.Memory, diskFree: cfg.DiskFree}
+	a.Pools, a.measureTotal = cfg.Pools, func() uint64 { return Bytes(config.Limit{Relative: 1, Total: cfg.Memory.Total}) }
+	a.total.Store(a.measureTotal())
 	a.planned = a.MemoryLimit()
-	a.alarmed = make(chan struct{}, 1)
+	a.wakeBrake = make(chan struct{}, 1)
 	a.Pager = outgoing.NewPager(outgoing.Config{
 		Pools: cfg.Pools, Disk: cfg.Spool, Log: cfg.Log, Short: func() bool { return a.Own()&Memory != 0 },
 	})
-	cfg.Links.HandleFrame(FrameAlarm, a.told)
+	cfg.Links.HandleFrame(FrameAlarm, a.handleAlarmFrame)
 	return a
 }
 
@@ -132,9 +132,9 @@ func (a *Alarms) Run(ctx context.Context) {
 		case <-timer.C:
 		case <-a.cfg.Flood:
 		}
-		a.forgetGone()
+		a.dropAlarmsOfGonePeers()
 		if hurry := a.measure(); hurry {
-			timer.Reset(hurried)
+			timer.Reset(fastInterval)
 		} else {
 			timer.Reset(interval)
 		}
@@ -188,28 +188,29 @@ func (a *Alarms) set(limit *config.Limit, l config.Limit) {
 func (a *Alarms) measure() (hurry bool) {
 	a.measuring.Lock()
 	defer a.measuring.Unlock()
-	watermark := a.followWatermark()
+	watermark := a.resizeToWatermark()
 	_, diskFree := a.Limits()
 	if a.diskUnwatched.Load() {
 		diskFree = config.Limit{Absolute: 1}
 	}
 	a.cfg.Store.SetLow(Bytes(diskFree))
-	now, hurry := a.usage(watermark).judge(watermark, Bytes(diskFree))
+	now, hurry := a.usage(watermark).evaluate(watermark, Bytes(diskFree))
 	a.take(a.cfg.Self, now)
 	if now&Memory != 0 {
 		a.headroom.Store(0)
 		a.Pager.Wake()
 		select {
-		case a.alarmed <- struct{}{}:
+		case a.wakeBrake <- struct{}{}:
 		default:
 		}
 	}
 	return hurry
 }
 
+// usage measures the memory and the disk. Above memoryLimit, it first returns free memory to the system and measures again.
 func (a *Alarms) usage(memoryLimit uint64) usage {
 	u := usage{flooded: a.cfg.Store.Flooded(), noRoom: a.cfg.Store.NoRoom() != nil}
-	used, err := a.memoryHeld(memoryLimit)
+	used, err := a.memoryWithoutGarbage(memoryLimit)
 	if err == nil && used > memoryLimit {
 		// Free memory that was not returned to the system yet is no shortage.
 		a.cfg.Machine.ReturnMemory()

@@ -44,7 +44,7 @@ func TestJudge(t *testing.T) {
 	} {
 		u := ample
 		tc.change(&u)
-		if got, hurry := u.judge(limit, least); got != tc.want || hurry != tc.hurry {
+		if got, hurry := u.evaluate(limit, least); got != tc.want || hurry != tc.hurry {
 			t.Errorf("%s: %v, hurry %v; want %v, %v", tc.name, got, hurry, tc.want, tc.hurry)
 		}
 	}
@@ -174,7 +174,7 @@ func TestAlarmReachesAllNodes(t *testing.T) {
 func TestUnreadableAlarm(t *testing.T) {
 	a, _ := pair()
 	for _, body := range [][]byte{nil, {1, 2}} {
-		a.told(link.PeerID{Node: "b"}, body)
+		a.handleAlarmFrame(link.PeerID{Node: "b"}, body)
 	}
 	if a.All() != 0 {
 		t.Errorf("alarms %v", a.All())
@@ -273,7 +273,7 @@ func TestRun(t *testing.T) {
 			t.Errorf("noticed after %v, far from the limit before", took)
 		}
 		alarmAfter(90 << 20)
-		if took := alarmAfter(101 << 20); took > hurried+time.Millisecond {
+		if took := alarmAfter(101 << 20); took > fastInterval+time.Millisecond {
 			t.Errorf("noticed after %v, near the limit before", took)
 		}
 		if c.collectFrom.Load() != 80<<20 {

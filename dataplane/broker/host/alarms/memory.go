@@ -18,10 +18,10 @@ const (
 	// leastPlanned is the lowest watermark for which the pools are sized. A lower watermark is only meant to block publishers, and
 	// consumers must still work.
 	leastPlanned = 128 << 20
-	// admittedShare is the part of all its memory up to which a node accepts new connections, channels and consumers.
-	admittedShare = 0.75
-	// admittedStep is how many bytes Afford may grant before it measures the memory again.
-	admittedStep = 2 << 20
+	// admissionShare is the part of all its memory up to which a node accepts new connections, channels and consumers.
+	admissionShare = 0.75
+	// admissionStep is how many bytes Afford may grant before it measures the memory again.
+	admissionStep = 2 << 20
 	// collectShare is the part of the memory limit above which the garbage collector works harder.
 	collectShare = 0.8
 	// collectLeast is the lowest memory limit, in bytes, that the garbage collector is told to keep to.
@@ -77,10 +77,10 @@ func NewPools(watermark uint64) (pools memory.Pools) {
 	return pools
 }
 
-// followWatermark returns the watermark, and resizes everything that depends on it if it has changed. It changes at an operator's command,
+// resizeToWatermark returns the watermark, and resizes everything that depends on it if it has changed. It changes at an operator's command,
 // or with a new limit of the control group.
-func (a *Alarms) followWatermark() uint64 {
-	a.total.Store(a.allowed())
+func (a *Alarms) resizeToWatermark() uint64 {
+	a.total.Store(a.measureTotal())
 	watermark := a.MemoryLimit()
 	if watermark == a.planned {
 		return watermark
@@ -115,7 +115,7 @@ func admissionLimit(watermark, total uint64) uint64 {
 	if watermark >= total { // the operator has set a limit above the measured total, and knows better
 		return math.MaxInt64
 	}
-	return max(uint64(admittedShare*float64(total)), watermark+(total-watermark)/2)
+	return max(uint64(admissionShare*float64(total)), watermark+(total-watermark)/2)
 }
 
 // runBrake keeps the brake on while the node's memory is more than halfway from the watermark to the admission limit. The brake stops
@@ -129,7 +129,7 @@ func (a *Alarms) runBrake(ctx context.Context) {
 			watermark := a.MemoryLimit()
 			used, err := a.cfg.Machine.MemoryUsed()
 			on = err == nil && used > watermark/2+admissionLimit(watermark, a.total.Load())/2
-			again = time.After(hurried)
+			again = time.After(fastInterval)
 		}
 		if changed := a.Pools.Brake.Set(on); changed && on {
 			a.cfg.Log.Warn("memory is short: consumers with many unacknowledged messages get no more; give them a prefetch",
@@ -139,7 +139,7 @@ func (a *Alarms) runBrake(ctx context.Context) {
 		}
 		select {
 		case <-again:
-		case <-a.alarmed:
+		case <-a.wakeBrake:
 		case <-ctx.Done():
 			return
 		}
@@ -164,13 +164,13 @@ func (a *Alarms) Afford(bytes int64) error {
 		}
 		return fmt.Errorf("node %s is near its limit of memory: it uses %d of %d MiB", a.cfg.Self, used>>20, a.total.Load()>>20)
 	}
-	a.headroom.Store(min(int64(limit-used)-bytes, admittedStep))
+	a.headroom.Store(min(int64(limit-used)-bytes, admissionStep))
 	return nil
 }
 
 // MeasureMemory raises the memory alarm now if it is due.
 func (a *Alarms) MeasureMemory() {
-	if used, err := a.memoryHeld(a.MemoryLimit()); err == nil && used > a.MemoryLimit() && a.Own()&Memory == 0 {
+	if used, err := a.memoryWithoutGarbage(a.MemoryLimit()); err == nil && used > a.MemoryLimit() && a.Own()&Memory == 0 {
 		a.measure()
 	}
 }
@@ -196,10 +196,10 @@ func (a *Alarms) limitCollector(watermark uint64) {
 	a.cfg.Machine.CollectFrom(collectorLimit(watermark), min(watermark/4, above/2))
 }
 
-// memoryHeld returns the memory in use. Above the watermark it leaves out the garbage that the collector may let accumulate, because
+// memoryWithoutGarbage returns the memory in use. Above the watermark it leaves out the garbage that the collector may let accumulate, because
 // checking that would take a collection. During an alarm nothing is left out, so the alarm ends only when the whole process is below the
 // watermark.
-func (a *Alarms) memoryHeld(watermark uint64) (uint64, error) {
+func (a *Alarms) memoryWithoutGarbage(watermark uint64) (uint64, error) {
 	used, err := a.cfg.Machine.MemoryUsed()
 	if used > watermark && a.Own()&Memory == 0 {
 		used -= min(used-watermark, a.cfg.Machine.Uncollected())

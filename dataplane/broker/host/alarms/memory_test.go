@@ -62,7 +62,7 @@ func TestAllLimitsFollowTheControlGroup(t *testing.T) {
 	a.cfg.Machine, a.memory = c, config.Limit{Relative: 0.5}
 	c.used.Store(800 << 20)
 	for _, total := range []uint64{4000 << 20, 1000 << 20, 2000 << 20} {
-		a.allowed = func() uint64 { return total }
+		a.measureTotal = func() uint64 { return total }
 		a.measure()
 		got := []int64{int64(a.Plan().AdmissionLimit), a.Pools.Large.Limit(), a.budget, c.collectFrom.Load()}
 		if percent := int64(total / 100); !reflect.DeepEqual(got, []int64{75 * percent, 5 * percent, 15 * percent, 40 * percent}) {

@@ -15,8 +15,8 @@ const FrameAlarm link.FrameKind = 36
 // an absent peer could not announce its end.
 const relinkTime = 3 * time.Second
 
-// loss records when the link to a peer has ended.
-type loss struct {
+// linkLoss records when the link to a peer has ended.
+type linkLoss struct {
 	peer link.PeerID
 	at   time.Time
 }
@@ -24,27 +24,27 @@ type loss struct {
 // LinkUp sends this node's alarms to a peer. An error is ignored, because a link that cannot take the frame is about to end, and the next
 // link begins with it.
 func (a *Alarms) LinkUp(to link.PeerID) {
-	a.telling.Lock()
-	defer a.telling.Unlock()
+	a.sendMu.Lock()
+	defer a.sendMu.Unlock()
 	_ = a.cfg.Links.SendTo(to, FrameAlarm, []byte{byte(a.Own())})
 }
 
 // LinkDown records that the link to a peer has ended. The peer's alarm stays in effect for up to relinkTime, since a link also ends when it
 // changes its route.
 func (a *Alarms) LinkDown(from link.PeerID) {
-	a.hearing.Lock()
+	a.unlinkedMu.Lock()
 	if _, known := a.unlinked[from.Node]; !known {
-		a.unlinked[from.Node] = loss{from, time.Now()}
+		a.unlinked[from.Node] = linkLoss{from, time.Now()}
 	}
-	a.hearing.Unlock()
-	a.forgetGone()
+	a.unlinkedMu.Unlock()
+	a.dropAlarmsOfGonePeers()
 }
 
-// forgetGone ends the alarms of the peers that are down, or have had no link for relinkTime. They announce their alarms again when they are
+// dropAlarmsOfGonePeers ends the alarms of the peers that are down, or have had no link for relinkTime. They announce their alarms again when they are
 // back.
-func (a *Alarms) forgetGone() {
-	a.hearing.Lock()
-	defer a.hearing.Unlock()
+func (a *Alarms) dropAlarmsOfGonePeers() {
+	a.unlinkedMu.Lock()
+	defer a.unlinkedMu.Unlock()
 	for _, node := range slices.Sorted(maps.Keys(a.unlinked)) {
 		if lost := a.unlinked[node]; time.Since(lost.at) >= relinkTime || !a.cfg.Up(lost.peer) {
 			delete(a.unlinked, node)
@@ -53,14 +53,14 @@ func (a *Alarms) forgetGone() {
 	}
 }
 
-// told handles a FrameAlarm from a peer.
-func (a *Alarms) told(from link.PeerID, body []byte) {
+// handleAlarmFrame handles a FrameAlarm from a peer.
+func (a *Alarms) handleAlarmFrame(from link.PeerID, body []byte) {
 	if len(body) != 1 {
 		a.cfg.Log.Warn("cannot read an alarm of a peer", "peer", from.Node)
 		return
 	}
-	a.hearing.Lock()
-	defer a.hearing.Unlock()
+	a.unlinkedMu.Lock()
+	defer a.unlinkedMu.Unlock()
 	delete(a.unlinked, from.Node)
 	a.take(from.Node, Set(body[0]))
 }

@@ -35,7 +35,7 @@ func TestAlarmOutlastsItsLink(t *testing.T) {
 				}
 				up = c.up
 				time.Sleep(c.later)
-				b.forgetGone()
+				b.dropAlarmsOfGonePeers()
 				if b.All() != c.want {
 					t.Errorf("b knows of %v, want %v", b.All(), c.want)
 				}

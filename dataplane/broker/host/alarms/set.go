@@ -47,9 +47,9 @@ type usage struct {
 	noRoom                 bool   // The disk refuses writes whatever it reports as free, as without inodes or beyond a quota.
 }
 
-// judge returns the alarms of a node with these limits, in bytes. hurry says that a limit is near, so that the next measurement must come
+// evaluate returns the alarms of a node with these limits, in bytes. hurry says that a limit is near, so that the next measurement must come
 // soon.
-func (u usage) judge(memoryLimit, diskFreeLimit uint64) (now Set, hurry bool) {
+func (u usage) evaluate(memoryLimit, diskFreeLimit uint64) (now Set, hurry bool) {
 	if u.memoryKnown {
 		if u.memory > memoryLimit {
 			now |= Memory

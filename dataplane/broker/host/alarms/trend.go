@@ -65,7 +65,7 @@ func (t *Trend) Forecast(limit int64) (Filling, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, period := range trendPeriods {
-		f, falls := t.over(period)
+		f, falls := t.ratesOver(period)
 		if !falls {
 			continue
 		}
@@ -78,8 +78,8 @@ func (t *Trend) Forecast(limit int64) (Filling, bool) {
 	return Filling{}, false
 }
 
-// over measures the rates of the last period, if the free space has fallen throughout.
-func (t *Trend) over(period time.Duration) (f Filling, falls bool) {
+// ratesOver measures the rates of the last period, if the free space has fallen throughout.
+func (t *Trend) ratesOver(period time.Duration) (f Filling, falls bool) {
 	if len(t.samples) == 0 {
 		return f, false
 	}

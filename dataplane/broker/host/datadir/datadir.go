@@ -75,11 +75,11 @@ var ErrInUse = errors.New("data directory is in use by another process, which ha
 
 // Dir is a node's data directory, which is locked while it is open. Its methods may be called from any goroutine.
 type Dir struct {
-	files vfs.FS
-	now   func() time.Time
-	path  string
-	lock  io.Closer
-	found uint64
+	files            vfs.FS
+	now              func() time.Time
+	path             string
+	lock             io.Closer
+	foundIncarnation uint64
 
 	before  atomic.Uint64
 	crashed atomic.Bool
@@ -121,10 +121,11 @@ func (d *Dir) Identity() Identity {
 }
 
 // Found returns the newest incarnation that was on the disk when the directory was opened, or 0 if the directory is new.
-func (d *Dir) Found() uint64 { return d.found }
+func (d *Dir) Found() uint64 { return d.foundIncarnation }
 
 func (d *Dir) file() string { return filepath.Join(d.path, "node") }
 
+// load reads the identity, and checks that it belongs to the node called name. A directory without an identity is fresh.
 func (d *Dir) load(name string) error {
 	b, err := vfs.ReadFile(d.files, d.file())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -139,7 +140,7 @@ func (d *Dir) load(name string) error {
 	if d.id.Format > format {
 		return fmt.Errorf("data directory %s has format %d, written by a newer Warren; this one knows up to %d", d.path, d.id.Format, format)
 	}
-	d.found = d.id.Incarnation
+	d.foundIncarnation = d.id.Incarnation
 	return d.id.BelongsTo(name, d.path)
 }
 
@@ -169,9 +170,10 @@ func (d *Dir) update(change func(*Identity)) (Identity, error) {
 // number in RabbitMQ's process identifiers.
 func (d *Dir) NextIncarnation() (uint64, error) {
 	last := d.Identity()
-	crashed, boot := last.Incarnation != 0 && last.Incarnation == d.found && !last.Closed, vfs.BootOf(d.files)
+	crashed, boot := last.Incarnation != 0 && last.Incarnation == d.foundIncarnation && !last.Closed, vfs.BootOf(d.files)
 	id, err := d.update(func(id *Identity) {
 		id.Boot = boot
+		// After a crash, a new or unknown boot id means that the machine itself may have failed, and lost what was not synced.
 		if crashed && (boot == "" || boot != last.Boot) {
 			id.PowerLost = last.Incarnation
 		}
@@ -235,7 +237,7 @@ func (d *Dir) SetCluster(cluster string) error {
 func (d *Dir) SetJoining(cluster string) error {
 	_, err := d.update(func(id *Identity) {
 		id.Joining, id.Identified, id.Cluster = true, false, cluster
-		id.settle()
+		id.clearFresh()
 	})
 	return err
 }
@@ -250,7 +252,7 @@ func (d *Dir) SetMember() error {
 func (d *Dir) SetRecovered(cluster string, without []string) error {
 	_, err := d.update(func(id *Identity) {
 		id.Cluster, id.Shunned, id.Retiring = cluster, without, false
-		id.settle()
+		id.clearFresh()
 	})
 	return err
 }

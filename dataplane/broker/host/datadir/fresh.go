@@ -8,11 +8,11 @@ type Caller struct {
 	Cluster string `json:"cluster"`
 }
 
-func (id *Identity) settle() { id.Fresh, id.Callers = false, nil }
+func (id *Identity) clearFresh() { id.Fresh, id.Callers = false, nil }
 
 // Settle remembers that the node has found its cluster, so that it is no longer fresh.
 func (d *Dir) Settle() error {
-	_, err := d.update((*Identity).settle)
+	_, err := d.update((*Identity).clearFresh)
 	return err
 }
 

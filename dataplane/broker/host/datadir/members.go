@@ -64,7 +64,7 @@ func (d *Dir) Wipe() error {
 	_, err := d.update(func(id *Identity) {
 		id.Joining, id.Identified, id.Retiring, id.Cluster = false, false, false, ""
 		id.OutdatedBefore, id.OldMetadata = 0, false
-		id.settle()
+		id.clearFresh()
 	})
 	return err
 }
@@ -79,8 +79,9 @@ func Parts() []string {
 	}
 }
 
+// removeData deletes the metadata, the list of members, the history and all messages that are not quarantined. The identity stays.
 func (d *Dir) removeData() error {
-	names := []string{"raft", oldMetadata, "members", History}
+	names := []string{"raft", oldMetadataDir, "members", History}
 	stored, err := d.allButQuarantine()
 	if err != nil {
 		return fmt.Errorf("empty the data directory: %w", err)

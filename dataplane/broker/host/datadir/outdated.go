@@ -14,8 +14,8 @@ import (
 // unknownIndex is the value of Identity.OutdatedBefore until the node has caught up with the metadata.
 const unknownIndex = math.MaxUint64
 
-// oldMetadata is the directory in which outdated metadata are kept.
-const oldMetadata = "raft.outdated"
+// oldMetadataDir is the directory in which outdated metadata are kept.
+const oldMetadataDir = "raft.outdated"
 
 // StoreSetBackText tells operators the consequence when StoreSetBack is true.
 const StoreSetBackText = "the message store is older than the rest of the data directory; " +
@@ -56,7 +56,7 @@ func (d *Dir) SetOldMetadataAside() error {
 	if !d.Identity().OldMetadata {
 		return nil
 	}
-	from, to := filepath.Join(d.path, "raft"), filepath.Join(d.path, oldMetadata)
+	from, to := filepath.Join(d.path, "raft"), filepath.Join(d.path, oldMetadataDir)
 	if _, err := d.files.ReadDir(from); !errors.Is(err, fs.ErrNotExist) { // an earlier start may have moved the directory already
 		if err := errors.Join(d.files.RemoveAll(to), d.files.Rename(from, to), d.files.SyncDir(d.path)); err != nil {
 			return fmt.Errorf("set the outdated metadata aside: %w", err)

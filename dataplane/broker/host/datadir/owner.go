@@ -27,7 +27,7 @@ func AsOwner(path string, change func() error) error {
 		return fmt.Errorf("data directory %s belongs to user %d: run the command as that user, or as root", path, owner.Uid)
 	}
 	err = change()
-	if fault := giveTo(path, int(owner.Uid), int(owner.Gid)); fault != nil {
+	if fault := chownRootFiles(path, int(owner.Uid), int(owner.Gid)); fault != nil {
 		fault = fmt.Errorf("give the files back to their owner: %w; before you start the node, run: chown -R %d:%d %s",
 			fault, owner.Uid, owner.Gid, path)
 		return errors.Join(err, fault)
@@ -35,8 +35,8 @@ func AsOwner(path string, change func() error) error {
 	return err
 }
 
-// giveTo gives root's files below path to a user. It follows no link out of the directory.
-func giveTo(path string, uid, gid int) error {
+// chownRootFiles gives root's files below path to a user. It follows no link out of the directory.
+func chownRootFiles(path string, uid, gid int) error {
 	root, err := os.OpenRoot(path)
 	if err != nil {
 		return err

@@ -10,25 +10,26 @@ import (
 )
 
 const (
-	// timeStep is the smallest change in the offset between the cluster's time and this machine's clock that is stored. It is less than
+	// minOffsetChange is the smallest change in the offset between the cluster's time and this machine's clock that is stored. It is less than
 	// nodes may differ by, so that a restart adds little to that difference.
-	timeStep = 100 * time.Millisecond
+	minOffsetChange = 100 * time.Millisecond
 	// timePoll is how often FollowTime checks the time.
 	timePoll = time.Second
-	// timeStride is how often Identity.TimeReached is stored, and so how far it may lag after a crash. Each write costs an idle node two
+	// timeStoreInterval is how often Identity.TimeReached is stored, and so how far it may lag after a crash. Each write costs an idle node two
 	// syncs.
-	timeStride = 5 * time.Minute
+	timeStoreInterval = 5 * time.Minute
 )
 
 // SetTime stores the cluster's time, unless that is 0, and its offset from this machine's clock. Small changes, which happen all the time,
 // are not written.
-func (d *Dir) SetTime(cluster clock.Even) error { return d.setTime(cluster, timeStride) }
+func (d *Dir) SetTime(cluster clock.Even) error { return d.setTime(cluster, timeStoreInterval) }
 
+// setTime is SetTime, but writes an unchanged offset only if the time has moved by stride since the last write.
 func (d *Dir) setTime(cluster clock.Even, stride time.Duration) error {
 	within := func(millis int64, limit time.Duration) bool { return max(millis, -millis) < limit.Milliseconds() }
 	known := d.Identity()
 	ahead := -clock.Reading{Even: cluster, Real: clock.RealOf(d.now())}.Offset()
-	if within(ahead-known.TimeAhead, timeStep) {
+	if within(ahead-known.TimeAhead, minOffsetChange) {
 		ahead = known.TimeAhead
 	}
 	if cluster == 0 || ahead == known.TimeAhead && within(cluster.Sub(known.TimeReached), stride) {
@@ -41,9 +42,9 @@ func (d *Dir) setTime(cluster clock.Even, stride time.Duration) error {
 // FollowTime remembers the cluster's time as SetTime does, and once more when ctx ends.
 func (d *Dir) FollowTime(ctx context.Context, cluster func() clock.Even, log *slog.Logger) {
 	failing := false
-	for stride := timeStride; stride == timeStride; {
+	for stride := timeStoreInterval; stride == timeStoreInterval; {
 		if !retry.Sleep(ctx, timePoll) {
-			stride = timeStep
+			stride = minOffsetChange
 		}
 		err := d.setTime(cluster(), stride)
 		if err != nil && !failing {

@@ -13,11 +13,11 @@ import (
 // proportion to the pointers, and most of a node's heap may be message bodies and file contents, which have none. So the percentage is set
 // anew after each collection.
 const (
-	// leastGarbage is how many bytes of garbage may accumulate however cheap a collection is, up to mostPercent.
+	// leastGarbage is how many bytes of garbage may accumulate however cheap a collection is, up to maxGCPercent.
 	leastGarbage = 64 << 20
-	leastPercent = 25
-	// mostPercent is four times Go's default, which saves a node with short queues a tenth of its processor time for some 20 MB.
-	mostPercent = 400
+	minGCPercent = 25
+	// maxGCPercent is four times Go's default, which saves a node with short queues a tenth of its processor time for some 20 MB.
+	maxGCPercent = 400
 	// A heap above largeHeap, as with many queues, may double while the node works. Once it has not needed a collection for restingAfter,
 	// it may grow only by restingPercent, because the runtime returns only the memory beyond that target to the system.
 	largeHeap      = 512 << 20
@@ -28,7 +28,7 @@ const (
 // collectPercent returns how much garbage may accumulate, in per cent of the live bytes. scanned is how many bytes a collection has to
 // read.
 func collectPercent(live, scanned uint64) int {
-	return int(min(max(100*max(leastGarbage, min(2*scanned, max(largeHeap, live)))/max(live, 1), leastPercent), mostPercent))
+	return int(min(max(100*max(leastGarbage, min(2*scanned, max(largeHeap, live)))/max(live, 1), minGCPercent), maxGCPercent))
 }
 
 // memoryLimit is the requested soft limit for the runtime. A limit that the live data nearly fill would make the collector run without a
@@ -55,6 +55,7 @@ func (Real) Uncollected() uint64 {
 	return min(h.uncollected, h.leastGarbage(memoryLimit.slack))
 }
 
+// limitCollector sets the runtime's soft memory limit to the requested one, or higher if the heap needs more; see memoryLimit.
 func limitCollector(h heap) {
 	memoryLimit.Lock()
 	defer memoryLimit.Unlock()
@@ -72,6 +73,7 @@ type heap struct {
 
 func (h heap) leastGarbage(slack uint64) uint64 { return min(h.scanned/2, slack) }
 
+// measureHeap reads the runtime's memory metrics, without starting a collection.
 func measureHeap() heap {
 	s := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}, {Name: "/memory/classes/total:bytes"},
@@ -87,10 +89,10 @@ func measureHeap() heap {
 
 // PaceCollector tunes how often garbage is collected, for the rest of the process's life. A GOGC in the environment takes precedence. Call
 // it once.
-func PaceCollector() { pace(time.Now()) }
+func PaceCollector() { paceAfterCollection(time.Now()) }
 
-// pace runs after each collection. before is when the previous collection ended.
-func pace(before time.Time) {
+// paceAfterCollection runs after each collection. before is when the previous collection ended.
+func paceAfterCollection(before time.Time) {
 	h := measureHeap()
 	percent := collectPercent(h.live, h.scanned)
 	if h.live > largeHeap && time.Since(before) > restingAfter {
@@ -100,5 +102,5 @@ func pace(before time.Time) {
 		debug.SetGCPercent(percent)
 	}
 	limitCollector(h)
-	runtime.AddCleanup(new([64]byte), pace, time.Now()) // The array is garbage at once, so its cleanup runs after the next collection.
+	runtime.AddCleanup(new([64]byte), paceAfterCollection, time.Now()) // The array is garbage at once, so its cleanup runs after the next collection.
 }

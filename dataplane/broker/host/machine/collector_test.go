@@ -25,11 +25,11 @@ func TestBodiesDoNotMultiplyTheHeap(t *testing.T) {
 		t.Fatalf("%d per cent of garbage may gather, want %d", s[0].Value.Uint64(), want)
 	}
 	PaceCollector()
-	await(mostPercent)
+	await(maxGCPercent)
 	bodies := make([]byte, 4*leastGarbage)
-	await(leastPercent)
+	await(minGCPercent)
 	runtime.KeepAlive(bodies)
-	await(mostPercent)
+	await(maxGCPercent)
 	if got := collectPercent(1<<30, 1<<29); got != 100 {
 		t.Errorf("a heap of which half has pointers may grow by %d per cent", got)
 	}
@@ -38,10 +38,10 @@ func TestBodiesDoNotMultiplyTheHeap(t *testing.T) {
 // From an empty heap to a terabyte, more pointers never make collections more frequent, and the share stays within its bounds.
 func TestCollectPercent(t *testing.T) {
 	for live := uint64(0); live < 1<<40; live = 3*live + 1 {
-		last := leastPercent
+		last := minGCPercent
 		for tenths := range uint64(11) {
 			got := collectPercent(live, live*tenths/10)
-			if got < last || got > mostPercent {
+			if got < last || got > maxGCPercent {
 				t.Fatalf("%d bytes, %d tenths with pointers: %d per cent after %d", live, tenths, got, last)
 			}
 			last = got

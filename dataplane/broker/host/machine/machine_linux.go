@@ -17,7 +17,7 @@ func readBootClock(ts *unix.Timespec) error {
 
 // MemoryUsed implements Machine.
 func (Real) MemoryUsed() (uint64, error) {
-	process, err := self()
+	process, err := ownProcess()
 	if err != nil {
 		return 0, err
 	}

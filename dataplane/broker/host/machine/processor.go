@@ -30,7 +30,7 @@ func ProcessorUse() vitals.ProcessorUse {
 
 // Threads returns the threads of this process, or none on a system without /proc.
 func Threads() procfs.Procs {
-	process, err := self()
+	process, err := ownProcess()
 	if err != nil {
 		return nil
 	}

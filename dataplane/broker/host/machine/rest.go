@@ -23,12 +23,12 @@ const (
 	restShare = 50
 )
 
-// rest decides when a process has come to rest after work. Its fields are the total bytes that the process had allocated at the last check
+// restDetector decides when a process has come to rest after work. Its fields are the total bytes that the process had allocated at the last check
 // (seen), and when memory was last returned (returned).
-type rest struct{ seen, returned uint64 }
+type restDetector struct{ seen, returned uint64 }
 
 // due reports whether memory should be returned now. It is called once in each interval.
-func (r *rest) due(allocated, live, goroutines uint64) bool {
+func (r *restDetector) due(allocated, live, goroutines uint64) bool {
 	resting := allocated-r.seen <= restingBytes+goroutines*restingBytesEach
 	r.seen = allocated
 	if !resting || allocated-r.returned < max(leastWork, live/10, goroutines*leastWorkEach) {
@@ -41,7 +41,7 @@ func (r *rest) due(allocated, live, goroutines uint64) bool {
 // ReturnAtRest gives free memory back to the system whenever the process comes to rest after work, until ctx ends.
 func ReturnAtRest(ctx context.Context) {
 	s := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}, {Name: "/sched/goroutines:goroutines"}}
-	var r rest
+	var r restDetector
 	for pause := restInterval; ; {
 		select {
 		case <-ctx.Done():

@@ -3,7 +3,7 @@ package machine
 import "testing"
 
 func TestMemoryIsReturnedOnceAfterWork(t *testing.T) {
-	var r rest
+	var r restDetector
 	allocated := uint64(0)
 	for i, step := range []struct {
 		allocates, live uint64
@@ -28,7 +28,7 @@ func TestMemoryIsReturnedOnceAfterWork(t *testing.T) {
 
 func TestIdleConnectionsDoNotKeepMemoryFromBeingReturned(t *testing.T) {
 	const connections, live = 10_000, 130 << 20
-	var r rest
+	var r restDetector
 	allocated := uint64(0)
 	for i, step := range []struct {
 		allocates uint64

@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// self finds this process in /proc. It does so once, because the alarms read the process's memory several times a second.
-var self = sync.OnceValues(procfs.Self)
+// ownProcess finds this process in /proc. It does so once, because the alarms read the process's memory several times a second.
+var ownProcess = sync.OnceValues(procfs.Self)
 
 // Usage is the resources that a process uses on its computer.
 type Usage struct {
@@ -32,7 +32,7 @@ func (Real) Usage() Usage {
 		HeapInUse: m.HeapInuse, HeapIdle: m.HeapIdle - m.HeapReleased,
 		Stacks: m.StackInuse, Runtime: m.Sys - m.HeapSys - m.StackInuse,
 	}
-	if process, err := self(); err == nil {
+	if process, err := ownProcess(); err == nil {
 		u.Files, u.Sockets = openFiles(process)
 	}
 	var files syscall.Rlimit

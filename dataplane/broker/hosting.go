@@ -169,7 +169,7 @@ func (inc *incarnation) sessionConfig() session.Config {
 	return session.Config{
 		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ConsumerWindow: inc.node.consumerWindow().Count,
 		Traffic: inc.node.Traffic, Peek: inc.peek, ReadStream: inc.readStream, AwaitsCopy: inc.awaitsCopy,
-		Tap: inc.tap, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
+		Tap: inc.firehosePublisher, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
 		Declare: cfg.DeclareNode(), Pools: inc.node.Alarms.Pools, Pager: inc.node.Alarms.Pager, Stalls: inc.node.detector.Stalls(),
 	}
 }

@@ -47,15 +47,15 @@ type incarnation struct {
 	tasks    tasks.Group
 	stall    *stallGuard
 
-	queues      *queuehost.Host   // this node's copies of queues
-	proxies     *queueproxy.Table // proxies of all queues, for this node's clients and dead letters
-	routes      *routing.Table
-	sessions    *session.Service // serves the requests of this node's clients
-	devices     *mqttsession.Service
-	clients     *clients.Server
-	cutoverGate *cutover.Gate
-	tap         *firehose.Publisher
-	relay       relay.Local // carries the queues' messages to and from other nodes
+	queues            *queuehost.Host   // this node's copies of queues
+	proxies           *queueproxy.Table // proxies of all queues, for this node's clients and dead letters
+	routes            *routing.Table
+	sessions          *session.Service // serves the requests of this node's clients
+	devices           *mqttsession.Service
+	clients           *clients.Server
+	cutoverGate       *cutover.Gate
+	firehosePublisher *firehose.Publisher
+	relay             relay.Local // carries the queues' messages to and from other nodes
 
 	jobs      *bridge.Runner
 	assigning sync.Mutex // held by assignJobs
@@ -92,7 +92,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 		Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go, Calm: sessionNode{inc}.Calm, Pools: n.Alarms.Pools,
 		Timeout: n.links.Timeout, Confirmed: n.vitals.Confirmed, Limits: n.cfg.Flow.Origin,
 	})
-	inc.tap = firehose.New(inc.firehoseConfig())
+	inc.firehosePublisher = firehose.New(inc.firehoseConfig())
 	inc.sessions = session.New(inc.sessionConfig())
 	inc.devices = mqttsession.New(ctx, inc.devicesConfig())
 	inc.cutoverGate = cutover.New(inc.adoption)

@@ -29,8 +29,8 @@ func (inc *incarnation) firehoseConfig() firehose.Config {
 
 // runFirehose publishes traced messages and events until the incarnation ends.
 func (inc *incarnation) runFirehose() {
-	defer inc.node.Events.Connect(inc.tap)()
-	inc.tap.Run(inc.ctx)
+	defer inc.node.Events.Connect(inc.firehosePublisher)()
+	inc.firehosePublisher.Run(inc.ctx)
 }
 
 // AdmitClients opens the listeners for clients, which Config.HoldClients has kept closed.

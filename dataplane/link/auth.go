@@ -36,6 +36,7 @@ const (
 )
 
 const (
+	// The status bytes with which a server accepts or refuses a handshake; the package comment explains them.
 	statusOK = iota
 	statusCookie
 	statusProto
@@ -165,7 +166,7 @@ func belowTLS(proto Proto, conn net.Conn) net.Conn {
 		return newRecordConn(conn)
 	}
 	if proto == ProtoRaft {
-		return fastConn{conn, fastOf(conn)}
+		return fastConn{conn, withFastSyscalls(conn)}
 	}
 	return conn
 }

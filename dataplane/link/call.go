@@ -54,7 +54,7 @@ func (t *Transport) Call(ctx context.Context, node, method string, body []byte) 
 	if node == t.cfg.Node {
 		return t.callSelf(ctx, method, body)
 	}
-	s, err := t.live(node)
+	s, err := t.currentSession(node)
 	if err != nil {
 		return nil, fmt.Errorf("link: call %s: %w", method, err)
 	}
@@ -199,6 +199,7 @@ func (s *session) serveCall(c callFrame) {
 		case err != nil:
 			code, text := callCode(err)
 			s.reply(c.id, code, []byte(text))
+		// The frame also needs room for the call's id and the code.
 		case len(out) > s.t.cfg.MaxFrame-20:
 			s.reply(c.id, CodeFailed, fmt.Appendf(nil, "answer of %d bytes is over the limit", len(out)))
 		default:
@@ -218,7 +219,7 @@ func (s *session) sendCall(kind FrameKind, head, body []byte) (err error) {
 	} else {
 		_, err = s.queue(callFlow, kind, head, body)
 	}
-	s.signal()
+	s.wakeWriter()
 	return err
 }
 

@@ -25,9 +25,9 @@ const (
 	detourAfter = 900 * time.Millisecond
 	// lossyDetourAfter is how long a link must be broken before even a route that loses packets is accepted.
 	lossyDetourAfter = 2 * time.Second
-	// askForDetour is how long the end that does not dial has to request the detour that it has chosen. It accepts no direct link
+	// detourRequestWindow is how long the end that does not dial has to request the detour that it has chosen. It accepts no direct link
 	// meanwhile, because the small packets of a handshake may pass where the link's larger ones do not.
-	askForDetour = 2 * time.Second
+	detourRequestWindow = 2 * time.Second
 	// searchTimeout bounds one search, beyond the round trips that it takes.
 	searchTimeout = time.Second
 
@@ -71,7 +71,7 @@ func (p *peer) changeRoute(old *route, via string) {
 		p.mu.Unlock()
 		return
 	}
-	next, s := p.t.newRoute(via), p.cur
+	next, s := p.t.newRoute(via), p.currentLink
 	directHasHeld := old.via == "" && time.Since(old.since) > probationMax
 	if p.probation == 0 || directHasHeld {
 		p.probation = probationMin
@@ -91,7 +91,7 @@ func (p *peer) changeRoute(old *route, via string) {
 
 // leaveFailedDetour returns to the direct route when no link can be made on a detour, since its carrier or the peer may have stopped.
 func (p *peer) leaveFailedDetour(r *route) {
-	if _, err := p.t.live(p.node); err != nil {
+	if _, err := p.t.currentSession(p.node); err != nil {
 		p.changeRoute(r, "")
 	}
 }
@@ -109,7 +109,7 @@ func (t *Transport) spawn(f func()) {
 // none is under way.
 func (p *peer) brokenFor(span time.Duration) bool {
 	p.mu.Lock()
-	s, declared, quiet := p.cur, p.declared, time.Since(p.missing)
+	s, declared, quiet := p.currentLink, p.declared, time.Since(p.missing)
 	p.mu.Unlock()
 	if s != nil {
 		quiet = p.trips.ping(s)
@@ -117,9 +117,9 @@ func (p *peer) brokenFor(span time.Duration) bool {
 	return declared && quiet > span+2*time.Duration(p.trips.least.Load())
 }
 
-// failing reports whether the link needs another route: it is broken, or it loses many packets while it carries little. A busy link that loses
+// needsOtherRoute reports whether the link needs another route: it is broken, or it loses many packets while it carries little. A busy link that loses
 // packets may just be at its node's rate limit. A detour would meet that limit too, and heartbeats would wait in its carrier.
-func (p *peer) failing() bool {
+func (p *peer) needsOtherRoute() bool {
 	_, lossy := p.t.Quality(p.node)
 	return p.brokenFor(detourAfter) || (lossy && !p.losses.busy())
 }
@@ -130,8 +130,8 @@ func (t *Transport) LacksRoute(node string) bool { return !t.cfg.NoDetours && t.
 // watchRoute starts a search for another route in the background if the link is failing or congested, and no search is under way. If the link is
 // failing or its ping is late, it also sends test packets on the other links, since the fault may be this node's own.
 func (p *peer) watchRoute() {
-	broken := p.failing()
-	_, missing := p.t.live(p.node)
+	broken := p.needsOtherRoute()
+	_, missing := p.t.currentSession(p.node)
 	if missing == nil && (broken || p.trips.overdue(detourAfter/2)) && !p.t.cfg.NoDetours {
 		p.probeOtherLinks(broken)
 	}
@@ -143,33 +143,33 @@ func (p *peer) watchRoute() {
 		defer p.searching.Store(false)
 		old := p.currentRoute()
 		if broken {
-			if via, found := p.search(old); found && p.failing() {
+			if via, found := p.findWorkingRoute(old); found && p.needsOtherRoute() {
 				p.changeRoute(old, via)
 			}
 		}
-		if old.ctx.Err() == nil && !p.failing() && p.raceIsDue(old) {
-			if via, found := p.race(old); found {
+		if old.ctx.Err() == nil && !p.needsOtherRoute() && p.raceIsDue(old) {
+			if via, found := p.raceRoutes(old); found {
 				p.changeRoute(old, via)
 			}
 		}
 	})
 }
 
-// search tries all other routes at once, and returns the first that works. After that success it waits a moment, and prefers the direct route if
+// findWorkingRoute tries all other routes at once, and returns the first that works. After that success it waits a moment, and prefers the direct route if
 // that has worked too. The wait also lets the present link recover if the peer was only held up; the caller checks for that.
-func (p *peer) search(old *route) (via string, found bool) {
+func (p *peer) findWorkingRoute(old *route) (via string, found bool) {
 	var tries sync.WaitGroup
 	defer tries.Wait()
 	ctx, cancel := context.WithTimeout(old.ctx, 2*p.t.Timeout(searchTimeout/2))
 	defer cancel()
-	routes := p.detours(ctx)
+	routes := p.candidateDetours(ctx)
 	if len(routes) > 0 { // others hear the peer, so its process is alive and the link is at fault
 		p.probeOtherLinks(true)
 	}
 	if !p.brokenFor(lossyDetourAfter) {
-		routes = slices.DeleteFunc(routes, p.t.beginsWithLosses)
+		routes = slices.DeleteFunc(routes, p.t.firstHopIsLossy)
 	}
-	if _, err := p.t.live(p.node); old.via != "" || (err != nil && len(routes) > 0) {
+	if _, err := p.t.currentSession(p.node); old.via != "" || (err != nil && len(routes) > 0) {
 		routes = append(routes, "")
 	}
 	if len(routes) == 0 {
@@ -197,9 +197,9 @@ func (p *peer) search(old *route) (via string, found bool) {
 	return via, true
 }
 
-// beginsWithLosses reports whether the link to a detour's first carrier loses packets too, as all links do when this node is at a rate
+// firstHopIsLossy reports whether the link to a detour's first carrier loses packets too, as all links do when this node is at a rate
 // limit. A trial may succeed there by luck, and the change of route would then cost seconds.
-func (t *Transport) beginsWithLosses(via string) bool {
+func (t *Transport) firstHopIsLossy(via string) bool {
 	carrier, _, _ := strings.Cut(via, carrierSeparator)
 	sound, _ := t.Quality(carrier)
 	return !sound
@@ -229,7 +229,7 @@ func (p *peer) tryRoute(ctx context.Context, via string) bool {
 		}
 		took = append(took, time.Since(sent))
 	}
-	return areEven(took)
+	return haveEvenDelays(took)
 }
 
 // echo writes b to a connection whose other end sends everything back, and reads it again.
@@ -241,9 +241,9 @@ func echo(conn net.Conn, b []byte) error {
 	return err
 }
 
-// detours lists the routes through other nodes that may reach the peer. It asks each node with a direct, live link whether that node hears the peer.
+// candidateDetours lists the routes through other nodes that may reach the peer. It asks each node with a direct, live link whether that node hears the peer.
 // If that node's own link to the peer is a detour, the route includes those carriers.
-func (p *peer) detours(ctx context.Context) []string {
+func (p *peer) candidateDetours(ctx context.Context) []string {
 	linked := p.t.Connected()
 	found := make([]string, len(linked))
 	ctx, cancel := context.WithTimeout(ctx, 2*minSilence)
@@ -263,9 +263,9 @@ func (p *peer) detours(ctx context.Context) []string {
 	return slices.DeleteFunc(found, func(via string) bool { return via == "" })
 }
 
-// hears answers callHears: it returns the carriers of this node's link to the named node. It fails if that node is silent, or if a detour through
+// answerHearsPeer answers callHears: it returns the carriers of this node's link to the named node. It fails if that node is silent, or if a detour through
 // this node would be too long or would lead through the caller.
-func (t *Transport) hears(_ context.Context, from PeerID, node []byte) ([]byte, error) {
+func (t *Transport) answerHearsPeer(_ context.Context, from PeerID, node []byte) ([]byte, error) {
 	info, _ := t.Peer(string(node))
 	further := strings.Split(info.Via, carrierSeparator)
 	if len(further) >= maxCarriers || slices.Contains(further, from.Node) || t.Silent(string(node)) {
@@ -281,7 +281,7 @@ func (p *peer) openEcho(ctx context.Context, via string) (net.Conn, error) {
 
 // awaitDirect ends a detour when the direct route has passed its probation.
 func (p *peer) awaitDirect(detour *route, probation time.Duration) {
-	for !p.directHolds(detour.ctx, probation) {
+	for !p.directPassesProbation(detour.ctx, probation) {
 		if !retry.Sleep(detour.ctx, time.Second) {
 			return
 		}
@@ -292,8 +292,8 @@ func (p *peer) awaitDirect(detour *route, probation time.Duration) {
 	p.changeRoute(detour, "")
 }
 
-// directHolds reports whether the direct route echoes test data promptly and without a gap for the whole probation.
-func (p *peer) directHolds(ctx context.Context, probation time.Duration) bool {
+// directPassesProbation reports whether the direct route echoes test data promptly and without a gap for the whole probation.
+func (p *peer) directPassesProbation(ctx context.Context, probation time.Duration) bool {
 	conn, err := p.openEcho(ctx, "")
 	if err != nil {
 		return false
@@ -324,7 +324,7 @@ func (t *Transport) dialRouted(ctx context.Context, node, addr string, proto Pro
 	if err != nil {
 		return nil, err
 	}
-	return routedConn{conn, context.AfterFunc(r.ctx, func() { _ = bare(conn).Close() })}, nil
+	return routedConn{conn, context.AfterFunc(r.ctx, func() { _ = rawSocket(conn).Close() })}, nil
 }
 
 // routedConn is a connection that is closed when its route is given up. release cancels that arrangement.
@@ -339,13 +339,13 @@ func (c routedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// tellRoute logs the session's route and tells Config.Rerouted of it, if the route differs from that of the peer's previous session.
-func (s *session) tellRoute() {
+// reportRouteChange logs the session's route and tells Config.Rerouted of it, if the route differs from that of the peer's previous session.
+func (s *session) reportRouteChange() {
 	via := s.info.Via
-	if via == s.p.toldVia {
+	if via == s.p.lastReportedVia {
 		return
 	}
-	s.p.toldVia = via
+	s.p.lastReportedVia = via
 	if via == "" {
 		s.t.log.Info("the link is direct again", "peer", s.id.Node)
 	} else {

@@ -108,20 +108,20 @@ type recordConn struct {
 const readAhead = 64 << 10
 
 func newRecordConn(conn net.Conn) *recordConn {
-	fast := fastOf(conn)
+	fast := withFastSyscalls(conn)
 	return &recordConn{Conn: conn, fast: fast, in: bufio.NewReaderSize(fast, readAhead)}
 }
 
-// fastOf wraps a connection so that its reads and writes use system calls that do not wake the Go scheduler's monitor thread. The result is only for
+// withFastSyscalls wraps a connection so that its reads and writes use system calls that do not wake the Go scheduler's monitor thread. The result is only for
 // reading and writing.
-func fastOf(conn net.Conn) net.Conn {
+func withFastSyscalls(conn net.Conn) net.Conn {
 	if tracked, ok := conn.(*trackedConn); ok {
 		conn = tracked.Conn
 	}
 	return socket.Wrap(conn)
 }
 
-// fastConn lies between TLS and the socket of Raft's connections, and makes their system calls cheaper (fastOf). That saves a tenth of the
+// fastConn lies between TLS and the socket of Raft's connections, and makes their system calls cheaper (withFastSyscalls). That saves a tenth of the
 // cost of a change of the metadata.
 type fastConn struct {
 	net.Conn

@@ -13,8 +13,8 @@ import (
 // The kernel gives no notice when bytes have arrived, so a writer that holds frames back polls. These constants bound the interval, which
 // begins short and grows.
 const (
-	soonestLook = 500 * time.Microsecond
-	latestLook  = 32 * time.Millisecond
+	minPollInterval = 500 * time.Microsecond
+	maxPollInterval = 32 * time.Millisecond
 )
 
 // flight tracks the bytes that were written to a link and have not reached the other computer. It feeds a fair.Flight with the kernel's figures.
@@ -27,7 +27,7 @@ type flight struct {
 }
 
 func newFlight(conn net.Conn, timeout time.Duration) *flight {
-	return &flight{tcpStats: tcpStatsOf(wireOf(conn)), began: time.Now(), moved: time.Now(), timeout: timeout}
+	return &flight{tcpStats: tcpStatsOf(belowTLSConn(conn)), began: time.Now(), moved: time.Now(), timeout: timeout}
 }
 
 // tcpStatsOf returns a function that reads the kernel's figures for a connection, or nil if the connection has none.
@@ -41,17 +41,17 @@ func tcpStatsOf(conn net.Conn) func() (fair.TCPStats, bool) {
 	return nil
 }
 
-// wireOf returns the connection below TLS, or conn itself if it has no TLS.
-func wireOf(conn net.Conn) net.Conn {
+// belowTLSConn returns the connection below TLS, or conn itself if it has no TLS.
+func belowTLSConn(conn net.Conn) net.Conn {
 	if t, ok := conn.(*tls.Conn); ok {
 		return t.NetConn()
 	}
 	return conn
 }
 
-// look updates the count of bytes in flight. It returns how many bytes to write at a time, and whether so many are in flight that all but urgent
+// updateFlight updates the count of bytes in flight. It returns how many bytes to write at a time, and whether so many are in flight that all but urgent
 // frames must wait. It fails with a timeout if the link has been full and nothing has arrived for the link's timeout.
-func (f *flight) look() (write int, full bool, err error) {
+func (f *flight) updateFlight() (write int, full bool, err error) {
 	if f.tcpStats == nil {
 		return fair.MostWrite, false, nil
 	}
@@ -73,8 +73,8 @@ func (f *flight) look() (write int, full bool, err error) {
 	return f.Write(), f.Full(), err
 }
 
-// nextLook returns how long the writer of a full link waits before it calls look again. That is about as long as the time since bytes last
+// pollInterval returns how long the writer of a full link waits before it calls look again. That is about as long as the time since bytes last
 // arrived.
-func (f *flight) nextLook() time.Duration {
-	return min(max(time.Since(f.moved), soonestLook), latestLook)
+func (f *flight) pollInterval() time.Duration {
+	return min(max(time.Since(f.moved), minPollInterval), maxPollInterval)
 }

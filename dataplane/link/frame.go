@@ -31,7 +31,7 @@ const (
 type frameReader struct {
 	r          io.Reader
 	max        int // largest body
-	bodies     *recycled
+	bodies     *bodyPool
 	buf        []byte
 	start, end int
 	open       map[uint64]*openFrame

@@ -272,7 +272,7 @@ func rawDial(t *testing.T, to *testNode, h Hello) (net.Conn, error) {
 		t.Fatal(err)
 	}
 	p := &peer{t: to.Transport, node: to.Node()}
-	_, _, err = p.greet(to.newRoute(""), conn, wireHello{Cluster: h.Cluster, Node: "a@h", Incarnation: h.Incarnation, Lo: MinProtocol, Hi: MaxProtocol})
+	_, _, err = p.exchangeHellos(to.newRoute(""), conn, wireHello{Cluster: h.Cluster, Node: "a@h", Incarnation: h.Incarnation, Lo: MinProtocol, Hi: MaxProtocol})
 	if err != nil {
 		_ = conn.Close()
 	}

@@ -30,7 +30,7 @@ func (t *Transport) quality(node string, maxAge time.Duration) (sound, lossy boo
 	if p == nil {
 		return false, false
 	}
-	s, err := t.live(node)
+	s, err := t.currentSession(node)
 	l := &p.losses
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -45,7 +45,7 @@ func (t *Transport) quality(node string, maxAge time.Duration) (sound, lossy boo
 		l.session = s.id.Session
 		l.loss.Reconnect()
 	}
-	if tcpStats := tcpStatsOf(bare(s.conn)); tcpStats != nil && time.Since(l.sampled) >= maxAge {
+	if tcpStats := tcpStatsOf(rawSocket(s.conn)); tcpStats != nil && time.Since(l.sampled) >= maxAge {
 		if now, known := tcpStats(); known {
 			l.loss.Observe(now)
 		}
@@ -68,14 +68,14 @@ const fullPacket = 1500
 // would show that too late. One full packet reveals a wrong MTU. With series, a train of small calls also reveals packet loss.
 func (p *peer) probeOtherLinks(series bool) {
 	for _, c := range p.t.Connected() {
-		if other := p.t.peer(c.ID.Node); other != nil && other != p && c.Via == "" && !other.exercising.Swap(true) {
+		if other := p.t.peer(c.ID.Node); other != nil && other != p && c.Via == "" && !other.probing.Swap(true) {
 			p.t.spawn(func() {
-				defer other.exercising.Store(false)
+				defer other.probing.Store(false)
 				ctx, cancel := context.WithTimeout(p.t.ctx, lossPause)
 				defer cancel()
 				_, _ = p.t.Call(ctx, other.node, callEcho, make([]byte, fullPacket))
 				if series {
-					_, _ = callTrain(ctx, p.t, other.node) // the result is not needed, because the kernel counts the lost packets
+					_, _ = echoSeries(ctx, p.t, other.node) // the result is not needed, because the kernel counts the lost packets
 				}
 			})
 		}

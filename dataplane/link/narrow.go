@@ -23,30 +23,30 @@ const (
 // raceIsDue reports whether the route is direct and has not been compared with the detours for racePause. Only the goroutine that has set
 // peer.searching may call it.
 func (p *peer) raceIsDue(r *route) bool {
-	return r.via == "" && time.Since(p.raced) > racePause
+	return r.via == "" && time.Since(p.lastRace) > racePause
 }
 
-// race sends a block of bytes over the direct route and all detours at once. It returns the quickest detour if the direct route is still not done
+// raceRoutes sends a block of bytes over the direct route and all detours at once. It returns the quickest detour if the direct route is still not done
 // after raceFactor times that detour's time, plus raceLead.
-func (p *peer) race(direct *route) (via string, found bool) {
-	p.raced = time.Now()
+func (p *peer) raceRoutes(direct *route) (via string, found bool) {
+	p.lastRace = time.Now()
 	var racing sync.WaitGroup
 	defer racing.Wait()
 	ctx, cancel := context.WithCancel(direct.ctx)
 	defer cancel()
-	routes := p.detours(ctx)
+	routes := p.candidateDetours(ctx)
 	if len(routes) == 0 {
 		return "", false
 	}
 	began, arrived := time.Now(), make(chan string, len(routes))
 	racing.Go(func() {
-		if p.carries(ctx, "") {
+		if p.echoesBlock(ctx, "") {
 			cancel()
 		}
 	})
 	for _, via := range routes {
 		racing.Go(func() {
-			if p.carries(ctx, via) {
+			if p.echoesBlock(ctx, via) {
 				arrived <- via
 			}
 		})
@@ -60,8 +60,8 @@ func (p *peer) race(direct *route) (via string, found bool) {
 	return "", false
 }
 
-// carries echoes rateBytes over a new connection on a route, and reports whether all of them came back. The caller measures the time.
-func (p *peer) carries(ctx context.Context, via string) bool {
+// echoesBlock echoes rateBytes over a new connection on a route, and reports whether all of them came back. The caller measures the time.
+func (p *peer) echoesBlock(ctx context.Context, via string) bool {
 	conn, err := p.openEcho(ctx, via)
 	if err != nil {
 		return false

@@ -10,14 +10,14 @@ const (
 	// pieceBuffer is the smallest buffer for a large frame that arrives in pieces. The buffer grows with the bytes that arrive
 	// (bigcopy.Room).
 	pieceBuffer = 256 << 10
-	// growUpTo is the largest buffer that a link's reader allocates itself, because it reads no heartbeats while it clears or copies
+	// maxInlineBuffer is the largest buffer that a link's reader allocates itself, because it reads no heartbeats while it clears or copies
 	// memory.
-	growUpTo = 4 << 20
-	// movedAtOnce is how many early pieces are moved to the final buffer with each piece that arrives.
-	movedAtOnce = 4
+	maxInlineBuffer = 4 << 20
+	// piecesCopiedAtOnce is how many early pieces are moved to the final buffer with each piece that arrives.
+	piecesCopiedAtOnce = 4
 )
 
-// openFrame reassembles a frame whose last piece has not arrived. Up to growUpTo, memory is allocated for the bytes that have arrived, not
+// openFrame reassembles a frame whose last piece has not arrived. Up to maxInlineBuffer, memory is allocated for the bytes that have arrived, not
 // for the announced size. Beyond that, another goroutine allocates the final buffer. The early pieces, which arrive before that buffer is
 // ready, are copied into it a few at a time.
 type openFrame struct {
@@ -30,15 +30,15 @@ type openFrame struct {
 	moved int
 }
 
-// room returns the memory into which the next n bytes of the frame are to be read. It grows the buffer up to growUpTo. Beyond that it has a
+// room returns the memory into which the next n bytes of the frame are to be read. It grows the buffer up to maxInlineBuffer. Beyond that it has a
 // goroutine, counted in makers, allocate the final buffer, and returns temporary memory until that is ready.
 func (o *openFrame) room(n int, makers *sync.WaitGroup) []byte {
 	at := o.got
 	o.got += n
 	switch {
 	case o.final != nil || o.got <= len(o.body):
-	case o.got <= growUpTo:
-		grown := make([]byte, min(growUpTo, bigcopy.Room(int64(max(o.got, pieceBuffer)), int64(o.size))))
+	case o.got <= maxInlineBuffer:
+		grown := make([]byte, min(maxInlineBuffer, bigcopy.Room(int64(max(o.got, pieceBuffer)), int64(o.size))))
 		copy(grown, o.body)
 		o.body = grown
 	default:
@@ -53,7 +53,7 @@ func (o *openFrame) room(n int, makers *sync.WaitGroup) []byte {
 			return o.early[len(o.early)-1]
 		}
 	}
-	o.move(movedAtOnce)
+	o.move(piecesCopiedAtOnce)
 	return o.body[at:o.got]
 }
 

@@ -11,9 +11,9 @@ import (
 // Pieces are taken while the final buffer of a large frame is being made, and the frame is whole however late that comes.
 func TestPiecesDoNotWaitForTheirBuffer(t *testing.T) {
 	const piece = 50_000
-	want := make([]byte, 2*growUpTo+1)
+	want := make([]byte, 2*maxInlineBuffer+1)
 	rand.Read(want)
-	for _, madeAt := range []int{piece, growUpTo, len(want) - 2*piece, len(want)} {
+	for _, madeAt := range []int{piece, maxInlineBuffer, len(want) - 2*piece, len(want)} {
 		o := &openFrame{size: len(want), final: make(chan []byte, 1)}
 		made := sync.OnceFunc(func() { o.final <- make([]byte, o.size) })
 		for p := range slices.Chunk(want, piece) {
@@ -28,12 +28,12 @@ func TestPiecesDoNotWaitForTheirBuffer(t *testing.T) {
 	}
 	var makers sync.WaitGroup
 	defer makers.Wait()
-	for _, size := range []int{1, growUpTo, growUpTo + 1, len(want)} {
+	for _, size := range []int{1, maxInlineBuffer, maxInlineBuffer + 1, len(want)} {
 		o := &openFrame{size: size}
 		for p := range slices.Chunk(want[:size], piece) {
 			copy(o.room(len(p), &makers), p)
 		}
-		if aside := o.final != nil; !bytes.Equal(o.whole(), want[:size]) || aside != (size > growUpTo) {
+		if aside := o.final != nil; !bytes.Equal(o.whole(), want[:size]) || aside != (size > maxInlineBuffer) {
 			t.Errorf("a frame of %d bytes differs, or its buffer was made in the wrong place (aside: %v)", size, aside)
 		}
 	}

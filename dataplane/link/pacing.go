@@ -10,14 +10,14 @@ import (
 // then stays that slow for many seconds although the line is free, and its heartbeats arrive too late (docs/design/network.md, Rate
 // limits).
 
-// unstickPacing has TCP measure the link anew if the link loses packets and TCP's own pacing holds its bytes back for too long. The link's writer
+// restartSlowPacing has TCP measure the link anew if the link loses packets and TCP's own pacing holds its bytes back for too long. The link's writer
 // cannot do that, because it may be blocked in a write.
-func (p *peer) unstickPacing() {
-	s, err := p.t.live(p.node)
+func (p *peer) restartSlowPacing() {
+	s, err := p.t.currentSession(p.node)
 	if err != nil {
 		return
 	}
-	tcp, isTCP := bare(s.conn).(*net.TCPConn)
+	tcp, isTCP := rawSocket(s.conn).(*net.TCPConn)
 	if sound, _ := p.t.Quality(p.node); sound || !isTCP {
 		return
 	}
@@ -29,7 +29,7 @@ func (p *peer) unstickPacing() {
 	}
 }
 
-// reportFailedRestart tells the operator that the kernel has refused to restart BBR. It warns once for each connection, because unstickPacing tries
+// reportFailedRestart tells the operator that the kernel has refused to restart BBR. It warns once for each connection, because restartSlowPacing tries
 // again twice a second.
 func (s *session) reportFailedRestart(err error) {
 	if errors.Is(err, net.ErrClosed) {

@@ -17,7 +17,7 @@ import (
 // onSocket calls f with the descriptor of the socket below a session.
 func onSocket(t *testing.T, s *session, f func(fd int) error) {
 	t.Helper()
-	raw, err := bare(s.conn).(*net.TCPConn).SyscallConn()
+	raw, err := rawSocket(s.conn).(*net.TCPConn).SyscallConn()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func onSocket(t *testing.T, s *session, f func(fd int) error) {
 func slowedDownLink(t *testing.T) *session {
 	t.Helper()
 	a, b := pair(t, nil)
-	s, err := a.live("b@h")
+	s, err := a.currentSession("b@h")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func slowedDownLink(t *testing.T) *session {
 	}
 	var before fair.TCPStats
 	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-		now, _ := tcpStats(bare(s.conn).(*net.TCPConn))
+		now, _ := tcpStats(rawSocket(s.conn).(*net.TCPConn))
 		if now.Unacknowledged > 0 && now == before {
 			return s
 		}

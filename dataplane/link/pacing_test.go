@@ -11,7 +11,7 @@ import (
 func TestARefusedRestartOfBBRIsLoggedOnce(t *testing.T) {
 	var log lockedBuffer
 	a, _ := pair(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) })
-	s, err := a.live("b@h")
+	s, err := a.currentSession("b@h")
 	if err != nil {
 		t.Fatal(err)
 	}

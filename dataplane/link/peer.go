@@ -20,25 +20,25 @@ import (
 type peer struct {
 	t    *Transport
 	node string
-	// kick wakes the peer's goroutine, because something has changed.
-	kick  chan struct{}
-	turn  chan struct{} // holds one token: the right to serve a session
-	trips roundTrips
+	// wakeChan wakes the peer's goroutine, because something has changed.
+	wakeChan chan struct{}
+	turn     chan struct{} // holds one token: the right to serve a session
+	trips    roundTrips
 
-	searching  atomic.Bool // a search for another route is running
-	exercising atomic.Bool // see probeOtherLinks
-	tooOld     atomic.Bool // see Transport.TooOld
-	losses     losses
-	raced      time.Time // when the routes last raced (narrow.go); guarded by searching
-	toldVia    string    // the route of the last link; guarded by turn
+	searching       atomic.Bool // a search for another route is running
+	probing         atomic.Bool // see probeOtherLinks
+	tooOld          atomic.Bool // see Transport.TooOld
+	losses          losses
+	lastRace        time.Time // when the routes last raced (narrow.go); guarded by searching
+	lastReportedVia string    // the route of the last link; guarded by turn
 
-	mu       sync.Mutex
-	addr     string
-	declared bool
-	running  bool
-	cur      *session
-	ticket   uint64 // number of the newest connection; an older one that still waits for turn gives up
-	lastErr  string
+	mu          sync.Mutex
+	addr        string
+	declared    bool
+	running     bool
+	currentLink *session
+	ticket      uint64 // number of the newest connection; an older one that still waits for turn gives up
+	lastErr     string
 
 	route     *route
 	missing   time.Time     // since when there is no link on that route
@@ -79,7 +79,7 @@ func (t *Transport) SetPeers(peers []Peer) {
 		want[w.Node] = true
 		p := t.peers[w.Node]
 		if p == nil {
-			p = &peer{t: t, node: w.Node, kick: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+			p = &peer{t: t, node: w.Node, wakeChan: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 			p.route, p.missing = t.newRoute(""), time.Now()
 			p.turn <- struct{}{}
 			t.peers[w.Node] = p
@@ -91,7 +91,7 @@ func (t *Transport) SetPeers(peers []Peer) {
 	}
 	for _, p := range t.peers {
 		if !want[p.node] {
-			p.revoke()
+			p.undeclare()
 		}
 	}
 }
@@ -108,7 +108,7 @@ func (t *Transport) Rehello() {
 
 // Reset closes the link to a node with a goodbye, if there is one, and has it made again.
 func (t *Transport) Reset(node string) {
-	if s, err := t.live(node); err == nil {
+	if s, err := t.currentSession(node); err == nil {
 		s.close(Cause{Kind: CauseReset, Err: errors.New("link: reset requested")}, true)
 	}
 }
@@ -147,8 +147,8 @@ func (p *peer) declare(addr string) {
 	}
 }
 
-// revoke marks the peer as no longer wanted, and closes its link.
-func (p *peer) revoke() {
+// undeclare marks the peer as no longer wanted, and closes its link.
+func (p *peer) undeclare() {
 	p.mu.Lock()
 	p.declared = false
 	p.mu.Unlock()
@@ -158,7 +158,7 @@ func (p *peer) revoke() {
 // wakeUp has the peer's goroutine check at once whether it must connect. It does not block.
 func (p *peer) wakeUp() {
 	select {
-	case p.kick <- struct{}{}:
+	case p.wakeChan <- struct{}{}:
 	default:
 	}
 }
@@ -166,7 +166,7 @@ func (p *peer) wakeUp() {
 // closeSession closes the peer's link, if there is one, with a goodbye. It does not wait.
 func (p *peer) closeSession(cause Cause) {
 	p.mu.Lock()
-	s := p.cur
+	s := p.currentLink
 	p.mu.Unlock()
 	if s != nil {
 		s.close(cause, true)
@@ -176,7 +176,7 @@ func (p *peer) closeSession(cause Cause) {
 // waitDown waits until the present session, if there is one, has ended and the watchers have been told.
 func (p *peer) waitDown() {
 	p.mu.Lock()
-	s := p.cur
+	s := p.currentLink
 	p.mu.Unlock()
 	if s != nil {
 		<-s.done
@@ -186,8 +186,8 @@ func (p *peer) waitDown() {
 // clear records that the session s has ended. On the node that does not dial, it wakes the peer's goroutine to ask for a new link.
 func (p *peer) clear(s *session) {
 	p.mu.Lock()
-	if p.cur == s {
-		p.cur, p.missing = nil, time.Now()
+	if p.currentLink == s {
+		p.currentLink, p.missing = nil, time.Now()
 	}
 	p.mu.Unlock()
 	if p.t.cfg.Node > p.node {
@@ -203,12 +203,12 @@ func (p *peer) run() {
 	fails := 0
 	for p.t.ctx.Err() == nil {
 		p.mu.Lock()
-		missing := p.declared && p.cur == nil
+		missing := p.declared && p.currentLink == nil
 		p.mu.Unlock()
 		if !missing {
 			fails = 0
 			select {
-			case <-p.kick:
+			case <-p.wakeChan:
 			case <-p.t.ctx.Done():
 			}
 			continue
@@ -256,10 +256,10 @@ func (p *peer) pause(fails int, dials bool) bool {
 	select {
 	case <-timer.C:
 		return true
-	case <-p.kick:
+	case <-p.wakeChan:
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return dials && p.declared && p.cur == nil
+		return dials && p.declared && p.currentLink == nil
 	case <-p.t.ctx.Done():
 		return false
 	}
@@ -296,7 +296,7 @@ func (p *peer) dial(r *route, addr string) error {
 	}
 	gen := p.t.gen.Load()
 	own := p.t.hello()
-	other, protocol, err := p.greet(r, conn, own)
+	other, protocol, err := p.exchangeHellos(r, conn, own)
 	if err != nil {
 		_ = tc.Close()
 		return err
@@ -314,15 +314,15 @@ func (p *peer) ask(r *route, addr string) error {
 	defer func() { _ = tc.Close() }()
 	own := p.t.hello()
 	own.Ask = true
-	_, _, err = p.greet(r, conn, own)
+	_, _, err = p.exchangeHellos(r, conn, own)
 	return err
 }
 
-// greet is the dialer's side of the peer handshake: it sends the own hello, checks the reply and sends the ack. It returns the peer's hello and the
+// exchangeHellos is the dialer's side of the peer handshake: it sends the own hello, checks the reply and sends the ack. It returns the peer's hello and the
 // protocol version of the link.
-func (p *peer) greet(r *route, conn net.Conn, own wireHello) (wireHello, int, error) {
-	own.Via = reversed(r.via)
-	defer context.AfterFunc(r.ctx, func() { _ = bare(conn).Close() })()
+func (p *peer) exchangeHellos(r *route, conn net.Conn, own wireHello) (wireHello, int, error) {
+	own.Via = reversedRoute(r.via)
+	defer context.AfterFunc(r.ctx, func() { _ = rawSocket(conn).Close() })()
 	_ = conn.SetDeadline(time.Now().Add(HandshakeTimeout))
 	var reply wireReply
 	if err := writeMessage(conn, own); err != nil {
@@ -344,7 +344,7 @@ func (p *peer) greet(r *route, conn net.Conn, own wireHello) (wireHello, int, er
 			"%s expects %s there, but %s answers", own.Node, p.node, other.Node)}
 	}
 	if refusal == nil {
-		refusal = p.t.judgeRelease(other)
+		refusal = p.t.refuseOldRelease(other)
 	}
 	if refusal == nil && protocol != reply.Protocol {
 		refusal = &RefusedError{Node: p.node, code: codeVersion, Text: fmt.Sprintf(
@@ -366,7 +366,7 @@ func (t *Transport) acceptPeer(tc *trackedConn, conn net.Conn, release func()) {
 	_ = tc.SetDeadline(time.Now().Add(HandshakeTimeout))
 	gen := t.gen.Load()
 	own := t.hello()
-	s, err := t.welcome(tc, conn, own, gen)
+	s, err := t.acceptHello(tc, conn, own, gen)
 	release()
 	if err != nil && t.ctx.Err() == nil {
 		t.logRefusal(tc.RemoteAddr(), err)
@@ -379,9 +379,9 @@ func (t *Transport) acceptPeer(tc *trackedConn, conn net.Conn, release func()) {
 	s.p.serve(s)
 }
 
-// welcome reads the dialer's hello, replies, and returns the new session. It also adopts the route on which the dialer has come. It returns neither
+// acceptHello reads the dialer's hello, replies, and returns the new session. It also adopts the route on which the dialer has come. It returns neither
 // a session nor an error if the dialer only asked to be dialled, or was refused for a reason that passes by itself.
-func (t *Transport) welcome(tc *trackedConn, conn net.Conn, own wireHello, gen uint64) (*session, error) {
+func (t *Transport) acceptHello(tc *trackedConn, conn net.Conn, own wireHello, gen uint64) (*session, error) {
 	var h wireHello
 	if err := readMessage(conn, &h); err != nil {
 		return nil, err
@@ -394,7 +394,7 @@ func (t *Transport) welcome(tc *trackedConn, conn net.Conn, own wireHello, gen u
 	}
 	protocol, refusal := judge(own, h)
 	if refusal == nil {
-		refusal = t.judgeRelease(h)
+		refusal = t.refuseOldRelease(h)
 	}
 	var p *peer
 	if refusal == nil {
@@ -425,7 +425,7 @@ func (t *Transport) welcome(tc *trackedConn, conn net.Conn, own wireHello, gen u
 		p.changeRoute(p.currentRoute(), h.Via)
 	}
 	if h.Ask {
-		p.asked(h)
+		p.handleDialRequest(h)
 		return nil, nil
 	}
 	return t.newSession(p, p.currentRoute(), tc, conn, h, protocol, gen), nil
@@ -448,19 +448,19 @@ func (t *Transport) admitPeer(own, h wireHello) (*peer, *RefusedError) {
 		return refuse(codeUnknownPeer, "%s does not know %s", own.Node, h.Node)
 	case !h.Ask && h.Node > own.Node:
 		return refuse(codeDirection, "%s dials %s, not the other way round", own.Node, h.Node)
-	case !h.Ask && h.Via == "" && p.route.via != "" && time.Since(p.route.since) < askForDetour:
+	case !h.Ask && h.Via == "" && p.route.via != "" && time.Since(p.route.since) < detourRequestWindow:
 		return refuse(codeStale, "%s asks for a detour through %s", own.Node, p.route.via)
-	case p.cur != nil && p.cur.id.Incarnation > h.Incarnation:
-		return refuse(codeStale, "%s is linked to incarnation %d of %s, which is newer than %d", own.Node, p.cur.id.Incarnation, h.Node, h.Incarnation)
+	case p.currentLink != nil && p.currentLink.id.Incarnation > h.Incarnation:
+		return refuse(codeStale, "%s is linked to incarnation %d of %s, which is newer than %d", own.Node, p.currentLink.id.Incarnation, h.Node, h.Incarnation)
 	}
 	return p, nil
 }
 
-// asked handles the peer's request to be dialled. It takes over the address in the request, since the peer may have moved. An existing link is
+// handleDialRequest handles the peer's request to be dialled. It takes over the address in the request, since the peer may have moved. An existing link is
 // closed only if the request comes from a newer incarnation, because a link to the same incarnation may just have been made.
-func (p *peer) asked(h wireHello) {
+func (p *peer) handleDialRequest(h wireHello) {
 	p.mu.Lock()
-	s := p.cur
+	s := p.currentLink
 	if h.Addr != "" {
 		p.addr = h.Addr
 	}
@@ -477,7 +477,7 @@ func (p *peer) serve(s *session) {
 	p.mu.Lock()
 	p.ticket++
 	ticket := p.ticket
-	old := p.cur
+	old := p.currentLink
 	p.mu.Unlock()
 	if old != nil {
 		old.close(Cause{Kind: CauseReplaced, Err: fmt.Errorf("link: replaced by a newer connection from %s", p.node)}, false)
@@ -491,7 +491,7 @@ func (p *peer) serve(s *session) {
 		_ = s.conn.Close()
 		return
 	}
-	p.cur = s
+	p.currentLink = s
 	p.mu.Unlock()
 	s.run()
 }

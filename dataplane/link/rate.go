@@ -45,11 +45,11 @@ func (t *Transport) Steady(ctx context.Context, node string) bool {
 	if _, err := t.Call(ctx, node, callEcho, make([]byte, trialBytes)); err != nil {
 		return false
 	}
-	took, err := callTrain(ctx, t, node)
+	took, err := echoSeries(ctx, t, node)
 	info, _ := t.Peer(node)
 	carrier, _, _ := strings.Cut(info.Via, carrierSeparator)
 	sound, _ := t.quality(cmp.Or(carrier, node), 0)
-	return err == nil && areEven(took) && sound
+	return err == nil && haveEvenDelays(took) && sound
 }
 
 // burstBytes is the size of the call that looks for a rate limit. A limit that drops packets lets only smaller bursts through.
@@ -61,8 +61,8 @@ func (t *Transport) SteadyUnderLoad(ctx context.Context, node string) bool {
 	return err == nil && t.Steady(ctx, node)
 }
 
-// callTrain makes 25 empty echo calls, 10 ms apart so that each has a packet of its own, and returns their round trips.
-func callTrain(ctx context.Context, c Caller, node string) ([]time.Duration, error) {
+// echoSeries makes 25 empty echo calls, 10 ms apart so that each has a packet of its own, and returns their round trips.
+func echoSeries(ctx context.Context, c Caller, node string) ([]time.Duration, error) {
 	const pause = 10 * time.Millisecond
 	took := make([]time.Duration, 25)
 	calls, ctx := errgroup.WithContext(ctx)
@@ -78,7 +78,7 @@ func callTrain(ctx context.Context, c Caller, node string) ([]time.Duration, err
 	return took, calls.Wait()
 }
 
-// areEven says whether round trips differ by less than the 200 ms after which TCP sends a lost packet again.
-func areEven(trips []time.Duration) bool {
+// haveEvenDelays says whether round trips differ by less than the 200 ms after which TCP sends a lost packet again.
+func haveEvenDelays(trips []time.Duration) bool {
 	return slices.Max(trips) < slices.Min(trips)*5/4+150*time.Millisecond
 }

@@ -9,11 +9,11 @@ const (
 	mostRecycled  = 136 << 10
 )
 
-// recycled is a pool of buffers (*[]byte) for the bodies of such frames.
-type recycled struct{ pool sync.Pool }
+// bodyPool is a pool of buffers (*[]byte) for the bodies of such frames.
+type bodyPool struct{ pool sync.Pool }
 
 // take returns a buffer of that length, whose content is to be overwritten. r may be nil.
-func (r *recycled) take(size int) []byte {
+func (r *bodyPool) take(size int) []byte {
 	if r == nil || size < leastRecycled || size > mostRecycled {
 		return make([]byte, size)
 	}

@@ -30,7 +30,7 @@ type roundTrips struct {
 	least  atomic.Int64 // the minimum of samples, which lost packets do not raise
 
 	mu       sync.Mutex
-	samples  []time.Duration // the last keptSamples
+	samples  []time.Duration // the newest samples, at most keptSamples
 	session  uint64          // the session of the ping in flight; 0 if there is none
 	sent     time.Time
 	heard    time.Time // when bytes were last seen to have arrived, or sent if that is later
@@ -94,7 +94,7 @@ func (r *roundTrips) answered(s *session) {
 // a search for a detour if the link is broken. It does not wait.
 func (t *Transport) Measure(node string) {
 	if p := t.peer(node); p != nil {
-		p.unstickPacing()
+		p.restartSlowPacing()
 		p.watchRoute()
 	}
 }
@@ -118,7 +118,7 @@ func (t *Transport) Silent(node string) bool {
 	if node == t.cfg.Node {
 		return false
 	}
-	s, err := t.live(node)
+	s, err := t.currentSession(node)
 	return err != nil || s.p.trips.ping(s) > minSilence+2*s.p.trips.get()
 }
 

@@ -10,11 +10,11 @@ import (
 // kind must be at least FirstUserKind. Urgent frames for one node keep their order, and those that have not left when the link breaks are
 // lost. The errors are ErrNotConnected and ErrTooLarge.
 func (t *Transport) Send(node string, kind FrameKind, parts ...[]byte) error {
-	s, err := t.user(node, kind)
+	s, err := t.sessionForKind(node, kind)
 	if err == nil {
 		if err = s.send(kind, parts...); err == nil {
 			t.countProbe(kind, parts...)
-			s.signal()
+			s.wakeWriter()
 		}
 	}
 	return err
@@ -22,10 +22,10 @@ func (t *Transport) Send(node string, kind FrameKind, parts ...[]byte) error {
 
 // SendTo is Send on one particular link. It returns ErrNotConnected if that is no longer the node's present link.
 func (t *Transport) SendTo(to PeerID, kind FrameKind, parts ...[]byte) error {
-	s, err := t.exact(to, kind)
+	s, err := t.sessionByID(to, kind)
 	if err == nil {
 		if err = s.send(kind, parts...); err == nil {
-			s.signal()
+			s.wakeWriter()
 		}
 	}
 	return err
@@ -38,7 +38,7 @@ func (t *Transport) SendTo(to PeerID, kind FrameKind, parts ...[]byte) error {
 // A full flow never causes a refusal. room is how many more bytes the flow may add. If it is not positive, the flow is full, and its owner
 // should add nothing until Watcher.LinkRoom names the flow. The errors are those of Send.
 func (t *Transport) Queue(to PeerID, f Flow, kind FrameKind, parts ...[]byte) (room int, err error) {
-	s, err := t.exact(to, kind)
+	s, err := t.sessionByID(to, kind)
 	if err != nil {
 		return 0, err
 	}
@@ -47,7 +47,7 @@ func (t *Transport) Queue(to PeerID, f Flow, kind FrameKind, parts ...[]byte) (r
 
 // Sending says whether frames of the flow wait for their turn.
 func (t *Transport) Sending(to PeerID, f Flow) bool {
-	s, err := t.exact(to, FirstUserKind)
+	s, err := t.sessionByID(to, FirstUserKind)
 	if err != nil {
 		return false
 	}
@@ -58,16 +58,16 @@ func (t *Transport) Sending(to PeerID, f Flow) bool {
 
 // Flush wakes the link's writer to send the queued frames.
 func (t *Transport) Flush(to PeerID) {
-	if s, err := t.exact(to, FirstUserKind); err == nil {
-		s.signal()
+	if s, err := t.sessionByID(to, FirstUserKind); err == nil {
+		s.wakeWriter()
 	}
 }
 
 // FlushNow is Flush for a caller that has no more frames for the link. On a quiet link it writes them itself, which spares waking the
 // writer. It does not wait either.
 func (t *Transport) FlushNow(to PeerID) {
-	if s, err := t.exact(to, FirstUserKind); err == nil && !s.writeNow() {
-		s.signal()
+	if s, err := t.sessionByID(to, FirstUserKind); err == nil && !s.writeNow() {
+		s.wakeWriter()
 	}
 }
 
@@ -77,14 +77,14 @@ const Lateness = 20 * time.Millisecond
 
 // FlushSoon is Flush for frames that are not urgent: they leave with the next write, or after Lateness.
 func (t *Transport) FlushSoon(to PeerID) {
-	if s, err := t.exact(to, FirstUserKind); err == nil {
-		s.signalSoon()
+	if s, err := t.sessionByID(to, FirstUserKind); err == nil {
+		s.wakeWriterSoon()
 	}
 }
 
 // Peer describes the link to a node, if there is one.
 func (t *Transport) Peer(node string) (PeerInfo, bool) {
-	s, err := t.live(node)
+	s, err := t.currentSession(node)
 	if err != nil {
 		return PeerInfo{}, false
 	}
@@ -96,8 +96,8 @@ func (t *Transport) Connected() []PeerInfo {
 	var list []PeerInfo
 	for _, p := range t.peerList() {
 		p.mu.Lock()
-		if p.cur != nil {
-			list = append(list, p.cur.info)
+		if p.currentLink != nil {
+			list = append(list, p.currentLink.info)
 		}
 		p.mu.Unlock()
 	}
@@ -108,17 +108,17 @@ func (t *Transport) Connected() []PeerInfo {
 // keepalives included, handshakes not.
 func (t *Transport) Traffic() (sent, received uint64) { return t.sent.Load(), t.received.Load() }
 
-// user returns the session on which a caller's frame for a node is sent. It refuses the kinds of frames that belong to this package.
-func (t *Transport) user(node string, kind FrameKind) (*session, error) {
+// sessionForKind returns the session on which a caller's frame for a node is sent. It refuses the kinds of frames that belong to this package.
+func (t *Transport) sessionForKind(node string, kind FrameKind) (*session, error) {
 	if kind < FirstUserKind {
 		return nil, fmt.Errorf("%w: kind %d belongs to the link itself", ErrFrame, kind)
 	}
-	return t.live(node)
+	return t.currentSession(node)
 }
 
-// exact returns the session that id names, as user does, and fails if another session has replaced it.
-func (t *Transport) exact(id PeerID, kind FrameKind) (*session, error) {
-	s, err := t.user(id.Node, kind)
+// sessionByID returns the session that id names, as user does, and fails if another session has replaced it.
+func (t *Transport) sessionByID(id PeerID, kind FrameKind) (*session, error) {
+	s, err := t.sessionForKind(id.Node, kind)
 	if err == nil && s.id != id {
 		return nil, fmt.Errorf("%w: %s has a newer link", ErrNotConnected, id.Node)
 	}

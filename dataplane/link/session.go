@@ -45,8 +45,8 @@ type session struct {
 	bytesInFlight *flight
 	coalescing    coalesce.Predictor
 	unsent        []byte // wire bytes that such a sender could not write, left for the writer
-	// spoke is true if something was written since the last keepalive was due.
-	spoke bool
+	// wroteSinceKeepalive is true if something was written since the last keepalive was due.
+	wroteSinceKeepalive bool
 
 	mu      sync.Mutex
 	closing bool
@@ -55,14 +55,14 @@ type session struct {
 	cause   Cause
 	urgent  outgoing // written first
 	next    outgoing // written after urgent; bypasses the scheduler while that is empty
-	// owes is true while frames that FlushSoon has deferred are waiting for the timer late.
-	owes      bool
-	late      *time.Timer
-	waiting   *fair.Scheduler
-	pace      fair.Pace
-	writeSize int // bytes per write, as the pace and the bytes in flight allow
-	nextID    uint64
-	calls     map[uint64]chan answer
+	// flushDeferred is true while frames that FlushSoon has deferred are waiting for the timer late.
+	flushDeferred bool
+	late          *time.Timer
+	waiting       *fair.Scheduler
+	pace          fair.Pace
+	writeSize     int // bytes per write, as the pace and the bytes in flight allow
+	nextID        uint64
+	calls         map[uint64]chan answer
 }
 
 // newSession prepares the session for a connection whose handshakes are done. conn closes the connection, and data is for reading and writing.
@@ -99,7 +99,7 @@ func (s *session) run() {
 	watchers := s.t.watcherList()
 	s.t.log.Info("link up", "peer", s.id.Node, "incarnation", s.id.Incarnation, "remote", s.conn.RemoteAddr().String(),
 		"encrypted", s.info.Encrypted)
-	s.tellRoute()
+	s.reportRouteChange()
 	for _, w := range watchers {
 		w.LinkUp(s.id)
 	}
@@ -120,7 +120,7 @@ func (s *session) run() {
 	}
 	s.close(causeOf(err), false)
 	_ = s.conn.Close()
-	s.signal()
+	s.wakeWriter()
 	writer.Wait()
 	s.cancel()
 	s.p.clear(s)
@@ -153,7 +153,7 @@ func (s *session) close(cause Cause, orderly bool) {
 	if !orderly {
 		_ = s.conn.Close()
 	}
-	s.signal()
+	s.wakeWriter()
 }
 
 // deadlineReader gives each read of a link its own deadline.
@@ -231,14 +231,14 @@ func (t *Transport) watcherList() []Watcher {
 	return t.watchers
 }
 
-// live returns the link to a node that can be sent to.
-func (t *Transport) live(node string) (*session, error) {
+// currentSession returns the link to a node that can be sent to.
+func (t *Transport) currentSession(node string) (*session, error) {
 	p := t.peer(node)
 	if p == nil {
 		return nil, fmt.Errorf("%w: %s", errors.Join(ErrNotConnected, ErrUnknownPeer), node)
 	}
 	p.mu.Lock()
-	s := p.cur
+	s := p.currentLink
 	p.mu.Unlock()
 	if s == nil {
 		return nil, fmt.Errorf("%w: %s", ErrNotConnected, node)
@@ -248,7 +248,7 @@ func (t *Transport) live(node string) (*session, error) {
 
 // Received is how many bytes have arrived on the present link to a node; 0 if there is none.
 func (t *Transport) Received(node string) uint64 {
-	s, err := t.live(node)
+	s, err := t.currentSession(node)
 	if err != nil {
 		return 0
 	}

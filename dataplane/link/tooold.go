@@ -9,8 +9,8 @@ import (
 // ErrTooOld means that the other node runs a release that cannot share a cluster with this one.
 var ErrTooOld = errors.New("link: the other node's release is too old")
 
-// judgeRelease refuses a node that lacks Config.RequiredFeature. The older node logs the text, too.
-func (t *Transport) judgeRelease(other wireHello) *RefusedError {
+// refuseOldRelease refuses a node that lacks Config.RequiredFeature. The older node logs the text, too.
+func (t *Transport) refuseOldRelease(other wireHello) *RefusedError {
 	required := t.cfg.RequiredFeature
 	if required == "" || slices.Contains(other.Features, required) {
 		return nil

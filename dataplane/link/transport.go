@@ -25,25 +25,25 @@ const maxHandshakes = 256
 //
 // Lock order: Transport.mu, peer.mu, session.mu; no callback runs under any of them.
 type Transport struct {
-	cfg        Config
-	log        *slog.Logger
-	ln         net.Listener
-	ctx        context.Context
-	cancel     context.CancelFunc
-	wg         sync.WaitGroup
-	admit      *connlimit.Set // limits the connections in handshake
-	session    atomic.Uint64
-	gen        atomic.Uint64 // raised by Rehello
-	refused    logLimiter
-	auth       acceptor
-	names      names
-	chunks     sync.Pool // outgoing buffers
-	bodies     recycled
-	sent       atomic.Uint64
-	received   atomic.Uint64
-	probed     atomic.Int64 // see Work
-	relayed    atomic.Int64 // see Work
-	probeKinds []FrameKind
+	cfg          Config
+	log          *slog.Logger
+	ln           net.Listener
+	ctx          context.Context
+	cancel       context.CancelFunc
+	wg           sync.WaitGroup
+	admit        *connlimit.Set // limits the connections in handshake
+	session      atomic.Uint64
+	gen          atomic.Uint64 // raised by Rehello
+	refused      logLimiter
+	auth         acceptor
+	names        names
+	chunks       sync.Pool // outgoing buffers
+	bodies       bodyPool
+	sent         atomic.Uint64
+	received     atomic.Uint64
+	probeBytes   atomic.Int64 // see Work
+	relayedBytes atomic.Int64 // see Work
+	probeKinds   []FrameKind
 
 	encryption atomic.Uint32 // an Encryption
 
@@ -91,7 +91,7 @@ func New(cfg Config) (*Transport, error) {
 	t.names.t, t.names.byName, t.cfg.Dial = t, cfg.Dial, t.names.dial
 	t.methods[callEcho] = t.answerEcho
 	if !cfg.NoDetours {
-		t.handlers[protoTunnel], t.methods[callHears] = t.carry, t.hears
+		t.handlers[protoTunnel], t.methods[callHears] = t.serveTunnel, t.answerHearsPeer
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t, nil

@@ -34,8 +34,8 @@ type tunnelRequest struct {
 // carrierSeparator separates the names of the carriers in a detour, which are listed from the nearest on.
 const carrierSeparator = ", "
 
-// reversed is a detour as its other end sees it.
-func reversed(via string) string {
+// reversedRoute is a detour as its other end sees it.
+func reversedRoute(via string) string {
 	carriers := strings.Split(via, carrierSeparator)
 	slices.Reverse(carriers)
 	return strings.Join(carriers, carrierSeparator)
@@ -78,14 +78,14 @@ func (t *Transport) openTunnel(ctx context.Context, dial Dialer, carrier string,
 			if err == nil && ack.Code != codeOK {
 				err = fmt.Errorf("%.500s", ack.Text)
 			}
-			return bare(conn), err
+			return rawSocket(conn), err
 		})
 	})
 }
 
-// bare returns the socket below a connection's TLS and tracking. Both ends of a tunnel can leave TLS after the request and its answer,
+// rawSocket returns the socket below a connection's TLS and tracking. Both ends of a tunnel can leave TLS after the request and its answer,
 // because neither has sent anything else.
-func bare(conn net.Conn) net.Conn {
+func rawSocket(conn net.Conn) net.Conn {
 	for {
 		switch c := conn.(type) {
 		case *tls.Conn:
@@ -98,10 +98,10 @@ func bare(conn net.Conn) net.Conn {
 	}
 }
 
-// carry serves a connection of protoTunnel. It reads the request, and then copies bytes between the caller and the peer that the request names,
+// serveTunnel serves a connection of protoTunnel. It reads the request, and then copies bytes between the caller and the peer that the request names,
 // until either side ends. Without a peer, it sends the caller's bytes back.
-func (t *Transport) carry(conn net.Conn) {
-	near := bare(conn)
+func (t *Transport) serveTunnel(conn net.Conn) {
+	near := rawSocket(conn)
 	defer conn.Close()
 	defer near.Close() // closed first, or TLS would write its close notification into the tunnel
 	defer context.AfterFunc(t.ctx, func() { _ = near.Close() })()
@@ -113,7 +113,7 @@ func (t *Transport) carry(conn net.Conn) {
 	far := near
 	if request.To != "" {
 		var err error
-		if far, err = t.dialFor(request); err != nil {
+		if far, err = t.dialTunnelTarget(request); err != nil {
 			_ = writeMessage(conn, wireAck{codeUnknownPeer, err.Error()})
 			return
 		}
@@ -132,9 +132,9 @@ func (t *Transport) carry(conn net.Conn) {
 	back.Wait()
 }
 
-// dialFor connects to the peer that a tunnel leads to. It dials no other address.
-func (t *Transport) dialFor(request tunnelRequest) (net.Conn, error) {
-	s, err := t.live(request.To)
+// dialTunnelTarget connects to the peer that a tunnel leads to. It dials no other address.
+func (t *Transport) dialTunnelTarget(request tunnelRequest) (net.Conn, error) {
+	s, err := t.currentSession(request.To)
 	if err != nil {
 		return nil, err
 	}

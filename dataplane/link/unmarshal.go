@@ -19,7 +19,7 @@ var ErrMalformed = errors.New("malformed msgpack")
 // lengths they claim: an array of four billion elements is accepted only if four billion bytes follow. Bytes after the value are ignored.
 // The error is ErrMalformed, or msgpack's for a value of the wrong type.
 func Unmarshal(b []byte, v any) error {
-	if err := checkClaims(b); err != nil {
+	if err := checkDeclaredLengths(b); err != nil {
 		return err
 	}
 	// Not msgpack.Unmarshal: its pooled decoders keep the largest buffer that any value ever needed.
@@ -28,9 +28,9 @@ func Unmarshal(b []byte, v any) error {
 	return dec.Decode(v)
 }
 
-// checkClaims walks over one msgpack value without decoding it, and checks that b has the bytes for every length that the value announces, and that
+// checkDeclaredLengths walks over one msgpack value without decoding it, and checks that b has the bytes for every length that the value announces, and that
 // it is not nested too deeply.
-func checkClaims(b []byte) error {
+func checkDeclaredLengths(b []byte) error {
 	var open [maxDepth]uint64 // elements to come, of each array or map that the walk is in
 	open[0] = 1
 	for depth := 0; depth >= 0; {

@@ -34,11 +34,11 @@ func TestUnmarshalReadsAllKinds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := checkClaims(b); err != nil {
+		if err := checkDeclaredLengths(b); err != nil {
 			t.Errorf("%T: %v", v, err)
 		}
 		for _, n := range []int{0, 1, len(b) / 2, len(b) - 1} {
-			if n < len(b) && checkClaims(b[:n]) == nil {
+			if n < len(b) && checkDeclaredLengths(b[:n]) == nil {
 				t.Errorf("%T: %d bytes of %d are taken for the whole", v, n, len(b))
 			}
 		}

@@ -13,7 +13,7 @@ func (t *Transport) CountAsProbes(kinds ...FrameKind) { t.probeKinds = kinds }
 // other nodes, since they use its bandwidth too.
 func (t *Transport) Work() int64 {
 	sent, received := t.Traffic()
-	return int64(sent+received) + t.relayed.Load() - t.probed.Load()
+	return int64(sent+received) + t.relayedBytes.Load() - t.probeBytes.Load()
 }
 
 // trialAllowance is how many bytes at the beginning of a tunnel do not count as work: the tunnel may be only the trial of a route.
@@ -28,7 +28,7 @@ type relayMeter struct {
 // Write implements io.Writer. Each byte counts twice, since the carrier both receives and sends it.
 func (m *relayMeter) Write(b []byte) (int, error) {
 	m.passed += int64(len(b))
-	m.t.relayed.Add(2 * min(max(m.passed-trialAllowance, 0), int64(len(b))))
+	m.t.relayedBytes.Add(2 * min(max(m.passed-trialAllowance, 0), int64(len(b))))
 	return len(b), nil
 }
 
@@ -38,12 +38,12 @@ func (t *Transport) countProbe(kind FrameKind, parts ...[]byte) {
 		return
 	}
 	for _, part := range parts {
-		t.probed.Add(int64(len(part)))
+		t.probeBytes.Add(int64(len(part)))
 	}
 }
 
 // countEcho records the bytes of an echo call and of its answer, so that Work leaves them out.
-func (t *Transport) countEcho(body []byte) { t.probed.Add(2 * int64(len(body))) }
+func (t *Transport) countEcho(body []byte) { t.probeBytes.Add(2 * int64(len(body))) }
 
 // answerEcho is the handler of callEcho.
 func (t *Transport) answerEcho(_ context.Context, _ PeerID, body []byte) ([]byte, error) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// fewBytes is the most that a sender writes itself. More would keep it from its own work for longer than it takes to wake the writer.
-const fewBytes = 8 << 10
+// maxInlineWrite is the most that a sender writes itself. More would keep it from its own work for longer than it takes to wake the writer.
+const maxInlineWrite = 8 << 10
 
 // tryWriter is a connection that can be written to without waiting; see socket.Conn.
 type tryWriter interface{ TryWrite(b []byte) int }
@@ -22,20 +22,20 @@ func (s *session) writeNow() bool {
 	if s.unsent != nil || s.coalescing.ShouldYield() {
 		return false
 	}
-	if _, full, err := s.bytesInFlight.look(); full || err != nil {
+	if _, full, err := s.bytesInFlight.updateFlight(); full || err != nil {
 		return false
 	}
-	batch, ok := s.takeFew()
+	batch, ok := s.takeSmallBatch()
 	if batch.size == 0 {
 		return ok
 	}
 	defer batch.recycle()
-	b, err := s.onTheWire(batch.bufs)
+	b, err := s.wireBytes(batch.bufs)
 	if err != nil {
 		s.close(causeOf(err), false)
 		return false
 	}
-	s.spoke = true
+	s.wroteSinceKeepalive = true
 	s.bytesInFlight.Wrote(batch.size)
 	s.t.sent.Add(uint64(batch.size))
 	if n := conn.TryWrite(b); n < len(b) {
@@ -44,21 +44,21 @@ func (s *session) writeNow() bool {
 	return s.unsent == nil
 }
 
-// takeFew takes all queued frames for a sender that writes them itself. ok is false, and nothing is taken, if the link is closing, frames wait in
-// the scheduler, or there are more than fewBytes.
-func (s *session) takeFew() (batch outgoing, ok bool) {
+// takeSmallBatch takes all queued frames for a sender that writes them itself. ok is false, and nothing is taken, if the link is closing, frames wait in
+// the scheduler, or there are more than maxInlineWrite.
+func (s *session) takeSmallBatch() (batch outgoing, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closing || s.waiting.Waiting() > 0 || s.urgent.size+s.next.size > fewBytes {
+	if s.closing || s.waiting.Waiting() > 0 || s.urgent.size+s.next.size > maxInlineWrite {
 		return batch, false
 	}
-	s.owes = false
+	s.flushDeferred = false
 	s.urgent.append(&s.next)
 	return s.urgent.take(), true
 }
 
-// onTheWire joins a few buffers into the bytes for one write, and encrypts them if the handshake has added TLS.
-func (s *session) onTheWire(bufs net.Buffers) ([]byte, error) {
+// wireBytes joins a few buffers into the bytes for one write, and encrypts them if the handshake has added TLS.
+func (s *session) wireBytes(bufs net.Buffers) ([]byte, error) {
 	switch {
 	case s.records != nil:
 		return s.encrypt(&bufs)

@@ -23,7 +23,7 @@ var callFlow = Flow{}
 
 // send adds an urgent frame, which leaves before the frames of all flows. The caller wakes the writer.
 func (s *session) send(kind FrameKind, parts ...[]byte) error {
-	size, err := s.measure(kind, parts)
+	size, err := s.checkFrameSize(kind, parts)
 	if err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (s *session) send(kind FrameKind, parts ...[]byte) error {
 // queue adds a frame to a flow, and returns how many more bytes the flow may add. While the scheduler is empty and the next write has room, the
 // frame skips the scheduler and joins that write.
 func (s *session) queue(f Flow, kind FrameKind, parts ...[]byte) (room int, err error) {
-	size, err := s.measure(kind, parts)
+	size, err := s.checkFrameSize(kind, parts)
 	if err != nil {
 		return 0, err
 	}
@@ -55,8 +55,8 @@ func (s *session) queue(f Flow, kind FrameKind, parts ...[]byte) (room int, err 
 	return s.waiting.Push(f, fair.Frame{Kind: uint8(kind), Parts: slices.Clone(parts)}), nil
 }
 
-// measure returns the size of a frame's body, and ErrTooLarge if the peer would not take it.
-func (s *session) measure(kind FrameKind, parts [][]byte) (size int, err error) {
+// checkFrameSize returns the size of a frame's body, and ErrTooLarge if the peer would not take it.
+func (s *session) checkFrameSize(kind FrameKind, parts [][]byte) (size int, err error) {
 	for _, p := range parts {
 		size += len(p)
 	}
@@ -66,27 +66,27 @@ func (s *session) measure(kind FrameKind, parts [][]byte) (size int, err error) 
 	return size, nil
 }
 
-// signal wakes the writer. It does not block.
-func (s *session) signal() {
+// wakeWriter wakes the writer. It does not block.
+func (s *session) wakeWriter() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
 	}
 }
 
-// signalSoon arranges for the writer to be woken after Lateness, unless that is arranged already. A write does not stop the timer, because
+// wakeWriterSoon arranges for the writer to be woken after Lateness, unless that is arranged already. A write does not stop the timer, because
 // resetting a running timer is cheaper than starting one, which would wake a thread.
-func (s *session) signalSoon() {
+func (s *session) wakeWriterSoon() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.owes || s.closing:
+	case s.flushDeferred || s.closing:
 	case s.late == nil:
-		s.late = time.AfterFunc(Lateness, s.signal)
+		s.late = time.AfterFunc(Lateness, s.wakeWriter)
 	default:
 		s.late.Reset(Lateness)
 	}
-	s.owes = true
+	s.flushDeferred = true
 }
 
 // take returns the writer's next batch: the urgent frames, and then frames of the flows up to about most bytes, or fewer on a slow link. If full is
@@ -105,7 +105,7 @@ func (s *session) take(most int, full bool) (batch outgoing, drained []Flow, sha
 	if full && !s.closing {
 		return s.urgent.take(), nil, 0, false
 	}
-	s.owes = false
+	s.flushDeferred = false
 	s.urgent.append(&s.next)
 	for s.urgent.size < s.writeSize {
 		p, ok := s.waiting.Next()
@@ -133,7 +133,7 @@ func (s *session) writeLoop() error {
 		if err := s.writeTo(s.wire(), s.takeUnsent()); err != nil {
 			return err
 		}
-		most, full, err := s.bytesInFlight.look()
+		most, full, err := s.bytesInFlight.updateFlight()
 		if err != nil {
 			return fmt.Errorf("link: write to %s: %w", s.id.Node, err)
 		}
@@ -153,8 +153,8 @@ func (s *session) writeLoop() error {
 			s.bytesInFlight.Wrote(batch.size)
 			batch.recycle()
 			now := time.Now()
-			s.wrote(batch.size, now.Sub(last))
-			s.spoke, last = true, now
+			s.recordWrite(batch.size, now.Sub(last))
+			s.wroteSinceKeepalive, last = true, now
 			continue
 		}
 		if done {
@@ -166,7 +166,7 @@ func (s *session) writeLoop() error {
 			return nil
 		}
 		last = time.Time{}
-		s.idle()
+		s.resetPace()
 		s.rest(full, keepalive.C)
 	}
 }
@@ -176,7 +176,7 @@ func (s *session) writeLoop() error {
 func (s *session) rest(full bool, keepalive <-chan time.Time) {
 	var again <-chan time.Time
 	if full {
-		again = time.After(s.bytesInFlight.nextLook())
+		again = time.After(s.bytesInFlight.pollInterval())
 	}
 	s.turn.Unlock()
 	select {
@@ -191,10 +191,10 @@ func (s *session) rest(full bool, keepalive <-chan time.Time) {
 		}
 	case <-keepalive:
 		s.turn.Lock()
-		if !s.spoke {
+		if !s.wroteSinceKeepalive {
 			_ = s.send(kindKeepalive)
 		}
-		s.spoke = false
+		s.wroteSinceKeepalive = false
 	}
 }
 
@@ -242,7 +242,7 @@ func (s *session) encrypt(bufs *net.Buffers) ([]byte, error) {
 // writeTo writes all of bufs to conn. A write that reaches its deadline goes on with a new one if it has made progress.
 func (s *session) writeTo(conn net.Conn, bufs net.Buffers) error {
 	for len(bufs) > 0 {
-		s.extend()
+		s.renewWriteDeadline()
 		var n int64
 		var err error
 		switch c := conn.(type) {
@@ -281,8 +281,8 @@ func (s *session) writeRecord(bufs *net.Buffers) error {
 	return nil
 }
 
-// extend sets the deadline of the next write. During an orderly close it keeps the deadline that covers the whole close.
-func (s *session) extend() {
+// renewWriteDeadline sets the deadline of the next write. During an orderly close it keeps the deadline that covers the whole close.
+func (s *session) renewWriteDeadline() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closing {
@@ -290,8 +290,8 @@ func (s *session) extend() {
 	}
 }
 
-// wrote records how long the link took for size bytes, and adapts how many bytes are handed to the kernel at a time.
-func (s *session) wrote(size int, took time.Duration) {
+// recordWrite records how long the link took for size bytes, and adapts how many bytes are handed to the kernel at a time.
+func (s *session) recordWrite(size int, took time.Duration) {
 	s.t.sent.Add(uint64(size))
 	s.mu.Lock()
 	enough := s.pace.Wrote(size, took.Nanoseconds())
@@ -313,8 +313,8 @@ func (s *session) wrote(size int, took time.Duration) {
 	}
 }
 
-// idle tells the pace that the writer has run out of frames, so that the present measurement is discarded.
-func (s *session) idle() {
+// resetPace tells the pace that the writer has run out of frames, so that the present measurement is discarded.
+func (s *session) resetPace() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pace.Idle()
@@ -331,6 +331,6 @@ func (s *session) limitUnsent(bytes int) {
 
 // tcp returns the TCP connection below the link, or nil if the link runs on something else.
 func (s *session) tcp() *net.TCPConn {
-	tcp, _ := wireOf(s.conn.Conn).(*net.TCPConn)
+	tcp, _ := belowTLSConn(s.conn.Conn).(*net.TCPConn)
 	return tcp
 }

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	sayGreeting    = 'h'
-	sayIncarnation = 'i'
-	sayGoodbye     = 'b'
+	msgGreeting    = 'h'
+	msgIncarnation = 'i'
+	msgGoodbye     = 'b'
 
 	greetingTimeout = 5 * time.Second
 	goodbyeTimeout  = 200 * time.Millisecond
@@ -86,7 +86,7 @@ func (k *Keeper) Connect(node, addr string, incarnation uint64) {
 	if k.closed || k.cfg.Self >= node {
 		return
 	}
-	if l := k.lines[node]; l != nil && l.of(incarnation) {
+	if l := k.lines[node]; l != nil && l.isToIncarnation(incarnation) {
 		return
 	}
 	if stop := k.dials[node]; stop != nil {
@@ -96,7 +96,7 @@ func (k *Keeper) Connect(node, addr string, incarnation uint64) {
 	k.dials[node] = cancel
 	k.wg.Go(func() {
 		defer cancel()
-		k.keep(ctx, node, addr)
+		k.redialLoop(ctx, node, addr)
 	})
 }
 
@@ -111,8 +111,8 @@ func (k *Keeper) Disconnect(node string) {
 	}
 }
 
-// keep makes a line, and another when it breaks, until ctx ends.
-func (k *Keeper) keep(ctx context.Context, node, addr string) {
+// redialLoop makes a line, and another when it breaks, until ctx ends.
+func (k *Keeper) redialLoop(ctx context.Context, node, addr string) {
 	for backoff := (retry.Backoff{First: retryMin, Max: retryMax}); ctx.Err() == nil; backoff.Wait(ctx) {
 		conn, err := k.cfg.Dial(ctx, node, addr)
 		if err != nil {
@@ -139,13 +139,13 @@ func (k *Keeper) run(conn net.Conn) (ended bool) {
 		k.cfg.Log.Info("peer is behind a proxy or NAT: after its death, failover waits for its leases",
 			"peer", l.node)
 	}
-	if !k.hold(l) {
+	if !k.register(l) {
 		l.goodbye()
 		return false
 	}
 	defer k.drop(l)
 	k.cfg.Log.Debug("lifeline established", "peer", l.node)
-	if now := k.cfg.Incarnation(); now != greeted && l.say(sayIncarnation, now) != nil {
+	if now := k.cfg.Incarnation(); now != greeted && l.sendNumber(msgIncarnation, now) != nil {
 		return false
 	}
 	err := l.listen()
@@ -158,8 +158,8 @@ func (k *Keeper) run(conn net.Conn) (ended bool) {
 	return true
 }
 
-// hold registers l as the line to its node, and ends the previous one. It returns false if the Keeper is closed.
-func (k *Keeper) hold(l *line) bool {
+// register registers l as the line to its node, and ends the previous one. It returns false if the Keeper is closed.
+func (k *Keeper) register(l *line) bool {
 	k.mu.Lock()
 	old := k.lines[l.node]
 	closed := k.closed
@@ -173,6 +173,7 @@ func (k *Keeper) hold(l *line) bool {
 	return !closed
 }
 
+// drop forgets l, unless a newer line to its node has replaced it.
 func (k *Keeper) drop(l *line) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -193,7 +194,7 @@ func (k *Keeper) all() (lines []*line) {
 // Renew tells all peers that this process goes on as a new incarnation.
 func (k *Keeper) Renew() {
 	for _, l := range k.all() {
-		_ = l.say(sayIncarnation, k.cfg.Incarnation()) // a line that breaks is made anew
+		_ = l.sendNumber(msgIncarnation, k.cfg.Incarnation()) // a line that breaks is made anew
 	}
 }
 
@@ -209,7 +210,7 @@ func (k *Keeper) Close() {
 	k.wg.Wait()
 }
 
-func (l *line) of(incarnation uint64) bool {
+func (l *line) isToIncarnation(incarnation uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.incarnation == incarnation
@@ -221,7 +222,7 @@ func (l *line) greet(self string, incarnation uint64) error {
 		return err
 	}
 	local, remote := l.conn.LocalAddr().String(), l.conn.RemoteAddr().String()
-	b := binary.BigEndian.AppendUint64([]byte{sayGreeting}, incarnation)
+	b := binary.BigEndian.AppendUint64([]byte{msgGreeting}, incarnation)
 	for _, text := range []string{self, local, remote} {
 		if len(text) > 255 {
 			return fmt.Errorf("%q has %d bytes, at most 255 are allowed", text, len(text))
@@ -237,12 +238,14 @@ func (l *line) greet(self string, incarnation uint64) error {
 	return errors.Join(err, <-sent, l.conn.SetDeadline(time.Time{}))
 }
 
+// readGreeting reads the peer's incarnation, its name, and the addresses of both ends as the peer sees them. The line is direct if these
+// match the addresses that this side sees.
 func (l *line) readGreeting(local, remote string) error {
 	kind, err := l.in.ReadByte()
 	if err != nil {
 		return err
 	}
-	if kind != sayGreeting {
+	if kind != msgGreeting {
 		return fmt.Errorf("unexpected greeting %q", kind)
 	}
 	if l.incarnation, err = l.readNumber(); err != nil {
@@ -292,9 +295,9 @@ func (l *line) listen() error {
 			return err
 		}
 		switch kind {
-		case sayGoodbye:
+		case msgGoodbye:
 			return errGoodbye
-		case sayIncarnation:
+		case msgIncarnation:
 			n, err := l.readNumber()
 			if err != nil {
 				return fmt.Errorf("truncated: %v", err) // not wrapped, so that an io.EOF is not taken for the end of the process
@@ -308,7 +311,8 @@ func (l *line) listen() error {
 	}
 }
 
-func (l *line) say(kind byte, number uint64) error {
+// sendNumber sends a message that consists of its kind and one number.
+func (l *line) sendNumber(kind byte, number uint64) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if err := l.conn.SetWriteDeadline(time.Now().Add(greetingTimeout)); err != nil {
@@ -328,7 +332,7 @@ func (l *line) goodbye() {
 	defer l.writing.Unlock()
 	err := l.conn.SetWriteDeadline(time.Now().Add(goodbyeTimeout))
 	if err == nil {
-		_, err = l.conn.Write([]byte{sayGoodbye})
+		_, err = l.conn.Write([]byte{msgGoodbye})
 	}
 	if err != nil {
 		l.abort()

@@ -131,7 +131,7 @@ func TestEndOfAProcessIsTold(t *testing.T) {
 	a, b := pair(t)
 	b.incarnation.Store(7) // it was declared down, and went on
 	b.Renew()
-	a.hasLine(t, "b@h", func(l *line) bool { return l.of(7) })
+	a.hasLine(t, "b@h", func(l *line) bool { return l.isToIncarnation(7) })
 	b.die()
 	a.told(t, "b@h 7")
 }

@@ -38,10 +38,10 @@ func (l *Loss) Observe(s TCPStats) {
 func (l *Loss) Reconnect() { l.last = TCPStats{} }
 
 // Lossy says whether TCP spends much of its time waiting to send packets again.
-func (l *Loss) Lossy() bool { return l.lostAt(lossySamples) }
+func (l *Loss) Lossy() bool { return l.hasLossesIn(lossySamples) }
 
 // Doubtful reports the first sign of a lossy link: the share of lost packets is reached, if only with losses in a single sample.
-func (l *Loss) Doubtful() bool { return l.lostAt(1) }
+func (l *Loss) Doubtful() bool { return l.hasLossesIn(1) }
 
 // Busy reports whether the link has carried at least busyBytes in at least half of the samples with losses, as it does at a rate limit.
 func (l *Loss) Busy() bool {
@@ -58,9 +58,9 @@ func (l *Loss) Busy() bool {
 	return busy > 0 && 2*busy >= lossy
 }
 
-// lostAt reports whether, for some number of the newest samples, at least least of them have losses, more than least packets were lost, and the lost
+// hasLossesIn reports whether, for some number of the newest samples, at least least of them have losses, more than least packets were lost, and the lost
 // packets are at least lossyShare of all.
-func (l *Loss) lostAt(least int32) bool {
+func (l *Loss) hasLossesIn(least int32) bool {
 	var packets, lost, samples int32
 	for i := range min(l.count, lossSamples) { // from the newest, so that a flood before the fault does not hide it
 		sample := l.samples[(l.count-1-i)%lossSamples]

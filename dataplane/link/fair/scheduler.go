@@ -14,9 +14,9 @@ type Flow struct {
 
 // Limits of a Scheduler, in bytes.
 const (
-	// backlog is how much data, counted in turns, may wait in total before the flows are told that they are full. The flows share it
+	// backlogTurns is how much data, counted in turns, may wait in total before the flows are told that they are full. The flows share it
 	// equally.
-	backlog = 8
+	backlogTurns = 8
 	// leastShare is the share that a flow has at least.
 	leastShare = 8 << 10
 	// overhead is what a frame costs besides its body.
@@ -47,9 +47,9 @@ type Scheduler struct {
 	turn   int // bytes that a queue may send in a round
 	bytes  int
 	queues map[uint64]*queue
-	// fresh and rest list the queues that have frames, or have just sent their last. The fresh ones had nothing to send for a round, and go
+	// newQueues and rest list the queues that have frames, or have just sent their last. The fresh ones had nothing to send for a round, and go
 	// first.
-	fresh, rest deque.Deque[*queue]
+	newQueues, oldQueues deque.Deque[*queue]
 
 	streams uint64   // highest stream number given to a frame
 	free    []uint64 // stream numbers that can be reused
@@ -67,13 +67,13 @@ type queue struct {
 
 // lane holds the waiting frames of one flow, in order.
 type lane struct {
-	frames deque.Deque[waiting]
+	frames deque.Deque[pendingFrame]
 	bytes  int
 	full   bool // its owner was told that it is full
 }
 
-// waiting is a frame of which sent bytes have been taken. stream is its number if it leaves in pieces, and otherwise 0.
-type waiting struct {
+// pendingFrame is a frame of which sent bytes have been taken. stream is its number if it leaves in pieces, and otherwise 0.
+type pendingFrame struct {
 	Frame
 	size, sent int
 	stream     uint64
@@ -97,14 +97,14 @@ func (s *Scheduler) Push(f Flow, fr Frame) (room int) {
 	if q == nil {
 		q = &queue{id: f.Queue, credit: s.turn, lane: f.Lane}
 		s.queues[f.Queue] = q
-		s.fresh.Push(q)
+		s.newQueues.Push(q)
 	}
 	size := 0
 	for _, p := range fr.Parts {
 		size += len(p)
 	}
 	l := &q.lanes[f.Lane]
-	l.frames.Push(waiting{Frame: fr, size: size})
+	l.frames.Push(pendingFrame{Frame: fr, size: size})
 	l.bytes += size + overhead
 	q.bytes += size + overhead
 	s.bytes += size + overhead
@@ -120,28 +120,28 @@ func (s *Scheduler) Holds(f Flow) bool {
 }
 
 // Share is how many bytes of one flow may wait.
-func (s *Scheduler) Share() int { return max(backlog*s.turn/max(1, len(s.queues)), leastShare) }
+func (s *Scheduler) Share() int { return max(backlogTurns*s.turn/max(1, len(s.queues)), leastShare) }
 
 // Next takes out what is to be sent next. ok is false if nothing waits.
 func (s *Scheduler) Next() (p Piece, ok bool) {
 	for {
-		line := &s.fresh
+		line := &s.newQueues
 		if line.Len() == 0 {
-			line = &s.rest
+			line = &s.oldQueues
 		}
 		if line.Len() == 0 {
 			return Piece{}, false
 		}
 		q := *line.At(0)
 		switch {
-		case q.bytes == 0 && line == &s.fresh:
-			s.rest.Push(line.Pop()) // it cannot become fresh again before the other queues have had a turn
+		case q.bytes == 0 && line == &s.newQueues:
+			s.oldQueues.Push(line.Pop()) // it cannot become fresh again before the other queues have had a turn
 		case q.bytes == 0:
 			delete(s.queues, line.Pop().id)
 		case q.credit <= 0:
 			q.credit += s.turn
 			q.lane++
-			s.rest.Push(line.Pop())
+			s.oldQueues.Push(line.Pop())
 		default:
 			return s.take(q), true
 		}
@@ -194,7 +194,7 @@ func (s *Scheduler) name() uint64 {
 }
 
 // cut removes the next n bytes from the frame, and returns them without copying.
-func (w *waiting) cut(n int) [][]byte {
+func (w *pendingFrame) cut(n int) [][]byte {
 	w.sent += n
 	if w.sent == w.size {
 		return w.Parts

@@ -243,7 +243,7 @@ func (s *Store) serve(ctx context.Context, req request) reply {
 		s.handleDivergence(req.Name)
 		return reply{}
 	case req.Kind == kindWithdraw:
-		s.trust.end()
+		s.heldPromise.end()
 		return reply{Yes: true}
 	case req.Kind == kindDistance:
 		distance, known := s.roundTripToMajority()

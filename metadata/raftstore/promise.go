@@ -39,8 +39,8 @@ func (s *Store) promiseDuration(node string) time.Duration {
 	return min(max(cmp.Or(2*s.cfg.Interval(of), longestPromise), shortPromise), longestPromise)
 }
 
-// trust is a node's record of the promise that it holds. until is the end of that promise, by Config.Clock.
-type trust struct {
+// heldPromise is a node's record of the promise that it holds. until is the end of that promise, by Config.Clock.
+type heldPromise struct {
 	question retry.Question
 
 	mu        sync.Mutex
@@ -61,7 +61,7 @@ type promises struct {
 // Refresh waits until every object in this node's state is known to have existed at some moment during the call. Unlike after CatchUp, the
 // state may lack recent additions. Concurrent callers share one request to the leader.
 func (s *Store) Refresh(ctx context.Context) error {
-	t := &s.trust
+	t := &s.heldPromise
 	t.mu.Lock()
 	before := t.begun
 	t.mu.Unlock()
@@ -73,7 +73,7 @@ func (s *Store) Promised() bool { return s.isRefreshed(math.MaxUint64) }
 
 // askPromise catches up, and takes the promise that comes with the answer. One caller at a time may do so.
 func (s *Store) askPromise(ctx context.Context) error {
-	t := &s.trust
+	t := &s.heldPromise
 	t.mu.Lock()
 	t.begun++
 	own := t.begun
@@ -115,7 +115,7 @@ func (s *Store) renewPromises() {
 		if serves && s.promiseIsUseful(wanted) {
 			next = time.Now().Add(holderDuration(wanted) / 2)
 			ctx, cancel := context.WithTimeout(s.ctx, wanted) // a promise that came later would have expired
-			_ = s.trust.question.Ask(ctx, func() bool { return false }, func() error { return s.askPromise(ctx) })
+			_ = s.heldPromise.question.Ask(ctx, func() bool { return false }, func() error { return s.askPromise(ctx) })
 			cancel()
 		}
 		if !retry.Sleep(s.ctx, time.Until(next)) {
@@ -126,14 +126,14 @@ func (s *Store) renewPromises() {
 
 // isRefreshed reports whether Refresh may return: a promise holds, or a catch-up with a number above before has succeeded.
 func (s *Store) isRefreshed(before uint64) bool {
-	t := &s.trust
+	t := &s.heldPromise
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.finished > before || s.cfg.Clock() < t.until
 }
 
 // end gives up the present promise, and any promise that is still in flight.
-func (t *trust) end() {
+func (t *heldPromise) end() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.withdrawn = t.begun
@@ -234,7 +234,7 @@ func (s *Store) withdrawFrom(node string, until time.Time) {
 	defer time.AfterFunc(time.Until(until), cancel).Stop()
 	_ = retry.While(ctx, held, func(ctx context.Context) error {
 		if node == s.cfg.Self {
-			s.trust.end()
+			s.heldPromise.end()
 		} else if !s.forward(ctx, node, request{Kind: kindWithdraw}).Yes {
 			return errNotWithdrawn
 		}

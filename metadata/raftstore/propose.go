@@ -120,15 +120,15 @@ func (s *Store) catchUp(ctx context.Context, read request) (reply, error) {
 	return rep, s.WaitApplied(ctx, rep.Result.Index)
 }
 
-// answerer records the leader that last answered a request, and an index that it had applied by then.
-type answerer struct {
+// lastLeaderAnswer records the leader that last answered a request, and an index that it had applied by then.
+type lastLeaderAnswer struct {
 	node    string
 	applied uint64
 }
 
 // AppliedBy returns an index that a node is known to have applied, from its last answer as leader, or 0 if none is known.
 func (s *Store) AppliedBy(node string) uint64 {
-	if last := s.answerer.Load(); last != nil && last.node == node {
+	if last := s.lastLeaderAnswer.Load(); last != nil && last.node == node {
 		return last.applied
 	}
 	return 0
@@ -287,7 +287,7 @@ func (s *Store) askLeaderOnce(ctx context.Context, req request) reply {
 	}
 	rep := s.forward(attempt, leader, req)
 	if rep.Result.Index > s.AppliedBy(leader) {
-		s.answerer.Store(&answerer{leader, rep.Result.Index})
+		s.lastLeaderAnswer.Store(&lastLeaderAnswer{leader, rep.Result.Index})
 	}
 	return rep
 }

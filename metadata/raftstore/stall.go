@@ -71,21 +71,21 @@ func (s *Store) Stalled() time.Duration {
 	return d
 }
 
-// hangs reports whether this node's disk has stalled for longer than stallTimeout while the other nodes could have gone on. Such a node does not
+// diskHangs reports whether this node's disk has stalled for longer than stallTimeout while the other nodes could have gone on. Such a node does not
 // count as leader, and sends none of Raft's requests.
-func (s *Store) hangs() bool {
+func (s *Store) diskHangs() bool {
 	return s.Stalled() > stallTimeout && (s.cfg.StalledAlone == nil || s.cfg.StalledAlone() > stallTimeout)
 }
 
 // silenceableConn is a connection to another node that carries nothing while this node's disk hangs.
 type silenceableConn struct {
 	net.Conn
-	hangs func() bool
+	diskHangs func() bool
 }
 
 // Write implements net.Conn.
 func (c silenceableConn) Write(b []byte) (int, error) {
-	if c.hangs() {
+	if c.diskHangs() {
 		return 0, errStalled
 	}
 	n, err := c.Conn.Write(b)

@@ -141,12 +141,12 @@ type Store struct {
 
 	requests requestNumbers
 
-	capacity      capacity
-	trust         trust
-	promises      promises
-	twins         twins
-	verifications verifications
-	answerer      atomic.Pointer[answerer]
+	capacity         capacity
+	heldPromise      heldPromise
+	promises         promises
+	twins            twins
+	verifications    verifications
+	lastLeaderAnswer atomic.Pointer[lastLeaderAnswer]
 
 	lastLeader atomic.Pointer[knownLeader]
 
@@ -210,8 +210,8 @@ func (s *Store) start(hlog hclog.Logger) error {
 	}
 	empty := !has
 	s.trans = newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Logger: hlog, ServerAddressProvider: s,
-		Stream: layer{s.cfg.Stream, addr(s.cfg.Addr), s.hangs, s.mute.Load, s.cfg.Barred}, MaxPool: maxPooled, Timeout: raftTimeout}), s.configured)
-	s.trans.shuns, s.trans.cluster = s.shuns, s.cluster.get
+		Stream: layer{s.cfg.Stream, addr(s.cfg.Addr), s.diskHangs, s.mute.Load, s.cfg.Barred}, MaxPool: maxPooled, Timeout: raftTimeout}), s.configured)
+	s.trans.refusesSender, s.trans.cluster = s.refusesSender, s.cluster.get
 	s.trans.distant.lease, s.trans.distant.roundTrip = s.cfg.LeaderLease, s.cfg.RoundTrip
 	s.trans.gate.set(!empty || s.cfg.Join, empty)
 	s.trans.gate.hold(s.cfg.Hold && !empty)
@@ -323,14 +323,14 @@ func (s *Store) WaitApplied(ctx context.Context, index uint64) error {
 // Leader is the node that leads the group as far as this node knows, "" if there is none, and the present term.
 func (s *Store) Leader() (node string, term uint64) {
 	_, id := s.raft.LeaderWithID()
-	if string(id) == s.cfg.Self && s.hangs() {
+	if string(id) == s.cfg.Self && s.diskHangs() {
 		return "", s.raft.CurrentTerm() // the other nodes are about to elect a new leader
 	}
 	return string(id), s.raft.CurrentTerm()
 }
 
 // IsLeader says whether this node leads.
-func (s *Store) IsLeader() bool { return s.raft.State() == raft.Leader && !s.hangs() }
+func (s *Store) IsLeader() bool { return s.raft.State() == raft.Leader && !s.diskHangs() }
 
 // Member is a server of the group's configuration.
 type Member struct {
@@ -389,9 +389,9 @@ func (s *Store) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	return "", fmt.Errorf("%s is not a member", id)
 }
 
-// shuns reports whether a message must be refused, because its sender's release is too old (Config.Barred) or the group was recovered
+// refusesSender reports whether a message must be refused, because its sender's release is too old (Config.Barred) or the group was recovered
 // without the sender (Config.Shunned).
-func (s *Store) shuns(cmd any) bool {
+func (s *Store) refusesSender(cmd any) bool {
 	h, ok := cmd.(raft.WithRPCHeader)
 	if !ok {
 		return false

@@ -23,10 +23,10 @@ type Stream interface {
 // layer makes a Stream a raft.StreamLayer that is known by the configured address.
 type layer struct {
 	Stream
-	addr   addr
-	hangs  func() bool // whether this node's disk hangs
-	mute   func() bool // whether all sending must stop; see Store.mute
-	barred func(node string) bool
+	addr      addr
+	diskHangs func() bool // whether this node's disk hangs
+	mute      func() bool // whether all sending must stop; see Store.mute
+	barred    func(node string) bool
 }
 
 // Accept implements net.Listener.
@@ -47,7 +47,7 @@ func (l layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 	if err != nil {
 		return nil, err
 	}
-	return barrableConn{silenceableConn{conn, func() bool { return l.hangs() || l.mute() }}, func() bool { return l.barred(node) }}, nil
+	return barrableConn{silenceableConn{conn, func() bool { return l.diskHangs() || l.mute() }}, func() bool { return l.barred(node) }}, nil
 }
 
 var errBarred = errors.New("that node's release is too old")
@@ -81,16 +81,16 @@ func (a addr) String() string  { return string(a) }
 // this node's Raft a message that no peer has sent.
 type transport struct {
 	*raft.NetworkTransport
-	gate       gate
-	started    bool
-	shuns      func(cmd any) bool
-	cluster    func() string // Store.Cluster
-	raft       atomic.Pointer[raft.Raft]
-	configured func() bool // whether this node has a configuration; set before run needs it
-	out        chan raft.RPC
-	stop       chan struct{}
-	done       chan struct{}
-	distant    distantFollowers
+	gate          gate
+	started       bool
+	refusesSender func(cmd any) bool
+	cluster       func() string // Store.Cluster
+	raft          atomic.Pointer[raft.Raft]
+	configured    func() bool // whether this node has a configuration; set before run needs it
+	out           chan raft.RPC
+	stop          chan struct{}
+	done          chan struct{}
+	distant       distantFollowers
 
 	heard              chan raft.RPC // an answered heartbeat that Raft has yet to receive
 	lastHeartbeat      atomic.Pointer[time.Time]
@@ -162,7 +162,7 @@ func (t *transport) refusalFor(cmd any) error {
 		return errClosedGate
 	case t.isFromOtherCluster(cmd):
 		return errForeign
-	case !t.gate.admits(cmd, t.configured), t.shuns(cmd):
+	case !t.gate.admits(cmd, t.configured), t.refusesSender(cmd):
 		return errClosedGate
 	}
 	return nil

@@ -66,7 +66,7 @@ func (s *Store) verify(ctx context.Context, term uint64, read request) bool {
 	defer cancel()
 	wanted, answers := confirmed{term, s.verifications.begun.Add(1)}, make(chan bool, len(unknown))
 	for _, m := range unknown {
-		if !s.trans.goUntilClosed(func() { answers <- s.confirms(ctx, m, wanted) }) {
+		if !s.trans.goUntilClosed(func() { answers <- s.voterConfirmsTerm(ctx, m, wanted) }) {
 			return false
 		}
 	}
@@ -87,9 +87,9 @@ func (s *Store) verify(ctx context.Context, term uint64, read request) bool {
 	return false
 }
 
-// confirms reports whether a voter was in the wanted term after the verification began. It sends the voter a heartbeat, unless one that was sent
+// voterConfirmsTerm reports whether a voter was in the wanted term after the verification began. It sends the voter a heartbeat, unless one that was sent
 // late enough has been answered. Concurrent verifications share their heartbeats.
-func (s *Store) confirms(ctx context.Context, voter Member, wanted confirmed) bool {
+func (s *Store) voterConfirmsTerm(ctx context.Context, voter Member, wanted confirmed) bool {
 	c := s.verifications.of(voter.Name)
 	answered := func() bool {
 		last := c.last.Load()

@@ -146,13 +146,13 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 	s.recordVacancy(q, forgotten)
 	q.promoteTornToVoucher()
 	if q.Status == QueueDown && q.member(q.Master) == nil && !s.reviveWithoutMaster(index, q) {
-		heir, ok := q.heir()
+		nextMaster, ok := q.nextMaster()
 		if !ok {
 			s.unbindHoldingExchanges(was)
 			s.dropQueue(was) // nobody has a copy
 			return
 		}
-		q.Master, q.MasterForgotten = heir, s.notesForgottenMaster()
+		q.Master, q.MasterForgotten = nextMaster, s.notesForgottenMaster()
 	}
 	if len(q.Empty) > 0 { // the queue may have been waiting for the forgotten node
 		s.reviveUnvouched(index, q)
@@ -184,9 +184,9 @@ func (s *State) reviveWithoutMaster(index uint64, q *Queue) bool {
 	return q.Status == QueueRunning
 }
 
-// heir returns the member for which a queue that is down waits once its last master is forgotten: a member that vouches, or else the oldest that was
+// nextMaster returns the member for which a queue that is down waits once its last master is forgotten: a member that vouches, or else the oldest that was
 // ever in a view. ok is false if there is none, which means that no node has a copy.
-func (q *Queue) heir() (node string, ok bool) {
+func (q *Queue) nextMaster() (node string, ok bool) {
 	for _, p := range q.LastSynchronised {
 		if q.member(p.Node) != nil {
 			return p.Node, true

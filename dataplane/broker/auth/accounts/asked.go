@@ -11,9 +11,9 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// asked wraps an external authentication service with a cache, a limit on concurrent requests, and a health watch. If the service is slow
+// backend_TMP_SKIP wraps an external authentication service with a cache, a limit on concurrent requests, and a health watch. If the service is slow
 // or down, it delays only the logins that need it.
-type asked struct {
+type backend_TMP_SKIP struct {
 	name    string
 	log     *slog.Logger
 	service service
@@ -24,7 +24,7 @@ type asked struct {
 }
 
 // turn waits for a free slot among the concurrent requests to the service. ok is false if ctx ends first.
-func (a *asked) turn(ctx context.Context) (done func(), ok bool) {
+func (a *backend_TMP_SKIP) turn(ctx context.Context) (done func(), ok bool) {
 	select {
 	case a.places <- struct{}{}:
 		return func() { <-a.places }, true
@@ -34,7 +34,7 @@ func (a *asked) turn(ctx context.Context) (done func(), ok bool) {
 }
 
 // logIn asks the service, unless the cache shows that it has recently accepted the same login. It returns nil if the login is refused.
-func (a *asked) logIn(ctx context.Context, name, password string, from Device) *Account {
+func (a *backend_TMP_SKIP) logIn(ctx context.Context, name, password string, from Device) *Account {
 	key := a.memory.key(a.name, name, password, from.ClientID, from.VHost)
 	if known, _ := a.memory.get(key); known != nil {
 		return known
@@ -60,7 +60,7 @@ func (a *asked) logIn(ctx context.Context, name, password string, from Device) *
 
 // note reports the outcome of a request to the health watch. For OAuth 2 only a failure to fetch keys counts, because the node checks
 // tokens itself.
-func (a *asked) note(began time.Time, err error) {
+func (a *backend_TMP_SKIP) note(began time.Time, err error) {
 	if a.name != config.BackendOAuth2 || errors.Is(err, oauthtoken.ErrKeys) {
 		a.watch.note(began, err)
 	}

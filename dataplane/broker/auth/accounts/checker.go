@@ -16,14 +16,14 @@ type Checker struct {
 	log      *slog.Logger
 	find     func(name string) *state.User
 	backends []config.AuthBackend
-	services map[string]*asked
+	services map[string]*backend_TMP_SKIP
 	endings  endings
 	memory   *memory
 }
 
 // New makes a checker. find returns a user of the cluster, or nil. Error: a file that the configuration names cannot be used.
 func New(cfg config.Auth, find func(name string) *state.User, log *slog.Logger) (*Checker, error) {
-	c := &Checker{log: log, find: find, backends: cfg.Backends, services: map[string]*asked{}}
+	c := &Checker{log: log, find: find, backends: cfg.Backends, services: map[string]*backend_TMP_SKIP{}}
 	memory, err := newMemory(cfg.CacheTTL)
 	if err != nil {
 		return nil, err
@@ -34,7 +34,7 @@ func New(cfg config.Auth, find func(name string) *state.User, log *slog.Logger) 
 			if name == config.BackendInternal || c.services[name] != nil {
 				continue
 			}
-			a := &asked{
+			a := &backend_TMP_SKIP{
 				name: name, log: log, memory: memory, places: make(chan struct{}, maxAsking), watch: newWatch(), grace: cfg.OutageGrace,
 			}
 			if a.service, err = newService(name, cfg, a); err != nil {
@@ -46,7 +46,7 @@ func New(cfg config.Auth, find func(name string) *state.User, log *slog.Logger) 
 	return c, nil
 }
 
-func newService(name string, cfg config.Auth, a *asked) (service, error) {
+func newService(name string, cfg config.Auth, a *backend_TMP_SKIP) (service, error) {
 	switch name {
 	case config.BackendLDAP:
 		return newDirectory(cfg.LDAP, a)

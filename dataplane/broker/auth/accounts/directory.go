@@ -19,9 +19,9 @@ import (
 
 // directory logs users in at an LDAP server, and evaluates the queries that say what they may do.
 type directory struct {
-	cfg    config.LDAP
-	secure *clienttls.Service
-	asked  *asked
+	cfg              config.LDAP
+	secure           *clienttls.Service
+	backend_TMP_SKIP *backend_TMP_SKIP
 	// answering is the index of the server that has answered last.
 	answering atomic.Int64
 
@@ -37,9 +37,9 @@ type directoryUser struct {
 	queries  config.LDAPBind
 }
 
-func newDirectory(cfg config.LDAP, a *asked) (*directory, error) {
+func newDirectory(cfg config.LDAP, a *backend_TMP_SKIP) (*directory, error) {
 	secure, err := clienttls.OpenService("auth_ldap.ssl_options", cfg.TLS.WithCA(cfg.CAFile), a.log)
-	return &directory{cfg: cfg, secure: secure, asked: a}, err
+	return &directory{cfg: cfg, secure: secure, backend_TMP_SKIP: a}, err
 }
 
 func (d *directory) logIn(ctx context.Context, name, password string, from Device) (*Account, error) {
@@ -121,7 +121,7 @@ func (d *directory) lookUp(s *ldapSession, as config.LDAPBind, vars variables) (
 	if len(entries) == 0 && s.userBind.DN == "" { // no password was accepted, and the user may belong to another backend
 		level = slog.LevelDebug
 	}
-	d.asked.log.Log(s.ctx, level, "login refused: the LDAP lookup must find exactly one entry", "user", bounds.LoginName(vars["username"]),
+	d.backend_TMP_SKIP.log.Log(s.ctx, level, "login refused: the LDAP lookup must find exactly one entry", "user", bounds.LoginName(vars["username"]),
 		"entries", len(entries), "remedy", "log in with the value of auth_ldap.dn_lookup_attribute, widen auth_ldap.dn_lookup_base, "+
 			"or set auth_ldap.dn_lookup_attribute = none to bind with the typed name")
 	return "", errWrongPassword
@@ -138,7 +138,7 @@ func (s *ldapSession) entriesOfUser(as config.LDAPBind, vars variables) ([]*ldap
 }
 
 func (d *directory) rights(user directoryUser) *serviceRights {
-	return &serviceRights{asked: d.asked, name: user.name, identity: user.dn, decide: d.decider(user)}
+	return &serviceRights{backend_TMP_SKIP: d.backend_TMP_SKIP, name: user.name, identity: user.dn, decide: d.decider(user)}
 }
 
 // decider returns the function that checks a user's permissions by evaluating the configured LDAP queries.
@@ -168,7 +168,7 @@ func (d *directory) decider(user directoryUser) func(context.Context, door.Quest
 			return false, stale.refused(err)
 		}
 		if d.cfg.OtherBind.AsUser() && refusesUser(err) {
-			d.asked.log.Warn("permission refused by the authorisation service", "service", d.asked.name, "user", user.name, "error", err)
+			d.backend_TMP_SKIP.log.Warn("permission refused by the authorisation service", "service", d.backend_TMP_SKIP.name, "user", user.name, "error", err)
 			return false, nil
 		}
 		return ok, err

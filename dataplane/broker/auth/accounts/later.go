@@ -19,7 +19,7 @@ type Grantor struct {
 // GrantorOf returns the Grantor of a user whose permissions come from an LDAP directory or an HTTP service, and nil for any other user.
 func GrantorOf(user door.User) *Grantor {
 	if r, ok := user.Rights.(*serviceRights); ok {
-		return &Grantor{r.asked.name, r.identity, user.Address}
+		return &Grantor{r.backend_TMP_SKIP.name, r.identity, user.Address}
 	}
 	return nil
 }
@@ -42,7 +42,7 @@ type remaining struct{ of *serviceRights }
 
 // Allows implements door.Rights.
 func (r remaining) Allows(q door.Question) bool {
-	if r.of == nil || r.of.asked.watch.hangs() {
+	if r.of == nil || r.of.backend_TMP_SKIP.watch.hangs() {
 		return true
 	}
 	allowed, err := r.of.ask(q)

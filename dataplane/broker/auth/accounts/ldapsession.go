@@ -97,7 +97,7 @@ func (s *ldapSession) open(ask func() error, isAnswer func(error) bool) error {
 		}
 		if err == nil || connected && isAnswer(err) {
 			if at != first && s.answering.CompareAndSwap(first, at) {
-				s.asked.log.Warn("LDAP server does not answer; another one is asked from now on",
+				s.backend_TMP_SKIP.log.Warn("LDAP server does not answer; another one is asked from now on",
 					"address", server, "error", errors.Join(errs...))
 			}
 			return err
@@ -168,7 +168,7 @@ func (s *ldapSession) search(as config.LDAPBind, base string, scope int, filter,
 	case ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax):
 		return nil, fmt.Errorf("%q: %w", base, errNoValue)
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultReferral):
-		s.asked.log.Warn("LDAP referral not followed; the entry grants nothing", "address", s.server, "name", base)
+		s.backend_TMP_SKIP.log.Warn("LDAP referral not followed; the entry grants nothing", "address", s.server, "name", base)
 		return nil, fmt.Errorf("%q: %w", base, errReferred)
 	case err != nil:
 		return nil, fmt.Errorf("LDAP server %s: search %q: %w", s.server, base, err)

@@ -79,11 +79,11 @@ func TestGrantsOutlastAnOutageForTheGracePeriod(t *testing.T) {
 				service.manner.Store(manner)
 				began, waited := time.Now(), time.Duration(0)
 				for time.Since(began) < testGrace-time.Second {
-					asked := time.Now()
+					backend_TMP_SKIP := time.Now()
 					if !busy.Allows(reading("q")) {
 						t.Fatalf("manner %d: refused after %v", manner, time.Since(began))
 					}
-					waited += time.Since(asked)
+					waited += time.Since(backend_TMP_SKIP)
 					time.Sleep(100 * time.Millisecond)
 				}
 				if waited > 5*time.Second || service.requests.Load() > 3000 {

@@ -18,8 +18,8 @@ var errCrowded = errors.New("too many requests are waiting for it")
 // serviceRights checks the permissions of one login with an external service (LDAP or HTTP). Granted permissions are cached. While the
 // service does not answer, they stay valid until the grace period is over.
 type serviceRights struct {
-	asked *asked
-	name  string
+	backend_TMP_SKIP *backend_TMP_SKIP
+	name             string
 	// identity is what else the service's answers depend on, besides the name.
 	identity string
 	// decide asks the service. It returns an error if the service has not answered, and false without an error for a refusal.
@@ -44,7 +44,7 @@ func (r *serviceRights) withdraw(q door.Question) {
 
 // forLogin returns rights without grants, so that a new login gets only what the node's cache holds.
 func (r *serviceRights) forLogin() *serviceRights {
-	return &serviceRights{asked: r.asked, name: r.name, identity: r.identity, decide: r.decide}
+	return &serviceRights{backend_TMP_SKIP: r.backend_TMP_SKIP, name: r.name, identity: r.identity, decide: r.decide}
 }
 
 // Allows implements door.Rights.
@@ -53,7 +53,7 @@ func (r *serviceRights) Allows(q door.Question) bool {
 	if time.Now().Before(g.until) {
 		return true
 	}
-	a := r.asked
+	a := r.backend_TMP_SKIP
 	key := a.memory.key(a.name, "permission", r.name, r.identity, q.Kind, q.VHost, q.Permission, q.Name, q.RoutingKey,
 		q.Address, q.ClientID)
 	if known, until := a.memory.get(key); known != nil {
@@ -91,11 +91,11 @@ func (r *serviceRights) Allows(q door.Question) bool {
 // prolong keeps a grant that the service has failed to renew, and reports whether the grace period allows that.
 func (r *serviceRights) prolong(q door.Question, g grant, failure error, pause time.Duration) bool {
 	now := time.Now()
-	g.unanswered = r.asked.watch.awaySince(g.unanswered)
+	g.unanswered = r.backend_TMP_SKIP.watch.awaySince(g.unanswered)
 	if stale := new(staleBindError); errors.As(failure, &stale) {
 		g.unanswered = stale.since
 	}
-	left := g.unanswered.Add(r.asked.grace).Sub(now)
+	left := g.unanswered.Add(r.backend_TMP_SKIP.grace).Sub(now)
 	g.until = now.Add(min(left, pause))
 	r.answers.put(q, g)
 	return left > 0
@@ -106,7 +106,7 @@ func (r *serviceRights) prolong(q door.Question, g grant, failure error, pause t
 func (r *serviceRights) ask(q door.Question) (bool, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
-	done, ok := r.asked.turn(ctx)
+	done, ok := r.backend_TMP_SKIP.turn(ctx)
 	if !ok {
 		return false, errCrowded
 	}
@@ -114,7 +114,7 @@ func (r *serviceRights) ask(q door.Question) (bool, error) {
 	began := time.Now()
 	ok, err := r.decide(ctx, q)
 	if !errors.As(err, new(*staleBindError)) { // a stale password is a fault of one login, not of the service
-		r.asked.note(began, err)
+		r.backend_TMP_SKIP.note(began, err)
 	}
 	return ok, err
 }

@@ -127,7 +127,7 @@ func (c *Checker) Watch(ctx context.Context) {
 	watching.Wait()
 }
 
-func (a *asked) keepProbing(ctx context.Context) {
+func (a *backend_TMP_SKIP) keepProbing(ctx context.Context) {
 	for ctx.Err() == nil {
 		a.probe(ctx)
 		retry.Sleep(ctx, probePause)
@@ -139,7 +139,7 @@ func (a *asked) keepProbing(ctx context.Context) {
 	}
 }
 
-func (a *asked) interval() time.Duration {
+func (a *backend_TMP_SKIP) interval() time.Duration {
 	a.watch.mu.Lock()
 	defer a.watch.mu.Unlock()
 	if a.name == config.BackendOAuth2 && a.watch.fault == nil {
@@ -151,7 +151,7 @@ func (a *asked) interval() time.Duration {
 // urlSecrets matches a URL, with its scheme, host and path as groups. Its user and its query may hold secrets.
 var urlSecrets = regexp.MustCompile(`(https?://)(?:[^/\s]*@)?([^?\s"]*)(?:\?[^\s"]*)?`)
 
-func (a *asked) probe(ctx context.Context) {
+func (a *backend_TMP_SKIP) probe(ctx context.Context) {
 	w, began := a.watch, time.Now()
 	w.mu.Lock()
 	clients, before := w.clients, w.fault
@@ -186,7 +186,7 @@ func (a *asked) probe(ctx context.Context) {
 
 // refresh asks for a probe unless the last one is recent. It returns a channel that is closed when the probe ends, or nil if none is
 // needed.
-func (a *asked) refresh() <-chan struct{} {
+func (a *backend_TMP_SKIP) refresh() <-chan struct{} {
 	w, recent := a.watch, a.interval()/5
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -19,9 +19,9 @@ import (
 
 // web is the HTTP authentication backend. It asks the service as RabbitMQ's plugin does, and expects answers that begin with allow or deny.
 type web struct {
-	cfg    config.AuthHTTP
-	client *http.Client
-	asked  *asked
+	cfg              config.AuthHTTP
+	client           *http.Client
+	backend_TMP_SKIP *backend_TMP_SKIP
 	// authorises is set if the service is also asked about permissions.
 	authorises bool
 
@@ -32,14 +32,14 @@ type web struct {
 
 // newWeb makes the HTTP backend. It uses no proxy from the environment and follows no redirects, so that passwords go only to the
 // configured address.
-func newWeb(auth config.Auth, a *asked) (*web, error) {
+func newWeb(auth config.Auth, a *backend_TMP_SKIP) (*web, error) {
 	cfg := auth.HTTP
 	secure, err := clienttls.OpenService("auth_http.ssl_options", auth.HTTPTLS, a.log)
 	if err != nil {
 		return nil, err
 	}
 	authorises := slices.ContainsFunc(auth.Backends, func(b config.AuthBackend) bool { return b.Authz == config.BackendHTTP })
-	return &web{cfg: cfg, asked: a, authorises: authorises, takesOptions: map[string]bool{}, client: &http.Client{
+	return &web{cfg: cfg, backend_TMP_SKIP: a, authorises: authorises, takesOptions: map[string]bool{}, client: &http.Client{
 		Transport: secure.Transport(&http.Transport{
 			DialContext:         (&net.Dialer{Timeout: cfg.ConnectTimeout}).DialContext,
 			MaxIdleConnsPerHost: maxAsking, IdleConnTimeout: time.Minute,
@@ -70,11 +70,11 @@ func (w *web) logIn(ctx context.Context, name, password string, from Device) (*A
 // rights returns the permissions of a user. The user's tags are sent to the service with each request.
 func (w *web) rights(name string, tags []string) *serviceRights {
 	joined := strings.Join(tags, " ")
-	return &serviceRights{asked: w.asked, name: name, identity: joined, decide: func(ctx context.Context, q door.Question) (bool, error) {
+	return &serviceRights{backend_TMP_SKIP: w.backend_TMP_SKIP, name: name, identity: joined, decide: func(ctx context.Context, q door.Question) (bool, error) {
 		path, values := w.question(name, joined, q)
 		_, ok, err := w.ask(ctx, path, values)
 		if refusesByStatus(err) {
-			w.asked.log.Warn("permission refused by the authorisation service", "service", w.asked.name, "user", name, "error", err)
+			w.backend_TMP_SKIP.log.Warn("permission refused by the authorisation service", "service", w.backend_TMP_SKIP.name, "user", name, "error", err)
 			return false, nil
 		}
 		return ok, err

@@ -73,14 +73,14 @@ func (r *revocation) checkUnknownIssuer(cert *x509.Certificate, configured []*x5
 
 // withKnownIssuers adds to the chain of a client in the trust store the authorities that clients have presented for its issuer before.
 func (f *Files) withKnownIssuers(presented []*x509.Certificate) []*x509.Certificate {
-	shown, _ := f.shown.Load(string(presented[0].RawIssuer))
-	issuers, _ := shown.([]*x509.Certificate)
+	knownIssuers, _ := f.knownIssuers.Load(string(presented[0].RawIssuer))
+	issuers, _ := knownIssuers.([]*x509.Certificate)
 	return slices.Concat(presented, issuers)
 }
 
 // rememberIssuers remembers the intermediate authorities in the chain of a certificate from the trust store.
 func (f *Files) rememberIssuers(chain []*x509.Certificate) {
 	if len(chain) > 2 {
-		f.shown.Store(string(chain[0].RawIssuer), chain[1:len(chain)-1])
+		f.knownIssuers.Store(string(chain[0].RawIssuer), chain[1:len(chain)-1])
 	}
 }

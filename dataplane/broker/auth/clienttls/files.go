@@ -19,10 +19,10 @@ import (
 // goroutine.
 type Files struct {
 	reloadingConfig
-	keys    keyGroups
-	trusted *directory[*x509.Certificate] // nil: there is no trust store
-	revoked *revocation
-	shown   sync.Map // the intermediate authorities that clients of the trust store have sent, by issuer name
+	keys         keyGroups
+	trusted      *directory[*x509.Certificate] // nil: there is no trust store
+	revoked      *revocation
+	knownIssuers sync.Map // the intermediate authorities that clients of the trust store have sent, by issuer name
 	// testedConfig is the last configuration with which a handshake in memory has succeeded.
 	testedConfig atomic.Pointer[tls.Config]
 	inPool       []*x509.Certificate // the authorities of the current configuration; guarded by mu

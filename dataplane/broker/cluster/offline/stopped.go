@@ -118,7 +118,7 @@ func (s *Stopped) StartApp() { s.requestStop(true) }
 // Members returns the members that the node knew when it stopped, including itself. It returns none if the node belongs to no cluster.
 func (s *Stopped) Members() ([]datadir.Member, error) { return s.data.Members() }
 
-func (s *Stopped) others() ([]datadir.Member, error) {
+func (s *Stopped) otherMembers() ([]datadir.Member, error) {
 	members, err := s.data.Members()
 	return slices.DeleteFunc(members, func(m datadir.Member) bool { return m.Node == s.cfg.Node }), err
 }
@@ -146,11 +146,11 @@ func (s *Stopped) wipe() error {
 
 // leave asks another member to remove this node from the cluster.
 func (s *Stopped) leave(ctx context.Context) error {
-	others, err := s.others()
-	if err != nil || len(others) == 0 {
+	otherMembers, err := s.otherMembers()
+	if err != nil || len(otherMembers) == 0 {
 		return err
 	}
-	for _, m := range others {
+	for _, m := range otherMembers {
 		if err = membership.Leave(ctx, s.links, m.Address, s.cfg.Node); err == nil {
 			return nil
 		}
@@ -171,11 +171,11 @@ func (s *Stopped) Join(ctx context.Context, to raftstore.Peer) error {
 	if err != nil {
 		return &UnreachableError{to.Name, err}
 	}
-	others, err := s.others()
+	otherMembers, err := s.otherMembers()
 	if err != nil {
 		return err
 	}
-	ours := slices.ContainsFunc(others, func(m datadir.Member) bool { return m.Node == to.Name })
+	ours := slices.ContainsFunc(otherMembers, func(m datadir.Member) bool { return m.Node == to.Name })
 	if known && ours {
 		return ErrAlreadyMember
 	}

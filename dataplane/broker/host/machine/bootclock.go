@@ -16,17 +16,17 @@ const clockSlack = 100 * time.Microsecond
 
 // bootClock derives the boot-time clock from the monotonic one.
 type bootClock struct {
-	read  func() time.Duration
-	leads atomic.Pointer[leads]
+	read    func() time.Duration
+	offsets atomic.Pointer[offsets]
 }
 
-// leads holds how far the wall clock and the boot-time clock are ahead of the monotonic clock.
-type leads struct{ wall, boot time.Duration }
+// offsets holds how far the wall clock and the boot-time clock are ahead of the monotonic clock.
+type offsets struct{ wall, boot time.Duration }
 
 // at returns the boot time. now reads the wall clock and the monotonic one.
 func (c *bootClock) at(now func() (wall, monotonic time.Duration)) time.Duration {
 	for {
-		known := c.leads.Load()
+		known := c.offsets.Load()
 		wall, monotonic := now()
 		if known != nil && (wall-monotonic-known.wall).Abs() < clockSlack {
 			return monotonic + known.boot
@@ -36,11 +36,11 @@ func (c *bootClock) at(now func() (wall, monotonic time.Duration)) time.Duration
 		if after-monotonic >= clockSlack || (wallAfter-after-wall+monotonic).Abs() >= clockSlack {
 			return boot // the readings lie too far apart to be compared
 		}
-		next := &leads{wall - monotonic, boot - after}
+		next := &offsets{wall - monotonic, boot - after}
 		if known != nil {
 			next.boot = max(next.boot, known.boot) // the clock never goes back
 		}
-		c.leads.CompareAndSwap(known, next)
+		c.offsets.CompareAndSwap(known, next)
 	}
 }
 

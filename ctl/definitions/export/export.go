@@ -37,6 +37,7 @@ type exporter struct {
 	err error
 }
 
+// add encodes v as a definition of a section, and passes it to row. It does nothing after an error.
 func (e *exporter) add(section string, v any) {
 	if e.err != nil {
 		return
@@ -81,6 +82,7 @@ func Definitions(view func(func(*state.State)), row func(admin.Definition) error
 	return e.err
 }
 
+// users exports the users, their permissions, and the global parameters that are not the cluster's internal records.
 func (e *exporter) users(users []*state.User, limits map[string]*state.Limits, permissions []*state.Permission,
 	topics []*state.TopicPermission, globals []*state.Global,
 ) {
@@ -100,6 +102,7 @@ func (e *exporter) users(users []*state.User, limits map[string]*state.Limits, p
 	}
 }
 
+// vhost exports a virtual host, and its limits as a runtime parameter, as RabbitMQ does.
 func (e *exporter) vhost(v *state.Vhost, limits *state.Limits) {
 	pairs := []any{}
 	if limits != nil {
@@ -118,6 +121,7 @@ func (e *exporter) vhost(v *state.Vhost, limits *state.Limits) {
 	}
 }
 
+// policies exports the policies, and the operator policies as runtime parameters, as RabbitMQ does.
 func (e *exporter) policies(policies, operators []*state.Policy) {
 	for _, p := range policies {
 		e.add(admin.SectionPolicies, Policy(p))

@@ -45,8 +45,8 @@ func (h *Handlers) Audited(audit Audit) *Handlers {
 	return h
 }
 
-// audited returns the fields of an action's arguments that name its object, as alternating keys and values.
-func audited(args any) (what []any) {
+// auditFields returns the fields of an action's arguments that name its object, as alternating keys and values.
+func auditFields(args any) (what []any) {
 	v := reflect.ValueOf(args)
 	if v.Kind() != reflect.Struct {
 		return nil

@@ -62,7 +62,7 @@ func (c *Client) Call(ctx context.Context, command string, args any, row func(an
 		_, err = c.conn.Write(attachment)
 	}
 	if err != nil {
-		return c.failed(ctx, command, err)
+		return c.closeWithError(ctx, command, err)
 	}
 	for {
 		var a answer
@@ -70,7 +70,7 @@ func (c *Client) Call(ctx context.Context, command string, args any, row func(an
 			a.attachment, err = readAttachment(c.in, a.Attached, MaxAnswer, snapshot.Buffer)
 		}
 		if err != nil {
-			return c.failed(ctx, command, err)
+			return c.closeWithError(ctx, command, err)
 		}
 		switch a.Kind {
 		case kindRow:
@@ -88,9 +88,9 @@ func (c *Client) Call(ctx context.Context, command string, args any, row func(an
 	}
 }
 
-// failed closes the connection and returns the error of a request. If the context has ended, it reports that instead of the resulting
+// closeWithError closes the connection and returns the error of a request. If the context has ended, it reports that instead of the resulting
 // network error.
-func (c *Client) failed(ctx context.Context, command string, err error) error {
+func (c *Client) closeWithError(ctx context.Context, command string, err error) error {
 	c.conn.Close()
 	switch {
 	case errors.Is(err, errTooLarge):

@@ -122,8 +122,8 @@ func AnswerCondensed(ctx context.Context, node Node, r CondensedRequest, index u
 
 // Condenser is the client's cache of one cluster's condensed answers. The zero value is ready for use by any goroutine.
 type Condenser struct {
-	mu         sync.Mutex
-	young, old map[string]condensed
+	mu                sync.Mutex
+	currentCache, old map[string]condensed
 }
 
 // condensed is a cached answer. It is never changed.
@@ -139,14 +139,14 @@ var errUnknownChunk = errors.New("the node has left out a part of its answer tha
 func (c *Condenser) Age() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.old, c.young = c.young, nil
+	c.old, c.currentCache = c.currentCache, nil
 }
 
 // Call is Node.Call for a request that is Condensable. topic separates the cached answers to one request: those with the same topic are
 // expected to be alike.
 func (c *Condenser) Call(ctx context.Context, node Node, topic, request string, args any, row func(any) error) error {
 	c.mu.Lock()
-	last, ok := c.young[request+topic]
+	last, ok := c.currentCache[request+topic]
 	if !ok {
 		last = c.old[request+topic]
 	}
@@ -156,10 +156,10 @@ func (c *Condenser) Call(ctx context.Context, node Node, topic, request string, 
 		return err
 	}
 	c.mu.Lock()
-	if c.young == nil {
-		c.young = map[string]condensed{}
+	if c.currentCache == nil {
+		c.currentCache = map[string]condensed{}
 	}
-	c.young[request+topic] = now
+	c.currentCache[request+topic] = now
 	c.mu.Unlock()
 	return now.replay(row)
 }

@@ -44,7 +44,7 @@ func (r Action[A]) Do(ctx context.Context, node Node, args A) error {
 
 // Ask puts the query to a node.
 func (r Query[A, R]) Ask(ctx context.Context, node Node, args A) (answer R, err error) {
-	err = ask(ctx, node, string(r), args, &answer)
+	err = askOne(ctx, node, string(r), args, &answer)
 	return answer, err
 }
 
@@ -69,11 +69,12 @@ func (r List[A, R]) All(ctx context.Context, node Node, args A) (all []R, err er
 
 func discard(any) error { return nil }
 
-func ask(ctx context.Context, node Node, request string, args, answer any) error {
+// askOne runs a request that has exactly one row, and stores that row in the variable that answer points at.
+func askOne(ctx context.Context, node Node, request string, args, answer any) error {
 	rows := 0
 	err := node.Call(ctx, request, args, func(v any) error {
 		rows++
-		return assign(answer, v)
+		return assignOrDecode(answer, v)
 	})
 	if err == nil && rows != 1 {
 		err = fmt.Errorf("%s: %d rows in the answer, expected one", request, rows)
@@ -81,15 +82,17 @@ func ask(ctx context.Context, node Node, request string, args, answer any) error
 	return err
 }
 
+// each stores each row in the variable that answer points at, and then calls arrived.
 func each(ctx context.Context, node Node, request string, args, answer any, arrived func() error) error {
 	return node.Call(ctx, request, args, func(v any) error {
-		if err := assign(answer, v); err != nil {
+		if err := assignOrDecode(answer, v); err != nil {
 			return fmt.Errorf("%s: read a row: %w", request, err)
 		}
 		return arrived()
 	})
 }
 
+// collect appends all rows to the slice that all points at.
 func collect(ctx context.Context, node Node, request string, args, all any) error {
 	list := reflect.ValueOf(all).Elem()
 	answer := reflect.New(list.Type().Elem())
@@ -99,8 +102,8 @@ func collect(ctx context.Context, node Node, request string, args, all any) erro
 	})
 }
 
-// assign stores v in the variable that to points at. v is a value of that type, or its encoding.
-func assign(to, v any) error {
+// assignOrDecode stores v in the variable that to points at. v is a value of that type, or its encoding.
+func assignOrDecode(to, v any) error {
 	target := reflect.ValueOf(to).Elem()
 	if reflect.TypeOf(v) == target.Type() {
 		target.Set(reflect.ValueOf(v))
@@ -132,10 +135,11 @@ type Handler struct {
 	run  func(ctx context.Context, args any, row func(any) error) error
 }
 
+// handler makes a Handler that decodes the request's arguments before it calls run.
 func handler[A any](request string, run func(ctx context.Context, args A, row func(any) error) error) Handler {
 	return Handler{request: request, run: func(ctx context.Context, v any, row func(any) error) error {
 		var args A
-		if err := assign(&args, v); err != nil {
+		if err := assignOrDecode(&args, v); err != nil {
 			return Errorf(CodeBadRequest, "arguments: %v", err)
 		}
 		return run(ctx, args, row)
@@ -145,17 +149,17 @@ func handler[A any](request string, run func(ctx context.Context, args A, row fu
 // HandleAction answers the action with what f returns.
 func HandleAction[A any](r Action[A], f func(context.Context, A) error) Handler {
 	h := handler(string(r), func(ctx context.Context, args A, _ func(any) error) error { return f(ctx, args) })
-	h.what = about[A]
+	h.what = auditFieldsOf[A]
 	return h
 }
 
-// about decodes the arguments of a request, and returns those that name its object, for the audit.
-func about[A any](v any) []any {
+// auditFieldsOf decodes the arguments of a request, and returns those that name its object, for the audit.
+func auditFieldsOf[A any](v any) []any {
 	var args A
-	if err := assign(&args, v); err != nil {
+	if err := assignOrDecode(&args, v); err != nil {
 		return nil
 	}
-	return audited(args)
+	return auditFields(args)
 }
 
 // HandleQuery answers the query with what f returns.
@@ -172,7 +176,7 @@ func HandleQuery[A, R any](r Query[A, R], f func(context.Context, A) (R, error))
 // HandleChangingQuery is HandleQuery for a query that changes something, and is therefore audited.
 func HandleChangingQuery[A, R any](r Query[A, R], f func(context.Context, A) (R, error)) Handler {
 	h := HandleQuery(r, f)
-	h.what = about[A]
+	h.what = auditFieldsOf[A]
 	return h
 }
 
@@ -186,7 +190,7 @@ func HandleRows[A, R any](r List[A, R], f func(ctx context.Context, args A, row 
 // HandleChangingRows is HandleRows for a list that changes something: the audit sees it.
 func HandleChangingRows[A, R any](r List[A, R], f func(ctx context.Context, args A, row func(R) error) error) Handler {
 	h := HandleRows(r, f)
-	h.what = about[A]
+	h.what = auditFieldsOf[A]
 	return h
 }
 
@@ -207,7 +211,7 @@ func HandleList[A, R any](r List[A, R], f func(context.Context, A) ([]R, error))
 // HandleChangingList is HandleList for a List that changes something, and is therefore audited.
 func HandleChangingList[A, R any](r List[A, R], f func(context.Context, A) ([]R, error)) Handler {
 	h := HandleList(r, f)
-	h.what = about[A]
+	h.what = auditFieldsOf[A]
 	return h
 }
 

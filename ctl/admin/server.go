@@ -191,6 +191,7 @@ func (s *server) row(v any) error {
 	return s.send(answer{Kind: kindRow, Row: body, Attached: len(attachment), attachment: attachment}, false)
 }
 
+// send writes a frame and its attachment. A failure to write is wrapped in errConnection.
 func (s *server) send(a answer, flush bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

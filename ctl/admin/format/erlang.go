@@ -49,6 +49,7 @@ func tupleTerm(parts ...term) term { return term{open: "{", close: "}", parts: p
 // Term writes a value as Erlang prints it, without a final newline.
 func Term(v any) string { return termOf(v).layout(0, 0) }
 
+// termOf converts a value of this package into an Erlang term.
 func termOf(v any) term {
 	switch v := v.(type) {
 	case nil:

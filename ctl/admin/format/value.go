@@ -88,7 +88,7 @@ func Text(v any) string {
 	case Version:
 		return v.text()
 	case List:
-		return "[" + joined(v, ", ") + "]"
+		return "[" + joinTexts(v, ", ") + "]"
 	case Tuple:
 		quoted := slices.Clone(v)
 		for i, e := range v {
@@ -96,7 +96,7 @@ func Text(v any) string {
 				quoted[i] = atomTerm(string(name)).leaf
 			}
 		}
-		return "{" + joined(quoted, ", ") + "}"
+		return "{" + joinTexts(quoted, ", ") + "}"
 	case Map:
 		parts := make([]string, len(v))
 		for i, p := range v {
@@ -115,7 +115,7 @@ func Text(v any) string {
 	return fmt.Sprint(v)
 }
 
-func joined(values []any, separator string) string {
+func joinTexts(values []any, separator string) string {
 	parts := make([]string, len(values))
 	for i, v := range values {
 		parts[i] = Text(v)
@@ -140,6 +140,7 @@ func tableText(t Table) string {
 	return "[" + strings.Join(parts, ",") + "]"
 }
 
+// argumentText is the text of a value within a Table, where strings are quoted.
 func argumentText(v any) string {
 	switch v := v.(type) {
 	case string:
@@ -177,14 +178,14 @@ func JSON(v any) ([]byte, error) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
-	if err := enc.Encode(plain(v)); err != nil {
+	if err := enc.Encode(toJSONValue(v)); err != nil {
 		return nil, fmt.Errorf("format as json: %w", err)
 	}
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), nil
 }
 
-// plain turns the values of this package into those that encoding/json knows.
-func plain(v any) any {
+// toJSONValue turns the values of this package into those that encoding/json knows.
+func toJSONValue(v any) any {
 	switch v := v.(type) {
 	case nil:
 		return ""
@@ -210,13 +211,13 @@ func plain(v any) any {
 	case Table:
 		list := make([]any, len(v))
 		for i, a := range v {
-			list[i] = []any{a.Name, a.Kind, plain(a.Value)}
+			list[i] = []any{a.Name, a.Kind, toJSONValue(a.Value)}
 		}
 		return list
 	case map[string]any:
 		object := make(map[string]any, len(v))
 		for key, e := range v {
-			object[key] = plain(e)
+			object[key] = toJSONValue(e)
 		}
 		return object
 	}
@@ -226,7 +227,7 @@ func plain(v any) any {
 func plainList(values []any) []any {
 	list := make([]any, len(values))
 	for i, v := range values {
-		list[i] = plain(v)
+		list[i] = toJSONValue(v)
 	}
 	return list
 }

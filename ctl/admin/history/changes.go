@@ -36,7 +36,7 @@ func Of(index uint64, at int64, changes []state.Change) []Event {
 			w.add(QueueDeleted, q.Vhost, q.Name, q.Master, "queue '%s' was deleted with its messages: its only copy was on %s", q.Name, q.Master)
 		}
 	}
-	return w.summed()
+	return w.summarised()
 }
 
 // writer collects the events of one command, which has the Raft index index and the time at.
@@ -54,6 +54,8 @@ func (w *writer) ofNode(kind Kind, why Reason, node, text string) {
 	w.events = append(w.events, Event{Index: w.index, Time: w.at, Kind: kind, Reason: why, Node: node, Text: node + " " + text})
 }
 
+// node adds the event for a change of a node's status, if there is one. old is nil for a new node. A node's incarnation changes with each
+// start.
 func (w *writer) node(old, now *state.Node) {
 	switch {
 	case now.Status.Up() && (old == nil || old.Incarnation == 0):
@@ -83,7 +85,7 @@ func (w *writer) policies(vhost string, changes []state.Change) {
 			concerned++
 		}
 	}
-	w.add(PolicyChange, vhost, "", "", "the policies of virtual host '%s' changed; %s", vhost, count(concerned, "queue is", "queues are")+" concerned")
+	w.add(PolicyChange, vhost, "", "", "the policies of virtual host '%s' changed; %s", vhost, pluralise(concerned, "queue is", "queues are")+" concerned")
 }
 
 // concernsQueuesOf reports whether a PolicyChange event has affected a queue of the virtual host. It reads the text, because that is the
@@ -92,13 +94,14 @@ func (e Event) concernsQueuesOf(vhost string) bool {
 	return e.VHost == vhost && !strings.HasSuffix(e.Text, "; 0 queues are concerned")
 }
 
-func count(n int, one, many string) string {
+func pluralise(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one
 	}
 	return fmt.Sprint(n, " ", many)
 }
 
+// queue adds the events for a change of a queue's status, master and mirrors.
 func (w *writer) queue(old, now *state.Queue) {
 	add := func(kind Kind, node, format string, args ...any) {
 		w.add(kind, now.Vhost, now.Name, node, format, args...)
@@ -106,6 +109,7 @@ func (w *writer) queue(old, now *state.Queue) {
 			w.events[len(w.events)-1].From = old.Master
 		}
 	}
+	// LastLossEpoch grows when an unsynchronised copy becomes the master.
 	lost := now.LastLossEpoch > old.LastLossEpoch
 	switch {
 	case old.Status == state.QueueRunning && now.Status == state.QueueDown:
@@ -118,6 +122,7 @@ func (w *writer) queue(old, now *state.Queue) {
 			w.events[len(w.events)-1].Reason = ByPolicy
 		}
 	}
+	// Holders are the nodes whose copies may have confirmed messages that the queue lacks.
 	if holders := now.Holders(); lost && len(holders) > 0 {
 		add(Loss, now.Master, "queue '%s' continues from a copy on %s that was not synchronised: messages may be missing until they return from %s",
 			now.Name, now.Master, strings.Join(holders, " or "))
@@ -145,9 +150,9 @@ func (w *writer) queue(old, now *state.Queue) {
 	}
 }
 
-// summed returns the events. If there are more than maxSingleEvents of one kind, it replaces them by one summary for each virtual host and
+// summarised returns the events. If there are more than maxSingleEvents of one kind, it replaces them by one summary for each virtual host and
 // node.
-func (w *writer) summed() []Event {
+func (w *writer) summarised() []Event {
 	number := map[Kind]int{}
 	for _, e := range w.events {
 		number[e.Kind]++

@@ -54,8 +54,8 @@ func (e Event) identity() Event {
 	return Event{Index: e.Index, Time: e.Time, Kind: e.Kind, VHost: e.VHost, Queue: e.Queue, Node: e.Node, Text: e.Text}
 }
 
-// missesMessages says whether an event tells of messages that are lost or in doubt.
-func (e Event) missesMessages() bool { return e.Kind == Loss || e.Kind == Doubt }
+// isLossOrDoubt says whether an event tells of messages that are lost or in doubt.
+func (e Event) isLossOrDoubt() bool { return e.Kind == Loss || e.Kind == Doubt }
 
 // Kind says what an event is about.
 type Kind string

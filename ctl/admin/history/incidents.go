@@ -49,18 +49,18 @@ const (
 )
 
 const (
-	// nearby is how far apart events may be, in milliseconds, to be grouped by their times alone.
-	nearby = int64(time.Minute / time.Millisecond)
-	// settling is how long after its end an incident still collects events, such as mirrors being filled or an alarm returning.
-	settling = 10 * nearby
+	// groupingWindow is how far apart events may be, in milliseconds, to be grouped by their times alone.
+	groupingWindow = int64(time.Minute / time.Millisecond)
+	// settlingTime is how long after its end an incident still collects events, such as mirrors being filled or an alarm returning.
+	settlingTime = 10 * groupingWindow
 )
 
 // draft is an incident while it is being assembled. Its events are divided into causes, and their effects on queues in Events.
 type draft struct {
 	Incident
 	causes []Event // events of nodes, conditions or policies; none if only queues have events
-	// late means that the node's failure could be recorded only when a majority was back, so its real time is unknown.
-	late bool
+	// recordedLate means that the node's failure could be recorded only when a majority was back, so its real time is unknown.
+	recordedLate bool
 	// scope is appended to statements that nothing was lost, if only some virtual hosts are shown.
 	scope string
 }
@@ -90,14 +90,14 @@ func (e Event) endsAbsence() bool { return e.Reason == Ends || e.Kind == NodeUp 
 
 func (d *draft) ofNode() bool { return d.Kind == NodeDown || d.Kind == NodeUp || d.Kind == Maintenance }
 
-// lasts reports whether an event's time lies within the incident, so that the incident may have caused it. For an orderly stop, the period
+// coversTimeOf reports whether an event's time lies within the incident, so that the incident may have caused it. For an orderly stop, the period
 // begins earlier, because a node hands its masters over before it stops.
-func (d *draft) lasts(e Event) bool {
+func (d *draft) coversTimeOf(e Event) bool {
 	at, begin := e.Time, d.Time
 	if len(d.causes) > 0 && d.causes[0].Reason == Stopped && (e.Kind == Promotion || e.Kind == Loss && e.Index > 0) {
-		begin -= nearby
+		begin -= groupingWindow
 	}
-	return at >= begin && (d.Ended == 0 || at <= d.Ended+settling)
+	return at >= begin && (d.Ended == 0 || at <= d.Ended+settlingTime)
 }
 
 // Incidents groups events, which are given newest first, and returns the newest incident first. Mirrors that merely
@@ -109,6 +109,8 @@ func PartialIncidents(events []Event) []Incident {
 	return incidents(events, " in the virtual hosts that are shown")
 }
 
+// incidents groups the events in two passes: causes begin incidents, and effects on queues are then assigned to those. For scope, see
+// draft.
 func incidents(events []Event, scope string) []Incident {
 	events = slices.Clone(events)
 	slices.Reverse(events)
@@ -124,13 +126,13 @@ func incidents(events []Event, scope string) []Incident {
 	for _, e := range effects {
 		g.addEffect(e)
 	}
-	losses := slices.DeleteFunc(effects, func(e Event) bool { return !e.missesMessages() })
+	losses := slices.DeleteFunc(effects, func(e Event) bool { return !e.isLossOrDoubt() })
 	all := make([]Incident, len(g.drafts))
 	for i, d := range g.drafts {
-		d.late = d.Kind == NodeDown && d.causes[0].Reason != Stopped && g.waitedForMajority(d)
+		d.recordedLate = d.Kind == NodeDown && d.causes[0].Reason != Stopped && g.waitedForMajority(d)
 		d.scope = scope
 		d.describe(slices.ContainsFunc(losses, func(e Event) bool {
-			return d.lasts(e) && (d.Ended == 0 || e.Time <= d.Ended+nearby || !g.explained[e])
+			return d.coversTimeOf(e) && (d.Ended == 0 || e.Time <= d.Ended+groupingWindow || !g.explained[e])
 		}))
 		d.Events = append(slices.Clone(d.causes), d.Events...)
 		slices.SortStableFunc(d.Events, func(a, b Event) int { return cmp.Compare(a.Time, b.Time) })
@@ -148,17 +150,18 @@ type cause struct {
 
 // grouping is the state of sorting events into incidents: first the causes, and then their effects.
 type grouping struct {
-	drafts  []*draft
-	caused  []*draft // the drafts caused by nodes and policies, oldest first
-	newest  map[cause]*draft
-	byIndex map[uint64]*draft
-	loose   *draft // the newest draft without a cause
-	pauses  []*draft
+	drafts             []*draft
+	nodeOrPolicyDrafts []*draft // the drafts caused by nodes and policies, oldest first
+	newest             map[cause]*draft
+	byIndex            map[uint64]*draft
+	causeless          *draft // the newest draft without a cause
+	pauses             []*draft
 	// explained are the losses that belong to the incident of a node, and so cast no doubt on earlier ones.
 	explained map[Event]bool
 	byQueue   map[[2]string]queueEvent // each queue's last event that was not routine
 }
 
+// queueEvent is the time of a queue's event, and the incident to which it was assigned.
 type queueEvent struct {
 	time int64
 	in   *draft
@@ -169,7 +172,7 @@ const recordLag = int64(5 * time.Second / time.Millisecond)
 
 // waitedForMajority reports whether a node was recorded as down only when a pause ended, or when the whole cluster came back.
 func (g *grouping) waitedForMajority(d *draft) bool {
-	alone := !slices.ContainsFunc(g.caused, func(other *draft) bool { return other.ofNode() && other.Node != d.Node })
+	alone := !slices.ContainsFunc(g.nodeOrPolicyDrafts, func(other *draft) bool { return other.ofNode() && other.Node != d.Node })
 	if (len(d.nodes()) > 1 || alone) && slices.ContainsFunc(d.causes, func(e Event) bool { return e.Kind == NodeUp && e.Time-d.Time < recordLag }) {
 		return true
 	}
@@ -186,7 +189,7 @@ func (g *grouping) begin(e Event) *draft {
 
 // addCause adds an event to an incident as a cause, and reports false for an event that is an effect on queues.
 func (g *grouping) addCause(e Event) (taken bool) {
-	key, ends, gap := cause{kind: e.Kind, node: e.Node, vhost: e.VHost, subject: e.Subject}, e.Reason == Ends, settling
+	key, ends, gap := cause{kind: e.Kind, node: e.Node, vhost: e.VHost, subject: e.Subject}, e.Reason == Ends, settlingTime
 	switch e.Kind {
 	case NodeUp, NodeDown, Maintenance:
 		key, gap = cause{kind: NodeDown, node: e.Node}, 0
@@ -195,7 +198,7 @@ func (g *grouping) addCause(e Event) (taken bool) {
 	case Bridge:
 		key.node = "" // a shovel or link may run again on another node
 	case PolicyChange, VHostDeleted:
-		ends, gap = true, nearby
+		ends, gap = true, groupingWindow
 	case Pause:
 		gap = recordLag
 	case Alarm, Certificate, Detour:
@@ -225,7 +228,7 @@ func (g *grouping) draftFor(e Event) *draft {
 	d := g.begin(e)
 	switch {
 	case d.ofNode(), e.Kind == PolicyChange:
-		g.caused = append(g.caused, d)
+		g.nodeOrPolicyDrafts = append(g.nodeOrPolicyDrafts, d)
 	case e.Kind == Pause:
 		g.pauses = append(g.pauses, d)
 	}
@@ -248,21 +251,21 @@ func (g *grouping) endConditions(e Event) {
 func (g *grouping) addEffect(e Event) {
 	queue := [2]string{e.VHost, e.Queue}
 	d := cmp.Or(g.byIndex[e.Index], g.causeOf(e))
-	if last := g.byQueue[queue]; e.counted() && last.in != nil && e.Time <= last.time+nearby {
+	if last := g.byQueue[queue]; e.isCountedLoss() && last.in != nil && e.Time <= last.time+groupingWindow {
 		d = last.in
 	}
 	if d == nil && (e.Kind == MirrorJoined || e.Kind == MirrorSynchronised) {
 		return
 	}
 	if d == nil {
-		if g.loose == nil || e.Time > g.loose.Events[len(g.loose.Events)-1].Time+nearby {
-			g.loose = g.begin(e)
-			g.loose.Node = ""
+		if g.causeless == nil || e.Time > g.causeless.Events[len(g.causeless.Events)-1].Time+groupingWindow {
+			g.causeless = g.begin(e)
+			g.causeless.Node = ""
 		}
-		d = g.loose
+		d = g.causeless
 	}
 	d.Events = append(d.Events, e)
-	if e.missesMessages() && d.ofNode() {
+	if e.isLossOrDoubt() && d.ofNode() {
 		g.explained[e] = true
 	}
 	if e.Queue != "" && !e.routine() {
@@ -270,28 +273,28 @@ func (g *grouping) addEffect(e Event) {
 	}
 }
 
-// counted reports whether the event is a loss that a queue's master has counted itself. The master's node is then not the cause, unless it
+// isCountedLoss reports whether the event is a loss that a queue's master has counted itself. The master's node is then not the cause, unless it
 // has just started and read its disk.
-func (e Event) counted() bool { return e.missesMessages() && e.Index == 0 }
+func (e Event) isCountedLoss() bool { return e.isLossOrDoubt() && e.Index == 0 }
 
-// mostConsidered is how many of the incidents before an event may be its cause.
-const mostConsidered = 100
+// maxCandidateCauses is how many of the incidents before an event may be its cause.
+const maxCandidateCauses = 100
 
 // causeOf returns the incident of the node that an event is about, or else a recent incident that explains mirrors joining or leaving. It
 // returns nil if there is none.
 func (g *grouping) causeOf(e Event) (found *draft) {
-	end, _ := slices.BinarySearchFunc(g.caused, e.Time+nearby+1, func(d *draft, at int64) int { return cmp.Compare(d.Time, at) })
-	for _, d := range slices.Backward(g.caused[max(0, end-mostConsidered):end]) {
+	end, _ := slices.BinarySearchFunc(g.nodeOrPolicyDrafts, e.Time+groupingWindow+1, func(d *draft, at int64) int { return cmp.Compare(d.Time, at) })
+	for _, d := range slices.Backward(g.nodeOrPolicyDrafts[max(0, end-maxCandidateCauses):end]) {
 		back := d.Ended != 0 && e.Time > d.Ended // once the node is back, a master that leaves it does so for another reason
-		unrelated := back && (e.Kind == Promotion || e.Kind == QueueDown || e.counted() && e.Time > d.Ended+nearby)
-		if d.ofNode() && !unrelated && d.lasts(e) && slices.ContainsFunc(d.causes, func(c Event) bool { return c.Node == cmp.Or(e.From, e.Node) }) {
+		unrelated := back && (e.Kind == Promotion || e.Kind == QueueDown || e.isCountedLoss() && e.Time > d.Ended+groupingWindow)
+		if d.ofNode() && !unrelated && d.coversTimeOf(e) && slices.ContainsFunc(d.causes, func(c Event) bool { return c.Node == cmp.Or(e.From, e.Node) }) {
 			return d
 		}
 		follows := e.routine() || e.Reason == ByPolicy && d.Kind == PolicyChange
 		if d.Kind == PolicyChange {
 			follows = follows && slices.ContainsFunc(d.causes, func(c Event) bool { return c.concernsQueuesOf(e.VHost) })
 		}
-		if found == nil && follows && e.Time >= d.Time && e.Time <= d.causes[len(d.causes)-1].Time+nearby {
+		if found == nil && follows && e.Time >= d.Time && e.Time <= d.causes[len(d.causes)-1].Time+groupingWindow {
 			found = d
 		}
 	}

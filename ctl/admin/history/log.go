@@ -37,7 +37,7 @@ func (l *Log) Add(events ...Event) {
 			l.known[e.identity()] = true
 			l.added++
 			l.entries = append(l.entries, entry{e, l.added})
-			l.announce(e)
+			l.signalLoss(e)
 		}
 	}
 	if len(l.entries) > l.limit+l.limit/4 { // trim in batches, not at every call
@@ -45,7 +45,7 @@ func (l *Log) Add(events ...Event) {
 	}
 }
 
-func (l *Log) announce(e Event) {
+func (l *Log) signalLoss(e Event) {
 	if e.Kind == Loss {
 		select {
 		case l.loss <- struct{}{}:

@@ -19,15 +19,15 @@ func (d *draft) describe(lossNearby bool) {
 	case len(d.causes) == 0:
 		sentences = []string{strings.Join(d.effects(), ", ")}
 	case d.ofNode():
-		sentences = d.storyOfNode(lossNearby)
+		sentences = d.describeNodeIncident(lossNearby)
 	case d.Kind == VHostDeleted:
 		d.Ended = 0
 		sentences = []string{d.causes[0].Text}
 	case d.Kind == PolicyChange:
 		d.Ended = 0
-		sentences = []string{d.causes[len(d.causes)-1].Text, d.repeats(""), strings.Join(d.effects(), ", ")}
+		sentences = []string{d.causes[len(d.causes)-1].Text, d.describeRepeats(""), strings.Join(d.effects(), ", ")}
 	default:
-		sentences = d.storyOfCondition()
+		sentences = d.describeCondition()
 	}
 	for _, s := range sentences {
 		if s == "" {
@@ -40,23 +40,23 @@ func (d *draft) describe(lossNearby bool) {
 	}
 }
 
-func (d *draft) raise(to Severity) {
+func (d *draft) raiseSeverity(to Severity) {
 	if d.Severity != Critical {
 		d.Severity = to
 	}
 }
 
-// storyOfNode returns the sentences for an incident about nodes: what happened to them, the effects on queues, and how long they were away.
-func (d *draft) storyOfNode(lossNearby bool) []string {
+// describeNodeIncident returns the sentences for an incident about nodes: what happened to them, the effects on queues, and how long they were away.
+func (d *draft) describeNodeIncident(lossNearby bool) []string {
 	var happenings []string
 	several := len(d.nodes()) > 1
 	for i, e := range d.causes {
 		happening := map[Reason]string{Died: "died", Silent: "stopped answering", Restarted: "restarted", Joined: "joined the cluster"}[e.Reason]
 		switch {
 		case e.Reason == Died, e.Reason == Silent:
-			d.raise(Critical)
+			d.raiseSeverity(Critical)
 		case e.Reason == Restarted:
-			d.raise(Warning)
+			d.raiseSeverity(Warning)
 		case i > 0 && (e.Kind == NodeUp || e.Reason == Ends):
 			continue
 		case happening == "" && e.Kind == NodeUp:
@@ -81,50 +81,51 @@ func (d *draft) storyOfNode(lossNearby bool) []string {
 	default:
 		effects = append(effects, "nothing was lost"+d.scope)
 	}
-	return []string{listed(d.nodes()) + " " + strings.Join(slices.Compact(happenings), ", then "), strings.Join(effects, ", "), d.absence()}
+	return []string{joinWithAnd(d.nodes()) + " " + strings.Join(slices.Compact(happenings), ", then "), strings.Join(effects, ", "), d.describeAbsence()}
 }
 
-// absence says how long the nodes were away, where that is known.
-func (d *draft) absence() string {
+// describeAbsence says how long the nodes were away, where that is known.
+func (d *draft) describeAbsence() string {
 	away, several := d.away(), len(d.nodes()) > 1
 	switch {
 	case len(away) > 1:
-		return listed(away) + " are not back in service"
+		return joinWithAnd(away) + " are not back in service"
 	case len(away) == 1 && several:
 		return away[0] + " is not back in service"
 	case len(away) == 1:
 		return "it is not back in service"
 	case len(d.causes) == 1 || d.causes[len(d.causes)-1].Reason == Removed:
 		return ""
-	case d.late:
+	case d.recordedLate:
 		return "this was recorded only when the cluster ran again, and the gap in the charts shows when it began"
 	case several:
-		return "all were back after " + d.length()
+		return "all were back after " + d.durationText()
 	}
-	return "it was back after " + d.length()
+	return "it was back after " + d.durationText()
 }
 
-func listed(names []string) string {
+func joinWithAnd(names []string) string {
 	if last := len(names) - 1; last > 0 {
 		return strings.Join(names[:last], ", ") + " and " + names[last]
 	}
 	return strings.Join(names, "")
 }
 
-// storyOfCondition returns the sentences for a condition that begins and ends, such as an alarm.
-func (d *draft) storyOfCondition() []string {
+// describeCondition returns the sentences for a condition that begins and ends, such as an alarm.
+func (d *draft) describeCondition() []string {
 	first := d.causes[0]
 	if first.Reason != Ends {
-		d.raise(map[Kind]Severity{Alarm: Critical, Pause: Critical, Certificate: Critical, Bridge: Warning, Detour: Warning}[d.Kind])
+		d.raiseSeverity(map[Kind]Severity{Alarm: Critical, Pause: Critical, Certificate: Critical, Bridge: Warning, Detour: Warning}[d.Kind])
 	}
-	story := []string{first.Text, d.repeats(Begins)}
+	story := []string{first.Text, d.describeRepeats(Begins)}
 	if d.Ended > d.Time {
-		story = append(story, "it ended after "+d.length())
+		story = append(story, "it ended after "+d.durationText())
 	}
 	return story
 }
 
-func (d *draft) repeats(reason Reason) string {
+// describeRepeats says how often a cause with this reason occurred, or returns "" if less than twice.
+func (d *draft) describeRepeats(reason Reason) string {
 	times := 0
 	for _, e := range d.causes {
 		if e.Reason == reason {
@@ -137,14 +138,14 @@ func (d *draft) repeats(reason Reason) string {
 	return fmt.Sprintf("this happened %d times", times)
 }
 
-func (d *draft) length() string {
+func (d *draft) durationText() string {
 	switch took := time.Duration(d.Ended-d.Time) * time.Millisecond; {
 	case took < 2*time.Minute:
-		return count(max(1, int(took.Round(time.Second).Seconds())), "second", "seconds")
+		return pluralise(max(1, int(took.Round(time.Second).Seconds())), "second", "seconds")
 	case took < 2*time.Hour:
-		return count(int(took.Round(time.Minute).Minutes()), "minute", "minutes")
+		return pluralise(int(took.Round(time.Minute).Minutes()), "minute", "minutes")
 	default:
-		return count(int(took.Round(time.Hour).Hours()), "hour", "hours")
+		return pluralise(int(took.Round(time.Hour).Hours()), "hour", "hours")
 	}
 }
 
@@ -167,11 +168,11 @@ func (d *draft) effects() (clauses []string) {
 		if n == 0 || effect.kind == MirrorDropped && len(d.causes) > 0 {
 			continue
 		}
-		d.raise(effect.severity)
+		d.raiseSeverity(effect.severity)
 		if len(clauses) == 0 {
 			effect.one, effect.many = "queue "+effect.one, "queues "+effect.many
 		}
-		clauses = append(clauses, count(n, effect.one, effect.many))
+		clauses = append(clauses, pluralise(n, effect.one, effect.many))
 	}
 	return clauses
 }

@@ -73,6 +73,8 @@ func (t *Tally) Apply(node string, changes []state.Change) {
 	}
 }
 
+// queue counts the promotion and the changes of mirrors in one change of a queue. down has the nodes that went down or stopped in the same
+// command.
 func (t *Tally) queue(old, now *state.Queue, down map[string]state.NodeStatus) {
 	if old.Master != now.Master || old.Status != now.Status {
 		switch down[old.Master] {

@@ -19,16 +19,16 @@ type Cookies struct {
 	file string
 	log  *slog.Logger
 
-	mu      sync.Mutex
-	cookie  []byte
-	next    []byte // from the file; nil: none
-	given   []byte // accepted whatever the files say; nil: none
-	problem string // the problem that was logged last
+	mu             sync.Mutex
+	cookie         []byte
+	next           []byte // from the file; nil: none
+	configuredNext []byte // accepted whatever the files say; nil: none
+	problem        string // the problem that was logged last
 }
 
 // FollowCookies begins with the cookie that a node has read from file. next, if not empty, is accepted too as long as the node runs.
 func FollowCookies(file string, cookie, next []byte, log *slog.Logger) *Cookies {
-	return &Cookies{file: file, log: log, cookie: cookie, given: next}
+	return &Cookies{file: file, log: log, cookie: cookie, configuredNext: next}
 }
 
 // Current reads the files and returns the accepted secrets, the cookie first. A file that cannot be used keeps its last good secret, so
@@ -52,12 +52,12 @@ func (c *Cookies) Current() [][]byte {
 			c.log.Info("next cookie accepted", "file", c.file+NextSuffix)
 		}
 	}
-	c.report(errors.Join(err, nextErr))
-	return slices.DeleteFunc([][]byte{c.cookie, c.next, c.given}, func(secret []byte) bool { return len(secret) == 0 })
+	c.logProblem(errors.Join(err, nextErr))
+	return slices.DeleteFunc([][]byte{c.cookie, c.next, c.configuredNext}, func(secret []byte) bool { return len(secret) == 0 })
 }
 
-// report logs a problem once. mu is held.
-func (c *Cookies) report(err error) {
+// logProblem logs a problem once. mu is held.
+func (c *Cookies) logProblem(err error) {
 	problem := ""
 	if err != nil {
 		problem = err.Error()

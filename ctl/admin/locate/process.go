@@ -19,13 +19,13 @@ type Process struct {
 // Self returns the calling process.
 func Self() Process {
 	pid := os.Getpid()
-	start, _, _ := stat(pid)
+	start, _, _ := readProcStat(pid)
 	return Process{PID: pid, Start: start}
 }
 
 // ProcessOf returns the process that has the PID now. It fails with os.ErrProcessDone if there is none.
 func ProcessOf(pid int) (Process, error) {
-	start, _, err := stat(pid)
+	start, _, err := readProcStat(pid)
 	if err != nil && !exists(pid) {
 		return Process{}, fmt.Errorf("process %d: %w", pid, os.ErrProcessDone)
 	}
@@ -37,7 +37,7 @@ func (p Process) Alive() bool {
 	if p.PID <= 0 || !exists(p.PID) {
 		return false
 	}
-	start, ended, err := stat(p.PID)
+	start, ended, err := readProcStat(p.PID)
 	if err != nil { // without /proc, the PID alone must do
 		return !errors.Is(err, os.ErrNotExist) || !hasProc()
 	}
@@ -68,9 +68,9 @@ func hasProc() bool {
 	return err == nil
 }
 
-// stat reads a process's start time, and whether it has ended (proc(5)). A killed process whose first thread is a zombie has not ended
+// readProcStat reads a process's start time, and whether it has ended (proc(5)). A killed process whose first thread is a zombie has not ended
 // while it has other threads, because its files and ports are still open.
-func stat(pid int) (start uint64, ended bool, err error) {
+func readProcStat(pid int) (start uint64, ended bool, err error) {
 	process, err := procfs.NewProc(pid)
 	if err != nil {
 		return 0, false, err

@@ -136,12 +136,12 @@ func (r Registry) prepare() error {
 	if err := os.MkdirAll(r.dir, 0o700); err != nil {
 		return fmt.Errorf("make the registry of nodes: %w", err)
 	}
-	_, err := r.check(r.dir)
+	_, err := r.checkDir(r.dir)
 	return err
 }
 
-// check returns the owner of a registry's directory. It refuses one that another user owns or can write to.
-func (r Registry) check(dir string) (owner int, err error) {
+// checkDir returns the owner of a registry's directory. It refuses one that another user owns or can write to.
+func (r Registry) checkDir(dir string) (owner int, err error) {
 	info, err := os.Lstat(dir)
 	if err != nil {
 		return 0, fmt.Errorf("open the registry of nodes: %w", err)
@@ -153,15 +153,15 @@ func (r Registry) check(dir string) (owner int, err error) {
 	case info.Mode().Perm()&0o077 != 0:
 		return 0, fmt.Errorf("open the registry of nodes: %s has mode %#o; it must be 0700, so that other users cannot write to it",
 			dir, info.Mode().Perm())
-	case owner != r.uid && !(dir == r.service && rootMade(filepath.Dir(dir))):
+	case owner != r.uid && !(dir == r.service && onlyRootCanCreate(filepath.Dir(dir))):
 		return 0, fmt.Errorf("open the registry of nodes: %s belongs to user %d, not to user %d: whoever made it could pass off a program of "+
 			"theirs as a node. Remove it, or set XDG_RUNTIME_DIR to a directory of your own", dir, owner, r.uid)
 	}
 	return owner, nil
 }
 
-// rootMade says whether nobody but root can have made a directory, whoever owns it now.
-func rootMade(dir string) bool {
+// onlyRootCanCreate says whether nobody but root can have made a directory, whoever owns it now.
+func onlyRootCanCreate(dir string) bool {
 	parent, err := os.Lstat(filepath.Dir(dir))
 	if err != nil || !parent.IsDir() || ownerOf(parent) != 0 || parent.Mode().Perm()&0o022 != 0 {
 		return false
@@ -218,11 +218,12 @@ func (r Registry) Last(node string) (Entry, error) {
 	return e, err
 }
 
+// last reads a node's entry from one directory, after checking that the directory can be trusted.
 func (r Registry) last(dir, node string) (Entry, error) {
 	if !isDir(dir) {
 		return Entry{}, ErrNotRegistered
 	}
-	owner, err := r.check(dir)
+	owner, err := r.checkDir(dir)
 	if err != nil {
 		return Entry{}, err
 	}
@@ -259,8 +260,9 @@ func (r Registry) List() []Entry {
 	return all
 }
 
+// list returns the entries of the running nodes in one directory, or none if it cannot be trusted.
 func (r Registry) list(dir string) (all []Entry) {
-	owner, err := r.check(dir)
+	owner, err := r.checkDir(dir)
 	if err != nil {
 		return nil
 	}

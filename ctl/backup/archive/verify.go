@@ -46,12 +46,12 @@ type blockKey struct {
 
 // verifier is the state of one call of Verify.
 type verifier struct {
-	dir     *Dir
-	whole   map[blockKey]bool
-	damaged map[string]error // by file
-	needed  map[string]bool  // the data files of the backups
-	unread  bool             // a backup has no readable manifest, so it may need any file
-	buffer  []byte
+	dir                *Dir
+	whole              map[blockKey]bool
+	damaged            map[string]error // by file
+	needed             map[string]bool  // the data files of the backups
+	manifestUnreadable bool             // a backup has no readable manifest, so it may need any file
+	buffer             []byte
 }
 
 // Verify reads every byte of every backup. progress is called with the numbers of bytes done and in total.
@@ -93,7 +93,7 @@ func (d *Dir) Verify(ctx context.Context, progress func(done, total int64)) (fou
 		found.Losses = append(found.Losses, losses...)
 	}
 	for _, name := range slices.Sorted(maps.Keys(sizes)) {
-		if !v.needed[name] && !v.unread {
+		if !v.needed[name] && !v.manifestUnreadable {
 			found.Orphans = append(found.Orphans, path.Join(dataDir, name))
 		}
 	}
@@ -124,7 +124,7 @@ func (v *verifier) backup(id string) (losses []Loss, _ error) {
 		}
 	}
 	if b == nil {
-		v.unread = true
+		v.manifestUnreadable = true
 		return nil, newer
 	}
 	for _, q := range b.Queues {

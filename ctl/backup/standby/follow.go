@@ -103,7 +103,7 @@ type follower struct {
 	o            FollowOptions
 	compactor    archive.Compactor
 	begun, ended bool
-	said         []string
+	printed      []string
 	failures     int // in a row
 }
 
@@ -235,7 +235,7 @@ func (f *follower) sayState(unreported error) {
 
 // sayDelay warns of a slow round. It forgets that "up to date" was said, so that the end of the round says so again.
 func (f *follower) sayDelay(text string) {
-	f.sayNew(append(slices.DeleteFunc(slices.Clone(f.said), func(line string) bool { return line == upToDate }), "Warning: "+text)...)
+	f.sayNew(append(slices.DeleteFunc(slices.Clone(f.printed), func(line string) bool { return line == upToDate }), "Warning: "+text)...)
 }
 
 // localPortPattern matches the local port in a network error, which differs at each attempt.
@@ -247,11 +247,11 @@ func (f *follower) sayNew(lines ...string) {
 		same := func(old string) bool {
 			return localPortPattern.ReplaceAllString(old, "") == localPortPattern.ReplaceAllString(line, "")
 		}
-		if !slices.ContainsFunc(f.said, same) {
+		if !slices.ContainsFunc(f.printed, same) {
 			f.o.Say(line)
 		}
 	}
-	f.said = lines
+	f.printed = lines
 }
 
 // superviseTakeover replaces a round once a take-over has begun. It seals the old cluster after a forced take-over, resumes following if the switch

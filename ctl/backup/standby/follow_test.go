@@ -40,12 +40,12 @@ func TestFollowerLogsALastingFailureOnce(t *testing.T) {
 		"read tcp 10.0.1.1:58198->10.0.0.1:25672: i/o timeout",
 		"read tcp 10.0.1.1:58200->10.0.0.1:25672: connection reset by peer",
 	}
-	var said []string
-	f := &follower{o: FollowOptions{Say: func(text string) { said = append(said, text) }}}
+	var printed []string
+	f := &follower{o: FollowOptions{Say: func(text string) { printed = append(printed, text) }}}
 	for _, line := range lines {
 		f.sayNew(line)
 	}
-	if want := []string{lines[0], lines[2]}; !slices.Equal(said, want) {
-		t.Errorf("the log has %q, want %q", said, want)
+	if want := []string{lines[0], lines[2]}; !slices.Equal(printed, want) {
+		t.Errorf("the log has %q, want %q", printed, want)
 	}
 }

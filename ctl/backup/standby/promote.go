@@ -60,7 +60,7 @@ type promotion struct {
 	target *backup.Site
 	// primaryErr is the error from connecting to the primary, or nil if it answers.
 	primaryErr error
-	said       sync.Map
+	printed    sync.Map
 }
 
 // Promote makes an empty cluster, the target, take over from the primary by restoring a cut (a backup in the standby's directory) into it.
@@ -112,7 +112,7 @@ func (p *promotion) say(format string, args ...any) { p.o.Say(fmt.Sprintf(format
 
 // sayOnce says a text unless it has been said before.
 func (p *promotion) sayOnce(text string) {
-	if _, again := p.said.LoadOrStore(text, true); !again {
+	if _, again := p.printed.LoadOrStore(text, true); !again {
 		p.o.Say(text)
 	}
 }

@@ -86,6 +86,7 @@ func policyDefinition(d config.VHostDefault, vhost string) admin.Definition {
 	})
 }
 
+// userDefinitions returns a default user, and that user's permissions in vhost.
 func userDefinitions(d config.VHostDefault, vhost string) []admin.Definition {
 	user := jsonObject{"name": d.Name}
 	for _, name := range []string{"password", "tags"} {

@@ -42,6 +42,7 @@ func fetchDefinitions(ctx context.Context, from config.DefinitionsServer) ([]adm
 	return all, nil
 }
 
+// download returns the body of the server's answer. It follows no redirect from HTTPS to plain HTTP.
 func download(ctx context.Context, from config.DefinitionsServer) ([]byte, error) {
 	secure, err := clienttls.OpenService("definitions.tls", from.TLS, slog.New(slog.DiscardHandler))
 	if err != nil {

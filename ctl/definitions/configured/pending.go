@@ -37,15 +37,15 @@ func hashRights(all []admin.Definition) string {
 	var entries []string
 	for _, d := range all {
 		if SetsRights(d) {
-			entries = append(entries, d.Section+" "+canonical(d.JSON))
+			entries = append(entries, d.Section+" "+canonicalJSON(d.JSON))
 		}
 	}
 	slices.Sort(entries)
 	return fmt.Sprintf(`"%x"`, sha256.Sum256(fmt.Appendf(nil, "%q", entries)))
 }
 
-// canonical writes equal JSON values as equal texts. Any other text is returned as it is.
-func canonical(text string) string {
+// canonicalJSON writes equal JSON values as equal texts. Any other text is returned as it is.
+func canonicalJSON(text string) string {
 	var value any
 	if json.Unmarshal([]byte(text), &value) != nil {
 		return text
@@ -71,33 +71,33 @@ type Pending struct {
 
 // Outdated reports whether another node has meanwhile imported something that p would import for the first time.
 func (f File) Outdated(p Pending, s *state.State) bool {
-	return (!p.Unchanged && f.unchanged(s)) || (!p.KeepsRights && f.keepsRights(s))
+	return (!p.Unchanged && f.unchanged(s)) || (!p.KeepsRights && f.rightsImported(s))
 }
 
 // unchanged reports whether the file was imported before, with its users and permissions.
 func (f File) unchanged(s *state.State) bool {
-	return f.isKnown(s, admin.ImportedParameter, f.hash) && f.keepsRights(s)
+	return f.hashWasImported(s, admin.ImportedParameter, f.hash) && f.rightsImported(s)
 }
 
-// keepsRights reports whether the file's users and permissions were imported before. A cluster that has no hash of those yet can only
+// rightsImported reports whether the file's users and permissions were imported before. A cluster that has no hash of those yet can only
 // compare the whole file.
-func (f File) keepsRights(s *state.State) bool {
-	if markOf(s, admin.ImportedRightsParameter) == "" {
-		return f.isKnown(s, admin.ImportedParameter, f.hash)
+func (f File) rightsImported(s *state.State) bool {
+	if globalValue(s, admin.ImportedRightsParameter) == "" {
+		return f.hashWasImported(s, admin.ImportedParameter, f.hash)
 	}
-	return f.isKnown(s, admin.ImportedRightsParameter, f.rightsHash)
+	return f.hashWasImported(s, admin.ImportedRightsParameter, f.rightsHash)
 }
 
-// isKnown reports whether a hash is that of the cluster's last import, or that of this node's last start. The second case matters where
+// hashWasImported reports whether a hash is that of the cluster's last import, or that of this node's last start. The second case matters where
 // the nodes' files differ. With definitions.skip_if_unchanged = false, no hash is known.
-func (f File) isKnown(s *state.State, mark, hash string) bool {
-	return !f.cfg.DefinitionsAlways && (markOf(s, mark) == hash || markOf(s, f.ofNode(mark)) == hash)
+func (f File) hashWasImported(s *state.State, mark, hash string) bool {
+	return !f.cfg.DefinitionsAlways && (globalValue(s, mark) == hash || globalValue(s, f.nodeMarkName(mark)) == hash)
 }
 
 // Pending returns the definitions to import at this start. While the file's users and permissions are unchanged, it leaves them out, so
 // that a start does not bring back a user or a password that an operator has removed since.
 func (f File) Pending(s *state.State) Pending {
-	p := Pending{Definitions: f.all, KeepsRights: f.keepsRights(s), Unchanged: f.unchanged(s)}
+	p := Pending{Definitions: f.all, KeepsRights: f.rightsImported(s), Unchanged: f.unchanged(s)}
 	switch {
 	case p.Unchanged && f.cfg.DefinitionsOnce:
 		p.Definitions = nil
@@ -105,7 +105,7 @@ func (f File) Pending(s *state.State) Pending {
 		p.Definitions = slices.DeleteFunc(slices.Clone(f.all), SetsRights)
 	}
 	mark := func(name, hash string, once bool) {
-		if markOf(s, name) != hash {
+		if globalValue(s, name) != hash {
 			p.Marks = append(p.Marks, &state.SetGlobalParameter{Name: name, Value: hash, Once: once})
 		}
 	}
@@ -118,11 +118,11 @@ func (f File) Pending(s *state.State) Pending {
 	if !s.FeatureEnabled(state.FeatureRelease8) { // a node of 0.7.0 would export the other marks
 		return p
 	}
-	if !p.KeepsRights || markOf(s, admin.ImportedRightsParameter) == "" {
+	if !p.KeepsRights || globalValue(s, admin.ImportedRightsParameter) == "" {
 		mark(admin.ImportedRightsParameter, f.rightsHash, once && !p.KeepsRights)
 	}
-	mark(f.ofNode(admin.ImportedParameter), f.hash, false)
-	mark(f.ofNode(admin.ImportedRightsParameter), f.rightsHash, false)
+	mark(f.nodeMarkName(admin.ImportedParameter), f.hash, false)
+	mark(f.nodeMarkName(admin.ImportedRightsParameter), f.rightsHash, false)
 	return p
 }
 
@@ -158,11 +158,11 @@ func AffectedUsers(before []*state.User, commands []state.Command) (created, ove
 	return slices.Sorted(maps.Keys(affected)), overwritten
 }
 
-// ofNode returns the name of this node's own version of a mark.
-func (f File) ofNode(mark string) string { return mark + ":" + f.node }
+// nodeMarkName returns the name of this node's own version of a mark.
+func (f File) nodeMarkName(mark string) string { return mark + ":" + f.node }
 
-// markOf returns the value of a global parameter, or "" if there is none.
-func markOf(s *state.State, name string) string {
+// globalValue returns the value of a global parameter, or "" if there is none.
+func globalValue(s *state.State, name string) string {
 	for _, g := range s.Globals() {
 		if g.Name == name {
 			return g.Value

@@ -52,7 +52,7 @@ func Parse(text []byte) ([]admin.Definition, error) {
 	if err := textfile.CheckUTF8(text); err != nil {
 		return nil, fmt.Errorf("read the definitions: %w", err)
 	}
-	file, err := lists(text)
+	file, err := splitSections(text)
 	if err != nil {
 		return nil, err
 	}
@@ -66,8 +66,8 @@ func Parse(text []byte) ([]admin.Definition, error) {
 	return all, nil
 }
 
-// lists returns the entries of each section. A valid file is decoded only once; only a faulty one is parsed again, to explain the fault.
-func lists(text []byte) (file map[string][]json.RawMessage, _ error) {
+// splitSections returns the entries of each section. A valid file is decoded only once; only a faulty one is parsed again, to explain the fault.
+func splitSections(text []byte) (file map[string][]json.RawMessage, _ error) {
 	var notList *json.UnmarshalTypeError // a value that is no list, such as rabbit_version; the decoder continues after it
 	if err := json.Unmarshal(text, &file); err != nil && (file == nil || !errors.As(err, &notList)) {
 		return nil, cmp.Or(checkSyntax(text), ErrNoObject)
@@ -84,6 +84,7 @@ func lists(text []byte) (file map[string][]json.RawMessage, _ error) {
 	return file, nil
 }
 
+// checkSyntax returns a *SyntaxError with the first unexpected text and its position, or nil for valid JSON.
 func checkSyntax(text []byte) error {
 	if json.Valid(text) {
 		return nil

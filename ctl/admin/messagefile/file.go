@@ -146,13 +146,13 @@ func Parse(line []byte) (c selection.Content, err error) {
 		return c, err
 	}
 	c.Body = convert.EditedBody(c.Properties, c.Body)
-	c.Properties, err = convert.ApplyEdits(c.Properties, unedited(l.ID, l.Differs, c.Properties))
+	c.Properties, err = convert.ApplyEdits(c.Properties, exportedDifferences(l.ID, l.Differs, c.Properties))
 	return c, err
 }
 
-// unedited names the differences between a message's AMQP 0-9-1 and AMQP 1.0 forms that existed already when it was exported, and so are
+// exportedDifferences names the differences between a message's AMQP 0-9-1 and AMQP 1.0 forms that existed already when it was exported, and so are
 // not the user's edits. A file exported by a release before 0.6 does not list them.
-func unedited(id string, named []text, properties []byte) (names []string) {
+func exportedDifferences(id string, named []text, properties []byte) (names []string) {
 	if headerless := convert.Headerless(properties); len(headerless) > 0 {
 		if parsed, err := selection.ParseID(id); err == nil && !parsed.Marked() {
 			return headerless
@@ -167,6 +167,7 @@ func unedited(id string, named []text, properties []byte) (names []string) {
 // blankProperties maps each property's name to a value of its type.
 var blankProperties = property.List{Present: math.MaxUint16}.Named()
 
+// parseProperties is the reverse of appendProperties: it returns the properties in AMQP's encoding.
 func parseProperties(given map[string]json.RawMessage) (encoded []byte, err error) {
 	if raw := given["base64"]; raw != nil && len(given) == 1 {
 		err = json.Unmarshal(raw, &encoded)

@@ -70,6 +70,7 @@ func (w *writer) nested(outer *field.Decoder, named bool, depth int) {
 	w.out = append(w.out, brackets[1])
 }
 
+// value writes the next field of d. In AMQP's encoding, the tag 'A' is an array and 'F' a table.
 func (w *writer) value(d *field.Decoder, depth int) {
 	ahead := *d
 	tag := ahead.Octet()
@@ -157,6 +158,7 @@ func (p *parser) nested(named bool, depth int) error {
 	return nil
 }
 
+// value reads one JSON value, and appends it as a field. A plain number becomes a double or an int64.
 func (p *parser) value(depth int) (err error) {
 	switch t := p.token().(type) {
 	case json.Number:
@@ -179,6 +181,7 @@ func (p *parser) value(depth int) (err error) {
 	return err
 }
 
+// typed reads the value of an object such as {"int8":5}, whose only key, kind, names the field's type.
 func (p *parser) typed(kind string, depth int) error {
 	switch kind {
 	case "table":
@@ -209,6 +212,7 @@ func (p *parser) typed(kind string, depth int) error {
 	return fmt.Errorf(`%.40q is no type; write a table as {"table":{…}}`, kind)
 }
 
+// number parses digits, and appends them as a field of the numeric type with this tag.
 func (p *parser) number(tag byte, digits string) (err error) {
 	n := numerics[tag]
 	var bits uint64

@@ -30,34 +30,34 @@ func roundsIn(d time.Duration) round { return int64(d / roundTime) }
 // they changed. An entry consists of varints: the rounds since the previous entry, a bit mask of the figures that changed, and the
 // difference of each. The first figure is 1 while the node measures the object.
 type timeline struct {
-	log      []byte
-	last     []int64 // the figures of the newest entry
-	latest   round   // the round of the newest entry
-	previous round   // the round of the entry before it; 0 if there is none
-	thinned  round
+	log       []byte
+	last      []int64 // the figures of the newest entry
+	latest    round   // the round of the newest entry
+	previous  round   // the round of the entry before it; 0 if there is none
+	thinnedAt round
 
-	// added and offsets are used only in the store's own part. added is the last round in which the object was measured.
-	added   round
-	offsets []int64 // the values that the counters had reached before they restarted from zero
+	// lastMeasured and offsets are used only in the store's own part. added is the last round in which the object was measured.
+	lastMeasured round
+	offsets      []int64 // the values that the counters had reached before they restarted from zero
 }
 
-// mostFigures is the most figures of an object: the width of an entry's bit mask.
-const mostFigures = 64
+// maxFigures is the most figures of an object: the width of an entry's bit mask.
+const maxFigures = 64
 
-// at returns the i-th figure, or 0 if there are fewer.
-func at(figures []int64, i int) int64 {
+// figureAt returns the i-th figure, or 0 if there are fewer.
+func figureAt(figures []int64, i int) int64 {
 	if i < len(figures) {
 		return figures[i]
 	}
 	return 0
 }
 
-// note appends an entry, unless its round is not after the newest entry's or no figure has changed.
-func (c *timeline) note(when round, figures []int64) {
+// appendEntry appends an entry, unless its round is not after the newest entry's or no figure has changed.
+func (c *timeline) appendEntry(when round, figures []int64) {
 	var changed uint64
-	length := min(max(len(c.last), len(figures)), mostFigures)
+	length := min(max(len(c.last), len(figures)), maxFigures)
 	for i := range length {
-		if at(c.last, i) != at(figures, i) {
+		if figureAt(c.last, i) != figureAt(figures, i) {
 			changed |= 1 << i
 		}
 	}
@@ -68,7 +68,7 @@ func (c *timeline) note(when round, figures []int64) {
 	c.log = binary.AppendUvarint(c.log, changed)
 	c.last = append(c.last, make([]int64, length-len(c.last))...)
 	for i := range c.last {
-		if n := at(figures, i); n != c.last[i] {
+		if n := figureAt(figures, i); n != c.last[i] {
 			c.log = binary.AppendVarint(c.log, n-c.last[i])
 			c.last[i] = n
 		}
@@ -98,6 +98,7 @@ func (r *reader) peek() (when round, ok bool) {
 	return r.when + int64(rounds), true
 }
 
+// next applies the next entry to figures. It returns false at the end of the log, or if the log is malformed.
 func (r *reader) next() bool {
 	when, ok := r.peek()
 	if !ok {
@@ -143,12 +144,12 @@ func (r *reader) advance(to round) bool {
 func (c *timeline) since(known round) []byte {
 	var news timeline
 	if c.previous <= known {
-		news.note(c.latest, c.last)
+		news.appendEntry(c.latest, c.last)
 		return news.log
 	}
 	for r := (reader{log: c.log}); r.next(); {
 		if r.when > known {
-			news.note(r.when, r.figures)
+			news.appendEntry(r.when, r.figures)
 		}
 	}
 	return news.log
@@ -160,10 +161,10 @@ func (c *timeline) thin(now round) {
 	var kept timeline
 	for r := (reader{log: c.log}); r.next(); {
 		if next, more := r.peek(); !more || next > endOfStep(r.when, now) {
-			kept.note(r.when, r.figures)
+			kept.appendEntry(r.when, r.figures)
 		}
 	}
-	c.log, c.latest, c.previous, c.thinned = slices.Clone(kept.log), kept.latest, kept.previous, now
+	c.log, c.latest, c.previous, c.thinnedAt = slices.Clone(kept.log), kept.latest, kept.previous, now
 }
 
 // endOfStep rounds when up to the step of the tier that its age puts it in. That is the next round whose figures thin preserves.

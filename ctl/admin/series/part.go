@@ -24,17 +24,17 @@ const (
 	// longestRound is how long a node may take for a round of measurements. After a longer gap, a new Span begins, so the last figures do
 	// not count for the gap.
 	longestRound = 30 * time.Second
-	mostSpans    = 1000
+	maxSpans     = 1000
 )
 
 // part holds the measurements of one run of one node: the figures of each object, and the spans in which the node measured.
 type part struct {
-	id        PartID
-	spans     []Span // ascending
-	timelines map[Key]*timeline
-	lacking   []string // the kinds of objects of which some were dropped for lack of room
-	bytes     int
-	waited    int // how many sweeps have found it with copied figures, but no span yet
+	id           PartID
+	spans        []Span // ascending
+	timelines    map[Key]*timeline
+	lacking      []string // the kinds of objects of which some were dropped for lack of room
+	bytes        int
+	sweepsWaited int // how many sweeps have found it with copied figures, but no span yet
 }
 
 // end is the last round that is complete.
@@ -65,13 +65,13 @@ func (p *part) extend(s Span) {
 		return
 	}
 	p.spans = append(p.spans, s)
-	if len(p.spans) > mostSpans {
+	if len(p.spans) > maxSpans {
 		p.spans = slices.Delete(p.spans, 0, 1)
 	}
 }
 
-// change calls f with an object's timeline, which it creates if necessary, and updates the part's size.
-func (p *part) change(k Key, f func(*timeline)) {
+// updateTimeline calls f with an object's timeline, which it creates if necessary, and updates the part's size.
+func (p *part) updateTimeline(k Key, f func(*timeline)) {
 	c := p.timelines[k]
 	if c == nil {
 		c = &timeline{}
@@ -88,8 +88,8 @@ func (p *part) drop(k Key) {
 	delete(p.timelines, k)
 }
 
-// lack records that objects of a kind were dropped for lack of room.
-func (p *part) lack(kind string) {
+// markIncomplete records that objects of a kind were dropped for lack of room.
+func (p *part) markIncomplete(kind string) {
 	if !slices.Contains(p.lacking, kind) {
 		p.lacking = append(p.lacking, kind)
 	}

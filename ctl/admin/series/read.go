@@ -70,7 +70,7 @@ func (s *Store) Read(r Range, kind string, keys []Key) []Sample {
 		case of.Home == Moving && m.seen:
 			return m.measured == 1
 		}
-		return !m.lacking && s.whole(m.round)
+		return !m.lacking && s.isRoundComplete(m.round)
 	})
 }
 
@@ -86,6 +86,7 @@ func (s *Store) ReadOwn(r Range, kind string, keys []Key) []Sample {
 	return newestFirst(all, func(m *moment) bool { return m.Time >= r.Began || m.Time == r.Newest() })
 }
 
+// newestFirst returns the samples of the moments that known accepts, in reverse order.
 func newestFirst(all []moment, known func(*moment) bool) []Sample {
 	samples := []Sample{}
 	for i := len(all) - 1; i >= 0; i-- {
@@ -113,7 +114,7 @@ func (p *part) addTo(all []moment, k Key, kind Kind, counts func(round) bool) {
 			continue
 		}
 		m.seen = true
-		measured := at(r.figures, 0) != 0 && counts(m.round)
+		measured := figureAt(r.figures, 0) != 0 && counts(m.round)
 		if measured {
 			m.measured++
 		}
@@ -126,9 +127,9 @@ func (p *part) addTo(all []moment, k Key, kind Kind, counts func(round) bool) {
 	}
 }
 
-// whole reports whether the sums of a round are complete: the nodes that served then agree on which nodes served, and the Store has the
+// isRoundComplete reports whether the sums of a round are complete: the nodes that served then agree on which nodes served, and the Store has the
 // figures of them all.
-func (s *Store) whole(when round) bool {
+func (s *Store) isRoundComplete(when round) bool {
 	var serving, present []string
 	for _, p := range s.parts {
 		span := p.spanAt(when)

@@ -51,7 +51,7 @@ func (s *Store) chart(seconds int64, k Key, figure int) string {
 	text := slices.Repeat([]string{"-"}, int(seconds/5))
 	r := Range{Now: seconds * second, Age: time.Duration(seconds-5) * time.Second, Step: roundTime}
 	for _, sample := range s.Read(r, k.Kind, []Key{k}) {
-		text[sample.Time/second/5-1] = fmt.Sprint(at(sample.Figures, figure))
+		text[sample.Time/second/5-1] = fmt.Sprint(figureAt(sample.Figures, figure))
 	}
 	return strings.Join(text, " ")
 }
@@ -195,7 +195,7 @@ func TestMemoryIsLimited(t *testing.T) {
 
 func TestWhatIsGoneIsForgotten(t *testing.T) {
 	s := start("b", 0)
-	for run := range int64(2 * mostParts) {
+	for run := range int64(2 * maxParts) {
 		a := start("a", 1000+5*run)
 		a.measure(1005+5*run, "a", 1)
 		s.copyFrom(t, a)
@@ -205,7 +205,7 @@ func TestWhatIsGoneIsForgotten(t *testing.T) {
 	before.measure(10, "a", 4)
 	s.copyFrom(t, before)
 	s.Sweep(4000*second, func(k Key) bool { return k != vhost })
-	if got := s.chart(10, queue, 0); len(s.parts) != mostParts+1 || got != "4 4" || s.knows(vhost) {
+	if got := s.chart(10, queue, 0); len(s.parts) != maxParts+1 || got != "4 4" || s.hasTimeline(vhost) {
 		t.Errorf("%d parts are kept, and the lengths before the restarts are %s", len(s.parts), got)
 	}
 	s.Sweep(100_000*second, func(Key) bool { return true })

@@ -39,9 +39,9 @@ type News struct {
 
 const (
 	pageBytes = 1 << 20
-	// recent is how far a Store may be behind for each object's News to count as small. A page then holds pageObjects objects, and
+	// recentLag is how far a Store may be behind for each object's News to count as small. A page then holds pageObjects objects, and
 	// otherwise about pageBytes.
-	recent      = time.Minute
+	recentLag   = time.Minute
 	pageObjects = 5000
 )
 
@@ -68,7 +68,7 @@ func (s *Store) Offers(beyond []Holding) (all []Offer) {
 			continue
 		}
 		o := Offer{Holding: Holding{id, ends[id]}, Pages: 1 + p.bytes/pageBytes, Lacking: slices.Clone(p.lacking)}
-		if p.end()-o.End <= roundsIn(recent) {
+		if p.end()-o.End <= roundsIn(recentLag) {
 			o.Pages = 1 + p.changedAfter(o.End)/pageObjects
 		}
 		o.Spans = slices.DeleteFunc(slices.Clone(p.spans), func(span Span) bool { return span.To <= o.End })
@@ -109,12 +109,12 @@ func (s *Store) TakePage(id PartID, page []News) error {
 	if id == s.own.id {
 		return nil
 	}
-	defer s.shrink()
+	defer s.evictToLimit()
 	for _, news := range page {
 		r := reader{log: news.Log}
-		s.part(id).change(news.Key, func(c *timeline) {
+		s.part(id).updateTimeline(news.Key, func(c *timeline) {
 			for r.next() {
-				c.note(r.when, r.figures)
+				c.appendEntry(r.when, r.figures)
 			}
 		})
 		if r.err != nil {
@@ -133,7 +133,7 @@ func (s *Store) Take(o Offer) {
 	}
 	p := s.part(o.Part)
 	for _, kind := range o.Lacking {
-		p.lack(kind)
+		p.markIncomplete(kind)
 	}
 	for _, span := range o.Spans {
 		p.extend(span)

@@ -72,12 +72,12 @@ func (s *Store) part(id PartID) *part {
 func (s *Store) Add(now int64, k Key, figures []int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !slices.ContainsFunc(figures, func(n int64) bool { return n != 0 }) && !s.knows(k) {
+	if !slices.ContainsFunc(figures, func(n int64) bool { return n != 0 }) && !s.hasTimeline(k) {
 		return // most of a hundred thousand queues have never had a message
 	}
-	s.own.change(k, func(c *timeline) {
-		c.added = roundAt(now)
-		c.note(c.added, c.continued(append([]int64{1}, figures...), s.kinds[k.Kind]))
+	s.own.updateTimeline(k, func(c *timeline) {
+		c.lastMeasured = roundAt(now)
+		c.appendEntry(c.lastMeasured, c.withCounterOffsets(append([]int64{1}, figures...), s.kinds[k.Kind]))
 	})
 }
 
@@ -86,11 +86,12 @@ func (s *Store) Miss(now int64, k Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.own.timelines[k] == nil {
-		s.own.change(k, func(c *timeline) { c.note(roundAt(now), nil) })
+		s.own.updateTimeline(k, func(c *timeline) { c.appendEntry(roundAt(now), nil) })
 	}
 }
 
-func (s *Store) knows(k Key) bool {
+// hasTimeline reports whether any part has a timeline for the object.
+func (s *Store) hasTimeline(k Key) bool {
 	for _, p := range s.parts {
 		if p.timelines[k] != nil {
 			return true
@@ -99,18 +100,18 @@ func (s *Store) knows(k Key) bool {
 	return false
 }
 
-// continued adds offsets to the counters so that they never fall. A queue's counters restart from zero when its master comes back.
-func (c *timeline) continued(figures []int64, kind Kind) []int64 {
+// withCounterOffsets adds offsets to the counters so that they never fall. A queue's counters restart from zero when its master comes back.
+func (c *timeline) withCounterOffsets(figures []int64, kind Kind) []int64 {
 	figures = append(figures, make([]int64, max(0, len(c.last)-len(figures)))...)
 	for i := range figures {
-		if kind.counts(i) && figures[i]+at(c.offsets, i) < at(c.last, i) {
+		if kind.counts(i) && figures[i]+figureAt(c.offsets, i) < figureAt(c.last, i) {
 			c.offsets = slices.Clone(c.last)
 			break
 		}
 	}
 	for i := range figures {
 		if kind.counts(i) {
-			figures[i] += at(c.offsets, i)
+			figures[i] += figureAt(c.offsets, i)
 		}
 	}
 	return figures
@@ -124,14 +125,14 @@ func (s *Store) EndRound(now int64, serving []string, all bool) {
 	when, p := roundAt(now), s.own
 	if all {
 		for k, c := range p.timelines {
-			if c.added < when && at(c.last, 0) != 0 {
+			if c.lastMeasured < when && figureAt(c.last, 0) != 0 {
 				gone := slices.Clone(c.last)
 				for i := range gone {
 					if !s.kinds[k.Kind].counts(i) {
 						gone[i] = 0
 					}
 				}
-				p.change(k, func(c *timeline) { c.note(when, gone) })
+				p.updateTimeline(k, func(c *timeline) { c.appendEntry(when, gone) })
 			}
 		}
 	}
@@ -140,16 +141,16 @@ func (s *Store) EndRound(now int64, serving []string, all bool) {
 		from = p.end() + 1
 	}
 	p.extend(Span{From: from, To: when, Serving: serving})
-	s.shrink()
+	s.evictToLimit()
 }
 
 const (
 	// thinEvery is how often the log of an object is thinned out.
 	thinEvery = 5 * time.Minute
-	// deletedFor is how long the figures of an unknown object are kept, because this node may not have heard of a new object yet.
-	deletedFor = time.Minute
-	mostParts  = 200
-	mostWaited = 60
+	// keepUnknownFor is how long the figures of an unknown object are kept, because this node may not have heard of a new object yet.
+	keepUnknownFor  = time.Minute
+	maxParts        = 200
+	maxSweepsWaited = 60
 )
 
 // Sweep forgets what is too old, and the objects that do not exist. It is called every minute or so.
@@ -159,8 +160,8 @@ func (s *Store) Sweep(now int64, exists func(Key) bool) {
 	when := roundAt(now)
 	oldest := when - roundsIn(keepFor+thinEvery)
 	for id, p := range s.parts {
-		if p.end() == 0 && p.waited < mostWaited { // the part is still being copied for the first time
-			p.waited++
+		if p.end() == 0 && p.sweepsWaited < maxSweepsWaited { // the part is still being copied for the first time
+			p.sweepsWaited++
 			continue
 		}
 		if p != s.own && p.end() < oldest {
@@ -169,31 +170,31 @@ func (s *Store) Sweep(now int64, exists func(Key) bool) {
 		}
 		p.spans = slices.DeleteFunc(p.spans, func(span Span) bool { return span.To < oldest })
 		for k, c := range p.timelines {
-			measured := p == s.own && at(c.last, 0) != 0
+			measured := p == s.own && figureAt(c.last, 0) != 0
 			switch {
-			case !measured && when-c.latest >= roundsIn(deletedFor) && !exists(k):
+			case !measured && when-c.latest >= roundsIn(keepUnknownFor) && !exists(k):
 				p.drop(k)
-			case c.previous != 0 && when-c.thinned >= roundsIn(thinEvery):
-				p.change(k, func(c *timeline) { c.thin(when) })
+			case c.previous != 0 && when-c.thinnedAt >= roundsIn(thinEvery):
+				p.updateTimeline(k, func(c *timeline) { c.thin(when) })
 			}
 		}
 	}
 	s.dropShortParts(when)
 }
 
-// dropShortParts drops the shortest ended parts beyond mostParts, so that a node that keeps restarting does not push out the older history.
+// dropShortParts drops the shortest ended parts beyond maxParts, so that a node that keeps restarting does not push out the older history.
 func (s *Store) dropShortParts(now round) {
 	ended := slices.DeleteFunc(slices.Collect(maps.Values(s.parts)), func(p *part) bool {
 		return p == s.own || p.end() == 0 || now-p.end() <= roundsIn(longestRound)
 	})
-	if len(ended) <= mostParts {
+	if len(ended) <= maxParts {
 		return
 	}
 	length := func(p *part) round { return p.end() - roundAt(p.id.Began) }
 	slices.SortFunc(ended, func(a, b *part) int {
 		return cmp.Or(cmp.Compare(length(b), length(a)), cmp.Compare(a.id.Began, b.id.Began))
 	})
-	for _, p := range ended[mostParts:] {
+	for _, p := range ended[maxParts:] {
 		delete(s.parts, p.id)
 	}
 }
@@ -212,8 +213,8 @@ func (s *Store) bytes() (n int) {
 	return n
 }
 
-// shrink drops the objects that have been unchanged for longest, if the Store exceeds its limit.
-func (s *Store) shrink() {
+// evictToLimit drops the objects that have been unchanged for longest, if the Store exceeds its limit.
+func (s *Store) evictToLimit() {
 	size := s.bytes()
 	if size <= s.limit {
 		return
@@ -240,6 +241,6 @@ func (s *Store) shrink() {
 		}
 		size -= c.part.timelines[c.key].size(c.key)
 		c.part.drop(c.key)
-		c.part.lack(c.key.Kind)
+		c.part.markIncomplete(c.key.Kind)
 	}
 }

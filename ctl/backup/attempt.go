@@ -52,8 +52,8 @@ func (a *attempt) note(format string, args ...any) {
 	a.out.Notes = append(a.out.Notes, fmt.Sprintf(format, args...))
 }
 
-// tell reports at once to the operator what the restore is going to change.
-func (a *attempt) tell(format string, args ...any) {
+// tellOperator reports at once to the operator what the restore is going to change.
+func (a *attempt) tellOperator(format string, args ...any) {
 	if a.Change != nil {
 		a.Change(fmt.Sprintf(format, args...))
 	}

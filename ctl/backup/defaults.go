@@ -31,11 +31,11 @@ func (s *objectSet) clearConfigDefaults(ctx context.Context) error {
 			continue
 		}
 		if s.DryRun {
-			s.tell("%s: this default of the configuration would be removed first; the other lines still count it",
+			s.tellOperator("%s: this default of the configuration would be removed first; the other lines still count it",
 				catalog.Describe(o))
 			continue
 		}
-		s.tell("%s: this default of the configuration is removed, so that the backup decides", catalog.Describe(o))
+		s.tellOperator("%s: this default of the configuration is removed, so that the backup decides", catalog.Describe(o))
 		err := s.cluster.onAnyNode(ctx, func(ctx context.Context, n admin.Node) error { return clearDefault(ctx, n, o, wanted) })
 		if err != nil {
 			return fmt.Errorf("remove %s: %w", catalog.Describe(o), err)

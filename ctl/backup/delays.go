@@ -102,7 +102,7 @@ func (d *delays) reason() string {
 
 // reportDelays is called when a round begins. Once the round has lasted explainAfter, it calls tell with each new reason for the
 // delay. No call of tell outlasts stop.
-func (d *delays) reportDelays(ctx context.Context, tell func(reason string)) (stop func()) {
+func (d *delays) reportDelays(ctx context.Context, tellOperator func(reason string)) (stop func()) {
 	d.mu.Lock()
 	d.failure, d.fault = nil, ""
 	d.mu.Unlock()
@@ -112,7 +112,7 @@ func (d *delays) reportDelays(ctx context.Context, tell func(reason string)) (st
 		for told, pause := "", explainAfter; retry.Sleep(ctx, pause); pause = explainEvery {
 			if now := d.reason(); now != told {
 				told = now
-				tell(now)
+				tellOperator(now)
 			}
 		}
 	})

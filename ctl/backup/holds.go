@@ -95,7 +95,7 @@ func (f *forwarder) reportHeldShovels() {
 		return
 	}
 	for _, t := range f.readers(f.objects.present) {
-		f.tell("%s is in the cluster already, and waits until the restore is complete", catalog.Describe(t.Object))
+		f.tellOperator("%s is in the cluster already, and waits until the restore is complete", catalog.Describe(t.Object))
 	}
 }
 

@@ -67,7 +67,7 @@ func (s *objectSet) noteDifferences(present []catalog.Object, foreign bool) erro
 		return err
 	}
 	for _, old := range unused {
-		s.tell("--map-node has no effect for %s: no policy that is restored names that node", old)
+		s.tellOperator("--map-node has no effect for %s: no policy that is restored names that node", old)
 	}
 	_, differing := catalog.Compare(mapped, present, foreign)
 	for _, o := range differing {

@@ -331,7 +331,7 @@ func (r *restoration) pauses(name archive.Name) bool {
 	record, exists := r.queues.records[name]
 	pauses := !exists || record.ID > r.run.Newest || slices.ContainsFunc(r.queues.active(), func(q *destination) bool { return q.Name == name })
 	if pauses {
-		r.tell("%s is paused, as it is in the backup; rabbitmqctl resume_queue ends that", name)
+		r.tellOperator("%s is paused, as it is in the backup; rabbitmqctl resume_queue ends that", name)
 	} else {
 		r.note("%s is paused in the backup, but gets no message, and so goes on delivering", name)
 	}
@@ -380,7 +380,7 @@ func isDelayQueue(name string) bool {
 func (r *restoration) reportShovelQueues(o catalog.Object) {
 	for _, name := range catalog.QueuesOf(o) {
 		if _, exists := r.queues.records[archive.Name{VHost: o.VHost, Name: name}]; exists && !r.out.Resumed {
-			r.tell("%s is created, and moves messages from or to queue %q, which is in the cluster already",
+			r.tellOperator("%s is created, and moves messages from or to queue %q, which is in the cluster already",
 				catalog.Describe(o), name)
 		}
 	}

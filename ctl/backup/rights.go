@@ -20,7 +20,7 @@ func (s *objectSet) planRights(all, present, absent []catalog.Object) {
 	b, own := s.out.Backup, s.cluster.info
 	related := b.Cluster == own.ID || slices.Contains(own.Predecessors, b.Cluster)
 	for _, grant := range catalog.Grants(absent, present, related, s.out.Resumed) {
-		s.tell("%s", grant)
+		s.tellOperator("%s", grant)
 	}
 	whole := len(s.VHosts) == 0 && len(b.VHosts) == 0
 	if whole && !s.rehearsal {
@@ -33,14 +33,14 @@ func (s *objectSet) planRights(all, present, absent []catalog.Object) {
 	surplus = surplus && s.Queue == ""
 	s.revokesGuest = surplus && known && b.Cluster != own.ID
 	if s.revokesGuest && !s.rehearsal {
-		s.tell("guest has no permissions in vhost '/' in the backup, so it loses those that this cluster began with")
+		s.tellOperator("guest has no permissions in vhost '/' in the backup, so it loses those that this cluster began with")
 	}
 	// Keep guest in the backup's own cluster, where somebody must have added that user since the backup.
 	s.deletesGuest = whole && b.Cluster != own.ID && catalog.KeepsDefaultUser(s.wanted, present) && catalog.HasDefaultAdministrator(present)
 	switch {
 	case s.rehearsal:
 	case s.deletesGuest:
-		s.tell("the backup has no user guest, so the guest that this cluster began with is deleted")
+		s.tellOperator("the backup has no user guest, so the guest that this cluster began with is deleted")
 	case whole && catalog.KeepsDefaultUser(s.wanted, present):
 		s.note("this cluster has the user guest with its default password, and the backup has no such user; " +
 			"rabbitmqctl delete_user guest removes it")

@@ -44,7 +44,7 @@ func (k *twinPlanner) hasOwnSite(t catalog.Twin) bool {
 func (k *twinPlanner) warnOfSharedQueues() {
 	if !k.rehearsal && k.out.Backup.Cluster != k.cluster.info.ID &&
 		slices.ContainsFunc(k.objects.late, catalog.ReachesOut) {
-		k.tell("the restored shovels and federation links use the same queues at other brokers as those of cluster "+
+		k.tellOperator("the restored shovels and federation links use the same queues at other brokers as those of cluster "+
 			"%q; if that still runs, each cluster gets only a part of the messages", k.out.Backup.ClusterName)
 	}
 }
@@ -68,7 +68,7 @@ func (k *twinPlanner) planSites() error {
 				subject, buffer, twinCure)
 			continue
 		case named && !t.Orphans():
-			k.tell("%s is in the cluster already, and takes over its queue %q", subject, buffer)
+			k.tellOperator("%s is in the cluster already, and takes over its queue %q", subject, buffer)
 		case !t.Orphans() || k.out.Backup.Cluster == own.ID:
 			continue
 		case (renames || !k.hasOwnSite(t)) && !k.run.mustStillCreate(t.Object):
@@ -76,7 +76,7 @@ func (k *twinPlanner) planSites() error {
 				"which are named after %q; %s", subject, t.Saved.Site, twinCure)
 			continue
 		default:
-			k.tell("%s is in the cluster already, and takes over its queues at other brokers, which are named after "+
+			k.tellOperator("%s is in the cluster already, and takes over its queues at other brokers, which are named after "+
 				"%q; what it has moved so far may come again", subject, t.Saved.Site)
 		}
 		if err := k.continueTwin(t, false); err != nil {
@@ -128,7 +128,7 @@ func (k *twinPlanner) takesPosition(t catalog.Twin) bool {
 	carriesOn = carriesOn || t.There.Position != nil && t.There.Position.Next == t.Saved.Position.Next
 	switch {
 	case len(streams) > 0 && local && t.Saved.Value == t.There.Value:
-		k.tell("%s is in the cluster already; it waits while its stream is filled, and comes back at offset %d",
+		k.tellOperator("%s is in the cluster already; it waits while its stream is filled, and comes back at offset %d",
 			subject, t.Saved.Position.Next)
 		return true
 	case len(streams) > 0 && (local || !carriesOn):

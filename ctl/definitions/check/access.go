@@ -16,8 +16,10 @@ import (
 
 // This file checks the definitions of users, virtual hosts and permissions.
 
+// user checks a user's entry, and creates the user or overwrites the password, tags and limits. Options.Adopted means that the entry comes
+// from a RabbitMQ cluster that Warren is taking over.
 func (c *checker) user(d admin.Definition) error {
-	u, err := read[struct {
+	u, err := decodeEntry[struct {
 		info.User
 		Password *string   `json:"password"` // in files that were written by hand
 		Limits   info.JSON `json:"limits"`
@@ -32,13 +34,13 @@ func (c *checker) user(d admin.Definition) error {
 	now := state.User{Name: u.Name, Tags: u.Tags}
 	refused := func(err error) error {
 		if exists && c.o.Adopted { // operators lock a user out by spoiling the hash, so remove the old password
-			c.deny(&state.PutUser{User: now})
+			c.applyRestricted(&state.PutUser{User: now})
 		}
 		return err
 	}
 	switch {
 	case u.PasswordHash != "":
-		if now.PasswordHash, err = hashOf(u.User); err != nil {
+		if now.PasswordHash, err = decodePasswordHash(u.User); err != nil {
 			return refused(err)
 		}
 	case u.Password != nil && exists && was.CheckPassword(*u.Password):
@@ -72,13 +74,14 @@ func (c *checker) user(d admin.Definition) error {
 	if limits.All { // the old cluster has removed limits
 		differs = append(differs, "limits")
 	}
-	if err := c.replace(&state.PutUser{User: now}, subject(d), exists, differs); err != nil || !limits.All && c.sameLimits(limits) {
+	if err := c.createOrUpdate(&state.PutUser{User: now}, subject(d), exists, differs); err != nil || !limits.All && c.sameLimits(limits) {
 		return err
 	}
-	return c.do(limits, true)
+	return c.applyCommand(limits, true)
 }
 
-func hashOf(u info.User) ([]byte, error) {
+// decodePasswordHash decodes a user's password hash, and checks that its length fits the algorithm.
+func decodePasswordHash(u info.User) ([]byte, error) {
 	hash, err := base64.StdEncoding.DecodeString(u.PasswordHash)
 	if err != nil {
 		return nil, admin.Errorf(admin.CodeValidation, "password_hash is not base64: %v", err)
@@ -89,6 +92,7 @@ func hashOf(u info.User) ([]byte, error) {
 	return hash, nil
 }
 
+// hasOtherLimits reports whether the user has a limit that l does not name.
 func (c *checker) hasOtherLimits(l *state.SetUserLimits) bool {
 	now := c.s.UserLimits(l.User)
 	return now != nil && slices.ContainsFunc(now.Limits, func(has state.Limit) bool {
@@ -96,6 +100,7 @@ func (c *checker) hasOtherLimits(l *state.SetUserLimits) bool {
 	})
 }
 
+// sameLimits reports whether the user already has every limit in l.
 func (c *checker) sameLimits(l *state.SetUserLimits) bool {
 	now := c.s.UserLimits(l.User)
 	for _, one := range l.Limits {
@@ -106,18 +111,18 @@ func (c *checker) sameLimits(l *state.SetUserLimits) bool {
 	return true
 }
 
-// replace executes a command that creates or overwrites an object. differs names the properties in which an existing object differs; if
+// createOrUpdate executes a command that creates or overwrites an object. differs names the properties in which an existing object differs; if
 // there are none, the command is skipped.
-func (c *checker) replace(cmd state.Command, subject string, exists bool, differs []string) error {
+func (c *checker) createOrUpdate(cmd state.Command, subject string, exists bool, differs []string) error {
 	if exists && len(differs) == 0 {
-		c.unchanged()
+		c.countUnchanged()
 		return nil
 	}
-	if err := c.do(cmd, exists); err != nil {
+	if err := c.applyCommand(cmd, exists); err != nil {
 		return err
 	}
 	if exists {
-		c.change(subject, "it exists, and gets the imported "+strings.Join(differs, " and "), "")
+		c.noteChanged(subject, "it exists, and gets the imported "+strings.Join(differs, " and "), "")
 	}
 	return nil
 }
@@ -151,8 +156,9 @@ type vhostJSON struct {
 	}
 }
 
+// vhost checks a virtual host's entry, and creates or updates it. Properties that the entry omits keep their values.
 func (c *checker) vhost(d admin.Definition) error {
-	v, err := read[vhostJSON](d)
+	v, err := decodeEntry[vhostJSON](d)
 	if err != nil {
 		return err
 	}
@@ -186,21 +192,22 @@ func (c *checker) vhost(d admin.Definition) error {
 	if now.Description != was.Description || !slices.Equal(now.Tags, was.Tags) || now.DefaultQueueType != was.DefaultQueueType {
 		differs = []string{"description, tags and default queue type"}
 	}
-	err = c.replace(now, subject(d), exists, differs)
+	err = c.createOrUpdate(now, subject(d), exists, differs)
 	if err == nil && !exists {
-		err = c.defaults(v.Name)
+		err = c.applyDefaults(v.Name)
 	}
 	if err == nil && v.Tracing != nil && bool(*v.Tracing) != was.Tracing {
-		err = c.do(&state.SetTracing{Vhost: v.Name, On: bool(*v.Tracing)}, true)
+		err = c.applyCommand(&state.SetTracing{Vhost: v.Name, On: bool(*v.Tracing)}, true)
 	}
 	if err != nil || !v.Metadata.Protected || was.Protected {
 		return err
 	}
-	return c.do(&state.Protect{Vhost: v.Name, On: true}, true)
+	return c.applyCommand(&state.Protect{Vhost: v.Name, On: true}, true)
 }
 
+// permission checks and sets a user's permissions in a virtual host.
 func (c *checker) permission(d admin.Definition) error {
-	p, err := read[info.Permission](d)
+	p, err := decodeEntry[info.Permission](d)
 	if err != nil {
 		return err
 	}
@@ -208,50 +215,53 @@ func (c *checker) permission(d admin.Definition) error {
 	was, exists := c.s.Permission(p.User, p.VHost)
 	if err := Patterns(p.Configure, p.Write, p.Read); err != nil {
 		if exists {
-			c.deny(&state.SetPermission{Permission: state.Permission{
-				User: p.User, Vhost: p.VHost, Configure: orNothing(p.Configure), Write: orNothing(p.Write), Read: orNothing(p.Read),
+			c.applyRestricted(&state.SetPermission{Permission: state.Permission{
+				User: p.User, Vhost: p.VHost, Configure: validOrMatchNothing(p.Configure), Write: validOrMatchNothing(p.Write), Read: validOrMatchNothing(p.Read),
 			}})
 		}
 		return err
 	}
-	return c.replace(&state.SetPermission{Permission: now}, subject(d), exists, different(exists && *was != now, "patterns"))
+	return c.createOrUpdate(&state.SetPermission{Permission: now}, subject(d), exists, differenceIf(exists && *was != now, "patterns"))
 }
 
+// topicPermission checks and sets a user's topic permissions for an exchange.
 func (c *checker) topicPermission(d admin.Definition) error {
-	p, err := read[info.TopicPermission](d)
+	p, err := decodeEntry[info.TopicPermission](d)
 	if err != nil {
 		return err
 	}
 	if err := Patterns(p.Write, p.Read); err != nil {
-		c.deny(&state.SetTopicPermission{Permission: state.TopicPermission{
-			User: p.User, Vhost: p.VHost, Exchange: p.Exchange, Write: orNothing(p.Write), Read: orNothing(p.Read),
+		c.applyRestricted(&state.SetTopicPermission{Permission: state.TopicPermission{
+			User: p.User, Vhost: p.VHost, Exchange: p.Exchange, Write: validOrMatchNothing(p.Write), Read: validOrMatchNothing(p.Read),
 		}})
 		return err
 	}
 	now := state.TopicPermission{User: p.User, Vhost: p.VHost, Exchange: p.Exchange, Write: p.Write, Read: p.Read}
 	was, exists := c.s.TopicPermission(p.VHost, p.User, p.Exchange)
-	return c.replace(&state.SetTopicPermission{Permission: now}, subject(d), exists, different(exists && *was != now, "patterns"))
+	return c.createOrUpdate(&state.SetTopicPermission{Permission: now}, subject(d), exists, differenceIf(exists && *was != now, "patterns"))
 }
 
 // matchesNothing stands in for a pattern that is refused.
 const matchesNothing = "(?!)"
 
-func orNothing(pattern string) string {
+// validOrMatchNothing returns a valid pattern unchanged, and matchesNothing for an invalid one.
+func validOrMatchNothing(pattern string) string {
 	if Patterns(pattern) != nil {
 		return matchesNothing
 	}
 	return pattern
 }
 
-// deny sets a restricted version of a refused user or permission, if the import skips refused definitions. Otherwise skipping would grant
+// applyRestricted sets a restricted version of a refused user or permission, if the import skips refused definitions. Otherwise skipping would grant
 // more than the file: a user would keep an older, wider permission, and a user without a topic permission may use every topic.
-func (c *checker) deny(rest state.Command) {
+func (c *checker) applyRestricted(rest state.Command) {
 	if c.o.Skip {
-		_ = c.do(rest, true) // this fails only if the user or the virtual host is left out, and then nobody has the right
+		_ = c.applyCommand(rest, true) // this fails only if the user or the virtual host is left out, and then nobody has the right
 	}
 }
 
-func different(differs bool, what string) []string {
+// differenceIf returns the argument differs of replace: a list with what, or nil if nothing differs.
+func differenceIf(differs bool, what string) []string {
 	if !differs {
 		return nil
 	}

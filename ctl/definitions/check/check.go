@@ -67,10 +67,10 @@ type Result struct {
 
 // File checks the entries of a file, which are in the order of definitions.Parse, against the metadata.
 func File(all []admin.Definition, now *state.Image, o Options) Result {
-	c := &checker{o: o, trial: state.NewTrial(now), left: map[object]int{}}
+	c := &checker{o: o, trial: state.NewTrial(now), leftOut: map[object]int{}}
 	c.s = c.trial.State()
 	if o.Memory > 0 && c.leastMemory(all) > o.Memory {
-		return noRoom(o.Memory)
+		return noRoomResult(o.Memory)
 	}
 	for _, d := range all {
 		if o.Interrupted != nil && o.Interrupted() != nil {
@@ -78,12 +78,12 @@ func File(all []admin.Definition, now *state.Image, o Options) Result {
 		}
 		c.entry(d)
 		if o.Memory > 0 && c.memory > o.Memory {
-			return noRoom(o.Memory)
+			return noRoomResult(o.Memory)
 		}
 	}
 	c.notePassedOver()
 	c.noteUnmet()
-	c.finish()
+	c.finishReport()
 	if c.out.Report.Refused > 0 && !o.Skip {
 		c.out.Commands = nil
 	}
@@ -92,12 +92,12 @@ func File(all []admin.Definition, now *state.Image, o Options) Result {
 
 // checker tries the entries of a definitions file one by one on a copy of the metadata, and collects the commands and the report.
 type checker struct {
-	o     Options
-	trial *state.Trial
-	s     *state.State // the trial's state, with all earlier entries applied
-	out   Result
-	left  map[object]int // the objects left out, each with the number of bindings left out with it
-	lines []line
+	o       Options
+	trial   *state.Trial
+	s       *state.State // the trial's state, with all earlier entries applied
+	out     Result
+	leftOut map[object]int // the objects left out, each with the number of bindings left out with it
+	lines   []line
 	// withoutVHost is how many entries name no virtual host.
 	withoutVHost int
 	memory       uint64 // the memory that the new objects take on each node
@@ -124,7 +124,7 @@ func (c *checker) entry(d admin.Definition) {
 	}
 	d, err := c.withDefaultVHost(d)
 	if err == nil {
-		err = c.take(d)
+		err = c.checkSection(d)
 	}
 	if errors.Is(err, errNoVHost) {
 		c.withoutVHost++
@@ -137,8 +137,8 @@ func (c *checker) entry(d admin.Definition) {
 	}
 }
 
-// take checks an entry according to its section. An error means that the entry is refused.
-func (c *checker) take(d admin.Definition) error {
+// checkSection checks an entry according to its section. An error means that the entry is refused.
+func (c *checker) checkSection(d admin.Definition) error {
 	switch d.Section {
 	case admin.SectionUsers:
 		return c.user(d)
@@ -164,24 +164,24 @@ func (c *checker) take(d admin.Definition) error {
 	return nil // a section from another product, which RabbitMQ ignores too
 }
 
-// defaults gives a new virtual host what Options.Defaults has for it.
-func (c *checker) defaults(vhost string) error {
+// applyDefaults gives a new virtual host what Options.Defaults has for it.
+func (c *checker) applyDefaults(vhost string) error {
 	if c.o.Defaults == nil || c.o.Adopted { // an adopted virtual host gets only the old cluster's definitions
 		return nil
 	}
 	all, err := c.o.Defaults(vhost)
 	for _, d := range all {
-		named, _ := read[struct{ Name string }](d) // take reports what cannot be read
+		named, _ := decodeEntry[struct{ Name string }](d) // take reports what cannot be read
 		if _, exists := c.s.User(named.Name); err == nil && (d.Section != admin.SectionUsers || !exists) {
-			err = c.take(d)
+			err = c.checkSection(d)
 		}
 	}
 	return err
 }
 
-// do tries a command on the copy of the metadata, adds it to the result and counts it. With was, the command changes an existing object,
+// applyCommand tries a command on the copy of the metadata, adds it to the result and counts it. With was, the command changes an existing object,
 // and so does not count as a creation.
-func (c *checker) do(cmd state.Command, was bool) error {
+func (c *checker) applyCommand(cmd state.Command, was bool) error {
 	if err := checkSizes(cmd); err != nil {
 		return err
 	}
@@ -200,7 +200,7 @@ func (c *checker) do(cmd state.Command, was bool) error {
 	return nil
 }
 
-func (c *checker) unchanged() { c.out.Report.Unchanged++ }
+func (c *checker) countUnchanged() { c.out.Report.Unchanged++ }
 
 // refuse reports an entry as refused, unless Options.Alone or Options.Tolerated excuses the error.
 func (c *checker) refuse(subject string, err error) {
@@ -223,17 +223,17 @@ func (c *checker) leaveOut(o object, err error, cure string) {
 		c.out.Fault = err
 	}
 	c.out.Report.Ignored++
-	c.left[o] = 0
+	c.leftOut[o] = 0
 	reason, _ := explain(err)
 	c.lines = append(c.lines, line{admin.ImportLine{Outcome: admin.ImportIgnored, Subject: o.String(), Reason: reason, Cure: cure}, o})
 }
 
-func (c *checker) ignore(subject, reason, cure string) {
+func (c *checker) noteIgnored(subject, reason, cure string) {
 	c.out.Report.Ignored++
 	c.note(admin.ImportIgnored, subject, reason, cure)
 }
 
-func (c *checker) change(subject, reason, cure string) {
+func (c *checker) noteChanged(subject, reason, cure string) {
 	c.out.Report.Changed++
 	c.note(admin.ImportChanged, subject, reason, cure)
 }
@@ -243,8 +243,8 @@ func (c *checker) note(outcome, subject, reason, cure string) {
 	c.lines = append(c.lines, line{ImportLine: admin.ImportLine{Outcome: outcome, Subject: subject, Reason: reason, Cure: cure}})
 }
 
-// finish sorts the report's lines with the refusals first, and limits their number.
-func (c *checker) finish() {
+// finishReport sorts the report's lines with the refusals first, and limits their number.
+func (c *checker) finishReport() {
 	order := []string{admin.ImportRefused, admin.ImportIgnored, admin.ImportChanged}
 	slices.SortStableFunc(c.lines, func(a, b line) int {
 		return cmp.Compare(slices.Index(order, a.Outcome), slices.Index(order, b.Outcome))
@@ -252,11 +252,11 @@ func (c *checker) finish() {
 	report := &c.out.Report
 	report.Lines = []admin.ImportLine{}
 	for _, l := range c.lines {
-		if n := c.left[l.of]; l.of != (object{}) && n > 0 {
-			l.Reason += fmt.Sprintf("; %s left out with it", counted(n, "binding is", "bindings are"))
+		if n := c.leftOut[l.of]; l.of != (object{}) && n > 0 {
+			l.Reason += fmt.Sprintf("; %s left out with it", pluralise(n, "binding is", "bindings are"))
 		}
 		if c.withoutVHost > 1 && strings.HasPrefix(l.Reason, errNoVHost.Error()) {
-			l.Reason += fmt.Sprintf(", nor do %s", counted(c.withoutVHost-1, "other entry", "other entries"))
+			l.Reason += fmt.Sprintf(", nor do %s", pluralise(c.withoutVHost-1, "other entry", "other entries"))
 		}
 		if len(report.Lines) == admin.MaxImportLines {
 			report.More++
@@ -266,7 +266,7 @@ func (c *checker) finish() {
 	}
 }
 
-func counted(n int, one, more string) string {
+func pluralise(n int, one, more string) string {
 	if n == 1 {
 		return "1 " + one
 	}
@@ -287,14 +287,14 @@ func (c *checker) withDefaultVHost(d admin.Definition) (admin.Definition, error)
 	default:
 		return d, nil
 	}
-	v, err := read[struct{ VHost *string }](d)
+	v, err := decodeEntry[struct{ VHost *string }](d)
 	if err != nil || v.VHost != nil {
 		return d, err
 	}
 	if c.o.VHost == "" {
 		return d, errNoVHost
 	}
-	fields, err := read[map[string]json.RawMessage](d)
+	fields, err := decodeEntry[map[string]json.RawMessage](d)
 	if err != nil {
 		return d, err
 	}
@@ -308,8 +308,8 @@ func (c *checker) withDefaultVHost(d admin.Definition) (admin.Definition, error)
 	return d, err
 }
 
-// read decodes an entry.
-func read[T any](d admin.Definition) (T, error) {
+// decodeEntry decodes an entry.
+func decodeEntry[T any](d admin.Definition) (T, error) {
 	var zero T
 	return readWithDefaults(d, zero)
 }
@@ -324,7 +324,7 @@ func readWithDefaults[T any](d admin.Definition, v T) (T, error) {
 
 // requireKeys refuses an entry that omits one of the keys that say which object it is, as RabbitMQ does.
 func requireKeys(d admin.Definition, keys ...string) error {
-	present, err := read[map[string]any](d)
+	present, err := decodeEntry[map[string]any](d)
 	for _, key := range keys {
 		if err == nil && present[key] == nil {
 			return admin.Errorf(admin.CodeValidation, "it has no %s", key)

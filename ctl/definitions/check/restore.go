@@ -30,7 +30,7 @@ func (o *obstacle) Error() string { return o.reason }
 
 // Restore checks objects against the metadata. The result has the commands of those that are not refused.
 func Restore(objects []Restorable, now *state.Image, quotas state.Quotas, o Options) Result {
-	c := &checker{o: o, trial: state.NewTrial(now), left: map[object]int{}}
+	c := &checker{o: o, trial: state.NewTrial(now), leftOut: map[object]int{}}
 	c.s = c.trial.State()
 	for _, one := range objects {
 		before := len(c.out.Commands)
@@ -44,17 +44,18 @@ func Restore(objects []Restorable, now *state.Image, quotas state.Quotas, o Opti
 		}
 		c.out.Report.Created++
 	}
-	c.finish()
+	c.finishReport()
 	return c.out
 }
 
+// restore tries the commands of one object on the copy of the metadata, and adds them to the result. An error refuses the object.
 func (c *checker) restore(one Restorable, quotas state.Quotas) error {
 	for _, data := range one.Commands {
 		cmd, _, _, err := state.Decode(data)
 		if err != nil || !restorable(cmd) {
 			return &obstacle{"this version cannot read it", "upgrade the cluster to the version that made the backup"}
 		}
-		if err := c.fit(one.Subject, cmd); err != nil {
+		if err := c.adaptToCluster(one.Subject, cmd); err != nil {
 			return err
 		}
 		if refused := quotas.Check(c.s, cmd); refused != nil {
@@ -90,8 +91,8 @@ func restorable(cmd state.Command) bool {
 	return false
 }
 
-// fit adapts a backup's command to this cluster, such as the nodes of a policy or a queue, and refuses a command that cannot work here.
-func (c *checker) fit(subject string, cmd state.Command) error {
+// adaptToCluster adapts a backup's command to this cluster, such as the nodes of a policy or a queue, and refuses a command that cannot work here.
+func (c *checker) adaptToCluster(subject string, cmd state.Command) error {
 	switch cmd := cmd.(type) {
 	case *state.SetPolicy:
 		c.mapNodes(subject, cmd.Policy.Definition)
@@ -148,6 +149,7 @@ func (c *checker) mapNodes(subject string, d policy.Definition) {
 	}
 }
 
+// explainRestore turns an error into a reason and advice for a restore, in which the operator has no file to correct.
 func explainRestore(err error) (reason, cure string) {
 	var own *obstacle
 	var refused *state.Error
@@ -201,7 +203,7 @@ func NoteShortQueues(r *Result, queues []*state.Queue) {
 		r.Report.Lines = append(r.Report.Lines, admin.ImportLine{
 			Outcome: admin.ImportChanged, Subject: subject,
 			Reason: fmt.Sprintf("it gets its messages, but will refuse publishes: policy %q has ha-min-in-sync %d, and the queue "+
-				"has %s here", key[1], q.MinCopies(), counted(len(q.Members), "copy", "copies")),
+				"has %s here", key[1], q.MinCopies(), pluralise(len(q.Members), "copy", "copies")),
 			Cure: admin.CureTooFewCopies,
 		})
 	}

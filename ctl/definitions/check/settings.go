@@ -43,15 +43,16 @@ func OwnLimits(of *state.Limits) []state.Limit {
 	return nil
 }
 
+// parameter checks and sets a runtime parameter, or the limits or the operator policy that it stands for.
 func (c *checker) parameter(d admin.Definition) error {
-	p, err := read[info.Parameter](d)
+	p, err := decodeEntry[info.Parameter](d)
 	if err != nil {
 		return err
 	}
 	switch p.Component {
 	case ComponentLimits:
 		// RabbitMQ keeps the parameter when its last limit is cleared, and exports it as an empty list.
-		all, err := Limits(string(objectOf(json.RawMessage(p.Value))), "limits", state.LimitConnections, state.LimitQueues, state.LimitBytes)
+		all, err := Limits(string(pairsToObject(json.RawMessage(p.Value))), "limits", state.LimitConnections, state.LimitQueues, state.LimitBytes)
 		if err != nil {
 			return err
 		}
@@ -60,17 +61,17 @@ func (c *checker) parameter(d admin.Definition) error {
 			all = append(all, OwnLimits(was)...)
 		}
 		if was == nil && len(all) == 0 {
-			c.unchanged()
+			c.countUnchanged()
 			return nil
 		}
 		same := was != nil && len(was.Limits) == len(all)
 		for _, l := range all {
 			same = same && slices.Contains(was.Limits, l)
 		}
-		return c.replace(&state.SetVhostLimits{Vhost: p.VHost, Limits: all}, subject(d), was != nil, different(!same, "limits"))
+		return c.createOrUpdate(&state.SetVhostLimits{Vhost: p.VHost, Limits: all}, subject(d), was != nil, differenceIf(!same, "limits"))
 	case ComponentOperator:
 		entry := admin.Definition{Section: d.Section, JSON: string(p.Value)}
-		value, err := read[PolicyJSON](entry)
+		value, err := decodeEntry[PolicyJSON](entry)
 		if err != nil {
 			return err
 		}
@@ -79,7 +80,7 @@ func (c *checker) parameter(d admin.Definition) error {
 		}
 		return c.setPolicy(fmt.Sprintf("operator policy '%s' in vhost '%s'", p.Name, p.VHost), info.Policy{
 			VHost: p.VHost, Name: p.Name, Pattern: value.Pattern, ApplyTo: value.ApplyTo, Priority: value.Priority,
-			Definition: info.JSON(objectOf(value.Definition)),
+			Definition: info.JSON(pairsToObject(value.Definition)),
 		}, true)
 	}
 	set, err := Parameter(p)
@@ -87,14 +88,14 @@ func (c *checker) parameter(d admin.Definition) error {
 		return err
 	}
 	was, exists := c.s.Parameter(p.VHost, p.Component, p.Name)
-	if err := c.replace(set, subject(d), exists, different(exists && was.Value != set.Value, "value")); err != nil {
+	if err := c.createOrUpdate(set, subject(d), exists, differenceIf(exists && was.Value != set.Value, "value")); err != nil {
 		return err
 	}
 	for _, note := range parameter.Ineffective(p.Component, set.Value) {
-		c.change(subject(d), note, "correct the key, or remove it")
+		c.noteChanged(subject(d), note, "correct the key, or remove it")
 	}
 	if p.Component == "shovel" && !exists && !c.o.Single && !c.o.Adopted {
-		c.change(subject(d), "it begins to run in this cluster, too", "clear it where it should not run")
+		c.noteChanged(subject(d), "it begins to run in this cluster, too", "clear it where it should not run")
 	}
 	return nil
 }
@@ -111,9 +112,9 @@ func Parameter(p info.Parameter) (*state.SetParameter, error) {
 	return &state.SetParameter{Vhost: p.VHost, Component: p.Component, Name: p.Name, Value: value}, nil
 }
 
-// objectOf converts a definition that is a list of pairs into a JSON object, and returns any other text unchanged. RabbitMQ 3.10 writes the
+// pairsToObject converts a definition that is a list of pairs into a JSON object, and returns any other text unchanged. RabbitMQ 3.10 writes the
 // definitions of operator policies as such lists.
-func objectOf(text json.RawMessage) json.RawMessage {
+func pairsToObject(text json.RawMessage) json.RawMessage {
 	var pairs [][2]json.RawMessage
 	if json.Unmarshal(text, &pairs) != nil {
 		return text
@@ -149,13 +150,14 @@ func Limits(text, what string, known ...string) ([]state.Limit, error) {
 	return out, nil
 }
 
+// global checks and sets a global parameter, unless it is one of the cluster's internal records.
 func (c *checker) global(d admin.Definition) error {
-	p, err := read[info.Parameter](d)
+	p, err := decodeEntry[info.Parameter](d)
 	if err != nil || p.Name == "internal_cluster_id" {
 		return err // internal_cluster_id is skipped, because this cluster has its own
 	}
 	if admin.OwnRecord(p.Name) {
-		c.ignore(subject(d), "it is a record that a cluster keeps about itself", "remove it from the file")
+		c.noteIgnored(subject(d), "it is a record that a cluster keeps about itself", "remove it from the file")
 		return nil
 	}
 	set, err := Global(p.Name, string(p.Value))
@@ -168,7 +170,7 @@ func (c *checker) global(d admin.Definition) error {
 			exists, same = true, g.Value == set.Value
 		}
 	}
-	return c.replace(set, subject(d), exists, different(!same, "value"))
+	return c.createOrUpdate(set, subject(d), exists, differenceIf(!same, "value"))
 }
 
 // Global returns the command that sets a global parameter. Errors: policy.ErrJSON, and an *admin.Error for an invalid value of a parameter
@@ -191,16 +193,16 @@ func Global(name, value string) (*state.SetGlobalParameter, error) {
 		}
 	}
 	if name == info.MQTTVHostsByPort || name == info.MQTTVHostsByCertificate {
-		if err := vhostMapping(name, value); err != nil {
+		if err := checkVHostMapping(name, value); err != nil {
 			return nil, err
 		}
 	}
 	return cmd, nil
 }
 
-// vhostMapping checks a mapping from ports or certificates to virtual hosts. A malformed one would silently send MQTT clients to the
+// checkVHostMapping checks a mapping from ports or certificates to virtual hosts. A malformed one would silently send MQTT clients to the
 // default virtual host.
-func vhostMapping(name, value string) error {
+func checkVHostMapping(name, value string) error {
 	var mapping map[string]any
 	if json.Unmarshal([]byte(value), &mapping) != nil || mapping == nil {
 		return admin.Errorf(admin.CodeValidation, "%s must be a JSON object whose values are names of virtual hosts", name)
@@ -239,7 +241,7 @@ func Policy(p info.Policy, operator bool) (*state.SetPolicy, error) {
 }
 
 func (c *checker) policy(d admin.Definition) error {
-	p, err := read[info.Policy](d)
+	p, err := decodeEntry[info.Policy](d)
 	if err != nil {
 		return err
 	}
@@ -252,17 +254,18 @@ func (c *checker) policy(d admin.Definition) error {
 // requirePattern refuses a policy without the key "pattern", as RabbitMQ does. An empty pattern matches every name, so a forgotten key
 // would apply the policy's limits to all queues.
 func requirePattern(policy admin.Definition) error {
-	p, err := read[struct{ Pattern *string }](policy)
+	p, err := decodeEntry[struct{ Pattern *string }](policy)
 	if err == nil && p.Pattern == nil {
 		return admin.Errorf(admin.CodeValidation, `it has no pattern; add "pattern": ".*" if it should apply to every name`)
 	}
 	return err
 }
 
+// setPolicy sets a policy or an operator policy, after removing its unknown keys and mapping its node names.
 func (c *checker) setPolicy(subject string, p info.Policy, operator bool) error {
 	var keys map[string]json.RawMessage
 	if p.Definition.Read(&keys) == nil && len(keys) > 0 {
-		fewer, mapped := c.knownKeys(subject, keys, operator), c.nodes(subject, keys)
+		fewer, mapped := c.dropUnknownKeys(subject, keys, operator), c.nodes(subject, keys)
 		if len(keys) == 0 {
 			return nil // all its keys were unknown, and have been reported
 		}
@@ -283,16 +286,16 @@ func (c *checker) setPolicy(subject string, p info.Policy, operator bool) error 
 	was, exists := c.s.Policy(p.VHost, p.Name, operator)
 	same := exists && was.Pattern == set.Policy.Pattern && was.ApplyTo == set.Policy.ApplyTo && was.Priority == set.Policy.Priority &&
 		slices.Equal(was.Definition, set.Policy.Definition)
-	return c.replace(set, subject, exists, different(!same, "pattern, priority and definition"))
+	return c.createOrUpdate(set, subject, exists, differenceIf(!same, "pattern, priority and definition"))
 }
 
-// knownKeys refuses each key that Warren does not know and removes it from keys, so that the policy can still be set with the others. It
+// dropUnknownKeys refuses each key that Warren does not know and removes it from keys, so that the policy can still be set with the others. It
 // reports whether it removed any.
-func (c *checker) knownKeys(subject string, keys map[string]json.RawMessage, operator bool) (fewer bool) {
+func (c *checker) dropUnknownKeys(subject string, keys map[string]json.RawMessage, operator bool) (fewer bool) {
 	if c.o.Single {
 		return false // a single policy is refused later, with all its unknown keys and in RabbitMQ's words
 	}
-	for _, key := range sorted(keys) {
+	for _, key := range sortedKeys(keys) {
 		if policy.Knows(key, operator) {
 			continue
 		}
@@ -326,11 +329,11 @@ func (c *checker) nodes(subject string, keys map[string]json.RawMessage) (mapped
 		keys["ha-params"] = text
 	}
 	if len(missing) > 0 && !c.o.Single {
-		c.ignore(subject, fmt.Sprintf("it puts mirrors on %s, which this cluster does not have", strings.Join(MapNodes(missing, nil), ", ")),
+		c.noteIgnored(subject, fmt.Sprintf("it puts mirrors on %s, which this cluster does not have", strings.Join(MapNodes(missing, nil), ", ")),
 			fmt.Sprintf("say which nodes take their place: --map-node %s=NAME", unplaced[0]))
 	}
 	if twice := listed - len(names); twice > 0 && !c.o.Single {
-		c.change(subject, fmt.Sprintf("--map-node leaves %d of its %d nodes, so its queues have fewer copies", len(names), listed),
+		c.noteChanged(subject, fmt.Sprintf("--map-node leaves %d of its %d nodes, so its queues have fewer copies", len(names), listed),
 			"map each node to another one")
 	}
 	return mapped

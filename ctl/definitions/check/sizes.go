@@ -73,9 +73,9 @@ func (c *checker) leastMemory(all []admin.Definition) uint64 {
 	return uint64(max(queues, 0))*c.memoryOf(&state.DeclareQueue{}) + uint64(max(vhosts, 0))*c.memoryOf(&state.AddVhost{})
 }
 
-// noRoom is the result of an import whose new objects would keep the nodes above their memory watermark even when empty. It is refused
+// noRoomResult is the result of an import whose new objects would keep the nodes above their memory watermark even when empty. It is refused
 // whole, also with Options.Skip.
-func noRoom(memory uint64) Result {
+func noRoomResult(memory uint64) Result {
 	line := admin.ImportLine{
 		Outcome: admin.ImportRefused, Subject: "the file",
 		Reason: fmt.Sprintf("its new queues and vhosts need more than %d MiB of memory on each node", memory>>20),

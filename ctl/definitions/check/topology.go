@@ -41,16 +41,17 @@ func ReadExchange(d admin.Definition) (info.Exchange, error) {
 	return readWithDefaults(d, info.Exchange{Durable: true})
 }
 
-// federated reports whether a name is one that RabbitMQ gives to the objects that a federation link creates at its upstream.
-func federated(name string) bool { return strings.HasPrefix(name, "federation: ") }
+// isFederationName reports whether a name is one that RabbitMQ gives to the objects that a federation link creates at its upstream.
+func isFederationName(name string) bool { return strings.HasPrefix(name, "federation: ") }
 
+// exchange checks an exchange's entry and declares it, together with its internal queue if its type has one.
 func (c *checker) exchange(d admin.Definition) error {
 	x, err := ReadExchange(d)
 	if err != nil {
 		return err
 	}
 	o := object{x.VHost, state.KindExchange, x.Name}
-	if x.Type == "x-federation-upstream" || federated(x.Name) {
+	if x.Type == "x-federation-upstream" || isFederationName(x.Name) {
 		c.leaveOut(o, errors.New("a federation link created it for itself"), "nothing: a link that still runs creates it again")
 		return nil
 	}
@@ -62,11 +63,11 @@ func (c *checker) exchange(d admin.Definition) error {
 		if err == nil {
 			_, err = c.trial.Do(cmd)
 		}
-		c.stays(o, err)
+		c.noteExisting(o, err)
 		return nil
 	}
 	if err == nil {
-		err = c.do(cmd, false)
+		err = c.applyCommand(cmd, false)
 	}
 	if err == nil {
 		c.noteIneffective(o, declare.IneffectiveOnExchange(x.Type, field.TableOf(x.Arguments)))
@@ -74,7 +75,7 @@ func (c *checker) exchange(d admin.Definition) error {
 	if err == nil && state.OwnQueue(x.Name, x.Type) != "" {
 		var hold *state.DeclareQueue
 		if hold, err = declare.HoldingQueue(cmd, c.o.Node, 0); err == nil {
-			err = c.do(hold, true)
+			err = c.applyCommand(hold, true)
 		}
 	}
 	return c.noteIfRefused(o, err)
@@ -82,29 +83,31 @@ func (c *checker) exchange(d admin.Definition) error {
 
 func (c *checker) noteIneffective(o object, notes []declare.Note) {
 	for _, note := range notes {
-		c.change(o.String(), "its argument '"+note.Argument+"' has no effect", note.Reason)
+		c.noteChanged(o.String(), "its argument '"+note.Argument+"' has no effect", note.Reason)
 	}
 }
 
-// stays reports that an existing object is left unchanged. err says how the file's version differs, or is nil if it does not.
-func (c *checker) stays(o object, err error) {
+// noteExisting reports that an existing object is left unchanged. err says how the file's version differs, or is nil if it does not.
+func (c *checker) noteExisting(o object, err error) {
 	if err == nil || errors.Is(err, state.ErrQueueDown) {
-		c.unchanged()
+		c.countUnchanged()
 		return
 	}
 	reason, _ := explain(err)
 	c.out.Differing = append(c.out.Differing, o.String())
-	c.ignore(o.String(), "it exists with other properties, and stays as it is: "+reason, "delete it first if it should be as in the file")
+	c.noteIgnored(o.String(), "it exists with other properties, and stays as it is: "+reason, "delete it first if it should be as in the file")
 }
 
 // noteIfRefused records an object as left out if err is not nil, so that its bindings are skipped too. It returns err.
 func (c *checker) noteIfRefused(o object, err error) error {
 	if err != nil {
-		c.left[o] = 0
+		c.leftOut[o] = 0
 	}
 	return err
 }
 
+// queue checks a queue's entry and declares it. Queues that the broker or a federation link declares for itself are left out, unless the
+// entry is a single declaration (Options.Single) and not part of a file.
 func (c *checker) queue(d admin.Definition) error {
 	q, err := ReadQueue(d)
 	if err := cmp.Or(err, requireKeys(d, "name")); err != nil {
@@ -127,15 +130,15 @@ func (c *checker) queue(d admin.Definition) error {
 	}
 	declaration, node, err := declare.Resolve(c.s, q.VHost, declaration, c.o.Node)
 	if err != nil {
-		c.stays(o, err)
+		c.noteExisting(o, err)
 		return nil
 	}
-	if !c.o.Single && federated(q.Name) {
+	if !c.o.Single && isFederationName(q.Name) {
 		c.leaveOut(o, errors.New("a federation link created it for itself"), "nothing: a link that still runs creates it again")
 		return nil
 	}
 	if was, exists := c.s.Queue(q.VHost, q.Name); exists {
-		c.stays(o, declare.SameQueue(was, declaration, state.Owner{}))
+		c.noteExisting(o, declare.SameQueue(was, declaration, state.Owner{}))
 		return nil
 	}
 	if !c.o.Single && state.IsHoldingQueue(q.Name) {
@@ -150,7 +153,7 @@ func (c *checker) queue(d admin.Definition) error {
 		if !c.o.Single && cmd.Locator != placement.Random { // an import has no client connection whose node the queues could be placed on
 			cmd.Locator = placement.MinMasters
 		}
-		err = c.do(cmd, false)
+		err = c.applyCommand(cmd, false)
 	}
 	if err == nil {
 		c.noteIneffective(o, declare.Ineffective(declaration.Arguments))
@@ -158,8 +161,9 @@ func (c *checker) queue(d admin.Definition) error {
 	return c.noteIfRefused(o, err)
 }
 
+// binding checks a binding's entry and creates it. A binding is skipped if either end is missing or was left out.
 func (c *checker) binding(d admin.Definition) error {
-	b, err := read[info.Binding](d)
+	b, err := decodeEntry[info.Binding](d)
 	if err := cmp.Or(err, requireKeys(d, "source", "destination")); err != nil {
 		return err
 	}
@@ -168,17 +172,17 @@ func (c *checker) binding(d admin.Definition) error {
 	}
 	source, to := object{b.VHost, state.KindExchange, b.Source}, object{b.VHost, state.Kind(b.DestinationKind), b.Destination}
 	if b.Source == state.EventExchange && !c.o.Single && !c.has(source) && c.has(to) { // exports leave out the event exchange
-		if err := c.do(state.DeclareEventExchange(b.VHost), false); err != nil {
+		if err := c.applyCommand(state.DeclareEventExchange(b.VHost), false); err != nil {
 			return err
 		}
 	}
 	for _, end := range []object{source, to} {
-		if n, left := c.left[end]; left {
-			c.left[end] = n + 1
+		if n, leftOut := c.leftOut[end]; leftOut {
+			c.leftOut[end] = n + 1
 			return nil // the line of the left-out object counts this binding
 		}
 		if !c.has(end) {
-			c.ignore(subject(d), "there is no "+end.String(), "add it to the file, or bind it again where it is declared")
+			c.noteIgnored(subject(d), "there is no "+end.String(), "add it to the file, or bind it again where it is declared")
 			return nil
 		}
 	}
@@ -192,7 +196,7 @@ func (c *checker) binding(d admin.Definition) error {
 	if err != nil {
 		return err
 	}
-	return c.do(&state.Bind{Binding: binding}, false)
+	return c.applyCommand(&state.Bind{Binding: binding}, false)
 }
 
 func (c *checker) has(o object) (ok bool) {
@@ -204,4 +208,4 @@ func (c *checker) has(o object) (ok bool) {
 	return ok
 }
 
-func sorted(keys map[string]json.RawMessage) []string { return slices.Sorted(maps.Keys(keys)) }
+func sortedKeys(keys map[string]json.RawMessage) []string { return slices.Sorted(maps.Keys(keys)) }

@@ -37,6 +37,7 @@ func lostCopies(was, now *state.Queue, nodes []*state.Node) (losses []string) {
 	if had, has := was.CopiesWanted(nodes), now.CopiesWanted(nodes); has < had {
 		losses = append(losses, fmt.Sprintf("the copies go from %d to %d", had, has))
 	}
+	// The ha-* keys below matter only for classic queues that were mirrored.
 	if now.Type.ByMajority() || !was.Mirrored() {
 		return losses
 	}
@@ -69,8 +70,8 @@ func lostSafeguards(had, has declare.Settings) (losses []string) {
 	return losses
 }
 
-// mostFindings is how many sentences of one kind a policy gets.
-const mostFindings = 5
+// maxFindings is how many sentences of one kind a policy gets.
+const maxFindings = 5
 
 // queueFindings gathers sentences that differ only in their queue.
 type queueFindings struct {
@@ -85,11 +86,12 @@ type queueFinding struct {
 	more                 int
 }
 
+// add records the sentence made of before, the queue's name and after, or counts q towards an equal sentence.
 func (f *queueFindings) add(before string, q *state.Queue, after string) {
 	switch i := slices.IndexFunc(f.all, func(o queueFinding) bool { return o.before == before && o.after == after }); {
 	case i >= 0:
 		f.all[i].more++
-	case len(f.all) < mostFindings:
+	case len(f.all) < maxFindings:
 		f.all = append(f.all, queueFinding{before: before, first: q.Name, after: after})
 	default:
 		f.others++

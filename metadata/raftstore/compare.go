@@ -175,8 +175,8 @@ func (s *Store) askNode(ctx context.Context, node string, req request) (rep repl
 	return rep, rep.err()
 }
 
-// findDivergentNodes finds the newest index at which the nodes' hashes differ, or 0 if they agree everywhere. odd are the nodes that differ from the majority
-// there; it is empty if no hash has a majority.
+// findDivergentNodes finds the newest index at which the nodes' hashes differ, or 0 if they agree everywhere. odd are the nodes that differ
+// from the majority there; it is empty if no hash has a majority.
 func findDivergentNodes(states map[string]map[uint64][]byte) (odd []string, index uint64) {
 	hashes := map[uint64]map[string][]string{} // nodes by index and hash
 	for node, marks := range states {

@@ -74,8 +74,8 @@ func (s *Store) forceElection(dead, message string) bool {
 	return taken
 }
 
-// forceElectionAfter waits for pause, so that the voters before this one can win, and then forces an election unless there is a new leader. During the pause
-// this node asks for no pre-votes.
+// forceElectionAfter waits for pause, so that the voters before this one can win, and then forces an election unless there is a new leader.
+// During the pause this node asks for no pre-votes.
 func (s *Store) forceElectionAfter(dead string, pause time.Duration) {
 	s.trans.deferringCandidacy.Add(1)
 	slept := retry.Sleep(s.ctx, pause)

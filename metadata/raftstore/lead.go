@@ -345,8 +345,9 @@ func (s *Store) prepareAndCommit(ctx context.Context, data []byte) reply {
 	}
 }
 
-// tryPrepareAndCommit checks the command's feature flags, matches names against policies where the command needs that, and commits it. With alone, a change of
-// policies holds back all other matched commands meanwhile. again is true if the command was refused as stale and must be matched anew.
+// tryPrepareAndCommit checks the command's feature flags, matches names against policies where the command needs that, and commits it. With
+// alone, a change of policies holds back all other matched commands meanwhile. again is true if the command was refused as stale and must
+// be matched anew.
 func (s *Store) tryPrepareAndCommit(ctx context.Context, cmd state.Command, req state.Request, alone bool) (rep reply, again bool) {
 	if rep, refused := s.refuseUnsupported(cmd); refused {
 		return rep, false

@@ -19,8 +19,8 @@ type logFiles struct {
 	path string // of the file "recent"
 	// enabled is true once Upgrade has allowed the file "recent".
 	enabled atomic.Bool
-	// pending holds the entries that are in the file "recent" and not yet in bbolt. Readers need no lock, because they look here first, and move
-	// clears the list only after bbolt has the entries.
+	// pending holds the entries that are in the file "recent" and not yet in bbolt. Readers need no lock, because they look here first, and
+	// flushToBolt clears the list only after bbolt has the entries.
 	pending atomic.Pointer[[]*raft.Log]
 
 	writing sync.Mutex

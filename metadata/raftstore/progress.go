@@ -41,8 +41,8 @@ func (p *progress) waitersUpTo(index uint64) int {
 	return n
 }
 
-// addWaiter registers a waiter for the command at index, or returns nil if that command is applied already. A caller that stops waiting early must call
-// abandon.
+// addWaiter registers a waiter for the command at index, or returns nil if that command is applied already. A caller that stops waiting
+// early must call removeWaiter.
 func (p *progress) addWaiter(index uint64) *waiter {
 	p.mu.Lock()
 	defer p.mu.Unlock()

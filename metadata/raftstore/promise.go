@@ -163,8 +163,9 @@ func (p *promises) extend(node string, until time.Time) {
 	}
 }
 
-// withdrawPromises takes back all promises before the leader commits cmd, which may remove something. It returns when every holder has given up its promise,
-// or the promise has run out. No promise is given until resume is called, which the caller does once the outcome of cmd is known.
+// withdrawPromises takes back all promises before the leader commits cmd, which may remove something. It returns when every holder has
+// given up its promise, or the promise has run out. No promise is given until resume is called, which the caller does once the outcome of
+// cmd is known.
 func (s *Store) withdrawPromises(cmd state.Command) (resume func()) {
 	p := &s.promises
 	p.mu.Lock()

@@ -67,7 +67,7 @@ func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, e
 		return state.Result{}, err
 	}
 	began := time.Now()
-	rep, err := s.ask(ctx, request{Kind: kindPropose, Data: data, Early: onlyLeavesOutMirrors(cmd), WhileUp: whileUpNode(ctx), notForwardable: s.declaresOthersDown(cmd)})
+	rep, err := s.ask(ctx, request{Kind: kindPropose, Data: data, Early: onlyDropsMirrors(cmd), WhileUp: whileUpNode(ctx), noForward: s.declaresOthersDown(cmd)})
 	if err != nil {
 		return state.Result{}, fmt.Errorf("propose %T: %w", cmd, err)
 	}
@@ -80,9 +80,9 @@ func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, e
 	return rep.Result, nil
 }
 
-// onlyLeavesOutMirrors reports whether a command only takes mirrors out of views. Such a command promotes no mirror, so it need not wait for a new
+// onlyDropsMirrors reports whether a command only takes mirrors out of views. Such a command promotes no mirror, so it need not wait for a new
 // leader's firstSteps, which take seconds if the old leader is silent.
-func onlyLeavesOutMirrors(cmd state.Command) bool {
+func onlyDropsMirrors(cmd state.Command) bool {
 	_, down := cmd.(*state.NodesDown)
 	return state.Urgent(cmd) && !down
 }
@@ -208,7 +208,7 @@ type request struct {
 	Term    uint64        `msgpack:"t,omitempty"`
 	Promise time.Duration `msgpack:"p,omitempty"`
 
-	notForwardable bool // the request must not be forwarded; see declaresOthersDown
+	noForward bool // the request must not be forwarded; see declaresOthersDown
 }
 
 // reply is the answer to a request. Retry means that the outcome is unknown and the request should be repeated: the node does not lead, is not
@@ -272,7 +272,7 @@ func (s *Store) askLeaderOnce(ctx context.Context, req request) reply {
 	switch {
 	case leader == s.cfg.Self:
 		return s.serve(ctx, req)
-	case req.notForwardable:
+	case req.noForward:
 		return reply{Failed: "only the metadata leader declares nodes down, and this node does not lead"}
 	case leader == "":
 		return reply{Retry: true}

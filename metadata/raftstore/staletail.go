@@ -12,9 +12,9 @@ import (
 // position names an entry.
 type position struct{ index, term uint64 }
 
-// guardAgainstStaleTail changes a leader's request before Raft sees it, because this node's log may end in stale entries of a deposed leader. It limits the commit
-// index to the entries that the request itself covers. If the request follows directly on the last snapshot that was sent, and that is applied, it
-// turns off the comparison with the previous entry. Only run calls amend.
+// guardAgainstStaleTail changes a leader's request before Raft sees it, because this node's log may end in stale entries of a deposed
+// leader. It limits the commit index to the entries that the request itself covers. If the request follows directly on the last snapshot
+// that was sent, and that is applied, it turns off the comparison with the previous entry. Only run calls it.
 func (t *transport) guardAgainstStaleTail(cmd any) {
 	switch req := cmd.(type) {
 	case *raft.InstallSnapshotRequest:

@@ -111,14 +111,14 @@ func asBroken(err error) error {
 	return brokenError{err}
 }
 
-// openFutures counts the calls of await that Raft has not answered, so that Close can wait for them.
+// openFutures counts the calls of awaitFuture that Raft has not answered, so that Close can wait for them.
 type openFutures struct {
 	mu     sync.Mutex
 	closed bool
 	open   sync.WaitGroup
 }
 
-// begin counts a new call of await, and returns false if the Store is closing.
+// begin counts a new call of awaitFuture, and returns false if the Store is closing.
 func (q *openFutures) begin() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -128,8 +128,8 @@ func (q *openFutures) begin() bool {
 	return !q.closed
 }
 
-// close refuses further calls of await, and waits up to stallTimeout for the open ones. It runs before Raft's shutdown, after which some
-// futures are never answered.
+// close refuses further calls of awaitFuture, and waits up to stallTimeout for the open ones. It runs before Raft's shutdown, after which
+// some futures are never answered.
 func (q *openFutures) close() {
 	q.mu.Lock()
 	q.closed = true

@@ -241,8 +241,8 @@ func echo(conn net.Conn, b []byte) error {
 	return err
 }
 
-// candidateDetours lists the routes through other nodes that may reach the peer. It asks each node with a direct, live link whether that node hears the peer.
-// If that node's own link to the peer is a detour, the route includes those carriers.
+// candidateDetours lists the routes through other nodes that may reach the peer. It asks each node with a direct, live link whether that
+// node hears the peer. If that node's own link to the peer is a detour, the route includes those carriers.
 func (p *peer) candidateDetours(ctx context.Context) []string {
 	linked := p.t.Connected()
 	found := make([]string, len(linked))
@@ -263,8 +263,8 @@ func (p *peer) candidateDetours(ctx context.Context) []string {
 	return slices.DeleteFunc(found, func(via string) bool { return via == "" })
 }
 
-// answerHearsPeer answers callHears: it returns the carriers of this node's link to the named node. It fails if that node is silent, or if a detour through
-// this node would be too long or would lead through the caller.
+// answerHearsPeer answers callHears: it returns the carriers of this node's link to the named node. It fails if that node is silent, or if
+// a detour through this node would be too long or would lead through the caller.
 func (t *Transport) answerHearsPeer(_ context.Context, from PeerID, node []byte) ([]byte, error) {
 	info, _ := t.Peer(string(node))
 	further := strings.Split(info.Via, carrierSeparator)

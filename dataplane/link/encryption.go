@@ -112,8 +112,8 @@ func newRecordConn(conn net.Conn) *recordConn {
 	return &recordConn{Conn: conn, fast: fast, in: bufio.NewReaderSize(fast, readAhead)}
 }
 
-// withFastSyscalls wraps a connection so that its reads and writes use system calls that do not wake the Go scheduler's monitor thread. The result is only for
-// reading and writing.
+// withFastSyscalls wraps a connection so that its reads and writes use system calls that do not wake the Go scheduler's monitor thread. The
+// result is only for reading and writing.
 func withFastSyscalls(conn net.Conn) net.Conn {
 	if tracked, ok := conn.(*trackedConn); ok {
 		conn = tracked.Conn

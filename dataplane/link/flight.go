@@ -73,8 +73,8 @@ func (f *flight) updateFlight() (write int, full bool, err error) {
 	return f.Write(), f.Full(), err
 }
 
-// pollInterval returns how long the writer of a full link waits before it calls look again. That is about as long as the time since bytes last
-// arrived.
+// pollInterval returns how long the writer of a full link waits before it calls updateFlight again. That is about as long as the time since
+// bytes last arrived.
 func (f *flight) pollInterval() time.Duration {
 	return min(max(time.Since(f.moved), minPollInterval), maxPollInterval)
 }

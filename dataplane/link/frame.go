@@ -35,7 +35,7 @@ type frameReader struct {
 	buf        []byte
 	start, end int
 	open       map[uint64]*openFrame
-	makers     sync.WaitGroup // goroutines that allocate buffers for open; the reader's owner waits for them
+	allocators sync.WaitGroup // goroutines that allocate buffers for open; the reader's owner waits for them
 }
 
 // next returns the next complete frame. It fails with ErrFrame or ErrTooLarge on invalid bytes, and with io.EOF if the stream ends between
@@ -111,7 +111,7 @@ func (f *frameReader) piece(kind FrameKind, size int) (FrameKind, []byte, error)
 		return 0, nil, fmt.Errorf("%w: piece of %d bytes does not fit into frame %d", ErrFrame, size, stream)
 	}
 	f.start += frameHeader + n
-	if err := f.read(o.room(size, &f.makers)); err != nil {
+	if err := f.read(o.room(size, &f.allocators)); err != nil {
 		return 0, nil, err
 	}
 	if o.got < o.size {

@@ -32,7 +32,7 @@ type openFrame struct {
 
 // room returns the memory into which the next n bytes of the frame are to be read. It grows the buffer up to maxInlineBuffer. Beyond that it has a
 // goroutine, counted in makers, allocate the final buffer, and returns temporary memory until that is ready.
-func (o *openFrame) room(n int, makers *sync.WaitGroup) []byte {
+func (o *openFrame) room(n int, allocators *sync.WaitGroup) []byte {
 	at := o.got
 	o.got += n
 	switch {
@@ -43,7 +43,7 @@ func (o *openFrame) room(n int, makers *sync.WaitGroup) []byte {
 		o.body = grown
 	default:
 		o.early, o.body, o.final = [][]byte{o.body[:at]}, nil, make(chan []byte, 1)
-		makers.Go(func() { o.final <- make([]byte, o.size) })
+		allocators.Go(func() { o.final <- make([]byte, o.size) })
 	}
 	if o.final != nil && o.body == nil {
 		select {

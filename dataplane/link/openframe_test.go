@@ -26,12 +26,12 @@ func TestPiecesDoNotWaitForTheirBuffer(t *testing.T) {
 			t.Errorf("the frame differs if its buffer comes after %d bytes", madeAt)
 		}
 	}
-	var makers sync.WaitGroup
-	defer makers.Wait()
+	var allocators sync.WaitGroup
+	defer allocators.Wait()
 	for _, size := range []int{1, maxInlineBuffer, maxInlineBuffer + 1, len(want)} {
 		o := &openFrame{size: size}
 		for p := range slices.Chunk(want[:size], piece) {
-			copy(o.room(len(p), &makers), p)
+			copy(o.room(len(p), &allocators), p)
 		}
 		if aside := o.final != nil; !bytes.Equal(o.whole(), want[:size]) || aside != (size > maxInlineBuffer) {
 			t.Errorf("a frame of %d bytes differs, or its buffer was made in the wrong place (aside: %v)", size, aside)

@@ -99,7 +99,7 @@ func (t *Transport) SetPeers(peers []Peer) {
 // Rehello closes every link with a goodbye, and has it made again with the present result of Config.Hello. A node calls it when it begins a
 // new incarnation or joins a cluster. It does not wait.
 func (t *Transport) Rehello() {
-	t.gen.Add(1)
+	t.helloGen.Add(1)
 	for _, p := range t.peerList() {
 		p.closeSession(Cause{Kind: CauseLocal, Err: errors.New("link: the node's hello changed")})
 		p.wakeUp()
@@ -294,14 +294,14 @@ func (p *peer) dial(r *route, addr string) error {
 	if err != nil {
 		return err
 	}
-	gen := p.t.gen.Load()
+	helloGen := p.t.helloGen.Load()
 	own := p.t.hello()
 	other, protocol, err := p.exchangeHellos(r, conn, own)
 	if err != nil {
 		_ = tc.Close()
 		return err
 	}
-	p.serve(p.t.newSession(p, r, tc, conn, other, protocol, gen))
+	p.serve(p.t.newSession(p, r, tc, conn, other, protocol, helloGen))
 	return nil
 }
 
@@ -318,8 +318,8 @@ func (p *peer) ask(r *route, addr string) error {
 	return err
 }
 
-// exchangeHellos is the dialer's side of the peer handshake: it sends the own hello, checks the reply and sends the ack. It returns the peer's hello and the
-// protocol version of the link.
+// exchangeHellos is the dialer's side of the peer handshake: it sends the own hello, checks the reply and sends the ack. It returns the
+// peer's hello and the protocol version of the link.
 func (p *peer) exchangeHellos(r *route, conn net.Conn, own wireHello) (wireHello, int, error) {
 	own.Via = reversedRoute(r.via)
 	defer context.AfterFunc(r.ctx, func() { _ = rawSocket(conn).Close() })()
@@ -364,9 +364,9 @@ func (p *peer) exchangeHellos(r *route, conn net.Conn, own wireHello) (wireHello
 // the connection's place among those in handshake.
 func (t *Transport) acceptPeer(tc *trackedConn, conn net.Conn, release func()) {
 	_ = tc.SetDeadline(time.Now().Add(HandshakeTimeout))
-	gen := t.gen.Load()
+	helloGen := t.helloGen.Load()
 	own := t.hello()
-	s, err := t.acceptHello(tc, conn, own, gen)
+	s, err := t.acceptHello(tc, conn, own, helloGen)
 	release()
 	if err != nil && t.ctx.Err() == nil {
 		t.logRefusal(tc.RemoteAddr(), err)
@@ -381,7 +381,7 @@ func (t *Transport) acceptPeer(tc *trackedConn, conn net.Conn, release func()) {
 
 // acceptHello reads the dialer's hello, replies, and returns the new session. It also adopts the route on which the dialer has come. It returns neither
 // a session nor an error if the dialer only asked to be dialled, or was refused for a reason that passes by itself.
-func (t *Transport) acceptHello(tc *trackedConn, conn net.Conn, own wireHello, gen uint64) (*session, error) {
+func (t *Transport) acceptHello(tc *trackedConn, conn net.Conn, own wireHello, helloGen uint64) (*session, error) {
 	var h wireHello
 	if err := readMessage(conn, &h); err != nil {
 		return nil, err
@@ -428,7 +428,7 @@ func (t *Transport) acceptHello(tc *trackedConn, conn net.Conn, own wireHello, g
 		p.handleDialRequest(h)
 		return nil, nil
 	}
-	return t.newSession(p, p.currentRoute(), tc, conn, h, protocol, gen), nil
+	return t.newSession(p, p.currentRoute(), tc, conn, h, protocol, helloGen), nil
 }
 
 // admitPeer finds the peer for a compatible hello, or refuses the link: the node is not declared, must not dial, comes directly although this side
@@ -485,7 +485,7 @@ func (p *peer) serve(s *session) {
 	<-p.turn
 	defer func() { p.turn <- struct{}{} }()
 	p.mu.Lock()
-	if p.ticket != ticket || !p.declared || s.gen != p.t.gen.Load() || s.route.ctx.Err() != nil || s.route != p.route {
+	if p.ticket != ticket || !p.declared || s.helloGen != p.t.helloGen.Load() || s.route.ctx.Err() != nil || s.route != p.route {
 		p.mu.Unlock()
 		s.cancel()
 		_ = s.conn.Close()

@@ -116,7 +116,7 @@ func (t *Transport) sessionForKind(node string, kind FrameKind) (*session, error
 	return t.currentSession(node)
 }
 
-// sessionByID returns the session that id names, as user does, and fails if another session has replaced it.
+// sessionByID returns the session that id names, as sessionForKind does, and fails if another session has replaced it.
 func (t *Transport) sessionByID(id PeerID, kind FrameKind) (*session, error) {
 	s, err := t.sessionForKind(id.Node, kind)
 	if err == nil && s.id != id {

@@ -26,15 +26,15 @@ type session struct {
 	records *recordConn // below data, if the handshake has added TLS
 	id      PeerID
 	info    PeerInfo
-	// gen is the value of Transport.gen when the handshake began. A later Rehello outdates the session.
-	gen    uint64
-	ctx    context.Context // the context of the handlers of the peer's calls
-	cancel context.CancelFunc
-	frames *[256]func(PeerID, []byte)
-	wake   chan struct{}
-	done   chan struct{} // closed after LinkDown
-	silent atomic.Bool   // the link is closing, and incoming frames are dropped
-	read   atomic.Uint64 // bytes received
+	// helloGen is the value of Transport.gen when the handshake began. A later Rehello outdates the session.
+	helloGen uint64
+	ctx      context.Context // the context of the handlers of the peer's calls
+	cancel   context.CancelFunc
+	frames   *[256]func(PeerID, []byte)
+	wake     chan struct{}
+	done     chan struct{} // closed after LinkDown
+	silent   atomic.Bool   // the link is closing, and incoming frames are dropped
+	read     atomic.Uint64 // bytes received
 
 	awaited time.Time // since when the reader waits for bytes
 
@@ -66,9 +66,9 @@ type session struct {
 }
 
 // newSession prepares the session for a connection whose handshakes are done. conn closes the connection, and data is for reading and writing.
-func (t *Transport) newSession(p *peer, r *route, conn *trackedConn, data net.Conn, other wireHello, protocol int, gen uint64) *session {
+func (t *Transport) newSession(p *peer, r *route, conn *trackedConn, data net.Conn, other wireHello, protocol int, helloGen uint64) *session {
 	s := &session{
-		t: t, p: p, route: r, conn: conn, data: socket.Wrap(conn.Conn), gen: gen,
+		t: t, p: p, route: r, conn: conn, data: socket.Wrap(conn.Conn), helloGen: helloGen,
 		id:     PeerID{Node: other.Node, Incarnation: other.Incarnation, Session: t.session.Add(1)},
 		wake:   make(chan struct{}, 1),
 		done:   make(chan struct{}),
@@ -176,7 +176,7 @@ func (d deadlineReader) Read(b []byte) (int, error) {
 // readLoop reads and dispatches frames until the link fails or the peer says goodbye. It always returns an error.
 func (s *session) readLoop() error {
 	r := frameReader{r: deadlineReader{s}, max: s.t.cfg.MaxFrame, bodies: &s.t.bodies}
-	defer r.makers.Wait()
+	defer r.allocators.Wait()
 	for {
 		kind, body, err := r.next()
 		if err != nil {

@@ -33,7 +33,7 @@ type Transport struct {
 	wg           sync.WaitGroup
 	admit        *connlimit.Set // limits the connections in handshake
 	session      atomic.Uint64
-	gen          atomic.Uint64 // raised by Rehello
+	helloGen     atomic.Uint64 // raised by Rehello
 	refused      logLimiter
 	auth         acceptor
 	names        names

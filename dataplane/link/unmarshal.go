@@ -28,8 +28,8 @@ func Unmarshal(b []byte, v any) error {
 	return dec.Decode(v)
 }
 
-// checkDeclaredLengths walks over one msgpack value without decoding it, and checks that b has the bytes for every length that the value announces, and that
-// it is not nested too deeply.
+// checkDeclaredLengths walks over one msgpack value without decoding it, and checks that b has the bytes for every length that the value
+// announces, and that it is not nested too deeply.
 func checkDeclaredLengths(b []byte) error {
 	var open [maxDepth]uint64 // elements to come, of each array or map that the walk is in
 	open[0] = 1

@@ -47,8 +47,8 @@ type Scheduler struct {
 	turn   int // bytes that a queue may send in a round
 	bytes  int
 	queues map[uint64]*queue
-	// newQueues and rest list the queues that have frames, or have just sent their last. The fresh ones had nothing to send for a round, and go
-	// first.
+	// newQueues and oldQueues list the queues that have frames, or have just sent their last. The new ones had nothing to send for a round,
+	// and go first.
 	newQueues, oldQueues deque.Deque[*queue]
 
 	streams uint64   // highest stream number given to a frame

@@ -81,7 +81,7 @@ func (f frames) lookedAround(subject int, keepsCaptures bool) frames {
 	return after
 }
 
-// repeated returns the estimate for a quantifier on a part that matches length bytes; length may be variable.
+// repeated returns the estimate for a quantifier on a part that matches length bytes; length may be variableLength.
 func (f frames) repeated(length, least, most int) frames {
 	if f.isGroup {
 		f.code = capped(f.code * int64(max(least, most, 1)))

@@ -64,7 +64,7 @@ type options struct{ caseless, multiline, dotAll, extended, ungreedy bool }
 // piece is a translated part of a pattern.
 type piece struct {
 	text string
-	// length is how many characters the piece matches, or variable. A lookbehind must have a fixed length.
+	// length is how many characters the piece matches, or variableLength. A lookbehind must have a fixed length.
 	length int
 	// repeatable: a quantifier may follow.
 	repeatable bool

@@ -59,7 +59,7 @@ type core struct {
 	seq  uint64
 	sent [sendTimesKept]time.Duration // send times of the heartbeats, by seq modulo sendTimesKept
 
-	peers        map[string]*peer              // by node name; iterate through order instead
+	peers        map[string]*peer              // by node name; iterate through sortedPeers instead
 	nodes        map[string]*state.Node        // newest records
 	sortedPeers  []string                      // names of peers, ascending
 	grantedUntil map[state.Place]time.Duration // leases granted: until when this node honours each

@@ -64,8 +64,8 @@ func (c *core) soundMajority(now time.Duration, with string, voters []string) []
 	return c.extendSoundGroup([]string{with}, others, missing)
 }
 
-// extendSoundGroup adds missing candidates to a group, by backtracking, so that all links within the group are sound. It returns nil if that is impossible.
-// The candidates are known to have sound links to all members except the last.
+// extendSoundGroup adds missing candidates to a group, by backtracking, so that all links within the group are sound. It returns nil if
+// that is impossible. The candidates are known to have sound links to all members except the last.
 func (c *core) extendSoundGroup(group, candidates []string, missing int) []string {
 	if missing == 0 {
 		return group

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// stalls detects that this process was suspended for so long that it may have been declared down. ticked is the time of the last tick, and ended the
-// time at which the last such suspension ended.
+// stalls detects that this process was suspended for so long that it may have been declared down. lastTickAt is the time of the last tick,
+// and ended the time at which the last such suspension ended.
 type stalls struct{ lastTickAt, ended atomic.Int64 }
 
 // suspendedAt reports whether the last tick is so long before now that this process must have been suspended.

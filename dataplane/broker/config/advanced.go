@@ -125,9 +125,9 @@ func (c *termConverter) rabbit(t term) {
 			nodes = value.list[0]
 		}
 		c.replace("cluster_formation.classic_config.nodes")
-		c.flatten("cluster_formation.classic_config.nodes", nodes)
+		c.convertNested("cluster_formation.classic_config.nodes", nodes)
 	default:
-		c.flatten(name, value)
+		c.convertNested(name, value)
 	}
 }
 
@@ -135,19 +135,19 @@ func (c *termConverter) rabbit(t term) {
 func (c *termConverter) plugin(group string, t term) {
 	for _, setting := range t.list {
 		if name, value, ok := pair(setting); ok && (group == "stomp" || group == "mqtt") {
-			c.serving(group, name, value)
+			c.convertServing(group, name, value)
 		} else if ok {
-			c.flatten(group+"."+escape(name), value)
+			c.convertNested(group+"."+escape(name), value)
 		} else {
 			c.fail(setting.line, fmt.Errorf("expected {SETTING, VALUE}"))
 		}
 	}
 }
 
-// flatten converts nested settings to dotted keys, and the elements of a list to numbered keys.
-func (c *termConverter) flatten(key string, t term) {
+// convertNested converts nested settings to dotted keys, and the elements of a list to numbered keys.
+func (c *termConverter) convertNested(key string, t term) {
 	key = cmp.Or(confNames[key], key)
-	if c.special(key, t) || c.accessTerm(key, t) || c.defaultsTerm(key, t) || c.cipherTerms(key, t) {
+	if c.convertSpecial(key, t) || c.convertAccess(key, t) || c.convertDefaults(key, t) || c.convertCiphers(key, t) {
 		return
 	}
 	if t.kind == listTerm && t.text != "" && c.takesText(key) {
@@ -170,15 +170,15 @@ func (c *termConverter) flatten(key string, t term) {
 	}
 	for i, part := range t.list {
 		if name, value, ok := pair(part); ok {
-			c.flatten(key+"."+escape(name), value)
+			c.convertNested(key+"."+escape(name), value)
 		} else {
-			c.flatten(key+"."+strconv.Itoa(i+1), part)
+			c.convertNested(key+"."+strconv.Itoa(i+1), part)
 		}
 	}
 }
 
-// special converts a value that has a shape of its own, and reports whether t is one.
-func (c *termConverter) special(key string, t term) bool {
+// convertSpecial converts a value that has a shape of its own, and reports whether t is one.
+func (c *termConverter) convertSpecial(key string, t term) bool {
 	first, second, isPair := pair(t)
 	empty := t.kind == listTerm && len(t.list) == 0
 	switch {
@@ -256,8 +256,8 @@ func (c *termConverter) isList(name string) bool {
 // checkShape refuses a value that flatten would ignore although its key matters: the default may allow more than the file does.
 func (c *termConverter) checkShape(name string, t term) error {
 	_, _, own := c.keys.find(splitKey(name))
-	theirs, _ := findForeign(foreign(), splitKey(name))
-	if inner, _ := findForeign(foreign(), splitKey(name+".*")); t.kind == mapTerm && inner.harmless != nil { // a map stands for the keys within it
+	theirs, _ := findForeign(foreignKeys(), splitKey(name))
+	if inner, _ := findForeign(foreignKeys(), splitKey(name+".*")); t.kind == mapTerm && inner.harmless != nil { // a map stands for the keys within it
 		theirs = inner
 	}
 	group := slices.ContainsFunc(c.keys.table, func(k key) bool { return strings.HasPrefix(k.name, name+".") })
@@ -279,6 +279,7 @@ func (c *termConverter) checkShape(name string, t term) error {
 	return nil
 }
 
+// listeners converts a list of ports and {ADDRESS, PORT} pairs to numbered keys. The list replaces all earlier listeners of the group.
 func (c *termConverter) listeners(key string, t term) {
 	c.replace(key)
 	if len(t.list) == 0 {
@@ -297,6 +298,8 @@ func (c *termConverter) listeners(key string, t term) {
 	}
 }
 
+// limit converts a limit of memory or disk space to its .relative or .absolute key. A bare number is relative if it is the memory watermark
+// or has a decimal point.
 func (c *termConverter) limit(key string, t term) {
 	kind, value, ok := pair(t)
 	switch {

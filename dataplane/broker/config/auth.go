@@ -9,24 +9,24 @@ import (
 )
 
 func authKeys() []key {
-	timeout := whole(time.Millisecond, time.Millisecond, day)
+	timeout := wholeUnits(time.Millisecond, time.Millisecond, day)
 	return append([]key{
 		{"auth_backends.*", func(p *parser, wild, value string) error { return p.setBackend(wild, value, "authn", "authz") }, showBackends},
 		{"auth_backends.*.authn", func(p *parser, wild, value string) error { return p.setBackend(wild, value, "authn") }, nil},
 		{"auth_backends.*.authz", func(p *parser, wild, value string) error { return p.setBackend(wild, value, "authz") }, nil},
-		{"auth_cache.cached_backend", func(p *parser, _, value string) error { return setPart(&p.cached, value, "authn", "authz") }, nil},
-		{"auth_cache.cached_backend.authn", func(p *parser, _, value string) error { return setPart(&p.cached, value, "authn") }, nil},
-		{"auth_cache.cached_backend.authz", func(p *parser, _, value string) error { return setPart(&p.cached, value, "authz") }, nil},
-		value("auth_cache.cache_ttl", func(c *Config) *time.Duration { return &c.Auth.CacheTTL }, whole(time.Millisecond, 0, time.Hour)),
-		value("warren.key_files", func(c *Config) *bool { return &c.Auth.GuardKeyFiles }, either("policymaker", "administrator")),
+		{"auth_cache.cached_backend", func(p *parser, _, value string) error { return setPart(&p.cachedBackend, value, "authn", "authz") }, nil},
+		{"auth_cache.cached_backend.authn", func(p *parser, _, value string) error { return setPart(&p.cachedBackend, value, "authn") }, nil},
+		{"auth_cache.cached_backend.authz", func(p *parser, _, value string) error { return setPart(&p.cachedBackend, value, "authz") }, nil},
+		value("auth_cache.cache_ttl", func(c *Config) *time.Duration { return &c.Auth.CacheTTL }, wholeUnits(time.Millisecond, 0, time.Hour)),
+		value("warren.key_files", func(c *Config) *bool { return &c.Auth.GuardKeyFiles }, twoWords("policymaker", "administrator")),
 		value("warren.auth_outage_grace", func(c *Config) *time.Duration { return &c.Auth.OutageGrace }, duration(0)),
 		value("auth_http.user_path", func(c *Config) *string { return &c.Auth.HTTP.UserPath }, optional(httpURL())),
 		value("auth_http.vhost_path", func(c *Config) *string { return &c.Auth.HTTP.VHostPath }, optional(httpURL())),
 		value("auth_http.resource_path", func(c *Config) *string { return &c.Auth.HTTP.ResourcePath }, optional(httpURL())),
 		value("auth_http.topic_path", func(c *Config) *string { return &c.Auth.HTTP.TopicPath }, optional(httpURL())),
-		value("auth_http.http_method", func(c *Config) *bool { return &c.Auth.HTTP.Post }, either("get", "post")),
-		bounded(value("auth_http.request_timeout", func(c *Config) *time.Duration { return &c.Auth.HTTP.Timeout }, timeout), "infinity", "10000"),
-		bounded(value("auth_http.connection_timeout", func(c *Config) *time.Duration { return &c.Auth.HTTP.ConnectTimeout }, timeout), "infinity", "10000"),
+		value("auth_http.http_method", func(c *Config) *bool { return &c.Auth.HTTP.Post }, twoWords("get", "post")),
+		replacingOff(value("auth_http.request_timeout", func(c *Config) *time.Duration { return &c.Auth.HTTP.Timeout }, timeout), "infinity", "10000"),
+		replacingOff(value("auth_http.connection_timeout", func(c *Config) *time.Duration { return &c.Auth.HTTP.ConnectTimeout }, timeout), "infinity", "10000"),
 	}, serviceTLSKeys("auth_http.ssl_options", func(c *Config) *ServiceTLS { return &c.Auth.HTTPTLS })...)
 }
 
@@ -35,6 +35,7 @@ func (p *parser) setBackend(name, value string, parts ...string) error {
 	return change(&p.backends, name, p.place, func(b *AuthBackend) error { return setPart(b, value, parts...) })
 }
 
+// setPart sets the named parts of b, "authn" or "authz", to the backend that value names.
 func setPart(b *AuthBackend, value string, parts ...string) error {
 	backend := strings.TrimPrefix(value, "rabbit_auth_backend_")
 	if !slices.Contains([]string{BackendInternal, BackendLDAP, BackendHTTP, BackendOAuth2, backendCache}, backend) {
@@ -60,10 +61,10 @@ func (p *parser) finishAuth() {
 		p.place = e.place
 		b := e.value
 		if b.Authn == backendCache {
-			b.Authn = p.cached.Authn
+			b.Authn = p.cachedBackend.Authn
 		}
 		if b.Authz == backendCache {
-			b.Authz = p.cached.Authz
+			b.Authz = p.cachedBackend.Authz
 		}
 		switch {
 		case b.Authn == "" && e.value.Authn != "" || b.Authn == backendCache || b.Authz == backendCache:

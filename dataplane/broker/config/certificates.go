@@ -68,16 +68,19 @@ func revocationKey(group string, of func(*Config) *ClientTLS) key {
 	return value(group+".crl_check", func(c *Config) *string { return &of(c).Revocation }, optional(f))
 }
 
+// serviceTLSKeys returns a group's TLS keys for connections that the node makes to a service. They differ from a listener's in how the peer
+// is verified.
 func serviceTLSKeys(group string, of func(*Config) *ServiceTLS) []key {
 	all := slices.DeleteFunc(tlsKeys(group, func(c *Config) *ClientTLS { return &of(c).ClientTLS }), func(k key) bool {
 		return k.name == group+".fail_if_no_peer_cert" || k.name == group+".verify"
 	})
 	serverName := synonym(synonym(text(), "none", ""), "disable", "")
 	return append(all,
-		value(group+".verify", func(c *Config) *bool { return &of(c).SkipVerify }, either("verify_peer", "verify_none")),
+		value(group+".verify", func(c *Config) *bool { return &of(c).SkipVerify }, twoWords("verify_peer", "verify_none")),
 		value(group+".sni", func(c *Config) *string { return &of(c).ServerName }, optional(serverName)))
 }
 
+// finishServiceTLS completes and checks the settings that serviceTLSKeys have read.
 func (p *parser) finishServiceTLS(group string, t *ServiceTLS) {
 	p.finishOffer(group, &t.ClientTLS)
 	p.finishRevocation(group, &t.ClientTLS, !t.SkipVerify)

@@ -13,10 +13,10 @@ func (p *parser) setCipher(group, wild, value string) error {
 	name := strings.ToUpper(value)
 	for _, s := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
 		if s.Name == name || openSSLName(s.Name) == name {
-			return add(&p.offer(group).ciphers, entry[uint16]{wild, p.place, s.ID})
+			return add(&p.offerOf(group).ciphers, entry[uint16]{wild, p.place, s.ID})
 		}
 	}
-	p.offer(group).unknownCipher = true
+	p.offerOf(group).unknownCipher = true
 	p.warn("%s.ciphers.%s: %s is not supported and is ignored", group, clip(wild), clip(value))
 	return nil
 }
@@ -35,9 +35,9 @@ func openSSLName(name string) string {
 	return strings.ReplaceAll(exchange, "_", "-") + strings.ReplaceAll(strings.Replace(rest, "CHACHA20_POLY1305", "CHACHA20-POLY1305", 1), "_", "-")
 }
 
-// cipherTerms converts the cipher suites of a group in any of Erlang's spellings, and reports whether t is a list of them. The suites may
+// convertCiphers converts the cipher suites of a group in any of Erlang's spellings, and reports whether t is a list of them. The suites may
 // also be one text with colons between their names.
-func (c *termConverter) cipherTerms(key string, t term) bool {
+func (c *termConverter) convertCiphers(key string, t term) bool {
 	if !strings.HasSuffix(key, ".ciphers") || !c.isList(key) {
 		return false
 	}
@@ -59,7 +59,7 @@ func (c *termConverter) cipherTerms(key string, t term) bool {
 		} else if own, value, numbered := pair(suite); numbered {
 			number, suite = escape(own), value
 		}
-		c.flatten(key+"."+number, suite)
+		c.convertNested(key+"."+number, suite)
 	}
 	return true
 }

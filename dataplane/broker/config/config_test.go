@@ -301,7 +301,7 @@ func TestDocumentationNamesEveryKey(t *testing.T) {
 			t.Errorf("docs/reference/configuration.md does not name `%s`", k.name)
 		}
 	}
-	for _, f := range foreign() {
+	for _, f := range foreignKeys() {
 		if !strings.Contains(string(doc), "`"+f.name+"`") {
 			t.Errorf("docs/reference/configuration.md does not name `%s`, which has no effect", f.name)
 		}

@@ -41,6 +41,7 @@ func (c *Config) ImportsFirstData() bool {
 	return !c.LoadsDefinitions() && !c.Witness && len(d.Limits)+len(d.Policies)+len(d.Users)+len(c.FurtherVHosts) > 0
 }
 
+// defaultsKeys returns the keys default_limits.*, default_policies.* and default_users.*, which fill in VHostDefaults.
 func defaultsKeys() (all []key) {
 	type fields map[string]func(string) (any, error)
 	group := func(prefix string, of func(*Config) *[]VHostDefault, reads fields) {
@@ -52,23 +53,24 @@ func defaultsKeys() (all []key) {
 			}
 		}
 	}
-	regular, count := untyped(pattern().read), untyped(number[int64](0, math.MaxInt64).read)
+	regular, count := readingAny(pattern().read), readingAny(number[int64](0, math.MaxInt64).read)
 	group("default_limits.vhosts", func(c *Config) *[]VHostDefault { return &c.VHostDefaults.Limits },
 		fields{"pattern": regular, "max_connections": parseVHostLimit, "max_queues": parseVHostLimit})
 	group("default_policies.operator", func(c *Config) *[]VHostDefault { return &c.VHostDefaults.Policies }, fields{
 		"vhost_pattern": regular, "queue_pattern": regular, "expires": parseMilliseconds, "message_ttl": parseMilliseconds,
 		"max_length": count, "max_length_bytes": parseBinarySize, "max_in_memory_length": count, "max_in_memory_bytes": parseBinarySize,
-		"apply_to":       untyped(word("all", "queues", "classic_queues", "quorum_queues", "streams").read),
+		"apply_to":       readingAny(word("all", "queues", "classic_queues", "quorum_queues", "streams").read),
 		"delivery_limit": count, "classic_queues.queue_version": count, "classic_queues.ha_params": parseCountOrNames,
-		"classic_queues.ha_mode": untyped(text().read), "classic_queues.ha_sync_mode": untyped(text().read),
+		"classic_queues.ha_mode": readingAny(text().read), "classic_queues.ha_sync_mode": readingAny(text().read),
 	})
 	group("default_users", func(c *Config) *[]VHostDefault { return &c.VHostDefaults.Users }, fields{
 		"vhost_pattern": regular, "configure": regular, "write": regular, "read": regular,
-		"password": untyped(secret().read), "tags": func(s string) (any, error) { return splitNames(s), nil },
+		"password": readingAny(secret().read), "tags": func(s string) (any, error) { return splitNames(s), nil },
 	})
 	return all
 }
 
+// defaultKey returns the key PREFIX.*.NAME, which sets one value of the VHostDefault that the wildcard names.
 func defaultKey(prefix, name string, of func(*Config) *[]VHostDefault, read func(string) (any, error)) key {
 	field := name[strings.LastIndexByte(name, '.')+1:]
 	return key{prefix + ".*." + name, func(p *parser, wild, text string) error {
@@ -96,7 +98,7 @@ func defaultKey(prefix, name string, of func(*Config) *[]VHostDefault, read func
 	}}
 }
 
-func untyped[T any](read func(string) (T, error)) func(string) (any, error) {
+func readingAny[T any](read func(string) (T, error)) func(string) (any, error) {
 	return func(s string) (any, error) { return read(s) }
 }
 
@@ -152,8 +154,8 @@ func parseMilliseconds(s string) (any, error) {
 	return int64(min(math.Ceil(sum), 1<<53)), nil
 }
 
-// defaultsTerm converts the lists among the defaults, and reports whether t is one.
-func (c *termConverter) defaultsTerm(key string, t term) bool {
+// convertDefaults converts the lists among the defaults, and reports whether t is one.
+func (c *termConverter) convertDefaults(key string, t term) bool {
 	isList := strings.HasPrefix(key, "default_users.") && strings.HasSuffix(key, ".tags") ||
 		strings.HasPrefix(key, "default_policies.") && strings.HasSuffix(key, ".ha_params")
 	if !isList || t.kind != listTerm {

@@ -67,21 +67,23 @@ func skipIfUnchangedKey() key {
 func (p *parser) setDefinitionsBackend(_, value string) error {
 	switch strings.TrimPrefix(strings.TrimPrefix(value, "rabbit_definitions_import_"), "rabbitmq_definitions_import_") {
 	case "local_filesystem", "local":
-		p.fetches = false
+		p.fetchesDefinitions = false
 	case "https", "http":
-		p.fetches = true
+		p.fetchesDefinitions = true
 	default:
 		return fmt.Errorf("%q is neither local_filesystem nor https", clip(value))
 	}
 	return nil
 }
 
+// finishDefinitions checks that definitions.import_backend agrees with the keys for fetching definitions, which are dropped if it is not
+// https.
 func (p *parser) finishDefinitions() {
 	s, unset := &p.c.DefinitionsServer, DefinitionsServer{TLS: defaultServiceTLS()}
 	switch {
-	case p.fetches && s.URL == "":
+	case p.fetchesDefinitions && s.URL == "":
 		p.fail(errors.New("definitions.import_backend = https needs definitions.https.url"))
-	case p.fetches:
+	case p.fetchesDefinitions:
 		p.finishServiceTLS("definitions.tls", &s.TLS)
 	case !reflect.DeepEqual(*s, unset):
 		p.warn("definitions.https and definitions.tls have no effect: definitions.import_backend is not https")

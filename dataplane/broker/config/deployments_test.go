@@ -194,7 +194,7 @@ func TestEveryKeyOfRabbitMQIsKnown(t *testing.T) {
 		t.Fatalf("only %d keys", len(names))
 	}
 	for _, name := range names {
-		if !p.knows(name) {
+		if !p.isKnownKey(name) {
 			t.Errorf("%s is unknown", name)
 		}
 	}

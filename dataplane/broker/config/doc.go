@@ -5,6 +5,11 @@
 // key that is silently ignored is discovered in an outage. A key of RabbitMQ that has no meaning here gives a Warning, so that RabbitMQ's
 // files can be used unchanged. It is an error, however, if it restricts who may connect or what they may do, and Warren cannot enforce it.
 //
+// The table of keys is built with constructors. value(name, field, form) is a key that sets one field, list one with numbered entries, set
+// one that adds names to a set, and none one that empties a group. A form, such as text, flag, number or word, reads and writes a value;
+// optional omits an unset value when settings are shown, and lenient turns a key's errors into warnings. A group is the common prefix of
+// related keys, and wild is the segment of a key that "*" has matched. The parser's finish methods run after all lines are read.
+//
 //	sources.go   Read: files and environment variables become lines; syntax.go, terms.go and advanced.go read the two formats
 //	names.go     settings that have another name in Erlang's terms
 //	lookup.go    each line goes to its key

@@ -44,7 +44,7 @@ func (p *parser) argumentLines(getenv func(string) string) (lines []line) {
 			case flag == "rabbit", pluginGroups[flag] != "":
 				lines = append(lines, p.applicationLines(at, flag, values)...)
 			case flag == "proto_dist" && strings.Contains(strings.Join(values, " "), "tls"):
-				p.restrictions.tlsBetweenArg = variable
+				p.restrictions.internodeTLSVariable = variable
 			case flag == "setcookie" && len(values) == 1: // see CookieArgument
 			case flag == "config", flag == "args_file":
 				lines = append(lines, line{place: at, err: fmt.Errorf("-%s is not supported; name the file in RABBITMQ_ADVANCED_CONFIG_FILE", flag)})

@@ -15,7 +15,7 @@ func (p *parser) finish() {
 	p.clearPlace()
 	p.finishListeners()
 	p.finishPeers()
-	p.finishTLS()
+	p.checkInternodeTLS()
 	p.finishCertificates()
 	p.finishSSL()
 	p.finishHTTP()
@@ -30,9 +30,10 @@ func (p *parser) finish() {
 	p.finishRestrictions()
 	p.c.MemoryLimit.Total, p.c.DiskFree.Total = p.c.MemoryTotal, p.c.MemoryTotal
 	p.finishTiming()
-	p.excuseUnused()
+	p.downgradeUnusedFaults()
 }
 
+// finishTiming applies the defaults of warren.fast_failover, and checks that heartbeats are frequent enough for the timeouts.
 func (p *parser) finishTiming() {
 	t := &p.c.Timing
 	if t.FastFailover {
@@ -53,19 +54,19 @@ func (p *parser) finishTiming() {
 func (p *parser) finishListeners() {
 	if p.noListeners {
 		p.c.Listeners = nil
-		p.switchedOff("listeners.tcp", p.listeners)
+		p.warnSwitchedOff("listeners.tcp", p.listeners)
 	} else if len(p.listeners) > 0 {
-		p.c.Listeners = p.finishList("listeners.tcp", p.listeners)
+		p.c.Listeners = p.finishListenerList("listeners.tcp", p.listeners)
 	}
 	if p.noSSL {
-		p.switchedOff("listeners.ssl", p.sslListeners)
+		p.warnSwitchedOff("listeners.ssl", p.sslListeners)
 	} else {
-		p.c.SSLListeners = p.finishList("listeners.ssl", p.sslListeners, p.c.Listeners...)
+		p.c.SSLListeners = p.finishListenerList("listeners.ssl", p.sslListeners, p.c.Listeners...)
 	}
 }
 
-// switchedOff warns of listeners that are not opened because their group is set to "none", which wins wherever it appears.
-func (p *parser) switchedOff(group string, list []entry[Listener]) {
+// warnSwitchedOff warns of listeners that are not opened because their group is set to "none", which wins wherever it appears.
+func (p *parser) warnSwitchedOff(group string, list []entry[Listener]) {
 	for _, e := range list {
 		p.place = e.place
 		p.warn("%[1]s.%[2]s has no effect: %[1]s is set to none", group, clip(e.name))
@@ -73,8 +74,8 @@ func (p *parser) switchedOff(group string, list []entry[Listener]) {
 	p.clearPlace()
 }
 
-// finishList sorts a group's listeners, and refuses one that occurs twice or is among taken.
-func (p *parser) finishList(group string, list []entry[Listener], taken ...Listener) (all []Listener) {
+// finishListenerList sorts a group's listeners, and refuses one that occurs twice or is among taken.
+func (p *parser) finishListenerList(group string, list []entry[Listener], taken ...Listener) (all []Listener) {
 	sortEntries(list)
 	for _, e := range list {
 		if slices.Contains(all, e.value) || slices.Contains(taken, e.value) {
@@ -87,6 +88,8 @@ func (p *parser) finishList(group string, list []entry[Listener], taken ...Liste
 	return all
 }
 
+// finishPeers builds Config.Peers from the listed or discovered nodes and their addresses. It refuses an address without a node, and a node
+// that is listed twice.
 func (p *parser) finishPeers() {
 	p.finishDiscovery()
 	sortEntries(p.peers)
@@ -117,7 +120,7 @@ func (p *parser) finishPeers() {
 	p.clearPlace()
 }
 
-func (p *parser) finishTLS() {
+func (p *parser) checkInternodeTLS() {
 	if t := p.c.Internode.TLS; t.On() && (t.CACertFile == "" || t.CertFile == "" || t.KeyFile == "") {
 		p.fail(errors.New("warren.internode.tls.cacertfile, .certfile and .keyfile must be set together"))
 	}

@@ -38,8 +38,8 @@ const (
 	byMQTTOrigins = "each origin has a numbered key, such as web_mqtt.allow_origins.1"
 )
 
-// foreign is the table of RabbitMQ's keys (3.7 to 3.13) that have no effect here.
-func foreign() []foreignKey {
+// foreignKeys is the table of RabbitMQ's keys (3.7 to 3.13) that have no effect here.
+func foreignKeys() []foreignKey {
 	never := []string{}
 	return []foreignKey{
 		{"message_interceptors.**", "the interceptors are set_header_timestamp and set_header_routing_node", never},
@@ -245,10 +245,10 @@ func findForeign(table []foreignKey, parts []string) (f foreignKey, ok bool) {
 func (p *parser) setForeign(f foreignKey, s Setting) {
 	switch {
 	case f.harmless == nil || slices.Contains(f.harmless, s.Value):
-		p.warn("%s has no effect: %s", keyName(s.Key), f.why)
+		p.warn("%s has no effect: %s", safeKeyName(s.Key), f.why)
 	case len(f.harmless) == 0: // the value may be a secret
-		p.failIfUsed(s.Key, "%s is not supported: %s; remove the line", keyName(s.Key), f.why)
+		p.failIfUsed(s.Key, "%s is not supported: %s; remove the line", safeKeyName(s.Key), f.why)
 	default:
-		p.failIfUsed(s.Key, "%s: %q is not supported: %s; use %s", keyName(s.Key), clip(s.Value), f.why, strings.Join(f.harmless, " or "))
+		p.failIfUsed(s.Key, "%s: %q is not supported: %s; use %s", safeKeyName(s.Key), clip(s.Value), f.why, strings.Join(f.harmless, " or "))
 	}
 }

@@ -32,10 +32,10 @@ func httpKeys() []key {
 		value("management.http.max_body_size", func(c *Config) *int64 { return &c.Management.MaxBody }, number[int64](0, 1<<30)),
 		list("management.cors.allow_origins.*", func(p *parser) *[]entry[string] { return &p.origins }, text().read,
 			func(c *Config) []string { return c.Management.Origins }),
-		value("management.cors.max_age", func(c *Config) *time.Duration { return &c.Management.OriginMaxAge }, whole(time.Second, 0, (1<<31)*time.Second)),
+		value("management.cors.max_age", func(c *Config) *time.Duration { return &c.Management.OriginMaxAge }, wholeUnits(time.Second, 0, (1<<31)*time.Second)),
 		value("management.restrictions.operator_policy_changes.disabled", func(c *Config) *bool { return &c.Management.OperatorPoliciesFixed }, flag()),
 		value("management.disable_basic_auth", func(c *Config) *bool { return &c.Management.TokensOnly }, flag()),
-		value("management.login_session_timeout", func(c *Config) *time.Duration { return &c.Management.SessionTimeout }, whole(time.Minute, time.Minute, 3650*day)),
+		value("management.login_session_timeout", func(c *Config) *time.Duration { return &c.Management.SessionTimeout }, wholeUnits(time.Minute, time.Minute, 3650*day)),
 		header("management.csp.policy", "Content-Security-Policy"),
 		header("management.hsts.policy", "Strict-Transport-Security"),
 		header("management.headers.content_type_options", "X-Content-Type-Options"),
@@ -53,13 +53,13 @@ func listenerKeys(group string, of func(*Config) *HTTP) []key {
 	tcp := value(group+".tcp.port", func(c *Config) *uint16 { return &of(c).TCP.Port }, port)
 	setPort := tcp.set
 	tcp.set = func(p *parser, wild, value string) error {
-		p.httpSet[of(p.c)] = true
+		p.plainPortGiven[of(p.c)] = true
 		return setPort(p, wild, value)
 	}
 	return append([]key{
 		none(group+".tcp", "; the port is a key of its own", func(p *parser) {
 			of(p.c).TCP = Listener{}
-			p.httpSet[of(p.c)] = true
+			p.plainPortGiven[of(p.c)] = true
 		}, func(c *Config) bool { return of(c).TCP.Port == 0 }),
 		tcp,
 		value(group+".tcp.ip", func(c *Config) *string { return &of(c).TCP.Host }, host),
@@ -103,19 +103,19 @@ func (p *parser) finishHTTP() {
 		if h.SSL.Port == 0 {
 			continue
 		}
-		if !p.httpSet[h] {
+		if !p.plainPortGiven[h] {
 			h.TCP = Listener{}
 		}
-		p.finishSecure(group, map[string]string{"management": "the HTTP API", "prometheus": "the metrics"}[group]+" over TLS", h)
+		p.finishHTTPS(group, map[string]string{"management": "the HTTP API", "prometheus": "the metrics"}[group]+" over TLS", h)
 	}
 }
 
-// finishSecure completes and checks the TLS settings of a group that has a TLS port.
-func (p *parser) finishSecure(group, purpose string, h *HTTP) {
+// finishHTTPS completes and checks the TLS settings of a group that has a TLS port.
+func (p *parser) finishHTTPS(group, purpose string, h *HTTP) {
 	p.inheritCertificate(group+".ssl", &h.TLS)
 	p.checkVerify(group+".ssl", &h.TLS)
 	port := []Listener{h.SSL}
-	p.needCertificate(&port, purpose, group+".ssl", &h.TLS)
+	p.closeIfNoCertificate(&port, purpose, group+".ssl", &h.TLS)
 	if len(port) == 0 {
 		h.SSL = Listener{}
 	}
@@ -129,7 +129,7 @@ func (p *parser) inheritCertificate(group string, t *ClientTLS) {
 	}
 	node := p.c.ClientTLS
 	t.CertFile, t.KeyFile, t.Password = node.CertFile, node.KeyFile, node.Password
-	if len(p.offer(group).versions) == 0 {
+	if len(p.offerOf(group).versions) == 0 {
 		t.MinVersion, t.MaxVersion = node.MinVersion, node.MaxVersion
 	}
 	if len(t.Ciphers) == 0 {

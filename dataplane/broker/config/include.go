@@ -38,14 +38,14 @@ func (p *parser) include(at place, pattern string) (lines []line) {
 	if err != nil {
 		return fault(err)
 	}
-	p.including = append(p.including, filepath.Clean(at.file))
-	defer func() { p.including = p.including[:len(p.including)-1] }()
+	p.includeStack = append(p.includeStack, filepath.Clean(at.file))
+	defer func() { p.includeStack = p.includeStack[:len(p.includeStack)-1] }()
 	for _, f := range files {
-		p.included++
+		p.includedCount++
 		switch {
-		case slices.Contains(p.including, filepath.Clean(f.Name)):
+		case slices.Contains(p.includeStack, filepath.Clean(f.Name)):
 			return fault(fmt.Errorf("%s includes itself", f.Name))
-		case p.included > maxIncludes:
+		case p.includedCount > maxIncludes:
 			return fault(fmt.Errorf("more than %d files are included", maxIncludes))
 		case len(f.Content) > MaxText:
 			return fault(fmt.Errorf("%s has %d bytes; the limit is %d", f.Name, len(f.Content), MaxText))

@@ -55,11 +55,11 @@ func TestNoKeyIsHidden(t *testing.T) {
 		}
 		seen[k.name] = true
 	}
-	for _, f := range foreign() {
+	for _, f := range foreignKeys() {
 		if own, _, ok := p.find(example(f.name)); ok {
 			t.Errorf("%s is said to have no effect, but %s has one", f.name, own.name)
 		}
-		if found, _ := findForeign(foreign(), example(f.name)); found.name != f.name {
+		if found, _ := findForeign(foreignKeys(), example(f.name)); found.name != f.name {
 			t.Errorf("%s is hidden by %s", f.name, found.name)
 		}
 	}
@@ -78,7 +78,7 @@ func TestEveryKeyHasItsOwnField(t *testing.T) {
 	exempt = append(exempt, "web_stomp.tcp.listener", "web_mqtt.tcp.listener")                   // shown as an address and a port
 	for _, k := range keys() {
 		set := func(value string) ([]Setting, error) {
-			p := &parser{c: Default(), httpSet: map[*HTTP]bool{}}
+			p := &parser{c: Default(), plainPortGiven: map[*HTTP]bool{}}
 			if err := k.set(p, "", value); err != nil {
 				return nil, err
 			}

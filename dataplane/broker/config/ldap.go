@@ -69,8 +69,8 @@ func ldapKeys() []key {
 		value("auth_ldap.port", func(c *Config) *uint16 { return &ldap(c).Port }, number[uint16](1, 65535)),
 		value("auth_ldap.use_ssl", func(c *Config) *bool { return &ldap(c).SSL }, flag()),
 		value("auth_ldap.use_starttls", func(c *Config) *bool { return &ldap(c).StartTLS }, flag()),
-		bounded(value("auth_ldap.timeout", func(c *Config) *time.Duration { return &ldap(c).Timeout },
-			whole(time.Millisecond, 100*time.Millisecond, time.Minute)), "infinity", "60000"),
+		replacingOff(value("auth_ldap.timeout", func(c *Config) *time.Duration { return &ldap(c).Timeout },
+			wholeUnits(time.Millisecond, 100*time.Millisecond, time.Minute)), "infinity", "60000"),
 		textKey("user_dn_pattern", func(l *LDAP) *string { return &l.DNPattern }, userPattern()),
 		textKey("user_bind_pattern", func(l *LDAP) *string { return &l.BindPattern }, synonym(userPattern(), "none", "")),
 		textKey("dn_lookup_attribute", func(l *LDAP) *string { return &l.LookupAttribute }, synonym(text(), "none", "")),
@@ -99,8 +99,9 @@ func userPattern() form[string] {
 	return f
 }
 
+// bindKeys returns the keys of an LDAP account: either the word as_user or anon, or a distinguished name with its password.
 func bindKeys(group string, of func(*Config) *LDAPBind) []key {
-	mode := either("as_user", "anon")
+	mode := twoWords("as_user", "anon")
 	return []key{
 		{group, func(p *parser, _, text string) error {
 			anonymous, err := mode.read(text)

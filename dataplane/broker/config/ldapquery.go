@@ -144,6 +144,7 @@ func scalars(terms []term) (out []string, ok bool) {
 	return out, true
 }
 
+// booleanQuery converts a term to a query that is true or false, and fills in the defaults of omitted arguments.
 func booleanQuery(t term) (q LDAPQuery, err error) {
 	if t.kind != tupleTerm || len(t.list) < 2 {
 		return q, fmt.Errorf("%s is not a query; expected one such as {in_group, \"DN\"}", clip(t.String()))
@@ -185,6 +186,7 @@ func queries(terms []term, read func(term) (LDAPQuery, error)) (all []LDAPQuery,
 	return all, nil
 }
 
+// caseQuery converts one case of a "for" query.
 func caseQuery(t term) (LDAPQuery, error) {
 	if t.kind == tupleTerm && len(t.list) == 3 {
 		if given, ok := scalars(t.list[:2]); ok {
@@ -195,6 +197,7 @@ func caseQuery(t term) (LDAPQuery, error) {
 	return LDAPQuery{}, fmt.Errorf("%s is not a case of for; expected {VARIABLE, VALUE, QUERY}", clip(t.String()))
 }
 
+// textQuery converts a term to a query that yields strings.
 func textQuery(t term) (LDAPQuery, error) {
 	given, _ := scalars(t.list)
 	switch {

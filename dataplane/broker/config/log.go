@@ -16,24 +16,24 @@ func logKeys() []key {
 		again("log.console.level", level),
 		value("motd_file", func(c *Config) *string { return &c.MessageOfTheDay }, optional(text())),
 		value("log.console", func(c *Config) *bool { return &c.Log.Console }, flag()),
-		value("log.console.formatter", func(c *Config) *bool { return &c.Log.ConsoleJSON }, either("plaintext", "json")),
+		value("log.console.formatter", func(c *Config) *bool { return &c.Log.ConsoleJSON }, twoWords("plaintext", "json")),
 		value("log.dir", func(c *Config) *string { return &c.Log.Dir }, optional(text())),
 		{"log.file", (*parser).setLogFile, func(s *settings, c *Config) {
 			if c.Log.File != "" {
 				s.add("log.file", c.Log.File)
 			}
 		}},
-		value("log.file.formatter", func(c *Config) *bool { return &c.Log.FileJSON }, either("plaintext", "json")),
-		bounded(value("log.file.rotation.size", func(c *Config) *int64 { return &c.Log.MaxSize }, number[int64](1, 1<<40)),
+		value("log.file.formatter", func(c *Config) *bool { return &c.Log.FileJSON }, twoWords("plaintext", "json")),
+		replacingOff(value("log.file.rotation.size", func(c *Config) *int64 { return &c.Log.MaxSize }, number[int64](1, 1<<40)),
 			"0", fmt.Sprint(defaultLog().MaxSize)),
-		bounded(value("log.file.rotation.count", func(c *Config) *int { return &c.Log.MaxFiles }, number(1, 10_000)),
+		replacingOff(value("log.file.rotation.count", func(c *Config) *int { return &c.Log.MaxFiles }, number(1, 10_000)),
 			"0", "1"),
 	})
 }
 
 func fileKeys() []key {
 	return lenient(
-		value("log.file.level", func(c *Config) *string { return &c.Log.FileLevel }, ownLevel()),
+		value("log.file.level", func(c *Config) *string { return &c.Log.FileLevel }, overridingLevel()),
 		value("log.file.rotation.date", func(c *Config) *RotationDate { return &c.Log.Date },
 			form[RotationDate]{parseRotationDate, given[RotationDate]}),
 		value("log.file.rotation.compress", func(c *Config) *bool { return &c.Log.Compress }, flag()),
@@ -45,14 +45,14 @@ func categoryKeys() (all []key) {
 	for category := range logcategory.Count {
 		of, group := func(c *Config) *LogCategory { return &c.Log.Categories[category] }, "log."+category.String()
 		all = append(all,
-			value(group+".level", func(c *Config) *string { return &of(c).Level }, ownLevel()),
+			value(group+".level", func(c *Config) *string { return &of(c).Level }, overridingLevel()),
 			value(group+".file", func(c *Config) *string { return &of(c).File }, file))
 	}
 	return lenient(all...)
 }
 
-// ownLevel is the form of a level that overrides log.level for a part of the log.
-func ownLevel() form[string] {
+// overridingLevel is the form of a level that overrides log.level for a part of the log.
+func overridingLevel() form[string] {
 	return form[string]{func(name string) (string, error) {
 		_, err := ParseLogLevel(name)
 		return name, err

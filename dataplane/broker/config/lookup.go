@@ -35,11 +35,11 @@ func (p *parser) apply(s Setting) {
 		}
 		return
 	}
-	if f, ok := findForeign(append(foreign(), foreignSince4()...), parts); ok {
+	if f, ok := findForeign(append(foreignKeys(), foreignSince4()...), parts); ok {
 		p.setForeign(f, s)
 		return
 	}
-	p.fail(fmt.Errorf("unknown key %q%s", keyName(s.Key), p.suggest(parts)))
+	p.fail(fmt.Errorf("unknown key %q%s", safeKeyName(s.Key), p.suggest(parts)))
 }
 
 // applyQuoted applies a value in double quotes, and warns that the quotes are part of it. They are kept so that a password stays the same
@@ -49,20 +49,21 @@ func (p *parser) applyQuoted(s Setting) {
 	faults := len(p.errs)
 	p.apply(s)
 	if len(p.errs) == faults {
-		p.warn("%s: %s", keyName(s.Key), hint)
+		p.warn("%s: %s", safeKeyName(s.Key), hint)
 		return
 	}
 	p.errs[faults] = fmt.Errorf("%w; %s", p.errs[faults], hint)
 }
 
-// knows says whether RabbitMQ 3 or Warren has a key.
-func (p *parser) knows(name string) bool {
+// isKnownKey says whether RabbitMQ 3 or Warren has a key.
+func (p *parser) isKnownKey(name string) bool {
 	parts := splitKey(name)
 	_, _, own := p.find(parts)
-	_, theirs := findForeign(foreign(), parts)
+	_, theirs := findForeign(foreignKeys(), parts)
 	return own || theirs
 }
 
+// find returns the key of the table that matches the segments of a name. wild is the segment that its "*" has matched.
 func (p *parser) find(parts []string) (k key, wild string, ok bool) {
 	for _, k := range p.table {
 		if !strings.HasPrefix(k.name, parts[0]) {

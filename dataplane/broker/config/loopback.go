@@ -10,12 +10,12 @@ func loopbackKeys() []key {
 	users := set("loopback_users.*", func(c *Config) *[]string { return &c.LoopbackUsers }, func(*parser) {})
 	return []key{
 		none("loopback_users", "; one user is set by loopback_users.NAME", func(p *parser) {
-			p.c.LoopbackUsers, p.guestPlaced = nil, true
+			p.c.LoopbackUsers, p.guestListed = nil, true
 		}, never),
 		{
 			name: users.name,
 			set: func(p *parser, name, text string) error {
-				p.guestPlaced = p.guestPlaced || name == guest
+				p.guestListed = p.guestListed || name == guest
 				return users.set(p, name, text)
 			},
 			show: func(s *settings, c *Config) {
@@ -30,7 +30,7 @@ func loopbackKeys() []key {
 // finishLoopback lets warren.guest_from_private_networks apply only if the default user is guest, and loopback_users does not mention
 // guest. The container image sets that key, and the operator's own settings must win wherever they appear.
 func (p *parser) finishLoopback() {
-	if p.guestPlaced || p.c.DefaultUser != guest {
+	if p.guestListed || p.c.DefaultUser != guest {
 		p.c.PrivateGuest = false
 	}
 }

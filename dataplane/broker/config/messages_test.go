@@ -58,7 +58,7 @@ func TestMisspeltKeys(t *testing.T) {
 
 // Each of RabbitMQ's other keys is accepted with one warning and no effect, unless its value asks for something that Warren would not do.
 func TestEveryForeignKey(t *testing.T) {
-	for _, f := range foreign() {
+	for _, f := range foreignKeys() {
 		name, accepted := strings.ReplaceAll(f.name, "*", "x"), f.harmless
 		if accepted == nil {
 			accepted = []string{"anything"}
@@ -86,7 +86,7 @@ func TestExamplesOfTheDocumentation(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i, block := range strings.Split(string(text), "```") {
-			if words := strings.Fields(block); i%2 == 1 && len(words) > 2 && words[1] == "=" && p.knows(words[0]) {
+			if words := strings.Fields(block); i%2 == 1 && len(words) > 2 && words[1] == "=" && p.isKnownKey(words[0]) {
 				found++
 				mustParse(t, block)
 			}

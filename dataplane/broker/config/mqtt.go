@@ -85,7 +85,7 @@ func mqttKeys() []key {
 		prefetchKey(),
 		sessionExpiryKey("mqtt.max_session_expiry_interval_seconds", sessionExpiry(1, "seconds")),
 		again("mqtt.subscription_ttl", sessionExpiryKey("", sessionExpiry(1000, "milliseconds"))),
-		value("mqtt.durable_queue_type", func(c *Config) *bool { return &c.MQTT.Quorum }, either("classic", "quorum")),
+		value("mqtt.durable_queue_type", func(c *Config) *bool { return &c.MQTT.Quorum }, twoWords("classic", "quorum")),
 		value("mqtt.mailbox_soft_limit", func(c *Config) *int { return &c.MQTT.MailboxLimit }, number(0, 1<<30)),
 		value("mqtt.topic_alias_maximum", func(c *Config) *uint16 { return &c.MQTT.TopicAliases }, number[uint16](0, 65535)),
 		value("mqtt.max_packet_size_unauthenticated", func(c *Config) *int { return &c.MQTT.MaxConnect }, packet),
@@ -104,7 +104,7 @@ func prefetchKey() key {
 	k := value("mqtt.prefetch", func(c *Config) *uint16 { return &c.MQTT.Prefetch }, number[uint16](1, maxMQTTPrefetch))
 	return key{k.name, func(p *parser, wild, text string) error {
 		if n, err := strconv.ParseUint(text, 10, 64); err == nil && (n == 0 || n > maxMQTTPrefetch) {
-			return bounded(k, text, strconv.Itoa(maxMQTTPrefetch)).set(p, wild, text)
+			return replacingOff(k, text, strconv.Itoa(maxMQTTPrefetch)).set(p, wild, text)
 		}
 		return k.set(p, wild, text)
 	}, k.show}
@@ -180,6 +180,7 @@ func setRetainedStore(p *parser, _, text string) error {
 	return nil
 }
 
+// finishMQTT completes MQTT's listeners. RabbitMQ's no-op store for retained messages becomes a limit of 0 retained messages.
 func (p *parser) finishMQTT() {
 	p.finishServing(mqttFamily())
 	m := &p.c.MQTT

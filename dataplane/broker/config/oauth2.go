@@ -53,7 +53,7 @@ func oauth2Keys() []key {
 		value("auth_oauth2.resource_server_id", func(c *Config) *string { return &o(c).ResourceServer }, optional(text())),
 		value("auth_oauth2.verify_aud", func(c *Config) *bool { return &o(c).VerifyAudience }, flag()),
 		{"auth_oauth2.scope_prefix", func(p *parser, _, value string) error {
-			o(p.c).ScopePrefix, p.prefixGiven = value, true
+			o(p.c).ScopePrefix, p.scopePrefixGiven = value, true
 			return nil
 		}, func(s *settings, c *Config) {
 			if o(c).ResourceServer != "" {
@@ -75,7 +75,7 @@ func oauth2Keys() []key {
 		{"auth_oauth2.scope_aliases.*.scope", func(p *parser, wild, value string) error {
 			return change(&p.aliases, wild, p.place, func(a *alias) error { a.scopes = value; return nil })
 		}, nil},
-		list("auth_oauth2.preferred_username_claims.*", func(p *parser) *[]entry[string] { return &p.usernames }, text().read,
+		list("auth_oauth2.preferred_username_claims.*", func(p *parser) *[]entry[string] { return &p.usernameClaims }, text().read,
 			func(c *Config) []string { return o(c).UsernameClaims }),
 		value("auth_oauth2.issuer", func(c *Config) *string { return &o(c).Issuer }, optional(httpsURL())),
 		value(AdditionalIssuersKey, func(c *Config) *string { return &o(c).AdditionalIssuers }, optional(text())),
@@ -121,16 +121,17 @@ func httpsURL() form[string] {
 	return f
 }
 
+// finishOAuth2 completes the main resource server: its default scope prefix, its lists and its scope aliases.
 func (p *parser) finishOAuth2() {
 	o := &p.c.Auth.OAuth2
 	p.finishRevocation("auth_oauth2.https", &o.TLS.ClientTLS, true)
-	if !p.prefixGiven && o.ResourceServer != "" {
+	if !p.scopePrefixGiven && o.ResourceServer != "" {
 		o.ScopePrefix = o.ResourceServer + "."
 	}
 	if len(p.algorithms) > 0 {
 		o.Algorithms = inOrder(p.algorithms)
 	}
-	o.UsernameClaims = inOrder(p.usernames)
+	o.UsernameClaims = inOrder(p.usernameClaims)
 	for _, e := range p.aliases {
 		if e.value.name == "" || e.value.scopes == "" {
 			p.place = e.place

@@ -77,7 +77,7 @@ func (p *parser) finishResourceServers() {
 		switch {
 		case e.value.scopePrefix != nil:
 			o.ScopePrefix = *e.value.scopePrefix
-		case !p.prefixGiven:
+		case !p.scopePrefixGiven:
 			o.ScopePrefix = o.ResourceServer + "."
 		}
 		if e.value.provider != p.oauth2.defaultProvider {

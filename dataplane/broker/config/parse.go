@@ -35,41 +35,41 @@ type parser struct {
 	warnings []Warning
 	errs     []error
 
-	open      func(pattern string) ([]File, error)
-	including []string // the files whose include lines are being followed
-	included  int
+	open          func(pattern string) ([]File, error)
+	includeStack  []string // the files whose include lines are being followed
+	includedCount int
 
-	numberedPeers *place // the line that asks for peer discovery by numbered names
-	sizeHint      int
-	timingGiven   Timing // zero where no key has set it
-	noListeners   bool
-	noLogFile     bool
-	tagsSet       bool
-	guestPlaced   bool // loopback_users says from where guest may log in
-	noSSL         bool
-	fetches       bool // definitions.import_backend is https
-	listeners     []entry[Listener]
+	numberedPeers      *place // the line that asks for peer discovery by numbered names
+	sizeHint           int
+	timingGiven        Timing // zero where no key has set it
+	noListeners        bool
+	noLogFile          bool
+	tagsSet            bool
+	guestListed        bool // loopback_users says from where guest may log in
+	noSSL              bool
+	fetchesDefinitions bool // definitions.import_backend is https
+	listeners          []entry[Listener]
 
-	sslListeners  []entry[Listener]
-	origins       []entry[string]
-	httpSet       map[*HTTP]bool       // the HTTP interfaces whose port without TLS was given
-	offers        map[string]*tlsOffer // by group of keys
-	mechanisms    []entry[string]
-	backends      []entry[AuthBackend]
-	cached        AuthBackend
-	algorithms    []entry[string]
-	usernames     []entry[string]
-	aliases       []entry[alias]
-	oauth2        oauth2Servers
-	prefixGiven   bool
-	ldapServers   []entry[string]
-	peers         []entry[string]
-	addresses     []entry[string]
-	furtherVHosts []entry[string]
-	certificates  certificateState
-	restrictions  restrictionState
-	stomp         servingState
-	mqtt          mqttState
+	sslListeners     []entry[Listener]
+	origins          []entry[string]
+	plainPortGiven   map[*HTTP]bool       // the HTTP interfaces whose port without TLS was given
+	offers           map[string]*tlsOffer // by group of keys
+	mechanisms       []entry[string]
+	backends         []entry[AuthBackend]
+	cachedBackend    AuthBackend
+	algorithms       []entry[string]
+	usernameClaims   []entry[string]
+	aliases          []entry[alias]
+	oauth2           oauth2Servers
+	scopePrefixGiven bool
+	ldapServers      []entry[string]
+	peers            []entry[string]
+	addresses        []entry[string]
+	furtherVHosts    []entry[string]
+	certificates     certificateState
+	restrictions     restrictionState
+	stomp            servingState
+	mqtt             mqttState
 }
 
 // entry is one value of a numbered list.

@@ -89,23 +89,23 @@ func (p Port) Plugin() string {
 // Protocol is RabbitMQ's name of the port's listener.
 func (p Port) Protocol() string {
 	group := p.family().group
-	return p.choose(group, group+"/ssl", "http/web-"+group, "https/web-"+group)
+	return p.byTransport(group, group+"/ssl", "http/web-"+group, "https/web-"+group)
 }
 
 // Purpose is RabbitMQ's description of the port's listener.
 func (p Port) Purpose() string {
-	return p.Speaks() + p.choose("", " over TLS", " over WebSockets", " over WebSockets with TLS")
+	return p.Speaks() + p.byTransport("", " over TLS", " over WebSockets", " over WebSockets with TLS")
 }
 
 // Group returns the prefix of the port's configuration keys.
-func (p Port) Group() string { return p.choose("", "", "web_", "web_") + p.family().group }
+func (p Port) Group() string { return p.byTransport("", "", "web_", "web_") + p.family().group }
 
 // Key is the key that sets the port.
 func (p Port) Key() string {
-	return p.Group() + p.choose(".listeners.tcp", ".listeners.ssl", ".tcp.port", ".ssl.port")
+	return p.Group() + p.byTransport(".listeners.tcp", ".listeners.ssl", ".tcp.port", ".ssl.port")
 }
 
-func (p Port) choose(plain, secure, web, secureWeb string) string {
+func (p Port) byTransport(plain, secure, web, secureWeb string) string {
 	switch {
 	case p.Web && p.Secure:
 		return secureWeb
@@ -181,7 +181,7 @@ func (f family) keys() []key {
 		value(f.group+".default_pass", func(c *Config) *Secret { return &f.of(c).DefaultPassword }, password),
 		value(f.group+".ssl_cert_login", func(c *Config) *bool { return &f.of(c).CertLogin }, flag()),
 		value(f.group+".login_timeout", func(c *Config) *time.Duration { return &f.of(c).LoginTimeout },
-			whole(time.Millisecond, 100*time.Millisecond, day)),
+			wholeUnits(time.Millisecond, 100*time.Millisecond, day)),
 	}
 	sockets := tcpKeys(f.group+".tcp_listen_options", func(c *Config) *TCP { return &f.of(c).TCP })
 	return slices.Concat(all, sockets, f.webSocketKeys())
@@ -208,7 +208,7 @@ func (f family) webSocketKeys() []key {
 		value(group+".ws_path", func(c *Config) *string { return &of(c).Path }, form[string]{parseSocketPath, always[string]}),
 		on(".ws_opts.compress", func(w *WebSocket) *bool { return &w.Compress }),
 		value(group+".ws_opts.max_frame_size", func(c *Config) *int64 { return &of(c).MaxMessage }, optional(number[int64](1, 1<<40))),
-		bounded(value(group+".max_connections", func(c *Config) *int { return &of(c).MaxConnections }, connectionMax()),
+		replacingOff(value(group+".max_connections", func(c *Config) *int { return &of(c).MaxConnections }, connectionMax()),
 			"0", "1"),
 		on(".proxy_protocol", func(w *WebSocket) *bool { return &w.ProxyProtocol }),
 		list(group+".allow_origins.*", func(p *parser) *[]entry[string] { return &f.state(p).origins }, parseOrigin,
@@ -255,16 +255,16 @@ func parseOrigin(s string) (string, error) {
 func (p *parser) finishServing(f family) {
 	s, lines, node := f.of(p.c), f.state(p), &p.c.ClientTLS
 	if s.NoDefaultPort {
-		p.switchedOff(f.group+".listeners.tcp", lines.listeners)
+		p.warnSwitchedOff(f.group+".listeners.tcp", lines.listeners)
 	} else {
-		s.Listeners = p.finishList(f.group+".listeners.tcp", lines.listeners)
+		s.Listeners = p.finishListenerList(f.group+".listeners.tcp", lines.listeners)
 	}
 	if lines.noSSL {
-		p.switchedOff(f.group+".listeners.ssl", lines.sslListeners)
+		p.warnSwitchedOff(f.group+".listeners.ssl", lines.sslListeners)
 	} else {
-		s.SSLListeners = p.finishList(f.group+".listeners.ssl", lines.sslListeners, s.Listeners...)
+		s.SSLListeners = p.finishListenerList(f.group+".listeners.ssl", lines.sslListeners, s.Listeners...)
 	}
-	p.needCertificate(&s.SSLListeners, f.name+" over TLS", "ssl_options", node)
+	p.closeIfNoCertificate(&s.SSLListeners, f.name+" over TLS", "ssl_options", node)
 	web, webGroup := &s.Web, "web_"+f.group
 	web.Origins = inOrder(lines.origins)
 	p.finishOffer(webGroup+".ssl", &web.TLS)
@@ -273,7 +273,7 @@ func (p *parser) finishServing(f family) {
 		web.TCP = Listener{}
 	}
 	if web.SSL.Port != 0 {
-		p.finishSecure(webGroup, f.name+" over WebSockets with TLS", &web.HTTP)
+		p.finishHTTPS(webGroup, f.name+" over WebSockets with TLS", &web.HTTP)
 	}
 	if s.CertLogin && !node.VerifyPeer && !web.TLS.VerifyPeer {
 		p.warn("%s.ssl_cert_login has no effect: clients are asked for certificates only with ssl_options.verify = verify_peer",
@@ -282,11 +282,11 @@ func (p *parser) finishServing(f family) {
 	}
 }
 
-// serving converts one setting of the plugin for STOMP or MQTT in Erlang's terms.
-func (c *termConverter) serving(group, name string, value term) {
+// convertServing converts one setting of the plugin for STOMP or MQTT in Erlang's terms.
+func (c *termConverter) convertServing(group, name string, value term) {
 	switch {
 	case value.kind != listTerm:
-		c.flatten(group+"."+escape(name), value)
+		c.convertNested(group+"."+escape(name), value)
 	case name == "tcp_listeners" || name == "ssl_listeners":
 		c.listeners(group+".listeners."+strings.TrimSuffix(name, "_listeners"), value)
 	case name == "default_user" && group == "stomp":
@@ -294,6 +294,6 @@ func (c *termConverter) serving(group, name string, value term) {
 	case (name == "default_user" || name == "default_pass") && len(value.list) == 0: // Erlang's other way to write ""
 		c.add(group+"."+name, value, "")
 	default:
-		c.flatten(group+"."+escape(name), value)
+		c.convertNested(group+"."+escape(name), value)
 	}
 }

@@ -54,7 +54,7 @@ func samples(t *testing.T) (all [][]Setting) {
 		}
 		var accepted []Setting
 		for i, value := range values {
-			p := &parser{c: Default(), httpSet: map[*HTTP]bool{}}
+			p := &parser{c: Default(), plainPortGiven: map[*HTTP]bool{}}
 			if k.set(p, "1", value) == nil && len(p.warnings) == 0 {
 				accepted = append(accepted, Setting{strings.ReplaceAll(k.name, "*", []string{"2", "10", `a\.b`}[i%3]), value})
 			}

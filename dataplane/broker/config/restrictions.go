@@ -52,10 +52,10 @@ func (p Passwords) Check(password string) error {
 
 // restrictionState holds the settings that finishRestrictions applies after all lines are read.
 type restrictionState struct {
-	listenerMax   int    // ranch_connection_max
-	distribution  string // distribution.listener.interface
-	internodeSet  bool   // warren.internode.listen is given
-	tlsBetweenArg string // the variable that asks for Erlang's TLS between nodes
+	listenerMax          int    // ranch_connection_max
+	distribution         string // distribution.listener.interface
+	internodeSet         bool   // warren.internode.listen is given
+	internodeTLSVariable string // the variable that asks for Erlang's TLS between nodes
 }
 
 func restrictionKeys() []key {
@@ -76,7 +76,7 @@ func restrictionKeys() []key {
 		}},
 		value("channel_max_per_node", func(c *Config) *int { return &c.NodeChannelMax }, connectionMax()),
 		value("consumer_max_per_channel", func(c *Config) *int { return &c.ChannelConsumerMax }, connectionMax()),
-		bounded(key{name: "ranch_connection_max", set: func(p *parser, _, text string) (err error) {
+		replacingOff(key{name: "ranch_connection_max", set: func(p *parser, _, text string) (err error) {
 			p.restrictions.listenerMax, err = connectionMax().read(text)
 			return err
 		}}, "0", "1"),
@@ -88,7 +88,7 @@ func restrictionKeys() []key {
 		}},
 		{name: "prometheus.tcp.listener", set: func(p *parser, _, text string) (err error) {
 			h := &p.c.Prometheus.HTTP
-			p.httpSet[h], h.TCP = true, (Listener{})
+			p.plainPortGiven[h], h.TCP = true, (Listener{})
 			if text != "none" {
 				h.TCP, err = parseListener(text)
 			}
@@ -131,6 +131,8 @@ func pattern() form[string] {
 	}, always[string]}
 }
 
+// finishRestrictions checks the password validator and the default password against each other. It also applies the keys that RabbitMQ has
+// for limiting connections and for the listener between nodes.
 func (p *parser) finishRestrictions() {
 	r, c := p.restrictions, p.c
 	switch passwords := c.Passwords; {
@@ -157,14 +159,14 @@ func (p *parser) finishRestrictions() {
 	case c.Internode.Listen.Host != r.distribution:
 		p.warn("distribution.listener.interface has no effect: warren.internode.listen is set")
 	}
-	if r.tlsBetweenArg != "" && !c.Internode.TLS.On() {
+	if r.internodeTLSVariable != "" && !c.Internode.TLS.On() {
 		p.fail(fmt.Errorf("%s asks for certificates between nodes (-proto_dist); set warren.internode.tls.cacertfile, .certfile and .keyfile",
-			r.tlsBetweenArg))
+			r.internodeTLSVariable))
 	}
 }
 
-// accessTerm converts the access settings that have a special shape in Erlang terms, and reports whether t is one of them.
-func (c *termConverter) accessTerm(key string, t term) bool {
+// convertAccess converts the access settings that have a special shape in Erlang terms, and reports whether t is one of them.
+func (c *termConverter) convertAccess(key string, t term) bool {
 	first, second, isPair := pair(t)
 	switch {
 	case strings.HasPrefix(key, "auth_ldap.queries.") && t.kind != scalarTerm:
@@ -175,7 +177,7 @@ func (c *termConverter) accessTerm(key string, t term) bool {
 	case (key == "auth_ldap.dn_lookup_bind" || key == "auth_ldap.other_bind") && isPair && first != "encrypted":
 		c.replace(key)
 		c.add(key+".user_dn", t, first)
-		c.flatten(key+".password", second)
+		c.convertNested(key+".password", second)
 	case key == "trust_store.refresh_interval" && isPair: // {seconds, N}
 		c.add(key, t, second.text)
 	case key == "distribution.listener.interface" && hostOf(t) != "":

@@ -84,6 +84,7 @@ type shovelReader struct {
 	declarations map[string][]parameter.Declaration // by "source" or "destination"
 }
 
+// staticShovel reads one {NAME, SETTINGS}. The result has its name even after an error, so that a warning can name the shovel.
 func staticShovel(t term) (s parameter.StaticShovel, err error) {
 	name, settings, ok := pair(t)
 	s.Name = name
@@ -131,6 +132,7 @@ func eachPair(t term, f func(name string, value term) error) error {
 	return nil
 }
 
+// read reads a list of settings. within names the list, as in shovelKeys.
 func (r *shovelReader) read(within string, t term) error {
 	return eachPair(t, func(name string, value term) (err error) {
 		key, group := shovelKeys[within][name], strings.TrimSuffix(name, "s")
@@ -151,6 +153,7 @@ func (r *shovelReader) read(within string, t term) error {
 	})
 }
 
+// shovelValue converts a term to the JSON value that the parameter's key takes.
 func shovelValue(key string, t term) (any, error) {
 	switch key {
 	case "src-uri", "dest-uri":
@@ -221,6 +224,7 @@ var declarationFields = map[string][]string{
 	"exchange.bind":    {"destination", "source", "routing_key", "arguments"},
 }
 
+// readDeclarations reads the queues, exchanges and bindings that a shovel declares at one of its ends.
 func readDeclarations(t term) (all []parameter.Declaration, err error) {
 	err = eachPair(t, func(method string, fields term) error {
 		if declarationFields[method] == nil {

@@ -130,6 +130,7 @@ func showSignOnServers(s *settings, c *Config) {
 	}
 }
 
+// finishSignOn orders the sign-in settings of the resource servers, and warns of those that have no effect.
 func (p *parser) finishSignOn() {
 	on := &p.c.Management.SignOn
 	sortEntries(p.oauth2.signOn)
@@ -152,6 +153,7 @@ func (c *Config) SignOnProviders() []SignOnProvider {
 	return usable
 }
 
+// signOnProviders returns the providers that the console can offer, and a warning for each setting that leads to none.
 func (c *Config) signOnProviders() (usable []SignOnProvider, faults []string) {
 	on := c.Management.SignOn
 	if !on.Enabled {

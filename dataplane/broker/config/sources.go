@@ -61,7 +61,7 @@ func Load(file string) (*Config, []Warning, error) {
 // Read returns either a Config with its warnings, or an error that joins one *Error for every fault, in the order of the files and lines.
 // It is pure apart from Getenv, and safe to call at any time.
 func Read(from Sources) (*Config, []Warning, error) {
-	p := &parser{c: Default(), table: keys(), httpSet: map[*HTTP]bool{}, node: from.Node, open: from.Open}
+	p := &parser{c: Default(), table: keys(), plainPortGiven: map[*HTTP]bool{}, node: from.Node, open: from.Open}
 	if from.Getenv == nil {
 		from.Getenv = func(string) string { return "" }
 	}
@@ -94,7 +94,7 @@ func Read(from Sources) (*Config, []Warning, error) {
 			p.fail(l.err)
 		case l.shovel != nil:
 			p.c.Shovels = append(p.c.Shovels, *l.shovel)
-		case l.terms && !p.knows(l.Key):
+		case l.terms && !p.isKnownKey(l.Key):
 			p.warn("%v", &ignoredError{l.Key})
 		case l.quoted:
 			p.applyQuoted(l.Setting)
@@ -131,6 +131,7 @@ func dropReplaced(lines []line) (kept []line) {
 	return kept
 }
 
+// parseLines converts a file of either format to lines, including those of the files that it includes.
 func parseLines(f File, p *parser) (lines []line) {
 	f.Content = textfile.Decode(f.Content)
 	if isTerms(f.Content) {

@@ -20,7 +20,7 @@ func sslKeys() []key {
 	}, tlsKeys("ssl_options", options), []key{
 		warned("ssl_options.honor_cipher_order", true, honor),
 		warned("ssl_options.honor_ecc_order", true, honor),
-		value("ssl_handshake_timeout", func(c *Config) *time.Duration { return &c.TLSHandshakeTimeout }, whole(time.Millisecond, 100*time.Millisecond, day)),
+		value("ssl_handshake_timeout", func(c *Config) *time.Duration { return &c.TLSHandshakeTimeout }, wholeUnits(time.Millisecond, 100*time.Millisecond, day)),
 		list("auth_mechanisms.*", func(p *parser) *[]entry[string] { return &p.mechanisms },
 			word("PLAIN", "AMQPLAIN", "EXTERNAL", "ANONYMOUS", "RABBIT-CR-DEMO").read,
 			func(c *Config) []string { return c.AuthMechanisms }),
@@ -38,7 +38,7 @@ func tlsKeys(group string, of func(*Config) *ClientTLS) []key {
 		value(group+".certfile", func(c *Config) *string { return &of(c).CertFile }, optional(text())),
 		value(group+".keyfile", func(c *Config) *string { return &of(c).KeyFile }, optional(text())),
 		value(group+".password", func(c *Config) *Secret { return &of(c).Password }, optional(secret())),
-		value(group+".verify", func(c *Config) *bool { return &of(c).VerifyPeer }, either("verify_none", "verify_peer")),
+		value(group+".verify", func(c *Config) *bool { return &of(c).VerifyPeer }, twoWords("verify_none", "verify_peer")),
 		value(group+".fail_if_no_peer_cert", func(c *Config) *bool { return &of(c).FailIfNoPeerCert }, flag()),
 		value(group+".depth", func(c *Config) *int { return &of(c).Depth }, number(0, 255)),
 		revocationKey(group, of),
@@ -53,7 +53,7 @@ func tlsKeys(group string, of func(*Config) *ClientTLS) []key {
 
 // versionsKey returns the key for a group's list of TLS versions. As in RabbitMQ, the list may contain sslv3, which is never offered.
 func versionsKey(group string, of func(*Config) *ClientTLS) key {
-	k := list(group+".versions.*", func(p *parser) *[]entry[uint16] { return &p.offer(group).versions }, parseVersion, func(c *Config) (out []string) {
+	k := list(group+".versions.*", func(p *parser) *[]entry[uint16] { return &p.offerOf(group).versions }, parseVersion, func(c *Config) (out []string) {
 		for _, v := range slices.Backward(sslVersions) {
 			if v.version >= of(c).MinVersion && v.version <= of(c).MaxVersion {
 				out = append(out, v.name)
@@ -66,12 +66,13 @@ func versionsKey(group string, of func(*Config) *ClientTLS) key {
 			return k.set(p, wild, text)
 		}
 		p.warn("%s.versions.%s has no effect: SSL 3 is never offered", group, clip(wild))
-		p.offer(group).namesSSL3 = true
+		p.offerOf(group).namesSSL3 = true
 		return nil
 	}, k.show}
 }
 
-func (p *parser) offer(group string) *tlsOffer {
+// offerOf returns the TLS versions and ciphers that have been read so far for a group of keys.
+func (p *parser) offerOf(group string) *tlsOffer {
 	if p.offers == nil {
 		p.offers = map[string]*tlsOffer{}
 	}
@@ -101,7 +102,7 @@ func (p *parser) finishSSL() {
 	t := &p.c.ClientTLS
 	p.finishOffer("ssl_options", t)
 	p.checkVerify("ssl_options", t)
-	p.needCertificate(&p.c.SSLListeners, "AMQP 0-9-1 over TLS", "ssl_options", t)
+	p.closeIfNoCertificate(&p.c.SSLListeners, "AMQP 0-9-1 over TLS", "ssl_options", t)
 	p.finishMechanisms()
 }
 
@@ -137,7 +138,7 @@ func (p *parser) finishMechanisms() {
 
 // finishOffer sets a group's ciphers, and turns its list of TLS versions into a range.
 func (p *parser) finishOffer(group string, t *ClientTLS) {
-	o := p.offer(group)
+	o := p.offerOf(group)
 	t.Ciphers = inOrder(o.ciphers)
 	if len(o.ciphers) == 0 && o.unknownCipher {
 		p.failIfUsed(group+".ciphers", "%s.ciphers: none of these ciphers is supported; see rabbitmq-diagnostics cipher_suites --all", group)

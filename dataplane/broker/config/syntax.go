@@ -71,9 +71,9 @@ func firstWord(text string) string {
 	return clip(text)
 }
 
-// keyName returns an unused key as a message may quote it. It cuts at a colon, because in "key:c2VjcmV0==" a secret value looks like a part
+// safeKeyName returns an unused key as a message may quote it. It cuts at a colon, because in "key:c2VjcmV0==" a secret value looks like a part
 // of the key.
-func keyName(key string) string {
+func safeKeyName(key string) string {
 	if name, _, cut := strings.Cut(key, ":"); cut {
 		return clip(name) + ":…"
 	}

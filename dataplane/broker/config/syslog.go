@@ -41,12 +41,12 @@ func syslogKeys() []key {
 		again("log.syslog.ip", host),
 		value("log.syslog.port", func(c *Config) *uint16 { return &of(c).Port }, number[uint16](1, 65535)),
 		value("log.syslog.transport", func(c *Config) *string { return &of(c).Transport }, word("udp", "tcp", "tls")),
-		value("log.syslog.protocol", func(c *Config) *bool { return &of(c).RFC5424 }, either("rfc3164", "rfc5424")),
+		value("log.syslog.protocol", func(c *Config) *bool { return &of(c).RFC5424 }, twoWords("rfc3164", "rfc5424")),
 		value("log.syslog.identity", func(c *Config) *string { return &of(c).Identity }, syslogIdentity()),
 		value("log.syslog.facility", func(c *Config) *string { return &of(c).Facility },
 			synonym(word(facilities...), "kernel", "kern")),
-		value("log.syslog.level", func(c *Config) *string { return &of(c).Level }, ownLevel()),
-		value("log.syslog.formatter", func(c *Config) *bool { return &of(c).JSON }, either("plaintext", "json")),
+		value("log.syslog.level", func(c *Config) *string { return &of(c).Level }, overridingLevel()),
+		value("log.syslog.formatter", func(c *Config) *bool { return &of(c).JSON }, twoWords("plaintext", "json")),
 	)
 }
 

@@ -54,7 +54,7 @@ func readTerms(content []byte) (t term, line int, err error) {
 	}
 	r := termReader{text: string(content), line: 1}
 	if t, err = r.term(0); err == nil {
-		err = r.fullStop()
+		err = r.expectFullStop()
 	}
 	if err != nil {
 		_, column := textfile.Locate(string(content[:len(content)-len(r.text)]))
@@ -63,7 +63,7 @@ func readTerms(content []byte) (t term, line int, err error) {
 	return t, r.line, err
 }
 
-func (r *termReader) fullStop() error {
+func (r *termReader) expectFullStop() error {
 	r.space()
 	if !strings.HasPrefix(r.text, ".") {
 		return errors.New("expected a full stop at the end")
@@ -81,6 +81,7 @@ type termReader struct {
 	line int
 }
 
+// skip consumes and returns n bytes, and counts the lines in them.
 func (r *termReader) skip(n int) string {
 	skipped := r.text[:n]
 	for i := range n {
@@ -116,6 +117,7 @@ func (r *termReader) space() {
 // noBreakSpace is white space to Erlang. It comes with settings that were copied from a web page.
 const noBreakSpace = "\u00a0"
 
+// term reads the next term. depth is how many lists and tuples enclose it.
 func (r *termReader) term(depth int) (term, error) {
 	r.space()
 	t := term{line: r.line, kind: scalarTerm}
@@ -126,19 +128,19 @@ func (r *termReader) term(depth int) (term, error) {
 	switch {
 	case r.text == "":
 		return t, errors.New("the file ends within a term")
-	case r.take("["):
+	case r.skipToken("["):
 		return r.listAfterBracket(t, depth)
-	case r.take("{"):
+	case r.skipToken("{"):
 		t.kind = tupleTerm
 		t.list, err = r.parts("}", depth, r.term)
-	case r.take("#"):
+	case r.skipToken("#"):
 		t.kind = mapTerm
 		if err = r.expect("{"); err == nil {
 			t.entries, err = r.parts("}", depth, r.association)
 		}
-	case r.take("<<"):
+	case r.skipToken("<<"):
 		return r.binaryAfterBracket(t, depth)
-	case r.take("("):
+	case r.skipToken("("):
 		if t, err = r.term(depth + 1); err == nil {
 			err = r.expect(")")
 		}
@@ -146,13 +148,13 @@ func (r *termReader) term(depth int) (term, error) {
 		t.quoted = r.text[0] == '"'
 		t.text, err = r.quoted(r.text[0])
 	default:
-		return r.bare(t)
+		return r.bareTerm(t)
 	}
 	return t, err
 }
 
-// take skips white space and a token, and reports whether the token was there.
-func (r *termReader) take(token string) bool {
+// skipToken skips white space and a token, and reports whether the token was there.
+func (r *termReader) skipToken(token string) bool {
 	r.space()
 	found := strings.HasPrefix(r.text, token)
 	if found {
@@ -162,7 +164,7 @@ func (r *termReader) take(token string) bool {
 }
 
 func (r *termReader) expect(token string) error {
-	if !r.take(token) {
+	if !r.skipToken(token) {
 		return fmt.Errorf("expected %q", token)
 	}
 	return nil
@@ -187,11 +189,11 @@ func (r *termReader) association(depth int) (term, error) {
 
 // parts reads the elements of a list, tuple, map or binary, and its closing bracket.
 func (r *termReader) parts(closing string, depth int, part func(depth int) (term, error)) (all []term, err error) {
-	for first := true; !r.take(closing); first = false {
+	for first := true; !r.skipToken(closing); first = false {
 		switch {
 		case r.text == "":
 			return nil, fmt.Errorf("the file ends before '%s'", closing)
-		case !first && !r.take(","):
+		case !first && !r.skipToken(","):
 			return nil, fmt.Errorf("expected a comma or '%s'", closing)
 		}
 		t, err := part(depth + 1)
@@ -209,10 +211,10 @@ func (r *termReader) listAfterBracket(t term, depth int) (_ term, err error) {
 	t.kind = listTerm
 	t.list, err = r.parts("]", depth, func(depth int) (term, error) {
 		element, err := r.term(depth)
-		if err != nil || !r.take("|") {
+		if err != nil || !r.skipToken("|") {
 			return element, err
 		}
-		if tail, err = r.term(depth); err == nil && r.take(",") {
+		if tail, err = r.term(depth); err == nil && r.skipToken(",") {
 			err = errors.New("expected ']' after the tail of a list")
 		}
 		return element, err

@@ -30,17 +30,17 @@ var (
 // maxDigits limits the work of converting an integer. A longer one stays a word, which no setting accepts as a number.
 const maxDigits = 1000
 
-// bare reads a term that has neither brackets nor quotes.
-func (r *termReader) bare(t term) (term, error) {
+// bareTerm reads a term that has neither brackets nor quotes.
+func (r *termReader) bareTerm(t term) (term, error) {
 	if function := functionLiteral.FindString(r.text); function != "" {
 		r.skip(len(function))
 		t.kind = opaqueTerm
 		return t, nil
 	}
 	start := *r
-	negative := r.take("-")
+	negative := r.skipToken("-")
 	if !negative {
-		r.take("+")
+		r.skipToken("+")
 	}
 	r.space()
 	if r.number(&t) {
@@ -121,10 +121,10 @@ func (r *termReader) segment(depth int) (term, error) {
 	nested := strings.HasPrefix(r.text, "<<")
 	value, err := r.term(depth)
 	size, kind := term{text: "8"}, "integer"
-	if err == nil && r.take(":") {
+	if err == nil && r.skipToken(":") {
 		size, err = r.term(depth)
 	}
-	if err == nil && r.take("/") {
+	if err == nil && r.skipToken("/") {
 		r.space()
 		if kind = r.skip(len(segmentType.FindString(r.text))); kind == "" {
 			err = errors.New("expected the type of a binary's segment")

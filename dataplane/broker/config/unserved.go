@@ -23,9 +23,9 @@ func (p *parser) closeListeners(all *[]Listener, purpose, cause, remedy string) 
 	*all = nil
 }
 
-// needCertificate closes TLS listeners whose group of keys names no certificate. As in RabbitMQ, the certificate's file may also hold the
+// closeIfNoCertificate closes TLS listeners whose group of keys names no certificate. As in RabbitMQ, the certificate's file may also hold the
 // key.
-func (p *parser) needCertificate(all *[]Listener, purpose, group string, t *ClientTLS) {
+func (p *parser) closeIfNoCertificate(all *[]Listener, purpose, group string, t *ClientTLS) {
 	if t.CertFile == "" {
 		p.closeListeners(all, purpose, "it has no certificate",
 			fmt.Sprintf("Set %s.certfile and %[1]s.keyfile, or remove the listener; then restart the node.", group))

@@ -26,8 +26,8 @@ func (p *parser) failIfUsed(key, format string, args ...any) {
 	p.fail(unusable(key, fmt.Errorf(format, args...)))
 }
 
-// excuseUnused turns the faults of unused groups of keys into warnings. It runs last, when the listeners and backends are known.
-func (p *parser) excuseUnused() {
+// downgradeUnusedFaults turns the faults of unused groups of keys into warnings. It runs last, when the listeners and backends are known.
+func (p *parser) downgradeUnusedFaults() {
 	p.errs = slices.DeleteFunc(p.errs, func(err error) bool {
 		var at *Error
 		var fault *unusableError

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// maxAsking limits the concurrent requests to one external service. Further requests wait for their turn.
-	maxAsking = 64
-	// maxWait is the timeout of a whole login, across all services, and of one permission check.
-	maxWait = 10 * time.Second
+	// maxConcurrentRequests limits the concurrent requests to one external service. Further requests wait for their turn.
+	maxConcurrentRequests = 64
+	// requestTimeout is the timeout of a whole login, across all services, and of one permission check.
+	requestTimeout = 10 * time.Second
 )
 
 // Account is a user who has logged in.

@@ -60,9 +60,9 @@ func TestInternal(t *testing.T) {
 
 // An HTTP service is asked as by RabbitMQ, once for a login that it accepts, and again for one that it refuses. The log has no password.
 func TestHTTP(t *testing.T) {
-	var backend_TMP_SKIP atomic.Int32
+	var askedService atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		backend_TMP_SKIP.Add(1)
+		askedService.Add(1)
 		switch r.FormValue("username") + ":" + r.FormValue("password") {
 		case "a:right&=?":
 			_, _ = w.Write([]byte("allow administrator"))
@@ -79,17 +79,17 @@ func TestHTTP(t *testing.T) {
 		c, log := newChecker(t, config.Auth{
 			Backends: backends("http/internal", "internal/internal"), CacheTTL: time.Minute, HTTP: config.AuthHTTP{UserPath: server.URL + "/user?x=1", Post: post},
 		}, "a", "broken", "moved")
-		backend_TMP_SKIP.Store(0)
+		askedService.Store(0)
 		for _, tc := range []struct {
-			name, password   string
-			want             bool
-			backend_TMP_SKIP int32
+			name, password string
+			want           bool
+			askedService   int32
 		}{
 			{"a", "right&=?", true, 1}, {"a", "right&=?", true, 1}, {"a", "no", false, 2}, {"a", "no", false, 3},
 			{"broken", "secret", false, 4}, {"moved", "secret", false, 5}, {"a", "own", true, 6},
 		} {
-			if got := c.LogIn(t.Context(), tc.name, tc.password); (got != nil) != tc.want || backend_TMP_SKIP.Load() != tc.backend_TMP_SKIP {
-				t.Errorf("post %v, %s with %q: %v after %d questions", post, tc.name, tc.password, got, backend_TMP_SKIP.Load())
+			if got := c.LogIn(t.Context(), tc.name, tc.password); (got != nil) != tc.want || askedService.Load() != tc.askedService {
+				t.Errorf("post %v, %s with %q: %v after %d questions", post, tc.name, tc.password, got, askedService.Load())
 			}
 		}
 		server.CloseClientConnections()
@@ -173,12 +173,12 @@ func TestLDAP(t *testing.T) {
 // passwords, and another for permissions; a user has the tags of both.
 func TestPermissionsOfAService(t *testing.T) {
 	var mu sync.Mutex
-	var backend_TMP_SKIP []string
+	var askedService []string
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
 		_ = r.ParseForm()
-		backend_TMP_SKIP = append(backend_TMP_SKIP, r.URL.Path+" "+r.Form.Encode())
+		askedService = append(askedService, r.URL.Path+" "+r.Form.Encode())
 		if strings.Contains(r.Form.Encode(), "closed") {
 			_, _ = w.Write([]byte("deny for a reason"))
 			return
@@ -211,8 +211,8 @@ func TestPermissionsOfAService(t *testing.T) {
 		"/resource name=q&permission=read&resource=queue&tags=monitoring+impersonator&username=a&vhost=%2F",
 		"/topic name=x&permission=write&resource=topic&routing_key=k&tags=monitoring+impersonator&username=a&variable_map.username=a&variable_map.vhost=%2F&vhost=%2F",
 	}
-	if !slices.Equal(backend_TMP_SKIP, want) {
-		t.Errorf("asked\n%s\nnot\n%s", strings.Join(backend_TMP_SKIP, "\n"), strings.Join(want, "\n"))
+	if !slices.Equal(askedService, want) {
+		t.Errorf("asked\n%s\nnot\n%s", strings.Join(askedService, "\n"), strings.Join(want, "\n"))
 	}
 	if c.LogIn(t.Context(), "a", "right").Rights.Allows(door.Question{Kind: door.KindQueue, VHost: "/", Permission: "read", Name: "closed"}) {
 		t.Error("allowed what the service denies")

@@ -13,29 +13,29 @@ import (
 
 // Checker checks logins. All methods may be called from any goroutine.
 type Checker struct {
-	log      *slog.Logger
-	find     func(name string) *state.User
-	backends []config.AuthBackend
-	services map[string]*backend_TMP_SKIP
-	endings  endings
-	memory   *memory
+	log           *slog.Logger
+	find          func(name string) *state.User
+	backends      []config.AuthBackend
+	services      map[string]*askedService
+	endings       endings
+	approvalCache *approvalCache
 }
 
 // New makes a checker. find returns a user of the cluster, or nil. Error: a file that the configuration names cannot be used.
 func New(cfg config.Auth, find func(name string) *state.User, log *slog.Logger) (*Checker, error) {
-	c := &Checker{log: log, find: find, backends: cfg.Backends, services: map[string]*backend_TMP_SKIP{}}
-	memory, err := newMemory(cfg.CacheTTL)
+	c := &Checker{log: log, find: find, backends: cfg.Backends, services: map[string]*askedService{}}
+	approvalCache, err := newApprovalCache(cfg.CacheTTL)
 	if err != nil {
 		return nil, err
 	}
-	c.memory = memory
+	c.approvalCache = approvalCache
 	for _, b := range cfg.Backends {
 		for _, name := range []string{b.Authn, b.Authz} {
 			if name == config.BackendInternal || c.services[name] != nil {
 				continue
 			}
-			a := &backend_TMP_SKIP{
-				name: name, log: log, memory: memory, places: make(chan struct{}, maxAsking), watch: newWatch(), grace: cfg.OutageGrace,
+			a := &askedService{
+				name: name, log: log, approvalCache: approvalCache, slots: make(chan struct{}, maxConcurrentRequests), watch: newWatch(), grace: cfg.OutageGrace,
 			}
 			if a.service, err = newService(name, cfg, a); err != nil {
 				return nil, err
@@ -46,12 +46,12 @@ func New(cfg config.Auth, find func(name string) *state.User, log *slog.Logger) 
 	return c, nil
 }
 
-func newService(name string, cfg config.Auth, a *backend_TMP_SKIP) (service, error) {
+func newService(name string, cfg config.Auth, a *askedService) (service, error) {
 	switch name {
 	case config.BackendLDAP:
 		return newDirectory(cfg.LDAP, a)
 	case config.BackendHTTP:
-		return newWeb(cfg, a)
+		return newHTTPBackend(cfg, a)
 	case config.BackendOAuth2:
 		return newIssuer(cfg.OAuth2, a.log)
 	}
@@ -77,12 +77,13 @@ func (c *Checker) Certified(ctx context.Context, name string) *Account {
 	return c.firstAccepting(ctx, name, "", Device{})
 }
 
+// firstAccepting tries the entries of auth_backends in order, and returns the account from the first that accepts the login, or nil.
 func (c *Checker) firstAccepting(ctx context.Context, name, password string, from Device) *Account {
-	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	mark := c.endings.mark()
 	for _, b := range c.backends {
-		if a := c.try(ctx, b, name, password, from); a != nil {
+		if a := c.logInWithEntry(ctx, b, name, password, from); a != nil {
 			l := &login{endings: &c.endings, user: a.Name, mark: mark, tags: a.sources}
 			if ignoresSpelling(b) {
 				l.inDirectory = directoryName(a.Name)
@@ -94,9 +95,9 @@ func (c *Checker) firstAccepting(ctx context.Context, name, password string, fro
 	return nil
 }
 
-// try logs a user in with one entry of auth_backends. If different services authenticate and authorise, the user gets the tags of both. As
+// logInWithEntry logs a user in with one entry of auth_backends. If different services authenticate and authorise, the user gets the tags of both. As
 // in RabbitMQ, an HTTP service that only authorises adds no tags.
-func (c *Checker) try(ctx context.Context, b config.AuthBackend, name, password string, from Device) *Account {
+func (c *Checker) logInWithEntry(ctx context.Context, b config.AuthBackend, name, password string, from Device) *Account {
 	who := c.ask(ctx, b.Authn, name, password, from)
 	if who == nil || b.Authz == b.Authn {
 		return who
@@ -114,7 +115,7 @@ func (c *Checker) try(ctx context.Context, b config.AuthBackend, name, password 
 	}
 	both := &Account{Name: who.Name, Tags: slices.Concat(who.Tags, granted.Tags), Rights: granted.Rights, Pass: cmp.Or(who.Pass, granted.Pass)}
 	both.sources = slices.Concat(who.sources, granted.sources)
-	if w, ok := c.serviceOf(b.Authz).(*web); ok {
+	if w, ok := c.serviceOf(b.Authz).(*httpBackend); ok {
 		both.Tags, both.sources, both.Rights = who.Tags, who.sources, w.rights(who.Name, who.Tags)
 	}
 	return both
@@ -128,7 +129,7 @@ func (c *Checker) ask(ctx context.Context, backend, name, password string, from 
 			return nil
 		}
 		own := *shared
-		own.sources = []tagSource{foreignTags(shared)}
+		own.sources = []tagSource{externalTags(shared)}
 		if r, ok := shared.Rights.(*serviceRights); ok {
 			own.Rights = r.forLogin()
 		}

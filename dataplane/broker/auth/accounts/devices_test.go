@@ -11,9 +11,9 @@ import (
 )
 
 func TestServiceIsAskedAboutEachDevice(t *testing.T) {
-	var backend_TMP_SKIP []string
+	var askedService []string
 	c := withService(t, time.Hour, func(r *http.Request) string {
-		backend_TMP_SKIP = append(backend_TMP_SKIP, r.URL.RequestURI())
+		askedService = append(askedService, r.URL.RequestURI())
 		return "allow"
 	})
 	for _, id := range []string{"one", "two", "one"} {
@@ -33,8 +33,8 @@ func TestServiceIsAskedAboutEachDevice(t *testing.T) {
 				"&variable_map.username=u&variable_map.vhost=v&vhost=v")
 	}
 	want = append(want, "/user?client_id=one&password=p&username=u&vhost=w", "/user?password=p&username=u")
-	if !slices.Equal(backend_TMP_SKIP, want) {
-		t.Errorf("the service was asked\n%q, want\n%q", backend_TMP_SKIP, want)
+	if !slices.Equal(askedService, want) {
+		t.Errorf("the service was asked\n%q, want\n%q", askedService, want)
 	}
 }
 

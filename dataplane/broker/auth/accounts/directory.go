@@ -19,16 +19,16 @@ import (
 
 // directory logs users in at an LDAP server, and evaluates the queries that say what they may do.
 type directory struct {
-	cfg              config.LDAP
-	secure           *clienttls.Service
-	backend_TMP_SKIP *backend_TMP_SKIP
+	cfg          config.LDAP
+	secure       *clienttls.Service
+	askedService *askedService
 	// answering is the index of the server that has answered last.
 	answering atomic.Int64
 
 	// Only probe uses these fields.
-	tried   bool
-	refusal error // the last refusal of a password of the node's own LDAP accounts
-	refused time.Time
+	triedBefore bool
+	refusal     error // the last refusal of a password of the node's own LDAP accounts
+	refused     time.Time
 }
 
 // directoryUser is a user who has logged in. The password is kept only if the queries are evaluated in the user's name.
@@ -37,11 +37,12 @@ type directoryUser struct {
 	queries  config.LDAPBind
 }
 
-func newDirectory(cfg config.LDAP, a *backend_TMP_SKIP) (*directory, error) {
+func newDirectory(cfg config.LDAP, a *askedService) (*directory, error) {
 	secure, err := clienttls.OpenService("auth_ldap.ssl_options", cfg.TLS.WithCA(cfg.CAFile), a.log)
-	return &directory{cfg: cfg, secure: secure, backend_TMP_SKIP: a}, err
+	return &directory{cfg: cfg, secure: secure, askedService: a}, err
 }
 
+// logIn implements service. It finds the user's entry, checks the password if there is one, and evaluates the queries for the user's tags.
 func (d *directory) logIn(ctx context.Context, name, password string, from Device) (*Account, error) {
 	s := &ldapSession{directory: d, ctx: ctx}
 	defer s.close()
@@ -121,7 +122,7 @@ func (d *directory) lookUp(s *ldapSession, as config.LDAPBind, vars variables) (
 	if len(entries) == 0 && s.userBind.DN == "" { // no password was accepted, and the user may belong to another backend
 		level = slog.LevelDebug
 	}
-	d.backend_TMP_SKIP.log.Log(s.ctx, level, "login refused: the LDAP lookup must find exactly one entry", "user", bounds.LoginName(vars["username"]),
+	d.askedService.log.Log(s.ctx, level, "login refused: the LDAP lookup must find exactly one entry", "user", bounds.LoginName(vars["username"]),
 		"entries", len(entries), "remedy", "log in with the value of auth_ldap.dn_lookup_attribute, widen auth_ldap.dn_lookup_base, "+
 			"or set auth_ldap.dn_lookup_attribute = none to bind with the typed name")
 	return "", errWrongPassword
@@ -129,7 +130,7 @@ func (d *directory) lookUp(s *ldapSession, as config.LDAPBind, vars variables) (
 
 // entriesOfUser searches below the lookup's base for the entries that have the user's name.
 func (s *ldapSession) entriesOfUser(as config.LDAPBind, vars variables) ([]*ldap.Entry, error) {
-	filter := equality(s.cfg.LookupAttribute, vars.fill(s.cfg.DNPattern))
+	filter := equalityFilter(s.cfg.LookupAttribute, vars.fill(s.cfg.DNPattern))
 	entries, err := s.search(as, s.cfg.LookupBase, ldap.ScopeWholeSubtree, filter, noAttributes)
 	if err != nil {
 		return nil, fmt.Errorf("look the user up below auth_ldap.dn_lookup_base: %w", err)
@@ -138,7 +139,7 @@ func (s *ldapSession) entriesOfUser(as config.LDAPBind, vars variables) ([]*ldap
 }
 
 func (d *directory) rights(user directoryUser) *serviceRights {
-	return &serviceRights{backend_TMP_SKIP: d.backend_TMP_SKIP, name: user.name, identity: user.dn, decide: d.decider(user)}
+	return &serviceRights{askedService: d.askedService, name: user.name, identity: user.dn, decide: d.decider(user)}
 }
 
 // decider returns the function that checks a user's permissions by evaluating the configured LDAP queries.
@@ -162,13 +163,14 @@ func (d *directory) decider(user directoryUser) func(context.Context, door.Quest
 		s := &ldapSession{directory: d, ctx: ctx, refusal: stale.recent()}
 		defer s.close()
 		ok, err := evaluate(s, user, vars, query)
+		// A session that is still bound shows that the directory has accepted the password with which the queries run.
 		if s.bound != (config.LDAPBind{}) {
 			stale.accepted()
 		} else if d.cfg.OtherBind.AsUser() && refusesUser(err) {
 			return false, stale.refused(err)
 		}
 		if d.cfg.OtherBind.AsUser() && refusesUser(err) {
-			d.backend_TMP_SKIP.log.Warn("permission refused by the authorisation service", "service", d.backend_TMP_SKIP.name, "user", user.name, "error", err)
+			d.askedService.log.Warn("permission refused by the authorisation service", "service", d.askedService.name, "user", user.name, "error", err)
 			return false, nil
 		}
 		return ok, err

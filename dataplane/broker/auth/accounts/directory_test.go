@@ -14,7 +14,7 @@ import (
 
 func directoryAt(port uint16, servers ...string) config.Auth {
 	return config.Auth{Backends: backends("ldap/internal"), LDAP: config.LDAP{
-		Servers: servers, Port: port, DNPattern: "cn=${username}", Timeout: maxWait,
+		Servers: servers, Port: port, DNPattern: "cn=${username}", Timeout: requestTimeout,
 	}}
 }
 

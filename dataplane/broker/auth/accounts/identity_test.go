@@ -81,7 +81,7 @@ func TestHTTPServiceOverTLS(t *testing.T) {
 		if got := checker.LogIn(t.Context(), "a", "p") != nil; got != c.want {
 			t.Errorf("%s: logs in %v, want %v; log: %s", name, got, c.want, log)
 		}
-		if checker.serviceOf("http").(*web).client.Transport.(*clienttls.Transport).Pattern.Proxy != nil {
+		if checker.serviceOf("http").(*httpBackend).client.Transport.(*clienttls.Transport).Pattern.Proxy != nil {
 			t.Fatal("passwords may go to a proxy")
 		}
 	}

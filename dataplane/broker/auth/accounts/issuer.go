@@ -64,7 +64,7 @@ func (h *tokenLogin) Expires() time.Time { return h.token.Load().Expires }
 
 // Renew implements door.Pass.
 func (h *tokenLogin) Renew(ctx context.Context, secret string) error {
-	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if !oauthtoken.IsToken(secret) {
 		return errors.New("it is not an access token")

@@ -19,7 +19,7 @@ type Grantor struct {
 // GrantorOf returns the Grantor of a user whose permissions come from an LDAP directory or an HTTP service, and nil for any other user.
 func GrantorOf(user door.User) *Grantor {
 	if r, ok := user.Rights.(*serviceRights); ok {
-		return &Grantor{r.backend_TMP_SKIP.name, r.identity, user.Address}
+		return &Grantor{r.askedService.name, r.identity, user.Address}
 	}
 	return nil
 }
@@ -28,7 +28,7 @@ func GrantorOf(user door.User) *Grantor {
 // that the service has granted before, because they allow everything if the service cannot be asked.
 func (c *Checker) Remaining(by Grantor, name string) door.Rights {
 	switch s := c.serviceOf(by.Service).(type) {
-	case *web:
+	case *httpBackend:
 		return remaining{s.rights(name, strings.Fields(by.Identity))}
 	case *directory:
 		if !s.cfg.OtherBind.AsUser() { // binding as the user would need the user's password
@@ -42,7 +42,7 @@ type remaining struct{ of *serviceRights }
 
 // Allows implements door.Rights.
 func (r remaining) Allows(q door.Question) bool {
-	if r.of == nil || r.of.backend_TMP_SKIP.watch.hangs() {
+	if r.of == nil || r.of.askedService.watch.hangs() {
 		return true
 	}
 	allowed, err := r.of.ask(q)

@@ -83,7 +83,7 @@ func (e evaluation) boolean(q config.LDAPQuery) (bool, error) {
 	case config.QueryExists:
 		return e.entryMatches(q.Texts[0], anyEntry)
 	case config.QueryInGroup:
-		return e.entryMatches(q.Texts[0], equality(q.Texts[1], e.user.dn))
+		return e.entryMatches(q.Texts[0], equalityFilter(q.Texts[1], e.user.dn))
 	case config.QueryInNestedGroup:
 		return e.inNestedGroup(e.vars.fillDN(q.Texts[0]), q.Texts[1], q.Texts[2])
 	case config.QueryNot:
@@ -144,7 +144,7 @@ func (e evaluation) inNestedGroup(group, attribute, scopeName string) (bool, err
 		if len(members)-1 > maxGroups { // the first is the user
 			return false, fmt.Errorf("%q is in more than %d groups", e.user.dn, maxGroups)
 		}
-		entries, err := e.session.search(e.user.queries, cmp.Or(cfg.GroupBase, cfg.LookupBase), scope, equality(attribute, members[i]), noAttributes)
+		entries, err := e.session.search(e.user.queries, cmp.Or(cfg.GroupBase, cfg.LookupBase), scope, equalityFilter(attribute, members[i]), noAttributes)
 		if err != nil {
 			return false, err
 		}
@@ -185,7 +185,7 @@ func (e evaluation) compare(q config.LDAPQuery) (bool, error) {
 	}
 	for _, left := range sides[0] {
 		for _, right := range sides[1] {
-			if ok, err := related(q.Kind, left, right); ok || err != nil {
+			if ok, err := equalOrMatching(q.Kind, left, right); ok || err != nil {
 				return ok, err
 			}
 		}
@@ -193,7 +193,7 @@ func (e evaluation) compare(q config.LDAPQuery) (bool, error) {
 	return false, nil
 }
 
-func related(kind, left, right string) (bool, error) {
+func equalOrMatching(kind, left, right string) (bool, error) {
 	if kind == config.QueryEquals {
 		return left == right, nil
 	}
@@ -204,6 +204,7 @@ func related(kind, left, right string) (bool, error) {
 	return m.Match(left)
 }
 
+// texts evaluates a query that yields strings: a text with variables, or the values of an entry's attribute.
 func (e evaluation) texts(q config.LDAPQuery) ([]string, error) {
 	if q.Kind == config.QueryString {
 		return []string{e.vars.fill(q.Texts[0])}, nil

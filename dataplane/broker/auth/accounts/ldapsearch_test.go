@@ -112,7 +112,7 @@ func (s *searchServer) inNestedGroup(t *testing.T, number int) (bool, error) {
 }
 
 func (s *searchServer) evaluate(t *testing.T, query config.LDAPQuery) (bool, error) {
-	d, err := newDirectory(directoryAt(s.port, "127.0.0.1").LDAP, &backend_TMP_SKIP{log: slog.New(slog.DiscardHandler)})
+	d, err := newDirectory(directoryAt(s.port, "127.0.0.1").LDAP, &askedService{log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return false, err
 	}

@@ -97,7 +97,7 @@ func (s *ldapSession) open(ask func() error, isAnswer func(error) bool) error {
 		}
 		if err == nil || connected && isAnswer(err) {
 			if at != first && s.answering.CompareAndSwap(first, at) {
-				s.backend_TMP_SKIP.log.Warn("LDAP server does not answer; another one is asked from now on",
+				s.askedService.log.Warn("LDAP server does not answer; another one is asked from now on",
 					"address", server, "error", errors.Join(errs...))
 			}
 			return err
@@ -113,6 +113,7 @@ func (s *ldapSession) open(ask func() error, isAnswer func(error) bool) error {
 	return errors.Join(errs...)
 }
 
+// authenticateAs binds the open connection as an account.
 func (s *ldapSession) authenticateAs(as config.LDAPBind) (err error) {
 	s.bound = as
 	if as.Anonymous {
@@ -127,6 +128,7 @@ func (s *ldapSession) authenticateAs(as config.LDAPBind) (err error) {
 	return nil
 }
 
+// connect opens the session's connection to one server, with TLS if that is configured. It does not bind.
 func (s *ldapSession) connect(server string) error {
 	ctx, cancel := context.WithTimeout(s.ctx, s.cfg.Timeout)
 	defer cancel()
@@ -168,7 +170,7 @@ func (s *ldapSession) search(as config.LDAPBind, base string, scope int, filter,
 	case ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax):
 		return nil, fmt.Errorf("%q: %w", base, errNoValue)
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultReferral):
-		s.backend_TMP_SKIP.log.Warn("LDAP referral not followed; the entry grants nothing", "address", s.server, "name", base)
+		s.askedService.log.Warn("LDAP referral not followed; the entry grants nothing", "address", s.server, "name", base)
 		return nil, fmt.Errorf("%q: %w", base, errReferred)
 	case err != nil:
 		return nil, fmt.Errorf("LDAP server %s: search %q: %w", s.server, base, err)
@@ -176,6 +178,6 @@ func (s *ldapSession) search(as config.LDAPBind, base string, scope int, filter,
 	return result.Entries, nil
 }
 
-func equality(attribute, value string) string {
+func equalityFilter(attribute, value string) string {
 	return "(" + attribute + "=" + ldap.EscapeFilter(value) + ")"
 }

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// keepEndings is how long the ending of a user's logins is remembered. It is far longer than a handshake or a request may take between its
+// revocationTTL is how long the ending of a user's logins is remembered. It is far longer than a handshake or a request may take between its
 // login and its first operation.
-const keepEndings = time.Hour
+const revocationTTL = time.Hour
 
 // endings records the users whose logins were revoked. Closing their connections is not enough: a client that has authenticated but not yet
 // opened a virtual host, or whose HTTP request is still arriving, is in no list of connections. Endings are numbered, and a login is
@@ -39,7 +39,7 @@ func (e *endings) mark() uint64 {
 }
 
 // ForgetApprovals empties the cache, so that external services are asked again at each user's next login.
-func (c *Checker) ForgetApprovals() { c.memory.forget(func(string) bool { return true }) }
+func (c *Checker) ForgetApprovals() { c.approvalCache.forget(func(string) bool { return true }) }
 
 // EndLogins ends the logins that a user has made so far, and drops the user's cached approvals; see door.Standing. That includes the logins
 // at an LDAP directory under another spelling of the name.
@@ -65,7 +65,7 @@ func (c *Checker) EndAllLogins() {
 func (c *Checker) EndLoginsSpelled(user string) {
 	// The cache is cleared first, so that a login that begins after the ending cannot use a stale entry.
 	inDirectory := directoryName(user)
-	c.memory.forget(func(name string) bool { return directoryName(name) == inDirectory })
+	c.approvalCache.forget(func(name string) bool { return directoryName(name) == inDirectory })
 	c.endings.add(endedName{name: user})
 }
 
@@ -76,7 +76,7 @@ func (e *endings) add(user endedName) {
 		e.last = map[endedName]ending{}
 	}
 	if len(e.last) > 2*e.kept {
-		maps.DeleteFunc(e.last, func(_ endedName, old ending) bool { return time.Since(old.at) > keepEndings })
+		maps.DeleteFunc(e.last, func(_ endedName, old ending) bool { return time.Since(old.at) > revocationTTL })
 		e.kept = len(e.last)
 	}
 	e.count++
@@ -95,9 +95,9 @@ func (c *Checker) storedTags(name string) tagSource {
 	}
 }
 
-// foreignTags returns the source of an external user's tags: the current token, which may be renewed, or the tags that the service gave at
+// externalTags returns the source of an external user's tags: the current token, which may be renewed, or the tags that the service gave at
 // login.
-func foreignTags(a *Account) tagSource {
+func externalTags(a *Account) tagSource {
 	if h, ok := a.Pass.(*tokenLogin); ok {
 		return func() []string { return h.token.Load().Tags }
 	}

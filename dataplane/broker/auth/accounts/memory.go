@@ -10,30 +10,30 @@ import (
 	"time"
 )
 
-// maxRemembered limits the entries in the cache of external services' answers.
-const maxRemembered = 10_000
+// maxCacheEntries limits the entries in the cache of external services' answers.
+const maxCacheEntries = 10_000
 
-// memory is the node's cache of the logins and permissions that external services have recently allowed. A refused request is always asked
+// approvalCache is the node's cache of the logins and permissions that external services have recently allowed. A refused request is always asked
 // again.
-type memory struct {
+type approvalCache struct {
 	ttl  time.Duration
 	salt [32]byte
 
 	mu  sync.Mutex
-	all map[[32]byte]remembered
+	all map[[32]byte]cacheEntry
 	// refused records when each permission was last refused, so that no other login keeps that permission through an outage of the service.
 	refused map[[32]byte]time.Time
 	// era is incremented whenever entries are forgotten. The answer to a request from an earlier era is not cached.
 	era uint64
 }
 
-type remembered struct {
+type cacheEntry struct {
 	account *Account // the account that may log in, or that has the permission
 	until   time.Time
 }
 
-func newMemory(ttl time.Duration) (*memory, error) {
-	m := &memory{ttl: ttl, all: map[[32]byte]remembered{}, refused: map[[32]byte]time.Time{}}
+func newApprovalCache(ttl time.Duration) (*approvalCache, error) {
+	m := &approvalCache{ttl: ttl, all: map[[32]byte]cacheEntry{}, refused: map[[32]byte]time.Time{}}
 	if _, err := rand.Read(m.salt[:]); err != nil {
 		return nil, fmt.Errorf("generate random bytes: %w", err)
 	}
@@ -41,7 +41,7 @@ func newMemory(ttl time.Duration) (*memory, error) {
 }
 
 // key hashes the parts of a request with a salt, so that the cache holds no password.
-func (m *memory) key(parts ...string) (key [32]byte) {
+func (m *approvalCache) key(parts ...string) (key [32]byte) {
 	h := sha256.New()
 	_, _ = h.Write(m.salt[:]) // writing to a hash never fails
 	for _, p := range parts {
@@ -53,7 +53,7 @@ func (m *memory) key(parts ...string) (key [32]byte) {
 }
 
 // get returns a cached account and its expiry, or nil if there is none.
-func (m *memory) get(key [32]byte) (*Account, time.Time) {
+func (m *approvalCache) get(key [32]byte) (*Account, time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if r := m.all[key]; time.Now().Before(r.until) {
@@ -62,37 +62,37 @@ func (m *memory) get(key [32]byte) (*Account, time.Time) {
 	return nil, time.Time{}
 }
 
-func (m *memory) refuse(key [32]byte) {
+func (m *approvalCache) refuse(key [32]byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.refused) >= maxRemembered {
+	if len(m.refused) >= maxCacheEntries {
 		clear(m.refused)
 	}
 	m.refused[key] = time.Now()
 }
 
-func (m *memory) refusedSince(key [32]byte, since time.Time) bool {
+func (m *approvalCache) refusedSince(key [32]byte, since time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.refused[key].After(since)
 }
 
-func (m *memory) presentEra() uint64 {
+func (m *approvalCache) currentEra() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.era
 }
 
 // forget drops the answers about some users.
-func (m *memory) forget(about func(user string) bool) {
+func (m *approvalCache) forget(about func(user string) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.era++
-	maps.DeleteFunc(m.all, func(_ [32]byte, r remembered) bool { return about(r.account.Name) })
+	maps.DeleteFunc(m.all, func(_ [32]byte, r cacheEntry) bool { return about(r.account.Name) })
 }
 
 // put caches an account that was requested in the given era, and returns the entry's expiry.
-func (m *memory) put(key [32]byte, a *Account, era uint64) time.Time {
+func (m *approvalCache) put(key [32]byte, a *Account, era uint64) time.Time {
 	now := time.Now()
 	if m.ttl == 0 {
 		return now
@@ -102,16 +102,16 @@ func (m *memory) put(key [32]byte, a *Account, era uint64) time.Time {
 	if era != m.era {
 		return now
 	}
-	if len(m.all) >= maxRemembered {
+	if len(m.all) >= maxCacheEntries {
 		for k, r := range m.all {
 			if now.After(r.until) {
 				delete(m.all, k)
 			}
 		}
-		if len(m.all) >= maxRemembered {
+		if len(m.all) >= maxCacheEntries {
 			clear(m.all)
 		}
 	}
-	m.all[key] = remembered{a, now.Add(m.ttl)}
+	m.all[key] = cacheEntry{a, now.Add(m.ttl)}
 	return now.Add(m.ttl)
 }

@@ -53,7 +53,7 @@ func withFickleService(t *testing.T, ttl time.Duration) (*Checker, *fickle) {
 		Timeout: 5 * time.Second,
 	}})
 	f := &fickle{}
-	c.services[config.BackendHTTP].service.(*web).client.Transport = f
+	c.services[config.BackendHTTP].service.(*httpBackend).client.Transport = f
 	var watching sync.WaitGroup
 	watching.Go(func() { c.Watch(t.Context()) })
 	t.Cleanup(watching.Wait)
@@ -79,11 +79,11 @@ func TestGrantsOutlastAnOutageForTheGracePeriod(t *testing.T) {
 				service.manner.Store(manner)
 				began, waited := time.Now(), time.Duration(0)
 				for time.Since(began) < testGrace-time.Second {
-					backend_TMP_SKIP := time.Now()
+					askedService := time.Now()
 					if !busy.Allows(reading("q")) {
 						t.Fatalf("manner %d: refused after %v", manner, time.Since(began))
 					}
-					waited += time.Since(backend_TMP_SKIP)
+					waited += time.Since(askedService)
 					time.Sleep(100 * time.Millisecond)
 				}
 				if waited > 5*time.Second || service.requests.Load() > 3000 {

@@ -23,8 +23,8 @@ import (
 const (
 	// probeUser is the user name in the probes' requests.
 	probeUser = "warren-health-check"
-	// failureCounts is how long a failed login counts as evidence against an HTTP service that has never given a proper answer.
-	failureCounts = time.Minute
+	// failureEvidenceTTL is how long a failed login counts as evidence against an HTTP service that has never given a proper answer.
+	failureEvidenceTTL = time.Minute
 	// refusedBindPause is the time between two binds with a password that was refused, because directories lock accounts after repeated
 	// failures.
 	refusedBindPause = time.Minute
@@ -53,14 +53,14 @@ func (d *directory) probe(ctx context.Context, clients history) (Reach, error) {
 		return AllUsers, err
 	}
 	var own []config.LDAPBind
-	looksUp := d.cfg.LookupAttribute != "" && (clients.failing || !d.tried)
+	looksUp := d.cfg.LookupAttribute != "" && (clients.failing || !d.triedBefore)
 	if looksUp {
 		own = append(own, d.cfg.LookupBind)
 	}
 	if clients.failing && refusesBind(clients.failure) { // otherwise the queries may never need it
 		own = append(own, d.cfg.OtherBind)
 	}
-	d.tried, d.refusal = true, nil
+	d.triedBefore, d.refusal = true, nil
 	for _, as := range own {
 		if as.DN == "" {
 			continue
@@ -73,21 +73,21 @@ func (d *directory) probe(ctx context.Context, clients history) (Reach, error) {
 		}
 	}
 	if looksUp && !d.cfg.LookupBind.AsUser() {
-		if err := s.lookUpOnTrial(); err != nil {
+		if err := s.probeLookup(); err != nil {
 			return AllUsers, err
 		}
 	}
 	if clients.failing && refusesPasswords(clients.failure) {
-		if err := s.bindUser(d.nameOnTrial(), rand.Text()); refusesPasswords(err) {
+		if err := s.bindUser(d.probeBindName(), rand.Text()); refusesPasswords(err) {
 			return AllUsers, err
 		}
 	}
 	return Nobody, nil
 }
 
-// lookUpOnTrial fails if users cannot be looked up. Some directories answer a search for an unknown user with an error, so in that case it
+// probeLookup fails if users cannot be looked up. Some directories answer a search for an unknown user with an error, so in that case it
 // checks whether the lookup's base can be read.
-func (s *ldapSession) lookUpOnTrial() error {
+func (s *ldapSession) probeLookup() error {
 	_, err := s.entriesOfUser(s.cfg.LookupBind, userVariables(probeUser, ""))
 	if err == nil {
 		return nil
@@ -98,8 +98,8 @@ func (s *ldapSession) lookUpOnTrial() error {
 	return err
 }
 
-// nameOnTrial returns a bind name that has the form of the users' names, but belongs to nobody.
-func (d *directory) nameOnTrial() string {
+// probeBindName returns a bind name that has the form of the users' names, but belongs to nobody.
+func (d *directory) probeBindName() string {
 	if d.cfg.LookupAttribute != "" && !d.cfg.LookupBind.AsUser() {
 		return "cn=" + probeUser + "," + d.cfg.LookupBase
 	}
@@ -115,15 +115,15 @@ func refusesPasswords(err error) bool {
 
 // reach connects to the first server that answers.
 func (s *ldapSession) reach() error {
-	err := s.open(func() error { return s.conn.UnauthenticatedBind("") }, declines)
+	err := s.open(func() error { return s.conn.UnauthenticatedBind("") }, isDirectoryRefusal)
 	if s.conn != nil {
 		return nil
 	}
 	return err
 }
 
-// declines reports whether an error is a refusal by a working directory, as opposed to a failure of the network or the server.
-func declines(err error) bool {
+// isDirectoryRefusal reports whether an error is a refusal by a working directory, as opposed to a failure of the network or the server.
+func isDirectoryRefusal(err error) bool {
 	var answer *ldap.Error
 	return errors.As(err, &answer) && answer.ResultCode < ldap.ErrorNetwork &&
 		!ldap.IsErrorAnyOf(answer, ldap.LDAPResultBusy, ldap.LDAPResultUnavailable)
@@ -151,14 +151,14 @@ func refusesByStatus(err error) bool {
 	return ok && odd.status/100 == 4 && !slices.Contains(statusesWithoutAnswer, odd.status)
 }
 
-// throttles says whether an HTTP service runs, and limits the rate of requests.
-func throttles(err error) bool {
+// isRateLimited says whether an HTTP service runs, and limits the rate of requests.
+func isRateLimited(err error) bool {
 	odd, ok := errors.AsType[*unexpectedAnswer](err)
 	return ok && odd.status == http.StatusTooManyRequests
 }
 
-// unconnected says whether a request has failed before the service could read it.
-func unconnected(err error) bool {
+// failedToConnect says whether a request has failed before the service could read it.
+func failedToConnect(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	return ok && op.Op == "dial" || untrusted
@@ -168,32 +168,33 @@ func unconnected(err error) bool {
 // probeUser in. A working service may fail at either request, since real clients send neither. It therefore counts as down only if it has
 // handled that request before, or if there is no evidence that it works. Otherwise anybody could take the node out of service with a wrong
 // name.
-func (w *web) probe(ctx context.Context, clients history) (Reach, error) {
+func (w *httpBackend) probe(ctx context.Context, clients history) (Reach, error) {
 	if path := w.cfg.VHostPath; w.authorises {
-		if err := w.tryOptions(ctx, path); err != nil && (w.takesOptions[path] || unconnected(err)) {
+		if err := w.tryOptions(ctx, path); err != nil && (w.answersOptions[path] || failedToConnect(err)) {
 			return AllUsers, err
 		}
 	}
-	brief, cancel := context.WithTimeout(ctx, maxWait/4) // the remaining time is for the login below, which decides
+	brief, cancel := context.WithTimeout(ctx, requestTimeout/4) // the remaining time is for the login below, which decides
 	defer cancel()
 	noOptions := w.tryOptions(brief, w.cfg.UserPath) != nil
-	if w.tried && !clients.failing && !noOptions {
+	if w.triedBefore && !clients.failing && !noOptions {
 		return Nobody, nil
 	}
 	_, _, err := w.ask(ctx, w.cfg.UserPath, url.Values{"username": {probeUser}, "password": {rand.Text()}})
 	switch {
-	case err == nil || refusesByStatus(err) || throttles(err):
-		w.answersStrangers = true
-	case w.answersStrangers, unconnected(err),
-		noOptions && (w.takesOptions[w.cfg.UserPath] || !clients.answered.After(clients.failed)),
-		clients.answered.IsZero() && time.Since(clients.failed) < failureCounts:
+	case err == nil || refusesByStatus(err) || isRateLimited(err):
+		w.handlesProbeLogin = true
+	case w.handlesProbeLogin, failedToConnect(err),
+		noOptions && (w.answersOptions[w.cfg.UserPath] || !clients.answered.After(clients.failed)),
+		clients.answered.IsZero() && time.Since(clients.failed) < failureEvidenceTTL:
 		return AllUsers, err
 	}
-	w.tried = true
+	w.triedBefore = true
 	return Nobody, nil
 }
 
-func (w *web) tryOptions(ctx context.Context, path string) error {
+// tryOptions sends an OPTIONS request. Any answer other than a server's failure counts as success, and is remembered for the path.
+func (w *httpBackend) tryOptions(ctx context.Context, path string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodOptions, path, nil)
 	if err != nil {
 		return fmt.Errorf("ask %s: the URL is not valid", path)
@@ -206,6 +207,6 @@ func (w *web) tryOptions(ctx context.Context, path string) error {
 	if answer.StatusCode >= http.StatusInternalServerError && answer.StatusCode != http.StatusNotImplemented {
 		return &unexpectedAnswer{path, answer.StatusCode}
 	}
-	w.takesOptions[path] = true
+	w.answersOptions[path] = true
 	return nil
 }

@@ -13,13 +13,13 @@ import (
 // again.
 const renewalPause = time.Second
 
-var errCrowded = errors.New("too many requests are waiting for it")
+var errTooManyRequests = errors.New("too many requests are waiting for it")
 
 // serviceRights checks the permissions of one login with an external service (LDAP or HTTP). Granted permissions are cached. While the
 // service does not answer, they stay valid until the grace period is over.
 type serviceRights struct {
-	backend_TMP_SKIP *backend_TMP_SKIP
-	name             string
+	askedService *askedService
+	name         string
 	// identity is what else the service's answers depend on, besides the name.
 	identity string
 	// decide asks the service. It returns an error if the service has not answered, and false without an error for a refusal.
@@ -44,7 +44,7 @@ func (r *serviceRights) withdraw(q door.Question) {
 
 // forLogin returns rights without grants, so that a new login gets only what the node's cache holds.
 func (r *serviceRights) forLogin() *serviceRights {
-	return &serviceRights{backend_TMP_SKIP: r.backend_TMP_SKIP, name: r.name, identity: r.identity, decide: r.decide}
+	return &serviceRights{askedService: r.askedService, name: r.name, identity: r.identity, decide: r.decide}
 }
 
 // Allows implements door.Rights.
@@ -53,29 +53,29 @@ func (r *serviceRights) Allows(q door.Question) bool {
 	if time.Now().Before(g.until) {
 		return true
 	}
-	a := r.backend_TMP_SKIP
-	key := a.memory.key(a.name, "permission", r.name, r.identity, q.Kind, q.VHost, q.Permission, q.Name, q.RoutingKey,
+	a := r.askedService
+	key := a.approvalCache.key(a.name, "permission", r.name, r.identity, q.Kind, q.VHost, q.Permission, q.Name, q.RoutingKey,
 		q.Address, q.ClientID)
-	if known, until := a.memory.get(key); known != nil {
+	if known, until := a.approvalCache.get(key); known != nil {
 		r.answers.add(q, until)
 		return true
 	}
-	granted = granted && a.grace > 0 && !a.memory.refusedSince(key, g.given)
-	if granted && a.watch.hangs() && r.prolong(q, g, nil, renewalPause) {
+	granted = granted && a.grace > 0 && !a.approvalCache.refusedSince(key, g.given)
+	if granted && a.watch.hangs() && r.extendGrant(q, g, nil, renewalPause) {
 		return true
 	}
-	era, began := a.memory.presentEra(), time.Now()
+	era, began := a.approvalCache.currentEra(), time.Now()
 	allowed, err := r.ask(q)
 	switch {
 	case err == nil && allowed:
-		r.answers.add(q, a.memory.put(key, &Account{Name: r.name}, era))
+		r.answers.add(q, a.approvalCache.put(key, &Account{Name: r.name}, era))
 		return true
 	case err == nil:
-		a.memory.refuse(key)
+		a.approvalCache.refuse(key)
 		r.withdraw(q)
 		return false
 	// a pause longer than the request keeps the client from waiting all the time
-	case granted && r.prolong(q, g, err, max(renewalPause, 4*time.Since(began))):
+	case granted && r.extendGrant(q, g, err, max(renewalPause, 4*time.Since(began))):
 		return true
 	}
 	r.withdraw(q)
@@ -88,14 +88,14 @@ func (r *serviceRights) Allows(q door.Question) bool {
 	return false
 }
 
-// prolong keeps a grant that the service has failed to renew, and reports whether the grace period allows that.
-func (r *serviceRights) prolong(q door.Question, g grant, failure error, pause time.Duration) bool {
+// extendGrant keeps a grant that the service has failed to renew, and reports whether the grace period allows that.
+func (r *serviceRights) extendGrant(q door.Question, g grant, failure error, pause time.Duration) bool {
 	now := time.Now()
-	g.unanswered = r.backend_TMP_SKIP.watch.awaySince(g.unanswered)
+	g.unanswered = r.askedService.watch.unansweredSince(g.unanswered)
 	if stale := new(staleBindError); errors.As(failure, &stale) {
 		g.unanswered = stale.since
 	}
-	left := g.unanswered.Add(r.backend_TMP_SKIP.grace).Sub(now)
+	left := g.unanswered.Add(r.askedService.grace).Sub(now)
 	g.until = now.Add(min(left, pause))
 	r.answers.put(q, g)
 	return left > 0
@@ -104,17 +104,17 @@ func (r *serviceRights) prolong(q door.Question, g grant, failure error, pause t
 // ask asks the service. The request is not cancelled if the client disconnects, because the service's connection would be waited for in any
 // case.
 func (r *serviceRights) ask(q door.Question) (bool, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	done, ok := r.backend_TMP_SKIP.turn(ctx)
+	done, ok := r.askedService.acquireSlot(ctx)
 	if !ok {
-		return false, errCrowded
+		return false, errTooManyRequests
 	}
 	defer done()
 	began := time.Now()
 	ok, err := r.decide(ctx, q)
 	if !errors.As(err, new(*staleBindError)) { // a stale password is a fault of one login, not of the service
-		r.backend_TMP_SKIP.note(began, err)
+		r.askedService.note(began, err)
 	}
 	return ok, err
 }

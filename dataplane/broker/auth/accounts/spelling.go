@@ -22,7 +22,7 @@ func ignoresSpelling(b config.AuthBackend) bool {
 // directoryName returns the canonical form of a name, which is the same for all spellings that LDAP treats as equal (RFC 4518,
 // caseIgnoreMatch).
 func directoryName(name string) string {
-	name = strings.Map(significant, plainDN(name))
+	name = strings.Map(dropIgnoredRunes, plainDN(name))
 	// OpenLDAP maps case letter by letter, and so takes U+0130 for i. Folding alone does not.
 	name = strings.ToLower(norm.NFKC.String(name))
 	name = norm.NFKC.String(cases.Fold().String(name))
@@ -50,8 +50,8 @@ func plainDN(name string) string {
 	return strings.Join(values, ",")
 }
 
-// significant is a mapping for strings.Map that drops the characters which LDAP ignores in a comparison.
-func significant(r rune) rune {
+// dropIgnoredRunes is a mapping for strings.Map that drops the characters which LDAP ignores in a comparison.
+func dropIgnoredRunes(r rune) rune {
 	const graphemeJoiner, softHyphen, objectReplacement = '\u034F', '\u1806', '\uFFFC'
 	switch {
 	case unicode.IsSpace(r):

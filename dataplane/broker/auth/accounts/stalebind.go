@@ -18,16 +18,16 @@ func (e *staleBindError) Unwrap() error { return e.error }
 // staleBind remembers that a login's password was rejected, so that the bind is retried only rarely. Directories lock accounts after
 // repeated failures.
 type staleBind struct {
-	mu    sync.Mutex
-	last  *staleBindError // nil: the password works
-	tried time.Time
+	mu          sync.Mutex
+	last        *staleBindError // nil: the password works
+	triedBefore time.Time
 }
 
 // recent returns the last refusal while it is too early for another bind.
 func (b *staleBind) recent() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.last == nil || time.Since(b.tried) >= refusedBindPause {
+	if b.last == nil || time.Since(b.triedBefore) >= refusedBindPause {
 		return nil
 	}
 	return b.last
@@ -46,9 +46,9 @@ func (b *staleBind) refused(err error) error {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.tried = time.Now()
+	b.triedBefore = time.Now()
 	if b.last == nil {
-		b.last = &staleBindError{error: err, since: b.tried}
+		b.last = &staleBindError{error: err, since: b.triedBefore}
 	}
 	return b.last
 }

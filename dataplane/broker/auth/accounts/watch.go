@@ -76,7 +76,7 @@ func (w *watch) want() {
 func (w *watch) note(began time.Time, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.noteWait(began, err)
+	w.noteIfHung(began, err)
 	w.clients.failing = err != nil
 	if err != nil {
 		w.clients.failed, w.clients.failure = time.Now(), err
@@ -88,12 +88,12 @@ func (w *watch) note(began time.Time, err error) {
 	}
 }
 
-// noteWait records whether a request or probe has hung. The caller holds mu.
-func (w *watch) noteWait(began time.Time, err error) {
+// noteIfHung records whether a request or probe has hung. The caller holds mu.
+func (w *watch) noteIfHung(began time.Time, err error) {
 	if took := time.Since(began); err == nil {
 		w.hanging = time.Time{}
 	} else if took >= hangingFrom {
-		w.hanging = time.Now().Add(probeEvery + maxWait + probePause) // until the next probe has ended
+		w.hanging = time.Now().Add(probeEvery + requestTimeout + probePause) // until the next probe has ended
 	}
 }
 
@@ -104,9 +104,9 @@ func (w *watch) hangs() bool {
 	return time.Now().Before(w.hanging)
 }
 
-// awaySince returns the time from which a request that has just failed counts as unanswered. first is the request's first failure since its
+// unansweredSince returns the time from which a request that has just failed counts as unanswered. first is the request's first failure since its
 // last answer, or zero. An outage counts from its beginning, even for a client that was idle then.
-func (w *watch) awaySince(first time.Time) time.Time {
+func (w *watch) unansweredSince(first time.Time) time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
@@ -127,7 +127,8 @@ func (c *Checker) Watch(ctx context.Context) {
 	watching.Wait()
 }
 
-func (a *backend_TMP_SKIP) keepProbing(ctx context.Context) {
+// keepProbing probes the service at intervals, and sooner on request, until ctx ends.
+func (a *askedService) keepProbing(ctx context.Context) {
 	for ctx.Err() == nil {
 		a.probe(ctx)
 		retry.Sleep(ctx, probePause)
@@ -139,7 +140,7 @@ func (a *backend_TMP_SKIP) keepProbing(ctx context.Context) {
 	}
 }
 
-func (a *backend_TMP_SKIP) interval() time.Duration {
+func (a *askedService) interval() time.Duration {
 	a.watch.mu.Lock()
 	defer a.watch.mu.Unlock()
 	if a.name == config.BackendOAuth2 && a.watch.fault == nil {
@@ -151,13 +152,14 @@ func (a *backend_TMP_SKIP) interval() time.Duration {
 // urlSecrets matches a URL, with its scheme, host and path as groups. Its user and its query may hold secrets.
 var urlSecrets = regexp.MustCompile(`(https?://)(?:[^/\s]*@)?([^?\s"]*)(?:\?[^\s"]*)?`)
 
-func (a *backend_TMP_SKIP) probe(ctx context.Context) {
+// probe probes the service once, records and logs the result, and wakes those who wait for it.
+func (a *askedService) probe(ctx context.Context) {
 	w, began := a.watch, time.Now()
 	w.mu.Lock()
 	clients, before := w.clients, w.fault
 	clients.failing = clients.failing && clients.failed.After(w.probed) || before != nil
 	w.mu.Unlock()
-	probing, cancel := context.WithTimeout(ctx, maxWait)
+	probing, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	reach, err := a.service.probe(probing, clients)
 	if ctx.Err() != nil {
@@ -178,7 +180,7 @@ func (a *backend_TMP_SKIP) probe(ctx context.Context) {
 	if (fault == nil) != (before == nil) {
 		w.changed = time.Now()
 	}
-	w.noteWait(began, err)
+	w.noteIfHung(began, err)
 	w.fault, w.probed = fault, began
 	close(w.ended)
 	w.ended = make(chan struct{})
@@ -186,7 +188,7 @@ func (a *backend_TMP_SKIP) probe(ctx context.Context) {
 
 // refresh asks for a probe unless the last one is recent. It returns a channel that is closed when the probe ends, or nil if none is
 // needed.
-func (a *backend_TMP_SKIP) refresh() <-chan struct{} {
+func (a *askedService) refresh() <-chan struct{} {
 	w, recent := a.watch, a.interval()/5
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -210,6 +212,8 @@ func (c *Checker) Proven(ctx context.Context) bool {
 	return slices.ContainsFunc(c.backends, func(b config.AuthBackend) bool { return works[b.Authn] && works[b.Authz] })
 }
 
+// worksAfter waits for a probe that has started at or after began, and reports whether any user can log in with the service. It returns
+// false if ctx ends first.
 func (w *watch) worksAfter(ctx context.Context, began time.Time) bool {
 	for {
 		w.mu.Lock()

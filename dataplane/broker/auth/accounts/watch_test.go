@@ -46,7 +46,7 @@ func watched(t *testing.T, strangers int32, chain ...string) (*Checker, *moody) 
 	m := &moody{}
 	m.all.Store(http.StatusOK)
 	m.strangers.Store(strangers)
-	c.services[config.BackendHTTP].service.(*web).client.Transport = m
+	c.services[config.BackendHTTP].service.(*httpBackend).client.Transport = m
 	var watching sync.WaitGroup
 	watching.Go(func() { c.Watch(t.Context()) })
 	t.Cleanup(watching.Wait)

@@ -17,39 +17,40 @@ import (
 	"warren/dataplane/door"
 )
 
-// web is the HTTP authentication backend. It asks the service as RabbitMQ's plugin does, and expects answers that begin with allow or deny.
-type web struct {
-	cfg              config.AuthHTTP
-	client           *http.Client
-	backend_TMP_SKIP *backend_TMP_SKIP
+// httpBackend is the HTTP authentication backend. It asks the service as RabbitMQ's plugin does, and expects answers that begin with allow or deny.
+type httpBackend struct {
+	cfg          config.AuthHTTP
+	client       *http.Client
+	askedService *askedService
 	// authorises is set if the service is also asked about permissions.
 	authorises bool
 
 	// Only probe uses these fields.
-	tried, answersStrangers bool
-	takesOptions            map[string]bool // the paths that have ever answered OPTIONS
+	triedBefore, handlesProbeLogin bool
+	answersOptions                 map[string]bool // the paths that have ever answered OPTIONS
 }
 
-// newWeb makes the HTTP backend. It uses no proxy from the environment and follows no redirects, so that passwords go only to the
+// newHTTPBackend makes the HTTP backend. It uses no proxy from the environment and follows no redirects, so that passwords go only to the
 // configured address.
-func newWeb(auth config.Auth, a *backend_TMP_SKIP) (*web, error) {
+func newHTTPBackend(auth config.Auth, a *askedService) (*httpBackend, error) {
 	cfg := auth.HTTP
 	secure, err := clienttls.OpenService("auth_http.ssl_options", auth.HTTPTLS, a.log)
 	if err != nil {
 		return nil, err
 	}
 	authorises := slices.ContainsFunc(auth.Backends, func(b config.AuthBackend) bool { return b.Authz == config.BackendHTTP })
-	return &web{cfg: cfg, backend_TMP_SKIP: a, authorises: authorises, takesOptions: map[string]bool{}, client: &http.Client{
+	return &httpBackend{cfg: cfg, askedService: a, authorises: authorises, answersOptions: map[string]bool{}, client: &http.Client{
 		Transport: secure.Transport(&http.Transport{
 			DialContext:         (&net.Dialer{Timeout: cfg.ConnectTimeout}).DialContext,
-			MaxIdleConnsPerHost: maxAsking, IdleConnTimeout: time.Minute,
+			MaxIdleConnsPerHost: maxConcurrentRequests, IdleConnTimeout: time.Minute,
 		}),
 		Timeout:       cfg.Timeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}, nil
 }
 
-func (w *web) logIn(ctx context.Context, name, password string, from Device) (*Account, error) {
+// logIn implements service.
+func (w *httpBackend) logIn(ctx context.Context, name, password string, from Device) (*Account, error) {
 	values := url.Values{"username": {name}}
 	if password != "" {
 		values.Set("password", password)
@@ -68,13 +69,13 @@ func (w *web) logIn(ctx context.Context, name, password string, from Device) (*A
 }
 
 // rights returns the permissions of a user. The user's tags are sent to the service with each request.
-func (w *web) rights(name string, tags []string) *serviceRights {
+func (w *httpBackend) rights(name string, tags []string) *serviceRights {
 	joined := strings.Join(tags, " ")
-	return &serviceRights{backend_TMP_SKIP: w.backend_TMP_SKIP, name: name, identity: joined, decide: func(ctx context.Context, q door.Question) (bool, error) {
+	return &serviceRights{askedService: w.askedService, name: name, identity: joined, decide: func(ctx context.Context, q door.Question) (bool, error) {
 		path, values := w.question(name, joined, q)
 		_, ok, err := w.ask(ctx, path, values)
 		if refusesByStatus(err) {
-			w.backend_TMP_SKIP.log.Warn("permission refused by the authorisation service", "service", w.backend_TMP_SKIP.name, "user", name, "error", err)
+			w.askedService.log.Warn("permission refused by the authorisation service", "service", w.askedService.name, "user", name, "error", err)
 			return false, nil
 		}
 		return ok, err
@@ -85,7 +86,7 @@ func (w *web) rights(name string, tags []string) *serviceRights {
 var denial = regexp.MustCompile(`(?i)^\W*(deny|denied)`)
 
 // ask sends one request, and reports whether the answer is allow. more holds the words after allow, which are a user's tags.
-func (w *web) ask(ctx context.Context, path string, values url.Values) (more []string, ok bool, err error) {
+func (w *httpBackend) ask(ctx context.Context, path string, values url.Values) (more []string, ok bool, err error) {
 	form := values.Encode()
 	method, target, body := http.MethodGet, path, io.Reader(nil)
 	switch {
@@ -125,7 +126,7 @@ func (w *web) ask(ctx context.Context, path string, values url.Values) (more []s
 }
 
 // question returns the URL and the parameters of the request for a permission.
-func (w *web) question(name, tags string, q door.Question) (path string, values url.Values) {
+func (w *httpBackend) question(name, tags string, q door.Question) (path string, values url.Values) {
 	values = url.Values{"username": {name}, "vhost": {q.VHost}, "tags": {tags}}
 	if q.ClientID != "" {
 		values.Set(clientIDVariable(q), q.ClientID)

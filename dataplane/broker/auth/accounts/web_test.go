@@ -35,7 +35,7 @@ func withService(t *testing.T, ttl time.Duration, answer answering) *Checker {
 	c, _ := newChecker(t, config.Auth{Backends: backends("internal/internal", "http/http"), CacheTTL: ttl, HTTP: config.AuthHTTP{
 		UserPath: "http://s/user", VHostPath: "http://s/vhost", ResourcePath: "http://s/resource", TopicPath: "http://s/topic",
 	}}, "admin")
-	c.services[config.BackendHTTP].service.(*web).client.Transport = answer
+	c.services[config.BackendHTTP].service.(*httpBackend).client.Transport = answer
 	return c
 }
 
@@ -113,7 +113,7 @@ func TestServiceHangs(t *testing.T) {
 		})
 		a, began := c.LogIn(t.Context(), "a", "fast"), time.Now()
 		var clients sync.WaitGroup
-		for i := range 4 * maxAsking {
+		for i := range 4 * maxConcurrentRequests {
 			clients.Go(func() {
 				if i%2 == 0 && a.Rights.Allows(reading("q")) || i%2 == 1 && c.LogIn(t.Context(), "a", "slow") != nil {
 					t.Error("allowed without an answer")
@@ -121,11 +121,11 @@ func TestServiceHangs(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		if c.LogIn(t.Context(), "admin", "own") == nil || time.Since(began) > 0 || waiting.Load() != maxAsking {
+		if c.LogIn(t.Context(), "admin", "own") == nil || time.Since(began) > 0 || waiting.Load() != maxConcurrentRequests {
 			t.Errorf("after %v, %d questions wait", time.Since(began), waiting.Load())
 		}
 		clients.Wait()
-		if c.LogIn(t.Context(), "a", "fast") == nil || time.Since(began) > maxWait {
+		if c.LogIn(t.Context(), "a", "fast") == nil || time.Since(began) > requestTimeout {
 			t.Errorf("not back in service after %v", time.Since(began))
 		}
 	})
@@ -134,14 +134,14 @@ func TestServiceHangs(t *testing.T) {
 // Clients choose names and routing keys, so what is remembered has a limit. What has expired goes first.
 func TestMemoryIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, err := newMemory(time.Minute)
+		m, err := newApprovalCache(time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}
 		var own answers
-		for i := range 2*maxRemembered - 1 {
+		for i := range 2*maxCacheEntries - 1 {
 			own.add(reading(fmt.Sprint(i)), m.put(m.key(fmt.Sprint(i)), &Account{}, 0))
-			if len(m.all) > maxRemembered || len(own.all) > maxAnswers {
+			if len(m.all) > maxCacheEntries || len(own.all) > maxAnswers {
 				t.Fatalf("%d answers for the node, %d for one login", len(m.all), len(own.all))
 			}
 		}
@@ -163,7 +163,7 @@ func TestPostKeepsThePasswordInTheBody(t *testing.T) {
 		}
 		return "allow"
 	})
-	c.services[config.BackendHTTP].service.(*web).cfg.Post = true
+	c.services[config.BackendHTTP].service.(*httpBackend).cfg.Post = true
 	if c.LogIn(t.Context(), "a", password) == nil {
 		t.Error("the service did not get the password, or got it in the URL")
 	}
@@ -192,7 +192,7 @@ func TestTokenOfTheSecondHalfExpires(t *testing.T) {
 	cfg, issue := withIssuer(t, "http/oauth2")
 	cfg.HTTP.UserPath = "http://s/user"
 	c, _ := newChecker(t, cfg)
-	c.services[config.BackendHTTP].service.(*web).client.Transport = answering(func(*http.Request) string { return "allow" })
+	c.services[config.BackendHTTP].service.(*httpBackend).client.Transport = answering(func(*http.Request) string { return "allow" })
 	if a := c.LogIn(t.Context(), "u", issue("u", "")); a == nil || a.Pass == nil {
 		t.Errorf("logged in as %+v", a)
 	}
@@ -253,7 +253,7 @@ func TestDenyIsNoOutage(t *testing.T) {
 		service.grace = time.Hour
 		a := c.LogIn(t.Context(), "a", "p")
 		a.Rights.Allows(reading("q"))
-		service.service.(*web).client.Transport = answer
+		service.service.(*httpBackend).client.Transport = answer
 		if kept := a.Rights.Allows(reading("q")); kept != outage {
 			t.Errorf("after %+v, the grant is kept: %v", answer, kept)
 		}

@@ -55,7 +55,7 @@ func ServesBetter(other, own []admin.Refusal) bool {
 	if theirs, ours := worstReach(other), worstReach(own); theirs != ours {
 		return theirs < ours
 	}
-	return among(other, own) && !among(own, other)
+	return isSubset(other, own) && !isSubset(own, other)
 }
 
 // The reach of a refusal says which clients it turns away. The values are ordered from fewest clients to most.
@@ -66,6 +66,7 @@ const (
 	reachAll
 )
 
+// worstReach returns the widest reach among the refusals.
 func worstReach(refusals []admin.Refusal) (worst int) {
 	for _, r := range refusals {
 		switch {
@@ -80,8 +81,8 @@ func worstReach(refusals []admin.Refusal) (worst int) {
 	return worst
 }
 
-// among says whether every refusal in some is also in all. It ignores the texts, which may differ between nodes.
-func among(some, all []admin.Refusal) bool {
+// isSubset says whether every refusal in some is also in all. It ignores the texts, which may differ between nodes.
+func isSubset(some, all []admin.Refusal) bool {
 	return !slices.ContainsFunc(some, func(r admin.Refusal) bool {
 		return !slices.ContainsFunc(all, func(s admin.Refusal) bool { return s.Kind == r.Kind && s.VHost == r.VHost })
 	})

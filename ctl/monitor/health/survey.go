@@ -31,8 +31,8 @@ func (s Survey) Sections(n *state.Node) []admin.ReportSection {
 	return all
 }
 
-// mute says whether a peer that is up according to the metadata has failed to report on its links or its disk.
-func (s Survey) mute(n *state.Node) bool {
+// failedToReport says whether a peer that is up according to the metadata has failed to report on its links or its disk.
+func (s Survey) failedToReport(n *state.Node) bool {
 	missing := s.Reports[n.Name].Missing()
 	return n.Name != s.Self && n.Status.Up() &&
 		(slices.Contains(missing, admin.ReportKnowledge) || slices.Contains(missing, admin.ReportDisk))
@@ -165,7 +165,7 @@ func (s Survey) Complete(c forecast.Cluster, going ...string) forecast.Cluster {
 		listIf(full, &c.Full)
 		listIf(r.DiskFault != "", &c.Unwritable)
 		listIf(!r.Fine(admin.ReportProtocols), &c.Unasked)
-		listIf(s.mute(n), &c.Silent)
+		listIf(s.failedToReport(n), &c.Silent)
 		if len(noLogins) > 0 {
 			c.NoLogins[n.Name] = noLogins
 		}

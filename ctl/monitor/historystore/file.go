@@ -58,6 +58,7 @@ func (p *Past) Open(files vfs.FS, dataDir string) error {
 	return errors.Join(whole, losses)
 }
 
+// read adds the content of a history file to p. A missing file is no error.
 func (p *Past) read(files vfs.FS, path string) error {
 	b, err := vfs.ReadFile(files, path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -72,6 +73,7 @@ func (p *Past) read(files vfs.FS, path string) error {
 	return nil
 }
 
+// decode checks a file's version and checksum, and adds its events and samples to p.
 func (p *Past) decode(b []byte) error {
 	end := len(b) - crc32.Size
 	var c content

@@ -7,27 +7,27 @@ import (
 	"warren/metadata/state"
 )
 
-// ofAge is the metric of the age of a queue's oldest message.
-var ofAge = metric[info.Queue]{
+// ageMetric is the metric of the age of a queue's oldest message.
+var ageMetric = metric[info.Queue]{
 	"queue_metrics", "queue_oldest_message_age_seconds",
 	"Age of the oldest message; without labels, the greatest among the queues that are neither streams nor the broker's own",
 	func(q *info.Queue) float64 { return float64(q.OldestAge) },
 }
 
-// ages sends the age of each queue's oldest message. The aggregated endpoint gets the greatest age, because a sum would mean nothing.
-func (c *collector) ages(all []info.Queue, of func(*info.Queue) labels) {
+// sendAges sends the age of each queue's oldest message. The aggregated endpoint gets the greatest age, because a sum would mean nothing.
+func (c *collector) sendAges(all []info.Queue, of func(*info.Queue) labels) {
 	if c.perObject {
 		known := slices.DeleteFunc(slices.Clone(all), func(q info.Queue) bool { _, known := q.Age(); return !known })
-		objects(c, "warren_", []metric[info.Queue]{ofAge}, known, of)
+		sendObjects(c, "warren_", []metric[info.Queue]{ageMetric}, known, of)
 		return
 	}
 	greatest := 0.0
 	for i := range all {
 		if q := &all[i]; q.Type != "stream" && !state.IsHoldingQueue(q.Name) {
-			greatest = max(greatest, ofAge.of(q))
+			greatest = max(greatest, ageMetric.of(q))
 		}
 	}
-	if c.wants(ofAge.family) {
-		c.sendAs("warren_"+ofAge.name, ofAge.help, greatest, nil)
+	if c.wants(ageMetric.family) {
+		c.sendAs("warren_"+ageMetric.name, ageMetric.help, greatest, nil)
 	}
 }

@@ -17,19 +17,19 @@ type analysedQueue struct {
 }
 
 var (
-	ofBacklogs = []metric[analysedQueue]{
+	backlogMetrics = []metric[analysedQueue]{
 		{backlogFamily, "queue_consumers_stuck", "Consumers that hold messages for far longer than is usual, up to 8 for a queue",
 			func(q *analysedQueue) float64 { return float64(q.backlog.Stuck) }},
-		{backlogFamily, "queues_paused", "Queues that an operator has paused", func(q *analysedQueue) float64 { return is(q.Paused) }},
+		{backlogFamily, "queues_paused", "Queues that an operator has paused", func(q *analysedQueue) float64 { return oneIf(q.Paused) }},
 	}
-	ofWaiting = metric[analysedQueue]{
+	backlogAgeMetric = metric[analysedQueue]{
 		backlogFamily, "queue_backlog_age_seconds", "Age of a backlog that is neither intended nor shrinking; without labels, the greatest",
-		func(q *analysedQueue) float64 { return is(q.backlog.Trouble) * float64(q.backlog.Waiting) },
+		func(q *analysedQueue) float64 { return oneIf(q.backlog.Trouble) * float64(q.backlog.Waiting) },
 	}
 )
 
-// backlogs sends the metrics of stuck consumers, paused queues and the age of troublesome backlogs. of returns a queue's labels.
-func (c *collector) backlogs(queues []info.Queue, of func(*info.Queue) labels) {
+// sendBacklogs sends the metrics of stuck consumers, paused queues and the age of troublesome backlogs. of returns a queue's labels.
+func (c *collector) sendBacklogs(queues []info.Queue, of func(*info.Queue) labels) {
 	if !c.wants(backlogFamily) {
 		return
 	}
@@ -41,20 +41,20 @@ func (c *collector) backlogs(queues []info.Queue, of func(*info.Queue) labels) {
 		if b := why.Backlog(facts, func(info.PID) why.Client { return why.Client{} }); b != nil {
 			all[i].backlog = *b
 		}
-		greatest = max(greatest, ofWaiting.of(&all[i]))
+		greatest = max(greatest, backlogAgeMetric.of(&all[i]))
 	}
-	metrics := ofBacklogs
+	metrics := backlogMetrics
 	if c.perObject {
-		metrics = append(slices.Clip(metrics), ofWaiting)
+		metrics = append(slices.Clip(metrics), backlogAgeMetric)
 	} else {
-		c.sendAs("warren_"+ofWaiting.name, ofWaiting.help, greatest, nil)
+		c.sendAs("warren_"+backlogAgeMetric.name, backlogAgeMetric.help, greatest, nil)
 	}
-	objects(c, "warren_", metrics, all, func(q *analysedQueue) labels { return of(q.Queue) })
+	sendObjects(c, "warren_", metrics, all, func(q *analysedQueue) labels { return of(q.Queue) })
 }
 
-// tenants sends how many bytes each virtual host uses. The metrics of quotas have the vhost label even at the aggregated endpoint, since an
+// sendVHostUsage sends how many bytes each virtual host uses. The metrics of quotas have the vhost label even at the aggregated endpoint, since an
 // alert must name its tenant.
-func (c *collector) tenants(vhosts []info.VHost, queues []info.Queue) {
+func (c *collector) sendVHostUsage(vhosts []info.VHost, queues []info.Queue) {
 	if !c.wants(backlogFamily) {
 		return
 	}
@@ -73,7 +73,7 @@ func (c *collector) tenants(vhosts []info.VHost, queues []info.Queue) {
 		if q := v.Quota; q != nil {
 			c.sendAs("warren_vhost_quota_bytes", "The max-bytes of a virtual host", float64(q.Limit), name)
 			c.sendAs("warren_vhost_quota_used_bytes", "What counts towards max-bytes in the whole cluster", float64(q.Used), name)
-			c.sendAs("warren_vhost_quota_blocked", "1 while max-bytes blocks the virtual host's publishers", is(q.Blocked), name)
+			c.sendAs("warren_vhost_quota_blocked", "1 while max-bytes blocks the virtual host's publishers", oneIf(q.Blocked), name)
 		}
 	}
 }

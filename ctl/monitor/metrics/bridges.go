@@ -10,9 +10,9 @@ import (
 	"warren/metadata/parameter"
 )
 
-// bridges sends the metrics of this node's bridges (shovels and federation links), and of adoptions (migrations of virtual hosts from an
+// sendBridges sends the metrics of this node's bridges (shovels and federation links), and of adoptions (migrations of virtual hosts from an
 // old cluster). Whatever the node cannot list is omitted.
-func (c *collector) bridges() {
+func (c *collector) sendBridges() {
 	if !c.wants("warren") {
 		return
 	}
@@ -36,20 +36,20 @@ func (c *collector) bridges() {
 		c.sendAs("rabbitmq_federation_links", "Federation links that run on this node", statuses[status], label("status", status))
 	}
 	for _, l := range links {
-		c.sendRunning(is(l.running), l.labels)
+		c.sendRunning(oneIf(l.running), l.labels)
 		c.sendAs("warren_bridge_messages_total", "Messages that the shovel or federation link has moved on this node", float64(l.moved), l.labels)
 	}
-	c.unknownBridges()
+	c.sendUnknownBridges()
 	adoptions, _ := admin.AdoptionsSeen.All(c.ctx, c.node, admin.None{})
 	for _, seen := range adoptions {
 		a, vhost := seen.Adoption, label("vhost", seen.Adoption.VHost)
-		c.sendAs("warren_adoption_refusing_clients", "1 if this node cannot pass clients through to the old cluster", is(seen.Refusing), vhost)
+		c.sendAs("warren_adoption_refusing_clients", "1 if this node cannot pass clients through to the old cluster", oneIf(seen.Refusing), vhost)
 		if !seen.Mover {
 			continue
 		}
-		c.sendAs("warren_adoption_switched", "1 if Warren serves the virtual host, 0 if the old cluster does", is(a.Home == info.HomeWarren), vhost)
-		c.sendAs("warren_adoption_moving", "1 during a cutover or a rollback", is(a.Phase != string(parameter.Settled)), vhost)
-		c.sendAs("warren_adoption_failing", "1 if the last attempt has failed, or a queue cannot move", is(a.Problem != "" || seen.Refusing), vhost)
+		c.sendAs("warren_adoption_switched", "1 if Warren serves the virtual host, 0 if the old cluster does", oneIf(a.Home == info.HomeWarren), vhost)
+		c.sendAs("warren_adoption_moving", "1 during a cutover or a rollback", oneIf(a.Phase != string(parameter.Settled)), vhost)
+		c.sendAs("warren_adoption_failing", "1 if the last attempt has failed, or a queue cannot move", oneIf(a.Problem != "" || seen.Refusing), vhost)
 		c.sendAs("warren_adoption_messages_moved", "Messages moved since the last move began", float64(a.Moved), vhost)
 		c.sendAs("warren_adoption_messages_left", "Messages that are known to be in the cluster that they are leaving", float64(a.Left), vhost)
 		c.sendAs("warren_adoption_queues_withheld", "Queues whose consumers wait for the end of the move", float64(a.Withheld), vhost)
@@ -71,9 +71,9 @@ func (c *collector) sendRunning(value float64, l labels) {
 	c.sendAs("warren_bridge_running", help, value, l)
 }
 
-// unknownBridges sends NaN for the shovels and federation links of other nodes while this node has no majority. It may be the last node
+// sendUnknownBridges sends NaN for the shovels and federation links of other nodes while this node has no majority. It may be the last node
 // that is scraped, and their series would otherwise vanish.
-func (c *collector) unknownBridges() {
+func (c *collector) sendUnknownBridges() {
 	if k, err := admin.Freshness.Ask(c.ctx, c.node, admin.None{}); err != nil || !k.Stale {
 		return
 	}

@@ -7,9 +7,9 @@ import (
 	"warren/ctl/admin"
 )
 
-// certificates sends, for each certificate file, the earliest time of expiry and of renewal among its certificates. Both are 0 for a file
+// sendCertificates sends, for each certificate file, the earliest time of expiry and of renewal among its certificates. Both are 0 for a file
 // that cannot be used.
-func (c *collector) certificates() error {
+func (c *collector) sendCertificates() error {
 	if !c.wants("warren") {
 		return nil
 	}

@@ -38,6 +38,7 @@ func newClientTable[T any](s selection, all []metric[T]) clientTable[T] {
 	return t
 }
 
+// add adds an object's values: as a new row, or to the row of sums.
 func (t *clientTable[T]) add(one *T, pid info.PID) {
 	if t.perObject && len(t.metrics) > 0 {
 		t.names = append(t.names, label("channel", pid.String()))
@@ -61,7 +62,7 @@ func (t *clientTable[T]) send(c *collector) {
 func (c *collector) countClients() (clientCounts, error) {
 	n := clientCounts{
 		connections: map[string]float64{}, publishing: map[string]float64{}, consumersOf: map[string]float64{},
-		ofConnections: newClientTable(c.selection, ofConnection), ofChannels: newClientTable(c.selection, ofChannel),
+		ofConnections: newClientTable(c.selection, connectionMetrics), ofChannels: newClientTable(c.selection, channelMetrics),
 	}
 	series := func() int { return len(n.ofConnections.values) + len(n.ofChannels.values) }
 	err := admin.ClientsOfNode.Each(c.ctx, c.node, admin.None{}, func(some admin.NodeClients) error {
@@ -76,7 +77,7 @@ func (c *collector) countClients() (clientCounts, error) {
 			protocol := info.GlobalLabel(info.ProtocolLabel(ch.Connection.Protocol))
 			n.channels++
 			n.consumers += float64(ch.Consumers)
-			n.publishing[protocol] += is(ch.MessageStats.Count(info.Published) > 0)
+			n.publishing[protocol] += oneIf(ch.MessageStats.Count(info.Published) > 0)
 			n.consumersOf[protocol] += float64(ch.Consumers)
 			n.ofChannels.add(ch, ch.PID)
 		}

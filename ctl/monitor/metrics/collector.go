@@ -45,7 +45,7 @@ func (c *collector) collect() error {
 	if f.NodeActivity, err = admin.Activity.Ask(c.ctx, c.node, admin.None{}); err != nil {
 		return err
 	}
-	c.identify(f.NodeActivity)
+	c.sendIdentity(f.NodeActivity)
 	if c.detailed && len(c.families) == 0 {
 		return nil
 	}
@@ -64,8 +64,8 @@ func (c *collector) collect() error {
 	if f.cluster, err = admin.ClusterStatus.Ask(c.ctx, c.node, admin.None{}); err != nil {
 		return err
 	}
-	for _, m := range ofWarren {
-		if c.wants(m.family) && f.knows(m.name) {
+	for _, m := range warrenMetrics {
+		if c.wants(m.family) && f.hasValueFor(m.name) {
 			c.sendAs("warren_"+m.name, m.help, m.of(&f), nil)
 		}
 	}
@@ -75,28 +75,28 @@ func (c *collector) collect() error {
 			if e.Reason != "" {
 				reason = label("reason", e.Reason)
 			}
-			c.sendAs("warren_"+e.Name+"_total", ofEvents[e.Name], float64(e.Count), reason)
+			c.sendAs("warren_"+e.Name+"_total", eventHelp[e.Name], float64(e.Count), reason)
 		}
 	}
-	c.knowledge(&f)
-	c.bridges()
-	c.mqtt(&f)
+	c.sendClusterContact(&f)
+	c.sendBridges()
+	c.sendMQTT(&f)
 	c.memory(&f)
 	c.vitals(&f.Vitals)
-	for _, m := range ofNode {
-		if c.wants(m.family) && f.knows(m.name) {
+	for _, m := range nodeMetrics {
+		if c.wants(m.family) && f.hasValueFor(m.name) {
 			c.send(m.name, m.help, m.of(&f), nil)
 		}
 	}
 	if !c.detailed {
-		c.global(f)
+		c.sendGlobal(f)
 		c.sizes = &f.Sizes
 	}
 	f.clients.ofConnections.send(c)
 	f.clients.ofChannels.send(c)
 	c.traffic(f.Traffic)
 	c.exchanges(f.Traffic)
-	if err := errors.Join(c.logins(), c.certificates(), c.neighbours(&f), c.topology(&f)); err != nil {
+	if err := errors.Join(c.sendLogins(), c.sendCertificates(), c.sendSurroundings(&f), c.sendTopology(&f)); err != nil {
 		return err
 	}
 	return c.queues(&f)
@@ -110,16 +110,18 @@ func (c *collector) prefix() string {
 	return "rabbitmq_"
 }
 
+// send adds a series whose name gets RabbitMQ's prefix.
 func (c *collector) send(name, help string, value float64, l labels) {
 	c.sendAs(c.prefix()+name, help, value, l)
 }
 
+// sendAs adds a series under its full name.
 func (c *collector) sendAs(name, help string, value float64, l labels) {
 	c.found.series(name, help, 1, func(int) (float64, labels) { return value, l })
 }
 
-// identify sends the info metrics with which dashboards join the other series to a node and its cluster.
-func (c *collector) identify(a admin.NodeActivity) {
+// sendIdentity sends the info metrics with which dashboards join the other series to a node and its cluster.
+func (c *collector) sendIdentity(a admin.NodeActivity) {
 	endpoint := "aggregated"
 	switch {
 	case c.detailed:
@@ -136,8 +138,8 @@ func (c *collector) identify(a admin.NodeActivity) {
 	))
 }
 
-// objects sends metrics for a list of objects: a series for each object with the labels that of returns, or one sum, as the request asks.
-func objects[T any](c *collector, prefix string, metrics []metric[T], all []T, of func(*T) labels) {
+// sendObjects sends metrics for a list of objects: a series for each object with the labels that of returns, or one sum, as the request asks.
+func sendObjects[T any](c *collector, prefix string, metrics []metric[T], all []T, of func(*T) labels) {
 	metrics = slices.DeleteFunc(slices.Clone(metrics), func(m metric[T]) bool { return !c.wants(m.family) })
 	if !c.perObject {
 		for _, m := range metrics {
@@ -161,7 +163,8 @@ func objects[T any](c *collector, prefix string, metrics []metric[T], all []T, o
 	}
 }
 
-func (c *collector) logins() error {
+// sendLogins sends the counters of the clients' attempts to log in.
+func (c *collector) sendLogins() error {
 	if !c.wants("auth_attempt_metrics") {
 		return nil
 	}
@@ -180,7 +183,7 @@ func (c *collector) logins() error {
 
 // queues sends the metrics of the queues whose masters are on this node.
 func (c *collector) queues(f *figures) error {
-	if !slices.ContainsFunc(ofQueue, func(m metric[info.Queue]) bool { return c.wants(m.family) }) && !c.wants("queue_mirrors") &&
+	if !slices.ContainsFunc(queueMetrics, func(m metric[info.Queue]) bool { return c.wants(m.family) }) && !c.wants("queue_mirrors") &&
 		!c.wantsQueueTraffic() {
 		return nil
 	}
@@ -208,20 +211,20 @@ func (c *collector) queues(f *figures) error {
 	}
 	of := func(q *info.Queue) labels { return label("queue", q.Name, "vhost", q.VHost) }
 	measured := slices.DeleteFunc(slices.Clone(all), func(q info.Queue) bool { return !q.Known })
-	objects(c, c.prefix(), ofQueue, measured, of)
-	objects(c, "warren_", ofMirrors, all, of)
-	objects(c, "warren_", ofOutages, append(all, orphans...), of)
-	objects(c, "warren_", ofUnknown, append(all, orphans...), of)
-	objects(c, "warren_", ofDiscards, measured, of)
-	c.queueTraffic(measured, f.Streams)
-	c.worst(all, of)
-	c.ages(measured, of)
-	c.backlogs(measured, of)
-	c.failures(measured, of)
-	c.tenants(vhosts, measured)
-	c.retained(measured)
+	sendObjects(c, c.prefix(), queueMetrics, measured, of)
+	sendObjects(c, "warren_", mirrorMetrics, all, of)
+	sendObjects(c, "warren_", outageMetrics, append(all, orphans...), of)
+	sendObjects(c, "warren_", unmeasuredMetrics, append(all, orphans...), of)
+	sendObjects(c, "warren_", discardMetrics, measured, of)
+	c.sendQueueTraffic(measured, f.Streams)
+	c.sendWorstOfMirrors(all, of)
+	c.sendAges(measured, of)
+	c.sendBacklogs(measured, of)
+	c.sendFailures(measured, of)
+	c.sendVHostUsage(vhosts, measured)
+	c.sendRetained(measured)
 	if c.perObject {
-		objects(c, c.prefix(), ofHead, slices.DeleteFunc(all, func(q info.Queue) bool { return q.HeadTimestamp == 0 }), of)
+		sendObjects(c, c.prefix(), headMetrics, slices.DeleteFunc(all, func(q info.Queue) bool { return q.HeadTimestamp == 0 }), of)
 	}
 	return nil
 }
@@ -241,11 +244,11 @@ func (c *collector) orphans(f *figures, vhost string) ([]info.Queue, error) {
 	}), err
 }
 
-// worst sends the metrics in worstOfMirrors: for each mirrored queue, or only the greatest value among all queues.
-func (c *collector) worst(all []info.Queue, of func(*info.Queue) labels) {
+// sendWorstOfMirrors sends the metrics in worstOfMirrors: for each mirrored queue, or only the greatest value among all queues.
+func (c *collector) sendWorstOfMirrors(all []info.Queue, of func(*info.Queue) labels) {
 	if c.perObject {
 		mirrored := slices.DeleteFunc(slices.Clone(all), func(q info.Queue) bool { return !q.Mirrored })
-		objects(c, "warren_", worstOfMirrors, mirrored, of)
+		sendObjects(c, "warren_", worstOfMirrors, mirrored, of)
 		return
 	}
 	for _, m := range worstOfMirrors {

@@ -10,9 +10,9 @@ func discardMetric(name, help string, of func(info.Discards) uint64) metric[info
 	return metric[info.Queue]{"queue_metrics", name, help, func(q *info.Queue) float64 { return float64(of(q.Discarded)) }}
 }
 
-// ofDiscards are the metrics that count the messages which a queue has refused, dropped or dead-lettered. They restart at zero when the
+// discardMetrics are the metrics that count the messages which a queue has refused, dropped or dead-lettered. They restart at zero when the
 // queue's master moves.
-var ofDiscards = []metric[info.Queue]{
+var discardMetrics = []metric[info.Queue]{
 	discardMetric("queue_messages_expired_total", "Messages whose time to live ended", func(d info.Discards) uint64 { return d.Expired }),
 	discardMetric("queue_messages_maxlen_total", "Messages pushed out by a length limit", func(d info.Discards) uint64 { return d.OverLength }),
 	discardMetric("queue_messages_rejected_total", "Messages rejected without requeue", func(d info.Discards) uint64 { return d.Rejected }),
@@ -34,8 +34,8 @@ var ofDiscards = []metric[info.Queue]{
 		func(d info.Discards) uint64 { return d.Malformed }),
 }
 
-// ofExchange are the metrics that count the unroutable messages which this node's clients have published to an exchange.
-var ofExchange = []metric[info.Traffic]{
+// exchangeMetrics are the metrics that count the unroutable messages which this node's clients have published to an exchange.
+var exchangeMetrics = []metric[info.Traffic]{
 	{"exchange_metrics", "exchange_messages_unroutable_dropped_total", "Unroutable messages",
 		func(t *info.Traffic) float64 { return float64(t.Messages.Count(info.Dropped)) }},
 	{"exchange_metrics", "exchange_messages_unroutable_returned_total", "Unroutable messages, returned to their publishers",
@@ -46,5 +46,5 @@ func (c *collector) exchanges(traffic []info.Traffic) {
 	exchanges := slices.DeleteFunc(slices.Clone(traffic), func(t info.Traffic) bool {
 		return !t.OfExchange || len(c.vhosts) > 0 && !slices.Contains(c.vhosts, t.VHost)
 	})
-	objects(c, "warren_", ofExchange, exchanges, func(t *info.Traffic) labels { return label("exchange", t.Exchange, "vhost", t.VHost) })
+	sendObjects(c, "warren_", exchangeMetrics, exchanges, func(t *info.Traffic) labels { return label("exchange", t.Exchange, "vhost", t.VHost) })
 }

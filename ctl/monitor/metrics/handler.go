@@ -57,6 +57,7 @@ func New(cfg config.Prometheus, node admin.Node, about About, log *slog.Logger) 
 	return mux
 }
 
+// serve answers one scrape: it authenticates the client, limits concurrent requests, and collects and writes the metrics.
 func (h *handler) serve(w http.ResponseWriter, r *http.Request, s selection) {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()

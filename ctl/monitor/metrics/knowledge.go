@@ -7,10 +7,10 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// ofKnowledge are the metrics of the node's contact with its cluster. They show how far the node's other metrics can be trusted.
-var ofKnowledge = []metric[figures]{
+// contactMetrics are the metrics of the node's contact with its cluster. They show how far the node's other metrics can be trusted.
+var contactMetrics = []metric[figures]{
 	{"warren", "metadata_stale", "1 if the node is out of touch with a majority, so that its other metrics may be out of date",
-		func(f *figures) float64 { return is(f.cluster.Knowledge.Stale) }},
+		func(f *figures) float64 { return oneIf(f.cluster.Knowledge.Stale) }},
 	{"warren", "metadata_age_seconds", "For how long the node has been out of touch with a majority, at most since its start",
 		func(f *figures) float64 {
 			if f.cluster.Knowledge.Age < 0 {
@@ -20,7 +20,7 @@ var ofKnowledge = []metric[figures]{
 		}},
 	{"warren", "refusing_clients", "1 if the node is in service and turns new clients away all the same", func(f *figures) float64 {
 		atPort := slices.ContainsFunc(f.prospects, func(p admin.Prospect) bool { return !p.Serves() })
-		return is(atPort || slices.ContainsFunc(f.refusals, func(r admin.Refusal) bool { return r.Trouble() && r.VHost == "" }))
+		return oneIf(atPort || slices.ContainsFunc(f.refusals, func(r admin.Refusal) bool { return r.Trouble() && r.VHost == "" }))
 	}},
 	{"warren", "cluster_nodes", "Members of the cluster", func(f *figures) float64 { return float64(len(f.cluster.Nodes)) }},
 	{"warren", "cluster_nodes_configured", "Nodes that this node's configuration lists; 0 if it lists none",
@@ -33,21 +33,22 @@ var ofKnowledge = []metric[figures]{
 	}},
 }
 
-// ofUnknown counts the queues that are missing from the other metrics.
-var ofUnknown = []metric[info.Queue]{
+// unmeasuredMetrics counts the queues that are missing from the other metrics.
+var unmeasuredMetrics = []metric[info.Queue]{
 	{"queue_mirrors", "queues_unmeasured", "Queues whose figures are missing from the other metrics, since they are down or did not answer",
-		func(q *info.Queue) float64 { return is(!q.Known) }},
+		func(q *info.Queue) float64 { return oneIf(!q.Known) }},
 }
 
 func (f figures) countNodes(that func(info.Node) bool) (count float64) {
 	for _, n := range f.cluster.Nodes {
-		count += is(that(n))
+		count += oneIf(that(n))
 	}
 	return count
 }
 
-func (c *collector) knowledge(f *figures) {
-	for _, m := range ofKnowledge {
+// sendClusterContact sends the metrics of the node's contact with its cluster.
+func (c *collector) sendClusterContact(f *figures) {
+	for _, m := range contactMetrics {
 		if c.wants(m.family) {
 			c.sendAs("warren_"+m.name, m.help, m.of(f), nil)
 		}
@@ -61,9 +62,9 @@ func (c *collector) knowledge(f *figures) {
 // hasMetadata is false until the node has reached a majority once since its start. Until then, the node does not know which queues exist.
 func (f figures) hasMetadata() bool { return f.cluster.Knowledge.Age >= 0 }
 
-// knows says whether the node can give a value for the named metric. A metric without a value is omitted, since 0 would be misread as a
+// hasValueFor says whether the node can give a value for the named metric. A metric without a value is omitted, since 0 would be misread as a
 // measurement.
-func (f figures) knows(name string) bool {
+func (f figures) hasValueFor(name string) bool {
 	switch name {
 	case "queues", "backup_last_success_timestamp_seconds", "maintenance", "mqtt_session_queues",
 		"standbys", "standby_age_seconds", "standby_unfit", "sealed":

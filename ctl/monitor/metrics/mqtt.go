@@ -7,8 +7,8 @@ import (
 	"warren/metadata/state"
 )
 
-// ofMQTT are the metrics that only nodes which serve MQTT send.
-var ofMQTT = []metric[figures]{
+// mqttMetrics are the metrics that only nodes which serve MQTT send.
+var mqttMetrics = []metric[figures]{
 	{"warren", "mqtt_messages_dropped_total", "Messages with QoS 0 that slow subscribers have lost",
 		func(f *figures) float64 { return float64(f.MQTT.Dropped) }},
 	{"warren", "mqtt_session_queues", "Queues of MQTT sessions and shared subscriptions in the whole cluster",
@@ -29,20 +29,20 @@ func (f figures) servesMQTT() bool {
 		})
 }
 
-func (c *collector) mqtt(f *figures) {
+func (c *collector) sendMQTT(f *figures) {
 	if !f.servesMQTT() {
 		return
 	}
-	for _, m := range ofMQTT {
-		if c.wants(m.family) && f.knows(m.name) {
+	for _, m := range mqttMetrics {
+		if c.wants(m.family) && f.hasValueFor(m.name) {
 			c.sendAs("warren_"+m.name, m.help, m.of(f), nil)
 		}
 	}
 }
 
-// retained sends the number and size of retained MQTT messages, which each virtual host keeps in an internal queue. They are never summed
+// sendRetained sends the number and size of retained MQTT messages, which each virtual host keeps in an internal queue. They are never summed
 // up, since the limits apply to each virtual host.
-func (c *collector) retained(queues []info.Queue) {
+func (c *collector) sendRetained(queues []info.Queue) {
 	if !c.wants("queue_coarse_metrics") {
 		return
 	}

@@ -2,9 +2,9 @@ package metrics
 
 import "warren/ctl/admin"
 
-// neighbours sends the metrics of the node's surroundings: when its disk will be full and who is filling it, and how many login services
+// sendSurroundings sends the metrics of the node's surroundings: when its disk will be full and who is filling it, and how many login services
 // are down.
-func (c *collector) neighbours(f *figures) error {
+func (c *collector) sendSurroundings(f *figures) error {
 	if !c.wants("warren") {
 		return nil
 	}

@@ -32,7 +32,7 @@ func (n everything) Call(ctx context.Context, request string, args any, row func
 		case admin.NodeActivity:
 			a.Vitals = vitals.Totals{RoundTrips: map[string]vitals.Histogram{"other": {}}, ClockAhead: new(time.Duration), Store: &vitals.StoreSize{}}
 			a.Deaths = new(traffic.Deaths).All()
-			for name := range ofEvents {
+			for name := range eventHelp {
 				a.Events = append(a.Events, admin.EventCount{Counter: history.Counter{Name: name}})
 			}
 			answer = a

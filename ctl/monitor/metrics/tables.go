@@ -27,8 +27,8 @@ type figures struct {
 	prospects []admin.Prospect
 }
 
-// is returns 1 for true and 0 for false.
-func is(b bool) float64 {
+// oneIf returns 1 for true and 0 for false.
+func oneIf(b bool) float64 {
 	if b {
 		return 1
 	}
@@ -44,8 +44,8 @@ func (f figures) alarm(resource string) float64 {
 	return 0
 }
 
-// ofNode are the metrics of the whole node that have RabbitMQ's names. They have no labels.
-var ofNode = []metric[figures]{
+// nodeMetrics are the metrics of the whole node that have RabbitMQ's names. They have no labels.
+var nodeMetrics = []metric[figures]{
 	{"connection_churn_metrics", "connections_opened_total", "Connections opened", func(f *figures) float64 { return float64(f.Churn.Count(info.ConnectionCreated)) }},
 	{"connection_churn_metrics", "connections_closed_total", "Connections closed", func(f *figures) float64 { return float64(f.Churn.Count(info.ConnectionClosed)) }},
 	{"connection_churn_metrics", "channels_opened_total", "Channels opened", func(f *figures) float64 { return float64(f.Churn.Count(info.ChannelCreated)) }},
@@ -72,7 +72,7 @@ var ofNode = []metric[figures]{
 	{"node_metrics", "disk_space_available_limit_bytes", "Free disk space below which publishers are blocked", func(f *figures) float64 { return float64(f.DiskFreeLimit) }},
 	{"node_metrics", "erlang_uptime_seconds", "Time since the node started", func(f *figures) float64 { return f.Uptime.Seconds() }},
 	{"alarms", "alarms_file_descriptor_limit", "1 if new clients wait for file descriptors", func(f *figures) float64 {
-		return is(slices.ContainsFunc(f.refusals, func(r admin.Refusal) bool { return r.Kind == admin.RefusalDescriptors }))
+		return oneIf(slices.ContainsFunc(f.refusals, func(r admin.Refusal) bool { return r.Kind == admin.RefusalDescriptors }))
 	}},
 	{"alarms", "alarms_free_disk_space_watermark", "1 if the disk alarm is in effect", func(f *figures) float64 { return f.alarm("disk") }},
 	{"alarms", "alarms_memory_used_watermark", "1 if the memory alarm is in effect", func(f *figures) float64 { return f.alarm("memory") }},
@@ -83,32 +83,32 @@ func (f figures) leads() bool {
 	return slices.ContainsFunc(f.cluster.Nodes, func(n info.Node) bool { return n.Name == f.cluster.Node && n.Leader })
 }
 
-// ofWarren are the metrics of the whole node that RabbitMQ does not have. They have no labels.
-var ofWarren = []metric[figures]{
+// warrenMetrics are the metrics of the whole node that RabbitMQ does not have. They have no labels.
+var warrenMetrics = []metric[figures]{
 	{"warren", "backup_last_success_timestamp_seconds", "When the last complete backup was finished; 0 if there was none",
 		func(f *figures) float64 { return float64(f.LastBackup) }},
 	{"warren", "standbys", "Standby sites that follow the cluster", func(f *figures) float64 { return float64(len(f.Standbys)) }},
 	{"warren", "standby_age_seconds", "Age of the last complete cut of the standby that is furthest behind; 0 without a standby",
 		func(f *figures) float64 { return admin.OldestStandby(f.Standbys).Seconds() }},
 	{"warren", "standby_unfit", "1 if a follower reports something that would make a take-over fail", func(f *figures) float64 {
-		return is(slices.ContainsFunc(f.Standbys, func(s admin.Standby) bool { return s.Problem != "" }))
+		return oneIf(slices.ContainsFunc(f.Standbys, func(s admin.Standby) bool { return s.Problem != "" }))
 	}},
-	{"warren", "sealed", "1 if the cluster is sealed for a switch of sites", func(f *figures) float64 { return is(f.Sealed) }},
+	{"warren", "sealed", "1 if the cluster is sealed for a switch of sites", func(f *figures) float64 { return oneIf(f.Sealed) }},
 	{"warren", "last_loss_timestamp_seconds", "When the node last lost messages or may have; 0 if its history has no loss",
 		func(f *figures) float64 { return float64(f.LastLoss) }},
-	{"warren", "metadata_leader", "1 if the node leads the cluster's metadata", func(f *figures) float64 { return is(f.leads()) }},
-	{"warren", "paused", "1 if the node serves no clients, because it has no majority", func(f *figures) float64 { return is(f.cluster.Paused != "") }},
+	{"warren", "metadata_leader", "1 if the node leads the cluster's metadata", func(f *figures) float64 { return oneIf(f.leads()) }},
+	{"warren", "paused", "1 if the node serves no clients, because it has no majority", func(f *figures) float64 { return oneIf(f.cluster.Paused != "") }},
 	{"warren", "maintenance", "1 if the node is out of service, because it is drained",
-		func(f *figures) float64 { return is(f.Maintenance) }},
+		func(f *figures) float64 { return oneIf(f.Maintenance) }},
 }
 
-// ofHead are the metrics of queues whose oldest message has a timestamp. Their sum would mean nothing.
-var ofHead = []metric[info.Queue]{
+// headMetrics are the metrics of queues whose oldest message has a timestamp. Their sum would mean nothing.
+var headMetrics = []metric[info.Queue]{
 	{"queue_metrics", "queue_head_message_timestamp", "Timestamp of the oldest message", func(q *info.Queue) float64 { return float64(q.HeadTimestamp) }},
 }
 
-// ofQueue are the metrics of queues: with the labels vhost and queue, or their sum.
-var ofQueue = []metric[info.Queue]{
+// queueMetrics are the metrics of queues: with the labels vhost and queue, or their sum.
+var queueMetrics = []metric[info.Queue]{
 	{"queue_coarse_metrics", "queue_messages_ready", "Messages ready to be delivered", func(q *info.Queue) float64 { return float64(q.MessagesReady) }},
 	{"queue_coarse_metrics", "queue_messages_unacked", "Messages delivered and not yet acknowledged", func(q *info.Queue) float64 { return float64(q.MessagesUnacknowledged) }},
 	{"queue_coarse_metrics", "queue_messages_delayed", "Messages that wait for a retry",
@@ -129,9 +129,9 @@ var ofQueue = []metric[info.Queue]{
 	{"queue_metrics", "queue_messages_paged_out_bytes", "Size of messages on disk alone", func(q *info.Queue) float64 { return float64(q.MessageBytes - min(q.MessageBytes, q.MessageBytesRAM)) }},
 }
 
-// ofConnection are the metrics of connections, sent for each connection or as a sum. As in RabbitMQ, the label that identifies a connection
+// connectionMetrics are the metrics of connections, sent for each connection or as a sum. As in RabbitMQ, the label that identifies a connection
 // is called channel.
-var ofConnection = []metric[info.Connection]{
+var connectionMetrics = []metric[info.Connection]{
 	{"connection_coarse_metrics", "connection_incoming_bytes_total", "Bytes received", func(c *info.Connection) float64 { return float64(c.Received) }},
 	{"connection_coarse_metrics", "connection_outgoing_bytes_total", "Bytes sent", func(c *info.Connection) float64 { return float64(c.Sent) }},
 	{"connection_metrics", "connection_incoming_packets_total", "Packets received", func(c *info.Connection) float64 { return float64(c.Reads) }},
@@ -140,8 +140,8 @@ var ofConnection = []metric[info.Connection]{
 	{"connection_metrics", "connection_channels", "Channels", func(c *info.Connection) float64 { return float64(c.Channels) }},
 }
 
-// ofChannel are the metrics of channels: with a label channel, or their sum.
-var ofChannel = []metric[info.Channel]{
+// channelMetrics are the metrics of channels: with a label channel, or their sum.
+var channelMetrics = []metric[info.Channel]{
 	{"channel_metrics", "channel_consumers", "Consumers", func(c *info.Channel) float64 { return float64(c.Consumers) }},
 	{"channel_metrics", "channel_messages_unacked", "Messages delivered and not yet acknowledged", func(c *info.Channel) float64 { return float64(c.Unacknowledged) }},
 	{"channel_metrics", "channel_messages_unconfirmed", "Messages published and not yet confirmed", func(c *info.Channel) float64 { return float64(c.Unconfirmed) }},
@@ -151,37 +151,37 @@ var ofChannel = []metric[info.Channel]{
 	{"channel_metrics", "channel_prefetch", "Limit of unacknowledged messages of all consumers", func(c *info.Channel) float64 { return float64(c.GlobalPrefetch) }},
 }
 
-// ofMirrors are the metrics of mirrored queues, summed up.
-var ofMirrors = []metric[info.Queue]{
-	{"queue_mirrors", "queues_mirrored", "Mirrored queues whose master is on this node", func(q *info.Queue) float64 { return is(q.Mirrored) }},
+// mirrorMetrics are the metrics of mirrored queues, summed up.
+var mirrorMetrics = []metric[info.Queue]{
+	{"queue_mirrors", "queues_mirrored", "Mirrored queues whose master is on this node", func(q *info.Queue) float64 { return oneIf(q.Mirrored) }},
 	{"queue_mirrors", "queues_at_risk", "Mirrored queues whose backlog would be missing if this node went down now", func(q *info.Queue) float64 {
-		return is(q.Mirrored && q.State != "down" && len(q.InSync) == 0)
+		return oneIf(q.Mirrored && q.State != "down" && len(q.InSync) == 0)
 	}},
 	{"queue_mirrors", "queues_short_of_copies", "Mirrored queues with fewer synchronised copies than their policies ask for", func(q *info.Queue) float64 {
-		return is(q.Mirrored && q.State != "down" && 1+len(q.InSync) < q.CopiesWanted)
+		return oneIf(q.Mirrored && q.State != "down" && 1+len(q.InSync) < q.CopiesWanted)
 	}},
 	{"queue_mirrors", "queues_on_one_disk", "Mirrored queues whose confirms rest on one disk, although their policies ask for more copies", func(q *info.Queue) float64 {
-		return is(q.Confirms == info.ConfirmsOneDisk && q.CopiesWanted > 1)
+		return oneIf(q.Confirms == info.ConfirmsOneDisk && q.CopiesWanted > 1)
 	}},
 	{"queue_mirrors", "queues_not_confirming", "Queues that hold back or refuse publishes because too few copies are synchronised", func(q *info.Queue) float64 {
-		return is(q.Confirms == info.ConfirmsWaiting || q.Confirms == info.ConfirmsRefused)
+		return oneIf(q.Confirms == info.ConfirmsWaiting || q.Confirms == info.ConfirmsRefused)
 	}},
-	{"queue_mirrors", "queues_quorum", "Quorum queues whose leader is on this node", func(q *info.Queue) float64 { return is(q.Type == "quorum") }},
+	{"queue_mirrors", "queues_quorum", "Quorum queues whose leader is on this node", func(q *info.Queue) float64 { return oneIf(q.Type == "quorum") }},
 	{"queue_mirrors", "queue_dead_letters_waiting", "Dead letters and delayed messages that wait for their targets", func(q *info.Queue) float64 { return float64(q.MessagesDLX) }},
 	{"queue_mirrors", "queue_mirrors", "Mirrors", func(q *info.Queue) float64 { return float64(len(q.Mirrors)) }},
 	{"queue_mirrors", "queue_mirrors_synchronised", "Mirrors that are synchronised", func(q *info.Queue) float64 { return float64(len(q.InSync)) }},
-	{"queue_mirrors", "syncs_running", "Queues that synchronise their mirrors", func(q *info.Queue) float64 { return is(q.Syncing) }},
+	{"queue_mirrors", "syncs_running", "Queues that synchronise their mirrors", func(q *info.Queue) float64 { return oneIf(q.Syncing) }},
 	{"queue_mirrors", "sync_remaining_bytes", "Backlog that synchronisations have yet to copy", func(q *info.Queue) float64 { return float64(q.SyncBytesToGo) }},
 	{"queue_mirrors", "queue_messages_lost", "Messages that a queue lacks after disk faults and promotions of unsynchronised mirrors, until another copy brings them back; " +
 		"a loss of unknown size counts at least as one",
-		func(q *info.Queue) float64 { return max(float64(q.KnownLost()), is(q.LostMore)) }},
+		func(q *info.Queue) float64 { return max(float64(q.KnownLost()), oneIf(q.LostMore)) }},
 	{"queue_mirrors", "queue_messages_in_doubt", "Possibly confirmed messages in quarantine, until their node has given them back or they are salvaged",
 		func(q *info.Queue) float64 { return float64(q.InDoubt) }},
 }
 
-// ofOutages are also sent for queues whose master's node is not running.
-var ofOutages = []metric[info.Queue]{
-	{"queue_mirrors", "queues_down", "Queues that wait for a node to return or for an operator", func(q *info.Queue) float64 { return is(q.State == "down") }},
+// outageMetrics are also sent for queues whose master's node is not running.
+var outageMetrics = []metric[info.Queue]{
+	{"queue_mirrors", "queues_down", "Queues that wait for a node to return or for an operator", func(q *info.Queue) float64 { return oneIf(q.State == "down") }},
 }
 
 // worstOfMirrors are the metrics for which a sum over the queues would mean nothing, so the greatest value is sent instead.
@@ -199,8 +199,8 @@ func syncSecondsToGo(q *info.Queue) float64 {
 	return q.SyncTimeToGo
 }
 
-// ofEvents holds the help texts of the counters of queue events, by the event's name.
-var ofEvents = map[string]string{
+// eventHelp holds the help texts of the counters of queue events, by the event's name.
+var eventHelp = map[string]string{
 	"promotions": "Queues whose master came to this node", "lossy_promotions": "Promotions of unsynchronised mirrors on this node",
 	"mirrors_dropped": "Mirrors that left queues whose masters are on this node", "mirrors_synchronised": "Mirrors that were synchronised from this node",
 	"messages_lost": "Messages that were lost, also if another copy gave them back later; a loss of unknown size counts as what is known of it, and at least as one",

@@ -7,8 +7,8 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// topology sends the families of /metrics/detailed that describe virtual hosts and exchanges. Every node sends the same series.
-func (c *collector) topology(f *figures) error {
+// sendTopology sends the families of /metrics/detailed that describe virtual hosts and exchanges. Every node sends the same series.
+func (c *collector) sendTopology(f *figures) error {
 	if !c.detailed || !f.hasMetadata() || !slices.ContainsFunc([]string{"vhost_status", "exchange_names", "exchange_bindings"}, c.wants) {
 		return nil
 	}
@@ -21,16 +21,17 @@ func (c *collector) topology(f *figures) error {
 			continue
 		}
 		if c.wants("vhost_status") {
-			c.sendAs("rabbitmq_cluster_vhost_status", "1 if the virtual host runs on this node", is(f.Running), label("vhost", v.Name))
+			c.sendAs("rabbitmq_cluster_vhost_status", "1 if the virtual host runs on this node", oneIf(f.Running), label("vhost", v.Name))
 		}
-		if err := c.exchangesOf(v.Name); err != nil {
+		if err := c.sendExchangesOf(v.Name); err != nil {
 			return err
 		}
 	}
 	return err
 }
 
-func (c *collector) exchangesOf(vhost string) error {
+// sendExchangesOf sends the names of a virtual host's exchanges and the numbers of their bindings, except for default and internal exchanges.
+func (c *collector) sendExchangesOf(vhost string) error {
 	if !c.wants("exchange_names") && !c.wants("exchange_bindings") {
 		return nil
 	}

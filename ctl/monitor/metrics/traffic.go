@@ -33,8 +33,8 @@ var (
 		{"get_empty_total", "Attempts to get a message from an empty queue", []info.Deed{info.GotNothing}},
 		{"redelivered_total", "Messages delivered again", []info.Deed{info.Redelivered}},
 	}
-	// ofVHost are counted by virtual host, as RabbitMQ's plugin counts them by channel.
-	ofVHost = []operationCounter{
+	// vhostCounters are counted by virtual host, as RabbitMQ's plugin counts them by channel.
+	vhostCounters = []operationCounter{
 		{"channel_messages_published_total", "Messages published", []info.Deed{info.Published}},
 		{"channel_messages_confirmed_total", "Messages confirmed", []info.Deed{info.Confirmed}},
 		{"channel_messages_unroutable_returned_total", "Unroutable messages, returned to their publishers", []info.Deed{info.Returned}},
@@ -47,17 +47,18 @@ var (
 		{"channel_messages_redelivered_total", "Messages delivered again", []info.Deed{info.Redelivered}},
 		{"channel_messages_acked_total", "Messages acknowledged", []info.Deed{info.Acked}},
 	}
-	// publishing is how many leading entries of ofVHost belong to the family channel_exchange_metrics. The rest belong to
+	// publishing is how many leading entries of vhostCounters belong to the family channel_exchange_metrics. The rest belong to
 	// channel_queue_metrics.
 	publishing = 4
 )
 
-// global sends the counters that cover all of the node's clients, such as rabbitmq_global_*.
-func (c *collector) global(f figures) {
-	c.protocols(f)
+// sendGlobal sends the counters that cover all of the node's clients, such as rabbitmq_global_*.
+func (c *collector) sendGlobal(f figures) {
+	c.sendProtocols(f)
 	for i, protocol := range info.GlobalLabels() {
+		// The first label is that of AMQP, and the others are those of MQTT.
 		if i == 0 || f.servesMQTT() {
-			c.globalOf(&f, protocol)
+			c.sendGlobalOf(&f, protocol)
 		}
 	}
 	if f.servesMQTT() {
@@ -87,8 +88,8 @@ const deathsHelp = "Messages dropped or dead-lettered for this reason"
 
 func queueTypeLabel(queueType string) string { return "rabbit_" + queueType + "_queue" }
 
-// globalOf sends the global counters of one protocol. name is one of info.GlobalLabels.
-func (c *collector) globalOf(f *figures, name string) {
+// sendGlobalOf sends the global counters of one protocol. name is one of info.GlobalLabels.
+func (c *collector) sendGlobalOf(f *figures, name string) {
 	protocol := label("protocol", name)
 	c.send("global_publishers", "Channels that publish", f.clients.publishing[name], protocol)
 	c.send("global_consumers", "Consumers", f.clients.consumersOf[name], protocol)
@@ -112,8 +113,8 @@ func (c *collector) globalOf(f *figures, name string) {
 	}
 }
 
-// protocols sends Warren's own metrics for each protocol. The metrics with RabbitMQ's names count STOMP and AMQP 1.0 as amqp091.
-func (c *collector) protocols(f figures) {
+// sendProtocols sends Warren's own metrics for each protocol. The metrics with RabbitMQ's names count STOMP and AMQP 1.0 as amqp091.
+func (c *collector) sendProtocols(f figures) {
 	connections := f.clients.connections
 	for _, p := range f.Protocols {
 		protocol, count := label("protocol", p.Protocol), func(of ...info.Deed) float64 { return float64(p.Messages.Count(of...)) }
@@ -135,22 +136,22 @@ func (c *collector) traffic(traffic []info.Traffic) {
 			metrics = append(metrics, metric[info.Traffic]{family, d.name, d.help, func(t *info.Traffic) float64 { return float64(t.Messages.Count(d.of...)) }})
 		}
 	}
-	add("channel_exchange_metrics", ofVHost[:publishing]...)
+	add("channel_exchange_metrics", vhostCounters[:publishing]...)
 	if !c.perObject { // otherwise they are sent by queue
-		add("channel_queue_metrics", ofVHost[publishing:]...)
+		add("channel_queue_metrics", vhostCounters[publishing:]...)
 		add("channel_queue_exchange_metrics", operationCounter{"queue_messages_published_total", routedHelp, []info.Deed{info.Enqueued}})
 	}
 	vhosts := slices.DeleteFunc(slices.Clone(traffic), func(t info.Traffic) bool { return t.OfExchange })
-	objects(c, c.prefix(), metrics, vhosts, func(t *info.Traffic) labels { return label("vhost", t.VHost) })
+	sendObjects(c, c.prefix(), metrics, vhosts, func(t *info.Traffic) labels { return label("vhost", t.VHost) })
 }
 
-// wantsQueueTraffic says whether queueTraffic sends anything.
+// wantsQueueTraffic says whether sendQueueTraffic sends anything.
 func (c *collector) wantsQueueTraffic() bool {
 	return c.perObject && (c.wants("channel_queue_metrics") || c.wants("channel_queue_exchange_metrics"))
 }
 
-// queueTraffic sends the message counters of each queue whose master is on this node. A stream's readers are counted on their own nodes.
-func (c *collector) queueTraffic(queues []info.Queue, streams []info.QueueTraffic) {
+// sendQueueTraffic sends the message counters of each queue whose master is on this node. A stream's readers are counted on their own nodes.
+func (c *collector) sendQueueTraffic(queues []info.Queue, streams []info.QueueTraffic) {
 	if !c.wantsQueueTraffic() {
 		return
 	}
@@ -165,12 +166,12 @@ func (c *collector) queueTraffic(queues []info.Queue, streams []info.QueueTraffi
 		}
 	}
 	var metrics []metric[info.QueueTraffic]
-	for _, d := range ofVHost[publishing:] {
+	for _, d := range vhostCounters[publishing:] {
 		count := func(t *info.QueueTraffic) float64 { return float64(t.Messages.Count(d.of...)) }
 		metrics = append(metrics, metric[info.QueueTraffic]{"channel_queue_metrics", d.name, d.help, count})
 	}
-	objects(c, c.prefix(), metrics, all, func(t *info.QueueTraffic) labels { return label("queue", t.Name, "vhost", t.VHost) })
+	sendObjects(c, c.prefix(), metrics, all, func(t *info.QueueTraffic) labels { return label("queue", t.Name, "vhost", t.VHost) })
 	stored := func(q *info.Queue) float64 { return float64(q.MessageStats.Count(info.Published)) }
-	objects(c, c.prefix(), []metric[info.Queue]{{"channel_queue_exchange_metrics", "queue_messages_published_total", routedHelp, stored}},
+	sendObjects(c, c.prefix(), []metric[info.Queue]{{"channel_queue_exchange_metrics", "queue_messages_published_total", routedHelp, stored}},
 		queues, func(q *info.Queue) labels { return label("queue", q.Name, "queue_vhost", q.VHost, "vhost", q.VHost) })
 }

@@ -48,12 +48,12 @@ func (f families) histogram(name, help string, h vitals.Histogram, l labels) {
 	f[name].Metric = append(f[name].Metric, &dto.Metric{Label: l, Histogram: out})
 }
 
-// mostFailing limits how many queues each metric of ofFailures names at the aggregated endpoint.
-const mostFailing = 100
+// maxFailingQueues limits how many queues each metric of failureMetrics names at the aggregated endpoint.
+const maxFailingQueues = 100
 
-// ofFailures are the metrics of queues that reject their messages or drop their dead letters. A queue has a series only while its value is
+// failureMetrics are the metrics of queues that reject their messages or drop their dead letters. A queue has a series only while its value is
 // not 0. The series have labels even at the aggregated endpoint, since an alert must name its queue.
-var ofFailures = []metric[info.Queue]{
+var failureMetrics = []metric[info.Queue]{
 	{backlogFamily, "queue_rejecting_since_timestamp_seconds", "Since when the consumers have rejected everything, or nearly; absent otherwise",
 		func(q *info.Queue) float64 {
 			if q.Rejections == nil {
@@ -70,13 +70,14 @@ var ofFailures = []metric[info.Queue]{
 		}},
 }
 
-func (c *collector) failures(queues []info.Queue, of func(*info.Queue) labels) {
+// sendFailures sends the metrics of failureMetrics for the queues whose values are not 0.
+func (c *collector) sendFailures(queues []info.Queue, of func(*info.Queue) labels) {
 	if !c.wants(backlogFamily) {
 		return
 	}
-	for _, m := range ofFailures {
+	for _, m := range failureMetrics {
 		named := 0
-		for i := 0; i < len(queues) && (c.perObject || named < mostFailing); i++ {
+		for i := 0; i < len(queues) && (c.perObject || named < maxFailingQueues); i++ {
 			if value := m.of(&queues[i]); value != 0 {
 				c.sendAs("warren_"+m.name, m.help, value, of(&queues[i]))
 				named++

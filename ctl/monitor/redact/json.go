@@ -35,6 +35,7 @@ func JSON(document string) string {
 	return out.String()
 }
 
+// jsonValue returns the JSON text of the value with the key name, with its secrets hidden.
 func jsonValue(name string, raw json.RawMessage) string {
 	switch text := string(raw); {
 	case text == "null", text == "true", text == "false", text == `""`:

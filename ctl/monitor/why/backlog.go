@@ -14,10 +14,10 @@ import (
 
 // The thresholds of docs/reference/rules/backlogs.md.
 const (
-	leastGraceMillis = 60_000
-	usualTimes       = 10
-	longestTimes     = 2
-	leastRepeats     = 3
+	leastGraceMillis  = 60_000
+	usualHoldFactor   = 10
+	longestHoldFactor = 2
+	leastRepeats      = 3
 	// leastGrowth is by how many messages a queue must grow before consumers that have never finished a message count as stuck, and not as
 	// busy with a long first task.
 	leastGrowth = 10
@@ -58,7 +58,7 @@ func Backlog(q Queue, clients Clients) *admin.Backlog {
 	case q.Paused && !q.Known:
 		return verdict(admin.BacklogPaused, false, "An operator has paused the queue.")
 	case q.Paused:
-		return verdict(admin.BacklogPaused, false, "An operator has paused the queue, so it delivers nothing; %s.%s", q.waiting(), q.stillHeld())
+		return verdict(admin.BacklogPaused, false, "An operator has paused the queue, so it delivers nothing; %s.%s", q.readyClause(), q.stillHeldSentence())
 	case q.Messages == 0:
 		return nil
 	case q.Stream:
@@ -72,7 +72,7 @@ func Backlog(q Queue, clients Clients) *admin.Backlog {
 	if b == nil {
 		return nil
 	}
-	b.Waiting = q.waited() / 1000
+	b.Waiting = q.waitedMillis() / 1000
 	// MQTT devices may sleep, and shovels and federation links have their own findings
 	if state.IsSessionQueue(q.Name) || state.IsBuffer(q.Name) {
 		b.Trouble, b.Stuck = false, 0
@@ -86,7 +86,8 @@ func verdict(cause string, trouble bool, format string, args ...any) *admin.Back
 
 // gracePeriod is for how many milliseconds a consumer of this queue may settle nothing before it counts as stuck.
 func (q *Queue) gracePeriod() int64 {
-	return max(leastGraceMillis, usualTimes*q.Work.Usual, longestTimes*q.Work.Longest)
+	// Usual and Longest are the usual and the longest time for which a consumer has held a message.
+	return max(leastGraceMillis, usualHoldFactor*q.Work.Usual, longestHoldFactor*q.Work.Longest)
 }
 
 // hoarder returns the consumer that holds the backlog as unacknowledged messages, as happens without a prefetch limit. It returns nil if
@@ -99,19 +100,21 @@ func (q *Queue) hoarder() *info.Holder {
 	return h
 }
 
-// waited returns for how many milliseconds messages have been waiting, either ready or at a hoarder. The age of the oldest message is only
+// waitedMillis returns for how many milliseconds messages have been waiting, either ready or at a hoarder. The age of the oldest message is only
 // an upper bound, since that message may have waited for a retry.
-func (q *Queue) waited() (millis int64) {
+func (q *Queue) waitedMillis() (millis int64) {
 	if h := q.hoarder(); h != nil {
 		millis = q.Work.Now.Sub(h.Reached)
 	}
+	// Work.Dry is when the queue last had no ready message.
 	if q.MessagesReady > 0 {
 		millis = max(millis, q.Work.Now.Sub(q.Work.Dry))
 	}
 	return min(1000*q.OldestAge, millis)
 }
 
-func (q *Queue) waiting() string {
+// readyClause returns a clause with the number of ready messages and the age of the oldest.
+func (q *Queue) readyClause() string {
 	if q.MessagesReady == 0 {
 		return "no message is ready"
 	}
@@ -122,8 +125,8 @@ func (q *Queue) waiting() string {
 	return fmt.Sprintf("it has %s ready, and its oldest is %s old", counted(q.MessagesReady, "message"), age)
 }
 
-// stillHeld returns a sentence on the unacknowledged messages that consumers keep while the queue is paused.
-func (q *Queue) stillHeld() string {
+// stillHeldSentence returns a sentence on the unacknowledged messages that consumers keep while the queue is paused.
+func (q *Queue) stillHeldSentence() string {
 	if q.MessagesUnacknowledged == 0 {
 		return ""
 	}
@@ -138,8 +141,8 @@ func (q *Queue) quiet(at clock.Even) (n int) {
 	return n
 }
 
-// allQuiet is for how many milliseconds every consumer that is given messages has held some, and settled none.
-func (q *Queue) allQuiet() int64 {
+// allSilentMillis is for how many milliseconds every consumer that is given messages has held some, and settled none.
+func (q *Queue) allSilentMillis() int64 {
 	w, working := q.Work, int(q.Consumers)
 	if q.SingleActiveConsumerTag != "" {
 		working = 1
@@ -245,14 +248,14 @@ func (q *Queue) unconsumed() *admin.Backlog {
 		return nil
 	case w.Delays():
 		return verdict(admin.BacklogIntended, false,
-			"The queue delays messages until they expire into its dead letter exchange; %s.", q.waiting())
+			"The queue delays messages until they expire into its dead letter exchange; %s.", q.readyClause())
 	case w.Parks():
-		return verdict(admin.BacklogIntended, false, "Dead letters are parked in this queue; %s.", q.waiting())
+		return verdict(admin.BacklogIntended, false, "Dead letters are parked in this queue; %s.", q.readyClause())
 	case w.Consumed && w.Expired > 0 && w.Now.Sub(w.Attended) >= leastGraceMillis: // expiry keeps the backlog young
 		return verdict(admin.BacklogNoConsumer, true, "The queue has no consumer, and %s expired in the last %s; %s.",
-			counted(w.Expired, "message"), span(w.Now.Sub(w.Attended)), q.waiting())
+			counted(w.Expired, "message"), span(w.Now.Sub(w.Attended)), q.readyClause())
 	}
-	return verdict(admin.BacklogNoConsumer, q.waited() >= leastGraceMillis, "The queue has no consumer; %s.", q.waiting())
+	return verdict(admin.BacklogNoConsumer, q.waitedMillis() >= leastGraceMillis, "The queue has no consumer; %s.", q.readyClause())
 }
 
 // trend explains the backlog of a queue whose consumers work: either it is shrinking, or they are too busy.
@@ -274,11 +277,11 @@ func (q *Queue) trend(clients Clients) *admin.Backlog {
 		growth = fmt.Sprintf("the queue has grown by %d in the last %s", w.Change, span(w.Period))
 	}
 	firstTask := w.Usual == 0 && q.MessagesUnacknowledged > 0
-	trouble := !firstTask && q.waited() >= q.gracePeriod()
+	trouble := !firstTask && q.waitedMillis() >= q.gracePeriod()
 	if q.MessagesReady == 0 {
 		// A single batch that arrived within the measured period does not count as trouble.
-		return verdict(admin.BacklogBusy, trouble && hoarder.Messages > info.Hoard && q.waited() > w.Period,
-			"%s%s.", q.hoarding(hoarder, clients), after("; ", growth))
+		return verdict(admin.BacklogBusy, trouble && hoarder.Messages > info.Hoard && q.waitedMillis() > w.Period,
+			"%s%s.", q.describeHoarder(hoarder, clients), after("; ", growth))
 	}
 	who := fmt.Sprintf("All %d consumers are busy", q.Consumers)
 	switch {
@@ -289,18 +292,18 @@ func (q *Queue) trend(clients Clients) *admin.Backlog {
 	case q.SingleActiveConsumerTag != "":
 		who = "The single active consumer is busy"
 	}
-	if quiet := q.allQuiet(); w.Usual > 0 && quiet >= max(hoardMillis, usualTimes*w.Usual) {
+	if quiet := q.allSilentMillis(); w.Usual > 0 && quiet >= max(hoardMillis, usualHoldFactor*w.Usual) {
 		who += fmt.Sprintf(", but no message was settled for %s, while one used to take %s", span(quiet), span(w.Usual))
 	} else if w.Usual > 0 {
 		who += ", and a message is held for " + span(w.Usual)
 	}
-	return verdict(admin.BacklogBusy, trouble, "%s%s; %s.", who, after(": ", growth), q.waiting())
+	return verdict(admin.BacklogBusy, trouble, "%s%s; %s.", who, after(": ", growth), q.readyClause())
 }
 
 // lingering explains old messages in a queue that keeps up: one consumer is slow, or has forgotten to acknowledge some.
 func (q *Queue) lingering(clients Clients) *admin.Backlog {
 	if h := q.Work.Fullest; h != nil && q.Work.Now.Sub(h.Reached) >= leastGraceMillis {
-		return verdict(admin.BacklogBusy, false, "%s.", q.hoarding(h, clients))
+		return verdict(admin.BacklogBusy, false, "%s.", q.describeHoarder(h, clients))
 	}
 	if q.MessagesUnacknowledged < q.Messages || 1000*q.OldestAge < q.gracePeriod() {
 		return nil
@@ -309,7 +312,8 @@ func (q *Queue) lingering(clients Clients) *admin.Backlog {
 		counted(q.Messages, "unacknowledged message"), span(1000*q.OldestAge))
 }
 
-func (q *Queue) hoarding(h *info.Holder, clients Clients) string {
+// describeHoarder describes a consumer that holds many unacknowledged messages.
+func (q *Queue) describeHoarder(h *info.Holder, clients Clients) string {
 	prefetch := "no prefetch"
 	if h.Prefetch > 0 {
 		prefetch = fmt.Sprintf("a prefetch of %d", h.Prefetch)
@@ -333,6 +337,7 @@ func counted[N int64 | uint64](n N, thing string) string {
 	return fmt.Sprintf("%d %ss", n, thing)
 }
 
+// span formats a duration in milliseconds for people.
 func span(millis int64) string {
 	const century = 100 * 365 * 24 * 3600_000 // a time.Duration overflows at about three centuries
 	if millis < 1000 {

@@ -29,7 +29,7 @@ func Troubles(q *state.Queue, f info.Figures, v Vitals, now time.Time) (all []ad
 		all = append(all, admin.Trouble{Cause: admin.TroubleExpiring, Text: fmt.Sprintf("Queue '%s' %s.", q.Name, expiring)})
 	}
 	if f.Overflow != nil {
-		all = append(all, admin.Trouble{Cause: admin.TroubleFull, Text: overflowing(*f.Overflow, f.Discarded)})
+		all = append(all, admin.Trouble{Cause: admin.TroubleFull, Text: describeOverflow(*f.Overflow, f.Discarded)})
 	}
 	return all
 }
@@ -41,13 +41,13 @@ func Rejecting(r *info.Rejections, now time.Time) string {
 		text = fmt.Sprintf("has rejected nearly everything %s: %d of %d messages", since(r.Run, now), r.Messages, r.Messages+r.Acknowledged)
 	}
 	if r.Discarded > 0 {
-		text += fmt.Sprintf("; it has no dead letter exchange, so %s dropped", were(r.Discarded))
+		text += fmt.Sprintf("; it has no dead letter exchange, so %s dropped", countWasWere(r.Discarded))
 	}
 	return text
 }
 
-// expiryMemory is for how long after its last use an empty queue is still reported for letting messages expire.
-const expiryMemory = time.Hour
+// reportExpiryFor is for how long after its last use an empty queue is still reported for letting messages expire.
+const reportExpiryFor = time.Hour
 
 // Expiring describes a queue whose messages expire without being dead-lettered, and from which no client has ever consumed. The caller puts
 // the queue's name before the text. It returns "" for other queues, and for those where expiry is expected: an MQTT device may sleep, and a
@@ -55,7 +55,7 @@ const expiryMemory = time.Hour
 func Expiring(q *state.Queue, f info.Figures, now time.Time) string {
 	consumed := f.Consumers > 0 || f.MessageStats.Count(info.Acked, info.DeliveredNoAck, info.GotNoAck) > 0
 	destroys := f.Discarded.Expired > 0 && f.Discarded.DeadLettered == 0
-	inUse := f.Messages > 0 || now.Sub(f.MessageStats.Since.Time()) < expiryMemory
+	inUse := f.Messages > 0 || now.Sub(f.MessageStats.Since.Time()) < reportExpiryFor
 	parks := f.Work != nil && f.Work.Parks()
 	ownUse := state.IsHoldingQueue(q.Name) || state.IsSessionQueue(q.Name) || state.IsBuffer(q.Name)
 	if consumed || !destroys || !inUse || parks || ownUse {
@@ -66,7 +66,7 @@ func Expiring(q *state.Queue, f info.Figures, now time.Time) string {
 
 // Dropping says why a queue's dead letters are dropped. The caller puts a subject such as "its dead letters" before the text.
 func Dropping(d *info.DroppedLetters, now time.Time) string {
-	dropped := fmt.Sprintf(", and %s dropped %s", were(d.Messages), since(d.Run, now))
+	dropped := fmt.Sprintf(", and %s dropped %s", countWasWere(d.Messages), since(d.Run, now))
 	switch {
 	case d.Cause == info.LetterRefused:
 		return "are refused" + dropped + ": the queue that they go to is full, or cannot store them"
@@ -82,7 +82,8 @@ func Dropping(d *info.DroppedLetters, now time.Time) string {
 	return fmt.Sprintf("have no route%s: the exchange '%s' routes the key '%s' to no queue", dropped, d.Exchange, d.Key)
 }
 
-func overflowing(o info.Overflow, d info.Discards) string {
+// describeOverflow says what a full queue does with further messages, and how often it has done so.
+func describeOverflow(o info.Overflow, d info.Discards) string {
 	deed, count := "drops its oldest messages", d.OverLength
 	switch {
 	case o.Refuses && o.Lettered:
@@ -95,7 +96,7 @@ func overflowing(o info.Overflow, d info.Discards) string {
 	return fmt.Sprintf("The queue is full, and %s (%d so far).", deed, count)
 }
 
-func were(n int64) string {
+func countWasWere(n int64) string {
 	if n == 1 {
 		return "1 was"
 	}
@@ -153,8 +154,8 @@ func SalvageCommand(q *state.Queue, reports map[string]admin.NodeReport) (comman
 	return command
 }
 
-// doubt describes the quarantined messages that the queue may lack, and how they come back.
-func doubt(r admin.RingInfo) Reason {
+// quarantineReason describes the quarantined messages that the queue may lack, and how they come back.
+func quarantineReason(r admin.RingInfo) Reason {
 	text := fmt.Sprintf("A copy has returned with %s that the queue lacks, possibly confirmed", counted(r.Late, "message"))
 	if r.Salvage == "" && r.Owing != "" {
 		return Reason{Kind: Warn, Text: text + "; " + r.Owing + "."}

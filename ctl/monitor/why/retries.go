@@ -7,8 +7,8 @@ import (
 	"warren/ctl/admin"
 )
 
-// retries says how many messages wait for a retry, and until when.
-func retries(r admin.RingInfo) []Reason {
+// retryReasons says how many messages wait for a retry, and until when.
+func retryReasons(r admin.RingInfo) []Reason {
 	when := func(millis int64) string { return time.UnixMilli(millis).UTC().Format(time.DateTime) + " UTC" }
 	switch r.Delayed {
 	case 0:

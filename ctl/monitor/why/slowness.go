@@ -88,8 +88,8 @@ func (s step) explain(total time.Duration, unknown []string) admin.Trouble {
 	return admin.Trouble{Cause: admin.TroubleLoad, Text: text}
 }
 
-// alike says whether a time is so close to the worst time that curing only the worst would be of little use.
-func alike(took, worst time.Duration) bool { return 3*took >= 2*worst }
+// nearWorst says whether a time is so close to the worst time that curing only the worst would be of little use.
+func nearWorst(took, worst time.Duration) bool { return 3*took >= 2*worst }
 
 // disks estimates the time that a confirm waits for disks. The copies write in parallel, so the slowest disk counts.
 func (v Vitals) disks(ring []string) step {
@@ -98,7 +98,7 @@ func (v Vitals) disks(ring []string) step {
 	for _, node := range ring {
 		s.takes = max(s.takes, commit(node))
 	}
-	s.nodes = slices.DeleteFunc(slices.Sorted(slices.Values(ring)), func(node string) bool { return !alike(commit(node), s.takes) })
+	s.nodes = slices.DeleteFunc(slices.Sorted(slices.Values(ring)), func(node string) bool { return !nearWorst(commit(node), s.takes) })
 	s.name = "the disk of " + Listed(s.nodes)
 	if len(s.nodes) > 1 {
 		s.name = "the disks of " + Listed(s.nodes) + ", which are about equally slow"
@@ -123,7 +123,7 @@ func (v Vitals) links(hops [][2]string) step {
 		trip := v.roundTrip(hop[0], hop[1])
 		s.takes, worst = s.takes+trip/2, max(worst, trip)
 	}
-	hops = slices.DeleteFunc(slices.Clone(hops), func(hop [2]string) bool { return !alike(v.roundTrip(hop[0], hop[1]), worst) })
+	hops = slices.DeleteFunc(slices.Clone(hops), func(hop [2]string) bool { return !nearWorst(v.roundTrip(hop[0], hop[1]), worst) })
 	s.name, s.nodes = NameLinks(hops)
 	return s
 }

@@ -42,14 +42,14 @@ type Cure struct {
 
 // Explain explains a queue's copies: first its policy, then each copy, then what comes next.
 func Explain(queue admin.Named, r admin.RingInfo) []Reason {
-	all := mirroring(queue, r)
+	all := mirroringReasons(queue, r)
 	if r.Status == admin.StateUnknown {
 		all = slices.Insert(all, 0, Reason{Kind: Bad, Cure: &Cure{Examine, "warren doctor"}, Text: "The queue's state is unknown. " + r.Doubt})
 	}
 	for _, text := range slices.Concat(r.Ineffective, r.Declarations) {
 		all = append(all, Reason{Kind: Warn, Text: text})
 	}
-	all = append(all, retries(r)...)
+	all = append(all, retryReasons(r)...)
 	all = append(all, raisedLimits(r.Surplus)...)
 	// whether a cure is offered or needless: one sync_queue covers all mirrors, and a synchronisation may be pending
 	behind := r.SyncWaitsFor != ""
@@ -68,7 +68,7 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 	}
 	if r.Late > 0 {
 		r.Lost -= min(r.Lost, r.Late)
-		all = append(all, doubt(r))
+		all = append(all, quarantineReason(r))
 	}
 	if r.LossEpoch > 0 || r.Lost > 0 || r.LostMore {
 		kind := Bad
@@ -89,21 +89,21 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 	if r.Exclusive { // its client is connected to the master's node, and ends with it
 		return all
 	}
-	all = append(all, zones(queue, r)...)
+	all = append(all, zoneReasons(queue, r)...)
 	all = append(all,
-		Reason{Kind: kindOf(r.OnFailure), Text: fmt.Sprintf("If %s fails: %s.", r.Master, successorPhrase(r, r.OnFailure, "ha-promote-on-failure"))},
-		Reason{Kind: kindOf(r.OnShutdown), Text: fmt.Sprintf("If %s is stopped by an operator: %s.", r.Master, successorPhrase(r, r.OnShutdown, "ha-promote-on-shutdown"))})
+		Reason{Kind: rateSuccessor(r.OnFailure), Text: fmt.Sprintf("If %s fails: %s.", r.Master, successorPhrase(r, r.OnFailure, "ha-promote-on-failure"))},
+		Reason{Kind: rateSuccessor(r.OnShutdown), Text: fmt.Sprintf("If %s is stopped by an operator: %s.", r.Master, successorPhrase(r, r.OnShutdown, "ha-promote-on-shutdown"))})
 	return append(all, confirms(r)...)
 }
 
-// mirroring says how many copies the queue should have, and why.
-func mirroring(queue admin.Named, r admin.RingInfo) []Reason {
+// mirroringReasons says how many copies the queue should have, and why.
+func mirroringReasons(queue admin.Named, r admin.RingInfo) []Reason {
 	say := func(f string, args ...any) []Reason { return []Reason{{Kind: OK, Text: fmt.Sprintf(f, args...)}} }
 	if r.Exclusive {
 		return say("Queue '%s' is exclusive: it ends with its connection, so no policy mirrors it.", queue.Name)
 	}
 	if r.Type == "quorum" || r.Type == "stream" {
-		return group(queue, r)
+		return majorityReasons(queue, r)
 	}
 	switch r.Mode {
 	case "":
@@ -135,8 +135,8 @@ func mirroring(queue admin.Named, r admin.RingInfo) []Reason {
 	return nil
 }
 
-// kindOf rates the outcome of losing the master: OK if a mirror takes over and the queue serves on without loss, Warn otherwise.
-func kindOf(s admin.Successor) string {
+// rateSuccessor rates the outcome of losing the master: OK if a mirror takes over and the queue serves on without loss, Warn otherwise.
+func rateSuccessor(s admin.Successor) string {
 	if s.Node == "" || s.Loss || s.Refuse || s.NoMajority || s.NoService {
 		return Warn
 	}
@@ -221,6 +221,7 @@ func returnPhrase(r admin.RingInfo) string {
 	return " The master is fetching those that are on " + Listed(present) + "."
 }
 
+// policyPhrase returns none for a queue without a policy, and otherwise the format some with the policy's name.
 func policyPhrase(r admin.RingInfo, none, some string) string {
 	if r.Policy == "" {
 		return none

@@ -10,8 +10,8 @@ import (
 // Rebalance is the action of the cure that spreads a queue's copies over the zones.
 const Rebalance = "rebalance"
 
-// zones says what the failure of each availability zone would do to a queue, and warns if its copies could be spread better.
-func zones(queue admin.Named, r admin.RingInfo) (all []Reason) {
+// zoneReasons says what the failure of each availability zone would do to a queue, and warns if its copies could be spread better.
+func zoneReasons(queue admin.Named, r admin.RingInfo) (all []Reason) {
 	for _, f := range r.Zones {
 		kind, text := zonePhrase(r, f)
 		all = append(all, Reason{Kind: kind, Text: fmt.Sprintf("If zone %s fails: %s.", f.Zone, text)})
@@ -25,6 +25,7 @@ func zones(queue admin.Named, r admin.RingInfo) (all []Reason) {
 	return all
 }
 
+// zonePhrase rates and describes what the failure of one zone does to the queue.
 func zonePhrase(r admin.RingInfo, f admin.ZoneFate) (kind, text string) {
 	switch {
 	case f.NoMajority:

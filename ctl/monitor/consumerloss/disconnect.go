@@ -93,16 +93,16 @@ func (p Plan) Losses(ctx context.Context, n admin.Node) (Losses, error) {
 	}
 	vhosts, err := admin.ListVHosts.All(ctx, n, admin.None{})
 	for i := 0; err == nil && i < len(vhosts); i++ {
-		err = p.judgeVHost(ctx, n, vhosts[i].Name, &all)
+		err = p.addVHostLosses(ctx, n, vhosts[i].Name, &all)
 	}
 	return all, err
 }
 
-// judgeVHost adds the losses of one virtual host to all.
-func (p Plan) judgeVHost(ctx context.Context, n admin.Node, vhost string, all *Losses) error {
+// addVHostLosses adds the losses of one virtual host to all.
+func (p Plan) addVHostLosses(ctx context.Context, n admin.Node, vhost string, all *Losses) error {
 	var queues, consumed []*info.Queue
 	err := admin.ListQueues.Each(ctx, n, admin.QueueQuery{VHost: vhost, Figures: true}, func(q info.Queue) error {
-		if ends := q.Messages > 0 && p.judgeTransient(&q, all); !ends {
+		if ends := q.Messages > 0 && p.addTransientLosses(&q, all); !ends {
 			queues = append(queues, &q)
 		}
 		return nil
@@ -116,10 +116,10 @@ func (p Plan) judgeVHost(ctx context.Context, n admin.Node, vhost string, all *L
 		}
 	}
 	if err == nil {
-		err = p.judgeLetters(ctx, n, queues, all)
+		err = p.addDeadLetterLosses(ctx, n, queues, all)
 	}
 	for i := 0; err == nil && i < len(consumed); i++ {
-		err = p.judge(ctx, n, consumed[i], all)
+		err = p.addRequeueLosses(ctx, n, consumed[i], all)
 	}
 	return err
 }
@@ -132,9 +132,9 @@ func (p Plan) expired(q *info.Queue) (messages uint64) {
 	return messages
 }
 
-// judge adds the losses that closing the consumers of q causes: requeued messages expire or overflow the queue, or the queue is
+// addRequeueLosses adds the losses that closing the consumers of q causes: requeued messages expire or overflow the queue, or the queue is
 // auto-deleted.
-func (p Plan) judge(ctx context.Context, n admin.Node, q *info.Queue, all *Losses) error {
+func (p Plan) addRequeueLosses(ctx context.Context, n admin.Node, q *info.Queue, all *Losses) error {
 	all.Expiry.add(q, p.expired(q))
 	if !q.AutoDelete && q.ReturnLoss.Overflow == 0 {
 		return nil

@@ -14,9 +14,9 @@ func keepsUp(q *info.Queue) bool {
 	return q.Consumers > 0 && (known && age == 0 || !known && q.MessagesReady == 0)
 }
 
-// judgeTransient counts the messages of q that the plan destroys because the queue is exclusive, or because they are transient and their
+// addTransientLosses counts the messages of q that the plan destroys because the queue is exclusive, or because they are transient and their
 // node restarts. It reports whether the whole queue disappears.
-func (p Plan) judgeTransient(q *info.Queue, all *Losses) (whole bool) {
+func (p Plan) addTransientLosses(q *info.Queue, all *Losses) (whole bool) {
 	switch {
 	case !slices.Contains(p.Nodes, q.Node), keepsUp(q), state.IsHistoryQueue(q.Name), state.IsTable(q.Name):
 	case q.Exclusive && q.MessagesReady > 0:

@@ -11,9 +11,9 @@ import (
 	"warren/metadata/state"
 )
 
-// backlogs reports the queues whose messages pile up, grouped by cause. These findings are only notes, because the fault lies with the
+// checkBacklogs reports the queues whose messages pile up, grouped by cause. These findings are only notes, because the fault lies with the
 // applications and the broker is healthy.
-func (e *examination) backlogs() {
+func (e *examination) checkBacklogs() {
 	var stuck, holding, blocked, returning, growing, paused subjects
 	byCause := map[string]*subjects{
 		admin.BacklogStuck: &stuck, admin.BacklogReturning: &returning, admin.BacklogPaused: &paused,
@@ -46,24 +46,24 @@ func (e *examination) backlogs() {
 		Kind: "consumers_blocked", Severity: admin.SeverityNote,
 		Cause: "An alarm or a quota blocks publishers, so a worker that publishes its results cannot finish a message.",
 		Cure:  "End the alarm, or make room in the quota. Restarting the worker helps only if it does not publish.",
-	}, e.explain)
+	}, e.whyCommand)
 	e.addAbout(returning, "queue gets the same messages back", "queues get the same messages back", admin.Finding{
 		Kind: "messages_returning", Severity: admin.SeverityNote,
 		Cause: "Consumers fail on some messages, and are given them again.",
 		Cure:  "Find out why they fail. The queue should have delayed retries, a delivery limit and a dead letter exchange.",
-	}, e.explain)
+	}, e.whyCommand)
 	e.addAbout(growing, "queue has a backlog that does not shrink", "queues have backlogs that do not shrink", admin.Finding{
 		Kind: "queues_growing", Severity: admin.SeverityNote,
 		Cause: "There are no consumers, or they are too slow.", Cure: "Start consumers and give each a prefetch, or delete a queue that nobody needs.",
-	}, e.explain)
+	}, e.whyCommand)
 	e.addAbout(paused, "queue is paused", "queues are paused", admin.Finding{
 		Kind: "queues_paused", Severity: admin.SeverityNote,
 		Cause: "A paused queue takes publishes, and delivers nothing.", Cure: "Resume it when its consumers may go on.",
 	}, func(s admin.Subject) string { return e.ctlAbout("resume_queue", s) })
 }
 
-// quotas reports the virtual hosts that are near or over their max-bytes.
-func (e *examination) quotas() {
+// checkQuotas reports the virtual hosts that are near or over their max-bytes.
+func (e *examination) checkQuotas() {
 	for _, vhost := range slices.Sorted(maps.Keys(e.Quotas)) {
 		quota := e.Quotas[vhost]
 		if !quota.Near || !e.sees(vhost) {
@@ -71,13 +71,13 @@ func (e *examination) quotas() {
 		}
 		f := admin.Finding{
 			Kind: "vhost_quota", Severity: admin.SeverityWarning, Summary: fmt.Sprintf("Vhost '%s' is near its quota", vhost),
-			Cause: fmt.Sprintf("Its queues hold %s, and its max-bytes is %s.", size(uint64(quota.Used)), size(uint64(quota.Limit))),
+			Cause: fmt.Sprintf("Its queues hold %s, and its max-bytes is %s.", formatSize(uint64(quota.Used)), formatSize(uint64(quota.Limit))),
 			Cure:  "Consume or purge its largest queues, or raise the limit with set_vhost_limits.",
 		}
 		if quota.Blocked {
 			f.Severity, f.Summary = admin.SeverityCritical, fmt.Sprintf("Vhost '%s' is over its quota: its publishers wait", vhost)
 		}
-		e.blame(&f, footprintColumn, func(q *state.Queue) bool { return q.Vhost == vhost })
+		e.nameLargestQueues(&f, footprintColumn, func(q *state.Queue) bool { return q.Vhost == vhost })
 		e.add(f)
 	}
 }
@@ -86,12 +86,12 @@ func (e *examination) quotas() {
 // part of that.
 const footprintColumn = "message_bytes_footprint"
 
-// culprits is the largest number of queues that blame names in a finding.
-const culprits = 3
+// maxNamedQueues is the largest number of queues that blame names in a finding.
+const maxNamedQueues = 3
 
-// blame adds to a finding the names of the largest queues that among selects, and a command that lists the queues of the largest one's
+// nameLargestQueues adds to a finding the names of the largest queues that among selects, and a command that lists the queues of the largest one's
 // virtual host. column is the measure of size: "memory" or footprintColumn.
-func (e *examination) blame(f *admin.Finding, column string, among func(*state.Queue) bool) {
+func (e *examination) nameLargestQueues(f *admin.Finding, column string, among func(*state.Queue) bool) {
 	of := e.bytesOf
 	if column == "memory" {
 		of = func(q *state.Queue) uint64 { return e.Figures[q.ID].Memory }
@@ -103,9 +103,9 @@ func (e *examination) blame(f *admin.Finding, column string, among func(*state.Q
 	}
 	var named []string
 	streams := false
-	for _, q := range all[:min(len(all), culprits)] {
+	for _, q := range all[:min(len(all), maxNamedQueues)] {
 		if of(q) >= of(all[0])/10 { // a much smaller queue is not the cause
-			named = append(named, fmt.Sprintf("'%s' in vhost '%s' (%s)", q.Name, q.Vhost, size(of(q))))
+			named = append(named, fmt.Sprintf("'%s' in vhost '%s' (%s)", q.Name, q.Vhost, formatSize(of(q))))
 			streams = streams || q.Type == state.Stream
 		}
 	}
@@ -133,7 +133,7 @@ func (e *examination) largest(among func(*state.Queue) bool, of func(*state.Queu
 	return all
 }
 
-func size(bytes uint64) string {
+func formatSize(bytes uint64) string {
 	if bytes < 1<<20 {
 		return fmt.Sprintf("%d bytes", bytes)
 	}

@@ -33,7 +33,7 @@ func TestAlarmNamesTheLargestQueueOfItsNode(t *testing.T) {
 	e := withTenants()
 	e.Cluster.Nodes = []info.Node{{Name: "a"}}
 	e.Reports = map[string]admin.NodeReport{"a": {Status: admin.NodeStatus{AlarmResources: []string{"disk"}}}}
-	e.alarms()
+	e.checkAlarms()
 	blamesTheCulprit(t, e, admin.SeverityCritical)
 }
 
@@ -42,7 +42,7 @@ func TestQuotaWarnsBeforeItBlocks(t *testing.T) {
 		e := withTenants()
 		e.Limited, e.VHosts = true, []string{"/", "tenant"}
 		e.Quotas = map[string]info.Quota{"/": {}, "hidden": {Near: true}, "tenant": {Near: true, Blocked: blocked}}
-		e.quotas()
+		e.checkQuotas()
 		blamesTheCulprit(t, e, severity)
 	}
 }
@@ -54,7 +54,7 @@ func TestQuotaAdvisesRetentionOnlyForAStream(t *testing.T) {
 			e.Outlook.Queues[1].Type = state.Stream
 		}
 		e.Quotas = map[string]info.Quota{"tenant": {Near: true}}
-		e.quotas()
+		e.checkQuotas()
 		if cure := e.found[0].Cure; strings.Contains(cure, "max-length-bytes") != stream {
 			t.Errorf("stream: %v, and the cure is %q", stream, cure)
 		}

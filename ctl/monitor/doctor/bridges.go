@@ -16,23 +16,23 @@ import (
 	"warren/metadata/state"
 )
 
-// reasonOf removes secrets from the error text of a shovel or federation link, and shortens it. The text may quote anything that another
+// sanitiseError removes secrets from the error text of a shovel or federation link, and shortens it. The text may quote anything that another
 // broker has sent.
-func reasonOf(text string) string { return bounds.Clip(redact.Text(text), 2*bounds.Name) }
+func sanitiseError(text string) string { return bounds.Clip(redact.Text(text), 2*bounds.Name) }
 
 // ShovelFailure says why a shovel moves no messages. It is empty if nothing is wrong.
 func ShovelFailure(s info.Shovel) string {
 	if s.Reason == "" && (s.State == "running" || s.State == "starting") {
 		return ""
 	}
-	return reasonOf(cmp.Or(s.Reason, s.State))
+	return sanitiseError(cmp.Or(s.Reason, s.State))
 }
 
 // LinkFailure is ShovelFailure for a federation link.
-func LinkFailure(l info.FederationLink) string { return reasonOf(l.Error) }
+func LinkFailure(l info.FederationLink) string { return sanitiseError(l.Error) }
 
-// shovels reports the shovels that fail, and those that are defined but run on no node that answers.
-func (e *examination) shovels() {
+// checkShovels reports the shovels that fail, and those that are defined but run on no node that answers.
+func (e *examination) checkShovels() {
 	var failing subjects
 	runner := e.Cluster.Node
 	unseen := slices.Clone(e.Shovels)
@@ -70,7 +70,7 @@ func (e *examination) links() {
 		for _, l := range e.Reports[n.Name].Links {
 			if LinkFailure(l) != "" {
 				runner = cmp.Or(runner, n.Name)
-				failing.add(l.VHost, cmp.Or(l.Queue, l.Exchange), reasonOf("upstream "+l.Upstream+": "+l.Error))
+				failing.add(l.VHost, cmp.Or(l.Queue, l.Exchange), sanitiseError("upstream "+l.Upstream+": "+l.Error))
 			}
 		}
 	}
@@ -81,9 +81,9 @@ func (e *examination) links() {
 	}, func(admin.Subject) string { return Command("rabbitmqctl", runner, "federation_status") })
 }
 
-// linkQueues finds the internal queues of shovels and federation links that have messages but no consumer. The shovel or link may run in
+// checkLinkQueues finds the internal queues of shovels and federation links that have messages but no consumer. The shovel or link may run in
 // another cluster.
-func (e *examination) linkQueues() {
+func (e *examination) checkLinkQueues() {
 	var unread subjects
 	for _, q := range e.Outlook.Queues {
 		ofLink := strings.HasPrefix(q.Name, federation.BufferPrefix) || strings.HasPrefix(q.Name, shovel.BufferPrefix)
@@ -120,9 +120,9 @@ func (e *examination) missingUpstream(p *state.Policy) {
 	})
 }
 
-// keyFiles reports the nodes on which a user with the tag policymaker can define a shovel or federation link that logs in with somebody
+// checkKeyFiles reports the nodes on which a user with the tag policymaker can define a shovel or federation link that logs in with somebody
 // else's TLS key file.
-func (e *examination) keyFiles() {
+func (e *examination) checkKeyFiles() {
 	var open []string
 	for _, n := range e.Cluster.Nodes {
 		if r, answered := e.Reports[n.Name]; answered && !r.Status.GuardsKeyFiles {

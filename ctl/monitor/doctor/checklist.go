@@ -30,19 +30,19 @@ const (
 // checklistNotes are the kinds of findings that are usually notes, but become warnings when the checklist for production is checked.
 var checklistNotes = []string{"queues_unmirrored", "key_files", "no_backup"}
 
-// checklist warns of each item of the checklist for production that the cluster does not meet, and names the items that the doctor cannot
+// checkProduction warns of each item of the checklist for production that the cluster does not meet, and names the items that the doctor cannot
 // check.
-func (e *examination) checklist() {
+func (e *examination) checkProduction() {
 	for i, f := range e.found {
 		if slices.Contains(checklistNotes, f.Kind) && f.Severity == admin.SeverityNote {
 			e.found[i].Severity = admin.SeverityWarning
 		}
 	}
-	e.fewNodes()
-	e.lowDiskLimits()
-	e.guest()
-	e.plainPorts()
-	e.weakMirroring()
+	e.checkNodeCount()
+	e.checkDiskLimits()
+	e.checkGuest()
+	e.checkPlainPorts()
+	e.checkWeakMirroring()
 
 	unchecked := "The doctor cannot judge the hosts and their sizes, the cookie, firewalls, the applications and their users, " +
 		"load balancers, alert rules, or whether a backup can be restored."
@@ -55,7 +55,7 @@ func (e *examination) checklist() {
 	})
 }
 
-func (e *examination) fewNodes() {
+func (e *examination) checkNodeCount() {
 	if len(e.Cluster.Nodes) >= leastNodes {
 		return
 	}
@@ -66,7 +66,8 @@ func (e *examination) fewNodes() {
 	})
 }
 
-func (e *examination) lowDiskLimits() {
+// checkDiskLimits warns of the nodes whose disk_free_limit is no higher than the default.
+func (e *examination) checkDiskLimits() {
 	nodes := e.nodesThat(func(n info.Node) bool {
 		return e.answers(n) && !n.Witness && e.Reports[n.Name].Status.DiskFreeLimit <= e.Checklist.DefaultDiskLimit
 	})
@@ -81,7 +82,7 @@ func (e *examination) lowDiskLimits() {
 	})
 }
 
-func (e *examination) guest() {
+func (e *examination) checkGuest() {
 	if !e.Checklist.DefaultGuest {
 		return
 	}
@@ -98,8 +99,8 @@ var (
 	secureProtocols = []string{"amqp/ssl", "mqtt/ssl", "stomp/ssl", "https", "https/web-mqtt", "https/web-stomp"}
 )
 
-// plainPorts finds the ports without TLS. A node that has TLS may keep such ports on its loopback interface.
-func (e *examination) plainPorts() {
+// checkPlainPorts finds the ports without TLS. A node that has TLS may keep such ports on its loopback interface.
+func (e *examination) checkPlainPorts() {
 	var nodes, ports []string
 	for _, n := range e.Cluster.Nodes {
 		listeners := e.Reports[n.Name].Status.Listeners
@@ -126,10 +127,10 @@ func (e *examination) plainPorts() {
 	})
 }
 
-// weakMirroring finds the mirrored queues whose policies lack ha-sync-mode or ha-min-in-sync, which they need until the feature flag
+// checkWeakMirroring finds the mirrored queues whose policies lack ha-sync-mode or ha-min-in-sync, which they need until the feature flag
 // warren_0_8 is enabled. It examines queues instead of policies, since a queue's keys may come from a policy and an operator policy
 // together.
-func (e *examination) weakMirroring() {
+func (e *examination) checkWeakMirroring() {
 	if slices.Contains(e.Outlook.Features, state.FeatureRelease8) {
 		return
 	}

@@ -13,8 +13,8 @@ import (
 // leaves, and more than the nodes' readings of their shared time (clock.Even) can differ by.
 const clockTolerance = 2 * time.Second
 
-// clocks warns of each node whose clock deviates from the cluster's time by clockTolerance or more.
-func (e *examination) clocks() {
+// checkClocks warns of each node whose clock deviates from the cluster's time by clockTolerance or more.
+func (e *examination) checkClocks() {
 	for _, node := range slices.Sorted(maps.Keys(e.Reports)) {
 		ahead := e.Reports[node].Vitals.ClockAhead
 		if ahead == nil || ahead.Abs() < clockTolerance {

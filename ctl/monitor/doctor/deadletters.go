@@ -15,15 +15,16 @@ func KeptLetters(f info.Figures) uint64 {
 	return min(f.MessagesDLX, f.Messages-min(f.Messages, f.MessagesReady+f.MessagesDelayed+f.MessagesUnacknowledged))
 }
 
-// deadLetters finds the queues that cannot forward their dead letters: the queue reports them as stalled, or it had dead letters waiting at
+// checkDeadLetters finds the queues that cannot forward their dead letters: the queue reports them as stalled, or it had dead letters waiting at
 // two measurements and forwarded none in between.
-func (e *examination) deadLetters() {
+func (e *examination) checkDeadLetters() {
 	var stuck subjects
 	for _, q := range e.Outlook.Queues {
-		if q.IsTable() { // releasedMessages reports MQTT's tables
+		if q.IsTable() { // checkStuckMQTT reports MQTT's tables
 			continue
 		}
 		before, now := e.Earlier[q.ID], e.Figures[q.ID]
+		// HoldsFor is true for the internal queue of an exchange, which checkDelayedMessages reports.
 		if _, delayed := q.HoldsFor(); !delayed && now.StalledLetters > 0 { // even if other targets accept their dead letters
 			stuck.add(q.Vhost, q.Name, fmt.Sprintf("%d dead letters", now.StalledLetters))
 			continue
@@ -40,12 +41,12 @@ func (e *examination) deadLetters() {
 		Cause: "They wait for a target that is missing, full or down, or that would close a cycle. With at-least-once dead-lettering they count towards " +
 			"the length limit at which publishes are refused.",
 		Cure: "Declare the dead letter exchange and bind a queue to it, or make room in that queue or bring it back.",
-	}, e.explain)
+	}, e.whyCommand)
 }
 
-// letterCycles reports the groups of queues that dead-letter into each other. That is only a note, because Warren drops a dead letter that
+// checkDeadLetterCycles reports the groups of queues that dead-letter into each other. That is only a note, because Warren drops a dead letter that
 // would repeat a message in such a queue.
-func (e *examination) letterCycles() {
+func (e *examination) checkDeadLetterCycles() {
 	var cycles subjects
 	for _, vhost := range slices.Sorted(maps.Keys(e.LetterCycles)) {
 		for _, queues := range e.LetterCycles[vhost] {
@@ -68,8 +69,8 @@ func (e *examination) letterCycles() {
 // namedInCycle is how many further queues of a cycle a finding names.
 const namedInCycle = 5
 
-// delayedMessages finds the x-delayed-message exchanges with messages whose delay has passed, but which a target queue does not accept.
-func (e *examination) delayedMessages() {
+// checkDelayedMessages finds the x-delayed-message exchanges with messages whose delay has passed, but which a target queue does not accept.
+func (e *examination) checkDelayedMessages() {
 	var stuck subjects
 	for _, q := range e.Outlook.Queues {
 		if exchange, delayed := q.HoldsFor(); delayed && e.Figures[q.ID].StalledLetters > 0 {

@@ -1,5 +1,10 @@
-// Package doctor finds what is wrong or risky in a cluster, for warren doctor and the console's overview alike. It judges
-// facts that a node has gathered, and does no I/O. docs/troubleshooting.md has a section for each kind of finding.
+// Package doctor finds what is wrong or risky in a cluster, for warren doctor and the console's overview alike. It judges facts that a node
+// has gathered, and does no I/O. docs/troubleshooting.md has a section for each kind of finding.
+//
+// An examination holds the [Facts], and its methods are the checks. The subjects of a finding are the queues or other objects that it is
+// about; addAbout adds a finding if it has any. Outlook is the metadata's view of nodes and queues, Reports are the nodes' own answers, and
+// Figures the queues' statistics. A Limited examination is for a user who may see only some virtual hosts. Knowledge is Stale while the
+// examining node has no majority.
 package doctor
 
 import (
@@ -108,70 +113,70 @@ var severities = []string{admin.SeverityCritical, admin.SeverityWarning, admin.S
 // Examine lists the findings, worst first.
 func Examine(f Facts) admin.Diagnosis {
 	e := &examination{Facts: f, vitals: why.VitalsOf(f.Reports)}
-	e.majority()
+	e.checkMajority()
 	e.nodes()
-	e.rivals()
-	e.seal()
+	e.checkRivalClusters()
+	e.checkSeal()
 
-	e.disks()
-	e.newLinks()
-	e.alarms()
-	e.fillingDisks()
-	e.spools()
-	e.refusals()
+	e.checkDisksWritable()
+	e.checkNewLinks()
+	e.checkAlarms()
+	e.checkFillingDisks()
+	e.checkSpoolFaults()
+	e.checkRefusals()
 	e.ports()
-	e.loginServices()
-	e.users()
-	e.fullVHosts()
-	e.queueLimit()
-	e.vhostQueueLimits()
-	e.quotas()
-	e.eachQueue()
-	e.unconfirmedEnds()
-	e.clocks()
-	e.unroutable()
+	e.checkLoginServices()
+	e.checkUsersExist()
+	e.checkConnectionLimits()
+	e.checkQueueLimit()
+	e.checkVHostQueueLimits()
+	e.checkQuotas()
+	e.checkEachQueue()
+	e.checkUnconfirmed()
+	e.checkClocks()
+	e.checkUnroutable()
 	e.refusedDeclarations()
-	e.letterCycles()
-	e.mqtt()
+	e.checkDeadLetterCycles()
+	e.checkMQTT()
 	if !f.Limited {
-		e.policies()
-		e.shovels()
+		e.checkPolicies()
+		e.checkShovels()
 		e.links()
-		e.fullUsers()
+		e.checkUserLimits()
 		e.certificates()
-		e.tlsFaults()
-		e.keyFiles()
-		e.revocationLists()
-		e.logFiles()
-		e.strayData()
-		e.backups()
-		e.restores()
-		e.standbys()
-		e.versions()
+		e.checkTLSFaults()
+		e.checkKeyFiles()
+		e.checkRevocationLists()
+		e.checkLogFiles()
+		e.checkStrayData()
+		e.checkBackups()
+		e.checkRestores()
+		e.checkStandbys()
+		e.checkVersions()
 	}
 	if f.Checklist != nil {
-		e.checklist()
+		e.checkProduction()
 	}
-	e.fold()
+	e.foldUnderPause()
 	d := Conclude(f.Cluster.Node, f.Cluster.ClusterName, e.found)
 	d.Production = f.Checklist != nil
 	return d
 }
 
-// eachQueue runs the checks that look at one queue at a time.
-func (e *examination) eachQueue() {
+// checkEachQueue runs the checks that look at one queue at a time.
+func (e *examination) checkEachQueue() {
 	e.queues()
-	e.stalledSyncs()
-	e.doubts()
+	e.checkStalledSyncs()
+	e.checkMessagesInDoubt()
 	e.slowness()
-	if e.isActive() { // on a paused node no queue makes progress, so these checks would mislead
-		e.deadLetters()
-		e.delayedMessages()
-		e.backlogs()
-		e.failingWork()
+	if e.isUnpaused() { // on a paused node no queue makes progress, so these checks would mislead
+		e.checkDeadLetters()
+		e.checkDelayedMessages()
+		e.checkBacklogs()
+		e.checkFailingWork()
 	}
 	if !e.Limited {
-		e.linkQueues()
+		e.checkLinkQueues()
 	}
 }
 
@@ -244,8 +249,8 @@ const namedSubjects = 100
 type subjects struct {
 	count int
 	first []admin.Subject
-	// ofAbsence counts the subjects that are affected only because a node is away.
-	ofAbsence int
+	// dueToAbsence counts the subjects that are affected only because a node is away.
+	dueToAbsence int
 }
 
 func (s *subjects) add(vhost, name, detail string) {
@@ -266,7 +271,7 @@ func (e *examination) addAbout(s subjects, one, many string, f admin.Finding, co
 		f.Summary = "1 " + one
 	}
 	f.Count, f.Subjects, f.Command = s.count, s.first, command(s.first[0])
-	if s.ofAbsence == s.count {
+	if s.dueToAbsence == s.count {
 		f.Follows = "node_down"
 	}
 	e.add(f)

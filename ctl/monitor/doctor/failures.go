@@ -12,8 +12,8 @@ import (
 	"warren/dataplane/mirror"
 )
 
-// failingWork finds the queues that have no backlog only because their messages are rejected, dropped or expire.
-func (e *examination) failingWork() {
+// checkFailingWork finds the queues that have no backlog only because their messages are rejected, dropped or expire.
+func (e *examination) checkFailingWork() {
 	var rejecting, dropping, expiring subjects
 	for _, q := range e.Outlook.Queues {
 		f := e.Figures[q.ID]
@@ -31,23 +31,23 @@ func (e *examination) failingWork() {
 		Kind: "messages_expiring", Severity: admin.SeverityNote,
 		Cause: "Nobody has consumed from the queue since its master began, and what expires there is destroyed.",
 		Cure:  "If the messages are needed, start a consumer, or give the queue a dead letter exchange.",
-	}, e.explain)
+	}, e.whyCommand)
 	e.addAbout(rejecting, "queue gets no work done", "queues get no work done", admin.Finding{
 		Kind: "consumers_failing", Severity: admin.SeverityWarning,
 		Cause: "The consumers reject at least nine messages in ten, as after a bad release, or while a service that they need is down.",
 		Cure:  "Read the consumers' logs. Until they are fixed, 'rabbitmqctl pause_queue' keeps the messages in their queue.",
-	}, e.explain)
+	}, e.whyCommand)
 	e.addAbout(dropping, "queue drops its dead letters", "queues drop their dead letters", admin.Finding{
 		Kind: "dead_letters_dropped", Severity: admin.SeverityWarning,
 		Cause: "The queue has a dead letter exchange, but no queue takes the messages from there, so they are destroyed.",
 		Cure: "Declare and bind the queue that is to take them, or make room in it. " +
 			"If they are not wanted, take the dead letter exchange away.",
-	}, e.explain)
+	}, e.whyCommand)
 }
 
-// doubts finds the queues that may lack messages which a returning copy has put in quarantine. These messages do not count as lost, since
+// checkMessagesInDoubt finds the queues that may lack messages which a returning copy has put in quarantine. These messages do not count as lost, since
 // they are on disk, and many were never confirmed.
-func (e *examination) doubts() {
+func (e *examination) checkMessagesInDoubt() {
 	var owed, kept, gone subjects
 	var first string
 	untold := e.nodesThat(func(n info.Node) bool { return !e.Reports[n.Name].Fine(admin.ReportQuarantine) })
@@ -76,7 +76,7 @@ func (e *examination) doubts() {
 	e.addAbout(owed, one, many, admin.Finding{
 		Kind: "messages_in_doubt", Severity: admin.SeverityWarning, Cause: cause,
 		Cure: "The node gives them back by itself, so only end what it waits for. Consumers may then get some messages twice.",
-	}, e.explain)
+	}, e.whyCommand)
 	e.addAbout(kept, one, many, admin.Finding{
 		Kind: "messages_in_doubt", Severity: admin.SeverityWarning, Cause: cause,
 		Cure: "Publish them again, unless their node is away and has yet to give them back. Consumers may then get some twice.",
@@ -84,12 +84,12 @@ func (e *examination) doubts() {
 	e.addAbout(gone, one, many, admin.Finding{
 		Kind: "messages_in_doubt", Severity: admin.SeverityNote, Cause: cause,
 		Cure: "No node has them in quarantine any more. A queue keeps this note until it is deleted.",
-	}, e.explain)
+	}, e.whyCommand)
 }
 
-// unconfirmedEnds notes the quarantined messages that only one copy had, and that therefore seem never to have been confirmed. Any killed
+// checkUnconfirmed notes the quarantined messages that only one copy had, and that therefore seem never to have been confirmed. Any killed
 // node can leave such messages. They matter only if the other copies' disks were restored from snapshots, which only the operator knows.
-func (e *examination) unconfirmedEnds() {
+func (e *examination) checkUnconfirmed() {
 	var ends subjects
 	var first string
 	for _, node := range slices.Sorted(maps.Keys(e.Reports)) {
@@ -108,9 +108,9 @@ func (e *examination) unconfirmedEnds() {
 	}, func(admin.Subject) string { return first })
 }
 
-// blameQuarantine adds to the finding about a disk alarm how much quarantine space is used by queues that were deleted while the node was
+// addQuarantineUse adds to the finding about a disk alarm how much quarantine space is used by queues that were deleted while the node was
 // away.
-func (e *examination) blameQuarantine(f *admin.Finding) {
+func (e *examination) addQuarantineUse(f *admin.Finding) {
 	var bytes uint64
 	for _, set := range e.Reports[f.Node].Quarantine {
 		if set.Reason == mirror.WhyDeleted {
@@ -120,7 +120,7 @@ func (e *examination) blameQuarantine(f *admin.Finding) {
 	if bytes < 1<<20 {
 		return
 	}
-	f.Cause += " The messages of deleted queues take " + size(bytes) + " in its quarantine."
+	f.Cause += " The messages of deleted queues take " + formatSize(bytes) + " in its quarantine."
 	f.Cure = "First delete the folders that the command lists with the reason '" + mirror.WhyDeleted + "'. " + f.Cure
 	f.Command = Command("rabbitmqctl", f.Node, "salvage")
 }

@@ -11,7 +11,7 @@ func TestUnconfirmedEndIsANoteForThoseWhoSeeItsVHost(t *testing.T) {
 	sets := []admin.AsideSet{{Name: "1-queue-7", VHost: "shop", Queue: "q", Messages: 222, Reason: mirror.WhyUnconfirmed}}
 	for _, limited := range []bool{false, true} {
 		e := &examination{Facts: Facts{Limited: limited, Reports: map[string]admin.NodeReport{"a": {Quarantine: sets}}}}
-		e.unconfirmedEnds()
+		e.checkUnconfirmed()
 		told := len(e.found) == 1 && e.found[0].Severity == admin.SeverityNote && e.found[0].Command == "rabbitmqctl -n a salvage 1-queue-7"
 		if told == limited {
 			t.Errorf("limited %t: the findings are %+v", limited, e.found)

@@ -8,8 +8,8 @@ import (
 	"warren/ctl/monitor/why"
 )
 
-// fillingDisks finds the disks that will soon raise the alarm.
-func (e *examination) fillingDisks() {
+// checkFillingDisks finds the disks that will soon raise the alarm.
+func (e *examination) checkFillingDisks() {
 	for _, n := range e.Cluster.Nodes {
 		status := e.Reports[n.Name].Status
 		filling := status.DiskFilling
@@ -28,7 +28,7 @@ func (e *examination) fillingDisks() {
 		}
 		f.Cause += "."
 		if filling.FilledBy() != admin.FilledByOthers {
-			e.blame(&f, footprintColumn, withCopyOn(n.Name))
+			e.nameLargestQueues(&f, footprintColumn, withCopyOn(n.Name))
 		}
 		if by := filling.FilledBy(); by == admin.FilledByOthers {
 			f.Cure = "On the node's host, find the program that writes to that file system, or enlarge the disk."
@@ -43,9 +43,9 @@ func (e *examination) fillingDisks() {
 	}
 }
 
-// spools finds the nodes on which slow clients delay the deliveries to other clients, because their unread messages cannot be moved from
+// checkSpoolFaults finds the nodes on which slow clients delay the deliveries to other clients, because their unread messages cannot be moved from
 // memory to disk.
-func (e *examination) spools() {
+func (e *examination) checkSpoolFaults() {
 	for _, n := range e.Cluster.Nodes {
 		status := e.Reports[n.Name].Status
 		if status.MemoryPlan == nil || status.MemoryPlan.SpoolFault == "" {

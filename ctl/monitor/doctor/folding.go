@@ -19,15 +19,15 @@ var effectsOfPause = []string{
 	"links_failing", "link_queues_unread",
 }
 
-// isActive says whether the node that examines has a majority, and is not paused for another reason.
-func (e *examination) isActive() bool {
+// isUnpaused says whether the node that examines has a majority, and is not paused for another reason.
+func (e *examination) isUnpaused() bool {
 	return e.Cluster.HasLeader && !e.Cluster.Knowledge.Stale && e.Cluster.Knowledge.Cause == ""
 }
 
-// fold marks the findings that are mere effects of the examining node being paused, so that they are shown under the finding about the
+// foldUnderPause marks the findings that are mere effects of the examining node being paused, so that they are shown under the finding about the
 // pause. That finding is always the first in e.found.
-func (e *examination) fold() {
-	if e.isActive() {
+func (e *examination) foldUnderPause() {
+	if e.isUnpaused() {
 		return
 	}
 	pause := e.found[0]

@@ -13,8 +13,8 @@ import (
 // Fill is the current count of a resource together with its limit.
 type Fill struct{ Count, Limit int64 }
 
-// vhostQueueLimits finds the virtual hosts that have reached max-queues.
-func (e *examination) vhostQueueLimits() {
+// checkVHostQueueLimits finds the virtual hosts that have reached max-queues.
+func (e *examination) checkVHostQueueLimits() {
 	for _, vhost := range slices.Sorted(maps.Keys(e.QueueLimits)) {
 		fill := e.QueueLimits[vhost]
 		if fill.Limit < 0 || fill.Count < fill.Limit || !e.sees(vhost) {
@@ -35,9 +35,9 @@ func (e *examination) vhostQueueLimits() {
 // namedUsers is how many users a finding names.
 const namedUsers = 5
 
-// fullUsers finds the users who have reached a limit. That is only a warning: one application often has a user of its
+// checkUserLimits finds the users who have reached a limit. That is only a warning: one application often has a user of its
 // own, with just the connections that it needs.
-func (e *examination) fullUsers() {
+func (e *examination) checkUserLimits() {
 	var full []string
 	for _, limits := range e.UserLimits {
 		var load admin.Load

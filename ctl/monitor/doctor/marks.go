@@ -57,7 +57,7 @@ func ExamineQueues(f Facts) []admin.QueueDiagnosis {
 	for queues := range slices.Chunk(f.Outlook.Queues, namedSubjects) { // so that each finding names all of its subjects
 		e := &examination{Facts: f, vitals: why.VitalsOf(f.Reports)}
 		e.Outlook.Queues = queues
-		e.eachQueue()
+		e.checkEachQueue()
 		found := byQueue(Conclude("", "", e.found).Findings)
 		for _, q := range queues {
 			name := admin.QueueName{VHost: q.Vhost, Name: q.Name}

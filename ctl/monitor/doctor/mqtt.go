@@ -12,15 +12,15 @@ import (
 // recentDrop is for how long after its last lost message a node's subscribers count as losing messages.
 const recentDrop = time.Minute
 
-// mqtt runs the doctor's checks of MQTT: the limits on sessions and retained messages, and messages that are stuck or dropped.
-func (e *examination) mqtt() {
-	e.nearCeiling(queueCeiling{
+// checkMQTT runs the doctor's checks of MQTT: the limits on sessions and retained messages, and messages that are stuck or dropped.
+func (e *examination) checkMQTT() {
+	e.checkQueueCeiling(queueCeiling{
 		kind: "mqtt_session_limit", what: "queues of MQTT sessions", key: state.SessionLimit, count: e.SessionQueues,
 		cure: "Delete the queues of devices that are gone for good", limit: func(s *admin.NodeStatus) int { return s.MQTT.SessionLimit },
 	})
 	e.retainedLimits()
-	if e.isActive() {
-		e.releasedMessages()
+	if e.isUnpaused() {
+		e.checkStuckMQTT()
 	}
 	e.slowFanOuts()
 	if !e.Limited { // a node's counter includes all virtual hosts
@@ -44,7 +44,7 @@ func (e *examination) retainedLimits() {
 		switch average := bytes / max(count, 1); {
 		case count >= limits.RetainedLimit || bytes+average > limits.RetainedBytes:
 			full.add(q.Vhost, q.Name, detail)
-		case nearly(count, limits.RetainedLimit) || nearly(bytes, limits.RetainedBytes):
+		case isNearLimit(count, limits.RetainedLimit) || isNearLimit(bytes, limits.RetainedBytes):
 			near.add(q.Vhost, q.Name, detail)
 		}
 	}
@@ -59,9 +59,9 @@ func (e *examination) retainedLimits() {
 	e.addAbout(near, "virtual host will soon refuse new retained messages", "virtual hosts will soon refuse new retained messages", f, list)
 }
 
-// releasedMessages finds the MQTT wills and QoS 2 messages that an internal table has released for routing, but that a target queue does
+// checkStuckMQTT finds the MQTT wills and QoS 2 messages that an internal table has released for routing, but that a target queue does
 // not accept.
-func (e *examination) releasedMessages() {
+func (e *examination) checkStuckMQTT() {
 	var stuck subjects
 	for _, q := range e.Outlook.Queues {
 		if waiting := e.Figures[q.ID].StalledLetters; q.IsTable() && waiting > 0 {

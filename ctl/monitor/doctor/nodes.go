@@ -26,24 +26,25 @@ func (e *examination) nodesThat(are func(info.Node) bool) (names []string) {
 	return names
 }
 
+// answers reports whether a node has sent its report.
 func (e *examination) answers(n info.Node) bool {
 	_, ok := e.Reports[n.Name]
 	return ok
 }
 
-// majority checks that the examining node has a Raft majority, that some node serves clients, and that the majority would survive the
+// checkMajority checks that the examining node has a Raft majority, that some node serves clients, and that the majority would survive the
 // failure of a node or zone.
-func (e *examination) majority() {
+func (e *examination) checkMajority() {
 	if k := e.Cluster.Knowledge; k.Cause != "" {
 		e.paused(e.Cluster.Node, k)
 		return
 	}
 	if e.Cluster.Knowledge.Stale || !e.Cluster.HasLeader {
-		e.lostMajority()
+		e.reportLostMajority()
 		return
 	}
 	if len(e.nodesThat(e.serves)) == 0 && !e.Seal.Set() {
-		e.noService()
+		e.reportNoService()
 	}
 	outlook := e.Outlook
 	outlook.Queues = nil
@@ -52,7 +53,8 @@ func (e *examination) majority() {
 	}
 }
 
-func (e *examination) noService() {
+// reportNoService reports that no node serves clients, and suggests a command that may put one back into service.
+func (e *examination) reportNoService() {
 	f := admin.Finding{
 		Kind: "no_service", Severity: admin.SeverityCritical, Summary: "No node serves clients",
 		Cause: "Every node for queues is down, starting, in maintenance, not listening, or turns clients away.",
@@ -82,8 +84,8 @@ func (e *examination) serves(n info.Node) bool {
 	})
 }
 
-// lostMajority reports that the examining node has no majority, with the cure that fits the most likely cause.
-func (e *examination) lostMajority() {
+// reportLostMajority reports that the examining node has no majority, with the cure that fits the most likely cause.
+func (e *examination) reportLostMajority() {
 	missing := e.nodesThat(func(n info.Node) bool { return n.Voter && !e.answers(n) && !slices.Contains(e.Empty, n.Name) })
 	f := admin.Finding{
 		Kind: "no_majority", Severity: admin.SeverityCritical, Node: e.Cluster.Node, Command: e.start(missing...),
@@ -177,9 +179,9 @@ func (e *examination) zones(outlook forecast.Cluster) {
 	}
 }
 
-// rivals reports the nodes of other clusters that count this node as their member. It skips members of this cluster, which have their own
+// checkRivalClusters reports the nodes of other clusters that count this node as their member. It skips members of this cluster, which have their own
 // finding.
-func (e *examination) rivals() {
+func (e *examination) checkRivalClusters() {
 	strangers := slices.DeleteFunc(slices.Clone(e.Rivals), func(name string) bool {
 		return slices.ContainsFunc(e.Cluster.Nodes, func(n info.Node) bool { return n.Name == name })
 	})
@@ -237,18 +239,18 @@ func (e *examination) nodes() {
 			})
 		case report.DiskFault != "": // disks reports this
 		case !status.Running || !n.Running():
-			e.starting(n, status)
+			e.reportStarting(n, status)
 		}
 		if answers && !e.Cluster.Knowledge.Stale {
-			e.partitions(n, status.Knowledge)
+			e.checkPartitions(n, status.Knowledge)
 		}
 		e.closedPorts(n.Name, status)
-		e.incomplete(n.Name, report)
+		e.reportPartialAnswer(n.Name, report)
 	}
 }
 
-// incomplete reports a running node whose report lacks some sections.
-func (e *examination) incomplete(node string, report admin.NodeReport) {
+// reportPartialAnswer reports a running node whose report lacks some sections.
+func (e *examination) reportPartialAnswer(node string, report admin.NodeReport) {
 	var missing []string
 	for _, s := range report.Missing() {
 		text := string(s)
@@ -266,6 +268,7 @@ func (e *examination) incomplete(node string, report admin.NodeReport) {
 	}
 }
 
+// paused reports a node that runs, but has paused its service. k is that node's view of the cluster.
 func (e *examination) paused(node string, k admin.Knowledge) {
 	f := admin.Finding{
 		Kind: "node_paused", Severity: admin.SeverityCritical, Node: node, Summary: node + " is paused, and serves no clients",
@@ -278,7 +281,8 @@ func (e *examination) paused(node string, k admin.Knowledge) {
 	e.add(f)
 }
 
-func (e *examination) starting(n info.Node, status admin.NodeStatus) {
+// reportStarting reports a node that answers, but is not up yet or is stopping.
+func (e *examination) reportStarting(n info.Node, status admin.NodeStatus) {
 	cause := "It is starting or stopping."
 	if status.Waiting != "" {
 		cause = "It waits because " + status.Waiting + "."
@@ -301,7 +305,7 @@ func (e *examination) unlinked(node string) {
 		Command: "warren check-config",
 	}
 	if !e.Limited { // the error has addresses
-		f.Cause += " The error is: " + reasonOf(e.Unlinked[node].Error()) + "."
+		f.Cause += " The error is: " + sanitiseError(e.Unlinked[node].Error()) + "."
 	}
 	e.add(f)
 }
@@ -335,8 +339,8 @@ func (e *examination) absent(n info.Node) {
 	e.add(f)
 }
 
-// partitions reports the peers that node n cannot reach although they answer the examining node. k is n's view of the cluster.
-func (e *examination) partitions(n info.Node, k admin.Knowledge) {
+// checkPartitions reports the peers that node n cannot reach although they answer the examining node. k is n's view of the cluster.
+func (e *examination) checkPartitions(n info.Node, k admin.Knowledge) {
 	if k.Stale && (k.Cause != "" || k.Age < 0) { // n is paused by its own fault, or is starting
 		return
 	}
@@ -351,14 +355,14 @@ func (e *examination) partitions(n info.Node, k admin.Knowledge) {
 	}
 }
 
-// newLinks finds the nodes whose existing links work, but which cannot open new connections to their peers. It also reports detours.
-func (e *examination) newLinks() {
+// checkNewLinks finds the nodes whose existing links work, but which cannot open new connections to their peers. It also reports detours.
+func (e *examination) checkNewLinks() {
 	for _, n := range e.Cluster.Nodes {
 		var peers []string
 		var reason string
 		for _, fault := range e.Reports[n.Name].LinkFaults {
 			if fault.Via != "" {
-				e.detour(n.Name, fault)
+				e.reportDetour(n.Name, fault)
 			} else if _, answers := e.Reports[fault.Node]; answers {
 				peers, reason = append(peers, fault.Node), fault.Text
 			}
@@ -380,8 +384,8 @@ func (e *examination) newLinks() {
 	}
 }
 
-// detour reports a link that is routed through a third node. If both ends report the detour, only one finding is added.
-func (e *examination) detour(node string, fault admin.LinkFault) {
+// reportDetour reports a link that is routed through a third node. If both ends report the detour, only one finding is added.
+func (e *examination) reportDetour(node string, fault admin.LinkFault) {
 	toldByPeer := func(f admin.LinkFault) bool { return f.Node == node && f.Via != "" }
 	if node > fault.Node && slices.ContainsFunc(e.Reports[fault.Node].LinkFaults, toldByPeer) {
 		return
@@ -395,7 +399,8 @@ func (e *examination) detour(node string, fault admin.LinkFault) {
 	})
 }
 
-func (e *examination) disks() {
+// checkDisksWritable reports the nodes whose disks accept no writes.
+func (e *examination) checkDisksWritable() {
 	for _, n := range e.Cluster.Nodes {
 		if fault := e.Reports[n.Name].DiskFault; fault != "" {
 			cure := "Check the space, inodes (df -i), quota and mount of its data directory. The node then goes on by itself."
@@ -414,7 +419,8 @@ func (e *examination) disks() {
 	}
 }
 
-func (e *examination) alarms() {
+// checkAlarms reports each memory or disk alarm, with the largest queues on its node.
+func (e *examination) checkAlarms() {
 	for _, n := range e.Cluster.Nodes {
 		status := e.Reports[n.Name].Status
 		for _, resource := range status.AlarmResources {
@@ -434,10 +440,10 @@ func (e *examination) alarms() {
 				f.Cure = "Free space on its disk, or consume or purge the largest queues."
 				column = footprintColumn
 			}
-			e.blame(&f, column, withCopyOn(n.Name))
+			e.nameLargestQueues(&f, column, withCopyOn(n.Name))
 			if resource == info.ResourceDisk {
 				addReclaimable(&f, status)
-				e.blameQuarantine(&f)
+				e.addQuarantineUse(&f)
 			}
 			e.add(f)
 		}

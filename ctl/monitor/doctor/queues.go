@@ -46,6 +46,7 @@ func (e *examination) queues() {
 	for _, q := range e.Outlook.Queues {
 		figures := e.Figures[q.ID]
 		figures.Lost = figures.KnownLost()
+		// LostMore means that an unknown number of further messages may be lost.
 		if figures.Lost > 0 || figures.LostMore {
 			t.addLoss(q, lossOf(figures), absent)
 		}
@@ -58,12 +59,12 @@ func (e *examination) queues() {
 		add := func(to *subjects, detail string) {
 			to.add(q.Vhost, q.Name, detail+e.leftOut(q))
 			if e.lacksOnlyAbsentNodes(q, wanted-copies) {
-				to.ofAbsence++
+				to.dueToAbsence++
 			}
 		}
 		switch hindrance := health.HeldUp(q, known); {
 		case q.Status == state.QueueDown:
-			t.down.add(q.Vhost, q.Name, e.awaited(q))
+			t.down.add(q.Vhost, q.Name, e.describeAwaited(q))
 		case !e.Cluster.Knowledge.Stale && hindrance != "":
 			t.heldUp.add(q.Vhost, q.Name, hindrance)
 		case e.Cluster.Knowledge.Stale || !figures.Known:
@@ -71,7 +72,7 @@ func (e *examination) queues() {
 		case copies < q.MinCopies():
 			add(&t.refusing, fmt.Sprintf("%d of the %d copies that a confirm needs", copies, q.MinCopies()))
 		case copies == 1 && wanted > 1:
-			add(&t.oneDisk, "on "+q.Master+standIn(q))
+			add(&t.oneDisk, "on "+q.Master+standInClause(q))
 		case copies < wanted:
 			add(&t.short, fmt.Sprintf("%d of %d copies", copies, wanted))
 		case copies == 1 && several && q.Durable && !q.Exclusive:
@@ -84,8 +85,8 @@ func (e *examination) queues() {
 	e.reportRisks(t)
 }
 
-// standIn names, after a semicolon, the temporary stand-in in a queue's ring. It returns "" if there is none.
-func standIn(q *state.Queue) string {
+// standInClause names, after a semicolon, the temporary stand-in in a queue's ring. It returns "" if there is none.
+func standInClause(q *state.Queue) string {
 	for _, m := range q.Members {
 		if m.State == state.MemberUp && m.StandsInTemporarily() {
 			return "; new messages also go to a temporary stand-in on " + m.Node
@@ -129,12 +130,13 @@ func lossOf(f info.Figures) string {
 	return fmt.Sprint(f.Lost)
 }
 
-// awaited says what a queue that is down waits for.
-func (e *examination) awaited(q *state.Queue) string {
+// describeAwaited says what a queue that is down waits for.
+func (e *examination) describeAwaited(q *state.Queue) string {
 	if node := q.Fallback(); node != "" {
 		return "waits for a complete copy; after warren.recovery_wait, the unsynchronised mirror on " + node + " is promoted instead"
 	}
 	running := e.nodesThat(info.Node.Running)
+	// Vouches means that the node's copy has all confirmed messages.
 	standsBy := func(p state.Place) bool { return slices.Contains(running, p.Node) && q.Vouches(p.Node) }
 	if i := slices.IndexFunc(q.LastSynchronised, standsBy); i >= 0 && !q.Type.ByMajority() && !slices.Contains(running, q.Master) {
 		return "waits for its last master " + q.Master + "; after warren.recovery_wait, the copy on " + q.LastSynchronised[i].Node +
@@ -158,25 +160,26 @@ func (e *examination) awaited(q *state.Queue) string {
 	return "waits for " + strings.Join(nodes, " or ")
 }
 
-// explain returns the "rabbitmqctl why" command line for a queue.
-func (e *examination) explain(s admin.Subject) string { return e.ctlAbout("why", s) }
+// whyCommand returns the "rabbitmqctl why" command line for a queue.
+func (e *examination) whyCommand(s admin.Subject) string { return e.ctlAbout("why", s) }
 
+// reportOutages adds the findings about queues that are unavailable, in an unknown state, or may lack messages.
 func (e *examination) reportOutages(t queueTroubles) {
 	e.addAbout(t.down, "queue is down", "queues are down", admin.Finding{
 		Kind: "queues_down", Severity: admin.SeverityCritical,
 		Cause: "No copy on a running node is known to have all messages, so nobody can publish or consume.",
 		Cure:  "Start the nodes that they wait for, with their volumes mounted. If those are lost, 'rabbitmqctl promote' goes on from another copy.",
-	}, e.explain)
+	}, e.whyCommand)
 	e.addAbout(t.refusing, "queue confirms no publishes", "queues confirm no publishes", admin.Finding{
 		Kind: "queues_not_confirming", Severity: admin.SeverityCritical,
 		Cause: "Fewer copies are synchronised than the queue's majority or its ha-min-in-sync demands.",
 		Cure:  "Start the missing nodes, synchronise the mirrors, or lower ha-min-in-sync.",
-	}, e.explain)
+	}, e.whyCommand)
 	e.addAbout(t.heldUp, "queue hangs", "queues hang", admin.Finding{
 		Kind: "queues_not_confirming", Severity: admin.SeverityCritical,
 		Cause: "The master's node is paused, or two nodes with copies cannot reach each other, so publishers wait.",
 		Cure:  "Fix the findings about nodes first.",
-	}, e.explain)
+	}, e.whyCommand)
 	e.reportHeld(t)
 	e.addAbout(t.lost, "queue has lost messages", "queues have lost messages", admin.Finding{
 		Kind: "messages_lost", Severity: admin.SeverityCritical,
@@ -184,22 +187,22 @@ func (e *examination) reportOutages(t queueTroubles) {
 			"An unknown number can stay unknown even if all messages have come back, so check that some are missing before you restore any.",
 		Cure: "Start any node that is away, and check 'rabbitmqctl salvage' on each node. If the messages stay lost, restore a backup. " +
 			"A queue keeps this count until it is deleted, so afterwards use --ignore messages_lost.",
-	}, e.explain)
+	}, e.whyCommand)
 	e.addAbout(t.recovered, "queue may lack messages since a recovery", "queues may lack messages since a recovery", admin.Finding{
 		Kind: "queues_recovered", Severity: admin.SeverityNote,
 		Cause: "'warren recover' gave up a majority. What those nodes had confirmed without the survivor is missing, and cannot be counted.",
 		Cure:  "Have the publishers send again what they sent shortly before the loss. A queue keeps this note until it is deleted.",
-	}, e.explain)
+	}, e.whyCommand)
 	e.addAbout(t.unknown, "queue is in an unknown state", "queues are in an unknown state", admin.Finding{
 		Kind: "queues_unknown", Severity: admin.SeverityWarning,
 		Cause: "The master does not answer, or this node has no majority to tell who the master is.",
 		Cure:  "Fix the findings about nodes first. If there are none, the master is overloaded or is being replaced.",
-	}, e.explain)
+	}, e.whyCommand)
 }
 
 // reportHeld reports the queues whose missing messages may still come back from a holder.
 func (e *examination) reportHeld(t queueTroubles) {
-	cure, command := "The master is fetching them, so nothing is to be done.", e.explain
+	cure, command := "The master is fetching them, so nothing is to be done.", e.whyCommand
 	if len(t.absentHolders) > 0 {
 		cure = "Start " + why.Listed(t.absentHolders) + " with the old data. The messages that are on disk there then return by themselves."
 		command = func(admin.Subject) string { return e.start(t.absentHolders...) }
@@ -210,6 +213,7 @@ func (e *examination) reportHeld(t queueTroubles) {
 	}, command)
 }
 
+// reportRisks adds the findings about queues that work, but have too few copies to withstand a fault.
 func (e *examination) reportRisks(t queueTroubles) {
 	fill := "Start the missing nodes. "
 	if len(e.absentNodes()) == 0 {
@@ -223,25 +227,25 @@ func (e *examination) reportRisks(t queueTroubles) {
 	e.addAbout(t.oneDisk, "replicated queue is complete on one disk only", "replicated queues are complete on one disk only", admin.Finding{
 		Kind: "queues_one_disk", Severity: admin.SeverityWarning, Cure: fill,
 		Cause: "No mirror is synchronised, so one more fault stops the queue or takes its backlog away, for good if the disk is lost.",
-	}, e.explain)
+	}, e.whyCommand)
 	e.addAbout(t.short, "queue has fewer copies than it should", "queues have fewer copies than they should", admin.Finding{
 		Kind: "queues_short_of_copies", Severity: admin.SeverityWarning, Cure: fill,
 		Cause: "Some mirrors are away, left out, or not synchronised.",
-	}, e.explain)
+	}, e.whyCommand)
 	e.addAbout(t.noSpare, "queue cannot spare a copy", "queues cannot spare a copy", admin.Finding{
 		Kind: "queues_without_spare", Severity: admin.SeverityNote,
 		Cause: "A confirm needs every copy, so publishes are not confirmed while one of their nodes is away.",
 		Cure:  "Give a quorum queue or stream a third member, and a classic queue more copies than its ha-min-in-sync.",
-	}, e.explain)
+	}, e.whyCommand)
 	e.addAbout(t.unmirrored, "durable queue is on one disk by choice", "durable queues are on one disk by choice", admin.Finding{
 		Kind: "queues_unmirrored", Severity: admin.SeverityNote,
 		Cause: "Nothing asks for a second copy, so the queue is down while its node is, and is lost with that disk.",
 		Cure:  "Give a classic queue a policy with ha-mode, a quorum queue add_member, and a stream add_replica.",
-	}, e.explain)
+	}, e.whyCommand)
 }
 
-// policies reports the policies that have no effect, or that the cluster's nodes cannot satisfy.
-func (e *examination) policies() {
+// checkPolicies reports the policies that have no effect, or that the cluster's nodes cannot satisfy.
+func (e *examination) checkPolicies() {
 	for _, p := range e.Policies {
 		e.uselessPolicy(p)
 		e.missingUpstream(p)

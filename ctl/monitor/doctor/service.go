@@ -55,8 +55,8 @@ func (e *examination) ports() {
 	}
 }
 
-// refusals finds the nodes that run, are in service, and turn clients away all the same.
-func (e *examination) refusals() {
+// checkRefusals finds the nodes that run, are in service, and turn clients away all the same.
+func (e *examination) checkRefusals() {
 	for _, n := range e.Cluster.Nodes {
 		report := e.Reports[n.Name]
 		for _, r := range report.Refusals {
@@ -105,8 +105,8 @@ func (e *examination) refusal(node string, r admin.Refusal) admin.Finding {
 	return f
 }
 
-// fullVHosts finds the virtual hosts that have reached max-connections. That limit applies to all nodes together.
-func (e *examination) fullVHosts() {
+// checkConnectionLimits finds the virtual hosts that have reached max-connections. That limit applies to all nodes together.
+func (e *examination) checkConnectionLimits() {
 	for _, vhost := range slices.Sorted(maps.Keys(e.ConnectionLimits)) {
 		open, limit := int64(0), e.ConnectionLimits[vhost]
 		for _, report := range e.Reports {
@@ -127,8 +127,8 @@ func (e *examination) fullVHosts() {
 	}
 }
 
-// loginServices finds the services of auth_backends that a node cannot use. A service that no node can use is reported only once.
-func (e *examination) loginServices() {
+// checkLoginServices finds the services of auth_backends that a node cannot use. A service that no node can use is reported only once.
+func (e *examination) checkLoginServices() {
 	told := map[string]bool{}
 	for _, n := range e.Cluster.Nodes {
 		for _, fault := range e.Reports[n.Name].LoginFaults {
@@ -143,7 +143,7 @@ func (e *examination) loginServices() {
 				Cure:    "Bring the service back, or fix the network or the settings for it. The node notices that by itself.",
 				Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
 			}
-			told[fault.Service] = e.allHave(fault)
+			told[fault.Service] = e.allNodesHaveFault(fault)
 			if told[fault.Service] {
 				f.Summary = "No node can use the login service (" + fault.Service + ")"
 			}
@@ -152,23 +152,23 @@ func (e *examination) loginServices() {
 				f.Cause = "Tokens are checked with the keys that the node knows, and those with a new key are refused."
 			}
 			if !e.Limited { // the error has addresses
-				f.Cause += " The node says: " + reasonOf(fault.Text) + "."
+				f.Cause += " The node says: " + sanitiseError(fault.Text) + "."
 			}
 			e.add(f)
 		}
 	}
 }
 
-// allHave says whether there are several nodes for clients, and all have a fault of the same service.
-func (e *examination) allHave(fault admin.LoginFault) bool {
+// allNodesHaveFault says whether there are several nodes for clients, and all have a fault of the same service.
+func (e *examination) allNodesHaveFault(fault admin.LoginFault) bool {
 	alike := func(f admin.LoginFault) bool { return f.Service == fault.Service && f.Refuses == fault.Refuses }
 	serving := e.nodesThat(func(n info.Node) bool { return !n.Witness && e.answers(n) })
 	return len(serving) > 1 &&
 		!slices.ContainsFunc(serving, func(node string) bool { return !slices.ContainsFunc(e.Reports[node].LoginFaults, alike) })
 }
 
-// users finds a cluster into which nobody can log in.
-func (e *examination) users() {
+// checkUsersExist finds a cluster into which nobody can log in.
+func (e *examination) checkUsersExist() {
 	if e.NoUsers && !e.Cluster.Knowledge.Stale {
 		e.add(admin.Finding{
 			Kind: "no_users", Severity: admin.SeverityCritical, Summary: "Nobody can log in",
@@ -185,16 +185,16 @@ type queueCeiling struct {
 	limit                 func(*admin.NodeStatus) int // 0: none, or unknown
 }
 
-func (e *examination) queueLimit() {
-	e.nearCeiling(queueCeiling{
+func (e *examination) checkQueueLimit() {
+	e.checkQueueCeiling(queueCeiling{
 		kind: "queue_limit", what: "queues", key: "cluster_queue_limit", cure: "Delete queues", count: e.QueueCount,
 		limit: func(s *admin.NodeStatus) int { return s.QueueLimit },
 	})
 }
 
-// nearCeiling reports a cluster that has reached a limit on its queues, or nearly. The setting of the metadata leader applies, and any node
+// checkQueueCeiling reports a cluster that has reached a limit on its queues, or nearly. The setting of the metadata leader applies, and any node
 // may become leader, so the lowest setting is used.
-func (e *examination) nearCeiling(c queueCeiling) {
+func (e *examination) checkQueueCeiling(c queueCeiling) {
 	lowest, highest := 0, 0
 	for _, report := range e.Reports {
 		limit := c.limit(&report.Status)
@@ -203,7 +203,7 @@ func (e *examination) nearCeiling(c queueCeiling) {
 			lowest = limit
 		}
 	}
-	if lowest == 0 || !nearly(int64(c.count), int64(lowest)) {
+	if lowest == 0 || !isNearLimit(int64(c.count), int64(lowest)) {
 		return
 	}
 	f := admin.Finding{
@@ -224,5 +224,5 @@ func (e *examination) nearCeiling(c queueCeiling) {
 	e.add(f)
 }
 
-// nearly says whether a count has reached nine tenths of its limit.
-func nearly(count, limit int64) bool { return count >= limit-limit/10 }
+// isNearLimit says whether a count has reached nine tenths of its limit.
+func isNearLimit(count, limit int64) bool { return count >= limit-limit/10 }

@@ -14,8 +14,8 @@ import (
 	"warren/metadata/state"
 )
 
-// notedConfirm is the confirm latency from which a queue gets a note, even if no disk, link or processor is found to be slow.
-const notedConfirm = 100 * time.Millisecond
+// notableConfirmTime is the confirm latency from which a queue gets a note, even if no disk, link or processor is found to be slow.
+const notableConfirmTime = 100 * time.Millisecond
 
 // slowQueue is a queue whose confirms keep being slow.
 type slowQueue struct {
@@ -29,6 +29,7 @@ type slowness struct {
 	unexplained []slowQueue // slow queues without a known cause so far, the slowest first
 }
 
+// slowness reports slow disks, links and processors, and then the queues whose slow confirms none of those explains.
 func (e *examination) slowness() {
 	s := slowness{examination: e}
 	for _, q := range e.Outlook.Queues {
@@ -43,7 +44,7 @@ func (e *examination) slowness() {
 
 	var rest subjects
 	for _, q := range s.unexplained {
-		if q.Took >= notedConfirm {
+		if q.Took >= notableConfirmTime {
 			rest.add(q.queue.Vhost, q.queue.Name, q.Text)
 		}
 	}
@@ -51,7 +52,7 @@ func (e *examination) slowness() {
 		Kind: "confirms_slow", Severity: admin.SeverityNote,
 		Cause: "No disk, link or limit is faulty, so the load is probably as much as the machines can take.",
 		Cure:  "Let publishers keep fewer messages unconfirmed, or give the nodes more of what takes the time.",
-	}, e.explain)
+	}, e.whyCommand)
 }
 
 // addSlow adds a finding about a slow resource of some nodes. Its subjects are the queues whose confirms spend most time in that step on
@@ -81,6 +82,7 @@ func (s *slowness) addSlow(f admin.Finding, step string, nodes []string) {
 	s.add(f)
 }
 
+// slowDisks adds one finding for all nodes whose disks keep being slow.
 func (s *slowness) slowDisks() {
 	nodes := s.nodesThat(func(n info.Node) bool { return s.vitals.SlowDisk(n.Name) })
 	if len(nodes) == 0 {
@@ -131,6 +133,7 @@ func (s *slowness) slowLinks() {
 	})
 }
 
+// addLinks completes and adds the finding f about some slow links, quoting the times of the slowest.
 func (s *slowness) addLinks(links [][2]string, f admin.Finding) {
 	if len(links) == 0 {
 		return
@@ -149,6 +152,7 @@ func (s *slowness) addLinks(links [][2]string, f admin.Finding) {
 	s.addSlow(f, admin.TroubleLink, nodes)
 }
 
+// throttledNodes reports the nodes that the processor limit of their container or service keeps stopping.
 func (s *slowness) throttledNodes() {
 	for _, node := range s.nodesThat(func(n info.Node) bool { return s.vitals.Throttled(n.Name) }) {
 		s.addSlow(admin.Finding{

@@ -8,8 +8,8 @@ import (
 	"warren/metadata/state"
 )
 
-// seal reports a sealed cluster: one that admits no clients because of a switch to the standby site.
-func (e *examination) seal() {
+// checkSeal reports a sealed cluster: one that admits no clients because of a switch to the standby site.
+func (e *examination) checkSeal() {
 	if !e.Seal.Set() {
 		return
 	}
@@ -26,9 +26,9 @@ func (e *examination) seal() {
 	e.add(f)
 }
 
-// standbys reports how far each standby is behind. A standby is a copy of the cluster's data at a second site, which a follower process
+// checkStandbys reports how far each standby is behind. A standby is a copy of the cluster's data at a second site, which a follower process
 // keeps up to date.
-func (e *examination) standbys() {
+func (e *examination) checkStandbys() {
 	for _, s := range e.Standbys {
 		f := admin.Finding{
 			Severity: admin.SeverityWarning, Cause: "Its follower has reported: " + s.Problem + ".",

@@ -7,8 +7,8 @@ import (
 	"warren/ctl/admin"
 )
 
-// stalledSyncs finds the synchronisations that make no progress.
-func (e *examination) stalledSyncs() {
+// checkStalledSyncs finds the synchronisations that make no progress.
+func (e *examination) checkStalledSyncs() {
 	var stalled subjects
 	for _, q := range e.Outlook.Queues {
 		if s := e.Figures[q.ID].SyncStall; s != nil {
@@ -22,5 +22,5 @@ func (e *examination) stalledSyncs() {
 		Cure: "Fix the findings about the two nodes, or raise the limit that is named. If a mirror's disk has no room, free space there, " +
 			"or take the mirror off that node with a policy of ha-mode nodes, or for a quorum queue with 'rabbitmq-queues delete_member'. " +
 			"'rabbitmqctl cancel_sync_queue' ends a synchronisation.",
-	}, e.explain)
+	}, e.whyCommand)
 }

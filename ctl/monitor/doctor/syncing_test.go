@@ -16,7 +16,7 @@ func TestStalledSynchronisationIsListedWithItsCause(t *testing.T) {
 		1: {Known: true, Syncing: true},
 		2: {Known: true, SyncStall: &info.SyncStall{Node: "rabbit@b", Seconds: 45, Cause: "a node is short of memory"}},
 	}
-	e.stalledSyncs()
+	e.checkStalledSyncs()
 	if len(e.found) != 1 || e.found[0].Kind != "sync_stalled" || e.found[0].Count != 1 {
 		t.Fatalf("the findings are %+v", e.found)
 	}

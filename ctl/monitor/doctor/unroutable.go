@@ -11,11 +11,11 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// unroutableMemory is for how long after its last message an exchange that has never routed any message is still reported.
-const unroutableMemory = 10 * time.Minute
+// reportUnroutableFor is for how long after its last message an exchange that has never routed any message is still reported.
+const reportUnroutableFor = 10 * time.Minute
 
-// unroutable finds the exchanges that are receiving unroutable messages now, or that have received only unroutable messages.
-func (e *examination) unroutable() {
+// checkUnroutable finds the exchanges that are receiving unroutable messages now, or that have received only unroutable messages.
+func (e *examination) checkUnroutable() {
 	sums := map[admin.Named]*info.Messages{}
 	for _, t := range e.Traffic {
 		if !t.OfExchange || !e.sees(t.VHost) {
@@ -33,7 +33,7 @@ func (e *examination) unroutable() {
 	for _, name := range slices.SortedFunc(maps.Keys(sums), byName) {
 		m := sums[name]
 		rate, all := m.Rate(info.Dropped, info.Returned), m.Count(info.Dropped, info.Returned)
-		routesNothing := all > 0 && m.Count(info.Routed) == 0 && e.Now.Sub(m.Since.Time()) < unroutableMemory
+		routesNothing := all > 0 && m.Count(info.Routed) == 0 && e.Now.Sub(m.Since.Time()) < reportUnroutableFor
 		if rate == 0 && !routesNothing {
 			continue
 		}

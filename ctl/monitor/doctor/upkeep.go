@@ -24,7 +24,7 @@ func (e *examination) certificates() {
 				seen[key] = true
 				e.add(e.expiring(n.Name, c))
 				if c.Fault != "" && !c.NotAfter.IsZero() && !c.NotAfter.After(e.Now) { // report the key mismatch as well as the expiry
-					e.add(unpaired(n.Name, c))
+					e.add(keyMismatchFinding(n.Name, c))
 				}
 			}
 		}
@@ -55,7 +55,7 @@ func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 	case c.NotAfter.IsZero():
 		f.Summary, f.Cause = "A certificate of "+node+" cannot be read", c.File+" is missing, unreadable or damaged, so the next start fails."
 	case c.Fault != "" && c.NotAfter.After(e.Now):
-		f = unpaired(node, c)
+		f = keyMismatchFinding(node, c)
 	case c.NotBefore.After(e.Now):
 		f.Severity, f.Summary = admin.SeverityCritical, "A certificate of "+node+" is not valid yet"
 		f.Cause = fmt.Sprintf("%s in %s (%s) is valid from %s.", c.Subject, c.File, c.Protocol, c.NotBefore.UTC().Format(time.RFC3339))
@@ -75,8 +75,8 @@ func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 	return f
 }
 
-// unpaired returns the finding for a certificate that does not match its key.
-func unpaired(node string, c admin.Certificate) admin.Finding {
+// keyMismatchFinding returns the finding for a certificate that does not match its key.
+func keyMismatchFinding(node string, c admin.Certificate) admin.Finding {
 	return admin.Finding{
 		Kind: "certificate", Severity: admin.SeverityWarning, Node: node, Summary: "A certificate of " + node + " cannot be used with its key",
 		Cause: c.File + ": " + c.Fault + ". The listener goes on with the pair that it had, and the next start fails.",
@@ -84,8 +84,8 @@ func unpaired(node string, c admin.Certificate) admin.Finding {
 	}
 }
 
-// tlsFaults reports the faults that show only when a node's TLS files are checked together, such as a next start that would fail.
-func (e *examination) tlsFaults() {
+// checkTLSFaults reports the faults that show only when a node's TLS files are checked together, such as a next start that would fail.
+func (e *examination) checkTLSFaults() {
 	for _, n := range e.Cluster.Nodes {
 		report := e.Reports[n.Name]
 		for _, fault := range report.TLSFaults {
@@ -121,6 +121,7 @@ func alreadyReported(r admin.NodeReport, fault admin.TLSFault, now time.Time) bo
 	return false
 }
 
+// tlsFinding returns the finding for one fault of a node's TLS files.
 func tlsFinding(node string, fault admin.TLSFault) admin.Finding {
 	f := admin.Finding{
 		Kind: "next_start", Severity: admin.SeverityWarning, Node: node, Summary: node + " would not start again",
@@ -153,9 +154,9 @@ func tlsFinding(node string, fault admin.TLSFault) admin.Finding {
 	return f
 }
 
-// revocationLists warns of a certificate revocation list that is unusable, expired, or in the last tenth of its validity. The margin is
+// checkRevocationLists warns of a certificate revocation list that is unusable, expired, or in the last tenth of its validity. The margin is
 // relative because some lists are issued for a day, and some for a year.
-func (e *examination) revocationLists() {
+func (e *examination) checkRevocationLists() {
 	for _, n := range e.Cluster.Nodes {
 		for _, l := range e.Reports[n.Name].Lists {
 			f := admin.Finding{
@@ -182,7 +183,8 @@ func (e *examination) revocationLists() {
 	}
 }
 
-func (e *examination) logFiles() {
+// checkLogFiles reports the log files that cannot be written.
+func (e *examination) checkLogFiles() {
 	for _, n := range e.Cluster.Nodes {
 		for _, fault := range e.Reports[n.Name].Status.LogFaults {
 			e.add(admin.Finding{
@@ -194,8 +196,8 @@ func (e *examination) logFiles() {
 	}
 }
 
-// strayData reports a data directory outside its container's volume, and data that a node has found but does not use.
-func (e *examination) strayData() {
+// checkStrayData reports a data directory outside its container's volume, and data that a node has found but does not use.
+func (e *examination) checkStrayData() {
 	for _, n := range e.Cluster.Nodes {
 		if cause := e.Reports[n.Name].Status.DataMisplaced; cause != "" {
 			e.add(admin.Finding{
@@ -214,7 +216,8 @@ func (e *examination) strayData() {
 	}
 }
 
-func (e *examination) backups() {
+// checkBackups reports a cluster whose last complete backup is old, or that has none.
+func (e *examination) checkBackups() {
 	f := admin.Finding{Command: "warren backup create -n " + why.Quote(e.Cluster.Node) + " DIRECTORY"}
 	switch age := e.Now.Sub(e.LastBackup); {
 	case e.Cluster.Knowledge.Age < 0: // the node may not have caught up with the metadata yet
@@ -231,7 +234,8 @@ func (e *examination) backups() {
 	e.add(f)
 }
 
-func (e *examination) restores() {
+// checkRestores reports each unfinished restore, with the command that resumes it.
+func (e *examination) checkRestores() {
 	for _, r := range e.Restores {
 		command := "warren backup restore -n " + why.Quote(e.Cluster.Node) + " DIRECTORY"
 		for _, option := range r.Options {
@@ -248,8 +252,8 @@ func (e *examination) restores() {
 	}
 }
 
-// versions warns of nodes that run different versions, or else of feature flags that could be enabled.
-func (e *examination) versions() {
+// checkVersions warns of nodes that run different versions, or else of feature flags that could be enabled.
+func (e *examination) checkVersions() {
 	nodes := map[string][]string{}
 	for _, n := range e.Outlook.Nodes {
 		nodes[n.Versions.Software] = append(nodes[n.Versions.Software], n.Name)

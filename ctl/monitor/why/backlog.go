@@ -58,7 +58,7 @@ func Backlog(q Queue, clients Clients) *admin.Backlog {
 	case q.Paused && !q.Known:
 		return verdict(admin.BacklogPaused, false, "An operator has paused the queue.")
 	case q.Paused:
-		return verdict(admin.BacklogPaused, false, "An operator has paused the queue, so it delivers nothing; %s.%s", q.readyClause(), q.stillHeldSentence())
+		return verdict(admin.BacklogPaused, false, "An operator has paused the queue, so it delivers nothing; %s.%s", q.readyClause(), q.heldSentence())
 	case q.Messages == 0:
 		return nil
 	case q.Stream:
@@ -125,8 +125,8 @@ func (q *Queue) readyClause() string {
 	return fmt.Sprintf("it has %s ready, and its oldest is %s old", counted(q.MessagesReady, "message"), age)
 }
 
-// stillHeldSentence returns a sentence on the unacknowledged messages that consumers keep while the queue is paused.
-func (q *Queue) stillHeldSentence() string {
+// heldSentence returns a sentence on the unacknowledged messages that consumers keep while the queue is paused.
+func (q *Queue) heldSentence() string {
 	if q.MessagesUnacknowledged == 0 {
 		return ""
 	}

@@ -94,7 +94,7 @@ func nearWorst(took, worst time.Duration) bool { return 3*took >= 2*worst }
 // disks estimates the time that a confirm waits for disks. The copies write in parallel, so the slowest disk counts.
 func (v Vitals) disks(ring []string) step {
 	s := step{cause: admin.TroubleDisk}
-	commit := func(node string) time.Duration { return max(v[node].Disk.Took-v.lag(node), 0) }
+	commit := func(node string) time.Duration { return max(v[node].Disk.Took-v.processorLag(node), 0) }
 	for _, node := range ring {
 		s.takes = max(s.takes, commit(node))
 	}
@@ -152,6 +152,6 @@ func (v Vitals) processor(nodes []string, rest time.Duration) step {
 	if len(nodes) == 0 {
 		return step{}
 	}
-	node := slices.MaxFunc(nodes, func(a, b string) int { return cmp.Compare(v.lag(a), v.lag(b)) })
+	node := slices.MaxFunc(nodes, func(a, b string) int { return cmp.Compare(v.processorLag(a), v.processorLag(b)) })
 	return step{admin.TroubleProcessor, "the processor of " + node + ": " + v.Shortage(node), rest, []string{node}}
 }

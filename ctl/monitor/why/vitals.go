@@ -39,14 +39,14 @@ func VitalsOf(reports map[string]admin.NodeReport) Vitals {
 	return v
 }
 
-// lag estimates by how much a node's lack of processor time inflates the times that it measures, and delays its answers.
-func (v Vitals) lag(node string) time.Duration {
+// processorLag estimates by how much a node's lack of processor time inflates the times that it measures, and delays its answers.
+func (v Vitals) processorLag(node string) time.Duration {
 	p := v[node].Processor
-	lag := p.Turn.Took + time.Duration(p.Throttled*float64(limitPeriod))
+	processorLag := p.Turn.Took + time.Duration(p.Throttled*float64(limitPeriod))
 	if p.Busy >= busyShare {
-		lag += timeSlice
+		processorLag += timeSlice
 	}
-	return lag
+	return processorLag
 }
 
 // Throttled says whether the processor limit of its container or service keeps stopping a node.
@@ -80,7 +80,7 @@ func (v Vitals) Shortage(node string) string {
 // SlowDisk says whether a node's disk keeps being slow, and not just busy.
 func (v Vitals) SlowDisk(node string) bool {
 	latency := v[node].DiskLatency
-	return latency.Lasting() && latency.Took-v.lag(node) >= vitals.SlowDisk
+	return latency.Lasting() && latency.Took-v.processorLag(node) >= vitals.SlowDisk
 }
 
 // Link returns the measurements of the link between two nodes. Both ends measure it, and the lower reading is used.
@@ -97,7 +97,7 @@ func (v Vitals) Link(a, b string) vitals.Link {
 
 // roundTrip returns a link's round-trip time without the part that a lack of processor time at its ends explains.
 func (v Vitals) roundTrip(a, b string) time.Duration {
-	return max(v.Link(a, b).Took-v.lag(a)-v.lag(b), 0)
+	return max(v.Link(a, b).Took-v.processorLag(a)-v.processorLag(b), 0)
 }
 
 // SlowLink says whether a link keeps being slow. faulty means that distance is unlikely to be the reason.

@@ -91,8 +91,8 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 	}
 	all = append(all, zoneReasons(queue, r)...)
 	all = append(all,
-		Reason{Kind: rateSuccessor(r.OnFailure), Text: fmt.Sprintf("If %s fails: %s.", r.Master, successorPhrase(r, r.OnFailure, "ha-promote-on-failure"))},
-		Reason{Kind: rateSuccessor(r.OnShutdown), Text: fmt.Sprintf("If %s is stopped by an operator: %s.", r.Master, successorPhrase(r, r.OnShutdown, "ha-promote-on-shutdown"))})
+		Reason{Kind: kindOf(r.OnFailure), Text: fmt.Sprintf("If %s fails: %s.", r.Master, successorPhrase(r, r.OnFailure, "ha-promote-on-failure"))},
+		Reason{Kind: kindOf(r.OnShutdown), Text: fmt.Sprintf("If %s is stopped by an operator: %s.", r.Master, successorPhrase(r, r.OnShutdown, "ha-promote-on-shutdown"))})
 	return append(all, confirms(r)...)
 }
 
@@ -135,8 +135,8 @@ func mirroringReasons(queue admin.Named, r admin.RingInfo) []Reason {
 	return nil
 }
 
-// rateSuccessor rates the outcome of losing the master: OK if a mirror takes over and the queue serves on without loss, Warn otherwise.
-func rateSuccessor(s admin.Successor) string {
+// kindOf rates the outcome of losing the master: OK if a mirror takes over and the queue serves on without loss, Warn otherwise.
+func kindOf(s admin.Successor) string {
 	if s.Node == "" || s.Loss || s.Refuse || s.NoMajority || s.NoService {
 		return Warn
 	}

@@ -32,7 +32,7 @@ type part struct {
 	id           PartID
 	spans        []Span // ascending
 	timelines    map[Key]*timeline
-	lacking      []string // the kinds of objects of which some were dropped for lack of room
+	incomplete   []string // the kinds of objects of which some were dropped for lack of room
 	bytes        int
 	sweepsWaited int // how many sweeps have found it with copied figures, but no span yet
 }
@@ -90,7 +90,7 @@ func (p *part) drop(k Key) {
 
 // markIncomplete records that objects of a kind were dropped for lack of room.
 func (p *part) markIncomplete(kind string) {
-	if !slices.Contains(p.lacking, kind) {
-		p.lacking = append(p.lacking, kind)
+	if !slices.Contains(p.incomplete, kind) {
+		p.incomplete = append(p.incomplete, kind)
 	}
 }

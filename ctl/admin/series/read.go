@@ -30,10 +30,10 @@ func (r Range) Newest() int64 { return r.Now - r.Now%r.Step.Milliseconds() }
 // moment is a sample while it is summed over the parts, each of which holds the measurements of one run of a node.
 type moment struct {
 	Sample
-	round    round
-	seen     bool // a part has an entry for one of the objects by this time
-	measured int  // how many parts measured an object at this time
-	lacking  bool // a part may have dropped one of the objects
+	round      round
+	seen       bool // a part has an entry for one of the objects by this time
+	measured   int  // how many parts measured an object at this time
+	incomplete bool // a part may have dropped one of the objects
 }
 
 // moments returns the range's empty samples, oldest first. It leaves out the real times that a step of the clocks has skipped.
@@ -70,7 +70,7 @@ func (s *Store) Read(r Range, kind string, keys []Key) []Sample {
 		case of.Home == Moving && m.seen:
 			return m.measured == 1
 		}
-		return !m.lacking && s.isRoundComplete(m.round)
+		return !m.incomplete && s.isRoundComplete(m.round)
 	})
 }
 
@@ -101,7 +101,7 @@ func newestFirst(all []moment, known func(*moment) bool) []Sample {
 // so that their sums do not fall when a node dies.
 func (p *part) addTo(all []moment, k Key, kind Kind, counts func(round) bool) {
 	var r reader
-	lacks := slices.Contains(p.lacking, k.Kind)
+	lacks := slices.Contains(p.incomplete, k.Kind)
 	if c := p.timelines[k]; c != nil {
 		r.log = c.log
 	} else if !lacks {
@@ -110,7 +110,7 @@ func (p *part) addTo(all []moment, k Key, kind Kind, counts func(round) bool) {
 	for i := range all {
 		m := &all[i]
 		if !r.advance(m.round) {
-			m.lacking = m.lacking || lacks && counts(m.round)
+			m.incomplete = m.incomplete || lacks && counts(m.round)
 			continue
 		}
 		m.seen = true

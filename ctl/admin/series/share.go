@@ -67,7 +67,7 @@ func (s *Store) Offers(beyond []Holding) (all []Offer) {
 		if p.end() <= ends[id] {
 			continue
 		}
-		o := Offer{Holding: Holding{id, ends[id]}, Pages: 1 + p.bytes/pageBytes, Lacking: slices.Clone(p.lacking)}
+		o := Offer{Holding: Holding{id, ends[id]}, Pages: 1 + p.bytes/pageBytes, Lacking: slices.Clone(p.incomplete)}
 		if p.end()-o.End <= roundsIn(recentLag) {
 			o.Pages = 1 + p.changedAfter(o.End)/pageObjects
 		}

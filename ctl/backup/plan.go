@@ -165,7 +165,7 @@ func (r *restoration) checkTypes() {
 func (r *restoration) checkDefaultType() {
 	was := r.out.Backup.DefaultType
 	if was != "" && was != state.Classic.String() && was != r.cluster.info.DefaultType {
-		r.announce(fmt.Sprintf("the backup's nodes had default_queue_type = %s, and %s has not, so applications that "+
+		r.warnOperator(fmt.Sprintf("the backup's nodes had default_queue_type = %s, and %s has not, so applications that "+
 			"declare their queues without a type may get a 406 (set it in the configuration of all nodes)",
 			was, r.cluster.info.Node))
 	}
@@ -177,7 +177,7 @@ func isStream(queueType string) bool { return queueType == state.Stream.String()
 func (r *restoration) checkEmpty(ctx context.Context) error {
 	existing := filter(r.queues.active(), func(q *destination) bool { _, ok := r.queues.records[q.Name]; return ok })
 	err := r.queues.repeatRounds(ctx, existing, queryTimeout, func(ctx context.Context, q *destination) error {
-		p, err := r.queues.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepLook})
+		p, err := r.queues.sendRequest(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepLook})
 		if err == nil && !p.Begun {
 			q.ownMessages, q.bytes = uint64(p.Messages), p.Bytes
 		}
@@ -190,7 +190,7 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 	var refused NotEmptyError
 	for _, q := range existing {
 		if q.failure != nil {
-			r.announce(fmt.Sprintf("%s does not answer, and is tried again later: %v (start its nodes, or delete it)", q.Name, q.failure))
+			r.warnOperator(fmt.Sprintf("%s does not answer, and is tried again later: %v (start its nodes, or delete it)", q.Name, q.failure))
 			q.failure, q.unknown, q.stall = nil, true, stall{}
 		}
 		if q.earlier.Begun && (r.IfNotEmpty == Replace || r.IfNotEmpty == Skip) {
@@ -235,7 +235,7 @@ func (r *restoration) spareFromPurge(q *destination) bool {
 			"on it: it keeps its %d messages, and those of the backup go behind them", q.Name, q.ownMessages)
 	case r.run.Replaced:
 		q.failure = errUnpurged
-		r.announce(fmt.Sprintf("%s gets no message: %v", q.Name, q.failure))
+		r.warnOperator(fmt.Sprintf("%s gets no message: %v", q.Name, q.failure))
 	default:
 		return false
 	}
@@ -349,7 +349,7 @@ func (r *restoration) checkTransient(present []catalog.Object) {
 	for _, q := range r.queues.active() {
 		if transient[q.Name] {
 			q.failure = errTransient
-			r.announce(fmt.Sprintf("%s gets no message, because a transient queue has its name (delete that and restore again, "+
+			r.warnOperator(fmt.Sprintf("%s gets no message, because a transient queue has its name (delete that and restore again, "+
 				"or use --queue with --to-queue)", q.Name))
 		}
 	}
@@ -365,7 +365,7 @@ func (r *restoration) warnOfUnboundDelayed(objects []catalog.Object) {
 	}
 	for _, q := range r.queues.active() {
 		if isDelayQueue(q.Name.Name) && !bound[q.Name] {
-			r.announce(fmt.Sprintf("%s: its exchange has no binding, so messages that are due reach no queue, except through "+
+			r.warnOperator(fmt.Sprintf("%s: its exchange has no binding, so messages that are due reach no queue, except through "+
 				"an alternate exchange (bind the queues, and restore it again)", q.Name))
 		}
 	}

@@ -238,8 +238,8 @@ func (s *queueSet) relist(ctx context.Context) {
 	}
 }
 
-// ask sends one request to the queue's master, in as many pieces as its data need.
-func (s *queueSet) ask(
+// sendRequest sends one request to the queue's master, in as many pieces as its data need.
+func (s *queueSet) sendRequest(
 	ctx context.Context, q *destination, request snapshot.RestoreRequest,
 ) (p snapshot.Progress, err error) {
 	s.mu.Lock()
@@ -283,7 +283,7 @@ func (s *queueSet) ask(
 func (s *queueSet) step(
 	ctx context.Context, q *destination, request snapshot.RestoreRequest,
 ) (snapshot.Progress, error) {
-	p, err := s.ask(ctx, q, request)
+	p, err := s.sendRequest(ctx, q, request)
 	switch {
 	case err != nil:
 		return p, err

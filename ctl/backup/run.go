@@ -174,7 +174,7 @@ func (r *run) classifyRecord(p info.Parameter) error {
 		r.Newest, r.Replaced = record.Newest, record.Replaced
 	case here || r.ID != "":
 		r.superseded = append(r.superseded, p.Name)
-		r.announce(fmt.Sprintf("this gives up the unfinished restore of backup %q. Unless this backup has the same shovels "+
+		r.warnOperator(fmt.Sprintf("this gives up the unfinished restore of backup %q. Unless this backup has the same shovels "+
 			"and queues, its shovels stay missing or start without their offsets, and its due messages stay where they are; "+
 			"restore that backup again to get them", record.Backup))
 	default:

@@ -100,7 +100,7 @@ func (w *targetWatch) foresee(ctx context.Context) error {
 	w.reachable = slices.DeleteFunc(defined.Targets, func(q admin.BackupQueue) bool {
 		return state.IsHistoryQueue(q.Name)
 	})
-	warn := w.announce
+	warn := w.warnOperator
 	if w.warnOfTarget != nil {
 		warn = w.warnOfTarget
 	}

@@ -119,8 +119,8 @@ func (p *promotion) sayOnce(text string) {
 
 func lines(all []string) string { return strings.Join(firstFew(all), "\n") }
 
-// refuseUnlessForced refuses losses, unless the operator has forced the take-over: then it warns of them.
-func (p *promotion) refuseUnlessForced(losses []string, remedy string) error {
+// requireForce refuses losses, unless the operator has forced the take-over: then it warns of them.
+func (p *promotion) requireForce(losses []string, remedy string) error {
 	if len(losses) > 0 && !p.o.Force {
 		return refuse("%s\n%s", lines(losses), remedy)
 	}
@@ -234,7 +234,7 @@ func (p *promotion) catchUp(ctx context.Context) error {
 	if isOlderVersion(to.Version, from.Version) {
 		risks = append(risks, fmt.Sprintf("%s runs version %s, and the primary %s", to.Node, to.Version, from.Version))
 	}
-	if err := p.refuseUnlessForced(risks, "Nothing was changed; --force switches all the same"); err != nil {
+	if err := p.requireForce(risks, "Nothing was changed; --force switches all the same"); err != nil {
 		return err
 	}
 	if err := p.checkTransient(ctx); err != nil {
@@ -329,7 +329,7 @@ func (p *promotion) finish(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
-		if err := p.refuseUnlessForced(t.Losses, "To lose nothing, unseal the primary, empty the new cluster and switch again; --force accepts the loss"); err != nil {
+		if err := p.requireForce(t.Losses, "To lose nothing, unseal the primary, empty the new cluster and switch again; --force accepts the loss"); err != nil {
 			return err
 		}
 		t.Accepted = true

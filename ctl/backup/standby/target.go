@@ -49,7 +49,7 @@ func (p *promotion) checkAlarms(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return p.refuseUnlessForced(alarms, "Nothing was changed; make room there, and run the command again")
+	return p.requireForce(alarms, "Nothing was changed; make room there, and run the command again")
 }
 
 // alarms has a sentence for each alarm of the target.
@@ -116,7 +116,7 @@ func (p *promotion) dryRunRestore(ctx context.Context, cut *Cut) error {
 		return refuse("%s\nNothing was changed; enlarge the disks, or lower the limit with rabbitmqctl set_disk_free_limit", lines(r.NoRoom))
 	}
 	if o.Unverified {
-		return p.refuseUnlessForced(r.Overflows, "")
+		return p.requireForce(r.Overflows, "")
 	}
 	faults := slices.Concat(notRestored(r), r.Overflows)
 	if r.TooFewCopies {
@@ -126,7 +126,7 @@ func (p *promotion) dryRunRestore(ctx context.Context, cut *Cut) error {
 		p.say("Warning: the take-over would lack messages: %v", err)
 		faults = append(faults, err.Error())
 	}
-	return p.refuseUnlessForced(faults, "Nothing was changed; --force switches without that")
+	return p.requireForce(faults, "Nothing was changed; --force switches without that")
 }
 
 // notRestored lists what the cut contains but the target does not get.

@@ -45,5 +45,5 @@ func (p *promotion) checkTransient(ctx context.Context) error {
 			losses = append(losses, fmt.Sprintf("%s is not durable, so its %d messages would stay behind", name, q.Messages))
 		}
 	}
-	return p.refuseUnlessForced(losses, "Let their consumers finish, move them to a durable queue, or accept the loss with --discard-transient")
+	return p.requireForce(losses, "Let their consumers finish, move them to a durable queue, or accept the loss with --discard-transient")
 }

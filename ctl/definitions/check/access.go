@@ -122,7 +122,7 @@ func (c *checker) createOrUpdate(cmd state.Command, subject string, exists bool,
 		return err
 	}
 	if exists {
-		c.noteChanged(subject, "it exists, and gets the imported "+strings.Join(differs, " and "), "")
+		c.noteChange(subject, "it exists, and gets the imported "+strings.Join(differs, " and "), "")
 	}
 	return nil
 }
@@ -216,7 +216,7 @@ func (c *checker) permission(d admin.Definition) error {
 	if err := Patterns(p.Configure, p.Write, p.Read); err != nil {
 		if exists {
 			c.applyRestricted(&state.SetPermission{Permission: state.Permission{
-				User: p.User, Vhost: p.VHost, Configure: validOrMatchNothing(p.Configure), Write: validOrMatchNothing(p.Write), Read: validOrMatchNothing(p.Read),
+				User: p.User, Vhost: p.VHost, Configure: safePattern(p.Configure), Write: safePattern(p.Write), Read: safePattern(p.Read),
 			}})
 		}
 		return err
@@ -232,7 +232,7 @@ func (c *checker) topicPermission(d admin.Definition) error {
 	}
 	if err := Patterns(p.Write, p.Read); err != nil {
 		c.applyRestricted(&state.SetTopicPermission{Permission: state.TopicPermission{
-			User: p.User, Vhost: p.VHost, Exchange: p.Exchange, Write: validOrMatchNothing(p.Write), Read: validOrMatchNothing(p.Read),
+			User: p.User, Vhost: p.VHost, Exchange: p.Exchange, Write: safePattern(p.Write), Read: safePattern(p.Read),
 		}})
 		return err
 	}
@@ -244,8 +244,8 @@ func (c *checker) topicPermission(d admin.Definition) error {
 // matchesNothing stands in for a pattern that is refused.
 const matchesNothing = "(?!)"
 
-// validOrMatchNothing returns a valid pattern unchanged, and matchesNothing for an invalid one.
-func validOrMatchNothing(pattern string) string {
+// safePattern returns a valid pattern unchanged, and matchesNothing for an invalid one.
+func safePattern(pattern string) string {
 	if Patterns(pattern) != nil {
 		return matchesNothing
 	}

@@ -233,7 +233,7 @@ func (c *checker) noteIgnored(subject, reason, cure string) {
 	c.note(admin.ImportIgnored, subject, reason, cure)
 }
 
-func (c *checker) noteChanged(subject, reason, cure string) {
+func (c *checker) noteChange(subject, reason, cure string) {
 	c.out.Report.Changed++
 	c.note(admin.ImportChanged, subject, reason, cure)
 }

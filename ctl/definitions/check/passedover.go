@@ -79,7 +79,7 @@ func (c *checker) notePassedOver() {
 		queues := c.s.VhostQueues(v.Name)
 		for _, p := range slices.Concat(c.s.Policies(v.Name, false), c.s.Policies(v.Name, true)) {
 			for _, sentence := range PassedOver(p, queues) {
-				c.noteChanged(fmt.Sprintf("policy '%s' in vhost '%s'", p.Name, p.Vhost), sentence, "as in RabbitMQ; each type of queue needs a policy of its own")
+				c.noteChange(fmt.Sprintf("policy '%s' in vhost '%s'", p.Name, p.Vhost), sentence, "as in RabbitMQ; each type of queue needs a policy of its own")
 			}
 		}
 	}

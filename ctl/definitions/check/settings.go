@@ -92,10 +92,10 @@ func (c *checker) parameter(d admin.Definition) error {
 		return err
 	}
 	for _, note := range parameter.Ineffective(p.Component, set.Value) {
-		c.noteChanged(subject(d), note, "correct the key, or remove it")
+		c.noteChange(subject(d), note, "correct the key, or remove it")
 	}
 	if p.Component == "shovel" && !exists && !c.o.Single && !c.o.Adopted {
-		c.noteChanged(subject(d), "it begins to run in this cluster, too", "clear it where it should not run")
+		c.noteChange(subject(d), "it begins to run in this cluster, too", "clear it where it should not run")
 	}
 	return nil
 }
@@ -333,7 +333,7 @@ func (c *checker) nodes(subject string, keys map[string]json.RawMessage) (mapped
 			fmt.Sprintf("say which nodes take their place: --map-node %s=NAME", unplaced[0]))
 	}
 	if twice := listed - len(names); twice > 0 && !c.o.Single {
-		c.noteChanged(subject, fmt.Sprintf("--map-node leaves %d of its %d nodes, so its queues have fewer copies", len(names), listed),
+		c.noteChange(subject, fmt.Sprintf("--map-node leaves %d of its %d nodes, so its queues have fewer copies", len(names), listed),
 			"map each node to another one")
 	}
 	return mapped

@@ -83,7 +83,7 @@ func (c *checker) exchange(d admin.Definition) error {
 
 func (c *checker) noteIneffective(o object, notes []declare.Note) {
 	for _, note := range notes {
-		c.noteChanged(o.String(), "its argument '"+note.Argument+"' has no effect", note.Reason)
+		c.noteChange(o.String(), "its argument '"+note.Argument+"' has no effect", note.Reason)
 	}
 }
 

@@ -60,7 +60,7 @@ func (c *checker) noteUnmet() {
 			continue
 		}
 		if sentence, fatal := Unmet(&set.Policy, nodes); fatal {
-			c.noteChanged(fmt.Sprintf("policy '%s' in vhost '%s'", set.Policy.Name, set.Policy.Vhost), sentence,
+			c.noteChange(fmt.Sprintf("policy '%s' in vhost '%s'", set.Policy.Name, set.Policy.Vhost), sentence,
 				"lower ha-min-in-sync, or give the queues more copies")
 		}
 	}

@@ -62,8 +62,8 @@ func (p Plan) topology(ctx context.Context, n admin.Node, vhost string, queues [
 	return loss.TopologyOf(facts, exchanges, bindings, alternates), err
 }
 
-// deadLetterArrival describes messages that q is about to dead-letter, as input for the prediction.
-func deadLetterArrival(q *info.Queue, messages, bytes uint64) loss.Arrival {
+// deadLetters describes messages that q is about to dead-letter, as input for the prediction.
+func deadLetters(q *info.Queue, messages, bytes uint64) loss.Arrival {
 	amount := loss.Amount{Messages: int64(messages), Bytes: int64(bytes)}
 	return loss.Arrival{Queue: loss.Name{VHost: q.VHost, Name: q.Name}, Amount: amount, Dying: true}
 }
@@ -78,7 +78,7 @@ func (p Plan) addDeadLetterLosses(ctx context.Context, n admin.Node, queues []*i
 	for _, q := range queues {
 		byName[q.Name] = q
 		if len(q.ReturnLoss.Bounded) > 0 {
-			returns = append(returns, deadLetterArrival(q, min(p.expired(q)+q.ReturnLoss.Overflow, q.MessagesUnacknowledged), q.MessageBytesUnacknowledged))
+			returns = append(returns, deadLetters(q, min(p.expired(q)+q.ReturnLoss.Overflow, q.MessagesUnacknowledged), q.MessageBytesUnacknowledged))
 		}
 		if p.Pause > 0 && q.Messages > 0 && q.Durable && !q.Exclusive && settingsOf(q).TTL.Set {
 			expiring = append(expiring, q)
@@ -102,7 +102,7 @@ func (p Plan) addDeadLetterLosses(ctx context.Context, n admin.Node, queues []*i
 		return !q.Durable && !q.Exclusive && !q.AutoDelete
 	}
 	for _, q := range expiring {
-		ttl, outcome := settingsOf(q).TTL.Value, t.Predict(deadLetterArrival(q, q.Messages, q.MessageBytes))
+		ttl, outcome := settingsOf(q).TTL.Value, t.Predict(deadLetters(q, q.Messages, q.MessageBytes))
 		consumed := q.Consumers > 0 && !q.Paused // otherwise its messages would expire anyway
 		if ttl <= q.OldestAge*1000+p.Pause.Milliseconds() && slices.ContainsFunc(outcome.Visits, staysBehind) {
 			all.Stranded.add(q, q.Messages)

@@ -143,7 +143,7 @@ func Examine(f Facts) admin.Diagnosis {
 		e.checkShovels()
 		e.links()
 		e.checkUserLimits()
-		e.certificates()
+		e.checkCertificates()
 		e.checkTLSFaults()
 		e.checkKeyFiles()
 		e.checkRevocationLists()

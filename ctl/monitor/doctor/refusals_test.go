@@ -14,8 +14,8 @@ func TestFindingsOfPortsFilesAndLimits(t *testing.T) {
 	port := func(p admin.Prospect) func(*Facts) {
 		return reporting(func(r *admin.NodeReport) { r.Prospects = []admin.Prospect{p} })
 	}
-	files := func(fault admin.TLSFault, certificates ...admin.Certificate) func(*Facts) {
-		return reporting(func(r *admin.NodeReport) { r.TLSFaults, r.Certificates = []admin.TLSFault{fault}, certificates })
+	files := func(fault admin.TLSFault, checkCertificates ...admin.Certificate) func(*Facts) {
+		return reporting(func(r *admin.NodeReport) { r.TLSFaults, r.Certificates = []admin.TLSFault{fault}, checkCertificates })
 	}
 	full, missing := admin.Refusal{Kind: admin.RefusalPortFull, Text: "full"}, admin.Refusal{Kind: admin.RefusalDefault, Text: "gone"}
 	stops := admin.TLSFault{Kind: admin.TLSStopsStart, Text: "ca.pem is empty"}

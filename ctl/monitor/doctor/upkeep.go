@@ -14,8 +14,8 @@ import (
 // oldBackup is the age of the last backup at which a nightly one has been missed. The alert WarrenBackupOld uses the same threshold.
 const oldBackup = 26 * time.Hour
 
-// certificates reports the certificates that are due for renewal, unusable, or not valid yet.
-func (e *examination) certificates() {
+// checkCertificates reports the certificates that are due for renewal, unusable, or not valid yet.
+func (e *examination) checkCertificates() {
 	for _, n := range e.Cluster.Nodes {
 		seen := map[[3]string]bool{} // several listeners may share a file
 		for _, c := range e.Reports[n.Name].Certificates {

@@ -74,9 +74,9 @@ func directories(root fs.FS, controller string) (all []string) {
 		switch {
 		case len(fields) < 3:
 		case fields[1] == "":
-			all = append(all, findMount(string(table), "cgroup2", "").upwards(fields[2])...)
+			all = append(all, findMount(string(table), "cgroup2", "").dirsUpToRoot(fields[2])...)
 		case slices.Contains(strings.Split(fields[1], ","), controller):
-			all = append(all, findMount(string(table), "cgroup", controller).upwards(fields[2])...)
+			all = append(all, findMount(string(table), "cgroup", controller).dirsUpToRoot(fields[2])...)
 		}
 	}
 	return all
@@ -108,8 +108,8 @@ func findMount(table, fsType, controller string) mount {
 	return found
 }
 
-// upwards returns the directories of a group and of each of its ancestors that is visible in the mount.
-func (m mount) upwards(group string) (all []string) {
+// dirsUpToRoot returns the directories of a group and of each of its ancestors that is visible in the mount.
+func (m mount) dirsUpToRoot(group string) (all []string) {
 	below, inside := strings.CutPrefix(group+"/", strings.TrimSuffix(m.group, "/")+"/")
 	if !inside {
 		below = ""

@@ -3,8 +3,8 @@ package memory
 import "context"
 
 const (
-	// freeListing is how many bytes of rows a listing may collect without reserving memory, so that small listings never wait.
-	freeListing = 1 << 20
+	// unchargedListing is how many bytes of rows a listing may collect without reserving memory, so that small listings never wait.
+	unchargedListing = 1 << 20
 	// listingRoom is how many bytes a larger listing reserves at once. It cannot know its final size, and must not wait for the pool a
 	// second time.
 	listingRoom = 16 << 20
@@ -18,10 +18,10 @@ type Listing struct {
 	size, held int64
 }
 
-// Add counts a row. When the listing first exceeds freeListing, Add waits for room in the pool. It fails only when ctx ends.
+// Add counts a row. When the listing first exceeds unchargedListing, Add waits for room in the pool. It fails only when ctx ends.
 func (l *Listing) Add(ctx context.Context, bytes int64) error {
 	l.size += bytes
-	if l.size <= max(freeListing, l.held) {
+	if l.size <= max(unchargedListing, l.held) {
 		return nil
 	}
 	if l.held > 0 {

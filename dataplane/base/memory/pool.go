@@ -20,8 +20,8 @@ type Pool struct {
 	waiting     atomic.Int64 // the length of line
 	onFull      func()
 
-	mu   sync.Mutex
-	line list.List // the waiting requests, as *Ticket
+	mu       sync.Mutex
+	waitList list.List // the waiting requests, as *Ticket
 }
 
 // Ticket is a request that waits for room in a pool.
@@ -47,7 +47,7 @@ func (p *Pool) OnFull(f func()) { p.onFull = f }
 // SetLimit changes the limit. Bytes that were already granted stay granted.
 func (p *Pool) SetLimit(bytes int64) {
 	p.limit.Store(max(bytes, 1))
-	p.serve()
+	p.grantWaiting()
 }
 
 // Limit is the pool's size in bytes.
@@ -72,22 +72,24 @@ func (p *Pool) Full() bool {
 }
 
 // TryTake reserves the bytes if that is possible without waiting, and reports whether it did.
-func (p *Pool) TryTake(bytes int64) bool { return p == nil || p.waiting.Load() == 0 && p.take(bytes) }
+func (p *Pool) TryTake(bytes int64) bool {
+	return p == nil || p.waiting.Load() == 0 && p.tryReserve(bytes)
+}
 
-func (p *Pool) take(bytes int64) bool {
+func (p *Pool) tryReserve(bytes int64) bool {
 	for {
 		used := p.used.Load()
 		if used >= p.limit.Load() {
 			return false
 		}
 		if p.used.CompareAndSwap(used, used+bytes) {
-			p.noteUse(used + bytes)
+			p.notifyIfFull(used + bytes)
 			return true
 		}
 	}
 }
 
-func (p *Pool) noteUse(used int64) {
+func (p *Pool) notifyIfFull(used int64) {
 	if p.onFull != nil && used >= p.limit.Load() {
 		p.onFull()
 	}
@@ -96,7 +98,7 @@ func (p *Pool) noteUse(used int64) {
 // Add counts bytes that are in memory already, whether there is room or not.
 func (p *Pool) Add(bytes int64) {
 	if p != nil && bytes != 0 {
-		p.noteUse(p.used.Add(bytes))
+		p.notifyIfFull(p.used.Add(bytes))
 	}
 }
 
@@ -104,14 +106,14 @@ func (p *Pool) Add(bytes int64) {
 func (p *Pool) Give(bytes int64) {
 	if p != nil && bytes != 0 {
 		p.used.Add(-bytes)
-		p.serve()
+		p.grantWaiting()
 	}
 }
 
-// serve grants waiting requests as long as the pool has room.
-func (p *Pool) serve() {
+// grantWaiting grants waiting requests as long as the pool has room.
+func (p *Pool) grantWaiting() {
 	for p.waiting.Load() > 0 && p.used.Load() < p.limit.Load() {
-		t := p.next()
+		t := p.reserveForFirst()
 		if t == nil {
 			return
 		}
@@ -119,15 +121,16 @@ func (p *Pool) serve() {
 	}
 }
 
-func (p *Pool) next() *Ticket {
+// reserveForFirst reserves the bytes of the oldest waiting request, and removes it from the list. It returns nil if none waits, or the pool is full.
+func (p *Pool) reserveForFirst() *Ticket {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	first := p.line.Front()
+	first := p.waitList.Front()
 	if first == nil {
 		return nil
 	}
 	t := first.Value.(*Ticket)
-	if !p.take(t.bytes) {
+	if !p.tryReserve(t.bytes) {
 		return nil
 	}
 	t.leave()
@@ -139,17 +142,17 @@ func (p *Pool) next() *Ticket {
 func (p *Pool) Enqueue(bytes int64, who string, granted func()) *Ticket {
 	t := &Ticket{pool: p, bytes: bytes, who: who, granted: granted}
 	p.mu.Lock()
-	t.place = p.line.PushBack(t)
+	t.place = p.waitList.PushBack(t)
 	p.waiting.Add(1)
 	p.mu.Unlock()
-	p.serve()
-	p.noteUse(p.used.Load())
+	p.grantWaiting()
+	p.notifyIfFull(p.used.Load())
 	return t
 }
 
 // leave removes the ticket from the waiting line. The caller holds the pool's lock.
 func (t *Ticket) leave() {
-	t.pool.line.Remove(t.place)
+	t.pool.waitList.Remove(t.place)
 	t.pool.waiting.Add(-1)
 	t.place = nil
 }
@@ -220,8 +223,8 @@ type Usage struct {
 func (p *Pool) Usage() Usage {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	u := Usage{Used: max(p.used.Load(), 0), Limit: p.limit.Load(), Waiting: p.line.Len()}
-	for e := p.line.Front(); e != nil && len(u.Waiters) < namedWaiters; e = e.Next() {
+	u := Usage{Used: max(p.used.Load(), 0), Limit: p.limit.Load(), Waiting: p.waitList.Len()}
+	for e := p.waitList.Front(); e != nil && len(u.Waiters) < namedWaiters; e = e.Next() {
 		if who := e.Value.(*Ticket).who; !slices.Contains(u.Waiters, who) {
 			u.Waiters = append(u.Waiters, who)
 		}

@@ -31,8 +31,8 @@ func Afford(wanted int) int {
 // offered while the node waits for the client; an offered connection may be closed in favour of a new one. The methods of Set and Place may
 // be called from any goroutine.
 type Set struct {
-	size int
-	left chan struct{} // signalled when a place becomes free
+	size       int
+	placeFreed chan struct{} // signalled when a place becomes free
 
 	mu    sync.Mutex
 	taken map[*Place]struct{}
@@ -48,7 +48,7 @@ type Place struct {
 
 // New returns a Set with size places.
 func New(size int) *Set {
-	return &Set{size: size, left: make(chan struct{}, 1), taken: map[*Place]struct{}{}}
+	return &Set{size: size, placeFreed: make(chan struct{}, 1), taken: map[*Place]struct{}{}}
 }
 
 // Take waits for a place for a newly accepted connection. The place starts as offered. If no place is free, Take closes the oldest offered
@@ -59,7 +59,7 @@ func (s *Set) Take(ctx context.Context, conn net.Conn) (*Place, error) {
 		p.host = tcp.IP.String()
 	}
 	for {
-		yielded, wait := s.try(p)
+		yielded, wait := s.tryPlace(p)
 		if yielded != nil {
 			_ = yielded.conn.Close() // the goroutine that reads it gets an error
 		}
@@ -67,7 +67,7 @@ func (s *Set) Take(ctx context.Context, conn net.Conn) (*Place, error) {
 			return p, nil
 		}
 		select {
-		case <-s.left:
+		case <-s.placeFreed:
 		case <-time.After(wait):
 		case <-ctx.Done():
 			_ = conn.Close() // nothing was written to it
@@ -76,13 +76,13 @@ func (s *Set) Take(ctx context.Context, conn net.Conn) (*Place, error) {
 	}
 }
 
-// try gives p a place, and returns the connection that it has evicted for p, if any. If it cannot, it returns how long to wait before the
+// tryPlace gives p a place, and returns the connection that it has evicted for p, if any. If it cannot, it returns how long to wait before the
 // next attempt.
-func (s *Set) try(p *Place) (yielded *Place, wait time.Duration) {
+func (s *Set) tryPlace(p *Place) (yielded *Place, wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.taken) >= s.size {
-		yielded = s.nextToYield()
+		yielded = s.nextToEvict()
 		if yielded == nil {
 			return nil, minHold
 		}
@@ -96,8 +96,8 @@ func (s *Set) try(p *Place) (yielded *Place, wait time.Duration) {
 	return yielded, 0
 }
 
-// nextToYield chooses the place to evict, or returns nil if all places are kept. The caller holds mu.
-func (s *Set) nextToYield() (next *Place) {
+// nextToEvict chooses the place to evict, or returns nil if all places are kept. The caller holds mu.
+func (s *Set) nextToEvict() (next *Place) {
 	offers, most := map[string]int{}, 0
 	for p := range s.taken {
 		if !p.offered.IsZero() {
@@ -114,12 +114,12 @@ func (s *Set) nextToYield() (next *Place) {
 }
 
 // Keep marks the connection as being served, so that it is not evicted.
-func (p *Place) Keep() { p.offer(time.Time{}) }
+func (p *Place) Keep() { p.setOffered(time.Time{}) }
 
 // Offer marks the connection as waiting for its client, so that it may be closed in favour of another.
-func (p *Place) Offer() { p.offer(time.Now()) }
+func (p *Place) Offer() { p.setOffered(time.Now()) }
 
-func (p *Place) offer(since time.Time) {
+func (p *Place) setOffered(since time.Time) {
 	p.set.mu.Lock()
 	defer p.set.mu.Unlock()
 	p.offered = since
@@ -131,7 +131,7 @@ func (p *Place) Leave() {
 	defer p.set.mu.Unlock()
 	delete(p.set.taken, p)
 	select {
-	case p.set.left <- struct{}{}:
+	case p.set.placeFreed <- struct{}{}:
 	default:
 	}
 }

@@ -51,6 +51,7 @@ func (s *Shares) Take(ctx context.Context, user string, amount int64) (release f
 	w := &waiter{user: user, amount: amount, granted: make(chan struct{})}
 	s.waiting = append(s.waiting, w)
 	s.mu.Unlock()
+	// While the request waits, its connection may be closed in favour of a new one.
 	defer Lend(ctx)()
 	select {
 	case <-w.granted:
@@ -81,6 +82,7 @@ func (s *Shares) grant(user string, amount int64) bool {
 	return true
 }
 
+// release gives an amount back, and grants the waiting requests that now fit, oldest first.
 func (s *Shares) release(user string, amount int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

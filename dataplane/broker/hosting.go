@@ -144,7 +144,7 @@ var _ queueproxy.Node = proxyNode{}
 
 // Queue implements queueproxy.Node.
 func (p proxyNode) Queue(id backingqueue.ID) (*state.Queue, bool) {
-	return currentIncarnation{p.inc.node}.queue(id)
+	return currentInc{p.inc.node}.queue(id)
 }
 
 // Had implements queueproxy.Node.
@@ -290,7 +290,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 // newClients returns the service that asks all nodes about their clients.
 func newClients(n *Node) *clients.Cluster {
 	return &clients.Cluster{
-		Self: n.cfg.Node, Links: n.links, Log: n.log, Nodes: currentIncarnation{n}.upNodes,
+		Self: n.cfg.Node, Links: n.links, Log: n.log, Nodes: currentInc{n}.upNodes,
 		Reachable: func(node string) bool { return n.detector.Reachable(node) && !n.links.Silent(node) },
 		Silent:    n.Silent,
 		Server: func() *clients.Server {
@@ -303,7 +303,7 @@ func newClients(n *Node) *clients.Cluster {
 }
 
 // upNodes returns the names of the nodes that are up.
-func (p currentIncarnation) upNodes() (names []string) {
+func (p currentInc) upNodes() (names []string) {
 	p.meta.View(func(s *state.State) {
 		for _, node := range s.Nodes() {
 			if node.Status.Up() {

@@ -36,7 +36,7 @@ func (inc *incarnation) runFirehose() {
 // AdmitClients opens the listeners for clients, which Config.HoldClients has kept closed.
 func (n *Node) AdmitClients() {
 	n.admitted.Store(true)
-	currentIncarnation{n}.updateClients()
+	currentInc{n}.updateClients()
 }
 
 // HoldsClients says whether the node waits for AdmitClients.

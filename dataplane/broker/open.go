@@ -118,7 +118,7 @@ func (n *Node) openStorage(messages string) error {
 	n.Alarms = alarms.New(alarms.Config{
 		Machine: n.machine,
 		Self:    n.cfg.Node, Log: n.log, Store: n.storage, Links: n.links, Up: n.peerUp, Memory: n.cfg.MemoryLimit, DiskFree: n.cfg.DiskFree,
-		Flood: flood, Pools: pools, Spool: disk, Changed: currentIncarnation{n}.updateClients, Event: n.Events.PublishShared,
+		Flood: flood, Pools: pools, Spool: disk, Changed: currentInc{n}.updateClients, Event: n.Events.PublishShared,
 	})
 	n.backups.Pool, n.backups.Spool = pools.Backups, n.Alarms.Pager.Spool()
 	return nil
@@ -218,7 +218,7 @@ func (n *Node) openMetadata() (err error) {
 
 // openParts makes the parts that build on the links, the metadata and the store of messages.
 func (n *Node) openParts() {
-	here := currentIncarnation{n}
+	here := currentInc{n}
 	n.relay = relay.New(n.log, n.links, here.relay)
 	n.Proposer = proposer.New(proposer.Config{
 		Self: n.cfg.Node, Log: n.log, Metadata: guardQuotas(n.meta, n.cfg.Quotas), Links: n.links, Up: here.context,
@@ -232,7 +232,7 @@ func (n *Node) openParts() {
 	})
 	n.Maintenance = &maintenance.Maintenance{Self: n.cfg.Node, Metadata: n.Proposer, Group: n.meta, Node: here, Disk: n.data}
 	n.Masters = queueadmin.New(n.cfg.Node, logcategory.Mirroring.Of(n.log), n.Proposer,
-		queuehost.Remote{Caller: n.links, Self: n.cfg.Node, Host: currentIncarnation{n}.queues}, n, n.Alarms.Pools.Histories)
+		queuehost.Remote{Caller: n.links, Self: n.cfg.Node, Host: currentInc{n}.queues}, n, n.Alarms.Pools.Histories)
 	n.Triage = newTriage(n)
 	n.Salvage = quarantine.New(quarantine.Config{
 		Self: n.cfg.Node, Log: n.log, Store: n.storage, Queue: here.queue, Present: here.salvage, Propose: n.Proposer.Propose,
@@ -274,7 +274,7 @@ func Start(cfg Config) (*Node, error) {
 func (n *Node) readCertificates() error {
 	var ofListeners, ofAccounts error
 	n.listeners, ofListeners = clients.NewListeners(n.cfg.Config, n.machine, n.log)
-	n.Accounts, ofAccounts = accounts.New(n.cfg.Auth, currentIncarnation{n}.user, n.log)
+	n.Accounts, ofAccounts = accounts.New(n.cfg.Auth, currentInc{n}.user, n.log)
 	return errors.Join(ofListeners, ofAccounts)
 }
 

@@ -86,10 +86,10 @@ func TestWhatANewClusterBeginsWith(t *testing.T) {
 			check(t, err)
 			_, err = c.declare("own", nil).QueueDeclare("other", true, false, false, false, nil)
 			fails(t, err, "ACCESS_REFUSED")
-			if name, tags := c.conn.Properties["cluster_name"], (currentIncarnation{a.Node}).user("ops").Tags; name != "ours" || fmt.Sprint(tags) != "[monitoring]" {
+			if name, tags := c.conn.Properties["cluster_name"], (currentInc{a.Node}).user("ops").Tags; name != "ours" || fmt.Sprint(tags) != "[monitoring]" {
 				t.Errorf("cluster %v, tags %v", name, tags)
 			}
-			if (currentIncarnation{a.Node}).user("guest") != nil {
+			if (currentInc{a.Node}).user("guest") != nil {
 				t.Error("there is a guest")
 			}
 			stopAll(a)

@@ -10,12 +10,12 @@ import (
 	"warren/metadata/state"
 )
 
-// currentIncarnation gives the parts that live as long as the node access to its current incarnation. An incarnation is one life of the node as a
+// currentInc gives the parts that live as long as the node access to its current incarnation. An incarnation is one life of the node as a
 // member of its cluster, and there is none while the node takes no part.
-type currentIncarnation struct{ *Node }
+type currentInc struct{ *Node }
 
 // queues returns the host of this node's copies, nil while the node takes no part in its cluster.
-func (p currentIncarnation) queues() *queuehost.Host {
+func (p currentInc) queues() *queuehost.Host {
 	if inc := p.current.Load(); inc != nil {
 		return inc.queues
 	}
@@ -23,7 +23,7 @@ func (p currentIncarnation) queues() *queuehost.Host {
 }
 
 // context implements proposer's Config.Up. It returns the current incarnation's context, or nil.
-func (p currentIncarnation) context() context.Context {
+func (p currentInc) context() context.Context {
 	if inc := p.current.Load(); inc != nil {
 		return inc.ctx
 	}
@@ -31,7 +31,7 @@ func (p currentIncarnation) context() context.Context {
 }
 
 // relay returns the current incarnation's endpoint of the relay, or nil. It is the argument present of relay.New.
-func (p currentIncarnation) relay() *relay.Local {
+func (p currentInc) relay() *relay.Local {
 	if inc := p.current.Load(); inc != nil {
 		return &inc.relay
 	}
@@ -39,7 +39,7 @@ func (p currentIncarnation) relay() *relay.Local {
 }
 
 // CloseClients implements maintenance.Node.
-func (p currentIncarnation) CloseClients() {
+func (p currentInc) CloseClients() {
 	if inc := p.current.Load(); inc != nil {
 		inc.listenersResumed.Store(false)
 		inc.clients.Follow()
@@ -47,21 +47,21 @@ func (p currentIncarnation) CloseClients() {
 }
 
 // HandOverMasters implements maintenance.Node.
-func (p currentIncarnation) HandOverMasters(ctx context.Context) {
+func (p currentInc) HandOverMasters(ctx context.Context) {
 	if inc := p.current.Load(); inc != nil {
 		inc.handOverMasters(ctx, inc.queues.SpreadMasters)
 	}
 }
 
 // updateClients makes the listeners and the clients follow the node's current alarms and pauses.
-func (p currentIncarnation) updateClients() {
+func (p currentInc) updateClients() {
 	if inc := p.current.Load(); inc != nil {
 		inc.clients.Update()
 	}
 }
 
 // salvage implements quarantine.Config.Present.
-func (p currentIncarnation) salvage() (quarantine.Incarnation, bool) {
+func (p currentInc) salvage() (quarantine.Incarnation, bool) {
 	inc := p.current.Load()
 	if inc == nil {
 		return quarantine.Incarnation{}, false
@@ -74,13 +74,13 @@ func (p currentIncarnation) salvage() (quarantine.Incarnation, bool) {
 }
 
 // queue returns a queue's metadata. It implements quarantine.Config.Queue.
-func (p currentIncarnation) queue(id backingqueue.ID) (found *state.Queue, ok bool) {
+func (p currentInc) queue(id backingqueue.ID) (found *state.Queue, ok bool) {
 	p.meta.View(func(s *state.State) { found, ok = s.QueueByID(uint64(id)) })
 	return found, ok
 }
 
 // user returns a user of the cluster, or nil.
-func (p currentIncarnation) user(name string) (u *state.User) {
+func (p currentInc) user(name string) (u *state.User) {
 	p.View(func(s *state.State) { u, _ = s.User(name) })
 	return u
 }

@@ -111,7 +111,7 @@ func TestStreamSurvivesDamageInAllCopiesAtOnce(t *testing.T) {
 					m.rot(rotten[i])
 				}
 				for _, m := range n {
-					r, err := currentIncarnation{m.Node}.queues().ReadStream(t.Context(), m.queue("s").ID, stream.Start{Kind: stream.AtOffset}, nil)
+					r, err := currentInc{m.Node}.queues().ReadStream(t.Context(), m.queue("s").ID, stream.Start{Kind: stream.AtOffset}, nil)
 					check(t, err)
 					ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 					defer cancel()

@@ -10,21 +10,21 @@ import (
 
 // addressBook holds the inter-node address that each node has announced itself (told), and chooses which address to try for each node.
 type addressBook struct {
-	mu        sync.Mutex
-	announced map[string]string
-	turn      int // selects which of an unlinked node's addresses is tried
+	mu   sync.Mutex
+	told map[string]string
+	turn int // selects which of an unlinked node's addresses is tried
 }
 
 func (a *addressBook) note(node, addr string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.announced[node] = addr
+	a.told[node] = addr
 }
 
 func (a *addressBook) announcedBy(node string) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.announced[node]
+	return a.told[node]
 }
 
 // next moves on to the next address of each node that is not linked.
@@ -41,15 +41,15 @@ func (a *addressBook) choose(known map[string][]string, linked func(node string)
 	defer a.mu.Unlock()
 	for _, node := range slices.Sorted(maps.Keys(known)) {
 		addrs := known[node]
-		announced, ok := a.announced[node]
-		if ok && !slices.Contains(addrs, announced) {
-			addrs = append([]string{announced}, addrs...)
+		told, ok := a.told[node]
+		if ok && !slices.Contains(addrs, told) {
+			addrs = append([]string{told}, addrs...)
 		}
 		addr := addrs[a.turn%len(addrs)]
 		if linked(node) {
 			addr = addrs[0]
 			if ok {
-				addr = announced
+				addr = told
 			}
 		}
 		peers = append(peers, link.Peer{Node: node, Addr: addr})

@@ -431,7 +431,7 @@ func TestCheckWitness(t *testing.T) {
 
 // A node that is linked is where it says; of others every address is tried in turn.
 func TestChoose(t *testing.T) {
-	book := addressBook{announced: map[string]string{"a": "a:9"}}
+	book := addressBook{told: map[string]string{"a": "a:9"}}
 	known := map[string][]string{"a": {"a:1", "a:2"}, "b": {"b:1", "b:2"}}
 	choose := func(linked bool) string {
 		book.next()

@@ -15,7 +15,7 @@ import (
 // nodes' questions only after Open.
 func New(cfg Config) *Members {
 	m := &Members{
-		cfg: cfg, shunned: cfg.Data.Identity().Shunned, addresses: addressBook{announced: map[string]string{cfg.Self: cfg.Address}}, leaving: map[string]uint64{},
+		cfg: cfg, shunned: cfg.Data.Identity().Shunned, addresses: addressBook{told: map[string]string{cfg.Self: cfg.Address}}, leaving: map[string]uint64{},
 		listenUntil: time.Now().Add(cfg.Listen), callers: map[string]datadir.Caller{}, rivals: map[string]time.Time{},
 		called: make(chan struct{}, 1), peersChanged: make(chan struct{}, 1),
 		beganEmpty: cfg.Data.Identity().Cluster == "" && len(cfg.Peers) > 1,

@@ -8,8 +8,8 @@ type Deque[T any] struct {
 	n    int
 }
 
-// keep is how many elements an empty Deque may hold memory for.
-const keep = 1024
+// keptCapacity is how many elements an empty Deque may hold memory for.
+const keptCapacity = 1024
 
 // Len returns the number of elements.
 func (d *Deque[T]) Len() int { return d.n }
@@ -43,7 +43,7 @@ func (d *Deque[T]) Pop() T {
 	*d.At(0) = zero
 	d.head = (d.head + 1) & (len(d.buf) - 1)
 	d.n--
-	if d.n == 0 && len(d.buf) > keep {
+	if d.n == 0 && len(d.buf) > keptCapacity {
 		d.buf, d.head = nil, 0
 	}
 	return v

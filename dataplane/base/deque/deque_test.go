@@ -40,7 +40,7 @@ func TestDeque(t *testing.T) {
 	for d.Len() > 0 {
 		d.Pop()
 	}
-	if len(d.buf) > keep {
+	if len(d.buf) > keptCapacity {
 		t.Errorf("empty, and keeps %d", len(d.buf))
 	}
 }

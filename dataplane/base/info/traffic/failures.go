@@ -10,7 +10,7 @@ import (
 type Failures struct {
 	from              clock.Even
 	rejected, dropped uint64             // the counts at the time from
-	grown             bool               // a count has grown since the time from
+	countsGrew        bool               // a count has grown since the time from
 	rates             *info.FailureRates // nil while unknown; never changed in place, because callers keep the pointer
 }
 
@@ -30,9 +30,9 @@ func (f *Failures) Measure(now clock.Even, rejected, dropped uint64) *info.Failu
 		measured := &info.FailureRates{Rejected: float64(rejected-f.rejected) / seconds, Dropped: float64(dropped-f.dropped) / seconds}
 		*f = Failures{from: now, rejected: rejected, dropped: dropped, rates: measured}
 	}
-	f.grown = rejected != f.rejected || dropped != f.dropped
+	f.countsGrew = rejected != f.rejected || dropped != f.dropped
 	return f.rates
 }
 
 // Still reports whether the rates are zero, and will stay zero as long as the counts do not change.
-func (f *Failures) Still() bool { return f.rates != nil && *f.rates == noFailures && !f.grown }
+func (f *Failures) Still() bool { return f.rates != nil && *f.rates == noFailures && !f.countsGrew }

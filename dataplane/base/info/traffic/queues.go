@@ -34,19 +34,20 @@ func (r *Register) QueueTypesOf(protocol string) *ByQueueType {
 func (r *Register) QueueTypes() (all []info.QueueTraffic) {
 	for i, protocol := range info.GlobalLabels() {
 		last := info.TypeQoS0
+		// The first label is AMQP 0-9-1, which has streams. The others are MQTT, which has subscribers without a queue instead.
 		if i == 0 {
 			last = "stream"
 		}
 		for _, name := range []string{"classic", "quorum", last} {
-			all = append(all, info.QueueTraffic{Protocol: protocol, Type: name, Messages: r.queueTypes[protocol].Of(name).counted()})
+			all = append(all, info.QueueTraffic{Protocol: protocol, Type: name, Messages: r.queueTypes[protocol].Of(name).countsOnly()})
 		}
 	}
 	return all
 }
 
-func (m *Meter) counted() info.Messages {
+func (m *Meter) countsOnly() info.Messages {
 	t := m.tally()
-	return info.Messages{Counts: used(t[:])}
+	return info.Messages{Counts: trimZeros(t[:])}
 }
 
 // Streams counts the messages that the node's consumers read from each stream, because a stream's master does not learn of these reads. Its
@@ -68,7 +69,7 @@ func (s *Streams) Forget(vhost, name string) { s.meters.Delete(streamName{vhost,
 func (s *Streams) All() (all []info.QueueTraffic) {
 	for key, m := range s.meters.Range {
 		n := key.(streamName)
-		all = append(all, info.QueueTraffic{Type: "stream", VHost: n.vhost, Name: n.name, Messages: m.(*Meter).counted()})
+		all = append(all, info.QueueTraffic{Type: "stream", VHost: n.vhost, Name: n.name, Messages: m.(*Meter).countsOnly()})
 	}
 	slices.SortFunc(all, func(a, b info.QueueTraffic) int {
 		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name, b.Name))

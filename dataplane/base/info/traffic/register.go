@@ -81,7 +81,7 @@ type Register struct {
 // NewRegister makes a register.
 func NewRegister() *Register {
 	r := &Register{Clock: clock.Lone(time.Now), open: map[*Meter]struct{}{}, sums: map[key]*sum{}, ofExchange: map[key]map[*Meter]struct{}{}}
-	r.Node = r.meter(key{})
+	r.Node = r.openMeter(key{})
 	r.protocols = map[string]*Tally{}
 	for _, name := range info.ProtocolLabels() {
 		r.protocols[name] = &Tally{}
@@ -96,7 +96,7 @@ func NewRegister() *Register {
 // Channel opens the meter of a channel. Every meter has to be closed.
 func (r *Register) Channel(vhost string) *Meter {
 	r.Node.Count(info.ChannelCreated, 1)
-	return r.meter(key{vhost: vhost})
+	return r.openMeter(key{vhost: vhost})
 }
 
 // Attribute makes a channel's new meter also count towards a protocol; see info.ProtocolLabel.
@@ -121,10 +121,10 @@ func (r *Register) Protocols() (all []info.ProtocolTraffic) {
 
 // Exchange opens a meter for the publishes of one channel to one exchange.
 func (r *Register) Exchange(vhost, exchange string) *Meter {
-	return r.meter(key{vhost, exchange, true})
+	return r.openMeter(key{vhost, exchange, true})
 }
 
-func (r *Register) meter(k key) *Meter {
+func (r *Register) openMeter(k key) *Meter {
 	m := &Meter{key: k}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -232,14 +232,14 @@ func (r *Register) Run(ctx context.Context) {
 	for {
 		select {
 		case <-tick.C:
-			r.roll(r.Clock.Time())
+			r.rollWindows(r.Clock.Time())
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-func (r *Register) roll(now clock.Even) {
+func (r *Register) rollWindows(now clock.Even) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for m := range r.open {

@@ -55,14 +55,14 @@ func (w *Window) Still(t *Tally) bool { return *w.measured() == measured{base: *
 
 // Messages returns counts and rates.
 func (w *Window) Messages(t *Tally) info.Messages {
-	return info.Messages{Counts: used(t[:]), Rates: used(w.measured().rates[:])}
+	return info.Messages{Counts: trimZeros(t[:]), Rates: trimZeros(w.measured().rates[:])}
 }
 
 // Since returns when the tally last grew or, if it never did, when counting began. It is 0 before the first Roll.
 func (w *Window) Since() clock.Even { return w.since }
 
-// used returns a copy of all without trailing zeros, or nil if all values are zero.
-func used[T uint64 | float64](all []T) []T {
+// trimZeros returns a copy of all without trailing zeros, or nil if all values are zero.
+func trimZeros[T uint64 | float64](all []T) []T {
 	n := len(all)
 	for n > 0 && all[n-1] == 0 {
 		n--

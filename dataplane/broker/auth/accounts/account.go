@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// maxConcurrentRequests limits the concurrent requests to one external service. Further requests wait for their turn.
-	maxConcurrentRequests = 64
+	// maxRequests limits the concurrent requests to one external service. Further requests wait for their turn.
+	maxRequests = 64
 	// requestTimeout is the timeout of a whole login, across all services, and of one permission check.
 	requestTimeout = 10 * time.Second
 )

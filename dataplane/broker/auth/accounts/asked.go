@@ -14,13 +14,13 @@ import (
 // askedService wraps an external authentication service with a cache, a limit on concurrent requests, and a health watch. If the service is slow
 // or down, it delays only the logins that need it.
 type askedService struct {
-	name          string
-	log           *slog.Logger
-	service       service
-	approvalCache *approvalCache
-	slots         chan struct{}
-	watch         *watch
-	grace         time.Duration // see config.Auth.OutageGrace
+	name      string
+	log       *slog.Logger
+	service   service
+	approvals *approvals
+	slots     chan struct{}
+	watch     *watch
+	grace     time.Duration // see config.Auth.OutageGrace
 }
 
 // acquireSlot waits for a free slot among the concurrent requests to the service. ok is false if ctx ends first.
@@ -35,8 +35,8 @@ func (a *askedService) acquireSlot(ctx context.Context) (done func(), ok bool) {
 
 // logIn asks the service, unless the cache shows that it has recently accepted the same login. It returns nil if the login is refused.
 func (a *askedService) logIn(ctx context.Context, name, password string, from Device) *Account {
-	key := a.approvalCache.key(a.name, name, password, from.ClientID, from.VHost)
-	if known, _ := a.approvalCache.get(key); known != nil {
+	key := a.approvals.key(a.name, name, password, from.ClientID, from.VHost)
+	if known, _ := a.approvals.get(key); known != nil {
 		return known
 	}
 	done, ok := a.acquireSlot(ctx)
@@ -45,7 +45,7 @@ func (a *askedService) logIn(ctx context.Context, name, password string, from De
 		return nil
 	}
 	defer done()
-	era, began := a.approvalCache.currentEra(), time.Now()
+	era, began := a.approvals.currentEra(), time.Now()
 	who, err := a.service.logIn(ctx, name, password, from)
 	a.note(began, err)
 	if err != nil {
@@ -53,7 +53,7 @@ func (a *askedService) logIn(ctx context.Context, name, password string, from De
 		return nil
 	}
 	if who != nil && who.Pass == nil { // tokens are not cached, because checking one needs no request
-		a.approvalCache.put(key, who, era)
+		a.approvals.put(key, who, era)
 	}
 	return who
 }

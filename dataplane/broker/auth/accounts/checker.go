@@ -13,29 +13,29 @@ import (
 
 // Checker checks logins. All methods may be called from any goroutine.
 type Checker struct {
-	log           *slog.Logger
-	find          func(name string) *state.User
-	backends      []config.AuthBackend
-	services      map[string]*askedService
-	endings       endings
-	approvalCache *approvalCache
+	log         *slog.Logger
+	find        func(name string) *state.User
+	backends    []config.AuthBackend
+	services    map[string]*askedService
+	revocations revocations
+	approvals   *approvals
 }
 
 // New makes a checker. find returns a user of the cluster, or nil. Error: a file that the configuration names cannot be used.
 func New(cfg config.Auth, find func(name string) *state.User, log *slog.Logger) (*Checker, error) {
 	c := &Checker{log: log, find: find, backends: cfg.Backends, services: map[string]*askedService{}}
-	approvalCache, err := newApprovalCache(cfg.CacheTTL)
+	approvals, err := newApprovals(cfg.CacheTTL)
 	if err != nil {
 		return nil, err
 	}
-	c.approvalCache = approvalCache
+	c.approvals = approvals
 	for _, b := range cfg.Backends {
 		for _, name := range []string{b.Authn, b.Authz} {
 			if name == config.BackendInternal || c.services[name] != nil {
 				continue
 			}
 			a := &askedService{
-				name: name, log: log, approvalCache: approvalCache, slots: make(chan struct{}, maxConcurrentRequests), watch: newWatch(), grace: cfg.OutageGrace,
+				name: name, log: log, approvals: approvals, slots: make(chan struct{}, maxRequests), watch: newWatch(), grace: cfg.OutageGrace,
 			}
 			if a.service, err = newService(name, cfg, a); err != nil {
 				return nil, err
@@ -81,10 +81,10 @@ func (c *Checker) Certified(ctx context.Context, name string) *Account {
 func (c *Checker) firstAccepting(ctx context.Context, name, password string, from Device) *Account {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	mark := c.endings.mark()
+	mark := c.revocations.mark()
 	for _, b := range c.backends {
 		if a := c.logInWithEntry(ctx, b, name, password, from); a != nil {
-			l := &login{endings: &c.endings, user: a.Name, mark: mark, tags: a.sources}
+			l := &login{revocations: &c.revocations, user: a.Name, mark: mark, tags: a.sources}
 			if ignoresSpelling(b) {
 				l.inDirectory = directoryName(a.Name)
 			}

@@ -130,7 +130,7 @@ func (d *directory) lookUp(s *ldapSession, as config.LDAPBind, vars variables) (
 
 // entriesOfUser searches below the lookup's base for the entries that have the user's name.
 func (s *ldapSession) entriesOfUser(as config.LDAPBind, vars variables) ([]*ldap.Entry, error) {
-	filter := equalityFilter(s.cfg.LookupAttribute, vars.fill(s.cfg.DNPattern))
+	filter := eqFilter(s.cfg.LookupAttribute, vars.fill(s.cfg.DNPattern))
 	entries, err := s.search(as, s.cfg.LookupBase, ldap.ScopeWholeSubtree, filter, noAttributes)
 	if err != nil {
 		return nil, fmt.Errorf("look the user up below auth_ldap.dn_lookup_base: %w", err)

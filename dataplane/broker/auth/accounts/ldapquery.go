@@ -83,7 +83,7 @@ func (e evaluation) boolean(q config.LDAPQuery) (bool, error) {
 	case config.QueryExists:
 		return e.entryMatches(q.Texts[0], anyEntry)
 	case config.QueryInGroup:
-		return e.entryMatches(q.Texts[0], equalityFilter(q.Texts[1], e.user.dn))
+		return e.entryMatches(q.Texts[0], eqFilter(q.Texts[1], e.user.dn))
 	case config.QueryInNestedGroup:
 		return e.inNestedGroup(e.vars.fillDN(q.Texts[0]), q.Texts[1], q.Texts[2])
 	case config.QueryNot:
@@ -144,7 +144,7 @@ func (e evaluation) inNestedGroup(group, attribute, scopeName string) (bool, err
 		if len(members)-1 > maxGroups { // the first is the user
 			return false, fmt.Errorf("%q is in more than %d groups", e.user.dn, maxGroups)
 		}
-		entries, err := e.session.search(e.user.queries, cmp.Or(cfg.GroupBase, cfg.LookupBase), scope, equalityFilter(attribute, members[i]), noAttributes)
+		entries, err := e.session.search(e.user.queries, cmp.Or(cfg.GroupBase, cfg.LookupBase), scope, eqFilter(attribute, members[i]), noAttributes)
 		if err != nil {
 			return false, err
 		}

@@ -178,6 +178,6 @@ func (s *ldapSession) search(as config.LDAPBind, base string, scope int, filter,
 	return result.Entries, nil
 }
 
-func equalityFilter(attribute, value string) string {
+func eqFilter(attribute, value string) string {
 	return "(" + attribute + "=" + ldap.EscapeFilter(value) + ")"
 }

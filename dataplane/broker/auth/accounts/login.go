@@ -10,10 +10,10 @@ import (
 // login and its first operation.
 const revocationTTL = time.Hour
 
-// endings records the users whose logins were revoked. Closing their connections is not enough: a client that has authenticated but not yet
+// revocations records the users whose logins were revoked. Closing their connections is not enough: a client that has authenticated but not yet
 // opened a virtual host, or whose HTTP request is still arriving, is in no list of connections. Endings are numbered, and a login is
 // revoked if a later ending names its user.
-type endings struct {
+type revocations struct {
 	mu    sync.Mutex
 	count uint64
 	last  map[endedName]ending
@@ -32,21 +32,21 @@ type ending struct {
 	at     time.Time
 }
 
-func (e *endings) mark() uint64 {
+func (e *revocations) mark() uint64 {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.count
 }
 
 // ForgetApprovals empties the cache, so that external services are asked again at each user's next login.
-func (c *Checker) ForgetApprovals() { c.approvalCache.forget(func(string) bool { return true }) }
+func (c *Checker) ForgetApprovals() { c.approvals.forget(func(string) bool { return true }) }
 
 // EndLogins ends the logins that a user has made so far, and drops the user's cached approvals; see door.Standing. That includes the logins
 // at an LDAP directory under another spelling of the name.
 func (c *Checker) EndLogins(user string) {
 	c.EndLoginsSpelled(user)
 	if name := directoryName(user); name != "" {
-		c.endings.add(endedName{name: name, inDirectory: true})
+		c.revocations.add(endedName{name: name, inDirectory: true})
 	}
 }
 
@@ -54,7 +54,7 @@ func (c *Checker) EndLogins(user string) {
 // meanwhile.
 func (c *Checker) EndAllLogins() {
 	c.ForgetApprovals()
-	e := &c.endings
+	e := &c.revocations
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.count++
@@ -65,11 +65,11 @@ func (c *Checker) EndAllLogins() {
 func (c *Checker) EndLoginsSpelled(user string) {
 	// The cache is cleared first, so that a login that begins after the ending cannot use a stale entry.
 	inDirectory := directoryName(user)
-	c.approvalCache.forget(func(name string) bool { return directoryName(name) == inDirectory })
-	c.endings.add(endedName{name: user})
+	c.approvals.forget(func(name string) bool { return directoryName(name) == inDirectory })
+	c.revocations.add(endedName{name: user})
 }
 
-func (e *endings) add(user endedName) {
+func (e *revocations) add(user endedName) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.last == nil {
@@ -107,21 +107,21 @@ func externalTags(a *Account) tagSource {
 
 // login implements door.Standing: it reports whether a login has been ended, and the user's current tags.
 type login struct {
-	endings *endings
-	user    string
-	mark    uint64 // how many endings there were before the password was checked
-	tags    []tagSource
+	revocations *revocations
+	user        string
+	mark        uint64 // how many endings there were before the password was checked
+	tags        []tagSource
 	// inDirectory is the directoryName of user, if other spellings mean the same user; else "".
 	inDirectory string
 }
 
 // Ended implements door.Standing.
 func (l *login) Ended() bool {
-	l.endings.mu.Lock()
-	defer l.endings.mu.Unlock()
-	asTyped := l.endings.last[endedName{name: l.user}]
-	inDirectory := l.endings.last[endedName{name: l.inDirectory, inDirectory: true}]
-	return max(asTyped.number, inDirectory.number, l.endings.all) > l.mark
+	l.revocations.mu.Lock()
+	defer l.revocations.mu.Unlock()
+	asTyped := l.revocations.last[endedName{name: l.user}]
+	inDirectory := l.revocations.last[endedName{name: l.inDirectory, inDirectory: true}]
+	return max(asTyped.number, inDirectory.number, l.revocations.all) > l.mark
 }
 
 // Tags implements door.Standing.

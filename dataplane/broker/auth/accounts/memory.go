@@ -13,9 +13,9 @@ import (
 // maxCacheEntries limits the entries in the cache of external services' answers.
 const maxCacheEntries = 10_000
 
-// approvalCache is the node's cache of the logins and permissions that external services have recently allowed. A refused request is always asked
+// approvals is the node's cache of the logins and permissions that external services have recently allowed. A refused request is always asked
 // again.
-type approvalCache struct {
+type approvals struct {
 	ttl  time.Duration
 	salt [32]byte
 
@@ -32,8 +32,8 @@ type cacheEntry struct {
 	until   time.Time
 }
 
-func newApprovalCache(ttl time.Duration) (*approvalCache, error) {
-	m := &approvalCache{ttl: ttl, all: map[[32]byte]cacheEntry{}, refused: map[[32]byte]time.Time{}}
+func newApprovals(ttl time.Duration) (*approvals, error) {
+	m := &approvals{ttl: ttl, all: map[[32]byte]cacheEntry{}, refused: map[[32]byte]time.Time{}}
 	if _, err := rand.Read(m.salt[:]); err != nil {
 		return nil, fmt.Errorf("generate random bytes: %w", err)
 	}
@@ -41,7 +41,7 @@ func newApprovalCache(ttl time.Duration) (*approvalCache, error) {
 }
 
 // key hashes the parts of a request with a salt, so that the cache holds no password.
-func (m *approvalCache) key(parts ...string) (key [32]byte) {
+func (m *approvals) key(parts ...string) (key [32]byte) {
 	h := sha256.New()
 	_, _ = h.Write(m.salt[:]) // writing to a hash never fails
 	for _, p := range parts {
@@ -53,7 +53,7 @@ func (m *approvalCache) key(parts ...string) (key [32]byte) {
 }
 
 // get returns a cached account and its expiry, or nil if there is none.
-func (m *approvalCache) get(key [32]byte) (*Account, time.Time) {
+func (m *approvals) get(key [32]byte) (*Account, time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if r := m.all[key]; time.Now().Before(r.until) {
@@ -62,7 +62,7 @@ func (m *approvalCache) get(key [32]byte) (*Account, time.Time) {
 	return nil, time.Time{}
 }
 
-func (m *approvalCache) refuse(key [32]byte) {
+func (m *approvals) refuse(key [32]byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.refused) >= maxCacheEntries {
@@ -71,20 +71,20 @@ func (m *approvalCache) refuse(key [32]byte) {
 	m.refused[key] = time.Now()
 }
 
-func (m *approvalCache) refusedSince(key [32]byte, since time.Time) bool {
+func (m *approvals) refusedSince(key [32]byte, since time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.refused[key].After(since)
 }
 
-func (m *approvalCache) currentEra() uint64 {
+func (m *approvals) currentEra() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.era
 }
 
 // forget drops the answers about some users.
-func (m *approvalCache) forget(about func(user string) bool) {
+func (m *approvals) forget(about func(user string) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.era++
@@ -92,7 +92,7 @@ func (m *approvalCache) forget(about func(user string) bool) {
 }
 
 // put caches an account that was requested in the given era, and returns the entry's expiry.
-func (m *approvalCache) put(key [32]byte, a *Account, era uint64) time.Time {
+func (m *approvals) put(key [32]byte, a *Account, era uint64) time.Time {
 	now := time.Now()
 	if m.ttl == 0 {
 		return now

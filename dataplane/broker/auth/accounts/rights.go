@@ -25,20 +25,20 @@ type serviceRights struct {
 	// decide asks the service. It returns an error if the service has not answered, and false without an error for a refusal.
 	decide  func(context.Context, door.Question) (bool, error)
 	answers answers
-	lost    atomic.Pointer[func(door.Question)]
+	onLoss  atomic.Pointer[func(door.Question)]
 }
 
 // OnLoss has f called when a login loses a permission that a service had granted it. f must not wait.
 func OnLoss(user door.User, f func(door.Question)) {
 	if r, ok := user.Rights.(*serviceRights); ok {
-		r.lost.Store(&f)
+		r.onLoss.Store(&f)
 	}
 }
 
 // withdraw ends a grant, if there is one.
 func (r *serviceRights) withdraw(q door.Question) {
-	if lost := r.lost.Load(); r.answers.drop(q) && lost != nil {
-		(*lost)(q)
+	if onLoss := r.onLoss.Load(); r.answers.drop(q) && onLoss != nil {
+		(*onLoss)(q)
 	}
 }
 
@@ -54,24 +54,24 @@ func (r *serviceRights) Allows(q door.Question) bool {
 		return true
 	}
 	a := r.askedService
-	key := a.approvalCache.key(a.name, "permission", r.name, r.identity, q.Kind, q.VHost, q.Permission, q.Name, q.RoutingKey,
+	key := a.approvals.key(a.name, "permission", r.name, r.identity, q.Kind, q.VHost, q.Permission, q.Name, q.RoutingKey,
 		q.Address, q.ClientID)
-	if known, until := a.approvalCache.get(key); known != nil {
+	if known, until := a.approvals.get(key); known != nil {
 		r.answers.add(q, until)
 		return true
 	}
-	granted = granted && a.grace > 0 && !a.approvalCache.refusedSince(key, g.given)
+	granted = granted && a.grace > 0 && !a.approvals.refusedSince(key, g.given)
 	if granted && a.watch.hangs() && r.extendGrant(q, g, nil, renewalPause) {
 		return true
 	}
-	era, began := a.approvalCache.currentEra(), time.Now()
+	era, began := a.approvals.currentEra(), time.Now()
 	allowed, err := r.ask(q)
 	switch {
 	case err == nil && allowed:
-		r.answers.add(q, a.approvalCache.put(key, &Account{Name: r.name}, era))
+		r.answers.add(q, a.approvals.put(key, &Account{Name: r.name}, era))
 		return true
 	case err == nil:
-		a.approvalCache.refuse(key)
+		a.approvals.refuse(key)
 		r.withdraw(q)
 		return false
 	// a pause longer than the request keeps the client from waiting all the time

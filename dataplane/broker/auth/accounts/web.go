@@ -42,7 +42,7 @@ func newHTTPBackend(auth config.Auth, a *askedService) (*httpBackend, error) {
 	return &httpBackend{cfg: cfg, askedService: a, authorises: authorises, answersOptions: map[string]bool{}, client: &http.Client{
 		Transport: secure.Transport(&http.Transport{
 			DialContext:         (&net.Dialer{Timeout: cfg.ConnectTimeout}).DialContext,
-			MaxIdleConnsPerHost: maxConcurrentRequests, IdleConnTimeout: time.Minute,
+			MaxIdleConnsPerHost: maxRequests, IdleConnTimeout: time.Minute,
 		}),
 		Timeout:       cfg.Timeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

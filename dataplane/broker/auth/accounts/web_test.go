@@ -113,7 +113,7 @@ func TestServiceHangs(t *testing.T) {
 		})
 		a, began := c.LogIn(t.Context(), "a", "fast"), time.Now()
 		var clients sync.WaitGroup
-		for i := range 4 * maxConcurrentRequests {
+		for i := range 4 * maxRequests {
 			clients.Go(func() {
 				if i%2 == 0 && a.Rights.Allows(reading("q")) || i%2 == 1 && c.LogIn(t.Context(), "a", "slow") != nil {
 					t.Error("allowed without an answer")
@@ -121,7 +121,7 @@ func TestServiceHangs(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		if c.LogIn(t.Context(), "admin", "own") == nil || time.Since(began) > 0 || waiting.Load() != maxConcurrentRequests {
+		if c.LogIn(t.Context(), "admin", "own") == nil || time.Since(began) > 0 || waiting.Load() != maxRequests {
 			t.Errorf("after %v, %d questions wait", time.Since(began), waiting.Load())
 		}
 		clients.Wait()
@@ -134,7 +134,7 @@ func TestServiceHangs(t *testing.T) {
 // Clients choose names and routing keys, so what is remembered has a limit. What has expired goes first.
 func TestMemoryIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, err := newApprovalCache(time.Minute)
+		m, err := newApprovals(time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 func authKeys() []key {
-	timeout := wholeUnits(time.Millisecond, time.Millisecond, day)
+	timeout := whole(time.Millisecond, time.Millisecond, day)
 	return append([]key{
 		{"auth_backends.*", func(p *parser, wild, value string) error { return p.setBackend(wild, value, "authn", "authz") }, showBackends},
 		{"auth_backends.*.authn", func(p *parser, wild, value string) error { return p.setBackend(wild, value, "authn") }, nil},
@@ -17,7 +17,7 @@ func authKeys() []key {
 		{"auth_cache.cached_backend", func(p *parser, _, value string) error { return setPart(&p.cachedBackend, value, "authn", "authz") }, nil},
 		{"auth_cache.cached_backend.authn", func(p *parser, _, value string) error { return setPart(&p.cachedBackend, value, "authn") }, nil},
 		{"auth_cache.cached_backend.authz", func(p *parser, _, value string) error { return setPart(&p.cachedBackend, value, "authz") }, nil},
-		value("auth_cache.cache_ttl", func(c *Config) *time.Duration { return &c.Auth.CacheTTL }, wholeUnits(time.Millisecond, 0, time.Hour)),
+		value("auth_cache.cache_ttl", func(c *Config) *time.Duration { return &c.Auth.CacheTTL }, whole(time.Millisecond, 0, time.Hour)),
 		value("warren.key_files", func(c *Config) *bool { return &c.Auth.GuardKeyFiles }, twoWords("policymaker", "administrator")),
 		value("warren.auth_outage_grace", func(c *Config) *time.Duration { return &c.Auth.OutageGrace }, duration(0)),
 		value("auth_http.user_path", func(c *Config) *string { return &c.Auth.HTTP.UserPath }, optional(httpURL())),
@@ -25,8 +25,8 @@ func authKeys() []key {
 		value("auth_http.resource_path", func(c *Config) *string { return &c.Auth.HTTP.ResourcePath }, optional(httpURL())),
 		value("auth_http.topic_path", func(c *Config) *string { return &c.Auth.HTTP.TopicPath }, optional(httpURL())),
 		value("auth_http.http_method", func(c *Config) *bool { return &c.Auth.HTTP.Post }, twoWords("get", "post")),
-		replacingOff(value("auth_http.request_timeout", func(c *Config) *time.Duration { return &c.Auth.HTTP.Timeout }, timeout), "infinity", "10000"),
-		replacingOff(value("auth_http.connection_timeout", func(c *Config) *time.Duration { return &c.Auth.HTTP.ConnectTimeout }, timeout), "infinity", "10000"),
+		bounded(value("auth_http.request_timeout", func(c *Config) *time.Duration { return &c.Auth.HTTP.Timeout }, timeout), "infinity", "10000"),
+		bounded(value("auth_http.connection_timeout", func(c *Config) *time.Duration { return &c.Auth.HTTP.ConnectTimeout }, timeout), "infinity", "10000"),
 	}, serviceTLSKeys("auth_http.ssl_options", func(c *Config) *ServiceTLS { return &c.Auth.HTTPTLS })...)
 }
 

@@ -60,8 +60,8 @@ func warned(name string, only bool, warning string) key {
 	}}
 }
 
-// replacingOff wraps k for a key that RabbitMQ can switch off with the special value off. Warren uses limit instead, with a warning.
-func replacingOff(k key, off, limit string) key {
+// bounded wraps k for a key that RabbitMQ can switch off with the special value off. Warren uses limit instead, with a warning.
+func bounded(k key, off, limit string) key {
 	return key{k.name, func(p *parser, wild, text string) error {
 		if text == off {
 			p.warn("%s = %s is not supported, %s is used", k.name, text, limit)
@@ -166,8 +166,8 @@ func number[T int | int64 | uint16 | uint32 | uint64](least, most T) form[T] {
 	}, always[T]}
 }
 
-// wholeUnits is the form of a duration that is written as a whole number of minutes, seconds or milliseconds.
-func wholeUnits(unit, least, most time.Duration) form[time.Duration] {
+// whole is the form of a duration that is written as a whole number of minutes, seconds or milliseconds.
+func whole(unit, least, most time.Duration) form[time.Duration] {
 	name := map[time.Duration]string{time.Minute: "minutes", time.Second: "seconds", time.Millisecond: "milliseconds"}[unit]
 	return form[time.Duration]{func(s string) (time.Duration, error) {
 		n, err := parseUint(s, uint64(least/unit), uint64(most/unit))

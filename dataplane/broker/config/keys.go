@@ -21,10 +21,10 @@ func clientKeys() []key {
 			func(c *Config) bool { return len(c.Listeners) == 0 }),
 		list("listeners.tcp.*", func(p *parser) *[]entry[Listener] { return &p.listeners }, parseListener,
 			func(c *Config) []string { return texts(c.Listeners) }),
-		value("heartbeat", func(c *Config) *time.Duration { return &c.Heartbeat }, wholeUnits(time.Second, 0, 65535*time.Second)),
+		value("heartbeat", func(c *Config) *time.Duration { return &c.Heartbeat }, whole(time.Second, 0, 65535*time.Second)),
 		value("frame_max", func(c *Config) *uint32 { return &c.FrameMax }, frameMax()),
 		value("channel_max", func(c *Config) *uint16 { return &c.ChannelMax }, number[uint16](0, 65535)),
-		replacingOff(value("handshake_timeout", func(c *Config) *time.Duration { return &c.HandshakeTimeout }, wholeUnits(time.Millisecond, 100*time.Millisecond, day)),
+		bounded(value("handshake_timeout", func(c *Config) *time.Duration { return &c.HandshakeTimeout }, whole(time.Millisecond, 100*time.Millisecond, day)),
 			"infinity", "86400000"),
 		value("connection_max", func(c *Config) *int { return &c.ConnectionMax }, nodeConnectionMax()),
 		value("proxy_protocol", func(c *Config) *bool { return &c.ProxyProtocol }, flag()),
@@ -70,12 +70,12 @@ func tcpKeys(group string, of func(*Config) *TCP) []key {
 		value(group+".sndbuf", func(c *Config) *int { return &of(c).SendBuffer }, optional(number(0, 1<<30))),
 		value(group+".recbuf", func(c *Config) *int { return &of(c).ReceiveBuffer }, optional(number(0, 1<<30))),
 		value(group+".linger.on", func(c *Config) *bool { return &of(c).Linger }, flag()),
-		value(group+".linger.timeout", func(c *Config) *time.Duration { return &of(c).LingerTime }, wholeUnits(time.Second, 0, time.Hour)),
+		value(group+".linger.timeout", func(c *Config) *time.Duration { return &of(c).LingerTime }, whole(time.Second, 0, time.Hour)),
 	}, lenient(
 		value(group+".backlog", func(c *Config) *int { return &of(c).Backlog }, optional(number(1, 1<<30))),
 		value(group+".tos", func(c *Config) *int { return &of(c).TypeOfService }, optional(number(0, 255))),
 		value(group+".send_timeout", func(c *Config) *time.Duration { return &of(c).SendTimeout },
-			optional(wholeUnits(time.Millisecond, time.Millisecond, day))),
+			optional(whole(time.Millisecond, time.Millisecond, day))),
 	)...)
 }
 
@@ -171,7 +171,7 @@ func frameMax() form[uint32] {
 // consumerTimeout is the form of consumer_timeout. RabbitMQ's users switch the timeout off with a word, or in effect with a number of
 // years. RabbitMQ reads any non-number as "no timeout"; Warren accepts only the words that mean so.
 func consumerTimeout() form[time.Duration] {
-	f := wholeUnits(time.Millisecond, time.Millisecond, 100*365*day)
+	f := whole(time.Millisecond, time.Millisecond, 100*365*day)
 	return form[time.Duration]{func(s string) (time.Duration, error) {
 		if s == "undefined" || s == "false" || s == "infinity" {
 			return 0, nil

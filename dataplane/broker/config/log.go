@@ -24,9 +24,9 @@ func logKeys() []key {
 			}
 		}},
 		value("log.file.formatter", func(c *Config) *bool { return &c.Log.FileJSON }, twoWords("plaintext", "json")),
-		replacingOff(value("log.file.rotation.size", func(c *Config) *int64 { return &c.Log.MaxSize }, number[int64](1, 1<<40)),
+		bounded(value("log.file.rotation.size", func(c *Config) *int64 { return &c.Log.MaxSize }, number[int64](1, 1<<40)),
 			"0", fmt.Sprint(defaultLog().MaxSize)),
-		replacingOff(value("log.file.rotation.count", func(c *Config) *int { return &c.Log.MaxFiles }, number(1, 10_000)),
+		bounded(value("log.file.rotation.count", func(c *Config) *int { return &c.Log.MaxFiles }, number(1, 10_000)),
 			"0", "1"),
 	})
 }

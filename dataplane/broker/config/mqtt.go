@@ -104,7 +104,7 @@ func prefetchKey() key {
 	k := value("mqtt.prefetch", func(c *Config) *uint16 { return &c.MQTT.Prefetch }, number[uint16](1, maxMQTTPrefetch))
 	return key{k.name, func(p *parser, wild, text string) error {
 		if n, err := strconv.ParseUint(text, 10, 64); err == nil && (n == 0 || n > maxMQTTPrefetch) {
-			return replacingOff(k, text, strconv.Itoa(maxMQTTPrefetch)).set(p, wild, text)
+			return bounded(k, text, strconv.Itoa(maxMQTTPrefetch)).set(p, wild, text)
 		}
 		return k.set(p, wild, text)
 	}, k.show}

@@ -181,7 +181,7 @@ func (f family) keys() []key {
 		value(f.group+".default_pass", func(c *Config) *Secret { return &f.of(c).DefaultPassword }, password),
 		value(f.group+".ssl_cert_login", func(c *Config) *bool { return &f.of(c).CertLogin }, flag()),
 		value(f.group+".login_timeout", func(c *Config) *time.Duration { return &f.of(c).LoginTimeout },
-			wholeUnits(time.Millisecond, 100*time.Millisecond, day)),
+			whole(time.Millisecond, 100*time.Millisecond, day)),
 	}
 	sockets := tcpKeys(f.group+".tcp_listen_options", func(c *Config) *TCP { return &f.of(c).TCP })
 	return slices.Concat(all, sockets, f.webSocketKeys())
@@ -208,7 +208,7 @@ func (f family) webSocketKeys() []key {
 		value(group+".ws_path", func(c *Config) *string { return &of(c).Path }, form[string]{parseSocketPath, always[string]}),
 		on(".ws_opts.compress", func(w *WebSocket) *bool { return &w.Compress }),
 		value(group+".ws_opts.max_frame_size", func(c *Config) *int64 { return &of(c).MaxMessage }, optional(number[int64](1, 1<<40))),
-		replacingOff(value(group+".max_connections", func(c *Config) *int { return &of(c).MaxConnections }, connectionMax()),
+		bounded(value(group+".max_connections", func(c *Config) *int { return &of(c).MaxConnections }, connectionMax()),
 			"0", "1"),
 		on(".proxy_protocol", func(w *WebSocket) *bool { return &w.ProxyProtocol }),
 		list(group+".allow_origins.*", func(p *parser) *[]entry[string] { return &f.state(p).origins }, parseOrigin,

@@ -76,7 +76,7 @@ func restrictionKeys() []key {
 		}},
 		value("channel_max_per_node", func(c *Config) *int { return &c.NodeChannelMax }, connectionMax()),
 		value("consumer_max_per_channel", func(c *Config) *int { return &c.ChannelConsumerMax }, connectionMax()),
-		replacingOff(key{name: "ranch_connection_max", set: func(p *parser, _, text string) (err error) {
+		bounded(key{name: "ranch_connection_max", set: func(p *parser, _, text string) (err error) {
 			p.restrictions.listenerMax, err = connectionMax().read(text)
 			return err
 		}}, "0", "1"),

@@ -20,7 +20,7 @@ func sslKeys() []key {
 	}, tlsKeys("ssl_options", options), []key{
 		warned("ssl_options.honor_cipher_order", true, honor),
 		warned("ssl_options.honor_ecc_order", true, honor),
-		value("ssl_handshake_timeout", func(c *Config) *time.Duration { return &c.TLSHandshakeTimeout }, wholeUnits(time.Millisecond, 100*time.Millisecond, day)),
+		value("ssl_handshake_timeout", func(c *Config) *time.Duration { return &c.TLSHandshakeTimeout }, whole(time.Millisecond, 100*time.Millisecond, day)),
 		list("auth_mechanisms.*", func(p *parser) *[]entry[string] { return &p.mechanisms },
 			word("PLAIN", "AMQPLAIN", "EXTERNAL", "ANONYMOUS", "RABBIT-CR-DEMO").read,
 			func(c *Config) []string { return c.AuthMechanisms }),

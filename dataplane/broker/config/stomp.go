@@ -38,7 +38,7 @@ func stompKeys() []key {
 		value("stomp.default_nack_requeue", func(c *Config) *bool { return &c.STOMP.NackRequeue }, flag()),
 		value("stomp.implicit_connect", func(c *Config) *bool { return &c.STOMP.ImplicitConnect }, flag()),
 		value("stomp.hide_server_info", func(c *Config) *bool { return &c.STOMP.HideServer }, flag()),
-		replacingOff(value("stomp.max_frame_size", func(c *Config) *int64 { return &c.STOMP.MaxFrame }, number[int64](1, 1<<40)),
+		bounded(value("stomp.max_frame_size", func(c *Config) *int64 { return &c.STOMP.MaxFrame }, number[int64](1, 1<<40)),
 			"0", "4194304"), // with 0, RabbitMQ starts and refuses every frame
 		value("web_stomp.ws_frame", func(c *Config) *bool { return &c.STOMP.Web.Binary }, twoWords("text", "binary")),
 		value("web_stomp.use_http_auth", func(c *Config) *bool { return &c.STOMP.Web.HTTPLogin }, flag()))

@@ -122,8 +122,8 @@ func (m namedMark) check() error {
 	return err
 }
 
-// checkAbove checks the innermost recorded entry that is the name or one of its parent directories.
-func (a *Anchored) checkAbove(name string) error {
+// checkEnclosing checks the innermost recorded entry that is the name or one of its parent directories.
+func (a *Anchored) checkEnclosing(name string) error {
 	name = path.Clean(name)
 	for _, m := range slices.Backward(a.held()) {
 		if rest, ok := strings.CutPrefix(name, m.name); ok && (rest == "" || rest[0] == '/') {
@@ -133,15 +133,15 @@ func (a *Anchored) checkAbove(name string) error {
 	return nil
 }
 
-func anchored[T any](a *Anchored, name string, do func(string) (T, error)) (result T, err error) {
-	if err := a.checkAbove(name); err != nil {
+func checkThenGet[T any](a *Anchored, name string, do func(string) (T, error)) (result T, err error) {
+	if err := a.checkEnclosing(name); err != nil {
 		return result, err
 	}
 	return do(name)
 }
 
-func (a *Anchored) change(name string, do func(string) error) error {
-	if err := a.checkAbove(name); err != nil {
+func (a *Anchored) checkThenDo(name string, do func(string) error) error {
+	if err := a.checkEnclosing(name); err != nil {
 		return err
 	}
 	return do(name)
@@ -151,35 +151,35 @@ func (a *Anchored) change(name string, do func(string) error) error {
 func (a *Anchored) Boot() string { return BootOf(a.FS) }
 
 // Create implements FS.
-func (a *Anchored) Create(name string) (File, error) { return anchored(a, name, a.FS.Create) }
+func (a *Anchored) Create(name string) (File, error) { return checkThenGet(a, name, a.FS.Create) }
 
 // Open implements FS.
-func (a *Anchored) Open(name string) (File, error) { return anchored(a, name, a.FS.Open) }
+func (a *Anchored) Open(name string) (File, error) { return checkThenGet(a, name, a.FS.Open) }
 
 // ReadDir implements FS.
-func (a *Anchored) ReadDir(name string) ([]string, error) { return anchored(a, name, a.FS.ReadDir) }
+func (a *Anchored) ReadDir(name string) ([]string, error) { return checkThenGet(a, name, a.FS.ReadDir) }
 
 // Lock implements FS.
-func (a *Anchored) Lock(name string) (io.Closer, error) { return anchored(a, name, a.FS.Lock) }
+func (a *Anchored) Lock(name string) (io.Closer, error) { return checkThenGet(a, name, a.FS.Lock) }
 
 // Remove implements FS.
-func (a *Anchored) Remove(name string) error { return a.change(name, a.FS.Remove) }
+func (a *Anchored) Remove(name string) error { return a.checkThenDo(name, a.FS.Remove) }
 
 // RemoveAll implements FS.
-func (a *Anchored) RemoveAll(name string) error { return a.change(name, a.FS.RemoveAll) }
+func (a *Anchored) RemoveAll(name string) error { return a.checkThenDo(name, a.FS.RemoveAll) }
 
 // MkdirAll implements FS.
-func (a *Anchored) MkdirAll(name string) error { return a.change(name, a.FS.MkdirAll) }
+func (a *Anchored) MkdirAll(name string) error { return a.checkThenDo(name, a.FS.MkdirAll) }
 
 // SyncDir implements FS.
-func (a *Anchored) SyncDir(name string) error { return a.change(name, a.FS.SyncDir) }
+func (a *Anchored) SyncDir(name string) error { return a.checkThenDo(name, a.FS.SyncDir) }
 
 // Rename implements FS.
 func (a *Anchored) Rename(from, to string) error {
-	if err := a.checkAbove(from); err != nil {
+	if err := a.checkEnclosing(from); err != nil {
 		return err
 	}
-	return a.change(to, func(to string) error { return a.FS.Rename(from, to) })
+	return a.checkThenDo(to, func(to string) error { return a.FS.Rename(from, to) })
 }
 
 // Mark implements Marker. It keeps a directory open, so that no other entry can get its inode number. A directory on another volume than

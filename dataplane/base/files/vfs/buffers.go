@@ -39,6 +39,7 @@ func (b *Buffers) Take() []byte {
 	return Buffer(BufferSize)
 }
 
+// allocate maps the memory of the reused buffers, aligned to a huge page.
 func (b *Buffers) allocate() {
 	m, err := unix.Mmap(-1, 0, mappedBuffers*BufferSize+hugePage, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {

@@ -42,6 +42,7 @@ func NewDescriptors(fsys FS, limit int, onWait func(error)) *Descriptors {
 // StopWaiting makes current and future calls fail if no descriptor is available. Call it only once.
 func (d *Descriptors) StopWaiting() { close(d.ended) }
 
+// retry repeats a call while it fails for lack of file descriptors. It closes idle files first, and waits if there are none.
 func (d *Descriptors) retry(call func() error) error {
 	for waited := false; ; {
 		err := call()
@@ -89,14 +90,18 @@ func (d *Descriptors) closeCached(file File) error {
 func (d *Descriptors) Boot() string { return BootOf(d.FS) }
 
 // Create implements FS.
-func (d *Descriptors) Create(path string) (File, error) { return retried(d.retry, d.FS.Create, path) }
+func (d *Descriptors) Create(path string) (File, error) {
+	return retryWithResult(d.retry, d.FS.Create, path)
+}
 
 // Open implements FS.
-func (d *Descriptors) Open(path string) (File, error) { return retried(d.retry, d.FS.Open, path) }
+func (d *Descriptors) Open(path string) (File, error) {
+	return retryWithResult(d.retry, d.FS.Open, path)
+}
 
 // ReadDir implements FS.
 func (d *Descriptors) ReadDir(path string) ([]string, error) {
-	return retried(d.retry, d.FS.ReadDir, path)
+	return retryWithResult(d.retry, d.FS.ReadDir, path)
 }
 
 // SyncDir implements FS.
@@ -109,7 +114,7 @@ func (d *Descriptors) RemoveAll(path string) error {
 	return d.retry(func() error { return d.FS.RemoveAll(path) })
 }
 
-func retried[T any](retry func(func() error) error, call func(string) (T, error), path string) (result T, err error) {
+func retryWithResult[T any](retry func(func() error) error, call func(string) (T, error), path string) (result T, err error) {
 	err = retry(func() (err error) {
 		result, err = call(path)
 		return err
@@ -151,21 +156,22 @@ type cachedFile struct {
 	volatile bool
 
 	// Guarded by cache.mu.
-	file    File          // nil while the file has no descriptor
-	place   *list.Element // in cache.idle, or nil
-	users   int
-	opening bool
-	dirty   bool
-	closed  bool
+	file        File          // nil while the file has no descriptor
+	idleElement *list.Element // in cache.idle, or nil
+	users       int
+	opening     bool
+	dirty       bool
+	closed      bool
 }
 
 func (f *cachedFile) leaveIdle() {
-	if f.place != nil {
-		f.cache.idle.Remove(f.place)
-		f.place = nil
+	if f.idleElement != nil {
+		f.cache.idle.Remove(f.idleElement)
+		f.idleElement = nil
 	}
 }
 
+// detach takes the descriptor away from the file, for the caller to close. The caller holds cache.mu.
 func (f *cachedFile) detach() File {
 	f.leaveIdle()
 	file := f.file
@@ -220,6 +226,7 @@ const (
 	accessSync
 )
 
+// release ends a use that acquire has begun. A file without users and without unsynced writes becomes idle, so that the cache may close it.
 func (f *cachedFile) release(after access) {
 	d := f.cache
 	d.mu.Lock()
@@ -232,7 +239,7 @@ func (f *cachedFile) release(after access) {
 	}
 	closed := f.closed
 	if f.users == 0 && !f.dirty && !closed {
-		f.place = d.idle.PushBack(f)
+		f.idleElement = d.idle.PushBack(f)
 		d.changed.Broadcast()
 	}
 	d.mu.Unlock()

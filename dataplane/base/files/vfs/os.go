@@ -21,7 +21,7 @@ func (OS) Boot() string {
 type osFile struct {
 	*os.File
 	direct     *os.File // the same file, opened for direct I/O
-	cachedOnly bool     // the file system does not support direct I/O
+	noDirectIO bool     // the file system does not support direct I/O
 }
 
 // Close implements File.

@@ -81,7 +81,7 @@ func (f *osFile) writeSync(off int64, keep bool, parts ...[]byte) error {
 	case err == nil && n == size:
 		return nil
 	case errors.Is(err, unix.EINVAL), errors.Is(err, unix.EOPNOTSUPP):
-		f.cachedOnly = true
+		f.noDirectIO = true
 	case err != nil && !errors.Is(err, unix.EINTR):
 		return fmt.Errorf("write %s at %d: %w", f.Name(), off, err)
 	}
@@ -91,12 +91,12 @@ func (f *osFile) writeSync(off int64, keep bool, parts ...[]byte) error {
 // openDirect opens the file a second time, for direct I/O, and reports whether that is possible. It opens the file by its descriptor,
 // because the name may have changed.
 func (f *osFile) openDirect() bool {
-	if f.direct == nil && !f.cachedOnly {
+	if f.direct == nil && !f.noDirectIO {
 		var err error
 		f.direct, err = os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", f.Fd()), os.O_WRONLY|unix.O_DIRECT|unix.O_DSYNC, 0)
-		f.cachedOnly = err != nil
+		f.noDirectIO = err != nil
 	}
-	return !f.cachedOnly
+	return !f.noDirectIO
 }
 
 func adviseHugePages(b []byte) {

@@ -30,7 +30,7 @@ func (r *roomFS) retry(call func() error) error {
 func (r *roomFS) Boot() string { return BootOf(r.FS) }
 
 func (r *roomFS) Create(path string) (File, error) {
-	f, err := retried(r.retry, r.FS.Create, path)
+	f, err := retryWithResult(r.retry, r.FS.Create, path)
 	if err != nil {
 		return nil, err
 	}

@@ -99,10 +99,10 @@ func ReadFileInto(fsys FS, path string, b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// A sector is the unit in which a disk fails to read. ReadAround gives up on a file after mostUnreadable unreadable bytes.
+// A sector is the unit in which a disk fails to read. ReadAround gives up on a file after maxUnreadable unreadable bytes.
 const (
-	sector         = 4 << 10
-	mostUnreadable = 1 << 20
+	sector        = 4 << 10
+	maxUnreadable = 1 << 20
 )
 
 // ReadAround is like ReadFileInto, but returns zeroes for sectors that the disk cannot read. It is meant for files that have their own
@@ -121,16 +121,18 @@ func ReadAround(fsys FS, path string, b []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, left := make([]byte, n), mostUnreadable
+	b, left := make([]byte, n), maxUnreadable
 	return b, readAround(f, b, 0, &left)
 }
 
 // ReaderAround returns a function that reads parts of a file as ReadAround does. Bytes of b beyond the end of the file stay unchanged.
 func ReaderAround(f File) func(b []byte, off int64) error {
-	left := mostUnreadable
+	left := maxUnreadable
 	return func(b []byte, off int64) error { return readAround(f, b, off, &left) }
 }
 
+// readAround reads b at off. After an I/O error it tries each half, down to single sectors, which it fills with zeroes. left is how many
+// more bytes may be unreadable.
 func readAround(f File, b []byte, off int64, left *int) error {
 	_, err := f.ReadAt(b, off)
 	switch {

@@ -13,9 +13,9 @@ const minThroughput = 10 << 20
 // Watched is a file system that measures how long its calls are overdue, so that a hanging disk is noticed. Create one with Watch.
 type Watched struct {
 	FS
-	mu    sync.Mutex
-	last  uint64
-	calls map[uint64]time.Time // the expected end of each call in progress
+	mu         sync.Mutex
+	lastCallID uint64
+	calls      map[uint64]time.Time // the expected end of each call in progress
 }
 
 // Watch watches every call to fsys that may wait for its disk.
@@ -39,8 +39,8 @@ func (w *Watched) begin(bytes int64) (end func()) {
 	due := time.Now().Add(time.Duration(float64(bytes) / minThroughput * float64(time.Second)))
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.last++
-	call := w.last
+	w.lastCallID++
+	call := w.lastCallID
 	w.calls[call] = due
 	return func() {
 		w.mu.Lock()

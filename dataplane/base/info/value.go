@@ -149,6 +149,7 @@ func argumentsOf(object map[string]any) Arguments {
 	return args
 }
 
+// valueOf converts a decoded JSON value to an AMQP value.
 func valueOf(v any) Value {
 	switch v := v.(type) {
 	case string:

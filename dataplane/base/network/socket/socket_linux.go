@@ -16,12 +16,12 @@ const maxBuffers = 1024
 // Conn is a net.Conn that uses raw system calls. It allows one reader and one writer at a time.
 type Conn struct {
 	net.Conn
-	raw  syscall.RawConn
-	in   transfer
-	out  transfer
-	one  [1][]byte // the single buffer of Write, kept here to avoid an allocation
-	vecs []unix.Iovec
-	left []unix.Iovec // the part of vecs that is not written yet
+	raw       syscall.RawConn
+	in        transfer
+	out       transfer
+	one       [1][]byte // the single buffer of Write, kept here to avoid an allocation
+	vecs      []unix.Iovec
+	unwritten []unix.Iovec // the part of vecs that is not written yet
 
 	tryOnce func(fd uintptr)
 	drained bool
@@ -66,7 +66,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 	case err != nil:
 		return 0, err
 	case t.errno != 0:
-		return 0, c.failed("read", t.errno)
+		return 0, c.opError("read", t.errno)
 	case t.n == 0:
 		return 0, io.EOF
 	}
@@ -81,13 +81,13 @@ const gatherBytes = 64 << 10
 
 // Gather lets the reader sleep for d while input accumulates, without a thread being woken for each packet.
 func (c *Conn) Gather(d time.Duration) {
-	c.wakeAt(gatherBytes)
+	c.setReadableAt(gatherBytes)
 	time.Sleep(d)
-	c.wakeAt(1)
+	c.setReadableAt(1)
 }
 
-// wakeAt sets how many bytes make the connection readable. That fails only if it is closed, which the next Read reports.
-func (c *Conn) wakeAt(bytes int32) {
+// setReadableAt sets how many bytes make the connection readable. That fails only if it is closed, which the next Read reports.
+func (c *Conn) setReadableAt(bytes int32) {
 	_ = c.raw.Control(func(fd uintptr) { setLowWater(fd, bytes) })
 }
 
@@ -95,6 +95,7 @@ func setLowWater(fd uintptr, bytes int32) {
 	_, _, _ = unix.RawSyscall6(unix.SYS_SETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_RCVLOWAT, uintptr(unsafe.Pointer(&bytes)), unsafe.Sizeof(bytes), 0)
 }
 
+// read reads into c.in. It returns false if no data are there, so that the poller calls it again.
 func (c *Conn) read(fd uintptr) bool {
 	t := &c.in
 	for {
@@ -152,9 +153,9 @@ func (c *Conn) WriteBuffers(bufs *net.Buffers) (written int64, err error) {
 			}
 		}
 		t := &c.out
-		t.n, t.errno, c.left = 0, 0, c.vecs
+		t.n, t.errno, c.unwritten = 0, 0, c.vecs
 		if err = c.raw.Write(t.try); err == nil && t.errno != 0 {
-			err = c.failed("write", t.errno)
+			err = c.opError("write", t.errno)
 		}
 		written += int64(t.n)
 		consume(bufs, t.n)
@@ -178,8 +179,8 @@ func consume(bufs *net.Buffers, n int) {
 // write writes c.left. It returns false if the socket is full, so that the poller calls it again.
 func (c *Conn) write(fd uintptr) bool {
 	t := &c.out
-	for len(c.left) > 0 {
-		n, _, errno := unix.RawSyscall(unix.SYS_WRITEV, fd, uintptr(unsafe.Pointer(&c.left[0])), uintptr(len(c.left)))
+	for len(c.unwritten) > 0 {
+		n, _, errno := unix.RawSyscall(unix.SYS_WRITEV, fd, uintptr(unsafe.Pointer(&c.unwritten[0])), uintptr(len(c.unwritten)))
 		switch errno {
 		case unix.EINTR:
 			continue
@@ -199,18 +200,18 @@ func (c *Conn) write(fd uintptr) bool {
 // skip takes n bytes off what is left to write.
 func (c *Conn) skip(n int) {
 	for n > 0 {
-		v := &c.left[0]
+		v := &c.unwritten[0]
 		if size := int(v.Len); n < size {
 			v.Base = (*byte)(unsafe.Add(unsafe.Pointer(v.Base), n))
 			v.SetLen(size - n)
 			return
 		}
 		n -= int(v.Len)
-		c.left = c.left[1:]
+		c.unwritten = c.unwritten[1:]
 	}
 }
 
-func (c *Conn) failed(op string, errno syscall.Errno) error {
+func (c *Conn) opError(op string, errno syscall.Errno) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: errno}
 }
 

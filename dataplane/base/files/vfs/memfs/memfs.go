@@ -125,6 +125,7 @@ func (m *FS) Crash(r *rand.Rand) {
 	m.crash(m.root, r)
 }
 
+// crash applies a power failure to a tree. Each directory keeps either all of its unsynced changes of names or none.
 func (m *FS) crash(n *node, r *rand.Rand) {
 	if n.dir == nil {
 		n.crashFile(r)
@@ -168,7 +169,7 @@ func (w memWrite) apply(c *contents) {
 	}
 }
 
-func (m *FS) check(k OpKind, p string, off int64, size int) error {
+func (m *FS) countAndInjectFault(k OpKind, p string, off int64, size int) error {
 	m.ops[k]++
 	if m.fault == nil {
 		return nil
@@ -219,7 +220,7 @@ func (m *FS) parent(p string) (*node, string, error) {
 func (m *FS) Create(p string) (vfs.File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.check(OpCreate, p, 0, 0); err != nil {
+	if err := m.countAndInjectFault(OpCreate, p, 0, 0); err != nil {
 		return nil, err
 	}
 	d, name, err := m.parent(p)
@@ -237,7 +238,7 @@ func (m *FS) Create(p string) (vfs.File, error) {
 func (m *FS) Open(p string) (vfs.File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.check(OpOpen, p, 0, 0); err != nil {
+	if err := m.countAndInjectFault(OpOpen, p, 0, 0); err != nil {
 		return nil, err
 	}
 	n, err := m.file(p)

@@ -31,7 +31,7 @@ func (m *FS) RemoveAll(p string) error {
 }
 
 func (m *FS) remove(p string, all bool) error {
-	if err := m.check(OpRemove, p, 0, 0); err != nil {
+	if err := m.countAndInjectFault(OpRemove, p, 0, 0); err != nil {
 		return err
 	}
 	d, name, err := m.parent(p)
@@ -62,7 +62,7 @@ func (n *node) size() int64 {
 func (m *FS) Rename(from, to string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.check(OpRename, from, 0, 0); err != nil {
+	if err := m.countAndInjectFault(OpRename, from, 0, 0); err != nil {
 		return err
 	}
 	d, name, err := m.parent(from)
@@ -119,7 +119,7 @@ func (m *FS) ReadDir(p string) ([]string, error) {
 func (m *FS) SyncDir(p string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.check(OpSyncDir, p, 0, 0); err != nil {
+	if err := m.countAndInjectFault(OpSyncDir, p, 0, 0); err != nil {
 		return err
 	}
 	n, err := m.find(p)
@@ -130,17 +130,18 @@ func (m *FS) SyncDir(p string) error {
 	return nil
 }
 
+// memFile is an open file, or the holder of a file's lock. A crash invalidates it.
 type memFile struct {
-	m    *FS
-	n    *node
-	path string
-	gen  int
-	lock bool
-	shut bool
+	m      *FS
+	n      *node
+	path   string
+	gen    int
+	lock   bool
+	closed bool
 }
 
-func (f *memFile) alive() error {
-	if f.shut || f.gen != f.m.gen {
+func (f *memFile) checkOpen() error {
+	if f.closed || f.gen != f.m.gen {
 		return &fs.PathError{Op: "use", Path: f.path, Err: fs.ErrClosed}
 	}
 	return nil
@@ -149,7 +150,7 @@ func (f *memFile) alive() error {
 func (f *memFile) ReadAt(b []byte, off int64) (int, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	if err := errors.Join(f.alive(), f.m.check(OpRead, f.path, off, len(b))); err != nil {
+	if err := errors.Join(f.checkOpen(), f.m.countAndInjectFault(OpRead, f.path, off, len(b))); err != nil {
 		return 0, err
 	}
 	if off >= f.n.data.size {
@@ -165,10 +166,10 @@ func (f *memFile) ReadAt(b []byte, off int64) (int, error) {
 func (f *memFile) WriteAt(b []byte, off int64) (int, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	if err := f.alive(); err != nil {
+	if err := f.checkOpen(); err != nil {
 		return 0, err
 	}
-	err := f.m.check(OpWrite, f.path, off, len(b))
+	err := f.m.countAndInjectFault(OpWrite, f.path, off, len(b))
 	n := len(b)
 	if err != nil {
 		n /= 2
@@ -192,10 +193,10 @@ func (f *memFile) WriteAt(b []byte, off int64) (int, error) {
 func (f *memFile) Sync() error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	if err := f.alive(); err != nil {
+	if err := f.checkOpen(); err != nil {
 		return err
 	}
-	if err := f.m.check(OpSync, f.path, 0, 0); err != nil {
+	if err := f.m.countAndInjectFault(OpSync, f.path, 0, 0); err != nil {
 		f.n.writes = nil
 		return err
 	}
@@ -206,10 +207,11 @@ func (f *memFile) Sync() error {
 	return nil
 }
 
+// Uncache makes reads return the durable content, which differs after a failed sync. It does nothing while writes await a sync.
 func (f *memFile) Uncache() error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	if err := f.alive(); err != nil || len(f.n.writes) > 0 {
+	if err := f.checkOpen(); err != nil || len(f.n.writes) > 0 {
 		return err
 	}
 	f.m.used += f.n.synced.size - f.n.data.size
@@ -220,7 +222,7 @@ func (f *memFile) Uncache() error {
 func (f *memFile) Allocate(end int64) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	if err := errors.Join(f.alive(), f.m.check(OpAllocate, f.path, end, 0)); err != nil {
+	if err := errors.Join(f.checkOpen(), f.m.countAndInjectFault(OpAllocate, f.path, end, 0)); err != nil {
 		return err
 	}
 	old := f.n.data.size
@@ -241,7 +243,7 @@ func (f *memFile) Allocate(end int64) error {
 func (f *memFile) Truncate(size int64) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	if err := errors.Join(f.alive(), f.m.check(OpTruncate, f.path, size, 0)); err != nil {
+	if err := errors.Join(f.checkOpen(), f.m.countAndInjectFault(OpTruncate, f.path, size, 0)); err != nil {
 		return err
 	}
 	w := memWrite{off: size, truncate: true}
@@ -254,16 +256,16 @@ func (f *memFile) Truncate(size int64) error {
 func (f *memFile) Size() (int64, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	return f.n.data.size, f.alive()
+	return f.n.data.size, f.checkOpen()
 }
 
 func (f *memFile) Close() error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	if err := f.alive(); err != nil {
+	if err := f.checkOpen(); err != nil {
 		return err
 	}
-	f.shut = true
+	f.closed = true
 	if f.lock {
 		f.n.locked = false
 	}

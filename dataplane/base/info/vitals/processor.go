@@ -55,6 +55,7 @@ func (m *Meter) Used(u ProcessorUse) {
 	m.processor.add(now, u)
 }
 
+// add converts the growth of the counters since the last sample to shares of the elapsed time.
 func (p *processorMeter) add(now time.Time, u ProcessorUse) {
 	last, since := p.last, p.at
 	p.last, p.at = u, now

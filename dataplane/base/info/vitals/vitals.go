@@ -14,8 +14,8 @@ const (
 	diskRate = 40e6
 	// A commit of largeCommit bytes writes new blocks, so it also waits for the file system's own journal.
 	largeCommit = 16e3
-	// usualFor is how long a link's best round trip is remembered after a reading last came close to it.
-	usualFor = 24 * time.Hour
+	// bestRoundTripTTL is how long a link's best round trip is remembered after a reading last came close to it.
+	bestRoundTripTTL = 24 * time.Hour
 )
 
 // Totals are what a node has measured since it started.
@@ -100,11 +100,11 @@ func (m *Meter) DiskCommitted(took time.Duration, bytes int) {
 	m.totals.DiskCommits.Add(took, 1)
 	m.totals.DiskBytes += uint64(bytes)
 	m.disk.Add(now, took, 1)
-	m.diskLatency.Add(now, took-allowance(float64(bytes)), 1)
+	m.diskLatency.Add(now, took-sizeAllowance(float64(bytes)), 1)
 }
 
-// allowance returns how much longer than a small commit a commit of the given size may take on a healthy disk.
-func allowance(bytes float64) time.Duration {
+// sizeAllowance returns how much longer than a small commit a commit of the given size may take on a healthy disk.
+func sizeAllowance(bytes float64) time.Duration {
 	return time.Duration(bytes/diskRate*float64(time.Second) + min(bytes/largeCommit, 1)*float64(SlowDisk))
 }
 
@@ -130,12 +130,14 @@ func (m *Meter) Pinged(peer string, took time.Duration) {
 	m.totals.AllRoundTrips.Add(took, 1)
 }
 
+// add records a round trip. The usual round trip is the best lasting reading. It is replaced once no reading has been within twice its
+// value for a day.
 func (l *linkMeter) add(now time.Time, took time.Duration) {
 	l.total.Add(took, 1)
 	l.recent.Add(now, took, 1)
 	switch r := l.recent.Read(now); {
 	case !r.Lasting():
-	case r.Took < l.usual || now.Sub(l.usualAt) > usualFor:
+	case r.Took < l.usual || now.Sub(l.usualAt) > bestRoundTripTTL:
 		l.usual, l.usualAt = r.Took, now
 	case r.Took <= 2*l.usual:
 		l.usualAt = now

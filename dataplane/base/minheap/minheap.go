@@ -16,14 +16,14 @@ type Order[T any] struct {
 // Init turns any slice into a heap.
 func (o Order[T]) Init(heap []T) {
 	for i := len(heap)/2 - 1; i >= 0; i-- {
-		o.sink(heap, i)
+		o.siftDown(heap, i)
 	}
 }
 
 // Push adds an element.
 func (o Order[T]) Push(heap *[]T, element T) {
 	*heap = append(*heap, element)
-	o.rise(*heap, len(*heap)-1)
+	o.siftUp(*heap, len(*heap)-1)
 }
 
 // Pop removes and returns the least element. The heap must not be empty.
@@ -47,13 +47,13 @@ func (o Order[T]) Remove(heap *[]T, index int) T {
 
 // Fix restores the order after the element at an index has changed.
 func (o Order[T]) Fix(heap []T, index int) {
-	if o.sink(heap, index) == index {
-		o.rise(heap, index)
+	if o.siftDown(heap, index) == index {
+		o.siftUp(heap, index)
 	}
 }
 
-// rise moves the element at an index towards the top, until its parent does not come after it.
-func (o Order[T]) rise(heap []T, index int) {
+// siftUp moves the element at an index towards the top, until its parent does not come after it.
+func (o Order[T]) siftUp(heap []T, index int) {
 	element := heap[index]
 	for index > 0 && o.Less(element, heap[(index-1)/2]) {
 		parent := (index - 1) / 2
@@ -63,8 +63,8 @@ func (o Order[T]) rise(heap []T, index int) {
 	o.put(heap, index, element)
 }
 
-// sink moves the element at an index away from the top, until no child comes before it. It returns the element's new index.
-func (o Order[T]) sink(heap []T, index int) int {
+// siftDown moves the element at an index away from the top, until no child comes before it. It returns the element's new index.
+func (o Order[T]) siftDown(heap []T, index int) int {
 	element := heap[index]
 	for child := 2*index + 1; child < len(heap); child = 2*index + 1 {
 		if child+1 < len(heap) && o.Less(heap[child+1], heap[child]) {

@@ -9,19 +9,20 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Schedule is a set of timers, one per key, that share one goroutine and one system timer. Times are in milliseconds.
+// Schedule is a set of timers, one per key, that share one goroutine and one system timer. Times are clock.Even: milliseconds of a clock
+// that does not jump when a machine's clock is set.
 type Schedule[K comparable] struct {
-	now  func() clock.Even
-	wake func(K)
-	kick chan struct{} // signalled when the earliest time has changed
+	now             func() clock.Even
+	wake            func(K)
+	earliestChanged chan struct{} // signalled when the earliest time has changed
 
 	mu    sync.Mutex
-	heap  []*wakeCall[K]
-	order minheap.Order[*wakeCall[K]]
-	byKey map[K]*wakeCall[K]
+	heap  []*timerEntry[K]
+	order minheap.Order[*timerEntry[K]]
+	byKey map[K]*timerEntry[K]
 }
 
-type wakeCall[K any] struct {
+type timerEntry[K any] struct {
 	key   K
 	at    clock.Even
 	index int // in the heap
@@ -30,11 +31,11 @@ type wakeCall[K any] struct {
 // NewSchedule returns an empty schedule that reads the time from now, and calls wake when a key's time has come. wake must neither block
 // nor call Set.
 func NewSchedule[K comparable](now func() clock.Even, wake func(K)) *Schedule[K] {
-	earliestFirst := minheap.Order[*wakeCall[K]]{
-		Less:   func(a, b *wakeCall[K]) bool { return a.at < b.at },
-		Placed: func(call *wakeCall[K], index int) { call.index = index },
+	earliestFirst := minheap.Order[*timerEntry[K]]{
+		Less:   func(a, b *timerEntry[K]) bool { return a.at < b.at },
+		Placed: func(call *timerEntry[K], index int) { call.index = index },
 	}
-	return &Schedule[K]{now: now, wake: wake, order: earliestFirst, byKey: map[K]*wakeCall[K]{}, kick: make(chan struct{}, 1)}
+	return &Schedule[K]{now: now, wake: wake, order: earliestFirst, byKey: map[K]*timerEntry[K]{}, earliestChanged: make(chan struct{}, 1)}
 }
 
 // Set replaces the time at which key is woken; 0 cancels the timer. Any goroutine may call it.
@@ -50,7 +51,7 @@ func (s *Schedule[K]) Set(key K, at clock.Even) {
 		delete(s.byKey, key)
 		return
 	case known == nil:
-		known = &wakeCall[K]{key: key, at: at}
+		known = &timerEntry[K]{key: key, at: at}
 		s.byKey[key] = known
 		s.order.Push(&s.heap, known)
 	default:
@@ -59,7 +60,7 @@ func (s *Schedule[K]) Set(key K, at clock.Even) {
 	}
 	if s.heap[0] == known {
 		select {
-		case s.kick <- struct{}{}:
+		case s.earliestChanged <- struct{}{}:
 		default: // a signal is already pending
 		}
 	}
@@ -73,7 +74,7 @@ func (s *Schedule[K]) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.kick:
+		case <-s.earliestChanged:
 		case <-timer.C:
 		}
 		if next := s.wakeDue(s.now()); next >= 0 {

@@ -24,8 +24,8 @@ type queueArgument struct {
 	check func(v any, args door.Table) (fault string)
 	// set and fix apply the argument to the queue process. set fills in a setting, which also depends on the policies and may change later.
 	// fix fills in an option, which depends on the argument alone.
-	set func(s *Settings, v merged)
-	fix func(o *queue.Options, v any)
+	set       func(s *Settings, v mergedSetting)
+	setOption func(o *queue.Options, v any)
 }
 
 // RabbitMQ's limits.
@@ -37,29 +37,29 @@ const (
 // queueArguments describes the known arguments of queue.declare, in the order in which RabbitMQ checks them.
 var queueArguments = []queueArgument{
 	{key: "x-dead-letter-exchange", types: classic | quorum, compared: true, // checkQueue checks it first
-		set: func(s *Settings, v merged) { s.DeadLetters.Exchange, s.DeadLetters.On = v.text() }},
+		set: func(s *Settings, v mergedSetting) { s.DeadLetters.Exchange, s.DeadLetters.On = v.text() }},
 	{key: "x-expires", types: classic | quorum, compared: true, check: number(1, maxTimer),
-		set: func(s *Settings, v merged) {
+		set: func(s *Settings, v mergedSetting) {
 			s.Expires = v.limit()
 			if byPolicy, ok := v.policies.Int(v.policyKey()); ok && v.policyFirst {
 				s.Expires.Value = byPolicy
 			}
-			s.Expires = duration(s.Expires)
+			s.Expires = capDuration(s.Expires)
 		}},
 	{key: "x-message-ttl", types: classic | quorum, compared: true, check: number(0, maxTimer),
-		set: func(s *Settings, v merged) { s.TTL = duration(v.limit()) }},
-	{key: "x-dead-letter-routing-key", types: classic | quorum, compared: true, check: deadLetterKey,
-		set: func(s *Settings, v merged) { s.DeadLetters.Key, s.DeadLetters.HasKey = v.text() }},
+		set: func(s *Settings, v mergedSetting) { s.TTL = capDuration(v.limit()) }},
+	{key: "x-dead-letter-routing-key", types: classic | quorum, compared: true, check: checkDeadLetterKey,
+		set: func(s *Settings, v mergedSetting) { s.DeadLetters.Key, s.DeadLetters.HasKey = v.text() }},
 	{key: "x-max-length", types: classic | quorum, compared: true, check: number(0, math.MaxInt64),
-		set: func(s *Settings, v merged) { s.MaxLength = v.limit() }},
+		set: func(s *Settings, v mergedSetting) { s.MaxLength = v.limit() }},
 	{key: "x-max-length-bytes", types: anyType, compared: true, check: number(0, math.MaxInt64),
-		set: func(s *Settings, v merged) { s.MaxBytes = v.limit() }},
-	{key: "x-max-priority", types: classic | quorum, compared: true, check: priority, fix: func(o *queue.Options, v any) {
+		set: func(s *Settings, v mergedSetting) { s.MaxBytes = v.limit() }},
+	{key: "x-max-priority", types: classic | quorum, compared: true, check: priority, setOption: func(o *queue.Options, v any) {
 		if n, ok := field.Integer(v); ok && n >= 0 && n <= maxPriority {
 			o.Priorities = max(int(n), 1) + 1 // RabbitMQ reads 0 as 1
 		}
 	}},
-	{key: "x-overflow", types: classic | quorum, compared: true, check: overflow, set: func(s *Settings, v merged) {
+	{key: "x-overflow", types: classic | quorum, compared: true, check: checkOverflow, set: func(s *Settings, v mergedSetting) {
 		word, _ := v.text()
 		if byPolicy, ok := v.policies.String(v.policyKey()); ok && v.policyFirst {
 			word = byPolicy
@@ -75,17 +75,17 @@ var queueArguments = []queueArgument{
 		}
 		return number(1, 2)(v, args)
 	}},
-	{key: singleActive, types: classic | quorum, compared: true, check: boolean,
-		fix: func(o *queue.Options, v any) { o.SingleActive, _ = v.(bool) }},
-	{key: state.ArgMirrored, types: classic, compared: true, check: boolean},
+	{key: singleActive, types: classic | quorum, compared: true, check: checkBool,
+		setOption: func(o *queue.Options, v any) { o.SingleActive, _ = v.(bool) }},
+	{key: state.ArgMirrored, types: classic, compared: true, check: checkBool},
 	{key: state.ArgCopies, types: classic, compared: true, check: number(1, math.MaxInt32)},
-	{key: attemptsKey, types: quorum, compared: true, check: deliveryLimit,
-		set: func(s *Settings, v merged) { s.DeliveryLimit = v.limit() }},
+	{key: deliveryLimitKey, types: quorum, compared: true, check: checkDeliveryLimit,
+		set: func(s *Settings, v mergedSetting) { s.DeliveryLimit = v.limit() }},
 	{key: initialSize, types: quorum, compared: true, check: number(1, math.MaxInt64)},
 	{key: queueType, types: anyType, compared: true}, // checkQueue checks it before all others
 	{key: "x-dead-letter-strategy", types: quorum, check: func(v any, _ door.Table) string {
 		return oneOf(v, "invalid_dlx_strategy", "at-most-once", atLeastOnce)
-	}, set: func(s *Settings, v merged) {
+	}, set: func(s *Settings, v mergedSetting) {
 		word, _ := v.text()
 		s.KeepLetters = word == atLeastOnce
 	}},
@@ -95,7 +95,7 @@ var queueArguments = []queueArgument{
 	{key: leaderLocator, types: anyType, check: func(v any, _ door.Table) string {
 		return oneOf(v, "invalid_queue_locator_arg", "client-local", "balanced", "random", "least-leaders", "min-masters")
 	}},
-	{key: maxAge, types: stream, compared: true, check: age},
+	{key: maxAge, types: stream, compared: true, check: checkMaxAge},
 	{key: segmentSize, types: stream, compared: true, check: number(0, math.MaxInt64)},
 	{key: "x-initial-cluster-size", types: stream, compared: true, check: number(1, math.MaxInt64)},
 	{key: filterSize, types: anyType, check: number(0, math.MaxInt64)}, // RabbitMQ accepts it for all queue types
@@ -114,9 +114,9 @@ const (
 
 const atLeastOnce = "at-least-once"
 
-// deliveryLimit checks x-delivery-limit. It allows negative numbers, by which clients of RabbitMQ 4 ask for no limit. A string is accepted
+// checkDeliveryLimit checks x-delivery-limit. It allows negative numbers, by which clients of RabbitMQ 4 ask for no limit. A string is accepted
 // but sets no limit, as in RabbitMQ; Ineffective reports that case.
-func deliveryLimit(v any, _ door.Table) string {
+func checkDeliveryLimit(v any, _ door.Table) string {
 	_, isText := v.(string)
 	if _, ok := field.Integer(v); !ok && !isText {
 		return notInteger(v)
@@ -128,7 +128,7 @@ var overflows = map[string]queue.Overflow{
 	"drop-head": queue.DropHead, "reject-publish": queue.RejectPublish, "reject-publish-dlx": queue.RejectPublishDLX,
 }
 
-func overflow(v any, _ door.Table) string {
+func checkOverflow(v any, _ door.Table) string {
 	return oneOf(v, "invalid_overflow", "drop-head", "reject-publish", "reject-publish-dlx")
 }
 
@@ -139,10 +139,10 @@ func priority(v any, args door.Table) string {
 	return number(0, maxPriority)(v, args)
 }
 
-func deadLetterKey(v any, args door.Table) string {
+func checkDeadLetterKey(v any, args door.Table) string {
 	_, there := args["x-dead-letter-exchange"]
 	if _, ok := v.(string); !ok {
-		return unacceptable(v)
+		return wrongTypeFault(v)
 	}
 	if !there {
 		return "routing_key_but_no_dlx_defined"
@@ -176,8 +176,8 @@ type DeadLetters struct {
 	Keep bool
 }
 
-// merged looks up one setting both in a queue's arguments (such as x-max-length) and in its policies (max-length).
-type merged struct {
+// mergedSetting looks up one setting both in a queue's arguments (such as x-max-length) and in its policies (max-length).
+type mergedSetting struct {
 	key      string
 	args     door.Table
 	policies policy.Definition
@@ -185,10 +185,10 @@ type merged struct {
 	policyFirst bool
 }
 
-func (m merged) policyKey() string { return strings.TrimPrefix(m.key, "x-") }
+func (m mergedSetting) policyKey() string { return strings.TrimPrefix(m.key, "x-") }
 
 // limit returns the smaller of the argument and the policy's value. Negative values are ignored.
-func (m merged) limit() queue.Limit {
+func (m mergedSetting) limit() queue.Limit {
 	n, ok := m.policies.Int(m.policyKey())
 	ok = ok && n >= 0
 	if a, given := field.Integer(m.args[m.key]); given && a >= 0 && (!ok || a < n) {
@@ -197,13 +197,13 @@ func (m merged) limit() queue.Limit {
 	return queue.Limit{Set: ok, Value: n}
 }
 
-// duration caps a time in milliseconds, so that adding it to the clock cannot overflow. Only a policy can give such a long time.
-func duration(l queue.Limit) queue.Limit {
+// capDuration caps a time in milliseconds, so that adding it to the clock cannot overflow. Only a policy can give such a long time.
+func capDuration(l queue.Limit) queue.Limit {
 	l.Value = min(l.Value, policy.LongestTime)
 	return l
 }
 
-func (m merged) text() (string, bool) {
+func (m mergedSetting) text() (string, bool) {
 	if v, ok := m.args[m.key].(string); ok {
 		return v, true
 	}

@@ -18,13 +18,14 @@ func Consumer(vhost string, r door.Consume, client door.Table) (origin.Consume, 
 // ConsumerOf validates a basic.consume from a queue of type t, and translates it into the request to the queue. client holds the properties
 // of the sending client. The error is a *door.Error.
 func ConsumerOf(vhost string, t state.QueueType, r door.Consume, client door.Table) (origin.Consume, error) {
+	// These arguments belong to other types of queues, and are refused.
 	foreign := []string{"x-stream-offset"}
 	if t == state.Stream {
 		foreign = []string{"x-cancel-on-ha-failover", "x-priority"}
 	}
 	for _, key := range foreign {
 		if _, given := r.Arguments[key]; given {
-			return origin.Consume{}, foreignArgument(key, r.Queue, vhost, t)
+			return origin.Consume{}, wrongTypeArgumentError(key, r.Queue, vhost, t)
 		}
 	}
 	args, err := field.AppendTable(nil, r.Arguments)
@@ -43,10 +44,10 @@ func ConsumerOf(vhost string, t state.QueueType, r door.Consume, client door.Tab
 	if v, ok := r.Arguments["x-cancel-on-ha-failover"]; ok {
 		on, isBool := v.(bool)
 		if !isBool {
-			return origin.Consume{}, invalidArgument("x-cancel-on-ha-failover", r.Queue, vhost, unacceptable(v))
+			return origin.Consume{}, invalidArgument("x-cancel-on-ha-failover", r.Queue, vhost, wrongTypeFault(v))
 		}
 		// A client that does not support cancel notifications is not cancelled on a failover; its consumer is attached to the new master.
-		c.CancelOnFailover = on && announces(client, "consumer_cancel_notify")
+		c.CancelOnFailover = on && hasCapability(client, "consumer_cancel_notify")
 		if on && !c.CancelOnFailover { // the master reads the arguments to decide whether a move cancels the consumer
 			r.Arguments = maps.Clone(r.Arguments)
 			r.Arguments["x-cancel-on-ha-failover"] = false
@@ -63,8 +64,8 @@ func CancelsOnFailover(encoded []byte) bool {
 	return err == nil && on
 }
 
-// announces says whether a client's properties announce a capability.
-func announces(client door.Table, capability string) bool {
+// hasCapability says whether a client's properties announce a capability.
+func hasCapability(client door.Table, capability string) bool {
 	capabilities, _ := client["capabilities"].(door.Table)
 	on, _ := capabilities[capability].(bool)
 	return on
@@ -74,6 +75,6 @@ func announces(client door.Table, capability string) bool {
 // timeout. If both do, the shorter applies.
 func ConsumerTimeout(q *state.Queue) (ms int64, ok bool) {
 	args, _ := Arguments(q.Arguments) // if they cannot be decoded, the policy still applies
-	l := merged{key: "x-consumer-timeout", args: args, policies: q.Effective}.limit()
+	l := mergedSetting{key: "x-consumer-timeout", args: args, policies: q.Effective}.limit()
 	return min(l.Value, maxTimer), l.Set
 }

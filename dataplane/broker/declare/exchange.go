@@ -34,6 +34,7 @@ func Exchange(vhost string, d door.ExchangeDeclare, exists bool) (*state.Declare
 	}, nil
 }
 
+// checkExchange validates the arguments of a new exchange: its alternate exchange, and those that its type needs.
 func checkExchange(vhost string, d door.ExchangeDeclare) error {
 	if v, ok := d.Arguments["alternate-exchange"]; ok {
 		if _, isName := v.(string); !isName {
@@ -54,6 +55,7 @@ func checkExchange(vhost string, d door.ExchangeDeclare) error {
 		if !exchange.ValidType(inner) || inner == exchange.LocalRandom || inner == exchange.ModulusHash {
 			return door.Errorf(door.PreconditionFailed, "unknown exchange type '%s'", inner)
 		}
+		// A delayed exchange routes like its inner type, so that type's arguments are checked too.
 		d.Type = inner
 	}
 	if d.Type != exchange.ConsistentHash {
@@ -104,6 +106,7 @@ func CheckBinding(exchangeType string, b door.Binding) error {
 	return nil
 }
 
+// weightFault returns what is wrong with the key of a binding to a consistent-hash exchange, which is a weight, or "".
 func weightFault(key string) string {
 	n, err := strconv.Atoi(key)
 	switch {
@@ -117,6 +120,7 @@ func weightFault(key string) string {
 	return ""
 }
 
+// matchFault returns what is wrong with the argument x-match of a binding to a headers exchange, or "".
 func matchFault(args door.Table) string {
 	v, ok := args["x-match"]
 	if !ok {

@@ -19,7 +19,7 @@ type Note struct{ Argument, Reason string }
 // arguments are assumed to be the application's own data.
 func Ineffective(args door.Table) (notes []Note) {
 	for _, key := range slices.Sorted(maps.Keys(args)) {
-		meant := usualSpelling(key)
+		meant := normalisedKey(key)
 		_, isInteger := field.Integer(args[key])
 		switch {
 		case asksToDeduplicate(key, args[key]):
@@ -46,7 +46,7 @@ func Ineffective(args door.Table) (notes []Note) {
 // IneffectiveOnExchange is Ineffective for the arguments of an exchange.
 func IneffectiveOnExchange(exchangeType string, args door.Table) (notes []Note) {
 	for _, key := range slices.Sorted(maps.Keys(args)) {
-		switch meant := usualSpelling(key); {
+		switch meant := normalisedKey(key); {
 		case asksToDeduplicate(key, args[key]):
 			notes = append(notes, Note{key, noDeduplication})
 		case meant == "x-alternate-exchange" && args["alternate-exchange"] == nil:
@@ -58,8 +58,8 @@ func IneffectiveOnExchange(exchangeType string, args door.Table) (notes []Note) 
 	return notes
 }
 
-// usualSpelling normalises a key, so that misspelt arguments are recognised: lower case, hyphens for underscores, and the prefix "x-".
-func usualSpelling(key string) string {
+// normalisedKey normalises a key, so that misspelt arguments are recognised: lower case, hyphens for underscores, and the prefix "x-".
+func normalisedKey(key string) string {
 	return "x-" + strings.TrimPrefix(strings.ToLower(strings.ReplaceAll(key, "_", "-")), "x-")
 }
 
@@ -71,5 +71,5 @@ func asksToDeduplicate(key string, value any) bool {
 	case "x-cache-size", "x-cache-ttl", "x-cache-persistence", "x-deduplication-header":
 		return true
 	}
-	return usualSpelling(key) == "x-message-deduplication" && value != false
+	return normalisedKey(key) == "x-message-deduplication" && value != false
 }

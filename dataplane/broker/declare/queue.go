@@ -42,6 +42,7 @@ func queueCommand(vhost string, d door.QueueDeclare, owner state.Owner) *state.D
 	}
 }
 
+// checkQueue validates a declaration's type and arguments. The order of the checks is RabbitMQ's, so that clients see the same error.
 func checkQueue(vhost string, d door.QueueDeclare, types TypeSettings) error {
 	if v, ok := d.Arguments["x-dead-letter-exchange"]; ok {
 		if _, isName := v.(string); !isName {
@@ -54,7 +55,7 @@ func checkQueue(vhost string, d door.QueueDeclare, types TypeSettings) error {
 	if err != nil {
 		return err
 	}
-	if err := checkForeign(vhost, d, t); err != nil {
+	if err := checkOtherTypesArguments(vhost, d, t); err != nil {
 		return err
 	}
 	for _, a := range queueArguments {

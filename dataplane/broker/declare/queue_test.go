@@ -311,7 +311,7 @@ func TestPoliciesKnowTheSettings(t *testing.T) {
 		if a.set == nil {
 			continue
 		}
-		key := merged{key: a.key}.policyKey()
+		key := mergedSetting{key: a.key}.policyKey()
 		taken := false
 		for _, value := range []string{"1", `"x"`, `"drop-head"`, `"at-least-once"`} {
 			_, err := policy.Parse(`{"`+key+`":`+value+`}`, false)

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	retryType   = "x-" + policy.RetryType
-	attemptsKey = "x-delivery-limit"
+	retryType        = "x-" + policy.RetryType
+	deliveryLimitKey = "x-delivery-limit"
 )
 
 // retryArgument describes the argument for a policy key of delayed retries.
@@ -29,6 +29,8 @@ func retryArgument(key string) queueArgument {
 	}}
 }
 
+// retryArguments returns the retry settings among a queue's arguments under their policy keys, or nil if there are none. Numbers become
+// int64 or float64.
 func retryArguments(args door.Table) (r policy.Retry) {
 	for _, key := range policy.RetryKeys {
 		v, given := args["x-"+key]
@@ -54,7 +56,7 @@ func retryArguments(args door.Table) (r policy.Retry) {
 
 // belongsTo says whether a declaration of a type may have the argument.
 func (a queueArgument) belongsTo(t state.QueueType, args door.Table) bool {
-	return a.types&typeRules[t].set != 0 || a.key == attemptsKey && t == state.Classic && args[retryType] != nil
+	return a.types&typeRules[t].set != 0 || a.key == deliveryLimitKey && t == state.Classic && args[retryType] != nil
 }
 
 // retryOf returns a queue's settings for delayed retries, merged from its arguments and policies. The policies' retry type takes
@@ -118,7 +120,7 @@ func classicDeliveryLimit(args door.Table, policies policy.Definition) queue.Lim
 	if args[retryType] == nil {
 		args = nil
 	}
-	return merged{key: attemptsKey, args: args, policies: policies}.limit()
+	return mergedSetting{key: deliveryLimitKey, args: args, policies: policies}.limit()
 }
 
 // IneffectiveIn returns the same notes as Ineffective; the cluster's state does not affect them.

@@ -19,7 +19,7 @@ func TestRetryOfArgumentsAndPolicies(t *testing.T) {
 		}
 		return d
 	}
-	own := door.Table{retryType: "failed", "x-delayed-retry-min": int32(5), attemptsKey: int32(2)}
+	own := door.Table{retryType: "failed", "x-delayed-retry-min": int32(5), deliveryLimitKey: int32(2)}
 	const all = `"~type":"all","~min":10,"~max":90`
 	for _, c := range []struct {
 		name                 string
@@ -30,7 +30,7 @@ func TestRetryOfArgumentsAndPolicies(t *testing.T) {
 		{"both", own, all + `,"~multiplier":1.5`, "", "true true 5 90 1.5 limit 2 []"},
 		{"operator", nil, all, `"~type":"returned","~min":20,"~max":70`, "false true 20 70 0 limit 0 []"},
 		{"disabled", own, "", `"~type":"disabled"`, "false false 0 0 0 limit 2 []"},
-		{"dormant limit", door.Table{attemptsKey: int32(2)}, all, "", "true true 10 90 0 limit 0 []"},
+		{"dormant limit", door.Table{deliveryLimitKey: int32(2)}, all, "", "true true 10 90 0 limit 0 []"},
 		{state.SessionPrefix + "a", nil, all, "", "false false 0 0 0 limit 0 []"},
 		{"no type", nil, `"~min":10`, "", "it needs delayed-retry-type"},
 		{"no time", nil, "", `"~type":"all"`, "it needs delayed-retry-min"},
@@ -53,8 +53,8 @@ func TestRetryArgumentsAreChecked(t *testing.T) {
 		"milliseconds from 1 to":             {"x-delayed-retry-min": "1000"},
 		"at least x-delayed-retry-min":       {"x-delayed-retry-min": int32(9), "x-delayed-retry-max": int32(8)},
 		"a number from 1 to 1000":            {"x-delayed-retry-multiplier": math.NaN()},
-		"of queue type rabbit_classic_queue": {attemptsKey: int32(1)},
-		"<nil>":                              {attemptsKey: int32(1), retryType: "disabled"},
+		"of queue type rabbit_classic_queue": {deliveryLimitKey: int32(1)},
+		"<nil>":                              {deliveryLimitKey: int32(1), retryType: "disabled"},
 	} {
 		err := checkQueue("/", door.QueueDeclare{Name: "q", Arguments: args}, TypeSettings{})
 		if !strings.Contains(fmt.Sprint(err), want) {

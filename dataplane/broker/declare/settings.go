@@ -11,9 +11,11 @@ import (
 // SettingsOf merges a queue's decoded arguments, args, with its policies. If both give a limit, the smaller applies; for other settings the
 // argument takes precedence (RabbitMQ's rabbit_queue_type_util:args_policy_lookup).
 func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
+	// A table is an internal queue that stores MQTT's retained messages or sessions by key.
 	if q.IsTable() {
 		return tableSettings()
 	}
+	// HoldsFor names the exchange whose internal queue this is. Only that of a delayed exchange has settings of its own.
 	if exchange, ok := q.HoldsFor(); ok && !state.IsHistoryQueue(q.Name) {
 		return holdingSettings(exchange)
 	}
@@ -26,7 +28,7 @@ func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
 	}
 	for _, a := range queueArguments {
 		if a.set != nil {
-			a.set(&s, merged{key: a.key, args: args, policies: policies, policyFirst: q.Type == state.Quorum})
+			a.set(&s, mergedSetting{key: a.key, args: args, policies: policies, policyFirst: q.Type == state.Quorum})
 		}
 	}
 	s.Retry, _ = retryOf(q, args)
@@ -58,8 +60,8 @@ func OptionsOf(q *state.Queue, args door.Table) queue.Options {
 		o.Attempts = deliveryCount{}
 	}
 	for _, a := range queueArguments {
-		if v, given := args[a.key]; given && a.fix != nil {
-			a.fix(&o, v)
+		if v, given := args[a.key]; given && a.setOption != nil {
+			a.setOption(&o, v)
 		}
 	}
 	return o

@@ -30,10 +30,10 @@ const (
 	maxFilterSize  = 255
 )
 
-func age(v any, _ door.Table) string {
+func checkMaxAge(v any, _ door.Table) string {
 	text, ok := v.(string)
 	if !ok {
-		return unacceptable(v)
+		return wrongTypeFault(v)
 	}
 	if _, ok := policy.ParseAge(text); !ok {
 		return "invalid_max_age"
@@ -74,12 +74,13 @@ func (offsetHeader) PositionOf(m *message.Message) (uint64, bool) {
 	return streams.Position(offset), ok
 }
 
+// streamNotes returns a note for each of RabbitMQ's stream settings that is set, but has no effect in Warren.
 func streamNotes(args door.Table, policies policy.Definition) (notes []Note) {
 	for _, n := range []Note{
 		{segmentSize, "retention removes single messages, not segments"},
 		{filterSize, "filters compare each message's value, and need no Bloom filter"},
 	} {
-		if m := (merged{key: n.Argument, args: args, policies: policies}); m.limit().Set {
+		if m := (mergedSetting{key: n.Argument, args: args, policies: policies}); m.limit().Set {
 			notes = append(notes, Note{m.policyKey(), n.Reason})
 		}
 	}
@@ -118,6 +119,8 @@ func NotForStreams(what string, q *state.Queue) error {
 	return door.Errorf(door.NotImplemented, "%s not supported by stream queues queue '%s' in vhost '%s'", what, q.Name, q.Vhost)
 }
 
+// streamStart reads a consumer's start position from x-stream-offset: first, last, next, a timestamp, an age or an offset. ok is false for
+// any other value.
 func streamStart(args door.Table) (start streams.Start, ok bool) {
 	v, given := args[streams.OffsetHeader]
 	if raw, isBytes := v.([]byte); isBytes {
@@ -158,12 +161,12 @@ func filterOf(q *state.Queue, args door.Table) (*streams.Filter, error) {
 	for _, v := range values {
 		text, ok := v.(string)
 		if !ok {
-			return nil, invalidArgument(streamFilter, q.Name, q.Vhost, unacceptable(v))
+			return nil, invalidArgument(streamFilter, q.Name, q.Vhost, wrongTypeFault(v))
 		}
 		f.Values = append(f.Values, text)
 	}
 	if v, given := args[matchUnfiltered]; given {
-		if fault := boolean(v, nil); fault != "" {
+		if fault := checkBool(v, nil); fault != "" {
 			return nil, invalidArgument(matchUnfiltered, q.Name, q.Vhost, fault)
 		}
 		f.Unfiltered = v == true

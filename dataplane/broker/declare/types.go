@@ -59,7 +59,8 @@ func Resolve(s *state.State, vhost string, d door.QueueDeclare, at Node) (door.Q
 	if existing == nil || len(existing.Former) == 0 || (err == nil && fits(existing, resolved)) {
 		return resolved, node, err
 	}
-	// A default type and the idle arguments depend on the queue, so an old client's declaration is resolved as it was before the change.
+	// The default type and the unsupported arguments depend on the queue, so an old client's declaration is resolved as it was before the
+	// change.
 	for _, f := range existing.Former {
 		if old, node, err := resolveFor(s, vhost, existing.As(f), d, at); err == nil && fits(existing.As(f), old) {
 			return old, node, nil
@@ -77,7 +78,7 @@ func resolveFor(s *state.State, vhost string, existing *state.Queue, d door.Queu
 		d = withDefaultType(d, DefaultType(s, vhost, at.Types.Default), existing)
 	}
 	if t, err := typeOf(vhost, d); err == nil && t == state.Classic && at.Types.Relaxed && existing != nil && existing.Type == state.Quorum {
-		d, err = relaxed(existing, d)
+		d, err = redeclareRelaxed(existing, d)
 		return d, at, err
 	}
 	return withoutUnsupportedArguments(d, existing), at, nil
@@ -142,9 +143,9 @@ func WithType(d door.QueueDeclare, t state.QueueType) door.QueueDeclare {
 	return d
 }
 
-// relaxed handles the redeclaration of the quorum queue q as a classic queue. It compares only the arguments that both types have, and
+// redeclareRelaxed handles the redeclaration of the quorum queue q as a classic queue. It compares only the arguments that both types have, and
 // returns the quorum queue's own declaration if they match.
-func relaxed(q *state.Queue, d door.QueueDeclare) (door.QueueDeclare, error) {
+func redeclareRelaxed(q *state.Queue, d door.QueueDeclare) (door.QueueDeclare, error) {
 	have, err := Arguments(q.Arguments)
 	if err != nil {
 		return d, fmt.Errorf("compare queue '%s' in vhost '%s' with its declaration: %w", q.Name, q.Vhost, err)
@@ -168,7 +169,7 @@ func typeOf(vhost string, d door.QueueDeclare) (state.QueueType, error) {
 	}
 	name, isText := v.(string)
 	if !isText {
-		return state.Classic, invalidArgument(queueType, d.Name, vhost, unacceptable(v))
+		return state.Classic, invalidArgument(queueType, d.Name, vhost, wrongTypeFault(v))
 	}
 	t, known := state.ParseQueueType(name)
 	if !known {
@@ -203,8 +204,8 @@ func checkType(vhost string, d door.QueueDeclare, t state.QueueType, settings Ty
 	return nil
 }
 
-// checkForeign refuses arguments that only other types of queues have. The error names the first one in alphabetical order.
-func checkForeign(vhost string, d door.QueueDeclare, t state.QueueType) error {
+// checkOtherTypesArguments refuses arguments that only other types of queues have. The error names the first one in alphabetical order.
+func checkOtherTypesArguments(vhost string, d door.QueueDeclare, t state.QueueType) error {
 	var foreign []string
 	for _, a := range queueArguments {
 		if _, given := d.Arguments[a.key]; given && !a.belongsTo(t, d.Arguments) {
@@ -214,10 +215,10 @@ func checkForeign(vhost string, d door.QueueDeclare, t state.QueueType) error {
 	if len(foreign) == 0 {
 		return nil
 	}
-	return foreignArgument(slices.Min(foreign), d.Name, vhost, t)
+	return wrongTypeArgumentError(slices.Min(foreign), d.Name, vhost, t)
 }
 
-func foreignArgument(key, queue, vhost string, t state.QueueType) error {
+func wrongTypeArgumentError(key, queue, vhost string, t state.QueueType) error {
 	return door.Errorf(door.PreconditionFailed, "invalid arg '%s' for queue '%s' in vhost '%s' of queue type %s", key, queue, vhost, typeRules[t].module)
 }
 
@@ -231,7 +232,7 @@ func SettingsWithoutEffect(q *state.Queue) (notes []Note) {
 	if q.Type == state.Stream {
 		return append(notes, streamNotes(args, q.Effective)...)
 	}
-	strategy, _ := merged{key: "x-dead-letter-strategy", args: args, policies: q.Effective}.text()
+	strategy, _ := mergedSetting{key: "x-dead-letter-strategy", args: args, policies: q.Effective}.text()
 	if s := SettingsOf(q, args); strategy == atLeastOnce && !s.KeepLetters {
 		need := "overflow reject-publish"
 		if !s.DeadLetter {
@@ -240,11 +241,11 @@ func SettingsWithoutEffect(q *state.Queue) (notes []Note) {
 		notes = append(notes, Note{"dead-letter-strategy", "at-least-once needs " + need})
 	}
 	for _, key := range []string{"x-max-in-memory-bytes", "x-max-in-memory-length"} {
-		if m := (merged{key: key, args: args, policies: q.Effective}); m.limit().Set {
+		if m := (mergedSetting{key: key, args: args, policies: q.Effective}); m.limit().Set {
 			notes = append(notes, Note{m.policyKey(), "the node's memory budget decides which messages stay in memory"})
 		}
 	}
-	if m := (merged{key: "x-consumer-disconnected-timeout", args: args, policies: q.Effective}); m.limit().Set {
+	if m := (mergedSetting{key: "x-consumer-disconnected-timeout", args: args, policies: q.Effective}); m.limit().Set {
 		notes = append(notes, Note{m.policyKey(), "a consumer's messages return as soon as its node is declared down"})
 	}
 	if _, given := args[targetSize]; given {

@@ -58,21 +58,21 @@ func oneOf(v any, fault string, words ...string) string {
 	s, ok := v.(string)
 	switch {
 	case !ok:
-		return unacceptable(v)
+		return wrongTypeFault(v)
 	case slices.Contains(words, s):
 		return ""
 	}
 	return fault
 }
 
-func boolean(v any, _ door.Table) string {
+func checkBool(v any, _ door.Table) string {
 	if _, ok := v.(bool); ok {
 		return ""
 	}
-	return unacceptable(v)
+	return wrongTypeFault(v)
 }
 
-func unacceptable(v any) string {
+func wrongTypeFault(v any) string {
 	kind, _ := rendered(v)
 	return fmt.Sprintf("{unacceptable_type,%s}", kind)
 }

@@ -43,13 +43,13 @@ type Op struct {
 // FS is a file system in memory that distinguishes visible from durable data. Crash keeps the synced data and a random part of the rest,
 // including torn writes.
 type FS struct {
-	mu    sync.Mutex
-	root  *node
-	gen   int // counts crashes; handles from before the last one are invalid
-	fault func(Op) error
-	limit int64 // total size allowed for all files; 0 means no limit
-	used  int64
-	ops   map[OpKind]int
+	mu         sync.Mutex
+	root       *node
+	generation int // counts crashes; handles from before the last one are invalid
+	fault      func(Op) error
+	limit      int64 // total size allowed for all files; 0 means no limit
+	used       int64
+	ops        map[OpKind]int
 }
 
 type node struct {
@@ -120,7 +120,7 @@ func (m *FS) FlipBit(p string, off int64, bit uint) error {
 func (m *FS) Crash(r *rand.Rand) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.gen++
+	m.generation++
 	m.used = 0
 	m.crash(m.root, r)
 }
@@ -231,7 +231,7 @@ func (m *FS) Create(p string) (vfs.File, error) {
 		return nil, &fs.PathError{Op: "create", Path: p, Err: fs.ErrExist}
 	}
 	d.dir[name] = &node{}
-	return &memFile{m: m, n: d.dir[name], path: p, gen: m.gen}, nil
+	return &memFile{m: m, n: d.dir[name], path: p, generation: m.generation}, nil
 }
 
 // Open implements vfs.FS.
@@ -245,7 +245,7 @@ func (m *FS) Open(p string) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &memFile{m: m, n: n, path: p, gen: m.gen}, nil
+	return &memFile{m: m, n: n, path: p, generation: m.generation}, nil
 }
 
 // Lock implements vfs.FS.
@@ -265,7 +265,7 @@ func (m *FS) Lock(p string) (io.Closer, error) {
 		return nil, fmt.Errorf("lock %s: %w", p, vfs.ErrLocked)
 	}
 	n.locked = true
-	return &memFile{m: m, n: n, path: p, gen: m.gen, lock: true}, nil
+	return &memFile{m: m, n: n, path: p, generation: m.generation, lock: true}, nil
 }
 
 // Space implements vfs.FS.

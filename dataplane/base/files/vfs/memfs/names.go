@@ -132,16 +132,16 @@ func (m *FS) SyncDir(p string) error {
 
 // memFile is an open file, or the holder of a file's lock. A crash invalidates it.
 type memFile struct {
-	m      *FS
-	n      *node
-	path   string
-	gen    int
-	lock   bool
-	closed bool
+	m          *FS
+	n          *node
+	path       string
+	generation int
+	lock       bool
+	closed     bool
 }
 
 func (f *memFile) checkOpen() error {
-	if f.closed || f.gen != f.m.gen {
+	if f.closed || f.generation != f.m.generation {
 		return &fs.PathError{Op: "use", Path: f.path, Err: fs.ErrClosed}
 	}
 	return nil

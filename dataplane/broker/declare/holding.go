@@ -15,21 +15,21 @@ import (
 // These constants set how much an x-recent-history exchange remembers. The amount is limited because a new binding reads all of it into
 // memory.
 const (
-	argHistory           = "x-recent-history-length"
-	defaultHistoryLength = 20
-	maxHistoryLength     = 10_000
-	historyBytes         = 128 << 20
+	argHistory     = "x-recent-history-length"
+	defaultHistory = 20
+	maxHistory     = 10_000
+	historyBytes   = 128 << 20
 )
 
 // historyLength reads the arguments of an x-recent-history exchange. The error is an *door.Error.
 func historyLength(args door.Table) (int64, error) {
 	v, given := args[argHistory]
 	if !given {
-		return defaultHistoryLength, nil
+		return defaultHistory, nil
 	}
 	n, ok := field.Integer(v)
-	if !ok || n < 1 || n > maxHistoryLength {
-		return 0, door.Errorf(door.PreconditionFailed, "Invalid argument, '%s' must be an integer from 1 to %d", argHistory, maxHistoryLength)
+	if !ok || n < 1 || n > maxHistory {
+		return 0, door.Errorf(door.PreconditionFailed, "Invalid argument, '%s' must be an integer from 1 to %d", argHistory, maxHistory)
 	}
 	return n, nil
 }

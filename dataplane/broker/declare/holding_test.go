@@ -71,7 +71,7 @@ func TestClientsMakeNoHoldingQueue(t *testing.T) {
 
 // A history is a plain queue with limits: it drops its oldest messages, and sends none of them through its exchange again.
 func TestHistoryQueue(t *testing.T) {
-	for want, args := range map[int64]door.Table{defaultHistoryLength: nil, 1: {argHistory: int8(1)}, maxHistoryLength: {argHistory: int32(maxHistoryLength)}} {
+	for want, args := range map[int64]door.Table{defaultHistory: nil, 1: {argHistory: int8(1)}, maxHistory: {argHistory: int32(maxHistory)}} {
 		x, err := Exchange("/", door.ExchangeDeclare{Name: "x", Type: exchange.History, Arguments: args}, false)
 		if err != nil {
 			t.Fatal(err)
@@ -94,7 +94,7 @@ func TestHistoryQueue(t *testing.T) {
 
 // A bind reads the whole history into memory, so its length has a limit, also where the exchange comes from an import.
 func TestHistoryLengthIsChecked(t *testing.T) {
-	for _, length := range []any{int32(0), int8(-1), int32(maxHistoryLength + 1), "20", 2.5, nil} {
+	for _, length := range []any{int32(0), int8(-1), int32(maxHistory + 1), "20", 2.5, nil} {
 		d := door.ExchangeDeclare{Name: "x", Type: exchange.History, Arguments: door.Table{argHistory: length}}
 		if _, err := Exchange("/", d, false); !strings.Contains(fmt.Sprint(err), "from 1 to 10000") {
 			t.Errorf("an exchange with %#v: %v", length, err)

@@ -260,7 +260,7 @@ func (c *checker) applyRestricted(rest state.Command) {
 	}
 }
 
-// differenceIf returns the argument differs of replace: a list with what, or nil if nothing differs.
+// differenceIf makes the last argument of createOrUpdate: a list with what, or nil if nothing differs.
 func differenceIf(differs bool, what string) []string {
 	if !differs {
 		return nil

@@ -171,7 +171,7 @@ func (c *checker) applyDefaults(vhost string) error {
 	}
 	all, err := c.o.Defaults(vhost)
 	for _, d := range all {
-		named, _ := decodeEntry[struct{ Name string }](d) // take reports what cannot be read
+		named, _ := decodeEntry[struct{ Name string }](d) // checkSection reports what cannot be read
 		if _, exists := c.s.User(named.Name); err == nil && (d.Section != admin.SectionUsers || !exists) {
 			err = c.checkSection(d)
 		}

@@ -86,7 +86,7 @@ func (e *examination) checkQuotas() {
 // part of that.
 const footprintColumn = "message_bytes_footprint"
 
-// maxNamedQueues is the largest number of queues that blame names in a finding.
+// maxNamedQueues is the largest number of queues that nameLargestQueues names in a finding.
 const maxNamedQueues = 3
 
 // nameLargestQueues adds to a finding the names of the largest queues that among selects, and a command that lists the queues of the largest one's

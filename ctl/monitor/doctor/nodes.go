@@ -237,7 +237,7 @@ func (e *examination) nodes() {
 				Cause: "An operator has run suspend_listeners.",
 				Cure:  "Open its listeners again.", Command: Command("rabbitmqctl", n.Name, "resume_listeners"),
 			})
-		case report.DiskFault != "": // disks reports this
+		case report.DiskFault != "": // checkDisksWritable reports this
 		case !status.Running || !n.Running():
 			e.reportStarting(n, status)
 		}

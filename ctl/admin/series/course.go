@@ -36,7 +36,7 @@ type timeline struct {
 	previous  round   // the round of the entry before it; 0 if there is none
 	thinnedAt round
 
-	// lastMeasured and offsets are used only in the store's own part. added is the last round in which the object was measured.
+	// lastMeasured and offsets are used only in the store's own part. lastMeasured is the last round in which the object was measured.
 	lastMeasured round
 	offsets      []int64 // the values that the counters had reached before they restarted from zero
 }

@@ -215,9 +215,8 @@ func (d *Dir) chooseRemovals(r Retention, p *Pruned) (needed map[string]bool, _ 
 	return needed, nil
 }
 
-// shouldKeep reports whether prune keeps b, which is older than the backups that s has seen. b stays if fewer than r.Keep
-// complete backups are newer, or if it is the last one with the messages of some queue. stays adds b's queues to s, and its
-// findings to p.
+// shouldKeep reports whether prune keeps b, which is older than the backups that s has seen. b stays if fewer than r.Keep complete backups
+// are newer, or if it is the last one with the messages of some queue. shouldKeep adds b's queues to s, and its findings to p.
 func (d *Dir) shouldKeep(b *Backup, s *series, r Retention, p *Pruned) bool {
 	d.Learn(b)
 	defer s.applyExpired(b)

@@ -62,7 +62,7 @@ func (a *attempt) tellOperator(format string, args ...any) {
 // refuseQueue takes a queue out of the restore, and tells the operator why.
 func (a *attempt) refuseQueue(q *destination, format string, args ...any) {
 	q.skipped, q.refusal = true, fmt.Sprintf("%s is left as it is: ", q.Name)+fmt.Sprintf(format, args...)
-	a.warnOperator(q.refusal)
+	a.warnOnce(q.refusal)
 }
 
 // ifNotEmptyFor returns what to do if the queue already has messages. It is the option IfNotEmpty, except that a spared queue, which must not be
@@ -80,8 +80,8 @@ func (a *attempt) willPurge(q *destination) bool {
 	return a.ifNotEmptyFor(q) == Replace && (q.ownMessages > 0 || q.unknown && !a.out.Resumed)
 }
 
-// warnOperator reports an obstacle to the operator, once for each text.
-func (a *attempt) warnOperator(obstacle string) {
+// warnOnce reports an obstacle to the operator, once for each text.
+func (a *attempt) warnOnce(obstacle string) {
 	if a.Obstacle != nil && !a.warned[obstacle] {
 		a.warned[obstacle] = true
 		a.Obstacle(obstacle)
@@ -96,17 +96,17 @@ func (a *attempt) warnOfReport(report admin.ImportReport) {
 		if line.Outcome == admin.ImportRefused {
 			subject += " is not restored"
 		}
-		a.warnOperator(fmt.Sprintf("%s: %s (%s)", subject, line.Reason, line.Cure))
+		a.warnOnce(fmt.Sprintf("%s: %s (%s)", subject, line.Reason, line.Cure))
 	}
 	if report.More > 0 {
-		a.warnOperator(fmt.Sprintf("%d more warnings are left out (--vhost restores less at a time)", report.More))
+		a.warnOnce(fmt.Sprintf("%d more warnings are left out (--vhost restores less at a time)", report.More))
 	}
 }
 
 // reportLoss announces something that the restore will not give back, and adds it to the result's Losses.
 func (a *attempt) reportLoss(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	a.warnOperator(text)
+	a.warnOnce(text)
 	a.out.Losses = append(a.out.Losses, text)
 }
 
@@ -118,5 +118,5 @@ func (a *attempt) holdBack(q *destination, reason string) {
 		return
 	}
 	q.failure = fmt.Errorf("it is held back: %s", reason)
-	a.warnOperator(fmt.Sprintf("%s: %v", q.Name, q.failure))
+	a.warnOnce(fmt.Sprintf("%s: %v", q.Name, q.failure))
 }

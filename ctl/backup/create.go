@@ -61,8 +61,8 @@ type creation struct {
 	cuts         int
 	// previous is the cluster's newest backup in the directory, or nil.
 	previous *archive.Backup
-	// forStandby is true if this backup is a round of a standby. closely is true if the previous round has just ended, so that little is to
-	// be copied.
+	// forStandby is true if this backup is a round of a standby. lastCutIsRecent is true if the previous round has just ended, so that
+	// little is to be copied.
 	forStandby, lastCutIsRecent bool
 	// moment is when the last cut began.
 	moment time.Time

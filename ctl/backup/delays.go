@@ -100,8 +100,8 @@ func (d *delays) reason() string {
 	return Copying
 }
 
-// reportDelays is called when a round begins. Once the round has lasted explainAfter, it calls tell with each new reason for the
-// delay. No call of tell outlasts stop.
+// reportDelays is called when a round begins. Once the round has lasted explainAfter, it calls tellOperator with each new reason for the
+// delay. No call of tellOperator outlasts stop.
 func (d *delays) reportDelays(ctx context.Context, tellOperator func(reason string)) (stop func()) {
 	d.mu.Lock()
 	d.failure, d.fault = nil, ""

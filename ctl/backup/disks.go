@@ -31,12 +31,12 @@ func (a *attempt) checkDisks(disks map[string]admin.BackupDisk) {
 	for _, node := range slices.Sorted(maps.Keys(disks)) {
 		switch d := disks[node]; {
 		case !d.Known:
-			a.warnOperator(fmt.Sprintf("%s needs about %.1f MB for the messages, and does not say how much room it has (look at its disk)", node, float64(d.Gets)/1e6))
+			a.warnOnce(fmt.Sprintf("%s needs about %.1f MB for the messages, and does not say how much room it has (look at its disk)", node, float64(d.Gets)/1e6))
 		case d.Gets > d.Room:
 			text := fmt.Sprintf("%s needs about %.1f MB for the messages, and has %.1f MB above its disk_free_limit", node, float64(d.Gets)/1e6, float64(d.Room)/1e6)
 			a.out.NoRoom = append(a.out.NoRoom, text)
 			if !a.Sealed {
-				a.warnOperator(text + ", so its alarm will block all publishers (enlarge the disk, or restore less at a time)")
+				a.warnOnce(text + ", so its alarm will block all publishers (enlarge the disk, or restore less at a time)")
 			}
 		}
 	}

@@ -93,7 +93,7 @@ func (c *limitCheck) rulesAfter(ctx context.Context, survey admin.BackupDefined)
 		rules[archive.Name{VHost: q.VHost, Name: q.Name}] = admin.BackupQueue{Moves: true}
 	}
 	if len(survey.Limited) >= admin.MaxImportLines {
-		c.warnOperator(fmt.Sprintf("%d or more queues have limits, and the plan has checked only so many for messages that they would "+
+		c.warnOnce(fmt.Sprintf("%d or more queues have limits, and the plan has checked only so many for messages that they would "+
 			"drop (--vhost restores less at a time)", admin.MaxImportLines))
 		if !c.DryRun {
 			existing, err := c.cluster.queues(ctx)
@@ -158,7 +158,7 @@ func (c *limitCheck) handleExcess(ctx context.Context, q *destination, key strin
 		}
 	}
 	q.expectedDrops = max(q.expectedDrops, n)
-	c.warnOperator(fmt.Sprintf("%s: its %s is %d, so it drops the oldest %d of its %d messages unless consumers take "+
+	c.warnOnce(fmt.Sprintf("%s: its %s is %d, so it drops the oldest %d of its %d messages unless consumers take "+
 		"them (raise the limit, and restore it with --if-not-empty replace)", q.Name, key, limit, n, q.readable()))
 	return nil
 }
@@ -250,7 +250,7 @@ func (c *limitCheck) foreseeExpiry(ctx context.Context, q *destination, rules ad
 		if c.Queue != "" {
 			fate += "; --reset-expiry keeps them"
 		}
-		c.warnOperator(fmt.Sprintf("%s: %d of its %d messages have expired since the backup, so it drops them (%s)",
+		c.warnOnce(fmt.Sprintf("%s: %d of its %d messages have expired since the backup, so it drops them (%s)",
 			q.Name, expired, q.readable(), fate))
 	}
 	if c.keepsSavedExpiry(q, rules) {
@@ -258,10 +258,10 @@ func (c *limitCheck) foreseeExpiry(ctx context.Context, q *destination, rules ad
 	}
 	if n := q.readable() - expired; n > 0 && rules.TTL != nil && *rules.TTL == 0 {
 		q.expectedDrops = q.readable()
-		c.warnOperator(fmt.Sprintf("%s: its message-ttl is 0, so it drops %d messages that no consumer takes at once "+
+		c.warnOnce(fmt.Sprintf("%s: its message-ttl is 0, so it drops %d messages that no consumer takes at once "+
 			"(remove the TTL, and restore it again)", q.Name, n))
 	} else if n := q.contents.noExpiry; n > 0 && rules.TTL != nil && !c.ResetExpiry {
-		c.warnOperator(fmt.Sprintf("%s: its message-ttl is %d, so %d messages that had no expiry get one "+
+		c.warnOnce(fmt.Sprintf("%s: its message-ttl is %d, so %d messages that had no expiry get one "+
 			"(remove the TTL first)", q.Name, *rules.TTL, n))
 	}
 	return nil
@@ -276,7 +276,7 @@ func (c *limitCheck) foreseeFull(ctx context.Context, q *destination, rules admi
 		messages, bytes = messages+int64(q.ownMessages), q.bytes
 	}
 	if most := rules.FullLength; most != nil && messages > *most {
-		c.warnOperator(fmt.Sprintf(text, q.Name, "max-length", *most, q.readable()))
+		c.warnOnce(fmt.Sprintf(text, q.Name, "max-length", *most, q.readable()))
 	}
 	if rules.FullBytes == nil {
 		return nil
@@ -285,7 +285,7 @@ func (c *limitCheck) foreseeFull(ctx context.Context, q *destination, rules admi
 		return err
 	}
 	if bytes+q.contents.bytes > *rules.FullBytes {
-		c.warnOperator(fmt.Sprintf(text, q.Name, "max-length-bytes", *rules.FullBytes, q.readable()))
+		c.warnOnce(fmt.Sprintf(text, q.Name, "max-length-bytes", *rules.FullBytes, q.readable()))
 	}
 	return nil
 }

@@ -124,7 +124,7 @@ func (f *forwarder) foreseeGaps(ctx context.Context, refused []string) error {
 	}
 	waits, err := f.describeGapWaits(ctx)
 	for _, text := range waits {
-		f.warnOperator(text)
+		f.warnOnce(text)
 	}
 	if f.DryRun {
 		f.out.Failures = append(f.out.Failures, waits...)
@@ -170,7 +170,7 @@ func (f *forwarder) holdBackExpiring(ctx context.Context) error {
 // postpone leaves a queue to a later attempt.
 func (f *forwarder) postpone(q *destination, reason string) {
 	q.failure = fmt.Errorf("it is held back, because %s (%s)", reason, anywayCure)
-	f.warnOperator(fmt.Sprintf("%s: %v", q.Name, q.failure))
+	f.warnOnce(fmt.Sprintf("%s: %v", q.Name, q.failure))
 }
 
 // describeGapWaits returns a sentence for each queue, shovel and upstream that must wait because a gap could lose its messages.
@@ -278,7 +278,7 @@ func (f *forwarder) releaseLetters(ctx context.Context, queues []*destination) e
 		return err
 	}
 	return f.queues.repeatRounds(ctx, queues, failureTimeout, func(ctx context.Context, q *destination) error {
-		p, err := f.queues.sendRequest(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepForward, Unfinished: others})
+		p, err := f.queues.askMaster(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepForward, Unfinished: others})
 		if q.skipped {
 			return nil // a skipped queue does not fail the restore, and is reported already
 		}

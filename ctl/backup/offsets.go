@@ -16,7 +16,7 @@ func (r *restoration) foreseeOffsets() {
 			continue
 		}
 		if q.earlier.Next > q.positionAfter(q.kept()) {
-			r.warnOperator(fmt.Sprintf("%s has passed the offsets of the backup, so %d messages come at new offsets, and %s "+
+			r.warnOnce(fmt.Sprintf("%s has passed the offsets of the backup, so %d messages come at new offsets, and %s "+
 				"(to keep the offsets, use --queue with --to-queue, or delete the stream first)", q.Name, remaining, movedOffsets))
 		}
 	}

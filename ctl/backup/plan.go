@@ -165,7 +165,7 @@ func (r *restoration) checkTypes() {
 func (r *restoration) checkDefaultType() {
 	was := r.out.Backup.DefaultType
 	if was != "" && was != state.Classic.String() && was != r.cluster.info.DefaultType {
-		r.warnOperator(fmt.Sprintf("the backup's nodes had default_queue_type = %s, and %s has not, so applications that "+
+		r.warnOnce(fmt.Sprintf("the backup's nodes had default_queue_type = %s, and %s has not, so applications that "+
 			"declare their queues without a type may get a 406 (set it in the configuration of all nodes)",
 			was, r.cluster.info.Node))
 	}
@@ -177,7 +177,7 @@ func isStream(queueType string) bool { return queueType == state.Stream.String()
 func (r *restoration) checkEmpty(ctx context.Context) error {
 	existing := filter(r.queues.active(), func(q *destination) bool { _, ok := r.queues.records[q.Name]; return ok })
 	err := r.queues.repeatRounds(ctx, existing, queryTimeout, func(ctx context.Context, q *destination) error {
-		p, err := r.queues.sendRequest(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepLook})
+		p, err := r.queues.askMaster(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepLook})
 		if err == nil && !p.Begun {
 			q.ownMessages, q.bytes = uint64(p.Messages), p.Bytes
 		}
@@ -190,7 +190,7 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 	var refused NotEmptyError
 	for _, q := range existing {
 		if q.failure != nil {
-			r.warnOperator(fmt.Sprintf("%s does not answer, and is tried again later: %v (start its nodes, or delete it)", q.Name, q.failure))
+			r.warnOnce(fmt.Sprintf("%s does not answer, and is tried again later: %v (start its nodes, or delete it)", q.Name, q.failure))
 			q.failure, q.unknown, q.stall = nil, true, stall{}
 		}
 		if q.earlier.Begun && (r.IfNotEmpty == Replace || r.IfNotEmpty == Skip) {
@@ -223,8 +223,9 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 	return nil
 }
 
-// spareFromPurge is called when a restore with replace is resumed, for a queue that has messages and no record of this restore. Those messages may
-// have been published since the first attempt. spare reports whether they must not be purged; the queue is then appended to, or fails.
+// spareFromPurge is called when a restore with replace is resumed, for a queue that has messages and no record of this restore. Those
+// messages may have been published since the first attempt. It reports whether they must not be purged; the queue is then appended to, or
+// fails.
 func (r *restoration) spareFromPurge(q *destination) bool {
 	// The queue was declared after the first attempt, or a failover has lost its messages (LossEpoch).
 	renewed := q.id > r.run.Newest || r.queues.records[q.Name].LossEpoch > 0
@@ -235,7 +236,7 @@ func (r *restoration) spareFromPurge(q *destination) bool {
 			"on it: it keeps its %d messages, and those of the backup go behind them", q.Name, q.ownMessages)
 	case r.run.Replaced:
 		q.failure = errUnpurged
-		r.warnOperator(fmt.Sprintf("%s gets no message: %v", q.Name, q.failure))
+		r.warnOnce(fmt.Sprintf("%s gets no message: %v", q.Name, q.failure))
 	default:
 		return false
 	}
@@ -349,7 +350,7 @@ func (r *restoration) checkTransient(present []catalog.Object) {
 	for _, q := range r.queues.active() {
 		if transient[q.Name] {
 			q.failure = errTransient
-			r.warnOperator(fmt.Sprintf("%s gets no message, because a transient queue has its name (delete that and restore again, "+
+			r.warnOnce(fmt.Sprintf("%s gets no message, because a transient queue has its name (delete that and restore again, "+
 				"or use --queue with --to-queue)", q.Name))
 		}
 	}
@@ -365,7 +366,7 @@ func (r *restoration) warnOfUnboundDelayed(objects []catalog.Object) {
 	}
 	for _, q := range r.queues.active() {
 		if isDelayQueue(q.Name.Name) && !bound[q.Name] {
-			r.warnOperator(fmt.Sprintf("%s: its exchange has no binding, so messages that are due reach no queue, except through "+
+			r.warnOnce(fmt.Sprintf("%s: its exchange has no binding, so messages that are due reach no queue, except through "+
 				"an alternate exchange (bind the queues, and restore it again)", q.Name))
 		}
 	}

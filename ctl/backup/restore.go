@@ -176,7 +176,7 @@ func (r *restoration) planAndExecute(ctx context.Context, sh *candidates) (_ *Re
 	}
 	if r.DryRun {
 		err = r.define(ctx, slices.Concat(r.objects.early, r.objects.late),
-			defineMode{dryRun: true, warnOperator: true, count: true})
+			defineMode{dryRun: true, warnOnce: true, count: true})
 	} else {
 		err = r.executePlan(ctx)
 		r.filler.countFailed(ctx)
@@ -226,11 +226,11 @@ func (r *restoration) executePlan(ctx context.Context) error {
 	if err := r.objects.revokeGuest(ctx); err != nil {
 		return err
 	}
-	if err := r.define(ctx, r.objects.early, defineMode{warnOperator: true, count: true}); err != nil {
+	if err := r.define(ctx, r.objects.early, defineMode{warnOnce: true, count: true}); err != nil {
 		return err
 	}
 	if len(r.objects.late) > 0 {
-		if err := r.define(ctx, r.objects.late, defineMode{dryRun: true, warnOperator: true}); err != nil {
+		if err := r.define(ctx, r.objects.late, defineMode{dryRun: true, warnOnce: true}); err != nil {
 			return err
 		}
 	}
@@ -342,14 +342,14 @@ func (r *restoration) defineLate(ctx context.Context) error {
 // defineMode says what define does.
 type defineMode struct {
 	dryRun bool
-	// warnOperator reports the objects that will not work to Obstacle. count adds the outcome to the result.
-	warnOperator, count bool
+	// warnOnce reports the objects that will not work to Obstacle. count adds the outcome to the result.
+	warnOnce, count bool
 }
 
 // define creates objects. An object that the cluster refuses is left out and reported, because in an emergency the operator needs the rest
 // all the more.
 func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode defineMode) error {
-	survey := mode.warnOperator && mode.count && !r.rehearsal
+	survey := mode.warnOnce && mode.count && !r.rehearsal
 	if len(objects) == 0 && !survey {
 		return nil
 	}
@@ -363,7 +363,7 @@ func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode
 	for _, subject := range defined.Kept {
 		r.note("%s was set during the restore, differs from the backup, and stays as it is", subject)
 	}
-	if mode.warnOperator {
+	if mode.warnOnce {
 		r.warnOfReport(defined.Report)
 	}
 	if survey {

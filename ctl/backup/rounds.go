@@ -238,8 +238,8 @@ func (s *queueSet) relist(ctx context.Context) {
 	}
 }
 
-// sendRequest sends one request to the queue's master, in as many pieces as its data need.
-func (s *queueSet) sendRequest(
+// askMaster sends one request to the queue's master, in as many pieces as its data need.
+func (s *queueSet) askMaster(
 	ctx context.Context, q *destination, request snapshot.RestoreRequest,
 ) (p snapshot.Progress, err error) {
 	s.mu.Lock()
@@ -279,11 +279,11 @@ func (s *queueSet) sendRequest(
 	}
 }
 
-// step calls ask for a queue that has begun the restore, and records the queue's progress.
+// step calls query for a queue that has begun the restore, and records the queue's progress.
 func (s *queueSet) step(
 	ctx context.Context, q *destination, request snapshot.RestoreRequest,
 ) (snapshot.Progress, error) {
-	p, err := s.sendRequest(ctx, q, request)
+	p, err := s.askMaster(ctx, q, request)
 	switch {
 	case err != nil:
 		return p, err

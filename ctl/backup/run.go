@@ -153,7 +153,7 @@ func (r *restoration) checkNotTakenOver(ctx context.Context) error {
 }
 
 // classifyRecord classifies the record of an unfinished restore. A record of another selection is only noted. A record of this selection is
-// resumed, or is given up if --id names another backup. consider fails if the backup to resume cannot be read.
+// resumed, or is given up if --id names another backup. It fails if the backup to resume cannot be read.
 func (r *run) classifyRecord(p info.Parameter) error {
 	var record runRecord
 	if err := json.Unmarshal([]byte(p.Value), &record); err != nil {
@@ -174,7 +174,7 @@ func (r *run) classifyRecord(p info.Parameter) error {
 		r.Newest, r.Replaced = record.Newest, record.Replaced
 	case here || r.ID != "":
 		r.superseded = append(r.superseded, p.Name)
-		r.warnOperator(fmt.Sprintf("this gives up the unfinished restore of backup %q. Unless this backup has the same shovels "+
+		r.warnOnce(fmt.Sprintf("this gives up the unfinished restore of backup %q. Unless this backup has the same shovels "+
 			"and queues, its shovels stay missing or start without their offsets, and its due messages stay where they are; "+
 			"restore that backup again to get them", record.Backup))
 	default:

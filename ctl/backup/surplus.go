@@ -11,9 +11,9 @@ import (
 	"warren/metadata/state"
 )
 
-// planLimitExemption decides whether a restored queue may exceed its length limit, and sets q.exempt if so. A queue is exempt if the original held
-// the messages under a limit that was no higher, or if the excess consists of messages that consumers held. In a sealed cluster (one
-// without clients) a queue over its limit is always exempt, and so is a queue within its limit whose consumers held messages.
+// planLimitExemption decides whether a restored queue may exceed its length limit, and sets q.limitExempt if so. A queue is exempt if the
+// original held the messages under a limit that was no higher, or if the excess consists of messages that consumers held. In a sealed
+// cluster (one without clients) a queue over its limit is always exempt, and so is a queue within its limit whose consumers held messages.
 func (a *attempt) planLimitExemption(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	keepsOthers := q.ownMessages > 0 && !a.willPurge(q)
 	if cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || isStream(q.source.Type) ||

@@ -75,7 +75,7 @@ type targetWatch struct {
 	warnOfTarget func(text string)
 	// The targets: the queues that restored messages can reach.
 	reachable []admin.BackupQueue
-	// limitWaived are the targets in reached that accept dead letters beyond their length limits during the restore.
+	// limitWaived are the targets that accept dead letters beyond their length limits during the restore.
 	limitWaived []admin.BackupQueue
 	// before holds the targets' counters from when the restore released its messages, and is nil until then.
 	before map[archive.Name]reading
@@ -100,12 +100,12 @@ func (w *targetWatch) foresee(ctx context.Context) error {
 	w.reachable = slices.DeleteFunc(defined.Targets, func(q admin.BackupQueue) bool {
 		return state.IsHistoryQueue(q.Name)
 	})
-	warn := w.warnOperator
+	warn := w.warnOnce
 	if w.warnOfTarget != nil {
 		warn = w.warnOfTarget
 	}
 	var ruled []admin.BackupQueue
-	// A sheltered queue still applies its limits to shovelled messages. The restore of a single queue does not look for shovels, so it
+	// A queue in limitWaived still applies its limits to shovelled messages. The restore of a single queue does not look for shovels, so it
 	// assumes that there are some.
 	shovels := !w.Sealed && (w.Queue != "" || len(transfersOf(slices.Concat(w.objects.present, w.objects.late))) > 0)
 	for _, q := range w.reachable {

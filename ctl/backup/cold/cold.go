@@ -1,11 +1,11 @@
-// Package cold makes a backup from the data directories of nodes that do not run. The directories may be read-only and from
-// different times; they are not changed (docs/design/backup.md, From data directories).
+// Package cold makes a backup from the data directories of nodes that do not run. The directories may be read-only and from different
+// times; they are not changed (docs/design/backup.md, From data directories).
 //
-// [Create] opens each dataDir through a copy-on-write overlay, and takes the definitions from the one with the newest
-// metadata. For each queue, choose combines the directories' copies. A message is known by its position in the queue and
-// its epoch, which changes with the master. The evidence of the metadata decides whether some copy had all confirmed
-// messages; a queue for which that is not proven is named as missing in the backup. If all metadata are damaged, they are
-// rescued from their remains, and stored queues that they do not know are called orphans.
+// [Create] opens each dataDir through a copy-on-write overlay, and takes the definitions from the one with the newest metadata. For each
+// queue, choosePieces combines the directories' copies. A message is known by its position in the queue and its epoch, which changes with
+// the master. The evidence of the metadata decides whether some copy had all confirmed messages; a queue for which that is not proven is
+// named as missing in the backup. If all metadata are damaged, they are rescued from their remains, and stored queues that they do not know
+// are called orphans.
 package cold
 
 import (

@@ -137,9 +137,9 @@ func targets(queues []*source) (all []snapshot.Target) {
 	return all
 }
 
-// askByNode groups queues by the node whose copy is read, and calls askMaster with batches of each node's queues. A failed request becomes
+// askByNode groups queues by the node whose copy is read, and calls sendRequest with batches of each node's queues. A failed request becomes
 // the fault of the queues in its batch and in the node's later batches.
-func (c *creation) askByNode(ctx context.Context, queues []*source, askMaster func(context.Context, admin.Node, snapshot.Address, []*source) error) error {
+func (c *creation) askByNode(ctx context.Context, queues []*source, sendRequest func(context.Context, admin.Node, snapshot.Address, []*source) error) error {
 	on := map[string][]*source{}
 	for _, q := range queues {
 		on[q.reader.Node], c.sessionNodes[q.reader.Node] = append(on[q.reader.Node], q), true
@@ -149,7 +149,7 @@ func (c *creation) askByNode(ctx context.Context, queues []*source, askMaster fu
 		for batch := range slices.Chunk(on[node], snapshot.MaxTargets) {
 			if err == nil {
 				err = c.cluster.at(ctx, node, func(ctx context.Context, n admin.Node) error {
-					return askMaster(ctx, n, snapshot.Address{Node: node, Session: c.session}, batch)
+					return sendRequest(ctx, n, snapshot.Address{Node: node, Session: c.session}, batch)
 				})
 			}
 			for _, q := range batch {

@@ -87,7 +87,7 @@ func (f *filler) claim(ctx context.Context, q *destination) error {
 		step = snapshot.StepBegin
 	}
 	alone := step == snapshot.StepAppend && f.IfNotEmpty != Append
-	p, err := f.queues.askMaster(ctx, q, snapshot.RestoreRequest{
+	p, err := f.queues.sendRequest(ctx, q, snapshot.RestoreRequest{
 		Step: step, Alone: alone, Turn: q.turn, Hold: f.queues.current(q).Moves,
 	})
 	switch {
@@ -206,7 +206,7 @@ func (f *filler) forgetRun(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, failureTimeout)
 	defer cancel()
 	_ = each(ctx, queuesAtOnce, f.queues.active(), func(ctx context.Context, q *destination) error {
-		_, _ = f.queues.askMaster(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepEnd})
+		_, _ = f.queues.sendRequest(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepEnd})
 		return nil
 	})
 }
@@ -263,7 +263,7 @@ func (f *filler) countFailed(ctx context.Context) {
 	defer cancel()
 	// A queue that does not answer keeps its last count, and its failure is reported already.
 	_ = each(ctx, queuesAtOnce, failed, func(ctx context.Context, q *destination) error {
-		p, err := f.queues.askMaster(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepCount})
+		p, err := f.queues.sendRequest(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepCount})
 		if err == nil && p.Begun && p.Waiting == "" {
 			q.account, q.newest, q.number = p.Account, p.Newest, p.Number
 		}

@@ -278,7 +278,7 @@ func (f *forwarder) releaseLetters(ctx context.Context, queues []*destination) e
 		return err
 	}
 	return f.queues.repeatRounds(ctx, queues, failureTimeout, func(ctx context.Context, q *destination) error {
-		p, err := f.queues.askMaster(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepForward, Unfinished: others})
+		p, err := f.queues.sendRequest(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepForward, Unfinished: others})
 		if q.skipped {
 			return nil // a skipped queue does not fail the restore, and is reported already
 		}

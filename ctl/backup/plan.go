@@ -177,7 +177,7 @@ func isStream(queueType string) bool { return queueType == state.Stream.String()
 func (r *restoration) checkEmpty(ctx context.Context) error {
 	existing := filter(r.queues.active(), func(q *destination) bool { _, ok := r.queues.records[q.Name]; return ok })
 	err := r.queues.repeatRounds(ctx, existing, queryTimeout, func(ctx context.Context, q *destination) error {
-		p, err := r.queues.askMaster(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepLook})
+		p, err := r.queues.sendRequest(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepLook})
 		if err == nil && !p.Begun {
 			q.ownMessages, q.bytes = uint64(p.Messages), p.Bytes
 		}

@@ -238,8 +238,8 @@ func (s *queueSet) relist(ctx context.Context) {
 	}
 }
 
-// askMaster sends one request to the queue's master, in as many pieces as its data need.
-func (s *queueSet) askMaster(
+// sendRequest sends one request to the queue's master, in as many pieces as its data need.
+func (s *queueSet) sendRequest(
 	ctx context.Context, q *destination, request snapshot.RestoreRequest,
 ) (p snapshot.Progress, err error) {
 	s.mu.Lock()
@@ -283,7 +283,7 @@ func (s *queueSet) askMaster(
 func (s *queueSet) step(
 	ctx context.Context, q *destination, request snapshot.RestoreRequest,
 ) (snapshot.Progress, error) {
-	p, err := s.askMaster(ctx, q, request)
+	p, err := s.sendRequest(ctx, q, request)
 	switch {
 	case err != nil:
 		return p, err

@@ -22,8 +22,8 @@ type queueArgument struct {
 	compared bool
 	// check returns what is wrong with a value, in RabbitMQ's words, or "" if the value is valid. If check is nil, every value is valid.
 	check func(v any, args door.Table) (fault string)
-	// set and fix apply the argument to the queue process. set fills in a setting, which also depends on the policies and may change later.
-	// fix fills in an option, which depends on the argument alone.
+	// set and setOption apply the argument to the queue process. set fills in a setting, which also depends on the policies and may change
+	// later. setOption fills in an option, which depends on the argument alone.
 	set       func(s *Settings, v mergedSetting)
 	setOption func(o *queue.Options, v any)
 }

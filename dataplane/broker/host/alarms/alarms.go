@@ -24,7 +24,7 @@ import (
 	"warren/dataplane/storage/store"
 )
 
-// The resources are measured every interval, or every hurried when a limit is near.
+// The resources are measured every interval, or every fastInterval when a limit is near.
 const (
 	interval     = time.Second
 	fastInterval = 100 * time.Millisecond

@@ -17,7 +17,7 @@ import (
 // A nil Pool has no limit and counts nothing. The methods may be called from any goroutine.
 type Pool struct {
 	limit, used atomic.Int64
-	waiting     atomic.Int64 // the length of line
+	waiting     atomic.Int64 // the length of waitList
 	onFull      func()
 
 	mu       sync.Mutex

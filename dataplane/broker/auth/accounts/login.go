@@ -10,9 +10,9 @@ import (
 // login and its first operation.
 const revocationTTL = time.Hour
 
-// revocations records the users whose logins were revoked. Closing their connections is not enough: a client that has authenticated but not yet
-// opened a virtual host, or whose HTTP request is still arriving, is in no list of connections. Endings are numbered, and a login is
-// revoked if a later ending names its user.
+// revocations records the users whose logins were revoked. Closing their connections is not enough: a client that has authenticated but not
+// yet opened a virtual host, or whose HTTP request is still arriving, is in no list of connections. Each revocation (an ending) is
+// numbered, and a login is revoked if a later one names its user.
 type revocations struct {
 	mu    sync.Mutex
 	count uint64
@@ -109,7 +109,7 @@ func externalTags(a *Account) tagSource {
 type login struct {
 	revocations *revocations
 	user        string
-	mark        uint64 // how many endings there were before the password was checked
+	mark        uint64 // how many revocations there were before the password was checked
 	tags        []tagSource
 	// inDirectory is the directoryName of user, if other spellings mean the same user; else "".
 	inDirectory string

@@ -50,7 +50,7 @@ type stallGuard struct {
 	inc           *incarnation
 	question      retry.Question
 	confirmedUpAt atomic.Int64 // when the incarnation was last known to be up, by the detector's clock
-	asking        atomic.Bool  // a goroutine that passed has started is asking the leader
+	asking        atomic.Bool  // confirmedUp has started a goroutine that is asking the leader
 }
 
 // leaderRetryPause is the pause between two attempts to ask a leader that does not answer.

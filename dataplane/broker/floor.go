@@ -71,8 +71,8 @@ func (n *Node) yieldLeadership(ctx context.Context, to []string) {
 	}
 }
 
-// enableFloorFlags enables the flags of the floor. If every member has run the previous release, it uses the command which that release knows too, so that
-// the operator can still roll back. After a failure, reachFloor tries again.
+// enableFloorFlags converts the cluster by enabling the flags of the floor. If every member has run the previous release, it uses the
+// command which that release knows too, so that the operator can still roll back. After a failure, reachFloor tries again.
 func (n *Node) enableFloorFlags(ctx context.Context) {
 	var older bool
 	n.meta.View(func(s *state.State) {

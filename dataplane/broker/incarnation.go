@@ -60,7 +60,7 @@ type incarnation struct {
 	jobs      *bridge.Runner
 	assigning sync.Mutex // held by assignJobs
 
-	loadedIndex atomic.Uint64 // Changes up to this log index are already part of the state that load has read.
+	loadedIndex atomic.Uint64 // Changes up to this log index are already part of the state that loadMetadata has read.
 	// listenersResumed says that an operator has resumed the listeners during the current maintenance.
 	listenersResumed atomic.Bool
 	// voteless says that the node has no vote in Raft yet. It may serve clients, but does not report itself ready, because an operator who
@@ -201,7 +201,8 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	if err := inc.persistIncarnation(); err != nil {
 		return err
 	}
-	for _, id := range inc.loadMetadata() { // Done outside load, because it waits for the disk, and the metadata must not be blocked that long.
+	// Done outside loadMetadata, because it waits for the disk, and the metadata must not be blocked that long.
+	for _, id := range inc.loadMetadata() {
 		inc.quarantineUnknownQueue(id)
 	}
 	amqp, amqps := n.listeners.Addresses()

@@ -93,7 +93,7 @@ func (inc *incarnation) assignedJobs(s *state.State) (all, ended []bridge.Job) {
 			all = append(all, adopt(inc.node, p).After(p, cfg.Doubt, cfg.Note))
 		}
 	}
-	// Package protected says which jobs must not run at present.
+	// Mark the jobs that have to wait for a hold to end; see package protected.
 	held := protected.Read(s)
 	held.Stop(all)
 	held.Stop(ended)

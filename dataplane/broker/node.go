@@ -123,7 +123,7 @@ type Node struct {
 	// applyMu orders the changes of the metadata with the beginning and the end of incarnations.
 	applyMu          sync.Mutex
 	metadataFollower *incarnation                // the incarnation that receives the changes of the metadata
-	current          atomic.Pointer[incarnation] // the same as following, for readers that take no lock
+	current          atomic.Pointer[incarnation] // the same as metadataFollower, for readers that take no lock
 	newest           atomic.Pointer[incarnation] // the newest incarnation, even while it is still starting
 
 	pauseEnded atomic.Int64 // when the last pause ended, by the cluster's time
@@ -334,8 +334,8 @@ func (n *Node) onMetadataApplied(index uint64, at time.Time, changes []state.Cha
 
 // Deposed implements detector.Events.
 func (n *Node) Deposed(incarnation uint64) {
-	// The detector calls this either from applied, which holds applyMu, or from its own goroutines. So it only requests the end of the
-	// incarnation, without waiting.
+	// The detector calls this either from onMetadataApplied, which holds applyMu, or from its own goroutines. So it only requests the end
+	// of the incarnation, without waiting.
 	if inc := n.current.Load(); inc != nil && inc.self.Incarnation == incarnation {
 		inc.cancel(errDeposed)
 	}

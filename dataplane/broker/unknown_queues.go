@@ -11,9 +11,9 @@ import (
 	"warren/metadata/state"
 )
 
-// quarantineUnknownQueue quarantines the messages of a queue that is on disk but not in the metadata. They are not deleted, because a lost metadata store
-// must not destroy messages (storage.md, recovery). The node's start does not wait while a backlog is copied, unless a new queue might get
-// the same ID. It never waits for room on the disk.
+// quarantineUnknownQueue sets aside the messages of a queue that is on disk but not in the metadata. They are not deleted, because a lost
+// metadata store must not destroy messages (storage.md, recovery). The node's start does not wait while a backlog is copied, unless a new
+// queue might get the same ID. It never waits for room on the disk.
 func (inc *incarnation) quarantineUnknownQueue(id backingqueue.ID) {
 	messages := inc.node.storage.Store()
 	mayBeReused := uint64(id) > inc.loadedIndex.Load()

@@ -56,8 +56,8 @@ func (m *Members) CheckMember(ctx context.Context) error {
 	return m.Disowned(ctx)
 }
 
-// wasRecoveredWithout reports whether this node's cluster was recovered without another node, which has not been admitted again since. If that node came
-// back on its old disk, it might form a majority of the former cluster together with the other nodes that were given up.
+// wasRecoveredWithout reports whether this cluster was recovered without another node, which has not been admitted again since. If that
+// node came back on its old disk, it might form a majority of the former cluster together with the other nodes that were given up.
 func (m *Members) wasRecoveredWithout(name string) bool {
 	if !slices.Contains(m.shunned, name) {
 		return false

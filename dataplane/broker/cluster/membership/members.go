@@ -96,7 +96,7 @@ type Members struct {
 	rivals  map[string]time.Time // when each rival last called
 	leaving map[string]uint64    // incarnations that are stopping
 
-	storedMembers []datadir.Member // the members that the data directory holds; only remember uses it
+	storedMembers []datadir.Member // the members that the data directory holds; only storeMembers uses it
 }
 
 // Standing implements raftstore's Config.Ask.

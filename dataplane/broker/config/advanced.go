@@ -253,7 +253,7 @@ func (c *termConverter) isList(name string) bool {
 	return slices.ContainsFunc(c.keys.table, func(k key) bool { return k.name == name+".*" })
 }
 
-// checkShape refuses a value that flatten would ignore although its key matters: the default may allow more than the file does.
+// checkShape refuses a value that convertNested would ignore although its key matters: the default may allow more than the file does.
 func (c *termConverter) checkShape(name string, t term) error {
 	_, _, own := c.keys.find(splitKey(name))
 	theirs, _ := findForeign(foreignKeys(), splitKey(name))

@@ -6,9 +6,12 @@
 // files can be used unchanged. It is an error, however, if it restricts who may connect or what they may do, and Warren cannot enforce it.
 //
 // The table of keys is built with constructors. value(name, field, form) is a key that sets one field, list one with numbered entries, set
-// one that adds names to a set, and none one that empties a group. A form, such as text, flag, number or word, reads and writes a value;
-// optional omits an unset value when settings are shown, and lenient turns a key's errors into warnings. A group is the common prefix of
-// related keys, and wild is the segment of a key that "*" has matched. The parser's finish methods run after all lines are read.
+// one that adds names to a set, and none one that empties a group. again makes an alias of a key, and accepted a key that is checked but
+// has no effect. bounded replaces RabbitMQ's value for "no limit" by a limit, and lenient turns a key's errors into warnings.
+//
+// A form, such as text, flag, number, word or whole (a duration in whole units), reads and writes a value; optional and given omit an unset
+// value when settings are shown. A group is the common prefix of related keys, and wild is the segment of a key that "*" has matched. The
+// parser's finish methods run after all lines are read.
 //
 //	sources.go   Read: files and environment variables become lines; syntax.go, terms.go and advanced.go read the two formats
 //	names.go     settings that have another name in Erlang's terms

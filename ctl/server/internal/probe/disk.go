@@ -19,10 +19,10 @@ import (
 const (
 	diskInterval = 5 * time.Second
 	// Adding up the sizes of a node's files is expensive if it has many queues. After each walk over them, the node therefore pauses
-	// walkRest times as long as the walk took. It walks again only when the free space has changed by 1/walkStep of what is left above the
+	// walkPauseFactor times as long as the walk took. It walks again only when the free space has changed by 1/walkStep of what is left above the
 	// limit.
-	walkRest = 200
-	walkStep = 2000
+	walkPauseFactor = 200
+	walkStep        = 2000
 )
 
 // WatchDisk measures how fast the disk fills, and how much of that the node's own files cause, until ctx ends.
@@ -47,24 +47,24 @@ func (p *Prober) WatchDisk(ctx context.Context) {
 		case !s.OwnAt.IsZero() && change <= max(0, s.Free-int64(r.DiskFreeLimit))/walkStep:
 			s.OwnAt = s.At
 		case machine.IsReal(p.cfg.Machine) && s.At.After(rested):
-			if size, err := awaitSpaceOf(ctx, own); err == nil {
+			if size, err := cancellableDiskUsage(ctx, own); err == nil {
 				s.Own, s.OwnAt, walked = size, s.At, s
 			}
-			rested = s.At.Add(walkRest * time.Since(s.At))
+			rested = s.At.Add(walkPauseFactor * time.Since(s.At))
 		}
 		p.trend.Add(s)
 	}
 }
 
-// awaitSpaceOf is spaceOf, but a disk that hangs does not keep the node from stopping.
-func awaitSpaceOf(ctx context.Context, paths []string) (int64, error) {
+// cancellableDiskUsage is diskUsage, but a disk that hangs does not keep the node from stopping.
+func cancellableDiskUsage(ctx context.Context, paths []string) (int64, error) {
 	type result struct {
 		size int64
 		err  error
 	}
 	done := make(chan result, 1)
 	go func() {
-		size, err := spaceOf(ctx, paths)
+		size, err := diskUsage(ctx, paths)
 		done <- result{size, err}
 	}()
 	select {
@@ -75,8 +75,8 @@ func awaitSpaceOf(ctx context.Context, paths []string) (int64, error) {
 	}
 }
 
-// spaceOf adds up the disk space that the paths use on the file system of the first path.
-func spaceOf(ctx context.Context, paths []string) (size int64, _ error) {
+// diskUsage adds up the disk space that the paths use on the file system of the first path.
+func diskUsage(ctx context.Context, paths []string) (size int64, _ error) {
 	home, err := os.Stat(paths[0])
 	if err != nil {
 		return 0, err

@@ -36,8 +36,8 @@ func (p *Prober) Knowledge() admin.Knowledge {
 	return k
 }
 
-// lasting removes from k the peers that have been unreachable only briefly, since those may still be declared down.
-func (p *Prober) lasting(k admin.Knowledge) admin.Knowledge {
+// withoutBriefSilences removes from k the peers that have been unreachable only briefly, since those may still be declared down.
+func (p *Prober) withoutBriefSilences(k admin.Knowledge) admin.Knowledge {
 	k.Unreachable = slices.DeleteFunc(k.Unreachable, func(s admin.Silence) bool { return s.For < 2*p.n.HearingLimit() })
 	return k
 }
@@ -68,7 +68,7 @@ func (p *Prober) KnowledgeOfMasters(ctx context.Context, queues []*state.Queue) 
 	known := map[string]admin.Knowledge{}
 	for node, r := range p.Gather(ctx, nodes, admin.ReportKnowledge) {
 		if r.Fine(admin.ReportKnowledge) {
-			known[node] = p.lasting(r.Knowledge)
+			known[node] = p.withoutBriefSilences(r.Knowledge)
 		}
 	}
 	return known

@@ -119,7 +119,7 @@ func certificatesInUse(n *broker.Node, w *httplisten.Server) func(protocol strin
 // tlsFaults lists the faults that would spoil the node's next start, the authorities without a revocation list, and the unusable files of
 // trust stores.
 func (p *Prober) tlsFaults(ctx context.Context, _ admin.None) ([]admin.TLSFault, error) {
-	all := p.restart.Faults(ctx, briefRehearsal)
+	all := p.restart.Faults(ctx, briefRestartCheckTimeout)
 	add := func(f admin.TLSFault) {
 		if !slices.Contains(all, f) { // several listeners may share a file
 			all = append(all, f)

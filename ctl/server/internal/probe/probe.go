@@ -57,9 +57,9 @@ func (p *Prober) Handlers() []admin.Handler {
 			return p.reportOf(ctx, p.cfg.Node, q.Sections...), nil
 		}),
 		admin.HandleQuery(admin.Status, p.Status),
-		admin.HandleQuery(admin.Freshness, infallible(p.Knowledge)),
+		admin.HandleQuery(admin.Freshness, asQueryHandler(p.Knowledge)),
 		admin.HandleList(admin.Refusals, p.refusals),
-		admin.HandleList(admin.Prospects, p.prospects),
+		admin.HandleList(admin.Prospects, p.portProspects),
 		admin.HandleList(admin.LoginFaults, p.loginFaults),
 		admin.HandleQuery(admin.InService, p.inService),
 		admin.HandleQuery(admin.LoginsProven, p.loginsProven),
@@ -68,42 +68,42 @@ func (p *Prober) Handlers() []admin.Handler {
 	}
 }
 
-func infallible[T any](get func() T) func(context.Context, admin.None) (T, error) {
+func asQueryHandler[T any](get func() T) func(context.Context, admin.None) (T, error) {
 	return func(context.Context, admin.None) (T, error) { return get(), nil }
 }
 
 // ownProbes returns, for each section of a report, the check that fills that section of r for this node.
 func (p *Prober) ownProbes(r *admin.NodeReport) probes {
 	return probes{
-		admin.ReportStatus:       into(&r.Status, p.Status),
-		admin.ReportKnowledge:    into(&r.Knowledge, infallible(p.Knowledge)),
-		admin.ReportListeners:    into(&r.Listeners, infallible(p.Listeners)),
-		admin.ReportRefusals:     into(&r.Refusals, p.refusals),
-		admin.ReportProtocols:    into(&r.Protocols, p.protocols),
-		admin.ReportPorts:        into(&r.Prospects, p.prospects),
-		admin.ReportLogins:       into(&r.LoginFaults, p.loginFaults),
-		admin.ReportDisk:         into(&r.DiskFault, p.diskFault),
-		admin.ReportNewLinks:     into(&r.LinkFaults, p.tryLinks),
-		admin.ReportRestart:      into(&r.RestartFaults, p.restartFaults),
-		admin.ReportTLS:          into(&r.TLSFaults, p.tlsFaults),
-		admin.ReportCertificates: into(&r.Certificates, p.Certificates.List),
-		admin.ReportRevocation:   into(&r.Lists, p.Certificates.RevocationLists),
-		admin.ReportShovels:      into(&r.Shovels, p.jobs.Shovels),
-		admin.ReportFederation:   into(&r.Links, p.jobs.Links),
-		admin.ReportVitals:       into(&r.Vitals, infallible(p.n.Readings)),
-		admin.ReportQuarantine:   into(&r.Quarantine, p.quarantine),
-		admin.ReportRefused:      into(&r.Refused, ofSessions(p.n, (*session.Service).RefusedDeclarations)),
-		admin.ReportFormer:       into(&r.Former, ofSessions(p.n, (*session.Service).FormerDeclarers)),
+		admin.ReportStatus:       probeInto(&r.Status, p.Status),
+		admin.ReportKnowledge:    probeInto(&r.Knowledge, asQueryHandler(p.Knowledge)),
+		admin.ReportListeners:    probeInto(&r.Listeners, asQueryHandler(p.Listeners)),
+		admin.ReportRefusals:     probeInto(&r.Refusals, p.refusals),
+		admin.ReportProtocols:    probeInto(&r.Protocols, p.protocols),
+		admin.ReportPorts:        probeInto(&r.Prospects, p.portProspects),
+		admin.ReportLogins:       probeInto(&r.LoginFaults, p.loginFaults),
+		admin.ReportDisk:         probeInto(&r.DiskFault, p.diskFault),
+		admin.ReportNewLinks:     probeInto(&r.LinkFaults, p.tryLinks),
+		admin.ReportRestart:      probeInto(&r.RestartFaults, p.restartFaults),
+		admin.ReportTLS:          probeInto(&r.TLSFaults, p.tlsFaults),
+		admin.ReportCertificates: probeInto(&r.Certificates, p.Certificates.List),
+		admin.ReportRevocation:   probeInto(&r.Lists, p.Certificates.RevocationLists),
+		admin.ReportShovels:      probeInto(&r.Shovels, p.jobs.Shovels),
+		admin.ReportFederation:   probeInto(&r.Links, p.jobs.Links),
+		admin.ReportVitals:       probeInto(&r.Vitals, asQueryHandler(p.n.Readings)),
+		admin.ReportQuarantine:   probeInto(&r.Quarantine, p.quarantine),
+		admin.ReportRefused:      probeInto(&r.Refused, sessionListProbe(p.n, (*session.Service).RefusedDeclarations)),
+		admin.ReportFormer:       probeInto(&r.Former, sessionListProbe(p.n, (*session.Service).FormerDeclarers)),
 	}
 }
 
 func (p *Prober) restartFaults(ctx context.Context, _ admin.None) ([]admin.TLSFault, error) {
-	return p.restart.Faults(ctx, fullRehearsal), nil
+	return p.restart.Faults(ctx, fullRestartCheckTimeout), nil
 }
 
-// ofSessions makes a probe of a list about the node's clients. The list is empty while the node is not up, since it has no clients then.
-func ofSessions[T any](n *broker.Node, list func(*session.Service) []T) func(context.Context, admin.None) ([]T, error) {
-	return infallible(func() []T {
+// sessionListProbe makes a probe of a list about the node's clients. The list is empty while the node is not up, since it has no clients then.
+func sessionListProbe[T any](n *broker.Node, list func(*session.Service) []T) func(context.Context, admin.None) ([]T, error) {
+	return asQueryHandler(func() []T {
 		sessions, err := n.Sessions()
 		if err != nil {
 			return nil

@@ -22,11 +22,11 @@ const (
 	sectionTimeout = 3 * time.Second
 	// These are the timeouts of a rehearsal, which is a dry run of the node's next start. Each applies once to the definitions and once to
 	// the peers. The console, which asks repeatedly, uses the brief one.
-	briefRehearsal, fullRehearsal = time.Second, 3 * time.Second
+	briefRestartCheckTimeout, fullRestartCheckTimeout = time.Second, 3 * time.Second
 	// slack is added to an outer timeout so that the inner one ends first, since the inner one can name the cause.
 	slack = 500 * time.Millisecond
-	// hearingInterval is how often a request to a peer checks whether that peer has fallen silent.
-	hearingInterval = 100 * time.Millisecond
+	// peerSilencePollInterval is how often a request to a peer checks whether that peer has fallen silent.
+	peerSilencePollInterval = 100 * time.Millisecond
 )
 
 // probe checks one section of a node's report. It returns a function that stores the result instead of storing it itself, so that a probe
@@ -35,8 +35,8 @@ type probe func(context.Context) (store func(), _ error)
 
 type probes map[admin.ReportSection]probe
 
-// into makes a probe that stores the result of get in field.
-func into[T any](field *T, get func(context.Context, admin.None) (T, error)) probe {
+// probeInto makes a probe that stores the result of get in field.
+func probeInto[T any](field *T, get func(context.Context, admin.None) (T, error)) probe {
 	return func(ctx context.Context) (func(), error) {
 		value, err := get(ctx, admin.None{})
 		return func() { *field = value }, err
@@ -66,6 +66,7 @@ func (all probes) run(
 	})
 }
 
+// concurrently calls get for all keys in parallel, and returns the results by key.
 func concurrently[K comparable, V any](keys []K, get func(K) V) map[K]V {
 	var mu sync.Mutex
 	var running sync.WaitGroup
@@ -82,11 +83,12 @@ func concurrently[K comparable, V any](keys []K, get func(K) V) map[K]V {
 	return all
 }
 
+// timeouts returns the time limit for the check of each section.
 func (p *Prober) timeouts(sections []admin.ReportSection) map[admin.ReportSection]time.Duration {
 	special := map[admin.ReportSection]time.Duration{
 		admin.ReportNewLinks: p.n.DialLimit(),
-		admin.ReportRestart:  startup.Longest(fullRehearsal),
-		admin.ReportTLS:      startup.Longest(briefRehearsal),
+		admin.ReportRestart:  startup.Longest(fullRestartCheckTimeout),
+		admin.ReportTLS:      startup.Longest(briefRestartCheckTimeout),
 	}
 	all := map[admin.ReportSection]time.Duration{}
 	for _, s := range sections {
@@ -109,7 +111,7 @@ func (p *Prober) reportOf(ctx context.Context, node string, sections ...admin.Re
 	ctx, cancel := context.WithTimeout(ctx, p.n.Timeout(slices.Max(slices.Collect(maps.Values(timeouts)))+2*slack))
 	defer cancel()
 	watching.Go(func() { // give up early on a dead node; the long timeout is for slow disks
-		for retry.Sleep(ctx, hearingInterval) {
+		for retry.Sleep(ctx, peerSilencePollInterval) {
 			if !p.n.Hears(node) {
 				cancel()
 			}
@@ -126,8 +128,8 @@ func (p *Prober) reportOf(ctx context.Context, node string, sections ...admin.Re
 	return r
 }
 
-// heard returns nodes without the peers that are known to be silent.
-func (p *Prober) heard(nodes []string) []string {
+// withoutSilentPeers returns nodes without the peers that are known to be silent.
+func (p *Prober) withoutSilentPeers(nodes []string) []string {
 	silent := func(node string) bool { return node != p.cfg.Node && !p.n.Hears(node) }
 	return slices.DeleteFunc(slices.Clone(nodes), silent)
 }
@@ -146,7 +148,7 @@ func (p *Prober) Members() (names []string) {
 func (p *Prober) Gather(
 	ctx context.Context, nodes []string, sections ...admin.ReportSection,
 ) map[string]admin.NodeReport {
-	return concurrently(p.heard(nodes), func(node string) admin.NodeReport {
+	return concurrently(p.withoutSilentPeers(nodes), func(node string) admin.NodeReport {
 		return p.reportOf(ctx, node, sections...)
 	})
 }
@@ -161,9 +163,9 @@ func (p *Prober) Survey(ctx context.Context, restarting ...string) health.Survey
 			sections[n.Name] = append(sections[n.Name], admin.ReportRestart)
 		}
 	}
-	s.Reports = concurrently(p.heard(slices.Sorted(maps.Keys(sections))), func(node string) admin.NodeReport {
+	s.Reports = concurrently(p.withoutSilentPeers(slices.Sorted(maps.Keys(sections))), func(node string) admin.NodeReport {
 		return p.reportOf(ctx, node, sections[node]...)
 	})
-	s.Missed = p.lasting(p.Knowledge()).UnreachableNodes()
+	s.Missed = p.withoutBriefSilences(p.Knowledge()).UnreachableNodes()
 	return s
 }

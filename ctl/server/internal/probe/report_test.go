@@ -17,8 +17,8 @@ func TestSectionThatHangsHidesNoOther(t *testing.T) {
 		var r admin.NodeReport
 		disk := make(chan string)
 		all := probes{
-			admin.ReportDisk: into(&r.DiskFault, infallible(func() string { return <-disk })),
-			admin.ReportProtocols: into(&r.Protocols, infallible(func() []string {
+			admin.ReportDisk: probeInto(&r.DiskFault, asQueryHandler(func() string { return <-disk })),
+			admin.ReportProtocols: probeInto(&r.Protocols, asQueryHandler(func() []string {
 				time.Sleep(time.Second / 2)
 				return []string{"amqp"}
 			})),

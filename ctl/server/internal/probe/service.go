@@ -70,8 +70,8 @@ func (p *Prober) refusals(ctx context.Context, _ admin.None) ([]admin.Refusal, e
 	return all, err
 }
 
-// prospects says for each client port whether a new client would be served there.
-func (p *Prober) prospects(context.Context, admin.None) ([]admin.Prospect, error) {
+// portProspects says for each client port whether a new client would be served there.
+func (p *Prober) portProspects(context.Context, admin.None) ([]admin.Prospect, error) {
 	if s := p.n.Clients.Server(); s != nil && s.Serving() && !p.serviceState().Suspended {
 		return health.DescribePorts(s.Prospects(time.Now())), nil
 	}

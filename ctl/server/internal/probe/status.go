@@ -56,7 +56,7 @@ func (p *Prober) Status(context.Context, admin.None) (admin.NodeStatus, error) {
 		return s, err
 	}
 	memory, _ := p.n.Alarms.Limits()
-	s.MemoryTotal, s.MemoryLimit, s.MemoryLimitSetting = r.Memory, r.MemoryLimit, setting(memory)
+	s.MemoryTotal, s.MemoryLimit, s.MemoryLimitSetting = r.Memory, r.MemoryLimit, describeMemoryLimit(memory)
 	s.MemoryPlan = memoryPlan(p.n.Alarms.Plan())
 	s.DiskFree, s.DiskFreeLimit, s.DiskReclaimable = r.DiskFree, r.DiskFreeLimit, r.DiskReclaimable
 	if r.DiskUnmeasured != nil {
@@ -117,7 +117,7 @@ func (p *Prober) connections() uint64 {
 	return uint64(len(s.Connections()))
 }
 
-func setting(l config.Limit) string {
+func describeMemoryLimit(l config.Limit) string {
 	if l.Absolute > 0 {
 		return strconv.FormatUint(l.Absolute, 10)
 	}

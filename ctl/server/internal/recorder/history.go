@@ -19,13 +19,13 @@ func (r *Recorder) Observe(index uint64, at time.Time, changes []state.Change) {
 		return
 	}
 	r.past.Events.Add(history.Of(index, at.UnixMilli(), changes)...)
-	if r.isNews(at) {
+	if r.isAfterStart(at) {
 		r.tally.Apply(r.cfg.Node, changes)
 	}
 }
 
-// isNews says whether a change was made after the node's start, as opposed to being replayed from its log.
-func (r *Recorder) isNews(at time.Time) bool {
+// isAfterStart says whether a change was made after the node's start, as opposed to being replayed from its log.
+func (r *Recorder) isAfterStart(at time.Time) bool {
 	return r.attached.Load() && !at.Before(r.n.RealTime(r.began).Truncate(time.Millisecond))
 }
 

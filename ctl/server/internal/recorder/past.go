@@ -33,16 +33,16 @@ const (
 	lastSaveTimeout = 5 * time.Second
 )
 
-// atFloor reports whether the cluster has enabled the feature flags that this version requires as a minimum (the floor). Until then, the
+// hasRequiredFeatures reports whether the cluster has enabled the feature flags that this version requires as a minimum (the floor). Until then, the
 // node does not touch its stored past.
-func (r *Recorder) atFloor() (reached bool) {
+func (r *Recorder) hasRequiredFeatures() (reached bool) {
 	r.n.View(func(s *state.State) { reached = s.AtFloor() })
 	return reached
 }
 
-// fetchPast copies the other nodes' samples and events after each round of sampling. A witness does not, because its machine is too small.
-func (r *Recorder) fetchPast() {
-	for !r.cfg.Config.Witness && r.awaitRound(fetchDelay) {
+// fetchPeerHistory copies the other nodes' samples and events after each round of sampling. A witness does not, because its machine is too small.
+func (r *Recorder) fetchPeerHistory() {
+	for !r.cfg.Config.Witness && r.awaitSamplingRound(fetchDelay) {
 		var nodes []*state.Node
 		if r.n.CaughtUp() {
 			r.n.View(func(s *state.State) { nodes = s.Nodes() })
@@ -59,9 +59,9 @@ func (r *Recorder) fetchPast() {
 	}
 }
 
-// storePast runs saveAtIntervals until the node ends. A disk that hangs must not keep the node from stopping, so the last write is
+// persistHistory runs saveAtIntervals until the node ends. A disk that hangs must not keep the node from stopping, so the last write is
 // abandoned after lastSaveTimeout, as those of the message store are.
-func (r *Recorder) storePast() {
+func (r *Recorder) persistHistory() {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -77,7 +77,7 @@ func (r *Recorder) storePast() {
 
 // saveAtIntervals loads the stored past, and then saves it periodically, for the last time when the node ends.
 func (r *Recorder) saveAtIntervals() {
-	for !r.atFloor() || !r.openPast() {
+	for !r.hasRequiredFeatures() || !r.loadStoredHistory() {
 		if !retry.Sleep(r.ctx, lossInterval) { // retry soon, since a start may find losses from a damaged disk
 			return
 		}
@@ -85,13 +85,13 @@ func (r *Recorder) saveAtIntervals() {
 	var losses sync.WaitGroup
 	defer losses.Wait()
 	losses.Go(r.saveLosses)
-	var saved pastMark
+	var saved activityMark
 	for failed := false; r.ctx.Err() == nil; {
 		retry.Sleep(r.ctx, saveInterval+time.Duration(r.past.Series.Bytes()/saveRate)*time.Second)
 		if r.n.Alarms.Own()&alarms.Disk != 0 && r.past.Series.Bytes() > saveRate { // messages need the remaining space
 			continue
 		}
-		now := pastMark{
+		now := activityMark{
 			time.Now(), r.past.Events.News(saved.events, math.MaxInt).Next,
 			r.n.Traffic.Messages(r.n.Traffic.Node).Counts,
 		}
@@ -108,8 +108,8 @@ func (r *Recorder) saveAtIntervals() {
 	}
 }
 
-// pastMark records the position in the events and the message counters at some time, so that an idle node can be recognised.
-type pastMark struct {
+// activityMark records the position in the events and the message counters at some time, so that an idle node can be recognised.
+type activityMark struct {
 	at       time.Time
 	events   history.Cursor
 	messages []uint64
@@ -117,7 +117,7 @@ type pastMark struct {
 
 // idleSince says whether a save can be skipped, because nothing has happened since saved and the idle interval for a past of this size has
 // not passed.
-func (m pastMark) idleSince(saved pastMark, bytes int) bool {
+func (m activityMark) idleSince(saved activityMark, bytes int) bool {
 	return m.events == saved.events && slices.Equal(m.messages, saved.messages) &&
 		m.at.Sub(saved.at) < idleSaveInterval+time.Duration(bytes/idleSaveRate)*time.Second
 }
@@ -139,8 +139,8 @@ func (r *Recorder) saveLosses() {
 	}
 }
 
-// openPast loads the stored past. It returns false if that has to be retried.
-func (r *Recorder) openPast() bool {
+// loadStoredHistory loads the stored past. It returns false if that has to be retried.
+func (r *Recorder) loadStoredHistory() bool {
 	err := r.past.Open(r.cfg.Machine.Files(), r.cfg.DataDir)
 	if errors.Is(err, historystore.ErrUnreadable) {
 		r.cfg.Log.Warn("stored charts and events are not used; they come from the other nodes", "error", err)

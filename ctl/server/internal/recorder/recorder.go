@@ -61,7 +61,7 @@ func (r *Recorder) Attach(n *broker.Node, from Sources) {
 // Start records until Close.
 func (r *Recorder) Start() {
 	for _, loop := range []func(){
-		r.recordSeries, r.followEvents, r.followConditions, r.followExpiries, r.fetchPast, r.storePast,
+		r.recordSeries, r.followEvents, r.followConditions, r.followExpiries, r.fetchPeerHistory, r.persistHistory,
 	} {
 		r.wg.Go(loop)
 	}

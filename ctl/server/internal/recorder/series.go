@@ -19,22 +19,22 @@ const (
 	sweepInterval     = time.Minute
 )
 
-// seriesLevels names the gauges of each kind of object. A sample for the console's charts is a row of numbers: first these gauges
-// ("levels"), then one counter for each message operation (info.Deed, such as a publish or an acknowledgement), and then lateColumns.
-var seriesLevels = map[string][]string{
+// gaugeColumns names the gauges of each kind of object. A sample for the console's charts is a row of numbers: first these gauges
+// ("levels"), then one counter for each message operation (info.Deed, such as a publish or an acknowledgement), and then appendedColumns.
+var gaugeColumns = map[string][]string{
 	admin.SeriesNode:  {"mem_used", "fd_used", "sockets_used", "proc_used", "disk_free"},
 	admin.SeriesQueue: {"messages_ready", "messages_unacknowledged"},
 	admin.SeriesVHost: {"messages_ready", "messages_unacknowledged", admin.UnknownQueues},
 }
 
-// lateColumns come after the counters of message operations, so that older stored samples, which lack them, keep their layout.
-var lateColumns = map[string][]string{
+// appendedColumns come after the counters of message operations, so that older stored samples, which lack them, keep their layout.
+var appendedColumns = map[string][]string{
 	admin.SeriesNode:  slices.Concat(admin.VitalCounters, admin.VitalLevels),
 	admin.SeriesQueue: {admin.OldestAge, admin.Delayed},
 	admin.SeriesVHost: {admin.Delayed},
 }
 
-func afterDeeds(kind string) int { return len(seriesLevels[kind]) + int(info.Deeds) }
+func firstAppendedColumn(kind string) int { return len(gaugeColumns[kind]) + int(info.Deeds) }
 
 // sampleOf puts an object's figures in the order of seriesColumns.
 func sampleOf(levels []int64, m info.Messages, late ...int64) []int64 {
@@ -49,7 +49,7 @@ func sampleOf(levels []int64, m info.Messages, late ...int64) []int64 {
 	return figures
 }
 
-// vitalFigures returns the values of a node's lateColumns.
+// vitalFigures returns the values of a node's appendedColumns.
 func vitalFigures(t vitals.Totals) (figures []int64) {
 	for _, h := range []vitals.Histogram{t.Confirms, t.DiskCommits, t.MetadataCommits, t.AllRoundTrips} {
 		figures = append(figures, int64(h.Count), int64(h.Seconds*1e6))
@@ -61,11 +61,12 @@ func vitalFigures(t vitals.Totals) (figures []int64) {
 	return figures
 }
 
+// seriesKinds tells the store, for each kind of object, which nodes sample it and which columns are gauges rather than counters.
 func seriesKinds() map[string]series.Kind {
 	return map[string]series.Kind{
-		admin.SeriesNode:  {Home: series.Fixed, Levels: len(seriesLevels[admin.SeriesNode]), Vital: true, LateLevel: afterDeeds(admin.SeriesNode) + len(admin.VitalCounters)},
-		admin.SeriesQueue: {Home: series.Moving, Levels: len(seriesLevels[admin.SeriesQueue]), LateLevel: arrivalColumn},
-		admin.SeriesVHost: {Home: series.Everywhere, Levels: len(seriesLevels[admin.SeriesVHost]), Vital: true, LateLevel: afterDeeds(admin.SeriesVHost)},
+		admin.SeriesNode:  {Home: series.Fixed, Levels: len(gaugeColumns[admin.SeriesNode]), Vital: true, LateLevel: firstAppendedColumn(admin.SeriesNode) + len(admin.VitalCounters)},
+		admin.SeriesQueue: {Home: series.Moving, Levels: len(gaugeColumns[admin.SeriesQueue]), LateLevel: arrivalColumn},
+		admin.SeriesVHost: {Home: series.Everywhere, Levels: len(gaugeColumns[admin.SeriesVHost]), Vital: true, LateLevel: firstAppendedColumn(admin.SeriesVHost)},
 	}
 }
 
@@ -74,11 +75,11 @@ func seriesColumns(kind string) []string {
 	if kind == admin.SeriesConnection {
 		return []string{"recv_oct", "send_oct"}
 	}
-	columns := slices.Clone(seriesLevels[kind])
+	columns := slices.Clone(gaugeColumns[kind])
 	for d := range info.Deeds {
 		columns = append(columns, d.String())
 	}
-	return append(columns, lateColumns[kind]...)
+	return append(columns, appendedColumns[kind]...)
 }
 
 // storeOf returns the store for a kind of samples. Connections and channels have a separate store that is not shared, because they end with
@@ -104,6 +105,7 @@ func (r *Recorder) clusterSeries(_ context.Context, queries []admin.SeriesQuery)
 
 type seriesReader func(*series.Store, series.Range, string, []series.Key) []series.Sample
 
+// readSeries checks that the queries ask for a reasonable number of samples, and answers each with read.
 func (r *Recorder) readSeries(queries []admin.SeriesQuery, read seriesReader) ([]admin.FigureSeries, error) {
 	total := 0
 	for _, q := range queries {
@@ -136,9 +138,9 @@ func (r *Recorder) readSeries(queries []admin.SeriesQuery, read seriesReader) ([
 	return out, nil
 }
 
-// awaitRound waits for the next round of sampling, which begins at a multiple of the finest step, plus delay. It returns false once the
+// awaitSamplingRound waits for the next round of sampling, which begins at a multiple of the finest step, plus delay. It returns false once the
 // node ends.
-func (r *Recorder) awaitRound(delay time.Duration) bool {
+func (r *Recorder) awaitSamplingRound(delay time.Duration) bool {
 	step := series.Tiers()[0].Step.Milliseconds()
 	select {
 	case <-time.After(time.Duration(step-int64(r.n.Time().Add(-delay.Milliseconds()))%step) * time.Millisecond):
@@ -154,12 +156,12 @@ const earlyMargin = 20 * time.Millisecond
 // recordSeries notes the figures of everything on this node every few seconds.
 func (r *Recorder) recordSeries() {
 	sampler, swept := new(queueSampler), time.Now()
-	for r.awaitRound(earlyMargin) {
+	for r.awaitSamplingRound(earlyMargin) {
 		if !r.n.CaughtUp() { // the cluster's time is not known yet
 			continue
 		}
 		now := int64(r.n.Time())
-		r.recordNow(now, sampler)
+		r.sampleAll(now, sampler)
 		r.clientSeries.Sweep(now, func(series.Key) bool { return false })
 		if time.Since(swept) >= sweepInterval {
 			r.past.Series.Sweep(now, r.exists)
@@ -205,8 +207,8 @@ func (r *Recorder) serving() (names []string) {
 	return names
 }
 
-// recordNow takes one round of samples: of the queues, exchanges, virtual hosts, connections and channels, and of the node.
-func (r *Recorder) recordNow(now int64, sampler *queueSampler) {
+// sampleAll takes one round of samples: of the queues, exchanges, virtual hosts, connections and channels, and of the node.
+func (r *Recorder) sampleAll(now int64, sampler *queueSampler) {
 	add := func(kind, vhost, name string, figures []int64) {
 		r.storeOf(kind).Add(now, series.Key{Kind: kind, VHost: vhost, Name: name}, figures)
 	}

@@ -85,7 +85,7 @@ func (r *Recorder) recordQueues(
 		if measured[q] || !r.exists(keyOf(q)) {
 			continue
 		}
-		r.miss(now, q, lengths)
+		r.recordUnmeasured(now, q, lengths)
 		if all {
 			p.active = append(p.active, q)
 		}
@@ -120,8 +120,8 @@ func keyOf(q *state.Queue) series.Key {
 	return series.Key{Kind: admin.SeriesQueue, VHost: q.Vhost, Name: q.Name}
 }
 
-// miss records that a queue could not be measured in this round.
-func (r *Recorder) miss(now int64, q *state.Queue, in backlogs) {
+// recordUnmeasured records that a queue could not be measured in this round.
+func (r *Recorder) recordUnmeasured(now int64, q *state.Queue, in backlogs) {
 	r.past.Series.Miss(now, keyOf(q))
 	in.add(q.Vhost, backlog{unknown: 1})
 }
@@ -136,7 +136,7 @@ func (r *Recorder) mastersHere(now int64, p *queueSampler) (here []*state.Queue)
 		case running && q.Master == r.cfg.Node:
 			here = append(here, q)
 		case !running && p.serving[0] == r.cfg.Node:
-			r.miss(now, q, p.idle)
+			r.recordUnmeasured(now, q, p.idle)
 		}
 	}
 	// All nodes make their full rounds at the same times, so that a queue which has moved is counted once.

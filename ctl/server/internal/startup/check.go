@@ -90,9 +90,9 @@ func checkSettings(settings broker.Config, cookieFile string) error {
 	return errors.Join(faults...)
 }
 
-// checkCookieKept returns an error if a member of a larger cluster has no cookie and would generate a new one, which its peers would
+// checkCookieNotLost returns an error if a member of a larger cluster has no cookie and would generate a new one, which its peers would
 // refuse.
-func checkCookieKept(known bool, cookieFile string, members int) error {
+func checkCookieNotLost(known bool, cookieFile string, members int) error {
 	if known || members < 2 {
 		return nil
 	}

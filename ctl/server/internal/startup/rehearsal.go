@@ -97,10 +97,10 @@ func rehearseStart(
 	} else if err := checkMetadata(settings, cfg, stored, unread); err != nil {
 		return err
 	} else if stored == nil {
-		if err := checkListed(ctx, settings); err != nil {
+		if err := checkInOwnPeerList(ctx, settings); err != nil {
 			return err
 		}
-	} else if err := checkCookieKept(settings.CookieKnown, cookieFile, len(stored.Nodes())); err != nil {
+	} else if err := checkCookieNotLost(settings.CookieKnown, cookieFile, len(stored.Nodes())); err != nil {
 		// The start itself succeeds, and the service may have an option or a variable that this command was not given.
 		settings.Log.Warn("unless the node gets its cookie from another --cookie-file or from RABBITMQ_ERLANG_COOKIE, "+
 			"it will be locked out", "error", err)
@@ -130,9 +130,9 @@ func rehearseStart(
 	return err
 }
 
-// checkListed returns an error for an empty node that is not in its own list of peers, unless one of the peers is running. Most often the
+// checkInOwnPeerList returns an error for an empty node that is not in its own list of peers, unless one of the peers is running. Most often the
 // list has the node under another name, and the node would wait for that name for ever.
-func checkListed(ctx context.Context, settings broker.Config) error {
+func checkInOwnPeerList(ctx context.Context, settings broker.Config) error {
 	listed := slices.ContainsFunc(settings.Peers, func(p config.Peer) bool { return p.Node == settings.Node })
 	if len(settings.Peers) == 0 || listed || settings.JoinOnly {
 		return nil

@@ -32,7 +32,7 @@ type RestartCheck struct {
 	n           *broker.Node
 	peer        func(name string) admin.Node
 	files       watchdog.Guard
-	definitions trialCache
+	definitions slowCheckCache
 }
 
 // NewRestartCheck returns the check of a node, which reaches the other members through peer.
@@ -59,6 +59,7 @@ func (r *RestartCheck) Faults(ctx context.Context, timeout time.Duration) []admi
 	return all
 }
 
+// try does the work of Faults, and may block on a file system that hangs.
 func (r *RestartCheck) try(ctx context.Context, timeout time.Duration) (all []admin.TLSFault) {
 	add := func(kind string, err error) {
 		if err != nil {
@@ -87,7 +88,7 @@ func (r *RestartCheck) try(ctx context.Context, timeout time.Duration) (all []ad
 	add(admin.TLSStopsStart, errors.Join(checkSettings(settings, next.CookieFile), ofDefinitions))
 	members := r.n.Masters.OutlookOf().Nodes
 	err = errors.Join(checkInternodeTrust(next.Config, settings.InternodeAddress()),
-		checkCookieKept(next.CookieKnown, next.CookieFile, len(members)))
+		checkCookieNotLost(next.CookieKnown, next.CookieFile, len(members)))
 	if err == nil {
 		asking, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
@@ -120,14 +121,14 @@ func (r *RestartCheck) checkNextDefinitions(
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	about := fmt.Sprint(stampsOf(settings.Definitions))
+	about := fmt.Sprint(fileFingerprints(settings.Definitions))
 	if settings.DefinitionsServer.URL != "" { // the server is asked again each minute
 		about += fmt.Sprint(time.Now().Truncate(time.Minute).Unix())
 	}
 	for _, file := range configFiles { // limits and password rules in the configuration affect the result, too
-		about += fmt.Sprint(stampsOf(file))
+		about += fmt.Sprint(fileFingerprints(file))
 	}
-	return r.definitions.of(ctx, about, func() error { return r.tryDefinitions(context.WithoutCancel(ctx), settings) })
+	return r.definitions.result(ctx, about, func() error { return r.tryDefinitions(context.WithoutCancel(ctx), settings) })
 }
 
 func (r *RestartCheck) tryDefinitions(ctx context.Context, settings broker.Config) error {
@@ -143,8 +144,8 @@ func (r *RestartCheck) tryDefinitions(ctx context.Context, settings broker.Confi
 	return rehearseImport(settings, r.n.View, definitions, toleratedAtStart)
 }
 
-// stampsOf returns fingerprints that change when a file changes, or any file in a directory.
-func stampsOf(path string) (stamps []string) {
+// fileFingerprints returns fingerprints that change when a file changes, or any file in a directory.
+func fileFingerprints(path string) (stamps []string) {
 	names := []string{path}
 	entries, _ := os.ReadDir(path) // none for a file
 	for _, e := range entries {
@@ -201,6 +202,7 @@ func (r *RestartCheck) checkAdmission(
 	return mute, errors.Join(faults...)
 }
 
+// admissionFault returns an error if the peer would refuse this node, or if the given authorities would refuse the peer's certificate.
 func admissionFault(peer string, answer admin.Admission, authorities *x509.CertPool) error {
 	if answer.Refusal != "" {
 		return errors.New(peer + " " + answer.Refusal)

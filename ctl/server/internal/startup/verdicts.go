@@ -9,13 +9,13 @@ import (
 // How long the result of a check is cached while its files are unchanged, although the metadata may have changed. A fault is cached only
 // briefly, because an operator who fixes it wants to see the effect soon.
 const (
-	lifeOfApproval = time.Minute
-	lifeOfFault    = 5 * time.Second
+	successTTL = time.Minute
+	faultTTL   = 5 * time.Second
 )
 
-// trialCache runs a slow check (a "trial"), such as the dry run of a node's definitions, and caches its last result. Only one trial runs at a
+// slowCheckCache runs a slow check (a "trial"), such as the dry run of a node's definitions, and caches its last result. Only one trial runs at a
 // time, and it continues after its caller's timeout, so that a later call can get the result.
-type trialCache struct {
+type slowCheckCache struct {
 	mu      sync.Mutex
 	closed  bool
 	running chan struct{} // closed at the end of the trial; nil if none runs
@@ -24,11 +24,11 @@ type trialCache struct {
 	fault   error
 }
 
-// of returns the result of try for the input that the key about identifies. known is false if ctx ends before there is a result. An earlier
+// result returns the result of try for the input that the key about identifies. known is false if ctx ends before there is a result. An earlier
 // fault is still returned then, until a trial has refuted it.
-func (v *trialCache) of(ctx context.Context, about string, try func() error) (known bool, fault error) {
+func (v *slowCheckCache) result(ctx context.Context, about string, try func() error) (known bool, fault error) {
 	for {
-		running, fault := v.ask(about, try)
+		running, fault := v.cachedOrStart(about, try)
 		if running == nil {
 			return true, fault
 		}
@@ -40,14 +40,14 @@ func (v *trialCache) of(ctx context.Context, about string, try func() error) (kn
 	}
 }
 
-// ask returns the cached fault for the input. Unless that result is fresh, it starts a trial if none runs, and also returns a channel to
+// cachedOrStart returns the cached fault for the input. Unless that result is fresh, it starts a trial if none runs, and also returns a channel to
 // wait on.
-func (v *trialCache) ask(about string, try func() error) (running <-chan struct{}, fault error) {
+func (v *slowCheckCache) cachedOrStart(about string, try func() error) (running <-chan struct{}, fault error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if about == v.about {
 		fault = v.fault
-		if age := time.Since(v.at); age < lifeOfFault || fault == nil && age < lifeOfApproval {
+		if age := time.Since(v.at); age < faultTTL || fault == nil && age < successTTL {
 			return nil, fault
 		}
 	}
@@ -61,7 +61,7 @@ func (v *trialCache) ask(about string, try func() error) (running <-chan struct{
 	return v.running, fault
 }
 
-func (v *trialCache) run(about string, try func() error) {
+func (v *slowCheckCache) run(about string, try func() error) {
 	fault := try()
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -71,7 +71,7 @@ func (v *trialCache) run(about string, try func() error) {
 }
 
 // close waits for the running trial, and prevents further ones.
-func (v *trialCache) close() {
+func (v *slowCheckCache) close() {
 	v.mu.Lock()
 	v.closed = true
 	running := v.running

@@ -84,6 +84,7 @@ func (a accessAdmin) principal(ctx context.Context, l admin.Login) (*rights.Prin
 	return p, err
 }
 
+// checkLogin verifies the password, and refuses a user who may log in only over loopback (such as guest) from any other address.
 func (a accessAdmin) checkLogin(ctx context.Context, l admin.Login) (*rights.Principal, error) {
 	account := a.n.Accounts.LogIn(ctx, l.Name, l.Password)
 	if account == nil {
@@ -134,12 +135,12 @@ func exists(s *state.State, q admin.AccessQuery) error {
 		return &admin.Error{Code: admin.CodeNoSuchUser, Text: q.User}
 	}
 	if _, ok := s.Vhost(q.VHost); q.ByHost && !ok {
-		return noVhost(q.VHost)
+		return noSuchVhostError(q.VHost)
 	}
 	return nil
 }
 
-func selects(q admin.AccessQuery, user, vhost string) bool {
+func queryMatches(q admin.AccessQuery, user, vhost string) bool {
 	return (!q.ByUser || q.User == user) && (!q.ByHost || q.VHost == vhost)
 }
 
@@ -149,7 +150,7 @@ func (a accessAdmin) listPermissions(_ context.Context, q admin.AccessQuery) (ou
 			return
 		}
 		for _, p := range s.AllPermissions() {
-			if selects(q, p.User, p.Vhost) {
+			if queryMatches(q, p.User, p.Vhost) {
 				out = append(out, info.Permission{User: p.User, VHost: p.Vhost, Configure: p.Configure, Write: p.Write, Read: p.Read})
 			}
 		}
@@ -163,7 +164,7 @@ func (a accessAdmin) listTopicPermissions(_ context.Context, q admin.AccessQuery
 			return
 		}
 		for _, p := range s.TopicPermissions() {
-			if selects(q, p.User, p.Vhost) {
+			if queryMatches(q, p.User, p.Vhost) {
 				out = append(out, info.TopicPermission{User: p.User, VHost: p.Vhost, Exchange: p.Exchange, Write: p.Write, Read: p.Read})
 			}
 		}

@@ -21,12 +21,12 @@ type adapter struct {
 	n        *broker.Node
 	prober   *probe.Prober
 	self     admin.Node // this node with all its handlers, for local requests
-	standbys standbyNews
+	standbys standbyReportCache
 }
 
-// caughtUp returns an error until the node has loaded the metadata and its definitions. Before that, it would wrongly answer that users,
+// requireCaughtUp returns an error until the node has loaded the metadata and its definitions. Before that, it would wrongly answer that users,
 // virtual hosts and queues do not exist.
-func (a *adapter) caughtUp() error {
+func (a *adapter) requireCaughtUp() error {
 	if a.n.CaughtUp() && !a.n.HoldsClients() {
 		return nil
 	}
@@ -97,8 +97,11 @@ func (a *adapter) hasVhost(name string) (ok bool) {
 	return ok
 }
 
-func noVhost(name string) error { return &admin.Error{Code: admin.CodeNoSuchVHost, Text: name} }
+func noSuchVhostError(name string) error {
+	return &admin.Error{Code: admin.CodeNoSuchVHost, Text: name}
+}
 
+// queue looks a queue up in the metadata. Its error says whether the queue or the whole virtual host is missing.
 func (a *adapter) queue(vhost, name string) (q *state.Queue, err error) {
 	ok, exists := false, false
 	a.n.View(func(s *state.State) {
@@ -107,7 +110,7 @@ func (a *adapter) queue(vhost, name string) (q *state.Queue, err error) {
 	})
 	switch {
 	case !exists:
-		return nil, noVhost(vhost)
+		return nil, noSuchVhostError(vhost)
 	case !ok:
 		return nil, admin.Errorf(admin.CodeNotFound, "no queue '%s' in vhost '%s'", name, vhost)
 	}
@@ -128,14 +131,14 @@ func accessRefusal(err error) error {
 		case state.KindUser:
 			return &admin.Error{Code: admin.CodeNoSuchUser, Text: refused.Name}
 		case state.KindVhost:
-			return noVhost(refused.Name)
+			return noSuchVhostError(refused.Name)
 		}
 	}
 	return refusal(err)
 }
 
-// execute commits the commands atomically. Several commands are wrapped in one state.Import.
-func (a *adapter) execute(ctx context.Context, cmds []state.Command) error {
+// proposeAtomically commits the commands atomically. Several commands are wrapped in one state.Import.
+func (a *adapter) proposeAtomically(ctx context.Context, cmds []state.Command) error {
 	switch len(cmds) {
 	case 0:
 		return nil

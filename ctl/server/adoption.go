@@ -29,20 +29,20 @@ func (a adoptionAdmin) handlers() []admin.Handler {
 		}),
 		admin.HandleChangingQuery(admin.MoveAdoption, func(ctx context.Context, c admin.AdoptionChange) (admin.ImportReport, error) {
 			report, err := a.adoptions().Move(ctx, c)
-			return report, refusedIn(c.VHost, err)
+			return report, refusalInVhost(c.VHost, err)
 		}),
 		admin.HandleAction(admin.CheckAdoptionMove, func(ctx context.Context, c admin.AdoptionChange) error {
-			return refusedIn(c.VHost, a.adoptions().CheckMove(ctx, c))
+			return refusalInVhost(c.VHost, a.adoptions().CheckMove(ctx, c))
 		}),
 		admin.HandleAction(admin.FinishAdoption, func(ctx context.Context, c admin.AdoptionChange) error {
-			return refusedIn(c.VHost, a.adoptions().Finish(ctx, c))
+			return refusalInVhost(c.VHost, a.adoptions().Finish(ctx, c))
 		}),
 		admin.HandleList(admin.ListAdoptions, func(ctx context.Context, q admin.AdoptionQuery) ([]info.Adoption, error) {
 			return a.adoptions().List(ctx, q)
 		}),
 		admin.HandleQuery(admin.AdoptionAccount, func(ctx context.Context, q admin.AdoptionQuery) (admin.NodeAdoption, error) {
 			account, err := a.adoptions().Account(ctx, q.VHost)
-			return account, refusedIn(q.VHost, err)
+			return account, refusalInVhost(q.VHost, err)
 		}),
 		admin.HandleQuery(admin.Unadopted, func(ctx context.Context, c admin.AdoptionChange) (admin.Remainder, error) {
 			remainder, err := a.adoptions().Unadopted(ctx, c)
@@ -56,8 +56,8 @@ func (a adoptionAdmin) handlers() []admin.Handler {
 	}
 }
 
-// copiedAhead says whether an adoption transfers a queue's messages to the other cluster before the clients are switched over.
-func copiedAhead(s *state.State, q *state.Queue) bool {
+// isCopiedBeforeSwitch says whether an adoption transfers a queue's messages to the other cluster before the clients are switched over.
+func isCopiedBeforeSwitch(s *state.State, q *state.Queue) bool {
 	p := s.Adoption(q.Vhost)
 	if p == nil {
 		return false
@@ -66,13 +66,14 @@ func copiedAhead(s *state.State, q *state.Queue) bool {
 	return err == nil && slices.Contains(a.Withheld, q.Name)
 }
 
-func refusedIn(vhost string, err error) error {
+func refusalInVhost(vhost string, err error) error {
 	if err != nil {
 		return admin.Errorf(admin.CodeRefused, "vhost '%s': %v", vhost, err)
 	}
 	return nil
 }
 
+// adoptions returns the service of package adopt, bound to this node.
 func (a adoptionAdmin) adoptions() *adopt.Service {
 	return &adopt.Service{
 		Now:  a.n.Now,

@@ -29,11 +29,12 @@ type application struct {
 	adoption    adoptionAdmin
 }
 
+// newApplication creates all groups of handlers for a node, and combines them in the admin.Node that answers its requests.
 func newApplication(cfg launch.Config, n *broker.Node, rec *recorder.Recorder) *application {
 	a := &adapter{cfg: cfg, n: n}
 	definitions, bridges, forecasts := definitionAdmin{a}, bridgeAdmin{a}, forecaster{a}
 	app := &application{
-		adapter: a, web: httplisten.New(cfg), recorder: rec, access: accessAdmin{a, newFailures()}, definitions: definitions,
+		adapter: a, web: httplisten.New(cfg), recorder: rec, access: accessAdmin{a, newLoginThrottle()}, definitions: definitions,
 		topology: topologyAdmin{a, definitions}, adoption: adoptionAdmin{a, definitions},
 	}
 	a.prober = probe.New(cfg, n, app.web, a.peer, probe.Jobs{
@@ -45,22 +46,23 @@ func newApplication(cfg launch.Config, n *broker.Node, rec *recorder.Recorder) *
 	})
 
 	replicas, parameters := replicaAdmin{a}, parameterAdmin{a}
-	ofMetadata := admin.Guarded(a.caughtUp,
+	// These handlers read the metadata, so they refuse requests until the node has loaded them.
+	ofMetadata := admin.Guarded(a.requireCaughtUp,
 		queueAdmin{a}.handlers(), alterationAdmin{a}.handlers(),
 		replicas.handlers(), replicas.memberHandlers(), replicas.copyHandlers(),
 		app.topology.handlers(), policyAdmin{a}.handlers(), app.access.handlers(), parameters.handlers(),
 		parameters.limitHandlers(), definitions.handlers(), backupAdmin{a}.handlers(), forecasts.handlers(),
 		messageAdmin{a, rec}.handlers(), mqttAdmin{a}.handlers(), standbyAdmin{a}.handlers())
 	a.self = admin.NewHandlers(nil, ofMetadata,
-		process{cfg, a.prober.Certificates}.handlers(), a.prober.Handlers(), rec.Handlers(), examiner{a}.handlers(),
+		process{cfg, a.prober.Certificates}.handlers(), a.prober.Handlers(), rec.Handlers(), doctorAdmin{a}.handlers(),
 		clusterAdmin{a, forecasts}.handlers(), runtimeAdmin{a, rec}.handlers(), clientAdmin{a}.handlers(),
-		bridges.handlers(), app.adoption.handlers(), (&arrival{adapter: a}).handlers()).Audited(a.audit)
+		bridges.handlers(), app.adoption.handlers(), (&startupWaitAdmin{adapter: a}).handlers()).Audited(a.audit)
 	return app
 }
 
-// wire sets the callbacks in a broker's configuration so that they reach a new application, and returns the function that yields this
+// wireApplication sets the callbacks in a broker's configuration so that they reach a new application, and returns the function that yields this
 // application. The broker may call them before broker.Start has returned the node, so the application is assembled on first use.
-func wire(cfg launch.Config, to *broker.Config, serve func(net.Conn, admin.Node)) func(*broker.Node) *application {
+func wireApplication(cfg launch.Config, to *broker.Config, serve func(net.Conn, admin.Node)) func(*broker.Node) *application {
 	rec := recorder.New(cfg)
 	var once sync.Once
 	var app *application

@@ -8,8 +8,8 @@ import (
 	"warren/metadata/state"
 )
 
-// arrival answers what a node that has just started still waits for: first its peers, and then the synchronisation of its copies of queues.
-type arrival struct {
+// startupWaitAdmin answers what a node that has just started still waits for: first its peers, and then the synchronisation of its copies of queues.
+type startupWaitAdmin struct {
 	*adapter
 
 	mu sync.Mutex
@@ -18,7 +18,7 @@ type arrival struct {
 	pending map[uint64]bool
 }
 
-func (a *arrival) handlers() []admin.Handler {
+func (a *startupWaitAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.HandleList(admin.AwaitedCopies, a.awaitedCopies),
 		admin.HandleQuery(admin.AbsentPeers, func(ctx context.Context, _ admin.None) ([]string, error) {
@@ -27,7 +27,8 @@ func (a *arrival) handlers() []admin.Handler {
 	}
 }
 
-func (a *arrival) awaitedCopies(context.Context, admin.None) (awaited []admin.QueueName, _ error) {
+// awaitedCopies lists the pending queues whose copies on this node are still to be synchronised.
+func (a *startupWaitAdmin) awaitedCopies(context.Context, admin.None) (awaited []admin.QueueName, _ error) {
 	if !a.n.Up() { // the metadata still describe the copies of the previous incarnation
 		return nil, admin.Errorf(admin.CodeUnavailable, "node %s is not up", a.cfg.Node)
 	}
@@ -45,7 +46,7 @@ func (a *arrival) awaitedCopies(context.Context, admin.None) (awaited []admin.Qu
 		}
 	}
 	for _, q := range queues {
-		if a.pending[q.ID] && owesCopy(q, a.cfg.Node) {
+		if a.pending[q.ID] && awaitsAutomaticSync(q, a.cfg.Node) {
 			awaited = append(awaited, admin.QueueName{VHost: q.Vhost, Name: q.Name})
 		}
 	}
@@ -55,8 +56,8 @@ func (a *arrival) awaitedCopies(context.Context, admin.None) (awaited []admin.Qu
 	return awaited, nil
 }
 
-// owesCopy says whether a queue's master is going to synchronise the copy on a node without an operator's help.
-func owesCopy(q *state.Queue, node string) bool {
+// awaitsAutomaticSync says whether a queue's master is going to synchronise the copy on a node without an operator's help.
+func awaitsAutomaticSync(q *state.Queue, node string) bool {
 	m, isMember := q.Member(node)
 	return isMember && !m.Synchronised && q.Status == state.QueueRunning && q.FillsUnasked(m)
 }

@@ -47,6 +47,7 @@ func (a *adapter) consumingClients(ctx context.Context, vhost string) map[info.P
 
 // pauseQueue stops a queue's deliveries. It returns once every node that may still serve clients knows of the pause.
 func (a *adapter) pauseQueue(ctx context.Context, q admin.Named) error {
+	// A virtual host is away while an adoption has not yet moved it here from the old cluster.
 	away := false
 	a.n.View(func(s *state.State) { away, _ = protected.Whereabouts(s, q.VHost) })
 	if away {

@@ -33,22 +33,22 @@ func (a backupAdmin) handlers() []admin.Handler {
 		admin.HandleList(admin.BackupDefaults, a.backupDefaults),
 		admin.HandleAction(admin.BackupPutUser, a.backupPutUser),
 		admin.HandleChangingQuery(admin.BackupDefine, a.backupDefine),
-		admin.HandleList(admin.BackupSurvey, addressed(a, admin.BackupSurvey.All, queuehost.Backups.Survey)),
-		admin.HandleList(admin.BackupMark, addressed(a, admin.BackupMark.All, queuehost.Backups.Mark)),
-		admin.HandleQuery(admin.BackupRead, addressed(a, admin.BackupRead.Ask, queuehost.Backups.Read)),
-		admin.HandleList(admin.BackupReadMany, addressed(a, admin.BackupReadMany.All, queuehost.Backups.ReadMany)),
-		admin.HandleList(admin.BackupDigests, addressed(a, admin.BackupDigests.All, queuehost.Backups.Digests)),
-		admin.HandleQuery(admin.BackupRestore, addressed(a, admin.BackupRestore.Ask, a.restoreStep)),
-		admin.HandleQuery(admin.BackupEnd, addressed(a, admin.BackupEnd.Ask, func(b queuehost.Backups, _ context.Context, at snapshot.Address) (admin.None, error) {
+		admin.HandleList(admin.BackupSurvey, answerOrForward(a, admin.BackupSurvey.All, queuehost.Backups.Survey)),
+		admin.HandleList(admin.BackupMark, answerOrForward(a, admin.BackupMark.All, queuehost.Backups.Mark)),
+		admin.HandleQuery(admin.BackupRead, answerOrForward(a, admin.BackupRead.Ask, queuehost.Backups.Read)),
+		admin.HandleList(admin.BackupReadMany, answerOrForward(a, admin.BackupReadMany.All, queuehost.Backups.ReadMany)),
+		admin.HandleList(admin.BackupDigests, answerOrForward(a, admin.BackupDigests.All, queuehost.Backups.Digests)),
+		admin.HandleQuery(admin.BackupRestore, answerOrForward(a, admin.BackupRestore.Ask, a.restoreStep)),
+		admin.HandleQuery(admin.BackupEnd, answerOrForward(a, admin.BackupEnd.Ask, func(b queuehost.Backups, _ context.Context, at snapshot.Address) (admin.None, error) {
 			b.Sessions.End(at.Session)
 			return admin.None{}, nil
 		})),
 	}
 }
 
-// addressed makes the handler of a backup request that names a node. It calls answer if the request is for this node, and forward
+// answerOrForward makes the handler of a backup request that names a node. It calls answer if the request is for this node, and forward
 // otherwise.
-func addressed[A interface{ Addressee() string }, R any](
+func answerOrForward[A interface{ Addressee() string }, R any](
 	a backupAdmin, forward func(context.Context, admin.Node, A) (R, error), answer func(queuehost.Backups, context.Context, A) (R, error),
 ) func(context.Context, A) (R, error) {
 	return func(ctx context.Context, request A) (r R, err error) {
@@ -122,6 +122,7 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 	return c, err
 }
 
+// backupQueues describes all queues for the backup tool, from up-to-date metadata.
 func (a backupAdmin) backupQueues(ctx context.Context, _ admin.None) ([]admin.BackupQueue, error) {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)

@@ -52,7 +52,7 @@ func (a backupAdmin) backupDefine(ctx context.Context, d admin.BackupDefinitions
 			a.measureDisks(ctx, out.Disks)
 			return out, accessRefusal(err)
 		}
-		err = a.execute(ctx, commands)
+		err = a.proposeAtomically(ctx, commands)
 		var refused *state.Error
 		switch {
 		case err == nil:

@@ -18,12 +18,12 @@ import (
 const (
 	reasonPaused   = "the node is paused; if the others have a majority, one of them takes over"
 	reasonSilent   = "the node that ran it last does not answer"
-	reasonHomeless = "no node runs it: its queue is down, or no node is in service"
+	reasonNoRunner = "no node runs it: its queue is down, or no node is in service"
 )
 
-func reasonUnknown(runner string) string {
+func unknownStatusReason(runner string) string {
 	if runner == "" {
-		return reasonHomeless
+		return reasonNoRunner
 	}
 	return reasonSilent
 }
@@ -32,7 +32,7 @@ func reasonUnknown(runner string) string {
 func (a bridgeAdmin) definedShovels(context.Context, admin.None) (all []info.Shovel, _ error) {
 	add := func(vhost, name, kind, runner string) {
 		all = append(all, info.Shovel{
-			Node: runner, VHost: vhost, Name: name, Type: kind, State: admin.StateUnknown, Reason: reasonUnknown(runner),
+			Node: runner, VHost: vhost, Name: name, Type: kind, State: admin.StateUnknown, Reason: unknownStatusReason(runner),
 		})
 	}
 	for _, s := range a.cfg.Config.Shovels {
@@ -54,7 +54,7 @@ func (a bridgeAdmin) definedLinks(context.Context, admin.None) (all []info.Feder
 	a.n.View(func(s *state.State) { links = federation.Defined(s) })
 	for _, l := range links {
 		one := a.describeLink(bridge.Status{Key: l.Key()}, l)
-		one.Node, one.Status, one.Error, one.Timestamp = l.Runner, admin.StateUnknown, reasonUnknown(l.Runner), ""
+		one.Node, one.Status, one.Error, one.Timestamp = l.Runner, admin.StateUnknown, unknownStatusReason(l.Runner), ""
 		all = append(all, one)
 	}
 	return all, nil

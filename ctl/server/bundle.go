@@ -24,7 +24,7 @@ import (
 const processorSample = time.Second
 
 // bundleFiles collects the named node's files for a bug report, with their secrets hidden. It forwards a request for another node.
-func (a examiner) bundleFiles(ctx context.Context, of admin.Named) ([]admin.BundleFile, error) {
+func (a doctorAdmin) bundleFiles(ctx context.Context, of admin.Named) ([]admin.BundleFile, error) {
 	if of.Name != a.cfg.Node {
 		if !a.n.Hears(of.Name) {
 			return nil, admin.Errorf(admin.CodeUnreachable, "it does not answer %s", a.cfg.Node)

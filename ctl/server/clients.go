@@ -35,6 +35,7 @@ func (a clientAdmin) listConnections(ctx context.Context, _ admin.None, row func
 	return silence(a.n.Clients.List(ctx, clients.Connections, "", func(c clients.Client) error { return row(c.Connection) }))
 }
 
+// clientsOfNode lists this node's own connections, each in one row with its channels.
 func (a clientAdmin) clientsOfNode(_ context.Context, _ admin.None, row func(admin.NodeClients) error) (err error) {
 	s := a.n.Clients.Server()
 	if s == nil {
@@ -63,6 +64,7 @@ func (a clientAdmin) listChannels(ctx context.Context, _ admin.None, row func(in
 	}))
 }
 
+// listConsumers lists the consumers in a virtual host, or of one queue if t names one, with what the queues' masters report about each.
 func (a clientAdmin) listConsumers(ctx context.Context, t admin.Named, row func(info.Consumer) error) error {
 	activity, complete := a.n.Masters.Activities(ctx, t.VHost)
 	held := a.n.Masters.Holdings(ctx, t.VHost, t.Name)
@@ -111,6 +113,7 @@ func (a clientAdmin) closeConnections(ctx context.Context, q admin.CloseQuery) (
 	if slices.Contains(nodes, a.cfg.Node) {
 		return closed, nil
 	}
+	// A node that is cut off from the cluster may still have matching connections until it pauses, which closes them.
 	if err := a.n.AwaitPauses(ctx); err != nil {
 		return closed, admin.Errorf(admin.CodeUnavailable, "%d connections were closed, but %v; try again", closed, err)
 	}

@@ -32,11 +32,11 @@ func (a replicaAdmin) listCopies(_ context.Context, t admin.Named) (out []admin.
 	knowledge := a.prober.Knowledge()
 	for _, q := range queues {
 		c := admin.QueueCopies{
-			VHost: q.Vhost, Name: q.Name, Policy: q.Policy, Status: statusAsKnown(q, knowledge), Master: q.Master, Mirrored: q.Mirrored(),
+			VHost: q.Vhost, Name: q.Name, Policy: q.Policy, Status: queueStatusOrUnknown(q, knowledge), Master: q.Master, Mirrored: q.Mirrored(),
 			Exclusive: q.Exclusive, Wanted: q.CopiesWanted(nodes), Copies: slices.Grow([]admin.Copy(nil), len(q.Members)),
 		}
 		for _, m := range q.Members {
-			m = memberAsKnown(m, knowledge)
+			m = memberAwayIfUnreachable(m, knowledge)
 			c.Copies = append(c.Copies, admin.Copy{Node: m.Node, State: m.State.String(), Synchronised: m.Synchronised})
 		}
 		out = append(out, c)
@@ -49,14 +49,14 @@ func (a replicaAdmin) listSynchronisations(ctx context.Context, _ admin.None) (o
 	var queues []*state.Queue
 	a.n.View(func(s *state.State) {
 		for _, q := range s.Queues() {
-			if mirrors, _ := mirrorsBehind(q, true); len(mirrors) > 0 {
+			if mirrors, _ := unsynchronisedMirrors(q, true); len(mirrors) > 0 {
 				queues = append(queues, q)
 			}
 		}
 	})
 	d := a.describer(ctx, queues)
 	complete, err := a.n.Masters.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
-		if mirrors, manual := mirrorsBehind(q, f.Syncing); len(mirrors) > 0 {
+		if mirrors, manual := unsynchronisedMirrors(q, f.Syncing); len(mirrors) > 0 {
 			out = append(out, admin.Synchronisation{Queue: d.queueInfo(q, f), Mirrors: mirrors, Manual: manual})
 		}
 		return nil
@@ -67,9 +67,9 @@ func (a replicaAdmin) listSynchronisations(ctx context.Context, _ admin.None) (o
 	return out, err
 }
 
-// mirrorsBehind returns the unsynchronised mirrors in the ring of a running queue, and whether any of them waits for sync_queue. Temporary
+// unsynchronisedMirrors returns the unsynchronised mirrors in the ring of a running queue, and whether any of them waits for sync_queue. Temporary
 // stand-ins count only during a synchronisation, since an operator may have asked for it.
-func mirrorsBehind(q *state.Queue, syncing bool) (nodes []string, manual bool) {
+func unsynchronisedMirrors(q *state.Queue, syncing bool) (nodes []string, manual bool) {
 	if q.Status != state.QueueRunning {
 		return nil, false
 	}

@@ -79,7 +79,7 @@ func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 			out.Returning = append(out.Returning, m.Node)
 		}
 	}
-	markUnknown(&out, d.knowledge)
+	hideUnconfirmedState(&out, d.knowledge)
 	if out.State != admin.StateUnknown && health.HeldUp(q, d.masters) != "" {
 		out.Confirms = info.ConfirmsWaiting
 	}

@@ -26,15 +26,15 @@ const (
 	figuresTimeout = 20 * time.Second
 	// trafficTimeout limits the wait for a node's message counters.
 	trafficTimeout = 3 * time.Second
-	// lettersGrace is the time between two measurements of a queue's waiting dead letters. They count as stuck if none is forwarded within
+	// deadLetterGrace is the time between two measurements of a queue's waiting dead letters. They count as stuck if none is forwarded within
 	// it.
-	lettersGrace = time.Second
+	deadLetterGrace = time.Second
 )
 
-// examiner gathers the facts for the doctor's findings and for a bug report.
-type examiner struct{ *adapter }
+// doctorAdmin gathers the facts for the doctor's findings and for a bug report.
+type doctorAdmin struct{ *adapter }
 
-func (a examiner) handlers() []admin.Handler {
+func (a doctorAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.HandleQuery(admin.Examine, a.examine), admin.HandleList(admin.ExamineQueues, a.examineQueues),
 		admin.HandleList(admin.BundleFiles, a.bundleFiles),
@@ -43,7 +43,7 @@ func (a examiner) handlers() []admin.Handler {
 
 // reports gathers the reports of the given members, even of those that the metadata list as down. A node that does not report its status is
 // omitted.
-func (a examiner) reports(ctx context.Context, nodes []string) map[string]admin.NodeReport {
+func (a doctorAdmin) reports(ctx context.Context, nodes []string) map[string]admin.NodeReport {
 	all := a.prober.Gather(ctx, nodes, admin.ReportStatus, admin.ReportRefusals, admin.ReportPorts, admin.ReportLogins,
 		admin.ReportDisk, admin.ReportNewLinks, admin.ReportTLS, admin.ReportCertificates, admin.ReportRevocation,
 		admin.ReportShovels, admin.ReportFederation, admin.ReportVitals, admin.ReportQuarantine, admin.ReportRefused)
@@ -65,7 +65,7 @@ func (a examiner) reports(ctx context.Context, nodes []string) map[string]admin.
 }
 
 // examine gathers the facts for package doctor, and returns its diagnosis.
-func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnosis, error) {
+func (a doctorAdmin) examine(ctx context.Context, scope admin.Scope) (admin.Diagnosis, error) {
 	a.n.Masters.Refresh(ctx)
 	cluster, err := admin.ClusterStatus.Ask(ctx, a.self, admin.None{})
 	if err != nil {
@@ -88,7 +88,7 @@ func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 	a.n.View(func(s *state.State) { readDefinitionFacts(s, &f) })
 	a.n.View(func(s *state.State) { f.Standbys, f.Seal = a.standbys.now(s, a.n.Now()), s.Seal() })
 	a.n.View(func(s *state.State) { f.NoUsers = len(s.Users()) == 0 && startup.OnlyOwnUsers(a.cfg.Config) })
-	f.LetterCycles = a.letterCycles(f.Outlook.Queues)
+	f.LetterCycles = a.deadLetterCycles(f.Outlook.Queues)
 	f.Reports = a.reports(ctx, slices.Sorted(maps.Keys(f.Quiet)))
 	f.Traffic = a.traffic(ctx, slices.Sorted(maps.Keys(f.Reports)))
 	if scope.Production {
@@ -103,7 +103,7 @@ func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 	defer cancel()
 	err = measureQueues(measuring, a.n, &f)
 	if err == nil {
-		err = a.measureLettersAgain(measuring, &f)
+		err = a.remeasureDeadLetters(measuring, &f)
 	}
 	a.n.View(func(s *state.State) { // a queue that was deleted meanwhile has no figures, and must not be reported
 		f.Outlook.Queues = slices.DeleteFunc(f.Outlook.Queues, func(q *state.Queue) bool {
@@ -116,7 +116,7 @@ func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 }
 
 // traffic gathers the message counters of the given nodes. It ignores a node that does not answer, which has a finding of its own.
-func (a examiner) traffic(ctx context.Context, nodes []string) []info.Traffic {
+func (a doctorAdmin) traffic(ctx context.Context, nodes []string) []info.Traffic {
 	ctx, cancel := context.WithTimeout(ctx, trafficTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
@@ -132,7 +132,7 @@ func (a examiner) traffic(ctx context.Context, nodes []string) []info.Traffic {
 	return slices.Concat(answers...)
 }
 
-func (a examiner) checklistFacts() *doctor.ChecklistFacts {
+func (a doctorAdmin) checklistFacts() *doctor.ChecklistFacts {
 	var guest *state.User
 	a.n.View(func(s *state.State) { guest, _ = s.User("guest") })
 	return &doctor.ChecklistFacts{
@@ -142,7 +142,7 @@ func (a examiner) checklistFacts() *doctor.ChecklistFacts {
 
 // examineQueues returns the doctor's findings for the named queues. It gathers only the facts that those findings need, so that one page of
 // a long listing is cheap.
-func (a examiner) examineQueues(ctx context.Context, names []admin.QueueName) ([]admin.QueueDiagnosis, error) {
+func (a doctorAdmin) examineQueues(ctx context.Context, names []admin.QueueName) ([]admin.QueueDiagnosis, error) {
 	f := doctor.Facts{Outlook: a.n.Masters.OutlookOf(a.queuesNamed(names)...), Figures: map[uint64]info.Figures{}}
 	measuring, cancel := context.WithTimeout(ctx, figuresTimeout)
 	defer cancel()
@@ -151,11 +151,11 @@ func (a examiner) examineQueues(ctx context.Context, names []admin.QueueName) ([
 	}
 	f.Reports = a.reportsAbout(ctx, f.Outlook.Queues...)
 	f.Backlogs = a.backlogs(ctx, f.Outlook.Queues, f.Figures)
-	return a.markQueues(ctx, f)
+	return a.diagnoseQueues(ctx, f)
 }
 
-// markQueues adds the cluster's status to the facts about some queues, and returns the doctor's findings for each queue.
-func (a *adapter) markQueues(ctx context.Context, f doctor.Facts) (_ []admin.QueueDiagnosis, err error) {
+// diagnoseQueues adds the cluster's status to the facts about some queues, and returns the doctor's findings for each queue.
+func (a *adapter) diagnoseQueues(ctx context.Context, f doctor.Facts) (_ []admin.QueueDiagnosis, err error) {
 	f.Now = a.n.Now()
 	if f.Cluster, err = admin.ClusterStatus.Ask(ctx, a.self, admin.None{}); err != nil {
 		return nil, err
@@ -206,16 +206,16 @@ func measureQueues(ctx context.Context, n *broker.Node, f *doctor.Facts) error {
 	}
 }
 
-// measureLettersAgain measures the queues with waiting dead letters a second time, so that the doctor can distinguish stuck dead letters
+// remeasureDeadLetters measures the queues with waiting dead letters a second time, so that the doctor can distinguish stuck dead letters
 // from those in flight.
-func (a examiner) measureLettersAgain(ctx context.Context, f *doctor.Facts) error {
+func (a doctorAdmin) remeasureDeadLetters(ctx context.Context, f *doctor.Facts) error {
 	keeping := slices.DeleteFunc(slices.Clone(f.Outlook.Queues), func(q *state.Queue) bool {
 		return doctor.KeptLetters(f.Figures[q.ID]) == 0
 	})
 	if len(keeping) == 0 {
 		return nil
 	}
-	if !retry.Sleep(ctx, lettersGrace) {
+	if !retry.Sleep(ctx, deadLetterGrace) {
 		return ctx.Err()
 	}
 	f.Earlier = map[uint64]info.Figures{}
@@ -226,8 +226,8 @@ func (a examiner) measureLettersAgain(ctx context.Context, f *doctor.Facts) erro
 	return err
 }
 
-// letterCycles searches the virtual hosts of some queues for cycles of dead letters.
-func (a examiner) letterCycles(queues []*state.Queue) map[string][][]string {
+// deadLetterCycles searches the virtual hosts of some queues for cycles of dead letters.
+func (a doctorAdmin) deadLetterCycles(queues []*state.Queue) map[string][][]string {
 	cycles := map[string][][]string{}
 	for _, q := range queues {
 		if _, searched := cycles[q.Vhost]; !searched {

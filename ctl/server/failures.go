@@ -9,11 +9,11 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// loginThrottle slows down the guessing of passwords. After failuresAtOnce failed logins from one address, the answer to each further failure is
+// loginThrottle slows down the guessing of passwords. After undelayedFailures failed logins from one address, the answer to each further failure is
 // delayed.
 type loginThrottle struct {
 	mu     sync.Mutex
-	recent map[string]*attempts // by address
+	recent map[string]*attempts // by client address
 }
 
 type attempts struct {
@@ -22,18 +22,20 @@ type attempts struct {
 }
 
 const (
-	failuresAtOnce   = 10          // failures from one address before answers are delayed
-	failureMemory    = time.Minute // time without a failure after which the count restarts
-	failureDelay     = time.Second
-	failureAddresses = 10_000
+	undelayedFailures   = 10          // failures from one address before answers are delayed
+	failureMemory       = time.Minute // time without a failure after which the count restarts
+	failureDelay        = time.Second
+	maxTrackedAddresses = 10_000
 )
 
-func newFailures() *loginThrottle { return &loginThrottle{recent: map[string]*attempts{}} }
+func newLoginThrottle() *loginThrottle { return &loginThrottle{recent: map[string]*attempts{}} }
 
+// wait records a failed login, and sleeps if the address has failed too often.
 func (f *loginThrottle) wait(ctx context.Context, address string) {
 	if !f.count(address, time.Now()) {
 		return
 	}
+	// While it sleeps, the connection may be closed to make room for another client.
 	defer connlimit.Lend(ctx)()
 	retry.Sleep(ctx, failureDelay)
 }
@@ -42,7 +44,7 @@ func (f *loginThrottle) wait(ctx context.Context, address string) {
 func (f *loginThrottle) count(address string, now time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.recent) >= failureAddresses {
+	if len(f.recent) >= maxTrackedAddresses {
 		for a, old := range f.recent {
 			if now.Sub(old.last) > failureMemory {
 				delete(f.recent, a)
@@ -52,11 +54,11 @@ func (f *loginThrottle) count(address string, now time.Time) bool {
 	a := f.recent[address]
 	if a == nil || now.Sub(a.last) > failureMemory {
 		a = &attempts{}
-		if len(f.recent) < failureAddresses {
+		if len(f.recent) < maxTrackedAddresses {
 			f.recent[address] = a
 		}
 	}
 	a.count++
 	a.last = now
-	return a.count > failuresAtOnce
+	return a.count > undelayedFailures
 }

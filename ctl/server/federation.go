@@ -43,6 +43,7 @@ func (a bridgeAdmin) linksWithChannels(context.Context, admin.None) ([]info.Fede
 	return links, nil
 }
 
+// describeLink describes a federation link from its definition and the status of the job that runs it.
 func (a bridgeAdmin) describeLink(s bridge.Status, l federation.Link) info.FederationLink {
 	out := info.FederationLink{
 		Node: a.cfg.Node, Type: string(l.Kind), VHost: l.VHost, Upstream: l.Upstream.Name, ID: linkID(s.Key), Status: s.State, Error: s.Reason,

@@ -8,8 +8,8 @@ import (
 	"warren/metadata/state"
 )
 
-// historicFlags lists RabbitMQ's feature flags, which scripts look for. They are always shown as enabled.
-func historicFlags() []admin.FeatureFlag {
+// rabbitMQFlags lists RabbitMQ's feature flags, which scripts look for. They are always shown as enabled.
+func rabbitMQFlags() []admin.FeatureFlag {
 	flag := func(name, text string) admin.FeatureFlag {
 		return admin.FeatureFlag{Name: name, State: "enabled", Stability: "stable", Description: text}
 	}
@@ -116,7 +116,7 @@ func ownFlags() map[string]ownFlag {
 
 // featureFlags lists RabbitMQ's and Warren's feature flags with their states, sorted by name.
 func (a clusterAdmin) featureFlags() []admin.FeatureFlag {
-	flags := historicFlags()
+	flags := rabbitMQFlags()
 	own := ownFlags()
 	a.n.View(func(s *state.State) {
 		for _, name := range state.SupportedFeatures() {

@@ -24,10 +24,10 @@ func (a forecaster) handlers() []admin.Handler {
 		admin.HandleQuery(admin.ClaimRemoval, a.claimRemoval),
 		admin.HandleQuery(admin.TryZone, a.tryZone),
 		admin.HandleQuery(admin.CriticalQueues, func(ctx context.Context, _ admin.None) (admin.Critical, error) {
-			return unlessCutShort(ctx, a.critical(ctx, a.n.Masters.Critical))
+			return answerUnlessTimedOut(ctx, a.critical(ctx, a.n.Masters.Critical))
 		}),
 		admin.HandleQuery(admin.QuorumCritical, func(ctx context.Context, _ admin.None) (admin.Critical, error) {
-			return unlessCutShort(ctx, a.critical(ctx, a.n.Masters.QuorumCritical))
+			return answerUnlessTimedOut(ctx, a.critical(ctx, a.n.Masters.QuorumCritical))
 		}),
 		admin.HandleAction(admin.Vacate, func(ctx context.Context, v admin.Vacancy) error {
 			return vacateError(a.n.Masters.Vacate(ctx, v.Node, v.Leaving))
@@ -44,6 +44,7 @@ func vacateError(err error) error {
 	return manualActionError(err)
 }
 
+// forecast predicts the outcome of a plan, whose steps apply in this order: drains, failures, lost disks, stops and removals.
 func (a forecaster) forecast(ctx context.Context, p admin.Plan) (admin.StopOutcome, error) {
 	for _, node := range slices.Concat(p.Drain, p.Fail, p.LoseDisks, p.Stop, p.Remove) {
 		if !a.hasNode(node) {
@@ -67,15 +68,15 @@ func (a forecaster) forecast(ctx context.Context, p admin.Plan) (admin.StopOutco
 	restarts, unchecked := asked.RestartCosts()
 	out.Cluster, out.Costs = append(out.Cluster, restarts...), append(out.Costs, restarts...)
 	out.Unchecked = append(asked.Unchecked(), unchecked...)
-	return unlessCutShort(ctx, out)
+	return answerUnlessTimedOut(ctx, out)
 }
 
 // deadlineSlack is how much earlier than the caller's deadline a request to a peer may time out.
 const deadlineSlack = 50 * time.Millisecond
 
-// unlessCutShort returns a timeout instead of answer if the caller's deadline has been reached. The forecast would be wrong then, because
+// answerUnlessTimedOut returns a timeout instead of answer if the caller's deadline has been reached. The forecast would be wrong then, because
 // it counts the nodes that had no time to answer as failed.
-func unlessCutShort[T any](ctx context.Context, answer T) (none T, _ error) {
+func answerUnlessTimedOut[T any](ctx context.Context, answer T) (none T, _ error) {
 	if end, ok := ctx.Deadline(); ctx.Err() != nil || ok && time.Until(end) < deadlineSlack {
 		return none, admin.Errorf(admin.CodeTimeout, "the time was up before all nodes could be asked")
 	}
@@ -86,7 +87,7 @@ func unlessCutShort[T any](ctx context.Context, answer T) (none T, _ error) {
 func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 	out := admin.StopOutcome{
 		NoMajority: o.NoMajority, NoService: o.NoService,
-		Move: noFates(), Lose: noFates(), Stop: noFates(), Delete: noFates(), Refuse: noFates(), Alone: noFates(),
+		Move: emptyQueueList(), Lose: emptyQueueList(), Stop: emptyQueueList(), Delete: emptyQueueList(), Refuse: emptyQueueList(), Alone: emptyQueueList(),
 		Cluster:    append([]string{}, o.ClusterCosts()...),
 		Costs:      append([]string{}, o.Costs()...),
 		Unsafe:     o.Only(func(f forecast.Fate) bool { return f.Replicated || f.Loses }).Costs(),
@@ -98,24 +99,24 @@ func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 		successor := ""
 		switch {
 		case f.Deleted():
-			addFate(&out.Delete, f.Before, "")
+			addAffectedQueue(&out.Delete, f.Before, "")
 			continue
 		case f.Stops(), f.Moves() && o.NoMajority:
-			addFate(&out.Stop, f.Before, "")
+			addAffectedQueue(&out.Stop, f.Before, "")
 		case f.Moves():
 			successor = f.After.Master
-			addFate(&out.Move, f.Before, successor)
+			addAffectedQueue(&out.Move, f.Before, successor)
 		case f.Loses && f.After.Status == state.QueueRunning: // the queue was down, and a copy is promoted
 			successor = f.After.Master
 		}
 		if f.Loses {
-			addFate(&out.Lose, f.Before, successor)
+			addAffectedQueue(&out.Lose, f.Before, successor)
 		}
 		if f.Refuses() || f.TooFewNodes {
-			addFate(&out.Refuse, f.Before, "")
+			addAffectedQueue(&out.Refuse, f.Before, "")
 		}
 		if f.Alone() || forecast.WithoutSpare(f.After) && slices.ContainsFunc(f.Before.Members, awaited) {
-			addFate(&out.Alone, f.Before, "")
+			addAffectedQueue(&out.Alone, f.Before, "")
 		}
 	}
 	return out

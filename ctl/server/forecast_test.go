@@ -12,7 +12,7 @@ import (
 func TestForecastAtTheDeadlineIsWithheld(t *testing.T) {
 	for left, withheld := range map[time.Duration]bool{-time.Second: true, time.Millisecond: true, time.Hour: false} {
 		ctx, cancel := context.WithTimeout(t.Context(), left)
-		answer, err := unlessCutShort(ctx, "no majority")
+		answer, err := answerUnlessTimedOut(ctx, "no majority")
 		cancel()
 		if (answer == "") != withheld || withheld && admin.CodeOf(err) != admin.CodeTimeout {
 			t.Errorf("with %v left: %q, %v", left, answer, err)

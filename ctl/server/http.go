@@ -36,7 +36,7 @@ func (n *webNode) Peer(name string) admin.Node { return n.a.peer(name) }
 
 // RefreshRights implements management.Node.
 func (n *webNode) RefreshRights(ctx context.Context) error {
-	if err := n.a.caughtUp(); err != nil {
+	if err := n.a.requireCaughtUp(); err != nil {
 		return err
 	}
 	if err := n.a.n.RefreshRights(ctx); err != nil {
@@ -49,7 +49,7 @@ func (n *webNode) RefreshRights(ctx context.Context) error {
 
 // LogIn implements management.Node.
 func (n *webNode) LogIn(ctx context.Context, l admin.Login) (*rights.Principal, error) {
-	if err := n.a.caughtUp(); err != nil {
+	if err := n.a.requireCaughtUp(); err != nil {
 		return nil, err
 	}
 	return n.a.principal(ctx, l)

@@ -44,16 +44,16 @@ func (a definitionAdmin) applyDefinitions(ctx context.Context, f admin.Definitio
 	if err != nil {
 		return admin.ImportReport{}, admin.Errorf(admin.CodeBadJSON, "%v", err)
 	}
-	r, err := a.applyEverywhere(ctx, all, f.DryRun, check.Options{
+	r, err := a.applyAndAwaitNodes(ctx, all, f.DryRun, check.Options{
 		MapNodes: f.MapNodes, Skip: f.SkipUnsupported, VHost: f.VHost, Memory: memory, Interrupted: ctx.Err,
 	})
 	return r.Report, accessRefusal(err)
 }
 
-// applyEverywhere calls apply for an operator. It catches up with the metadata before, and waits for the other nodes afterwards. That is
+// applyAndAwaitNodes calls apply for an operator. It catches up with the metadata before, and waits for the other nodes afterwards. That is
 // needed even for definitions that match the metadata and so produce no command: this node's view may be outdated, or an earlier attempt
 // may not have reached every node yet.
-func (a definitionAdmin) applyEverywhere(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options) (check.Result, error) {
+func (a definitionAdmin) applyAndAwaitNodes(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options) (check.Result, error) {
 	if dryRun {
 		return a.apply(ctx, all, true, o)
 	}
@@ -94,7 +94,7 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 		if dryRun || r.NoRoom || r.Report.Refused > 0 && !o.Skip {
 			return r, nil
 		}
-		err = a.execute(ctx, append(r.Commands, more...))
+		err = a.proposeAtomically(ctx, append(r.Commands, more...))
 		var refused *state.Error
 		switch {
 		case err == nil:
@@ -113,7 +113,7 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 
 // importDefinitions imports objects as if each were declared on its own. The first refusal is returned as the error.
 func (a definitionAdmin) importDefinitions(ctx context.Context, all []admin.Definition) error {
-	r, err := a.applyEverywhere(ctx, all, false, check.Options{Single: true})
+	r, err := a.applyAndAwaitNodes(ctx, all, false, check.Options{Single: true})
 	if err == nil {
 		err = r.Fault
 	}
@@ -144,7 +144,7 @@ func (a definitionAdmin) grantCreator(ctx context.Context, before []*state.Vhost
 			}
 		}
 	})
-	err := a.execute(ctx, grants)
+	err := a.proposeAtomically(ctx, grants)
 	for _, grant := range grants {
 		a.audit("user "+by.User().Name, string(admin.SetPermissions), []any{"vhost", grant.(*state.SetPermission).Permission.Vhost}, err)
 	}

@@ -20,9 +20,9 @@ func (a *adapter) statusOf(n *state.Node, k admin.Knowledge) string {
 	return n.Status.String()
 }
 
-// markUnknown removes from a queue's description whatever the metadata say but this node cannot confirm, because it has no majority or does
+// hideUnconfirmedState removes from a queue's description whatever the metadata say but this node cannot confirm, because it has no majority or does
 // not reach the queue's nodes.
-func markUnknown(q *info.Queue, k admin.Knowledge) {
+func hideUnconfirmedState(q *info.Queue, k admin.Knowledge) {
 	if q.State == "down" || !k.Stale && len(k.Unreachable) == 0 {
 		return
 	}
@@ -40,16 +40,16 @@ func markUnknown(q *info.Queue, k admin.Knowledge) {
 	}
 }
 
-// statusAsKnown returns a queue's status in the metadata, or "unknown" if this node cannot confirm that the queue is running.
-func statusAsKnown(q *state.Queue, k admin.Knowledge) string {
+// queueStatusOrUnknown returns a queue's status in the metadata, or "unknown" if this node cannot confirm that the queue is running.
+func queueStatusOrUnknown(q *state.Queue, k admin.Knowledge) string {
 	if q.Status == state.QueueRunning && (k.Stale || k.Misses(q.Master)) {
 		return admin.StateUnknown
 	}
 	return q.Status.String()
 }
 
-// memberAsKnown counts a member whose node does not answer as away.
-func memberAsKnown(m state.Member, k admin.Knowledge) state.Member {
+// memberAwayIfUnreachable counts a member whose node does not answer as away.
+func memberAwayIfUnreachable(m state.Member, k admin.Knowledge) state.Member {
 	if k.Misses(m.Node) {
 		m.State, m.Synchronised = state.MemberAway, false
 	}

@@ -65,6 +65,7 @@ func (a clusterAdmin) unlessPaused(ctx context.Context, change func(context.Cont
 	return refusal(change(ctx))
 }
 
+// forgetNode removes a node from the cluster. Unless forced, it refuses if that would lose messages of replicated queues.
 func (a clusterAdmin) forgetNode(ctx context.Context, t admin.Removal) error {
 	if !t.Force {
 		if err := a.forecasts.checkRemoval(ctx, t.Name); err != nil {
@@ -88,12 +89,13 @@ func (a clusterAdmin) onlyCopies(_ context.Context, t admin.Named) (out []admin.
 	return out, nil
 }
 
+// enableFeature enables one feature flag, or all of them. RabbitMQ's own flags always count as enabled.
 func (a clusterAdmin) enableFeature(ctx context.Context, t admin.Named) error {
 	names := []string{t.Name}
 	switch {
 	case t.Name == "all":
 		names = state.SupportedFeatures()
-	case slices.ContainsFunc(historicFlags(), func(f admin.FeatureFlag) bool { return f.Name == t.Name }):
+	case slices.ContainsFunc(rabbitMQFlags(), func(f admin.FeatureFlag) bool { return f.Name == t.Name }):
 		return nil
 	case !slices.Contains(state.SupportedFeatures(), t.Name):
 		return admin.Errorf(admin.CodeNotFound, "%s", t.Name)

@@ -70,7 +70,7 @@ func (a parameterAdmin) clearUserLimits(ctx context.Context, l admin.Limits) err
 	return a.propose(ctx, &state.SetUserLimits{User: l.Owner, Clear: []string{l.Definition}, All: l.Definition == "all"})
 }
 
-func allLimits(all []*state.Limits) (out []admin.Limits) {
+func describeLimits(all []*state.Limits) (out []admin.Limits) {
 	for _, l := range all {
 		out = append(out, admin.Limits{Owner: l.Owner, Definition: export.Limits(l)})
 	}
@@ -83,9 +83,9 @@ func (a parameterAdmin) listVHostLimits(_ context.Context, q admin.AccessQuery) 
 		switch {
 		case err != nil:
 		case !q.ByHost:
-			out = allLimits(s.AllVhostLimits())
+			out = describeLimits(s.AllVhostLimits())
 		case s.VhostLimits(q.VHost) != nil:
-			out = allLimits([]*state.Limits{s.VhostLimits(q.VHost)})
+			out = describeLimits([]*state.Limits{s.VhostLimits(q.VHost)})
 		}
 	})
 	return out, err
@@ -97,7 +97,7 @@ func (a parameterAdmin) listUserLimits(_ context.Context, q admin.AccessQuery) (
 		switch {
 		case err != nil:
 		case !q.ByUser:
-			out = allLimits(s.AllUserLimits())
+			out = describeLimits(s.AllUserLimits())
 		default:
 			out = []admin.Limits{{Owner: q.User, Definition: export.Limits(s.UserLimits(q.User))}}
 		}

@@ -101,13 +101,13 @@ func (a definitionAdmin) applyPending(ctx context.Context, all []admin.Definitio
 	}
 	r, err := a.apply(ctx, pending.Definitions, false, o, pending.Marks...)
 	if r.Report.Imported {
-		a.logAffectedUsers(configured.AffectedUsers(users, r.Commands))
+		a.warnOfAffectedUsers(configured.AffectedUsers(users, r.Commands))
 	}
 	return pending, r, err
 }
 
-// logAffectedUsers warns of an import that may have undone an operator's changes to users.
-func (a definitionAdmin) logAffectedUsers(created, overwritten []string) {
+// warnOfAffectedUsers warns of an import that may have undone an operator's changes to users.
+func (a definitionAdmin) warnOfAffectedUsers(created, overwritten []string) {
 	if len(created)+len(overwritten) > 0 {
 		a.cfg.Log.Warn("load_definitions has created or overwritten users; if one was deleted or changed on purpose, repeat that and correct the file",
 			"node", a.cfg.Node, "created", strings.Join(created, ", "), "overwritten", strings.Join(overwritten, ", "))

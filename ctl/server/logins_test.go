@@ -21,7 +21,7 @@ func TestFailedLoginsOverHTTPAreSlowed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a := accessAdmin{&adapter{n: &broker.Node{Accounts: nobody}, cfg: launch.Config{Log: log}}, newFailures()}
+		a := accessAdmin{&adapter{n: &broker.Node{Accounts: nobody}, cfg: launch.Config{Log: log}}, newLoginThrottle()}
 		fail := func(address string, times int, want time.Duration) {
 			t.Helper()
 			began := time.Now()

@@ -90,7 +90,7 @@ func (a replicaAdmin) memberStatus(ctx context.Context, t admin.Membership) (out
 	}
 	readers, knowledge := a.streamReaders(ctx, q), a.prober.Knowledge()
 	for _, m := range q.Members {
-		m = memberAsKnown(m, knowledge)
+		m = memberAwayIfUnreachable(m, knowledge)
 		one := admin.MemberState{Node: m.Node, Role: "noproc", Term: q.Epoch}
 		if mark, ok := marks[m.Node]; ok {
 			one.Answered, one.Received, one.Persisted, one.Committed = true, mark.Received, mark.Persisted, committed

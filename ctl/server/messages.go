@@ -59,6 +59,7 @@ func triageRefusal(err error) error {
 	return refusal(err)
 }
 
+// search runs one step of a search in a queue. A body that is too large for one row follows in further rows.
 func (a messageAdmin) search(ctx context.Context, s selection.Search, row func(admin.FoundPart) error) error {
 	found, err := a.n.Triage.Search(ctx, s)
 	if err != nil {

@@ -43,6 +43,7 @@ func (a replicaAdmin) transferQueue(ctx context.Context, t admin.QueueOnNode) er
 	return manualActionError(a.n.Masters.Transfer(ctx, q, t.Node))
 }
 
+// planPromotion says what making the copy on a node the queue's master would mean. The tool passes the plan back to promoteQueue.
 func (a replicaAdmin) planPromotion(ctx context.Context, t admin.QueueOnNode) (admin.PromotionPlan, error) {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
@@ -64,6 +65,7 @@ func (a replicaAdmin) promoteQueue(ctx context.Context, p admin.PromotionPlan) e
 	}))
 }
 
+// rebalance spreads the masters of the chosen queues over the nodes, and returns how many each node has afterwards.
 func (a replicaAdmin) rebalance(ctx context.Context, r admin.Rebalancing) (out []admin.NodeMasters, _ error) {
 	named, err := queuePatterns(r.VHostPattern, r.QueuePattern)
 	if err != nil {

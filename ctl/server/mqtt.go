@@ -30,10 +30,10 @@ func (a mqttAdmin) handlers() []admin.Handler {
 // topics returns the settings with which this node translates between MQTT topics and routing keys.
 func (a mqttAdmin) topics() *mqtt.Config { return &mqtt.Config{Sparkplug: a.cfg.Config.MQTT.Sparkplug} }
 
-// retainedOf checks a request about retained messages, and returns its filter as a binding key.
-func (a mqttAdmin) retainedOf(f admin.TopicFilter) (service *mqttsession.Service, key string, err error) {
+// parseRetainedRequest checks a request about retained messages, and returns its filter as a binding key.
+func (a mqttAdmin) parseRetainedRequest(f admin.TopicFilter) (service *mqttsession.Service, key string, err error) {
 	if !a.hasVhost(f.VHost) {
-		return nil, "", noVhost(f.VHost)
+		return nil, "", noSuchVhostError(f.VHost)
 	}
 	key, err = a.topics().FilterKey(f.Filter)
 	if malformed := (*packet.Error)(nil); errors.As(err, &malformed) {
@@ -47,14 +47,14 @@ func (a mqttAdmin) retainedOf(f admin.TopicFilter) (service *mqttsession.Service
 }
 
 func (a mqttAdmin) listRetained(ctx context.Context, f admin.TopicFilter, row func(admin.RetainedMessage) error) error {
-	service, key, err := a.retainedOf(f)
+	service, key, err := a.parseRetainedRequest(f)
 	if err != nil {
 		return err
 	}
 	topics := a.topics()
 	var refused error
 	err = service.ListRetained(ctx, f.VHost, key, func(r *queuehost.Row) error {
-		refused = row(admin.RetainedMessage{Topic: topics.TopicOf(r.Key), Size: r.Size, Expires: a.deadline(r.Expiry)})
+		refused = row(admin.RetainedMessage{Topic: topics.TopicOf(r.Key), Size: r.Size, Expires: a.unixMillis(r.Expiry)})
 		return refused
 	})
 	if err != nil && refused == nil {
@@ -64,7 +64,7 @@ func (a mqttAdmin) listRetained(ctx context.Context, f admin.TopicFilter, row fu
 }
 
 func (a mqttAdmin) deleteRetained(ctx context.Context, f admin.TopicFilter) (uint64, error) {
-	service, key, err := a.retainedOf(f)
+	service, key, err := a.parseRetainedRequest(f)
 	if err != nil {
 		return 0, err
 	}
@@ -75,6 +75,8 @@ func (a mqttAdmin) deleteRetained(ctx context.Context, f admin.TopicFilter) (uin
 	return uint64(deleted), nil
 }
 
+// storedSession returns the queues of an MQTT client's session (at most one each for QoS 0 and 1), and the subscriptions that their
+// bindings represent.
 func (a mqttAdmin) storedSession(_ context.Context, client admin.Named) (out admin.MQTTSession, _ error) {
 	topics := a.topics()
 	for queueQoS := range byte(2) {

@@ -9,14 +9,14 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// notify reports to systemd that the node is up, and keeps its status text current, if systemd started this process with Type=notify. A
+// notifySystemd reports to systemd that the node is up, and keeps its status text current, if systemd started this process with Type=notify. A
 // node that waits for other nodes counts as up, too, because a script that starts the nodes one after the other would otherwise wait for
 // ever at the first. ctx ends when the node stops.
-func (a *application) notify(ctx context.Context) {
+func (a *application) notifySystemd(ctx context.Context) {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for said := ""; ; {
-		if text := a.condition(); text != "" && text != said {
+		if text := a.systemdStatus(); text != "" && text != said {
 			sent, err := daemon.SdNotify(false, daemon.SdNotifyReady+"\nSTATUS="+text)
 			if err != nil {
 				a.cfg.Log.Warn("cannot notify systemd", "error", err)
@@ -34,8 +34,8 @@ func (a *application) notify(ctx context.Context) {
 	}
 }
 
-// announce logs the end of the start in RabbitMQ's words, for which Testcontainers and many scripts wait.
-func (a *application) announce(ctx context.Context) {
+// logStartupComplete logs the end of the start in RabbitMQ's words, for which Testcontainers and many scripts wait.
+func (a *application) logStartupComplete(ctx context.Context) {
 	for ; ctx.Err() == nil; retry.Sleep(ctx, 100*time.Millisecond) {
 		if a.n.Ready() {
 			a.cfg.Log.Info("Server startup complete; the node is ready", "node", a.cfg.Node)
@@ -44,8 +44,8 @@ func (a *application) announce(ctx context.Context) {
 	}
 }
 
-// condition describes the node's state in a few words. It returns "" while the node starts.
-func (a *application) condition() string {
+// systemdStatus describes the node's state in a few words. It returns "" while the node starts.
+func (a *application) systemdStatus() string {
 	if why := a.n.Paused(); why != "" {
 		return "paused: " + why
 	}

@@ -31,7 +31,7 @@ func (a parameterAdmin) handlers() []admin.Handler {
 				return admin.Errorf(admin.CodeRefused, "this parameter cannot be cleared; end the adoption with warren adopt finish")
 			}
 			if !a.hasVhost(p.VHost) {
-				return noVhost(p.VHost)
+				return noSuchVhostError(p.VHost)
 			}
 			return a.propose(ctx, &state.ClearParameter{Vhost: p.VHost, Component: p.Component, Name: p.Name})
 		}),
@@ -47,17 +47,17 @@ func (a parameterAdmin) setParameter(ctx context.Context, p admin.ParameterChang
 		return refusal(err)
 	}
 	if by := rights.FromContext(ctx); by != nil {
-		if err := a.mayUse(ctx, by, set); err != nil {
+		if err := a.checkAddressAccess(ctx, by, set); err != nil {
 			return err
 		}
 	}
 	return a.propose(ctx, set)
 }
 
-// mayUse checks the addresses in a shovel or upstream that a user sets. It refuses a local address whose virtual host the user may not
+// checkAddressAccess checks the addresses in a shovel or upstream that a user sets. It refuses a local address whose virtual host the user may not
 // enter, because local shovels log in without a password. Unless the user is an administrator, it also refuses an address that would log in
 // with the node's own credentials.
-func (a parameterAdmin) mayUse(ctx context.Context, by *rights.Principal, p *state.SetParameter) error {
+func (a parameterAdmin) checkAddressAccess(ctx context.Context, by *rights.Principal, p *state.SetParameter) error {
 	addresses, err := parameter.Addresses(p.Component, p.Value)
 	if err != nil {
 		return fmt.Errorf("addresses of %s '%s': %w", p.Component, p.Name, err)
@@ -74,11 +74,11 @@ func (a parameterAdmin) mayUse(ctx context.Context, by *rights.Principal, p *sta
 			return admin.Errorf(admin.CodeValidation, `user "%s" may not connect to vhost "%s"`, by.User().Name, vhost)
 		}
 	}
-	if by.Has(rights.Administrator) || a.isSet(p) {
+	if by.Has(rights.Administrator) || a.hasSameValue(p) {
 		return nil
 	}
 	for _, u := range addresses {
-		if err := a.checkBorrowed(ctx, u); err != nil {
+		if err := a.checkNotNodeCredentials(ctx, u); err != nil {
 			return admin.Errorf(admin.CodeValidation, `only an administrator may set a %s with the address %s, and user "%s" is none: %v`,
 				p.Component, u.Redacted(), by.User().Name, err)
 		}
@@ -86,9 +86,9 @@ func (a parameterAdmin) mayUse(ctx context.Context, by *rights.Principal, p *sta
 	return nil
 }
 
-// isSet reports whether the parameter already has this value. Setting it again gives the user no new access, so tools may reapply their
+// hasSameValue reports whether the parameter already has this value. Setting it again gives the user no new access, so tools may reapply their
 // whole configuration.
-func (a parameterAdmin) isSet(p *state.SetParameter) (same bool) {
+func (a parameterAdmin) hasSameValue(p *state.SetParameter) (same bool) {
 	a.n.View(func(s *state.State) {
 		old, exists := s.Parameter(p.Vhost, p.Component, p.Name)
 		same = exists && old.Value == p.Value
@@ -96,9 +96,9 @@ func (a parameterAdmin) isSet(p *state.SetParameter) (same bool) {
 	return same
 }
 
-// checkBorrowed returns an error if an address would log in with credentials that belong to the node (accounts.CheckBorrowed). It also
+// checkNotNodeCredentials returns an error if an address would log in with credentials that belong to the node (accounts.CheckBorrowed). It also
 // checks the user that an access token in the address names.
-func (a parameterAdmin) checkBorrowed(ctx context.Context, u parameter.URI) error {
+func (a parameterAdmin) checkNotNodeCredentials(ctx context.Context, u parameter.URI) error {
 	err := accounts.CheckBorrowed(a.cfg.Config, u)
 	user, password := u.Login("")
 	if err != nil || !oauthtoken.IsToken(password) {

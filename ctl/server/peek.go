@@ -28,6 +28,7 @@ func (a queueAdmin) peek(ctx context.Context, p admin.PeekQuery) ([]admin.Peeked
 	} else if err != nil {
 		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
+	// During an adoption, a virtual host that is away and not yet moving has its messages in the old cluster.
 	var away, moving bool
 	a.n.View(func(s *state.State) { away, moving = protected.Whereabouts(s, p.VHost) })
 	if away && !moving && len(messages) == 0 {

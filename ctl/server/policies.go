@@ -52,11 +52,12 @@ func (a policyAdmin) policyCommand(p info.Policy, operator bool) (*state.SetPoli
 		return nil, refusal(err)
 	}
 	if !a.hasVhost(p.VHost) {
-		return nil, noVhost(p.VHost)
+		return nil, noSuchVhostError(p.VHost)
 	}
 	return set, nil
 }
 
+// setPolicy sets a policy or an operator policy, and logs a warning if it skips matching queues or ties with another policy.
 func (a policyAdmin) setPolicy(ctx context.Context, p info.Policy, operator bool) error {
 	set, err := a.policyCommand(p, operator)
 	if err != nil {
@@ -65,7 +66,7 @@ func (a policyAdmin) setPolicy(ctx context.Context, p info.Policy, operator bool
 	if _, err := a.n.Propose(ctx, set); err != nil {
 		return refusal(err)
 	}
-	for _, sentence := range a.passedOver(&set.Policy) {
+	for _, sentence := range a.passedOverWarnings(&set.Policy) {
 		a.cfg.Log.Warn("policy does not apply to all queues that it matches", "vhost", p.VHost, "policy", p.Name, "reason", sentence)
 	}
 	ties, err := a.policyTies(ctx, admin.PolicyTrial{Policy: p, Operator: operator})
@@ -100,7 +101,7 @@ func (a policyAdmin) policyTies(ctx context.Context, t admin.PolicyTrial) (ties 
 			queues = s.VhostQueues(p.VHost)
 		}
 	})
-	if queues, err = matched(ctx, p.Pattern, queues); err != nil {
+	if queues, err = queuesMatching(ctx, p.Pattern, queues); err != nil {
 		return nil, refusal(err)
 	}
 	set, err := check.Policy(p, t.Operator)
@@ -111,7 +112,7 @@ func (a policyAdmin) policyTies(ctx context.Context, t admin.PolicyTrial) (ties 
 		return p.ApplyTo.Covers(q.DeclaredType().PolicyKind()) && check.ForeignKey(p, q.DeclaredType()) == ""
 	}
 	for _, o := range others {
-		both, err := matched(ctx, o.Pattern, queues)
+		both, err := queuesMatching(ctx, o.Pattern, queues)
 		both = slices.DeleteFunc(both, func(q *state.Queue) bool { return !applies(o, q) || !applies(&set.Policy, q) })
 		if err == nil && len(both) > 0 {
 			ties = append(ties, admin.PolicyTie{Other: o.Name, Queue: both[0].Name})
@@ -120,9 +121,9 @@ func (a policyAdmin) policyTies(ctx context.Context, t admin.PolicyTrial) (ties 
 	return ties, nil
 }
 
-// matched returns the queues whose names match a pattern. It fails if the pattern is not a regular expression, and returns a partial result
+// queuesMatching returns the queues whose names match a pattern. It fails if the pattern is not a regular expression, and returns a partial result
 // if ctx ends.
-func matched(ctx context.Context, pattern string, queues []*state.Queue) (out []*state.Queue, err error) {
+func queuesMatching(ctx context.Context, pattern string, queues []*state.Queue) (out []*state.Queue, err error) {
 	m, err := policy.StoredMatcher(pattern)
 	if err != nil {
 		return nil, err
@@ -140,7 +141,7 @@ func matched(ctx context.Context, pattern string, queues []*state.Queue) (out []
 
 func (a policyAdmin) clearPolicy(ctx context.Context, vhost, name string, operator bool) error {
 	if !a.hasVhost(vhost) {
-		return noVhost(vhost)
+		return noSuchVhostError(vhost)
 	}
 	_, err := a.n.Propose(ctx, &state.ClearPolicy{Vhost: vhost, Name: name, Operator: operator})
 	return refusal(err)
@@ -148,7 +149,7 @@ func (a policyAdmin) clearPolicy(ctx context.Context, vhost, name string, operat
 
 func (a policyAdmin) listPolicies(vhost string, operator bool) ([]info.Policy, error) {
 	if !a.hasVhost(vhost) {
-		return nil, noVhost(vhost)
+		return nil, noSuchVhostError(vhost)
 	}
 	var out []info.Policy
 	a.n.View(func(s *state.State) {
@@ -164,7 +165,7 @@ func (a policyAdmin) policyPassedOver(_ context.Context, t admin.PolicyTrial) ([
 	if err != nil {
 		return nil, err
 	}
-	return a.passedOver(&set.Policy), nil
+	return a.passedOverWarnings(&set.Policy), nil
 }
 
 func (a policyAdmin) policyWarnings(ctx context.Context, t admin.PolicyTrial) ([]string, error) {
@@ -210,7 +211,7 @@ func displacedMirrors(ctx context.Context, s *state.State, p *state.Policy) []st
 		if _, mirrors := o.Definition.String("ha-mode"); !mirrors || !o.ApplyTo.Covers(policy.ApplyToClassic) {
 			continue
 		}
-		if both, _ := matched(ctx, o.Pattern, queues); len(both) > 0 { // a stored pattern is valid
+		if both, _ := queuesMatching(ctx, o.Pattern, queues); len(both) > 0 { // a stored pattern is valid
 			return []string{fmt.Sprintf("it replaces policy '%s', so queue '%s' has no mirrors; "+
 				"repeat the ha-* keys to keep them", o.Name, both[0].Name)}
 		}
@@ -218,9 +219,9 @@ func displacedMirrors(ctx context.Context, s *state.State, p *state.Policy) []st
 	return nil
 }
 
-// passedOver returns a warning if a policy matches queues but does not apply to them, and another if it would make its queues refuse every
+// passedOverWarnings returns a warning if a policy matches queues but does not apply to them, and another if it would make its queues refuse every
 // publish.
-func (a policyAdmin) passedOver(p *state.Policy) (sentences []string) {
+func (a policyAdmin) passedOverWarnings(p *state.Policy) (sentences []string) {
 	var queues []*state.Queue
 	var nodes []*state.Node
 	a.n.View(func(s *state.State) { queues, nodes = s.VhostQueues(p.Vhost), s.Nodes() })

@@ -29,7 +29,7 @@ func (p process) describe(context.Context, admin.None) (admin.ProcessInfo, error
 		return out, nil
 	}
 	out.Arguments, out.Environment = redact.Arguments(os.Args), environment(os.Environ())
-	out.Resolver, out.CPU, out.Waiting = resolver(), threads(), stuck()
+	out.Resolver, out.CPU, out.Waiting = resolver(), threads(), stuckGoroutines()
 	var err error
 	out.Interfaces, err = interfaces()
 	return out, err
@@ -101,17 +101,17 @@ func threads() (out []admin.CPUTime) {
 // maxStacks bounds the text of the goroutines' stacks.
 const maxStacks = 16 << 20
 
-// suspicious matches the header of a goroutine that has waited for minutes in a state where no wait should be long, such as for a lock or
+// longWaitHeader matches the header of a goroutine that has waited for minutes in a state where no wait should be long, such as for a lock or
 // for memory. Waiting on a channel is normal.
-var suspicious = regexp.MustCompile(`^goroutine \d+.* \[(semacquire|sync\.\w+\.\w+|GC assist wait|runnable)[^,\]]*, (\d+ minutes)`)
+var longWaitHeader = regexp.MustCompile(`^goroutine \d+.* \[(semacquire|sync\.\w+\.\w+|GC assist wait|runnable)[^,\]]*, (\d+ minutes)`)
 
-// stuck returns the goroutines that match suspicious, grouped by their stacks.
-func stuck() (out []admin.Goroutines) {
+// stuckGoroutines returns the goroutines that match suspicious, grouped by their stacks.
+func stuckGoroutines() (out []admin.Goroutines) {
 	text := make([]byte, maxStacks)
 	text = text[:runtime.Stack(text, true)]
 	places := map[string]int{}
 	for one := range strings.SplitSeq(string(text), "\n\n") {
-		found := suspicious.FindStringSubmatch(one)
+		found := longWaitHeader.FindStringSubmatch(one)
 		// A wait for a WaitGroup is normal, since it lasts as long as the group's goroutines run.
 		if found == nil || strings.HasPrefix(found[1], "sync.WaitGroup") || strings.Contains(one, "sync.(*WaitGroup).Wait") {
 			continue

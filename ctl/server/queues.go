@@ -26,6 +26,8 @@ func (a queueAdmin) handlers() []admin.Handler {
 	}
 }
 
+// deleteQueue deletes a queue, and returns how many messages it had. While an adoption moves the virtual host, it refuses a deletion that
+// would have to take the old cluster's part of the queue into account.
 func (a queueAdmin) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uint64, error) {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return 0, refusal(err)
@@ -39,7 +41,10 @@ func (a queueAdmin) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uin
 		return 0, refusal(err)
 	}
 	var moving, split bool
-	a.n.View(func(s *state.State) { _, moving = protected.Whereabouts(s, d.VHost); split = copiedAhead(s, q) })
+	a.n.View(func(s *state.State) {
+		_, moving = protected.Whereabouts(s, d.VHost)
+		split = isCopiedBeforeSwitch(s, q)
+	})
 	if moving && (d.IfEmpty || d.IfUnused || split && q.Status != state.QueueDown) {
 		return 0, admin.Errorf(admin.CodeRefused, "vhost '%s' is moving, so the queue may have messages and consumers in the old cluster: "+
 			"delete it when the move has ended", d.VHost)
@@ -56,6 +61,8 @@ func (a queueAdmin) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uin
 	return n, refusal(err)
 }
 
+// purgeQueue purges a queue, and returns the number of messages. It also returns an error if an adoption has left messages in the old
+// cluster.
 func (a queueAdmin) purgeQueue(ctx context.Context, t admin.Named) (uint64, error) {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
@@ -75,6 +82,7 @@ func (a queueAdmin) purgeQueue(ctx context.Context, t admin.Named) (uint64, erro
 	return n, refusal(err)
 }
 
+// listQueues describes the queues that the query selects. It asks their masters only if the query wants figures.
 func (a queueAdmin) listQueues(ctx context.Context, query admin.QueueQuery, row func(info.Queue) error) error {
 	var queues []*state.Queue
 	a.n.View(func(s *state.State) {
@@ -88,7 +96,7 @@ func (a queueAdmin) listQueues(ctx context.Context, query admin.QueueQuery, row 
 		known = a.prober.Knowledge()
 	}
 	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool {
-		down := q.Status == state.QueueDown || statusAsKnown(q, known) == admin.StateUnknown
+		down := q.Status == state.QueueDown || queueStatusOrUnknown(q, known) == admin.StateUnknown
 		return query.Name != "" && q.Name != query.Name || query.Online && down || query.Offline && !down || query.Local && q.Master != a.cfg.Node
 	})
 	if !query.Figures {
@@ -100,7 +108,7 @@ func (a queueAdmin) listQueues(ctx context.Context, query admin.QueueQuery, row 
 		}
 		return nil
 	}
-	return a.measure(ctx, queues, row)
+	return a.describeWithFigures(ctx, queues, row)
 }
 
 func (a queueAdmin) listQueueNames(_ context.Context, vhosts []string) (names []admin.QueueName, _ error) {
@@ -115,7 +123,7 @@ func (a queueAdmin) listQueueNames(_ context.Context, vhosts []string) (names []
 }
 
 func (a queueAdmin) describeQueues(ctx context.Context, names []admin.QueueName, row func(info.Queue) error) error {
-	return a.measure(ctx, a.queuesNamed(names), row)
+	return a.describeWithFigures(ctx, a.queuesNamed(names), row)
 }
 
 // queuesNamed returns those of the named queues that exist.
@@ -130,8 +138,8 @@ func (a *adapter) queuesNamed(names []admin.QueueName) (queues []*state.Queue) {
 	return queues
 }
 
-// measure passes the description of each queue to row, with the statistics from its master.
-func (a queueAdmin) measure(ctx context.Context, queues []*state.Queue, row func(info.Queue) error) error {
+// describeWithFigures passes the description of each queue to row, with the statistics from its master.
+func (a queueAdmin) describeWithFigures(ctx context.Context, queues []*state.Queue, row func(info.Queue) error) error {
 	var nodes []*state.Node
 	a.n.View(func(s *state.State) { nodes = s.Nodes() })
 	d := a.describer(ctx, queues)

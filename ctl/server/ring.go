@@ -34,7 +34,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 	}
 	ha, knowledge := q.Effective.HA(), a.prober.Knowledge()
 	ring := admin.RingInfo{
-		Policy: q.Policy, Mode: ha.Mode, Count: ha.Count, Nodes: ha.Nodes, ByHand: ha.SyncMode != "automatic", Status: statusAsKnown(q, knowledge), Master: q.Master,
+		Policy: q.Policy, Mode: ha.Mode, Count: ha.Count, Nodes: ha.Nodes, ByHand: ha.SyncMode != "automatic", Status: queueStatusOrUnknown(q, knowledge), Master: q.Master,
 		Epoch: q.Epoch, View: q.ViewVersion, Doubt: knowledge.Doubt(), Exclusive: q.Exclusive,
 	}
 	a.n.View(func(s *state.State) { ring.OwnMode = q.IsTable() || !policySetsMode(s, q) })
@@ -64,7 +64,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 			ring.LossKnown, ring.Lost, ring.LostMore, ring.LostPositions = f.Known, f.Lost, f.LostMore, f.LostPositions
 			figures[q.ID] = f
 			ring.Surplus, ring.SyncWaitsFor = f.Surplus, f.SyncWaitsFor
-			ring.Delayed, ring.NextRetry, ring.LastRetry = f.MessagesDelayed, a.deadline(f.NextRetry), a.deadline(f.LastRetry)
+			ring.Delayed, ring.NextRetry, ring.LastRetry = f.MessagesDelayed, a.unixMillis(f.NextRetry), a.unixMillis(f.LastRetry)
 			return nil
 		})
 		if err != nil {
@@ -82,7 +82,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 			ring.FreeNode, _ = s.FreeNode(q)
 		}
 		for _, m := range q.Members {
-			m = memberAsKnown(m, knowledge)
+			m = memberAwayIfUnreachable(m, knowledge)
 			out := admin.RingMember{
 				Node: m.Node, NodeStatus: "unknown", State: m.State.String(), Synchronised: m.Synchronised, Age: m.JoinIndex, Replaces: m.Replaces,
 				Temporary: m.StandsInTemporarily(), Holder: m.Holder, Filled: q.FillsUnasked(m),
@@ -112,7 +112,7 @@ func (a replicaAdmin) addTroubles(ctx context.Context, ring *admin.RingInfo, q *
 	ring.Backlog, ring.Troubles, ring.Salvage = f.Backlogs[q.ID], why.Troubles(q, figures[q.ID], vitals, a.n.Now()), why.SalvageCommand(q, f.Reports)
 	ring.Former, ring.Declarations = len(q.Former), why.Declarations(q, f.Reports, a.prober.Members())
 	ring.Owing = why.Owing(q, f.Reports, f.Outlook.Features)
-	marked, err := a.markQueues(ctx, f)
+	marked, err := a.diagnoseQueues(ctx, f)
 	if err != nil {
 		return nil, err
 	}

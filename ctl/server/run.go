@@ -72,7 +72,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 				cfg.Config = lists.next(*cfg.Config, last.EnabledPlugins())
 				settings.Config = cfg.Config
 			}
-			of := wire(cfg, &settings, serve)
+			of := wireApplication(cfg, &settings, serve)
 			adapt := func(n *broker.Node) *application { last = n; return of(n) }
 			next, err = runNode(ctx, &settings, anchor, adapt, definitions)
 		case broker.NextStopped:
@@ -153,8 +153,8 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored,
 	defer cancel()
 	var background sync.WaitGroup
 	if machine.IsReal(a.cfg.Machine) {
-		background.Go(func() { a.notify(loading) })
-		background.Go(func() { a.announce(loading) })
+		background.Go(func() { a.notifySystemd(loading) })
+		background.Go(func() { a.logStartupComplete(loading) })
 	}
 	background.Go(func() { a.prober.WatchDisk(loading) })
 	defer background.Wait()
@@ -165,7 +165,7 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored,
 			n.Stop() // RabbitMQ, too, does not start with faulty definitions
 		} else if loading.Err() == nil {
 			n.AdmitClients()
-			a.topology.provideEventExchange(loading)
+			a.topology.ensureEventExchange(loading)
 		}
 		loaded <- err
 	}()

@@ -102,13 +102,13 @@ func (p process) log(ctx context.Context, q admin.LogQuery, row func(admin.LogLi
 		}
 		return nil
 	}
-	ctx, cancel := lasting(ctx, q.For)
+	ctx, cancel := withOptionalTimeout(ctx, q.For)
 	defer cancel()
 	return p.cfg.LogTail.Follow(ctx, q.Lines, func(l logtail.Line) error { return row(admin.LogLine(l)) })
 }
 
-// lasting returns a context that ends after d, or ctx itself if d is not positive.
-func lasting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+// withOptionalTimeout returns a context that ends after d, or ctx itself if d is not positive.
+func withOptionalTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	if d <= 0 {
 		return ctx, func() {}
 	}
@@ -145,12 +145,13 @@ func (a runtimeAdmin) setDiskFreeLimit(_ context.Context, t admin.Threshold) err
 	return nil
 }
 
+// events streams the node's events whose names match the pattern, for the requested time or until ctx ends.
 func (a runtimeAdmin) events(ctx context.Context, q admin.EventQuery, row func(admin.Event) error) error {
 	pattern, err := policy.NewMatcher(q.Pattern)
 	if err != nil {
 		return admin.Errorf(admin.CodePattern, "%v", err)
 	}
-	ctx, cancel := lasting(ctx, q.For)
+	ctx, cancel := withOptionalTimeout(ctx, q.For)
 	defer cancel()
 	return a.n.Events.Watch(ctx, func(e events.Event) error {
 		if ok, err := pattern.Match(e.Name); err != nil || !ok {
@@ -168,6 +169,7 @@ func (a runtimeAdmin) events(ctx context.Context, q admin.EventQuery, row func(a
 	})
 }
 
+// logins returns the counts of failed and successful logins: by source if s is on, and otherwise their sum.
 func (a runtimeAdmin) logins(_ context.Context, s admin.Switch) (out []admin.LoginCount, _ error) {
 	sum, bySource := a.n.Clients.Logins.Counts()
 	all := []clients.LoginCount{sum}
@@ -216,6 +218,7 @@ func (a runtimeAdmin) switchPlugins(_ context.Context, q admin.PluginSwitch) ([]
 	return a.n.Plugins(), refusal(err)
 }
 
+// environment lists the effective settings, including those changed at run time, with their secrets hidden.
 func (a runtimeAdmin) environment(context.Context, admin.None) (out []admin.Setting, _ error) {
 	c := *a.cfg.Config
 	c.MemoryLimit, c.DiskFree = a.n.Alarms.Limits()
@@ -229,6 +232,7 @@ func (a runtimeAdmin) environment(context.Context, admin.None) (out []admin.Sett
 	return out, nil
 }
 
+// activity returns this node's counters, from which the metrics and the overview are made.
 func (a runtimeAdmin) activity(context.Context, admin.None) (admin.NodeActivity, error) {
 	out := admin.NodeActivity{Churn: a.n.Traffic.Messages(a.n.Traffic.Node), Traffic: a.n.Traffic.Sums(), Sizes: a.n.Traffic.Sizes()}
 	out.AbandonedLetters = a.n.Traffic.Deaths.Abandoned()

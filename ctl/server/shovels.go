@@ -43,14 +43,14 @@ func (a bridgeAdmin) shovels() (out []info.Shovel) {
 			State: s.State, Reason: s.Reason, Messages: s.Moved, SrcURI: s.From, DestURI: s.To,
 		}
 		if s.From != "" {
-			describeEnds(&one, definition.Shovel)
+			describeShovelEndpoints(&one, definition.Shovel)
 		}
 		out = append(out, one)
 	}
 	return out
 }
 
-func describeEnds(out *info.Shovel, s parameter.Shovel) {
+func describeShovelEndpoints(out *info.Shovel, s parameter.Shovel) {
 	out.SrcProtocol, out.DestProtocol = s.Source.Protocol(), s.Destination.Protocol()
 	out.SrcAddress, out.DestAddress = s.Source.Address, s.Destination.Address
 	for to, v := range map[*string]*string{

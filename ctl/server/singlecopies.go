@@ -14,8 +14,8 @@ import (
 const (
 	// singleCopiesTimeout keeps a master that does not answer from holding up set_policy. Its queues are reported as uncounted.
 	singleCopiesTimeout = 3 * time.Second
-	// namedSingleCopies is the largest number of queues in admin.SingleCopies.Names.
-	namedSingleCopies = 5
+	// maxNamedSingleCopies is the largest number of queues in admin.SingleCopies.Names.
+	maxNamedSingleCopies = 5
 )
 
 // figuresFunc asks the masters of queues for their figures; see queueadmin.Masters.Figures.
@@ -26,7 +26,7 @@ type figuresFunc func(ctx context.Context, queues []*state.Queue, row func(*stat
 func (a policyAdmin) policySingleCopies(ctx context.Context, t admin.PolicyTrial) (admin.SingleCopies, error) {
 	var queues []*state.Queue
 	a.n.View(func(s *state.State) { queues = s.VhostQueues(t.Policy.VHost) })
-	return countSingleCopies(ctx, withPolicy(queues, t), a.n.Masters.Figures)
+	return countSingleCopies(ctx, queuesUnderPolicy(queues, t), a.n.Masters.Figures)
 }
 
 // countSingleCopies counts the messages that have only one copy because all mirrors of their queue wait for sync_queue, and names the
@@ -57,7 +57,7 @@ func countSingleCopies(ctx context.Context, queues []*state.Queue, figures figur
 	slices.SortFunc(backlogs, func(a, b backlog) int {
 		return cmp.Or(cmp.Compare(b.messages, a.messages), cmp.Compare(a.queue, b.queue))
 	})
-	for _, b := range backlogs[:min(len(backlogs), namedSingleCopies)] {
+	for _, b := range backlogs[:min(len(backlogs), maxNamedSingleCopies)] {
 		out.Names = append(out.Names, b.queue)
 	}
 	return out, err

@@ -34,7 +34,7 @@ func singleCopiesOf(t *testing.T, m *brokertest.Metadata, policy string, message
 	t.Helper()
 	var queues []*state.Queue
 	m.View(func(s *state.State) { queues = s.VhostQueues("/") })
-	got, err := countSingleCopies(t.Context(), withPolicy(queues, admin.PolicyTrial{Policy: info.Policy{Name: policy}}), lengths(messages))
+	got, err := countSingleCopies(t.Context(), queuesUnderPolicy(queues, admin.PolicyTrial{Policy: info.Policy{Name: policy}}), lengths(messages))
 	if err != nil {
 		t.Fatal(err)
 	}

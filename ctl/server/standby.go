@@ -21,7 +21,7 @@ import (
 const (
 	maxStandbys       = 16
 	storeStandbyEvery = time.Minute
-	longestProblem    = 1000
+	maxProblemLength  = 1000
 )
 
 // standbyAdmin answers the requests of "warren standby".
@@ -35,12 +35,14 @@ func (a standbyAdmin) handlers() []admin.Handler {
 		admin.HandleQuery(admin.ObeysSeal, func(context.Context, admin.None) (bool, error) { return a.n.ObeysSeal(), nil }),
 		admin.HandleQuery(admin.ReportStandby, a.reportStandby),
 		admin.HandleQuery(admin.HearOfStandby, func(_ context.Context, s admin.Standby) (admin.None, error) {
-			a.standbys.hear(s)
+			a.standbys.remember(s)
 			return admin.None{}, nil
 		}),
 	}
 }
 
+// condensed answers a follower's wrapped request through admin.AnswerCondensed. For a request about the metadata, it first catches up, and
+// passes on their index.
 func (a standbyAdmin) condensed(ctx context.Context, r admin.CondensedRequest, send func(admin.Chunk) error) error {
 	var index uint64
 	if _, ofMetadata := admin.Condensable(r.Request); ofMetadata {
@@ -72,7 +74,7 @@ func storedStandbys(s *state.State) (all []standbyReport) {
 // reportStandby receives a follower's report, stores it if that is due, and passes it on to all running nodes.
 func (a standbyAdmin) reportStandby(ctx context.Context, s admin.Standby) (none admin.None, _ error) {
 	s.Parameter = fmt.Sprintf("%s%.6x", admin.StandbyParameters, sha256.Sum256([]byte(s.Name)))
-	s.Name, s.Problem = bounds.Clip(s.Name, bounds.Name), bounds.Clip(s.Problem, longestProblem)
+	s.Name, s.Problem = bounds.Clip(s.Name, bounds.Name), bounds.Clip(s.Problem, maxProblemLength)
 	if err := a.storeStandby(ctx, s); err != nil {
 		return none, err
 	}
@@ -108,13 +110,13 @@ func (a standbyAdmin) storeStandby(ctx context.Context, s admin.Standby) error {
 	return a.propose(ctx, &state.SetGlobalParameter{Name: s.Parameter, Value: string(value)})
 }
 
-// standbyNews caches the latest report of each standby that this node has received.
-type standbyNews struct {
+// standbyReportCache caches the latest report of each standby that this node has received.
+type standbyReportCache struct {
 	mu    sync.Mutex
 	heard map[string]standbyReport
 }
 
-func (n *standbyNews) hear(s admin.Standby) {
+func (n *standbyReportCache) remember(s admin.Standby) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.heard == nil || len(n.heard) > 2*maxStandbys {
@@ -124,7 +126,7 @@ func (n *standbyNews) hear(s admin.Standby) {
 }
 
 // now returns the standbys with their current ages. It returns none for a cluster that its standby has replaced.
-func (n *standbyNews) now(s *state.State, now time.Time) (all []admin.Standby) {
+func (n *standbyReportCache) now(s *state.State, now time.Time) (all []admin.Standby) {
 	if s.Seal().Role == state.SealSuperseded {
 		return nil
 	}

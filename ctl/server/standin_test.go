@@ -17,18 +17,18 @@ func withStandIn(t *testing.T, keys string) *state.Queue {
 
 func TestStartingNodeAwaitsOnlyCopiesThatAreFilledUnasked(t *testing.T) {
 	for _, keys := range []string{"", `,"ha-sync-mode":"automatic"`} {
-		if q := withStandIn(t, keys); !owesCopy(q, "b") || owesCopy(q, "c") {
-			t.Errorf("with %q, the old mirror is awaited: %t, and the stand-in: %t", keys, owesCopy(q, "b"), owesCopy(q, "c"))
+		if q := withStandIn(t, keys); !awaitsAutomaticSync(q, "b") || awaitsAutomaticSync(q, "c") {
+			t.Errorf("with %q, the old mirror is awaited: %t, and the stand-in: %t", keys, awaitsAutomaticSync(q, "b"), awaitsAutomaticSync(q, "c"))
 		}
 	}
 }
 
 func TestStandInIsListedOnlyDuringASynchronisation(t *testing.T) {
 	q := withStandIn(t, "")
-	if nodes, _ := mirrorsBehind(q, false); len(nodes) > 0 {
+	if nodes, _ := unsynchronisedMirrors(q, false); len(nodes) > 0 {
 		t.Errorf("%v wait for a synchronisation", nodes)
 	}
-	if nodes, manual := mirrorsBehind(q, true); !slices.Equal(nodes, []string{"c"}) || manual {
+	if nodes, manual := unsynchronisedMirrors(q, true); !slices.Equal(nodes, []string{"c"}) || manual {
 		t.Errorf("%v are being synchronised, and wait for an operator: %t", nodes, manual)
 	}
 }

@@ -2,9 +2,9 @@ package server
 
 import "warren/metadata/base/clock"
 
-// deadline converts a time on the cluster's shared monotonic clock (clock.Even) to Unix milliseconds, for display to operators. Zero means
+// unixMillis converts a time on the cluster's shared monotonic clock (clock.Even) to Unix milliseconds, for display to operators. Zero means
 // "never" and stays zero.
-func (a *adapter) deadline(at clock.Even) int64 {
+func (a *adapter) unixMillis(at clock.Even) int64 {
 	if at == 0 {
 		return 0
 	}

@@ -52,6 +52,7 @@ func (a topologyAdmin) listExchanges(_ context.Context, t admin.Named) (out []in
 	return out, nil
 }
 
+// listBindings lists the bindings of a virtual host, beginning with the implicit binding of each queue to the default exchange.
 func (a topologyAdmin) listBindings(_ context.Context, t admin.Named) (out []info.Binding, _ error) {
 	a.n.View(func(s *state.State) {
 		for _, q := range s.VhostQueues(t.VHost) {
@@ -94,6 +95,7 @@ func (a topologyAdmin) listVHosts(context.Context, admin.None) (out []info.VHost
 	return out, nil
 }
 
+// putVHost creates a virtual host unless it exists. If the configuration has defaults for it, an import creates them in the same step.
 func (a topologyAdmin) putVHost(ctx context.Context, v info.VHost) error {
 	if !slices.Contains([]string{"", "classic", "quorum", "stream"}, v.DefaultQueueType) {
 		return admin.Errorf(admin.CodeRefused, "invalid_queue_type")
@@ -115,7 +117,7 @@ func (a topologyAdmin) setVHostTags(ctx context.Context, v info.VHost) error {
 	var now *state.Vhost
 	a.n.View(func(s *state.State) { now, _ = s.Vhost(v.Name) })
 	if now == nil {
-		return noVhost(v.Name)
+		return noSuchVhostError(v.Name)
 	}
 	return a.propose(ctx, &state.PutVhost{
 		Name: now.Name, Description: now.Description, Tags: v.Tags, DefaultQueueType: now.DefaultQueueType,
@@ -148,8 +150,8 @@ func (a topologyAdmin) setTracing(ctx context.Context, to info.VHost) error {
 	return a.propose(ctx, &state.SetTracing{Vhost: to.Name, On: to.Tracing})
 }
 
-// provideEventExchange creates the event exchange if the configuration asks for it. It tries until it succeeds or ctx ends.
-func (a topologyAdmin) provideEventExchange(ctx context.Context) {
+// ensureEventExchange creates the event exchange if the configuration asks for it. It tries until it succeeds or ctx ends.
+func (a topologyAdmin) ensureEventExchange(ctx context.Context) {
 	if !a.cfg.Config.EventExchange {
 		return
 	}

@@ -13,8 +13,8 @@ import (
 // This file implements trials, the dry runs of policy changes. A command is applied to a copy of the metadata, so the result is exactly
 // what the cluster would decide.
 
-// namedFates is the largest number of queues that one list in the result of a trial or forecast names.
-const namedFates = 100
+// maxNamedQueues is the largest number of queues that one list in the result of a trial or forecast names.
+const maxNamedQueues = 100
 
 // try returns what a command would change, and the metadata as they would be.
 func (a policyAdmin) try(ctx context.Context, cmd state.Command) ([]state.Change, *state.State, error) {
@@ -38,20 +38,20 @@ func (a policyAdmin) try(ctx context.Context, cmd state.Command) ([]state.Change
 	return changes, s, nil
 }
 
-// addFate counts a queue in a list of affected queues, and names it unless the list is full. to is the node of its new master, if any.
-func addFate(all *admin.Fates, q *state.Queue, to string) {
+// addAffectedQueue counts a queue in a list of affected queues, and names it unless the list is full. to is the node of its new master, if any.
+func addAffectedQueue(all *admin.Fates, q *state.Queue, to string) {
 	all.Count++
-	if all.Count <= namedFates {
+	if all.Count <= maxNamedQueues {
 		all.Queues = append(all.Queues, admin.QueueFate{VHost: q.Vhost, Name: q.Name, To: to})
 	}
 }
 
-func noFates() admin.Fates { return admin.Fates{Queues: []admin.QueueFate{}} }
+func emptyQueueList() admin.Fates { return admin.Fates{Queues: []admin.QueueFate{}} }
 
 // tryPolicy reports what setting a policy would do: which queues it matches, which copies are added or dropped, and how much data has to be
 // copied.
 func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.PolicyOutcome, error) {
-	out := admin.PolicyOutcome{Matches: noFates(), Queues: []admin.CopiesMoved{}}
+	out := admin.PolicyOutcome{Matches: emptyQueueList(), Queues: []admin.CopiesMoved{}}
 	set, err := a.policyCommand(t.Policy, t.Operator)
 	if err != nil {
 		return out, err
@@ -60,10 +60,10 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 	if err != nil {
 		return out, refusal(err)
 	}
-	out.PassedOver, out.Warnings = a.passedOver(&set.Policy), warningsOf(ctx, set, changes, after)
-	matches := withPolicy(after.VhostQueues(t.Policy.VHost), t)
+	out.PassedOver, out.Warnings = a.passedOverWarnings(&set.Policy), warningsOf(ctx, set, changes, after)
+	matches := queuesUnderPolicy(after.VhostQueues(t.Policy.VHost), t)
 	for _, q := range matches {
-		addFate(&out.Matches, q, "")
+		addAffectedQueue(&out.Matches, q, "")
 	}
 	if out.SingleCopies, err = countSingleCopies(ctx, matches, a.n.Masters.Figures); err != nil {
 		return out, err
@@ -74,7 +74,7 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 		if c.Kind != state.QueueChanged {
 			continue
 		}
-		moved := admin.CopiesMoved{VHost: c.Queue.Vhost, Name: c.Queue.Name, Added: missingFrom(c.Queue, c.OldQueue), Dropped: missingFrom(c.OldQueue, c.Queue)}
+		moved := admin.CopiesMoved{VHost: c.Queue.Vhost, Name: c.Queue.Name, Added: membersNotIn(c.Queue, c.OldQueue), Dropped: membersNotIn(c.OldQueue, c.Queue)}
 		if len(moved.Added)+len(moved.Dropped) == 0 {
 			continue
 		}
@@ -83,7 +83,7 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 		}
 		out.Added, out.Dropped = out.Added+len(moved.Added), out.Dropped+len(moved.Dropped)
 		out.Changes++
-		if out.Changes <= namedFates {
+		if out.Changes <= maxNamedQueues {
 			out.Queues = append(out.Queues, moved)
 		}
 		if len(moved.Added) > 0 {
@@ -99,8 +99,8 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 	return out, err
 }
 
-// withPolicy returns the queues to which the trial's policy applies.
-func withPolicy(queues []*state.Queue, t admin.PolicyTrial) (matches []*state.Queue) {
+// queuesUnderPolicy returns the queues to which the trial's policy applies.
+func queuesUnderPolicy(queues []*state.Queue, t admin.PolicyTrial) (matches []*state.Queue) {
 	for _, q := range queues {
 		if t.Operator && q.HasOperator && q.OperatorPolicy == t.Policy.Name || !t.Operator && q.HasPolicy && q.Policy == t.Policy.Name {
 			matches = append(matches, q)
@@ -109,8 +109,8 @@ func withPolicy(queues []*state.Queue, t admin.PolicyTrial) (matches []*state.Qu
 	return matches
 }
 
-// missingFrom returns the nodes that are members of q but not of other, which is another version of the same queue.
-func missingFrom(q, other *state.Queue) []string {
+// membersNotIn returns the nodes that are members of q but not of other, which is another version of the same queue.
+func membersNotIn(q, other *state.Queue) []string {
 	nodes := []string{}
 	for _, m := range q.Members {
 		if !slices.ContainsFunc(other.Members, func(o state.Member) bool { return o.Node == m.Node }) {

@@ -12,8 +12,8 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// fewAuthorities is the largest number of private certificate authorities in a file for which each is assumed to be there for some clients.
-const fewAuthorities = 10
+// maxRelevantPrivateCAs is the largest number of private certificate authorities in a file for which each is assumed to be there for some clients.
+const maxRelevantPrivateCAs = 10
 
 // markUnused marks the certificate authorities whose expiry does not matter, so that they cause no warnings. An authority matters if it is
 // an issuer in the listener's own chain, or if it is one of a few private authorities by which the listener verifies its peers. It does not
@@ -39,7 +39,7 @@ func markUnused(authorities, chain []admin.Certificate, verifies bool) []admin.C
 			return !a.Replaced && b.Subject == a.Subject && b.NotAfter.After(a.NotAfter) &&
 				b.NotBefore.Before(time.Now())
 		})
-		matters := issuers[a.Subject] || len(private) <= fewAuthorities && slices.Contains(private, i)
+		matters := issuers[a.Subject] || len(private) <= maxRelevantPrivateCAs && slices.Contains(private, i)
 		authorities[i].Unused = !a.NotAfter.IsZero() && (renewed || !matters)
 	}
 	return authorities

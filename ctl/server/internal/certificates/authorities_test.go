@@ -18,7 +18,7 @@ func TestWhichAuthoritiesMatter(t *testing.T) {
 		authority("clients", "clients", 1),
 	}
 	many := slices.Clone(few)
-	for i := range fewAuthorities {
+	for i := range maxRelevantPrivateCAs {
 		many = append(many, authority(fmt.Sprint(i), fmt.Sprint(i), -1))
 	}
 	for _, tc := range []struct {

@@ -97,11 +97,11 @@ func (v Inventory) certificatesOf(
 	used := v.InUse(protocol)
 	for _, der := range used.Chain {
 		plain := admin.Certificate{Protocol: protocol, Port: port, File: files.CertFile}
-		chain.used = append(chain.used, described(plain, der))
+		chain.used = append(chain.used, withCertificateDetails(plain, der))
 	}
 	for _, der := range used.Authorities {
 		plain := admin.Certificate{Protocol: protocol, Port: port, File: files.CACertFile, Authority: true}
-		authorities.used = append(authorities.used, described(plain, der))
+		authorities.used = append(authorities.used, withCertificateDetails(plain, der))
 	}
 	return chain, authorities
 }
@@ -128,7 +128,7 @@ func certificatesIn(protocol string, port uint16, file string, authority bool) (
 	}
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "CERTIFICATE" { // private keys must not be reported
-			out = append(out, described(plain, block.Bytes))
+			out = append(out, withCertificateDetails(plain, block.Bytes))
 		}
 	}
 	if begun := len(certificateBegin.FindAllIndex(text, -1)); len(out) == 0 || len(out) < begun {
@@ -145,8 +145,8 @@ func certificatesIn(protocol string, port uint16, file string, authority bool) (
 // certificateBegin matches the start of each certificate, including those that package pem skips because they are damaged or cut off.
 var certificateBegin = regexp.MustCompile(`(?m)^-----BEGIN CERTIFICATE-----`)
 
-// described fills in the PEM text, subject, issuer and validity of the certificate der. The argument one says where it was found.
-func described(one admin.Certificate, der []byte) admin.Certificate {
+// withCertificateDetails fills in the PEM text, subject, issuer and validity of the certificate der. The argument one says where it was found.
+func withCertificateDetails(one admin.Certificate, der []byte) admin.Certificate {
 	one.PEM = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	if c, err := x509.ParseCertificate(der); err == nil {
 		one.Subject, one.Issuer = c.Subject.String(), c.Issuer.String()

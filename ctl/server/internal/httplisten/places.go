@@ -49,9 +49,9 @@ func withPlace(ctx context.Context, c net.Conn) context.Context {
 	return connlimit.WithPlace(ctx, c.(*limitedConn).place)
 }
 
-// keepingPlace protects a connection from eviction while h runs. Using http.StateActive instead would protect it for too long, namely also
+// protectFromEviction protects a connection from eviction while h runs. Using http.StateActive instead would protect it for too long, namely also
 // while the server waits for the body of a refused request.
-func keepingPlace(h http.Handler) http.Handler {
+func protectFromEviction(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		place := connlimit.From(r.Context())
 		place.Keep()

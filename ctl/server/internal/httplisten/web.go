@@ -138,6 +138,7 @@ func (w *Server) Serve(group string, h config.HTTP, handler http.Handler, purpos
 	return nil
 }
 
+// keepServing opens a listener and serves on it until Close. It retries after a failure, and logs only the first failure in a row.
 func (w *Server) keepServing(l config.Listener, secure *tls.Config, handler http.Handler, about info.Listener) {
 	log := w.cfg.Log.With("address", l.Address(), "protocol", about.Protocol)
 	for failed := false; w.ctx.Err() == nil; {
@@ -164,7 +165,7 @@ func (w *Server) serveOn(ln net.Listener, secure *tls.Config, handler http.Handl
 		ln = tls.NewListener(ln, secure)
 	}
 	server := &http.Server{
-		Handler: keepingPlace(handler), ConnContext: withPlace,
+		Handler: protectFromEviction(handler), ConnContext: withPlace,
 		ReadHeaderTimeout: webHeaderTimeout, ReadTimeout: webReadTimeout, IdleTimeout: webIdleTimeout,
 		MaxHeaderBytes: webHeaderBytes,
 		ErrorLog:       log.New(serverErrors{w.cfg.Log}, "", 0),

@@ -20,8 +20,8 @@ func absent(name, group, summary, usage string, least, most int, banner func(*ca
 	}
 }
 
-// needless returns a command that Warren does not need. It does nothing, prints note, and exits with status 0.
-func needless(name string, tools []string, group, summary, usage string, least, most int, banner func(*call) []string, note string) command {
+// noOpCommand returns a command that Warren does not need. It does nothing, prints note, and exits with status 0.
+func noOpCommand(name string, tools []string, group, summary, usage string, least, most int, banner func(*call) []string, note string) command {
 	return command{
 		name: name, tools: tools, group: group, summary: summary, usage: usage, least: least, most: most, banner: banner,
 		run: func(_ context.Context, c *call) error {
@@ -33,29 +33,29 @@ func needless(name string, tools []string, group, summary, usage string, least, 
 	}
 }
 
-// erlang is the reason for refusing commands that evaluate expressions.
-const erlang = "Warren is not written in Erlang and cannot evaluate expressions"
+// noErlangReason is the reason for refusing commands that evaluate expressions.
+const noErlangReason = "Warren is not written in Erlang and cannot evaluate expressions"
 
 func absentCommands() []command {
 	const encryption = "encrypted configuration values are not supported by Warren"
 	cipher := []flag{{"cipher", 0, flagText}, {"hash", 0, flagText}, {"iterations", 0, flagInteger}}
 	return []command{
 		evalCommand(),
-		absent("eval_file", "Operations", "Not supported: Warren does not run on Erlang", "<file path>", 1, 1, nil, erlang),
-		absent("exec", "Operations", "Not supported: Warren does not run on Elixir", "<expression> [--offline]", 1, 1, nil, erlang).
+		absent("eval_file", "Operations", "Not supported: Warren does not run on Erlang", "<file path>", 1, 1, nil, noErlangReason),
+		absent("exec", "Operations", "Not supported: Warren does not run on Elixir", "<expression> [--offline]", 1, 1, nil, noErlangReason).
 			with(flag{"offline", 0, flagBool}),
 		absent("encode", "Configuration and Environment", "Not supported: configuration values are not encrypted",
 			"value passphrase [--cipher <cipher>] [--hash <hash>] [--iterations <iterations>]", 0, 2, nil, encryption).with(cipher...),
 		absent("decode", "Configuration and Environment", "Not supported: configuration values are not encrypted",
 			"value passphrase [--cipher <cipher>] [--hash <hash>] [--iterations <iterations>]", 0, 2, nil, encryption).with(cipher...),
 		absent("list_hashes", groupMonitoring, "Not supported: configuration values are not encrypted", "", 0, 0,
-			line(func(*call) string { return "Listing supported hash algorithms ..." }), encryption, readOnly()...),
+			line(func(*call) string { return "Listing supported hash algorithms ..." }), encryption, readOnlyTools()...),
 		absent("list_ciphers", groupMonitoring, "Not supported: configuration values are not encrypted", "", 0, 0,
-			line(func(*call) string { return "Listing supported ciphers ..." }), encryption, readOnly()...),
+			line(func(*call) string { return "Listing supported ciphers ..." }), encryption, readOnlyTools()...),
 		absent("schema_info", groupMonitoring, "Not supported: Warren has no schema database", "[--no-table-headers] [<column> ...] [--timeout <timeout>]", 0, anyNumber,
 			line(func(c *call) string { return fmt.Sprintf("Asking node %s to report its schema...", c.node) }),
 			"there is no Mnesia and so no tables: the metadata is one replicated state machine. cluster_status shows who has it, "+
-				"and list_queues, list_exchanges, … what is in it", readOnly()...),
+				"and list_queues, list_exchanges, … what is in it", readOnlyTools()...),
 		absent("remote_shell", groupMonitoring, "Not supported: Warren does not run on Erlang", "", 0, 0,
 			line(func(c *call) string { return fmt.Sprintf("Starting an interactive Erlang shell on node %s...", c.node) }),
 			"Warren is not written in Erlang: a node has no shell", toolDiagnostics),
@@ -63,7 +63,7 @@ func absentCommands() []command {
 			line(func(c *call) string { return fmt.Sprintf("Starting a CLI observer interface on node %s...", c.node) }),
 			"Warren is not written in Erlang. See status, memory_breakdown and runtime_thread_stats, or the profiles at the address of "+
 				"the setting warren.debug.listen", toolDiagnostics).with(flag{"interval", 0, flagInteger}),
-		needless("hipe_compile", []string{toolCtl}, "Deprecated", "Does nothing; kept for old scripts", "<directory>", 1, 1, nil,
+		noOpCommand("hipe_compile", []string{toolCtl}, "Deprecated", "Does nothing; kept for old scripts", "<directory>", 1, 1, nil,
 			"This command is a no-op: there is no Erlang"),
 	}
 }

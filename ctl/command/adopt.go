@@ -83,6 +83,7 @@ func (c *call) sayImport(r *admin.ImportReport) {
 	}
 }
 
+// startAdoption implements "warren adopt start" and its dry run. It prints what carries over from the old cluster, and the next step.
 func startAdoption(ctx context.Context, c *call, node Client, q admin.AdoptionStart) (err error) {
 	q.VHost, q.SkipUnsupported = c.text["vhost"], c.set["skip-unsupported"]
 	q.Management = strings.FieldsFunc(c.text["management"], func(r rune) bool { return r == ',' })
@@ -147,6 +148,7 @@ func (c *call) sayAdoption(a info.Adoption) {
 	}
 }
 
+// adoptionStatus implements "warren adopt status".
 func adoptionStatus(ctx context.Context, c *call, node Client) error {
 	all, err := admin.ListAdoptions.All(ctx, node, admin.AdoptionQuery{VHost: c.text["vhost"], Census: true})
 	switch {
@@ -161,7 +163,7 @@ func adoptionStatus(ctx context.Context, c *call, node Client) error {
 		c.sayAdoption(a)
 	}
 	if len(all) > 0 && c.text["vhost"] == "" && all[0].Old.Known {
-		c.noteRemainder(ctx, node)
+		c.noteUnadopted(ctx, node)
 	}
 	return nil
 }
@@ -188,7 +190,7 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 		c.sayNoneAdopted()
 	}
 	if c.args[0] == "finish" {
-		if err := c.mayFinish(ctx, node, all); err != nil {
+		if err := c.checkMayFinish(ctx, node, all); err != nil {
 			return err
 		}
 	}
@@ -232,14 +234,14 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 		}
 	}
 	for _, change := range arrived {
-		if err := recount(ctx, node, change); err != nil {
+		if err := recheckMoveAccount(ctx, node, change); err != nil {
 			incomplete = append(incomplete, fmt.Sprintf("vhost '%s': %v", change.VHost, err))
 		}
 	}
 	if c.args[0] == "switch" && c.text["vhost"] == "" { // checked last, since a virtual host can be created during the moves
 		if len(incomplete) > 0 {
-			c.noteRemainder(ctx, node)
-		} else if err := c.wholeCluster(ctx, node); err != nil {
+			c.noteUnadopted(ctx, node)
+		} else if err := c.checkAllAdopted(ctx, node); err != nil {
 			return err
 		}
 	}
@@ -325,7 +327,7 @@ func moveAdoption(ctx context.Context, c *call, node Client, change admin.Adopti
 			last = now
 		}
 		if settled {
-			return accountFor(ctx, c, node, change)
+			return reportMoveAccount(ctx, c, node, change)
 		}
 		retry.Sleep(ctx, time.Second/2) // if ctx ends, the next request fails
 	}

@@ -22,11 +22,11 @@ const accountTimeout = 30 * time.Second
 
 var errIncomplete = errors.New("not everything has arrived")
 
-// accountFor waits until the node has counted every queue after a move, prints the account, and fails if messages are missing.
-func accountFor(ctx context.Context, c *call, node Client, change admin.AdoptionChange) error {
+// reportMoveAccount waits until the node has counted every queue after a move, prints the account, and fails if messages are missing.
+func reportMoveAccount(ctx context.Context, c *call, node Client, change admin.AdoptionChange) error {
 	account, err := awaitAccount(ctx, node, change.VHost)
 	if err == nil {
-		err = notReversed(ctx, node, change)
+		err = checkNotReversed(ctx, node, change)
 	}
 	if err != nil {
 		return err
@@ -34,9 +34,9 @@ func accountFor(ctx context.Context, c *call, node Client, change admin.Adoption
 	return c.sayAccount(account, change)
 }
 
-// recount checks the account of a virtual host again after other virtual hosts have moved. Their shovels may have published to it since its
+// recheckMoveAccount checks the account of a virtual host again after other virtual hosts have moved. Their shovels may have published to it since its
 // own move, and its own shovels may have been waiting for them.
-func recount(ctx context.Context, node Client, change admin.AdoptionChange) error {
+func recheckMoveAccount(ctx context.Context, node Client, change admin.AdoptionChange) error {
 	all, err := admin.ListAdoptions.All(ctx, node, admin.AdoptionQuery{VHost: change.VHost})
 	if err != nil || len(all) == 0 { // the virtual host was deleted
 		return err
@@ -49,20 +49,21 @@ func recount(ctx context.Context, node Client, change admin.AdoptionChange) erro
 	}
 	account, err := awaitAccount(ctx, node, change.VHost)
 	if err == nil {
-		err = notReversed(ctx, node, change)
+		err = checkNotReversed(ctx, node, change)
 	}
-	return cmp.Or(err, judgeAccount(account, change))
+	return cmp.Or(err, accountError(account, change))
 }
 
 var errMovedAgain = errors.New("somebody has moved it again")
 
+// movedAgain reports whether a virtual host is moving again, or has settled in the other cluster than the one that change asked for.
 func movedAgain(a info.Adoption, change admin.AdoptionChange) bool {
 	return a.Phase != string(parameter.Settled) || (a.Home == info.HomeOld) != change.Back
 }
 
-// notReversed fails if the move was reversed while the command waited for its account. The account would then describe the opposite
+// checkNotReversed fails if the move was reversed while the command waited for its account. The account would then describe the opposite
 // direction.
-func notReversed(ctx context.Context, node Client, change admin.AdoptionChange) error {
+func checkNotReversed(ctx context.Context, node Client, change admin.AdoptionChange) error {
 	all, err := admin.ListAdoptions.All(ctx, node, admin.AdoptionQuery{VHost: change.VHost})
 	if err == nil && len(all) == 1 && movedAgain(all[0], change) {
 		return errorf(exitUnavailable, "vhost '%s': %v; see warren adopt status", change.VHost, errMovedAgain)
@@ -89,6 +90,7 @@ func awaitAccount(ctx context.Context, node Client, vhost string) (admin.NodeAdo
 	}
 }
 
+// sayAccount prints an account as a table with a row for each queue, and returns errIncomplete if it has faults.
 func (c *call) sayAccount(account admin.NodeAdoption, change admin.AdoptionChange) error {
 	const row = "  %9v %9v %9v  %s"
 	var found, moved, left uint64
@@ -116,21 +118,21 @@ func (c *call) sayAccount(account admin.NodeAdoption, change admin.AdoptionChang
 	for _, note := range account.Notes {
 		c.say("note: %s", note)
 	}
-	return judgeAccount(account, change)
+	return accountError(account, change)
 }
 
-// judgeAccount returns errIncomplete with the first few faults of an account, or nil if it has none.
-func judgeAccount(account admin.NodeAdoption, change admin.AdoptionChange) error {
+// accountError returns errIncomplete with the first few faults of an account, or nil if it has none.
+func accountError(account admin.NodeAdoption, change admin.AdoptionChange) error {
 	const mostFaults = 10
-	if faults := faultsOf(account, change); len(faults) > 0 {
+	if faults := accountFaults(account, change); len(faults) > 0 {
 		return fmt.Errorf("%w:\n  %s", errIncomplete, strings.Join(faults[:min(len(faults), mostFaults)], "\n  "))
 	}
 	return nil
 }
 
-// faultsOf describes the messages that a move has left behind or dropped. The source cluster may be switched off afterwards, so the
+// accountFaults describes the messages that a move has left behind or dropped. The source cluster may be switched off afterwards, so the
 // messages of queues that do not move count too, unless the operator has given them up with --accept.
-func faultsOf(account admin.NodeAdoption, change admin.AdoptionChange) []string {
+func accountFaults(account admin.NodeAdoption, change admin.AdoptionChange) []string {
 	faults := account.Faults
 	for _, q := range account.Queues {
 		risk := account.Risks[q.Queue]

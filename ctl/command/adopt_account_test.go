@@ -14,10 +14,10 @@ func TestWhatIsDroppedFailsAMove(t *testing.T) {
 		Queues: []info.QueueAccount{{Queue: "q", Found: 9, Moved: 1, Problem: "dropped"}}, Risks: map[string]string{"q": "limits"},
 	}
 	for _, back := range []bool{false, true} {
-		if got := faultsOf(account, admin.AdoptionChange{Back: back, Accept: []string{"streams"}}); len(got) != 1 {
+		if got := accountFaults(account, admin.AdoptionChange{Back: back, Accept: []string{"streams"}}); len(got) != 1 {
 			t.Errorf("back %v: %q", back, got)
 		}
-		if got := faultsOf(account, admin.AdoptionChange{Back: back, Accept: []string{"limits"}}); len(got) != 0 {
+		if got := accountFaults(account, admin.AdoptionChange{Back: back, Accept: []string{"limits"}}); len(got) != 0 {
 			t.Errorf("back %v, accepted: %q", back, got)
 		}
 	}
@@ -36,7 +36,7 @@ func TestWhatStaysFailsASwitch(t *testing.T) {
 		{admin.AdoptionChange{Accept: []string{"temporary-queues"}}, 0}, {admin.AdoptionChange{Back: true}, 1},
 		{admin.AdoptionChange{Back: true, Accept: []string{"temporary-queues"}}, 0},
 	} {
-		if got := faultsOf(account, c.change); len(got) != c.faults {
+		if got := accountFaults(account, c.change); len(got) != c.faults {
 			t.Errorf("%+v: %q", c.change, got)
 		}
 	}
@@ -47,7 +47,7 @@ func TestDelayedMessagesFailAMove(t *testing.T) {
 	account := admin.NodeAdoption{Queues: []info.QueueAccount{{Queue: "amq.delayed.x", Found: 5, Left: 5, Stays: true}}}
 	for _, back := range []bool{false, true} {
 		change := admin.AdoptionChange{Back: back, Accept: []string{"exchange-types", "delayed"}}
-		if got := faultsOf(account, change); len(got) != 1 {
+		if got := accountFaults(account, change); len(got) != 1 {
 			t.Errorf("back %v: %q", back, got)
 		}
 	}
@@ -58,7 +58,7 @@ func TestLossWithTwoRisksNeedsBoth(t *testing.T) {
 		Queues: []info.QueueAccount{{Queue: "q", Problem: "dropped"}}, Risks: map[string]string{"q": "limits,delivery-limit"},
 	}
 	for accept, want := range map[string]int{"limits": 1, "delivery-limit": 1, "delivery-limit,limits": 0} {
-		if faults := faultsOf(account, admin.AdoptionChange{Accept: strings.Split(accept, ",")}); len(faults) != want {
+		if faults := accountFaults(account, admin.AdoptionChange{Accept: strings.Split(accept, ",")}); len(faults) != want {
 			t.Errorf("--accept %s leaves the faults %q", accept, faults)
 		}
 	}
@@ -78,7 +78,7 @@ func TestAccountOfTheWayBackDoesNotPassForThatOfTheSwitch(t *testing.T) {
 			return []info.Adoption{{VHost: "/", Home: info.HomeOld, Phase: "settled"}}, nil
 		}),
 	})}
-	err := accountFor(t.Context(), new(call), node, admin.AdoptionChange{VHost: "/"})
+	err := reportMoveAccount(t.Context(), new(call), node, admin.AdoptionChange{VHost: "/"})
 	if err == nil || !strings.Contains(err.Error(), "moved it again") {
 		t.Errorf("the switch ends with %v", err)
 	}

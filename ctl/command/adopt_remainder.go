@@ -12,11 +12,11 @@ import (
 // Without --vhost, "warren adopt" implies that the whole old RabbitMQ cluster has moved to Warren. This file therefore checks the
 // remainder: the parts of the old cluster that are not being adopted, and would be lost if it were switched off.
 
-const remainderCure = "Adopt it with warren adopt start --vhost, delete it in the old cluster, or name each of the others with --vhost"
+const unadoptedAdvice = "Adopt it with warren adopt start --vhost, delete it in the old cluster, or name each of the others with --vhost"
 
-// remainder prints the notes on the parts of the old cluster that are not being adopted, and returns a description of each loss that they
+// unadoptedFaults prints the notes on the parts of the old cluster that are not being adopted, and returns a description of each loss that they
 // risk.
-func (c *call) remainder(ctx context.Context, node Client) (faults []string) {
+func (c *call) unadoptedFaults(ctx context.Context, node Client) (faults []string) {
 	r, err := admin.Unadopted.Ask(ctx, node, admin.AdoptionChange{IgnoreClients: c.set["ignore-clients"]})
 	if err != nil {
 		return []string{"it is unknown whether the old cluster has other virtual hosts: " + err.Error()}
@@ -27,36 +27,36 @@ func (c *call) remainder(ctx context.Context, node Client) (faults []string) {
 	return r.Faults
 }
 
-// noteRemainder prints the remainder's faults as mere notes. It is for commands that promise nothing about other virtual hosts.
-func (c *call) noteRemainder(ctx context.Context, node Client) {
-	for _, fault := range c.remainder(ctx, node) {
+// noteUnadopted prints the remainder's faults as mere notes. It is for commands that promise nothing about other virtual hosts.
+func (c *call) noteUnadopted(ctx context.Context, node Client) {
+	for _, fault := range c.unadoptedFaults(ctx, node) {
 		c.say("note: %s", fault)
 	}
 }
 
-// wholeCluster fails if the old cluster has virtual hosts that are not being adopted and would be lost.
-func (c *call) wholeCluster(ctx context.Context, node Client) error {
-	if faults := c.remainder(ctx, node); len(faults) > 0 {
-		return errorf(exitUnavailable, "%s\n%s", strings.Join(faults, "\n"), remainderCure)
+// checkAllAdopted fails if the old cluster has virtual hosts that are not being adopted and would be lost.
+func (c *call) checkAllAdopted(ctx context.Context, node Client) error {
+	if faults := c.unadoptedFaults(ctx, node); len(faults) > 0 {
+		return errorf(exitUnavailable, "%s\n%s", strings.Join(faults, "\n"), unadoptedAdvice)
 	}
 	return nil
 }
 
-// mayFinish checks whether "warren adopt finish" may go ahead. It runs before any adoption is finished, because Warren forgets the old
+// checkMayFinish checks whether "warren adopt finish" may go ahead. It runs before any adoption is finished, because Warren forgets the old
 // cluster with the last one.
-func (c *call) mayFinish(ctx context.Context, node Client, all []info.Adoption) error {
+func (c *call) checkMayFinish(ctx context.Context, node Client, all []info.Adoption) error {
 	switched := func(a info.Adoption) bool { return a.Home == info.HomeWarren }
 	if c.set["force"] || !slices.ContainsFunc(all, switched) { // the operator is abandoning the adoption, and keeps the old cluster
 		return nil
 	}
 	if c.text["vhost"] != "" {
 		if others, err := admin.ListAdoptions.All(ctx, node, admin.AdoptionQuery{}); err == nil && len(others) == 1 {
-			c.noteRemainder(ctx, node)
+			c.noteUnadopted(ctx, node)
 		}
 		return nil
 	}
 	if i := slices.IndexFunc(all, func(a info.Adoption) bool { return !switched(a) }); i >= 0 {
 		return errorf(exitUnavailable, "vhost '%s' is still served by the old cluster. Switch it, or finish each with --vhost", all[i].VHost)
 	}
-	return c.wholeCluster(ctx, node)
+	return c.checkAllAdopted(ctx, node)
 }

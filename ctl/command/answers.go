@@ -10,6 +10,9 @@ import (
 
 // This file has the helpers that print a command's result as text or as JSON. With --formatter json, every command prints one document that
 // has the same keys as RabbitMQ's.
+//
+// The ways to print a sentence differ mainly in that document: message has only the key "message", answer adds the node and "result", and
+// value also repeats the text as "value".
 
 // fields is a JSON object.
 type fields = map[string]any
@@ -61,14 +64,14 @@ func (c *call) term(v any) error {
 	return err
 }
 
-// watchedWriter notes whether anything was written.
-type watchedWriter struct {
+// writeTracker notes whether anything was written.
+type writeTracker struct {
 	io.Writer
 	written bool
 }
 
 // Write implements io.Writer.
-func (w *watchedWriter) Write(p []byte) (int, error) {
+func (w *writeTracker) Write(p []byte) (int, error) {
 	w.written = w.written || len(p) > 0
 	return w.Writer.Write(p)
 }
@@ -78,7 +81,7 @@ func (c *call) runAndAnswer(ctx context.Context) error {
 	if c.format != format.FormatJSON || c.command.streams {
 		return c.command.run(ctx, c)
 	}
-	stdout := &watchedWriter{Writer: c.env.Stdout}
+	stdout := &writeTracker{Writer: c.env.Stdout}
 	c.env.Stdout = stdout
 	if err := c.command.run(ctx, c); err != nil || stdout.written {
 		return err

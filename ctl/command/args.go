@@ -97,6 +97,7 @@ func parse(argv []string, flags []flag) parsed {
 	return p
 }
 
+// boolean records a boolean flag. on is false for the --no- form, and the value "false" inverts either form.
 func (p *parsed) boolean(f flag, on bool, typed, value string, hasValue bool) {
 	switch {
 	case !hasValue:

@@ -25,12 +25,12 @@ import (
 
 // This file defines the subcommands of "warren backup" and their flags. Their output is in backup_output.go.
 
-// repeated is a flag that may be given several times. Unlike the cli library's slice flag, it does not split at commas, which names may
+// repeatedFlag is a flag that may be given several times. Unlike the cli library's slice flag, it does not split at commas, which names may
 // contain.
-type repeated []string
+type repeatedFlag []string
 
-func (r *repeated) Set(value string) error { *r = append(*r, value); return nil }
-func (r *repeated) String() string         { return strings.Join(*r, " ") }
+func (r *repeatedFlag) Set(value string) error { *r = append(*r, value); return nil }
+func (r *repeatedFlag) String() string         { return strings.Join(*r, " ") }
 
 // single is a flag that refuses a second, different value, which would otherwise silently replace the first.
 type single string
@@ -54,7 +54,7 @@ type backupCall struct {
 }
 
 func backupCommand(env Env, server launch.Run) *cli.Command {
-	var vhosts repeated
+	var vhosts repeatedFlag
 	text := func(name, usage string, aliases ...string) cli.Flag {
 		return &cli.StringFlag{Name: name, Usage: usage, Aliases: aliases}
 	}
@@ -167,8 +167,10 @@ func (c *backupCall) connectionOptions() map[string]string {
 	return way
 }
 
+// dialWith is dial for the given connection options. The returned function connects to the node that they name if its node argument is
+// empty.
 func (c *backupCall) dialWith(way map[string]string) (backup.Dial, error) {
-	c.text, c.assumed = way, ""
+	c.text, c.assumedNode = way, ""
 	if err := c.resolve(); err != nil {
 		return nil, err
 	}
@@ -202,9 +204,9 @@ func (c *backupCall) meter(p *backupProgress) (m backup.Meter, err error) {
 	return m, nil
 }
 
-// refuseEmpty refuses flags with an empty value, as an unset variable in a script produces. An empty value would mean "all" or "the
+// refuseEmptyFlags refuses flags with an empty value, as an unset variable in a script produces. An empty value would mean "all" or "the
 // newest".
-func (c *backupCall) refuseEmpty(names ...string) error {
+func (c *backupCall) refuseEmptyFlags(names ...string) error {
 	for _, name := range names {
 		if c.cc.IsSet(name) && c.cc.String(name) == "" {
 			return &cliUsageError{fmt.Sprintf("--%s has an empty value", name)}
@@ -239,6 +241,7 @@ func (c *backupCall) create(ctx context.Context) error {
 	return c.sayCreated(created)
 }
 
+// createFromData implements "backup create --from-data", which reads the data directories of stopped nodes instead of a running cluster.
 func (c *backupCall) createFromData(ctx context.Context) error {
 	for _, name := range []string{"node", "max-rate", "address", "cookie-file", "tls-cacertfile", "tls-certfile", "tls-keyfile"} {
 		if c.cc.IsSet(name) {
@@ -272,6 +275,7 @@ func (c *backupCall) createFromData(ctx context.Context) error {
 	return c.sayCreated(created)
 }
 
+// list prints the backups in the directory or, with --id, the queues of one backup.
 func (c *backupCall) list(context.Context) error {
 	c.format = format.FormatTable
 	if name := c.cc.String("formatter"); name != "" {
@@ -322,7 +326,7 @@ func (c *backupCall) prune(context.Context) error {
 	if c.cc.Int("keep") < 1 {
 		return &cliUsageError{"backup prune needs --keep N, with N of 1 or more"}
 	}
-	if err := c.refuseEmpty("drop-cluster"); err != nil {
+	if err := c.refuseEmptyFlags("drop-cluster"); err != nil {
 		return err
 	}
 	dir, err := archive.OpenForWriting(c.cc.Args().First(), false)
@@ -354,7 +358,7 @@ func (c *backupCall) restore(ctx context.Context) error {
 	if !slices.Contains([]backup.IfNotEmpty{backup.Refuse, backup.Append, backup.Replace, backup.Skip}, o.IfNotEmpty) {
 		return &cliUsageError{fmt.Sprintf("--if-not-empty is append, replace or skip, not %q", o.IfNotEmpty)}
 	}
-	err := c.refuseEmpty("id", "queue", "to-queue")
+	err := c.refuseEmptyFlags("id", "queue", "to-queue")
 	if err != nil {
 		return err
 	}

@@ -107,6 +107,7 @@ func backupStatus(b *archive.Backup) string {
 	return "partial"
 }
 
+// listBackups prints a row for each backup, and notes damaged and unfinished backups on standard error.
 func (c *backupCall) listBackups(dir *archive.Dir, ids []string) error {
 	sizes, err := dir.DataFiles()
 	if err != nil {
@@ -146,6 +147,7 @@ func (c *backupCall) listBackups(dir *archive.Dir, ids []string) error {
 	return errors.Join(unreadable, err)
 }
 
+// listQueues prints a row for each queue of a backup, including the queues that it failed to copy.
 func (c *backupCall) listQueues(b *archive.Backup) error {
 	rows := c.rows([]string{"vhost", "name", "type", "messages", "fault"}, true)
 	faults := map[archive.Name]string{}
@@ -195,6 +197,7 @@ func (c *backupCall) sayVerified(dir *archive.Dir, found archive.Findings) error
 	return nil
 }
 
+// sayPruned prints the result of "backup prune": which backups were removed, and why others were kept or not counted.
 func (c *backupCall) sayPruned(p archive.Pruned) {
 	for _, err := range p.Damaged {
 		c.say("Note: %v", err)
@@ -317,6 +320,7 @@ func (c *backupCall) sayRestored(r *backup.Restored, dryRun bool) error {
 	return nil
 }
 
+// sayRehearsed prints the result of "backup rehearse", and fails if the temporary node did not get all of the backup.
 func (c *backupCall) sayRehearsed(r *backup.Restored) error {
 	all := c.sayAccount(r, "restored")
 	problems := strings.Join(slices.Concat(r.Losses, r.Overflows, r.Failures), "\n")

@@ -14,7 +14,7 @@ import (
 // rehearse implements "warren backup rehearse". It proves that a backup works by restoring it into a temporary node inside this process,
 // and removes that node afterwards.
 func (c *backupCall) rehearse(ctx context.Context) (err error) {
-	if err := c.refuseEmpty("id", "work-dir"); err != nil {
+	if err := c.refuseEmptyFlags("id", "work-dir"); err != nil {
 		return err
 	}
 	if c.server == nil {

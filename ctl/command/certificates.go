@@ -12,7 +12,7 @@ import (
 
 // certificatesCommand returns the command that prints the certificates of a node's TLS listeners.
 func certificatesCommand() command {
-	cmd := aboutProcess("certificates", groupConfiguration,
+	cmd := processInfoCommand("certificates", groupConfiguration,
 		"Shows the certificate of each TLS listener of the node", "", "Certificates of node %s ...",
 		func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
@@ -56,8 +56,8 @@ func certificateDocument(x admin.Certificate) map[string]any {
 	}
 }
 
-// period parses --within and --unit, which say how far check_certificate_expiration looks ahead.
-func period(c *call) (count int, unit string, until time.Time, err error) {
+// expiryPeriod parses --within and --unit, which say how far check_certificate_expiration looks ahead.
+func expiryPeriod(c *call) (count int, unit string, until time.Time, err error) {
 	count, unit = 4, "weeks"
 	if text, ok := c.text["within"]; ok {
 		if count, err = strconv.Atoi(text); err != nil || count < 0 || count > health.MaxPeriod {
@@ -75,10 +75,10 @@ func period(c *call) (count int, unit string, until time.Time, err error) {
 }
 
 func certificateExpirationCommand() command {
-	cmd := aboutProcess("check_certificate_expiration", groupMonitoring,
+	cmd := processInfoCommand("check_certificate_expiration", groupMonitoring,
 		"Fails when a TLS listener's certificate has expired or soon will", "[--within <period>] [--unit <unit>]",
 		"Checking certificate expiration on node %s ...", func(c *call, p admin.ProcessInfo) error {
-			count, unit, until, err := period(c)
+			count, unit, until, err := expiryPeriod(c)
 			if err != nil {
 				return err
 			}
@@ -101,7 +101,7 @@ func certificateExpirationCommand() command {
 				}
 				return &exitError{exitUnavailable, string(body)}
 			case failed:
-				return c.unhealthy(text)
+				return c.checkFailed(text)
 			}
 			return c.result(text)
 		})
@@ -111,6 +111,6 @@ func certificateExpirationCommand() command {
 		"<unit>", "days, weeks (if left out), months or years",
 	}
 	cmd.flags = []flag{{"within", 0, flagInteger}, {"unit", 0, flagText}}
-	cmd.check = func(c *call) error { _, _, _, err := period(c); return err }
+	cmd.check = func(c *call) error { _, _, _, err := expiryPeriod(c); return err }
 	return cmd
 }

@@ -14,8 +14,8 @@ import (
 // This file has helpers that many commands share: for banners (the lines that announce what a command is about to do), for wording errors
 // exactly as RabbitMQ's tools do, and for reading passwords.
 
-// readOnly returns the tools that offer the read-only commands.
-func readOnly() []string { return []string{toolCtl, toolDiagnostics} }
+// readOnlyTools returns the tools that offer the read-only commands.
+func readOnlyTools() []string { return []string{toolCtl, toolDiagnostics} }
 
 // change builds the run function of a command that changes something and has no output of its own.
 func change(do func(context.Context, *call, Client) error) func(context.Context, *call) error {
@@ -45,8 +45,8 @@ func table[R any](c *call, rows []R, columns ...column[R]) error {
 // bracketed formats words as banners list them: [a, b].
 func bracketed(words []string) string { return "[" + strings.Join(words, ", ") + "]" }
 
-// plainNoSuch rewords the error for a missing user or vhost as the plain sentence that RabbitMQ's permission commands print.
-func plainNoSuch(err error) error {
+// notFoundAsText rewords the error for a missing user or vhost as the plain sentence that RabbitMQ's permission commands print.
+func notFoundAsText(err error) error {
 	var refused *admin.Error
 	if errors.As(err, &refused) {
 		switch refused.Code {
@@ -59,8 +59,8 @@ func plainNoSuch(err error) error {
 	return err
 }
 
-// termNoSuch rewords the error for a missing user as the Erlang term that some of RabbitMQ's commands print.
-func termNoSuch(err error) error {
+// noUserAsTerm rewords the error for a missing user as the Erlang term that some of RabbitMQ's commands print.
+func noUserAsTerm(err error) error {
 	var refused *admin.Error
 	if errors.As(err, &refused) && refused.Code == admin.CodeNoSuchUser {
 		return errorf(exitUnavailable, "{:no_such_user, %q}", refused.Text)
@@ -68,9 +68,9 @@ func termNoSuch(err error) error {
 	return err
 }
 
-// badPattern rewords the error for an invalid regular expression as RabbitMQ prints it. quote is a parameter because RabbitMQ's two
+// rewordBadRegexp rewords the error for an invalid regular expression as RabbitMQ prints it. quote is a parameter because RabbitMQ's two
 // commands use different quotes.
-func badPattern(err error, quote string) error {
+func rewordBadRegexp(err error, quote string) error {
 	var refused *admin.Error
 	if errors.As(err, &refused) && refused.Code == admin.CodePattern {
 		if parts := strings.SplitN(refused.Text, "\n", 3); len(parts) == 3 {

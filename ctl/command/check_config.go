@@ -28,13 +28,13 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 			if err != nil {
 				return err
 			}
-			if err := checkData(&s, cc.String("data"), env); err != nil {
+			if err := checkDataDir(&s, cc.String("data"), env); err != nil {
 				return err
 			}
 			logDataNotes(s)
 			s.Check = true
 			checkLogFiles(&s, env)
-			ofCookie := peekCookie(&s, env)
+			ofCookie := readCookieOnly(&s, env)
 			if err := errors.Join(ofCookie, run(cc.Context, s)); err != nil {
 				return configError(err)
 			}
@@ -56,6 +56,6 @@ func nextStart(cc *cli.Context, env Env) (launch.Config, error) {
 	if err != nil {
 		return s, err
 	}
-	err = peekCookie(&s, env)
+	err = readCookieOnly(&s, env)
 	return s, err
 }

@@ -25,10 +25,10 @@ func clientCommands() []command {
 	}
 }
 
-// streamed prints a list whose rows arrive one by one. standard names the default columns. The rows of nodes that time out are omitted, and
+// printStreamedRows prints a list whose rows arrive one by one. standard names the default columns. The rows of nodes that time out are omitted, and
 // a warning on standard error names those nodes.
-func streamed[R any](c *call, columns []column[R], standard []string, list func(row func(R) error) error) error {
-	chosen, err := choose(columns, c.args, standard)
+func printStreamedRows[R any](c *call, columns []column[R], standard []string, list func(row func(R) error) error) error {
+	chosen, err := chooseColumns(columns, c.args, standard)
 	if err != nil {
 		return err
 	}
@@ -122,13 +122,13 @@ func connectionColumns() []column[info.Connection] {
 
 func listConnectionsCommand() command {
 	return command{
-		name: "list_connections", tools: readOnly(), group: groupMonitoring, summary: "Shows the connections of the cluster, a row each",
+		name: "list_connections", tools: readOnlyTools(), group: groupMonitoring, summary: "Shows the connections of the cluster, a row each",
 		usage:   "[--no-table-headers] [<column> ...] [--timeout <timeout>]",
 		details: []string{"<column>", columnNames(connectionColumns())}, guides: []string{"connections"},
 		most: anyNumber, running: true, check: checkColumns(connectionColumns()),
 		banner: line(func(*call) string { return "Listing connections ..." }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			return streamed(c, connectionColumns(), []string{"user", "peer_host", "peer_port", "state"},
+			return printStreamedRows(c, connectionColumns(), []string{"user", "peer_host", "peer_port", "state"},
 				func(row func(info.Connection) error) error {
 					return admin.ListConnections.Each(ctx, node, admin.None{}, row)
 				})
@@ -159,13 +159,13 @@ func channelColumns() []column[info.Channel] {
 
 func listChannelsCommand() command {
 	return command{
-		name: "list_channels", tools: readOnly(), group: groupMonitoring, summary: "Shows the AMQP channels of the cluster, a row each",
+		name: "list_channels", tools: readOnlyTools(), group: groupMonitoring, summary: "Shows the AMQP channels of the cluster, a row each",
 		usage:   "[--no-table-headers] [<column> ...]",
 		details: []string{"<column>", columnNames(channelColumns())}, guides: []string{"channels"},
 		most: anyNumber, running: true, check: checkColumns(channelColumns()),
 		banner: line(func(*call) string { return "Listing channels ..." }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			return streamed(c, channelColumns(), []string{"pid", "user", "consumer_count", "messages_unacknowledged"},
+			return printStreamedRows(c, channelColumns(), []string{"pid", "user", "consumer_count", "messages_unacknowledged"},
 				func(row func(info.Channel) error) error { return admin.ListChannels.Each(ctx, node, admin.None{}, row) })
 		}),
 	}
@@ -201,14 +201,14 @@ func consumerColumns() []column[info.Consumer] {
 
 func listConsumersCommand() command {
 	return command{
-		name: "list_consumers", tools: readOnly(), group: groupMonitoring, summary: "Shows the consumers of a virtual host and their queues",
+		name: "list_consumers", tools: readOnlyTools(), group: groupMonitoring, summary: "Shows the consumers of a virtual host and their queues",
 		usage:   "[--vhost <vhost>] [--no-table-headers] [<column> ...] [--timeout <timeout>]",
 		details: []string{"<column>", columnNames(consumerColumns())}, guides: []string{"consumers"},
 		most: anyNumber, running: true, check: checkColumns(consumerColumns()),
 		banner: line(func(c *call) string { return fmt.Sprintf("Listing consumers in vhost %s ...", c.vhost) }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			standard := []string{"queue_name", "channel_pid", "consumer_tag", "ack_required", "prefetch_count", "active", "arguments"}
-			return streamed(c, consumerColumns(), standard,
+			return printStreamedRows(c, consumerColumns(), standard,
 				func(row func(info.Consumer) error) error {
 					return admin.ListConsumers.Each(ctx, node, admin.Named{VHost: c.vhost}, row)
 				})

@@ -59,7 +59,7 @@ type protocolListing struct {
 
 func (l protocolListing) command() command {
 	return command{
-		name: l.name, tools: readOnly(), group: groupMonitoring, summary: l.summary,
+		name: l.name, tools: readOnlyTools(), group: groupMonitoring, summary: l.summary,
 		usage: "[--no-table-headers] [--verbose] [<column> ...] [--timeout <timeout>]", flags: []flag{{"verbose", 'V', flagBool}},
 		details: []string{"<column>", columnNames(l.columns())},
 		most:    anyNumber, running: true, check: checkColumns(l.columns()),
@@ -73,7 +73,7 @@ func (l protocolListing) run(ctx context.Context, c *call, node Client) error {
 	if c.set["verbose"] {
 		c.args, shown = nil, headers(l.columns())
 	}
-	return streamed(c, l.columns(), shown, func(row func(info.Connection) error) error {
+	return printStreamedRows(c, l.columns(), shown, func(row func(info.Connection) error) error {
 		return admin.ListConnections.Each(ctx, node, admin.None{}, func(conn info.Connection) error {
 			if conn.Protocol != l.protocol && !slices.Contains(l.plugins, info.PluginOf(conn.Protocol)) {
 				return nil

@@ -154,6 +154,7 @@ func nodeArgument(cc *cli.Context, r *localcluster.Runner) (localcluster.Node, e
 	return n, nil
 }
 
+// startCluster creates or reopens the local cluster, and starts its nodes. Without --detach, it then waits for Ctrl-C and stops them.
 func startCluster(cc *cli.Context, env Env) error {
 	nodes, offset := cc.Int("nodes"), cc.Int("port-offset")
 	if c, err := localcluster.Open(cc.String("dir")); err == nil { // flags that are not given keep the existing cluster's values
@@ -219,6 +220,7 @@ func stopCluster(cc *cli.Context, env Env) error {
 	return r.Stop(cc.Context)
 }
 
+// clusterProcesses implements "warren cluster status".
 func clusterProcesses(cc *cli.Context, env Env) error {
 	r, err := openCluster(cc, env)
 	if err != nil {

@@ -26,7 +26,7 @@ func clusterInfoCommands() []command {
 
 func environmentCommand() command {
 	return command{
-		name: "environment", tools: readOnly(), group: "Configuration and Environment",
+		name: "environment", tools: readOnlyTools(), group: "Configuration and Environment",
 		summary: "Shows the node's configuration in effect, in the format of its configuration file", guides: []string{"configure"},
 		banner: line(func(c *call) string { return fmt.Sprintf("Application environment of node %s ...", c.node) }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
@@ -53,7 +53,7 @@ func environmentCommand() command {
 // reportCommand returns the command "report", which runs the read-only commands one after the other and redacts their output.
 func reportCommand() command {
 	return command{
-		name: "report", tools: readOnly(), group: groupMonitoring, guides: []string{"monitoring"}, running: true,
+		name: "report", tools: readOnlyTools(), group: groupMonitoring, guides: []string{"monitoring"}, running: true,
 		summary: "Prints the output of all status commands, without secrets, for a support request",
 		banner:  line(func(c *call) string { return fmt.Sprintf("Reporting server status of node %s ...\n", c.node) }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
@@ -101,7 +101,7 @@ func unresponsiveColumns() []column[info.Queue] {
 
 func listUnresponsiveQueuesCommand() command {
 	return command{
-		name: "list_unresponsive_queues", tools: readOnly(), group: groupMonitoring,
+		name: "list_unresponsive_queues", tools: readOnlyTools(), group: groupMonitoring,
 		summary: "Lists the queues that do not respond in time",
 		usage:   "[--local] [--queue-timeout <milliseconds>] [<column> ...] [--no-table-headers] [--timeout <timeout>]",
 		details: []string{
@@ -118,7 +118,7 @@ func listUnresponsiveQueuesCommand() command {
 		},
 		limit: time.Minute,
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			chosen, err := choose(unresponsiveColumns(), c.args, []string{"name"})
+			chosen, err := chooseColumns(unresponsiveColumns(), c.args, []string{"name"})
 			if err != nil {
 				return err
 			}

@@ -19,7 +19,7 @@ func clusterStatusCommand() command {
 		summary: "Shows the cluster's members, which of them run, their versions, alarms and listeners",
 		usage:   "[--timeout <timeout>]",
 		guides:  []string{"clustering", "cluster-formation", "monitoring"},
-		check:   statusFormat,
+		check:   checkStatusFormat,
 		banner:  func(c *call) []string { return []string{fmt.Sprintf("Cluster status of node %s ...", c.node)} },
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
@@ -73,7 +73,7 @@ func alarmTexts(alarms []info.Alarm) (lines []string) {
 	return lines
 }
 
-func maintenance(n info.Node) string {
+func maintenanceText(n info.Node) string {
 	switch n.Status {
 	case "draining":
 		return "marked for maintenance"
@@ -125,7 +125,7 @@ func (c *call) clusterText(cluster admin.Cluster) string {
 	}
 	s.title("Maintenance status")
 	for _, n := range cluster.Nodes {
-		s.line("Node: %s, status: %s", n.Name, maintenance(n))
+		s.line("Node: %s, status: %s", n.Name, maintenanceText(n))
 	}
 	s.title("Alarms")
 	alarms := alarmTexts(cluster.Alarms)
@@ -162,10 +162,11 @@ func nodeTexts(all []info.NodeText, form string) []string {
 	return texts
 }
 
+// clusterDocument returns the output of cluster_status for the JSON formatter.
 func clusterDocument(s admin.Cluster, processors format.Map) map[string]any {
 	versions, status, listeners := map[string]any{}, map[string]any{}, map[string]any{}
 	for _, n := range s.Nodes {
-		status[n.Name] = maintenance(n)
+		status[n.Name] = maintenanceText(n)
 		if n.Running() {
 			versions[n.Name] = map[string]any{
 				"rabbitmq_name": "Warren", "rabbitmq_version": announcedRelease(), "warren_version": n.Version, "erlang_version": "none",

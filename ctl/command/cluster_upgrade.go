@@ -63,7 +63,7 @@ func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
 	}
 	ctx, cancel := context.WithTimeout(cc.Context, upgradeStepLimit)
 	defer cancel()
-	if err := checkFlags(ctx, r, env); err != nil {
+	if err := checkFeatureFlags(ctx, r, env); err != nil {
 		return err
 	}
 	var losses consumerloss.Losses
@@ -77,13 +77,13 @@ func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
 	return acceptLosses(env, "upgrade", losses, cc.Bool)
 }
 
-// firstWithFloor is the first release whose nodes join a running cluster only if it has reached the floor: the feature flags of
+// firstReleaseWithFloor is the first release whose nodes join a running cluster only if it has reached the floor: the feature flags of
 // state.FloorRelease, the oldest supported release.
-var firstWithFloor = [2]int{0, 8}
+var firstReleaseWithFloor = [2]int{0, 8}
 
-// checkFlags refuses a binary with which the first upgraded node would not come up. That is a binary older than a release whose feature
+// checkFeatureFlags refuses a binary with which the first upgraded node would not come up. That is a binary older than a release whose feature
 // flag is enabled, or a binary that needs the floor when the cluster has not reached it.
-func checkFlags(ctx context.Context, r *localcluster.Runner, env Env) error {
+func checkFeatureFlags(ctx context.Context, r *localcluster.Runner, env Env) error {
 	release, known := r.Release(ctx)
 	if !known {
 		return nil
@@ -109,7 +109,7 @@ func checkFlags(ctx context.Context, r *localcluster.Runner, env Env) error {
 				r.Binary, release[0], release[1], flag.Name, since[0], since[1])
 		}
 	}
-	if slices.Compare(release[:], firstWithFloor[:]) >= 0 && !state.SupportsFloor(enabled) {
+	if slices.Compare(release[:], firstReleaseWithFloor[:]) >= 0 && !state.SupportsFloor(enabled) {
 		return errorf(exitUnavailable, "%s joins only a running cluster of version %s or later with the feature flags of that version. No node was stopped. "+
 			"Upgrade to %[2]s and run rabbitmqctl enable_feature_flag all, or stop all nodes and start them with the new binary.", r.Binary, state.FloorRelease)
 	}
@@ -129,6 +129,8 @@ func upgradeCluster(ctx context.Context, r *localcluster.Runner, env Env) error 
 	return nil
 }
 
+// upgradeNode waits until the cluster can do without a node, restarts the node with the new binary while it is drained, and waits until its
+// mirrors are synchronised again.
 func upgradeNode(ctx context.Context, r *localcluster.Runner, env Env, n localcluster.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, upgradeStepLimit)
 	defer cancel()
@@ -180,20 +182,20 @@ func awaitMajority(ctx context.Context, node Client, name string) error {
 		return len(costs) == 0, err
 	})
 	if err != nil && len(costs) > 0 {
-		return fmt.Errorf("if %s were stopped, %s; 'warren doctor' says what to fix", name, clauses(costs))
+		return fmt.Errorf("if %s were stopped, %s; 'warren doctor' says what to fix", name, joinClauses(costs))
 	}
 	return err
 }
 
-// mirrorsLate is how long an upgrade waits for mirrors before it names the queues concerned.
-const mirrorsLate = 10 * time.Second
+// mirrorWaitNoticeAfter is how long an upgrade waits for mirrors before it names the queues concerned.
+const mirrorWaitNoticeAfter = 10 * time.Second
 
 // awaitMirrors waits until no queue lacks a synchronised mirror. It names the queues that take long, because those with manual
 // synchronisation may be waiting for the operator.
 func awaitMirrors(ctx context.Context, progress func(string, ...any), node string, lacking func() ([]admin.QueueName, error)) error {
 	const help = "%s: %s no synchronised mirror: %s. Under ha-sync-mode: manual, run `rabbitmqctl -n %s sync_queue -p VHOST QUEUE`"
 	var names string
-	late := time.Now().Add(mirrorsLate)
+	late := time.Now().Add(mirrorWaitNoticeAfter)
 	err := waitFor(ctx, func() (bool, error) {
 		queues, err := lacking()
 		if err != nil || len(queues) == 0 {

@@ -19,7 +19,7 @@ func TestUpgradeNamesQueues(t *testing.T) {
 		defer cancel()
 		began, said := time.Now(), ""
 		err := awaitMirrors(ctx, func(format string, args ...any) {
-			if said != "" || time.Since(began) > 2*mirrorsLate {
+			if said != "" || time.Since(began) > 2*mirrorWaitNoticeAfter {
 				t.Errorf("said after %v", time.Since(began))
 			}
 			said = fmt.Sprintf(format, args...)

@@ -41,8 +41,8 @@ func columnNames[R any](table []column[R]) string {
 	return "must be one of " + strings.Join(names, ", ")
 }
 
-// choose returns the columns that args name, or the default columns in standard if args is empty.
-func choose[R any](table []column[R], args, standard []string) ([]column[R], error) {
+// chooseColumns returns the columns that args name, or the default columns in standard if args is empty.
+func chooseColumns[R any](table []column[R], args, standard []string) ([]column[R], error) {
 	names := columns(args)
 	if len(names) == 0 {
 		names = standard
@@ -95,7 +95,7 @@ func printRows[R any](c *call, chosen []column[R], all []R, whole bool) error {
 // checkColumns returns a command's check function, which refuses unknown column names.
 func checkColumns[R any](table []column[R]) func(*call) error {
 	return func(c *call) error {
-		_, err := choose(table, c.args, nil)
+		_, err := chooseColumns(table, c.args, nil)
 		return err
 	}
 }

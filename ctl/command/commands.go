@@ -38,7 +38,7 @@ func commands() []command {
 		membershipCommands(), upgradeCommands(),
 		clientCommands(), definitionCommands(), diagnosticCommands(), logCommands(), processCommands(), loginCommands(), runtimeCommands(),
 		quorumCommands(), streamCommands(), clusterInfoCommands(), ringCommands(), pluginCommands(), absentCommands(),
-		operationCommands(), mirroringPolicyCommands(), foreignCommands(), tracingCommands(),
+		operationCommands(), mirroringPolicyCommands(), unsupportedFeatureCommands(), tracingCommands(),
 	} {
 		all = append(all, family...)
 	}

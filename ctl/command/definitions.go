@@ -26,7 +26,7 @@ func definitionCommands() []command {
 	return []command{exportDefinitionsCommand(), importDefinitionsCommand(), adoptCommand()}
 }
 
-func definitionFormat(c *call) error {
+func checkDefinitionFormat(c *call) error {
 	switch c.text["format"] {
 	case "", "json":
 		return nil
@@ -51,7 +51,7 @@ func exportDefinitionsCommand() command {
 		},
 		guides: []string{"definitions"}, flags: definitionFlags()[:1], least: 1, most: 1, running: true,
 		check: func(c *call) error {
-			if err := definitionFormat(c); err != nil {
+			if err := checkDefinitionFormat(c); err != nil {
 				return err
 			}
 			dir := filepath.Dir(c.args[0])
@@ -106,7 +106,7 @@ func importDefinitionsCommand() command {
 		},
 		guides: []string{"definitions"}, flags: definitionFlags(), most: 1, running: true, dryRun: true,
 		check: func(c *call) error {
-			if err := definitionFormat(c); err != nil {
+			if err := checkDefinitionFormat(c); err != nil {
 				return err
 			}
 			if name := definitionFile(c); name != "" {

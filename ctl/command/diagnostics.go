@@ -39,8 +39,8 @@ func diagnosticCommands() []command {
 	}
 }
 
-// diagnostic builds a command of rabbitmq-diagnostics. banner is a format that takes the node's name.
-func diagnostic(name, summary, usage string, banner string, run func(context.Context, *call, Client) error) command {
+// diagnosticCommand builds a command of rabbitmq-diagnostics. banner is a format that takes the node's name.
+func diagnosticCommand(name, summary, usage string, banner string, run func(context.Context, *call, Client) error) command {
 	return command{
 		name: name, tools: []string{toolDiagnostics}, group: groupMonitoring, summary: summary, usage: usage,
 		guides: []string{"monitoring"},
@@ -50,11 +50,11 @@ func diagnostic(name, summary, usage string, banner string, run func(context.Con
 
 const timeoutUsage = "[--timeout <timeout>]"
 
-// unhealthy returns the error of a failed check. Its text goes to standard error, unless --silent is given.
-func (c *call) unhealthy(text string) error { return c.unhealthyWith(text, nil) }
+// checkFailed returns the error of a failed check. Its text goes to standard error, unless --silent is given.
+func (c *call) checkFailed(text string) error { return c.checkFailedWith(text, nil) }
 
-// unhealthyWith is unhealthy with additional keys for the JSON output.
-func (c *call) unhealthyWith(text string, more fields) error {
+// checkFailedWith is unhealthy with additional keys for the JSON output.
+func (c *call) checkFailedWith(text string, more fields) error {
 	switch {
 	case c.format == format.FormatJSON:
 		return c.failure(exitUnavailable, strings.TrimPrefix(text, "Error:\n"), more)
@@ -65,10 +65,10 @@ func (c *call) unhealthyWith(text string, more fields) error {
 }
 
 // result prints the outcome of a check that has passed.
-func (c *call) result(text string) error { return c.resultWith(text, fields{}) }
+func (c *call) result(text string) error { return c.checkPassedWith(text, fields{}) }
 
-// resultWith is result with additional keys for the JSON output.
-func (c *call) resultWith(text string, more fields) error {
+// checkPassedWith is result with additional keys for the JSON output.
+func (c *call) checkPassedWith(text string, more fields) error {
 	if c.format == format.FormatJSON {
 		more["result"] = "ok"
 		return c.document(more)
@@ -82,7 +82,7 @@ func (c *call) resultWith(text string, more fields) error {
 // alarmsCommand builds a command that reports resource alarms. With check it fails if there are any, and with local it considers only the
 // asked node. which is a phrase for the banner.
 func alarmsCommand(name, summary, which string, check, local bool) command {
-	return diagnostic(name, summary, timeoutUsage, "Asking node %s to report "+which+" resource alarms ...",
+	return diagnosticCommand(name, summary, timeoutUsage, "Asking node %s to report "+which+" resource alarms ...",
 		func(ctx context.Context, c *call, node Client) error {
 			if err := requireApp(ctx, node); err != nil {
 				return err
@@ -96,8 +96,8 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 				return err
 			}
 			all, byPlace := alarmTexts(raised), fields{
-				"local":  textList(alarmTexts(where(raised, func(a info.Alarm) bool { return a.Node == c.node }))),
-				"global": textList(alarmTexts(where(raised, func(a info.Alarm) bool { return a.Node != c.node }))),
+				"local":  textList(alarmTexts(filter(raised, func(a info.Alarm) bool { return a.Node == c.node }))),
+				"global": textList(alarmTexts(filter(raised, func(a info.Alarm) bool { return a.Node != c.node }))),
 			}
 			kind := "alarms, local or clusterwide"
 			if local {
@@ -105,9 +105,9 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 			}
 			if doubt := knowledge.Doubt(); doubt != "" && !local {
 				if check && len(all) == 0 {
-					return c.unhealthy("Error:\nWhether the cluster has alarms is unknown. " + doubt)
+					return c.checkFailed("Error:\nWhether the cluster has alarms is unknown. " + doubt)
 				}
-				c.warnOfDoubt(knowledge)
+				c.warnIfViewUncertain(knowledge)
 				kind = "local alarms"
 			}
 			switch {
@@ -123,14 +123,15 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 			case !check:
 				return c.message(strings.Join(all, "\n"))
 			case local:
-				return c.unhealthyWith(fmt.Sprintf("Error:\nNode %s reported the following local alarms:\n%s", c.node, strings.Join(all, "\n")), byPlace)
+				return c.checkFailedWith(fmt.Sprintf("Error:\nNode %s reported the following local alarms:\n%s", c.node, strings.Join(all, "\n")), byPlace)
 			}
-			return c.unhealthyWith(fmt.Sprintf("Error:\nNode %s reported the following alarms:\n%s", c.node, strings.Join(all, "\n")), byPlace)
+			return c.checkFailedWith(fmt.Sprintf("Error:\nNode %s reported the following alarms:\n%s", c.node, strings.Join(all, "\n")), byPlace)
 		})
 }
 
+// runningCommand builds check_running or is_running. Only the former fails if the node does not run.
 func runningCommand(name, summary, banner string) command {
-	return diagnostic(name, summary, timeoutUsage, banner, func(ctx context.Context, c *call, node Client) error {
+	return diagnosticCommand(name, summary, timeoutUsage, banner, func(ctx context.Context, c *call, node Client) error {
 		s, err := admin.Status.Ask(ctx, node, admin.None{})
 		if err != nil {
 			return err
@@ -142,7 +143,7 @@ func runningCommand(name, summary, banner string) command {
 		}
 		switch {
 		case !s.Running && name == "check_running":
-			return c.unhealthy("Error:\n" + text)
+			return c.checkFailed("Error:\n" + text)
 		case name == "is_running" && c.format == format.FormatJSON:
 			return c.document(map[string]any{"message": text, "result": s.Running})
 		}
@@ -151,7 +152,7 @@ func runningCommand(name, summary, banner string) command {
 }
 
 func isBootingCommand() command {
-	return diagnostic("is_booting", "Says whether the node is starting, and exits with 0 either way", timeoutUsage,
+	return diagnosticCommand("is_booting", "Says whether the node is starting, and exits with 0 either way", timeoutUsage,
 		"Asking node %s for its boot status ...", func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.Status.Ask(ctx, node, admin.None{})
 			if err != nil {
@@ -183,7 +184,7 @@ func ports(all []info.Listener) string {
 }
 
 func checkPortListenerCommand() command {
-	cmd := diagnostic("check_port_listener",
+	cmd := diagnosticCommand("check_port_listener",
 		"Fails unless the node listens on a port",
 		"<port> [--timeout <timeout>]", "", func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.Status.Ask(ctx, node, admin.None{})
@@ -191,10 +192,10 @@ func checkPortListenerCommand() command {
 				return err
 			}
 			if port, _ := strconv.ParseUint(c.args[0], 10, 32); health.ListensOn(s.Listeners, port) { // validated by cmd.check
-				return c.resultWith(fmt.Sprintf("A listener for port %s is running on node %s.", c.args[0], c.node),
+				return c.checkPassedWith(fmt.Sprintf("A listener for port %s is running on node %s.", c.args[0], c.node),
 					fields{"node": c.node, "port": c.args[0]})
 			}
-			return c.unhealthyWith(fmt.Sprintf("No listener for port %s is active on node %s. Found listeners that use the following ports: %s",
+			return c.checkFailedWith(fmt.Sprintf("No listener for port %s is active on node %s. Found listeners that use the following ports: %s",
 				c.args[0], c.node, ports(s.Listeners)), fields{
 				"missing": c.args[0], "listeners": listenerDocuments(s.Listeners),
 				"ports": listOf(s.Listeners, func(l info.Listener) int { return int(l.Port) }),
@@ -214,7 +215,7 @@ func checkPortListenerCommand() command {
 }
 
 func checkProtocolListenerCommand() command {
-	cmd := diagnostic("check_protocol_listener",
+	cmd := diagnosticCommand("check_protocol_listener",
 		"Fails unless the node listens for a protocol",
 		"<protocol> [--timeout <timeout>]", "", func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.Status.Ask(ctx, node, admin.None{})
@@ -223,10 +224,10 @@ func checkProtocolListenerCommand() command {
 			}
 			listens, found := health.ListensFor(s.Listeners, c.args[0])
 			if listens {
-				return c.resultWith(fmt.Sprintf("A listener for protocol %s is running on node %s.", health.Protocol(c.args[0]), c.node),
+				return c.checkPassedWith(fmt.Sprintf("A listener for protocol %s is running on node %s.", health.Protocol(c.args[0]), c.node),
 					fields{"node": c.node, "protocol": health.Protocol(c.args[0])})
 			}
-			return c.unhealthyWith(fmt.Sprintf("Error:\nNo listener for protocol %s is active on node %s. Found listeners for the following protocols: %s",
+			return c.checkFailedWith(fmt.Sprintf("Error:\nNo listener for protocol %s is active on node %s. Found listeners for the following protocols: %s",
 				c.args[0], c.node, strings.Join(found, ", ")),
 				fields{"missing": health.Protocol(c.args[0]), "listeners": listenerDocuments(s.Listeners), "protocols": textList(found)})
 		})
@@ -241,7 +242,7 @@ func checkProtocolListenerCommand() command {
 const connectTimeout = 5 * time.Second
 
 func checkPortConnectivityCommand() command {
-	return diagnostic("check_port_connectivity", "Fails unless every port that the node listens on accepts connections",
+	return diagnosticCommand("check_port_connectivity", "Fails unless every port that the node listens on accepts connections",
 		timeoutUsage, "Testing TCP connections to all active listeners on node %s ...",
 		func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.Status.Ask(ctx, node, admin.None{})
@@ -252,7 +253,7 @@ func checkPortConnectivityCommand() command {
 				return errAppStopped()
 			}
 			if !s.Running {
-				return c.unhealthy(fmt.Sprintf("Error:\nNode %s accepts no clients: it is %s", c.node, s.State))
+				return c.checkFailed(fmt.Sprintf("Error:\nNode %s accepts no clients: it is %s", c.node, s.State))
 			}
 			// The kernel completes a TCP handshake even if the node has no file descriptor to accept it, so that case needs a check of its
 			// own.
@@ -261,7 +262,7 @@ func checkPortConnectivityCommand() command {
 				return err
 			}
 			if len(short) > 0 && !short[0].Silent {
-				return c.unhealthy(fmt.Sprintf("Error:\nNode %s accepts no connections: it has used up the file descriptors for clients", c.node))
+				return c.checkFailed(fmt.Sprintf("Error:\nNode %s accepts no connections: it has used up the file descriptors for clients", c.node))
 			}
 			var failed []string
 			for _, l := range s.Listeners {
@@ -270,10 +271,10 @@ func checkPortConnectivityCommand() command {
 				}
 			}
 			if len(failed) > 0 {
-				return c.unhealthy(fmt.Sprintf("Error:\nConnection to ports of the following listeners on node %s failed: %s",
+				return c.checkFailed(fmt.Sprintf("Error:\nConnection to ports of the following listeners on node %s failed: %s",
 					c.node, strings.Join(failed, ", ")))
 			}
-			return c.resultWith(fmt.Sprintf("Successfully connected to ports %s on node %s.", ports(s.Listeners), c.node),
+			return c.checkPassedWith(fmt.Sprintf("Successfully connected to ports %s on node %s.", ports(s.Listeners), c.node),
 				fields{"node": c.node, "listeners": listenerDocuments(s.Listeners)})
 		})
 }
@@ -293,7 +294,7 @@ func (c *call) connect(ctx context.Context, l info.Listener) error {
 }
 
 func checkVirtualHostsCommand() command {
-	return diagnostic("check_virtual_hosts",
+	return diagnosticCommand("check_virtual_hosts",
 		"Fails unless the node runs and has room for the clients of every virtual host; passes on a drained node", timeoutUsage,
 		"Checking if all vhosts are running on node %s ...", func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.Status.Ask(ctx, node, admin.None{})
@@ -305,7 +306,7 @@ func checkVirtualHostsCommand() command {
 				return err
 			}
 			if trouble != "" {
-				return c.unhealthy(fmt.Sprintf("Error:\nThe vhosts on node %s are not running: %s", c.node, trouble))
+				return c.checkFailed(fmt.Sprintf("Error:\nThe vhosts on node %s are not running: %s", c.node, trouble))
 			}
 			c.warnOutOfService(s)
 			return c.result(fmt.Sprintf("Node %s reported all vhosts as running", c.node))
@@ -313,7 +314,7 @@ func checkVirtualHostsCommand() command {
 }
 
 func checkInServiceCommand() command {
-	return diagnostic("check_in_service", "Fails unless a load balancer should send clients to the node, as is-in-service does",
+	return diagnosticCommand("check_in_service", "Fails unless a load balancer should send clients to the node, as is-in-service does",
 		timeoutUsage, "Checking if node %s is in service ...", func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.InService.Ask(ctx, node, admin.None{})
 			switch {
@@ -329,11 +330,11 @@ func checkInServiceCommand() command {
 }
 
 func (c *call) outOfService(s admin.Service) error {
-	return c.unhealthy(fmt.Sprintf("Error:\nNode %s does not serve clients: %s", c.node, s.Refusals[0].Text))
+	return c.checkFailed(fmt.Sprintf("Error:\nNode %s does not serve clients: %s", c.node, s.Refusals[0].Text))
 }
 
 func listenersCommand() command {
-	return diagnostic("listeners", "Shows on which addresses, ports and for which protocols the node listens", timeoutUsage,
+	return diagnosticCommand("listeners", "Shows on which addresses, ports and for which protocols the node listens", timeoutUsage,
 		"Asking node %s to report its protocol listeners ...", func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.Status.Ask(ctx, node, admin.None{})
 			if err != nil {
@@ -358,7 +359,7 @@ func listenersCommand() command {
 }
 
 func memoryBreakdownCommand() command {
-	cmd := diagnostic("memory_breakdown", "Shows what the node's memory is used for", "[--unit <unit>] [--timeout <timeout>]",
+	cmd := diagnosticCommand("memory_breakdown", "Shows what the node's memory is used for", "[--unit <unit>] [--timeout <timeout>]",
 		"Reporting memory breakdown on node %s...", func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.Status.Ask(ctx, node, admin.None{})
 			if err != nil {
@@ -367,7 +368,7 @@ func memoryBreakdownCommand() command {
 			shares := slices.Clone(s.MemoryBreakdown)
 			slices.SortFunc(shares, func(a, b admin.MemoryShare) int { return int(int64(b.Bytes) - int64(a.Bytes)) })
 			percent := func(m admin.MemoryShare) string {
-				return fixedText(100*float64(m.Bytes)/float64(max(s.MemoryTotal, 1)), 100)
+				return roundedText(100*float64(m.Bytes)/float64(max(s.MemoryTotal, 1)), 100)
 			}
 			if c.format == format.FormatJSON {
 				number := func(bytes uint64) float64 {
@@ -409,7 +410,7 @@ func checkUnit(c *call) error {
 }
 
 func serverVersionCommand() command {
-	return diagnostic("server_version", "Prints the release of RabbitMQ that the node announces", timeoutUsage,
+	return diagnosticCommand("server_version", "Prints the release of RabbitMQ that the node announces", timeoutUsage,
 		"Asking node %s for its RabbitMQ version...", func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.Status.Ask(ctx, node, admin.None{})
 			if err != nil {
@@ -424,7 +425,7 @@ func serverVersionCommand() command {
 }
 
 func erlangVersionCommand() command {
-	return diagnostic("erlang_version", "Shows the version of the Go runtime on the node", timeoutUsage,
+	return diagnosticCommand("erlang_version", "Shows the version of the Go runtime on the node", timeoutUsage,
 		"Asking node %s for its runtime's version...", func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.Status.Ask(ctx, node, admin.None{})
 			if err != nil {
@@ -443,7 +444,7 @@ func addressFamily(c *call) string {
 
 func nodeHealthCheckCommand() command {
 	return command{
-		name: "node_health_check", tools: readOnly(), group: "Deprecated", usage: timeoutUsage,
+		name: "node_health_check", tools: readOnlyTools(), group: "Deprecated", usage: timeoutUsage,
 		summary: "DEPRECATED. Says whether the node has started and is not paused; alarms do not count. See https://www.rabbitmq.com/monitoring.html",
 		banner: func(c *call) []string {
 			return []string{

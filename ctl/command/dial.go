@@ -130,8 +130,8 @@ func (d Dialer) cookieFile(t Target, entry locate.Entry, registered bool) (strin
 	return "", errors.New("no cookie to authenticate with: no node of this user runs on this machine; name one with --cookie-file")
 }
 
-// explain says what a failed connection means and what to do.
-func explain(err error, address, cookieFile string) []string {
+// explainDialError says what a failed connection means and what to do.
+func explainDialError(err error, address, cookieFile string) []string {
 	var dns *net.DNSError
 	switch {
 	case errors.Is(err, link.ErrCookie):

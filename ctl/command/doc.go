@@ -8,4 +8,10 @@
 // a command value beside those of its family, and add it to the table of commands. Its run function gets a *call: the parsed arguments, a
 // connection to the node and the output format. It returns an *exitError, or an error of the admin protocol, which call.describe turns into
 // text and exit status.
+//
+// In a command value, least and most bound the number of arguments, running demands a running node, limit is the default timeout, and the
+// banner announces the command. In a call, set holds the boolean flags, and text the flags with values.
+//
+// A node without a majority is "paused". A queue's "figures" are the statistics that its master reports. The "cookie" is the secret that a
+// cluster's nodes and tools share.
 package command

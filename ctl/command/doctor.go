@@ -18,8 +18,8 @@ import (
 	"warren/ctl/monitor/doctor"
 )
 
-// shownSubjects is how many of the queues, shovels or links that a finding concerns are printed as text. The JSON output lists more.
-const shownSubjects = 10
+// maxShownSubjects is how many of the queues, shovels or links that a finding concerns are printed as text. The JSON output lists more.
+const maxShownSubjects = 10
 
 func doctorCommand() command {
 	return command{
@@ -51,9 +51,11 @@ func checkDoctor(c *call) error {
 	if file, given := c.text["bundle"]; given && file == "" {
 		return badArguments("--bundle needs the name of a file")
 	}
-	return documentFormat(c)
+	return checkDocumentFormat(c)
 }
 
+// runDoctor prints the node's diagnosis, with the kinds in --ignore demoted to notes, and writes the bundle if one is asked for. It fails
+// unless the cluster is healthy.
 func runDoctor(ctx context.Context, c *call) error {
 	diagnosis, node, err := examine(ctx, c)
 	if err != nil {
@@ -120,7 +122,7 @@ func localNode(c *call) string {
 
 // startCommand returns the shell command that starts the node which the tool could not reach.
 func startCommand(c *call) string {
-	if own, err := c.env.Hostname(); c.assumed != "" || err == nil && strings.HasSuffix(c.node, "@"+own) {
+	if own, err := c.env.Hostname(); c.assumedNode != "" || err == nil && strings.HasSuffix(c.node, "@"+own) {
 		return doctor.StartCommand("")
 	}
 	return doctor.StartCommand(c.node)
@@ -130,7 +132,7 @@ func diagnosisText(d admin.Diagnosis) string {
 	var b strings.Builder
 	line := func(form string, args ...any) { b.WriteString(printable(fmt.Sprintf(form, args...)) + "\n") }
 	subjects := func(f admin.Finding) {
-		shown := f.Subjects[:min(len(f.Subjects), shownSubjects)]
+		shown := f.Subjects[:min(len(f.Subjects), maxShownSubjects)]
 		for _, s := range shown {
 			line("    - '%s' in vhost '%s': %s", s.Name, s.VHost, s.Detail)
 		}
@@ -140,6 +142,7 @@ func diagnosisText(d admin.Diagnosis) string {
 	}
 	counts := map[string]int{}
 	for i, f := range d.Findings {
+		// A finding that is a consequence of another is printed below that one.
 		if f.Follows != "" {
 			continue
 		}

@@ -76,6 +76,7 @@ func jsonFile(name string, v any) admin.BundleFile {
 	return admin.BundleFile{Name: name, Content: []byte(redact.JSON(string(text)))}
 }
 
+// topologyFiles returns the bundle's files about the copies of all queues and about all policies.
 func topologyFiles(ctx context.Context, node Client) ([]admin.BundleFile, error) {
 	vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
 	if err != nil {

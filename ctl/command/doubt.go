@@ -8,8 +8,8 @@ import (
 	"warren/ctl/admin"
 )
 
-// readsOnly reports whether a command that needs a running node changes nothing. A paused node still answers such a command.
-func (c *call) readsOnly() bool {
+// isReadOnlyCommand reports whether a command that needs a running node changes nothing. A paused node still answers such a command.
+func (c *call) isReadOnlyCommand() bool {
 	cmd := c.command
 	if cmd.name == "salvage" {
 		return len(c.args) == 0
@@ -42,8 +42,8 @@ func requireApp(ctx context.Context, node Client) error {
 // warn prints a warning to standard error.
 func (c *call) warn(text string) { print(c.env.Stderr, "Warning: "+text+"\n") }
 
-// warnOfDoubt warns if the node's view of the cluster may be incomplete or outdated.
-func (c *call) warnOfDoubt(k admin.Knowledge) {
+// warnIfViewUncertain warns if the node's view of the cluster may be incomplete or outdated.
+func (c *call) warnIfViewUncertain(k admin.Knowledge) {
 	if doubt := k.Doubt(); doubt != "" {
 		c.warn(doubt + " 'warren doctor' says what to do.")
 	}

@@ -88,6 +88,7 @@ func assignments(command string) (all []shellWord) {
 	return all
 }
 
+// shellWords splits a command at the spaces and tabs outside quotes.
 func shellWords(command string) (words []shellWord) {
 	var word shellWord
 	var quote rune // the open quote, or 0

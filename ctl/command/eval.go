@@ -68,7 +68,7 @@ func evalCommand() command {
 				}
 				return c.answer(answer, fields{"value": value})
 			}
-			return errorf(exitUnavailable, "%s", erlang)
+			return errorf(exitUnavailable, "%s", noErlangReason)
 		},
 	}
 }

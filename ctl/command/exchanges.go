@@ -26,7 +26,7 @@ func exchangeColumns() []column[info.Exchange] {
 
 func listExchangesCommand() command {
 	return command{
-		name: "list_exchanges", tools: readOnly(), group: "Exchanges and bindings",
+		name: "list_exchanges", tools: readOnlyTools(), group: "Exchanges and bindings",
 		summary: "Lists exchanges",
 		usage:   "[--vhost <vhost>] [--no-table-headers] [<column> ...] [--timeout <timeout>]",
 		details: []string{"<column>", columnNames(exchangeColumns())},
@@ -35,7 +35,7 @@ func listExchangesCommand() command {
 		check:   checkColumns(exchangeColumns()),
 		banner:  func(c *call) []string { return []string{fmt.Sprintf("Listing exchanges for vhost %s ...", c.vhost)} },
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			chosen, err := choose(exchangeColumns(), c.args, []string{"name", "type"})
+			chosen, err := chooseColumns(exchangeColumns(), c.args, []string{"name", "type"})
 			if err != nil {
 				return err
 			}
@@ -62,7 +62,7 @@ func bindingColumns() []column[info.Binding] {
 
 func listBindingsCommand() command {
 	return command{
-		name: "list_bindings", tools: readOnly(), group: "Exchanges and bindings",
+		name: "list_bindings", tools: readOnlyTools(), group: "Exchanges and bindings",
 		summary: "Shows the bindings of a virtual host, a row each",
 		usage:   "[--vhost <vhost>] [--no-table-headers] [<column> ...] [--timeout <timeout>]",
 		details: []string{"<column>", columnNames(bindingColumns())},
@@ -72,7 +72,7 @@ func listBindingsCommand() command {
 		banner:  func(c *call) []string { return []string{fmt.Sprintf("Listing bindings for vhost %s...", c.vhost)} },
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			standard := headers(bindingColumns())
-			chosen, err := choose(bindingColumns(), c.args, standard)
+			chosen, err := chooseColumns(bindingColumns(), c.args, standard)
 			if err != nil {
 				return err
 			}

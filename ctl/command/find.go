@@ -28,8 +28,8 @@ type place struct {
 
 // How many local nodes find asks for an address, and how long it waits for each.
 const (
-	maxAsked = 3
-	askLimit = time.Second
+	maxNodesAsked = 3
+	askLimit      = time.Second
 )
 
 // find looks for a node in this order: at the address that the user named, in the registry, at the address that it had before its process
@@ -60,7 +60,7 @@ func (d Dialer) find(ctx context.Context, t Target) (p place, err error) {
 		return p, nil
 	}
 	for i, other := range d.Registry.List() {
-		if i == maxAsked {
+		if i == maxNodesAsked {
 			break
 		}
 		if info, ok := d.ask(ctx, t, other); ok {
@@ -159,7 +159,7 @@ func (d Dialer) Dial(ctx context.Context, t Target) (Client, error) {
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("connect to %s: %w", t.label(), ctx.Err())
 	case errors.As(err, &dial):
-		return nil, &unreachableError{Node: t.label(), Reasons: append(p.notes, explain(err, p.address, cookieFile)...), Err: err}
+		return nil, &unreachableError{Node: t.label(), Reasons: append(p.notes, explainDialError(err, p.address, cookieFile)...), Err: err}
 	}
 	return nil, &unreachableError{Node: t.label(), Reasons: append(p.notes, err.Error()), Err: err}
 }

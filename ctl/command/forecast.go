@@ -14,11 +14,11 @@ import (
 // This file has the checks and warnings of commands that take nodes or queue copies out of service. They rely on a forecast: a node's
 // prediction of what the cluster would lose if a plan, such as stopping a node, were carried out. Each loss is a clause in its Costs.
 
-func clauses(costs []string) string { return strings.Join(costs, ", and ") }
+func joinClauses(costs []string) string { return strings.Join(costs, ", and ") }
 
 func (c *call) warnOfUnchecked(unchecked []string) {
 	if len(unchecked) > 0 {
-		c.warn("not checked: " + clauses(unchecked))
+		c.warn("not checked: " + joinClauses(unchecked))
 	}
 }
 
@@ -43,14 +43,14 @@ func drain(ctx context.Context, c *call, node Client) error {
 			status.Name, left.Count, left.Queues[0].Name, left.Queues[0].VHost, whyMasterStayed(ctx, node, left.Queues[0].VHost, left.Queues[0].Name)))
 	}
 	if len(after.Costs) > 0 {
-		c.warn("if " + status.Name + " is stopped now, " + clauses(after.Costs))
+		c.warn("if " + status.Name + " is stopped now, " + joinClauses(after.Costs))
 	}
 	return err
 }
 
 // whyMasterStayed asks a queue why a drain has not moved its master.
 func whyMasterStayed(ctx context.Context, node Client, vhost, name string) string {
-	switch q := describedQueue(ctx, node, vhost, name); {
+	switch q := queueWithFigures(ctx, node, vhost, name); {
 	case q.EndsWithMove:
 		return info.EndsWithMoveText + ", and so will a stop"
 	case q.MoveAbandoned != "":
@@ -94,9 +94,9 @@ func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 			continue
 		case len(outcome.Replicated) > 0:
 			return errorf(exitUnavailable, "node %s has the last complete copies of queues: without it, %s. Run start_app and use "+
-				"retire_nodes, or use reset --force", cluster.Node, clauses(outcome.Replicated))
+				"retire_nodes, or use reset --force", cluster.Node, joinClauses(outcome.Replicated))
 		case len(outcome.Costs) > 0:
-			c.warn("without " + cluster.Node + ", " + clauses(outcome.Costs))
+			c.warn("without " + cluster.Node + ", " + joinClauses(outcome.Costs))
 		}
 		return nil
 	}

@@ -20,5 +20,5 @@ func TestLastNodeOfAStoppedClusterWaitsForNothing(t *testing.T) {
 		t.Errorf("the health check passes: %+v", r)
 	}
 	s.node.stopCosts.Last = false
-	s.run("rabbitmq-upgrade", "-q", "await_online_quorum_plus_one", "-t", "1").want(t, exitUnavailable, "", stillNeeded)
+	s.run("rabbitmq-upgrade", "-q", "await_online_quorum_plus_one", "-t", "1").want(t, exitUnavailable, "", nodeStillNeededText)
 }

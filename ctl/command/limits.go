@@ -41,13 +41,13 @@ func clearVHostLimitsCommand() command {
 		usage: "[--vhost <vhost>]", guides: []string{"vhosts"}, running: true,
 		banner: line(func(c *call) string { return fmt.Sprintf(`Clearing vhost "%s" limits ...`, c.vhost) }),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return missingParameter(admin.SetVHostLimits.Do(ctx, node, admin.Limits{Owner: c.vhost}))
+			return rewordNoParameter(admin.SetVHostLimits.Do(ctx, node, admin.Limits{Owner: c.vhost}))
 		}),
 	}
 }
 
-// missingParameter rewords "not found" and "no such vhost" as RabbitMQ's error for a missing parameter.
-func missingParameter(err error) error {
+// rewordNoParameter rewords "not found" and "no such vhost" as RabbitMQ's error for a missing parameter.
+func rewordNoParameter(err error) error {
 	switch admin.CodeOf(err) {
 	case admin.CodeNotFound, admin.CodeNoSuchVHost:
 		return errorf(exitUnavailable, "Parameter does not exist")
@@ -69,7 +69,7 @@ func limitRows(c *call, owner string, all []admin.Limits) error {
 
 func listVHostLimitsCommand() command {
 	return command{
-		name: "list_vhost_limits", tools: readOnly(), group: "Virtual hosts", summary: "Shows the limits of one or of all virtual hosts",
+		name: "list_vhost_limits", tools: readOnlyTools(), group: "Virtual hosts", summary: "Shows the limits of one or of all virtual hosts",
 		usage:   "[--vhost <vhost>] [--global] [--no-table-headers]",
 		details: []string{"--global", "list global limits (those not associated with a particular virtual host)"},
 		guides:  []string{"vhosts"}, flags: []flag{{"global", 0, flagBool}}, running: true,
@@ -89,13 +89,13 @@ func listVHostLimitsCommand() command {
 	}
 }
 
-// unwrapped rewords an invalid limit definition without the heading "Validation failed", as RabbitMQ's commands for user limits do.
-func unwrapped(err error) error {
+// rewordUserLimitError rewords an invalid limit definition without the heading "Validation failed", as RabbitMQ's commands for user limits do.
+func rewordUserLimitError(err error) error {
 	var refused *admin.Error
 	if errors.As(err, &refused) && refused.Code == admin.CodeValidation {
 		return errorf(exitUnavailable, "%s", refused.Text)
 	}
-	return termNoSuch(err)
+	return noUserAsTerm(err)
 }
 
 func setUserLimitsCommand() command {
@@ -111,7 +111,7 @@ func setUserLimitsCommand() command {
 			return fmt.Sprintf(`Setting user limits to "%s" for user "%s" ...`, c.args[1], c.args[0])
 		}),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return unwrapped(admin.SetUserLimits.Do(ctx, node, admin.Limits{Owner: c.args[0], Definition: c.args[1]}))
+			return rewordUserLimitError(admin.SetUserLimits.Do(ctx, node, admin.Limits{Owner: c.args[0], Definition: c.args[1]}))
 		}),
 	}
 }
@@ -129,14 +129,14 @@ func clearUserLimitsCommand() command {
 			return fmt.Sprintf(`Clearing "%s" limit for user "%s" ...`, c.args[1], c.args[0])
 		}),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return termNoSuch(admin.ClearUserLimits.Do(ctx, node, admin.Limits{Owner: c.args[0], Definition: c.args[1]}))
+			return noUserAsTerm(admin.ClearUserLimits.Do(ctx, node, admin.Limits{Owner: c.args[0], Definition: c.args[1]}))
 		}),
 	}
 }
 
 func listUserLimitsCommand() command {
 	return command{
-		name: "list_user_limits", tools: readOnly(), group: "Users", summary: "Shows the limits of one or of all users",
+		name: "list_user_limits", tools: readOnlyTools(), group: "Users", summary: "Shows the limits of one or of all users",
 		usage:   "[--user <username>] [--global]",
 		details: []string{"--user <username>", "user for which the limits should be displayed", "--global", "list limits of all users"},
 		flags:   []flag{{"global", 0, flagBool}, {"user", 0, flagText}}, running: true,
@@ -149,7 +149,7 @@ func listUserLimitsCommand() command {
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			all, err := admin.ListUserLimits.All(ctx, node, admin.AccessQuery{User: limitedUser(c), ByUser: !c.set["global"]})
 			if err != nil {
-				return termNoSuch(err)
+				return noUserAsTerm(err)
 			}
 			return limitRows(c, "user", all)
 		}),

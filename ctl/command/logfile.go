@@ -49,7 +49,7 @@ func openLog(s *launch.Config, format string, env Env) (err error) {
 		console = io.Discard
 	}
 	if _, isFile := console.(*os.File); isFile {
-		console = logoutput.NewOutlet(console, l.gapNotice(l.json, "nobody read them"))
+		console = logoutput.NewOutlet(console, l.droppedLinesNotice(l.json, "nobody read them"))
 	}
 	s.LogTail = logtail.New(console)
 	fileLevel, syslogLevel := l.level(l.settings.FileLevel), l.level(l.settings.Syslog.Level)
@@ -92,8 +92,8 @@ func checkLogFiles(s *launch.Config, env Env) {
 	}
 }
 
-// gapNotice returns the function that makes the warning about lines that the console or a file has dropped.
-func (l *nodeLog) gapNotice(json bool, cause string) func(dropped int) []byte {
+// droppedLinesNotice returns the function that makes the warning about lines that the console or a file has dropped.
+func (l *nodeLog) droppedLinesNotice(json bool, cause string) func(dropped int) []byte {
 	return func(dropped int) []byte {
 		var line bytes.Buffer
 		slog.New(newHandler(&line, json, slog.LevelWarn)).Warn("lines of the log were dropped, because "+cause,
@@ -160,7 +160,7 @@ func (l *nodeLog) open(name string) *logoutput.File {
 		}
 		return nil
 	}
-	file, err := logoutput.OpenFile(path, l.settings, l.gapNotice(l.settings.FileJSON, "the file did not take them"))
+	file, err := logoutput.OpenFile(path, l.settings, l.droppedLinesNotice(l.settings.FileJSON, "the file did not take them"))
 	if err != nil {
 		l.failures = append(l.failures, err)
 		return nil

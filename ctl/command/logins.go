@@ -33,7 +33,7 @@ func loginStatsCommand() command {
 		fixed("remote_address", func(x l) any { return x.Source }), fixed("username", func(x l) any { return x.User }),
 	}, figures...)
 	return command{
-		name: "list_node_auth_attempt_stats", tools: readOnly(), group: groupMonitoring, usage: "[--by-source]", running: true,
+		name: "list_node_auth_attempt_stats", tools: readOnlyTools(), group: groupMonitoring, usage: "[--by-source]", running: true,
 		summary: "Shows how many logins succeeded and failed on the node", guides: []string{"access-control", "monitoring"},
 		details: []string{"--by-source", "list authentication attempts by remote address and username; see enable_auth_attempt_source_tracking"},
 		flags:   []flag{{"by-source", 0, flagBool}},

@@ -20,7 +20,7 @@ func logCommands() []command {
 }
 
 func logLocationCommand() command {
-	cmd := diagnostic("log_location", "Shows where the node writes its log", "[--all|-a] [--timeout <timeout>]",
+	cmd := diagnosticCommand("log_location", "Shows where the node writes its log", "[--all|-a] [--timeout <timeout>]",
 		"Log file location(s) on node %s ...", func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.Status.Ask(ctx, node, admin.None{})
 			if err != nil {
@@ -58,7 +58,7 @@ func logTailCommand() command {
 		}
 		return standard
 	}
-	cmd := diagnostic("log_tail", "Prints the newest lines of the node's log", "[--number|-N <number>] [--timeout <timeout>]", "",
+	cmd := diagnosticCommand("log_tail", "Prints the newest lines of the node's log", "[--number|-N <number>] [--timeout <timeout>]", "",
 		func(ctx context.Context, c *call, node Client) error {
 			n, err := strconv.Atoi(lines(c))
 			if err != nil {
@@ -122,7 +122,7 @@ func (c *call) watch(ctx context.Context, ask func(ctx context.Context, d time.D
 }
 
 func logTailStreamCommand() command {
-	cmd := diagnostic("log_tail_stream", "Prints the node's log as it is written", "[--duration|-d <seconds>] [--timeout <timeout>]", "",
+	cmd := diagnosticCommand("log_tail_stream", "Prints the node's log as it is written", "[--duration|-d <seconds>] [--timeout <timeout>]", "",
 		func(ctx context.Context, c *call, node Client) error {
 			return c.watch(ctx, func(ctx context.Context, d time.Duration, _ bool) error {
 				return admin.Log.Each(ctx, node, admin.LogQuery{Follow: true, For: d}, c.logLine)
@@ -141,7 +141,7 @@ func logTailStreamCommand() command {
 }
 
 func eventStreamCommand() command {
-	cmd := diagnostic("consume_event_stream", "Prints what happens on the node as JSON, a line for each event",
+	cmd := diagnosticCommand("consume_event_stream", "Prints what happens on the node as JSON, a line for each event",
 		"[--duration|-d <seconds>] [--pattern <pattern>] [--timeout <timeout>]", "",
 		func(ctx context.Context, c *call, node Client) error {
 			return c.watch(ctx, func(ctx context.Context, d time.Duration, _ bool) error {

@@ -131,10 +131,10 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 			}
 			return nil
 		}},
-		shortcut(name, env, "adopt", "take over from a running RabbitMQ cluster"),
-		shortcut(name, env, "doctor", "list what is wrong or risky in the cluster, with causes and fixes"),
-		shortcut(name, env, "status", "show the state of a node"),
-		shortcut(name, env, "why", "explain a queue: its copies, its backlog, and what is wrong with it"),
+		ctlShortcut(name, env, "adopt", "take over from a running RabbitMQ cluster"),
+		ctlShortcut(name, env, "doctor", "list what is wrong or risky in the cluster, with causes and fixes"),
+		ctlShortcut(name, env, "status", "show the state of a node"),
+		ctlShortcut(name, env, "why", "explain a queue: its copies, its backlog, and what is wrong with it"),
 		&cli.Command{Name: "version", Usage: "print the version", Action: func(*cli.Context) error {
 			print(env.Stdout, versionText()+"\n")
 			return nil
@@ -155,8 +155,8 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 	return app
 }
 
-// shortcut offers a command of rabbitmqctl as a subcommand of warren. script is the name by which warren was called.
-func shortcut(script string, env Env, name, usage string) *cli.Command {
+// ctlShortcut offers a command of rabbitmqctl as a subcommand of warren. script is the name by which warren was called.
+func ctlShortcut(script string, env Env, name, usage string) *cli.Command {
 	return &cli.Command{Name: name, Usage: usage, SkipFlagParsing: true, HideHelp: true, Action: func(cc *cli.Context) error {
 		if status := runTool(cc.Context, newTool(toolCtl, script+" ctl"), append([]string{name}, cc.Args().Slice()...), env); status != 0 {
 			return &exitError{status: status}
@@ -199,7 +199,7 @@ func refuseUnknown(cc *cli.Context) error {
 	}
 	typed := cc.Args().First()
 	atTop := slices.Contains(names, "ctl")
-	if sub := toolWith(typed); sub != "" && atTop {
+	if sub := subcommandOffering(typed); sub != "" && atTop {
 		return &cliUsageError{fmt.Sprintf("%q is a command of %s; run \"%[2]s %[1]s\" or \"%[3]s %[4]s %[1]s\"", typed, toolNames()[sub], cc.App.Name, sub)}
 	}
 	if near := t.nearest(typed); near != "" {
@@ -208,8 +208,8 @@ func refuseUnknown(cc *cli.Context) error {
 	return &cliUsageError{fmt.Sprintf("unknown command %q; use one of %s", typed, strings.Join(names, ", "))}
 }
 
-// toolWith returns the subcommand of warren, such as "ctl", for the first tool that has the given command, or "" if no tool has it.
-func toolWith(command string) string {
+// subcommandOffering returns the subcommand of warren, such as "ctl", for the first tool that has the given command, or "" if no tool has it.
+func subcommandOffering(command string) string {
 	for _, tool := range allTools() {
 		if newTool(tool, tool).find(command) == nil {
 			continue

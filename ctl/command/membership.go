@@ -15,9 +15,9 @@ import (
 // membershipCommands are those of this file, in the order of the help.
 func membershipCommands() []command {
 	return []command{
-		forcible(resetCommand(false)), startAppCommand(), stopAppCommand(),
-		changeNodeTypeCommand(), forceBootCommand(), resetCommand(true), forcible(forgetNodeCommand()), joinClusterCommand(),
-		renameNodeCommand(), forcible(retireNodesCommand()), updateNodesCommand(),
+		withForceFlag(resetCommand(false)), startAppCommand(), stopAppCommand(),
+		changeNodeTypeCommand(), forceBootCommand(), resetCommand(true), withForceFlag(forgetNodeCommand()), joinClusterCommand(),
+		renameNodeCommand(), withForceFlag(retireNodesCommand()), updateNodesCommand(),
 	}
 }
 
@@ -128,8 +128,8 @@ func badNodeType() error {
 	return &usageError{status: exitDataErr, text: "Bad argument: The node type must be either disc or ram."}
 }
 
-// noRAM is the message for a request for a RAM node. RabbitMQ's RAM nodes also keep their messages on disk, so scripts lose nothing.
-const noRAM = "The node type has no effect: every node keeps the metadata on its disk"
+// ramNodeNotice is the message for a request for a RAM node. RabbitMQ's RAM nodes also keep their messages on disk, so scripts lose nothing.
+const ramNodeNotice = "The node type has no effect: every node keeps the metadata on its disk"
 
 func joinClusterCommand() command {
 	return command{
@@ -161,7 +161,7 @@ func joinClusterCommand() command {
 
 func joinCluster(ctx context.Context, c *call, node Client) error {
 	if c.set["ram"] {
-		c.warn(noRAM)
+		c.warn(ramNodeNotice)
 	}
 	target, err := locate.NodeName(c.args[0], c.env.Hostname)
 	if err != nil {
@@ -263,7 +263,7 @@ func changeNodeTypeCommand() command {
 		},
 		run: func(_ context.Context, c *call) error {
 			if c.args[0] == "ram" {
-				return c.value(noRAM)
+				return c.value(ramNodeNotice)
 			}
 			return c.value("Node type is already disc")
 		},

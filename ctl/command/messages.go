@@ -23,11 +23,11 @@ import (
 // messagesCall is one run of a subcommand.
 type messagesCall struct {
 	*call
-	cc         *cli.Context
-	queue      string
-	conditions selection.Selection
-	cluster    *redialingNode
-	moreAsText int // further messages that --text would match, but --body does not; see selection.Found
+	cc               *cli.Context
+	queue            string
+	conditions       selection.Selection
+	cluster          *redialingNode
+	extraTextMatches int // further messages that --text would match, but --body does not; see selection.Found
 }
 
 // conditionFlags lists the flags that select messages, as pairs of the name in the HTTP API and the help text.
@@ -55,7 +55,7 @@ func messagesCommand(env Env) *cli.Command {
 	}
 	var selecting []cli.Flag
 	for _, f := range conditionFlags {
-		selecting = append(selecting, &cli.GenericFlag{Name: dashed(f[0]), Usage: f[1], Value: new(repeated)})
+		selecting = append(selecting, &cli.GenericFlag{Name: dashed(f[0]), Usage: f[1], Value: new(repeatedFlag)})
 	}
 	formatted := []cli.Flag{&cli.StringFlag{Name: "formatter", Usage: "`FORMAT` of the output: table or json"}}
 	changing := []cli.Flag{
@@ -79,7 +79,7 @@ func messagesCommand(env Env) *cli.Command {
 					return c.failure(err)
 				}
 				defer c.cluster.close()
-				defer c.sayMoreAsText()
+				defer c.sayExtraTextMatches()
 				return c.failure(run(c, cc.Context))
 			},
 		}
@@ -113,11 +113,11 @@ func (c *messagesCall) prepare() error {
 	if cc.NArg() != 1 {
 		return &cliUsageError{fmt.Sprintf("%s takes one queue; see warren %[1]s --help", c.command.name)}
 	}
-	if err := shared.refuseEmpty("vhost", "p", "to", "by", "task"); err != nil {
+	if err := shared.refuseEmptyFlags("vhost", "p", "to", "by", "task"); err != nil {
 		return err
 	}
 	for _, f := range conditionFlags {
-		values, _ := cc.Generic(dashed(f[0])).(*repeated)
+		values, _ := cc.Generic(dashed(f[0])).(*repeatedFlag)
 		if values == nil {
 			continue
 		}
@@ -139,9 +139,9 @@ func (c *messagesCall) hasCondition() bool {
 	return slices.ContainsFunc(conditionFlags, func(f [2]string) bool { return c.cc.IsSet(dashed(f[0])) })
 }
 
-func (c *messagesCall) sayMoreAsText() {
-	if c.moreAsText > 0 {
-		print(c.env.Stderr, fmt.Sprintf("%d more would match with --text in place of --body: JSON has escaped the text there, or AMQP 1.0 has encoded it.\n", c.moreAsText))
+func (c *messagesCall) sayExtraTextMatches() {
+	if c.extraTextMatches > 0 {
+		print(c.env.Stderr, fmt.Sprintf("%d more would match with --text in place of --body: JSON has escaped the text there, or AMQP 1.0 has encoded it.\n", c.extraTextMatches))
 	}
 }
 

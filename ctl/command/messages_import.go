@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// importedAtOnce is the largest number of messages in a batch.
-	importedAtOnce = 4096
+	// maxImportBatch is the largest number of messages in a batch.
+	maxImportBatch = 4096
 	overflowAdvice = "Make room, raise the queue's limit, or accept the loss with --allow-overflow."
 )
 
@@ -67,14 +67,14 @@ func (c *messagesCall) importLines(ctx context.Context) error {
 	}
 	progress, began := c.progress(), time.Now()
 	err = im.each(ctx, second, func(line int, m selection.Content) error {
-		if err := im.takeRoom(ctx, line, int64(len(m.Body))); err != nil {
+		if err := im.reserveRoom(ctx, line, int64(len(m.Body))); err != nil {
 			return err
 		}
-		if len(im.batch) == importedAtOnce || im.bytes+len(m.Body)+len(m.Properties) > admin.BodyPiece {
+		if len(im.batch) == maxImportBatch || im.bytes+len(m.Body)+len(m.Properties) > admin.BodyPiece {
 			if err := im.flush(ctx); err != nil {
 				return err
 			}
-			progress.draw(timedBar(im.imported, im.total, began))
+			progress.draw(messageProgressBar(im.imported, im.total, began))
 		}
 		im.batch, im.lines, im.bytes = append(im.batch, m), append(im.lines, line), im.bytes+len(m.Body)+len(m.Properties)
 		return nil
@@ -110,21 +110,21 @@ func (im *importer) check(ctx context.Context, in io.Reader, room *selection.Roo
 		return 0, errorf(exitDataErr, "%s\nNothing was imported.", format.Escape(err.Error()))
 	case surplus > 0 && !room.Drained && !room.Refuses:
 		return 0, errorf(exitUnavailable, "the queue has room for %d of the %d messages, and the other %d would %s\n"+
-			"Nothing was imported. %s", total-surplus, total, surplus, costOfMore(room), overflowAdvice)
+			"Nothing was imported. %s", total-surplus, total, surplus, overflowCostText(room), overflowAdvice)
 	}
 	return total, nil
 }
 
-// costOfMore says what messages beyond the queue's room would do, as the end of a sentence.
-func costOfMore(room *selection.Room) string {
+// overflowCostText says what messages beyond the queue's room would do, as the end of a sentence.
+func overflowCostText(room *selection.Room) string {
 	if room.Beyond != "" {
 		return "cause a loss: " + format.Escape(room.Beyond)
 	}
 	return "push its oldest ones out"
 }
 
-// takeRoom reserves room in the queue for the message of a line. If the queue is full, it waits for as long as consumers make room.
-func (im *importer) takeRoom(ctx context.Context, line int, size int64) error {
+// reserveRoom reserves room in the queue for the message of a line. If the queue is full, it waits for as long as consumers make room.
+func (im *importer) reserveRoom(ctx context.Context, line int, size int64) error {
 	// A queue that refuses publishes when full needs no reservation: its answer identifies the refused lines.
 	take := func() bool { return im.room.Take(size) || im.room.Refuses }
 	if im.patience.Pause(im.room, size, time.Now()) == 0 && take() {
@@ -150,7 +150,7 @@ func (im *importer) takeRoom(ctx context.Context, line int, size int64) error {
 		return nil
 	}
 	return errorf(exitUnavailable, "no consumer makes room, and the other %d messages would %s\n%s %s",
-		im.total-im.imported, costOfMore(im.room), known, overflowAdvice)
+		im.total-im.imported, overflowCostText(im.room), known, overflowAdvice)
 }
 
 // readTwice returns two readers of the same input. Input from a pipe is spooled to an unlinked temporary file while the first reader is read.
@@ -236,6 +236,7 @@ func (im *importer) flush(ctx context.Context) error {
 	return nil
 }
 
+// refusedLines converts indexes into the batch to ranges of input lines, such as "3-5, 9".
 func (im *importer) refusedLines(indexes []int) string {
 	var runs []string
 	for slices.Sort(indexes); len(indexes) > 0; {

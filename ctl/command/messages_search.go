@@ -41,8 +41,8 @@ func (c *messagesCall) search(ctx context.Context, s selection.Search, each func
 		progress.end()
 		err := each(found)
 		examined += found.Examined
-		c.moreAsText += found.MoreAsText
-		progress.draw(timedBar(examined, found.Horizon.Messages, began))
+		c.extraTextMatches += found.MoreAsText
+		progress.draw(messageProgressBar(examined, found.Horizon.Messages, began))
 		return err
 	})
 	if err != nil || len(absent) == 0 || s.Detail == selection.Counts || s.Select.Limit > 0 {
@@ -55,17 +55,19 @@ func (c *messagesCall) search(ctx context.Context, s selection.Search, each func
 	return errorf(exitDataErr, "not in the queue, or ruled out by another condition: %s", strings.Join(ids, " "))
 }
 
-func timedBar(done, total int, began time.Time) string {
+func messageProgressBar(done, total int, began time.Time) string {
 	rate := float64(done) / time.Since(began).Seconds()
 	return bar("messages", uint64(done), uint64(total), rate, time.Duration(float64(total-done)/max(rate, 1)*float64(time.Second)))
 }
 
-// aligned is a table with aligned columns for human readers. Control characters in cells are escaped, and an empty cell shows a dash.
-type aligned struct{ *tabwriter.Writer }
+// alignedTable is a table with aligned columns for human readers. Control characters in cells are escaped, and an empty cell shows a dash.
+type alignedTable struct{ *tabwriter.Writer }
 
-func newAligned(w io.Writer) aligned { return aligned{tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)} }
+func newAlignedTable(w io.Writer) alignedTable {
+	return alignedTable{tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)}
+}
 
-func (t aligned) row(cells ...any) {
+func (t alignedTable) row(cells ...any) {
 	texts := make([]string, len(cells))
 	for i, cell := range cells {
 		texts[i] = cmp.Or(strings.ReplaceAll(strings.ToValidUTF8(format.Escape(fmt.Sprint(cell)), "\uFFFD"), "\t", `\t`), "-")
@@ -125,7 +127,7 @@ func (c *messagesCall) count(ctx context.Context) error {
 		return err
 	}
 	tally.Sort()
-	table, heads := newAligned(c.env.Stdout), []any{"messages"}
+	table, heads := newAlignedTable(c.env.Stdout), []any{"messages"}
 	for _, facet := range by {
 		heads = append(heads, facet)
 	}
@@ -143,10 +145,10 @@ func (c *messagesCall) count(ctx context.Context) error {
 	return table.Flush()
 }
 
-// eachShown prints the selected messages with bodies cut to truncate bytes: as a JSON array, or by calling plain for each.
-func (c *messagesCall) eachShown(ctx context.Context, truncate int, plain func(t aligned, m *messagefile.Shown, first bool)) error {
+// printMessages prints the selected messages with bodies cut to truncate bytes: as a JSON array, or by calling plain for each.
+func (c *messagesCall) printMessages(ctx context.Context, truncate int, plain func(t alignedTable, m *messagefile.Shown, first bool)) error {
 	out, shown, asJSON := bufio.NewWriter(c.env.Stdout), 0, c.format == format.FormatJSON
-	table := newAligned(out)
+	table := newAlignedTable(out)
 	err := c.search(ctx, selection.Search{Detail: selection.Contents, Truncate: truncate}, func(found *selection.Found) error {
 		for i := range found.Hits {
 			m, err := messagefile.Show(found, &found.Hits[i])
@@ -178,7 +180,7 @@ func (c *messagesCall) eachShown(ctx context.Context, truncate int, plain func(t
 }
 
 func (c *messagesCall) list(ctx context.Context) error {
-	return c.eachShown(ctx, listedBytes, func(t aligned, m *messagefile.Shown, first bool) {
+	return c.printMessages(ctx, listedBytes, func(t alignedTable, m *messagefile.Shown, first bool) {
 		if first {
 			t.row("id", "age", "state", "reason", "source", "size", "body")
 		}
@@ -195,7 +197,7 @@ func (c *messagesCall) show(ctx context.Context) error {
 	if !c.hasCondition() {
 		return &cliUsageError{"messages show needs a condition, such as --id ID or --limit 1; warren messages list has the ids"}
 	}
-	return c.eachShown(ctx, math.MaxInt32, func(t aligned, m *messagefile.Shown, first bool) {
+	return c.printMessages(ctx, math.MaxInt32, func(t alignedTable, m *messagefile.Shown, first bool) {
 		if !first {
 			print(t, "\n")
 		}
@@ -221,7 +223,7 @@ func (c *messagesCall) show(ctx context.Context) error {
 }
 
 // fields adds a row for each property, and for each header.
-func (t aligned) fields(prefix string, object []byte) {
+func (t alignedTable) fields(prefix string, object []byte) {
 	var all map[string]json.RawMessage
 	_ = json.Unmarshal(object, &all) // anything but an object gives no rows
 	for _, name := range slices.Sorted(maps.Keys(all)) {

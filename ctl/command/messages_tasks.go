@@ -54,15 +54,15 @@ func (c *messagesCall) runTask(ctx context.Context, dest *selection.Destination)
 	o.Login = cmp.Or(c.env.Getenv("SUDO_USER"), c.env.Getenv("USER"))
 	progress, began := c.progress(), time.Now()
 	defer progress.end()
-	lasting, release := c.outlastSignal(ctx)
+	lasting, release := c.surviveFirstSignal(ctx)
 	defer release()
 	asking, cancel := context.WithTimeout(lasting, taskCallTimeout)
 	defer cancel()
 	t, err := admin.StartMessageTask.Ask(asking, c.cluster, o)
 	if err != nil && lasting.Err() != nil {
-		return c.abandonedTask("")
+		return c.unconfirmedCancelError("")
 	} else if errors.As(err, new(*lostNodeError)) && !o.DryRun {
-		return c.lostTask(err, "The task may have begun.")
+		return c.lostTaskError(err, "The task may have begun.")
 	} else if err != nil {
 		return err
 	}
@@ -74,19 +74,19 @@ func (c *messagesCall) runTask(ctx context.Context, dest *selection.Destination)
 		note = t.Note
 		progress.draw(taskBar(&t, c.conditions.Limit, began))
 		if err := c.follow(lasting, &t, ctx.Err() != nil); err != nil && lasting.Err() != nil {
-			return c.abandonedTask(t.ID)
+			return c.unconfirmedCancelError(t.ID)
 		} else if err != nil {
-			return c.lostTask(err, fmt.Sprintf("The task on %s was last at %s.", t.Node, t.Numbers()))
+			return c.lostTaskError(err, fmt.Sprintf("The task on %s was last at %s.", t.Node, t.Numbers()))
 		}
 	}
 	progress.end()
-	c.moreAsText = t.MoreAsText
+	c.extraTextMatches = t.MoreAsText
 	return c.sayOutcome(ctx, &t)
 }
 
-// outlastSignal returns a context that survives the first signal, which ends ctx, so that the task can still be cancelled. It ends soon
+// surviveFirstSignal returns a context that survives the first signal, which ends ctx, so that the task can still be cancelled. It ends soon
 // after a second signal.
-func (c *messagesCall) outlastSignal(ctx context.Context) (context.Context, func()) {
+func (c *messagesCall) surviveFirstSignal(ctx context.Context) (context.Context, func()) {
 	lasting, end := context.WithCancel(context.WithoutCancel(ctx))
 	if c.env.Signals == nil {
 		return lasting, end
@@ -109,8 +109,8 @@ func (c *messagesCall) outlastSignal(ctx context.Context) (context.Context, func
 	return lasting, func() { end(); release() }
 }
 
-// abandonedTask returns the error that says how to cancel a task whose cancellation was not confirmed. id is empty if it is not known yet.
-func (c *messagesCall) abandonedTask(id string) error {
+// unconfirmedCancelError returns the error that says how to cancel a task whose cancellation was not confirmed. id is empty if it is not known yet.
+func (c *messagesCall) unconfirmedCancelError(id string) error {
 	line := "warren messages cancel -p " + why.Quote(c.vhost)
 	if id != "" {
 		line += " --task " + why.Quote(id)
@@ -122,14 +122,14 @@ func (c *messagesCall) abandonedTask(id string) error {
 // taskBar returns the task's progress bar, measured against the end of the queue or against --limit, whichever the task is closer to.
 func taskBar(t *selection.Task, limit int, began time.Time) string {
 	if used := t.Done + t.Skipped + t.Uncertain; limit > 0 && limit < t.Total && used*t.Total >= t.Examined*limit {
-		return timedBar(used, limit, began)
+		return messageProgressBar(used, limit, began)
 	}
-	return timedBar(t.Examined, t.Total, began)
+	return messageProgressBar(t.Examined, t.Total, began)
 }
 
-// lostTask returns the error that advises the user when the task's node has stopped answering. known is a sentence on the task's last known
+// lostTaskError returns the error that advises the user when the task's node has stopped answering. known is a sentence on the task's last known
 // state.
-func (c *messagesCall) lostTask(err error, known string) error {
+func (c *messagesCall) lostTaskError(err error, known string) error {
 	advice := "Look at 'warren messages tasks' before you run the command again."
 	if c.conditions.Limit > 0 {
 		advice += " Lower --limit by what that shows as done, since it counts anew."
@@ -153,6 +153,7 @@ func (c *messagesCall) follow(ctx context.Context, t *selection.Task, interrupte
 	return nil
 }
 
+// sayOutcome prints the final counts of a task with advice, and returns the error that sets the exit status.
 func (c *messagesCall) sayOutcome(ctx context.Context, t *selection.Task) (err error) {
 	if c.format == format.FormatJSON {
 		err = writeJSON(c.env.Stdout, t)
@@ -229,7 +230,7 @@ func (c *messagesCall) sayTasks(all []selection.Task, none string) error {
 		print(c.env.Stderr, none)
 		return nil
 	}
-	table := newAligned(c.env.Stdout)
+	table := newAlignedTable(c.env.Stdout)
 	table.row("task", "began", "state", "to", "messages", "by", "note")
 	for _, t := range all {
 		if t.Verb == "move" && t.To == "" {

@@ -41,9 +41,9 @@ func transferCommand() command {
 	}
 }
 
-// describedQueue fetches a queue with its statistics, for use in a warning. It returns the zero value if the queue is not found or the
+// queueWithFigures fetches a queue with its statistics, for use in a warning. It returns the zero value if the queue is not found or the
 // request fails.
-func describedQueue(ctx context.Context, node Client, vhost, name string) info.Queue {
+func queueWithFigures(ctx context.Context, node Client, vhost, name string) info.Queue {
 	queues, _ := admin.ListQueues.All(ctx, node, admin.QueueQuery{VHost: vhost, Name: name, Figures: true})
 	for _, q := range queues {
 		if q.Name == name {
@@ -56,7 +56,7 @@ func describedQueue(ctx context.Context, node Client, vhost, name string) info.Q
 // warnIfMoveDeletes warns if moving the master would delete the queue, as happens to an auto-delete queue when the move cancels all its
 // consumers.
 func warnIfMoveDeletes(ctx context.Context, c *call, node Client, to string) {
-	if q := describedQueue(ctx, node, c.vhost, c.args[0]); q.EndsWithMove && q.Node != to {
+	if q := queueWithFigures(ctx, node, c.vhost, c.args[0]); q.EndsWithMove && q.Node != to {
 		c.warn(fmt.Sprintf("queue '%s' has %d messages, and %s", q.Name, q.Messages, info.EndsWithMoveText))
 	}
 }
@@ -111,6 +111,7 @@ func explainPlan(p admin.PromotionPlan) string {
 	if p.Messages < 0 {
 		held = "holds an unknown number of messages"
 	}
+	// Vouched means that the copy was synchronised when the queue went down.
 	if p.Vouched {
 		return fmt.Sprintf("The copy on %s %s and was synchronised when the queue went down: nothing that was confirmed is lost\n", p.Node, held)
 	}
@@ -170,8 +171,8 @@ func rebalanceCommand() command {
 	}
 }
 
-// warnOfStayed says why masters have not moved. The command succeeds all the same, as RabbitMQ's does.
-func (c *call) warnOfStayed(counts []admin.NodeMasters) {
+// warnOfUnmovedMasters says why masters have not moved. The command succeeds all the same, as RabbitMQ's does.
+func (c *call) warnOfUnmovedMasters(counts []admin.NodeMasters) {
 	for _, n := range counts {
 		if n.Stayed != "" {
 			c.warn(n.Stayed)
@@ -187,7 +188,7 @@ func rebalance(ctx context.Context, c *call, node Client) error {
 	if err != nil {
 		return err
 	}
-	c.warnOfStayed(counts)
+	c.warnOfUnmovedMasters(counts)
 	columns := []string{"Node name", "Number of quorum queues", "Number of replicated classic queues"}
 	if c.args[0] == "stream" {
 		columns[1] = "Number of streams"

@@ -83,7 +83,7 @@ func awaitStartupCommand() command {
 			if last.State == stoppedState && (errors.Is(err, context.DeadlineExceeded) || admin.CodeOf(err) == admin.CodeTimeout) {
 				return errorf(exitUnavailable, "rabbit_is_not_running")
 			}
-			return c.withCause(err, last)
+			return c.withWaitReason(err, last)
 		},
 	}
 }

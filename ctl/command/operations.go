@@ -22,16 +22,16 @@ func operationCommands() []command {
 		diskMonitoringCommand("activate", "[Re-]activating", "Lets the node block publishers again when its disk is nearly full", true),
 		diskMonitoringCommand("deactivate", "Deactivating", "Ignores disk_free_limit on the node until it restarts", false),
 		{
-			name: "check_if_any_deprecated_features_are_used", tools: readOnly(), group: groupMonitoring,
+			name: "check_if_any_deprecated_features_are_used", tools: readOnlyTools(), group: groupMonitoring,
 			summary: "Succeeds: Warren deprecates nothing", running: true,
 			banner: line(func(*call) string { return "Checking if any deprecated features are used ..." }),
 			run: func(_ context.Context, c *call) error {
 				return c.passed("Cluster reported no deprecated features in use")
 			},
 		},
-		needless("reconcile_vhosts", []string{toolCtl}, "Virtual hosts", "Does nothing: virtual hosts are on all nodes", "", 0, 0, nil,
+		noOpCommand("reconcile_vhosts", []string{toolCtl}, "Virtual hosts", "Does nothing: virtual hosts are on all nodes", "", 0, 0, nil,
 			"All virtual hosts are on all nodes: there is nothing to reconcile"),
-		needless("reset_stats_db", []string{toolCtl}, "Operations", "Does nothing: there is no statistics database", "[--all]", 0, 0, nil,
+		noOpCommand("reset_stats_db", []string{toolCtl}, "Operations", "Does nothing: there is no statistics database", "[--all]", 0, 0, nil,
 			"Warren has no statistics database: there is nothing to reset").with(flag{"all", 0, flagBool}),
 	}
 }
@@ -71,7 +71,7 @@ func setPermissionsGloballyCommand() command {
 				})
 			}
 		}
-		return badPattern(plainNoSuch(err), "'")
+		return rewordBadRegexp(notFoundAsText(err), "'")
 	})
 	return cmd
 }
@@ -97,13 +97,13 @@ func updateVHostMetadataCommand() command {
 		if kind, given := metadata["default_queue_type"]; given && !slices.Contains([]string{"classic", "quorum", "stream"}, kind) {
 			return errorf(exitUsage, "Unsupported default queue type")
 		}
-		return define(ctx, node, admin.SectionVHosts, map[string]any{"name": c.args[0], "metadata": metadata})
+		return importObject(ctx, node, admin.SectionVHosts, map[string]any{"name": c.args[0], "metadata": metadata})
 	})
 	return cmd
 }
 
-// define creates or changes one object, given as in a file of definitions.
-func define(ctx context.Context, node Client, section string, object map[string]any) error {
+// importObject creates or changes one object, given as in a file of definitions.
+func importObject(ctx context.Context, node Client, section string, object map[string]any) error {
 	text, err := json.Marshal(object)
 	if err != nil {
 		return fmt.Errorf("encode the definition: %w", err)
@@ -120,12 +120,12 @@ func addHashedUser(ctx context.Context, node Client, name, hash string) error {
 	if slices.ContainsFunc(users, func(u info.User) bool { return u.Name == name }) {
 		return &admin.Error{Code: admin.CodeAlreadyExists}
 	}
-	return define(ctx, node, admin.SectionUsers, map[string]any{"name": name, "password_hash": hash, "tags": ""})
+	return importObject(ctx, node, admin.SectionUsers, map[string]any{"name": name, "password_hash": hash, "tags": ""})
 }
 
 func diskMonitoringCommand(verb, doing, summary string, on bool) command {
 	return command{
-		name: verb + "_free_disk_space_monitoring", tools: readOnly(), group: groupMonitoring, summary: summary, running: true,
+		name: verb + "_free_disk_space_monitoring", tools: readOnlyTools(), group: groupMonitoring, summary: summary, running: true,
 		banner: line(func(c *call) string { return fmt.Sprintf("%s free disk space monitoring on node %s...", doing, c.node) }),
 		run: change(func(ctx context.Context, _ *call, node Client) error {
 			return admin.SetDiskMonitoring.Do(ctx, node, admin.Switch{On: on})
@@ -139,7 +139,7 @@ func listDeprecatedFeaturesCommand() command {
 		columns = append(columns, fixed(name, func(struct{}) any { return nil }))
 	}
 	return command{
-		name: "list_deprecated_features", tools: readOnly(), group: "Feature flags", summary: "Shows an empty list: Warren deprecates nothing",
+		name: "list_deprecated_features", tools: readOnlyTools(), group: "Feature flags", summary: "Shows an empty list: Warren deprecates nothing",
 		usage: "[--used] [<column> ...]", flags: []flag{{"used", 0, flagBool}}, most: anyNumber, running: true, check: checkColumns(columns),
 		banner: line(func(c *call) string {
 			if c.set["used"] {
@@ -215,8 +215,8 @@ func raftState(n info.Node) format.Atom {
 	return "noproc"
 }
 
-// foreignCommands returns the commands for parts of RabbitMQ that Warren does not have. Each fails with an explanation.
-func foreignCommands() (all []command) {
+// unsupportedFeatureCommands returns the commands for parts of RabbitMQ that Warren does not have. Each fails with an explanation.
+func unsupportedFeatureCommands() (all []command) {
 	for _, family := range []struct {
 		tool, names, why string
 	}{

@@ -72,19 +72,19 @@ func clearParameterCommand() command {
 		}),
 		run: change(func(ctx context.Context, c *call, node Client) error {
 			if c.args[0] != vhostLimits {
-				return missingParameter(admin.ClearParameter.Do(ctx, node, admin.ParameterName{VHost: c.vhost, Component: c.args[0], Name: c.args[1]}))
+				return rewordNoParameter(admin.ClearParameter.Do(ctx, node, admin.ParameterName{VHost: c.vhost, Component: c.args[0], Name: c.args[1]}))
 			}
 			if c.args[1] != "limits" {
 				return errorf(exitUnavailable, "Parameter does not exist")
 			}
-			return missingParameter(admin.SetVHostLimits.Do(ctx, node, admin.Limits{Owner: c.vhost}))
+			return rewordNoParameter(admin.SetVHostLimits.Do(ctx, node, admin.Limits{Owner: c.vhost}))
 		}),
 	}
 }
 
 func listParametersCommand() command {
 	return command{
-		name: "list_parameters", tools: readOnly(), group: groupParameters, summary: "Shows the runtime parameters of a virtual host",
+		name: "list_parameters", tools: readOnlyTools(), group: groupParameters, summary: "Shows the runtime parameters of a virtual host",
 		usage: "[--vhost <vhost>] [--no-table-headers] [--timeout <timeout>]", guides: []string{"parameters"}, running: true,
 		banner: line(func(c *call) string { return fmt.Sprintf(`Listing runtime parameters for vhost "%s" ...`, c.vhost) }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
@@ -131,14 +131,14 @@ func clearGlobalParameterCommand() command {
 		running: true,
 		banner:  named(`Clearing global runtime parameter "%s" ...`),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return missingParameter(admin.ClearGlobalParameter.Do(ctx, node, admin.Named{Name: c.args[0]}))
+			return rewordNoParameter(admin.ClearGlobalParameter.Do(ctx, node, admin.Named{Name: c.args[0]}))
 		}),
 	}
 }
 
 func listGlobalParametersCommand() command {
 	return command{
-		name: "list_global_parameters", tools: readOnly(), group: groupParameters, summary: "Shows the global runtime parameters",
+		name: "list_global_parameters", tools: readOnlyTools(), group: groupParameters, summary: "Shows the global runtime parameters",
 		usage: "[--no-table-headers] [--timeout <timeout>]", guides: []string{"parameters"}, running: true,
 		banner: line(func(*call) string { return "Listing global runtime parameters ..." }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {

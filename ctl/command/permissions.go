@@ -34,7 +34,7 @@ func setPermissionsCommand() command {
 			return fmt.Sprintf(`Setting permissions for user "%s" in vhost "%s" ...`, c.args[0], c.vhost)
 		}),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return badPattern(plainNoSuch(admin.SetPermissions.Do(ctx, node, info.Permission{
+			return rewordBadRegexp(notFoundAsText(admin.SetPermissions.Do(ctx, node, info.Permission{
 				User: c.args[0], VHost: c.vhost, Configure: c.args[1], Write: c.args[2], Read: c.args[3],
 			})), "'")
 		}),
@@ -49,7 +49,7 @@ func clearPermissionsCommand() command {
 			return fmt.Sprintf(`Clearing permissions for user "%s" in vhost "%s" ...`, c.args[0], c.vhost)
 		}),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return plainNoSuch(admin.ClearPermissions.Do(ctx, node, info.Permission{User: c.args[0], VHost: c.vhost}))
+			return notFoundAsText(admin.ClearPermissions.Do(ctx, node, info.Permission{User: c.args[0], VHost: c.vhost}))
 		}),
 	}
 }
@@ -70,7 +70,7 @@ func setTopicPermissionsCommand() command {
 			return fmt.Sprintf(`Setting topic permissions on "%s" for user "%s" in vhost "%s" ...`, c.args[1], c.args[0], c.vhost)
 		}),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return badPattern(plainNoSuch(admin.SetTopicPermissions.Do(ctx, node, info.TopicPermission{
+			return rewordBadRegexp(notFoundAsText(admin.SetTopicPermissions.Do(ctx, node, info.TopicPermission{
 				User: c.args[0], VHost: c.vhost, Exchange: c.args[1], Write: c.args[2], Read: c.args[3],
 			})), `"`)
 		}),
@@ -96,7 +96,7 @@ func clearTopicPermissionsCommand() command {
 			if !p.All {
 				p.Exchange = c.args[1]
 			}
-			return plainNoSuch(admin.ClearTopicPermissions.Do(ctx, node, p))
+			return notFoundAsText(admin.ClearTopicPermissions.Do(ctx, node, p))
 		}),
 	}
 }
@@ -125,7 +125,7 @@ func topicPermissionColumns() []column[info.TopicPermission] {
 
 func listPermissionsCommand() command {
 	return command{
-		name: "list_permissions", tools: readOnly(), group: groupAccess, summary: "Shows the permissions in a virtual host",
+		name: "list_permissions", tools: readOnlyTools(), group: groupAccess, summary: "Shows the permissions in a virtual host",
 		usage: "[--vhost <vhost>] [--no-table-headers] [--timeout <timeout>]", guides: []string{"access-control"}, running: true,
 		banner: line(func(c *call) string { return fmt.Sprintf(`Listing permissions for vhost "%s" ...`, c.vhost) }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
@@ -140,7 +140,7 @@ func listPermissionsCommand() command {
 
 func listUserPermissionsCommand() command {
 	return command{
-		name: "list_user_permissions", tools: readOnly(), group: groupAccess,
+		name: "list_user_permissions", tools: readOnlyTools(), group: groupAccess,
 		summary: "Shows the permissions of a user in all virtual hosts",
 		usage:   "[--no-table-headers] <username> [--timeout <timeout>]", details: userName(),
 		guides: []string{"access-control"}, least: 1, most: 1, running: true,
@@ -148,7 +148,7 @@ func listUserPermissionsCommand() command {
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			all, err := admin.ListPermissions.All(ctx, node, admin.AccessQuery{User: c.args[0], ByUser: true})
 			if err != nil {
-				return termNoSuch(err)
+				return noUserAsTerm(err)
 			}
 			return table(c, all, exceptColumn(permissionColumns(), "user")...)
 		}),
@@ -157,7 +157,7 @@ func listUserPermissionsCommand() command {
 
 func listTopicPermissionsCommand() command {
 	return command{
-		name: "list_topic_permissions", tools: readOnly(), group: groupAccess, summary: "Shows the topic permissions of a virtual host",
+		name: "list_topic_permissions", tools: readOnlyTools(), group: groupAccess, summary: "Shows the topic permissions of a virtual host",
 		usage: "[--vhost <vhost>] [--no-table-headers] [--timeout <timeout>]", guides: []string{"access-control"}, running: true,
 		banner: line(func(c *call) string { return fmt.Sprintf(`Listing topic permissions for vhost "%s" ...`, c.vhost) }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
@@ -172,14 +172,14 @@ func listTopicPermissionsCommand() command {
 
 func listUserTopicPermissionsCommand() command {
 	return command{
-		name: "list_user_topic_permissions", tools: readOnly(), group: groupAccess, summary: "Shows the topic permissions of a user",
+		name: "list_user_topic_permissions", tools: readOnlyTools(), group: groupAccess, summary: "Shows the topic permissions of a user",
 		usage: "[--no-table-headers] <username> [--timeout <timeout>]", details: userName(),
 		guides: []string{"access-control"}, least: 1, most: 1, running: true,
 		banner: named(`Listing topic permissions for user "%s" ...`),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			all, err := admin.ListTopicPermissions.All(ctx, node, admin.AccessQuery{User: c.args[0], ByUser: true})
 			if err != nil {
-				return termNoSuch(err)
+				return noUserAsTerm(err)
 			}
 			c.set["table-headers"] = false // RabbitMQ prints no header for this list
 			return table(c, all, exceptColumn(topicPermissionColumns(), "user")...)

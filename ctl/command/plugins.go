@@ -77,6 +77,7 @@ func pluginsAre(names []string) string {
 
 func upperFirst(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
 
+// missingPlugins returns those of names whose function is not built into Warren.
 func missingPlugins(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(builtInPlugins(), name) })
 }
@@ -100,6 +101,7 @@ func pluginStatus(ctx context.Context, c *call) (legend, sign string, err error)
 	return "* = running on " + c.node, "[E*]", nil
 }
 
+// listPlugins implements "rabbitmq-plugins list". In a plugin's marker, E means explicitly enabled, e implicitly enabled, and * running.
 func listPlugins(ctx context.Context, c *call) error {
 	m, err := policy.NewMatcher(pluginPattern(c))
 	if err != nil {
@@ -112,7 +114,7 @@ func listPlugins(ctx context.Context, c *call) error {
 	listed, on := c.enabledProtocols(ctx)
 	explicit = append(explicit, listed...)
 	for _, name := range stampPlugins() {
-		if slices.Contains(listedNames("", c.env), name) {
+		if slices.Contains(listedPluginNames("", c.env), name) {
 			explicit = append(explicit, name)
 		}
 	}

@@ -55,13 +55,13 @@ func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning, e
 	s.ListedPlugins = func() launch.Plugins { return listedPlugins(configFile, env) }
 	on := s.ListedPlugins()
 	s.Config.EventExchange, s.Config.Plugins = on.EventExchange, on.Protocols
-	s.Config.Stamps.EnablePlugins(listedNames(configFile, env))
+	s.Config.Stamps.EnablePlugins(listedPluginNames(configFile, env))
 	return warnings, nil
 }
 
 // listedPlugins returns the features that are turned on by RabbitMQ's list of plugins or by the list that rabbitmq-plugins keeps.
 func listedPlugins(configFile string, env Env) launch.Plugins {
-	names := listedNames(configFile, env)
+	names := listedPluginNames(configFile, env)
 	return launch.Plugins{Protocols: protocolPlugins(names), EventExchange: slices.Contains(names, eventPlugin)}
 }
 

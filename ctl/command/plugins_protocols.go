@@ -22,8 +22,8 @@ func builtInPlugins() []string {
 // listed explicitly. A node checks for them only when its process starts.
 func stampPlugins() []string { return []string{config.PluginTimestamp, config.PluginRoutingNode} }
 
-// listedNames returns the plugins in RabbitMQ's list and in the list that rabbitmq-plugins keeps.
-func listedNames(configFile string, env Env) []string {
+// listedPluginNames returns the plugins in RabbitMQ's list and in the list that rabbitmq-plugins keeps.
+func listedPluginNames(configFile string, env Env) []string {
 	_, names, _, _ := rabbitPlugins(configFile, env) // the node's start reports an unreadable list
 	own, _ := (&call{env: env}).explicitPlugins()    // rabbitmq-plugins reports an unreadable list
 	return slices.Concat(names, own)
@@ -37,7 +37,7 @@ func protocolPlugins(names []string) []string {
 // enabledProtocols returns the protocol plugins that this machine's lists name, and those that are actually on. A listener in the node's
 // configuration also turns a protocol on, so the node is asked; if it does not answer, on is derived from the lists.
 func (c *call) enabledProtocols(ctx context.Context) (listed, on []string) {
-	listed = protocolPlugins(listedNames("", c.env))
+	listed = protocolPlugins(listedPluginNames("", c.env))
 	on = info.WithNeededPlugins(listed)
 	if c.set["offline"] {
 		return listed, on
@@ -58,7 +58,7 @@ func (c *call) disabledPlugins(ctx context.Context, names []string) []string {
 	}
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return slices.Contains(info.Plugins(), name) || slices.Contains(on, name) ||
-			slices.Contains(stampPlugins(), name) && slices.Contains(listedNames("", c.env), name)
+			slices.Contains(stampPlugins(), name) && slices.Contains(listedPluginNames("", c.env), name)
 	})
 }
 
@@ -92,7 +92,7 @@ func (c *call) switchProtocols(ctx context.Context, unsaved error) error {
 	case offline && unsaved != nil && len(byName) > 0:
 		return errorf(exitSoftware, "the list of plugins cannot be written: %v; run the command as a user who may write it", unsaved)
 	case offline:
-		c.warnOfListed(change.Disable)
+		c.warnIfReenabledAtStart(change.Disable)
 		return nil
 	}
 	_, before := c.enabledProtocols(ctx)
@@ -108,12 +108,12 @@ func (c *call) switchProtocols(ctx context.Context, unsaved error) error {
 			c.warn(name + " stays on: the node's configuration has a listener for it, or another plugin needs it")
 		}
 	}
-	c.warnOfListed(change.Disable)
+	c.warnIfReenabledAtStart(change.Disable)
 	return nil
 }
 
-// warnOfListed warns of disabled plugins that RabbitMQ's own list will enable again at the node's next start.
-func (c *call) warnOfListed(disabled []string) {
+// warnIfReenabledAtStart warns of disabled plugins that RabbitMQ's own list will enable again at the node's next start.
+func (c *call) warnIfReenabledAtStart(disabled []string) {
 	source, names, _, _ := rabbitPlugins("", c.env) // the node reports a list that cannot be read
 	for _, name := range disabled {
 		if slices.Contains(names, name) {

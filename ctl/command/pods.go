@@ -59,7 +59,7 @@ func fillSecret(ctx context.Context, name string, env Env) error {
 }
 
 func checkReadyCommand() command {
-	return diagnostic("check_ready", "Fails unless the node is in service and, since its start, has got the copies that running masters send it",
+	return diagnosticCommand("check_ready", "Fails unless the node is in service and, since its start, has got the copies that running masters send it",
 		timeoutUsage, "Checking if node %s is ready ...", func(ctx context.Context, c *call, node Client) error {
 			service, err := admin.InService.Ask(ctx, node, admin.None{})
 			if err != nil {
@@ -73,7 +73,7 @@ func checkReadyCommand() command {
 				return err
 			}
 			if len(awaited) > 0 {
-				return c.unhealthy(fmt.Sprintf("Error:\nNode %s is still copying queues (%d), such as '%s' in vhost '%s'",
+				return c.checkFailed(fmt.Sprintf("Error:\nNode %s is still copying queues (%d), such as '%s' in vhost '%s'",
 					c.node, len(awaited), awaited[0].Name, awaited[0].VHost))
 			}
 			return c.result(fmt.Sprintf("Node %s is ready", c.node))
@@ -117,7 +117,7 @@ func awaitSafeStop(ctx context.Context, c *call) error {
 	case c.set["in-pod"]:
 		c.warn("--in-pod has no effect, since the node's name does not end in the full name of a service")
 	}
-	err := awaitUncritical(stillNeeded, admin.QuorumCritical, admin.CriticalQueues)(ctx, c)
+	err := awaitSafeToStop(nodeStillNeededText, admin.QuorumCritical, admin.CriticalQueues)(ctx, c)
 	if err != nil && errors.Is(context.Cause(ctx), errUninstalled) {
 		return c.message("The service " + service + " is deleted, so no other node will return")
 	}

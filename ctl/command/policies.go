@@ -13,8 +13,8 @@ import (
 
 // This file has the commands that set, clear and list policies and operator policies. Both kinds share the code.
 
-// policyWords holds the texts and the requests that differ between the commands for policies and those for operator policies.
-type policyWords struct {
+// policyKind holds the texts and the requests that differ between the commands for policies and those for operator policies.
+type policyKind struct {
 	prefix, list   string // prefix is inserted in the commands' names, as in set_PREFIXpolicy. list is the summary of the list command.
 	summary, about string
 	setting, clear string
@@ -24,16 +24,16 @@ type policyWords struct {
 	all            admin.List[admin.Named, info.Policy]
 }
 
-func userPolicies() policyWords {
-	return policyWords{
+func userPolicies() policyKind {
+	return policyKind{
 		summary: "Sets a policy, or replaces the one of that name", about: "a policy", setting: "policy", clear: "policy",
 		list: "Shows the policies of a virtual host", listing: "policies",
 		set: admin.SetPolicy, remove: admin.ClearPolicy, all: admin.ListPolicies,
 	}
 }
 
-func operatorPolicies() policyWords {
-	return policyWords{
+func operatorPolicies() policyKind {
+	return policyKind{
 		prefix: "operator_", summary: "Sets an operator policy: bounds that users' policies cannot exceed",
 		about: "an operator policy", setting: "operator policy override", clear: "operator policy",
 		list: "Shows the operator policies of a virtual host", listing: "operator policy overrides",
@@ -41,7 +41,7 @@ func operatorPolicies() policyWords {
 	}
 }
 
-func setPolicyCommand(w policyWords) command {
+func setPolicyCommand(w policyKind) command {
 	return command{
 		name: "set_" + w.prefix + "policy", tools: []string{toolCtl}, group: "Policies",
 		summary: w.summary,
@@ -81,7 +81,8 @@ func policyPriority(c *call) (int64, error) {
 	return strconv.ParseInt(text, 10, 64)
 }
 
-func setPolicy(ctx context.Context, c *call, node Client, w policyWords) error {
+// setPolicy sets the policy on the command line, and then warns of effects that the operator may not expect.
+func setPolicy(ctx context.Context, c *call, node Client, w policyKind) error {
 	priority, err := policyPriority(c)
 	if err != nil {
 		return fmt.Errorf("priority: %w", err)
@@ -129,7 +130,7 @@ func warnOfTies(ctx context.Context, c *call, node Client, t admin.PolicyTrial) 
 	}
 }
 
-func clearPolicyCommand(w policyWords) command {
+func clearPolicyCommand(w policyKind) command {
 	return command{
 		name: "clear_" + w.prefix + "policy", tools: []string{toolCtl}, group: "Policies",
 		summary: "Removes " + w.about,
@@ -160,9 +161,9 @@ func clearPolicyCommand(w policyWords) command {
 	}
 }
 
-func listPoliciesCommand(w policyWords) command {
+func listPoliciesCommand(w policyKind) command {
 	return command{
-		name: "list_" + w.prefix + "policies", tools: readOnly(), group: "Policies",
+		name: "list_" + w.prefix + "policies", tools: readOnlyTools(), group: "Policies",
 		summary: w.list,
 		usage:   "[--vhost <vhost>] [--no-table-headers] [--timeout <timeout>]",
 		guides:  []string{"parameters"},

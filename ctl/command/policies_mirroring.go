@@ -37,7 +37,7 @@ func mirroringPolicyCommands() []command {
 }
 
 // mirroringPolicies are the policies of one kind, in all virtual hosts, that set ha-mode.
-func mirroringPolicies(ctx context.Context, node Client, w policyWords) (found []info.Policy, err error) {
+func mirroringPolicies(ctx context.Context, node Client, w policyKind) (found []info.Policy, err error) {
 	vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
 	if err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func policyColumns() []column[info.Policy] {
 	}
 }
 
-func listMirroringPoliciesCommand(w policyWords, tools []string) command {
+func listMirroringPoliciesCommand(w policyKind, tools []string) command {
 	kind := strings.ReplaceAll(w.prefix, "_", " ") + "policies"
 	return command{
 		name: "list_" + w.prefix + "policies_with_classic_queue_mirroring", tools: tools, group: groupMonitoring,
@@ -106,7 +106,7 @@ func listMirroringPoliciesCommand(w policyWords, tools []string) command {
 func checkNoMirroringPolicy(ctx context.Context, c *call, node Client) error {
 	report := map[string]any{"result": "error", "message": "Cluster reported policies enabling classic queue mirroring"}
 	var lines []string
-	for _, w := range []policyWords{userPolicies(), operatorPolicies()} {
+	for _, w := range []policyKind{userPolicies(), operatorPolicies()} {
 		found, err := mirroringPolicies(ctx, node, w)
 		if err != nil {
 			return err
@@ -131,8 +131,9 @@ func checkNoMirroringPolicy(ctx context.Context, c *call, node Client) error {
 	return &exitError{exitUnavailable, strings.Join(lines, "\n")}
 }
 
+// removeMirroring removes the keys ha-* from every policy that sets ha-mode, and deletes a policy that has no other keys.
 func removeMirroring(ctx context.Context, _ *call, node Client) error {
-	for _, w := range []policyWords{userPolicies(), operatorPolicies()} {
+	for _, w := range []policyKind{userPolicies(), operatorPolicies()} {
 		found, err := mirroringPolicies(ctx, node, w)
 		if err != nil {
 			return err

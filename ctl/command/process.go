@@ -26,9 +26,9 @@ func processCommands() []command {
 	}
 }
 
-// aboutProcess makes a command that prints a part of a node's ProcessInfo.
-func aboutProcess(name, group, summary, usage, banner string, show func(*call, admin.ProcessInfo) error) command {
-	cmd := diagnostic(name, summary, usage, banner, func(ctx context.Context, c *call, node Client) error {
+// processInfoCommand makes a command that prints a part of a node's ProcessInfo.
+func processInfoCommand(name, group, summary, usage, banner string, show func(*call, admin.ProcessInfo) error) command {
+	cmd := diagnosticCommand(name, summary, usage, banner, func(ctx context.Context, c *call, node Client) error {
 		p, err := admin.Process.Ask(ctx, node, admin.None{})
 		if err != nil {
 			return err
@@ -40,7 +40,7 @@ func aboutProcess(name, group, summary, usage, banner string, show func(*call, a
 }
 
 func osEnvCommand() command {
-	return aboutProcess("os_env", groupConfiguration, "Shows the environment variables that the node reads", timeoutUsage,
+	return processInfoCommand("os_env", groupConfiguration, "Shows the environment variables that the node reads", timeoutUsage,
 		"Listing RabbitMQ-specific environment variables defined on node %s...", func(c *call, p admin.ProcessInfo) error {
 			if c.format != format.FormatJSON {
 				return c.lines(p.Environment)
@@ -55,7 +55,7 @@ func osEnvCommand() command {
 }
 
 func commandLineCommand() command {
-	return aboutProcess("command_line_arguments", groupConfiguration,
+	return processInfoCommand("command_line_arguments", groupConfiguration,
 		"Shows the node's command-line arguments", "", "Command line arguments of node %s ...",
 		func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
@@ -70,7 +70,7 @@ func commandLineCommand() command {
 }
 
 func networkInterfacesCommand() command {
-	return aboutProcess("list_network_interfaces", groupMonitoring, "Shows the network interfaces of the node's machine", timeoutUsage,
+	return processInfoCommand("list_network_interfaces", groupMonitoring, "Shows the network interfaces of the node's machine", timeoutUsage,
 		"Asking node %s to report its network interfaces ...", func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
 				all := map[string]any{}
@@ -98,7 +98,7 @@ func networkInterfacesCommand() command {
 }
 
 func resolverInfoCommand() command {
-	return aboutProcess("resolver_info", groupConfiguration, "Shows how the node resolves host names", "",
+	return processInfoCommand("resolver_info", groupConfiguration, "Shows how the node resolves host names", "",
 		"Asking node %s for its effective hostname resolver (inetrc) configuration...", func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
 				all := map[string]any{}
@@ -117,7 +117,7 @@ func resolverInfoCommand() command {
 }
 
 func resolveHostnameCommand() command {
-	cmd := diagnostic("resolve_hostname", "Resolves a host name on the node",
+	cmd := diagnosticCommand("resolve_hostname", "Resolves a host name on the node",
 		"<hostname> [--address-family <ipv4 | ipv6>]", "", func(ctx context.Context, c *call, node Client) error {
 			network := map[string]string{"IPv4": "ip4", "IPv6": "ip6"}[addressFamily(c)]
 			all, err := admin.Resolve.All(ctx, node, admin.HostQuery{Host: c.args[0], Network: network})
@@ -150,7 +150,7 @@ func resolveHostnameCommand() command {
 }
 
 func cookieHashCommand() command {
-	return aboutProcess("erlang_cookie_hash", groupConfiguration, "Shows a hash of the node's cookie (the shared secret)", timeoutUsage,
+	return processInfoCommand("erlang_cookie_hash", groupConfiguration, "Shows a hash of the node's cookie (the shared secret)", timeoutUsage,
 		"Asking node %s its Erlang cookie hash...", func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
 				return c.document(map[string]any{"result": "ok", "value": p.CookieHash})
@@ -161,7 +161,7 @@ func cookieHashCommand() command {
 
 // cookieSourcesCommand tells where this tool would take the cookie from; it asks no node.
 func cookieSourcesCommand() command {
-	cmd := diagnostic("erlang_cookie_sources", "Shows where this tool looks for the cookie", timeoutUsage,
+	cmd := diagnosticCommand("erlang_cookie_sources", "Shows where this tool looks for the cookie", timeoutUsage,
 		"Listing cookie sources used by CLI tools...", nil)
 	cmd.group, cmd.guides = groupConfiguration, nil
 	cmd.banner = line(func(*call) string { return "Listing cookie sources used by CLI tools..." })
@@ -219,7 +219,7 @@ func threadStatsCommand() command {
 		}
 		return time.Duration(n) * time.Second, nil
 	}
-	cmd := diagnostic("runtime_thread_stats", "Shows how busy the Go runtime of the node is",
+	cmd := diagnosticCommand("runtime_thread_stats", "Shows how busy the Go runtime of the node is",
 		"[--sample-interval <interval>]", "", func(ctx context.Context, c *call, node Client) error {
 			d, err := interval(c)
 			if err != nil {
@@ -277,7 +277,7 @@ func threadStats(before, after []admin.CPUTime, took time.Duration) []string {
 }
 
 func maybeStuckCommand() command {
-	return aboutProcess("maybe_stuck", groupMonitoring, "Lists goroutines of the target node that have waited for a lock for a minute or more", timeoutUsage,
+	return processInfoCommand("maybe_stuck", groupMonitoring, "Lists goroutines of the target node that have waited for a lock for a minute or more", timeoutUsage,
 		"Asking node %s to detect potentially stuck goroutines...", func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
 				list := format.List{}
@@ -296,7 +296,7 @@ func maybeStuckCommand() command {
 }
 
 func discoverPeersCommand() command {
-	cmd := diagnostic("discover_peers", "Lists the configured peers of the node", timeoutUsage,
+	cmd := diagnosticCommand("discover_peers", "Lists the configured peers of the node", timeoutUsage,
 		"Discovering peers nodes ...", func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
 			if err != nil {
@@ -325,7 +325,7 @@ func discoverPeersCommand() command {
 // tlsVersionsCommand, like cipherSuitesCommand, answers from the tool's own Go runtime without asking the node, whose version is the same
 // or close.
 func tlsVersionsCommand() command {
-	cmd := diagnostic("tls_versions", "Shows the TLS versions that the node supports", timeoutUsage, "", nil)
+	cmd := diagnosticCommand("tls_versions", "Shows the TLS versions that the node supports", timeoutUsage, "", nil)
 	cmd.banner, cmd.guides = line(func(*call) string { return "Listing all TLS versions supported by the runtime..." }), nil
 	cmd.run = func(_ context.Context, c *call) error {
 		versions := []string{"tlsv1.3", "tlsv1.2"}
@@ -341,7 +341,7 @@ func tlsVersionsCommand() command {
 }
 
 func cipherSuitesCommand() command {
-	cmd := diagnostic("cipher_suites", "Shows the cipher suites that TLS uses, or with --all every supported one",
+	cmd := diagnosticCommand("cipher_suites", "Shows the cipher suites that TLS uses, or with --all every supported one",
 		"[--format <openssl | erlang | map>] [--all] [--timeout <timeout>]", "", nil)
 	cmd.details = []string{"--format", "accepted for scripts; the names are always those of the IANA", "--all", "include disabled cipher suites"}
 	cmd.flags = []flag{{"format", 0, flagText}, {"all", 0, flagBool}}

@@ -42,14 +42,14 @@ func listQueuesCommand() command {
 	}
 }
 
-// unresponsive returns RabbitMQ's line for a listing from which some queues are missing. As in RabbitMQ, the exit status is still 0.
-func unresponsive(timeout time.Duration) string {
+// unresponsiveQueuesText returns RabbitMQ's line for a listing from which some queues are missing. As in RabbitMQ, the exit status is still 0.
+func unresponsiveQueuesText(timeout time.Duration) string {
 	return fmt.Sprintf("{:badrpc, {:timeout, %s, \"Some queue(s) are unresponsive, use list_unresponsive_queues command.\"}}",
 		format.Text(timeout.Seconds()))
 }
 
 func listQueues(ctx context.Context, c *call, node Client) error {
-	chosen, err := choose(queueColumns(), c.args, []string{"name", "messages"})
+	chosen, err := chooseColumns(queueColumns(), c.args, []string{"name", "messages"})
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func listQueues(ctx context.Context, c *call, node Client) error {
 		return err
 	}
 	if late {
-		text := unresponsive(c.timeout)
+		text := unresponsiveQueuesText(c.timeout)
 		if c.format.Machine() {
 			print(c.env.Stderr, text+"\n")
 		} else {
@@ -165,11 +165,11 @@ func queueColumns() []column[info.Queue] {
 		figure("messages_lost_positions", func(q q) any { return q.LostPositions }),
 		figure("messages_discarded", func(q q) any { return discardsValue(q.Discarded) }),
 		// Not in RabbitMQ: the progress of a synchronisation. The remaining amounts are estimates, and the time is in seconds.
-		figure("sync_messages_to_go", syncing(func(q q) any { return q.SyncToGo })),
-		figure("sync_bytes", syncing(func(q q) any { return q.SyncBytes })),
-		figure("sync_bytes_to_go", syncing(func(q q) any { return q.SyncBytesToGo })),
-		figure("sync_messages_rate", syncing(func(q q) any { return q.SyncRate })),
-		figure("sync_time_to_go", syncing(syncTimeToGo)),
+		figure("sync_messages_to_go", whileSyncing(func(q q) any { return q.SyncToGo })),
+		figure("sync_bytes", whileSyncing(func(q q) any { return q.SyncBytes })),
+		figure("sync_bytes_to_go", whileSyncing(func(q q) any { return q.SyncBytesToGo })),
+		figure("sync_messages_rate", whileSyncing(func(q q) any { return q.SyncRate })),
+		figure("sync_time_to_go", whileSyncing(syncTimeToGo)),
 		figure("sync_waits_for", func(q q) any { return q.SyncWaitsFor }),
 	}
 }
@@ -200,8 +200,8 @@ func atomList(names []string) format.List {
 	return list
 }
 
-// syncing wraps a column whose value is nil unless the queue is being synchronised.
-func syncing(value func(info.Queue) any) func(info.Queue) any {
+// whileSyncing wraps a column whose value is nil unless the queue is being synchronised.
+func whileSyncing(value func(info.Queue) any) func(info.Queue) any {
 	return func(q info.Queue) any {
 		if q.State != "syncing" {
 			return nil

@@ -19,13 +19,13 @@ import (
 // costing a majority.
 
 func quorumCommands() []command {
-	add := aboutQuorumQueue("add_member", "Replication", "Gives a node a copy of a quorum queue", "Adding a replica for queue %[1]s on node %[2]s...",
+	add := quorumQueueCommand("add_member", "Replication", "Gives a node a copy of a quorum queue", "Adding a replica for queue %[1]s on node %[2]s...",
 		"[--vhost <vhost>] <queue> <node> [--membership <promotable|voter>] [--timeout <timeout>]", changeMember(admin.AddMember, "quorum"))
 	add.flags, add.check = []flag{{"membership", 0, flagText}}, checkMembership
-	remove := aboutQuorumQueue("delete_member", "Replication", "Takes a node's copy of a quorum queue away",
+	remove := quorumQueueCommand("delete_member", "Replication", "Takes a node's copy of a quorum queue away",
 		"Removing a replica of queue %[1]s on node %[2]s...", "[--vhost <vhost>] <queue> <node>", changeMember(admin.DeleteMember, "quorum"))
-	remove = forcible(remove)
-	peek := aboutQuorumQueue("peek", groupMonitoring, "Shows the message at a position of a quorum or classic queue, which stays there",
+	remove = withForceFlag(remove)
+	peek := quorumQueueCommand("peek", groupMonitoring, "Shows the message at a position of a quorum or classic queue, which stays there",
 		"Peeking at quorum queue %[1]s at position %[2]s on node %[3]s ...", "[--vhost <vhost>] <queue> <position> [--timeout <timeout>]", peekQuorum)
 	peek.check = func(c *call) error {
 		if n, err := strconv.Atoi(c.args[1]); err != nil || n < 1 {
@@ -33,11 +33,11 @@ func quorumCommands() []command {
 		}
 		return nil
 	}
-	status := aboutQuorumQueue("quorum_status", groupMonitoring, "Shows the members of a quorum queue, and how far each is",
+	status := quorumQueueCommand("quorum_status", groupMonitoring, "Shows the members of a quorum queue, and how far each is",
 		"Status of quorum queue %[1]s on node %[3]s ...", "[--vhost <vhost>] <queue>", quorumStatus)
-	reclaim := aboutQuorumQueue("reclaim_quorum_memory", groupOperations, "Has no effect: a quorum queue keeps no log in memory",
+	reclaim := quorumQueueCommand("reclaim_quorum_memory", groupOperations, "Has no effect: a quorum queue keeps no log in memory",
 		"Will flush Raft WAL of quorum queue %[1]s ...", "[--vhost <vhost>] <quorum queue>", func(ctx context.Context, c *call, node Client) error {
-			if _, err := groupMembers(ctx, c, node, "quorum", "This operation is not applicable to %s queues"); err != nil {
+			if _, err := queueMembers(ctx, c, node, "quorum", "This operation is not applicable to %s queues"); err != nil {
 				return err
 			}
 			return c.answer("There is nothing to flush: the queue keeps no log in memory", nil)
@@ -45,12 +45,12 @@ func quorumCommands() []command {
 	for _, cmd := range []*command{&status, &reclaim} {
 		cmd.tools, cmd.least, cmd.most = []string{toolQueues, toolDiagnostics}, 1, 1
 	}
-	return []command{add, remove, peek, status, reclaim, growCommand(), forcible(shrinkCommand())}
+	return []command{add, remove, peek, status, reclaim, growCommand(), withForceFlag(shrinkCommand())}
 }
 
-// aboutQuorumQueue builds a command with two arguments, of which the first is a queue. banner is a format that gets both arguments and the
+// quorumQueueCommand builds a command with two arguments, of which the first is a queue. banner is a format that gets both arguments and the
 // node's name.
-func aboutQuorumQueue(name, group, summary, banner, usage string, run func(context.Context, *call, Client) error) command {
+func quorumQueueCommand(name, group, summary, banner, usage string, run func(context.Context, *call, Client) error) command {
 	return command{
 		name: name, tools: []string{toolQueues}, group: group, summary: summary, usage: usage, guides: []string{"quorum-queues"}, running: true,
 		details: []string{"<queue>", "quorum queue name"}, least: 2, most: 2, run: withClient(run),
@@ -58,8 +58,8 @@ func aboutQuorumQueue(name, group, summary, banner, usage string, run func(conte
 	}
 }
 
-// forcible adds --force to a command that removes copies of queues. The usage line stays as in RabbitMQ.
-func forcible(cmd command) command {
+// withForceFlag adds --force to a command that removes copies of queues. The usage line stays as in RabbitMQ.
+func withForceFlag(cmd command) command {
 	cmd.flags = append(cmd.flags, flag{"force", 0, flagBool})
 	cmd.details = append(cmd.details, "--force", "go on even if that costs a majority or the last complete copies")
 	return cmd
@@ -72,9 +72,9 @@ func checkMembership(c *call) error {
 	return nil
 }
 
-// memberError rewords the errors of a request about one queue. otherType is the message for a queue of the wrong type, with %s for that
+// rewordMemberError rewords the errors of a request about one queue. otherType is the message for a queue of the wrong type, with %s for that
 // type.
-func memberError(err error, otherType string) error {
+func rewordMemberError(err error, otherType string) error {
 	switch admin.CodeOf(err) {
 	case admin.CodeNotFound, admin.CodeNoSuchVHost:
 		return errorf(exitUnavailable, "not_found")
@@ -84,18 +84,21 @@ func memberError(err error, otherType string) error {
 	return err
 }
 
-func groupMembers(ctx context.Context, c *call, node Client, kind, otherType string) ([]admin.MemberState, error) {
+// queueMembers returns the members of the queue on the command line, which must be of the type kind. otherType is the error's format if it
+// is not.
+func queueMembers(ctx context.Context, c *call, node Client, kind, otherType string) ([]admin.MemberState, error) {
 	all, err := admin.MemberStatus.All(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: kind})
-	return all, memberError(err, otherType)
+	return all, rewordMemberError(err, otherType)
 }
 
+// changeMember returns the run function that adds or deletes a member of a queue of the type kind.
 func changeMember(action admin.Action[admin.Membership], kind string) func(context.Context, *call, Client) error {
 	return func(ctx context.Context, c *call, node Client) error {
 		err := action.Do(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: kind, Node: c.args[1], Force: c.set["force"]})
 		if code := admin.CodeOf(err); code == admin.CodeNotFound || code == admin.CodeNoSuchVHost {
 			return &exitError{exitDataErr, fmt.Sprintf("queue '%s' was not found in virtual host '%s'", c.args[0], c.vhost)}
 		}
-		return memberError(err, "Cannot add members to a %s queue") // RabbitMQ says "add" for both commands
+		return rewordMemberError(err, "Cannot add members to a %s queue") // RabbitMQ says "add" for both commands
 	}
 }
 
@@ -122,7 +125,7 @@ func (c *call) printBordered(rows [][]admin.Field) error {
 }
 
 func quorumStatus(ctx context.Context, c *call, node Client) error {
-	all, err := groupMembers(ctx, c, node, "quorum", "Cannot get quorum status of a %s queue")
+	all, err := queueMembers(ctx, c, node, "quorum", "Cannot get quorum status of a %s queue")
 	if err != nil {
 		return err
 	}
@@ -136,11 +139,12 @@ func quorumStatus(ctx context.Context, c *call, node Client) error {
 // peekBytes is how much of a body peek shows.
 const peekBytes = 64
 
+// peekQuorum implements peek, which Warren also allows for classic queues.
 func peekQuorum(ctx context.Context, c *call, node Client) error {
 	_, err := admin.MemberStatus.All(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: "quorum"})
 	classic := admin.CodeOf(err) == admin.CodeQueueType && admin.TextOf(err) == "classic"
 	if err != nil && !classic {
-		return memberError(err, "Cannot peek into a %s queue")
+		return rewordMemberError(err, "Cannot peek into a %s queue")
 	}
 	position, _ := strconv.Atoi(c.args[1]) // validated by the command's check
 	found, err := admin.Peek.All(ctx, node, admin.PeekQuery{VHost: c.vhost, Name: c.args[0], Offset: position - 1, Count: 1, Truncate: peekBytes})
@@ -210,7 +214,7 @@ func growCommand() command {
 		},
 		banner: line(func(c *call) string { return fmt.Sprintf("Growing %s quorum queues on %s...", c.args[1], c.args[0]) }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			return c.resized(admin.Grow.All(ctx, node, admin.Growth{
+			return c.reportResize(admin.Grow.All(ctx, node, admin.Growth{
 				Node: c.args[0], VHostPattern: c.text["vhost-pattern"], QueuePattern: c.text["queue-pattern"], Even: c.args[1] == "even",
 			}))
 		}),
@@ -229,14 +233,14 @@ func shrinkCommand() command {
 				print(c.env.Stderr, fmt.Sprintf("Warning: node %s is not a member of the cluster\n", c.args[0]))
 				err = nil
 			}
-			return c.resized(queues, err)
+			return c.reportResize(queues, err)
 		}),
 	}
 }
 
-// resized prints the result of grow or shrink. It fails if any queue could not be changed, so that a script does not carry on as if all had
+// reportResize prints the result of grow or shrink. It fails if any queue could not be changed, so that a script does not carry on as if all had
 // been.
-func (c *call) resized(queues []admin.Resized, err error) error {
+func (c *call) reportResize(queues []admin.Resized, err error) error {
 	switch admin.CodeOf(err) {
 	case "":
 	case admin.CodeNotFound:
@@ -281,16 +285,16 @@ func awaitQuorumCommand() command {
 			return fmt.Sprintf("Will wait for a quorum + 1 of nodes to be online for all quorum queues and streams for %d seconds...",
 				int64(c.timeout.Seconds()))
 		}),
-		run: awaitUncritical("time is up, no quorum + 1 online replicas came online for at least some quorum queues or streams", admin.QuorumCritical),
+		run: awaitSafeToStop("time is up, no quorum + 1 online replicas came online for at least some quorum queues or streams", admin.QuorumCritical),
 	}
 }
 
-const stillNeeded = "time is up, and the cluster still needs the node"
+const nodeStillNeededText = "time is up, and the cluster still needs the node"
 
-// awaitUncritical returns a run function that waits until none of the requests finds the node indispensable, and then prints the last
+// awaitSafeToStop returns a run function that waits until none of the requests finds the node indispensable, and then prints the last
 // request's warnings. The last running node of a cluster that is being stopped does not wait. timeUp is the first line of the error if
 // queues still need the node at the timeout.
-func awaitUncritical(timeUp string, requests ...admin.Query[admin.None, admin.Critical]) func(context.Context, *call) error {
+func awaitSafeToStop(timeUp string, requests ...admin.Query[admin.None, admin.Critical]) func(context.Context, *call) error {
 	return withClient(func(ctx context.Context, c *call, node Client) error {
 		var last, refusal health.Verdict
 		err := waitFor(ctx, func() (bool, error) {
@@ -309,31 +313,31 @@ func awaitUncritical(timeUp string, requests ...admin.Query[admin.None, admin.Cr
 		})
 		switch late := errors.Is(err, context.DeadlineExceeded) || admin.CodeOf(err) == admin.CodeTimeout; {
 		case late && len(refusal.Costs) > 0 && len(refusal.Queues) == 0:
-			return errorf(exitUnavailable, "%s\n%s", stillNeeded, c.ifStopped(refusal.Costs))
+			return errorf(exitUnavailable, "%s\n%s", nodeStillNeededText, c.stopCostText(refusal.Costs))
 		case late && len(refusal.Costs) > 0:
-			return errorf(exitUnavailable, "%s\n%s", timeUp, c.ifStopped(refusal.Costs))
+			return errorf(exitUnavailable, "%s\n%s", timeUp, c.stopCostText(refusal.Costs))
 		case late:
 			return errorf(exitUnavailable, "%s", timeUp)
 		case err == nil && last.Alone:
 			return c.message("Target node seems to be the only one in a single node cluster, the command does not apply")
 		case err == nil && last.Last && len(last.Costs) > 0:
-			c.warn("all other nodes have been stopped, so there is nothing to wait for. " + c.ifStopped(last.Costs))
+			c.warn("all other nodes have been stopped, so there is nothing to wait for. " + c.stopCostText(last.Costs))
 		case err == nil:
-			c.warnDespiteApproval(last)
+			c.warnOfRemainingRisks(last)
 		}
 		return err
 	})
 }
 
-func (c *call) ifStopped(costs []string) string {
-	return fmt.Sprintf("If node %s is stopped now, %s", c.node, clauses(costs))
+func (c *call) stopCostText(costs []string) string {
+	return fmt.Sprintf("If node %s is stopped now, %s", c.node, joinClauses(costs))
 }
 
-// warnDespiteApproval warns of the risks that remain although the node may stop.
-func (c *call) warnDespiteApproval(v health.Verdict) {
+// warnOfRemainingRisks warns of the risks that remain although the node may stop.
+func (c *call) warnOfRemainingRisks(v health.Verdict) {
 	c.warnOfUnchecked(v.Unchecked)
 	if len(v.Unmirrored) > 0 {
-		c.warn("some queues have their only copy on this node. " + c.ifStopped(v.Unmirrored))
+		c.warn("some queues have their only copy on this node. " + c.stopCostText(v.Unmirrored))
 	}
 }
 
@@ -346,18 +350,20 @@ func quorumCriticalCommand() command {
 		banner: line(func(c *call) string {
 			return fmt.Sprintf("Checking if node %s is critical for quorum of any queues/streams ...", c.node)
 		}),
-		run: checkCritical(admin.QuorumCritical, criticalWords{
+		run: checkCritical(admin.QuorumCritical, criticalCheckTexts{
 			none: "Node %s reported no queues/streams with minimum quorum", some: "Node %s reported local queues with minimum online quorum",
 			each: "%s will become unavailable if node %s stops",
 		}),
 	}
 }
 
-// criticalWords holds the message formats of a check of whether a node may stop. none is for success and some for failure; both take the
+// criticalCheckTexts holds the message formats of a check of whether a node may stop. none is for success and some for failure; both take the
 // node's name. The format "each" describes one endangered queue, and takes the queue's name and the node's.
-type criticalWords struct{ none, some, each string }
+type criticalCheckTexts struct{ none, some, each string }
 
-func checkCritical(request admin.Query[admin.None, admin.Critical], words criticalWords) func(context.Context, *call) error {
+// checkCritical returns the run function of a check that fails, and names the endangered queues, if request finds that the node cannot stop
+// safely.
+func checkCritical(request admin.Query[admin.None, admin.Critical], words criticalCheckTexts) func(context.Context, *call) error {
 	return withClient(func(ctx context.Context, c *call, node Client) error {
 		verdict, err := health.Critical(ctx, node, request)
 		switch {
@@ -366,13 +372,13 @@ func checkCritical(request admin.Query[admin.None, admin.Critical], words critic
 		case verdict.Alone:
 			return c.passed("Target node seems to be the only one in a single node cluster, the check does not apply")
 		case verdict.Safe():
-			c.warnDespiteApproval(verdict)
+			c.warnOfRemainingRisks(verdict)
 			return c.passed(fmt.Sprintf(words.none, c.node))
 		}
 		var lines []string
 		message := fmt.Sprintf(words.some, c.node)
 		if len(verdict.Cluster) > 0 {
-			message = c.ifStopped(verdict.Cluster)
+			message = c.stopCostText(verdict.Cluster)
 			lines = append(lines, message)
 		}
 		list := format.List{}
@@ -385,7 +391,7 @@ func checkCritical(request admin.Query[admin.None, admin.Critical], words critic
 			list = append(list, map[string]any{"name": q.Name, "readable_name": q.ReadableName, "type": q.Type, "virtual_host": q.VirtualHost})
 		}
 		if c.format != format.FormatJSON {
-			return c.unhealthy(strings.Join(lines, "\n"))
+			return c.checkFailed(strings.Join(lines, "\n"))
 		}
 		text, err := format.JSON(map[string]any{"result": "error", "queues": list, "message": message})
 		if err != nil {

@@ -45,7 +45,7 @@ func listRetainedCommand() command {
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			all, err := admin.ListRetained.All(ctx, node, c.topicFilter())
 			if err != nil {
-				return plainNoSuch(err)
+				return notFoundAsText(err)
 			}
 			return printRows(c, retainedColumns(), all, false)
 		}),
@@ -65,7 +65,7 @@ func deleteRetainedCommand() command {
 			deleted, err := admin.DeleteRetained.Ask(ctx, node, c.topicFilter())
 			switch {
 			case err != nil:
-				return plainNoSuch(err)
+				return notFoundAsText(err)
 			case c.format == format.FormatJSON:
 				return c.document(map[string]any{"result": "ok", "deleted": deleted})
 			case deleted == 1:

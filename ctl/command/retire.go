@@ -49,10 +49,11 @@ type retirement struct {
 	*call
 	staying Client
 	leaving []string
-	// homes are the remaining nodes that can host queues.
-	homes []string
+	// remainingHosts are the remaining nodes that can host queues.
+	remainingHosts []string
 }
 
+// run makes all checks before it changes anything, and then retires the nodes one after the other.
 func (r retirement) run(ctx context.Context) error {
 	nodes, err := r.members(ctx)
 	if err != nil {
@@ -64,7 +65,7 @@ func (r retirement) run(ctx context.Context) error {
 		}
 		r.leaving = append(r.leaving, n.Name)
 	}
-	if err := r.warnOfEndingQueues(ctx); err != nil {
+	if err := r.warnOfAutoDeletions(ctx); err != nil {
 		return err
 	}
 	if err := r.checkConsumers(ctx); err != nil {
@@ -99,11 +100,11 @@ func (r retirement) accept(nodes string, costs []string) error {
 	case len(costs) == 0:
 		return nil
 	case r.set["force"]:
-		r.warn("without " + nodes + ", " + clauses(costs))
+		r.warn("without " + nodes + ", " + joinClauses(costs))
 		return nil
 	}
 	return errorf(exitUnavailable, "cannot retire %s: %s. 'warren doctor' lists what to fix first; --force goes on regardless",
-		nodes, clauses(costs))
+		nodes, joinClauses(costs))
 }
 
 // members returns the nodes on the command line that are in the cluster. It also fills r.homes from the other nodes.
@@ -133,7 +134,7 @@ func (r *retirement) members(ctx context.Context) (nodes []info.Node, err error)
 	}
 	for _, n := range cluster.Nodes {
 		if n.Status == "running" && !n.Witness {
-			r.homes = append(r.homes, n.Name)
+			r.remainingHosts = append(r.remainingHosts, n.Name)
 		}
 	}
 	return nodes, nil
@@ -142,7 +143,7 @@ func (r *retirement) members(ctx context.Context) (nodes []info.Node, err error)
 // on runs a step against another node. Each step gets a new connection, because stop_app closes a node's connections.
 func (c *call) on(ctx context.Context, n info.Node, step func(context.Context, *call, Client) error) error {
 	there := *c
-	there.node, there.assumed, there.dialled, there.text = n.Name, "", nil, map[string]string{"address": n.Address}
+	there.node, there.assumedNode, there.dialled, there.text = n.Name, "", nil, map[string]string{"address": n.Address}
 	for name, value := range c.text {
 		if name != "address" {
 			there.text[name] = value
@@ -187,7 +188,7 @@ func (r retirement) masters(ctx context.Context, node string) (on []info.Queue, 
 	}
 	for _, q := range queues {
 		switch {
-		case q.Exclusive, !q.Durable && (!q.Mirrored || q.OperatorPolicy == movingPolicy):
+		case q.Exclusive, !q.Durable && (!q.Mirrored || q.OperatorPolicy == tempMovePolicy):
 		case q.State == "down":
 			return nil, errorf(exitUnavailable, "cannot retire %s while queue '%s' in vhost '%s' is down; 'rabbitmqctl why' says what it needs",
 				node, q.Name, q.VHost)
@@ -207,7 +208,7 @@ func (r retirement) check(ctx context.Context, n info.Node) error {
 	if alone := slices.DeleteFunc(queues, func(q info.Queue) bool { return len(q.Mirrors) > 0 }); len(alone) > 0 {
 		return errorf(exitUnavailable, "cannot retire %s: it has queues without a mirror (%d), such as '%s' in vhost '%s'; "+
 			"start the nodes of their mirrors, give quorum queues and streams another member, delete them, or mirror them by a policy%s",
-			n.Name, len(alone), alone[0].Name, alone[0].VHost, r.howToMirror(alone[0]))
+			n.Name, len(alone), alone[0].Name, alone[0].VHost, r.mirroringAdvice(alone[0]))
 	}
 	return r.on(ctx, n, func(ctx context.Context, there *call, node Client) error {
 		if !n.Running() { // a node cannot be asked after stop_app
@@ -217,9 +218,9 @@ func (r retirement) check(ctx context.Context, n info.Node) error {
 	})
 }
 
-// howToMirror returns the end of the advice to mirror a queue by a policy. If the queue has an operator policy, it advises extending that
+// mirroringAdvice returns the end of the advice to mirror a queue by a policy. If the queue has an operator policy, it advises extending that
 // one, because a second would displace it and its limits.
-func (r retirement) howToMirror(q info.Queue) string {
+func (r retirement) mirroringAdvice(q info.Queue) string {
 	const keys = `"ha-mode":"exactly","ha-params":2`
 	if q.OperatorPolicy != "" {
 		return fmt.Sprintf(", such as by adding %s to its operator policy '%s'", keys, q.OperatorPolicy)
@@ -286,7 +287,7 @@ func (r retirement) moveMasters(ctx context.Context, there *call, node Client) e
 		for _, q := range left {
 			switch {
 			case len(q.InSync) > 0:
-				keepsBacklog, moving := r.moveIfItEnds(ctx, node, q)
+				keepsBacklog, moving := r.moveAutoDeleteMaster(ctx, node, q)
 				if err = errors.Join(err, moving); keepsBacklog {
 					kept = append(kept, q)
 				}

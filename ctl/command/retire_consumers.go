@@ -21,8 +21,8 @@ func (r retirement) checkConsumers(ctx context.Context) error {
 	return acceptLosses(r.env, "retire "+strings.Join(r.leaving, " and "), losses, func(option string) bool { return r.set[option] })
 }
 
-// warnOfEndingQueues warns of mirrored auto-delete queues that will be deleted, because moving their master cancels all their consumers.
-func (r retirement) warnOfEndingQueues(ctx context.Context) error {
+// warnOfAutoDeletions warns of mirrored auto-delete queues that will be deleted, because moving their master cancels all their consumers.
+func (r retirement) warnOfAutoDeletions(ctx context.Context) error {
 	queues, err := r.queues(ctx, true)
 	ending := slices.DeleteFunc(queues, func(q info.Queue) bool { return !q.EndsWithMove || !q.Mirrored || !slices.Contains(r.leaving, q.Node) })
 	if len(ending) > 0 {
@@ -32,12 +32,12 @@ func (r retirement) warnOfEndingQueues(ctx context.Context) error {
 	return err
 }
 
-// moveIfItEnds moves the master of an auto-delete queue that a drain leaves in place, because the move deletes the queue. If the queue has
+// moveAutoDeleteMaster moves the master of an auto-delete queue that a drain leaves in place, because the move deletes the queue. If the queue has
 // gained a backlog since checkConsumers, it stays until its consumers have emptied it, unless the operator has accepted the loss. leaving
 // is the connection to the master's node.
-func (r retirement) moveIfItEnds(ctx context.Context, leaving Client, listed info.Queue) (keepsBacklog bool, err error) {
+func (r retirement) moveAutoDeleteMaster(ctx context.Context, leaving Client, listed info.Queue) (keepsBacklog bool, err error) {
 	waiting := func() (info.Queue, bool) {
-		q := describedQueue(ctx, leaving, listed.VHost, listed.Name)
+		q := queueWithFigures(ctx, leaving, listed.VHost, listed.Name)
 		return q, q.EndsWithMove && q.Node == listed.Node && len(q.InSync) > 0
 	}
 	if !listed.AutoDelete {
@@ -55,7 +55,7 @@ func (r retirement) moveIfItEnds(ctx context.Context, leaving Client, listed inf
 		r.warn(fmt.Sprintf("queue '%s' in vhost '%s' is deleted with %d messages", q.Name, q.VHost, q.Messages))
 	}
 	// A mirror on a node that stays is preferred, but one on a node that leaves later will do.
-	target := max(0, slices.IndexFunc(q.InSync, func(mirror info.PID) bool { return slices.Contains(r.homes, mirror.Node) }))
+	target := max(0, slices.IndexFunc(q.InSync, func(mirror info.PID) bool { return slices.Contains(r.remainingHosts, mirror.Node) }))
 	err = admin.TransferQueue.Do(ctx, leaving, admin.QueueOnNode{VHost: q.VHost, Name: q.Name, Node: q.InSync[target].Node})
 	if _, stillWaits := waiting(); !stillWaits { // the transfer also reports the queue's deletion as an error
 		return false, nil

@@ -46,7 +46,7 @@ func retiring(option string, whileMoving func(*fakeNode)) (r retirement, f *fake
 	env.Dial = func(context.Context, Target) (Client, error) { return connect(), nil }
 	c := &call{node: "staying"}
 	c.env, c.set = env, map[string]bool{option: true}
-	return retirement{call: c, staying: connect(), leaving: []string{"leaving"}, homes: []string{"staying"}}, f, stderr
+	return retirement{call: c, staying: connect(), leaving: []string{"leaving"}, remainingHosts: []string{"staying"}}, f, stderr
 }
 
 func TestInterruptedRetirementClearsItsPolicy(t *testing.T) {
@@ -103,7 +103,7 @@ func TestMoveThatDeletesABacklogNeedsAnOption(t *testing.T) {
 		q := &f.queues[0]
 		q.Durable, q.AutoDelete, q.Mirrored, q.EndsWithMove, q.MessagesReady = c.durable, true, true, true, 5
 		q.InSync = []info.PID{{Node: "staying"}}
-		kept, err := r.moveIfItEnds(t.Context(), r.staying, *q)
+		kept, err := r.moveAutoDeleteMaster(t.Context(), r.staying, *q)
 		moved, warned := f.transferred.Node == "staying", strings.Contains(stderr.String(), "is deleted with 5 messages")
 		if err != nil || kept == c.moves || moved != c.moves || warned != c.moves {
 			t.Errorf("%+v: kept %v, moved %v, error %v, warnings %q", c, kept, moved, err, stderr)
@@ -129,7 +129,7 @@ func TestMovedQueuesKeepTheirOwnOperatorLimits(t *testing.T) {
 	r, f, _ := retiring("", func(f *fakeNode) {
 		moving := f.operators[len(f.operators)-1]
 		for i, q := range f.queues {
-			if moving.Name == movingPolicy && q.Node == "leaving" && strings.Contains(moving.Pattern, q.Name) {
+			if moving.Name == tempMovePolicy && q.Node == "leaving" && strings.Contains(moving.Pattern, q.Name) {
 				f.queues[i].Node = "staying"
 				used = append(used, q.Name+" "+string(moving.Definition))
 			}

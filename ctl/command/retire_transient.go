@@ -17,12 +17,12 @@ import (
 )
 
 // This file has the part of retire_nodes that saves transient queues without a mirror, which would otherwise vanish with their node. It
-// moves them with a temporary operator policy, named movingPolicy, that places them on another node. The user's policy stays in effect
+// moves them with a temporary operator policy, named tempMovePolicy, that places them on another node. The user's policy stays in effect
 // meanwhile, and so do the keys of the queue's own operator policy.
 const (
-	movingPolicy = "retire_nodes"
-	// movedAtOnce is the number of queues per policy, which keeps its pattern short. The groups go to the remaining nodes in turn.
-	movedAtOnce = 50
+	tempMovePolicy = "retire_nodes"
+	// queuesPerMovePolicy is the number of queues per policy, which keeps its pattern short. The groups go to the remaining nodes in turn.
+	queuesPerMovePolicy = 50
 	// clearingLimit is how long clearing the policy may take, also when the command's time is up.
 	clearingLimit = 10 * time.Second
 	// discardAfter is how long a group of queues may take to move if the operator has accepted their loss. It is never more than
@@ -30,14 +30,14 @@ const (
 	discardAfter = time.Minute
 )
 
-// transient returns the transient queues without a mirror on the given nodes, split into those that the command can move and those that
+// unmirroredTransient returns the transient queues without a mirror on the given nodes, split into those that the command can move and those that
 // will be deleted.
-func (r retirement) transient(ctx context.Context, nodes ...string) (moved, deleted []info.Queue, err error) {
+func (r retirement) unmirroredTransient(ctx context.Context, nodes ...string) (moved, deleted []info.Queue, err error) {
 	queues, err := r.queues(ctx, true)
 	for _, q := range queues {
 		switch {
 		case q.Exclusive || q.Durable || !slices.Contains(nodes, q.Node):
-		case q.Mirrored && q.OperatorPolicy != movingPolicy:
+		case q.Mirrored && q.OperatorPolicy != tempMovePolicy:
 		case r.whyUnmovable(q) != "":
 			deleted = append(deleted, q)
 		default:
@@ -52,7 +52,7 @@ func (r retirement) whyUnmovable(q info.Queue) string {
 	switch {
 	case q.EndsWithMove:
 		return "a move would cancel its consumers, which deletes the queue"
-	case len(r.homes) == 0:
+	case len(r.remainingHosts) == 0:
 		return "no node that stays can take queues"
 	}
 	return ""
@@ -62,7 +62,7 @@ func (r retirement) discardsTransient() bool { return r.set["discard-transient"]
 
 // checkTransient refuses to delete transient queues that have messages or consumers, and warns of all that are deleted.
 func (r retirement) checkTransient(ctx context.Context) error {
-	_, deleted, err := r.transient(ctx, r.leaving...)
+	_, deleted, err := r.unmirroredTransient(ctx, r.leaving...)
 	if err != nil {
 		return err
 	}
@@ -82,11 +82,11 @@ func (r retirement) checkTransient(ctx context.Context) error {
 			"cannot move (%d), such as '%s' in vhost '%s', because %s. Remove that cause, let the queues get empty, or accept the loss with "+
 			"--discard-transient", inUse[0].Node, messages, len(inUse), inUse[0].Name, inUse[0].VHost, r.whyUnmovable(inUse[0]))
 	}
-	for _, q := range deleted[:min(len(deleted), shownSubjects)] {
+	for _, q := range deleted[:min(len(deleted), maxShownSubjects)] {
 		r.warn(fmt.Sprintf("queue '%s' in vhost '%s' is transient and not mirrored, so it is deleted with its messages when %s leaves",
 			q.Name, q.VHost, q.Node))
 	}
-	if more := len(deleted) - shownSubjects; more > 0 {
+	if more := len(deleted) - maxShownSubjects; more > 0 {
 		r.warn(fmt.Sprintf("%d more transient queues are deleted", more))
 	}
 	return nil
@@ -97,13 +97,13 @@ func (r retirement) checkTransient(ctx context.Context) error {
 func (r retirement) moveTransient(ctx context.Context, there *call, _ Client) (err error) {
 	defer func() { err = errors.Join(err, r.clearMovingPolicies(ctx)) }()
 	for turn := 0; ; turn++ {
-		queues, _, err := r.transient(ctx, there.node)
+		queues, _, err := r.unmirroredTransient(ctx, there.node)
 		if err != nil || len(queues) == 0 {
 			return err
 		}
 		left, first := len(queues), queues[0]
 		queues = slices.DeleteFunc(queues, func(q info.Queue) bool { return q.VHost != first.VHost || q.OperatorPolicy != first.OperatorPolicy })
-		err = r.moveByPolicy(ctx, queues[:min(len(queues), movedAtOnce)], r.homes[turn%len(r.homes)])
+		err = r.moveByPolicy(ctx, queues[:min(len(queues), queuesPerMovePolicy)], r.remainingHosts[turn%len(r.remainingHosts)])
 		switch {
 		case err == nil:
 		case errors.Is(ctx.Err(), context.Canceled):
@@ -119,15 +119,15 @@ func (r retirement) moveTransient(ctx context.Context, there *call, _ Client) (e
 	}
 }
 
-// policyThatMoves returns the operator policy that moves queues to a node. The queues have the same virtual host and operator
+// buildMovePolicy returns the operator policy that moves queues to a node. The queues have the same virtual host and operator
 // policy. A queue obeys only one operator policy, so the new one repeats the keys of the one that it displaces.
-func (r retirement) policyThatMoves(ctx context.Context, queues []info.Queue, to string) (info.Policy, error) {
+func (r retirement) buildMovePolicy(ctx context.Context, queues []info.Queue, to string) (info.Policy, error) {
 	var names []string
 	for _, q := range queues {
 		names = append(names, regexp.QuoteMeta(q.Name))
 	}
 	moving := info.Policy{
-		VHost: queues[0].VHost, Name: movingPolicy, Pattern: "^(" + strings.Join(names, "|") + ")$", ApplyTo: "queues", Priority: math.MaxInt32,
+		VHost: queues[0].VHost, Name: tempMovePolicy, Pattern: "^(" + strings.Join(names, "|") + ")$", ApplyTo: "queues", Priority: math.MaxInt32,
 	}
 	keys := map[string]json.RawMessage{}
 	err := admin.ListOperatorPolicies.Each(ctx, r.staying, admin.Named{VHost: moving.VHost}, func(displaced info.Policy) error {
@@ -149,7 +149,7 @@ func (r retirement) policyThatMoves(ctx context.Context, queues []info.Queue, to
 // moveByPolicy moves queues that have the same virtual host, node and operator policy.
 func (r retirement) moveByPolicy(ctx context.Context, queues []info.Queue, to string) error {
 	vhost, from := queues[0].VHost, queues[0].Node
-	moving, err := r.policyThatMoves(ctx, queues, to)
+	moving, err := r.buildMovePolicy(ctx, queues, to)
 	if err != nil {
 		return err
 	}
@@ -180,11 +180,11 @@ func (r retirement) clearMovingPolicies(ctx context.Context) error {
 	node, err := r.env.Dial(ctx, r.target())
 	if err == nil {
 		defer node.Close()
-		err = clearOperatorPolicies(ctx, node, movingPolicy)
+		err = clearOperatorPolicies(ctx, node, tempMovePolicy)
 	}
 	if err != nil {
 		r.warn("a temporary operator policy may be left, which keeps queues on one node. In each virtual host that has it, run: " +
-			doctor.Command("rabbitmqctl", r.node, "clear_operator_policy", "-p", "VHOST", movingPolicy))
+			doctor.Command("rabbitmqctl", r.node, "clear_operator_policy", "-p", "VHOST", tempMovePolicy))
 	}
 	return err
 }

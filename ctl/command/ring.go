@@ -24,7 +24,7 @@ func ringCommand(name, summary string, text func(queue admin.Named, r admin.Ring
 	return command{
 		name: name, tools: []string{toolCtl, toolQueues}, group: "Replication", summary: summary, usage: "[--vhost <vhost>] <queue>",
 		details: []string{"<queue>", "name of the queue"}, least: 1, most: 1, running: true,
-		check: documentFormat,
+		check: checkDocumentFormat,
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			queue := admin.Named{VHost: c.vhost, Name: c.args[0]}
 			r, err := admin.Ring.Ask(ctx, node, queue)
@@ -40,8 +40,8 @@ func ringCommand(name, summary string, text func(queue admin.Named, r admin.Ring
 	}
 }
 
-// lag describes how far a member is behind the member that has received the most operations.
-func lag(r admin.RingInfo, m admin.RingMember) string {
+// lagText describes how far a member is behind the member that has received the most operations.
+func lagText(r admin.RingInfo, m admin.RingMember) string {
 	if !m.Answered {
 		return "no answer"
 	}
@@ -55,17 +55,17 @@ func lag(r admin.RingInfo, m admin.RingMember) string {
 	return fmt.Sprintf("%d operations behind, %d of its own not yet safe", most-m.Received, m.Received-min(m.Persisted, m.Received))
 }
 
-// window describes, after a comma, how full a member's flow-control window is. It returns "" if the window is empty or unknown.
-func window(m admin.RingMember) string {
+// windowText describes, after a comma, how full a member's flow-control window is. It returns "" if the window is empty or unknown.
+func windowText(m admin.RingMember) string {
 	if !m.Answered || m.WindowLimit <= 0 || m.Window <= 0 {
 		return ""
 	}
 	return fmt.Sprintf(", window %d%% full (%d of %d bytes)", min(100, 100*m.Window/m.WindowLimit), m.Window, m.WindowLimit)
 }
 
-// purpose describes, after a comma, a member with a special role: a temporary stand-in for a mirror that is away, or a holder of confirmed
+// specialRoleText describes, after a comma, a member with a special role: a temporary stand-in for a mirror that is away, or a holder of confirmed
 // messages that the queue may lack. It returns "" for other members.
-func purpose(m admin.RingMember) string {
+func specialRoleText(m admin.RingMember) string {
 	switch {
 	case m.Holder:
 		return ", holder of messages that the queue may lack"
@@ -75,6 +75,7 @@ func purpose(m admin.RingMember) string {
 	return ""
 }
 
+// ringText returns the output of "ring": a drawing of the members that are up, followed by a list of the others.
 func ringText(queue admin.Named, r admin.RingInfo) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s, epoch %d, view %d\n\n", format.Escape(queue.Name), r.Status, r.Epoch, r.View)
@@ -87,7 +88,7 @@ func ringText(queue admin.Named, r admin.RingInfo) string {
 		}
 	}
 	for i, m := range inside {
-		role := "mirror" + purpose(m)
+		role := "mirror" + specialRoleText(m)
 		if m.Node == r.Master && r.Status == "running" {
 			role = "master"
 		}
@@ -102,7 +103,7 @@ func ringText(queue admin.Named, r admin.RingInfo) string {
 		if i == 0 {
 			edge = " +->"
 		}
-		fmt.Fprintf(&b, "%s %s  %s, %s, %s%s\n", edge, m.Node, role, synchronised, lag(r, m), window(m))
+		fmt.Fprintf(&b, "%s %s  %s, %s, %s%s\n", edge, m.Node, role, synchronised, lagText(r, m), windowText(m))
 		if i < len(inside)-1 {
 			b.WriteString(" |      v\n")
 		}
@@ -111,7 +112,7 @@ func ringText(queue admin.Named, r admin.RingInfo) string {
 		b.WriteString(" +------+\n")
 	}
 	for _, m := range outside {
-		fmt.Fprintf(&b, "  ... %s  %s (node %s)%s\n", m.Node, m.State, m.NodeStatus, purpose(m))
+		fmt.Fprintf(&b, "  ... %s  %s (node %s)%s\n", m.Node, m.State, m.NodeStatus, specialRoleText(m))
 	}
 	return b.String()
 }

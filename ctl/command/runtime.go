@@ -33,8 +33,8 @@ var amount = regexp.MustCompile(`^-?\d+`)
 
 func badValue(text string) *usageError { return &usageError{status: exitDataErr, text: text} }
 
-// bytesOf parses an amount of memory: a whole number with an optional unit (k, kB, KiB, …). Its errors are worded as in RabbitMQ's tools.
-func bytesOf(text string) (uint64, error) {
+// parseByteSize parses an amount of memory: a whole number with an optional unit (k, kB, KiB, …). Its errors are worded as in RabbitMQ's tools.
+func parseByteSize(text string) (uint64, error) {
 	n, err := config.ParseBytes(text)
 	switch {
 	case err == nil:
@@ -66,12 +66,13 @@ func setting(keyword string) func(*call) error {
 	}
 }
 
-func watermark(c *call) (t admin.Threshold, err error) {
+// parseWatermark parses the arguments of set_vm_memory_high_watermark.
+func parseWatermark(c *call) (t admin.Threshold, err error) {
 	if err := setting("absolute")(c); err != nil {
 		return t, err
 	}
 	if len(c.args) == 2 {
-		t.Absolute, err = bytesOf(c.args[1])
+		t.Absolute, err = parseByteSize(c.args[1])
 		return t, err
 	}
 	if t.Relative, err = strconv.ParseFloat(c.args[0], 64); err != nil {
@@ -91,7 +92,7 @@ func setMemoryWatermarkCommand() command {
 			"<fraction>", "a fraction of the machine's memory",
 			"absolute <value>", "a number of bytes, or with a unit: 1GB",
 		},
-		most: anyNumber, check: func(c *call) error { _, err := watermark(c); return err },
+		most: anyNumber, check: func(c *call) error { _, err := parseWatermark(c); return err },
 		banner: line(func(c *call) string {
 			if len(c.args) == 2 {
 				return fmt.Sprintf("Setting memory threshold on %s to %s bytes ...", c.node, c.args[1])
@@ -99,7 +100,7 @@ func setMemoryWatermarkCommand() command {
 			return fmt.Sprintf("Setting memory threshold on %s to %s ...", c.node, c.args[0])
 		}),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			t, err := watermark(c)
+			t, err := parseWatermark(c)
 			if err != nil {
 				return err
 			}
@@ -108,7 +109,8 @@ func setMemoryWatermarkCommand() command {
 	}
 }
 
-func diskLimit(c *call) (t admin.Threshold, err error) {
+// parseDiskLimit parses the arguments of set_disk_free_limit.
+func parseDiskLimit(c *call) (t admin.Threshold, err error) {
 	if err := setting("mem_relative")(c); err != nil {
 		return t, err
 	}
@@ -133,7 +135,7 @@ func setDiskFreeLimitCommand() command {
 			"<disk_limit>", "a number of bytes, or with a unit: 1GB",
 			"mem_relative <fraction>", "a fraction of the machine's memory",
 		},
-		most: anyNumber, check: func(c *call) error { _, err := diskLimit(c); return err },
+		most: anyNumber, check: func(c *call) error { _, err := parseDiskLimit(c); return err },
 		banner: line(func(c *call) string {
 			if len(c.args) == 2 {
 				return fmt.Sprintf("Setting disk free limit on %s to %s times the total RAM ...", c.node, c.args[1])
@@ -141,7 +143,7 @@ func setDiskFreeLimitCommand() command {
 			return fmt.Sprintf("Setting disk free limit on %s to %s bytes ...", c.node, c.args[0])
 		}),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			t, err := diskLimit(c)
+			t, err := parseDiskLimit(c)
 			if err != nil {
 				return err
 			}

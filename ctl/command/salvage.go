@@ -11,7 +11,7 @@ import (
 // salvageLimit is the timeout of the command salvage. If it is run again, it continues where it stopped.
 const salvageLimit = 24 * time.Hour
 
-func asideColumns() []column[admin.AsideSet] {
+func quarantineColumns() []column[admin.AsideSet] {
 	type a = admin.AsideSet
 	return []column[a]{
 		fixed("set", func(a a) any { return a.Name }),
@@ -90,7 +90,7 @@ func salvage(ctx context.Context, c *call, node Client) error {
 		if err != nil {
 			return err
 		}
-		return table(c, sets, asideColumns()...)
+		return table(c, sets, quarantineColumns()...)
 	}
 	done, err := admin.PublishSalvage.Ask(ctx, node, admin.Salvage{
 		Set: c.args[0], VHost: c.text["vhost"], Queue: c.text["to-queue"], Exchange: c.text["exchange"], RoutingKey: c.text["routing-key"],

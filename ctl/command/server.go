@@ -49,12 +49,13 @@ func nodeFlags() []cli.Flag {
 	}
 }
 
+// runServer prepares the node's settings, log, cookie, registry entry and pid file, runs the node, and cleans up after it has stopped.
 func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	s, warnings, err := serverSettings(cc, env)
 	if err != nil {
 		return err
 	}
-	if err := checkData(&s, cc.String("data"), env); err != nil {
+	if err := checkDataDir(&s, cc.String("data"), env); err != nil {
 		return err
 	}
 	signal.Ignore(syscall.SIGPIPE) // the node must survive the exit of its log's reader
@@ -73,7 +74,7 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 		s.Log.Warn("the container has a new host name, so the node keeps the name that its data have; "+
 			"a full name in RABBITMQ_NODENAME would start another node", "node", s.Node)
 	}
-	if err := takeCookie(&s, env); err != nil {
+	if err := loadOrCreateCookie(&s, env); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(s.ConfigFiles, isPipe) {
@@ -159,7 +160,7 @@ func serverSettings(cc *cli.Context, env Env) (s launch.Config, warnings []confi
 		return s, nil, &exitError{exitUsage, "Error: " + err.Error()}
 	}
 	if cc.String("node") == "" && cc.String("data") == "" {
-		s.Node = continuedNode(s.Node, env)
+		s.Node = inheritedNodeName(s.Node, env)
 	}
 	if s.DataDir, err = dataDir(cc.String("data"), s.Node, env); err != nil {
 		return s, nil, err
@@ -195,7 +196,7 @@ func logWarnings(s launch.Config, warnings []config.Warning, env Env) {
 		s.Log.Warn(fmt.Sprintf("a command that begins with %q has no effect, because no shell runs the file; write NAME=VALUE", first),
 			"file", file)
 	}
-	warnUnlisted(s)
+	warnIfNotInPeerList(s)
 	warnOfVariables(s.Log, env)
 	for _, text := range env.bitnami.Omissions(s.Config.Internode.TLS.On()) {
 		s.Log.Warn(text)
@@ -218,8 +219,8 @@ func offlineSettings(cc *cli.Context, env Env) (launch.Config, error) {
 	return s, nil
 }
 
-// warnUnlisted warns if the list of peers lacks the node itself. Most often the list names it with a different host.
-func warnUnlisted(s launch.Config) {
+// warnIfNotInPeerList warns if the list of peers lacks the node itself. Most often the list names it with a different host.
+func warnIfNotInPeerList(s launch.Config) {
 	var listed []string
 	for _, p := range s.Config.Peers {
 		listed = append(listed, p.Node)

@@ -74,9 +74,9 @@ func givenCookie(s launch.Config, env Env) (secret, unused string, err error) {
 	return "", "", fmt.Errorf("the node needs its cluster's cookie: %w", err)
 }
 
-// takeCookie sets s.Cookie, and generates a cookie if the node has none. A cookie from the environment is also written to the node's cookie
+// loadOrCreateCookie sets s.Cookie, and generates a cookie if the node has none. A cookie from the environment is also written to the node's cookie
 // file, because the tools read it there.
-func takeCookie(s *launch.Config, env Env) error {
+func loadOrCreateCookie(s *launch.Config, env Env) error {
 	given, unused, err := givenCookie(*s, env)
 	if err != nil {
 		return configError(err)
@@ -93,8 +93,8 @@ func takeCookie(s *launch.Config, env Env) error {
 	return err
 }
 
-// peekCookie is takeCookie without writing any file. It clears s.CookieKnown if the start would generate a cookie.
-func peekCookie(s *launch.Config, env Env) error {
+// readCookieOnly is loadOrCreateCookie without writing any file. It clears s.CookieKnown if the start would generate a cookie.
+func readCookieOnly(s *launch.Config, env Env) error {
 	s.CookieKnown = true
 	given, _, err := givenCookie(*s, env)
 	if err != nil {

@@ -19,9 +19,9 @@ func defaultNode(env Env) (string, error) {
 	return locate.NodeName(cmp.Or(env.Getenv("RABBITMQ_NODENAME"), locate.DefaultName), env.Hostname)
 }
 
-// continuedNode returns the name that a node really has. If node is merely the default name derived from a container's generated host name,
+// inheritedNodeName returns the name that a node really has. If node is merely the default name derived from a container's generated host name,
 // that is the name of the earlier container's node whose data are on the volume. Otherwise it is node itself.
-func continuedNode(node string, env Env) string {
+func inheritedNodeName(node string, env Env) string {
 	layout, inImage := volume.Of(env.Getenv)
 	if _, host, _ := strings.Cut(env.Getenv("RABBITMQ_NODENAME"), "@"); !inImage || host != "" {
 		return node
@@ -33,9 +33,9 @@ func continuedNode(node string, env Env) string {
 }
 
 // hostOfNode returns the host on which a node runs. That is the host in its name, unless this container has inherited the name from an
-// earlier one (see continuedNode).
+// earlier one (see inheritedNodeName).
 func hostOfNode(node string, env Env) string {
-	if own, err := defaultNode(env); err == nil && continuedNode(own, env) == node {
+	if own, err := defaultNode(env); err == nil && inheritedNodeName(own, env) == node {
 		node = own
 	}
 	_, host, _ := strings.Cut(node, "@")
@@ -64,9 +64,9 @@ func dataDir(flag, node string, env Env) (string, error) {
 	return abs, nil
 }
 
-// checkData runs before anything is written to the data directory. It refuses a start if the volume is missing, is inaccessible or holds
+// checkDataDir runs before anything is written to the data directory. It refuses a start if the volume is missing, is inaccessible or holds
 // RabbitMQ's data, and collects lesser warnings in s. flag is --data.
-func checkData(s *launch.Config, flag string, env Env) error {
+func checkDataDir(s *launch.Config, flag string, env Env) error {
 	layout, inImage := volume.Of(env.Getenv)
 	node, dir := s.Node, s.DataDir
 	if err := volume.NewGuard(dir, env.Getenv).Check(); err != nil {
@@ -93,7 +93,7 @@ func checkData(s *launch.Config, flag string, env Env) error {
 	return nil
 }
 
-// recordVolumes notes which volumes hold the node's data, so that checkData refuses a later start without them.
+// recordVolumes notes which volumes hold the node's data, so that checkDataDir refuses a later start without them.
 func recordVolumes(s launch.Config, env Env) {
 	guard := volume.NewGuard(s.DataDir, env.Getenv)
 	replaced, err := guard.Record()

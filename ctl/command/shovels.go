@@ -53,8 +53,8 @@ func shovelStatusCommand() command {
 	}
 }
 
-// noShovel rewords "not found" and "no such vhost" as RabbitMQ's error for a missing shovel.
-func noShovel(c *call, err error) error {
+// rewordNoShovel rewords "not found" and "no such vhost" as RabbitMQ's error for a missing shovel.
+func rewordNoShovel(c *call, err error) error {
 	switch admin.CodeOf(err) {
 	case admin.CodeNotFound, admin.CodeNoSuchVHost:
 		return errorf(exitUnavailable, "Shovel with the given name was not found on the target node '%s' and / or virtual host '%s'", c.node, c.vhost)
@@ -75,7 +75,7 @@ func restartShovelCommand() command {
 			return fmt.Sprintf("Restarting dynamic Shovel %s in virtual host %s on node %s", c.args[0], c.vhost, c.node)
 		}),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return noShovel(c, admin.RestartJob.Do(ctx, node, shovelNamed(c)))
+			return rewordNoShovel(c, admin.RestartJob.Do(ctx, node, shovelNamed(c)))
 		}),
 	}
 }
@@ -87,7 +87,7 @@ func deleteShovelCommand() command {
 		usage:   "[--vhost <vhost>] <name>", details: []string{"<name>", "Shovel to delete"}, guides: []string{"shovel"}, least: 1, most: 1, running: true,
 		banner: line(func(c *call) string { return fmt.Sprintf("Deleting shovel %s in vhost %s", c.args[0], c.vhost) }),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return noShovel(c, admin.ClearParameter.Do(ctx, node, shovelNamed(c)))
+			return rewordNoShovel(c, admin.ClearParameter.Do(ctx, node, shovelNamed(c)))
 		}),
 	}
 }

@@ -31,7 +31,7 @@ func readConfig(s *launch.Config, flag string, env Env) ([]config.Warning, error
 	}
 	sources := config.Sources{
 		Getenv: getenv, Node: s.Node, Open: config.OpenFiles,
-		WithoutMetricsPlugin: !slices.Contains(listedNames(s.ConfigFile, env), metricsPlugin),
+		WithoutMetricsPlugin: !slices.Contains(listedPluginNames(s.ConfigFile, env), metricsPlugin),
 	}
 	for _, name := range s.ConfigFiles {
 		content, err := textfile.Read(name)

@@ -38,7 +38,7 @@ func standbyCommand(env Env) *cli.Command {
 			if n := len(strings.Fields(args)); cc.NArg() != n || slices.Contains(cc.Args().Slice(), "") {
 				return &cliUsageError{fmt.Sprintf("standby %s takes %s directory; see warren standby %[1]s --help", name, []string{"no", "one"}[n])}
 			}
-			if err := c.refuseEmpty("node", "address", "cookie-file", "primary-cookie-file"); err != nil {
+			if err := c.refuseEmptyFlags("node", "address", "cookie-file", "primary-cookie-file"); err != nil {
 				return err
 			}
 			return c.failure(run(c, cc.Context))
@@ -121,6 +121,7 @@ func (c standbyCall) source(path string) (way map[string]string, err error) {
 	return way, err
 }
 
+// follow implements "warren standby follow", which keeps copying the primary into the directory until ctx ends.
 func (c standbyCall) follow(ctx context.Context) error {
 	path, err := filepath.Abs(c.cc.Args().First())
 	if err != nil {
@@ -157,6 +158,7 @@ func (c standbyCall) follow(ctx context.Context) error {
 	return standby.Follow(ctx, path, o)
 }
 
+// promote implements "warren standby promote". It fails after a finished take-over if messages were lost or dropped in it.
 func (c standbyCall) promote(ctx context.Context) error {
 	path, progress := c.cc.Args().First(), c.showProgress("messages")
 	r, err := standby.Read(path)
@@ -195,7 +197,7 @@ func (c standbyCall) promote(ctx context.Context) error {
 	}
 	if o.DryRun {
 		c.say("The cluster of %s can take over, from a cut that is %s old", t.Target.Node, admin.Span(t.Cut.Age()))
-		c.sayOutlook(t.Cut)
+		c.sayTakeoverEstimate(t.Cut)
 		return nil
 	}
 	now, err := standby.Look(path)
@@ -206,6 +208,7 @@ func (c standbyCall) promote(ctx context.Context) error {
 	return nil
 }
 
+// unseal removes a cluster's seal, and warns of the consequences, which depend on why it was sealed.
 func (c standbyCall) unseal(ctx context.Context) error {
 	dial, err := c.dial()
 	if err != nil {

@@ -83,7 +83,7 @@ func (c standbyCall) sayStatus(s *standby.Status) {
 		c.say("A partial cut is %s old, and has %d messages in %d queues; promote --partial takes it", admin.Span(cut.Age()), cut.Messages, cut.Queues)
 	}
 	if s.Chosen != nil {
-		c.sayOutlook(s.Chosen)
+		c.sayTakeoverEstimate(s.Chosen)
 	}
 	if s.Delay != "" {
 		c.say("Warning: the round is slow: %s", s.Delay)
@@ -91,11 +91,12 @@ func (c standbyCall) sayStatus(s *standby.Status) {
 	c.sayNotes(s.Notes)
 }
 
-func (c standbyCall) sayOutlook(cut *standby.Cut) {
+func (c standbyCall) sayTakeoverEstimate(cut *standby.Cut) {
 	c.say("A take-over would bring the definitions and %d messages in %d queues (%s), and take about %s",
 		cut.Messages, cut.Queues, sizeText(cut.Bytes), admin.Span(cut.Duration()))
 }
 
+// sayTakenOver describes a finished take-over, and whether the old cluster is sealed. following says whether a follower process still runs.
 func (c standbyCall) sayTakenOver(t *standby.Takeover, following bool) {
 	share := "the"
 	if len(t.Losses)+len(t.Drops) > 0 {

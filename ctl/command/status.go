@@ -29,7 +29,7 @@ func statusCommand() command {
 			if err := checkUnit(c); err != nil {
 				return err
 			}
-			return statusFormat(c)
+			return checkStatusFormat(c)
 		},
 		banner: func(c *call) []string { return []string{fmt.Sprintf("Status of node %s ...", c.node)} },
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
@@ -37,7 +37,7 @@ func statusCommand() command {
 			if err != nil {
 				return err
 			}
-			c.warnOfDoubt(s.Knowledge)
+			c.warnIfViewUncertain(s.Knowledge)
 			switch pluginsFile := enabledPluginsFile("", c.env); c.format {
 			case format.FormatJSON:
 				return c.document(statusDocument(s, pluginsFile))
@@ -54,16 +54,16 @@ func statusCommand() command {
 	}
 }
 
-// statusFormat is documentFormat for the commands that also print Erlang's terms.
-func statusFormat(c *call) error {
+// checkStatusFormat is checkDocumentFormat for the commands that also print Erlang's terms.
+func checkStatusFormat(c *call) error {
 	if c.format == format.FormatErlang {
 		return nil
 	}
-	return documentFormat(c)
+	return checkDocumentFormat(c)
 }
 
-// documentFormat refuses the output formats that apply only to lists.
-func documentFormat(c *call) error {
+// checkDocumentFormat refuses the output formats that apply only to lists.
+func checkDocumentFormat(c *call) error {
 	if c.format == format.FormatCSV || c.format == format.FormatPretty || c.format == format.FormatErlang {
 		return &exitError{exitSoftware, fmt.Sprintf("Error: the formatter %s is for lists; %s has table and json", c.format, c.command.name)}
 	}
@@ -88,11 +88,11 @@ func inUnit(n uint64, unit string) string {
 	if unit == "bytes" {
 		return fmt.Sprintf("%d bytes", n)
 	}
-	return fixedText(float64(n)/unitSize(unit), 1e4) + " " + unit
+	return roundedText(float64(n)/unitSize(unit), 1e4) + " " + unit
 }
 
-// fixedText formats f rounded to a multiple of 1/scale.
-func fixedText(f, scale float64) string {
+// roundedText formats f rounded to a multiple of 1/scale.
+func roundedText(f, scale float64) string {
 	return format.Text(math.Round(f*scale) / scale)
 }
 
@@ -184,7 +184,7 @@ func statusResources(s *sections, n admin.NodeStatus, unit string) {
 		if n.MemoryTotal > 0 {
 			percent = 100 * float64(share.Bytes) / float64(n.MemoryTotal)
 		}
-		s.line("%s: %s (%s %%)", share.Name, inUnit(share.Bytes, unit), fixedText(percent, 100))
+		s.line("%s: %s (%s %%)", share.Name, inUnit(share.Bytes, unit), roundedText(percent, 100))
 	}
 	s.title("File Descriptors")
 	s.line("Total: %d, limit: %d", n.FilesUsed, n.FilesLimit)
@@ -263,7 +263,7 @@ func activePlugins(n admin.NodeStatus) []string {
 	if !n.Running {
 		return nil
 	}
-	return slices.Concat(where(info.Plugins(), func(name string) bool { return name != eventPlugin }), n.Plugins)
+	return slices.Concat(filter(info.Plugins(), func(name string) bool { return name != eventPlugin }), n.Plugins)
 }
 
 func fileDescriptors(n admin.NodeStatus) map[string]any {

@@ -117,12 +117,12 @@ func statusTerm(n admin.NodeStatus, pluginsFile string) format.Map {
 func clusterTerm(s admin.Cluster, cores format.Map) format.Map {
 	var alarms, listeners, versions, status, partitions format.Map
 	for _, n := range s.Nodes {
-		status = append(status, pairs(n.Name, maintenance(n))...)
+		status = append(status, pairs(n.Name, maintenanceText(n))...)
 		if !n.Running() {
 			continue
 		}
-		alarms = append(alarms, pairs(n.Name, listOf(where(s.Alarms, func(a info.Alarm) bool { return a.Node == n.Name }), alarmTerm))...)
-		listeners = append(listeners, pairs(n.Name, listOf(where(s.Listeners, func(l info.Listener) bool { return l.Node == n.Name }), listenerTerm))...)
+		alarms = append(alarms, pairs(n.Name, listOf(filter(s.Alarms, func(a info.Alarm) bool { return a.Node == n.Name }), alarmTerm))...)
+		listeners = append(listeners, pairs(n.Name, listOf(filter(s.Listeners, func(l info.Listener) bool { return l.Node == n.Name }), listenerTerm))...)
 		versions = append(versions, pairs(n.Name, format.Record(pairs("erlang_version", "none", "rabbitmq_name", "Warren",
 			"rabbitmq_version", announcedRelease(), "warren_version", n.Version)))...)
 	}
@@ -140,7 +140,7 @@ func clusterTerm(s admin.Cluster, cores format.Map) format.Map {
 	)
 }
 
-// where returns the elements that keep is true for.
-func where[T any](all []T, keep func(T) bool) []T {
+// filter returns the elements that keep is true for.
+func filter[T any](all []T, keep func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !keep(v) })
 }

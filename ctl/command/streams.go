@@ -10,26 +10,26 @@ import (
 // Commands about streams.
 
 func streamCommands() []command {
-	add := aboutStream("add_replica", "Replication", "Gives a node a copy of a stream", "Adding a replica for stream %[1]s on node %[2]s...",
+	add := streamCommand("add_replica", "Replication", "Gives a node a copy of a stream", "Adding a replica for stream %[1]s on node %[2]s...",
 		"[--vhost <vhost>] <stream> <node>", changeReplica(admin.AddMember, "Cannot add replicas to %s queues"))
-	remove := aboutStream("delete_replica", "Replication", "Takes a node's copy of a stream away", "Removing a replica of queue %[1]s on node %[2]s...",
+	remove := streamCommand("delete_replica", "Replication", "Takes a node's copy of a stream away", "Removing a replica of queue %[1]s on node %[2]s...",
 		"[--vhost <vhost>] <stream> <node>", changeReplica(admin.DeleteMember, "Cannot delete replicas from a %s queue"))
-	restart := aboutStream("restart_stream", "Replication", "Moves the leader of a stream to the preferred node, and prints the leader",
+	restart := streamCommand("restart_stream", "Replication", "Moves the leader of a stream to the preferred node, and prints the leader",
 		"Restarting stream %[1]s...", "[--vhost <vhost>] <stream> [--preferred-leader-node <node>]", restartStream)
 	restart.flags, restart.least, restart.most = []flag{{"preferred-leader-node", 0, flagText}}, 1, 1
-	status := aboutStream("stream_status", groupMonitoring, "Shows the copies of a stream, and how far each is",
+	status := streamCommand("stream_status", groupMonitoring, "Shows the copies of a stream, and how far each is",
 		"Status of stream %[1]s on node %[3]s ...", "[--vhost <vhost>] [--tracking] <stream>", streamStatus)
 	status.flags, status.least, status.most = []flag{{"tracking", 0, flagBool}}, 1, 1
 	status.tools = append(status.tools, toolDiagnostics)
 	const why = "retention comes from arguments and policies; set max-age with set_policy"
 	retention := absent("set_stream_retention_policy", "Policies", "Not supported: "+why, "", 0, anyNumber, nil, why, toolStreams)
-	return []command{add, forcible(remove), restart, status, retention}
+	return []command{add, withForceFlag(remove), restart, status, retention}
 }
 
-// aboutStream builds a command about one stream, in the same way as those about a quorum queue. banner is a format whose arguments are the
+// streamCommand builds a command about one stream, in the same way as those about a quorum queue. banner is a format whose arguments are the
 // stream, the node argument and the node that is asked.
-func aboutStream(name, group, summary, banner, usage string, run func(context.Context, *call, Client) error) command {
-	cmd := aboutQuorumQueue(name, group, summary, banner, usage, run)
+func streamCommand(name, group, summary, banner, usage string, run func(context.Context, *call, Client) error) command {
+	cmd := quorumQueueCommand(name, group, summary, banner, usage, run)
 	cmd.tools, cmd.guides, cmd.details = []string{toolStreams, toolQueues}, []string{"streams"}, []string{"<stream>", "stream name"}
 	return cmd
 }
@@ -37,14 +37,14 @@ func aboutStream(name, group, summary, banner, usage string, run func(context.Co
 // changeReplica returns the run function that adds or removes a replica. otherType is the error's format if the queue is not a stream.
 func changeReplica(action admin.Action[admin.Membership], otherType string) func(context.Context, *call, Client) error {
 	return func(ctx context.Context, c *call, node Client) error {
-		return memberError(action.Do(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: "stream", Node: c.args[1], Force: c.set["force"]}), otherType)
+		return rewordMemberError(action.Do(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: "stream", Node: c.args[1], Force: c.set["force"]}), otherType)
 	}
 }
 
 // restartStream implements restart_stream. It restarts nothing, because failed copies recover automatically. It only moves the leader to
 // the preferred node, if one is given, and prints the leader.
 func restartStream(ctx context.Context, c *call, node Client) error {
-	members, err := groupMembers(ctx, c, node, "stream", "Cannot restart a %s queue")
+	members, err := queueMembers(ctx, c, node, "stream", "Cannot restart a %s queue")
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func restartStream(ctx context.Context, c *call, node Client) error {
 }
 
 func streamStatus(ctx context.Context, c *call, node Client) error {
-	members, err := groupMembers(ctx, c, node, "stream", "Cannot get stream status of a %s queue")
+	members, err := queueMembers(ctx, c, node, "stream", "Cannot get stream status of a %s queue")
 	if err != nil {
 		return err
 	}

@@ -31,10 +31,10 @@ func syncQueueCommand() command {
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), syncLimit)
 			defer cancel()
-			done := c.showSync(ctx)
+			done := c.showSyncProgress(ctx)
 			err := admin.SyncQueue.Do(ctx, node, admin.Named{VHost: c.vhost, Name: c.args[0]})
 			done()
-			return synced(c, err)
+			return reportSyncResult(c, err)
 		}),
 	}
 }
@@ -42,9 +42,9 @@ func syncQueueCommand() command {
 // syncEvery is how often the progress of a synchronisation is asked for.
 const syncEvery = 250 * time.Millisecond
 
-// showSync draws a progress bar for the queue's synchronisation until done is called, if the output is a terminal. It polls on a connection
+// showSyncProgress draws a progress bar for the queue's synchronisation until done is called, if the output is a terminal. It polls on a connection
 // of its own, and ignores errors.
-func (c *call) showSync(ctx context.Context) (done func()) {
+func (c *call) showSyncProgress(ctx context.Context) (done func()) {
 	bar := c.progress()
 	if bar.w == nil {
 		return func() {}
@@ -104,7 +104,7 @@ func cancelSyncQueueCommand() command {
 			return []string{fmt.Sprintf("Stopping synchronising queue '%s' in vhost '%s' ...", c.args[0], c.vhost)}
 		},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			return synced(c, admin.CancelSyncQueue.Do(ctx, node, admin.Named{VHost: c.vhost, Name: c.args[0]}))
+			return reportSyncResult(c, admin.CancelSyncQueue.Do(ctx, node, admin.Named{VHost: c.vhost, Name: c.args[0]}))
 		}),
 	}
 }
@@ -136,11 +136,11 @@ func throughput(c *call) (uint64, error) {
 	if len(c.args) != 1 || c.args[0] == "none" {
 		return 0, nil // a wrong number of arguments is found elsewhere
 	}
-	return bytesOf(c.args[0])
+	return parseByteSize(c.args[0])
 }
 
-// synced turns the result of sync_queue or cancel_sync_queue into the output that RabbitMQ gives.
-func synced(c *call, err error) error {
+// reportSyncResult turns the result of sync_queue or cancel_sync_queue into the output that RabbitMQ gives.
+func reportSyncResult(c *call, err error) error {
 	switch code := admin.CodeOf(err); code {
 	case "":
 		return c.done()

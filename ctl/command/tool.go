@@ -106,9 +106,9 @@ type call struct {
 	timeout time.Duration
 	format  format.Format
 	dialled Client
-	// assumed holds the default node name if the user gave only --address. node then holds the address, until the node has reported its
+	// assumedNode holds the default node name if the user gave only --address. node then holds the address, until the node has reported its
 	// real name.
-	assumed string
+	assumedNode string
 }
 
 // tool is one of the command line tools.
@@ -214,7 +214,7 @@ func (c *call) execute(ctx context.Context) error {
 		c.printBanner()
 		return nil
 	}
-	if c.assumed != "" {
+	if c.assumedNode != "" {
 		_, _ = c.client(ctx) // the banner needs the node's name; the command reports any error later
 	}
 	if c.command.running {
@@ -302,10 +302,10 @@ func (c *call) resolve() error {
 	if err != nil {
 		return err
 	}
-	node = continuedNode(node, c.env)
+	node = inheritedNodeName(node, c.env)
 	c.node = node
 	if address := c.text["address"]; address != "" && !ok {
-		c.node, c.assumed = address, node
+		c.node, c.assumedNode = address, node
 	}
 	if c.timeout == 0 {
 		return c.timedOut()
@@ -316,7 +316,7 @@ func (c *call) resolve() error {
 // target is the node that the command line names.
 func (c *call) target() Target {
 	return Target{
-		Node: cmp.Or(c.assumed, c.node), Unnamed: c.assumed != "",
+		Node: cmp.Or(c.assumedNode, c.node), Unnamed: c.assumedNode != "",
 		Address: c.text["address"], CookieFile: c.text["cookie-file"],
 		TLS: locate.TLS{CACertFile: c.text["tls-cacertfile"], CertFile: c.text["tls-certfile"], KeyFile: c.text["tls-keyfile"]},
 	}
@@ -336,9 +336,9 @@ func (c *call) client(ctx context.Context) (Client, error) {
 		return nil, &unreachableError{Node: c.node, Reasons: []string{err.Error()}}
 	}
 	c.dialled = client
-	if c.assumed != "" {
+	if c.assumedNode != "" {
 		if status, err := admin.Status.Ask(ctx, client, admin.None{}); err == nil && status.Name != "" {
-			c.node, c.assumed = status.Name, ""
+			c.node, c.assumedNode = status.Name, ""
 		}
 	}
 	return client, nil
@@ -355,8 +355,8 @@ func (c *call) requireRunning(ctx context.Context) error {
 		return err
 	}
 	status = c.awaitCluster(ctx, client, status)
-	if c.readsOnly() && (status.Running || status.State == "paused") {
-		c.warnOfDoubt(status.Knowledge)
+	if c.isReadOnlyCommand() && (status.Running || status.State == "paused") {
+		c.warnIfViewUncertain(status.Knowledge)
 		return nil
 	}
 	if status.State == "paused" {

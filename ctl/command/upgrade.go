@@ -63,7 +63,7 @@ func postUpgradeCommand() command {
 			if err != nil {
 				return err
 			}
-			c.warnOfStayed(counts)
+			c.warnOfUnmovedMasters(counts)
 			if c.format == format.FormatJSON {
 				return c.document(mastersDocument(c.node, counts, "Number of quorum queues"))
 			}
@@ -87,7 +87,7 @@ func awaitMirrorCommand() command {
 			return []string{fmt.Sprintf("Will wait for a synchronised mirror be online for all classic mirrored queues for %d seconds...",
 				int64(c.timeout.Seconds()))}
 		},
-		run: awaitUncritical("time is up, no synchronised mirror came online for at least some classic mirrored queues", admin.CriticalQueues),
+		run: awaitSafeToStop("time is up, no synchronised mirror came online for at least some classic mirrored queues", admin.CriticalQueues),
 	}
 }
 
@@ -100,7 +100,7 @@ func mirrorCriticalCommand() command {
 		banner: func(c *call) []string {
 			return []string{fmt.Sprintf("Checking if node %s is critical for data safety of any classic mirrored queues ...", c.node)}
 		},
-		run: checkCritical(admin.CriticalQueues, criticalWords{
+		run: checkCritical(admin.CriticalQueues, criticalCheckTexts{
 			none: "Node %s reported no classic mirrored queues without online synchronised mirrors",
 			some: "Node %s reported local classic mirrored queues without online synchronised mirrors",
 			each: "%s would lose its only synchronised replica (master) if node %s is stopped",
@@ -133,7 +133,7 @@ func featureColumns() []column[admin.FeatureFlag] {
 
 func listFeaturesCommand() command {
 	return command{
-		name: "list_feature_flags", tools: readOnly(), group: "Feature flags",
+		name: "list_feature_flags", tools: readOnlyTools(), group: "Feature flags",
 		summary: "Lists feature flags",
 		usage:   "[<column> ...] [--timeout <timeout>]",
 		details: []string{"<column>", columnNames(featureColumns())},
@@ -143,7 +143,7 @@ func listFeaturesCommand() command {
 		check:   checkColumns(featureColumns()),
 		banner:  func(*call) []string { return []string{"Listing feature flags ..."} },
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			chosen, err := choose(featureColumns(), c.args, []string{"name", "state"})
+			chosen, err := chooseColumns(featureColumns(), c.args, []string{"name", "state"})
 			if err != nil {
 				return err
 			}

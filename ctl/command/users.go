@@ -138,7 +138,7 @@ func clearPasswordCommand() command {
 		details: userName(),
 		banner:  named(`Clearing password for user "%s" ...`),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return termNoSuch(admin.ClearPassword.Do(ctx, node, admin.Named{Name: c.args[0]}))
+			return noUserAsTerm(admin.ClearPassword.Do(ctx, node, admin.Named{Name: c.args[0]}))
 		}),
 	}
 }
@@ -173,7 +173,7 @@ func setUserTagsCommand() command {
 
 func listUsersCommand() command {
 	return command{
-		name: "list_users", tools: readOnly(), group: "Users",
+		name: "list_users", tools: readOnlyTools(), group: "Users",
 		summary: "Shows the users and their tags",
 		usage:   "[--no-table-headers] [--timeout <timeout>]",
 		guides:  []string{"access-control"},

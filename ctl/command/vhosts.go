@@ -59,7 +59,7 @@ func vhostColumns() []column[info.VHost] {
 
 func listVHostsCommand() command {
 	return command{
-		name: "list_vhosts", tools: readOnly(), group: groupAccess,
+		name: "list_vhosts", tools: readOnlyTools(), group: groupAccess,
 		summary: "Lists virtual hosts",
 		usage:   "[--no-table-headers] [<column> ...] [--timeout <timeout>]",
 		details: []string{"<column>", columnNames(vhostColumns())},
@@ -69,7 +69,7 @@ func listVHostsCommand() command {
 		check:   checkColumns(vhostColumns()),
 		banner:  func(*call) []string { return []string{"Listing vhosts ..."} },
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			chosen, err := choose(vhostColumns(), c.args, []string{"name"})
+			chosen, err := chooseColumns(vhostColumns(), c.args, []string{"name"})
 			if err != nil {
 				return err
 			}

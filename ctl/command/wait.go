@@ -39,6 +39,7 @@ func waitCommand() command {
 	}
 }
 
+// waitForStart implements "rabbitmqctl wait": it takes the process ID from --pid or waits for the pid file, and then waits for the node.
 func waitForStart(ctx context.Context, c *call) error {
 	pid := 0
 	if len(c.args) == 1 {
@@ -102,19 +103,19 @@ func (c *call) awaitRunningWhile(ctx context.Context, pid int) error {
 		}
 		last = status
 		if status.Forming && time.Since(reached) > min(peersGrace, c.timeout/2) {
-			return c.endsWithoutPeers(ctx, node)
+			return c.succeedIfAwaitingPeers(ctx, node)
 		}
 		if !status.Running {
 			return false, nil
 		}
 		return true, c.step(fmt.Sprintf("Applications 'rabbit_and_plugins' are running on node '%s'", c.node))
 	})
-	return c.withCause(err, last)
+	return c.withWaitReason(err, last)
 }
 
-// endsWithoutPeers lets "wait" succeed on an empty node that is only waiting for its configured peers. Installers such as kolla-ansible
+// succeedIfAwaitingPeers lets "wait" succeed on an empty node that is only waiting for its configured peers. Installers such as kolla-ansible
 // start the next host only after "wait" has returned.
-func (c *call) endsWithoutPeers(ctx context.Context, node Client) (bool, error) {
+func (c *call) succeedIfAwaitingPeers(ctx context.Context, node Client) (bool, error) {
 	absent, err := admin.AbsentPeers.Ask(ctx, node, admin.None{})
 	if err != nil || len(absent) == 0 {
 		return false, nil
@@ -140,8 +141,8 @@ func (c *call) awaitCluster(ctx context.Context, node Client, status admin.NodeS
 	return status
 }
 
-// withCause appends to the error of a wait the reason why the node was still waiting.
-func (c *call) withCause(err error, last admin.NodeStatus) error {
+// withWaitReason appends to the error of a wait the reason why the node was still waiting.
+func (c *call) withWaitReason(err error, last admin.NodeStatus) error {
 	if err == nil || last.Waiting == "" {
 		return err
 	}

@@ -95,7 +95,7 @@ func Create(dir string, nodes, portOffset int) (*Cluster, error) {
 		return nil, err
 	}
 	c, err := Open(dir)
-	if err == nil && (c.layout == want || slices.ContainsFunc(c.Nodes(), Node.used)) {
+	if err == nil && (c.layout == want || slices.ContainsFunc(c.Nodes(), Node.wasEverStarted)) {
 		if c.layout != want {
 			return nil, fmt.Errorf("%s holds a cluster of %d nodes with port offset %d; use these numbers, or another directory",
 				c.dir, c.layout.Nodes, c.layout.PortOffset)
@@ -192,8 +192,8 @@ func (n Node) URI() string { return "amqp://guest:guest@" + loopback(n.AMQPPort)
 // ConsoleURL is where browsers find the node's console.
 func (n Node) ConsoleURL() string { return "http://" + loopback(n.ManagementPort) }
 
-// used tells whether the node has ever been started.
-func (n Node) used() bool {
+// wasEverStarted tells whether the node has ever been started.
+func (n Node) wasEverStarted() bool {
 	_, err := os.Stat(n.Dir)
 	return !errors.Is(err, os.ErrNotExist)
 }

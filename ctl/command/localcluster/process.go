@@ -51,7 +51,7 @@ func (n Node) checkPorts(binary string) error {
 		l, err := net.Listen("tcp", loopback(port.number))
 		if errors.Is(err, syscall.EADDRINUSE) {
 			other := ""
-			if n.used() {
+			if n.wasEverStarted() {
 				other = " --dir OTHER" // an existing cluster cannot change its ports
 			}
 			return fmt.Errorf("port %d (%s of %s) is in use; stop what listens there, or choose other ports: %s cluster start%s --port-offset K",
@@ -145,8 +145,8 @@ func writePIDFile(file string, p locate.Process) error {
 	return nil
 }
 
-// lastLog is the end of the node's log, for the message about why it did not start.
-func (n Node) lastLog() string {
+// lastLogErrors is the end of the node's log, for the message about why it did not start.
+func (n Node) lastLogErrors() string {
 	const tail = 2048
 	f, err := os.Open(n.LogFile())
 	if err != nil {

@@ -122,7 +122,7 @@ func (r *Runner) waitUp(ctx context.Context, c *child, running int) error {
 		case <-tell:
 			r.Progress("%s is not up yet: %v; waiting for %v at most", c.node.Name, last, r.StartLimit)
 		case <-c.ended:
-			return fmt.Errorf("%s exited during startup: %s (log: %s)", c.node.Name, c.node.lastLog(), c.node.LogFile())
+			return fmt.Errorf("%s exited during startup: %s (log: %s)", c.node.Name, c.node.lastLogErrors(), c.node.LogFile())
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.Canceled) {
 				return fmt.Errorf("start %s: %w", c.node.Name, ctx.Err())
@@ -139,6 +139,7 @@ func (r *Runner) Stop(ctx context.Context) error { return r.stop(ctx, r.Nodes())
 // StopNode stops one node gracefully.
 func (r *Runner) StopNode(ctx context.Context, n Node) error { return r.stop(ctx, []Node{n}) }
 
+// stop sends SIGTERM to all the nodes and waits for them. It kills those that still run after StopLimit.
 func (r *Runner) stop(ctx context.Context, nodes []Node) error {
 	processes := map[string]locate.Process{}
 	for _, n := range nodes {
@@ -162,7 +163,7 @@ func (r *Runner) stop(ctx context.Context, nodes []Node) error {
 		if !ok {
 			continue
 		}
-		if err := waitGone(limit, p); err != nil {
+		if err := waitForExit(limit, p); err != nil {
 			if ctx.Err() != nil {
 				return fmt.Errorf("stop %s: %w", n.Name, ctx.Err())
 			}
@@ -190,13 +191,13 @@ func (r *Runner) Kill(ctx context.Context, n Node) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, killLimit)
 	defer cancel()
-	if err := waitGone(ctx, p); err != nil {
+	if err := waitForExit(ctx, p); err != nil {
 		return fmt.Errorf("kill %s: process %d is still there: %w", n.Name, p.PID, err)
 	}
 	return nil
 }
 
-func waitGone(ctx context.Context, p locate.Process) error {
+func waitForExit(ctx context.Context, p locate.Process) error {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for p.Alive() {

@@ -173,7 +173,7 @@ func (a policyAdmin) policyWarnings(ctx context.Context, t admin.PolicyTrial) ([
 	if err != nil {
 		return nil, err
 	}
-	changes, after, err := a.try(ctx, set)
+	changes, after, err := a.dryRunCommand(ctx, set)
 	if err != nil {
 		return nil, refusal(err)
 	}
@@ -181,7 +181,7 @@ func (a policyAdmin) policyWarnings(ctx context.Context, t admin.PolicyTrial) ([
 }
 
 func (a policyAdmin) clearingWarnings(ctx context.Context, t admin.PolicyTrial) ([]string, error) {
-	changes, after, err := a.try(ctx, &state.ClearPolicy{Vhost: t.Policy.VHost, Name: t.Policy.Name, Operator: t.Operator})
+	changes, after, err := a.dryRunCommand(ctx, &state.ClearPolicy{Vhost: t.Policy.VHost, Name: t.Policy.Name, Operator: t.Operator})
 	if err != nil {
 		return nil, refusal(err)
 	}

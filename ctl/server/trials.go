@@ -16,8 +16,8 @@ import (
 // maxNamedQueues is the largest number of queues that one list in the result of a trial or forecast names.
 const maxNamedQueues = 100
 
-// try returns what a command would change, and the metadata as they would be.
-func (a policyAdmin) try(ctx context.Context, cmd state.Command) ([]state.Change, *state.State, error) {
+// dryRunCommand returns what a command would change, and the metadata as they would be.
+func (a policyAdmin) dryRunCommand(ctx context.Context, cmd state.Command) ([]state.Change, *state.State, error) {
 	var image *state.Image
 	a.n.View(func(s *state.State) { image = s.Image() })
 	s := image.State()
@@ -56,7 +56,7 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 	if err != nil {
 		return out, err
 	}
-	changes, after, err := a.try(ctx, set)
+	changes, after, err := a.dryRunCommand(ctx, set)
 	if err != nil {
 		return out, refusal(err)
 	}

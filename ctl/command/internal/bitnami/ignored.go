@@ -57,13 +57,13 @@ func (e Environment) whyIgnored(name string) string {
 	switch {
 	case name == "NODE_TYPE" && e.values[name] == "queue-ram":
 		return "every node keeps its data on disk, so the type counts as queue-disc"
-	case name == "CLUSTER_NODE_NAME" && !e.joins():
+	case name == "CLUSTER_NODE_NAME" && !e.joinsCluster():
 		return "only a node with RABBITMQ_NODE_TYPE=queue-disc joins another"
-	case name == "DEFINITIONS_FILE" && !t.yes("LOAD_DEFINITIONS", false):
+	case name == "DEFINITIONS_FILE" && !t.boolValue("LOAD_DEFINITIONS", false):
 		return "RABBITMQ_LOAD_DEFINITIONS is not yes"
 	case name == "PLUGINS" && e.Getenv(prefix+"ENABLED_PLUGINS") != "rabbitmq_prometheus,"+e.values[name]:
 		return "another list of plugins is given"
-	case strings.HasPrefix(name, "LDAP_") && !t.yes("ENABLE_LDAP", false):
+	case strings.HasPrefix(name, "LDAP_") && !t.boolValue("ENABLE_LDAP", false):
 		return "RABBITMQ_ENABLE_LDAP is not yes"
 	case (strings.HasPrefix(name, "SSL_") || name == "NODE_SSL_PORT_NUMBER") && !e.hasTLS("SSL_"),
 		strings.HasPrefix(name, "MANAGEMENT_SSL_") && !e.managementHasTLS():

@@ -30,11 +30,11 @@ type translation struct {
 // too.
 func (e Environment) Settings() ([]config.Variable, error) {
 	t := &translation{Environment: e}
-	t.firstUser()
-	t.cluster()
-	t.limits()
-	t.listeners()
-	t.directory()
+	t.translateFirstUser()
+	t.translateCluster()
+	t.translateLimits()
+	t.translateListeners()
+	t.translateLDAP()
 	return t.settings, t.faults
 }
 
@@ -43,15 +43,15 @@ func (t *translation) add(key, value, variable string) {
 	t.settings = append(t.settings, config.Variable{Name: t.names[variable], Setting: config.Setting{Key: key, Value: value}})
 }
 
-// pass sets a key to the value of a variable, or to the fallback if the variable is unset. If both are empty, it sets nothing.
-func (t *translation) pass(key, variable, fallback string) {
+// addFrom sets a key to the value of a variable, or to the fallback if the variable is unset. If both are empty, it sets nothing.
+func (t *translation) addFrom(key, variable, fallback string) {
 	if value := cmp.Or(t.values[variable], fallback); value != "" {
 		t.add(key, value, variable)
 	}
 }
 
-// yes parses a boolean variable. It returns the fallback if the variable is unset or invalid, and records an error if it is invalid.
-func (t *translation) yes(variable string, fallback bool) bool {
+// boolValue parses a boolean variable. It returns the fallback if the variable is unset or invalid, and records an error if it is invalid.
+func (t *translation) boolValue(variable string, fallback bool) bool {
 	switch strings.ToLower(t.values[variable]) {
 	case "":
 		return fallback
@@ -81,18 +81,18 @@ func (e Environment) writtenForBitnami() bool {
 	return e.hasVolume || hasOwnCookie || slices.ContainsFunc(signs, func(name string) bool { return e.values[name] != "" })
 }
 
-func (t *translation) firstUser() {
+func (t *translation) translateFirstUser() {
 	if t.writtenForBitnami() {
-		t.pass("default_user", "USERNAME", defaultUser)
-		t.pass("default_pass", "PASSWORD", defaultPassword)
+		t.addFrom("default_user", "USERNAME", defaultUser)
+		t.addFrom("default_pass", "PASSWORD", defaultPassword)
 	}
-	t.pass("default_vhost", "VHOST", "")
+	t.addFrom("default_vhost", "VHOST", "")
 	for i, name := range strings.Fields(t.values["VHOSTS"]) {
 		t.add("warren.default_vhosts."+strconv.Itoa(i+1), name, "VHOSTS")
 	}
-	t.yes("MANAGEMENT_ALLOW_WEB_ACCESS", false) // only validated here; Access applies it
-	if t.yes("LOAD_DEFINITIONS", false) {
-		t.pass("load_definitions", "DEFINITIONS_FILE", filepath.Join(t.root, "app/load_definition.json"))
+	t.boolValue("MANAGEMENT_ALLOW_WEB_ACCESS", false) // only validated here; Access applies it
+	if t.boolValue("LOAD_DEFINITIONS", false) {
+		t.addFrom("load_definitions", "DEFINITIONS_FILE", filepath.Join(t.root, "app/load_definition.json"))
 		if t.values["PASSWORD"] != "" {
 			t.add("warren.load_definitions.add_default_user", "true", "PASSWORD")
 		}
@@ -104,7 +104,7 @@ func (e Environment) Access(c *config.Config) []config.Variable {
 	const variable = "MANAGEMENT_ALLOW_WEB_ACCESS"
 	t := &translation{Environment: e}
 	if e.values[variable] != "" {
-		t.add("loopback_users."+strings.ReplaceAll(c.DefaultUser, ".", `\.`), strconv.FormatBool(!t.yes(variable, false)), variable)
+		t.add("loopback_users."+strings.ReplaceAll(c.DefaultUser, ".", `\.`), strconv.FormatBool(!t.boolValue(variable, false)), variable)
 	}
 	return t.settings
 }
@@ -114,7 +114,7 @@ func (e Environment) Access(c *config.Config) []config.Variable {
 // a user has: the cluster may have been formed with other variables, or by another node.
 func (e Environment) LoopbackPassword() string {
 	t := translation{Environment: e}
-	if !e.writtenForBitnami() || e.values["PASSWORD"] == defaultPassword || t.yes("MANAGEMENT_ALLOW_WEB_ACCESS", false) {
+	if !e.writtenForBitnami() || e.values["PASSWORD"] == defaultPassword || t.boolValue("MANAGEMENT_ALLOW_WEB_ACCESS", false) {
 		return ""
 	}
 	return defaultPassword
@@ -123,7 +123,7 @@ func (e Environment) LoopbackPassword() string {
 // PasswordWarning says why the first user of a new cluster could not log in as the operator may expect, or returns "".
 func (e Environment) PasswordWarning(c *config.Config) string {
 	switch {
-	case e.joins():
+	case e.joinsCluster():
 		return ""
 	case c.LoadsDefinitions() && e.values["PASSWORD"] != "" && !c.DefinitionsAddUser:
 		return e.names["PASSWORD"] + " has no effect, because the users come from the definitions; " +
@@ -135,21 +135,21 @@ func (e Environment) PasswordWarning(c *config.Config) string {
 	return ""
 }
 
-// joins reports whether the node is to join the cluster of another. A node of the type stats, which is the default, joins none.
-func (e Environment) joins() bool {
+// joinsCluster reports whether the node is to join the cluster of another. A node of the type stats, which is the default, joins none.
+func (e Environment) joinsCluster() bool {
 	return e.values["CLUSTER_NODE_NAME"] != "" && strings.HasPrefix(e.values["NODE_TYPE"], "queue-")
 }
 
-func (t *translation) cluster() {
+func (t *translation) translateCluster() {
 	if !slices.Contains([]string{"", "stats", "queue-disc", "queue-ram"}, t.values["NODE_TYPE"]) {
 		t.fail("NODE_TYPE", "is not one of stats, queue-disc, queue-ram")
 	}
-	if t.joins() {
-		t.pass("cluster_formation.classic_config.nodes.1", "CLUSTER_NODE_NAME", "")
+	if t.joinsCluster() {
+		t.addFrom("cluster_formation.classic_config.nodes.1", "CLUSTER_NODE_NAME", "")
 		t.add("warren.cluster_formation.join_only", "true", "CLUSTER_NODE_NAME")
 	}
-	t.pass("cluster_partition_handling", "CLUSTER_PARTITION_HANDLING", "")
-	if t.yes("CLUSTER_REBALANCE", false) {
+	t.addFrom("cluster_partition_handling", "CLUSTER_PARTITION_HANDLING", "")
+	if t.boolValue("CLUSTER_REBALANCE", false) {
 		t.add("warren.auto_rebalance", "true", "CLUSTER_REBALANCE")
 	}
 }
@@ -157,14 +157,14 @@ func (t *translation) cluster() {
 // relativeLimit is the form {mem_relative, 1.0} of RABBITMQ_DISK_FREE_LIMIT.
 var relativeLimit = regexp.MustCompile(`^\{\s*mem_relative\s*,\s*(\S+?)\s*\}$`)
 
-func (t *translation) limits() {
+func (t *translation) translateLimits() {
 	if relative := relativeLimit.FindStringSubmatch(t.values["DISK_FREE_LIMIT"]); relative != nil {
 		t.add("disk_free_limit.relative", relative[1], "DISK_FREE_LIMIT")
 	} else if limit := strings.Trim(t.values["DISK_FREE_LIMIT"], `"`); limit != "" {
 		t.add("disk_free_limit.absolute", limit, "DISK_FREE_LIMIT")
 	}
-	t.pass("disk_free_limit.relative", "DISK_FREE_RELATIVE_LIMIT", "")
-	t.pass("disk_free_limit.absolute", "DISK_FREE_ABSOLUTE_LIMIT", "") // the last setting wins
+	t.addFrom("disk_free_limit.relative", "DISK_FREE_RELATIVE_LIMIT", "")
+	t.addFrom("disk_free_limit.absolute", "DISK_FREE_ABSOLUTE_LIMIT", "") // the last setting wins
 
 	const watermark = "VM_MEMORY_HIGH_WATERMARK"
 	number, isPercentage := strings.CutSuffix(t.values[watermark], "%")
@@ -173,9 +173,9 @@ func (t *translation) limits() {
 	case err == nil && isPercentage:
 		t.add("vm_memory_high_watermark.relative", fmt.Sprint(share/100), watermark)
 	case err == nil && strings.Contains(number, "."):
-		t.pass("vm_memory_high_watermark.relative", watermark, "")
+		t.addFrom("vm_memory_high_watermark.relative", watermark, "")
 	default:
-		t.pass("vm_memory_high_watermark.absolute", watermark, "")
+		t.addFrom("vm_memory_high_watermark.absolute", watermark, "")
 	}
 }
 
@@ -187,36 +187,36 @@ func (e Environment) hasTLS(group string) bool {
 // managementHasTLS reports whether the HTTP API uses TLS. Without certificate files of its own, it shares those of the AMQP listener.
 func (e Environment) managementHasTLS() bool { return e.hasTLS("SSL_") || e.hasTLS("MANAGEMENT_SSL_") }
 
-func (t *translation) listeners() {
+func (t *translation) translateListeners() {
 	if t.hasTLS("SSL_") {
-		t.pass("listeners.ssl.default", "NODE_SSL_PORT_NUMBER", "5671")
+		t.addFrom("listeners.ssl.default", "NODE_SSL_PORT_NUMBER", "5671")
 		t.tls("ssl_options.", "SSL_", "verify_none", false)
 	}
 	if !t.managementHasTLS() {
-		t.pass("management.tcp.ip", "MANAGEMENT_BIND_IP", "")
-		t.pass("management.tcp.port", "MANAGEMENT_PORT_NUMBER", "")
+		t.addFrom("management.tcp.ip", "MANAGEMENT_BIND_IP", "")
+		t.addFrom("management.tcp.port", "MANAGEMENT_PORT_NUMBER", "")
 		return
 	}
-	t.pass("management.ssl.ip", "MANAGEMENT_BIND_IP", "")
-	t.pass("management.ssl.port", "MANAGEMENT_SSL_PORT_NUMBER", "15671")
+	t.addFrom("management.ssl.ip", "MANAGEMENT_BIND_IP", "")
+	t.addFrom("management.ssl.port", "MANAGEMENT_SSL_PORT_NUMBER", "15671")
 	t.tls("management.ssl.", "MANAGEMENT_SSL_", "verify_peer", true)
 }
 
 // tls translates the variables that begin with group into the settings that begin with keys. verify and needsCertificate are the defaults.
 func (t *translation) tls(keys, group, verify string, needsCertificate bool) {
 	for _, file := range []string{"CACERTFILE", "CERTFILE", "KEYFILE"} {
-		t.pass(keys+strings.ToLower(file), group+file, t.values["SSL_"+file])
+		t.addFrom(keys+strings.ToLower(file), group+file, t.values["SSL_"+file])
 	}
-	t.pass(keys+"depth", group+"DEPTH", "")
-	t.pass(keys+"verify", group+"VERIFY", verify)
+	t.addFrom(keys+"depth", group+"DEPTH", "")
+	t.addFrom(keys+"verify", group+"VERIFY", verify)
 	verifies := cmp.Or(t.values[group+"VERIFY"], verify) == "verify_peer"
 	const required = "FAIL_IF_NO_PEER_CERT"
-	t.add(keys+strings.ToLower(required), strconv.FormatBool(t.yes(group+required, needsCertificate && verifies)), group+required)
+	t.add(keys+strings.ToLower(required), strconv.FormatBool(t.boolValue(group+required, needsCertificate && verifies)), group+required)
 }
 
-// directory translates the variables for LDAP.
-func (t *translation) directory() {
-	if !t.yes("ENABLE_LDAP", false) {
+// translateLDAP translates the variables for LDAP.
+func (t *translation) translateLDAP() {
+	if !t.boolValue("ENABLE_LDAP", false) {
 		return
 	}
 	t.add("auth_backends.1", "ldap", "ENABLE_LDAP")
@@ -224,9 +224,9 @@ func (t *translation) directory() {
 	for i, server := range strings.FieldsFunc(t.values["LDAP_SERVERS"], func(c rune) bool { return strings.ContainsRune(",; ", c) }) {
 		t.add("auth_ldap.servers."+strconv.Itoa(i+1), server, "LDAP_SERVERS")
 	}
-	t.pass("auth_ldap.port", "LDAP_SERVERS_PORT", "")
-	t.pass("auth_ldap.user_dn_pattern", "LDAP_USER_DN_PATTERN", "")
-	if t.yes("LDAP_TLS", false) {
+	t.addFrom("auth_ldap.port", "LDAP_SERVERS_PORT", "")
+	t.addFrom("auth_ldap.user_dn_pattern", "LDAP_USER_DN_PATTERN", "")
+	if t.boolValue("LDAP_TLS", false) {
 		t.add("auth_ldap.use_ssl", "true", "LDAP_TLS")
 	}
 }

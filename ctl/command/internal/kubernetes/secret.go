@@ -116,6 +116,7 @@ func nextPatch(now object, values map[string][]byte) *object {
 	return patch
 }
 
+// send reads or patches the secret, and returns its current content. It returns errConflict if the patch is based on an outdated version.
 func (s Secret) send(ctx context.Context, method string, patch *object) (answer object, _ error) {
 	var body bytes.Buffer
 	if patch != nil {

@@ -62,7 +62,7 @@ type Node struct {
 
 // Start returns when a new node serves. It first removes the directories that killed rehearsals have left in the parent.
 func Start(ctx context.Context, o Options) (_ *Node, err error) {
-	sweep(o.Parent)
+	removeStaleDirs(o.Parent)
 	if err := checkRoom(o.Parent, o.Bytes); err != nil {
 		return nil, err
 	}
@@ -82,12 +82,13 @@ func Start(ctx context.Context, o Options) (_ *Node, err error) {
 			Machine: n.machine, Log: slog.New(o.Log), LogLevel: new(slog.LevelVar), LogTail: logtail.New(io.Discard),
 		})
 	}()
-	if err := n.await(ctx); err != nil {
+	if err := n.awaitServing(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("start the temporary node: %w", err), n.Close())
 	}
 	return n, nil
 }
 
+// checkRoom returns ErrNoRoom unless the disk has room for the given bytes of messages, a quarter more, and spareBytes.
 func checkRoom(dir string, messages int64) error {
 	space, err := vfs.OS{}.Space(dir)
 	if err != nil {
@@ -122,8 +123,8 @@ func makeDir(parent string) (dir string, owner *os.File, err error) {
 	return dir, owner, nil
 }
 
-// sweep removes the directories of rehearsals whose process has ended. Directories of other users cannot be opened, and stay.
-func sweep(parent string) {
+// removeStaleDirs removes the directories of rehearsals whose process has ended. Directories of other users cannot be opened, and stay.
+func removeStaleDirs(parent string) {
 	entries, _ := os.ReadDir(parent) // checkRoom reports a bad parent
 	for _, e := range entries {
 		if ours, _ := filepath.Match(prefix+"*", e.Name()); !ours || !e.IsDir() {
@@ -141,12 +142,12 @@ func sweep(parent string) {
 	}
 }
 
-// await waits until the node answers, for at most startTimeout.
-func (n *Node) await(ctx context.Context) error {
+// awaitServing waits until the node answers, for at most startTimeout.
+func (n *Node) awaitServing(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for {
-		err := n.serves(ctx)
+		err := n.checkServing(ctx)
 		if err == nil {
 			return nil
 		}
@@ -160,7 +161,7 @@ func (n *Node) await(ctx context.Context) error {
 	}
 }
 
-func (n *Node) serves(ctx context.Context) error {
+func (n *Node) checkServing(ctx context.Context) error {
 	client, err := n.Dial(ctx)
 	if err != nil {
 		return err

@@ -29,11 +29,11 @@ func (l Layout) Check(node string, ignoreRabbitMQ bool) error {
 	own := l.DataDir(node)
 	// Data under another generated host name do not prevent the start, since a new RabbitMQ container would ignore them too. Notes reports
 	// them.
-	found := slices.DeleteFunc(l.ofRabbitMQ(), func(dir string) bool {
+	found := slices.DeleteFunc(l.rabbitMQDataDirs(), func(dir string) bool {
 		_, host, _ := strings.Cut(filepath.Base(dir), "@")
 		return dir != l.rabbitDir(node) && generatedHost.MatchString(host)
 	})
-	if len(found) > 0 && !isWarren(own) && !ignoreRabbitMQ {
+	if len(found) > 0 && !hasWarrenData(own) && !ignoreRabbitMQ {
 		return fmt.Errorf("%s\nThe node does not start, because it would have none of those users, queues and messages. "+
 			"To start empty and leave RabbitMQ's files as they are, set %s=true", RabbitMQNote(found...), IgnoreVariable)
 	}
@@ -44,11 +44,11 @@ func (l Layout) Check(node string, ignoreRabbitMQ bool) error {
 	if accessDenied(existing, unix.W_OK) {
 		return &ClosedError{existing}
 	}
-	if isWarren(own) {
+	if hasWarrenData(own) {
 		return nil
 	}
 	// An unreadable directory may hide the node's data, so the node must not start empty.
-	places := []string{filepath.Join(l.Home, ownDir), l.newBase(node)}
+	places := []string{filepath.Join(l.Home, ownDir), l.baseForNewNode(node)}
 	if !ignoreRabbitMQ {
 		places = append(places, l.mnesia(), l.BitnamiDir())
 	}
@@ -66,19 +66,20 @@ func accessDenied(dir string, right uint32) bool {
 	return errors.Is(unix.Access(dir, right|unix.X_OK), fs.ErrPermission)
 }
 
-func (l Layout) ofRabbitMQ() []string {
+// rabbitMQDataDirs returns the directories that hold data of RabbitMQ's nodes.
+func (l Layout) rabbitMQDataDirs() []string {
 	return slices.DeleteFunc(l.rabbitDirs(), func(dir string) bool { return !IsRabbitMQ(dir) })
 }
 
 // RabbitMQNote returns the message that tells the operator how to migrate RabbitMQ's data in dirs.
 func RabbitMQNote(dirs ...string) string {
-	return "RabbitMQ has left data in " + some(dirs) + ", which Warren cannot read. To bring them over, run RabbitMQ on them " +
+	return "RabbitMQ has left data in " + shortList(dirs) + ", which Warren cannot read. To bring them over, run RabbitMQ on them " +
 		"and Warren on another volume, and use 'warren adopt' (docs/migrating/adopt.md)."
 }
 
 // Misplaced returns a warning, in whole sentences, if the node's data are not on the volume, or else "".
 func (l Layout) Misplaced(node string) string {
-	own, base := l.DataDir(node), l.newBase(node)
+	own, base := l.DataDir(node), l.baseForNewNode(node)
 	if strings.HasPrefix(own, strings.TrimSuffix(base, "/"+ownDir)+"/") || filepath.Dir(own) == l.System && l.mounted(l.System) {
 		return l.OffVolume(own)
 	}
@@ -101,27 +102,27 @@ func (l Layout) OffVolume(dir string) string {
 func (l Layout) Notes(node string) (notes []string) {
 	own := l.DataDir(node)
 	var others []string
-	for _, s := range l.nodes(node) {
+	for _, s := range l.usedDataDirs(node) {
 		if s.dir != own {
 			others = append(others, s.dir)
 		}
 	}
 	if len(others) > 0 {
 		notes = append(notes, fmt.Sprintf("The volume has data that %s does not use, in %s. To run such a node, "+
-			"set RABBITMQ_NODENAME to the name of its directory.", node, some(others)))
+			"set RABBITMQ_NODENAME to the name of its directory.", node, shortList(others)))
 	}
 	if l.mounted(l.System) && !strings.HasPrefix(own, l.System+"/") {
 		notes = append(notes, fmt.Sprintf("The node does not use the volume at %s: its data are in %s. Mount the volume at %s, "+
 			"or name a data directory on it with --data.", l.System, own, l.Home))
 	}
-	if found := l.ofRabbitMQ(); len(found) > 0 {
+	if found := l.rabbitMQDataDirs(); len(found) > 0 {
 		notes = append(notes, RabbitMQNote(found...))
 	}
 	return notes
 }
 
-// some lists the first few directories for a message, and counts the rest.
-func some(dirs []string) string {
+// shortList lists the first few directories for a message, and counts the rest.
+func shortList(dirs []string) string {
 	const most = 5
 	if len(dirs) > most {
 		return fmt.Sprintf("%s and %d more", strings.Join(dirs[:most], ", "), len(dirs)-most)

@@ -170,16 +170,16 @@ func (g Guard) Record() (replaced []string, err error) {
 		}
 	}
 	for _, d := range onVolumes {
-		if fault := g.keepNote(d, tokens); fault != nil {
+		if fault := g.ensureNote(d, tokens); fault != nil {
 			err = errors.Join(err, fmt.Errorf("note the volume at %s: %w", d.point, fault))
 		}
 	}
 	return replaced, err
 }
 
-// keepNote makes sure that a directory on a volume has a note. It writes nothing if the note is current, since the disk may be full. tokens
+// ensureNote makes sure that a directory on a volume has a note. It writes nothing if the note is current, since the disk may be full. tokens
 // maps each directory to its known token.
-func (g Guard) keepNote(d dependency, tokens map[string]string) error {
+func (g Guard) ensureNote(d dependency, tokens map[string]string) error {
 	files := g.noteFiles(d)
 	if i := slices.IndexFunc(files, func(file string) bool { _, exists := readNote(file); return exists }); i >= 0 {
 		if n, _ := readNote(files[i]); n.describes(d.dir) {

@@ -81,8 +81,8 @@ func (l Layout) mounted(dir string) bool {
 	return err == nil || slices.Contains(l.Mounts, dir)
 }
 
-// newBase returns the directory in which a new node creates its data directory, chosen so that the data lie on the mounted volume.
-func (l Layout) newBase(node string) string {
+// baseForNewNode returns the directory in which a new node creates its data directory, chosen so that the data lie on the mounted volume.
+func (l Layout) baseForNewNode(node string) string {
 	usual, theirs := filepath.Join(l.Home, ownDir), l.rabbitDir(node)
 	switch {
 	case l.Base == "" && (l.mounted(usual) || l.mounted(filepath.Join(usual, node))):
@@ -97,25 +97,25 @@ func (l Layout) newBase(node string) string {
 	return usual
 }
 
-// stored is a data directory that a node has used.
-type stored struct {
+// usedDataDir is a data directory that a node has used.
+type usedDataDir struct {
 	datadir.Identity
 	dir string
 }
 
-// nodes lists the existing data directories in every place that any release would have chosen with any mounts, the preferred place first.
-func (l Layout) nodes(node string) (all []stored) {
-	bases := []string{l.newBase(node), l.Base}
+// usedDataDirs lists the existing data directories in every place that any release would have chosen with any mounts, the preferred place first.
+func (l Layout) usedDataDirs(node string) (all []usedDataDir) {
+	bases := []string{l.baseForNewNode(node), l.Base}
 	for _, dir := range slices.Concat([]string{l.Home, l.mnesia(), l.Base}, l.bitnamiDirs(), l.rabbitDirs()) {
 		if dir != "" {
 			bases = append(bases, filepath.Join(dir, ownDir))
 		}
 	}
 	for _, dir := range children(append(bases, l.mnesia(), l.Home, l.System)...) {
-		if strings.Contains(filepath.Base(dir), "@") && isWarren(dir) {
+		if strings.Contains(filepath.Base(dir), "@") && hasWarrenData(dir) {
 			id, _ := datadir.ReadIdentity(dir) // the node's start reports an unreadable identity
 			id.Node = filepath.Base(dir)
-			all = append(all, stored{id, dir})
+			all = append(all, usedDataDir{id, dir})
 		}
 	}
 	return all
@@ -130,6 +130,7 @@ func (l Layout) rabbitDirs() []string {
 	return all
 }
 
+// children returns the paths of all entries of the directories that are not regular files, without duplicates.
 func children(dirs ...string) (all []string) {
 	for _, dir := range dirs {
 		entries, _ := os.ReadDir(dir) // most do not exist, and Check refuses unreadable ones
@@ -149,7 +150,7 @@ func hasAny(dir string, names ...string) bool {
 	})
 }
 
-func isWarren(dir string) bool { return hasAny(dir, "node") }
+func hasWarrenData(dir string) bool { return hasAny(dir, "node") }
 
 // IsRabbitMQ says whether a directory has the data of a node of RabbitMQ, with Mnesia or with Khepri.
 func IsRabbitMQ(dir string) bool {
@@ -164,7 +165,7 @@ var generatedHost = regexp.MustCompile(`^[0-9a-f]{12}$|-[bcdfghj-np-tv-xz24-9]{8
 func (l Layout) Name(node string) string {
 	prefix, _, _ := strings.Cut(node, "@")
 	last := datadir.Identity{Node: node}
-	for _, s := range l.nodes(node) {
+	for _, s := range l.usedDataDirs(node) {
 		if s.Node == node {
 			return node
 		}
@@ -177,10 +178,10 @@ func (l Layout) Name(node string) string {
 
 // DataDir is the directory that has the node's data, or is going to have them.
 func (l Layout) DataDir(node string) string {
-	for _, s := range l.nodes(node) {
+	for _, s := range l.usedDataDirs(node) {
 		if s.Node == node {
 			return s.dir
 		}
 	}
-	return filepath.Join(l.newBase(node), node)
+	return filepath.Join(l.baseForNewNode(node), node)
 }

@@ -20,21 +20,21 @@ const (
 )
 
 // gaugeColumns names the gauges of each kind of object. A sample for the console's charts is a row of numbers: first these gauges
-// ("levels"), then one counter for each message operation (info.Deed, such as a publish or an acknowledgement), and then appendedColumns.
+// ("levels"), then one counter for each message operation (info.Deed, such as a publish or an acknowledgement), and then extraColumns.
 var gaugeColumns = map[string][]string{
 	admin.SeriesNode:  {"mem_used", "fd_used", "sockets_used", "proc_used", "disk_free"},
 	admin.SeriesQueue: {"messages_ready", "messages_unacknowledged"},
 	admin.SeriesVHost: {"messages_ready", "messages_unacknowledged", admin.UnknownQueues},
 }
 
-// appendedColumns come after the counters of message operations, so that older stored samples, which lack them, keep their layout.
-var appendedColumns = map[string][]string{
+// extraColumns come after the counters of message operations, so that older stored samples, which lack them, keep their layout.
+var extraColumns = map[string][]string{
 	admin.SeriesNode:  slices.Concat(admin.VitalCounters, admin.VitalLevels),
 	admin.SeriesQueue: {admin.OldestAge, admin.Delayed},
 	admin.SeriesVHost: {admin.Delayed},
 }
 
-func firstAppendedColumn(kind string) int { return len(gaugeColumns[kind]) + int(info.Deeds) }
+func extraStart(kind string) int { return len(gaugeColumns[kind]) + int(info.Deeds) }
 
 // sampleOf puts an object's figures in the order of seriesColumns.
 func sampleOf(levels []int64, m info.Messages, late ...int64) []int64 {
@@ -49,7 +49,7 @@ func sampleOf(levels []int64, m info.Messages, late ...int64) []int64 {
 	return figures
 }
 
-// vitalFigures returns the values of a node's appendedColumns.
+// vitalFigures returns the values of a node's extraColumns.
 func vitalFigures(t vitals.Totals) (figures []int64) {
 	for _, h := range []vitals.Histogram{t.Confirms, t.DiskCommits, t.MetadataCommits, t.AllRoundTrips} {
 		figures = append(figures, int64(h.Count), int64(h.Seconds*1e6))
@@ -64,9 +64,9 @@ func vitalFigures(t vitals.Totals) (figures []int64) {
 // seriesKinds tells the store, for each kind of object, which nodes sample it and which columns are gauges rather than counters.
 func seriesKinds() map[string]series.Kind {
 	return map[string]series.Kind{
-		admin.SeriesNode:  {Home: series.Fixed, Levels: len(gaugeColumns[admin.SeriesNode]), Vital: true, LateLevel: firstAppendedColumn(admin.SeriesNode) + len(admin.VitalCounters)},
+		admin.SeriesNode:  {Home: series.Fixed, Levels: len(gaugeColumns[admin.SeriesNode]), Vital: true, LateLevel: extraStart(admin.SeriesNode) + len(admin.VitalCounters)},
 		admin.SeriesQueue: {Home: series.Moving, Levels: len(gaugeColumns[admin.SeriesQueue]), LateLevel: arrivalColumn},
-		admin.SeriesVHost: {Home: series.Everywhere, Levels: len(gaugeColumns[admin.SeriesVHost]), Vital: true, LateLevel: firstAppendedColumn(admin.SeriesVHost)},
+		admin.SeriesVHost: {Home: series.Everywhere, Levels: len(gaugeColumns[admin.SeriesVHost]), Vital: true, LateLevel: extraStart(admin.SeriesVHost)},
 	}
 }
 
@@ -79,7 +79,7 @@ func seriesColumns(kind string) []string {
 	for d := range info.Deeds {
 		columns = append(columns, d.String())
 	}
-	return append(columns, appendedColumns[kind]...)
+	return append(columns, extraColumns[kind]...)
 }
 
 // storeOf returns the store for a kind of samples. Connections and channels have a separate store that is not shared, because they end with

@@ -50,11 +50,11 @@ func diagnosticCommand(name, summary, usage string, banner string, run func(cont
 
 const timeoutUsage = "[--timeout <timeout>]"
 
-// checkFailed returns the error of a failed check. Its text goes to standard error, unless --silent is given.
-func (c *call) checkFailed(text string) error { return c.checkFailedWith(text, nil) }
+// failCheck returns the error of a failed check. Its text goes to standard error, unless --silent is given.
+func (c *call) failCheck(text string) error { return c.failCheckWith(text, nil) }
 
-// checkFailedWith is unhealthy with additional keys for the JSON output.
-func (c *call) checkFailedWith(text string, more fields) error {
+// failCheckWith is unhealthy with additional keys for the JSON output.
+func (c *call) failCheckWith(text string, more fields) error {
 	switch {
 	case c.format == format.FormatJSON:
 		return c.failure(exitUnavailable, strings.TrimPrefix(text, "Error:\n"), more)
@@ -65,10 +65,10 @@ func (c *call) checkFailedWith(text string, more fields) error {
 }
 
 // result prints the outcome of a check that has passed.
-func (c *call) result(text string) error { return c.checkPassedWith(text, fields{}) }
+func (c *call) result(text string) error { return c.passCheckWith(text, fields{}) }
 
-// checkPassedWith is result with additional keys for the JSON output.
-func (c *call) checkPassedWith(text string, more fields) error {
+// passCheckWith is result with additional keys for the JSON output.
+func (c *call) passCheckWith(text string, more fields) error {
 	if c.format == format.FormatJSON {
 		more["result"] = "ok"
 		return c.document(more)
@@ -105,7 +105,7 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 			}
 			if doubt := knowledge.Doubt(); doubt != "" && !local {
 				if check && len(all) == 0 {
-					return c.checkFailed("Error:\nWhether the cluster has alarms is unknown. " + doubt)
+					return c.failCheck("Error:\nWhether the cluster has alarms is unknown. " + doubt)
 				}
 				c.warnIfViewUncertain(knowledge)
 				kind = "local alarms"
@@ -123,9 +123,9 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 			case !check:
 				return c.message(strings.Join(all, "\n"))
 			case local:
-				return c.checkFailedWith(fmt.Sprintf("Error:\nNode %s reported the following local alarms:\n%s", c.node, strings.Join(all, "\n")), byPlace)
+				return c.failCheckWith(fmt.Sprintf("Error:\nNode %s reported the following local alarms:\n%s", c.node, strings.Join(all, "\n")), byPlace)
 			}
-			return c.checkFailedWith(fmt.Sprintf("Error:\nNode %s reported the following alarms:\n%s", c.node, strings.Join(all, "\n")), byPlace)
+			return c.failCheckWith(fmt.Sprintf("Error:\nNode %s reported the following alarms:\n%s", c.node, strings.Join(all, "\n")), byPlace)
 		})
 }
 
@@ -143,7 +143,7 @@ func runningCommand(name, summary, banner string) command {
 		}
 		switch {
 		case !s.Running && name == "check_running":
-			return c.checkFailed("Error:\n" + text)
+			return c.failCheck("Error:\n" + text)
 		case name == "is_running" && c.format == format.FormatJSON:
 			return c.document(map[string]any{"message": text, "result": s.Running})
 		}
@@ -192,10 +192,10 @@ func checkPortListenerCommand() command {
 				return err
 			}
 			if port, _ := strconv.ParseUint(c.args[0], 10, 32); health.ListensOn(s.Listeners, port) { // validated by cmd.check
-				return c.checkPassedWith(fmt.Sprintf("A listener for port %s is running on node %s.", c.args[0], c.node),
+				return c.passCheckWith(fmt.Sprintf("A listener for port %s is running on node %s.", c.args[0], c.node),
 					fields{"node": c.node, "port": c.args[0]})
 			}
-			return c.checkFailedWith(fmt.Sprintf("No listener for port %s is active on node %s. Found listeners that use the following ports: %s",
+			return c.failCheckWith(fmt.Sprintf("No listener for port %s is active on node %s. Found listeners that use the following ports: %s",
 				c.args[0], c.node, ports(s.Listeners)), fields{
 				"missing": c.args[0], "listeners": listenerDocuments(s.Listeners),
 				"ports": listOf(s.Listeners, func(l info.Listener) int { return int(l.Port) }),
@@ -224,10 +224,10 @@ func checkProtocolListenerCommand() command {
 			}
 			listens, found := health.ListensFor(s.Listeners, c.args[0])
 			if listens {
-				return c.checkPassedWith(fmt.Sprintf("A listener for protocol %s is running on node %s.", health.Protocol(c.args[0]), c.node),
+				return c.passCheckWith(fmt.Sprintf("A listener for protocol %s is running on node %s.", health.Protocol(c.args[0]), c.node),
 					fields{"node": c.node, "protocol": health.Protocol(c.args[0])})
 			}
-			return c.checkFailedWith(fmt.Sprintf("Error:\nNo listener for protocol %s is active on node %s. Found listeners for the following protocols: %s",
+			return c.failCheckWith(fmt.Sprintf("Error:\nNo listener for protocol %s is active on node %s. Found listeners for the following protocols: %s",
 				c.args[0], c.node, strings.Join(found, ", ")),
 				fields{"missing": health.Protocol(c.args[0]), "listeners": listenerDocuments(s.Listeners), "protocols": textList(found)})
 		})
@@ -253,7 +253,7 @@ func checkPortConnectivityCommand() command {
 				return errAppStopped()
 			}
 			if !s.Running {
-				return c.checkFailed(fmt.Sprintf("Error:\nNode %s accepts no clients: it is %s", c.node, s.State))
+				return c.failCheck(fmt.Sprintf("Error:\nNode %s accepts no clients: it is %s", c.node, s.State))
 			}
 			// The kernel completes a TCP handshake even if the node has no file descriptor to accept it, so that case needs a check of its
 			// own.
@@ -262,7 +262,7 @@ func checkPortConnectivityCommand() command {
 				return err
 			}
 			if len(short) > 0 && !short[0].Silent {
-				return c.checkFailed(fmt.Sprintf("Error:\nNode %s accepts no connections: it has used up the file descriptors for clients", c.node))
+				return c.failCheck(fmt.Sprintf("Error:\nNode %s accepts no connections: it has used up the file descriptors for clients", c.node))
 			}
 			var failed []string
 			for _, l := range s.Listeners {
@@ -271,10 +271,10 @@ func checkPortConnectivityCommand() command {
 				}
 			}
 			if len(failed) > 0 {
-				return c.checkFailed(fmt.Sprintf("Error:\nConnection to ports of the following listeners on node %s failed: %s",
+				return c.failCheck(fmt.Sprintf("Error:\nConnection to ports of the following listeners on node %s failed: %s",
 					c.node, strings.Join(failed, ", ")))
 			}
-			return c.checkPassedWith(fmt.Sprintf("Successfully connected to ports %s on node %s.", ports(s.Listeners), c.node),
+			return c.passCheckWith(fmt.Sprintf("Successfully connected to ports %s on node %s.", ports(s.Listeners), c.node),
 				fields{"node": c.node, "listeners": listenerDocuments(s.Listeners)})
 		})
 }
@@ -306,7 +306,7 @@ func checkVirtualHostsCommand() command {
 				return err
 			}
 			if trouble != "" {
-				return c.checkFailed(fmt.Sprintf("Error:\nThe vhosts on node %s are not running: %s", c.node, trouble))
+				return c.failCheck(fmt.Sprintf("Error:\nThe vhosts on node %s are not running: %s", c.node, trouble))
 			}
 			c.warnOutOfService(s)
 			return c.result(fmt.Sprintf("Node %s reported all vhosts as running", c.node))
@@ -330,7 +330,7 @@ func checkInServiceCommand() command {
 }
 
 func (c *call) outOfService(s admin.Service) error {
-	return c.checkFailed(fmt.Sprintf("Error:\nNode %s does not serve clients: %s", c.node, s.Refusals[0].Text))
+	return c.failCheck(fmt.Sprintf("Error:\nNode %s does not serve clients: %s", c.node, s.Refusals[0].Text))
 }
 
 func listenersCommand() command {

@@ -22,7 +22,7 @@ func metadataCheck(name, summary string, needsVHost bool) command {
 			}
 			// A negative age means that the node has not been in contact with a majority yet.
 			if cluster.Knowledge.Age < 0 {
-				return c.checkFailed(fmt.Sprintf("Error:\nNode %s has not reached a majority since it started", c.node))
+				return c.failCheck(fmt.Sprintf("Error:\nNode %s has not reached a majority since it started", c.node))
 			}
 			if needsVHost {
 				found := false
@@ -30,7 +30,7 @@ func metadataCheck(name, summary string, needsVHost bool) command {
 					return err
 				}
 				if !found {
-					return c.checkFailed(fmt.Sprintf("Error:\nThe metadata on node %s have no virtual host", c.node))
+					return c.failCheck(fmt.Sprintf("Error:\nThe metadata on node %s have no virtual host", c.node))
 				}
 			}
 			return c.result(fmt.Sprintf("Metadata store on node %s has completed its initialization", c.node))

@@ -23,11 +23,11 @@ import (
 // messagesCall is one run of a subcommand.
 type messagesCall struct {
 	*call
-	cc               *cli.Context
-	queue            string
-	conditions       selection.Selection
-	cluster          *redialingNode
-	extraTextMatches int // further messages that --text would match, but --body does not; see selection.Found
+	cc         *cli.Context
+	queue      string
+	conditions selection.Selection
+	cluster    *redialingNode
+	moreAsText int // further messages that --text would match, but --body does not; see selection.Found
 }
 
 // conditionFlags lists the flags that select messages, as pairs of the name in the HTTP API and the help text.
@@ -140,8 +140,8 @@ func (c *messagesCall) hasCondition() bool {
 }
 
 func (c *messagesCall) sayExtraTextMatches() {
-	if c.extraTextMatches > 0 {
-		print(c.env.Stderr, fmt.Sprintf("%d more would match with --text in place of --body: JSON has escaped the text there, or AMQP 1.0 has encoded it.\n", c.extraTextMatches))
+	if c.moreAsText > 0 {
+		print(c.env.Stderr, fmt.Sprintf("%d more would match with --text in place of --body: JSON has escaped the text there, or AMQP 1.0 has encoded it.\n", c.moreAsText))
 	}
 }
 

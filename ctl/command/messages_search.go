@@ -41,7 +41,7 @@ func (c *messagesCall) search(ctx context.Context, s selection.Search, each func
 		progress.end()
 		err := each(found)
 		examined += found.Examined
-		c.extraTextMatches += found.MoreAsText
+		c.moreAsText += found.MoreAsText
 		progress.draw(messageProgressBar(examined, found.Horizon.Messages, began))
 		return err
 	})

@@ -80,7 +80,7 @@ func (c *messagesCall) runTask(ctx context.Context, dest *selection.Destination)
 		}
 	}
 	progress.end()
-	c.extraTextMatches = t.MoreAsText
+	c.moreAsText = t.MoreAsText
 	return c.sayOutcome(ctx, &t)
 }
 

@@ -73,7 +73,7 @@ func checkReadyCommand() command {
 				return err
 			}
 			if len(awaited) > 0 {
-				return c.checkFailed(fmt.Sprintf("Error:\nNode %s is still copying queues (%d), such as '%s' in vhost '%s'",
+				return c.failCheck(fmt.Sprintf("Error:\nNode %s is still copying queues (%d), such as '%s' in vhost '%s'",
 					c.node, len(awaited), awaited[0].Name, awaited[0].VHost))
 			}
 			return c.result(fmt.Sprintf("Node %s is ready", c.node))

@@ -72,9 +72,9 @@ func checkMembership(c *call) error {
 	return nil
 }
 
-// rewordMemberError rewords the errors of a request about one queue. otherType is the message for a queue of the wrong type, with %s for that
+// memberError rewords the errors of a request about one queue. otherType is the message for a queue of the wrong type, with %s for that
 // type.
-func rewordMemberError(err error, otherType string) error {
+func memberError(err error, otherType string) error {
 	switch admin.CodeOf(err) {
 	case admin.CodeNotFound, admin.CodeNoSuchVHost:
 		return errorf(exitUnavailable, "not_found")
@@ -88,7 +88,7 @@ func rewordMemberError(err error, otherType string) error {
 // is not.
 func queueMembers(ctx context.Context, c *call, node Client, kind, otherType string) ([]admin.MemberState, error) {
 	all, err := admin.MemberStatus.All(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: kind})
-	return all, rewordMemberError(err, otherType)
+	return all, memberError(err, otherType)
 }
 
 // changeMember returns the run function that adds or deletes a member of a queue of the type kind.
@@ -98,7 +98,7 @@ func changeMember(action admin.Action[admin.Membership], kind string) func(conte
 		if code := admin.CodeOf(err); code == admin.CodeNotFound || code == admin.CodeNoSuchVHost {
 			return &exitError{exitDataErr, fmt.Sprintf("queue '%s' was not found in virtual host '%s'", c.args[0], c.vhost)}
 		}
-		return rewordMemberError(err, "Cannot add members to a %s queue") // RabbitMQ says "add" for both commands
+		return memberError(err, "Cannot add members to a %s queue") // RabbitMQ says "add" for both commands
 	}
 }
 
@@ -144,7 +144,7 @@ func peekQuorum(ctx context.Context, c *call, node Client) error {
 	_, err := admin.MemberStatus.All(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: "quorum"})
 	classic := admin.CodeOf(err) == admin.CodeQueueType && admin.TextOf(err) == "classic"
 	if err != nil && !classic {
-		return rewordMemberError(err, "Cannot peek into a %s queue")
+		return memberError(err, "Cannot peek into a %s queue")
 	}
 	position, _ := strconv.Atoi(c.args[1]) // validated by the command's check
 	found, err := admin.Peek.All(ctx, node, admin.PeekQuery{VHost: c.vhost, Name: c.args[0], Offset: position - 1, Count: 1, Truncate: peekBytes})
@@ -391,7 +391,7 @@ func checkCritical(request admin.Query[admin.None, admin.Critical], words critic
 			list = append(list, map[string]any{"name": q.Name, "readable_name": q.ReadableName, "type": q.Type, "virtual_host": q.VirtualHost})
 		}
 		if c.format != format.FormatJSON {
-			return c.checkFailed(strings.Join(lines, "\n"))
+			return c.failCheck(strings.Join(lines, "\n"))
 		}
 		text, err := format.JSON(map[string]any{"result": "error", "queues": list, "message": message})
 		if err != nil {

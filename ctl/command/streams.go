@@ -37,7 +37,7 @@ func streamCommand(name, group, summary, banner, usage string, run func(context.
 // changeReplica returns the run function that adds or removes a replica. otherType is the error's format if the queue is not a stream.
 func changeReplica(action admin.Action[admin.Membership], otherType string) func(context.Context, *call, Client) error {
 	return func(ctx context.Context, c *call, node Client) error {
-		return rewordMemberError(action.Do(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: "stream", Node: c.args[1], Force: c.set["force"]}), otherType)
+		return memberError(action.Do(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: "stream", Node: c.args[1], Force: c.set["force"]}), otherType)
 	}
 }
 

@@ -30,9 +30,9 @@ type rotated struct {
 	path     string
 	settings config.Log
 
-	mu  sync.Mutex
-	out *timberjack.Logger
-	due time.Time // time of the next rotation by date; zero: never
+	mu           sync.Mutex
+	out          *timberjack.Logger
+	nextRotation time.Time // time of the next rotation by date; zero: never
 	// open identifies the file that out writes to, or is nil if that is unknown. size is the file's size after the last line.
 	open os.FileInfo
 	size int64
@@ -48,7 +48,7 @@ func OpenFile(path string, settings config.Log, notice func(dropped int) []byte)
 	if r.size > 0 { // catch up on a rotation that was missed while the node was down
 		last = r.open.ModTime()
 	}
-	r.due = settings.Date.After(last)
+	r.nextRotation = settings.Date.After(last)
 	return &File{Outlet: NewOutlet(r, notice), rotated: r}, nil
 }
 
@@ -79,8 +79,8 @@ func (f *rotated) reopen() error {
 	return nil
 }
 
-// follow reopens the file if another program, such as logrotate, has moved, replaced or emptied it.
-func (f *rotated) follow() error {
+// reopenIfReplaced reopens the file if another program, such as logrotate, has moved, replaced or emptied it.
+func (f *rotated) reopenIfReplaced() error {
 	now, err := os.Stat(f.path)
 	if err == nil && os.SameFile(now, f.open) && now.Size() >= f.size {
 		f.size = now.Size()
@@ -93,11 +93,11 @@ func (f *rotated) follow() error {
 func (f *rotated) Write(line []byte) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := f.follow(); err != nil {
+	if err := f.reopenIfReplaced(); err != nil {
 		return 0, err
 	}
-	if now := time.Now(); !f.due.IsZero() && !now.Before(f.due) {
-		f.due = f.settings.Date.After(now)
+	if now := time.Now(); !f.nextRotation.IsZero() && !now.Before(f.nextRotation) {
+		f.nextRotation = f.settings.Date.After(now)
 		_ = f.rotate() // on failure, the line goes to the old file or reports its own error
 	}
 	n, err := f.out.Write(line)

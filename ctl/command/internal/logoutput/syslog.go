@@ -125,7 +125,7 @@ func (s *Syslog) send(ctx context.Context) {
 	server := syslogServer{
 		network: s.settings.Transport, address: net.JoinHostPort(s.settings.Host, strconv.Itoa(int(s.settings.Port))),
 	}
-	defer server.hangUp()
+	defer server.disconnect()
 	var reported time.Time
 	for {
 		select {
@@ -170,12 +170,12 @@ func (s *syslogServer) send(message []byte) (err error) {
 		_, err = s.conn.Write(message)
 	}
 	if err != nil {
-		s.hangUp()
+		s.disconnect()
 	}
 	return err
 }
 
-func (s *syslogServer) hangUp() {
+func (s *syslogServer) disconnect() {
 	if s.conn != nil {
 		_ = s.conn.Close() // nothing more is sent either way
 		s.conn = nil

@@ -39,6 +39,7 @@ func newAPI(o *options) (*api, error) {
 	return a, nil
 }
 
+// tlsOf builds the TLS configuration from the --ssl-* options.
 func tlsOf(o *options) (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: o.flag("ssl-insecure")} //nolint:gosec // the user asks for it
 	if file := *o.text["ssl-ca-cert-file"]; file != "" {

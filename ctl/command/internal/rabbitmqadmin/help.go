@@ -14,14 +14,14 @@ func Help() string {
 func commands() string {
 	var b strings.Builder
 	var all []string
-	for _, l := range lists {
+	for _, l := range listKinds {
 		all = append(all, l.name)
 	}
 	fmt.Fprintf(&b, "Subcommands:\n\n  list %s [COLUMN ...]\n  show overview [COLUMN ...]\n", strings.Join(all, "|"))
-	for _, k := range kinds {
+	for _, k := range objectKinds {
 		fmt.Fprintf(&b, "  declare %s%s\n", k.name, describe(k.declared))
 	}
-	for _, k := range kinds {
+	for _, k := range objectKinds {
 		by := k.deletedBy
 		if by == nil {
 			by = required("name")
@@ -40,6 +40,7 @@ A configuration file has a section for each node, with the long options as lines
 	return b.String()
 }
 
+// describe formats a command's arguments for the help, with the optional ones in brackets.
 func describe(all []argument) string {
 	var needed, others []string
 	for _, a := range all {
@@ -59,10 +60,10 @@ func describe(all []argument) string {
 // completion is a script for bash.
 func completion() string {
 	var listed, made []string
-	for _, l := range lists {
+	for _, l := range listKinds {
 		listed = append(listed, l.name)
 	}
-	for _, k := range kinds {
+	for _, k := range objectKinds {
 		made = append(made, k.name)
 	}
 	return fmt.Sprintf(`_rabbitmqadmin() {

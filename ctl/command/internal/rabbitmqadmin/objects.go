@@ -8,19 +8,18 @@ import (
 	"strings"
 )
 
-// lists describes the objects that "list" accepts: their path below /api, and their default columns.
-var lists = []struct{ name, path, columns string }{
+// listKinds describes the objects that "list" accepts: their path below /api, and their default columns.
+var listKinds = []struct{ name, path, columns string }{
 	{"connections", "connections", "name,user,channels"}, {"channels", "channels", "name,user"}, {"consumers", "consumers", ""},
 	{"exchanges", "exchanges", "name,type"}, {"queues", "queues", "name,messages"}, {"bindings", "bindings", "source,destination,routing_key"},
 	{"users", "users", ""}, {"vhosts", "vhosts", "name,messages"}, {"permissions", "permissions", ""}, {"nodes", "nodes", "name,type,mem_used"},
 	{"parameters", "parameters", ""}, {"policies", "policies", ""}, {"operator_policies", "operator-policies", ""}, {"vhost_limits", "vhost-limits", ""},
 }
 
-// inVHost are the lists that --vhost restricts.
-var inVHost = []string{"exchanges", "queues", "bindings", "policies", "operator_policies", "consumers"}
+// vhostScopedLists are the lists that --vhost restricts.
+var vhostScopedLists = []string{"exchanges", "queues", "bindings", "policies", "operator_policies", "consumers"}
 
-// argument describes a NAME=VALUE argument of a command. usual is its default as JSON; if that is empty, an argument that is not given is
-// omitted.
+// argument describes a NAME=VALUE argument of a command. defaultValue is JSON; if it is empty, an argument that is not given is omitted.
 type argument struct {
 	name         string
 	needed       bool
@@ -43,9 +42,9 @@ func optional(namesAndValues ...string) (all []argument) {
 	return all
 }
 
-// kinds describes the objects that can be declared and deleted: their path below /api, and the arguments of both commands. deletedBy is nil
+// objectKinds describes the objects that can be declared and deleted: their path below /api, and the arguments of both commands. deletedBy is nil
 // if the name is enough.
-var kinds = []struct {
+var objectKinds = []struct {
 	name, path          string
 	declared, deletedBy []argument
 }{
@@ -63,8 +62,8 @@ var kinds = []struct {
 	{"vhost_limit", "vhost-limits/{vhost}/{name}", required("vhost", "name", "value"), required("vhost", "name")},
 }
 
-// inJSON lists the arguments whose value the user writes as JSON. All other arguments are strings.
-var inJSON = []string{"arguments", "value", "definition", "priority", "properties"}
+// jsonArguments lists the arguments whose value the user writes as JSON. All other arguments are strings.
+var jsonArguments = []string{"arguments", "value", "definition", "priority", "properties"}
 
 // readArguments reads NAME=VALUE words.
 func readArguments(words []string, known []argument) (object, error) {
@@ -83,7 +82,7 @@ func readArguments(words []string, known []argument) (object, error) {
 			return nil, usagef("Argument %q is not recognised", name)
 		}
 		given[name] = quoted(value)
-		if slices.Contains(inJSON, name) {
+		if slices.Contains(jsonArguments, name) {
 			given[name] = json.RawMessage(value)
 			if !json.Valid(given[name]) {
 				return nil, fmt.Errorf("*** Could not parse JSON:\n  %s", value)
@@ -106,7 +105,7 @@ func quoted(text string) json.RawMessage {
 // text returns the value of a string argument.
 func (o object) text(name string) string {
 	var s string
-	_ = json.Unmarshal(o[name], &s) // all arguments outside inJSON are strings
+	_ = json.Unmarshal(o[name], &s) // all arguments outside jsonArguments are strings
 	return s
 }
 

@@ -18,15 +18,15 @@ import (
 
 // options holds the parsed command line, completed from the configuration file and the defaults.
 type options struct {
-	set    *pflag.FlagSet
-	text   map[string]*string
-	quiet  bool
-	format string
-	sort   string
-	down   bool // reverse the sort order
-	depth  int
-	limit  time.Duration
-	words  []string
+	set         *pflag.FlagSet
+	text        map[string]*string
+	quiet       bool
+	format      string
+	sort        string
+	sortReverse bool // reverse the sort order
+	depth       int
+	limit       time.Duration
+	words       []string
 }
 
 // given lists the string options that a configuration file may also set, under the same name with _ for -.
@@ -63,7 +63,7 @@ func newOptions() *options {
 	f.Float64P("request-timeout", "t", 120, "seconds")
 	f.StringVarP(&o.format, "format", "f", "table", "output format: "+strings.Join(formatNames(), ", "))
 	f.StringVarP(&o.sort, "sort", "S", "", "column to sort by")
-	f.BoolVarP(&o.down, "sort-reverse", "R", false, "reverse the sort order")
+	f.BoolVarP(&o.sortReverse, "sort-reverse", "R", false, "reverse the sort order")
 	f.IntVarP(&o.depth, "depth", "d", 1, "maximum depth of nested columns")
 	f.Bool("version", false, "print the version")
 	f.Bool("bash-completion", false, "print the bash completion script")
@@ -71,13 +71,13 @@ func newOptions() *options {
 	var names []string
 	f.VisitAll(func(flag *pflag.Flag) { names = append(names, flag.Name) })
 	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		return pflag.NormalizedName(expand(name, names))
+		return pflag.NormalizedName(expandAbbreviation(name, names))
 	})
 	return o
 }
 
-// expand completes an abbreviation that fits only one name, as RabbitMQ's tool does. Puppet writes --user.
-func expand(abbreviation string, names []string) string {
+// expandAbbreviation completes an abbreviation that fits only one name, as RabbitMQ's tool does. Puppet writes --user.
+func expandAbbreviation(abbreviation string, names []string) string {
 	fitting := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.HasPrefix(name, abbreviation) })
 	if len(fitting) == 1 {
 		return fitting[0]
@@ -94,7 +94,7 @@ func readOptions(args []string) (*options, error) {
 		return nil, usagef("format must be one of %s, not %q", strings.Join(formatNames(), ", "), o.format)
 	}
 	o.words = o.set.Args()
-	if err := o.configure(); err != nil {
+	if err := o.applyConfigFile(); err != nil {
 		return nil, err
 	}
 	seconds, err := o.set.GetFloat64("request-timeout")
@@ -107,8 +107,8 @@ func (o *options) flag(name string) bool {
 	return on
 }
 
-// configure sets from the configuration file the options that the command line does not set.
-func (o *options) configure() error {
+// applyConfigFile sets from the configuration file the options that the command line does not set.
+func (o *options) applyConfigFile() error {
 	file, node := o.set.Lookup("config").Value.String(), o.set.Lookup("node").Value.String()
 	path := file
 	if path == "" {

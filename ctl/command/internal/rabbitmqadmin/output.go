@@ -14,7 +14,7 @@ import (
 
 // formats maps each value of --format to the function that renders rows. A nil function means that the API's JSON is printed instead.
 var formats = map[string]func(columns []string, rows [][]string) string{
-	"table": table, "long": longForm, "tsv": separated, "kvp": pairs, "bash": names, "raw_json": nil, "pretty_json": nil,
+	"table": table, "long": longForm, "tsv": tabSeparated, "kvp": keyValuePairs, "bash": names, "raw_json": nil, "pretty_json": nil,
 }
 
 func formatNames() []string { return slices.Sorted(maps.Keys(formats)) }
@@ -50,7 +50,7 @@ func (o *options) render(text string, columns []string) (string, error) {
 	case len(rows) == 0:
 		return "No items", nil
 	case o.format == "tsv" && o.quiet: // no header, because scripts treat each line as an item
-		return separated(rows[0], rows[1:]), nil
+		return tabSeparated(rows[0], rows[1:]), nil
 	}
 	if o.format == "table" || o.format == "long" { // the other formats are read by programs and stay unescaped
 		columns = escape(columns, rows)
@@ -134,25 +134,25 @@ func flatten(to map[string]string, o object, depth int, prefix string) {
 		case inner != nil:
 			to[prefix+key] = ""
 			if len(inner) > 0 {
-				to[prefix+key] = spaced(raw)
+				to[prefix+key] = spacedJSON(raw)
 			}
 		case json.Unmarshal(raw, &list) == nil && list != nil:
 			parts := make([]string, len(list))
 			for i, one := range list {
-				parts[i] = spaced(one)
+				parts[i] = spacedJSON(one)
 				if strings.HasPrefix(parts[i], `"`) {
-					parts[i] = plain(one)
+					parts[i] = pythonText(one)
 				}
 			}
 			to[prefix+key] = strings.Join(parts, " ")
 		default:
-			to[prefix+key] = plain(raw)
+			to[prefix+key] = pythonText(raw)
 		}
 	}
 }
 
-// plain formats a value as RabbitMQ's tool, which is written in Python, prints it.
-func plain(raw json.RawMessage) string {
+// pythonText formats a value as RabbitMQ's tool, which is written in Python, prints it.
+func pythonText(raw json.RawMessage) string {
 	var text string
 	switch {
 	case string(raw) == "null":
@@ -164,11 +164,11 @@ func plain(raw json.RawMessage) string {
 	case json.Unmarshal(raw, &text) == nil:
 		return text
 	}
-	return spaced(raw)
+	return spacedJSON(raw)
 }
 
-// spaced puts a space after each comma and colon that is not in a string.
-func spaced(raw json.RawMessage) string {
+// spacedJSON puts a space after each comma and colon that is not in a string.
+func spacedJSON(raw json.RawMessage) string {
 	var b strings.Builder
 	inside, escaped := false, false
 	for _, c := range string(raw) {
@@ -232,7 +232,7 @@ func longForm(columns []string, rows [][]string) string {
 	return b.String() + edge
 }
 
-func separated(columns []string, rows [][]string) string {
+func tabSeparated(columns []string, rows [][]string) string {
 	lines := []string{strings.Join(columns, "\t")}
 	for _, row := range rows {
 		lines = append(lines, strings.Join(row, "\t"))
@@ -240,7 +240,7 @@ func separated(columns []string, rows [][]string) string {
 	return strings.Join(lines, "\n")
 }
 
-func pairs(columns []string, rows [][]string) string {
+func keyValuePairs(columns []string, rows [][]string) string {
 	lines := make([]string, len(rows))
 	for i, row := range rows {
 		all := make([]string, len(row))

@@ -39,6 +39,7 @@ type tool struct {
 	stdin io.Reader
 }
 
+// run parses the command line and runs its subcommand. It returns the text to print.
 func run(args []string, stdin io.Reader, version string) (string, error) {
 	o, err := readOptions(args)
 	if err != nil {
@@ -62,7 +63,7 @@ func run(args []string, stdin io.Reader, version string) (string, error) {
 	}
 	action, ok := map[string]func([]string) (string, error){
 		"list": t.list, "show": t.show, "declare": t.declare, "delete": t.remove, "close": t.close, "purge": t.purge,
-		"export": t.export, "import": t.load, "publish": t.publish, "get": t.get,
+		"export": t.export, "import": t.importDefinitions, "publish": t.publish, "get": t.get,
 	}[o.words[0]]
 	if !ok {
 		return "", usagef("Action %s not understood", o.words[0])
@@ -91,15 +92,15 @@ func (t *tool) list(words []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	i := slices.IndexFunc(lists, func(l struct{ name, path, columns string }) bool { return l.name == what })
+	i := slices.IndexFunc(listKinds, func(l struct{ name, path, columns string }) bool { return l.name == what })
 	if i < 0 {
 		return "", usagef("Don't know how to list %s", what)
 	}
-	path := lists[i].path
-	if len(columns) == 0 && lists[i].columns != "" && !strings.Contains(t.format, "json") {
-		columns = strings.Split(lists[i].columns, ",")
+	path := listKinds[i].path
+	if len(columns) == 0 && listKinds[i].columns != "" && !strings.Contains(t.format, "json") {
+		columns = strings.Split(listKinds[i].columns, ",")
 	}
-	if vhost := *t.text["vhost"]; vhost != "" && slices.Contains(inVHost, what) {
+	if vhost := *t.text["vhost"]; vhost != "" && slices.Contains(vhostScopedLists, what) {
 		path += "/" + url.PathEscape(vhost)
 	}
 	query := url.Values{}
@@ -109,13 +110,13 @@ func (t *tool) list(words []string) (string, error) {
 	if t.sort != "" {
 		query.Set("sort", t.sort)
 	}
-	if t.down {
+	if t.sortReverse {
 		query.Set("sort_reverse", "true")
 	}
-	return t.ask(path+"?"+query.Encode(), columns)
+	return t.getAndRender(path+"?"+query.Encode(), columns)
 }
 
-func (t *tool) ask(path string, columns []string) (string, error) {
+func (t *tool) getAndRender(path string, columns []string) (string, error) {
 	answer, err := t.api.call("GET", path, "")
 	if err != nil {
 		return "", err
@@ -150,7 +151,7 @@ func (t *tool) declare(words []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for _, k := range kinds {
+	for _, k := range objectKinds {
 		if k.name != what {
 			continue
 		}
@@ -186,7 +187,7 @@ func (t *tool) remove(words []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for _, k := range kinds {
+	for _, k := range objectKinds {
 		if k.name != what {
 			continue
 		}
@@ -236,7 +237,7 @@ func (t *tool) purge(words []string) (string, error) {
 	}, "queue purged")
 }
 
-func (t *tool) definitions() string {
+func (t *tool) definitionsPath() string {
 	if vhost := *t.text["vhost"]; vhost != "" {
 		return "definitions/" + url.PathEscape(vhost)
 	}
@@ -247,7 +248,7 @@ func (t *tool) export(words []string) (string, error) {
 	if len(words) != 1 {
 		return "", usagef("export needs a file")
 	}
-	text, err := t.api.call("GET", t.definitions(), "")
+	text, err := t.api.call("GET", t.definitionsPath(), "")
 	if err == nil {
 		err = writeFile(words[0], []byte(text))
 	}
@@ -257,7 +258,7 @@ func (t *tool) export(words []string) (string, error) {
 // maxInput is the limit in bytes for a file of definitions or a payload. It is the highest management.http.max_body_size.
 const maxInput = 1 << 30
 
-func (t *tool) load(words []string) (string, error) {
+func (t *tool) importDefinitions(words []string) (string, error) {
 	if len(words) != 1 {
 		return "", usagef("import needs a file")
 	}
@@ -265,7 +266,7 @@ func (t *tool) load(words []string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("*** %w", err)
 	}
-	_, err = t.api.call("POST", t.definitions(), string(text))
+	_, err = t.api.call("POST", t.definitionsPath(), string(text))
 	return t.said(fmt.Sprintf("Uploaded definitions from %q to %s. The import process may take some time. Consult server logs to track progress.",
 		*t.text["host"], words[0]), err) // host and file are swapped, as in RabbitMQ's tool
 }

@@ -33,22 +33,22 @@ func (a backupAdmin) handlers() []admin.Handler {
 		admin.HandleList(admin.BackupDefaults, a.backupDefaults),
 		admin.HandleAction(admin.BackupPutUser, a.backupPutUser),
 		admin.HandleChangingQuery(admin.BackupDefine, a.backupDefine),
-		admin.HandleList(admin.BackupSurvey, answerOrForward(a, admin.BackupSurvey.All, queuehost.Backups.Survey)),
-		admin.HandleList(admin.BackupMark, answerOrForward(a, admin.BackupMark.All, queuehost.Backups.Mark)),
-		admin.HandleQuery(admin.BackupRead, answerOrForward(a, admin.BackupRead.Ask, queuehost.Backups.Read)),
-		admin.HandleList(admin.BackupReadMany, answerOrForward(a, admin.BackupReadMany.All, queuehost.Backups.ReadMany)),
-		admin.HandleList(admin.BackupDigests, answerOrForward(a, admin.BackupDigests.All, queuehost.Backups.Digests)),
-		admin.HandleQuery(admin.BackupRestore, answerOrForward(a, admin.BackupRestore.Ask, a.restoreStep)),
-		admin.HandleQuery(admin.BackupEnd, answerOrForward(a, admin.BackupEnd.Ask, func(b queuehost.Backups, _ context.Context, at snapshot.Address) (admin.None, error) {
+		admin.HandleList(admin.BackupSurvey, forwarded(a, admin.BackupSurvey.All, queuehost.Backups.Survey)),
+		admin.HandleList(admin.BackupMark, forwarded(a, admin.BackupMark.All, queuehost.Backups.Mark)),
+		admin.HandleQuery(admin.BackupRead, forwarded(a, admin.BackupRead.Ask, queuehost.Backups.Read)),
+		admin.HandleList(admin.BackupReadMany, forwarded(a, admin.BackupReadMany.All, queuehost.Backups.ReadMany)),
+		admin.HandleList(admin.BackupDigests, forwarded(a, admin.BackupDigests.All, queuehost.Backups.Digests)),
+		admin.HandleQuery(admin.BackupRestore, forwarded(a, admin.BackupRestore.Ask, a.restoreStep)),
+		admin.HandleQuery(admin.BackupEnd, forwarded(a, admin.BackupEnd.Ask, func(b queuehost.Backups, _ context.Context, at snapshot.Address) (admin.None, error) {
 			b.Sessions.End(at.Session)
 			return admin.None{}, nil
 		})),
 	}
 }
 
-// answerOrForward makes the handler of a backup request that names a node. It calls answer if the request is for this node, and forward
+// forwarded makes the handler of a backup request that names a node. It calls answer if the request is for this node, and forward
 // otherwise.
-func answerOrForward[A interface{ Addressee() string }, R any](
+func forwarded[A interface{ Addressee() string }, R any](
 	a backupAdmin, forward func(context.Context, admin.Node, A) (R, error), answer func(queuehost.Backups, context.Context, A) (R, error),
 ) func(context.Context, A) (R, error) {
 	return func(ctx context.Context, request A) (r R, err error) {

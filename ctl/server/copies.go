@@ -32,7 +32,7 @@ func (a replicaAdmin) listCopies(_ context.Context, t admin.Named) (out []admin.
 	knowledge := a.prober.Knowledge()
 	for _, q := range queues {
 		c := admin.QueueCopies{
-			VHost: q.Vhost, Name: q.Name, Policy: q.Policy, Status: queueStatusOrUnknown(q, knowledge), Master: q.Master, Mirrored: q.Mirrored(),
+			VHost: q.Vhost, Name: q.Name, Policy: q.Policy, Status: knownStatus(q, knowledge), Master: q.Master, Mirrored: q.Mirrored(),
 			Exclusive: q.Exclusive, Wanted: q.CopiesWanted(nodes), Copies: slices.Grow([]admin.Copy(nil), len(q.Members)),
 		}
 		for _, m := range q.Members {

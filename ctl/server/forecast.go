@@ -87,7 +87,7 @@ func answerUnlessTimedOut[T any](ctx context.Context, answer T) (none T, _ error
 func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 	out := admin.StopOutcome{
 		NoMajority: o.NoMajority, NoService: o.NoService,
-		Move: emptyQueueList(), Lose: emptyQueueList(), Stop: emptyQueueList(), Delete: emptyQueueList(), Refuse: emptyQueueList(), Alone: emptyQueueList(),
+		Move: noQueues(), Lose: noQueues(), Stop: noQueues(), Delete: noQueues(), Refuse: noQueues(), Alone: noQueues(),
 		Cluster:    append([]string{}, o.ClusterCosts()...),
 		Costs:      append([]string{}, o.Costs()...),
 		Unsafe:     o.Only(func(f forecast.Fate) bool { return f.Replicated || f.Loses }).Costs(),

@@ -40,8 +40,8 @@ func hideUnconfirmedState(q *info.Queue, k admin.Knowledge) {
 	}
 }
 
-// queueStatusOrUnknown returns a queue's status in the metadata, or "unknown" if this node cannot confirm that the queue is running.
-func queueStatusOrUnknown(q *state.Queue, k admin.Knowledge) string {
+// knownStatus returns a queue's status in the metadata, or "unknown" if this node cannot confirm that the queue is running.
+func knownStatus(q *state.Queue, k admin.Knowledge) string {
 	if q.Status == state.QueueRunning && (k.Stale || k.Misses(q.Master)) {
 		return admin.StateUnknown
 	}

@@ -96,7 +96,7 @@ func (a queueAdmin) listQueues(ctx context.Context, query admin.QueueQuery, row 
 		known = a.prober.Knowledge()
 	}
 	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool {
-		down := q.Status == state.QueueDown || queueStatusOrUnknown(q, known) == admin.StateUnknown
+		down := q.Status == state.QueueDown || knownStatus(q, known) == admin.StateUnknown
 		return query.Name != "" && q.Name != query.Name || query.Online && down || query.Offline && !down || query.Local && q.Master != a.cfg.Node
 	})
 	if !query.Figures {

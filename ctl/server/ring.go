@@ -34,7 +34,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 	}
 	ha, knowledge := q.Effective.HA(), a.prober.Knowledge()
 	ring := admin.RingInfo{
-		Policy: q.Policy, Mode: ha.Mode, Count: ha.Count, Nodes: ha.Nodes, ByHand: ha.SyncMode != "automatic", Status: queueStatusOrUnknown(q, knowledge), Master: q.Master,
+		Policy: q.Policy, Mode: ha.Mode, Count: ha.Count, Nodes: ha.Nodes, ByHand: ha.SyncMode != "automatic", Status: knownStatus(q, knowledge), Master: q.Master,
 		Epoch: q.Epoch, View: q.ViewVersion, Doubt: knowledge.Doubt(), Exclusive: q.Exclusive,
 	}
 	a.n.View(func(s *state.State) { ring.OwnMode = q.IsTable() || !policySetsMode(s, q) })

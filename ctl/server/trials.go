@@ -46,12 +46,12 @@ func addAffectedQueue(all *admin.Fates, q *state.Queue, to string) {
 	}
 }
 
-func emptyQueueList() admin.Fates { return admin.Fates{Queues: []admin.QueueFate{}} }
+func noQueues() admin.Fates { return admin.Fates{Queues: []admin.QueueFate{}} }
 
 // tryPolicy reports what setting a policy would do: which queues it matches, which copies are added or dropped, and how much data has to be
 // copied.
 func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.PolicyOutcome, error) {
-	out := admin.PolicyOutcome{Matches: emptyQueueList(), Queues: []admin.CopiesMoved{}}
+	out := admin.PolicyOutcome{Matches: noQueues(), Queues: []admin.CopiesMoved{}}
 	set, err := a.policyCommand(t.Policy, t.Operator)
 	if err != nil {
 		return out, err
@@ -74,7 +74,7 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 		if c.Kind != state.QueueChanged {
 			continue
 		}
-		moved := admin.CopiesMoved{VHost: c.Queue.Vhost, Name: c.Queue.Name, Added: membersNotIn(c.Queue, c.OldQueue), Dropped: membersNotIn(c.OldQueue, c.Queue)}
+		moved := admin.CopiesMoved{VHost: c.Queue.Vhost, Name: c.Queue.Name, Added: nodesNotIn(c.Queue, c.OldQueue), Dropped: nodesNotIn(c.OldQueue, c.Queue)}
 		if len(moved.Added)+len(moved.Dropped) == 0 {
 			continue
 		}
@@ -109,8 +109,8 @@ func queuesUnderPolicy(queues []*state.Queue, t admin.PolicyTrial) (matches []*s
 	return matches
 }
 
-// membersNotIn returns the nodes that are members of q but not of other, which is another version of the same queue.
-func membersNotIn(q, other *state.Queue) []string {
+// nodesNotIn returns the nodes that are members of q but not of other, which is another version of the same queue.
+func nodesNotIn(q, other *state.Queue) []string {
 	nodes := []string{}
 	for _, m := range q.Members {
 		if !slices.ContainsFunc(other.Members, func(o state.Member) bool { return o.Node == m.Node }) {

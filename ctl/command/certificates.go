@@ -12,7 +12,7 @@ import (
 
 // certificatesCommand returns the command that prints the certificates of a node's TLS listeners.
 func certificatesCommand() command {
-	cmd := processCommand("certificates", groupConfiguration,
+	cmd := aboutProcess("certificates", groupConfiguration,
 		"Shows the certificate of each TLS listener of the node", "", "Certificates of node %s ...",
 		func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
@@ -75,7 +75,7 @@ func expiryPeriod(c *call) (count int, unit string, until time.Time, err error) 
 }
 
 func certificateExpirationCommand() command {
-	cmd := processCommand("check_certificate_expiration", groupMonitoring,
+	cmd := aboutProcess("check_certificate_expiration", groupMonitoring,
 		"Fails when a TLS listener's certificate has expired or soon will", "[--within <period>] [--unit <unit>]",
 		"Checking certificate expiration on node %s ...", func(c *call, p admin.ProcessInfo) error {
 			count, unit, until, err := expiryPeriod(c)

@@ -53,7 +53,7 @@ const timeoutUsage = "[--timeout <timeout>]"
 // failCheck returns the error of a failed check. Its text goes to standard error, unless --silent is given.
 func (c *call) failCheck(text string) error { return c.failCheckWith(text, nil) }
 
-// failCheckWith is unhealthy with additional keys for the JSON output.
+// failCheckWith is failCheck with additional keys for the JSON output.
 func (c *call) failCheckWith(text string, more fields) error {
 	switch {
 	case c.format == format.FormatJSON:
@@ -67,7 +67,7 @@ func (c *call) failCheckWith(text string, more fields) error {
 // result prints the outcome of a check that has passed.
 func (c *call) result(text string) error { return c.passCheckWith(text, fields{}) }
 
-// passCheckWith is result with additional keys for the JSON output.
+// passCheckWith prints the outcome of a check that has passed, with additional keys for the JSON output.
 func (c *call) passCheckWith(text string, more fields) error {
 	if c.format == format.FormatJSON {
 		more["result"] = "ok"

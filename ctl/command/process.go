@@ -26,8 +26,8 @@ func processCommands() []command {
 	}
 }
 
-// processCommand makes a command that prints a part of a node's ProcessInfo.
-func processCommand(name, group, summary, usage, banner string, show func(*call, admin.ProcessInfo) error) command {
+// aboutProcess makes a command that prints a part of a node's ProcessInfo.
+func aboutProcess(name, group, summary, usage, banner string, show func(*call, admin.ProcessInfo) error) command {
 	cmd := diagnosticCommand(name, summary, usage, banner, func(ctx context.Context, c *call, node Client) error {
 		p, err := admin.Process.Ask(ctx, node, admin.None{})
 		if err != nil {
@@ -40,7 +40,7 @@ func processCommand(name, group, summary, usage, banner string, show func(*call,
 }
 
 func osEnvCommand() command {
-	return processCommand("os_env", groupConfiguration, "Shows the environment variables that the node reads", timeoutUsage,
+	return aboutProcess("os_env", groupConfiguration, "Shows the environment variables that the node reads", timeoutUsage,
 		"Listing RabbitMQ-specific environment variables defined on node %s...", func(c *call, p admin.ProcessInfo) error {
 			if c.format != format.FormatJSON {
 				return c.lines(p.Environment)
@@ -55,7 +55,7 @@ func osEnvCommand() command {
 }
 
 func commandLineCommand() command {
-	return processCommand("command_line_arguments", groupConfiguration,
+	return aboutProcess("command_line_arguments", groupConfiguration,
 		"Shows the node's command-line arguments", "", "Command line arguments of node %s ...",
 		func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
@@ -70,7 +70,7 @@ func commandLineCommand() command {
 }
 
 func networkInterfacesCommand() command {
-	return processCommand("list_network_interfaces", groupMonitoring, "Shows the network interfaces of the node's machine", timeoutUsage,
+	return aboutProcess("list_network_interfaces", groupMonitoring, "Shows the network interfaces of the node's machine", timeoutUsage,
 		"Asking node %s to report its network interfaces ...", func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
 				all := map[string]any{}
@@ -98,7 +98,7 @@ func networkInterfacesCommand() command {
 }
 
 func resolverInfoCommand() command {
-	return processCommand("resolver_info", groupConfiguration, "Shows how the node resolves host names", "",
+	return aboutProcess("resolver_info", groupConfiguration, "Shows how the node resolves host names", "",
 		"Asking node %s for its effective hostname resolver (inetrc) configuration...", func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
 				all := map[string]any{}
@@ -150,7 +150,7 @@ func resolveHostnameCommand() command {
 }
 
 func cookieHashCommand() command {
-	return processCommand("erlang_cookie_hash", groupConfiguration, "Shows a hash of the node's cookie (the shared secret)", timeoutUsage,
+	return aboutProcess("erlang_cookie_hash", groupConfiguration, "Shows a hash of the node's cookie (the shared secret)", timeoutUsage,
 		"Asking node %s its Erlang cookie hash...", func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
 				return c.document(map[string]any{"result": "ok", "value": p.CookieHash})
@@ -277,7 +277,7 @@ func threadStats(before, after []admin.CPUTime, took time.Duration) []string {
 }
 
 func maybeStuckCommand() command {
-	return processCommand("maybe_stuck", groupMonitoring, "Lists goroutines of the target node that have waited for a lock for a minute or more", timeoutUsage,
+	return aboutProcess("maybe_stuck", groupMonitoring, "Lists goroutines of the target node that have waited for a lock for a minute or more", timeoutUsage,
 		"Asking node %s to detect potentially stuck goroutines...", func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
 				list := format.List{}

@@ -107,7 +107,7 @@ func (r retirement) accept(nodes string, costs []string) error {
 		nodes, joinClauses(costs))
 }
 
-// members returns the nodes on the command line that are in the cluster. It also fills r.homes from the other nodes.
+// members returns the nodes on the command line that are in the cluster. It also fills r.remainingHosts from the other nodes.
 func (r *retirement) members(ctx context.Context) (nodes []info.Node, err error) {
 	cluster, err := admin.ClusterStatus.Ask(ctx, r.staying, admin.None{})
 	if err != nil {

@@ -116,11 +116,11 @@ func (f *rotated) rotate() error {
 	return f.out.Rotate()
 }
 
-// noteRotation records the new file after the node's own rotation. Otherwise follow would mistake the rotation for another program's and
-// reopen the file, which waits for the compression of the old one.
+// noteRotation records the new file after the node's own rotation. Otherwise reopenIfReplaced would mistake the rotation for another
+// program's and reopen the file, which waits for the compression of the old one.
 func (f *rotated) noteRotation() {
 	f.open, _ = os.Stat(f.path)
-	if f.open != nil { // otherwise follow meets the error again
+	if f.open != nil { // otherwise reopenIfReplaced meets the error again
 		f.size = f.open.Size()
 	}
 }

@@ -135,7 +135,7 @@ func exists(s *state.State, q admin.AccessQuery) error {
 		return &admin.Error{Code: admin.CodeNoSuchUser, Text: q.User}
 	}
 	if _, ok := s.Vhost(q.VHost); q.ByHost && !ok {
-		return noSuchVhostError(q.VHost)
+		return noVhost(q.VHost)
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func (a *adapter) hasVhost(name string) (ok bool) {
 	return ok
 }
 
-func noSuchVhostError(name string) error {
+func noVhost(name string) error {
 	return &admin.Error{Code: admin.CodeNoSuchVHost, Text: name}
 }
 
@@ -110,7 +110,7 @@ func (a *adapter) queue(vhost, name string) (q *state.Queue, err error) {
 	})
 	switch {
 	case !exists:
-		return nil, noSuchVhostError(vhost)
+		return nil, noVhost(vhost)
 	case !ok:
 		return nil, admin.Errorf(admin.CodeNotFound, "no queue '%s' in vhost '%s'", name, vhost)
 	}
@@ -131,7 +131,7 @@ func accessRefusal(err error) error {
 		case state.KindUser:
 			return &admin.Error{Code: admin.CodeNoSuchUser, Text: refused.Name}
 		case state.KindVhost:
-			return noSuchVhostError(refused.Name)
+			return noVhost(refused.Name)
 		}
 	}
 	return refusal(err)

@@ -125,7 +125,7 @@ func (a alterationAdmin) chosenQueues(r admin.Alteration) (queues []*state.Queue
 	}
 	a.n.View(func(s *state.State) {
 		if _, exists := s.Vhost(r.VHost); !exists {
-			err = noSuchVhostError(r.VHost)
+			err = noVhost(r.VHost)
 		}
 		queues = slices.Clone(s.VhostQueues(r.VHost))
 	})

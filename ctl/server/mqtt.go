@@ -33,7 +33,7 @@ func (a mqttAdmin) topics() *mqtt.Config { return &mqtt.Config{Sparkplug: a.cfg.
 // parseRetainedRequest checks a request about retained messages, and returns its filter as a binding key.
 func (a mqttAdmin) parseRetainedRequest(f admin.TopicFilter) (service *mqttsession.Service, key string, err error) {
 	if !a.hasVhost(f.VHost) {
-		return nil, "", noSuchVhostError(f.VHost)
+		return nil, "", noVhost(f.VHost)
 	}
 	key, err = a.topics().FilterKey(f.Filter)
 	if malformed := (*packet.Error)(nil); errors.As(err, &malformed) {

@@ -31,7 +31,7 @@ func (a parameterAdmin) handlers() []admin.Handler {
 				return admin.Errorf(admin.CodeRefused, "this parameter cannot be cleared; end the adoption with warren adopt finish")
 			}
 			if !a.hasVhost(p.VHost) {
-				return noSuchVhostError(p.VHost)
+				return noVhost(p.VHost)
 			}
 			return a.propose(ctx, &state.ClearParameter{Vhost: p.VHost, Component: p.Component, Name: p.Name})
 		}),

@@ -52,7 +52,7 @@ func (a policyAdmin) policyCommand(p info.Policy, operator bool) (*state.SetPoli
 		return nil, refusal(err)
 	}
 	if !a.hasVhost(p.VHost) {
-		return nil, noSuchVhostError(p.VHost)
+		return nil, noVhost(p.VHost)
 	}
 	return set, nil
 }
@@ -141,7 +141,7 @@ func queuesMatching(ctx context.Context, pattern string, queues []*state.Queue) 
 
 func (a policyAdmin) clearPolicy(ctx context.Context, vhost, name string, operator bool) error {
 	if !a.hasVhost(vhost) {
-		return noSuchVhostError(vhost)
+		return noVhost(vhost)
 	}
 	_, err := a.n.Propose(ctx, &state.ClearPolicy{Vhost: vhost, Name: name, Operator: operator})
 	return refusal(err)
@@ -149,7 +149,7 @@ func (a policyAdmin) clearPolicy(ctx context.Context, vhost, name string, operat
 
 func (a policyAdmin) listPolicies(vhost string, operator bool) ([]info.Policy, error) {
 	if !a.hasVhost(vhost) {
-		return nil, noSuchVhostError(vhost)
+		return nil, noVhost(vhost)
 	}
 	var out []info.Policy
 	a.n.View(func(s *state.State) {

@@ -105,7 +105,7 @@ const maxStacks = 16 << 20
 // for memory. Waiting on a channel is normal.
 var longWaitHeader = regexp.MustCompile(`^goroutine \d+.* \[(semacquire|sync\.\w+\.\w+|GC assist wait|runnable)[^,\]]*, (\d+ minutes)`)
 
-// stuckGoroutines returns the goroutines that match suspicious, grouped by their stacks.
+// stuckGoroutines returns the goroutines that match longWaitHeader, grouped by their stacks.
 func stuckGoroutines() (out []admin.Goroutines) {
 	text := make([]byte, maxStacks)
 	text = text[:runtime.Stack(text, true)]

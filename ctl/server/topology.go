@@ -117,7 +117,7 @@ func (a topologyAdmin) setVHostTags(ctx context.Context, v info.VHost) error {
 	var now *state.Vhost
 	a.n.View(func(s *state.State) { now, _ = s.Vhost(v.Name) })
 	if now == nil {
-		return noSuchVhostError(v.Name)
+		return noVhost(v.Name)
 	}
 	return a.propose(ctx, &state.PutVhost{
 		Name: now.Name, Description: now.Description, Tags: v.Tags, DefaultQueueType: now.DefaultQueueType,

@@ -10,14 +10,14 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// commits is the loop of the committer goroutine. Each round takes the batch of records that has gathered, makes it durable, notifies the
+// commitLoop is the loop of the committer goroutine. Each round takes the batch of records that has gathered, makes it durable, notifies the
 // queues (streams) that wrote them, and then writes one step of the oldest lane, which is the separate file of a large message. The loop
 // ends after Close or a failure.
-func (j *Journal) commits() {
+func (j *Journal) commitLoop() {
 	defer close(j.done)
 	for {
 		j.mu.Lock()
-		for !j.kicked && !j.closing && j.err == nil && len(j.lanes) == 0 {
+		for !j.commitRequested && !j.closing && j.err == nil && len(j.lanes) == 0 {
 			j.wake.Wait()
 		}
 		if before := j.pending; j.coalescing.ShouldYield() { // Yield, so that queues that are ready to run can join this commit.
@@ -30,28 +30,28 @@ func (j *Journal) commits() {
 			j.mu.Unlock()
 			return
 		}
-		j.kicked, j.soon = false, false // The timer is left running, because SyncSoon can move a running timer without waking a thread.
+		j.commitRequested, j.syncSoonArmed = false, false // The timer is left running, because SyncSoon can move a running timer without waking a thread.
 		last := j.closing && len(j.chunks) == 0 && len(j.streams) == 0 && len(j.lanes) == 0
 		chunks, streams := j.chunks, j.streams
-		j.chunks, j.streams, j.pending, j.leaving = nil, nil, 0, j.pending
+		j.chunks, j.streams, j.pending, j.bytesInFlight = nil, nil, 0, j.pending
 		for _, s := range streams {
-			s.commit, s.batched = s.logged, false
+			s.committingLSN, s.inBatch = s.newestLSN, false
 		}
 		if n := len(chunks); n > 0 {
 			j.tail = append(j.tail[:0], chunks[n-1].rest()...)
 		}
-		digestUpdate, step := j.digestUpdate(chunks), j.takeStep()
+		digestUpdate, step := j.digestUpdate(chunks), j.takeLaneStep()
 		gen := j.gen
 		j.gen++
 		j.mu.Unlock()
 		if last {
-			j.finish()
+			j.finishAtClose()
 			return
 		}
-		err := j.persist(func() error { return j.write(chunks) })
+		err := j.retryWhileDiskFull(func() error { return j.write(chunks) })
 		if err == nil {
-			j.announce(gen, chunks, streams, digestUpdate)
-			err = j.commitStep(step)
+			j.publishDurableBatch(gen, chunks, streams, digestUpdate)
+			err = j.commitLaneStep(step)
 		}
 		if err != nil {
 			j.Fail(err)
@@ -60,18 +60,18 @@ func (j *Journal) commits() {
 	}
 }
 
-// announce publishes the batch with the number gen, which has just become durable. It writes the batch to the digest (digest.go), raises
+// publishDurableBatch publishes the batch with the number gen, which has just become durable. It writes the batch to the digest (digest.go), raises
 // the watermarks of the streams, returns the buffers, and wakes the callers of Flush.
-func (j *Journal) announce(gen uint64, chunks []chunk, streams []*Stream, digestUpdate []digestUpdate) {
+func (j *Journal) publishDurableBatch(gen uint64, chunks []chunk, streams []*Stream, digestUpdate []digestUpdate) {
 	j.appendToDigests(digestUpdate) // The digest comes first. Otherwise the loss of a confirmed batch could look like a write that a crash has cut off.
 	for _, s := range streams {
-		s.reach(s.commit)
+		s.advanceDurable(s.committingLSN)
 	}
 	j.mu.Lock()
 	if len(digestUpdate) > 0 {
 		j.spareItems = digestUpdate[0].items
 	}
-	j.doneGen, j.leaving = gen, 0
+	j.doneGen, j.bytesInFlight = gen, 0
 	for _, c := range chunks {
 		j.buffers.Return(c.buf)
 	}
@@ -88,7 +88,7 @@ func (j *Journal) write(chunks []chunk) error {
 		for n < len(rest) && rest[n].file == rest[0].file {
 			n++
 		}
-		if rest[0].begins() {
+		if rest[0].beginsFile() {
 			if err := j.create(rest[0].file); err != nil {
 				return err
 			}
@@ -132,13 +132,14 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	}
 	last := &chunks[len(chunks)-1]
 	end := (last.end() + vfs.Block - 1) &^ (vfs.Block - 1)
-	zeroes := j.prepare(file, int64(bytes), end)
+	zeroes := j.prepareBlocks(file, int64(bytes), end)
 	parts = j.appendZeroes(parts, zeroes)
 	began := time.Now()
-	if err := vfs.WriteSync(file.f, chunks[0].off, j.keep(), parts...); err != nil {
+	if err := vfs.WriteSync(file.f, chunks[0].off, j.keepInPageCache(), parts...); err != nil {
 		return fmt.Errorf("write journal file %d: %w", file.ID, withBytesLacking(err, file.f, end))
 	}
 	took := time.Since(began)
+	// The write history decides how many zeroes later batches write ahead (prepare.go).
 	j.history.note(int64(bytes), took, end <= file.prepared)
 	file.prepared = max(file.prepared, end+zeroes)
 	if j.o.OnSynced != nil {
@@ -147,7 +148,7 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	j.metrics.nanos.Add(uint64(took))
 	j.metrics.bytes.Add(uint64(bytes))
 	j.metrics.syncs.Add(1)
-	if !file.refused {
+	if !file.preallocRefused {
 		j.ahead.Store(max(0, file.allocated-last.end())) // a repeated write may go to a file that has been trimmed
 	}
 	return nil
@@ -165,12 +166,12 @@ func padded(b []byte) []byte {
 	return whole
 }
 
-// keep reports whether the next write should stay in the page cache, because its messages will soon be read.
-func (j *Journal) keep() bool { return j.o.Keep != nil && j.o.Keep() }
+// keepInPageCache reports whether the next write should stay in the page cache, because its messages will soon be read.
+func (j *Journal) keepInPageCache() bool { return j.o.Keep != nil && j.o.Keep() }
 
-// trim cuts a file that takes no more records to the size that was written, which frees the space that was allocated ahead. So only the
+// trimPreallocated cuts a file that takes no more records to the size that was written, which frees the space that was allocated ahead. So only the
 // newest file of a journal ends in zeroes.
-func (j *Journal) trim(file *File) error {
+func (j *Journal) trimPreallocated(file *File) error {
 	if file == nil || file.allocated == 0 {
 		return nil
 	}
@@ -187,7 +188,7 @@ func (j *Journal) create(file *File) error {
 	if file.f != nil {
 		return nil // An earlier attempt has created it, and then found the disk full.
 	}
-	if err := j.trim(j.writing); err != nil {
+	if err := j.trimPreallocated(j.writing); err != nil {
 		return err
 	}
 	f, err := j.o.FS.Create(j.path(file.ID))
@@ -201,9 +202,9 @@ func (j *Journal) create(file *File) error {
 	return nil
 }
 
-// finish is the committer's last action at Close. It ends the last file with a mark, an empty record which proves that everything before it
+// finishAtClose is the committer's last action at Close. It ends the last file with a mark, an empty record which proves that everything before it
 // was durable, so that damage in the last batch can be told from a torn write. It then wakes the callers of Flush.
-func (j *Journal) finish() {
+func (j *Journal) finishAtClose() {
 	if j.cur != nil && j.cur.f != nil {
 		if err := j.end(j.cur); err != nil {
 			j.Fail(err)
@@ -220,12 +221,12 @@ func (j *Journal) end(file *File) error {
 	off, lead := file.size.Load(), len(j.tail)
 	buf := file.frames.AppendMark(append(vfs.Buffer(0), j.tail...), off)
 	mark := []chunk{{file: file, off: off - int64(lead), lead: lead, buf: buf}}
-	if err := j.persist(func() error { return j.write(mark) }); err != nil {
+	if err := j.retryWhileDiskFull(func() error { return j.write(mark) }); err != nil {
 		return err
 	}
 	file.size.Add(int64(len(buf) - lead))
 	j.appendToDigests([]digestUpdate{{file: file, end: file.size.Load()}})
-	return j.trim(file)
+	return j.trimPreallocated(file)
 }
 
 // Fail ends the journal because of err, which is a failure of the journal itself or of other work of the store. Records that are not

@@ -44,14 +44,14 @@ func (j *Journal) digestUpdate(chunks []chunk) []digestUpdate {
 	if j.o.Digests == "" {
 		return nil
 	}
-	all := j.latest[:0]
+	all := j.digestUpdates[:0]
 	for i, c := range chunks {
 		if i+1 == len(chunks) || chunks[i+1].file != c.file {
 			all = append(all, digestUpdate{c.file, c.end(), c.file.digester.Take(j.spareItems)})
 			j.spareItems = nil
 		}
 	}
-	j.latest = all
+	j.digestUpdates = all
 	return all
 }
 
@@ -76,11 +76,11 @@ func (j *Journal) appendToDigests(all []digestUpdate) {
 			if j.file(n.file.ID) == nil {
 				continue // The file was dropped already. A digest without its file would mean that the file was lost.
 			}
-			j.noteDigest(errors.Join(d.writeOut(), d.close()))
-			j.noteDigest(d.begin(j.o.FS, j.digestPaths(n.file.ID), n.file))
+			j.logDigestError(errors.Join(d.syncIfLarge(), d.close()))
+			j.logDigestError(d.begin(j.o.FS, j.digestPaths(n.file.ID), n.file))
 		}
 		if n.end > d.told { // The same end must not be written twice, because that marks a digest as closed.
-			j.noteDigest(d.write(n.end, n.items))
+			j.logDigestError(d.write(n.end, n.items))
 		}
 	}
 }
@@ -99,7 +99,7 @@ func (j *Journal) writeLaneDigest(file *File, end int64, items []byte) {
 
 // rewriteDigest writes both copies of a file's digest anew from the file's records, after Load has found the file intact and a copy incomplete.
 // Without a digest, later damage to the file could not be traced to particular messages.
-func (j *Journal) rewriteDigest(file *File, content []byte, whole []place) {
+func (j *Journal) rewriteDigest(file *File, content []byte, whole []recordSpan) {
 	if j.o.Digests == "" || len(whole) == 0 {
 		return
 	}
@@ -124,8 +124,8 @@ func digestFrames(of *File) record.Frames {
 	return record.KeyedFrames(uint64(of.ID)|digestBit, of.frames.Key())
 }
 
-// noteDigest logs an error in writing the current digest, if there was one. The journal goes on without the digest.
-func (j *Journal) noteDigest(err error) {
+// logDigestError logs an error in writing the current digest, if there was one. The journal goes on without the digest.
+func (j *Journal) logDigestError(err error) {
 	if err != nil {
 		j.o.Log.Warn("could not write the journal's digest", "file", j.path(j.digest.of), "error", err)
 	}
@@ -186,7 +186,7 @@ func (j *Journal) endDigest() {
 	if j.Err() == nil {
 		err = d.write(d.told, nil)
 	}
-	j.noteDigest(errors.Join(err, d.close()))
+	j.logDigestError(errors.Join(err, d.close()))
 }
 
 // Forget removes the digest of a journal file, so that the next Load does not report the file as missing.
@@ -219,9 +219,9 @@ func (j *Journal) removeDigest(id uint32) (err error) {
 // records of its origin.
 const largeDigest = 256 << 10
 
-// writeOut syncs a complete digest if it is large. Otherwise the kernel would write back the digests of half a minute at once, and delay
+// syncIfLarge syncs a complete digest if it is large. Otherwise the kernel would write back the digests of half a minute at once, and delay
 // every sync of the journal meanwhile.
-func (d *digest) writeOut() (err error) {
+func (d *digest) syncIfLarge() (err error) {
 	if d.off < largeDigest {
 		return nil
 	}

@@ -21,7 +21,7 @@ func (j *Journal) path(id uint32) string { return fmt.Sprintf("%s/%010d%s", j.o.
 func (j *Journal) Path(id uint32) string { return j.path(id) }
 
 // Start starts the committer; Put may be called from now on.
-func (j *Journal) Start() { go j.commits() }
+func (j *Journal) Start() { go j.commitLoop() }
 
 func (j *Journal) file(id uint32) *File {
 	j.files.RLock()
@@ -39,8 +39,8 @@ type FileInfo struct {
 	unfinished bool // The file is the empty stand-in for a lane (lane.go) that is still being written.
 }
 
-// worthwhile is the size, in bytes, from which it is worth dropping files early.
-const worthwhile = 1 << 20
+// minBytesWorthDropping is the size, in bytes, from which it is worth dropping files early.
+const minBytesWorthDropping = 1 << 20
 
 // Wasteful reports whether dropping some of the oldest files would free enough space to be worth the work. Files leave oldest first, so
 // every prefix of the files is considered. A prefix qualifies if half of it is dead, or if its dead bytes reach the parameter enough. The
@@ -50,7 +50,7 @@ func (j *Journal) Wasteful(again, enough int64) bool {
 	for _, f := range j.Files() {
 		size += f.Size
 		wanted += f.Wanted
-		halfDead := size >= worthwhile && wanted <= size/2
+		halfDead := size >= minBytesWorthDropping && wanted <= size/2
 		worthIt := halfDead || size-wanted >= enough
 		if worthIt && size-wanted >= 2*again {
 			return true
@@ -150,10 +150,10 @@ func (j *Journal) After(id uint32) uint32 {
 	return j.nextFile
 }
 
-// oldest prepares the removal of the file id and returns the file, or ErrOrder if it is not the oldest. The digests of older files that
+// prepareToRemoveOldest prepares the removal of the file id and returns the file, or ErrOrder if it is not the oldest. The digests of older files that
 // were lost are removed first. A start would otherwise replay their State records without the files in between, and remove messages that
 // those files had added.
-func (j *Journal) oldest(id uint32) (*File, error) {
+func (j *Journal) prepareToRemoveOldest(id uint32) (*File, error) {
 	file := j.file(id)
 	if file == nil || j.After(0) != id {
 		return nil, fmt.Errorf("drop journal file %d: %w", id, backingqueue.ErrOrder)
@@ -169,12 +169,12 @@ func (j *Journal) oldest(id uint32) (*File, error) {
 
 // Drop deletes the oldest file, which must have this ID and be one of Complete. With hurry, the space is freed at once instead of in steps.
 func (j *Journal) Drop(id uint32, hurry bool) error {
-	file, err := j.oldest(id)
+	file, err := j.prepareToRemoveOldest(id)
 	if err != nil {
 		return err
 	}
 	// The digest is removed first, because a digest without its file means that the file was lost.
-	if err := errors.Join(j.forget(file), j.removeDigest(id), j.Discard(j.path(id), file.size.Load(), hurry)); err != nil {
+	if err := errors.Join(j.detachAndClose(file), j.removeDigest(id), j.Discard(j.path(id), file.size.Load(), hurry)); err != nil {
 		// The cause is not wrapped, so that no caller goes on to the next file while this one may be on disk.
 		return fmt.Errorf("drop journal file %d: %v", id, err)
 	}
@@ -184,7 +184,7 @@ func (j *Journal) Drop(id uint32, hurry bool) error {
 // HandOver takes the oldest file out of the journal without deleting it, so that it can become a pack. The caller has called Flush, and
 // take must rename the file durably. The file can be read through the journal until take returns, and stays in the journal if take fails.
 func (j *Journal) HandOver(id uint32, take func(path string, frames record.Frames, damaged bool) error) error {
-	file, err := j.oldest(id)
+	file, err := j.prepareToRemoveOldest(id)
 	if err != nil {
 		return err
 	}
@@ -194,11 +194,11 @@ func (j *Journal) HandOver(id uint32, take func(path string, frames record.Frame
 	if err := take(j.path(id), file.frames, file.damaged); err != nil {
 		return err
 	}
-	return j.forget(file)
+	return j.detachAndClose(file)
 }
 
-// ownNames lists a directory without the packs and indexes that share it.
-func ownNames(fsys vfs.FS, dir string) ([]string, error) {
+// listWithoutPacks lists a directory without the packs and indexes that share it.
+func listWithoutPacks(fsys vfs.FS, dir string) ([]string, error) {
 	names, err := fsys.ReadDir(dir)
 	return slices.DeleteFunc(names, pack.Owns), err
 }

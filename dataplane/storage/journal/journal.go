@@ -21,10 +21,10 @@ const (
 	DefaultFileSize = 64 << 20
 	// DefaultLarge is the default size, in bytes, from which an entry is written to a file of its own, apart from the batches.
 	DefaultLarge = 16 << 20
-	// soonWithin bounds the wait of SyncSoon.
-	soonWithin = 20 * time.Millisecond
-	// pushAt is how many unsynced bytes trigger a commit even if nobody has asked for one.
-	pushAt = 4 << 20
+	// syncSoonDelay bounds the wait of SyncSoon.
+	syncSoonDelay = 20 * time.Millisecond
+	// autoCommitBytes is how many unsynced bytes trigger a commit even if nobody has asked for one.
+	autoCommitBytes = 4 << 20
 )
 
 // Options configures a Journal.
@@ -62,10 +62,10 @@ type Stream struct {
 	onDurable func(uint64)
 	durable   atomic.Uint64
 	// Guarded by Journal.mu.
-	logged  uint64 // the LSN of the newest change that was put into a batch
-	commit  uint64 // the LSN that is durable once the batch that is being written is
-	batched bool   // the stream is listed in the batch that is being gathered
-	lane    *lane  // the lane that takes the stream's records; nil if the batch takes them
+	newestLSN     uint64 // the LSN of the newest change that was put into a batch
+	committingLSN uint64 // the LSN that is durable once the batch that is being written is
+	inBatch       bool   // the stream is listed in the batch that is being gathered
+	lane          *lane  // the lane that takes the stream's records; nil if the batch takes them
 }
 
 // NewStream returns a stream; onDurable may be nil. It is called from the committer and must not block.
@@ -74,8 +74,8 @@ func NewStream(onDurable func(uint64)) *Stream { return &Stream{onDurable: onDur
 // Durable returns the LSN of the newest change that is on disk together with all earlier ones.
 func (s *Stream) Durable() uint64 { return s.durable.Load() }
 
-// reach raises the stream's durable watermark to lsn, and calls onDurable if the watermark has moved.
-func (s *Stream) reach(lsn uint64) {
+// advanceDurable raises the stream's durable watermark to lsn, and calls onDurable if the watermark has moved.
+func (s *Stream) advanceDurable(lsn uint64) {
 	if lsn > s.durable.Load() {
 		s.durable.Store(lsn)
 		if s.onDurable != nil {
@@ -105,9 +105,9 @@ type File struct {
 
 	// These fields belong to the committer. allocated is the preallocated size, or 0. refused says that the file system has refused to
 	// preallocate.
-	allocated int64
-	refused   bool
-	prepared  int64 // Up to this offset the blocks have been written, with records or with zeroes.
+	allocated       int64
+	preallocRefused bool
+	prepared        int64 // Up to this offset the blocks have been written, with records or with zeroes.
 }
 
 // chunk is one buffer of a batch, which holds a contiguous piece of one file. Writes are aligned to blocks (vfs.Block), so the buffer
@@ -124,8 +124,8 @@ type chunk struct {
 // end is where the chunk ends in its file.
 func (c *chunk) end() int64 { return c.off + int64(len(c.buf)) }
 
-// begins says whether the chunk is the first one of its file.
-func (c *chunk) begins() bool { return c.off == 0 && c.lead == 0 }
+// beginsFile says whether the chunk is the first one of its file.
+func (c *chunk) beginsFile() bool { return c.off == 0 && c.lead == 0 }
 
 // rest returns the chunk's bytes in its last, incomplete block. The next chunk of the file begins with a copy of them.
 func (c *chunk) rest() []byte { return c.buf[len(c.buf)&^(vfs.Block-1):] }
@@ -143,45 +143,45 @@ type Metrics struct {
 type Journal struct {
 	o Options
 
-	mu       sync.Mutex
-	wake     sync.Cond // the committer waits here
-	flushed  sync.Cond // Flush waits here
-	chunks   []chunk   // the batch being gathered
-	streams  []*Stream // the streams with changes in that batch
-	pending  int64     // bytes in that batch
-	leaving  int64     // bytes in the batch that is being written
-	lanes    []*lane   // the unfinished lanes, oldest first
-	buffers  vfs.Buffers
-	tail     []byte // the last, incomplete block of the previous batch
-	cur      *File  // records go here; nil before the first
-	nextFile uint32
-	gen      uint64 // number of the batch being gathered
-	doneGen  uint64 // number of the last durable batch
-	kicked   bool   // a commit has been requested
-	rotate   bool   // the next record begins a file
-	soon     bool   // SyncSoon has started the timer for the batch that is being gathered
-	timer    *time.Timer
-	closing  bool
-	err      error // the failure that has ended the journal
-	full     error // why the current batch is waiting for disk space; nil if it is not
+	mu              sync.Mutex
+	wake            sync.Cond // the committer waits here
+	flushed         sync.Cond // Flush waits here
+	chunks          []chunk   // the batch being gathered
+	streams         []*Stream // the streams with changes in that batch
+	pending         int64     // bytes in that batch
+	bytesInFlight   int64     // bytes in the batch that is being written
+	lanes           []*lane   // the unfinished lanes, oldest first
+	buffers         vfs.Buffers
+	tail            []byte // the last, incomplete block of the previous batch
+	cur             *File  // records go here; nil before the first
+	nextFile        uint32
+	gen             uint64 // number of the batch being gathered
+	doneGen         uint64 // number of the last durable batch
+	commitRequested bool   // a commit has been requested
+	rotate          bool   // the next record begins a file
+	syncSoonArmed   bool   // SyncSoon has started the timer for the batch that is being gathered
+	timer           *time.Timer
+	closing         bool
+	err             error // the failure that has ended the journal
+	full            error // why the current batch is waiting for disk space; nil if it is not
 
 	spareItems []byte // a used buffer of digest items, for reuse
 
 	// The following fields belong to Load and Replay.
-	damages   []Damage
-	lost      []uint32 // Files of which only digests are left, ascending. After the start, only the caller of Drop uses it.
-	unvouched []uint32 // see Unvouched
-	content   []byte   // the buffer for the file that is being read
-	whole     []place  // the intact records of that file
+	damages        []Damage
+	lost           []uint32     // Files of which only digests are left, ascending. After the start, only the caller of Drop uses it.
+	maybeTruncated []uint32     // see Unvouched
+	content        []byte       // the buffer for the file that is being read
+	whole          []recordSpan // the intact records of that file
 
 	// The following fields belong to the committer.
-	latest     []digestUpdate // the digest items of the batch that is being written
-	writing    *File          // the file that was created last
-	digest     digest
-	coalescing coalesce.Predictor
-	history    writeHistory
-	zeroes     []byte        // see zeroBuffer
-	retry      chan struct{} // a signal that the disk may have room again
+	digestUpdates []digestUpdate // the digest items of the batch that is being written
+	writing       *File          // the file that was created last
+	digest        digest
+	coalescing    coalesce.Predictor
+	history       writeHistory
+	zeroes        []byte        // see zeroBuffer
+	retry         chan struct{} // a signal that the disk may have room again
 
 	files struct {
 		sync.RWMutex
@@ -218,7 +218,7 @@ func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos
 	length := len(head) + len(body)
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if err := j.usable(); err != nil {
+	if err := j.checkWritable(); err != nil {
 		return Pos{}, err
 	}
 	if entry && j.full != nil {
@@ -240,7 +240,7 @@ func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos
 		file.live.Add(1)
 		file.wanted.Add(int64(pos.Size))
 	}
-	j.touch(s, lsn)
+	j.noteStreamChange(s, lsn)
 	return pos, nil
 }
 
@@ -251,15 +251,15 @@ func (j *Journal) batch(head, body []byte, sum uint32) (Pos, *File) {
 	file, off := c.file, c.end()
 	size := file.frames.FrameSize() + length
 	c.buf = file.frames.AppendFrame(c.buf, off, length, sum)
-	j.gather(head, false)
-	j.gather(body, true)
+	j.appendToBatch(head, false)
+	j.appendToBatch(body, true)
 	file.size.Add(int64(size))
 	if j.o.Digests != "" {
 		file.digester.Add(head)
 	}
 	j.pending += int64(size)
-	if j.pending >= pushAt {
-		j.kick()
+	if j.pending >= autoCommitBytes {
+		j.requestCommit()
 	}
 	return Pos{File: file.ID, Off: uint32(off), Size: uint32(size)}, file
 }
@@ -269,15 +269,15 @@ func (j *Journal) batch(head, body []byte, sum uint32) (Pos, *File) {
 func (j *Journal) Touch(s *Stream, lsn uint64) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if err := j.usable(); err != nil {
+	if err := j.checkWritable(); err != nil {
 		return err
 	}
-	j.touch(s, lsn)
+	j.noteStreamChange(s, lsn)
 	return nil
 }
 
-// usable returns the reason why the journal takes no more changes, or nil. The caller holds j.mu.
-func (j *Journal) usable() error {
+// checkWritable returns the reason why the journal takes no more changes, or nil. The caller holds j.mu.
+func (j *Journal) checkWritable() error {
 	if j.err != nil {
 		return j.err
 	}
@@ -287,24 +287,24 @@ func (j *Journal) usable() error {
 	return nil
 }
 
-// touch records that the stream's change lsn becomes durable with the stream's lane, or else with the batch that is being gathered. The
+// noteStreamChange records that the stream's change lsn becomes durable with the stream's lane, or else with the batch that is being gathered. The
 // caller holds j.mu.
-func (j *Journal) touch(s *Stream, lsn uint64) {
+func (j *Journal) noteStreamChange(s *Stream, lsn uint64) {
 	if s.lane != nil {
-		s.lane.logged = lsn
+		s.lane.newestLSN = lsn
 		return
 	}
-	s.logged = lsn
-	if !s.batched {
-		s.batched = true
+	s.newestLSN = lsn
+	if !s.inBatch {
+		s.inBatch = true
 		j.streams = append(j.streams, s)
 	}
 }
 
-// kick asks the committer for a commit. The caller holds j.mu.
-func (j *Journal) kick() {
-	if !j.kicked {
-		j.kicked = true
+// requestCommit asks the committer for a commit. The caller holds j.mu.
+func (j *Journal) requestCommit() {
+	if !j.commitRequested {
+		j.commitRequested = true
 		j.wake.Signal()
 	}
 }
@@ -345,9 +345,9 @@ func (j *Journal) room(size int) *chunk {
 	return &j.chunks[len(j.chunks)-1]
 }
 
-// gather appends p to the batch, and adds chunks as they fill up. unchanging promises that p stays as it is. Buffers that p fills
+// appendToBatch appends p to the batch, and adds chunks as they fill up. unchanging promises that p stays as it is. Buffers that p fills
 // completely are then copied later by the committer, outside the lock.
-func (j *Journal) gather(p []byte, unchanging bool) {
+func (j *Journal) appendToBatch(p []byte, unchanging bool) {
 	for {
 		c := &j.chunks[len(j.chunks)-1]
 		n := min(len(p), cap(c.buf)-len(c.buf))
@@ -374,19 +374,19 @@ func (j *Journal) addFile(f *File) {
 // Sync asks for a commit of everything put so far, and returns at once.
 func (j *Journal) Sync() {
 	j.mu.Lock()
-	j.kick()
+	j.requestCommit()
 	j.mu.Unlock()
 }
 
-// SyncSoon asks for a commit of everything put so far within soonWithin, so that it can share another caller's sync.
+// SyncSoon asks for a commit of everything put so far within syncSoonDelay, so that it can share another caller's sync.
 func (j *Journal) SyncSoon() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.soon || j.kicked || j.closing || j.err != nil {
+	if j.syncSoonArmed || j.commitRequested || j.closing || j.err != nil {
 		return
 	}
-	j.soon = true
-	j.timer = startTimer(j.timer, soonWithin, j.soonOver)
+	j.syncSoonArmed = true
+	j.timer = startTimer(j.timer, syncSoonDelay, j.onSyncSoonTimer)
 }
 
 // startTimer arranges for f to be called after the given time. It reuses t, which must have been made for the same f, unless t is nil.
@@ -398,12 +398,12 @@ func startTimer(t *time.Timer, after time.Duration, f func()) *time.Timer {
 	return t
 }
 
-// soonOver is called by the timer of SyncSoon. It requests a commit unless another commit has taken the batch meanwhile.
-func (j *Journal) soonOver() {
+// onSyncSoonTimer is called by the timer of SyncSoon. It requests a commit unless another commit has taken the batch meanwhile.
+func (j *Journal) onSyncSoonTimer() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.soon {
-		j.kick()
+	if j.syncSoonArmed {
+		j.requestCommit()
 	}
 }
 
@@ -420,7 +420,7 @@ func (j *Journal) Rotate(version int) {
 // Turn begins a new file and calls Flush, so that all earlier files are Complete afterwards.
 func (j *Journal) Turn() error {
 	j.mu.Lock()
-	err := cmp.Or(j.usable(), j.full)
+	err := cmp.Or(j.checkWritable(), j.full)
 	if err == nil {
 		j.beginFile()
 	}
@@ -448,7 +448,7 @@ func (j *Journal) Flush() error {
 	}
 	done := func() bool { return j.doneGen >= gen && (len(j.lanes) == 0 || j.lanes[0].file.ID >= later) }
 	if !done() {
-		j.kick()
+		j.requestCommit()
 	}
 	for !done() && j.err == nil && j.full == nil {
 		j.flushed.Wait()
@@ -463,7 +463,7 @@ func (j *Journal) Flush() error {
 func (j *Journal) Pending() int64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	n := j.pending + j.leaving
+	n := j.pending + j.bytesInFlight
 	for _, l := range j.lanes {
 		n += l.size - l.written
 	}

@@ -156,7 +156,7 @@ func TestAllocatedAhead(t *testing.T) {
 	}
 	j := testJournal(t, fsys, 3<<20, nil)
 	put(j, 10)
-	if n := size(j, 1); n < allocate {
+	if n := size(j, 1); n < minPreallocation {
 		t.Errorf("a file with %d bytes has room for %d", j.Files()[0].Size, n)
 	}
 	put(j, 4000)
@@ -202,7 +202,7 @@ func TestSyncSoon(t *testing.T) {
 		start := time.Now()
 		put(1)
 		j.SyncSoon()
-		if lsn := <-durable; lsn != 1 || time.Since(start) != soonWithin {
+		if lsn := <-durable; lsn != 1 || time.Since(start) != syncSoonDelay {
 			t.Errorf("%d durable after %v", lsn, time.Since(start))
 		}
 		put(2)
@@ -214,7 +214,7 @@ func TestSyncSoon(t *testing.T) {
 		}
 		synctest.Wait()
 		syncs := j.Metrics().Syncs
-		time.Sleep(2 * soonWithin)
+		time.Sleep(2 * syncSoonDelay)
 		synctest.Wait()
 		if n := j.Metrics().Syncs; n != syncs {
 			t.Errorf("%d syncs for nothing", n-syncs)

@@ -17,14 +17,14 @@ type lane struct {
 	file *File
 
 	// Guarded by Journal.mu until the last step is taken.
-	stream   *Stream
-	logged   uint64   // the LSN of the stream's newest change in the lane
-	parts    [][]byte // the bytes that no step has taken yet
-	size     int64    // the file's size with all that was put
-	limit    int64    // size at which the stream needs another lane
-	taken    int64    // how many bytes have been handed to steps
-	written  int64    // how many bytes are synced
-	digester record.Digester
+	stream       *Stream
+	newestLSN    uint64   // the LSN of the stream's newest change in the lane
+	parts        [][]byte // the bytes that no step has taken yet
+	size         int64    // the file's size with all that was put
+	limit        int64    // size at which the stream needs another lane
+	bytesInSteps int64    // how many bytes have been handed to steps
+	written      int64    // how many bytes are synced
+	digester     record.Digester
 
 	f vfs.File // the file under its temporary name; only the committer uses it
 }
@@ -47,7 +47,7 @@ func (j *Journal) beginLane(s *Stream, length int) {
 	s.lane = &lane{file: file, stream: s, limit: int64(length) + j.o.FileSize}
 	s.lane.add(start)
 	j.lanes = append(j.lanes, s.lane)
-	j.kick()
+	j.requestCommit()
 }
 
 // add appends p to the bytes that the lane has yet to write, without copying them.
@@ -65,14 +65,14 @@ func (l *lane) put(head, body []byte, sum uint32) Pos {
 	return Pos{File: l.file.ID, Off: uint32(off), Size: uint32(l.size - off)}
 }
 
-// takeStep takes the next buffer of the oldest lane, at the same time as the committer takes a batch. After the last step the stream's
+// takeLaneStep takes the next buffer of the oldest lane, at the same time as the committer takes a batch. After the last step the stream's
 // records go into the next batch, which is written after the lane is durable. The caller holds j.mu.
-func (j *Journal) takeStep() step {
+func (j *Journal) takeLaneStep() step {
 	if len(j.lanes) == 0 {
 		return step{}
 	}
 	l := j.lanes[0]
-	st := step{lane: l, off: l.taken, buf: j.buffers.Take()}
+	st := step{lane: l, off: l.bytesInSteps, buf: j.buffers.Take()}
 	for len(l.parts) > 0 && len(st.buf) < cap(st.buf) {
 		p := l.parts[0]
 		n := min(len(p), cap(st.buf)-len(st.buf))
@@ -81,22 +81,22 @@ func (j *Journal) takeStep() step {
 			l.parts[0], l.parts = nil, l.parts[1:]
 		}
 	}
-	l.taken += int64(len(st.buf))
-	st.last = l.taken == l.size
+	l.bytesInSteps += int64(len(st.buf))
+	st.last = l.bytesInSteps == l.size
 	if st.last && l.stream.lane == l {
 		l.stream.lane = nil
 	}
 	return st
 }
 
-// commitStep writes one step of a lane, if there is one. After the last step it puts the lane's file in place and removes the lane from the
+// commitLaneStep writes one step of a lane, if there is one. After the last step it puts the lane's file in place and removes the lane from the
 // list.
-func (j *Journal) commitStep(st step) error {
+func (j *Journal) commitLaneStep(st step) error {
 	l := st.lane
 	if l == nil {
 		return nil
 	}
-	err := j.persist(func() error { return j.writeStep(st) })
+	err := j.retryWhileDiskFull(func() error { return j.writeLaneStep(st) })
 	if err == nil && st.last {
 		err = j.endLane(l)
 	}
@@ -106,7 +106,7 @@ func (j *Journal) commitStep(st step) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.buffers.Return(st.buf)
-	l.written = l.taken
+	l.written = l.bytesInSteps
 	if st.last {
 		j.lanes[0], j.lanes = nil, j.lanes[1:]
 		j.flushed.Broadcast()
@@ -114,8 +114,8 @@ func (j *Journal) commitStep(st step) error {
 	return nil
 }
 
-// writeStep writes and syncs one step. The lane's file has a temporary name, which makes Load delete it after a crash.
-func (j *Journal) writeStep(st step) (err error) {
+// writeLaneStep writes and syncs one step. The lane's file has a temporary name, which makes Load delete it after a crash.
+func (j *Journal) writeLaneStep(st step) (err error) {
 	l := st.lane
 	if l.f == nil {
 		if l.f, err = j.o.FS.Create(j.path(l.file.ID) + droppedSuffix); err != nil {
@@ -123,7 +123,7 @@ func (j *Journal) writeStep(st step) (err error) {
 		}
 	}
 	blocks := padded(st.buf)
-	if err := vfs.WriteSync(l.f, st.off, j.keep(), blocks); err != nil {
+	if err := vfs.WriteSync(l.f, st.off, j.keepInPageCache(), blocks); err != nil {
 		return withBytesLacking(err, l.f, st.off+int64(len(blocks)))
 	}
 	j.metrics.bytes.Add(uint64(len(st.buf)))
@@ -140,7 +140,7 @@ func (j *Journal) endLane(l *lane) error {
 		func() error { return j.o.FS.Rename(path+droppedSuffix, path) },
 		func() error { return j.o.FS.SyncDir(j.o.Dir) },
 	} {
-		if err := j.persist(do); err != nil {
+		if err := j.retryWhileDiskFull(do); err != nil {
 			return err
 		}
 	}
@@ -151,7 +151,7 @@ func (j *Journal) endLane(l *lane) error {
 	j.files.Unlock()
 	file.size.Store(l.size)
 	file.unfinished.Store(false)
-	l.stream.reach(l.logged)
+	l.stream.advanceDurable(l.newestLSN)
 	if j.o.OnCommit != nil {
 		j.o.OnCommit(true)
 	}
@@ -177,7 +177,7 @@ func (j *Journal) Continue(old *Stream, onDurable func(uint64)) *Stream {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if l := old.lane; l != nil {
-		l.stream, l.logged = s, 0
+		l.stream, l.newestLSN = s, 0
 		s.lane, old.lane = l, nil
 	}
 	return s

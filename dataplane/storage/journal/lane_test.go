@@ -155,7 +155,7 @@ func TestLaneOnAFullDisk(t *testing.T) {
 		_ = j.Touch(large.Stream, 1)
 		for durable, buffers := range []int64{2, 4} {
 			room.Store(buffers * vfs.BufferSize)
-			time.Sleep(2 * retryFull)
+			time.Sleep(2 * diskFullRetryInterval)
 			if large.Durable() != uint64(durable) {
 				t.Errorf("with room for %d buffers, %d changes are durable", buffers, large.Durable())
 			}
@@ -201,7 +201,7 @@ func TestFoundLaneIsDurable(t *testing.T) {
 		_, _ = large.put(j, vfs.BufferSize)
 		_ = j.Close()
 		fsys.Fault(nil)
-		large.reach(1)
+		large.advanceDurable(1)
 		large.check(t, fsys)
 		fsys.Crash(rand.New(rand.NewPCG(seed, 1)))
 		large.check(t, fsys)

@@ -14,9 +14,9 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// endless stands for the end of a hole whose real end is unknown. A hole is a part of a file that had been durable and is now damaged or
+// unknownEnd stands for the end of a hole whose real end is unknown. A hole is a part of a file that had been durable and is now damaged or
 // missing.
-const endless = 1 << 62
+const unknownEnd = 1 << 62
 
 // Damage says what is wrong with one file of the journal. Each file has a digest, a separate file that lists its records without the
 // messages, from which Load finds out what was lost.
@@ -67,11 +67,11 @@ func Load(o Options, to Visitor) (*Journal, []Damage, error) {
 func (j *Journal) Version() int { return j.o.Version }
 
 // Unvouched returns the files for which Load could not rule out that they have lost records at their end.
-func (j *Journal) Unvouched() []uint32 { return j.unvouched }
+func (j *Journal) Unvouched() []uint32 { return j.maybeTruncated }
 
 // openFiles opens the journal files in the directory, oldest first, and deletes what is left of dropped files and unfinished lanes.
 func (j *Journal) openFiles() error {
-	names, err := ownNames(j.o.FS, j.o.Dir)
+	names, err := listWithoutPacks(j.o.FS, j.o.Dir)
 	if err != nil {
 		return fmt.Errorf("list the journal: %w", err)
 	}
@@ -94,12 +94,12 @@ func (j *Journal) openFiles() error {
 		j.addFile(&File{ID: uint32(id), f: f})
 		j.nextFile = uint32(id) + 1
 	}
-	return j.settleNewest()
+	return j.syncAndUncacheNewest()
 }
 
-// settleNewest makes sure that the newest file is read as it is on the disk. After a failed sync, the page cache may hold data that the
+// syncAndUncacheNewest makes sure that the newest file is read as it is on the disk. After a failed sync, the page cache may hold data that the
 // disk lacks, so the cache is dropped. After a crash of the process, data and names may not be durable yet, so they are synced.
-func (j *Journal) settleNewest() error {
+func (j *Journal) syncAndUncacheNewest() error {
 	if len(j.files.order) == 0 {
 		return nil
 	}
@@ -152,8 +152,8 @@ func (j *Journal) inspect(digests map[uint32]*digests, to Visitor) error {
 // inspectMissing records that a file is gone, and shows the visitor what the file's digest says of it.
 func (j *Journal) inspectMissing(id uint32, all *digests, to Visitor) error {
 	d := Damage{File: id, What: "is missing"}
-	_, t := all.pick(j.o.By, id, nil)
-	d.applyDigest(t, []record.Hole{{To: endless}})
+	_, t := all.voteOnKey(j.o.By, id, nil)
+	d.applyDigest(t, []record.Hole{{To: unknownEnd}})
 	return j.damaged(d, digestMerger{}, to)
 }
 
@@ -208,11 +208,11 @@ func (j *Journal) missing(there []*File, digests map[uint32]*digests) (ids []uin
 // offsets of the holes that reach beyond t. A hole without a known end counts as explained if the digest is complete.
 func (d *Damage) applyDigest(t *told, holes []record.Hole) {
 	end := int64(0) // the digest describes the file up to this offset
-	if t != nil && !t.holed {
+	if t != nil && !t.damagedInside {
 		d.told, end = t, t.end
 	}
 	for _, h := range holes {
-		endsWithDigest := h.To >= endless && d.told != nil && !t.open
+		endsWithDigest := h.To >= unknownEnd && d.told != nil && !t.mayBeIncomplete
 		if h.To > end && !endsWithDigest {
 			d.unknown = append(d.unknown, max(h.From, end))
 		}
@@ -222,7 +222,7 @@ func (d *Damage) applyDigest(t *told, holes []record.Hole) {
 // inspectFile reads one file, shows the visitor what it holds, and cuts a torn end. The file and its digests vote on the file's key, so a
 // damaged header is survived and a file from another store is recognised. last says that the file is the newest one.
 func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (err error) {
-	content, err := j.contentInto(file.ID, j.content)
+	content, err := j.readFileInto(file.ID, j.content)
 	if err != nil {
 		return err
 	}
@@ -236,10 +236,10 @@ func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (
 		k := file.frames.Key()
 		own = &k
 	}
-	key, t := all.pick(j.o.By, file.ID, own)
+	key, t := all.voteOnKey(j.o.By, file.ID, own)
 	switch {
 	case key == nil && last && all == nil && !record.Marked(content, uint64(file.ID)):
-		return j.remove(file)
+		return j.removeHeaderless(file)
 	case key == nil && own == nil:
 		d.What = "has no readable header"
 	case key == nil, own != nil && *own != *key:
@@ -249,8 +249,8 @@ func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (
 	}
 	if d.What != "" {
 		d.Foreign = true
-		d.applyDigest(t, []record.Hole{{To: endless}})
-		return errors.Join(j.forget(file), j.damaged(d, digestMerger{}, to))
+		d.applyDigest(t, []record.Hole{{To: unknownEnd}})
+		return errors.Join(j.detachAndClose(file), j.damaged(d, digestMerger{}, to))
 	}
 	damages := len(j.damages)
 	err = j.inspectContent(file, content, own != nil, t, last, to)
@@ -271,9 +271,9 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 	if t != nil {
 		synced = max(synced, t.end)
 	}
-	holes, end, err := j.places(file, content, synced)
+	holes, end, err := j.scanIntactRecords(file, content, synced)
 	if written := size - int64(zeroes(content)); err == nil && end < written && j.o.Kept && !file.frames.Unfinished(content, end) {
-		holes, end, err = j.places(file, content, written)
+		holes, end, err = j.scanIntactRecords(file, content, written)
 	}
 	if err != nil {
 		return err
@@ -281,16 +281,16 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 	file.size.Store(end)
 	// Decide whether the file may have lost its end unnoticed. A torn write is followed by preallocated zeroes, whereas a file that was cut
 	// short has none. Records beyond the end of an unclosed digest may have been confirmed, and nothing says where they ended.
-	ahead := last && t != nil && t.open && max(end, size-int64(zeroes(content))) > t.end
-	noDigest := t == nil || t.holed || t.end == 0
+	ahead := last && t != nil && t.mayBeIncomplete && max(end, size-int64(zeroes(content))) > t.end
+	noDigest := t == nil || t.damagedInside || t.end == 0
 	cutShort := end < size && zeroes(content) == 0
 	if noDigest || cutShort || ahead {
-		j.unvouched = append(j.unvouched, file.ID)
+		j.maybeTruncated = append(j.maybeTruncated, file.ID)
 	}
 	if t != nil && end < t.end {
-		holes = append(holes, record.Hole{From: end, To: endless})
+		holes = append(holes, record.Hole{From: end, To: unknownEnd})
 	} else if n := len(holes); n > 0 && holes[n-1].To == end && size-int64(zeroes(content)) != end {
-		holes[n-1].To = endless // zeroes or garbage cross the known end, and may have replaced more
+		holes[n-1].To = unknownEnd // zeroes or garbage cross the known end, and may have replaced more
 	}
 	d, w := Damage{File: file.ID}, digestMerger{frames: file.frames, content: content, whole: j.whole}
 	d.applyDigest(t, holes)
@@ -309,17 +309,17 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 	return err
 }
 
-// places scans a file's content, and stores the places of its intact records in j.whole. For synced and the results see record.Frames.Scan.
-func (j *Journal) places(file *File, content []byte, synced int64) (holes []record.Hole, end int64, err error) {
+// scanIntactRecords scans a file's content, and stores the places of its intact records in j.whole. For synced and the results see record.Frames.Scan.
+func (j *Journal) scanIntactRecords(file *File, content []byte, synced int64) (holes []record.Hole, end int64, err error) {
 	j.whole = j.whole[:0]
 	return file.frames.Scan(content, synced, func(off int64, size int, _ []byte) error {
-		j.whole = append(j.whole, place{off, size})
+		j.whole = append(j.whole, recordSpan{off, size})
 		return nil
 	})
 }
 
-// forget takes a file out of the journal's list and closes it. The file stays on the disk.
-func (j *Journal) forget(file *File) error {
+// detachAndClose takes a file out of the journal's list and closes it. The file stays on the disk.
+func (j *Journal) detachAndClose(file *File) error {
 	j.files.Lock()
 	delete(j.files.m, file.ID)
 	j.files.order = slices.DeleteFunc(j.files.order, func(f *File) bool { return f == file })
@@ -327,10 +327,10 @@ func (j *Journal) forget(file *File) error {
 	return file.f.Close()
 }
 
-// remove removes the newest file, which a crash left without a header.
-func (j *Journal) remove(file *File) error {
+// removeHeaderless removes the newest file, which a crash left without a header.
+func (j *Journal) removeHeaderless(file *File) error {
 	j.o.Log.Warn("removing an unfinished journal file, left by a crash", "file", j.path(file.ID))
-	if err := errors.Join(j.forget(file), j.o.FS.Remove(j.path(file.ID)), j.o.FS.SyncDir(j.o.Dir)); err != nil {
+	if err := errors.Join(j.detachAndClose(file), j.o.FS.Remove(j.path(file.ID)), j.o.FS.SyncDir(j.o.Dir)); err != nil {
 		return fmt.Errorf("remove journal file %d: %w", file.ID, err)
 	}
 	if j.nextFile == file.ID+1 {
@@ -383,11 +383,11 @@ func (j *Journal) Replay(to Visitor) error {
 // replayFile reads the file d.File again, and shows the visitor its records and the losses that Load has recorded in d.
 func (j *Journal) replayFile(d *Damage, to Visitor) (err error) {
 	file := j.file(d.File)
-	if j.content, err = j.contentInto(d.File, j.content); err != nil {
+	if j.content, err = j.readFileInto(d.File, j.content); err != nil {
 		return err
 	}
 	content := j.content[:min(int64(len(j.content)), file.size.Load())]
-	if _, _, err := j.places(file, content, int64(len(content))); err != nil {
+	if _, _, err := j.scanIntactRecords(file, content, int64(len(content))); err != nil {
 		return err
 	}
 	return j.visitFile(d, digestMerger{frames: file.frames, content: content, whole: j.whole}, to)
@@ -405,7 +405,7 @@ func (j *Journal) Scan(id uint32, visit func(pos Pos, payload []byte) error) ([]
 	if id == uint32(written>>32) {
 		end = int64(uint32(written)) // the file is still being written
 	}
-	content, err := j.contentInto(id, nil)
+	content, err := j.readFileInto(id, nil)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // A file that another program has removed counts as empty.
 		return nil, err
 	}
@@ -414,8 +414,8 @@ func (j *Journal) Scan(id uint32, visit func(pos Pos, payload []byte) error) ([]
 	})
 }
 
-// contentInto reads a whole file, into b if b is large enough. Sectors that cannot be read come back as zeroes.
-func (j *Journal) contentInto(id uint32, b []byte) ([]byte, error) {
+// readFileInto reads a whole file, into b if b is large enough. Sectors that cannot be read come back as zeroes.
+func (j *Journal) readFileInto(id uint32, b []byte) ([]byte, error) {
 	b, err := vfs.ReadAround(j.o.FS, j.path(id), b)
 	if err != nil {
 		return nil, fmt.Errorf("read journal file: %w", err)

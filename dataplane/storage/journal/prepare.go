@@ -15,8 +15,8 @@ import (
 // bandwidth, its batches grow, and the preparing stops.
 
 const (
-	// allocate is the least number of bytes that are allocated ahead of what is written.
-	allocate = 1 << 20
+	// minPreallocation is the least number of bytes that are allocated ahead of what is written.
+	minPreallocation = 1 << 20
 	// batchesPrepared is for how many further batches of the same size a batch prepares blocks. leastPrepared and mostPrepared bound
 	// the number of those bytes.
 	batchesPrepared = 32
@@ -74,26 +74,26 @@ func (h *writeHistory) toPrepare(batch int64) int64 {
 	return 0
 }
 
-// prepare allocates a file for a batch of the given size that ends at end, and returns how many bytes of zeroes are to be written behind the batch.
-func (j *Journal) prepare(file *File, batch, end int64) int64 {
+// prepareBlocks allocates a file for a batch of the given size that ends at end, and returns how many bytes of zeroes are to be written behind the batch.
+func (j *Journal) prepareBlocks(file *File, batch, end int64) int64 {
 	if end <= file.prepared {
 		return 0
 	}
 	wanted := j.history.toPrepare(batch)
-	j.reserve(file, end, wanted)
-	if file.refused {
+	j.preallocate(file, end, wanted)
+	if file.preallocRefused {
 		return 0
 	}
 	return min(wanted, file.allocated-end) &^ (vfs.Block - 1)
 }
 
-// reserve allocates the file up to end. It allocates the wanted bytes behind end, too, as far as the file's bound and the disk's free space allow.
+// preallocate allocates the file up to end. It allocates the wanted bytes behind end, too, as far as the file's bound and the disk's free space allow.
 // If the allocation fails, the file is written without one: a disk that has no room for the batch reports that in the write.
-func (j *Journal) reserve(file *File, end, wanted int64) {
-	if end+wanted <= file.allocated || file.refused {
+func (j *Journal) preallocate(file *File, end, wanted int64) {
+	if end+wanted <= file.allocated || file.preallocRefused {
 		return
 	}
-	more := max(allocate, wanted)
+	more := max(minPreallocation, wanted)
 	if j.o.Spare != nil {
 		more = min(more, j.o.Spare())
 	}
@@ -102,7 +102,7 @@ func (j *Journal) reserve(file *File, end, wanted int64) {
 		return
 	}
 	if err := file.f.Allocate(ahead); err != nil {
-		file.refused = true
+		file.preallocRefused = true
 		j.ahead.Store(0)
 		j.o.Log.Debug("could not preallocate a journal file", "file", file.ID, "error", err)
 	}

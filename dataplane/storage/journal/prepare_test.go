@@ -193,7 +193,7 @@ func TestRepeatedBatchAllocatesNothingNegative(t *testing.T) {
 		if err := j.Flush(); !errors.Is(err, backingqueue.ErrFull) {
 			t.Fatalf("on the full disk: %v", err)
 		}
-		<-time.After(2 * retryFull)
+		<-time.After(2 * diskFullRetryInterval)
 		if ahead := j.Ahead(); ahead < 0 {
 			t.Errorf("%d bytes are allocated ahead", ahead)
 		}

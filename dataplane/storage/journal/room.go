@@ -9,8 +9,8 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// retryFull is how long a write that failed on a full disk waits before it is tried again, unless Retry is called.
-const retryFull = 100 * time.Millisecond
+// diskFullRetryInterval is how long a write that failed on a full disk waits before it is tried again, unless Retry is called.
+const diskFullRetryInterval = 100 * time.Millisecond
 
 // noRoomError is the error of a write that failed on a full disk, with the number of bytes by which its file has yet to grow.
 type noRoomError struct {
@@ -39,9 +39,9 @@ func bytesLacking(err error) int64 {
 	return e.lacking
 }
 
-// persist calls write, and repeats it for as long as it fails for lack of disk space. The batch stays in memory meanwhile, and nobody is
+// retryWhileDiskFull calls write, and repeats it for as long as it fails for lack of disk space. The batch stays in memory meanwhile, and nobody is
 // told that it is durable. Any other error is returned, and so is a lack of space once the journal is closing.
-func (j *Journal) persist(write func() error) error {
+func (j *Journal) retryWhileDiskFull(write func() error) error {
 	for {
 		err := write()
 		if err == nil || !vfs.NoRoom(err) {
@@ -55,7 +55,7 @@ func (j *Journal) persist(write func() error) error {
 			return err // the journal is closing: this was the last attempt
 		}
 		select {
-		case <-time.After(retryFull):
+		case <-time.After(diskFullRetryInterval):
 		case <-j.retry:
 		}
 	}

@@ -15,12 +15,12 @@ import (
 // told is one copy of a digest, as Load has read it. A digest is a separate file that lists the records of one journal file without the
 // messages, so that Load can say exactly what a damaged or missing journal file held.
 type told struct {
-	frames  record.Frames
-	content []byte
-	end     int64 // the journal file had been durable up to this offset
-	holed   bool  // the digest is damaged before its last record, so only end can be used
-	cut     bool  // the digest has a damaged part, perhaps only at its end
-	open    bool  // The journal file may have been longer than end, because the digest is damaged or was never closed.
+	frames          record.Frames
+	content         []byte
+	end             int64 // the journal file had been durable up to this offset
+	damagedInside   bool  // the digest is damaged before its last record, so only end can be used
+	cut             bool  // the digest has a damaged part, perhaps only at its end
+	mayBeIncomplete bool  // The journal file may have been longer than end, because the digest is damaged or was never closed.
 }
 
 // digests are the copies of one journal file's digest. A copy that cannot be read counts in found only, and still proves that the journal
@@ -36,7 +36,7 @@ func (j *Journal) readDigests() (map[uint32]*digests, error) {
 	if j.o.Digests == "" {
 		return all, nil
 	}
-	names, err := ownNames(j.o.FS, j.o.Digests)
+	names, err := listWithoutPacks(j.o.FS, j.o.Digests)
 	if err != nil {
 		return nil, fmt.Errorf("list the journal's digests: %w", err)
 	}
@@ -70,8 +70,8 @@ func (j *Journal) readDigests() (map[uint32]*digests, error) {
 	}
 	for id, d := range all {
 		for _, t := range d.told {
-			unclosed := t.open && all[id+1] == nil // A digest is complete, even if unclosed, once the next file's digest exists.
-			t.open = t.cut || unclosed
+			unclosed := t.mayBeIncomplete && all[id+1] == nil // A digest is complete, even if unclosed, once the next file's digest exists.
+			t.mayBeIncomplete = t.cut || unclosed
 		}
 	}
 	return all, nil
@@ -96,13 +96,13 @@ func (j *Journal) readDigest(path string, id uint64) (*told, error) {
 		whole, closed, t.end = off+int64(size), end == t.end, end
 		return err
 	})
-	t.open, t.cut = !closed, len(holes) > 0
-	t.holed = len(holes) > 0 && holes[0].From < whole
+	t.mayBeIncomplete, t.cut = !closed, len(holes) > 0
+	t.damagedInside = len(holes) > 0 && holes[0].From < whole
 	return t, err
 }
 
-// each calls f for each item of the digest, in order. The records that an item describes lie below the offset that f gets as before.
-func (t *told) each(f func(before int64, op record.Op) error) error {
+// eachItem calls f for each item of the digest, in order. The records that an item describes lie below the offset that f gets as before.
+func (t *told) eachItem(f func(before int64, op record.Op) error) error {
 	_, _, err := t.frames.Scan(t.content, int64(len(t.content)), func(_ int64, _ int, payload []byte) error {
 		before, err := record.Digested(payload, nil)
 		if err != nil {
@@ -119,10 +119,10 @@ func (t *told) each(f func(before int64, op record.Op) error) error {
 	return err
 }
 
-// pick decides which key the journal file id was written with, and returns the best copy of the digest with that key. own is the key in the
+// voteOnKey decides which key the journal file id was written with, and returns the best copy of the digest with that key. own is the key in the
 // file's header, or nil. The header and each copy have one vote, and keys of another store have none. key is nil if there is no vote. d may
 // be nil.
-func (d *digests) pick(by Ownership, id uint32, own *record.Key) (key *record.Key, best *told) {
+func (d *digests) voteOnKey(by Ownership, id uint32, own *record.Key) (key *record.Key, best *told) {
 	votes := map[record.Key]int{}
 	vote := func(k record.Key) {
 		if k != (record.Key{}) && by.From != 0 && id >= by.From && k.Owner() != by.Owner {
@@ -156,8 +156,8 @@ func (t *told) betterThan(other *told) bool {
 	if other == nil {
 		return true
 	}
-	if t.holed != other.holed {
-		return other.holed
+	if t.damagedInside != other.damagedInside {
+		return other.damagedInside
 	}
 	return t.end > other.end
 }
@@ -165,17 +165,17 @@ func (t *told) betterThan(other *told) bool {
 // complete reports whether both copies exist and describe the whole file.
 func (d *digests) complete(file *File) bool {
 	return d != nil && len(d.told) == len(digestSuffixes) && !slices.ContainsFunc(d.told, func(t *told) bool {
-		return t.holed || t.end < file.size.Load() || t.frames.Key() != file.frames.Key()
+		return t.damagedInside || t.end < file.size.Load() || t.frames.Key() != file.frames.Key()
 	})
 }
 
-// place is the offset and size of an intact record in a file.
-type place struct {
+// recordSpan is the offset and size of an intact record in a file.
+type recordSpan struct {
 	off  int64
 	size int
 }
 
-func (p place) payload(frames record.Frames, content []byte) []byte {
+func (p recordSpan) payload(frames record.Frames, content []byte) []byte {
 	return content[p.off+int64(frames.FrameSize()) : p.off+int64(p.size)]
 }
 
@@ -186,8 +186,8 @@ type digestMerger struct {
 	file    uint32
 	frames  record.Frames
 	content []byte
-	whole   []place // the intact records that were not visited yet
-	unknown []int64 // offsets of the damaged parts that no digest describes, ascending
+	whole   []recordSpan // the intact records that were not visited yet
+	unknown []int64      // offsets of the damaged parts that no digest describes, ascending
 }
 
 // payload returns the payload of the next intact record.
@@ -196,14 +196,14 @@ func (w *digestMerger) payload() []byte { return w.whole[0].payload(w.frames, w.
 // visit passes the next intact record to the visitor.
 func (w *digestMerger) visit() error {
 	p := w.whole[0]
-	w.gaps(p.off)
+	w.reportUnknownUpTo(p.off)
 	payload := w.payload()
 	w.whole = w.whole[1:]
 	return w.to.Record(Pos{File: w.file, Off: uint32(p.off), Size: uint32(p.size)}, payload)
 }
 
-// gaps calls Visitor.Unknown for each damaged part that no digest describes and that begins at or before off.
-func (w *digestMerger) gaps(off int64) {
+// reportUnknownUpTo calls Visitor.Unknown for each damaged part that no digest describes and that begins at or before off.
+func (w *digestMerger) reportUnknownUpTo(off int64) {
 	for len(w.unknown) > 0 && w.unknown[0] <= off {
 		w.to.Unknown(w.file)
 		w.unknown = w.unknown[1:]
@@ -214,7 +214,7 @@ func (w *digestMerger) gaps(off int64) {
 // digest.
 func (w *digestMerger) all(t *told) error {
 	if t != nil {
-		if err := t.each(w.op); err != nil {
+		if err := t.eachItem(w.op); err != nil {
 			return err
 		}
 	}
@@ -223,7 +223,7 @@ func (w *digestMerger) all(t *told) error {
 			return err
 		}
 	}
-	w.gaps(1 << 62)
+	w.reportUnknownUpTo(1 << 62)
 	return nil
 }
 
@@ -281,7 +281,7 @@ func FindOwner(fsys vfs.FS, dir, digests string, said Ownership) (Ownership, err
 	}
 	found := said.Owner
 	for _, d := range []string{dir, digests} {
-		names, err := ownNames(fsys, d)
+		names, err := listWithoutPacks(fsys, d)
 		if err != nil {
 			return said, fmt.Errorf("list the journal: %w", err)
 		}

@@ -17,10 +17,10 @@ import (
 
 const (
 	// A batch takes as much memory as Options.Pool allows, within these limits in bytes.
-	batchLeast = 2 * readStep
-	batchMost  = 16 << 20
-	// entryCost is what a batch takes for a message besides its payload, in bytes.
-	entryCost = 72
+	minBatchMemory = 2 * maxReadSize
+	maxBatchMemory = 16 << 20
+	// bytesPerEntry is what a batch takes for a message besides its payload, in bytes.
+	bytesPerEntry = 72
 )
 
 // Source is a pack together with those of its messages that should be checked or copied, in the order of its index.
@@ -34,22 +34,22 @@ type entry struct {
 	record.Location
 	source int32  // index of its pack in batch.sources
 	at     uint32 // where its payload begins in batch.payloads
-	whole  bool   // its record was read, and is not damaged
+	intact bool   // its record was read, and is not damaged
 }
 
-// large says whether the record is read in pieces, and never kept in memory.
-func (e *entry) large() bool { return e.Size > readStep }
+// readInPieces says whether the record is read in pieces, and never kept in memory.
+func (e *entry) readInPieces() bool { return e.Size > maxReadSize }
 
 // batch reads as many messages as fit into its memory at a time. It reads them in the order of their files, and visits them by queue and
 // position.
 type batch struct {
-	set      *Set
-	sources  []Source
-	entries  []entry
-	byOffset []*entry // scratch space for sorting the entries in the order of their files
-	payloads []byte   // nil if the batch only checks
-	kept     int      // bytes of payloads that belong to entries
-	readBuf  []byte
+	set          *Set
+	sources      []Source
+	entries      []entry
+	byOffset     []*entry // scratch space for sorting the entries in the order of their files
+	payloads     []byte   // nil if the batch only checks
+	payloadBytes int      // bytes of payloads that belong to entries
+	readBuf      []byte
 }
 
 // newBatch returns a batch that divides its memory between entries and payloads in the same proportion as the sources do.
@@ -59,19 +59,19 @@ func (s *Set) newBatch(sources []Source, keepsPayloads bool) *batch {
 		count += int64(source.Wanted.Len())
 		largestSource = max(largestSource, source.Size)
 		for l := range source.Wanted.All {
-			if keepsPayloads && l.Size <= readStep {
+			if keepsPayloads && l.Size <= maxReadSize {
 				payloads += int64(l.Size)
 				largestSmall = max(largestSmall, int64(l.Size))
 			}
 		}
 	}
-	limit := min(max(s.o.Pool.Limit(), batchLeast), batchMost)
-	if needed := count*entryCost + payloads; needed > limit {
+	limit := min(max(s.o.Pool.Limit(), minBatchMemory), maxBatchMemory)
+	if needed := count*bytesPerEntry + payloads; needed > limit {
 		count = max(count*limit/needed, 1)
 		payloads = max(payloads*limit/needed, largestSmall)
 	}
 	b := &batch{set: s, sources: sources, entries: make([]entry, 0, count), byOffset: make([]*entry, 0, count)}
-	b.readBuf = make([]byte, min(largestSource, readStep))
+	b.readBuf = make([]byte, min(largestSource, maxReadSize))
 	if keepsPayloads {
 		b.payloads = make([]byte, payloads)
 	}
@@ -80,7 +80,7 @@ func (s *Set) newBatch(sources []Source, keepsPayloads bool) *batch {
 
 // memory returns how many bytes the batch and the lists of its sources take.
 func (b *batch) memory() int64 {
-	bytes := int64(cap(b.entries)*entryCost + len(b.payloads) + len(b.readBuf))
+	bytes := int64(cap(b.entries)*bytesPerEntry + len(b.payloads) + len(b.readBuf))
 	for _, source := range b.sources {
 		bytes += source.Wanted.Memory()
 	}
@@ -96,18 +96,18 @@ func (s *Set) count(bytes int64) (release func()) {
 // run reads all messages of the sources, and visits them sorted by queue and position.
 func (b *batch) run(visit func(e *entry) error) error {
 	defer b.set.count(b.memory())()
-	for e := range merged(b.sources) {
+	for e := range mergeByPosition(b.sources) {
 		size := 0
-		if b.payloads != nil && !e.large() {
+		if b.payloads != nil && !e.readInPieces() {
 			size = int(e.Size)
 		}
-		if len(b.entries) == cap(b.entries) || b.kept+size > len(b.payloads) {
+		if len(b.entries) == cap(b.entries) || b.payloadBytes+size > len(b.payloads) {
 			if err := b.flush(visit); err != nil {
 				return err
 			}
 		}
-		e.at = uint32(b.kept)
-		b.kept += size
+		e.at = uint32(b.payloadBytes)
+		b.payloadBytes += size
 		b.entries = append(b.entries, e)
 	}
 	return b.flush(visit)
@@ -123,7 +123,7 @@ func (b *batch) flush(visit func(e *entry) error) error {
 			return err
 		}
 	}
-	b.entries, b.kept = b.entries[:0], 0
+	b.entries, b.payloadBytes = b.entries[:0], 0
 	return nil
 }
 
@@ -157,9 +157,9 @@ func (b *batch) keep(e *entry, payload []byte) {
 }
 
 // Check reads the wanted messages of a pack, and calls visit for each with whether it is intact.
-func (s *Set) Check(source Source, visit func(l record.Location, whole bool)) error {
+func (s *Set) Check(source Source, visit func(l record.Location, intact bool)) error {
 	return s.newBatch([]Source{source}, false).run(func(e *entry) error {
-		visit(e.Location, e.whole)
+		visit(e.Location, e.intact)
 		return nil
 	})
 }
@@ -167,22 +167,22 @@ func (s *Set) Check(source Source, visit func(l record.Location, whole bool)) er
 // Copy adds the wanted messages of some packs to a new pack, sorted by queue and position. Damaged messages are left out and reported to
 // damaged.
 func (s *Set) Copy(to *Writer, sources []Source, damaged func(pack uint32, l record.Location)) error {
-	defer s.count(writeStep)()
+	defer s.count(bytesPerSync)()
 	b := s.newBatch(sources, true)
 	return b.run(func(e *entry) error {
 		from := sources[e.source]
 		length := int(e.Size) - from.Frames().FrameSize()
 		switch {
-		case !e.whole:
+		case !e.intact:
 			damaged(from.ID, e.Location)
-		case !e.large():
+		case !e.readInPieces():
 			to.Add(e.Location, b.payloads[e.at:][:length])
 		default:
-			whole, err := b.readerOf(e).readLarge(e.Location, func(sum uint32) { to.begin(e.Location, length, sum) }, to.add)
+			intact, err := b.readerOf(e).readLarge(e.Location, func(sum uint32) { to.begin(e.Location, length, sum) }, to.add)
 			if err != nil {
 				return err
 			}
-			if !whole {
+			if !intact {
 				return fmt.Errorf("%s at %d has changed between two reads: %w", s.Path(from.ID), e.Off, backingqueue.ErrDamaged)
 			}
 		}
@@ -190,9 +190,9 @@ func (s *Set) Copy(to *Writer, sources []Source, damaged func(pack uint32, l rec
 	})
 }
 
-// merged yields the messages of all sources by queue and position. An older release did not sort the queues of an index, and the
+// mergeByPosition yields the messages of all sources by queue and position. An older release did not sort the queues of an index, and the
 // result is then only partly sorted, which costs some seeks.
-func merged(sources []Source) iter.Seq[entry] {
+func mergeByPosition(sources []Source) iter.Seq[entry] {
 	return func(yield func(entry) bool) {
 		var next []cursor
 		for i, source := range sources {
@@ -215,6 +215,7 @@ func merged(sources []Source) iter.Seq[entry] {
 	}
 }
 
+// cursor walks over the wanted messages of one source, which is given by its index in the list of sources.
 type cursor struct {
 	*record.Cursor
 	source int32

@@ -77,7 +77,7 @@ func loadAndCopy(t *testing.T, s *Set, m record.Manifest, inputSize int) {
 		w.Abandon()
 	}
 	runtime.ReadMemStats(&after)
-	if got, most := after.TotalAlloc-before.TotalAlloc, uint64(4*readStep*(len(m.Packs)+1)+1024*inputSize); got > most {
+	if got, most := after.TotalAlloc-before.TotalAlloc, uint64(4*maxReadSize*(len(m.Packs)+1)+1024*inputSize); got > most {
 		t.Errorf("an input of %d bytes made the Set allocate %d bytes", inputSize, got)
 	}
 }

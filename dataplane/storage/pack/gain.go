@@ -18,9 +18,9 @@ const (
 )
 
 const (
-	// A copy pays off if at least 1/leastDeadShare of a pack is dead, even if no message was removed from it. Less does not count, because
+	// A copy pays off if at least 1/minDeadShareDivisor of a pack is dead, even if no message was removed from it. Less does not count, because
 	// every journal file has some dead bytes from the beginning, such as the records of removals and the queues' states.
-	leastDeadShare = 8
+	minDeadShareDivisor = 8
 	// longestConsumerPause is the longest time without a removal for which a pack still counts as being consumed.
 	longestConsumerPause = 30 * time.Second
 )
@@ -31,7 +31,7 @@ func (p Info) Garbage() int64 { return p.Size - record.MaxHeader - p.Live }
 // Reclaimable returns how many of the pack's dead bytes justify a copy during a disk alarm, once no consumer works on the pack.
 func (p Info) Reclaimable() int64 {
 	garbage := max(0, p.Garbage())
-	if garbage >= p.Size/leastDeadShare {
+	if garbage >= p.Size/minDeadShareDivisor {
 		return garbage
 	}
 	return min(p.Removed, garbage)

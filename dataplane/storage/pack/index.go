@@ -98,27 +98,28 @@ func (s *Set) locations(p record.Pack, index []byte) (locations *record.Location
 		index = s.repairIndex(p)
 	}
 	if locations, err = record.DecodeIndex(index); err != nil {
-		locations, complete, err = s.scan(p)
+		locations, complete, err = s.scanLocations(p)
 		if err != nil || !complete {
 			return locations, false, err
 		}
 		index = s.encodeIndex(p, locations)
 		s.writeIndex(p, index, indexSuffixes[:]...)
 	}
-	isScattered := scattered(locations, p.Size)
+	isScattered := needsManySeeks(locations, p.Size)
 	s.update(p.ID, func(p *Info) { p.IndexSize, p.Scattered = indexSize(index), isScattered })
 	return locations, true, nil
 }
 
-// scan lists a pack's messages by reading the whole pack, for a pack without a usable index. The list is sorted by queue and position, and
+// scanLocations lists a pack's messages by reading the whole pack, for a pack without a usable index. The list is sorted by queue and position, and
 // of two messages at one position the later one comes last. complete is false if parts of the pack are damaged.
-func (s *Set) scan(p record.Pack) (locations *record.Locations, complete bool, err error) {
+func (s *Set) scanLocations(p record.Pack) (locations *record.Locations, complete bool, err error) {
 	content, err := vfs.ReadAround(s.o.FS, s.Path(p.ID), nil)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, false, fmt.Errorf("read a pack: %w", err)
 	}
 	var found []record.Location
 	holes, err := p.Frames().ScanAll(content, p.Size, func(off int64, size int, payload []byte) error {
+		// Only TypeAppend and TypeInsert records hold messages. A pack that was a journal file has other records, too.
 		rec, err := record.DecodeSlim(payload)
 		if rec.Type == record.TypeAppend || rec.Type == record.TypeInsert {
 			found = append(found, record.Locate(&rec, off, size))

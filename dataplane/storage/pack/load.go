@@ -13,8 +13,8 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// loadAtOnce is how many packs are opened concurrently, to hide the latency of a network volume.
-const loadAtOnce = 16
+// loadConcurrency is how many packs are opened concurrently, to hide the latency of a network volume.
+const loadConcurrency = 16
 
 // Loader receives the results of Load, oldest pack first.
 type Loader interface {
@@ -37,7 +37,7 @@ func (s *Set) Load(m record.Manifest, to Loader) error {
 		if id < m.Next {
 			return s.o.FS.Remove(s.Path(id))
 		}
-		p, err := s.identify(id)
+		p, err := s.readIdentity(id)
 		if errors.Is(err, backingqueue.ErrDamaged) {
 			s.SkipTo(id + 1)
 			to.Damaged(id, "has no readable header")
@@ -51,8 +51,8 @@ func (s *Set) Load(m record.Manifest, to Loader) error {
 	if err != nil {
 		return err
 	}
-	for some := range slices.Chunk(s.Files(), loadAtOnce) {
-		if err := s.loadSome(some, to); err != nil {
+	for some := range slices.Chunk(s.Files(), loadConcurrency) {
+		if err := s.loadConcurrently(some, to); err != nil {
 			return err
 		}
 	}
@@ -83,9 +83,9 @@ func (s *Set) eachUnlisted(dir, suffix string, visit func(id uint32) error) erro
 	return nil
 }
 
-// loadSome reads the headers and indexes of some packs concurrently, and then reports their messages to the Loader, oldest pack first.
-func (s *Set) loadSome(packs []Info, to Loader) error {
-	verdicts, indexes := make([]verdict, len(packs)), make([][]byte, len(packs))
+// loadConcurrently reads the headers and indexes of some packs concurrently, and then reports their messages to the Loader, oldest pack first.
+func (s *Set) loadConcurrently(packs []Info, to Loader) error {
+	verdicts, indexes := make([]inspection, len(packs)), make([][]byte, len(packs))
 	var reading errgroup.Group
 	for i, p := range packs {
 		reading.Go(func() (err error) {
@@ -107,7 +107,7 @@ func (s *Set) loadSome(packs []Info, to Loader) error {
 
 // load reports the messages of one pack to the Loader. v is the result of inspecting the pack, and index is the first copy of its index, or
 // nil. The messages themselves are read and checked only if something is wrong with the pack.
-func (s *Set) load(p record.Pack, v verdict, index []byte, to Loader) error {
+func (s *Set) load(p record.Pack, v inspection, index []byte, to Loader) error {
 	fault := v.fault
 	if v.foreign {
 		if err := to.Foreign(s.Path(p.ID)); err != nil {
@@ -128,5 +128,5 @@ func (s *Set) load(p record.Pack, v verdict, index []byte, to Loader) error {
 	}
 	s.MarkDamaged(p.ID)
 	to.Damaged(p.ID, fault)
-	return s.Check(Source{p, locations}, func(l record.Location, whole bool) { to.Message(p.ID, l, !whole) })
+	return s.Check(Source{p, locations}, func(l record.Location, intact bool) { to.Message(p.ID, l, !intact) })
 }

@@ -15,8 +15,8 @@ const (
 	seekCost = 256 << 10
 )
 
-// scattered says whether reading a file queue by queue would spend more time on seeks than on bytes.
-func scattered(locations *record.Locations, size int64) bool {
+// needsManySeeks says whether reading a file queue by queue would spend more time on seeks than on bytes.
+func needsManySeeks(locations *record.Locations, size int64) bool {
 	var seeks int64
 	var before record.Location
 	for l := range locations.All {
@@ -67,35 +67,35 @@ func Excess(packs []Info, slack int64) int64 {
 func Plan(packs []Info, policy Policy) []Info {
 	excess := Excess(packs, policy.Slack)
 	rest := slices.DeleteFunc(slices.Clone(packs), func(p Info) bool { return p.Live <= 0 }) // dead packs are deleted without a copy
-	var s step
+	var s compactionStep
 	slices.SortStableFunc(rest, func(a, b Info) int { return cmp.Compare(a.Live*b.Size, b.Live*a.Size) })
-	rest = s.take(rest, func(p Info) bool {
+	rest = s.selectWhere(rest, func(p Info) bool {
 		unblocks := policy.Blocked && p.Gain(policy.Now) > 0
 		sparse := p.Garbage() > p.Live
 		needed := policy.Tight || s.freed < excess
 		fits := s.copied == 0 || s.copied+p.Live <= policy.Most
 		return (unblocks || (sparse && needed)) && fits
 	})
-	rest = s.take(rest, func(p Info) bool {
+	rest = s.selectWhere(rest, func(p Info) bool {
 		needsSorting := p.Scattered && p.ID < policy.SortBelow && !policy.Tight
 		return s.copied == 0 && (p.Damaged || needsSorting)
 	})
 	// Small packs are merged in, or each step would leave one more of them. Each grows by at least half, so it is copied only a few times.
 	slices.SortStableFunc(rest, func(a, b Info) int { return cmp.Compare(a.Live, b.Live) })
-	s.take(rest, func(p Info) bool {
+	s.selectWhere(rest, func(p Info) bool {
 		return p.Size < policy.Most/4 && p.Live <= 2*s.copied && s.copied+p.Live <= min(s.freed, policy.Most)
 	})
 	return s.packs
 }
 
-// step is the selection that Plan is building, with the bytes that it will copy and free.
-type step struct {
+// compactionStep is the selection that Plan is building, with the bytes that it will copy and free.
+type compactionStep struct {
 	packs         []Info
 	copied, freed int64
 }
 
-// take adds the packs for which wanted is true to the step, and returns the other packs.
-func (s *step) take(packs []Info, wanted func(Info) bool) (rest []Info) {
+// selectWhere adds the packs for which wanted is true to the step, and returns the other packs.
+func (s *compactionStep) selectWhere(packs []Info, wanted func(Info) bool) (rest []Info) {
 	for _, p := range packs {
 		if !wanted(p) {
 			rest = append(rest, p)

@@ -10,17 +10,17 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// Records are read together if no more than readGap lies between them, up to readStep bytes at once. A larger record is read in pieces.
+// Records are read together if no more than maxReadGap lies between them, up to maxReadSize bytes at once. A larger record is read in pieces.
 const (
-	readGap  = 64 << 10
-	readStep = 1 << 20
+	maxReadGap  = 64 << 10
+	maxReadSize = 1 << 20
 )
 
 // reader reads and checks the records of one pack.
 type reader struct {
 	frames record.Frames
 	readAt func(b []byte, off int64) error
-	buf    []byte // has readStep bytes
+	buf    []byte // has maxReadSize bytes
 }
 
 func (s *Set) reader(p record.Pack, buf []byte) reader {
@@ -42,15 +42,15 @@ func (r reader) read(from, to int64) ([]byte, error) {
 // read in pieces.
 func (r reader) readAll(entries []*entry, keep func(e *entry, payload []byte)) (err error) {
 	for len(entries) > 0 {
-		if first := entries[0]; first.large() {
-			if first.whole, err = r.readLarge(first.Location, func(uint32) {}, func([]byte) {}); err != nil {
+		if first := entries[0]; first.readInPieces() {
+			if first.intact, err = r.readLarge(first.Location, func(uint32) {}, func([]byte) {}); err != nil {
 				return err
 			}
 			entries = entries[1:]
 			continue
 		}
 		from, n := int64(entries[0].Off), 1
-		for n < len(entries) && int64(entries[n].Off)-entries[n-1].End() <= readGap && entries[n].End()-from <= readStep {
+		for n < len(entries) && int64(entries[n].Off)-entries[n-1].End() <= maxReadGap && entries[n].End()-from <= maxReadSize {
 			n++
 		}
 		b, err := r.read(from, entries[n-1].End())
@@ -59,7 +59,7 @@ func (r reader) readAll(entries []*entry, keep func(e *entry, payload []byte)) (
 		}
 		for _, e := range entries[:n] {
 			if payload, err := r.frames.Payload(b[int64(e.Off)-from:e.End()-from], int64(e.Off)); err == nil {
-				e.whole = true
+				e.intact = true
 				keep(e, payload)
 			}
 		}
@@ -69,7 +69,7 @@ func (r reader) readAll(entries []*entry, keep func(e *entry, payload []byte)) (
 }
 
 // readLarge reads one record in pieces. begin is told the checksum of the payload, and piece gets the payload's parts in order.
-func (r reader) readLarge(l record.Location, begin func(sum uint32), piece func([]byte)) (whole bool, err error) {
+func (r reader) readLarge(l record.Location, begin func(sum uint32), piece func([]byte)) (intact bool, err error) {
 	payloadAt := int64(l.Off) + int64(r.frames.FrameSize())
 	frame, err := r.read(int64(l.Off), payloadAt)
 	if err != nil {
@@ -81,8 +81,8 @@ func (r reader) readLarge(l record.Location, begin func(sum uint32), piece func(
 	}
 	begin(want)
 	var sum uint32
-	for from := payloadAt; from < l.End(); from += readStep {
-		b, err := r.read(from, min(from+readStep, l.End()))
+	for from := payloadAt; from < l.End(); from += maxReadSize {
+		b, err := r.read(from, min(from+maxReadSize, l.End()))
 		if err != nil {
 			return false, err
 		}
@@ -92,9 +92,9 @@ func (r reader) readLarge(l record.Location, begin func(sum uint32), piece func(
 	return sum == want, nil
 }
 
-// identify reads the size of a pack's file, and the number and key in its header. If the header is not valid, it returns the size together
+// readIdentity reads the size of a pack's file, and the number and key in its header. If the header is not valid, it returns the size together
 // with backingqueue.ErrDamaged.
-func (s *Set) identify(id uint32) (p record.Pack, err error) {
+func (s *Set) readIdentity(id uint32) (p record.Pack, err error) {
 	f, err := s.o.FS.Open(s.Path(id))
 	if err != nil {
 		return p, err
@@ -119,26 +119,26 @@ func (s *Set) Inspect(p record.Pack) (fault string, err error) {
 	return v.fault, err
 }
 
-// verdict is the result of inspecting a pack. The zero value stands for a pack whose size and header are right.
-type verdict struct {
+// inspection is the result of inspecting a pack. The zero value stands for a pack whose size and header are right.
+type inspection struct {
 	fault   string // completes a sentence for the log, such as "is missing"
 	foreign bool   // another file has the pack's name
 }
 
 // inspect compares the file of a pack with the size, number and key that the manifest has for it.
-func (s *Set) inspect(p record.Pack) (verdict, error) {
-	found, err := s.identify(p.ID)
+func (s *Set) inspect(p record.Pack) (inspection, error) {
+	found, err := s.readIdentity(p.ID)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return verdict{fault: "is missing"}, nil
+		return inspection{fault: "is missing"}, nil
 	case errors.Is(err, backingqueue.ErrDamaged):
-		return verdict{fault: "has no readable header"}, nil
+		return inspection{fault: "has no readable header"}, nil
 	case err != nil:
-		return verdict{}, fmt.Errorf("%s: %w", s.Path(p.ID), err)
+		return inspection{}, fmt.Errorf("%s: %w", s.Path(p.ID), err)
 	case found.Key != p.Key || found.Header != p.Header:
-		return verdict{fault: "was replaced by a different file", foreign: true}, nil
+		return inspection{fault: "was replaced by a different file", foreign: true}, nil
 	case found.Size < p.Size:
-		return verdict{fault: fmt.Sprintf("is damaged from %d to %d", found.Size, p.Size)}, nil
+		return inspection{fault: fmt.Sprintf("is damaged from %d to %d", found.Size, p.Size)}, nil
 	}
-	return verdict{}, nil
+	return inspection{}, nil
 }

@@ -59,6 +59,7 @@ type Info struct {
 	ConsumedAt time.Time // the time of the last Gradual removal
 }
 
+// file is a pack of the Set, with a handle that opens the pack's file on demand.
 type file struct {
 	Info
 	content vfs.File

@@ -12,8 +12,8 @@ import (
 const (
 	// unfinishedSuffix ends the name of a pack that is being written. The journal removes such files at its start.
 	unfinishedSuffix = ".dropped"
-	// writeStep is how many bytes are written for each sync. More would delay the journal's syncs.
-	writeStep = 1 << 20
+	// bytesPerSync is how many bytes are written for each sync. More would delay the journal's syncs.
+	bytesPerSync = 1 << 20
 )
 
 func byPosition(a, b record.Location) int {
@@ -23,7 +23,7 @@ func byPosition(a, b record.Location) int {
 // Adopt makes a pack of a complete, synced file in the Set's directory. The locations must be grouped by queue, and in order within each
 // queue. It returns fs.ErrNotExist if the file is gone. After that error, and after a lack of disk space, the file has not been renamed.
 func (s *Set) Adopt(path string, frames record.Frames, size int64, locations *record.Locations) (id uint32, err error) {
-	p := Info{Pack: record.Pack{ID: s.Next(), Header: frames.File(), Size: size, Key: frames.Key()}, Scattered: scattered(locations, size)}
+	p := Info{Pack: record.Pack{ID: s.Next(), Header: frames.File(), Size: size, Key: frames.Key()}, Scattered: needsManySeeks(locations, size)}
 	index := s.encodeIndex(p.Pack, locations)
 	p.IndexSize = indexSize(index)
 	defer s.count(locations.Memory() + 2*int64(len(index)))() // the index is framed in a second buffer
@@ -73,13 +73,13 @@ func (w *Writer) begin(l record.Location, length int, sum uint32) {
 	w.locations.Add(l)
 }
 
-// add appends bytes to the pack, and flushes the buffer whenever it holds writeStep bytes.
+// add appends bytes to the pack, and flushes the buffer whenever it holds bytesPerSync bytes.
 func (w *Writer) add(p []byte) {
 	for len(p) > 0 {
-		if len(w.buf) >= writeStep {
+		if len(w.buf) >= bytesPerSync {
 			w.flush()
 		}
-		n := min(len(p), writeStep-len(w.buf))
+		n := min(len(p), bytesPerSync-len(w.buf))
 		w.buf = append(w.buf, p[:n]...)
 		p = p[n:]
 	}

@@ -156,7 +156,7 @@ func (f Frames) AppendFrame(b []byte, off int64, length int, sum uint32) []byte 
 		return AppendFrame(b, uint32(length), sum)
 	}
 	b = AppendFrame(b, uint32(length), sum^binary.LittleEndian.Uint32(f.key[4:]))
-	return binary.LittleEndian.AppendUint32(b, f.check(b[len(b)-8:], off))
+	return binary.LittleEndian.AppendUint32(b, f.frameCheckValue(b[len(b)-8:], off))
 }
 
 // Append appends a whole record.
@@ -174,10 +174,10 @@ func (f Frames) AppendMark(b []byte, off int64) []byte {
 	return f.Append(b, off, []byte{byte(TypeMark)}, nil)
 }
 
-// check computes the last field of a version 2 frame, which proves that the length and the checksum were written for this offset by
+// frameCheckValue computes the last field of a version 2 frame, which proves that the length and the checksum were written for this offset by
 // somebody who knows the key. It is a CRC-32C, seeded with the key, of lengthAndSum and of off in little endian. The bytes of off are added
 // one by one, because a buffer for them would be allocated on each call.
-func (f Frames) check(lengthAndSum []byte, off int64) uint32 {
+func (f Frames) frameCheckValue(lengthAndSum []byte, off int64) uint32 {
 	crc := ^crc32.Update(binary.LittleEndian.Uint32(f.key[:]), castagnoli, lengthAndSum)
 	for range 8 {
 		crc = castagnoli[byte(crc)^byte(off)] ^ crc>>8
@@ -202,11 +202,11 @@ func AddToSum(sum uint32, b []byte) uint32 {
 
 // Payload checks one whole record, as read from off, and returns its payload. ErrDamaged if it is not what was written there.
 func (f Frames) Payload(rec []byte, off int64) ([]byte, error) {
-	size, ok := f.framed(rec, off)
+	size, ok := f.checkFrame(rec, off)
 	if !ok || size != len(rec) {
 		return nil, fmt.Errorf("record length: %w", backingqueue.ErrDamaged)
 	}
-	if !f.sound(rec) {
+	if !f.payloadMatchesSum(rec) {
 		return nil, fmt.Errorf("record checksum: %w", backingqueue.ErrDamaged)
 	}
 	return rec[f.FrameSize():], nil
@@ -222,12 +222,12 @@ func (f Frames) PayloadSum(frame []byte, off, size int64) (sum uint32, ok bool) 
 	if f.version < Version2 {
 		return sum, true
 	}
-	return sum ^ binary.LittleEndian.Uint32(f.key[4:]), f.check(frame[:8], off) == binary.LittleEndian.Uint32(frame[8:])
+	return sum ^ binary.LittleEndian.Uint32(f.key[4:]), f.frameCheckValue(frame[:8], off) == binary.LittleEndian.Uint32(frame[8:])
 }
 
-// framed returns the size of the record at the start of b, which was read from the offset off. ok is false if the frame is not valid or the
+// checkFrame returns the size of the record at the start of b, which was read from the offset off. ok is false if the frame is not valid or the
 // record does not fit into b. The payload is not checked.
-func (f Frames) framed(b []byte, off int64) (size int, ok bool) {
+func (f Frames) checkFrame(b []byte, off int64) (size int, ok bool) {
 	frame := f.FrameSize()
 	if len(b) <= frame {
 		return 0, false
@@ -236,14 +236,14 @@ func (f Frames) framed(b []byte, off int64) (size int, ok bool) {
 	if n == 0 || n > int64(len(b)-frame) {
 		return 0, false
 	}
-	if f.version >= Version2 && f.check(b[:8], off) != binary.LittleEndian.Uint32(b[8:]) {
+	if f.version >= Version2 && f.frameCheckValue(b[:8], off) != binary.LittleEndian.Uint32(b[8:]) {
 		return 0, false
 	}
 	return frame + int(n), true
 }
 
-// sound reports whether the payload of a complete record matches the checksum in its frame.
-func (f Frames) sound(rec []byte) bool {
+// payloadMatchesSum reports whether the payload of a complete record matches the checksum in its frame.
+func (f Frames) payloadMatchesSum(rec []byte) bool {
 	sum := binary.LittleEndian.Uint32(rec[4:])
 	if f.version >= Version2 {
 		sum ^= binary.LittleEndian.Uint32(f.key[4:])

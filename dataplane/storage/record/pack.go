@@ -41,6 +41,7 @@ func appendPack(b []byte, p Pack) []byte {
 	return append(b, p.Key[:]...)
 }
 
+// manifest decodes the payload that AppendManifest has written, after its head.
 func (r *reader) manifest() *Manifest {
 	m := &Manifest{Next: uint32(r.uvarint())}
 	m.Packs = make([]Pack, r.count(uint64(len(Key{}))))

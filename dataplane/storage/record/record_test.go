@@ -317,7 +317,7 @@ func TestCheck(t *testing.T) {
 	head := []byte{1, 2, 3, 4, 5, 6, 7, 200}
 	for _, off := range []int64{0, 1, 255, 1 << 20, 1<<62 + 12345} {
 		want := crc32.Update(binary.LittleEndian.Uint32(f.key[:]), castagnoli, binary.LittleEndian.AppendUint64(slices.Clone(head), uint64(off)))
-		if got := f.check(head, off); got != want {
+		if got := f.frameCheckValue(head, off); got != want {
 			t.Errorf("at %d: %x, want %x", off, got, want)
 		}
 	}

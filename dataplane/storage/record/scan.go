@@ -64,7 +64,7 @@ const sector = 512
 // the power has failed, the record had been written completely and was damaged later.
 func (f Frames) Unfinished(content []byte, off int64) bool {
 	size, end := int64(len(content)), off+int64(f.FrameSize())
-	if b := content[off:]; end <= size && (f.version < Version2 || f.check(b[:8], off) == binary.LittleEndian.Uint32(b[8:])) {
+	if b := content[off:]; end <= size && (f.version < Version2 || f.frameCheckValue(b[:8], off) == binary.LittleEndian.Uint32(b[8:])) {
 		end += int64(binary.LittleEndian.Uint32(b))
 	}
 	for at := off; at < end; at += sector - at%sector {
@@ -77,12 +77,12 @@ func (f Frames) Unfinished(content []byte, off int64) bool {
 
 // whole reports whether an intact record begins at off, and returns its size.
 func (f Frames) whole(content []byte, off int64) (size int, ok bool) {
-	size, ok = f.framed(content[off:], off)
+	size, ok = f.checkFrame(content[off:], off)
 	if !ok {
 		return 0, false
 	}
 	rec := content[off : off+int64(size)]
-	if !f.sound(rec) {
+	if !f.payloadMatchesSum(rec) {
 		return 0, false
 	}
 	if f.version < Version2 && Type(rec[frameSize1]) == TypeMark {
@@ -96,14 +96,14 @@ func (f Frames) whole(content []byte, off int64) (size int, ok bool) {
 func (f Frames) next(content []byte, off int64) int64 {
 	end := int64(len(content))
 	if f.version < Version2 {
-		if size, ok := f.framed(content[off:], off); ok {
+		if size, ok := f.checkFrame(content[off:], off); ok {
 			if _, ok := f.whole(content, off+int64(size)); ok {
 				return off + int64(size)
 			}
 		}
 		return end
 	}
-	if size, ok := f.framed(content[off:], off); ok {
+	if size, ok := f.checkFrame(content[off:], off); ok {
 		off += int64(size) - 1 // The frame is valid, so the payload can be skipped.
 	}
 	for off++; off < end; off++ {

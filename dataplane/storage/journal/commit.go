@@ -40,7 +40,7 @@ func (j *Journal) commitLoop() {
 		if n := len(chunks); n > 0 {
 			j.tail = append(j.tail[:0], chunks[n-1].rest()...)
 		}
-		digestUpdate, step := j.digestUpdate(chunks), j.takeLaneStep()
+		digestUpdate, laneStep := j.digestUpdate(chunks), j.takeLaneStep()
 		gen := j.gen
 		j.gen++
 		j.mu.Unlock()
@@ -51,7 +51,7 @@ func (j *Journal) commitLoop() {
 		err := j.retryWhileDiskFull(func() error { return j.write(chunks) })
 		if err == nil {
 			j.publishDurableBatch(gen, chunks, streams, digestUpdate)
-			err = j.commitLaneStep(step)
+			err = j.commitLaneStep(laneStep)
 		}
 		if err != nil {
 			j.Fail(err)
@@ -121,7 +121,7 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	for i := range chunks {
 		c := &chunks[i]
 		copy(c.buf, c.uncopied)
-		bytes += len(c.buf) - c.lead
+		bytes += len(c.buf) - c.repeatedBytes
 		whole := c.buf[:len(c.buf)-len(c.rest())]
 		if i+1 == len(chunks) {
 			whole = padded(c.buf)
@@ -218,13 +218,13 @@ func (j *Journal) finishAtClose() {
 
 // end durably appends a mark to a file, records the new end in the digest, and trims the file.
 func (j *Journal) end(file *File) error {
-	off, lead := file.size.Load(), len(j.tail)
+	off, repeatedBytes := file.size.Load(), len(j.tail)
 	buf := file.frames.AppendMark(append(vfs.Buffer(0), j.tail...), off)
-	mark := []chunk{{file: file, off: off - int64(lead), lead: lead, buf: buf}}
+	mark := []chunk{{file: file, off: off - int64(repeatedBytes), repeatedBytes: repeatedBytes, buf: buf}}
 	if err := j.retryWhileDiskFull(func() error { return j.write(mark) }); err != nil {
 		return err
 	}
-	file.size.Add(int64(len(buf) - lead))
+	file.size.Add(int64(len(buf) - repeatedBytes))
 	j.appendToDigests([]digestUpdate{{file: file, end: file.size.Load()}})
 	return j.trimPreallocated(file)
 }

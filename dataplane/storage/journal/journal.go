@@ -113,10 +113,10 @@ type File struct {
 // chunk is one buffer of a batch, which holds a contiguous piece of one file. Writes are aligned to blocks (vfs.Block), so the buffer
 // begins at a block boundary, and its first bytes may repeat the end of the previous chunk.
 type chunk struct {
-	file *File
-	off  int64
-	lead int // how many leading bytes repeat the previous chunk
-	buf  []byte
+	file          *File
+	off           int64
+	repeatedBytes int // how many leading bytes repeat the previous chunk
+	buf           []byte
 	// uncopied is a part of a long body that fills all of buf. The committer copies it, so that Put need not hold the lock that long.
 	uncopied []byte
 }
@@ -125,7 +125,7 @@ type chunk struct {
 func (c *chunk) end() int64 { return c.off + int64(len(c.buf)) }
 
 // beginsFile says whether the chunk is the first one of its file.
-func (c *chunk) beginsFile() bool { return c.off == 0 && c.lead == 0 }
+func (c *chunk) beginsFile() bool { return c.off == 0 && c.repeatedBytes == 0 }
 
 // rest returns the chunk's bytes in its last, incomplete block. The next chunk of the file begins with a copy of them.
 func (c *chunk) rest() []byte { return c.buf[len(c.buf)&^(vfs.Block-1):] }
@@ -332,7 +332,7 @@ func (j *Journal) room(size int) *chunk {
 	if rotate {
 		tail = nil
 	}
-	c := chunk{file: j.cur, off: j.cur.size.Load() - int64(len(tail)), lead: len(tail)}
+	c := chunk{file: j.cur, off: j.cur.size.Load() - int64(len(tail)), repeatedBytes: len(tail)}
 	c.buf = append(j.buffers.Take(), tail...)
 	if rotate {
 		c.buf = j.cur.frames.AppendHeader(c.buf)
@@ -340,7 +340,7 @@ func (j *Journal) room(size int) *chunk {
 	if rotate || first {
 		c.buf = j.cur.frames.AppendMark(c.buf, c.end())
 	}
-	j.cur.size.Add(int64(len(c.buf) - c.lead))
+	j.cur.size.Add(int64(len(c.buf) - c.repeatedBytes))
 	j.chunks = append(j.chunks, c)
 	return &j.chunks[len(j.chunks)-1]
 }

@@ -29,8 +29,8 @@ type lane struct {
 	f vfs.File // the file under its temporary name; only the committer uses it
 }
 
-// step is the part of a lane that one commit writes.
-type step struct {
+// laneStep is the part of a lane that one commit writes.
+type laneStep struct {
 	lane *lane // nil if there is no lane to write
 	off  int64
 	buf  []byte
@@ -67,12 +67,12 @@ func (l *lane) put(head, body []byte, sum uint32) Pos {
 
 // takeLaneStep takes the next buffer of the oldest lane, at the same time as the committer takes a batch. After the last step the stream's
 // records go into the next batch, which is written after the lane is durable. The caller holds j.mu.
-func (j *Journal) takeLaneStep() step {
+func (j *Journal) takeLaneStep() laneStep {
 	if len(j.lanes) == 0 {
-		return step{}
+		return laneStep{}
 	}
 	l := j.lanes[0]
-	st := step{lane: l, off: l.bytesInSteps, buf: j.buffers.Take()}
+	st := laneStep{lane: l, off: l.bytesInSteps, buf: j.buffers.Take()}
 	for len(l.parts) > 0 && len(st.buf) < cap(st.buf) {
 		p := l.parts[0]
 		n := min(len(p), cap(st.buf)-len(st.buf))
@@ -91,7 +91,7 @@ func (j *Journal) takeLaneStep() step {
 
 // commitLaneStep writes one step of a lane, if there is one. After the last step it puts the lane's file in place and removes the lane from the
 // list.
-func (j *Journal) commitLaneStep(st step) error {
+func (j *Journal) commitLaneStep(st laneStep) error {
 	l := st.lane
 	if l == nil {
 		return nil
@@ -115,7 +115,7 @@ func (j *Journal) commitLaneStep(st step) error {
 }
 
 // writeLaneStep writes and syncs one step. The lane's file has a temporary name, which makes Load delete it after a crash.
-func (j *Journal) writeLaneStep(st step) (err error) {
+func (j *Journal) writeLaneStep(st laneStep) (err error) {
 	l := st.lane
 	if l.f == nil {
 		if l.f, err = j.o.FS.Create(j.path(l.file.ID) + droppedSuffix); err != nil {

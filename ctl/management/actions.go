@@ -60,14 +60,14 @@ func (r *request) actOnQueue() (any, error) {
 	switch action {
 	case "sync":
 		return done, r.begin(fmt.Sprintf("synchronisation of queue '%s' in vhost '%s'", name.Name, name.VHost), func(ctx context.Context) error {
-			return unless(admin.SyncQueue.Do(ctx, r.node(), name), admin.CodeNotMirrored)
+			return ignoreCode(admin.SyncQueue.Do(ctx, r.node(), name), admin.CodeNotMirrored)
 		})
 	case "pause":
 		return done, admin.PauseQueue.Do(r.Context(), r.node(), name)
 	case "resume":
 		return done, admin.ResumeQueue.Do(r.Context(), r.node(), name)
 	case "cancel_sync":
-		return done, unless(admin.CancelSyncQueue.Do(r.Context(), r.node(), name), admin.CodeNotSyncing)
+		return done, ignoreCode(admin.CancelSyncQueue.Do(r.Context(), r.node(), name), admin.CodeNotSyncing)
 	case "transfer":
 		if node == "" {
 			return nil, badRequest("transfer needs a node to move the master to")
@@ -79,8 +79,8 @@ func (r *request) actOnQueue() (any, error) {
 	return nil, badRequest("action must be pause, resume, sync, cancel_sync, transfer or promote, not %q", action)
 }
 
-// unless ignores an error with the given code, which means that there was nothing to do.
-func unless(err error, code admin.Code) error {
+// ignoreCode ignores an error with the given code, which means that there was nothing to do.
+func ignoreCode(err error, code admin.Code) error {
 	if admin.CodeOf(err) == code {
 		return nil
 	}
@@ -97,6 +97,7 @@ func (r *request) promote(b body, at admin.QueueOnNode) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Unless the copy is known to be complete (Vouched), the promotion may lose messages.
 	if !plan.Vouched && !accepted {
 		held := fmt.Sprintf("holds %d messages", plan.Messages)
 		if plan.Messages < 0 {
@@ -117,6 +118,7 @@ type ring struct {
 	Why []why.Reason `json:"why"`
 }
 
+// getRing handles GET queues/{vhost}/{name}/ring.
 func (r *request) getRing() (any, error) {
 	queue := admin.Named{VHost: r.path["vhost"], Name: r.path["name"]}
 	found, err := admin.Ring.Ask(r.Context(), r.node(), queue)
@@ -135,6 +137,7 @@ func (r *request) getRing() (any, error) {
 func (r *request) drain() (any, error)  { return r.maintain("drain", admin.Drain) }
 func (r *request) revive() (any, error) { return r.maintain("revive", admin.Revive) }
 
+// maintain starts action on the node that the path names, which must be running. what names the action in errors and in the log.
 func (r *request) maintain(what string, action admin.Action[admin.None]) (any, error) {
 	if _, err := r.body(); err != nil {
 		return nil, err

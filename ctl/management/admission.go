@@ -55,14 +55,14 @@ func newAdmission(maxBody int64) *admission {
 		imports: connlimit.Shares{Total: 1, PerUser: 1},
 		fetches: connlimit.Shares{Total: 2, PerUser: 1},
 		signOns: connlimit.Shares{Total: requestsAtOnce, PerUser: requestsPerUser, Guaranteed: requestsGuaranteed},
-		live:    connlimit.Shares{Total: livePages, PerUser: livePages, Guaranteed: requestsGuaranteed},
+		live:    connlimit.Shares{Total: maxStreams, PerUser: maxStreams, Guaranteed: requestsGuaranteed},
 	}
 }
 
-// holdings are the release functions of the resource shares that a request holds.
-type holdings []func()
+// heldShares are the release functions of the resource shares that a request holds.
+type heldShares []func()
 
-func (h *holdings) release() {
+func (h *heldShares) release() {
 	for _, release := range *h {
 		release()
 	}
@@ -90,11 +90,11 @@ func (r *request) admit(w http.ResponseWriter, e *endpoint) error {
 
 // take waits for the user's share of a resource, and holds it until the answer is sent.
 func (r *request) take(from *connlimit.Shares, amount int64) error {
-	return r.takeFor(r.user.Name, from, amount)
+	return r.acquireShareFor(r.user.Name, from, amount)
 }
 
-// takeFor is like take, but charges the share to holder instead of the request's user.
-func (r *request) takeFor(holder string, from *connlimit.Shares, amount int64) error {
+// acquireShareFor is like take, but charges the share to holder instead of the request's user.
+func (r *request) acquireShareFor(holder string, from *connlimit.Shares, amount int64) error {
 	release, err := from.Take(r.Context(), holder, amount)
 	if err != nil {
 		return &fault{status: http.StatusServiceUnavailable, kind: "timeout",
@@ -104,6 +104,7 @@ func (r *request) takeFor(holder string, from *connlimit.Shares, amount int64) e
 	return r.reauthorise()
 }
 
+// checkQuery refuses a query whose columns, sort key or name filter exceed their size limits.
 func checkQuery(q url.Values) error {
 	for _, key := range []string{"columns", "sort"} {
 		if text := q.Get(key); strings.Count(text, ",")+strings.Count(text, ".") >= mostColumns {

@@ -60,8 +60,8 @@ type API struct {
 	router *router
 
 	admission *admission
-	// leaderMissed is when a read-only request last timed out waiting for the metadata leader; see refreshRights.
-	leaderMissed atomic.Pointer[time.Time]
+	// lastLeaderTimeout is when a read-only request last timed out waiting for the metadata leader; see refreshRights.
+	lastLeaderTimeout atomic.Pointer[time.Time]
 
 	ctx        context.Context // for work that continues after its response
 	cancel     context.CancelFunc
@@ -98,7 +98,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.answer(w, r, notFound())
 		return
 	}
-	a.crossOrigin(w, r)
+	a.setCORSHeaders(w, r)
 	switch path {
 	case "/api", "/api/":
 		http.Redirect(w, r, a.cfg.Path+"/api/index.html", http.StatusMovedPermanently)
@@ -107,7 +107,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.serveIndex(w)
 		return
 	}
-	if a.serveCLI(w, r, path) || a.serveArrival(w, r, path) {
+	if a.serveCLI(w, r, path) || a.serveProviderLogin(w, r, path) {
 		return
 	}
 	path, ok = strings.CutPrefix(path, "/api/")
@@ -115,17 +115,18 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.answer(w, r, notFound())
 		return
 	}
-	var held holdings
+	var held heldShares
 	defer held.release()
 	result := a.serve(w, r, path, &held)
-	if _, goesOn := result.(endless); goesOn {
+	// A stream may last indefinitely, so it must not keep its slot among the running requests.
+	if _, goesOn := result.(streamingResult); goesOn {
 		held.release()
 	}
 	a.answer(w, r, result)
 }
 
 // serve runs a request and returns its result, which may be an error, for answer to write. The caller releases the resource shares in held.
-func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *holdings) any {
+func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *heldShares) any {
 	e, values := a.router.find(path)
 	if e == nil {
 		return notFound()
@@ -150,6 +151,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 			return err
 		}
 	}
+	// A refused change is recorded in the audit log; a refused read is not.
 	if err := req.authorise(m); err != nil && m.verb != http.MethodGet {
 		return req.audit(m.verb+" "+e.path, err)
 	} else if err != nil {
@@ -165,26 +167,27 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 		return err
 	}
 	if m.right.tag() != nobody {
-		req.markStale(w)
+		req.setStalenessHeaders(w)
 	}
 	if m.verb == http.MethodGet {
-		req.shorten(e.path)
+		req.applyBriefColumns(e.path)
 	}
 	result, err := m.run(req)
 	if err != nil {
 		return err
 	}
-	if stream, ok := result.(endless); ok {
-		return watched{req, stream}
+	if stream, ok := result.(streamingResult); ok {
+		return supervisedStream{req, stream}
 	}
-	if list, ok := result.(lacking); ok && list.lacks() != "" {
+	if list, ok := result.(possiblyIncomplete); ok && list.lacks() != "" {
 		w.Header().Set("Warren-Incomplete", list.lacks())
 	}
-	if list, ok := result.(answerable); ok {
+	// A list applies the query's filter, order, page and columns itself. Any other result is only reduced to ?columns=.
+	if list, ok := result.(queryShaped); ok {
 		result, err = list.answer(ctx, req.URL.Query())
 	} else if columns := splitColumns(req.URL.Query().Get("columns")); result != nil && len(columns) > 0 {
 		if e.path == "overview" {
-			wholeStatistics(columns)
+			widenMessageStatsColumns(columns)
 		}
 		result = only(result, columns)
 	}
@@ -226,6 +229,7 @@ func changed(existed bool) status {
 	return http.StatusCreated
 }
 
+// done is the result of a successful change that has nothing to return.
 const done = status(http.StatusNoContent)
 
 // answer writes a result: a status, an error, or an object as JSON.
@@ -235,7 +239,7 @@ func (a *API) answer(w http.ResponseWriter, r *http.Request, result any) {
 		h.Set(name, value)
 	}
 	switch v := result.(type) {
-	case endless:
+	case streamingResult:
 		if r.Method == http.MethodGet {
 			v.serve(a, w, r)
 		}

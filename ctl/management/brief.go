@@ -18,7 +18,7 @@ const queueLengths = "messages,messages_ready,messages_unacknowledged"
 func briefColumns(path string, totals bool) string {
 	switch path {
 	case "queues", "queues/detailed", "queues/{vhost}", "queues/{vhost}/{name}":
-		columns := "name,vhost,type,durable,auto_delete,exclusive,arguments,node,state," + strings.Join(unsetOfQueues, ",")
+		columns := "name,vhost,type,durable,auto_delete,exclusive,arguments,node,state," + strings.Join(optionalQueueFields, ",")
 		if totals {
 			columns += "," + queueLengths
 		}
@@ -43,20 +43,20 @@ func briefColumns(path string, totals bool) string {
 	return ""
 }
 
-// unsetOfQueues lists the fields of a queue that a brief response omits when they are empty.
-var unsetOfQueues = []string{"policy", "operator_policy", "slave_nodes", "synchronised_slave_nodes", "leader", "members", "online"}
+// optionalQueueFields lists the fields of a queue that a brief response omits when they are empty.
+var optionalQueueFields = []string{"policy", "operator_policy", "slave_nodes", "synchronised_slave_nodes", "leader", "members", "online"}
 
-// asks reports whether a query parameter is "true". As in RabbitMQ, any other value is false.
-func (r *request) asks(parameter string) bool { return r.URL.Query().Get(parameter) == "true" }
+// queryIsTrue reports whether a query parameter is "true". As in RabbitMQ, any other value is false.
+func (r *request) queryIsTrue(parameter string) bool { return r.URL.Query().Get(parameter) == "true" }
 
-// shorten rewrites a request with disable_stats into one with ?columns=, so that the statistics are not computed. A request that names its
+// applyBriefColumns rewrites a request with disable_stats into one with ?columns=, so that the statistics are not computed. A request that names its
 // own columns is left alone.
-func (r *request) shorten(path string) {
+func (r *request) applyBriefColumns(path string) {
 	query := r.URL.Query()
-	if !r.asks(withoutStatistics) || query.Get("columns") != "" {
+	if !r.queryIsTrue(withoutStatistics) || query.Get("columns") != "" {
 		return
 	}
-	columns := briefColumns(path, r.asks(withQueueTotals))
+	columns := briefColumns(path, r.queryIsTrue(withQueueTotals))
 	if columns == "" {
 		return
 	}
@@ -69,7 +69,7 @@ func (r *request) shorten(path string) {
 	r.URL.RawQuery, r.brief = query.Encode(), true
 }
 
-// dropUnset removes the empty fields among unsetOfQueues from a response that has been reduced to its columns.
+// dropUnset removes the empty fields among optionalQueueFields from a response that has been reduced to its columns.
 func dropUnset(answer any) {
 	switch a := answer.(type) {
 	case page:
@@ -79,7 +79,7 @@ func dropUnset(answer any) {
 			dropUnset(row)
 		}
 	case map[string]any:
-		for _, name := range unsetOfQueues {
+		for _, name := range optionalQueueFields {
 			if a[name] == nil || reflect.ValueOf(a[name]).IsZero() {
 				delete(a, name)
 			}

@@ -22,7 +22,7 @@ type connection struct {
 	tlsFacts
 	ProvidedName string `json:"user_provided_name,omitempty"` // the client's property connection_name
 	CreatedBy    string `json:"user_who_performed_action"`
-	process
+	erlangProcessStats
 	// Rates over the last few seconds. Until samples exist, they are averages since the connection was opened.
 	ReceivedDetails details `json:"recv_oct_details"`
 	SentDetails     details `json:"send_oct_details"`
@@ -61,14 +61,17 @@ func describeConnection(c info.Connection) connection {
 	return out
 }
 
-// owns reports whether the request may see the clients of a user. Users with the tag monitoring see all clients, and others only their own.
-func (r *request) owns(user string) bool { return user == r.user.Name || has(r.user.Tags, monitoring) }
+// maySeeClientsOf reports whether the request may see the clients of a user. Users with the tag monitoring see all clients, and others only their own.
+func (r *request) maySeeClientsOf(user string) bool {
+	return user == r.user.Name || has(r.user.Tags, monitoring)
+}
 
+// connections returns the connections that the user may see and for which keep is true, sorted by name.
 func (r *request) connections(keep func(info.Connection) bool) (all []connection, err error) {
-	err = partial(admin.ListConnections.Each(r.Context(), r.node(), admin.None{}, func(c info.Connection) error {
-		if r.owns(c.User) && keep(c) && !r.hidesLive(c) {
+	err = allowPartial(admin.ListConnections.Each(r.Context(), r.node(), admin.None{}, func(c info.Connection) error {
+		if r.maySeeClientsOf(c.User) && keep(c) && !r.omitsLiveStream(c) {
 			all = append(all, describeConnection(c))
-			return r.keepRow()
+			return r.reserveRowMemory()
 		}
 		return nil
 	}))
@@ -76,8 +79,10 @@ func (r *request) connections(keep func(info.Connection) bool) (all []connection
 	return all, err
 }
 
+// listConnectionsThat responds with the connections for which keep is true. With ?match_provided_name=true, the name filter also matches
+// the name that a client has given its connection.
 func (r *request) listConnectionsThat(keep func(info.Connection) bool) (any, error) {
-	provided, err := flagOf(r.URL.Query(), "match_provided_name")
+	provided, err := queryFlag(r.URL.Query(), "match_provided_name")
 	if err != nil {
 		return nil, err
 	}
@@ -88,12 +93,12 @@ func (r *request) listConnectionsThat(keep func(info.Connection) bool) (any, err
 	all, err := r.connections(keep)
 	return list[connection]{
 		all: all, name: func(c *connection) string { return c.Name }, alias: alias, sample: sampleRows(r, (*connection).subject),
-		complete: r.recentRates, known: []string{"name", "user", "vhost", "node", "state", "channels", "user_provided_name", "connected_at"},
+		complete: r.fillRecentRates, known: []string{"name", "user", "vhost", "node", "state", "channels", "user_provided_name", "connected_at"},
 	}, err
 }
 
-// recentRates replaces the connections' lifetime average data rates with rates from their latest samples.
-func (r *request) recentRates(all []connection) error {
+// fillRecentRates replaces the connections' lifetime average data rates with rates from their latest samples.
+func (r *request) fillRecentRates(all []connection) error {
 	const atOnce = 5000
 	step := series.Tiers()[0].Step
 	for part := range slices.Chunk(all, atOnce) {
@@ -105,15 +110,15 @@ func (r *request) recentRates(all []connection) error {
 			return err
 		}
 		for i := range part {
-			part[i].ReceivedDetails.follow(columns[i]["recv_oct"])
-			part[i].SentDetails.follow(columns[i]["send_oct"])
+			part[i].ReceivedDetails.setRateFromSamples(columns[i]["recv_oct"])
+			part[i].SentDetails.setRateFromSamples(columns[i]["send_oct"])
 		}
 	}
 	return nil
 }
 
-// follow sets the rate from the samples of a counter. It keeps the old rate if the counter was still zero in the oldest sample.
-func (d *details) follow(samples []series.Sample) {
+// setRateFromSamples sets the rate from the samples of a counter. It keeps the old rate if the counter was still zero in the oldest sample.
+func (d *details) setRateFromSamples(samples []series.Sample) {
 	if len(samples) > 1 && samples[len(samples)-1].Figures[0] > 0 {
 		d.Rate = max(0, averageRate(samples))
 	}
@@ -139,7 +144,7 @@ func (r *request) findConnection() (connection, error) {
 	if err != nil {
 		return connection{}, err
 	}
-	err = r.recentRates(all)
+	err = r.fillRecentRates(all)
 	return all[0], err
 }
 
@@ -151,6 +156,7 @@ func (r *request) getConnection() (any, error) {
 	return r.sampled(c, c.subject())
 }
 
+// subject identifies the connection's time series.
 func (c *connection) subject() subject {
 	return subject{kind: admin.SeriesConnection, names: []string{c.Name}}
 }
@@ -206,7 +212,7 @@ type channel struct {
 	ConnectionDetails connectionDetails `json:"connection_details"`
 	ConnectionState   string            `json:"warren_connection_state,omitempty"`
 	PendingRaft       int               `json:"pending_raft_commands"`
-	process
+	erlangProcessStats
 	MessageStats *info.Messages `json:"message_stats,omitempty"`
 	IdleSince    *string        `json:"idle_since,omitempty"`
 	// The fields below are set only in the response about a single channel.
@@ -225,15 +231,16 @@ func describeChannel(c info.Channel) channel {
 	return channel{
 		Channel: c, Name: c.Name(), Node: c.PID.Node, User: c.Connection.User, VHost: c.Connection.VHost, State: "running", CreatedBy: c.Connection.User,
 		ConnectionState:   c.Connection.State,
-		ConnectionDetails: connectionDetails{c.Connection.Name(), c.Connection.PeerHost, c.Connection.PeerPort}, MessageStats: statsOf(c.MessageStats), IdleSince: idleSince(c.MessageStats),
+		ConnectionDetails: connectionDetails{c.Connection.Name(), c.Connection.PeerHost, c.Connection.PeerPort}, MessageStats: messageStatsOrNil(c.MessageStats), IdleSince: idleSince(c.MessageStats),
 	}
 }
 
+// channels returns the channels that the user may see and for which keep is true, sorted by name.
 func (r *request) channels(keep func(info.Channel) bool) (all []channel, err error) {
-	err = partial(admin.ListChannels.Each(r.Context(), r.node(), admin.None{}, func(c info.Channel) error {
-		if r.owns(c.Connection.User) && keep(c) {
+	err = allowPartial(admin.ListChannels.Each(r.Context(), r.node(), admin.None{}, func(c info.Channel) error {
+		if r.maySeeClientsOf(c.Connection.User) && keep(c) {
 			all = append(all, describeChannel(c))
-			return r.keepRow()
+			return r.reserveRowMemory()
 		}
 		return nil
 	}))
@@ -325,20 +332,21 @@ func (r *request) consumersOf(vhost string) ([]consumer, error) {
 	return r.consumers(admin.Named{VHost: vhost})
 }
 
+// consumers returns the consumers of a virtual host or of one queue, each with the details of its channel.
 func (r *request) consumers(of admin.Named) (all []consumer, err error) {
 	all = []consumer{}
 	channels := map[info.PID]info.Channel{}
-	err = partial(admin.ListChannels.Each(r.Context(), r.node(), admin.None{}, func(c info.Channel) error {
+	err = allowPartial(admin.ListChannels.Each(r.Context(), r.node(), admin.None{}, func(c info.Channel) error {
 		if c.Consumers > 0 {
 			channels[c.PID] = c
-			return r.keepRow()
+			return r.reserveRowMemory()
 		}
 		return nil
 	}))
 	if err != nil {
 		return nil, err
 	}
-	err = partial(admin.ListConsumers.Each(r.Context(), r.node(), of, func(c info.Consumer) error {
+	err = allowPartial(admin.ListConsumers.Each(r.Context(), r.node(), of, func(c info.Consumer) error {
 		ch := channels[c.Channel] // zero if the channel was opened after the channels were listed
 		all = append(all, consumer{
 			Consumer: c, Active: c.Activity != info.ActivityWaiting, Activity: c.Activity, Queue: queueID{c.Queue, c.VHost},
@@ -347,7 +355,7 @@ func (r *request) consumers(of admin.Named) (all []consumer, err error) {
 				ch.Name(), ch.Number, ch.Connection.User, c.Channel.Node, ch.Connection.Name(), ch.Connection.PeerHost, ch.Connection.PeerPort,
 			},
 		})
-		return r.keepRow()
+		return r.reserveRowMemory()
 	}))
 	slices.SortFunc(all, func(a, b consumer) int {
 		return cmp.Or(cmp.Compare(a.Queue.Name, b.Queue.Name), cmp.Compare(a.Tag, b.Tag))
@@ -356,7 +364,7 @@ func (r *request) consumers(of admin.Named) (all []consumer, err error) {
 }
 
 func (r *request) listConsumers() (any, error) {
-	if err := r.readMonitored(); err != nil {
+	if err := r.loadMonitoredVHosts(); err != nil {
 		return nil, err
 	}
 	var all []consumer
@@ -365,7 +373,7 @@ func (r *request) listConsumers() (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, slices.DeleteFunc(some, func(c consumer) bool { return !r.owns(c.ChannelDetails.User) })...)
+		all = append(all, slices.DeleteFunc(some, func(c consumer) bool { return !r.maySeeClientsOf(c.ChannelDetails.User) })...)
 	}
 	return list[consumer]{all: all}, nil
 }

@@ -9,8 +9,8 @@ import (
 	"warren/ctl/admin"
 )
 
-// copiesOf is one row of GET /api/copies: a queue, and the state of its copy (master or mirror) on each node.
-type copiesOf struct {
+// queueCopiesRow is one row of GET /api/copies: a queue, and the state of its copy (master or mirror) on each node.
+type queueCopiesRow struct {
 	VHost    string           `json:"vhost"`
 	Name     string           `json:"name"`
 	Messages *uint64          `json:"messages"` // null while the master does not answer
@@ -29,15 +29,16 @@ type place struct {
 	State        string `json:"state"`
 }
 
-// Values of copiesOf.Risk, from safest to most endangered.
+// Values of queueCopiesRow.Risk, from safest to most endangered.
 const (
 	riskNone      = iota // two synchronised mirrors or more
 	riskOneSpare         // one synchronised mirror
 	riskOneMember        // the loss of one node stops the queue or costs messages
 )
 
-func describeCopies(q admin.QueueCopies) copiesOf {
-	out := copiesOf{
+// describeCopies builds a queue's row. Each synchronised mirror lowers its risk by one level.
+func describeCopies(q admin.QueueCopies) queueCopiesRow {
+	out := queueCopiesRow{
 		VHost: q.VHost, Name: q.Name, Policy: orNull(q.Policy), State: q.Status, Mirrored: q.Mirrored, Wanted: q.Wanted, Copies: map[string]place{},
 		Risk: riskOneMember,
 	}
@@ -54,9 +55,9 @@ func describeCopies(q admin.QueueCopies) copiesOf {
 	return out
 }
 
-// copiesOfNode counts a node's copies of the listed queues. Critical counts its masters of mirrored queues that have no synchronised
+// nodeCopyCounts counts a node's copies of the listed queues. Critical counts its masters of mirrored queues that have no synchronised
 // mirror.
-type copiesOfNode struct {
+type nodeCopyCounts struct {
 	Name     string `json:"name"`
 	Running  bool   `json:"running"`
 	Status   string `json:"status"` // running, draining, stopped, down
@@ -66,20 +67,20 @@ type copiesOfNode struct {
 	Critical int    `json:"critical"`
 }
 
-// grid is the result of GET /api/copies, which covers all queues except exclusive ones. It is always paginated, and by default lists the
+// copiesTable is the result of GET /api/copies, which covers all queues except exclusive ones. It is always paginated, and by default lists the
 // queues most at risk first.
-type grid struct {
-	nodes []copiesOfNode
-	list  list[copiesOf]
+type copiesTable struct {
+	nodes []nodeCopyCounts
+	list  list[queueCopiesRow]
 }
 
-type gridPage struct {
-	Nodes []copiesOfNode `json:"nodes"`
+type copiesTablePage struct {
+	Nodes []nodeCopyCounts `json:"nodes"`
 	page
 }
 
 // answer implements answerable.
-func (g grid) answer(ctx context.Context, q url.Values) (any, error) {
+func (g copiesTable) answer(ctx context.Context, q url.Values) (any, error) {
 	q.Del("columns")
 	if q.Get("page") == "" {
 		q.Set("page", "1")
@@ -87,13 +88,13 @@ func (g grid) answer(ctx context.Context, q url.Values) (any, error) {
 	switch q.Get("sort") {
 	case "", "risk":
 		q.Del("sort")
-		slices.SortStableFunc(g.list.all, func(a, b copiesOf) int {
+		slices.SortStableFunc(g.list.all, func(a, b queueCopiesRow) int {
 			return cmp.Or(compareFlags(a.State == "down", b.State == "down"), b.Risk-a.Risk, compareFlags(a.Mirrored, b.Mirrored))
 		})
 	case "name":
 		q.Del("sort")
 	case "messages":
-		reverse, err := flagOf(q, "sort_reverse")
+		reverse, err := queryFlag(q, "sort_reverse")
 		if err != nil {
 			return nil, err
 		}
@@ -105,7 +106,7 @@ func (g grid) answer(ctx context.Context, q url.Values) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return gridPage{g.nodes, rows.(page)}, nil
+	return copiesTablePage{g.nodes, rows.(page)}, nil
 }
 
 // compareFlags orders true before false.
@@ -119,22 +120,23 @@ func compareFlags(a, b bool) int {
 	return 1
 }
 
+// listCopies handles GET /api/copies. It builds a row for each visible queue, and counts the copies on each node.
 func (r *request) listCopies() (any, error) {
-	if err := r.readPermissions(); err != nil {
+	if err := r.loadVisibleVHosts(); err != nil {
 		return nil, err
 	}
 	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
 	if err != nil {
 		return nil, err
 	}
-	g := grid{list: list[copiesOf]{
-		name: func(q *copiesOf) string { return q.Name }, complete: r.countMessages,
+	g := copiesTable{list: list[queueCopiesRow]{
+		name: func(q *queueCopiesRow) string { return q.Name }, complete: r.countMessages,
 		known: []string{"vhost", "name", "policy", "state", "mirrored", "copies_wanted", "risk", "copies"},
 	}}
 	at := map[string]int{}
 	for i, n := range cluster.Nodes {
 		at[n.Name] = i
-		g.nodes = append(g.nodes, copiesOfNode{Name: n.Name, Running: n.Running(), Status: n.Status, Zone: n.Zone})
+		g.nodes = append(g.nodes, nodeCopyCounts{Name: n.Name, Running: n.Running(), Status: n.Status, Zone: n.Zone})
 	}
 	for _, vhost := range r.vhosts() {
 		err := admin.ListCopies.Each(r.Context(), r.node(), admin.Named{VHost: vhost}, func(q admin.QueueCopies) error {
@@ -167,13 +169,13 @@ func (r *request) listCopies() (any, error) {
 }
 
 // countMessages fills in the lengths of queues.
-func (r *request) countMessages(all []copiesOf) error {
+func (r *request) countMessages(all []queueCopiesRow) error {
 	queues := make([]*queue, len(all))
 	for i, q := range all {
 		queues[i] = &queue{}
 		queues[i].VHost, queues[i].Name = q.VHost, q.Name
 	}
-	err := r.measure(queues)
+	err := r.fillQueueFigures(queues)
 	for i := range all {
 		if queues[i].Known {
 			all[i].Messages = &queues[i].Total
@@ -223,11 +225,11 @@ func describeSynchronisation(s admin.Synchronisation) synchronisation {
 }
 
 func (r *request) listSynchronisations() (any, error) {
-	if err := r.readPermissions(); err != nil {
+	if err := r.loadVisibleVHosts(); err != nil {
 		return nil, err
 	}
 	all := []synchronisation{}
-	err := partial(admin.ListSynchronisations.Each(r.Context(), r.node(), admin.None{}, func(s admin.Synchronisation) error {
+	err := allowPartial(admin.ListSynchronisations.Each(r.Context(), r.node(), admin.None{}, func(s admin.Synchronisation) error {
 		if r.sees(s.Queue.VHost) {
 			all = append(all, describeSynchronisation(s))
 		}

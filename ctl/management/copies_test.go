@@ -36,8 +36,8 @@ func TestCopies(t *testing.T) {
 		"?sort=messages&sort_reverse=true&page_size=1": "down",
 	} {
 		var got struct {
-			Nodes []copiesOfNode
-			Items []copiesOf
+			Nodes []nodeCopyCounts
+			Items []queueCopiesRow
 		}
 		w := ask(a, "GET", "/api/copies"+query, "management", "")
 		if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil {
@@ -50,7 +50,7 @@ func TestCopies(t *testing.T) {
 		if strings.Join(names, " ") != want {
 			t.Errorf("%s: %v, want %s", query, names, want)
 		}
-		if len(got.Nodes) != 2 || got.Nodes[0] != (copiesOfNode{Name: "rabbit@a", Running: true, Status: "running", Masters: 4, Copies: 4, Critical: 1}) {
+		if len(got.Nodes) != 2 || got.Nodes[0] != (nodeCopyCounts{Name: "rabbit@a", Running: true, Status: "running", Masters: 4, Copies: 4, Critical: 1}) {
 			t.Errorf("%s: %+v", query, got.Nodes)
 		}
 	}

@@ -20,7 +20,7 @@ import (
 
 // parameters returns the runtime parameters that the user may see. Operator policies have paths of their own.
 func (r *request) parameters() ([]info.Parameter, error) {
-	if err := r.readPermissions(); err != nil {
+	if err := r.loadVisibleVHosts(); err != nil {
 		return nil, err
 	}
 	var all []info.Parameter
@@ -162,7 +162,7 @@ func (r *request) postDefinitions() (any, error) {
 
 // definitionsFile reads the uploaded definitions and the import options in the query.
 func (r *request) definitionsFile() (f admin.DefinitionsFile, err error) {
-	text, err := r.uploaded()
+	text, err := r.uploadedFile()
 	if err != nil {
 		return f, err
 	}
@@ -180,15 +180,15 @@ func (r *request) definitionsFile() (f admin.DefinitionsFile, err error) {
 		return f, badRequest("%v", err)
 	}
 	if vhost, one := r.path["vhost"]; one {
-		if text, err = insideVHost(all); err != nil {
+		if text, err = stripForVHostImport(all); err != nil {
 			return f, err
 		}
 		f.VHost = vhost
 	}
 	q := r.URL.Query()
-	f.DryRun, err = flagOf(q, "dry_run")
+	f.DryRun, err = queryFlag(q, "dry_run")
 	if err == nil {
-		f.SkipUnsupported, err = flagOf(q, "skip_unsupported")
+		f.SkipUnsupported, err = queryFlag(q, "skip_unsupported")
 	}
 	if err != nil {
 		return f, err
@@ -200,8 +200,8 @@ func (r *request) definitionsFile() (f admin.DefinitionsFile, err error) {
 	return f, err
 }
 
-// insideVHost rewrites definitions for an import into one virtual host: it drops the cluster-wide sections and every vhost field.
-func insideVHost(all []admin.Definition) ([]byte, error) {
+// stripForVHostImport rewrites definitions for an import into one virtual host: it drops the cluster-wide sections and every vhost field.
+func stripForVHostImport(all []admin.Definition) ([]byte, error) {
 	file := map[string][]json.RawMessage{}
 	for _, d := range all {
 		if slices.Contains(clusterSections(), d.Section) {
@@ -224,8 +224,8 @@ func insideVHost(all []admin.Definition) ([]byte, error) {
 	return json.Marshal(file)
 }
 
-// uploaded returns the request's body, or the file in it if it is a form.
-func (r *request) uploaded() ([]byte, error) {
+// uploadedFile returns the request's body, or the file in it if it is a form.
+func (r *request) uploadedFile() ([]byte, error) {
 	kind, parameters, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if err != nil || !strings.HasPrefix(kind, "multipart/") {
 		return r.raw, nil

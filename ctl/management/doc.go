@@ -6,5 +6,10 @@
 // package admin. For operations that a client could also perform (declare, bind, publish, get), they open an AMQP connection as the user,
 // so that AMQP's permissions and errors apply.
 //
-// Responses are computed from the node's current state. Only the samples for rates are collected in advance.
+// A handler is a method of request. It returns an object to encode as JSON, a list, a bare status (done is 204 No Content), or an error; a
+// fault is an error with its HTTP status. An admin request is sent with Ask (one result), All or Each (many results), or Do (no result).
+//
+// Responses are computed from the node's current state. Only the samples for rates are collected in advance. Figures are an object's
+// statistics, such as a queue's length. A node's knowledge (admin.Knowledge) says how current its view of the cluster is, and Doubt words
+// that as a warning. The console is the web UI that uses this API.
 package management

@@ -16,8 +16,8 @@ func (r *request) knowledge() admin.Knowledge {
 	return k
 }
 
-// markStale adds response headers that warn of an outdated view or of unreachable nodes, since most response bodies have no field for that.
-func (r *request) markStale(w http.ResponseWriter) {
+// setStalenessHeaders adds response headers that warn of an outdated view or of unreachable nodes, since most response bodies have no field for that.
+func (r *request) setStalenessHeaders(w http.ResponseWriter) {
 	k := r.knowledge()
 	switch {
 	case k.Stale && k.Age < 0:

@@ -36,13 +36,13 @@ func clusterEndpoints() []endpoint {
 		{"nodes/{node}/revive", []method{post(admins, "take it out of maintenance", (*request).revive)}},
 		{"freshness", []method{get(user, "how current this node's knowledge of the cluster is", (*request).getFreshness)}},
 		{"findings", []method{get(user, "what is wrong or risky, as `warren doctor` lists it", (*request).listFindings)}},
-		{"what-if/stop/{node}", []method{get(monitor, "what would become of the cluster and its queues if it stopped (or `reason`: failure, lost-disk, removal)", (*request).tryStop)}},
-		{"what-if/zone/{zone}", []method{get(monitor, "what would become of queues if all nodes of the zone failed", (*request).tryZone)}},
+		{"what-if/stop/{node}", []method{get(monitor, "what would become of the cluster and its queues if it stopped (or `reason`: failure, lost-disk, removal)", (*request).whatIfStop)}},
+		{"what-if/zone/{zone}", []method{get(monitor, "what would become of queues if all nodes of the zone failed", (*request).whatIfZone)}},
 		{"feature-flags", []method{get(user, "feature flags", (*request).listFeatureFlags)}},
 		{"feature-flags/{flag}/enable", []method{put(admins, "enable a feature flag", (*request).enableFeatureFlag)}},
-		{"deprecated-features", []method{get(user, "always empty", (*request).nothing)}},
-		{"deprecated-features/used", []method{get(user, "always empty", (*request).nothing)}},
-		{"extensions", []method{get(user, "always empty", (*request).nothing)}},
+		{"deprecated-features", []method{get(user, "always empty", (*request).emptyList)}},
+		{"deprecated-features/used", []method{get(user, "always empty", (*request).emptyList)}},
+		{"extensions", []method{get(user, "always empty", (*request).emptyList)}},
 		{"adoptions", []method{get(admins, "virtual hosts that are taken over from another cluster", (*request).listAdoptions)}},
 		{"shovels", []method{get(monitor, "shovels and their status", (*request).listShovels)}},
 		{"shovels/{vhost}", []method{get(monitor, "those of a virtual host", (*request).listShovels)}},
@@ -68,7 +68,7 @@ func clusterEndpoints() []endpoint {
 	}
 }
 
-func (r *request) nothing() (any, error) { return []any{}, nil }
+func (r *request) emptyList() (any, error) { return []any{}, nil }
 
 func healthEndpoints() []endpoint {
 	return []endpoint{

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	usualEvents = 100
-	mostEvents  = 1000
+	defaultEventLimit = 100
+	mostEvents        = 1000
 )
 
 // event is one entry of the cluster's history, such as a node's failure or a promotion, as GET /api/events returns it.
@@ -87,7 +87,7 @@ func (r *request) vhostDeletions() (map[string]int64, error) {
 	if has(r.user.Tags, monitoring) {
 		return nil, nil
 	}
-	if err := r.readPermissions(); err != nil {
+	if err := r.loadVisibleVHosts(); err != nil {
 		return nil, err
 	}
 	q := history.Query{VHosts: r.vhosts(), Kinds: []history.Kind{history.VHostDeleted}, Limit: historystore.MostEvents}
@@ -101,12 +101,13 @@ func (r *request) vhostDeletions() (map[string]int64, error) {
 	return times, err
 }
 
+// eventQuery parses ?since=, ?until=, ?limit=, ?vhost=, ?queue= and ?kind= into a query that is limited to the visible virtual hosts.
 func (r *request) eventQuery() (q history.Query, err error) {
-	if err := r.readPermissions(); err != nil {
+	if err := r.loadVisibleVHosts(); err != nil {
 		return q, err
 	}
 	values := r.URL.Query()
-	q = history.Query{VHosts: r.vhosts(), Queue: values.Get("queue"), Limit: usualEvents}
+	q = history.Query{VHosts: r.vhosts(), Queue: values.Get("queue"), Limit: defaultEventLimit}
 	for key, to := range map[string]*int64{"since": &q.Since, "until": &q.Until} {
 		text := values.Get(key)
 		if text == "" {

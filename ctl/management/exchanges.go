@@ -28,7 +28,7 @@ func describeExchange(x info.Exchange) exchange {
 }
 
 func (r *request) listExchanges() (any, error) {
-	if err := r.readPermissions(); err != nil {
+	if err := r.loadVisibleVHosts(); err != nil {
 		return nil, err
 	}
 	var all []exchange
@@ -42,10 +42,11 @@ func (r *request) listExchanges() (any, error) {
 		}
 	}
 	known := []string{"name", "vhost", "type", "durable", "auto_delete", "internal", "arguments", "policy", "user_who_performed_action"}
-	return list[exchange]{all: all, name: func(x *exchange) string { return x.Name }, complete: r.exchangeStats, known: known, sample: sampleRows(r, (*exchange).subject)}, nil
+	return list[exchange]{all: all, name: func(x *exchange) string { return x.Name }, complete: r.fillExchangeStats, known: known, sample: sampleRows(r, (*exchange).subject)}, nil
 }
 
-func (r *request) exchangeStats(all []exchange) error {
+// fillExchangeStats fills in the message statistics of exchanges.
+func (r *request) fillExchangeStats(all []exchange) error {
 	traffic, err := r.traffic(true)
 	for i := range all {
 		all[i].MessageStats = traffic[[2]string{all[i].VHost, all[i].Name}]
@@ -56,7 +57,7 @@ func (r *request) exchangeStats(all []exchange) error {
 // findExchange looks up an exchange in the path's virtual host. The default exchange is named amq.default or "".
 func (r *request) findExchange(name string) (info.Exchange, bool, error) {
 	all, err := admin.ListExchanges.All(r.Context(), r.node(), admin.Named{VHost: r.path["vhost"]})
-	i := slices.IndexFunc(all, func(x info.Exchange) bool { return x.Name == exchangeOf(name) })
+	i := slices.IndexFunc(all, func(x info.Exchange) bool { return x.Name == amqpExchangeName(name) })
 	if err != nil || i < 0 {
 		return info.Exchange{}, false, err
 	}
@@ -77,7 +78,7 @@ func (r *request) getExchange() (any, error) {
 	}
 	out := []exchange{describeExchange(x)}
 	out[0].Incoming, out[0].Outgoing = []any{}, []any{}
-	if err := r.exchangeStats(out); err != nil {
+	if err := r.fillExchangeStats(out); err != nil {
 		return nil, err
 	}
 	return r.sampled(out[0], out[0].subject())
@@ -115,7 +116,7 @@ func (r *request) putExchange() (any, error) {
 	}
 	return changed(existed), r.change("declare_exchange", func(ch *amqpclient.Channel) error {
 		return ch.ExchangeDeclare(door.ExchangeDeclare{
-			Name: exchangeOf(r.path["name"]), Type: kind, Durable: durable, AutoDelete: autoDelete, Internal: internal, Arguments: field.TableOf(args),
+			Name: amqpExchangeName(r.path["name"]), Type: kind, Durable: durable, AutoDelete: autoDelete, Internal: internal, Arguments: field.TableOf(args),
 		})
 	})
 }
@@ -128,12 +129,12 @@ func (r *request) deleteExchange() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ifUnused, err := flagOf(r.URL.Query(), "if-unused")
+	ifUnused, err := queryFlag(r.URL.Query(), "if-unused")
 	if err != nil {
 		return nil, err
 	}
 	return done, r.change("delete_exchange", func(ch *amqpclient.Channel) error {
-		return ch.ExchangeDelete(door.ExchangeDelete{Name: exchangeOf(r.path["name"]), IfUnused: ifUnused})
+		return ch.ExchangeDelete(door.ExchangeDelete{Name: amqpExchangeName(r.path["name"]), IfUnused: ifUnused})
 	})
 }
 
@@ -174,8 +175,9 @@ func escapeKey(key string) string {
 	return strings.NewReplacer("+", "%20", "*", "%2A", "~", "%7E").Replace(url.QueryEscape(key))
 }
 
+// bindings returns the bindings of the path's virtual host, or else of all visible ones.
 func (r *request) bindings() ([]info.Binding, error) {
-	if err := r.readPermissions(); err != nil {
+	if err := r.loadVisibleVHosts(); err != nil {
 		return nil, err
 	}
 	var all []info.Binding
@@ -222,7 +224,7 @@ func (r *request) listBindingsFrom() (any, error) {
 	if err := r.needExchange(); err != nil {
 		return nil, err
 	}
-	return r.bindingsThat(func(b info.Binding) bool { return b.Source == exchangeOf(r.path["name"]) })
+	return r.bindingsThat(func(b info.Binding) bool { return b.Source == amqpExchangeName(r.path["name"]) })
 }
 
 func (r *request) listBindingsTo() (any, error) {
@@ -230,38 +232,40 @@ func (r *request) listBindingsTo() (any, error) {
 		return nil, err
 	}
 	return r.bindingsThat(func(b info.Binding) bool {
-		return b.DestinationKind == "exchange" && b.Destination == exchangeOf(r.path["name"])
+		return b.DestinationKind == "exchange" && b.Destination == amqpExchangeName(r.path["name"])
 	})
 }
 
-// between reports whether a binding has the source and the destination that the path names.
-func (r *request) between(b info.Binding) bool {
+// matchesPathEnds reports whether a binding has the source and the destination that the path names.
+func (r *request) matchesPathEnds(b info.Binding) bool {
 	kind := map[string]string{"q": "queue", "e": "exchange"}[r.path["kind"]]
 	destination := r.path["destination"]
 	if kind == "exchange" {
-		destination = exchangeOf(destination)
+		destination = amqpExchangeName(destination)
 	}
-	return b.Source == exchangeOf(r.path["source"]) && b.DestinationKind == kind && b.Destination == destination
+	return b.Source == amqpExchangeName(r.path["source"]) && b.DestinationKind == kind && b.Destination == destination
 }
 
 func (r *request) listBindingsBetween() (any, error) {
-	if err := r.checkKind(); err != nil {
+	if err := r.checkDestinationKind(); err != nil {
 		return nil, err
 	}
-	return r.bindingsThat(r.between)
+	return r.bindingsThat(r.matchesPathEnds)
 }
 
-func (r *request) checkKind() error {
+// checkDestinationKind fails with 404 unless the path's kind of destination is q (queue) or e (exchange).
+func (r *request) checkDestinationKind() error {
 	if kind := r.path["kind"]; kind != "q" && kind != "e" {
 		return notFound()
 	}
 	return nil
 }
 
+// bind creates a binding to a queue or an exchange, and responds with its location.
 func (r *request) bind() (any, error) {
 	b, err := r.body()
 	if err == nil {
-		err = r.checkKind()
+		err = r.checkDestinationKind()
 	}
 	if err != nil {
 		return nil, err
@@ -274,10 +278,10 @@ func (r *request) bind() (any, error) {
 	if err := b.read("arguments", &args); err != nil {
 		return nil, err
 	}
-	destination, source := r.path["destination"], exchangeOf(r.path["source"])
+	destination, source := r.path["destination"], amqpExchangeName(r.path["source"])
 	err = r.change("bind", func(ch *amqpclient.Channel) error {
 		if r.path["kind"] == "e" {
-			return ch.ExchangeBind(door.Binding{Destination: exchangeOf(destination), RoutingKey: key, Source: source, Arguments: field.TableOf(args)})
+			return ch.ExchangeBind(door.Binding{Destination: amqpExchangeName(destination), RoutingKey: key, Source: source, Arguments: field.TableOf(args)})
 		}
 		return ch.QueueBind(door.Binding{Destination: destination, RoutingKey: key, Source: source, Arguments: field.TableOf(args)}, false)
 	})
@@ -290,7 +294,7 @@ func (r *request) bind() (any, error) {
 
 // findBinding finds the binding that the path names. Clients send its properties key escaped once, twice or not at all.
 func (r *request) findBinding() (info.Binding, error) {
-	if err := r.checkKind(); err != nil {
+	if err := r.checkDestinationKind(); err != nil {
 		return info.Binding{}, err
 	}
 	all, err := r.bindings()
@@ -299,12 +303,12 @@ func (r *request) findBinding() (info.Binding, error) {
 	}
 	given := r.path["properties"]
 	for _, b := range all {
-		if r.between(b) && propertiesKey(b) == given {
+		if r.matchesPathEnds(b) && propertiesKey(b) == given {
 			return b, nil
 		}
 	}
 	for _, b := range all { // if the client sent the key exactly as the API returned it, the router has unescaped it
-		if plain, err := url.PathUnescape(propertiesKey(b)); err == nil && r.between(b) && plain == given {
+		if plain, err := url.PathUnescape(propertiesKey(b)); err == nil && r.matchesPathEnds(b) && plain == given {
 			return b, nil
 		}
 	}

@@ -24,31 +24,31 @@ func jsonSize(text string) int {
 // answerFactor estimates the memory that a message needs until it has been sent as JSON, as a multiple of its size.
 const answerFactor = 4
 
-// fetched accounts for the memory of the messages that a request collects for its response. Once they exceed bounds.Document, it reserves
+// fetchBudget accounts for the memory of the messages that a request collects for its response. Once they exceed bounds.Document, it reserves
 // memory from the node's pool for large responses.
-type fetched struct {
+type fetchBudget struct {
 	request *request
 	bytes   int
 	large   bool // the request holds a reservation in the pool
 }
 
-// room reserves memory for a message body of the given size, and waits if necessary.
-func (f *fetched) room(body int64) error {
+// reserve reserves memory for a message body of the given size, and waits if necessary.
+func (f *fetchBudget) reserve(body int64) error {
 	if int64(f.bytes)+body <= bounds.Document {
 		return nil
 	}
 	if f.large { // waiting for a pool of which it already holds a part could deadlock
-		f.request.holdMemory(answerFactor * body)
+		f.request.growReservation(answerFactor * body)
 		return nil
 	}
 	f.large = true
-	return f.request.takeLargeAnswer(int64(f.bytes) + body)
+	return f.request.reserveLargeResponse(int64(f.bytes) + body)
 }
 
 // add counts a message, and reports whether the answer is full.
-func (f *fetched) add(bytes int) (full bool, err error) {
+func (f *fetchBudget) add(bytes int) (full bool, err error) {
 	if !f.large {
-		err = f.room(int64(bytes))
+		err = f.reserve(int64(bytes))
 	}
 	f.bytes += bytes
 	if err == nil {
@@ -57,8 +57,8 @@ func (f *fetched) add(bytes int) (full bool, err error) {
 	return f.bytes > mostFetchedBytes, err
 }
 
-// takeLargeAnswer waits until the user has no other large response in progress, and reserves memory for messages of the given size.
-func (r *request) takeLargeAnswer(bytes int64) error {
+// reserveLargeResponse waits until the user has no other large response in progress, and reserves memory for messages of the given size.
+func (r *request) reserveLargeResponse(bytes int64) error {
 	if err := r.take(&r.api.admission.fetches, 1); err != nil {
 		return err
 	}
@@ -71,8 +71,8 @@ func (r *request) takeLargeAnswer(bytes int64) error {
 	return r.reauthorise()
 }
 
-// holdMemory enlarges the request's reservation without waiting.
-func (r *request) holdMemory(bytes int64) {
+// growReservation enlarges the request's reservation without waiting.
+func (r *request) growReservation(bytes int64) {
 	pool := r.api.node.Answers()
 	pool.Add(bytes)
 	*r.held = append(*r.held, func() { pool.Give(bytes) })
@@ -81,8 +81,8 @@ func (r *request) holdMemory(bytes int64) {
 // rowCost estimates the bytes that one listed connection, channel or consumer needs until the response is sent.
 const rowCost = 3 << 10
 
-// keepRow reserves memory for one more listed connection, channel or consumer. Requests for long lists may have to wait for each other.
-func (r *request) keepRow() error {
+// reserveRowMemory reserves memory for one more listed connection, channel or consumer. Requests for long lists may have to wait for each other.
+func (r *request) reserveRowMemory() error {
 	if r.listing == nil {
 		r.listing = &pools.Listing{Pool: r.api.node.Answers(), Who: "user '" + r.user.Name + "'"}
 		*r.held = append(*r.held, r.listing.Release)

@@ -6,9 +6,9 @@ import (
 	"sync"
 )
 
-// fielder is an object that resolves its JSON field names itself. This file looks up the fields of response objects by those names, for
+// fieldResolver is an object that resolves its JSON field names itself. This file looks up the fields of response objects by those names, for
 // ?columns= and ?sort=, and uses reflection for all other objects.
-type fielder interface {
+type fieldResolver interface {
 	// Field returns a field by its name in JSON.
 	Field(name string) (any, bool)
 }
@@ -43,7 +43,7 @@ func lookup(v any, path []string) (any, bool) {
 		if r := reflect.ValueOf(v); r.Kind() == reflect.Pointer && r.IsNil() {
 			return nil, false
 		}
-		if f, ok := v.(fielder); ok {
+		if f, ok := v.(fieldResolver); ok {
 			if v, ok = f.Field(name); !ok {
 				return nil, false
 			}
@@ -77,13 +77,13 @@ func lookup(v any, path []string) (any, bool) {
 	return v, true
 }
 
-// rank is the sort key of a value. An absent value sorts as 0 among numbers, and first among texts.
-type rank struct {
+// sortKey is the sort key of a value. An absent value sorts as 0 among numbers, and first among texts.
+type sortKey struct {
 	number float64
 	text   string
 }
 
-func rankOf(v any) (k rank) {
+func sortKeyOf(v any) (k sortKey) {
 	r := reflect.ValueOf(v)
 	for r.Kind() == reflect.Pointer && !r.IsNil() {
 		r = r.Elem()

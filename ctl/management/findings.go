@@ -10,7 +10,7 @@ import (
 func (r *request) listFindings() (any, error) {
 	var scope admin.Scope
 	if !r.principal.Has(rights.Monitoring) {
-		if err := r.readPermissions(); err != nil {
+		if err := r.loadVisibleVHosts(); err != nil {
 			return nil, err
 		}
 		scope = admin.Scope{Limited: true, VHosts: r.vhosts()}
@@ -26,7 +26,7 @@ func (r *request) addFindings(all []*queue) error {
 		names[i] = admin.QueueName{VHost: q.VHost, Name: q.Name}
 		byName[names[i]] = q
 	}
-	return partial(admin.ExamineQueues.Each(r.Context(), r.node(), names, func(d admin.QueueDiagnosis) error {
+	return allowPartial(admin.ExamineQueues.Each(r.Context(), r.node(), names, func(d admin.QueueDiagnosis) error {
 		byName[d.Queue].Findings = append([]admin.QueueFinding{}, d.Findings...)
 		return nil
 	}))

@@ -42,6 +42,7 @@ func (r *request) alarms(node string) ([]alarm, admin.Knowledge, error) {
 	return all, knowledge, err
 }
 
+// checkAlarms fails if any node has an alarm, or if this node's view of the cluster is too incomplete to rule that out.
 func (r *request) checkAlarms() (any, error) {
 	all, knowledge, err := r.alarms("")
 	if doubt := knowledge.Doubt(); err == nil && len(all) == 0 && doubt != "" {
@@ -113,6 +114,7 @@ func (r *request) checkVHosts() (any, error) {
 	return unhealthy("Some virtual hosts are down", map[string]any{"cause": trouble})
 }
 
+// checkMetadata fails until the node has reached a majority once since its start. Until then, the age of its knowledge is negative.
 func (r *request) checkMetadata() (any, error) {
 	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
 	if err != nil || cluster.Knowledge.Age >= 0 {
@@ -150,7 +152,7 @@ func (r *request) checkStop(request admin.Query[admin.None, admin.Critical], rea
 		reason = "If this node is stopped now, " + strings.Join(verdict.Cluster, ", and ")
 	}
 	if !r.principal.Has(rights.Monitoring) { // anybody may see the verdict, but queue names only of visible virtual hosts
-		if err := r.readPermissions(); err != nil {
+		if err := r.loadVisibleVHosts(); err != nil {
 			return nil, err
 		}
 		visible := r.vhosts()
@@ -192,6 +194,7 @@ func (r *request) checkProtocol() (any, error) {
 	return unhealthy("No active listener", map[string]any{"missing": r.path["protocol"], "protocols": protocols})
 }
 
+// checkCertificates fails if a certificate of this node expires within the period in the path.
 func (r *request) checkCertificates() (any, error) {
 	within, err := strconv.Atoi(r.path["within"])
 	if err != nil || within < 1 || within > health.MaxPeriod {
@@ -229,6 +232,7 @@ func (r *request) checkInService() (any, error) {
 	return unhealthy("the node does not serve clients: "+s.Refusals[0].Text, nil)
 }
 
+// checkConnections fails if the node has reached connection_max, or refuses connections because of another limit, such as file descriptors.
 func (r *request) checkConnections() (any, error) {
 	s, err := admin.Status.Ask(r.Context(), r.node(), admin.None{})
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"warren/ctl/monitor/historystore"
 )
 
-// mostDetails limits the events that a response lists for one incident.
-const mostDetails = 100
+// maxIncidentEvents limits the events that a response lists for one incident.
+const maxIncidentEvents = 100
 
 // incident is a group of events of the cluster's history that have a common cause, such as a node's failure.
 type incident struct {
@@ -25,7 +25,7 @@ type incident struct {
 // listIncidents handles GET /api/incidents. It groups all events before it applies the query's filters, because filtering first could cut
 // an incident in two and misreport it.
 func (r *request) listIncidents() (any, error) {
-	if err := r.readMonitored(); err != nil {
+	if err := r.loadMonitoredVHosts(); err != nil {
 		return nil, err
 	}
 	q, err := r.eventQuery()
@@ -33,6 +33,7 @@ func (r *request) listIncidents() (any, error) {
 		return nil, err
 	}
 	values, group := r.URL.Query(), history.PartialIncidents
+	// Only a monitoring user who selects no virtual host gets the whole history. Otherwise the grouping must allow for missing events.
 	whole := has(r.user.Tags, monitoring) && values.Get("vhost") == "" && values.Get("warren_vhost") == ""
 	if whole {
 		group = history.Incidents
@@ -55,7 +56,7 @@ func describeIncident(i history.Incident) incident {
 	if i.Ended != 0 {
 		out.Ended = new(eventTime(i.Ended))
 	}
-	shown := i.Details(mostDetails)
+	shown := i.Details(maxIncidentEvents)
 	out.Events, out.Omitted = describeEvents(shown), len(i.Events)-len(shown)
 	return out
 }

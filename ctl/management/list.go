@@ -26,13 +26,13 @@ type list[T any] struct {
 	missing string
 }
 
-// answerable is a result, such as a list, whose response depends on the query parameters.
-type answerable interface {
+// queryShaped is a result, such as a list, whose response depends on the query parameters.
+type queryShaped interface {
 	answer(ctx context.Context, q url.Values) (any, error)
 }
 
-// lacking is a result that may be incomplete. lacks says in a sentence what is missing, or returns "".
-type lacking interface{ lacks() string }
+// possiblyIncomplete is a result that may be incomplete. lacks says in a sentence what is missing, or returns "".
+type possiblyIncomplete interface{ lacks() string }
 
 // lacks implements lacking.
 func (l list[T]) lacks() string { return l.missing }
@@ -40,11 +40,11 @@ func (l list[T]) lacks() string { return l.missing }
 // answer implements answerable.
 func (l list[T]) answer(ctx context.Context, q url.Values) (any, error) {
 	columns := splitColumns(q.Get("columns"))
-	rows, paged, err := l.choose(ctx, q)
+	rows, paged, err := l.selectRows(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	if l.complete != nil && l.showsCostly(columns) {
+	if l.complete != nil && l.showsExpensiveFields(columns) {
 		if err := l.complete(rows); err != nil {
 			return nil, err
 		}
@@ -57,8 +57,8 @@ func (l list[T]) answer(ctx context.Context, q url.Values) (any, error) {
 	return *paged, nil
 }
 
-// choose filters, sorts and paginates the rows. If the request asks for a page, it also returns that page's counts, without its items.
-func (l *list[T]) choose(ctx context.Context, q url.Values) ([]T, *page, error) {
+// selectRows filters, sorts and paginates the rows. If the request asks for a page, it also returns that page's counts, without its items.
+func (l *list[T]) selectRows(ctx context.Context, q url.Values) ([]T, *page, error) {
 	if l.name == nil || q.Get("page") == "" {
 		err := l.sort(q)
 		return l.all, nil, err
@@ -93,29 +93,29 @@ func (l *list[T]) items(rows []T, columns [][]string) (any, error) {
 	}
 	switch {
 	case len(columns) > 0 && sampled != nil:
-		return cutRows(len(sampled), func(i int) any { return sampled[i] }, columns), nil
+		return projectRows(len(sampled), func(i int) any { return sampled[i] }, columns), nil
 	case len(columns) > 0:
-		return cutRows(len(rows), func(i int) any { return &rows[i] }, columns), nil
+		return projectRows(len(rows), func(i int) any { return &rows[i] }, columns), nil
 	case sampled != nil:
 		return sampled, nil
 	}
 	return append([]T{}, rows...), nil
 }
 
-func (l *list[T]) costly(path []string) bool { return !slices.Contains(l.known, path[0]) }
+func (l *list[T]) isExpensiveField(path []string) bool { return !slices.Contains(l.known, path[0]) }
 
-func (l *list[T]) showsCostly(columns [][]string) bool {
-	return len(columns) == 0 || slices.ContainsFunc(columns, l.costly)
+func (l *list[T]) showsExpensiveFields(columns [][]string) bool {
+	return len(columns) == 0 || slices.ContainsFunc(columns, l.isExpensiveField)
 }
 
-// completesAll reports whether the response needs the expensive fields of every row. It is then cheaper to fetch the rows complete in the
+// needsAllRowsComplete reports whether the response needs the expensive fields of every row. It is then cheaper to fetch the rows complete in the
 // first place.
-func (l *list[T]) completesAll(q url.Values) bool {
-	sorts := q.Get("sort") != "" && l.costly(strings.Split(q.Get("sort"), "."))
+func (l *list[T]) needsAllRowsComplete(q url.Values) bool {
+	sorts := q.Get("sort") != "" && l.isExpensiveField(strings.Split(q.Get("sort"), "."))
 	if q.Get("page") != "" {
 		return sorts && q.Get("name") == ""
 	}
-	return sorts || l.showsCostly(splitColumns(q.Get("columns")))
+	return sorts || l.showsExpensiveFields(splitColumns(q.Get("columns")))
 }
 
 // filter keeps the rows that match ?name=.
@@ -123,7 +123,7 @@ func (l *list[T]) filter(ctx context.Context, q url.Values) error {
 	if q.Get("name") == "" {
 		return nil
 	}
-	kept, err := namedRows(ctx, q, len(l.all), func(i int) (name, alias string) {
+	kept, err := rowsMatchingName(ctx, q, len(l.all), func(i int) (name, alias string) {
 		if l.alias != nil {
 			alias = l.alias(&l.all[i])
 		}
@@ -135,7 +135,7 @@ func (l *list[T]) filter(ctx context.Context, q url.Values) error {
 
 // sort orders the rows by ?sort=. If that is an expensive field, it completes all rows first.
 func (l *list[T]) sort(q url.Values) error {
-	reverse, err := flagOf(q, "sort_reverse")
+	reverse, err := queryFlag(q, "sort_reverse")
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (l *list[T]) sort(q url.Values) error {
 		return nil
 	}
 	path := strings.Split(by, ".")
-	if l.complete != nil && l.costly(path) {
+	if l.complete != nil && l.isExpensiveField(path) {
 		if err := l.complete(l.all); err != nil {
 			return err
 		}
@@ -166,8 +166,8 @@ func (l *list[T]) take(numbers []int) {
 	l.all = taken
 }
 
-// flagOf reads a parameter that is true or false.
-func flagOf(q url.Values, key string) (bool, error) {
+// queryFlag reads a parameter that is true or false.
+func queryFlag(q url.Values, key string) (bool, error) {
 	switch text := q.Get(key); text {
 	case "", "false":
 		return false, nil

@@ -15,12 +15,12 @@ import (
 
 // Limits of GET /api/live.
 const (
-	livePages        = 64 // concurrent streams; each may need a megabyte for compression
-	liveQuestions    = 16 // paths that one stream may follow
-	liveUsual        = 5  // default seconds between two polls of a path
-	liveLongest      = 300
-	liveHeartbeat    = 5 * time.Second  // longest silence on a stream, so that both sides notice a dead peer
-	liveWriteTimeout = 30 * time.Second // for a client that does not read
+	maxStreams         = 64 // concurrent streams; each may need a megabyte for compression
+	maxLivePaths       = 16 // paths that one stream may follow
+	defaultPollSeconds = 5  // default seconds between two polls of a path
+	maxPollSeconds     = 300
+	liveHeartbeat      = 5 * time.Second  // longest silence on a stream, so that both sides notice a dead peer
+	liveWriteTimeout   = 30 * time.Second // for a client that does not read
 )
 
 // live is the streaming response of GET /api/live, with which the console stays up to date. It polls several API paths, and sends each
@@ -39,11 +39,13 @@ type question struct {
 	tag   string // hash of the last result that the client has
 }
 
+// live handles GET /api/live. Each ?get= names a path to poll, and the matching ?every= its interval in seconds; the last interval also
+// applies to the remaining paths.
 func (r *request) live() (any, error) {
 	q := r.URL.Query()
 	asked, every := q["get"], q["every"]
-	if len(asked) == 0 || len(asked) > liveQuestions {
-		return nil, badRequest("give from 1 to %d paths below /api/ to follow, as in live?get=overview&get=nodes", liveQuestions)
+	if len(asked) == 0 || len(asked) > maxLivePaths {
+		return nil, badRequest("give from 1 to %d paths below /api/ to follow, as in live?get=overview&get=nodes", maxLivePaths)
 	}
 	seen := strings.Split(r.Header.Get("Last-Event-ID"), ".")
 	l := live{user: r.user.Name}
@@ -55,9 +57,9 @@ func (r *request) live() (any, error) {
 		if below, _, _ := strings.Cut(path, "?"); strings.Trim(below, "/") == "live" {
 			return nil, badRequest("live cannot follow itself")
 		}
-		seconds := liveUsual
+		seconds := defaultPollSeconds
 		if len(every) > 0 {
-			if seconds, err = wholeNumber(every[min(i, len(every)-1)], 1, liveLongest); err != nil {
+			if seconds, err = wholeNumber(every[min(i, len(every)-1)], 1, maxPollSeconds); err != nil {
 				return nil, badRequest("every %v", err)
 			}
 		}
@@ -75,7 +77,7 @@ func (l live) serve(a *API, w http.ResponseWriter, r *http.Request) {
 	release, ok := a.admission.live.TryTake(l.user, 1)
 	if !ok {
 		a.answer(w, r, &fault{status: http.StatusServiceUnavailable, kind: "unavailable",
-			reason: fmt.Sprintf("the node sends live answers to %d pages already; close some, or try again later", livePages)})
+			reason: fmt.Sprintf("the node sends live answers to %d pages already; close some, or try again later", maxStreams)})
 		return
 	}
 	defer release()
@@ -124,7 +126,7 @@ func (q *question) ask(ctx context.Context, a *API, r *http.Request) (body strin
 	again := r.Clone(ctx)
 	again.URL, again.Body = q.url, http.NoBody
 	path := strings.TrimPrefix(q.url.EscapedPath(), a.cfg.Path+"/api/")
-	var held holdings
+	var held heldShares
 	defer held.release()
 	code, text := a.render(again, a.serve(discardingWriter{}, again, path, &held))
 	if ctx.Err() != nil {

@@ -115,7 +115,7 @@ func TestLiveLimits(t *testing.T) {
 			t.Errorf("%q: %d %s", query, w.Code, w.Body)
 		}
 	}
-	for range livePages {
+	for range maxStreams {
 		a.admission.live.TryTake("management", 1)
 	}
 	if w := ask(a, "GET", "/api/live?get=whoami", "management", ""); w.Code != 503 || !strings.Contains(w.Body.String(), "64 pages already") {

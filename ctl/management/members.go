@@ -58,13 +58,14 @@ func unavailable(reason string) *fault {
 	return &fault{status: http.StatusServiceUnavailable, kind: "service_unavailable", reason: reason}
 }
 
+// changeMember adds or deletes, by action, the queue's member on the node that the body names.
 func (r *request) changeMember(action admin.Action[admin.Membership]) error {
 	t := r.membership()
 	if err := r.memberFields(map[string]*string{"node": &t.Node}); err != nil {
 		return err
 	}
 	var err error
-	if t.Force, err = flagOf(r.URL.Query(), "force"); err != nil {
+	if t.Force, err = queryFlag(r.URL.Query(), "force"); err != nil {
 		return err
 	}
 	switch err := action.Do(r.Context(), r.node(), t); admin.CodeOf(err) {
@@ -103,6 +104,8 @@ func (r *request) memberFields(fields map[string]*string) error {
 	return err
 }
 
+// grow adds a member on the path's node to the matching quorum queues: to all, or with the strategy "even" to those with an even number of
+// members.
 func (r *request) grow() (any, error) {
 	g, strategy := admin.Growth{Node: r.path["node"]}, ""
 	if err := r.memberFields(map[string]*string{"vhost_pattern": &g.VHostPattern, "queue_pattern": &g.QueuePattern, "strategy": &strategy}); err != nil {
@@ -112,19 +115,20 @@ func (r *request) grow() (any, error) {
 	if !g.Even && strategy != "all" {
 		return nil, badRequest("strategy must be all or even, not %q", strategy)
 	}
-	return done, unchanged(admin.Grow.All(r.Context(), r.node(), g))
+	return done, resizeError(admin.Grow.All(r.Context(), r.node(), g))
 }
 
+// shrink deletes the members of all quorum queues on the path's node.
 func (r *request) shrink() (any, error) {
-	force, err := flagOf(r.URL.Query(), "force")
+	force, err := queryFlag(r.URL.Query(), "force")
 	if err != nil {
 		return nil, err
 	}
-	return accepted, unchanged(admin.Shrink.All(r.Context(), r.node(), admin.Removal{Name: r.path["node"], Force: force}))
+	return accepted, resizeError(admin.Shrink.All(r.Context(), r.node(), admin.Removal{Name: r.path["node"], Force: force}))
 }
 
-// unchanged returns an error if grow or shrink could not change some queues, so that a script does not wrongly assume that a node is empty.
-func unchanged(queues []admin.Resized, err error) error {
+// resizeError returns an error if grow or shrink could not change some queues, so that a script does not wrongly assume that a node is empty.
+func resizeError(queues []admin.Resized, err error) error {
 	failed := slices.DeleteFunc(queues, func(q admin.Resized) bool { return q.Error == "" })
 	if err != nil || len(failed) == 0 {
 		return err

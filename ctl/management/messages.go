@@ -62,9 +62,9 @@ func (r *request) getMessages() (any, error) {
 	messages := []message{}
 	err = r.withChannelAs(door.Table{door.Inspects: true}, func(ch *amqpclient.Channel) error {
 		var last uint64
-		answer := fetched{request: r}
+		answer := fetchBudget{request: r}
 		for range min(count, mostMessages) {
-			d, ok, err := ch.GetWithin(r.path["name"], answer.room)
+			d, ok, err := ch.GetWithin(r.path["name"], answer.reserve)
 			if err != nil {
 				return err
 			}
@@ -132,7 +132,7 @@ func (r *request) publish() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := publishing(b)
+	p, err := messageFromBody(b)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (r *request) publish() (any, error) {
 		return nil, admin.Errorf(admin.CodeUnavailable, "the message is not published: %s; consume or purge some", v.Quota.Reason())
 	}
 	var routed bool
-	p.Exchange, p.RoutingKey = exchangeOf(r.path["name"]), key
+	p.Exchange, p.RoutingKey = amqpExchangeName(r.path["name"]), key
 	err = r.withChannel(func(ch *amqpclient.Channel) (err error) {
 		if err = ch.Confirm(); err == nil {
 			routed, err = publishConfirmed(r.Context(), ch, p)
@@ -152,15 +152,16 @@ func (r *request) publish() (any, error) {
 	return map[string]bool{"routed": routed}, err
 }
 
-// exchangeOf converts an exchange's name in a URL path to its AMQP name, in which the default exchange is "".
-func exchangeOf(name string) string {
+// amqpExchangeName converts an exchange's name in a URL path to its AMQP name, in which the default exchange is "".
+func amqpExchangeName(name string) string {
 	if name == "amq.default" {
 		return ""
 	}
 	return name
 }
 
-func publishing(b body) (p amqpclient.Content, err error) {
+// messageFromBody builds the message to publish from the payload and the properties in a request's body.
+func messageFromBody(b body) (p amqpclient.Content, err error) {
 	payload, err := b.text("payload")
 	if err != nil {
 		return p, err

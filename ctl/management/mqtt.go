@@ -84,13 +84,14 @@ func (r *request) eachDevice(found func(*info.Connection)) (others string, err e
 		return nil
 	})
 	if err != nil {
-		return deviceUnknown, partial(err)
+		return deviceUnknown, allowPartial(err)
 	}
 	return deviceAway, nil
 }
 
+// listDevices lists the connected MQTT clients, and those that are known only by the queues of their stored sessions.
 func (r *request) listDevices() (any, error) {
-	if err := r.readPermissions(); err != nil {
+	if err := r.loadVisibleVHosts(); err != nil {
 		return nil, err
 	}
 	found := map[admin.Named]device{}
@@ -119,6 +120,7 @@ func (r *request) listDevices() (any, error) {
 	return out, err
 }
 
+// getDevice describes one MQTT client from its stored session and, if it has one, its connection.
 func (r *request) getDevice() (any, error) {
 	client := admin.Named{VHost: r.path["vhost"], Name: r.path["name"]}
 	stored, err := admin.StoredSession.Ask(r.Context(), r.node(), client)
@@ -150,7 +152,7 @@ func (r *request) getDevice() (any, error) {
 		return nil
 	})
 	slices.SortFunc(out.Queues, func(a, b queue) int { return cmp.Compare(a.Name, b.Name) })
-	return out, partial(err)
+	return out, allowPartial(err)
 }
 
 // takeDetails copies the details of the device's connection. Its subscriptions replace the stored ones, because they also include those

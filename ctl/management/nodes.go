@@ -60,7 +60,7 @@ type nodeFigures struct {
 	MemoryPlan *admin.MemoryPlan `json:"warren_memory,omitempty"`
 	// DiskReclaimable is the disk space of removed messages, in bytes, that has yet to be freed during a disk alarm.
 	DiskReclaimable uint64 `json:"warren_disk_reclaimable,omitempty"`
-	unmeasured
+	erlangStatsZeros
 	nodeChurn
 }
 
@@ -129,14 +129,15 @@ func (r *request) listNodes() (any, error) {
 		all = append(all, describeNode(n, statuses))
 	}
 	return list[node]{
-		all: all, complete: r.nodeChurns, sample: sampleRows(r, (*node).subject),
+		all: all, complete: r.fillNodeActivity, sample: sampleRows(r, (*node).subject),
 		known: []string{"name", "running", "type", "being_drained", "mem_used", "disk_free", "fd_used", "uptime", "warren_vitals"},
 	}, nil
 }
 
 func (n *node) subject() subject { return subject{kind: admin.SeriesNode, names: []string{n.Name}} }
 
-func (r *request) nodeChurns(all []node) error {
+// fillNodeActivity fills in, for each node that has answered, its counters of created and closed objects and its number of queue masters.
+func (r *request) fillNodeActivity(all []node) error {
 	activities, err := r.activities(r.Context())
 	for i := range all {
 		if all[i].nodeFigures == nil {
@@ -154,7 +155,7 @@ func (r *request) getNode() (any, error) {
 		return nil, err
 	}
 	all := []node{describeNode(n, statuses)}
-	if err := r.nodeChurns(all); err != nil {
+	if err := r.fillNodeActivity(all); err != nil {
 		return nil, err
 	}
 	out := all[0]
@@ -183,6 +184,7 @@ func (r *request) findNode() (info.Node, map[string]admin.NodeStatus, error) {
 	return cluster.Nodes[i], statuses, nil
 }
 
+// describeNode builds the response about a node. statuses holds the status of each node that has answered, by name.
 func describeNode(n info.Node, statuses map[string]admin.NodeStatus) node {
 	out := node{
 		Name: n.Name, Running: n.Running(), Type: "disc", Partitions: []string{}, OSPID: "", BeingDrained: n.Status == "draining",
@@ -198,6 +200,7 @@ func describeNode(n info.Node, statuses map[string]admin.NodeStatus) node {
 		return out
 	}
 	out.nodeFigures, out.EnabledPlugins = &nodeFigures{}, append(out.EnabledPlugins, s.Plugins...)
+	// A peer that answers this request but that the described node cannot reach is partitioned from it.
 	for _, silence := range s.Knowledge.Unreachable {
 		if _, runs := statuses[silence.Node]; runs {
 			out.Partitions = append(out.Partitions, silence.Node)
@@ -222,6 +225,7 @@ func describeNode(n info.Node, statuses map[string]admin.NodeStatus) node {
 	return out
 }
 
+// webContexts describes the management and Prometheus listeners among listeners.
 func webContexts(listeners []info.Listener, node string) (out []webContext) {
 	for _, l := range listeners {
 		what := map[string]string{"http": "RabbitMQ Management", "https": "RabbitMQ Management", "http/prometheus": "RabbitMQ Prometheus"}[l.Protocol]

@@ -12,24 +12,24 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// actingReads are the endpoints whose GET has side effects: it declares a queue and takes messages from it.
-var actingReads = []string{"aliveness-test/{vhost}", "trace/{vhost}"}
+// getsWithSideEffects are the endpoints whose GET has side effects: it declares a queue and takes messages from it.
+var getsWithSideEffects = []string{"aliveness-test/{vhost}", "trace/{vhost}"}
 
 // checkOrigin protects against cross-site request forgery: it refuses a change that a browser sends for a page of another origin. Such a
 // page could use guest's well-known password, or credentials that the browser adds by itself: a remembered login, a client certificate, or
 // a proxy's cookie.
 func (a *API) checkOrigin(r *http.Request, e *endpoint) error {
 	origin := r.Header.Get("Origin")
-	if a.trusts(origin) {
+	if a.trustsOrigin(origin) {
 		return nil
 	}
 	// Over plain HTTP browsers omit Sec-Fetch-Site, and a proxy may replace Host, so the console's origin would look foreign. The
-	// console's header is proof enough: a browser lets a foreign page set a header only if crossOrigin has allowed that.
+	// console's header is proof enough: a browser lets a foreign page set a header only if setCORSHeaders has allowed that.
 	if r.Header.Get("Sec-Fetch-Site") == "" && fromConsole(r) {
 		return nil
 	}
 	judged := *r
-	if slices.Contains(actingReads, e.path) {
+	if slices.Contains(getsWithSideEffects, e.path) {
 		judged.Method = http.MethodPost
 	}
 	if new(http.CrossOriginProtection).Check(&judged) == nil {
@@ -53,7 +53,7 @@ func (a *API) reboundOrigin(r *http.Request) string {
 	// name.
 	verified := r.TLS != nil || r.Header.Get("Sec-Fetch-Mode") != ""
 	page := url.URL{Scheme: "http", Host: r.Host}
-	if !fromBrowser || verified || !webhost.CanBeRebound(page.Hostname()) || a.trusts(page.String()) || a.trusts(r.Header.Get("Origin")) {
+	if !fromBrowser || verified || !webhost.CanBeRebound(page.Hostname()) || a.trustsOrigin(page.String()) || a.trustsOrigin(r.Header.Get("Origin")) {
 		return ""
 	}
 	return page.String()
@@ -61,15 +61,15 @@ func (a *API) reboundOrigin(r *http.Request) string {
 
 func fromConsole(r *http.Request) bool { return r.Header.Get("X-Requested-With") == "warren-console" }
 
-// trusts reports whether the configuration lets the pages of an origin use the API.
-func (a *API) trusts(origin string) bool {
+// trustsOrigin reports whether the configuration lets the pages of an origin use the API.
+func (a *API) trustsOrigin(origin string) bool {
 	return origin != "" && (slices.Contains(a.cfg.Origins, origin) || slices.Contains(a.cfg.Origins, "*"))
 }
 
-// crossOrigin sets the CORS headers that let scripts of the configured origins use the API.
-func (a *API) crossOrigin(w http.ResponseWriter, r *http.Request) {
+// setCORSHeaders sets the CORS headers that let scripts of the configured origins use the API.
+func (a *API) setCORSHeaders(w http.ResponseWriter, r *http.Request) {
 	origin := r.Header.Get("Origin")
-	if !a.trusts(origin) {
+	if !a.trustsOrigin(origin) {
 		return
 	}
 	h := w.Header()

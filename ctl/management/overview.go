@@ -53,7 +53,7 @@ type queueTotals struct {
 	MessagesReady          uint64 `json:"messages_ready"`
 	MessagesUnacknowledged uint64 `json:"messages_unacknowledged"`
 	MessagesDelayed        uint64 `json:"messages_delayed"`
-	changes
+	lengthRates
 }
 
 func (t *queueTotals) count(q info.Queue) {
@@ -83,6 +83,7 @@ type listener struct {
 // version is the version of RabbitMQ that the node is compatible with, as AMQP clients are told.
 func (a *API) version() string { return a.cfg.Version }
 
+// overview handles GET /api/overview. It combines the cluster's status with the listeners and counters of all running nodes.
 func (r *request) overview() (any, error) {
 	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
 	if err != nil {
@@ -96,7 +97,7 @@ func (r *request) overview() (any, error) {
 		Node: cluster.Node, Contexts: []webContext{}, Listeners: []listener{}, Alarms: append([]info.Alarm{}, cluster.Alarms...),
 	}
 	o.Doubt, o.Version = cluster.Knowledge.Doubt(), r.api.cfg.ProductVersion
-	o.DisableStats, o.QueueTotalsOn = r.asks(withoutStatistics), r.asks(withQueueTotals)
+	o.DisableStats, o.QueueTotalsOn = r.queryIsTrue(withoutStatistics), r.queryIsTrue(withQueueTotals)
 	statuses := r.api.statuses(r.Context(), cluster.Nodes)
 	for _, n := range cluster.Nodes {
 		for _, l := range statuses[n.Name].Listeners {
@@ -129,8 +130,8 @@ func (r *request) overview() (any, error) {
 	return r.sampled(o, subject{kind: admin.SeriesVHost, names: vhosts}, subject{kind: admin.SeriesNode, names: nodes})
 }
 
-// wholeStatistics replaces columns that name a part of message_stats with all of message_stats, as RabbitMQ's overview does.
-func wholeStatistics(columns [][]string) {
+// widenMessageStatsColumns replaces columns that name a part of message_stats with all of message_stats, as RabbitMQ's overview does.
+func widenMessageStatsColumns(columns [][]string) {
 	for i, path := range columns {
 		if path[0] == "message_stats" {
 			columns[i] = path[:1]
@@ -140,7 +141,7 @@ func wholeStatistics(columns [][]string) {
 
 // count fills in the totals of the objects that the user may see.
 func (r *request) count(ctx context.Context, o *overview) error {
-	if err := r.readMonitored(); err != nil {
+	if err := r.loadMonitoredVHosts(); err != nil {
 		return err
 	}
 	o.Refusing = slices.DeleteFunc(r.refusedVHosts(), func(vhost string) bool { return !r.sees(vhost) })
@@ -155,9 +156,9 @@ func (r *request) count(ctx context.Context, o *overview) error {
 		}
 		o.ObjectTotals.Exchanges += len(exchanges)
 	}
-	return partial(admin.ListConnections.Each(ctx, r.node(), admin.None{}, func(c info.Connection) error {
+	return allowPartial(admin.ListConnections.Each(ctx, r.node(), admin.None{}, func(c info.Connection) error {
 		visible, chosen := all || c.User == r.user.Name, r.sees(c.VHost) || !r.URL.Query().Has("warren_vhost")
-		if visible && chosen && !r.hidesLive(c) {
+		if visible && chosen && !r.omitsLiveStream(c) {
 			o.ObjectTotals.Connections++
 			o.ObjectTotals.Channels += int(c.Channels)
 		}
@@ -168,7 +169,7 @@ func (r *request) count(ctx context.Context, o *overview) error {
 // countQueues adds the queues to the totals. It asks their masters only if a requested column needs their statistics.
 func (r *request) countQueues(ctx context.Context, o *overview) error {
 	columns := splitColumns(r.URL.Query().Get("columns"))
-	if len(columns) > 0 && !slices.ContainsFunc(columns, sumsQueues) {
+	if len(columns) > 0 && !slices.ContainsFunc(columns, needsQueueStatistics) {
 		names, err := admin.ListQueueNames.All(ctx, r.node(), r.vhosts())
 		o.ObjectTotals.Queues = len(names)
 		return err
@@ -197,11 +198,11 @@ func needsNoConsumer(q info.Queue) bool {
 	case q.Work != nil: // the same judgement as in "rabbitmqctl why"
 		return q.Work.Delays() || q.Work.Parks()
 	}
-	return delays(q)
+	return deadLettersOnExpiry(q)
 }
 
-// delays reports whether a queue dead-letters its messages when they expire, by the queue's time to live or by their own.
-func delays(q info.Queue) bool {
+// deadLettersOnExpiry reports whether a queue dead-letters its messages when they expire, by the queue's time to live or by their own.
+func deadLettersOnExpiry(q info.Queue) bool {
 	var byPolicy map[string]json.RawMessage
 	_ = json.Unmarshal([]byte(q.EffectivePolicy), &byPolicy) // empty without a policy
 	has := func(key string) bool {
@@ -210,16 +211,16 @@ func delays(q info.Queue) bool {
 	return has("dead-letter-exchange") && (has("message-ttl") || q.Discarded.Expired > 0)
 }
 
-// sumsQueues says whether a column of the overview is a sum of the queues' figures.
-func sumsQueues(path []string) bool {
+// needsQueueStatistics says whether a column of the overview is a sum of the queues' figures.
+func needsQueueStatistics(path []string) bool {
 	if path[0] == "object_totals" {
 		return len(path) == 1 || path[1] == "consumers"
 	}
 	return path[0] == "queue_totals" || path[0] == "warren_unconsumed_queues" || path[0] == "warren_unknown_queues"
 }
 
-// partial ignores the timeout that ends a list if some nodes did not answer, so that the API responds with the rows that it has.
-func partial(err error) error {
+// allowPartial ignores the timeout that ends a list if some nodes did not answer, so that the API responds with the rows that it has.
+func allowPartial(err error) error {
 	if admin.CodeOf(err) == admin.CodeTimeout {
 		return nil
 	}

@@ -12,10 +12,10 @@ import (
 
 // Defaults and limits of a peek request.
 const (
-	usualPeeked  = 10
-	mostPeeked   = 500
-	usualPayload = 50_000 // bytes of each payload
-	mostPayload  = 1 << 20
+	defaultPeekCount    = 10
+	maxPeekCount        = 500
+	defaultPayloadBytes = 50_000 // bytes of each payload
+	maxPayloadBytes     = 1 << 20
 )
 
 // peekedMessage is a message that is still in its queue.
@@ -37,7 +37,7 @@ func (r *request) peek() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	count, truncate, offset := int64(usualPeeked), int64(usualPayload), int64(0)
+	count, truncate, offset := int64(defaultPeekCount), int64(defaultPayloadBytes), int64(0)
 	for key, to := range map[string]*int64{"count": &count, "truncate": &truncate, "offset": &offset} {
 		if !b.has(key) {
 			continue
@@ -46,8 +46,8 @@ func (r *request) peek() (any, error) {
 			return nil, err
 		}
 	}
-	if count < 1 || count > mostPeeked || truncate < 0 || truncate > mostPayload || offset < 0 || offset > 1<<40 {
-		return nil, badRequest("count must be from 1 to %d, truncate from 0 to %d, and offset not negative", mostPeeked, mostPayload)
+	if count < 1 || count > maxPeekCount || truncate < 0 || truncate > maxPayloadBytes || offset < 0 || offset > 1<<40 {
+		return nil, badRequest("count must be from 1 to %d, truncate from 0 to %d, and offset not negative", maxPeekCount, maxPayloadBytes)
 	}
 	encoding, err := b.text("encoding")
 	if err != nil || encoding != "" && encoding != "auto" && encoding != "base64" {
@@ -57,14 +57,14 @@ func (r *request) peek() (any, error) {
 		return nil, err
 	}
 	if truncate == 0 || count*truncate > bounds.Document {
-		if err := r.takeLargeAnswer(min(cmp.Or(count*truncate, mostFetchedBytes), mostFetchedBytes)); err != nil {
+		if err := r.reserveLargeResponse(min(cmp.Or(count*truncate, mostFetchedBytes), mostFetchedBytes)); err != nil {
 			return nil, err
 		}
 	}
 	messages, err := admin.Peek.All(r.Context(), r.node(), admin.PeekQuery{
 		VHost: r.path["vhost"], Name: r.path["name"], Offset: int(offset), Count: int(count), Truncate: int(truncate),
 	})
-	if err := r.mayStillPeek(); err != nil {
+	if err := r.recheckReadRights(); err != nil {
 		return nil, err
 	}
 	out := make([]peekedMessage, len(messages))
@@ -83,9 +83,9 @@ func (r *request) peek() (any, error) {
 	return list[peekedMessage]{all: out}, err
 }
 
-// mayStillPeek checks the user's rights again after the read. The read may have waited for a new master, and returned messages that were
+// recheckReadRights checks the user's rights again after the read. The read may have waited for a new master, and returned messages that were
 // published after the rights were revoked.
-func (r *request) mayStillPeek() error {
+func (r *request) recheckReadRights() error {
 	if err := r.reauthorise(); err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ func operatorPolicies() policyKind {
 }
 
 func (k policyKind) list(r *request) (any, error) {
-	if err := r.readPermissions(); err != nil {
+	if err := r.loadVisibleVHosts(); err != nil {
 		return nil, err
 	}
 	var out []info.Policy
@@ -87,7 +87,7 @@ func (r *request) mayChangePolicies(k policyKind) error {
 	return nil
 }
 
-// vhosts returns the path's virtual host, or else the sorted names of all that the user may see. In that case readPermissions must have
+// vhosts returns the path's virtual host, or else the sorted names of all that the user may see. In that case loadVisibleVHosts must have
 // run.
 func (r *request) vhosts() []string {
 	if name, one := r.path["vhost"]; one {

@@ -32,8 +32,8 @@ type queue struct {
 	HeadMessageTimestamp      *int64    `json:"head_message_timestamp"`
 	OldestMessageAge          *int64    `json:"oldest_message_age,omitempty"`
 	ConsumerUtilisation       float64   `json:"consumer_utilisation"`
-	process
-	changes
+	erlangProcessStats
+	lengthRates
 	*counts
 	FiguresKnown    bool `json:"warren_figures_known"`
 	NeedsNoConsumer bool `json:"warren_needs_no_consumer,omitempty"`
@@ -76,6 +76,7 @@ type counts struct {
 	BackingQueueStatus  storage `json:"backing_queue_status"`
 }
 
+// countsOf converts a queue's statistics. It returns nil if the master has not answered.
 func countsOf(f *info.Figures) *counts {
 	if !f.Known {
 		return nil
@@ -102,7 +103,7 @@ func describeQueue(q info.Queue) queue {
 	out := queue{
 		Queue: q, Type: q.TypeName(), Policy: orNull(q.Policy), OperatorPolicy: orNull(q.OperatorPolicy), EffectivePolicyDefinition: q.EffectivePolicy,
 		ExclusiveConsumerTag: orNull(q.ExclusiveConsumerTag), SingleActiveConsumerTag: orNull(q.SingleActiveConsumerTag),
-		counts: countsOf(&q.Figures), FiguresKnown: q.Known, MessageStats: statsOf(q.MessageStats),
+		counts: countsOf(&q.Figures), FiguresKnown: q.Known, MessageStats: messageStatsOrNil(q.MessageStats),
 	}
 	out.NeedsNoConsumer = q.Consumers == 0 && needsNoConsumer(q)
 	if out.EffectivePolicyDefinition == "" {
@@ -146,21 +147,23 @@ func nodesOf(all []info.PID) []string {
 	return names
 }
 
-// knownOfQueues returns the fields that come from the metadata, without asking a queue's master. A list sorted by one of them needs
+// queueMetadataFields returns the fields that come from the metadata, without asking a queue's master. A list sorted by one of them needs
 // statistics only for the rows that it returns.
-func knownOfQueues() []string {
+func queueMetadataFields() []string {
 	return []string{
 		"name", "vhost", "node", "durable", "auto_delete", "exclusive", "arguments", "policy", "operator_policy", "effective_policy_definition",
 		"slave_nodes", "synchronised_slave_nodes", "recoverable_slaves", "type", "leader", "members", "online",
 	}
 }
 
+// listQueues lists the visible queues. Statistics must be fetched from each queue's master, so it fetches them for all queues only if the
+// query needs that, and otherwise just for the returned rows.
 func (r *request) listQueues() (any, error) {
-	if err := r.readPermissions(); err != nil {
+	if err := r.loadVisibleVHosts(); err != nil {
 		return nil, err
 	}
 	l := list[*queue]{ // pointers, because a row of more than a kilobyte is too large to copy while the list grows and is sorted
-		name: func(q **queue) string { return (*q).Name }, known: knownOfQueues(),
+		name: func(q **queue) string { return (*q).Name }, known: queueMetadataFields(),
 		sample: sampleRows(r, func(q **queue) subject { return (*q).subject() }),
 		extend: r.addFindings, extension: "warren_findings",
 	}
@@ -168,10 +171,10 @@ func (r *request) listQueues() (any, error) {
 		l.known = append(l.known, "state")
 	}
 	query := r.URL.Query()
-	if query.Get("page") != "" && cmp.Or(query.Get("sort"), "name") == "name" && l.showsCostly(splitColumns(query.Get("columns"))) {
+	if query.Get("page") != "" && cmp.Or(query.Get("sort"), "name") == "name" && l.showsExpensiveFields(splitColumns(query.Get("columns"))) {
 		return queuePage{r, l}, nil
 	}
-	figures := l.completesAll(query)
+	figures := l.needsAllRowsComplete(query)
 	err := r.eachQueue(r.Context(), r.vhosts(), figures, func(q info.Queue) error {
 		l.all = append(l.all, new(describeQueue(q)))
 		return nil
@@ -181,7 +184,7 @@ func (r *request) listQueues() (any, error) {
 			return cmp.Or(strings.Compare(a.VHost, b.VHost), strings.Compare(a.Name, b.Name))
 		})
 	} else {
-		l.complete = r.measure
+		l.complete = r.fillQueueFigures
 	}
 	return l, err
 }
@@ -205,7 +208,7 @@ func (p queuePage) answer(ctx context.Context, q url.Values) (any, error) {
 	}); err != nil {
 		return nil, err
 	}
-	chosen, out, err := names.choose(ctx, q)
+	chosen, out, err := names.selectRows(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -213,7 +216,7 @@ func (p queuePage) answer(ctx context.Context, q url.Values) (any, error) {
 	for i, n := range chosen {
 		rows[i] = new(describeQueue(info.Queue{VHost: n.VHost, Name: n.Name})) // remains if the queue has been deleted meanwhile
 	}
-	if err := p.r.measure(rows); err != nil {
+	if err := p.r.fillQueueFigures(rows); err != nil {
 		return nil, err
 	}
 	out.Items, err = p.rows.items(rows, splitColumns(q.Get("columns")))
@@ -226,18 +229,18 @@ func (r *request) eachQueue(ctx context.Context, vhosts []string, figures bool, 
 	if len(vhosts) == 0 {
 		return nil
 	}
-	return partial(admin.ListQueues.Each(ctx, r.node(), admin.QueueQuery{VHost: vhosts[0], MoreVHosts: vhosts[1:], Figures: figures}, row))
+	return allowPartial(admin.ListQueues.Each(ctx, r.node(), admin.QueueQuery{VHost: vhosts[0], MoreVHosts: vhosts[1:], Figures: figures}, row))
 }
 
-// measure fills in the figures of queues. A queue whose master does not answer gets none.
-func (r *request) measure(all []*queue) error {
+// fillQueueFigures fills in the figures of queues. A queue whose master does not answer gets none.
+func (r *request) fillQueueFigures(all []*queue) error {
 	names := make([]admin.QueueName, len(all))
 	at := make(map[admin.QueueName]int, len(all))
 	for i, q := range all {
 		names[i] = admin.QueueName{VHost: q.VHost, Name: q.Name}
 		at[names[i]] = i
 	}
-	return partial(admin.DescribeQueues.Each(r.Context(), r.node(), names, func(q info.Queue) error {
+	return allowPartial(admin.DescribeQueues.Each(r.Context(), r.node(), names, func(q info.Queue) error {
 		*all[at[admin.QueueName{VHost: q.VHost, Name: q.Name}]] = describeQueue(q)
 		return nil
 	}))
@@ -250,7 +253,7 @@ func (r *request) findQueue(ctx context.Context) (q info.Queue, ok bool, err err
 		q, ok = found, true
 		return nil
 	})
-	return q, ok, partial(err)
+	return q, ok, allowPartial(err)
 }
 
 func (r *request) getQueue() (any, error) {
@@ -335,11 +338,11 @@ func (r *request) deleteQueue() (any, error) {
 	if err := r.needQueue(); err != nil {
 		return nil, err
 	}
-	ifUnused, err := flagOf(r.URL.Query(), "if-unused")
+	ifUnused, err := queryFlag(r.URL.Query(), "if-unused")
 	if err != nil {
 		return nil, err
 	}
-	ifEmpty, err := flagOf(r.URL.Query(), "if-empty")
+	ifEmpty, err := queryFlag(r.URL.Query(), "if-empty")
 	if err != nil {
 		return nil, err
 	}

@@ -26,9 +26,9 @@ type gcQueues struct {
 	ChannelConsumer  int `json:"channel_consumer_deleted"`
 }
 
-// unmeasured holds statistics of Erlang's virtual machine and of RabbitMQ's files. They are zero in Warren, but some clients fail if they
+// erlangStatsZeros holds statistics of Erlang's virtual machine and of RabbitMQ's files. They are zero in Warren, but some clients fail if they
 // are absent.
-type unmeasured struct {
+type erlangStatsZeros struct {
 	GCQueueLength               gcQueues `json:"metrics_gc_queue_length"`
 	GCNum                       int      `json:"gc_num"`
 	GCNumDetails                details  `json:"gc_num_details"`
@@ -108,8 +108,8 @@ func churnOf(m info.Messages) nodeChurn {
 	}
 }
 
-// collected holds Erlang's garbage collection statistics, which are zero in Warren.
-type collected struct {
+// erlangGCStats holds Erlang's garbage collection statistics, which are zero in Warren.
+type erlangGCStats struct {
 	MinorGCs        int `json:"minor_gcs"`
 	FullsweepAfter  int `json:"fullsweep_after"`
 	MinHeapSize     int `json:"min_heap_size"`
@@ -117,21 +117,21 @@ type collected struct {
 	MaxHeapSize     int `json:"max_heap_size"`
 }
 
-// process holds the statistics that RabbitMQ reports for an object's Erlang process, which are zero in Warren.
-type process struct {
-	GarbageCollection collected `json:"garbage_collection"`
-	Reductions        int       `json:"reductions"`
-	ReductionsDetails details   `json:"reductions_details"`
+// erlangProcessStats holds the statistics that RabbitMQ reports for an object's Erlang process, which are zero in Warren.
+type erlangProcessStats struct {
+	GarbageCollection erlangGCStats `json:"garbage_collection"`
+	Reductions        int           `json:"reductions"`
+	ReductionsDetails details       `json:"reductions_details"`
 }
 
-// changes holds the rates at which the length of a queue, or the total of several, changes.
-type changes struct {
+// lengthRates holds the rates at which the length of a queue, or the total of several, changes.
+type lengthRates struct {
 	MessagesDetails               details `json:"messages_details"`
 	MessagesReadyDetails          details `json:"messages_ready_details"`
 	MessagesUnacknowledgedDetails details `json:"messages_unacknowledged_details"`
 }
 
-func (c *changes) add(m info.Messages) {
+func (c *lengthRates) add(m info.Messages) {
 	if g := m.Growth; g != nil {
 		c.MessagesDetails.Rate += g.Ready + g.Unacknowledged
 		c.MessagesReadyDetails.Rate += g.Ready
@@ -139,8 +139,8 @@ func (c *changes) add(m info.Messages) {
 	}
 }
 
-// statsOf is nil if nothing was counted: RabbitMQ leaves message_stats out then.
-func statsOf(m info.Messages) *info.Messages {
+// messageStatsOrNil is nil if nothing was counted: RabbitMQ leaves message_stats out then.
+func messageStatsOrNil(m info.Messages) *info.Messages {
 	if !m.Some() {
 		return nil
 	}

@@ -9,8 +9,8 @@ import (
 const (
 	// refreshTimeout is how long a read-only request waits for the metadata leader to confirm the users' rights.
 	refreshTimeout = 500 * time.Millisecond
-	// askLeaderAgain is how long read-only requests skip that wait after it has timed out.
-	askLeaderAgain = 3 * time.Second
+	// leaderRetryDelay is how long read-only requests skip that wait after it has timed out.
+	leaderRetryDelay = 3 * time.Second
 )
 
 func (r *request) onlyReads() bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
@@ -24,13 +24,13 @@ func (r *request) refreshRights() error {
 	if r.needsLeader() {
 		return r.api.node.RefreshRights(r.Context())
 	}
-	if missed := r.api.leaderMissed.Load(); missed != nil && time.Since(*missed) < askLeaderAgain {
+	if missed := r.api.lastLeaderTimeout.Load(); missed != nil && time.Since(*missed) < leaderRetryDelay {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), refreshTimeout)
 	defer cancel()
 	if r.api.node.RefreshRights(ctx) != nil && r.Context().Err() == nil {
-		r.api.leaderMissed.Store(new(time.Now()))
+		r.api.lastLeaderTimeout.Store(new(time.Now()))
 	}
 	return nil
 }

@@ -22,13 +22,13 @@ type request struct {
 	api   *API
 	path  map[string]string // values of the path's parameters, such as {vhost}
 	raw   []byte            // body
-	held  *holdings
+	held  *heldShares
 	user  info.User
-	// listing reserves memory for the rows that the request has collected; see keepRow.
+	// listing reserves memory for the rows that the request has collected; see reserveRowMemory.
 	listing *pools.Listing
 	// principal decides what the user may do.
 	principal *rights.Principal
-	// visible holds the virtual hosts whose objects the user's lists may show; see readPermissions.
+	// visible holds the virtual hosts whose objects the user's lists may show; see loadVisibleVHosts.
 	visible map[string]bool
 	// home is the node on which queues count as declared, which places their masters; "" means this node.
 	home string
@@ -90,6 +90,7 @@ func (r *request) challenge(w http.ResponseWriter) {
 	}
 }
 
+// actAs makes principal the request's user.
 func (r *request) actAs(principal *rights.Principal) {
 	r.principal, r.user = principal, info.User{Name: principal.User().Name, Tags: principal.Tags()}
 	r.Request = r.WithContext(rights.NewContext(r.Context(), principal))
@@ -110,7 +111,7 @@ func (r *request) reauthorise() error {
 		return unauthorised(err.Error())
 	}
 	r.actAs(now)
-	if vhost, inVHost := r.path["vhost"]; !has(now.Tags(), r.right.tag()) || inVHost && r.right.vhost() && !r.manages(vhost) {
+	if vhost, inVHost := r.path["vhost"]; !has(now.Tags(), r.right.tag()) || inVHost && r.right.vhost() && !r.mayAccessVHost(vhost) {
 		return unauthorised("Access refused.")
 	}
 	return nil
@@ -138,22 +139,23 @@ func (r *request) authorise(m *method) error {
 	if m.right.tag() == nobody || !inVHost {
 		return nil
 	}
-	if err := r.findVHost(vhost, m.verb); err != nil {
+	if err := r.needVHost(vhost, m.verb); err != nil {
 		return err
 	}
-	if m.right.vhost() && !r.manages(vhost) {
+	if m.right.vhost() && !r.mayAccessVHost(vhost) {
 		return unauthorised("User not authorised to access virtual host")
 	}
 	return nil
 }
 
-// manages reports whether the user may see a virtual host's objects, and change the settings there that the user's tags allow. An
+// mayAccessVHost reports whether the user may see a virtual host's objects, and change the settings there that the user's tags allow. An
 // administrator needs no permissions in the virtual host for that, but does for operations on queues, exchanges, bindings and messages.
-func (r *request) manages(vhost string) bool {
+func (r *request) mayAccessVHost(vhost string) bool {
 	return r.principal.Has(rights.Administrator) || r.principal.MayEnter(vhost)
 }
 
-func (r *request) findVHost(name, verb string) error {
+// needVHost fails with 404 if the virtual host does not exist. The error's body depends on the HTTP verb.
+func (r *request) needVHost(name, verb string) error {
 	vhosts, err := admin.ListVHosts.All(r.Context(), r.node(), admin.None{})
 	switch {
 	case err != nil:
@@ -166,14 +168,18 @@ func (r *request) findVHost(name, verb string) error {
 	return notFound()
 }
 
-// readPermissions fills r.visible with the virtual hosts whose objects the user may list.
-func (r *request) readPermissions() error { return r.findVisible(false) }
+// loadVisibleVHosts fills r.visible with the virtual hosts whose objects the user may list.
+func (r *request) loadVisibleVHosts() error { return r.loadVisible(false) }
 
-// readMonitored is like readPermissions, but makes all virtual hosts visible to a user with the tag monitoring. It is for totals, limits
+// loadMonitoredVHosts is like loadVisibleVHosts, but makes all virtual hosts visible to a user with the tag monitoring. It is for totals, limits
 // and consumers.
-func (r *request) readMonitored() error { return r.findVisible(r.principal.Has(rights.Monitoring)) }
+func (r *request) loadMonitoredVHosts() error {
+	return r.loadVisible(r.principal.Has(rights.Monitoring))
+}
 
-func (r *request) findVisible(all bool) error {
+// loadVisible fills r.visible once, with all virtual hosts or with those that the user may access. A virtual host in the path, or in
+// ?warren_vhost= of a GET, narrows the set to that one.
+func (r *request) loadVisible(all bool) error {
 	if r.visible != nil {
 		return nil
 	}
@@ -187,7 +193,7 @@ func (r *request) findVisible(all bool) error {
 	}
 	r.visible = map[string]bool{}
 	for _, v := range vhosts {
-		if r.Context().Err() == nil && (!one || v.Name == only) && (all || r.manages(v.Name)) {
+		if r.Context().Err() == nil && (!one || v.Name == only) && (all || r.mayAccessVHost(v.Name)) {
 			r.visible[v.Name] = true
 		}
 	}

@@ -20,7 +20,7 @@ import (
 
 // Limits of pages.
 const (
-	usualPageSize   = 100
+	defaultPageSize = 100
 	largestPageSize = 500
 	filterTimeout   = time.Second // for a regular expression over a whole list
 )
@@ -41,7 +41,7 @@ type page struct {
 // pageOf parses ?page= and ?page_size=. total is the number of rows before filtering.
 func pageOf(q url.Values, total int) (*page, error) {
 	number, err := strconv.Atoi(q.Get("page"))
-	size := usualPageSize
+	size := defaultPageSize
 	if text := q.Get("page_size"); text != "" && err == nil {
 		size, err = strconv.Atoi(text)
 	}
@@ -66,8 +66,8 @@ func (p *page) place(kept int) (first int, _ error) {
 	return first, nil
 }
 
-// namedRows returns the indexes of the rows whose name or alias contains ?name=, or with ?use_regex=true matches it. Case is ignored.
-func namedRows(ctx context.Context, q url.Values, rows int, names func(row int) (name, alias string)) (kept []int, _ error) {
+// rowsMatchingName returns the indexes of the rows whose name or alias contains ?name=, or with ?use_regex=true matches it. Case is ignored.
+func rowsMatchingName(ctx context.Context, q url.Values, rows int, names func(row int) (name, alias string)) (kept []int, _ error) {
 	text, expression := q.Get("name"), q.Get("use_regex") == "true"
 	keep := func(s string) (bool, error) { return strings.Contains(strings.ToLower(s), strings.ToLower(text)), nil }
 	if expression {
@@ -113,10 +113,10 @@ func reversedRows(rows int) []int {
 
 // sortedRows returns the row indexes ordered by the field at path. Equal rows keep their original order.
 func sortedRows(rows int, row func(int) any, path []string, reverse bool) []int {
-	order, keys := make([]int, rows), make([]rank, rows)
+	order, keys := make([]int, rows), make([]sortKey, rows)
 	for i := range rows {
 		key, _ := lookup(row(i), path)
-		order[i], keys[i] = i, rankOf(key)
+		order[i], keys[i] = i, sortKeyOf(key)
 	}
 	slices.SortFunc(order, func(a, b int) int {
 		usual := a - b
@@ -128,8 +128,8 @@ func sortedRows(rows int, row func(int) any, path []string, reverse bool) []int 
 	return order
 }
 
-// cutRows returns only some columns of each row.
-func cutRows(rows int, row func(int) any, columns [][]string) []map[string]any {
+// projectRows returns only some columns of each row.
+func projectRows(rows int, row func(int) any, columns [][]string) []map[string]any {
 	cut := make([]map[string]any, rows)
 	for i := range rows {
 		cut[i] = only(row(i), columns)

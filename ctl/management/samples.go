@@ -61,15 +61,15 @@ type subject struct {
 
 // sampled returns v with the samples that the request asks for added to its X_details fields.
 func (r *request) sampled(v any, of ...subject) (any, error) {
-	all, err := r.sampleAll([]any{v}, [][]subject{of})
+	all, err := r.withSamplesAll([]any{v}, [][]subject{of})
 	if err != nil {
 		return nil, err
 	}
 	return all[0], nil
 }
 
-// sampleAll is sampled for several objects.
-func (r *request) sampleAll(all []any, of [][]subject) ([]any, error) {
+// withSamplesAll is sampled for several objects.
+func (r *request) withSamplesAll(all []any, of [][]subject) ([]any, error) {
 	ranges, err := rangesOf(r.URL.Query())
 	if err != nil || len(ranges) == 0 || len(all) == 0 {
 		return all, err
@@ -133,6 +133,7 @@ func plain(object any) (v any, err error) {
 	return v, err
 }
 
+// classOf returns the class whose CLASS_age and CLASS_incr parameters apply to a figure.
 func classOf(column string) string {
 	if class := rangeClasses[column]; class != "" {
 		return class
@@ -169,7 +170,7 @@ func (r *request) readSeries(span sampleRange, classes []string, of [][]subject,
 			to := columns[owners[i]]
 			answer.Samples = sinceDeletion(answer.Samples, questions[i], deleted)
 			for figure, name := range answer.Columns {
-				if slices.Contains(classes, classOf(name)) && ofKind(questions[i].Kind, name) {
+				if slices.Contains(classes, classOf(name)) && columnFitsKind(questions[i].Kind, name) {
 					to[name] = addColumn(to[name], answer.Samples, figure)
 				}
 			}
@@ -194,9 +195,9 @@ func sinceDeletion(samples []series.Sample, q admin.SeriesQuery, deleted map[str
 	return slices.DeleteFunc(samples, func(s series.Sample) bool { return s.Time <= since+margin })
 }
 
-// ofKind reports whether a column belongs to a kind of subject: node statistics and churn to nodes, and the rest to other kinds. Otherwise
+// columnFitsKind reports whether a column belongs to a kind of subject: node statistics and churn to nodes, and the rest to other kinds. Otherwise
 // the zeros of the wrong kind would fill the gaps in the real series.
-func ofKind(kind, column string) bool {
+func columnFitsKind(kind, column string) bool {
 	object, _, _ := strings.Cut(column, "_")
 	churn := object == "connection" || object == "channel" || object == "queue"
 	return (kind == admin.SeriesNode) == (churn || classOf(column) == "node_stats")
@@ -254,7 +255,7 @@ func addMissingDetails(object map[string]any, columns map[string][]series.Sample
 	addVitalDetails(object, columns)
 	for name, samples := range columns {
 		had := slices.ContainsFunc(samples, func(s series.Sample) bool { return s.Figures[0] != 0 })
-		if !had || !slices.Contains(charted, name) {
+		if !had || !slices.Contains(chartedFigures, name) {
 			continue
 		}
 		in := object
@@ -284,8 +285,8 @@ func addVitalDetails(object map[string]any, columns map[string][]series.Sample) 
 	}
 }
 
-// charted lists the figures that addMissingDetails adds.
-var charted = []string{
+// chartedFigures lists the figures that addMissingDetails adds.
+var chartedFigures = []string{
 	"messages", "messages_ready", "messages_unacknowledged", "mem_used", "disk_free", "fd_used",
 	"publish", "publish_in", "publish_out", "deliver_get", "ack", "redeliver", admin.OldestAge, admin.Delayed,
 }
@@ -401,6 +402,6 @@ func sampleRows[T any](r *request, of func(*T) subject) func([]T) ([]any, error)
 		for i := range rows {
 			all[i], subjects[i] = rows[i], []subject{of(&rows[i])}
 		}
-		return r.sampleAll(all, subjects)
+		return r.withSamplesAll(all, subjects)
 	}
 }

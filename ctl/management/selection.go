@@ -26,11 +26,11 @@ const (
 	cancelTimeout = 2 * time.Second
 )
 
-var errEnough = errors.New("the answer is full")
+var errResponseFull = errors.New("the answer is full")
 
-// selecting parses a body that has a selection in "select", and may have the given keys. It refuses unknown keys, because a misspelt
+// parseSelection parses a body that has a selection in "select", and may have the given keys. It refuses unknown keys, because a misspelt
 // condition would select too much.
-func (r *request) selecting(keys ...string) (b body, s selection.Selection, err error) {
+func (r *request) parseSelection(keys ...string) (b body, s selection.Selection, err error) {
 	if b, err = r.body(); err != nil {
 		return nil, s, err
 	}
@@ -50,6 +50,7 @@ func (r *request) selecting(keys ...string) (b body, s selection.Selection, err 
 	return b, s, err
 }
 
+// setCondition adds one condition to a selection. raw is a string, a number, or a list of those.
 func setCondition(s *selection.Selection, name string, raw json.RawMessage) error {
 	var values []json.RawMessage
 	if json.Unmarshal(raw, &values) != nil {
@@ -80,16 +81,18 @@ func messageFault(err error) error {
 	return err
 }
 
-// searched reports the progress of a search. If After is set, the search is unfinished, and the client passes it as a condition to
+// searchProgress reports the progress of a search. If After is set, the search is unfinished, and the client passes it as a condition to
 // continue. Before is a condition that limits a later request to the messages that the queue had during this one.
-type searched struct {
+type searchProgress struct {
 	Examined   int    `json:"examined"`
 	After      uint64 `json:"after,omitempty"`
 	Before     uint64 `json:"before"`
 	MoreAsText int    `json:"more_as_text,omitempty"`
 }
 
-func (r *request) search(s selection.Search, each func(*selection.Found) error) (out searched, err error) {
+// search scans the path's queue in steps, and passes each step's result to each. It stops at the end of the queue, after longestSearch, or
+// when each returns errResponseFull.
+func (r *request) search(s selection.Search, each func(*selection.Found) error) (out searchProgress, err error) {
 	s.VHost, s.Queue = r.path["vhost"], r.path["name"]
 	end := time.Now().Add(longestSearch)
 	err = admin.EachStep(r.Context(), r.node(), s, func(found *selection.Found) error {
@@ -100,18 +103,19 @@ func (r *request) search(s selection.Search, each func(*selection.Found) error) 
 			out.After = 0
 		}
 		if err == nil && time.Now().After(end) {
-			return errEnough
+			return errResponseFull
 		}
 		return err
 	})
-	if err == nil || errors.Is(err, errEnough) {
-		err = r.mayStillPeek()
+	if err == nil || errors.Is(err, errResponseFull) {
+		err = r.recheckReadRights()
 	}
 	return out, messageFault(err)
 }
 
+// countSelected counts the selected messages, grouped by the attributes that "by" names.
 func (r *request) countSelected() (any, error) {
-	b, conditions, err := r.selecting("by")
+	b, conditions, err := r.parseSelection("by")
 	var names []string
 	if err == nil {
 		err = b.read("by", &names)
@@ -132,25 +136,26 @@ func (r *request) countSelected() (any, error) {
 		Messages int              `json:"messages"`
 		Groups   []map[string]any `json:"groups"`
 		Others   int              `json:"others,omitempty"`
-		searched
+		searchProgress
 	}{tally.Messages, messagefile.Groups(&tally, by), tally.Others, progress}, err
 }
 
+// listSelected returns the selected messages. If they exceed the size of one response, it stops early and reports where to continue.
 func (r *request) listSelected() (any, error) {
-	b, conditions, err := r.selecting("truncate")
-	truncate := int64(usualPayload)
+	b, conditions, err := r.parseSelection("truncate")
+	truncate := int64(defaultPayloadBytes)
 	if err == nil && b.has("truncate") {
 		truncate, err = b.number("truncate")
 	}
 	if conditions.Limit == 0 {
-		conditions.Limit = usualPeeked
+		conditions.Limit = defaultPeekCount
 	}
 	switch most := int64(conditions.Limit) * truncate; {
 	case err != nil:
-	case conditions.Limit > mostPeeked || truncate < 0 || truncate > mostPayload:
-		err = badRequest("limit must be from 1 to %d, and truncate from 0 to %d", mostPeeked, mostPayload)
+	case conditions.Limit > maxPeekCount || truncate < 0 || truncate > maxPayloadBytes:
+		err = badRequest("limit must be from 1 to %d, and truncate from 0 to %d", maxPeekCount, maxPayloadBytes)
 	case most > bounds.Document:
-		err = r.takeLargeAnswer(min(most, selection.StepBytes))
+		err = r.reserveLargeResponse(min(most, selection.StepBytes))
 	}
 	if err != nil {
 		return nil, err
@@ -165,21 +170,21 @@ func (r *request) listSelected() (any, error) {
 			all, size = append(all, m), size+jsonSize(m.Payload)+m.Size()
 			if size > selection.StepBytes {
 				found.After, found.Done = m.Position, false
-				return errEnough
+				return errResponseFull
 			}
 		}
 		return nil
 	})
 	return struct {
 		Messages []messagefile.Shown `json:"messages"`
-		searched
+		searchProgress
 	}{all, progress}, err
 }
 
 // order parses the body of a move or a deletion, which may have the given additional keys.
 func (r *request) order(keys ...string) (b body, o selection.Order, err error) {
 	o.VHost, o.Queue = r.path["vhost"], r.path["name"]
-	if b, o.Select, err = r.selecting(append(keys, "rate", "dry_run")...); err != nil {
+	if b, o.Select, err = r.parseSelection(append(keys, "rate", "dry_run")...); err != nil {
 		return nil, o, err
 	}
 	if !b.has("select") {
@@ -207,6 +212,8 @@ func (r *request) deleteSelected() (any, error) {
 	return r.startTask(o)
 }
 
+// moveSelected starts a task that moves the selected messages to the queue "to", or with "back" returns dead letters to their original
+// queues.
 func (r *request) moveSelected() (any, error) {
 	b, o, err := r.order("to", "back", "allow_overflow")
 	to, errOfTo := b.text("to")
@@ -222,6 +229,7 @@ func (r *request) moveSelected() (any, error) {
 	return r.startTask(o)
 }
 
+// askTasks sends a request about the queue's tasks. It returns the task that the path names, or else all of them.
 func (r *request) askTasks(request admin.List[admin.TaskQuery, selection.Task], wait time.Duration) (any, error) {
 	if err := r.may(rights.Read, r.path["name"]); err != nil {
 		return nil, err

@@ -8,9 +8,9 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// ofAllNodes lists the shovels or federation links of all running nodes, with the request ask. It adds those that defined expects on a node
+// listOnAllNodes lists the shovels or federation links of all running nodes, with the request ask. It adds those that defined expects on a node
 // that did not answer, in an unknown state, unless another node has reported them. identify returns an item's node and its unique key.
-func ofAllNodes[T any](r *request, ask, defined admin.List[admin.None, T], identify func(T) (string, [2]string)) (all []T, err error) {
+func listOnAllNodes[T any](r *request, ask, defined admin.List[admin.None, T], identify func(T) (string, [2]string)) (all []T, err error) {
 	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
 	if err != nil {
 		return nil, err
@@ -39,11 +39,12 @@ func ofAllNodes[T any](r *request, ask, defined admin.List[admin.None, T], ident
 	return all, nil
 }
 
+// shovels returns the shovels that the user may see. Static shovels belong to no virtual host, and only administrators see them.
 func (r *request) shovels() ([]info.Shovel, error) {
-	if err := r.readPermissions(); err != nil {
+	if err := r.loadVisibleVHosts(); err != nil {
 		return nil, err
 	}
-	all, err := ofAllNodes(r, admin.ShovelsOfNode, admin.DefinedShovels, func(s info.Shovel) (string, [2]string) {
+	all, err := listOnAllNodes(r, admin.ShovelsOfNode, admin.DefinedShovels, func(s info.Shovel) (string, [2]string) {
 		return s.Node, [2]string{s.VHost, s.Name}
 	})
 	vhost, one := r.path["vhost"]
@@ -79,11 +80,12 @@ func (r *request) restartShovel() (any, error) {
 	return done, admin.RestartJob.Do(r.Context(), r.node(), r.shovelNamed())
 }
 
+// links returns the federation links that the user may see.
 func (r *request) links() ([]info.FederationLink, error) {
-	if err := r.readPermissions(); err != nil {
+	if err := r.loadVisibleVHosts(); err != nil {
 		return nil, err
 	}
-	all, err := ofAllNodes(r, admin.LinksOfNode, admin.DefinedLinks, func(l info.FederationLink) (string, [2]string) {
+	all, err := listOnAllNodes(r, admin.LinksOfNode, admin.DefinedLinks, func(l info.FederationLink) (string, [2]string) {
 		return l.Node, [2]string{l.VHost, l.ID}
 	})
 	vhost, one := r.path["vhost"]

@@ -52,7 +52,7 @@ func signOnSettings(cfg Config) map[string]any {
 			logon = p.Logon
 		}
 		servers[p.Resource] = map[string]string{
-			"id": p.Resource, "label": p.Label, "oauth_provider_url": withoutLogin(p.ProviderURL), "oauth_client_id": p.ID,
+			"id": p.Resource, "label": p.Label, "oauth_provider_url": withoutUserinfo(p.ProviderURL), "oauth_client_id": p.ID,
 			"oauth_scopes": p.Scopes, "oauth_initiated_logon_type": logon,
 		}
 	}
@@ -69,7 +69,7 @@ func signOnSettings(cfg Config) map[string]any {
 	return settings
 }
 
-func withoutLogin(address string) string {
+func withoutUserinfo(address string) string {
 	u, err := url.Parse(address)
 	if err != nil {
 		return ""
@@ -103,7 +103,7 @@ func (r *request) signOnStep() (*oauthlogin.Provider, signOnStep, error) {
 	if home, err := url.Parse(step.Home); err != nil || home.Host == "" {
 		return nil, step, badRequest("home must be the console's address, such as https://broker.example.com/")
 	}
-	return r.api.cfg.Providers[i], step, r.takeFor(step.Resource, &r.api.admission.signOns, 1)
+	return r.api.cfg.Providers[i], step, r.acquireShareFor(step.Resource, &r.api.admission.signOns, 1)
 }
 
 func (r *request) beginSignOn() (any, error) {
@@ -115,6 +115,7 @@ func (r *request) beginSignOn() (any, error) {
 	return beginning, providerFault(err)
 }
 
+// signOnTokens exchanges a refresh token, or an authorization code with its PKCE verifier, for tokens.
 func (r *request) signOnTokens() (any, error) {
 	p, step, err := r.signOnStep()
 	var tokens oauthlogin.Tokens
@@ -131,6 +132,7 @@ func (r *request) signOnTokens() (any, error) {
 	return tokens, providerFault(err)
 }
 
+// endSignOn revokes the refresh token and returns the provider's logout URL. If there is such a URL, a failed revocation is only a warning.
 func (r *request) endSignOn() (any, error) {
 	p, step, err := r.signOnStep()
 	if err != nil {
@@ -157,13 +159,13 @@ func providerFault(err error) error {
 	return &fault{status: http.StatusBadGateway, kind: "provider_unavailable", reason: "the node could not " + err.Error()}
 }
 
-// arrivalPage hands a token to the console, which then asks the API whose it is.
-const arrivalPage = `<!DOCTYPE html><html lang="en"><head><meta charset="utf-8"><title>Warren</title>
+// providerLoginPage hands a token to the console, which then asks the API whose it is.
+const providerLoginPage = `<!DOCTYPE html><html lang="en"><head><meta charset="utf-8"><title>Warren</title>
 <meta name="access-token" content="%s"><script type="module" src="lib/arrive.js"></script></head><body></body></html>`
 
-// serveArrival handles a sign-on that begins at the provider, which posts a form with the access token to /login. It reports whether the
+// serveProviderLogin handles a sign-on that begins at the provider, which posts a form with the access token to /login. It reports whether the
 // request was such a form.
-func (a *API) serveArrival(w http.ResponseWriter, r *http.Request, path string) bool {
+func (a *API) serveProviderLogin(w http.ResponseWriter, r *http.Request, path string) bool {
 	expected := slices.ContainsFunc(a.cfg.Providers, func(p *oauthlogin.Provider) bool { return p.Config().BeginsAtProvider() })
 	if path != "/login" || r.Method != http.MethodPost || !expected {
 		return false
@@ -186,6 +188,6 @@ func (a *API) serveArrival(w http.ResponseWriter, r *http.Request, path string) 
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")
-	a.write(w, r, http.StatusOK, fmt.Appendf(nil, arrivalPage, html.EscapeString(token)))
+	a.write(w, r, http.StatusOK, fmt.Appendf(nil, providerLoginPage, html.EscapeString(token)))
 	return true
 }

@@ -23,8 +23,8 @@ const (
 	tracePayload  = 1024 // bytes of a body that are sent
 )
 
-// endless is a handler's result that streams until the client disconnects.
-type endless interface {
+// streamingResult is a handler's result that streams until the client disconnects.
+type streamingResult interface {
 	serve(a *API, w http.ResponseWriter, r *http.Request)
 }
 
@@ -38,6 +38,7 @@ type tracedMessage struct {
 	message
 }
 
+// trace handles GET /api/trace/{vhost}. It records the permissions that the user must keep while the stream runs.
 func (r *request) trace() (any, error) {
 	v, _, err := r.findVHostInfo(r.path["vhost"])
 	if err == nil && !v.Tracing {
@@ -55,7 +56,7 @@ func (t traceStream) serve(a *API, w http.ResponseWriter, r *http.Request) {
 	release, ok := a.admission.live.TryTake(t.request.user.Name, 1)
 	if !ok {
 		a.answer(w, r, &fault{status: http.StatusServiceUnavailable, kind: "unavailable",
-			reason: fmt.Sprintf("the node sends live answers to %d pages already; close some, or try again later", livePages)})
+			reason: fmt.Sprintf("the node sends live answers to %d pages already; close some, or try again later", maxStreams)})
 		return
 	}
 	defer release()
@@ -77,6 +78,7 @@ func (t traceStream) serve(a *API, w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// consumeTrace declares a bounded, exclusive queue, binds it to the trace exchange, and consumes from it.
 func consumeTrace(ch *amqpclient.Channel) error {
 	q, err := ch.QueueDeclare(door.QueueDeclare{Exclusive: true, Arguments: door.Table{
 		"x-queue-type": "classic", "x-max-length": traceBacklog, "x-max-length-bytes": traceBytes,
@@ -90,6 +92,7 @@ func consumeTrace(ch *amqpclient.Channel) error {
 	return err
 }
 
+// send forwards deliveries as events until the client leaves, ctx ends, the user loses a right, or the consumer ends.
 func (t traceStream) send(ctx context.Context, s *eventStream, ch *amqpclient.Channel, window *amqpclient.Window) {
 	defer s.close()
 	heartbeat := time.NewTicker(liveHeartbeat)

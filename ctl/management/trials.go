@@ -7,8 +7,8 @@ import (
 
 // This file has handlers below what-if/, which predict the effect of stopping a node or setting a policy, and change nothing.
 
-// tryStop predicts what would happen to the cluster and its queues if the path's node stopped for the reason in ?reason=.
-func (r *request) tryStop() (any, error) {
+// whatIfStop predicts what would happen to the cluster and its queues if the path's node stopped for the reason in ?reason=.
+func (r *request) whatIfStop() (any, error) {
 	var plan admin.Plan
 	node := []string{r.path["node"]}
 	switch reason := r.URL.Query().Get("reason"); reason {

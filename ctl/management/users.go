@@ -73,7 +73,7 @@ func (r *request) putUser() (any, error) {
 	if isProtected(u) {
 		return nil, errProtected
 	}
-	return changed(existed), r.define(admin.SectionUsers, b, map[string]any{"name": r.path["user"]})
+	return changed(existed), r.importDefinition(admin.SectionUsers, b, map[string]any{"name": r.path["user"]})
 }
 
 func (r *request) deleteUser() (any, error) {
@@ -181,7 +181,7 @@ func (r *request) putPermission() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return changed(existed), r.define(admin.SectionPermissions, b, map[string]any{"user": r.path["user"], "vhost": r.path["vhost"]})
+	return changed(existed), r.importDefinition(admin.SectionPermissions, b, map[string]any{"user": r.path["user"], "vhost": r.path["vhost"]})
 }
 
 func (r *request) deletePermission() (any, error) {
@@ -232,7 +232,7 @@ func (r *request) putTopicPermission() (any, error) {
 		return nil, err
 	}
 	existed := slices.ContainsFunc(all, func(p info.TopicPermission) bool { return p.Exchange == exchange })
-	return changed(existed), r.define(admin.SectionTopicPermissions, b, map[string]any{"user": r.path["user"], "vhost": r.path["vhost"]})
+	return changed(existed), r.importDefinition(admin.SectionTopicPermissions, b, map[string]any{"user": r.path["user"], "vhost": r.path["vhost"]})
 }
 
 func (r *request) deleteTopicPermissions() (any, error) {

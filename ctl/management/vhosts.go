@@ -58,7 +58,7 @@ func (r *request) totals(all []vhost) error {
 	for i := range all {
 		at[all[i].Name] = &all[i]
 	}
-	if err := partial(admin.ListConnections.Each(r.Context(), r.node(), admin.None{}, func(c info.Connection) error {
+	if err := allowPartial(admin.ListConnections.Each(r.Context(), r.node(), admin.None{}, func(c info.Connection) error {
 		if v, about := at[c.VHost], describeConnection(c); v != nil {
 			v.Received, v.Sent = v.Received+c.Received, v.Sent+c.Sent
 			v.ReceivedDetails.Rate += about.ReceivedDetails.Rate
@@ -82,7 +82,7 @@ func (r *request) totals(all []vhost) error {
 }
 
 func (r *request) listVHosts() (any, error) {
-	if err := r.readMonitored(); err != nil {
+	if err := r.loadMonitoredVHosts(); err != nil {
 		return nil, err
 	}
 	vhosts, err := admin.ListVHosts.All(r.Context(), r.node(), admin.None{})
@@ -148,11 +148,11 @@ func (r *request) putVHost() (any, error) {
 	if kind, err := b.text("default_queue_type"); err != nil || !slices.Contains([]string{"", "undefined", "classic", "quorum", "stream"}, kind) {
 		return nil, badRequest("default_queue_type must be classic, quorum or stream, not %s", b["default_queue_type"])
 	}
-	return changed(existed), r.define(admin.SectionVHosts, body{}, map[string]any{"name": name, "metadata": metadata, "tracing": b["tracing"]})
+	return changed(existed), r.importDefinition(admin.SectionVHosts, body{}, map[string]any{"name": name, "metadata": metadata, "tracing": b["tracing"]})
 }
 
-// define creates or replaces one object, in the form that it has in a file of definitions.
-func (r *request) define(section string, b body, more map[string]any) error {
+// importDefinition creates or replaces one object, in the form that it has in a file of definitions.
+func (r *request) importDefinition(section string, b body, more map[string]any) error {
 	text, err := b.with(more)
 	if err != nil {
 		return err
@@ -194,7 +194,7 @@ type limits struct {
 }
 
 func (r *request) listVHostLimits() (any, error) {
-	if err := r.readMonitored(); err != nil {
+	if err := r.loadMonitoredVHosts(); err != nil {
 		return nil, err
 	}
 	name, one := r.path["vhost"]
@@ -218,6 +218,7 @@ func (r *request) vhostLimits() (map[string]int64, error) {
 	return values, err
 }
 
+// putVHostLimit sets one limit. The node replaces all limits at once, so the request includes the current values of the others.
 func (r *request) putVHostLimit() (any, error) {
 	value, err := r.limitValue()
 	if err != nil {
@@ -262,6 +263,7 @@ func (r *request) limitValue() (any, error) {
 	return b["value"], nil
 }
 
+// deleteVHostLimit removes one limit, by setting the remaining ones anew.
 func (r *request) deleteVHostLimit() (any, error) {
 	now, err := r.vhostLimits()
 	if err != nil {

@@ -18,14 +18,14 @@ import (
 // watchInterval is how often the user's rights are checked during a streaming response.
 const watchInterval = time.Second
 
-// watched wraps a streaming (endless) response. It lists the stream among the node's connections, where operators can close it, and ends it
+// supervisedStream wraps a streaming (endless) response. It lists the stream among the node's connections, where operators can close it, and ends it
 // when the user loses the required rights.
-type watched struct {
+type supervisedStream struct {
 	request *request
-	stream  endless
+	stream  streamingResult
 }
 
-func (e watched) serve(a *API, w http.ResponseWriter, r *http.Request) {
+func (e supervisedStream) serve(a *API, w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	end := func(reason string) {
 		a.log.Info("HTTP request ended by the server", "user", e.request.user.Name, "peer", r.RemoteAddr, "reason", reason)
@@ -66,7 +66,8 @@ func (r *request) stillAllowed() error {
 	return err
 }
 
-func (e watched) describe(r *http.Request) info.Connection {
+// describe returns the stream's entry in the node's list of connections.
+func (e supervisedStream) describe(r *http.Request) info.Connection {
 	c := info.Connection{
 		Protocol: info.ProtocolHTTP, User: e.request.user.Name, VHost: e.request.path["vhost"], State: "running",
 		Mechanism: "HTTP", ConnectedAt: time.Now().UnixMilli(),
@@ -88,10 +89,10 @@ func (e watched) describe(r *http.Request) info.Connection {
 // liveDetail marks the connection of a request to /api/live, with which a page of the console keeps itself up to date.
 const liveDetail = "live"
 
-// hidesLive reports whether c is a stream of /api/live that the request has asked to omit. The node sets both the protocol and the detail,
+// omitsLiveStream reports whether c is a stream of /api/live that the request has asked to omit. The node sets both the protocol and the detail,
 // so no client can hide itself this way.
-func (r *request) hidesLive(c info.Connection) bool {
-	return c.Protocol == info.ProtocolHTTP && c.Details.Get(liveDetail).Bool && r.asks("warren_hide_live")
+func (r *request) omitsLiveStream(c info.Connection) bool {
+	return c.Protocol == info.ProtocolHTTP && c.Details.Get(liveDetail).Bool && r.queryIsTrue("warren_hide_live")
 }
 
 func hostAndPort(address string) (string, uint16) {

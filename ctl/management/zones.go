@@ -2,8 +2,8 @@ package management
 
 import "warren/ctl/admin"
 
-// tryZone handles GET what-if/zone/{zone}. It predicts what would happen to the queues if all nodes of an availability zone failed, and
+// whatIfZone handles GET what-if/zone/{zone}. It predicts what would happen to the queues if all nodes of an availability zone failed, and
 // changes nothing.
-func (r *request) tryZone() (any, error) {
+func (r *request) whatIfZone() (any, error) {
 	return admin.TryZone.Ask(r.Context(), r.node(), admin.Named{Name: r.path["zone"]})
 }

@@ -11,8 +11,8 @@ import (
 	"warren/dataplane/broker/auth/oauthtoken"
 )
 
-// descriptionLasts is how long a provider's discovery document is cached.
-const descriptionLasts = time.Minute
+// descriptionTTL is how long a provider's discovery document is cached.
+const descriptionTTL = time.Minute
 
 // description holds a provider's endpoints, from its discovery document (OpenID Connect Discovery). read is when it was fetched.
 type description struct {
@@ -27,7 +27,7 @@ type description struct {
 // describe returns the provider's endpoints. Configured endpoints take precedence, and if both the authorization and the token endpoint are
 // configured, no document is fetched.
 func (p *Provider) describe(ctx context.Context) (*description, error) {
-	if d := p.described.Load(); d != nil && time.Since(d.read) < descriptionLasts {
+	if d := p.cachedDescription.Load(); d != nil && time.Since(d.read) < descriptionTTL {
 		return d, nil
 	}
 	own := p.cfg.Endpoints
@@ -45,7 +45,7 @@ func (p *Provider) describe(ctx context.Context) (*description, error) {
 		return nil, errors.New("the provider's description lacks an endpoint, or has one that is no web address; " +
 			"check management.oauth_metadata_url")
 	}
-	p.described.Store(d)
+	p.cachedDescription.Store(d)
 	return d, nil
 }
 

@@ -42,6 +42,7 @@ func (p *Provider) redeem(ctx context.Context, page string, ask func(context.Con
 		first = *known
 	}
 	token, err := try(first.origin)
+	// The other form can help only after a refusal. If a proven form gets invalid_grant, the code or token itself is bad.
 	answer, answered := errors.AsType[*oauth2.RetrieveError](err)
 	if !answered || answer.Response.StatusCode >= http.StatusInternalServerError || first.proven && answer.ErrorCode == "invalid_grant" {
 		return tokensOf(token, err)

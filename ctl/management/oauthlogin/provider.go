@@ -27,10 +27,10 @@ var ErrRefused = errors.New("the provider refuses the sign-in")
 
 // Provider is the OAuth 2 provider at which the users of one resource server sign in.
 type Provider struct {
-	cfg         config.SignOnProvider
-	client      *http.Client
-	described   atomic.Pointer[description]
-	requestForm atomic.Pointer[requestForm] // nil until a token request has succeeded or been refused
+	cfg               config.SignOnProvider
+	client            *http.Client
+	cachedDescription atomic.Pointer[description]
+	requestForm       atomic.Pointer[requestForm] // nil until a token request has succeeded or been refused
 }
 
 // New returns the configured providers, without contacting them.
@@ -77,6 +77,7 @@ type Tokens struct {
 	ExpiresIn int64  `json:"expires_in,omitempty"` // seconds
 }
 
+// flow returns the configuration of the authorization code flow, with the provider's current endpoints.
 func (p *Provider) flow(ctx context.Context, callback string) (*oauth2.Config, error) {
 	d, err := p.describe(ctx)
 	if err != nil {
@@ -127,6 +128,7 @@ func (p *Provider) Renew(ctx context.Context, home, refresh string) (Tokens, err
 	})
 }
 
+// tokensOf converts the outcome of a token request. An OAuth error response with a status below 500 becomes ErrRefused.
 func tokensOf(t *oauth2.Token, err error) (Tokens, error) {
 	var answer *oauth2.RetrieveError
 	switch {

@@ -179,8 +179,8 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 	if stream, ok := result.(streamingResult); ok {
 		return supervisedStream{req, stream}
 	}
-	if list, ok := result.(possiblyIncomplete); ok && list.lacks() != "" {
-		w.Header().Set("Warren-Incomplete", list.lacks())
+	if list, ok := result.(possiblyIncomplete); ok && list.incompleteReason() != "" {
+		w.Header().Set("Warren-Incomplete", list.incompleteReason())
 	}
 	// A list applies the query's filter, order, page and columns itself. Any other result is only reduced to ?columns=.
 	if list, ok := result.(queryShaped); ok {

@@ -79,7 +79,7 @@ type copiesTablePage struct {
 	page
 }
 
-// answer implements answerable.
+// answer implements queryShaped.
 func (g copiesTable) answer(ctx context.Context, q url.Values) (any, error) {
 	q.Del("columns")
 	if q.Get("page") == "" {

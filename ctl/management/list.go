@@ -31,13 +31,13 @@ type queryShaped interface {
 	answer(ctx context.Context, q url.Values) (any, error)
 }
 
-// possiblyIncomplete is a result that may be incomplete. lacks says in a sentence what is missing, or returns "".
-type possiblyIncomplete interface{ lacks() string }
+// possiblyIncomplete is a result that may lack rows. incompleteReason says in a sentence what is missing, or returns "".
+type possiblyIncomplete interface{ incompleteReason() string }
 
-// lacks implements lacking.
-func (l list[T]) lacks() string { return l.missing }
+// incompleteReason implements possiblyIncomplete.
+func (l list[T]) incompleteReason() string { return l.missing }
 
-// answer implements answerable.
+// answer implements queryShaped.
 func (l list[T]) answer(ctx context.Context, q url.Values) (any, error) {
 	columns := splitColumns(q.Get("columns"))
 	rows, paged, err := l.selectRows(ctx, q)

@@ -195,7 +195,7 @@ type queuePage struct {
 	rows list[*queue]
 }
 
-// answer implements answerable.
+// answer implements queryShaped.
 func (p queuePage) answer(ctx context.Context, q url.Values) (any, error) {
 	type named struct {
 		VHost string `json:"vhost"`

@@ -18,7 +18,7 @@ import (
 // request is the state of one API request. The API's handlers are its methods.
 type request struct {
 	*http.Request
-	brief bool // statistics are omitted; see shorten
+	brief bool // statistics are omitted; see applyBriefColumns
 	api   *API
 	path  map[string]string // values of the path's parameters, such as {vhost}
 	raw   []byte            // body

@@ -68,7 +68,7 @@ func (r *request) sampled(v any, of ...subject) (any, error) {
 	return all[0], nil
 }
 
-// withSamplesAll is sampled for several objects.
+// withSamplesAll adds the requested samples to several objects at once. of holds each object's subjects.
 func (r *request) withSamplesAll(all []any, of [][]subject) ([]any, error) {
 	ranges, err := rangesOf(r.URL.Query())
 	if err != nil || len(ranges) == 0 || len(all) == 0 {

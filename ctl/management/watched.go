@@ -18,7 +18,7 @@ import (
 // watchInterval is how often the user's rights are checked during a streaming response.
 const watchInterval = time.Second
 
-// supervisedStream wraps a streaming (endless) response. It lists the stream among the node's connections, where operators can close it, and ends it
+// supervisedStream wraps a streaming response. It lists the stream among the node's connections, where operators can close it, and ends it
 // when the user loses the required rights.
 type supervisedStream struct {
 	request *request

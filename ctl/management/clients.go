@@ -61,7 +61,8 @@ func describeConnection(c info.Connection) connection {
 	return out
 }
 
-// maySeeClientsOf reports whether the request may see the clients of a user. Users with the tag monitoring see all clients, and others only their own.
+// maySeeClientsOf reports whether the request may see a user's clients. The tag monitoring shows all clients; other users see only their
+// own.
 func (r *request) maySeeClientsOf(user string) bool {
 	return user == r.user.Name || has(r.user.Tags, monitoring)
 }

@@ -55,7 +55,8 @@ func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 			entry["original-expiration"] = strconv.FormatInt(ms, 10)
 		}
 	}
-	countDeath(p.Headers, entry)
+	addToXDeath(p.Headers, entry)
+	// Releases is an internal count of requeues (format.go), which is never stored.
 	delete(p.Headers, Releases)
 	out.Exchange, out.Expiry = d.Exchange, 0
 	if d.HasKey {
@@ -72,9 +73,9 @@ func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 	return out, nil
 }
 
-// countDeath puts entry at the front of x-death. If there is an entry for the same queue and reason, it raises that entry's count and moves
+// addToXDeath puts entry at the front of x-death. If there is an entry for the same queue and reason, it raises that entry's count and moves
 // it to the front instead.
-func countDeath(headers, entry field.Table) {
+func addToXDeath(headers, entry field.Table) {
 	old, diedBefore := headers["x-death"].([]any)
 	for _, field := range []string{"reason", "queue", "exchange"} {
 		headers["x-last-death-"+field] = entry[field]

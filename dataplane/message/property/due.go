@@ -26,6 +26,7 @@ func Due(m *message.Message, delay int64) (message.Message, error) {
 		p.Headers["x-delay"] = -delay
 	}
 	out := *m
+	// Delivery mode 2 means persistent.
 	out.Persistent, out.Expiry = p.Present&DeliveryMode != 0 && p.DeliveryMode == 2, 0
 	if p.Present&Expiration != 0 {
 		if ttl, err := strconv.ParseInt(p.Expiration, 10, 64); err == nil { // validated when the message was published

@@ -47,6 +47,7 @@ func Edit(b []byte) *Editor {
 	return e
 }
 
+// field returns the slot with the encoding of the property that has this flag.
 func (e *Editor) field(flag uint16) *[]byte { return &e.fields[bits.LeadingZeros16(flag)] }
 
 // Bytes encodes the properties. It reports the first failure of any earlier call.
@@ -88,9 +89,9 @@ func (e *Editor) Replace(p List) {
 // ReplaceHeaders sets all headers to an encoded table, and removes them if that is nil.
 func (e *Editor) ReplaceHeaders(table []byte) { *e.field(Headers) = table }
 
-// cut searches the encoded headers for a name. It returns all other entries, the offset in them at which the first entry with that name
+// splitOutHeader searches the encoded headers for a name. It returns all other entries, the offset in them at which the first entry with that name
 // stood, and that entry's encoded value. Without such an entry, value is nil and at is the end.
-func (e *Editor) cut(name string) (others []byte, at int, value []byte) {
+func (e *Editor) splitOutHeader(name string) (others []byte, at int, value []byte) {
 	table := *e.field(Headers)
 	d := field.Decoder{Rest: table[min(4, len(table)):]}
 	for len(d.Rest) > 0 {
@@ -123,14 +124,14 @@ func (e *Editor) Header(name string) (v any, present bool) {
 	if !bytes.Contains(*e.field(Headers), []byte(name)) {
 		return nil, false
 	}
-	_, _, value := e.cut(name)
+	_, _, value := e.splitOutHeader(name)
 	d := field.Decoder{Rest: value}
 	return d.Value(), value != nil
 }
 
 // DeleteHeader removes a header. If it was the last one, the headers property is removed too.
 func (e *Editor) DeleteHeader(name string) {
-	switch others, _, value := e.cut(name); {
+	switch others, _, value := e.splitOutHeader(name); {
 	case value == nil:
 	case len(others) == 0:
 		e.Delete(Headers)
@@ -141,19 +142,20 @@ func (e *Editor) DeleteHeader(name string) {
 
 // SetHeader adds a header, or replaces its value.
 func (e *Editor) SetHeader(name string, v any) {
-	others, at, _ := e.cut(name)
-	e.insert(others, at, name, e.encode(v))
+	others, at, _ := e.splitOutHeader(name)
+	e.insertHeader(others, at, name, e.encode(v))
 }
 
 // PrependHeader inserts v at the front of a header that is an array. A header with any other value is replaced by an array that contains
 // only v.
 func (e *Editor) PrependHeader(name string, v any) {
-	others, at, value := e.cut(name)
+	others, at, value := e.splitOutHeader(name)
 	elements := e.encode(v)
 	if len(value) > 0 && value[0] == 'A' {
+		// The old elements follow the array's tag and its length of four octets.
 		elements = append(elements, value[5:]...)
 	}
-	e.insert(others, at, name, field.AppendLongstr([]byte{'A'}, string(elements)))
+	e.insertHeader(others, at, name, field.AppendLongstr([]byte{'A'}, string(elements)))
 }
 
 func (e *Editor) encode(v any) []byte {
@@ -164,7 +166,8 @@ func (e *Editor) encode(v any) []byte {
 	return b
 }
 
-func (e *Editor) insert(others []byte, at int, name string, value []byte) {
+// insertHeader sets the headers to the encoded entries in others, with a new entry at the offset at.
+func (e *Editor) insertHeader(others []byte, at int, name string, value []byte) {
 	*e.field(Headers) = field.AppendLongstr(nil, string(slices.Concat(others[:at], field.AppendShortstr(nil, name), value, others[at:])))
 }
 

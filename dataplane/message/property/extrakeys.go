@@ -12,7 +12,7 @@ import (
 // is in a queue, because a dead letter is routed with those keys again, and is removed on delivery. The marks are the encoded names, for a
 // quick search without decoding.
 
-var ccMark, bccMark = []byte("\x02CC"), []byte("\x03BCC")
+var encodedCC, encodedBCC = []byte("\x02CC"), []byte("\x03BCC")
 
 // ErrHeaderType says, in RabbitMQ's words, that CC or BCC is no array.
 var ErrHeaderType = errors.New("unacceptable_type_in_header")
@@ -20,7 +20,7 @@ var ErrHeaderType = errors.New("unacceptable_type_in_header")
 // ExtraKeys returns the routing keys in the headers CC and BCC. Properties without those headers cost only a byte search. The error for a
 // header that is no array wraps ErrHeaderType. As in RabbitMQ, elements that are no strings are ignored.
 func ExtraKeys(properties []byte) (cc, bcc []string, err error) {
-	if !bytes.Contains(properties, ccMark) && !bytes.Contains(properties, bccMark) {
+	if !bytes.Contains(properties, encodedCC) && !bytes.Contains(properties, encodedBCC) {
 		return nil, nil, nil
 	}
 	headers, err := HeadersOf(properties)
@@ -33,6 +33,7 @@ func ExtraKeys(properties []byte) (cc, bcc []string, err error) {
 	return cc, bcc, err
 }
 
+// keysIn returns the strings in the array header with the given name.
 func keysIn(headers field.Table, name string) (keys []string, err error) {
 	v, ok := headers[name]
 	if !ok {
@@ -50,8 +51,9 @@ func keysIn(headers field.Table, name string) (keys []string, err error) {
 	return keys, nil
 }
 
+// withoutBCC removes the header BCC. Unreadable properties are returned unchanged.
 func withoutBCC(properties []byte) []byte {
-	if !bytes.Contains(properties, bccMark) {
+	if !bytes.Contains(properties, encodedBCC) {
 		return properties
 	}
 	p, err := Decode(properties)

@@ -29,6 +29,7 @@ func WithIntegerHeader(m message.Message, name string, value int64) message.Mess
 	}
 	d := field.Decoder{Rest: properties}
 	present := d.Short()
+	// The new entry is spliced in without decoding the headers. Only these two properties can precede them.
 	for _, flag := range [...]uint16{ContentType, ContentEncoding} {
 		if present&flag != 0 {
 			d.Take(uint64(d.Octet()))
@@ -42,6 +43,7 @@ func WithIntegerHeader(m message.Message, name string, value int64) message.Mess
 	if d.Err != nil {
 		return m
 	}
+	// An entry is the name with its length, the type tag, and a 64-bit integer.
 	entry := 1 + len(name) + 1 + 8
 	b := field.AppendShort(make([]byte, 0, len(properties)+4+entry), present|Headers)
 	b = binary.BigEndian.AppendUint32(append(b, properties[2:headersAt]...), uint32(len(headers)+entry))
@@ -50,6 +52,7 @@ func WithIntegerHeader(m message.Message, name string, value int64) message.Mess
 	return m
 }
 
+// withoutHeader removes a header. Unreadable properties are returned unchanged.
 func withoutHeader(properties []byte, name string) []byte {
 	p, err := Decode(properties)
 	if err != nil {

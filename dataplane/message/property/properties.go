@@ -61,6 +61,7 @@ var errFlags = errors.New("unknown property flags")
 func Scan(b []byte) (Scanned, error) {
 	d := field.Decoder{Rest: b}
 	s := Scanned{Present: d.Short()}
+	// The two lowest flags stand for no property.
 	if s.Present&3 != 0 {
 		d.Fail(errFlags)
 	}
@@ -127,6 +128,7 @@ func (p *List) stringField(flag uint16) *string {
 func Decode(b []byte) (List, error) {
 	d := field.Decoder{Rest: b}
 	p := List{Present: d.Short()}
+	// The two lowest flags stand for no property.
 	if p.Present&3 != 0 {
 		d.Fail(errFlags)
 	}

@@ -19,7 +19,7 @@ type Salvage struct {
 // set and position together identify the message, so that consumers can detect duplicates. Its expiration and its CC and BCC keys are
 // removed.
 func Salvaged(m *message.Message, s Salvage, exchange, key string) (message.Message, error) {
-	out, err := withSource(m, s, func(p *List) {
+	out, err := withSalvagedHeader(m, s, func(p *List) {
 		delete(p.Headers, "CC")
 		delete(p.Headers, "BCC")
 		p.Present &^= Expiration
@@ -31,11 +31,11 @@ func Salvaged(m *message.Message, s Salvage, exchange, key string) (message.Mess
 // GivenBack is a quarantined message as it returns to its own queue. It gets the header x-salvaged, and keeps everything else, its
 // expiry included.
 func GivenBack(m *message.Message, s Salvage) (message.Message, error) {
-	return withSource(m, s, func(*List) {})
+	return withSalvagedHeader(m, s, func(*List) {})
 }
 
-// withSource returns a message with the header x-salvaged. edit may change its other properties.
-func withSource(m *message.Message, s Salvage, edit func(*List)) (message.Message, error) {
+// withSalvagedHeader returns a message with the header x-salvaged. edit may change its other properties.
+func withSalvagedHeader(m *message.Message, s Salvage, edit func(*List)) (message.Message, error) {
 	var p List
 	if len(m.Properties) > 0 {
 		var err error

@@ -36,6 +36,7 @@ func restoreKeys(m *message.Message, headers field.Table, queue string) (key str
 	return m.RoutingKey
 }
 
+// notAKey reports whether a value from x-death cannot be used as a routing key.
 func notAKey(v any) bool {
 	key, isText := v.(string)
 	return !isText || len(key) > math.MaxUint8 || !utf8.ValidString(key)

@@ -54,7 +54,7 @@ func (r *reader) manifest() *Manifest {
 
 func (r *reader) pack() Pack {
 	p := Pack{ID: uint32(r.uvarint()), Header: r.uvarint(), Size: int64(r.uvarint())}
-	copy(p.Key[:], r.take(uint64(len(p.Key))))
+	copy(p.Key[:], r.readBytes(uint64(len(p.Key))))
 	return p
 }
 

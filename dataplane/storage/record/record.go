@@ -217,10 +217,10 @@ func (r *reader) byte() byte {
 }
 
 // bytes reads a length and then that many bytes, which alias the payload.
-func (r *reader) bytes() []byte { return r.take(r.uvarint()) }
+func (r *reader) bytes() []byte { return r.readBytes(r.uvarint()) }
 
-// take reads the next n bytes, which alias the payload.
-func (r *reader) take(n uint64) []byte {
+// readBytes reads the next n bytes, which alias the payload.
+func (r *reader) readBytes(n uint64) []byte {
 	if n > uint64(len(r.b)) {
 		r.bad, r.b = true, nil
 		return nil
@@ -366,6 +366,7 @@ func (r *reader) state() (s State) {
 	for i := range s.Segments {
 		s.Segments[i] = Segment{File: uint32(r.uvarint()), Size: int64(r.uvarint())}
 	}
+	// An origin has six fields of at least one byte each.
 	s.Origins = make([]backingqueue.Origin, r.count(6))
 	for i := range s.Origins {
 		s.Origins[i] = r.origin()
@@ -378,7 +379,8 @@ func (r *reader) state() (s State) {
 	s.Lost, s.More = r.ranges(), r.byte() != 0
 	for i := range s.Segments {
 		g := &s.Segments[i]
-		copy(g.Key[:], r.take(uint64(len(g.Key))))
+		copy(g.Key[:], r.readBytes(uint64(len(g.Key))))
+		// Skip the description of the file's entries, which only an earlier build uses.
 		_, _ = r.uvarint(), r.ranges()
 	}
 	if len(r.b) > 0 && r.byte() != 0 {

@@ -41,7 +41,7 @@ func (s *Set) Load(state record.State, stated bool, to Loader) error {
 	}
 	var ids []uint32
 	for _, name := range names {
-		id, ok := classify(name, known, state.NextSegment, stated)
+		id, ok := segmentToKeep(name, known, state.NextSegment, stated)
 		if !ok {
 			if err := s.o.FS.Remove(s.o.Dir + "/" + name); err != nil {
 				return fmt.Errorf("remove a left-over segment: %w", err)
@@ -60,7 +60,7 @@ func (s *Set) Load(state record.State, stated bool, to Loader) error {
 		}
 	}
 	slices.Sort(ids)
-	l := loading{s: s, to: to}
+	l := loadState{s: s, to: to}
 	for i, id := range ids {
 		if err := l.file(known[id], i+1 == len(ids)); err != nil {
 			return errors.Join(err, s.Close())
@@ -69,9 +69,9 @@ func (s *Set) Load(state record.State, stated bool, to Loader) error {
 	return nil
 }
 
-// classify returns the ID of the segment with a file name. ok is false if the file should be deleted, either because it is not a segment,
+// segmentToKeep returns the ID of the segment with a file name. ok is false if the file should be deleted, either because it is not a segment,
 // or because the queue has a State (stated) that does not list the file although its number is below next.
-func classify(name string, known map[uint32]record.Segment, next uint32, stated bool) (id uint32, ok bool) {
+func segmentToKeep(name string, known map[uint32]record.Segment, next uint32, stated bool) (id uint32, ok bool) {
 	n, err := strconv.ParseUint(strings.TrimSuffix(name, suffix), 10, 30)
 	if err != nil || !strings.HasSuffix(name, suffix) {
 		return 0, false
@@ -81,8 +81,8 @@ func classify(name string, known map[uint32]record.Segment, next uint32, stated 
 	return id, isKnown || !stated || uint32(n) >= next
 }
 
-// loading is the state of one call of Load.
-type loading struct {
+// loadState is the state of one call of Load.
+type loadState struct {
 	s   *Set
 	to  Loader
 	buf []byte
@@ -90,7 +90,7 @@ type loading struct {
 
 // file opens one segment, checks its header against the journal's key, and reads it. known is what the journal says of the file, with the
 // size 0 if the journal says nothing. last says that it is the queue's newest segment.
-func (l *loading) file(known record.Segment, last bool) error {
+func (l *loadState) file(known record.Segment, last bool) error {
 	s, path := l.s, l.s.path(known.File)
 	h, err := s.o.FS.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -112,14 +112,14 @@ func (l *loading) file(known record.Segment, last bool) error {
 	case err != nil && keyed:
 		f.frames = record.KeyedFrames(uint64(f.ID), known.Key) // only the header may be damaged
 	case err != nil, keyed && known.Key != f.frames.Key():
-		return l.reject(f, known)
+		return l.rejectFile(f, known)
 	}
 	return l.read(f, known, err != nil, last)
 }
 
-// reject removes a file from the Set because its header is unreadable or has the wrong key. A file that a crash left just after its
+// rejectFile removes a file from the Set because its header is unreadable or has the wrong key. A file that a crash left just after its
 // creation is deleted. Any other is reported as damaged and moved away.
-func (l *loading) reject(f *file, known record.Segment) error {
+func (l *loadState) rejectFile(f *file, known record.Segment) error {
 	s, path := l.s, l.s.path(f.ID)
 	s.files = s.files[:len(s.files)-1]
 	if err := f.f.Close(); err != nil {
@@ -137,8 +137,8 @@ func (l *loading) reject(f *file, known record.Segment) error {
 
 // read passes the records of a file to the Loader, truncates a torn end, and reports damage. headless says that the file's header is
 // damaged. If the file is the last one and intact, it becomes the active file, which takes the next record.
-func (l *loading) read(f *file, known record.Segment, headless, last bool) error {
-	s, size, strange := l.s, int64(len(l.buf)), false
+func (l *loadState) read(f *file, known record.Segment, headless, last bool) error {
+	s, size, hasForeignRecords := l.s, int64(len(l.buf)), false
 	synced := size
 	if last {
 		synced = known.Size
@@ -148,12 +148,12 @@ func (l *loading) read(f *file, known record.Segment, headless, last bool) error
 		if err != nil {
 			return fmt.Errorf("%s at %d: %w", s.path(f.ID), off, err)
 		}
-		strange = strange || rec.Queue != s.o.Queue
+		hasForeignRecords = hasForeignRecords || rec.Queue != s.o.Queue
 		if rec.Queue != s.o.Queue {
 			return nil // A file of version 1 has no key, so only its records show that it belongs to another queue.
 		}
 		if rec.Type == record.TypeAppend || rec.Type == record.TypeInsert {
-			f.note(rec.Entry.Seq)
+			f.noteEntry(rec.Entry.Seq)
 		} else {
 			f.Controls = true
 		}
@@ -175,7 +175,7 @@ func (l *loading) read(f *file, known record.Segment, headless, last bool) error
 		holes = append([]record.Hole{{To: f.frames.HeaderSize()}}, holes...)
 	}
 	switch n := len(holes); {
-	case strange:
+	case hasForeignRecords:
 		l.to.Damaged(f.ID, "holds records of another queue")
 	case n > 0:
 		l.to.Damaged(f.ID, fmt.Sprintf("is damaged from %d to %d", holes[0].From, holes[n-1].To))

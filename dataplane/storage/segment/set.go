@@ -54,8 +54,8 @@ type file struct {
 	min, max uint64 // lowest and highest position of its entries, live or not
 }
 
-// note counts an entry that was written to the file, and widens the file's range of positions.
-func (f *file) note(seq uint64) {
+// noteEntry counts an entry that was written to the file, and widens the file's range of positions.
+func (f *file) noteEntry(seq uint64) {
 	if f.Entries == 0 || seq < f.min {
 		f.min = seq
 	}
@@ -74,11 +74,11 @@ type Set struct {
 	closed bool
 
 	// The following fields belong to the writing goroutine.
-	buf     []byte
-	bufOff  int64 // the offset in the active file at which buf belongs
-	synced  bool  // Nothing was written since the last sync, so the next record is preceded by a mark (record.Frames.AppendMark).
-	newName bool  // the active file's name has not been synced yet
-	before  *file // The active file as it was at the last Commit, for Undo. It is nil if the file was begun since then, or nothing was added.
+	buf          []byte
+	bufOff       int64 // the offset in the active file at which buf belongs
+	synced       bool  // Nothing was written since the last sync, so the next record is preceded by a mark (record.Frames.AppendMark).
+	nameUnsynced bool  // the active file's name has not been synced yet
+	before       *file // The active file as it was at the last Commit, for Undo. It is nil if the file was begun since then, or nothing was added.
 }
 
 // New returns an empty Set. Nothing is created on disk before the first record.
@@ -87,8 +87,8 @@ func New(o Options) *Set { return &Set{o: o, next: 1, synced: true} }
 // NewAfter is like New, but continues the files of another Set, whose last file had the given number.
 func NewAfter(o Options, number uint32) *Set { return &Set{o: o, next: number + 1, synced: true} }
 
-// bit returns the bit that is set in the IDs of this Set's files.
-func (s *Set) bit() uint32 {
+// idBit returns the bit that is set in the IDs of this Set's files.
+func (s *Set) idBit() uint32 {
 	if s.o.Volatile {
 		return VolatileBit
 	}
@@ -114,7 +114,7 @@ func (s *Set) Append(head, body []byte, seq uint64) (id, off, size uint32, err e
 		return 0, 0, 0, err
 	}
 	s.mu.Lock()
-	f.note(seq)
+	f.noteEntry(seq)
 	s.mu.Unlock()
 	return f.ID, uint32(at), uint32(f.frames.FrameSize() + len(head) + len(body)), nil
 }
@@ -134,7 +134,7 @@ func (s *Set) Control(payload []byte) error {
 // put adds a record to the buffer, and returns its file and offset. A large record is written out in pieces, so that the buffer stays
 // small.
 func (s *Set) put(head, body []byte) (f *file, off int64, err error) {
-	if f, err = s.room(len(head) + len(body) + record.MaxOverhead); err != nil {
+	if f, err = s.fileForRecord(len(head) + len(body) + record.MaxOverhead); err != nil {
 		return nil, 0, err
 	}
 	off = s.bufOff + int64(len(s.buf))
@@ -142,7 +142,7 @@ func (s *Set) put(head, body []byte) (f *file, off int64, err error) {
 	for _, p := range [][]byte{head, body} {
 		for ; len(p) > 2*Buffered; p = p[Buffered:] {
 			s.buf = append(s.buf, p[:Buffered]...)
-			if err := s.flush(f); err != nil {
+			if err := s.writeAndSync(f); err != nil {
 				return nil, 0, err
 			}
 		}
@@ -151,9 +151,9 @@ func (s *Set) put(head, body []byte) (f *file, off int64, err error) {
 	return f, off, nil
 }
 
-// room returns the file for the next record of the given size. It commits and seals the active file if the record does not fit, begins a
+// fileForRecord returns the file for the next record of the given size. It commits and seals the active file if the record does not fit, begins a
 // file if none is active, and puts a mark before the first record after a sync.
-func (s *Set) room(size int) (*file, error) {
+func (s *Set) fileForRecord(size int) (*file, error) {
 	s.mu.RLock()
 	var f *file
 	if n := len(s.files); n > 0 && s.files[n-1].Active {
@@ -172,12 +172,12 @@ func (s *Set) room(size int) (*file, error) {
 		f = nil
 	}
 	if len(s.buf) >= Buffered {
-		if err := s.flush(f); err != nil {
+		if err := s.writeAndSync(f); err != nil {
 			return nil, err
 		}
 	}
 	if f == nil {
-		return s.begin()
+		return s.beginFile()
 	}
 	if s.synced {
 		s.mu.RLock()
@@ -216,7 +216,7 @@ func (s *Set) forgetUncommitted() (f *file, whole bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := len(s.files)
-	s.buf, s.newName = nil, false
+	s.buf, s.nameUnsynced = nil, false
 	if s.synced || n == 0 || !s.files[n-1].Active {
 		return nil, false
 	}
@@ -233,12 +233,12 @@ func (s *Set) forgetUncommitted() (f *file, whole bool) {
 	return f, false
 }
 
-// begin starts the next file.
-func (s *Set) begin() (*file, error) {
+// beginFile starts the next file.
+func (s *Set) beginFile() (*file, error) {
 	if err := s.o.FS.MkdirAll(s.o.Dir); err != nil {
 		return nil, fmt.Errorf("make the queue's directory: %w", err)
 	}
-	id := s.next | s.bit()
+	id := s.next | s.idBit()
 	h, err := s.o.FS.Create(s.path(id))
 	if err != nil {
 		return nil, fmt.Errorf("create segment: %w", err)
@@ -254,7 +254,7 @@ func (s *Set) begin() (*file, error) {
 	s.mu.Unlock()
 	s.buf, s.bufOff = f.frames.AppendHeader(s.buf[:0]), 0
 	s.buf = f.frames.AppendMark(s.buf, int64(len(s.buf)))
-	s.synced, s.newName = false, true
+	s.synced, s.nameUnsynced = false, true
 	return f, nil
 }
 
@@ -268,9 +268,9 @@ func (s *Set) write(f *file) error {
 	return nil
 }
 
-// flush writes a full buffer before the Commit and, unless the Set is volatile, syncs it. One large sync at the Commit would delay the
+// writeAndSync writes a full buffer before the Commit and, unless the Set is volatile, syncs it. One large sync at the Commit would delay the
 // journal's syncs.
-func (s *Set) flush(f *file) error {
+func (s *Set) writeAndSync(f *file) error {
 	if err := s.write(f); err != nil || s.o.Volatile {
 		return err
 	}
@@ -299,7 +299,7 @@ func (s *Set) Commit() error {
 		if err := f.f.Sync(); err != nil {
 			return fmt.Errorf("sync %s: %w", s.path(f.ID), err)
 		}
-		if s.newName {
+		if s.nameUnsynced {
 			if err := errors.Join(s.o.FS.SyncDir(s.o.Dir), s.o.FS.SyncDir(parent(s.o.Dir))); err != nil {
 				return fmt.Errorf("sync the queue's directory: %w", err)
 			}
@@ -308,7 +308,7 @@ func (s *Set) Commit() error {
 	s.mu.Lock()
 	f.Size = s.bufOff
 	s.mu.Unlock()
-	s.synced, s.newName, s.before = true, false, nil
+	s.synced, s.nameUnsynced, s.before = true, false, nil
 	return nil
 }
 

@@ -20,31 +20,31 @@ const EncodedBody = "amqp-1.0"
 
 // Format codes (section 1.6 of the standard). The upper half of a code says how long its value is.
 const (
-	described = 0x00
-	firstCode = 0x40
-	character = 0x73
-	octets    = 0xa0
-	list      = 0xc0
-	pairs     = 0xc1
-	array     = 0xe0
-	wide      = 0x10
+	codeDescribed = 0x00
+	firstCode     = 0x40
+	codeChar      = 0x73
+	codeBinary    = 0xa0
+	codeList      = 0xc0
+	codeMap       = 0xc1
+	codeArray     = 0xe0
+	wideBit       = 0x10
 )
 
 // The text is limited to growth bytes for each byte of the body, plus slack. The limit is needed because the elements of an array of nulls
 // take no bytes.
 const (
-	growth = 8
-	slack  = 1024
+	maxGrowth = 8
+	slack     = 1024
 )
 
 // Body renders a body: a string as it is, and any other value in JSON notation, with one line per sequence. It reports false for data
 // sections, for a binary value that is not text, and for malformed input.
 func Body(properties, body []byte) (text string, ok bool) {
-	if len(body) == 0 || body[0] != described || property.Edit(properties).Text(property.Type) != EncodedBody {
+	if len(body) == 0 || body[0] != codeDescribed || property.Edit(properties).Text(property.Type) != EncodedBody {
 		return "", false
 	}
-	w := writer{in: body, most: growth*len(body) + slack}
-	for len(w.in) > 0 && w.in[0] == described && w.canContinue() {
+	w := writer{in: body, most: maxGrowth*len(body) + slack}
+	for len(w.in) > 0 && w.in[0] == codeDescribed && w.canContinue() {
 		if len(w.out) > 0 {
 			w.write("\n")
 		}
@@ -53,17 +53,18 @@ func Body(properties, body []byte) (text string, ok bool) {
 	return string(w.out), !w.unrenderable && len(w.in) == 0
 }
 
-// writer decodes values from in, and appends their text to out, which may grow to most bytes. odd is set if the input cannot be rendered.
+// writer decodes values from in, and appends their text to out, which may grow to most bytes. unrenderable is set if the input cannot be
+// rendered.
 type writer struct {
 	in, out      []byte
 	most         int
-	cut          bool // the input ends in the middle of a value
+	truncated    bool // the input ends in the middle of a value
 	unrenderable bool
 }
 
 func (w *writer) canContinue() bool {
 	w.unrenderable = w.unrenderable || len(w.out) > w.most
-	return !w.cut && !w.unrenderable
+	return !w.truncated && !w.unrenderable
 }
 
 func (w *writer) write(text string) {
@@ -72,9 +73,10 @@ func (w *writer) write(text string) {
 	}
 }
 
+// take consumes n bytes of the input, or as many as are left.
 func (w *writer) take(n uint64) []byte {
 	if n > uint64(len(w.in)) {
-		w.cut, n = true, uint64(len(w.in))
+		w.truncated, n = true, uint64(len(w.in))
 	}
 	taken := w.in[:n]
 	w.in = w.in[n:]
@@ -88,15 +90,17 @@ func (w *writer) number(size uint64) (n uint64) {
 	return n
 }
 
+// length reads a size or a count, which has four bytes in the wide form of a type, and otherwise one.
 func (w *writer) length(code byte) uint64 {
-	if code&wide != 0 {
+	if code&wideBit != 0 {
 		return w.number(4)
 	}
 	return w.number(1)
 }
 
+// content consumes the bytes of a value whose format code has been read.
 func (w *writer) content(code byte) []byte {
-	if code >= octets {
+	if code >= codeBinary {
 		return w.take(w.length(code))
 	}
 	return w.take(1 << (max(code, firstCode)>>4 - firstCode>>4) / 2) // a fixed width of 0, 1, 2, 4, 8 or 16 bytes
@@ -105,35 +109,37 @@ func (w *writer) content(code byte) []byte {
 // code reads the next format code, and skips descriptors.
 func (w *writer) code() byte {
 	code := byte(w.number(1))
-	for code == described && !w.cut {
+	for code == codeDescribed && !w.truncated {
 		w.content(byte(w.number(1)))
 		code = byte(w.number(1))
 	}
 	return code
 }
 
+// value renders a value whose format code has been read. depth is the number of enclosing lists, maps and arrays.
 func (w *writer) value(code byte, depth int) {
 	switch {
-	case w.cut:
+	case w.truncated:
 	case depth > amqp10wire.MaxDepth:
 		w.unrenderable = true
-	case code >= list:
+	case code >= codeList:
 		w.compound(code, depth)
-	case code >= octets:
+	case code >= codeBinary:
 		w.text(w.content(code), depth)
 	default:
 		w.scalar(code, w.content(code))
 	}
 }
 
+// compound renders a list, a map or an array. The elements of an array share one format code.
 func (w *writer) compound(code byte, depth int) {
 	w.length(code)
 	count, brackets, separators := w.length(code), "[]", ",,"
-	if code&^wide == pairs {
+	if code&^wideBit == codeMap {
 		brackets, separators = "{}", ",:"
 	}
 	var element byte
-	if code&^wide == array {
+	if code&^wideBit == codeArray {
 		element = w.code()
 	}
 	w.write(brackets[:1])
@@ -141,7 +147,7 @@ func (w *writer) compound(code byte, depth int) {
 		if i > 0 {
 			w.write(string(separators[i%2]))
 		}
-		if code&^wide != array {
+		if code&^wideBit != codeArray {
 			element = w.code()
 		}
 		w.value(element, depth+1)
@@ -149,8 +155,10 @@ func (w *writer) compound(code byte, depth int) {
 	w.write(brackets[1:])
 }
 
+// text renders a string, a symbol or a binary. At the top level it is written as it is. Inside another value it is quoted, or given in
+// base64 if it is not UTF-8.
 func (w *writer) text(b []byte, depth int) {
-	for i := 1; w.cut && i < utf8.UTFMax && !utf8.Valid(b); i++ { // truncation may have split a character
+	for i := 1; w.truncated && i < utf8.UTFMax && !utf8.Valid(b); i++ { // truncation may have split a character
 		b = b[:len(b)-1]
 	}
 	switch valid := utf8.Valid(b); {
@@ -167,7 +175,7 @@ func (w *writer) text(b []byte, depth int) {
 
 func (w *writer) scalar(code byte, content []byte) {
 	v, _, err := amqp10wire.Decode(append([]byte{code}, content...))
-	w.unrenderable = err != nil && !w.cut
+	w.unrenderable = err != nil && !w.truncated
 	w.write(Scalar(v))
 }
 
@@ -183,7 +191,7 @@ func Scalar(v any) string {
 	case amqp10wire.UUID:
 		return fmt.Sprintf(`"%x-%x-%x-%x-%x"`, v[:4], v[4:6], v[6:8], v[8:10], v[10:])
 	case amqp10wire.Raw:
-		if v[0] == character {
+		if v[0] == codeChar {
 			return quote(string(rune(binary.BigEndian.Uint32(v[1:]))))
 		}
 		return fmt.Sprintf(`{"decimal%d":"0x%x"}`, 8*len(v[1:]), []byte(v[1:]))

@@ -37,6 +37,7 @@ type Decoder struct {
 	values    int
 }
 
+// Fail records err unless there is an error already, and ends the input.
 func (d *Decoder) Fail(err error) {
 	if d.Err == nil {
 		d.Err = err
@@ -83,6 +84,7 @@ func (d *Decoder) Longlong() uint64 {
 	return 0
 }
 
+// Shortstr reads a string with a length of one octet.
 func (d *Decoder) Shortstr() string {
 	b := d.Take(uint64(d.Octet()))
 	if len(b) == 0 {
@@ -92,11 +94,12 @@ func (d *Decoder) Shortstr() string {
 		d.Fail(ErrNotUTF8)
 		return ""
 	}
-	return d.Names.get(b)
+	return d.Names.intern(b)
 }
 
 func (d *Decoder) Longstr() string { return string(d.Take(uint64(d.Long()))) }
 
+// Table reads a field table with its length in front, and returns nil after an error.
 func (d *Decoder) Table() Table {
 	content := d.Take(uint64(d.Long()))
 	if d.Err != nil {
@@ -121,6 +124,7 @@ func (d *Decoder) Table() Table {
 	return t
 }
 
+// array reads a field array with its length in front.
 func (d *Decoder) array() []any {
 	content := d.Take(uint64(d.Long()))
 	d.depth++
@@ -204,6 +208,7 @@ func AppendLongstr(b []byte, s string) []byte {
 	return append(b, s...)
 }
 
+// PackBits packs up to eight flags into an octet, the first in the lowest bit.
 func PackBits(bits ...bool) byte {
 	var b byte
 	for i, bit := range bits {
@@ -221,7 +226,7 @@ const maxNames = 256
 // not safe for concurrent use.
 type Interner struct{ m map[string]string }
 
-func (in *Interner) get(b []byte) string {
+func (in *Interner) intern(b []byte) string {
 	if in == nil {
 		return string(b)
 	}
@@ -239,6 +244,7 @@ func (in *Interner) get(b []byte) string {
 // CheckTable skips a table and checks its structure.
 func (d *Decoder) CheckTable() { d.checkNested(true) }
 
+// checkNested skips a table (if named is set) or an array, and checks its structure.
 func (d *Decoder) checkNested(named bool) {
 	content := d.Take(uint64(d.Long()))
 	d.depth++
@@ -259,6 +265,7 @@ func (d *Decoder) checkNested(named bool) {
 	}
 }
 
+// CheckValue skips a tagged field value and checks its structure. Table lists the tags.
 func (d *Decoder) CheckValue() {
 	switch tag := d.Octet(); tag {
 	case 't', 'b', 'B':

@@ -68,6 +68,7 @@ func AppendOwnTable(b []byte, t Table) []byte {
 	return out
 }
 
+// AppendValue appends a field value with the tag of its type. Table lists the types and their tags.
 func AppendValue(b []byte, v any) ([]byte, error) {
 	switch v := v.(type) {
 	case nil:

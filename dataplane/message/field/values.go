@@ -36,6 +36,7 @@ func (t Table) Describe() info.Arguments {
 	return out
 }
 
+// describeValue converts a field value to the form for operators.
 func describeValue(v any) info.Value {
 	switch v := v.(type) {
 	case nil:
@@ -84,6 +85,7 @@ func TableOf(args info.Arguments) Table {
 	return t
 }
 
+// fieldOf converts a value in the form for operators back to a field value.
 func fieldOf(v info.Value) any {
 	switch v.Kind {
 	case info.KindLongStr:

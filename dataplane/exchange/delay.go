@@ -31,9 +31,9 @@ func Delay(headers map[string]any) int64 {
 	case uint32:
 		ms = int64(v)
 	case float32:
-		ms = whole(float64(v))
+		ms = wholeMilliseconds(float64(v))
 	case float64:
-		ms = whole(v)
+		ms = wholeMilliseconds(v)
 	case string:
 		ms, _ = strconv.ParseInt(v, 10, 64) // a string that is no number means no delay
 	}
@@ -43,16 +43,16 @@ func Delay(headers map[string]any) int64 {
 	return ms
 }
 
-// whole truncates a delay to whole milliseconds, and returns 0 if it is out of range.
-func whole(v float64) int64 {
+// wholeMilliseconds truncates a delay to whole milliseconds, and returns 0 if it is out of range.
+func wholeMilliseconds(v float64) int64 {
 	if v >= 0 && v <= MaxDelay {
 		return int64(v)
 	}
 	return 0
 }
 
-// holds reports whether a delayed exchange holds the message back, and if so records the exchange for Held.
-func (s *Scratch) holds(e *entry, m *Message) bool {
+// holdsBack reports whether e is a delayed exchange that holds the message back, and if so records the exchange for Held.
+func (s *Scratch) holdsBack(e *exchangeEntry, m *Message) bool {
 	if !e.delayed {
 		return false
 	}

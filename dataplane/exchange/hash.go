@@ -36,12 +36,12 @@ func Weight(key string) (weight int, ok bool) {
 func hashOf(s string) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(s)) // never fails
-	return mix(h.Sum64())
+	return scrambleBits(h.Sum64())
 }
 
-// mix scrambles the bits of x. It separates values that are close together, such as the FNV hashes of short inputs, or the XOR of two
+// scrambleBits scrambles the bits of x. It separates values that are close together, such as the FNV hashes of short inputs, or the XOR of two
 // hashes.
-func mix(x uint64) uint64 {
+func scrambleBits(x uint64) uint64 {
 	x ^= x >> 33
 	x *= 0xff51afd7ed558ccd
 	x ^= x >> 33
@@ -52,8 +52,8 @@ func mix(x uint64) uint64 {
 // Hashes says whether exchanges of a type send each key to one binding.
 func Hashes(typ string) bool { return typ == ConsistentHash || typ == ModulusHash }
 
-// setShare recomputes a target's weight from its bindings, and removes the target if the weight is 0.
-func (e *entry) setShare(to target) {
+// updateHashWeight recomputes a target's weight from its bindings, and removes the target if the weight is 0.
+func (e *exchangeEntry) updateHashWeight(to target) {
 	weight := 0
 	for _, b := range e.bindings {
 		switch {
@@ -72,7 +72,7 @@ func (e *entry) setShare(to target) {
 }
 
 // routeHash adds the one target that wins the draw for the message.
-func (e *entry) routeHash(s *Scratch, m *Message) bool {
+func (e *exchangeEntry) routeHash(s *Scratch, m *Message) bool {
 	if len(e.shares) == 0 {
 		return false
 	}
@@ -92,7 +92,7 @@ func (e *entry) routeHash(s *Scratch, m *Message) bool {
 	h, first, winner := hashOf(key), math.Inf(1), target{}
 	for i := range e.shares {
 		x := &e.shares[i]
-		drawn := (float64(mix(h^x.seed)>>11) + 0.5) / (1 << 53) // between 0 and 1
+		drawn := (float64(scrambleBits(h^x.seed)>>11) + 0.5) / (1 << 53) // between 0 and 1
 		if t := -math.Log(drawn) / x.weight; t < first || t == first && x.to.name < winner.name {
 			first, winner = t, x.to
 		}

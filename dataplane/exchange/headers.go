@@ -16,6 +16,7 @@ type field struct {
 	value any
 }
 
+// newHeadersRule makes the rule for a binding. id distinguishes it from other bindings to the same target.
 func newHeadersRule(b Binding, id string) headersRule {
 	r := headersRule{to: b.target(), id: id}
 	match, _ := b.Args["x-match"].(string)

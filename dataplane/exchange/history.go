@@ -4,8 +4,8 @@ package exchange
 // recent history exchange plugin).
 const History = "x-recent-history"
 
-// remember records that an exchange adds the message to its history, unless the publisher has opted out with a header.
-func (s *Scratch) remember(e *entry, m *Message) {
+// noteHistory records that an exchange adds the message to its history, unless the publisher has opted out with a header.
+func (s *Scratch) noteHistory(e *exchangeEntry, m *Message) {
 	if !s.headersLoaded && m.Headers != nil {
 		s.headers = m.Headers()
 	}

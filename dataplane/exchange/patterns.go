@@ -19,7 +19,7 @@ func (p *Patterns) Match(routingKey string, each func(name string)) {
 		return
 	}
 	p.matcher.match(&p.trie, routingKey)
-	for _, nodes := range [...][]*node{p.matcher.at, p.matcher.hashes} {
+	for _, nodes := range [...][]*node{p.matcher.exactNodes, p.matcher.hashNodes} {
 		for _, n := range nodes {
 			for i := range n.targets.list {
 				each(n.targets.list[i].name)

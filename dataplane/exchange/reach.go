@@ -29,7 +29,7 @@ func (t *Table) Reach(exchange, key string, hasKey bool) map[string]bool {
 }
 
 // candidates returns the targets of the bindings that may match. exact is true if they all do match, whatever the rest of the message is.
-func (e *entry) candidates(key string, hasKey bool) (targets []target, exact bool) {
+func (e *exchangeEntry) candidates(key string, hasKey bool) (targets []target, exact bool) {
 	byKey := e.Type == Direct || e.Type == Topic
 	if exact = e.Type == Fanout || e.Type == History || (byKey && hasKey); !exact {
 		for id := range e.bindings {
@@ -37,6 +37,7 @@ func (e *entry) candidates(key string, hasKey bool) (targets []target, exact boo
 		}
 		return targets, false
 	}
+	// The key decides everything, so route a message that has only the key. The scratch then lists the bound queues and exchanges.
 	var s Scratch
 	e.route(&s, &Message{Key: key})
 	for _, name := range s.queues {

@@ -13,10 +13,10 @@ type Scratch struct {
 	headers       map[string]any
 	headersLoaded bool
 	pending       []string // the visited exchanges that have yet to route the message
-	held          []string // see Remembered
+	held          []string // delayed exchanges that hold the message back; see Held
 	matcher       matcher
 
-	remembered []string // see Held
+	remembered []string // history exchanges that keep the message; see Remembered
 	picked     bool
 }
 
@@ -26,8 +26,8 @@ func (s *Scratch) Picked() bool { return s.picked }
 // Indirect reports whether the message that was routed last has passed more than one exchange.
 func (s *Scratch) Indirect() bool { return len(s.visited) > 1 }
 
-// smallSet is the number of queues up to which a linear search for duplicates is faster than a map.
-const smallSet = 16
+// maxLinearSearch is the number of queues up to which a linear search for duplicates is faster than a map.
+const maxLinearSearch = 16
 
 // Route returns the queues to which the message goes, each once, in an order that depends only on the sequence of the table's changes. It
 // follows bindings, including those between exchanges, and the alternate exchange of an exchange that finds no match. Each exchange is
@@ -43,6 +43,7 @@ func (t *Table) Route(s *Scratch, m Message) ([]string, error) {
 	for len(s.pending) > 0 {
 		name := s.pending[len(s.pending)-1]
 		s.pending = s.pending[:len(s.pending)-1]
+		// The default exchange routes to the queues that the keys name.
 		if name == "" {
 			s.add(m.Key)
 			for _, key := range m.More {
@@ -51,7 +52,7 @@ func (t *Table) Route(s *Scratch, m Message) ([]string, error) {
 			continue
 		}
 		e := t.exchanges[name]
-		if e == nil || s.holds(e, &m) {
+		if e == nil || s.holdsBack(e, &m) {
 			continue
 		}
 		if !e.route(s, &m) && e.alternate != "" {
@@ -78,8 +79,9 @@ func (s *Scratch) visit(name string) {
 	s.pending = append(s.pending, name)
 }
 
+// add adds a queue to the result, unless it is there already.
 func (s *Scratch) add(queue string) {
-	if len(s.queues) < smallSet {
+	if len(s.queues) < maxLinearSearch {
 		for _, q := range s.queues {
 			if q == queue {
 				return
@@ -119,12 +121,12 @@ func (s *Scratch) addTargets(ts *targets) bool {
 }
 
 // route adds the targets of e's matching bindings, and reports whether any matched.
-func (e *entry) route(s *Scratch, m *Message) bool {
+func (e *exchangeEntry) route(s *Scratch, m *Message) bool {
 	switch e.Type {
 	case Fanout:
 		return s.addTargets(&e.all)
 	case History:
-		s.remember(e, m)
+		s.noteHistory(e, m)
 		return s.addTargets(&e.all)
 	case Random:
 		s.picked = true
@@ -148,8 +150,9 @@ func (e *entry) route(s *Scratch, m *Message) bool {
 	return found
 }
 
-func (e *entry) routeLocally(s *Scratch, m *Message) bool {
-	local := make([]string, 0, smallSet)
+// routeLocally adds one of the bound queues whose master is on this node, chosen by s.Pick, and reports whether there is one.
+func (e *exchangeEntry) routeLocally(s *Scratch, m *Message) bool {
+	local := make([]string, 0, maxLinearSearch)
 	for _, to := range e.all.list {
 		if !to.toExchange && m.Local != nil && m.Local(to.name) {
 			local = append(local, to.name)
@@ -161,7 +164,8 @@ func (e *entry) routeLocally(s *Scratch, m *Message) bool {
 	return len(local) > 0
 }
 
-func (e *entry) routeKey(s *Scratch, key string) bool {
+// routeKey adds the targets that a direct or topic exchange has for one routing key, and reports whether there are any.
+func (e *exchangeEntry) routeKey(s *Scratch, key string) bool {
 	if e.Type == Direct {
 		to := e.direct[key]
 		return to != nil && s.addTargets(to)
@@ -173,19 +177,21 @@ func (e *entry) routeKey(s *Scratch, key string) bool {
 	return found
 }
 
+// addMatches adds the targets of all topic patterns in t that match the key, and reports whether there are any.
 func (s *Scratch) addMatches(t *trie, key string) bool {
 	s.matcher.match(t, key)
 	found := false
-	for _, n := range s.matcher.at {
+	for _, n := range s.matcher.exactNodes {
 		found = s.addTargets(&n.targets) || found
 	}
-	for _, n := range s.matcher.hashes {
+	for _, n := range s.matcher.hashNodes {
 		found = s.addTargets(&n.targets) || found
 	}
 	return found
 }
 
-func (e *entry) routeHeaders(s *Scratch, m *Message) bool {
+// routeHeaders adds the targets of the bindings that match the message's headers, and reports whether there are any.
+func (e *exchangeEntry) routeHeaders(s *Scratch, m *Message) bool {
 	if !s.headersLoaded && m.Headers != nil && len(e.rules) > 0 {
 		s.headers = m.Headers()
 	}

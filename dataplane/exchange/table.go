@@ -4,17 +4,18 @@ package exchange
 // the caller must check whether that queue exists. A change must not run concurrently with any other call (see the package's
 // documentation).
 type Table struct {
-	exchanges map[string]*entry
+	exchanges map[string]*exchangeEntry
 }
 
+// bindingID identifies a binding within its source exchange. args is the canonical text of its arguments.
 type bindingID struct {
 	to   target
 	key  string
 	args string
 }
 
-// entry is one exchange, with the index of its bindings that its type needs for routing.
-type entry struct {
+// exchangeEntry is one exchange, with the index of its bindings that its type needs for routing.
+type exchangeEntry struct {
 	Exchange
 	alternate string
 	delayed   bool // a delayed exchange; Type then holds its x-delayed-type
@@ -29,7 +30,7 @@ type entry struct {
 }
 
 // NewTable makes a table that holds the default exchange only.
-func NewTable() *Table { return &Table{exchanges: make(map[string]*entry)} }
+func NewTable() *Table { return &Table{exchanges: make(map[string]*exchangeEntry)} }
 
 // Declare adds an exchange. If one with that name and type exists, its arguments are replaced and its bindings stay. With another type, it
 // starts without bindings. Declare fails with UnknownTypeError.
@@ -46,7 +47,7 @@ func (t *Table) Declare(x Exchange) error {
 	}
 	e := t.exchanges[x.Name]
 	if e == nil || e.Type != x.Type {
-		e = &entry{bindings: make(map[bindingID]Binding), direct: make(map[string]*targets)}
+		e = &exchangeEntry{bindings: make(map[bindingID]Binding), direct: make(map[string]*targets)}
 		t.exchanges[x.Name] = e
 	}
 	e.Exchange, e.delayed = x, delayed
@@ -67,7 +68,7 @@ func (t *Table) Bind(b Binding) error {
 	if e == nil {
 		return &UnknownExchangeError{b.Source}
 	}
-	id := bindingID{b.target(), b.Key, identity(b.Args)}
+	id := bindingID{b.target(), b.Key, canonicalArgs(b.Args)}
 	if _, ok := e.bindings[id]; ok {
 		return nil
 	}
@@ -83,14 +84,15 @@ func (t *Table) Bind(b Binding) error {
 	case Topic:
 		e.trieOf(b).add(b.Key, id.to)
 	case ConsistentHash, ModulusHash:
-		e.setShare(id.to)
+		e.updateHashWeight(id.to)
 	case Headers:
 		e.rules = append(e.rules, newHeadersRule(b, id.key+"\x00"+id.args))
 	}
 	return nil
 }
 
-func (e *entry) trieOf(b Binding) *trie {
+// trieOf returns the trie of a topic exchange in which a binding belongs.
+func (e *exchangeEntry) trieOf(b Binding) *trie {
 	if b.SkipsReserved {
 		return &e.unreserved
 	}
@@ -103,7 +105,7 @@ func (t *Table) Unbind(b Binding) bool {
 	if e == nil {
 		return false
 	}
-	id := bindingID{b.target(), b.Key, identity(b.Args)}
+	id := bindingID{b.target(), b.Key, canonicalArgs(b.Args)}
 	if _, ok := e.bindings[id]; !ok {
 		return false
 	}
@@ -120,7 +122,7 @@ func (t *Table) Unbind(b Binding) bool {
 	case Topic:
 		e.trieOf(b).remove(b.Key, id.to)
 	case ConsistentHash, ModulusHash:
-		e.setShare(id.to)
+		e.updateHashWeight(id.to)
 	case Headers:
 		for i := range e.rules {
 			if e.rules[i].to == id.to && e.rules[i].id == id.key+"\x00"+id.args {

@@ -6,6 +6,7 @@ import "strings"
 // words, none included (AMQP 0-9-1 section 3.1.3.3).
 type trie struct{ root node }
 
+// node is one word of a binding key. targets belong to the keys that end with this word.
 type node struct {
 	children map[string]*node
 	targets  targets
@@ -13,6 +14,7 @@ type node struct {
 	hash, nested bool
 }
 
+// add adds one binding, and creates the nodes that its key needs.
 func (t *trie) add(key string, to target) {
 	n, below := &t.root, false
 	for _, w := range words(key) {
@@ -59,30 +61,30 @@ func (n *node) empty() bool { return len(n.children) == 0 && n.targets.len() == 
 // matcher matches a routing key against a trie, word by word. It tracks all nodes that the words so far lead to. A "#" node stays active
 // once it is reached. No node is tracked twice, so the work is at most nodes times words, whatever the patterns are.
 type matcher struct {
-	at     []*node // the nodes reached by exactly the words so far
-	next   []*node
-	hashes []*node // the "#" nodes reached so far
-	nested map[*node]struct{}
+	exactNodes []*node // the nodes reached by exactly the words so far
+	next       []*node
+	hashNodes  []*node // the "#" nodes reached so far
+	nested     map[*node]struct{}
 }
 
 // match leaves the nodes that match the key in m.at and m.hashes.
 func (m *matcher) match(t *trie, key string) {
-	m.at, m.hashes = append(m.at[:0], &t.root), m.hashes[:0]
+	m.exactNodes, m.hashNodes = append(m.exactNodes[:0], &t.root), m.hashNodes[:0]
 	clear(m.nested)
-	m.reach(&t.root)
-	for more := key != ""; more && len(m.at)+len(m.hashes) > 0; {
+	m.addHashChildren(&t.root)
+	for more := key != ""; more && len(m.exactNodes)+len(m.hashNodes) > 0; {
 		var word string
 		word, key, more = strings.Cut(key, ".")
 		m.next = m.next[:0]
-		for _, n := range m.at {
+		for _, n := range m.exactNodes {
 			m.step(n, word)
 		}
-		for _, n := range m.hashes {
+		for _, n := range m.hashNodes {
 			m.step(n, word)
 		}
-		m.at, m.next = m.next, m.at
-		for _, n := range m.at {
-			m.reach(n)
+		m.exactNodes, m.next = m.next, m.exactNodes
+		for _, n := range m.exactNodes {
+			m.addHashChildren(n)
 		}
 	}
 }
@@ -100,8 +102,8 @@ func (m *matcher) step(n *node, word string) {
 	}
 }
 
-// reach adds the "#" nodes that follow n without consuming a word.
-func (m *matcher) reach(n *node) {
+// addHashChildren adds the "#" nodes that follow n without consuming a word.
+func (m *matcher) addHashChildren(n *node) {
 	for h := n.children["#"]; h != nil; h = h.children["#"] {
 		if h.nested {
 			if _, ok := m.nested[h]; ok {
@@ -112,6 +114,6 @@ func (m *matcher) reach(n *node) {
 			}
 			m.nested[h] = struct{}{}
 		}
-		m.hashes = append(m.hashes, h)
+		m.hashNodes = append(m.hashNodes, h)
 	}
 }

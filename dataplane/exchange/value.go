@@ -94,23 +94,24 @@ func integer(v any) (bits uint64, negative, ok bool) {
 	return 0, false, false
 }
 
-// identity returns a binding's arguments in a canonical form. It distinguishes types as the metadata do. If two bindings in the metadata
+// canonicalArgs returns a binding's arguments in a canonical form. It distinguishes types as the metadata do. If two bindings in the metadata
 // had the same identity here, removing either would remove both.
-func identity(args map[string]any) string {
+func canonicalArgs(args map[string]any) string {
 	if len(args) == 0 {
 		return ""
 	}
 	var b strings.Builder
-	writeIdentity(&b, args)
+	writeCanonical(&b, args)
 	return b.String()
 }
 
-func writeIdentity(b *strings.Builder, value any) {
+// writeCanonical writes a value with its type, and the fields of tables sorted by name.
+func writeCanonical(b *strings.Builder, value any) {
 	fmt.Fprintf(b, "%T(", value)
 	switch v := value.(type) {
 	case []any:
 		for _, element := range v {
-			writeIdentity(b, element)
+			writeCanonical(b, element)
 		}
 	case float32:
 		fmt.Fprint(b, math.Float32bits(v))
@@ -121,7 +122,7 @@ func writeIdentity(b *strings.Builder, value any) {
 			fields := table.Convert(reflect.TypeFor[map[string]any]()).Interface().(map[string]any)
 			for _, name := range sortedKeys(fields) {
 				fmt.Fprintf(b, "%q:", name)
-				writeIdentity(b, fields[name])
+				writeCanonical(b, fields[name])
 			}
 		} else {
 			fmt.Fprintf(b, "%#v", v)

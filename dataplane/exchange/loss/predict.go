@@ -12,21 +12,21 @@ const maxPaths = 64
 // flow is a batch of messages that moves from one queue to another in the prediction. least and most bound its size.
 type flow struct {
 	least, most Amount
-	// diedIn lists the queues from which all of the messages were dead-lettered. The broker drops a dead letter that returns to one of
+	// deadLetteredFrom lists the queues from which all of the messages were dead-lettered. The broker drops a dead letter that returns to one of
 	// them.
-	diedIn []*station
-	// mixed is set if a length limit has pushed the messages out. They may then be older messages, which were dead-lettered from further
+	deadLetteredFrom []*simulatedQueue
+	// mayBeOlder is set if a length limit has pushed the messages out. They may then be older messages, which were dead-lettered from further
 	// queues before.
-	mixed bool
+	mayBeOlder bool
 }
 
-// station is the simulated state of a queue during a prediction. feeds holds the queues to which it has passed messages.
-type station struct {
+// simulatedQueue is the simulated state of a queue during a prediction. feeds holds the queues to which it has passed messages.
+type simulatedQueue struct {
 	*Queue
 	name        Name
 	least, most Amount // bounds of the queue's initial content plus all that it has received
 	visit       *Visit
-	feeds       map[*station]bool
+	feeds       map[*simulatedQueue]bool
 }
 
 // prediction is the state of one Predict. origin is the queue of the current arrival, and paths counts how often that arrival has reached
@@ -34,22 +34,22 @@ type station struct {
 type prediction struct {
 	Topology
 	Outcome
-	stations map[Name]*station
-	origin   Name
-	paths    map[*station]int
+	simulatedQueues map[Name]*simulatedQueue
+	origin          Name
+	paths           map[*simulatedQueue]int
 	// unsure is set if mixed dead letters have formed a cycle, or maxPaths was exceeded. No loss is certain then.
 	unsure bool
 }
 
 // Predict simulates the arrivals in order, so that earlier ones use up the queues' room first, and returns the resulting losses.
 func (t Topology) Predict(arrivals ...Arrival) Outcome {
-	p := prediction{Topology: t, stations: map[Name]*station{}}
+	p := prediction{Topology: t, simulatedQueues: map[Name]*simulatedQueue{}}
 	for _, a := range arrivals {
-		p.origin, p.paths = a.Queue, map[*station]int{}
-		switch s, f := p.station(a.Queue), (flow{least: a.Amount, most: a.Amount}); {
+		p.origin, p.paths = a.Queue, map[*simulatedQueue]int{}
+		switch s, f := p.simulatedQueue(a.Queue), (flow{least: a.Amount, most: a.Amount}); {
 		case s == nil:
 		case a.Dying:
-			p.follow(s, f, Expired)
+			p.followDeadLetters(s, f, Expired)
 		default:
 			p.arrive(s, f, false)
 		}
@@ -60,69 +60,73 @@ func (t Topology) Predict(arrivals ...Arrival) Outcome {
 	return p.Outcome
 }
 
-func (p *prediction) station(name Name) *station {
-	if _, known := p.stations[name]; !known {
-		p.stations[name] = nil
+// simulatedQueue returns the simulated state of a queue, which it creates at the first use, or nil if the queue does not exist.
+func (p *prediction) simulatedQueue(name Name) *simulatedQueue {
+	if _, known := p.simulatedQueues[name]; !known {
+		p.simulatedQueues[name] = nil
 		if q := p.Queue(name); q != nil {
-			p.stations[name] = &station{Queue: q, name: name, least: q.Holds, most: q.Holds, feeds: map[*station]bool{}}
+			p.simulatedQueues[name] = &simulatedQueue{Queue: q, name: name, least: q.Holds, most: q.Holds, feeds: map[*simulatedQueue]bool{}}
 		}
 	}
-	return p.stations[name]
+	return p.simulatedQueues[name]
 }
 
-func (p *prediction) lose(at *station, cause Cause, f flow, certain, byRouting bool) {
+// recordLoss records that the messages of f are lost at a queue. The loss is certain only if f surely has a message.
+func (p *prediction) recordLoss(at *simulatedQueue, cause Cause, f flow, certain, byRouting bool) {
 	p.Losses = append(p.Losses, Loss{at.name, p.origin, cause, f.most.Messages, certain && f.least.Messages > 0, byRouting})
 }
 
 // arrive adds messages to a queue, and follows those that its shovels, its expiry or its length limits move on. refusalLoses is set if the
 // sender does not keep the messages that the queue refuses.
-func (p *prediction) arrive(s *station, f flow, refusalLoses bool) {
+func (p *prediction) arrive(s *simulatedQueue, f flow, refusalLoses bool) {
 	leastBefore, _ := s.excess(s.least)
 	_, mostBefore := s.excess(s.most)
 	s.least, s.most = s.least.Plus(f.least), s.most.Plus(f.most)
 	least, _ := s.excess(s.least)
 	_, most := s.excess(s.most)
-	over := flow{least: Amount{Messages: least.Messages - leastBefore.Messages}, most: most, mixed: true}
+	// over is the part of the excess over the length limits that this arrival has caused.
+	over := flow{least: Amount{Messages: least.Messages - leastBefore.Messages}, most: most, mayBeOlder: true}
 	if most.Messages < Unbounded/2 {
 		over.most.Messages -= mostBefore.Messages
 	}
 	if s.Refuses && over.most.Messages > 0 {
 		over.most.Messages, f.least = min(over.most.Messages, f.most.Messages), Amount{}
 		if refusalLoses {
-			p.lose(s, Refused, over, !s.Expires, false)
+			p.recordLoss(s, Refused, over, !s.Expires, false)
 		}
 	}
 	for _, to := range s.Shovels {
 		for _, name := range slices.Sorted(maps.Keys(p.Reach(to))) {
-			if next := p.station(Name{to.VHost, name}); next != nil && next != s && !slices.Contains(f.diedIn, next) {
-				p.pass(s, next, flow{most: f.most, diedIn: append(slices.Clip(f.diedIn), s), mixed: f.mixed}, false)
+			if next := p.simulatedQueue(Name{to.VHost, name}); next != nil && next != s && !slices.Contains(f.deadLetteredFrom, next) {
+				p.forward(s, next, flow{most: f.most, deadLetteredFrom: append(slices.Clip(f.deadLetteredFrom), s), mayBeOlder: f.mayBeOlder}, false)
 			}
 		}
 	}
 	if s.Expires {
-		p.follow(s, f, Expired)
+		p.followDeadLetters(s, f, Expired)
 	} else if !s.Refuses {
-		p.follow(s, over, Overflow)
+		p.followDeadLetters(s, over, Overflow)
 	}
 }
 
-// follow passes the messages that expire or overflow in a queue to the queues that receive its dead letters, or records their loss.
-func (p *prediction) follow(s *station, f flow, cause Cause) {
+// followDeadLetters passes the messages that expire or overflow in a queue to the queues that receive its dead letters, or records their loss.
+func (p *prediction) followDeadLetters(s *simulatedQueue, f flow, cause Cause) {
 	if f.most.Messages == 0 {
 		return
 	}
-	f.diedIn = append(slices.Clip(f.diedIn), s)
+	f.deadLetteredFrom = append(slices.Clip(f.deadLetteredFrom), s)
 	targets, anywhere := p.Targets(s.Queue)
+	// These say whether some queue certainly or possibly receives the dead letters, and whether they may run in a cycle.
 	var surelyTaken, perhapsTaken, perhapsCycle bool
 	for _, name := range slices.Sorted(maps.Keys(targets)) {
-		next, letters := p.station(Name{s.DeadLetters.VHost, name}), f
-		if next == nil || slices.Contains(f.diedIn, next) {
+		next, letters := p.simulatedQueue(Name{s.DeadLetters.VHost, name}), f
+		if next == nil || slices.Contains(f.deadLetteredFrom, next) {
 			continue
 		}
 		switch {
 		case perhapsCycle && !targets[name] && next.saturated(): // searching for another cycle is costly, and would not change the result
 			perhapsTaken = true
-		case f.mixed && next.leadsTo(s, map[*station]bool{}): // a cycle: each dead letter that enters may push out another, without end
+		case f.mayBeOlder && next.leadsTo(s, map[*simulatedQueue]bool{}): // a cycle: each dead letter that enters may push out another, without end
 			perhapsCycle, p.unsure = true, true
 			letters.least, letters.most = Amount{}, Amount{Unbounded, Unbounded}
 		case targets[name]:
@@ -130,15 +134,15 @@ func (p *prediction) follow(s *station, f flow, cause Cause) {
 		default:
 			perhapsTaken, letters.least = true, Amount{}
 		}
-		p.pass(s, next, letters, !s.KeepsLetters)
+		p.forward(s, next, letters, !s.KeepsLetters)
 	}
 	if byRouting := perhapsTaken || anywhere; !surelyTaken && !s.KeepsLetters {
-		p.lose(s, cause, f, !byRouting, byRouting && !perhapsCycle)
+		p.recordLoss(s, cause, f, !byRouting, byRouting && !perhapsCycle)
 	}
 }
 
-// pass moves messages from one queue to the next.
-func (p *prediction) pass(from, to *station, f flow, refusalLoses bool) {
+// forward moves messages from one queue to the next.
+func (p *prediction) forward(from, to *simulatedQueue, f flow, refusalLoses bool) {
 	from.feeds[to] = true
 	if to.visit == nil {
 		to.visit = &Visit{Queue: to.name, From: from.name}
@@ -146,7 +150,7 @@ func (p *prediction) pass(from, to *station, f flow, refusalLoses bool) {
 	}
 	p.paths[to]++
 	if p.paths[to] > maxPaths {
-		f, p.unsure = flow{most: Amount{Unbounded, Unbounded}, mixed: true}, true
+		f, p.unsure = flow{most: Amount{Unbounded, Unbounded}, mayBeOlder: true}, true
 	}
 	if !to.saturated() {
 		to.visit.Amount = to.visit.Plus(f.most)
@@ -155,10 +159,10 @@ func (p *prediction) pass(from, to *station, f flow, refusalLoses bool) {
 }
 
 // saturated reports whether the queue has received an Unbounded number of messages, so that all possible consequences are already recorded.
-func (s *station) saturated() bool { return s.visit != nil && s.visit.Messages >= Unbounded }
+func (s *simulatedQueue) saturated() bool { return s.visit != nil && s.visit.Messages >= Unbounded }
 
 // leadsTo reports whether messages have been passed from s to other, directly or through further queues.
-func (s *station) leadsTo(other *station, seen map[*station]bool) bool {
+func (s *simulatedQueue) leadsTo(other *simulatedQueue, seen map[*simulatedQueue]bool) bool {
 	if s.feeds[other] {
 		return true
 	}

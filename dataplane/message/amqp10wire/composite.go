@@ -116,6 +116,7 @@ func (o Optional[T]) Or(usual T) T {
 	return usual
 }
 
+// field returns the value to encode, which is nil for a null.
 func (o Optional[T]) field() any {
 	if o.Set {
 		return o.Value
@@ -138,6 +139,7 @@ type composite struct {
 	err    *error
 }
 
+// compositeOf prepares a decoded value for reading its fields. It stores an error in err unless v is null or a described list.
 func compositeOf(v any, err *error) composite {
 	c := composite{err: err}
 	if v == nil {
@@ -158,37 +160,40 @@ func (c composite) fail(format string, args ...any) {
 	}
 }
 
-func (c composite) at(i int) any {
+// rawField returns field i, or nil if the list is shorter, because trailing nulls may be omitted.
+func (c composite) rawField(i int) any {
 	if i < len(c.fields) {
 		return c.fields[i]
 	}
 	return nil
 }
 
-func (c composite) part(i int) composite { return compositeOf(c.at(i), c.err) }
+// nested returns field i, which is a composite itself.
+func (c composite) nested(i int) composite { return compositeOf(c.rawField(i), c.err) }
 
 // optional reads field i, which must be a T or null.
 func optional[T any](c composite, i int) Optional[T] {
-	v, ok := c.at(i).(T)
-	if !ok && c.at(i) != nil {
-		c.fail("field %d of %v has the type %T, and must have %T", i+1, c.kind, c.at(i), v)
+	v, ok := c.rawField(i).(T)
+	if !ok && c.rawField(i) != nil {
+		c.fail("field %d of %v has the type %T, and must have %T", i+1, c.kind, c.rawField(i), v)
 	}
 	return Optional[T]{v, ok}
 }
 
-func get[T any](c composite, i int) T { return optional[T](c, i).Value }
+// orZero reads field i, and returns the zero value if it is null.
+func orZero[T any](c composite, i int) T { return optional[T](c, i).Value }
 
-// need reads a mandatory field.
-func need[T any](c composite, i int) T {
-	if c.at(i) == nil {
+// required reads a mandatory field.
+func required[T any](c composite, i int) T {
+	if c.rawField(i) == nil {
 		c.fail("field %d of %v is missing", i+1, c.kind)
 	}
-	return get[T](c, i)
+	return orZero[T](c, i)
 }
 
 // text reads a field that is a string or a symbol, because clients confuse the two.
 func (c composite) text(i int) Optional[string] {
-	if s, ok := c.at(i).(Symbol); ok {
+	if s, ok := c.rawField(i).(Symbol); ok {
 		return Some(string(s))
 	}
 	return optional[string](c, i)

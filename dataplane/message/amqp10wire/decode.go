@@ -53,6 +53,7 @@ func (d *decoder) take(n uint64) []byte {
 	return b
 }
 
+// number reads b as a big-endian integer.
 func number(b []byte) (n uint64) {
 	for _, c := range b {
 		n = n<<8 | uint64(c)
@@ -64,7 +65,7 @@ func (d *decoder) octet() byte { return byte(number(d.take(1))) }
 
 // length reads the size or count of a variable-width type: four octets in its wide form, and otherwise one.
 func (d *decoder) length(code byte) uint64 {
-	if code&wide != 0 {
+	if code&wideBit != 0 {
 		return number(d.take(4))
 	}
 	return number(d.take(1))
@@ -93,10 +94,11 @@ func (d *decoder) skip() {
 	d.content(code)
 }
 
+// value decodes the next value with its descriptors. depth is the number of enclosing values.
 func (d *decoder) value(depth int) any {
 	code := d.octet()
 	if code != codeDescribed {
-		return d.typed(code, depth)
+		return d.valueOfCode(code, depth)
 	}
 	if depth >= MaxDepth || d.err != nil {
 		d.fail(errDeep)
@@ -105,16 +107,17 @@ func (d *decoder) value(depth int) any {
 	return Described{d.descriptor(), d.value(depth + 1)}
 }
 
-func (d *decoder) descriptor() any { return d.typed(d.octet(), MaxDepth) }
+// descriptor decodes a descriptor. Passing MaxDepth refuses one that is a list, a map or an array.
+func (d *decoder) descriptor() any { return d.valueOfCode(d.octet(), MaxDepth) }
 
-// typed decodes a value whose format code has already been read.
-func (d *decoder) typed(code byte, depth int) any {
+// valueOfCode decodes a value whose format code has already been read.
+func (d *decoder) valueOfCode(code byte, depth int) any {
 	from := d.rest
 	b := d.content(code)
 	if d.err != nil {
 		return nil
 	}
-	switch code &^ wide {
+	switch code &^ wideBit {
 	case codeBinary:
 		return b
 	case codeString:
@@ -137,7 +140,7 @@ func (d *decoder) typed(code byte, depth int) any {
 		}
 		return m
 	}
-	return d.fixed(code, b)
+	return d.fixedWidthValue(code, b)
 }
 
 // items reads the content of a list, a map or an array.
@@ -152,7 +155,7 @@ func (d *decoder) items(code byte, content []byte, depth int) []any {
 	if depth >= MaxDepth {
 		d.fail(errDeep)
 	}
-	isArray, element := code&^wide == codeArray, byte(0)
+	isArray, element := code&^wideBit == codeArray, byte(0)
 	if isArray && len(d.rest) > 0 {
 		for element = d.octet(); element == codeDescribed && d.err == nil; element = d.octet() {
 			d.descriptor()
@@ -168,7 +171,7 @@ func (d *decoder) items(code byte, content []byte, depth int) []any {
 	items := make([]any, count)
 	for i := 0; i < len(items) && d.err == nil; i++ {
 		if isArray {
-			items[i] = d.typed(element, depth+1)
+			items[i] = d.valueOfCode(element, depth+1)
 		} else {
 			items[i] = d.value(depth + 1)
 		}
@@ -182,7 +185,8 @@ func (d *decoder) items(code byte, content []byte, depth int) []any {
 	return items
 }
 
-func (d *decoder) fixed(code byte, b []byte) any {
+// fixedWidthValue converts the octets b of a fixed-width type to its Go value.
+func (d *decoder) fixedWidthValue(code byte, b []byte) any {
 	switch n := number(b); code {
 	case codeNull:
 		return nil

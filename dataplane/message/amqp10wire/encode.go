@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-var order = binary.BigEndian
+var bigEndian = binary.BigEndian
 
 // Append encodes a value. A value of an unsupported type is encoded as null.
 func Append(b []byte, v any) []byte {
@@ -30,7 +30,7 @@ func Append(b []byte, v any) []byte {
 	case []any:
 		return appendList(b, v)
 	case Map:
-		return appendEntries(append(b, codeMap+wide), v)
+		return appendEntries(append(b, codeMap+wideBit), v)
 	case Array:
 		return append(append(b, v.code), v.encoded...)
 	}
@@ -50,49 +50,50 @@ func appendNumber(b []byte, v any) []byte {
 	case uint8:
 		return append(b, codeUbyte, v)
 	case uint16:
-		return order.AppendUint16(append(b, codeUshort), v)
+		return bigEndian.AppendUint16(append(b, codeUshort), v)
 	case uint32:
 		if v <= math.MaxUint8 {
 			return append(b, codeSmallUint, byte(v))
 		}
-		return order.AppendUint32(append(b, codeUint), v)
+		return bigEndian.AppendUint32(append(b, codeUint), v)
 	case uint64:
 		if v <= math.MaxUint8 {
 			return append(b, codeSmallUlong, byte(v))
 		}
-		return order.AppendUint64(append(b, codeUlong), v)
+		return bigEndian.AppendUint64(append(b, codeUlong), v)
 	case int8:
 		return append(b, codeByte, byte(v))
 	case int16:
-		return order.AppendUint16(append(b, codeShort), uint16(v))
+		return bigEndian.AppendUint16(append(b, codeShort), uint16(v))
 	case int32:
-		return order.AppendUint32(append(b, codeInt), uint32(v))
+		return bigEndian.AppendUint32(append(b, codeInt), uint32(v))
 	case int64:
-		return order.AppendUint64(append(b, codeLong), uint64(v))
+		return bigEndian.AppendUint64(append(b, codeLong), uint64(v))
 	case Timestamp:
-		return order.AppendUint64(append(b, codeTimestamp), uint64(v))
+		return bigEndian.AppendUint64(append(b, codeTimestamp), uint64(v))
 	case float32:
-		return order.AppendUint32(append(b, codeFloat), math.Float32bits(v))
+		return bigEndian.AppendUint32(append(b, codeFloat), math.Float32bits(v))
 	case float64:
-		return order.AppendUint64(append(b, codeDouble), math.Float64bits(v))
+		return bigEndian.AppendUint64(append(b, codeDouble), math.Float64bits(v))
 	}
 	return append(b, codeNull)
 }
 
+// appendSize appends the format code and the size of a variable-width value, in the wide form if the size needs it.
 func appendSize(b []byte, code byte, size int) []byte {
 	if size <= math.MaxUint8 {
 		return append(b, code, byte(size))
 	}
-	return order.AppendUint32(append(b, code+wide), uint32(size))
+	return bigEndian.AppendUint32(append(b, code+wideBit), uint32(size))
 }
 
 // beginItems appends room for the size of a list, map or array, and its count. endItems fills in the size.
 func beginItems(b []byte, count int) (_ []byte, start int) {
-	return order.AppendUint32(append(b, 0, 0, 0, 0), uint32(count)), len(b)
+	return bigEndian.AppendUint32(append(b, 0, 0, 0, 0), uint32(count)), len(b)
 }
 
 func endItems(b []byte, start int) []byte {
-	order.PutUint32(b[start:], uint32(len(b)-start-4))
+	bigEndian.PutUint32(b[start:], uint32(len(b)-start-4))
 	return b
 }
 
@@ -100,7 +101,7 @@ func appendList(b []byte, items []any) []byte {
 	if len(items) == 0 {
 		return append(b, codeList0)
 	}
-	b, start := beginItems(append(b, codeList+wide), len(items))
+	b, start := beginItems(append(b, codeList+wideBit), len(items))
 	for _, v := range items {
 		b = Append(b, v)
 	}
@@ -119,11 +120,12 @@ func appendEntries(b []byte, m Map) []byte {
 func ArrayOf[T string | Symbol | Map](items ...T) Array {
 	b, start := beginItems(nil, len(items))
 	var zero T
-	b = append(b, Append(nil, zero)[0]|wide)
-	a := Array{code: codeArray + wide}
+	// The elements share one format code, the wide form of their type.
+	b = append(b, Append(nil, zero)[0]|wideBit)
+	a := Array{code: codeArray + wideBit}
 	for _, item := range items {
 		if text, ok := Text(item); ok {
-			b = append(order.AppendUint32(b, uint32(len(text))), text...)
+			b = append(bigEndian.AppendUint32(b, uint32(len(text))), text...)
 		} else {
 			b = appendEntries(b, any(item).(Map))
 		}

@@ -45,6 +45,7 @@ func Errorf(condition Symbol, format string, args ...any) *Error {
 // Error implements error.
 func (e *Error) Error() string { return string(e.Condition) + ": " + e.Description }
 
+// readError converts the error field of a performative, and returns nil if it is null.
 func readError(c composite) *Error {
 	if c.kind == 0 {
 		return nil

@@ -26,7 +26,7 @@ type FrameHead struct {
 
 // ParseFrameHead reads FrameHeadSize octets, and refuses a frame that is larger than limit.
 func ParseFrameHead(b []byte, limit uint32) (FrameHead, error) {
-	switch size, offset := order.Uint32(b), 4*uint32(b[4]); {
+	switch size, offset := bigEndian.Uint32(b), 4*uint32(b[4]); {
 	case size > limit:
 		return FrameHead{}, fmt.Errorf("a frame has %d bytes, and the limit is %d", size, limit)
 	case offset < FrameHeadSize || offset > size:
@@ -34,7 +34,7 @@ func ParseFrameHead(b []byte, limit uint32) (FrameHead, error) {
 	case b[5] > 1:
 		return FrameHead{}, fmt.Errorf("a frame has the unknown type %d", b[5])
 	default:
-		return FrameHead{order.Uint16(b[6:]), int(size - FrameHeadSize), int(offset - FrameHeadSize)}, nil
+		return FrameHead{bigEndian.Uint16(b[6:]), int(size - FrameHeadSize), int(offset - FrameHeadSize)}, nil
 	}
 }
 
@@ -44,8 +44,8 @@ func AppendFrame(b []byte, channel uint16, p Performative, payload int) []byte {
 	if kindOf(d.Descriptor) >= KindSASLMechanisms {
 		frameType = 1
 	}
-	b = Append(order.AppendUint16(append(b, 0, 0, 0, 0, 2, frameType), channel), d)
-	order.PutUint32(b[start:], uint32(len(b)-start+payload))
+	b = Append(bigEndian.AppendUint16(append(b, 0, 0, 0, 0, 2, frameType), channel), d)
+	bigEndian.PutUint32(b[start:], uint32(len(b)-start+payload))
 	return b
 }
 
@@ -65,19 +65,19 @@ func ParseFrame(b []byte) (p Performative, payload []byte, err error) {
 	case KindAttach:
 		p = readAttach(c)
 	case KindDetach:
-		p = &Detach{need[uint32](c, 0), get[bool](c, 1), readError(c.part(2))}
+		p = &Detach{required[uint32](c, 0), orZero[bool](c, 1), readError(c.nested(2))}
 	case KindBegin:
 		p = readBegin(c)
 	case KindEnd:
-		p = &End{readError(c.part(0))}
+		p = &End{readError(c.nested(0))}
 	case KindOpen:
 		p = readOpen(c)
 	case KindClose:
-		p = &Close{readError(c.part(0))}
+		p = &Close{readError(c.nested(0))}
 	case KindSASLInit:
-		p = &SASLInit{need[Symbol](c, 0), get[[]byte](c, 1)}
+		p = &SASLInit{required[Symbol](c, 0), orZero[[]byte](c, 1)}
 	case KindSASLResponse:
-		p = &SASLInit{Response: need[[]byte](c, 0)}
+		p = &SASLInit{Response: required[[]byte](c, 0)}
 	case KindSASLMechanisms, KindSASLChallenge, KindSASLOutcome:
 		p = v.(Described)
 	default:

@@ -92,6 +92,8 @@ func WithBody(b []byte) []byte {
 // RabbitMQ's Python client puts their empty body first.
 func ParseRequest(b []byte) (*Message, error) { return parseSections(b, false) }
 
+// parseSections splits a message into its sections, and enforces MaxMetadata. With ordered, it also enforces the standard's order of
+// sections.
 func parseSections(b []byte, ordered bool) (*Message, error) {
 	m, d := &Message{}, decoder{rest: b}
 	var last Kind
@@ -122,7 +124,7 @@ func parseSections(b []byte, ordered bool) (*Message, error) {
 		if metadata > MaxMetadata {
 			return nil, fmt.Errorf("the message has more than %d bytes besides its body", MaxMetadata)
 		}
-		if err := m.read(kind, b[start:end], value); err != nil {
+		if err := m.decodeSection(kind, b[start:end], value); err != nil {
 			return nil, fmt.Errorf("read the section %v: %w", kind, err)
 		}
 		m.encoded[kind-KindHeader], last = b[first:end:end], kind
@@ -130,7 +132,8 @@ func parseSections(b []byte, ordered bool) (*Message, error) {
 	return m, nil
 }
 
-func (m *Message) read(kind Kind, section, value []byte) error {
+// decodeSection decodes one section into m. section is its whole encoding, and value is the part after the descriptor.
+func (m *Message) decodeSection(kind Kind, section, value []byte) error {
 	if kind == KindSequence || kind == KindValue {
 		return nil
 	}
@@ -140,21 +143,21 @@ func (m *Message) read(kind Kind, section, value []byte) error {
 	}
 	switch whole := (composite{kind, []any{v}, &err}); kind {
 	case KindData:
-		content := get[[]byte](whole, 0)
+		content := orZero[[]byte](whole, 0)
 		m.Data = append(m.Data, Data{section[:len(section)-len(content)], content})
 	case KindHeader:
-		c := composite{kind, get[[]any](whole, 0), &err}
+		c := composite{kind, orZero[[]any](whole, 0), &err}
 		m.Header = Header{
-			get[bool](c, 0), optional[uint8](c, 1), optional[uint32](c, 2), get[bool](c, 3), get[uint32](c, 4),
+			orZero[bool](c, 0), optional[uint8](c, 1), optional[uint32](c, 2), orZero[bool](c, 3), orZero[uint32](c, 4),
 		}
 	case KindProperties:
-		copy(m.Properties[:], get[[]any](whole, 0))
+		copy(m.Properties[:], orZero[[]any](whole, 0))
 	case KindMessageAnnotations:
-		m.Annotations = get[Map](whole, 0)
+		m.Annotations = orZero[Map](whole, 0)
 	case KindApplicationProperties:
-		m.ApplicationProperties = get[Map](whole, 0)
+		m.ApplicationProperties = orZero[Map](whole, 0)
 	default:
-		get[Map](whole, 0)
+		orZero[Map](whole, 0)
 	}
 	return err
 }
@@ -173,7 +176,7 @@ func SplitData(heads, contents []byte) (sections []Data, ok bool) {
 			return nil, false
 		}
 		var content []byte
-		if code := h.octet(); code&^wide == codeBinary {
+		if code := h.octet(); code&^wideBit == codeBinary {
 			content = c.take(h.length(code))
 		} else if code != codeNull {
 			return nil, false

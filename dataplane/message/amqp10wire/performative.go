@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// Performative is the first value of a frame (section 2.7). The types here omit the fields that a broker does not need.
+// Performative is the first value of a frame (section 2.7). The types here omit the fields that a broker does not need. On the wire each is
+// a list, whose fields the read functions below pick by their positions in the standard.
 type Performative interface{ Described() Described }
 
 // Described implements Performative.
@@ -42,8 +43,8 @@ type Open struct {
 
 func readOpen(c composite) *Open {
 	return &Open{
-		get[string](c, 0), get[string](c, 1), optional[uint32](c, 2).Or(math.MaxUint32),
-		optional[uint16](c, 3).Or(math.MaxUint16), get[uint32](c, 4), c.at(7), get[Map](c, 9),
+		orZero[string](c, 0), orZero[string](c, 1), optional[uint32](c, 2).Or(math.MaxUint32),
+		optional[uint16](c, 3).Or(math.MaxUint16), orZero[uint32](c, 4), c.rawField(7), orZero[Map](c, 9),
 	}
 }
 
@@ -61,7 +62,7 @@ type Begin struct {
 
 func readBegin(c composite) *Begin {
 	return &Begin{
-		optional[uint16](c, 0), need[uint32](c, 1), need[uint32](c, 2), need[uint32](c, 3),
+		optional[uint16](c, 0), required[uint32](c, 1), required[uint32](c, 2), required[uint32](c, 3),
 		optional[uint32](c, 4).Or(math.MaxUint32),
 	}
 }
@@ -94,9 +95,9 @@ type Attach struct {
 
 func readAttach(c composite) *Attach {
 	return &Attach{
-		need[string](c, 0), need[uint32](c, 1), need[bool](c, 2), optional[uint8](c, 3).Or(SendMixed),
-		get[uint8](c, 4) != 0, readTerminus(c.part(5)), readTerminus(c.part(6)),
-		len(get[Map](c, 7)) > 0 || get[bool](c, 8), get[uint32](c, 9), get[uint64](c, 10), get[Map](c, 13),
+		required[string](c, 0), required[uint32](c, 1), required[bool](c, 2), optional[uint8](c, 3).Or(SendMixed),
+		orZero[uint8](c, 4) != 0, readTerminus(c.nested(5)), readTerminus(c.nested(6)),
+		len(orZero[Map](c, 7)) > 0 || orZero[bool](c, 8), orZero[uint32](c, 9), orZero[uint64](c, 10), orZero[Map](c, 13),
 	}
 }
 
@@ -132,6 +133,7 @@ func (t *Terminus) Has(capability Symbol) bool {
 	return slices.Contains(Items(t.Capabilities), any(capability))
 }
 
+// readTerminus decodes a source, a target or a coordinator, and returns nil for a null.
 func readTerminus(c composite) *Terminus {
 	switch c.kind {
 	case 0:
@@ -143,12 +145,12 @@ func readTerminus(c composite) *Terminus {
 		c.fail("%v is no source or target", c.kind)
 	}
 	t := &Terminus{
-		Kind: c.kind, Address: c.text(0).Value, Durable: get[uint32](c, 1), ExpiryPolicy: Symbol(c.text(2).Value),
-		Dynamic: get[bool](c, 4), NodeProperties: get[Map](c, 5), Capabilities: c.at(6),
+		Kind: c.kind, Address: c.text(0).Value, Durable: orZero[uint32](c, 1), ExpiryPolicy: Symbol(c.text(2).Value),
+		Dynamic: orZero[bool](c, 4), NodeProperties: orZero[Map](c, 5), Capabilities: c.rawField(6),
 	}
 	if c.kind == KindSource {
-		t.DistributionMode, t.Filter = Symbol(c.text(6).Value), get[Map](c, 7)
-		t.DefaultOutcome, t.Outcomes, t.Capabilities = c.at(8), c.at(9), c.at(10)
+		t.DistributionMode, t.Filter = Symbol(c.text(6).Value), orZero[Map](c, 7)
+		t.DefaultOutcome, t.Outcomes, t.Capabilities = c.rawField(8), c.rawField(9), c.rawField(10)
 	}
 	return t
 }
@@ -175,9 +177,9 @@ type Flow struct {
 
 func readFlow(c composite) *Flow {
 	return &Flow{
-		get[uint32](c, 0), need[uint32](c, 1), need[uint32](c, 2), need[uint32](c, 3),
+		orZero[uint32](c, 0), required[uint32](c, 1), required[uint32](c, 2), required[uint32](c, 3),
 		optional[uint32](c, 4), optional[uint32](c, 5), optional[uint32](c, 6), optional[uint32](c, 7),
-		get[bool](c, 8), get[bool](c, 9),
+		orZero[bool](c, 8), orZero[bool](c, 9),
 	}
 }
 
@@ -209,14 +211,14 @@ const MaxTransferHead = 64
 
 func readTransfer(c composite) *Transfer {
 	return &Transfer{
-		need[uint32](c, 0), optional[uint32](c, 1), get[uint32](c, 3), get[bool](c, 4), get[bool](c, 5),
-		get[uint8](c, 6) != 0, c.part(7).kind, get[bool](c, 8), get[bool](c, 9),
+		required[uint32](c, 0), optional[uint32](c, 1), orZero[uint32](c, 3), orZero[bool](c, 4), orZero[bool](c, 5),
+		orZero[uint8](c, 6) != 0, c.nested(7).kind, orZero[bool](c, 8), orZero[bool](c, 9),
 	}
 }
 
 // Described implements Performative.
 func (t *Transfer) Described() Described {
-	return KindTransfer.With(t.Handle, t.DeliveryID.field(), order.AppendUint32(nil, t.DeliveryID.Value), t.Format,
+	return KindTransfer.With(t.Handle, t.DeliveryID.field(), bigEndian.AppendUint32(nil, t.DeliveryID.Value), t.Format,
 		t.Settled, orNull(t.More), nil, nil, orNull(t.Resume), orNull(t.Aborted))
 }
 
@@ -237,15 +239,15 @@ type Outcome struct {
 }
 
 func readDisposition(c composite) *Disposition {
-	first, state := need[uint32](c, 1), c.part(4)
+	first, state := required[uint32](c, 1), c.nested(4)
 	o := Outcome{State: state.kind}
 	switch o.State {
 	case KindRejected:
-		o.Error = readError(state.part(0))
+		o.Error = readError(state.nested(0))
 	case KindModified:
-		o.Failed, o.Undeliverable, o.Annotations = get[bool](state, 0), get[bool](state, 1), get[Map](state, 2)
+		o.Failed, o.Undeliverable, o.Annotations = orZero[bool](state, 0), orZero[bool](state, 1), orZero[Map](state, 2)
 	}
-	return &Disposition{need[bool](c, 0), first, optional[uint32](c, 2).Or(first), get[bool](c, 3), o}
+	return &Disposition{required[bool](c, 0), first, optional[uint32](c, 2).Or(first), orZero[bool](c, 3), o}
 }
 
 // Described implements Performative.

@@ -95,5 +95,5 @@ const (
 	codeList       = 0xc0
 	codeMap        = 0xc1
 	codeArray      = 0xe0
-	wide           = 0x10
+	wideBit        = 0x10
 )

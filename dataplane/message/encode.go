@@ -17,7 +17,7 @@ const Version = 1
 var ErrVersion = errors.New("unknown message version")
 
 const (
-	fields         = 8
+	fieldCount     = 8
 	flagPersistent = 1
 	hopsShift      = 2
 )
@@ -34,7 +34,7 @@ const InPlace = 512
 
 // AppendHead is Append without the bytes of the body, which are the end of the encoding.
 func AppendHead(b []byte, m *Message) []byte {
-	b = fastmsgpack.AppendArray(b, fields)
+	b = fastmsgpack.AppendArray(b, fieldCount)
 	b = fastmsgpack.AppendUint(b, Version)
 	flags := uint64(m.Hops) << hopsShift
 	if m.Persistent {
@@ -67,7 +67,7 @@ func Split(m *Message) (inPlace []byte, size int) {
 func Decode(r *fastmsgpack.Reader) (Message, error) {
 	n := r.Array()
 	v := r.Uint()
-	if r.Err() == nil && (v != Version || n < fields) {
+	if r.Err() == nil && (v != Version || n < fieldCount) {
 		return Message{}, fmt.Errorf("%w: %d with %d fields", ErrVersion, v, n)
 	}
 	flags := r.Uint()
@@ -81,7 +81,7 @@ func Decode(r *fastmsgpack.Reader) (Message, error) {
 		Properties: r.Bytes(),
 		Body:       r.Bytes(),
 	}
-	r.SkipN(n - fields)
+	r.SkipN(n - fieldCount)
 	if err := r.Err(); err != nil {
 		return Message{}, fmt.Errorf("decode message: %w", err)
 	}

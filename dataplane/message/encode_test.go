@@ -52,7 +52,7 @@ func TestRoundTrip(t *testing.T) {
 			t.Fatalf("%d bytes, Size says %d", len(b), Size(&m))
 		}
 		var values []any
-		if err := msgpack.Unmarshal(b, &values); err != nil || len(values) != fields {
+		if err := msgpack.Unmarshal(b, &values); err != nil || len(values) != fieldCount {
 			t.Fatalf("not msgpack: %v, %d values", err, len(values))
 		}
 		got, err := Parse(b)

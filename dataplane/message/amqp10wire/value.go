@@ -59,7 +59,7 @@ func Items(v any) []any {
 	return []any{v}
 }
 
-// Format codes (section 1.6). Adding wide to the code of a variable-width type gives its form with four-octet sizes.
+// Format codes (section 1.6). Adding wideBit to the code of a variable-width type gives its form with four-octet sizes.
 const (
 	codeDescribed  = 0x00
 	codeNull       = 0x40

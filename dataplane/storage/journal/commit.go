@@ -30,7 +30,8 @@ func (j *Journal) commitLoop() {
 			j.mu.Unlock()
 			return
 		}
-		j.commitRequested, j.syncSoonArmed = false, false // The timer is left running, because SyncSoon can move a running timer without waking a thread.
+		// The timer of SyncSoon is left running, because a running timer can be moved without waking a thread.
+		j.commitRequested, j.syncSoonArmed = false, false
 		last := j.closing && len(j.chunks) == 0 && len(j.streams) == 0 && len(j.lanes) == 0
 		chunks, streams := j.chunks, j.streams
 		j.chunks, j.streams, j.pending, j.bytesInFlight = nil, nil, 0, j.pending

@@ -74,7 +74,8 @@ func (h *writeHistory) toPrepare(batch int64) int64 {
 	return 0
 }
 
-// prepareBlocks allocates a file for a batch of the given size that ends at end, and returns how many bytes of zeroes are to be written behind the batch.
+// prepareBlocks allocates a file for a batch of the given size that ends at end. It returns how many bytes of zeroes are to be written
+// behind the batch.
 func (j *Journal) prepareBlocks(file *File, batch, end int64) int64 {
 	if end <= file.prepared {
 		return 0

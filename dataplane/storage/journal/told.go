@@ -150,8 +150,8 @@ func (d *digests) voteOnKey(by Ownership, id uint32, own *record.Key) (key *reco
 	return key, best
 }
 
-// betterThan reports whether this copy of a digest says more than the other, which may be nil. A copy that is not holed wins, and
-// otherwise the one that reaches further.
+// betterThan reports whether this copy of a digest says more than the other, which may be nil. A copy without damage before its last record
+// wins, and otherwise the one that reaches further.
 func (t *told) betterThan(other *told) bool {
 	if other == nil {
 		return true

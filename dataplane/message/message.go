@@ -17,7 +17,8 @@ type Message struct {
 	// FansOut is set if the message's copies for all its target queues take much memory on this node; see For. The flag is neither sent nor
 	// stored.
 	FansOut bool
-	Expiry  clock.Even // when the message expires; 0: never (mirroring.md: expiry travels as an absolute time)
+	// Expiry is when the message expires, on the cluster's steady clock; 0 means never (mirroring.md: expiry travels as an absolute time).
+	Expiry clock.Even
 }
 
 // MaxHops is the value at which Hops stops counting, because it is stored in six bits.

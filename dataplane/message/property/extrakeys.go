@@ -9,8 +9,8 @@ import (
 )
 
 // The headers CC and BCC hold further routing keys (RabbitMQ's sender-selected distribution). BCC stays in the properties while a message
-// is in a queue, because a dead letter is routed with those keys again, and is removed on delivery. The marks are the encoded names, for a
-// quick search without decoding.
+// is in a queue, because a dead letter is routed with those keys again, and is removed on delivery. These variables are the encoded names,
+// for a quick search without decoding.
 
 var encodedCC, encodedBCC = []byte("\x02CC"), []byte("\x03BCC")
 

@@ -12,8 +12,8 @@ type Log interface {
 	Next(from uint64) (seq uint64, ok bool)
 }
 
-// Since finds, by binary search, the first position whose Message.Expiry is at least from. It returns end if there is none below end. The
-// times must not decrease from one message to the next, which is true of a stream queue.
+// Since finds, by binary search, the first position whose Message.Expiry is at least from, a time on the cluster's steady clock. It returns
+// end if there is none below end. The times must not decrease from one message to the next, which is true of a stream queue.
 func Since(c Log, end uint64, from clock.Even) (position uint64, err error) {
 	first, ok := c.Next(0)
 	if !ok || first >= end {

@@ -37,7 +37,7 @@ type prediction struct {
 	simulatedQueues map[Name]*simulatedQueue
 	origin          Name
 	paths           map[*simulatedQueue]int
-	// unsure is set if mixed dead letters have formed a cycle, or maxPaths was exceeded. No loss is certain then.
+	// unsure is set if dead letters with mayBeOlder have formed a cycle, or maxPaths was exceeded. No loss is certain then.
 	unsure bool
 }
 

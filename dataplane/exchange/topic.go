@@ -67,7 +67,7 @@ type matcher struct {
 	nested     map[*node]struct{}
 }
 
-// match leaves the nodes that match the key in m.at and m.hashes.
+// match leaves the nodes that match the key in m.exactNodes and m.hashNodes.
 func (m *matcher) match(t *trie, key string) {
 	m.exactNodes, m.hashNodes = append(m.exactNodes[:0], &t.root), m.hashNodes[:0]
 	clear(m.nested)

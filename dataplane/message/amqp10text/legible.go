@@ -30,8 +30,8 @@ const (
 	wideBit       = 0x10
 )
 
-// The text is limited to growth bytes for each byte of the body, plus slack. The limit is needed because the elements of an array of nulls
-// take no bytes.
+// The text is limited to maxGrowth bytes for each byte of the body, plus slack. The limit is needed because the elements of an array of
+// nulls take no bytes.
 const (
 	maxGrowth = 8
 	slack     = 1024

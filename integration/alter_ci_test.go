@@ -333,7 +333,17 @@ func TestAlterQueueGuards(t *testing.T) {
 	refused := c.Tool("rabbitmqctl", 1, "alter_queue", "--pattern", "^orders", "--set", "x-max-length=5")
 	harness.RefusedWith(t, refused, 65, "would be lost as dead letters at queue 'dead'")
 	refused = c.Tool("rabbitmqctl", 1, "alter_queue", "orders-1", "--set", "x-dead-letter-exchange=typo")
-	harness.RefusedWith(t, refused, 65, "exchange 'typo' routes them to no queue")
+	harness.RefusedWith(t, refused, 65, "exchange 'typo' has no route")
+
+	// With a binding to a fanout exchange, the messages can have any routing key, of which few name a queue.
+	harness.OnChannel(t, c.URI(1), func(ch *amqp.Channel) error { return ch.QueueBind("orders-1", "", "amq.fanout", false, nil) })
+	refused = c.Tool("rabbitmqctl", 1, "alter_queue", "orders-1", "--unset", "x-dead-letter-routing-key")
+	harness.RefusedWith(t, refused, 65, "has no route for some or all")
+
+	// A pattern may shorten the sources before it has raised the limit of their dead letter queue.
+	c.Ctl(1, "alter_queue", "dead", "--set", "x-max-length=5")
+	refused = c.Tool("rabbitmqctl", 1, "alter_queue", "--pattern", ".", "--set", "x-max-length=40")
+	harness.RefusedWith(t, refused, 65, "would be lost as dead letters at queue 'dead'")
 
 	worker, err := amqp.DialConfig(c.URI(1), amqp.Config{Properties: amqp.Table{"connection_name": "payroll"}})
 	if err != nil {

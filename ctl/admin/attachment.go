@@ -33,7 +33,7 @@ func detach(v any) (rest any, attachment []byte) {
 	return v, nil
 }
 
-// withAttachment combines an encoded value and its attachment, if it has one, into the form that assign decodes.
+// withAttachment combines an encoded value and its attachment, if it has one, into the form that assignOrDecode decodes.
 func withAttachment(value msgpack.RawMessage, attachment []byte) any {
 	if len(attachment) == 0 {
 		return value

@@ -29,9 +29,9 @@ func forwardsByItself(set declare.Settings) bool {
 	return set.DeadLetters.On && (overflows || set.TTL.Set)
 }
 
-// Prospect reports whether the dead letters of a queue may reach another queue, and names the targets that have a
-// length limit.
-func Prospect(s *state.State, source *state.Queue) (routed bool, bounded []string) {
+// Prospect predicts what becomes of one dead letter of a queue, and names the targets that have a length limit. The outcome has no risks if
+// the dead letter may reach another queue, and no losses at all if it surely does.
+func Prospect(s *state.State, source *state.Queue) (outcome loss.Outcome, bounded []string) {
 	t := TopologyOf(func(look func(*state.State)) { look(s) }, func(q *state.Queue) *loss.Queue {
 		if q.ID == source.ID { // source may be a record that is only planned
 			return Facts(source.Vhost, declare.SettingsFromRecord(source))
@@ -42,8 +42,8 @@ func Prospect(s *state.State, source *state.Queue) (routed bool, bounded []strin
 		return &loss.Queue{} // modelled as unlimited, since only the operator's tools know whether it has room
 	})
 	letter := loss.Arrival{Queue: loss.Name{VHost: source.Vhost, Name: source.Name}, Amount: loss.Amount{Messages: 1}, Dying: true}
-	routed = len(t.Predict(letter).Risks()) == 0
-	return routed, bounded
+	outcome = t.Predict(letter)
+	return outcome, bounded
 }
 
 // TopologyOf returns the topology of the metadata that view shows. describe gives the facts about each queue that a prediction reaches,

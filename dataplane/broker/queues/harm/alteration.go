@@ -49,11 +49,12 @@ func (a Alteration) Judge() (refusals, warnings []string) {
 // risk is a harm that the operator can avoid by the remedy.
 type risk struct{ what, remedy string }
 
-// Backlog returns the messages that the new length limits would meet. If the limits become stricter, that includes the messages that
-// consumers hold, which come back when the consumers are restarted with the new declaration.
+// Backlog returns the messages that the new length limits would meet. If the limits or the fate of the excess change, that includes the
+// messages that consumers hold, which come back when the consumers are restarted with the new declaration.
 func (a Alteration) Backlog() loss.Amount {
 	f, before, after := a.Figures, declare.SettingsFromRecord(a.Before), declare.SettingsFromRecord(a.After)
-	if tighter(before.MaxLength, after.MaxLength) || tighter(before.MaxBytes, after.MaxBytes) || before.Overflow != after.Overflow {
+	stricter := tighter(before.MaxLength, after.MaxLength) || tighter(before.MaxBytes, after.MaxBytes)
+	if stricter || before.Overflow != after.Overflow || changesDeadLetters(before.DeadLetters, after.DeadLetters) {
 		return loss.Amount{Messages: int64(f.Messages), Bytes: int64(f.MessageBytes)}
 	}
 	return loss.Amount{Messages: int64(f.MessagesReady + f.MessagesDelayed), Bytes: int64(f.MessageBytesReady)}
@@ -119,10 +120,10 @@ func (a Alteration) deadLetterRisks(before, after declare.Settings) []risk {
 		what := fmt.Sprintf("%d dead letters that wait for their target would lose their route or their guarantee", f.MessagesDLX)
 		return []risk{{what, "let their target take them first"}}
 	case losesRoute && after.DeadLetters.On:
-		what := fmt.Sprintf("its dead letters would be dropped, because exchange '%s' routes them to no queue", after.DeadLetters.Exchange)
+		what := fmt.Sprintf("its dead letters would be dropped, because exchange '%s' has no route for some or all of them", after.DeadLetters.Exchange)
 		return []risk{{what, "declare and bind their target first"}}
-	case losesRoute && before.TTL.Set && f.Messages > 0:
-		what := fmt.Sprintf("its %d messages keep their time to live, and would be dropped instead of dead-lettered", f.Messages)
+	case losesRoute && f.Messages > 0: // any message may have a time to live of its own
+		what := fmt.Sprintf("those of its %d messages that expire or are rejected would be dropped instead of dead-lettered", f.Messages)
 		return []risk{{what, "keep the dead letter exchange until these messages have left"}}
 	}
 	return nil

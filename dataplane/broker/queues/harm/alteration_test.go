@@ -60,7 +60,7 @@ func TestRisksAreRefusedUntilTheOperatorConsents(t *testing.T) {
 		"would lose message-ttl 5": {Alteration{Before: record(t, `{"ha-mode":"all","message-ttl":5}`, nil), After: record(t, all, nil)}, "--force"},
 		"would expire with its 9":  {Alteration{Before: record(t, "", nil), After: record(t, "", door.Table{"x-expires": int64(5)}), Figures: backlog}, "--force"},
 		"would get message-ttl 5":  {Alteration{Before: record(t, "", nil), After: record(t, `{"message-ttl":5}`, nil)}, "--force"},
-		"exchange 'typo' routes them to no queue": {
+		"exchange 'typo' has no route": {
 			Alteration{Before: record(t, "", delaying), After: record(t, "", door.Table{"x-dead-letter-exchange": "typo"}), RoutedBefore: true}, "--force",
 		},
 		"dropped instead of dead-lettered": {

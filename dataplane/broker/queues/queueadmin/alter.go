@@ -156,10 +156,20 @@ func (m *Masters) preview(ctx context.Context, cmd *state.AlterQueue, facts *har
 			return
 		}
 		facts.Nodes = s.Nodes()
-		facts.RoutedBefore, _ = deadletter.Prospect(s, facts.Before)
-		facts.RoutedAfter, _ = deadletter.Prospect(s, facts.After)
+		facts.RoutedBefore, facts.RoutedAfter = deadLetterRoutes(s, facts.Before, facts.After)
 	})
 	return err
+}
+
+// deadLetterRoutes reports whether a queue's dead letters have a route before and after an alteration. A route that depends on a message's
+// key or headers counts, unless it replaces one that all messages had. An unchanged route is not examined, because that can be costly.
+func deadLetterRoutes(s *state.State, before, after *state.Queue) (had, has bool) {
+	if letters := declare.SettingsFromRecord(before).DeadLetters; letters == declare.SettingsFromRecord(after).DeadLetters {
+		return letters.On, letters.On
+	}
+	was, _ := deadletter.Prospect(s, before)
+	now, _ := deadletter.Prospect(s, after)
+	return len(was.Risks()) == 0, len(now.Risks()) == 0 && (len(now.Losses) == 0 || len(was.Losses) > 0)
 }
 
 // obstacleInCluster refuses an alteration for which the cluster is not ready.
@@ -202,7 +212,11 @@ func (m *Masters) predictOverflow(ctx context.Context, drafts []*draft) {
 		if declare.SettingsFromRecord(q).Overflow == queue.DropHead {
 			arrivals[i].Amount = d.facts.Backlog()
 		} else { // no stored message leaves the queue, but the backlog takes the room of other queues' dead letters
-			facts.Refuses, facts.Holds = true, readyIn(d.facts.Figures)
+			facts.Holds = readyIn(d.facts.Figures)
+		}
+		if len(drafts) > 1 { // the other queues' dead letters may arrive before this queue's limits are raised
+			old := deadletter.Facts(q.Vhost, declare.SettingsFromRecord(d.facts.Before))
+			facts.MaxLength, facts.MaxBytes = lowerLimit(old.MaxLength, facts.MaxLength), lowerLimit(old.MaxBytes, facts.MaxBytes)
 		}
 		described[q.ID] = *facts
 	}
@@ -224,6 +238,14 @@ func (m *Masters) predictOverflow(ctx context.Context, drafts []*draft) {
 	for i, d := range drafts {
 		d.facts.Overflow = loss.Outcome{Losses: losses[arrivals[i].Queue], Visits: topology.Predict(arrivals[i]).Visits}
 	}
+}
+
+// lowerLimit returns the lower of two limits, where nil is no limit.
+func lowerLimit(a, b *int64) *int64 {
+	if a == nil || (b != nil && *b < *a) {
+		return b
+	}
+	return a
 }
 
 // readyIn returns the messages that count against a queue's length limits. A queue whose figures are not known may be full.

@@ -217,6 +217,9 @@ func (c *queueCopy) figures() info.Figures {
 
 // routeOfLetters reports whether the queue's dead letters would reach any queue, and names the targets that are bounded.
 func (c *queueCopy) routeOfLetters() (routed bool, bounded []string) {
-	c.host.cfg.Metadata.View(func(s *state.State) { routed, bounded = deadletter.Prospect(s, c.q) })
+	c.host.cfg.Metadata.View(func(s *state.State) {
+		outcome, targets := deadletter.Prospect(s, c.q)
+		routed, bounded = len(outcome.Risks()) == 0, targets
+	})
 	return routed, bounded
 }

@@ -175,7 +175,7 @@ func AwaitCopiesAt(t *testing.T, c *cluster.Cluster, i int, queue, what string, 
 	cluster.Eventually(t, Hang, queue+": "+what, func() bool { k := CopiesOf(c, i, queue); return k.Master > 0 && cond(k) })
 }
 
-// copiesOf are the numbers of the nodes of a queue's master and of its mirrors, the synchronised ones apart.
+// Copies returns the numbers of the nodes of a queue's master and of its mirrors, the synchronised ones apart.
 type Copies struct {
 	Master  int
 	Mirrors []int // sorted

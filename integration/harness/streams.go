@@ -14,7 +14,8 @@ import (
 	"warren/integration/cluster"
 )
 
-// numbersItself is for RabbitMQ. It cannot be told the offset of a message, and its own records count among those that are left.
+// AdoptStream adopts a stream from an old cluster. numbersItself is for RabbitMQ, which cannot be told the offset of a message, and whose own
+// records count among those that are left.
 func AdoptStream(t *testing.T, old, management string, numbersItself bool) {
 	o := &TakeOver{MovingLoad: &MovingLoad{T: t}, Cluster: cluster.Start(t, 1), Old: []string{old}, Management: []string{management}}
 	published := 0

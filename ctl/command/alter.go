@@ -39,7 +39,7 @@ func alterQueueCommand() command {
 			"--force", "accepts fewer copies, the loss of a policy's settings, and similar risks",
 		},
 		flags: []flag{
-			{"pattern", 0, flagList}, {"set", 0, flagList}, {"unset", 0, flagList}, {"type", 0, flagText}, {"durable", 0, flagBool},
+			{"pattern", 0, flagText}, {"set", 0, flagText}, {"unset", 0, flagText}, {"type", 0, flagText}, {"durable", 0, flagBool},
 			{"finish", 0, flagBool}, {"allow-overflow", 0, flagBool}, {"force", 0, flagBool},
 		},
 		most: 1, running: true, dryRun: true, limit: time.Hour,

@@ -12,7 +12,6 @@ const (
 	flagBool flagKind = iota + 1
 	flagText
 	flagInteger
-	flagList // takes text, and may be given more than once
 )
 
 // flag is one option of a tool. Its long form is --NAME, with _ and - alike; short is its letter or 0.
@@ -50,7 +49,7 @@ func generalFlags() []flag {
 type parsed struct {
 	text    map[string]string   // values of flagText and flagInteger flags
 	set     map[string]bool     // values of flagBool flags
-	lists   map[string][]string // all values of each flagList
+	lists   map[string][]string // all values of the same flags, of which text has only the last
 	args    []string
 	invalid []badFlag
 }
@@ -88,10 +87,7 @@ func parse(argv []string, flags []flag) parsed {
 				p.invalid = append(p.invalid, badFlag{typed, value})
 				continue
 			}
-			p.text[f.name] = value
-			if f.kind == flagList {
-				p.lists[f.name] = append(p.lists[f.name], value)
-			}
+			p.text[f.name], p.lists[f.name] = value, append(p.lists[f.name], value)
 		}
 	}
 	return p

@@ -35,7 +35,7 @@ type realTime struct {
 func (r *realTime) measure(told []int64, members int, own int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var before int64
+	var before int64 // the offset in force; 0 if there is none yet
 	if r.recorded || r.agreed {
 		before = r.calendar.Load().Offset()
 	}

@@ -39,18 +39,18 @@ type core struct {
 	lastTick    time.Duration
 	// led is when this node last knew a leader, or its incarnation was not in the metadata yet.
 	led              time.Duration
-	pausedInMinority bool // the node had paused for lack of contact as of the last tick
-	logLag           logLag
+	pausedInMinority bool   // the node had paused for lack of contact as of the last tick
+	logLag           logLag // since when this node has been behind the leader without receiving an entry
 	disk             diskState
 	elected          time.Duration // when this node began to lead, in the term electedIn
 	electedIn        uint64
 
 	// These are as of the last tick.
-	unsound, lossy []string // peers with unsound or lossy links, as sent in heartbeats
-	own            report
-	outside        map[string]int  // for how many ticks each node has been in no sound majority
-	lossyOutsiders map[string]bool // the nodes that lossy links keep out of every sound majority
-	distrust       map[string]distrust
+	unsound, lossy []string            // peers with unsound or lossy links, as sent in heartbeats
+	own            report              // this node's evidence about the others and its own disk, as sent in heartbeats
+	outside        map[string]int      // for how many ticks each node has been in no sound majority
+	lossyOutsiders map[string]bool     // the nodes that lossy links keep out of every sound majority
+	distrust       map[string]distrust // the periods in which nodes get no masters because their links were lossy
 	// carried is the value of Links.Work up to which traffic has been counted.
 	carried int64
 	// busyUntil is the time until which this node's links count as busy because of that traffic.
@@ -83,8 +83,8 @@ type peer struct {
 	// pausedSince is the time since which the peer's heartbeats have said that it is paused, without a break of contact.
 	pausedSince         time.Duration
 	handshakeValidUntil time.Duration // until then it counts as answering on new connections
-	refusal             refusal
-	standstills         standstills
+	refusal             refusal       // the result of having the voters dial the peer
+	standstills         standstills   // one bit for each recent tick, set if work stood still
 }
 
 func newCore(self string, incarnation uint64, t Timing, now time.Duration) *core {
@@ -121,11 +121,12 @@ func (c *core) composeHeartbeat(now time.Duration, to string, leader string, ter
 	h.Unsound, h.Lossy = c.unsound, c.lossy
 	r := c.own
 	if age := now - c.disk.lastTestWrite; c.disk.lastTestWrite != 0 && age < c.stallLimit() {
-		r.ProofAge = max(age, 1)
+		r.ProofAge = max(age, 1) // the age of the last test write; 0 would mean none
 	}
 	h.Report = &r
 	p := c.peer(now, to)
 	if p.everHeard {
+		// Tell the peer which of its incarnations and heartbeats this node has heard last.
 		h.HeardOf, h.Heard = p.incarnation, p.lastSeq
 	}
 	if p.everHeard && c.mayGrant(to, p.incarnation) {
@@ -167,7 +168,7 @@ func (c *core) hear(now time.Duration, from string, h heartbeat) (reply bool) {
 	if h.Seq > p.lastSeq {
 		p.lastSeq, p.last, p.lastAt = h.Seq, h, now
 	}
-	c.end(from, h.Over)
+	c.end(from, h.Over) // Over is the sender's newest incarnation that has certainly ended
 	c.recordGrant(now, p, h)
 	c.recordAnswer(now, p, h)
 	return reply

@@ -36,6 +36,7 @@ func (d *Detector) declare(down []downVerdict) {
 			d.release(n.place())
 		}
 	}
+	// start returns false if too many tasks are waiting. The claims are then released at once, so that the next tick can try again.
 	ok := d.start(func(ctx context.Context) {
 		defer release()
 		ctx, cancel := context.WithTimeout(ctx, d.raftTimeout())

@@ -100,9 +100,9 @@ type Detector struct {
 	taskGroup sync.WaitGroup
 
 	mu   sync.RWMutex
-	core *core
-	time sharedTime
-	real realTime
+	core *core      // the peers, the leases, and the evidence for verdicts
+	time sharedTime // this node's reading of the cluster's shared time
+	real realTime   // converts the shared time to Unix time
 	// paused is why this node is paused; "" if it is not.
 	paused string
 	// deposed is the last incarnation for which Events.Deposed was called.
@@ -114,16 +114,18 @@ type Detector struct {
 	runningTasks sync.Map // keys of the running tasks: names, and incarnations that are being declared down
 
 	// Only Run's goroutine uses these.
-	resumption resumption
+	resumption resumption    // the catch-up with the leader before a pause ends
 	backoff    int           // ticks until another election or forecast may be tried
 	diskWait   time.Duration // how long the cluster has waited for its disks in the present stall
 
-	// These are results of the last tick.
+	// These are results of the last tick. mute stops this node's heartbeats, so that the node is declared down. keepMirrors forbids its
+	// masters to drop mirrors, because the fault may be this node's or the whole cluster's. stalledAlone is how long its disk has stalled
+	// while the disks of a majority work.
 	mute, keepMirrors atomic.Bool
 	stalledAlone      atomic.Int64
 	diskStalls        retry.Stalls
 
-	stalls stalls
+	stalls stalls     // detects long suspensions of this process
 	events sync.Mutex // one event at a time
 }
 
@@ -259,6 +261,8 @@ func (d *Detector) HandleHeartbeat(from string, payload []byte) {
 	leader, _ := d.cfg.Raft.Leader()
 	d.mu.Lock()
 	now := d.cfg.Clock()
+	// A heartbeat may name the newest heartbeat of this node that its sender had heard. The time since that one was sent is then an upper
+	// bound for the transit time. Otherwise timeWait, the longest delay that is allowed for, is assumed.
 	sent, answers := d.core.answered(h)
 	leads, ask := leader == from && h.Leader == from, false
 	transit := timeWait
@@ -274,6 +278,7 @@ func (d *Detector) HandleHeartbeat(from string, payload []byte) {
 	reply := d.core.hear(now, from, h)
 	d.wake()
 	d.mu.Unlock()
+	// The sender's disk has stalled. A test write shows whether this node's disk still works.
 	if h.Report != nil && h.Report.Stalled {
 		d.startTestWrite()
 	}

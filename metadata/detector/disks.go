@@ -57,6 +57,8 @@ func (c *core) noteDisk(now time.Duration, g group, o observation) {
 	case g.count(func(voter string) bool { return c.hasRecentTestWrite(now, voter) }) < g.majority():
 		d.stalledAloneFor, d.noMajorityProofAt = 0, now
 	default:
+		// The stall counts at most from the last tick without a majority's proofs. proofValidity is added, because the first proofs may
+		// take that long to arrive after a stall is reported.
 		d.stalledAloneFor = min(o.stalled, now-d.noMajorityProofAt-c.t.Interval+c.proofValidity())
 	}
 }
@@ -69,6 +71,7 @@ func (c *core) hasRecentTestWrite(now time.Duration, node string) bool {
 		return false
 	}
 	r := p.last.Report
+	// ProofAge is the test write's age when the report was sent; 0 means none.
 	return r == nil || r.ProofAge > 0 && now-p.lastAt+r.ProofAge < c.proofValidity()
 }
 

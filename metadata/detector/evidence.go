@@ -10,10 +10,10 @@ import (
 // observation is what a node measures of its own links and disk at a tick.
 type observation struct {
 	sound, lossy map[string]bool // the quality of its links, by peer
-	carried      int64           // see Links.Work
-	awaited      []string
+	carried      int64           // bytes that the links have carried; see Links.Work
+	awaited      []string        // the nodes for which this node's clients are waiting
 	diskFailure  string
-	stalled      time.Duration
+	stalled      time.Duration // how long a call to the disk has been waiting
 }
 
 // observe stores the observations of a tick in the core, and builds the report that the next heartbeats carry. The reports of all nodes are
@@ -71,7 +71,9 @@ func (c *core) anyReports(now time.Duration, says func(report) bool) bool {
 	return says(c.own) || slices.ContainsFunc(c.sortedPeers, func(name string) bool { return c.heardRecently(now, name) && says(c.reportOf(name)) })
 }
 
-// evidence gathers what is known of a peer's incarnation. The peer counts as silent after silence without two-way contact.
+// evidence gathers what is known of a peer's incarnation. The peer counts as silent after the time silence without two-way contact. A link
+// is sound if it is direct and loses no packets, and a peer is outside if it belongs to no majority whose links are sound. A peer is
+// awaited if clients have waited for it for seconds, and no busy link or slow disk explains that.
 func (c *core) evidence(now time.Duration, g group, of state.Place, silence time.Duration) evidence {
 	p := c.peers[of.Node]
 	justElected := g.leads && now-c.elected < 2*c.t.Interval // the network may have returned only now
@@ -87,6 +89,8 @@ func (c *core) evidence(now time.Duration, g group, of state.Place, silence time
 		outside:      c.outside[of.Node] >= outsideTicks,
 		awaited:      p.standstills.persistent(),
 	}
+	// A refusal counts the voters whose connections the peer has refused. It is evidence only if it concerns this incarnation, is recent,
+	// and began after the peer's last heartbeat.
 	if r := p.refusal; r.of == of && r.at >= p.lastAt && now-r.at < c.t.Unreachable {
 		e.refusedBy = r.voters
 	}

@@ -23,13 +23,14 @@ func (d *Detector) Gone(ctx context.Context, up []state.Place) []state.DownNode 
 	defer cancel()
 	for _, of := range up {
 		if of.Node != d.cfg.Self {
+			// Ask each node for an immediate heartbeat, and meanwhile look for evidence that it has crashed.
 			d.send(of.Node, true)
 			checks.Go(func() { d.noteRefusals(d.checkCrash(ctx, of)) })
 		}
 	}
 	for {
 		d.mu.RLock()
-		news := d.heard
+		news := d.heard // closed when the next heartbeat arrives
 		d.mu.RUnlock()
 		down, open := d.classify(then, up)
 		if !open || !retry.SleepOr(ctx, gonePoll, news) {
@@ -49,7 +50,7 @@ func (d *Detector) classify(then time.Duration, up []state.Place) (down []downVe
 		switch i := slices.IndexFunc(all, func(n downVerdict) bool { return n.place() == of }); {
 		case i >= 0:
 			down = append(down, all[i])
-		case c.nodes[of.Node] != nil && !c.nodes[of.Node].Status.Up():
+		case c.nodes[of.Node] != nil && !c.nodes[of.Node].Status.Up(): // it has been declared down or has stopped meanwhile
 		case of.Node != c.self:
 			open = open || !c.heardSince(then, of)
 		case of.Incarnation != c.incarnation:

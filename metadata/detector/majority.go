@@ -5,6 +5,10 @@ import (
 	"time"
 )
 
+// This file tells a node with bad links from the nodes at the other ends of those links. Each heartbeat lists its sender's unsound links.
+// From these lists, a node searches for a sound majority: a majority of the voters whose links to each other are all sound. A node that is
+// in no such majority is an outsider (see noteOutsiders).
+
 // maxNamedBytes is how much of a heartbeat each list of links may take.
 const maxNamedBytes = 4096 / 3
 
@@ -17,7 +21,7 @@ func (c *core) noteLinks(now time.Duration, sound, lossy map[string]bool) {
 		if sound[name] && c.heardRecently(now, name) {
 			continue
 		}
-		room -= len(name) + 3
+		room -= len(name) + 3 // the name, and an allowance for its encoding
 		if room < 0 {
 			return
 		}

@@ -12,6 +12,8 @@ func (c *core) minorityReason(now time.Duration, g group) (why string) {
 	for _, name := range c.sortedPeers {
 		p := c.peers[name]
 		leader := p.last.Leader
+		// Only a peer that was heard recently counts, and only if it names a leader, other than this node, of the present term or a later
+		// one.
 		if !p.everHeard || now-p.heard >= 2*c.t.Interval || leader == "" || leader == c.self || p.last.Term < g.term {
 			continue
 		}
@@ -34,19 +36,21 @@ const electionWait = 10 * time.Second
 // majority depends on voters whose incarnations are not in the metadata yet. A voter that has come back without its metadata, or with old ones,
 // sends heartbeats but casts no vote.
 func (c *core) leaderlessReason(now time.Duration, voters []string) (why string) {
+	// settled counts this node, and the voters that it reaches and whose running incarnations are in the metadata.
 	settled := 0
 	for _, v := range voters {
 		if n, known := c.nodes[v]; v == c.self || (known && c.reached(now, v) && n.Incarnation == c.peers[v].incarnation) {
 			settled++
 		}
 	}
-	if now-c.led < electionWait || settled > len(voters)/2 {
+	if now-c.led < electionWait || settled > len(voters)/2 { // c.led is when this node last knew a leader
 		return ""
 	}
 	return "cannot reach a majority of the voters: some are still starting, and elect no leader"
 }
 
-// reached reports whether there has been two-way contact with a node within Timing.Grant.
+// reached reports whether there has been two-way contact with a node within Timing.Grant, the time for which the granter of a lease honours
+// it.
 func (c *core) reached(now time.Duration, node string) bool {
 	return c.contactGap(now, c.peer(now, node)) < c.t.Grant
 }

@@ -22,13 +22,15 @@ func (c *core) mayServe(now time.Duration, n *state.Node) bool {
 	if n.Witness || p == nil {
 		return false
 	}
+	// contactGap is for how long there has been no two-way contact with the node, and p.last is its last heartbeat.
 	contactGap, interval := c.contactGap(now, p), max(c.t.Interval, time.Duration(p.last.Interval)*time.Millisecond)
 	if n.Status.Up() {
-		return !p.last.Paused || now-p.heard >= 2*interval
+		return !p.last.Paused || now-p.heard >= 2*interval // a report of a pause counts for two intervals only
 	}
 	if !n.Fenced && now < p.pausesBy {
 		return true
 	}
+	// A fenced node is dead, a paused one has closed its clients, and another incarnation is not the one that was declared down.
 	if n.Fenced || p.last.Paused || p.incarnation != n.Incarnation {
 		return false
 	}
@@ -41,6 +43,8 @@ func (c *core) mayServe(now time.Duration, n *state.Node) bool {
 // estimated from the time of the verdict.
 func (c *core) noteDown(now time.Duration, node string, p *peer) {
 	if c.contactGap(now, p) > c.t.Unreachable+2*c.t.Interval {
+		// The leader waits for Unreachable before its verdict, so the node was cut off at least that long ago. From then on, the limit of
+		// mayServe applies.
 		p.pausesBy = now - c.t.Unreachable + c.grantDurationTo(node) + 3*c.t.Interval
 	}
 }

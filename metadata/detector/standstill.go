@@ -40,6 +40,8 @@ func (c *core) noteTraffic(now time.Duration, carried int64) {
 		longest = busyWhileLossy
 	}
 	c.busyUntil = max(c.busyUntil, min(until, now+longest))
+	// c.carried stays at the highest value seen, so that a temporary drop is not counted as new traffic when it ends. It follows only a
+	// drop beyond maxProbeBytesInFlight.
 	c.carried = min(max(c.carried, carried), carried+maxProbeBytesInFlight)
 }
 

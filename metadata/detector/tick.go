@@ -17,17 +17,18 @@ func (d *Detector) tick() {
 
 	d.mu.Lock()
 	c := d.core
-	gap := c.wake(now)
+	gap := c.wake(now) // how long this process was suspended, or 0
 	c.observe(now, g, seen)
 	decided := c.decide(now, g)
 	paused := d.paused != ""
 	c.pausedInMinority = paused && decided.pause != ""
+	// late says that heartbeats are overdue, so background work yields to them. stalled are the nodes whose disks share a stall.
 	late, stalled, unheard := c.late(now), c.awaitedDisks(now, g), c.own.Unheard
 	d.stalledAlone.Store(int64(c.disk.stalledAloneFor))
 	d.mu.Unlock()
 
 	d.mute.Store(decided.mute)
-	d.keepMirrors.Store(decided.keepMirrors)
+	d.keepMirrors.Store(decided.keepMirrors) // the fault is this node's or the whole cluster's, so masters must drop no mirror
 	if late && d.cfg.Yield != nil {
 		d.cfg.Yield(d.cfg.Timing.Interval * 5 / 4) // until after the next tick
 	}
@@ -37,7 +38,7 @@ func (d *Detector) tick() {
 	}
 	d.noteDiskWait(stalled)
 	d.probeHandshakes(unheard)
-	d.backoff = max(0, d.backoff-1)
+	d.backoff = max(0, d.backoff-1) // ticks until another forced election or forecast may be tried
 	if down := decided.down; len(down) == 1 && down[0].cause == ended {
 		d.HandleReport(down[0].place()) // first checks for other nodes that have died at the same moment
 	} else {
@@ -48,6 +49,7 @@ func (d *Detector) tick() {
 		d.log.Warn("the metadata leader has no sound links to a majority", "peer", decided.failedLeader)
 		d.startOnce("replace the leader", func(context.Context) { d.cfg.Raft.ElectNow(decided.failedLeader) })
 	}
+	// A paused node that reaches a majority again stays paused until it has caught up with the leader.
 	if decided.pause == "" && paused && !d.mayResume() {
 		return
 	}
@@ -103,8 +105,9 @@ func (d *Detector) probeHandshakes(unheard []string) {
 	}
 }
 
-// filterByForecast filters the leader's verdicts. Nodes that only hold up work stay in the list if a forecast (Links.BetterWithout) says that
-// the queues gain without them. The forecast is costly, so after a negative one it is not repeated for outsideTicks.
+// filterByForecast filters the leader's verdicts. A node "only holds up work" if it runs, but work stands still behind its bad links. Such
+// nodes stay in the list if a forecast (Links.BetterWithout) says that the queues gain without them. The forecast is costly, so after a
+// negative one it is not repeated for outsideTicks.
 func (d *Detector) filterByForecast(down []downVerdict) []downVerdict {
 	var lossy []string
 	for _, n := range down {

@@ -54,8 +54,9 @@ func (t *sharedTime) guess(now time.Duration, to clock.Even) {
 	}
 }
 
-// guessTime guesses the cluster's time from this machine's clock and from what the node stored when it last ran. It is repeated at each tick,
-// because the clock may be set while the node waits for the others.
+// guessTime guesses the cluster's time from this machine's clock and from what the node stored when it last ran: the cluster's lead over
+// the clock (TimeAhead), and a time that the cluster had already reached (TimeReached). It is repeated at each tick, because the clock may
+// be set while the node waits for the others.
 func (d *Detector) guessTime() {
 	byClock := clock.Even(d.cfg.Wall()).Add(d.cfg.TimeAhead)
 	d.time.guess(d.cfg.Clock(), max(byClock, d.cfg.TimeReached))
@@ -117,13 +118,14 @@ func (t *sharedTime) hear(now time.Duration, theirs clock.Even, leader, prompt b
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// ahead is by how much the sender's time is ahead of this node's. Each case below that does not return moves this node's time by ahead.
 	ahead, doubted := theirs.Sub(t.at(now)), t.maybeDelayed
 	t.maybeDelayed = !prompt && (doubted || !t.has.Load())
 	switch {
-	case !t.has.Load():
+	case !t.has.Load(): // any node's time is better than a guess
 	// this node has taken a follower's time that is ahead of the leader's
 	case leader && prompt && !t.known.Load() && ahead < -timeTolerance.Milliseconds():
-	case !leader && ((t.known.Load() && !doubted) || ahead <= 1):
+	case !leader && ((t.known.Load() && !doubted) || ahead <= 1): // a follower may only advance a time that is not settled yet
 		return
 	case ahead > 1: // more than rounding: no delay makes the leader seem ahead
 	case ahead >= -timeTolerance.Milliseconds():
@@ -134,7 +136,7 @@ func (t *sharedTime) hear(now time.Duration, theirs clock.Even, leader, prompt b
 		if len(t.behind) < timeSamples {
 			return
 		}
-		for _, d := range t.behind {
+		for _, d := range t.behind { // go back by the smallest of the samples
 			ahead = max(ahead, -d)
 		}
 	}
@@ -205,7 +207,7 @@ func (d *Detector) LearnTime(ctx context.Context) {
 			return
 		}
 		if leader != "" && leader != d.cfg.Self && leader != asked {
-			d.send(leader, true)
+			d.send(leader, true) // true: the leader answers at once
 			asked = leader
 		}
 		select {

@@ -27,7 +27,7 @@ const (
 
 // evidence is what this node knows of another one's incarnation.
 type evidence struct {
-	ended, superseded bool
+	ended, superseded bool // its process has ended; a newer incarnation runs
 
 	refusedBy int  // voters whose connections it has refused since it was last heard
 	silent    bool // this node's own timeout for it has expired
@@ -64,7 +64,7 @@ func (e evidence) verdict(majority int) cause {
 type group struct {
 	voters []string
 	leader string
-	former string // see Raft.FormerLeader
+	former string // the last leader, used while there is none; see Raft.FormerLeader
 	term   uint64
 	leads  bool
 	stored uint64 // the last entry of its log
@@ -91,7 +91,7 @@ type downVerdict struct {
 // decision is what a node does at a tick.
 type decision struct {
 	down         []downVerdict
-	failedLeader string
+	failedLeader string // the leader that this follower wants replaced, or ""
 	// pause is the reason why this node closes its clients, or "". cure is the advice to its operator. With mute, the node also sends no
 	// heartbeats, so that the other nodes go on without it.
 	pause, cure string
@@ -103,8 +103,8 @@ type decision struct {
 
 // decide makes the verdicts of a tick, after observe.
 func (c *core) decide(now time.Duration, g group) (d decision) {
-	// The former leader counts too, because the first candidate may lack an entry. Unless the other voters also start elections, the failed
-	// leader can win again.
+	// While there is no leader, the former leader is judged, because the first candidate may lack an entry of the log and lose its
+	// election. Unless the other voters also start elections, the failed leader can win again.
 	leader := cmp.Or(g.leader, g.former)
 	if g.leads {
 		d.down = c.downVerdicts(now, g)
@@ -114,7 +114,7 @@ func (c *core) decide(now time.Duration, g group) (d decision) {
 	switch starved := c.starved(now); {
 	case c.disk.failure != "":
 		d.pause, d.cure, d.mute = c.disk.failure, diskCure, true
-	case c.disk.stalledAloneFor > c.stallLimit():
+	case c.disk.stalledAloneFor > c.stallLimit(): // this disk stalls while those of a majority work
 		d.pause, d.cure, d.mute = DiskStalls, diskCure, true
 	case starved != "":
 		d.pause, d.cure, d.mute = starved, starvedCure, true
@@ -122,6 +122,8 @@ func (c *core) decide(now time.Duration, g group) (d decision) {
 		d.pause, d.cure = cmp.Or(c.minorityReason(now, g), c.leaderlessReason(now, g.voters)), MajorityCure
 	}
 	hears := func(voter string) bool { return !slices.Contains(c.own.Unheard, voter) }
+	// The fault is not a mirror's if this node pauses, stalled disks leave no working majority, lossy links keep this node out of every
+	// sound majority, or this node hears no majority.
 	d.keepMirrors = d.pause != "" || c.stallIsShared(now, g) || c.lossyOutsiders[c.self] || g.count(hears) < g.majority()
 	return d
 }
@@ -156,6 +158,7 @@ func (c *core) downVerdictsAfter(now time.Duration, g group, silence time.Durati
 func (c *core) down(now time.Duration, of state.Place, why cause) downVerdict {
 	answers := why != ended && why != refusesConnections
 	if why == unreachable {
+		// An unreachable node still seems to run if this node has heard it lately, or if it answers on new connections.
 		answers = c.heardRecently(now, of.Node) || now < c.peers[of.Node].handshakeValidUntil
 	}
 	return downVerdict{cause: why, DownNode: state.DownNode{

@@ -10,6 +10,8 @@ import (
 func (o Outcome) ClusterCosts() []string {
 	switch {
 	case len(o.Cuts) > 0:
+		// This case and the next add a remark to the other costs. They clear their field in this copy of o, so that the recursive call
+		// finds those costs. A Cut says that one running node cannot reach another.
 		cost := o.Cuts[0].cost()
 		o.Cuts = nil
 		return append(o.ClusterCosts(), cost)
@@ -68,7 +70,7 @@ func (o Outcome) Costs() []string {
 	} {
 		if hit := left.Where(harm.holds); len(hit) > 0 {
 			costs = append(costs, subject(hit)+" "+harm.text)
-			left = left.Only(func(f Fate) bool { return !harm.holds(f) })
+			left = left.Only(func(f Fate) bool { return !harm.holds(f) }) // each queue is named only under its worst harm
 		}
 	}
 	return costs

@@ -32,6 +32,7 @@ type Fate struct {
 // setOutcome fills in the fate from the queue's record after the steps. destroyed lists the nodes whose copies are gone for good.
 func (f *Fate) setOutcome(after *state.Queue, nodesBefore, nodesAfter []*state.Node, destroyed []string) {
 	f.After = after
+	// Holders do not count, since they are members only until their messages have returned.
 	f.Replicated = len(f.Before.Members)-len(f.Before.Holders()) > 1 || f.Before.CopiesWanted(nodesBefore) > 1
 	if mode, _, listed := f.Before.Effective.Placement(); mode == placement.ModeNodes {
 		allowed := func(n *state.Node) bool { return slices.Contains(listed, n.Name) }
@@ -44,6 +45,7 @@ func (f *Fate) setOutcome(after *state.Queue, nodesBefore, nodesAfter []*state.N
 		f.Loses = f.Before.Durable && !f.Before.Exclusive
 		return
 	}
+	// LastLossEpoch rises when an unsynchronised copy is promoted. That loss is temporary if a copy that was complete survives as a holder.
 	f.Returns = !f.Loses && after.LastLossEpoch > f.Before.LastLossEpoch && slices.ContainsFunc(after.Holders(), func(node string) bool {
 		was, _ := f.Before.Member(node)
 		return (was.Synchronised || f.Before.Vouches(node)) && !slices.Contains(destroyed, node)

@@ -143,10 +143,12 @@ func Of(c Cluster, steps ...Step) Outcome {
 	})
 	r := &simulation{Rehearsal: state.NewRehearsal(c.Nodes, c.Features, queues), voters: slices.Clone(c.Voters), closed: c.Closed}
 	r.upNodesDisputed = len(c.Cuts) > 0
-	r.voteless = c.voteless(touched)
+	r.voteless = c.voteless(touched) // running nodes that not every voter knows as voters
+	// A broken link no longer counts if the steps affect one of its ends, unless only new connections fail.
 	r.Cuts = slices.DeleteFunc(slices.Clone(c.Cuts), func(cut Cut) bool {
 		return !cut.OnlyNew && (slices.Contains(touched, cut.From) || slices.Contains(touched, cut.To))
 	})
+	// First apply what has happened already, so that the steps are not blamed for it. Close declares nodes down.
 	r.Close(state.ReasonFailure, c.Silent...)
 	r.Unwritable = slices.DeleteFunc(slices.Clone(c.Unwritable), func(node string) bool { return slices.Contains(touched, node) })
 	r.Close(state.ReasonFailure, r.Unwritable...)
@@ -212,7 +214,8 @@ func (c Cluster) protocolLost(before, after []string) string {
 	return ""
 }
 
-// simulation is the working state of one forecast.
+// simulation is the working state of one forecast. Its Rehearsal is a private copy of the metadata, which changes by the same code as the
+// real ones.
 type simulation struct {
 	*state.Rehearsal
 	Outcome

@@ -50,8 +50,10 @@ func Yielding(voters, stopped, staying []string, self string) (names []string) {
 // voteless returns the running nodes, apart from those in going, that this node or some voter does not know as voters. A vote that only the
 // leader knows of is lost with the leader.
 func (c Cluster) voteless(going []string) (names []string) {
+	// Silent nodes do not answer, and Unwritable nodes have disks that accept no writes.
 	gone := slices.Concat(going, c.Silent, c.Unwritable, c.Stopping)
 	for _, n := range c.Nodes {
+		// Open lists the nodes that say that they serve clients, even if the metadata do not show their start yet.
 		runs := (n.Status.Up() || slices.Contains(c.Open, n.Name)) && !slices.Contains(gone, n.Name)
 		unaware := func(voter string) bool {
 			known := c.VotersKnownTo[voter] // empty if it has not said

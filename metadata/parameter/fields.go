@@ -76,6 +76,7 @@ func deleteAfter(name string, v any) string {
 	return mismatchText(name, `a number greater than or equal to 0, "never" or "queue-length"`, v)
 }
 
+// table accepts a JSON object, or an empty list in place of an empty object.
 func table(name string, v any) string {
 	if list, ok := v.([]any); ok && len(list) == 0 {
 		return ""
@@ -112,7 +113,7 @@ func checkURIs(name string, v any, ofAMQP10 bool) string {
 			return fmt.Sprintf(`"%s" not a valid URI: {%v,%q}`, hidden, err, hidden)
 		}
 		u.amqp10 = ofAMQP10
-		if ofAMQP10 && u.Local {
+		if ofAMQP10 && u.Local { // the URI names no host, and so means this cluster
 			return fmt.Sprintf(`"%s" not a valid URI: amqp10 needs a host; use amqp091 for this cluster`, hidden)
 		}
 		if err := u.CheckOptions(); err != nil {

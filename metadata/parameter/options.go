@@ -89,7 +89,7 @@ func (u URI) options() (o Options, err error) {
 	if o.CertFile == "" && o.KeyFile != "" {
 		err = cmp.Or(err, errors.New("option keyfile needs certfile"))
 	}
-	o.KeyFile = cmp.Or(o.KeyFile, o.CertFile)
+	o.KeyFile = cmp.Or(o.KeyFile, o.CertFile) // without keyfile, the key is in the certificate's file
 	return o, err
 }
 
@@ -113,7 +113,7 @@ func (o *Options) set(name, value string) error {
 	case "heartbeat":
 		return between(0, math.MaxUint16, func(n int) {
 			o.Heartbeat = time.Duration(n) * time.Second
-			if o.SASL != "" { // AMQP 1.0 sends two heartbeats per idle timeout
+			if o.SASL != "" { // SASL is set only for AMQP 1.0, which sends two heartbeats per idle timeout
 				o.IdleTimeout = 2 * o.Heartbeat
 			}
 		})

@@ -33,7 +33,7 @@ type Shovel struct {
 	Properties        map[string]any
 	AddForwardHeaders bool
 	AddTimestamp      bool
-	Sections          Sections
+	Sections          Sections // values set in each message for an AMQP 1.0 destination
 }
 
 // End is the source or the destination of a shovel: a queue, or an exchange with a routing key. A destination may omit both queue and
@@ -45,7 +45,7 @@ type End struct {
 	QueueArgs   map[string]any
 	Exchange    *string
 	Key         *string
-	Predeclared bool
+	Predeclared bool // the queue must exist, and is not declared
 	// Address is set if the end uses AMQP 1.0. Of the other fields, only URIs applies then.
 	Address string
 	// Declarations are made on each new connection. Only static shovels have them.
@@ -65,6 +65,7 @@ type StaticShovel struct {
 	Shovel
 }
 
+// shovelJSON is the value of a shovel's parameter, with RabbitMQ's keys.
 type shovelJSON struct {
 	SrcURI         json.RawMessage `json:"src-uri"`
 	SrcQueue       *string         `json:"src-queue"`

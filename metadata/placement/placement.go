@@ -96,6 +96,7 @@ func Master(rule Rule, locator, client string, seed uint64, nodes []Node) (node 
 	return leastLoaded(fit, func(n Node) int { return n.Masters }), true
 }
 
+// inListOrder returns the nodes of fit that list names, in the order of list and without repetitions.
 func inListOrder(fit []Node, list []string) []Node {
 	var out []Node
 	for _, name := range list {
@@ -233,6 +234,7 @@ func adjustCount(n int, master string, copies []Copy, nodes []Node) (add, drop [
 		if len(fit) == 0 {
 			return add, nil
 		}
+		// holders returns the nodes of the copies that stay. With true, it includes the copies that are away and have no stand-in.
 		add = append(add, bestNodeForCopy(fit, append(holders(copies, true), add...), nodes))
 	}
 	return add, surplusCopies(n, seats, master, copies, nodes)
@@ -252,6 +254,7 @@ func surplusCopies(n, seats int, master string, copies []Copy, nodes []Node) (dr
 		}
 	}
 	excess := seats - n
+	// With n synchronised copies, the copies that take no seat may go too.
 	if synchronised >= n {
 		excess = len(copies) - n
 	}
@@ -261,6 +264,7 @@ func surplusCopies(n, seats int, master string, copies []Copy, nodes []Node) (dr
 		sort.SliceStable(victims, func(i, j int) bool { return dropsBefore(victims[i], victims[j], crowd) })
 		c := victims[0]
 		victims = victims[1:]
+		// Until n copies are synchronised, only a copy without messages whose node is up is dropped.
 		if c.neverInView() && !c.Away || synchronised >= n {
 			drop = append(drop, c.Node)
 		}
@@ -348,7 +352,7 @@ func StandIn(copies []Copy, nodes []Node) (node string, ok bool) {
 	if len(fit) == 0 {
 		return "", false
 	}
-	return bestNodeForCopy(fit, holders(copies, false), nodes), true
+	return bestNodeForCopy(fit, holders(copies, false), nodes), true // false: copies that are away do not count
 }
 
 // Candidate is a member that could be promoted. Lists of candidates are sorted by age, oldest first.

@@ -28,7 +28,7 @@ func countInZone(zone string, holders []string, nodes []Node) (n int) {
 }
 
 // holders returns the nodes of the copies that are not leaving. A copy that is away is included only if away is set and the copy has no
-// stand-in.
+// stand-in. In this file, a holder is any node with a copy of the queue.
 func holders(copies []Copy, away bool) (names []string) {
 	for _, c := range copies {
 		replaced := slices.ContainsFunc(copies, func(o Copy) bool { return o.StandInFor == c.Node })
@@ -51,7 +51,7 @@ func bestNodeForCopy(fit []Node, holders []string, nodes []Node) string {
 // Misplaced finds a mirror that should move to a node in another zone, because its own zone has at least two copies more (ModeExactly). ok
 // is false if the copies are spread as well as they can be.
 func Misplaced(rule Rule, master string, copies []Copy, nodes []Node) (from, to string, ok bool) {
-	to, ok = StandIn(copies, nodes)
+	to, ok = StandIn(copies, nodes) // the best node for one more copy
 	if !ok || rule.Mode != ModeExactly {
 		return "", "", false
 	}
@@ -82,9 +82,11 @@ func Reseat(ring []string, master string, nodes []Node) (mirrors []string) {
 			crossings++
 		}
 	}
+	// A ring that passes through each zone once changes its zone at most as often as there are zones.
 	if crossings <= len(zones) {
 		return nil
 	}
+	// The members in the master's zone stay, and the others rejoin behind them, zone by zone.
 	home := zoneOf(master, nodes)
 	mirrors = slices.DeleteFunc(slices.Clone(ring), func(node string) bool { return zoneOf(node, nodes) == home })
 	slices.SortStableFunc(mirrors, func(a, b string) int { return cmp.Compare(zoneOf(a, nodes), zoneOf(b, nodes)) })

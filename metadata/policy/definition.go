@@ -25,7 +25,7 @@ func (a ApplyTo) OfOneType() bool {
 	return a == ApplyToClassic || a == ApplyToQuorum || a == ApplyToStreams
 }
 
-// fits says whether a policy may match an object of a kind: ApplyToExchanges, ApplyToClassic or ApplyToQuorum.
+// fits says whether a policy may match an object of a kind: ApplyToExchanges, ApplyToClassic, ApplyToQuorum or ApplyToStreams.
 func (a ApplyTo) fits(kind ApplyTo) bool {
 	return a == ApplyToAll || a == kind || a == ApplyToQueues && kind != ApplyToExchanges
 }

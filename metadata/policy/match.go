@@ -70,7 +70,7 @@ func compilePattern(pattern string) (*Matcher, *pcre.Error) {
 
 // Match says whether the pattern is found in the name. ErrTimeout if that takes too long, or could take too much memory.
 func (m *Matcher) Match(name string) (bool, error) {
-	frames := m.translation.Frames(len(name))
+	frames := m.translation.Frames(len(name)) // an estimate of the size of the backtracking stack
 	if !pcre.Fits(frames) {
 		return false, memoryError{m.pattern, len(name)}
 	}
@@ -138,6 +138,7 @@ func Choose(rules []Rule, kind ApplyTo, name string) (chosen string, ok bool, er
 	return "", false, nil
 }
 
+// subject converts a name into the runes that the compiled pattern expects; see onBytes.
 func (m *Matcher) subject(name string) []rune {
 	if m.onBytes {
 		return pcre.Subject(name)

@@ -42,6 +42,7 @@ func mergeValue(key string, user, operator Definition, u, o string) string {
 	if rule := settings[key].operator; rule == smallerWins || rule == largerWins {
 		un, _ := user.Int(key)
 		on, _ := operator.Int(key)
+		// A negative limit means no limit, and the conversion to uint64 makes it the largest.
 		if rule == smallerWins && uint64(un) < uint64(on) || rule == largerWins && un > on {
 			return u
 		}
@@ -49,6 +50,7 @@ func mergeValue(key string, user, operator Definition, u, o string) string {
 	}
 	switch key {
 	case "ha-mode":
+		// The modes are listed from the one that mirrors least to the one that mirrors most, so a mode's offset is its rank.
 		rank := func(v string) int { return strings.Index(`"nodes" "exactly" "all"`, v) }
 		if rank(u) > rank(o) {
 			return u

@@ -25,7 +25,7 @@ var foreignKeys = map[ApplyTo][]string{
 // is skipped entirely for those queues, and the next matching policy applies (metadata.md, Effective policy). Classic queues support
 // delivery-limit only together with RetryType.
 func (d Definition) ForeignKey(kind ApplyTo) string {
-	_, counts := d.Raw(RetryType)
+	_, counts := d.Raw(RetryType) // with retries, a classic queue supports delivery-limit
 	for _, e := range d {
 		if e.Key == "delivery-limit" && kind == ApplyToClassic && counts {
 			continue

@@ -91,6 +91,7 @@ func (r Retry) Fault(key, prefix string, partial bool) string {
 	return ""
 }
 
+// validateRetry checks the keys of delayed retries in a policy's definition. An operator policy may leave RetryMin to another source.
 func validateRetry(ms []decodedEntry, operator bool) error {
 	r := retryOf(ms)
 	for _, key := range RetryKeys {

@@ -101,6 +101,7 @@ func checkBucket(name []byte, b *bbolt.Bucket) error {
 			return fmt.Errorf("%w: it has an unknown key %.40q", errDamaged, k)
 		}
 		last = k
+		// Reading one byte of each page provokes the fault here, where checkFile recovers from it. The sum has no other use.
 		for i := 0; i < len(v); i += os.Getpagesize() {
 			read += int(v[i])
 		}

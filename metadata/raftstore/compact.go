@@ -26,7 +26,7 @@ func (s *Store) compactLoop() {
 			return
 		}
 		changes := s.fsm.changed.Load()
-		calm := changes-before < heavyChanges/50
+		calm := changes-before < heavyChanges/50 // few changes since the last check: the burst has ended
 		before = changes
 		canWaitForCalm := !calm && changes < 10*heavyChanges
 		if changes < heavyChanges || canWaitForCalm {

@@ -59,6 +59,8 @@ func (s *Store) adaptTimeouts() {
 			toLeader = s.roundTrip(leader)
 			s.trans.voteTime.Store(0)
 		}
+		// An election must allow for two writes of a vote: the candidate's own, and a voter's. The latter is estimated by this node's disk,
+		// or by how long the last vote for this node took, if that is longer.
 		vote := max(s.voteWriteTime(), time.Duration(s.trans.voteTime.Load()).Truncate(distanceStep))
 		was := s.raft.ReloadableConfig()
 		now := was
@@ -104,6 +106,7 @@ func (t *transport) heartbeat(
 		return t.appendEntries(id, to, args, resp)
 	}
 	h, contact := t.heartbeatUnderWay(id, to, *args)
+	// Wait only for a small part of the lease while the follower is not overdue. h.err is nil as long as the heartbeat is in flight.
 	if time.Since(contact) < due {
 		retry.SleepOr(context.Background(), f.lease/8, h.done)
 	} else {

@@ -40,6 +40,7 @@ func (s *Store) ElectNow(dead string) bool {
 	if err != nil || cmp.Or(leader, s.FormerLeader()) != dead || dead == s.cfg.Self {
 		return false
 	}
+	// rank is the number of voters whose turn comes before this node's.
 	rank := 0
 	for next := nextVoter(ms, dead); next != s.cfg.Self; next = nextVoter(ms, next) {
 		rank++
@@ -52,6 +53,7 @@ func (s *Store) ElectNow(dead string) bool {
 	}
 	if rank > 0 {
 		s.wg.Go(func() {
+			// Each earlier voter is given the time for one election: StandPause, plus allowances for storing votes and for a round trip.
 			s.forceElectionAfter(dead, time.Duration(rank)*(s.cfg.StandPause+3*s.voteWriteTime()+s.roundTrip(nextVoter(ms, dead))))
 		})
 		return false
@@ -67,7 +69,7 @@ func (s *Store) forceElection(dead, message string) bool {
 		return false
 	}
 	s.log.Info(message, "dead", dead)
-	taken := s.trans.timeoutNow(s.header())
+	taken := s.trans.timeoutNow(s.header()) // makes Raft start an election, as in a transfer of leadership
 	if last != nil && !taken {
 		last.challenged.Store(false)
 	}

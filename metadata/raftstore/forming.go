@@ -111,7 +111,7 @@ func (s *Store) Answer() Answer {
 		return Answer{Standing: Empty}
 	case last == 0:
 		a.Standing = Orphaned
-	case last == 1:
+	case last == 1: // the only entry is the configuration that bootstrap wrote
 		a.Members = s.MemberNames()
 		a.Standing = Begun
 		if len(a.Members) == 1 {
@@ -131,7 +131,7 @@ func (s *Store) Standing() Standing { return s.Answer().Standing }
 func (s *Store) joinOrFormCluster() {
 	peers := s.initialPeers()
 	began := time.Now()
-	var said delay
+	var said delay // the delay that was logged last
 	timeouts := retry.Backoff{First: askTimeout, Max: maxAskTimeout}
 	for timeout := timeouts.Next(); ; {
 		r := s.askPeers(peers, timeout)
@@ -180,7 +180,7 @@ func (s *Store) logDelay(d delay) {
 // formOnce decides on one round of the peers' answers. It enters an existing cluster if there is one, or bootstraps a new one if no peer can have
 // data. Otherwise done is false, and the delay says what the node waits for.
 func (s *Store) formOnce(peers []Peer, r round) (done bool, _ delay) {
-	own := s.cluster.get()
+	own := s.cluster.get() // not empty if the data directory remembers a cluster, although the metadata are gone
 	var claim Claim
 	if r.settled == nil && s.cfg.Claim != nil {
 		claim = s.cfg.Claim(s.ctx)
@@ -204,6 +204,7 @@ func (s *Store) formOnce(peers []Peer, r round) (done bool, _ delay) {
 		return false, warningDelay("it lost the metadata of its cluster %q, and no peer that answers has them: start the other members. "+
 			"If there are none, restore the data directory from a backup, or move it away to start empty. "+
 			"'warren backup create DIR --from-data DATA_DIRECTORY' saves its messages for the empty node", own)
+	// Such a node never forms a cluster with its peers.
 	case s.cfg.JoinOnly && len(s.cfg.Peers) > 0 && !slices.Contains(names(s.cfg.Peers), s.cfg.Self):
 		reason := "it is to join the cluster of " + strings.Join(names(s.cfg.Peers), ", ") + ", which does not answer or has none yet"
 		return false, delay{reason + ": start that node, with the same cookie", reason}
@@ -244,7 +245,7 @@ func (s *Store) joinVia(via Peer, timeout time.Duration) error {
 		return err
 	}
 	s.log.Info("joined the cluster of a peer; this node votes once it is up", "peer", via.Name)
-	s.trans.gate.set(true, true)
+	s.trans.gate.set(true, true) // open, but without votes until the leader has sent a configuration
 	return nil
 }
 
@@ -330,6 +331,7 @@ func (s *Store) bootstrap(peers []Peer, id string) (done bool, _ delay) {
 	// This node answers that it is empty until the id is on disk. Otherwise a peer would bootstrap without the id.
 	s.cluster.setForming(true)
 	defer s.cluster.setForming(false)
+	// Founding tells the caller that from now on any earlier copy of the data directory is out of date.
 	if votes && s.cfg.Founding != nil {
 		if err := s.cfg.Founding(); err != nil {
 			return false, warningDelay("it cannot form a cluster: %v", err)
@@ -344,6 +346,6 @@ func (s *Store) bootstrap(peers []Peer, id string) (done bool, _ delay) {
 		return false, warningDelay("it cannot form a cluster: %v", err)
 	}
 	s.log.Info("forming a cluster", "cluster", id, "peers", len(peers))
-	s.trans.gate.set(true, !votes)
+	s.trans.gate.set(true, !votes) // open; a non-voter refuses votes until it has a configuration
 	return true, delay{}
 }

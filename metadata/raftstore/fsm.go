@@ -23,7 +23,8 @@ type Subscriber func(index uint64, at time.Time, changes []state.Change)
 // Lock order: notify, then mu. notify is held during an apply and its callbacks, so that a subscriber sees every change once and in order.
 // mu alone guards the state, so that callbacks may read it.
 type fsm struct {
-	// mark is given an image of the state before a command that crosses a multiple of markEvery. It must not block.
+	// mark is given an image of the state before a command that crosses a multiple of markEvery, so that the nodes can compare hashes of
+	// their states at the same index (compare.go). It must not block.
 	mark func(index uint64, image *state.Image)
 	// restoring is called before a snapshot, which is on the disk, replaces the state.
 	restoring func() error

@@ -16,6 +16,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file has the leader's side of the Store: the first steps after an election, and the serving of requests. To prepare a command is to
+// match the names of queues and exchanges against the patterns of policies before the commit. The command is refused as stale if policies
+// or objects have changed in between.
+
 const (
 	// prepareAttempts limits how often the leader matches names against policies again because policies or queues have changed meanwhile.
 	prepareAttempts = 10
@@ -135,7 +139,7 @@ func (s *Store) watchLeadership(notify <-chan bool) {
 				steps.Go(func() {
 					defer stop()
 					s.becomeReadyLeader(term)
-					steps.Go(func() { s.compareLoop(term) })
+					steps.Go(func() { s.compareLoop(term) }) // compares the nodes' states periodically
 					steps.Go(func() { s.handOverIfDistant(term) })
 					s.maintainMembers(term)
 				})
@@ -251,7 +255,7 @@ func (s *Store) serve(ctx context.Context, req request) reply {
 	case !s.IsLeader():
 		return reply{Retry: true}
 	}
-	ordinaryProposal := req.Kind == kindPropose && !req.Early
+	ordinaryProposal := req.Kind == kindPropose && !req.Early // an Early command need not wait for firstSteps
 	if ordinaryProposal || req.Kind == kindRead {
 		ready, cancelReady := context.WithCancel(ctx)
 		stop := s.leading.onChange(cancelReady)
@@ -332,7 +336,7 @@ func (s *Store) prepareAndCommit(ctx context.Context, data []byte) reply {
 	if err != nil || cmd == nil {
 		return reply{Failed: fmt.Sprintf("the leader cannot read the command: %v", err)}
 	}
-	release, refused := s.reserveQueues(cmd)
+	release, refused := s.reserveQueues(cmd) // counts the queues that the command declares against the limits
 	if refused != nil {
 		return reply{Refused: refused}
 	}
@@ -357,7 +361,7 @@ func (s *Store) tryPrepareAndCommit(ctx context.Context, cmd state.Command, req 
 	gather()
 	if p != nil {
 		part := int64(1)
-		if state.Rematches(cmd) && alone {
+		if state.Rematches(cmd) && alone { // Rematches: the command may change the policies of existing objects
 			part = exclusiveGateWeight
 		}
 		if err := s.leading.gate.Acquire(ctx, part); err != nil {

@@ -15,6 +15,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file manages who belongs to the Raft group of the metadata, who votes in it, and who leads it. A member is a node in Raft's
+// configuration, and the state is the replicated metadata, which has its own list of nodes. A node joins without a vote, and gets one once
+// it is up.
+
 // MaxVoters is the maximum number of voters. Further nodes are non-voters, and get a vote when there are fewer voters (metadata.md, Reads
 // and writes).
 const MaxVoters = forecast.MaxVoters
@@ -27,7 +31,7 @@ const maintainPause = 300 * time.Millisecond
 func (s *Store) maintainMembers(ctx context.Context) {
 	tick := time.NewTicker(maintainPause)
 	defer tick.Stop()
-	said := ""
+	said := "" // the previous error, so that a lasting failure is logged once
 	for {
 		select {
 		case <-tick.C:
@@ -94,6 +98,8 @@ func (s *Store) maintainMembersOnce(ctx context.Context) error {
 		addr := raft.ServerAddress(s.addressOf(m))
 		moved := string(addr) != m.Addr
 		switch {
+		// AddVoter also updates a voter's address. With MaxVoters voters, the new vote is an extra one, and the next step demotes another
+		// voter.
 		case m.Voter && moved, !m.Voter && up[m.Name] && m.Name == fit && voters <= MaxVoters:
 			s.log.Info("node is now a voter of the metadata group", "node", m.Name, "address", string(addr))
 			return s.awaitFuture(ctx, func() raft.Future { return s.raft.AddVoter(raft.ServerID(m.Name), addr, 0, enqueueTimeout) })
@@ -194,6 +200,7 @@ func (s *Store) admit(ctx context.Context, req request) reply {
 		return reply{Failed: "a node of that name leads the group"}
 	}
 	member := slices.ContainsFunc(ms, func(m Member) bool { return m.Name == req.Name })
+	// Shunned lists the nodes without which the cluster was recovered (Recover).
 	if !member && slices.Contains(s.cfg.Shunned, req.Name) && s.awaitsForgetting(req.Name) {
 		return reply{Failed: "the cluster was recovered without it, and has not given up its copies yet"}
 	}
@@ -256,6 +263,8 @@ func (s *Store) StepDown(ctx context.Context, to []string) error {
 // transfer hands leadership to a member. Raft refuses that for a moment after it has answered an earlier attempt.
 func (s *Store) transfer(ctx context.Context, to Member) error {
 	term := s.raft.CurrentTerm()
+	// s.transfers has the last term in which Raft was asked to hand each member the leadership. A second attempt in that term could block
+	// Raft; see requestElection.
 	if before, _ := s.transfers.Swap(to.Name, term); before == term {
 		return s.requestElection(ctx, to)
 	}

@@ -64,7 +64,7 @@ type pageTree struct {
 func (t *pageTree) read(id uint64) ([]byte, error) {
 	var content []byte
 	for at, last := id, id; at <= last; at++ {
-		if id < 2 || last >= uint64(len(t.seen)) || t.seen[at] {
+		if id < 2 || last >= uint64(len(t.seen)) || t.seen[at] { // pages 0 and 1 are the meta pages
 			return nil, fmt.Errorf("%w: page %d is out of bounds or used twice", errDamaged, at)
 		}
 		t.seen[at] = true
@@ -93,6 +93,7 @@ func (t *pageTree) checkContent(page []byte, id uint64, low, high []byte) (err e
 	if !ok || binary.NativeEndian.Uint64(page) != id {
 		return fmt.Errorf("%w: page %d has a wrong layout", errDamaged, id)
 	}
+	// The elements are checked from the last to the first, so that each key is the upper bound for the element before it.
 	for _, e := range slices.Backward(elements) {
 		switch {
 		case bytes.Compare(e.key, low) < 0 || (high != nil && bytes.Compare(e.key, high) >= 0):
@@ -150,5 +151,6 @@ func readElements(page []byte) (all []element, ok bool) {
 		e.key, next = page[next:value], end
 		all = append(all, e)
 	}
+	// An inlined page, which has the id 0, must end exactly with its last value.
 	return all, binary.NativeEndian.Uint64(page) != 0 || next == uint64(len(page))
 }

@@ -36,7 +36,7 @@ func (p *progress) advance(index uint64) {
 // waitersUpTo counts the waiters for a command and for those before it. mu is held.
 func (p *progress) waitersUpTo(index uint64) int {
 	n, _ := slices.BinarySearchFunc(p.waiting, index, func(w *waiter, index uint64) int {
-		return cmp.Or(cmp.Compare(w.index, index), -1)
+		return cmp.Or(cmp.Compare(w.index, index), -1) // an equal index counts as lower, so the search ends behind it
 	})
 	return n
 }

@@ -41,7 +41,7 @@ func (s *Store) promiseDuration(node string) time.Duration {
 
 // heldPromise is a node's record of the promise that it holds. until is the end of that promise, by Config.Clock.
 type heldPromise struct {
-	question retry.Question
+	question retry.Question // lets concurrent callers share one request to the leader
 
 	mu        sync.Mutex
 	begun     uint64 // number of catch-ups begun
@@ -90,7 +90,7 @@ func (s *Store) askPromise(ctx context.Context) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.finished = own
-	if rep.Yes && own > t.withdrawn {
+	if rep.Yes && own > t.withdrawn { // Yes means that the leader has granted a promise
 		t.until = asked + holderDuration(cmp.Or(rep.Promise, shortPromise))
 	}
 	return nil
@@ -140,7 +140,9 @@ func (t *heldPromise) end() {
 	t.until = 0
 }
 
-// promise grants a node a promise if it may have one, and returns its duration, or 0. The caller must verify its leadership afterwards.
+// promise grants a node a promise if it may have one, and returns its duration, or 0. None is granted to a node that is not up, while a
+// removal is in flight, or before the feature flags that this release takes for granted are enabled (atFloor). The caller must verify its
+// leadership afterwards.
 func (s *Store) promise(node string, wanted time.Duration) (kept time.Duration) {
 	if node == "" || !s.atFloor() || !s.isUp(node) {
 		return 0
@@ -225,6 +227,7 @@ func (s *Store) forgetEnded(down *state.NodesDown) {
 // withdrawFrom returns when a node has given up its promise, or its process has ended, or the promise has run out.
 func (s *Store) withdrawFrom(node string, until time.Time) {
 	p := &s.promises
+	// held reports whether the leader's record still has the promise that is being withdrawn.
 	held := func() bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()

@@ -24,6 +24,7 @@ const retryPause = 10 * time.Millisecond
 // The error is ctx's if ctx ended first, in which case the command may still be executed later. Other errors are ErrClosed, a
 // *policy.ValidationError for a pattern that does not compile, and a *state.Error with CodePattern or CodeForgotten.
 func (s *Store) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	// twins merges concurrent proposals of which only the first can have an effect.
 	return s.twins.once(ctx, cmd, func() (state.Result, error) { return s.propose(ctx, cmd) })
 }
 
@@ -31,7 +32,7 @@ func (s *Store) Propose(ctx context.Context, cmd state.Command) (state.Result, e
 // with CodeRefusedBefore, which does not give the reason, it makes a new request to learn the reason.
 func (s *Store) propose(ctx context.Context, cmd state.Command) (state.Result, error) {
 	slots := s.slots
-	if state.Urgent(cmd) {
+	if state.Urgent(cmd) { // publishers wait for the command because a node has failed
 		slots = s.urgentSlots
 	}
 	select {
@@ -80,8 +81,9 @@ func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, e
 	return rep.Result, nil
 }
 
-// onlyDropsMirrors reports whether a command only takes mirrors out of views. Such a command promotes no mirror, so it need not wait for a new
-// leader's firstSteps, which take seconds if the old leader is silent.
+// onlyDropsMirrors reports whether a command only takes mirrors out of views, as all urgent commands but NodesDown do. Such a command
+// promotes no mirror, so it need not wait for a new leader's firstSteps, which declare the silent nodes down and take seconds if the old
+// leader is silent.
 func onlyDropsMirrors(cmd state.Command) bool {
 	_, down := cmd.(*state.NodesDown)
 	return state.Urgent(cmd) && !down
@@ -178,13 +180,13 @@ func (s *Store) changeMember(ctx context.Context, req request) error {
 
 // Kinds of forwarded requests.
 const (
-	kindPropose = iota + 1
-	kindRead
-	kindAdd
-	kindRemove
-	kindAdmit
-	kindDemote
-	kindKnows
+	kindPropose = iota + 1 // commit a command
+	kindRead               // ask for the index up to which a node must catch up
+	kindAdd                // add a voter
+	kindRemove             // remove a member
+	kindAdmit              // add an empty node as a non-voter
+	kindDemote             // take a member's vote away
+	kindKnows              // ask whether a node is a member
 	kindMarks
 	kindDiffers
 	kindWithdraw

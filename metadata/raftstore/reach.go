@@ -15,7 +15,7 @@ const memberRetryInterval = 50 * time.Millisecond
 // that long for the leader's next message. Therefore a failure is not reported to Raft while this node leads and the member belongs to the
 // cluster. The message is retried every memberRetryInterval instead. Heartbeats are not retried here, because they have their own pace.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if len(args.Entries) == 0 && args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0 {
+	if len(args.Entries) == 0 && args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0 { // Raft's heartbeats have none of these
 		return t.heartbeat(id, to, args, resp)
 	}
 	try := func() error { return t.appendEntries(id, to, args, resp) }

@@ -136,6 +136,7 @@ func (f *recoveringFSM) Snapshot() (raft.FSMSnapshot, error) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	image := f.st.Image().WithClusterID(f.clusterID)
+	// If the feature flags allow it, all queues are marked as recovered, because they may lack messages that the lost nodes had confirmed.
 	if f.st.NotesRecovery() {
 		image = image.Recovered()
 	}

@@ -56,6 +56,7 @@ func ReadRemains(dir string) Remains {
 			r.Entries = append(r.Entries, RemainingEntry{index, l.Data, r.Lost > 0})
 		}
 	}
+	// Entries are also lost at the end, if the newest snapshot or the watermark shows that the log once reached a higher index.
 	r.Lost += max(end, readWatermark(dir).index, at, 1) - at
 	return r
 }
@@ -109,6 +110,8 @@ func repairBit(data []byte, difference, polynomial uint64) bool {
 	if bits.OnesCount64(difference) <= 1 { // no bit is flipped, or the flipped bit is in the stored CRC
 		return true
 	}
+	// effect is the difference that a flip of the present bit would cause. Each step towards the front advances it by one step of the CRC's
+	// shift register.
 	effect := uint64(1)
 	for bit := 8*len(data) - 1; bit >= 0; bit-- {
 		effect = effect>>1 ^ polynomial*(effect&1)
@@ -146,6 +149,8 @@ func repairEntry(l *raft.Log) bool {
 	if len(l.Extensions) < len(sumMark)+sumSize {
 		return false
 	}
+	// Extensions holds the entry's own extensions, then sumMark, and then the checksum. The checksum covers the index, the term, the type,
+	// the data and the own extensions.
 	sumAt := len(l.Extensions) - sumSize
 	own := l.Extensions[:sumAt-len(sumMark)]
 	head := append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, l.Index), l.Term), byte(l.Type))

@@ -101,7 +101,8 @@ func (d *retrying) Close() error {
 	return d.Disk.Close()
 }
 
-// giveUpWrites ends the writes that the disk keeps refusing while the store closes, because Raft's shutdown waits for them.
+// giveUpWrites ends the writes that the disk keeps refusing while the store closes, because Raft's shutdown waits for them. It does nothing
+// if the shutdown completes before a write has stalled for stallTimeout.
 func (s *Store) giveUpWrites(shutDown <-chan struct{}) {
 	d, retries := s.disk.Disk.(*retrying)
 	if !retries {
@@ -114,6 +115,6 @@ func (s *Store) giveUpWrites(shutDown <-chan struct{}) {
 		case <-time.After(writeRetryPause):
 		}
 	}
-	s.mute.Store(true)
+	s.mute.Store(true) // no Raft message leaves from now on, as giveUp requires
 	d.giveUp()
 }

@@ -98,7 +98,8 @@ func (c silenceableConn) Read(b []byte) (int, error) {
 	return n, asBroken(err)
 }
 
-// brokenError says that a connection which was established has failed, and not by a timeout.
+// brokenError says that a connection which was established has failed, and not by a timeout. The type lets reach.go tell such a failure
+// from other errors.
 type brokenError struct{ error }
 
 func (e brokenError) Unwrap() error { return e.error }

@@ -124,7 +124,7 @@ type Store struct {
 	cfg         Config
 	log         *slog.Logger
 	fsm         *fsm
-	marks       marks
+	marks       marks // the newest hashes of the state, to compare between nodes
 	raft        *raft.Raft
 	trans       *transport
 	disk        *checked
@@ -139,20 +139,20 @@ type Store struct {
 
 	slots, urgentSlots chan struct{} // one per proposal in flight
 
-	requests requestNumbers
+	requests requestNumbers // numbers the proposals, so that repeats are recognised
 
-	capacity         capacity
-	heldPromise      heldPromise
-	promises         promises
-	twins            twins
-	verifications    verifications
+	capacity         capacity      // enforces the limits on the number of queues
+	heldPromise      heldPromise   // the read lease that this node holds
+	promises         promises      // the read leases that the leader has given or inherited
+	twins            twins         // merges concurrent proposals of which only one can take effect
+	verifications    verifications // the leader's checks that the voters are still in its term
 	lastLeaderAnswer atomic.Pointer[lastLeaderAnswer]
 
 	lastLeader atomic.Pointer[knownLeader]
 
 	leading   leading
-	transfers sync.Map // by member: the last term in which Raft was asked to hand it the leadership
-	nudges    chan nudge
+	transfers sync.Map     // by member: the last term in which Raft was asked to hand it the leadership
+	nudges    chan nudge   // commits of which followers are to be told at once
 	over      *atomic.Bool // Close was called; see sink
 	mute      atomic.Bool  // writes were given up, so no Raft message may leave; see giveUpWrites
 }
@@ -213,6 +213,8 @@ func (s *Store) start(hlog hclog.Logger) error {
 		Stream: layer{s.cfg.Stream, addr(s.cfg.Addr), s.diskHangs, s.mute.Load, s.cfg.Barred}, MaxPool: maxPooled, Timeout: raftTimeout}), s.configured)
 	s.trans.refusesSender, s.trans.cluster = s.refusesSender, s.cluster.get
 	s.trans.distant.lease, s.trans.distant.roundTrip = s.cfg.LeaderLease, s.cfg.RoundTrip
+	// The gate lets Raft's messages pass if the node has data or waits to be added. An empty node refuses requests for votes until it has a
+	// configuration.
 	s.trans.gate.set(!empty || s.cfg.Join, empty)
 	s.trans.gate.hold(s.cfg.Hold && !empty)
 	if s.raft, err = raft.NewRaft(rc, s.fsm, newAheadLog(s), &orderedVotes{StableStore: s.disk}, s.disk, s.trans); err != nil {

@@ -191,6 +191,7 @@ func (s *checked) repairStable(older bool) (repaired []string, err error) {
 		}
 		copied, good := splitCopy(kept)
 		switch {
+		// The keys are first written in the order of stableKeys, so a key that is absent while a later one exists has been lost.
 		case s.checksummedOnly && kept != nil && missing != "":
 			return repaired, &DamageError{Where: s.dir, What: missing, Err: errors.New("it is missing")}
 		case s.checksummedOnly && kept == nil && value == nil:
@@ -198,6 +199,8 @@ func (s *checked) repairStable(older bool) (repaired []string, err error) {
 			continue
 		case s.checksummedOnly && kept != nil && !good:
 			return repaired, &DamageError{Where: s.dir, What: name, Err: errors.New("its checksum does not match")}
+		// Nothing is written if only the copy counts and is good, if the value and its copy agree, or if there is neither a value nor a
+		// copy to trust.
 		case s.checksummedOnly && good, good && bytes.Equal(copied, value), value == nil && (older || !good):
 			continue
 		case good && !older:

@@ -24,9 +24,9 @@ type Stream interface {
 type layer struct {
 	Stream
 	addr      addr
-	diskHangs func() bool // whether this node's disk hangs
-	mute      func() bool // whether all sending must stop; see Store.mute
-	barred    func(node string) bool
+	diskHangs func() bool            // whether this node's disk hangs
+	mute      func() bool            // whether all sending must stop; see Store.mute
+	barred    func(node string) bool // whether that node's release is too old; see Config.Barred
 }
 
 // Accept implements net.Listener.
@@ -81,16 +81,16 @@ func (a addr) String() string  { return string(a) }
 // this node's Raft a message that no peer has sent.
 type transport struct {
 	*raft.NetworkTransport
-	gate          gate
+	gate          gate // keeps Raft's messages from a node that has lost its disk and its votes
 	started       bool
-	refusesSender func(cmd any) bool
-	cluster       func() string // Store.Cluster
+	refusesSender func(cmd any) bool // the sender is too old, or the group was recovered without it
+	cluster       func() string      // Store.Cluster
 	raft          atomic.Pointer[raft.Raft]
-	configured    func() bool // whether this node has a configuration; set before run needs it
-	out           chan raft.RPC
+	configured    func() bool   // whether this node has a configuration; set before run needs it
+	out           chan raft.RPC // the messages that Raft receives
 	stop          chan struct{}
 	done          chan struct{}
-	distant       distantFollowers
+	distant       distantFollowers // keeps a leader from stepping down because its followers are far away
 
 	heard              chan raft.RPC // an answered heartbeat that Raft has yet to receive
 	lastHeartbeat      atomic.Pointer[time.Time]
@@ -127,7 +127,7 @@ func (t *transport) run() {
 				rpc.Respond(nil, err)
 				continue
 			}
-			t.guardAgainstStaleTail(rpc.Command)
+			t.guardAgainstStaleTail(rpc.Command) // amends the request, in case this log ends in a deposed leader's entries
 			if !t.answersOldSnapshot(rpc) && !t.put(rpc) {
 				return
 			}

@@ -50,7 +50,7 @@ func readWatermark(dir string) *watermark {
 	return w
 }
 
-// Applied implements Disk.
+// Applied implements Disk. It raises the watermark to index.
 func (f files) Applied(index uint64) (err error) {
 	w := f.applied
 	if index <= w.index { // the log is being replayed

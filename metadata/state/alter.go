@@ -8,7 +8,8 @@ import (
 // numAlterQueue is the number of the command; see command.go.
 const numAlterQueue = 254
 
-// MaxFormer is the number of former declarations that a queue keeps at most.
+// MaxFormer is the number of former declarations that a queue keeps at most. A client may still declare an altered queue in any of those
+// ways.
 const MaxFormer = 4
 
 // StreamStaysStream is the refusal to change a queue's type to or from a stream.
@@ -18,7 +19,7 @@ const StreamStaysStream = "no queue can become a stream or stop being one; move 
 type Declaration struct {
 	Durable   bool       `msgpack:"d"`
 	Arguments []byte     `msgpack:"g"`
-	Compared  []Argument `msgpack:"c"`
+	Compared  []Argument `msgpack:"c"` // the arguments by which a second declaration is compared
 }
 
 // Equal reports whether two declarations are the same, including the arguments that a second declaration is not compared by.
@@ -90,7 +91,7 @@ func (s *State) Altered(c *AlterQueue) (*Queue, *Error) {
 	if c.To.Equal(q.Declaration()) { // only the former declarations end, which needs no master
 		return q, nil
 	}
-	if q.Status != QueueRunning || len(q.LastSynchronised) > 0 {
+	if q.Status != QueueRunning || len(q.LastSynchronised) > 0 { // LastSynchronised stays set until a recovered queue's master acts
 		return nil, queueDown(q).Err
 	}
 	if obstacle := s.obstacleToAltering(q, c.To); obstacle != "" {

@@ -7,6 +7,11 @@ import (
 	"warren/metadata/placement"
 )
 
+// This file keeps a queue's members in line with its policy, and stores the changed record. Records are immutable, so changes are made to
+// an unpublished clone, which publish then stores. A stand-in is a mirror in place of a member that is away (Replaces). A Leaving mirror is
+// removed once enough others are synchronised, a Temporary one is beyond what the policy asks for, and a Filled one gets the backlog
+// without an operator's request. The feature flags keep the rules of older releases until all nodes can apply the new ones.
+
 // rule returns the queue's mirroring policy in the form that package placement takes.
 func (q *Queue) rule() placement.Rule {
 	if q.Exclusive {
@@ -72,11 +77,14 @@ func (s *State) assign(q *Queue) {
 	}
 	release8 := s.FeatureEnabled(FeatureRelease8)
 	if release8 {
+		// Once the members are chosen, reviewFilling decides which are owed the backlog. reviewStandIns decides which are temporary.
 		defer s.reviewFilling(q, slices.Clone(q.Members))
 		q.reviewStandIns()
 	}
 	add, drop := placement.Adjust(rule, q.Master, q.copies(), s.placementNodes())
+	// A holder may have confirmed messages that the queue lacks, so it keeps its place.
 	drop = slices.DeleteFunc(drop, func(node string) bool { return q.member(node).Holder })
+	// In a running queue, LastSynchronised is set only from the queue's revival until its master has acted.
 	if keepsCopies && len(q.LastSynchronised) > 0 {
 		drop = nil // a revived master that has not acted may yet turn out to be damaged
 		add = slices.DeleteFunc(add, func(node string) bool { return q.member(node) != nil })
@@ -225,6 +233,7 @@ func (q *Queue) always(reason Reason) bool {
 // mirrors synchronise automatically, and no policy sets ha-promote-on-failure.
 func (q *Queue) LossUnchosen() bool {
 	_, holding := q.HoldsFor()
+	// The queue is Warren's own if it holds an exchange's waiting messages, or if its arguments have ArgMirrored or ArgCopies.
 	if own := holding || markedMirrored(q.Compared) || declaredCopies(q.Compared) > 0; !own || !q.Durable {
 		return false
 	}

@@ -28,7 +28,7 @@ func (s *State) markDeparting(index uint64, c *MarkDeparting) Result {
 	now := *was
 	now.Departing = 0
 	if c.On {
-		now.Departing = index
+		now.Departing = index // the mark is the command's index in the Raft log, which orders the marks
 	}
 	s.putNode(&now)
 	return Result{}

@@ -37,7 +37,7 @@ const (
 	// SessionLimit is the configuration key that limits the queues of sessions, and the Key of its refusal.
 	SessionLimit = "warren.mqtt_session_limit"
 
-	numSetArguments = 150
+	numSetArguments = 150 // the number of the command SetArguments in the Raft log
 )
 
 // IsTable reports whether a name is that of one of MQTT's tables. A table is a queue that keeps the last message for each key and has no
@@ -85,7 +85,7 @@ func withCopies(d policy.Definition, copies int) policy.Definition {
 type SetArguments struct {
 	Queue     uint64     `msgpack:"q"`
 	Arguments []byte     `msgpack:"g"`
-	Compared  []Argument `msgpack:"c"`
+	Compared  []Argument `msgpack:"c"` // the arguments that a redeclaration must match
 	// OnlyLonger makes the command change nothing unless the queue would then expire later. The members of a shared subscription set their
 	// expiries concurrently.
 	OnlyLonger bool `msgpack:"l,omitempty"`

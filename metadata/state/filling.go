@@ -27,7 +27,8 @@ func (q *Queue) WaitsForSyncQueue(m Member) bool {
 // temporary too, but is synchronised before it leaves.
 func (m Member) StandsInTemporarily() bool { return m.Temporary && !m.Holder }
 
-// noteVacancies counts the places that the policy asks for, and that are empty only because nodes are down or drained.
+// noteVacancies counts the places that the policy asks for, and that are empty only because nodes are down or drained. Queues that confirm
+// by majority have no vacancies, and none are recorded before the feature flag of version 0.8 is enabled.
 func (s *State) noteVacancies(q *Queue) {
 	if q.Mirrored() && !q.Type.ByMajority() && q.permanentMemberCount() < len(s.nodes.vals) && s.FeatureEnabled(FeatureRelease8) {
 		q.Vacancies = max(q.Vacancies, q.CopiesWanted(s.nodes.vals)-q.permanentMemberCount())
@@ -51,6 +52,7 @@ func (s *State) recordVacancy(q *Queue, m Member) {
 
 // reviewFilling decides which members of q, an unpublished clone, are owed the backlog. before are the members before placement has changed them.
 func (s *State) reviewFilling(q *Queue, before []Member) {
+	// Each member that has just become permanent takes one vacancy, and is then owed the backlog.
 	for i, m := range q.Members {
 		seated := func(o Member) bool { return o.Node == m.Node && !o.Temporary }
 		if q.Vacancies > 0 && !m.Temporary && !slices.ContainsFunc(before, seated) {
@@ -58,6 +60,7 @@ func (s *State) reviewFilling(q *Queue, before []Member) {
 			q.Vacancies--
 		}
 	}
+	// Vacancies that the policy no longer asks for are dropped.
 	if rule := q.rule(); rule.Mode == placement.ModeExactly {
 		q.Vacancies = min(q.Vacancies, max(0, rule.Count-q.permanentMemberCount()))
 	} else if !q.Mirrored() {
@@ -66,6 +69,7 @@ func (s *State) reviewFilling(q *Queue, before []Member) {
 	if !s.confirmsAlone(q) {
 		return
 	}
+	// The master confirms on a single disk, so all permanent members and all empty places are owed the backlog.
 	s.noteVacancies(q)
 	for i, m := range q.Members {
 		q.Members[i].Filled = m.Filled || !m.Temporary

@@ -12,6 +12,7 @@ const (
 
 const numRaiseFloor = 73
 
+// floorFeatures are all supported flags except that of the one release after FloorRelease.
 var floorFeatures = slices.DeleteFunc(SupportedFeatures(), func(name string) bool { return name == FeatureRelease8 })
 
 // FloorFeatures returns the flags of FloorRelease, sorted.

@@ -20,7 +20,8 @@ const HistoryExchange = "x-recent-history"
 const (
 	historyPrefix = "amq.history."
 	holdingPrefix = "amq.delayed."
-	// ArgHolding is the argument that marks a holding queue and names its exchange. Only declare.HoldingQueue puts it into Queue.Compared.
+	// ArgHolding is the argument that marks a holding queue and names its exchange. Only declare.HoldingQueue puts it into Queue.Compared,
+	// the arguments with which later declarations are compared.
 	ArgHolding = "x-warren-holds-for"
 )
 
@@ -86,12 +87,12 @@ func (s *State) isLiveHoldingQueue(q *Queue) bool {
 // unbindHoldingExchanges removes the bindings from exchanges with holding queues to a queue that is lost, before that queue is deleted. An auto-delete
 // exchange then survives with its waiting messages, which the operator needs after restoring the queue.
 func (s *State) unbindHoldingExchanges(lost *Queue) {
-	if !s.sparesHoldingSources() {
+	if !s.sparesHoldingSources() { // a feature flag enables this rule
 		return
 	}
 	for _, b := range largeUnder(&s.bindingsTo, key(lost.Vhost, string(KindQueue), lost.Name)) {
 		if x, ok := s.Exchange(b.Vhost, b.Source); ok && OwnQueue(x.Name, x.Type) != "" {
-			s.dropBindingAlone(b)
+			s.dropBindingAlone(b) // does not delete an auto-delete source
 		}
 	}
 }

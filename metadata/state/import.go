@@ -6,6 +6,10 @@ import (
 	"warren/metadata/policy"
 )
 
+// An import runs in two steps. Before it is proposed, Prepare computes which policies match each queue and exchange, its matches
+// (gatherImport, completeImport). Each node then applies the import with those matches (importAll), and refuses it if the versions of a
+// virtual host show that they are out of date.
+
 // numImport is the number of Import; see command.go.
 const numImport = 81
 
@@ -148,7 +152,7 @@ func (s *State) importOne(index uint64, cmd Command) Result {
 		now.PolicyVersion = s.policyVersion(c.Vhost)
 		r := s.declareQueue(index, &now)
 		if r.Created {
-			s.lastQueue = r.Queue
+			s.lastQueue = r.Queue // the import's queues share one index; see newQueueID
 		}
 		return r
 	case *DeclareExchange:
@@ -217,6 +221,7 @@ func (p *Preparation) completeImport(c *Import) (Command, error) {
 		if !ok {
 			continue // Apply will refuse the import for the missing virtual host
 		}
+		// The boolean argument of Policies selects the operator policies.
 		one := &Preparation{vhost: v, policies: trial.s.Policies(v.Name, false), operators: trial.s.Policies(v.Name, true), check: p.check}
 		one.byType = trial.s.hasQueueTypes()
 		if all[v.Name], err = one.matcher(); err != nil {

@@ -63,6 +63,8 @@ func (s *State) noteProgress(c *NoteProgress) Result {
 	case p == nil:
 	case present:
 		now.Position = p
+	// An earlier runner may still advance the position in the same stream. Its count of moved messages applies only to the same version of
+	// the parameter.
 	case was.Position != nil && was.Position.Source == p.Source:
 		advanced := *was.Position
 		if p.Next > advanced.Next {
@@ -161,7 +163,8 @@ func markedMirrored(compared []Argument) bool {
 // messages were confirmed to publishers whose own queue, at the destination, may be a quorum queue.
 func (q *Queue) StoresAll() bool { return q.DeclaredType().ByMajority() || markedMirrored(q.Compared) }
 
-// withMirrorsOnAllNodes adds the keys for a mirror on every node to a policy that has no ha-mode.
+// withMirrorsOnAllNodes adds the keys for a mirror on every node to a policy that has no ha-mode. They are the keys that the queue of a
+// delayed exchange gets (holdingQueuePolicy).
 func withMirrorsOnAllNodes(d policy.Definition) policy.Definition {
 	out := append(withoutMirroring(d), holdingQueuePolicy(nil)...)
 	slices.SortFunc(out, func(a, b policy.Entry) int { return strings.Compare(a.Key, b.Key) })

@@ -105,14 +105,14 @@ func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
 	}
 	m := q.member(c.Node)
 	m.State, m.JoinIndex = MemberUp, index
-	q.promote(c.Node, false)
-	q.GivenBack = nil // the disk may have lost or damaged the messages that were given back, and another node may still have them
+	q.promote(c.Node, false) // false: without a loss
+	q.GivenBack = nil        // the disk may have lost or damaged the messages that were given back, and another node may still have them
 }
 
 // continueWithLoss revives a queue that is down with a member that does not vouch for it, and records the loss.
 func (s *State) continueWithLoss(index uint64, q *Queue, node string) {
 	if s.notesLateCopies() && !s.FeatureEnabled(FeatureRelease8) {
-		q.Missed = q.Empty
+		q.Missed = q.Empty // read only by nodes of 0.7.0 and older
 	}
 	m := q.member(node)
 	m.State, m.JoinIndex = MemberUp, index
@@ -124,12 +124,14 @@ func (s *State) continueWithLoss(index uint64, q *Queue, node string) {
 // copies are added only if c says where the queue continues. A copy that has missed an earlier recovery keeps its entry.
 func (q *Queue) recordLateCopies(c *RecoverQueue, release8 bool) {
 	for _, m := range q.Members {
+		// A torn copy has left LastSynchronised, but knows exactly which messages it has lost.
 		vouched := hasPlace(q.LastSynchronised, m.Node) || slices.Contains(q.Torn, m.Node)
 		compared := m.Node == c.Node || slices.Contains(c.Compared, m.Node)
 		if compared || (!vouched && c.Next == 0) {
 			continue
 		}
 		i := slices.IndexFunc(q.Late, func(l LateCopy) bool { return l.Node == m.Node })
+		// The promotion has yet to raise the epoch.
 		late := LateCopy{Node: m.Node, Epoch: q.Epoch + 1, Next: c.Next, Proven: c.Proven, Alone: len(c.Compared) == 0, Behind: !vouched}
 		if i < 0 {
 			q.Late = append(q.Late, late)

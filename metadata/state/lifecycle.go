@@ -125,6 +125,7 @@ func (s *State) forgetNode(index uint64, c *ForgetNode) Result {
 	}
 	s.changes = append(s.changes, Change{Kind: NodeForgotten, OldNode: n})
 	for _, was := range largeAll(&s.queues) {
+		// The deletion of an earlier queue in this loop may have deleted a holding queue too.
 		if !s.wentAlong(was) {
 			s.forgetInQueue(index, was, c.Node)
 		}
@@ -143,8 +144,8 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 	q.Members = slices.DeleteFunc(q.Members, func(m Member) bool { return m.Node == node })
 	q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p Place) bool { return p.Node == node })
 	forgotten, _ := was.Member(node)
-	s.recordVacancy(q, forgotten)
-	q.promoteTornToVoucher()
+	s.recordVacancy(q, forgotten) // a successor may be owed the backlog
+	q.promoteTornToVoucher()      // if no member vouches any more; see torn.go
 	if q.Status == QueueDown && q.member(q.Master) == nil && !s.reviveWithoutMaster(index, q) {
 		nextMaster, ok := q.nextMaster()
 		if !ok {
@@ -154,7 +155,7 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 		}
 		q.Master, q.MasterForgotten = nextMaster, s.notesForgottenMaster()
 	}
-	if len(q.Empty) > 0 { // the queue may have been waiting for the forgotten node
+	if len(q.Empty) > 0 { // members have returned without messages, and the queue may have waited for the forgotten node
 		s.reviveUnvouched(index, q)
 	}
 	s.assign(q)
@@ -175,6 +176,7 @@ func (s *State) reassignQueue(index uint64, was *Queue) {
 // one that the policy allows with a loss. It returns false if the queue stays down.
 func (s *State) reviveWithoutMaster(index uint64, q *Queue) bool {
 	for _, p := range q.LastSynchronised {
+		// In a queue that is down, a joining member is one whose node is up.
 		if m := q.member(p.Node); m != nil && m.State == MemberJoining && q.Vouches(p.Node) {
 			s.continueFromDisk(index, q, &RecoverQueue{Node: m.Node})
 			return true

@@ -48,7 +48,8 @@ func (q *Queue) MinCopies() int {
 	return 1
 }
 
-// WantedMembers is how many members a quorum queue or stream is to have.
+// WantedMembers is how many members a quorum queue or stream is to have. A size of maxGroupSize stands for a member on every node that can
+// carry queues.
 func (q *Queue) WantedMembers(s *State) int {
 	if n := q.rule().Count; n < maxGroupSize {
 		return n
@@ -96,6 +97,7 @@ func (s *State) dataNodeCount() (n int) {
 // remain a majority. So publishers never wait because a group grows.
 func (q *Queue) admitVoters() {
 	if q.Type.ByMajority() {
+		// n synchronised members are a majority of at most 2n-1 voters. The rule's Count is the size of the group.
 		q.Voters = max(q.Voters, min(q.rule().Count, q.permanentMemberCount(), 2*countSynchronised(q)-1))
 	}
 }
@@ -107,9 +109,9 @@ func (s *State) limitVoters(q *Queue) {
 	}
 }
 
-// updateReserve updates q.Reserve; was is the record before the change. While a queue has too few copies to confirm, a synchronised member that leaves
-// its view misses nothing that is confirmed, so it can continue the queue if the other copies are lost. The reserve ends when the queue can confirm
-// again, or has continued with a loss.
+// updateReserve updates q.Reserve; was is the record before the change, and damaged names the nodes that have reported incomplete copies.
+// While a queue has too few copies to confirm, a synchronised member that leaves its view misses nothing that is confirmed, so it can
+// continue the queue if the other copies are lost. The reserve ends when the queue can confirm again, or has continued with a loss.
 func (s *State) updateReserve(q, was *Queue, damaged []string) {
 	classicWithMinimum := !q.Type.ByMajority() && q.Durable && q.MinCopies() > 1 && s.classicQueuesKeepReserve()
 	keeps := q.Type.ByMajority() || classicWithMinimum
@@ -176,7 +178,7 @@ func (s *State) addMember(index uint64, c *AddMember) Result {
 	}
 	q.Members = append(q.Members, Member{Node: c.Node, Incarnation: n.Incarnation, State: MemberJoining})
 	q.GroupSize = max(q.GroupSize, q.permanentMemberCount())
-	q.setEffective(q.Effective)
+	q.setEffective(q.Effective) // rewrites the mirroring keys of the effective policy for the new GroupSize
 	s.publish(index, q)
 	r.Created = true
 	return r

@@ -7,6 +7,10 @@ import (
 	"warren/metadata/placement"
 )
 
+// This file applies the commands that change a queue's master and mirrors; command.go describes each. A handler changes a clone of the
+// queue's record. assign then adds and drops members as the policy asks, and publish stores the clone and raises the view version if the
+// view has changed. putQueue only stores the clone.
+
 // cloneQueueByID returns a clone of the queue that a command is about, which the caller may change, and the result for success. If there is no such queue,
 // it returns the refusal and false.
 func (s *State) cloneQueueByID(id uint64) (*Queue, Result, bool) {
@@ -82,13 +86,16 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 	}
 	damaged := []string{c.Node}
 	switch {
-	case c.Unwritten:
+	case c.Unwritten: // the copy was never written to disk
 		return s.noteUnwritten(index, q, *m)
+	// UnlessLast says that the copy could continue without the messages that its disk has lost. The report is then refused if no other copy
+	// is a better choice.
 	case q.Status == QueueDown && c.UnlessLast && q.Vouches(c.Node) && q.OthersUnwritten(c.Node):
 		return staleForQueue(q, "%s has the last synchronised copy", c.Node)
 	case q.Status == QueueDown:
+		// A torn copy is one that vouched and could continue as the last copy. One torn copy vouches again if no other member does.
 		q.noteTorn(c)
-		if c.Written {
+		if c.Written { // this copy has messages, so the copies that were never written are incomplete
 			damaged = append(damaged, q.noteWritten()...)
 		}
 		q.forgetVoucher(c.Node)
@@ -127,6 +134,8 @@ func (s *State) rechooseMaster(q *Queue, m *Member) {
 			return
 		}
 	}
+	// always reports whether the policy lets an unsynchronised member be promoted. If the queue goes down instead, no member vouches for
+	// it.
 	s.promoteSuccessor(q, q.always(ReasonFailure), func() []Place { return nil })
 	if old := q.member(node); q.Status == QueueRunning && q.Master != node {
 		old.State = MemberJoining
@@ -216,7 +225,7 @@ func (s *State) transferMaster(index uint64, c *TransferMaster) Result {
 	case m == nil || m.State != MemberUp || !m.Synchronised || c.To == q.Master:
 		return staleForQueue(q, "%s is not a synchronised mirror", c.To)
 	}
-	q.promote(c.To, false)
+	q.promote(c.To, false) // false: without a loss
 	s.assign(q)
 	s.publish(index, q)
 	return r
@@ -231,7 +240,7 @@ func (s *State) keepMaster(c *KeepMaster) Result {
 	if q.Status != QueueRunning || q.Master != c.Node || q.Epoch+1 != c.Epoch {
 		return staleForQueue(q, "its master is %s in epoch %d", q.Master, q.Epoch)
 	}
-	q.promote(c.Node, false)
+	q.promote(c.Node, false) // false: without a loss
 	s.putQueue(q)
 	return r
 }

@@ -7,6 +7,9 @@ import (
 	"warren/metadata/placement"
 )
 
+// This file applies NodeUp and NodesDown, and works out their effects on every queue. Each change is made on a clone of the queue's record.
+// assign then adds and drops members as the policy asks, and publish stores the clone.
+
 // nodeUp records a new incarnation (life) of a node, after declaring the previous one down if it still counts as up. The node's copies
 // begin to rejoin their queues, and queues that are down may be revived.
 func (s *State) nodeUp(index uint64, c *NodeUp) Result {
@@ -21,7 +24,7 @@ func (s *State) nodeUp(index uint64, c *NodeUp) Result {
 		return Result{Err: &Error{Code: CodeFeature, Kind: KindFeature, Name: lacking,
 			Detail: "enabled in this cluster, but not supported by node " + c.Node + " (version " + c.Versions.Software + ")"}}
 	}
-	var replaced uint64
+	var replaced uint64 // the previous incarnation, if it may still be running
 	if known && s.mayStillRun(old, c.Before) {
 		replaced = old.Incarnation
 	}
@@ -44,7 +47,7 @@ func (s *State) nodeUp(index uint64, c *NodeUp) Result {
 			s.publish(index, q)
 		}
 	}
-	s.reassignRunners(index)
+	s.reassignRunners(index) // finds nodes for the runtime parameters' jobs that have none
 	return Result{}
 }
 
@@ -89,7 +92,7 @@ func (s *State) markNodesDown(index uint64, down []DownNode) {
 	}
 	s.expectChanges(s.queues.size)
 	for _, q := range largeAll(&s.queues) {
-		if !s.wentAlong(q) {
+		if !s.wentAlong(q) { // skips a holding queue that this loop has already deleted with its exchange
 			s.applyNodesDownToQueue(index, q, down)
 		}
 	}
@@ -113,7 +116,9 @@ func (s *State) applyNodesDownToQueue(index uint64, was *Queue, down []DownNode)
 	for _, m := range q.Members {
 		d := findDownNode(down, m.Node, m.Incarnation)
 		if d != nil && m.State != MemberAway {
-			// With FeatureRelease8, a stand-in that was in the view may have the only second copy of confirmed messages.
+			// unfilled is a stand-in that has not got the backlog, and so loses its place. With FeatureRelease8 it keeps its place, because
+			// a stand-in that was in the view may have the only second copy of confirmed messages. A JoinIndex of 0 means that a member was
+			// never in the view.
 			unfilled := m.Replaces != "" && !m.Synchronised && !m.Filled && !s.FeatureEnabled(FeatureRelease8)
 			if m.Node == q.Master && q.Status == QueueRunning {
 				masterGone = d
@@ -127,6 +132,8 @@ func (s *State) applyNodesDownToQueue(index uint64, was *Queue, down []DownNode)
 	}
 	q.Members = kept
 	if masterGone != nil {
+		// always says that an unsynchronised mirror may be promoted, with a loss. Even then, the promotion is deferred if the node of a
+		// complete copy is up, or still answers.
 		always := q.always(masterGone.Reason) && !s.awaitsFailedMaster(q, masterGone.Reason)
 		deferred := always && s.deferPromotion(q, was, down)
 		s.promoteSuccessor(q, always && !deferred, was.vouching)
@@ -197,6 +204,7 @@ func (s *State) forgetFormerVouchers(q *Queue) {
 // reviveUnvouched revives a queue that is down and for which no member vouches any more, if its policy accepts a loss. Of the members whose nodes
 // are up, the one that was in the view last continues with what it has, and among equals the oldest. A member that is known to be empty continues only if no other member, up or away, may have messages.
 func (s *State) reviveUnvouched(index uint64, q *Queue) {
+	// Awaited names the nodes that are away and may have messages, while all copies on running nodes are empty.
 	if q.Status != QueueDown || len(q.LastSynchronised) > 0 || !q.always(ReasonFailure) || len(q.Awaited()) > 0 {
 		return
 	}

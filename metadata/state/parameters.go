@@ -112,6 +112,7 @@ func (s *State) setParameter(index uint64, c *SetParameter) Result {
 	if existed {
 		now = *was
 	}
+	// A new job that declares queues at other brokers gets a tagged site if the cluster's name alone may not be unique; see OwnSite.
 	declaresQueues := c.Component == "shovel" || c.Component == "federation-upstream"
 	tagsSites := s.keepsSites() && s.FeatureEnabled(FeatureRelease8)
 	if !existed && declaresQueues && tagsSites && s.OwnSite() != s.clusterName {
@@ -128,7 +129,7 @@ func (s *State) setParameter(index uint64, c *SetParameter) Result {
 	}
 	now.Position = cmp.Or(c.Position, now.Position)
 	if now.Runner == (Place{}) {
-		s.chooseRunner(index, &now, false)
+		s.chooseRunner(index, &now, false) // false: no earlier runner is in doubt
 	}
 	s.putParameter(&now)
 	return Result{Created: !existed}
@@ -201,6 +202,8 @@ func (s *State) reassignRunners(index uint64) {
 			continue
 		}
 		now := *was
+		// The previous runner has certainly ended if its node is fenced or has restarted. A restart proves nothing if the new incarnation
+		// has superseded the runner while that may still be running (Replaced).
 		restarted := known && n.Incarnation > was.Runner.Incarnation && n.Replaced != was.Runner.Incarnation
 		ended := was.Runner.Node == "" || (known && n.Fenced) || restarted
 		if s.runnerCrashed(was) && s.countsCrashes() {

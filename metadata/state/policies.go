@@ -6,6 +6,9 @@ import (
 	"warren/metadata/policy"
 )
 
+// This file applies the commands that set and clear policies. A Match names the policy and the operator policy that apply to a queue or an
+// exchange, and the effective policy is their merged definition. A command's Plan lists only the objects whose match changes.
+
 // setPolicy stores a policy, and applies the matches that the leader has computed beforehand (the command's Plan).
 func (s *State) setPolicy(index uint64, c *SetPolicy) Result {
 	p := c.Policy

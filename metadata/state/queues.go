@@ -35,6 +35,7 @@ func (s *State) declareQueue(index uint64, c *DeclareQueue) Result {
 		q.Voters = min(q.GroupSize, s.dataNodeCount()) // nodes that are down count: a confirm must not rest on fewer disks because of them
 	}
 	q.setEffective(effective)
+	// Only a queue that is restored from a backup brings a group size, sources and former declarations.
 	s.restoreGroupSize(q, c.GroupSize)
 	s.restoreSources(q, c.Sources)
 	s.restoreFormer(index, q, c.Former)
@@ -46,7 +47,7 @@ func (s *State) declareQueue(index uint64, c *DeclareQueue) Result {
 		return Result{Err: err}
 	}
 	q.admitVoters()
-	if q.ID > index {
+	if q.ID > index { // an import creates several queues at one index, so IDs can run ahead of it
 		s.lastQueue = q.ID
 	}
 	s.objectCreated(index, v)

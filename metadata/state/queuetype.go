@@ -117,20 +117,20 @@ func (q *Queue) setEffective(d policy.Definition) {
 	switch size := declaredSize(q.Compared); {
 	case q.IsTable(): // a catch-all policy must not reduce the copies of an MQTT table, which all sessions need
 		q.Effective = holdingQueuePolicy(nil)
-	case holding:
+	case holding: // an exchange's internal queue, in which its messages wait
 		q.Effective = holdingQueuePolicy(d)
 	case q.Type.ByMajority():
 		if n, ok := d.Int("initial-cluster-size"); ok && n > 0 && len(q.Members) == 0 { // the queue is being declared
 			q.GroupSize = int(min(n, maxGroupSize))
-			q.Voters = min(q.Voters, q.GroupSize)
+			q.Voters = min(q.Voters, q.GroupSize) // a confirm needs a majority of Voters members
 		}
 		target, _ := d.Int("target-group-size")
 		q.Effective = withQuorumMirroring(withoutMirroring(d), max(q.GroupSize, int(min(target, maxGroupSize))))
 	case size > 0 && !mirrored: // before FeatureQueueTypes
 		q.Effective = withQuorumMirroring(d, size)
-	case markedMirrored(q.Compared) && !mirrored:
+	case markedMirrored(q.Compared) && !mirrored: // the queue has the argument ArgMirrored
 		q.Effective = withMirrorsOnAllNodes(d)
-	case declaredCopies(q.Compared) > 0 && !mirrored:
+	case declaredCopies(q.Compared) > 0 && !mirrored: // the argument ArgCopies asks for a number of copies
 		q.Effective = withCopies(d, declaredCopies(q.Compared))
 	default:
 		q.Effective = d
@@ -153,7 +153,8 @@ func withQuorumMirroring(d policy.Definition, size int) policy.Definition {
 	return out
 }
 
-// checkPlansCurrent refuses plans that do not cover every virtual host as it is now.
+// checkPlansCurrent refuses plans that do not cover every virtual host as it is now. The plans are those with which FeatureQueueTypes is
+// enabled: each says which policies match the objects of one virtual host.
 func (s *State) checkPlansCurrent(plans []VhostPlan) (Result, bool) {
 	if len(plans) != len(largeAll(&s.vhosts)) {
 		return stale(KindFeature, "", FeatureQueueTypes, "%d virtual hosts were matched, and there are %d", len(plans), len(largeAll(&s.vhosts))), false

@@ -35,7 +35,7 @@ func OnlyAdds(cmd Command) bool {
 	case *DropMirror, *NoteProgress:
 		return true
 	case *Batch:
-		return c.Urgent
+		return c.Urgent // all parts of such a batch are urgent commands
 	}
 	return false
 }

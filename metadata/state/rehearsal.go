@@ -16,7 +16,7 @@ func NewRehearsal(nodes []*Node, features []string, queues []*Queue) *Rehearsal 
 	s.expectChanges(len(queues))
 	for _, q := range queues {
 		s.putQueue(q)
-		s.index = max(s.index, q.ViewVersion)
+		s.index = max(s.index, q.ViewVersion) // view versions are Raft indexes, and must keep growing
 	}
 	return &Rehearsal{s}
 }
@@ -92,6 +92,7 @@ func (r *Rehearsal) Recover(self string, hasCopies bool) {
 	up.Versions.Features = s.features
 	s.nodeUp(r.nextIndex(), up)
 	for _, was := range largeAll(&s.queues) {
+		// On a different disk, self vouches for no queue, and no reserve is left.
 		if !hasCopies {
 			q := was.clone()
 			q.forgetVoucher(self)

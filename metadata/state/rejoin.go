@@ -12,6 +12,8 @@ func (s *State) deferPromotion(q, was *Queue, down []DownNode) (deferred bool) {
 	if !q.Durable || countSynchronised(q) > 0 || !s.defersPromotions() {
 		return false
 	}
+	// returns reports whether the node of a complete copy is up, or still answers. The complete copies are those that vouched before the
+	// failure, and the reserve.
 	returns := func(complete Place) bool {
 		m := q.member(complete.Node)
 		if m == nil {
@@ -33,6 +35,8 @@ func (s *State) deferPromotion(q, was *Queue, down []DownNode) (deferred bool) {
 // none, or if a complete copy is back.
 func (q *Queue) Fallback() string {
 	for _, node := range q.Fallbacks {
+		// A joining member's node is up. always says that the policy still allows a promotion with a loss, and hasCandidate that a complete
+		// copy is back.
 		if m := q.member(node); m != nil && m.State == MemberJoining && q.always(ReasonFailure) && !q.hasCandidate() {
 			return node
 		}

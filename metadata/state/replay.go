@@ -60,6 +60,7 @@ func (s *State) replayHistory(c *ReplayHistory) Result {
 		}
 		return Result{}
 	}
+	// An existing binding that is owed nothing needs no replay.
 	if r := s.bind(&Bind{Binding: c.Binding, Owner: c.Owner}); r.Err != nil || !r.Created && !unfinished {
 		return r
 	}

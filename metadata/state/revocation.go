@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// This file has two aids to access control. It records the exchanges whose messages the queue of a shovel or a federation link may hold,
+// and it recognises the commands that may take access away from a user.
+
 // These prefixes begin the names of buffers: the queues in which the messages of an exchange wait for a shovel or a federation link.
 const (
 	ShovelBuffer     = "shovel: "
@@ -71,7 +74,7 @@ func (s *State) MayRevoke(cmd Command) bool {
 		was, ok := s.Permission(c.Permission.User, c.Permission.Vhost)
 		return ok && *was != c.Permission
 	case *SetTopicPermission:
-		_, ok := s.Permission(c.Permission.User, c.Permission.Vhost)
+		_, ok := s.Permission(c.Permission.User, c.Permission.Vhost) // a topic permission can narrow the user's access to the virtual host
 		return ok
 	case *Import:
 		cmds, err := c.decode()

@@ -26,9 +26,9 @@ type snapshot struct {
 	Exchanges   []*Exchange   `msgpack:"exchanges"`
 	Bindings    []*Binding    `msgpack:"bindings"`
 	Policies    []*Policy     `msgpack:"policies"`
-	Operators   []*Policy     `msgpack:"operators"`
+	Operators   []*Policy     `msgpack:"operators"` // the operator policies
 	Queues      []*Queue      `msgpack:"queues"`
-	Sessions    []session     `msgpack:"sessions"`
+	Sessions    []session     `msgpack:"sessions"` // results of requests, kept for their retries
 	// The fields below are omitted when empty, which gives the bytes that an older version wrote.
 	Topics      []*TopicPermission `msgpack:"topics,omitempty"`
 	VhostLimits []*Limits          `msgpack:"vhost_limits,omitempty"`
@@ -36,10 +36,10 @@ type snapshot struct {
 	Globals     []*Global          `msgpack:"globals,omitempty"`
 	Features    []string           `msgpack:"features,omitempty"`
 	Parameters  []*Parameter       `msgpack:"parameters,omitempty"`
-	LastQueue   uint64             `msgpack:"last_queue,omitempty"`
-	Forgotten   uint64             `msgpack:"forgotten,omitempty"`
-	Replays     []*replay          `msgpack:"replays,omitempty"`
-	Expired     []uint64           `msgpack:"expired,omitempty"`
+	LastQueue   uint64             `msgpack:"last_queue,omitempty"` // newest queue ID that is not a Raft index
+	Forgotten   uint64             `msgpack:"forgotten,omitempty"`  // see ForgottenIncarnation
+	Replays     []*replay          `msgpack:"replays,omitempty"`    // bindings that are still owed their history
+	Expired     []uint64           `msgpack:"expired,omitempty"`    // see ExpiredQueues
 	Calendar    clock.Calendar     `msgpack:"calendar,omitempty"`
 }
 

@@ -86,6 +86,8 @@ func (s *State) replaceMirror(index uint64, c *ReplaceMirror) Result {
 	if !q.NeedsReplacement(away) || (release8 && q.HasAllCopiesUp()) {
 		return staleForQueue(q, "%s is not away without a stand-in", c.Node)
 	}
+	// If the absent member was to be filled with the backlog automatically (Filled), so is its stand-in. That rule needs the feature flag
+	// of version 0.8.
 	filled := away.Filled && release8
 	if m := q.firstTemporaryMemberUp(); m != nil {
 		m.Temporary, m.Replaces, m.Filled = false, c.Node, m.Filled || filled

@@ -18,11 +18,11 @@ type State struct {
 	permissions largeTable[string, *Permission] // vhost, user
 	exchanges   largeTable[string, *Exchange]   // vhost, name
 	bindings    largeTable[string, *Binding]    // vhost, source, kind, destination, routing key, arguments
-	replays     table[string, *replay]          // keyed like bindings
+	replays     table[string, *replay]          // bindings that are still owed their history; keyed like bindings
 	policies    table[string, *Policy]          // vhost, name
-	operators   table[string, *Policy]          // vhost, name
+	operators   table[string, *Policy]          // operator policies: vhost, name
 	queues      largeTable[uint64, *Queue]
-	sessions    table[uint64, *session]
+	sessions    table[uint64, *session]         // the remembered results of each proposing process
 	topics      table[string, *TopicPermission] // vhost, user, exchange
 	vhostLimits table[string, *Limits]
 	userLimits  table[string, *Limits]
@@ -42,7 +42,7 @@ type State struct {
 
 	sessionQueues int // see IsSessionQueue
 
-	changes            []Change
+	changes            []Change       // what the command in progress has changed; Apply returns it
 	changeIndexByQueue map[uint64]int // queue ID → its position in changes; never iterated
 }
 
@@ -204,7 +204,7 @@ func (s *State) dropBinding(b *Binding) {
 
 // dropBindingAlone removes a binding, and leaves its source exchange in place.
 func (s *State) dropBindingAlone(b *Binding) {
-	s.noteSource(b)
+	s.noteSource(b) // the queue of a shovel or link remembers the exchange, whose messages it may still hold
 	largeDel(&s.bindings, bindingKey(b))
 	tableDel(&s.replays, bindingKey(b))
 	largeDel(&s.bindingsTo, bindingToKey(b))

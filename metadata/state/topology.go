@@ -2,6 +2,9 @@ package state
 
 import "fmt"
 
+// This file applies the commands for a new cluster, and for virtual hosts, users, permissions, exchanges and bindings; command.go describes
+// each. index is the command's index in the Raft log. largeGet, largePut and largeDel access the state's ordered maps.
+
 // initCluster gives a new cluster its ID, name and feature flags, and creates its first virtual host and user unless the command asks for
 // none.
 func (s *State) initCluster(index uint64, c *InitCluster) Result {
@@ -232,7 +235,7 @@ func (s *State) unbind(c *Unbind) Result {
 		return r
 	}
 	if b, ok := largeGet(&s.bindings, bindingKey(&c.Binding)); ok {
-		if c.Foreign {
+		if c.Foreign { // if this is an MQTT subscription, its client did not ask for the removal
 			s.noteRemovedSubscription(b)
 		}
 		s.dropBinding(b)

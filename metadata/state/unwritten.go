@@ -49,8 +49,9 @@ func (q *Queue) noteWritten() (withdrawn []string) {
 	return withdrawn
 }
 
-// noteEmpty updates q.Empty for the nodes in withdrawn, which have just stopped vouching. The first of them has sent the report, and counts as empty
-// unless the report says Written. The others were never written.
+// noteEmpty updates q.Empty, the members that have returned without any message, for the nodes in withdrawn, which have just stopped
+// vouching. The first of them has sent the report, and counts as empty unless the report says Written. The others were never written.
+// Nothing is recorded until the feature flags for q.Empty are enabled.
 func (s *State) noteEmpty(q *Queue, report *MirrorUnsynchronised, withdrawn []string) {
 	if !s.notesEmptyCopies() {
 		return
@@ -67,8 +68,9 @@ func (s *State) noteEmpty(q *Queue, report *MirrorUnsynchronised, withdrawn []st
 func (q *Queue) Awaited() (nodes []string) {
 	for _, m := range q.Members {
 		switch {
+		// No copy is known to be empty, or m never joined, or m is empty.
 		case len(q.Empty) == 0 || m.JoinIndex == 0 || slices.Contains(q.Empty, m.Node):
-		case m.State != MemberAway:
+		case m.State != MemberAway: // a copy on a running node may have messages
 			return nil
 		default:
 			nodes = append(nodes, m.Node)

@@ -78,6 +78,7 @@ func endOfLiteral[T ~string | ~[]byte](text T, start int) int {
 	return len(text)
 }
 
+// overflows reports whether a JSON number is beyond the range of a double. A text shorter than "1e309" cannot be, and is not parsed.
 func overflows[T ~string | ~[]byte](number T) bool {
 	if len(number) < len("1e309") {
 		return false

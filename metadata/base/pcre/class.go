@@ -4,6 +4,7 @@ import "strings"
 
 // class translates a character class. The opening bracket has been read.
 func (p *parser) class(o options) piece {
+	// [[:<:]] and [[:>:]] are not classes, but match at the beginning and the end of a word.
 	switch {
 	case p.accept("[:<:]]"):
 		return assertion(`\b(?=\w)`)
@@ -13,6 +14,7 @@ func (p *parser) class(o options) piece {
 	if _, ok := p.posixName(p.at - 1); ok {
 		p.failAt("POSIX named classes are supported only within a class", p.at-1)
 	}
+	// A stray \E and an empty \Q\E are skipped, so that a ^ after them still negates the class.
 	for p.accept(`\E`) || p.accept(`\Q\E`) {
 	}
 	negate := p.accept("^")
@@ -24,6 +26,7 @@ func (p *parser) class(o options) piece {
 			p.fail("missing terminating ] for character class")
 			return piece{}
 		}
+		// A bracket that comes first, or is quoted by \Q and \E, is an ordinary character.
 		if !first && !p.quoted && p.accept("]") {
 			break
 		}
@@ -57,7 +60,7 @@ func (p *parser) classItem(s *byteSet, o options) {
 		for p.skipQuoteMarks() {
 		}
 		if !p.hasMore() || !p.quoted && p.lookingAt("]") {
-			p.at, p.quoted = hyphen, false
+			p.at, p.quoted = hyphen, false // a final hyphen is no range; it is read again as a character
 		} else {
 			to, _, isSet = p.classMember(o)
 			if isSet {
@@ -90,7 +93,7 @@ func (p *parser) classMember(o options) (c byte, s byteSet, isSet bool) {
 	}
 	switch {
 	case p.accept("b"):
-		return '\b', s, false
+		return '\b', s, false // within a class, \b is a backspace
 	case p.lookingAt("N"):
 		p.fail(`\N is not supported in a class`)
 	}

@@ -26,7 +26,7 @@ func (p *parser) escape(o options) piece {
 		return assertion(`\A`)
 	case "K": // it changes only where a match is said to begin
 		return piece{}
-	case "N":
+	case "N": // any character but a newline; a brace may only begin a quantifier
 		from := p.at
 		if _, _, repeated := p.quantifier(); !repeated && p.lookingAt("{") {
 			p.failAt(unsupportedEscapeText, from-1)
@@ -34,10 +34,10 @@ func (p *parser) escape(o options) piece {
 		if p.err == nil {
 			p.at = from
 		}
-		return piece{".", 1, true}
-	case "C":
+		return piece{".", 1, true} // one character long, and repeatable
+	case "C": // any byte
 		return oneOf(byteSet{}.negated())
-	case "R":
+	case "R": // any line break
 		return piece{`(?>\r\n|` + setOf(escapeClasses['v']).String() + ")", variableLength, true}
 	case "X":
 		return p.unsupported(`\X`)
@@ -52,7 +52,7 @@ func (p *parser) escapedSet() (s byteSet, ok bool) {
 	if letter == "" {
 		return s, false
 	}
-	lower, negate := letter[0]|0x20, letter[0] < 'a'
+	lower, negate := letter[0]|0x20, letter[0] < 'a' // a capital letter negates the class
 	s = setOf(escapeClasses[lower])
 	if lower == 'p' {
 		var name string
@@ -106,6 +106,7 @@ func (p *parser) backreference() (number int, ok bool) {
 	case !p.lookingAt("0"):
 		text := p.acceptRun(digits, len(p.text))
 		number, _ = strconv.Atoi(text)
+		// As in PCRE, a number below 8 is always a reference, and a larger one only if so many groups have begun.
 		if text != "" && (number < 8 || number <= p.groups) {
 			return number, true
 		}
@@ -147,6 +148,7 @@ func (p *parser) escapedCharacter() byte {
 	return c
 }
 
+// bracedCode reads the digits and the closing brace of \x{…} or \o{…}. malformed is the error's text.
 func (p *parser) bracedCode(chars string, base int, malformed string) byte {
 	text := p.acceptRun(chars, len(p.text))
 	if text == "" || !p.accept("}") {
@@ -155,6 +157,7 @@ func (p *parser) bracedCode(chars string, base int, malformed string) byte {
 	return p.code(text, base, `character value in \x{} or \o{} is too large`)
 }
 
+// code converts digits to a byte, and fails with the text tooLarge if the value exceeds 255.
 func (p *parser) code(text string, base int, tooLarge string) byte {
 	n, err := strconv.ParseUint(text, base, 8)
 	if err != nil {

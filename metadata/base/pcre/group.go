@@ -13,6 +13,7 @@ const (
 
 // group translates a group. The opening parenthesis has been read.
 func (p *parser) group(o *options) piece {
+	// A verb is "(*" followed by a letter or a colon. The slice leaves out the digits and the underscore.
 	if p.lookingAt("*") && p.at+1 < len(p.text) && strings.IndexByte(nameCharacters[len(digits)+1:]+":", p.text[p.at+1]) >= 0 {
 		return p.unsupported("(*VERB)")
 	}
@@ -84,13 +85,15 @@ func (p *parser) capture(name string, o options) piece {
 func (p *parser) lookaround(kind string, o options) piece {
 	groups := p.groups
 	branches := p.body(o)
+	// lastFrames estimates the stack that matching the last item needs. A positive lookaround with capturing groups keeps its frames on
+	// that stack.
 	p.lastFrames = p.lastFrames.lookedAround(p.subject, p.groups > groups && !strings.HasSuffix(kind, "!"))
 	for _, b := range branches {
 		if kind[0] == '<' && b.length == variableLength {
 			p.failAt("lookbehind assertion is not fixed length", p.at-1)
 		}
 	}
-	return piece{"(?:" + enclose("(?"+kind, branches).text + ")", 0, true}
+	return piece{"(?:" + enclose("(?"+kind, branches).text + ")", 0, true} // it matches no characters, and a quantifier may follow
 }
 
 // name reads the name of a group, and the character that ends it.
@@ -117,6 +120,7 @@ func (p *parser) needGroup(number int) {
 	}
 }
 
+// reference translates a backreference to a group. The resulting piece has no fixed length, and may be repeated.
 func (p *parser) reference(number int, o options) piece {
 	p.needGroup(number)
 	if o.caseless {
@@ -146,7 +150,7 @@ func (p *parser) conditional(o options) piece {
 	if len(branches) > 2 {
 		p.failAt("conditional group contains more than two branches", p.at-1)
 	}
-	out := enclose(fmt.Sprintf("(?(%d)", number), append(branches, piece{})[:2])
+	out := enclose(fmt.Sprintf("(?(%d)", number), append(branches, piece{})[:2]) // a missing "no" branch becomes an empty one
 	out.length = variableLength
 	return out
 }

@@ -25,7 +25,8 @@ func (s *byteSet) merge(other byteSet) {
 
 func (s byteSet) negated() byteSet { return byteSet{^s[0], ^s[1], ^s[2], ^s[3]} }
 
-// addCaseless adds a range with the other case of its letters.
+// addCaseless adds a range with the other case of its letters. In ISO 8859-1 the two cases differ in the bit 0x20, and 0xf7 is the division
+// sign.
 func (s *byteSet) addCaseless(from, to byte) {
 	s.add(from, to)
 	for c := int(from); c <= int(to); c++ {
@@ -63,6 +64,7 @@ func setOf(ranges string) (s byteSet) {
 	return s
 }
 
+// The character classes from here on are written as setOf reads them: pairs of a first and a last byte, in ISO 8859-1.
 const (
 	upperLetters = "AZ\xc0\xd6\xd8\xde"
 	lowerLetters = "az\xaa\xaa\xb5\xb5\xba\xba\xdf\xf6\xf8\xff"
@@ -81,7 +83,7 @@ var escapeClasses = map[byte]string{
 	'd': posixClasses["digit"], 's': posixClasses["space"], 'w': posixClasses["word"], 'h': "\t\t  \xa0\xa0", 'v': "\n\r\x85\x85",
 }
 
-// property is the set of \p{name}.
+// property is the set of \p{name}. PCRE calls the cased letters L&, and does not accept Go's name for them, LC.
 func property(name string) (s byteSet, ok bool) {
 	table := unicode.Scripts[name]
 	switch {

@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// This file parses a PCRE pattern, and writes the equivalent for regexp2, whose syntax is that of .NET. The parser also estimates the
+// engine's backtracking stack (frames), because the engine has no limit of its own, and refuses a pattern whose estimate is too large.
+
 // PCRE's limits.
 const (
 	maxDepth  = 250
@@ -70,6 +73,7 @@ type piece struct {
 	repeatable bool
 }
 
+// variableLength is the length of a piece that has no fixed length. As the upper bound of a quantifier, it means that there is none.
 const variableLength = -1
 
 func assertion(text string) piece { return piece{text: text} }
@@ -186,7 +190,7 @@ func (p *parser) alternatives(o options) (branches []piece) {
 			branch = branch.followedBy(p.lastFrames)
 			b.WriteString(item.text)
 			length += item.length
-			if item.length == variableLength || length < item.length {
+			if item.length == variableLength || length < item.length { // the second test finds a length that was variable already
 				length = variableLength
 			}
 		}
@@ -199,6 +203,7 @@ func (p *parser) alternatives(o options) (branches []piece) {
 	}
 }
 
+// join combines branches into one alternation, which has a fixed length only if all branches have the same.
 func join(branches []piece) piece {
 	texts, length := make([]string, len(branches)), branches[0].length
 	for i, b := range branches {
@@ -254,7 +259,7 @@ func (p *parser) literal(c byte, o options) piece {
 		var s byteSet
 		s.addCaseless(c, c)
 		return oneOf(s)
-	case c|0x20 >= 'a' && c|0x20 <= 'z':
+	case c|0x20 >= 'a' && c|0x20 <= 'z': // an ASCII letter of either case
 		return piece{string(rune(c)), 1, true}
 	}
 	return piece{fmt.Sprintf(`\x%02x`, c), 1, true}
@@ -315,6 +320,7 @@ func (p *parser) repeat(item piece, o options) piece {
 	if o.extended {
 		p.acceptRun(" \t\n\v\f\r", len(p.text))
 	}
+	// A possessive quantifier (+) becomes an atomic group. A ? makes the quantifier lazy, and (?U) reverses that.
 	if p.accept("+") {
 		out.text = "(?>" + out.text + ")"
 	} else if p.accept("?") != o.ungreedy {

@@ -25,6 +25,7 @@ func (s *Stalls) WithTimeout(ctx context.Context, timeout time.Duration) (contex
 	var timer *time.Timer
 	mu.Lock()
 	defer mu.Unlock()
+	// When the timer fires, it is extended by the stalled time that has accrued since it was last set. granted is the total at that moment.
 	granted := s.total.Load()
 	timer = time.AfterFunc(timeout, func() {
 		mu.Lock()

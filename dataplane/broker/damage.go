@@ -31,6 +31,8 @@ func openStore(cfg raftstore.Config, data *datadir.Dir, log *slog.Logger) (*raft
 	if !errors.As(err, &damage) {
 		return store, err
 	}
+	// Damaged metadata may be set aside if the directory has never been in a cluster (Unused), so that they hold nothing, or if other
+	// members can send them again.
 	if !data.Identity().Unused() && (cfg.Cluster == "" || len(others) == 0) {
 		return nil, fmt.Errorf("%w. No other node has them: restore the data directory from a backup, or move it away to start empty. "+
 			"'warren backup create DIR --from-data DATA_DIRECTORY' saves its messages and definitions for the empty node", err)
@@ -59,6 +61,7 @@ func (inc *incarnation) awaitsCopy(ctx context.Context, q *state.Queue) (awaits 
 	})
 	unsearched := slices.ContainsFunc(q.Members, func(m state.Member) bool { return !m.Synchronised })
 	_, err = inc.node.Masters.Figures(ctx, []*state.Queue{q}, func(_ *state.Queue, f info.Figures) error {
+		// LostPositions is not empty if the master knows of lost messages. Known is false if the master has not answered.
 		awaits = f.LostPositions != "" && (unsearched || f.Syncing) || !f.Known && unsearched
 		return nil
 	})

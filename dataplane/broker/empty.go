@@ -19,6 +19,7 @@ const oldClusterWindow = 1500 * time.Millisecond
 
 // oldClusterWait returns the value for membership's Config.Listen: how long to wait for a call before forming a new cluster.
 func (c Config) oldClusterWait() time.Duration {
+	// An old cluster can connect only if the cookie is older than this start (CookieKnown).
 	if c.CookieKnown && len(c.Peers) == 0 {
 		return oldClusterWindow
 	}

@@ -25,7 +25,8 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 	if reason != nil {
 		text = "the node left the cluster temporarily: " + reason.Error()
 	}
-	// The steps of an orderly stop are skipped once inc.ctx has ended, which can happen during any of them.
+	// The steps of an orderly stop are skipped once inc.ctx has ended, which can happen during any of them, so the test is repeated. A node
+	// whose disk has failed steps down too.
 	if reason == nil && inc.ctx.Err() == nil {
 		inc.logCostOfStop()
 	}
@@ -41,6 +42,7 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 		inc.handOverMasters(context.Background(), inc.queues.HandOverMasters)
 	}
 	inc.stopFollowingMetadata()
+	// The copies get shutDeadline to close. The time in which the disk hangs does not count, unless the node is to stop.
 	ctx, cancel := diskwatch.While(running, shutDeadline, inc.node.meta.Stalled)
 	defer cancel()
 	err := inc.queues.Close(ctx)

@@ -35,10 +35,10 @@ func (l linkEvidence) BetterWithout(nodes []string) bool {
 	l.n.meta.View(func(s *state.State) {
 		c.Nodes, c.Features, c.Queues = s.Nodes(), s.Features(), s.Queues()
 	})
-	frees := false
+	frees := false // some master would move away from the nodes
 	var after []*state.Queue
 	for _, f := range forecast.Of(c, forecast.Fail(nodes...)).Queues {
-		if f.Moves() && f.Loses {
+		if f.Moves() && f.Loses { // an unsynchronised mirror would be promoted
 			return false
 		}
 		frees = frees || f.Moves()

@@ -21,7 +21,8 @@ const callAwaited = "queue.awaited"
 // awaitedTimeout is how long a node has to answer that call, in addition to the round trip.
 const awaitedTimeout = 2 * time.Second
 
-// DeleteUnused implements queuehost.Clients.
+// DeleteUnused implements queuehost.Clients. It deletes a queue that has been unused for its x-expires. It returns queuehost.ErrKept if the
+// queue is protected from deletion, is in use again, or may be awaited by a client.
 func (c queueClients) DeleteUnused(ctx context.Context, q *state.Queue) error {
 	if q.Protected || c.inc.node.mayBeAwaited(ctx, q) {
 		return queuehost.ErrKept

@@ -74,7 +74,7 @@ func (n *Node) yieldLeadership(ctx context.Context, to []string) {
 // enableFloorFlags converts the cluster by enabling the flags of the floor. If every member has run the previous release, it uses the
 // command which that release knows too, so that the operator can still roll back. After a failure, reachFloor tries again.
 func (n *Node) enableFloorFlags(ctx context.Context) {
-	var older bool
+	var older bool // a member's last release lacks a flag of the floor
 	n.meta.View(func(s *state.State) {
 		older = slices.ContainsFunc(state.FloorFeatures(), func(name string) bool {
 			_, unsupported := s.Unsupported(name)
@@ -115,7 +115,7 @@ func (n *Node) memberReleases() (all floor.Members) {
 		}
 		n.meta.View(func(s *state.State) {
 			record, known := s.Node(m.Name)
-			one.BlocksFlags = known && !state.SupportsFloor(record.Versions.Features)
+			one.BlocksFlags = known && !state.SupportsFloor(record.Versions.Features) // the member was last up with a release before the floor
 		})
 		all = append(all, one)
 	}

@@ -54,6 +54,7 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		Stalls:         n.detector.Stalls(),
 		Deaths:         &n.Traffic.Deaths,
 		RetainedLimit:  n.cfg.MQTT.RetainedLimit, RetainedBytes: n.cfg.MQTT.RetainedBytes,
+		// The node is behind if the metadata may have changed without it: while it is paused, or has not caught up since it stalled.
 		WillGrace: n.cfg.MQTT.WillGrace, Behind: func() bool { return n.Paused() != "" || !inc.stall.confirmedUp() },
 		PauseEnded:  func() clock.Even { return clock.Even(n.pauseEnded.Load()) },
 		QueueLimits: n.cfg.Flow.Queue, MirrorLimits: n.cfg.Flow.Mirror, RingLimits: n.cfg.Flow.Ring, Defects: &n.Traffic.Defects,
@@ -283,6 +284,8 @@ func (inc *incarnation) clientsConfig() clients.Config {
 		Devices:  inc.devices,
 		Accounts: n.Accounts, LoopbackUsers: n.cfg.LoopbackUsers, PrivateGuest: n.cfg.PrivateGuest, Go: inc.tasks.Go, Fail: inc.cancel,
 		BlockedVHosts: n.Quotas.Blocked, Sealed: n.Sealed, Stalls: n.detector.Stalls(), LoopbackPassword: n.cfg.LoopbackPassword,
+		// During a memory alarm of this node, its own shovels, federation links and adoptions are not blocked, because only their publishes
+		// free the messages that they hold. A disk alarm blocks them too.
 		SpareJobs: func() bool { return n.shortOfMemory() && n.Alarms.All()&alarms.Disk == 0 },
 	}
 }

@@ -85,7 +85,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	inc.routes.Node, inc.routes.Now = inc.self.Name, n.Time
 	host := inc.hostConfig(again)
 	if n.cfg.Replication.KeepSlowMirrors {
-		host.ReplaceLeader = nil
+		host.ReplaceLeader = nil // without it, no silent or slow mirror is dropped from its ring
 	}
 	inc.queues = queuehost.New(ctx, host)
 	inc.proxies = queueproxy.New(ctx, queueproxy.Config{
@@ -128,7 +128,7 @@ func (inc *incarnation) run(ctx context.Context) error {
 		inc.node.meta.AwaitVote(inc.ctx)
 		inc.voteless.Store(false)
 	})
-	inc.node.Quotas.Recount(ctx)
+	inc.node.Quotas.Recount(ctx) // learns which vhosts are over their quota before clients publish
 	inc.clients.Start()
 	inc.tasks.Go(inc.assignJobs)
 	return inc.wait(ctx)
@@ -146,7 +146,8 @@ func (inc *incarnation) wait(ctx context.Context) error {
 	}
 }
 
-// persistIncarnation notes on the disk that this incarnation is about to be up.
+// persistIncarnation notes on the disk that this incarnation is about to be up, both in the message store and in the data directory's
+// identity.
 func (inc *incarnation) persistIncarnation() error {
 	n := inc.node
 	n.storage.Store().Begin(inc.self.Incarnation, n.data.Identity().Up)
@@ -170,12 +171,15 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	stop := context.AfterFunc(inc.ctx, cancel)
 	defer stop()
 	n := inc.node
+	// An incarnation must not reuse a number that the cluster knows from a previous disk of this node.
 	if n.members.NumberTaken() {
 		return errNumberTaken
 	}
 	if !n.members.MayVote() {
 		inc.tasks.Go(inc.askBeforeVoting)
 	}
+	// The probation lasts until the links to the cluster are steady. reachFloor then catches up with the metadata, and waits until the
+	// cluster is upgraded far enough for this version.
 	n.serveProbation(starting)
 	switch err := inc.reachFloor(starting); {
 	case starting.Err() != nil:
@@ -207,7 +211,7 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	}
 	amqp, amqps := n.listeners.Addresses()
 	n.Accounts.ForgetApprovals() // a node that is down is not told whose logins were ended
-	if n.wasUp.Load() {
+	if n.wasUp.Load() {          // an earlier incarnation of this process may have admitted clients
 		n.Accounts.EndAllLogins()
 	}
 	r, err := n.meta.Propose(starting, &state.NodeUp{
@@ -290,8 +294,9 @@ func (inc *incarnation) catchUp(ctx context.Context) error {
 	}
 }
 
-// askWhyLeaderless asks the other members whether they have their data, and know this node. A call to a machine that is off hangs for many
-// seconds, so the calls are cancelled as soon as a leader answers.
+// askWhyLeaderless asks the other members whether they have their data, and know this node. It returns an error if the cluster has
+// forgotten this node, or was recovered without it. With complain, it also logs the lack of a majority. A call to a machine that is off
+// hangs for many seconds, so the calls are cancelled as soon as a leader answers.
 func (inc *incarnation) askWhyLeaderless(ctx context.Context, complain bool) error {
 	n := inc.node
 	ctx, cancel := context.WithCancel(ctx)
@@ -397,6 +402,7 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 			}
 			inc.clients.PermissionsChanged()
 		case state.BindingAdded:
+			// A buffer is the internal queue of a shovel or federation link. Its consumers must be allowed to read the new source.
 			if c.Binding.Kind == state.KindQueue && state.IsBuffer(c.Binding.Destination) {
 				inc.clients.BufferBound(c.Vhost, c.Binding.Destination)
 			}

@@ -62,10 +62,11 @@ func (n *Node) Ready() bool {
 	return inc.ctx.Err() == nil && n.Paused() == "" && !n.Maintenance.Active() && inc.clients.Started() && !inc.voteless.Load()
 }
 
-// BeganEmpty is membership.Members.BeganEmpty.
+// BeganEmpty reports whether the node was started with a list of peers and without the data of a cluster.
 func (n *Node) BeganEmpty() bool { return n.members.BeganEmpty() }
 
-// AbsentPeers is membership.Members.AbsentPeers.
+// AbsentPeers returns the configured peers that have yet to be started before this empty node can form a cluster; see
+// membership.Members.AbsentPeers.
 func (n *Node) AbsentPeers(ctx context.Context) []string { return n.members.AbsentPeers(ctx) }
 
 // Waiting returns a text for operators that says what keeps a starting node from being up, or "" if no reason is known.

@@ -40,12 +40,14 @@ func (inc *incarnation) assignJobs() {
 	if inc.node.Paused() == "" {
 		inc.node.meta.View(func(s *state.State) { all, ended = inc.assignedJobs(s) })
 	}
-	inc.jobs.Inherit(ended)
+	inc.jobs.Inherit(ended) // cleans up after ended jobs; must precede the start of their successors
 	inc.jobs.Set(all)
 }
 
 // assignedJobs returns the jobs that this node should run, and the ended jobs that it has to clean up after.
 func (inc *incarnation) assignedJobs(s *state.State) (all, ended []bridge.Job) {
+	// Doubt is how long a job's previous node may still be running it after it was declared down: until its lease ends, and the grace after
+	// that.
 	cfg := shovel.Config{
 		Dialer: dialerAfter(inc.node, s.Index()), Cluster: s.ClusterName(), Remove: inc.removeParameter, Doubt: inc.node.cfg.Timing.Lease + jobStopGrace,
 		Find: inc.shovel, View: inc.node.meta.View, Note: inc.noteProgress, Memory: &inc.node.shovelPositions, Clock: inc.node,
@@ -84,7 +86,8 @@ func (inc *incarnation) assignedJobs(s *state.State) (all, ended []bridge.Job) {
 		if p.Component != state.ComponentAdoption {
 			continue
 		}
-		// Shovels and federation links run only in the cluster that is the virtual host's home.
+		// Shovels and federation links run only in the virtual host's home, the cluster that serves its clients (Here: this one), and not
+		// while a move has split the messages between the clusters.
 		if a, err := parameter.ParseAdoption(p.Value); err != nil || !a.Here || a.Split() {
 			away := func(j bridge.Job) bool { return j.Key.VHost == p.Vhost }
 			all, ended = slices.DeleteFunc(all, away), slices.DeleteFunc(ended, away)
@@ -93,7 +96,7 @@ func (inc *incarnation) assignedJobs(s *state.State) (all, ended []bridge.Job) {
 			all = append(all, adopt(inc.node, p).After(p, cfg.Doubt, cfg.Note))
 		}
 	}
-	// Mark the jobs that have to wait for a hold to end; see package protected.
+	// Mark the jobs that have to wait for the end of a hold, which a restore, an adoption or a seal sets; see package protected.
 	held := protected.Read(s)
 	held.Stop(all)
 	held.Stop(ended)

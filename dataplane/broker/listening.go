@@ -52,7 +52,8 @@ func (n *Node) Plugins() (on []string) {
 	return info.WithNeededPlugins(on)
 }
 
-// ClientFiles is clients.Listeners.Files.
+// ClientFiles returns the TLS files of a WebSocket plugin's listeners, or those of ssl_options for any other name. It returns nil if none
+// of these listeners uses TLS.
 func (n *Node) ClientFiles(plugin string) *clienttls.Files { return n.listeners.Files(plugin) }
 
 // CheckFiles runs Check on this node's configuration, to find out whether its next start would succeed. It logs nothing.
@@ -84,6 +85,7 @@ func (n *Node) SwitchPlugins(enable, disable []string) error {
 	if inc == nil {
 		return ErrNotUp
 	}
+	// A plugin is on afterwards if it is in enable, or if it was on and is not in disable.
 	return inc.clients.SetPlugins(slices.DeleteFunc(info.ProtocolPlugins(), func(name string) bool {
 		return !slices.Contains(enable, name) && (slices.Contains(disable, name) || !slices.Contains(n.listeners.Plugins(), name))
 	}))

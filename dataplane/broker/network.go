@@ -131,7 +131,8 @@ func (w watcher) LinkDown(p link.PeerID, cause link.Cause) {
 // LinkRoom implements link.Watcher.
 func (w watcher) LinkRoom(p link.PeerID, f link.Flow, room int) { w.n.relay.LinkRoom(p, f, room) }
 
-// replaceLeader returns the function for queuehost's Config.ReplaceLeader.
+// replaceLeader returns the function for queuehost's Config.ReplaceLeader, which forces an election if a node that has stopped responding
+// leads the metadata.
 func (n *Node) replaceLeader() func(node string) {
 	return func(node string) { n.meta.ElectNow(node) }
 }

@@ -108,14 +108,14 @@ type Node struct {
 	listeners *clients.Listeners
 	members   *membership.Members
 	backups   snapshot.Sessions
-	probation probation
+	probation probation // delays the return of a node that is declared down repeatedly
 	vitals    vitals.Meter
-	floorWait floorWait
+	floorWait floorWait // the wait for the feature flags that this release needs
 
-	caughtUp           atomic.Bool
-	admitted           atomic.Bool // AdmitClients was called
-	abandonsOwnCluster atomic.Bool // the node stops in order to return to its old cluster
-	next               atomic.Uint32
+	caughtUp           atomic.Bool   // an incarnation has caught up with the metadata
+	admitted           atomic.Bool   // AdmitClients was called
+	abandonsOwnCluster atomic.Bool   // the node stops in order to return to its old cluster
+	next               atomic.Uint32 // a Next
 	shovelPositions    shovel.Memory
 	stopAsked          chan struct{} // closed by Stop
 	stopOnce           sync.Once
@@ -161,6 +161,7 @@ func (n *Node) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var background sync.WaitGroup
+	// detecting outlasts ctx, so that the background tasks keep running while the node stops in good order.
 	detecting, stopDetecting := context.WithCancel(context.Background())
 	background.Go(func() { n.detector.Run(detecting) })
 	background.Go(func() { n.members.Run(detecting) })
@@ -180,6 +181,7 @@ func (n *Node) Run(ctx context.Context) error {
 		case <-detecting.Done():
 		}
 	})
+	// AwaitStop and AwaitClosing run their functions, but give up waiting if the disk hangs.
 	return n.storage.AwaitStop(ctx, func() error {
 		err := n.runIncarnations(ctx, &background)
 		stopDetecting()
@@ -204,17 +206,17 @@ func (n *Node) runIncarnations(ctx context.Context, background *sync.WaitGroup) 
 		case ctx.Err() != nil:
 			n.log.Info("node is stopping", "reason", context.Cause(ctx))
 			return inc.end(ctx, err)
-		case errors.Is(err, membership.ErrOutdated):
+		case errors.Is(err, membership.ErrOutdated): // the data directory is older than the cluster's record, so the node starts again
 			n.next.CompareAndSwap(uint32(NextNothing), uint32(NextNode))
 			return inc.end(ctx, err)
 		case errors.As(err, &unwelcome):
 			return errors.Join(err, inc.end(ctx, err))
 		}
 		if errors.Is(err, errDeposed) {
-			n.probation.noteDeclaredDown()
+			n.probation.noteDeclaredDown() // sets the length of the node's probation
 		}
 		level := slog.LevelWarn
-		if errors.Is(err, errNumberTaken) {
+		if errors.Is(err, errNumberTaken) { // the node's previous disk has used this incarnation's number
 			level = slog.LevelInfo
 		}
 		n.log.Log(ctx, level, "incarnation ended; rejoining with a new one", "incarnation", inc.self.Incarnation, "reason", err)

@@ -8,7 +8,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Propose is like proposer.Proposer.Propose, but also publishes the events of a successful command.
+// Propose is like proposer.Proposer.Propose, but also publishes the events of a successful command. If ctx carries a user's rights, the
+// command goes through proposeForUser, so that the leader refuses it if this node has been declared down.
 func (n *Node) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
 	if rights.FromContext(ctx) != nil {
 		return n.proposeForUser(ctx, cmd)
@@ -20,6 +21,7 @@ func (n *Node) Propose(ctx context.Context, cmd state.Command) (state.Result, er
 	return r, err
 }
 
+// firehoseConfig configures the firehose, which publishes traced messages and the node's events to exchanges.
 func (inc *incarnation) firehoseConfig() firehose.Config {
 	return firehose.Config{
 		Node: inc.self.Name, Log: inc.log, Routes: inc.routes, Proxies: inc.proxies, Leads: inc.node.meta.IsLeader, Calm: sessionNode{inc}.Calm,
@@ -29,7 +31,7 @@ func (inc *incarnation) firehoseConfig() firehose.Config {
 
 // runFirehose publishes traced messages and events until the incarnation ends.
 func (inc *incarnation) runFirehose() {
-	defer inc.node.Events.Connect(inc.firehosePublisher)()
+	defer inc.node.Events.Connect(inc.firehosePublisher)() // connects now, and disconnects on return
 	inc.firehosePublisher.Run(inc.ctx)
 }
 

@@ -37,9 +37,15 @@ import (
 	"warren/metadata/state"
 )
 
+// This file starts a node, and connects its parts to each other. The parts that are made here outlive the node's incarnations, and reach
+// the current incarnation through currentInc. The anchor (vfs.Anchored) records the identity of the data directory's entries at each Hold,
+// so that later calls can check that the entries are still the same.
+
 // open opens the parts of the node that last as long as its process, each after those that it needs.
 func (n *Node) open() (err error) {
 	messages := filepath.Join(n.cfg.DataDir, "queues")
+	// A start has to write small files even if the disk is full. Release and UsingReserve give these writes some of the space that the
+	// store has reserved.
 	if err := store.Release(n.files, messages); err != nil {
 		return err
 	}
@@ -91,6 +97,8 @@ func (n *Node) open() (err error) {
 	n.openParts()
 	registerHandlers(n)
 	n.links.Start()
+	// The node asks the members whether its disk is outdated. A node that is held back from Raft (Config.Hold) takes part only once it has
+	// asked, or does not need to.
 	if err := n.members.AskAboutDisk(); err != nil {
 		return err
 	}
@@ -103,7 +111,7 @@ func (n *Node) open() (err error) {
 
 // openStorage opens the store of messages, the pools of memory, and the alarms that watch both.
 func (n *Node) openStorage(messages string) error {
-	flood := make(chan struct{}, 1)
+	flood := make(chan struct{}, 1) // the disk watch signals here to make the alarms check at once
 	others := []string{n.cfg.DataDir, filepath.Join(n.cfg.DataDir, "raft")}
 	pools, disk := alarms.NewPools(alarms.Bytes(n.cfg.MemoryLimit)), &spool{node: n}
 	n.transfers = &amqpclient.Budget{Pool: pools.Transfers, Short: n.shortOfMemory, Spool: disk}

@@ -48,6 +48,7 @@ func (n *Node) serveProbation(ctx context.Context) {
 	defer time.AfterFunc(probationMin/2, func() {
 		n.log.Warn("this node was declared down; it returns when its links have been steady, or when it is needed")
 	}).Stop()
+	// steady is the time since which the leader has been reachable without a gap.
 	for steady := time.Now(); !n.needed() && (time.Since(steady) < p.length || !n.linksAreSteady(ctx, n.links.Steady)); {
 		if !retry.Sleep(ctx, probationPoll) {
 			return
@@ -59,7 +60,8 @@ func (n *Node) serveProbation(ctx context.Context) {
 	p.declaredDown, p.returned = false, time.Now()
 }
 
-// linksAreSteady reports whether this node and the nodes whose links pass the trial form a majority. The nodes in without do not count.
+// linksAreSteady reports whether this node and the nodes whose links pass the trial form a majority. The nodes in without do not count. It
+// is false while this node is limping, which means that lossy links keep it out of every sound majority.
 func (n *Node) linksAreSteady(ctx context.Context, trial func(ctx context.Context, node string) bool, without ...string) bool {
 	var nodes []*state.Node
 	n.meta.View(func(s *state.State) { nodes = s.Nodes() })
@@ -75,6 +77,7 @@ func (n *Node) linksAreSteady(ctx context.Context, trial func(ctx context.Contex
 		})
 	}
 	trials.Wait()
+	// Together with this node, half of the nodes (rounded down) are a majority.
 	return int(steady.Load()) >= len(nodes)/2 && !n.detector.Limping(n.cfg.Node)
 }
 

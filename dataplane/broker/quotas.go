@@ -12,7 +12,7 @@ import (
 type quotaGuard struct {
 	proposer.Metadata
 	quotas   state.Quotas
-	creating chan struct{}
+	creating chan struct{} // a semaphore with one place, held while a limited object is created
 }
 
 func guardQuotas(meta proposer.Metadata, quotas state.Quotas) quotaGuard {

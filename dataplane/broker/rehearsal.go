@@ -28,6 +28,7 @@ func Rehearse(cfg Config, stored *state.State) (*state.State, error) {
 			return nil, err
 		}
 	}
+	// A new node begins above the incarnations of all forgotten nodes, because it may reuse the name of one.
 	up := &state.NodeUp{Node: cfg.Node, Incarnation: s.ForgottenIncarnation() + 1, Witness: cfg.Witness}
 	up.Versions.Features = cfg.features()
 	if self, known := s.Node(cfg.Node); known {
@@ -39,7 +40,7 @@ func Rehearse(cfg Config, stored *state.State) (*state.State, error) {
 		if err != nil {
 			return nil, fmt.Errorf("rehearse the start: %w", err)
 		}
-		// A start tries again after any other refusal.
+		// Only a missing feature fails the rehearsal, because a real start tries again after any other refusal.
 		if r, _ := s.Apply(s.Index()+1, data); cmd == up && errors.Is(r.Refusal(), state.ErrFeature) {
 			return nil, fmt.Errorf("this version is too old for the cluster: %w", r.Refusal())
 		}

@@ -15,7 +15,7 @@ import (
 // a restart.
 func (inc *incarnation) endMaintenance(ctx context.Context) error {
 	n := inc.node
-	if n.CaughtUp() || n.cfg.Resumed {
+	if n.CaughtUp() || n.cfg.Resumed { // a later incarnation of this process, or a start by the node's own decision
 		return nil
 	}
 	drained := false
@@ -24,7 +24,8 @@ func (inc *incarnation) endMaintenance(ctx context.Context) error {
 		drained = known && self.Draining
 	})
 	if !drained {
-		if err := n.data.SetRetiring(false); err != nil { // a crash during revive may have left the mark
+		// Retiring marks a node that is to leave the cluster; a crash during revive may have left it.
+		if err := n.data.SetRetiring(false); err != nil {
 			return &diskwatch.DiskError{Err: err}
 		}
 		return nil

@@ -94,7 +94,7 @@ func (c Config) raftPeers() []raftstore.Peer {
 
 // initCluster returns the command that the first leader of a new cluster proposes.
 func (c Config) initCluster() (*state.InitCluster, error) {
-	var b [20]byte
+	var b [20]byte // four bytes of salt for the password, and then the cluster's ID
 	if _, err := rand.Read(b[:]); err != nil {
 		return nil, fmt.Errorf("generate a cluster ID: %w", err)
 	}

@@ -16,6 +16,7 @@ import (
 // queue might get the same ID. It never waits for room on the disk.
 func (inc *incarnation) quarantineUnknownQueue(id backingqueue.ID) {
 	messages := inc.node.storage.Store()
+	// A queue's ID comes from the Raft index of its declaration, so an ID above the loaded index may yet be given to a new queue.
 	mayBeReused := uint64(id) > inc.loadedIndex.Load()
 	if mayBeReused || !messages.HasBacklog(id) {
 		path, err := messages.SetAsideContext(inc.ctx, id, store.Label{Why: mirror.WhyDeleted})

@@ -53,7 +53,7 @@ func (n *Node) sweepMeters(s *state.State) {
 	}
 	n.vitals.KeepPeers(members)
 	n.Traffic.Keep(func(vhost, exchange string) (exists bool) {
-		if exchange == "" {
+		if exchange == "" { // the default exchange exists for as long as its virtual host
 			_, exists = s.Vhost(vhost)
 		} else {
 			_, exists = s.Exchange(vhost, exchange)

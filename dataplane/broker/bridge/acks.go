@@ -6,6 +6,9 @@ import (
 	"warren/dataplane/broker/bridge/transfer"
 )
 
+// This file acknowledges a run's deliveries at the source. A delivery that the destination has returned as unroutable is "kept": the
+// delivery stays unacknowledged, while later ones go on, until its message has arrived (unroutable.go).
+
 // acknowledge acknowledges the deliveries that are ready for it, and counts them as moved. In a run with a Count it withholds the last
 // acknowledgements, which would make the source deliver beyond the count. It does not withhold them from a stream, because a stream takes
 // no deliveries back, and a new consumer would begin at its offset again.
@@ -26,6 +29,7 @@ func (r *run) acknowledge() error {
 		r.Passed(acked+kept, r.oldestKept())
 	}
 	if moved > 0 {
+		// In the other ack modes, Progress counts a message when the destination's answer arrives; see readObservedAnswers.
 		if r.Mode == transfer.OnConfirm {
 			r.Progress.Moved(moved)
 		}

@@ -18,6 +18,8 @@ import (
 	"warren/metadata/parameter"
 )
 
+// This file is the AMQP 1.0 client with which a shovel talks to a broker. A reader goroutine dispatches the broker's frames, and a writer
+// goroutine sends the frames that are queued in link10.out.
 const (
 	// largestFrame is the maximum size of a frame of AMQP 1.0, in both directions.
 	largestFrame = 1 << 20
@@ -53,9 +55,10 @@ type link10 struct {
 
 	role          role
 	socket        net.Conn
-	delayedCloser delayedCloser
+	delayedCloser delayedCloser // closes the socket a while after its context has ended
 	workers       sync.WaitGroup
-	// These channels wake the writer. Each has a buffer of one.
+	// pending tells the writer that out has frames, and reportDue that the broker has asked for a flow frame (an echo). Each has a buffer
+	// of one.
 	pending, reportDue chan struct{}
 	readerDone         chan struct{}
 
@@ -67,12 +70,12 @@ type link10 struct {
 
 	mu                         sync.Mutex
 	changed                    *sync.Cond // a frame has come, out has shrunk, or the link has ended
-	out                        []byte
+	out                        []byte     // encoded frames that wait for the writer
 	endSent, closeSent         bool
 	keepAlive                  time.Duration // 0: the broker wants no empty frames
 	maxPayload                 int
-	brokerNeedsBody            bool // the broker is RabbitMQ, which ends a link for a message without one
-	nextIncoming, nextOutgoing uint32
+	brokerNeedsBody            bool   // the broker is RabbitMQ, which ends a link for a message without one
+	nextIncoming, nextOutgoing uint32 // the session's next transfer IDs
 	remoteWindow               uint32 // how many more frames the broker accepts
 }
 
@@ -107,7 +110,7 @@ func (l *link10) endSession(cause error) {
 
 // endConnection ends the link with cause, and queues the frame "close" without a preceding "end". The caller holds mu.
 func (l *link10) endConnection(cause error) {
-	l.endSent = true
+	l.endSent = true // set first, so that endSession queues no frame "end"
 	l.endSession(cause)
 	if !l.closeSent {
 		l.out, l.closeSent = amqp10wire.AppendFrame(l.out, 0, &amqp10wire.Close{}, 0), true

@@ -17,6 +17,9 @@ import (
 	"warren/dataplane/message/amqp10wire"
 )
 
+// This file sets up a link10, a shovel's connection to a broker of AMQP 1.0 with one session and one link. The handshake reads the broker's
+// frames itself, and starts the reader goroutine only afterwards. Frames are sent through the writer goroutine from the beginning.
+
 const (
 	// usualFrame is the frame size that is requested unless the URI names one.
 	usualFrame = 64 << 10
@@ -25,7 +28,8 @@ const (
 	durableTerminus = 2
 )
 
-// open connects as Dialer.Dial does, and attaches the link.
+// open connects as Dialer.Dial does, and attaches the link that a describes. name is the connection's name, which the broker shows to
+// operators.
 func (l *link10) open(ctx context.Context, d Dialer, name string, r role, a *amqp10wire.Attach) (err error) {
 	l.Mailbox, l.role, l.changed = amqpclient.NewMailbox(d.Budget), r, sync.NewCond(&l.mu)
 	l.pending, l.reportDue, l.readerDone = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{})
@@ -189,7 +193,7 @@ func (l *link10) logIn(d Dialer, name string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	platform, _ := amqp10wire.Text(open.Properties.Get("platform")) // not "product", where Warren gives the same name as RabbitMQ
-	l.brokerNeedsBody = strings.HasPrefix(platform, "Erlang")
+	l.brokerNeedsBody = strings.HasPrefix(platform, "Erlang")       // RabbitMQ ends a link for a message without a body
 	l.maxPayload = int(min(open.MaxFrameSize, largestFrame)) - amqp10wire.MaxTransferHead
 	if open.IdleTimeout > 0 {
 		l.keepAlive = max(time.Duration(open.IdleTimeout)*time.Millisecond/2, replyPace)
@@ -214,6 +218,8 @@ func (l *link10) attach(a *amqp10wire.Attach) error {
 			return err
 		}
 		if answer, ok := f.Performative.(*amqp10wire.Attach); ok {
+			// A broker refuses a link by answering without its own terminus: the source for a receiving client, or the target for a sending
+			// one.
 			hasSource, hasTarget := a.Receiver && answer.Source != nil, !a.Receiver && answer.Target != nil
 			attached = hasSource || hasTarget
 			if !attached {

@@ -30,17 +30,20 @@ type Receiver struct {
 	consumers int // how often Consume was called; the newest consumer's tag
 
 	// Guarded by mu.
-	prefetch              uint64
+	prefetch uint64
+	// granted is how many messages the broker was allowed to send, begun how many it has begun to send, and acked how many of those the run
+	// has dealt with. begun is also the tag of the newest delivery.
 	granted, begun, acked uint64 // running totals of messages, without aborted ones
 	count                 uint32 // the standard's delivery-count
-	draining              bool
+	draining              bool   // Cancel has asked the broker to use up or return its credit
 	arriving              *partialMessage
 	// unacked holds the broker's IDs of the deliveries from the tag acked+1 on. The ID is unset for a delivery that the broker has settled
 	// itself.
 	unacked deque.Deque[amqp10wire.Optional[uint32]]
 	// kept holds, by tag, the IDs of the deliveries that leaveUnsettled has left unsettled. They are included in acked.
 	kept map[uint64]amqp10wire.Optional[uint32]
-	// withheld is how many deliveries were passed over since the last Consume. As in AMQP 0-9-1, they use up the prefetch.
+	// withheld is how many deliveries were passed over, that is, left unsettled by leaveUnsettled, since the last Consume. As in AMQP
+	// 0-9-1, they use up the prefetch.
 	withheld uint64
 }
 
@@ -88,7 +91,7 @@ func (r *Receiver) flow(f *amqp10wire.Flow) {
 	if unused := f.DeliveryCount.Or(r.count) - r.count; unused > 0 && unused <= r.credit() {
 		r.count += unused
 		if !r.draining {
-			wake(r.reportDue)
+			wake(r.reportDue) // has the writer call report
 		}
 		r.draining = r.draining && unused < r.credit()
 	}
@@ -235,6 +238,7 @@ func (r *Receiver) Ack(tag uint64, _ bool) error {
 		}
 		r.accept(first.Value, last)
 	}
+	// The credit is topped up, so that prefetch messages may be unsettled, including those that were passed over.
 	if due := r.acked - r.withheld + r.prefetch; due > r.granted {
 		r.granted = due
 		r.report()

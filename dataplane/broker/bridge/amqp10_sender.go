@@ -14,7 +14,8 @@ import (
 	"warren/metadata/parameter"
 )
 
-// Sender is a destination that speaks AMQP 1.0. The caller must close it.
+// Sender is a destination that speaks AMQP 1.0, to which a run (the loop that moves a shovel's messages) publishes. The embedded link10
+// owns the connection, and calls the Sender's methods of the interface role with mu held. The caller must close the Sender.
 type Sender struct {
 	link10
 	// Edit, if not nil, changes each encoded message.
@@ -24,7 +25,7 @@ type Sender struct {
 
 	// Guarded by mu.
 	count, credit uint32 // the standard's delivery-count and link-credit
-	drain         bool
+	drain         bool   // the broker wants the credit used up or given back
 	// verdicts holds the broker's answers to the deliveries from the ID oldest on, or 0 where the answer is outstanding. The run gets them
 	// in that order.
 	verdicts deque.Deque[amqpclient.Verdict]
@@ -90,6 +91,8 @@ func (s *Sender) Publish(c amqpclient.Content, _ bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for t := (amqp10wire.Transfer{More: true}); t.More; {
+		// Only a message's first frame, which has no delivery ID yet, needs link credit. endSent means that this side has ended the session
+		// or the connection.
 		for !s.endSent && (s.credit == 0 && !t.DeliveryID.Set || s.remoteWindow == 0 || len(s.out) > sendBuffer) {
 			s.changed.Wait()
 		}
@@ -170,6 +173,7 @@ func (s *Sender) disposition(d *amqp10wire.Disposition) error {
 	if !d.Receiver || verdict == 0 {
 		return nil
 	}
+	// Delivery IDs wrap around, so their differences are taken as signed 32-bit numbers.
 	first, span := int64(int32(d.First-s.oldest)), int64(int32(d.Last-d.First))
 	if span < 0 {
 		return fmt.Errorf("the broker's disposition ends at %d, before it begins at %d", d.Last, d.First)

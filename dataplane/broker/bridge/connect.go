@@ -30,7 +30,7 @@ func (n Network) Dial(ctx context.Context, address string, timeout time.Duration
 // Connect opens the transport to the broker of a URI, with TLS for amqps. It does not begin the AMQP handshake.
 func (n Network) Connect(ctx context.Context, uri string) (net.Conn, error) {
 	u, err := parameter.ParseURI(uri)
-	if err != nil || u.Local { // the error's text may contain the password
+	if err != nil || u.Local { // a Local URI names this cluster, and has no host; the error's text may contain the password
 		return nil, fmt.Errorf("%s is not a valid AMQP URI", parameter.Redact(uri))
 	}
 	o := u.Options()
@@ -92,6 +92,7 @@ func verifyChain(sent []*x509.Certificate, roots *x509.CertPool, o parameter.Opt
 		check.Intermediates.AddCert(c)
 	}
 	chains, err := sent[0].Verify(check)
+	// The leaf and the root are no intermediates.
 	if err == nil && !slices.ContainsFunc(chains, func(c []*x509.Certificate) bool { return len(c)-2 <= o.Depth }) {
 		err = fmt.Errorf("its chain has more than %d intermediate certificates (option depth)", o.Depth)
 	}

@@ -63,7 +63,7 @@ func (r *Runner) delayAfterCrashes(ctx context.Context, now *running) bool {
 		reason := fmt.Sprintf("%d nodes in a row died while they ran it, so %s", now.crashes, until)
 		now.progress.log.Error("shovel, link or adoption is held back", "reason", reason)
 		now.progress.change(func(s *Status) { s.State, s.Reason = Terminated, reason })
-		if !retry.SleepOr(ctx, wait, now.again) {
+		if !retry.SleepOr(ctx, wait, now.again) { // an operator's restart ends the wait
 			return false
 		}
 	}

@@ -45,6 +45,7 @@ func (r *run) readObservedAnswers() {
 		}
 	}
 	returned := r.to.TakeReturns() // read after the confirms, because a return arrives before its confirm
+	// A returned message is confirmed as well, and must not count as moved. The count is negative while such confirms are still to come.
 	r.confirmedUncounted -= returned
 	r.destinationQueueGone = r.destinationQueueGone || returned > 0 && r.Depth != nil
 	r.Progress.dropped(returned, errUnroutable)

@@ -62,6 +62,7 @@ func (c *Connection) Retire(name string, move func(Backlog) (more bool, err erro
 		if left.Ready > 0 {
 			continue
 		}
+		// The queue looked empty. Before the deletion, InspectWhole also makes sure that no mirror may bring messages back.
 		if q, err = c.InspectWhole(name); err != nil {
 			return err
 		}
@@ -106,6 +107,7 @@ func (f *Flow) Empty(ctx context.Context, left Backlog) error {
 	f.Got, f.OwnQueue = left.got, true
 	arrived := make(chan struct{})
 	end, moved := sync.OnceFunc(func() { close(arrived) }), f.Moved
+	// Closing Pause ends the run once the delivered messages have been moved. Idle ends it after a second without messages.
 	f.Pause, f.Idle, f.Drained = arrived, time.Second, nil
 	f.Moved = func(n int) {
 		moved(n)

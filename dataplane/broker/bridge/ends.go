@@ -10,6 +10,9 @@ import (
 	"warren/dataplane/door/amqp/amqpclient"
 )
 
+// This file lets a Flow, which moves messages from a source to a destination, treat both protocols alike. An end is an amqpclient.Channel
+// for AMQP 0-9-1, and a Receiver or a Sender for AMQP 1.0.
+
 // end has the methods that the source and the destination of a Flow share. The methods of these three interfaces are those of
 // amqpclient.Channel.
 type end interface {
@@ -48,13 +51,14 @@ func (f *Flow) inspectSource() (door.QueueInfo, error) {
 // openDestination opens a channel or link to the destination, on which each publish is answered with a verdict: a confirm, a nack or a
 // return.
 func (f *Flow) openDestination() (destination, error) {
-	if f.Attach != nil {
+	if f.Attach != nil { // AMQP 1.0
 		return f.Attach()
 	}
 	ch, err := f.Open()
 	if err != nil {
 		return nil, err
 	}
+	// Both ask for confirms. Observe keeps no copy of a published message, and is for a flow that never publishes one again.
 	ask := ch.Observe
 	if f.Mode == transfer.OnConfirm {
 		ask = ch.Confirm

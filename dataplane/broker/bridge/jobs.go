@@ -50,10 +50,11 @@ type Job struct {
 	// called with a non-nil emptying, and has no time limit.
 	Clean func(ctx context.Context, emptying *Progress) error
 
-	// Set by After.
+	// After sets crashes, the number of nodes in a row that have died while they ran the job, and report, which records in the metadata
+	// that the job has begun or is steady.
 	crashes int
 	report  func(ctx context.Context, steady bool) error
-	// Set by Sources.Record.
+	// Sources.Record sets source, at which the job has a queue of its own, and noteSource, which records that in the metadata.
 	source     state.JobSource
 	noteSource func(ctx context.Context, cleaned bool) error
 }
@@ -156,11 +157,11 @@ type Runner struct {
 	mu   sync.Mutex
 	jobs map[Key]*running
 	last map[Key]chan struct{} // closed when the key's newest job has ended, even if it is no longer in jobs
-	end  bool
+	end  bool                  // Close has been called
 	all  sync.WaitGroup
 
-	leftovers map[Key][]leftover
-	sources   map[sourceKey]int // for each source, how many of this node's jobs have yet to clean it
+	leftovers map[Key][]leftover // queues of replaced jobs whose Clean is still at work
+	sources   map[sourceKey]int  // for each source, how many of this node's jobs have yet to clean it
 
 	life context.Context // ends with Close
 	stop context.CancelFunc
@@ -172,7 +173,7 @@ type running struct {
 	progress Progress
 	cancel   context.CancelFunc
 	again    chan struct{} // signals a restart; has a buffer of one
-	hold     *hold
+	hold     *hold         // the current value of Job.Held
 }
 
 // NewRunner makes a runner without jobs.
@@ -276,8 +277,8 @@ func (r *Runner) work(ctx context.Context, now *running) {
 	log, last := now.progress.log, ""
 	for now.awaitRelease(ctx) {
 		attempt, cancel := context.WithCancel(ctx)
-		anew := make(chan bool, 1)
-		go func() { // ends with the attempt
+		anew := make(chan bool, 1) // whether a restart or the hold has cancelled the attempt
+		go func() {                // ends with the attempt
 			select {
 			case <-now.again:
 				cancel()

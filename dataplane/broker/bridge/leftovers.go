@@ -82,13 +82,15 @@ func (r *Runner) clean(now *running, ended func()) {
 	defer ended()
 	left, forget := r.trackLeftover(now.Key)
 	defer forget()
+	// emptying is nil until Clean has reported that messages must be moved (ErrEmptying), or the queue is down. From then on Clean may move
+	// messages, and reports to emptying. ErrNotEmpty means that the messages cannot be moved at present.
 	var emptying *Progress
 	for attempt, wait := 0, time.Second; r.life.Err() == nil; {
 		err := r.cleanOnce(now, emptying)
 		if err == nil || r.life.Err() != nil {
 			return
 		}
-		ended()
+		ended()                           // lets the next job of the key start; may be called repeatedly
 		down := amqpclient.QueueDown(err) // a queue that is down may hold messages, so it is treated as if it did
 		firstDown := down && emptying == nil
 		if errors.Is(err, ErrEmptying) || firstDown {
@@ -102,7 +104,7 @@ func (r *Runner) clean(now *running, ended func()) {
 			emptying.Refused(err)
 		}
 		if errors.Is(err, ErrNotEmpty) || down {
-			if wait == time.Second {
+			if wait == time.Second { // only before the first wait
 				now.progress.log.Warn(leftoverWaits, "error", err)
 			}
 			retry.Sleep(r.life, wait)

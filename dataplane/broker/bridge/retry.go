@@ -12,6 +12,10 @@ import (
 	"warren/metadata/base/retry"
 )
 
+// This file handles messages that the destination of a shovel or federation link refuses. A letter is a message on its way there. In a run,
+// transfer keeps the letters in order, held is the window that bounds their bytes, and to is the destination's channel. After a refusal,
+// transfer.Refused makes the letter due for another attempt, and TakeBack keeps its body in the spool on disk.
+
 // The wait before a refused message is published again doubles from firstRetry to lastRetry.
 const (
 	firstRetry = 20 * time.Millisecond
@@ -74,6 +78,7 @@ func (r *run) readVerdicts() {
 		case v == amqpclient.Confirmed, v == amqpclient.Returned && r.Unroutable != AwaitQueue:
 			r.noteVerdict(v)
 			if r.failures > 0 {
+				// The messages move again, so the reported refusal is cleared.
 				r.failures = 0
 				r.Refused(nil)
 			}
@@ -112,7 +117,7 @@ func (r *run) retry(ctx context.Context) error {
 	r.failures++
 	// At a broker that is not a Warren, each refused attempt may leave a dead letter or a copy in other queues.
 	costly := errors.Is(r.refusal, ErrNacked) && !amqpclient.TakesResends(r.to.Connection().Server)
-	if r.Attempts > 0 && (r.failures >= r.Attempts || costly) {
+	if r.Attempts > 0 && (r.failures >= r.Attempts || costly) { // Attempts of 0 means no limit
 		return stuck
 	}
 	r.Refused(stuck)
@@ -150,7 +155,7 @@ func (r *run) awaitRoom(ctx context.Context, stuck *Stuck) {
 	} else {
 		r.Refused(fmt.Errorf("%w; stopped after %d attempts, which may each leave a copy: make room, and restart the link", stuck, r.failures))
 	}
-	longest := -1
+	longest := -1 // the queue's length at the last poll; -1 before the first
 	for backoff := (retry.Backoff{First: firstRetry, Max: time.Second}); r.to.Err() == nil; {
 		if r.Depth != nil {
 			n, err := r.Depth()

@@ -11,6 +11,10 @@ import (
 	"warren/dataplane/stream"
 )
 
+// This file keeps a run, one call of Flow.Run, within its memory. Two limits apply: r.Window is the highest prefetch in messages, and
+// r.held is the memory window, which bounds the bytes of the deliveries in flight. A letter is a delivery in the form in which it is
+// published.
+
 var errOverflow = errors.New("the source has sent more large messages than may be held; it gets the rest back")
 
 // Sizes keeps the average size of a job's messages from one run to the next, so that a run can choose a prefetch that fits its memory
@@ -46,7 +50,8 @@ func (r *run) fittingPrefetch() int {
 	return int(max(1, min(int64(r.Window), r.held.Size()/r.Sizes.mean)))
 }
 
-// raisePrefetch replaces the consumer with one of a higher prefetch when the messages have become much smaller.
+// raisePrefetch replaces the consumer with one of a higher prefetch when the messages have become much smaller, so that four times as many
+// fit, or r.Window. A run that moves a fixed number of messages (Count) keeps its consumer.
 func (r *run) raisePrefetch() error {
 	if r.consumer == "" || r.Count >= 0 || r.prefetch == r.Window || r.fittingPrefetch() < min(4*r.prefetch, r.Window) {
 		return nil
@@ -68,7 +73,7 @@ func (r *run) prepareSource(ctx context.Context) (answered func()) {
 		return func() {}
 	}
 	r.held.UseSpool()
-	if !source.Local() || source.Budget() == nil || r.CaughtUp {
+	if !source.Local() || source.Budget() == nil || r.CaughtUp { // CaughtUp: the source is a stream without new messages
 		return func() {}
 	}
 	q, err := r.inspectSource()
@@ -84,6 +89,7 @@ func (r *run) consumerArguments() door.Table {
 	if !r.limitsBytes() {
 		return r.Arguments
 	}
+	// Unroutable messages that stay unacknowledged get an extra allowance.
 	args := door.Table{door.PrefetchBytes: r.held.Size()/2 + r.kept.allowedBytes}
 	maps.Copy(args, r.Arguments)
 	return args
@@ -92,9 +98,10 @@ func (r *run) consumerArguments() door.Table {
 // limitsBytes reports whether the run's consumers have a prefetch in bytes.
 func (r *run) limitsBytes() bool {
 	source := r.Source.Connection()
-	// such a run withholds acknowledgements until the source has delivered everything
+	// A run that moves a fixed number of messages and ends when it is idle, without a Drained function, withholds acknowledgements until
+	// the source has delivered everything.
 	holdsAcksBack := r.Count >= 0 && r.Idle > 0 && r.Drained == nil
-	return r.Sizes != nil && source.Budget() != nil && amqpclient.TakesResends(source.Server) && !holdsAcksBack
+	return r.Sizes != nil && source.Budget() != nil && amqpclient.TakesResends(source.Server) && !holdsAcksBack // only a Warren takes resends
 }
 
 // hasMemory reports whether a letter may be published now. A spooled body must be read into memory if it goes to this node
@@ -104,7 +111,7 @@ func (r *run) hasMemory(l Letter) bool {
 	needsMemory := l.Spooled != nil && (r.to.Connection().Local() || r.Attach != nil)
 	if !needsMemory || r.held.Lend(l.Spooled) {
 		if waited {
-			r.Refused(nil)
+			r.Refused(nil) // clears the wait from the job's status
 		}
 		r.awaitingMemorySince = time.Time{}
 		return true

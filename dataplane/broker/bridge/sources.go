@@ -23,12 +23,14 @@ type Sources struct {
 // sourceCheck is how often a job checks that its source is recorded, and repeats a record that has failed.
 const sourceCheck = 30 * time.Second
 
-// Record returns the job extended so that it records its source in the metadata before it runs. The record is removed when
-// the job has been cleaned, unless inUse says that the current definition still uses that source.
+// Record returns the job extended so that it records its source in the metadata before it runs. The record is removed when the job has been
+// cleaned, that is, when its Clean has dealt with the queue at the source, unless inUse says that the current definition still uses that
+// source.
 func (s Sources) Record(j Job, p *state.Parameter, source state.JobSource, inUse func(*state.State) bool) Job {
 	if j.Clean == nil || s.Propose == nil {
 		return j
 	}
+	// note adds the record, or with cleaned removes it. It proposes nothing if the metadata already agree.
 	note := func(ctx context.Context, cleaned bool) (err error) {
 		due := false
 		s.View(func(st *state.State) {
@@ -85,7 +87,7 @@ func (r *Runner) Inherit(ended []Job) {
 		if r.end || j.Clean == nil || j.Held != "" || r.sources[sourceKey{j.Key, j.source}] > 0 {
 			continue
 		}
-		_, succeeded := r.jobs[j.Key]
+		_, succeeded := r.jobs[j.Key] // a successor with the same key runs on this node
 		now := r.newRunning(j, func() {})
 		ended := func() {}
 		var before chan struct{}

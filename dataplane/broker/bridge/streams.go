@@ -56,7 +56,7 @@ func (c *Connection) hasStreams() bool {
 // reports as empty, StreamEnd waits for the duration doubt for a message.
 func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Duration) (end int64, err error) {
 	q, err := c.Inspect(name)
-	if err != nil || q.Messages == 0 && amqpclient.TakesResends(c.Server) {
+	if err != nil || q.Messages == 0 && amqpclient.TakesResends(c.Server) { // the broker is a Warren, whose count can be trusted
 		return 0, err
 	}
 	if q.Messages > 0 {
@@ -120,6 +120,7 @@ func messagesFrom(
 		return nil, err
 	}
 	var got []amqpclient.Received
+	// Wait until something is delivered, the channel fails or the time is up, which sets late to nil.
 	for late := time.After(wait); late != nil && len(got) == 0 && ch.Err() == nil; got, _ = ch.Deliveries() {
 		select {
 		case <-ch.News():

@@ -29,14 +29,16 @@ func (c *Connection) ClaimPlainQueue(ctx context.Context, plain string, own ...s
 	switch {
 	case err != nil:
 		return false, err
-	case found == nil && marked != nil:
+	case found == nil && marked != nil: // the takeover is complete, and only its marker is left
 		c.EndTakeover(own[0])
 		return false, nil
 	case found == nil:
 		return false, nil
-	case marked != nil:
+	case marked != nil: // an earlier attempt has decided to take the queue over
 		return c.AwaitUnused(ctx, plain) == nil, nil
 	}
+	// If the job's own queue exists without a marker, the decision has been made already. A plain queue that keeps a consumer is somebody
+	// else's.
 	if declared, err := c.Existing(own...); err != nil || declared != nil {
 		return false, err
 	}

@@ -17,6 +17,9 @@ import (
 	"warren/metadata/base/retry"
 )
 
+// This file inspects, declares and deletes queues at the broker at one end of a job, which is a shovel or a federation link. That broker
+// need not be a Warren: amqpclient.TakesResends tests for a capability that only Warren announces.
+
 // copiesEvery is how often a job checks again whether its source queue still awaits lost messages from another copy.
 const copiesEvery = 2 * time.Second
 
@@ -80,6 +83,7 @@ func (c *Connection) InspectWhole(name string) (door.QueueInfo, error) {
 	if err != nil || !amqpclient.TakesResends(c.Server) {
 		return q, err
 	}
+	// With queue.IfWhole, the declaration is refused while another copy may still bring lost messages back.
 	q, err = c.Declare(door.QueueDeclare{Name: name, Passive: true, Arguments: door.Table{queue.IfWhole: true}})
 	if amqpclient.Refused(err, door.PreconditionFailed) {
 		err = ErrAwaitsCopy
@@ -90,7 +94,8 @@ func (c *Connection) InspectWhole(name string) (door.QueueInfo, error) {
 	return q, nil
 }
 
-// AwaitCopies waits until a queue expects no lost messages from another copy, and reports whether it had to wait.
+// AwaitCopies waits until a queue expects no lost messages from another copy, and reports whether it had to wait. Meanwhile progress shows
+// the reason for the wait.
 func (c *Connection) AwaitCopies(ctx context.Context, name string, progress *Progress) (waited bool, err error) {
 	for {
 		_, err := c.InspectWhole(name)

@@ -116,14 +116,14 @@ func (r *run) mandatory(l *Letter) bool {
 	delay := property.Header(l.Properties, "x-delay")
 	ms, isInteger := field.Integer(delay)
 	delayed := delay != nil && (!isInteger || ms > 0)
-	return !delayed || amqpclient.TakesResends(r.to.Connection().Server)
+	return !delayed || amqpclient.TakesResends(r.to.Connection().Server) // TakesResends: the destination is a Warren, which has no such plugin
 }
 
 // noteVerdict applies a confirm or a return to the oldest unanswered letter.
 func (r *run) noteVerdict(v amqpclient.Verdict) {
 	keep := v == amqpclient.Returned && r.Unroutable == KeepUnroutable
 	switch l := r.transfer.Awaited(); {
-	case l.kept != nil:
+	case l.kept != nil: // a kept message that a round has published again
 		r.transfer.Confirmed()
 		r.noteRepublished(l, !keep)
 	case keep:
@@ -189,6 +189,8 @@ func (r *run) needsNewConsumer() bool {
 		return false
 	}
 	step := r.held.Size() / 4
+	// The prefetch in bytes is out of date if the shelved bytes exceed its allowance by a quarter of the window, or have fallen to half of
+	// a large allowance.
 	byteLimitIsOff := k.shelvedBytes-k.allowedBytes >= step || k.allowedBytes >= step && k.shelvedBytes <= k.allowedBytes/2
 	due := 2*k.sinceSubscribe >= r.prefetch || byteLimitIsOff && r.limitsBytes()
 	return due && 2*r.transfer.UnderWay() <= r.prefetch && !r.keptLimitReached() && !r.held.Congested()
@@ -206,7 +208,7 @@ func (r *run) republishKept() error {
 	}
 	for len(now.left) > 0 && len(now.underWay) < min(now.answered+1, r.Window) && now.underWayBytes < maxRepeatedBytes && r.waitsForKeptMessages() {
 		m := now.left[0]
-		if r.Attach == nil && !now.returned[m.route] && now.returnWouldBeAmbiguous(m) {
+		if r.Attach == nil && !now.returned[m.route] && now.returnWouldBeAmbiguous(m) { // Attach is nil unless the destination speaks AMQP 1.0
 			break
 		}
 		now.left = now.left[1:]

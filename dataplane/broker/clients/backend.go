@@ -38,6 +38,7 @@ func (b backend) Authenticate(ctx context.Context, c door.Credentials) (door.Use
 // authenticate checks the credentials, by certificate or by password, and then the rule that some users may connect only from this machine.
 func (b backend) authenticate(ctx context.Context, c door.Credentials) (door.User, error) {
 	var user *accounts.Account
+	// A user whom a client's certificate names, or the configured anonymous user if that user has no password, is looked up by name alone.
 	if c.Mechanism == door.MechanismExternal || c.Mechanism == door.MechanismAnonymous && c.Password == "" {
 		user = b.s.cfg.Accounts.Certified(ctx, c.Username)
 	} else {
@@ -85,7 +86,8 @@ func (b backend) Open(ctx context.Context, info door.ConnectionInfo) (door.Sessi
 		s.Close(ctx)
 		return nil, limitReached(err)
 	}
-	if info.User.Ended() { // checked after admitConnection, from when endLogins finds the connection itself
+	// This check follows admitConnection, which registers the connection. An operator who ends the login later finds the connection there.
+	if info.User.Ended() { // an operator has ended the login
 		b.s.open.remove(c)
 		s.Close(ctx)
 		return nil, door.Errorf(door.NotAllowed, "the login of user '%s' was ended by an operator; log in again", info.User.Name)
@@ -157,7 +159,7 @@ func (c *connection) expire() {
 		return
 	}
 	why := "the access token has expired; connect with a new one"
-	if about.Protocol == "" {
+	if about.Protocol == "" { // AMQP 0-9-1
 		why += ", or renew it in time with connection.update-secret"
 	} else if about.Protocol == info.ProtocolAMQP10 {
 		why = "credential expired: " + why + ", or renew it in time through the management link"

@@ -13,7 +13,8 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// list describes this node's connections that have opened a virtual host.
+// list describes the next page of this node's connections that have opened a virtual host: at most listPage of those whose numbers are
+// above q.After, in ascending order. A listing of consumers covers only the virtual host q.Vhost.
 func (s *Server) list(q listQuestion) (out []Client) {
 	number := func(c *door.Client) uint64 { return c.Session.(*connection).Number() }
 	all := slices.DeleteFunc(s.openClients(), func(c *door.Client) bool {
@@ -68,7 +69,8 @@ func (s *Server) openClients() []*door.Client {
 // maxClientName is how many characters of a client's own name are repeated for each of its consumers.
 const maxClientName = 100
 
-// client builds the Client for the protocol server's description of a connection, in the requested detail.
+// client builds the Client for the protocol server's description of a connection. The detail Connections gives the connection alone.
+// Channels adds its channels and omits the client's properties, and Consumers adds the consumers as well.
 func (s *Server) client(d door.Description, detail Detail) Client {
 	c := d.Session.(*connection)
 	out := Client{Connection: d.Info}
@@ -81,6 +83,7 @@ func (s *Server) client(d door.Description, detail Detail) Client {
 	}
 	out.Connection.Properties = nil
 	for _, ch := range d.Channels {
+		// A channel's PID is that of its connection, with the channel's own serial number.
 		id := ch.PID.Serial
 		ch.PID = out.Connection.PID
 		ch.PID.Serial = id
@@ -101,6 +104,8 @@ func (s *Server) client(d door.Description, detail Detail) Client {
 
 // CloseSelected closes the selected connections of this node with reply code 320, and returns their number. It fails only if ctx ends.
 func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uint64, err error) {
+	// Closing all connections of a user also ends what openClients does not list: logins in their handshake or of HTTP requests
+	// (endLogins), and connections that are passed through to an old cluster (ClosePassed).
 	if which.User != "" && which.Number == 0 && which.Limit == 0 {
 		defer s.endLogins(which)
 		if v := s.currentServing(); v != nil {
@@ -149,6 +154,8 @@ func (which Selection) selects(pid info.PID, user door.User, vhost string) bool 
 	return !which.ByVhost || vhost == which.Vhost
 }
 
+// selectsUser reports whether user is the selected one. Unless asSpelled is set, a user of a directory service also matches after a login
+// with another spelling of the name.
 func (which Selection) selectsUser(user door.User) bool {
 	if which.asSpelled {
 		return user.Name == which.User

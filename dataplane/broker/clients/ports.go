@@ -132,7 +132,7 @@ func (s *Server) mqttConfig() *mqtt.Config {
 	}
 }
 
-// mappedVHost is mqtt.Config.Mapping.
+// mappedVHost is mqtt.Config.Mapping. It looks key up in a global parameter that maps MQTT clients to virtual hosts.
 func (s *Server) mappedVHost(parameter, key string) (vhost string, ok bool) {
 	var value string
 	s.cfg.Node.View(func(st *state.State) {
@@ -209,12 +209,13 @@ func (c limitedConn) Serve() {
 	c.Conn.Serve()
 }
 
-// setPorts closes the ports that are not in wanted, and opens the wanted ones that are not open yet. The caller holds Server.changing.
+// setPorts closes the ports that are not in wanted, and opens the wanted ones that are not open yet. v is the state of the server while it
+// serves clients. The caller holds Server.changing.
 func (s *Server) setPorts(v *serving, wanted []config.Port) (faults error) {
 	var now []Port
 	for _, p := range *v.ports.Load() {
 		switch {
-		case p.listener == nil:
+		case p.listener == nil: // it failed to open, and is tried again below if wanted
 		case slices.Contains(wanted, p.Port):
 			now = append(now, p)
 		default:
@@ -242,6 +243,7 @@ func (s *Server) setPorts(v *serving, wanted []config.Port) (faults error) {
 
 func (s *Server) logPort(p config.Port) {
 	about := []any{"protocol", p.Protocol(), "address", p.Address()}
+	// Ports(nil) are the ports that the configuration opens without any enabled plugin.
 	if !slices.Contains(s.cfg.Listeners.cfg.Ports(nil), p) {
 		about = append(about, "reason", "its plugin is enabled; "+p.Key()+" sets another address")
 	}
@@ -259,7 +261,7 @@ func (s *Server) Ports() []Port {
 // SetPlugins enables the given plugins of info.ProtocolPlugins and disables the others. It closes the connections of a protocol that has no
 // port left. The error names the ports that cannot be opened.
 func (s *Server) SetPlugins(plugins []string) error {
-	defer s.change()()
+	defer s.change()() // locks Server.changing until the return
 	s.cfg.Listeners.plugins.Store(&plugins)
 	v, wanted := s.serving, s.cfg.Listeners.Ports()
 	if v == nil {

@@ -81,7 +81,7 @@ func (l *proxiedListener) readProxyHeader(nc net.Conn, place *connlimit.Place) {
 		_ = nc.Close() // nothing has been written to it
 		return
 	}
-	place.Keep()
+	place.Keep() // the connection is no longer silent, and must not be evicted
 	select {
 	case l.ready <- &proxiedConn{c, nc}:
 	case <-l.ctx.Done():

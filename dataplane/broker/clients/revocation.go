@@ -54,6 +54,7 @@ func (s *Server) Settle(ctx context.Context) error {
 
 // UserDeleted closes the connections of a user who is gone; it does not wait.
 func (s *Server) UserDeleted(user string) {
+	// asSpelled: no other spelling of the name matches.
 	s.closeInBackground(Selection{User: user, asSpelled: true, Reason: "user '" + user + "' is deleted"})
 }
 
@@ -64,6 +65,7 @@ func (s *Server) VhostDeleted(vhost string) {
 	s.revokeInBackground(func() { s.closeUnlisted(which.Reason, func(c door.ConnectionInfo) bool { return c.VHost == vhost }) })
 }
 
+// closeInBackground closes the selected HTTP requests at once, and the selected connections in the background.
 func (s *Server) closeInBackground(which Selection) {
 	s.cfg.Cluster.Requests.close(which)
 	s.revokeInBackground(func() {

@@ -51,13 +51,15 @@ type Config struct {
 	Accounts *accounts.Checker
 	// LoopbackUsers may only connect from this machine.
 	LoopbackUsers []string
-	// PrivateGuest is config.Config.PrivateGuest.
+	// PrivateGuest lifts that rule for guest, who may then connect from private addresses with the password guest, and from anywhere with
+	// another password.
 	PrivateGuest bool
-	// LoopbackPassword is config.Config.LoopbackPassword.
+	// LoopbackPassword, unless it is empty, is a well-known password that is accepted only on the loopback interface.
 	LoopbackPassword string
-	// SpareJobs, if not nil, is asked during an alarm; see door.Door.BlockAllButJobs.
+	// SpareJobs, if not nil, is asked during an alarm whether this node's own shovels and federation links may go on publishing; see
+	// door.Door.BlockAllButJobs.
 	SpareJobs func() bool
-	// BlockedVHosts, if not nil, is the argument of door.Door.BlockVHosts.
+	// BlockedVHosts, if not nil, returns the virtual hosts whose publishers are blocked, each with the reason.
 	BlockedVHosts func() map[string]string
 	// Sealed, if not nil, reports whether the cluster is sealed, which means that it admits no clients.
 	Sealed func() bool
@@ -111,7 +113,7 @@ func New(ctx context.Context, cfg Config) *Server {
 		cfg.AMQP.Stamp = stamps.Apply
 	}
 	s := &Server{ctx: ctx, cfg: cfg, changing: make(chan struct{}, 1)}
-	s.cfg.AMQP.TakeOver = s.amqp10Config().TakeOver
+	s.cfg.AMQP.TakeOver = s.amqp10Config().TakeOver // AMQP 1.0 shares the ports of AMQP 0-9-1
 	return s
 }
 
@@ -342,6 +344,8 @@ func AMQPConfig(cfg *config.Config) amqp.Config {
 	if cfg.ReverseDNS {
 		c.HostName = hostName
 	}
+	// In the node's configuration, 0 turns heartbeats off and lifts the limits below. The AMQP server would take a Heartbeat of 0 for its
+	// default.
 	if c.Heartbeat == 0 {
 		c.Heartbeat = -1
 	}
@@ -366,7 +370,8 @@ func Descriptors() uint64 {
 	return DescriptorsOf(files.Cur)
 }
 
-// DescriptorsOf is Descriptors for a given ulimit -n.
+// DescriptorsOf is Descriptors for a given ulimit -n. It keeps back a quarter of the limit and at least reservedDescriptors, but never more
+// than half.
 func DescriptorsOf(limit uint64) uint64 {
 	return min(limit-min(max(limit/4, reservedDescriptors), limit/2), math.MaxInt32)
 }

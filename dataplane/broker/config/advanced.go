@@ -105,11 +105,11 @@ func (c *termConverter) rabbit(t term) {
 			c.backend(name+"."+strconv.Itoa(i+1), part)
 		}
 	case "loopback_users":
-		c.add(name, value, "none")
+		c.add(name, value, "none") // clears the list, including the default
 		c.names(name, value)
 	case "default_user_tags":
 		c.replace(name)
-		c.add(name+".administrator", value, "false")
+		c.add(name+".administrator", value, "false") // the default tag applies only if the list names it
 		c.names(name, value)
 	case "default_permissions":
 		if len(value.list) != 3 {
@@ -150,6 +150,7 @@ func (c *termConverter) convertNested(key string, t term) {
 	if c.convertSpecial(key, t) || c.convertAccess(key, t) || c.convertDefaults(key, t) || c.convertCiphers(key, t) {
 		return
 	}
+	// In Erlang, a list of character codes is a string. Such a list is read as text where the key takes a single value.
 	if t.kind == listTerm && t.text != "" && c.takesText(key) {
 		t = term{line: t.line, kind: scalarTerm, text: t.text}
 	}
@@ -255,6 +256,7 @@ func (c *termConverter) isList(name string) bool {
 
 // checkShape refuses a value that convertNested would ignore although its key matters: the default may allow more than the file does.
 func (c *termConverter) checkShape(name string, t term) error {
+	// own says that Warren knows the key itself, and group that Warren knows keys below it. theirs describes a key that only RabbitMQ has.
 	_, _, own := c.keys.find(splitKey(name))
 	theirs, _ := findForeign(foreignKeys(), splitKey(name))
 	if inner, _ := findForeign(foreignKeys(), splitKey(name+".*")); t.kind == mapTerm && inner.harmless != nil { // a map stands for the keys within it
@@ -271,6 +273,7 @@ func (c *termConverter) checkShape(name string, t term) error {
 		return nil
 	case own && tag == "encrypted":
 		return unusable(name, errEncrypted)
+	// harmless lists the values with which a key of RabbitMQ may be ignored: nil means all values, and an empty list none.
 	case !own && theirs.harmless != nil && len(theirs.harmless) == 0:
 		return unusable(name, fmt.Errorf("not supported: %s; remove the setting", theirs.why))
 	case own || theirs.harmless != nil:

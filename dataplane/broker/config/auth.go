@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+// authKeys are the keys that choose the backends for authentication (authn) and authorisation (authz), and those of the cache and the HTTP
+// backend.
 func authKeys() []key {
 	timeout := whole(time.Millisecond, time.Millisecond, day)
 	return append([]key{
@@ -56,7 +58,7 @@ func (p *parser) finishAuth() {
 	sortEntries(p.backends)
 	for i, e := range p.backends {
 		if i == 0 {
-			p.c.Auth.Backends = nil
+			p.c.Auth.Backends = nil // the configured entries replace the default
 		}
 		p.place = e.place
 		b := e.value

@@ -39,7 +39,9 @@ type certificateState struct {
 	listsUsed   bool // a group of keys has crl_check
 }
 
+// certificateKeys returns the keys for revocation lists and for the trust store, a directory of trusted client certificates.
 func certificateKeys() []key {
+	// inUse wraps a key so that setting it marks the trust store as configured.
 	inUse := func(k key) key {
 		return key{k.name, func(p *parser, wild, text string) error {
 			p.certificates.trustStore = true
@@ -60,6 +62,7 @@ func certificateKeys() []key {
 	}
 }
 
+// revocationKey returns the key crl_check of a group of TLS keys. All words for "off" are stored as the empty string.
 func revocationKey(group string, of func(*Config) *ClientTLS) key {
 	f := word("false", RevocationChain, RevocationPeer, RevocationBestEffort)
 	for _, off := range []string{"false", "off", "none"} {
@@ -119,7 +122,7 @@ func (p *parser) warnOfUnusedLists() {
 	}
 	check("management", p.c.Management.HTTP)
 	check("prometheus", p.c.Prometheus.HTTP)
-	for _, f := range families() {
+	for _, f := range families() { // STOMP and MQTT
 		check("web_"+f.group, f.of(p.c).Web.HTTP)
 	}
 }

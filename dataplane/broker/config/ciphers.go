@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// setCipher adds a cipher suite, given by its OpenSSL or IANA name. A suite that Go lacks is ignored with a warning. The suites of TLS 1.3
-// are always enabled.
+// setCipher adds a cipher suite, given by its OpenSSL or IANA name in the key group.ciphers.wild. A suite that Go lacks is ignored with a
+// warning. The suites of TLS 1.3 are always enabled.
 func (p *parser) setCipher(group, wild, value string) error {
 	name := strings.ToUpper(value)
 	for _, s := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
@@ -24,7 +24,7 @@ func (p *parser) setCipher(group, wild, value string) error {
 // openSSLName translates IANA's name of a cipher suite: TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 is ECDHE-RSA-AES128-GCM-SHA256.
 func openSSLName(name string) string {
 	exchange, rest, old := strings.Cut(strings.TrimPrefix(name, "TLS_"), "_WITH_")
-	if !old {
+	if !old { // a suite of TLS 1.3 has the same name in both
 		return name
 	}
 	rest = strings.NewReplacer("AES_128_CBC", "AES128", "AES_256_CBC", "AES256", "AES_", "AES", "CHACHA20_POLY1305_SHA256", "CHACHA20_POLY1305").Replace(rest)
@@ -51,7 +51,7 @@ func (c *termConverter) convertCiphers(key string, t term) bool {
 	case t.kind != listTerm || len(suites) == 0:
 		return false
 	}
-	c.replace(key)
+	c.replace(key) // discards the suites of earlier lines
 	for i, suite := range suites {
 		number := strconv.Itoa(i + 1)
 		if name := suiteName(suite); name != "" {

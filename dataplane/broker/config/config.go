@@ -26,7 +26,7 @@ type Config struct {
 	Listeners []Listener // AMQP, in the order of their numbers; empty: serve no clients
 
 	SSLListeners []Listener // AMQP over TLS, as Listeners
-	Unserved     []Unserved
+	Unserved     []Unserved // configured listeners that stay closed, since they could serve no client
 	ClientTLS    ClientTLS
 	// TLSHandshakeTimeout is the time for TLS's own handshake, before HandshakeTimeout begins.
 	TLSHandshakeTimeout time.Duration

@@ -38,7 +38,7 @@ func definitionsKeys() []key {
 		}
 	}
 	all := []key{
-		file, again("management.load_definitions", file), again("definitions.local.path", file), server,
+		file, again("management.load_definitions", file), again("definitions.local.path", file), server, // again: an alias
 		{name: backend, set: (*parser).setDefinitionsBackend},
 		skipIfUnchangedKey(),
 	}

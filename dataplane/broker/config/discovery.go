@@ -14,7 +14,7 @@ func (p *parser) setDiscovery(_, value string) error {
 		p.numberedPeers = nil
 		return nil
 	case "dns", "k8s", "kubernetes":
-		at := p.place
+		at := p.place // the current line, for the errors of finishDiscovery
 		p.numberedPeers = &at
 		return nil
 	case "consul", "etcd", "aws":
@@ -27,6 +27,7 @@ func (p *parser) setDiscovery(_, value string) error {
 	return fmt.Errorf("%q is not supported; use classic_config, dns or k8s", clip(value))
 }
 
+// setSizeHint sets cluster_formation.target_cluster_size_hint, which is how many numbered peers there are.
 func (p *parser) setSizeHint(_, value string) error {
 	n, err := parseUint(value, 1, MaxPeer)
 	if err == nil {
@@ -58,7 +59,7 @@ func (p *parser) finishDiscovery() {
 	if p.sizeHint == 0 {
 		p.warn("cluster_formation.target_cluster_size_hint is not set: %[1]s0%[2]s forms the cluster alone and the others join it. "+
 			"Set it to the number of nodes, or %[1]s0%[2]s forms a second cluster if it ever loses its disk", before, after)
-		numbers = slices.Compact([]string{"0", strings.TrimSuffix(strings.TrimPrefix(p.node, before), after)})
+		numbers = slices.Compact([]string{"0", strings.TrimSuffix(strings.TrimPrefix(p.node, before), after)}) // node 0 and this node
 	}
 	for _, name := range numbers {
 		if err := add(&p.peers, entry[string]{name, p.place, before + name + after}); err != nil {

@@ -132,6 +132,8 @@ func (p *parser) variableLines(variables []Variable, others []line) (lines []lin
 		if v.Name != "" {
 			at = variablePlace(v.Name)
 		}
+		// scope is the prefix of the keys that override the variable: its own key, or its whole list. loopback_users.* is a set, in which a
+		// line concerns only one user.
 		scope := v.Key + "."
 		if k, _, _ := p.find(splitKey(v.Key)); strings.HasSuffix(k.name, ".*") && k.name != "loopback_users.*" {
 			scope = strings.TrimSuffix(k.name, "*")

@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// finish runs after all lines are read. It sorts the numbered lists, and makes the checks that involve several keys.
+// finish runs after all lines are read. It sorts the numbered lists, and makes the checks that involve several keys. Warnings and errors
+// cite p.place, a line of a file, so a check sets the place of the entry at fault, and clears the place afterwards.
 func (p *parser) finish() {
 	p.clearPlace()
 	p.finishListeners()

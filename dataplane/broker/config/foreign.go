@@ -38,7 +38,8 @@ const (
 	byMQTTOrigins = "each origin has a numbered key, such as web_mqtt.allow_origins.1"
 )
 
-// foreignKeys is the table of RabbitMQ's keys (3.7 to 3.13) that have no effect here.
+// foreignKeys is the table of RabbitMQ's keys (3.7 to 3.13) that have no effect here. The first matching entry applies, so a specific name
+// comes before a wildcard that covers it. In the last column, nil makes every value harmless, and never makes none harmless.
 func foreignKeys() []foreignKey {
 	never := []string{}
 	return []foreignKey{
@@ -201,7 +202,7 @@ func foreignKeys() []foreignKey {
 	}
 }
 
-// foreignSince4 is like foreign for the keys that RabbitMQ 4 has added. In a file of Erlang terms, they only give a warning.
+// foreignSince4 is like foreignKeys for the keys that RabbitMQ 4 has added. In a file of Erlang terms, they only give a warning.
 func foreignSince4() []foreignKey {
 	never := []string{}
 	return []foreignKey{

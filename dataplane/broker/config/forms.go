@@ -10,8 +10,11 @@ import (
 	"time"
 )
 
-// form is the syntax of a field's values in a configuration file. This file has the forms, and the constructors for the entries in the
-// table of keys. write returns false if the key is to be omitted for that value.
+// This file has the building blocks of the table of configuration keys. A key has a name, a function set that applies a value from a file,
+// and a function show that lists the current value. The name may have one segment "*", whose text set receives as wild. A form reads and
+// writes the values of one type.
+
+// form is the syntax of a field's values in a configuration file. write returns false if the key is to be omitted for that value.
 type form[T any] struct {
 	read  func(string) (T, error)
 	write func(T) (string, bool)
@@ -85,7 +88,7 @@ func lenient(keys ...key) []key {
 }
 
 // none returns a key that accepts only the value "none", with which RabbitMQ empties a group of keys. instead is a hint for the error about
-// other values.
+// other values. set empties the group, and is reports whether the group is empty, so that the key is shown.
 func none(name, instead string, set func(*parser), is func(*Config) bool) key {
 	return key{name, func(p *parser, _, text string) error {
 		if text != "none" {
@@ -100,7 +103,8 @@ func none(name, instead string, set func(*parser), is func(*Config) bool) key {
 	}}
 }
 
-// list returns the key GROUP.* of a numbered list. finish sorts the entries.
+// list returns the key GROUP.* of a numbered list. The parser collects the values in entries, which parser.finish sorts after the last
+// line. now returns the list's current values for showing.
 func list[T any](name string, entries func(*parser) *[]entry[T], read func(string) (T, error), now func(*Config) []string) key {
 	return key{name, func(p *parser, wild, text string) error {
 		v, err := read(text)
@@ -233,6 +237,7 @@ func twoWords(off, on string) form[bool] {
 	}, func(is bool) (string, bool) { return map[bool]string{false: off, true: on}[is], true }}
 }
 
+// relative and absolute are the forms of a Limit as a fraction and as a number of bytes. Each is shown only if the limit is of its kind.
 func relative(most float64) form[Limit] {
 	return form[Limit]{func(s string) (Limit, error) {
 		f, err := parseFraction(s, most)

@@ -9,6 +9,9 @@ import (
 	"time"
 )
 
+// httpKeys returns the configuration keys of the HTTP API (management) and of the metrics (prometheus). Of the constructors in forms.go,
+// value makes a key that sets one field, again an alias, accepted a key without effect, list a numbered list, and none a key that takes
+// only "none". A form is a parser and a writer of values; the writer given omits the zero value.
 func httpKeys() []key {
 	management := func(c *Config) *HTTP { return &c.Management.HTTP }
 	prometheus := func(c *Config) *HTTP { return &c.Prometheus.HTTP }
@@ -52,6 +55,7 @@ func listenerKeys(group string, of func(*Config) *HTTP) []key {
 	port, host := optional(number[uint16](1, 65535)), form[string]{parseIP, given[string]}
 	tcp := value(group+".tcp.port", func(c *Config) *uint16 { return &of(c).TCP.Port }, port)
 	setPort := tcp.set
+	// The port's key also records that it was given, so that finishHTTP keeps this listener beside one with TLS.
 	tcp.set = func(p *parser, wild, value string) error {
 		p.plainPortGiven[of(p.c)] = true
 		return setPort(p, wild, value)

@@ -7,6 +7,12 @@ import (
 	"time"
 )
 
+// This file has the table of configuration keys, and the entries for clients, sockets, the cluster and Warren's own settings. The entries
+// are built by the constructors in forms.go. value ties a key to a field of Config and to a form, which reads and writes the field's text.
+// list makes a numbered list, set a set of names, and none a key that accepts only "none". lenient turns an invalid value into a warning,
+// bounded replaces RabbitMQ's word for "no limit" with a limit, and again makes an alias. When the configuration is shown, optional and
+// given omit a zero value, and always does not.
+
 // keys returns the table of all keys that Warren understands. It is a function to avoid global state.
 func keys() []key {
 	return slices.Concat(restrictionKeys(), certificateKeys(), ldapKeys(),
@@ -118,6 +124,8 @@ func clusterKeys() []key {
 }
 
 func warrenKeys() []key {
+	// timing makes the key of a duration in Timing. The key also copies its value to parser.timingGiven, which distinguishes the durations
+	// that were configured from the defaults.
 	timing := func(name string, field func(*Timing) *time.Duration, least time.Duration) key {
 		k := value(name, func(c *Config) *time.Duration { return field(&c.Timing) }, duration(least))
 		set := k.set
@@ -204,6 +212,7 @@ func nodeConnectionMax() form[int] {
 	}}
 }
 
+// connectionMax is the form of a limit on connections, channels or consumers. "infinity" is stored as 0, so the number 0 is refused.
 func connectionMax() form[int] {
 	return form[int]{func(s string) (int, error) {
 		switch s {

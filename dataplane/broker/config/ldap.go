@@ -69,6 +69,7 @@ func ldapKeys() []key {
 		value("auth_ldap.port", func(c *Config) *uint16 { return &ldap(c).Port }, number[uint16](1, 65535)),
 		value("auth_ldap.use_ssl", func(c *Config) *bool { return &ldap(c).SSL }, flag()),
 		value("auth_ldap.use_starttls", func(c *Config) *bool { return &ldap(c).StartTLS }, flag()),
+		// RabbitMQ's value infinity is replaced by 60000 ms, with a warning.
 		bounded(value("auth_ldap.timeout", func(c *Config) *time.Duration { return &ldap(c).Timeout },
 			whole(time.Millisecond, 100*time.Millisecond, time.Minute)), "infinity", "60000"),
 		textKey("user_dn_pattern", func(l *LDAP) *string { return &l.DNPattern }, userPattern()),

@@ -152,6 +152,7 @@ func booleanQuery(t term) (q LDAPQuery, err error) {
 	q.Kind = t.list[0].text
 	args := t.list[1:]
 	given, plain := scalars(args)
+	// plain says that all arguments are scalars, whose texts are in given. listed says that the only argument is a list.
 	n, listed := len(given), len(args) == 1 && args[0].kind == listTerm
 	switch {
 	case q.Kind == QueryConstant && n == 1 && (given[0] == "true" || given[0] == "false"), q.Kind == QueryExists && n == 1:
@@ -159,7 +160,7 @@ func booleanQuery(t term) (q LDAPQuery, err error) {
 	case q.Kind == QueryInGroup && plain && n <= 2:
 		q.Texts = append(given, "member")[:2]
 	case q.Kind == QueryInNestedGroup && plain && n <= 3:
-		q.Texts = append(given, []string{"member", ScopeSubtree}[n-1:]...)
+		q.Texts = append(given, []string{"member", ScopeSubtree}[n-1:]...) // appends the defaults of the omitted arguments
 		_, err = word(ScopeSubtree, "onelevel", "one_level", "singlelevel", "single_level").read(q.Texts[2])
 	case q.Kind == QueryNot && len(args) == 1:
 		q.Parts, err = queries(args, booleanQuery)

@@ -8,6 +8,9 @@ import (
 	"warren/dataplane/base/logs/logcategory"
 )
 
+// logKeys returns the configuration keys of the log. Of the constructors in forms.go, value makes a key that sets one field, and again an
+// alias. bounded replaces the value with which RabbitMQ switches a limit off by the given limit, with a warning. lenient turns an invalid
+// value into a warning.
 func logKeys() []key {
 	level := value("log.level", func(c *Config) *slog.Level { return &c.LogLevel }, form[slog.Level]{ParseLogLevel, levelName})
 	return slices.Concat(fileKeys(), categoryKeys(), syslogKeys(), []key{
@@ -41,7 +44,7 @@ func fileKeys() []key {
 }
 
 func categoryKeys() (all []key) {
-	file := synonym(optional(text()), "false", "")
+	file := synonym(optional(text()), "false", "") // "false" means no file
 	for category := range logcategory.Count {
 		of, group := func(c *Config) *LogCategory { return &c.Log.Categories[category] }, "log."+category.String()
 		all = append(all,

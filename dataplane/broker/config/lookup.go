@@ -21,7 +21,8 @@ var uncheckedByRabbitMQ = regexp.MustCompile(`^(` + strings.Join([]string{
 // checkedOnlyInUse matches the keys of login services whose values RabbitMQ does not validate until it uses the service.
 var checkedOnlyInUse = regexp.MustCompile(`^auth_(ldap\.(user_\w+_pattern|queries\..*)|http\.\w+_path|oauth2\.(issuer|jwks_ur[il]))$`)
 
-// apply looks up a setting's key and sets its value. An unknown key is an error.
+// apply looks up a setting's key and sets its value. A foreign key, which RabbitMQ has and which has no effect here, gives a warning or is
+// refused. An unknown key is an error.
 func (p *parser) apply(s Setting) {
 	parts := splitKey(s.Key)
 	if k, wild, ok := p.find(parts); ok {
@@ -29,7 +30,7 @@ func (p *parser) apply(s Setting) {
 		case err != nil && notPositive(s.Value) && uncheckedByRabbitMQ.MatchString(k.name):
 			p.warn("%s has no effect: %v", k.name, err)
 		case errors.Is(err, errEncrypted), err != nil && checkedOnlyInUse.MatchString(k.name):
-			p.failIfUsed(s.Key, "%s: %w", clip(s.Key), err)
+			p.failIfUsed(s.Key, "%s: %w", clip(s.Key), err) // only a warning if nothing uses the key's group
 		case err != nil:
 			p.fail(fmt.Errorf("%s: %w", clip(s.Key), err))
 		}
@@ -82,7 +83,7 @@ func (p *parser) suggest(parts []string) string {
 	if len(name) > 100 {
 		return ""
 	}
-	best, distance := "", 4
+	best, distance := "", 4 // at most three edits
 	for _, k := range p.table {
 		candidate := k.name
 		if before, ok := strings.CutSuffix(candidate, ".*"); ok && len(parts) > 1 {

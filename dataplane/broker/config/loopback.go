@@ -5,7 +5,9 @@ import "slices"
 // guest is the well-known default user.
 const guest = "guest"
 
-// loopbackKeys are the keys that say from where a user may log in.
+// loopbackKeys are the keys that say from where a user may log in. "loopback_users = none" empties the list of users who may connect only
+// from the node's own host, and loopback_users.NAME adds or removes one. Both note in guestListed when they decide about guest.
+// PrivateGuest lifts the restriction for guest, whose entry in the list is then not shown.
 func loopbackKeys() []key {
 	users := set("loopback_users.*", func(c *Config) *[]string { return &c.LoopbackUsers }, func(*parser) {})
 	return []key{

@@ -18,7 +18,7 @@ type MQTT struct {
 	IgnoreColons bool // a colon in a user's name does not separate a virtual host
 	VHost        string
 	Exchange     string
-	Sparkplug    bool
+	Sparkplug    bool // the dot in a topic such as spBv1.0/a is no separator
 
 	// SessionExpiry is the lifetime of a persistent session whose client cannot ask for one, and MaxSessionExpiry is the most that a client
 	// of MQTT 5 gets. Both are seconds, and math.MaxUint32 means for ever. One key sets both.
@@ -27,7 +27,7 @@ type MQTT struct {
 	Prefetch     uint16
 	MaxKeepAlive uint16 // seconds; 0: no limit
 	Quorum       bool   // the queue of a persistent session is a quorum queue
-	MailboxLimit int
+	MailboxLimit int    // messages with QoS 0 that are buffered for a client that does not read
 	TopicAliases uint16
 	MaxConnect   int // bytes of a CONNECT
 	MaxPacket    int // bytes of any later packet
@@ -65,6 +65,7 @@ type mqttState struct {
 	noopStore bool
 }
 
+// mqttFamily describes MQTT with its two plugins, for TCP and for WebSockets, from which the keys of the listeners are derived.
 func mqttFamily() family {
 	return family{
 		name: info.ProtocolMQTT, group: "mqtt", plugin: info.PluginMQTT, webPlugin: info.PluginWebMQTT,
@@ -84,7 +85,7 @@ func mqttKeys() []key {
 		value("mqtt.sparkplug", func(c *Config) *bool { return &c.MQTT.Sparkplug }, flag()),
 		prefetchKey(),
 		sessionExpiryKey("mqtt.max_session_expiry_interval_seconds", sessionExpiry(1, "seconds")),
-		again("mqtt.subscription_ttl", sessionExpiryKey("", sessionExpiry(1000, "milliseconds"))),
+		again("mqtt.subscription_ttl", sessionExpiryKey("", sessionExpiry(1000, "milliseconds"))), // an alias, which is accepted but not shown
 		value("mqtt.durable_queue_type", func(c *Config) *bool { return &c.MQTT.Quorum }, twoWords("classic", "quorum")),
 		value("mqtt.mailbox_soft_limit", func(c *Config) *int { return &c.MQTT.MailboxLimit }, number(0, 1<<30)),
 		value("mqtt.topic_alias_maximum", func(c *Config) *uint16 { return &c.MQTT.TopicAliases }, number[uint16](0, 65535)),
@@ -172,6 +173,7 @@ func keepAlive() form[uint16] {
 	}, func(n uint16) (string, bool) { return fmt.Sprintf("%ds", n), n != 0 }}
 }
 
+// setRetainedStore reads mqtt.retained_message_store. Only RabbitMQ's no-op store has an effect, which finishMQTT applies.
 func setRetainedStore(p *parser, _, text string) error {
 	p.mqtt.noopStore = text == noopStore
 	if !p.mqtt.noopStore {

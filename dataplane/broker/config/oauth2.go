@@ -52,6 +52,8 @@ func oauth2Keys() []key {
 	return append(oauth2ServerKeys(), []key{
 		value("auth_oauth2.resource_server_id", func(c *Config) *string { return &o(c).ResourceServer }, optional(text())),
 		value("auth_oauth2.verify_aud", func(c *Config) *bool { return &o(c).VerifyAudience }, flag()),
+		// A key that is written out consists of its name, a function that reads a line, and a function that shows the setting. wild is the
+		// part of the name that * matches.
 		{"auth_oauth2.scope_prefix", func(p *parser, _, value string) error {
 			o(p.c).ScopePrefix, p.scopePrefixGiven = value, true
 			return nil
@@ -61,6 +63,8 @@ func oauth2Keys() []key {
 			}
 		}},
 		value("auth_oauth2.additional_scopes_key", func(c *Config) *string { return &o(c).AdditionalScopes }, optional(text())),
+		// An alias is written either as scope_aliases.NAME = SCOPES, or as a pair of .alias and .scope lines. The prefix "=" keeps the
+		// entries of the first form apart from those of the second.
 		{"auth_oauth2.scope_aliases.*", func(p *parser, wild, value string) error {
 			return add(&p.aliases, entry[alias]{"=" + wild, p.place, alias{wild, value}})
 		}, func(s *settings, c *Config) {
@@ -91,7 +95,7 @@ func oauth2Keys() []key {
 				keys = map[string]string{}
 			}
 			keys[wild] = value
-			if len(keys) > MaxPeer {
+			if len(keys) > MaxPeer { // the same limit as for numbered lists
 				return fmt.Errorf("more than %d entries", MaxPeer)
 			}
 			o(p.c).SigningKeys = keys

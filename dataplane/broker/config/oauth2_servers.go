@@ -7,7 +7,9 @@ import (
 	"strings"
 )
 
-// oauth2Servers collects the keys of further resource servers, and of the providers that issue their tokens.
+// oauth2Servers collects the keys of further resource servers, and of the providers that issue their tokens. A resource server is an
+// audience to which an OAuth 2 token may be addressed. The main one is Auth.OAuth2, called root here, and the further ones become its
+// Others.
 type oauth2Servers struct {
 	servers         []entry[resourceServer]
 	providers       []entry[oauthProvider]
@@ -26,6 +28,8 @@ type oauthProvider struct {
 	endpoints            OAuth2Endpoints
 }
 
+// oauth2ServerKeys returns the configuration keys of resource servers and providers. The * in a key stands for the name of an entry, which
+// the key's setter receives as wild.
 func oauth2ServerKeys() []key {
 	server := func(name string, set func(*resourceServer, string)) key {
 		return key{name: "auth_oauth2.resource_servers.*." + name, set: func(p *parser, wild, value string) error {
@@ -63,6 +67,7 @@ func (p *parser) finishResourceServers() {
 	if p.oauth2.defaultProvider != "" { // both keys name issuers of the default provider
 		root.AdditionalIssuers = strings.TrimSpace(general + " " + root.AdditionalIssuers)
 	}
+	// A provider that has nothing but additional issuers is named only by Warren's own key, and was never defined.
 	for _, e := range p.oauth2.providers {
 		if e.value == (oauthProvider{additionalIssuers: e.value.additionalIssuers}) && e.value.additionalIssuers != "" {
 			p.fail(fmt.Errorf("warren.oauth2.providers.%s: auth_oauth2.oauth_providers has no provider of that name", clip(e.name)))
@@ -115,6 +120,8 @@ func (o OAuth2) ResourceServers() []OAuth2 {
 	return append([]OAuth2{o}, o.Others...)
 }
 
+// showResourceServers adds the further resource servers to the settings that are shown, under numbers instead of names. A server gets a
+// provider of the same number if its provider's settings differ from the main server's.
 func showResourceServers(s *settings, c *Config) {
 	root := c.Auth.OAuth2
 	for i, o := range root.Others {

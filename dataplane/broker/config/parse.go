@@ -39,19 +39,20 @@ type parser struct {
 	includeStack  []string // the files whose include lines are being followed
 	includedCount int
 
+	// The fields from here on collect what several keys contribute, until finish combines them.
 	numberedPeers      *place // the line that asks for peer discovery by numbered names
 	sizeHint           int
 	timingGiven        Timing // zero where no key has set it
-	noListeners        bool
+	noListeners        bool   // listeners.tcp is none
 	noLogFile          bool
-	tagsSet            bool
+	tagsSet            bool // a file has replaced the default user's tags
 	guestListed        bool // loopback_users says from where guest may log in
-	noSSL              bool
+	noSSL              bool // listeners.ssl is none
 	fetchesDefinitions bool // definitions.import_backend is https
 	listeners          []entry[Listener]
 
 	sslListeners     []entry[Listener]
-	origins          []entry[string]
+	origins          []entry[string]      // management.cors.allow_origins
 	plainPortGiven   map[*HTTP]bool       // the HTTP interfaces whose port without TLS was given
 	offers           map[string]*tlsOffer // by group of keys
 	mechanisms       []entry[string]
@@ -64,8 +65,8 @@ type parser struct {
 	scopePrefixGiven bool
 	ldapServers      []entry[string]
 	peers            []entry[string]
-	addresses        []entry[string]
-	furtherVHosts    []entry[string]
+	addresses        []entry[string] // warren.cluster_formation.address
+	furtherVHosts    []entry[string] // warren.default_vhosts
 	certificates     certificateState
 	restrictions     restrictionState
 	stomp            servingState
@@ -90,7 +91,8 @@ func (p *parser) warn(format string, args ...any) {
 	p.warnings = append(p.warnings, Warning{File: p.file, Line: p.line, Text: fmt.Sprintf(format, args...)})
 }
 
-// add puts an entry into a list whose entries are named by the last segment of the key; a repeated name replaces the entry.
+// add puts an entry into a list whose entries are named by the last segment of the key; a repeated name replaces the entry. MaxPeer limits
+// the length of every such list, not only that of the peers.
 func add[T any](list *[]entry[T], e entry[T]) error {
 	for i := range *list {
 		if (*list)[i].name == e.name {

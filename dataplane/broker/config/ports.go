@@ -36,7 +36,7 @@ func (c *Config) SharedPorts() error {
 	var faults []error
 	for i, a := range uses {
 		for _, b := range uses[:i] {
-			ofClients := strings.Contains(a.key, "listeners.") && strings.Contains(b.key, "listeners.")
+			ofClients := strings.Contains(a.key, "listeners.") && strings.Contains(b.key, "listeners.") // both are listeners for clients
 			if hosts := a.at.Host + " " + b.at.Host; ofClients && (hosts == ":: 0.0.0.0" || hosts == "0.0.0.0 ::") {
 				continue // each serves its own address family
 			}

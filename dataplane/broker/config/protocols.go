@@ -54,9 +54,9 @@ func defaultServing() Serving {
 type family struct {
 	name, group       string // the protocol's name in messages, and the prefix of its keys
 	plugin, webPlugin string
-	port, webPort     uint16
-	of                func(*Config) *Serving
-	state             func(*parser) *servingState
+	port, webPort     uint16                      // the default ports
+	of                func(*Config) *Serving      // selects the protocol's settings in a Config
+	state             func(*parser) *servingState // selects the protocol's state in the parser
 }
 
 func families() []family { return []family{stompFamily(), mqttFamily()} }
@@ -187,6 +187,8 @@ func (f family) keys() []key {
 	return slices.Concat(all, sockets, f.webSocketKeys())
 }
 
+// webSocketKeys returns the keys that set the protocol's WebSocket. again makes an alias of a key. bounded replaces the value 0, with which
+// RabbitMQ switches the key off, by 1 and gives a warning.
 func (f family) webSocketKeys() []key {
 	group, of := "web_"+f.group, func(c *Config) *WebSocket { return &f.of(c).Web }
 	on := func(name string, field func(*WebSocket) *bool) key {

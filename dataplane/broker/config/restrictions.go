@@ -12,6 +12,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file has the keys that restrict passwords, the numbers of objects and connections, and the addresses of some listeners. It also
+// converts the related settings from Erlang terms. A form is the pair of functions that reads and shows a key's value.
+
 // Passwords says which new passwords of the cluster's own users are accepted, and how they are stored.
 type Passwords struct {
 	Hashing   string // state.HashSHA256, HashSHA512 or HashMD5
@@ -76,6 +79,7 @@ func restrictionKeys() []key {
 		}},
 		value("channel_max_per_node", func(c *Config) *int { return &c.NodeChannelMax }, connectionMax()),
 		value("consumer_max_per_channel", func(c *Config) *int { return &c.ChannelConsumerMax }, connectionMax()),
+		// bounded replaces the value 0 with 1, and warns.
 		bounded(key{name: "ranch_connection_max", set: func(p *parser, _, text string) (err error) {
 			p.restrictions.listenerMax, err = connectionMax().read(text)
 			return err

@@ -37,14 +37,15 @@ func (d RotationDate) After(t time.Time) time.Time {
 	}
 	weekday, dayOfMonth, hour, minute := parts[1], parts[2], number(parts[3]), number(parts[4])
 	if strings.HasPrefix(string(d), "$H") {
+		// The next rotation is 1 to 60 minutes after the beginning of t's minute.
 		return t.Truncate(time.Minute).Add(time.Duration((minute-t.Minute()+59)%60+1) * time.Minute)
 	}
 	for day := t.Day(); ; day++ {
 		at := time.Date(t.Year(), t.Month(), day, hour, minute, 0, 0, t.Location())
-		last := time.Date(at.Year(), at.Month()+1, 0, 12, 0, 0, 0, t.Location()).Day()
+		last := time.Date(at.Year(), at.Month()+1, 0, 12, 0, 0, 0, t.Location()).Day() // day 0 of the next month is this month's last
 		wanted := last
 		if !strings.EqualFold(dayOfMonth, "L") {
-			wanted = min(number(dayOfMonth), last)
+			wanted = min(number(dayOfMonth), last) // a shorter month rotates on its last day
 		}
 		if at.After(t) && (weekday == "" || int(at.Weekday()) == number(weekday)) && (dayOfMonth == "" || at.Day() == wanted) {
 			return at

@@ -158,7 +158,7 @@ func shovelValue(key string, t term) (any, error) {
 	switch key {
 	case "src-uri", "dest-uri":
 		all := []string{}
-		for _, uri := range append(t.list, t) {
+		for _, uri := range append(t.list, t) { // t is a list of URIs, or a single URI
 			if uri.kind == scalarTerm {
 				all = append(all, uri.text)
 			}

@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// This file reads the settings for signing in to the console with OAuth 2. A resource server is one of those that auth_oauth2 defines. Most
+// settings exist both as a general key (management.oauth_*) and as a key for one resource server, which takes precedence.
+
 // SignOn is how users sign in to the console at an OAuth 2 provider (management.oauth_*).
 type SignOn struct {
 	Enabled bool
@@ -80,6 +83,7 @@ func signOnKeys() []key {
 	)...)
 }
 
+// signOnServerKey returns the key of a setting of one resource server. The * in the key's name, passed as wild, selects the server's entry.
 func signOnServerKey[T any](name string, f form[T], field func(*SignOnServer) *T) key {
 	return key{name: signOnServers + "*." + name, set: func(p *parser, wild, text string) error {
 		return change(&p.oauth2.signOn, wild, p.place, func(s *SignOnServer) (err error) {

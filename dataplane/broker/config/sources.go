@@ -65,6 +65,8 @@ func Read(from Sources) (*Config, []Warning, error) {
 	if from.Getenv == nil {
 		from.Getenv = func(string) string { return "" }
 	}
+	// All sources become one list of lines, in which a later line overrides an earlier one: the Variables, the settings among the Erlang
+	// runtime's arguments, and then the files.
 	lines := p.argumentLines(from.Getenv)
 	var names []string
 	for _, f := range from.Files {
@@ -83,7 +85,7 @@ func Read(from Sources) (*Config, []Warning, error) {
 	}
 	for _, l := range lines {
 		p.place = l.place
-		if l.err == nil && !l.terms {
+		if l.err == nil && !l.terms { // $(NAME) is not expanded in a file of Erlang terms
 			l.Value, l.err = values.expand(l.Value)
 		}
 		var ignored *ignoredError
@@ -96,7 +98,7 @@ func Read(from Sources) (*Config, []Warning, error) {
 			p.c.Shovels = append(p.c.Shovels, *l.shovel)
 		case l.terms && !p.isKnownKey(l.Key):
 			p.warn("%v", &ignoredError{l.Key})
-		case l.quoted:
+		case l.quoted: // the quotes stay part of the value, with a warning
 			p.applyQuoted(l.Setting)
 		default:
 			p.apply(l.Setting)
@@ -173,6 +175,7 @@ func (s substitution) expand(value string) (string, error) {
 		if !found || !closed {
 			return value, nil
 		}
+		// A name's expansion is complete once the next reference lies beyond the text that replaced the name.
 		for len(ends) > 0 && len(rest) <= ends[len(ends)-1] {
 			within, ends = within[:len(within)-1], ends[:len(ends)-1]
 		}

@@ -18,6 +18,7 @@ func sslKeys() []key {
 			func(c *Config) []string { return texts(c.SSLListeners) }),
 		none("ssl_options", "", func(*parser) {}, never),
 	}, tlsKeys("ssl_options", options), []key{
+		// Only the value true is supported for these two keys, and false gives the warning.
 		warned("ssl_options.honor_cipher_order", true, honor),
 		warned("ssl_options.honor_ecc_order", true, honor),
 		value("ssl_handshake_timeout", func(c *Config) *time.Duration { return &c.TLSHandshakeTimeout }, whole(time.Millisecond, 100*time.Millisecond, day)),
@@ -136,7 +137,8 @@ func (p *parser) finishMechanisms() {
 	}
 }
 
-// finishOffer sets a group's ciphers, and turns its list of TLS versions into a range.
+// finishOffer sets a group's ciphers, and turns its list of TLS versions into a range. A gap at TLS 1.2 is a fault, and any other gap drops
+// the versions below it. A fault is only a warning if nothing uses the group (failIfUsed).
 func (p *parser) finishOffer(group string, t *ClientTLS) {
 	o := p.offerOf(group)
 	t.Ciphers = inOrder(o.ciphers)

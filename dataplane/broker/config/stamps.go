@@ -27,6 +27,8 @@ func (s *Stamps) EnablePlugins(names []string) {
 	s.Node.On = s.Node.On || slices.Contains(names, PluginRoutingNode)
 }
 
+// stampKeys returns the configuration keys of the stamps. Setting a stamp's key "overwrite" to either value turns the stamp on. The key is
+// shown only for a stamp that is on.
 func stampKeys() []key {
 	const group = "message_interceptors.incoming."
 	overwrite := form[Stamp]{func(text string) (Stamp, error) {

@@ -76,6 +76,7 @@ func (r *termReader) expectFullStop() error {
 	return nil
 }
 
+// termReader parses Erlang terms from the text of a file.
 type termReader struct {
 	text string // the unread rest of the file
 	line int
@@ -256,12 +257,14 @@ func (r *termReader) quoted(quote byte) (string, error) {
 			if quote != '"' || !strings.HasPrefix(r.text, `"`) {
 				return text.String(), nil
 			}
-			i = 0
+			i = 0 // go on with the adjacent string, which now begins r.text
 		}
 	}
 	return "", errors.New("the quote is not closed")
 }
 
+// escapePattern matches Erlang's escape sequences: octal, hexadecimal with or without braces, a control character such as \^A, or any
+// single character.
 const escapePattern = `\\(?:[0-7]{1,3}|x[[:xdigit:]]{2}|x\{[[:xdigit:]]{1,6}\}|\^[@-_a-z]|(?s:.))`
 
 var escapes = regexp.MustCompile(escapePattern)

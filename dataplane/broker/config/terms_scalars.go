@@ -12,7 +12,8 @@ import (
 	"warren/dataplane/base/files/textfile"
 )
 
-// This file parses Erlang's numbers, atoms, functions and binaries, as they occur in advanced.config.
+// This file parses Erlang's numbers, atoms, functions and binaries, as they occur in advanced.config. A scalar term has a text that a
+// setting can take. An opaque term, such as a function, is read only to get past it.
 
 const atomPattern = `(?:[\pL][\pL\d_@]*|'[^'\r\n]*')`
 
@@ -69,7 +70,7 @@ func (r *termReader) number(t *term) bool {
 	case float != "":
 		written, text = float, strings.ReplaceAll(float, "_", "")
 	case integer != nil:
-		written, text = integer[0], decimal(integer[1], integer[2]+integer[3])
+		written, text = integer[0], decimal(integer[1], integer[2]+integer[3]) // the groups are the base, the digits after a base, and plain digits
 	}
 	if text == "" || bareWord.MatchString(r.text[len(written):]) {
 		return false
@@ -120,7 +121,7 @@ func (r *termReader) segment(depth int) (term, error) {
 	}
 	nested := strings.HasPrefix(r.text, "<<")
 	value, err := r.term(depth)
-	size, kind := term{text: "8"}, "integer"
+	size, kind := term{text: "8"}, "integer" // Erlang's defaults
 	if err == nil && r.skipToken(":") {
 		size, err = r.term(depth)
 	}

@@ -48,6 +48,8 @@ func Alter(q *state.Queue, c Change, types TypeSettings) (to state.Declaration, 
 	if err != nil {
 		return to, nil, err
 	}
+	// A queue that keeps its type also keeps the group size that it got from a node's configuration, whatever this node's configuration
+	// says.
 	if t == q.Type {
 		types.GroupSize = configuredSize(q)
 	}
@@ -55,6 +57,7 @@ func Alter(q *state.Queue, c Change, types TypeSettings) (to state.Declaration, 
 	if to.Arguments, err = field.AppendTable(nil, d.Arguments); err != nil {
 		return to, nil, err
 	}
+	// The present declaration becomes a former one. Those that the new declaration admits anyway need not be kept.
 	former = slices.DeleteFunc(append(slices.Clone(q.Former), q.Declaration()), func(f state.Declaration) bool { return Fits(q.As(to), f) })
 	if len(former) > state.MaxFormer {
 		return to, nil, fmt.Errorf("it has %d former declarations already; end them with --finish first", state.MaxFormer)
@@ -62,7 +65,8 @@ func Alter(q *state.Queue, c Change, types TypeSettings) (to state.Declaration, 
 	return to, former, nil
 }
 
-// BelongsToBroker reports whether Warren declares the queue of this name for itself, so that an operator cannot alter it.
+// BelongsToBroker reports whether Warren declares the queue of this name for itself, so that an operator cannot alter it. These are the
+// same queues that keepsOrder exempts from delayed retries.
 func BelongsToBroker(name string) bool { return keepsOrder(name) }
 
 // check refuses a change that contradicts itself, and any change of a queue that Warren has declared for itself.
@@ -132,6 +136,7 @@ func checkAltered(q *state.Queue, d door.QueueDeclare, changed []string, types T
 	case typeRules[t].shared && !d.Durable:
 		return t, fmt.Errorf("a %s queue must be durable; add --durable", t)
 	}
+	// A configuration that refuses quorum queues does not prevent changes to an existing one.
 	types.RefuseQuorum = types.RefuseQuorum && t != q.Type
 	return t, inWords(checkQueue(q.Vhost, d, types))
 }
@@ -189,6 +194,7 @@ func Admitting(q *state.Queue, d door.QueueDeclare, types TypeSettings) (options
 	if c.Durable {
 		options = append(options, "--durable")
 	}
+	// The options are returned only if a trial shows that the altered queue would admit d.
 	if to, _, err := Alter(q, c, types); err != nil || !fits(q.As(to), d) {
 		return nil
 	}

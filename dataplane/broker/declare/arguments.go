@@ -41,7 +41,7 @@ var queueArguments = []queueArgument{
 	{key: "x-expires", types: classic | quorum, compared: true, check: number(1, maxTimer),
 		set: func(s *Settings, v mergedSetting) {
 			s.Expires = v.limit()
-			if byPolicy, ok := v.policies.Int(v.policyKey()); ok && v.policyFirst {
+			if byPolicy, ok := v.policies.Int(v.policyKey()); ok && v.policyFirst { // otherwise the smaller of the two applies
 				s.Expires.Value = byPolicy
 			}
 			s.Expires = capDuration(s.Expires)
@@ -203,6 +203,7 @@ func capDuration(l queue.Limit) queue.Limit {
 	return l
 }
 
+// text returns the argument if it is a string, and otherwise the policy's value.
 func (m mergedSetting) text() (string, bool) {
 	if v, ok := m.args[m.key].(string); ok {
 		return v, true

@@ -63,7 +63,9 @@ func TableDeclaration(name string) door.QueueDeclare {
 	}
 }
 
-// tableSettings returns the settings of an MQTT table, except for its limits, which come from the node.
+// tableSettings returns the settings of an MQTT table, except for its limits, which come from the node. A full table refuses publishes. A
+// message that the table holds until some time leaves as a dead letter, and is routed unchanged through the exchange that it names (Due,
+// Released).
 func tableSettings() Settings {
 	return Settings{
 		Settings:    queue.Settings{DeadLetter: true, Overflow: queue.RejectPublish},

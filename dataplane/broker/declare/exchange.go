@@ -49,6 +49,7 @@ func checkExchange(vhost string, d door.ExchangeDeclare) error {
 	}
 	if d.Type == exchange.Delayed {
 		inner, isName := d.Arguments["x-delayed-type"].(string)
+		// The inner type must not be one that has a queue of its own: a delayed or a history exchange.
 		if !isName || state.OwnQueue(d.Name, inner) != "" {
 			return door.Errorf(door.PreconditionFailed, "Invalid argument, 'x-delayed-type' must be an existing exchange type")
 		}

@@ -12,6 +12,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file declares the holding queue: the internal queue in which a delayed exchange keeps messages until they are due, or an
+// x-recent-history exchange keeps its latest messages for new bindings.
+
 // These constants set how much an x-recent-history exchange remembers. The amount is limited because a new binding reads all of it into
 // memory.
 const (
@@ -68,6 +71,7 @@ func holdingSettings(exchange string) Settings {
 // headerDelay implements queue.Delays for messages with an x-delay header.
 type headerDelay struct{}
 
+// Of returns the delay that the message's x-delay header asks for.
 func (headerDelay) Of(m *message.Message) int64 {
 	headers, err := property.HeadersOf(m.Properties)
 	if err != nil {

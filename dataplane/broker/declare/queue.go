@@ -102,6 +102,7 @@ func SameQueue(q *state.Queue, d door.QueueDeclare, owner state.Owner) error {
 	if len(q.Former) == 0 {
 		return sameAsPresent(q, d, owner)
 	}
+	// As gives a record with just one declaration, so the present one and each former one are compared separately.
 	err := sameAsPresent(q.As(q.Declaration()), d, owner)
 	if err != nil && slices.ContainsFunc(q.Former, func(f state.Declaration) bool { return sameAsPresent(q.As(f), d, owner) == nil }) {
 		return nil
@@ -109,7 +110,9 @@ func SameQueue(q *state.Queue, d door.QueueDeclare, owner state.Owner) error {
 	return err
 }
 
-// sameAsPresent is SameQueue for a record without former declarations.
+// sameAsPresent is SameQueue for a record without former declarations. A declaration that names no group size is given the one that the
+// queue got from the configuration. A difference in the queue's type is left to sameArgument, with the further arguments that are compared
+// here.
 func sameAsPresent(q *state.Queue, d door.QueueDeclare, owner state.Owner) error {
 	r := state.Redeclare(q, queueCommand(q.Vhost, withGroupSize(d, configuredSize(q)), owner))
 	if r.Err != nil && r.Err.Key != queueType {
@@ -145,6 +148,7 @@ func sameArgument(key string, have, want door.Table) *state.Error {
 	_, hInt := field.Integer(h)
 	_, wInt := field.Integer(w)
 	switch {
+	// appendCompared leaves out the type classic, which is equivalent to naming no type.
 	case !hasIt && !wantsIt, len(appendCompared(appendCompared(nil, have, key), want, key)) == 0:
 		return nil
 	case !hasIt:

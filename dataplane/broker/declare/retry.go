@@ -54,7 +54,8 @@ func retryArguments(args door.Table) (r policy.Retry) {
 	return r
 }
 
-// belongsTo says whether a declaration of a type may have the argument.
+// belongsTo says whether a declaration of a type may have the argument. A classic queue may have x-delivery-limit only together with a
+// retry type.
 func (a queueArgument) belongsTo(t state.QueueType, args door.Table) bool {
 	return a.types&typeRules[t].set != 0 || a.key == deliveryLimitKey && t == state.Classic && args[retryType] != nil
 }
@@ -62,6 +63,7 @@ func (a queueArgument) belongsTo(t state.QueueType, args door.Table) bool {
 // retryOf returns a queue's settings for delayed retries, merged from its arguments and policies. The policies' retry type takes
 // precedence, and of two numbers the smaller applies. The notes name the settings that have no effect.
 func retryOf(q *state.Queue, args door.Table) (r queue.Retry, notes []Note) {
+	// own has the settings from the queue's arguments, and ruled those from its policies.
 	own, ruled := retryArguments(args), q.Effective.Retry()
 	if len(own)+len(ruled) == 0 {
 		return r, nil
@@ -71,6 +73,7 @@ func retryOf(q *state.Queue, args door.Table) (r queue.Retry, notes []Note) {
 			own, notes = nil, append(notes, Note{"x-" + key, "it " + fault})
 		}
 	}
+	// note returns the notes with one more for the first of the keys that is set.
 	note := func(reason string, keys ...string) []Note {
 		for _, key := range keys {
 			if own[key] != nil || ruled[key] != nil {
@@ -81,7 +84,7 @@ func retryOf(q *state.Queue, args door.Table) (r queue.Retry, notes []Note) {
 	}
 	smaller := func(key string) float64 {
 		a, b := own.Number(key), ruled.Number(key)
-		return cmp.Or(min(a, b), a, b)
+		return cmp.Or(min(a, b), a, b) // 0 means that a number is not set
 	}
 	kind := cmp.Or(ruled[policy.RetryType], own[policy.RetryType])
 	switch {
@@ -92,6 +95,7 @@ func retryOf(q *state.Queue, args door.Table) (r queue.Retry, notes []Note) {
 	case kind == nil:
 		return r, note("it needs "+policy.RetryType, policy.RetryKeys[:]...)
 	}
+	// With any retry type, even "disabled", the queue counts delivery attempts.
 	r.Attempts = (deliveryCount{})
 	if kind == "disabled" {
 		return r, notes

@@ -28,11 +28,12 @@ func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
 	}
 	for _, a := range queueArguments {
 		if a.set != nil {
+			// a quorum queue's policy overrides the argument for expires and overflow.
 			a.set(&s, mergedSetting{key: a.key, args: args, policies: policies, policyFirst: q.Type == state.Quorum})
 		}
 	}
 	s.Retry, _ = retryOf(q, args)
-	if s.Retry.Attempts != nil && q.DeclaredType() == state.Classic {
+	if s.Retry.Attempts != nil && q.DeclaredType() == state.Classic { // a classic queue has a delivery limit only if it counts attempts
 		s.DeliveryLimit = classicDeliveryLimit(args, policies)
 	}
 	s.DeadLetter = s.DeadLetters.On

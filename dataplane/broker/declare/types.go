@@ -11,6 +11,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file decides which type of queue a declaration gets, checks the declaration against the rules of that type, and lists the settings
+// that have no effect on a type.
+
 // queueTypes is a set of types of queues.
 type queueTypes uint8
 
@@ -59,8 +62,8 @@ func Resolve(s *state.State, vhost string, d door.QueueDeclare, at Node) (door.Q
 	if existing == nil || len(existing.Former) == 0 || (err == nil && fits(existing, resolved)) {
 		return resolved, node, err
 	}
-	// The default type and the unsupported arguments depend on the queue, so an old client's declaration is resolved as it was before the
-	// change.
+	// An operator has altered the queue, and Former lists its earlier declarations, which clients may still use. The default type and the
+	// unsupported arguments depend on the queue, so the declaration is resolved again for each earlier form of the queue.
 	for _, f := range existing.Former {
 		if old, node, err := resolveFor(s, vhost, existing.As(f), d, at); err == nil && fits(existing.As(f), old) {
 			return old, node, nil
@@ -72,7 +75,7 @@ func Resolve(s *state.State, vhost string, d door.QueueDeclare, at Node) (door.Q
 // resolveFor is Resolve for one declaration of the existing queue, which is nil if there is no such queue.
 func resolveFor(s *state.State, vhost string, existing *state.Queue, d door.QueueDeclare, at Node) (door.QueueDeclare, Node, error) {
 	if existing != nil {
-		at.Types.GroupSize = configuredSize(existing)
+		at.Types.GroupSize = configuredSize(existing) // a redeclaration gets the queue's original size, even if the configuration differs now
 	}
 	if named, given := d.Arguments[queueType]; !given || named == "undefined" {
 		d = withDefaultType(d, DefaultType(s, vhost, at.Types.Default), existing)
@@ -233,6 +236,7 @@ func SettingsWithoutEffect(q *state.Queue) (notes []Note) {
 		return append(notes, streamNotes(args, q.Effective)...)
 	}
 	strategy, _ := mergedSetting{key: "x-dead-letter-strategy", args: args, policies: q.Effective}.text()
+	// KeepLetters means that at-least-once dead-lettering is in effect.
 	if s := SettingsOf(q, args); strategy == atLeastOnce && !s.KeepLetters {
 		need := "overflow reject-publish"
 		if !s.DeadLetter {
@@ -257,6 +261,7 @@ func SettingsWithoutEffect(q *state.Queue) (notes []Note) {
 // WithoutEffect returns the arguments of a declaration that have no effect unless a policy gives them one.
 func WithoutEffect(d door.QueueDeclare) (keys []string) {
 	args, _ := field.AppendTable(nil, d.Arguments) // Queue refuses arguments that cannot be encoded
+	// The record stands for a queue with these arguments and no policies. Its declared type is read from Compared.
 	for _, note := range SettingsWithoutEffect(&state.Queue{Arguments: args, Compared: comparedArguments(d.Arguments)}) {
 		keys = append(keys, "x-"+strings.TrimPrefix(note.Argument, "x-"))
 	}

@@ -32,6 +32,7 @@ func rendered(v any) (kind, text string) {
 
 // The checks below validate the value of an argument. Each returns RabbitMQ's words for the fault, or "" if the value is valid.
 
+// number returns the check for an integer from low to high. A value below low that is not negative is reported as zero.
 func number(low, high int64) func(v any, _ door.Table) string {
 	return func(v any, _ door.Table) string {
 		n, ok := field.Integer(v)

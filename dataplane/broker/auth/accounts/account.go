@@ -24,8 +24,8 @@ type Account struct {
 	// Pass is set if the user logged in with a credential that expires, such as a token.
 	Pass door.Pass
 
-	sources []tagSource // where the current Tags come from
-	login   door.Standing
+	sources []tagSource   // where the current Tags come from
+	login   door.Standing // reports changes to the user since the login
 }
 
 // User is the account as the AMQP server knows it.
@@ -43,6 +43,7 @@ type Device struct{ ClientID, VHost string }
 // proved the name.
 type service interface {
 	logIn(ctx context.Context, name, password string, from Device) (*Account, error)
-	// probe tests the service's health without a client. Only one call runs at a time.
+	// probe tests the service's health without a client. clients summarises how real clients' requests to the service have fared. Only one
+	// call runs at a time.
 	probe(ctx context.Context, clients history) (Reach, error)
 }

@@ -17,8 +17,8 @@ type askedService struct {
 	name      string
 	log       *slog.Logger
 	service   service
-	approvals *approvals
-	slots     chan struct{}
+	approvals *approvals    // the cache of accepted logins
+	slots     chan struct{} // holds one element for each request under way
 	watch     *watch
 	grace     time.Duration // see config.Auth.OutageGrace
 }
@@ -45,6 +45,7 @@ func (a *askedService) logIn(ctx context.Context, name, password string, from De
 		return nil
 	}
 	defer done()
+	// The era grows whenever cached logins are forgotten. If that happens during the request, put does not cache the answer.
 	era, began := a.approvals.currentEra(), time.Now()
 	who, err := a.service.logIn(ctx, name, password, from)
 	a.note(began, err)

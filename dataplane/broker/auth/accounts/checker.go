@@ -16,9 +16,9 @@ type Checker struct {
 	log         *slog.Logger
 	find        func(name string) *state.User
 	backends    []config.AuthBackend
-	services    map[string]*askedService
-	revocations revocations
-	approvals   *approvals
+	services    map[string]*askedService // the external services (LDAP, HTTP, OAuth 2), by backend name
+	revocations revocations              // the users whose logins were revoked
+	approvals   *approvals               // the cache of what the external services have recently allowed
 }
 
 // New makes a checker. find returns a user of the cluster, or nil. Error: a file that the configuration names cannot be used.
@@ -81,11 +81,12 @@ func (c *Checker) Certified(ctx context.Context, name string) *Account {
 func (c *Checker) firstAccepting(ctx context.Context, name, password string, from Device) *Account {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	// The mark is taken before the password is checked, so that a revocation during the check ends this login too.
 	mark := c.revocations.mark()
 	for _, b := range c.backends {
 		if a := c.logInWithEntry(ctx, b, name, password, from); a != nil {
 			l := &login{revocations: &c.revocations, user: a.Name, mark: mark, tags: a.sources}
-			if ignoresSpelling(b) {
+			if ignoresSpelling(b) { // as with LDAP, so a revocation must match other spellings of the name
 				l.inDirectory = directoryName(a.Name)
 			}
 			a.login = l
@@ -113,6 +114,7 @@ func (c *Checker) logInWithEntry(ctx context.Context, b config.AuthBackend, name
 		}
 		return nil
 	}
+	// Pass is a credential that expires, such as a token. The sources say where the user's current tags are looked up later.
 	both := &Account{Name: who.Name, Tags: slices.Concat(who.Tags, granted.Tags), Rights: granted.Rights, Pass: cmp.Or(who.Pass, granted.Pass)}
 	both.sources = slices.Concat(who.sources, granted.sources)
 	if w, ok := c.serviceOf(b.Authz).(*httpBackend); ok {
@@ -121,7 +123,8 @@ func (c *Checker) logInWithEntry(ctx context.Context, b config.AuthBackend, name
 	return both
 }
 
-// ask logs a user in with one backend, and returns nil if that refuses.
+// ask logs a user in with one backend, and returns nil if that refuses. With an empty password, the internal backend only looks the user
+// up, since a certificate or another backend has authenticated the user.
 func (c *Checker) ask(ctx context.Context, backend, name, password string, from Device) *Account {
 	if backend != config.BackendInternal {
 		shared := c.services[backend].logIn(ctx, name, password, from) // the cache shares this account with other logins

@@ -144,6 +144,8 @@ func (d *directory) rights(user directoryUser) *serviceRights {
 
 // decider returns the function that checks a user's permissions by evaluating the configured LDAP queries.
 func (d *directory) decider(user directoryUser) func(context.Context, door.Question) (bool, error) {
+	// If the queries run with the user's own password (OtherBind.AsUser), that password may have changed since the login. stale remembers
+	// its refusal, so that the bind is retried only rarely, because directories lock accounts after repeated failures.
 	var stale staleBind
 	return func(ctx context.Context, q door.Question) (bool, error) {
 		vars := userVariables(user.name, user.dn)

@@ -14,6 +14,10 @@ import (
 	"warren/metadata/policy"
 )
 
+// This file evaluates the queries of RabbitMQ's LDAP plugin against a directory. config.LDAPQuery lists what Texts and Parts hold for each
+// kind. A query has no answer (errNoValue) if an entry, an attribute or a fitting case is missing. A referral (errReferred) means that
+// another server has the answer, which may be true or false.
+
 // maxGroups bounds the entries of one search, and the groups that in_group_nested follows.
 const maxGroups = 1000
 
@@ -48,6 +52,8 @@ func (v variables) fillPattern(pattern string) string {
 	return pcre.Fill(pattern, values)
 }
 
+// replace substitutes the variables in a pattern. With escape, the values are escaped for a distinguished name (DN), except user_dn, which
+// is a DN already.
 func (v variables) replace(pattern string, escape bool) string {
 	var pairs []string
 	for name, value := range v {
@@ -92,6 +98,8 @@ func (e evaluation) boolean(q config.LDAPQuery) (bool, error) {
 	case config.QueryAnd, config.QueryOr:
 		return e.combine(q.Parts, q.Kind == config.QueryOr)
 	case config.QueryFor:
+		// Each case has a variable's name and a value in Texts. The first case whose value fits decides, and an unknown variable leaves the
+		// query without an answer.
 		for _, c := range q.Parts {
 			if value, ok := e.vars[c.Texts[0]]; !ok {
 				break
@@ -180,6 +188,7 @@ func (e evaluation) compare(q config.LDAPQuery) (bool, error) {
 			return false, err
 		}
 	}
+	// If both sides have several values, equals compares the whole lists, and match is false.
 	if len(sides[0]) > 1 && len(sides[1]) > 1 {
 		return q.Kind == config.QueryEquals && slices.Equal(sides[0], sides[1]), nil
 	}

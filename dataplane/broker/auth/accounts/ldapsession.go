@@ -64,6 +64,7 @@ func (s *ldapSession) bindUser(name, password string) error {
 	return err
 }
 
+// refusesBind reports whether err is the directory's refusal of a name or a password, as opposed to a failure of the server.
 func refusesBind(err error) bool {
 	var answer *ldap.Error
 	return errors.As(err, &answer) &&
@@ -86,7 +87,7 @@ func (s *ldapSession) bind(as config.LDAPBind) error {
 // server that answered last, so that a silent server does not cost every request a timeout.
 func (s *ldapSession) open(ask func() error, isAnswer func(error) bool) error {
 	var errs []error
-	first, count := s.answering.Load(), int64(len(s.cfg.Servers))
+	first, count := s.answering.Load(), int64(len(s.cfg.Servers)) // answering is the index of the server that answered last
 	for i := range count {
 		at := (first + i) % count
 		server := s.cfg.Servers[at]

@@ -21,7 +21,8 @@ type revocations struct {
 	all   uint64 // the number of the last ending that was for all users
 }
 
-// endedName is a name as it was typed, or the directoryName of one.
+// endedName is a name as it was typed or, with inDirectory, its directoryName: the canonical form of all spellings that LDAP treats as
+// equal.
 type endedName struct {
 	name        string
 	inDirectory bool
@@ -32,6 +33,8 @@ type ending struct {
 	at     time.Time
 }
 
+// mark returns the number of revocations so far. A login takes this number before the password is checked, so that every later revocation
+// applies to the login.
 func (e *revocations) mark() uint64 {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -75,6 +78,7 @@ func (e *revocations) add(user endedName) {
 	if e.last == nil {
 		e.last = map[endedName]ending{}
 	}
+	// Old entries are removed only when the map has doubled since the last clean-up, which keeps the cost for each revocation constant.
 	if len(e.last) > 2*e.kept {
 		maps.DeleteFunc(e.last, func(_ endedName, old ending) bool { return time.Since(old.at) > revocationTTL })
 		e.kept = len(e.last)

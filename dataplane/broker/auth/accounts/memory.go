@@ -62,6 +62,7 @@ func (m *approvals) get(key [32]byte) (*Account, time.Time) {
 	return nil, time.Time{}
 }
 
+// refuse records that the permission with this key has just been refused; see the field refused.
 func (m *approvals) refuse(key [32]byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -18,7 +18,9 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// This file has the health probes, which test each kind of external authentication service without a client.
+// This file has the health probes, which test each kind of external authentication service without a client. A probe returns a Reach, which
+// says whose logins a fault prevents: Nobody, SomeUsers or AllUsers. Its argument of type history summarises how the requests of real
+// clients have fared.
 
 const (
 	// probeUser is the user name in the probes' requests.
@@ -30,6 +32,8 @@ const (
 	refusedBindPause = time.Minute
 )
 
+// probe asks the issuers of OAuth 2 tokens for their keys. A failure affects only the resource servers that have no keys in a cache or in
+// files: usable means that all tokens can still be checked, and some that at least one resource server's can.
 func (i *issuer) probe(ctx context.Context, _ history) (Reach, error) {
 	switch usable, some, err := i.verifier.Probe(ctx); {
 	case usable:
@@ -57,7 +61,7 @@ func (d *directory) probe(ctx context.Context, clients history) (Reach, error) {
 	if looksUp {
 		own = append(own, d.cfg.LookupBind)
 	}
-	if clients.failing && refusesBind(clients.failure) { // otherwise the queries may never need it
+	if clients.failing && refusesBind(clients.failure) { // OtherBind runs the queries, which otherwise may never need it
 		own = append(own, d.cfg.OtherBind)
 	}
 	d.triedBefore, d.refusal = true, nil
@@ -77,6 +81,7 @@ func (d *directory) probe(ctx context.Context, clients history) (Reach, error) {
 			return AllUsers, err
 		}
 	}
+	// A bind with a random password shows whether the directory still refuses all passwords over this kind of connection.
 	if clients.failing && refusesPasswords(clients.failure) {
 		if err := s.bindUser(d.probeBindName(), rand.Text()); refusesPasswords(err) {
 			return AllUsers, err
@@ -184,6 +189,9 @@ func (w *httpBackend) probe(ctx context.Context, clients history) (Reach, error)
 	switch {
 	case err == nil || refusesByStatus(err) || isRateLimited(err):
 		w.handlesProbeLogin = true
+	// The service counts as down if it has handled the probe's login before, or cannot be connected to. It also counts as down if OPTIONS
+	// has failed too, and either worked before or no client was answered since the last failure; or if no client was ever answered and one
+	// has failed recently.
 	case w.handlesProbeLogin, failedToConnect(err),
 		noOptions && (w.answersOptions[w.cfg.UserPath] || !clients.answered.After(clients.failed)),
 		clients.answered.IsZero() && time.Since(clients.failed) < failureEvidenceTTL:

@@ -9,6 +9,9 @@ import (
 	"warren/dataplane/door"
 )
 
+// This file uses two caches. A grant is a permission that one login was given, and is kept in serviceRights.answers. An approval is a
+// recent answer of the service, which all logins of the node share. Only a grant is extended during an outage of the service.
+
 // renewalPause is the minimum time for which a grant is extended after the service has failed to renew it, before the service is asked
 // again.
 const renewalPause = time.Second
@@ -18,7 +21,7 @@ var errTooManyRequests = errors.New("too many requests are waiting for it")
 // serviceRights checks the permissions of one login with an external service (LDAP or HTTP). Granted permissions are cached. While the
 // service does not answer, they stay valid until the grace period is over.
 type serviceRights struct {
-	askedService *askedService
+	askedService *askedService // the service, with its approvals and the watch on its outages
 	name         string
 	// identity is what else the service's answers depend on, besides the name.
 	identity string
@@ -60,10 +63,13 @@ func (r *serviceRights) Allows(q door.Question) bool {
 		r.answers.add(q, until)
 		return true
 	}
+	// An expired grant may be extended only if there is a grace period, and no login was refused this permission since the grant was given.
+	// If a request would probably hang, the grant is extended without asking.
 	granted = granted && a.grace > 0 && !a.approvals.refusedSince(key, g.given)
 	if granted && a.watch.hangs() && r.extendGrant(q, g, nil, renewalPause) {
 		return true
 	}
+	// The era changes whenever approvals are forgotten, and the answer to a request from an earlier era is not cached.
 	era, began := a.approvals.currentEra(), time.Now()
 	allowed, err := r.ask(q)
 	switch {
@@ -91,6 +97,8 @@ func (r *serviceRights) Allows(q door.Question) bool {
 // extendGrant keeps a grant that the service has failed to renew, and reports whether the grace period allows that.
 func (r *serviceRights) extendGrant(q door.Question, g grant, failure error, pause time.Duration) bool {
 	now := time.Now()
+	// The grace period counts from the beginning of the outage or, if the directory rejects the password of the login (staleBindError),
+	// from the first rejection.
 	g.unanswered = r.askedService.watch.unansweredSince(g.unanswered)
 	if stale := new(staleBindError); errors.As(failure, &stale) {
 		g.unanswered = stale.since

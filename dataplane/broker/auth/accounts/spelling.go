@@ -13,6 +13,9 @@ import (
 	"warren/dataplane/door"
 )
 
+// This file recognises a user under different spellings of the name. An LDAP directory ignores case and some characters, so one of its
+// users can log in under many names. The login, which door.User.Standing holds, keeps the canonical name of such a user in inDirectory.
+
 // ignoresSpelling reports whether an entry of auth_backends treats several spellings of a name as one user, as LDAP does. If the cluster's
 // own users authorise the login, each spelling is a separate user.
 func ignoresSpelling(b config.AuthBackend) bool {

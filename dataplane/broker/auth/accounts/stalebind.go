@@ -20,7 +20,7 @@ func (e *staleBindError) Unwrap() error { return e.error }
 type staleBind struct {
 	mu          sync.Mutex
 	last        *staleBindError // nil: the password works
-	triedBefore time.Time
+	triedBefore time.Time       // when the last bind was refused
 }
 
 // recent returns the last refusal while it is too early for another bind.

@@ -157,6 +157,8 @@ func (a *askedService) probe(ctx context.Context) {
 	w, began := a.watch, time.Now()
 	w.mu.Lock()
 	clients, before := w.clients, w.fault
+	// The service's probe is more thorough after a failure. A failure counts if a client has met it since the last probe, or if the service
+	// has a fault already.
 	clients.failing = clients.failing && clients.failed.After(w.probed) || before != nil
 	w.mu.Unlock()
 	probing, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -186,8 +188,8 @@ func (a *askedService) probe(ctx context.Context) {
 	w.ended = make(chan struct{})
 }
 
-// refresh asks for a probe unless the last one is recent. It returns a channel that is closed when the probe ends, or nil if none is
-// needed.
+// refresh asks for a probe unless the last one is recent. A recent probe that found no fault does not count if a client's request has
+// failed since. refresh returns a channel that is closed when the probe ends, or nil if none is needed.
 func (a *askedService) refresh() <-chan struct{} {
 	w, recent := a.watch, a.interval()/5
 	w.mu.Lock()

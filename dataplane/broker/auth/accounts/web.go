@@ -116,6 +116,7 @@ func (w *httpBackend) ask(ctx context.Context, path string, values url.Values) (
 	if err != nil {
 		return nil, false, fmt.Errorf("read the answer of %s: %w", path, err)
 	}
+	// The empty word at the end lets words[0] exist for an empty answer.
 	switch words := append(strings.Fields(strings.ToLower(string(text))), ""); {
 	case denial.Match(text): // with any status, since no proxy answers deny for a service that is down
 		return nil, false, nil

@@ -16,6 +16,7 @@ const mostAncestors = 16
 // certificate, and the client chooses which certificates it sends. The higher issuers are therefore also searched for among the configured
 // certificates.
 func (r *revocation) checkAncestors(chains [][]*x509.Certificate, presented, configured []*x509.Certificate) error {
+	// Under RevocationPeer, only the client's own certificate is checked.
 	if r == nil || r.mode == config.RevocationPeer || len(chains) == 0 {
 		return nil
 	}
@@ -35,7 +36,7 @@ func (r *revocation) checkAncestors(chains [][]*x509.Certificate, presented, con
 			}
 		}
 	}
-	if len(chains[0]) == 1 {
+	if len(chains[0]) == 1 { // the client's own certificate is in the trust store
 		return r.checkUnknownIssuer(chains[0][0], configured)
 	}
 	return nil

@@ -24,7 +24,7 @@ type directory[T any] struct {
 
 	mu          sync.Mutex
 	lastChecked time.Time
-	seen        map[string]stamp
+	seen        map[string]stamp // the version of each file at the last reload; nil while the directory cannot be listed
 	byFile      map[string][]T
 	items       []T
 	faults      map[string]fault // by file; it is replaced, never changed
@@ -76,6 +76,7 @@ func (d *directory[T]) currentFaults() map[string]fault {
 }
 
 // reload parses all files again if any has changed, and records those that cannot be used. It fails only if the directory cannot be listed.
+// from sets the timeout for a file system that hangs: atStart has none, and inService a short one.
 func (d *directory[T]) reload(from timedReader) error {
 	entries, err := from.readDir(d.path)
 	if err != nil {

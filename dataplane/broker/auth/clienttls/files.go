@@ -129,11 +129,14 @@ func (f *Files) load(from timedReader) (*tls.Config, error) {
 	return c, nil
 }
 
-// verify checks a client. inPool are the certificates of pool.
+// verify checks a client's chain, its depth, and the revocation lists. inPool are the certificates of pool. A client is "listed" if its own
+// certificate is in the trust store, and the limit of depth does not apply to such a client.
 func (f *Files) verify(s tls.ConnectionState, pool *x509.CertPool, inPool []*x509.Certificate) (err error) {
 	chains, presented, configured, listed := s.VerifiedChains, s.PeerCertificates, inPool, false
 	if f.trusted != nil {
 		stored := f.trusted.current()
+		// A listed client chooses which issuers it sends. The issuers that clients have sent before are added, so that a revoked one is
+		// still found.
 		if len(presented) > 0 && slices.ContainsFunc(stored, presented[0].Equal) {
 			presented = f.withKnownIssuers(presented)
 		}
@@ -211,7 +214,7 @@ func (d timedReader) keyPair(group string, o config.ClientTLS) (own tls.Certific
 // checkDepth checks that one of the chains has at most depth intermediate certificates.
 func checkDepth(group string, chains [][]*x509.Certificate, depth int) error {
 	for _, chain := range chains {
-		if len(chain)-2 <= depth {
+		if len(chain)-2 <= depth { // without the client's certificate and the root
 			return nil
 		}
 	}

@@ -32,7 +32,7 @@ func LoadKeyPair(certFile, keyFile, password string) (tls.Certificate, error) {
 // ReadFile reads a file of certificates or keys that a user has named. It must be a regular file: a device may have no
 // end, a FIFO may never answer, and merely opening either can have effects.
 func ReadFile(name string) ([]byte, error) {
-	return callWithTimeout(inService, filepath.Dir(name), name, readRegular)
+	return callWithTimeout(inService, filepath.Dir(name), name, readRegular) // inService is a running node's timeout for a file system that hangs
 }
 
 func readRegular(name string) ([]byte, error) {

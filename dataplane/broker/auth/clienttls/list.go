@@ -43,10 +43,10 @@ type revocationList struct {
 	issuer, issuerKey string          // as text, and as its nameKey
 	revoked           map[string]bool // the issuer's own certificates, by serial number
 	foreign           map[entry]bool  // the entries that explicitly name their issuer
-	scope             scope
-	delta             bool     // it has only the changes since another list
-	defect            string   // why the list is not fully understood; "" if it is
-	warned            sync.Map // the warnings that were already logged
+	scope             scope           // which certificates the list covers; an indirect list also covers other issuers
+	delta             bool            // it has only the changes since another list
+	defect            string          // why the list is not fully understood; "" if it is
+	warned            sync.Map        // the warnings that were already logged
 	// signers caches the result of the signature check for each authority's certificate, because hashing a long list takes milliseconds.
 	signers sync.Map
 }
@@ -75,7 +75,7 @@ func listsWithin(der []byte) (lists [][]byte) {
 		return [][]byte{der}
 	}
 	for _, field := range message.Signed {
-		if field.Class != asn1.ClassContextSpecific || field.Tag != 1 {
+		if field.Class != asn1.ClassContextSpecific || field.Tag != 1 { // the revocation lists are in the field with the tag [1]
 			continue
 		}
 		values, err := splitDER(field.Bytes)
@@ -108,7 +108,7 @@ func parseList(der []byte) (*revocationList, error) {
 	if err != nil {
 		return nil, err
 	}
-	parsed.RawTBSRevocationList = signed
+	parsed.RawTBSRevocationList = signed // the signature covers the original bytes, without an inserted version
 	l := &revocationList{
 		RevocationList: parsed, issuer: parsed.Issuer.String(), issuerKey: nameKey(parsed.Issuer),
 		revoked: map[string]bool{}, foreign: map[entry]bool{},
@@ -137,7 +137,7 @@ func (l *revocationList) readEntries() {
 				l.defect = "an entry has the unknown critical extension " + id
 			}
 		}
-		if e.ReasonCode == reasonRemoveFromList {
+		if e.ReasonCode == reasonRemoveFromList { // such an entry withdraws a revocation
 			continue
 		}
 		number := e.SerialNumber.String()

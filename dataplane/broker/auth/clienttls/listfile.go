@@ -39,6 +39,7 @@ func (d *damage) concerns(cert *x509.Certificate) (ofIssuer, named bool) {
 			continue
 		}
 		ofIssuer = true
+		// The pairs are the tag and the length of a date in DER.
 		for _, date := range [][]byte{{asn1.TagUTCTime, 13}, {asn1.TagGeneralizedTime, 15}} { // in an entry, the date follows the serial number
 			named = named || bytes.Contains(der, slices.Concat(serial, date))
 		}
@@ -116,6 +117,7 @@ func cutLine(content []byte) (line, rest []byte) {
 
 // isBinary is true for DER, and for UTF-16.
 func isBinary(line []byte) bool {
+	// A DER sequence in the long form has a first length byte from 0x80 on, which text after the digit 0 (0x30) does not have.
 	longSequence := len(line) > 1 && line[0] == derSequence && line[1] >= 0x80 && line[1] <= 0x84
 	return longSequence || slices.ContainsFunc(line, func(b byte) bool { return b < ' ' && b != '\t' })
 }
@@ -149,6 +151,8 @@ func (f *listFile) readPEM(content []byte) (rest []byte) {
 	der := decodeBase64(body)
 	_, _, notList := parseDER(der)
 	other := bytes.HasSuffix(label, []byte("CERTIFICATE")) || bytes.HasSuffix(label, []byte(" KEY"))
+	// A damaged block counts as damage even if its list can still be read. An intact block is skipped only if its label names a certificate
+	// or a key, and its content is no list.
 	switch {
 	case !whole || isBinary(bytes.Join(bytes.Fields(body), nil)):
 		if notList == nil {

@@ -27,6 +27,8 @@ func (f *Files) Refusal(now time.Time) string {
 	if why := f.trialRefusal(); why != "" {
 		return why
 	}
+	// The remaining checks matter only if clients must present a certificate. A valid certificate in the trust store (trusted) lets at
+	// least its client in.
 	if !f.options.VerifyPeer || !f.options.FailIfNoPeerCert {
 		return ""
 	}
@@ -67,7 +69,7 @@ func (f *Files) LeftOut() []string {
 	if f == nil || f.trusted == nil {
 		return nil
 	}
-	f.trusted.current()
+	f.trusted.current() // called to bring the faults up to date
 	return slices.Sorted(maps.Keys(f.trusted.currentFaults()))
 }
 
@@ -94,7 +96,7 @@ func (r *revocation) unlisted(authorities []*x509.Certificate, now time.Time) []
 	}
 	listed := map[string]bool{}
 	for _, l := range r.stored() {
-		if l.delta || l.whyUnusable(now) != "" || r.mayBeSuperseded(l) {
+		if l.delta || l.whyUnusable(now) != "" || r.mayBeSuperseded(l) { // a delta list has only the changes since another list
 			continue
 		}
 		signers := slices.DeleteFunc(slices.Clone(authorities), func(c *x509.Certificate) bool { return nameKey(c.Subject) != l.issuerKey })

@@ -27,7 +27,8 @@ type reloadingConfig struct {
 	seen        [3]stamp // the stamps of the files at the last attempt to read them
 }
 
-// start reads the files for the first time.
+// start reads the files for the first time. atStart and inService are the timedReaders, which read files with a timeout, for the node's
+// start and for later checks.
 func (f *reloadingConfig) start(read func(timedReader) (*tls.Config, error)) (err error) {
 	f.read, f.seen, f.lastChecked = read, atStart.stamps(f.options), time.Now()
 	f.current, err = read(atStart)

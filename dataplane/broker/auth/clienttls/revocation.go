@@ -27,7 +27,7 @@ const (
 
 // revocation checks verified certificate chains against revocation lists (CRLs). A nil revocation accepts every chain.
 type revocation struct {
-	mode        string
+	mode        string // which certificates need a list (crl_check)
 	log         *slog.Logger
 	directories []*directory[*revocationList]
 	client      *http.Client // nil: no list is downloaded
@@ -39,6 +39,7 @@ type revocation struct {
 	fetched  map[string]fetchedLists // by URL
 }
 
+// fetchedLists is the cached result of the downloads from one URL. The next download is due at until.
 type fetchedLists struct {
 	lists   []*revocationList
 	partial []*revocationList // the readable lists of a later download that was damaged
@@ -86,7 +87,8 @@ func (r *revocation) check(chains [][]*x509.Certificate, authorities ...*x509.Ce
 	return err
 }
 
-// checkChain checks each certificate of one chain. It requires no list for the last certificate, which is trusted unless a list revokes it.
+// checkChain checks each certificate of one chain, or only the first in the mode RevocationPeer. It requires no list for the last
+// certificate, which is trusted unless a list revokes it. In the mode RevocationBestEffort, a missing or damaged list is no error.
 func (r *revocation) checkChain(chain, authorities []*x509.Certificate) (missing error) {
 	for i, cert := range chain {
 		if i > 0 && r.mode == config.RevocationPeer {
@@ -125,7 +127,7 @@ func (r *revocation) coveringLists(cert, issuer *x509.Certificate, lists []*revo
 	var covered reasons
 	issuerKey := nameKey(cert.Issuer)
 	for _, l := range lists {
-		coverage := l.coverage(cert)
+		coverage := l.coverage(cert) // the reasons for revocation for which the list covers cert; 0: none
 		if coverage == 0 && l.issuerKey != issuerKey {
 			continue
 		}
@@ -163,6 +165,7 @@ func (r *revocation) authoritiesNamed(key string, issuer *x509.Certificate, all 
 // lookUp reports whether cert is revoked, and whether valid lists cover it. issuer is nil if cert is the last of its chain.
 func (r *revocation) lookUp(cert, issuer *x509.Certificate, authorities []*x509.Certificate) (revoked, covered bool) {
 	lists := r.listsFor(cert)
+	// A delta list has only the changes since a base list. It can revoke a certificate, but cannot cover one.
 	deltas := deltaAddresses(cert.Extensions)
 	var found []*revocationList
 	if issuer != nil {
@@ -220,6 +223,7 @@ func (r *revocation) listsFor(cert *x509.Certificate) []*revocationList {
 	return append(r.stored(), r.downloaded(cert.CRLDistributionPoints)...)
 }
 
+// stored returns the lists in the configured directories.
 func (r *revocation) stored() (all []*revocationList) {
 	for _, d := range r.directories {
 		all = append(all, d.current()...)

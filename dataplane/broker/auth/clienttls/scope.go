@@ -23,6 +23,7 @@ const (
 // reasons is a set of reasons for a revocation, by their numbers.
 type reasons uint16
 
+// allReasons has the bits 1 to 8. Bit 0 is unused in the encoding of reasons.
 const allReasons reasons = 0b1_1111_1110
 
 // reasonsOf decodes a set of reasons. An absent field means all reasons.
@@ -124,13 +125,16 @@ func (l *revocationList) coverage(cert *x509.Certificate) (covered reasons) {
 		return 0
 	}
 	issuer, names := nameKey(cert.Issuer), pointNames(s.Name)
+	// isFor reports whether the list's distribution point has one of the names. A list that names no point is for all of them.
 	isFor := func(others []string) bool {
 		return names == nil || slices.ContainsFunc(others, func(name string) bool { return slices.Contains(names, name) })
 	}
+	// A list of the certificate's own issuer applies even if the certificate names no distribution point.
 	if l.issuerKey == issuer && isFor([]string{issuer}) {
 		covered = allReasons
 	}
 	for _, p := range pointsIn(cert.Extensions, oidCertificatePoints) {
+		// A point may delegate its lists to other issuers, whose lists count only if they are marked as indirect.
 		delegates := generalNames(p.Issuer.Bytes)
 		entitled := l.issuerKey == issuer || s.Indirect && slices.Contains(delegates, l.issuerKey)
 		if entitled && isFor(append(pointNames(p.Name), delegates...)) {

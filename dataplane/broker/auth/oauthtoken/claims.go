@@ -111,7 +111,7 @@ func scopesOf(cfg *config.OAuth2, claims map[string]any) []string {
 	for _, path := range append(strings.Fields(cfg.AdditionalScopes), umaScopesPath) {
 		// Issuers name custom claims by URLs, whose dots do not separate a path, so the whole name is tried too.
 		for _, v := range append(at(claims, strings.Split(path, ".")), claims[path]) {
-			if ofServers, ok := v.(map[string]any); ok {
+			if ofServers, ok := v.(map[string]any); ok { // an object lists the scopes by resource server
 				for _, s := range words(ofServers[cfg.ResourceServer]) {
 					all = append(all, cfg.ResourceServer+"."+s)
 				}

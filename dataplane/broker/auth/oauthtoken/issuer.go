@@ -42,6 +42,7 @@ func (k *keys) discoveredNames(ctx context.Context) ([]string, error) {
 	if p := k.cachedPublication(); p.keys != nil || k.cfg.Issuer == "" || k.cfg.JWKS != "" {
 		return p.names, nil
 	}
+	// asking is a lock that is held while the issuer is asked.
 	select {
 	case k.asking <- struct{}{}:
 	case <-ctx.Done():

@@ -24,7 +24,7 @@ const (
 	minFetchInterval = 10 * time.Second
 	// fetchTimeout is the timeout of a request to the issuer.
 	fetchTimeout = 5 * time.Second
-	maxKeys      = 1000
+	maxKeys      = 1000 // the most keys that the issuer may publish
 )
 
 // ErrKeys: the issuer of the tokens could not be asked for its keys.
@@ -40,10 +40,10 @@ type keys struct {
 	asking chan struct{}  // a lock that is held while the issuer is asked
 
 	mu      sync.Mutex
-	issued  publication
-	got     time.Time // when issued was fetched
-	asked   time.Time // when the last fetch was attempted
-	failure error     // the error of the last attempt
+	issued  publication // the issuer's keys, as last fetched
+	got     time.Time   // when issued was fetched
+	asked   time.Time   // when the last fetch was attempted
+	failure error       // the error of the last attempt
 }
 
 func newKeys(cfg config.OAuth2, log *slog.Logger) (*keys, error) {

@@ -46,7 +46,8 @@ func New(cfg config.OAuth2, log *slog.Logger) (*Verifier, error) {
 	return v, nil
 }
 
-// IsToken says whether a text has the form of a signed token. Other passwords need not be verified.
+// IsToken reports whether a text has the form of a signed token: three parts, of which the first is a JSON object in base64 and so begins
+// with "ey". Other passwords need not be verified.
 func IsToken(text string) bool { return strings.Count(text, ".") == 2 && strings.HasPrefix(text, "ey") }
 
 // Verify checks a token and returns its contents. The error says what is wrong, and never contains the token. It is ErrKeys if the issuer

@@ -13,9 +13,9 @@ const guest = "guest"
 
 // Loopback restricts from which addresses certain users may log in. The fields mirror those of config.Config.
 type Loopback struct {
-	Users        []string
-	PrivateGuest bool
-	Password     string // config.Config.LoopbackPassword
+	Users        []string // the users who may log in only from the node's own host
+	PrivateGuest bool     // in the container image: guest may also log in from private addresses
+	Password     string   // a default password that works only locally; config.Config.LoopbackPassword
 }
 
 // Login is a login that has been accepted: by its password, by its certificate, or as the anonymous user.

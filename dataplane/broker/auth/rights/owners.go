@@ -22,12 +22,14 @@ func (p *Principal) checkInternalQueue(q door.Question) error {
 			q.Permission, queue, q.VHost, p.user.Name)
 	}
 	q.Kind = door.KindExchange
+	// The queue of a delayed or recent-history exchange is named after the exchange, and needs the same permission for that exchange.
 	for _, prefix := range []string{state.HoldingQueue(""), state.HistoryQueue("")} {
 		if exchange, own := strings.CutPrefix(queue, prefix); own {
 			q.Name = exchange
 			return p.Check(q)
 		}
 	}
+	// The queue of a shovel or federation link (a buffer) needs the permission to read each of its source exchanges.
 	if !state.IsBuffer(queue) {
 		return nil
 	}

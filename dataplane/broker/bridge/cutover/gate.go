@@ -23,12 +23,12 @@ type Gate struct {
 	// Sealed, if not nil, reports whether the cluster admits nobody. It is set before the gate is used.
 	Sealed func() bool
 
-	record func(vhost string) *state.Parameter
+	record func(vhost string) *state.Parameter // finds the record of a virtual host's adoption; see New
 
 	mu       sync.Mutex
 	vhosts   map[string]*vhost // the virtual hosts that have connections
-	outgoing outgoing
-	reach    reach
+	outgoing outgoing          // this node's connections to the old clusters
+	reach    reach             // whether the old clusters have answered
 }
 
 // vhost is what the gate knows of a virtual host.
@@ -46,14 +46,15 @@ func New(record func(vhost string) *state.Parameter) *Gate {
 	return &Gate{record: record, vhosts: map[string]*vhost{}}
 }
 
-// alike says whether clients are served in the same way under two records.
+// alike says whether clients are served in the same way under two records: by the same cluster (Here means this one), held during the
+// switch (Cutting) under both or neither, and with the same queues that deliver nothing because their messages are being moved (Withheld).
 func alike(a, b parameter.Adoption) bool {
 	return a.Here == b.Here && (a.Phase == parameter.Cutting) == (b.Phase == parameter.Cutting) && slices.Equal(a.Withheld, b.Withheld)
 }
 
 // refreshRouting updates v from the adoption's current record, and revokes its tickets if the routing has changed. The caller holds mu.
 func (g *Gate) refreshRouting(name string, v *vhost) {
-	now, version := parameter.Adoption{Here: true}, uint64(0)
+	now, version := parameter.Adoption{Here: true}, uint64(0) // without an adoption, this cluster serves
 	if p := g.record(name); p != nil {
 		version = p.Version
 		if version == v.version {
@@ -110,8 +111,8 @@ func (g *Gate) Admit(ctx context.Context, name string) (door.Ticket, error) {
 			t.Return()
 			return door.Ticket{}, door.Errorf(door.ConnectionForced, "%v", door.ErrSealed)
 		}
-		// Cutting is the phase of the switch, in which neither cluster serves. Here says that this cluster does, and otherwise the client
-		// is proxied.
+		// Cutting is the phase of the switch, in which neither cluster serves. Here says that this cluster does. Otherwise the client is
+		// proxied: Elsewhere dials the old nodes, and Passed is told whether one of them has answered.
 		if record.Phase != parameter.Cutting {
 			if !record.Here {
 				t.Elsewhere, t.Passed = g.dialers(record.URIs), func(answered bool) { g.reach.noteProxyResult(name, answered) }
@@ -144,7 +145,7 @@ func (g *Gate) issueTicket(name string) (door.Ticket, parameter.Adoption) {
 	return door.Ticket{Adopted: v.version != 0, Withheld: v.record.Withheld, Revoked: ticketContext, Return: func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if ticketContext != v.ticketContext {
+		if ticketContext != v.ticketContext { // the ticket was revoked
 			v.revoked--
 		}
 		v.tickets--

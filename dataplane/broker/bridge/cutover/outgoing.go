@@ -23,6 +23,7 @@ type closedConnection struct {
 	at            time.Time
 }
 
+// tracked is a connection that calls forget when it is closed, which moves it from outgoing.open to outgoing.closed.
 type tracked struct {
 	net.Conn
 	forget func()

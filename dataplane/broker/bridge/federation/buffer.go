@@ -15,6 +15,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file manages a federation link's buffer at the upstream. A queue's name and arguments cannot be changed, so a change of the site or
+// the settings needs a new buffer. The link then retires the earlier queues: it unbinds, empties and deletes them. A site is the cluster's
+// name, usually with a tag that distinguishes clusters of the same name. A plain queue is named after the site without that tag.
+
 // BufferPrefix begins the names of the queues that a federation link declares at its upstream. Such a name also contains a site, which
 // identifies this cluster (see bridge.Site).
 const BufferPrefix = "federation: "
@@ -70,6 +74,7 @@ func (l *link) openBuffer(ctx context.Context, control *amqpclient.Channel) (*bu
 	}
 	var b *buffer
 	marked := names[0]
+	// Declare calls the function again with the plain site if the upstream's permissions refuse the tagged one.
 	err = l.site.Declare(l.progress, func(site string) (err error) {
 		names, legacy = l.bufferNames(site, l.up.VHost)
 		b, err = l.chooseBuffer(ctx, names)
@@ -232,6 +237,7 @@ func (l *link) retireEarlier(ctx context.Context, b *buffer) error {
 		waiting := append([]string{b.name}, b.earlier[i+1:]...)
 		follow := func(ctx context.Context) error { return l.followBindings(ctx, b, waiting) }
 		read := func(ctx context.Context) error { return l.readBeforeExpiry(ctx, b, began) }
+		// Beside runs two functions concurrently until either returns. So read and follow last for as long as retire does.
 		keep := func(ctx context.Context) error { return bridge.Beside(ctx, read, follow) }
 		if err := bridge.Beside(ctx, keep, func(ctx context.Context) error { return l.retire(ctx, name) }); err != nil {
 			return err
@@ -247,7 +253,7 @@ func (l *link) retireEarlier(ctx context.Context, b *buffer) error {
 // older ones. Only a consumer keeps RabbitMQ's quorum queues from expiring. It runs until ctx ends.
 func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time) error {
 	var due <-chan time.Time
-	if ms, expires := l.Upstream.QueueArgs["x-expires"].(int64); expires && !amqpclient.TakesResends(l.up.Server) {
+	if ms, expires := l.Upstream.QueueArgs["x-expires"].(int64); expires && !amqpclient.TakesResends(l.up.Server) { // only a Warren takes resends
 		due = time.After(time.Duration(min(ms/2, time.Hour.Milliseconds()))*time.Millisecond - time.Since(since))
 	}
 	select {

@@ -57,7 +57,9 @@ func includes(all [][]parameter.URI, one []parameter.URI) bool {
 	return slices.ContainsFunc(all, func(other []parameter.URI) bool { return reflect.DeepEqual(other, one) })
 }
 
-// clean deletes the buffer unless a link on any node still needs it. An abandoned buffer would receive a copy of every message for ever.
+// clean deletes the buffer unless a link on any node still needs it. An abandoned buffer would receive a copy of every message for ever. If
+// the buffer's messages are still wanted, clean unbinds the buffer and first moves them to the local exchange, reporting to emptying. If
+// emptying is nil, it returns bridge.ErrEmptying instead of moving them.
 func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err error) {
 	now := l.bufferNeeds()
 	if includes(now.successorURIs, l.Upstream.URIs) {
@@ -71,8 +73,10 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 		return err
 	}
 	defer l.up.Close()
+	// The guard makes removals fail once the definitions have changed, because a new link may then use the buffer again.
 	edited := func() bool { return !reflect.DeepEqual(l.bufferNeeds(), now) }
 	l.Dialer.Guard(ctx, l.up, edited)
+	// The buffer may consist of several queues: one with its name in earlier releases (legacy), the proper one, and interim ones.
 	names, legacy := l.bufferNames(l.site.Name(), l.up.VHost)
 	queues, err := l.up.Existing(append([]string{legacy}, names...)...)
 	if err != nil || len(queues) == 0 {
@@ -128,10 +132,11 @@ func (l *cleaner) delete(ctx context.Context, queues []string) error {
 	return nil
 }
 
-// empty publishes the queues' messages to the local exchange, and deletes the queues.
+// empty publishes the queues' messages to the local exchange, and deletes the queues. While it empties one queue, it keeps renewing the
+// later ones, so that they do not expire.
 func (l *cleaner) empty(ctx context.Context, queues []string) (err error) {
 	l.sizes = &bridge.Sizes{}
-	if l.here, err = l.Dialer.Dial(ctx, parameter.URI{Local: true}, l.VHost, l.name()); err != nil {
+	if l.here, err = l.Dialer.Dial(ctx, parameter.URI{Local: true}, l.VHost, l.name()); err != nil { // a connection to this node
 		return err
 	}
 	defer l.here.Close()

@@ -47,7 +47,7 @@ func (l *link) followExchange(ctx context.Context) error {
 	if err := l.retireEarlier(ctx, b); err != nil {
 		return err
 	}
-	if b.interim {
+	if b.interim { // b only stood in until the queue with the proper name was gone
 		return errOtherBuffer
 	}
 	flow := l.flow(in, b.name, l.addressToExchange)
@@ -131,7 +131,7 @@ func (l *link) followBindings(ctx context.Context, b *buffer, waiting []string) 
 			again.Rebind(ctx, func(ch *amqpclient.Channel) error { return l.bind(&buffer{name: b.name, control: ch}, b.bound) })
 			var links int // several upstreams may lead to one broker
 			l.View(func(s *state.State) { links = len(linksOfExchange(s, l.VHost, l.Name)) })
-			again.FindRivals(ctx, b.name, max(links, 1))
+			again.FindRivals(ctx, b.name, max(links, 1)) // reports consumers of the buffer beyond this cluster's own
 		}
 	}
 }

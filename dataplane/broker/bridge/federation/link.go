@@ -27,14 +27,15 @@ type Config struct {
 	Dialer bridge.Dialer
 	// Cluster is the cluster's name, which upstreams see.
 	Cluster string
-	// OwnSite is the cluster's state.OwnSite.
+	// OwnSite is the cluster's state.OwnSite. A site is the name that stands for this cluster in the names of its queues at other brokers.
 	OwnSite string
 	// Doubt is how long a node that was declared down may still be running a link.
 	Doubt time.Duration
 	// View reads the metadata.
 	View func(func(*state.State))
 	// Note replicates the progress of an upstream's links.
-	Note    bridge.Note
+	Note bridge.Note
+	// Sources records in the metadata where links have declared queues, so that any node can clean up after them.
 	Sources bridge.Sources
 	// Demand reports whether a queue, whose master is on this node, has consumers that wait for messages.
 	Demand func(ctx context.Context, id uint64) (queue.Demand, error)
@@ -69,6 +70,8 @@ func (l Link) Source() string {
 func (c Config) Job(l Link) bridge.Job {
 	j := bridge.Job{Key: l.Key(), Version: l.Version, Retry: max(l.Upstream.ReconnectDelay, time.Second), About: l}
 	var site *bridge.Site
+	// The link of an exchange has a buffer, which is a queue of its own at the upstream. The link waits while its previous node may still
+	// be running it, and cleans the buffer up when it ends, unless the upstream's definition keeps the queue.
 	if l.Kind == state.KindExchange {
 		j = j.After(l.Record, c.Doubt, c.Note)
 		site = bridge.NewSite(l.Record, c.Cluster)
@@ -76,6 +79,8 @@ func (c Config) Job(l Link) bridge.Job {
 	if l.Kind == state.KindExchange && !l.Upstream.KeepQueue {
 		j.Clean = (&cleaner{link: link{Config: c, Link: l, site: site}}).clean
 	}
+	// Successive attempts take the upstream's URIs in turn. They share sizes, the average size of the messages, by which the prefetch is
+	// chosen.
 	attempts, sizes := 0, &bridge.Sizes{}
 	j.Run = func(ctx context.Context, p *bridge.Progress) error {
 		r := &link{Config: c, Link: l, progress: p, sizes: sizes, site: site}
@@ -124,7 +129,8 @@ func (l *link) run(ctx context.Context, uri parameter.URI) (err error) {
 	}
 }
 
-// flow returns the bridge.Flow from a queue at the upstream to this node.
+// flow returns the bridge.Flow from the upstream's queue with the given name to this node, without a limit on the number of messages.
+// address turns each delivery into the message that is published here.
 func (l *link) flow(in *amqpclient.Channel, name string, address func(*amqpclient.Received) bridge.Letter) *bridge.Flow {
 	return &bridge.Flow{
 		Source: in, Queue: name, Tag: l.Upstream.ConsumerTag, Window: l.Upstream.Prefetch, Sizes: l.sizes, Open: l.here.Channel,

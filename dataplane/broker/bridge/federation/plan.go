@@ -8,6 +8,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file derives the federation links from the metadata: one for each queue or exchange and each upstream that its policy names. The
+// link of a queue runs on the node of the queue's master, and the link of an exchange on the node that is assigned to the upstream.
+
 // Link is a federation link, which brings messages from an upstream to a local queue or exchange.
 type Link struct {
 	Kind     state.Kind // KindQueue or KindExchange
@@ -21,6 +24,8 @@ type Link struct {
 	// Runner is the node that is to run the link; "" if there is none.
 	Runner string
 
+	// source is the definition under which the link may declare a queue at the upstream. The upstream's parameter keeps such definitions in
+	// Sources, so that the queue can still be reached after an edit.
 	source state.JobSource
 }
 
@@ -31,7 +36,8 @@ func (l Link) inUse(s *state.State) bool {
 	})
 }
 
-// Ended returns an upstream's earlier links that may have left a queue there.
+// Ended returns the links that the upstream p once had and that are no longer defined with the same settings. Each may have left a queue at
+// the upstream.
 func Ended(s *state.State, p *state.Parameter) (links []Link) {
 	for _, source := range p.Sources {
 		up, err := parameter.ParseUpstream(p.Name, source.Value, source.Member)
@@ -143,7 +149,8 @@ func (p *planner) add(l Link, d policy.Definition) {
 	}
 }
 
-// members are the upstreams that a policy names.
+// members returns the upstreams that a policy selects by name, by a set or by a pattern. The set "all" means every upstream, unless a set
+// of that name is defined.
 func (p *planner) members(wanted policy.Upstreams) (out []parameter.Member) {
 	if wanted.Name != "" {
 		return []parameter.Member{{Upstream: wanted.Name}}

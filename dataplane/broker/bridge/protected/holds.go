@@ -33,6 +33,7 @@ type hold struct {
 	seal bool
 }
 
+// global is the virtual host of a hold whose record belongs to the whole cluster.
 const global = ""
 
 // Set is the holds of a cluster. It is never changed.
@@ -92,6 +93,8 @@ func adoptionHold(s *state.State, vhost string) Set {
 	if err != nil || a.Split() {
 		h.kept = all
 	}
+	// Messages have to leave this cluster in three cases: from the Withheld queues while a move away is copying, from all queues during
+	// that move's cut, and from all queues once the other cluster serves the clients.
 	switch {
 	case a.Here && a.Phase == parameter.Copying:
 		h.beingEmptied = parameter.Holds{vhost: {Queues: a.Withheld}}
@@ -155,8 +158,9 @@ func (set Set) Stop(jobs []bridge.Job) {
 	}
 }
 
-// stops reports whether the hold keeps a job from running. It assumes that every source address leads to this cluster, because waiting in
-// error costs only time.
+// stops reports whether the hold keeps a job from running: the hold names the job's shovel or upstream (HasMover), or closes a queue that
+// the job reads, which may be the job's own queue at the source. It assumes that every source address leads to this cluster, because
+// waiting in error costs only time.
 func (h hold) stops(j bridge.Job) bool {
 	switch about := j.About.(type) {
 	case shovel.Definition:

@@ -24,7 +24,7 @@ func (s *shovel) address(d *amqpclient.Received) bridge.Letter {
 	if to.Queue != nil {
 		l.Exchange, l.RoutingKey = "", *to.Queue
 	}
-	if s.properties.Present == 0 && !s.AddForwardHeaders && !s.AddTimestamp {
+	if s.properties.Present == 0 && !s.AddForwardHeaders && !s.AddTimestamp { // Present is 0 if the shovel overrides no property
 		return l
 	}
 	p := property.Edit(d.Properties)
@@ -39,7 +39,9 @@ func (s *shovel) address(d *amqpclient.Received) bridge.Letter {
 	return l
 }
 
-// unroutablePolicy says what becomes of a message that reaches no queue at the destination.
+// unroutablePolicy says what becomes of a message that reaches no queue at the destination. With AwaitQueue, a returned message is
+// published again before any other. With KeepUnroutable, the message waits while others move on. With DropUnroutable, it is acknowledged at
+// the source.
 func (s *shovel) unroutablePolicy() bridge.Unroutable {
 	switch {
 	case transfer.ModeOf(s.AckMode) != transfer.OnConfirm || s.Destination.IsQueue():

@@ -24,6 +24,8 @@ func (s *shovel) followAddress(ctx context.Context) error {
 	defer s.closeDestination()
 	s.receiver = in
 	s.loadPosition()
+	// A shovel that ends after a number of messages (src-delete-after) replicates its position, so that another node can continue the
+	// count.
 	if s.countsMessages() {
 		defer s.keepReplicated(ctx)()
 	}

@@ -19,6 +19,11 @@ import (
 	"warren/metadata/state"
 )
 
+// This file runs a shovel whose source is an exchange. The shovel binds a queue, its buffer, to the exchange, and moves the messages from
+// there. When the site in the buffer's name changes, the shovel binds a new buffer, and retires (empties and deletes) the earlier ones.
+// s.from is the connection to the source, and its URI is Local if the source is in this cluster. s.count tracks how many messages are left
+// for a shovel that ends after a number of them.
+
 // BufferPrefix begins the name of a buffer: the queue that a shovel binds to its source exchange, and in which the messages wait to be
 // moved. The name also contains a site, which identifies the shovel's cluster (see bridge.Site).
 const BufferPrefix = "shovel: "
@@ -81,7 +86,8 @@ func (s *shovel) followExchange(ctx context.Context) error {
 	return err
 }
 
-// followBuffers moves the messages of a buffer's predecessors, of the buffer itself, and of its successors.
+// followBuffers moves the messages of a buffer's predecessors, of the buffer itself, and of its successors. chosen is the site for which a
+// buffer was last bound.
 func (s *shovel) followBuffers(ctx context.Context, b buffer, chosen *string, background *retirements) error {
 	for {
 		if err := s.retireEarlier(ctx, b, background); err != nil || s.count.reached() {
@@ -162,10 +168,10 @@ func (s *shovel) keepBound(ctx context.Context, b buffer, again *bridge.Rebinder
 	if want := bindingOf(s.Source, b.name); s.bindingMayBeMissing(want, again) {
 		again.Rebind(ctx, func(ch *amqpclient.Channel) error { return ch.QueueBind(want, false) })
 		if !s.from.URI.Local && s.Type == Dynamic && !b.exclusive {
-			again.FindRivals(ctx, b.name, 1)
+			again.FindRivals(ctx, b.name, 1) // one consumer is the shovel's own
 		}
 	} else if s.from.URI.Local {
-		again.Bound()
+		again.Bound() // clears the report of a missing binding
 	}
 }
 
@@ -173,7 +179,7 @@ func (s *shovel) keepBound(ctx context.Context, b buffer, again *bridge.Rebinder
 // the binding is repeated periodically.
 func (s *shovel) bindingMayBeMissing(want door.Binding, again *bridge.Rebinder) (lacks bool) {
 	if !s.from.URI.Local {
-		return again.Due(1)
+		return again.Due(1) // the shovel has one binding
 	}
 	s.View(func(st *state.State) {
 		lacks = !slices.ContainsFunc(st.BindingsTo(s.from.VHost, state.KindQueue, want.Destination), func(b *state.Binding) bool {
@@ -355,6 +361,8 @@ func (s *shovel) localBuffers(st *state.State, name string) (found []string) {
 		site, ends := strings.CutSuffix(site, ":"+s.key.VHost)
 		alike := begins && ends && !strings.Contains(site, " -> ") && q.DeclaredType() == state.Quorum
 		known := q.Name == s.bufferName(s.site.Name()) || q.Name == s.bufferName(s.Cluster)
+		// The bindings differ in two cases: at the first start only the other queue is bound, and after it was unbound only the present
+		// buffer is.
 		if q.Name != name && (known || alike && bound[q.Name] != bound[name]) {
 			found = append(found, q.Name)
 		}

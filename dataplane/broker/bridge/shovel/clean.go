@@ -27,7 +27,8 @@ type cleaner struct {
 	unrelatedURIs []parameter.URI
 }
 
-// clean deals with the buffers of a shovel that was deleted or edited.
+// clean deals with the buffers of a shovel that was deleted or edited. The embedded shovel has the old definition, and now is the new
+// source, or nil after a deletion. While emptying is nil, a buffer whose messages must be moved only yields bridge.ErrEmptying.
 func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 	var now *parameter.End
 	s.emptying, s.present = emptying, s.Find(s.key.VHost, s.key.Name)
@@ -49,7 +50,8 @@ func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 		return fmt.Errorf("queue '%s': %w", s.bufferName(s.site.Name()), err)
 	}
 	defer c.Close()
-	s.Dialer.Guard(ctx, c, s.edited)
+	s.Dialer.Guard(ctx, c, s.edited) // removals on c fail once the shovel has been edited again
+	// A buffer is named after this cluster (its site). There may be another buffer, for a src-uri that names or once named no host.
 	names := []string{s.bufferName(s.site.Name())}
 	if c.URI.Local || s.hasLocalBuffer(c) {
 		names = append(names, s.bufferName(localSite))
@@ -85,6 +87,7 @@ func (s *cleaner) cleanBuffer(ctx context.Context, c *bridge.Connection, name st
 		_ = c.Do(func(ch *amqpclient.Channel) error { return ch.QueueBind(bindingOf(*now, name), false) })
 	}
 	err := c.Do(func(ch *amqpclient.Channel) error { return ch.QueueUnbind(was) })
+	// The buffer stays if the new definition reads it, as its buffer or as its source queue, or if it could not be unbound.
 	if used || now.Queue != nil && *now.Queue == name || err != nil && !amqpclient.Missing(err) { // the exchange may be gone
 		return err
 	}
@@ -112,6 +115,7 @@ func (s *cleaner) empty(ctx context.Context, c *bridge.Connection, name string) 
 		}
 		return err
 	}
+	// A copy of the old shovel moves the messages, with no limit on their number.
 	last := s.shovel
 	last.from, last.progress = c, s.emptying
 	last.count, last.position = &count{left: -1, known: true}, &position{}

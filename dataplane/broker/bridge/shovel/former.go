@@ -15,6 +15,7 @@ import (
 // that an edit has ended also does that, but only if it reaches the source before its node stops.
 func (s *shovel) unbindFormer(ctx context.Context, buffer string) error {
 	p, own := s.Find(s.key.VHost, s.key.Name), bindingOf(s.Source, buffer)
+	// Nothing is unbound unless the shovel's present definition has former bindings, and still has the binding of this run.
 	if p == nil || len(p.Former) == 0 || state.SourceBindingOf(p.Value) != (state.SourceBinding{Exchange: own.Source, Key: own.RoutingKey}) {
 		return nil
 	}
@@ -23,12 +24,13 @@ func (s *shovel) unbindFormer(ctx context.Context, buffer string) error {
 		return err
 	}
 	defer c.Close()
+	// After another edit, the new definition may use a former binding again. Guard makes MayRemove fail in that case.
 	s.Dialer.Guard(ctx, c, (&cleaner{shovel: *s, present: p}).edited)
 	if err := c.MayRemove(); err != nil {
 		return err
 	}
 	note := bridge.NoteOf(p)
-	note.Unbound = true
+	note.Unbound = true // tells the metadata that no former binding is left
 	for _, b := range p.Former {
 		err := c.Do(func(ch *amqpclient.Channel) error {
 			return ch.QueueUnbind(door.Binding{Source: b.Exchange, Destination: buffer, RoutingKey: b.Key})

@@ -12,6 +12,8 @@ import (
 // A queue's length leaves out the messages that its disks have lost, although another copy of the queue may bring them back. A shovel with
 // src-delete-after = queue-length (WholeQueue) therefore ends only when no such copy is left.
 
+// awaitsCopies reports whether the shovel waits for such copies. It does unless its consumer argument x-stream-await-copies is false; an
+// absent argument counts as true.
 func (s *shovel) awaitsCopies() bool {
 	return s.WholeQueue && s.ConsumerArgs[stream.AwaitCopies] != false
 }
@@ -21,6 +23,7 @@ func (s *shovel) noteAwaitedCopies(queue string) error {
 	if !s.awaitsCopies() {
 		return nil
 	}
+	// InspectWhole returns ErrAwaitsCopy while a mirror may still bring lost messages back. A missing queue is no error.
 	_, err := s.from.InspectWhole(queue)
 	switch {
 	case errors.Is(err, bridge.ErrAwaitsCopy):

@@ -20,6 +20,11 @@ import (
 	"warren/metadata/state"
 )
 
+// This file tracks how far a shovel has read a source stream, and replicates that position so that another node can resume there. In a
+// state.Position, Source identifies the stream, Next is the first offset that has not been moved, and Last is a fingerprint of the message
+// before Next, or 0. The start is the configured x-stream-offset: a name such as "first" or "next", an interval, an offset or a time.
+// amqpclient.TakesResends tells a Warren source from a RabbitMQ one.
+
 const (
 	// replicateEvery is how often a changed position is replicated. Messages moved since the last time are moved again after a crash.
 	replicateEvery = time.Second
@@ -127,7 +132,7 @@ func (s *shovel) isStream(queue string) (is bool, err error) {
 	if _, named := s.ConsumerArgs[stream.OffsetHeader]; named {
 		return true, nil
 	}
-	if s.from.URI.Local {
+	if s.from.URI.Local { // the URI names no host, and so means this cluster
 		s.View(func(st *state.State) {
 			q, ok := st.Queue(s.from.VHost, queue)
 			is = ok && q.Type == state.Stream
@@ -230,6 +235,8 @@ func (s *shovel) checkPosition(ctx context.Context, queue string, at state.Posit
 // the same cluster. With a start relative to the stream's end or the current time, starting anew would skip messages, so the position is
 // kept unless the stream contradicts it. With any other start, starting anew at worst repeats messages.
 func (s *shovel) adoptUncertainPosition(ctx context.Context, queue string, at state.Position, end int64) (state.Position, error) {
+	// The position is uncertain only if stream and start are the same but the cluster looks different. The caller discards a position whose
+	// Source is left unlike the cursor's name, so setting Source at the end is what keeps the position.
 	if sameStream(at.Source, s.cursor.name) || !sameStart(at.Source, s.cursor.name) {
 		return at, nil
 	}
@@ -283,6 +290,8 @@ func (s *shovel) streamConsumerArgs(ctx context.Context, queue string) (door.Tab
 		s.progress.Warn("shovel copies messages of its stream again, so that it skips none",
 			errors.New("its offset is unknown: it was adopted or restored, or a release before 0.3 has run it"))
 	}
+	// The switch below resolves the start to an offset, unless the position belongs to this stream and so simply applies. atEnd means that
+	// the start is the stream's end, as any named start except "first" is for an empty stream.
 	_, named := start.(string)
 	offset, numbered := start.(int64)
 	atEnd := start == nil || start == "next" || named && start != "first" && end == 0
@@ -301,7 +310,7 @@ func (s *shovel) streamConsumerArgs(ctx context.Context, queue string) (door.Tab
 			return nil, fmt.Errorf("find the start %q in stream '%s': %w", start, queue, err)
 		}
 		at.Last = 0
-		if at.Next == unknownEnd {
+		if at.Next == unknownEnd { // no offset could be resolved, so the configured start applies
 			return args, nil
 		}
 	case !sameStream(at.Source, s.cursor.name) && numbered && offset >= 0 && offset <= end && end != unknownEnd:
@@ -312,6 +321,7 @@ func (s *shovel) streamConsumerArgs(ctx context.Context, queue string) (door.Tab
 	if at, err = s.checkPosition(ctx, queue, at, end); err != nil {
 		return nil, err
 	}
+	// A shovel that ends after the queue's initial length has at most the messages between its position and the end left to move.
 	if s.WholeQueue && at.Source != "" {
 		s.count.left = min(s.count.left, end-at.Next)
 	}
@@ -385,7 +395,7 @@ func (s *shovel) passed(n int, oldestKept *bridge.StreamPosition) {
 
 // countMoved counts n messages that have reached the destination.
 func (s *shovel) countMoved(n int) {
-	if s.count.left > 0 {
+	if s.count.left > 0 { // negative if there is no limit
 		s.count.left -= int64(n)
 	}
 	if s.countsMessages() {

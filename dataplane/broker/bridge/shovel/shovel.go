@@ -19,6 +19,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file turns a shovel's definition into a bridge.Job, and runs one attempt of the shovel: it connects both ends, and lets a
+// bridge.Flow move the messages. WholeQueue stands for src-delete-after = queue-length, with which a shovel ends after as many messages as
+// its source queue had at the start.
+
 // Config is what shovels need of their node.
 type Config struct {
 	Dialer bridge.Dialer
@@ -77,6 +81,7 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 		Key: bridge.Key{Kind: parameter.ComponentShovel, VHost: p.Vhost, Name: p.Name}, Version: fmt.Sprint(p.Version, " ", p.Term),
 		Done: func(ctx context.Context) error { return c.Remove(ctx, p) },
 	}
+	// The job first waits for Doubt if its last node was declared down and may still be running the shovel.
 	j = j.After(p, c.Doubt, c.Note)
 	settings, err := parameter.ParseShovel(p.Value)
 	if err != nil { // a newer version may have accepted it
@@ -97,6 +102,7 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 	s.position.assignment = assignment{j.Key, p.Term}
 	// A term that began after the definition's version means that another node has run this shovel before.
 	j = withRunFunc(j, s, p.Term > p.Version || p.Doubt)
+	// The job records its source in the metadata before it runs, so that a queue that it leaves there can be cleaned up; see Ended.
 	return c.Sources.Record(j, p, state.JobSource{Value: p.Value}, func(s *state.State) bool {
 		now, exists := s.Parameter(p.Vhost, p.Component, p.Name)
 		return exists && now.Value == p.Value
@@ -132,6 +138,7 @@ func withRunFunc(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 	counted := &count{left: settings.Count, known: !settings.WholeQueue, most: math.MaxInt64, mayBeTooLow: takenOver}
 	first.count, first.sizes = counted, &bridge.Sizes{}
 	attempts := 0
+	// lost is the last connection that may still hold unacknowledged messages at the source. The queue's length leaves those messages out.
 	var lost bridge.LostConnection
 	if takenOver {
 		lost = bridge.LostConnection{At: time.Now(), Grace: j.Wait}
@@ -146,6 +153,7 @@ func withRunFunc(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 			if s.Type == Static && s.Source.Queue != nil {
 				s.openBookmark()
 			}
+			// A shovel that has counted before, ahead of an edit or of a period without a majority, is treated as taken over.
 			if settings.WholeQueue && s.Type == Dynamic && s.Memory.hasCountedBefore(s.position.assignment, s.Find) {
 				counted.mayBeTooLow, takenOver, lost.At = true, true, time.Now()
 			}
@@ -157,7 +165,7 @@ func withRunFunc(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 		}
 		// If the count may have been too low, the queue is counted and moved once more.
 		if err == nil && settings.WholeQueue && counted.mayBeTooLow && !counted.awaitedCopies {
-			*counted = (count{most: int64(attempts * settings.Prefetch)})
+			*counted = (count{most: int64(attempts * settings.Prefetch)}) // each attempt may have held one prefetch
 			if takenOver {
 				counted.most = math.MaxInt64 // any number of nodes may have held a prefetch each
 			}
@@ -234,7 +242,7 @@ func (s *shovel) run(ctx context.Context) (err error) {
 	s.loadPosition()
 	if s.Source.Queue == nil {
 		if s.countsMessages() {
-			defer s.keepReplicated(ctx)()
+			defer s.keepReplicated(ctx)() // replicates the shovel's position until the attempt ends
 		}
 		return s.followExchange(ctx)
 	}
@@ -273,7 +281,8 @@ func (s *shovel) followQueue(ctx context.Context) error {
 	isStream, err := s.isStream(q.Name)
 	start := s.ConsumerArgs[stream.OffsetHeader]
 	readsBacklog := isStream && s.WholeQueue && start != nil && start != "next"
-	if readsBacklog && !s.count.known && !amqpclient.TakesResends(s.from.Server) { // RabbitMQ's count of a stream is seconds old
+	// TakesResends is true for a Warren; RabbitMQ's count of a stream is seconds old.
+	if readsBacklog && !s.count.known && !amqpclient.TakesResends(s.from.Server) {
 		q.Messages, err = s.streamLength(ctx, q.Name)
 	}
 	if err != nil {

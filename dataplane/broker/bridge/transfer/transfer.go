@@ -148,6 +148,8 @@ func (t *Transfer[M]) remove(n int) {
 // will be published again.
 func (t *Transfer[M]) Refused() (content M) {
 	content = t.sent[0].content
+	// Next searches again from the oldest message, because the refused one is not safe. The publishes in flight and a further window of
+	// them must be answered before several are sent at once again.
 	t.sent, t.next, t.oneByOne = t.sent[1:], 0, len(t.sent)+t.window
 	return content
 }

@@ -14,6 +14,9 @@ import (
 	"warren/dataplane/door/stomp/stomptest"
 )
 
+// This file defines the kinds of slow clients. A Crowd is all clients of one test, and a member is one of them. Each join function sets
+// member.receive, which later waits for that client's messages and checks them. A kind's topic is also the name of its queue or exchange.
+
 // Kind is a type of slow client: a protocol with a source of messages. before prepares the source, and join connects and subscribes one
 // client.
 type Kind struct {
@@ -45,6 +48,7 @@ var TLS = Kind{Name: "tls", before: backlog("classic"), join: consume(AMQPS, fal
 
 func nothing(*Crowd, context.Context, string) error { return nil }
 
+// backlog returns a before function that declares a queue of the given type, and publishes one message for each client.
 func backlog(kind string) func(*Crowd, context.Context, string) error {
 	return func(c *Crowd, ctx context.Context, queue string) error {
 		if _, err := c.Home.QueueDeclare(queue, true, false, false, false, rabbit.Table{"x-queue-type": kind}); err != nil {
@@ -54,7 +58,7 @@ func backlog(kind string) func(*Crowd, context.Context, string) error {
 	}
 }
 
-// channel connects and opens a channel with a prefetch of 1.
+// channel connects and opens a channel with a prefetch of 1. With global, all consumers of the channel share that prefetch.
 func (m *member) channel(p Port, global bool) (*rabbit.Channel, error) {
 	conn, err := rabbit.DialConfig("amqp://guest:guest@localhost/", rabbit.Config{
 		Heartbeat: time.Minute, Dial: func(string, string) (net.Conn, error) { return m.dial(p) },
@@ -69,6 +73,7 @@ func (m *member) channel(p Port, global bool) (*rabbit.Channel, error) {
 	return ch, ch.Qos(1, 0, global)
 }
 
+// expect makes the member's receive wait for one delivery and check it.
 func (m *member) expect(deliveries <-chan rabbit.Delivery) {
 	m.receive = func(ctx context.Context) error {
 		d, err := await(ctx, deliveries)
@@ -79,6 +84,7 @@ func (m *member) expect(deliveries <-chan rabbit.Delivery) {
 	}
 }
 
+// consume returns a join function that consumes over AMQP 0-9-1. With stream, each client begins at the offset of its own number.
 func consume(p Port, stream bool) func(*member, context.Context) error {
 	return func(m *member, _ context.Context) error {
 		ch, err := m.channel(p, false)
@@ -159,6 +165,7 @@ func (m *member) consumePair(context.Context) error {
 	return nil
 }
 
+// history declares an x-recent-history exchange with one message, which bindToHistory has replayed to each client's own queue.
 func (c *Crowd) history(ctx context.Context, exchange string) error {
 	if err := c.Home.ExchangeDeclare(exchange, "x-recent-history", true, false, false, false, nil); err != nil {
 		return err
@@ -245,6 +252,7 @@ func (c *Crowd) retain(ctx context.Context, topic string) error {
 	return nil
 }
 
+// subscribeMQTT returns a join function that subscribes with the given QoS, and expects so many messages.
 func subscribeMQTT(p Port, qos byte, messages int) func(*member, context.Context) error {
 	return func(m *member, ctx context.Context) error {
 		c, err := m.device(ctx, p)

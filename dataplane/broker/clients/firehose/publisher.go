@@ -67,7 +67,7 @@ func (p *Publisher) enqueue(m pending) {
 	if p.cfg.Pool.TryTake(m.size) {
 		select {
 		case p.buffer <- m:
-			if p.ended.Load() {
+			if p.ended.Load() { // Run has ended, so nobody else would free the message's bytes
 				p.discardBuffered()
 			}
 			return
@@ -138,6 +138,7 @@ func (p *Publisher) publish(ctx context.Context, next pending) {
 	if wait == nil {
 		wait = p.cfg.Calm()
 	}
+	// Publishes go out in batches: before a wait, when the buffer is empty, and about every 64 messages of a backlog.
 	if wait != nil || len(p.buffer) == 0 || len(p.buffer)%64 == 0 {
 		p.channel.Flush()
 	}

@@ -44,7 +44,9 @@ type eviction struct {
 	lastEnded time.Time
 }
 
-// Claim implements door.Device.
+// Claim implements door.Device. It closes the client's other connections, and returns when they can no longer change anything. It returns
+// early, with complete false, if only silent nodes have not answered and the client has no stored session. The caller must then call
+// AwaitClaim before it uses the session. Another user's connection is closed only if mayTakeOver returns nil.
 func (d *Device) Claim(ctx context.Context, isNew func() bool, mayTakeOver func() error) (complete bool, err error) {
 	s := d.service
 	d.mayTakeOver = mayTakeOver
@@ -54,7 +56,7 @@ func (d *Device) Claim(ctx context.Context, isNew func() bool, mayTakeOver func(
 		return false, err
 	}
 	d.prereadRows(ctx)
-	if complete, err = d.awaitEvictions(ctx, true); err != nil {
+	if complete, err = d.awaitEvictions(ctx, true); err != nil { // true: without waiting for silent nodes
 		return false, err
 	}
 	if !complete && isNew() && s.hearsMajority() && d.hasNoRows(ctx) {
@@ -63,7 +65,7 @@ func (d *Device) Claim(ctx context.Context, isNew func() bool, mayTakeOver func(
 	return true, d.AwaitClaim(ctx)
 }
 
-// AwaitClaim implements door.Device.
+// AwaitClaim implements door.Device. It waits for the answers of all nodes, including the silent ones.
 func (d *Device) AwaitClaim(ctx context.Context) error {
 	if _, err := d.awaitEvictions(ctx, false); err != nil {
 		return err
@@ -133,7 +135,7 @@ func (d *Device) evictAt(node protocol.NodeID) (lastEnded time.Time, err error) 
 	denied := d.mayTakeOver()
 	q.Displaces = denied == nil
 	if denied != nil {
-		d.denied.Store(true)
+		d.denied.Store(true) // a denied claim does not block other users
 		retry.Sleep(d.service.ctx, handOverWait)
 	}
 	lastEnded, foreign, err = d.askUntilEnded(node, q)
@@ -161,7 +163,7 @@ func (d *Device) askUntilEnded(node protocol.NodeID, q claimQuestion) (lastEnded
 		}
 		s.mergeRemoteClock(a.Clock, a.Applied)
 		switch {
-		case a.Newer:
+		case a.Newer: // that node has a newer connection, so this one gives way
 			d.closeAsTakenOver()
 		case a.Ending:
 			return errStillEnding
@@ -232,6 +234,7 @@ func (d *Device) prereadRows(ctx context.Context) {
 		ctx, stop := retry.Watch(ctx, func() bool { return !s.cfg.Links.Silent(table.Master) })
 		defer stop()
 		a, err := s.askMaster(ctx, table, d.rowsRequest())
+		// Leased means that the master held its leases, so that the answer reflects every confirmed change.
 		c.noRows = err == nil && a.Leased && len(a.Rows) == 0 && !a.More && !a.Leaving
 	}
 }

@@ -29,6 +29,7 @@ type pendingSubscription struct {
 	done           chan struct{}
 }
 
+// subscriptionSet holds the subscriptions in progress on this node. Publishers read it without a lock.
 type subscriptionSet struct {
 	mu  sync.Mutex
 	all atomic.Pointer[[]pendingSubscription] // replaced under mu, never changed
@@ -41,7 +42,8 @@ func (a *subscriptionSet) list() []pendingSubscription {
 	return nil
 }
 
-// Subscribing implements door.Device.
+// Subscribing implements door.Device. It announces a subscription with a binding key until done is called. A subscription beyond
+// maxPendingSubscriptions is not announced, so no publish waits for it.
 func (d *Device) Subscribing(pattern string) (done func()) {
 	a := &d.service.pendingSubscriptions
 	a.mu.Lock()
@@ -59,7 +61,8 @@ func (d *Device) Subscribing(pattern string) (done func()) {
 	}
 }
 
-// AwaitSubscribers implements door.Device.
+// AwaitSubscribers implements door.Device. It waits for the announced subscriptions that match a routing key, for at most courtesyWait in
+// all.
 func (d *Device) AwaitSubscribers(ctx context.Context, key string) {
 	if d.lastCourtesyWait.IsZero() { // a first message may have arrived together with a SUBSCRIBE; let that goroutine run first
 		d.lastCourtesyWait = time.Now().Add(-courtesyPause)

@@ -20,7 +20,7 @@ type Device struct {
 	id      identity
 	user    string
 	gone    chan struct{} // closed when the connection has ended and its last writes are answered
-	stamp   stamp         // set by Claim
+	stamp   stamp         // orders the claims of all nodes; set by Claim
 	// mayTakeOver is set by Claim. It returns an error if the user may not close another user's connection.
 	mayTakeOver func() error
 	admitted    atomic.Bool // all nodes have accepted the claim
@@ -28,7 +28,7 @@ type Device struct {
 
 	// Only the connection's goroutine uses these fields.
 	claim            claim
-	hub              *hub
+	hub              *hub      // feeds the node's subscriptions with QoS 0 from one shared queue
 	keys             []string  // the binding keys passed to Listen
 	lastCourtesyWait time.Time // when a publish last waited for a subscription in progress
 	// mayOvertakeWill is set while the will of an earlier connection may not have reached the table of retained messages.
@@ -37,13 +37,13 @@ type Device struct {
 	mu                    sync.Mutex
 	listenPermissionQueue string // the queue name against which the permission for Listen is checked
 	closed                bool
-	pendingWrites         int // changes of the table that are not answered yet
-	will                  string
-	expiry                time.Duration
+	pendingWrites         int           // changes of the table that are not answered yet
+	will                  string        // the key of the will's row in the table of sessions
+	expiry                time.Duration // how long the session outlasts the connection
 	subscribed            bool
-	hasSessionRow         bool // the table has the session's row
-	rowNamesUser          bool // the row has had child rows for QoS 2, and therefore names its user
-	renewal               *time.Timer
+	hasSessionRow         bool        // the table has the session's row
+	rowNamesUser          bool        // the row has had child rows for QoS 2, and therefore names its user
+	renewal               *time.Timer // renews the session's row; nil until the connection takes over the session
 }
 
 var _ door.Device = (*Device)(nil)
@@ -96,7 +96,7 @@ func (d *Device) WhenSettled(t door.Token, then func()) {
 	then()
 }
 
-// Count implements door.Device.
+// Count implements door.Device. It counts the messages with QoS 0 that were sent without a queue, and those that were dropped.
 func (d *Device) Count(sent, dropped int) {
 	if sent > 0 {
 		d.session.CountUnqueued(sent)

@@ -47,8 +47,8 @@ type claimAnswer struct {
 	Newer   bool   `msgpack:"n"`           // a newer connection is here
 	Ending  bool   `msgpack:"e"`           // an older one has not ended yet
 	Foreign bool   `msgpack:"f,omitempty"` // an older one belongs to another user, so none was ended
-	Clock   int64  `msgpack:"t"`
-	Applied uint64 `msgpack:"a"`
+	Clock   int64  `msgpack:"t"`           // the answering node's claims.clock
+	Applied uint64 `msgpack:"a"`           // its applied Raft index, for which the asking node waits
 	// Idle is a lower bound on the time since a connection of the identity last ended here.
 	Idle time.Duration `msgpack:"i"`
 }
@@ -72,6 +72,7 @@ func newClaims() *claims {
 	}
 }
 
+// lastEndSlot returns an identity's slot in ended. Identities may share a slot, which is why claimAnswer.Idle is only a lower bound.
 func (c *claims) lastEndSlot(id identity) *time.Duration {
 	return &c.ended[maphash.Comparable(c.seed, id)%uint64(len(c.ended))]
 }
@@ -102,6 +103,7 @@ func (s *Service) answerClaim(ctx context.Context, q claimQuestion) (a claimAnsw
 	// Another user's newer claim may still be refused, so it does not count yet. If it is accepted, its own request closes the connection
 	// that asks here.
 	a.Newer = slices.ContainsFunc(newer, func(d *Device) bool { return !isForeign(d) || d.admitted.Load() })
+	// A claim that was denied, or whose connection is closed, blocks no other user.
 	a.Foreign = !q.Displaces && slices.ContainsFunc(older, func(d *Device) bool { return isForeign(d) && !d.denied.Load() && !d.isClosed() })
 	if !a.Newer && !a.Foreign && len(older) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, endingWait)

@@ -51,7 +51,7 @@ type hub struct {
 	filters  map[string]*filter
 	table    *exchange.Table // finds the keys of the filters that match a message
 	unused   []*filter       // to be unbound
-	removing int
+	removing int             // how many bindings are being removed
 }
 
 // filter is a topic filter with its subscribers. It has one binding to the hub's queue.
@@ -143,6 +143,7 @@ func (h *hub) listen(ctx context.Context, d *Device, key string) error {
 	f.listeners[d] = struct{}{}
 	unbound := f.unbound
 	h.mu.Unlock()
+	// The hub must be open, and a running removal of this binding must end first, or it could remove the new binding.
 	for _, wait := range []chan struct{}{h.ready, unbound} {
 		if wait == nil {
 			continue

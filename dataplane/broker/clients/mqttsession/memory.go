@@ -52,10 +52,13 @@ func (d *Device) Recall(ctx context.Context, clean bool, mayTakeOver func() erro
 	s.cfg.Node.AwaitReachable(ctx, s.lastNodeChangeIndex())
 	var wills []string
 	var rowNamesUser bool
+	// leaving says that messages which the table has released for this client, such as a will, have not reached all their targets yet.
 	leaving, err := s.walkRows(ctx, d.id.VHost, state.SessionTable, d.rowsRequest(), func(r *queuehost.Row) error {
 		part := r.Key[len(d.id.ClientID):]
 		switch {
 		case part == sessionPart:
+			// The body of a session's row is the flag byte, followed by the user's name once the session has used QoS 2. Another user's
+			// session without queues is taken over only if mayTakeOver allows it.
 			m.Known, m.Subscribed, rowNamesUser = true, isFlagSet(r.Body), len(r.Body) > 1
 			if rowNamesUser && !m.Subscribed && string(r.Body[1:]) != d.user {
 				return mayTakeOver()
@@ -95,6 +98,7 @@ func flagByte(set bool) []byte {
 // awaitReleased waits until the messages that the table has released for the client are delivered. It reports whether some are still in
 // flight at the timeout.
 func (d *Device) awaitReleased(ctx context.Context, timeout time.Duration) (leaving bool, err error) {
+	// Only the page's Leaving matters here, not its rows.
 	none := queuehost.LookupRequest{Prefix: d.id.ClientID + willPart}
 	for end := time.Now().Add(timeout); time.Now().Before(end); {
 		page, err := d.service.lookup(ctx, d.id.VHost, state.SessionTable, none)
@@ -115,6 +119,7 @@ func (d *Device) awaitEarlierWill(ctx context.Context) error {
 	if !d.mayOvertakeWill {
 		return nil
 	}
+	// This lookup only waits until the table of retained messages is available.
 	_, err := d.service.lookup(ctx, d.id.VHost, state.RetainedTable, queuehost.LookupRequest{Prefix: queue.KeySeparator})
 	if err == nil {
 		_, err = d.awaitReleased(ctx, retriedWait)
@@ -166,7 +171,7 @@ func (d *Device) own() {
 // renewSessionRow writes the session's row, and schedules the next renewal. The caller holds mu.
 func (d *Device) renewSessionRow(done func(bool)) {
 	period := min(max(d.expiry/2, soonestRenewal), latestRenewal)
-	d.writeSession(2*period, done)
+	d.writeSession(2*period, done) // the margin covers the time until the next renewal
 	if d.renewal != nil {
 		d.renewal.Stop()
 	}

@@ -52,7 +52,7 @@ func (d *Device) Provide(ctx context.Context, name string, quorum bool, expires 
 	return d.provide(ctx, name, quorum, expires, false)
 }
 
-// Prolong implements door.Device.
+// Prolong implements door.Device. It is Provide for a queue that several sessions share, and so never shortens the expiry.
 func (d *Device) Prolong(ctx context.Context, name string, quorum bool, expires time.Duration) error {
 	return d.provide(ctx, name, quorum, expires, true)
 }
@@ -106,7 +106,7 @@ func (d *Device) declare(ctx context.Context, name string, quorum bool, expires 
 	return d.session.Propose(ctx, cmd)
 }
 
-// Discard implements door.Device.
+// Discard implements door.Device. It deletes a session's queue. The deletion counts as automatic (Expired), and not as somebody's request.
 func (d *Device) Discard(ctx context.Context, name string) error {
 	q, exists := d.service.cfg.Routes.Queue(d.id.VHost, name)
 	if !exists {
@@ -122,7 +122,7 @@ func (d *Device) Discard(ctx context.Context, name string) error {
 	return err
 }
 
-// Mark implements door.Device.
+// Mark implements door.Device. It adds or removes a binding that only records information, and so needs no permission for its routing key.
 func (d *Device) Mark(ctx context.Context, b door.Binding, on bool) error {
 	if err := d.mayQueue(rights.Write, b.Destination); err != nil {
 		return err
@@ -137,7 +137,7 @@ func (d *Device) Mark(ctx context.Context, b door.Binding, on bool) error {
 	return d.session.Propose(ctx, &state.Unbind{Binding: binding})
 }
 
-// Marked implements door.Device.
+// Marked implements door.Device. It reports whether any queue has a binding with the source and the key of b, and at least its arguments.
 func (d *Device) Marked(b door.Binding) bool {
 	var all []*state.Binding
 	d.service.cfg.Node.View(func(s *state.State) { all = s.BindingsFrom(d.id.VHost, b.Source) })

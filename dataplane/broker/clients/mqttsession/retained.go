@@ -34,12 +34,13 @@ func (d *Device) AwaitRetained(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, retainedWait)
 	defer cancel()
+	// Concurrent subscribers of a virtual host share one round of questions, provided that it began after their calls.
 	s.awaitingRetained.share(ctx, d.id.VHost, func() { s.awaitRetained(ctx, d.id.VHost) })
 }
 
 // awaitRetained asks all nodes at once, and waits for their answers.
 func (s *Service) awaitRetained(ctx context.Context, vhost string) {
-	var othersKnow bool
+	var othersKnow bool // all nodes know callAwaitRetained
 	s.cfg.Node.View(func(st *state.State) { othersKnow = st.FeatureEnabled(state.FeatureRelease8) })
 	var calls sync.WaitGroup
 	for _, n := range s.upNodes() {

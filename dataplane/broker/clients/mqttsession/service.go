@@ -72,15 +72,15 @@ type Service struct {
 	remote queuehost.Remote
 
 	pendingSubscriptions subscriptionSet
-	awaitingRetained     rounds
+	awaitingRetained     rounds // lets many clients share one round of requests to the other nodes
 
 	mu          sync.Mutex
 	claims      *claims
-	hubs        map[hubKey]*hub
+	hubs        map[hubKey]*hub // each feeds the clean sessions with QoS 0 from one shared queue
 	hubsCreated uint64
-	writers     map[tableKey]*writer
-	retries     []func() // repeat the releases and deletions of wills that a table has refused
-	reviews     []review
+	writers     map[tableKey]*writer  // each sends this node's changes to one table, a queue with keyed rows
+	retries     []func()              // repeat the releases and deletions of wills that a table has refused
+	reviews     []review              // scheduled checks of wills with their users' login services
 	removed     map[subscription]bool // removed subscriptions whose clients have not been checked yet
 }
 

@@ -138,6 +138,7 @@ func (s *Service) ListRetained(ctx context.Context, vhost, pattern string, each 
 // notified.
 func (s *Service) DeleteRetained(ctx context.Context, vhost, pattern string) (deleted int, err error) {
 	answers, open := make(chan bool, maxConcurrentDeletions), 0
+	// collect takes answers until at most leave deletions are open.
 	collect := func(leave int) error {
 		for ; open > leave; open-- {
 			select {
@@ -154,6 +155,7 @@ func (s *Service) DeleteRetained(ctx context.Context, vhost, pattern string) (de
 	}
 	err = s.ListRetained(ctx, vhost, pattern, func(r *queuehost.Row) error {
 		open++
+		// As in MQTT, a retained message without a body deletes its key. The two zero bytes are the flags of an empty list of properties.
 		empty := message.Message{RoutingKey: r.Key, Properties: []byte{0, 0}, Persistent: true}
 		s.write(tableKey{vhost, state.RetainedTable}, write{message: empty, done: func(ok bool) { answers <- ok }})
 		return collect(maxConcurrentDeletions - 1)

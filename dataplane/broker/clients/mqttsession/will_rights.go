@@ -24,8 +24,9 @@ const (
 	maxReviews    = 100_000
 )
 
-// MayRelease returns an error if a message in the table of sessions is a will whose user may no longer publish it. The sweep alone would
-// miss a will whose delay begins after the sweep, or ends before the next one.
+// MayRelease returns an error if a message in the table of sessions is a will whose user may no longer publish it. The table is an internal
+// queue, which keeps each will under a key that names the will's client and user. The sweep alone would miss a will whose delay begins
+// after the sweep, or ends before the next one.
 func MayRelease(view func(func(*state.State)), vhost string, stored *message.Message) error {
 	key, _ := mqtttable.Sessions{}.Of(stored)
 	if !strings.Contains(key, willPart) {
@@ -54,6 +55,8 @@ func (s *Service) checkExternalWill(vhost, key string, will *message.Message) er
 	if t.Grantor == nil {
 		return nil
 	}
+	// Grantor identifies the login service, and Outsider is the user's name there. Remaining allows all that the service does not refuse
+	// now.
 	user := door.User{Name: t.Outsider, ClientID: clientID, Address: t.Grantor.Address, Rights: s.cfg.Accounts.Remaining(*t.Grantor, t.Outsider)}
 	return checkWill(s.cfg.Node.View, user, vhost, will)
 }
@@ -80,7 +83,7 @@ type review struct {
 
 // reviewBeforeRelease schedules a check of a delayed will shortly before its release, if an external service holds its user's permissions.
 func (s *Service) reviewBeforeRelease(vhost string, c mqtttable.Change) {
-	if c.Message.Expiry == 0 || c.Message.Expiry > s.cfg.Node.Time().Add(reviewHorizon.Milliseconds()) {
+	if c.Message.Expiry == 0 || c.Message.Expiry > s.cfg.Node.Time().Add(reviewHorizon.Milliseconds()) { // a will is released at its Expiry
 		return
 	}
 	_, t := parseWillKey(c.Key)

@@ -21,6 +21,11 @@ import (
 	"warren/metadata/state"
 )
 
+// This file stores and sends the wills of MQTT clients. A will is a held row (queue.Hold) in the virtual host's table of sessions, so it
+// survives its client's node. Releasing the row (queue.Release) publishes the will, at once or at a given time. A will is orphaned if its
+// connection has gone with its node; a periodic sweep of the tables finds such wills and releases them. A review checks that a will's user
+// may still publish it.
+
 // willInfo identifies a will, and is encoded in the key of its row. It differs for each connection, so a late change to an old will cannot
 // affect a new one.
 type willInfo struct {
@@ -72,7 +77,7 @@ func (d *Device) KeepWill(ctx context.Context, m message.Message, retain bool, d
 	return d.changeAndWait(ctx, mqtttable.Change{Key: key, Kind: queue.Hold, Retained: retain, Message: m})
 }
 
-// SendWill implements door.Device.
+// SendWill implements door.Device. If the node is shutting down (leaving), the client gets at least WillGrace to reconnect elsewhere.
 func (d *Device) SendWill(delay time.Duration, leaving bool) {
 	if leaving {
 		delay = max(delay, d.service.cfg.WillGrace)
@@ -163,6 +168,7 @@ func (s *Service) Run() {
 	}
 }
 
+// retry repeats the changes that retryUntilStored has scheduled.
 func (s *Service) retry() {
 	s.mu.Lock()
 	retries := s.retries

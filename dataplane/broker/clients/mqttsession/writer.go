@@ -33,7 +33,7 @@ type writer struct {
 	mu      sync.Mutex
 	waiting []write
 	open    map[uint64]func(bool) // the callbacks of unconfirmed changes, by sequence number
-	last    uint64
+	last    uint64                // the sequence number of the newest change
 }
 
 // write queues a change for a table, and starts the table's writer if there is none.
@@ -109,6 +109,7 @@ func (w *writer) send(channel *queueproxy.Channel) {
 			continue
 		}
 		room := channel.Publish([]*queueproxy.Proxy{s.cfg.Queues.Proxy(backingqueue.ID(table.ID))}, w.registerCallback(change.done), change.message)
+		// If room is not nil, the queue takes no more publishes until that channel is closed.
 		if room == nil {
 			continue
 		}

@@ -72,7 +72,7 @@ func (w *Watch) Run(ctx context.Context) {
 	answers, asked, held := make(chan answer), map[string]bool{}, map[string]Bytes{}
 	var limits Bytes
 	var nodes []string
-	var recounted chan struct{}
+	var recounted chan struct{} // the pending request of Recount, or nil
 	judge := func() {
 		w.judge(limits, held)
 		if recounted != nil && len(held) == len(nodes) {
@@ -98,7 +98,7 @@ func (w *Watch) Run(ctx context.Context) {
 		case recounted = <-w.recountRequests:
 			clear(held)
 		case <-timer.C:
-			if len(asked) > 0 {
+			if len(asked) > 0 { // a node is slow, so the last answer has not triggered a judgement
 				judge()
 			}
 		}
@@ -128,6 +128,7 @@ func (w *Watch) Recount(ctx context.Context) {
 	timeout := time.NewTimer(askTimeout)
 	defer timeout.Stop()
 	done := make(chan struct{})
+	// The request is sent once. A nil channel then disables that case, and the loop waits for done.
 	for request := w.recountRequests; ; request = nil {
 		select {
 		case request <- done:

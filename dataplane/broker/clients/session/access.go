@@ -23,7 +23,7 @@ type access struct {
 // of an external service, the decision made at login remains valid, unless the user has a token, which may have been renewed with fewer
 // scopes.
 func (a *access) checkVHost() error {
-	decidedAtLogin := !a.principal.Internal() && a.principal.User().Pass == nil
+	decidedAtLogin := !a.principal.Internal() && a.principal.User().Pass == nil // Pass is the user's token
 	if decidedAtLogin || a.principal.MayEnter(a.vhost) {
 		return nil
 	}
@@ -156,13 +156,14 @@ func (a *access) topicQuestion(act, name, key string) (_ door.Question, restrict
 	}, x.ByTopic
 }
 
-// CheckConsumers closes the channels that consume from a queue which the user may no longer read, and gives up the
-// operations that wait for such a queue. Other operations ask for their permission each time.
+// CheckConsumers closes the channels that consume from a queue which the user may no longer read, and gives up the operations that wait for
+// such a queue. If the user may no longer use the virtual host, it also closes the channels that consume direct replies. Other operations
+// ask for their permission each time.
 func (s *Session) CheckConsumers() {
 	s.checkConsumers(func(string) bool { return true })
 	if err := s.access.checkVHost(); err != nil {
 		for _, c := range s.openChannels() {
-			if c.replies.end("") {
+			if c.replies.end("") { // closes all mailboxes for direct replies; true if there was one
 				c.sink.Fail(err)
 			}
 		}

@@ -21,11 +21,11 @@ import (
 
 // channel is one client channel: it routes publishes, and hands deliveries on as far as the client's prefetch allows.
 type channel struct {
-	topology
-	info    door.ChannelInfo
-	sink    door.Sink
-	replies replyConsumer
-	bytes   *byteLimit // the limit on unsettled bytes; nil unless the client is a shovel or link
+	topology // declarations, and the fields that they share with the channel
+	info     door.ChannelInfo
+	sink     door.Sink
+	replies  replyConsumer // the channel's mailbox for direct replies
+	bytes    *byteLimit    // the limit on unsettled bytes; nil unless the client is a shovel or link
 
 	// Only the channel's own goroutine uses these fields.
 	targets       []*queueproxy.Proxy // the result of the last route
@@ -68,11 +68,13 @@ func newChannel(s *Session, i door.ChannelInfo, sink door.Sink) *channel {
 		topology: topology{service: s.service, sess: s, vhost: s.info.VHost, access: s.access}, info: i, sink: sink,
 		consumers: map[string]consumer{}, unwritten: map[string]*deque.Deque[unwritten]{}, selfAcked: map[string]bool{},
 	}
+	// The high bits of the channel's ID may carry marks, which tell the queues that the publisher resends refused messages, or is an
+	// adoption's mover.
 	c.queues = s.service.cfg.Queues.NewChannel(origin.Channel{Connection: s.number, Channel: i.ID | channelMarksOf(&s.info)}, c)
-	if s.info.ClientProperties[door.Inspects] == true {
+	if s.info.ClientProperties[door.Inspects] == true { // the client takes messages only to show them
 		c.RequeueWithoutPenalty()
 	}
-	if s.info.Resends() {
+	if s.info.Resends() { // a shovel, link or mover, which publishes refused messages again
 		c.queues.ExpectResends()
 		c.bytes = &byteLimit{Sink: sink}
 		c.sink = c.bytes
@@ -191,6 +193,7 @@ func (c *channel) Drained(tag string, messages int, _ int64) {
 		acks         []uint64
 	}
 	var credits []credit
+	// Direct replies have no queue to give credit to. A channel at its byteLimit withholds the credit until Settle makes room.
 	if c.replies.noteDrained(tag, messages) || c.bytes.withholdsCredit(tag, messages) {
 		return
 	}
@@ -318,7 +321,7 @@ func (c *channel) Publish(p door.Publish) (<-chan struct{}, error) {
 	if p.Seq != 0 {
 		c.meters.all.Count(info.ToConfirm, 1)
 	}
-	if p.Retain || p.Deferred {
+	if p.Retain || p.Deferred { // MQTT: a retained message, or one that reaches its queues later
 		return c.publishForDevice(targets, &p)
 	}
 	if len(targets) == 0 {
@@ -330,21 +333,22 @@ func (c *channel) Publish(p door.Publish) (<-chan struct{}, error) {
 		c.sink.Return(door.NoRoute, "NO_ROUTE", p.Message)
 	}
 	var wait <-chan struct{}
-	// An MQTT client's publish does not depend on its subscribers.
+	// PublishMandatory refuses the message if all its targets are deleted before they answer. That is not wanted for an MQTT client, which
+	// has a ClientID, because its publish does not depend on its subscribers.
 	if p.Mandatory && c.sess.info.User.ClientID == "" {
 		wait = c.queues.PublishMandatory(targets, p.Seq, p.Message)
 	} else {
 		wait = c.queues.Publish(targets, p.Seq, p.Message)
 	}
 	if wait == nil {
-		wait = c.service.cfg.Node.Calm()
+		wait = c.service.cfg.Node.Calm() // nil unless the node's store needs publishers to wait
 	}
 	return wait, nil
 }
 
 // route checks that the user may publish m, and returns the queues that m goes to. The result is valid until the next call.
 func (c *channel) route(m *message.Message) ([]*queueproxy.Proxy, error) {
-	if c.moverQueue != nil {
+	if c.moverQueue != nil { // an adoption's mover publishes to the queue that it has declared last
 		return c.routeMoved(m)
 	}
 	if err := c.access.publish(m); err != nil {
@@ -387,7 +391,7 @@ func (c *channel) handleUnrouted(p *door.Publish) (wait <-chan struct{}) {
 	return wait
 }
 
-// Check implements door.ChannelBackend.
+// Check implements door.ChannelBackend. It makes the checks of Publish without publishing the message.
 func (c *channel) Check(p door.Publish) error {
 	if err := c.replies.name(&p.Message); err != nil {
 		return err

@@ -69,6 +69,7 @@ func (s *Session) noteDeclared(id uint64, cmd *state.DeclareQueue) {
 		own = &acceptedDeclarations{byQueue: map[uint64]state.Declaration{}}
 		all.accepted[s] = own
 	}
+	// Deleted queues are removed whenever the map has doubled, which keeps the average cost of a declaration constant.
 	if len(own.byQueue) > 2*own.kept {
 		s.service.cfg.Node.View(func(st *state.State) {
 			maps.DeleteFunc(own.byQueue, func(id uint64, _ state.Declaration) bool { _, exists := st.QueueByID(id); return !exists })

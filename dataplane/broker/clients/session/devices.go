@@ -33,11 +33,13 @@ func (c *channel) publishForDevice(targets []*queueproxy.Proxy, p *door.Publish)
 	} else if wait := c.queues.Publish(targets, p.Seq, p.Message); wait != nil {
 		return wait, nil
 	}
-	return c.service.cfg.Node.Calm(), nil
+	return c.service.cfg.Node.Calm(), nil // nil, or a channel to wait on while the node slows publishers down
 }
 
 // AwaitRetained waits until the retained messages that this node has routed in a virtual host are stored, or until ctx ends.
 func (s *Service) AwaitRetained(ctx context.Context, vhost string) {
+	// A publisher of a retained message holds the read lock from the routing until the table's proxy has the message. Taking the write lock
+	// waits for all such publishers.
 	s.retaining.Lock()
 	table, exists := s.cfg.Routes.Queue(vhost, state.RetainedTable)
 	s.retaining.Unlock()

@@ -59,7 +59,7 @@ func (o *owners) isOpen(number uint64) bool {
 func (s *Service) DeleteOrphans(ctx context.Context) {
 	tick := time.NewTicker(orphanInterval)
 	defer tick.Stop()
-	left, watching := false, false
+	left, watching := false, false // orphans were found by the last search; orphans were suspected at the last tick
 	for {
 		select {
 		case <-tick.C:
@@ -70,7 +70,8 @@ func (s *Service) DeleteOrphans(ctx context.Context) {
 		s.owners.mu.Lock()
 		recently := time.Since(s.owners.suspectedAt) < orphanWatch
 		s.owners.mu.Unlock()
-		// a declaration may stay uncommitted in the Raft log while there is no majority
+		// The last search must see every declaration, and one may stay uncommitted in the Raft log while there is no majority. So the watch
+		// is extended until this node has caught up.
 		if watching && !recently && s.cfg.Node.CatchUp(ctx) != nil {
 			s.owners.suspectOrphans()
 			continue

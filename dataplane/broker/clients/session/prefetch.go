@@ -75,8 +75,8 @@ func (g *globalPrefetch) settled(tokens []door.Token) {
 	}
 }
 
-// drop removes and returns the waiting deliveries from one queue, for one consumer or for all if tag is empty. The client will not
-// see them.
+// drop removes and returns the waiting deliveries from one queue, for one consumer or for all if tag is empty. from is the Token.Ref of
+// that queue's deliveries. The client will not see them.
 func (g *globalPrefetch) drop(from any, tag string) (dropped []door.Delivery) {
 	g.waiting = slices.DeleteFunc(g.waiting, func(d heldDelivery) bool {
 		otherConsumer := tag != "" && d.ConsumerTag != tag

@@ -14,7 +14,7 @@ import (
 // Consume implements door.ChannelBackend. It starts a consumer of direct replies or of a queue. The wait for the queue's master
 // ends if the user loses the permission to read.
 func (c *channel) Consume(ctx context.Context, r door.Consume) error {
-	if c.bytes != nil {
+	if c.bytes != nil { // only shovels and federation links have a limit on unsettled bytes
 		c.bytes.consume(r)
 	}
 	if r.Queue == replyTo {
@@ -36,6 +36,7 @@ func (c *channel) consume(ctx context.Context, r door.Consume) error {
 	if err != nil {
 		return err
 	}
+	// A table is an internal queue in which MQTT keeps retained messages or sessions.
 	if q.IsTable() { // a local shovel needs no permission, and would run without ever getting a message
 		return door.Errorf(door.AccessRefused, "queue '%s' in vhost '%s' takes no consumers: it is the broker's own", q.Name, q.Vhost)
 	}
@@ -43,6 +44,8 @@ func (c *channel) consume(ctx context.Context, r door.Consume) error {
 	if err != nil {
 		return err
 	}
+	// HoldsFor is true for the internal queue in which an exchange keeps messages. Unless the queue is a history, those messages are
+	// delayed.
 	if _, holds := q.HoldsFor(); holds && !state.IsHistoryQueue(q.Name) {
 		c.service.cfg.Log.Warn("consumer has no effect", "queue", q.Name, "vhost", q.Vhost,
 			"reason", "delayed messages go only to the queues that are bound to their exchange")
@@ -62,12 +65,13 @@ func (c *channel) consume(ctx context.Context, r door.Consume) error {
 	if r.NoAck && (c.global.limit > 0 || r.KeepsUnwritten) {
 		c.selfAcked[r.Tag], args.NoAck, args.Prefetch = true, false, 0
 	}
-	args.Prefetch = c.global.share(args.Prefetch)
+	args.Prefetch = c.global.share(args.Prefetch) // the lower of the consumer's and the channel's prefetch
 	c.mu.Unlock()
 	if err = c.access.read(r.Queue); err == nil { // again: CheckConsumers may have run before the consumer was noted
 		err = callError(q, c.queues.Consume(ctx, from, args))
 	}
 	if err != nil {
+		// forget removes the consumer from the channel, and ended drops the state of its deliveries.
 		c.forget(r.Tag)
 		c.ended(r.Tag)
 		return err
@@ -190,9 +194,9 @@ func (c *channel) Qos(_ context.Context, globalPrefetch uint16) error {
 // Close implements door.ChannelBackend. Publishes that were accepted are completed, and unsettled deliveries go back to their queues.
 func (c *channel) Close(ctx context.Context) {
 	defer c.sess.removeChannel(c)
-	c.replies.end("")
+	c.replies.end("") // "" ends all consumers of direct replies
 	c.endStreams()
-	c.markUnwrittenUnseen()
+	c.markUnwrittenUnseen() // deliveries that never reached the client count as no attempt
 	c.queues.Close(ctx)
 	c.dropWaitingDeliveries()
 	c.meters.close()

@@ -52,6 +52,7 @@ type mailbox struct {
 func (r *replyConsumer) init(c *channel) {
 	self := c.service.cfg.Self
 	r.service, r.sink, r.vhost = c.service, c.sink, c.vhost
+	// The address is a msgpack array of five elements. consume appends the fifth, a random secret.
 	r.origin = fastmsgpack.AppendUint(fastmsgpack.AppendString(fastmsgpack.AppendArray(nil, 5), self.Name), self.Incarnation)
 	r.origin = fastmsgpack.AppendUint(fastmsgpack.AppendUint(r.origin, c.sess.number), c.info.ID)
 }

@@ -104,8 +104,8 @@ func (s *Session) MessageStats(channel uint64) (m info.Messages) {
 // already.
 func (s *Session) UpdateSecret(context.Context, string, string) error { return nil }
 
-// Close implements door.Session: the connection's exclusive queues go with it. Those that cannot be deleted now are left to
-// Service.DeleteOrphans.
+// Close implements door.Session: the connection's exclusive queues go with it. Those that cannot be deleted now are orphans, exclusive
+// queues without a connection, and are left to Service.DeleteOrphans.
 func (s *Session) Close(ctx context.Context) {
 	defer s.service.owners.remove(s.number)
 	defer s.service.declarers.forget(s)

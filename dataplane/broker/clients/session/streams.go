@@ -70,7 +70,7 @@ type streamConsumer struct {
 // requested offset, and starts the goroutine that delivers.
 func (c *channel) consumeStream(ctx context.Context, q *state.Queue, from *queueproxy.Proxy, r door.Consume, args origin.Consume) error {
 	s := &streamConsumer{channel: c, tag: r.Tag, queue: from, prefetch: int64(r.Prefetch), room: make(chan struct{}, 1)}
-	if r.Credited {
+	if r.Credited { // an AMQP 1.0 link, whose client grants credit
 		s.syncs = make(chan chan struct{}, 1)
 	} else {
 		s.allowed.Store(math.MaxInt64)
@@ -247,11 +247,12 @@ func (s *streamConsumer) deliver(records []stream.Record) {
 		return
 	}
 	c.meters.read(s, info.Delivered, len(out))
-	if s.unsettled.Add(int64(len(out))) == int64(len(out)) {
+	if s.unsettled.Add(int64(len(out))) == int64(len(out)) { // nothing was unsettled before
 		s.progress.note(s.now(), 0)
 	}
 	s.unwrittenCount.Add(int64(len(out)))
 	c.mu.Lock()
+	// line lists the consumer's deliveries that the connection has not written yet.
 	line, traced := c.unwrittenOf(s.tag), c.traced()
 	for i := range out {
 		size := protocol.Size(&out[i].Message)

@@ -53,6 +53,7 @@ func (c *topology) ExchangeDeclare(ctx context.Context, d door.ExchangeDeclare) 
 		return err
 	}
 	if !exists {
+		// targets checks the permissions that an alternate exchange needs: to read this exchange, and to write to the alternate one.
 		if err := c.access.targets(state.KindExchange, d.Name, d.Arguments["alternate-exchange"]); err != nil {
 			return err
 		}
@@ -187,6 +188,7 @@ func (c *topology) unbind(ctx context.Context, b door.Binding, kind state.Kind) 
 		return err
 	}
 	by := c.sess.info
+	// A client ID marks an MQTT client, and ProtocolFanOut the node's own session for MQTT subscribers without a queue.
 	foreign := by.User.ClientID == "" && by.Protocol != info.ProtocolFanOut && !by.Mover()
 	_, err = c.propose(ctx, &state.Unbind{Binding: binding, Owner: c.sess.owner(), Foreign: foreign})
 	if errors.Is(err, state.ErrNotFound) {
@@ -240,7 +242,7 @@ const declareAttempts = 5
 
 // provideQueue creates a queue, or finds it for a passive declaration.
 func (c *topology) provideQueue(ctx context.Context, d door.QueueDeclare) (created bool, err error) {
-	defer c.renewWhileWaiting(ctx, d.Name)()
+	defer c.renewWhileWaiting(ctx, d.Name)() // keeps a queue with x-expires from expiring meanwhile
 	if !d.Passive {
 		return c.createQueue(ctx, d)
 	}
@@ -275,7 +277,8 @@ func (c *topology) describeQueue(ctx context.Context, d door.QueueDeclare) (_ do
 	return door.QueueInfo{Name: d.Name, Messages: uint32(messages), Consumers: uint32(consumers)}, false, nil
 }
 
-// refuseIfWholeRequired refuses a passive declaration with the argument queue.IfWhole while lost messages may still come back.
+// refuseIfWholeRequired refuses a passive declaration with the argument queue.IfWhole while lost messages may still come back. That needs
+// another copy, so a queue with one member is never refused.
 func (c *topology) refuseIfWholeRequired(ctx context.Context, q *state.Queue, d door.QueueDeclare) error {
 	if !d.Passive || d.Arguments[queue.IfWhole] != true || len(q.Members) < 2 {
 		return nil
@@ -358,7 +361,7 @@ func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (create
 	c.sess.noteDeclared(r.Queue, cmd)
 	if r.Created {
 		for _, note := range declare.Ineffective(d.Arguments) {
-			if d.ServerNamed && !c.service.firstOccurrence(note) {
+			if d.ServerNamed && !c.service.firstOccurrence(note) { // a client may declare such a queue for each request
 				continue
 			}
 			c.service.cfg.Log.Warn("queue argument has no effect", "queue", d.Name, "vhost", c.vhost,

@@ -70,6 +70,7 @@ func (c *topology) provideEventExchange(ctx context.Context) error {
 	c.service.cfg.Node.View(func(s *state.State) {
 		_, exists := s.Exchange(c.vhost, state.EventExchange)
 		u, known := s.User(c.sess.info.User.Name)
+		// Rights is nil if the metadata decide the user's permissions.
 		needed = !exists && known && c.sess.info.User.Rights == nil && slices.Contains(u.Tags, "administrator")
 	})
 	if !needed || c.vhost != c.service.cfg.EventVhost {

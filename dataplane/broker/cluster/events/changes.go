@@ -58,7 +58,7 @@ func publishChange(c state.Change, publish func(name string, fields ...any)) {
 	case state.VhostDeleted:
 		publish("vhost.deleted", "name", c.Vhost)
 	case state.UsersChanged:
-		if c.User != "" {
+		if c.User != "" { // only a deletion names its user
 			publish("user.deleted", "name", c.User)
 		} else {
 			publish("users.changed")

@@ -10,7 +10,7 @@ import (
 // resulting changes of the metadata do not say which user, permission, policy or parameter is meant. Passwords are left out, and so are the
 // values of parameters, which may contain passwords.
 func (s *Stream) Executed(cmd state.Command) {
-	if !s.hasAudience(false) {
+	if !s.hasAudience(false) { // false: the events are not shared, since only the proposing node sees them
 		return
 	}
 	switch c := cmd.(type) {

@@ -62,7 +62,7 @@ func promotionReason(old, now *state.Queue, ended map[string]state.NodeStatus, h
 	status, nodeEnded := ended[old.Master]
 	master, stays := now.Member(old.Master)
 	switch {
-	case old.Status != state.QueueRunning && now.LastLossEpoch == now.Epoch:
+	case old.Status != state.QueueRunning && now.LastLossEpoch == now.Epoch: // this promotion has counted a loss
 		return "the queue was down, and an operator or its policy chose a copy that is not synchronised"
 	case old.Status != state.QueueRunning:
 		return "the queue was down, and this copy is complete"

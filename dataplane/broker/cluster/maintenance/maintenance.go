@@ -52,7 +52,7 @@ type Maintenance struct {
 	Metadata Metadata
 	Group    Group
 	Node     Node
-	Disk     Disk
+	Disk     Disk // records whether the node is retiring, that is about to leave the cluster
 }
 
 // Forget removes a node that is not up from the cluster, and from every queue. Queues that were waiting for that node continue from another

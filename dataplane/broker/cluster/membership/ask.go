@@ -38,11 +38,11 @@ type question struct {
 }
 
 type answer struct {
-	Standing uint8    `msgpack:"standing"`
+	Standing uint8    `msgpack:"standing"` // a raftstore.Standing, for askStanding
 	Cluster  string   `msgpack:"cluster"`
 	Members  []string `msgpack:"members"` // see raftstore.Answer
-	Known    bool     `msgpack:"known"`
-	Newest   uint64   `msgpack:"newest"`
+	Known    bool     `msgpack:"known"`   // the answer to askKnows
+	Newest   uint64   `msgpack:"newest"`  // the answer to askNewest
 	Shunned  bool     `msgpack:"shunned"` // the cluster was recovered without the node that asks
 	Error    string   `msgpack:"error"`
 	Behind   bool     `msgpack:"behind,omitempty"` // the receiver could not catch up with its leader

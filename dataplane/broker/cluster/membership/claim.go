@@ -28,7 +28,7 @@ const (
 // Called records a node that has tried to link to this one; see link.Config.
 func (m *Members) Called(h link.Hello) {
 	m.contacted.Store(true)
-	m.noteRival(h)
+	m.noteRival(h)                                                                                   // records a caller of another cluster
 	listed := slices.ContainsFunc(m.cfg.Peers, func(p config.Peer) bool { return p.Node == h.Node }) // configured peers are asked anyway
 	if listed || h.Cluster == "" || h.Addr == "" || h.Node == m.cfg.Self || !m.cfg.Data.Identity().Fresh {
 		return
@@ -86,10 +86,11 @@ func (m *Members) askCaller(ctx context.Context, c datadir.Caller) verdict {
 		}
 		return a, err
 	}
+	// askStanding asks which cluster the caller is in, and askKnows asks whether this node is a member there.
 	switch a, err := put(askStanding); {
 	case err != nil:
 		return undecided
-	case a.Shunned:
+	case a.Shunned: // the cluster was recovered without this node, and waits for it
 		return stillMember
 	case a.Cluster != c.Cluster:
 		return callerMoved
@@ -154,6 +155,7 @@ func (m *Members) Claim(ctx context.Context) raftstore.Claim {
 			"of that cluster. If too many have lost their disks, run 'warren recover' on one that has its data. If all are lost for good, "+
 			"stop this node and run: %s --lost %s", strings.Join(names, ", "), m.cfg.RecoverCommand, strings.Join(names, " --lost "))}
 	}
+	// Early makes the node wait: nobody has called so far, but an old cluster may still do so until listenUntil.
 	return raftstore.Claim{Early: m.cfg.Data.Identity().Fresh && time.Now().Before(m.listenUntil)}
 }
 

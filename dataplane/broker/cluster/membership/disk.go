@@ -106,7 +106,7 @@ func (m *Members) askPeersAboutDisk(ctx context.Context, peers []link.Peer) (ans
 	for i, a := range answers {
 		switch {
 		case a == nil:
-		case a.Shunned:
+		case a.Shunned: // the cluster was recovered without this node
 			return true, m.recoveredWithoutError(peers[i].Node)
 		case a.Cluster == "" || own == "" || a.Cluster == own: // answers from other clusters are ignored
 			answered, newest, runs = true, max(newest, a.Newest), runs || a.Runs
@@ -115,8 +115,9 @@ func (m *Members) askPeersAboutDisk(ctx context.Context, peers []link.Peer) (ans
 	return answered, m.compareIncarnations(newest, runs)
 }
 
-// compareIncarnations compares known, the newest incarnation of this node that the cluster knows, with the disk's. If that incarnation still runs on
-// another disk, this process gives way, or the two would take the node's name from each other for ever.
+// compareIncarnations compares known, the newest incarnation of this node that the cluster knows, with Identity.Up, the newest that was
+// proposed from this disk. If the known one is newer, the disk is marked as outdated. If that incarnation still runs on another disk
+// (runs), this process gives way instead, or the two would take the node's name from each other for ever.
 func (m *Members) compareIncarnations(known uint64, runs bool) error {
 	up := m.cfg.Data.Identity().Up
 	if !m.HoldsBack() || known <= up {
@@ -141,7 +142,7 @@ func (m *Members) CheckDisk(incarnation uint64) error {
 		if r, ok := s.Node(m.cfg.Self); ok {
 			known, runs = r.Incarnation, r.Status.Up()
 		} else {
-			forgotten = s.ForgottenIncarnation()
+			forgotten = s.ForgottenIncarnation() // a new node may reuse a forgotten node's name
 		}
 	})
 	if err := m.compareIncarnations(known, runs); err != nil {

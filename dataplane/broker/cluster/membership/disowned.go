@@ -28,9 +28,10 @@ func (m *Members) Disowned(ctx context.Context) error {
 	for _, p := range m.Peers() {
 		all.Go(func() error {
 			a, err := ask(ctx, m.cfg.Links, p.Addr, question{Kind: askKnows, Node: m.cfg.Self})
-			if err == nil && a.Shunned {
+			if err == nil && a.Shunned { // the cluster was recovered without this node
 				return m.recoveredWithoutError(p.Node)
 			}
+			// Only a member of this node's own cluster can disown it.
 			if err != nil || a.Known || own.Cluster != "" && a.Cluster != own.Cluster {
 				return nil
 			}

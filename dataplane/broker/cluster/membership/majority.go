@@ -48,6 +48,7 @@ func (m *Members) LostMajority(ctx context.Context) {
 		}
 		wg.Go(func() {
 			a, err := m.Standing(ctx, member.Peer)
+			// An Empty node has no data and no cluster. An Orphaned one belongs to a cluster, but has none of its metadata.
 			if err == nil && (a.Standing == raftstore.Empty || a.Standing == raftstore.Orphaned) {
 				mu.Lock()
 				defer mu.Unlock()

@@ -110,6 +110,8 @@ func (m *Members) Standing(ctx context.Context, p raftstore.Peer) (raftstore.Ans
 func (m *Members) Enter(ctx context.Context, via raftstore.Peer) (cluster string, err error) {
 	// If the question fails, CheckDisk finds a number that was used.
 	newest := question{Kind: askNewest, Node: m.cfg.Self, Current: true}
+	// Identity.Up is 0 if this disk has never proposed an incarnation. Skip then makes the next number higher than the newest that the
+	// cluster knows.
 	if a, err := ask(ctx, m.cfg.Links, via.Addr, newest); err == nil && m.cfg.Data.Identity().Up == 0 {
 		if a.Behind { // After a restart of all nodes, the member may not have applied this node's last start yet.
 			return "", fmt.Errorf("%s reaches no leader yet", via.Name)
@@ -124,7 +126,8 @@ func (m *Members) Enter(ctx context.Context, via raftstore.Peer) (cluster string
 	return Enter(ctx, m.cfg.Links, via.Addr, m.cfg.Self, m.cfg.Address)
 }
 
-// NumberTaken reports whether the current incarnation's number is not above those that the cluster knows from another disk.
+// NumberTaken reports whether the current incarnation's number is not above Identity.Above, a number that the cluster knows from another
+// disk.
 func (m *Members) NumberTaken() bool {
 	id := m.cfg.Data.Identity()
 	return id.Above > 0 && id.Incarnation <= id.Above

@@ -30,7 +30,8 @@ func New(cfg Config) *Members {
 }
 
 // Open gives Members the metadata. It is separate from New, because opening the metadata needs some methods of Members. It must be called
-// before the links are started.
+// before the links are started. It also evaluates the stored callers: the nodes that have connected to this node while its directory was
+// new, because they count it as a member.
 func (m *Members) Open(metadata Metadata) {
 	m.metadata = metadata
 	m.setClaimed(m.currentCallers())
@@ -41,21 +42,22 @@ func (m *Members) answer(ctx context.Context, q question) (a answer, err error) 
 	own := m.metadata.Answer()
 	a = answer{Cluster: own.Cluster, Shunned: m.wasRecoveredWithout(q.Node)}
 	switch q.Kind {
-	case askStanding:
+	case askStanding: // how far this node has got in forming or joining a cluster
 		a.Standing, a.Members = uint8(own.Standing), own.Members
-	case askEnter:
+	case askEnter: // admit q.Node, which is empty
 		if err = m.metadata.Admit(ctx, raftstore.Peer{Name: q.Node, Addr: q.Addr}); err == nil {
 			m.addresses.note(q.Node, q.Addr)
 			m.Connect()
 		}
 	case askKnows:
 		a.Known, err = m.metadata.KnowsMember(ctx, q.Node)
-	case askLeave:
+	case askLeave: // remove q.Node, which is not up
 		err = m.cfg.Forget(ctx, q.Node)
-	case askNewest:
-		a.Behind = q.Current && m.metadata.CatchUp(ctx) != nil
+	case askNewest: // the newest incarnation of q.Node that is known here
+		a.Behind = q.Current && m.metadata.CatchUp(ctx) != nil // Current asks this node to catch up with its leader first
 		a.Newest = m.newestIncarnationOf(q.Node)
 		peer, linked := m.cfg.Links.Peer(q.Node)
+		// Runs says that the newest incarnation is linked to this node, and is not the process that asks.
 		a.Runs = linked && peer.ID.Incarnation == a.Newest && a.Newest != q.Incarnation
 	default:
 		err = fmt.Errorf("unknown membership request %q", q.Kind)

@@ -42,6 +42,7 @@ func (m *Members) Refresh() { wake(m.peersChanged) }
 // Connect tells the links which peers to connect to, and moves on to the next address of each peer that is not linked. An empty node makes
 // no links until it is in a cluster and has an incarnation number that is new there.
 func (m *Members) Connect() {
+	// NumberTaken means that the cluster knows this incarnation's number, or a higher one, from another disk.
 	if m.NumberTaken() || m.metadata.Answer().Standing == raftstore.Empty && m.cfg.Data.Identity().Cluster == "" {
 		m.cfg.Links.SetPeers(nil)
 		return

@@ -79,6 +79,8 @@ func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (
 	if err != nil {
 		return r, err
 	}
+	// The node has been up in a cluster on this disk (Up > 0) and is not waiting to join one, so its metadata were lost and are not merely
+	// yet to come.
 	if was := data.Identity(); empty && was.Cluster != "" && was.Up > 0 && !was.Joining {
 		return r, refuse("%s has lost the metadata of its cluster, so it would come back without its users and queues. Recover another node. "+
 			"To begin a new cluster with the default user here, and salvage the messages, remove %s first", cfg.Node, filepath.Join(cfg.DataDir, "node"))
@@ -110,13 +112,15 @@ func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (
 // with their clients anyway. wasUp says whether the node has been up on this disk. If not, the metadata describe the copies on its previous
 // disk.
 func (r *Recovered) classifyQueues(s *state.State, self string, wasUp bool) {
+	// The rehearsal applies the recovery to the queues' records without changing s.
 	rehearsal := state.NewRehearsal(s.Nodes(), s.Features(), s.Queues())
 	rehearsal.Recover(self, wasUp)
 	for _, q := range s.Queues() {
 		after := rehearsal.Queue(q.ID)
 		switch m, member := q.Member(self); {
 		case q.Exclusive:
-		case after == nil || !member || m.JoinIndex == 0 && q.Master != self: // a mirror that never joined has nothing
+		// Deleted by the recovery, or no copy here; a mirror that never joined has nothing.
+		case after == nil || !member || m.JoinIndex == 0 && q.Master != self:
 			r.Queues = append(r.Queues, q)
 		case !q.Durable: // its copy ended with the node's process
 			r.Queues = append(r.Queues, q)
@@ -172,7 +176,7 @@ func membersToGiveUp(
 	if err := checkLost(self, members, lost); err != nil {
 		return nil, err
 	}
-	voters, left := 0, 0
+	voters, left := 0, 0 // left counts the voters that are not named as lost
 	for _, m := range members {
 		if m.Voter {
 			voters++
@@ -251,7 +255,7 @@ func askHasData(ctx context.Context, cfg Config, m raftstore.Member) (answers, h
 	case err != nil:
 		return true, false, fmt.Errorf("%w; if the cluster's cookie is not %s, name it with --cookie-file", err, filepath.Join(cfg.DataDir, ".cookie"))
 	}
-	return true, a.Standing != raftstore.Empty && a.Standing != raftstore.Orphaned, nil
+	return true, a.Standing != raftstore.Empty && a.Standing != raftstore.Orphaned, nil // Orphaned: in a cluster, but without its metadata
 }
 
 var errHungUp = errors.New("it closed the connection during the handshake")

@@ -47,7 +47,7 @@ type Stopped struct {
 	changing  vfs.DiskLock // one change at a time
 	once      sync.Once
 	stopAsked chan struct{} // closed by Stop and StartApp
-	start     bool          // asked was closed by StartApp; written before it is closed
+	start     bool          // stopAsked was closed by StartApp; written before it is closed
 }
 
 // The errors of Stopped.Join.
@@ -175,6 +175,8 @@ func (s *Stopped) Join(ctx context.Context, to raftstore.Peer) error {
 	if err != nil {
 		return err
 	}
+	// known says that the other node counts this node as a member, and ours that this node counts the other. If only ours holds, the
+	// cluster has forgotten this node, which need not leave before it joins again.
 	ours := slices.ContainsFunc(otherMembers, func(m datadir.Member) bool { return m.Node == to.Name })
 	if known && ours {
 		return ErrAlreadyMember

@@ -38,10 +38,10 @@ const (
 // progress is the log index that another node is known to have reached. It stays true across that node's restart, because a node serves
 // only when it has applied its own return, which is a later entry.
 type progress struct {
-	directQuestion   retry.Question
-	enforcedIndex    atomic.Uint64 // the index that the node itself has confirmed as applied and enforced
-	indirectQuestion retry.Question
-	applied          atomic.Uint64 // the index that other nodes say it has applied (hearsay.go)
+	directQuestion   retry.Question // lets concurrent waiters share one request to the node
+	enforcedIndex    atomic.Uint64  // the index that the node itself has confirmed as applied and enforced
+	indirectQuestion retry.Question // likewise for a request to the other nodes about it
+	applied          atomic.Uint64  // the index that other nodes say it has applied (hearsay.go)
 }
 
 // Await waits until the other nodes have reached a level for the log entry at index, which this node has applied. All waits for other nodes
@@ -115,11 +115,14 @@ func (p *Proposer) lags(n *state.Node, level Level, index uint64, early bool) bo
 	case max(of.applied.Load(), p.cfg.Nodes.PeerApplied(n.Name)) >= index:
 		return false
 	}
+	// The node is not known to have applied the entry. Every level waits briefly for a reachable node. The higher levels also wait for any
+	// node that may still serve clients, because it is not known to have paused.
 	return early && n.Status.Up() && p.cfg.Nodes.Reachable(n.Name) || level >= Serving && p.cfg.Nodes.MayServe(n)
 }
 
 // awaitAll waits for the nodes, and returns those that are up and still lag at the timeout.
 func (p *Proposer) awaitAll(ctx context.Context, nodes []string, level Level, index uint64) []string {
+	// soon is the end of the short wait of level Reachable.
 	soon, timeout := time.Now().Add(p.cfg.Links.Timeout(applyTimeout)), awaitTimeout
 	if level == Reachable {
 		timeout = time.Until(soon)

@@ -28,6 +28,7 @@ const indirectQueryPause = 50 * time.Millisecond
 func (p *Proposer) answerProgress(_ context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 	node, applied := string(body), uint64(0)
 	if slices.ContainsFunc(p.others(), func(n *state.Node) bool { return n.Name == node }) {
+		// enforcedIndex is what the node itself has confirmed to this one. The answer leaves out what was only learnt from third nodes.
 		applied = max(p.progressOf(node).enforcedIndex.Load(), p.cfg.Nodes.PeerApplied(node))
 	}
 	return binary.AppendUvarint(nil, applied), nil

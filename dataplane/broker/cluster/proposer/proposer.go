@@ -146,6 +146,8 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 	if r, answered, err := p.answerRedundant(ctx, cmd); answered || err != nil {
 		return r, err
 	}
+	// revokes means that the command may withdraw a permission. repeats means that it may be the retry of a revocation that other nodes
+	// have yet to apply. Both wait at the level Enforced, until the nodes have stopped what their clients may no longer do.
 	var revokes, repeats bool
 	p.View(func(s *state.State) { revokes, repeats = s.MayRevoke(cmd), s.MayRepeatRevocation(cmd) })
 	repeats = repeats && p.revocationUnderWay()
@@ -164,7 +166,8 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 }
 
 // awaitChange waits for the other nodes after a command that revokes no permission. The kind of the command decides on which nodes its
-// author may rely afterwards.
+// author may rely afterwards. Reachable waits for the nodes that this node hears. Serving also waits until a node that is cut off has
+// paused, because that node would confirm and drop the messages for a route that it does not know.
 func (p *Proposer) awaitChange(ctx context.Context, cmd state.Command, index uint64) error {
 	switch cmd.(type) {
 	case *state.SetHadConsumers: // No wait: only the next master needs it, and a later entry names that master.

@@ -30,6 +30,7 @@ func (e *LaggingError) Error() string {
 // node does not confirm that in time.
 func (p *Proposer) AwaitRevocations(ctx context.Context) error {
 	if p.revocationUnderWay() {
+		// At the level Enforced, the nodes have also stopped whatever their clients are no longer permitted to do.
 		return p.Await(ctx, Enforced, p.cfg.Metadata.RightsChanged())
 	}
 	return nil
@@ -38,5 +39,7 @@ func (p *Proposer) AwaitRevocations(ctx context.Context) error {
 // revocationUnderWay reports whether any other node may have clients and is not known to have applied the newest change of permissions.
 func (p *Proposer) revocationUnderWay() bool {
 	index := p.cfg.Metadata.RightsChanged()
+	// At the level Serving, a node lags until it has applied the change or has paused. false leaves out the short wait for nodes that are
+	// merely reachable.
 	return slices.ContainsFunc(p.others(), func(n *state.Node) bool { return p.lags(n, Serving, index, false) })
 }

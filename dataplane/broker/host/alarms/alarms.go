@@ -83,9 +83,9 @@ type Alarms struct {
 	measureTotal func() uint64 // measures the value for total
 	total        atomic.Uint64 // bytes of memory that the node may use
 	planned      uint64        // the memory limit for which the pools are sized; guarded by measuring
-	headroom     atomic.Int64  // see Afford
+	headroom     atomic.Int64  // bytes that new clients may still take; see Afford
 	refused      atomic.Uint64 // how many requests Afford has refused
-	wakeBrake    chan struct{} // wakes runBrake
+	wakeBrake    chan struct{} // wakes runBrake, which slows deliveries during a memory alarm
 
 	mu               sync.Mutex
 	byNode           map[string]Set
@@ -257,7 +257,7 @@ func (a *Alarms) take(node string, now Set) {
 	}
 	if node == a.cfg.Self {
 		for _, p := range a.cfg.Links.Connected() {
-			a.LinkUp(p.ID)
+			a.LinkUp(p.ID) // sends this node's alarms to the peer
 		}
 	}
 	a.cfg.Changed()

@@ -120,7 +120,7 @@ func admissionLimit(watermark, total uint64) uint64 {
 
 // runBrake keeps the brake on while the node's memory is more than halfway from the watermark to the admission limit. The brake stops
 // deliveries to consumers with many unacknowledged messages. Deliveries are quick, so runBrake measures often, but only during a memory
-// alarm.
+// alarm of this node itself (Own).
 func (a *Alarms) runBrake(ctx context.Context) {
 	for {
 		var again <-chan time.Time
@@ -192,6 +192,7 @@ func BodiesBytes(memoryLimit uint64) int64 { return int64(bodiesShare * float64(
 // limitCollector configures the garbage collector for a watermark. Garbage may take a quarter of the watermark, but never so much that the
 // brake would come on.
 func (a *Alarms) limitCollector(watermark uint64) {
+	// above is the distance from the watermark to the admission limit. The brake comes on at half of that distance.
 	above := max(admissionLimit(watermark, a.total.Load()), watermark) - watermark
 	a.cfg.Machine.CollectFrom(collectorLimit(watermark), min(watermark/4, above/2))
 }

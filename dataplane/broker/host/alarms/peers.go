@@ -48,7 +48,7 @@ func (a *Alarms) dropAlarmsOfGonePeers() {
 	for _, node := range slices.Sorted(maps.Keys(a.unlinked)) {
 		if lost := a.unlinked[node]; time.Since(lost.at) >= relinkTime || !a.cfg.Up(lost.peer) {
 			delete(a.unlinked, node)
-			a.take(node, 0)
+			a.take(node, 0) // records the empty Set as the peer's alarms
 		}
 	}
 }

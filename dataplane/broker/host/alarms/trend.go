@@ -44,7 +44,8 @@ type Trend struct {
 	samples []DiskSample // oldest first
 }
 
-// Add adds a sample, which must be newer than all others.
+// Add adds a sample, which must be newer than all others. It drops the samples that the longest period no longer needs, and those whose
+// neighbours are close enough together for their age (sampleDensity).
 func (t *Trend) Add(s DiskSample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -85,6 +86,7 @@ func (t *Trend) ratesOver(period time.Duration) (f Filling, falls bool) {
 	}
 	last := t.samples[len(t.samples)-1]
 	first, slowest := last, 0.0
+	// Go back through the thirds of the period, from the newest. first ends as the sample at the period's start.
 	for third := range time.Duration(3) {
 		at := last.At.Add(-(third + 1) * period / 3)
 		i := slices.IndexFunc(t.samples, func(s DiskSample) bool { return s.At.After(at) }) - 1

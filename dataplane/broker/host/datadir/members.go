@@ -61,6 +61,7 @@ func (d *Dir) Wipe() error {
 	if err := d.removeData(); err != nil {
 		return err
 	}
+	// The identity forgets everything that concerns the former cluster and the deleted data.
 	_, err := d.update(func(id *Identity) {
 		id.Joining, id.Identified, id.Retiring, id.Cluster = false, false, false, ""
 		id.OutdatedBefore, id.OldMetadata = 0, false
@@ -120,8 +121,8 @@ func ReadMembers(files vfs.FS, path string) ([]Member, error) {
 	return (&Dir{files: files, path: path}).Members()
 }
 
-// Unused reports whether the directory was found empty and has never been in a cluster, so that its metadata hold nothing. A crash during
-// the first start may have left them unfinished.
+// Unused reports whether the directory was found empty (Fresh) and has never been in a cluster, so that its metadata hold nothing: the node
+// has started on it, but has proposed no incarnation (Up). A crash during the first start may have left the metadata unfinished.
 func (id Identity) Unused() bool {
 	return id.Fresh && id.Up == 0 && id.Cluster == "" && id.Incarnation > 0
 }

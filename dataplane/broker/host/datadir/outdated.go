@@ -21,7 +21,8 @@ const oldMetadataDir = "raft.outdated"
 const StoreSetBackText = "the message store is older than the rest of the data directory; " +
 	"its copies continue only the queues that have no other copy"
 
-// StoreSetBack reports whether the message store is from before the node's last start. begun is the result of store.LastBegun.
+// StoreSetBack reports whether the message store is from before the node's last start. begun is the newest incarnation that the store
+// itself has recorded (store.LastBegun), or 0 if that is unknown. Identity.Messages is the incarnation that the store should have.
 func (id Identity) StoreSetBack(begun uint64) bool { return begun != 0 && begun < id.Messages }
 
 // SetStoreOutdated remembers that no copy of a queue in the message store may count as complete.
@@ -31,7 +32,7 @@ func (d *Dir) SetStoreOutdated() error {
 }
 
 // SetOutdated is SetStoreOutdated for the whole directory, including the metadata. known is the incarnation that the cluster has seen on
-// another disk.
+// another disk. It is kept in Identity.Above, so that the next incarnation is higher.
 func (d *Dir) SetOutdated(known uint64) error {
 	_, err := d.update(func(id *Identity) {
 		id.OutdatedBefore, id.OldMetadata, id.Above = unknownIndex, true, max(id.Above, known)
@@ -39,8 +40,8 @@ func (d *Dir) SetOutdated(known uint64) error {
 	return err
 }
 
-// SetCaughtUp stores the current index of the metadata as Identity.OutdatedBefore, if the store was found outdated. It is called before the
-// node is up.
+// SetCaughtUp stores the current index of the metadata as Identity.OutdatedBefore, if the store was found outdated. A copy that has not
+// rejoined its queue since that index may lack any message. SetCaughtUp is called before the node is up.
 func (d *Dir) SetCaughtUp(index uint64) error {
 	_, err := d.update(func(id *Identity) {
 		if id.OutdatedBefore == unknownIndex {
@@ -62,6 +63,6 @@ func (d *Dir) SetOldMetadataAside() error {
 			return fmt.Errorf("set the outdated metadata aside: %w", err)
 		}
 	}
-	_, err := d.update(func(id *Identity) { id.OldMetadata, id.Up = false, 0 })
+	_, err := d.update(func(id *Identity) { id.OldMetadata, id.Up = false, 0 }) // as on a new disk, no incarnation has been proposed from here
 	return err
 }

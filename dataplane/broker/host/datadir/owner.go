@@ -50,6 +50,7 @@ func chownRootFiles(path string, uid, gid int) error {
 		if err != nil {
 			return err
 		}
+		// A file with several hard links is skipped, because another of its names may lie outside the directory.
 		if stat := info.Sys().(*syscall.Stat_t); stat.Uid != 0 || !info.IsDir() && stat.Nlink > 1 {
 			return nil
 		}

@@ -28,6 +28,7 @@ func (d *Dir) SetTime(cluster clock.Even) error { return d.setTime(cluster, time
 func (d *Dir) setTime(cluster clock.Even, stride time.Duration) error {
 	within := func(millis int64, limit time.Duration) bool { return max(millis, -millis) < limit.Milliseconds() }
 	known := d.Identity()
+	// Milliseconds by which the cluster's time is ahead of this machine's clock.
 	ahead := -clock.Reading{Even: cluster, Real: clock.RealOf(d.now())}.Offset()
 	if within(ahead-known.TimeAhead, minOffsetChange) {
 		ahead = known.TimeAhead
@@ -44,7 +45,7 @@ func (d *Dir) FollowTime(ctx context.Context, cluster func() clock.Even, log *sl
 	failing := false
 	for stride := timeStoreInterval; stride == timeStoreInterval; {
 		if !retry.Sleep(ctx, timePoll) {
-			stride = minOffsetChange
+			stride = minOffsetChange // the last round, which stores even a small advance
 		}
 		err := d.setTime(cluster(), stride)
 		if err != nil && !failing {

@@ -49,9 +49,9 @@ func (s *Storage) RunProofs(ctx context.Context) {
 			if s.Unwritable() == nil {
 				tried, turn = dirs[turn:turn+1], (turn+1)%len(dirs)
 			}
-		case s.proofRequests <- done:
+		case s.proofRequests <- done: // a caller of Prove has received done, and waits for it
 		}
-		if len(tried) == len(dirs) {
+		if len(tried) == len(dirs) { // only a test of all directories can answer Prove
 			s.shareProof(done)
 		}
 		if s.failure.Load() == nil { // otherwise Recover tests the disk

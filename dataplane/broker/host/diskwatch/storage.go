@@ -53,6 +53,7 @@ type Storage struct {
 	fatal   <-chan error            // receives the error with which the current store fails
 	failure atomic.Pointer[failure] // nil while the disk works
 
+	// A proof is a test write, which shows whether the node can still write to its directories.
 	proofFailure  atomic.Pointer[failure] // the failure of the last test write; nil if it succeeded
 	proofRequests chan (<-chan struct{})  // A receive starts a test write. The received channel is closed when the write ends.
 	slowProof     chan struct{}           // signalled after a slow test write
@@ -125,7 +126,8 @@ func (s *Storage) Failure() string {
 	return ""
 }
 
-// Hangs reports whether the disk hangs, so that closing the node's files could block indefinitely.
+// Hangs reports whether the disk hangs, so that closing the node's files could block indefinitely. stalled is for how long the disk has not
+// answered. It is ignored after a failure, because a failed disk counts as stalled even if its calls return at once.
 func (s *Storage) Hangs(stalled time.Duration) bool {
 	return s.currentFailure() == nil && stalled > Timeout || s.cfg.Files.Stalled() > Timeout
 }

@@ -52,6 +52,7 @@ func (s *Storage) timeCommits(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+	// false means that the block need not stay in the page cache.
 	if err := vfs.WriteSync(f, 0, false, block); err != nil { // not timed, because the first write also allocates
 		return err
 	}

@@ -33,6 +33,8 @@ func (c *bootClock) at(now func() (wall, monotonic time.Duration)) time.Duration
 		}
 		boot := c.read()
 		wallAfter, after := now()
+		// The offsets are stored only if the readings before and after the system call are close in time, and show the same lead of the
+		// wall clock.
 		if after-monotonic >= clockSlack || (wallAfter-after-wall+monotonic).Abs() >= clockSlack {
 			return boot // the readings lie too far apart to be compared
 		}

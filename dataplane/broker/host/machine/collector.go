@@ -26,7 +26,8 @@ const (
 )
 
 // collectPercent returns how much garbage may accumulate, in per cent of the live bytes. scanned is how many bytes a collection has to
-// read.
+// read. The garbage may be twice scanned, but at least leastGarbage, and at most the greater of largeHeap and live. The result is then kept
+// between minGCPercent and maxGCPercent.
 func collectPercent(live, scanned uint64) int {
 	return int(min(max(100*max(leastGarbage, min(2*scanned, max(largeHeap, live)))/max(live, 1), minGCPercent), maxGCPercent))
 }
@@ -39,7 +40,7 @@ var memoryLimit struct {
 	slack  uint64
 }
 
-// CollectFrom implements Machine.
+// CollectFrom implements Machine. It requests a soft memory limit of bytes; see memoryLimit.
 func (Real) CollectFrom(bytes int64, slack uint64) {
 	memoryLimit.Lock()
 	memoryLimit.wanted, memoryLimit.slack = bytes, slack
@@ -47,7 +48,8 @@ func (Real) CollectFrom(bytes int64, slack uint64) {
 	limitCollector(measureHeap())
 }
 
-// Uncollected implements Machine.
+// Uncollected implements Machine. It returns the garbage and free memory that the process holds, up to the amount that the soft limit
+// always allows.
 func (Real) Uncollected() uint64 {
 	h := measureHeap()
 	memoryLimit.Lock()
@@ -71,6 +73,8 @@ type heap struct {
 	uncollected   uint64 // the garbage and free memory that the process holds beyond needed
 }
 
+// leastGarbage returns how much garbage the soft limit always allows; see memoryLimit. It is unrelated to the constant of the same name,
+// which concerns the percentage.
 func (h heap) leastGarbage(slack uint64) uint64 { return min(h.scanned/2, slack) }
 
 // measureHeap reads the runtime's memory metrics, without starting a collection.

@@ -27,7 +27,8 @@ const (
 // (seen), and when memory was last returned (returned).
 type restDetector struct{ seen, returned uint64 }
 
-// due reports whether memory should be returned now. It is called once in each interval.
+// due reports whether memory should be returned now. It is called once in each interval, with the total bytes allocated so far and the size
+// of the live heap. The allocations since the last return must also amount to a tenth of the live heap.
 func (r *restDetector) due(allocated, live, goroutines uint64) bool {
 	resting := allocated-r.seen <= restingBytes+goroutines*restingBytesEach
 	r.seen = allocated

@@ -54,6 +54,7 @@ func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 		o.scratch = new(exchange.Scratch)
 	}
 	o.scratch.Pick = l.Position.Epoch<<32 ^ l.Position.Seq // so that an exchange that picks one queue picks the same for the next master
+	// Released marks the messages of an MQTT table, and Due those of a delayed exchange. Released implies Due, so it is tested first.
 	if to.Released {
 		return o.addressReleased(l, died)
 	}
@@ -70,7 +71,7 @@ func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 	headers, _ := property.HeadersOf(m.Properties)
 	m.Hops = hopsAfter(l)
 	a := addressed{message: m}
-	passed := 0
+	passed := 0 // counts the queues that are left out because of a cycle
 	var all []*state.Queue
 	err = o.targets.Route(q.Vhost, &m, o.scratch, func(t *state.Queue) {
 		if m.Exchange == "" && routing.IsBridgeQueue(t.Name) { // a dead letter has no user whose permission for this queue could be checked
@@ -88,10 +89,11 @@ func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 	a.misses = append(a.misses, repeats...)
 	for _, t := range all {
 		a.targets = append(a.targets, backingqueue.ID(t.ID))
-		if to.Keep && state.IsHistoryQueue(t.Name) {
+		if to.Keep && state.IsHistoryQueue(t.Name) { // Keep: the letter waits instead of being dropped
 			a.histories = append(a.histories, backingqueue.ID(t.ID))
 		}
 	}
+	// A letter that would reach only history queues counts as not routed.
 	if len(a.targets) == len(a.histories) {
 		a.targets = nil
 	}

@@ -31,7 +31,7 @@ func MultiplyingCycles(view func(func(*state.State)), vhost string) (cycles [][]
 			c.forwarders[q.Name] = &loss.Queue{Expires: true, DeadLetters: Facts(vhost, set).DeadLetters}
 		}
 	}
-	named, trials := map[string]bool{}, 0
+	named, trials := map[string]bool{}, 0 // named: the queues in the cycles found so far
 	for _, name := range slices.Sorted(maps.Keys(c.forwarders)) {
 		if named[name] || !c.mayFanOut(name) {
 			continue
@@ -98,6 +98,8 @@ func (c *cycleSearch) keysOf(name string) (keys []string) {
 // to its queue, and nil otherwise.
 func (c *cycleSearch) multiplyingCycleFrom(origin, key string) []string {
 	members := map[string]bool{origin: true}
+	// surely returns the forwarders that a letter is certain to reach. Without a dead letter routing key, the letter keeps the key under
+	// trial.
 	surely := func(to loss.Address) map[string]bool {
 		if !to.HasKey {
 			to.Key, to.HasKey = key, true
@@ -106,6 +108,7 @@ func (c *cycleSearch) multiplyingCycleFrom(origin, key string) []string {
 		maps.DeleteFunc(targets, func(_ string, certain bool) bool { return !certain })
 		return targets
 	}
+	// Predict asks for each queue that the letter enters, so the callback also collects the cycle's members.
 	t := loss.Topology{Reach: surely, Queue: func(name loss.Name) *loss.Queue {
 		if !members[name.Name] && len(members) == mostInCycle {
 			return nil
@@ -113,6 +116,7 @@ func (c *cycleSearch) multiplyingCycleFrom(origin, key string) []string {
 		members[name.Name] = true
 		return c.forwarders[name.Name]
 	}}
+	// Dying means that the message is dead-lettered from the queue, instead of being published to the queue.
 	letter := loss.Arrival{Queue: loss.Name{VHost: c.vhost, Name: origin}, Amount: loss.Amount{Messages: 1}, Dying: true}
 	var multiplies, returns bool
 	for _, visit := range t.Predict(letter).Visits {

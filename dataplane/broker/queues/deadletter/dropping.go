@@ -57,7 +57,7 @@ func (o *Outbox) noteDropped(now clock.Reading, unrouted *queue.Letter) {
 // cause, and returns nil if that letter would find a queue now, or if there were none.
 func (o *Outbox) Dropping(q *state.Queue, to declare.DeadLetters, now clock.Even) *info.DroppedLetters {
 	d := &o.dropping
-	if d.isStale(now) || !to.On || to.Keep {
+	if d.isStale(now) || !to.On || to.Keep { // with Keep, letters wait instead of being dropped
 		*d = dropping{}
 		return nil
 	}
@@ -68,6 +68,7 @@ func (o *Outbox) Dropping(q *state.Queue, to declare.DeadLetters, now clock.Even
 	if d.unrouted == nil {
 		return found
 	}
+	// The letter is routed by a separate Outbox, so that the trial leaves the real one's counts of losses alone.
 	trial := Outbox{targets: o.targets, scratch: o.scratch, q: q, to: to}
 	a := trial.route(d.unrouted, clock.Reading{Even: now, Real: clock.Real(int64(now) + d.offset)})
 	if len(a.targets) > 0 {
@@ -77,6 +78,7 @@ func (o *Outbox) Dropping(q *state.Queue, to declare.DeadLetters, now clock.Even
 	if !to.HasKey {
 		found.Key = d.unrouted.Message.RoutingKey
 	}
+	// The first miss points to the counter of its kind of loss, which identifies the cause.
 	l := &trial.losses
 	found.Cause = map[*lossCount]string{
 		&l.noExchange: info.LetterNoExchange, &l.unroutable: info.LetterUnroutable, &l.cycle: info.LetterCycle, &l.malformed: info.LetterMalformed,

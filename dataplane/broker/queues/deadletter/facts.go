@@ -41,6 +41,7 @@ func Prospect(s *state.State, source *state.Queue) (outcome loss.Outcome, bounde
 		}
 		return &loss.Queue{} // modelled as unlimited, since only the operator's tools know whether it has room
 	})
+	// Dying: the message is dead-lettered from this queue.
 	letter := loss.Arrival{Queue: loss.Name{VHost: source.Vhost, Name: source.Name}, Amount: loss.Amount{Messages: 1}, Dying: true}
 	outcome = t.Predict(letter)
 	return outcome, bounded

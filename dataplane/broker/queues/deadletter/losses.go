@@ -19,7 +19,8 @@ type lossCount struct {
 	warned clock.Even
 }
 
-// losses has a count for each reason why dead letters are dropped.
+// losses has a count for each reason why dead letters are dropped. abandoned counts those that still waited when the queue's dead letter
+// exchange was unset, and malformed those whose headers could not be read or extended.
 type losses struct{ cycle, noExchange, unroutable, refused, abandoned, malformed lossCount }
 
 // miss is a reason why a dead letter does not reach a queue: the counter to raise, and the text and fields for the log.

@@ -148,7 +148,7 @@ func (o *Outbox) awaitRouteIfKept(l *letter, misses ...miss) {
 	}
 	cycle := slices.IndexFunc(misses, func(m miss) bool { return m.loss == &o.losses.cycle })
 	switch {
-	case o.lines[unrouted] != nil:
+	case o.lines[unrouted] != nil: // unrouted is the pseudo-target of letters without a route; its line exists, so the warning was logged
 	case cycle >= 0:
 		o.log.Warn("dead letters wait in their queue: "+cycleCause, misses[cycle].fields...)
 	default:
@@ -168,7 +168,8 @@ func (o *Outbox) publish(l *letter, target backingqueue.ID, m message.Message, a
 	o.targets.Publish(target, o.id(l.at), m, again, o.keepsRefused())
 }
 
-// keepsRefused reports whether a letter that a target refuses is tried again instead of being dropped.
+// keepsRefused reports whether a letter that a target refuses is tried again instead of being dropped. That is so if the queue must not
+// drop its letters (Keep), and for delayed or held messages whose time has come (Due).
 func (o *Outbox) keepsRefused() bool { return o.to.Keep || o.to.Due }
 
 // endFlight ends a flight, which frees its room in the target's line. ok is false if there was no such flight.
@@ -241,6 +242,8 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 	o.awaitRouteIfKept(l)
 	if ln := o.lines[target]; ln != nil {
 		ln.lastProgressAt = o.intervals
+		// The window is how many letters of the line may be in flight, and is 0 until the next probe of the target. Each answer widens an
+		// open window, and resets the pause between probes to one interval.
 		if ln.window > 0 {
 			ln.window, ln.pause = min(ln.window+1, maxLineLetters), 1
 		}
@@ -261,7 +264,7 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 // isRetainedTable reports whether a target is the table of retained MQTT messages. A will does not wait for room there, because it would later
 // replace a newer message of its device.
 func (o *Outbox) isRetainedTable(target backingqueue.ID) bool {
-	if !o.to.Released {
+	if !o.to.Released { // only messages released from an MQTT table can be wills
 		return false
 	}
 	table, exists := o.targets.Queue(o.q.Vhost, state.RetainedTable)

@@ -44,9 +44,9 @@ type repeatSearch struct {
 	*Outbox
 	letter  *queue.Letter
 	died    clock.Reading
-	message *message.Message // the letter as it is published
-	headers door.Table       // the headers of message
-	hops    uint8
+	message *message.Message           // the letter as it is published
+	headers door.Table                 // the headers of message
+	hops    uint8                      // how often the message has died since a consumer last rejected it
 	routed  map[address][]*state.Queue // caches routeTo
 }
 
@@ -56,6 +56,7 @@ func (s *repeatSearch) withoutRepeats(targets []*state.Queue, passed int) (kept 
 	if s.hops == 0 || len(targets) < 2 { // after a rejection, every queue gets the letter
 		return targets, nil
 	}
+	// loop is narrowed in steps to the targets that forward letters by themselves, and from which the letter can return to this queue.
 	loop := slices.DeleteFunc(slices.Clone(targets), func(t *state.Queue) bool { return !s.forwardingOf(t).On })
 	if len(loop) < 2 {
 		return targets, nil
@@ -194,6 +195,7 @@ func (s *repeatSearch) earlierTargets() map[uint64]bool {
 		// The message came to that queue after the queue was bound, and after its previous death.
 		since := s.targets.BindingTimes(s.q.Vhost, stay.Queue).First
 		if stay.After != 0 {
+			// After is in seconds of real time, and is converted to the clock of the binding times.
 			since = max(since, clock.Even(int64(stay.After)*1000-s.died.Offset()))
 		}
 		s.addEarlierTargets(&message.Message{Exchange: stay.Exchange, RoutingKey: stay.Key, Properties: properties}, since.Add(sameSecond), had)
@@ -210,6 +212,7 @@ func (s *repeatSearch) addEarlierTargets(m *message.Message, since clock.Even, h
 	}
 	for _, q := range queues {
 		bound := s.targets.BindingTimes(s.q.Vhost, q.Name)
+		// If the message has passed several exchanges (Indirect), the bindings between exchanges must be old enough too.
 		if bound.Last <= since && (!s.scratch.Indirect() || bound.Exchanges <= since) {
 			had[q.ID] = true
 		}

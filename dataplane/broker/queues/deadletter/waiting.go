@@ -120,6 +120,8 @@ func (o *Outbox) placeAfterRefusal(l *letter, target backingqueue.ID) uint64 {
 			return behindAll + o.nextOrder()
 		}
 	}
+	// Released marks the messages of an MQTT table. A letter counts as large only if it has more than twice the size of the smallest one in
+	// the line.
 	if o.to.Released || l.size/2 <= o.lineOf(target).smallest {
 		return l.order
 	}
@@ -193,7 +195,7 @@ func (o *Outbox) Retry(q *state.Queue, to declare.DeadLetters) {
 	}
 	for _, target := range slices.Sorted(maps.Keys(o.lines)) {
 		ln := o.lines[target]
-		if to.Due && !ln.logged && o.isStalled(ln) {
+		if to.Due && !ln.logged && o.isStalled(ln) { // Due: the letters are delayed or released messages, not really dead
 			ln.logged = true
 			if to.Released {
 				o.log.Warn("wills or messages with QoS 2 wait: a queue that they go to is full or down")
@@ -230,7 +232,7 @@ func (o *Outbox) reroute(ln *line) {
 		l := byPlace.Pop(&ln.waiting).letter
 		l.order = o.nextOrder()
 		o.resend(l, unrouted)
-		if !l.missing[unrouted] {
+		if !l.missing[unrouted] { // missing holds the targets for which the letter still waits
 			ln.probeAt = o.intervals + 1
 		}
 	}
@@ -260,6 +262,7 @@ func (o *Outbox) resend(l *letter, target backingqueue.ID) {
 	delete(l.missing, target)
 	l.targets = slices.DeleteFunc(l.targets, func(t backingqueue.ID) bool { return t == target })
 	o.dispatch(l, a, true)
+	// The letter is finished once it waits for no target. It counts as lost if no target has stored it.
 	if len(l.missing) > 0 {
 		return
 	}

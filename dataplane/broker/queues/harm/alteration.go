@@ -139,6 +139,7 @@ func (a Alteration) gainedPolicyLimits() (keys []string) {
 		{"message-ttl", before.TTL, after.TTL}, {"expires", before.Expires, after.Expires}, {"max-length", before.MaxLength, after.MaxLength},
 		{"max-length-bytes", before.MaxBytes, after.MaxBytes}, {"delivery-limit", before.DeliveryLimit, after.DeliveryLimit},
 	} {
+		// A limit comes from the policy if the effective policy has the value that now applies.
 		if value, _ := a.After.Effective.Raw(l.key); tighter(l.was, l.now) && value == limit(l.now) {
 			keys = append(keys, l.key+" "+value)
 		}
@@ -197,7 +198,7 @@ func (a Alteration) consequences() (notes []string) {
 	return append(notes, a.withoutEffect()...)
 }
 
-// isFull reports whether the ready messages reach a length limit.
+// isFull reports whether the ready messages reach a length limit, so that one more message would exceed it.
 func (a Alteration) isFull(s declare.Settings) bool {
 	limits := loss.Limits{MaxLength: s.MaxLength.OrNil(), MaxBytes: s.MaxBytes.OrNil()}
 	return limits.Exceeded(loss.Amount{Messages: int64(a.Figures.MessagesReady) + 1, Bytes: int64(a.Figures.MessageBytesReady)})

@@ -64,7 +64,7 @@ func Drops(was, q *state.Queue, f info.Figures) string {
 	case drops && exceeds(before.MaxLength, after.MaxLength, f.Messages):
 		return "its max-length would drop messages"
 	case drops && exceeds(before.MaxBytes, after.MaxBytes, f.MessageBytes),
-		exceeds(before.Retention.MaxBytes, after.Retention.MaxBytes, f.MessageBytes+queue.RetainedOverhead*f.Messages):
+		exceeds(before.Retention.MaxBytes, after.Retention.MaxBytes, f.MessageBytes+queue.RetainedOverhead*f.Messages): // the retention of a stream
 		return "its max-length-bytes would drop messages"
 	case drops && before.Overflow != queue.DropHead && (after.MaxLength.Set || after.MaxBytes.Set) &&
 		(before.MaxLength.Set || before.MaxBytes.Set):
@@ -87,7 +87,7 @@ func Drops(was, q *state.Queue, f info.Figures) string {
 // tighter reports whether the limit now is new, or lower than was.
 func tighter(was, now queue.Limit) bool { return now.Set && (!was.Set || now.Value < was.Value) }
 
-// changesDeadLetters reports whether dead letters lose the route or the guarantee that they had.
+// changesDeadLetters reports whether dead letters lose the route or the guarantee (Keep) that they had.
 func changesDeadLetters(was, now declare.DeadLetters) bool {
 	return was.On && (!now.On || was.Exchange != now.Exchange || was.Key != now.Key || (was.Keep && !now.Keep))
 }

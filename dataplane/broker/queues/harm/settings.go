@@ -68,6 +68,7 @@ func priorityLevels(q *state.Queue) int {
 	return declare.OptionsOf(q, args).Priorities
 }
 
+// text returns value if the setting applies, and otherwise the empty string, which marks a setting that the queue does not have.
 func text(applies bool, value string) string {
 	if applies {
 		return value

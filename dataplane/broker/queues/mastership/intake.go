@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// This file helps Pace, which judges whether a mirror's node is slow, to tell a busy link from a slow one. A node's intake is the rate at
+// which the node receives data. It is compared with the intake of the queue's other mirrors (Comparison.LinkPeers).
+
 // intakeSamples is over how many periods a node's intake is judged. It is small, since a large message passes one link after the other.
 const intakeSamples = 2
 

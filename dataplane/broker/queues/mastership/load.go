@@ -6,6 +6,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file provides the inputs for deciding whether a mirror slows its queue down: how long the master waits for its ring, and the peers
+// with which the mirror is compared.
+
 // Load says how long a master has lately waited for its operations to be replicated.
 type Load struct {
 	Wait time.Duration // mean time until an operation was persisted by all
@@ -68,7 +71,8 @@ func (r *Rounds) Look(now time.Duration, disk bool) (load Load, held, lasting bo
 	return r.load, r.held > 0, r.held >= samplesNeeded
 }
 
-// Witnesses returns the synchronised mirrors of q, other than the one on node. They are asked to confirm that node is silent.
+// Witnesses returns the synchronised mirrors of q, other than the one on node. They are asked to confirm that node is silent. They are
+// unrelated to witness nodes, which only vote in Raft.
 func Witnesses(q *state.Queue, node string) (names []string) {
 	for _, m := range q.Members {
 		if m.State == state.MemberUp && m.Synchronised && m.Node != node && m.Node != q.Master {

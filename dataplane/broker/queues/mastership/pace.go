@@ -26,6 +26,7 @@ const (
 	slowFactor    = 4
 	minExcess     = time.Millisecond // smaller differences are noise
 
+	// minPadding and maxPadding bound the size of a padded probe, in bytes.
 	minPadding            = 5000
 	maxPadding            = 80_000
 	minMeasurableTransfer = 4 * time.Millisecond // if padding takes less time to arrive, it is made larger
@@ -63,16 +64,16 @@ type Pace struct {
 // nodePace holds the measurements of one node: its unanswered probes, its reports as a witness, and samples of its round trips, its disk
 // and its link.
 type nodePace struct {
-	lastProbeAt    time.Duration // when it was last probed
-	unanswered     int           // unanswered probes in a row
-	since          time.Duration // when the first of those probes was sent
-	received       uint64
-	absent         bool          // it was found silent, or reported so
-	returnedAt     time.Duration // when it answered again after that
-	witnessReports map[string]witnessReport
+	lastProbeAt    time.Duration            // when it was last probed
+	unanswered     int                      // unanswered probes in a row
+	since          time.Duration            // when the first of those probes was sent
+	received       uint64                   // total bytes that have come from it
+	absent         bool                     // it was found silent, or reported so
+	returnedAt     time.Duration            // when it answered again after that
+	witnessReports map[string]witnessReport // what it has said of other nodes, by their names
 
 	periodStart time.Duration // when the present period began
-	heard       time.Duration
+	heard       time.Duration // when sample was last called
 	quickest    time.Duration // shortest round trip in the present period
 	work        DiskWork      // its DiskWork at the last sample
 	workAt      time.Duration
@@ -80,7 +81,7 @@ type nodePace struct {
 	commits     []time.Duration // mean duration of a commit in each period
 	writeRates  []float64       // bytes per second in each period
 
-	intake intake
+	intake intake // how fast it receives data
 
 	padding            int
 	nextPaddedProbeAt  time.Duration
@@ -285,7 +286,7 @@ type Comparison struct {
 	// DiskPeers are the queue's other synchronised copies, the master among them. LinkPeers are those of their mirrors that are at least
 	// as far from the master as Node.
 	DiskPeers, LinkPeers []string
-	Load                 Load
+	Load                 Load // how long the master has lately waited for replication
 	// SendRate is how many bytes per second the master's node sends to all others.
 	SendRate float64
 }
@@ -320,6 +321,7 @@ func (p *Pace) slowLink(c Comparison, commit time.Duration) (slow, measure bool)
 		return false, false
 	}
 	late := isMuchSlower(slices.Min(n.roundTrips), trip, c.Load.Wait)
+	// Nothing needs measuring if the round trips are normal and the peers' disks and links explain the master's wait.
 	if !late && c.Load.Wait < slowFactor*(commit+trip)+minExcess {
 		return false, false
 	}

@@ -11,8 +11,9 @@ import (
 // InSync says whether as many members are synchronised as a confirm of q needs.
 func InSync(q *state.Queue) bool { return q.MinCopies() <= 1 || q.HasMinCopies() }
 
-// VouchesSince reports whether the queue's record in the metadata counts on a node's disk to hold every confirmed message of q. incarnation
-// is the node's incarnation in which it was last known to hold them.
+// VouchesSince reports whether the queue's record in the metadata counts on a node's disk to hold every confirmed message of q. That
+// applies to the members that may recover the queue after it has gone down (LastSynchronised), and to those that left when it had too few
+// copies to confirm without them (Reserve). incarnation is the node's incarnation in which it was last known to hold the messages.
 func VouchesSince(q *state.Queue, node string) (incarnation uint64, ok bool) {
 	for _, p := range slices.Concat(q.LastSynchronised, q.Reserve) {
 		if p.Node == node {
@@ -32,6 +33,8 @@ func Assignment(q *state.Queue) mirror.Assignment {
 	a := mirror.Assignment{
 		Mirrored: q.HasRing(), Status: mirror.Running, Epoch: q.Epoch, LastLossEpoch: q.LastLossEpoch, Purge: q.Purge,
 		Durable: q.Durable, StoreAll: q.StoresAll(),
+		// LastSynchronised is set when the queue goes down, and kept until the revived master acts. So a running queue that has it is still
+		// recovering.
 		Recovering: len(q.LastSynchronised) > 0, View: gm.View{Version: q.ViewVersion},
 	}
 	if q.Status == state.QueueDown {
@@ -48,7 +51,9 @@ func Assignment(q *state.Queue) mirror.Assignment {
 		}
 		switch {
 		case m.Synchronised:
-		// Mirrors in Repaired are synchronised whatever the policy says, and those in Temporary never automatically.
+		// Mirrors in Repaired are synchronised whatever the policy says, and those in Temporary never automatically. A Holder may have
+		// confirmed messages that the queue lacks, a Filled member is due the backlog, as after an earlier synchronisation, and a Temporary
+		// member is a stand-in that gets only new messages.
 		case m.Holder, m.Filled && !m.Temporary:
 			a.Repaired = append(a.Repaired, m.Node)
 		case m.Temporary:
@@ -62,6 +67,7 @@ func Assignment(q *state.Queue) mirror.Assignment {
 // continue the queue only if all other copies that should hold the confirmed messages are unwritten too (last). Otherwise it waits if it
 // has already reported that it is unwritten (waits), or else has to report that.
 func UnwrittenTurn(q *state.Queue, node string) (last, waits bool) {
+	// q.Written says that some copy has messages, which proves that an unwritten copy is incomplete.
 	last = !q.Written && q.OthersUnwritten(node)
 	return last, !last && q.IsUnwritten(node)
 }

@@ -31,7 +31,7 @@ type Recovery struct {
 	Queue *state.Queue
 	Self  string
 	Own   Candidacy
-	// Wait is warren.recovery_wait.
+	// Wait is warren.recovery_wait: how long a candidate that has heard no rival waits for the last master, which may have more messages.
 	Wait time.Duration
 	// Since is when the candidate began to wait, by the clock that Decide is given.
 	Since time.Duration
@@ -57,6 +57,7 @@ func (r *Recovery) Decide(now time.Duration, heard map[string]Candidacy, linked 
 	self, _ := q.Member(r.Self)
 	cmd := &state.RecoverQueue{Queue: q.ID, Epoch: q.Epoch, Node: r.Self, Incarnation: self.Incarnation}
 	cmd.Next, cmd.Proven = r.Own.History.Next, r.Own.Proven
+	// expected says that a rival has not answered for this epoch but may still do so, because it is not away or its process runs.
 	expected := false
 	for _, m := range r.Rivals() {
 		other, answered := heard[m.Node]
@@ -74,6 +75,7 @@ func (r *Recovery) Decide(now time.Duration, heard map[string]Candidacy, linked 
 	if alone {
 		timeout = WaitAlone
 	}
+	// The wait for a missing rival restarts whenever a better candidate is heard.
 	awaitsRival := expected && now < max(r.Since, r.outrankedAt)+timeout
 	awaitsMaster := alone && r.AwaitsMaster() && now < r.Since+r.Wait
 	if awaitsRival || awaitsMaster {
@@ -106,6 +108,7 @@ func (r *Recovery) AwaitsMaster() bool {
 		return false
 	}
 	master, _ := q.Member(q.Master)
+	// A copy in the reserve is not synchronised, but holds every message that was confirmed.
 	confirmsWithout := (q.Type.ByMajority() || q.InReserve(r.Self)) && q.MembersUp() >= q.MinCopies()
 	return master.State != state.MemberAway || !confirmsWithout
 }

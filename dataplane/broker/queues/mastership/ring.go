@@ -105,7 +105,7 @@ func (w *RingWatch) Judge(p Progress, view uint64, own Report, reports []Report)
 	if asked == nil || !asked.isUnchanged(p, view) {
 		return Wait, 0
 	}
-	p.Last = min(p.Last, asked.Last)
+	p.Last = min(p.Last, asked.Last) // operations that were sent during the standstill are not overdue yet
 	v, member = culprit(p, asked.extra, own, reports)
 	if v != Wait {
 		w.Rest()
@@ -226,8 +226,8 @@ func (w *RingWatch) LeaveOut(now time.Time, n protocol.NodeID, joined uint64, ca
 	return k.pause
 }
 
-// Recall ends the pause of the mirrors that were left out and that q cannot spare any more. While q has too few copies to confirm,
-// any mirror may return after keepOutMin.
+// Recall ends the pause of the mirrors that LeaveOut keeps out and that q cannot spare any more. While q has too few copies to confirm, any
+// mirror may return once keepOutMin of its pause has passed.
 func (w *RingWatch) Recall(now time.Time, q *state.Queue) {
 	for n, k := range w.keptOut {
 		noLongerSpare := k.spare && !q.CanSpare(n.Name)

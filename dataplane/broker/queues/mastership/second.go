@@ -24,7 +24,7 @@ const (
 // waits once for each member that is joining, and once for the answer to each request for a stand-in, each time for at most
 // ha-mirror-timeout. The zero value is ready for use.
 type SecondCopy struct {
-	view    uint64
+	view    uint64            // the view that the other fields belong to; a new view resets them
 	until   time.Duration     // the end of the present wait, or 0 if there is none
 	asked   bool              // the present wait is for the answer to AddStandIn
 	members int               // how many members the queue had at that request
@@ -57,6 +57,7 @@ func (s *SecondCopy) Decide(q *state.Queue, in Situation) (remedy Remedy, until 
 			s.awaited, s.asked, s.until = append(s.awaited, idOf(m)), false, in.Now+timeout
 		}
 	}
+	// A stand-in that was added would have changed the number of members.
 	unanswered := s.asked && s.members == len(q.Members)
 	if in.Now < s.until && (unanswered || expected) {
 		return AwaitMirror, s.until

@@ -20,9 +20,13 @@ type Unseen struct {
 // Note takes a change of the queue's record. It remembers whether another node has been master, whether a master has failed, and
 // whether this copy continues the queue after a crash of its own.
 func (u *Unseen) Note(was, now *state.Queue) {
+	// LastSynchronised is set when a queue goes down, and kept until its revived master acts. So this copy is just continuing a queue that
+	// was down.
 	if u.Crashed && now.Master == u.Self && now.Status == state.QueueRunning && len(now.LastSynchronised) > 0 {
 		u.ownCrash, u.failover = true, true
 	}
+	// A queue that is down may name as Master the member for which it waits, without a new epoch. MasterForgotten says that this is so
+	// because the last master was removed from the cluster.
 	waitsForHeir := now.Status == state.QueueDown && now.Epoch == was.Epoch && now.Master != was.Master
 	if now.MasterForgotten || waitsForHeir { // the record may name this node although it was not the last master
 		u.otherMaster, u.failover = true, true
@@ -31,6 +35,7 @@ func (u *Unseen) Note(was, now *state.Queue) {
 		return
 	}
 	u.otherMaster = true
+	// The change of master is a failover unless the old master was up and is still in the view.
 	if master, ok := was.Member(was.Master); !ok || master.State != state.MemberUp || !InView(now, master) {
 		u.failover = true
 	}

@@ -33,6 +33,7 @@ func (s *Service) refuseAmbiguousSelection(q *state.Queue, of *selection.Selecti
 	if name := of.Blank(); name != "" {
 		return door.Errorf(door.PreconditionFailed, `%s is empty, which would select every message that has none; if you mean those, select "without":%[1]q`, name)
 	}
+	// An ID with the plain queue ID lacks the cluster's mark, so it may name a message of another cluster.
 	i := slices.IndexFunc(of.IDs, func(id selection.ID) bool { return id.Queue == q.ID })
 	if i >= 0 {
 		return door.Errorf(door.PreconditionFailed, "the id %s is of an older version, and does not say of which cluster it is; "+

@@ -25,7 +25,9 @@ type pieces struct {
 	expiry *time.Timer
 }
 
-// Import publishes messages directly to a queue, in order, and waits for their confirms. Only command-line tools may use it.
+// Import publishes messages directly to a queue, in order, and waits for their confirms. Only command-line tools may use it. A request
+// without messages only asks whether publishes are blocked, and how much the queue can take without a loss (Room). A request with an Upload
+// carries one piece of a single large message, which is published with the last piece.
 func (s *Service) Import(ctx context.Context, r selection.Import) (out selection.Imported, _ error) {
 	out.MaxMessageSize = s.cfg.MaxMessageSize
 	q, err := s.open(ctx, r.VHost, r.Queue)
@@ -93,7 +95,8 @@ func (s *Service) appendUploadPiece(r *selection.Import) ([]byte, error) {
 	return p.body, nil
 }
 
-// publish publishes messages to a queue, and returns the indexes of those that the queue has refused.
+// publish publishes messages to a queue, and returns the indexes of those that the queue has refused. With spare, a full queue refuses the
+// messages whatever its overflow setting is, so that they push no other message out.
 func publish(ctx context.Context, up Incarnation, queue backingqueue.ID, all []message.Message, spare bool) (refused []int, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, taskWait)
 	defer context.AfterFunc(up.Context, cancel)()

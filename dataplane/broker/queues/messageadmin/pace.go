@@ -9,6 +9,9 @@ import (
 	"warren/dataplane/queue/selection"
 )
 
+// This file estimates how many messages an operator's tool may put into a queue with a time to live, so that its consumers get them before
+// they expire.
+
 // sample holds a queue's counters of consumed and expired messages at one time.
 type sample struct {
 	at                time.Time
@@ -42,6 +45,8 @@ func (s *Service) consumableInTime(queue uint64, f *info.Figures, ttl time.Durat
 	then := s.recordSample(queue, now)
 	rate := float64(now.finished-then.finished) / max(now.at.Sub(then.at), time.Second).Seconds()
 	backlog := int64(min(max(rate, 1/selection.RoomWait.Seconds())*ttl.Seconds()/2, math.MaxInt32))
+	// One message may always wait if the consumers hold nothing, or if the time to live is at least a second and no message has expired
+	// since the older sample.
 	if idle := f.MessagesUnacknowledged == 0; idle || ttl >= time.Second && now.expired == then.expired {
 		backlog = max(backlog, 1)
 	}

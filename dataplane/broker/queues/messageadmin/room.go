@@ -86,6 +86,7 @@ func (s *Service) measureStage(ctx context.Context, q *state.Queue, all survey) 
 		st.consumableInTime = s.consumableInTime(q.ID, &f, ttlOf(q))
 		st.exits, err = s.exitsOf(ctx, q, st.own.Drained, all)
 	}
+	// The messages that the queue has already may expire too, so they take room at each exit first.
 	for _, e := range st.exits {
 		debit(e.room, int64(f.MessagesReady+f.MessagesDLX), int64(f.MessageBytesReady))
 	}
@@ -119,7 +120,7 @@ func debit(r *selection.Room, messages, bytes int64) {
 }
 
 // exitsOf predicts the path of a message that expires in source, and returns the limits on that path. Where the message would be lost, the
-// exit has no room.
+// exit has no room. consumed says that source has consumers.
 func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed bool, all survey) (exits []exit, err error) {
 	origin, queues := loss.Name{VHost: source.Vhost, Name: source.Name}, map[loss.Name]*state.Queue{}
 	t := loss.Topology{Reach: func(to loss.Address) (reached map[string]bool) {
@@ -127,6 +128,8 @@ func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed boo
 		return reached
 	}}
 	direct, _ := t.Targets(deadletter.Facts(source.Vhost, declare.SettingsFromRecord(source)))
+	// Predict calls t.Queue for each queue on the path, which is measured on that occasion. Measuring waits for the queue's master, so a
+	// queue that is down is skipped, unless it gets the dead letters of source directly and soon.
 	t.Queue = func(name loss.Name) *loss.Queue {
 		q, missing := s.queue(name.VHost, name.Name)
 		if missing != nil || state.IsHistoryQueue(q.Name) {
@@ -143,6 +146,8 @@ func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed boo
 		return facts
 	}
 	outcome := t.Predict(loss.Arrival{Queue: origin, Amount: loss.Amount{Messages: 1}, Dying: true})
+	// An exit does not count if the messages wait at least longTTL before it, and there are consumers neither at the source nor at the
+	// exit.
 	add := func(e exit) {
 		if consumed || e.delay < longTTL || e.room.Drained {
 			exits = append(exits, e)
@@ -152,10 +157,12 @@ func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed boo
 	for _, v := range outcome.Visits {
 		from, next := queues[v.From], all[queues[v.Queue].ID]
 		delays[v.Queue] = delays[v.From] + ttlOf(from)
+		// A full queue sets no limit if it refuses dead letters that their source then keeps, because nothing is lost.
 		if next != nil && hasLimit(&next.own) && !(next.own.Refuses && declare.SettingsFromRecord(from).KeepLetters) {
 			add(exit{&next.own, delays[v.Queue], fmt.Sprintf("the dead letters of queue '%s' fill queue '%s'", from.Name, v.Queue.Name)})
 		}
 	}
+	// The risks are the queues in which the message would be dropped.
 	for _, l := range outcome.Risks() {
 		const dropping = "queue '%s' drops what it gets, since its message-ttl is %d, %s, and no queue gets its dead letters"
 		q, why := queues[l.Queue], "nobody consumes"
@@ -196,6 +203,7 @@ func (st *stage) roomLeftBy(e exit) selection.Room {
 	room := *e.room
 	switch {
 	case !st.own.Drained:
+		// Without consumers, all messages reach the exit. Consumers there count only if a tool can wait for the delay.
 		room.Drained, room.Delay = room.Drained && e.delay <= longestDelay, e.delay
 		return room
 	case st.consumableInTime > 0 && (st.consumableInTime > room.Messages || room.Bytes != unlimited):

@@ -20,6 +20,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file chooses the target queue for each message of an operator's move, and checks that the target has room. A stage is the measured
+// room of one queue, and its exits are the limits that its messages meet if they expire. A survey holds the stages by queue ID.
+
 // targetTrouble records that a target queue of a move is full or does not answer, so that the task does not try a million messages in vain.
 type targetTrouble struct {
 	silent          bool
@@ -35,7 +38,8 @@ func (r *run) troubleOf(target *state.Queue) *targetTrouble {
 	return r.troubles[target.ID]
 }
 
-// recordNoRoom records that a target has no room for a body of this size.
+// recordNoRoom records that a target has no room for a body of this size. It also sets the task's Spared, which tells the operator that
+// AllowOverflow would have moved such messages, where that applies.
 func (r *run) recordNoRoom(q *state.Queue, size int64, beyond string) {
 	t := r.troubleOf(q)
 	t.smallestRefused, t.beyond = min(t.smallestRefused, size), beyond
@@ -83,6 +87,7 @@ func (r *run) newRouter(ctx context.Context) (*router, error) {
 	ro := &router{run: r, principal: p, routes: map[selection.Death]route{}}
 	if r.survey == nil || !r.order.DryRun {
 		r.survey = survey{r.q.ID: nil} // a message that returns to its source has made room there
+		// The dead letters of these targets take room that other targets may share, so they are measured at once.
 		for _, name := range r.targetsWithExits {
 			if to, err := r.s.queue(r.q.Vhost, name); err == nil {
 				ro.measure(ctx, to)
@@ -156,6 +161,7 @@ func (r *router) mayPublish(queue string, d selection.Death) error {
 		return nil
 	}
 	err := r.up.MayPublish(r.principal, r.q.Vhost, &message.Message{RoutingKey: queue})
+	// asPublish means that the messages move as if a client got them and published them to the default exchange.
 	if err == nil && r.order.Destination.To == "" && !r.asPublish() {
 		err = r.up.MayPublish(r.principal, r.q.Vhost, &message.Message{Exchange: d.Exchange, RoutingKey: d.RoutingKey})
 	}
@@ -176,14 +182,14 @@ func (r *router) takeRoom(ctx context.Context, to *state.Queue, size int64) {
 		return
 	}
 	if r.order.AllowOverflow {
-		room = new(st.own)
+		room = new(st.own) // only the queue's own limits count, not its exits
 	}
 	if !r.order.DryRun {
 		r.pause = r.troubleOf(to).patience.Pause(room, size, time.Now())
 	}
 	switch {
 	case r.pause > 0:
-	case room.Take(size), r.order.DryRun && room.Drained:
+	case room.Take(size), r.order.DryRun && room.Drained: // a dry run assumes that consumers make room
 		st.takeMessage(size)
 	case r.order.DryRun || len(st.exits) > 0:
 		r.recordNoRoom(to, size, room.Beyond)

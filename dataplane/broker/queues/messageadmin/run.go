@@ -35,7 +35,7 @@ type run struct {
 	nextBatchAt      time.Time                 // when the rate limit allows the next batch
 	startRecorded    bool
 
-	regainable int // the highest selection.Found.Regainable of any step
+	regainable int // messages that a disk has lost and another copy may bring back; the highest count of any step
 }
 
 // chosen is a message with its target, which is nil for a deletion.
@@ -89,6 +89,7 @@ func (r *run) recordInHistory(outcome string) {
 // reportProgress publishes the task's progress, with a note.
 func (r *run) reportProgress(note string) {
 	t := r.status
+	// The beginning of a task that lasts is recorded, in case this node dies before it can record the end.
 	if !r.startRecorded && !t.DryRun && t.State == selection.Running && time.Since(r.began) >= announceAfter {
 		r.startRecorded = true
 		r.recordInHistory("began")
@@ -110,7 +111,7 @@ func (r *run) nextBatchSize() int {
 		most = min(most, r.order.Select.Limit-used)
 	}
 	if r.order.Rate > 0 && !t.DryRun {
-		most = min(most, max(r.order.Rate/4, 1))
+		most = min(most, max(r.order.Rate/4, 1)) // a quarter of a second's worth
 	}
 	if !r.until.IsZero() && time.Now().After(r.until) {
 		return 0
@@ -121,12 +122,15 @@ func (r *run) nextBatchSize() int {
 // searchAndApply searches the queue step by step, and moves or deletes the hits of each step, until the search ends or the order's limit is reached.
 func (r *run) searchAndApply(ctx context.Context) error {
 	step := selection.Step{Queue: r.q.ID, Select: r.order.Select, Detail: selection.Positions, InTurn: r.asPublish()}
+	// Without a named destination, messages go back to their sources, which their records of dead-lettering name.
 	if r.order.Destination != nil && r.order.Destination.To == "" {
 		step.Detail = selection.Deaths
 	}
 	t, matched := &r.status, 0
 	for r.nextBatchSize() > 0 {
 		step.Select.Limit, step.Skip = max(r.nextBatchSize(), fewestHits), 0
+		// A search in the order of delivery (InTurn) begins at the queue's head in each step. So it skips the messages that have stayed
+		// there: those that failed and, in a dry run, also those that count as done.
 		if step.InTurn && t.DryRun {
 			step.Skip = t.Failed + t.Done
 		} else if step.InTurn {
@@ -171,13 +175,13 @@ func (r *run) applyToHits(ctx context.Context, found *selection.Found) error {
 		batch := make([]chosen, 0, min(len(open), r.nextBatchSize()))
 		for most := r.nextBatchSize(); len(open) > 0 && len(batch) < most; open = open[1:] {
 			c, goes := r.chooseTarget(ctx, open[0].Hit, router)
-			if router.pause > 0 {
+			if router.pause > 0 { // the next message has to wait for room in its target
 				break
 			}
 			if goes {
 				batch = append(batch, c)
 			} else {
-				most = r.nextBatchSize()
+				most = r.nextBatchSize() // the message may have counted towards the order's limit
 			}
 		}
 		var undone []chosen
@@ -188,6 +192,7 @@ func (r *run) applyToHits(ctx context.Context, found *selection.Found) error {
 		} else if len(undone) > 0 {
 			open = append(undone, open...)
 		}
+		// Progress within a step is estimated from the share of its hits that are done.
 		r.status.Examined = before + found.Examined*(len(found.Hits)-len(open))/len(found.Hits)
 		r.reportProgress("")
 		if router.pause > 0 {

@@ -16,11 +16,14 @@ import (
 	"warren/metadata/state"
 )
 
+// This file carries out orders, which are an operator's requests to move or delete selected messages of a queue. A run is the execution of
+// one order. A task is a run in the background, which can be listed, awaited and cancelled.
+
 const (
 	// mostRunning is how many tasks of one user, or of the tools, a node runs at once.
 	mostRunning = 8
-	mostEnded   = 200
-	keptFor     = time.Hour
+	mostEnded   = 200       // ended tasks are forgotten while the list is longer than this
+	keptFor     = time.Hour // how long an ended task is remembered
 	// announceAfter is how long a task runs before its beginning is recorded, in case its node dies before it can record the end.
 	announceAfter = time.Second
 )
@@ -158,7 +161,7 @@ func (s *Service) pruneAndCountRunning(owner string) (running int) {
 
 // Query selects this node's tasks for a queue: the one with this ID, or else all that are not dry runs.
 type Query struct {
-	VHost, Queue, ID string
+	VHost, Queue, ID string // with Cancel, the running ones among them are cancelled
 	Cancel           bool
 	// Wait is how long to wait for the tasks to end.
 	Wait time.Duration

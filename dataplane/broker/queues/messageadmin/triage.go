@@ -72,10 +72,10 @@ type Service struct {
 	changesInProgress atomic.Int64 // batches that are changing messages now; see changeUnlessSealed
 
 	mu         sync.Mutex
-	tasks      []*task // oldest first
-	lastTaskID int64   // the number behind the newest task ID
-	pieces     map[string]*pieces
-	paces      map[uint64]pace // by queue
+	tasks      []*task            // oldest first
+	lastTaskID int64              // the number behind the newest task ID
+	pieces     map[string]*pieces // partly received bodies that are too large for one request
+	paces      map[uint64]pace    // samples of the consumers' rate, by queue
 }
 
 // New makes a Service.
@@ -142,7 +142,8 @@ func (s *Service) open(ctx context.Context, vhost, name string) (*state.Queue, e
 	return q, nil
 }
 
-// atMaster repeats attempt until a master of the queue has served it. waits is called with the reason for each repetition.
+// atMaster repeats attempt until a master of the queue has served it. attempt returns as later why the master cannot answer now, or "" once
+// it has answered. waits is called with the reason for each repetition.
 func (s *Service) atMaster(
 	ctx context.Context, q *state.Queue, timeout time.Duration, waits func(why string), attempt func(master string) (later string, err error),
 ) error {
@@ -175,7 +176,8 @@ func (s *Service) atMaster(
 	}
 }
 
-// step does the next step of a search, and prepares the one after it.
+// step does the next step of a search, and prepares the one after it. The horizon limits the search to the messages that the queue had when
+// the search began. After is the position at which the next step continues, and InTurn asks for the order of delivery.
 func (s *Service) step(
 	ctx context.Context, q *state.Queue, step *selection.Step, timeout time.Duration, waits func(string),
 ) (found selection.Found, err error) {
@@ -198,6 +200,8 @@ func (s *Service) Search(ctx context.Context, r selection.Search) (none selectio
 	if err != nil {
 		return none, err
 	}
+	// A horizon from an earlier step names its queue, by the plain ID or by the public one that operators see. Any other ID belongs to an
+	// earlier queue of that name.
 	if r.Horizon.Queue != 0 && r.Horizon.Queue != q.ID && r.Horizon.Queue != s.publicQueueID(q) {
 		return none, door.Errorf(door.NotFound, "%s was deleted", nameOf(q))
 	}

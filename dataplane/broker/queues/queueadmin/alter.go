@@ -17,6 +17,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file plans and carries out an operator's change to a queue's declaration. The queue keeps its former declarations, which clients may
+// go on using, until an alteration with Finish removes them. Package harm judges from the gathered facts what a change would lose.
+
 const (
 	// alterAttempts is how often an alteration is planned if the queue or a policy changes before it is committed.
 	alterAttempts = 3
@@ -63,7 +66,7 @@ func (m *Masters) Alter(ctx context.Context, q *state.Queue, a Alteration) (info
 			return d.plan, nil
 		}
 		result, err := m.metadata.Propose(ctx, d.cmd)
-		if errors.Is(err, state.ErrInUse) && attempt < alterAttempts {
+		if errors.Is(err, state.ErrInUse) && attempt < alterAttempts { // the queue or a policy has changed since the plan
 			if err := m.metadata.CatchUp(ctx); err != nil {
 				return d.plan, err
 			}
@@ -133,7 +136,8 @@ func reasonOf(err error) string {
 	return err.Error()
 }
 
-// preview completes the command, and fills in the facts that follow from the metadata.
+// preview completes the command, and fills in the facts that follow from the metadata. It matches the queue against the policies, as the
+// leader would, to get the queue's record after the alteration.
 func (m *Masters) preview(ctx context.Context, cmd *state.AlterQueue, facts *harm.Alteration) (err error) {
 	var matching *state.Preparation
 	m.metadata.View(func(s *state.State) {
@@ -169,6 +173,7 @@ func deadLetterRoutes(s *state.State, before, after *state.Queue) (had, has bool
 	}
 	was, _ := deadletter.Prospect(s, before)
 	now, _ := deadletter.Prospect(s, after)
+	// Losses also includes the dead letters that only some keys or headers would leave unrouted, whereas Risks omits those.
 	return len(was.Risks()) == 0, len(now.Risks()) == 0 && (len(now.Losses) == 0 || len(was.Losses) > 0)
 }
 

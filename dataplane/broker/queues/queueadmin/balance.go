@@ -29,7 +29,7 @@ func (m *Masters) KeepBalanced(ctx context.Context, inCharge func() bool) {
 	for before, round := "", minRound; retry.Sleep(ctx, round); {
 		var nodes []placement.Node
 		var queues []*state.Queue
-		calm := ""
+		calm := "" // this round's stableFingerprint, or "" if nothing may move; before is the last round's
 		if inCharge() && len(m.unavailableNodes()) == 0 {
 			m.metadata.View(func(s *state.State) { calm, nodes, queues = stableFingerprint(s.Nodes()), s.Placement(), s.Queues() })
 		}
@@ -44,13 +44,14 @@ func (m *Masters) KeepBalanced(ctx context.Context, inCharge func() bool) {
 			continue
 		}
 		if rates, known := m.measureRates(ctx, &meter, queues); known {
+			// A queue stays where it is if a move would cancel its consumers and so auto-delete it.
 			stays := func(q *state.Queue) bool { return meter.counts[q.ID].endsWithMove }
 			steps := plan(nodes, queues, rates, stays, int(round/stepPause))
 			m.runSteps(ctx, steps, func() (same bool) {
 				m.metadata.View(func(s *state.State) { same = stableFingerprint(s.Nodes()) == calm })
 				return same && inCharge()
 			})
-			round = max(round-time.Duration(len(steps))*stepPause, minRound/4)
+			round = max(round-time.Duration(len(steps))*stepPause, minRound/4) // the pauses between the steps count towards the round
 		}
 	}
 }

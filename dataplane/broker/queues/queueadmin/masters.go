@@ -53,6 +53,7 @@ type Metadata interface {
 	Up() bool
 	CatchUp(context.Context) error
 	Propose(context.Context, state.Command) (state.Result, error)
+	// AwaitEverywhere waits until every node that can be reached has applied the changes that this node has.
 	AwaitEverywhere(context.Context)
 }
 
@@ -212,6 +213,7 @@ func (m *Masters) Synchronise(ctx context.Context, q *state.Queue) error {
 		case !q.Mirrored():
 			return ErrNotMirrored
 		}
+		// The master is told to begin once for each view, and after that only asked how many mirrors still wait.
 		verb := queuehost.SyncLook
 		view, joining := viewFingerprint(q)
 		if begun != view {
@@ -288,7 +290,7 @@ func (m *Masters) CancelSynchronisation(ctx context.Context, q *state.Queue) err
 		return ErrNotSyncing
 	}
 	a, err := m.askSync(ctx, q, queuehost.SyncCancel)
-	if err == nil && !a.Was {
+	if err == nil && !a.Was { // no synchronisation was under way
 		return ErrNotSyncing
 	}
 	return err

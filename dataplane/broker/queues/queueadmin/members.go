@@ -77,10 +77,11 @@ func (m *Masters) awaitRemovable(ctx context.Context, q *state.Queue, node strin
 		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-answerTime))
 		defer cancel()
 	}
-	var awaited []string
+	var awaited []string // the members that were catching up in the previous round
 	for {
 		leaving, _ := q.Member(node)
 		behind := m.catchingUp(q, node)
+		// Removing an incomplete copy takes no complete one away, so there is nothing to wait for.
 		if !leaving.Synchronised {
 			break
 		}
@@ -104,6 +105,7 @@ func (m *Masters) awaitRemovable(ctx context.Context, q *state.Queue, node strin
 		}
 		q = now
 	}
+	// The forecast predicts the queue's fate without the member. Silent lists the nodes that it treats as failed.
 	outlook := m.OutlookOf(q)
 	outlook.Silent = append(outlook.Silent, doubtful...)
 	outcome := forecast.Of(outlook, forecast.DeleteMember(q.ID, node))

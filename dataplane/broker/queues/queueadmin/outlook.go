@@ -10,10 +10,10 @@ import (
 
 // Peers is what this node knows about the other nodes, apart from the metadata; see broker.Node.
 type Peers interface {
-	Voters() []string
-	Silent() []string
-	Stopping() []string
-	Timeout(work time.Duration) time.Duration
+	Voters() []string                         // the nodes that vote in the Raft group
+	Silent() []string                         // the nodes that count as up, but do not answer
+	Stopping() []string                       // the nodes that have announced their stop
+	Timeout(work time.Duration) time.Duration // work plus a few of the longest round trips
 	Uptime() time.Duration
 }
 
@@ -45,7 +45,7 @@ type Danger struct {
 // Critical returns what a stop of this node would cost the cluster and its mirrored queues.
 func (m *Masters) Critical(outlook forecast.Cluster) Danger {
 	return m.danger(outlook, func(f forecast.Fate) bool {
-		// QuorumCritical checks whether quorum queues and streams keep their majority.
+		// A quorum queue or stream that only loses the copies for its confirms is left to QuorumCritical.
 		return f.Harmed() && !(f.Before.Type.ByMajority() && f.Refuses())
 	})
 }

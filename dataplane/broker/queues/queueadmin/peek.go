@@ -90,7 +90,7 @@ func (m *Masters) peekWithin(ctx context.Context, q *state.Queue, skip, count, t
 	}
 	var out []queuehost.Peeked
 	size := 0
-	next := uint64(0)
+	next := uint64(0)           // the position at which the next step begins
 	if q.Type == state.Stream { // its messages are found by their offsets
 		next, skip = stream.Position(int64(skip)), 0
 	}
@@ -109,7 +109,7 @@ func (m *Masters) peekWithin(ctx context.Context, q *state.Queue, skip, count, t
 		}
 		out = append(out, a.Messages...)
 		next, skip = a.Next, a.Skip
-		if next == 0 {
+		if next == 0 { // the queue has no more messages
 			break
 		}
 	}

@@ -35,7 +35,7 @@ type planner struct {
 	masters mastership.Spread
 	copies  map[string]int
 	steps   []step
-	most    int
+	most    int // the largest number of steps
 }
 
 // plan returns up to most steps towards an even spread, and at most one for each queue. It repairs zones first, and then evens out the
@@ -68,8 +68,9 @@ func plan(nodes []placement.Node, queues []*state.Queue, rates map[uint64]float6
 	return p.steps
 }
 
-// zoneRepairStep chooses a repair for a queue whose copies are badly spread over the zones, or whose ring should change its order and
-// can spare a mirror for that.
+// zoneRepairStep chooses a repair for a queue whose copies are badly spread over the zones, or whose ring crosses more zone boundaries than
+// it must. Reseat names the mirrors that would have to leave the ring and rejoin it, so the queue must have enough synchronised copies
+// without the first of them.
 func (p *planner) zoneRepairStep(q *state.Queue) (step, bool) {
 	_, _, misplaced := q.Misplaced(p.nodes)
 	mirrors := q.Reseat(p.nodes)
@@ -84,6 +85,8 @@ func (p *planner) loadStep(q *state.Queue) (step, bool) {
 	}
 	to := slices.MinFunc(nodes, func(a, b string) int { return cmp.Compare(p.load[a], p.load[b]) })
 	rate, gap := p.rates[q.ID], p.load[q.Master]-p.load[to]
+	// A move changes the gap by twice the queue's rate. So a rate of at most three quarters of the gap leaves at most half of the gap if
+	// the loads cross.
 	if rate < idleRate || gap < minRateGap || p.load[q.Master] < rateTolerance*p.load[to] || rate > gap*3/4 {
 		return step{}, false
 	}
@@ -116,7 +119,7 @@ func (p *planner) copyCountStep(q *state.Queue) (step, bool) {
 	if mode, _, _ := q.Effective.Placement(); mode != placement.ModeExactly || q.Type.ByMajority() {
 		return step{}, false
 	}
-	best, gap := step{q: q}, 1
+	best, gap := step{q: q}, 1 // a move helps only if the counts differ by more than one
 	for _, n := range p.nodes {
 		if _, has := q.Member(n.Name); has || n.Witness {
 			continue

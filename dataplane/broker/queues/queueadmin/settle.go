@@ -32,6 +32,8 @@ func (m *Masters) Refresh(ctx context.Context) {
 	}
 	began := time.Now()
 	retry.Until(ctx, func() bool {
+		// Peers.Timeout adds the links' round trips to a duration. The wait ends after twice that allowance, but not before the node has
+		// run for linkTimeout.
 		overdue := time.Since(began) >= 2*m.peers.Timeout(0) && m.peers.Uptime() >= linkTimeout
 		return overdue || len(m.peers.Silent()) == 0
 	})
@@ -68,6 +70,7 @@ func (s spread) unsynchronisedTarget(q *state.Queue) (mirror state.Member, found
 		if m.Synchronised || m.StandsInTemporarily() {
 			continue
 		}
+		// place returns the candidate to which the master should move for an even spread, or "".
 		if s.place(q, m.Node) != "" {
 			return m, true
 		}
@@ -94,6 +97,7 @@ func (s spread) stayed(failed map[uint64]error, unavailableNodes []string) map[s
 			continue
 		}
 		kept := s.masters[q.Master]
+		// fairShare is the average rounded up, which may equal kept. The sentence always names a lower share than kept.
 		reasons[q.Master] = fmt.Sprintf("%s keeps %d masters, and its share is %d: %s", q.Master, kept, min(s.fairShare(), kept-1), reason)
 	}
 	if len(unavailableNodes) > 0 && len(s.nodes) > 0 {

@@ -27,7 +27,7 @@ func complete(q *state.Queue) bool {
 // repairZones moves the mirrors of a queue until its copies are spread over the zones. It then has mirrors leave and rejoin one at
 // a time, so that the ring visits each zone once. It stops if the queue cannot spare such a mirror.
 func (m *Masters) repairZones(ctx context.Context, q *state.Queue) error {
-	for range q.Members {
+	for range q.Members { // at most one move for each member
 		from, to, misplaced := q.Misplaced(m.nodes())
 		if !misplaced {
 			break
@@ -39,6 +39,8 @@ func (m *Masters) repairZones(ctx context.Context, q *state.Queue) error {
 			return err
 		}
 	}
+	// The ring is ordered by age, so a mirror gets another place by leaving the view and joining again. Reseat names the mirrors that
+	// should do so.
 	for _, node := range q.Reseat(m.nodes()) {
 		mirror, _ := q.Member(node)
 		if !complete(q) || !m.canSpare(q, node) {

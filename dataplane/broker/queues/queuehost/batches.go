@@ -46,9 +46,9 @@ type stage uint8
 const (
 	// storing means that the messages may not be on all copies yet. They cannot be sent, because a failover could give them other
 	// positions, and so other origins.
-	storing stage = iota
-	sending
-	removing
+	storing  stage = iota
+	sending        // the letters wait for their targets' answers
+	removing       // the removal from this queue waits to be stored
 	// confirmed means that no copy can send the letters again, and that their targets were told so.
 	confirmed
 )
@@ -87,7 +87,7 @@ func (s Server) settle(ctx context.Context, request selection.Batch) (none selec
 	}
 	r, err := s.read(ctx, request.Queue)
 	if err != nil {
-		return selection.Settled{Later: err.Error()}, nil
+		return selection.Settled{Later: err.Error()}, nil // Later tells the caller why to try again
 	}
 	defer r.end()
 	var done selection.Settled
@@ -147,7 +147,7 @@ func (b *batch) read(r *storeReading) error {
 	}
 	for i := 0; i < most && b.bytes < batchBytes; i++ {
 		var fate selection.Fate
-		if !selection.SameEpoch(b.Epochs[i], r.EpochOf(b.Seqs[i])) {
+		if !selection.SameEpoch(b.Epochs[i], r.EpochOf(b.Seqs[i])) { // the position now belongs to another master's message
 			fate = selection.WasGone
 		}
 		if b.Destination != nil {
@@ -161,6 +161,7 @@ func (b *batch) read(r *storeReading) error {
 			} else if err != nil {
 				fate = selection.Malformed
 			}
+			// Again says that an earlier attempt got no answer. Spare makes a full target refuse the message instead of dropping others.
 			b.messages = append(b.messages, origin.Moved{ID: b.id(i), Message: m, Again: b.Again, Spare: b.Spare})
 			b.bytes += message.Size(&m)
 		}
@@ -198,6 +199,7 @@ func (l *letters) take(b *batch, r *storeReading) error {
 			b.open[b.Seqs[i]] = i
 		}
 	}
+	// The batches of one request share a barrier, since all their messages were in the queue before the first batch.
 	if r.barrier == (queue.Barrier{}) {
 		r.barrier = p.Barrier()
 	}
@@ -258,11 +260,11 @@ func (l *letters) handleMoveAnswer(target backingqueue.ID, id backingqueue.Origi
 		}
 		delete(b.open, id.Channel)
 		switch code {
-		case 0:
+		case 0: // the target has accepted the message
 			b.fates[i] = selection.Removed
 		case protocol.ErrRefused:
 			b.fates[i] = selection.Refused
-			l.c.host.cfg.Clients.Confirm(target, id)
+			l.c.host.cfg.Clients.Confirm(target, id) // lets the target forget the letter
 		case protocol.ErrDeleted:
 			b.fates[i] = selection.TargetDeleted
 		default:

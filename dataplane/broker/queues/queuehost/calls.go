@@ -162,5 +162,5 @@ type Watermark struct {
 	// Sending says that the link to the next member of the ring still has data to transmit.
 	Sending bool `msgpack:"s"`
 
-	Stream *StreamCopy `msgpack:"t,omitempty"`
+	Stream *StreamCopy `msgpack:"t,omitempty"` // the state of the copy, if the queue is a stream
 }

@@ -96,7 +96,8 @@ type Config struct {
 	Crashed bool
 	// PowerLost is the last incarnation of this node that ended with a failure of its machine, or 0.
 	PowerLost uint64
-	// OutdatedBefore is datadir.Identity.OutdatedBefore. It may be nil.
+	// OutdatedBefore returns the index of the metadata at which the node returned with an outdated store, such as a restored backup, or 0;
+	// see datadir.Identity.OutdatedBefore. It may be nil.
 	OutdatedBefore func() uint64
 	// GiveBack is called when messages were quarantined that should return to their queue automatically. It must not wait, and may be nil.
 	GiveBack func()

@@ -86,39 +86,39 @@ type queueCopy struct {
 	salvage            bool           // The copy may have messages that the queue lacks; see leave.
 	ring               *driver.Member // the replica's membership in the ring, once it has joined
 	process            *queue.Process
-	scan               *scan      // the cached scan of an MQTT session table; see mentions
-	lackedLease        bool       // it is master, and lacked a lease in the last batch
-	timeSetInBatch     bool       // the process has been told the time in this batch
-	now                clock.Even // that time
-	unseen             mastership.Unseen
-	followedToEndEpoch uint64     // the last epoch that this copy followed until the queue went down
-	wakeAt             clock.Even // when the next evWake is scheduled
-	counted            int64      // bytes that this copy has added to Host.usage
-	flushAgain         bool       // something was done after the last Flush
+	scan               *scan             // the cached scan of an MQTT session table; see mentions
+	lackedLease        bool              // it is master, and lacked a lease in the last batch
+	timeSetInBatch     bool              // the process has been told the time in this batch
+	now                clock.Even        // that time
+	unseen             mastership.Unseen // whether an earlier master may have delivered without this copy's knowledge
+	followedToEndEpoch uint64            // the last epoch that this copy followed until the queue went down
+	wakeAt             clock.Even        // when the next evWake is scheduled
+	counted            int64             // bytes that this copy has added to Host.usage
+	flushAgain         bool              // something was done after the last Flush
 	// failed says that the copy takes no further event, because the incarnation ends or the node's whole store has failed.
 	failed     bool
 	dismissing bool // a proposal to end the queue's reserve is in flight
 	// asked says that somebody has asked for the figures (statistics), so they are cached if the queue is idle.
 	asked           bool
 	failures        traffic.Failures
-	restoreBarriers []queue.Barrier // the barriers that follow the steps of a restore that are in flight
-	purges          uint64          // how many purges RecordPurge has numbered
-	second          *secondCopy     // nil until a confirm has waited for a mirror
-	predecessor     mirror.Predecessor
-	restoreTurn     uint64 // see snapshot.Progress.Turn
+	restoreBarriers []queue.Barrier    // the barriers that follow the steps of a restore that are in flight
+	purges          uint64             // how many purges RecordPurge has numbered
+	second          *secondCopy        // nil until a confirm has waited for a mirror
+	predecessor     mirror.Predecessor // the master of the epoch before
+	restoreTurn     uint64             // see snapshot.Progress.Turn
 
-	damage    damage
-	defects   defects
-	failure   failure
-	leases    leases
-	entry     entry
-	moves     moves
-	stall     stall
-	syncing   syncing
-	transfers transfers
-	letters   letters
-	permits   permits
-	oldest    oldest
+	damage    damage    // retrieves messages that the disk has lost
+	defects   defects   // counts violations of the protocols
+	failure   failure   // leaves and rejoins the view after the copy has failed
+	leases    leases    // decides whether the copy may act as master
+	entry     entry     // brings a joining copy into the view
+	moves     moves     // carries out planned moves of the master
+	stall     stall     // has a mirror dropped that holds up the ring
+	syncing   syncing   // drives synchronisations, and keeps clients' events during a blocking one
+	transfers transfers // schedules and limits the copying of messages between master and mirror
+	letters   letters   // sends dead letters
+	permits   permits   // reserves memory for deliveries
+	oldest    oldest    // caches facts about the oldest message for the figures
 }
 
 // newCopy makes a copy with its actor. The metadata's goroutine is blocked during the call, so the rest of the work is left to prepare.

@@ -25,7 +25,7 @@ type damage struct {
 // onDamage is called by the store, on whichever goroutine has found the damage.
 func (c *queueCopy) onDamage() {
 	if !c.damage.reported.Swap(true) {
-		c.post(evFlush{})
+		c.post(evFlush{}) // wakes the copy's actor
 	}
 }
 
@@ -44,11 +44,11 @@ func (c *queueCopy) handleDamage() error {
 // awaitCopies there is no such time limit, unless retention has removed what follows the lost message.
 func (c *queueCopy) readerMaySkip(from, to uint64, awaitCopies bool) bool {
 	switch {
-	case !c.replica.Wants(from, to):
+	case !c.replica.Wants(from, to): // no lost message in the range may still be on another copy
 		return true
 	case !c.isActingMaster():
 		return false
-	case awaitCopies && c.replica.Wants(to-1, to):
+	case awaitCopies && c.replica.Wants(to-1, to): // the lost message directly precedes to, so nothing after it was removed
 		return c.allSearched(to - 1)
 	}
 	return !c.MayRegain() || time.Since(c.damage.lostAt) > searchWait

@@ -19,7 +19,7 @@ type entry struct {
 	isCandidate bool        // the copy is a candidate to continue the queue
 	attempt     uint64      // grows with each new record, which invalidates older callbacks
 
-	fallbackEpoch uint64
+	fallbackEpoch uint64        // the epoch in which this copy, as a fallback, began to wait for a complete one
 	fallbackAt    time.Duration // when the wait for a complete copy ends in fallbackEpoch
 }
 
@@ -68,19 +68,25 @@ func (e *entry) stop() {
 // can name its losses. An unwritten copy waits until it is the last one.
 func (e *entry) recover() error {
 	c := e.c
+	// If every other copy that should be complete is unwritten, no better copy can return, so this one accepts its disk's losses.
 	if self := c.host.cfg.Self.Name; c.q.Vouches(self) && c.q.OthersUnwritten(self) {
 		if err := c.replica.AcceptDamage(); err != nil {
 			return err
 		}
 	}
+	// found means that the store had something of the queue. A reserve copy may continue the queue although its synchronisation was cut
+	// short.
 	if c.found && c.q.InReserve(c.host.cfg.Self.Name) {
 		if err := c.replica.AcceptReserve(); err != nil {
 			return err
 		}
 	}
+	// The fallback is the unsynchronised mirror that is promoted if no complete copy returns in time.
 	if c.q.Fallback() == c.host.cfg.Self.Name {
 		e.proposeFallbackPromotion()
 	}
+	// An empty disk may be an old snapshot, so an unwritten copy may continue the queue only if all other vouching copies are unwritten too
+	// (last). waits means that this copy has already reported being unwritten.
 	last, waits := mastership.UnwrittenTurn(c.q, c.host.cfg.Self.Name)
 	if c.unwritten && waits {
 		return nil
@@ -94,6 +100,9 @@ func (e *entry) recover() error {
 		e.becomeCandidate(since)
 		return nil
 	}
+	// The flags tell the metadata how to rank this copy. Unwritten keeps it vouching, but behind the others. Written proves that all
+	// unwritten copies are incomplete. UnlessLast has the report refused if no other copy vouches, since this one can continue without its
+	// lost messages.
 	report := damageReport(c.q, m)
 	report.Unwritten = c.unwritten && !last && !c.q.Written
 	report.Written = c.store.Stats().Messages > 0 && !c.outdated() // An outdated copy ranks last, like an empty one.
@@ -121,6 +130,7 @@ func (e *entry) becomeCandidate(since uint64) {
 	c, h, attempt := e.c, e.c.host, e.attempt
 	recovery := mastership.Recovery{
 		Queue: c.q, Self: h.cfg.Self.Name, Wait: h.cfg.RecoveryWait, Since: h.age(),
+		// Proven means that the machine has not failed since the copy was complete, so the disk cannot have lost anything unnoticed.
 		Own: mastership.Candidacy{Down: c.q.Epoch, History: c.replica.History(), Proven: h.cfg.PowerLost < since},
 	}
 	if master, _ := c.q.Member(c.q.Master); recovery.AwaitsMaster() && master.State == state.MemberAway {

@@ -32,7 +32,7 @@ func (e env) JoinRing(self gm.Member) (mirror.Ring, error) {
 	if err != nil {
 		return nil, err
 	}
-	e.c.ring, e.c.defects.ofRing = m, 0
+	e.c.ring, e.c.defects.ofRing = m, 0 // no defect of the new ring has been reported yet
 	return m, nil
 }
 
@@ -83,7 +83,7 @@ func (e env) SendSync(to gm.Member, head, rest []byte) bool {
 		if limits.Hit("FrameBytes", len(head)+len(rest) > 0) {
 			more = 1
 		}
-		name := append(binary.AppendUvarint(make([]byte, 0, 11), uint64(e.c.id)), more)
+		name := append(binary.AppendUvarint(make([]byte, 0, 11), uint64(e.c.id)), more) // the frame's prefix: the queue's ID and the flag more
 		room, err := peers.Queue(info.ID, link.Flow{Queue: uint64(e.c.id), Lane: LaneSync}, FrameSync, name, h, r)
 		if err != nil {
 			return false
@@ -159,19 +159,21 @@ func (e env) requestGiveBack(label store.Label) {
 func (e env) Acting(t mirror.Term) queue.Events {
 	c := e.c
 	c.master.Store(true)
-	c.mayRememberLetters.Store(true)
-	c.letters.forget()
+	c.mayRememberLetters.Store(true) // so the sweeper of dead letters must ask this copy
+	c.letters.forget()               // drops the dead letters that an earlier term had in flight
 	c.check(c.process.Promote(c.replica.Backing(), t.Epoch, t.New))
+	// Doubt flags both the messages that this copy holds and those that nodes publish again. DoubtRepeats flags only the latter.
 	if held, repeated := c.unseen.Begin(t); held {
 		c.check(c.process.Doubt())
 	} else if repeated {
 		c.process.DoubtRepeats()
 	}
-	// A move's timeout that is still set means that this master's own move was cancelled.
+	// After a planned move, consumers catch up with the publishes that the move has held back. A move's timeout that is still set means
+	// that this master's own move was cancelled.
 	if takenBack := c.moves.timeout != nil; t.HandedOver || takenBack {
 		c.process.CatchUp()
 	}
-	c.moves.scheduleReview(0)
+	c.moves.scheduleReview(0) // reviews the queue's placement at once
 	return c.process
 }
 
@@ -245,7 +247,7 @@ func lossText(n int) any {
 	return n
 }
 
-// onDurable is called by the store's goroutine when its watermark has moved.
+// onDurable is called by the store's goroutine when its watermark has moved. The flag durable keeps a second evDurable out of the mailbox.
 func (e env) onDurable(backingqueue.LSN) {
 	if !e.c.durable.Swap(true) {
 		e.c.post(evDurable{})

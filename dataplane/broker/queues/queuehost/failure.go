@@ -145,7 +145,7 @@ func (f *failure) leave() {
 			if o.Synchronised {
 				cmd = &state.MirrorUnsynchronised{
 					Queue: c.q.ID, Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex, Reason: "the copy has failed",
-					UnlessLast: true,
+					UnlessLast: true, // refused if no other member is synchronised by then
 				}
 				break
 			}

@@ -39,6 +39,8 @@ func (c *queueCopy) cacheIdleFigures() {
 	if f.DroppedLetters != nil || losingReturns { // These figures can change with a new binding or with time, and neither wakes the queue.
 		return
 	}
+	// The figures are cached only if time alone cannot change them: the rates have settled (Steady, Still), no synchronisation runs or
+	// waits, and no mirror lags.
 	if f.Known && c.process.Counters().Steady && c.failures.Still() && f.Work.Still() && !f.Syncing && f.SyncWaitsFor == "" && f.MirrorLag == 0 && f.MirrorWindow == 0 {
 		c.idle.Store(&idleFigures{f, time.Now()})
 	}
@@ -90,12 +92,13 @@ func askCopies(ctx context.Context, h *Host, ids []uint64, holdings bool) []info
 			return false
 		}
 		f := c.idle.Load()
+		// The cache has no holdings, so it answers a request for them only if the queue has no consumers.
 		if f != nil && (!holdings || f.Consumers == 0) && (f.MessagesRAM == 0 || time.Since(f.at) < idleFiguresAge) {
 			answer <- c.withBlockReason(withCurrentAges(f.Figures, now))
 			return true
 		}
 		c.do(func() error {
-			c.asked = true
+			c.asked = true // makes the actor call cacheIdleFigures when it has nothing left to do
 			f := c.figures()
 			if holdings && f.Known {
 				f.Holdings = c.process.Holdings()
@@ -114,7 +117,7 @@ func (c *queueCopy) withBlockReason(f info.Figures) info.Figures {
 		return f
 	}
 	if reason, since := c.host.cfg.Block(c.record.Load().Vhost); reason != "" {
-		f.Work = new(*f.Work)
+		f.Work = new(*f.Work) // a copy, because the cached figures share Work
 		f.Work.Blocked, f.Work.BlockedSince = reason, f.Work.Now.Add(-time.Since(since).Milliseconds())
 	}
 	return f
@@ -173,6 +176,7 @@ func (c *queueCopy) figures() info.Figures {
 	f.Discarded, f.ReturnLoss, f.Surplus = counters.Discards, c.process.ReturnLoss(c.routeOfLetters), c.process.Surplus()
 	f.Rejections, f.Overflow, f.LeftOut = c.process.Rejections(), c.process.Overflow(), c.stall.leftOut()
 	f.EndsWithMove, f.MoveAbandoned = c.endsWithMove(), c.moves.whyAbandoned()
+	// Altered identifies the last change of the queue's options, and is reported only once the master serves by those options.
 	if c.process.Serving() && !c.process.AwaitsRestart() {
 		f.Altered = c.q.Altered
 	}
@@ -199,6 +203,7 @@ func (c *queueCopy) figures() info.Figures {
 	}
 	c.describeOldest(&f, stats.FirstSeq)
 	f.Lost, f.LostMore = c.replica.Losses()
+	// Messages that a returning copy offered too late count as lost, although they may never have been confirmed.
 	f.InDoubt = c.q.LateMessages()
 	f.Lost += f.InDoubt
 	f.LostPositions = c.replica.LostPositions()

@@ -24,7 +24,8 @@ type handover struct {
 	began        time.Time
 	asked        time.Time // when the publishes were stopped; zero while the move is postponed
 	timer        *time.Timer
-	// atRisk is set while a final handover waits for deliveries with automatic acknowledgement. Any goroutine may read it.
+	// atRisk is set while the node is stopping and the master still waits for the receipts of deliveries with automatic acknowledgement,
+	// which the stop would lose. Any goroutine may read it.
 	atRisk atomic.Bool
 	// abandoned says why the last move was given up, abandonedTo names its target, and abandonedEpoch its epoch.
 	abandoned, abandonedTo string
@@ -63,10 +64,11 @@ func (m *moves) advance() error {
 	if !c.isActingMaster() || c.q.Epoch != h.epoch { // the term has ended
 		h.end()
 	}
-	postponed, paused := h.asked.IsZero(), time.Since(h.asked)
+	postponed, paused := h.asked.IsZero(), time.Since(h.asked) // paused is how long the queue has been stopped
 	if h.nodeStopping || (h.to != "" && !postponed) {
 		c.process.BeginHandover() // again, since the process may have restarted its term
 	}
+	// missing names the nodes that owe a receipt, and atRisk those among them that were sent deliveries with automatic acknowledgement.
 	missing, atRisk := c.process.MissingReceipts()
 	if h.nodeStopping {
 		h.atRisk.Store(len(atRisk) > 0 && m.expectsReceipts())
@@ -75,14 +77,14 @@ func (m *moves) advance() error {
 		return nil
 	}
 	switch usual := c.host.moveTimeout(); {
-	case postponed && !c.process.AwaitsPausedNode():
+	case postponed && !c.process.AwaitsPausedNode(): // the late receipts have come, so the queue is stopped again
 		return m.askForReceipts()
-	case !postponed && len(missing) > 0 && paused < usual:
+	case !postponed && len(missing) > 0 && paused < usual: // the receipts are not overdue yet
 		m.wakeAfter(usual - paused)
 		return nil
-	case !postponed && len(atRisk) == 0:
+	case !postponed && len(atRisk) == 0: // the move loses no message, even if receipts are missing
 		return m.complete()
-	case time.Since(h.began) < receiptTimeout:
+	case time.Since(h.began) < receiptTimeout: // the move is postponed, or goes on waiting
 		if !postponed && !h.nodeStopping {
 			h.asked = time.Time{}
 			c.process.PostponeHandover()

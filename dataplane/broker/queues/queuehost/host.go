@@ -29,21 +29,21 @@ type Host struct {
 	cfg                 Config
 	ctx                 context.Context
 	tasks               tasks.Group
-	grants              *grants
-	wakes               *tasks.Schedule[*queueCopy]
+	grants              *grants                     // asks whether the leases given to nodes that are down have expired
+	wakes               *tasks.Schedule[*queueCopy] // the times at which copies are to be woken
 	scheduler           *scheduler.Scheduler
-	syncParts           syncParts
-	expired             expiredLeases
-	watch               watch
-	probes              probes
-	offers              offers
-	recoveries          recoveries
-	suspects            suspects
-	lanes               lanes
-	clearanceWaits      clearances
-	usage               usage
-	arguments           arguments
-	backgroundProposals tasks.Line // runs the copies' background proposals, a limited number at a time
+	syncParts           syncParts     // reassembles synchronisation messages from frames
+	expired             expiredLeases // wakes the masters that lacked a lease
+	watch               watch         // the masters that wait for their rings
+	probes              probes        // finds silent and slow mirrors
+	offers              offers        // tells masters of copies that wait to enter their views
+	recoveries          recoveries    // chooses which copy continues a queue that is down
+	suspects            suspects      // the nodes whose mirrors have slowed or stalled a queue
+	lanes               lanes         // keeps urgent proposals apart from those of idle queues
+	clearanceWaits      clearances    // finds out when a promoted master may act
+	usage               usage         // sums the masters' footprints, for quotas
+	arguments           arguments     // caches the queue arguments that were decoded last
+	backgroundProposals tasks.Line    // runs the copies' background proposals, a limited number at a time
 	createdAt           time.Time
 	release8            atomic.Bool // state.FeatureRelease8 is enabled; see FollowFlags
 
@@ -79,7 +79,7 @@ func New(ctx context.Context, cfg Config) *Host {
 func (h *Host) Start() {
 	h.usage.started.Store(true)
 	h.tasks.Go(h.watchRings)
-	if h.cfg.Limping != nil {
+	if h.cfg.Limping != nil { // without the failure detector, lossy links are unknown
 		h.tasks.Go(h.leaveLossyLinks)
 	}
 	h.tasks.Go(h.dropStaleCopies)

@@ -88,6 +88,8 @@ func (l *leases) admit(from protocol.NodeID) error {
 		return c.wrap(errNotMaster)
 	}
 	known := c.host.cfg.Leases
+	// A mirror is kept out for a while if it has held the queue up, or if its node's links are suspect. Recall ends the former early if the
+	// queue cannot spare the mirror.
 	c.stall.ring.Recall(time.Now(), c.q)
 	propose, err := l.required.Admit(c.q, mastership.Candidate{
 		Node: from, KeptOut: c.stall.ring.KeptOut(time.Now(), from) || c.host.suspects.keepOut(c.q, from.Name),
@@ -104,6 +106,8 @@ func (l *leases) admit(from protocol.NodeID) error {
 		if err == nil {
 			return
 		}
+		// After a refusal the mirror's lease is no longer needed. After any other error the proposal may still be committed, so the lease
+		// stays needed.
 		var refused *state.Error
 		note := l.required.Unanswered
 		if errors.As(err, &refused) {

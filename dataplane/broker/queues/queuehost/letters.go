@@ -29,7 +29,8 @@ type letters struct {
 }
 
 // send publishes one dead letter to its targets. If a consumer has failed the message, and the message was dead-lettered from this queue
-// before, send tells the queue process. A letter that is routed to no queue is noted for report.
+// before, send tells the queue process not to count the failure again: a few messages that circle for retries must not look like many. A
+// letter that is routed to no queue is noted for report.
 func (l *letters) send(letter *queue.Letter) {
 	if c := l.c; l.out == nil {
 		l.out = new(deadletter.NewOutbox(c.id, c.host.cfg.Clients, c.process, c.log))
@@ -39,6 +40,7 @@ func (l *letters) send(letter *queue.Letter) {
 			l.c.process.FailedBefore()
 		}
 	}
+	// Arrived is the earliest time at which the message may have come to the queue.
 	letter.Arrived = l.c.replica.Arrivals().Of(letter.Position.Seq, l.c.now).From
 	if !l.out.Send(l.c.q, l.to, letter, clock.Read(l.c.host.cfg.Clock)) {
 		l.unrouted = append(l.unrouted, letter.Position)
@@ -64,6 +66,8 @@ func (l *letters) report() error {
 			})
 		})
 	}
+	// The process learns whether parked letters wait for a target that has refused or is down, or for one that has merely not answered yet.
+	// flushAgain makes the copy call the process's Flush once more, so that the process acts on what has changed.
 	l.c.process.LettersFailing(l.out.AwaitsFailedTarget())
 	if l.c.process.LettersAwaited(l.out.AwaitsSilentTarget()) {
 		l.c.flushAgain = true

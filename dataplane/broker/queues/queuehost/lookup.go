@@ -26,15 +26,18 @@ type LookupRequest struct {
 	// Pattern is a binding key that the keys must match, and Part a text that they must contain. Each is ignored if it is empty.
 	Pattern string `msgpack:"m"`
 	Part    string `msgpack:"c"`
-	// Held asks for the messages of held rows, too.
+	// Held asks for the messages of held rows, too. A held row is a message that waits to be released, that is, forwarded to its target
+	// queues.
 	Held bool `msgpack:"h"`
 	// NoBodies leaves the bodies out.
 	NoBodies bool `msgpack:"n"`
-	// Most is queue.Query.Most.
+	// Most, unless it is 0, is how many bytes the messages of the page may have; see LookupAnswer.Needs.
 	Most int64 `msgpack:"z,omitempty"`
 }
 
-// LookupAnswer is a queue.Page on the wire.
+// LookupAnswer is a queue.Page on the wire. If there is More, Next is the From of the next page. Leaving says that released messages of
+// related keys have not reached all their targets yet. Needs is the size of a page that exceeds LookupRequest.Most; such a page has no
+// rows.
 type LookupAnswer struct {
 	Rows    []Row  `msgpack:"r"`
 	Next    string `msgpack:"n"`
@@ -45,7 +48,7 @@ type LookupAnswer struct {
 	Leased bool `msgpack:"s"`
 }
 
-// Row is a queue.Row on the wire. Size is that of the whole body.
+// Row is a queue.Row on the wire. Size is that of the whole body. Releasing says that the row is held and the time of its release is set.
 type Row struct {
 	Key        string     `msgpack:"k"`
 	Releasing  bool       `msgpack:"g"`
@@ -87,6 +90,7 @@ func (s Server) lookup(ctx context.Context, r LookupRequest) (LookupAnswer, erro
 // lookup reads one page of a table's rows. It is called by the actor, and copies all bytes, since the answer outlives the event.
 func lookup(p *queue.Process, r LookupRequest) (LookupAnswer, error) {
 	page, err := p.Lookup(queue.Query{Prefix: r.Prefix, From: r.From, Most: r.Most, Match: func(key string, held bool) (bool, bool) {
+		// The first result selects the row, and the second says whether its message is wanted too.
 		return strings.Contains(key, r.Part) && (r.Pattern == "" || exchange.Matches(r.Pattern, key)), r.Held || !held
 	}})
 	a := LookupAnswer{Next: page.Next, More: page.More, Leaving: page.Leaving, Needs: page.Needs}
@@ -108,6 +112,8 @@ func lookup(p *queue.Process, r LookupRequest) (LookupAnswer, error) {
 func (h *Host) limitTable(name string, s *queue.Settings) {
 	if name != state.RetainedTable {
 		s.MaxLength = queue.Limit{Set: true, Value: maxSessionRows}
+		// Respite is the time after an interruption of service in which the table releases no row by its timer, and so sends no delayed
+		// will.
 		s.Respite = h.cfg.WillGrace.Milliseconds()
 		return
 	}

@@ -28,6 +28,7 @@ const (
 func (h *Host) leaveLossyLinks() {
 	pauses := retry.Backoff{First: lossyPoll, Max: lossyPauseMax}
 	for pause := lossyPoll; retry.Sleep(h.ctx, pause); {
+		// Limping is the failure detector's verdict that a node's links lose packets. The pause grows only while no master can be moved.
 		if h.cfg.Limping(h.cfg.Self.Name) && h.moveToSoundLinks() {
 			pause = pauses.After(pause)
 		} else {

@@ -20,11 +20,11 @@ var errMoving = errors.New("a move of its master is under way")
 // moves carries out the planned moves of a queue's master from this node to a mirror's node (docs/design/mirroring.md, Planned moves).
 type moves struct {
 	c          *queueCopy
-	pace       mastership.Moves
-	handover   handover
-	timeout    *time.Timer // the timeout of the current move
-	later      *time.Timer // calls reviewPlacement again
-	leftDiskAt time.Time   // when the master last tried to leave a full disk
+	pace       mastership.Moves // says when a move that the policy wants is due, with a back-off
+	handover   handover         // the move's first part; its field to is "" unless that is under way
+	timeout    *time.Timer      // the timeout of the current move
+	later      *time.Timer      // calls reviewPlacement again
+	leftDiskAt time.Time        // when the master last tried to leave a full disk
 
 	timeoutLoggedEpoch uint64 // the epoch of the last move whose timeout was logged
 }
@@ -80,6 +80,8 @@ func (m *moves) scheduleReview(wait time.Duration) {
 func (m *moves) to(node string) error {
 	c := m.c
 	switch {
+	// A move first waits for the nodes' receipts of all deliveries (handover). The replica then has the role Ending, in which the master
+	// has announced its end and accepts no operation.
 	case m.handover.to != "", c.replica != nil && c.replica.Role() == mirror.Ending:
 		return errMoving
 	case !c.isActingMaster():

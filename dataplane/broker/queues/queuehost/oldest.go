@@ -16,7 +16,7 @@ type oldest struct {
 	epoch, seq uint64
 	timestamp  int64
 	expires    bool
-	death      string // see info.Work
+	death      string // why the message was dead-lettered here; "" if it was not, or ever died in this queue
 }
 
 // describeOldest adds the age, the timestamp and other facts of the oldest message to the figures. seq is that message's position,
@@ -40,6 +40,7 @@ func (c *queueCopy) describeOldest(f *info.Figures, seq uint64) {
 	}
 	f.HeadTimestamp = c.oldest.timestamp
 	if f.Work != nil {
+		// Work describes the consumers' progress. Its Expiring says that the oldest message will expire into a dead letter exchange.
 		f.Work.Expiring, f.Work.Death = f.Work.Expiring && c.oldest.expires, c.oldest.death
 	}
 }
@@ -50,7 +51,7 @@ func withCurrentAges(f info.Figures, now clock.Even) info.Figures {
 		f.OldestAge = ages.Seconds(f.OldestArrival, now)
 	}
 	if f.Work != nil && f.Work.Now != now {
-		f.Work = new(*f.Work)
+		f.Work = new(*f.Work) // a copy, so that the cached figures stay unchanged
 		f.Work.Now = now
 	}
 	return f

@@ -30,6 +30,7 @@ func (h *Host) BusyFirst(changes []state.Change) []state.Change {
 	if len(busy) == 0 {
 		return changes
 	}
+	// Swap each busy queue's change into next, the earliest place of a QueueChanged that no busy queue has taken yet.
 	ordered, next := slices.Clone(changes), first
 	for i := first; i < len(ordered); i++ {
 		if ordered[i].Kind != state.QueueChanged {

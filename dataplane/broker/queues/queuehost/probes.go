@@ -46,13 +46,13 @@ type probes struct {
 	host *Host
 
 	mu              sync.Mutex
-	pace            mastership.Pace
+	pace            mastership.Pace          // collects the measurements, and judges the nodes by them
 	sampling        map[string]time.Duration // the nodes whose speed is being measured, and until when
 	leads           map[string]time.Duration // when the last probe with Lead came from each node
 	electionAskedAt time.Duration            // when an election was last asked for
 	sent            uint64                   // bytes that this node had sent at sentAt
 	sentAt          time.Duration
-	sendRate        float64
+	sendRate        float64 // bytes per second that this node has lately sent
 }
 
 func (p *probes) init(h *Host) {
@@ -92,6 +92,7 @@ func (p *probes) tick(now, late time.Duration, used []*queueCopy) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.pace.Delayed(now, late)
+	// quiet lists the nodes that have been silent for any time so far. Each probe asks its receiver to check on them too.
 	var quiet []string
 	for node := range waiting {
 		p.pace.Arrived(node, p.host.cfg.Peers.Received(node))
@@ -124,7 +125,7 @@ func (p *probes) judgeSilence(now time.Duration, c *queueCopy, quiet []string) {
 		if overdue < 0 || !ok || m.State != state.MemberUp || !q.CanSpare(node) || !p.pace.Silent(now, node, mastership.Witnesses(q, node)) {
 			continue
 		}
-		if !c.stall.leaving.Load() {
+		if !c.stall.leaving.Load() { // no proposal to drop a mirror is in flight yet
 			c.do(func() error { return c.stall.leaveOut(m, mastership.CauseSilent) })
 		}
 		if overdue >= electAfter && now-p.electionAskedAt >= time.Second {
@@ -168,8 +169,9 @@ func (p *probes) slowMirror(q *state.Queue, load mastership.Load, lasting bool) 
 	return state.Member{}, ""
 }
 
-// judgeSpeed keeps the nodes of a comparison being sampled, and returns why its mirror is slow, or "". If the rates of the links
-// are needed, it sends each node a pair of probes. The second is padded, and the time between their arrivals gives the rate.
+// judgeSpeed keeps the nodes of a comparison being sampled, and returns why its mirror is slow, or "". A comparison sets the mirror (Node)
+// against the nodes with whose disks and links it is compared. If the rates of the links are needed, judgeSpeed sends each node a pair of
+// probes. The second is padded, and the time between their arrivals gives the rate.
 func (p *probes) judgeSpeed(c mastership.Comparison) mastership.Cause {
 	p.mu.Lock()
 	defer p.mu.Unlock()

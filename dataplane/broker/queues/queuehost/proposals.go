@@ -36,7 +36,8 @@ type lane struct {
 	workers int
 }
 
-// lanes keep the commands that publishers wait for apart from those of idle queues.
+// lanes keep the commands that publishers wait for apart from those of idle queues. urgent has the commands that publishers wait for
+// because a node has failed, and busy the other commands of queues that clients are using.
 type lanes struct{ urgent, busy, idle lane }
 
 func (l *lanes) init(ctx context.Context, meta Metadata, group *tasks.Group) {
@@ -103,6 +104,7 @@ func (l *lane) take() (batch []proposal) {
 		}
 		taken[p.queue], batch = true, append(batch, p)
 	}
+	// The batch's places are cut off the front, and the postponed proposals fill the rest of next.
 	clear(next)
 	l.waiting = l.waiting[len(batch):]
 	copy(l.waiting, later)

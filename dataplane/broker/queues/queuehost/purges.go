@@ -10,7 +10,7 @@ import (
 // RecordPurge implements queue.PurgeRecorder. If a copy that is away could later bring the purged messages back, it has the purge noted in
 // the queue's record in the metadata, and returns the purge's number. Otherwise it returns 0.
 func (c *queueCopy) RecordPurge() (number uint64) {
-	if !c.host.release8.Load() || !c.q.MayGetMessagesBack() {
+	if !c.host.release8.Load() || !c.q.MayGetMessagesBack() { // release8 is the feature flag FeatureRelease8
 		return 0
 	}
 	c.purges++

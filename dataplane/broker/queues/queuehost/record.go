@@ -15,6 +15,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file makes a node's copy of a queue follow the queue's record in the metadata, and opens, closes and deletes the copy. The replica
+// replicates the stored messages, and the queue process serves the clients while the copy is master. "The repair" is what follows an error:
+// the copy is closed, and later opened again (failure.go).
+
 // readArguments decodes the queue's arguments into c.args. Unreadable arguments are logged, and have no effect.
 func (c *queueCopy) readArguments(q *state.Queue) {
 	args, err := c.host.arguments.read(q.Arguments)
@@ -38,9 +42,10 @@ func (c *queueCopy) configure() {
 	}
 	c.letters.to = settings.DeadLetters
 	settings.CountDeliveries = settings.Retry.Attempts != nil || c.q.DeclaredType().ByMajority()
-	settings.Receipts = c.host.release8.Load()
+	settings.Receipts = c.host.release8.Load() // all nodes know protocol.Pause
 	settings.Reserve, settings.Paused = len(c.q.Reserve) > 0, c.q.Paused
 	settings.Dismissible = c.reserveIsDismissible()
+	// While an adoption moves all of the queue's messages away, neither a pause nor a delayed retry may hold them back.
 	if (settings.Paused || settings.Retry.Max > 0) && c.host.Holds().Empties(c.q) {
 		settings.Paused, settings.Retry = false, queue.Retry{Attempts: settings.Retry.Attempts}
 	}
@@ -51,7 +56,7 @@ func (c *queueCopy) configure() {
 // A copy that has left the view (the members that are up) is closed and opened again, and then tries to enter anew. For a member of the
 // view, the replica gets the record. If the record makes it master, it starts to wait until the old master's leases have expired.
 func (c *queueCopy) assign(q *state.Queue) error {
-	c.unseen.Note(c.q, q)
+	c.unseen.Note(c.q, q) // notes whether a master may have made deliveries unknown here
 	if c.q.Status == state.QueueRunning && q.Status == state.QueueDown && c.replica != nil && c.replica.Follows() {
 		c.followedToEndEpoch = c.q.Epoch
 	}
@@ -59,6 +64,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 		c.readArguments(q)
 		c.process.Alter(declare.OptionsOf(q, c.args))
 	}
+	// The predecessor is the master of the epoch just before, which is unknown if this copy has missed an epoch.
 	if q.Epoch == c.q.Epoch+1 {
 		c.predecessor = mirror.Predecessor{Node: c.q.Master, LastLossEpoch: c.q.LastLossEpoch}
 	} else if q.Epoch != c.q.Epoch {
@@ -81,6 +87,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	if c.failure.on {
 		return nil // the repair will open the copy
 	}
+	// A replica that has been in the view cannot enter it again, so it is closed if the member is joining or has joined anew.
 	if c.replica != nil && c.replica.Role() != mirror.Idle &&
 		(m.State == state.MemberJoining || c.replica.Self().JoinIndex != m.JoinIndex) {
 		if err := c.closeStore(); err != nil {
@@ -98,6 +105,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 		c.process.HadConsumers()
 	}
 	a := mastership.Assignment(q)
+	// Absent is set unless this copy followed the previous epoch's master until the queue went down.
 	a.Sync, a.Absent = c.syncing.policy(q), c.followedToEndEpoch+1 != q.Epoch
 	a.TwoDisks = q.ConfirmsOnTwoDisks() && c.host.release8.Load()
 	a.Predecessor = c.predecessor
@@ -140,6 +148,8 @@ func (c *queueCopy) leave() error {
 			return err
 		}
 	}
+	// late.Next is the position from which the queue continued, or 0 if that is unknown. If it is known, only the messages from there on
+	// are quarantined. Otherwise all are, as they are for a stale copy that is marked for salvage.
 	if late.Next > 0 {
 		if err := c.open(); err != nil {
 			return err

@@ -48,14 +48,17 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 		return re.look(ctx)
 	case snapshot.StepBegin, snapshot.StepAppend, snapshot.StepReplace:
 		return re.settle(ctx, func(s queue.RestoreState) error {
+			// A restore that has begun is not begun again, and StepBegin begins only in an empty queue.
 			if s.Begun || r.Step == snapshot.StepBegin && s.Messages > 0 {
 				return nil
 			}
+			// restoreTurn grows whenever a restore of the queue begins or ends. With Alone, nothing begins if another restore has done so
+			// since the tool saw Turn.
 			if r.Alone && c.restoreTurn != 0 && c.restoreTurn != r.Turn { // A turn of 0 means a new master, which has seen no restore yet.
 				return nil
 			}
 			c.restoreTurn++
-			return re.restore().Begin(r.Step == snapshot.StepReplace, r.Hold)
+			return re.restore().Begin(r.Step == snapshot.StepReplace, r.Hold) // a replacement purges first; Hold delays dead letters
 		})
 	case snapshot.StepWrite:
 		return re.write(ctx, r)
@@ -183,6 +186,8 @@ func (re restoreCall) write(ctx context.Context, r snapshot.RestoreRequest) (p s
 	if err != nil {
 		return p, err
 	}
+	// The messages of a queue in a backup are numbered from 1. First is the number of the block's first message, and After the number that
+	// the queue must have reached before the block.
 	if r.First <= r.After {
 		return p, fmt.Errorf("a block begins with message %d, which is not after %d", r.First, r.After)
 	}
@@ -200,6 +205,8 @@ func (re restoreCall) write(ctx context.Context, r snapshot.RestoreRequest) (p s
 				return nil
 			}
 			rest := messages[next-r.First:]
+			// With Spare, no message from another source may be pushed out by the length limit. With Exempt, the queue keeps the restored
+			// messages although they exceed that limit.
 			if r.Spare {
 				rest = rest[:re.restore().RoomFor(rest)]
 			}
@@ -212,6 +219,8 @@ func (re restoreCall) write(ctx context.Context, r snapshot.RestoreRequest) (p s
 		if err != nil {
 			return false, err
 		}
+		// The polling ends when the block is complete, or cannot continue: copies are lacking, the restore has not begun, or earlier
+		// messages are missing.
 		return short || !p.Begun || p.Number < r.After || p.Number+1 >= end, nil
 	})
 	switch {

@@ -93,7 +93,7 @@ func (r *storeReading) isStillValid() bool {
 	return c.replica != nil && c.replica.Store() == r.store && c.process.Acts() && c.q.Epoch == r.horizon.Epoch && !c.damage.reported.Load()
 }
 
-// masterServes reports whether the reading is valid and the process knows which messages consumers hold. It is called by the actor.
+// masterServes reports whether the reading is valid and the process knows which messages consumers hold (Lends). It is called by the actor.
 func (r *storeReading) masterServes() bool {
 	return r.isStillValid() && r.c.process.Lends() && !r.c.replica.Blocked()
 }
@@ -122,7 +122,7 @@ func (r *storeReading) scan(ctx context.Context, step *selection.Step) (found se
 	var turn []uint64
 	first := step.Horizon.End == 0
 	step.Horizon = cmp.Or(step.Horizon, r.horizon)
-	if step.InTurn {
+	if step.InTurn { // InTurn asks for the order of delivery instead of that of positions
 		if turn, err = ask(ctx, r.c, func() ([]uint64, error) { return r.turn(step, first) }); err != nil {
 			return found, err
 		}
@@ -162,6 +162,7 @@ func (r *storeReading) withStates(found selection.Found, from uint64) func() (se
 	return func() (selection.Found, error) {
 		// The reader of an exchange's history must wait while other copies are searched for a lost message, because a binding gets its
 		// replay only once.
+		// False: the wait for other copies has a time limit.
 		if c := r.c; !r.isStillValid() || (state.IsHistoryQueue(c.q.Name) && !c.readerMaySkip(from, math.MaxUint64, false)) {
 			return found, errUnsettled
 		}

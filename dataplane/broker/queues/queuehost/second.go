@@ -15,8 +15,8 @@ import (
 // the backlog.
 type secondCopy struct {
 	mastership.SecondCopy
-	timer *time.Timer // wakes the copy when the present wait ends
-	until time.Duration
+	timer *time.Timer   // wakes the copy when the present wait ends
+	until time.Duration // when timer fires, on the clock of Host.age
 	// confirmedAlone is set from a confirm on one disk until a mirror is synchronised again.
 	confirmedAlone bool
 }
@@ -101,6 +101,7 @@ func (c *queueCopy) replaceMirrorEarly() {
 	})
 }
 
+// nodeIsFree reports whether some node could take a further copy of the queue.
 func (c *queueCopy) nodeIsFree() (free bool) {
 	c.host.cfg.Metadata.View(func(s *state.State) { _, free = s.FreeNode(c.q) })
 	return free

@@ -56,6 +56,7 @@ func (s Server) Register() {
 	s.Links.HandleCall(callUsage, link.Answer(s.usage))
 	s.Links.HandleCall(callHoldings, s.holdings)
 	s.registerStreams()
+	// The answer is how many messages the copy stores, or -1 if its replica is not open.
 	s.Links.HandleCall(callHolds, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		return answer(ctx, s, body, func(c *queueCopy) (int, error) {
 			if c.replica == nil {
@@ -187,7 +188,8 @@ func decodeQueueIDs(body []byte) (ids []uint64, err error) {
 	return ids, nil
 }
 
-// syncFrame handles a frame of a synchronisation. A malformed frame resets the link.
+// syncFrame handles a frame of a synchronisation: the queue's ID as a varint, a byte that is 1 if more parts of the message follow, and the
+// part. A malformed frame resets the link.
 func (s Server) syncFrame(from link.PeerID, body []byte) {
 	id, size := binary.Uvarint(body)
 	if size <= 0 || len(body) == size {

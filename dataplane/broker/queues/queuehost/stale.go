@@ -37,7 +37,7 @@ func (h *Host) dropStaleCopies() {
 		}
 	}
 	for _, q := range stale {
-		h.dropStale(q, true)
+		h.dropStale(q, true) // no answer has come, so the messages are quarantined
 	}
 }
 
@@ -56,7 +56,7 @@ func (h *Host) dropWhereLossKnown(stale []*state.Queue) (unknown []*state.Queue)
 		case !exists:
 			h.dropStale(was, false)
 		case h.placed(q): // The node is a member again, and its copy rejoins like any mirror.
-		case q.Status == state.QueueDown || q.LastLossEpoch > 0:
+		case q.Status == state.QueueDown || q.LastLossEpoch > 0: // LastLossEpoch: a promotion has counted a loss
 			h.dropStale(q, true)
 		default:
 			byMaster[q.Master] = append(byMaster[q.Master], q)
@@ -108,7 +108,8 @@ func (h *Host) dropStale(q *state.Queue, salvage bool) {
 	h.assign(q)
 }
 
-// askForReadmission proposes ReadmitCopy for a copy that is no longer a member of its queue, unless the copy is empty.
+// askForReadmission proposes ReadmitCopy for a copy that is no longer a member of its queue, unless the copy is empty. That command makes
+// the copy a holder, which keeps a place until the messages that the queue may lack have returned.
 func (c *queueCopy) askForReadmission() (asked bool, err error) {
 	if err := c.closeStore(); err != nil {
 		return false, err

@@ -19,19 +19,19 @@ import (
 // metadata.
 type stall struct {
 	c             *queueCopy
-	ring          mastership.RingWatch
-	lag           mastership.Lag
-	namedMasterAt time.Time // Since when the copy has been named master without acting, or when that was last logged.
+	ring          mastership.RingWatch // notices that the ring makes no progress, and finds the cause
+	lag           mastership.Lag       // measures how far the slowest mirror is behind
+	namedMasterAt time.Time            // Since when the copy has been named master without acting, or when that was last logged.
 
-	watchLevel     watchLevel
-	roundTimer     mastership.Rounds
-	idleChecks     int           // looks since an operation was last in flight
-	diskWritten    bool          // this copy's disk has written for the queue since the last look
-	clientsWaiting bool          // Clients have sent or awaited something since the master last held its leases.
-	lapsed         time.Duration // since when clients have been waiting for a lease; 0 if they are not
-	since          atomic.Int64  // roundTimer.Since or lapsed, for the host's probes
-	leaving        atomic.Bool   // a proposal to leave a mirror out is in flight
-	promoting      atomic.Bool   // the last result of isPromoting, for Host.Awaited
+	watchLevel     watchLevel        // whether the host watches this copy, and whether clients use it
+	roundTimer     mastership.Rounds // times operations on their way round the ring
+	idleChecks     int               // looks since an operation was last in flight
+	diskWritten    bool              // this copy's disk has written for the queue since the last look
+	clientsWaiting bool              // Clients have sent or awaited something since the master last held its leases.
+	lapsed         time.Duration     // since when clients have been waiting for a lease; 0 if they are not
+	since          atomic.Int64      // roundTimer.Since or lapsed, for the host's probes
+	leaving        atomic.Bool       // a proposal to leave a mirror out is in flight
+	promoting      atomic.Bool       // the last result of isPromoting, for Host.Awaited
 }
 
 // idleChecksBeforeUnwatch is the number of looks at an idle ring after which its master is no longer watched. One is not enough, because a ring in use
@@ -76,11 +76,12 @@ func (s *stall) endBatch() {
 		p = mastership.Progress{}
 	}
 	if s.roundTimer.Moved(p) {
-		s.roundTimer.Note(s.c.host.age(), p)
+		s.roundTimer.Note(s.c.host.age(), p) // age is the host's clock, and is never 0
 	}
 	// Clients that have waited for the ring go on waiting if a lease has run out meanwhile.
 	waited := s.watchLevel == watchedUsed && s.since.Load() != 0
-	// All nodes send a message to a new master, so a call alone does not prove that clients are waiting.
+	// All nodes send a message to a new master, so a message alone does not prove that clients are waiting. The master must also be
+	// serving, and have lacked a lease in the last batch.
 	s.clientsWaiting = (s.clientsWaiting || waited) && ok && s.c.lackedLease && s.c.process.Serving()
 	if !s.clientsWaiting {
 		s.lapsed = 0
@@ -192,6 +193,8 @@ func (s *stall) checkPace() error {
 			return s.leaveOut(m, mastership.CauseLossy)
 		}
 	}
+	// held says that the ring was busy for at least half of the time since the last look, and lasting that this was so at enough looks in a
+	// row to blame a node.
 	load, held, lasting := s.roundTimer.Look(c.host.age(), s.diskWritten)
 	s.diskWritten = false
 	if !held || s.watchLevel != watchedUsed || !c.host.mayDropSlowMirrors() {
@@ -286,7 +289,8 @@ func (s *stall) judge(members []state.Member, reports []mastership.Report) error
 	return nil
 }
 
-// drop takes a mirror out of the view and keeps it out for a while.
+// drop takes a mirror that has stopped the ring out of the view, and keeps it out for a while. Unlike leaveOut, drop does not require that
+// the queue can spare the mirror.
 func (s *stall) drop(m state.Member) {
 	c := s.c
 	c.host.suspects.add(m.Node)

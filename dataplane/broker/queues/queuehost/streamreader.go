@@ -36,8 +36,8 @@ type StreamReader struct {
 	awaitCopies bool // see stream.AwaitCopies
 	position    uint64
 	start       *startRequest // not nil until position is known
-	view        logView
-	room        streamRoom
+	view        logView       // the part of the local copy that may be read without its actor
+	room        streamRoom    // the memory that is reserved for the batches
 }
 
 // ReadStream returns a reader that is positioned where the consumer starts.
@@ -109,7 +109,7 @@ func (r *StreamReader) read(ctx context.Context, wanted int, wait bool) ([]strea
 			if len(b.Records) > 0 {
 				return b.Records, nil
 			}
-		case err == nil && b.Needs > 0:
+		case err == nil && b.Needs > 0: // a large body is next: reserve its memory, and read again at once
 		case !wait:
 			return nil, nil
 		case changed != nil:

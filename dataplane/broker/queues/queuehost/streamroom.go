@@ -25,6 +25,8 @@ type streamRoom struct {
 // is too large for that.
 func (s *streamRoom) take(ctx context.Context, wanted int) (stream.Limit, error) {
 	s.releaseRoom()
+	// There are three cases. A whole batch is read ahead if the pools have room. Otherwise the reader uses its allowance, which needs no
+	// room in a pool. If the last batch stopped at a body that did not fit (needs), the reader waits for room for that message alone.
 	if !memory.IsLarge(s.needs) && !s.pools.Small.Full() && s.pools.Streams.TryTake(stream.BatchBytes) {
 		s.ahead = stream.BatchBytes
 		return stream.Limit{Messages: stream.BatchMessages, Bytes: stream.BatchBytes, Body: memory.LargestSmall}, nil

@@ -76,7 +76,7 @@ func (c *queueCopy) openLogView(ctx context.Context, from uint64, awaitCopies bo
 		if next, held := v.cursor.Next(from); held && next < v.safe {
 			v.from = next
 		} else {
-			v.safe = min(v.safe, from)
+			v.safe = min(v.safe, from) // nothing can be read yet, so the view is empty
 		}
 		// This check comes last, because another reader may meet damage at any time and leave a gap.
 		if !c.replica.Complete() || !c.readerMaySkip(from, v.from, awaitCopies) {

@@ -31,7 +31,8 @@ type suspects struct {
 
 // suspect holds the measurements of one such node.
 type suspect struct {
-	capacity  mastership.Capacity
+	capacity mastership.Capacity
+	// measured and since are readings of Host.age, the time since the host was made.
 	measured  time.Duration // when the links were last measured; 0 if not since the node became a suspect
 	measuring bool
 	refused   bool // the refusal of its mirrors has been logged
@@ -58,7 +59,8 @@ func (s *suspects) forget(node string) {
 	delete(s.byNode, node)
 }
 
-// isSpareAndLossy reports whether a node's links lose packets and the queue can spare its mirror.
+// isSpareAndLossy reports whether a node's links lose packets (Config.Limping) and the queue can spare its mirror, which means that it has
+// enough synchronised copies without that mirror.
 func (s *suspects) isSpareAndLossy(q *state.Queue, node string) bool {
 	limping := s.host.cfg.Limping
 	return limping != nil && q.CanSpare(node) && limping(node)

@@ -58,6 +58,7 @@ func (s *syncing) tick() error {
 	if s.c.replica == nil {
 		return nil // step starts the timer again
 	}
+	// A mirror whose link is still sending earlier data must not be timed out for its silence.
 	for node := range s.c.transfers.full {
 		s.c.replica.SyncSending(node.Name, node.Incarnation)
 	}
@@ -71,7 +72,7 @@ func (s *syncing) watchProgress() {
 		now = s.c.replica.SyncState()
 	}
 	switch {
-	case now.Node == "":
+	case now.Node == "": // no mirror is to be synchronised
 		s.since = time.Time{}
 	case s.since.IsZero() || now.Steps != s.steps:
 		s.since = time.Now()

@@ -49,12 +49,13 @@ func (ts *transfers) Buffer() []byte { return ts.c.host.scheduler.Buffer() }
 // Recycle implements mirror.Gate.
 func (ts *transfers) Recycle(b []byte) { ts.c.host.scheduler.Recycle(b) }
 
-// Admit implements mirror.Gate. If the transfer has to wait, the copy is woken when the reason may be gone.
+// Admit implements mirror.Gate: it decides whether a transfer may send its next batch. If the transfer has to wait, the copy is woken when
+// the reason may be gone.
 func (ts *transfers) Admit(of mirror.Transfer, batchBytes int) mirror.Verdict {
 	c, t := ts.c, ts.find(of)
 	t.waitsFor, t.queued = "", false
 	if ts.exceedsQueueLimit(t) {
-		if !of.Unanswered { // Leave the place to other queues meanwhile, or this queue's limit would slow them all.
+		if !of.Unanswered { // No batch is in flight. Leave the place to other queues, or this queue's limit would slow them all.
 			c.host.scheduler.Leave(&t.job)
 		}
 		t.waitsFor = "the limit mirroring_sync_max_throughput"
@@ -71,6 +72,7 @@ func (ts *transfers) Admit(of mirror.Transfer, batchBytes int) mirror.Verdict {
 		t.waitsFor = "room on the link to " + t.mirror.Node
 	case ts.waitsForNodeLimit(t, batchBytes):
 		t.waitsFor = "the limit of set_sync_throughput"
+	// Only a single large message makes a batch exceed BatchBytes. Such a batch needs memory from the pool for synchronisations.
 	case batchBytes > c.host.cfg.MirrorLimits.BatchBytes && !c.permits.reserve(forSync, int64(batchBytes)):
 		t.waitsFor = "memory that other large messages occupy"
 	default:
@@ -118,6 +120,7 @@ func (ts *transfers) exceedsQueueLimit(t *transfer) bool {
 		return false
 	}
 	now, limit := time.Now(), ts.c.host.cfg.SyncMaxThroughput
+	// Booking 0 bytes yields the time at which the bytes already sent are within the limit.
 	return ts.wakeAfterWait(t, pace.Wait(now, limit, pace.Book(now, limit, 0)))
 }
 
@@ -131,6 +134,7 @@ func (ts *transfers) waitsForNodeLimit(t *transfer, batchBytes int) bool {
 	return ts.wakeAfterWait(t, node.Wait(limit, t.turn))
 }
 
+// nodeLimit returns the throughput that set_sync_throughput allows the whole node, or 0 for no limit.
 func (ts *transfers) nodeLimit() uint64 {
 	if limit := ts.c.host.cfg.SyncThroughput; limit != nil {
 		return limit()
@@ -185,7 +189,7 @@ func (ts *transfers) reconcile() {
 	ts.all = slices.DeleteFunc(ts.all, func(t *transfer) bool {
 		i := slices.IndexFunc(current, t.is)
 		if i < 0 {
-			ts.charge(t, t.sent)
+			ts.charge(t, t.sent) // cancels the booking of a batch that was never sent
 			c.host.scheduler.Leave(&t.job)
 			return true
 		}

@@ -25,7 +25,7 @@ const (
 type watch struct {
 	mu     sync.Mutex
 	used   map[*queueCopy]struct{} // the masters that clients have used within the last second
-	unused map[*queueCopy]struct{}
+	unused map[*queueCopy]struct{} // the other watched masters
 	added  chan struct{}
 }
 
@@ -138,9 +138,9 @@ func (h *Host) watchWhileWaiting() {
 		if empty {
 			return
 		}
-		h.probes.tick(now, now-last-mastership.ProbeInterval, used)
+		h.probes.tick(now, now-last-mastership.ProbeInterval, used) // the second argument is how late this tick is
 		last = now
-		if now-lastCheckAt < watchInterval-mastership.ProbeInterval/2 {
+		if now-lastCheckAt < watchInterval-mastership.ProbeInterval/2 { // half a tick's tolerance
 			continue
 		}
 		lastCheckAt = now
@@ -149,6 +149,7 @@ func (h *Host) watchWhileWaiting() {
 			lookedAtCrowd = now
 		}
 		keep := h.keepsMirrors() // Evaluated now, because a copy that is waiting for the disk runs its check later.
+		// The first argument of look allows it to drop slow mirrors. Without that, look only reports a master that does not act.
 		for _, c := range unused {
 			c.do(func() error { return c.stall.look(!crowded, keep) })
 		}

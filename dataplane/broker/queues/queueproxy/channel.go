@@ -41,7 +41,7 @@ type Channel struct {
 	clockReading    time.Duration
 	timedSinceFlush int // publishes that were timed since the last Flush
 
-	noPenalty atomic.Bool
+	noPenalty atomic.Bool // see RequeueWithoutPenalty
 
 	mu        sync.Mutex
 	queueUses map[*Proxy]*queueUse // an entry stays until its queue is deleted
@@ -57,7 +57,7 @@ type Channel struct {
 
 // queueUse is a channel's record of a queue that it has used.
 type queueUse struct {
-	published numbering
+	published numbering // maps the proxy's publish numbers to the channel's sequence numbers
 	repeated  numbering // numbering of the publishes that are repeated under Channel.repeatKey
 	consumed  bool      // the channel has consumed from the queue, or used a get
 }
@@ -111,6 +111,8 @@ func (t *Table) NewInternalChannel(to Receiver) *Channel {
 // nil, some target has no room yet. The channel then holds this and later messages for that target. The caller should wait until wait is
 // closed, because nothing else limits the held messages.
 func (c *Channel) Publish(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
+	// A vote gathers the answers of several queues into one confirm. For the repeat of a partly refused message, openVote returns only the
+	// queues that lack the message.
 	if seq != 0 && (len(targets) > 1 || c.resends != nil) {
 		targets = c.openVote(targets, seq, m)
 		if len(targets) == 0 {

@@ -47,6 +47,8 @@ func (c *Channel) publishTo(p *Proxy, h *heldPublish) {
 func (c *Channel) offerToCore(p *Proxy, h *heldPublish) bool {
 	p.registerChannel(c)
 	key := c.key
+	// A retry of a refused publish goes under another identity, so that a queue with reject-publish-dlx does not make a dead letter of each
+	// attempt.
 	if h.repeat && !p.deleted {
 		key = c.repeatKey()
 		p.channels[key] = c

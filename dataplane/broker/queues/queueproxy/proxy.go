@@ -137,7 +137,7 @@ func (p *Proxy) call(ctx context.Context, c *Channel, start func(core *origin.At
 		p.processOutputs()
 		return nil, fmt.Errorf("call to the queue's master: %w", cause)
 	}
-	r := <-reply
+	r := <-reply // the reply has arrived meanwhile
 	return r, r.Code.Err()
 }
 
@@ -146,13 +146,14 @@ func (p *Proxy) call(ctx context.Context, c *Channel, start func(core *origin.At
 func (p *Proxy) closeChannel(c *Channel) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c.release(p, len(c.heldFor(p)))
-	c.reclaimWithheld(p, "")
+	c.release(p, len(c.heldFor(p))) // gives up all publishes that c holds for this queue
+	c.reclaimWithheld(p, "")        // "" means the withheld deliveries of all consumers
 	if c.noPenalty.Load() {
 		p.core.RequeueWithoutPenalty(c.key)
 	}
 	p.core.CloseChannel(c.key)
 	delete(p.channels, c.key)
+	// A channel that retries refused publishes sends the retries under a second identity, repeatKey, which has to be closed too.
 	if c.retries != nil {
 		p.core.CloseChannel(c.repeatKey())
 		delete(p.channels, c.repeatKey())
@@ -178,7 +179,7 @@ func (p *Proxy) output(o *origin.Output) {
 	switch o.Kind {
 	case origin.Send:
 		p.core.Room(o.To, p.table.cfg.Node.Send(o.To, p.id, o.Message))
-	case origin.Lettered:
+	case origin.Lettered: // the queue has answered a dead letter
 		p.table.cfg.Node.LetterAnswered(p.id, o.Letter, o.Code)
 	case origin.Replied:
 		if reply, ok := p.replies[o.Reply.Call]; ok {

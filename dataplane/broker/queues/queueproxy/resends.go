@@ -43,8 +43,8 @@ func (r *resends) note(v *vote) {
 	}
 }
 
-// openVote begins to gather the answers for the publish seq, and returns the targets to which it must go. For the
-// repeat of a partly refused message, those are only the queues that lack it.
+// openVote begins a vote, which gathers the answers of all queues to the publish seq, and returns the targets to which the publish must go.
+// For the repeat of a partly refused message, those are only the queues that lack it.
 func (c *Channel) openVote(targets []*Proxy, seq uint64, m message.Message) []*Proxy {
 	c.mu.Lock()
 	defer c.mu.Unlock()

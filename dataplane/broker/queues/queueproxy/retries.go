@@ -77,7 +77,7 @@ func (c *Channel) addRetry(p *Proxy, h heldPublish) {
 // queueBehindRetries puts a new publish behind those that wait for another attempt at its queue, and reports whether there are any. It is
 // called under the proxy's lock.
 func (c *Channel) queueBehindRetries(p *Proxy, h *heldPublish) bool {
-	if c.retries == nil || h.seq == 0 {
+	if c.retries == nil || h.seq == 0 { // a seq of 0: the publish gets no confirm, so it is never retried
 		return false
 	}
 	c.mu.Lock()

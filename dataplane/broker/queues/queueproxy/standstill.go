@@ -54,6 +54,7 @@ func (p *Proxy) awaitedSince(since time.Duration) (node string, awaited bool) {
 func (c *Channel) awaitsConfirm(p *Proxy, since time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// open holds the publishes that the queue has not answered, oldest first. seq is 0 for a publish that wants no confirm.
 	open := &c.queueUses[p].published.seqs
 	return open.Len() > 0 && open.At(0).seq != 0 && open.At(0).arrivedAt <= since
 }

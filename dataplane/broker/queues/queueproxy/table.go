@@ -62,7 +62,7 @@ type Table struct {
 	began               time.Time
 	sessions            atomic.Uint64 // numbers sessions across proxies, so that a queue's later proxy gets higher numbers
 	lastInternalChannel atomic.Uint64 // numbers the channels that belong to no client
-	short               func() bool   // origin.Config.Short
+	short               func() bool   // reports whether the memory for small deliveries is used up
 
 	mu      sync.RWMutex
 	proxies map[backingqueue.ID]*Proxy
@@ -225,6 +225,7 @@ func (t *Table) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64
 func (t *Table) Receive(from protocol.NodeID, id backingqueue.ID, m protocol.Message) {
 	p := t.find(id)
 	if p == nil {
+		// A Pause or a Resume needs a receipt even if there is no proxy.
 		if receipt := protocol.ReceiptFor(m); receipt != nil { // this node's clients hold nothing of the queue
 			t.cfg.Node.Send(from, id, receipt)
 			return
@@ -274,7 +275,8 @@ func (t *Table) keepEarlyReady(id backingqueue.ID, r pendingReady) (early bool) 
 }
 
 // PublishLetter publishes a dead letter to a queue, and again to each new master of it, until CloseLetter or ForgetLetter.
-// Node.LetterAnswered follows once, perhaps before this returns.
+// Node.LetterAnswered follows once, perhaps before this returns. again says that an earlier master of the letter's source may have sent the
+// letter, and kept that the source keeps the letter if the target refuses it.
 func (t *Table) PublishLetter(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again, kept bool) {
 	t.Proxy(target).do(func(core *origin.Attachment) { core.PublishLetter(letter, m, again, kept) })
 }

@@ -9,6 +9,9 @@ import (
 	"warren/dataplane/base/info/vitals"
 )
 
+// This file measures how long publishers wait for confirms, for each queue and for the whole node. Times are durations since the creation
+// of the Table of proxies (Table.began).
+
 const (
 	// sharedStamps is how many publishes in one burst share one reading of the clock.
 	sharedStamps = 32
@@ -26,8 +29,9 @@ type confirmTimes struct {
 	persistentUntil, last time.Duration
 }
 
-// arrivalTime returns when a publish has come, counted from the table's beginning, or 0 if nobody waits for its confirm. Up
-// to sharedStamps publishes between two flushes share one reading of the clock.
+// arrivalTime returns when a publish has come, counted from the table's beginning. It returns 0 if seq, the number of the publish's
+// confirm, is 0, which means that nobody waits for a confirm. Up to sharedStamps publishes between two flushes share one reading of the
+// clock.
 func (c *Channel) arrivalTime(seq uint64) time.Duration {
 	if seq == 0 {
 		return 0
@@ -60,8 +64,8 @@ type confirmTimer struct {
 	taken, complete int
 }
 
-// add counts a publish that the queue has taken, and that arrived at came. complete says that the publish is confirmed
-// with this answer.
+// add counts a publish that the queue has taken, and that arrived at arrivedAt. complete says that the publish is confirmed with this
+// answer.
 func (t *confirmTimer) add(arrivedAt time.Duration, complete bool) {
 	if arrivedAt != t.arrivedAt {
 		t.flush()

@@ -17,7 +17,7 @@ type turns struct {
 	newest  origin.Turn
 	// inLine is set while the proxy waits in the pool's line.
 	inLine bool
-	// granted is the bytes that the pool has granted, while resume lets the core use them.
+	// granted is the bytes that the pool has granted, while resume lets the proxy's core (its origin.Attachment) use them.
 	granted int64
 }
 
@@ -35,6 +35,8 @@ func (k *turns) Take(size int64) origin.Turn {
 	pool := t.cfg.Pools.FanOut
 	switch {
 	case k.granted > 0:
+		// The grant may have been for a message of another size, so the pool is charged the real size without waiting, and gets the grant
+		// back.
 		pool.Add(size)
 		pool.Give(k.granted)
 		k.granted = 0

@@ -8,6 +8,10 @@ import (
 	"warren/dataplane/origin"
 )
 
+// This file turns the answers of queues into confirms for a channel's publisher. A publish that went to several queues has a vote, which
+// collects their answers. A repeat is a publish that the channel sends again after a queue has refused it. Repeats are numbered apart from
+// the channel's other publishes.
+
 // numbering translates the numbers that a queue's proxy gives a channel's publishes into the channel's sequence
 // numbers. seqs[i] is for the publish base+i. Its seq is 0 if nobody waits for the confirm. It is wasAnswered if the
 // answer has come before that of an earlier publish, as a refusal can.
@@ -69,7 +73,7 @@ func (c *Channel) notePublished(p *Proxy, h *heldPublish) {
 // answered now, and times the confirms. It is called under the proxy's lock.
 func (c *Channel) answered(p *Proxy, o *origin.Output, a answer) {
 	c.mu.Lock()
-	repeats := o.Channel != c.key
+	repeats := o.Channel != c.key // repeats are published under another key than the channel's
 	q := c.queueUses[p].numbering(repeats)
 	var taken, refused []uint64
 	timer := confirmTimer{proxy: p}
@@ -118,6 +122,7 @@ func (c *Channel) count(p *Proxy, seq uint64, a answer) (complete, all bool) {
 	ok := a == answerTaken || (a == answerDeleted && c.confirmsDeleted())
 
 	v := c.votes[seq]
+	// With the last answer, the publish needs no deadline for retries any more.
 	if c.retries != nil && (v == nil || v.missing == 1) {
 		delete(c.retries.deadlines, seq)
 	}

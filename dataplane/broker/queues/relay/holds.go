@@ -21,8 +21,8 @@ type holds struct {
 	holderCount  atomic.Int64 // the length of by, readable without the lock
 
 	mu             sync.Mutex
-	holdsRequested map[link.PeerID]memory.Shortage
-	by             map[string]*holder // the holds that other nodes have asked for, by node
+	holdsRequested map[link.PeerID]memory.Shortage // the holds that this node has asked of others
+	by             map[string]*holder              // the holds that other nodes have asked for, by node
 }
 
 // holder is a node that has asked for deliveries to be held back, with the queues that wait for it in order of arrival.
@@ -37,6 +37,7 @@ type holder struct {
 func (h *holds) holdIfFull(from link.PeerID, l *Local) {
 	for i, pool := range [...]*memory.Pool{l.Pools.Small, l.Pools.Large, l.Pools.Brake.Pool} { // in the order of the bits of memory.Shortage
 		if which := memory.NoSmall << i; pool.Full() && h.requestHold(from, which, true) {
+			// A request for 0 bytes only waits for its turn in the pool, and then lifts the hold.
 			pool.Enqueue(0, "queues on "+from.Node, func() { h.requestHold(from, which, false) })
 		}
 	}
@@ -46,7 +47,7 @@ func (h *holds) holdIfFull(from link.PeerID, l *Local) {
 func (h *holds) requestHold(to link.PeerID, which memory.Shortage, held bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.holdsRequested[to]&which != 0 == held {
+	if h.holdsRequested[to]&which != 0 == held { // the shortage is already set or cleared as asked
 		return false
 	}
 	now := h.holdsRequested[to] ^ which
@@ -62,7 +63,7 @@ func (h *holds) requestHold(to link.PeerID, which memory.Shortage, held bool) bo
 func (h *holds) take(node string, now memory.Shortage) {
 	h.mu.Lock()
 	before := h.by[node]
-	if before != nil && before.hold&^now == 0 {
+	if before != nil && before.hold&^now == 0 { // no shortage has ended
 		before.hold = now
 		h.mu.Unlock()
 		return
@@ -80,6 +81,7 @@ func (h *holds) take(node string, now memory.Shortage) {
 	}
 }
 
+// linkDown forgets the holds in both directions when the link to a node has ended, and wakes the queues that waited for that node.
 func (h *holds) linkDown(p link.PeerID) {
 	h.mu.Lock()
 	delete(h.holdsRequested, p)

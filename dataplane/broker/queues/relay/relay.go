@@ -66,7 +66,7 @@ type Local struct {
 
 	// Pools are the node's memory pools.
 	Pools memory.Pools
-	// Resume is queuehost.Host.Resume.
+	// Resume wakes a queue whose deliveries may have been held back; see queuehost.Host.Resume.
 	Resume func(backingqueue.ID)
 }
 
@@ -95,8 +95,8 @@ type Relay struct {
 	log          *slog.Logger
 	links        *link.Transport
 	currentLocal func() *Local
-	replies      replies
-	holds        holds
+	replies      replies // sends replies to the clients of other nodes
+	holds        holds   // back-pressure on deliveries between nodes
 }
 
 // New makes a relay, and registers its handlers with the links, which must not have been started yet. currentLocal returns the node's
@@ -118,6 +118,8 @@ func New(log *slog.Logger, links *link.Transport, currentLocal func() *Local) *R
 	links.HandleFrame(FrameToProxy, func(from link.PeerID, body []byte) {
 		r.take(from, body, func(l *Local, node protocol.NodeID, queue backingqueue.ID, m protocol.Message) {
 			l.Proxies.Receive(node, queue, m)
+			// A delivery, or the answer to a basic.get, takes memory on this node. If that memory is used up, the sender is asked to hold
+			// further deliveries back.
 			if reply, ok := m.(*protocol.Reply); ok && reply.Get != nil || m.Kind() == protocol.KindDeliver {
 				r.holds.holdIfFull(from, l)
 			}
@@ -134,7 +136,7 @@ func New(log *slog.Logger, links *link.Transport, currentLocal func() *Local) *R
 }
 
 // send queues a message of the queue protocol on the link to a node, and returns how many more bytes the link takes. The link is flushed at
-// once, except for a lazy confirm.
+// once, except for a lazy confirm, for which no publisher waits.
 func (r *Relay) send(kind link.FrameKind, lane uint8, to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64) {
 	head := binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen64), uint64(queue))
 	info, _ := r.links.Peer(to.Name)
@@ -171,6 +173,7 @@ func (r *Relay) take(from link.PeerID, body []byte, to func(*Local, protocol.Nod
 
 // LinkRoom tells the sender that has filled a flow of a link that the flow has room again; see link.Watcher.
 func (r *Relay) LinkRoom(p link.PeerID, f link.Flow, room int) {
+	// A flow whose number has replyBit carries the replies to one client, and belongs to no queue.
 	if f.Queue >= replyBit {
 		r.replies.room(p, f)
 		return

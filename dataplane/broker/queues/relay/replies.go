@@ -24,14 +24,15 @@ type replyFlow struct {
 // replyBit distinguishes the link's flows of replies from those of queues. Each receiving client has a flow of its own.
 const replyBit = 1 << 63
 
-// send hands a reply to the link. If wait is not nil, its publisher should publish nothing before wait is closed.
+// send hands a reply to the link. ok is false if there is no link to the node. If wait is not nil, the reply's publisher should publish
+// nothing before wait is closed.
 func (r *replies) send(node string, m *message.Message) (ok bool, wait <-chan struct{}) {
 	info, ok := r.links.Peer(node)
 	if !ok {
 		return false, nil
 	}
 	receiver := fnv.New64a()
-	_, _ = receiver.Write([]byte(m.RoutingKey))
+	_, _ = receiver.Write([]byte(m.RoutingKey)) // the routing key identifies the receiving client
 	f := replyFlow{info.ID, link.Flow{Queue: replyBit | receiver.Sum64()}}
 	body := message.Append(make([]byte, 0, message.Size(m)), m)
 	r.mu.Lock() // Held until the flow is recorded as full, so that a call of room cannot be missed.

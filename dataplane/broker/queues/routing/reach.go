@@ -23,7 +23,7 @@ func Reach(s *state.State, to loss.Address) map[string]bool {
 		args, _ := declare.Arguments(x.Arguments) // arguments that cannot be read have no effect
 		alternate, _ := withPolicy(args, x.Effective)["alternate-exchange"].(string)
 		loaded[x.Name], pending = true, append(pending, alternate)
-		if x.Type == exchange.History {
+		if x.Type == exchange.History { // an x-recent-history exchange also keeps messages in a queue of its own
 			t.bind(&state.Binding{Vhost: x.Vhost, Source: x.Name, Kind: state.KindQueue, Destination: state.HistoryQueue(x.Name)})
 		}
 		for _, b := range s.BindingsFrom(x.Vhost, x.Name) {

@@ -31,7 +31,7 @@ type Table struct {
 	mu     sync.RWMutex
 	vhosts map[string]*vhost
 
-	listeners    atomic.Pointer[listeners]
+	listeners    atomic.Pointer[listeners] // the virtual hosts in which a traced message or an event could reach a queue
 	ownQueueGone chan struct{}
 }
 
@@ -40,7 +40,7 @@ type vhost struct {
 	table     *exchange.Table
 	exchanges map[string]Exchange
 	queues    map[string]*state.Queue
-	taps
+	taps      // whether tracing is on, and how many bindings the trace and event exchanges have
 
 	times          map[string]queueTimes // for the queues that were declared or bound since the table was loaded
 	exchangesBound clock.Even
@@ -106,6 +106,7 @@ func (t *Table) Apply(c state.Change) {
 			delete(queues, c.OldQueue.Name)
 			delete(t.vhost(c.OldQueue.Vhost).times, c.OldQueue.Name)
 		}
+		// HoldsFor names the exchange whose own queue this was. If that exchange still exists, it has lost its queue.
 		if name, own := c.OldQueue.HoldsFor(); own && t.vhost(c.OldQueue.Vhost).exchanges[name] != (Exchange{}) {
 			t.signalOwnQueueGone()
 		}
@@ -193,6 +194,7 @@ func (t *Table) binding(b *state.Binding) (exchange.Binding, bool) {
 	}
 	return exchange.Binding{
 		Source: b.Source, Destination: b.Destination, ToExchange: b.Kind == state.KindExchange, Key: b.RoutingKey, Args: args,
+		// As MQTT demands, a session's subscription that begins with a wildcard does not match the reserved topics.
 		SkipsReserved: b.Kind == state.KindQueue && state.IsSessionQueue(b.Destination) && exchange.BeginsWithWildcard(b.RoutingKey),
 	}, !b.IsMark(args)
 }

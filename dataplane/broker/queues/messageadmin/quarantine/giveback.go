@@ -60,8 +60,9 @@ func (s *Salvager) Run(ctx context.Context) {
 // expires reports whether a set may be deleted after seven days. A set is never deleted if it may hold confirmed messages that an existing
 // queue lacks.
 func (s *Salvager) expires(set *store.AsideSet) bool {
-	s.name(set)
+	s.name(set) // fills in the queue's name if the set lacks it
 	_, exists := s.queueThatMayLack(set)
+	// With either of these reasons, the queue lacks nothing: the messages were never confirmed, or the queue has lost none.
 	return !exists || set.Why == mirror.WhyUnconfirmed || set.Why == mirror.WhyIncomparable
 }
 
@@ -117,6 +118,7 @@ func (s *Salvager) giveBack(ctx context.Context, set *store.AsideSet) error {
 			return err
 		}
 	}
+	// GivesBack says that the feature flag is enabled. Of a damaged set, the readable messages have been given back already.
 	if !up.GivesBack || !s.GoesBack(set) || s.damaged[set.Name] {
 		return nil
 	}
@@ -184,12 +186,12 @@ func (p *publisher) prepareGiveBack(e *backingqueue.Entry) (m message.Message, q
 
 // noteGivenBack records in the metadata which messages of an owed set the queue has confirmed.
 func (p *publisher) noteGivenBack(ctx context.Context, confirmed []pending) error {
-	if p.to.owedTo == 0 {
+	if p.to.owedTo == 0 { // an operator salvages the set
 		return nil
 	}
 	note := &state.GiveBack{Queue: uint64(p.to.owedTo), Giver: state.Place{Node: p.cfg.Self, Incarnation: p.up.Number}}
 	for _, one := range confirmed {
-		if epoch := p.aside.Set.Owed.EpochOf(one.position); one.seq != 0 && epoch != 0 {
+		if epoch := p.aside.Set.Owed.EpochOf(one.position); one.seq != 0 && epoch != 0 { // seq is 0 for a skipped message
 			note.Spans = state.JoinSpans(note.Spans, state.Span{Epoch: epoch, First: one.position, Last: one.position})
 		}
 	}

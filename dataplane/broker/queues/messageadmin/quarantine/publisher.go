@@ -22,12 +22,14 @@ import (
 )
 
 // publisher publishes one set of quarantined messages as a client's channel would, and marks in the set which messages are confirmed.
+// Either the node gives the set back to the queue that it is owed to (Request.owedTo is not 0), or an operator salvages it to a queue or an
+// exchange.
 type publisher struct {
 	cfg     *Config
 	up      Incarnation
 	aside   *store.Aside
 	to      Request
-	target  string
+	target  string // names the destination in errors
 	out     *queueproxy.Publisher
 	scratch exchange.Scratch
 
@@ -38,8 +40,8 @@ type publisher struct {
 
 // remainingRoom is the room of a queue as last measured, less what was published since.
 type remainingRoom struct {
-	room *selection.Room
-	selection.Patience
+	room               *selection.Room
+	selection.Patience // decides how long to wait for consumers to make room
 }
 
 // pending is a message that is not yet marked as published in the set. seq is the number of its publish, or 0 if the message was skipped.
@@ -49,7 +51,8 @@ type pending struct{ seq, position uint64 }
 func newPublisher(cfg *Config, up Incarnation, aside *store.Aside, to Request, target string) *publisher {
 	open := up.Proxies.NewGiveBackChannel
 	if to.owedTo == 0 {
-		// An exchange may route to a history queue, which is meant to drop its oldest messages.
+		// With spare, a full queue refuses the messages instead of dropping its oldest. That is not asked of an exchange, which may route
+		// to a history queue that is meant to drop its oldest messages.
 		spare := !to.AllowOverflow && to.Exchange == ""
 		open = func(answers queueproxy.Receiver) *queueproxy.Channel {
 			return up.Proxies.NewOperatorChannel(answers, spare)
@@ -173,6 +176,8 @@ func (e *fullError) Error() string {
 // fit: a master would refuse that one but might accept later ones, which the next call would publish again.
 func (p *publisher) takeRoom(ctx context.Context, q *state.Queue, size int64) error {
 	a, measured := p.rooms[q.ID]
+	// The room is measured again only if the last measurement leaves none for this message. The publishes in flight are awaited first, so
+	// that the new measurement includes them.
 	if p.cfg.Room == nil || state.IsHoldingQueue(q.Name) || measured && a.Pause(a.room, size, time.Now()) == 0 && a.room.Take(size) {
 		return nil
 	}
@@ -188,6 +193,8 @@ func (p *publisher) takeRoom(ctx context.Context, q *state.Queue, size int64) er
 		if err != nil {
 			return err
 		}
+		// A nil room sets no limit. AllowOverflow lifts the limit only for a queue that drops its oldest messages, and not for one that
+		// refuses new ones.
 		if room != nil && p.to.AllowOverflow && !room.Refuses {
 			room = nil
 		}

@@ -165,6 +165,8 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 			"at most the %d after them may be duplicated): %w", r.Set, out.Target, aside.Set.Published, aside.Set.Messages, batchCount, err)
 	}
 	log.Info("salvage complete", "kept", r.Keep || out.Damage != "")
+	// A damaged set is not removed here, because some of its messages were not published. If such a set was given back automatically, its
+	// messages still stop counting as in doubt.
 	if r.Keep || (out.Damage != "" && r.owedTo == 0) {
 		return out, nil
 	}
@@ -211,6 +213,7 @@ func (r *Request) chooseStart(aside *store.Aside, target string) {
 	if r.Restart || set.Target != "" && set.Target != target {
 		aside.Restart()
 	}
+	// The target is remembered only for a set that will be kept.
 	set.Target = ""
 	if r.Keep || len(aside.Damage) > 0 {
 		set.Target = target

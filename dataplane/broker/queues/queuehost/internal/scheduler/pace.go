@@ -6,8 +6,8 @@ import "time"
 // limit. A sender books its bytes, and may send them once enough time has passed for all earlier bookings. Idle time earns no credit. A
 // Pace has no clock and no lock.
 type Pace struct {
-	booked, elapsedBytes float64
-	at                   time.Time // When paid, the booked bytes whose time has passed, was last updated.
+	booked, elapsedBytes float64   // all bytes booked, and those whose time has passed
+	at                   time.Time // when elapsedBytes was last updated
 }
 
 // Turn is the sum of the bookings that come before a sender's.

@@ -92,14 +92,14 @@ func (s *Scheduler) start(l *line, asking *Job) {
 	}
 }
 
-// Book is Pace.Book for all transfers of the node together.
+// Book is Pace.Book for all transfers of the node together. It counts bytes against the limit of throughput, and returns their turn.
 func (s *Scheduler) Book(throughput uint64, bytes int64) Turn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.pace.Book(time.Now(), throughput, bytes)
 }
 
-// Wait is Pace.Wait for all transfers of the node together.
+// Wait is Pace.Wait for all transfers of the node together. It returns how long to wait for a turn from Book, or 0 if the turn has come.
 func (s *Scheduler) Wait(throughput uint64, turn Turn) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -156,7 +156,8 @@ func (ch *Channel) QueueDeclare(ctx context.Context, d QueueDeclare) (QueueInfo,
 	return ch.backend.QueueDeclare(ctx, d)
 }
 
-// QueueDelete is ChannelBackend.QueueDelete, but refuses a queue that is being moved.
+// QueueDelete is ChannelBackend.QueueDelete, but refuses a queue whose messages an adoption (the take-over of a RabbitMQ cluster) is
+// moving. The connection's Ticket knows these queues.
 func (ch *Channel) QueueDelete(ctx context.Context, d QueueDelete) (uint32, error) {
 	d.Name = CleanName(d.Name)
 	if ch.client.Ticket.Withholds(d.Name) {
@@ -226,8 +227,8 @@ func (ch *Channel) Settle(o Outcome, tokens []Token) { ch.backend.Settle(o, toke
 // Flush is ChannelBackend.Flush.
 func (ch *Channel) Flush() { ch.backend.Flush() }
 
-// Drained reopens a consumer's window for deliveries that were written. If the connection's output is waiting in the spool on disk, that is
-// postponed until the client has read it.
+// Drained reports that deliveries to a consumer were written, which reopens the consumer's window, the limit on its unwritten deliveries.
+// If the connection's output is waiting in the spool on disk, the report is postponed until the client has read that output.
 func (ch *Channel) Drained(tag string, messages int, bytes int64) {
 	if c := ch.client; c.Socket.Spooled() {
 		c.postponedDrains.add(postponedDrain{ch, tag, messages, bytes}, c.Socket.spoolConn)

@@ -237,7 +237,7 @@ func (c *Client) Open(vhost string, passThrough func() error) *Error {
 	case again && c.Ticket.Adopted:
 		err = Errorf(NotAllowed,
 			"the address of the old cluster of vhost '%s' leads back to Warren: name its own nodes with warren adopt start", vhost)
-	case len(c.Ticket.Elsewhere) == 0:
+	case len(c.Ticket.Elsewhere) == 0: // no other cluster serves the virtual host
 		c.Session, err = c.door.backend.Open(c.Context, c.Info)
 	case passThrough == nil:
 		err = Errorf(NotAllowed, "vhost '%s' is served by the old cluster until warren adopt switch, and only AMQP 0-9-1 is "+
@@ -373,6 +373,7 @@ func (c *Client) failIfBlockedAndGone() {
 // alarm returns the alarm that blocks this client, or nil. An alarm of the node comes first, unless it exempts local shovels and similar
 // jobs. The quota of a virtual host never blocks the mover of an adoption, because the consumers that would make room wait for the mover.
 func (c *Client) alarm() *alarm {
+	// A local job is a connection from within this process that keeps refused messages and publishes them again (Resends).
 	if a := c.door.alarm.Load(); a != nil && !(a.exemptsJobs && c.Local != nil && c.Info.Resends()) {
 		return a
 	}

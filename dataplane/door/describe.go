@@ -19,7 +19,7 @@ type Description struct {
 	Channels []info.Channel
 }
 
-// Describe describes all connections that have opened a vhost, in no order.
+// Describe describes all connections that have opened a vhost, in no order, except those from within this process (Client.Local).
 func (d *Door) Describe() []Description {
 	return d.describe(func(c *Client) bool { return c.Local == nil })
 }

@@ -25,6 +25,7 @@ type Device interface {
 	//
 	// A connection of another user is closed only if seize returns nil; otherwise the claim fails. seize may be called from any goroutine.
 	Claim(ctx context.Context, isNew func() bool, seize func() error) (complete bool, err error)
+	// AwaitClaim waits for the nodes that had not answered when Claim returned early.
 	AwaitClaim(ctx context.Context) error
 	// Claimed reports whether all nodes that AwaitClaim would wait for have answered.
 	Claimed() bool
@@ -70,6 +71,7 @@ type DeviceQueues interface {
 	// b.Destination, which need not exist. The caller has checked the permissions. The device fails if the permission to read that queue is
 	// revoked.
 	Listen(ctx context.Context, b Binding) error
+	// Unlisten ends the subscription that Listen has made with this binding key.
 	Unlisten(key string)
 	// Subscribing announces that a subscription with a binding key is being set up, until done is called. AwaitSubscribers waits briefly
 	// for the announced subscriptions on this node that match a routing key.
@@ -121,6 +123,7 @@ type DeviceMemory interface {
 	// SendWill publishes the will after a delay. If the node is shutting down (leaving), the client gets at least as long to reconnect as
 	// after the node's death.
 	SendWill(delay time.Duration, leaving bool)
+	// DropWill deletes the stored will without publishing it.
 	DropWill()
 }
 
@@ -149,6 +152,7 @@ type DeviceSink interface {
 	TakenOver()
 	// CheckSubscriptions ends the connection if one of its bindings was removed. The queue is "" for the bindings of Listen.
 	CheckSubscriptions(removed func(exchange, queue, key string) bool)
+	// Fail ends the connection with an error.
 	Fail(error)
 }
 

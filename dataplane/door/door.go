@@ -161,7 +161,7 @@ func (d *Door) Enter(nc net.Conn, p Protocol, local *User) {
 	d.clients[c.Info.ID] = c
 	d.wg.Go(func() {
 		c.conn.Serve()
-		c.ReturnTicket()
+		c.ReturnTicket() // tells an adoption or a seal that the client can affect no queue any more
 		c.Cancel()
 		c.cleanUp()
 		d.mu.Lock()

@@ -30,7 +30,7 @@ type Postponed struct {
 type postponed struct {
 	Publish Publish
 	TTL     int64
-	Foreign bool
+	Foreign bool // the message names another user as its sender
 	Notes   []string
 }
 

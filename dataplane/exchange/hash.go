@@ -52,7 +52,8 @@ func scrambleBits(x uint64) uint64 {
 // Hashes says whether exchanges of a type send each key to one binding.
 func Hashes(typ string) bool { return typ == ConsistentHash || typ == ModulusHash }
 
-// updateHashWeight recomputes a target's weight from its bindings, and removes the target if the weight is 0.
+// updateHashWeight recomputes a target's weight from its bindings, and removes the target if the weight is 0. In a modulus-hash exchange,
+// which uses the same draw, the weight is the number of the target's bindings.
 func (e *exchangeEntry) updateHashWeight(to target) {
 	weight := 0
 	for _, b := range e.bindings {
@@ -93,6 +94,7 @@ func (e *exchangeEntry) routeHash(s *Scratch, m *Message) bool {
 	for i := range e.shares {
 		x := &e.shares[i]
 		drawn := (float64(scrambleBits(h^x.seed)>>11) + 0.5) / (1 << 53) // between 0 and 1
+		// The time is exponentially distributed with the weight as its rate, so a target's chance to win is proportional to its weight.
 		if t := -math.Log(drawn) / x.weight; t < first || t == first && x.to.name < winner.name {
 			first, winner = t, x.to
 		}

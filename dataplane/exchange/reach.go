@@ -4,6 +4,8 @@ package exchange
 // such a message may reach; a queue's value is true if every such message does. Delays are ignored. Without a key, the default exchange may
 // lead to any queue, and Reach returns none.
 func (t *Table) Reach(exchange, key string, hasKey bool) map[string]bool {
+	// visited records for each exchange whether it was reached for certain. An exchange is visited again only if a certain path is found
+	// after an uncertain one.
 	queues, visited := map[string]bool{}, map[string]bool{}
 	var visit func(to target, certain bool)
 	visit = func(to target, certain bool) {
@@ -11,7 +13,7 @@ func (t *Table) Reach(exchange, key string, hasKey bool) map[string]bool {
 		switch e := t.exchanges[to.name]; {
 		case !to.toExchange:
 			queues[to.name] = queues[to.name] || certain
-		case to.name == "" && hasKey:
+		case to.name == "" && hasKey: // the default exchange routes to the queue named by the key
 			visit(target{name: key}, certain)
 		case e != nil && (!seen || certain && !wasCertain):
 			visited[to.name] = certain
@@ -24,7 +26,7 @@ func (t *Table) Reach(exchange, key string, hasKey bool) map[string]bool {
 			}
 		}
 	}
-	visit(target{exchange, true}, true)
+	visit(target{exchange, true}, true) // an exchange, which every such message reaches
 	return queues
 }
 

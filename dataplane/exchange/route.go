@@ -171,6 +171,8 @@ func (e *exchangeEntry) routeKey(s *Scratch, key string) bool {
 		return to != nil && s.addTargets(to)
 	}
 	found := s.addMatches(&e.topic, key)
+	// The patterns in e.unreserved do not match a reserved key, one that begins with $, because MQTT hides such keys from filters that
+	// begin with a wildcard.
 	if !e.unreserved.root.empty() && !Reserved(key) {
 		found = s.addMatches(&e.unreserved, key) || found
 	}
@@ -192,6 +194,7 @@ func (s *Scratch) addMatches(t *trie, key string) bool {
 
 // routeHeaders adds the targets of the bindings that match the message's headers, and reports whether there are any.
 func (e *exchangeEntry) routeHeaders(s *Scratch, m *Message) bool {
+	// The headers are decoded at most once for each message, and only when an exchange has a binding that needs them.
 	if !s.headersLoaded && m.Headers != nil && len(e.rules) > 0 {
 		s.headers = m.Headers()
 	}

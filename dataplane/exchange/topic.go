@@ -63,8 +63,8 @@ func (n *node) empty() bool { return len(n.children) == 0 && n.targets.len() == 
 type matcher struct {
 	exactNodes []*node // the nodes reached by exactly the words so far
 	next       []*node
-	hashNodes  []*node // the "#" nodes reached so far
-	nested     map[*node]struct{}
+	hashNodes  []*node            // the "#" nodes reached so far
+	nested     map[*node]struct{} // the nested "#" nodes among hashNodes, so that none is added twice
 }
 
 // match leaves the nodes that match the key in m.exactNodes and m.hashNodes.

@@ -14,6 +14,8 @@ func sortedKeys(m map[string]any) []string { return slices.Sorted(maps.Keys(m)) 
 // equal compares two field values as RabbitMQ does. Numbers are compared by value, whatever their types, and strings equal byte strings
 // with the same content. All other values, including the elements of lists and tables, must have the same type and value.
 func equal(a, b any) bool {
+	// aSigned and bSigned are true for negative numbers. A negative number has the same bits as a very large unsigned one, so equal bits
+	// alone are not enough.
 	an, aSigned, aInt := integer(a)
 	bn, bSigned, bInt := integer(b)
 	if aInt && bInt {

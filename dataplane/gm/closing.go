@@ -6,8 +6,9 @@ import (
 )
 
 // startTokens runs at the closer, the oldest member of a view, and sends a token round the ring for each sender that has left and is not
-// closed yet (R8). The token collects the lowest and the highest message number that the members have from that sender. When both are
-// equal, all members agree on the sender's last message, and the closer broadcasts SenderClosed.
+// closed yet (stateClosing, R8). The token collects the lowest and the highest message number that the members have from that sender
+// (sender.recv). When both are equal, all members agree on the sender's last message, and the closer broadcasts SenderClosed. The sender is
+// then kept in stateRemembered until all members are known to have that broadcast.
 func (g *Group) startTokens() {
 	for i := 0; i < len(g.senders); i++ {
 		if s := g.senders[i]; s.state == stateClosing {
@@ -66,7 +67,7 @@ func (g *Group) onTokens(p *parsed) {
 		s.listed = false
 	}
 	for i := range p.items {
-		it := &p.items[i]
+		it := &p.items[i] // a and b are the token's lowest and highest number
 		s := g.findRef(it.ref)
 		if s == nil || s.state == stateMember {
 			continue
@@ -76,7 +77,7 @@ func (g *Group) onTokens(p *parsed) {
 			continue
 		}
 		s.token, s.tokMin, s.tokMax = true, min(it.a, s.recv), max(it.b, s.recv)
-		s.listed = true
+		s.listed = true // marks the tokens of this frame for forwarding
 	}
 	if !closer {
 		g.sendTokens(func(s *sender) bool { return s.listed })
@@ -110,6 +111,8 @@ func (g *Group) deliverClosed(closer *sender, num uint64, payload []byte) {
 	if s == nil || s.state == stateRemembered {
 		return
 	}
+	// Closing a sender that is still in the view, or at another number than this member has, violates the protocol and is counted as a
+	// defect.
 	if s.state == stateMember || s.recv != last {
 		g.defects.CloseAt++
 		if s.state == stateMember {
@@ -121,7 +124,7 @@ func (g *Group) deliverClosed(closer *sender, num uint64, payload []byte) {
 	g.emit(Output{Kind: SenderClosed, Sender: s.id, Number: last})
 	g.dropStable(s)
 	g.forgetClosedBy(s)
-	if g.rule == mutation.ForgetAtOnce || g.succ == nil {
+	if g.rule == mutation.ForgetAtOnce || g.succ == nil { // without a successor, no other member needs the record
 		g.forget(s)
 	}
 }

@@ -6,6 +6,11 @@ import (
 	"warren/dataplane/base/memory/bigcopy"
 )
 
+// This file is the path of messages through one member: broadcasting, receiving, and the log, which keeps each message for the successor
+// (Group.succ, nil if the member is alone) until all members have it. Bulk is the class of messages that the window limits. Credit is the
+// share of the window that such a message uses, and each member returns it to its predecessor. R1, R2 and so on are the numbered rules of
+// the protocol.
+
 // Broadcast sends payload to every member of the group, including this one, and returns the message's number (R1). A sender's numbers grow,
 // but not always by one, because the group's own SenderClosed messages take numbers too. The group keeps payload, so the caller must not
 // change it. Only one member at a time may broadcast Bulk (R10). The errors are ErrWindowFull, ErrExpelled, ErrNotJoined and ErrTooLarge.
@@ -25,7 +30,7 @@ func (g *Group) BroadcastParts(head, tail []byte, c Class) (uint64, error) {
 		return 0, fmt.Errorf("gm: broadcast: unknown class %d", c)
 	case size > g.cfg.MaxMessage:
 		return 0, fmt.Errorf("gm: broadcast %d bytes, limit %d: %w", size, g.cfg.MaxMessage, ErrTooLarge)
-	case g.succ == nil:
+	case g.succ == nil: // a member that is alone needs no window
 	case c == Bulk && g.Full(), c != Bulk && g.cfg.checkReached("ControlWindow", g.controlBytes >= int64(g.cfg.ControlWindow)):
 		g.awaitsWindow = true
 		return 0, ErrWindowFull
@@ -39,6 +44,8 @@ func (g *Group) BroadcastParts(head, tail []byte, c Class) (uint64, error) {
 // WindowOpen follows when there is room.
 func (g *Group) Full() bool {
 	hasSuccessor := !g.expelled && !g.fresh && g.succ != nil
+	// Until the handshake with the successor is done (out.started), the window counts as full. checkReached returns its condition, and
+	// reports the limit by name if it is reached.
 	full := hasSuccessor && (!g.out.started || g.cfg.checkReached("Window", g.bulkInFlight >= int64(g.cfg.Window)))
 	g.awaitsWindow = g.awaitsWindow || full
 	return full
@@ -88,6 +95,7 @@ func (g *Group) accept(s *sender, num uint64, c Class, m message) {
 		if s == g.me {
 			g.count(e, 1)
 		}
+		// The cursor is the first message that has not been sent to the successor; nil if all have been.
 		if g.out.cursor == nil && g.out.started {
 			g.out.cursor = e
 		}
@@ -138,7 +146,7 @@ func (g *Group) checkNumber(from Member, s *sender, num uint64, credit int64, wh
 			g.freeCredit(credit)
 		}
 		return dropped
-	case s.state == stateRemembered:
+	case s.state == stateRemembered: // the sender is closed, and must send nothing more
 		g.defects.AfterClose++
 		if whole {
 			g.freeCredit(credit)

@@ -24,7 +24,7 @@ func (r *reader) node() string {
 // array reads the head of an array of groups of `per` elements and returns the number of groups.
 func (r *reader) array(per int) int {
 	n := r.Array()
-	if n > maxSenders*3 || n%per != 0 {
+	if n > maxSenders*3 || n%per != 0 { // a group has at most three elements
 		r.Fail("array length")
 		return 0
 	}
@@ -33,8 +33,8 @@ func (r *reader) array(per int) int {
 
 // ref names a sender as a frame does: by index in the frame's view, or in full. The name aliases the frame.
 type ref struct {
-	index     int // -1 if the sender is named in full
-	node      string
+	index     int    // -1 if the sender is named in full
+	node      string // Member.Incarnation and Member.JoinIndex
 	inc, join uint64
 }
 
@@ -68,7 +68,9 @@ func (f ref) is(m Member) bool {
 	return f.join == m.JoinIndex && f.inc == m.Incarnation && f.node == m.Node
 }
 
-// item is one element of a list in a frame: a sender and one or two numbers, whose meaning depends on the frame's type.
+// item is one element of a list in a frame: a sender and one or two numbers. In a Progress, a and b are the numbers up to which the
+// sender's messages are received and persisted. a is the stable number in a Stable or Start, and the received number in a Resume. In a
+// Closing, a and b are the minimum and the maximum.
 type item struct {
 	ref  ref
 	a, b uint64
@@ -90,8 +92,8 @@ type parsed struct {
 	flag    bool   // Resume: fresh; Start: again
 	amount  uint64 // Resume: window; Credit: returned
 	items   []item
-	closed  item // Data of classClosed
-	raw     []byte
+	closed  item   // Data of classClosed: the closed sender, with its last number in a
+	raw     []byte // the whole frame
 }
 
 // parse decodes a whole frame into p, and returns why it is malformed, or "". It skips any bytes after the fields of this version, because

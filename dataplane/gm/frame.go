@@ -6,6 +6,7 @@ import "warren/dataplane/base/fastmsgpack"
 
 const wireVersion = 1
 
+// frameType is the second field of every frame. The package documentation lists the fields of each type.
 type frameType uint8
 
 const (
@@ -20,7 +21,8 @@ const (
 	frameBatch    frameType = 9
 )
 
-// classClosed marks SenderClosed among the Data frames; users never see it as a class.
+// classClosed marks SenderClosed, the message that announces the last number of a sender that has left, among the Data frames. Users never
+// see it as a class.
 const classClosed Class = 3
 
 // Limits and sizes of the parts of a frame.
@@ -59,7 +61,7 @@ func refBytes(s *sender) int {
 	if s.index >= 0 {
 		return 0
 	}
-	return 24 + len(s.id.Node)
+	return 24 + len(s.id.Node) // 24 covers the headers and the two numbers of a member
 }
 
 // encodeData encodes a message as a Data frame, which every hop of the view can forward unchanged. alias is the body within that frame.
@@ -78,7 +80,8 @@ func dataHead(view uint64, s *sender, num uint64, c Class, size, room int) []byt
 }
 
 // encodeBatch encodes n consecutive log entries of one sender, beginning with e, as one Batch frame. The frame consists of frame followed
-// by the parts in rest. Large bodies (noCopyBytes) and tails are parts of their own, and are not copied.
+// by the parts in rest. Large bodies (noCopyBytes) and tails, the rest of a payload from Group.BroadcastParts, are parts of their own, and
+// are not copied.
 func encodeBatch(view uint64, e *entry, n int) (frame []byte, rest [][]byte) {
 	size, large := headBytes+refBytes(e.s), 0
 	for x, i := e, 0; i < n; x, i = x.next, i+1 {
@@ -106,7 +109,7 @@ func encodeBatch(view uint64, e *entry, n int) (frame []byte, rest [][]byte) {
 			b = append(b, x.payload...)
 		} else {
 			parts = append(parts, b, x.payload)
-			b = b[len(b):]
+			b = b[len(b):] // the next part continues in the same buffer
 		}
 		if len(x.tail) > 0 {
 			parts = append(parts, b, x.tail)

@@ -9,7 +9,7 @@ import "warren/dataplane/gm/internal/mutation"
 // Take or Outputs after one or more calls, and carries them out in order. It may call any method while it handles an output.
 type Group struct {
 	cfg       Config
-	rule      mutation.Rule
+	rule      mutation.Rule // the rule that the simulator breaks on purpose; see NewMutated
 	view      View
 	ring      []*sender // the members of view; sender.index is the position here
 	senders   []*sender // the members, and senders that have left but are not forgotten, in a fixed order
@@ -17,14 +17,14 @@ type Group struct {
 	me        *sender
 	pred      *sender // nil when alone
 	succ      *sender
-	fresh     bool
+	fresh     bool // this member still waits for its first Start (R9)
 	expelled  bool
 
 	links     []linkID
 	in        inLink
 	out       outLink
 	pastViews []pastView
-	aside     asideFrames
+	aside     asideFrames // frames of views that are not installed yet (R5)
 
 	log          messageLog
 	bulkInFlight int64 // bytes of own Bulk messages in the log
@@ -32,17 +32,17 @@ type Group struct {
 	held         int64 // bytes of credit not yet returned to the predecessor
 
 	outputs         []Output
-	spare           []Output
-	small           int // consecutive calls of Take that used little of a large buffer
+	spare           []Output // the buffer that Ready returned last, which it uses next
+	small           int      // consecutive calls of Take that used little of a large buffer
 	parsedFrame     parsed
 	copied          bool // see Copied
 	scratch         []byte
-	awaitsWindow    bool // a caller found the window full, and waits for WindowOpen
-	progressPending bool // a Progress output is pending
-	reportedRecv    uint64
-	reportedPers    uint64
+	awaitsWindow    bool   // a caller found the window full, and waits for WindowOpen
+	progressPending bool   // a Progress output is pending
+	reportedRecv    uint64 // Received in the user's Progress output
+	reportedPers    uint64 // Persisted in that output
 
-	forwards, repeats, discarded, raised uint64
+	forwards, repeats, discarded, raised uint64 // counters for Stats
 	arrived                              uint64 // bytes of messages, incomplete ones included
 	defects                              Defects
 }
@@ -101,7 +101,7 @@ func (g *Group) Install(v View) {
 	switch {
 	case len(g.ring) == 1:
 		g.closeAllAsOnlyMember()
-	case g.me.index == 0:
+	case g.me.index == 0: // the oldest member closes the senders that have left (R8)
 		g.startTokens()
 	}
 	if g.rule == mutation.KeepWatermarks {
@@ -116,6 +116,7 @@ func (g *Group) Install(v View) {
 func (g *Group) newRing(v View) bool {
 	old := g.ring
 	g.view = View{Version: v.Version, Members: append([]Member(nil), v.Members...)}
+	// Every old member counts as having left (stateClosing), unless the loop below finds it in the new view.
 	for _, s := range old {
 		s.index, s.state = -1, stateClosing
 	}
@@ -227,7 +228,9 @@ func (g *Group) forget(s *sender) {
 	}
 }
 
-// forgetClosedBy forgets the senders that c has closed, once c's SenderClosed for them is stable, or c is closed itself (R8).
+// forgetClosedBy forgets the senders that c has closed, once c's SenderClosed for them is stable, or c is closed itself (R8). A sender that
+// has left is closed when the members have agreed on its last message. It is then remembered until all members are known to have that
+// SenderClosed, whose number is closedAt.
 func (g *Group) forgetClosedBy(c *sender) {
 	for i := 0; i < len(g.senders); {
 		s := g.senders[i]

@@ -7,6 +7,11 @@ import (
 	"warren/dataplane/gm/internal/mutation"
 )
 
+// This file starts and stops a member's two links in the ring. Every member is a sender of numbered messages. For each sender, recv is the
+// last number received here, and stable the last that all members have. The log holds the messages that may still have to be forwarded. A
+// member is fresh until its first Start. A sender that has left the view is closing until the members have agreed on its last message, by
+// passing closing tokens around. g.rule names a rule that a test breaks on purpose (package mutation).
+
 // inLink is the state of the link from the predecessor. A link carries messages only once it is started by a handshake (R7): the receiving
 // member sends a Resume with the message numbers that it has, and the predecessor answers with a Start. Each handshake begins a session of
 // flow-control credit (R10).
@@ -33,7 +38,7 @@ type partial struct {
 type outLink struct {
 	started       bool
 	session       uint64 // of the Resume that was answered
-	window        int64
+	window        int64  // the credit that the Resume granted, in bytes
 	sent          int64  // bytes of Bulk sent in this session
 	credit        int64  // bytes that may still be sent; the last message may take it below zero
 	cursor        *entry // the first message not yet sent
@@ -48,7 +53,7 @@ type outLink struct {
 type mark struct {
 	pos   uint64
 	frame []byte
-	token bool
+	token bool   // the frame carries closing tokens
 	rise  []rise // for a Start with the flag again: the successor's numbers once it has the frame
 }
 
@@ -61,7 +66,7 @@ type rise struct {
 // resume is the content of a Resume frame.
 type resume struct {
 	session uint64
-	fresh   bool
+	fresh   bool // the successor is new, and has no baselines yet
 	window  int64
 	has     []Baseline // resolved to senders only when answered, as a new member learns of them from its own Start
 }
@@ -181,7 +186,7 @@ func (g *Group) sendResume() {
 		return
 	}
 	g.in.session++
-	free := int64(g.cfg.Window) - g.held
+	free := int64(g.cfg.Window) - g.held            // held is the credit not yet returned to the predecessor
 	g.in.returned, g.in.announced = min(0, free), 0 // any excess over the window must be worked off before credit is returned
 	b := appendHead(make([]byte, 0, 64+48*len(g.senders)), frameResume, g.view.Version)
 	b = fastmsgpack.AppendUint(b, g.in.session)
@@ -203,7 +208,7 @@ func (g *Group) send(to *sender, frame []byte) {
 func (g *Group) onResume(p *parsed) {
 	r := resume{session: p.session, fresh: p.flag, window: int64(min(p.amount, 1<<40))}
 	for _, it := range p.items {
-		r.has = append(r.has, Baseline{it.ref.member(), it.a})
+		r.has = append(r.has, Baseline{it.ref.member(), it.a}) // it.a is the last number received from that sender
 	}
 	g.stopOutLink()
 	g.out.pending = r
@@ -267,7 +272,8 @@ func (g *Group) encodeStart(session uint64, again bool) []byte {
 	return b
 }
 
-// onStart applies a Start or a Start{again} from the predecessor (R7, R9).
+// onStart applies a Start or a Start{again} from the predecessor (R7, R9). Each item names a sender (ref) and its stable number (a). Raised
+// numbers are passed on to the successor in a Start{again}.
 func (g *Group) onStart(p *parsed) {
 	again := p.flag
 	if !again {
@@ -358,7 +364,7 @@ func (g *Group) closeUnlisted(view uint64) bool {
 	changed := false
 	for i := 0; i < len(g.senders); i++ {
 		s := g.senders[i]
-		if s.state != stateClosing || s.listed || s.id.JoinIndex > view {
+		if s.state != stateClosing || s.listed || s.id.JoinIndex > view { // a sender that joined after that view cannot be listed
 			continue
 		}
 		changed = true
@@ -367,7 +373,7 @@ func (g *Group) closeUnlisted(view uint64) bool {
 		g.dropStable(s)
 		g.forget(s)
 		g.forgetClosedBy(s)
-		i = -1
+		i = -1 // g.senders has changed, so the scan begins again
 	}
 	return changed
 }

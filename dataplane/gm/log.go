@@ -51,6 +51,7 @@ type messageLog struct {
 	nfree      int
 }
 
+// append adds an entry for a sender's message with the number num. The caller fills in the content, and adds its size to bytes.
 func (l *messageLog) append(s *sender, num uint64, c Class) *entry {
 	if l.free == nil {
 		l.grow()

@@ -6,6 +6,10 @@ import (
 	"warren/dataplane/gm/internal/mutation"
 )
 
+// This file forwards messages to the successor in the ring. The log holds the messages in their order of arrival, and the cursor is the
+// first entry that is not sent yet. Two limits apply: credit, which only messages of the class Bulk use, and room, the bytes that the link
+// accepts at present. R3, R10 and R11 are rules of the protocol.
+
 // pump sends to the successor all that may be sent now: messages in log order, as far as the credit (R10) and the link's room allow, and
 // the frames that waited behind them (waitingFrames). Progress and Stable do not pass through here. Progress may safely overtake a waiting
 // message, because the receiver takes the minimum with its own numbers (R3), and Stable is limited to the messages that were sent.
@@ -25,12 +29,13 @@ func (g *Group) pump() {
 			return
 		}
 		n := 1
+		// The successor needs neither its own messages, nor those of the sender e.s up to forwardedUpTo. Those are skipped.
 		if e.num > e.s.forwardedUpTo && e.s != g.succ {
 			o.waits = *room <= 0
 			if o.waits {
 				return
 			}
-			if o.offset == 0 {
+			if o.offset == 0 { // otherwise a fragmented message continues, which is charged already
 				n = g.frameMessageCount(e)
 				if n == 0 {
 					return
@@ -64,14 +69,15 @@ func (g *Group) advanceCursor(n int) {
 		e := o.cursor
 		s.forwardedUpTo = max(s.forwardedUpTo, e.num)
 		o.cursor = e.next
-		if e.num <= s.stable {
+		if e.num <= s.stable { // all members have the message, so the log need not keep it
 			g.remove(e)
 		}
 	}
 	g.returnCredit(s)
 }
 
-// sendWaitingFrame sends the first of the frames that have waited behind messages.
+// sendWaitingFrame sends the first of the frames that have waited behind messages. The frame's rise lists, for each sender, the number up
+// to which the successor then needs no messages.
 func (g *Group) sendWaitingFrame() {
 	m := g.out.waitingFrames[0]
 	g.out.waitingFrames = g.out.waitingFrames[1:]
@@ -90,9 +96,9 @@ func (g *Group) forwardsUnchanged(e *entry) bool {
 	return e.frame != nil && e.at == 0 && e.view == g.view.Version
 }
 
-// frameMessageCount returns how many messages, beginning with e, are sent in one frame: those that arrived in one frame, or adjacent messages of
-// one sender up to the batch limits. Credit is checked for each message (R10), so no message is sent that could not be sent alone. A batch
-// ends at a mark, so that the waiting frame keeps its place.
+// frameMessageCount returns how many messages, beginning with e, are sent in one frame: those that arrived in one frame, or adjacent
+// messages of one sender up to the batch limits. Credit is checked for each message (R10), so no message is sent that could not be sent
+// alone. A batch ends at the log position of the first waiting frame, so that this frame keeps its place.
 func (g *Group) frameMessageCount(e *entry) int {
 	limit := uint64(math.MaxUint64)
 	if len(g.out.waitingFrames) > 0 {
@@ -102,14 +108,14 @@ func (g *Group) frameMessageCount(e *entry) int {
 	whole := g.forwardsUnchanged(e)
 	switch {
 	case whole:
-		most = int(e.of)
+		most = int(e.of) // the number of messages in the received frame
 	case g.batchable(e):
 		most, room = g.cfg.BatchMessages, g.cfg.BatchBytes
 	}
 	n, credit := 0, g.out.credit
 	for x := e; x != nil && n < most && x.s == e.s && x.pos <= limit; x = x.next {
 		if x.class == Bulk {
-			if credit <= 0 && g.rule != mutation.IgnoreCredit {
+			if credit <= 0 && g.rule != mutation.IgnoreCredit { // only the simulator breaks this rule
 				break
 			}
 			credit -= x.size()
@@ -128,7 +134,7 @@ func (g *Group) frameMessageCount(e *entry) int {
 	return n
 }
 
-// batchable tells whether a message may share a frame with its neighbours.
+// batchable tells whether a message may share a frame with its neighbours. A SenderClosed (classClosed) never does.
 func (g *Group) batchable(e *entry) bool {
 	return e.class != classClosed && e.len() <= g.cfg.BatchBytes
 }
@@ -146,10 +152,10 @@ func (g *Group) chargeCredit(e *entry, n int) {
 
 // transmit sends n messages of the log, beginning with e, to the successor. It returns false if part of a large message waits for room.
 func (g *Group) transmit(e *entry, n int, room *int64) bool {
-	lazy := true
+	lazy := true // the frame may wait briefly only if none of its messages is urgent
 	for x, i := e, 0; i < n; x, i = x.next, i+1 {
 		lazy = lazy && x.lazy
-		if x.len() <= g.cfg.Fragment {
+		if x.len() <= g.cfg.Fragment { // fragment deducts the room for a larger message
 			*room -= x.size()
 		}
 	}
@@ -186,7 +192,8 @@ func (g *Group) fragment(e *entry, room *int64) bool {
 // leastFragment is the minimum size of a fragment, unless the rest of the message or Config.Fragment is smaller.
 const leastFragment = 16 << 10
 
-// encode sends one message in a frame of its own.
+// encode sends one message in a frame of its own. A large payload, or one in two parts (tail), is referred to instead of copied. A small
+// one is encoded into a frame that the entry keeps.
 func (g *Group) encode(e *entry) {
 	v := g.view.Version
 	e.frame, e.at, e.of, e.view = nil, 0, 1, v

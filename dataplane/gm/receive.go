@@ -2,7 +2,8 @@ package gm
 
 import "warren/dataplane/gm/internal/mutation"
 
-// asideFrames buffers, in order, the frames of views that this member has not installed yet (R5).
+// asideFrames buffers, in order, the frames of views that this member has not installed yet (R5, the protocol's rule for frames of other
+// views).
 type asideFrames struct {
 	frames []asideFrame
 	bytes  int64
@@ -113,11 +114,14 @@ func (g *Group) dispatch(from Member, p *parsed) string {
 		g.onResume(p)
 		return ""
 	}
-	// A Start without the flag again answers this member's Resume. It is the only frame that may come before the link is started.
+	// In a Start, p.flag is the flag "again". A Start without that flag answers this member's Resume. It is the only frame that may come
+	// before the link is started.
 	answering := p.typ == frameStart && !p.flag
+	// g.rule names a rule that the simulator breaks on purpose, to prove that its checkers notice.
 	if g.rule == mutation.AcceptAnybody && (p.typ == frameData || p.typ == frameBatch || p.typ == frameStable) {
 		isPred, answering = true, true
 	}
+	// All remaining types of frame must come from the predecessor, and from a view in which the predecessor had already joined.
 	if !isPred || g.pred == nil || p.view < g.pred.id.JoinIndex || !g.in.started && !answering {
 		g.discarded++
 		return ""
@@ -140,7 +144,8 @@ func (g *Group) dispatch(from Member, p *parsed) string {
 	return ""
 }
 
-// acceptsOlderView reports whether a frame of an older view than this member's is accepted (R5).
+// acceptsOlderView reports whether a frame of an older view than this member's is accepted (R5). Only messages, Stable frames and a Start
+// with the flag "again" are accepted, unless the simulator breaks that rule on purpose (g.rule).
 func (g *Group) acceptsOlderView(p *parsed) bool {
 	switch p.typ {
 	case frameData, frameFragment, frameBatch, frameStable:

@@ -2,6 +2,11 @@ package gm
 
 import "math"
 
+// This file has the state that a member of the ring keeps for each sender. R3, R8 and the like are the rules of design/gm.md. Messages
+// arrive from the predecessor, and stay in a log until they are stable. The member returns flow-control credit to the predecessor for each
+// message that it has both forwarded and persisted. A sender that has left the view is closed: a token goes round the ring, by which the
+// members agree on the sender's last message.
+
 // senderState says whether a sender is in the view, or else how far its closing has come.
 type senderState uint8
 
@@ -35,13 +40,13 @@ type sender struct {
 	awaited            uint64 // the receipt of this number is reported without waiting for the disk
 	forwardedUpTo      uint64 // messages up to here need not be sent to the successor
 	stableDirty        bool   // the new value of stable has yet to be forwarded
-	stableSent         uint64
+	stableSent         uint64 // the highest value of stable that was forwarded
 	userPersisted      uint64 // highest number given to Persisted
 	lastDurable        uint64 // the newest Bulk or Barrier message that is persisted here
 	queue              []held // in order of numbers; [0,owed) is finished, [owed,durable) is durable but not forwarded
 	owed, durable      int
-	first, last        *entry
-	logged             int
+	first, last        *entry  // the sender's oldest and newest entries in the log
+	logged             int     // the number of those entries
 	closer             *sender // in stateRemembered: who broadcast its SenderClosed, whose number is closedAt
 	closedAt           uint64
 	token              bool // tokMin and tokMax hold this view's latest closing token (R8)
@@ -91,7 +96,7 @@ func (s *sender) takeCredit() int64 {
 	case s.owed == 0:
 	case s.owed == len(s.queue):
 		s.queue, s.owed, s.durable = s.queue[:0], 0, 0
-	case s.owed >= 64 && s.owed*2 >= len(s.queue):
+	case s.owed >= 64 && s.owed*2 >= len(s.queue): // compacts only when most of the slice is finished
 		k := copy(s.queue, s.queue[s.owed:])
 		s.queue, s.durable, s.owed = s.queue[:k], s.durable-s.owed, 0
 	}
@@ -106,7 +111,8 @@ func (s *sender) setBaseline(to uint64) {
 	s.refreshPersisted()
 }
 
-// newView resets the state that is valid for only one view (R3, R8).
+// newView resets the state that is valid for only one view (R3, R8). Both arguments are false, except in tests that break a rule on
+// purpose.
 func (s *sender) newView(keepWatermarks, keepToken bool) {
 	if !keepWatermarks {
 		s.predReported, s.predRecv, s.predPers = false, 0, 0

@@ -2,6 +2,9 @@ package gm
 
 import "fmt"
 
+// This file reports the state of a ring's member. R1 to R11 are the rules of the protocol, and I1 to I7 its invariants; see the package
+// documentation.
+
 // Stats describes one member of a ring for operators. All sizes are in bytes. A message is stable when all members are known to have it.
 type Stats struct {
 	View        uint64 // version of the newest installed view, 0 before the first
@@ -56,7 +59,8 @@ func (g *Group) Defects() uint64 {
 	return d.Gaps + d.StableAhead + d.UnknownView + d.Overflow + d.AfterClose + d.CloseAt + d.BulkSenders
 }
 
-// SenderStats is what this member knows of one sender.
+// SenderStats is what this member knows of one sender. Received, Persisted and Stable are the numbers of the sender's last messages in
+// those states.
 type SenderStats struct {
 	Sender    Member
 	State     string // "member", "closing" or "closed"

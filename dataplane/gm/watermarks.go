@@ -5,6 +5,10 @@ import (
 	"warren/dataplane/gm/internal/mutation"
 )
 
+// This file passes three kinds of numbers round the ring. Progress frames tell a sender how far all members have received and persisted its
+// messages. Stable frames then tell the members which messages they may drop from the log. Credit frames go backwards, and let the
+// predecessor send more. Group.rule is zero except in the simulator, which breaks one rule of the protocol on purpose (package mutation).
+
 // Persisted tells the group that this member has made every Bulk and Barrier message of the sender m durable, up to the number upTo.
 // Control messages need no call. A number that was already reported does nothing, and one above the last received message counts as that
 // message. The user must also call it for senders that are closed, so that their credit is returned.
@@ -48,7 +52,8 @@ func (g *Group) Awaited(sender Member, number uint64) {
 	}
 }
 
-// onProgress stores the predecessor's report of how far each sender's messages are received and persisted (R3).
+// onProgress stores the predecessor's report of how far each sender's messages are received and persisted (R3). It returns why the frame is
+// malformed, or "".
 func (g *Group) onProgress(p *parsed) string {
 	for i := range p.items {
 		if r := p.items[i].ref.index; r >= len(g.ring) && p.view == g.view.Version {
@@ -61,7 +66,7 @@ func (g *Group) onProgress(p *parsed) string {
 		if !ok || s == nil {
 			continue
 		}
-		s.predReported, s.predRecv, s.predPers = true, it.a, it.b
+		s.predReported, s.predRecv, s.predPers = true, it.a, it.b // a is the received number, and b the persisted one
 		if s == g.me {
 			g.updateOwnProgress()
 		}
@@ -82,6 +87,8 @@ func (g *Group) flushProgress() {
 			continue
 		}
 		recv, pers := s.recv, s.persisted
+		// The report covers all members from the sender to this one, so it is the minimum with the predecessor's report, unless the
+		// predecessor is the sender.
 		if s != g.pred && g.rule != mutation.ProgressAlone {
 			if !s.predReported {
 				continue
@@ -136,8 +143,8 @@ func (g *Group) updateOwnProgress() {
 	}
 }
 
-// onStable handles a Stable frame, which says that all members have a sender's messages up to a number, so that they can be dropped from
-// the log (R4).
+// onStable handles a Stable frame, which says that all members have a sender's messages up to a number (the item's field a), so that they
+// can be dropped from the log (R4). It returns why the frame is malformed, or "".
 func (g *Group) onStable(from Member, p *parsed) string {
 	for i := range p.items {
 		if _, ok := g.resolve(p.view, p.items[i].ref); !ok {
@@ -150,6 +157,8 @@ func (g *Group) onStable(from Member, p *parsed) string {
 		if s == nil || it.a <= s.stable {
 			continue
 		}
+		// A message cannot be stable before this member has received it, and this member decides itself which of its own messages are
+		// stable.
 		if it.a > s.recv || s == g.me {
 			g.defects.StableAhead++
 			g.reset(from)
@@ -207,6 +216,8 @@ func (g *Group) flush() {
 		g.progressPending = false
 		g.emit(Output{Kind: Progress, Received: g.reportedRecv, Persisted: g.reportedPers})
 	}
+	// A caller that found the window full is told when both the bulk and the control window are at least half empty, or when this member is
+	// alone.
 	if g.awaitsWindow && (g.succ == nil || g.out.started && g.bulkInFlight <= int64(g.cfg.Window)/2 && g.controlBytes <= int64(g.cfg.ControlWindow)/2) {
 		g.awaitsWindow = false
 		g.emit(Output{Kind: WindowOpen})
@@ -221,7 +232,8 @@ func (g *Group) returnCredit(s *sender) {
 	}
 }
 
-// returnForgottenCredit returns the credit of the senders in Group.forgotten, and drops those for which none is owed any more.
+// returnForgottenCredit returns the credit of the senders in Group.forgotten, and drops those for which none is owed any more. A forgotten
+// sender stays in that list while some of its messages are not persisted here.
 func (g *Group) returnForgottenCredit() {
 	k := 0
 	for _, s := range g.forgotten {

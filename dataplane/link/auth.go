@@ -274,7 +274,7 @@ func readIdentity(r io.Reader) (id Identity, raw, mac []byte, err error) {
 
 // acceptor is the server's half of the handshake.
 type acceptor struct {
-	cookies  func() [][]byte
+	cookies  func() [][]byte // the cookies that are accepted; a proof of any one suffices
 	identity func() Identity
 	served   func(net.Conn, Proto) bool // whether a protocol is served on a connection
 	cert     tls.Certificate            // for the TLS that the handshake adds by itself
@@ -388,7 +388,7 @@ func (d Dialer) try(ctx context.Context, addr string, tlsConf *tls.Config, auth 
 	}
 	ctx, cancel = context.WithTimeout(ctx, HandshakeTimeout)
 	defer cancel()
-	stop := context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })
+	stop := context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) }) // a deadline in the past interrupts the handshake
 	defer stop()
 	conn, err := auth(secure(raw, addr, tlsConf))
 	if err == nil && !stop() {

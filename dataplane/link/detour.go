@@ -81,7 +81,7 @@ func (p *peer) changeRoute(old *route, via string) {
 	p.mu.Unlock()
 	old.cancel()
 	if s != nil {
-		s.close(Cause{Kind: CauseReset, Err: errRerouted}, false)
+		s.close(Cause{Kind: CauseReset, Err: errRerouted}, false) // not orderly: queued frames are not written first
 	}
 	if via != "" && p.t.cfg.Node < p.node { // only the dialling node decides when to return
 		p.t.spawn(func() { p.awaitDirect(next, probation) })
@@ -147,6 +147,8 @@ func (p *peer) watchRoute() {
 				p.changeRoute(old, via)
 			}
 		}
+		// A direct route that works may still be slow. A race sends the same bytes over all routes, and finds a detour that is much
+		// quicker.
 		if old.ctx.Err() == nil && !p.needsOtherRoute() && p.raceIsDue(old) {
 			if via, found := p.raceRoutes(old); found {
 				p.changeRoute(old, via)
@@ -155,8 +157,9 @@ func (p *peer) watchRoute() {
 	})
 }
 
-// findWorkingRoute tries all other routes at once, and returns the first that works. After that success it waits a moment, and prefers the direct route if
-// that has worked too. The wait also lets the present link recover if the peer was only held up; the caller checks for that.
+// findWorkingRoute tries all other routes at once, and returns the first that works; "" is the direct route. After that success it waits a
+// moment, and prefers the direct route if that has worked too. The wait also lets the present link recover if the peer was only held up;
+// the caller checks for that.
 func (p *peer) findWorkingRoute(old *route) (via string, found bool) {
 	var tries sync.WaitGroup
 	defer tries.Wait()
@@ -169,6 +172,7 @@ func (p *peer) findWorkingRoute(old *route) (via string, found bool) {
 	if !p.brokenFor(lossyDetourAfter) {
 		routes = slices.DeleteFunc(routes, p.t.firstHopIsLossy)
 	}
+	// The direct route is tried too if the link is on a detour, or if there is no link at all and detours are about to be tried.
 	if _, err := p.t.currentSession(p.node); old.via != "" || (err != nil && len(routes) > 0) {
 		routes = append(routes, "")
 	}
@@ -274,7 +278,7 @@ func (t *Transport) answerHearsPeer(_ context.Context, from PeerID, node []byte)
 	return []byte(info.Via), nil
 }
 
-// openEcho makes a connection on which the peer sends back what it receives.
+// openEcho makes a connection on which the peer sends back what it receives, as every node does for a tunnel without a destination.
 func (p *peer) openEcho(ctx context.Context, via string) (net.Conn, error) {
 	return p.t.openTunnel(ctx, p.t.dialer(p.node, via), p.node, tunnelRequest{})
 }

@@ -51,6 +51,8 @@ func (t *Transport) dialPeer(r *route, node, addr string) (tc *trackedConn, conn
 	ctx, dial := r.ctx, t.dialer(node, r.via)
 	own := t.identity()
 	own.To = node
+	// attempt dials once. With preferred it asks for the protocol that wantsEncryption chooses for the connection, and otherwise for the
+	// other one. A link that is to be encrypted never falls back to plain text.
 	attempt := func(preferred bool) (net.Conn, error) {
 		return t.withCookies(func(cookie []byte) (net.Conn, error) {
 			return dial.try(ctx, addr, t.cfg.ClientTLS, func(c net.Conn) (net.Conn, error) {
@@ -97,8 +99,8 @@ type recordConn struct {
 	in   *bufio.Reader
 
 	mu      sync.Mutex // TLS may also write an alert from the reader's goroutine
-	holding bool
-	held    []byte
+	holding bool       // hold has been called
+	held    []byte     // the records that TLS has written since the last call of encrypt
 
 	spare []byte // the buffer that encrypt has returned last
 	plain []byte // small buffers, joined to fill one record

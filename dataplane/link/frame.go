@@ -10,6 +10,10 @@ import (
 	"warren/dataplane/link/fair"
 )
 
+// This file reads and writes the frames of a link. A frame has a header, which is a length (4 bytes, big-endian, counting the kind and the
+// body) and the kind (1 byte), and then its body. A frame may also travel in pieces, between which other frames can pass. Each piece begins
+// with a varint, the "stream", which says to which frame the piece belongs. The first piece also gives that frame's kind and total size.
+
 const (
 	kindKeepalive FrameKind = 0
 	kindCall      FrameKind = 1
@@ -19,7 +23,7 @@ const (
 	kindNext      FrameKind = 5 // another piece of it
 
 	frameHeader = 5
-	chunkSize   = 32 << 10
+	chunkSize   = 32 << 10 // size of the read buffer
 
 	// maxStreams limits the frames that arrive in pieces at the same time.
 	maxStreams = 1 << 16
@@ -33,9 +37,9 @@ type frameReader struct {
 	max        int // largest body
 	bodies     *bodyPool
 	buf        []byte
-	start, end int
-	open       map[uint64]*openFrame
-	allocators sync.WaitGroup // goroutines that allocate buffers for open; the reader's owner waits for them
+	start, end int                   // buf[start:end] is read but not yet consumed
+	open       map[uint64]*openFrame // the frames that are arriving in pieces, by stream
+	allocators sync.WaitGroup        // goroutines that allocate buffers for open; the reader's owner waits for them
 }
 
 // next returns the next complete frame. It fails with ErrFrame or ErrTooLarge on invalid bytes, and with io.EOF if the stream ends between

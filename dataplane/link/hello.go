@@ -9,6 +9,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
+// Limits of a handshake: the bytes of one message, the number of feature flags, and the bytes of a node's name, cluster ID or address.
 const (
 	maxHello    = 16 << 10
 	maxFeatures = 256
@@ -20,10 +21,10 @@ type wireHello struct {
 	Cluster     string   `msgpack:"cluster"`
 	Node        string   `msgpack:"node"`
 	Incarnation uint64   `msgpack:"incarnation"`
-	Lo          int      `msgpack:"lo"`
-	Hi          int      `msgpack:"hi"`
+	Lo          int      `msgpack:"lo"` // the lowest protocol version that the node speaks
+	Hi          int      `msgpack:"hi"` // the highest one
 	Features    []string `msgpack:"features"`
-	Ask         bool     `msgpack:"ask"`
+	Ask         bool     `msgpack:"ask"` // the sender only asks to be dialled
 	Addr        string   `msgpack:"addr,omitempty"`
 	// Via lists the nodes through which the acceptor reaches the dialler, if the link takes a detour.
 	Via string `msgpack:"via,omitempty"`

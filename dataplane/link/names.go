@@ -77,6 +77,7 @@ func (n *names) dial(ctx context.Context, network, addr string) (net.Conn, error
 	var failure error
 	fallback := time.NewTimer(fallbackDelay)
 	defer fallback.Stop()
+	// Each channel is nil while its attempt is not running. tried says that the attempt at the last address has been started.
 	for tried := false; named != nil || remembered != nil || !tried; {
 		select {
 		case d := <-named:

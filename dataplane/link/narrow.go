@@ -23,7 +23,7 @@ const (
 // raceIsDue reports whether the route is direct and has not been compared with the detours for racePause. Only the goroutine that has set
 // peer.searching may call it.
 func (p *peer) raceIsDue(r *route) bool {
-	return r.via == "" && time.Since(p.lastRace) > racePause
+	return r.via == "" && time.Since(p.lastRace) > racePause // via is empty for the direct route
 }
 
 // raceRoutes sends a block of bytes over the direct route and all detours at once. It returns the quickest detour if the direct route is still not done
@@ -53,6 +53,8 @@ func (p *peer) raceRoutes(direct *route) (via string, found bool) {
 	}
 	select {
 	case via = <-arrived:
+		// The direct route cancels ctx when it finishes. So the detour wins only if this sleep, the rest of the direct route's allowance,
+		// runs to its end.
 		return via, retry.Sleep(ctx, (raceFactor-1)*time.Since(began)+raceLead)
 	case <-time.After(searchTimeout):
 	case <-ctx.Done():

@@ -30,8 +30,8 @@ type openFrame struct {
 	moved int
 }
 
-// room returns the memory into which the next n bytes of the frame are to be read. It grows the buffer up to maxInlineBuffer. Beyond that it has a
-// goroutine, counted in makers, allocate the final buffer, and returns temporary memory until that is ready.
+// room returns the memory into which the next n bytes of the frame are to be read. It grows the buffer up to maxInlineBuffer. Beyond that
+// it has a goroutine, counted in allocators, allocate the final buffer, and returns temporary memory until that is ready.
 func (o *openFrame) room(n int, allocators *sync.WaitGroup) []byte {
 	at := o.got
 	o.got += n

@@ -9,7 +9,8 @@ import (
 // copyLimit is the size up to which a part is copied into the outgoing chunk. Larger parts are written from the caller's memory.
 const copyLimit = 4 << 10
 
-// outgoing is a sequence of frames, ready to be written.
+// outgoing is a sequence of frames, ready to be written. Headers and small parts are copied into chunks, which are pooled buffers, so that
+// many small frames make few buffers to write.
 type outgoing struct {
 	pool   *sync.Pool // of chunks
 	bufs   [][]byte   // the bytes to write before tail
@@ -28,7 +29,7 @@ func (o *outgoing) frame(kind FrameKind, size int, parts [][]byte) {
 
 // piece adds a frame, or a piece of one.
 func (o *outgoing) piece(p *fair.Piece) {
-	if p.Stream == 0 {
+	if p.Stream == 0 { // the frame is not divided into pieces
 		o.frame(FrameKind(p.Kind), p.Size, p.Parts)
 		return
 	}

@@ -15,6 +15,10 @@ import (
 	"warren/metadata/base/retry"
 )
 
+// This file makes and replaces the link to each other node. Of two nodes, the one whose name sorts lower dials, and the other can only ask
+// to be dialled. The handshake consists of the dialer's hello, the acceptor's reply and the dialer's ack. A session is one link from its
+// handshake to its end. A route is direct, or a detour through the node that via names.
+
 // peer is a Transport's record of one other node: whether SetPeers has declared it, and its link. Its goroutine makes the link whenever it
 // is missing, or asks the other node to make it. A peer is never removed, only undeclared.
 type peer struct {
@@ -225,7 +229,7 @@ func (p *peer) run() {
 		} else {
 			err = p.ask(r, addr)
 		}
-		if r.ctx.Err() != nil {
+		if r.ctx.Err() != nil { // the route was replaced, so the attempt does not count as a failure
 			fails = 0
 			continue
 		}
@@ -294,7 +298,7 @@ func (p *peer) dial(r *route, addr string) error {
 	if err != nil {
 		return err
 	}
-	helloGen := p.t.helloGen.Load()
+	helloGen := p.t.helloGen.Load() // read before the hello, so that a Rehello from now on outdates the session
 	own := p.t.hello()
 	other, protocol, err := p.exchangeHellos(r, conn, own)
 	if err != nil {
@@ -466,6 +470,7 @@ func (p *peer) handleDialRequest(h wireHello) {
 	}
 	p.mu.Unlock()
 	if s != nil && s.id.Incarnation < h.Incarnation {
+		// With false, the link is closed without its queued frames and without a goodbye.
 		s.close(Cause{Kind: CauseReplaced, Err: fmt.Errorf("link: incarnation %d of %s asks for a link", h.Incarnation, h.Node)}, false)
 	}
 	p.wakeUp()

@@ -34,6 +34,8 @@ func MeasureRate(ctx context.Context, c Caller, node string) (Rate, error) {
 		}
 		took[i] = time.Since(began)
 	}
+	// The lower bound takes the call's whole time as transfer time. The upper bound first subtracts the latency, which the empty call has
+	// measured.
 	const trips = 3 // round trips that distance alone may cost
 	in := func(d time.Duration) float64 { return rateBytes / max(d, time.Millisecond).Seconds() }
 	return Rate{Least: in(took[2]), Most: in(took[2] - trips*took[0])}, nil
@@ -47,6 +49,7 @@ func (t *Transport) Steady(ctx context.Context, node string) bool {
 	}
 	took, err := echoSeries(ctx, t, node)
 	info, _ := t.Peer(node)
+	// The first hop is the first node of the link's detour, or the peer itself if the link is direct.
 	carrier, _, _ := strings.Cut(info.Via, carrierSeparator)
 	sound, _ := t.quality(cmp.Or(carrier, node), 0)
 	return err == nil && haveEvenDelays(took) && sound
@@ -78,7 +81,8 @@ func echoSeries(ctx context.Context, c Caller, node string) ([]time.Duration, er
 	return took, calls.Wait()
 }
 
-// haveEvenDelays says whether round trips differ by less than the 200 ms after which TCP sends a lost packet again.
+// haveEvenDelays says whether round trips differ by less than the 200 ms after which TCP sends a lost packet again. The slowest may exceed
+// the fastest by a quarter plus 150 ms.
 func haveEvenDelays(trips []time.Duration) bool {
 	return slices.Max(trips) < slices.Min(trips)*5/4+150*time.Millisecond
 }

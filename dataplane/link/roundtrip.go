@@ -47,7 +47,7 @@ func (r *roundTrips) ping(s *session) (silence time.Duration) {
 			return 0
 		}
 		r.session, r.sent, r.heard = s.id.Session, now, now
-	} else if received != r.received { // on a full link the answer waits behind other bytes
+	} else if received != r.received { // any byte counts, since on a full link the answer waits behind other bytes
 		r.heard = now
 	}
 	r.received = received

@@ -20,17 +20,17 @@ import (
 type session struct {
 	t       *Transport
 	p       *peer
-	route   *route
+	route   *route // how the peer is reached: directly, or by a detour
 	conn    *trackedConn
 	data    net.Conn    // conn, for reading and writing
 	records *recordConn // below data, if the handshake has added TLS
 	id      PeerID
 	info    PeerInfo
-	// helloGen is the value of Transport.gen when the handshake began. A later Rehello outdates the session.
+	// helloGen is the value of Transport.helloGen when the handshake began. A later Rehello outdates the session.
 	helloGen uint64
 	ctx      context.Context // the context of the handlers of the peer's calls
 	cancel   context.CancelFunc
-	frames   *[256]func(PeerID, []byte)
+	frames   *[256]func(PeerID, []byte) // the handlers of incoming frames, by kind
 	wake     chan struct{}
 	done     chan struct{} // closed after LinkDown
 	silent   atomic.Bool   // the link is closing, and incoming frames are dropped
@@ -42,7 +42,7 @@ type session struct {
 
 	// turn is held by the goroutine that writes: the writer, or a sender that has found the writer idle (writeNow).
 	turn          sync.Mutex
-	bytesInFlight *flight
+	bytesInFlight *flight // bytes that were written and have not reached the peer
 	coalescing    coalesce.Predictor
 	unsent        []byte // wire bytes that such a sender could not write, left for the writer
 	// wroteSinceKeepalive is true if something was written since the last keepalive was due.
@@ -58,11 +58,11 @@ type session struct {
 	// flushDeferred is true while frames that FlushSoon has deferred are waiting for the timer late.
 	flushDeferred bool
 	late          *time.Timer
-	waiting       *fair.Scheduler
+	waiting       *fair.Scheduler // the scheduler, which shares the link among the flows
 	pace          fair.Pace
-	writeSize     int // bytes per write, as the pace and the bytes in flight allow
-	nextID        uint64
-	calls         map[uint64]chan answer
+	writeSize     int                    // bytes per write, as the pace and the bytes in flight allow
+	nextID        uint64                 // for numbering this node's calls
+	calls         map[uint64]chan answer // the calls that await their answers, by ID
 }
 
 // newSession prepares the session for a connection whose handshakes are done. conn closes the connection, and data is for reading and writing.
@@ -79,7 +79,7 @@ func (t *Transport) newSession(p *peer, r *route, conn *trackedConn, data net.Co
 	s.records = recordsOf(data)
 	if s.records != nil {
 		s.data = data
-		s.records.hold()
+		s.records.hold() // TLS now only collects its records, and the writer sends them
 	}
 	s.writeSize = fair.LeastWrite
 	s.waiting = fair.New(s.writeSize / 2)

@@ -36,7 +36,7 @@ type Transport struct {
 	helloGen     atomic.Uint64 // raised by Rehello
 	refused      logLimiter
 	auth         acceptor
-	names        names
+	names        names     // a dialer that remembers the last IP address of each host name
 	chunks       sync.Pool // outgoing buffers
 	bodies       bodyPool
 	sent         atomic.Uint64
@@ -88,6 +88,7 @@ func New(cfg Config) (*Transport, error) {
 	t.auth = acceptor{cookies: cfg.Cookies, identity: t.identity, served: t.serves, cert: cert}
 	t.calls = callPool{limit: cfg.MaxHandlers, queueLimit: cfg.MaxCalls, wg: &t.wg, methods: map[string]*methodCalls{}}
 	t.chunks.New = func() any { b := make([]byte, 0, chunkSize); return &b }
+	// All dialling goes through names, which wraps the configured Dial.
 	t.names.t, t.names.byName, t.cfg.Dial = t, cfg.Dial, t.names.dial
 	t.methods[callEcho] = t.answerEcho
 	if !cfg.NoDetours {

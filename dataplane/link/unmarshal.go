@@ -73,11 +73,11 @@ func header(b []byte) (skip, elements uint64, err error) {
 	switch {
 	case c <= 0x7f || c >= 0xe0 || c == 0xc0 || c == 0xc2 || c == 0xc3: // small numbers, nil, booleans
 		return 1, 0, nil
-	case c <= 0x8f:
+	case c <= 0x8f: // a short map: a key and a value for each entry
 		return 1, 2 * uint64(c&0x0f), nil
-	case c <= 0x9f:
+	case c <= 0x9f: // a short array
 		return 1, uint64(c & 0x0f), nil
-	case c <= 0xbf:
+	case c <= 0xbf: // a short string
 		return 1 + uint64(c&0x1f), 0, nil
 	case c >= 0xc4 && c <= 0xc6: // bytes with a length of 1, 2 or 4 bytes
 		width := 1 << (c - 0xc4)
@@ -87,19 +87,19 @@ func header(b []byte) (skip, elements uint64, err error) {
 		return 2 + uint64(width) + number(width), 0, nil
 	case c == 0xca || c == 0xcb: // floats
 		return 1 + 4<<(c-0xca), 0, nil
-	case c >= 0xcc && c <= 0xcf:
+	case c >= 0xcc && c <= 0xcf: // unsigned integers of 1, 2, 4, 8 bytes
 		return 1 + 1<<(c-0xcc), 0, nil
-	case c >= 0xd0 && c <= 0xd3:
+	case c >= 0xd0 && c <= 0xd3: // signed integers likewise
 		return 1 + 1<<(c-0xd0), 0, nil
 	case c >= 0xd4 && c <= 0xd8: // extensions of 1, 2, 4, 8, 16 bytes
 		return 2 + 1<<(c-0xd4), 0, nil
-	case c >= 0xd9 && c <= 0xdb:
+	case c >= 0xd9 && c <= 0xdb: // strings with a length of 1, 2 or 4 bytes
 		width := 1 << (c - 0xd9)
 		return 1 + uint64(width) + number(width), 0, nil
-	case c == 0xdc || c == 0xdd:
+	case c == 0xdc || c == 0xdd: // arrays with a length of 2 or 4 bytes
 		width := 2 << (c - 0xdc)
 		return 1 + uint64(width), number(width), nil
-	case c == 0xde || c == 0xdf:
+	case c == 0xde || c == 0xdf: // maps likewise
 		width := 2 << (c - 0xde)
 		return 1 + uint64(width), 2 * number(width), nil
 	}

@@ -52,6 +52,7 @@ func tcpStats(c *net.TCPConn) (s fair.TCPStats, known bool) {
 		if err != nil {
 			return
 		}
+		// The kernel gives round trips in microseconds. A retransmission that the peer reports as a duplicate (DSACK) was no loss.
 		s = fair.TCPStats{RoundTrip: int64(min(info.Min_rtt, info.Rtt)) * 1e3, Segment: int(info.Snd_mss)}
 		s.Packets, s.Lost, s.Arrived = info.Data_segs_out, info.Total_retrans-info.Dsack_dups, info.Bytes_acked
 		s.PacingRate = info.Pacing_rate

@@ -19,7 +19,7 @@ func (t *Transport) Work() int64 {
 // trialAllowance is how many bytes at the beginning of a tunnel do not count as work: the tunnel may be only the trial of a route.
 const trialAllowance = 16 * trialBytes
 
-// relayMeter adds one direction of a tunnel to the carrier's Work.
+// relayMeter adds one direction of a tunnel to the Work of the carrier, which is the node that relays a detour between two other nodes.
 type relayMeter struct {
 	t      *Transport
 	passed int64

@@ -15,10 +15,12 @@ type tryWriter interface{ TryWrite(b []byte) int }
 // only a few bytes are queued. It never waits. It returns false if work is left for the writer.
 func (s *session) writeNow() bool {
 	conn, ok := s.wire().(tryWriter)
+	// A pending wake means that the writer is about to run. turn is held by whichever goroutine writes.
 	if !ok || len(s.wake) > 0 || !s.turn.TryLock() {
 		return false
 	}
 	defer s.turn.Unlock()
+	// Unsent bytes must go first. ShouldYield predicts that other senders will add frames, which the writer can send in the same write.
 	if s.unsent != nil || s.coalescing.ShouldYield() {
 		return false
 	}
@@ -32,7 +34,7 @@ func (s *session) writeNow() bool {
 	defer batch.recycle()
 	b, err := s.wireBytes(batch.bufs)
 	if err != nil {
-		s.close(causeOf(err), false)
+		s.close(causeOf(err), false) // false: no orderly goodbye
 		return false
 	}
 	s.wroteSinceKeepalive = true

@@ -12,6 +12,10 @@ import (
 	"warren/dataplane/link/fair"
 )
 
+// This file is the sending side of a link. A flow is an ordered series of frames that shares the link fairly with other flows. Frames wait
+// in three places, and leave in this order: session.urgent, session.next (frames of flows that have skipped the scheduler), and the
+// scheduler, session.waiting. session.turn is held by the goroutine that writes: the writer, or a sender that has found the writer idle.
+
 // closeTimeout bounds the clean end of a link. Half of it is for writing the frames that are still queued.
 const closeTimeout = time.Second
 
@@ -95,6 +99,7 @@ func (s *session) wakeWriterSoon() {
 func (s *session) take(most int, full bool) (batch outgoing, drained []Flow, share int, done bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// flush is set during an orderly close until the goodbye has been taken. Without flush, a closing link has nothing more to write.
 	if s.closing && !s.flush {
 		return batch, nil, 0, true
 	}
@@ -106,6 +111,7 @@ func (s *session) take(most int, full bool) (batch outgoing, drained []Flow, sha
 		return s.urgent.take(), nil, 0, false
 	}
 	s.flushDeferred = false
+	// The batch is assembled in s.urgent, behind the urgent frames.
 	s.urgent.append(&s.next)
 	for s.urgent.size < s.writeSize {
 		p, ok := s.waiting.Next()
@@ -128,8 +134,9 @@ func (s *session) writeLoop() error {
 	s.limitUnsent(fair.MostWrite)
 	s.turn.Lock()
 	defer s.turn.Unlock()
-	var last time.Time
+	var last time.Time // when the previous write ended; zero after a pause
 	for {
+		// Bytes that a sender could not write itself (writeNow) must leave before all others.
 		if err := s.writeTo(s.wire(), s.takeUnsent()); err != nil {
 			return err
 		}
@@ -184,6 +191,7 @@ func (s *session) rest(full bool, keepalive <-chan time.Time) {
 		s.turn.Lock()
 	case <-s.wake:
 		s.turn.Lock()
+		// The predictor learns whether a yield lets other senders add frames.
 		if s.coalescing.ShouldYield() {
 			before := s.queued()
 			runtime.Gosched()

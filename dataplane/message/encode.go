@@ -51,7 +51,7 @@ func AppendHead(b []byte, m *Message) []byte {
 
 // Size returns an upper bound for the bytes that Append adds for m.
 func Size(m *Message) int {
-	return 40 + len(m.Exchange) + len(m.RoutingKey) + len(m.Properties) + len(m.Body)
+	return 40 + len(m.Exchange) + len(m.RoutingKey) + len(m.Properties) + len(m.Body) // 40 covers the numbers and the length prefixes
 }
 
 // Split returns the body if it is large enough to be sent in place, and otherwise nil. size is an upper bound for the rest of the encoding.

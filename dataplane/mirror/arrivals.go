@@ -68,6 +68,7 @@ func (r *Replica) noteArrival(e *backingqueue.Entry) error {
 func (r *Replica) mayHold(first, end uint64) bool {
 	seq, ok := r.q.Next(first)
 	holdsOne := ok && seq < end
+	// Older messages may still come through a synchronisation, or from another copy if they are recorded as lost and still wanted.
 	return holdsOne || !r.Synchronised() || r.meta.lost.wantsBelow(end)
 }
 
@@ -78,11 +79,11 @@ func (r *Replica) markUndatedArrivals() error {
 		return nil
 	}
 	stats := r.q.Stats()
-	missing := int(r.lacks().messages)
+	missing := int(r.lacks().messages) // messages that the master holds and this copy does not
 	if a := &r.arrivals; len(a.table) == 0 && stats.Messages+missing > 0 {
 		a.table, a.changed = ages.Table{{Arrival: ages.Arrival{To: r.cfg.Calendar.Now()}}}, true
 	}
-	if stats.Persistent+missing == 0 {
+	if stats.Persistent+missing == 0 { // no message can outlast a restart, so no mark has to
 		return nil
 	}
 	return r.storeArrivals()
@@ -107,7 +108,7 @@ func (r *Replica) storeArrivals() error {
 			return r.failed("store when messages arrived", err)
 		}
 	}
-	if cap(a.stored) > 2*cap(a.table) {
+	if cap(a.stored) > 2*cap(a.table) { // frees the memory of a table that has shrunk
 		a.stored = nil
 	}
 	a.stored = append(a.stored[:0], a.table...)

@@ -5,7 +5,8 @@ import "warren/dataplane/gm"
 // This file applies a new version of the queue's record in the cluster's metadata: the view (the members that are up), which members are
 // synchronised, and which is master.
 
-// Assign takes the next state of the queue's record in the metadata.
+// Assign takes the next state of the queue's record in the metadata. A copy that has been in a view stops for good if the new view lacks
+// it, or has its node as another member.
 func (r *Replica) Assign(a Assignment) error {
 	if r.role == Expelled {
 		return nil
@@ -18,6 +19,7 @@ func (r *Replica) Assign(a Assignment) error {
 		return nil
 	}
 	prev := r.a
+	// lastLoss records only the losses of earlier epochs, not one that the present promotion has counted; see missedLoss.
 	if a.LastLossEpoch < a.Epoch {
 		r.lastLoss = max(r.lastLoss, a.LastLossEpoch)
 	}
@@ -51,13 +53,14 @@ func (r *Replica) Assign(a Assignment) error {
 		return err
 	}
 	r.updateRole(prev)
+	// A master gives new mirrors the position from which they follow, and reviews which publishes still need a second disk.
 	if r.role == Master && (a.View.Version != prev.View.Version || a.TwoDisks != prev.TwoDisks) {
 		if err := r.sendPosition(); err != nil {
 			return err
 		}
 		r.reviewSecondCopies()
 	}
-	return r.settle()
+	return r.settle() // takes the steps that the new record has made possible
 }
 
 // becomeDurable switches a transient copy's store if the queue has been made durable. That must precede the installation of the view, in
@@ -84,6 +87,7 @@ func (r *Replica) connect() error {
 		if err != nil {
 			return r.failed("join the ring", err)
 		}
+		// fresh says that the ring has yet to tell this member from which message on it receives broadcasts.
 		r.ring, r.view, r.fresh, r.wasInRing = ring, gm.View{}, true, true
 	case !r.a.Mirrored && r.ring != nil:
 		r.ring.Leave()
@@ -101,7 +105,7 @@ func (r *Replica) connect() error {
 	for _, m := range r.view.Members {
 		if !holds(r.a.View, m) {
 			if _, known := r.departed[m]; !known {
-				r.departed[m] = false
+				r.departed[m] = false // becomes true once no more of its messages can come
 			}
 			delete(r.joiners, m)
 		}
@@ -128,6 +132,7 @@ func (r *Replica) reconcileWithRecord() {
 	}
 	empty := r.role == Idle && !r.cfg.Recovery.Found && r.a.Epoch > 1 && r.a.Master == r.self
 	r.lackingUnlisted.more = r.lackingUnlisted.more || empty // the store is missing, so an unknown number of messages is lost
+	// The rest concerns only a copy that the record counts as synchronised, and that was not promoted with a loss (lossy).
 	if !r.recordedAsSynchronised(r.self) || r.lossy() {
 		r.unsyncProposed = false
 		return

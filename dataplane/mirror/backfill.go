@@ -31,6 +31,7 @@ type secondCopies struct {
 // reviewSecondCopies finds the single publishes. It is called in each new view, once all mirrors have their baselines.
 func (r *Replica) reviewSecondCopies() {
 	s := &r.term.second
+	// Without TwoDisks a confirm needs no mirror, so from stays 0 and no publish is single.
 	s.from = 0
 	if r.a.TwoDisks {
 		s.from = math.MaxUint64
@@ -45,8 +46,9 @@ func (r *Replica) reviewSecondCopies() {
 	}
 }
 
-// isSingle reports whether a publish may be on no mirror's disk, and sets open if so. The position of a repeated publish is looked up only
-// when its message is sent.
+// isSingle reports whether a publish may be on no mirror's disk, and sets open if so. That applies to a persistent publish (a removal has
+// no origin) whose message lies below from; w.end is the position after the message. For a repeated publish w.end is 0, and its position is
+// looked up only when its message is sent.
 func (s *secondCopies) isSingle(w *waiting) bool {
 	single := s.from > 0 && w.persist && w.origin != nil && w.end <= s.from
 	s.open = s.open || single
@@ -120,6 +122,7 @@ func (r *Replica) sendBackfill(w *waiting) error {
 	if err != nil {
 		return err
 	}
+	// The confirm now waits until this broadcast is stable.
 	w.number, w.unsent = number, false
 	r.trackDurability(*w)
 	if s.lowest == 0 || seq < s.lowest {

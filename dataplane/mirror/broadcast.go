@@ -26,7 +26,7 @@ func (r *Replica) gatherSmallOp(payload []byte) error {
 	return r.broadcastGathered()
 }
 
-// broadcastGathered broadcasts the operations that gather has collected, if there are any.
+// broadcastGathered broadcasts the operations that gatherSmallOp has collected, if there are any.
 func (r *Replica) broadcastGathered() error {
 	payload := r.term.gathered
 	if payload == nil {

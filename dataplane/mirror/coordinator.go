@@ -24,6 +24,8 @@ func (r *Replica) sendPosition() error {
 	if len(to) == 0 {
 		return nil
 	}
+	// held lists the positions of the master's messages, merged into at most Limits.HeldRanges ranges. It is sent only once the feature
+	// flag warren_0_8 is enabled.
 	var held []backingqueue.Range
 	if r.release8() {
 		held = r.allHeld()
@@ -40,6 +42,7 @@ func (r *Replica) sendPosition() error {
 		return err
 	}
 	lines := r.originLines()
+	// The table of origins (publishers) goes in parts. The first part is sent even if the table is empty.
 	for first := true; first || len(lines) > 0; first = false {
 		n := len(lines)
 		if r.limits.Hit("OriginsPerMessage", n > r.limits.OriginsPerMessage) {
@@ -68,6 +71,7 @@ func (r *Replica) sendPosition() error {
 	// The new mirrors have yet to be told how far a stream may be read.
 	r.safety.told = 0
 	for _, m := range to {
+		// The joiner of an empty master lacks nothing, and is complete (whole) at once.
 		r.joiners[m] = joiner{baseline: r.next, number: r.lastBroadcastNumber(), whole: empty && st.Messages == 0}
 	}
 	return nil
@@ -122,6 +126,7 @@ func (r *Replica) completeDrainedJoiners() error {
 		if err != nil {
 			return err
 		}
+		// A declined mirror holds no old messages, so it has none of the lost ones to give back.
 		holdsNothing := j.declined && r.retrievals[m] == nil && drained(r.q.Stats(), j.baseline)
 		if removed || holdsNothing {
 			done = append(done, m)
@@ -149,10 +154,11 @@ func (r *Replica) HandOver(to gm.Member) error {
 	if r.role != Master || r.ring == nil {
 		return fmt.Errorf("hand over queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
 	}
+	// A stale mirror counts as synchronised, but lacks lost messages that this master has got back.
 	if to == r.self || !r.recordedAsSynchronised(to) || r.term.staleMirrors[to] {
 		return fmt.Errorf("hand over queue %q to %s: %w", r.cfg.Name, to.Node, ErrNoTarget)
 	}
-	if err := r.broadcastCounts(true); err != nil {
+	if err := r.broadcastCounts(true); err != nil { // true: even if the ring is full
 		return err
 	}
 	if err := r.broadcastUnsentDeliveredMarks(); err != nil {

@@ -59,6 +59,8 @@ func (r *Replica) sharedHistory(p *op) (lo, hi uint64) {
 		return 0, 0
 	}
 	hi = min(commonEnd(r.meta.epochs, r.next, p.epochs, p.seq), p.seq)
+	// An epoch of 0 means that there is no floor. For a floor that this copy has not seen, lo is the first position of the floor's epoch or
+	// a later one, or the floor's own position if that is known and lower.
 	if f := p.floor; f.epoch > 0 && f != r.meta.floor {
 		lo = p.seq
 		for _, e := range p.epochs {
@@ -102,7 +104,8 @@ func commonEnd(a []epochStart, nextA uint64, b []epochStart, nextB uint64) uint6
 // isTruncated reports whether an epoch table has dropped its oldest entries (Limits.Epochs).
 func isTruncated(epochs []epochStart) bool { return len(epochs) > 0 && epochs[0].first > 1 }
 
-// wasSynchronised reports whether a copy that is about to rejoin was the master or a synchronised mirror in its last membership.
+// wasSynchronised reports whether a copy that is about to rejoin was the master or a synchronised mirror in its last membership. While such
+// a copy awaits a new baseline, its stored baseline is wholeHistory.
 func (r *Replica) wasSynchronised() bool {
 	return len(r.meta.epochs) > 0 && !r.meta.baselineKnown && r.meta.baseline == wholeHistory
 }
@@ -116,6 +119,7 @@ func (r *Replica) keepSharedHistory(p *op, lines []originLine) (kept int, err er
 		return 0, nil
 	}
 	lo, hi := r.sharedHistory(p)
+	// theirs covers all of the master's messages. Unless exact is set, theirs also covers positions at which the master has none.
 	theirs, exact := p.mayHold()
 	needed := backingqueue.Union(theirs, p.lost.wanted)
 	removed := subtract(intersect(mine, span(lo, hi)), needed)
@@ -138,11 +142,13 @@ func (r *Replica) keepSharedHistory(p *op, lines []originLine) (kept int, err er
 // them or if the histories cannot be compared, and otherwise deletes them. common is where the common history ends.
 func (r *Replica) removeUnshared(p *op, lines []originLine, unshared []backingqueue.Range, common uint64) error {
 	unseenFloor := p.floor.epoch > 0 && p.floor != r.meta.floor
-	forgotten := common == 0 && (isTruncated(p.epochs) || isTruncated(r.meta.epochs))
+	forgotten := common == 0 && (isTruncated(p.epochs) || isTruncated(r.meta.epochs)) // a common epoch may have been dropped
 	incomparable := forgotten || r.standing.Content() == standing.Foreign
-	// Late.Concerns reports whether the queue has continued after an outage without comparing this copy.
+	// The queue may lack messages if some of its lost messages are still missing, if it has lost an unknown number (more), or if it has
+	// continued after an outage without comparing this copy (Late.Concerns).
 	mayLack := p.lost.missing() > 0 || p.lost.more || r.a.Late.Concerns(r.meta.lastEpoch())
 	switch {
+	// The queue has had a loss that this copy has not seen. giveBackLabel marks the messages to be given back to the queue.
 	case r.a.LastLossEpoch > r.meta.lastEpoch() || unseenFloor:
 		return r.quarantine(unshared, r.giveBackLabel(WhyDiverged))
 	case incomparable && mayLack:

@@ -83,7 +83,8 @@ func (r *Replica) transferFrom(m gm.Member, v *retrieval) Transfer {
 	return Transfer{Mirror: m, Bytes: v.fetched + uint64(r.limits.BatchBytes), Unanswered: v.asked}
 }
 
-// estimateRemaining estimates how many messages a run has yet to send.
+// estimateRemaining estimates how many messages a run has yet to send: those below the mirror's baseline, less those sent and those that
+// the mirror says it holds and that are not compared yet.
 func (r *Replica) estimateRemaining(run *syncRun) int {
 	return max(1, r.messagesBelow(run.baseline)-int(run.progress.Done)-run.uncompared)
 }

@@ -49,6 +49,7 @@ func (r *Replica) outdated() bool { return r.standing.Extent() == standing.Outda
 // is outdated, the metadata describe another store than this one. Once such a copy follows the master, it knows exactly which messages the
 // queue has lost.
 func (r *Replica) MayHoldLostMessages() bool {
+	// wanted are the positions of the messages that the queue has lost.
 	holdsWanted := !r.Synchronised() && len(r.held(r.meta.lost.wanted)) > 0
 	return r.outdated() || holdsWanted
 }
@@ -56,7 +57,7 @@ func (r *Replica) MayHoldLostMessages() bool {
 // KeepEnd is called before a late copy is deleted, that is, a copy which has returned after its queue continued from a shorter one. It
 // quarantines the messages beyond the position from which the queue continued, since they may have been confirmed.
 func (r *Replica) KeepEnd(late state.LateCopy) error {
-	r.a.Late = late
+	r.a.Late = late // isLate and quarantineDivergedTail read it from there
 	if !r.isLate(late.Next) {
 		return nil
 	}
@@ -96,6 +97,8 @@ func (r *Replica) quarantineDivergedTail(end []backingqueue.Range, parting uint6
 	if n == 0 {
 		return nil
 	}
+	// If the recovery compared several copies (not Alone), and one of them had had no power failure (Proven), these messages were never
+	// confirmed. They are then quarantined without being given back.
 	if comparedAndProven := late && r.a.Late.Proven && !r.a.Late.Alone; comparedAndProven {
 		return r.setAsidePart(unknown, n, Quarantine{Why: WhyUnconfirmed})
 	}

@@ -15,8 +15,8 @@ import (
 // Complete reports whether this copy holds the whole queue and receives all that is added to it.
 func (r *Replica) Complete() bool {
 	switch r.role {
-	case Master, Ending:
-		return len(r.q.Lost()) == 0
+	case Master, Ending: // Ending: a master during a planned move
+		return len(r.q.Lost()) == 0 // Lost lists the messages that the disk has lost
 	case Slave, Promoting:
 		return r.standing.Follows() && r.Synchronised() && len(r.q.Lost()) == 0
 	}
@@ -46,7 +46,8 @@ func (r *Replica) Attempts(each func(position uint64, count int, due clock.Even)
 func (r *Replica) Gaps() []backingqueue.Range {
 	gaps := slices.Clone(r.q.Lost())
 	switch m := &r.meta; {
-	// Recovery.More says that the disk has lost messages at unknown positions.
+	// Recovery.More says that the disk has lost messages at unknown positions. An unreconciled copy has joined a view and has not been
+	// synchronised since, so it may lack anything below its baseline, or anything at all if the baseline is unknown.
 	case r.cfg.Recovery.More, m.unreconciled && !m.baselineKnown:
 		gaps = append(gaps, backingqueue.Range{First: 1, Last: math.MaxUint64 - 1})
 	case m.unreconciled && m.baseline > 1:

@@ -40,7 +40,8 @@ func (r *Replica) addPossiblyLacking(positions []backingqueue.Range) {
 	l.positions, l.surplus = backingqueue.Union(l.positions, unknown), l.surplus+positionsIn(unknown)
 }
 
-// loadLacking restores the list when a copy is opened. If none is stored, the copy may lack any message below its baseline.
+// loadLacking restores the list when a copy is opened that has not been synchronised since it joined (unreconciled). If no list is stored,
+// the copy may lack any message below its baseline.
 func (r *Replica) loadLacking() {
 	m := &r.meta
 	if !m.unreconciled {
@@ -51,11 +52,13 @@ func (r *Replica) loadLacking() {
 		stored = span(1, cmp.Or(m.baseline, r.next))
 	}
 	r.addPossiblyLacking(intersect(stored, span(1, r.next)))
+	// addPossiblyLacking has counted all positions as surplus, but the stored count says how many of them stand for messages.
 	r.lacking.surplus = max(0, r.lacking.surplus-int(m.lacks.messages))
 }
 
 // lacks returns how many messages the master holds and this copy does not, except those recorded as lost. The number is exact or too high,
-// unless it is marked as unknown.
+// unless it is marked as unknown. While the copy does not apply the master's operations (Follows), the missing messages whose positions are
+// unknown (lackingUnlisted) count too.
 func (r *Replica) lacks() shortfall {
 	lacks := r.lacking.count()
 	if !r.standing.Follows() {
@@ -103,6 +106,8 @@ func (r *Replica) unmarkLostIfRemoved(p *op) (changed bool) {
 	if len(removed) == 0 {
 		return false
 	}
+	// If the master removed fewer messages than the ranges cover, some positions may still stand for lost messages. Only the messages that
+	// this copy holds or is owed are then known not to be lost.
 	if masterHeldAll := p.count == positionsIn(p.ranges); !masterHeldAll {
 		removed = backingqueue.Union(r.held(removed), intersect(r.owed, removed))
 	}

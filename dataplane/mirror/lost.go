@@ -87,14 +87,15 @@ func (r *Replica) AcceptDamage() error {
 
 // KnowsItsDamage reports whether this copy is synchronised except for messages that its disk has lost, and knows their positions.
 func (r *Replica) KnowsItsDamage() bool {
-	// Holed means that the disk has lost messages, and the store knows the position of each.
+	// Holed means that the disk has lost messages, and the store knows the position of each. The node must not have run on another store
+	// since (outdated), and the copy must not lack an unknown number of further messages (more).
 	return r.standing.Content() == standing.Holed && !r.outdated() && !r.lacks().more && r.knowsLostPositions()
 }
 
 // knowsLostPositions reports whether this copy was synchronised, has seen every loss of its queue, and knows the position of every message that
 // its disk has lost since.
 func (r *Replica) knowsLostPositions() bool {
-	return r.standing.NamesItsHoles() && !r.meta.unreconciled && !r.missedLoss()
+	return r.standing.NamesItsHoles() && !r.meta.unreconciled && !r.missedLoss() // unreconciled: joined a view, and not synchronised since
 }
 
 // missedLoss reports whether a loss was counted in an epoch that this copy does not know.
@@ -139,6 +140,7 @@ func (r *Replica) broadcastLoss() error {
 	if err := r.broadcastApplied(gm.Barrier, encodePosition(p), needNow); err != nil {
 		return err
 	}
+	// The joining mirrors now have to wait for this broadcast.
 	for m, j := range r.joiners {
 		j.number = r.lastBroadcastNumber()
 		r.joiners[m] = j

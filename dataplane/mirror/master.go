@@ -14,22 +14,22 @@ import (
 type term struct {
 	Term
 	events  queue.Events
-	pending []waiting // publishes and repeats that await their confirm, in order of arrival
-	removes []waiting
-	ops     queue.Op
+	pending []waiting        // publishes and repeats that await their confirm, in order of arrival
+	removes []waiting        // removals that are not stable yet, in order
+	ops     queue.Op         // the number of the last removal
 	stored  func(end uint64) // callback for streams; see queue.LogBacking
 
-	received, persisted uint64 // up to which own ring message every member has received, and persisted
-	last                uint64 // the newest own message on the ring, or 0
-	outbox              []deferred
-	gathered            []byte // small operations that are collected for one broadcast
+	received, persisted uint64     // up to which own ring message every member has received, and persisted
+	last                uint64     // the newest own message on the ring, or 0
+	outbox              []deferred // broadcasts that wait for room in the ring
+	gathered            []byte     // small operations that are collected for one broadcast
 
-	move   move
+	move   move // the state of a planned move of this master
 	untold unsentDeliveredMarks
-	second secondCopies
+	second secondCopies // the state of publishes that possibly no mirror has; see backfill.go
 	// lossUnsent is set if the queue's losses have changed since they were last broadcast.
 	lossUnsent bool
-	unknown    unknownLoss
+	unknown    unknownLoss // for a master whose promotion has marked the losses as unknown
 	// syncSteps counts the answers of mirrors that have advanced a synchronisation or a retrieval.
 	syncSteps uint64
 	// staleMirrors are the mirrors that the metadata count as synchronised, although they lack lost messages that this master has got back.
@@ -254,7 +254,7 @@ func (r *Replica) known(s *originState, number uint64) (taken queue.Taken, seq u
 		return queue.TakenGap, 0
 	case r.meta.isRefused(s.Ref, number):
 		return queue.TakenRefused, 0
-	case number <= r.meta.losses[s.Ref]:
+	case number <= r.meta.losses[s.Ref]: // the publish may have been lost, so the store is searched for it
 		held, ok := r.q.Find(0, s.Ref, number)
 		if !ok {
 			return queue.TakenLost, 0
@@ -339,7 +339,8 @@ func (b backing) Refuse(id backingqueue.OriginID, number uint64) (queue.Taken, e
 	return queue.TakenNew, nil
 }
 
-// AttachOrigin implements queue.Backing. It comes before the first Publish of the origin in each term.
+// AttachOrigin implements queue.Backing. It comes before the first Publish of the origin in each term. lowest is the lowest publish number
+// that the origin's node may still send, so all lower numbers count as answered.
 func (b backing) AttachOrigin(id backingqueue.OriginID, lowest uint64) error {
 	r := b.r
 	if r.role != Master {
@@ -352,6 +353,7 @@ func (b backing) AttachOrigin(id backingqueue.OriginID, lowest uint64) error {
 		ref = s.Ref
 	}
 	ref = max(ref, 1)
+	// The origin is opened, here and on the mirrors, if it is new or if its entry is out of date. ref is the origin's short number.
 	if s == nil || number > s.Number || r.hasStaleLossOrRefusal(ref, number) {
 		if err := r.open(ref, number, id); err != nil {
 			return err
@@ -365,7 +367,8 @@ func (b backing) AttachOrigin(id backingqueue.OriginID, lowest uint64) error {
 	return nil
 }
 
-// broadcastOrigin broadcasts that an origin was opened or closed here.
+// broadcastOrigin broadcasts that an origin was opened or closed here. n says whether, and how urgently, that must be durable. Each dead
+// letter has an origin of its own, so those operations are gathered into shared broadcasts.
 func (r *Replica) broadcastOrigin(id backingqueue.OriginID, payload []byte, n need) error {
 	switch {
 	case r.ring == nil:
@@ -439,6 +442,7 @@ func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op,
 	t.ops++
 	op := t.ops
 	r.returns.forget(rs)
+	// New urgent delivery counts go first, so that they are durable on all copies with the removal.
 	if err := r.broadcastUrgentCounts(); err != nil {
 		return 0, err
 	}

@@ -45,7 +45,7 @@ type meta struct {
 	// lacks is how many messages below the baseline this copy did not have when the meta was written. If the copy was never told, the
 	// number is marked as unknown.
 	lacks shortfall
-	lost  lostMessages
+	lost  lostMessages // the queue's account of all messages that it has lost
 	// lacking (warren_0_8) covers the positions of the messages that lacks counts. It is nil if no list is stored, and empty if the copy
 	// lacks none.
 	lacking []backingqueue.Range
@@ -65,8 +65,9 @@ func (m *meta) lastEpoch() uint64 {
 	return m.epochs[len(m.epochs)-1].epoch
 }
 
-// begin adds an epoch that gives out positions from first on. It drops the epochs that gave out no position before first, and the
-// oldest lines beyond Limits.Epochs. A master that is opened again within its epoch changes nothing.
+// begin adds an epoch that gives out positions from first on. It drops the epochs that gave out no position before first, and the oldest
+// entries beyond Limits.Epochs. A master that is opened again within its epoch changes nothing. Limits.Hit, here and below, returns its
+// condition and reports that the named limit was reached.
 func (m *meta) begin(epoch, first uint64, l *Limits) {
 	if epoch == m.lastEpoch() {
 		return
@@ -189,6 +190,8 @@ func (r *Replica) saveMeta() error {
 	}
 	// The margin grows with the size of the meta and with the number of open origins, such as dead letters in flight.
 	stored.nextRef += uint64(len(stored.losses) + len(stored.refused) + len(r.origin.byRef)/2)
+	// If the list of lost positions is too long for the meta, the exact list is stored in separate records. replace orders the writes so
+	// that a crash leaves either a whole exact list or only the meta's coarse one.
 	err := r.storedWanted.replace(r.records(), r.exactRecords(), func() error {
 		_, err := r.q.SetMeta(stored.encode(r.limits))
 		return err

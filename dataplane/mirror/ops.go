@@ -13,6 +13,11 @@ import (
 	"warren/metadata/base/clock"
 )
 
+// This file encodes and decodes the operations that the copies of a queue broadcast on their ring. A payload is a version followed by
+// operations, each a msgpack array of a code and its fields. An origin is one publishing channel, and a ref is the number by which
+// operations name an origin. A position is a message's sequence number, whereas the operation Position tells joining mirrors where the
+// master stands.
+
 // opsVersion is the first value of every payload on the ring. A later version may append fields to an operation, which older readers skip.
 // A new operation needs a feature flag (design/upgrades.md).
 const opsVersion = 1
@@ -21,25 +26,26 @@ const opsVersion = 1
 type opCode uint8
 
 const (
-	opNewMaster opCode = iota + 1
-	opMasterEnds
-	opPosition
+	opNewMaster  opCode = iota + 1 // a master begins its epoch
+	opMasterEnds                   // the master ends its epoch
+	opPosition                     // gives joining mirrors their baseline
 	opPublish
 	opRefused
 	opRemove
 	opDelivered
 	opOriginOpened
 	opOriginClosed
-	opOrigins
-	opNeedPosition
+	opOrigins      // a chunk of the table of origins, which follows a Position
+	opNeedPosition // a copy has missed operations, and asks for another Position
 	opSyncStart
 	opSyncEnd
-	// opSafe and opSkip occur only in streams.
+	// opSafe and opSkip occur only in streams. opSafe gives the position before which a stream may be read, and opSkip the position at
+	// which an empty stream continues.
 	opSafe
 	opSkip
-	opArrivals
+	opArrivals // when the messages before a Position arrived
 	opConsumerStats
-	// opBackfill needs state.FeatureRelease8.
+	// opBackfill is a publish for a position below a joining mirror's baseline. It needs state.FeatureRelease8.
 	opBackfill
 )
 
@@ -67,10 +73,10 @@ type op struct {
 	arrivals      ages.Table          // Arrivals
 	consumerStats queue.ConsumerStats // ConsumerStats
 
-	oldest  uint64      // Position: the position of the master's oldest message
-	members []gm.Member // Position, SyncStart, SyncEnd: the mirrors concerned
-	epochs  []epochStart
-	floor   floor
+	oldest  uint64               // Position: the position of the master's oldest message
+	members []gm.Member          // Position, SyncStart, SyncEnd: the mirrors concerned
+	epochs  []epochStart         // Position: the first position of each epoch
+	floor   floor                // Position: the promotion of a copy that could not name its losses
 	held    []backingqueue.Range // Position: ranges that cover the master's messages; nil if not sent
 	lines   []originLine         // Origins
 }
@@ -107,6 +113,8 @@ func head(b []byte, fields int, code opCode) []byte {
 // flagLossy of NewMaster: promoted without being synchronised.
 const flagLossy = 1
 
+// encodeNewMaster encodes a NewMaster. first is the first position of the new epoch. The account of lost messages adds a varying number of
+// fields.
 func encodeNewMaster(epoch, first, flags uint64, lost lostMessages) []byte {
 	more := lost.fields()
 	b := head(start(32), 3+more, opNewMaster)

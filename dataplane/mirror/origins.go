@@ -7,6 +7,10 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file keeps a copy's table of origins. For each origin, the copy's stored state (meta) also has two records. losses holds the number
+// up to which publishes may have been lost, and refused holds the numbers that were nacked. Both keep a repeat of such a publish from being
+// confirmed as a duplicate.
+
 // originTable is the table of origins in memory; the backing queue keeps it durably. An origin is a source of numbered publishes, such as a
 // channel, and a ref is its short number. The table has each origin's latest publish number, so that a master recognises repeats.
 type originTable struct {
@@ -18,7 +22,7 @@ type originTable struct {
 // present term.
 type originState struct {
 	backingqueue.Origin
-	attached  bool
+	attached  bool   // the origin may publish in this term
 	confirmed uint64 // highest number reported to the queue process as confirmable
 	due       uint64 // highest number that is about to be reported
 }
@@ -78,9 +82,9 @@ func (r *Replica) open(ref, number uint64, id backingqueue.OriginID) error {
 	if number > s.Number {
 		s.Number, changed = number, true
 	}
-	r.meta.settle(ref, number)
+	r.meta.settle(ref, number) // forgets the losses and refusals up to number
 	r.meta.nextRef = max(r.meta.nextRef, ref+1)
-	if ref >= r.storedNextRef {
+	if ref >= r.storedNextRef { // the disk does not know yet that this ref is used
 		if err := r.saveMeta(); err != nil {
 			return err
 		}
@@ -111,7 +115,7 @@ func (r *Replica) refuse(s *originState, number uint64) error {
 // close applies OriginClosed.
 func (r *Replica) close(s *originState) error {
 	r.origin.drop(s)
-	r.meta.settle(s.Ref, ^uint64(0))
+	r.meta.settle(s.Ref, ^uint64(0)) // forgets all of its losses and refusals
 	if _, err := r.q.CloseOrigin(s.Ref); err != nil {
 		return r.failed("close an origin", err)
 	}

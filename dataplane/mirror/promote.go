@@ -9,6 +9,11 @@ import (
 	"warren/metadata/state"
 )
 
+// This file turns a copy that the metadata have named master into the acting master. In a Replica, a is the queue's newest record in the
+// metadata, q holds the messages, meta is the durable state beside them, and standing says how far the copy's content can be trusted.
+// stream says which master sends the operations on the ring, and whether that master has ended its epoch. A promotion is lossy if the copy
+// was not synchronised.
+
 // obstacle is a reason why a copy that the metadata have named master may not act yet.
 type obstacle uint8
 
@@ -40,9 +45,11 @@ func (r *Replica) obstacle() obstacle {
 		return senderOpen
 	case ends.ended && r.stream != ends && holds(r.view, ends.master):
 		return masterActs
+	// r.grants is the newest view whose members have confirmed that those leases have expired. A copy that was never in a ring had no other
+	// master.
 	case r.wasInRing && r.grants < r.a.View.Version && !r.handedOver():
 		return leasesLeft
-	case !r.lossy() && (!r.Synchronised() || r.missedLoss()):
+	case !r.lossy() && (!r.Synchronised() || r.missedLoss()): // missedLoss: a loss was counted in an epoch that this copy does not know
 		return contentLacking
 	case r.a.Recovering:
 		return uncommitted
@@ -117,7 +124,9 @@ func (r *Replica) closing() bool {
 // starts the queue process.
 func (r *Replica) beginActing() error {
 	lossy := r.lossy()
-	fresh := len(r.meta.epochs) == 0 && r.a.Epoch == 1
+	fresh := len(r.meta.epochs) == 0 && r.a.Epoch == 1 // the queue is new
+	// The copy may have missed operations if whole epochs passed while it followed no master, or if its node has run on another store since
+	// (outdated).
 	skippedEpochs := !r.standing.Follows() && r.meta.lastEpoch()+1 < r.a.Epoch
 	missed := r.outdated() || skippedEpochs
 	var flags uint64
@@ -136,13 +145,14 @@ func (r *Replica) beginActing() error {
 		}
 		flags |= flagLossy
 	}
+	// The queue's losses become uncountable with this promotion, so the term remembers which master preceded it.
 	if loss.more && !r.meta.lost.more {
 		r.term.unknown.predecessor = r.a.Predecessor
 	}
 	r.meta.lost.add(loss, missing)
 	r.lacking = lacking{}
-	r.meta.lost.regain(r.held(r.meta.lost.wanted)) // messages that the previous master had lost, but this copy holds, are not lost
-	r.returns.forgetIf(func(seq uint64) bool { held, _ := r.q.Next(seq); return held != seq })
+	r.meta.lost.regain(r.held(r.meta.lost.wanted))                                             // messages that the previous master had lost, but this copy holds, are not lost
+	r.returns.forgetIf(func(seq uint64) bool { held, _ := r.q.Next(seq); return held != seq }) // drops the delivery counts of absent messages
 	r.term.FirstSeq = r.next
 	r.meta.begin(r.a.Epoch, r.next, r.limits)
 	r.meta.unreconciled = false
@@ -192,7 +202,8 @@ func (r *Replica) acceptLoss() (loss shortfall, missing []backingqueue.Range, er
 	loss = r.lacksIncludingDamage(damaged)
 	loss.more = loss.more || r.receivedNothingSinceLeaving()
 	missing = backingqueue.Union(damaged, r.lacking.positions)
-	// Without the positions of its losses, this copy can only set a floor.
+	// Without the positions of its losses, this copy can only set a floor, below which the messages of earlier epochs do not count as
+	// history that other copies share with it.
 	if !r.standing.NamesItsHoles() {
 		// The other copies must not treat the messages that this copy lacks as removed.
 		r.meta.floor, loss.more = floor{epoch: r.a.Epoch}, true
@@ -206,7 +217,7 @@ func (r *Replica) acceptLoss() (loss shortfall, missing []backingqueue.Range, er
 	}
 	r.term.Lost = int(loss.messages)
 	if loss.more {
-		r.term.Lost = -1
+		r.term.Lost = -1 // the number is unknown
 	}
 	clear(r.joiners) // they may hold messages that this copy lacks, so each joins anew and offers what it has
 	r.markLoss()

@@ -21,6 +21,8 @@ func (b backing) PurgeLost() (queue.Op, error) {
 	if err := r.broadcastLoss(); err != nil { // the mirrors must know which lost messages were recovered, since the purge removes those too
 		return 0, err
 	}
+	// wanted has the positions of the lost messages that the master still asks for. regain takes positions off that list, and returns false
+	// if there were none.
 	wanted := r.meta.lost.wanted
 	if !r.meta.lost.regain(wanted) {
 		return 0, nil
@@ -28,6 +30,7 @@ func (b backing) PurgeLost() (queue.Op, error) {
 	if err := r.saveMeta(); err != nil {
 		return 0, err
 	}
+	// The removal is one operation, which is broadcast in as many parts as its ranges need.
 	r.term.ops++
 	for len(wanted) > 0 {
 		part := r.limits.rangesInMessage(wanted)
@@ -42,6 +45,8 @@ func (b backing) PurgeLost() (queue.Op, error) {
 // Purged describes a purge that this master has just carried out, for the queue's record in the metadata.
 func (r *Replica) Purged() state.Purge {
 	purge := state.Purge{Epoch: r.term.Epoch, Next: r.next}
+	// The purge has spared whatever is still here, such as the messages that consumers hold. coarse merges the ranges beyond the record's
+	// limit, and spans divides each range by the epochs that assigned its positions.
 	for _, held := range coarse(r.allHeld(), state.MaxSpans) {
 		purge.Spared = append(purge.Spared, r.spans(held.First, held.Last+1)...)
 	}
@@ -52,6 +57,7 @@ func (r *Replica) Purged() state.Purge {
 // counting purged messages as lacking or lost.
 func (r *Replica) applyMissedPurge() error {
 	var purged []backingqueue.Range
+	// Epochs may reuse positions, so the purge is compared with this copy's positions epoch by epoch.
 	for _, own := range r.spans(1, r.next) {
 		for _, s := range r.a.Purge.Removed(own.Epoch) {
 			purged = append(purged, span(max(s.First, own.First), min(s.Last, own.Last)+1)...)

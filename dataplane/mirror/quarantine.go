@@ -40,6 +40,8 @@ type Owed struct {
 // giveBackLabel returns the label for quarantined messages that the queue may lack, and that are to be given back to it. It must be called
 // before the copy adopts the master's epochs.
 func (r *Replica) giveBackLabel(why string) Quarantine {
+	// The queue continued without the messages at its last loss, or at a recovery from disk that did not compare this copy (Late). If
+	// neither is newer than this copy's own last epoch, the present epoch counts.
 	since := max(r.a.LastLossEpoch, r.a.Late.Epoch, r.a.Late.Again)
 	if since <= r.meta.lastEpoch() {
 		since = r.a.Epoch

@@ -36,7 +36,8 @@ const (
 	wantedVersion = 1
 )
 
-// records is the content of a table of origins, by kind. Each list is in the order of its keys.
+// records is the content of a table of origins, by kind. Each list is in the order of its keys. The lost positions (wanted) are stored as a
+// head, which has the number of lists and says whether further, unknown messages are lost, and the lists themselves.
 type records struct {
 	origins       []backingqueue.Origin
 	consumerStats queue.ConsumerStats
@@ -51,7 +52,8 @@ type markRecord struct {
 	mark  ages.Mark
 }
 
-// countRecord holds either a single delivery count or a page of them, as its key says.
+// countRecord holds either a single delivery count or a page of them, as its key says. A page covers pageSize consecutive positions, and a
+// slot is a position within its page.
 type countRecord struct {
 	key   countKey
 	count int    // the value of a single count

@@ -19,11 +19,11 @@ type Replica struct {
 	limits  *Limits
 	env     Env
 	q       backingqueue.Queue
-	meta    meta
-	origin  originTable
-	returns returns
-	safety  safety
-	next    uint64 // the next position (sequence number) to be assigned
+	meta    meta        // the copy's own stored state, apart from its messages
+	origin  originTable // each origin's latest publish number, to recognise repeats
+	returns returns     // the messages' delivery counts and retry times
+	safety  safety      // how far consumers may read a stream
+	next    uint64      // the next position (sequence number) to be assigned
 
 	role Role
 	self gm.Member
@@ -31,15 +31,15 @@ type Replica struct {
 	a         Assignment
 	lastLoss  uint64 // the LastLossEpoch of assignments before this epoch
 	ring      Ring
-	view      gm.View // the newest view that was installed in the ring
-	fresh     bool    // the ring has not yet said from which message on this member receives broadcasts
-	wasInRing bool    // the copy has been in a ring, so another node may have been master and hold leases
-	persist   persistQueue
+	view      gm.View      // the newest view that was installed in the ring
+	fresh     bool         // the ring has not yet said from which message on this member receives broadcasts
+	wasInRing bool         // the copy has been in a ring, so another node may have been master and hold leases
+	persist   persistQueue // ring messages whose effects are not durable yet
 
 	stream          stream
-	standing        standing.Standing
-	lacking         lacking
-	lackingUnlisted shortfall // messages at unknown positions that the copy lacks while it does not follow the master
+	standing        standing.Standing // whether the copy follows the master, and its disk is trusted
+	lacking         lacking           // positions of messages that the master holds and this mirror does not
+	lackingUnlisted shortfall         // messages at unknown positions that the copy lacks while it does not follow the master
 	// lines collects the master's table of origins from Origins operations, until the Position that follows them.
 	lines []originLine
 	// table is set if lines began with the first chunk, and so is complete when the Position comes.
@@ -54,16 +54,16 @@ type Replica struct {
 
 	arrivals      arrivals
 	consumerStats consumerStats
-	storedWanted  wantedRecords
-	storedNextRef uint64 // meta.nextRef as the disk has it, which may be ahead
+	storedWanted  wantedRecords // the stored list of lost positions
+	storedNextRef uint64        // meta.nextRef as the disk has it, which may be ahead
 
-	catchUp
+	catchUp    // a mirror's progress in getting the messages below its baseline
 	gate       Gate
 	runs       map[gm.Member]*syncRun   // a master's synchronisations under way
 	retrievals map[gm.Member]*retrieval // a master's retrievals of lost messages under way
 	lastRun    uint64                   // the number of the newest run
 
-	term     term
+	term     term  // the state of a master during one epoch
 	diskFull bool  // a publish found no room on the disk
 	err      error // why this copy has failed
 }
@@ -152,7 +152,8 @@ func (r *Replica) Store() backingqueue.Queue { return r.q }
 
 // Synchronised reports whether this copy, by its own knowledge, has the whole content of the queue. The record may say otherwise.
 func (r *Replica) Synchronised() bool {
-	// A Partial copy is a reserve copy that has every confirmed message; see AcceptReserve.
+	// unreconciled means that the copy has joined a view and has not been synchronised since. Such a copy still counts if it is Partial,
+	// that is, a reserve copy that has every confirmed message; see AcceptReserve.
 	reconciled := !r.meta.unreconciled || r.standing.Extent() == standing.Partial
 	return r.standing.Trusted() && reconciled
 }
@@ -317,7 +318,7 @@ func (r *Replica) Flush() error {
 	if err := r.broadcastConsumerStats(); err != nil {
 		return err
 	}
-	if err := r.broadcastCounts(false); err != nil {
+	if err := r.broadcastCounts(false); err != nil { // false: counts that are not urgent may wait while the ring is full
 		return err
 	}
 	if r.role == Expelled {
@@ -377,7 +378,7 @@ func (r *Replica) Delete() error {
 	return nil
 }
 
-// stop ends this copy's part in the queue for good.
+// stop ends this copy's part in the queue for good. With expelled, it also reports the event WasExpelled, with the reason why.
 func (r *Replica) stop(why string, expelled bool) {
 	if r.role == Master || r.role == Ending {
 		r.env.Resigned(Stopped)

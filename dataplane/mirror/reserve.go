@@ -12,6 +12,8 @@ func (r *Replica) Intact() bool { return r.standing.Trusted() && len(r.q.Lost())
 // that it lacks are unconfirmed, so their repeats are nacked and no loss is counted. Its disk keeps the flag "unreconciled" until it acts
 // as master, so it is still known to be partial after a restart.
 func (r *Replica) AcceptReserve() error {
+	// There is nothing to prepare unless the copy is idle, intact, not synchronised since it joined (unreconciled), and not accepted
+	// already (Partial).
 	if r.role != Idle || !r.meta.unreconciled || r.standing.Extent() == standing.Partial || !r.Intact() {
 		return nil
 	}
@@ -19,7 +21,7 @@ func (r *Replica) AcceptReserve() error {
 		return err
 	}
 	r.standing.StandForReserve()
-	r.markLoss()
+	r.markLoss() // from now on, a repeated publish is nacked unless its message is here
 	return nil
 }
 
@@ -27,6 +29,7 @@ func (r *Replica) AcceptReserve() error {
 // joined, and no consumer was allowed to read the messages after the gap.
 func (r *Replica) cutAtGap() error {
 	first, end := r.q.Stats().FirstSeq, r.meta.baseline
+	// Only a stream (Log) is cut, and only if it has messages before the baseline but lacks the last of them.
 	if !r.cfg.Log || !r.meta.baselineKnown || first == 0 || first >= end || r.q.Has(end-1) {
 		return nil
 	}

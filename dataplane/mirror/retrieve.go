@@ -50,7 +50,7 @@ func (r *Replica) retrieve(m gm.Member, wanted []backingqueue.Range) {
 		v = &retrieval{}
 		r.retrievals[m] = v
 		if r.recordedAsSynchronised(m) { // it has made no offer, so only its progress on the ring shows that it knows this master
-			v.after = r.term.last + uint64(len(r.term.outbox))
+			v.after = r.term.last + uint64(len(r.term.outbox)) // the newest broadcast, sent or still waiting
 		}
 	}
 	v.later = append(v.later, wanted...)
@@ -69,6 +69,8 @@ func (r *Replica) askMirrorsForLost(lost []backingqueue.Range) {
 		case m == r.self:
 		case j.offered, r.recordedAsSynchronised(m):
 			r.retrieve(m, lost)
+		// The mirror has made no offer yet. A complete (whole) mirror will make none, and any other offers only positions below its
+		// baseline.
 		case joins && (j.whole || lost[len(lost)-1].Last >= j.baseline):
 			r.resetJoiner(m)
 		}
@@ -101,6 +103,7 @@ func (r *Replica) sendWant(m gm.Member, v *retrieval) {
 		// A position is noted when its loss is found, and again when the mirror offers it.
 		v.rest, v.later = backingqueue.Union(v.later), nil
 	}
+	// In a Want, the field gone holds the positions that the master asks for.
 	w := syncMessage{kind: syncWant, epoch: r.term.Epoch, gone: r.limits.rangesInMessage(v.rest)}
 	v.asked = r.env.SendSync(m, w.encode(), nil)
 	v.paused = !v.asked
@@ -141,6 +144,7 @@ func (r *Replica) answerWant(node string, incarnation uint64, m *syncMessage) {
 	if r.role != Slave || master.Node != node || master.Incarnation != incarnation || m.epoch != r.stream.epoch || len(m.gone) == 0 {
 		return
 	}
+	// m.gone holds the wanted positions. The Found answers for all of them up to its field to.
 	f := syncMessage{kind: syncFound, epoch: m.epoch, to: m.gone[len(m.gone)-1].Last}
 	var entries []byte
 	for e, err := range r.entries(m.gone) {
@@ -223,6 +227,7 @@ func (r *Replica) regainBatch(v *retrieval) error {
 		return err
 	}
 	if r.limits.Hit("UnstoredBytes", v.unstored >= r.limits.UnstoredBytes) {
+		// storing holds the next Want back until this sync has ended.
 		v.unstored, v.storing = 0, r.q.Last()
 		r.q.Sync()
 	} else {

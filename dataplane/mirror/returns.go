@@ -14,12 +14,13 @@ import (
 // ahead of the master's next operation.
 
 // urgent reports whether a count must be on every disk before the master's next operation. That applies to two special values: the mark of
-// a message that waits to be dead-lettered (queue.DeathMark), and queue.DoubtLine.
+// a message that waits to be dead-lettered (queue.DeathMark), and the value at the unused position queue.DoubtLine, which is the position
+// below which "delivered" marks may be in doubt.
 func (c returnCount) urgent() bool { return c.count > queue.DeathMark || c.seq == queue.DoubtLine }
 
 // resend has all counts sent again, for a mirror that joins.
 func (t *returns) resend() {
-	if t.line > 0 {
+	if t.line > 0 { // the value at queue.DoubtLine, which is kept outside the pages
 		t.markUnsent(t.get(queue.DoubtLine))
 	}
 	for c := range t.all() {
@@ -27,7 +28,8 @@ func (t *returns) resend() {
 	}
 }
 
-// markUnsent notes that the mirrors must be sent a count that has just been set.
+// markUnsent notes that the mirrors must be sent a count that has just been set. marks lists the positions of unsent urgent counts. The
+// other counts are kept in pages of pageSize positions, and untold flags both an unsent count and its page.
 func (t *returns) markUnsent(c returnCount) {
 	if c.urgent() {
 		t.marks = append(t.marks, c.seq)
@@ -59,6 +61,7 @@ func (r *Replica) broadcastUrgentCounts() error {
 	}
 	r.limits.Hit("CountsPerMessage", len(counts) > r.limits.CountsPerMessage)
 	for part := range slices.Chunk(counts, r.limits.CountsPerMessage) {
+		// needSoon means that the counts must become durable, but that no client waits for that.
 		if err := r.broadcastApplied(gm.Barrier, encodeReturns(part), needSoon); err != nil {
 			return err
 		}
@@ -103,6 +106,7 @@ func (r *Replica) broadcastCounts(lastChance bool) error {
 	if r.role != Master {
 		return nil
 	}
+	// The outbox holds the broadcasts for which the ring has no room yet.
 	waits := func() bool { return len(r.term.outbox) > 0 && !lastChance }
 	if err := r.broadcastUrgentCounts(); err != nil || len(t.untold) == 0 || waits() {
 		return err

@@ -53,7 +53,8 @@ func (r *Replica) skipTo(seq uint64) error {
 	return nil
 }
 
-// WatchLog implements queue.LogBacking.
+// WatchLog implements queue.LogBacking. For the rest of the term, stored is called whenever all present copies have persisted the positions
+// before end. The first wait is for the messages that the stream has already.
 func (b backing) WatchLog(stored func(end uint64)) {
 	r := b.r
 	r.term.stored, r.safety.told = stored, 0

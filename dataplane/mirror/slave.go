@@ -50,11 +50,13 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 		return needNow, r.applyNewMaster(sender, p)
 	case opMasterEnds:
 		if r.stream.master == sender || !r.standing.Follows() {
-			r.stream = stream{p.epoch, sender, true}
+			r.stream = stream{p.epoch, sender, true} // true: the master's term has ended
 		}
-		r.incoming = nil
+		r.incoming = nil // a synchronisation in progress ends with its master
 		return needNothing, nil
 	case opOrigins:
+		// The master's table of origins comes in chunks before a Position. r.lines collects the chunks, and r.table says that the first was
+		// among them.
 		if p.first {
 			r.lines, r.table = nil, true
 		}
@@ -104,6 +106,7 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 	case opSyncEnd:
 		return r.applySyncEnd(p)
 	}
+	// The remaining operations concern one origin: a publish was refused, or the origin has closed.
 	s := r.origin.byRef[p.ref]
 	switch {
 	case s == nil:
@@ -120,7 +123,7 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 // If its next position is not the master's, it stops following and asks for a new baseline.
 func (r *Replica) applyNewMaster(sender gm.Member, p *op) error {
 	r.stream = stream{epoch: p.epoch, master: sender}
-	r.incoming, r.from = nil, 0
+	r.incoming, r.from = nil, 0 // the new master has compared nothing of this copy yet
 	if !r.standing.Follows() {
 		return nil
 	}
@@ -163,6 +166,7 @@ func (r *Replica) applyPublish(p *op) error {
 // applyRemove removes messages with their counts. During a synchronisation it remembers the positions, so that a batch that is
 // under way does not bring the messages back.
 func (r *Replica) applyRemove(p *op) (need, error) {
+	// unwanted says that the removal covers messages that were recorded as lost, so the account of losses has changed.
 	unwanted := r.unmarkLostIfRemoved(p)
 	if unwanted {
 		if err := r.saveMeta(); err != nil {
@@ -245,12 +249,14 @@ func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) err
 		return r.failed("set the position", err)
 	}
 	r.next = p.seq
+	// theirs covers the positions of all p.count messages of the master. If the list is not exact, surplus counts the positions that may
+	// stand for no message.
 	theirs, _ := p.mayHold()
 	r.lacking = lacking{
 		positions: subtract(theirs, r.allHeld()),
 		surplus:   max(0, positionsIn(theirs)-p.count),
 	}
-	r.setSafe(0)
+	r.setSafe(0) // a stream may not be read until the master names a safe position
 	r.incoming, r.from, r.owed = nil, 0, nil
 	r.returns.forgetIf(func(uint64) bool { return true }) // the master sends the delivery counts again
 	r.meta.epochs, r.meta.floor, r.meta.nextRef = p.epochs, p.floor, p.ref

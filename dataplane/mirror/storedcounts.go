@@ -9,9 +9,10 @@ import (
 	"warren/dataplane/queue"
 )
 
-// storedReturns tracks which records of delivery counts the store has. On disk, the counts of consecutive positions are grouped into pages.
-// The special value at queue.DoubtLine, the doubt line, has a single record of its own, and so has each count that a release before 0.5 has
-// stored.
+// storedReturns tracks which records of delivery counts the store has. On disk, the counts of consecutive positions are grouped into pages,
+// and a "single" is a record with one count. The doubt line is a single, and so is each count that a release before 0.5 has stored. The
+// doubt line is the position below which "delivered" marks may be in doubt. It is stored as the count of queue.DoubtLine, a position that
+// no message has.
 type storedReturns struct {
 	sizes map[countKey]int // the size of a page in bytes; 0 for a single count
 	bytes int
@@ -74,7 +75,8 @@ func (t *returns) load(counts []countRecord) error {
 	return nil
 }
 
-// storeReturns writes the counts that have changed.
+// storeReturns writes the counts that have changed. returns.changed has, for each page number, a bit for each position (slot) whose stored
+// count is out of date.
 func (r *Replica) storeReturns() error {
 	t := &r.returns
 	changed := t.changed

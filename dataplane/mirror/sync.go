@@ -62,7 +62,7 @@ const syncVersion = 1
 type syncMessage struct {
 	kind  syncKind
 	epoch uint64
-	id    uint64
+	id    uint64 // identifies the synchronisation
 
 	// isReturningCopy is set in an Offer if the mirror came with content of an earlier membership, or was synchronised then.
 	isReturningCopy bool
@@ -130,11 +130,11 @@ func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*bac
 		}
 	case syncBatch:
 		m.number, m.to, m.gone = r.Uint(), r.Uint(), readRanges(&r)
-		m.count = n - 7
+		m.count = n - 7 // the entries follow the seven fields of the batch's head
 	case syncAck:
 		m.number = r.Uint()
 		m.stored = m.number
-		if n > 5 {
+		if n > 5 { // an Ack without the sixth field counts as stored
 			m.stored = r.Uint()
 		}
 	case syncWant:
@@ -174,8 +174,10 @@ func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*bac
 // calls SyncStep repeatedly between other inputs, so that a synchronisation does not hold them up.
 func (r *Replica) SyncStep() (more bool, err error) {
 	if r.role != Master {
+		// A mirror's part is to offer its positions. incoming is its synchronisation, or nil if it has none.
 		return r.role != Expelled && r.incoming != nil && r.offerStep(), nil
 	}
+	// A master has a retrieval for each mirror from which it fetches lost messages, and a run for each mirror that it synchronises.
 	r.resumeRetrievals()
 	if len(r.runs) == 0 {
 		return false, nil
@@ -198,6 +200,7 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 	if r.role == Expelled {
 		return nil
 	}
+	// take stores one entry, and end is called after the last. They are those of a Batch unless the message turns out to be a Found.
 	take, end := r.storeBatchEntry, func() error { r.endBatch(len(payload)); return nil }
 	err := decodeSync(payload, func(m *syncMessage) (bool, error) {
 		switch m.kind {
@@ -210,7 +213,7 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 		case syncWant:
 			r.answerWant(node, incarnation, m)
 		case syncFound:
-			from, v := r.giver(node, incarnation, m)
+			from, v := r.giver(node, incarnation, m) // v is the retrieval that awaits this answer, or nil
 			if v == nil {
 				return false, nil
 			}
@@ -228,7 +231,7 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 		err = nil
 	}
 	if err == nil {
-		return r.settle()
+		return r.settle() // takes the steps that the message has made possible
 	}
 	if r.role == Expelled {
 		return err
@@ -262,8 +265,8 @@ func (r *Replica) SyncSending(node string, incarnation uint64) {
 	}
 }
 
-// SyncTick is called about once a second. It ends the pauses of joiners and retrievals that are due, and leaves out a mirror that
-// has kept the synchronisation waiting for too long.
+// SyncTick is called about once a second. It ends the pauses of joiners (mirrors that are not synchronised) and retrievals that are due,
+// and leaves out a mirror that has kept the synchronisation waiting for too long.
 func (r *Replica) SyncTick() error {
 	if r.role != Master {
 		return nil

@@ -95,10 +95,12 @@ func (n *syncRun) took(number, stored uint64, gate Gate) {
 func (r *Replica) needsRun(m gm.Member, j joiner) bool {
 	wanted := !j.declined || r.copiesBacklogTo(m, j)
 	repaired := wanted && !j.cancelled
-	return !j.whole && (repaired || r.needsRunForLostOnly(j))
+	return !j.whole && (repaired || r.needsRunForLostOnly(j)) // whole: the mirror was declared complete
 }
 
-// copiesBacklogTo reports whether the backlog is copied to a mirror even if the mirror holds nothing.
+// copiesBacklogTo reports whether the backlog is copied to a mirror even if the mirror holds nothing. That is so if an operator has asked,
+// if the policy synchronises automatically and the mirror is no temporary stand-in, or if the queue's assignment (r.a) lists the mirror's
+// node as one that is synchronised under any policy (Repaired).
 func (r *Replica) copiesBacklogTo(m gm.Member, j joiner) bool {
 	automatic := r.a.Sync.Automatic && !slices.Contains(r.a.Temporary, m.Node)
 	return j.requested || automatic || slices.Contains(r.a.Repaired, m.Node)
@@ -125,6 +127,7 @@ func (r *Replica) startRuns() error {
 		}
 		r.lastRun++
 		r.runs[m] = &syncRun{id: r.lastRun, mirror: m, baseline: j.baseline, reader: r.q.Cursor()}
+		// needNothing means that the broadcast needs no sync of a disk.
 		if err := r.broadcastApplied(gm.Control, encodeSyncStart(r.lastRun, []gm.Member{m}), needNothing); err != nil {
 			return err
 		}
@@ -166,6 +169,7 @@ func (r *Replica) declareComplete(mirrors []gm.Member, flags uint64) error {
 	for _, m := range mirrors {
 		r.dropRun(m)
 		if j, ok := r.joiners[m]; ok {
+			// The mirror is proposed as synchronised only when all members have persisted the broadcast j.number.
 			j.whole, j.number = true, r.lastBroadcastNumber()
 			r.joiners[m] = j
 		}
@@ -202,7 +206,8 @@ func (r *Replica) runOf(node string, incarnation uint64, m *syncMessage) *syncRu
 func (r *Replica) handleOffer(run *syncRun, m *syncMessage) error {
 	j := r.joiners[run.mirror]
 	j.offered = true
-	// The mirror is left empty if this is its first offer, nobody has asked for a copy, and it brings nothing from an earlier membership.
+	// The mirror is left empty (declined) if this is its first offer, nobody has asked for a copy, and it brings nothing from an earlier
+	// membership or run. Messages that this master has sent it in a Backfill are no reason to copy the backlog.
 	declines := !run.copying && !r.copiesBacklogTo(run.mirror, j) && !m.isReturningCopy && m.from == 0 && r.onlyBackfilled(m.held)
 	j.declined, j.interrupted = j.declined || declines, ""
 	r.joiners[run.mirror] = j
@@ -230,7 +235,8 @@ func (r *Replica) handleBatchAck(run *syncRun, m *syncMessage) {
 	run.took(m.number, m.stored, r.gate)
 }
 
-// messagesBelow estimates how many messages this master holds below a baseline.
+// messagesBelow estimates how many messages this master holds below a baseline. It assumes that every position from the baseline up to
+// r.next, the next position to be assigned, still holds a message.
 func (r *Replica) messagesBelow(baseline uint64) int {
 	st := r.q.Stats()
 	return max(0, st.Messages-int(min(r.next-baseline, uint64(st.Messages))))
@@ -243,6 +249,7 @@ func (r *Replica) endFinishedRuns() error {
 			r.dropRun(m)
 		}
 	}
+	// No mirror may be declared complete while this master holds recovered messages that its mirrors do not know of (retrieve.go).
 	if len(r.runs) == 0 || r.hasUnannouncedRecoveries() {
 		return nil
 	}

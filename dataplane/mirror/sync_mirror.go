@@ -71,8 +71,9 @@ func (r *Replica) applySyncStart(sender gm.Member, p *op) {
 }
 
 // applySyncEnd handles a SyncEnd. A mirror that it names has all of the master's messages below the baseline, and stores that it is
-// complete. With flagDrained the master holds nothing there, so the mirror drops its messages there. With flagOver, the SyncEnd aborts the
-// synchronisation with its number.
+// complete by clearing meta.unreconciled, which is set from joining a view until the first synchronisation. With flagDrained the master
+// holds nothing there, so the mirror drops its messages there. With flagOver, the SyncEnd aborts the synchronisation with its number. The
+// result says how urgently the operation must become durable.
 func (r *Replica) applySyncEnd(p *op) (need, error) {
 	if !named(p.members, r.self) {
 		if p.flags&flagOver != 0 && r.incoming != nil && r.incoming.id == p.number {
@@ -81,7 +82,7 @@ func (r *Replica) applySyncEnd(p *op) (need, error) {
 		return needNothing, nil
 	}
 	r.incoming = nil
-	regained := r.clearOwed()
+	regained := r.clearOwed() // true if the account of lost messages has changed and must be saved
 	if err := r.dropUnrepairedPositions(); err != nil {
 		return needNothing, err
 	}
@@ -104,6 +105,8 @@ func (r *Replica) offerStep() (more bool) {
 	if in.ended {
 		return false
 	}
+	// After a refusal for lack of room, the mirror refuses again without an offer until the disk has room. Only masters with warren_0_8
+	// (release8) understand the refusal.
 	if r.refused && r.release8() && !r.hasRoom() {
 		r.refuseForRoom()
 		return false

@@ -7,7 +7,9 @@ import (
 )
 
 // This file has the master's side of a synchronisation's data transfer. The mirror sends offers, which list the positions that it holds.
-// The master walks through its own messages, compares them with the offers, and sends the difference.
+// The master walks through its own messages, compares them with the offers, and sends the difference. The run's cursor is how far the walk
+// has come. The walk ends at the baseline, from which the mirror has received everything through the ring. The run's verdict is the Gate's
+// answer for the next batch.
 
 // walk does the next step of one mirror's synchronisation. It does nothing while no offer is left, or too much is in flight to the mirror.
 // Only sending needs the permission of the node's scheduler (Gate), so a mirror that lacks nothing never waits for other queues.
@@ -31,7 +33,7 @@ func (r *Replica) walk(run *syncRun) (more bool, err error) {
 		run.offers = run.offers[1:]
 	}
 	run.finished = run.cursor >= run.baseline
-	if run.finished || run.verdict == AwaitTurn {
+	if run.finished || run.verdict == AwaitTurn { // the read-ahead buffer is not needed while other transfers come first
 		run.reader.Release()
 	}
 	if w.count == 0 && len(gone) == 0 && !run.finished {
@@ -71,7 +73,7 @@ func (w *window) fill() error {
 	walked := 0
 	for seq, ok := r.q.Next(run.cursor); ok && seq < w.to; seq, ok = r.q.Next(seq + 1) {
 		walked++
-		passed := !w.full(walked)
+		passed := !w.full(walked) // passed: the walk gets beyond seq in this window
 		switch {
 		case !passed:
 		case !run.offers[0].held.Contains(seq):
@@ -109,6 +111,7 @@ func (w *window) add(seq uint64) (passed bool, err error) {
 	if err != nil {
 		return true, r.handleReadError(err)
 	}
+	// A message that is gone is passed. One that is too large for this batch (beyond) waits for the next.
 	if !held || beyond > 0 {
 		return !held, nil
 	}
@@ -123,7 +126,8 @@ func (w *window) add(seq uint64) (passed bool, err error) {
 	return true, nil
 }
 
-// full reports whether the window must end, after that many messages were looked at.
+// full reports whether the window must end, after that many messages were looked at. Limits.Hit returns its condition, and reports the
+// limit's name if the condition holds.
 func (w *window) full(walked int) bool {
 	l := w.r.limits
 	if l.Hit("WalkMessages", walked > l.WalkMessages) || l.Hit("BatchBytes", len(w.entries) >= l.BatchBytes) {
@@ -134,7 +138,7 @@ func (w *window) full(walked int) bool {
 	return full
 }
 
-// mostMessages is the limit on the number of messages in a batch.
+// mostMessages is the limit on the number of messages in a batch: the batch size that is set for the queue, or else the node's default.
 func (w *window) mostMessages() int {
 	if batch := w.r.a.Sync.Batch; batch > 1 {
 		return batch

@@ -26,9 +26,12 @@ type unknownLoss struct {
 	complete gm.Member
 }
 
-// reportIfComplete is called when a copy that was just opened joins as a mirror. It notifies the master if the copy lacked nothing at the end
-// of its last epoch, and its disk has lost nothing since.
+// reportIfComplete is called when a copy that was just opened joins as a mirror. It notifies the master if the copy lacked nothing at the
+// end of its last epoch, and its disk has lost nothing since. p is the master's Position, which has the queue's account of losses. In such
+// an account, the flag more is the mark for unknown ones.
 func (r *Replica) reportIfComplete(master gm.Member, p *op) {
+	// The copy must not follow the present master yet, and its disk must still have everything that the copy stored (Trusted). The notice
+	// is sent only if the master has the mark, and needs the feature flag warren_0_8.
 	complete := r.wasSynchronised() && r.standing.Link() != standing.Following && r.standing.Trusted() && len(r.q.Lost()) == 0
 	if !complete || !p.lost.more || r.meta.lost.more || r.meta.lost.missing() > 0 || !r.release8() {
 		return
@@ -37,7 +40,8 @@ func (r *Replica) reportIfComplete(master gm.Member, p *op) {
 	r.env.SendSync(master, m.encode(), nil)
 }
 
-// handleSyncComplete notes a mirror's syncComplete, if it comes from the master of the epoch before.
+// handleSyncComplete notes a mirror's syncComplete, if it comes from the master of the epoch before. m.id is the last epoch that the
+// mirror's copy has stored.
 func (r *Replica) handleSyncComplete(node string, incarnation uint64, m *syncMessage) {
 	before := r.term.unknown.predecessor
 	if r.role != Master || node != before.Node || m.epoch != r.term.Epoch || m.id < before.LastLossEpoch || m.id >= r.term.Epoch {
@@ -53,8 +57,9 @@ func (r *Replica) handleSyncComplete(node string, incarnation uint64, m *syncMes
 // resolveUnknownLoss removes the mark once the complete copy is synchronised, and has given back the lost messages that it was asked for.
 func (r *Replica) resolveUnknownLoss() {
 	m := r.term.unknown.complete
+	// A joiner is whole once it was told that it has all of the master's messages below its baseline.
 	if m == (gm.Member{}) || r.retrievals[m] != nil || (!r.joiners[m].whole && !r.recordedAsSynchronised(m)) {
 		return
 	}
-	r.meta.lost.more, r.term.lossUnsent, r.term.unknown = false, true, unknownLoss{}
+	r.meta.lost.more, r.term.lossUnsent, r.term.unknown = false, true, unknownLoss{} // lossUnsent has the change broadcast
 }

@@ -49,6 +49,9 @@ func (r *Replica) mirrorWithoutRoom() string {
 // is empty if the next step is the master's. active is false if the master has nothing to finish with that member, or if other
 // transfers come first.
 func (r *Replica) syncWaitCause(m gm.Member) (cause string, active bool) {
+	// j is the master's record of a mirror that is not synchronised, t the running synchronisation, and v the retrieval of lost messages
+	// from that mirror. j.whole means that the mirror has all messages, and only the metadata do not say so yet. t.sent, t.acked and
+	// t.stored number the last batch that was sent, taken and stored.
 	j, joins := r.joiners[m]
 	t := r.runs[m]
 	switch v := r.retrievals[m]; {

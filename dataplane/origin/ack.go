@@ -10,12 +10,13 @@ import (
 // keptAck is an acknowledgement or rejection that the node keeps, to repeat it to a new master, until it is stable (on the disks of the
 // queue's copies). batch is the Number of the Ack that carried it in this session, or 0 before it was sent.
 type keptAck struct {
-	protocol.Named
-	batch   uint64
-	outcome protocol.Outcome
+	protocol.Named // identifies the message to any master
+	batch          uint64
+	outcome        protocol.Outcome
 }
 
-// verdict holds the fields of a protocol.Ack that apply to all its deliveries.
+// verdict holds the fields of a protocol.Ack that apply to all its deliveries. For a requeue, asked means that the client asked for it and
+// did not merely go away, and unseen that no client got the deliveries. note holds headers that are added to the messages.
 type verdict struct {
 	outcome       protocol.Outcome
 	asked, unseen bool
@@ -61,7 +62,7 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 	if ch == nil || a.closed {
 		return
 	}
-	if ch.noPenalty && all.outcome == protocol.Requeued {
+	if ch.noPenalty && all.outcome == protocol.Requeued { // the channel's consumers are not to blame; see RequeueWithoutPenalty
 		all.cause = protocol.NoPenalty
 	}
 	for _, id := range ids {
@@ -78,7 +79,7 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 			v.note, ch.note = ch.note, nil
 		}
 		if v.outcome == protocol.Requeued {
-			a.sendReturn(unsentReturn{ch.held(id, &d), v}, d.epoch == a.epoch)
+			a.sendReturn(unsentReturn{ch.held(id, &d), v}, d.epoch == a.epoch) // a return is a requeue
 			continue
 		}
 		var batch uint64

@@ -81,6 +81,8 @@ type Attachment struct {
 	calls    []*call // sorted by ID
 	nextCall uint64
 
+	// outs holds the outputs that the owner has not fetched yet. The fields that begin with "open" describe the batches among them to which
+	// more items may still be added.
 	outs            []Output
 	openPublish     *protocol.Publish // the newest Publish in outs, while it may still grow
 	openBytes       int64
@@ -254,6 +256,7 @@ func (a *Attachment) CloseChannel(key Channel) {
 			kept = append(kept, c)
 			continue
 		}
+		// A deletion that the channel has begun to prepare is aborted, since the channel will never complete it.
 		if c.Op == protocol.OpPrepareDelete && a.state == open {
 			a.send(&protocol.Call{Header: a.head(), Op: protocol.OpAbortDelete})
 		}
@@ -390,8 +393,8 @@ type originState struct {
 	tried    uint64 // highest number that was sent to any master
 }
 
-// mustNotEvict reports whether a full queue is to refuse this origin's publishes instead of dropping other messages for them. That applies to the
-// node's own channels, which repeat refused publishes.
+// mustNotEvict reports whether a full queue is to refuse this origin's publishes instead of dropping other messages for them. That applies
+// to the node's own channels (connection 0) that repeat refused publishes (ResendMark).
 func (o *originState) mustNotEvict() bool {
 	return o.id.Connection == 0 && o.id.Channel&protocol.ResendMark != 0
 }

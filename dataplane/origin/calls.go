@@ -6,9 +6,9 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// Consume asks the master for a consumer. An output Replied with OpConsume follows, and deliveries may come right after it. A Cancelled
-// with the tag may follow later. The channel must make sure that the tag is not in use. Consume fails with ErrClosed if the queue was
-// deleted.
+// Consume asks the master for a consumer. Like each call in this file, it returns an ID, and the answer comes later as an Output. An output
+// Replied with OpConsume follows, and deliveries may come right after it. A Cancelled with the tag may follow later. The channel must make
+// sure that the tag is not in use. Consume fails with ErrClosed if the queue was deleted.
 func (a *Attachment) Consume(key Channel, args Consume) (call uint64, err error) {
 	if a.closed {
 		return 0, fmt.Errorf("consume: %w", ErrClosed)
@@ -63,7 +63,7 @@ func (a *Attachment) Allow(key Channel, tag string, total uint64) {
 func (a *Attachment) sendConsumerUpdate(c *consumer) {
 	if a.state == open {
 		wire := c.wire()
-		wire.Call = 0
+		wire.Call = 0 // without a call ID, the master sends no reply
 		a.sendCall(&call{Call: protocol.Call{Op: protocol.OpConsume, Consumer: wire}})
 	}
 }
@@ -158,6 +158,7 @@ func (a *Attachment) newCall(ch *channel, c protocol.Call, tag string) *call {
 
 // submit keeps a call until its reply, and sends it if a session is open. If the queue is down, the call fails at once.
 func (a *Attachment) submit(c *call) {
+	// A paused queue has no master. Publishes and consumers then wait for one, but calls do so only while awaited is set.
 	if a.paused && !a.awaited {
 		a.reply(c, &Reply{Code: protocol.ErrDown})
 		return
@@ -279,7 +280,7 @@ func (a *Attachment) handleCancelled(m *protocol.Cancelled) {
 // as outstanding and as not yet taken. Deliveries for consumers that have ended are given back.
 func (a *Attachment) deliver(m *protocol.Deliver) {
 	ds := make([]Delivery, 0, len(m.Items))
-	short := a.cfg.Short != nil && a.cfg.Short()
+	short := a.cfg.Short != nil && a.cfg.Short() // the node is short of memory
 	for i := range m.Items {
 		item := &m.Items[i]
 		c := a.consumers[item.Consumer]
@@ -306,7 +307,7 @@ func (a *Attachment) deliver(m *protocol.Deliver) {
 	}
 }
 
-// newDelivery gives a delivery its ID.
+// newDelivery gives a delivery its ID. Its Position includes the epoch, because two epochs may have used the same sequence number.
 func (a *Attachment) newDelivery(item *protocol.DeliverItem) Delivery {
 	a.nextDelivery++
 	return Delivery{
@@ -320,7 +321,7 @@ func (a *Attachment) outstandingOf(m *protocol.Deliver, item *protocol.DeliverIt
 	d := outstanding{consumer: item.Consumer, epoch: a.epoch, Named: protocol.Named{
 		Position: item.Position, Number: item.Number,
 	}}
-	if k := int(item.Origin); k > 0 && k <= len(m.Origins) {
+	if k := int(item.Origin); k > 0 && k <= len(m.Origins) { // an index into m.Origins, counted from 1; 0: none
 		d.Origin = m.Origins[k-1]
 	}
 	return d
@@ -329,6 +330,7 @@ func (a *Attachment) outstandingOf(m *protocol.Deliver, item *protocol.DeliverIt
 // requeueUnwanted requeues deliveries that nobody here waits for any more. The master ignores that for a consumer without acknowledgements.
 func (a *Attachment) requeueUnwanted(items []protocol.DeliverItem) {
 	for i := range items {
+		// True: the present master delivered it, so the position identifies it.
 		a.sendAck(protocol.Named{Position: items[i].Position}, neverSeen, true)
 	}
 }

@@ -16,10 +16,10 @@ import (
 
 // letter is a dead letter on its way to this queue.
 type letter struct {
-	ref          uint64
+	ref          uint64 // the short number that stands for id in messages to the master
 	id           backingqueue.OriginID
 	message      message.Message
-	turn         Turn
+	turn         Turn // its permit to be in flight, if the message goes to many queues; see turns.go
 	done         bool // answered; its origin stays open until CloseLetter
 	tried        bool // it may have been sent to a master before
 	kept         bool // its source keeps it if it is refused
@@ -34,8 +34,8 @@ func (a *Attachment) PublishLetter(id backingqueue.OriginID, m message.Message, 
 	a.keepLetter(Moved{ID: id, Message: m, Again: again}, kept)
 }
 
-// Moved is a message that an operator moves to this queue. It travels like a dead letter that its source keeps. With Spare, a full queue
-// refuses it rather than push another message out.
+// Moved is a message that an operator moves to this queue. It travels like a dead letter that its source keeps. Again says that the message
+// may have been sent before. With Spare, a full queue refuses it rather than push another message out.
 type Moved struct {
 	ID           backingqueue.OriginID
 	Message      message.Message
@@ -52,7 +52,7 @@ func (a *Attachment) PublishMoved(all []Moved) {
 // keepLetter keeps a letter, and has it sent if a session is open. A letter that is known already is sent again. If the
 // queue is down or deleted, the letter is answered at once.
 func (a *Attachment) keepLetter(m Moved, kept bool) {
-	id, code := m.ID, a.downCode
+	id, code := m.ID, a.downCode // downCode is why the queue cannot be used, or 0
 	if a.closed {
 		code = protocol.ErrDeleted
 	}
@@ -87,7 +87,7 @@ func (a *Attachment) CloseLetter(id backingqueue.OriginID) {
 	if l := a.letters[id]; l != nil {
 		if a.state == open {
 			a.announceLetter(l)
-			a.closeBatches()
+			a.closeBatches() // so that nothing added later overtakes CloseOrigin
 			a.send(&protocol.CloseOrigin{Header: a.head(), Ref: l.ref})
 		}
 		a.ForgetLetter(id)
@@ -113,7 +113,8 @@ func (l *letter) origin() protocol.AttachOrigin {
 	return o
 }
 
-// announceLetter tells the master the letter's origin, once in a session.
+// announceLetter tells the master the letter's origin, once in a session. openLetters is the Attach to which origins are being added, and
+// openLetterItems the Publish to which letters are being added.
 func (a *Attachment) announceLetter(l *letter) {
 	if l.named {
 		return
@@ -122,7 +123,7 @@ func (a *Attachment) announceLetter(l *letter) {
 	if at := a.openLetters; at == nil || a.batchFull(len(at.Origins)) {
 		a.openLetters = &protocol.Attach{Header: a.head()}
 		a.send(a.openLetters)
-		a.openLetterItems = nil
+		a.openLetterItems = nil // a letter must not go in a Publish that precedes its origin's Attach
 	}
 	a.openLetters.Origins = append(a.openLetters.Origins, l.origin())
 }

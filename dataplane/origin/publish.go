@@ -21,8 +21,8 @@ func (a *Attachment) newOrigin(ch *channel) *originState {
 	return o
 }
 
-// sendPending sends waiting messages as far as the link has room: first dead letters, which need no credit, then publishes while there is credit,
-// oldest first. A message with a large fan-out that has to wait (turns.go) blocks those behind it.
+// sendPending sends waiting messages as far as the link has room: first dead letters, which need no credit, then publishes while there is
+// credit, oldest first. A message that goes to many queues needs a turn (turns.go), and blocks those behind it while it waits for one.
 func (a *Attachment) sendPending() {
 	if a.state != open {
 		return
@@ -34,6 +34,8 @@ func (a *Attachment) sendPending() {
 		a.sendLetter(a.unsentLetters.Pop())
 	}
 	for a.unsent.Len() > 0 && a.room > 0 && a.hasCredit() {
+		// unsent names the origin of each waiting publish. An origin's kept publishes are numbered from o.base, and the first o.sent of
+		// them were sent in this session.
 		o := *a.unsent.At(0)
 		k := o.kept.At(o.sent)
 		if !a.acquireTurn(&k.message, &k.turn) {
@@ -77,7 +79,8 @@ func (a *Attachment) announceOrigin(o *originState) {
 	a.send(&protocol.Attach{Header: a.head(), Origins: []protocol.AttachOrigin{o.wire()}})
 }
 
-// wire describes the origin for the master.
+// wire describes the origin for the master: the lowest number that it still keeps, the highest that it has sent to any master, and whether
+// a full queue is to refuse its publishes instead of dropping other messages (Spares).
 func (o *originState) wire() protocol.AttachOrigin {
 	return protocol.AttachOrigin{Ref: o.ref, ID: o.id, Lowest: o.base, Tried: o.tried, Spares: o.mustNotEvict()}
 }

@@ -24,6 +24,7 @@ func (a *Attachment) sendReturn(r unsentReturn, bySeq bool) {
 		return
 	}
 	a.sendAck(r.Named, r.verdict, bySeq)
+	// Deliveries to a shovel, a federation link or a migration worker (Carried) count as no attempts.
 	if isAttempt := !r.verdict.unseen && r.verdict.cause != protocol.NoPenalty && !r.Carried; isAttempt {
 		a.recent.add(r.Position, r.verdict.cause, &a.cfg.Limits)
 	}
@@ -38,6 +39,7 @@ func (a *Attachment) pauseOrResume(m protocol.Message) {
 		a.sendUnsentReturns()
 		return
 	}
+	// pause.Returns is how many of the session's Acks with returns the master has received.
 	for list := &a.recent.list; list.Len() > 0 && list.At(0).ack <= pause.Returns; {
 		list.Pop()
 	}
@@ -96,7 +98,7 @@ func (a *Attachment) repeatReturns(held []heldDelivery) {
 
 // Return says how deliveries go back to their queue. See protocol.Ack.
 type Return struct {
-	Asked bool
+	Asked bool // the client has asked for the return, as with basic.nack
 	Cause protocol.Cause
 }
 

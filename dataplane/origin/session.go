@@ -8,6 +8,11 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
+// This file manages the session between an Attachment, this node's half of one queue, and the queue's master. Each new master or new link
+// begins a session: the node sends Hello, the master answers Welcome, and the node reports its state in Attach messages. A call is a
+// request that awaits a Reply, and a return is a requeue. Consecutive items share one message, a batch; closeBatches ends the open batches,
+// so that nothing added later overtakes the next message.
+
 // SetMaster says who is master according to the metadata. It is ignored unless the epoch is newer than the known one. When another node (or
 // incarnation) takes over, consumers with CancelOnFailover are cancelled, and the others move to the new master.
 func (a *Attachment) SetMaster(node protocol.NodeID, epoch uint64) {
@@ -105,7 +110,7 @@ func (a *Attachment) fail(code protocol.Code) {
 	}
 	a.downCode, a.paused, a.state = code, false, detached
 	a.closeBatches()
-	a.answerAll(code == protocol.ErrDeleted)
+	a.answerAll(code == protocol.ErrDeleted) // publishes are confirmed if the queue was deleted, and otherwise nacked
 	a.failLetters(code)
 	a.failCalls(code) // first, so that a consumer with a pending cancel ends with the reply to that call
 	a.cancelConsumers(code, func(c *consumer) bool { return c.active })
@@ -206,6 +211,8 @@ func (a *Attachment) handleWelcome(w *protocol.Welcome) {
 	a.attachOrigins()
 	a.attachLetters()
 	a.ackNumber = 0
+	// Acknowledgements are kept until they are stable. The master may be another one now, so a position alone does not identify a delivery
+	// (false).
 	for i := range a.keptAcks.Len() {
 		k := a.keptAcks.At(i)
 		k.batch = a.sendAck(k.Named, verdict{outcome: k.outcome}, false)

@@ -10,6 +10,10 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file applies the nodes' acknowledgements, rejections and requeues on the master. An Ack gives this term's deliveries by position
+// (Seqs), and earlier deliveries as Named: by old position, origin and number, because a failover may have changed the position. A node
+// keeps an acknowledgement or rejection, and repeats it to each new master, until it is stable.
+
 // missingKey identifies a message by its origin and its number there, which stay the same when it is published again.
 type missingKey struct {
 	origin backingqueue.OriginID
@@ -206,7 +210,7 @@ func (p *Process) arrived(o *originState, number, seq uint64, stored bool) {
 	}
 	if stored {
 		switch m.outcome {
-		case 0:
+		case 0: // still outstanding
 			p.hold(seq, unacked{
 				node: m.node, consumer: m.consumer, session: m.session, pin: p.pin(k.origin), size: p.b.BodySize(seq),
 				carried: m.carried,
@@ -285,10 +289,13 @@ func (p *Process) recordMissingLetter(k missingKey) {
 	}
 	switch {
 	case m.outcome == protocol.Acked, m.outcome == protocol.Rejected && !p.set.DeadLetter:
-		p.sources = true
+		p.sources = true // the table of origins now has an entry for a dead letter
+		// The argument is the next number, so the letter counts as received.
 		p.fail("record a dead letter as taken", p.b.AttachOrigin(k.origin, k.number+1))
-		p.remove(barrierRanges(), ReasonAcked)
+		p.remove(barrierRanges(), ReasonAcked) // removes nothing; once this is stable, so is the entry above
 		p.forgetMissing(k, m)
+	// m.ack is the number of the Ack that waits for the letter, or 0 if none does. forgetMissing releases that Ack, and the record is put
+	// back so that this master still knows the outcome.
 	case m.ack != 0 && m.node.throttled:
 		p.forgetMissing(k, m)
 		p.missing[k] = m
@@ -305,9 +312,10 @@ func compareMissing(a, b missingKey) int {
 		cmp.Compare(x.Connection, y.Connection), cmp.Compare(x.Channel, y.Channel))
 }
 
-// withholdsAckRelease reports whether the nodes must keep their acknowledgements although all present copies have them on disk. That is so while too
-// few members are synchronised, and a member that has missed the acknowledgements may continue the queue. A classic queue releases them
-// rather than stop its consumers.
+// withholdsAckRelease reports whether the nodes must keep their acknowledgements although all present copies have them on disk. That is so
+// while too few members are synchronised, and a member that has missed the acknowledgements may continue the queue: in a queue that needs a
+// majority, or one that has a reserve. A classic queue with a reserve releases them when a node is throttled, rather than stop its
+// consumers.
 func (p *Process) withholdsAckRelease() bool {
 	throttled := func(n *node) bool { return n.throttled }
 	return p.tooFewInSync && (p.set.Majority || (p.set.Reserve && !slices.ContainsFunc(p.order, throttled)))

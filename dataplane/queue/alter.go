@@ -1,8 +1,9 @@
 package queue
 
-// This file changes the options of a queue whose declaration has been altered. The ready messages, the consumers and the counts of
-// attempts are arranged by those options at the start of a term. So an acting master keeps its old options until its term starts again,
-// for which the owner first collects the receipts of a handover, so that no delivery is lost or repeated.
+// This file changes the options of a queue whose declaration has been altered. A term is one period in which the Process is master. The
+// ready messages, the consumers and the counts of attempts are arranged by the options at the start of a term, so an acting master keeps
+// its old options until its term starts again. For that, the owner first runs a handover, as for a planned move of the master, and collects
+// the nodes' receipts, so that no delivery is lost or repeated.
 
 // alterable are the options that can differ between two declarations of a queue.
 type alterable struct {
@@ -16,7 +17,7 @@ func (o *Options) alterable() alterable { return alterable{o.Priorities, o.Singl
 // Alter takes Priorities, SingleActive, Attempts and Altered from the options of the queue's new declaration. If AwaitsRestart is true
 // afterwards, they take effect with the next term.
 func (p *Process) Alter(o Options) {
-	p.opt.Altered, p.altered = o.Altered, nil
+	p.opt.Altered, p.altered = o.Altered, nil // opt.Altered: the queue may have had other options; p.altered: the options that wait
 	if wanted := o.alterable(); wanted != p.opt.alterable() {
 		p.altered = &wanted
 	}

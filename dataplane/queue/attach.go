@@ -8,6 +8,11 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
+// This file is the master's side of a node's session: the node says Hello, attaches by reporting its state, and may go down. A new master
+// is gathering until all awaited nodes have attached. A missing message is one that a node has reported, and that this master lacks after a
+// failover. A delivery is carried if it went to a shovel, a federation link or a migration worker, which counts as no delivery attempt. A
+// queue is frozen while the deletion that one node (frozenBy) has prepared is undecided.
+
 // hello begins a new session with a node, and answers with Welcome. The node then attaches: it reports its origins (sources of publishes),
 // consumers and outstanding deliveries, and these replace the state of its earlier session. So its waiting publishes, unstable Acks and
 // pending calls are dropped, and its consumers are stale until it reports them again.
@@ -75,10 +80,10 @@ func (p *Process) attachConsumer(n *node, c *protocol.Consumer) {
 // full queue.
 func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 	if a.Lowest == 0 {
-		p.stats.defects++
+		p.stats.defects++ // publish numbers begin at 1, so the report is faulty
 		return
 	}
-	p.sources = p.sources || IsLetter(a.ID)
+	p.sources = p.sources || IsLetter(a.ID) // the origins may now include dead letters of other queues
 	o := p.origins[a.ID]
 	if o == nil {
 		o = &originState{id: a.ID}
@@ -86,6 +91,7 @@ func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 	}
 	o.node, o.ref, o.session, o.closing = n, a.Ref, n.session, false
 	o.tried, o.kept, o.spares = max(o.tried, a.Tried), a.Kept, a.Spares
+	// All numbers below Lowest count as arrived and handled, since the node will not repeat them.
 	o.taken, o.handledInSession, o.arrived = max(o.taken, a.Lowest-1), a.Lowest-1, a.Lowest-1
 	n.refs[a.Ref] = o
 	p.fail("attach an origin", p.b.AttachOrigin(o.id, a.Lowest))
@@ -99,11 +105,11 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	n.sent.answers = true
 	c := n.consumers[d.Consumer]
 	if d.Consumer != 0 && p.opt.SingleActive {
-		c = p.turns.holder(c, n, d.Carried)
+		c = p.turns.holder(c, n, d.Carried) // the consumer to charge, or a dummy if that consumer has ended
 	}
 	seq, ok := p.locate(&d.Named)
 	if !ok {
-		if p.mayArriveAsRepeat(&d.Named) {
+		if p.mayArriveAsRepeat(&d.Named) { // the publisher's node may still send the message again
 			p.noteMissing(missing{ackRef: ackRef{node: n, session: n.session}, consumer: c, carried: d.Carried}, &d.Named)
 		}
 		return
@@ -122,6 +128,7 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 		c.unacked++
 	}
 	now := unacked{node: n, consumer: c, session: n.session, size: p.b.BodySize(seq), carried: d.Carried}
+	// If the node knows the message under another position, only its origin identifies it, so a pin keeps that origin open.
 	if d.Position != (protocol.Position{Epoch: p.b.EpochOf(seq), Seq: seq}) {
 		now.pin = p.pin(d.Origin)
 	}
@@ -130,7 +137,7 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 		p.unpin(u.pin)
 		p.closeUnpinned()
 	} else {
-		p.attempts.mark(seq, d.Carried)
+		p.attempts.mark(seq, d.Carried) // an earlier master has delivered the message
 	}
 }
 

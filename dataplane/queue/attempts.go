@@ -18,7 +18,8 @@ import (
 // A delivery to a shovel, a federation link or a migration worker is "carried". It is no attempt, because such a consumer processes nothing
 // and requeues only the messages that it could not pass on.
 //
-// Without Settings.CountDeliveries an attempt is counted when the message comes back.
+// Without Settings.CountDeliveries an attempt is counted when the message comes back. In both cases the Backing's Returns and SetReturns
+// read and write the stored count. Counts are capped at DeathMark, because higher values mark a message that waits to be dead-lettered.
 
 // DoubtLine is a position that no message has, so its delivery count can store something else: the position below which "delivered" marks
 // may be in doubt.
@@ -88,7 +89,7 @@ func (a *attempts) attemptsMade(e *backingqueue.Entry) int {
 // attempt is counted.
 func (p *Process) Doubt() error {
 	p.attempts.allMarksInDoubt, p.attempts.repeatsInDoubt = true, true
-	if next := p.b.Stats().NextSeq; next > 1 && p.opt.Log == nil {
+	if next := p.b.Stats().NextSeq; next > 1 && p.opt.Log == nil { // Log is set only for a stream
 		p.attempts.markInDoubt([]backingqueue.Range{{First: 1, Last: next - 1}})
 	}
 	return p.err
@@ -173,6 +174,7 @@ func (a *attempts) attempt(e *backingqueue.Entry) {
 		if n > a.b.Returns(e.Seq) { // the message's consumer ended with the previous master
 			a.pendingCounts = append(a.pendingCounts, try{e.Seq, n})
 		}
+	// A mark alone implies neither a second attempt nor, below the doubt line, a first one.
 	case n > 0, a.inDoubt(e.Seq) && (a.set.DeliveryLimit.Set || !e.Delivered):
 		// Without a delivery limit, it is not worth storing a count for each message of a backlog that was marked in doubt.
 		a.pendingCounts = append(a.pendingCounts, try{e.Seq, min(n+1, DeathMark)})
@@ -257,8 +259,9 @@ func (p *Process) requeue(seq uint64, m *protocol.Ack, carried bool) {
 	}
 }
 
-// waivesAttempt reports whether a return for which no consumer is to blame is left out of the message's attempts. A quorum queue without retries
-// counts such a return, as in RabbitMQ, unless the message would then exceed the delivery limit.
+// waivesAttempt reports whether a return for which no consumer is to blame is left out of the message's attempts. It always is in a queue
+// with retries, and while a seal has closed the clients. A quorum queue without retries counts such a return, as in RabbitMQ, unless the
+// message would then exceed the delivery limit.
 func (p *Process) waivesAttempt(seq uint64) bool {
 	if p.set.Retry.Attempts != nil || p.set.Held == HeldBySeal {
 		return true

@@ -59,9 +59,10 @@ type Backing interface {
 	Delivered(rs []backingqueue.Range, counted bool) error
 	// Marked reports whether a message is marked as delivered. It reads nothing from the disk.
 	Marked(seq uint64) bool
-	// Returns is the count of a message's delivery attempts. SetReturns changes the count, lazily. A count above DeathMark is stable with
-	// the next Remove. The count at DoubtLine reaches every copy before the marks that follow it. Remove forgets the counts of its
-	// messages.
+	// Returns is the count of a message's delivery attempts. SetReturns changes the count, lazily. A count above DeathMark, which marks a
+	// message that waits to be dead-lettered, is stable with the next Remove. DoubtLine is a position without a message, whose count is the
+	// position below which delivered marks may be in doubt. That count reaches every copy before the marks that follow it. Remove forgets
+	// the counts of its messages.
 	Returns(seq uint64) int
 	SetReturns(seq uint64, count int)
 	// Due is when a message that was given back may be delivered again, or 0. SetDue changes it,
@@ -78,6 +79,7 @@ type Backing interface {
 	BodySize(seq uint64) int64
 	// Priority returns a message's priority without reading from the disk. If known is false, the caller has to use Get.
 	Priority(seq uint64) (priority uint8, known bool)
+	// Next returns the lowest position, not below from, that holds a message.
 	Next(from uint64) (seq uint64, ok bool)
 	// EpochOf returns the epoch of the master that assigned the position seq.
 	EpochOf(seq uint64) uint64
@@ -106,6 +108,7 @@ type Events interface {
 	Confirmable(origin backingqueue.OriginID, number uint64)
 	// OpStable says that every Remove up to op is on the disks of all present copies.
 	OpStable(op Op)
+	// WindowOpen says that the ring has room again after a publish was answered with TakenFull.
 	WindowOpen()
 	// Restored says that lost messages are back in their old positions. They may have been delivered before.
 	Restored(rs []backingqueue.Range)

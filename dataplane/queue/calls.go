@@ -8,6 +8,9 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file serves the calls that the clients' nodes send to a queue's master. Most calls wait in Process.calls for the next Flush, the
+// step in which the process delivers messages and returns its outputs. A call with the ID 0 wants no reply.
+
 // pendingCall is a node's request (consume, cancel, get, purge, delete and so on) that waits to be served by a Flush.
 type pendingCall struct {
 	node    *node
@@ -43,6 +46,8 @@ func (p *Process) call(n *node, m *protocol.Call) {
 // due reports whether a call may be served, which is when the earlier publishes of its channel have been stored. A call may also be served
 // if the node's publishes are blocked for long, since a purge or a new consumer may be what unblocks them.
 func (p *Process) due(c *pendingCall) bool {
+	// During a planned move, a node holds its requeues back. Its calls wait for its receipt, so that the requeues are handled first; see
+	// node.resume.
 	if c.node.paused || c.node.receiptsOwed > 0 { // see node.resume
 		return false
 	}
@@ -52,6 +57,7 @@ func (p *Process) due(c *pendingCall) bool {
 	if o == nil || c.node.blockedIndefinitely {
 		return true
 	}
+	// The publish must have arrived, and must not be among those that the master holds because it could not store them yet (held).
 	return o.arrived >= after.Number && (c.node.held.Len() == 0 || o.handledInSession >= after.Number)
 }
 
@@ -67,6 +73,8 @@ func (p *Process) serveCalls() (served bool) {
 			if c.node == p.frozenBy && c.call.Op == protocol.OpAbortDelete {
 				p.unfreeze()
 			}
+		// A call also waits if it would delete the queue while dead letters are under way. So does the depth query of a declaration while
+		// an auto-delete queue is about to be deleted, so that the declaration then makes a new queue.
 		case !p.due(&c) || (p.endsQueue(c.call) && p.awaitsLetters()) || (c.call.Op == protocol.OpDepth && p.aboutToGo()):
 			p.calls = append(p.calls, c)
 		case c.call.Op == protocol.OpGet:
@@ -109,6 +117,7 @@ func (p *Process) serve(n *node, m *protocol.Call) {
 		if isCarrier(&m.Consumer) { // a shovel, link or migration worker asks how many messages there are to move
 			p.reply(n, m.ID, 0, p.length())
 		} else {
+			// Messages that the length limit is about to drop are not counted.
 			p.reply(n, m.ID, 0, max(0, p.readyCount()-p.pendingTrimCount()))
 		}
 	case protocol.OpPurge:
@@ -168,7 +177,7 @@ func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 		r.Get = &protocol.Deliver{Header: r.Header}
 		r.Get.Items = []protocol.DeliverItem{p.item(n, r.Get, 0, &e)}
 		if m.NoAck {
-			p.drops.add(&e)
+			p.drops.add(&e) // the message is removed at the end of this Flush
 		} else {
 			p.trackNewDelivery(n, nil, &e, isCarrier(&m.Consumer))
 		}

@@ -24,7 +24,7 @@ func (p *Process) CatchUp() {
 
 // reviewCatchUp ends the catch-up period if the queue is already full before the burst, since its consumers were not keeping up anyway.
 func (p *Process) reviewCatchUp() {
-	if p.readyCount() > 0 && p.exceedsLimits(1, 1) {
+	if p.readyCount() > 0 && p.exceedsLimits(1, 1) { // not even one more message of one byte fits
 		p.catchUpUntil = 0
 	}
 }
@@ -53,7 +53,8 @@ func (cs *consumers) canTake(messages int, size int64) bool {
 	return left <= 0
 }
 
-// room returns how many messages of a size the consumer may be given now.
+// room returns how many messages of a size the consumer may be given now. The limits are the credit that its node has granted, the free
+// bytes of the link to that node, its prefetch and its quota. The bytes are rounded up to whole messages.
 func (c *consumer) room(size int64) int64 {
 	if !c.hasRoom() {
 		return 0

@@ -34,10 +34,10 @@ type consumer struct {
 
 	overdrawn bool // it has an unread message that was sent although the memory budget for deliveries (Permits) was used up
 
-	idleSince    clock.Even // since when the consumer has held messages without settling one
-	reached      clock.Even // delivery time of the messages that the consumer is working on
-	idleObserved bool       // quiet was observed in this term, and is not just the time of attaching
-	acks         traffic.Pace
+	idleSince    clock.Even   // since when the consumer has held messages without settling one
+	reached      clock.Even   // delivery time of the messages that the consumer is working on
+	idleObserved bool         // idleSince was observed in this term, and is not just the time of attaching
+	acks         traffic.Pace // the rate of the consumer's acknowledgements
 }
 
 // consumers holds all consumers of the queue, grouped by priority. In each group, the consumers that have room for a message wait in a line
@@ -280,6 +280,8 @@ func (p *Process) dispatch() (more bool) {
 			more = true
 			break
 		}
+		// next sets t.waits if the next message cannot be read for this consumer now, and t.overdrawn if the message exceeds the memory
+		// budget.
 		t := taker{node: c.node, unacked: c.unacked, overdrawn: c.overdrawn}
 		e, ok := p.plain.next(&t)
 		if t.waits {
@@ -348,8 +350,8 @@ func (d *drops) add(e *backingqueue.Entry) {
 	d.bytes += int64(len(e.Message.Body))
 }
 
-// trackNewDelivery records a message that is delivered now as outstanding at n, and counts the attempt. c is nil for a
-// get.
+// trackNewDelivery records a message that is delivered now as outstanding at n, and counts the attempt. c is nil for a get. carried means
+// that a shovel, a federation link or a migration worker takes the message, which counts as no attempt.
 func (p *Process) trackNewDelivery(n *node, c *consumer, e *backingqueue.Entry, carried bool) {
 	// A consumer that holds more than info.Hoard messages probably starts on this one later, which matters for the statistics.
 	p.hold(e.Seq, unacked{

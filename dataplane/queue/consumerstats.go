@@ -47,6 +47,8 @@ func (p *Process) hasRegularConsumers() bool {
 		v.takenAt = p.now
 	}
 	stayed := v.since != 0 && p.now.Sub(v.since) >= stayMillis && (taken > 0 || left)
+	// A periodic job shows itself by taking further messages at least stayMillis after the first. A total of up to info.Hoard messages,
+	// which one client may hold at once, is not enough.
 	cameBack := taken > max(v.taken, info.Hoard) && p.now.Sub(v.takenAt) >= stayMillis
 	v.taken = taken
 	if left {
@@ -73,6 +75,9 @@ func (p *Process) keepConsumerStats() {
 		return
 	}
 	far := func(a, b int64) bool { return max(a, b) > 2*min(a, b) }
+	// A change is stored at once if the queue has gained regular consumers, if no average was stored yet, or if the longest time has grown
+	// by a quarter and exceeds trendMillis, the shortest period over which a backlog's trend is measured. Any other change must be by more
+	// than a factor of two, and waits for consumerStatsMillis.
 	urgent := stats.Served != kept.Served || kept.Usual == 0 || stats.Longest > max(kept.Longest+kept.Longest/4, trendMillis)
 	recent := p.now.Sub(g.keptAt) < consumerStatsMillis
 	similar := !far(stats.Usual, kept.Usual) && !far(stats.Longest, kept.Longest)

@@ -119,6 +119,7 @@ func (d *delayLine) stillHolds(l later) bool {
 // them.
 func (d *delayLine) overdue() (seqs []uint64) {
 	for _, l := range d.later {
+		// letters.has is true for a message that is being forwarded already.
 		if l.at <= d.now && !d.letters.has(l.seq) && d.stillHolds(l) {
 			seqs = append(seqs, l.seq)
 		}

@@ -32,11 +32,11 @@ type rejections struct {
 	returned, ended int64
 	// seconds counts the seconds in which something has failed.
 	seconds   int64
-	discarded int64
-	acked     int64
+	discarded int64 // the ended messages that were dropped, not dead-lettered
+	acked     int64 // the messages that were acknowledged during the run
 	// weight rises with each failed message and falls with each acknowledgement. The run is over at 0.
 	weight    int64
-	ackedLast bool
+	ackedLast bool // an acknowledgement has followed the latest failure
 }
 
 // over reports whether there is no run: acknowledgements have outweighed it, or its last failure is too long ago.
@@ -72,8 +72,9 @@ func (r *rejections) succeed(n int64) {
 	}
 }
 
-// noteOutcome updates the run of rejections when a client settles a message. Failures of shovels and federation links are left out, because
-// monitoring reports them separately.
+// noteOutcome updates the run of rejections when a client settles a message. Failures of shovels and federation links (u.carried) are left
+// out, because monitoring reports them separately. So are deliveries that no client has seen, and requeues for which no consumer is to
+// blame. u.again means that the message was delivered before, and m.Asked that the client asked for the requeue and did not merely go away.
 func (p *Process) noteOutcome(u *unacked, m *protocol.Ack) {
 	r := &p.progress.rejections
 	switch {
@@ -133,6 +134,7 @@ func (p *Process) Overflow() *info.Overflow {
 	if !p.active() || !p.limited() || p.progress.lastOverflowAt == 0 {
 		return nil
 	}
+	// The queue is still full if one more message of average size would exceed a limit.
 	average := p.readyBytes() / int64(max(p.length(), 1))
 	if !p.justOverflowed() && !p.exceedsLimits(1, average) {
 		return nil

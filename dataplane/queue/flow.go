@@ -33,21 +33,23 @@ type Limits struct {
 	// publishes still share frames and commits.
 	PacedPublishes int
 
-	// The work of one Flush is limited, so that the owner can see to other events. FlushDeliveries counts deliveries,
-	// FlushDiscards the messages that become dead letters, FlushRetries the retries that become ready, FlushReads the
-	// messages that a new master reads to sort them, and FlushRetention the messages that a stream removes.
+	// Flush is the call by which the owner, the code that drives the queue process, has the process do its pending work. The work of one
+	// Flush is limited, so that the owner can see to other events. FlushDeliveries counts deliveries, FlushDiscards the messages that
+	// become dead letters, FlushRetries the retries that become ready, FlushReads the messages that a new master reads to sort them, and
+	// FlushRetention the messages that a stream removes.
 	FlushDeliveries, FlushDiscards, FlushRetries, FlushReads, FlushRetention int
-	// CallDelay is for how many Flushes calls wait while consumers take a long backlog.
+	// CallDelay is for how many Flushes the calls, which are requests that await the master's answer, wait while consumers take a long
+	// backlog.
 	CallDelay int
 
-	// DoubtMarks is how many "delivered" marks are turned into delivery counts when the doubt line moves (attempts.go). Further messages
-	// lose the count of one attempt.
+	// DoubtMarks is how many "delivered" marks are turned into delivery counts when the doubt line moves. That line is the position below
+	// which a mark stands for no delivery attempt (attempts.go). Further messages lose the count of one attempt.
 	DoubtMarks int
 	// NoteBytes bounds the headers that consumers have added to messages. Beyond it, messages keep the headers that they
 	// have.
 	NoteBytes int
-	// DatedReads and DatedBytes bound how many of the messages that consumers hold one ReturnLoss reads, to learn when
-	// the messages expire.
+	// DatedReads and DatedBytes bound how many of the messages that consumers hold one call of Process.ReturnLoss reads, to learn when the
+	// messages expire. ReturnLoss forecasts which messages a requeue would destroy.
 	DatedReads, DatedBytes int
 	// Tombstones is how many deletions a key-value table keeps, in case rows that a damaged disk has lost come back.
 	Tombstones int

@@ -36,6 +36,7 @@ func (p *Process) stoppedForHandover() bool {
 
 // hasUnofferedExpiring reports whether messages that may expire have not been offered to the consumers yet.
 func (p *Process) hasUnofferedExpiring() bool {
+	// plain.tried is the position below which all messages have had their chance to be delivered.
 	return p.state == serving && p.frozenBy == nil && !p.life.ending && p.plain.expiring && p.plain.tried < p.b.Stats().NextSeq
 }
 
@@ -48,6 +49,8 @@ func (p *Process) pauseNodes() {
 		}
 		n.paused = true
 		n.receiptsOwed++
+		// Receipts is set if all nodes know Pause. Otherwise the node is made to leave its session, and its next Hello serves as the
+		// receipt.
 		if p.set.Receipts {
 			n.send(&protocol.Pause{Header: n.head(), Returns: n.returnAcks})
 		} else {
@@ -61,6 +64,7 @@ func (p *Process) pauseNodes() {
 func (p *Process) MissingReceipts() (all, atRisk []string) {
 	delivering := p.handingOver && p.hasUnofferedExpiring()
 	for _, n := range p.order {
+		// No receipt is needed from a node that has answered its Pause or has nothing to lose, unless more deliveries are to come.
 		if !delivering && n.receiptsOwed == 0 && (n.paused || !n.sent.answers) {
 			continue
 		}

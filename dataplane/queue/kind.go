@@ -44,11 +44,12 @@ func (p *Process) chooseKind() {
 		p.kind = newStream(&p.term)
 	case p.opt.Keys != nil:
 		t := &table{term: &p.term, rows: newRows(), letters: &p.letters}
+		// The table is told when a forwarded message has left the queue, and when one has to wait for its target.
 		p.kind, p.letters.left, p.letters.waits = t, t.rowLeft, t.rowWaits
 	case p.opt.Delays != nil:
 		p.kind = &delayLine{term: &p.term, letters: &p.letters}
 	}
-	p.ready.closed = p.kind != &p.plain
+	p.ready.closed = p.kind != &p.plain // only a plain queue has ready messages
 }
 
 // Restored implements Events. It takes back messages that had been lost, and marks them as possibly delivered.
@@ -64,7 +65,7 @@ func (p *Process) Restored(rs []backingqueue.Range) {
 // finishQuarantineReturn finishes the publish of a message that a diverged copy has given back to the queue. The message may have been delivered
 // before, so it expires at once if its time to live has run out, without a further chance of delivery.
 func (p *Process) finishQuarantineReturn(seq uint64, m *message.Message) {
-	if p.ready.closed {
+	if p.ready.closed { // the queue is not plain, and delivers nothing
 		return
 	}
 	// The message is from an earlier term, so a purge in this term applies to it. Its node may have sent it before it knew of that purge.

@@ -65,8 +65,8 @@ func (p *Process) endLoan(seq uint64) *pendingLetter {
 	return d
 }
 
-// PutBack returns a lent message to its place, with the redelivered flag and the time of retry that it had. If ready
-// has not passed over the message meanwhile, it is still in its place.
+// PutBack returns a lent message to its place, with the redelivered flag and the time of retry that it had. A message that was ready, and
+// that the ready list has not skipped meanwhile (see notReadyCheck), is still in its place.
 func (p *Process) PutBack(seq uint64) {
 	d := p.endLoan(seq)
 	if due := p.b.Due(seq); d.delayed && due != 0 {
@@ -76,6 +76,7 @@ func (p *Process) PutBack(seq uint64) {
 	if !d.passed && !d.delayed {
 		return
 	}
+	// A message without the mark of a delivery is noted as unseen, so that it is not flagged as redelivered.
 	if !p.b.Marked(seq) {
 		if p.ready.unseen == nil {
 			p.ready.unseen = map[uint64]struct{}{}
@@ -106,6 +107,7 @@ func (p *Process) Discard(seqs []uint64, moved bool) Barrier {
 // unless the queue needs their majority.
 func (p *Process) Stored(b Barrier) (bool, error) {
 	passed, err := p.Passed(b)
+	// stableWithheld is the latest removal that the Backing has reported as stable, but whose release the process holds back.
 	return passed || (err == nil && !p.set.Majority && b.op <= p.stableWithheld), err
 }
 
@@ -123,7 +125,8 @@ func (a notReadyCheck) taken(seq uint64) bool {
 	return a.p.taken(seq)
 }
 
-// Reorders reports whether consumers may get the messages in another order than that of their positions.
+// Reorders reports whether consumers may get the messages in another order than that of their positions. That is so in a priority queue,
+// which has levels, and while messages are requeued at the tail (behind).
 func (p *Process) Reorders() bool { return p.ready.levels != nil || p.ready.behind.Len() > 0 }
 
 // InTurn returns the positions of ready messages below end in the order of their delivery: at most count of them, after
@@ -153,6 +156,8 @@ func (p *Process) InTurn(end uint64, skip, count int) (seqs []uint64, known bool
 func (r *ready) inTurn(l int) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		requeuedInOrder := r.requeuedInOrder(l)
+		// upTo yields the requeued messages that are delivered before the position seq. walk yields the stored messages of a range, with
+		// those requeued messages in between.
 		upTo := func(seq uint64) bool {
 			for ; len(requeuedInOrder) > 0 && requeuedInOrder[0].before <= seq; requeuedInOrder = requeuedInOrder[1:] {
 				if !yield(requeuedInOrder[0].seq) {
@@ -169,6 +174,7 @@ func (r *ready) inTurn(l int) iter.Seq[uint64] {
 			}
 			return true
 		}
+		// An ordinary queue delivers from its cursor on, and a priority queue by the ranges in the level's line.
 		more := r.levels != nil || walk(backingqueue.Range{First: r.cursor, Last: math.MaxUint64})
 		for i := 0; more && r.levels != nil && i < r.levels[l].line.Len(); i++ {
 			more = walk(*r.levels[l].line.At(i))

@@ -33,7 +33,8 @@ type Letter struct {
 	Arrived clock.Even
 }
 
-// ID is the origin under which a letter of the queue is published.
+// ID is the origin under which a letter of the queue is published. The fields of an OriginID are reused for the queue, the epoch and the
+// position, and its Node stays empty, by which IsLetter recognises it.
 func (l *Letter) ID(queue backingqueue.ID) backingqueue.OriginID {
 	return backingqueue.OriginID{Incarnation: uint64(queue), Connection: l.Position.Epoch, Channel: l.Position.Seq}
 }
@@ -112,6 +113,7 @@ func (l *letters) canForward() bool {
 // rejection, if there is one, stays unstable until the letter has left. add returns true if it has given the message a
 // death mark instead; the caller must then issue a barrier.
 func (l *letters) add(seq uint64, d pendingLetter) (marked bool) {
+	// Returns is the stored delivery count, or DeathMark plus the reason if the message has a death mark.
 	unmarked := l.b.Returns(seq) <= DeathMark // otherwise a master has already marked the message and counted its death
 	if l.has(seq) {
 		// A node repeats its rejections in a new session, and the repeated Ack must stay unstable just as the original did.
@@ -165,7 +167,7 @@ func (l *letters) countDeaths(reason Reason, lettered bool, n uint64) {
 	} else if l.set.KeepLetters {
 		fate = traffic.Kept
 	}
-	l.opt.Deaths.Count(cause, l.opt.Attempts != nil, fate, n)
+	l.opt.Deaths.Count(cause, l.opt.Attempts != nil, fate, n) // Attempts is set if the queue counts deliveries
 	l.stats.discards.Count(cause, lettered, n)
 }
 

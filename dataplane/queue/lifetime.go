@@ -54,8 +54,9 @@ func (p *Process) onHold() bool {
 	return p.set.Held != NotHeld && (p.set.Held != HeldIfRestoring || len(p.restores.open) > 0)
 }
 
-// reportIfExpired outputs Unused if nobody has used the queue for Settings.Expires, unless dead letters are still
-// leaving. It sets lastUse so that the queue is due again after a short while.
+// reportIfExpired outputs Unused if nobody has used the queue for Settings.Expires, unless dead letters are still leaving. In both cases it
+// backdates lastUse so that the queue is due again after a short while: to check on the letters, or to repeat Unused if the owner has not
+// deleted the queue.
 func (p *Process) reportIfExpired() {
 	e := p.set.Expires
 	if !e.Set || p.inUse() || p.now < p.life.lastUse.Add(e.Value) {
@@ -69,8 +70,9 @@ func (p *Process) reportIfExpired() {
 	p.outs = append(p.outs, Output{Kind: Unused})
 }
 
-// endIfUnused ends an auto-delete queue that has lost its last consumer: from then on it is as good as deleted. It
-// reports whether the queue ends.
+// endIfUnused ends an auto-delete queue that has lost its last consumer: from then on it is as good as deleted. It reports whether the
+// queue ends. The queue does not end during a seal, in which the cluster itself has closed the consumers, nor during a handover or another
+// deletion (delivers), nor while it waits for dead letters.
 func (p *Process) endIfUnused() bool {
 	if p.opt.AutoDelete && p.life.had && p.consumers.count == 0 && p.set.Held != HeldBySeal && p.delivers() && !p.awaitsLetters() {
 		p.life.ending = true

@@ -128,6 +128,7 @@ func (p *Process) decideAdmission(o *originState, item *protocol.PublishItem) ve
 		return refuse
 	case p.ready.closed:
 		return p.kind.admit(o, &item.Message)
+	// Publishers also wait while they are paced in favour of consumers (bias), during a planned move, and while the queue catches up.
 	case p.ready.bias.holds() && !IsLetter(o.id), p.handingOver, p.awaitsConsumers(&item.Message):
 		return wait
 	case !p.limited():
@@ -136,6 +137,8 @@ func (p *Process) decideAdmission(o *originState, item *protocol.PublishItem) ve
 	case o.marked(protocol.AdoptMark):
 		p.exemptAdopted(o.id)
 		return accept
+	// During and shortly after a restore or a switch of sites, the queue shelters dead letters: it accepts them beyond its limits, and adds
+	// them to its surplus.
 	case p.shelters(o) && !o.spares && p.exceedsLimits(1, int64(len(item.Message.Body))):
 		p.restores.exempt = true
 		return accept
@@ -153,6 +156,7 @@ func (p *Process) decideAdmission(o *originState, item *protocol.PublishItem) ve
 	switch {
 	case !p.exceedsLimits(1, int64(len(item.Message.Body))):
 		return accept
+	// A newly promoted master is gathering while the nodes report their consumers.
 	case p.state == gathering, p.hasWillingTaker() && p.readyCount() > 0:
 		return wait // consumers may be about to make room
 	case !p.mayDiscardNow():

@@ -42,7 +42,7 @@ type node struct {
 	awaitsRoom bool
 
 	confirm      *protocol.Confirm // the newest Confirm in outs, which may still grow
-	deliver      *protocol.Deliver
+	deliver      *protocol.Deliver // the newest Deliver in outs, which may still grow
 	deliverBytes int64
 	deliverItems int      // length of the newest Deliver, as a capacity hint for the next
 	deliverRefs  []uint64 // the store's references for deliver.Origins
@@ -85,8 +85,8 @@ func (n *node) openConfirm() *protocol.Confirm {
 	return n.confirm
 }
 
-// result adds an answer to the growing Confirm. It extends the last answer if that is of the same origin and kind, and
-// for nacks also adjacent.
+// result adds an answer to the growing Confirm. It extends the last answer if that is of the same origin and kind, and for nacks also
+// adjacent: a confirm covers all numbers up to Last, but a nack only those from First to Last.
 func (n *node) result(r protocol.Result) {
 	c := n.openConfirm()
 	if k := len(c.Results); k > 0 && c.Results[k-1].Ref == r.Ref && c.Results[k-1].Nack == r.Nack {
@@ -199,8 +199,8 @@ func (a *ackRef) unblock() {
 	a.ack = 0
 }
 
-// askForHello replaces a Pause as long as any node may run version 0.7.0. It makes the node leave its session, and the node's next Hello
-// serves as its receipt.
+// askForHello replaces a Pause, which asks the node for a receipt during a planned move, as long as any node may run version 0.7.0. It
+// makes the node leave its session, and the node's next Hello serves as its receipt.
 func (n *node) askForHello() {
 	n.owesHello = true
 	n.send(&protocol.Ready{Header: protocol.Header{Epoch: n.epoch}})

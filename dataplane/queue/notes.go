@@ -19,7 +19,7 @@ type notes struct {
 // add merges a consumer's note into that of the message at seq. It ignores the note if the queue is no quorum queue, or
 // if the merged note or all notes together would be too large.
 func (n *notes) add(seq uint64, note []byte, opt *Options) {
-	if len(note) == 0 || opt.Attempts == nil {
+	if len(note) == 0 || opt.Attempts == nil { // only a quorum queue has Options.Attempts
 		return
 	}
 	merged := opt.Attempts.Annotate(n.bySeq[seq], note)
@@ -50,7 +50,7 @@ func (n *notes) drop(seq uint64) {
 	}
 }
 
-// removed forgets the notes of messages that leave the queue.
+// removed forgets the notes of messages that leave the queue. For each range it walks either the range or the notes, whichever is shorter.
 func (n *notes) removed(rs []backingqueue.Range) {
 	for _, r := range rs {
 		if len(n.bySeq) == 0 {

@@ -61,10 +61,12 @@ func (p *Process) closeOrphans() {
 	for _, line := range p.originTable.Origins() {
 		id := protocol.NodeID{Name: line.ID.Node, Incarnation: line.ID.Incarnation}
 		n := p.nodes[id]
+		// An entry without a node belongs to a dead letter or a restore, not to a channel. An entry also stays if its origin is in use, or
+		// if its node is up and may still name the origin when it attaches.
 		if line.ID.Node == "" || p.origins[line.ID] != nil || (p.isUp(id) && (n == nil || !n.attached)) || !p.mayClose(line.ID) {
 			continue
 		}
-		p.fail("close an origin", p.b.CloseOrigin(line.ID))
+		p.fail("close an origin", p.b.CloseOrigin(line.ID)) // fail ignores a nil error
 	}
 }
 
@@ -87,6 +89,7 @@ func (p *Process) Sources() (ids []backingqueue.OriginID) {
 	if p.originTable == nil || p.state != serving || !p.sources {
 		return nil
 	}
+	// p.sources says that the table may have such entries. The flag stays false if none is found, which spares later calls the search.
 	p.sources = false
 	for _, line := range p.originTable.Origins() {
 		if IsLetter(line.ID) {

@@ -11,7 +11,7 @@ import (
 type Permits interface {
 	// Room reports whether a body of that size may be sent to a node now. If not, a Flush follows when it may.
 	Room(to protocol.NodeID, body int64) bool
-	// MayHoard reports whether a consumer that has memory.Hoard or more unacknowledged messages may be sent another.
+	// MayHoard reports whether a consumer that has very many unacknowledged messages (memory.Hoard or more) may be sent another.
 	MayHoard(to protocol.NodeID) bool
 	// Spend charges a delivery to the budget. body is the size of the body, and size that of the whole message.
 	Spend(to protocol.NodeID, body, size int64)
@@ -40,6 +40,7 @@ func (t *taker) mayRead(r *ready) bool {
 	if t.waits || r.small {
 		return !t.waits
 	}
+	// Only the next message matters, which is the head of the highest priority level that has one.
 	for l := r.levelCount() - 1; l >= 0; l-- {
 		if seq, _, ok := r.headOf(l); ok {
 			body := r.b.BodySize(seq)
@@ -58,11 +59,11 @@ func (t *taker) take(r *ready, e *backingqueue.Entry) bool {
 		return true
 	}
 	body, size := int64(len(e.Message.Body)), protocol.Size(&e.Message)
-	r.small = !memory.IsLarge(body)
+	r.small = !memory.IsLarge(body) // lets the next mayRead skip the look-up of the size
 	room := permits.Room(t.node.id, body)
 	t.waits = !room && (t.overdrawn || size > memory.Allowance)
 	if t.waits {
-		r.small = body <= memory.Allowance
+		r.small = body <= memory.Allowance // so mayRead checks a body beyond the allowance before it is read again
 		return false
 	}
 	t.overdrawn = !room

@@ -13,11 +13,11 @@ import (
 type plain struct {
 	defaults
 	*term
-	ready    *ready
-	letters  *letters
-	attempts *attempts
-	tried    uint64 // messages below this position have had a chance to be delivered
-	expiring bool   // there may be messages that expire
+	ready    *ready    // the order in which messages are delivered
+	letters  *letters  // the dead messages, until their targets have them
+	attempts *attempts // whether, and how often, each message was delivered
+	tried    uint64    // messages below this position have had a chance to be delivered
+	expiring bool      // there may be messages that expire
 }
 
 // load sorts some more messages of a priority queue into their levels. Other queues have nothing to load.
@@ -37,6 +37,7 @@ func (q *plain) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
 	if !m.KeepExpiry {
 		q.stamp(&m.Message)
 	}
+	// A restored message with a death mark (see mustDie) also needs expire, which dead-letters it.
 	q.expiring = q.expiring || m.Message.Expiry != 0 || m.Returns > DeathMark
 	return nil
 }
@@ -85,7 +86,8 @@ func (q *plain) expire() (next clock.Even) {
 	return next
 }
 
-// mustDie reports whether a message at the head must die instead of being delivered, and why.
+// mustDie reports whether a message at the head must die instead of being delivered, and why. A message that already waits to be
+// dead-lettered has a death mark: DeathMark plus the Reason, stored in place of its delivery count (Returns).
 func (q *plain) mustDie(e *backingqueue.Entry) (Reason, bool) {
 	if n := q.b.Returns(e.Seq); n > DeathMark { // a restore or another copy has brought the message back with its mark
 		return Reason(n - DeathMark), true
@@ -97,7 +99,7 @@ func (q *plain) mustDie(e *backingqueue.Entry) (Reason, bool) {
 // Otherwise it is added to rs, the ranges that the caller removes.
 func (q *plain) discard(rs []backingqueue.Range, e *backingqueue.Entry, reason Reason) []backingqueue.Range {
 	if !q.set.DeadLetter {
-		q.letters.countDeaths(reason, false, 1)
+		q.letters.countDeaths(reason, false, 1) // false: it does not become a dead letter
 		return addRange(rs, e.Seq)
 	}
 	q.letters.add(e.Seq, pendingLetter{reason: reason, size: int64(len(e.Message.Body))})
@@ -109,15 +111,16 @@ func (q *plain) discard(rs []backingqueue.Range, e *backingqueue.Entry, reason R
 	return rs
 }
 
-// next takes the ready message with the highest priority and the lowest position, and discards expired messages on the
-// way. If the taker has to wait, for memory or for the next Flush, t.waits is set and the message stays ready.
+// next takes the ready message with the highest priority and the lowest position, and discards expired messages on the way. The taker, a
+// consumer or a basic.get, may have to wait for memory, or for the queue's next Flush, since each Flush makes only a limited number of dead
+// letters. Then t.waits is set and the message stays ready.
 func (q *plain) next(t *taker) (backingqueue.Entry, bool) {
 	var rs []backingqueue.Range
 	for q.active() && t.mayRead(q.ready) {
 		l, e, ok := q.ready.first()
 		if !ok {
 			q.remove(rs, ReasonExpired)
-			q.ready.bias.caughtUp()
+			q.ready.bias.caughtUp() // the consumers have caught up, so publishes need not be paced any more
 			return e, false
 		}
 		if reason, dies := q.mustDie(&e); dies {
@@ -134,7 +137,7 @@ func (q *plain) next(t *taker) (backingqueue.Entry, bool) {
 		}
 		q.ready.popHead(l, e.Seq)
 		q.remove(rs, ReasonExpired)
-		q.ready.bias.countDelivery(e.Message.Body, &q.opt.Limits)
+		q.ready.bias.countDelivery(e.Message.Body, &q.opt.Limits) // deliveries earn an allowance for paced publishes
 		return e, true
 	}
 	if t.waits {

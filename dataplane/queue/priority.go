@@ -4,8 +4,9 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// A priority queue keeps the positions of its ready messages by level, as ranges. After a promotion, the master sorts
-// all stored messages into the levels again before it delivers anything. The Backing knows their priorities without reading them.
+// A priority queue keeps the positions of its ready messages by level, one for each priority. A level has a line, which holds ranges of
+// positions in the order of arrival, and a heap (returned) of the messages that were requeued. After a promotion, the master sorts all
+// stored messages into the levels again before it delivers anything. The Backing knows their priorities without reading them.
 
 // levelOf returns the level of a priority. Priorities above the queue's maximum count as the maximum.
 func (r *ready) levelOf(priority uint8) int { return min(int(priority), len(r.levels)-1) }
@@ -25,6 +26,7 @@ func (r *ready) scan() (more bool) {
 	if r.levels == nil || r.scanned {
 		return false
 	}
+	// One call looks at FlushReads messages at most. checkReached returns its condition, and reports that the limit was reached.
 	for reads := 0; !r.opt.checkReached("FlushReads", reads == r.opt.FlushReads); reads++ {
 		seq, ok := r.b.Next(r.cursor)
 		if !ok {
@@ -32,7 +34,7 @@ func (r *ready) scan() (more bool) {
 			return false
 		}
 		r.cursor = seq + 1
-		if r.takers.taken(seq) {
+		if r.takers.taken(seq) { // outstanding, dead, or waiting for a retry
 			continue
 		}
 		if l, ok := r.levelAt(seq); ok {

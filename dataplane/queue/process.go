@@ -27,7 +27,8 @@ type Options struct {
 	Delays Delays
 	// Keys is not nil if the queue is a key-value table (table.go).
 	Keys Keys
-	// Copies, Purges and Permits may be nil.
+	// Copies tells a table's master about the other copies. Purges records purges for the copies that are away. Permits is the node's
+	// memory budget for deliveries. Each may be nil.
 	Copies  Copies
 	Purges  PurgeRecorder
 	Permits Permits
@@ -78,16 +79,16 @@ type Output struct {
 // term every node attaches: it reports its consumers and outstanding deliveries.
 type Process struct {
 	term
-	kind      kind
+	kind      kind  // what differs between plain queues, tables, streams and delay queues
 	plain     plain // the kind of most queues
 	ready     ready
 	attempts  attempts
-	letters   letters
+	letters   letters // the dead letters that this queue sends
 	consumers consumers
-	turns     turns
-	life      lifetime
+	turns     turns    // the order of single active consumers
+	life      lifetime // auto-delete and x-expires
 	stats     statistics
-	progress  progress
+	progress  progress // how well the consumers work off the queue
 
 	// up lists the nodes that the metadata count as up, sorted.
 	up    []protocol.NodeID
@@ -111,7 +112,7 @@ type Process struct {
 	// (sharing.go).
 	turn        int
 	heldRestore heldRestore
-	spared      spared
+	spared      spared // lets adopted messages exceed the length limits
 
 	// unacked holds the outstanding messages by position. unackedBytes is the size of their bodies.
 	unacked      map[uint64]unacked
@@ -223,6 +224,7 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.life.had = p.life.had || p.opt.HadConsumers
 	p.life.hadConsumerReported = p.opt.HadConsumers
 	p.noteUse()
+	// The messages that are stored already have had their chance of a delivery (tried). Unless the queue is fresh, some of them may expire.
 	p.plain.tried, p.plain.expiring = b.Stats().NextSeq, !fresh
 	p.sources = !fresh
 	p.chooseKind()
@@ -309,7 +311,7 @@ func (p *Process) Handle(from protocol.NodeID, m protocol.Message) error {
 		p.ack(n, ack) // even in a session that is being reset, since a node does not keep its requeues to repeat them
 		return p.err
 	}
-	if !n.open {
+	if !n.open { // the session has not been welcomed, or its link broke
 		return nil
 	}
 	if p.frozenBy != nil {
@@ -420,15 +422,16 @@ func (p *Process) Due() bool {
 // work does the work of one Flush: it releases retries, delivers, serves calls, delivers again if the calls have made that possible, and
 // sends dead letters. It reports whether work is left for another Flush.
 func (p *Process) work() (more bool) {
-	if p.kind.load() {
+	if p.kind.load() { // a new master first reads what it needs of the stored messages
 		return true
 	}
-	p.discarded = 0
+	p.discarded = 0 // counts this Flush's dead letters, for mayDiscardNow
 	if !p.letters.underWay() {
 		p.life.letterWaitDeadline = 0
 	}
 	due := p.releaseRetries()
 	more = p.deliverAndTrim()
+	// Calls wait while there is more to deliver, but for at most CallDelay Flushes.
 	if len(p.calls) > 0 {
 		p.delayed++
 		if !more || p.opt.checkReached("CallDelay", p.delayed > p.opt.CallDelay) {

@@ -89,9 +89,9 @@ func (p *Process) sampleTrend(now clock.Even) {
 	}
 	here := trendSample{now, p.standing()}
 	switch {
-	case g.newer.at == 0 || now < g.newer.at:
+	case g.newer.at == 0 || now < g.newer.at: // the first sample, or the clock has gone back
 		g.older = here
-	case now.Sub(p.now) >= period:
+	case now.Sub(p.now) >= period: // idle for a whole period, so the figures were the same a period ago
 		g.older = trendSample{now.Add(-period), here.standing}
 	default:
 		g.older = g.newer
@@ -109,6 +109,7 @@ func (p *Process) updateOutcomeStats(now clock.Even) {
 	if here.finished != g.taken || (here.length == 0 && p.retries.count == 0) {
 		g.retried = info.Returns{}
 	}
+	// attended is now while the queue has a consumer. Without one, a message that was finished since the last call was finished at p.now.
 	switch {
 	case p.consumers.count > 0 || g.attended == 0:
 		g.attended, g.expiredBefore = now, p.stats.discards.Expired
@@ -116,12 +117,14 @@ func (p *Process) updateOutcomeStats(now clock.Even) {
 		g.attended, g.expiredBefore = p.now, p.stats.discards.Expired
 	}
 	g.taken = here.finished
+	// here.finished - g.finished is the total of deliveries without acknowledgement, so the argument is their number since the last call.
 	g.rejections.succeed(here.finished - g.finished - g.autoAcked)
 	g.autoAcked = here.finished - g.finished
 }
 
-// noteSettled updates the statistics when a delivery ends: the consumer's activity, and either the counts of returns or
-// the times of tasks.
+// noteSettled updates the statistics when a delivery ends: the consumer's activity, and either the counts of returns or the times of tasks.
+// In u, carried marks a delivery to a shovel, a federation link or a migration worker, which counts as no attempt, and again marks a
+// message that had been delivered before.
 func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 	g, c := &p.progress, u.consumer
 	took := p.taskTime(u)
@@ -134,8 +137,8 @@ func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 	}
 	if m.Outcome == protocol.Requeued {
 		switch {
-		case u.carried || m.Unseen || m.Cause == protocol.NoPenalty:
-		case !p.retries.has(seq):
+		case u.carried || m.Unseen || m.Cause == protocol.NoPenalty: // not a failed attempt of a client
+		case !p.retries.has(seq): // the message does not wait for a delayed retry
 			p.noteReturn(seq, u, m)
 		case u.again:
 			g.retried.Times++
@@ -170,7 +173,10 @@ func (p *Process) taskTime(u *unacked) int64 {
 	switch {
 	case u.carried:
 		return 0
-	// The consumer settles in order, and this message has waited behind many others that the consumer held.
+	// The consumer settles in order, and this message has waited behind many others that the consumer held. c.reached is the latest
+	// delivery time among the messages that the consumer has settled, and c.idleSince is since when the consumer has held messages without
+	// settling one. u.behind says that the consumer held more than info.Hoard messages at the delivery. For a delivery by an earlier master
+	// (u.inherited), the number that the consumer holds now is used instead.
 	case c != nil && u.since >= c.reached && (u.behind || (u.inherited && c.idleObserved && c.unacked > info.Hoard)):
 		return p.now.Sub(max(u.since, c.idleSince))
 	case u.inherited:

@@ -15,7 +15,7 @@ import (
 type originState struct {
 	id      backingqueue.OriginID
 	node    *node
-	ref     uint64
+	ref     uint64 // the number by which the node's items name the origin
 	session uint64 // the session in which the origin was last attached
 	// taken is the highest number that needs no repeat: the Backing has seen it, or the node no longer keeps it.
 	taken uint64
@@ -123,6 +123,8 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) stor
 			p.stats.discards.Refused++
 		}
 	} else {
+		// stamp gives a stream's message its time, and a delayed message its due time. A delayed message that returns from quarantine keeps
+		// the due time that it has.
 		if keepsDueTime := p.opt.Delays != nil && o.returnsQuarantined(); !keepsDueTime {
 			p.kind.stamp(&item.Message)
 		}
@@ -135,14 +137,14 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) stor
 	if taken == TakenFull {
 		return ringFull
 	}
-	if taken == TakenGap {
+	if taken == TakenGap { // the number is not the origin's next; nothing was stored
 		p.stats.defects++
 	} else {
 		o.taken, o.handledInSession = max(o.taken, item.Number), item.Number
 	}
 	if taken == TakenNew && !item.Void {
 		p.stats.tally[info.Published]++
-		p.ready.bias.countPublish(item.Message.Body)
+		p.ready.bias.countPublish(item.Message.Body) // for the pacing of publishers in favour of consumers
 		// An earlier master may have delivered a publish that the node had already sent to it.
 		if p.attempts.repeatsInDoubt && item.Number <= o.tried {
 			p.attempts.markInDoubt([]backingqueue.Range{{First: seq, Last: seq}})
@@ -161,6 +163,7 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) stor
 		}
 	}
 	n.answer(o, item, taken)
+	// missing holds the outcomes that nodes have reported for messages which this master lacked after a failover (ack.go).
 	if len(p.missing) > 0 {
 		p.arrived(o, item.Number, seq, taken == TakenNew && !item.Void)
 	}
@@ -195,6 +198,7 @@ func (p *Process) SetInSync(enough bool) {
 	if enough {
 		p.sendDeferredConfirms()
 	}
+	// Removals that became stable while their release was withheld are reported again.
 	if p.stableWithheld > p.stable {
 		p.OpStable(p.stableWithheld)
 	}

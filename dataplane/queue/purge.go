@@ -26,7 +26,7 @@ type PurgeRecorder interface {
 
 // servePurge purges the queue for the call id of a node. The answer waits until the removal is on the disks.
 func (p *Process) servePurge(n *node, id uint64) {
-	messages := p.purge(p.kind.overdue()...)
+	messages := p.purge(p.kind.overdue()...) // a delay queue spares the due messages that it has yet to forward
 	// A planned move has to wait until the node has the answer, or the next master would purge again (handover.go).
 	n.sent.answers = true
 	var unrecorded uint64
@@ -48,14 +48,15 @@ func (p *Process) PurgeRecorded(number uint64) {
 	p.answerPurges()
 }
 
-// PurgeStored reports whether the oldest purge that has had no answer is on the disks of the view.
+// PurgeStored reports whether the oldest purge that has had no answer is on the disks of the view. stableWithheld counts too: it is the
+// latest stable removal for which the release of acknowledgements is held back.
 func (p *Process) PurgeStored() bool {
 	return len(p.purges) > 0 && p.active() && p.purges[0].op <= max(p.stable, p.stableWithheld)
 }
 
-// answerPurges answers the purges that are on the disks of the present copies. If absent copies could bring the messages back, it waits
-// until the owner has dismissed those copies (Settings.Dismissible). It does not wait for their return, since a purge is also the remedy
-// for a full disk that keeps them out.
+// answerPurges answers the purges that are on the disks of the present copies. If absent copies (the reserve) could bring the messages
+// back, Settings.Dismissible is set, and answerPurges waits until the Process's owner has dismissed those copies. It does not wait for
+// their return, since a purge is also the remedy for a full disk that keeps them out.
 func (p *Process) answerPurges() {
 	for p.PurgeStored() && !p.set.Dismissible && p.purges[0].unrecorded == 0 {
 		a := p.purges[0]
@@ -97,7 +98,7 @@ func (p *Process) purgeReady(spared []uint64) int {
 		held = append(held, seq)
 	}
 	for seq, d := range p.letters.all() {
-		d.passed = true
+		d.passed = true // the ready list skips this position, so a put-back must insert it again
 		held = append(held, seq)
 	}
 	slices.Sort(held)

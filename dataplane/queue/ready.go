@@ -16,7 +16,7 @@ import (
 // (priority.go).
 type ready struct {
 	*term
-	takers interface{ taken(seq uint64) bool }
+	takers interface{ taken(seq uint64) bool } // says whether a stored message is taken; see Process.taken
 
 	cursor   uint64
 	returned []uint64 // a heap of requeued positions below cursor; may name messages that are gone
@@ -82,6 +82,8 @@ func (r *ready) regain(rs []backingqueue.Range) {
 // requeueAtTail makes a message ready again, behind all that are there now. Only this master knows that order.
 func (r *ready) requeueAtTail(seq uint64) {
 	switch {
+	// The message keeps its old position if the cursor has not passed it, or in a priority queue that is not yet sorted into levels or has
+	// a single active consumer.
 	case seq >= r.cursor, r.levels != nil && (!r.scanned || r.opt.SingleActive): // recallBehind does not handle priority levels
 		r.giveBack(seq)
 	case r.levels == nil:
@@ -221,7 +223,8 @@ func (r *ready) first() (l int, e backingqueue.Entry, ok bool) {
 // readyCount is the number of messages that can be delivered now.
 func (p *Process) readyCount() int { return max(0, p.length()-p.retries.count) }
 
-// length counts the messages that are ready, or wait for a retry.
+// length counts the messages that are ready, or wait for a retry. It leaves out the stored messages that are unacknowledged, dead letters,
+// or already delivered without acknowledgement (drops).
 func (p *Process) length() int {
 	return max(0, p.b.Stats().Messages-len(p.unacked)-p.letters.count()-p.drops.messages)
 }

@@ -73,7 +73,7 @@ func (re Restore) Begin(purge, hold bool) error {
 		re.p.purge()
 		for _, line := range re.p.originTable.Origins() {
 			if IsRestore(line.ID) {
-				re.p.fail("close an origin", re.p.b.CloseOrigin(line.ID))
+				re.p.fail("close an origin", re.p.b.CloseOrigin(line.ID)) // fail ends the term if the error is not nil
 			}
 		}
 	}
@@ -133,7 +133,7 @@ func (re Restore) store(first uint64, messages []Restoring) (taken int, err erro
 			re.p.scheduleRetryAt(seq, m.Due)
 		}
 		re.p.kind.stored(seq, &m.Message)
-		if len(re.p.missing) > 0 {
+		if len(re.p.missing) > 0 { // nodes have reported outcomes for messages that this master lacked
 			re.p.arrived(&originState{id: re.id}, number, seq, true)
 		}
 	}
@@ -169,7 +169,7 @@ func (re Restore) RoomFor(messages []Restoring) int {
 // holdsOthers reports whether messages that this restore has not brought are ready or wait for a retry.
 func (re Restore) holdsOthers() bool {
 	r, _ := re.p.restores.byID(re.id)
-	runs, own := re.p.restores.within(r, allPositions)
+	runs, own := re.p.restores.within(r, allPositions) // the positions and the number of the restore's messages
 	for seq := range re.p.unacked {
 		if inRuns(runs, seq) {
 			own--
@@ -183,7 +183,7 @@ func (re Restore) holdsOthers() bool {
 	return int64(re.p.length()) > int64(own)
 }
 
-// End closes the restore's origin, and the origins that store its counts and its hold.
+// End closes the restore's origin, and the origins that store its counts and its hold (see counterOrigin).
 func (re Restore) End() error {
 	for _, mark := range protocol.RestoreMarks {
 		re.p.fail("end a restore", re.p.b.CloseOrigin(counterOrigin(re.id, mark)))
@@ -257,7 +257,7 @@ func (re Restore) Rewind(hold bool) error {
 	var ready []backingqueue.Range
 	for _, run := range runs {
 		for seq := run.First; seq <= run.Last; seq++ {
-			if !re.p.taken(seq) || re.p.retries.has(seq) {
+			if !re.p.taken(seq) || re.p.retries.has(seq) { // taken: not ready
 				ready = addRange(ready, seq)
 			}
 		}

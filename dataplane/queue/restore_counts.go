@@ -23,8 +23,8 @@ type OriginIndex interface {
 type restores struct {
 	*term
 	open    []openRestore
-	surplus surplus
-	exempt  bool // messages stored since the last trim may exceed the length limits; see Restore.Exempt
+	surplus surplus // by how much the length limits are raised
+	exempt  bool    // messages stored since the last trim may exceed the length limits; see Restore.Exempt
 	shelter shelter
 }
 
@@ -61,7 +61,7 @@ func (s *restores) load() {
 	}
 	s.surplus = surplusOf(numbers)
 	for _, line := range lines {
-		if !protocol.HasRestoreMark(line.ID.Channel) {
+		if !protocol.HasRestoreMark(line.ID.Channel) { // an entry without a mark is the restore itself, not one of its counts
 			_, holds := numbers[counterOrigin(line.ID, protocol.HoldMark)]
 			count := func(mark uint64) uint64 { return numbers[counterOrigin(line.ID, mark)] }
 			s.open = append(s.open, openRestore{

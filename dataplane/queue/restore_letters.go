@@ -27,7 +27,7 @@ func (l *letters) reviewHeld() {
 	for _, seq := range l.held {
 		l.unsent.Push(seq)
 	}
-	l.held, l.behindBarrier = nil, 0
+	l.held, l.behindBarrier = nil, 0 // the order has changed, so no letter counts as older than the last barrier
 }
 
 // purgeHeld removes the messages whose dead letters are held back by the restores that chosen accepts, and returns
@@ -64,8 +64,8 @@ func (l *letters) countRestored(positions []protocol.Position) {
 	for _, at := range positions {
 		d, r := l.pending[at.Seq], l.restores.of(at.Seq)
 		switch {
-		case r == nil || d == nil || !d.sent || (d.reason == ReasonRejected && d.rejectedByConsumer()):
-		case d.lost:
+		case r == nil || d == nil || !d.sent || (d.reason == ReasonRejected && d.rejectedByConsumer()): // a consumer's rejection counts as consumed
+		case d.lost: // no queue has accepted the letter
 			r.unrouted++
 		default:
 			r.passedOn++

@@ -54,6 +54,7 @@ func (p *Process) scheduleRetryAt(seq uint64, due clock.Even) {
 func (p *Process) postponeReplayedRequeue(seq uint64, m *protocol.Ack) {
 	// A count above DeathMark means that the message waits to be dead-lettered.
 	known := p.b.Due(seq) != 0 || p.taken(seq) || p.b.Returns(seq) > DeathMark
+	// gathering is the state of a new master until all nodes have attached. An Unseen delivery has reached no client, so it is no attempt.
 	if p.state == gathering && !m.Unseen && p.set.Retry.delays(m.Cause) && !known {
 		p.attempts.countReturn(seq)
 		p.scheduleRetry(seq)
@@ -87,7 +88,7 @@ func (p *Process) releaseRetries() (more bool) {
 	}
 	// The policy may have been shortened or removed, or the clock set back.
 	p.retries.shorten(p.now.Add(p.set.Retry.Max), p.b.SetDue)
-	p.noteUse()
+	p.noteUse() // a queue with waiting retries counts as used
 	for released := 0; !p.opt.checkReached("FlushRetries", released == p.opt.FlushRetries); released++ {
 		next, ok := p.retries.first()
 		if !ok || next.at > p.now || !p.active() {

@@ -10,9 +10,13 @@ func (p *Process) ReturnLoss(route func() (routed bool, bounded []string)) *info
 		return nil
 	}
 	loss := &info.ReturnLoss{}
+	// Only a plain queue delivers to consumers, unlike a table, a delay line or a stream. With KeepLetters, dead letters wait for their
+	// targets, so none is lost.
 	if p.kind != &p.plain || (p.set.DeadLetter && p.set.KeepLetters) {
 		return loss
 	}
+	// plain.expiring says that the queue may have messages that expire. Dead letters that reach only queues without a length limit are
+	// safe.
 	if canDie := p.limited() || p.plain.expiring; canDie && p.set.DeadLetter {
 		routed, bounded := route()
 		if routed && len(bounded) == 0 {
@@ -21,6 +25,7 @@ func (p *Process) ReturnLoss(route func() (routed bool, bounded []string)) *info
 		loss.Bounded = bounded
 		loss.Growing = true // the result may change unnoticed, since this queue is not told of new bindings
 	}
+	// The surplus is by how much the length limits are raised after a restore or a switch of sites.
 	if s := &p.restores.surplus; p.set.Overflow == DropHead {
 		messages, bytes := p.excess(len(p.unacked)-s.messages, p.unackedBytes-s.bytes)
 		loss.SetOverflow(uint64(len(p.unacked)), int64(messages), bytes)
@@ -47,8 +52,9 @@ func (p *Process) countExpired(loss *info.ReturnLoss) {
 			p.unacked[seq] = u
 		}
 		switch {
-		case u.expiryKnown && u.expiry == 0:
-		// A message that was delivered only a moment ago (info.PromptMillis) does not count yet.
+		case u.expiryKnown && u.expiry == 0: // the message never expires
+		// A message that was delivered only a moment ago (info.PromptMillis) does not count yet. An inherited delivery is from an earlier
+		// term, and so older than since says.
 		case u.expiryKnown && u.expiry <= p.now && (u.inherited || p.now.Sub(u.since) >= info.PromptMillis):
 			loss.AddExpired(u.node.id.Name, 1)
 		default:

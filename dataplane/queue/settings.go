@@ -103,6 +103,8 @@ func (p *Process) Configure(s Settings) {
 	if s != p.set || p.onHold() != wasHeld { // as in RabbitMQ, another policy counts as a use
 		p.noteUse()
 	}
+	// counter is nil unless the queue counts delivery attempts. A queue that begins to count must not take its older "delivered" marks for
+	// attempts.
 	counted := p.counter() != nil
 	p.set = s
 	if !counted {

@@ -22,7 +22,8 @@ type line struct {
 	balance int64 // bytes that are left of its turn
 }
 
-// takeFirst offers the first item of a node's line to take, and drops the item if it was taken.
+// takeFirst offers the first item of a node's line to the function take, and removes the item if take has handled it. It returns the item's
+// size and take's result.
 func (l *line) takeFirst(n *node, take func(*node, *protocol.PublishItem) storeResult) (int64, storeResult) {
 	size := protocol.Size(&l.At(0).Message)
 	result := take(n, l.At(0))
@@ -78,7 +79,8 @@ func (h *heldRestore) takeNext(p *Process) (int64, storeResult) {
 	return protocol.Size(&next[0].Message), publishHandled
 }
 
-// senders is how many senders take turns.
+// senders returns how many senders take turns: the dead letters and the publishes of each node in p.order, and one restore. p.turn counts
+// through them in that order.
 func (p *Process) senders() int { return 2*len(p.order) + 1 }
 
 // senderInTurn returns the sender whose turn it is, and its balance.

@@ -34,7 +34,7 @@ func (p *Process) reviewShelter() {
 }
 
 // shelters reports whether the queue accepts a publish of this origin beyond its limits, which it does only for dead letters. A letter that
-// its source queue keeps after a refusal needs no shelter, unless it would push another message out.
+// its source queue keeps after a refusal (o.kept) needs no shelter, unless it would push another message out.
 func (p *Process) shelters(o *originState) bool {
 	return (p.set.Held.shelters() || p.now < p.restores.shelter.until) && IsLetter(o.id) && (!o.kept || p.set.Overflow == DropHead)
 }

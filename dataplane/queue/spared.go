@@ -37,7 +37,7 @@ func (p *Process) loadAdoptedExemption() {
 		return
 	}
 	for _, line := range p.originTable.Origins() {
-		if !IsLetter(line.ID) && line.ID.Channel&protocol.AdoptMark != 0 {
+		if !IsLetter(line.ID) && line.ID.Channel&protocol.AdoptMark != 0 { // AdoptMark flags the origin of adopted messages
 			p.exemptAdopted(line.ID)
 		}
 	}

@@ -46,7 +46,7 @@ type Consumer struct {
 	Node protocol.NodeID
 }
 
-// Counters returns the present figures of the queue. Lent messages count as unacknowledged.
+// Counters returns the present figures of the queue. Lent messages, which an operator is moving, count as unacknowledged.
 func (p *Process) Counters() Counters {
 	c := Counters{
 		Unacked: len(p.unacked) + p.letters.lent, Consumers: p.consumers.count, Defects: p.stats.defects,
@@ -89,7 +89,7 @@ const capacityMillis = 5000
 // busyNow returns 1 if no consumer has room for a message, and otherwise 0.
 func (cs *consumers) busyNow() float64 {
 	for _, g := range cs.groups {
-		if g.line.Len() > 0 {
+		if g.line.Len() > 0 { // line holds the consumers of one priority that have room
 			return 0
 		}
 	}

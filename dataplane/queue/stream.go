@@ -120,7 +120,7 @@ func (s *stream) keepPosition(position uint64) (kept bool) {
 // admit stores a message that is adopted from another cluster at its original offset, and refuses it if the stream has passed that offset
 // already.
 func (s *stream) admit(o *originState, m *message.Message) verdict {
-	if o.marked(protocol.AdoptMark) {
+	if o.marked(protocol.AdoptMark) { // the publisher moves messages for an adoption
 		if position, has := s.opt.Log.PositionOf(m); has && !s.keepPosition(position) {
 			return refuse
 		}
@@ -143,6 +143,8 @@ func (s *stream) expire() (next clock.Even) {
 	if stats.Messages < 2 {
 		return 0
 	}
+	// FlushRetention limits how many messages one call removes, so that the queue can see to other events. A call that reaches that limit
+	// asks to be called again at once.
 	limit := min(s.removable, stats.LastSeq, stats.FirstSeq+uint64(s.opt.FlushRetention))
 	end := max(s.excessEnd(stats, limit), s.agedEnd(limit))
 	if end > stats.FirstSeq {
@@ -152,6 +154,8 @@ func (s *stream) expire() (next clock.Even) {
 		return s.now
 	}
 	s.pausedUntil = s.now + retentionPause
+	// Messages that have become safe since the last removal may go after the pause. If there are none, the next call is due when the oldest
+	// message reaches MaxAge.
 	if s.removable < s.safe {
 		s.removable, next = s.safe, s.pausedUntil
 	} else if keep.MaxAge.Set && s.active() {

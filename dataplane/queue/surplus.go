@@ -65,6 +65,8 @@ func (p *Process) reviewSurplus() {
 	drops, over := p.limited() && p.set.Overflow == DropHead, p.exceedsLimits(len(p.unacked), p.unackedBytes)
 	lowered := s.limits != limits{} && p.limits().below(s.limits)
 	switch stats := p.b.Stats(); {
+	// The first case raises the surplus. The second keeps it while surplus messages are still stored, or while the queue with its
+	// unacknowledged messages is beyond its normal limits and without them within the raised ones. The third ends it.
 	case drops && (exempt || (sealed && over)):
 		p.storeSurplus(surplus{max(s.messages, stats.Messages), max(s.bytes, stats.Bytes), max(s.last, stats.LastSeq), p.limits()})
 	case drops && !lowered && ((stats.Messages > 0 && stats.FirstSeq <= s.last) || (over && !p.exceedsRaisedLimits(0, 0))):

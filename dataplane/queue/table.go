@@ -52,7 +52,8 @@ const (
 	Send Change = 6
 )
 
-// KeySeparator ends the part of a key that names its parent.
+// KeySeparator ends the part of a key that names its parent. A row's children are the rows whose keys begin with its key and the separator.
+// The part before the first separator is the row's owner.
 const KeySeparator = "\x00"
 
 // row is the master's index entry for a row. The row's message is in the store.
@@ -144,7 +145,7 @@ type table struct {
 	*term
 	*rows
 	letters forwarder
-	respite respite
+	respite respite // the last interruption of service, which delays releases; see releaseTime
 }
 
 // regained rebuilds the table from its first message if a lost message has come back among those that were read already.
@@ -201,7 +202,7 @@ func (t *table) stored(seq uint64, m *message.Message) {
 		if change == Hold {
 			next = m
 		}
-		t.displace(old, seq, next)
+		t.displace(old, seq, next) // drops the old row, or in some cases releases its held message
 		r := &row{key: strings.Clone(key), seq: seq, size: rowSize(m), held: change == Hold}
 		t.byKey.Set(r.key, r)
 		t.bytes += r.size
@@ -218,6 +219,8 @@ func (t *table) stored(seq uint64, m *message.Message) {
 		}
 	case change == Release && old == nil:
 		t.spendOrKeepTombstone(seq)
+	// An unknown change, or a Release of a row that is not held, has no effect. The remaining cases are a Release of a held row: at once if
+	// it has no Expiry, and otherwise at that time.
 	case change != Release || !old.held:
 		t.spend(seq)
 	case m.Expiry == 0:
@@ -342,7 +345,7 @@ const (
 func (t *table) tooManyWaitingFor(key string) bool {
 	owner, rest, _ := strings.Cut(key, KeySeparator)
 	most := mostWaitingInSilence
-	if t.letters.fails() {
+	if t.letters.fails() { // a target has refused a letter or was down, and is not merely silent
 		most = mostWaiting
 	}
 	return t.waiting[owner] >= most && strings.Contains(rest, KeySeparator)
@@ -367,11 +370,11 @@ func (t *table) expire() (next clock.Even) {
 	for len(t.timed) > 0 && t.timed[0].due <= t.now && t.mayDiscardNow() && t.allChangesApplied() {
 		t.discarded++
 		switch r := t.timed[0]; {
-		case r.release != 0 && t.releaseTime(r) > t.now:
+		case r.release != 0 && t.releaseTime(r) > t.now: // the release waits until the table has served for a while after an interruption
 			t.setDue(r, t.releaseTime(r))
 		case r.release != 0:
 			t.releaseRows([]*row{r}, 0)
-		case r.held:
+		case r.held: // a held row that expires without a Release is not forwarded
 			t.drop(r)
 		// The row has expired, but has to wait for the children that its restore may still bring.
 		case t.mayGetChildren(r):

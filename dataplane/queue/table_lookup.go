@@ -65,7 +65,7 @@ func (t *table) lookup(q Query) (page Page, err error) {
 		}
 		keys++
 		selected, withMessage := q.Match(key, r.held)
-		if !selected || (r.release == 0 && r.due != 0 && r.due <= t.now) {
+		if !selected || (r.release == 0 && r.due != 0 && r.due <= t.now) { // without a release, due is when the row expires
 			return true
 		}
 		page.Rows, seqs = append(page.Rows, Row{Key: key, Releasing: r.release != 0}), append(seqs, 0)

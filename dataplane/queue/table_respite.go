@@ -12,10 +12,10 @@ const respiteCheckMillis = 500
 
 // respite records the last interruption of a table's service. The beginning of a master's term counts as an interruption.
 type respite struct {
-	known   bool   // before has been set
-	serving bool   // the interruption is over
-	before  uint64 // the first position that was assigned after the interruption began
-	until   clock.Even
+	known   bool       // before has been set
+	serving bool       // the interruption is over
+	before  uint64     // the first position that was assigned after the interruption began
+	until   clock.Even // the end of the grace period, once serving is set
 }
 
 // NoteService tells a table, before each Flush, whether clients can use it: its master holds its leases, and the node

@@ -8,6 +8,10 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file has the rules by which a table, a queue whose messages change keyed rows, takes changes from a backup. A row's parent is the
+// row whose key is the part of its key before the last KeySeparator. restores.of returns the open restore that has brought the message at a
+// position, or nil.
+
 // HoldingKeys are the Keys of a table that has held rows: messages that are kept until they are released, that is, forwarded to their
 // target queues (see Hold).
 type HoldingKeys interface {
@@ -41,7 +45,7 @@ func (t *table) stampRestored(id backingqueue.OriginID, m *Restoring) (err error
 // awaitsRestore reports whether a row has come from a restore that may still bring its release, or its children.
 func (t *table) awaitsRestore(r *row) bool {
 	of := t.restores.of(r.seq)
-	return of != nil && of.holds
+	return of != nil && of.holds // the restore still holds back the dead letters of its messages
 }
 
 // displace removes the row old, which may be nil, because the message at the position by replaces it. next is that message if it is a Hold,
@@ -50,7 +54,7 @@ func (t *table) awaitsRestore(r *row) bool {
 func (t *table) displace(old *row, by uint64, next *message.Message) {
 	if old != nil && old.held &&
 		((t.awaitsRestore(old) && t.restores.of(by) == nil) || (next != nil && t.differs(old, next))) {
-		t.releaseRows([]*row{old}, 0)
+		t.releaseRows([]*row{old}, 0) // 0: no position is recorded as the cause
 	} else {
 		t.drop(old)
 	}

@@ -38,8 +38,8 @@ type term struct {
 	stableWithheld Op
 	restores       restores // open restores, which count the removals of their messages
 	discarded      int      // dead letters made in this Flush; see Limits.FlushDiscards
-	notes          notes
-	retries        waitlist
+	notes          notes    // headers that consumers have added to requeued messages
+	retries        waitlist // messages that wait for a delayed retry
 	outs           []Output
 }
 

@@ -39,7 +39,7 @@ func (t *turns) join(c *consumer) {
 		c.args.Turn.Came = t.moment()
 		c.sendTurn()
 	}
-	c.idle = true
+	c.idle = true // it gets no deliveries until begin
 	byTurn.Push(&t.waiting, c)
 	t.activateNextIfNone()
 }
@@ -119,6 +119,7 @@ func (t *turns) outranked() bool {
 		return false
 	}
 	next := t.waiting[0]
+	// A consumer is stale from the beginning of a new session with its node until the node reports the consumer again.
 	return next.args.Priority > t.activeConsumer.args.Priority && next.node.attached && !next.stale
 }
 

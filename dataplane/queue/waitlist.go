@@ -52,6 +52,7 @@ func (w *waitlist) remove(rs []backingqueue.Range) {
 		return
 	}
 	for _, r := range rs {
+		// Visit the words of the range or those of the bitmap, whichever are fewer.
 		if r.Last/64-r.First/64 < uint64(len(w.words)) {
 			for word := r.First / 64; word <= r.Last/64; word++ {
 				w.clearBits(word, r)

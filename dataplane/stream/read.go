@@ -76,6 +76,7 @@ type Batch struct {
 // position that the copy does not hold.
 func Read(log backingqueue.Cursor, from, safe uint64, filter *Filter, limit Limit) (Batch, error) {
 	b := Batch{Next: from}
+	// taken and scanned count the bytes that the filter has accepted and that were read. last is the size of the last body that was read.
 	var taken, scanned, last int64
 	for range scanMessages {
 		if b.Next >= safe {
@@ -88,6 +89,7 @@ func Read(log backingqueue.Cursor, from, safe uint64, filter *Filter, limit Limi
 			}
 			most = -1 // read only the next body's size, for Needs
 		}
+		// GetWithin does not read a body of more than most bytes, but returns the body's size as beyond.
 		e, beyond, held, err := log.GetWithin(b.Next, most)
 		if err != nil {
 			return Batch{Next: from}, err

@@ -35,11 +35,12 @@ type Start struct {
 // including the copies on nodes that are down.
 const AwaitCopies = "x-stream-await-copies"
 
-// Find returns the position at which a consumer starts in a log that ends before end.
+// Find returns the position at which a consumer starts in a log that ends before end. Arrivals are recorded in even time, the cluster's own
+// clock that is never set, and calendar converts a client's Unix time to that.
 func (s Start) Find(log backingqueue.Cursor, end uint64, now clock.Even, calendar clock.Calendar) (uint64, error) {
 	switch s.Kind {
 	case Last:
-		return max(end, 2) - 1, nil
+		return max(end, 2) - 1, nil // position 1 if the log is empty
 	case AtOffset:
 		return Position(s.Value), nil
 	case AtTime:

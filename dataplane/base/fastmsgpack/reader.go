@@ -7,6 +7,10 @@ import (
 	"unsafe"
 )
 
+// This file reads msgpack. The first byte of a value gives its type. 0x00 to 0x7f and 0xe0 to 0xff are small integers themselves, and 0x80,
+// 0x90 and 0xa0 begin a short map, array and string whose length is in the low bits. 0xc0 is nil, 0xc2 false and 0xc3 true. The other types
+// have runs of consecutive bytes, each with twice the width of the one before, which is why a width is computed by a shift.
+
 // ErrMalformed reports that the input is truncated, or contains another type than the caller asked for.
 var ErrMalformed = errors.New("malformed msgpack")
 

@@ -136,7 +136,7 @@ func (m Messages) MarshalJSON() ([]byte, error) {
 			continue
 		}
 		if group[0] == Published && m.Count(PublishedIn) > 0 { // the counts belong to an exchange
-			group = group[2:]
+			group = group[2:] // leaves only Returned and Dropped
 		}
 		for _, d := range group {
 			b.add(m, d.String(), d)

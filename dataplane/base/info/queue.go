@@ -119,7 +119,8 @@ type Figures struct {
 	OldestAge        int64      `json:"-" msgpack:"oldest_age"`
 	OldestAgeAtLeast bool       `json:"oldest_message_age_at_least,omitempty"`
 
-	// Work is nil for an empty queue. Holdings is filled in only on request.
+	// Work describes the consumers' progress, and is nil for an empty queue. Holdings describes each consumer's unacknowledged deliveries,
+	// and is filled in only on request.
 	Work     *Work     `json:"-" msgpack:"work"`
 	Holdings []Holding `json:"-" msgpack:"holdings"`
 
@@ -136,9 +137,11 @@ type Figures struct {
 	Rejections     *Rejections     `json:"-" msgpack:"rejections"`
 	DroppedLetters *DroppedLetters `json:"-" msgpack:"dropped_letters"`
 	Overflow       *Overflow       `json:"-" msgpack:"overflow"`
-	// ReturnLoss is nil if no message is unacknowledged, or if the master's version does not report it.
+	// ReturnLoss predicts how many messages would be destroyed if the consumers requeued their deliveries. It is nil if no message is
+	// unacknowledged, or if the master's version does not report it.
 	ReturnLoss *ReturnLoss `json:"-" msgpack:"return_loss"`
-	Surplus    Surplus     `json:"-" msgpack:"surplus"`
+	// Surplus is by how much a switch of sites or a restore has raised the queue's length limits.
+	Surplus Surplus `json:"-" msgpack:"surplus"`
 	// SyncStall is nil unless a synchronisation has made no progress for a while.
 	SyncStall *SyncStall `json:"-" msgpack:"sync_stall,omitempty"`
 	// LeftOut maps the node of each mirror that the master has removed from the ring to the reason, worded as a clause.

@@ -19,7 +19,8 @@ type ReturnLoss struct {
 }
 
 // SetOverflow sets Overflow, given the number of unacknowledged messages (held) and by how many messages and bytes their return would
-// exceed the limits. They are the oldest messages, so no others would be dropped.
+// exceed the limits. They are the oldest messages, so no others would be dropped. Their single sizes are not given, so an excess of bytes
+// counts all of them, as an upper bound.
 func (l *ReturnLoss) SetOverflow(held uint64, messages, bytes int64) {
 	l.Overflow = min(held, uint64(max(messages, 0)))
 	if bytes > 0 {

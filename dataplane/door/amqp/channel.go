@@ -78,7 +78,7 @@ func (ch *channel) run(ctx context.Context) {
 	case err != nil:
 		ch.reportError(err)
 	case closed:
-		ch.out.reply(&codec.ChannelCloseOk{}, true)
+		ch.out.reply(&codec.ChannelCloseOk{}, true) // the outbox accepts nothing after this reply
 	}
 }
 

@@ -94,6 +94,7 @@ func (c *confirms) flush(out []confirmFrame) []confirmFrame {
 	c.dirty = false
 	first := uint64(0) // the first publish of the current run of equal answers; 0: no run has begun
 	var state uint8
+	// end closes the current run. base has already moved past the run, whose last publish is therefore base-1.
 	end := func() {
 		if first != 0 {
 			out = append(out, confirmFrame{tag: c.base - 1, multiple: c.base-1 > first, nack: state == confirmNacked})

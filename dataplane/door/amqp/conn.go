@@ -50,10 +50,10 @@ type conn struct {
 	reapAt           int           // the length of running at which removeEndedChannels removes the ended channels
 	channelID        uint64        // the last door.ChannelInfo.ID that was given out
 	timeout          time.Duration // how long a read may wait for the client; 0: no limit
-	gathering        gathering
-	refused          bool   // the client's login was refused
-	readFilledBuffer bool   // the last read filled the buffer that it was given
-	unread           []byte // the bytes that were left in the small buffer when it was replaced
+	gathering        gathering     // decides when the reader pauses to let input gather
+	refused          bool          // the client's login was refused
+	readFilledBuffer bool          // the last read filled the buffer that it was given
+	unread           []byte        // the bytes that were left in the small buffer when it was replaced
 
 	mu            sync.Mutex
 	successor     door.Conn     // the protocol that has taken the connection over, such as AMQP 1.0
@@ -94,7 +94,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		c.unread = c.unread[n:]
 		return n, nil
 	}
-	c.gather()
+	c.gather() // may pause briefly, so that one read gets more input
 	if c.timeout > 0 {
 		if err := c.nc.SetReadDeadline(time.Now().Add(c.timeout)); err != nil {
 			return 0, err
@@ -153,10 +153,11 @@ func (c *conn) Fail(e *door.Error) {
 		_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // interrupts the handshake; fails only if the socket is closed
 		return
 	}
-	c.w.send(closeMethod(e), true)
+	c.w.send(closeMethod(e), true) // true: the writer drops all later methods
 }
 
-// closeMethod makes the connection.close that reports e.
+// closeMethod makes the connection.close that reports e. e.Cause holds the class of the offending method in its upper 16 bits, and the
+// method in its lower.
 func closeMethod(e *door.Error) *codec.ConnectionClose {
 	return &codec.ConnectionClose{ReplyCode: e.Code, ReplyText: e.Error(), ClassId: uint16(e.Cause >> 16), MethodId: uint16(e.Cause)}
 }

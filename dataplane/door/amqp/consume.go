@@ -23,7 +23,7 @@ func (ch *channel) basicMethod(ctx context.Context, m codec.Method) error {
 		if err := ch.recover(m.Requeue); err != nil {
 			return err
 		}
-		ch.out.reply(&codec.BasicRecoverOk{}, false)
+		ch.out.reply(&codec.BasicRecoverOk{}, false) // false: this is not the channel's last method
 		return nil
 	case *codec.BasicRecoverAsync:
 		return ch.recover(m.Requeue)
@@ -119,6 +119,8 @@ func (ch *channel) finishConsume(c *consumer, err error, noWait bool) {
 		early.Add(&c.held[i].Message)
 	}
 	c.held = nil
+	// o.w.held is the connection's account of the messages that wait to be written. The newly queued messages are added, and the earlier
+	// count of the held deliveries is taken back.
 	o.w.held.Hold(&o.uncounted)
 	o.w.held.Release(&early)
 	o.mu.Unlock()
@@ -175,7 +177,7 @@ func (ch *channel) recover(requeue bool) error {
 		return door.Errorf(door.NotImplemented, "requeue=false")
 	}
 	ch.out.mu.Lock()
-	entries, _ := ch.out.unacked.Take(0, true, nil)
+	entries, _ := ch.out.unacked.Take(0, true, nil) // tag 0 with multiple: all deliveries
 	ch.out.mu.Unlock()
 	ch.settleNow(door.Requeued, entries)
 	return nil

@@ -83,8 +83,9 @@ func (c *conn) handOver(header []byte) bool {
 	return c.successor != nil
 }
 
-// finishHandshake ends a successful handshake. It sets the heartbeat timeout and makes the writer, unless the connection is passed
-// through. If Fail was called in the meantime, it closes the session and returns that failure.
+// finishHandshake ends a successful handshake. It sets the heartbeat timeout and makes the writer, unless the connection is passed through,
+// that is, relayed over c.far to the old cluster of an adoption. If Fail was called in the meantime, it closes the session and returns that
+// failure.
 func (c *conn) finishHandshake() error {
 	c.mu.Lock()
 	failure := c.failure
@@ -277,7 +278,7 @@ func (c *conn) openVHost() error {
 // refuse logs a failed handshake and ends the connection. The client gets connection.close if the error is an AMQP exception.
 // After a refused login the connection is kept for RefusalDelay.
 func (c *conn) refuse(err error) {
-	if c.client.CrowdedOut() {
+	if c.client.CrowdedOut() { // cut in favour of another connection, which is already logged
 		return
 	}
 	if failure := c.failed(); failure != nil {

@@ -121,7 +121,7 @@ func (ch *channel) queueMethod(ctx context.Context, m codec.Method) error {
 		if err != nil {
 			return err
 		}
-		return ch.answer(ch.backend.QueueUnbind(ctx, b), false, &codec.QueueUnbindOk{})
+		return ch.answer(ch.backend.QueueUnbind(ctx, b), false, &codec.QueueUnbindOk{}) // queue.unbind has no no-wait flag
 	}
 	return door.Errorf(door.CommandInvalid, "unimplemented method")
 }

@@ -48,8 +48,8 @@ func (l *relayWriter) send(p codec.Packet, flush bool) error {
 	}
 	l.closed = id == codec.IDConnectionClose || id == codec.IDConnectionCloseOk
 	head := codec.OpenFrame(l.w.AvailableBuffer(), p.Type, p.Channel)
-	binary.BigEndian.PutUint32(head[3:], uint32(len(p.Body)))
-	_, _ = l.w.Write(head) // the writer keeps its first error
+	binary.BigEndian.PutUint32(head[3:], uint32(len(p.Body))) // the payload's size follows the frame's type and channel
+	_, _ = l.w.Write(head)                                    // the writer keeps its first error
 	_, _ = l.w.Write(p.Body)
 	if err := l.w.WriteByte(codec.FrameEnd); err != nil || !(flush || l.closed) {
 		return err
@@ -120,7 +120,7 @@ func (p *relay) fromOld() {
 			return
 		}
 		last := next.Method() == codec.IDConnectionCloseOk
-		if last && p.failed() != nil {
+		if last && p.failed() != nil { // this node has closed the client itself, so the client expects no close-ok
 			return
 		}
 		_ = p.toClient.send(answerWithheld(next), p.far.fr.In.Buffered() == 0) // fromClient notices a failure

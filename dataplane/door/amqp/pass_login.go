@@ -31,6 +31,7 @@ func (c *conn) openOldCluster() (err error) {
 	case c.info.Mechanism == external:
 		return door.Errorf(door.NotAllowed, "vhost '%s' is served by the old cluster, and a login by certificate cannot be passed on", vhost)
 	}
+	// Ticket.Passed is told whether any node of the old cluster has answered. A refusal counts as an answer.
 	answered := true
 	if c.client.Ticket.Passed != nil {
 		defer func() { c.client.Ticket.Passed(answered) }()
@@ -39,6 +40,7 @@ func (c *conn) openOldCluster() (err error) {
 	for _, dial := range c.client.Ticket.Elsewhere {
 		var refused *door.Error
 		err = c.tryOldNode(dial)
+		// InternalError and ConnectionForced concern one node and not the client, so the next node is tried.
 		finalRefusal := errors.As(err, &refused) && refused.Code != door.InternalError && refused.Code != door.ConnectionForced
 		if err == nil || finalRefusal {
 			return err
@@ -72,6 +74,7 @@ func (c *conn) tryOldNode(dial func(context.Context) (net.Conn, error)) error {
 // logIn runs the handshake with the old cluster. It negotiates the frame size and the heartbeat that the client has negotiated
 // here, so that frames and heartbeats can pass unchanged.
 func (f *far) logIn(login codec.ConnectionStartOk, client *door.ConnectionInfo) error {
+	// ViaProperty tells the old cluster the client's real address, and lets Warren recognise a connection that leads back to itself.
 	login.ClientProperties = door.Table{door.ViaProperty: client.Remote.String()}
 	maps.Copy(login.ClientProperties, client.ClientProperties)
 	if _, err := io.WriteString(f, codec.ProtocolHeader); err != nil {

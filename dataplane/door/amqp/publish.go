@@ -46,6 +46,7 @@ func (ch *channel) publishNow(ctx context.Context, accepted *door.Accepted) erro
 		seq = ch.out.confirms.add()
 		ch.out.mu.Unlock()
 	}
+	// gate is not nil if a target queue has no room yet, and is closed when that wait is over.
 	gate, err := ch.backend.Publish(accepted, seq)
 	if err != nil || gate == nil {
 		return err
@@ -81,6 +82,7 @@ func (ch *channel) settle(o door.Outcome, tag uint64, multiple bool) error {
 		return nil
 	}
 	ch.settleNow(o, entries)
+	// The slice is reused as a buffer for the next call, unless it has grown large.
 	clear(entries)
 	ch.entries = entries[:0]
 	if cap(entries) > 4096 {

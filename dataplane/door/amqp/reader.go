@@ -119,7 +119,7 @@ func (c *conn) control(f codec.Frame) error {
 			return err
 		}
 		c.w.waitRoom(c.stopping)
-		c.w.send(&codec.ConnectionUpdateSecretOk{}, false)
+		c.w.send(&codec.ConnectionUpdateSecretOk{}, false) // not final: further methods may follow
 		return nil
 	}
 	if failing {
@@ -346,7 +346,7 @@ func (c *conn) headerFrame(f codec.Frame, s *slot) error {
 	case wantBody, skipBody:
 		return withMethod(door.Errorf(door.UnexpectedFrame, "expected content body, got non content body frame instead"), a.cmd.id)
 	}
-	if len(b) < codec.HeaderFixed+2 {
+	if len(b) < codec.HeaderFixed+2 { // the property flags take two more octets
 		return withMethod(door.Errorf(door.FrameError, "content header too short: %d octets", len(b)), a.cmd.id)
 	}
 	if class := binary.BigEndian.Uint16(b); class != codec.BasicClass {
@@ -434,7 +434,7 @@ func (c *conn) bodyPart(f codec.Frame, s *slot) (readErr error) {
 		a.cmd.msg.Body, err = a.body.Take()
 	}
 	a.body.Free()
-	a.state, a.body = skipBody, nil
+	a.state, a.body = skipBody, nil // after an error, the rest of the body is discarded; publish resets the state
 	if err == nil {
 		c.publish(s)
 	}
@@ -468,6 +468,8 @@ func (c *conn) publish(s *slot) {
 // deliver puts the assembled command into its channel's inbox. While the inbox is full, the reader waits, and so the client is not
 // read. The command is dropped if the connection fails meanwhile.
 func (c *conn) deliver(s *slot) {
+	// The number of the channel's open publishes or deliveries tells whether the client waits for answers, or sends a stream of commands
+	// that is worth reading in larger pieces.
 	c.gathering.countCommand(s.ch.depth(s.asm.cmd.id))
 	for !s.ch.in.offer(&s.asm.cmd) {
 		select {

@@ -60,13 +60,13 @@ type Config struct {
 	// TakeOver, if not nil, is offered each connection that begins with another protocol's header, with the bytes read so far. It returns
 	// nil if it does not know that protocol either.
 	TakeOver func(c *door.Client, read []byte) door.Conn
-	// Stamp is door.Config.Stamp.
+	// Stamp, if not nil, returns a published message's properties with the broker's additions, such as a timestamp.
 	Stamp func(properties []byte, now clock.Real) []byte
-	// AwaitAwake is door.Config.AwaitAwake.
+	// AwaitAwake, if not nil, is called after each read from a client. It blocks while the node must not act on input.
 	AwaitAwake func(context.Context)
-	// Silent is door.Config.Silent.
+	// Silent, if not nil, is called for each client that is disconnected because it missed its heartbeats.
 	Silent func(vhost, client string, silence time.Duration)
-	// CheckCertificate is door.Config.CheckCertificate.
+	// CheckCertificate, if not nil, repeats the checks of a TLS handshake at the login; see door.Config.CheckCertificate.
 	CheckCertificate func(s *tls.ConnectionState, protocol string) error
 }
 

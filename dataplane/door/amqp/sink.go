@@ -29,7 +29,7 @@ func (ch *channel) Deliver(ds []door.Delivery) {
 		c.bytes += int64(len(d.Message.Body))
 		if c.waiting {
 			c.held = append(c.held, *d)
-			o.uncounted.Add(&d.Message)
+			o.uncounted.Add(&d.Message) // to be added to the connection's memory account
 			continue
 		}
 		o.deliver(c, d)
@@ -46,6 +46,7 @@ func (ch *channel) Deliver(ds []door.Delivery) {
 func (ch *channel) Confirm(seqs []uint64, ok bool) {
 	o := &ch.out
 	o.mu.Lock()
+	// open counts the publishes that the backend has yet to answer. early lists the answered ones whose confirms are not queued yet.
 	before := o.confirms.open
 	for _, seq := range seqs {
 		if o.confirms.answer(seq, ok) && !ok {

@@ -10,7 +10,7 @@ import (
 // tx is an open transaction of a channel. As in RabbitMQ, publishes, acknowledgements and rejections take effect only at the commit. The
 // commit is atomic for each publish, but not across queues. It is answered when all publishes are as safe as confirmed ones.
 type tx struct {
-	publishes door.Postponed
+	publishes door.Postponed // kept in memory or, if that is short, in the spool on disk
 	size      door.Uncommitted
 	settled   []txSettlement
 }
@@ -49,7 +49,7 @@ func (ch *channel) txSelect() error {
 		ch.out.tx.active = true
 		ch.out.mu.Unlock()
 	}
-	ch.out.reply(&codec.TxSelectOk{}, false)
+	ch.out.reply(&codec.TxSelectOk{}, false) // false: not the channel's last frame
 	return nil
 }
 

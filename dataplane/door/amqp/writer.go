@@ -201,7 +201,7 @@ func (w *writer) outbox(o *outbox) {
 	for _, c := range w.batch.confirms {
 		w.out.Bytes = w.confirm(w.out.Bytes, o.channel, c)
 	}
-	if cap(items) > 1024 {
+	if cap(items) > 1024 { // the memory of an unusually large batch is not kept
 		w.batch.items = nil
 	}
 }
@@ -222,12 +222,13 @@ func (w *writer) releaseWritten(o *outbox, items []item) {
 		}
 		n, bytes := c.drained, c.drainedBytes
 		c.drained, c.drainedBytes = 0, 0
-		o.sent(c, n, bytes)
+		o.sent(c, n, bytes) // reopens the consumer's window at the backend
 	}
 	clear(items)
 }
 
-// item encodes one item with its content. A delivery is counted for the next report.
+// item encodes one item with its content. A delivery is counted in its consumer's drained, by which releaseWritten reopens the consumer's
+// window.
 func (w *writer) item(o *outbox, it *item) {
 	start := len(w.out.Bytes)
 	switch it.kind {
@@ -278,5 +279,5 @@ func (w *writer) confirm(b []byte, channel uint16, c confirmFrame) []byte {
 // sendOn sends a method on a channel that has no outbox any more.
 func (w *writer) sendOn(channel uint16, m codec.Method) {
 	o := &outbox{w: w, channel: channel, room: make(chan struct{}, 1)}
-	o.reply(m, true)
+	o.reply(m, true) // the outbox accepts nothing after m
 }

@@ -79,7 +79,7 @@ func parseFirstFormat(text string) (a address, ok bool) {
 		a.key, a.keyFromSubject = "", true
 	case n == 3 && parts[1] == "queue":
 		a.declares = true
-	case n == 4 && parts[1] == "amq" && parts[2] == "queue", n == 3 && parts[1] == "reply-queue":
+	case n == 4 && parts[1] == "amq" && parts[2] == "queue", n == 3 && parts[1] == "reply-queue": // an existing queue, which is not declared
 	case n == 3 && parts[1] == "topic":
 		a.exchange, a.keyFromSubject = "amq.topic", a.key == ""
 	case n == 3 && parts[1] == "exchange":

@@ -137,7 +137,7 @@ func (c *conn) release(cause error) {
 	defer c.client.ReturnTicket()
 	if c.client.Session == nil {
 		level := slog.LevelWarn
-		if c.client.CrowdedOut() {
+		if c.client.CrowdedOut() { // cut in favour of another connection, which is logged already
 			level = slog.LevelDebug
 		}
 		c.client.Log.Log(context.Background(), level, "handshake failed", "protocol", info.ProtocolAMQP10, "error", cause)
@@ -164,8 +164,8 @@ func (c *conn) fail(err error) {
 	c.client.Cancel()
 }
 
-// sendClose queues a close frame as the writer's last output, and cuts the connection after CloseTimeout. logged is the error for the log, and
-// told the one for the client. Only the first call has an effect.
+// sendClose queues a close frame as the writer's last output, and cuts the connection after CloseTimeout. logged is the error for the log,
+// and wireErr the one for the client. Only the first call has an effect.
 func (c *conn) sendClose(logged *door.Error, wireErr *amqp10wire.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

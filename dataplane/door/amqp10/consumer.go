@@ -42,7 +42,7 @@ type consumer struct {
 
 // delivery is a message that waits for credit or for the session's window.
 type delivery struct {
-	receipt
+	receipt     // what is needed to settle the delivery
 	redelivered bool
 	message     message.Message  // empty while the delivery is parked
 	parked      *outgoing.Parked // nil unless the delivery is parked
@@ -80,11 +80,13 @@ func (l *consumer) onWritten(messages int) {
 // step passes the credit on to the queue, sends pending deliveries, and answers drain and echo requests. It reports whether the link has
 // nothing left to do.
 func (l *consumer) step() (idle bool) {
+	// If the client has lowered its credit, the deliveries beyond it go back to the queue. They count as used, so the queue's limit is then
+	// set again.
 	if l.setQueueCredit(l.credit) && l.removesMessages && l.requeueUnsent(int(l.credit)) {
 		l.setQueueCredit(l.credit)
 	}
 	if l.echoRequested && l.tag != "" {
-		l.sync()
+		l.sync() // the echo reports how many messages the queue has ready
 	}
 	l.send()
 	if l.draining.Load() && !l.ended {
@@ -144,6 +146,7 @@ func (l *consumer) sync() (due bool) {
 // drain serves the client's drain request: once the queue has no more messages for the link, it uses up the remaining credit and tells the
 // client.
 func (l *consumer) drain() {
+	// The drain waits for a partly sent delivery and, while credit is left, for the deliveries that are pending or in the writer.
 	if l.begun || l.credit > 0 && (l.pending.Len() > 0 || l.unwritten.Load() > 0) {
 		return
 	}
@@ -157,7 +160,7 @@ func (l *consumer) drain() {
 	}
 	if l.credit > 0 {
 		if l.pending.Len() == 0 {
-			l.setQueueCredit(0)
+			l.setQueueCredit(0) // waits for the deliveries in flight, which may add to pending
 		}
 		if l.pending.Len() > 0 || l.ended {
 			l.send() // the writer or the client's window wakes the session for the next round
@@ -166,7 +169,7 @@ func (l *consumer) drain() {
 	}
 	l.count, l.credit, l.echoRequested = l.count+l.credit, 0, false
 	l.draining.Store(false)
-	l.sendFlow(true)
+	l.sendFlow(true) // with the flag drain
 }
 
 // send sends as much as the credit and the session's window allow.

@@ -29,7 +29,7 @@ type receipt struct {
 	link       *consumer
 	token      door.Token // zero if no queue waits for the outcome
 	timeoutTag uint64     // the tag from inbox.startTimeout; 0 if the consumer timeout does not apply
-	releases   int64      // see property.Releases
+	releases   int64      // earlier requeues that were no failed attempts; see property.Releases
 }
 
 // markBusy schedules a link for the next sendAll.
@@ -61,7 +61,7 @@ func (d *delivering) sendAll() {
 	for i := 0; i < len(d.busy); i++ { // the list may grow during the loop
 		l, hadWindow := d.busy[i], d.session.remoteWindow > 0
 		switch {
-		case l.ended || l.step():
+		case l.ended || l.step(): // step reports that the link has nothing left to do
 			l.busy = false
 		case hadWindow:
 			served = append(served, l)
@@ -124,7 +124,8 @@ func (d *delivering) release(of *delivery) {
 	of.message = message.Message{}
 }
 
-// requeueUnsent returns a message that never reached the client to its queue.
+// requeueUnsent returns a message that never reached the client to its queue. If tag names a consumer, the message's place in that
+// consumer's window of deliveries is freed too.
 func (d *delivering) requeueUnsent(tag string, of *delivery) {
 	d.release(of)
 	d.reportOutcome(door.Unseen, of.receipt)
@@ -159,11 +160,13 @@ func (d *delivering) find(wanted func(id uint32, r receipt) bool) (ids []uint32)
 			ids = append(ids, id)
 		}
 	}
+	// Delivery IDs wrap around, so they are compared relative to nextID.
 	slices.SortFunc(ids, func(a, b uint32) int { return cmp.Compare(a-d.nextID, b-d.nextID) })
 	return ids
 }
 
-// requeueAll requeues a link's unsettled deliveries. As in RabbitMQ, that counts as a failed attempt if the whole session ends.
+// requeueAll requeues a link's unsettled deliveries. As in RabbitMQ, that counts as a failed attempt if the whole session ends: the
+// client's end or close frame has arrived (session.last), or the session's context is done.
 func (d *delivering) requeueAll(l *consumer) {
 	d.session.channel.WaivePenaltyIfLeaving()
 	o := amqp10wire.Outcome{State: amqp10wire.KindModified, Failed: d.session.last != nil || d.session.ctx.Err() != nil}
@@ -177,7 +180,7 @@ func (d *delivering) settle(p *amqp10wire.Disposition) {
 	s := d.session
 	switch p.State {
 	case amqp10wire.KindAccepted, amqp10wire.KindRejected, amqp10wire.KindReleased, amqp10wire.KindModified:
-	case 0, amqp10wire.KindReceived:
+	case 0, amqp10wire.KindReceived: // no outcome; if settled, the deliveries are released
 		if !p.Settled {
 			return
 		}
@@ -188,6 +191,8 @@ func (d *delivering) settle(p *amqp10wire.Disposition) {
 		s.inbox.fail(amqp10wire.Errorf(amqp10wire.InvalidField, "%v is no outcome", p.State))
 		return
 	}
+	// The client chooses the range, which may be huge, so the shorter of the range and the unsettled deliveries is walked. IDs wrap around,
+	// and a span that is negative as an int32 ends before it begins.
 	if span := p.Last - p.First; int64(span) < int64(len(d.unsettled)) {
 		for i := range span + 1 {
 			d.settleOne(p.First+i, &p.Outcome)
@@ -199,6 +204,7 @@ func (d *delivering) settle(p *amqp10wire.Disposition) {
 	} else {
 		s.inbox.fail(amqp10wire.Errorf(amqp10wire.InvalidField, "a disposition ends at %d, before it begins at %d", p.Last, p.First))
 	}
+	// A client that has not settled the deliveries waits for the sender to do so. Its disposition is sent back as settled.
 	if !p.Settled && s.ctx.Err() == nil {
 		p.Receiver, p.Settled = false, true
 		s.send(p)

@@ -18,22 +18,22 @@ const maxInbox = 128 << 10
 // inbox holds all state that a session shares with other goroutines: the frames from the reader, the events from the broker, and the
 // statistics for operators. It is the channel's door.Front, so none of its methods blocks.
 type inbox struct {
-	wake chan struct{}
-	room chan<- struct{}
-	held *outgoing.Account
+	wake chan struct{}     // wakes the session
+	room chan<- struct{}   // wakes the reader when a full inbox is emptied
+	held *outgoing.Account // accounts for the memory of the deliveries
 	fail context.CancelCauseFunc
 	// returned is set by Return, which the broker calls only within the session's own Publish.
 	returned bool
 
 	mu     sync.Mutex
 	frames []frame
-	weight int64
+	weight int64 // the bytes of frames, with frameWeight of overhead for each
 	events events
 	last   bool // the client has ended the session
 	closed bool // the session accepts no more frames or deliveries
 	// waiting are the deliveries that the consumer timeout applies to.
 	waiting door.Deliveries
-	tags    uint64
+	tags    uint64 // the last tag that startTimeout has given out
 	stats   info.Channel
 }
 

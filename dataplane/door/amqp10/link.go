@@ -31,7 +31,7 @@ type linkState struct {
 	available     amqp10wire.Optional[uint32] // messages that a consumer's queue had ready when it was last asked
 	queue         string                      // "" if the link's address names no queue
 	temporary     bool                        // the queue is deleted when the link ends
-	management    bool
+	management    bool                        // the link carries management requests
 	// ended is set when either side has detached.
 	ended bool
 }
@@ -60,7 +60,7 @@ func (l *linkState) declareTemporary() error {
 func (l *linkState) findOrDeclareQueue(to address) (door.QueueDetails, error) {
 	s := l.session
 	l.queue = to.key
-	q, err := s.channel.Links().FindQueue(s.ctx, to.key, false)
+	q, err := s.channel.Links().FindQueue(s.ctx, to.key, false) // false: without counts of messages and consumers
 	if !to.declares || !hasCode(err, door.NotFound) {
 		return q, err
 	}

@@ -62,6 +62,8 @@ func expect[P amqp10wire.Performative](c *conn) (P, error) {
 	return p, err
 }
 
+// mechanisms returns the SASL mechanisms offered to this client: PLAIN if it is configured, EXTERNAL if it is configured and the connection
+// has TLS, and ANONYMOUS if there is an anonymous user.
 func (c *conn) mechanisms() (offered []amqp10wire.Symbol) {
 	for _, m := range c.cfg.Mechanisms {
 		if m == "PLAIN" || m == door.MechanismExternal && c.client.Info.TLS != nil {
@@ -91,7 +93,7 @@ func (c *conn) negotiateSASL() error {
 		c.client.Log.Warn("login refused", "user", bounds.LoginName(cred.Username), "mechanism", cred.Mechanism,
 			"error", err)
 		outcome = amqp10wire.SASLRefused
-		if endsConnection(err) {
+		if endsConnection(err) { // the node is at fault, not the credentials
 			outcome = amqp10wire.SASLTransient
 		}
 	}
@@ -139,6 +141,7 @@ func (c *conn) open(o *amqp10wire.Open) error {
 	about := &c.client.Info
 	about.ClientProperties, about.Details = properties, door.Table{"container_id": o.ContainerID}
 	about.FrameMax = min(o.MaxFrameSize, c.cfg.FrameMax)
+	// AMQP 1.0's channel-max is the highest channel number, counted from 0, whereas the ChannelMax of cfg and Info is a number of channels.
 	about.ChannelMax = min(o.ChannelMax, c.cfg.ChannelMax-1) + 1
 	about.HeartbeatSeconds = uint16(min(max(c.cfg.Heartbeat, 0)/time.Second, math.MaxUint16))
 	vhost, named := strings.CutPrefix(o.Hostname, "vhost:")

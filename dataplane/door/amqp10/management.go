@@ -115,6 +115,7 @@ func (m management) dispatch(method, target string, section []byte) (response, e
 	path, query, _ := strings.Cut(target, "?")
 	segments := strings.Split(path, "/")
 	var name string
+	// Replace the object's name in the path by "*", so that the switch can match the path. A binding's name is left encoded for unbind.
 	if len(segments) > 2 && segments[1] != "auth" {
 		name, segments[2] = segments[2], "*"
 		if segments[1] != "bindings" {
@@ -197,7 +198,7 @@ func countResponse(messages uint32, err error) (response, error) {
 }
 
 func (m management) describeQueue(status, name string) (response, error) {
-	q, err := m.channel.Links().FindQueue(m.ctx, name, true)
+	q, err := m.channel.Links().FindQueue(m.ctx, name, true) // true: with the numbers of messages and consumers
 	return response{status, convert.Map[string](door.Table{
 		"name": name, "vhost": m.client.Info.VHost, "type": q.Type, "arguments": convert.Map[string](q.Arguments),
 		"durable": q.Durable, "auto_delete": q.AutoDelete, "exclusive": q.Exclusive,

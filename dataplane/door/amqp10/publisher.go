@@ -30,12 +30,13 @@ const rejectionLogEvery = time.Minute
 // publishing is the state that the publisher links of a session share: the publishes that await a confirm, and the links that are blocked.
 type publishing struct {
 	session     *session
-	sequence    uint64
+	sequence    uint64 // the number of the last publish that asked for a confirm
 	unconfirmed map[uint64]unconfirmed
 	blocked     []*publisher
 	logged      time.Time // when a rejection was last logged
 }
 
+// unconfirmed identifies a publish that awaits its confirm, by its link and its delivery-id.
 type unconfirmed struct {
 	link *publisher
 	id   uint32
@@ -144,13 +145,14 @@ func (l *publisher) attach(a, answer *amqp10wire.Attach) (err error) {
 // end does nothing, so the backlog is still published. A sender of pre-settled messages may detach right after its last message.
 func (l *publisher) end() {}
 
+// flow handles a flow frame from the client. count and credit are the standard's delivery-count and link-credit.
 func (l *publisher) flow(f *amqp10wire.Flow) {
 	if used := f.DeliveryCount.Or(l.count) - l.count; used <= l.credit { // a sender may give up credit
 		l.count, l.credit = l.count+used, l.credit-used
 	}
 	l.renewCredit()
 	if f.Echo {
-		l.sendFlow(false)
+		l.sendFlow(false) // false: without the drain flag
 	}
 }
 
@@ -220,6 +222,7 @@ func (l *publisher) checkTransfer(t *amqp10wire.Transfer) error {
 	return nil
 }
 
+// takeBacklog removes the oldest message from the backlog, frees its stored body, and wakes the reader, which may be waiting for room.
 func (l *publisher) takeBacklog() frame {
 	f, c := l.backlog.Pop(), l.session.conn
 	c.in.backlogBytes.Add(-f.size - frameWeight)
@@ -242,7 +245,7 @@ func (l *publisher) tryLoad(f *frame) bool {
 	switch {
 	case l.waiting.Load(), !l.management && len(s.publishing.unconfirmed) >= s.client.Limits().MaxUnconfirmed:
 		return false
-	case !l.management && !f.admitted && s.client.Alarmed():
+	case !l.management && !f.admitted && s.client.Alarmed(): // admitted: the message's first frame came before the alarm
 		err = incoming.ErrAlarm
 	case f.body != nil:
 		f.payload, err = f.body.TryTake()
@@ -353,6 +356,7 @@ func (l *publisher) route(t *amqp10wire.Transfer, m *amqp10wire.Message) error {
 		p.sequence++
 		seq = p.sequence
 	}
+	// Publish sets inbox.returned if a mandatory message reaches no queue.
 	s.inbox.returned = false
 	wait, err := s.channel.Publish(&accepted, seq)
 	if wait != nil {

@@ -36,12 +36,12 @@ type session struct {
 	channel      *door.Channel
 	links        map[uint32]link // by the client's handle, which is also the broker's
 	detached     handles         // the links that the broker has detached, and the client has not yet
-	publishing   publishing
-	delivering   delivering
-	out          batch
-	nextOutgoing uint32
-	remoteWindow uint32 // how many more transfer frames the client accepts
-	waits        sync.WaitGroup
+	publishing   publishing      // the state of the links on which the client sends
+	delivering   delivering      // the state of the links on which the client receives
+	out          batch           // the frames that flush passes to the connection's writer
+	nextOutgoing uint32          // the next outgoing transfer ID
+	remoteWindow uint32          // how many more transfer frames the client accepts
+	waits        sync.WaitGroup  // the goroutines that wait on behalf of blocked links
 	// last is the client's end or close frame, once it has arrived. Blocked links then get a short time to publish their remaining
 	// messages.
 	last amqp10wire.Performative
@@ -75,7 +75,7 @@ func (s *session) run(about door.ChannelInfo) {
 	}
 	s.close()
 	switch _, ended := s.last.(*amqp10wire.End); {
-	case s.client.Context.Err() != nil:
+	case s.client.Context.Err() != nil: // the whole connection is ending
 	case err != nil && endsConnection(err):
 		s.conn.fail(err)
 	case err != nil:
@@ -94,7 +94,7 @@ var errStillBlocked = amqp10wire.Errorf(amqp10wire.ResourceLimitExceeded,
 
 // serve is the session's event loop. It returns nil when the client has ended the session and no link is blocked.
 func (s *session) serve() error {
-	var late <-chan time.Time
+	var late <-chan time.Time // ends the wait for blocked links after the client's last frame
 	for s.ctx.Err() == nil {
 		s.flush()
 		if s.last != nil && len(s.publishing.blocked) == 0 {
@@ -166,6 +166,7 @@ func (s *session) handle(f *frame) {
 			s.delivering.settle(p)
 		}
 	case *amqp10wire.Flow:
+		// The client's window is reduced by the transfers that had not reached the client when it sent the flow.
 		s.remoteWindow = amqp10wire.Remaining(p.IncomingWindow, s.nextOutgoing-p.NextIncomingID)
 		if p.Handle.Set {
 			if l := s.link(p.Handle.Value); l != nil {

@@ -40,7 +40,7 @@ func (l *consumer) attach(a, answer *amqp10wire.Attach) (err error) {
 	}
 	s, d, source := l.session, &l.session.delivering, a.Source
 	l.convert, l.maxSize = s.conn.cfg.Convert, a.MaxMessageSize
-	l.management = source.Address == managementAddress && !source.Dynamic
+	l.management = source.Address == managementAddress && !source.Dynamic // the link receives the answers to management requests
 	l.settled = a.SendMode == amqp10wire.SendSettled || l.management
 	if l.settled {
 		answer.SendMode = amqp10wire.SendSettled
@@ -51,7 +51,7 @@ func (l *consumer) attach(a, answer *amqp10wire.Attach) (err error) {
 	source.DefaultOutcome, source.Outcomes = amqp10wire.KindReleased.With(), outcomes
 	if l.management {
 		answer.Properties = a.Properties
-		return s.channel.AdmitLink()
+		return s.channel.AdmitLink() // such a link has no consumer, and only needs memory
 	}
 	d.attached++
 	request := door.Consume{Tag: fmt.Sprintf("link-%d", d.attached), Credited: true}
@@ -70,7 +70,7 @@ func (l *consumer) attach(a, answer *amqp10wire.Attach) (err error) {
 	} else if err != nil {
 		return err
 	}
-	if request.NoAck {
+	if request.NoAck { // only direct reply-to sets NoAck
 		l.queue = s.channel.Links().ReplyName(l.tag)
 	}
 	if source.Dynamic {
@@ -82,6 +82,8 @@ func (l *consumer) attach(a, answer *amqp10wire.Attach) (err error) {
 // findQueue finds or creates the queue of a source, and adapts the consume request to the queue's type.
 func (l *consumer) findQueue(source *amqp10wire.Terminus, request *door.Consume) error {
 	var q door.QueueDetails
+	// from.first marks an address in RabbitMQ's first format (v1), such as /exchange/NAME/KEY. Only that format lets a source name an
+	// exchange, to which the link then subscribes.
 	from, err := parseAddress(source.Address)
 	l.convert.KeyAsSubject = err == nil && from.first
 	switch {
@@ -108,6 +110,7 @@ func (l *consumer) findQueue(source *amqp10wire.Terminus, request *door.Consume)
 	case err != nil:
 	case !l.removesMessages:
 		request.Prefetch = math.MaxUint16
+	// The mode "copy" asks to browse, unless the link has a queue of its own or is a JMS subscription.
 	case source.DistributionMode == "copy" && !l.temporary && !l.durable && !source.Has(topic) && !source.Has(temporaryTopic):
 		return unsupported("Browsing a queue is", "read a stream instead")
 	case len(source.Filter) > 0:

@@ -76,7 +76,7 @@ func (l *consumer) deleteForReplacement(from address) error {
 func (l *consumer) subscribeDurably(text string, from address) (door.QueueDetails, error) {
 	s := l.session
 	l.queue = l.subscriptionQueue()
-	q, err := s.channel.Links().FindQueue(s.ctx, l.queue, false)
+	q, err := s.channel.Links().FindQueue(s.ctx, l.queue, false) // false: without counting messages and consumers
 	stored, _ := q.Arguments[argumentAddress].(string)
 	before, _ := parseAddress(stored) // an unreadable address counts as a different one
 	switch {

@@ -16,9 +16,9 @@ const maxControlBytes = 256 << 10
 // batch is a sequence of encoded frames, with the memory and consumer windows to release once they are written.
 type batch struct {
 	parts    [][]byte
-	payload  int   // bytes of messages
-	weight   int64 // the size of the control frames, which no consumer's window limits
-	held     outgoing.Tally
+	payload  int            // bytes of messages
+	weight   int64          // the size of the control frames, which no consumer's window limits
+	held     outgoing.Tally // the memory of the batch's messages
 	finished []finished
 	last     bool // the connection's final batch
 }
@@ -54,8 +54,8 @@ func (b *batch) finish(l *consumer) {
 type writer struct {
 	client *door.Client
 	wake   chan struct{}
-	room   chan<- struct{}
-	weight atomic.Int64
+	room   chan<- struct{} // tells the reader that the control frames may no longer exceed maxControlBytes
+	weight atomic.Int64    // the sum of the queued batches' weights
 
 	mu      sync.Mutex
 	batches []batch
@@ -82,6 +82,7 @@ func (w *writer) push(b *batch) {
 	*b = batch{}
 }
 
+// send queues one control frame on channel 0.
 func (w *writer) send(p amqp10wire.Performative) {
 	var b batch
 	b.control(0, p)
@@ -142,7 +143,7 @@ func (w *writer) write(batches []batch) error {
 		for _, f := range b.finished {
 			f.link.onWritten(f.messages)
 		}
-		if w.weight.Add(-b.weight)+b.weight > maxControlBytes {
+		if w.weight.Add(-b.weight)+b.weight > maxControlBytes { // the writer was full before this batch was written
 			signal(w.room)
 		}
 		*b = batch{}

@@ -153,12 +153,12 @@ func (a *Account) awaitMemory(bytes int64, spooled func() bool) (taken bool) {
 		}
 	}
 	if !taken {
-		if !ticket.Cancel() {
+		if !ticket.Cancel() { // the pool has granted the bytes meanwhile
 			a.intake.cfg.Pool.Give(bytes)
 		}
 		return false
 	}
-	ticket.Force()
+	ticket.Force() // with the exemption, the bytes may exceed the pool's limit
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.memory, a.exempt = a.memory+bytes, a.exempt || exempt

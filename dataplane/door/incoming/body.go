@@ -42,7 +42,7 @@ type Body struct {
 // account.
 func (a *Account) Begin(size int64) *Body {
 	b := &Body{account: a, size: size, charged: overhead}
-	a.tryReserve(overhead, math.MaxInt64)
+	a.tryReserve(overhead, math.MaxInt64) // cannot fail without a limit
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.bodies == nil {
@@ -121,8 +121,8 @@ func (b *Body) grow(by int64) {
 	b.tail = bigcopy.Append(make([]byte, 0, int64(cap(b.tail))+by), b.tail)
 }
 
-// makeRoom reports whether n more bytes fit into the tail, and grows the tail if the account gets the memory without waiting. See
-// Account.tryReserve for allowed.
+// makeRoom reports whether n more bytes fit into the tail, and grows the tail if the account gets the memory without waiting. allowed is
+// how much memory the connection may hold even while the pool is full.
 func (b *Body) makeRoom(n int, allowed int64) bool {
 	if len(b.tail)+n <= cap(b.tail) {
 		return true
@@ -144,6 +144,8 @@ func (b *Body) appendWithoutRoom(p []byte) error {
 	}
 	if !b.makeRoom(len(p), allowanceWithoutDisk+overhead) {
 		by := b.growth(len(p))
+		// awaitMemory keeps trying the spool. It returns false if the spool has taken p, and the cause is then nil, or if the connection
+		// has ended.
 		if !b.account.awaitMemory(by, spooled) {
 			return context.Cause(b.account.ctx)
 		}

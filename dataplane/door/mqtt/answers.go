@@ -31,13 +31,13 @@ var errRefused = packet.Errorf(packet.BrokerError, "a message was refused: one o
 // answers queues the PUBACKs and PUBRECs for a client's publishes. They are sent in the order of the publishes, as the standard demands.
 type answers struct {
 	pending    deque.Deque[answer]
-	last       uint64 // the sequence number of the newest answer
-	heldBytes  int
-	retryBytes int
-	refused    []uint16 // identifiers of refused QoS 2 messages that are still in conn.received
-	warned     bool
-	holds      storeRetries
-	closing    *time.Timer // closes the connection after a refusal that cannot be reported
+	last       uint64       // the sequence number of the newest answer
+	heldBytes  int          // limited by maxHeldBytes
+	retryBytes int          // limited by maxRetryBytes
+	refused    []uint16     // identifiers of refused QoS 2 messages that are still in conn.received
+	warned     bool         // a refusal has been logged as a warning
+	holds      storeRetries // the QoS 2 messages that the session could not store yet
+	closing    *time.Timer  // closes the connection after a refusal that cannot be reported
 }
 
 // answer is one pending PUBACK or PUBREC.
@@ -165,6 +165,7 @@ func (o *outbox) wasRefused(id uint16) bool {
 	return slices.Contains(o.answers.refused, id)
 }
 
+// takeRefused returns the identifiers of the refused QoS 2 messages, and forgets them.
 func (o *outbox) takeRefused() (ids []uint16) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -25,6 +25,7 @@ const (
 // Attach implements door.Protocol.
 func (cfg *Config) Attach(client *door.Client) door.Conn {
 	c := &conn{cfg: cfg, client: client, ctx: client.Context, version: packet.V311}
+	// The outbox starts paused, because no message may be sent before the CONNACK.
 	c.out.conn, c.out.changed, c.out.paused = c, make(chan struct{}, 1), true
 	client.Held.OnStall(c.out.parkWaitingMessages)
 	return c
@@ -51,21 +52,21 @@ type conn struct {
 	in          *bufio.Reader
 	session     session
 	will        *will
-	idleTimeout time.Duration // the client counts as gone after this time without input; 0: never
-	aliases     map[uint16]string
+	idleTimeout time.Duration     // the client counts as gone after this time without input; 0: never
+	aliases     map[uint16]string // the topic aliases that the client has assigned
 	// received holds the checksum of each QoS 2 message whose PUBREL has not arrived, by packet identifier.
 	received map[uint16]uint32
 
 	// Only the writer uses outgoingAliases, the topic aliases that it has assigned.
 	outgoingAliases map[string]uint16
 
-	// calls serialises the calls of channel. It guards released, which is set when the channel is closed.
+	// calls serialises the calls of channel, and guards channelClosed.
 	calls         sync.Mutex
 	channelClosed bool
 
 	mu        sync.Mutex
 	open      bool // the CONNECT was accepted
-	takenOver bool
+	takenOver bool // a newer connection has claimed the client identifier
 	failure   *packet.Error
 	timer     *time.Timer // limits a takeover, or the wait for the client to close its socket
 
@@ -189,7 +190,9 @@ func (c *conn) readBody(in io.Reader, h packet.Head) (body []byte, err error) {
 	return c.client.Bodies.Read(in, int64(h.Size))
 }
 
-// Read fills the reader's buffer. Its timeout covers only the wait for the client, not the time in which the reader is blocked.
+// Read fills the reader's buffer, after flushing the batched work because the read may block. Its timeout covers only the wait for the
+// client, not the time in which the reader is blocked. A connection that was taken over is read only while packets keep arriving, so that
+// the client's last messages and its DISCONNECT are not lost.
 func (c *conn) Read(b []byte) (int, error) {
 	c.flush()
 	c.mu.Lock()

@@ -49,6 +49,7 @@ func (c *conn) resetTimer(wait time.Duration, f func()) {
 // takeOver closes the connection because a newer one has the same client identifier; see door.DeviceSink.TakenOver.
 func (c *conn) takeOver() {
 	c.mu.Lock()
+	// open means that the CONNECT was accepted, and begun that the connection is ending already.
 	open, begun := c.open, c.takenOver || c.failure != nil
 	c.takenOver = true
 	if open && !begun {
@@ -138,7 +139,7 @@ func (c *conn) failureOf(err error) *packet.Error {
 		return errHungUp
 	case takenOver:
 		return errTakenOver
-	case !open && c.client.Session != nil:
+	case !open && c.client.Session != nil: // the login has succeeded, but the CONNECT was not accepted
 		return packet.Errorf(packet.Unavailable, "the session cannot be opened at present: %v", err)
 	case errors.As(err, &timeout) && timeout.Timeout() && c.idleTimeout > 0:
 		return packet.Errorf(packet.KeepAliveTimeout, "the client has sent nothing for %v", c.idleTimeout)

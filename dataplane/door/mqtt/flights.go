@@ -19,7 +19,7 @@ const maxUnresumed = 4096
 
 // flight is the acknowledgement handshake of one delivery. Its packet identifier is not reused before the handshake is over.
 type flight struct {
-	door.Sent
+	door.Sent   // Message identifies the message; Received is set once the client has it
 	qos         byte
 	delivery    uint64 // its tag in outbox.unsettled; 0: the connection does not hold the message
 	resumed     bool   // an earlier connection started the handshake
@@ -194,15 +194,15 @@ func (o *outbox) handleAck(p *packet.Packet) (s settlement) {
 	switch {
 	case f == nil && p.Type == packet.PubRec && !p.Reason.Failed():
 		o.pushControl(&packet.Packet{Type: packet.PubRel, ID: p.ID, Reason: packet.UnknownID})
-	case f == nil || f.awaitsStore || f.complete || (p.Type == packet.PubAck) != (f.qos == 1):
+	case f == nil || f.awaitsStore || f.complete || (p.Type == packet.PubAck) != (f.qos == 1): // the answer is early, repeated, or of another QoS
 	case p.Type == packet.PubComp && f.Received:
 		o.completeFlight(f)
-	case p.Type == packet.PubComp:
+	case p.Type == packet.PubComp: // a PUBCOMP before the PUBREC is ignored
 	case p.Type == packet.PubAck || p.Reason.Failed():
 		f.Received = true
 		s = o.settleFlight(f, outcome)
 		o.completeFlight(f)
-	default:
+	default: // a successful PUBREC
 		s = o.settleFlight(f, outcome)
 		o.sendPubRel(f)
 	}
@@ -235,7 +235,7 @@ func (o *outbox) settleFlight(f *flight, outcome door.Outcome) settlement {
 // settlementOf removes a delivery from the unsettled ones, and returns its settlement, which is empty for an unknown tag.
 func (o *outbox) settlementOf(delivery uint64, outcome door.Outcome) settlement {
 	var one [1]door.Unsettled
-	taken, _ := o.unsettled.Take(delivery, false, one[:0])
+	taken, _ := o.unsettled.Take(delivery, false, one[:0]) // false: only this delivery
 	if len(taken) == 0 {
 		return settlement{}
 	}

@@ -25,7 +25,7 @@ func (h *held) bytes() int {
 	return len(h.message.Body) + len(h.message.Properties)
 }
 
-// count adds the message to a tally for the connection's account.
+// count adds the message to a tally for the connection's account. A parked message is not charged to that account.
 func (h *held) count(t *outgoing.Tally) {
 	switch {
 	case h.shared != nil:
@@ -54,6 +54,7 @@ func (o *outbox) parkWaitingMessages() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	var parked outgoing.Tally
+	// mailbox has the messages that need no acknowledgement, and arrivals those that need one.
 	for _, pending := range [...]*deque.Deque[arrival]{&o.mailbox, &o.arrivals} {
 		for i := range pending.Len() {
 			var k *outgoing.Parked
@@ -61,6 +62,7 @@ func (o *outbox) parkWaitingMessages() {
 			case h.parked != nil:
 				continue
 			case h.shared != nil:
+				// The extra reference goes to the parked message, because drop releases the outbox's own below.
 				h.shared.Retain()
 				k = h.shared.Park()
 			default:
@@ -86,7 +88,7 @@ func (o *outbox) unpark(h *held) bool {
 		return true
 	}
 	s := h.parked.Get()
-	if s == nil && o.loaded.parked == h.parked {
+	if s == nil && o.loaded.parked == h.parked { // load has just read the message
 		s = o.loaded.shared
 		s.Retain()
 	}
@@ -103,7 +105,8 @@ func (o *outbox) unpark(h *held) bool {
 	return true
 }
 
-// load reads the message o.toLoad from disk, and lets the outbox prepare it for sending.
+// load reads k, which is the outbox's toLoad, from disk, and lets the outbox prepare it for sending. unpark finds the message in o.loaded
+// during that call. load releases the reference that unpark has taken for toLoad.
 func (w *writer) load(k *outgoing.Parked) {
 	s, err := k.Load(w.ctx, "connection "+w.client.Info.Name())
 	if err != nil {

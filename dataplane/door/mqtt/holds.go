@@ -74,6 +74,7 @@ func (o *outbox) retryStores(probe bool) {
 	}
 }
 
+// giveUp drops the waiting messages, and cancels the next attempt.
 func (all *storeRetries) giveUp() {
 	all.waiting = nil
 	if all.timer != nil {

@@ -43,7 +43,7 @@ func (c *conn) connect(p *packet.Packet, malformed error) error {
 	c.maxSize = int(min(p.Properties.Number(packet.MaximumPacketSize, math.MaxUint32), packet.MaxSize))
 	if unread != nil {
 		if unread.Reason == packet.UnsupportedVersion || c.version == packet.V5 { // earlier versions have no CONNACK code for other errors
-			c.out.expectConnAck()
+			c.out.expectConnAck() // from now on, a failure is reported in a CONNACK
 		}
 		return unread
 	}
@@ -121,7 +121,9 @@ func (c *conn) logIn(l *packet.Login) error {
 	return packet.Errorf(packet.BadCredentials, "the login was refused; the broker's log says why")
 }
 
-// credentials determines the user and the virtual host, with the same precedence as RabbitMQ.
+// credentials determines the user and the virtual host, with the same precedence as RabbitMQ. The virtual host comes from the certificate's
+// mapping, then the port's mapping, then a user name of the form vhost:user, and then the default. Without a certificate, such a user name
+// beats the port's mapping.
 func (c *conn) credentials(l *packet.Login) (cred door.Credentials, err error) {
 	cred = door.Credentials{Mechanism: "PLAIN", Username: l.User, Password: l.Password, ClientID: c.id}
 	certified, noCertificate := c.client.Certified()
@@ -172,7 +174,7 @@ func (c *conn) openVHost(p *packet.Packet) error {
 	}
 	c.device = device
 	channel, err := c.client.OpenChannel(c.ctx, door.ChannelInfo{Connection: about.ID, Number: 1, ID: 1}, front{&c.out})
-	if err == nil && c.version < packet.V5 {
+	if err == nil && c.version < packet.V5 { // earlier versions cannot be told of a refused publish
 		channel.RetryRefusals(refusalRetryTime)
 	}
 	c.calls.Lock()
@@ -190,7 +192,8 @@ func (c *conn) keepAlive(l *packet.Login) uint16 {
 	return l.KeepAlive
 }
 
-// accept sends the CONNACK, and lets the session's messages follow.
+// accept sends the CONNACK, and lets the session's messages follow. present says that an earlier session is resumed. As MQTT prescribes, a
+// client may be silent for one and a half keep-alive intervals.
 func (c *conn) accept(p *packet.Packet, present bool) error {
 	keepAlive := c.keepAlive(p.Login)
 	granted := packet.Properties{

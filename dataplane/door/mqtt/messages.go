@@ -84,9 +84,10 @@ func (e *extras) qos(m *message.Message) byte {
 	return 1
 }
 
-// publishOf converts a PUBLISH or a will to the stored form.
+// publishOf converts a PUBLISH or a will to the stored form, with key as its routing key. The Claims are the properties that the broker
+// still has to check.
 func (cfg *Config) publishOf(p *packet.Packet, key string, e extras) (door.Publish, door.Claims, error) {
-	stored := property.List{Present: property.DeliveryMode, DeliveryMode: 1 + min(p.QoS, 1)}
+	stored := property.List{Present: property.DeliveryMode, DeliveryMode: 1 + min(p.QoS, 1)} // transient (1) for QoS 0, otherwise persistent (2)
 	var claims door.Claims
 	if seconds, expires := p.Properties.Find(packet.MessageExpiry); expires {
 		stored.Expiration = strconv.FormatInt(min(1000*int64(seconds.Number), door.MaxExpiration), 10)
@@ -96,6 +97,7 @@ func (cfg *Config) publishOf(p *packet.Packet, key string, e extras) (door.Publi
 	if own := forSubscribers(p.Properties); len(own) > 0 {
 		cfg.storeProperties(&stored, own)
 		makeSafe(own)
+		// If the conversion back would not give the same properties, their MQTT encoding is stored too.
 		if !slices.Equal(cfg.storedProperties(&stored), own) {
 			e.properties = own.Append(nil)
 		}
@@ -236,7 +238,7 @@ func (cfg *Config) propertiesOf(m *message.Message, e *extras, now func() clock.
 		out = cfg.storedProperties(&stored)
 	}
 	if scan.Present&property.Expiration != 0 && m.Expiry != 0 {
-		left := (max(m.Expiry.Sub(now()), 0) + 999) / 1000
+		left := (max(m.Expiry.Sub(now()), 0) + 999) / 1000 // seconds, rounded up
 		out = append(out, packet.Property{ID: packet.MessageExpiry, Number: uint32(left)})
 	}
 	return out

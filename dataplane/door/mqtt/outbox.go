@@ -34,28 +34,28 @@ type outbox struct {
 
 	mu           sync.Mutex
 	phase        phase
-	paused       bool // no messages are sent, as before the CONNACK and during a SUBSCRIBE
-	running      bool // the writer's goroutine is running
-	writingSince time.Time
-	control      []byte // encoded packets other than PUBLISH, which are sent first
-	storing      int
-	answers      answers
+	paused       bool      // no messages are sent, as before the CONNACK and during a SUBSCRIBE
+	running      bool      // the writer's goroutine is running
+	writingSince time.Time // when the write that is under way began; zero if there is none
+	control      []byte    // encoded packets other than PUBLISH, which are sent first
+	storing      int       // changes of the session's state that wait to be stored
+	answers      answers   // PUBACKs and PUBRECs, in the order of the client's publishes
 
 	window, aliases int // the client's limits for unacknowledged messages and topic aliases
 	subscriptions   subscriptions
-	sources         map[string]*source
-	retained        []retainedRun
+	sources         map[string]*source   // the queues that the connection consumes from, by name
+	retained        []retainedRun        // the retained messages that new subscriptions have yet to receive
 	mailbox         deque.Deque[arrival] // messages that need no acknowledgement
 	mailboxBytes    int
 	dropped         int64
 	arrivals        deque.Deque[arrival] // messages that need an acknowledgement
 	unsettled       door.Deliveries
-	deliveries      uint64
-	ready           deque.Deque[prepared]
-	toLoad          *outgoing.Parked // the next message, if it has to be loaded from disk first
-	loaded          loading
-	flights         flights
-	settlements     []settlement // for the writer to pass on to the channel
+	deliveries      uint64                // the last tag that was given out for unsettled
+	ready           deque.Deque[prepared] // messages that are ready for the writer
+	toLoad          *outgoing.Parked      // the next message, if it has to be loaded from disk first
+	loaded          loading               // the parked message that the writer has just read from disk
+	flights         flights               // the unfinished handshakes of QoS 1 and 2
+	settlements     []settlement          // for the writer to pass on to the channel
 }
 
 // phase is the stage of a connection's life.
@@ -200,7 +200,7 @@ func (o *outbox) sendSubAck(subAck *packet.Packet, retained []retainedRun) {
 		o.pushControl(subAck)
 		for _, run := range retained {
 			o.dropRetained(run.subscription.name())
-			if !run.last || len(run.page) > 0 {
+			if !run.last || len(run.page) > 0 { // there is something left to fetch or to send
 				o.retained = append(o.retained, run)
 			}
 		}
@@ -255,7 +255,8 @@ func (o *outbox) sharedQueues() (queues []string) {
 	return queues
 }
 
-// Deliver implements door.Sink.
+// Deliver implements door.Sink. It queues the deliveries for the writer, and charges their memory to the connection's account (Held). A
+// consumer's tag is the name of its queue.
 func (o *outbox) Deliver(ds []door.Delivery) {
 	messages := make([]message.Message, len(ds))
 	o.mu.Lock()
@@ -297,7 +298,7 @@ func (o *outbox) Offer(s *outgoing.Shared) {
 	case o.phase >= closing:
 	case stalled || o.mailbox.Len() >= max(maxMailbox, soft) || o.mailboxBytes >= maxMailboxBytes:
 		o.dropped++
-		o.conn.device.Count(0, 1)
+		o.conn.device.Count(0, 1) // none sent, one dropped
 	default:
 		s.Retain()
 		o.addToMailbox(arrival{held: held{message: &s.Message, shared: s}})

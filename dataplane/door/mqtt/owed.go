@@ -27,7 +27,8 @@ func owedKeys(b door.Binding) (keys []string) {
 	return keys
 }
 
-// needsAcks reports whether the run may contain a message that is sent with QoS 1 or 2.
+// needsAcks reports whether the run, the retained messages that one subscription has yet to receive, may contain a message that is sent
+// with QoS 1 or 2. Pages that have not been fetched yet may contain one.
 func (r *retainedRun) needsAcks() bool {
 	return r.subscription.qos > 0 && (!r.last || slices.ContainsFunc(r.page, func(p *outgoing.Parked) bool {
 		shared := p.Get()
@@ -66,6 +67,7 @@ func (o *outbox) owesNothing() bool { return len(o.retained) == 0 && len(o.fligh
 // markOwed adds marks for the keys that have none yet. It removes the already marked keys from the set.
 func (c *conn) markOwed(ctx context.Context, keys map[string]bool) error {
 	s := &c.session
+	// Only a persistent session has marks. They are bound to queues[1], its queue for QoS 1 and 2.
 	if len(keys) == 0 || s.expiry == 0 || s.queues[1] == nil || !c.device.RoutesByTopic(c.cfg.Exchange) {
 		return nil
 	}
@@ -82,7 +84,7 @@ func (c *conn) markOwed(ctx context.Context, keys map[string]bool) error {
 		mark := door.Binding{
 			Source: c.cfg.Exchange, Destination: s.queues[1].queue, RoutingKey: markKey, Arguments: door.Table{argumentRetained: list},
 		}
-		if err := c.device.Mark(ctx, mark, true); err != nil {
+		if err := c.device.Mark(ctx, mark, true); err != nil { // true adds the mark
 			return err
 		}
 		s.owed = append(s.owed, mark)
@@ -107,7 +109,7 @@ func (c *conn) updateOwed() {
 	err := c.markOwed(ctx, keys)
 	for _, mark := range outdated {
 		if err == nil {
-			err = c.device.Mark(ctx, mark, false)
+			err = c.device.Mark(ctx, mark, false) // false removes the mark
 		}
 	}
 	if err != nil {
@@ -121,7 +123,7 @@ func (c *conn) clearOwedMarksIfAcked() {
 		return
 	}
 	c.flush()
-	_ = onFreshStack(func() error { c.updateOwed(); return nil })
+	_ = onFreshStack(func() error { c.updateOwed(); return nil }) // so that the reader's stack stays small
 }
 
 // resumeOwed sends the retained messages of the marked subscriptions again, before all other messages.

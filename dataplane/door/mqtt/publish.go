@@ -54,7 +54,7 @@ func (c *conn) publish(p *packet.Packet) error {
 		return c.toMQTTError(err)
 	}
 	if held {
-		c.out.hold(hold{id: p.ID, seq: seq, message: accepted.Message()}, false)
+		c.out.hold(hold{id: p.ID, seq: seq, message: accepted.Message()}, false) // stored until its PUBREL; false: not a trial retry
 	}
 	return c.awaitRoom(wait)
 }
@@ -102,7 +102,7 @@ func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accep
 		return accepted, packet.Errorf(packet.TooLarge, "%v", err)
 	}
 	var e extras
-	if c.out.check((*outbox).hasNoLocal) {
+	if c.out.check((*outbox).hasNoLocal) { // the option No Local needs the publisher's name in the message
 		e.publisher = c.id
 	}
 	publish, claims, err := c.cfg.publishOf(p, key, e)

@@ -10,8 +10,11 @@ import (
 	"warren/dataplane/door/outgoing"
 )
 
-// This file decides which message is sent to the client next, and with which QoS and flags. The caller of an outbox method here holds the
-// outbox's lock.
+// This file decides which message is sent to the client next, and with which QoS and flags. Messages wait in three places: retained,
+// mailbox (those that need no acknowledgement) and arrivals (those that need one). From there they are prepared into ready, which the
+// writer sends. A waiting message may be parked, and unpark sets toLoad if the writer must first read it from disk. A flight is the
+// acknowledgement handshake of one delivery, and the window limits the flights. The caller of an outbox method here holds the outbox's
+// lock.
 
 // batchSize is how many messages are prepared at a time.
 const batchSize = 64
@@ -19,7 +22,7 @@ const batchSize = 64
 // prepared is a message that is ready for the writer.
 type prepared struct {
 	arrival
-	extras extras
+	extras extras // the content of the header x-mqtt
 	sendOptions
 	flight  *flight // nil with QoS 0
 	key     string  // the routing key, made valid as a topic
@@ -137,7 +140,7 @@ func (o *outbox) prepareRetained() {
 	run.page[0], run.page = nil, run.page[1:]
 	o.endRunIfOver()
 	out := prepared{arrival: arrival{held: h}, extras: extrasOf(m), key: o.safeKey(m.RoutingKey), retain: true}
-	out.skipped = s.hides(m)
+	out.skipped = s.hides(m) // a leading wildcard does not match topics that begin with $
 	if out.skipped {
 		o.ready.Push(out)
 		return
@@ -157,6 +160,7 @@ func (o *outbox) prepareRetained() {
 // prepareArrival matches a message against the subscriptions, and adds it to ready. A redelivered QoS 2 message continues the handshake
 // (flight) that an earlier connection has left unfinished.
 func (o *outbox) prepareArrival(a arrival) {
+	// A message that was sent directly to the queue has the queue's name as its key, which may be no valid topic.
 	if a.from != nil && a.message.RoutingKey == a.from.queue && !isTopic(a.from.queue) {
 		a.message = withTopic(*a.message)
 	}
@@ -167,11 +171,13 @@ func (o *outbox) prepareArrival(a arrival) {
 		out.qos = min(out.qos, out.extras.qos(a.message))
 	}
 	out.retain = out.retainAsPublished && out.extras.retain
+	// unresumed holds the handshakes of earlier connections. Only a QoS 2 message (it has an identity) from the session's own queue can
+	// resume one.
 	if len(o.flights.unresumed) > 0 && out.extras.identity != "" && a.delivery != 0 && a.from.own {
 		out.flight = o.takeUnresumed(out.fingerprint(), out.extras.identity)
 	}
 	switch {
-	case out.flight != nil && out.flight.Received:
+	case out.flight != nil && out.flight.Received: // the client has the message already
 		out.flight.delivery, out.skipped = a.delivery, true
 		o.settlements = append(o.settlements, o.settleFlight(out.flight, door.Acked))
 	case out.flight != nil:
@@ -186,6 +192,7 @@ func (o *outbox) prepareArrival(a arrival) {
 		if out.qos == 2 && !a.redelivered { // all messages that earlier connections sent were ahead of this one in the queue
 			o.giveUpUnresumed()
 		}
+		// A packet identifier is derived from the position only in the session's own queue.
 		if a.from == nil || !a.from.own {
 			a.position = 0
 		}

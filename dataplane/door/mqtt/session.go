@@ -53,8 +53,9 @@ func (c *conn) checkQueueAccess(permission, name string) error {
 	return c.device.May(door.Question{Kind: door.KindQueue, Permission: permission, Name: name})
 }
 
-// beginSession takes the client's session over from any other connection, and resumes or discards it. A client without a will and without
-// stored state does not wait for unresponsive nodes; see finishPendingTakeover.
+// beginSession takes the client's session over from any other connection, and resumes or discards it. clean is the CONNECT's Clean Start
+// flag, and present the CONNACK's Session Present flag. A client without a will and without stored state does not wait for unresponsive
+// nodes; see finishPendingTakeover.
 func (c *conn) beginSession(clean, hasWill bool) (present bool, err error) {
 	hasQueues, err := c.checkTakeover(clean)
 	if err != nil {
@@ -64,6 +65,7 @@ func (c *conn) beginSession(clean, hasWill bool) (present bool, err error) {
 	if hasQueues { // checkTakeover has already checked the permissions on the queues
 		mayDisplace = func() error { return nil }
 	}
+	// Claim closes the client's other connections in the cluster. complete is false if Claim has not waited for unresponsive nodes.
 	complete, err := c.device.Claim(c.ctx, func() bool { return !hasWill && !c.hasStoredQueues() }, mayDisplace)
 	if err != nil {
 		return false, err
@@ -130,7 +132,8 @@ func (c *conn) resumeOrDiscardSession(clean bool) (present bool, err error) {
 		}
 	}
 	// A session that has lost a queue or a binding must not be reported as present, or its client would not subscribe again. Its remaining
-	// parts are kept.
+	// parts are kept. A session without queues is present only if it is stored (memory.Known) and had no queues to lose (memory.Subscribed
+	// is false).
 	resumed := present
 	present = present && c.isSessionIntact(kept) || !present && !clean && memory.Known && !memory.Subscribed
 	if memory.Known && !present {
@@ -233,6 +236,7 @@ func (c *conn) checkTakeover(clean bool) (hasQueues bool, _ error) {
 				return true, err
 			}
 		}
+		// Deleting the queue or shortening its expiry needs the configure permission.
 		if clean || q.Exclusive || q.Outlasts(c.session.queueExpiry()) || c.session.expiry == 0 {
 			if err := c.checkQueueAccess("configure", name); err != nil {
 				return true, err
@@ -249,6 +253,7 @@ func (c *conn) resumeQueue(qos byte, bindings []door.Binding) error {
 		return err
 	}
 	c.session.queues[qos] = from
+	// The queue exists, so Provide only sets its expiry, and the argument for a quorum queue does not matter.
 	if err := c.device.Provide(c.ctx, from.queue, false, c.session.queueExpiry()); err != nil {
 		return err
 	}
@@ -256,6 +261,8 @@ func (c *conn) resumeQueue(qos byte, bindings []door.Binding) error {
 		if b.Source != c.cfg.Exchange {
 			continue
 		}
+		// A binding is a mark for owed retained messages, the mark that the other queue exists, the mark of a shared subscription, or an
+		// ordinary subscription.
 		if owedKeys(b) != nil {
 			c.session.owed = append(c.session.owed, b)
 			continue

@@ -24,11 +24,13 @@ func (c *conn) subscribeShared(s, old *subscription) error {
 	// skipped would reach no other member.
 	s.qos, s.noLocal = min(s.qos, 1), false
 	if old != nil {
-		s.from = old.from
+		s.from = old.from // keep consuming from the group's queue
 	}
 	if err := c.joinGroup(s); err != nil || !c.session.lasting {
 		return err
 	}
+	// The mark's arguments record the group and the subscription's options. The mark is bound to the session's queue for QoS 1, which is
+	// created if necessary.
 	s.arguments = door.Table{argumentShared: s.shared}
 	maps.Copy(s.arguments, s.table(1))
 	if _, err := c.ownQueue(1); err != nil {

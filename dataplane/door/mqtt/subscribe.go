@@ -33,6 +33,7 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 			continue
 		}
 		answer.Reasons = append(answer.Reasons, packet.Reason(s.qos))
+		// Retained messages go only to unshared subscriptions with a binding key, as their option Retain Handling asks.
 		if s.shared == "" && s.key != "" && (f.RetainHandling == packet.RetainedAlways || f.RetainHandling == packet.RetainedIfNew && isNew) {
 			retained, someNew = append(retained, s), someNew || isNew
 		}
@@ -41,12 +42,14 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 		c.out.send(&answer)
 		return c.toMQTTError(failure)
 	}
-	if err := c.clearIncompleteFlags(); err != nil {
+	if err := c.clearIncompleteFlags(); err != nil { // from now on, no CONNACK tells the client to subscribe again
 		return err
 	}
+	// A run holds the retained messages that one subscription has yet to receive.
 	runs := c.readRetained(retained, someNew)
-	// Many clients subscribe again at each connect. Their queues have already received these messages, so a repeated subscription needs no
-	// write of a mark.
+	// A mark is a binding that names the subscriptions whose retained messages the client has not acknowledged (owed.go). Many clients
+	// subscribe again at each connect. Their queues have already received these messages, so a repeated subscription needs no write of a
+	// mark.
 	if someNew {
 		if err := c.markOwed(c.ctx, owedBy(runs)); err != nil {
 			releaseRuns(runs)
@@ -115,6 +118,7 @@ func (c *conn) firstPages(subscriptions []*subscription) (runs []retainedRun) {
 
 // subscribeTo sets up the subscription for one filter of a SUBSCRIBE. id is the subscription identifier, or 0.
 func (c *conn) subscribeTo(f packet.Filter, id uint32) (s *subscription, isNew bool, err error) {
+	// A client that is a broker (bridge) always gets No Local and Retain As Published.
 	s = &subscription{options: options{
 		qos: f.QoS, noLocal: f.NoLocal || c.bridge, retainAsPublished: f.RetainAsPublished || c.bridge, id: id,
 	}}
@@ -150,7 +154,7 @@ func (c *conn) parseFilter(s *subscription, filter string) (err error) {
 }
 
 // maySubscribe checks all permissions in advance, so that a refusal leaves no queue behind. A subscription without a queue needs the same
-// permissions.
+// permissions. declares says that the queue has yet to be declared.
 func (c *conn) maySubscribe(queue string, declares bool, key string) error {
 	questions := []door.Question{
 		{Kind: door.KindQueue, Permission: "write", Name: queue}, {Kind: door.KindQueue, Permission: "read", Name: queue},
@@ -195,10 +199,11 @@ func (c *conn) replaceSubscription(s *subscription) error {
 	old, _ := c.out.subscription(s.name())
 	c.out.put(s)
 	switch {
+	// There is nothing to remove if the new subscription has the same queue (from) and the same binding as the old one.
 	case old == nil, old.from == s.from && (s.from == nil || maps.EqualFunc(old.arguments, s.arguments, reflect.DeepEqual)):
 		return nil
 	case old.shared != "":
-		return c.mark(old, false)
+		return c.mark(old, false) // removes the mark of the old shared subscription
 	}
 	return c.unbind(old)
 }

@@ -176,6 +176,7 @@ func (all *subscriptions) sendOptionsOf(m *message.Message, from *source, own bo
 	case matched:
 		return t, wanted
 	case from == nil:
+		// A message without a queue that matched nothing is still sent, unless its topic begins with $.
 		return t, !exchange.Reserved(m.RoutingKey)
 	}
 	t.qos = from.qos // as in RabbitMQ, every message in a session's queue goes to its client

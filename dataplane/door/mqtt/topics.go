@@ -66,8 +66,8 @@ func (cfg *Config) FilterKey(filter string) (string, error) {
 	return key, nil
 }
 
-// asTopic replaces the characters that would make a client close its connection, and again at each redelivery. It uses U+FFFD, which no
-// ordinary topic contains, so that the result cannot be mistaken for another topic.
+// asTopic replaces the characters that a topic must not contain. Such a character would make a client close its connection, and again at
+// each redelivery. The replacement is U+FFFD, which no ordinary topic contains, so that the result cannot be mistaken for another topic.
 func asTopic(key string) string {
 	return strings.Map(func(r rune) rune {
 		if isTopic(string(r)) {

@@ -25,7 +25,7 @@ func (c *conn) storeWill(p *packet.Packet) error {
 	w := &will{delay: time.Duration(p.Properties.Number(packet.WillDelay, 0)) * time.Second}
 	key, err := c.cfg.publishKey(p.Topic)
 	if err == nil {
-		w.message, err = c.acceptMessage(p, key, true)
+		w.message, err = c.acceptMessage(p, key, true) // deferred: it is routed only when released
 	}
 	if err == nil {
 		err = c.mayPublish(w)
@@ -67,6 +67,7 @@ func (c *conn) restampWill() {
 // willDelay returns the will's delay, but at most the session's expiry.
 func (c *conn) willDelay() time.Duration { return min(c.will.delay, c.session.lifetime()) }
 
+// mayPublish returns the error that publishing the will would cause now, such as a missing permission.
 func (c *conn) mayPublish(w *will) error {
 	return c.withChannel(func(ch *door.Channel) error { return ch.Check(&w.message) })
 }

@@ -38,10 +38,12 @@ func (w *writer) step() bool {
 	o := &w.out
 	o.mu.Lock()
 	o.prepare()
-	w.buf.Bytes, o.control = append(w.buf.Bytes, o.control...), nil
+	w.buf.Bytes, o.control = append(w.buf.Bytes, o.control...), nil // packets other than PUBLISH go first
 	for o.sendsMessages() && o.headIsReady() {
 		w.batch = append(w.batch, o.ready.Pop())
 	}
+	// Under the lock, the writer only notes what the next batch needs: a message that has to be read back from disk (load), or a page of
+	// retained messages (run). It fetches them after this batch is sent.
 	last, fetches := o.phase == closing, o.needsPage()
 	var load *outgoing.Parked
 	if o.needsLoad() {
@@ -82,6 +84,7 @@ func (w *writer) step() bool {
 	return o.running
 }
 
+// passSettlements hands the acknowledgements and rejections that the outbox has collected to the channel. step flushes them.
 func (w *writer) passSettlements() {
 	if all := w.out.takeSettlements(); len(all) > 0 {
 		w.settle(all...)
@@ -98,6 +101,8 @@ func (w *writer) hangUp() {
 		if w.failure == nil {
 			w.resetTimer(linger, w.abandon)
 		}
+	// The socket is closed at once after an error, if the client itself has ended the connection, or if nothing was written. Otherwise only
+	// the sending side is shut down, and the deadline interrupts the reader.
 	case w.buf.Err() != nil || w.failed() == errHungUp || w.buf.Writes() == 0 || w.client.Socket.CloseWrite() != nil:
 		w.client.Cut()
 	default:
@@ -107,7 +112,7 @@ func (w *writer) hangUp() {
 
 // fetchRetainedPage reads the next page of a subscription's retained messages.
 func (w *writer) fetchRetainedPage(run retainedRun) {
-	page, next, err := w.device.Retained(w.ctx, run.subscription.key, run.next, true)
+	page, next, err := w.device.Retained(w.ctx, run.subscription.key, run.next, true) // true: wait if memory is short
 	if err != nil {
 		w.end(w.toMQTTError(err))
 		return
@@ -164,7 +169,7 @@ func (w *writer) noteSent() {
 func (w *writer) publish(out *prepared) {
 	m := out.message
 	p := packet.Packet{Type: packet.Publish, Topic: w.cfg.TopicOf(out.key), Payload: m.Body, QoS: out.qos, Retain: out.retain}
-	if out.flight != nil {
+	if out.flight != nil { // nil with QoS 0
 		p.ID, p.Dup = out.flight.ID, out.redelivered
 	}
 	topic, isNew := p.Topic, false
@@ -199,7 +204,7 @@ func (w *writer) applyTopicAlias(p *packet.Packet) (isNew bool) {
 	switch {
 	case known:
 		p.Topic = ""
-	case len(w.outgoingAliases) >= w.out.aliases || len(p.Topic) < 2:
+	case len(w.outgoingAliases) >= w.out.aliases || len(p.Topic) < 2: // the client allows no more aliases, or the topic is shorter than an alias
 		return false
 	case w.outgoingAliases == nil:
 		w.outgoingAliases = map[string]uint16{}

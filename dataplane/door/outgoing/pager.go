@@ -38,7 +38,7 @@ type Config struct {
 // Pager frees memory while a pool of deliveries is full, by moving the messages that clients do not read to the spool on disk. It diverts
 // the output of stalled connections (see Conn), and pages out Parked messages. Its methods may be called from any goroutine.
 type Pager struct {
-	pools       [classes]*memory.Pool
+	pools       [classes]*memory.Pool // one pool for each class of messages: small and large
 	spool       *spool.Spool
 	noDisk      bool // the pager has no disk, so Run has nothing to do
 	memoryAlarm func() bool
@@ -52,8 +52,8 @@ type Pager struct {
 	places        map[*Account]*list.Element // each account's element in accounts
 	parked        [classes]list.List         // of *Parked that are in memory, the oldest first
 	byFingerprint map[fingerprint]*Parked    // the messages of ParkOnce
-	seeds         seeds
-	unused        []spool.Extent // the extents of released messages, which Run frees
+	seeds         seeds                      // for the hashes of a fingerprint
+	unused        []spool.Extent             // the extents of released messages, which Run frees
 }
 
 // NewPager makes a pager; Run does its work. The zero Config gives one that has no limits and need not run.
@@ -143,7 +143,7 @@ func (p *Pager) relievePressure() (found bool) {
 		}
 		a.stalledChecks++
 		if a.stalledChecks >= stalledAfter {
-			if park := a.park.Load(); park != nil {
+			if park := a.park.Load(); park != nil { // the connection's callback from Account.OnStall
 				(*park)()
 			}
 			a.conn.divert(p)

@@ -12,6 +12,10 @@ import (
 	"warren/metadata/base/clock"
 )
 
+// This file has the two forms in which a node holds messages for its clients. A Shared message is in memory, and is charged to the memory
+// pool of its class, which is small or large by the size of the body. A Parked message may be moved by the Pager to the spool, a store on
+// disk, and read back later.
+
 // Shared is a reference-counted message whose memory is charged once, however many connections hold it. A holder is the owner of one
 // reference.
 type Shared struct {
@@ -186,7 +190,7 @@ func (k *Parked) LoadPart(ctx context.Context, from, n int64, who string) (s *Sh
 	if err := pool.Take(ctx, size, who); err != nil {
 		return nil, 0, err
 	}
-	defer pool.Give(size)
+	defer pool.Give(size) // this only reserved room for the read; Share charges the part anew
 	part, err := body.Read(int(first), make([]byte, size))
 	if err != nil {
 		return nil, 0, err
@@ -259,7 +263,7 @@ func (p *Pager) pageOut(class int) bool {
 		return false
 	}
 	k := oldest.Value.(*Parked)
-	k.holders++
+	k.holders++ // keeps k alive during the write, which is done without the lock
 	m, stored := &k.shared.Message, k.stored
 	p.mu.Unlock()
 	defer k.Release()

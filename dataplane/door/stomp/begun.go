@@ -8,7 +8,7 @@ import "sync"
 type unreportedMessages struct {
 	mu      sync.Mutex
 	runs    []run
-	stopped bool
+	stopped bool // the channel is about to close
 	// skipping is set once a message was skipped so that it stays in its queue. No later message may be written, because a report only
 	// counts messages, in their order.
 	skipping bool
@@ -21,7 +21,8 @@ type run struct {
 	bytes    int64
 }
 
-// begin counts a message and returns true, unless the connection is ending and the message is to stay in its queue.
+// begin counts a message and returns true, unless the connection is ending and the message is to stay in its queue. The message of a
+// private subscription need not stay, because that queue is deleted with the subscription.
 func (b *unreportedMessages) begin(it *item) (send bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

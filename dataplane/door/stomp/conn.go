@@ -56,11 +56,11 @@ type conn struct {
 	channelLock   chan struct{}
 	channelClosed bool
 	readErr       error
-	unreported    unreportedMessages
-	timeout       time.Duration // the read timeout; 0: none
+	unreported    unreportedMessages // messages being written that the channel has not been told of
+	timeout       time.Duration      // the read timeout; 0: none
 	loginTimer    *time.Timer
 
-	softErrors   int
+	softErrors   int // how many refused frames have left the connection open
 	prefetch     uint16
 	declared     map[string]*door.QueueDeclare // the /queue destinations that this connection has declared
 	transactions map[string]*transaction
@@ -95,6 +95,7 @@ func (c *conn) Serve() {
 	var tasks sync.WaitGroup
 	tasks.Go(c.write)
 	tasks.Add(1)
+	// The channel is closed as soon as the connection's context ends, even while the reader waits for input.
 	context.AfterFunc(c.ctx, func() {
 		defer tasks.Done()
 		c.channelLock <- struct{}{}

@@ -70,6 +70,7 @@ func splitDestination(text string) (destination, error) {
 		}
 		first, second, two := strings.Cut(strings.TrimPrefix(rest, "/"), "/")
 		switch {
+		// Only /exchange takes a second part, the routing key.
 		case first == "" || strings.Contains(second, "/") || two && kind.prefix != toExchange:
 			return destination{}, softErrorf("Invalid destination", "'%.600s' is not a valid %s destination\n", rest, kind.name)
 		case kind.prefix == toExchange:

@@ -11,6 +11,10 @@ import (
 	"warren/dataplane/door"
 )
 
+// This file ends a STOMP connection: in good order after DISCONNECT, or with an ERROR frame. The writer is the goroutine that sends the
+// queued frames. conn.unreported counts the deliveries that the writer has begun to send, and that have not been reported to the channel as
+// written (door.Channel.Drained).
+
 // disconnectWait is how long the receipt of a DISCONNECT waits for the confirms of the messages before it.
 const disconnectWait = 30 * time.Second
 
@@ -72,7 +76,8 @@ func (c *conn) end(failure *door.Error, last *frame) {
 	c.client.Cancel()
 }
 
-// stopWriter makes the writer stop after the queued frames and last, which may be nil. Only the first call has an effect.
+// stopWriter makes the writer stop after the queued frames and last, which may be nil. The socket is cut if the client has not closed it
+// within CloseTimeout. Only the first call has an effect.
 func (c *conn) stopWriter(last *frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -112,7 +117,7 @@ func (c *conn) closeChannel() {
 	if c.client.Session != nil {
 		c.client.Close()
 	}
-	c.client.ReturnTicket()
+	c.client.ReturnTicket() // tells an adoption or a seal that the connection can no longer affect any queue
 	switch failure := c.failed(); {
 	case c.channel == nil && failure != nil:
 		c.logRefusal(failure)
@@ -127,6 +132,8 @@ func (c *conn) closeChannel() {
 	}
 }
 
+// logRefusal logs the end of a connection that never got a channel. A connection that was cut in favour of another (CrowdedOut) gets no
+// warning, because the door has logged that already.
 func (c *conn) logRefusal(err error) {
 	level := slog.LevelWarn
 	if errors.Is(err, io.EOF) || c.client.CrowdedOut() { // probably a health check that only connects, every few seconds

@@ -49,6 +49,7 @@ func propertiesOf(f *frame) (p property.List, err error) {
 		}
 		var n int64
 		switch field, flag := textProperty(&p, h.name); {
+		// user-id and expiration do not fall back to a header, because the door has to check them as properties; see publishOf.
 		case field != nil && len(h.value) > maxName && h.name != "user-id" && h.name != "expiration":
 			p.Headers[h.name] = h.value // too long for a property; STOMP clients see no difference
 		case field != nil && len(h.value) > maxName:
@@ -115,6 +116,7 @@ func (f *frame) addProperties(encoded []byte) {
 			add(name, strconv.FormatInt(value, 10))
 		}
 	}
+	// From here on the message's headers count as taken too, so a property does not repeat a header of the same name.
 	own.headers = f.headers
 	for _, name := range [...]string{
 		"app-id", "user-id", "type", "timestamp", "amqp-message-id", "expiration", "reply-to", "correlation-id", "priority",

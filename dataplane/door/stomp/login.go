@@ -97,6 +97,7 @@ func heartBeats(offer string) (send, receive time.Duration, err error) {
 		return time.Duration(max(1, ms/1000)) * time.Second
 	}
 	sends, wants, _ := strings.Cut(offer, ",")
+	// The header says how often the client sends and how often it wants to receive, so the broker's intervals are the other way round.
 	send, receive = interval(wants), interval(sends)
 	return send, receive, err
 }

@@ -29,14 +29,14 @@ type outbox struct {
 
 	mu            sync.Mutex
 	items         []item
-	weight        int
+	weight        int // estimated bytes of the frames in items; see maxControlBytes
 	closed        bool
 	beat          time.Duration // an idle writer sends a heart-beat after this time; 0: never
 	subscriptions map[string]*subscription
 	held          map[string][]*unackedSet // unsettled deliveries by consumer tag, which a later subscription may reuse
-	deliveries    uint64
-	published     uint64
-	returned      bool // see takeReturned
+	deliveries    uint64                   // the number of the last delivery
+	published     uint64                   // the sequence number of the last publish
+	returned      bool                     // see takeReturned
 	unconfirmed   map[uint64]unconfirmed
 	stats         info.Channel
 }
@@ -53,7 +53,7 @@ type item struct {
 // unackedSet contains the unsettled deliveries of one subscription. It outlasts an UNSUBSCRIBE.
 type unackedSet struct {
 	door.Deliveries
-	cumulative bool
+	cumulative bool // an ACK or a NACK also settles all earlier deliveries
 }
 
 // unconfirmed is a SEND that waits for the broker's answer.
@@ -324,6 +324,7 @@ func (o *outbox) cancelled(s *subscription) {
 	delete(o.subscriptions, s.tag)
 	o.forgetSettled(s.tag)
 	detail := "The server has canceled a subscription.\nNo more messages will be delivered for " + describeTag(s.tag) + ".\n"
+	// The client's ID is the tag without its prefix.
 	o.push(errorFrame("Server cancelled subscription", detail, header{"subscription", s.tag[len(namedTag):]}))
 }
 

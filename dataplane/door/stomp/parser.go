@@ -36,7 +36,7 @@ type parser struct {
 	in       *bufio.Reader
 	maxFrame int64
 	maxBody  int64
-	bodies   *incoming.Account
+	bodies   *incoming.Account // accounts for the memory of bodies that are still arriving
 
 	head     []byte
 	headSize int64
@@ -59,7 +59,7 @@ func (p *parser) readHead(f *frame) error {
 		case err != nil:
 			return unexpected(err)
 		default:
-			done, lineStart = len(line) == 1 || len(line) == 2 && line[0] == '\r', len(p.head)
+			done, lineStart = len(line) == 1 || len(line) == 2 && line[0] == '\r', len(p.head) // an empty line ends the headers
 		}
 	}
 	text := string(p.head)
@@ -150,7 +150,7 @@ func unescape(text string) (plain string, ok bool) {
 
 // readBody reads the rest of the frame. Only a SEND has a body; that of another frame is thrown away.
 func (p *parser) readBody(f *frame) (err error) {
-	most := min(p.maxBody, p.maxFrame-p.headSize-1)
+	most := min(p.maxBody, p.maxFrame-p.headSize-1) // the frame's final NUL takes one byte
 	text, counted := f.header("content-length")
 	if f.command != "SEND" || !counted {
 		f.body, err = p.readUntilNUL(most, f.command == "SEND")
@@ -192,6 +192,7 @@ func (p *parser) readUntilNUL(most int64, keep bool) (body []byte, err error) {
 		if size > most {
 			return nil, tooLarge(size)
 		}
+		// A body that is complete in the read buffer is simply copied. Any other is collected in unfinished, whose memory is accounted for.
 		if keep && end < 0 && unfinished == nil {
 			unfinished = p.bodies.Begin(incoming.Unknown)
 		}

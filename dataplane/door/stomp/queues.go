@@ -7,8 +7,9 @@ import (
 	"warren/dataplane/door"
 )
 
-// declarationOf builds a queue declaration, without the name, from the headers of a SEND or a SUBSCRIBE. The defaults are RabbitMQ's, so
-// that a client's declaration matches a queue that was migrated from RabbitMQ.
+// declarationOf builds a queue declaration, without the name, from the headers of a SEND or a SUBSCRIBE. kind is the type of the
+// destination, such as toQueue or toExchange. The defaults are RabbitMQ's, so that a client's declaration matches a queue that was migrated
+// from RabbitMQ.
 func declarationOf(kind string, f *frame) (d door.QueueDeclare, err error) {
 	var durable header // durable or persistent, whichever comes last
 	for _, h := range f.headers {

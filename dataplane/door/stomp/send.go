@@ -129,6 +129,7 @@ func (c *conn) publish(m *outboundMessage) error {
 			return err
 		}
 	}
+	// The message was returned, because its queue is missing. A negative confirm reports that to the client as a refusal.
 	c.out.Confirm([]uint64{c.out.expect(m.unconfirmed)}, false)
 	return nil
 }
@@ -161,6 +162,7 @@ func (c *conn) resolveReplyTo(p *property.List) error {
 	if err != nil {
 		return err
 	}
+	// The subscription is named after the temporary destination, so later frames with the same reply-to share the queue.
 	id := toTempQueue + "/" + to.key
 	if s := c.out.subscription(namedTag + id); s != nil {
 		p.ReplyTo = s.queue

@@ -111,7 +111,7 @@ func (c *conn) setPrefetch(f *frame) error {
 	}
 	c.prefetch = uint16(n)
 	c.out.updateStats(func(stats *info.Channel) { stats.Prefetch = c.prefetch })
-	return c.channel.Qos(c.ctx, 0)
+	return c.channel.Qos(c.ctx, 0) // STOMP has no prefetch for the whole channel
 }
 
 // subscribeToQueue consumes from a named queue. Only the queue of a /queue destination is declared if it is missing.
@@ -193,7 +193,7 @@ func (c *conn) deleteFailedQueue(d door.QueueDelete) {
 
 // consume starts a subscription. Its messages follow its receipt.
 func (c *conn) consume(s *subscription, args door.Table, r receipt) error {
-	others := c.out.add(s)
+	others := c.out.add(s) // the number of other subscriptions, for the limit on consumers
 	err := c.channel.Consume(c.ctx, door.Consume{
 		Queue: s.queue, Tag: s.tag, NoAck: s.mode == ackAuto, Prefetch: c.prefetch, Arguments: args, KeepsUnwritten: !s.private,
 	}, others)

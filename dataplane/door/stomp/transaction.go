@@ -135,7 +135,7 @@ func (c *conn) commit(f *frame) error {
 	if err := c.out.checkSettlements(tx.settlements); err != nil {
 		return err
 	}
-	var result outcome
+	var result outcome // counts the commit's unconfirmed (open) and refused messages
 	err = tx.messages.Commit(func(a door.Accepted, notes []string) error {
 		m := outboundMessage{a, unconfirmed{destination: notes[0], commit: &result}}
 		if len(notes) > 1 {

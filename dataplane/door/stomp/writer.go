@@ -29,13 +29,13 @@ func (c *conn) write() {
 		select {
 		case <-c.out.wake:
 		case <-idle.C:
-			w.buf.Send("\n")
+			w.buf.Send("\n") // a heart-beat
 		}
-		var beat time.Duration
+		var beat time.Duration // the idle time after which a heart-beat is due; 0: never
 		items, beat, closed = c.out.next(items)
 		w.writeAll(items)
 		clear(items)
-		if cap(items) > 1024 {
+		if cap(items) > 1024 { // do not keep the memory of a burst
 			items = nil
 		}
 		if beat > 0 {
@@ -60,6 +60,7 @@ func (w *writer) writeAll(items []item) {
 			w.frame(it.frame)
 		} else {
 			w.buffered.Add(&it.message)
+			// begin counts the message for the next report. It returns false for a message that is to stay in its queue.
 			if w.unreported.begin(it) {
 				w.frame(w.messageFrame(it))
 			}
@@ -74,7 +75,8 @@ func (w *writer) writeAll(items []item) {
 	clear(w.message.headers)
 }
 
-// reportWritten releases the memory of the written messages, and reports them to the channel. It is called when the buffer is empty.
+// reportWritten releases the memory of the written messages, and reports them to the channel, which reopens their consumers' windows and
+// acknowledges those with ack:auto. It is called when the buffer is empty.
 func (w *writer) reportWritten() {
 	if w.buf.Err() == nil {
 		w.client.Held.Release(&w.buffered)

@@ -57,6 +57,7 @@ func (c *Conn) writeFragments(kind library.MessageType, parts [][]byte) error {
 	if err != nil {
 		return err
 	}
+	// The library decides by the first write whether to compress the message, so the first bytes of the parts are joined into one write.
 	var start []byte
 	parts = slices.Clone(parts)
 	for i := 0; i < len(parts) && len(start) < minCompressedWrite; i++ {

@@ -25,7 +25,7 @@ type pongs struct {
 
 // answerPing queues a pong without blocking. It returns false, which tells the library not to answer.
 func (c *Conn) answerPing(_ context.Context, payload []byte) bool {
-	const wholePong = 0x8A
+	const wholePong = 0x8A // a frame's first byte: FIN and the opcode of a pong
 	p := &c.pongs
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -42,7 +42,7 @@ func (c *Conn) answerPing(_ context.Context, payload []byte) bool {
 
 // writePongs writes the queued pongs until none is left.
 func (c *Conn) writePongs() {
-	c.writing <- struct{}{}
+	c.writing <- struct{}{} // the lock that keeps a pong out of the middle of a message
 	defer func() { <-c.writing }()
 	for frames := c.pongs.take(); len(frames) > 0; frames = c.pongs.take() {
 		if _, err := c.Conn.Write(frames); err != nil {

@@ -129,6 +129,7 @@ func (r *response) Write(b []byte) (int, error) { return r.body.Write(b) }
 
 // Hijack implements http.Hijacker.
 func (r *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	// The library has computed its proof from the substitute key of normaliseRequest, so the proof is made again from the client's own.
 	proof := sha1.Sum([]byte(r.key + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11")) // RFC 6455, section 4.2.2
 	r.header.Set("Sec-WebSocket-Accept", base64.StdEncoding.EncodeToString(proof[:]))
 	return r.conn, bufio.NewReadWriter(r.reader, bufio.NewWriter(r.frames)), r.send()

@@ -47,7 +47,7 @@ func (l Limits) excess(of Amount) (least, most Amount) {
 		most = Amount{least.Messages, of.Bytes}
 	}
 	if l.MaxBytes != nil && of.Bytes > *l.MaxBytes {
-		least, most = Amount{max(least.Messages, 1), of.Bytes - *l.MaxBytes}, of
+		least, most = Amount{max(least.Messages, 1), of.Bytes - *l.MaxBytes}, of // at least one message must go, and at worst all of them
 	}
 	return least, most
 }
@@ -86,7 +86,8 @@ func (q *Queue) BoundBy(exchangeType, key string) {
 type Topology struct {
 	// Queue returns nil for a queue that does not exist, or that does not outlast the operation.
 	Queue func(Name) *Queue
-	// Reach is exchange.Table.Reach of the address's virtual host.
+	// Reach is exchange.Table.Reach of the address's virtual host. It returns the queues that a message may reach, with true where that is
+	// certain.
 	Reach func(Address) map[string]bool
 }
 

@@ -48,7 +48,7 @@ func (t Topology) Predict(arrivals ...Arrival) Outcome {
 		p.origin, p.paths = a.Queue, map[*simulatedQueue]int{}
 		switch s, f := p.simulatedQueue(a.Queue), (flow{least: a.Amount, most: a.Amount}); {
 		case s == nil:
-		case a.Dying:
+		case a.Dying: // the messages are in the queue already, and expire
 			p.followDeadLetters(s, f, Expired)
 		default:
 			p.arrive(s, f, false)
@@ -71,7 +71,8 @@ func (p *prediction) simulatedQueue(name Name) *simulatedQueue {
 	return p.simulatedQueues[name]
 }
 
-// recordLoss records that the messages of f are lost at a queue. The loss is certain only if f surely has a message.
+// recordLoss records that the messages of f are lost at a queue. The loss is certain only if f surely has a message. byRouting marks a loss
+// that depends on routing: the dead letters have a route for some keys or headers.
 func (p *prediction) recordLoss(at *simulatedQueue, cause Cause, f flow, certain, byRouting bool) {
 	p.Losses = append(p.Losses, Loss{at.name, p.origin, cause, f.most.Messages, certain && f.least.Messages > 0, byRouting})
 }
@@ -79,6 +80,7 @@ func (p *prediction) recordLoss(at *simulatedQueue, cause Cause, f flow, certain
 // arrive adds messages to a queue, and follows those that its shovels, its expiry or its length limits move on. refusalLoses is set if the
 // sender does not keep the messages that the queue refuses.
 func (p *prediction) arrive(s *simulatedQueue, f flow, refusalLoses bool) {
+	// excess gives a lower and an upper bound. The lower one is taken for the queue's least content, and the upper one for its most.
 	leastBefore, _ := s.excess(s.least)
 	_, mostBefore := s.excess(s.most)
 	s.least, s.most = s.least.Plus(f.least), s.most.Plus(f.most)
@@ -86,10 +88,11 @@ func (p *prediction) arrive(s *simulatedQueue, f flow, refusalLoses bool) {
 	_, most := s.excess(s.most)
 	// over is the part of the excess over the length limits that this arrival has caused.
 	over := flow{least: Amount{Messages: least.Messages - leastBefore.Messages}, most: most, mayBeOlder: true}
-	if most.Messages < Unbounded/2 {
+	if most.Messages < Unbounded/2 { // an amount that stands for Unbounded is not reduced
 		over.most.Messages -= mostBefore.Messages
 	}
 	if s.Refuses && over.most.Messages > 0 {
+		// The queue refuses at most the arriving messages, and none of them is sure to be taken.
 		over.most.Messages, f.least = min(over.most.Messages, f.most.Messages), Amount{}
 		if refusalLoses {
 			p.recordLoss(s, Refused, over, !s.Expires, false)
@@ -175,8 +178,8 @@ func (s *simulatedQueue) leadsTo(other *simulatedQueue, seen map[*simulatedQueue
 	return false
 }
 
-// Targets returns the queues to which a queue's dead letters may be routed, in the form of Reach. anywhere is set if they go through the
-// default exchange with unknown keys, and so may reach any queue.
+// Targets returns the queues to which a queue's dead letters may be routed, in the form of Reach: a queue's value is true if it certainly
+// gets them. anywhere is set if they go through the default exchange with unknown keys, and so may reach any queue.
 func (t Topology) Targets(q *Queue) (targets map[string]bool, anywhere bool) {
 	if q.DeadLetters == nil {
 		return nil, false
@@ -185,6 +188,7 @@ func (t Topology) Targets(q *Queue) (targets map[string]bool, anywhere bool) {
 	if to.HasKey || q.Keys == nil {
 		return t.Reach(to), to.Exchange == "" && !to.HasKey
 	}
+	// The dead letters keep their own routing keys, all of which are known. A target is certain only if each key certainly reaches it.
 	targets, sure := map[string]bool{}, map[string]int{}
 	for _, key := range q.Keys {
 		for name, certain := range t.Reach(Address{to.VHost, to.Exchange, key, true}) {

@@ -13,6 +13,10 @@ import (
 	"warren/dataplane/link"
 )
 
+// This file implements actors. An actor may have a member, its endpoint in the ring of one group. A notice is an event for all actors,
+// which each actor moves into its mailbox (takeNotices) before it accepts or handles further events. The events of a busy actor, one that
+// clients use, do not wait for those of idle actors.
+
 // The limits of one batch, so that confirms do not wait for a long mailbox: the number of events, and the bytes of ring frames, each of
 // which may carry many messages.
 const (
@@ -271,7 +275,7 @@ func (a *Actor) run() {
 			a.end(batch)
 		}
 		clear(batch)
-		if cap(batch) <= 1024 {
+		if cap(batch) <= 1024 { // a slice that has grown larger is not kept in the pool
 			batch = batch[:0]
 			a.host.queues.Put(&batch)
 		}
@@ -309,7 +313,7 @@ func (a *Actor) batch(events []event) {
 	for i := range events {
 		e := &events[i]
 		if e.kind == evPosted || e.kind == evClosure {
-			a.drainReady()
+			a.drainReady() // the handler sees earlier outputs before this event
 			a.user(e)
 			if a.ended() {
 				return

@@ -19,7 +19,8 @@ type asideFrame struct {
 	frame []byte
 }
 
-// keep buffers a frame. It returns the links of all frames that had to be dropped, which may include this one.
+// keep buffers a frame. It returns the links of all frames that had to be dropped, which may include this one. The caller notes those
+// links, because a group that joins later must reset them.
 func (a *asideFrames) keep(group uint64, from link.PeerID, frame []byte, cfg Config) (evicted []link.PeerID) {
 	if len(frame) > cfg.AsideBytes || len(a.groups[group]) >= asidePerGroup {
 		evicted = append(a.evict(group), from)
@@ -63,7 +64,7 @@ func (a *asideFrames) take(group uint64) []asideFrame {
 		}
 		a.order = a.order[1:]
 	}
-	if len(a.order) > 2*len(a.groups)+64 {
+	if len(a.order) > 2*len(a.groups)+64 { // most entries of order are stale
 		a.compact()
 	}
 	return frames

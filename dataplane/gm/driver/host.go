@@ -13,6 +13,10 @@ import (
 	"warren/dataplane/link"
 )
 
+// This file has the Host, which connects the node's links to its groups. A group is the ring of one queue, and a Member is this node's part
+// in it. Each member belongs to an actor, which handles the events in its mailbox one at a time. A reset restarts one group's traffic with
+// a peer after frames may have been lost, and leaves the link between the nodes up.
+
 // The kinds of link frames that this package sends and receives (doc.go).
 const (
 	KindRing      = link.FirstUserKind
@@ -78,9 +82,9 @@ type Host struct {
 	log   *slog.Logger
 	made  time.Time
 
-	workers  workers
-	audience audience
-	late     lazyFlusher
+	workers  workers     // the goroutines that run the actors
+	audience audience    // the actors that are told when a link goes up or down
+	late     lazyFlusher // makes members send their lazy frames in time
 
 	// queues pools the slices of mailboxes. Only a running actor needs one, so 10,000 idle actors hold none.
 	queues  sync.Pool
@@ -96,8 +100,8 @@ type Host struct {
 	left        map[uint64]struct{}
 	leftUnknown bool
 	nodes       map[string]*nodeLink
-	aside       asideFrames
-	ended       endedGroups
+	aside       asideFrames // the buffered frames of groups that are not hosted yet
+	ended       endedGroups // the groups that have ended most recently
 }
 
 // nodeLink is the link to one node.
@@ -152,6 +156,7 @@ func (h *Host) register(m *Member) error {
 	hadMemberBefore := h.hadMemberBefore(m.id)
 	for _, n := range h.nodes {
 		if n.up && (n.evicted || hadMemberBefore) {
+			// With false, the event is posted even to a full mailbox.
 			_ = m.actor.post(event{kind: evReset, member: m, from: n.id}, false)
 		}
 	}
@@ -275,6 +280,7 @@ func (h *Host) onRingFrame(from link.PeerID, body []byte) {
 	if m != nil {
 		return
 	}
+	// Buffering needs the write lock, and a member may have registered before it is taken.
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m = h.members[group]
@@ -285,7 +291,7 @@ func (h *Host) onRingFrame(from link.PeerID, body []byte) {
 	if h.ended.has(group) {
 		return
 	}
-	for _, id := range h.aside.keep(group, from, frame, h.cfg) {
+	for _, id := range h.aside.keep(group, from, frame, h.cfg) { // keep returns the links whose frames it has dropped for room
 		if n := h.at(id.Node); n.id == id {
 			n.evicted = true
 		}

@@ -10,6 +10,10 @@ import (
 	"warren/dataplane/link"
 )
 
+// This file connects one gm.Group to the node's links. A member collects the group's frames for each link, and submits them at the next
+// flush. A lazy frame is not urgent, and may wait for a later one. All groups share a node's link, so a reset restarts only this group's
+// use of the link.
+
 // ErrHosted: the group has a member on this node already.
 var ErrHosted = errors.New("driver: the group has a member here already")
 
@@ -23,8 +27,8 @@ type Member struct {
 	group *gm.Group
 	links []*memberLink
 	left  bool
-	late  bool // the host will post evFlushLazy
-	parts [][]byte
+	late  bool     // the host will post evFlushLazy
+	parts [][]byte // a buffer that submit reuses
 	// broadcast is set if the member has broadcast since the last flush.
 	broadcast bool
 	// unanswered lists the peers that have asked for a reset of the group's link, and keep it down until they get the answer. It is guarded
@@ -231,7 +235,7 @@ func (m *Member) handleLinkEvent(a *Actor, e *event) {
 func (m *Member) restartLink(l *memberLink, why eventKind) {
 	switch why {
 	case evReset:
-		m.actor.blockLink(l.id)
+		m.actor.blockLink(l.id) // drops the link's ring frames until the answer
 		if l.reset {
 			return
 		}
@@ -255,7 +259,7 @@ func (m *Member) receive(l *memberLink, frame []byte) {
 		l.up, l.reset, l.queue = false, false, nil
 		m.group.LinkDown(l.node, l.id.Incarnation)
 		m.host.resetPeer(l.id)
-	} else if m.group.Copied() {
+	} else if m.group.Copied() { // the group keeps no reference to the frame
 		m.host.links.Recycle(frame)
 	}
 }
@@ -268,12 +272,13 @@ func (m *Member) resetLink(to gm.Member) {
 		return
 	}
 	m.host.log.Error("ring defect, resuming the group's link", "queue", m.id, "peer", to.Node)
-	_ = m.actor.post(event{kind: evReset, member: m, from: l.id}, false)
+	_ = m.actor.post(event{kind: evReset, member: m, from: l.id}, false) // false: even if the mailbox is full
 }
 
 // send queues a frame for the next flush. The frame is dropped if the link to its addressee is not up.
 func (m *Member) send(o *gm.Output) {
 	if l := m.link(o.To.Node); l.up && l.id.Incarnation == o.To.Incarnation {
+		// The queue stays lazy only while all its frames are, and for at most maxLazy frames.
 		l.lazy = o.Lazy && (l.lazy || len(l.queue) == 0) && len(l.queue) < maxLazy
 		l.queue = append(l.queue, outFrame{kind: KindRing, frame: o.Frame, rest: o.Rest})
 	}

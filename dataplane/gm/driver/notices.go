@@ -73,7 +73,7 @@ func (h *Host) Yield(d time.Duration) {
 // add appends a notice. The caller holds Host.mu, and calls Host.wake afterwards.
 func (s *audience) add(e event) {
 	last := s.last.Load()
-	e.notice = last.notice + 1
+	e.notice = last.notice + 1 // notices are numbered consecutively
 	n := &notice{event: e}
 	last.next.Store(n)
 	s.last.Store(n)
@@ -120,6 +120,7 @@ func (s *audience) stop() {
 	}
 }
 
+// enter adds an actor to the audience. The actor gets only the notices that are added from now on.
 func (s *audience) enter(a *Actor) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -145,6 +145,7 @@ func (w *workers) next(servedOne bool) *Actor {
 	if servedOne {
 		w.served++
 	}
+	// A worker leaves the line if there are too many workers, or during a pause. After stop, a pause is ignored so that the line empties.
 	if w.serving > baseWorkers+w.extra || !w.paused.IsZero() && !w.stopped {
 		w.serving--
 		return nil
@@ -180,9 +181,9 @@ func (w *workers) adaptSize() {
 		if !time.Now().Before(w.paused) {
 			w.resume()
 		}
-	case w.served > 4*w.serving || w.serving > most:
+	case w.served > 4*w.serving || w.serving > most: // the line moves well, or has too many workers
 		w.extra /= 2
-	case w.served <= w.serving && time.Since(w.set) < 2*growAfter:
+	case w.served <= w.serving && time.Since(w.set) < 2*growAfter: // at most one actor per worker, and the timer was punctual
 		for range min(w.serving, len(w.line), most-w.serving) {
 			w.assignJob(job{serves: true})
 		}

@@ -145,12 +145,14 @@ func (k *Keeper) run(conn net.Conn) (ended bool) {
 	}
 	defer k.drop(l)
 	k.cfg.Log.Debug("lifeline established", "peer", l.node)
+	// A Renew between the greeting and the registration has missed this line, so the new incarnation is sent here.
 	if now := k.cfg.Incarnation(); now != greeted && l.sendNumber(msgIncarnation, now) != nil {
 		return false
 	}
 	err := l.listen()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// Only a close without a goodbye (io.EOF) proves the peer's end, and only if neither this side nor a proxy can have caused that close.
 	if !errors.Is(err, io.EOF) || l.leaving || !l.direct {
 		return false
 	}

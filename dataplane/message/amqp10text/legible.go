@@ -133,7 +133,7 @@ func (w *writer) value(code byte, depth int) {
 
 // compound renders a list, a map or an array. The elements of an array share one format code.
 func (w *writer) compound(code byte, depth int) {
-	w.length(code)
+	w.length(code) // skips the size in bytes
 	count, brackets, separators := w.length(code), "[]", ",,"
 	if code&^wideBit == codeMap {
 		brackets, separators = "{}", ",:"
@@ -165,6 +165,7 @@ func (w *writer) text(b []byte, depth int) {
 	case depth == 0:
 		w.out, w.unrenderable = append(w.out, b...), !valid
 	case valid:
+		// The closing quotation mark goes through write, which omits it if the input is truncated.
 		w.out = append(w.out, strings.TrimSuffix(quote(string(b)), `"`)...)
 		w.write(`"`)
 	default:

@@ -32,8 +32,8 @@ func Decode(b []byte) (v any, rest []byte, err error) {
 type decoder struct {
 	rest     []byte
 	err      error
-	elements uint64
-	empty    uint64
+	elements uint64 // counted against MaxElements
+	empty    uint64 // counted against maxEmpty
 }
 
 func (d *decoder) fail(err error) {
@@ -80,7 +80,7 @@ func (d *decoder) content(code byte) []byte {
 	case code < codeUbyte:
 		return nil
 	case code < codeBinary:
-		return d.take(1 << (code>>4 - codeUbyte>>4))
+		return d.take(1 << (code>>4 - codeUbyte>>4)) // fixed widths of 1, 2, 4, 8 or 16 octets
 	}
 	return d.take(d.length(code))
 }
@@ -155,13 +155,14 @@ func (d *decoder) items(code byte, content []byte, depth int) []any {
 	if depth >= MaxDepth {
 		d.fail(errDeep)
 	}
+	// The elements of an array share one format code, which precedes them. Its descriptors are skipped.
 	isArray, element := code&^wideBit == codeArray, byte(0)
 	if isArray && len(d.rest) > 0 {
 		for element = d.octet(); element == codeDescribed && d.err == nil; element = d.octet() {
 			d.descriptor()
 		}
 	}
-	d.empty += count - min(count, uint64(len(d.rest)))
+	d.empty += count - min(count, uint64(len(d.rest))) // elements beyond the number of octets must be empty
 	if d.empty > maxEmpty {
 		d.fail(fmt.Errorf("a value has more than %d elements without an octet", maxEmpty))
 	}

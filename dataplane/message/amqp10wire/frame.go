@@ -24,7 +24,8 @@ type FrameHead struct {
 	Size, Extension int
 }
 
-// ParseFrameHead reads FrameHeadSize octets, and refuses a frame that is larger than limit.
+// ParseFrameHead reads FrameHeadSize octets, and refuses a frame that is larger than limit. The header has the frame's size (four octets),
+// the offset of its body in words of four octets, its type (0 for AMQP, 1 for SASL), and the channel (two octets).
 func ParseFrameHead(b []byte, limit uint32) (FrameHead, error) {
 	switch size, offset := bigEndian.Uint32(b), 4*uint32(b[4]); {
 	case size > limit:
@@ -55,6 +56,7 @@ func ParseFrame(b []byte) (p Performative, payload []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	// The numbers below are the positions of the fields in the performative's list. A field that cannot be read sets err.
 	switch c := compositeOf(v, &err); c.kind {
 	case KindTransfer:
 		p = readTransfer(c)

@@ -62,7 +62,7 @@ type Message struct {
 	// Data are the sections of a body of KindData.
 	Data []Data
 
-	encoded [KindFooter - KindHeader + 1][]byte
+	encoded [KindFooter - KindHeader + 1][]byte // the bytes of the sections, by kind; see Encoded
 }
 
 // Data is one data section. Head is its encoding up to and including the length, and Content its bytes.
@@ -97,6 +97,7 @@ func ParseRequest(b []byte) (*Message, error) { return parseSections(b, false) }
 func parseSections(b []byte, ordered bool) (*Message, error) {
 	m, d := &Message{}, decoder{rest: b}
 	var last Kind
+	// metadata counts the bytes for MaxMetadata. first is where the sections of the current kind begin, since a body may have several.
 	for metadata, first := 0, 0; len(d.rest) > 0; {
 		start := len(b) - len(d.rest)
 		if d.octet() != codeDescribed {
@@ -141,6 +142,7 @@ func (m *Message) decodeSection(kind Kind, section, value []byte) error {
 	if err != nil {
 		return err
 	}
+	// The value is wrapped as the only field of a composite, so that orZero checks its type and stores a mismatch in err.
 	switch whole := (composite{kind, []any{v}, &err}); kind {
 	case KindData:
 		content := orZero[[]byte](whole, 0)
@@ -157,7 +159,7 @@ func (m *Message) decodeSection(kind Kind, section, value []byte) error {
 	case KindApplicationProperties:
 		m.ApplicationProperties = orZero[Map](whole, 0)
 	default:
-		orZero[Map](whole, 0)
+		orZero[Map](whole, 0) // the other sections are only checked to be maps
 	}
 	return err
 }

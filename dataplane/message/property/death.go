@@ -37,6 +37,8 @@ func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 		p.Headers = field.Table{}
 	}
 	out := *m
+	// A message that was sent back to the queue arrived with the queue's name as its key, so it gets the keys of its last death there
+	// again.
 	out.RoutingKey = restoreKeys(m, p.Headers, d.Queue)
 	keys := []any{out.RoutingKey}
 	if cc, ok := p.Headers["CC"].([]any); ok {
@@ -123,8 +125,9 @@ func sameDeath(e any, t field.Table) bool {
 }
 
 // Cycles reports whether a dead letter would return to a queue without any client being involved: it has died in that queue before, and has
-// not been rejected since. Only the newest hops entries of x-death count, because older ones date from before a client republished the
-// message.
+// not been rejected since. hops is how often the broker has dead-lettered the message since a client last published or rejected it. Only
+// that many of the newest entries of x-death count, because older ones date from before a client republished the message. At
+// message.MaxHops the count has stopped, so all entries count.
 func Cycles(headers field.Table, hops uint8, queue string) bool {
 	deaths, _ := headers["x-death"].([]any)
 	if hops < message.MaxHops {

@@ -22,6 +22,7 @@ const (
 	// usualCount is how many messages of 1 KiB a block has at most.
 	usualCount = BlockBytes >> 10
 
+	// A record is an array of a position and a message. recordOverhead is the room for its bytes besides the message.
 	recordFields   = 2
 	recordOverhead = 16
 )
@@ -40,7 +41,7 @@ type Block struct {
 	Data []byte `msgpack:"data"`
 	Size int    `msgpack:"size"`
 
-	entries []backingqueue.Entry
+	entries []backingqueue.Entry // the messages between Collect and Encode
 }
 
 // Detach separates Data from the other fields, so that it can cross a connection beside them; see package admin.
@@ -59,7 +60,7 @@ var buffers = sync.Pool{New: func() any { return new([bufferBytes]byte) }}
 
 // Buffer returns memory for the data of a block. Its last user may pass it to Recycle.
 func Buffer(size int) []byte {
-	if size < bufferBytes/8 || size > bufferBytes {
+	if size < bufferBytes/8 || size > bufferBytes { // a small block would waste most of a pooled buffer
 		return make([]byte, size)
 	}
 	return buffers.Get().(*[bufferBytes]byte)[:size]

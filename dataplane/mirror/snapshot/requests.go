@@ -1,5 +1,9 @@
 package snapshot
 
+// This file has the requests of the backup tool and their answers. A backup surveys the copies of the queues and has them watched, marks
+// where each ends, and reads the messages in blocks. A restore sends the blocks to each queue's master, step by step. A large block travels
+// in several pieces.
+
 // Address says which node a request of the backup tool is for, and to which backup or restore it belongs. Any node forwards a request to
 // the addressed one.
 type Address struct {
@@ -121,8 +125,8 @@ type RestoreRequest struct {
 	First       uint64 `msgpack:"first"`
 	Positions   Set    `msgpack:"positions"`
 	Redelivered Set    `msgpack:"redelivered"`
-	Counts      Counts `msgpack:"counts"`
-	Dues        Dues   `msgpack:"dues,omitempty"`
+	Counts      Counts `msgpack:"counts"`         // how often each message was requeued
+	Dues        Dues   `msgpack:"dues,omitempty"` // when each message's delayed retry is due
 	// With Spare, the queue accepts no message that would make its length limit drop a message from another source.
 	Spare bool `msgpack:"spare"`
 	// With Exempt, the queue keeps the messages although they exceed its limit.

@@ -93,7 +93,8 @@ func (s *Sessions) End(id uint64) {
 	}
 }
 
-// Watch makes a copy's tap keep the messages that are removed from now on. It is called by the goroutine that owns the copy.
+// Watch makes a copy's tap, the wrapper of its store, keep the messages that are removed from now on. It is called by the goroutine that
+// owns the copy.
 func (s *Sessions) Watch(id uint64, t *Tap, target Target) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -95,7 +95,7 @@ func (d *Dues) UnmarshalBinary(b []byte) error {
 	*d = nil
 	for last := [2]uint64{}; len(b) > 0; *d = append(*d, last) {
 		gap, n := binary.Uvarint(b)
-		if n <= 0 || last[0]+gap <= last[0] {
+		if n <= 0 || last[0]+gap <= last[0] { // the positions must ascend
 			return errDues
 		}
 		later, m := binary.Varint(b[n:])
@@ -152,7 +152,7 @@ type indexed interface {
 // Look surveys a copy. It is called by the copy's owner.
 func Look(r *mirror.Replica) (Survey, error) {
 	q := r.Store()
-	if t, tapped := q.(*Tap); tapped {
+	if t, tapped := q.(*Tap); tapped { // a Tap wraps the store that has the index
 		q = t.Queue
 	}
 	index, ok := q.(indexed)

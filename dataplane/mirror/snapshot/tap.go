@@ -29,7 +29,7 @@ func NewTap(q backingqueue.Queue, complete func() bool) *Tap {
 type watch struct {
 	sessions *Sessions
 	tap      *Tap
-	half     int // which half of Sessions.Pool it uses
+	half     int // its half of Sessions.Pool; queues that pass messages on have their own
 	// Removed messages are kept if their positions are in [from, end). end is MaxPosition until Sessions.Mark sets the end of the backup.
 	from, end  uint64
 	served     Set // the backup has read these positions, so they are not kept
@@ -41,8 +41,8 @@ type watch struct {
 	overflowed bool   // a message has found no room, so the backup needs another snapshot
 	ended      bool   // the backup no longer needs the watch
 	broken     bool   // the copy has stopped following the queue
-	deleted    bool
-	removed    bool // a message has left the queue since the watch began
+	deleted    bool   // the watch broke because the copy was deleted
+	removed    bool   // a message has left the queue since the watch began
 }
 
 // Remove implements backingqueue.Queue.

@@ -43,7 +43,7 @@ func (p *parts) message(b []byte, m *message.Message) []byte {
 // appendMessage is Append. If p is not nil, large bodies go to p instead of being copied.
 func appendMessage(b []byte, m Message, p *parts) []byte {
 	h := m.Head()
-	n := 4
+	n := 4 // version, kind, epoch and session
 	if ack, is := m.(*Ack); is {
 		n += ack.optionalFields()
 	}
@@ -94,8 +94,9 @@ var bodyFields = [...]int{
 // laterFields is how many elements later versions have added after bodyFields. They are always written, and optional when read.
 var laterFields = [len(bodyFields)]int{KindCall: 2, KindAck: 1, KindReply: 1 + turnFields}
 
-// measure returns how many bodies Parts leaves in place, and the size of the buffer for everything else. The size is an
-// upper bound for a Publish or a Deliver, and an estimate for other messages.
+// measure returns how many bodies Parts leaves in place, and the size of the buffer for everything else. The size is an upper bound for a
+// Publish or a Deliver, and an estimate for other messages. The constants are allowances in bytes for the encoded header and for each
+// element of a list.
 func measure(m Message) (size, bodies int) {
 	size = 64
 	add := func(m *message.Message) {

@@ -26,7 +26,7 @@ func lastDeath(p *property.Editor) (d Death, cc []any) {
 	d = Death{Queue: name(last["queue"]), Reason: name(last["reason"])}
 	keys, _ := last["routing-keys"].([]any)
 	if len(keys) == 0 {
-		d.RoutingKey = d.Queue
+		d.RoutingKey = d.Queue // the default exchange leads back to the queue by its name
 		return d, nil
 	}
 	d.Exchange, d.RoutingKey = name(last["exchange"]), name(keys[0])

@@ -28,6 +28,7 @@ func (d Destination) Target(death Death) string { return cmp.Or(d.To, death.Queu
 // Rewrite returns a message as it is to arrive. cutDeaths shortens its x-death header, for a target whose dead letters would otherwise look
 // like a cycle.
 func (d Destination) Rewrite(m message.Message, cutDeaths bool, now clock.Even) (message.Message, error) {
+	// Hops counts how often the message was dead-lettered, and restarts as after a client's publish.
 	m.Hops, m.Expiry = 0, 0 // the old queue's time to live no longer applies, and the message's own begins anew
 	scanned, err := property.Scan(m.Properties)
 	if scanned.Present&property.Expiration != 0 {
@@ -52,6 +53,7 @@ func (d Destination) Rewrite(m message.Message, cutDeaths bool, now clock.Even) 
 	case d.AsPublish:
 		death, _ := lastDeath(p)
 		m.Exchange, m.RoutingKey = "", d.Target(death)
+		// The header SentBack marks a dead letter that returns to the queue in which it died.
 		if death.Queue == m.RoutingKey {
 			p.SetHeader(property.SentBack, death.Queue)
 		}

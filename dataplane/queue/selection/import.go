@@ -47,7 +47,7 @@ func (c *Content) Published(now clock.Even, maxSize int64) (message.Message, err
 	}
 	p, err := property.Scan(c.Properties)
 	if err == nil {
-		_, _, err = property.ExtraKeys(c.Properties)
+		_, _, err = property.ExtraKeys(c.Properties) // only checks that the headers CC and BCC are arrays
 	}
 	m.Persistent, m.Priority = p.DeliveryMode == 2, p.Priority
 	if err != nil || p.Present&property.Expiration == 0 {

@@ -38,7 +38,7 @@ func (r *Room) Take(size int64) bool {
 type Patience struct{ since time.Time }
 
 // Pause returns how long to wait before measuring the room again for a body of this size. 0 means not to wait, because there is enough
-// room, no consumer makes more, or the wait has timed out.
+// room, no consumer makes more, or the wait has timed out. The pause grows with the time already waited.
 func (p *Patience) Pause(r *Room, size int64, now time.Time) time.Duration {
 	if r == nil || !r.Drained || r.Messages > r.ReservedMessages && r.Bytes >= max(size, r.ReservedBytes) {
 		p.since = time.Time{}

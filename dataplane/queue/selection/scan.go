@@ -14,7 +14,7 @@ import (
 const (
 	StepMessages    = 1 << 14
 	StepBytes       = 8 << 20
-	contentOverhead = 256
+	contentOverhead = 256 // bytes counted towards StepBytes for each Content, besides its data
 )
 
 // Horizon limits a search to the messages that the queue had when the search began: those at positions (sequence numbers) below End that
@@ -24,7 +24,7 @@ type Horizon struct {
 	End      uint64     `msgpack:"e"`
 	Epoch    uint64     `msgpack:"p"`
 	Time     clock.Even `msgpack:"t"` // ages are computed as of this time
-	Messages int        `msgpack:"n"`
+	Messages int        `msgpack:"n"` // how many messages the queue had
 }
 
 // Detail says how much a search returns about each message.
@@ -45,7 +45,7 @@ type Step struct {
 	Select   Selection `msgpack:"s"`
 	Horizon  Horizon   `msgpack:"h"` // zero in the first step
 	Detail   Detail    `msgpack:"d"`
-	By       []Facet   `msgpack:"b"`
+	By       []Facet   `msgpack:"b"` // what a Tally is grouped by
 	Truncate int       `msgpack:"t"` // how many bytes of each body to return
 	Skip     int       `msgpack:"k"` // messages to pass over first
 	// InTurn asks for the ready messages in the order in which consumers would get them, after Skip of them.
@@ -61,8 +61,8 @@ const (
 	Delayed       // it waits for a retry
 	Held          // delivered to a consumer, and not yet settled
 	Leaving       // being dead-lettered
-	Moving
-	Gone
+	Moving        // an operator is moving or deleting it
+	Gone          // no longer in the queue
 )
 
 // String implements fmt.Stringer.
@@ -199,6 +199,7 @@ func (s *scan) holds(id ID) bool {
 func (s *scan) examine(seq uint64) error {
 	step, now := s.step, s.step.Horizon.Time
 	arrival := s.Arrivals.Of(seq, now)
+	// A queue's arrival times are known without reading the message, so the age is tested first. A stream's are in the messages.
 	if !s.Stream && !step.Select.matchesAge(arrival, now) {
 		return nil
 	}
@@ -213,6 +214,7 @@ func (s *scan) examine(seq uint64) error {
 	if !step.Select.matchesAge(arrival, now) {
 		return nil
 	}
+	// nearly means that the message would match with Selection.Decoded.
 	takes, nearly := step.Select.matchesContent(&c)
 	if nearly {
 		s.found.MoreAsText++

@@ -140,7 +140,7 @@ func (s *Selection) Set(name, value string) error {
 	return fmt.Errorf("there is no such condition; use %s", strings.Join(Conditions(), ", "))
 }
 
-// SetAll is Set for all values of a condition. Ids may come as lines, some of which are empty.
+// SetAll is Set for all values of a condition. A value of "id" may hold several ids, separated by white space such as line breaks.
 func (s *Selection) SetAll(name string, values []string) error {
 	if ids := strings.Fields(strings.Join(values, " ")); name == "id" && len(ids) > 0 {
 		values = ids
@@ -247,7 +247,8 @@ func (s *Selection) needsContent() bool {
 	return cmp.Or(s.MessageID, s.CorrelationID, s.RoutingKey, s.Reason, s.Source) != nil || len(s.Headers) > 0 || s.Body != ""
 }
 
-// matchesAge reports whether a message certainly meets the conditions on its age.
+// matchesAge reports whether a message certainly meets the conditions on its age. Its arrival is only known to lie between a.From and a.To,
+// so each condition is tested against the less favourable end. A Vague arrival has no earliest time.
 func (s *Selection) matchesAge(a ages.Arrival, now clock.Even) bool {
 	return (s.OlderThan == 0 || now.Sub(a.To) >= s.OlderThan.Milliseconds()) && (s.NewerThan == 0 || !a.Vague() && now.Sub(a.From) < s.NewerThan.Milliseconds())
 }

@@ -11,10 +11,10 @@ type Search struct {
 	VHost    string    `msgpack:"vhost"`
 	Queue    string    `msgpack:"queue"`
 	Select   Selection `msgpack:"select"`
-	Detail   Detail    `msgpack:"detail"`
-	By       []Facet   `msgpack:"by"`
-	Truncate int       `msgpack:"truncate"`
-	Horizon  Horizon   `msgpack:"horizon"` // as the previous step has returned it
+	Detail   Detail    `msgpack:"detail"`   // how much to return about each message
+	By       []Facet   `msgpack:"by"`       // the properties by which counts are grouped
+	Truncate int       `msgpack:"truncate"` // the most bytes to return of each body
+	Horizon  Horizon   `msgpack:"horizon"`  // excludes newer messages; as the previous step has returned it
 }
 
 // Order is an operator's request to move the selected messages of a queue, or to delete them if Destination is nil.
@@ -114,7 +114,8 @@ func (t *Task) Numbers() string {
 	return text
 }
 
-// Batch asks a queue's master to move or delete messages. It may be repeated, also at another master.
+// Batch asks a queue's master to move or delete messages. It may be repeated, also at another master. Seqs holds the messages' positions,
+// and Epochs the epoch in which each position was assigned, so that another message at the same position is not taken for the selected one.
 type Batch struct {
 	Queue  uint64  `msgpack:"q"`
 	Epochs Numbers `msgpack:"e"`
@@ -132,12 +133,12 @@ type Fate uint8
 
 // These are the fates. With any but Removed, the message is still in its queue, or somebody else has removed it.
 const (
-	Removed Fate = iota + 1
-	WasGone
-	WasHeld
-	WasLeaving
-	Malformed
-	Refused
+	Removed    Fate = iota + 1
+	WasGone         // it was no longer in the queue
+	WasHeld         // a consumer holds it
+	WasLeaving      // it is on the way to another queue already
+	Malformed       // it could not be rewritten for its destination
+	Refused         // from here on, the target has not taken the message
 	TargetDeleted
 	Unanswered // the target may have it, too
 )

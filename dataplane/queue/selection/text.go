@@ -39,7 +39,7 @@ func contains(body []byte, text string) bool {
 		if bytes.Contains(window, []byte(text)) {
 			return true
 		}
-		window = append(window[:0], window[max(0, len(window)-len(text)):]...)
+		window = append(window[:0], window[max(0, len(window)-len(text)):]...) // keeps an overlap, for a text that spans two windows
 	}
 	return false
 }

@@ -36,9 +36,11 @@ func (j *Journal) commitLoop() {
 		chunks, streams := j.chunks, j.streams
 		j.chunks, j.streams, j.pending, j.bytesInFlight = nil, nil, 0, j.pending
 		for _, s := range streams {
+			// Each stream's newest change, identified by its log sequence number (LSN), becomes durable with this batch.
 			s.committingLSN, s.inBatch = s.newestLSN, false
 		}
 		if n := len(chunks); n > 0 {
+			// Writes cover whole blocks, so the next batch has to repeat this batch's last, incomplete block.
 			j.tail = append(j.tail[:0], chunks[n-1].rest()...)
 		}
 		digestUpdate, laneStep := j.digestUpdate(chunks), j.takeLaneStep()
@@ -108,7 +110,7 @@ func (j *Journal) write(chunks []chunk) error {
 	if n := len(chunks); n > 0 {
 		c := chunks[n-1]
 		j.metrics.batches.Add(1)
-		j.committed.Store(uint64(c.file.ID)<<32 | uint64(c.end()))
+		j.committed.Store(uint64(c.file.ID)<<32 | uint64(c.end())) // the position up to which everything is durable: file and offset
 	}
 	if j.o.OnCommit != nil {
 		j.o.OnCommit(rotated)
@@ -116,12 +118,13 @@ func (j *Journal) write(chunks []chunk) error {
 	return nil
 }
 
-// writeFile writes the chunks of one file, in whole blocks, and syncs it.
+// writeFile writes the chunks of one file, in whole blocks, and syncs it. Each chunk begins with a copy of the previous chunk's incomplete
+// last block (rest), so that block is left out, except in the last chunk, where it is padded.
 func (j *Journal) writeFile(chunks []chunk) error {
 	file, parts, bytes := chunks[0].file, make([][]byte, 0, 4), 0
 	for i := range chunks {
 		c := &chunks[i]
-		copy(c.buf, c.uncopied)
+		copy(c.buf, c.uncopied) // a long body is copied only now, outside the lock
 		bytes += len(c.buf) - c.repeatedBytes
 		whole := c.buf[:len(c.buf)-len(c.rest())]
 		if i+1 == len(chunks) {
@@ -150,6 +153,7 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	j.metrics.bytes.Add(uint64(bytes))
 	j.metrics.syncs.Add(1)
 	if !file.preallocRefused {
+		// ahead counts the bytes that are allocated and not written.
 		j.ahead.Store(max(0, file.allocated-last.end())) // a repeated write may go to a file that has been trimmed
 	}
 	return nil

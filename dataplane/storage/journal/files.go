@@ -81,7 +81,8 @@ func (j *Journal) Hold(id uint32, n int, bytes int64) {
 // Free is the opposite of Hold.
 func (j *Journal) Free(id uint32, n int, bytes int64) { j.Hold(id, -n, -bytes) }
 
-// Started says whether the journal has a file on disk.
+// Started says whether the journal has a file on disk. committed is the durable position as File<<32|Off, so 1<<32 is the beginning of file
+// 1.
 func (j *Journal) Started() bool { return j.committed.Load() > 1<<32 }
 
 // Written reports whether the record at the offset off of the file id is durable.
@@ -188,7 +189,7 @@ func (j *Journal) HandOver(id uint32, take func(path string, frames record.Frame
 	if err != nil {
 		return err
 	}
-	if err := j.Forget(id); err != nil {
+	if err := j.Forget(id); err != nil { // removes the digest, so that Load does not miss the file
 		return err
 	}
 	if err := take(j.path(id), file.frames, file.damaged); err != nil {

@@ -103,8 +103,8 @@ type File struct {
 
 	digester record.Digester // guarded by Journal.mu
 
-	// These fields belong to the committer. allocated is the preallocated size, or 0. refused says that the file system has refused to
-	// preallocate.
+	// These fields belong to the committer. allocated is the preallocated size, or 0. preallocRefused says that the file system has refused
+	// to preallocate.
 	allocated       int64
 	preallocRefused bool
 	prepared        int64 // Up to this offset the blocks have been written, with records or with zeroes.
@@ -170,7 +170,7 @@ type Journal struct {
 	// The following fields belong to Load and Replay.
 	damages        []Damage
 	lost           []uint32     // Files of which only digests are left, ascending. After the start, only the caller of Drop uses it.
-	maybeTruncated []uint32     // see Unvouched
+	maybeTruncated []uint32     // files that may have lost records at their end
 	content        []byte       // the buffer for the file that is being read
 	whole          []recordSpan // the intact records of that file
 
@@ -442,6 +442,8 @@ func (j *Journal) beginFile() *File {
 func (j *Journal) Flush() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	// Flush waits for the batch that is being gathered, or for the previous one if this batch is empty. It also waits for the lanes that
+	// exist now, whose file IDs are below later.
 	gen, later := j.gen, j.nextFile
 	if len(j.chunks) == 0 && len(j.streams) == 0 {
 		gen--

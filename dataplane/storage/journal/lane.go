@@ -18,13 +18,13 @@ type lane struct {
 
 	// Guarded by Journal.mu until the last step is taken.
 	stream       *Stream
-	newestLSN    uint64   // the LSN of the stream's newest change in the lane
-	parts        [][]byte // the bytes that no step has taken yet
-	size         int64    // the file's size with all that was put
-	limit        int64    // size at which the stream needs another lane
-	bytesInSteps int64    // how many bytes have been handed to steps
-	written      int64    // how many bytes are synced
-	digester     record.Digester
+	newestLSN    uint64          // the LSN of the stream's newest change in the lane
+	parts        [][]byte        // the bytes that no step has taken yet
+	size         int64           // the file's size with all that was put
+	limit        int64           // size at which the stream needs another lane
+	bytesInSteps int64           // how many bytes have been handed to steps
+	written      int64           // how many bytes are synced
+	digester     record.Digester // collects the digest, the list of the records without their messages
 
 	f vfs.File // the file under its temporary name; only the committer uses it
 }
@@ -153,7 +153,7 @@ func (j *Journal) endLane(l *lane) error {
 	file.unfinished.Store(false)
 	l.stream.advanceDurable(l.newestLSN)
 	if j.o.OnCommit != nil {
-		j.o.OnCommit(true)
+		j.o.OnCommit(true) // true: a new file was begun
 	}
 	return empty.Close()
 }

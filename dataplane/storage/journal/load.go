@@ -56,7 +56,7 @@ func Load(o Options, to Visitor) (*Journal, []Damage, error) {
 	if err := j.inspect(digests, to); err != nil {
 		return nil, nil, errors.Join(err, j.closeFiles())
 	}
-	j.committed.Store(uint64(j.nextFile) << 32)
+	j.committed.Store(uint64(j.nextFile) << 32) // File<<32|Off: all existing files count as durable
 	for _, f := range j.files.order {
 		j.o.Version = max(j.o.Version, f.frames.Version())
 	}
@@ -219,8 +219,9 @@ func (d *Damage) applyDigest(t *told, holes []record.Hole) {
 	}
 }
 
-// inspectFile reads one file, shows the visitor what it holds, and cuts a torn end. The file and its digests vote on the file's key, so a
-// damaged header is survived and a file from another store is recognised. last says that the file is the newest one.
+// inspectFile reads one file, shows the visitor what it holds, and cuts a torn end. The file and its digests vote on the file's key, a
+// random value that enters the checksums of its records. So a damaged header is survived and a file from another store is recognised. last
+// says that the file is the newest one.
 func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (err error) {
 	content, err := j.readFileInto(file.ID, j.content)
 	if err != nil {
@@ -238,7 +239,7 @@ func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (
 	}
 	key, t := all.voteOnKey(j.o.By, file.ID, own)
 	switch {
-	case key == nil && last && all == nil && !record.Marked(content, uint64(file.ID)):
+	case key == nil && last && all == nil && !record.Marked(content, uint64(file.ID)): // nothing shows that a record was ever written to the file
 		return j.removeHeaderless(file)
 	case key == nil && own == nil:
 		d.What = "has no readable header"
@@ -264,6 +265,8 @@ func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (
 // the records and the losses, and cuts the torn end. header says whether the file's own header was readable, t is the file's best digest or
 // nil, and last says that the file is the newest one.
 func (j *Journal) inspectContent(file *File, content []byte, header bool, t *told, last bool, to Visitor) error {
+	// synced is the offset up to which the file is known to have been durable. A bad record below it is a hole, and one above it a torn
+	// end.
 	size, synced := int64(len(content)), int64(0)
 	if !last {
 		synced = size - int64(zeroes(content)) // A full disk can prevent a file from being truncated to its written size.
@@ -272,6 +275,8 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 		synced = max(synced, t.end)
 	}
 	holes, end, err := j.scanIntactRecords(file, content, synced)
+	// If the machine has not failed (Kept), a bad record that does not look like an unfinished write was damaged later. The scan is then
+	// repeated with all written bytes counted as durable.
 	if written := size - int64(zeroes(content)); err == nil && end < written && j.o.Kept && !file.frames.Unfinished(content, end) {
 		holes, end, err = j.scanIntactRecords(file, content, written)
 	}

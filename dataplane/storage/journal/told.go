@@ -12,6 +12,10 @@ import (
 	"warren/dataplane/storage/record"
 )
 
+// This file reads the journal's digests when the journal is loaded, and uses them to account for damaged records. It also finds out which
+// store the files belong to. Each file has a random key, which enters the checksums of its records and names the owning store. A digest has
+// the key of its journal file.
+
 // told is one copy of a digest, as Load has read it. A digest is a separate file that lists the records of one journal file without the
 // messages, so that Load can say exactly what a damaged or missing journal file held.
 type told struct {
@@ -85,11 +89,13 @@ func (j *Journal) readDigest(path string, id uint64) (*told, error) {
 		return nil, err
 	}
 	t := &told{content: content}
+	// digestBit distinguishes a digest's header from its file's.
 	if t.frames, err = record.ReadHeader(content, id|digestBit); errors.Is(err, record.ErrFormat) {
 		return nil, err
 	} else if err != nil {
 		return nil, nil
 	}
+	// whole is the end of the digest's last intact record. A digest is closed if that record repeats the end offset of the record before.
 	whole, closed := t.frames.HeaderSize(), false
 	holes, _, err := t.frames.Scan(content, int64(len(content)), func(off int64, size int, payload []byte) error {
 		end, err := record.Digested(payload, nil)
@@ -236,6 +242,8 @@ func (w *digestMerger) op(before int64, op record.Op) error {
 		}
 		return w.to.Record(Pos{File: w.file}, op.Payload)
 	}
+	// The item is a run of messages. If the next intact record is the run's message n, the n messages before it are lost. Otherwise the
+	// rest of the run is lost.
 	for op.Count > 0 {
 		lost := op
 		if len(w.whole) > 0 && w.whole[0].off < before {

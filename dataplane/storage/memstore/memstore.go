@@ -22,7 +22,8 @@ type Store struct {
 }
 
 // memQueue is one queue of a Store. cur is the state that its owner sees, and dur the state that a crash would leave. pending holds the
-// changes that lead from dur to cur.
+// changes that lead from dur to cur. Changes are numbered by LSN (log sequence number), and the watermark, durable, is the LSN of the last
+// change in dur.
 type memQueue struct {
 	store   *Store
 	id      backingqueue.ID
@@ -33,9 +34,9 @@ type memQueue struct {
 	pending []change // in order; pending[i] has LSN durable+1+i
 	durable backingqueue.LSN
 	synced  backingqueue.LSN // the LSN up to which Sync was requested
-	exists  bool
-	damaged string
-	rotten  map[uint64]bool // positions that Get will find damaged
+	exists  bool             // the queue has survived a Close or a Crash, so Open reports it as found
+	damaged string           // the damage that the next Open reports
+	rotten  map[uint64]bool  // positions that Get will find damaged
 }
 
 // memHandle is an open queue, as Open returns it. Close, Delete and Crash invalidate it, while its memQueue may live on.

@@ -6,6 +6,9 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file implements backingqueue.Queue in memory, for tests. A change applies at once to the current state, cur, and waits in pending
+// until a flush applies it to dur, the state that survives a simulated crash.
+
 // change checks, applies and logs one change of an open queue.
 func (h *memHandle) change(what string, c change) (backingqueue.LSN, error) {
 	h.q.store.mu.Lock()
@@ -82,6 +85,7 @@ func (h *memHandle) Get(seq uint64) (backingqueue.Entry, bool, error) {
 	if h.closed {
 		return backingqueue.Entry{}, false, fmt.Errorf("get from queue %d: %w", h.q.id, backingqueue.ErrClosed)
 	}
+	// rotten has the positions that a test has damaged. The read discovers the damage, and the message is lost in both states.
 	if h.q.rotten[seq] {
 		delete(h.q.rotten, seq)
 		for _, s := range []*memState{h.q.cur, h.q.dur} {
@@ -198,6 +202,7 @@ func (h *memHandle) Sync() {
 		return
 	}
 	h.q.synced = h.q.last()
+	// auto wakes the goroutine that flushes. Without one, the test flushes.
 	if h.q.store.auto != nil {
 		select {
 		case h.q.store.auto <- struct{}{}:

@@ -27,11 +27,12 @@ type change struct {
 	kind   changeKind
 	entry  backingqueue.Entry
 	ranges []backingqueue.Range
-	at     uint64
+	at     uint64 // the position of a truncation or a skip, or the Ref of the origin to close
 	origin backingqueue.Origin
 	meta   []byte
 }
 
+// seq returns the position of the entry that the change adds, or else at.
 func (c change) seq() uint64 {
 	if c.kind == changeAppend || c.kind == changeInsert {
 		return c.entry.Seq
@@ -46,8 +47,9 @@ type memState struct {
 	origins map[uint64]backingqueue.Origin
 	meta    []byte
 	nextSeq uint64
-	lost    map[uint64]bool
-	// unwritten has the positions of the messages that the queue held when it was made durable.
+	lost    map[uint64]bool // positions lost by simulated damage; see lose
+	// unwritten has the positions of the messages that the queue held when it was made durable. These messages do not survive a restart,
+	// even if they are persistent.
 	unwritten map[uint64]bool
 	total     backingqueue.Stats // Messages, Bytes, Stored, Persistent and PersistBytes, kept up to date
 }
@@ -89,6 +91,7 @@ func (s *memState) check(c change) error {
 	return nil
 }
 
+// apply carries out a change that check has accepted.
 func (s *memState) apply(c change) {
 	switch c.kind {
 	case changeAppend:
@@ -174,6 +177,7 @@ func (s *memState) lostRanges() (rs []backingqueue.Range) {
 	return rs
 }
 
+// put stores an entry. Its position then counts as neither lost nor unwritten.
 func (s *memState) put(e backingqueue.Entry) {
 	delete(s.unwritten, e.Seq)
 	s.found(backingqueue.Range{First: e.Seq, Last: e.Seq})
@@ -209,6 +213,7 @@ func (s *memState) truncateEntries(seq uint64) {
 	s.drop(backingqueue.Range{First: seq, Last: ^uint64(0)})
 }
 
+// dropTransient drops the messages that a restart would lose.
 func (s *memState) dropTransient() {
 	for _, seq := range slices.Clone(s.seqs) {
 		if !s.survives(s.entries[seq]) {

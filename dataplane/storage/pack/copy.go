@@ -158,7 +158,7 @@ func (b *batch) keep(e *entry, payload []byte) {
 
 // Check reads the wanted messages of a pack, and calls visit for each with whether it is intact.
 func (s *Set) Check(source Source, visit func(l record.Location, intact bool)) error {
-	return s.newBatch([]Source{source}, false).run(func(e *entry) error {
+	return s.newBatch([]Source{source}, false).run(func(e *entry) error { // a check keeps no payloads
 		visit(e.Location, e.intact)
 		return nil
 	})
@@ -178,6 +178,7 @@ func (s *Set) Copy(to *Writer, sources []Source, damaged func(pack uint32, l rec
 		case !e.readInPieces():
 			to.Add(e.Location, b.payloads[e.at:][:length])
 		default:
+			// A large record is read a second time, and passed to the new pack piece by piece.
 			intact, err := b.readerOf(e).readLarge(e.Location, func(sum uint32) { to.begin(e.Location, length, sum) }, to.add)
 			if err != nil {
 				return err

@@ -28,7 +28,8 @@ const (
 // Garbage returns how many bytes copying the pack's live messages to a new pack would free.
 func (p Info) Garbage() int64 { return p.Size - record.MaxHeader - p.Live }
 
-// Reclaimable returns how many of the pack's dead bytes justify a copy during a disk alarm, once no consumer works on the pack.
+// Reclaimable returns how many of the pack's dead bytes justify a copy during a disk alarm, once no consumer works on the pack. If the dead
+// share is below 1/minDeadShareDivisor, only the bytes of messages that were removed since the pack was made (Removed) count.
 func (p Info) Reclaimable() int64 {
 	garbage := max(0, p.Garbage())
 	if garbage >= p.Size/minDeadShareDivisor {
@@ -43,7 +44,7 @@ func (p Info) Reclaimable() int64 {
 // The bytes of a purge always count, so that a consumer of another queue does not delay the end of the alarm.
 func (p Info) Gain(now time.Time) int64 {
 	if p.beingConsumed(now) {
-		return min(p.Removed-p.Consumed, p.Reclaimable())
+		return min(p.Removed-p.Consumed, p.Reclaimable()) // Consumed is the part of Removed that Gradual removals have freed
 	}
 	return p.Reclaimable()
 }

@@ -29,7 +29,7 @@ type Loader interface {
 // Load fills a new Set from the disk. m is the journal's manifest, the list of the packs that must exist, or zero if the journal has none.
 // Older packs that the manifest no longer lists are deleted, and packs that are newer than the manifest are accepted as they are.
 func (s *Set) Load(m record.Manifest, to Loader) error {
-	s.SkipTo(m.Next)
+	s.SkipTo(m.Next) // m.Next is the ID that the next pack was to get
 	for _, p := range m.Packs {
 		s.add(Info{Pack: p})
 	}
@@ -56,6 +56,7 @@ func (s *Set) Load(m record.Manifest, to Loader) error {
 			return err
 		}
 	}
+	// Finally, the index files that belong to no pack are deleted. Each index has two copies, with different suffixes.
 	for _, suffix := range indexSuffixes {
 		remove := func(id uint32) error { return s.o.FS.Remove(s.indexPath(id, suffix)) }
 		err = errors.Join(err, s.eachUnlisted(s.o.Indexes, suffix, remove))
@@ -71,6 +72,7 @@ func (s *Set) eachUnlisted(dir, suffix string, visit func(id uint32) error) erro
 	}
 	for _, name := range names {
 		base, ok := strings.CutSuffix(name, suffix)
+		// A file's name has the low 30 bits of the ID as ten digits. Bits are the two high bits, which mark an ID as that of a pack.
 		number, err := strconv.ParseUint(base, 10, 30)
 		id := uint32(number) | Bits
 		if !ok || err != nil || base != fmt.Sprintf("%010d", number) || s.Has(id) {

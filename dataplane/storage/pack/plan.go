@@ -43,7 +43,8 @@ type Policy struct {
 	Blocked bool
 	// Now is the time at which the packs' Gain is judged.
 	Now time.Time
-	// SortBelow is the ID below which scattered packs are sorted.
+	// SortBelow is the ID below which scattered packs are sorted. A pack is scattered if reading one queue's messages takes many seeks, and
+	// copying the pack sorts them. The newest packs are left alone, because they may be consumed soon.
 	SortBelow uint32
 }
 
@@ -68,7 +69,7 @@ func Plan(packs []Info, policy Policy) []Info {
 	excess := Excess(packs, policy.Slack)
 	rest := slices.DeleteFunc(slices.Clone(packs), func(p Info) bool { return p.Live <= 0 }) // dead packs are deleted without a copy
 	var s compactionStep
-	slices.SortStableFunc(rest, func(a, b Info) int { return cmp.Compare(a.Live*b.Size, b.Live*a.Size) })
+	slices.SortStableFunc(rest, func(a, b Info) int { return cmp.Compare(a.Live*b.Size, b.Live*a.Size) }) // by Live/Size, without a division
 	rest = s.selectWhere(rest, func(p Info) bool {
 		unblocks := policy.Blocked && p.Gain(policy.Now) > 0
 		sparse := p.Garbage() > p.Live
@@ -76,6 +77,7 @@ func Plan(packs []Info, policy Policy) []Info {
 		fits := s.copied == 0 || s.copied+p.Live <= policy.Most
 		return (unblocks || (sparse && needed)) && fits
 	})
+	// If nothing is copied to free space, the step copies one pack that is damaged or scattered.
 	rest = s.selectWhere(rest, func(p Info) bool {
 		needsSorting := p.Scattered && p.ID < policy.SortBelow && !policy.Tight
 		return s.copied == 0 && (p.Damaged || needsSorting)

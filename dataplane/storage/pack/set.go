@@ -55,7 +55,7 @@ type Info struct {
 	Damaged   bool
 
 	Removed    int64     // bytes of the messages that have been removed since the pack was made
-	Consumed   int64     // the part of Removed that Gradual removals have freed since the store was opened
+	Consumed   int64     // the part of Removed that Gradual (many small) removals have freed since the store was opened
 	ConsumedAt time.Time // the time of the last Gradual removal
 }
 

@@ -26,7 +26,7 @@ func (s *Set) Adopt(path string, frames record.Frames, size int64, locations *re
 	p := Info{Pack: record.Pack{ID: s.Next(), Header: frames.File(), Size: size, Key: frames.Key()}, Scattered: needsManySeeks(locations, size)}
 	index := s.encodeIndex(p.Pack, locations)
 	p.IndexSize = indexSize(index)
-	defer s.count(locations.Memory() + 2*int64(len(index)))() // the index is framed in a second buffer
+	defer s.count(locations.Memory() + 2*int64(len(index)))() // charges the memory pool until Adopt returns; the index is framed in a second buffer
 	s.writeIndex(p.Pack, index, indexSuffixes[:]...)
 	if err := s.o.FS.Rename(path, s.Path(p.ID)); err != nil {
 		return 0, fmt.Errorf("make a pack of %s: %w", path, err)

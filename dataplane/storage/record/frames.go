@@ -11,6 +11,11 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file defines the framing of the store's files. A file header has the magic (8 bytes), the version (4), the file's number (8), in
+// version 2 the key (16), and a checksum (4). A frame has the payload's length (4) and checksum (4), and in version 2 a check value (4).
+// Version 2 seeds the check value with the key's bytes 0 to 3, and masks the payload's checksum with the bytes 4 to 7. Integers are little
+// endian.
+
 // Versions of the format. This build reads both.
 const (
 	Version1 = 1

@@ -44,7 +44,7 @@ func appendPack(b []byte, p Pack) []byte {
 // manifest decodes the payload that AppendManifest has written, after its head.
 func (r *reader) manifest() *Manifest {
 	m := &Manifest{Next: uint32(r.uvarint())}
-	m.Packs = make([]Pack, r.count(uint64(len(Key{}))))
+	m.Packs = make([]Pack, r.count(uint64(len(Key{})))) // count is given the least size of one entry
 	for i := range m.Packs {
 		m.Packs[i] = r.pack()
 		r.bad = r.bad || m.Packs[i].Size <= 0 // every pack has a header

@@ -13,8 +13,10 @@ import (
 type Type uint8
 
 const (
+	// TypeMark is an empty record which proves that everything before it was on disk when it was written.
 	TypeMark Type = iota + 1
-	// TypeAppend and TypeInsert hold an entry, which is a message with its position in a queue.
+	// TypeAppend and TypeInsert hold an entry, which is a message with its position in a queue. An append extends the queue, and an insert
+	// fills a free position below its end.
 	TypeAppend
 	TypeInsert
 	// TypeRemove and TypeDelivered hold ranges of positions that were removed, or marked as delivered.
@@ -26,8 +28,10 @@ const (
 	// TypePassed stands for the append of a transient message, which is not stored. It holds the sequence number, the Ref of the origin
 	// (the publishing channel), and the publish number.
 	TypePassed
+	// TypeOrigin adds or replaces an origin, and TypeCloseOrigin holds the Ref of an origin to remove.
 	TypeOrigin
 	TypeCloseOrigin
+	// TypeMeta replaces the small state that the queue's owner keeps in the store, which does not interpret it.
 	TypeMeta
 	// TypeState holds a State. The first record of a queue has this type.
 	TypeState
@@ -80,7 +84,7 @@ type Record struct {
 	Number   uint64 // Counts the queue's journal records, without gaps; 0 in segments.
 	Entry    backingqueue.Entry
 	Ranges   []backingqueue.Range
-	At       uint64
+	At       uint64 // a sequence number, an origin's Ref or a journal file's number
 	Origin   backingqueue.Origin
 	Meta     []byte
 	State    State

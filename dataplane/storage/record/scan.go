@@ -19,7 +19,7 @@ func (f Frames) Scan(
 	content []byte, synced int64, visit func(off int64, size int, payload []byte) error,
 ) (holes []Hole, end int64, err error) {
 	end = int64(len(content))
-	proven := int64(-1)
+	proven := int64(-1) // the offset up to which the file was durable; found at the first bad record
 	for off := f.HeaderSize(); off < end; {
 		if size, ok := f.whole(content, off); ok {
 			if p := content[off+int64(f.FrameSize()) : off+int64(size)]; !f.isMark(p, off) {
@@ -37,6 +37,7 @@ func (f Frames) Scan(
 			return holes, off, nil
 		}
 		next := f.next(content, off)
+		// No intact record follows, so the hole and the file end where the durable part ends.
 		if next == end {
 			next, end = proven, proven
 		}
@@ -64,6 +65,7 @@ const sector = 512
 // the power has failed, the record had been written completely and was damaged later.
 func (f Frames) Unfinished(content []byte, off int64) bool {
 	size, end := int64(len(content)), off+int64(f.FrameSize())
+	// The record's length is used if its frame is there and, in version 2, has a valid check value. Otherwise only the frame is examined.
 	if b := content[off:]; end <= size && (f.version < Version2 || f.frameCheckValue(b[:8], off) == binary.LittleEndian.Uint32(b[8:])) {
 		end += int64(binary.LittleEndian.Uint32(b))
 	}
@@ -108,6 +110,7 @@ func (f Frames) next(content []byte, off int64) int64 {
 	}
 	for off++; off < end; off++ {
 		for off+8 <= end && binary.LittleEndian.Uint64(content[off:]) == 0 {
+			// Of eight zeroes, each of the first five would begin a length of 0.
 			off += 5 // no record has the length 0, and a journal that was not closed ends in a long run of zeroes
 		}
 		if _, ok := f.whole(content, off); ok {

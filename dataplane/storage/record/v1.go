@@ -12,7 +12,7 @@ import (
 const (
 	headerSize1 = 24
 	frameSize1  = 8
-	markSize1   = frameSize1 + 1 + 8 + 8 + 8
+	markSize1   = frameSize1 + 1 + 8 + 8 + 8 // frame, type, magic, file ID, offset
 	markMagic   = "\xd1WqMark\xa7"
 )
 
@@ -49,7 +49,7 @@ func lastMark1(content []byte, file uint64, off int64) int64 {
 		if i < 0 {
 			return -1
 		}
-		at := off + int64(i) - frameSize1 - 1
+		at := off + int64(i) - frameSize1 - 1 // the frame and the type byte precede the magic
 		if at >= off && at+markSize1 <= int64(len(content)) && bytes.Equal(content[at:at+markSize1], AppendMark(nil, file, at)) {
 			return at
 		}

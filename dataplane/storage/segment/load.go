@@ -52,8 +52,9 @@ func (s *Set) Load(state record.State, stated bool, to Loader) error {
 			known[id] = record.Segment{File: id}
 		}
 		ids = append(ids, id)
-		s.next = max(s.next, id&^Bit+1)
+		s.next = max(s.next, id&^Bit+1) // a segment's ID is the number in its file name, with Bit set
 	}
+	// Listed files that are absent are loaded too, so that they are reported as missing.
 	for _, g := range state.Segments {
 		if !slices.Contains(ids, g.File) {
 			ids = append(ids, g.File)
@@ -139,6 +140,8 @@ func (l *loadState) rejectFile(f *file, known record.Segment) error {
 // damaged. If the file is the last one and intact, it becomes the active file, which takes the next record.
 func (l *loadState) read(f *file, known record.Segment, headless, last bool) error {
 	s, size, hasForeignRecords := l.s, int64(len(l.buf)), false
+	// Only the newest file can end in a torn write, and only beyond the size that the journal has recorded. An unreadable record below
+	// synced is damage.
 	synced := size
 	if last {
 		synced = known.Size

@@ -164,6 +164,7 @@ func (s *Set) fileForRecord(size int) (*file, error) {
 	if closed {
 		return nil, fmt.Errorf("write segment: %w", backingqueue.ErrClosed)
 	}
+	// A file that has no record yet takes one of any size.
 	if f != nil && s.bufOff+int64(len(s.buf)+size) > s.o.MaxSize && s.bufOff+int64(len(s.buf)) > f.frames.HeaderSize()+record.MaxOverhead {
 		if err := s.Commit(); err != nil {
 			return nil, err
@@ -227,6 +228,7 @@ func (s *Set) forgetUncommitted() (f *file, whole bool) {
 		s.bufOff = 0
 		return f, true
 	}
+	// Live is not rolled back, because Hold and Free change it independently of the writes.
 	live := f.Live
 	*f, s.before = *s.before, nil
 	f.Live, s.bufOff = live, f.Size

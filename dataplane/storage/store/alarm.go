@@ -36,7 +36,8 @@ func (a diskAlarm) after(free, limit, margin int64, now time.Time) diskAlarm {
 // alarmMargin returns how many bytes beyond the limit end a disk alarm at once.
 func (d *space) alarmMargin() int64 { return d.floor / 2 }
 
-// effectiveAlarmLimit returns the free space below which the disk alarm begins. A refused message raises that limit until the message fits.
+// effectiveAlarmLimit returns the free space below which the disk alarm begins: normally d.alarm, which is at least twice the floor. The
+// largest refused message (d.wanted) raises that limit until the message fits.
 func (d *space) effectiveAlarmLimit() int64 { return max(d.alarm(), d.floor+d.wanted.Load()) }
 
 // spareFloors is the free space, in multiples of the floor, that background work must leave above the alarm's limit. It covers what the
@@ -47,6 +48,7 @@ const spareFloors = 4
 // writes. Nothing is reserved. Before the answer is no, the disk is measured again, so the call may wait for the disk.
 func (s *Store) CanSpare(n int64) bool {
 	d := &s.space
+	// left is how much messages may still take above the floor, and Ahead is what the journal has allocated and not written.
 	fits := func() bool { return d.left.Load()+d.floor-s.j.Ahead()-n >= d.alarm()+spareFloors*d.floor }
 	return fits() || (s.measure() == nil && fits())
 }
@@ -60,7 +62,8 @@ func (s *Store) updateBytesToEndAlarm() {
 	if d.alarmState.on && free >= goal {
 		goal += d.alarmMargin()
 	}
-	// The store stops assuming a quota once ample room is free below the quota. From then on, the space that the quota hides counts too.
+	// The store may assume a quota, which hides some of the space that the file system reports as free. It stops assuming the quota once
+	// ample room is free below it. From then on, the hidden space counts too.
 	belowQuota := min(goal, s.ampleRoom()) - free
 	onDisk := goal - free - d.quota.hidden.Load()
 	d.missing.Store(max(0, belowQuota, onDisk))

@@ -39,6 +39,7 @@ func (s *Store) moveAside(file string) error {
 // sweepAside deletes the old files in aside/ that belong to no known queue. Only the store's owner can tell whether a queue still
 // needs a set, so the other sets are left to ExpireAsides.
 func (s *Store) sweepAside() {
+	// Noted means that the set has its NOTE, the file with its label. A label without a name identifies no queue.
 	s.ExpireAsides(func(set *AsideSet) bool { return set.Noted && set.Label.Name == "" })
 }
 

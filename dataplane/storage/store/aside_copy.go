@@ -28,7 +28,7 @@ func (s *Store) setAsideByCopy(ctx context.Context, m *asideMover) (to string, e
 	}
 	h := &handle{q: m.q}
 	defer h.read.reset(&s.ahead)
-	if m.path == "" {
+	if m.path == "" { // no earlier attempt has begun a move in steps
 		copied, err := m.tryAtOnce(m.q.storedBytes(), func() (err error) {
 			to, err = s.copyWhole(m.q, m.label, h.readable(ctx))
 			return err
@@ -41,7 +41,7 @@ func (s *Store) setAsideByCopy(ctx context.Context, m *asideMover) (to string, e
 }
 
 // smallCopy returns the size up to which messages are copied at once even during a disk alarm. Moving so few in steps would mean copying a
-// whole pack.
+// whole pack. The size is a fraction of space.floor, the free space below which the store refuses messages.
 func (s *Store) smallCopy() int64 { return s.space.floor / 16 }
 
 // tryAtOnce calls copyAll to copy size bytes in one go, if the copy is small or if all concurrent copies together take at most half of the
@@ -54,13 +54,13 @@ func (m *asideMover) tryAtOnce(size int64, copyAll func() error) (copied bool, e
 	together := d.asideCopies.Add(size)
 	defer d.asideCopies.Add(-size)
 	spare := together <= (d.free.Load()-d.alarm())/2
-	small := size <= min(m.s.smallCopy(), max(0, d.left.Load()))
+	small := size <= min(m.s.smallCopy(), max(0, d.left.Load())) // left is the space that messages may still take
 	if !spare && !small {
 		return false, nil
 	}
 	err = copyAll()
 	if noRoom(err) {
-		m.refused = true
+		m.refused = true // the disk had less room than it seemed to have
 		return false, nil
 	}
 	return err == nil, err

@@ -119,7 +119,7 @@ func (m *asideMover) ensureSet() error {
 	s.claimSet(path.Base(m.path)) // cannot fail, because the name is new
 	if m.ofDeleted {
 		held := (&handle{q: m.q}).Stats()
-		s.growingSets.Store(path.Base(m.path), asideCount{held.Messages, held.Bytes})
+		s.growingSets.Store(path.Base(m.path), asideCount{held.Messages, held.Bytes}) // the count that the complete set will have
 	}
 	if err := s.renameAside(dir, m.path); err != nil {
 		m.end()
@@ -257,7 +257,7 @@ func (m *asideMover) addStepToSet() error {
 		if err := s.fs.Rename(from, m.path+"/"+path.Base(from)); err != nil {
 			return err
 		}
-		m.segments = f.ID &^ segment.Bit
+		m.segments = f.ID &^ segment.Bit // the file's ID without the bit that marks a segment
 	}
 	count := asideCount{m.count.messages + step.count.messages, m.count.bytes + step.count.bytes}
 	if err := s.fs.SyncDir(m.path); err != nil {
@@ -293,6 +293,7 @@ func (m *asideMover) endStep() {
 	}
 	_ = step.segments.Close()                    // the segments in the set are already synced
 	_ = s.fs.RemoveAll(s.unfinishedPath(m.q.id)) // after a failure, the next step or start removes it
+	// noteJanitorWrite has counted the step's bytes. Those that did not reach the set are taken off again.
 	s.space.quota.unlisted.Add(-step.size)
 	s.space.moved.Add(-step.size)
 	m.step = nil

@@ -22,8 +22,8 @@ func (s *Store) SetPartAside(id backingqueue.ID, l Label, entries iter.Seq2[back
 	return path, nil
 }
 
-// setPartAside copies the entries at once if the disk has room to spare, or if the store has no packs or does not have the queue. Otherwise
-// it moves them in steps.
+// setPartAside copies the entries at once if the disk has room to spare, or if the store does not have the queue or does not use packs
+// (files that all queues share). Otherwise it moves them in steps.
 func (s *Store) setPartAside(id backingqueue.ID, l Label, entries iter.Seq2[backingqueue.Entry, error]) (to string, err error) {
 	q := s.lookup(id)
 	if q == nil || !s.packing.Load() {
@@ -33,7 +33,7 @@ func (s *Store) setPartAside(id backingqueue.ID, l Label, entries iter.Seq2[back
 	defer m.end()
 	size := q.storedBytes() // a part is not larger than its queue
 	if s.isSmall(entries) {
-		size = 0
+		size = 0 // a small part is copied at once, even during a disk alarm
 	}
 	copied, err := m.tryAtOnce(size, func() (err error) {
 		to, err = s.copyPart(id, l, entries)
@@ -61,7 +61,8 @@ func (s *Store) isSmall(entries iter.Seq2[backingqueue.Entry, error]) bool {
 	return true
 }
 
-// copyPart writes the entries and a NOTE to a new set, and returns its path. The set is removed if writing them fails.
+// copyPart writes the entries to a new set, with the file NOTE that describes the set, and returns the set's path. The set is removed if
+// writing fails.
 func (s *Store) copyPart(id backingqueue.ID, l Label, entries iter.Seq2[backingqueue.Entry, error]) (string, error) {
 	to := s.newSetPath(id)
 	messages, bytes, err := s.writeEntries(to, id, entries)

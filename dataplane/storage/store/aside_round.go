@@ -94,8 +94,8 @@ func (r *moveRound) run() {
 			m.fail(err)
 		}
 	}
-	s.endMove()
-	s.endLoan()
+	s.endMove() // ends the reservation of promisePack
+	s.endLoan() // allocates the janitor's workspace and the reserved space again
 }
 
 // takeSteps copies messages to the movers' steps until the round is large enough or has roundSources files. A small round takes further
@@ -105,6 +105,7 @@ func (r *moveRound) takeSteps() {
 		for _, m := range r.movers {
 			r.extendStep(m)
 		}
+		// space.floor is the free space below which messages are refused.
 		largeEnough := r.size >= min(r.s.space.floor, r.s.o.JournalFileSize)/4
 		first := r.moverWithNextSource()
 		if largeEnough || len(r.sources) >= roundSources || first == nil {
@@ -188,7 +189,7 @@ func (r *moveRound) addSourceOf(m *asideMover) error {
 			size = g.Size
 		}
 	}
-	if err := s.promisePack(size, true); err != nil {
+	if err := s.promisePack(size, true); err != nil { // true: the copy frees space, so it may use the reserved space
 		return err
 	}
 	r.sources = append(r.sources, source)
@@ -232,6 +233,7 @@ func (r *moveRound) deleteSources() error {
 		}
 	}
 	slices.SortFunc(packs, func(a, b pack.Info) int { return cmp.Compare(a.Live, b.Live) })
+	// A mover is refused if its whole copy ran out of space although the disk seemed to have enough.
 	refused := slices.ContainsFunc(r.movers, func(m *asideMover) bool { return m.refused })
 	for _, p := range packs {
 		if !s.space.tight.Load() && !refused {

@@ -9,6 +9,10 @@ import (
 	"warren/dataplane/storage/record"
 )
 
+// This file has the methods of a queue's handle that change the queue. Each change gets the next log sequence number (LSN). q.put logs its
+// record in the journal, and takes the record's head, a message's body, and whether the record holds a message. A change that leaves the
+// disk as it is needs no record, and is only counted (countUnloggedChange). q.found takes positions off the list of lost messages.
+
 // do applies the change f under the queue's lock, unless the handle is closed, and returns the change's log sequence number (LSN). The
 // parameter what names the operation in errors.
 func (h *handle) do(what string, f func(q *queue) error) (backingqueue.LSN, error) {
@@ -169,7 +173,7 @@ func (q *queue) store(e *backingqueue.Entry, t record.Type) error {
 	if err != nil {
 		return err
 	}
-	q.hold(e, s, true)
+	q.hold(e, s, true) // the entry also stays in memory
 	return nil
 }
 

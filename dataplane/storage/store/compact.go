@@ -16,6 +16,8 @@ import (
 // A job that finds no disk space does not stop the others, which may free some. Its error is returned only if no job made progress.
 func (s *Store) runPackJobs() (worked bool, short error) {
 	defer s.endMove()
+	// The jobs retire old journal files, delete dead packs, compact sparse ones and delete those, and convert the segments of the older
+	// layout.
 	for _, job := range []func() (bool, error){s.retireDue, s.dropDead, s.compact, s.dropDead, s.convert} {
 		if s.stopping.Load() {
 			return false, nil
@@ -37,7 +39,7 @@ func (s *Store) runPackJobs() (worked bool, short error) {
 // dropDead deletes the packs that have no live messages, and updates the manifest, which lists the packs that must exist.
 func (s *Store) dropDead() (worked bool, err error) {
 	packs := s.packs.Files()
-	unlisted := len(packs) > 0 && packs[len(packs)-1].ID >= s.manifest.next
+	unlisted := len(packs) > 0 && packs[len(packs)-1].ID >= s.manifest.next // the newest pack is not in the manifest yet
 	dead := slices.DeleteFunc(packs, func(p pack.Info) bool { return p.Live > 0 })
 	if len(dead) == 0 && !unlisted {
 		return false, nil
@@ -53,6 +55,7 @@ func (s *Store) dropDead() (worked bool, err error) {
 	if err := s.commitManifest(dead); err != nil {
 		return false, err
 	}
+	// Without hurry, a large file is truncated in steps before it is removed.
 	hurry := s.deletesAtOnce() || len(dead) > 2
 	for _, p := range dead {
 		if err := s.deletePack(p, hurry); err != nil {
@@ -70,6 +73,7 @@ func (s *Store) deletePack(p pack.Info, hurry bool) error {
 		defer d.mu.Unlock()
 		empty(s.fs, s.packs.Path(p.ID))
 	}
+	// moved counts the bytes that the janitor has written for messages whose old files still exist.
 	d.moved.Store(max(0, d.moved.Load()-p.Size))
 	return errors.Join(s.packs.Drop(p.ID), s.j.Discard(s.packs.Path(p.ID), p.Size, hurry))
 }
@@ -86,6 +90,8 @@ func (s *Store) measureIfTight() error {
 // policy returns the settings for pack.Plan that follow from the store's options and the state of the disk.
 func (s *Store) policy() pack.Policy {
 	now := time.Now()
+	// Most limits the bytes of one copy, and Slack is the dead space that the packs may have beyond the size of their live messages. Tight
+	// means that the disk is near its alarm, and Blocked that copying can end an alarm.
 	p := pack.Policy{
 		Most: s.o.JournalFileSize, Slack: int64(s.o.JournalFiles-s.keptFiles()) * s.o.JournalFileSize,
 		Tight: s.space.tight.Load(), Blocked: s.canEndAlarm(now), Now: now,
@@ -112,7 +118,7 @@ func (s *Store) compact() (worked bool, err error) {
 			sources, err = smaller, nil
 		}
 	}
-	s.notePace(packs, policy.Slack)
+	s.notePace(packs, policy.Slack) // notes whether the janitor is falling behind the publishers
 	if err != nil || len(sources) == 0 {
 		return false, err
 	}
@@ -133,7 +139,7 @@ func (s *Store) plan(packs []pack.Info, policy pack.Policy) ([]pack.Info, error)
 		size += copySize(p)
 		garbage += p.Garbage()
 	}
-	gainsMuch := 3*garbage > size
+	gainsMuch := 3*garbage > size // the copy frees more than a third of what it writes
 	if err := s.promisePack(size, gainsMuch || policy.Blocked); err != nil {
 		return nil, err
 	}
@@ -159,7 +165,7 @@ func (s *Store) promisePack(size int64, gains bool) error {
 
 // copyPacks moves the live messages of some packs to a new pack. The caller has reserved the space with promisePack.
 func (s *Store) copyPacks(packs []pack.Info) error {
-	defer s.space.moving.Store(0)
+	defer s.space.moving.Store(0) // gives back the reserved space that was not written
 	var sources []pack.Source
 	isSource := map[uint32]bool{}
 	for _, p := range packs {
@@ -182,6 +188,8 @@ func (s *Store) copyPacks(packs []pack.Info) error {
 // is still in a file for which isOld is true.
 func (s *Store) writePack(fill func(*pack.Writer) error, isOld func(q *queue, file uint32) bool) (err error) {
 	var written int64
+	// noteJanitorWrite counts the written bytes separately while no list of files has them (unlisted), and while their old files exist
+	// (moved). The first count ends here, and the second too if the pack has failed.
 	defer func() {
 		s.space.quota.unlisted.Add(-written)
 		if err != nil {

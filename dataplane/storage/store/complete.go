@@ -66,6 +66,7 @@ func (r *recovery) checkComplete() error {
 		return nil
 	}
 	since, last, written, whole := parseComplete(b)
+	// The file stays valid if the journal has no damage and no unknown losses, and either has a file or has never had one.
 	if whole && len(r.damages) == 0 && !r.unknown && (r.newest > 0 || !written) {
 		c.since.Store(since)
 		c.last, c.written = last, written

@@ -32,15 +32,15 @@ func (s *Store) convert() (worked bool, err error) {
 		s.converted = true
 		return false, s.removeEmptyDirs()
 	}
-	// Segments also hold removals and delivered marks. Before they are deleted, each queue logs an exact State record, which supersedes
-	// those.
+	// Segments also hold removals and delivered marks. Before the segments are deleted, each queue logs an exact State record in the
+	// journal (s.j), which supersedes those removals and marks.
 	if err := s.restate(queues, 0); err != nil {
 		return false, err
 	}
 	if err := s.j.Flush(); err != nil {
 		return false, err
 	}
-	if batch[0].Live > 0 {
+	if batch[0].Live > 0 { // a batch has only live segments or only dead ones
 		if err := s.packSegments(batch); err != nil {
 			return false, err
 		}
@@ -48,8 +48,9 @@ func (s *Store) convert() (worked bool, err error) {
 	return true, s.dropSegments(batch)
 }
 
-// nextSegments chooses the segments for the next step of the conversion. It returns only dead segments if there are any, since they need no
-// room. Otherwise it returns live segments that fit into one pack, and at least one.
+// nextSegments chooses the segments for the next step of the conversion. A segment is dead if all its messages are removed, and otherwise
+// live. nextSegments returns only dead segments if there are any, since they need no room. Otherwise it returns live segments that fit into
+// one pack, and at least one.
 func (s *Store) nextSegments(queues []*queue) []oldSegment {
 	var dead, alive []oldSegment
 	room := s.policy().Most
@@ -77,6 +78,8 @@ func (s *Store) packSegments(batch []oldSegment) error {
 		estimate += g.Size * int64(g.Live) / int64(g.Entries)
 		total += g.Size
 	}
+	// promisePack reserves disk space for the pack, until endMove. A copy that frees more than a quarter of the segments' size may also use
+	// the space that is kept back from messages.
 	if err := s.promisePack(estimate, 4*estimate < 3*total); err != nil {
 		return err
 	}
@@ -95,6 +98,7 @@ func (s *Store) packSegments(batch []oldSegment) error {
 		}
 		return nil
 	}
+	// writePack then points the queues' indexes to the new pack, for the messages that are still in the converted segments.
 	if err := s.writePack(fill, func(q *queue, file uint32) bool { return converted[ownedFile{q, file}] }); err != nil {
 		return err
 	}

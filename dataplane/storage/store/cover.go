@@ -36,8 +36,8 @@ type cover struct {
 
 // coverNeeded is how large the cover has to be now.
 func (s *Store) coverNeeded() int64 {
-	claims := s.cover.claims.Load() // Read claims first, because a claim ends only after its message counts as unwritten.
-	return max(0, claims+s.unwritten()-s.space.floor/2)
+	claims := s.cover.claims.Load()                     // Read claims first, because a claim ends only after its message counts as unwritten.
+	return max(0, claims+s.unwritten()-s.space.floor/2) // the floor has the size of the reserve
 }
 
 // claimCover extends the cover for an admitted message of n bytes. It may wait for the disk, so the caller must not hold the queue's lock.
@@ -48,6 +48,7 @@ func (h *handle) claimCover(n int64) error {
 	if err == nil {
 		return nil
 	}
+	// wanted is the size of the largest refused message, which is kept until such a message fits.
 	s.space.wanted.Store(max(s.space.wanted.Load(), n))
 	h.q.mu.Lock()
 	defer h.q.mu.Unlock()

@@ -11,14 +11,16 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// Versions of the directory's layout.
+// Versions of the directory's layout. In layoutSegments, messages that outlive the journal are in segments, which are files of one queue
+// each. In layoutPacks, such messages are in packs, which all queues share.
 const (
 	layoutSegments = 1
 	layoutPacks    = 2
 )
 
 // The file FORMAT has three lines: the layout's version, the store's owner (a random ID that its journal files carry too), and the CRC-32C
-// of both. Earlier builds wrote only the first line.
+// of both. The second line also has Ownership.From, the number of the first journal file that carries the ID; a From of 0 means that the
+// owner is unknown. Earlier builds wrote only the first line.
 const (
 	formatLine = "warren messages %d\n"
 	ownerLine  = "store %x, journal files from %d on\n"
@@ -64,9 +66,11 @@ func (s *Store) checkFormat() error {
 	}
 	s.layout = max(version, layoutSegments)
 	s.packing.Store(s.layout == layoutPacks)
+	// FORMAT stays as it is if it names an owner and the journal's files confirm that owner.
 	if s.owner, err = journal.FindOwner(s.fs, s.dir("journal"), s.dir("digests"), by); err != nil || (by.From != 0 && s.owner == by) {
 		return err
 	}
+	// A missing file, or an intact one without an owner from an earlier build, is no fault and is not logged.
 	if len(b) > 0 && (!ok || by.From != 0) {
 		s.log.Error("rewriting a file that is damaged or belongs to another store", "file", s.dir("FORMAT"))
 	}

@@ -84,6 +84,7 @@ type chunk struct {
 	own                            bool // The messages in memory have been copied, so they share no buffers with other messages.
 }
 
+// chunkRef is a chunk with base, the first position that it covers.
 type chunkRef struct {
 	base uint64
 	c    *chunk
@@ -215,7 +216,7 @@ func (x *index) add(seq uint64, it item, ref, number uint64) {
 	if it.cached() {
 		c.cached++
 	}
-	c.pack()
+	c.pack() // only if it is full and has no message in memory
 	x.count++
 	x.bytes += c.mem()
 }
@@ -271,7 +272,7 @@ func (x *index) remove(first, last uint64, f func(seq uint64, it item)) {
 		x.count -= r.c.remove(r.base, lo, hi, f)
 		x.bytes += r.c.mem()
 	}
-	x.detach(from, i)
+	x.detach(from, i) // frees the network buffers that sparse chunks keep alive
 	x.sweep(from, i)
 }
 

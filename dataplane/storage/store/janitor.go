@@ -136,7 +136,7 @@ func (s *Store) startHelpers() {
 	}
 	s.helpers.Go(s.scrub)
 	s.runOnSignal(s.wakeJanitor, func() error {
-		s.noteJournal()
+		s.noteJournal() // records that the journal has a file, so that a later start notices its loss
 		err := s.runJanitor()
 		s.workLeftUndone.Store(noRoom(err))
 		return err
@@ -187,7 +187,7 @@ func (s *Store) stop() {
 func (s *Store) runJanitor() error {
 	s.work.Lock()
 	defer s.work.Unlock()
-	defer s.endLoan()
+	defer s.endLoan() // allocates the workspace and the reserved space again, if the janitor has used them
 	var short error
 	waiting := map[*queue]struct{}{}
 	defer s.chores.giveBack(waiting, nil)
@@ -205,6 +205,8 @@ func (s *Store) runJanitor() error {
 				return err
 			}
 		}
+		// The store switches to packs here once they are allowed. Until then, a step retires one journal file by moving its live messages
+		// to their queues' segments.
 		if err := s.raiseLayout(); err != nil {
 			return err
 		}
@@ -227,7 +229,7 @@ func (s *Store) wasteful() bool {
 	if s.space.told.Load() { // publishers are blocked
 		enough = s.space.floor
 	}
-	restated := s.restatedSize()
+	restated := s.restatedSize() // the bytes that retiring all journal files would log again
 	if s.canEndAlarm(time.Now()) {
 		enough = minJournalGain
 	}
@@ -281,7 +283,7 @@ func (q *queue) dropSpill(id uint32) error {
 		}
 	}
 	q.mu.Unlock()
-	return release(true)
+	return release(true) // true: the file is deleted, not only closed
 }
 
 // forget deletes a queue that is not open. It logs the deletion, and leaves the memory and the files to the janitor. The caller holds s.mu.

@@ -54,7 +54,8 @@ func (s *Store) promiseForFreeingCopy(n int64) error {
 		s.borrowWorkspace()
 	}
 	err = s.promise(n, d.janitorsFloor())
-	// The reserve is borrowed only after the wait, and only if the copy would then fit.
+	// The reserve is borrowed only after the wait, and only if the copy would then fit into the room for messages (left), less what the
+	// journal has allocated and not written (Ahead), plus the janitor's headroom.
 	if !errors.Is(err, backingqueue.ErrFull) || !s.mayBorrowReserve() || n > d.left.Load()-s.j.Ahead()+s.janitorHeadroom() {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 func (q *queue) markLost(rs []backingqueue.Range) {
 	for _, r := range rs {
 		at := r.First
+		// Each round records the gap before the next held message, and then skips to the next position without a message (idx.free).
 		for seq, ok := q.idx.next(at); ok && seq <= r.Last; seq, ok = q.idx.next(at) {
 			q.addLost(at, seq)
 			at = q.idx.free(seq)
@@ -158,6 +159,8 @@ func (q *queue) dropDamagedIn(file uint32, holes []record.Hole) error {
 		if it.file != file || !hit(holes, it.slot) {
 			continue
 		}
+		// it.ram is the message's copy in memory, if there is one. A transient queue writes no journal records, so it cannot write the
+		// message again.
 		if it.ram == nil || !q.durable {
 			gone = append(gone, seq)
 		} else if err := q.again(seq, it); err != nil {

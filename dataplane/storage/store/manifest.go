@@ -18,6 +18,7 @@ type manifest struct {
 // putManifest logs the list of packs, without those that are about to be dropped.
 func (s *Store) putManifest(without []pack.Info) error {
 	m := s.packs.Manifest(without)
+	// False: the record holds no message, so a full disk does not refuse it.
 	at, err := s.j.Put(&s.manifest.stream, 0, record.AppendManifest(nil, m), nil, false)
 	if err == nil {
 		s.manifest.at, s.manifest.next = at, m.Next

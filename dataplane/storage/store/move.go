@@ -151,7 +151,7 @@ func (m *mover) pickSegment(q *queue, id uint32) ([]record.Hole, error) {
 			m.add(q, moved{payload: p, seq: rec.Entry.Seq, from: from})
 		case record.TypeRemove, record.TypeDelivered:
 			q.mu.Lock()
-			rs := q.stillValidRanges(rec.Type, clip(rec.Ranges, q.segs.Spans(id)))
+			rs := q.stillValidRanges(rec.Type, clip(rec.Ranges, q.segs.Spans(id))) // Spans(id): the positions of the segments before this one
 			q.mu.Unlock()
 			if len(rs) > 0 {
 				m.add(q, moved{control: &control{rec.Type, rs}})
@@ -169,7 +169,7 @@ func (m *mover) pickSegment(q *queue, id uint32) ([]record.Hole, error) {
 // file may have lost.
 func (m *mover) restate(q *queue) {
 	q.mu.Lock()
-	rs := q.stillValidRanges(record.TypeRemove, backingqueue.JoinRanges(nil, q.segs.Spans(0)...))
+	rs := q.stillValidRanges(record.TypeRemove, backingqueue.JoinRanges(nil, q.segs.Spans(0)...)) // Spans(0): the positions of all segments
 	q.mu.Unlock()
 	m.add(q, moved{control: &control{record.TypeRemove, rs}})
 }
@@ -216,7 +216,7 @@ func (q *queue) stillValidRanges(t record.Type, rs []backingqueue.Range) []backi
 				out = append(out, backingqueue.Range{First: seq, Last: seq})
 			}
 			at = seq + 1
-			if at == 0 {
+			if at == 0 { // the position has wrapped around
 				return out
 			}
 		}
@@ -231,6 +231,8 @@ func (q *queue) stillValidRanges(t record.Type, rs []backingqueue.Range) []backi
 // write is undone. gains says that the move frees more space than it takes, so it may use the space that is kept back from messages: nearly
 // all of the floor, and the reserve.
 func (m *mover) write(gains bool) error {
+	// A promise reserves disk space for the move, so that no message is admitted to that space meanwhile. space.moving is the promised part
+	// that may not be written yet, and falls as the move proceeds.
 	size, promise := m.size(), func(n int64) error { return m.s.promise(n, 0) }
 	if gains {
 		promise = m.s.promiseForFreeingCopy

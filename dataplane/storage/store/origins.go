@@ -6,7 +6,8 @@ import (
 )
 
 // origins records who published each message of a chunk of the index: the Ref of the origin (a publishing channel), and the number of the
-// publish within that origin.
+// publish within that origin. A chunk covers chunkSpan consecutive positions, and its bitmap present has a bit for each position that holds
+// a message.
 //
 // Two common patterns need no memory for each message: consecutive numbers of one origin, and one number of consecutive origins, as with
 // dead letters and moved messages. Otherwise each message has a code, which consists of the index of an originLine and the distance of the
@@ -28,7 +29,7 @@ const lineShift = 24
 // publish fits neither pattern, all messages get codes.
 func (o *origins) add(present *bitmap, bit, p int, ref, number uint64) {
 	first := present.next(0)
-	if first == chunkSpan {
+	if first == chunkSpan { // the chunk is empty
 		*o = origins{ref: ref, base: number - uint64(bit)}
 		return
 	}
@@ -36,6 +37,7 @@ func (o *origins) add(present *bitmap, bit, p int, ref, number uint64) {
 		if o.implied(bit) == (originLine{ref, number}) {
 			return
 		}
+		// A single message fits both patterns, so the chunk's second message may still switch to the second pattern.
 		consecutiveOrigins := origins{ref: ref - uint64(bit), base: number, consecutiveOrigins: true}
 		if consecutiveOrigins.implied(first) == o.implied(first) && present.next(first+1) == chunkSpan {
 			*o = consecutiveOrigins
@@ -136,6 +138,7 @@ func (b *bitmap) at(p int) int {
 func (x *index) find(from, ref, number uint64) (seq uint64, ok bool) {
 	for _, r := range x.dir[x.locate(from):] {
 		o := r.c.origins
+		// A packed chunk stores its codes compressed, so they are decoded only if the chunk may have the publish.
 		if p := r.c.packed; p != nil && o.lines != nil {
 			if !p.mayHave(o.lines, ref, number) {
 				continue

@@ -20,8 +20,8 @@ const (
 	offsetColumn // has one more row: where the last record ends
 	gapColumn    // between a record and the next
 	headColumn   // the record's size without the body
-	lineColumn   // the line part of each code in origins.of
-	numberColumn // the number part of each code in origins.of
+	lineColumn   // a message's index in origins.lines, which names its publishing channel
+	numberColumn // a message's publish number minus the base of that line
 	columnCount
 )
 
@@ -80,7 +80,8 @@ func (p *packed) codes() []uint32 {
 	return of
 }
 
-// mayHave reports whether a publish may be in the chunk, without unpacking it.
+// mayHave reports whether the publish with the given origin (ref) and number may be in the chunk, without unpacking the chunk. The number's
+// distance from the base of one of that origin's lines must be below the highest value that numberColumn can encode.
 func (p *packed) mayHave(lines []originLine, ref, number uint64) bool {
 	c := p.columns[numberColumn]
 	return slices.ContainsFunc(lines, func(l originLine) bool { return l.ref == ref && number-l.base < uint64(c.base)+1<<(8*c.width) })
@@ -107,14 +108,15 @@ func (c *chunk) pack() {
 	}
 	p := &packed{}
 	p.put(fileColumn, chunkSpan, 0, func(row int) uint32 { return s[row].file })
+	// Offsets grow by about the same amount in each row, so the column's step is the average distance between records.
 	p.put(offsetColumn, chunkSpan+1, (offset(chunkSpan)-offset(0))/chunkSpan, offset)
 	p.put(gapColumn, chunkSpan, 0, func(row int) uint32 { return offset(row+1) - s[row].off - s[row].size })
 	p.put(headColumn, chunkSpan, 0, func(row int) uint32 { return s[row].size - s[row].body })
-	if of := c.origins.of; of != nil {
+	if of := c.origins.of; of != nil { // nil if the origins follow a pattern that needs no codes
 		p.put(lineColumn, chunkSpan, 0, func(row int) uint32 { return of[row] >> lineShift })
 		p.put(numberColumn, chunkSpan, 0, func(row int) uint32 { return of[row] & (1<<lineShift - 1) })
 	}
-	p.data = slices.Clone(p.data)
+	p.data = slices.Clone(p.data) // drops the spare capacity
 	c.packed, c.slots, c.origins.of = p, nil, nil
 }
 

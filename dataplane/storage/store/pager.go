@@ -35,6 +35,7 @@ func (s *Store) page() error {
 	defer s.paging.Unlock()
 	s.shrinkCache()
 	for {
+		// Paging begins above the budget and frees a sixteenth more, so that it is not repeated for every message.
 		budget := s.budget.Load()
 		target := budget - budget/16
 		over := s.ram.Load() - target
@@ -125,7 +126,7 @@ func (q *queue) pageOut(want int64, cached bool) (int64, error) {
 	q.idx.eachInRAMFromEnd(q.inRAM, cached, func(seq uint64, it item) bool {
 		c := cost(it.ram)
 		switch {
-		case it.file == 0 && cached:
+		case it.file == 0 && cached: // file 0: the message is only in memory
 		case it.file == 0:
 			out = append(out, it.ram)
 			outBytes += c
@@ -179,7 +180,7 @@ func (q *queue) spillOut(out []*backingqueue.Entry) (freed int64, err error) {
 			freed += cost(e)
 		}
 	}
-	q.st.untidy(q)
+	q.st.untidy(q) // has the janitor look for spill files without live messages
 	return freed, nil
 }
 
@@ -268,6 +269,8 @@ func (s *Store) Usage() (Usage, error) {
 		s.signal(s.wakePager)
 	}
 	sp, err2 := s.fs.Space(s.o.Dir)
+	// toEnd is the free space that ends the disk alarm, or 0 without an alarm. The store refuses messages below space.floor, so forMessages
+	// adds a margin: the floor once more, or the size of the largest refused message if that is greater.
 	free, toEnd := s.updateAlarm()
 	forMessages := s.space.floor + max(s.space.floor, s.space.wanted.Load())
 	u.Free, u.Total, u.Least = uint64(free), sp.Total, uint64(max(forMessages, toEnd))

@@ -8,7 +8,8 @@ import (
 
 // The index keeps each message's priority, so that the new master of a priority queue can sort a backlog without reading it.
 
-// priorities holds the priorities of a chunk's messages, by their bits in the chunk. Most queues need neither of its parts.
+// priorities holds the priorities of a chunk's messages. A chunk is the part of the index for chunkSpan consecutive positions, and a
+// message's bit is its offset in the chunk. Most queues need neither field.
 type priorities struct {
 	of      *[chunkSpan]uint8 // indexed by bit; nil as long as all priorities are 0
 	unknown *bitmap           // the messages from a pack whose index has no priorities; nil as long as there are none

@@ -11,6 +11,7 @@ func (h *handle) PublishedBy(ref uint64, within backingqueue.Range) (runs []back
 		return nil
 	}
 	x := &h.q.idx
+	// The index consists of chunks, and dir lists them in the order of their first positions (base).
 	for _, r := range x.dir[x.locate(within.First):] {
 		if r.base > within.Last {
 			break
@@ -28,21 +29,25 @@ func (h *handle) PublishedBy(ref uint64, within backingqueue.Range) (runs []back
 	return clipped
 }
 
-// publishedBy returns a bitmap of the chunk's messages that the origin ref has published.
+// publishedBy returns a bitmap of the chunk's messages that the origin ref has published. A chunk records origins in one of three ways. All
+// its messages have the origin o.ref, or the message at bit i has the origin o.ref+i (consecutiveOrigins), or each message has a code in
+// o.of.
 func (c *chunk) publishedBy(ref uint64) (own bitmap) {
 	o := c.origins
-	if c.packed != nil && o.lines != nil {
+	if c.packed != nil && o.lines != nil { // a packed chunk keeps its codes encoded
 		o.of = c.packed.codes()
 	}
 	if o.of == nil {
 		if !o.consecutiveOrigins && o.ref == ref {
 			return c.present
 		}
+		// With consecutive origins, at most one message has the origin ref, and its publish number is o.base.
 		if bit, ok := o.find(&c.present, 0, ref, o.base); ok {
 			own.put(bit, true)
 		}
 		return own
 	}
+	// There is one code for each present message. Its high bits are the index of the line that names the origin.
 	bit := -1
 	for _, code := range o.of {
 		bit = c.present.next(bit + 1)

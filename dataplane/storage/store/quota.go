@@ -43,6 +43,7 @@ type quota struct {
 // Usage asks for the disk alarm until the store has found room, whatever the file system reports.
 func (s *Store) NoteNoRoom(bytes int64) {
 	d := &s.space
+	// If the file system reports enough room although the write has failed, a quota must be the cause.
 	if sp, err := s.fs.Space(s.o.Dir); err == nil && int64(sp.Free) >= d.floor+bytes {
 		d.quota.refused.Store(true)
 	}
@@ -83,12 +84,13 @@ func (s *Store) withinQuota(reported int64) int64 {
 // ampleRoom returns how many bytes must be usable for the store to stop assuming a quota.
 func (s *Store) ampleRoom() int64 {
 	d := &s.space
-	return ampleFloors*d.floor + d.wanted.Load()
+	return ampleFloors*d.floor + d.wanted.Load() // wanted is the size of the largest refused message
 }
 
 // ownSize returns the total size of the files that the store writes and deletes as messages come and go. The caller holds space.mu.
 func (s *Store) ownSize() int64 {
 	d := &s.space
+	// The workspace, cover, reserve and start files only hold disk space for later use.
 	size := d.quota.unlisted.Load() + d.workspace + s.cover.size.Load() + sizeOf(s.fs, s.dir(reserveFile)) + sizeOf(s.fs, s.dir(startFile))
 	if s.j == nil { // the store is being opened
 		return size
@@ -109,7 +111,7 @@ func (s *Store) ownSize() int64 {
 // caller holds Store.work.
 func (s *Store) probeQuota() {
 	d, q := &s.space, &s.space.quota
-	if d.missing.Load() == 0 {
+	if d.missing.Load() == 0 { // there is no disk alarm
 		return
 	}
 	d.mu.Lock()

@@ -29,8 +29,9 @@ func (s *Store) reclaimable() int64 {
 // It returns 0 if that is too little to be worth it.
 func (s *Store) deadInJournal() (dead int64) {
 	for _, f := range s.j.Files() {
-		dead += f.Size - f.Wanted
+		dead += f.Size - f.Wanted // Wanted is the size of the file's entries that are still needed
 	}
+	// restated is the size of the queues' State records.
 	restated := s.space.restated.Load()
 	if dead < max(2*restated, minJournalGain) {
 		return 0
@@ -40,8 +41,8 @@ func (s *Store) deadInJournal() (dead int64) {
 
 // canEndAlarm reports whether there is a disk alarm that the janitor can end now by copying files that are mostly alive.
 func (s *Store) canEndAlarm(now time.Time) bool {
-	missing := s.space.missing.Load()
-	if missing == 0 || !s.packing.Load() {
+	missing := s.space.missing.Load()      // how many more bytes must be free to end the alarm; 0 without an alarm
+	if missing == 0 || !s.packing.Load() { // packing is false in a store that has no packs yet
 		return false
 	}
 	gain := s.deadInJournal()

@@ -104,7 +104,7 @@ func (s *Store) noteBoot() {
 }
 
 // committed is called by the journal after each commit. It wakes the janitor if a new file was begun, and the pager if memory holds too
-// much, and trims the cover.
+// much. It also trims the cover, the preallocated file that holds disk space for accepted messages which the journal has yet to write.
 func (s *Store) committed(rotated bool) {
 	if rotated {
 		s.burst.turn()
@@ -160,8 +160,9 @@ func (r *recovery) closeFiles() error {
 	return err
 }
 
-// finish runs once the journal can be written. It deletes expired sets and, if recovery has met damage, retires the old journal files so
-// that the next start does not meet the damage again. On a full disk that is left to the next start.
+// finish runs once the journal can be written. It deletes the old quarantined files that belong to no known queue, and switches the store
+// to packs if that is due. If recovery has met damage, finish retires the old journal files so that the next start does not meet the damage
+// again. On a full disk that is left to the next start.
 func (r *recovery) finish() error {
 	s := r.s
 	s.work.Lock()

@@ -7,7 +7,9 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// checkOldest finds out whether the journal has lost its oldest files together with their digests.
+// checkOldest finds out whether the journal has lost its oldest files together with their digests. It compares the first file that was
+// found, intact or damaged, with r.oldest, the oldest file that must exist (0 if unknown). After such a loss it is not known which records
+// are missing (r.unknown).
 func (r *recovery) checkOldest() {
 	first := r.s.j.After(0)
 	if len(r.damages) > 0 {
@@ -26,6 +28,7 @@ func (r *recovery) loadPacks() error {
 	if err := s.packs.Load(r.manifest, packLoader{r}); err != nil {
 		return fmt.Errorf("load the packs: %w", err)
 	}
+	// A queue ignores packs below its firstPack, so no new pack may get a lower number.
 	for _, rq := range r.queues {
 		rq.q.firstPack = rq.state.FirstPack
 		s.packs.SkipTo(rq.q.firstPack)
@@ -40,9 +43,9 @@ func (r *recovery) loadPacks() error {
 // packLoader is the pack.Loader that adds the packs' messages to the queues that are being rebuilt.
 type packLoader struct{ r *recovery }
 
-// Message implements pack.Loader. It adds a message to its queue, in place of one at the same position from an older file. Messages of a
-// deleted queue, and of an earlier queue with the same ID, are skipped. If the queue's State record is lost, the message counts as
-// delivered.
+// Message implements pack.Loader. It adds a message to its queue, in place of one at the same position from an older file. If the message
+// is known to be damaged or missing (lost), the older one is only removed. Messages of a deleted queue, and of an earlier queue with the
+// same ID, are skipped. If the queue's State record is lost (stated is false), the message counts as delivered.
 func (p packLoader) Message(pack uint32, l record.Location, lost bool) {
 	r := p.r
 	rq := r.queues[l.Queue]
@@ -81,5 +84,5 @@ func (p packLoader) Damaged(pack uint32, what string) {
 	p.r.damaged, p.r.packDamage = true, path+" "+what
 }
 
-// Foreign implements pack.Loader.
+// Foreign implements pack.Loader. It moves away a file that has a pack's name but is not that pack.
 func (p packLoader) Foreign(path string) error { return p.r.s.moveAside(path) }

@@ -8,6 +8,10 @@ import (
 	"warren/dataplane/storage/record"
 )
 
+// This file rebuilds the queues at a start, by replaying the records of their segments and of the journal. A State record describes a queue
+// without its messages. A gap is a journal file that has lost records of unknown queues. The records of each queue are numbered, so the
+// queue's next record shows whether the gap has cost it any.
+
 // Record implements segment.Loader. It applies one record of a segment to the queue. A message replaces an earlier one at the same
 // position.
 func (rq *recovering) Record(id uint32, off int64, size int, payload []byte) error {
@@ -20,8 +24,8 @@ func (rq *recovering) Record(id uint32, off int64, size int, payload []byte) err
 			rq.q.release(rec.Entry.Seq, rec.Entry.Seq)
 		}
 		rq.q.segs.Hold(id, 1)
-		rq.q.hold(&rec.Entry, slot{file: id, off: uint32(off), size: uint32(size)}, false)
-		if !rq.stated {
+		rq.q.hold(&rec.Entry, slot{file: id, off: uint32(off), size: uint32(size)}, false) // false: the entry is not kept in memory
+		if !rq.stated {                                                                    // the journal has no State from which to take the next position
 			rq.q.nextSeq = max(rq.q.nextSeq, rec.Entry.Seq+1)
 		}
 		return nil
@@ -59,11 +63,11 @@ func (rq *recovering) note(what string, more bool) {
 // with that ID, whose deletion is still to come in the journal. A queue that has had no record yet inherits the journal's last gap, which
 // may have held its records.
 func (r *recovery) life(id backingqueue.ID) *recovering {
-	if r.deleted[id] > 0 {
+	if r.deleted[id] > 0 { // the deletions of this ID that the replay has not reached yet
 		return nil
 	}
 	rq := r.get(id)
-	if !rq.begun {
+	if !rq.begun { // no record of the queue was replayed yet
 		rq.gap = r.gap
 	}
 	return rq
@@ -132,7 +136,7 @@ func (r *recovery) Unknown(file uint32) {
 func (rq *recovering) checkRecordNumbers(number, count uint64) {
 	q := rq.q
 	switch {
-	case number == 1, rq.begun && number == q.number+1:
+	case number == 1, rq.begun && number == q.number+1: // the queue's first record, or the expected one
 	case rq.begun && number <= q.number:
 		rq.note(fmt.Sprintf("record %d follows record %d", number, q.number), true)
 	case rq.begun:
@@ -184,7 +188,7 @@ func (q *queue) replay(rec record.Record, pos journal.Pos) {
 	case record.TypeRemove:
 		for _, r := range rec.Ranges {
 			q.release(r.First, r.Last)
-			q.found(r.First, r.Last)
+			q.found(r.First, r.Last) // removed positions no longer count as lost
 		}
 	case record.TypeDelivered:
 		for _, r := range rec.Ranges {

@@ -18,6 +18,7 @@ const (
 	reserveShare = 64
 	reserveLeast = 2 << 20
 	reserveMost  = 16 << 20
+	// The reserve is released in steps of 1/reserveSteps of its size.
 	reserveSteps = 128
 	reserveFile  = "RESERVED"
 	startFile    = "RESERVED.start"
@@ -32,6 +33,8 @@ func reserveOf(total uint64) int64 {
 // Release frees half of the space that the store in dir has reserved, if the disk is full. It serves those writes of a start that cannot
 // ask for space themselves. The store reserves the space again once there is room. It is not an error if there is no store.
 func Release(files vfs.FS, dir string) error {
+	// The cover (cover.go) and the workspace (workspace.go) are further preallocated files. The files are halved in turn, until enough is
+	// free.
 	for _, name := range []string{coverFile, workspaceFile, reserveFile, startFile} {
 		sp, err := files.Space(path.Dir(dir))
 		if errors.Is(err, fs.ErrNotExist) {
@@ -139,6 +142,7 @@ func (s *Store) keepReserves(free int64) int64 {
 		d.reserved, d.startReserveFull = false, false
 	}
 	var first, second int64
+	// lent is the space that the janitor has borrowed for a copy, and reserved says that the reserve file has its full size.
 	if d.lent == 0 && !d.reserved && free >= 2*d.floor {
 		// A disk alarm does not end below twice the floor, so a used reserve is refilled before messages can take its space.
 		first, d.reserved = s.reserve(reserveFile, d.floor)
@@ -161,6 +165,7 @@ func (s *Store) releaseReserveFor(lacking int64) bool {
 	defer d.mu.Unlock()
 	d.reserved = false
 	step := max(lacking, d.floor/reserveSteps)
+	// The reserve for a start may be used only if the disk has had no room since the start (startedFull).
 	released := shrink(s.fs, s.dir(reserveFile), step) || (d.startedFull && shrink(s.fs, s.dir(startFile), step))
 	if released && !d.releasing {
 		d.releasing = true

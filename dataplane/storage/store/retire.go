@@ -81,7 +81,7 @@ func (s *Store) restatedSize() int64 {
 }
 
 // retire takes the oldest file out of the journal. The file becomes a pack if it has live messages, and is deleted otherwise. Its content
-// is neither read nor copied.
+// is neither read nor copied. A store that does not use packs yet copies the messages to segments instead.
 func (s *Store) retire(f journal.FileInfo) error {
 	if !s.packing.Load() {
 		return s.retireToSegments(f)
@@ -110,13 +110,14 @@ func (s *Store) retire(f journal.FileInfo) error {
 			s.packs.MarkDamaged(id)
 		}
 		s.relocate(id, alive, func(_ *queue, file uint32) bool { return file == f.ID })
-		// A purge that is meant to end a disk alarm may have removed messages from this file.
+		// A purge that is meant to end a disk alarm may have removed messages from this file. During an alarm (space.missing is above 0),
+		// the file's dead bytes therefore justify copying the pack, if there are enough of them.
 		if s.space.missing.Load() > 0 && f.Size-f.Wanted >= minJournalGain {
 			s.packs.CountGarbageAsRemoved(id)
 		}
 		return nil
 	})
-	// Record its messages as lost. The next attempt then finds nothing alive in the file.
+	// If the file has vanished, its messages are recorded as lost. The next attempt then finds nothing alive in the file.
 	if errors.Is(err, fs.ErrNotExist) && s.j.Missing(f.ID) {
 		return s.dropDamagedIn(f.ID, wholeFile, queues)
 	} else if err != nil {
@@ -137,7 +138,7 @@ func (s *Store) relogNewestRecords(file uint32, queues []*queue) error {
 			return err
 		}
 	}
-	if err := s.putOldest(file); err != nil {
+	if err := s.putOldest(file); err != nil { // logs which file is the oldest now, so that a start notices lost files
 		return err
 	}
 	return s.j.Flush()
@@ -188,7 +189,7 @@ func (q *queue) addAlive(alive *record.Locations, file uint32) {
 	}
 	visited := 0
 	for seq, ok := q.idx.next(within.first); ok && seq <= within.last && !q.gone; seq, ok = q.idx.next(seq + 1) {
-		c, bit, _ := q.idx.at(seq)
+		c, bit, _ := q.idx.at(seq) // the chunk of the index that has seq, and the place in it
 		if it := c.item(bit); it.file == file {
 			ref, number := c.origin(bit)
 			alive.Add(record.Location{

@@ -157,6 +157,7 @@ func (s *Store) asideSet(name string) (set AsideSet, ok bool, err error) {
 	}
 	if set.Noted {
 		set.Label, set.Messages, set.Bytes = Label{n.VHost, n.Name, n.Why, n.Owed}, n.Messages, n.Bytes
+		// A deleted queue may still be being moved into the set. The set is then described as it will be when it is complete.
 		if whole, growing := s.growingSets.Load(name); growing {
 			set.Messages, set.Bytes = whole.(asideCount).messages, whole.(asideCount).bytes
 		}

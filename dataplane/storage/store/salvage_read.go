@@ -17,6 +17,9 @@ import (
 	"warren/dataplane/storage/segment"
 )
 
+// A set's directory holds segments, which are the files with its messages, and two small files: the NOTE says which queue the messages come
+// from and how many there are, and the PROGRESS says how far they have been published again.
+
 // Aside is an open set: a directory of quarantined messages that is being read, so that they can be published again. While it is open,
 // nobody else can read it and it does not expire. It is not safe for concurrent use. It takes 40 bytes of memory for each message of the
 // set.
@@ -26,11 +29,11 @@ type Aside struct {
 	Damage []string
 
 	s      *Store
-	places []asidePlace
-	freed  int // how many of places FreePublished has deleted
-	file   vfs.File
+	places []asidePlace  // where the messages are in the segments, in order
+	freed  int           // how many of places FreePublished has deleted
+	file   vfs.File      // the segment that was read last, or nil
 	frames record.Frames // of file
-	opened uint32
+	opened uint32        // the number of that segment
 }
 
 // OpenAside opens a set by its name. It returns backingqueue.ErrNotFound if there is no such set, and backingqueue.ErrOpen if the set is
@@ -159,6 +162,7 @@ func (a *Aside) read(p asidePlace) (backingqueue.Entry, error) {
 // Mark records that n more messages, up to position last, have been published again. It returns when that is durable.
 func (a *Aside) Mark(last uint64, n int) error {
 	a.Set.last, a.Set.Published = last, a.Set.Published+n
+	// The stored count leaves out the messages that FreePublished has deleted, because the set on disk no longer has them.
 	b, err := json.Marshal(asideProgress{asideVersion, a.Set.last, a.Set.Published - a.freed, a.Set.Target})
 	if err != nil {
 		return fmt.Errorf("record the salvage progress: %w", err)

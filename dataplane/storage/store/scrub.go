@@ -77,7 +77,8 @@ func (s *Store) sleep(d time.Duration) bool {
 	}
 }
 
-// scrubFrom checks every file once, except for the packs with IDs below pack.
+// scrubFrom checks every file once, except for the packs with IDs below pack: first the journal's files, then each queue's segments, then
+// the packs.
 func (s *Store) scrubFrom(pack uint32) (err error) {
 	for _, f := range s.j.Files() {
 		err = errors.Join(err, s.scrubFile(s.j.Path(f.ID), f.ID, s.all(), func() ([]record.Hole, error) {

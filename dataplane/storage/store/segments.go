@@ -22,8 +22,8 @@ func (s *Store) retireOneToSegments() (worked bool, err error) {
 	return true, s.retireToSegments(f)
 }
 
-// oldest returns the journal file that should be retired next, if one is due. While the disk has little room, files are retired as long as
-// that frees enough space, the current file included.
+// oldest returns the journal file that should be retired next, if one is due. While the disk has little room (tight), files are retired as
+// long as that frees enough space (Store.wasteful), the current file included. Otherwise a burst of publishes may postpone the retirement.
 func (s *Store) oldest() (f journal.FileInfo, ok bool, err error) {
 	complete, tight := len(s.j.Complete()), s.space.tight.Load()
 	due := complete > s.o.JournalFiles || (tight && s.wasteful())
@@ -43,9 +43,12 @@ func (s *Store) oldest() (f journal.FileInfo, ok bool, err error) {
 // retryIsPointless reports whether another attempt to retire a journal file is pointless: the last attempt found no disk space, more than three
 // quarters of the entries of that time are still alive, and their size still does not fit.
 func (s *Store) retryIsPointless(f journal.FileInfo) bool {
+	// s.stuck describes the file of the last attempt that found no room, and its Size is the room that the attempt needed.
 	if s.stuck.ID != f.ID || f.Live <= s.stuck.Live/4*3 {
 		return false
 	}
+	// Space that the journal has allocated ahead is not available. A copy that frees space may also use some of the space that is kept back
+	// from messages.
 	room := s.space.left.Load() - s.j.Ahead()
 	if s.wasteful() {
 		room += s.janitorHeadroom()
@@ -102,6 +105,7 @@ func (s *Store) rewrite(q *queue, f segment.Info) error {
 		if err != nil {
 			return err
 		}
+		// Holes are damaged parts of the file. They may have held removals, so restate writes the queue's removals again.
 		if len(holes) > 0 {
 			if err := s.dropDamagedIn(f.ID, holes, []*queue{q}); err != nil {
 				return err
@@ -113,7 +117,7 @@ func (s *Store) rewrite(q *queue, f segment.Info) error {
 			return err
 		}
 	}
-	if err := m.write(true); err != nil {
+	if err := m.write(true); err != nil { // true: the copy frees space, so it may use the space that is kept back
 		return err
 	}
 	q.mu.Lock()
@@ -127,7 +131,7 @@ func (s *Store) rewrite(q *queue, f segment.Info) error {
 	if err == nil {
 		err = s.j.Flush()
 	}
-	return errors.Join(err, release(err == nil))
+	return errors.Join(err, release(err == nil)) // the file is deleted only if the new State is durable
 }
 
 // retireToSegments copies the live messages of the oldest journal file to segments, logs the States (the records that describe the queues)
@@ -173,7 +177,7 @@ func (s *Store) retireToSegments(f journal.FileInfo) error {
 	if err := s.j.Flush(); err != nil {
 		return err
 	}
-	return s.j.Drop(f.ID, s.space.tight.Load())
+	return s.j.Drop(f.ID, s.space.tight.Load()) // on a tight disk, the space is freed at once
 }
 
 // affectedQueues lists the queues that retiring a journal file affects.

@@ -31,7 +31,7 @@ type space struct {
 	wanted atomic.Int64 // Size of the largest refused message; Usage resets it once that message fits.
 
 	missing     atomic.Int64 // how much more must be free to end the disk alarm; 0 if there is no alarm
-	restated    atomic.Int64 // Store.restatedSize, when the janitor last needed it
+	restated    atomic.Int64 // Bytes that retiring all journal files would log again, as last computed for the janitor.
 	asideCopies atomic.Int64 // Total size of the queues that are being copied into quarantine in one go.
 	quota       quota
 
@@ -66,7 +66,9 @@ func (s *Store) openSpace() error {
 }
 
 // measure asks the file system for its free space, and recomputes from it the room for messages, the alarm, and whether the disk is tight.
-// It also refills the reserve and the workspace, and shrinks a cover that has not been needed since the last call.
+// It also resizes the files that hold space in advance. It refills the reserve, which is for a full disk, and the workspace, which is for
+// the janitor's copies. It shrinks the cover, which is for accepted messages that the journal has yet to write, if the cover has not been
+// needed since the last call.
 func (s *Store) measure() error {
 	d := &s.space
 	d.mu.Lock()
@@ -81,8 +83,8 @@ func (s *Store) measure() error {
 	}
 	d.total.Store(max(d.total.Load(), int64(sp.Total))) // A shared pool seems to shrink when others fill it, so keep the largest size seen.
 	usable := s.withinQuota(int64(sp.Free))
-	hidden := int64(sp.Free) - usable
-	free := usable + s.cover.size.Load()
+	hidden := int64(sp.Free) - usable     // reported as free, but beyond the quota
+	free := usable + s.cover.size.Load()  // the cover's space is for the pending writes, which are subtracted below
 	pending = max(pending, s.unwritten()) // Meanwhile the journal may have allocated space that still counts as free.
 	if d.lent == 0 {
 		spare := free - max(0, pending) - moving - d.floor

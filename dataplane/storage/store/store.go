@@ -100,16 +100,16 @@ type Store struct {
 	mayPack   atomic.Bool       // UsePacks was called
 	packing   atomic.Bool       // the store uses packs; changed only under work
 	converted bool              // no queue has segments any more; guarded by work
-	manifest  manifest
-	space     space
-	cover     cover
-	complete  completeness
-	budget    atomic.Int64 // the limit for message bodies in memory
-	work      vfs.DiskLock // Held by whoever moves records between files: the janitor, SetAside or recovery.
-	paging    vfs.DiskLock // Held while spill files of transient messages are written or deleted; taken after work.
-	chores    chores
-	burst     burst
-	pace      pace
+	manifest  manifest          // records which packs and journal files must exist
+	space     space             // the account of the disk space
+	cover     cover             // holds space for accepted messages that are not written yet
+	complete  completeness      // the content of the file COMPLETE
+	budget    atomic.Int64      // the limit for message bodies in memory
+	work      vfs.DiskLock      // Held by whoever moves records between files: the janitor, SetAside or recovery.
+	paging    vfs.DiskLock      // Held while spill files of transient messages are written or deleted; taken after work.
+	chores    chores            // the janitor's list of jobs
+	burst     burst             // tracks whether the journal is growing fast
+	pace      pace              // slows this node's publishers
 	// The journal file that could not be retired for lack of disk space, with the size that it needed; guarded by work.
 	stuck          journal.FileInfo
 	stuckAt        time.Time                     // since when the janitor has lacked disk space; guarded by work
@@ -262,7 +262,7 @@ func (s *Store) open(id backingqueue.ID, o backingqueue.Options) (*handle, backi
 	if q == nil {
 		q = newQueue(s, id)
 	}
-	fresh := !q.durable
+	fresh := !q.durable // the queue has nothing on disk to continue from
 	rec := backingqueue.Recovery{
 		Found: !fresh, Damaged: q.damaged != "" || q.lost != nil, Detail: q.damaged, Lost: q.lostCount(), More: q.more,
 	}

@@ -24,6 +24,8 @@ func (s *Store) workspaceNeeded() (size int64) {
 	for _, p := range s.packs.Files() {
 		size = max(size, min(p.Size, s.o.JournalFileSize))
 	}
+	// The floor is also the size of the reserve, and reserveMost is the reserve's upper limit, which large disks reach. Only there, and
+	// only for a file that does not fit into the reserve, is a workspace needed.
 	if floor := s.space.floor; floor == reserveMost && size > floor {
 		return (size + floor - 1) / floor * floor
 	}
@@ -34,7 +36,7 @@ func (s *Store) workspaceNeeded() (size int64) {
 // has grown. The caller holds space.mu.
 func (s *Store) keepWorkspace(spare int64) (taken int64) {
 	d := &s.space
-	size := min(s.workspaceNeeded(), d.workspace+max(0, spare)/d.floor*d.floor)
+	size := min(s.workspaceNeeded(), d.workspace+max(0, spare)/d.floor*d.floor) // it grows in whole multiples of the floor
 	if size == d.workspace {
 		return 0
 	}
@@ -60,7 +62,7 @@ func (s *Store) releaseWorkspace() (freed int64) {
 	if s.space.workspace == 0 {
 		return 0
 	}
-	empty(s.fs, s.dir(workspaceFile))
+	empty(s.fs, s.dir(workspaceFile)) // truncated first, so that the file system frees the blocks at once
 	if vfs.Forget(s.fs, s.dir(workspaceFile)) == nil {
 		freed, s.space.workspace = s.space.workspace, 0
 	}

@@ -46,6 +46,7 @@ func (b *Buffers) allocate() {
 		return // Take falls back to the heap
 	}
 	adviseHugePages(m)
+	// The slice expression skips the bytes up to the next address that is a multiple of hugePage.
 	b.mapped, m = m, m[-uintptr(unsafe.Pointer(&m[0]))%hugePage:]
 	for range mappedBuffers {
 		b.all, m = append(b.all, m[:0:BufferSize]), m[BufferSize:]

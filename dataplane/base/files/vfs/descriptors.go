@@ -140,6 +140,7 @@ type cachedFS struct {
 func (c cachedFS) Create(path string) (File, error) { return c.first(path, c.Descriptors.Create) }
 func (c cachedFS) Open(path string) (File, error)   { return c.first(path, c.Descriptors.Open) }
 
+// first opens or creates a cached file at once, so that errors are reported now, and then leaves the file idle.
 func (c cachedFS) first(path string, open func(string) (File, error)) (File, error) {
 	f := &cachedFile{cache: c.Descriptors, path: path, volatile: c.volatile}
 	if _, err := f.acquire(open); err != nil {
@@ -158,9 +159,9 @@ type cachedFile struct {
 	// Guarded by cache.mu.
 	file        File          // nil while the file has no descriptor
 	idleElement *list.Element // in cache.idle, or nil
-	users       int
+	users       int           // calls in progress
 	opening     bool
-	dirty       bool
+	dirty       bool // written and not yet synced, so the descriptor must stay open
 	closed      bool
 }
 

@@ -27,6 +27,7 @@ func (r *roomFS) retry(call func() error) error {
 	}
 }
 
+// Boot implements Booted, by passing on the boot ID of the wrapped file system.
 func (r *roomFS) Boot() string { return BootOf(r.FS) }
 
 func (r *roomFS) Create(path string) (File, error) {

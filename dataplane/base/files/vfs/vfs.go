@@ -138,6 +138,7 @@ func readAround(f File, b []byte, off int64, left *int) error {
 	switch {
 	case err == nil || errors.Is(err, io.EOF):
 		return nil
+	// ErrReopen is no sign of damage: a cached file could not be opened again.
 	case !errors.Is(err, unix.EIO) || errors.Is(err, ErrReopen) || *left <= 0:
 		return err
 	case len(b) <= sector:

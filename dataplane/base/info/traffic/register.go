@@ -15,10 +15,10 @@ import (
 // Meter counts the events of one channel, or of one channel on one exchange. Its methods may be called from any goroutine, and on nil.
 type Meter struct {
 	key    key
-	counts [info.Deeds]atomic.Uint64
-	sizes  sizes
-	summed Tally // the part of counts that was already added to the sum for key
-	window Window
+	counts [info.Deeds]atomic.Uint64 // by kind of event (info.Deed)
+	sizes  sizes                     // the histogram of message sizes
+	summed Tally                     // the part of counts that was already added to the sum for key
+	window Window                    // measures the rates of summed
 
 	forgotten atomic.Bool
 	protocol  *Tally // the sum for the meter's protocol, guarded by the register's lock; may be nil
@@ -41,12 +41,14 @@ func (m *Meter) tally() (t Tally) {
 	return t
 }
 
-// key names a sum: of a virtual host, or of an exchange.
+// key names a sum: of a virtual host, or of an exchange. The zero key is that of Register.Node.
 type key struct {
 	vhost, exchange string
 	ofExchange      bool
 }
 
+// sum is the total of all meters with one key, including closed ones, and its rates. Meters count without a lock, and Register.add carries
+// their new counts over when the sum is needed.
 type sum struct {
 	tally  Tally
 	window Window
@@ -172,7 +174,7 @@ func (r *Register) add(m *Meter) {
 	s := r.sums[m.key]
 	if s == nil {
 		s = &sum{}
-		s.window.Roll(r.Clock.Time(), &s.tally)
+		s.window.Roll(r.Clock.Time(), &s.tally) // begins the first period of the rates
 		r.sums[m.key] = s
 	}
 	s.tally.advance(&summed, &t)
@@ -239,6 +241,7 @@ func (r *Register) Run(ctx context.Context) {
 	}
 }
 
+// rollWindows brings all sums up to date, and computes new rates for the meters and sums whose periods are over.
 func (r *Register) rollWindows(now clock.Even) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -17,7 +17,7 @@ type Tally [info.Deeds]uint64
 type Window struct {
 	from  clock.Even // start of the current period; 0 before the first Roll
 	last  *measured  // nil while all counts are zero, which saves memory with many idle queues
-	since clock.Even
+	since clock.Even // see Since
 }
 
 type measured struct {
@@ -31,6 +31,7 @@ func (w *Window) measured() *measured { return cmp.Or(w.last, &nothingMeasured) 
 
 // Roll computes new rates if the current period is over. Call it regularly, before the tally grows after a pause, and before Messages.
 func (w *Window) Roll(now clock.Even, t *Tally) {
+	// On the first call, or after the clock has gone back, a new period begins and no rates are computed.
 	restart := w.from == 0 || now < w.from
 	if !restart && now.Sub(w.from) < windowMillis {
 		return

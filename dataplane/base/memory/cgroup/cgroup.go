@@ -46,11 +46,12 @@ func Throttled(root fs.FS) (sum Throttling) {
 		for pair := range slices.Chunk(words("cpu.stat"), 2) {
 			counts[pair[0]] = number(pair[len(pair)-1])
 		}
-		sum.Stopped += counts["throttled_usec"]*time.Microsecond + counts["throttled_time"]
+		sum.Stopped += counts["throttled_usec"]*time.Microsecond + counts["throttled_time"] // version 2 counts microseconds, version 1 nanoseconds
 		periods := counts["nr_throttled"]
 		if periods == 0 {
 			continue
 		}
+		// Version 2 has the quota and the period in cpu.max, and version 1 has a file for each.
 		if limit := slices.Concat(words("cpu.max"), words("cpu.cfs_quota_us"), words("cpu.cfs_period_us")); len(limit) == 2 {
 			sum.Quota += periods * number(limit[0]) * time.Microsecond
 			sum.Periods += periods * number(limit[1]) * time.Microsecond
@@ -59,7 +60,8 @@ func Throttled(root fs.FS) (sum Throttling) {
 	return sum
 }
 
-// number parses a counter or limit. It returns 0 for "max" and -1, which mean no limit.
+// number parses a counter or limit, as a Duration without a unit, which the caller multiplies by the unit. It returns 0 for "max" and -1,
+// which mean no limit.
 func number(word string) time.Duration {
 	n, _ := strconv.ParseInt(word, 10, 64)
 	return time.Duration(max(n, 0))

@@ -23,7 +23,7 @@ type Conn struct {
 	vecs      []unix.Iovec
 	unwritten []unix.Iovec // the part of vecs that is not written yet
 
-	tryOnce func(fd uintptr)
+	tryOnce func(fd uintptr) // writeOnce, stored so that TryWrite does not allocate
 	drained bool
 }
 
@@ -176,7 +176,7 @@ func consume(bufs *net.Buffers, n int) {
 	}
 }
 
-// write writes c.left. It returns false if the socket is full, so that the poller calls it again.
+// write writes c.unwritten. It returns false if the socket is full, so that the poller calls it again.
 func (c *Conn) write(fd uintptr) bool {
 	t := &c.out
 	for len(c.unwritten) > 0 {
@@ -215,6 +215,7 @@ func (c *Conn) opError(op string, errno syscall.Errno) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: errno}
 }
 
+// peerClosed reports, without blocking, whether the other end has closed the connection. There may still be bytes to read.
 func peerClosed(raw syscall.RawConn) (closed bool) {
 	_ = raw.Control(func(fd uintptr) { // that fails only if this end is closed, which the next Read reports
 		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}

@@ -41,6 +41,7 @@ type Budget struct {
 func (b *Budget) takeTurn(holder any, yields bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	// A waiting message asks again every LookAgain, so a denial within the last few such intervals shows that one still waits.
 	free := len(b.turns) < maxTurns && (!yields || time.Since(b.lastDenied) > 3*LookAgain)
 	for _, began := range b.turns {
 		free = free && time.Since(began) >= turnInterval

@@ -67,17 +67,17 @@ type Channel struct {
 
 	// Guarded by conn.mu.
 	err               error
-	closing           bool // this side has sent channel.close
-	lastAck           time.Time
-	requests          requests
+	closing           bool      // this side has sent channel.close
+	lastAck           time.Time // when the last acknowledgement was sent
+	requests          requests  // the messages that were asked for; all others are refused
 	arriving          *arriving // nil unless a message's frames are coming
 	deliveries        []Received
 	window            *Window
 	awaits            bool // a call waits for its answer, and is counted in conn.awaited
 	cancelled         bool // the broker has cancelled a consumer
 	confirming        bool
-	countsReturnsOnly bool          // see Observe
-	returns           int           // see TakeReturns
+	countsReturnsOnly bool          // a return is only counted, and keeps the verdict Confirmed (Observe)
+	returns           int           // the returns since the last TakeReturns
 	sent              []unconfirmed // the publishes whose verdicts have not been read, oldest first
 	read              uint64        // verdicts that were read: sent[0] has the sequence number read+1
 	decided           int           // sent[:decided] all have their verdicts
@@ -236,6 +236,8 @@ func (ch *Channel) roundTripWithin(m codec.Method, room func(body int64) error) 
 	if err := ch.sendNoWait(m); err != nil {
 		return answer{}, err
 	}
+	// Until the answer has come, the reader goes on even if the windows are full. The answer could otherwise be stuck behind a delivery
+	// that waits for room.
 	defer ch.expectAnswer()()
 	for {
 		select {
@@ -320,6 +322,8 @@ func (ch *Channel) answer(a answer) {
 func (ch *Channel) receiveContent(p codec.Packet) error {
 	in := ch.arriving
 	switch {
+	// A content header has the class and the weight in four bytes, the body's size in eight, and then at least the two bytes of the
+	// property flags.
 	case in != nil && p.Type == codec.FrameHeader && in.message.Properties == nil && len(p.Body) >= codec.HeaderFixed+2:
 		in.size = binary.BigEndian.Uint64(p.Body[4:])
 		if in.size > maxOutboundBody {

@@ -42,7 +42,8 @@ type Login struct {
 	Local bool
 	// CallTimeout, if not 0, is how long a channel waits for an answer before it closes itself.
 	CallTimeout time.Duration
-	// Budget, if not nil, is shared by the connection's windows and those of other connections.
+	// Budget, if not nil, is the memory that the connection's windows share with those of other connections. A Window limits the bytes of
+	// one channel's deliveries that its user has not released yet.
 	Budget *Budget
 }
 
@@ -53,7 +54,7 @@ type Conn struct {
 
 	nc        net.Conn
 	fr        codec.FrameReader
-	tuned     codec.ConnectionTuneOk
+	tuned     codec.ConnectionTuneOk // the negotiated limits
 	timeout   time.Duration
 	budget    *Budget
 	local     bool
@@ -68,7 +69,7 @@ type Conn struct {
 	methods  int        // how many methods out holds; see maxUnwrittenMethods
 	channels map[uint16]*Channel
 	awaited  int // how many answers are awaited; see expectAnswer
-	// admitting is set while the reader waits in Window.admit.
+	// admitting is set while the reader waits for room for a delivery, in Window.admit.
 	admitting bool
 	lastAck   time.Time // the time of the last acknowledgement on any channel
 	blocked   string    // the reason of the broker's connection.blocked, or ""
@@ -144,7 +145,7 @@ func (l Login) answer(offered []string) (*codec.ConnectionStartOk, error) {
 	case "PLAIN":
 		m.Response = "\x00" + l.User + "\x00" + l.Password
 	case "AMQPLAIN":
-		m.Response = string(field.AppendOwnTable(nil, door.Table{"LOGIN": l.User, "PASSWORD": l.Password})[4:])
+		m.Response = string(field.AppendOwnTable(nil, door.Table{"LOGIN": l.User, "PASSWORD": l.Password})[4:]) // AMQPLAIN omits the table's length
 	}
 	return m, nil
 }
@@ -175,6 +176,7 @@ func (c *Conn) Blocked() string {
 // Close ends the connection. When it returns, the broker has read all output, unless that took longer than limit.
 func (c *Conn) Close(limit time.Duration) {
 	c.awaitAckHeadStart(&c.lastAck)
+	// The reader must continue even if the windows are full, or close-ok would be stuck behind a delivery.
 	defer c.expectAnswer()()
 	c.mu.Lock()
 	c.send(0, &codec.ConnectionClose{ReplyCode: door.ReplySuccess, ReplyText: "Goodbye"})

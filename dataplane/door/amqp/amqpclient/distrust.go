@@ -45,7 +45,7 @@ func (r *requests) recordSent(m codec.Method) {
 	switch m := m.(type) {
 	case *codec.BasicQos:
 		r.prefetch += uint64(m.PrefetchCount)
-		if m.PrefetchCount == 0 {
+		if m.PrefetchCount == 0 { // 0 means no limit
 			r.prefetch += math.MaxUint32
 		}
 	case *codec.BasicGet:

@@ -180,7 +180,7 @@ func (ch *Channel) Publish(m Content, mandatory bool) error {
 		return fmt.Errorf("%w: its properties have %d bytes, and the broker's frame_max is %d", field.ErrUnsendable, len(m.Properties), c.tuned.FrameMax)
 	}
 	if m.Properties == nil {
-		m.Properties = []byte{0, 0}
+		m.Properties = []byte{0, 0} // the encoding of no properties: all flags clear
 	}
 	if TakesResends(c.Server) { // a Warren broker would close the connection for malformed properties
 		if _, err := property.Scan(m.Properties); err != nil {
@@ -192,10 +192,10 @@ func (ch *Channel) Publish(m Content, mandatory bool) error {
 	if err := ch.awaitBuffer(); err != nil {
 		return err
 	}
-	ch.requests.largestSent = max(ch.requests.largestSent, uint64(m.BodySize()))
+	ch.requests.largestSent = max(ch.requests.largestSent, uint64(m.BodySize())) // no return from the broker can be larger than this
 	c.send(ch.id, &codec.BasicPublish{Exchange: m.Exchange, RoutingKey: m.RoutingKey, Mandatory: mandatory})
 	c.out = codec.AppendHeaderFrame(c.out, ch.id, m.BodySize(), m.Properties)
-	if m.Spooled != nil {
+	if m.Spooled != nil { // the body is in a temporary file instead of m.Body
 		if err := ch.sendSpooled(m.Spooled, room); err != nil {
 			return err
 		}
@@ -207,7 +207,7 @@ func (ch *Channel) Publish(m Content, mandatory bool) error {
 		start := len(c.out)
 		c.out = codec.CloseFrame(append(codec.OpenFrame(c.out, codec.FrameBody, ch.id), rest[:min(room, len(rest))]...), start)
 	}
-	if !mandatory || ch.countsReturnsOnly {
+	if !mandatory || ch.countsReturnsOnly { // the verdict needs only a place in ch.sent, not the content
 		m = Content{}
 	}
 	if ch.confirming {

@@ -14,14 +14,15 @@ import (
 // noteReturn marks every unconfirmed mandatory publish with the same routing key, body and headersDigest. If none has that digest, the
 // routing key and the body decide. At worst, a message is published twice. It is called with conn.mu held.
 func (ch *Channel) noteReturn(c Content) {
-	if ch.countsReturnsOnly {
+	if ch.countsReturnsOnly { // see Observe
 		ch.returns++
 		return
 	}
 	var alike []*unconfirmed
 	headers, found := headersDigest(c), false
-	for i := ch.decided; i < len(ch.sent); i++ {
+	for i := ch.decided; i < len(ch.sent); i++ { // the earlier publishes have their verdicts
 		s := &ch.sent[i]
+		// content is kept only for a mandatory publish.
 		if s.content.Properties == nil || s.content.RoutingKey != c.RoutingKey || s.content.BodySize() != len(c.Body) {
 			continue
 		}

@@ -106,7 +106,8 @@ func (w *Window) spool(properties, body int64) *Spooled {
 	return s
 }
 
-// write stores the next piece of a body. If it cannot, the window overflows. It is called with conn.mu held.
+// write stores the next piece of a body. If it cannot, the window overflows, which means that it discards all further deliveries. It is
+// called with conn.mu held.
 func (w *Window) write(s *Spooled, offset int64, piece []byte) (ok bool) {
 	if _, open := w.spooled[s]; !open {
 		return false
@@ -132,7 +133,8 @@ func (w *Window) Lend(s *Spooled) bool {
 	}
 	// Blocked windows may fill the budget indefinitely, so loans may exceed it by one window's size.
 	fitsBudget := s.size <= w.size && w.budget.Used()+s.size <= w.budget.Limit()+w.size
-	within := w.lent+s.size <= minWindow || fitsBudget
+	within := w.lent+s.size <= minWindow || fitsBudget // a window may always hold minWindow
+	// Beyond those limits the body needs a turn. For up to maxYield, a body that was refused before lets other waiting bodies go first.
 	if !within && !w.budget.takeTurn(s, s.refused && time.Since(s.waitingSince) < maxYield) {
 		return false
 	}

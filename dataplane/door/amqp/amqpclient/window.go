@@ -146,6 +146,7 @@ func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
 		if c.local && w.spooled != nil { // a local source holds unread deliveries in this node's memory anyway
 			full = used >= factor*w.size+localCredit
 		}
+		// Under a memory alarm (Short) a delivery from another broker waits, unless an answer is awaited behind it.
 		w.starved = !full && c.awaited == 0 && !c.local && w.budget.Short != nil && w.budget.Short()
 		if !full && !w.starved {
 			s, keep = w.findRoom(properties, body, factor)
@@ -156,9 +157,9 @@ func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
 		switch {
 		case c.awaited > 0:
 			w.overflow()
-		case used > 0 && !w.starved:
+		case used > 0 && !w.starved: // the window's user will release bytes, and signal that
 			c.changed.Wait()
-		default:
+		default: // the wait is for other windows or for memory, so poll
 			c.mu.Unlock()
 			time.Sleep(LookAgain)
 			c.mu.Lock()

@@ -59,6 +59,7 @@ func KeepTypes(headers door.Table, annotations amqp10wire.Map) {
 	for _, e := range annotations {
 		name, _ := amqp10wire.Text(e.Key)
 		if key := property.AnnotationPrefix + name; mapsToHeader(name) && len(key) <= maxShort {
+			// An empty value says that the annotation's own header preserves its type. Otherwise the value is the annotation's encoding.
 			headers[key] = ""
 			if !reflect.DeepEqual(Value(headers[name]), e.Value) {
 				headers[key] = string(amqp10wire.Append(nil, e.Value))
@@ -83,6 +84,7 @@ func restoreTypes(headers door.Table, set map[string]any) {
 // deliveryAnnotations returns the annotations for a delivery: the message's own, overridden by set and by the headers that were added or changed since
 // the publish. Unchanged annotations keep their original types.
 func deliveryAnnotations(own, applicationProperties amqp10wire.Map, headers door.Table, set map[string]any) amqp10wire.Map {
+	// published has the headers that the original sections yield, so that later changes can be told from them.
 	var published door.Table
 	if len(own)+len(applicationProperties) > 0 {
 		published = Table(applicationProperties)

@@ -68,6 +68,7 @@ func ApplyEdits(properties []byte, before []string) ([]byte, error) {
 // is returned unchanged.
 func EditedBody(properties, body []byte) []byte {
 	p, _ := decodeIfSectionsKept(properties)
+	// Encoded sections begin with the byte 0, so a body that begins otherwise is plain text.
 	if p.Headers[property.FormatTag] == nil || p.Type != encodedBody || len(body) == 0 || body[0] == 0 || !utf8.Valid(body) {
 		return body
 	}
@@ -135,6 +136,7 @@ func (e *edits) storeSection(kind amqp10wire.Kind, section amqp10wire.Described)
 
 // properties updates the kept properties section where the readable properties differ from it.
 func (e *edits) properties(section amqp10wire.Properties) {
+	// published is the readable form that the kept section gave at the publish. What differs from it now has been changed since.
 	published := property.List{Headers: field.Table{}}
 	storeProperties(&published, &section)
 	was, now, changed := namedWithHeaderIDs(&published, &published), namedWithHeaderIDs(&e.stored, &published), false
@@ -170,6 +172,7 @@ func editedProperty(position int, was, now any) any {
 		return []byte(s)
 	case position == amqp10wire.ContentType, position == amqp10wire.ContentEncoding:
 		return amqp10wire.Symbol(text(s))
+	// A plain queue name becomes a queue address, unless the publisher gave a reply-to that was no queue address either.
 	case position == amqp10wire.ReplyTo && !strings.HasPrefix(s, "/") && (address == "" || replyQueue(address) != address):
 		return QueueAddress(s)
 	}
@@ -178,6 +181,7 @@ func editedProperty(position int, was, now any) any {
 
 // applicationProperties updates the kept application properties for changed, removed and added headers.
 func (e *edits) applicationProperties(section, annotations amqp10wire.Map) {
+	// shared selects the application properties that have a header of their own. An annotation of the same name hides the property.
 	shared := func(name string) bool {
 		hidden := mapsToHeader(name) && annotations.Get(name) != nil
 		return name != "CC" && name != "BCC" && !property.IsInternal(name) && len(name) <= maxShort && !hidden
@@ -205,6 +209,7 @@ func (e *edits) updateEntries(section amqp10wire.Map, shared func(name string) b
 		name, named := amqp10wire.Text(entry.Key)
 		was, hasForm := Field(entry.Value)
 		header, present := e.stored.Headers[name]
+		// An entry whose type no header can hold (hasForm is false) is unchanged as long as it has no header.
 		same := present == hasForm && (!present || sameField(was, header))
 		switch {
 		case !named || !shared(name) || same || !e.shouldUpdate(headerPrefix+name):

@@ -19,7 +19,7 @@ type Rendered struct {
 	// Parts are the encoded message. They alias the stored body.
 	Parts [][]byte
 	Size  int
-	// Releases is the header property.Releases.
+	// Releases is the header property.Releases: how many of the message's requeues were no failed attempts.
 	Releases int64
 }
 
@@ -40,6 +40,8 @@ func (o Options) Render(m *message.Message, redelivered bool) Rendered {
 	r.Releases, _ = field.Integer(p.Headers[property.Releases])
 
 	properties, application := keptSection(&p, amqp10wire.KindProperties), keptSection(&p, amqp10wire.KindApplicationProperties)
+	// A native message was published with AMQP 1.0. Its original sections are kept in headers, and it may have a format tag. set holds the
+	// annotations that the broker adds.
 	native := tag != "" || properties != noSections
 	set := map[string]any{exchangeName: text(m.Exchange), routingKey: text(m.RoutingKey)}
 	delete(p.Headers, "x-mqtt") // only MQTT can read this header
@@ -165,6 +167,7 @@ func appendApplicationProperties(b []byte, headers door.Table) []byte {
 
 // addBody adds the body sections. kind is the stored type property, and tag the format tag, which records the original data sections.
 func (r *Rendered) addBody(body []byte, kind, tag string) {
+	// The type encodedBody says that the body is stored as encoded sections, which are sent as they are if they are well formed.
 	if kind == encodedBody {
 		m, err := amqp10wire.ParseMessage(body)
 		if err == nil && len(m.Encoded(m.BodyKind))+len(m.Encoded(amqp10wire.KindFooter)) == len(body) {
@@ -172,6 +175,7 @@ func (r *Rendered) addBody(body []byte, kind, tag string) {
 			return
 		}
 	}
+	// After its first byte, the version, the tag has the heads of the body's data sections.
 	if len(tag) > 1 {
 		if sections, ok := amqp10wire.SplitData([]byte(tag[1:]), body); ok {
 			for _, d := range sections {

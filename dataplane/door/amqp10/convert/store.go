@@ -20,7 +20,8 @@ var keptSections = map[amqp10wire.Kind]string{
 	amqp10wire.KindFooter:                property.SectionPrefix + "footer",
 }
 
-// Store returns the stored form of a message, without its exchange and routing key. Its body may alias m.
+// Store returns the stored form of a message, without its exchange and routing key, and the properties that the door has to check (Claims).
+// The stored form has the properties and headers of AMQP 0-9-1, and keeps the original sections in further headers. Its body may alias m.
 func (o Options) Store(m *amqp10wire.Message) (message.Message, door.Claims, error) {
 	p := property.List{Present: property.Headers, Headers: door.Table{}}
 	if !o.NoHeaders && len(m.ApplicationProperties) > 0 {
@@ -39,6 +40,8 @@ func (o Options) Store(m *amqp10wire.Message) (message.Message, door.Claims, err
 	}
 	claims := storeHeader(&p, m.Header)
 	claims.UserID = storeProperties(&p, &m.Properties)
+	// The annotation x-basic-type becomes the property type, unless its value is encodedBody, which storeBody reserves to mark a body that
+	// is kept in the encoding of AMQP 1.0.
 	if name, ok := amqp10wire.Text(m.Annotations.Get(basicType)); ok && name != encodedBody {
 		setText(&p, property.Type, &p.Type, name)
 	}
@@ -118,6 +121,8 @@ func storeID(p *property.List, header string, id any) string {
 // storeBody returns the stored body. It also sets the format tag, which records how the data was split into sections, unless it was a
 // single section in the usual encoding.
 func (o Options) storeBody(p *property.List, m *amqp10wire.Message) (body []byte) {
+	// The tag's first byte says whether clients of other protocols see the headers that keep the sections. The heads of the data sections
+	// follow.
 	tag := []byte{property.SectionsHidden}
 	if o.ShowSections {
 		tag[0] = property.SectionsShown

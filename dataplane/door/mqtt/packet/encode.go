@@ -11,7 +11,7 @@ func AppendHead(b []byte, p *Packet, v Version) []byte {
 	if p.Type == Publish {
 		first |= p.QoS<<1 | flagIf(p.Dup, flagDup) | flagIf(p.Retain, flagRetain)
 	}
-	b = append(b, first, 0)
+	b = append(b, first, 0) // the 0 reserves a byte for the length, which setLength fills in
 	start := len(b) - 1
 	switch p.Type {
 	case Connect:
@@ -73,7 +73,7 @@ func connAckCode(r Reason, v Version) byte {
 	case r == NotAuthorized || r == QuotaExceeded:
 		return 5
 	}
-	return 3
+	return 3 // "server unavailable"
 }
 
 // appendList encodes the body of a SUBSCRIBE, UNSUBSCRIBE, SUBACK or UNSUBACK. Before MQTT 5, an UNSUBACK has no codes, and a SUBACK only

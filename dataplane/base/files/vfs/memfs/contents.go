@@ -38,6 +38,7 @@ func (c contents) readAt(b []byte, off int64) int {
 	return len(b)
 }
 
+// writeAt writes w at off. The zeros at the end of w clear the stored bytes that they cover, and are not stored themselves.
 func (c *contents) writeAt(w contents, off int64) {
 	c.size = max(c.size, off+w.size)
 	clear(c.stored(off+int64(len(w.head)), off+w.size))

@@ -52,6 +52,7 @@ type FS struct {
 	ops        map[OpKind]int
 }
 
+// node is a file or a directory. dir and data are what readers see now, and durable and synced are what the last sync has made durable.
 type node struct {
 	dir     map[string]*node // nil for a file
 	durable map[string]*node // names that survive a crash
@@ -61,6 +62,7 @@ type node struct {
 	locked  bool
 }
 
+// memWrite is a change of a file that has not been synced yet.
 type memWrite struct {
 	off      int64
 	data     contents

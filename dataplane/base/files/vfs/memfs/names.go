@@ -13,6 +13,9 @@ import (
 	"warren/dataplane/base/files/vfs"
 )
 
+// This file implements the operations on names and on open files. A node, which is a file or a directory, has a visible state (dir, data)
+// and a state that survives a crash (durable, synced). SyncDir and Sync bring the second up to date.
+
 // Remove implements vfs.FS.
 func (m *FS) Remove(p string) error {
 	m.mu.Lock()
@@ -135,7 +138,7 @@ type memFile struct {
 	m          *FS
 	n          *node
 	path       string
-	generation int
+	generation int // FS.generation at the opening; a crash changes that
 	lock       bool
 	closed     bool
 }
@@ -163,6 +166,7 @@ func (f *memFile) ReadAt(b []byte, off int64) (int, error) {
 	return n, nil
 }
 
+// WriteAt may write only a part of b: half after an injected fault, and as much as fits on a full disk.
 func (f *memFile) WriteAt(b []byte, off int64) (int, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
@@ -190,6 +194,7 @@ func (f *memFile) WriteAt(b []byte, off int64) (int, error) {
 	return n, err
 }
 
+// Sync makes the pending writes durable. After an injected fault they stay readable, but no later Sync makes them durable.
 func (f *memFile) Sync() error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
@@ -280,6 +285,7 @@ func (m *FS) Mark(_, name string) (vfs.Mark, error) {
 	return memMark{m, name, n}, err
 }
 
+// memMark remembers the node that a name led to, so that Same can tell whether the name still leads there.
 type memMark struct {
 	m    *FS
 	name string

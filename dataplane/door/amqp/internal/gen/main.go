@@ -145,6 +145,7 @@ func (m method) writeType(b *bytes.Buffer) {
 		m.exported(), m.exported(), m.exported(), m.class+"."+m.name)
 }
 
+// writeAppend writes the Go method that encodes m. Reserved fields are sent as zeroes.
 func (m method) writeAppend(b *bytes.Buffer) {
 	recv := "m "
 	if m.plain() {
@@ -180,6 +181,7 @@ func (m method) writeAppend(b *bytes.Buffer) {
 	b.WriteString("return b\n}\n")
 }
 
+// writeDecode writes the Go method that decodes m. Reserved fields are read and discarded.
 func (m method) writeDecode(b *bytes.Buffer) {
 	recv, arg := "m ", "d "
 	if m.plain() {

@@ -19,8 +19,8 @@ type NodeActivity struct {
 	Events []EventCount `json:"events"`
 	// Traffic counts the clients' operations on messages, by virtual host and by exchange.
 	Traffic []info.Traffic `json:"traffic"`
-	Sizes   info.Sizes     `json:"sizes"`
-	Deaths  []info.Deaths  `json:"deaths"`
+	Sizes   info.Sizes     `json:"sizes"`  // published messages by the size of their bodies
+	Deaths  []info.Deaths  `json:"deaths"` // dropped and dead-lettered messages, by queue type and cause
 	// AbandonedLetters is how many dead letters were deleted with their queues.
 	AbandonedLetters uint64 `json:"abandoned_letters,omitempty"`
 	// ExpiredWithQueues is how many messages were deleted because their queues expired.

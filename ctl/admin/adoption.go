@@ -26,12 +26,12 @@ const (
 
 // AdoptionStart names the old cluster. VHost "" is all of its virtual hosts.
 type AdoptionStart struct {
-	URIs            []string          `msgpack:"uris"`
-	Management      []string          `msgpack:"management"`
+	URIs            []string          `msgpack:"uris"`       // the AMQP addresses of its nodes
+	Management      []string          `msgpack:"management"` // the URLs of its HTTP API
 	VHost           string            `msgpack:"vhost"`
 	DryRun          bool              `msgpack:"dry_run"`
-	SkipUnsupported bool              `msgpack:"skip_unsupported"`
-	MapNodes        map[string]string `msgpack:"map_nodes"`
+	SkipUnsupported bool              `msgpack:"skip_unsupported"` // leave out unsupported definitions
+	MapNodes        map[string]string `msgpack:"map_nodes"`        // as for import_definitions
 }
 
 // AdoptionReport answers StartAdoption with the old cluster's virtual hosts, the outcome of the import, and warnings.

@@ -18,13 +18,13 @@ type Backlog struct {
 // Causes of a Backlog.
 const (
 	BacklogPaused     = "paused"
-	BacklogStuck      = "stuck_consumer"
-	BacklogBlocked    = "blocked_consumer"
-	BacklogReturning  = "returning"
+	BacklogStuck      = "stuck_consumer"   // a consumer holds messages and does not finish them
+	BacklogBlocked    = "blocked_consumer" // a consumer may be waiting to publish while publishers are blocked
+	BacklogReturning  = "returning"        // the same messages keep coming back
 	BacklogNoConsumer = "no_consumer"
-	BacklogBusy       = "busy"
+	BacklogBusy       = "busy" // consumers are at work, but the backlog does not shrink
 	BacklogShrinking  = "shrinking"
-	BacklogIntended   = "intended"
+	BacklogIntended   = "intended" // the queue is meant to keep messages, as a stream is
 	BacklogUnknown    = "unknown"
 )
 
@@ -39,7 +39,7 @@ const (
 	TroubleDisk      = "disk"
 	TroubleLink      = "link"
 	TroubleProcessor = "processor"
-	TroubleLoad      = "load"
+	TroubleLoad      = "load" // messages probably wait behind earlier ones, or are large
 	TroubleRejecting = "rejecting"
 	TroubleDropped   = "dead_letters_dropped"
 	TroubleExpiring  = "expiring"

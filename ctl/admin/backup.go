@@ -26,6 +26,8 @@ const (
 	// BackupPutUser gives a user the password and the tags of a backup's object. The user keeps all permissions.
 	BackupPutUser Action[BackupObject] = "backup_put_user"
 
+	// BackupSurvey lists the messages that copies of queues hold. BackupMark returns the present end positions of those copies, beyond
+	// which messages do not belong to the backup. BackupRead reads one block of messages.
 	BackupSurvey List[snapshot.SurveyRequest, snapshot.Survey] = "backup_survey"
 	BackupMark   List[snapshot.MarkRequest, snapshot.Mark]     = "backup_mark"
 	BackupRead   Query[snapshot.ReadRequest, snapshot.Block]   = "backup_read"
@@ -82,7 +84,7 @@ type BackupClusterInfo struct {
 	// DefaultType is the default_queue_type in the configuration of Node.
 	DefaultType  string     `msgpack:"default_type"`
 	Seals        bool       `msgpack:"seals"`
-	Seal         state.Seal `msgpack:"seal"`
+	Seal         state.Seal `msgpack:"seal"` // whether the cluster is sealed, and so admits no clients
 	KeepsSurplus bool       `msgpack:"keeps_surplus,omitempty"`
 	// Version is that of Node. LoadsDefinitions and StaticShovels are from its configuration.
 	Version          string `msgpack:"version"`

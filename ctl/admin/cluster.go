@@ -61,7 +61,7 @@ type Cluster struct {
 	Waiting      string          `msgpack:"waiting"`    // why a starting node is not up yet, if it knows
 	Sealed       string          `msgpack:"sealed"`     // why the whole cluster serves no clients; empty: it has no seal
 
-	Knowledge Knowledge `msgpack:"knowledge"`
+	Knowledge Knowledge `msgpack:"knowledge"` // how far this node's statements can be trusted
 }
 
 // FeatureFlag is a capability that is enabled or disabled for the whole cluster.
@@ -100,13 +100,13 @@ type NodeStatus struct {
 	// MQTT is zero if the node's version has no MQTT.
 	MQTT MQTTStatus `msgpack:"mqtt"`
 
-	Knowledge Knowledge `msgpack:"knowledge"`
+	Knowledge Knowledge `msgpack:"knowledge"` // how far this node's statements about the cluster can be trusted
 
 	Processors       int           `msgpack:"processors"`
 	UnreachableAfter time.Duration `msgpack:"unreachable_after"` // the silence after which another node counts as unreachable
 	AuthMechanisms   []string      `msgpack:"auth_mechanisms"`
-	GuardsKeyFiles   bool          `msgpack:"guards_key_files,omitempty"`
-	AlarmResources   []string      `msgpack:"alarm_resources"` // memory, disk
+	GuardsKeyFiles   bool          `msgpack:"guards_key_files,omitempty"` // only administrators may name the node's keys in a URI
+	AlarmResources   []string      `msgpack:"alarm_resources"`            // memory, disk
 
 	DataDir     string   `msgpack:"data_dir"`
 	RaftDir     string   `msgpack:"raft_dir"`

@@ -24,8 +24,8 @@ const (
 	// chunkRows is how many rows a chunk has on average. A row's content decides whether it ends a chunk, so that a new row changes only
 	// one chunk.
 	chunkRows  = 128
-	chunkBytes = 256 << 10
-	sumBytes   = 16
+	chunkBytes = 256 << 10 // a chunk also ends beyond this size
+	sumBytes   = 16        // the length of a chunk's checksum
 )
 
 // CondensedRequest wraps a request whose answer is to be condensed.
@@ -123,7 +123,7 @@ func AnswerCondensed(ctx context.Context, node Node, r CondensedRequest, index u
 // Condenser is the client's cache of one cluster's condensed answers. The zero value is ready for use by any goroutine.
 type Condenser struct {
 	mu                sync.Mutex
-	currentCache, old map[string]condensed
+	currentCache, old map[string]condensed // the answers since the last Age, and those of the period before
 }
 
 // condensed is a cached answer. It is never changed.

@@ -146,7 +146,8 @@ func (r *ImportReport) Summary() string {
 // the same change as they are. With a colon and a node's name appended, it has the hash of the definitions of that node's last start.
 const ImportedParameter = "warren_imported_definitions"
 
-// ImportedRightsParameter is like ImportedParameter, but its hash covers only the users and permissions. It is set only with warren_0_8.
+// ImportedRightsParameter is like ImportedParameter, but its hash covers only the users and permissions. It is set only if the feature flag
+// warren_0_8 is enabled.
 const ImportedRightsParameter = ImportedParameter + ":rights"
 
 // IsImportMark reports whether a global parameter is ImportedParameter or ImportedRightsParameter, for the cluster or for a node.

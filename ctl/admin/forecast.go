@@ -5,8 +5,8 @@ const (
 	// Forecast says what the cluster would decide if a plan were carried out now. It changes nothing. Error: CodeNotFound.
 	Forecast Query[Plan, StopOutcome] = "forecast"
 	// ClaimRemoval is Forecast for the removal of a node that is not up, and also registers that removal. The caller goes on to remove the
-	// node unless the outcome has Replicated. Of two concurrent claims, the later one counts the earlier one's node as gone. Error:
-	// CodeNotFound.
+	// node unless StopOutcome.Replicated lists harm to the messages of a replicated queue. Of two concurrent claims, the later one counts
+	// the earlier one's node as gone. Error: CodeNotFound.
 	ClaimRemoval Query[Named, StopOutcome] = "claim_removal"
 	// Vacate creates replacements for a node's copies on the nodes that stay, and returns when they are complete.
 	Vacate Action[Vacancy] = "vacate"

@@ -65,7 +65,7 @@ func EachStep(ctx context.Context, node Node, s selection.Search, each func(*sel
 		if err != nil || found.Done {
 			return err
 		}
-		s.Horizon, s.Select.After = found.Horizon, found.After
+		s.Horizon, s.Select.After = found.Horizon, found.After // the next step continues where this one ended
 		if s.Select.Limit > 0 {
 			s.Select.Limit -= len(found.Hits) + found.Tally.Messages
 			if s.Select.Limit <= 0 {

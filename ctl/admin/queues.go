@@ -197,8 +197,9 @@ type RingInfo struct {
 	Owing string `msgpack:"owing,omitempty" json:"-"`
 	// FreeNode is the node that gets a temporary mirror as soon as a confirm waits for a second disk. It is empty if there is none.
 	FreeNode string `msgpack:"free_node,omitempty" json:"-"`
-	// LossEpoch is the epoch that began with the last promotion that cost messages, or 0. Lost, LostMore and LostPositions are as in
-	// info.Queue, and valid only if LossKnown says that the master answered.
+	// LossEpoch is the epoch that began with the last promotion that cost messages, or 0. Lost is the number of lost messages, LostMore
+	// says that there may be others, and LostPositions names their positions, as in info.Queue. These three are valid only if LossKnown
+	// says that the master answered.
 	LossEpoch uint64 `msgpack:"loss_epoch" json:"loss_epoch"`
 	LossKnown bool   `msgpack:"loss_known" json:"loss_known"`
 	Lost      uint64 `msgpack:"lost" json:"lost"`
@@ -254,8 +255,8 @@ type RingMember struct {
 }
 
 // Successor describes the copy that would be promoted if the master's node went away. Node is empty if there is none. Loss means that the
-// copy is not synchronised, and Refuse that the queue would have too few copies to confirm a publish. NoMajority and NoService are as in
-// StopOutcome.
+// copy is not synchronised, Refuse that the queue would have too few copies to confirm a publish, and Deleted that the queue would be
+// deleted. NoMajority means that too few voters would be left, and NoService that no node would accept clients.
 type Successor struct {
 	Node string `msgpack:"node" json:"node"`
 	Loss bool   `msgpack:"loss" json:"loss"`

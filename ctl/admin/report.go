@@ -24,9 +24,9 @@ const (
 	ReportStatus       ReportSection = "status"
 	ReportKnowledge    ReportSection = "knowledge"
 	ReportListeners    ReportSection = "listeners" // the listeners that are open
-	ReportRefusals     ReportSection = "refusals"
+	ReportRefusals     ReportSection = "refusals"  // why the node turns clients away
 	ReportProtocols    ReportSection = "protocols" // the configured protocols, in service or not
-	ReportPorts        ReportSection = "ports"
+	ReportPorts        ReportSection = "ports"     // whether a new client would be served at each port
 	ReportLogins       ReportSection = "login_services"
 	ReportDisk         ReportSection = "disk"      // makes a small synced write
 	ReportNewLinks     ReportSection = "new_links" // connects to each member that the node can hear
@@ -38,8 +38,8 @@ const (
 	ReportFederation   ReportSection = "federation_links"
 	ReportVitals       ReportSection = "vitals"
 	ReportQuarantine   ReportSection = "quarantine"
-	ReportRefused      ReportSection = "refused_declarations"
-	ReportFormer       ReportSection = "former_declarations" // looks at every declaration of every connection
+	ReportRefused      ReportSection = "refused_declarations" // clients whose declarations of a queue are refused repeatedly
+	ReportFormer       ReportSection = "former_declarations"  // looks at every declaration of every connection
 )
 
 // NodeReport is the result of a node's self-examination. A field is valid only if its section is Fine.
@@ -64,7 +64,7 @@ type NodeReport struct {
 	Vitals        vitals.Readings           `msgpack:"vitals"`
 	Quarantine    []AsideSet                `msgpack:"quarantine"` // messages set aside after an outage, or from deleted queues
 	Refused       []info.RefusedDeclaration `msgpack:"refused_declarations"`
-	Former        []info.FormerDeclarers    `msgpack:"former_declarations"`
+	Former        []info.FormerDeclarers    `msgpack:"former_declarations"` // connections that declared an altered queue in its former way
 }
 
 // Outcome is how the probe of a section has ended.

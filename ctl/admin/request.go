@@ -65,7 +65,7 @@ func (r List[A, R]) All(ctx context.Context, node Node, args A) (all []R, err er
 // discard is the row function of a request without answers.
 //
 // The generic methods above are compiled for every request in every package that names it. To keep the binary small, they leave their work
-// to discard, ask, each and collect, which take pointers to the answers, and Each is not inlined.
+// to discard, askOne, each and collect, which take pointers to the answers, and Each is not inlined.
 
 func discard(any) error { return nil }
 

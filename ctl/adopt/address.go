@@ -123,7 +123,7 @@ func (a *addresser) address(d *amqpclient.Received) bridge.Letter {
 			p.DeleteHeader(originalExchange)
 		}
 	}
-	l.Via = a.hashes[l.Exchange]
+	l.Via = a.hashes[l.Exchange] // the hash exchange that led the message to this queue, or ""
 	// URI.Local means that the destination is Warren. Otherwise the message moves back to RabbitMQ.
 	if !a.to.URI.Local {
 		a.routeToOldCluster(&l, p)
@@ -145,6 +145,8 @@ const federatedInletSuffix = ".federated"
 func (a *addresser) routeToOldCluster(l *bridge.Letter, p *property.Editor) {
 	_, cc := p.Header("CC")
 	_, bcc := p.Header("BCC")
+	// No inlet is needed if the default exchange leads to the queue alone (direct), or if the message was published straight to its hash
+	// exchange and clients may publish there (hashed).
 	direct := l.Exchange == "" && l.RoutingKey == a.queue.Name && !cc && !bcc
 	if hashed := l.Via != "" && l.Via == l.Exchange && !a.shards.internal[l.Via]; !direct && !hashed {
 		inlet := fmt.Sprintf("%s%.12x", inletPrefix, sha256.Sum256([]byte(a.queue.Name+l.Via)))
@@ -155,6 +157,7 @@ func (a *addresser) routeToOldCluster(l *bridge.Letter, p *property.Editor) {
 		}
 		l.Exchange = inlet
 	}
+	// RabbitMQ refuses the user_id of another user, unless the mover may impersonate. The value then moves to a header.
 	if user, _ := a.to.URI.Credentials(); cmp.Or(p.Text(property.UserID), user) != user && !a.impersonates {
 		p.SetHeader("x-original-user-id", p.Text(property.UserID))
 		p.Delete(property.UserID)

@@ -29,17 +29,22 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 		return want, err
 	}
 	atHome := want.objects()
+	// The own objects are the exchanges that only the other cluster has. No deletion may harm them, and own.of returns one that a deletion
+	// would harm, or the zero object.
 	own := have.dependents(func(o object) bool { return o.kind == kindExchange && !atHome[o] })
 	// Deleting a delayed exchange would delete its messages, and not all of them can be counted.
 	precious := func(x info.Exchange) bool {
 		return x.Type == exchange.Delayed || own.of(object{kindExchange, x.Name}) != object{}
 	}
+	// The home has redeclared the outdated exchanges with other properties. All but the precious ones are deleted here, and rebind declares
+	// them anew.
 	outdated := have.outdated(want)
 	if replaced := except(outdated, precious); len(replaced) > 0 {
 		if have, err = deleteExchanges(ctx, other, replaced, want.without(have).Queues); err != nil {
 			return want, err
 		}
 	}
+	// Leave out the MQTT subscriptions, bindings and arguments that RabbitMQ would not accept.
 	want = want.withPortableSubscriptions(have).declarable(have)
 	if err := rebind(ctx, other, have, want, own); err != nil {
 		return want, err
@@ -55,7 +60,7 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 // switch begins, so a client has redeclared it since, and the outdated limits could drop its messages.
 func alignDuringMove(ctx context.Context, home, other side) (topology, error) {
 	t, err := align(ctx, home, other)
-	warren, isHere := other.(here)
+	warren, isHere := other.(here) // the type here is Warren's side
 	if err != nil || !isHere {
 		return t, err
 	}
@@ -75,7 +80,10 @@ func alignDuringMove(ctx context.Context, home, other side) (topology, error) {
 // the notes for the operator.
 func targetTopology(ctx context.Context, home side, whole, have topology, types []string) (want topology, err error) {
 	want = whole.withExchangeTypes(types)
+	// Remember the destination's queues, and its exchanges that divert messages to streams or to queues which do not move.
 	want.there, want.isOldCluster, want.diverting = have.Queues, whole.isOldCluster, have.feedsStaying
+	// Objects that only the destination has lose the bindings that the home lacks (stale ones). Objects that one of the clusters cannot
+	// have keep their bindings, since their absence does not mean that they were deleted.
 	extra := have.without(whole)
 	if want.keepBindings, err = home.unsupportedObjects(ctx, extra.destinationsOf(have.stale(want))); err != nil {
 		return want, err

@@ -16,7 +16,8 @@ import (
 
 const alternateKey = "alternate-exchange"
 
-// compareAlternates finds the alternate exchanges, and the exchanges that will have none or another in the other cluster.
+// compareAlternates finds the alternate exchanges, and the exchanges that will have none or another in the other cluster. home is the
+// cluster that serves the virtual host now, and r.Here says that home is Warren.
 func (e *inventory) compareAlternates(ctx context.Context, home, other side, r record) error {
 	now, err := home.policies(ctx)
 	if err != nil {
@@ -27,9 +28,9 @@ func (e *inventory) compareAlternates(ctx context.Context, home, other side, r r
 		return err
 	}
 	if !r.Here {
-		then = then.refreshed(now, r.Imported)
+		then = then.refreshed(now, r.Imported) // the next import gives Warren the old cluster's policies
 	}
-	before, after := now.alternates(!r.Here), then.alternates(r.Here)
+	before, after := now.alternates(!r.Here), then.alternates(r.Here) // anyOfEqual is true for RabbitMQ's side
 	e.alternates = map[string]string{}
 	for _, x := range e.topology.Exchanges {
 		was := except(before(x), func(name string) bool { return name == "" })

@@ -11,7 +11,10 @@ import (
 )
 
 // The destination of a move can confirm a message and still drop it, because of limits that the source does not have. This file compares
-// the limits before a move, and afterwards counts the messages that remain (adoption.md, The destination's limits).
+// the limits before a move, and afterwards counts the messages that remain (adoption.md, The destination's limits). A carrier moves the
+// messages, and its ledger has a tally for each queue. The carrier is sweeping after the cutover, when the destination serves the clients
+// and only late messages are moved. A queue is sharded if it is behind a hash exchange. record.Here means that Warren is the home, so that
+// a move leads back to the old cluster.
 
 const deadLetterKey, deadLetterRoutingKey = "dead-letter-exchange", "dead-letter-routing-key"
 
@@ -71,6 +74,7 @@ func (p queuePair) threats(now, most load) (all []string) {
 			name(key)
 		}
 	}
+	// The move's own attempts can use up only a delivery limit below lowDeliveryLimit.
 	if n, _ := p.to.limit("delivery-limit"); p.tighterAtDestination("delivery-limit") && n < lowDeliveryLimit {
 		name("delivery-limit")
 	}
@@ -116,7 +120,7 @@ func queuePairs(from, there []queue) (all []queuePair) {
 // predictDestination returns the home's queues with the policies that they will have in the other cluster, and with the numbers of
 // messages that they hold there now.
 func predictDestination(ctx context.Context, home, other side, queues []queue, r record) ([]queue, error) {
-	existing, err := other.queues(ctx, true)
+	existing, err := other.queues(ctx, true) // true: with their sizes
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +128,7 @@ func predictDestination(ctx context.Context, home, other side, queues []queue, r
 	if err != nil {
 		return nil, err
 	}
-	if !r.Here {
+	if !r.Here { // the next import will change Warren's policies
 		theirs, err := home.policies(ctx)
 		if err != nil {
 			return nil, err
@@ -135,6 +139,7 @@ func predictDestination(ctx context.Context, home, other side, queues []queue, r
 	for _, q := range existing {
 		byName[q.Name] = q
 	}
+	// RabbitMQ takes any of the policies with equal priority, so on the way back a queue gets the limits of all of them.
 	all := rules.apply(queues, r.Here)
 	for i, q := range all {
 		there, exists := byName[q.Name]
@@ -163,6 +168,7 @@ func (e inventory) queuesAtRisk(sharded []string, shared load) (all []string) {
 		if p.from.uncounted {
 			most.messages = unknownSize
 		}
+		// The margin is twice the load, and cutMessages further messages of an assumed size.
 		most = load{2*most.messages + cutMessages, 2*most.bytes + cutMessages*messageBytes}
 		if threats := p.threats(now, most); len(threats) > 0 {
 			all = append(all, fmt.Sprintf("%s (%s)", p.from.Name, strings.Join(threats, ", ")))
@@ -178,6 +184,8 @@ const unknownSize = 1 << 62
 // policies may have changed since the move began, and a forced move has not checked them. there holds the destination's queues, or is nil
 // if they have to be listed.
 func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, there []queue) error {
+	// A queue is skipped if nothing was moved since its last check. Until the cutover a sharded queue is always checked, because it may
+	// receive the messages of other queues.
 	source = except(source, func(q queue) bool {
 		t := c.ledger.tally(q.Name)
 		return t.moved == t.arrivalsChecked && (!t.sharded || c.sweeping) && !c.hasUncheckedPredecessor(q.Name)
@@ -222,7 +230,7 @@ func (c *carrier) checkArrival(p queuePair) {
 	t := c.ledger.tally(p.from.Name)
 	sent := t.moved - t.arrivalsChecked
 	defer c.ledger.update(t.Name, func(u *tally) { u.arrivalsChecked = t.moved })
-	if all := (load{unknownSize, unknownSize}); len(p.threats(all, all)) == 0 {
+	if all := (load{unknownSize, unknownSize}); len(p.threats(all, all)) == 0 { // no setting could drop messages at any load
 		return
 	}
 	q, err := c.to.Inspect(t.Name)

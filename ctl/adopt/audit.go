@@ -35,6 +35,7 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 			return err
 		}
 	}
+	// unseen records that some nodes of the old cluster cannot be reached, so that their messages cannot be counted.
 	var unseen error
 	if o, isOld := from.(old); isOld {
 		unseen = o.checkAllNodesRun(ctx)
@@ -45,11 +46,13 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 	c.ledger.locked(func() { c.ledger.delays, c.ledger.unseen = delayed.withoutHoldingQueues(all), unseen })
 	streams := names(all, queue.isStream)
 	holds := func(q queue) bool {
-		if t := c.ledger.tally(q.Name); t.skipped { // its ready messages are in the account already
+		if t := c.ledger.tally(q.Name); t.skipped { // the queue was given up, and its ready messages (t.left) are in the account already
 			return q.moves() && q.Messages > t.left
 		}
 		return q.moves() && q.Messages > 0
 	}
+	// A suspect is a queue that is still listed with messages. The figures may lag, so the suspects are moved and listed again until
+	// auditTimeout. The messages that remain then count as hidden from consumers.
 	suspects := names(all, holds)
 	for end := time.Now().Add(auditTimeout); len(suspects) > 0 && time.Now().Before(end) && retry.Sleep(ctx, rest/2); {
 		if _, err := c.moveRound(ctx, suspects, false); err != nil { // the messages may have just arrived
@@ -111,7 +114,7 @@ func (q queue) deadLettersAtLeastOnce() bool {
 func (c *carrier) auditStream(ctx context.Context, name string) error {
 	p, err := c.examineStream(ctx, name)
 	if err == nil {
-		c.ledger.update(name, func(t *tally) { t.hidden = uint64(p.before(p.sourceEnd)) })
+		c.ledger.update(name, func(t *tally) { t.hidden = uint64(p.before(p.sourceEnd)) }) // all offsets of the source that the other cluster lacks
 	}
 	return err
 }

@@ -15,6 +15,10 @@ import (
 	"warren/metadata/base/retry"
 )
 
+// This file moves the messages of one queue between the clusters, in runs of a bridge.Flow. The ledger keeps a tally of each queue's
+// progress. A failed run gives its unacknowledged messages back to the source, where each return counts against the queue's delivery limit
+// and may finally drop a message. So the mover takes few messages at a time when that is a risk, and records what it may have requeued.
+
 const (
 	// window is the most messages of a queue that are in flight, and so can be duplicated by a failure. windowBytes lowers the number for
 	// large messages.
@@ -34,7 +38,7 @@ const (
 type carrier struct {
 	from, to *bridge.Connection
 	ledger   *Ledger
-	shards   shards
+	shards   shards // the queues behind consistent-hash exchanges
 	// impersonates is true if the old cluster lets the mover publish messages with any user_id.
 	impersonates bool
 	// sweeping is true after the cutover, when the destination serves the clients and only late messages are moved.
@@ -66,6 +70,8 @@ func (c *carrier) moveBatch(ctx context.Context, source *amqpclient.Channel, nam
 	for count > 0 {
 		t = c.ledger.tally(name)
 		started, moved, largest, readFromSource := got != nil, 0, 1, t.readFromSource
+		// deliveries records the delivery counts that this run sees. Its limit is the source's delivery limit, and negative if there is
+		// none.
 		deliveries := c.deliveryCounts(t.queue)
 		flow := bridge.Flow{
 			Source: source, Queue: name, Got: got, Open: to.open, Prepare: to.prepare, Mode: transfer.OnConfirm, Idle: idleTimeout,
@@ -81,12 +87,14 @@ func (c *carrier) moveBatch(ctx context.Context, source *amqpclient.Channel, nam
 			},
 		}
 		flow.Window, flow.Count = 1, 1 // Start with a single message: it shows the message size, and another failure requeues only that one.
+		// The window opens only if no attempt has failed, the message size is known, and no message was seen that one more requeue would
+		// drop. A queue with a delivery limit must also have moved a message already.
 		if proven := t.moved > 0 || !t.has("delivery-limit"); t.attempts == 0 && t.size > 0 && proven && !t.atLastDelivery {
 			flow.Window = min(max(c.from.Share(parallelQueues, windowBytes)/t.size, 1), most)
 			flow.Count = int64(min(count, flow.Window*windowsPerRun))
 		}
 		err := flow.Run(ctx)
-		asked := min(int(flow.Count), moved+flow.Window)
+		asked := min(int(flow.Count), moved+flow.Window) // the most deliveries that the source can have sent
 		orderly := !started || errors.Is(err, ctx.Err()) // a cancelled run still reads the deliveries that it has requested
 		leftSome := !orderly && len(deliveries.counts) < asked
 		// unread is true if deliveries may have been requeued at the source before the mover saw their delivery counts.
@@ -96,7 +104,7 @@ func (c *carrier) moveBatch(ctx context.Context, source *amqpclient.Channel, nam
 		endedShort := err == nil && moved < int(flow.Count)
 		unread = unread || (endedShort && deliveries.limit == 0)
 		c.ledger.update(name, func(t *tally) {
-			t.size, t.readFromSource = max(largest, t.size/2), readFromSource
+			t.size, t.readFromSource = max(largest, t.size/2), readFromSource // the estimate falls by half at most in one run
 			deliveries.recordRequeues(t, moved)
 			if unread {
 				deliveries.recordUnreadRequeues(t)
@@ -161,7 +169,7 @@ func (c *carrier) bypassLengthLimit(t tally, count int) (most int, release func(
 		excess--
 	}
 	if bytes, byBytes := t.limit("max-length-bytes"); byBytes && (int(q.Messages)+count)*max(t.size, 1) > bytes {
-		excess = math.MaxUint16
+		excess = math.MaxUint16 // the largest prefetch, since the excess in messages is not known
 	} else if !byLength {
 		excess = 0
 	}

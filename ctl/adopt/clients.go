@@ -93,6 +93,8 @@ func (o old) clients(ctx context.Context) (all []client, err error) {
 	if !slices.ContainsFunc(all, func(c client) bool { return c.via == "" }) {
 		return all, nil
 	}
+	// A connection that is listed without properties may still be Warren's own, which its address shows. The connections of the old
+	// cluster's links are marked only while a switch is still to clear those links (clearsLinks).
 	links, err := o.linksEndedBySwitch(ctx)
 	own := o.outgoing(ctx)
 	for i, c := range all {

@@ -183,6 +183,7 @@ func compare(source, destination *markReader) difference {
 func subtract(source *markReader, from int64, destination *markReader, start int64) (d difference) {
 	source.seek(from)
 	destination.seek(start)
+	// unmatched counts, by fingerprint, the destination's messages that were read and not yet paired with one of the source.
 	unmatched := map[uint64]int{}
 	for len(d.lacking) < mostUnmatched && (len(unmatched) > 0 || !destination.ended) {
 		m, ok := source.pop()

@@ -32,7 +32,7 @@ func (s *Service) vhostsAwaitedBy(l link, own string) []string {
 // waitingLinks names the links that have not yet moved back to the old cluster with their virtual host, because they use another virtual
 // host that Warren still serves.
 func (s *Service) waitingLinks(r record) []string {
-	if r.Here || !r.Handover {
+	if r.Here || !r.Handover { // Here: Warren serves the clients; Handover: links are still to be transferred
 		return nil
 	}
 	return pick(s.links(r.vhost), func(l link) (string, bool) { return l.Name, len(s.vhostsAwaitedBy(l, r.vhost)) > 0 })
@@ -90,7 +90,7 @@ func (s *Service) checkForeignLinks(r record) error {
 	s.View(func(st *state.State) { vhosts = st.Vhosts() })
 	apart := pick(vhosts, func(v *state.Vhost) (string, bool) {
 		other, err := s.record(v.Name)
-		bothInWarren := err != nil && r.Here
+		bothInWarren := err != nil && r.Here // a virtual host without a record is not being adopted, so Warren serves it
 		sameHome := err == nil && other.Here == r.Here && other.Phase == parameter.Settled
 		together := bothInWarren || sameHome
 		return v.Name, !together && slices.Contains(s.vhostsUsedByLinks(v.Name), r.vhost)

@@ -28,7 +28,7 @@ func (s *Service) recordsOfOldCluster(settings []entry, uris []string) (living, 
 			return slices.ContainsFunc(uris, func(given string) bool { return parameter.Redact(given) == parameter.Redact(ours) })
 		})
 		switch {
-		case err != nil || !sameCluster || r.Here:
+		case err != nil || !sameCluster || r.Here: // Here: Warren serves the virtual host already
 		case hasVHost(settings, v.Name):
 			living = append(living, &r)
 		case r.Phase == parameter.Settled:
@@ -42,6 +42,8 @@ func (s *Service) recordsOfOldCluster(settings []entry, uris []string) (living, 
 // users. heirs are the records of the remaining virtual hosts, which list those users from then on.
 func (s *Service) planDeleted(ctx context.Context, p *plan, settings []entry, deleted, heirs []*record) error {
 	for _, r := range deleted {
+		// Plan an import for this virtual host alone, without its exchanges and queues, to learn which of its users have changed or are
+		// withdrawn (no longer in the old cluster).
 		r.settingsOnly = true
 		own, err := s.plan(ctx, settings, []*record{r}, false)
 		if err != nil {
@@ -83,13 +85,13 @@ func (s *Service) withdrawVHost(ctx context.Context, r record, settings []entry)
 	if err := s.planDeleted(ctx, &p, settings, []*record{&r}, heirs); err != nil {
 		return report, err
 	}
-	if report, _, err = s.apply(ctx, p, false, check.Options{MapNodes: r.MapNodes, Skip: r.Skip}, heirs); err != nil {
+	if report, _, err = s.apply(ctx, p, false, check.Options{MapNodes: r.MapNodes, Skip: r.Skip}, heirs); err != nil { // false: no dry run
 		return report, err
 	}
 	if report.Refused > 0 && !r.Skip {
 		return report, fmt.Errorf("the old cluster has definitions that Warren does not support: %s", report.Refusals())
 	}
-	if _, err := s.record(r.vhost); !errors.Is(err, errNotAdopted) {
+	if _, err := s.record(r.vhost); !errors.Is(err, errNotAdopted) { // the record is gone only if the virtual host was deleted
 		return report, errors.New("it was deleted in the old cluster, and has messages in Warren: delete it, or switch with --force")
 	}
 	return report, nil

@@ -53,9 +53,10 @@ func (d *deliveryCounts) take(r *amqpclient.Received) {
 // recordRequeues records in t the cost of requeueing the run's deliveries, except the first moved ones, which have arrived. The source drops a
 // message beyond the limit, and a message near the limit stops further attempts.
 func (d *deliveryCounts) recordRequeues(t *tally, moved int) {
+	// atLastDelivery covers every delivery of the run: the run has seen a message that one more requeue would drop.
 	t.atLastDelivery = d.limit > 0 && slices.ContainsFunc(d.counts, func(count int64) bool { return count >= d.limit })
 	for _, count := range d.counts[min(moved, len(d.counts)):] {
-		switch returnsLeft := d.limit - count - 1; {
+		switch returnsLeft := d.limit - count - 1; { // the 1 is the present requeue
 		case returnsLeft < 0:
 			t.droppedAtDeliveryLimit++
 		case returnsLeft <= reservedRequeues:
@@ -71,6 +72,8 @@ func (d *deliveryCounts) recordUnreadRequeues(t *tally) {
 		return
 	}
 	t.perhapsDroppedAtLimit = true
+	// With unknown counts, the mover assumes that a message is near the limit once the failed attempts have used up all pauses between
+	// retries.
 	t.nearLimit = t.nearLimit || t.attempts >= len(attemptPauses)
 }
 
@@ -90,6 +93,7 @@ func (t *retries) problemText() string {
 	return t.problem.Error()
 }
 
+// errInherited is the problem of a queue that applyTakeover halts.
 var errInherited = errors.New("this worker does not know how often those before it have given its messages back")
 
 // recordTakeover records that this mover continues the work of another, and the adoption's state at that moment.

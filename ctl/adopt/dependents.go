@@ -15,8 +15,8 @@ import (
 type dependents struct {
 	own        func(object) bool
 	autoDelete map[object]bool
-	sources    map[object][]object // by destination
-	neighbours map[object][]object
+	sources    map[object][]object // by destination: the exchanges that are bound to it
+	neighbours map[object][]object // the objects at the other end of each binding, in both directions
 }
 
 // dependents indexes the bindings of t. own says whether only t's cluster has an object. An auto-delete exchange that delays
@@ -62,8 +62,8 @@ func (s dependents) riskyToUnbind(b binding) bool {
 	return s.autoDelete[source] && (s.own(source) || s.of(source) != object{})
 }
 
-// findDependents notes for each queue and exchange that a plan deletes whether that would remove a binding of an object which
-// only Warren has.
+// findDependents notes for each queue and exchange that a plan deletes (p.withdrawn) whether that would remove a binding of an object which
+// only Warren has. That is an object that the adoption's record has never listed (p.known).
 func (s *Service) findDependents(ctx context.Context, p plan) error {
 	found := map[string]dependents{}
 	for i, w := range p.withdrawn {

@@ -55,6 +55,8 @@ func optionsIn(b binding, qos uint32) options {
 		return options{}
 	}
 	want := termHash(binary.BigEndian.Uint32(digest))
+	// The hash is Erlang's phash2. starts holds its state after the record's fields up to the subscription identifier, for each combination
+	// of options, and flags holds the corresponding options.
 	var starts []termHash
 	var flags []options
 	for _, o := range []options{{}, {noLocal: true}, {retainAsPublished: true}, {noLocal: true, retainAsPublished: true}} {
@@ -159,7 +161,8 @@ func (v overview) mqttPorts() []string {
 	})
 }
 
-// deviceFindings adds the findings about MQTT clients, sessions, wills and retained messages.
+// deviceFindings adds the findings about MQTT clients, sessions, wills and retained messages, for a move to Warren or, with e.back, to the
+// old cluster. add takes the name of the risk that the operator must accept, or "" for a mere note, the text, and the objects concerned.
 func (e inventory) deviceFindings(add func(risk, text string, about []string)) {
 	sessions := names(e.queues, func(q queue) bool { return q.moves() && state.IsSessionQueue(q.Name) })
 	clients := e.clientsUsing("MQTT")

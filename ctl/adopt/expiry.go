@@ -41,6 +41,7 @@ func (e inventory) expiryFindings(add func(risk, text string, about []string), s
 	}))
 	add("limits", "a hash exchange can give these queues the messages of others that keep them longer or safer; let those get empty first",
 		s.weakerSiblings(e.queues))
+	// e.back is set on the way back, from Warren to RabbitMQ.
 	add("limits", "RabbitMQ lets these queues expire with what has arrived if Warren fails during the move; let them get empty first",
 		names(e.queues, func(q queue) bool { return e.back && q.expiresWithin(moverAbsence) && slices.Contains(ahead, q.Name) }))
 	add("limits", "RabbitMQ lets these quorum queues expire with their messages if the move takes longer than their expires",
@@ -88,7 +89,7 @@ func (l *Ledger) dueForRenewal(emptyToo bool) (due []string) {
 	l.locked(func() {
 		for name, t := range l.queues {
 			millis, expires := t.limit("expires")
-			holds := t.left > 0 || t.found == 0 && t.Messages > 0
+			holds := t.left > 0 || t.found == 0 && t.Messages > 0 // until the move has found messages, the last listing counts
 			if expires && t.moves() && (emptyToo || holds) && time.Since(t.used).Milliseconds() >= int64(millis)/10 {
 				due = append(due, name)
 			}
@@ -105,6 +106,8 @@ func (l *Ledger) noteMissing(t topology, withheld []string) {
 	for _, name := range except(withheld, func(name string) bool { return has[object{kindQueue, name}] }) {
 		l.update(name, func(t *tally) { t.expired = t.expired || t.has("expires") })
 	}
+	// whole is false if another node began the move, so that this ledger may not know of all moved messages. t.there are the queues that
+	// the destination had when t was aligned with it.
 	_, whole := l.partlyMoved()
 	for _, q := range t.without(topology{Queues: t.there}).Queues {
 		l.update(q.Name, func(t *tally) {

@@ -38,7 +38,8 @@ var argumentOwners = map[string][]string{
 	"x-initial-cluster-size":          {"stream"},
 }
 
-// refuses reports whether this release would refuse a queue, and with it a whole import, for one of its arguments.
+// refuses reports whether this release would refuse a queue, and with it a whole import, for one of its arguments. An argument is refused
+// if it belongs to another type of queue (foreign), and before 4.0 also for some of its values.
 func (r release) refuses(q queue, a info.Argument) bool {
 	owners, known := argumentOwners[a.Name]
 	foreign := known && !slices.Contains(owners, cmp.Or(q.Type, "classic"))
@@ -63,6 +64,8 @@ func (r release) refused(q queue) []string {
 
 // withoutExtensions returns copies of the queues without the arguments that the old cluster would refuse.
 func (o old) withoutExtensions(ctx context.Context, all []queue) ([]queue, error) {
+	// A release that cannot be parsed counts as the oldest. If even that one refuses nothing, the old cluster need not be asked for its
+	// version.
 	const strictest = release("")
 	all = slices.Clone(all)
 	if !slices.ContainsFunc(all, func(q queue) bool { return len(strictest.refused(q)) > 0 }) {
@@ -75,7 +78,8 @@ func (o old) withoutExtensions(ctx context.Context, all []queue) ([]queue, error
 	return all, err
 }
 
-// extensionFindings adds the findings about paused queues, delayed retries and arguments that only Warren has.
+// extensionFindings adds the findings about paused queues, delayed retries and arguments that only Warren has. e.back is set for a move
+// back to RabbitMQ. e.queues are the queues at the source of the move, and e.there the queues as the destination will have them.
 func (e inventory) extensionFindings(add func(risk, text string, about []string)) {
 	if !e.back {
 		add("paused", "these queues are paused in Warren, so their consumers get nothing after the switch; run rabbitmqctl resume_queue",

@@ -15,6 +15,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file ends an adoption. The home is the cluster that serves the clients: Warren if the record's Here is set, and otherwise the old
+// cluster. The other cluster is being retired, and must be left without clients, links and messages. The mover is the job that moves the
+// messages between the clusters.
+
 // recountTimeout is how long a finish waits for the mover to count the streams.
 const recountTimeout = 2*auditTimeout + statusTimeout
 
@@ -75,7 +79,7 @@ func (s *Service) checkNoMessagesLeft(ctx context.Context, r record, ignoreClien
 	if err != nil {
 		return err
 	}
-	all, err := other.queues(ctx, true)
+	all, err := other.queues(ctx, true) // with their sizes
 	if err != nil {
 		return err
 	}
@@ -123,7 +127,7 @@ func checkQueuesEmpty(ctx context.Context, other side, all []queue, ignoreClient
 	// if its leader is slow or down.
 	held := func(q queue) bool {
 		inQuorumQueue, withClients := q.Type == quorum && q.Messages > 0, ignoreClients && q.Unacknowledged > 0
-		return q.moves() && (inQuorumQueue || q.letters || withClients)
+		return q.moves() && (inQuorumQueue || q.letters || withClients) // letters: dead letters wait in the queue
 	}
 	if left := names(all, held); len(left) > 0 {
 		return fmt.Errorf("messages are left in the cluster being retired, in the queues %s", listNames(left))
@@ -136,6 +140,7 @@ func checkQueuesEmpty(ctx context.Context, other side, all []queue, ignoreClient
 	replicated := names(all, func(q queue) bool { return q.Type == quorum })
 	return eachQueue(ctx, conn, names(all, func(q queue) bool { return !q.Exclusive && !q.isStream() }), func(l *queueInspector, name string) error {
 		q, err := l.inspect(name)
+		// RabbitMQ also reports a quorum queue as empty while its leader is slow or down, so a basic.get must confirm the report.
 		if _, doubtful := slices.BinarySearch(replicated, name); err == nil && doubtful && q.Messages+q.Consumers == 0 {
 			q, _, err = l.verifyEmpty(name)
 		}
@@ -145,7 +150,7 @@ func checkQueuesEmpty(ctx context.Context, other side, all []queue, ignoreClient
 		if err != nil {
 			return err
 		}
-		return whole(conn, name)
+		return whole(conn, name) // fails if the queue may still get lost messages back from a mirror
 	})
 }
 

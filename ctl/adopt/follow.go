@@ -13,6 +13,11 @@ import (
 	"warren/metadata/state"
 )
 
+// This file keeps definitions up to date while an adoption moves messages between the old cluster and Warren. Settings are definitions such
+// as users, permissions, policies and limits. A virtual host's adoption record lists the imported definitions with their digests
+// (Imported), so that a later import notices changes. A definition is withdrawn, and deleted in Warren, once the old cluster no longer has
+// it.
+
 // followsDuringMove reports whether the definition with this key is imported again while messages move. The topology is not, because the
 // mover copies it itself. Nor are shovels and upstreams, because the mover clears them in the old cluster, and an import would then delete
 // them in Warren.
@@ -35,15 +40,15 @@ func (j *job) reimportSettings(ctx context.Context, r *record) error {
 		return err
 	}
 	r.settingsOnly = true
-	if r.Here {
+	if r.Here { // Warren is the home, so this is the move back
 		j.resumeFollowing(r, settings)
 		return nil
 	}
-	p, err := j.plan(ctx, settings, []*record{r}, false)
+	p, err := j.plan(ctx, settings, []*record{r}, false) // not shared: only the users of this virtual host
 	if err != nil {
 		return err
 	}
-	report, _, err := j.apply(ctx, p, false, check.Options{MapNodes: r.MapNodes, Skip: r.Skip}, nil)
+	report, _, err := j.apply(ctx, p, false, check.Options{MapNodes: r.MapNodes, Skip: r.Skip}, nil) // no dry run, and no record is written
 	if err != nil {
 		return err
 	}
@@ -73,7 +78,7 @@ func (s *Service) resumeFollowing(r *record, settings []entry) {
 		return
 	}
 	now := map[string]string{}
-	s.choose(*r, settings, false, make([]bool, len(settings)), now)
+	s.choose(*r, settings, false, make([]bool, len(settings)), now) // only fills now with the current digests
 	r.Imported = maps.Clone(r.Imported)
 	for key, digest := range now {
 		if digest != r.Imported[key] {
@@ -117,6 +122,7 @@ func (s *Service) noteUsers(p plan, r *record) (changed bool) {
 			r.Imported[key], changed = digest, true
 		}
 	}
+	// permitted has the users with permissions in this virtual host of the old cluster. The record may not list them yet.
 	for _, key := range p.permitted[r.vhost] {
 		if digest, imported := p.users[key]; imported && r.Imported[key] != digest {
 			r.Imported[key], changed = digest, true

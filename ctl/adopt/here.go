@@ -46,6 +46,7 @@ func (h here) named(ctx context.Context, name string, figures bool) (all []queue
 			Exclusive: q.Exclusive, Arguments: q.Arguments, Messages: q.Messages, Bytes: q.MessageBytes, Unacknowledged: q.MessagesUnacknowledged,
 			paused: q.Paused, delayed: q.MessagesDelayed > 0, acceptsFormerArguments: q.Former > 0,
 		}
+		// overdue counts the unacknowledged messages that are past their time to live, and so expire when they are requeued.
 		if q.ReturnLoss != nil {
 			for _, messages := range q.ReturnLoss.Expired {
 				one.overdue += messages
@@ -55,6 +56,8 @@ func (h here) named(ctx context.Context, name string, figures bool) (all []queue
 			one.Messages, one.letters = max(q.Messages, q.MessagesDLX), q.MessagesDLX > 0 // only an at-least-once queue counts its own dead letters
 			one.uncounted, one.lost = q.State == "down" || q.State == "unknown", q.Lost
 			_ = json.Unmarshal([]byte(q.EffectivePolicy), &one.Policy) // a queue without a policy has no definition
+			// If the oldest message has outlived a policy's message-ttl, and is neither overdue nor delayed, it arrived before the policy
+			// and has no time to live. All ready messages are then counted as such.
 			if millis, _ := one.limit("message-ttl"); one.expiresByPolicy() && one.overdue == 0 && !one.delayed && exceedsTTL(q.OldestAge, millis) {
 				one.predatesTTL = q.MessagesReady
 			}
@@ -156,13 +159,14 @@ func (h here) unsupportedObjects(ctx context.Context, t topology) (map[object]bo
 	if err != nil || len(all) == 0 {
 		return map[object]bool{}, err
 	}
-	r, err := h.Import(ctx, all, true, check.Options{})
+	r, err := h.Import(ctx, all, true, check.Options{}) // true: a dry run
 	switch {
 	case err != nil || r.Report.Refused == 0:
 		return map[object]bool{}, err
 	case len(all) == 1:
 		return t.objects(), nil
 	}
+	// One half is rounded up and the other down, so that one exchange and one queue are separated too.
 	x, q := (len(t.Exchanges)+1)/2, len(t.Queues)/2
 	refused, errFirst := h.unsupportedObjects(ctx, topology{Exchanges: t.Exchanges[:x], Queues: t.Queues[:q]})
 	more, errRest := h.unsupportedObjects(ctx, topology{Exchanges: t.Exchanges[x:], Queues: t.Queues[q:]})
@@ -221,7 +225,7 @@ func (h here) deleteDiffering(ctx context.Context, wanted []queue) (deleted bool
 			continue
 		}
 		_, err := h.Propose(ctx, &state.DeleteQueue{Vhost: h.vhost, Name: q.Name})
-		if err != nil && !errors.As(err, new(*state.Error)) {
+		if err != nil && !errors.As(err, new(*state.Error)) { // a refusal, as of a protected queue, is no error
 			return false, fmt.Errorf("replace %s, which has other properties in the old cluster: %w", w, err)
 		}
 		deleted = deleted || err == nil

@@ -20,6 +20,10 @@ import (
 	"warren/metadata/parameter"
 )
 
+// This file checks that all addresses of an adoption lead to the same old cluster, the RabbitMQ from which Warren adopts a virtual host.
+// The type old reaches that cluster by AMQP (record.URIs) and by its HTTP API (record.Management). A probe is an exchange with a random
+// name that is declared by AMQP, and that the HTTP API of the same cluster must then list.
+
 // probeWait is how long a new exchange may take to be listed by every node of its cluster.
 const probeWait = 3 * time.Second
 
@@ -113,7 +117,7 @@ func (o old) checkProbesListed(ctx context.Context, probes map[string]string) er
 	timeout := time.AfterFunc(2*requestTimeout, cancel)
 	defer timeout.Stop()
 	var g errgroup.Group
-	silent := make([]error, len(o.record.Management))
+	silent := make([]error, len(o.record.Management)) // why each address gave no answer; nil if it answered
 	for i, address := range o.record.Management {
 		g.Go(func() error {
 			var unseen []string
@@ -140,7 +144,7 @@ func (o old) checkProbesListed(ctx context.Context, probes map[string]string) er
 
 // declareProbe declares a probe: an exchange with a random name, which no other cluster has and no move copies.
 func declareProbe(conn *bridge.Connection) (name string, remove func(), err error) {
-	name = inletPrefix + "probe." + rand.Text()
+	name = inletPrefix + "probe." + rand.Text() // the prefix of the adoption's own exchanges
 	err = conn.Do(func(ch *amqpclient.Channel) error {
 		return ch.ExchangeDeclare(door.ExchangeDeclare{Name: name, Type: "fanout", Internal: true})
 	})

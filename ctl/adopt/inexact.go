@@ -29,6 +29,8 @@ const inexactBindings = "these bindings have a key or a header's value that may 
 func (e inventory) bindingFindings(add func(risk, text string, about []string)) {
 	add("binding-values", inexactBindings, e.topology.inexact())
 	add("temporary-queues", "RabbitMQ cannot declare these server-named queues, so they stay behind, and what is published for them is lost",
+		// there holds the queues as the other cluster will have them, back means a move from Warren to RabbitMQ, and absent that a queue
+		// does not exist there yet. RabbitMQ reserves the names that begin with "amq.".
 		names(e.there, func(q queue) bool { return e.back && q.absent && q.hasReservedName() && q.moves() }))
 	add("", "the arguments of these bindings can get other types, and then a client's unbind does not find them; delete them by the HTTP API instead",
 		e.topology.retypedBindings())
@@ -66,10 +68,11 @@ func (t topology) matchingHeaders() map[string]bool {
 
 // exact reports whether the values that a binding matches mean the same after a trip through JSON.
 func (t topology) exact(b binding) bool {
-	values := b.table
+	values := b.table // the arguments with their exact types; only for Warren's bindings
 	if values == nil {
 		values = field.TableOf(b.Arguments)
 	}
+	// Arguments that begin with "x-" are matched only under x-match all-with-x or any-with-x.
 	withX := strings.HasSuffix(textOf(b.Arguments, "x-match"), "-with-x")
 	for name, v := range values {
 		if (withX || !strings.HasPrefix(name, "x-")) && (!isText(name) || !survivesJSON(v, t.isOldCluster)) {

@@ -17,6 +17,11 @@ import (
 	"warren/metadata/state"
 )
 
+// This file drives the move of a virtual host between the old cluster and Warren. The home is the cluster that serves the clients, and the
+// record's Here says that Warren is the home. A move takes the messages from the home to the other cluster, and the cut (cutover) makes
+// that one the home. Withheld queues are long ones that are moved ahead of the cut, and deliver nothing meanwhile. A move that is called
+// off (Return) is first completed, to keep the messages in order, and then reversed.
+
 const (
 	// pollInterval is the time between two checks of the adoption's record, and between two attempts while clients wait.
 	pollInterval = 50 * time.Millisecond
@@ -39,9 +44,9 @@ const (
 type job struct {
 	*Service
 	vhost             string
-	term              uint64
+	term              uint64 // the Raft index at which this node was named the mover
 	progress          *bridge.Progress
-	ledger            *Ledger
+	ledger            *Ledger   // the tallies of the move, for the operator's account
 	version           uint64    // the record's version in the last step
 	since             time.Time // when the first step with that version began
 	refused           time.Time // since when the import before the cut has been failing; zero if it has not
@@ -53,7 +58,7 @@ type job struct {
 // Job moves the messages of the virtual host of p, whatever the later versions of p ask for.
 func (s *Service) Job(p *state.Parameter, ledgers *Ledgers) bridge.Job {
 	j := &job{Service: s, vhost: p.Vhost, term: p.Term, ledger: ledgers.of(p)}
-	if p.Doubt {
+	if p.Doubt { // the previous mover may be at work until its leases expire
 		j.takenOver = time.Now()
 	}
 	return bridge.Job{
@@ -98,6 +103,8 @@ var (
 func (j *job) step(ctx context.Context, r record) error {
 	repeats := r.version == j.version
 	if !repeats {
+		// Another node has begun the move if this ledger is new, and this node was named after the record's last change or finds the
+		// messages split between the clusters.
 		takesOver := !j.ledger.begun() && (r.term > r.version || r.Split()) && r.Phase != parameter.Preparing
 		j.version, j.since, j.refused = r.version, time.Now(), time.Time{}
 		j.ledger.begin(r.Adoption)
@@ -179,6 +186,7 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 	if r.Phase == parameter.Preparing {
 		j.progress.Recount()
 	}
+	// from is the home. Once the move is settled, late messages go the other way, to the home.
 	from, to := j.sides(r)
 	if r.Phase == parameter.Settled {
 		from, to = to, from
@@ -217,7 +225,7 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 	if differingQueues := t.differingQueues(); len(differingQueues) > 0 && r.Phase == parameter.Cutting {
 		j.ledger.note("these queues have other arguments at the destination, so a client's declaration can fail: " + listNames(differingQueues))
 	}
-	c.shards = t.shards()
+	c.shards = t.shards() // the queues behind consistent-hash exchanges
 	// Return means that the operator has cancelled the move. If no message has moved, nothing has to be brought back.
 	if r.Return && c.nothingArrived(ctx, names(t.Queues, queue.moves)) {
 		return r.SettledAt(r.Here), nil
@@ -249,7 +257,7 @@ func (j *job) moveMessages(ctx context.Context, c *carrier, r record, t topology
 	switch r.Phase {
 	case parameter.Cutting:
 		next = r.SettledAt(!r.Here)
-		if r.Return {
+		if r.Return { // the completed move is now reversed by a new one
 			next.Phase = parameter.Preparing
 		}
 		for _, q := range t.Queues { // some queues may be new
@@ -343,6 +351,7 @@ func (j *job) sweep(ctx context.Context, c *carrier, from, to side, r record) er
 	c.sweeping = true
 	for waiting := []string(nil); ; {
 		began := time.Now()
+		// awaited means that the operator's account is not yet complete for this version of the record, and done marks it as complete.
 		awaited, done := j.ledger.open(r.version)
 		waited := waiting
 		waiting = j.waitingLinks(r)

@@ -19,6 +19,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file keeps the account of a move. The record is the adoption's entry in the metadata. The sweep follows the cutover: it moves the
+// messages that are left at the source while the destination already serves the clients.
+
 // queueTimeout is how long a move waits for a queue that is down or has a consumer, before it goes on without it.
 const queueTimeout = 20 * time.Second
 
@@ -60,7 +63,7 @@ type tally struct {
 	sourceLosses
 	arrivals
 
-	found, moved, left uint64
+	found, moved, left uint64      // counted at the source in all, arrived, and still ready at the source
 	hidden             uint64      // messages left that no consumer can get; see audit
 	awaitsCopy         bool        // a copy that is away may still restore messages, as of the last audit
 	checkpoint         *checkpoint // how far a stream was copied; nil if the streams must be compared
@@ -139,6 +142,7 @@ func (l *Ledger) list(all []queue, figures bool) {
 			}
 		}
 		for name, t := range gone {
+			// A queue with an expiry that has vanished while it still held messages, after the clients had left, has lost those messages.
 			t.expired = t.expired || t.countedInSweep && t.left > 0 && t.moves() && t.has("expires")
 			t.left, t.hidden, t.problem, t.Messages = 0, 0, nil, 0
 			if t.found == 0 && t.movesOrIsCopied() && !t.expired {
@@ -221,7 +225,7 @@ func (l *Ledger) failed(name string, err error) (skipped bool) {
 		t.problem = err
 		var stuck *bridge.Stuck
 		switch {
-		case !errors.As(err, new(attemptError)):
+		case !errors.As(err, new(attemptError)): // nothing was consumed, so further attempts cost no deliveries
 			t.skipped = t.skipped || time.Since(t.since) > queueTimeout
 		case t.attempts >= len(attemptPauses), t.mustStopRetrying(), errors.As(err, &stuck) && lasting(stuck.Cause, t.queue):
 			t.skipped, t.halted = true, true
@@ -337,6 +341,7 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 	if v.Retry {
 		l.complete, l.retries = 0, l.retries+1
 		for _, t := range l.queues {
+			// A queue near its delivery limit stays halted unless the operator accepts the risk of another requeue.
 			t.nearLimit = t.nearLimit && !v.RiskDeliveries
 			t.halted, t.next, t.capacity = t.halted && t.nearLimit, time.Time{}, 0
 		}

@@ -17,7 +17,8 @@ const (
 	millisPerMessage = 2
 )
 
-// expiresSoon says whether a queue's message-ttl can pass during the move.
+// expiresSoon says whether a queue's message-ttl can pass during the move. Every messageBytes of the virtual host's bodies count as one
+// more message.
 func (e inventory) expiresSoon(q queue) bool {
 	ttl, set := q.limit("message-ttl")
 	return set && uint64(ttl) < leastMoveMillis+millisPerMessage*(e.Messages+e.Bytes/messageBytes)
@@ -102,6 +103,7 @@ func (e inventory) waitingLosses(ahead []string) []string {
 	expiring := pick(e.queues, func(q queue) (loss.Arrival, bool) {
 		return q.deadLetterArrival(2 * q.Messages), slices.Contains(ahead, q.Name) && (e.expiresSoon(q) || !q.has("message-ttl"))
 	})
+	// e.there holds the queues as the other cluster will have them. Each is taken to hold the source's messages too.
 	there := pick(queuePairs(e.queues, e.there), func(p queuePair) (queue, bool) { // the limits of both clusters apply
 		p.to.Messages, p.to.Bytes = p.to.Messages+p.from.Messages, p.to.Bytes+p.from.Bytes
 		return p.to, true

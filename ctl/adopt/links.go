@@ -14,7 +14,9 @@ import (
 )
 
 // Links (shovels and federation upstreams) run in one cluster at a time. Warren always has their definitions, and runs them while it serves
-// the virtual host. They are cleared in the old cluster before messages move, and set there again when the virtual host moves back.
+// the virtual host. They are cleared in the old cluster before messages move, and set there again when the virtual host moves back. In the
+// adoption's record, Here means that Warren serves the virtual host, Split that a queue's messages may be in both clusters, and Handover
+// that the links have yet to be transferred.
 
 // link is a runtime parameter as the HTTP API lists it.
 type link struct {
@@ -147,7 +149,7 @@ func (j *job) restoreOldLinks(ctx context.Context, r record) (faults []string, e
 		if l.Component == parameter.ComponentShovel {
 			l.Value = parameter.ShovelForRabbitMQ(l.Value)
 		}
-		if slices.ContainsFunc(theirs, l.same) {
+		if slices.ContainsFunc(theirs, l.same) { // compared again, now in the form for RabbitMQ
 			continue
 		}
 		if err := o.request(ctx, http.MethodPut, o.linkPath(l.Component, l.Name), fmt.Appendf(nil, `{"value":%s}`, l.Value), nil); err != nil {

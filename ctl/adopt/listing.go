@@ -51,7 +51,7 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 		return nil, err
 	}
 	all = withFigures(slices.Concat(totals, absent), statistics, rules)
-	o.recountEmpty(ctx, all, queue.isStream)
+	o.recountEmpty(ctx, all, queue.isStream) // counts the streams that seem empty again, by AMQP
 	return except(all, queue.isQoS0Subscriber), nil
 }
 
@@ -89,6 +89,7 @@ func withFigures(totals []total, statistics []queue, rules policies) (all []queu
 	for _, q := range statistics {
 		measured[q.Name] = q
 	}
+	// These functions infer a queue's policy where the totals do not name it. If several policies may apply, they assume the worst.
 	operatorPolicy, userPolicy := definitionChooser(rules.operator, true), definitionChooser(rules.user, true)
 	for _, t := range totals {
 		q, m := t.queue, measured[t.Name]
@@ -100,6 +101,7 @@ func withFigures(totals []total, statistics []queue, rules policies) (all []queu
 		if q.isStream() { // the totals show a stream as empty, or have no count for it
 			q.Messages = max(q.Messages, m.Messages)
 		}
+		// The statistics may be older than the totals, so only their mean size of a message is used.
 		if m.Messages > 0 {
 			q.Bytes = uint64(float64(m.Bytes) / float64(m.Messages) * float64(q.Messages))
 		}

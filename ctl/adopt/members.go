@@ -65,6 +65,7 @@ func (o old) checkListingComplete(ctx context.Context, t topology, unready []str
 	if err := o.get(ctx, "queues/"+url.PathEscape(o.vhost)+"?disable_stats=true&enable_queue_totals=true&"+queueColumns+",state", &all); err != nil {
 		return err
 	}
+	// A queue's binding to the default exchange, whose name is empty, shows that the listing includes the queue's bindings.
 	listed := map[string]bool{}
 	for _, b := range t.Bindings {
 		listed[b.Destination] = listed[b.Destination] || b.Source == ""

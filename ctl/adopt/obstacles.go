@@ -12,6 +12,8 @@ import (
 // CheckMove answers admin.CheckAdoptionMove. It returns the reasons for which a switch to Warren, or the move back, would be refused.
 func (s *Service) CheckMove(ctx context.Context, c admin.AdoptionChange) error {
 	r, err := s.record(c.VHost)
+	// Nothing is checked while a move is under way, or if the virtual host is already served where the move would take it. r.Here means
+	// that Warren serves it.
 	if err != nil || r.Phase != parameter.Settled || r.Here != c.Back {
 		return err
 	}
@@ -25,19 +27,20 @@ func (s *Service) CheckMove(ctx context.Context, c admin.AdoptionChange) error {
 	return err
 }
 
-// obstacles inspects a virtual host, and returns every reason against its move in one error. next says that the move begins at once, so
-// that its own import will report unsupported definitions.
+// obstacles inspects a virtual host, and returns every reason against its move in one error. settings are the old cluster's definitions,
+// which only a switch to Warren needs. next says that the move begins at once, so that its own import will report unsupported definitions.
 func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChange, settings []entry, next bool) (e inventory, err error) {
 	if err := s.old(r).checkSingleCluster(ctx); err != nil {
 		return e, err
 	}
 	from := s.old(r)
-	from.movedFirst = c.Earlier
+	from.movedFirst = c.Earlier // these virtual hosts move first, so their links will be gone
+	// has is a snapshot of the old cluster's queues and clients. clientsLeft is an error if clients still use that cluster directly.
 	has, clientsLeft := from.checkNoClients(ctx, c.IgnoreClients)
 	if !has.Known { // the old cluster has not answered
 		return e, clientsLeft
 	}
-	home, other := s.sides(r)
+	home, other := s.sides(r) // home serves the clients now, and other is the destination
 	if c.Back {
 		has, err = takeSnapshot(ctx, home)
 	}
@@ -64,6 +67,7 @@ func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChang
 	if err == nil {
 		e.topology, err = e.topology.withDivertingExchanges(ctx, other)
 	}
+	// These two comparisons feed only findings of the risk "limits", so they are skipped if the operator has accepted that risk.
 	if err == nil && !slices.Contains(c.Accept, "limits") {
 		err = e.compareAlternates(ctx, home, other, r)
 		e.displaced = s.displaced(ctx, r.vhost, queuePairs(e.queues, e.there))

@@ -105,6 +105,7 @@ func managementOf(uris, given []string) (usual []string, err error) {
 	return usual, nil
 }
 
+// dial opens an AMQP connection to the virtual host under the name moverName, at the first address that works.
 func (o old) dial(ctx context.Context) (c *bridge.Connection, err error) {
 	err = tryAddresses(o.record.URIs, &o.last.amqp, func(text string) error {
 		uri, err := parameter.ParseURI(text)
@@ -253,12 +254,13 @@ func (o old) unsupportedObjects(ctx context.Context, t topology) (map[object]boo
 // topology lists the exchanges, queues and bindings that move. It does not use the export of definitions, which leaves out
 // internal exchanges.
 func (o old) topology(ctx context.Context) (t topology, err error) {
+	// A node on which the virtual host does not run may leave gaps in the listing, so such nodes are noted first, for checkListingComplete.
 	unready, err := o.unreadyNodes(ctx)
 	if err != nil {
 		return t, err
 	}
 	g, asking := errgroup.WithContext(ctx)
-	g.Go(func() (err error) { t.Queues, err = o.queues(asking, false); return err })
+	g.Go(func() (err error) { t.Queues, err = o.queues(asking, false); return err }) // false: without statistics
 	g.Go(func() error {
 		return o.get(asking, "exchanges/"+url.PathEscape(o.vhost)+"?disable_stats=true", &t.Exchanges)
 	})
@@ -271,7 +273,7 @@ func (o old) topology(ctx context.Context) (t topology, err error) {
 	if err = g.Wait(); err == nil {
 		err = o.checkListingComplete(ctx, t, unready)
 	}
-	t = t.moving()
+	t = t.moving() // leaves out temporary queues, and what links and movers have declared
 	t.isOldCluster = true
 	return t, err
 }

@@ -57,6 +57,7 @@ func (d recentDeliveries) lasting() uint64 {
 	if len(lengths) < 2 || !neverShorter || d.Stats.Details.growth() > 0 || d.Ready.growth() > 0 && arrived == 0 {
 		return 0
 	}
+	// The result is the oldest length, or the newest length without the publishes since, whichever is lower.
 	return min(lengths[len(lengths)-1].Sample, lengths[0].Sample-min(lengths[0].Sample, arrived))
 }
 
@@ -94,6 +95,7 @@ func (o old) countOverdue(ctx context.Context, all []queue) {
 		}
 		asking.Go(func() error {
 			var d recentDeliveries
+			// The samples reach back just beyond the time to live.
 			err := o.get(ctx, fmt.Sprintf("queues/%s/%s?msg_rates_age=%d&msg_rates_incr=%d&lengths_age=%[3]d&lengths_incr=%[4]d",
 				url.PathEscape(o.vhost), url.PathEscape(q.Name), (millis/1000/sampleSeconds+1)*sampleSeconds, sampleSeconds), &d)
 			all[i].overdue = min(q.Unacknowledged, d.earlier())

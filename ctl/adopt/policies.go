@@ -53,8 +53,8 @@ func (h here) policies(ctx context.Context) (p policies, err error) {
 	return p, err
 }
 
-// refreshed returns Warren's policies as they will be after the next import. theirs are the old cluster's policies, and imported lists the
-// definitions of the last import.
+// refreshed returns Warren's policies as they will be after the next import: the old cluster's policies (theirs), and those of Warren's
+// that were neither imported nor have the name of one of theirs. imported lists the definitions of the last import.
 func (p policies) refreshed(theirs policies, imported map[string]string) policies {
 	join := func(kind string, ours, theirs []listedPolicy) []listedPolicy {
 		return slices.Concat(theirs, except(ours, func(l listedPolicy) bool {
@@ -139,7 +139,8 @@ func matches(m *policy.Matcher, name string) bool {
 	return is || err != nil
 }
 
-// fits reports whether the policy can apply to a queue of that type.
+// fits reports whether the policy can apply to a queue of that type. A policy with a key that the type does not support (a foreign key) is
+// skipped entirely.
 func (l listedPolicy) fits(q queue) bool {
 	kind := policy.ApplyToClassic
 	if q.Type == quorum {

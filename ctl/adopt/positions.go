@@ -67,7 +67,7 @@ func readsStream(ctx context.Context, home side, s parameter.Shovel) (bool, erro
 	if len(s.Source.URIs) == 0 {
 		return false, nil
 	}
-	if uri := s.Source.URIs[0]; uri.Local {
+	if uri := s.Source.URIs[0]; uri.Local { // the URI names no host, and so means the shovel's own cluster
 		all, err := home.in(uri.ShovelVHost()).queues(ctx, false)
 		return slices.Contains(names(all, queue.isStream), *s.Source.Queue), err
 	}
@@ -83,6 +83,7 @@ func readsStream(ctx context.Context, home side, s parameter.Shovel) (bool, erro
 	return is, err
 }
 
+// in implements side. It returns another virtual host of the same cluster.
 func (o old) in(vhost string) side {
 	o.vhost = vhost
 	return o
@@ -93,6 +94,7 @@ func (h here) in(vhost string) side {
 	return h
 }
 
+// outward implements side. It returns a dialer for connections to other brokers.
 func (o old) outward() bridge.Dialer { return o.dialer }
 
 func (h here) outward() bridge.Dialer { return h.dialer() }
@@ -120,6 +122,8 @@ func (s *Service) withResumeOffset(ctx context.Context, r record, l link) (_ lin
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
+	// The shovel begins at the stream's first message, which skips nothing, unless its position is known and means the same in both
+	// clusters.
 	start = "first"
 	if *at == state.UnknownPosition(*settings.Source.Queue) { // shovels from ordinary queues have this mark too
 		if is, err := readsStream(ctx, s.here(r), settings); err == nil && !is {
@@ -144,6 +148,7 @@ const consumerArguments = "src-consumer-args"
 
 // offsetMatchesInBoth reports whether a shovel finds the same message at an offset of its source, whichever cluster runs it.
 func (s *Service) offsetMatchesInBoth(ctx context.Context, r record, settings parameter.Shovel, offset int64) bool {
+	// A source at a remote broker is the same stream for both clusters.
 	if offset < 0 || len(settings.Source.URIs) == 0 || !settings.Source.URIs[0].Local {
 		return true
 	}

@@ -22,7 +22,7 @@ var errPredecessor = errors.New("the previous worker fell silent, and the old cl
 
 // checkPredecessorGone returns errPredecessor while a mover that was declared down may hold messages of the source.
 func (j *job) checkPredecessorGone(ctx context.Context, r record, from side) error {
-	source, isOld := from.(old)
+	source, isOld := from.(old) // the messages come from the old cluster
 	takesMessages := r.Phase == parameter.Copying || r.Phase == parameter.Cutting
 	if j.takenOver.IsZero() || !isOld || !takesMessages {
 		return nil
@@ -32,6 +32,8 @@ func (j *job) checkPredecessorGone(ctx context.Context, r record, from side) err
 		u, err := parameter.ParseURI(text)
 		return u, err == nil
 	})
+	// ClosedBy is the time by which the old cluster has surely requeued the messages of a silent connection. Only before then is the old
+	// cluster asked.
 	if time.Now().Before(lost.ClosedBy(addresses...)) {
 		if connected, err := source.hasMover(ctx); err != nil {
 			return err
@@ -39,7 +41,7 @@ func (j *job) checkPredecessorGone(ctx context.Context, r record, from side) err
 			return errPredecessor
 		}
 	}
-	j.takenOver = time.Time{}
+	j.takenOver = time.Time{} // the predecessor is gone, so later calls need not check
 	return nil
 }
 
@@ -48,7 +50,7 @@ func (j *job) checkPredecessorGone(ctx context.Context, r record, from side) err
 func (o old) hasMover(ctx context.Context) (bool, error) {
 	all, err := o.clients(ctx)
 	user, _ := o.firstURI().Credentials()
-	own := o.outgoing(ctx)
+	own := o.outgoing(ctx) // the connections of Warren's nodes that answer, by local address
 	return slices.ContainsFunc(all, func(c client) bool {
 		if address, _, _ := strings.Cut(c.Name, " -> "); own[address] != "" {
 			return false

@@ -38,7 +38,8 @@ func (r release) deliveryLimit(q queue) (n int, limited bool) {
 	return q.limit("delivery-limit")
 }
 
-// releaseFindings adds the findings about behaviour in which the old cluster's release differs from Warren.
+// releaseFindings adds the findings about behaviour in which the old cluster's release differs from Warren. Their risk is empty, so they
+// are warnings that the operator need not accept. add ignores a finding that is about nothing.
 func (e inventory) releaseFindings(add func(risk, text string, about []string)) {
 	if !e.release.since(4, 2) {
 		add("", "RabbitMQ's shovels to AMQP 1.0 send the routing key, the exchange and x- headers as application properties, and Warren's "+

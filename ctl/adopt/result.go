@@ -39,7 +39,7 @@ type sourceLosses struct {
 // updateLosses updates how many messages the source has lost since the move began. The source's count falls when a returning copy restores
 // messages.
 func (t *tally) updateLosses() {
-	if t.uncounted {
+	if t.uncounted { // the last listing has no figures for the queue
 		return
 	}
 	before := t.lost
@@ -49,7 +49,9 @@ func (t *tally) updateLosses() {
 	t.lostBefore, t.damaged = &before, t.lost-before
 }
 
-// result is the outcome of the move for this queue. verified means that nothing is missing or in doubt.
+// result is the outcome of the move for this queue. verified means that nothing is missing or in doubt. t.shortfall counts the moved
+// messages that the destination lacks, and t.missing those among them that the source would have kept. A risk names a kind of loss that the
+// operator must accept.
 func (t *tally) result() (r result, verified bool) {
 	r = result{Queue: t.Name, Short: t.missing + t.droppedAtDeliveryLimit + t.damaged, Reason: t.lossByLimits()}
 	if r.Reason != "" {
@@ -62,7 +64,8 @@ func (t *tally) result() (r result, verified bool) {
 	return r, r.Short == 0 && r.Risks == "" && !t.unverifiable
 }
 
-// lossByLimits says why a queue needs the risk "limits"; "" if it does not.
+// lossByLimits says why a queue needs the risk "limits"; "" if it does not. t.threats names the destination's settings that can drop the
+// queue's messages.
 func (t *tally) lossByLimits() string {
 	lacks := func() string {
 		return fmt.Sprintf("the other cluster lacks %d of the %d that it had confirmed", t.missing, t.moved)

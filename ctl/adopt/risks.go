@@ -104,10 +104,14 @@ func (e inventory) findings() (all []finding) {
 		}
 	}
 	queues := func(f func(queue) bool) []string { return names(e.queues, f) }
+	// ahead names the long queues, which are copied before the cutover while their consumers wait. moving names the queues that the move
+	// empties. shards records which queues are behind consistent-hash exchanges.
 	ahead, moving, shards := longQueues(e.queues), queues(queue.moves), e.topology.shards()
 	temporary := func(q queue) bool { return q.Exclusive || q.AutoDelete }
 	add("temporary-queues", "exclusive and auto-delete queues do not move, and their messages are lost",
 		queues(func(q queue) bool { return temporary(q) && q.mayHold() }))
+	// The two clusters map hash keys to different queues, so one sharded queue may receive the messages of the others. hashed is the total
+	// of all sharded queues.
 	sharded := queues(func(q queue) bool { hashes, _ := shards.hashesOf(q.Name); return len(hashes) > 0 })
 	var hashed load
 	for _, q := range e.queues {
@@ -118,7 +122,7 @@ func (e inventory) findings() (all []finding) {
 	e.streamFindings(add)
 	add("limits", "these queues drop messages by length, and get longer during the move; let them get short first",
 		queues(func(q queue) bool {
-			outgrows := q.wouldDrop(2*q.Messages) && slices.Contains(ahead, q.Name)
+			outgrows := q.wouldDrop(2*q.Messages) && slices.Contains(ahead, q.Name) // a long queue is allowed for at twice its length
 			getsOthers := hashed.messages > 0 && q.wouldDrop(hashed.messages) && slices.Contains(sharded, q.Name)
 			return outgrows || getsOthers
 		}))
@@ -155,6 +159,7 @@ func (e inventory) findings() (all []finding) {
 	e.bindingFindings(add)
 	e.releaseFindings(add)
 	e.extensionFindings(add)
+	// The remaining findings have no risk: they are warnings that the operator need not accept.
 	add("", uncountedQueues, e.uncounted())
 	add("", "exclusive and auto-delete queues do not move; their clients declare them again",
 		queues(func(q queue) bool { return temporary(q) && !q.mayHold() }))
@@ -193,6 +198,7 @@ func (e inventory) linkFindings(add func(risk, text string, about []string)) {
 		pick(e.links, func(l link) (string, bool) { return l.Name, e.fromExchange(l) }))
 	add("links", "these queues do not move, so the shovels and federation links that read them, wherever those run, lose what is published "+
 		"until they have declared them in the other cluster; RabbitMQ cannot federate an exchange from Warren at all", names(e.queues, func(q queue) bool { return ownedByLink(q.Name) }))
+	// unnamed says that a temporary queue with a name chosen by the broker exists, as a shovel declares one to read an exchange.
 	unnamed := slices.ContainsFunc(e.queues, func(q queue) bool { return q.hasReservedName() && (q.Exclusive || q.AutoDelete) })
 	add("links", "these shovels are defined elsewhere, and if they read an exchange, they lose what is published until they have reconnected",
 		pick(e.clients, func(c client) (string, bool) {

@@ -15,6 +15,11 @@ import (
 	"warren/metadata/base/retry"
 )
 
+// This file moves messages in rounds. The carrier moves them from the source cluster (c.from) to the queues of the same name in the
+// destination (c.to), and the ledger keeps a tally for each queue. A queue is given up (skipped) if the move no longer waits for it, and
+// halted if it is not retried either until the operator asks or its destination has room. A sweep moves late messages after the cutover,
+// when the destination already serves the clients.
+
 const (
 	// parallelQueues is how many queues are worked on at once.
 	parallelQueues = 16
@@ -138,6 +143,7 @@ func (c *carrier) moveQueue(ctx context.Context, l *queueInspector, name string,
 	if q.Consumers > 0 {
 		return 0, errConsumers
 	}
+	// A mover that has taken the work over may have to halt a queue with a delivery limit.
 	t = c.applyTakeover(t)
 	if q.Messages == 0 {
 		c.ledger.recordEmptied(name)
@@ -160,6 +166,8 @@ func (c *carrier) moveQueue(ctx context.Context, l *queueInspector, name string,
 // movableCount returns how many of a queue's messages can be consumed now without having to requeue them. That is normally all of them, none
 // for a halted queue, and only as many as fit if the destination was found full.
 func (c *carrier) movableCount(t tally) (int, error) {
+	// capacity is the length at which the destination was found full, or 0 if it never was. attempts counts the failed attempts that have
+	// requeued messages, and nearLimit says that a requeued message is near its delivery limit.
 	switch {
 	case !t.halted && (t.capacity == 0 || t.attempts > 0):
 		return int(t.left), nil

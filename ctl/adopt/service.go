@@ -23,6 +23,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file answers the requests for the status of an adoption, and for a move: the switch of a virtual host's clients and messages to
+// Warren ("here"), or back to the old cluster. The cluster that serves the clients is the home. A request for a move changes the adoption's
+// record in the metadata, and the mover, which runs on one node, does the work.
+
 // Service carries out an operator's requests to adopt virtual hosts from an old cluster (RabbitMQ), on one node. All exported fields must
 // be set. Its methods may be called from any goroutine.
 type Service struct {
@@ -46,7 +50,7 @@ type Service struct {
 type record struct {
 	parameter.Adoption
 	vhost         string
-	version, term uint64
+	version, term uint64 // of the parameter as it was read; see update
 	// settingsOnly is true while a move is under way. An import then takes only the definitions that followsDuringMove selects.
 	settingsOnly bool
 }
@@ -216,24 +220,27 @@ func (s *Service) move(ctx context.Context, c admin.AdoptionChange) (report admi
 		return report, err
 	}
 	r, err := s.record(c.VHost)
-	r.Handover = true
+	r.Handover = true // the shovels and federation upstreams have yet to follow to the home
+	// there is true if the requested cluster is the home already.
 	switch there := r.Here != c.Back; {
 	case err != nil:
 		return report, err
 	case there && r.Phase == parameter.Settled:
 		_, err = s.askMover(ctx, admin.AdoptionVersion{VHost: c.VHost, Retry: true, RiskDeliveries: slices.Contains(c.Accept, "delivery-limit")})
 		return report, err
-	case c.Force && !there:
+	case c.Force && !there: // the requested cluster becomes the home at once
 		if !c.Back {
 			if err := s.resetShovelPositions(ctx, r); err != nil {
 				return report, err
 			}
 		}
 		report, r.Adoption = s.alignIfPossible(ctx, r), r.SettledAt(!c.Back)
-	case c.Force, there && r.Phase == parameter.Preparing:
+	case c.Force, there && r.Phase == parameter.Preparing: // calls off a move away from the requested cluster at once
 		r.Adoption = r.SettledAt(!c.Back)
 	case r.Phase == parameter.Settled:
 		return s.begin(ctx, r, c)
+	// A move is under way. Return says that the move is to be completed and then reversed, which is wanted if it leads away from the
+	// requested cluster.
 	case r.Return == there:
 		return report, nil
 	default:
@@ -280,7 +287,7 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 			return s.withdrawVHost(ctx, r, settings)
 		}
 	}
-	e, err := s.obstacles(ctx, r, c, settings, true)
+	e, err := s.obstacles(ctx, r, c, settings, true) // true: the move begins at once
 	if err != nil {
 		return report, err
 	}
@@ -288,6 +295,7 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 	if !c.Back {
 		return s.reimport(ctx, r, settings)
 	}
+	// Before a move back, Warren's present exchanges, queues, shovels and upstreams are added to the definitions that count as imported.
 	known := e.topology.withExchangeTypes(e.types).keys()
 	for _, l := range e.links {
 		known[keyOf(l.Component, l.Name)] = ""
@@ -307,7 +315,9 @@ func (o old) checkNoClients(ctx context.Context, ignore bool) (snapshot, error) 
 	if err == nil && ignore {
 		return theirs, o.checkNoConsumers(ctx, theirs)
 	}
-	// Behind address translation, a connection that Warren has just opened is recognised only when the statistics have it.
+	// via is empty for a connection that is not recognised as Warren's own. Behind address translation, a connection that Warren has just
+	// opened is recognised only when the statistics have its properties. So the snapshot is repeated after statisticsLag if all
+	// unrecognised connections lack properties.
 	unnamed := func(c client) bool { return c.via == "" && len(c.Properties) == 0 }
 	named := func(c client) bool { return c.via == "" && !unnamed(c) }
 	if err == nil && slices.ContainsFunc(theirs.clients, unnamed) && !slices.ContainsFunc(theirs.clients, named) && retry.Sleep(ctx, statisticsLag) {

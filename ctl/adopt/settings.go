@@ -54,7 +54,9 @@ func (q queue) dropsHead() bool {
 // expires reports whether the queue loses old messages: it has a message-ttl and no dead letter exchange.
 func (q queue) expires() bool { return q.has("message-ttl") && !q.has(deadLetterKey) }
 
-// wouldDrop reports whether the queue might drop messages if it held the given number, at its average message size.
+// wouldDrop reports whether the queue might drop messages if it held the given number, at its average message size. A queue that drops its
+// oldest messages is assumed to do so if its cluster has listed no figures for it (uncounted), or if it has a limit in bytes and no size is
+// known.
 func (q queue) wouldDrop(messages uint64) bool {
 	sizeUnknown := q.Bytes == 0 && q.has("max-length-bytes")
 	return q.dropsHead() && (q.uncounted || sizeUnknown || q.limits().Exceeded(q.amount(messages)))

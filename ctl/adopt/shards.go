@@ -14,8 +14,8 @@ import (
 // through that exchange again in the other cluster, and waits in the queue that later messages with its key will reach.
 type shards struct {
 	topology topology
-	hashes   map[string]bool // all hash exchanges; true if one leads only and directly to moving queues, so that a backlog can pass through it
-	internal map[string]bool
+	hashes   map[string]bool     // all hash exchanges; true if one leads only and directly to moving queues, so that a backlog can pass through it
+	internal map[string]bool     // whether an exchange is internal, by name
 	feeders  map[object][]string // the exchanges that lead to a queue or an exchange
 }
 
@@ -31,6 +31,8 @@ func (t topology) shards() shards {
 	for _, x := range t.Exchanges {
 		s.internal[x.Name] = x.Internal
 		if exchange.Hashes(x.Type) || textOf(x.Arguments, "x-delayed-type") == exchange.ConsistentHash {
+			// A backlog cannot pass through a delayed hash exchange, or through one that could route it to a stream or to a queue that does
+			// not move (diverting).
 			s.hashes[x.Name] = exchange.Hashes(x.Type) && !t.diverting[x.Name] && !feedsStream[x.Name]
 		}
 		if alternate := textOf(x.Arguments, alternateKey); alternate != "" {
@@ -118,7 +120,8 @@ func (s shards) withSiblings(queues, candidates []string) []string {
 }
 
 // avoidLimitedNewcomers stops publishing the backlog through a hash exchange if a queue with a limit has been bound to it since the risks
-// were checked. Such a queue is recognised by not being withheld, because all earlier shards of a long queue were withheld with it.
+// were checked. withheld names, sorted, the queues that are being moved. Such a newcomer is recognised by not being among them, because all
+// earlier shards of a long queue, the queues behind the same hash exchange, were withheld with it.
 func (c *carrier) avoidLimitedNewcomers(queues []queue, withheld []string) {
 	limited := func(q queue) bool {
 		return q.has("max-length", "max-length-bytes", "message-ttl", "expires")
@@ -175,6 +178,7 @@ func (s shards) weakerSiblings(queues []queue) []string {
 	return names(queues, func(to queue) bool {
 		stronger := func(from queue) bool {
 			lessReplicated := to.Type != quorum && (from.Type == quorum || from.has("ha-mode") && !to.has("ha-mode"))
+			// threats names the settings by which the receiving queue could drop messages that the other would have kept.
 			return lessReplicated || len(queuePair{from, to}.threats(load{}, load{})) > 0 // lengths have a finding of their own
 		}
 		return slices.ContainsFunc(s.feeders[object{kindQueue, to.Name}], func(x string) bool { return slices.ContainsFunc(holding[x], stronger) })

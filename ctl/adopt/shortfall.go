@@ -10,6 +10,9 @@ import (
 	"warren/dataplane/exchange/loss"
 )
 
+// This file checks that the messages of a move have arrived, by counting the queues at the destination. A carrier moves the messages, and
+// its ledger has a tally for each queue. In this file, held maps a queue's name to its length at the destination.
+
 // arrivals is the part of a queue's tally that compares the messages moved with those that the destination holds.
 type arrivals struct {
 	shortfall       uint64   // moved, but absent from the destination at the last count
@@ -51,6 +54,8 @@ func (c *carrier) recordShortfall(ctx context.Context, queues []string) {
 
 // noteDeadLetters marks a queue as unverifiable if dead letters from other queues could hide a shortfall in its length.
 func (c *carrier) noteDeadLetters(held map[string]uint64) {
+	// Assume that every message that a queue lacks was dead-lettered, and predict how many of those dead letters each other queue can have
+	// received.
 	e := inventory{snapshot: snapshot{queues: c.ledger.listedQueues()}, topology: c.shards.topology}
 	died := pick(e.queues, func(q queue) (loss.Arrival, bool) {
 		moved := c.ledger.tally(q.Name).moved
@@ -66,7 +71,8 @@ func (c *carrier) noteDeadLetters(held map[string]uint64) {
 	}
 }
 
-// countArrived returns the lengths at the destination, of those queues that can be counted.
+// countArrived returns the lengths at the destination, of those queues that can be counted. A queue with consumers cannot, since they may
+// have taken messages.
 func (c *carrier) countArrived(ctx context.Context, queues []string) map[string]uint64 {
 	var mu sync.Mutex
 	held := map[string]uint64{}

@@ -22,8 +22,11 @@ type side interface {
 	// topology returns the exchanges, queues and bindings that move.
 	topology(ctx context.Context) (topology, error)
 	clients(ctx context.Context) ([]client, error)
+	// consumers lists the consumers. known is false if the old cluster's statistics are switched off.
 	consumers(ctx context.Context) (all []consumer, known bool, err error)
+	// links lists the shovels and federation upstreams.
 	links(ctx context.Context) ([]link, error)
+	// delays counts the messages that wait in RabbitMQ's delayed-message exchanges. Warren's side returns nothing.
 	delays(ctx context.Context) (delays, error)
 	policies(ctx context.Context) (policies, error)
 	// exchangeTypes returns the types that can be declared, or nil if only an import can find that out.
@@ -77,13 +80,13 @@ func takeSnapshot(ctx context.Context, of side) (s snapshot, err error) {
 	for _, c := range s.clients {
 		switch c.via {
 		case door.ViaMover, viaLink:
-		case "":
+		case "": // an application that connects directly
 			s.Clients++
 			if s.Clients <= mostNamed {
 				s.Named = append(s.Named, fmt.Sprintf("%s (%s)", c.User, c.Name))
 				s.Labels = append(s.Labels, fmt.Sprintf("%s (%s)", c.User, c.label()))
 			}
-		default:
+		default: // a client that Warren passes through to the old cluster
 			s.Passed++
 		}
 	}

@@ -20,6 +20,11 @@ import (
 	"warren/metadata/state"
 )
 
+// This file starts an adoption, and imports the old cluster's definitions into Warren. Settings are all definitions except exchanges,
+// queues and bindings. Each adopted virtual host has a record, whose Imported lists the keys of the definitions that were imported. In a
+// record, Here means that Warren already serves the virtual host, Skip that unsupported definitions are left out, and settingsOnly that a
+// move of messages is under way, during which only some settings are imported.
+
 // entry is an object of the old cluster's definitions.
 type entry struct {
 	definition                             admin.Definition
@@ -131,7 +136,7 @@ func (s *Service) objects(ctx context.Context, r record) ([]admin.Definition, ma
 	if err != nil {
 		return nil, nil, err
 	}
-	all, err := t.without(topology{}).entries()
+	all, err := t.without(topology{}).entries() // without also leaves out the amq.* exchanges
 	return all, t.keys(), err
 }
 
@@ -156,8 +161,9 @@ func (s *Service) choose(r record, settings []entry, shared bool, take []bool, n
 		}
 		now[e.key()] = e.digest()
 		switch {
-		case user && known && before == e.digest():
+		case user && known && before == e.digest(): // unchanged in the old cluster, so only note whether Warren has deleted the user
 			s.View(func(st *state.State) { _, exists := st.User(e.Name); deleted[e.Name] = !exists })
+		// The permissions of a user whom Warren has deleted are not imported, and global parameters only with shared.
 		case deleted[e.User], e.VHost == "" && !user && !shared:
 		default:
 			take[i] = true
@@ -170,10 +176,11 @@ func (s *Service) choose(r record, settings []entry, shared bool, take []bool, n
 // result names the objects whose properties still differ in Warren.
 func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Options, records []*record) (admin.ImportReport, []string, error) {
 	o.Adopted = true
-	trial, err := s.Import(ctx, p.definitions, true, o)
+	trial, err := s.Import(ctx, p.definitions, true, o) // a dry run
 	if err != nil || trial.Report.Refused > 0 && !o.Skip {
 		return trial.Report, nil, err
 	}
+	// A definition that was imported earlier and now differs is withdrawn, so that the import creates it anew.
 	for _, vhost := range slices.Sorted(maps.Keys(p.imported)) {
 		for key := range p.imported[vhost] {
 			if w := withdrawalOf(vhost, key); len(trial.Differing) > 0 && slices.Contains(trial.Differing, w.String()) {
@@ -191,6 +198,7 @@ func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Option
 	}
 
 	var deletions admin.ImportReport
+	// After the deletions, a second dry run shows which objects still differ.
 	if err = s.withdraw(ctx, p, false, &deletions); err == nil && len(trial.Differing) > 0 {
 		trial, err = s.Import(ctx, p.definitions, true, o)
 	}
@@ -234,7 +242,7 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 	if err != nil {
 		return report, err
 	}
-	var all, imported []*record
+	var all, imported []*record // imported are those that the old cluster still serves
 	var refusals []error
 	for _, e := range settings {
 		if e.definition.Section != admin.SectionVHosts || q.VHost != "" && e.VHost != q.VHost {
@@ -265,6 +273,7 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 	if len(all) == 0 {
 		return report, fmt.Errorf("the old cluster has no vhost '%s'", q.VHost)
 	}
+	// Shared definitions are imported only if all virtual hosts are selected, and none has switched yet.
 	p, err := s.plan(ctx, settings, imported, q.VHost == "" && len(imported) == len(all))
 	if err != nil {
 		return report, err
@@ -361,7 +370,7 @@ func (s *Service) reimport(ctx context.Context, r record, settings []entry) (rep
 	return report, err
 }
 
-// checkSupported says which definitions refresh would refuse, and changes nothing.
+// checkSupported says which definitions reimport would refuse, and changes nothing.
 func (s *Service) checkSupported(ctx context.Context, r record, settings []entry) error {
 	p, err := s.plan(ctx, settings, []*record{&r}, false)
 	if err != nil || r.Skip {

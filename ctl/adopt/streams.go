@@ -36,7 +36,8 @@ func fingerprintedOffset(d *amqpclient.Received) mark {
 	return mark{offset, maphash.Comparable(fingerprintSeed, both)}
 }
 
-// checkpoint records that the destination has the source's messages up to last, so that the next round need not compare the streams.
+// checkpoint records that the destination has the source's messages up to last, so that the next round need not compare the streams. A mark
+// is a message's offset with a hash of its body and message_id.
 type checkpoint struct {
 	last           mark
 	destinationEnd int64 // a lower bound for the destination's end offset
@@ -47,7 +48,7 @@ type streamPair struct {
 	*carrier
 	name                      string
 	sourceEnd, destinationEnd int64
-	difference
+	difference                // the source's offsets that the destination lacks
 }
 
 // copyStreams brings the destination's streams up to date, in rounds, until a round finds no more than most messages. Unlike a queue, a
@@ -80,8 +81,8 @@ func (c *carrier) copyStream(ctx context.Context, name string) (found int64, err
 	return found, p.copy(ctx)
 }
 
-// examineStream finds out which messages of a stream the destination lacks. During a sweep, a stream that does not exist there lacks all of
-// them.
+// examineStream finds out which messages of a stream the destination lacks. During a sweep, which moves late messages after the destination
+// has begun to serve the clients, a stream that does not exist there lacks all of them.
 func (c *carrier) examineStream(ctx context.Context, name string) (p *streamPair, err error) {
 	p = &streamPair{carrier: c, name: name}
 	var errDestination error
@@ -193,6 +194,7 @@ func (p *streamPair) copy(ctx context.Context) error {
 	to := p.addresser(p.name)
 	defer to.close()
 	to.hashes = nil // bypass hash exchanges: in another stream a message would lose its offset
+	// next is the offset at which the destination would append. displaced is set when a message cannot keep its offset.
 	at, next, displaced := checkpoint{destinationEnd: p.destinationEnd}, p.destinationEnd, false
 	var underWay []bool // for each delivery in flight, whether it is copied
 	flow := bridge.Flow{Window: window, Open: to.open, Prepare: to.prepare, Attempts: 1, Refused: p.refused}
@@ -223,7 +225,7 @@ func (p *streamPair) copy(ctx context.Context) error {
 			edited.SetHeader(stream.OffsetHeader, next)
 			l.Properties, l.Err = edited.Bytes()
 		}
-		if p.to.URI.Local { // RabbitMQ can only append
+		if p.to.URI.Local { // Local means Warren, which can skip offsets; RabbitMQ can only append
 			next = max(next, at.last.offset)
 		}
 		next++

@@ -28,6 +28,7 @@ func mix(a, b, c uint32) (uint32, uint32, uint32) {
 	return a, b, c
 }
 
+// with mixes a value into the hash; kind is the constant of the value's type.
 func (h termHash) with(value, kind uint32) termHash {
 	_, _, c := mix(kind+value, kind, uint32(h))
 	return termHash(c)

@@ -81,6 +81,8 @@ const (
 // Queues with limits are chosen last, because they can drop messages while their consumers wait.
 func longQueues(all []queue) []string {
 	weight := func(q queue) uint64 { return q.Messages + q.Bytes/messageBytes }
+	// The queues are visited by rising rank, and left for the cutover while they fit. A queue without limits ranks behind every queue with
+	// limits that could fit.
 	rank := func(q queue) uint64 {
 		if q.expires() || q.has("max-length", "max-length-bytes") {
 			return weight(q)
@@ -201,7 +203,7 @@ func (t topology) without(other topology) topology {
 }
 
 // stale returns the bindings of t that the home has removed. It leaves out bindings from exchanges that the home does not have, and
-// bindings to spared objects.
+// bindings to the objects in home.keepBindings.
 func (t topology) stale(home topology) []binding {
 	has := home.objects()
 	return except(t.without(home).Bindings, func(b binding) bool {
@@ -227,7 +229,7 @@ func (t topology) outdated(home topology) []info.Exchange {
 		return canonical(x.Arguments, x.Type, x.Durable, x.AutoDelete, x.Internal)
 	}
 	atHome := map[string]string{}
-	for _, x := range home.without(topology{}).Exchanges {
+	for _, x := range home.without(topology{}).Exchanges { // all exchanges but the amq.* ones
 		atHome[x.Name] = properties(x)
 	}
 	return except(t.Exchanges, func(x info.Exchange) bool {

@@ -13,7 +13,8 @@ import (
 // The old cluster may have virtual hosts that are not being adopted: they were created after the start, were left out of it, or are
 // finished. No mover counts their messages, so this file checks what switching off the old cluster would lose of them.
 
-// Unadopted answers admin.Unadopted.
+// Unadopted answers admin.Unadopted. It asks each old cluster that an adoption record names for its virtual hosts, and checks those that
+// have no record. The Faults of the result say what switching off would lose.
 func (s *Service) Unadopted(ctx context.Context, c admin.AdoptionChange) (out admin.Remainder, err error) {
 	var all []*state.Parameter
 	s.View(func(st *state.State) { all = st.AllParameters() })
@@ -41,7 +42,7 @@ func (s *Service) Unadopted(ctx context.Context, c admin.AdoptionChange) (out ad
 		}
 		for _, e := range settings {
 			if e.definition.Section == admin.SectionVHosts && s.parameter(e.VHost) == nil {
-				r.vhost, r.Here = e.VHost, true // no switch will clear its shovels, so they count as clients
+				r.vhost, r.Here = e.VHost, true // Here treats Warren as the home: no switch will clear its shovels, so they count as clients
 				s.checkUnadopted(ctx, r, c.IgnoreClients, &out)
 			}
 		}
@@ -77,7 +78,7 @@ func (s *Service) checkUnadopted(ctx context.Context, r record, ignoreClients bo
 		fault("Warren lacks it")
 		return
 	}
-	ours, err := s.here(r).queues(ctx, true)
+	ours, err := s.here(r).queues(ctx, true) // true: with the numbers of messages
 	var theirs snapshot
 	if err == nil {
 		theirs, err = takeSnapshot(ctx, s.old(r))

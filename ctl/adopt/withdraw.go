@@ -30,7 +30,7 @@ func keyOf(kind string, names ...string) string { return kind + "\x00" + strings
 // keys returns the keys (see keyOf) of a topology's exchanges and queues.
 func (t topology) keys() map[string]string {
 	all := map[string]string{}
-	for o := range t.without(topology{}).objects() {
+	for o := range t.without(topology{}).objects() { // without also leaves out the amq.* exchanges
 		if o.kind != "binding" {
 			all[keyOf(o.kind, o.name)] = ""
 		}
@@ -41,7 +41,7 @@ func (t topology) keys() map[string]string {
 // withdrawal is a definition that the old cluster does not have any more, or has with other properties.
 type withdrawal struct {
 	vhost, kind, name, exchange string
-	differs                     bool
+	differs                     bool // the old cluster still has it, with other properties
 	// initial is true for the user guest that a new Warren cluster begins with, if the old cluster lacks that user.
 	initial bool
 	// dependent is an exchange or a queue that only Warren has, and that the deletion would harm.
@@ -114,6 +114,8 @@ func (s *Service) stays(ctx context.Context, of plan, w withdrawal) (why string)
 		s.View(func(st *state.State) {
 			for _, p := range st.AllPermissions() {
 				_, adopted := of.imported[p.Vhost]
+				// A user stays who is needed in a virtual host that Warren serves and that is outside the plan. For the initial guest, a
+				// virtual host without queues does not count.
 				if p.User == w.name && !adopted && servedHere(st, p.Vhost) && !(w.initial && len(st.VhostQueues(p.Vhost)) == 0) {
 					why = fmt.Sprintf("it has permissions in vhost '%s', which Warren serves", p.Vhost)
 				}
@@ -131,7 +133,7 @@ func (s *Service) stays(ctx context.Context, of plan, w withdrawal) (why string)
 		if delays && (here{Service: s, vhost: w.vhost}).mayHold(ctx, state.HoldingQueue(w.name)) {
 			why = "it may hold delayed messages here"
 		}
-	case slices.Contains(parameter.Components(), w.kind):
+	case slices.Contains(parameter.Components(), w.kind): // a shovel, an upstream or a set of upstreams
 		why = "it begins to run in Warren at the switch" // operators clear links in the old cluster to make way for Warren's
 		for _, l := range s.links(w.vhost) {
 			if shovel, err := parameter.ParseShovel(string(l.Value)); l.Name == w.name && err == nil && (shovel.WholeQueue || shovel.Count >= 0) {

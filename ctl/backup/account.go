@@ -10,12 +10,18 @@ import (
 	"warren/metadata/state"
 )
 
+// This file turns the state of a restore into its result for the operator. A destination is the state of one queue while it is restored,
+// and its account counts what has become of the restored messages: they are still in the queue (Held), were consumed, or have left it
+// otherwise (Dropped). Of the last kind, some have reached another queue (PassedOn), some are still to go there (Waiting), and some were to
+// go there but reached no queue (Unrouted).
+
 // account completes the result of a restore with a line for each queue, and with the reasons for missing messages.
 func (r *restoration) account() {
 	slices.SortFunc(r.queues.all, func(a, b *destination) int {
 		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name.Name, b.Name.Name))
 	})
 	for _, q := range r.queues.all {
+		// A queue that was skipped without a refusal was left out at the operator's request.
 		if q.skipped && q.refusal == "" {
 			continue
 		}
@@ -35,6 +41,7 @@ func (r *restoration) account() {
 		}
 		r.noteOffsets(q)
 		r.forwarder.accountForLetters(q, line)
+		// The expected drops were announced before, and unrouted messages are reported separately, so only the other drops get a note.
 		if dropped := line.Dropped - line.Unrouted; dropped > q.expectedDrops && !r.rehearsal && !state.IsHoldingQueue(q.Name.Name) {
 			r.note("%s has dropped %d messages of the backup that no warning has named: they have expired, or other "+
 				"publishes have pushed them over its limit; the backup still has them", q.Name, dropped-q.expectedDrops)
@@ -58,6 +65,7 @@ func (q *destination) line(dryRun bool) RestoredQueue {
 	case dryRun:
 		line.Dropped = min(q.expectedDrops, q.readable())
 		line.Messages = q.readable() - line.Dropped
+		// In a queue that passes messages on (Moves), the expected drops are not lost, but wait to move on.
 		if q.rules.Moves {
 			line.Waiting, line.Dropped = line.Dropped, 0
 		}

@@ -18,7 +18,7 @@ type attempt struct {
 	cluster   *cluster
 	dir       *archive.Dir
 	meter     *meter
-	times     translation
+	times     translation // converts the backup's times to the target cluster's
 
 	// warned holds the obstacles already reported, because definitions are checked more than once.
 	warned  map[string]bool
@@ -65,8 +65,8 @@ func (a *attempt) refuseQueue(q *destination, format string, args ...any) {
 	a.warnOnce(q.refusal)
 }
 
-// ifNotEmptyFor returns what to do if the queue already has messages. It is the option IfNotEmpty, except that a spared queue, which must not be
-// purged, is appended to.
+// ifNotEmptyFor returns what to do if the queue already has messages. It is the option IfNotEmpty, except that a spared queue is appended
+// to. A queue is spared from a purge (noPurge) if its messages came after the first attempt.
 func (a *attempt) ifNotEmptyFor(q *destination) IfNotEmpty {
 	if q.noPurge {
 		return Append

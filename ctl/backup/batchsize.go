@@ -18,7 +18,7 @@ const smallestBatch = 16 << 10
 // block within callTimeout. The zero value asks for whole blocks.
 type batchSize struct {
 	mu    sync.Mutex
-	bytes uint64
+	bytes uint64 // the limit for a request; 0 means whole blocks
 }
 
 func timedOut(err error) bool {
@@ -44,8 +44,9 @@ func (s *batchSize) adapt(took time.Duration, bytes int, err error) {
 	case timedOut(err):
 		s.bytes = smallestBatch
 	case err == nil && took > callTimeout/3 && bytes > smallestBatch:
+		// What would take about an eighth of callTimeout.
 		s.bytes = min(max(uint64(bytes)/uint64(took/(callTimeout/8)), smallestBatch), snapshot.BlockBytes)
-	case err == nil && took < callTimeout/8 && uint64(bytes) >= s.bytes/2:
+	case err == nil && took < callTimeout/8 && uint64(bytes) >= s.bytes/2: // a small answer says nothing about the speed
 		s.bytes *= 2
 		if s.bytes >= snapshot.BlockBytes {
 			s.bytes = 0

@@ -160,8 +160,8 @@ func (c *cluster) dialMember(ctx context.Context, node string) (Connection, erro
 	return c.dialAs(ctx, node, node, c.info.Addresses[node])
 }
 
-// dialAs dials, and makes sure that the expected node of this cluster answers. From the tool's machine, an address may lead
-// to another node or another cluster.
+// dialAs dials, and makes sure that the expected node of this cluster answers. From the tool's machine, an address may lead to another node
+// or another cluster. name and address are passed to Dial; both are empty for the address that the operator gave.
 func (c *cluster) dialAs(ctx context.Context, node, name, address string) (Connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()

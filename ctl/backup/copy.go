@@ -15,6 +15,10 @@ import (
 	"warren/dataplane/mirror/snapshot"
 )
 
+// This file copies the queues' messages from the nodes into a backup's directory. The backup makes passes over the queues while they are in
+// use, and each pass reads what the directory still lacks. Messages are stored in blocks, and a block's span is the range from its first
+// position to its last. The cut is the moment whose contents the backup records.
+
 const (
 	nodesAtOnce = 8
 	// readers is how many blocks are read at a time. More would take too much CPU from the clients of a small node.
@@ -33,7 +37,7 @@ var (
 type source struct {
 	admin.BackupQueue
 	reader  admin.BackupCopy
-	earlier earlier
+	earlier earlier // the queue's blocks in earlier backups, for reuse
 	// masterFirst makes a standby read from the master, because only the master is sure to have seen every acknowledgement.
 	masterFirst bool
 	// survey.Held is the set of positions that the backup needs. All those below from have been read.
@@ -46,7 +50,7 @@ type source struct {
 
 	faults     int       // total so far; after each, another copy is read
 	failing    time.Time // since when every pass and cut has failed
-	givenUpErr error
+	givenUpErr error     // why the backup has given the queue up, or nil
 
 	mu     sync.Mutex      // guards the rest while readers run
 	blocks []archive.Block // ascending between passes; their spans do not overlap
@@ -186,6 +190,7 @@ func (c *creation) survey(ctx context.Context, queues []*source, watch bool) err
 // current reduces blocks to the messages that a queue holds, and sorts them. Of two whose spans overlap it drops the later one.
 func current(blocks []archive.Block, s *snapshot.Survey) (kept []archive.Block) {
 	for _, b := range blocks {
+		// A block counts only for the positions of its own epoch, since a later master may have given the same positions to other messages.
 		b.Positions = b.Positions.And(s.Epochs.Span(b.Epoch)).And(s.Held)
 		if len(b.Positions) > 0 {
 			kept = append(kept, b)
@@ -236,6 +241,7 @@ type part struct {
 func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (bytes int64, _ error) {
 	queues = slices.DeleteFunc(slices.Clone(queues), (*source).failed)
 	reuse := func(ctx context.Context, q *source) error { return c.reuse(ctx, q, throttled) }
+	// atOnce returns its argument for a standby's round, and otherwise readers.
 	if err := each(ctx, c.atOnce(queuesAtOnce), queues, reuse); err != nil {
 		return 0, err
 	}
@@ -338,6 +344,7 @@ func (c *creation) read(ctx context.Context, q *source, positions snapshot.Set) 
 			continue // the network has slowed down: retry with a smaller piece, and keep the data so far
 		case err != nil:
 			return block, err
+		// An answer is refused if it makes no progress, which would repeat forever, or if it announces an oversized block.
 		case r.Offset == 0 && (piece.Next <= positions.First() || piece.Size > snapshot.MaxBlock), r.Offset > 0 && len(piece.Data) == 0:
 			return block, errAnswer
 		case r.Offset == 0:

@@ -53,10 +53,10 @@ type creation struct {
 	dir          *archive.Dir
 	writer       *archive.Writer
 	meter        *meter
-	session      uint64
-	earlier      map[uint64]earlier
-	queues       map[uint64]*source
-	sessionNodes map[string]bool // the nodes that have a session of this backup
+	session      uint64             // a random number that identifies this backup to the nodes
+	earlier      map[uint64]earlier // by queue ID: the blocks of earlier backups that may be reused
+	queues       map[uint64]*source // the queues that are being backed up, by ID
+	sessionNodes map[string]bool    // the nodes that have a session of this backup
 	notes        []string
 	cuts         int
 	// previous is the cluster's newest backup in the directory, or nil.
@@ -221,10 +221,10 @@ func (c *creation) catchUp(ctx context.Context, b *archive.Backup) error {
 // pass copies the messages that the queues hold and the directory lacks, and returns their approximate size.
 func (c *creation) pass(ctx context.Context) (bytes int64, _ error) {
 	queues := c.readable()
-	if err := c.survey(ctx, queues, false); err != nil {
+	if err := c.survey(ctx, queues, false); err != nil { // no watch: the nodes need not keep removed messages yet
 		return 0, err
 	}
-	return c.copy(ctx, queues, true)
+	return c.copy(ctx, queues, true) // throttled
 }
 
 // refresh brings the list of queues up to date, and chooses the copies to read.
@@ -286,7 +286,7 @@ func (c *creation) collectFaults(hopeless func(*source) bool) (again []*source) 
 			}
 		}
 		if q.fault != nil {
-			c.cluster.delays.repeat(q)
+			c.cluster.delays.repeat(q) // records that the queue has to be read again
 			q.fault, q.faults, again = nil, q.faults+1, append(again, q)
 		}
 	}

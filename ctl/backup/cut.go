@@ -50,7 +50,7 @@ func (c *creation) cut(ctx context.Context, b *archive.Backup, last bool) error 
 		return err
 	}
 	// Queues that pass messages on come first and are not throttled: the nodes keep their removed messages only up to a limit.
-	for _, moves := range []bool{true, false} {
+	for _, moves := range []bool{true, false} { // Moves: the queue dead-letters, holds delayed messages, or feeds a shovel
 		some := slices.DeleteFunc(slices.Clone(queues), func(q *source) bool { return q.Moves != moves })
 		if _, err := c.copy(ctx, some, !moves); err != nil {
 			return err
@@ -62,7 +62,7 @@ func (c *creation) cut(ctx context.Context, b *archive.Backup, last bool) error 
 	return c.validateCut(ctx, b, queues)
 }
 
-// anyFault reports whether a queue that is not given up has a fault.
+// anyFault reports whether a queue that is not given up has a fault, that is, a failure that a later cut may overcome.
 func (c *creation) anyFault() bool {
 	return slices.ContainsFunc(c.readable(), func(q *source) bool { return q.fault != nil })
 }
@@ -72,7 +72,7 @@ func (c *creation) anyFault() bool {
 func (c *creation) watch(ctx context.Context, b *archive.Backup) error {
 	added := c.readable()
 	for listings := 0; ; listings++ {
-		if err := c.survey(ctx, added, true); err != nil {
+		if err := c.survey(ctx, added, true); err != nil { // true: the nodes begin to watch
 			return err
 		}
 		if listings > 0 && len(added) == 0 {
@@ -114,6 +114,8 @@ func (c *creation) mark(ctx context.Context, queues []*source) error {
 				q.fail(errors.New(marks[i].Fault))
 				continue
 			}
+			// survey.Held is the set of positions that the backup needs. q.left counts those that have left the queue by the time of the
+			// mark.
 			q.survey.Held = snapshot.Union(q.survey.Held, snapshot.Between(q.survey.Next, marks[i].Next))
 			q.survey.Next, q.idle = marks[i].Next, len(q.survey.Held) == 0
 			if wanted, holds := q.survey.Held.Count(), marks[i].Holds; holds != nil {
@@ -139,7 +141,7 @@ func (c *creation) validateCut(ctx context.Context, b *archive.Backup, queues []
 			c.handleDeleted(q)
 		case record.Master != q.reader && !slices.Contains(record.Mirrors, q.reader):
 			q.fail(errCopyLeft)
-		case q.gone: // an application can move messages from any queue to another
+		case q.gone: // a needed message was removed unread; an application can move messages from any queue to another
 			q.fail(errMoved)
 		}
 	}

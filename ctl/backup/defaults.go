@@ -14,6 +14,7 @@ import (
 // defines them. Otherwise an initial password would override a later one, and a policy could drop restored messages. It must run before the
 // restore's forecasts, which the nodes make from their metadata.
 func (s *objectSet) clearConfigDefaults(ctx context.Context) error {
+	// Nothing is removed for the restore of a single queue, for a resumed restore, or in the cluster that the backup was taken from.
 	if s.Queue != "" || s.out.Resumed || s.out.Backup.Cluster == s.cluster.info.ID {
 		return nil
 	}

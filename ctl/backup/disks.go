@@ -15,7 +15,7 @@ const storedOverhead = 60
 // being written.
 func (q *destination) diskNeeded() int64 {
 	var bytes int64
-	skip := q.kept()
+	skip := q.kept() // the messages that an earlier attempt has restored
 	for _, b := range q.source.Blocks {
 		count := b.Positions.Count()
 		if skip < count {
@@ -26,7 +26,8 @@ func (q *destination) diskNeeded() int64 {
 	return bytes + bytes/10
 }
 
-// checkDisks reports the nodes whose disk alarm would stop the restore, unless consumers take messages meanwhile.
+// checkDisks reports the nodes whose disk alarm would stop the restore, unless consumers take messages meanwhile. Gets is how many bytes
+// the restore adds to a node, and Room is the node's free space above its disk_free_limit.
 func (a *attempt) checkDisks(disks map[string]admin.BackupDisk) {
 	for _, node := range slices.Sorted(maps.Keys(disks)) {
 		switch d := disks[node]; {
@@ -35,7 +36,7 @@ func (a *attempt) checkDisks(disks map[string]admin.BackupDisk) {
 		case d.Gets > d.Room:
 			text := fmt.Sprintf("%s needs about %.1f MB for the messages, and has %.1f MB above its disk_free_limit", node, float64(d.Gets)/1e6, float64(d.Room)/1e6)
 			a.out.NoRoom = append(a.out.NoRoom, text)
-			if !a.Sealed {
+			if !a.Sealed { // a sealed cluster has no publishers to block
 				a.warnOnce(text + ", so its alarm will block all publishers (enlarge the disk, or restore less at a time)")
 			}
 		}

@@ -54,6 +54,8 @@ func (f *filler) fillRound(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The queues are filled in four groups, by whether they pass messages on (moves) and whether they need more than one ordinary block
+	// (long).
 	for _, group := range []struct {
 		moves, long bool
 		atOnce      int
@@ -83,9 +85,11 @@ func (f *filler) claim(ctx context.Context, q *destination) error {
 		step = snapshot.StepRewind
 	case f.willPurge(q):
 		step = snapshot.StepReplace
-	case q.unknown && f.IfNotEmpty != Append:
+	case q.unknown && f.IfNotEmpty != Append: // the plan could not tell whether the queue is empty; StepBegin requires that
 		step = snapshot.StepBegin
 	}
+	// With Alone, the master refuses if another restore has begun or ended since it reported Turn. With Hold, the master holds back the
+	// dead letters of the restored messages.
 	alone := step == snapshot.StepAppend && f.IfNotEmpty != Append
 	p, err := f.queues.sendRequest(ctx, q, snapshot.RestoreRequest{
 		Step: step, Alone: alone, Turn: q.turn, Hold: f.queues.current(q).Moves,
@@ -100,7 +104,7 @@ func (f *filler) claim(ctx context.Context, q *destination) error {
 		if step == snapshot.StepReplace && p.Number == 0 && p.Messages > 0 {
 			f.note("%s keeps %d unacknowledged messages beside those of the backup", q.Name, p.Messages)
 		}
-	case step == snapshot.StepRewind:
+	case step == snapshot.StepRewind: // in this case and those below, the master has not begun the restore
 		return errForgotten
 	case f.IfNotEmpty == Skip:
 		q.skipped = true
@@ -140,6 +144,8 @@ func (f *filler) writeBlocks(ctx context.Context, q *destination) (last uint64, 
 	for i, b := range q.source.Blocks {
 		first, count := next, b.Positions.Count()
 		next += count
+		// q.number is the last number that the queue has accepted, and q.checked counts the blocks that have been read. A block is wanted
+		// if the queue lacks its end, and has all undamaged blocks before it.
 		wanted := q.number < next-1 && q.number >= last
 		if q.damaged[i] == nil && (wanted || i >= q.checked) {
 			var err error
@@ -172,6 +178,8 @@ func (f *filler) write(ctx context.Context, q *destination, b archive.Block, dat
 	if q.redelivered {
 		b.Redelivered = b.Positions
 	}
+	// With Spare, the queue refuses a message that would make its length limit drop one from another source. With Exempt, the queue keeps
+	// the messages although they exceed that limit.
 	_, err := f.queues.step(ctx, q, snapshot.RestoreRequest{
 		Step: snapshot.StepWrite, After: after, First: first, Positions: b.Positions, Redelivered: b.Redelivered, Counts: b.Counts,
 		Dues: b.Dues, Data: data, Spare: !f.rehearsal && !f.AllowOverflow && !state.IsHistoryQueue(q.Name.Name), Exempt: q.limitExempt,
@@ -195,7 +203,7 @@ func (f *filler) fillAndCount(ctx context.Context) error {
 		if err := f.queues.repeatRounds(ctx, f.queues.active(), failureTimeout, f.count); err != nil {
 			return err
 		}
-		f.resendPassedOn()
+		f.resendPassedOn() // rewinds the queues whose messages may have moved to a queue with losses
 	}
 	return nil
 }

@@ -11,7 +11,8 @@ import (
 	"warren/ctl/backup/archive"
 )
 
-// closeBehind is the age of the last cut up to which a standby takes the next cut without a copying pass before it.
+// closeBehind is the age of the last cut up to which a standby takes the next cut without a copying pass before it. A cut is what all
+// queues held at one moment. A copying pass reads the queues' messages ahead of the cut.
 const closeBehind = 15 * time.Second
 
 // Round is one of the backups that a standby makes, one after another, to follow its primary.
@@ -31,13 +32,13 @@ func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, com
 	if err := s.Refresh(ctx); err != nil {
 		return nil, err
 	}
-	s.condenser.Age()
+	s.condenser.Age() // forgets the cached answers that the last round did not use
 	c, b, err := newCreation(s.cluster, dir, o)
 	if err != nil {
 		return nil, err
 	}
 	c.forStandby, c.lastCutIsRecent = true, time.Since(s.lastCut) < closeBehind
-	s.lastCut = time.Time{}
+	s.lastCut = time.Time{} // stays zero unless this round completes
 	var outdated int64
 	if err = c.run(ctx, b); err == nil {
 		c.describe(b)
@@ -72,6 +73,7 @@ func (c *creation) commitRound(ctx context.Context, b *archive.Backup, compactor
 			return nil, err
 		}
 	}
+	// Recheck verifies that the backup's data files, new and earlier ones, are still intact.
 	if err := c.writer.Recheck(b); err != nil {
 		return nil, err
 	}
@@ -116,7 +118,7 @@ func (c *creation) skipFirstPass() bool {
 	}
 	for _, was := range c.previous.Queues {
 		if q := c.queues[was.ID]; q != nil && len(was.Blocks) > 0 {
-			q.from = was.Next
+			q.from = was.Next // the previous round has read all positions below its Next
 		}
 	}
 	return true

@@ -13,7 +13,9 @@ import (
 )
 
 // This file predicts which restored messages their queues will drop because of their rules: the limits of length and age. To save time, a
-// restore reads a queue's messages in advance only if a rule can drop some.
+// restore reads a queue's messages in advance only if a rule can drop some. A queue that is held back gets no messages in this attempt. A
+// queue's readable messages are those outside the backup's damaged blocks, and its remaining ones are those still to be restored. The rule
+// Moves says that the queue passes messages on, as to a dead letter exchange.
 
 // contents summarises a queue's messages in the backup. It does not depend on the queue's rules, so it can be computed before they are
 // known.
@@ -146,7 +148,9 @@ func (c *limitCheck) handleExcess(ctx context.Context, q *destination, key strin
 	if n == 0 {
 		return nil
 	}
+	// The queue is not held back in a sealed cluster (one without clients), if it passes its messages on, or if nothing is left to restore.
 	if !c.AllowOverflow && !c.Sealed && !q.rules.Moves && q.remaining() > 0 && !c.limitsNotLowered(q, q.rules) {
+		// lost leaves out the messages that have expired, or had left the original queue by the end of the backup.
 		lost, err := c.droppedByLimit(ctx, q, q.rules, n)
 		if err != nil {
 			return err
@@ -173,6 +177,7 @@ func (c *limitCheck) foreseeLength(ctx context.Context, q *destination, rules ad
 
 // foreseeBytes finds how many of the backup's oldest messages exceed the queue's max-length-bytes.
 func (c *limitCheck) foreseeBytes(ctx context.Context, q *destination, rules admin.BackupQueue) error {
+	// The sizes of the blocks give an upper bound, which spares reading a queue that is within its limit.
 	overhead := overheadOf(q.source.Type)
 	atMost := overhead * int64(q.source.Messages())
 	for _, b := range q.source.Blocks {
@@ -237,6 +242,7 @@ func (c *limitCheck) foreseeExpiry(ctx context.Context, q *destination, rules ad
 		return err
 	}
 	expired := min(q.contents.expiredUnder(rules), q.readable())
+	// A restore under another name is held back if all its messages have expired, and no dead letter exchange would get them.
 	if expired > 0 && expired == q.remaining() && expired == q.readable() && c.ToQueue != "" && !rules.Moves {
 		c.holdBack(q, fmt.Sprintf("all %d messages have expired since the backup; --reset-expiry restores them all the same", expired))
 		return nil
@@ -273,7 +279,7 @@ func (c *limitCheck) foreseeFull(ctx context.Context, q *destination, rules admi
 		"that (raise the limit)"
 	messages, bytes := int64(q.readable()), int64(0)
 	if !c.willPurge(q) {
-		messages, bytes = messages+int64(q.ownMessages), q.bytes
+		messages, bytes = messages+int64(q.ownMessages), q.bytes // the queue keeps the messages that it already has
 	}
 	if most := rules.FullLength; most != nil && messages > *most {
 		c.warnOnce(fmt.Sprintf(text, q.Name, "max-length", *most, q.readable()))

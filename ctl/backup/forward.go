@@ -58,7 +58,7 @@ func (g gaps) in(vhosts ...string) (text string) {
 func withShovelRoutes(all, wanted []catalog.Object, vhosts []string) []catalog.Object {
 	var others []string
 	for _, t := range transfersOf(wanted) {
-		others = append(others, t.Near...)
+		others = append(others, t.Near...) // Near: the virtual hosts that are surely in the shovel's own cluster
 	}
 	others = slices.DeleteFunc(others, func(vhost string) bool { return len(vhosts) == 0 || slices.Contains(vhosts, vhost) })
 	if len(others) == 0 {
@@ -82,7 +82,10 @@ func readBy(t catalog.Transfer, queues []*destination) []*destination {
 	return filter(queues, func(q *destination) bool { return t.Reads(q.VHost, q.Name.Name) })
 }
 
-// forwarder decides when restored messages may move on, and lets them go.
+// forwarder decides when restored messages may move on, and lets them go. Of objects, it uses present (the cluster's objects), early and
+// late (the missing ones that are created before and after the queues are filled), and routes (the wanted ones, with those of the virtual
+// hosts to which their shovels lead). Of a queue, source describes the queue in the backup, rules gives its limits once the definitions are
+// restored, and Moves says in both that it passes messages on. The option Queue is set in the restore of a single queue.
 type forwarder struct {
 	*attempt
 	run     *run

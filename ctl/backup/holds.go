@@ -38,8 +38,8 @@ func holdsOn[Q any](queues []Q, nameOf func(Q) (vhost, name string)) map[string]
 	return holds
 }
 
-// chooseHolds chooses the holds for the run's record: the shovels that read these queues, and the shovels and upstreams among
-// movers, must not run. A restore of one queue has no holds, since it brings no routes that could be missing.
+// chooseHolds chooses the holds for the run's record: the shovels that read these queues must not run, nor must the shovels and federation
+// upstreams ("movers") among movers. A restore of one queue has no holds, since it brings no routes that could be missing.
 func (r *run) chooseHolds(queues []*destination, movers []catalog.Object) {
 	if r.Queue != "" {
 		return
@@ -62,6 +62,7 @@ func (s *queueSet) toBeFilled() []*destination {
 // have not been created yet.
 func (r *restoration) releaseHolds(ctx context.Context, waiting []catalog.Object) error {
 	held := len(r.run.holds) > 0
+	// While the restore is unfinished, all its queues stay held. With ForwardAnyway, only the queues that have failed do.
 	queues := filter(r.queues.toBeFilled(), func(q *destination) bool {
 		return r.forwarder.unfinished() && (!r.ForwardAnyway || q.failure != nil)
 	})
@@ -85,6 +86,7 @@ func (r *run) mustStillCreate(o catalog.Object) bool {
 
 // readers returns the cluster's shovels that read a restored queue, except those that the restore creates itself.
 func (f *forwarder) readers(present []catalog.Object) []catalog.Transfer {
+	// Late: the objects that the restore creates after filling the queues.
 	all := transfersOf(catalog.Without(slices.Clone(present), f.objects.late))
 	return slices.DeleteFunc(all, func(t catalog.Transfer) bool { return len(readBy(t, f.queues.toBeFilled())) == 0 })
 }

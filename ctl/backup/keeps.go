@@ -44,7 +44,7 @@ func (s *objectSet) findVanished(ctx context.Context) (gone []string, _ error) {
 		return nil, err
 	}
 	for _, o := range catalog.Without(slices.Clone(s.created), present) {
-		if !catalog.Retires(o) {
+		if !catalog.Retires(o) { // a running shovel or federation link removes some objects as part of its work
 			gone = append(gone, catalog.Describe(o)+" was restored and has gone again: somebody has deleted it, or it "+
 				"was auto-delete or transient, or belonged to something that was")
 		}

@@ -27,6 +27,8 @@ func (c *limitCheck) predictLimits(ctx context.Context) error {
 	if c.rehearsal || !slices.ContainsFunc(c.objects.early, catalog.IsPolicy) {
 		return nil
 	}
+	// This is a dry run with a survey: nothing is created, and the answer has the limits that the queues would then have. The early objects
+	// are those that are created before the queues are filled.
 	defined, err := c.objects.askToDefine(ctx, c.objects.early, true, true)
 	c.warnOfReport(defined.Report)
 	for _, l := range defined.Limited {
@@ -87,6 +89,7 @@ func (c *limitCheck) handleNoRoom(q *destination, key string, limit int64) {
 // out. The restore stays unfinished, so that it can be resumed when there is room.
 func (c *limitCheck) checkRoomForRest(ctx context.Context, q *destination) error {
 	p, now := q.earlier, c.queues.records[q.Name]
+	// Others counts the queue's messages that are not from this restore. Without any, nothing can be lost.
 	if !p.Begun || p.Others == 0 || q.remaining() == 0 || now.MaxLength == nil && now.MaxBytes == nil {
 		return nil
 	}
@@ -109,6 +112,8 @@ func (c *limitCheck) checkRoomForRest(ctx context.Context, q *destination) error
 
 // restFits reports whether a queue in which an earlier attempt has begun stays within its limits until it is filled.
 func (c *limitCheck) restFits(ctx context.Context, q *destination, limits admin.BackupQueue) (bool, error) {
+	// skip is how many of the backup's messages need not be sent again. given, below, is how many of the queue's messages will not count
+	// towards its limit.
 	p, skip := q.earlier, q.readableOf(q.kept())
 	// A queue that is filled again from the start first discards the restored messages that it still has.
 	var given uint64
@@ -123,7 +128,8 @@ func (c *limitCheck) restFits(ctx context.Context, q *destination, limits admin.
 	if limits.MaxBytes == nil {
 		return true, nil
 	}
-	// The discarded messages are assumed to be the newest that the queue has received.
+	// The discarded messages are assumed to be the newest that the queue has received. Those are in p.Bytes already, so their bodies are
+	// not added again. got is how many messages the earlier attempt has stored.
 	got, bytes, number := q.readableOf(p.Number), p.Bytes+overheadOf(limits.Type)*messages, uint64(0)
 	err := c.scan(ctx, q, func(m *message.Message, _ clock.Even) {
 		number++

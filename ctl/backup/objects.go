@@ -35,7 +35,8 @@ func (s *objectSet) askToDefine(
 	return s.send(ctx, objects, s.definitions(dryRun, survey))
 }
 
-// definitions is a request to define objects with the restore's options, still without the objects.
+// definitions is a request to define objects with the restore's options, still without the objects. The objects of another cluster's backup
+// replace those that are still a new cluster's defaults (OverDefaults).
 func (s *objectSet) definitions(dryRun, survey bool) admin.BackupDefinitions {
 	return admin.BackupDefinitions{
 		DryRun: dryRun, MapNodes: s.MapNodes, Survey: survey, VHosts: s.VHosts, Queue: cmp.Or(s.ToQueue, s.Queue),
@@ -60,7 +61,8 @@ func (s *objectSet) send(
 	return defined, nil
 }
 
-// noteDifferences reports the wanted objects that differ in the cluster, and the --map-node options that match no policy.
+// noteDifferences reports the wanted objects that differ in the cluster, and the --map-node options that match no policy. With foreign, an
+// object that is still a new cluster's default does not count as differing.
 func (s *objectSet) noteDifferences(present []catalog.Object, foreign bool) error {
 	mapped, unused, err := catalog.WithNodes(s.wanted, s.MapNodes)
 	if err != nil {

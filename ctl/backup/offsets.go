@@ -15,6 +15,8 @@ func (r *restoration) foreseeOffsets() {
 		if !isStream(q.source.Type) || remaining == 0 {
 			continue
 		}
+		// earlier.Next is the offset that the stream gives its next message, and kept is how many of the backup's messages an earlier
+		// attempt has restored for good.
 		if q.earlier.Next > q.positionAfter(q.kept()) {
 			r.warnOnce(fmt.Sprintf("%s has passed the offsets of the backup, so %d messages come at new offsets, and %s "+
 				"(to keep the offsets, use --queue with --to-queue, or delete the stream first)", q.Name, remaining, movedOffsets))
@@ -35,7 +37,8 @@ func (q *destination) positionAfter(n uint64) uint64 {
 	return 0
 }
 
-// noteOffsets reports a stream whose newest restored message has a higher offset than in the backup.
+// noteOffsets reports a stream whose newest restored message has a higher offset than in the backup. q.newest is that message's offset in
+// the stream, and q.number its number among the restored messages, counted from 1.
 func (r *restoration) noteOffsets(q *destination) {
 	if !isStream(q.source.Type) || q.newest == 0 || q.number == 0 {
 		return

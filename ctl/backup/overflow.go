@@ -19,7 +19,8 @@ const overflowRemedy = "the backup still has its own (raise the limit, and resto
 	"--if-not-empty append, which repeats what it still has)"
 
 // accountForOverflows adds to the result the messages that length limits have dropped, or in a dry run would drop, in the restored queues
-// and in the queues to which they pass messages on. It must be called after account.
+// and in the queues to which they pass messages on (Targets). It must be called after account, which gives the result its line for each
+// queue.
 func (r *restoration) accountForOverflows(ctx context.Context) error {
 	if r.AllowOverflow {
 		return nil
@@ -28,6 +29,8 @@ func (r *restoration) accountForOverflows(ctx context.Context) error {
 		r.out.Overflows = append(r.out.Overflows, fmt.Sprintf(format, args...)+"; "+overflowRemedy)
 	}
 	for _, q := range r.queues.all {
+		// The limits are those of the queue as last listed. A dry run has changed nothing, so it uses those that the restored definitions
+		// would give.
 		rules := r.queues.current(q)
 		if r.DryRun {
 			rules = q.rules
@@ -67,7 +70,7 @@ func (a *attempt) droppedByLimit(ctx context.Context, q *destination, rules admi
 	if was := q.source.MaxBytes; stream && was != nil && *was <= *rules.MaxBytes {
 		return 0, nil // the original stream was about to drop the same messages
 	}
-	explained := q.source.Left
+	explained := q.source.Left // Left counts the saved messages that had left the original queue
 	var found contents
 	err := a.scan(ctx, q, func(m *message.Message, due clock.Even) {
 		if !stream {

@@ -17,6 +17,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file plans a restore before any message moves. r.queues.records are the queues that the cluster has, and a destination is a queue
+// that is to get messages. r.run is the restore's record in the cluster, by which a later attempt resumes. Queue IDs only grow, so a queue
+// above run.Newest was declared after the first attempt began, and a queue up to run.Counted was found complete by an earlier attempt.
+
 // queryTimeout is how long the plan waits for a queue to report whether it is empty. It is short because the whole restore waits meanwhile.
 const queryTimeout = 10 * time.Second
 
@@ -65,10 +69,12 @@ func (r *restoration) plan(ctx context.Context, sh *candidates) error {
 	if err := r.limits.checkRoom(ctx); err != nil {
 		return err
 	}
+	// Twins are the cluster's shovels and upstreams that the backup has too. They get their sites and stream positions from the backup, so
+	// that they continue the same work.
 	if err := r.twinPlanner.planSites(); err != nil {
 		return err
 	}
-	if err := r.limits.checkReach(ctx); err != nil {
+	if err := r.limits.checkReach(ctx); err != nil { // holds back what could push out a queue's own messages
 		return err
 	}
 	if err := r.twinPlanner.planPositions(); err != nil {
@@ -77,7 +83,7 @@ func (r *restoration) plan(ctx context.Context, sh *candidates) error {
 	if err := r.targets.foresee(ctx); err != nil {
 		return err
 	}
-	r.planKeeps()
+	r.planKeeps() // the queues that must not expire during the restore
 	r.run.targets = holdsOn(r.targets.limitWaived, func(q admin.BackupQueue) (string, string) { return q.VHost, q.Name })
 	r.forwarder.reportHeldShovels()
 	r.twinPlanner.warnOfSharedQueues()
@@ -234,7 +240,7 @@ func (r *restoration) spareFromPurge(q *destination) bool {
 		q.noPurge = true
 		r.note("%s is newer than the earlier attempt, or has lost its messages once, so --if-not-empty has no effect "+
 			"on it: it keeps its %d messages, and those of the backup go behind them", q.Name, q.ownMessages)
-	case r.run.Replaced:
+	case r.run.Replaced: // an earlier attempt has already run with replace
 		q.failure = errUnpurged
 		r.warnOnce(fmt.Sprintf("%s gets no message: %v", q.Name, q.failure))
 	default:
@@ -295,6 +301,7 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	}
 	r.objects.leaveOutSuperseded(present)
 	r.objects.present, r.objects.routes = present, withShovelRoutes(all, r.objects.wanted, r.VHosts)
+	// In another cluster than the backup's, an object that is still a new cluster's default counts as absent.
 	foreign := b.Cluster != r.cluster.info.ID
 	absent, _ := catalog.Compare(r.objects.wanted, present, foreign)
 	if err := r.objects.noteDifferences(present, foreign); err != nil {
@@ -320,6 +327,8 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	if !r.out.Resumed {
 		return nil
 	}
+	// An earlier attempt may have restored the limits of a virtual host, and the backup can exceed them. So they are lifted while the
+	// missing objects are created.
 	lacking := len(r.objects.early)
 	r.objects.early, err = catalog.AroundLimits(r.objects.early, r.objects.wanted, present)
 	r.out.Definitions -= len(r.objects.early) - lacking // the limits exist, and do not count as created

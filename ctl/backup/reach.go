@@ -23,7 +23,7 @@ const overflowCure = "raise that limit or consume those messages, and restore ag
 // checkReach holds back the objects and the queues whose messages could push out those of a queue in the cluster.
 // Objects come first, since a shovel that is held back carries no restored message either.
 func (c *limitCheck) checkReach(ctx context.Context) error {
-	if c.rehearsal || c.AllowOverflow {
+	if c.rehearsal || c.AllowOverflow { // a rehearsal restores into a temporary cluster
 		return nil
 	}
 	if err := c.holdBackFeeders(ctx); err != nil {
@@ -32,21 +32,24 @@ func (c *limitCheck) checkReach(ctx context.Context) error {
 	return c.holdBackQueues(ctx)
 }
 
-// askForReach asks the cluster which queues with a length limit can receive messages from the origins. It leaves out the queues that will
-// hold only messages of the backup.
+// askForReach asks the cluster which queues with a length limit can receive messages from the origins, which are restored queues or objects
+// that publish by themselves. The answer assumes that all objects of the restore exist. It leaves out the queues that will hold only
+// messages of the backup.
 func (c *limitCheck) askForReach(
 	ctx context.Context, origins []catalog.Object,
 ) (defined admin.BackupDefined, err error) {
 	if len(origins) == 0 {
 		return defined, nil
 	}
-	request := c.objects.definitions(true, true)
+	request := c.objects.definitions(true, true) // a dry run, with a survey of the queues' limits
 	if request.Origins, err = catalog.Pack(origins); err != nil {
 		return defined, err
 	}
 	defined, err = c.objects.send(ctx, slices.Concat(c.objects.early, c.objects.late), request)
 	onlyRestored := map[archive.Name]bool{}
 	for _, q := range c.queues.active() {
+		// A queue is resumed if an earlier attempt has begun to fill it, and it has no messages from elsewhere. A queue that did not report
+		// whether it has messages (unknown) is assumed to have only restored ones if the restore as a whole is resumed.
 		resumed := q.earlier.Begun && q.earlier.Others == 0
 		onlyRestored[q.Name] = c.willPurge(q) || resumed || q.unknown && c.out.Resumed
 	}
@@ -112,7 +115,8 @@ func (q *destination) kept() uint64 {
 // remaining returns how many messages still have to be restored to the queue.
 func (q *destination) remaining() uint64 { return q.readable() - q.readableOf(q.kept()) }
 
-// mayStillPassOn returns the most restored messages that the queue can still pass on to other queues.
+// mayStillPassOn returns the most restored messages that the queue can still pass on to other queues. While an earlier attempt keeps the
+// queue's dead letters waiting (Holding), the messages that it restored count too: those in the queue, and the waiting dead letters.
 func (q *destination) mayStillPassOn() uint64 {
 	if a := q.earlier.Account; a.Holding {
 		return min(q.readable(), q.remaining()+a.Held+a.Waiting)
@@ -150,6 +154,7 @@ func (c *limitCheck) holdBackQueues(ctx context.Context) error {
 				senders[q] = min(q.mayStillPassOn(), q.maxDeadLetters(rules[q.Name]))
 			}
 		}
+		// If the receiving queue is restored too, its own restored messages take room as well.
 		self := byName[nameOf(to.Queue)]
 		if self != nil {
 			if err := c.loadContents(ctx, self); err != nil {
@@ -192,7 +197,8 @@ func (q *destination) maxDeadLetters(rules admin.BackupQueue) uint64 {
 }
 
 // fits reports whether a queue has room for the given number of messages from each sender. copies says how often each message of a sender
-// arrives.
+// arrives. All bytes of a sender count, as an upper bound, even if only some of its messages arrive. A queue that has not reported its
+// length has no room.
 func fits(to admin.BackupReached, senders map[*destination]uint64, copies map[*destination]int64) bool {
 	messages, bytes := int64(to.Messages), int64(to.Bytes)
 	for q, n := range senders {

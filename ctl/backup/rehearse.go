@@ -42,6 +42,8 @@ func (s *objectSet) compare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// Shovels and upstreams (Transfers) are left out, because a rehearsal does not create them. With false, an object that is still a new
+	// cluster's default counts as present.
 	absent, differing := catalog.Compare(slices.DeleteFunc(s.wanted, catalog.Transfers), present, false)
 	for _, o := range absent {
 		s.out.Losses = append(s.out.Losses, catalog.Describe(o)+" has not come back")

@@ -27,7 +27,7 @@ func (f *filler) noteLoss(q *destination) {
 	defer f.emptiedMu.Unlock()
 	lost := transientMessages
 	// A purge, or a failover with loss (LossEpoch), can remove persistent messages too.
-	if q.account.Purged > 0 || f.queues.current(q).LossEpoch > 0 {
+	if q.account.Purged > 0 || f.queues.current(q).LossEpoch > 0 { // account counts what became of the restored messages
 		lost = anyMessages
 	}
 	f.lossByVHost[q.VHost] = max(f.lossByVHost[q.VHost], lost)
@@ -41,10 +41,12 @@ func (f *filler) planResend(ctx context.Context) error {
 	}) {
 		return nil
 	}
-	defined, err := f.objects.askToDefine(ctx, f.objects.early, true, false)
+	defined, err := f.objects.askToDefine(ctx, f.objects.early, true, false) // a dry run, without a survey of limits
 	if err != nil {
 		return err
 	}
+	// objects.early are the missing objects that are created before the queues are filled. A queue among them has been deleted since the
+	// earlier attempt.
 	for _, o := range f.objects.early {
 		if _, declares := catalog.DeclaredQueue(o); declares && !slices.Contains(defined.Refused, catalog.Describe(o)) {
 			f.lossByVHost[o.VHost] = anyMessages
@@ -76,7 +78,7 @@ func (f *filler) resendPassedOn() {
 		}
 	}
 	for _, q := range f.queues.active() {
-		rewinding := q.rewinds > 0 && !q.claimed
+		rewinding := q.rewinds > 0 && !q.claimed // it was rewound already, and its filling has not begun again
 		lettersMayBeLost := f.lossByVHost[q.VHost] == anyMessages && q.account.PassedOn > 0
 		if !rewinding && (shovelled[q] || lettersMayBeLost) {
 			q.rewind()

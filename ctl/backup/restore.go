@@ -118,15 +118,15 @@ func (e *NotEmptyError) Error() string {
 // restoration is one call of Restore: it makes the plan, and has its parts carry that out in order.
 type restoration struct {
 	*attempt
-	run            *run
+	run            *run // the record in the cluster by which a later attempt resumes
 	queues         *queueSet
-	objects        *objectSet
-	filler         *filler
-	targets        *targetWatch
-	limits         *limitCheck
-	twinPlanner    *twinPlanner
-	forwarder      *forwarder
-	endAfterReport bool // the restore is complete, and its record is to be cleared after Report
+	objects        *objectSet   // the definitions; late ones, such as shovels, publish to queues
+	filler         *filler      // writes the messages to the queues, and counts them there
+	targets        *targetWatch // counts drops in the queues to which messages are passed on
+	limits         *limitCheck  // predicts which messages the queues' limits will drop
+	twinPlanner    *twinPlanner // for shovels and upstreams that the cluster has as duplicates
+	forwarder      *forwarder   // decides when restored messages may move on to other queues
+	endAfterReport bool         // the restore is complete, and its record is to be cleared after Report
 }
 
 // newRestoration creates the parts of a restore, which all share the attempt a.
@@ -188,7 +188,7 @@ func (r *restoration) planAndExecute(ctx context.Context, sh *candidates) (_ *Re
 	if err == nil && !r.DryRun {
 		r.targets.count(ctx)
 	}
-	if err == nil && r.rehearsal {
+	if err == nil && r.rehearsal { // a rehearsal is a trial restore into a temporary cluster
 		err = r.objects.compare(ctx)
 	}
 	if err != nil {
@@ -229,6 +229,7 @@ func (r *restoration) executePlan(ctx context.Context) error {
 	if err := r.define(ctx, r.objects.early, defineMode{warnOnce: true, count: true}); err != nil {
 		return err
 	}
+	// A dry run warns of late objects that will not work, before any message moves.
 	if len(r.objects.late) > 0 {
 		if err := r.define(ctx, r.objects.late, defineMode{dryRun: true, warnOnce: true}); err != nil {
 			return err
@@ -243,6 +244,7 @@ func (r *restoration) executePlan(ctx context.Context) error {
 			return err
 		}
 	}
+	// Counted is set in the run's record once all queues were found complete. It is put back if the next count finds a loss.
 	for before := r.run.Counted; ; {
 		if err := r.fillAndForward(ctx); err != nil {
 			return err
@@ -349,6 +351,8 @@ type defineMode struct {
 // define creates objects. An object that the cluster refuses is left out and reported, because in an emergency the operator needs the rest
 // all the more.
 func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode defineMode) error {
+	// The survey predicts which messages the limits will drop, and which will have to wait. It goes with the one call that both warns and
+	// counts.
 	survey := mode.warnOnce && mode.count && !r.rehearsal
 	if len(objects) == 0 && !survey {
 		return nil

@@ -35,10 +35,11 @@ func (c *creation) loadEarlier(b *archive.Backup) error {
 			c.notes = append(c.notes, err.Error())
 			continue
 		}
+		// Blocks are not reused from another cluster's backup, or from one that was made from the data directories of stopped nodes.
 		if old.Cluster != b.Cluster || old.FromData {
 			continue
 		}
-		c.dir.Learn(old)
+		c.dir.Learn(old) // adopts what that backup knows of the data files' integrity
 		c.previous = cmp.Or(c.previous, old)
 		for _, q := range old.Queues {
 			if c.earlier[q.ID] == nil {
@@ -47,6 +48,7 @@ func (c *creation) loadEarlier(b *archive.Backup) error {
 				}
 			}
 		}
+		// A complete backup that covers b's virtual hosts ends the search, since older backups add nothing. Empty VHosts stands for all.
 		if old.Complete() && (len(old.VHosts) == 0 || slices.Equal(old.VHosts, b.VHosts)) {
 			break
 		}
@@ -73,6 +75,7 @@ func (c *creation) reuse(ctx context.Context, q *source, throttled bool) error {
 		return nil
 	}
 	for term, blocks := range q.earlier {
+		// current reduces the blocks to the messages that the queue still holds, according to the survey.
 		blocks = slices.DeleteFunc(current(blocks, &q.survey), c.inDamagedFile)
 		if term != q.Term {
 			var fault error

@@ -14,14 +14,17 @@ import (
 // This file tells the operator how a restore changes access rights, and removes the rights of the default user guest where the backup does
 // not have them.
 
-// planRights reports the rights that the restore will change. It does so beforehand, because a repeated restore would find no difference to
-// report. all are the objects of the backup.
+// planRights reports the rights that the restore will change, and decides whether guest is deleted or loses its permission. It reports
+// beforehand, because a repeated restore would find no difference to report. all are the objects of the backup, present those of the
+// cluster, and absent those that the restore will create.
 func (s *objectSet) planRights(all, present, absent []catalog.Object) {
 	b, own := s.out.Backup, s.cluster.info
-	related := b.Cluster == own.ID || slices.Contains(own.Predecessors, b.Cluster)
+	related := b.Cluster == own.ID || slices.Contains(own.Predecessors, b.Cluster) // the cluster once had the backup's users
 	for _, grant := range catalog.Grants(absent, present, related, s.out.Resumed) {
 		s.tellOperator("%s", grant)
 	}
+	// whole means that neither the restore nor the backup is limited to some virtual hosts. Strangers names the cluster's users that the
+	// restore does not bring.
 	whole := len(s.VHosts) == 0 && len(b.VHosts) == 0
 	if whole && !s.rehearsal {
 		s.out.Notes = append(s.out.Notes, catalog.Strangers(s.wanted, present)...)
@@ -29,6 +32,9 @@ func (s *objectSet) planRights(all, present, absent []catalog.Object) {
 	if !s.rehearsal {
 		s.out.Notes = append(s.out.Notes, catalog.WiderRights(all, s.wanted, present)...)
 	}
+	// surplus means that guest has a new cluster's default permission in "/" although the restore does not want it, and known that the
+	// backup has the user guest. The permission is revoked only in another cluster than the backup's own, and not by the restore of a
+	// single queue.
 	surplus, known := catalog.SurplusPermission(all, s.wanted, present, whole)
 	surplus = surplus && s.Queue == ""
 	s.revokesGuest = surplus && known && b.Cluster != own.ID
@@ -64,7 +70,7 @@ func (s *objectSet) noteWiderRights(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	wanted, err := catalog.OfQueue(all, s.VHosts[0], s.Queue, s.ToQueue, true)
+	wanted, err := catalog.OfQueue(all, s.VHosts[0], s.Queue, s.ToQueue, true) // true: the cluster has the virtual host
 	if err != nil {
 		return err
 	}

@@ -74,15 +74,17 @@ type destination struct {
 	skipped       bool              // the restore leaves the queue unchanged
 	refusal       string            // why it is skipped; empty if the operator asked for that
 
+	// claimed is set once the queue's master has begun the restore, and filled once the queue has accepted the backup's last message. A
+	// rewind clears both: it starts the queue's restore again, because restored messages may have been lost.
 	claimed, filled bool
-	number          uint64        // the number of the last restored message that the queue has accepted
-	checked         int           // how many blocks have been read
-	damaged         map[int]error // by block
-	account         snapshot.Account
-	newest          uint64 // the position of its newest restored message at the last count
-	rewinds         int
-	redelivered     bool // consumers may have had its messages before a rewind
-	behind          bool // a mirror is not synchronised
+	number          uint64           // the number of the last restored message that the queue has accepted
+	checked         int              // how many blocks have been read
+	damaged         map[int]error    // by block
+	account         snapshot.Account // the master's count of what became of the restored messages
+	newest          uint64           // the position of its newest restored message at the last count
+	rewinds         int              // how often the queue's restore was started again
+	redelivered     bool             // consumers may have had its messages before a rewind
+	behind          bool             // a mirror is not synchronised
 
 	stall   stall
 	waiting string // the last reason that the operator was told
@@ -101,7 +103,7 @@ func filter(queues []*destination, keep func(*destination) bool) (kept []*destin
 // queueSet sends requests to the masters of the restored queues, and retries them across failovers.
 type queueSet struct {
 	*attempt
-	run *run
+	run *run // the record in the cluster by which a later attempt continues
 	all []*destination
 
 	listing sync.Mutex // held by the one goroutine that lists the queues within a round
@@ -248,6 +250,8 @@ func (s *queueSet) sendRequest(
 	switch {
 	case !exists && q.id != 0:
 		return p, errVanished
+	// A holding queue belongs to an exchange, so a missing one points to that exchange. IsHoldingQueue also matches MQTT's tables, which
+	// have no exchange.
 	case !exists && state.IsHoldingQueue(q.Name.Name) && !state.IsTable(q.Name.Name):
 		return p, errNoHolder
 	case !exists:
@@ -279,7 +283,7 @@ func (s *queueSet) sendRequest(
 	}
 }
 
-// step calls query for a queue that has begun the restore, and records the queue's progress.
+// step calls sendRequest for a queue that has begun the restore, and records the queue's progress. Any progress ends the queue's stall.
 func (s *queueSet) step(
 	ctx context.Context, q *destination, request snapshot.RestoreRequest,
 ) (snapshot.Progress, error) {

@@ -68,8 +68,8 @@ func (s *Selection) recordName(b *archive.Backup) string {
 	return admin.RestoreParameters + digest(b.Cluster+" "+b.ID+" "+s.text())
 }
 
-// find chooses the backup to restore. If a restore of the same selection is unfinished, it resumes that one, unless --id names another
-// backup.
+// find chooses the backup to restore among sh, the backups that match the selection. If a restore of the same selection is unfinished, it
+// resumes that one, unless --id names another backup.
 func (r *run) find(ctx context.Context, sh *candidates) error {
 	all, err := r.cluster.globals(ctx)
 	if err != nil {
@@ -142,6 +142,7 @@ func (r *restoration) checkNotTakenOver(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The run is still this tool's only if the cluster has its record unchanged.
 	for _, p := range all {
 		var record runRecord
 		if p.Name == r.recordName(r.out.Backup) && json.Unmarshal([]byte(p.Value), &record) == nil && record == r.run.runRecord {
@@ -160,7 +161,7 @@ func (r *run) classifyRecord(p info.Parameter) error {
 		return fmt.Errorf("read the global parameter %s: %w; clear it", p.Name, err)
 	}
 	b, _, err := r.dir.Load(record.Backup)
-	here := err == nil && r.recordName(b) == p.Name
+	here := err == nil && r.recordName(b) == p.Name             // the record is of this selection, and its backup can be read
 	found, _ := parameter.ParseRestore(p.Name, string(p.Value)) // a record that the nodes cannot parse has no holds
 	if !here && record.Selection != r.Selection {
 		r.others = append(r.others, found)
@@ -205,8 +206,9 @@ func (r *restoration) begin(ctx context.Context) error {
 	return nil
 }
 
-// recordCounted records that all queues were counted. Once a whole backup of another cluster has come back with nothing left
-// out, this cluster is that one's successor.
+// recordCounted records that all queues were counted, unless a queue was skipped, had damaged blocks, or was to pass on messages that
+// reached no queue (Unrouted). Once a whole backup of another cluster has come back with nothing left out, this cluster is that one's
+// successor.
 func (r *restoration) recordCounted(ctx context.Context) error {
 	b, own := r.out.Backup, r.cluster.info
 	counted := !slices.ContainsFunc(r.queues.all, func(q *destination) bool {

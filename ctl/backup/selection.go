@@ -82,7 +82,7 @@ func (s *Selection) findCandidates(dir *archive.Dir) (*candidates, error) {
 	if s.ID != "" {
 		ids = []string{s.ID}
 	}
-	var lacks error
+	var lacks error // why the newest backup does not match
 	clusters := map[string]bool{}
 	for _, id := range slices.Backward(ids) {
 		b, damaged, err := dir.Load(id)
@@ -115,8 +115,9 @@ func (s *Selection) findCandidates(dir *archive.Dir) (*candidates, error) {
 	return nil, lacks
 }
 
-// offer considers a matching backup that is older than those seen so far. It is taken if it is the first of its cluster. If
-// everything is asked for, a backup of all virtual hosts also replaces a newer one of only some.
+// offer considers a matching backup that is older than those seen so far. It is taken if it is the first of its cluster. If everything is
+// asked for, a backup of all virtual hosts (its VHosts is empty) also replaces a newer one of only some. damaged has the errors of the
+// manifest files that Load has skipped.
 func (sh *candidates) offer(b *archive.Backup, damaged []error, everything bool) {
 	i := slices.IndexFunc(sh.newest, func(other *archive.Backup) bool { return other.Cluster == b.Cluster })
 	switch {
@@ -165,8 +166,8 @@ func (sh *candidates) choose(anyCluster bool) (*archive.Backup, error) {
 	return b, nil
 }
 
-// wasRestoredInto reports whether the backup id, or a later one, was restored completely into b's cluster. It considers only the entries of
-// b.Predecessors that begin with prefix, which is a cluster's ID and a slash, or empty.
+// wasRestoredInto reports whether the backup id, or a later one, was restored completely into b's cluster. b.Predecessors lists such
+// backups as CLUSTER/ID, and IDs sort by age. Only the entries that begin with prefix count, which is a cluster's ID and a slash, or empty.
 func wasRestoredInto(b *archive.Backup, prefix, id string) bool {
 	return slices.ContainsFunc(b.Predecessors, func(entry string) bool {
 		_, restored, isBackup := strings.Cut(entry, "/")

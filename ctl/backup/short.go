@@ -24,7 +24,8 @@ func (c *creation) atOnce(ofFollower int) int {
 	return readers
 }
 
-// copyShortParts reads the short parts of a follower's round in batches, and returns what is left.
+// copyShortParts reads the short parts of a follower's round in batches, and returns what is left. A part is a set of positions in one
+// queue (part.of), and is short if its estimated size is at most half of a batch.
 func (c *creation) copyShortParts(ctx context.Context, parts []part, throttled bool) ([]part, error) {
 	if !c.forStandby {
 		return parts, nil
@@ -42,6 +43,7 @@ func (c *creation) copyShortParts(ctx context.Context, parts []part, throttled b
 		}
 		for i, block := range blocks[:min(len(blocks), len(batch))] {
 			batch[i].of.noteDamage(block.Damaged)
+			// store returns the positions that remain to be read.
 			if batch[i].positions, err = c.store(ctx, batch[i], block, throttled); err != nil {
 				return err
 			}
@@ -56,7 +58,7 @@ func (c *creation) copyShortParts(ctx context.Context, parts []part, throttled b
 
 // batchParts groups the short parts by node, with up to most bytes in a batch, and returns the other parts as long.
 func batchParts(parts []part, most uint64) (batches [][]part, long []part) {
-	open, bytes := map[string]int{}, map[string]uint64{}
+	open, bytes := map[string]int{}, map[string]uint64{} // by node: the index and the size of the batch that is being filled
 	for _, p := range parts {
 		node, size := p.of.reader.Node, p.positions.Count()*p.of.meanSize()
 		if size > most/2 || p.of.failed() {

@@ -72,13 +72,13 @@ func Reach(ctx context.Context, dial Dial, id string, others map[string]string) 
 			}
 		})
 	}
-	err := try("", "")
+	err := try("", "") // the node that the operator has named
 	ready()
 	trying.Wait()
 	if s.cluster == nil {
 		return nil, err
 	}
-	s.cluster.dial, s.cluster.distant = s.through(dial), true
+	s.cluster.dial, s.cluster.distant = s.through(dial), true // distant: polled over a long-distance connection
 	return s, nil
 }
 
@@ -101,6 +101,7 @@ func (c condensing) Call(ctx context.Context, request string, args any, row func
 	if ok, _ := admin.Condensable(request); !ok {
 		return c.Connection.Call(ctx, request, args, row)
 	}
+	// The condenser compares an answer with the last one of the same topic. A batch's first queue serves as the topic of that batch.
 	var topic string
 	switch r := args.(type) {
 	case snapshot.SurveyRequest:

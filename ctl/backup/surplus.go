@@ -15,6 +15,8 @@ import (
 // original held the messages under a limit that was no higher, or if the excess consists of messages that consumers held. In a sealed
 // cluster (one without clients) a queue over its limit is always exempt, and so is a queue within its limit whose consumers held messages.
 func (a *attempt) planLimitExemption(ctx context.Context, q *destination, rules admin.BackupQueue) error {
+	// No exemption applies to a queue without a limit, a stream, an internal queue of an exchange or of MQTT (a holding queue), or a queue
+	// that keeps messages which are not from this restore.
 	keepsOthers := q.ownMessages > 0 && !a.willPurge(q)
 	if cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || isStream(q.source.Type) ||
 		state.IsHoldingQueue(q.Name.Name) || keepsOthers {
@@ -24,7 +26,7 @@ func (a *attempt) planLimitExemption(ctx context.Context, q *destination, rules 
 	if err != nil {
 		return err
 	}
-	held := waiting.Messages < all.Messages
+	held := waiting.Messages < all.Messages // consumers held some of the messages
 	if !limitsOf(rules).Exceeded(all) {
 		q.limitExempt = a.Sealed && held
 		return nil
@@ -42,7 +44,7 @@ func (a *attempt) planLimitExemption(ctx context.Context, q *destination, rules 
 // limitsNotLowered reports whether none of a queue's length limits is lower than at the time of the backup. A backup from before 0.6 does
 // not record the limits; the answer is then yes, unless the operator accepts drops.
 func (a *attempt) limitsNotLowered(q *destination, rules admin.BackupQueue) bool {
-	unknown := a.out.Backup.Clocks == nil && !a.AllowOverflow && !isStream(q.source.Type)
+	unknown := a.out.Backup.Clocks == nil && !a.AllowOverflow && !isStream(q.source.Type) // only backups from before 0.6 lack Clocks
 	return unknown || noLower(rules.MaxLength, q.source.MaxLength) && noLower(rules.MaxBytes, q.source.MaxBytes)
 }
 
@@ -60,6 +62,7 @@ func (a *attempt) measureMessages(ctx context.Context, q *destination, rules adm
 		all = all.Plus(loss.Amount{Messages: int64(b.Positions.Count()), Bytes: int64(b.Size)})
 		waiting.Messages += int64(b.Positions.Without(b.Redelivered).Count())
 	}
+	// A block's size is an upper bound for its bodies, so the bodies are measured only if that bound exceeds the limit.
 	if rules.MaxBytes == nil || all.Bytes <= *rules.MaxBytes {
 		return all, waiting, nil
 	}

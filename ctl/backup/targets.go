@@ -83,6 +83,8 @@ type targetWatch struct {
 
 // foresee finds the targets, and warns of those whose rules can drop what they get.
 func (w *targetWatch) foresee(ctx context.Context) error {
+	// The request is a dry run. It names the restored queues as senders, so that the cluster answers with the queues that their messages
+	// can reach.
 	request := w.objects.definitions(true, false)
 	for _, q := range w.queues.active() {
 		request.Senders = append(request.Senders, admin.QueueName{VHost: q.VHost, Name: q.Name.Name})
@@ -194,6 +196,7 @@ func (w *targetWatch) count(ctx context.Context) {
 		return
 	}
 	after := w.read(ctx)
+	// Targets that still have dead letters on the way (MessagesDLX) may yet drop some, so the count waits for them, up to lettersTimeout.
 	sending := func(q admin.BackupQueue) bool { return after[nameOf(q)].MessagesDLX > 0 }
 	for since := time.Now(); slices.ContainsFunc(w.reachable, sending) && time.Since(since) < lettersTimeout; {
 		if !retry.Sleep(ctx, retryPause) {
@@ -224,7 +227,7 @@ func droppedBetween(q admin.BackupQueue, before, after reading) (n uint64, known
 		switch d := r.Discarded; {
 		case isStream(q.Type): // only retention removes messages
 			return int64(r.MessageStats.Count(info.Published)) - int64(r.Messages)
-		case q.Moves:
+		case q.Moves: // the queue passes messages on, so only its lost dead letters count
 			return int64(d.Cycle + d.NoExchange + d.Unroutable + d.Declined + d.Abandoned + d.Malformed)
 		default:
 			return int64(d.Expired + d.OverLength)

@@ -40,6 +40,8 @@ type translation struct {
 // newTranslation measures the time since the backup both by the two clusters' clocks and by the tool's, and uses the shorter result. So
 // wrong clocks at one site make no message expire early.
 func newTranslation(from archive.Clocks, target clock.Reading, tool time.Time) translation {
+	// A backup from data directories has no reading of its cluster's time (from.Even is 0). The shift then comes from the two clusters'
+	// offsets from real time alone.
 	shift := from.Calendar.Offset() - target.Offset()
 	if from.Even != 0 {
 		byClusters := int64(target.Real - from.Calendar.Read(from.Even).Real)

@@ -58,7 +58,7 @@ func (a *attempt) estimateClocks(ctx context.Context) (*archive.Clocks, error) {
 		found.addQueue(a.dir, &b.Queues[i], rules[b.Queues[i].Name])
 	}
 	finished := clock.Exact(b.Finished)
-	var offset int64
+	var offset int64 // real time minus the cluster's time, in milliseconds
 	switch lag := expiryLag.Milliseconds(); {
 	case found.surelyAfter.Sub(finished.Even) > lag:
 		offset = finished.Even.Sub(found.surelyAfter)
@@ -102,7 +102,9 @@ func (t *clockBounds) addQueue(dir *archive.Dir, q *archive.Queue, rules admin.B
 	}
 }
 
-// estimateLifetime estimates when a message arrived and when its queue drops it. Each result is 0 if it cannot be estimated.
+// estimateLifetime estimates when a message arrived and when its queue drops it. Each result is 0 if it cannot be estimated. The only time
+// that a message stores is Expiry: its arrival in a stream, its due time in a delay queue, and otherwise its arrival plus the shorter of
+// the queue's TTL and the message's own.
 func estimateLifetime(m *message.Message, q *archive.Queue, rules admin.BackupQueue) (arrival, end clock.Even) {
 	if isStream(q.Type) {
 		if rules.MaxAge != nil && q.Messages() > 1 { // the newest message stays

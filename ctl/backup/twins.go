@@ -54,6 +54,8 @@ func (k *twinPlanner) warnOfSharedQueues() {
 // behind.
 func (k *twinPlanner) planSites() error {
 	own := k.cluster.info
+	// renames says that the restore sets the cluster's name. The early objects are created before the queues are filled, and the late ones
+	// afterwards.
 	renames := slices.ContainsFunc(k.objects.early, func(o catalog.Object) bool {
 		return o.Kind == catalog.Global && o.Name == state.ClusterNameParameter
 	})
@@ -71,6 +73,7 @@ func (k *twinPlanner) planSites() error {
 			k.tellOperator("%s is in the cluster already, and takes over its queue %q", subject, buffer)
 		case !t.Orphans() || k.out.Backup.Cluster == own.ID:
 			continue
+		// mustStillCreate: an earlier attempt has held the twin and not set it again.
 		case (renames || !k.hasOwnSite(t)) && !k.run.mustStillCreate(t.Object):
 			k.reportLoss("%s is in the cluster already, and does not use its queues at other brokers, "+
 				"which are named after %q; %s", subject, t.Saved.Site, twinCure)
@@ -107,7 +110,7 @@ func (k *twinPlanner) planPositions() error {
 // takesPosition reports whether a twin is to be set again with its stream position from the backup. If the twin needs that
 // position and cannot take it, takesPosition refuses the stream or reports a loss.
 func (k *twinPlanner) takesPosition(t catalog.Twin) bool {
-	if k.run.mustStillCreate(t.Object) {
+	if k.run.mustStillCreate(t.Object) { // an earlier attempt has held the twin and not set it again
 		return true
 	}
 	vhost, name, local, ok := t.Stream()
@@ -115,6 +118,8 @@ func (k *twinPlanner) takesPosition(t catalog.Twin) bool {
 		return false
 	}
 	own, subject := k.cluster.info, catalog.Describe(t.Object)
+	// streams has the twin's source stream if this attempt fills it from the beginning: the stream has no messages of its own, and no
+	// earlier attempt has begun in it.
 	streams := filter(k.queues.active(), func(q *destination) bool {
 		return q.Name == archive.Name{VHost: vhost, Name: name} && isStream(q.source.Type) && q.ownMessages == 0 && !q.earlier.Begun
 	})
@@ -122,7 +127,7 @@ func (k *twinPlanner) takesPosition(t catalog.Twin) bool {
 	related := k.out.Backup.Cluster == own.ID || slices.Contains(own.Predecessors, k.out.Backup.Cluster)
 	hasSavedSite := t.There.Site == t.Saved.Site && (!k.hasOwnSite(t) || k.out.Resumed)
 	carriesOn := related || hasSavedSite
-	if *t.Saved.Position == state.UnknownPosition(name) {
+	if *t.Saved.Position == state.UnknownPosition(name) { // the backup does not know how far the shovel had come
 		return len(streams) > 0 && local || !local && !carriesOn
 	}
 	carriesOn = carriesOn || t.There.Position != nil && t.There.Position.Next == t.Saved.Position.Next

@@ -39,6 +39,7 @@ func adoptCommand() command {
 			"--ignore-clients", "continues even if clients use the old cluster directly, unless they consume from a queue that moves",
 			"--force", "acts at once and without checks. After switch and back the messages follow, out of order",
 		},
+		// Of the flags of import_definitions, only --skip-unsupported and --map-node apply.
 		flags: append(definitionFlags()[2:], flag{"management", 0, flagText}, flag{"accept", 0, flagText},
 			flag{"ignore-clients", 0, flagBool}, flag{"force", 0, flagBool}),
 		least: 1, most: anyNumber, running: true, limit: admin.MaxTimeout,
@@ -205,6 +206,8 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 		}
 	}
 	var incomplete []string
+	// arrived has the completed moves that other moves follow. Their accounts are checked again at the end, because the later moves may
+	// affect them.
 	var arrived []admin.AdoptionChange
 	for i, a := range all {
 		change.VHost = a.VHost
@@ -314,6 +317,7 @@ func moveAdoption(ctx context.Context, c *call, node Client, change admin.Adopti
 		if len(all) == 0 && last == "" && report.Changed > 0 { // the report has already said that the virtual host was deleted
 			return nil
 		}
+		// The move was cancelled if the adoption is gone, or has settled in the cluster that the move was to leave.
 		if len(all) == 0 || settled && (all[0].Home == info.HomeOld) != change.Back {
 			return errorf(exitUnavailable, "The move of vhost '%s' was cancelled", change.VHost)
 		}

@@ -44,6 +44,7 @@ func recheckMoveAccount(ctx context.Context, node Client, change admin.AdoptionC
 	if movedAgain(all[0], change) {
 		return errMovedAgain
 	}
+	// A repeated request for a move that has ended makes the mover retry its stuck queues.
 	if _, err := admin.MoveAdoption.Ask(ctx, node, change); err != nil {
 		return err
 	}
@@ -71,7 +72,8 @@ func checkNotReversed(ctx context.Context, node Client, change admin.AdoptionCha
 	return err
 }
 
-// awaitAccount polls the account of a move until it is complete.
+// awaitAccount polls the account of a move until it is complete. It gives up if the move reports a problem and moves no message for
+// accountTimeout.
 func awaitAccount(ctx context.Context, node Client, vhost string) (admin.NodeAdoption, error) {
 	var moved uint64
 	for healthy := time.Now(); ; {
@@ -135,6 +137,8 @@ func accountError(account admin.NodeAdoption, change admin.AdoptionChange) error
 func accountFaults(account admin.NodeAdoption, change admin.AdoptionChange) []string {
 	faults := account.Faults
 	for _, q := range account.Queues {
+		// risk is a comma-separated list of the risks that explain the queue's fault, and open has those that the operator has not
+		// accepted.
 		risk := account.Risks[q.Queue]
 		open := slices.DeleteFunc(strings.Split(risk, ","), func(one string) bool { return slices.Contains(change.Accept, one) })
 		if q.Problem == "" && q.Left == 0 || risk != "" && len(open) == 0 {

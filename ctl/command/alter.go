@@ -180,7 +180,7 @@ func alterationSummary(plans []info.AlterationPlan, finish, dryRun bool) string 
 	for _, plan := range plans {
 		if plan.Changes {
 			changed++
-			tolerant = tolerant || plan.Former > 0
+			tolerant = tolerant || plan.Former > 0 // the queue still admits former declarations
 		}
 	}
 	count := fmt.Sprintf("%d of %d queues", changed, len(plans))

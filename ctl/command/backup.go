@@ -65,6 +65,7 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 		&cli.GenericFlag{Name: "p", Usage: "the same as --vhost `VHOST`", Value: &vhosts},
 		text("max-rate", "copy at most `BYTES` per second, such as 50MB"),
 	}, addressFlags()...)
+	// sub builds a subcommand that takes the backup directory as its argument, and gives the error of run an exit status.
 	sub := func(name, usage string, run func(*backupCall, context.Context) error, flags ...cli.Flag) *cli.Command {
 		return &cli.Command{
 			Name: name, Usage: usage, ArgsUsage: "DIR", HideHelpCommand: true,
@@ -135,6 +136,7 @@ func (c *backupCall) failure(err error) error {
 		return errorf(exitDataErr, "%v", err)
 	case errors.As(err, &notEmpty), errors.Is(err, rehearsal.ErrNoRoom):
 		return errorf(exitUnavailable, "%v", err)
+	// An unreachableError is left to describe, even if it wraps one of the next two errors.
 	case errors.Is(err, backup.ErrConnection) && !errors.As(err, new(*unreachableError)):
 		return errorf(exitUnavailable, "%v", err)
 	case errors.Is(err, fs.ErrNotExist) && !errors.As(err, new(*unreachableError)):
@@ -228,7 +230,7 @@ func (c *backupCall) create(ctx context.Context) error {
 	if o.Dial, err = c.dial(); err != nil {
 		return err
 	}
-	dir, err := archive.OpenForWriting(c.cc.Args().First(), true)
+	dir, err := archive.OpenForWriting(c.cc.Args().First(), true) // true: a missing directory is created
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,9 @@ import (
 	"warren/ctl/backup/archive"
 )
 
+// This file prints the progress and the results of the "warren backup" commands, and turns the results into exit codes. The account of a
+// restored queue says what became of each backed-up message.
+
 // backupProgress shows the progress of a "warren backup" command on standard error: as a bar on a terminal, and otherwise as a line every
 // few seconds.
 type backupProgress struct {
@@ -160,7 +163,7 @@ func (c *backupCall) listQueues(b *archive.Backup) error {
 		delete(faults, q.Name)
 	}
 	for _, m := range b.Missing {
-		if m.Nameless() {
+		if m.Nameless() { // queues that the metadata do not know, so there is no name for a row
 			print(c.env.Stderr, fmt.Sprintf("The backup lacks messages of %s\n", m))
 		} else if _, left := faults[m.Name]; left {
 			err = errors.Join(err, rows.Row([]any{m.VHost, m.Name.Name, "", 0, m.Reason}))
@@ -202,6 +205,8 @@ func (c *backupCall) sayPruned(p archive.Pruned) {
 	for _, err := range p.Damaged {
 		c.say("Note: %v", err)
 	}
+	// A backup is surpassed if an earlier backup has a later state of one of its queues. A backup is spared if it stays only because later
+	// backups lack some of its queues.
 	for _, s := range p.Surpassed {
 		c.say("Note: %s, so it does not count", s)
 	}
@@ -234,7 +239,7 @@ func accountText(q backup.RestoredQueue, restored string) string {
 	if q.Waiting > 0 {
 		text += fmt.Sprintf(", %d waiting to be passed on", q.Waiting)
 	}
-	if q.Dropped > q.Unrouted {
+	if q.Dropped > q.Unrouted { // Unrouted is a part of Dropped, and is reported separately
 		text += fmt.Sprintf(", %d dropped by the queue's own rules", q.Dropped-q.Unrouted)
 	}
 	if q.Unrouted > 0 {
@@ -307,7 +312,7 @@ func (c *backupCall) sayRestored(r *backup.Restored, dryRun bool) error {
 	case r.Refused:
 		return errorf(exitUnavailable, "%s\nNo message was restored",
 			strings.Join(slices.Concat(r.Losses, r.Overflows, r.Failures), "\n"))
-	case r.Rival != "":
+	case r.Rival != "": // another restore has taken over queues, so a repeat would not resume them
 		return errorf(exitUnavailable, "%s\n%s", strings.Join(slices.Concat(r.Losses, r.Overflows, r.Failures), "\n"), r.Rival)
 	case len(r.Failures) > 0:
 		return errorf(exitUnavailable, "%s\nThe restore is not finished; the same command goes on with it",

@@ -32,7 +32,7 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 				return err
 			}
 			logDataNotes(s)
-			s.Check = true
+			s.Check = true // so that run only checks, and starts no node
 			checkLogFiles(&s, env)
 			ofCookie := readCookieOnly(&s, env)
 			if err := errors.Join(ofCookie, run(cc.Context, s)); err != nil {

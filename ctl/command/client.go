@@ -69,6 +69,7 @@ func redacted(uri string) string {
 }
 
 func clientDeclare(_ context.Context, ch *amqp.Channel, args []string) (string, error) {
+	// The queue is durable, and neither auto-delete nor exclusive.
 	q, err := ch.QueueDeclare(args[0], true, false, false, false, nil)
 	if err != nil {
 		return "", fmt.Errorf("declare queue %q: %w", args[0], err)
@@ -81,6 +82,7 @@ func clientPublish(ctx context.Context, ch *amqp.Channel, args []string) (string
 		return "", fmt.Errorf("ask for confirms: %w", err)
 	}
 	returned := ch.NotifyReturn(make(chan amqp.Return, 1))
+	// The message is mandatory, so that it is returned if the queue does not exist.
 	c, err := ch.PublishWithDeferredConfirmWithContext(ctx, "", args[0], true, false,
 		amqp.Publishing{DeliveryMode: amqp.Persistent, Body: []byte(args[1])})
 	if err != nil {

@@ -27,6 +27,7 @@ func stompColumns() []column[info.Connection] {
 		fixed("connection", func(x x) any { return pidValue(x.PID) }),
 		fixed("connection_state", func(x x) any { return format.Atom(x.State) }),
 		fixed("session_id", func(x x) any { return x.Details.Get("session_id").Text }),
+		// A STOMP connection has one channel, whose PID is the connection's with the serial number 1.
 		fixed("channel", func(x x) any { x.PID.Serial = 1; return pidValue(x.PID) }),
 		fixed("version", func(x x) any { _, version, _ := stompVersion(x); return version }),
 		fixed("implicit_connect", func(x x) any { return x.Details.Get("implicit_connect").Bool }),

@@ -58,6 +58,7 @@ func reportCommand() command {
 		banner:  line(func(c *call) string { return fmt.Sprintf("Reporting server status of node %s ...\n", c.node) }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			var missing []string // failed parts are collected, so that a node in trouble reports what it can
+			// sub runs one command in a virtual host, without arguments or options, and prints its output without secrets.
 			sub := func(vhost, name string) {
 				cmd := newTool(toolCtl, c.tool.script).find(name)
 				one := *c
@@ -137,7 +138,7 @@ func listUnresponsiveQueuesCommand() command {
 				}
 				return rows.Row(values(chosen, q))
 			})
-			if err != nil && admin.CodeOf(err) != admin.CodeTimeout {
+			if err != nil && admin.CodeOf(err) != admin.CodeTimeout { // a timeout only means that some queues did not answer
 				return err
 			}
 			if down > 0 { // queues that are down get no rows, as in RabbitMQ, because scripts delete what this command lists

@@ -13,7 +13,7 @@ import (
 type column[R any] struct {
 	name   string
 	value  func(R) any
-	figure bool
+	figure bool // the value may be unknown; see the function figure
 }
 
 // fixed returns a column whose value is always known.
@@ -81,7 +81,8 @@ func values[R any](chosen []column[R], row R) []any {
 	return all
 }
 
-// printRows prints a list whose rows have all been fetched. whole is passed on to format.NewRows.
+// printRows prints a list whose rows have all been fetched. whole selects how an empty list is printed, as RabbitMQ's tools differ in that;
+// see format.NewRows.
 func printRows[R any](c *call, chosen []column[R], all []R, whole bool) error {
 	rows := c.rows(headers(chosen), whole)
 	for _, row := range all {

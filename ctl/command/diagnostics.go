@@ -20,6 +20,7 @@ import (
 
 func diagnosticCommands() []command {
 	return []command{
+		// The two booleans of alarmsCommand say whether an alarm fails the command, and whether only the asked node counts.
 		alarmsCommand("alarms", "Shows the memory and disk alarms that are in force", "any known", false, false),
 		alarmsCommand("check_alarms", "Fails while an alarm is in force anywhere in the cluster",
 			"any local", true, false),
@@ -103,6 +104,7 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 			if local {
 				kind = "local alarms"
 			}
+			// A node that is unsure of the cluster's state can vouch only for its own alarms.
 			if doubt := knowledge.Doubt(); doubt != "" && !local {
 				if check && len(all) == 0 {
 					return c.failCheck("Error:\nWhether the cluster has alarms is unknown. " + doubt)

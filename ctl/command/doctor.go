@@ -44,6 +44,7 @@ func ignoredKinds(c *call) []string {
 
 func checkDoctor(c *call) error {
 	for _, kind := range ignoredKinds(c) {
+		// Scripts may still ignore kinds that are no longer reported.
 		if !slices.Contains(doctor.Kinds, kind) && !slices.Contains(doctor.FormerKinds, kind) {
 			return badArguments("'%s' is no kind of finding; the kinds are %s", kind, strings.Join(doctor.Kinds, ", "))
 		}
@@ -62,6 +63,7 @@ func runDoctor(ctx context.Context, c *call) error {
 		return err
 	}
 	for i, f := range diagnosis.Findings {
+		// Ignoring a broader kind covers its parts.
 		if slices.Contains(ignoredKinds(c), f.Kind) || slices.Contains(ignoredKinds(c), doctor.PartOf[f.Kind]) {
 			diagnosis.Findings[i].Severity = admin.SeverityNote
 		}
@@ -122,6 +124,7 @@ func localNode(c *call) string {
 
 // startCommand returns the shell command that starts the node which the tool could not reach.
 func startCommand(c *call) string {
+	// assumedNode is set if only --address was given.
 	if own, err := c.env.Hostname(); c.assumedNode != "" || err == nil && strings.HasSuffix(c.node, "@"+own) {
 		return doctor.StartCommand("")
 	}

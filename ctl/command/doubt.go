@@ -12,7 +12,7 @@ import (
 func (c *call) isReadOnlyCommand() bool {
 	cmd := c.command
 	if cmd.name == "salvage" {
-		return len(c.args) == 0
+		return len(c.args) == 0 // without arguments, salvage only lists
 	}
 	return strings.HasPrefix(cmd.name, "list_") || slices.Contains([]string{
 		"report", "ring", "why", "peek", "quorum_status", "stream_status", "shovel_status", "federation_status", "metadata_store_status",

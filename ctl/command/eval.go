@@ -62,6 +62,7 @@ func evalCommand() command {
 				if err != nil {
 					return err
 				}
+				// In a machine-readable format the value is a boolean, or the text without an atom's quotes.
 				var value any = strings.Trim(answer, "'")
 				if answer == "true" || answer == "false" {
 					value = answer == "true"
@@ -76,7 +77,7 @@ func evalCommand() command {
 var (
 	erlangString = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"`)
 	erlangEscape = regexp.MustCompile(`(?s)\\.`)
-	spaceAtSign  = regexp.MustCompile(`\s*(<<|>>|[(),.:"{}\[\]=/])\s*`)
+	spaceAtSign  = regexp.MustCompile(`\s*(<<|>>|[(),.:"{}\[\]=/])\s*`) // a punctuation mark with the white space around it
 	bareAtom     = regexp.MustCompile(`^[a-z][a-zA-Z0-9_@]*$`)
 )
 

@@ -39,6 +39,8 @@ func (d Dialer) find(ctx context.Context, t Target) (p place, err error) {
 	switch {
 	case err == nil:
 		p.entry, p.known, p.address = entry, true, entry.Address
+	// An unreadable registry is an error, unless the user has given both an address and a cookie file. Unnamed means that the user gave
+	// only an address.
 	case !errors.Is(err, locate.ErrNotRegistered) && (t.Address == "" || t.CookieFile == ""):
 		return p, err
 	case t.Unnamed, t.Address != "" && t.CookieFile != "":

@@ -37,6 +37,7 @@ func drain(ctx context.Context, c *call, node Client) error {
 	if before.NoService {
 		c.warn("no other node serves the clients of this one; 'warren doctor' says why, and what puts one back into service")
 	}
+	// The masters that a stop would still have to move are those that the drain has left on the node.
 	after, err := c.askForecast(ctx, node, admin.Plan{Stop: self})
 	if left := after.Move; len(left.Queues) > 0 {
 		c.warn(fmt.Sprintf("%s keeps %d of its masters, such as that of '%s' in vhost '%s': %s",
@@ -63,7 +64,8 @@ func whyMasterStayed(ctx context.Context, node Client, vhost, name string) strin
 const peerTimeout = 8 * time.Second
 
 // checkReset refuses to reset a stopped node that has the last complete copy of a replicated queue. A stopped node's metadata may be
-// outdated, so another member is asked. joins names the node whose cluster it will join, if any.
+// outdated, so the other members are asked until one answers. The request, ClaimRemoval, forecasts the node's removal and also registers
+// it, so that a concurrent removal counts this node as gone. joins names the node whose cluster it will join, if any.
 func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 	cluster, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
 	if err != nil {
@@ -92,7 +94,7 @@ func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 			continue
 		case err != nil:
 			continue
-		case len(outcome.Replicated) > 0:
+		case len(outcome.Replicated) > 0: // the costs to messages of queues with several copies
 			return errorf(exitUnavailable, "node %s has the last complete copies of queues: without it, %s. Run start_app and use "+
 				"retire_nodes, or use reset --force", cluster.Node, joinClauses(outcome.Replicated))
 		case len(outcome.Costs) > 0:
@@ -103,7 +105,8 @@ func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 	return late // if no member answers, the reset itself is refused
 }
 
-// reportFailovers names the queues that may lack messages of a node that was forgotten.
+// reportFailovers names the queues that may lack messages of a node that was forgotten. lose has the first few of the queues that the
+// forecast expects to lose messages, and their total number.
 func (c *call) reportFailovers(lose admin.Fates, node string) {
 	for _, q := range lose.Queues {
 		if q.To != "" {

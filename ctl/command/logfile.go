@@ -55,10 +55,13 @@ func openLog(s *launch.Config, format string, env Env) (err error) {
 	fileLevel, syslogLevel := l.level(l.settings.FileLevel), l.level(l.settings.Syslog.Level)
 	if l.settings.Syslog.On {
 		host, _ := env.Hostname() // "-" stands for an unknown host
+		// The syslog connection reports its own failures to the other outputs.
 		report := slog.New(l.outputs(s.LogLevel, fileLevel, nil))
 		l.syslog = logoutput.OpenSyslog(l.settings.Syslog, cmp.Or(host, "-"), report)
 	}
 	router := &logoutput.Router{Usual: l.outputs(s.LogLevel, fileLevel, syslogLevel)}
+	// A category with a file of its own is logged only there. A category with only a level of its own goes to the usual outputs at that
+	// level.
 	for c, own := range l.settings.Categories {
 		level := l.level(own.Level)
 		if file := l.open(own.File); file != nil {

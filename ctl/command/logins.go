@@ -49,7 +49,7 @@ func loginStatsCommand() command {
 			if err != nil {
 				return err
 			}
-			if len(all) == 1 && all[0].Failed+all[0].Succeeded == 0 && !c.set["by-source"] {
+			if len(all) == 1 && all[0].Failed+all[0].Succeeded == 0 && !c.set["by-source"] { // the only row is the total, which is 0
 				all = nil
 			}
 			if c.format == format.FormatJSON {

@@ -101,7 +101,7 @@ func (c *call) duration() (time.Duration, error) {
 	if err != nil || seconds < 0 {
 		return 0, badArguments("Invalid options for this command:\n--duration : %s", text)
 	}
-	return max(time.Duration(seconds)*time.Second, time.Nanosecond), nil
+	return max(time.Duration(seconds)*time.Second, time.Nanosecond), nil // --duration 0 must not mean no limit
 }
 
 // watch runs a streaming request for --duration. Without a duration it repeats the request whenever it ends, because each request has a
@@ -111,6 +111,7 @@ func (c *call) watch(ctx context.Context, ask func(ctx context.Context, d time.D
 	if err != nil {
 		return err
 	}
+	// The stream must outlast the command's own timeout. syncLimit, 30 days, serves as practically no limit.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), syncLimit)
 	defer cancel()
 	for again := false; ; again = true {

@@ -25,7 +25,7 @@ import (
 // SystemEnv returns the Env of the real process: its standard streams, variables, signals and network.
 func SystemEnv() Env {
 	// The packaged service gets /etc/default/warren from its service manager. The tools read it here, because they need the node's name
-	// too.
+	// too. Variables that are still unset come from Bitnami's names, in Warren's container image, and last from rabbitmq-env.conf.
 	image := withBitnami(Env{Getenv: withEnvFile(os.Getenv, "/etc/default/warren")})
 	getenv := withEnvFile(image.Getenv, rabbitEnvFile(image.Getenv, "/etc"))
 	d := Dialer{Registry: locate.UserRegistry(os.Getenv), Cookie: os.Getenv(cookieVariable)}
@@ -193,12 +193,13 @@ func refuseUnknown(cc *cli.Context) error {
 	if !cc.Args().Present() {
 		return &cliUsageError{"a command is missing; use one of " + strings.Join(names, ", ")}
 	}
+	// A tool with only the commands' names serves to find the name that is nearest to a mistyped one.
 	t := &tool{}
 	for _, n := range names {
 		t.commands = append(t.commands, command{name: n})
 	}
 	typed := cc.Args().First()
-	atTop := slices.Contains(names, "ctl")
+	atTop := slices.Contains(names, "ctl") // only warren itself has the subcommand ctl
 	if sub := subcommandOffering(typed); sub != "" && atTop {
 		return &cliUsageError{fmt.Sprintf("%q is a command of %s; run \"%[2]s %[1]s\" or \"%[3]s %[4]s %[1]s\"", typed, toolNames()[sub], cc.App.Name, sub)}
 	}

@@ -36,19 +36,20 @@ var errImportsStandardInput = &cliUsageError{"messages import reads standard inp
 type importer struct {
 	*messagesCall
 	maxSize  int64
-	room     *selection.Room // room as last measured, minus what was sent since
-	patience selection.Patience
+	room     *selection.Room    // room as last measured, minus what was sent since; nil: no limit
+	patience selection.Patience // decides how long to wait for consumers to make room
 
 	batch    []selection.Content
 	lines    []int // input line number of each message in batch
 	bytes    int
 	imported int
 	total    int
-	waited   bool
+	waited   bool // the operator has been told that publishers are blocked
 }
 
 // importLines reads its input twice, so that a faulty line is found before anything is published.
 func (c *messagesCall) importLines(ctx context.Context) error {
+	// An import without messages only returns the queue's limits.
 	limits, err := admin.ImportMessages.Ask(ctx, c.cluster, c.importOf(nil))
 	if err != nil {
 		return err
@@ -60,7 +61,7 @@ func (c *messagesCall) importLines(ctx context.Context) error {
 	defer done()
 	im := importer{messagesCall: c, maxSize: limits.MaxMessageSize}
 	if limits.Room != nil {
-		im.room = new(*limits.Room)
+		im.room = new(*limits.Room) // a copy, because check uses up limits.Room
 	}
 	if im.total, err = im.check(ctx, first, limits.Room); err != nil {
 		return err
@@ -127,6 +128,7 @@ func overflowCostText(room *selection.Room) string {
 func (im *importer) reserveRoom(ctx context.Context, line int, size int64) error {
 	// A queue that refuses publishes when full needs no reservation: its answer identifies the refused lines.
 	take := func() bool { return im.room.Take(size) || im.room.Refuses }
+	// Pause is 0 if there is enough room, if no consumer makes more, or if the wait has timed out.
 	if im.patience.Pause(im.room, size, time.Now()) == 0 && take() {
 		return nil
 	}

@@ -47,6 +47,7 @@ func (c *messagesCall) runTask(ctx context.Context, dest *selection.Destination)
 	if c.cc.IsSet("rate") && o.Rate < 1 {
 		return &cliUsageError{"--rate must be 1 or more messages a second"}
 	}
+	// Blank names a condition with an empty value, which probably comes from a script's unset variable.
 	if name := dashed(o.Select.Blank()); name != "" {
 		return &cliUsageError{fmt.Sprintf("--%s is empty, which would select every message that has none; if you mean those, write --without %[1]s", name)}
 	}
@@ -121,6 +122,7 @@ func (c *messagesCall) unconfirmedCancelError(id string) error {
 
 // taskBar returns the task's progress bar, measured against the end of the queue or against --limit, whichever the task is closer to.
 func taskBar(t *selection.Task, limit int, began time.Time) string {
+	// The last condition is used/limit >= Examined/Total, without divisions.
 	if used := t.Done + t.Skipped + t.Uncertain; limit > 0 && limit < t.Total && used*t.Total >= t.Examined*limit {
 		return messageProgressBar(used, limit, began)
 	}
@@ -145,6 +147,7 @@ func (c *messagesCall) follow(ctx context.Context, t *selection.Task, interrupte
 	}
 	ctx, cancel := context.WithTimeout(ctx, taskCallTimeout)
 	defer cancel()
+	// The node waits up to wait before it answers, which paces the polling. Local restricts the query to that node's own tasks.
 	now, err := request.All(ctx, c.cluster, admin.TaskQuery{VHost: c.vhost, Queue: c.queue, ID: t.ID, Wait: wait, Local: true})
 	if len(now) == 0 {
 		return cmp.Or(err, fmt.Errorf("it does not know the task %s any more", t.ID))
@@ -169,7 +172,7 @@ func (c *messagesCall) sayOutcome(ctx context.Context, t *selection.Task) (err e
 		if slices.ContainsFunc(t.Causes, func(c selection.Cause) bool { return c.Text == selection.HeldByConsumer }) {
 			print(c.env.Stderr, c.heldAdvice(ctx))
 		}
-		if t.Spared {
+		if t.Spared { // some messages failed that --allow-overflow would have moved
 			print(c.env.Stderr, "Make room, or accept the loss of messages with --allow-overflow.\n")
 		}
 	}

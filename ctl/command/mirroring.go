@@ -120,6 +120,7 @@ func explainPlan(p admin.PromotionPlan) string {
 		example = ""
 	}
 	later := "When such a copy is back, check 'rabbitmqctl why', and 'rabbitmqctl salvage' on its node for messages that have not returned."
+	// Returns means that the messages which only other copies hold will return to the queue automatically.
 	if p.Returns {
 		later = "They return by themselves when such a copy is back, and are lost if no such copy comes back."
 	}

@@ -189,7 +189,7 @@ func initialSyncCommand() command {
 					case q.Type != "quorum" || !slices.Contains(q.Replicas, c.node):
 					case q.State == admin.StateUnknown:
 						lines = append(lines, fmt.Sprintf("queue '%s' in vhost '%s' is in an unknown state", q.Name, q.VHost))
-					case !here(q.PID) && !slices.ContainsFunc(q.InSync, here):
+					case !here(q.PID) && !slices.ContainsFunc(q.InSync, here): // neither the master nor a synchronised mirror is on this node
 						lines = append(lines, fmt.Sprintf("queue '%s' in vhost '%s' is not synchronised on node %s", q.Name, q.VHost, c.node))
 					}
 					return nil

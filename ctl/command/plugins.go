@@ -111,6 +111,9 @@ func listPlugins(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
+	// Unlike the other plugins, those of protocols can be off. listed are the protocol plugins that this machine's lists name, and on are
+	// those that really serve. The stamp plugins, which add a time or a node's name to each message, and eventPlugin work only if they are
+	// enabled by name, and are otherwise left out of the output.
 	listed, on := c.enabledProtocols(ctx)
 	explicit = append(explicit, listed...)
 	for _, name := range stampPlugins() {
@@ -166,7 +169,7 @@ func listPlugins(ctx context.Context, c *call) error {
 		return c.lines(lines)
 	}
 	state, detail := "running", "normal"
-	if c.dialled == nil {
+	if c.dialled == nil { // no connection to the node was made
 		state = "node_down"
 	}
 	for _, flag := range []string{"verbose", "minimal"} {
@@ -242,6 +245,8 @@ func (c *call) updatePluginList(ctx context.Context, enabled bool) error {
 	if err != nil {
 		return err
 	}
+	// now is the new list. A plugin that is named, or covered by --all, is added or removed; but --all enables no stamp plugin, since those
+	// change every message. Any other plugin stays as it was, except that "set" removes it.
 	now := slices.DeleteFunc(builtInPlugins(), func(name string) bool {
 		if c.set["all"] && !(enabled && slices.Contains(stampPlugins(), name)) || slices.Contains(c.args, name) {
 			return !enabled
@@ -265,6 +270,7 @@ func (c *call) updatePluginList(ctx context.Context, enabled bool) error {
 		text = "The list of explicitly enabled plugins has changed. " +
 			"If the node serves the metrics on its loopback interface only, restart the node to apply the change of " + metricsPlugin + "."
 	}
+	// A stamp plugin works only if the saved list names it, so a failure to save such a change is an error.
 	for _, name := range stampPlugins() {
 		switch changed := slices.Contains(now, name) != slices.Contains(before, name); {
 		case changed && unsaved != nil:

@@ -23,6 +23,7 @@ func (c *call) pluginsFile() (file string, ofRabbitMQ bool) {
 	own := filepath.Join(c.env.Etc, "warren", "enabled_plugins")
 	named := c.env.Getenv("RABBITMQ_ENABLED_PLUGINS_FILE")
 	ownUsable := unix.Access(own, unix.F_OK) == nil || unix.Access(filepath.Dir(own), unix.W_OK) == nil
+	// RabbitMQ's file is of no use if it cannot be written, or if RABBITMQ_ENABLED_PLUGINS overrides it.
 	if ownUsable || unix.Access(named, unix.W_OK) != nil || c.env.Getenv("RABBITMQ_ENABLED_PLUGINS") != "" {
 		return own, false
 	}

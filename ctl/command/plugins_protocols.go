@@ -22,7 +22,8 @@ func builtInPlugins() []string {
 // listed explicitly. A node checks for them only when its process starts.
 func stampPlugins() []string { return []string{config.PluginTimestamp, config.PluginRoutingNode} }
 
-// listedPluginNames returns the plugins in RabbitMQ's list and in the list that rabbitmq-plugins keeps.
+// listedPluginNames returns the plugins of two lists: RabbitMQ's own list of enabled plugins, and the list that Warren's rabbitmq-plugins
+// saves.
 func listedPluginNames(configFile string, env Env) []string {
 	_, names, _, _ := rabbitPlugins(configFile, env) // the node's start reports an unreadable list
 	own, _ := (&call{env: env}).explicitPlugins()    // rabbitmq-plugins reports an unreadable list
@@ -78,6 +79,7 @@ func (c *call) protocolChange() (change admin.PluginSwitch) {
 // switchProtocols asks the node to open and close the protocols' ports. If the node is not running, it will read the saved list of plugins
 // when it starts. unsaved is the error from saving that list, or nil.
 func (c *call) switchProtocols(ctx context.Context, unsaved error) error {
+	// byName are the protocol plugins that the command line names. With --all or "set", change can have others too.
 	change, byName := c.protocolChange(), protocolPlugins(c.args)
 	if len(change.Enable)+len(change.Disable) == 0 {
 		return nil

@@ -106,6 +106,7 @@ func awaitSafeStop(ctx context.Context, c *call) error {
 	defer watching.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	// A pod's host name has the form POD.SERVICE.NAMESPACE.svc.DOMAIN, so the service's name follows the first dot.
 	_, service, _ := strings.Cut(hostOfNode(c.node, c.env), ".")
 	switch {
 	case c.set["in-pod"] && strings.Contains(service, ".svc."):

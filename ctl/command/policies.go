@@ -17,8 +17,8 @@ import (
 type policyKind struct {
 	prefix, list   string // prefix is inserted in the commands' names, as in set_PREFIXpolicy. list is the summary of the list command.
 	summary, about string
-	setting, clear string
-	listing        string
+	setting, clear string // what the banners of the set and clear commands call a policy
+	listing        string // what the banner of the list command calls the policies
 	set            admin.Action[info.Policy]
 	remove         admin.Action[admin.Named]
 	all            admin.List[admin.Named, info.Policy]

@@ -49,7 +49,7 @@ func listMatchingPolicies(ctx context.Context, c *call, node Client) error {
 		}
 		matches, _ := m.Match(c.args[0]) // a pattern that fails to evaluate matches nothing
 		definition, _ := policy.Parse(string(p.Definition), false)
-		return !matches || definition.ForeignKey(kind) != ""
+		return !matches || definition.ForeignKey(kind) != "" // a key that this kind does not support disables the whole policy
 	})
 	slices.SortStableFunc(all, func(a, b info.Policy) int { return cmp.Compare(b.Priority, a.Priority) })
 	return table(c, all, policyColumns()...)

@@ -26,7 +26,8 @@ func processCommands() []command {
 	}
 }
 
-// aboutProcess makes a command that prints a part of a node's ProcessInfo.
+// aboutProcess makes a command that prints a part of a node's ProcessInfo. banner is a format that takes the node's name. The command's
+// help names no related pages of RabbitMQ's documentation (guides).
 func aboutProcess(name, group, summary, usage, banner string, show func(*call, admin.ProcessInfo) error) command {
 	cmd := diagnosticCommand(name, summary, usage, banner, func(ctx context.Context, c *call, node Client) error {
 		p, err := admin.Process.Ask(ctx, node, admin.None{})
@@ -101,6 +102,7 @@ func resolverInfoCommand() command {
 	return aboutProcess("resolver_info", groupConfiguration, "Shows how the node resolves host names", "",
 		"Asking node %s for its effective hostname resolver (inetrc) configuration...", func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
+				// Each entry of Resolver is a setting: Node holds the setting's name, and Text its value.
 				all := map[string]any{}
 				for _, r := range p.Resolver {
 					all[strings.ReplaceAll(strings.ToLower(r.Node), " ", "_")] = r.Text

@@ -60,11 +60,11 @@ func listQueues(ctx context.Context, c *call, node Client) error {
 	for _, col := range chosen {
 		q.Figures = q.Figures || col.figure || col.name == "state" // only the master knows whether the state is "syncing"
 	}
-	rows := c.rows(headers(chosen), false)
+	rows := c.rows(headers(chosen), false) // false: rows are printed as they arrive
 	err = admin.ListQueues.Each(ctx, node, q, func(q info.Queue) error {
 		row := make([]any, len(chosen))
 		for i, col := range chosen {
-			if !col.figure || q.Known {
+			if !col.figure || q.Known { // a figure stays empty if the master has not answered
 				row[i] = col.value(q)
 			}
 		}

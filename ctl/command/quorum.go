@@ -108,7 +108,7 @@ func (c *call) printBordered(rows [][]admin.Field) error {
 	for _, f := range rows[0] {
 		names = append(names, f.Name)
 	}
-	out := c.rows(names, true)
+	out := c.rows(names, true) // true: all rows are known beforehand
 	if _, chosen := c.text["formatter"]; !chosen {
 		out = format.NewRows(c.env.Stdout, format.FormatPretty, names, true, true)
 	}

@@ -75,7 +75,7 @@ func (r retirement) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := r.accept(strings.Join(r.leaving, " and "), outcome.Lasting); err != nil {
+	if err := r.accept(strings.Join(r.leaving, " and "), outcome.Lasting); err != nil { // Lasting is the harm that moving copies cannot avoid
 		return err
 	}
 	if err := r.checkTransient(ctx); err != nil {
@@ -188,6 +188,7 @@ func (r retirement) masters(ctx context.Context, node string) (on []info.Queue, 
 	}
 	for _, q := range queues {
 		switch {
+		// tempMovePolicy is the operator policy by which this command mirrors a transient queue only to move it.
 		case q.Exclusive, !q.Durable && (!q.Mirrored || q.OperatorPolicy == tempMovePolicy):
 		case q.State == "down":
 			return nil, errorf(exitUnavailable, "cannot retire %s while queue '%s' in vhost '%s' is down; 'rabbitmqctl why' says what it needs",
@@ -233,7 +234,7 @@ func (r retirement) mirroringAdvice(q info.Queue) string {
 // quarantined while the queues move.
 func (r retirement) checkQuarantine(ctx context.Context, there *call, node Client) error {
 	sets, err := admin.ListSalvage.All(ctx, node, admin.None{})
-	if len(sets) > 0 && sets[0].Owed {
+	if len(sets) > 0 && sets[0].Owed { // Owed: the node returns these messages by itself
 		return errorf(exitUnavailable, "cannot retire %s: it has yet to give quarantined messages back to their queue; this says what they wait for: %s",
 			there.node, doctor.Command("rabbitmqctl", there.node, "why", "-p", sets[0].VHost, sets[0].Queue))
 	}
@@ -270,12 +271,14 @@ func (r retirement) retire(ctx context.Context, n info.Node, left []string) erro
 // moveMasters drains the node, and waits until it has no masters. It starts the synchronisation of mirrors that would otherwise wait for
 // sync_queue.
 func (r retirement) moveMasters(ctx context.Context, there *call, node Client) error {
+	// left are the queues whose masters are still on the node. backlogs are the auto-delete queues among them that stay because a move
+	// would delete their messages.
 	var left, backlogs []info.Queue
 	err := waitFor(ctx, func() (bool, error) {
 		if err := admin.Drain.Do(ctx, node, admin.None{}); err != nil {
 			return false, err
 		}
-		if err := admin.MarkRetiring.Do(ctx, node, admin.None{}); err != nil {
+		if err := admin.MarkRetiring.Do(ctx, node, admin.None{}); err != nil { // keeps the node in maintenance over a restart
 			return false, err
 		}
 		queues, err := r.masters(ctx, there.node)
@@ -286,6 +289,7 @@ func (r retirement) moveMasters(ctx context.Context, there *call, node Client) e
 		var kept []info.Queue
 		for _, q := range left {
 			switch {
+			// A drain leaves an auto-delete queue in place despite a synchronised mirror, if the move would delete the queue.
 			case len(q.InSync) > 0:
 				keepsBacklog, moving := r.moveAutoDeleteMaster(ctx, node, q)
 				if err = errors.Join(err, moving); keepsBacklog {
@@ -341,6 +345,7 @@ func (r retirement) checkRemoval(ctx context.Context, node string) (admin.StopOu
 	if err != nil {
 		return outcome, err
 	}
+	// Unsafe is the predicted harm, except to queues that are neither durable nor replicated.
 	return outcome, r.accept(node, outcome.Unsafe)
 }
 

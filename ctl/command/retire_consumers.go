@@ -23,7 +23,7 @@ func (r retirement) checkConsumers(ctx context.Context) error {
 
 // warnOfAutoDeletions warns of mirrored auto-delete queues that will be deleted, because moving their master cancels all their consumers.
 func (r retirement) warnOfAutoDeletions(ctx context.Context) error {
-	queues, err := r.queues(ctx, true)
+	queues, err := r.queues(ctx, true) // true: with their statistics
 	ending := slices.DeleteFunc(queues, func(q info.Queue) bool { return !q.EndsWithMove || !q.Mirrored || !slices.Contains(r.leaving, q.Node) })
 	if len(ending) > 0 {
 		r.warn(fmt.Sprintf("%d of the queues that have to move will be deleted, such as '%s' in vhost '%s': %s",
@@ -36,6 +36,7 @@ func (r retirement) warnOfAutoDeletions(ctx context.Context) error {
 // gained a backlog since checkConsumers, it stays until its consumers have emptied it, unless the operator has accepted the loss. leaving
 // is the connection to the master's node.
 func (r retirement) moveAutoDeleteMaster(ctx context.Context, leaving Client, listed info.Queue) (keepsBacklog bool, err error) {
+	// waiting reads the queue again, and reports whether it still awaits a move that deletes it, and has a synchronised mirror to move to.
 	waiting := func() (info.Queue, bool) {
 		q := queueWithFigures(ctx, leaving, listed.VHost, listed.Name)
 		return q, q.EndsWithMove && q.Node == listed.Node && len(q.InSync) > 0

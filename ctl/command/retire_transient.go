@@ -33,11 +33,11 @@ const (
 // unmirroredTransient returns the transient queues without a mirror on the given nodes, split into those that the command can move and those that
 // will be deleted.
 func (r retirement) unmirroredTransient(ctx context.Context, nodes ...string) (moved, deleted []info.Queue, err error) {
-	queues, err := r.queues(ctx, true)
+	queues, err := r.queues(ctx, true) // with their statistics
 	for _, q := range queues {
 		switch {
 		case q.Exclusive || q.Durable || !slices.Contains(nodes, q.Node):
-		case q.Mirrored && q.OperatorPolicy != tempMovePolicy:
+		case q.Mirrored && q.OperatorPolicy != tempMovePolicy: // mirrored, and not merely by a move in progress
 		case r.whyUnmovable(q) != "":
 			deleted = append(deleted, q)
 		default:
@@ -102,6 +102,7 @@ func (r retirement) moveTransient(ctx context.Context, there *call, _ Client) (e
 			return err
 		}
 		left, first := len(queues), queues[0]
+		// One policy can move only queues of one virtual host that have the same operator policy. The others get a later turn.
 		queues = slices.DeleteFunc(queues, func(q info.Queue) bool { return q.VHost != first.VHost || q.OperatorPolicy != first.OperatorPolicy })
 		err = r.moveByPolicy(ctx, queues[:min(len(queues), queuesPerMovePolicy)], r.remainingHosts[turn%len(r.remainingHosts)])
 		switch {

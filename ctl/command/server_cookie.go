@@ -54,8 +54,9 @@ func givenCookie(s launch.Config, env Env) (secret, unused string, err error) {
 		return secret, "", checkCookie(cookieVariable, secret)
 	}
 	secret, source, err := erlangCookie(env)
-	own, ofOwn := locate.ReadCookie(s.CookieFile)
-	id, _ := datadir.ReadIdentity(s.DataDir) // the node's start reports an unreadable identity
+	own, ofOwn := locate.ReadCookie(s.CookieFile) // the stored cookie, and the error of reading it
+	id, _ := datadir.ReadIdentity(s.DataDir)      // the node's start reports an unreadable identity
+	// A node that began with an empty directory and has no cluster yet counts as new, even if that directory has a cookie already.
 	stillForming := id.Fresh && id.Cluster == "" && filepath.Dir(s.CookieFile) == s.DataDir
 	switch {
 	case source == "", err == nil && secret == string(own):
@@ -65,6 +66,8 @@ func givenCookie(s launch.Config, env Env) (secret, unused string, err error) {
 			source, s.CookieFile, cookieVariable), nil
 	case err == nil:
 		return secret, "", nil
+	// From here on the node is new, and the offered cookie is unreadable or invalid. A node without configured peers can do without it,
+	// unless the cookie's file cannot be read and the node has stored none.
 	case errors.Is(ofOwn, os.ErrNotExist) && errors.As(err, new(*os.PathError)):
 		return "", "", fmt.Errorf("the node cannot read the cookie that it is to keep: %w", err)
 	case len(s.Config.Peers) == 0:
@@ -84,7 +87,7 @@ func loadOrCreateCookie(s *launch.Config, env Env) error {
 		s.Log.Warn(unused)
 	}
 	_, err = os.Stat(s.CookieFile)
-	s.CookieKnown = err == nil || given != ""
+	s.CookieKnown = err == nil || given != "" // false if this start generates the cookie
 	if given != "" {
 		s.Cookie, err = locate.SetCookie(s.CookieFile, []byte(given))
 	} else {

@@ -100,17 +100,17 @@ func (c standbyCall) nodeMap() (map[string]string, error) {
 	return maps.Collect(maps.All(parsed)), nil
 }
 
-// source returns the options for reaching the primary, with an explicit node name and absolute paths so that they also work from another
-// shell. If the command line has none, it returns those stored in the directory.
+// source returns the options for reaching the primary (way, by option name), with an explicit node name and absolute paths so that they
+// also work from another shell. If the command line has none, it returns those stored in the directory.
 func (c standbyCall) source(path string) (way map[string]string, err error) {
 	way = c.connectionOptions()
 	if r, err := standby.Read(path); err == nil && len(way) == 0 {
 		return r.Source, nil
 	}
-	if _, err := c.dialWith(way); err != nil {
+	if _, err := c.dialWith(way); err != nil { // called only to resolve the options for c.target
 		return nil, err
 	}
-	if t := c.target(); !t.Unnamed {
+	if t := c.target(); !t.Unnamed { // Unnamed: only an address was given
 		way["node"] = t.Node
 	}
 	for name, value := range way {

@@ -47,6 +47,8 @@ func (c standbyCall) status(context.Context) error {
 	return nil
 }
 
+// statusFields returns the status for --formatter json. A complete cut has all queues, and a partial one lacks some. "chosen" names the cut
+// that promote --force would take.
 func statusFields(s *standby.Status) map[string]any {
 	fields := map[string]any{
 		"primary": s.Primary.Node, "following": s.Following, "taken_over": s.Takeover != nil && s.Takeover.Done,

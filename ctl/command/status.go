@@ -263,6 +263,7 @@ func activePlugins(n admin.NodeStatus) []string {
 	if !n.Running {
 		return nil
 	}
+	// The event exchange is off until it is enabled.
 	return slices.Concat(filter(info.Plugins(), func(name string) bool { return name != eventPlugin }), n.Plugins)
 }
 

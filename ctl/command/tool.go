@@ -99,13 +99,13 @@ type call struct {
 	tool    *tool
 	command *command
 	argv    []string
-	parsed
+	parsed  // the command line: text and set hold the flags, and args the arguments
 	env     Env
 	node    string
 	vhost   string
 	timeout time.Duration
 	format  format.Format
-	dialled Client
+	dialled Client // the connection to the node; nil until client has made it
 	// assumedNode holds the default node name if the user gave only --address. node then holds the address, until the node has reported its
 	// real name.
 	assumedNode string
@@ -134,6 +134,8 @@ func runTool(ctx context.Context, t *tool, argv []string, env Env) int {
 	if env.Getenv("NO_COLOR") != "" {
 		env.Stdout, env.Stderr = uncoloured{env.Stdout}, uncoloured{env.Stderr}
 	}
+	// The command line is parsed twice: with the flags of all commands to find the command's name, and then with that command's flags
+	// alone.
 	all := generalFlags()
 	for _, cmd := range t.commands {
 		all = append(all, cmd.flags...)
@@ -302,7 +304,7 @@ func (c *call) resolve() error {
 	if err != nil {
 		return err
 	}
-	node = inheritedNodeName(node, c.env)
+	node = inheritedNodeName(node, c.env) // in a container, the node may have kept an earlier container's name
 	c.node = node
 	if address := c.text["address"]; address != "" && !ok {
 		c.node, c.assumedNode = address, node
@@ -390,7 +392,8 @@ func (c *call) printBanner() {
 	}
 }
 
-// rows begins the list that the command prints.
+// rows begins the list that the command prints. whole says that the command knows all rows before it writes the first, in which case
+// RabbitMQ's tools print an empty list differently.
 func (c *call) rows(columns []string, whole bool) *format.Rows {
 	headers, given := c.set["table-headers"]
 	return format.NewRows(c.env.Stdout, c.format, columns, (!given || headers) && !c.set["silent"], whole)

@@ -199,6 +199,7 @@ func shutdownCommand() command {
 			}
 			process, err := locate.ProcessOf(status.PID)
 			wait, said := c.set["wait"]
+			// There is nothing to wait for if the process is not found on this machine, or with --no-wait.
 			if err != nil || said && !wait {
 				return admin.Stop.Do(ctx, node, admin.None{})
 			}

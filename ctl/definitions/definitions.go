@@ -72,6 +72,7 @@ func splitSections(text []byte) (file map[string][]json.RawMessage, _ error) {
 	if err := json.Unmarshal(text, &file); err != nil && (file == nil || !errors.As(err, &notList)) {
 		return nil, cmp.Or(checkSyntax(text), ErrNoObject)
 	}
+	// A section that is named but decoded as nil was either null, which is allowed, or no list. Only its raw text tells which.
 	var raw map[string]json.RawMessage
 	for _, section := range sections() {
 		if entries, named := file[section]; !named || entries != nil {

@@ -101,7 +101,7 @@ func (r *request) acquireShareFor(holder string, from *connlimit.Shares, amount 
 			reason: "the request did not get its turn in time; send fewer or smaller requests at once"}
 	}
 	*r.held = append(*r.held, release)
-	return r.reauthorise()
+	return r.reauthorise() // the user's rights may have changed during the wait
 }
 
 // checkQuery refuses a query whose columns, sort key or name filter exceed their size limits.
@@ -122,7 +122,7 @@ func (r *request) admitImport(text []byte) error {
 	if err := r.take(&r.api.admission.imports, 1); err != nil {
 		return err
 	}
-	if definitions.CheckSize(text, definitions.LeastMemory) == nil {
+	if definitions.CheckSize(text, definitions.LeastMemory) == nil { // a file that suits even the least memory needs no question to the node
 		return nil
 	}
 	status, err := admin.Status.Ask(r.Context(), r.node(), admin.None{})
@@ -184,6 +184,7 @@ func (r *request) readBody(w http.ResponseWriter, most int64) error {
 // tooLarge refuses an oversized body. It first discards the client's data for a moment, because many clients read the response only after
 // sending everything, and would otherwise report a reset connection.
 func (r *request) tooLarge(w http.ResponseWriter, most int64) error {
+	// A client that sent Expect waits for the response before it sends its body. Lend lets a new connection take this one's slot meanwhile.
 	if r.Header.Get("Expect") == "" {
 		defer connlimit.Lend(r.Context())()
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(time.Second))

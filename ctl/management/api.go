@@ -146,7 +146,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	req := &request{Request: r.WithContext(ctx), api: a, path: values, held: held, right: m.right}
-	if m.right.tag() != nobody {
+	if m.right.tag() != nobody { // the method requires a login
 		if err := req.logIn(w); err != nil {
 			return err
 		}
@@ -157,20 +157,20 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 	} else if err != nil {
 		return err
 	}
-	if err := a.checkSeal(e, m); err != nil {
+	if err := a.checkSeal(e, m); err != nil { // a sealed cluster refuses changes
 		return err
 	}
 	if !acceptable(r.Header.Get("Accept")) {
 		return status(http.StatusNotAcceptable)
 	}
-	if err := req.admit(w, e); err != nil {
+	if err := req.admit(w, e); err != nil { // reads the body, and waits for a slot among the running requests
 		return err
 	}
 	if m.right.tag() != nobody {
 		req.setStalenessHeaders(w)
 	}
 	if m.verb == http.MethodGet {
-		req.applyBriefColumns(e.path)
+		req.applyBriefColumns(e.path) // turns ?disable_stats into ?columns=
 	}
 	result, err := m.run(req)
 	if err != nil {

@@ -61,7 +61,7 @@ func (r *request) applyBriefColumns(path string) {
 		return
 	}
 	query.Set("columns", columns)
-	for _, class := range sampleClasses {
+	for _, class := range sampleClasses { // these parameters would ask for samples of the statistics
 		query.Del(class + "_age")
 		query.Del(class + "_incr")
 	}

@@ -21,12 +21,13 @@ func (r *request) withChannel(f func(*amqpclient.Channel) error) error {
 	return r.withChannelAs(door.Table{}, f)
 }
 
+// withChannelAs is withChannel with further client properties for the connection.
 func (r *request) withChannelAs(properties door.Table, f func(*amqpclient.Channel) error) error {
 	if !r.principal.MayEnter(r.path["vhost"]) { // an administrator can reach this point without permissions in the vhost
 		return unauthorised("Access refused.")
 	}
 	login := r.principal.User()
-	login.Home = r.home
+	login.Home = r.home // the node on which new queues count as declared
 	nc, err := r.api.node.Dial(login)
 	if err != nil {
 		return err

@@ -10,6 +10,10 @@ import (
 	"warren/dataplane/base/info"
 )
 
+// This file serves the HTTP API's connections, channels and consumers in the form of RabbitMQ's JSON. A listing passes its error through
+// allowPartial, so that it shows the rows that have arrived even if some nodes do not answer, and reserves memory for each row with
+// reserveRowMemory.
+
 // connection is a client's connection.
 type connection struct {
 	info.Connection
@@ -118,7 +122,8 @@ func (r *request) fillRecentRates(all []connection) error {
 	return nil
 }
 
-// setRateFromSamples sets the rate from the samples of a counter. It keeps the old rate if the counter was still zero in the oldest sample.
+// setRateFromSamples sets the rate from the samples of a counter, which are ordered newest first. It keeps the old rate if the counter was
+// still zero in the oldest sample.
 func (d *details) setRateFromSamples(samples []series.Sample) {
 	if len(samples) > 1 && samples[len(samples)-1].Figures[0] > 0 {
 		d.Rate = max(0, averageRate(samples))
@@ -171,6 +176,7 @@ func (r *request) closeReason() string {
 	return cmp.Or(r.Header.Get("X-Reason"), "Closed via management plugin")
 }
 
+// mayClose returns an error unless the request may close a user's connections. Only an administrator may close those of other users.
 func (r *request) mayClose(user string) error {
 	if user != r.user.Name && !has(r.user.Tags, administrator) {
 		return unauthorised("Not administrator user")

@@ -93,7 +93,7 @@ func (g copiesTable) answer(ctx context.Context, q url.Values) (any, error) {
 		})
 	case "name":
 		q.Del("sort")
-	case "messages":
+	case "messages": // the list sorts in ascending order, so the flag is inverted
 		reverse, err := queryFlag(q, "sort_reverse")
 		if err != nil {
 			return nil, err

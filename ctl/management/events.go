@@ -77,6 +77,7 @@ func (r *request) events(q history.Query) ([]history.Event, error) {
 	}) {
 		all = append(all, some)
 	}
+	// An event from before the last deletion of its virtual host belongs to an earlier virtual host of that name.
 	earlier := func(e history.Event) bool { return e.VHost != "" && e.Time <= deleted[e.VHost] }
 	return slices.DeleteFunc(history.Merge(q.Limit, all...), earlier), err
 }

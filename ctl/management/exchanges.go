@@ -23,6 +23,7 @@ type exchange struct {
 	Outgoing any `json:"outgoing,omitempty"`
 }
 
+// describeExchange returns x in the API's form, without statistics. CreatedBy is always RabbitMQ's name for its internal user.
 func describeExchange(x info.Exchange) exchange {
 	return exchange{Exchange: x, CreatedBy: "rmq-internal"}
 }
@@ -41,13 +42,14 @@ func (r *request) listExchanges() (any, error) {
 			all = append(all, describeExchange(x))
 		}
 	}
+	// known lists the fields that are set without the expensive fillExchangeStats.
 	known := []string{"name", "vhost", "type", "durable", "auto_delete", "internal", "arguments", "policy", "user_who_performed_action"}
 	return list[exchange]{all: all, name: func(x *exchange) string { return x.Name }, complete: r.fillExchangeStats, known: known, sample: sampleRows(r, (*exchange).subject)}, nil
 }
 
 // fillExchangeStats fills in the message statistics of exchanges.
 func (r *request) fillExchangeStats(all []exchange) error {
-	traffic, err := r.traffic(true)
+	traffic, err := r.traffic(true) // true: by exchange, not by virtual host
 	for i := range all {
 		all[i].MessageStats = traffic[[2]string{all[i].VHost, all[i].Name}]
 	}
@@ -64,6 +66,7 @@ func (r *request) findExchange(name string) (info.Exchange, bool, error) {
 	return all[i], true, nil
 }
 
+// subject identifies the exchange's time series, from which a response gets the samples that the request asks for.
 func (x *exchange) subject() subject {
 	return subject{kind: admin.SeriesExchange, vhost: x.VHost, names: []string{x.Name}}
 }
@@ -84,6 +87,8 @@ func (r *request) getExchange() (any, error) {
 	return r.sampled(out[0], out[0].subject())
 }
 
+// putExchange declares an exchange. The lookup before the declaration only chooses the response's status, which says whether the exchange
+// is new.
 func (r *request) putExchange() (any, error) {
 	b, err := r.body()
 	if err != nil {
@@ -212,6 +217,7 @@ func (r *request) listQueueBindings() (any, error) {
 	return r.bindingsThat(func(b info.Binding) bool { return b.DestinationKind == "queue" && b.Destination == r.path["name"] })
 }
 
+// needExchange fails with 404 unless the exchange that the path names exists.
 func (r *request) needExchange() error {
 	_, ok, err := r.findExchange(r.path["name"])
 	if err == nil && !ok {

@@ -24,6 +24,8 @@ type fault struct {
 // Error implements error.
 func (f *fault) Error() string { return f.kind + ": " + f.reason }
 
+// body returns the JSON body of the response. A failed health check has the key "status" instead of "error", and its reason is not
+// shortened.
 func (f *fault) body() map[string]any {
 	b := map[string]any{"error": f.kind, "reason": bounds.Clip(f.reason, longestReason)}
 	if f.kind == failedCheck {

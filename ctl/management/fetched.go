@@ -24,8 +24,9 @@ func jsonSize(text string) int {
 // answerFactor estimates the memory that a message needs until it has been sent as JSON, as a multiple of its size.
 const answerFactor = 4
 
-// fetchBudget accounts for the memory of the messages that a request collects for its response. Once they exceed bounds.Document, it reserves
-// memory from the node's pool for large responses.
+// fetchBudget accounts for the memory of the messages that a request collects for its response. Once they exceed bounds.Document, the size
+// limit of one JSON object, it reserves memory from the node's pool for large responses. The request gives its reservations back by the
+// functions in request.held.
 type fetchBudget struct {
 	request *request
 	bytes   int
@@ -68,7 +69,7 @@ func (r *request) reserveLargeResponse(bytes int64) error {
 			reason: "the node had no memory for the messages in time; ask for fewer, or try again"}
 	}
 	*r.held = append(*r.held, func() { pool.Give(size) })
-	return r.reauthorise()
+	return r.reauthorise() // the user's rights may have changed during the wait
 }
 
 // growReservation enlarges the request's reservation without waiting.

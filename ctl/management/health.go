@@ -62,6 +62,7 @@ func (r *request) checkLocalAlarms() (any, error) {
 	return unhealthy("There are alarms in effect on the node", map[string]any{"alarms": all})
 }
 
+// healthyUnless returns err if it is not nil, and otherwise the answer of a check that has passed.
 func healthyUnless(err error) (any, error) {
 	if err != nil {
 		return nil, err
@@ -241,6 +242,7 @@ func (r *request) checkConnections() (any, error) {
 	refusals, err := admin.Refusals.All(r.Context(), r.node(), admin.None{})
 	limit := uint64(r.api.cfg.ConnectionMax)
 	for _, refusal := range refusals {
+		// A refusal at connection_max itself is left to the last answer, which names that limit.
 		if refusal.Kind == admin.RefusalDescriptors || refusal.Kind == admin.RefusalConnections && s.Connections < limit {
 			return unhealthy("the node takes no more connections: "+refusal.Text, map[string]any{"connections": s.Connections})
 		}

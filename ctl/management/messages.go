@@ -60,9 +60,10 @@ func (r *request) getMessages() (any, error) {
 		return nil, badRequest("count and truncate must not be negative")
 	}
 	messages := []message{}
+	// With door.Inspects, a requeue does not count against a message.
 	err = r.withChannelAs(door.Table{door.Inspects: true}, func(ch *amqpclient.Channel) error {
 		var last uint64
-		answer := fetchBudget{request: r}
+		answer := fetchBudget{request: r} // limits the memory that the response takes
 		for range min(count, mostMessages) {
 			d, ok, err := ch.GetWithin(r.path["name"], answer.reserve)
 			if err != nil {
@@ -86,6 +87,8 @@ func (r *request) getMessages() (any, error) {
 		if last == 0 {
 			return nil
 		}
+		// The Ack and the Nack each settle all deliveries up to last. A message cannot be both acknowledged and requeued, so
+		// ack_requeue_true is a Nack too.
 		if mode == "ack_requeue_false" {
 			return ch.Ack(last, true)
 		}
@@ -194,6 +197,7 @@ func messageFromBody(b body) (p amqpclient.Content, err error) {
 // web forms send for "none".
 func encodeProperties(given body) (_ []byte, err error) {
 	named := door.Table{}
+	// A list with all flags set yields the names of all properties.
 	for name := range (property.List{Present: math.MaxUint16}).Named() {
 		if !given.has(name) {
 			continue

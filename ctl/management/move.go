@@ -15,7 +15,7 @@ const mostMoved = 500
 
 // publishConfirmed publishes a mandatory message, waits for its confirm, and reports whether it reached a queue.
 func publishConfirmed(ctx context.Context, ch *amqpclient.Channel, m amqpclient.Content) (routed bool, err error) {
-	if err := ch.Publish(m, true); err != nil {
+	if err := ch.Publish(m, true); err != nil { // mandatory
 		return false, err
 	}
 	verdict, err := ch.AwaitVerdict(ctx)
@@ -29,8 +29,8 @@ func publishConfirmed(ctx context.Context, ch *amqpclient.Channel, m amqpclient.
 type moved struct {
 	Moved     int  `json:"moved"`
 	Stayed    int  `json:"stayed"`
-	Uncertain int  `json:"uncertain,omitempty"` // messages whose outcome is unknown; see selection.Task
-	Spared    bool `json:"needs_allow_overflow,omitempty"`
+	Uncertain int  `json:"uncertain,omitempty"`            // messages whose outcome is unknown; see selection.Task
+	Spared    bool `json:"needs_allow_overflow,omitempty"` // some messages have stayed that allow_overflow would have moved
 }
 
 // move moves the messages at the head of a queue to another queue. If none is named, it returns each dead letter to the queue that it came
@@ -55,6 +55,7 @@ func (r *request) move() (any, error) {
 	case to == r.path["name"]:
 		return nil, badRequest("the messages are in queue '%s' already", to)
 	}
+	// With AsPublish, the messages move in the order of delivery, and get their target's name as their routing key.
 	o := selection.Order{
 		VHost: r.path["vhost"], Queue: r.path["name"], Select: selection.Selection{Limit: int(count)}, Destination: &selection.Destination{To: to, AsPublish: true},
 	}

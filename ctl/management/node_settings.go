@@ -12,7 +12,7 @@ import (
 // Warren.
 func nodeEndpoints() []endpoint {
 	noETS := get(monitor, "refused: there are no Erlang tables", (*request).refuseETS)
-	reset := remove(admins, "does nothing: there is no statistics database", (*request).startVHost)
+	reset := remove(admins, "does nothing: there is no statistics database", (*request).startVHost) // reuses a handler that does nothing
 	return []endpoint{
 		{"auth/hash_password/{password}", []method{get(admins, "a salted hash, for definitions", (*request).hashPassword)}},
 		{"config/effective", []method{get(admins, "this node's settings in force, by their keys", (*request).effectiveConfig)}},

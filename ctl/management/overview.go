@@ -115,7 +115,7 @@ func (r *request) overview() (any, error) {
 		}
 		(*info.Messages)(&o.ChurnRates).Add(n.Churn)
 		for _, t := range n.Traffic {
-			if !t.OfExchange && r.sees(t.VHost) {
+			if !t.OfExchange && r.sees(t.VHost) { // the counts of single exchanges are left out
 				(*info.Messages)(&o.MessageStats).Add(t.Messages)
 			}
 		}
@@ -127,6 +127,7 @@ func (r *request) overview() (any, error) {
 	for _, n := range cluster.Nodes {
 		nodes = append(nodes, n.Name)
 	}
+	// sampled adds the time series that the request asks for, of the visible virtual hosts and of the nodes.
 	return r.sampled(o, subject{kind: admin.SeriesVHost, names: vhosts}, subject{kind: admin.SeriesNode, names: nodes})
 }
 
@@ -157,6 +158,8 @@ func (r *request) count(ctx context.Context, o *overview) error {
 		o.ObjectTotals.Exchanges += len(exchanges)
 	}
 	return allowPartial(admin.ListConnections.Each(ctx, r.node(), admin.None{}, func(c info.Connection) error {
+		// Only a monitoring user sees the connections of other users. The parameter warren_vhost narrows the count to the chosen virtual
+		// host.
 		visible, chosen := all || c.User == r.user.Name, r.sees(c.VHost) || !r.URL.Query().Has("warren_vhost")
 		if visible && chosen && !r.omitsLiveStream(c) {
 			o.ObjectTotals.Connections++
@@ -174,7 +177,7 @@ func (r *request) countQueues(ctx context.Context, o *overview) error {
 		o.ObjectTotals.Queues = len(names)
 		return err
 	}
-	return r.eachQueue(ctx, r.vhosts(), true, func(q info.Queue) error {
+	return r.eachQueue(ctx, r.vhosts(), true, func(q info.Queue) error { // true: with statistics
 		o.ObjectTotals.Queues++
 		o.ObjectTotals.Consumers += int(q.Consumers)
 		o.QueueTotals.count(q)
@@ -196,7 +199,7 @@ func needsNoConsumer(q info.Queue) bool {
 	case q.Type == "stream" || state.IsHoldingQueue(q.Name) || ofSession:
 		return true
 	case q.Work != nil: // the same judgement as in "rabbitmqctl why"
-		return q.Work.Delays() || q.Work.Parks()
+		return q.Work.Delays() || q.Work.Parks() // a retry queue or a dead-letter queue
 	}
 	return deadLettersOnExpiry(q)
 }

@@ -56,6 +56,7 @@ func (r *request) peek() (any, error) {
 	if err := r.mayPeek(); err != nil {
 		return nil, err
 	}
+	// A truncate of 0 means whole bodies, so the response may be as large as its limit. A large response reserves its memory first.
 	if truncate == 0 || count*truncate > bounds.Document {
 		if err := r.reserveLargeResponse(min(cmp.Or(count*truncate, mostFetchedBytes), mostFetchedBytes)); err != nil {
 			return nil, err

@@ -93,6 +93,7 @@ func countsOf(f *info.Figures) *counts {
 	}
 }
 
+// storage is RabbitMQ's backing_queue_status. Only the length varies.
 type storage struct {
 	Length  uint64 `json:"len"`
 	Mode    string `json:"mode"`
@@ -127,6 +128,7 @@ func describeQueue(q info.Queue) queue {
 	return out
 }
 
+// subject identifies the queue's time series.
 func (q *queue) subject() subject {
 	return subject{kind: admin.SeriesQueue, vhost: q.VHost, names: []string{q.Name}}
 }
@@ -162,12 +164,14 @@ func (r *request) listQueues() (any, error) {
 	if err := r.loadVisibleVHosts(); err != nil {
 		return nil, err
 	}
+	// known names the fields that need no statistics, sample adds the rows' time series, and extend fills in the findings if the request
+	// names that column.
 	l := list[*queue]{ // pointers, because a row of more than a kilobyte is too large to copy while the list grows and is sorted
 		name: func(q **queue) string { return (*q).Name }, known: queueMetadataFields(),
 		sample: sampleRows(r, func(q **queue) subject { return (*q).subject() }),
 		extend: r.addFindings, extension: "warren_findings",
 	}
-	if r.brief { // only a master knows the state "syncing", which is not worth asking every master for
+	if r.brief { // statistics are omitted, and the state "syncing" is not worth asking every master for
 		l.known = append(l.known, "state")
 	}
 	query := r.URL.Query()

@@ -22,7 +22,7 @@ type request struct {
 	api   *API
 	path  map[string]string // values of the path's parameters, such as {vhost}
 	raw   []byte            // body
-	held  *heldShares
+	held  *heldShares       // releases the shares of limited resources that the request holds
 	user  info.User
 	// listing reserves memory for the rows that the request has collected; see reserveRowMemory.
 	listing *pools.Listing
@@ -62,6 +62,7 @@ func (r *request) logIn(w http.ResponseWriter) error {
 		r.challenge(w)
 		return errLoginFailed
 	}
+	// Catch up with the metadata leader first, so that a stalled node does not honour a deleted user.
 	if err := r.refreshRights(); err != nil {
 		return err
 	}
@@ -101,7 +102,7 @@ func (r *request) reauthorise() error {
 	if r.principal == nil { // the route needs no login
 		return nil
 	}
-	if r.needsLeader() {
+	if r.needsLeader() { // the request changes something or reads a secret
 		if err := r.refreshRights(); err != nil {
 			return err
 		}
@@ -111,6 +112,7 @@ func (r *request) reauthorise() error {
 		return unauthorised(err.Error())
 	}
 	r.actAs(now)
+	// right.tag is the tag that the route requires, and right.vhost says whether it also requires access to the path's virtual host.
 	if vhost, inVHost := r.path["vhost"]; !has(now.Tags(), r.right.tag()) || inVHost && r.right.vhost() && !r.mayAccessVHost(vhost) {
 		return unauthorised("Access refused.")
 	}

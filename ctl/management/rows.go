@@ -35,7 +35,7 @@ type page struct {
 	PageSize      int `json:"page_size"`
 	TotalCount    int `json:"total_count"`
 
-	Incomplete string `json:"warren_incomplete,omitempty"`
+	Incomplete string `json:"warren_incomplete,omitempty"` // says which rows may be missing
 }
 
 // pageOf parses ?page= and ?page_size=. total is the number of rows before filtering.

@@ -101,11 +101,12 @@ func (r *request) withSamplesAll(all []any, of [][]subject) ([]any, error) {
 	for i := range all {
 		dropUnknownLengths(columns[i])
 		if ages := columns[i][admin.OldestAge]; ages != nil {
+			// A negative age means unknown.
 			columns[i][admin.OldestAge] = slices.DeleteFunc(ages, func(s series.Sample) bool { return s.Figures[0] < 0 })
 		}
 		sumColumns(columns[i])
 		if some := columns[i]["messages"]; some != nil { // an Erlang figure that a client expects: zeros at the same times
-			columns[i]["reductions"] = addColumn(nil, some, 1)
+			columns[i]["reductions"] = addColumn(nil, some, 1) // a column has only figure 0, so the index 1 gives zeros
 		}
 		if some := columns[i]["publish"]; some != nil { // not measured: zeros at the same times
 			columns[i]["disk_reads"], columns[i]["disk_writes"] = addColumn(nil, some, 1), addColumn(nil, some, 1)
@@ -292,7 +293,7 @@ var chartedFigures = []string{
 }
 
 // dropUnknownLengths removes the samples in which the total queue length is zero while some queues' lengths were unknown, because that zero
-// may be wrong.
+// may be wrong. The column admin.UnknownQueues counts the queues whose lengths are missing from a total.
 func dropUnknownLengths(columns map[string][]series.Sample) {
 	unknown, ready, unacknowledged := columns[admin.UnknownQueues], columns["messages_ready"], columns["messages_unacknowledged"]
 	if len(unknown) == 0 || len(unknown) != len(ready) {

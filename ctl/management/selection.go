@@ -87,7 +87,7 @@ type searchProgress struct {
 	Examined   int    `json:"examined"`
 	After      uint64 `json:"after,omitempty"`
 	Before     uint64 `json:"before"`
-	MoreAsText int    `json:"more_as_text,omitempty"`
+	MoreAsText int    `json:"more_as_text,omitempty"` // further messages that would match with Selection.Decoded
 }
 
 // search scans the path's queue in steps, and passes each step's result to each. It stops at the end of the queue, after longestSearch, or

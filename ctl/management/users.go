@@ -9,6 +9,10 @@ import (
 	"warren/dataplane/broker/auth/rights"
 )
 
+// This file has the HTTP API's handlers for users, their permissions, topic permissions and limits. r.path holds the variables of the URL's
+// path, and a list covers all users if the path names none. A PUT of a user or a permission imports the body as one object of a definitions
+// file (importDefinition). The results done and changed are HTTP statuses: 204, or 201 for a new object.
+
 func (r *request) users() ([]info.User, error) {
 	return admin.ListUsers.All(r.Context(), r.node(), admin.None{})
 }
@@ -91,6 +95,7 @@ func (r *request) deleteUser() (any, error) {
 	return done, err
 }
 
+// deleteUsers deletes the users that the body lists, except for protected ones.
 func (r *request) deleteUsers() (any, error) {
 	b, err := r.body()
 	if err == nil {
@@ -235,6 +240,7 @@ func (r *request) putTopicPermission() (any, error) {
 	return changed(existed), r.importDefinition(admin.SectionTopicPermissions, b, map[string]any{"user": r.path["user"], "vhost": r.path["vhost"]})
 }
 
+// deleteTopicPermissions clears the user's topic permission for the path's exchange, or for all exchanges if the path names none.
 func (r *request) deleteTopicPermissions() (any, error) {
 	exchange, one := r.path["exchange"]
 	return done, admin.ClearTopicPermissions.Do(r.Context(), r.node(), admin.TopicPermissionsRemoval{

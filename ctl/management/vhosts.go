@@ -50,7 +50,7 @@ func describeVHost(v info.VHost) vhost {
 
 // totals fills in the message counts and the traffic of virtual hosts.
 func (r *request) totals(all []vhost) error {
-	traffic, err := r.traffic(false)
+	traffic, err := r.traffic(false) // by virtual host, not by exchange
 	if err != nil {
 		return err
 	}
@@ -71,6 +71,7 @@ func (r *request) totals(all []vhost) error {
 	for i := range all {
 		all[i].MessageStats = traffic[[2]string{all[i].Name}]
 	}
+	// The true asks for the queues' statistics. A queue whose master does not answer has none, and is not Known.
 	return r.eachQueue(r.Context(), slices.Collect(maps.Keys(at)), true, func(q info.Queue) error {
 		at[q.VHost].count(q)
 		at[q.VHost].MessageBytes += q.MessageBytes
@@ -81,6 +82,8 @@ func (r *request) totals(all []vhost) error {
 	})
 }
 
+// listVHosts lists the virtual hosts that the user may see. The totals are expensive, so they are filled in only where they are needed;
+// known names the fields that are set without them.
 func (r *request) listVHosts() (any, error) {
 	if err := r.loadMonitoredVHosts(); err != nil {
 		return nil, err
@@ -116,7 +119,7 @@ func (r *request) getVHost() (any, error) {
 		return nil, notFound()
 	}
 	all := []vhost{describeVHost(v)}
-	if r.brief {
+	if r.brief { // the request needs no statistics
 		return &all[0], nil
 	}
 	if err := r.totals(all); err != nil {
@@ -240,6 +243,7 @@ func (r *request) putVHostLimit() (any, error) {
 	return done, admin.SetVHostLimits.Do(r.Context(), r.node(), admin.Limits{Owner: r.path["vhost"], Definition: text})
 }
 
+// mergeLimit adds one limit to the JSON object in text.
 func mergeLimit(text, name string, value int64) (string, error) {
 	b, err := readBody([]byte(text))
 	if err != nil {

@@ -89,6 +89,7 @@ func (a adoptionAdmin) adoptions() *adopt.Service {
 
 // adoptionOfNode reports whether this node obeys a version of an adoption's record, and the progress of the move if this node runs it.
 func (a adoptionAdmin) adoptionOfNode(_ context.Context, v admin.AdoptionVersion) (admin.NodeAdoption, error) {
+	// Accounts is always true, because version 0.7.0 requires it.
 	out := admin.NodeAdoption{Obeys: a.n.Obeys(v.VHost, v.Version), Accounts: true}
 	if v.Connections {
 		out.Connections = a.n.Outgoing()

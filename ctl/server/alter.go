@@ -28,7 +28,8 @@ func (a alterationAdmin) handlers() []admin.Handler {
 	return []admin.Handler{admin.HandleRows(admin.PlanAlterations, a.plan), admin.HandleChangingRows(admin.AlterQueues, a.alter)}
 }
 
-// plan gives row the plan for each chosen queue. The plans for --finish name the connections that would be refused from then on.
+// plan gives row the plan for each chosen queue. An altered queue still accepts declarations with its former arguments until --finish, so
+// the plans for --finish name the connections that would be refused from then on.
 func (a alterationAdmin) plan(ctx context.Context, r admin.Alteration, row func(info.AlterationPlan) error) error {
 	alteration, err := a.alterationOf(r)
 	if err == nil {
@@ -48,7 +49,7 @@ func (a alterationAdmin) plan(ctx context.Context, r admin.Alteration, row func(
 	}
 	for i, plan := range a.n.Masters.PlanAlterations(ctx, queues, alteration) {
 		q := queues[i]
-		if len(plan.Refusals) > 0 && r.Matching != "" && a.wasDeleted(q) {
+		if len(plan.Refusals) > 0 && r.Matching != "" && a.wasDeleted(q) { // a queue that a pattern found has been deleted since
 			continue
 		}
 		if r.Finish && plan.Changes {

@@ -70,6 +70,8 @@ func wireApplication(cfg launch.Config, to *broker.Config, serve func(net.Conn, 
 		once.Do(func() { app = newApplication(cfg, n, rec) })
 		return app
 	}
+	// The callbacks follow. Adopt makes the job of an adoption, Observe gets the changes of the metadata, Admin serves a tool's connection,
+	// and Answer handles an admin request from another node.
 	var ledgers adopt.Ledgers
 	to.Adopt = func(n *broker.Node, p *state.Parameter) bridge.Job {
 		return of(n).adoption.adoptions().Job(p, &ledgers)

@@ -89,13 +89,14 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 	if err := a.n.CatchUp(ctx); err != nil {
 		return c, admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
-	var unused *state.Image
+	var unused *state.Image // the metadata of a cluster that is not in use yet, whose defaults the tool is told
 	a.n.View(func(s *state.State) {
 		if a.cfg.Config.ImportsFirstData() && analysis.Unused(s) {
 			unused = s.Image()
 		}
 		c = admin.BackupClusterInfo{
 			ID: s.ClusterID(), Name: s.ClusterName(), Node: a.cfg.Node, Addresses: map[string]string{},
+			// The five capabilities are always true, because the tools of 0.7.0 require them.
 			Restores: true, Counts: true, Sites: true, Seals: true, KeepsSurplus: true,
 			DefaultType: a.cfg.Config.QueueTypes.Default, Predecessors: analysis.Predecessors(s), Seal: s.Seal(),
 			Version: a.cfg.Version, LoadsDefinitions: a.cfg.Config.LoadsDefinitions(), StaticShovels: len(a.cfg.Config.Shovels),

@@ -66,7 +66,8 @@ func (a backupAdmin) backupDefine(ctx context.Context, d admin.BackupDefinitions
 	}
 }
 
-// measureDisks fills in the free disk space of each node in disks that answers.
+// measureDisks fills in the free disk space of each node in disks that answers. Room counts only the space above the node's
+// disk_free_limit.
 func (a backupAdmin) measureDisks(ctx context.Context, disks map[string]admin.BackupDisk) {
 	for name, node := range standbyAdmin(a).nodesUp() {
 		disk, gets := disks[name]
@@ -99,6 +100,7 @@ func (a backupAdmin) untouchedDefaults(now *state.Image) ([]admin.BackupObject, 
 	})
 }
 
+// backupPutUser creates or replaces one user from the object that a backup has for that user.
 func (a backupAdmin) backupPutUser(ctx context.Context, o admin.BackupObject) error {
 	put, ok := catalog.UserOf(o)
 	if !ok {

@@ -81,7 +81,7 @@ func (a clientAdmin) listConsumers(ctx context.Context, t admin.Named, row func(
 		}
 		return nil
 	})
-	if !complete {
+	if !complete { // a master that does not answer also makes the listing incomplete
 		silent++
 	}
 	return silence(silent, err)
@@ -110,7 +110,7 @@ func (a clientAdmin) closeConnections(ctx context.Context, q admin.CloseQuery) (
 		return closed, admin.Errorf(admin.CodeUnavailable, "node %s did not answer, so the connection may still be open; ask that node",
 			q.PID.Node)
 	}
-	if slices.Contains(nodes, a.cfg.Node) {
+	if slices.Contains(nodes, a.cfg.Node) { // only this node's connections were selected
 		return closed, nil
 	}
 	// A node that is cut off from the cluster may still have matching connections until it pauses, which closes them.

@@ -18,6 +18,7 @@ func (a clusterAdmin) clusterStatus(context.Context, admin.None) (admin.Cluster,
 	if err != nil {
 		return admin.Cluster{}, fmt.Errorf("read the members of the metadata group: %w", err)
 	}
+	// knowledge says which nodes this node cannot reach. A leader among those nodes is not reported as the leader.
 	leader, knowledge := a.n.Leader(), a.prober.Knowledge()
 	if knowledge.Misses(leader) {
 		leader = ""
@@ -81,7 +82,7 @@ func (a clusterAdmin) listListeners(ctx context.Context, _ admin.None) (out []in
 	reports := a.prober.Gather(ctx, a.prober.Members(), admin.ReportListeners)
 	for _, n := range cluster.Nodes {
 		listeners := cluster.Listeners
-		if r := reports[n.Name]; r.Fine(admin.ReportListeners) && n.Running() {
+		if r := reports[n.Name]; r.Fine(admin.ReportListeners) && n.Running() { // Fine: the node has delivered that part of its report
 			listeners = r.Listeners
 		}
 		for _, l := range listeners {

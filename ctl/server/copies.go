@@ -49,7 +49,7 @@ func (a replicaAdmin) listSynchronisations(ctx context.Context, _ admin.None) (o
 	var queues []*state.Queue
 	a.n.View(func(s *state.State) {
 		for _, q := range s.Queues() {
-			if mirrors, _ := unsynchronisedMirrors(q, true); len(mirrors) > 0 {
+			if mirrors, _ := unsynchronisedMirrors(q, true); len(mirrors) > 0 { // true: only the figures below show whether a synchronisation runs
 				queues = append(queues, q)
 			}
 		}

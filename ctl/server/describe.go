@@ -18,8 +18,9 @@ import (
 // describer describes the queues of one listing. Most queues have the same arguments and policy as the previous one, so it caches the last
 // decoded values and shares them.
 type describer struct {
-	knowledge  admin.Knowledge
-	masters    map[string]admin.Knowledge
+	knowledge admin.Knowledge            // whether this node has a majority, and which peers it does not reach
+	masters   map[string]admin.Knowledge // the same for the nodes of the queues' masters, by node
+	// arguments is the decoded form of encoded, and policy is the JSON of definition. Both pairs are those of an earlier queue.
 	encoded    []byte
 	arguments  info.Arguments
 	definition policy.Definition
@@ -80,6 +81,7 @@ func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 		}
 	}
 	hideUnconfirmedState(&out, d.knowledge)
+	// A queue that the metadata list as running confirms nothing while a link of its ring is broken or its master's node is paused.
 	if out.State != admin.StateUnknown && health.HeldUp(q, d.masters) != "" {
 		out.Confirms = info.ConfirmsWaiting
 	}
@@ -96,6 +98,7 @@ func confirmsOf(q *state.Queue) string {
 		return info.ConfirmsWaiting
 	case !q.HasMinCopies():
 		return info.ConfirmsRefused
+	// Members lists the members that are up first, so the queue has a second copy up only if Members[1] is.
 	case len(q.Members) == 1 || q.Members[1].State != state.MemberUp:
 		return info.ConfirmsOneDisk
 	}

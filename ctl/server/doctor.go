@@ -76,6 +76,7 @@ func (a doctorAdmin) examine(ctx context.Context, scope admin.Scope) (admin.Diag
 		VHosts: scope.VHosts, Quiet: map[string]time.Duration{}, Figures: map[uint64]info.Figures{},
 		RecoverCommand: startup.RecoverCommand(a.cfg),
 	}
+	// A limited user may see only the queues of some virtual hosts.
 	if scope.Limited {
 		f.RecoverCommand = "warren recover"
 		f.Outlook.Queues = slices.DeleteFunc(f.Outlook.Queues, func(q *state.Queue) bool {
@@ -94,6 +95,8 @@ func (a doctorAdmin) examine(ctx context.Context, scope admin.Scope) (admin.Diag
 	if scope.Production {
 		f.Checklist = a.checklistFacts()
 	}
+	// Members that run but are not heard have formed another cluster (Apart), have no metadata (Empty), or have no link to this node
+	// (Unlinked). Rivals are nodes of other clusters that count this node as their member.
 	unheard := a.n.UnheardMembers(ctx)
 	f.Apart, f.Unlinked, f.Rivals = unheard.Apart, unheard.Unlinked, a.n.Rivals()
 	if cluster.Knowledge.Stale { // with a majority, an empty node is about to join
@@ -187,6 +190,7 @@ func measureQueues(ctx context.Context, n *broker.Node, f *doctor.Facts) error {
 			return nil
 		})
 		silent := n.Silent()
+		// A master counts as moving if it gave no figures although it was not merely late, its queue runs, and its node answers.
 		moving := func(q *state.Queue) bool {
 			got := f.Figures[q.ID]
 			return !got.Known && !got.Late && q.Status == state.QueueRunning && !slices.Contains(silent, q.Master)
@@ -259,7 +263,7 @@ func readDefinitionFacts(s *state.State, f *doctor.Facts) {
 		if limit, limited := s.VhostLimits(v.Name).Get(state.LimitQueues); limited {
 			f.QueueLimits[v.Name] = doctor.Fill{Count: int64(len(s.VhostQueues(v.Name))), Limit: limit}
 		}
-		f.Policies = slices.Concat(f.Policies, s.Policies(v.Name, false), s.Policies(v.Name, true))
+		f.Policies = slices.Concat(f.Policies, s.Policies(v.Name, false), s.Policies(v.Name, true)) // the users' and the operator policies
 		for _, p := range s.Parameters(v.Name) {
 			if p.Component == parameter.ComponentUpstream || p.Component == parameter.ComponentUpstreamSet {
 				f.Upstreams = append(f.Upstreams, p)
@@ -271,6 +275,7 @@ func readDefinitionFacts(s *state.State, f *doctor.Facts) {
 	}
 }
 
+// examine gives the only finding for a node whose application is stopped.
 func (p *stopped) examine(context.Context, admin.Scope) (admin.Diagnosis, error) {
 	return doctor.Unavailable(p.cfg.Node, "Its application was stopped with stop_app.",
 		"Start it, or ask another node.",

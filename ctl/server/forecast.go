@@ -62,6 +62,7 @@ func (a forecaster) forecast(ctx context.Context, p admin.Plan) (admin.StopOutco
 	for _, node := range p.Remove {
 		steps = append(steps, forecast.Remove(node))
 	}
+	// The survey gathers the nodes' present reports, and Complete adds them to the outlook, which is this node's own view of the cluster.
 	asked := a.prober.Survey(ctx, slices.Concat(p.Fail, p.Stop)...)
 	outlook := asked.Complete(a.n.Masters.Outlook(), slices.Concat(p.Fail, p.LoseDisks, p.Stop, p.Remove)...)
 	out := stopOutcome(forecast.Of(outlook, steps...), slices.Concat(p.Fail, p.Stop))
@@ -84,6 +85,8 @@ func answerUnlessTimedOut[T any](ctx context.Context, answer T) (none T, _ error
 }
 
 // stopOutcome groups the queues of a forecast by what happens to them. gone are the nodes that stop or fail, and are expected to come back.
+// Unsafe has the costs for queues that are replicated or would lose messages. Lasting has those that moving copies cannot avoid: too few
+// nodes for a confirm, or a loss in a queue whose policy lists no remaining node (Homeless).
 func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 	out := admin.StopOutcome{
 		NoMajority: o.NoMajority, NoService: o.NoService,
@@ -115,6 +118,8 @@ func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 		if f.Refuses() || f.TooFewNodes {
 			addAffectedQueue(&out.Refuse, f.Before, "")
 		}
+		// Alone lists the queues that run on without a synchronised mirror, because they lose the last one, or a mirror on a node in gone
+		// is away already.
 		if f.Alone() || forecast.WithoutSpare(f.After) && slices.ContainsFunc(f.Before.Members, awaited) {
 			addAffectedQueue(&out.Alone, f.Before, "")
 		}
@@ -159,13 +164,13 @@ func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) q
 	outlook := asked.Complete(a.n.Masters.Outlook(), a.cfg.Node)
 	danger := judge(outlook)
 	out := admin.Critical{Alone: danger.Alone, Cluster: danger.ClusterCosts(), Unmirrored: danger.Unmirrored.Costs()}
-	out.Costs, out.Counted, out.Unchecked = danger.Costs(), true, asked.Unchecked()
-	out.Last = a.n.Paused() == "" && outlook.StoppedExcept(a.cfg.Node)
+	out.Costs, out.Counted, out.Unchecked = danger.Costs(), true, asked.Unchecked() // the tools of 0.7.0 require Counted
+	out.Last = a.n.Paused() == "" && outlook.StoppedExcept(a.cfg.Node)              // the whole cluster is being stopped
 	if why := a.n.Paused(); why != "" && !danger.Alone && len(out.Cluster) == 0 {
 		out.Cluster = []string{"this node is paused (" + why + "), and does not know what its stop would cost"}
 		out.Costs = out.Cluster
 	}
-	if !danger.Alone {
+	if !danger.Alone { // Alone: the cluster has no other node for queues
 		restarts, unchecked := asked.RestartCosts()
 		out.Unchecked = append(out.Unchecked, unchecked...)
 		out.Cluster, out.Costs = slices.Concat(out.Cluster, restarts), slices.Concat(out.Costs, restarts)

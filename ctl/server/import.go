@@ -78,7 +78,7 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 		return check.Result{}, err
 	}
 	o.Node, o.Hash, o.Defaults = sessions.DeclareNode(), configured.Hasher(a.cfg.Config), configured.Defaults(a.cfg.Config)
-	o.KeepProtected = rights.FromContext(ctx) != nil
+	o.KeepProtected = rights.FromContext(ctx) != nil // a user of the HTTP API may not change protected users
 	for attempt := 1; ; attempt++ {
 		var now *state.Image
 		var vhosts []*state.Vhost
@@ -91,6 +91,7 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 		if err != nil {
 			return r, fmt.Errorf("nothing was imported: %w", err)
 		}
+		// NoRoom means that the file needs more memory than the node allows, so nothing of it is imported.
 		if dryRun || r.NoRoom || r.Report.Refused > 0 && !o.Skip {
 			return r, nil
 		}
@@ -124,6 +125,7 @@ func (a definitionAdmin) importDefinitions(ctx context.Context, all []admin.Defi
 // already has permissions there. before lists the virtual hosts that existed earlier.
 func (a definitionAdmin) grantCreator(ctx context.Context, before []*state.Vhost, executed []state.Command) error {
 	by := rights.FromContext(ctx)
+	// A user whose permissions are not in the metadata (not Internal) is not the cluster's user of the same name, and gets no grant.
 	if by == nil || !by.Internal() {
 		return nil
 	}

@@ -23,6 +23,7 @@ func (a *adapter) statusOf(n *state.Node, k admin.Knowledge) string {
 // hideUnconfirmedState removes from a queue's description whatever the metadata say but this node cannot confirm, because it has no majority or does
 // not reach the queue's nodes.
 func hideUnconfirmedState(q *info.Queue, k admin.Knowledge) {
+	// Stale means that this node is out of touch with a majority, and Misses that a node is among the Unreachable ones.
 	if q.State == "down" || !k.Stale && len(k.Unreachable) == 0 {
 		return
 	}
@@ -30,7 +31,7 @@ func hideUnconfirmedState(q *info.Queue, k admin.Knowledge) {
 	q.Mirrors, q.InSync = slices.DeleteFunc(q.Mirrors, silent), slices.DeleteFunc(q.InSync, silent)
 	q.SynchronisedCopies = len(q.InSync)
 	if !k.Misses(q.Node) {
-		q.SynchronisedCopies++
+		q.SynchronisedCopies++ // the master's own copy
 	}
 	if q.SynchronisedCopies < 2 && q.Confirms == info.ConfirmsReplicated {
 		q.Confirms = "" // the master may still reach mirrors that this node cannot

@@ -21,6 +21,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file has the operators' requests about a node's life in the cluster. As in RabbitMQ, the "application" is the broker within the
+// node's process, which stop_app stops while the process goes on. clusterAdmin serves the requests while the application runs, and the type
+// stopped serves them otherwise.
+
 // stoppedState is the State of a node whose application is stopped.
 const stoppedState = "stopped"
 
@@ -175,6 +179,7 @@ func hostOf(node string) string {
 	return host
 }
 
+// membershipRefusal gives the known errors of reset and join_cluster their admin codes. Any other error is returned unchanged.
 func membershipRefusal(err error) error {
 	var unreachable *offline.UnreachableError
 	switch {

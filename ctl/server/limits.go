@@ -12,6 +12,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file handles the requests about the limits of virtual hosts and users, and about global parameters. The global parameter that holds
+// the cluster's seal (state.SealParameter) cannot be set or cleared here, because only the commands of warren standby may change the seal.
+
 func (a parameterAdmin) limitHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.HandleAction(admin.SetVHostLimits, a.setVHostLimits),
@@ -66,6 +69,7 @@ func (a parameterAdmin) setUserLimits(ctx context.Context, l admin.Limits) error
 	return a.propose(ctx, &state.SetUserLimits{User: l.Owner, Limits: all})
 }
 
+// clearUserLimits removes one limit of a user, or all of them. In this request, Definition is not JSON but the limit's name or "all".
 func (a parameterAdmin) clearUserLimits(ctx context.Context, l admin.Limits) error {
 	return a.propose(ctx, &state.SetUserLimits{User: l.Owner, Clear: []string{l.Definition}, All: l.Definition == "all"})
 }
@@ -120,6 +124,7 @@ func (a parameterAdmin) setGlobalParameter(ctx context.Context, p info.Parameter
 func (a parameterAdmin) listGlobalParameters(context.Context, admin.None) (out []info.Parameter, _ error) {
 	a.n.View(func(s *state.State) {
 		for _, g := range s.Globals() {
+			// An import mark records that definitions have been imported.
 			if !admin.IsImportMark(g.Name) { // hidden, since a tool that removes unknown parameters would cause a new import
 				out = append(out, info.Parameter{Name: g.Name, Value: info.JSON(g.Value)})
 			}

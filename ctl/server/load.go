@@ -55,6 +55,7 @@ func (a definitionAdmin) loadDefinitions(ctx context.Context, all []admin.Defini
 			return nil
 		case errors.Is(err, errImportedMeanwhile):
 			continue
+		// DefinitionsOnce (definitions.skip_if_unchanged) means that unchanged definitions are not imported again.
 		case err == nil && pending.Unchanged && a.cfg.Config.DefinitionsOnce:
 			a.cfg.Log.Info("definitions not imported: they are those of the last import", "node", a.cfg.Node)
 			return nil
@@ -80,9 +81,10 @@ var errImportedMeanwhile = errors.New("another node has imported the same defini
 
 // applyPending imports the part of the configured definitions that this start of the node still has to import.
 func (a definitionAdmin) applyPending(ctx context.Context, all []admin.Definition, o check.Options) (configured.Pending, check.Result, error) {
+	// The first data are a new cluster's default user and virtual hosts. An error from Interrupted aborts the import.
 	if a.cfg.Config.ImportsFirstData() {
 		o.Interrupted = a.requireEmpty
-		r, err := a.apply(ctx, all, false, o)
+		r, err := a.apply(ctx, all, false, o) // false: not a dry run
 		return configured.Pending{Definitions: all}, r, err
 	}
 	file := configured.NewFile(all, a.cfg.Config, a.cfg.Node)
@@ -99,6 +101,7 @@ func (a definitionAdmin) applyPending(ctx context.Context, all []admin.Definitio
 			return err
 		}
 	}
+	// The marks store the file's hashes in the same change, so that a later start recognises this import.
 	r, err := a.apply(ctx, pending.Definitions, false, o, pending.Marks...)
 	if r.Report.Imported {
 		a.warnOfAffectedUsers(configured.AffectedUsers(users, r.Commands))

@@ -51,6 +51,8 @@ func (a replicaAdmin) deleteMember(ctx context.Context, q *state.Queue, t admin.
 	}
 	var doubtful []string
 	if !t.Force {
+		// The survey asks the nodes for their health, as for a forecast of t.Node's stop. Only its lists of silent and unwritable nodes are
+		// used.
 		asked := a.prober.Survey(ctx).Complete(forecast.Cluster{}, t.Node)
 		doubtful = append(asked.Silent, slices.DeleteFunc(asked.Unwritable, func(node string) bool { return node == t.Node })...)
 	}
@@ -84,6 +86,8 @@ func (a replicaAdmin) memberStatus(ctx context.Context, t admin.Membership) (out
 	if err != nil {
 		return nil, err
 	}
+	// A mark says how far one copy has received and persisted the queue's operations. Raft's commit index is shown as the lowest persisted
+	// mark.
 	marks, committed := a.n.Masters.Watermarks(ctx, q), uint64(math.MaxUint64)
 	for _, mark := range marks {
 		committed = min(committed, mark.Persisted)
@@ -91,7 +95,7 @@ func (a replicaAdmin) memberStatus(ctx context.Context, t admin.Membership) (out
 	readers, knowledge := a.streamReaders(ctx, q), a.prober.Knowledge()
 	for _, m := range q.Members {
 		m = memberAwayIfUnreachable(m, knowledge)
-		one := admin.MemberState{Node: m.Node, Role: "noproc", Term: q.Epoch}
+		one := admin.MemberState{Node: m.Node, Role: "noproc", Term: q.Epoch} // RabbitMQ's word for a member that is not running
 		if mark, ok := marks[m.Node]; ok {
 			one.Answered, one.Received, one.Persisted, one.Committed = true, mark.Received, mark.Persisted, committed
 			if s := mark.Stream; s != nil {
@@ -124,6 +128,7 @@ func (a replicaAdmin) streamReaders(ctx context.Context, q *state.Queue) map[str
 		if c.Queue != q.Name {
 			return nil
 		}
+		// A consumer is counted at its own node if that node has a synchronised copy, and otherwise at the master.
 		if m, _ := q.Member(c.Channel.Node); m.Synchronised {
 			readers[m.Node]++
 		} else {
@@ -154,6 +159,8 @@ func queuePatterns(vhostPattern, queuePattern string) (func(*state.Queue) bool, 
 	}, nil
 }
 
+// grow adds a member on g.Node to each matching quorum queue that has none there. With g.Even, it chooses only queues with an even number
+// of members.
 func (a replicaAdmin) grow(ctx context.Context, g admin.Growth) ([]admin.Resized, error) {
 	matches, err := queuePatterns(g.VHostPattern, g.QueuePattern)
 	if err != nil {

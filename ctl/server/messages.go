@@ -49,6 +49,8 @@ func (a messageAdmin) handlers() []admin.Handler {
 	}
 }
 
+// triageRefusal converts an error of the node's Triage, the service that searches, moves and deletes messages, into an error of the admin
+// protocol.
 func triageRefusal(err error) error {
 	switch exception, refused := errors.AsType[*door.Error](err); {
 	case refused && exception.Code == door.AccessRefused:
@@ -91,6 +93,7 @@ func (a messageAdmin) operator(ctx context.Context, o selection.Order) messagead
 	}}
 }
 
+// start begins a task in the background, and returns its status when it has ended, or else after a second.
 func (a messageAdmin) start(ctx context.Context, o selection.Order) (selection.Task, error) {
 	t, err := a.n.Triage.Start(ctx, o, a.operator(ctx, o), time.Second)
 	return t, triageRefusal(err)
@@ -103,6 +106,7 @@ func (a messageAdmin) tasks(
 ) (all []selection.Task, silence error) {
 	cancels := request == admin.CancelMessageTasks
 	all = a.n.Triage.Tasks(ctx, messageadmin.Query{VHost: q.VHost, Queue: q.Queue, ID: q.ID, Cancel: cancels, Wait: q.Wait})
+	// The other nodes are not asked if only this node's tasks are wanted, or if the task with the given ID is here.
 	if q.Local || q.ID != "" && len(all) > 0 {
 		return all, nil
 	}
@@ -132,6 +136,7 @@ func (a messageAdmin) tasks(
 	}
 	asking.Wait()
 	slices.SortStableFunc(all, func(a, b selection.Task) int { return cmp.Compare(a.Began, b.Began) })
+	// A silent node does not matter if the task with the given ID was found, or if the request only lists a queue's tasks.
 	if q.ID != "" && len(all) > 0 || q.ID == "" && !cancels {
 		return all, nil
 	}

@@ -50,6 +50,8 @@ func (a replicaAdmin) planPromotion(ctx context.Context, t admin.QueueOnNode) (a
 		return admin.PromotionPlan{}, err
 	}
 	p, err := a.n.Masters.PlanPromotion(ctx, q, t.Node)
+	// The plan's Returns promises that messages which only other copies hold will come back to the queue. That needs the feature flag of
+	// release 0.8, and a type of queue that keeps such copies (holders).
 	var flagged bool
 	a.n.View(func(s *state.State) { flagged = s.FeatureEnabled(state.FeatureRelease8) })
 	return admin.PromotionPlan{
@@ -74,9 +76,11 @@ func (a replicaAdmin) rebalance(ctx context.Context, r admin.Rebalancing) (out [
 	chosen := func(q *state.Queue) bool {
 		return (r.Type == "" || r.Type == "all" || r.Type == q.DeclaredType().String()) && named(q)
 	}
-	counts, stayed, err := a.n.Masters.Rebalance(ctx, chosen)
+	counts, stayed, err := a.n.Masters.Rebalance(ctx, chosen) // stayed says why a node keeps masters that should have moved
 	var queues []*state.Queue
 	a.n.View(func(s *state.State) { queues = s.Queues() })
+	// The masters of quorum queues and streams are also counted separately. This count comes from a later state, so it is capped at the
+	// node's total.
 	quorum := map[string]int{}
 	for _, q := range queues {
 		if q.DeclaredType().ByMajority() && q.Status == state.QueueRunning && chosen(q) {

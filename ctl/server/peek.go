@@ -41,6 +41,7 @@ func (a queueAdmin) peek(ctx context.Context, p admin.PeekQuery) ([]admin.Peeked
 			Position: m.Position, Redelivered: m.Delivered, Unacknowledged: m.Taken, Exchange: m.Exchange, RoutingKey: m.RoutingKey, Body: m.Body, Size: m.Size,
 			Returns: m.Returns,
 		}
+		// A consumer of a stream gets each message's offset as a header, so the peeked message shows that header too.
 		if q.Type == state.Stream {
 			m.Properties = (&stream.Record{Position: m.Position, Properties: m.Properties}).Message().Properties
 		}

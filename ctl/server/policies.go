@@ -109,6 +109,7 @@ func (a policyAdmin) policyTies(ctx context.Context, t admin.PolicyTrial) (ties 
 		return nil, refusal(err)
 	}
 	applies := func(p *state.Policy, q *state.Queue) bool {
+		// A policy with a key foreign to the queue's type is passed over.
 		return p.ApplyTo.Covers(q.DeclaredType().PolicyKind()) && check.ForeignKey(p, q.DeclaredType()) == ""
 	}
 	for _, o := range others {
@@ -160,6 +161,7 @@ func (a policyAdmin) listPolicies(vhost string, operator bool) ([]info.Policy, e
 	return out, nil
 }
 
+// policyPassedOver returns the warnings of passedOverWarnings for a policy, without setting the policy.
 func (a policyAdmin) policyPassedOver(_ context.Context, t admin.PolicyTrial) ([]string, error) {
 	set, err := a.policyCommand(t.Policy, t.Operator)
 	if err != nil {
@@ -168,6 +170,8 @@ func (a policyAdmin) policyPassedOver(_ context.Context, t admin.PolicyTrial) ([
 	return a.passedOverWarnings(&set.Policy), nil
 }
 
+// policyWarnings tries a policy in a dry run, and warns of queues that would lose copies or a guarantee, and of dead letters that would
+// reach no queue.
 func (a policyAdmin) policyWarnings(ctx context.Context, t admin.PolicyTrial) ([]string, error) {
 	set, err := a.policyCommand(t.Policy, t.Operator)
 	if err != nil {
@@ -180,6 +184,7 @@ func (a policyAdmin) policyWarnings(ctx context.Context, t admin.PolicyTrial) ([
 	return warningsOf(ctx, set, changes, after), nil
 }
 
+// clearingWarnings tries the removal of a policy in a dry run, and warns of queues that would lose copies or a guarantee.
 func (a policyAdmin) clearingWarnings(ctx context.Context, t admin.PolicyTrial) ([]string, error) {
 	changes, after, err := a.dryRunCommand(ctx, &state.ClearPolicy{Vhost: t.Policy.VHost, Name: t.Policy.Name, Operator: t.Operator})
 	if err != nil {

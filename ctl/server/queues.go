@@ -40,6 +40,7 @@ func (a queueAdmin) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uin
 	if err != nil {
 		return 0, refusal(err)
 	}
+	// split means that the adoption transfers the queue's messages before the clients are switched, so both clusters may hold some.
 	var moving, split bool
 	a.n.View(func(s *state.State) {
 		_, moving = protected.Whereabouts(s, d.VHost)
@@ -144,6 +145,7 @@ func (a queueAdmin) describeWithFigures(ctx context.Context, queues []*state.Que
 	a.n.View(func(s *state.State) { nodes = s.Nodes() })
 	d := a.describer(ctx, queues)
 	complete, err := a.n.Masters.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
+		// A queue that existed before its cluster was recovered from one node may lack an unknown number of messages.
 		f.LostMore = f.LostMore || q.Recovered
 		about := d.queueInfo(q, f)
 		about.CopiesWanted = q.CopiesWanted(nodes)

@@ -23,6 +23,7 @@ func (a forecaster) claimRemoval(ctx context.Context, t admin.Named) (admin.Stop
 	if err := a.markDeparting(ctx, t.Name, true); err != nil {
 		return admin.StopOutcome{}, err
 	}
+	// The nodes' reports complete what the metadata say of the cluster.
 	outlook := a.prober.Survey(ctx).Complete(a.n.Masters.Outlook(), t.Name)
 	earlier := departingBefore(outlook.Nodes, t.Name)
 	var steps []forecast.Step
@@ -34,7 +35,7 @@ func (a forecaster) claimRemoval(ctx context.Context, t admin.Named) (admin.Stop
 		return member
 	})
 	out := stopOutcome(outcome, nil)
-	if len(out.Replicated) == 0 {
+	if len(out.Replicated) == 0 { // no replicated queue would lose messages
 		return out, nil
 	}
 	if len(earlier) > 0 {
@@ -43,7 +44,8 @@ func (a forecaster) claimRemoval(ctx context.Context, t admin.Named) (admin.Stop
 	return out, a.markDeparting(ctx, t.Name, false)
 }
 
-// departingBefore returns the nodes whose removal began before that of the named node.
+// departingBefore returns the nodes whose removal began before that of the named node. Departing is the Raft index at which a removal
+// began, or 0.
 func departingBefore(nodes []*state.Node, name string) (earlier []string) {
 	var own uint64
 	if i := slices.IndexFunc(nodes, func(n *state.Node) bool { return n.Name == name }); i >= 0 {

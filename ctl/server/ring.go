@@ -37,6 +37,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 		Policy: q.Policy, Mode: ha.Mode, Count: ha.Count, Nodes: ha.Nodes, ByHand: ha.SyncMode != "automatic", Status: knownStatus(q, knowledge), Master: q.Master,
 		Epoch: q.Epoch, View: q.ViewVersion, Doubt: knowledge.Doubt(), Exclusive: q.Exclusive,
 	}
+	// OwnMode says that the mirroring mode does not come from a policy, even if a policy applies to the queue.
 	a.n.View(func(s *state.State) { ring.OwnMode = q.IsTable() || !policySetsMode(s, q) })
 	args, _ := declare.Arguments(q.Arguments) // unreadable arguments are reported elsewhere
 	var notes []declare.Note
@@ -52,6 +53,8 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 		ring.Ineffective = append(ring.Ineffective, fmt.Sprintf("Its setting '%s' has no effect: %s.", note.Argument, note.Reason))
 	}
 	ring.Ineffective = append(ring.Ineffective, a.policiesPassedOver(q)...)
+	// Recoverers are the nodes whose copies may restart a queue that is down. Awaited are the nodes whose possibly incomplete copies the
+	// queue waits for. Late counts the lost messages that returned too late, and were quarantined.
 	for _, p := range q.LastSynchronised {
 		ring.Recoverers = append(ring.Recoverers, p.Node)
 	}
@@ -78,6 +81,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 	a.addForecasts(ctx, &ring, q)
 	marks := a.n.Masters.Watermarks(ctx, q)
 	a.n.View(func(s *state.State) {
+		// FreeNode is the node that would get a temporary mirror as soon as a confirm waits for a second disk.
 		if s.FeatureEnabled(state.FeatureRelease8) && q.ConfirmsOnTwoDisks() {
 			ring.FreeNode, _ = s.FreeNode(q)
 		}
@@ -90,9 +94,10 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 			if n, ok := s.Node(m.Node); ok {
 				out.NodeStatus, out.Zone = a.statusOf(n, knowledge), n.Zone
 			}
-			out.Empty = slices.Contains(q.Empty, m.Node) || q.IsUnwritten(m.Node)
+			out.Empty = slices.Contains(q.Empty, m.Node) || q.IsUnwritten(m.Node) // it has returned without any message
 			out.LeftOut = vitals.LeftOut(figures[q.ID].LeftOut[m.Node], m.Node, q.Master)
 			out.Cancelled = slices.Contains(figures[q.ID].SyncCancelled, m.Node)
+			// A watermark says how far a member has received and persisted the queue's messages. A member without one has not answered.
 			mark, ok := marks[m.Node]
 			out.Answered, out.Received, out.Persisted = ok, mark.Received, mark.Persisted
 			out.Missing, out.More = mark.Missing, mark.More
@@ -141,6 +146,7 @@ func (a replicaAdmin) addForecasts(ctx context.Context, ring *admin.RingInfo, q 
 	if q.Status != state.QueueRunning {
 		return
 	}
+	// The outlook is the input of a forecast. It is completed with the nodes' own reports.
 	asked := a.prober.Survey(ctx)
 	outlook := asked.Complete(a.n.Masters.OutlookOf(q), q.Master)
 	if len(outlook.Cuts) > 0 {
@@ -162,7 +168,8 @@ func (a replicaAdmin) addForecasts(ctx context.Context, ring *admin.RingInfo, q 
 	}
 }
 
-// successor extracts from a forecast about the single queue q which node becomes its master, and at what cost.
+// successor extracts from a forecast about the single queue q which node becomes its master, and at what cost. A forecast that lists no
+// queue leaves q as it is.
 func successor(q *state.Queue, o forecast.Outcome) admin.Successor {
 	after, returns := q, false
 	if len(o.Queues) > 0 {

@@ -55,6 +55,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 			cfg.Log.Debug("an operator's connection ended", "error", err)
 		}
 	}
+	// lists keeps the changes made with rabbitmq-plugins across a stop and start of the application.
 	lists := plugins{
 		cfg.ListedPlugins, launch.Plugins{Protocols: cfg.Config.Plugins, EventExchange: cfg.Config.EventExchange},
 	}
@@ -62,6 +63,8 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	anchor := vfs.Anchor(cfg.Machine.Files(), cfg.DataDir)
 	defer anchor.Release()
 	var last *broker.Node
+	// The application is the broker within the process, which stop_app and start_app stop and start. Each turn runs either the application
+	// (NextNode) or its stopped state (NextStopped), until the process is to end (NextNothing).
 	for next := broker.NextNode; ; {
 		if err := anchor.Check(); err != nil && next != broker.NextNothing {
 			return fmt.Errorf("the node ends, because its data directory is not in place: %w", err)
@@ -127,9 +130,9 @@ func startNode(ctx context.Context, settings broker.Config) (*broker.Node, error
 func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored, adapt func(*broker.Node) *application,
 	definitions []admin.Definition,
 ) (broker.Next, error) {
-	settings.HoldClients = len(definitions) > 0 && !settings.Witness
+	settings.HoldClients = len(definitions) > 0 && !settings.Witness // clients wait until the definitions are loaded
 	n, err := startNode(ctx, *settings)
-	if errors.Is(err, membership.ErrOutdated) {
+	if errors.Is(err, membership.ErrOutdated) { // the data directory is older than the node's last incarnation
 		return broker.NextNode, nil
 	} else if err != nil {
 		return broker.NextNothing, err
@@ -174,6 +177,7 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored,
 	if err = errors.Join(<-loaded, err); err != nil {
 		return broker.NextNothing, err
 	}
+	// Resumed says that the node starts again by its own decision, which does not end its maintenance.
 	settings.Resumed = n.Next() == broker.NextNode && (settings.Resumed || n.CaughtUp())
 	return n.Next(), nil
 }

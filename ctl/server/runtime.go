@@ -69,6 +69,7 @@ func (a runtimeAdmin) handlers() []admin.Handler {
 	}
 }
 
+// setLogLevel sets one level for the whole log, including the outputs and categories that have levels of their own (OwnLogLevels).
 func (p process) setLogLevel(_ context.Context, t admin.Named) error {
 	l, err := config.ParseLogLevel(t.Name)
 	if err != nil {
@@ -93,6 +94,7 @@ func (p process) collectGarbage(context.Context, admin.None) error {
 	return nil
 }
 
+// log sends the last lines of the node's log. With q.Follow it goes on to send new lines, for the requested time or until ctx ends.
 func (p process) log(ctx context.Context, q admin.LogQuery, row func(admin.LogLine) error) error {
 	if !q.Follow {
 		for _, line := range p.cfg.LogTail.Last(q.Lines) {
@@ -115,6 +117,7 @@ func withOptionalTimeout(ctx context.Context, d time.Duration) (context.Context,
 	return context.WithTimeout(ctx, d)
 }
 
+// resolve looks a host name up with this node's resolver, and returns its addresses of one family.
 func (p process) resolve(ctx context.Context, q admin.HostQuery) (out []string, _ error) {
 	if q.Network != "ip4" && q.Network != "ip6" {
 		return nil, admin.Errorf(admin.CodeValidation, "the address family must be ip4 or ip6, not %q", q.Network)
@@ -223,6 +226,7 @@ func (a runtimeAdmin) environment(context.Context, admin.None) (out []admin.Sett
 	c := *a.cfg.Config
 	c.MemoryLimit, c.DiskFree = a.n.Alarms.Limits()
 	c.LogLevel = a.cfg.LogLevel.Level()
+	// If all outputs and categories have the general level, as after set_log_level, their configured levels are not listed.
 	if !slices.ContainsFunc(a.cfg.OwnLogLevels, func(own *slog.LevelVar) bool { return own.Level() != c.LogLevel }) {
 		c.Log = c.Log.WithoutOwnLevels()
 	}

@@ -41,8 +41,9 @@ func (a standbyAdmin) handlers() []admin.Handler {
 	}
 }
 
-// condensed answers a follower's wrapped request through admin.AnswerCondensed. For a request about the metadata, it first catches up, and
-// passes on their index.
+// condensed answers a follower's wrapped request through admin.AnswerCondensed. If the answer depends on the metadata alone, condensed
+// first catches up with the leader and passes on the metadata's index, so that a follower which has that index already is not sent the
+// answer again.
 func (a standbyAdmin) condensed(ctx context.Context, r admin.CondensedRequest, send func(admin.Chunk) error) error {
 	var index uint64
 	if _, ofMetadata := admin.Condensable(r.Request); ofMetadata {
@@ -60,6 +61,7 @@ type standbyReport struct {
 	At time.Time `json:"at"`
 }
 
+// storedStandbys returns the reports that the metadata hold, one global parameter for each standby.
 func storedStandbys(s *state.State) (all []standbyReport) {
 	for _, g := range s.Globals() {
 		var r standbyReport
@@ -73,7 +75,7 @@ func storedStandbys(s *state.State) (all []standbyReport) {
 
 // reportStandby receives a follower's report, stores it if that is due, and passes it on to all running nodes.
 func (a standbyAdmin) reportStandby(ctx context.Context, s admin.Standby) (none admin.None, _ error) {
-	s.Parameter = fmt.Sprintf("%s%.6x", admin.StandbyParameters, sha256.Sum256([]byte(s.Name)))
+	s.Parameter = fmt.Sprintf("%s%.6x", admin.StandbyParameters, sha256.Sum256([]byte(s.Name))) // names the standby's global parameter
 	s.Name, s.Problem = bounds.Clip(s.Name, bounds.Name), bounds.Clip(s.Problem, maxProblemLength)
 	if err := a.storeStandby(ctx, s); err != nil {
 		return none, err
@@ -113,9 +115,10 @@ func (a standbyAdmin) storeStandby(ctx context.Context, s admin.Standby) error {
 // standbyReportCache caches the latest report of each standby that this node has received.
 type standbyReportCache struct {
 	mu    sync.Mutex
-	heard map[string]standbyReport
+	heard map[string]standbyReport // by Standby.Parameter
 }
 
+// remember caches a report. The cache is emptied when it has grown too large, and the next reports fill it again.
 func (n *standbyReportCache) remember(s admin.Standby) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -134,10 +137,11 @@ func (n *standbyReportCache) now(s *state.State, now time.Time) (all []admin.Sta
 	defer n.mu.Unlock()
 	for _, r := range storedStandbys(s) {
 		since := now.Sub(r.At).Abs() // the clocks may have been set back
+		// The cached report is preferred unless the stored one is newer by a second or more.
 		if heard, ok := n.heard[r.Parameter]; ok && time.Since(heard.At) < since+time.Second {
 			r, since = heard, time.Since(heard.At)
 		}
-		r.Age += since
+		r.Age += since // the backup has aged since the report
 		all = append(all, r.Standby)
 	}
 	return all

@@ -68,6 +68,8 @@ func (a topologyAdmin) listBindings(_ context.Context, t admin.Named) (out []inf
 }
 
 func (a topologyAdmin) listVHosts(context.Context, admin.None) (out []info.VHost, _ error) {
+	// RabbitMQ lists a virtual host's state on each node, and here that is the node's own state. knowledge says which nodes this node
+	// cannot reach (Misses), and whether it is out of touch with a majority (Stale).
 	knowledge := a.prober.Knowledge()
 	a.n.View(func(s *state.State) {
 		var running []info.NodeText

@@ -21,6 +21,7 @@ func (a policyAdmin) dryRunCommand(ctx context.Context, cmd state.Command) ([]st
 	var image *state.Image
 	a.n.View(func(s *state.State) { image = s.Image() })
 	s := image.State()
+	// Some commands must be prepared from the state before they can be applied.
 	if p := state.Gather(cmd, s); p != nil {
 		var err error
 		if cmd, err = p.Complete(ctx.Err); err != nil {

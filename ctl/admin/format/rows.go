@@ -116,7 +116,8 @@ func (r *Rows) Close() error {
 	return nil
 }
 
-// pretty draws the rows with a terminal's line characters (DEC special graphics), as RabbitMQ's tools do.
+// pretty draws the rows with a terminal's line characters (DEC special graphics), as RabbitMQ's tools do. Between the escape sequences, q
+// and x are the horizontal and the vertical line, and the other letters are corners and junctions.
 func (r *Rows) pretty() string {
 	widths := make([]int, len(r.columns))
 	for _, row := range append([][]string{r.columns}, r.kept...) {

@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// This file defines the values that the tools print. They stand for the Erlang terms that RabbitMQ's tools print, and each has a form for
+// every output format. "In a table" refers to the output format of that name, and not to the type Table.
+
 // Atom is a symbolic name: written like a string, but never quoted in text.
 type Atom string
 

@@ -27,6 +27,7 @@ func Of(index uint64, at int64, changes []state.Change) []Event {
 			w.add(VHostDeleted, c.Vhost, "", "", "virtual host '%s' was deleted", c.Vhost)
 		}
 	}
+	// Only a deletion that a node's departure or return has caused is an event.
 	nodeWent := slices.ContainsFunc(w.events, func(e Event) bool { return e.Kind == NodeDown || e.Kind == NodeUp })
 	for _, c := range changes {
 		switch q := c.OldQueue; {
@@ -65,7 +66,7 @@ func (w *writer) node(old, now *state.Node) {
 	case now.Status.Up() && old.Incarnation != now.Incarnation:
 		w.ofNode(NodeUp, Restarted, now.Name, "is up")
 	case old == nil || old.Status == now.Status:
-	case now.Status == state.NodeDown && now.Fenced:
+	case now.Status == state.NodeDown && now.Fenced: // Fenced: known to be dead, not only unreachable
 		w.ofNode(NodeDown, Died, now.Name, "failed or cannot be reached")
 	case now.Status == state.NodeDown:
 		w.ofNode(NodeDown, Silent, now.Name, "failed or cannot be reached")

@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// This file groups the events of the cluster's history into incidents. Events about nodes, conditions such as alarms, and policies are
+// causes, and events about queues are effects. Events that one command of the metadata has caused have the same Index, and an event that no
+// command has caused has the Index 0.
+
 // Incident is a group of events with one cause, such as the death of a node and its effects on queues.
 type Incident struct {
 	Time     int64 // Unix milliseconds
@@ -131,6 +135,8 @@ func incidents(events []Event, scope string) []Incident {
 	for i, d := range g.drafts {
 		d.recordedLate = d.Kind == NodeDown && d.causes[0].Reason != Stopped && g.waitedForMajority(d)
 		d.scope = scope
+		// The argument says whether messages were lost during the incident. A loss well after its end does not count if the incident of a
+		// node explains that loss.
 		d.describe(slices.ContainsFunc(losses, func(e Event) bool {
 			return d.coversTimeOf(e) && (d.Ended == 0 || e.Time <= d.Ended+groupingWindow || !g.explained[e])
 		}))
@@ -172,6 +178,8 @@ const recordLag = int64(5 * time.Second / time.Millisecond)
 
 // waitedForMajority reports whether a node was recorded as down only when a pause ended, or when the whole cluster came back.
 func (g *grouping) waitedForMajority(d *draft) bool {
+	// Nodes that are recorded as down and as up again within recordLag point to a restart of the whole cluster, if they are several or no
+	// other node has an incident.
 	alone := !slices.ContainsFunc(g.nodeOrPolicyDrafts, func(other *draft) bool { return other.ofNode() && other.Node != d.Node })
 	if (len(d.nodes()) > 1 || alone) && slices.ContainsFunc(d.causes, func(e Event) bool { return e.Kind == NodeUp && e.Time-d.Time < recordLag }) {
 		return true
@@ -189,6 +197,7 @@ func (g *grouping) begin(e Event) *draft {
 
 // addCause adds an event to an incident as a cause, and reports false for an event that is an effect on queues.
 func (g *grouping) addCause(e Event) (taken bool) {
+	// ends says whether the event ends its incident. gap is how long after an incident's end a similar event still reopens that incident.
 	key, ends, gap := cause{kind: e.Kind, node: e.Node, vhost: e.VHost, subject: e.Subject}, e.Reason == Ends, settlingTime
 	switch e.Kind {
 	case NodeUp, NodeDown, Maintenance:
@@ -251,6 +260,7 @@ func (g *grouping) endConditions(e Event) {
 func (g *grouping) addEffect(e Event) {
 	queue := [2]string{e.VHost, e.Queue}
 	d := cmp.Or(g.byIndex[e.Index], g.causeOf(e))
+	// A loss that the master has counted belongs to the incident of the queue's previous event, if that was recent.
 	if last := g.byQueue[queue]; e.isCountedLoss() && last.in != nil && e.Time <= last.time+groupingWindow {
 		d = last.in
 	}

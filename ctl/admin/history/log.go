@@ -13,9 +13,9 @@ type Log struct {
 	loss  chan struct{}
 
 	mu      sync.Mutex
-	entries []entry // in the order of their arrival
-	known   map[Event]bool
-	added   uint64
+	entries []entry        // in the order of their arrival
+	known   map[Event]bool // the identities of the entries, to detect repeats
+	added   uint64         // numbers the entries, for Cursor
 }
 
 type entry struct {
@@ -139,7 +139,7 @@ type News struct {
 func (l *Log) News(after Cursor, limit int) News {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if after.Began != l.began {
+	if after.Began != l.began { // the cursor is from an earlier log of the node
 		after = Cursor{Began: l.began}
 	}
 	first, _ := slices.BinarySearchFunc(l.entries, after.Number+1, func(e entry, n uint64) int { return cmp.Compare(e.number, n) })

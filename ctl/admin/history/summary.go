@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// This file words the summary of an incident. A draft is an incident that is being assembled: its causes are the events of nodes,
+// conditions or policies, and its Events are their effects on queues.
+
 // describe sets the incident's Severity, and its Text to a summary of a few sentences. lossNearby says that messages were lost while the
 // incident lasted, whatever the cause.
 func (d *draft) describe(lossNearby bool) {
@@ -14,14 +17,14 @@ func (d *draft) describe(lossNearby bool) {
 	var sentences []string
 	switch {
 	case len(d.causes) == 0 && len(d.Events) == 1:
-		d.effects()
+		d.effects() // called only to raise the severity
 		sentences = []string{d.Events[0].Text}
 	case len(d.causes) == 0:
 		sentences = []string{strings.Join(d.effects(), ", ")}
 	case d.ofNode():
 		sentences = d.describeNodeIncident(lossNearby)
 	case d.Kind == VHostDeleted:
-		d.Ended = 0
+		d.Ended = 0 // this kind of incident has no end
 		sentences = []string{d.causes[0].Text}
 	case d.Kind == PolicyChange:
 		d.Ended = 0
@@ -33,6 +36,7 @@ func (d *draft) describe(lossNearby bool) {
 		if s == "" {
 			continue
 		}
+		// A sentence gets a capital letter unless it begins with a node's name.
 		if !slices.ContainsFunc(d.nodes(), func(node string) bool { return node != "" && strings.HasPrefix(s, node) }) {
 			s = strings.ToUpper(s[:1]) + s[1:]
 		}
@@ -57,7 +61,7 @@ func (d *draft) describeNodeIncident(lossNearby bool) []string {
 			d.raiseSeverity(Critical)
 		case e.Reason == Restarted:
 			d.raiseSeverity(Warning)
-		case i > 0 && (e.Kind == NodeUp || e.Reason == Ends):
+		case i > 0 && (e.Kind == NodeUp || e.Reason == Ends): // describeAbsence reports the return
 			continue
 		case happening == "" && e.Kind == NodeUp:
 			happening = "started"
@@ -72,6 +76,8 @@ func (d *draft) describeNodeIncident(lossNearby bool) []string {
 		happenings = append(happenings, happening)
 	}
 	effects := d.effects()
+	// Add a statement about losses, unless something was or may have been lost, or the incident begins with a node coming up. d.scope
+	// qualifies the statement if only some virtual hosts are shown.
 	switch {
 	case lossNearby, d.queues(Loss) > 0, d.queues(Doubt) > 0, d.queues(QueueDeleted) > 0, d.Kind == NodeUp:
 	case d.queues(QueueDown) > 0 && slices.ContainsFunc(d.causes, func(e Event) bool { return e.Reason == Removed }):
@@ -183,7 +189,7 @@ func (d *draft) queues(kind Kind) (n int) {
 	for _, e := range d.Events {
 		switch {
 		case e.Kind != kind:
-		case e.Queue == "":
+		case e.Queue == "": // a summary that stands for several queues
 			n += max(e.Queues, 1)
 		default:
 			named[[2]string{e.VHost, e.Queue}] = true

@@ -41,6 +41,7 @@ func appendString(b []byte, text string) []byte {
 	return append(b, '"')
 }
 
+// appendBytes writes a JSON object whose only key is kind, with value in base64.
 func appendBytes(b []byte, kind string, value []byte) []byte {
 	return append(base64.StdEncoding.AppendEncode(append(b, `{"`+kind+`":"`...), value), `"}`...)
 }
@@ -101,7 +102,7 @@ func appendProperties(before, encoded []byte) []byte {
 		case string:
 			w.out = appendText(w.out, v)
 		case field.Table:
-			w.nested(&field.Decoder{Rest: scanned.Headers}, true, 0)
+			w.nested(&field.Decoder{Rest: scanned.Headers}, true, 0) // true: a table, not an array
 		default:
 			w.number(v)
 		}
@@ -145,13 +146,15 @@ func Parse(line []byte) (c selection.Content, err error) {
 	if c.Properties, err = parseProperties(l.Properties); err != nil {
 		return c, err
 	}
+	// The user may have edited the line, and receivers of AMQP 1.0 must see those edits too.
 	c.Body = convert.EditedBody(c.Properties, c.Body)
 	c.Properties, err = convert.ApplyEdits(c.Properties, exportedDifferences(l.ID, l.Differs, c.Properties))
 	return c, err
 }
 
-// exportedDifferences names the differences between a message's AMQP 0-9-1 and AMQP 1.0 forms that existed already when it was exported, and so are
-// not the user's edits. A file exported by a release before 0.6 does not list them.
+// exportedDifferences names the differences between a message's AMQP 0-9-1 and AMQP 1.0 forms that existed already when it was exported,
+// and so are not the user's edits. A file exported by a release before 0.6, whose IDs are not Marked, does not list them. For such a file,
+// the application properties count as the differences if none of them has a header.
 func exportedDifferences(id string, named []text, properties []byte) (names []string) {
 	if headerless := convert.Headerless(properties); len(headerless) > 0 {
 		if parsed, err := selection.ParseID(id); err == nil && !parsed.Marked() {

@@ -29,6 +29,7 @@ type numeric struct {
 	signed bool
 }
 
+// numerics maps AMQP's type tags to the numeric types.
 var numerics = map[byte]numeric{
 	'b': {"int8", 8, true}, 'B': {"uint8", 8, false}, 's': {"int16", 16, true}, 'u': {"uint16", 16, false},
 	'I': {"int32", 32, true}, 'i': {"uint32", 32, false}, 'l': {"int64", 64, true}, 'L': {"uint64", 64, false},
@@ -50,7 +51,7 @@ func (w *writer) number(v any) {
 	w.out = append(w.out, digits...)
 }
 
-// nested writes a table or an array.
+// nested writes a table or, if named is false, an array.
 func (w *writer) nested(outer *field.Decoder, named bool, depth int) {
 	d, brackets := field.Decoder{Rest: outer.Take(uint64(outer.Long()))}, "[]"
 	if named {
@@ -72,7 +73,7 @@ func (w *writer) nested(outer *field.Decoder, named bool, depth int) {
 
 // value writes the next field of d. In AMQP's encoding, the tag 'A' is an array and 'F' a table.
 func (w *writer) value(d *field.Decoder, depth int) {
-	ahead := *d
+	ahead := *d // a copy, so that the tag is read without consuming it
 	tag := ahead.Octet()
 	switch tag {
 	case 'A':
@@ -98,7 +99,7 @@ func (w *writer) value(d *field.Decoder, depth int) {
 	case field.Decimal:
 		w.out = fmt.Appendf(w.out, `{"decimal":"%de-%d"}`, v.Value, v.Scale)
 	default:
-		if tag == 'L' {
+		if tag == 'L' { // the decoder reads this tag as signed, but it is written as uint64
 			v = ahead.Longlong()
 		}
 		w.out = append(w.out, `{"`+numerics[tag].name+`":`...)
@@ -132,7 +133,7 @@ func (p *parser) table(depth int) error {
 	return p.nested(true, depth)
 }
 
-// nested reads a table or an array after its opening bracket.
+// nested reads a table or, if named is false, an array after its opening bracket.
 func (p *parser) nested(named bool, depth int) error {
 	if depth > maxDepth {
 		return fmt.Errorf("it is nested more than %d times", maxDepth)
@@ -153,7 +154,7 @@ func (p *parser) nested(named bool, depth int) error {
 			return err
 		}
 	}
-	p.token()
+	p.token() // the closing bracket
 	binary.BigEndian.PutUint32(p.out[start:], uint32(len(p.out)-start-4))
 	return nil
 }
@@ -237,6 +238,6 @@ func (p *parser) number(tag byte, digits string) (err error) {
 	if err != nil {
 		return fmt.Errorf("%.40s is no %s", digits, n.name)
 	}
-	p.out = append(append(p.out, tag), field.AppendLonglong(nil, bits)[8-n.bits/8:]...)
+	p.out = append(append(p.out, tag), field.AppendLonglong(nil, bits)[8-n.bits/8:]...) // only the type's low bytes
 	return nil
 }

@@ -22,10 +22,10 @@ type Shown struct {
 	Position     uint64    `json:"position"`
 	State        string    `json:"state"`
 	Arrived      string    `json:"arrived"`
-	Age          int64     `json:"age"` // seconds
-	AtLeast      bool      `json:"age_at_least,omitempty"`
-	Reason       string    `json:"reason"`
-	Source       string    `json:"source"`
+	Age          int64     `json:"age"`                    // seconds
+	AtLeast      bool      `json:"age_at_least,omitempty"` // Age is only a lower bound
+	Reason       string    `json:"reason"`                 // why the message was dead-lettered, if it was
+	Source       string    `json:"source"`                 // the queue in which it died
 	Redelivered  bool      `json:"redelivered"`
 	Returns      int       `json:"delivery_count,omitempty"`
 	Exchange     string    `json:"exchange"`

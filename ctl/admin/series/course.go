@@ -143,7 +143,7 @@ func (r *reader) advance(to round) bool {
 // since returns a log with the entries after the round known.
 func (c *timeline) since(known round) []byte {
 	var news timeline
-	if c.previous <= known {
+	if c.previous <= known { // only the newest entry can be new, so the log need not be read
 		news.appendEntry(c.latest, c.last)
 		return news.log
 	}
@@ -174,7 +174,7 @@ func endOfStep(when, now round) round {
 			return (when + step - 1) / step * step
 		}
 	}
-	return now - roundsIn(keepFor+Tiers()[len(Tiers())-1].Step)
+	return now - roundsIn(keepFor+Tiers()[len(Tiers())-1].Step) // older than all tiers: only the last such entry is kept
 }
 
 // entryBytes is the memory that an object's timeline takes in addition to its log, its figures and its name.

@@ -63,6 +63,9 @@ func (s *Store) Read(r Range, kind string, keys []Key) []Sample {
 			p.addTo(all, k, of, counts)
 		}
 	}
+	// Home says which nodes measure an object. A Fixed object is always measured by the same node. A Moving one, such as a queue, is
+	// measured by one node at a time, so its sample counts only if exactly one part measured it. Otherwise the figures of all serving nodes
+	// are needed.
 	return newestFirst(all, func(m *moment) bool {
 		switch {
 		case of.Home == Fixed:
@@ -114,13 +117,14 @@ func (p *part) addTo(all []moment, k Key, kind Kind, counts func(round) bool) {
 			continue
 		}
 		m.seen = true
+		// The first figure of a timeline is 1 while the node measures the object. The object's own figures follow.
 		measured := figureAt(r.figures, 0) != 0 && counts(m.round)
 		if measured {
 			m.measured++
 		}
 		m.Figures = append(m.Figures, make([]int64, max(0, len(r.figures)-1-len(m.Figures)))...)
 		for j := 1; j < len(r.figures); j++ {
-			if measured || kind.counts(j) {
+			if measured || kind.counts(j) { // kind.counts: the figure is a counter
 				m.Figures[j-1] += r.figures[j]
 			}
 		}

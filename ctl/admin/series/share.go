@@ -20,8 +20,8 @@ type Holding struct {
 type Offer struct {
 	Holding `msgpack:"after"`
 	Pages   int      `msgpack:"pages"`
-	Spans   []Span   `msgpack:"spans"`
-	Lacking []string `msgpack:"lacking"`
+	Spans   []Span   `msgpack:"spans"`   // the periods in which the part's node has measured
+	Lacking []string `msgpack:"lacking"` // the kinds of objects of which some were dropped for lack of room
 }
 
 // PageQuery asks for one page of an Offer.
@@ -95,6 +95,7 @@ func (s *Store) Page(q PageQuery) (news []News, ok bool) {
 		return nil, false
 	}
 	for k, c := range p.timelines {
+		// A hash of its name assigns each object to a page, so that the Store needs no state between two pages.
 		if c.latest > q.End && (q.Pages == 1 || int(crc32.ChecksumIEEE([]byte(k.Name))>>1)%q.Pages == q.Page) {
 			news = append(news, News{k, c.since(q.End)})
 		}

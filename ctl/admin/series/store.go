@@ -40,7 +40,8 @@ type Kind struct {
 	Vital bool
 }
 
-// counts reports whether the i-th figure of an object's timeline is a counter.
+// counts reports whether the i-th figure of an object's timeline is a counter. A timeline's figure 0 is 1 while the node measures the
+// object, so the object's own figures begin at index 1.
 func (k Kind) counts(i int) bool { return i > k.Levels && (k.LateLevel == 0 || i <= k.LateLevel) }
 
 // Store keeps the time series of objects' figures, in one part for each run of each node. A round is one measurement of all objects. Its
@@ -77,6 +78,7 @@ func (s *Store) Add(now int64, k Key, figures []int64) {
 	}
 	s.own.updateTimeline(k, func(c *timeline) {
 		c.lastMeasured = roundAt(now)
+		// The leading 1 marks the object as measured.
 		c.appendEntry(c.lastMeasured, c.withCounterOffsets(append([]int64{1}, figures...), s.kinds[k.Kind]))
 	})
 }
@@ -117,8 +119,9 @@ func (c *timeline) withCounterOffsets(figures []int64, kind Kind) []int64 {
 	return figures
 }
 
-// EndRound is called after the objects of a round were added. serving becomes Span.Serving. all says that the round left no object out, so
-// those that were not added are no longer measured on this node.
+// EndRound is called after the objects of a round were added. serving lists the nodes that had queues and clients, and becomes
+// Span.Serving. all says that the round left no object out, so those that were not added are no longer measured on this node. Their gauges
+// become zero, and their counters keep their values.
 func (s *Store) EndRound(now int64, serving []string, all bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,6 +140,7 @@ func (s *Store) EndRound(now int64, serving []string, all bool) {
 		}
 	}
 	from := when
+	// A span is a period in which the node measured. The last span goes on unless the gap was too long, or the serving nodes have changed.
 	if n := len(p.spans); n > 0 && when-p.end() <= roundsIn(longestRound) && slices.Equal(p.spans[n-1].Serving, serving) {
 		from = p.end() + 1
 	}
@@ -149,8 +153,8 @@ const (
 	thinEvery = 5 * time.Minute
 	// keepUnknownFor is how long the figures of an unknown object are kept, because this node may not have heard of a new object yet.
 	keepUnknownFor  = time.Minute
-	maxParts        = 200
-	maxSweepsWaited = 60
+	maxParts        = 200 // how many parts of ended runs are kept
+	maxSweepsWaited = 60  // for how many sweeps a part without a span is spared
 )
 
 // Sweep forgets what is too old, and the objects that do not exist. It is called every minute or so.
@@ -174,7 +178,7 @@ func (s *Store) Sweep(now int64, exists func(Key) bool) {
 			switch {
 			case !measured && when-c.latest >= roundsIn(keepUnknownFor) && !exists(k):
 				p.drop(k)
-			case c.previous != 0 && when-c.thinnedAt >= roundsIn(thinEvery):
+			case c.previous != 0 && when-c.thinnedAt >= roundsIn(thinEvery): // the timeline has several entries
 				p.updateTimeline(k, func(c *timeline) { c.thin(when) })
 			}
 		}
@@ -229,7 +233,7 @@ func (s *Store) evictToLimit() {
 		for k, c := range p.timelines {
 			worth := c.previous // not latest: a dropped object comes back with one entry, which must not count as a change
 			if s.kinds[k.Kind].Vital {
-				worth += 1 << 40
+				worth += 1 << 40 // more than any round, so vital objects go last
 			}
 			all = append(all, candidate{p, k, worth})
 		}

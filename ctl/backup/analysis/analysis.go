@@ -40,12 +40,16 @@ func (c Cluster) Analyse(
 	if err != nil {
 		return out, nil, admin.Errorf(admin.CodeBadRequest, "%v", err)
 	}
+	// Objects that somebody has set to another value since the restore was planned are left out, and reported in Kept.
 	if !d.DryRun {
 		if objects, out.Kept, err = catalog.StillAbsent(objects, now.State(), d.MapNodes, d.OverDefaults); err != nil {
 			return out, nil, err
 		}
 	}
 	r, err := c.checkRestore(ctx, objects, now)
+	// The request may ask three further questions, which need the metadata as they will be after the restore. Survey asks which queues will
+	// have a limit or pass messages on. Senders asks which queues the messages of these restored queues can reach. Origins is answered by
+	// reached.
 	var after *state.State
 	if err == nil && (d.Survey || len(d.Senders)+len(origins) > 0) {
 		after, err = check.StateAfter(r, now, ctx.Err)

@@ -16,7 +16,7 @@ func Unused(s *state.State) bool { return s.QueueCount() == 0 && len(s.Vhosts())
 // UntouchedDefaults returns the default objects from the configuration (o.Defaults) that are still unchanged and unused, so that a restore
 // may replace them. A virtual host that has queues counts as used, and so does a user with permissions in such a virtual host.
 func UntouchedDefaults(now *state.Image, vhost string, o check.Options) (all []catalog.Object, _ error) {
-	s, atWork := now.State(), map[string]bool{}
+	s, atWork := now.State(), map[string]bool{} // atWork: the users with permissions where there are queues
 	if _, exists := s.Vhost(vhost); !exists {
 		return nil, nil
 	}
@@ -29,6 +29,7 @@ func UntouchedDefaults(now *state.Image, vhost string, o check.Options) (all []c
 		return nil, fmt.Errorf("find the defaults of the first virtual host: %w", err)
 	}
 	for _, d := range defaults {
+		// A default is untouched if importing it again would change nothing.
 		if check.File([]admin.Definition{d}, now, o).Report.Unchanged == 0 {
 			continue
 		}
@@ -39,7 +40,7 @@ func UntouchedDefaults(now *state.Image, vhost string, o check.Options) (all []c
 		switch {
 		case d.Section == admin.SectionUsers && !atWork[of.Name]:
 			all = append(all, catalog.Object{Kind: catalog.User, Name: of.Name})
-		case inUse:
+		case inUse: // the other defaults belong to the virtual host, and stay
 		case d.Section == admin.SectionPermissions:
 			all = append(all, catalog.Object{Kind: catalog.Permission, VHost: of.VHost, Name: of.User})
 		case of.Component == check.ComponentOperator:

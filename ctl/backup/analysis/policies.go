@@ -87,12 +87,14 @@ func (t *policyTrial) isEmpty() bool {
 	return len(t.before.Queues()) == 0 && !slices.ContainsFunc(t.before.Vhosts(), hasPolicy)
 }
 
-// tryPolicies finds the harms of the new policies.
+// tryPolicies finds the harms of the new policies. It judges each queue whose settings change by the messages that the queue holds. Delayed
+// messages and pending dead letters (waiting) may later reach any queue of their virtual host, so such a queue is also judged with empty
+// figures, which stand for any number of messages.
 func (c Cluster) tryPolicies(ctx context.Context, t *policyTrial, r check.Result, now *state.Image) (err error) {
 	if t.after, err = check.StateAfter(r, now, ctx.Err); err != nil {
 		return err
 	}
-	if t.intended == nil {
+	if t.intended == nil { // the first trial still has all policies
 		t.intended = t.after
 	}
 	var changed []*state.Queue
@@ -115,7 +117,7 @@ func (c Cluster) tryPolicies(ctx context.Context, t *policyTrial, r check.Result
 		}
 		return nil
 	})
-	if len(t.harms) == 0 && t.intended != t.after {
+	if len(t.harms) == 0 && t.intended != t.after { // the two differ once a policy is held back
 		t.findFallbackHarms()
 	}
 	return err

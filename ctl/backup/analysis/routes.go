@@ -21,6 +21,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file predicts which queues the messages of a restore can reach through bindings, dead letter exchanges and shovels. A queue with a
+// length limit may drop its own messages to make room for them.
+
 // reached returns the queues that have messages and a length limit, and that can receive messages from the origins after the restore. An
 // origin is a restored queue, or an object that publishes by itself, such as a shovel.
 func (c Cluster) reached(
@@ -34,7 +37,7 @@ func (c Cluster) reached(
 			}
 		}
 	}
-	places := map[loss.Name]int{}
+	places := map[loss.Name]int{} // each queue's index in all
 	_, err := c.Figures(ctx, limited, func(was *state.Queue, f info.Figures) error {
 		if q, _ := after.QueueByID(was.ID); !f.Known || f.Messages > 0 {
 			places[queueKey(q.Vhost, q.Name)] = len(all)
@@ -62,6 +65,7 @@ func (c Cluster) reached(
 			if !isLimited {
 				continue
 			}
+			// ByAll lists the origins whose every message can arrive, and ByLetters those from which only dead letters can.
 			if every[to] > 0 {
 				all[at].ByAll = append(all[at].ByAll, i)
 			} else {
@@ -138,7 +142,7 @@ func (r *routes) copies(origin loss.Name, first ...loss.Address) map[loss.Name]i
 func (r *routes) predict(origin loss.Name, first []loss.Address) map[loss.Name]int {
 	t := loss.Topology{Reach: r.reach, Queue: func(name loss.Name) *loss.Queue {
 		q, exists := r.s.Queue(name.VHost, name.Name)
-		if name == origin {
+		if name == origin { // modelled as a queue that passes every message on to first
 			return &loss.Queue{Shovels: first}
 		} else if !exists {
 			return nil
@@ -168,7 +172,8 @@ func (r *routes) reach(to loss.Address) map[string]bool {
 	return r.reachCache[to]
 }
 
-// sourcesOf names the queues of a virtual host from which a shovel reads.
+// sourcesOf names the queues of a virtual host from which a shovel reads. They include the buffer queue through which the shovel reads an
+// exchange.
 func (r *routes) sourcesOf(p *state.Parameter, source parameter.End, vhost string) (names []string) {
 	if source.Queue != nil {
 		return []string{*source.Queue}

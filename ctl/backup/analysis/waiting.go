@@ -23,6 +23,8 @@ func (c Cluster) waitingMessages(ctx context.Context, s *state.State) (map[strin
 	})
 	waiting := map[string]string{}
 	_, err := c.Figures(ctx, senders, func(q *state.Queue, f info.Figures) error {
+		// Messages may be waiting if the figures are unknown, if dead letters are pending, or if the queue's messages will become due or
+		// expire.
 		if !f.Known || f.MessagesDLX > 0 || f.Messages > 0 && (delays(q) || declare.SettingsFromRecord(q).TTL.Set) {
 			waiting[q.Vhost] = q.Name
 		}

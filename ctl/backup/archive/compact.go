@@ -26,7 +26,7 @@ const (
 
 // Compactor compacts a standby's directory. It caches from round to round how much of each block is live. The zero value is ready for use.
 type Compactor struct {
-	files map[string]map[int64]liveCount // by offset
+	files map[string]map[int64]liveCount // by file name and by the block's offset
 }
 
 // liveCount counts the messages of a block that the backup still needs, and their bytes.
@@ -48,7 +48,7 @@ func (c *Compactor) Compact(ctx context.Context, w *Writer, b *Backup) (err erro
 	if err != nil {
 		return err
 	}
-	leave := map[string]bool{}
+	leave := map[string]bool{} // the files whose live messages are copied out
 	for _, f := range slices.Concat(wastefulFiles(files), fragmentedFiles(files)) {
 		leave[f.name] = true
 	}
@@ -145,6 +145,7 @@ func fragmentedFiles(files []usage) (chosen []usage) {
 	var run []usage
 	var sum, largest int64
 	for _, f := range slices.Backward(files) {
+		// A file is skipped if its average block is not short, or if mergeFiles such files would exceed mergeBytes.
 		if f.live/f.blocks >= snapshot.BlockBytes/8 || f.live > mergeBytes/mergeFiles {
 			continue
 		}
@@ -169,7 +170,7 @@ func (w *Writer) rewrite(ctx context.Context, q *Queue, leave map[string]bool) (
 			continue
 		}
 		joined := snapshot.Block{Epoch: rest[0].Epoch}
-		var all snapshot.Survey
+		var all snapshot.Survey // collects the redelivered flags, delivery counts and retry times
 		for ; len(rest) > 0 && leave[rest[0].File] && rest[0].Epoch == joined.Epoch && len(joined.Data) < snapshot.BlockBytes/2; rest = rest[1:] {
 			if joined.Data, err = w.dir.appendLiveRecords(joined.Data, rest[0]); err != nil {
 				return nil, err

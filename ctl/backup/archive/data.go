@@ -18,6 +18,9 @@ import (
 	"warren/dataplane/mirror/snapshot"
 )
 
+// This file writes and reads a backup's data files. A data file consists of a header line, blocks of messages, an index in JSON, and a
+// footer.
+
 const (
 	dataSuffix = ".messages"
 	dataHeader = "warren messages backup %d\n"
@@ -45,7 +48,7 @@ type Index struct {
 // Stored is a block in an Index.
 type Stored struct {
 	Queue uint64 `json:"queue"`
-	Term  string `json:"term,omitempty"`
+	Term  string `json:"term,omitempty"` // the term of the queue's master; see admin.BackupQueue
 	Block
 }
 
@@ -55,18 +58,19 @@ type Writer struct {
 	id              string
 	cluster         string
 	backgroundSyncs errgroup.Group
-	// finishedStates maps the name of each finished file to its fileState, unless another program was seen to change the file.
+	// finishedStates maps the name of each finished file to its fileState (size, inode and ctime), unless another program was seen to
+	// change the file.
 	finishedStates sync.Map
 
 	mu      sync.Mutex
-	files   int
+	files   int      // how many files were begun
 	file    *os.File // nil: none is open
 	name    string
 	began   time.Time
 	size    int64
-	watch   watch
+	watch   watch // notices if another program writes to the open file
 	blocks  []Stored
-	written int64
+	written int64 // bytes in all files
 	err     error
 }
 
@@ -168,7 +172,7 @@ func (d *Dir) Read(b Block, buffer []byte) ([]byte, error) {
 		buffer, err = readBlock(f, b, buffer)
 	}
 	if err != nil {
-		d.forceRecheck(b.File)
+		d.forceRecheck(b.File) // makes the next backup read the damaged file
 		return nil, &DamageError{path.Join(dataDir, b.File), err}
 	}
 	return buffer, nil

@@ -52,7 +52,8 @@ func Open(path string) (*Dir, error) {
 	if err := d.checkFormat(); err != nil {
 		return nil, err
 	}
-	// A reader continues without the lock if the file is missing or the file system has no locks.
+	// A reader continues without the lock if the file is missing or the file system has no locks. In a standby's directory, a reader waits
+	// up to sweepTime for a Sweep that holds the lock.
 	for began := time.Now(); ; time.Sleep(sweepTime / 500) {
 		err := d.lock(formatFile, os.O_RDONLY, unix.LOCK_SH)
 		if !errors.Is(err, vfs.ErrLocked) {

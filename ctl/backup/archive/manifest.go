@@ -151,8 +151,8 @@ type Queue struct {
 	Raw   RawName `json:"raw_name,omitempty"`
 	Type  string  `json:"type"`
 	ID    uint64  `json:"id"`
-	Term  string  `json:"term,omitempty"` // see admin.BackupQueue
-	Moves bool    `json:"moves,omitempty"`
+	Term  string  `json:"term,omitempty"`  // see admin.BackupQueue
+	Moves bool    `json:"moves,omitempty"` // the queue passes messages on, as dead letters, delayed or by a shovel
 	// LossEpoch is the epoch of the queue's last promotion with loss; 0: none, or a release before 0.3 wrote this.
 	LossEpoch uint64 `json:"loss_epoch,omitempty"`
 	// Lost is how many messages the queue had lost in its life, for instance through damage.

@@ -13,6 +13,10 @@ import (
 	"warren/dataplane/base/files/vfs"
 )
 
+// This file prunes a backup directory. It goes through the backups from the newest to the oldest, and keeps the newest complete ones. An
+// older backup is "spared" if it is the last one with the messages of some queue. A backup is "surpassed" if it was made from data
+// directories that were behind an earlier backup (surpass.go).
+
 // Retention says which backups are kept. It applies separately to each cluster and each selection of virtual hosts.
 type Retention struct {
 	// Keep is how many complete backups stay, with the partial ones that are newer than the oldest of them.
@@ -120,6 +124,7 @@ func (s *series) applyLoss(q *Queue) {
 	later := s.later[q.ID]
 	s.later[q.ID] = q
 	promotedWithLoss := s.lost[q.ID] > q.epoch()
+	// Lost counts the messages that a queue has lost in its life, and Next is the position of its next message.
 	damagedOrSetBack := later != nil && (later.Lost > q.Lost || later.Next < q.Next)
 	if promotedWithLoss || damagedOrSetBack {
 		delete(s.whole, q.ID)
@@ -218,13 +223,13 @@ func (d *Dir) chooseRemovals(r Retention, p *Pruned) (needed map[string]bool, _ 
 // shouldKeep reports whether prune keeps b, which is older than the backups that s has seen. b stays if fewer than r.Keep complete backups
 // are newer, or if it is the last one with the messages of some queue. shouldKeep adds b's queues to s, and its findings to p.
 func (d *Dir) shouldKeep(b *Backup, s *series, r Retention, p *Pruned) bool {
-	d.Learn(b)
+	d.Learn(b) // take over the checks that the manifest records, so that unchanged files are not read
 	defer s.applyExpired(b)
 	recent := s.complete < r.Keep
 	missingNames := b.missingNames()
 	surpassed := d.Surpassing(b, nil)
 	var damage error
-	var last []Name
+	var last []Name // the queues for which no newer backup can replace b
 	for i := range b.Queues {
 		q := &b.Queues[i]
 		s.applyLoss(q)
@@ -235,6 +240,7 @@ func (d *Dir) shouldKeep(b *Backup, s *series, r Retention, p *Pruned) bool {
 		if err != nil {
 			damage = err
 		}
+		// b has at most a part of the queue: its data files are damaged, its manifest lists the queue as missing, or b is surpassed.
 		if err != nil || missingNames[q.Name] || surpassed != nil {
 			if !s.whole[q.ID] && !s.partly[q.ID] && d.hasReadableBlock(q) {
 				last = append(last, q.Name)
@@ -254,7 +260,7 @@ func (d *Dir) shouldKeep(b *Backup, s *series, r Retention, p *Pruned) bool {
 		p.Damaged = append(p.Damaged, fmt.Errorf("backup %s does not count: %w", b.ID, damage))
 	case recent && b.Complete():
 		s.complete++
-	case recent:
+	case recent: // a recent partial backup stays, but does not count towards Keep
 	case len(last) == 0 || r.DropLostQueues:
 		return false
 	default:

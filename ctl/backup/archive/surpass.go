@@ -44,6 +44,9 @@ func (d *Dir) Surpassing(b *Backup, wanted func(Name) bool) *Surpassed {
 			if !b.Covers(q.VHost) || wanted != nil && !wanted(q.Name) {
 				continue
 			}
+			// The earlier backup is ahead if its queue has reached a later position (further), if it has the queue at the same position
+			// without the gap that b reports (fuller), or if the queue's ID is above b.Index, the highest ID that b's metadata can have
+			// given out (newer).
 			reached, has := next[q.ID]
 			further := has && q.Next > max(reached, 1)
 			fuller := has && q.Next == reached && len(q.Blocks) > 0 && missingNames[q.Name] && !oldLacking[q.Name]

@@ -21,6 +21,7 @@ func (c *Clocks) agreeWith(other *Clocks) bool {
 	if c == nil || other == nil {
 		return c == other
 	}
+	// slowestAnswer is the tolerance for the delay between the readings of the cluster's clock and the tool's.
 	const slowestAnswer = 10 * time.Second
 	passed := time.Duration(c.Even.Sub(other.Even)) * time.Millisecond
 	return slices.Equal(c.Calendar, other.Calendar) && (c.Tool.Sub(other.Tool)-passed).Abs() < slowestAnswer

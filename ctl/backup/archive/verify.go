@@ -107,8 +107,8 @@ func (d *Dir) Verify(ctx context.Context, progress func(done, total int64)) (fou
 	return found, nil
 }
 
-// backup checks both manifests of a backup and all its blocks, and returns the messages that damage has cost. It fails only
-// for a backup in a newer format.
+// backup checks both manifests of a backup, which are copies of its description, and all its blocks, and returns the messages that damage
+// has cost. It fails only for a backup in a newer format.
 func (v *verifier) backup(id string) (losses []Loss, _ error) {
 	var b *Backup
 	var newer error

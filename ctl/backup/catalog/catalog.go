@@ -112,6 +112,7 @@ func bindingOf(o Object) (b state.Binding, ok bool) {
 	if bind, ok := command[*state.Bind](o); ok {
 		return bind.Binding, true
 	}
+	// A binding that is still to get the history of its x-recent-history exchange is named by a ReplayHistory command.
 	if owed, ok := command[*state.ReplayHistory](o); ok {
 		return owed.Binding, true
 	}

@@ -43,6 +43,8 @@ func OfVHosts(objects []Object, vhosts []string) []Object {
 func OfQueue(objects []Object, vhost, queue, newName string, hasVHost bool) (chosen []Object, _ error) {
 	objects = slices.DeleteFunc(slices.Clone(objects), func(o Object) bool { return o.VHost != vhost })
 	sources := map[string]bool{}
+	// bound reports whether o is a binding to the queue, and notes its exchange in sources. A first pass fills sources before any exchange
+	// is judged.
 	bound := func(o Object) bool {
 		if newName != "" || o.Name != queue {
 			return false
@@ -185,7 +187,7 @@ func SetPositions(objects, earlier []Object) error {
 		if !ok || set.Position == nil {
 			continue
 		}
-		inStream := set.Position.Source != ""
+		inStream := set.Position.Source != "" // only a position in a stream names its source
 		set.Position = positions[keyOf(o)]
 		if set.Position == nil && inStream {
 			_, name, _ := check.ShovelSource(set)

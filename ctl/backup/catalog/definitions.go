@@ -54,6 +54,8 @@ func FromDefinitions(all []admin.Definition, clusterName string) (objects []Obje
 	if err != nil {
 		return nil, nil, err
 	}
+	// The definitions are applied in three groups, since each depends on the earlier ones: virtual hosts, users and the like, then
+	// exchanges and queues, and then bindings and parameters.
 	var first, topology, last []admin.Definition
 	for _, d := range all {
 		switch d.Section {
@@ -120,7 +122,7 @@ func (c *converter) declare(d admin.Definition) error {
 	if t, _ := state.ParseQueueType(q.Type); t != state.Classic && !named {
 		declaration = declare.WithType(declaration, t)
 	}
-	cmd, err := declare.Queue(q.VHost, declaration, state.Owner{}, c.node, 0)
+	cmd, err := declare.Queue(q.VHost, declaration, state.Owner{}, c.node, 0) // no owning connection, and 0 as the random seed
 	if err != nil {
 		return err
 	}
@@ -132,7 +134,7 @@ func (c *converter) declareExchange(x info.Exchange) error {
 	cmd, err := declare.Exchange(x.VHost, door.ExchangeDeclare{
 		Name: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal,
 		Arguments: field.TableOf(x.Arguments),
-	}, false)
+	}, false) // false: the exchange does not exist yet
 	if err != nil {
 		return err
 	}

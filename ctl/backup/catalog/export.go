@@ -167,6 +167,7 @@ func (e *exporter) bindings(v *state.Vhost) {
 		if q, ok := e.s.Queue(v.Name, b.Destination); ok && b.Kind == state.KindQueue && q.Exclusive {
 			continue
 		}
+		// A binding has no name, so Detail distinguishes the bindings of one destination.
 		detail := fmt.Sprintf("%q %s %q %x", b.Source, b.Kind, b.RoutingKey, b.Arguments)
 		var cmd state.Command = &state.Bind{Binding: *b}
 		// The binding has yet to get the messages that its recent-history exchange has stored.
@@ -199,13 +200,16 @@ func (e *exporter) settings(v *state.Vhost) {
 // may be a stream, because a shovel without a position would begin at the stream's end.
 func (e *exporter) setParameterCommand(p *state.Parameter) *state.SetParameter {
 	set := e.s.Recreation(p)
+	// A site is the name that stands for the cluster in the names of a job's queues at other brokers.
 	if e.fromJSON { // the releases whose backups have only definitions had no tagged sites
 		set.Site = e.s.ClusterName()
 	}
+	// In metadata that record positions, a missing position means that the shovel has none.
 	if set.Position != nil || (!e.fromJSON && e.s.KeepsPositions()) {
 		return set
 	}
 	vhost, name, local := check.ShovelSource(set)
+	// The type of a source queue in another cluster is not known here, so that queue may be a stream.
 	if q, ok := e.s.Queue(vhost, name); name != "" && (!local || ok && q.DeclaredType() == state.Stream) {
 		set.Position = new(state.UnknownPosition(name))
 	}

@@ -24,6 +24,7 @@ func Grants(absent, present []Object, related, resumed bool) (sentences []string
 			used = true
 		}
 	}
+	// A cluster looks new if it has no queues, at most one virtual host and only the default user, and has never had the backup's users.
 	untouched := !used && len(vhosts) <= 1 && len(users) == 1 && isDefault(users[defaultUser])
 	for _, o := range absent {
 		_, hasUser := users[o.Name]
@@ -111,6 +112,7 @@ func Strangers(wanted, present []Object) (sentences []string) {
 // WiderRights returns a sentence for each way in which a user of the backup has more access to the restored objects in this cluster than in
 // the backup. all are the backup's objects. It leaves out the case that SurplusPermission finds.
 func WiderRights(all, wanted, present []Object) (sentences []string) {
+	// guards holds the requiredExchanges of the backup's queues, by virtual host and queue name.
 	users, vhosts, guards := map[string]bool{}, map[string]bool{}, map[[2]string][]string{}
 	for _, o := range all {
 		if o.Kind == User {

@@ -63,6 +63,7 @@ func Retires(o Object) bool {
 // replacedByShovel reports whether an object is a shovel's own queue, or that queue's binding, which the shovel has replaced by another queue
 // among the present objects.
 func replacedByShovel(o Object, present []Object) bool {
+	// The name of a shovel's queue is ShovelBuffer and the shovel's name, followed by " -> " and a further part.
 	shovel, _, named := strings.Cut(o.Name, " -> ")
 	if !named || !strings.HasPrefix(shovel, state.ShovelBuffer) || o.Kind != Queue && o.Kind != Binding {
 		return false

@@ -132,5 +132,6 @@ func (t Transfer) Reads(vhost, queue string) bool {
 	case t.sourceQueue != nil:
 		return *t.sourceQueue == queue
 	}
+	// A shovel's buffer has the shovel's name between ": " and " -> " in its own name.
 	return state.IsBuffer(queue) && strings.Contains(queue, ": "+t.Object.Name+" -> ")
 }

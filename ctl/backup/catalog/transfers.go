@@ -9,6 +9,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file compares the shovels and federation upstreams of a backup with those of the cluster that is restored. A buffer is the queue
+// through which a shovel or link reads an exchange. A shovel's buffer has a name that begins with "shovel: NAME -> SITE:".
+
 // Feeds reports whether creating the object makes messages arrive in queues without any client publishing.
 func Feeds(o Object) bool {
 	if o.Kind == Binding {
@@ -167,12 +170,14 @@ func (t Twin) LocalBuffer(objects []Object) (queue string, named bool) {
 // now. Restoring them would make the shovel or link forward messages that it no longer should. resumed says that an earlier attempt may
 // have made only some of a link's bindings.
 func Superseded(wanted, present []Object, resumed bool) []Object {
+	// bound has the buffers whose present bindings supersede those of the backup.
 	bound := map[[2]string]bool{}
 	for _, o := range present {
 		if o.Kind == Binding && state.IsBuffer(o.Name) {
 			bound[[2]string{o.VHost, o.Name}] = !resumed || strings.HasPrefix(o.Name, state.ShovelBuffer)
 		}
 	}
+	// edited has the twins that now read another source. The bindings of their buffers are superseded too.
 	edited := slices.DeleteFunc(Twins(wanted, present), func(t Twin) bool {
 		return state.SourceBindingOf(t.Saved.Value) == state.SourceBindingOf(t.There.Value)
 	})

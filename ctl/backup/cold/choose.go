@@ -40,11 +40,15 @@ func choosePieces(copies []*queueCopy) (pieces []piece, doubt snapshot.Set) {
 			cmp.Compare(a.Held.Count(), b.Held.Count())) // of two copies that received the same messages, the newer has had more removed
 	})
 	newest := copies[0]
+	// Next is the first position after a copy's end. Held are the positions of its messages, and Epochs.Span those that one epoch has
+	// assigned.
 	doubt = snapshot.Between(1, newest.Next)
 	taken := map[uint64]snapshot.Set{} // by epoch
 	var runs []piece
 	lossEpoch := newest.lossEpoch
 	for _, c := range copies {
+		// open are the positions for which this copy may supply messages. shared collects the positions at which it has the same epoch as
+		// the newest copy, and so means the same messages.
 		open, shared := snapshot.Union(doubt, newest.wanted), snapshot.Set(nil)
 		beforeLoss := c.Epochs.Newest() < lossEpoch
 		if beforeLoss { // this is the newest copy from before that loss
@@ -54,6 +58,8 @@ func choosePieces(copies []*queueCopy) (pieces []piece, doubt snapshot.Set) {
 			span := c.Epochs.Span(epoch).And(snapshot.Between(1, c.Next))
 			common := span.And(newest.Epochs.Span(epoch))
 			shared = snapshot.Union(shared, common)
+			// The newest copy from before a promotion with loss supplies all messages that it holds. Any other copy supplies only shared
+			// positions that are open.
 			if !beforeLoss {
 				span = common.And(open)
 			}
@@ -63,6 +69,8 @@ func choosePieces(copies []*queueCopy) (pieces []piece, doubt snapshot.Set) {
 				runs = append(runs, piece{c, epoch, snapshot.Set{r}})
 			}
 		}
+		// A shared position is no longer in doubt if this copy holds its message, or has no gap there and so knows that the message was
+		// removed.
 		doubt = doubt.Without(snapshot.Union(shared.Without(c.gaps), shared.And(c.Held)))
 	}
 	return sortAndJoin(runs), doubt

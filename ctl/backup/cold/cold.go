@@ -60,7 +60,7 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 	}()
 	out := &backup.Created{}
 	for i, path := range o.DataDirs {
-		n, err := openDataDir(path, filepath.Join(scratch, strconv.Itoa(i)), len(o.DataDirs) == 1)
+		n, err := openDataDir(path, filepath.Join(scratch, strconv.Itoa(i)), len(o.DataDirs) == 1) // the only directory may have a damaged identity
 		if err != nil {
 			return nil, fmt.Errorf("data directory %s: %w", path, err)
 		}
@@ -108,7 +108,7 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 		return nil, err
 	}
 	out.Written, out.Copied, out.Finished = written, out.Messages(), time.Now().UTC().Truncate(time.Second)
-	if better := dir.Surpassing(out.Backup, nil); better != nil {
+	if better := dir.Surpassing(out.Backup, nil); better != nil { // an earlier backup that is ahead of this one in some queue
 		out.Notes = append(out.Notes, better.String())
 	}
 	if err := dir.NoteExpired(out.Backup, nodes[0].metadata.ExpiredQueues()); err != nil {
@@ -187,6 +187,8 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 			progress(uint64(i+1), uint64(len(queues)))
 		}
 	}
+	// rescued.lost counts the log entries that a rescue of the metadata could not read. If there are any, the stored queues that the
+	// metadata do not know are backed up as orphans, instead of being listed as missing.
 	if nodes[0].rescued.lost == 0 {
 		out.Missing = append(out.Missing, queuesWithoutName(nodes)...)
 	} else if err := rescueOrphans(ctx, w, proof, out); err != nil {
@@ -263,6 +265,7 @@ func copyQueue(ctx context.Context, w *archive.Writer, proof *evidence, q *archi
 	if len(copies) == 0 {
 		return "none of the data directories has a copy", nil
 	}
+	// choosePieces also sorts the copies, newest first. doubt has the positions that lie in a gap of every copy.
 	pieces, doubt := choosePieces(copies)
 	q.Next, q.Lost = copies[0].Next, copies[0].Lost
 	if len(doubt) > 0 {

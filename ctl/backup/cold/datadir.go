@@ -28,7 +28,7 @@ type dataDir struct {
 	// metadata is nil if the metadata cannot be read, and metadataFault then says why.
 	metadata      *state.State
 	metadataFault error
-	rescued       rescued
+	rescued       rescued            // what went wrong if the metadata were rebuilt from their remains
 	term          uint64             // the Raft term of the last log entry
 	members       []raftstore.Member // the members of the Raft group
 	store         *store.Store
@@ -137,6 +137,7 @@ func (d *dataDir) openCopy(id uint64) (*queueCopy, error) {
 	if err != nil {
 		return nil, err
 	}
+	// openEnded means that the copy may have lost messages at its end. More is the store's report that it cannot name all of its losses.
 	c := &queueCopy{dir: d, store: q, openEnded: d.doubt != "" || recovery.More}
 	replica, err := mirror.New(mirror.Config{Queue: backingqueue.ID(id), Durable: true, Store: q, Recovery: recovery})
 	if err == nil {
@@ -145,6 +146,8 @@ func (d *dataDir) openCopy(id uint64) (*queueCopy, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%w; leave this directory out", err), q.Close())
 	}
+	// gaps are the positions at which this copy may lack messages. wanted (the positions that disks have lost) and lossEpoch (the last
+	// promotion of an unsynchronised copy) describe the losses that an older copy may make up for.
 	wanted, lossEpoch := replica.Recoverable()
 	c.gaps, c.wanted, c.lossEpoch = snapshot.Union(replica.Gaps()), snapshot.Union(wanted), lossEpoch
 	return c, nil

@@ -44,8 +44,9 @@ func newEvidence(dirs []*dataDir) *evidence {
 	return e
 }
 
-// copiedEarly reports whether the newest metadata show that a node went on after its directory was copied. Such a copy
-// looks like the disk of a node that has crashed.
+// copiedEarly reports whether the newest metadata show that a node went on after its directory was copied. Such a copy looks like the disk
+// of a node that has crashed. The proof is that the same incarnation later stopped cleanly, or became a member of a queue that the metadata
+// in the directory do not know.
 func copiedEarly(d *dataDir, newest *state.State) bool {
 	record, known := newest.Node(d.identity.Node)
 	if d.identity.Closed || !known || record.Incarnation != d.identity.Incarnation {
@@ -118,8 +119,9 @@ func (e *evidence) doubt(q *state.Queue, copies []*queueCopy) string {
 	}
 	for _, c := range copies {
 		switch node := c.dir.identity.Node; {
+		// The first case skips a copy that does not vouch for the queue. Each later case is a reason to distrust a copy that does.
 		case !slices.Contains(vouching, node) && !e.stoppedLast(q, c, copies):
-		case c.openEnded:
+		case c.openEnded: // the copy may have lost messages at its end
 			reason = endUnknownReason
 		case isBehindOtherCopy(c, copies):
 			reason = fmt.Sprintf("%s may be older than the last disk of %s: a copy that was out of sync has later messages", c.dir.path, node)
@@ -140,12 +142,16 @@ func (e *evidence) doubt(q *state.Queue, copies []*queueCopy) string {
 func (e *evidence) isOutdatedDisk(q *state.Queue, c *queueCopy) bool {
 	d := c.dir
 	m, _ := q.Member(d.identity.Node)
+	// incarnation is the life of the node that the metadata rely on. For a queue that is down, that is the life in which the copy was last
+	// synchronised.
 	incarnation := m.Incarnation
 	for _, p := range q.LastSynchronised {
 		if p.Node == m.Node && q.Status == state.QueueDown {
 			incarnation = p.Incarnation
 		}
 	}
+	// identity.Incarnation is the newest incarnation that used the disk, and identity.Up the newest that was proposed to the cluster from
+	// it, or 0. identity.Closed says that the node closed its store cleanly. c.Next is the position after the copy's last message.
 	switch {
 	case d.identity.Up > 0 && d.identity.Up < incarnation, d.identity.Incarnation < incarnation:
 		return true

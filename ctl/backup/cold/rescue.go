@@ -41,6 +41,7 @@ func (d *dataDir) rescueMetadata() string {
 	for _, n := range d.metadata.Nodes() {
 		d.members = append(d.members, raftstore.Member{Peer: raftstore.Peer{Name: n.Name}, Voter: true})
 	}
+	// A directory that does not name its node must belong to the cluster's only node, if there is just one.
 	if nodes := d.metadata.Nodes(); d.identity.Node == "" && len(nodes) == 1 {
 		d.identity.Node, d.identity.Incarnation, d.identity.Closed = nodes[0].Name, nodes[0].Incarnation, nodes[0].Status == state.NodeStopped
 	}
@@ -68,6 +69,7 @@ func (d *dataDir) replay(e raftstore.RemainingEntry) {
 		}
 	}
 	result, _ := d.metadata.Apply(e.Index, e.Data)
+	// A new queue's ID is the index of its declaration, so any other result means that the declaration has not created its queue.
 	if declares && result.Queue != e.Index {
 		d.rescued.refused[e.Index] = declaration
 	}
@@ -85,7 +87,8 @@ func prepareAgain(cmd state.Command, request state.Request, s *state.State) (_ [
 	return state.Encode(cmd, request)
 }
 
-// rescueOrphans adds the queues whose messages are on the disks, and whose records were lost with the metadata.
+// rescueOrphans adds to the backup the queues whose messages are on the disks, and whose records were lost with the metadata. proof holds
+// the data directories, newest first, and the queues that the newest metadata know.
 func rescueOrphans(ctx context.Context, w *archive.Writer, proof *evidence, out *backup.Created) error {
 	objects, err := catalog.Unpack(out.Catalog)
 	if err != nil {

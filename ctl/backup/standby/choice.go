@@ -44,6 +44,7 @@ func compareCuts(dir *archive.Dir, r *Record) (v cutComparison, _ error) {
 
 // onlyIn counts the messages of one backup that another lacks.
 func onlyIn(b, other *archive.Backup) (byQueue map[archive.Name]uint64, all uint64) {
+	// A message is identified by its queue, its position, and the epoch that assigned the position.
 	type term struct{ queue, epoch uint64 }
 	has := map[term]snapshot.Set{}
 	for _, q := range other.Queues {
@@ -116,7 +117,7 @@ func (p *promotion) requestedCut() *Cut {
 // choose returns the cut for a take-over now. A planned switch takes only the newest.
 func (p *promotion) choose() (*Cut, error) {
 	switch {
-	case p.Partial != nil && p.primaryErr == nil && !p.o.Partial:
+	case p.Partial != nil && p.primaryErr == nil && !p.o.Partial: // the primary answers, so the switch is planned
 		return nil, p.needsPartialError()
 	case p.requestedCut() != nil:
 		return p.requestedCut(), nil

@@ -62,6 +62,8 @@ func Follow(ctx context.Context, path string, o FollowOptions) error {
 	defer held.Close()
 	f := &follower{o: o}
 	f.warn = f.sayDelay
+	// A take-over (promotion) needs the directory for itself. So each turn waits until no take-over runs, and is cancelled as soon as one
+	// begins.
 	for !f.ended && awaitPromotion(ctx, path, false) {
 		turn, yield := context.WithCancel(ctx)
 		var watching sync.WaitGroup
@@ -99,12 +101,12 @@ func checkUnused(path string) error {
 
 // follower is the state of Follow.
 type follower struct {
-	cutWriter
+	cutWriter    // the open directory, its Record, and the connection to the primary
 	o            FollowOptions
 	compactor    archive.Compactor
-	begun, ended bool
-	printed      []string
-	failures     int // in a row
+	begun, ended bool     // the first turn has started; nothing is left to follow
+	printed      []string // the lines of the last sayNew
+	failures     int      // in a row
 }
 
 // turn opens the directory and makes rounds until ctx ends, which it does when a take-over needs the directory. Once a take-over has begun,

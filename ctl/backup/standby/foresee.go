@@ -100,6 +100,8 @@ type Status struct {
 
 // Look returns the status of a standby's directory, without asking any cluster. Its errors are those of Read.
 func Look(path string) (*Status, error) {
+	// The record is read twice: first for Read's error if the directory is no standby's, and again under the lock, when the cuts that it
+	// names can no longer be removed.
 	if _, err := Read(path); err != nil {
 		return nil, err
 	}
@@ -119,6 +121,7 @@ func Look(path string) (*Status, error) {
 	if r.Takeover != nil {
 		return s, nil
 	}
+	// Held are notes about messages that consumers hold.
 	s.Troubles, r.Notes = r.troubles(), append(r.Notes, r.Held...)
 	if !s.Following {
 		s.Troubles = append(s.Troubles, "no follower is running")

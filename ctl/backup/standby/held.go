@@ -33,6 +33,8 @@ func unackedExpiryNotes(b *archive.Backup, pause time.Duration) (notes []string)
 // checkUnacked refuses a planned switch if closing the consumers would cost messages that they hold, unless the options accept
 // that loss. It returns how many of the cut's messages are then given up.
 func (p *promotion) checkUnacked(ctx context.Context, cut *Cut) (lost uint64, _ error) {
+	// The plan closes the consumers of all nodes for the estimated duration of the switch. Sheltered says that the cluster will be sealed,
+	// so that durable queues accept dead letters beyond their length limits.
 	plan := consumerloss.Plan{Nodes: slices.Collect(maps.Keys(p.primary.Info().Addresses)), Sheltered: true, Pause: cut.Duration()}
 	var losses consumerloss.Losses
 	err := p.primary.Ask(ctx, func(ctx context.Context, n admin.Node) (err error) {
@@ -54,8 +56,10 @@ func (p *promotion) checkUnacked(ctx context.Context, cut *Cut) (lost uint64, _ 
 			refused = append(refused, fmt.Sprintf("%s\n%s, or accept the loss with --%s", loss, loss.Remedy, option))
 		}
 	}
+	// Expiry counts the messages that consumers hold beyond their time to live, and Pause those whose time to live is within the pause.
 	check(losses.Expiry, p.o.DiscardExpired || p.o.Force, "discard-expired")
 	check(losses.Pause, p.o.DiscardExpired || p.o.Force, "discard-expired")
+	// These messages are in transient auto-delete queues, in exclusive queues, or expire into queues that are not durable (Stranded).
 	for _, loss := range []consumerloss.Loss{losses.Transient, losses.Exclusive, losses.Stranded} {
 		check(loss, p.o.DiscardTransient || p.o.Force, "discard-transient")
 	}

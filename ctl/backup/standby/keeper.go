@@ -22,7 +22,7 @@ type cutWriter struct {
 	warn    func(text string)
 	// sweepBlocked is true if another command that reads the directory kept the last round from removing old files.
 	sweepBlocked bool
-	// outdated is the backup.Round.Outdated of the last round.
+	// outdated is how many of the bytes that the round before the last wrote were no longer needed by the last (backup.Round.Outdated).
 	outdated int64
 }
 
@@ -32,7 +32,7 @@ func (k *cutWriter) save() error {
 	if err != nil {
 		return err
 	}
-	return k.dir.WriteStandby(append(text, '\n'), k.Takeover != nil)
+	return k.dir.WriteStandby(append(text, '\n'), k.Takeover != nil) // the record of a take-over is urgent, even on a full disk
 }
 
 // connect reaches the primary through any of its known nodes, unless it is connected already.
@@ -64,7 +64,8 @@ func (k *cutWriter) recordDelay(reason string) {
 	}
 }
 
-// round takes a cut and stores it in the record. It then removes the older cuts, except the last complete one.
+// round takes a cut and stores it in the record, as Complete, or as Partial if it lacks queues. It then removes the older cuts, except the
+// last complete one.
 func (k *cutWriter) round(ctx context.Context, compactor *archive.Compactor) error {
 	r, err := k.primary.Round(ctx, k.dir, k.options, compactor, k.recordDelay)
 	k.Delay = ""
@@ -74,7 +75,7 @@ func (k *cutWriter) round(ctx context.Context, compactor *archive.Compactor) err
 	before := *k.Record
 	k.outdated = r.Outdated
 	k.Partial = &Cut{Backup: r.ID, Moment: r.Moment, Queues: len(r.Queues), Messages: r.Messages(), Bytes: r.Bytes()}
-	pause := k.Partial.Duration()
+	pause := k.Partial.Duration() // how long a take-over would last
 	if r.Complete() {
 		k.Complete, k.Partial = k.Partial, nil
 	}

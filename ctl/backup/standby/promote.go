@@ -17,6 +17,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file carries out a take-over. The follower is the process that keeps the standby's directory up to date, and a round takes one cut
+// of the primary into that directory. The directory's Record names the last complete cut (Complete), the newest cut if that is incomplete
+// (Partial), and the progress of a take-over (Takeover). During a switch, the target has the seal SealFilling, and the primary SealLeaving.
+
 const (
 	// yieldTimeout is how long the follower has to close the directory.
 	yieldTimeout = 30 * time.Second
@@ -60,7 +64,7 @@ type promotion struct {
 	target *backup.Site
 	// primaryErr is the error from connecting to the primary, or nil if it answers.
 	primaryErr error
-	printed    sync.Map
+	printed    sync.Map // the texts that sayOnce has said
 }
 
 // Promote makes an empty cluster, the target, take over from the primary by restoring a cut (a backup in the standby's directory) into it.
@@ -139,6 +143,7 @@ func (p *promotion) run(ctx context.Context) (*Takeover, error) {
 		}
 		p.MapNodes = p.o.Restore.MapNodes
 	}
+	// The primary is needed unless the take-over is done and the primary is already sealed as superseded (Fenced).
 	if t := p.Takeover; t == nil || !t.Done || !t.Fenced {
 		p.primaryErr = p.connect(ctx)
 	}
@@ -158,6 +163,7 @@ func (p *promotion) run(ctx context.Context) (*Takeover, error) {
 		return nil, refuse("a dry run is too late: a take-over by the cluster of %s has begun", t.Target.Node)
 	case resumed && p.requestedCut() != nil && p.requestedCut().Backup != t.Cut.Backup:
 		return nil, p.cutAlreadyChosenError(p.requestedCut())
+	// A silent primary requires Force, unless a resumed take-over was forced before or has already sealed the primary as superseded.
 	case p.primaryErr != nil && !p.o.Force && (!resumed || !t.Forced && !t.Fenced):
 		return nil, p.needsForceError()
 	case resumed:

@@ -26,6 +26,8 @@ func (p *promotion) checkTarget(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// An object shows that the target is in use, unless it is one of the cluster's defaults, or a user, permission, virtual host or global
+	// parameter.
 	used := func(o catalog.Object) bool {
 		if o.Kind == catalog.Exchange && o.Name == state.EventExchange { // the event exchange comes from the configuration
 			return false
@@ -129,7 +131,8 @@ func (p *promotion) dryRunRestore(ctx context.Context, cut *Cut) error {
 	return p.requireForce(faults, "Nothing was changed; --force switches without that")
 }
 
-// notRestored lists what the cut contains but the target does not get.
+// notRestored lists what the cut contains but the target does not get. It leaves out the messages that the cut never had (NotInBackup), and
+// those that were restored and passed on but reached no queue (Unrouted).
 func notRestored(r *backup.Restored) []string {
 	return slices.DeleteFunc(slices.Concat(r.Losses, r.Failures), func(text string) bool {
 		return slices.Contains(r.NotInBackup, text) || slices.Contains(r.Unrouted, text)
@@ -183,6 +186,8 @@ func (p *promotion) restoreCut(ctx context.Context) error {
 		}
 	}
 	r, err := backup.Restore(ctx, p.dir, o)
+	// If a forced take-over has both failures and losses, the restore is repeated with ForwardAnyway, which lets messages move on to other
+	// queues although the restore is incomplete.
 	if err == nil && p.o.Force && len(r.Failures) > 0 && len(notRestored(r)) > len(r.Failures) {
 		o.ForwardAnyway = true // messages wait for a route that the target has refused
 		r, err = backup.Restore(ctx, p.dir, o)

@@ -14,7 +14,8 @@ import (
 	"warren/metadata/state"
 )
 
-// This file checks the definitions of users, virtual hosts and permissions.
+// This file checks the definitions of users, virtual hosts and permissions. Each check tries its commands on a copy of the metadata (c.s)
+// with applyCommand, whose argument true means that the command changes an existing object and so does not count as a creation.
 
 // user checks a user's entry, and creates the user or overwrites the password, tags and limits. Options.Adopted means that the entry comes
 // from a RabbitMQ cluster that Warren is taking over.
@@ -70,8 +71,8 @@ func (c *checker) user(d admin.Definition) error {
 		return admin.Errorf(admin.CodeValidation, "the user has the tag protected, so only rabbitmqctl can change the user's %s",
 			strings.Join(differs, " and "))
 	}
-	limits.All = c.o.Adopted && c.hasOtherLimits(limits)
-	if limits.All { // the old cluster has removed limits
+	limits.All = c.o.Adopted && c.hasOtherLimits(limits) // All removes the user's present limits before the new ones are set
+	if limits.All {                                      // the old cluster has removed limits
 		differs = append(differs, "limits")
 	}
 	if err := c.createOrUpdate(&state.PutUser{User: now}, subject(d), exists, differs); err != nil || !limits.All && c.sameLimits(limits) {

@@ -81,6 +81,7 @@ func File(all []admin.Definition, now *state.Image, o Options) Result {
 			return noRoomResult(o.Memory)
 		}
 	}
+	// These report the policies that match queues without applying to them, and those whose queues would refuse every publish.
 	c.notePassedOver()
 	c.noteUnmet()
 	c.finishReport()
@@ -128,7 +129,7 @@ func (c *checker) entry(d admin.Definition) {
 	}
 	if errors.Is(err, errNoVHost) {
 		c.withoutVHost++
-		if c.withoutVHost > 1 {
+		if c.withoutVHost > 1 { // only the first is listed; finishReport adds the number of the others
 			return
 		}
 	}
@@ -179,8 +180,8 @@ func (c *checker) applyDefaults(vhost string) error {
 	return err
 }
 
-// applyCommand tries a command on the copy of the metadata, adds it to the result and counts it. With was, the command changes an existing object,
-// and so does not count as a creation.
+// applyCommand tries a command on the copy of the metadata, adds it to the result and counts it. With was, the command changes an existing
+// object, and so does not count as a creation. A binding that exists already is counted as unchanged, and its command is dropped.
 func (c *checker) applyCommand(cmd state.Command, was bool) error {
 	if err := checkSizes(cmd); err != nil {
 		return err

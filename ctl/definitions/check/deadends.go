@@ -15,6 +15,7 @@ import (
 // DeadEnds returns warnings about a policy whose queues' dead letters reach no queue, or may reach the wrong one. The policy must already
 // be set in s. There is no warning where the route depends on each message's own key or headers.
 func DeadEnds(s *state.State, p *state.Policy) []string {
+	// own is the dead-letter address that the policy itself defines. A queue's arguments may override either part of it.
 	var own declare.DeadLetters
 	own.Exchange, own.On = p.Definition.String("dead-letter-exchange")
 	own.Key, own.HasKey = p.Definition.String("dead-letter-routing-key")
@@ -34,6 +35,7 @@ func DeadEnds(s *state.State, p *state.Policy) []string {
 		if _, known := ends[to]; !known {
 			ends[to] = deadEnd(s, p.Vhost, to)
 		}
+		// mixed means that the queue has replaced the policy's exchange, but still uses the policy's key.
 		mixed := own.On && own.HasKey && to.Exchange != own.Exchange && to.Key == own.Key
 		switch why := ends[to]; {
 		case why != "" && mixed:

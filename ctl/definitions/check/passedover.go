@@ -60,7 +60,7 @@ func PassedOver(p *state.Policy, queues []*state.Queue) (sentences []string) {
 // notePassedOver reports the policies that match queues but do not apply to them, in the virtual hosts where the import sets a policy or
 // declares a queue.
 func (c *checker) notePassedOver() {
-	if c.o.Single {
+	if c.o.Single { // declarations of single objects, not a file
 		return
 	}
 	touched := map[string]bool{}
@@ -77,7 +77,7 @@ func (c *checker) notePassedOver() {
 			continue
 		}
 		queues := c.s.VhostQueues(v.Name)
-		for _, p := range slices.Concat(c.s.Policies(v.Name, false), c.s.Policies(v.Name, true)) {
+		for _, p := range slices.Concat(c.s.Policies(v.Name, false), c.s.Policies(v.Name, true)) { // policies, then operator policies
 			for _, sentence := range PassedOver(p, queues) {
 				c.noteChange(fmt.Sprintf("policy '%s' in vhost '%s'", p.Name, p.Vhost), sentence, "as in RabbitMQ; each type of queue needs a policy of its own")
 			}

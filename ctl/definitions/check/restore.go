@@ -136,6 +136,7 @@ func (c *checker) mapNodes(subject string, d policy.Definition) {
 	for _, e := range d {
 		keys[e.Key] = json.RawMessage(e.Value)
 	}
+	// c.nodes adds any warning to the report's lines, so a longer report means that there is advice to extend.
 	noted := len(c.lines)
 	mapped := c.nodes(subject, keys)
 	if len(c.lines) > noted { // repeating the restore would not change a policy that exists
@@ -172,6 +173,7 @@ func StateAfter(r Result, now *state.Image, interrupted func() error) (*state.St
 	if err != nil {
 		return nil, err
 	}
+	// Gather and Complete match the names in the commands against the policies, which must be done before the commands are applied.
 	matched, err := state.Gather(all, trial.State()).Complete(interrupted)
 	if err == nil {
 		_, err = trial.Do(matched)

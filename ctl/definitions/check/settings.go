@@ -18,7 +18,9 @@ import (
 	"warren/metadata/state"
 )
 
-// This file checks the definitions of runtime parameters, global parameters and policies.
+// This file checks the definitions of runtime parameters, global parameters and policies. Two options change the checks. Options.Single
+// means that single objects are declared, not a file imported, so nothing is left out. Options.Adopted means that the definitions come from
+// a RabbitMQ cluster that is being adopted, whose shovels do not run in Warren until the switch.
 
 // RabbitMQ stores the limits of virtual hosts and operator policies as runtime parameters of these components. Warren keeps them as objects
 // of their own.

@@ -47,7 +47,8 @@ func checkSizes(cmd state.Command) error {
 	return nil
 }
 
-// memoryOf is the least memory that a new object takes on each node for as long as it exists.
+// memoryOf is the least memory that a new object takes on each node for as long as it exists. A queue counts as a single copy, averaged
+// over the nodes.
 func (c *checker) memoryOf(cmd state.Command) uint64 {
 	switch cmd.(type) {
 	case *state.DeclareQueue:

@@ -18,7 +18,9 @@ import (
 	"warren/metadata/state"
 )
 
-// This file checks the definitions of exchanges, queues and bindings. An import never changes those that exist.
+// This file checks the definitions of exchanges, queues and bindings. An import never changes those that exist. Each entry becomes a
+// command, which applyCommand tries on a copy of the metadata (c.trial) and adds to the result. The last argument of applyCommand is true
+// if the command does not count as a creation.
 
 // QueueJSON is a queue in a file.
 type QueueJSON struct {
@@ -61,7 +63,7 @@ func (c *checker) exchange(d admin.Definition) error {
 	}, false)
 	if exists {
 		if err == nil {
-			_, err = c.trial.Do(cmd)
+			_, err = c.trial.Do(cmd) // the metadata refuse a declaration that differs
 		}
 		c.noteExisting(o, err)
 		return nil
@@ -101,7 +103,7 @@ func (c *checker) noteExisting(o object, err error) {
 // noteIfRefused records an object as left out if err is not nil, so that its bindings are skipped too. It returns err.
 func (c *checker) noteIfRefused(o object, err error) error {
 	if err != nil {
-		c.leftOut[o] = 0
+		c.leftOut[o] = 0 // no binding has been skipped with the object yet
 	}
 	return err
 }
@@ -146,6 +148,7 @@ func (c *checker) queue(d admin.Definition) error {
 			"nothing: such an exchange declares it for itself")
 		return nil
 	}
+	// The seed for the command's random choices follows from the queue's name, so every check of the entry uses the same seed.
 	seed := fnv.New64a()
 	_, _ = seed.Write([]byte(o.String())) // it never fails
 	cmd, err := declare.Queue(q.VHost, declaration, state.Owner{}, node, seed.Sum64())

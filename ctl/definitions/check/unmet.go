@@ -19,6 +19,7 @@ func Unmet(p *state.Policy, nodes []*state.Node) (sentence string, fatal bool) {
 		}
 	}
 	ha := p.Definition.HA()
+	// copies is the most copies that a queue of this policy can get, and limit says why.
 	copies, limit := len(names), fmt.Sprintf("the cluster has only %d nodes for queues", len(names))
 	if len(names) == 1 {
 		limit = "the cluster has only one node for queues"
@@ -50,7 +51,7 @@ func Unmet(p *state.Policy, nodes []*state.Node) (sentence string, fatal bool) {
 
 // noteUnmet reports the policies of the import whose queues would refuse every publish.
 func (c *checker) noteUnmet() {
-	if c.o.Single {
+	if c.o.Single { // declarations of single objects, not a file
 		return
 	}
 	nodes := c.s.Nodes()

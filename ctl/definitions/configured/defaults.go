@@ -105,6 +105,7 @@ func checkDefaults(cfg *config.Config) (faults error) {
 	const vhost = "new"
 	try := func(key string, all ...admin.Definition) {
 		all = append([]admin.Definition{Definition(admin.SectionVHosts, jsonObject{"name": vhost})}, all...)
+		// Alone: only faults that do not depend on the cluster's metadata.
 		checked := check.File(all, state.New().Image(), check.Options{Alone: true, Hash: Hasher(cfg)})
 		for _, l := range checked.Report.Lines {
 			if l.Outcome == admin.ImportRefused {
@@ -121,7 +122,8 @@ func checkDefaults(cfg *config.Config) (faults error) {
 	return faults
 }
 
-// firstDefinitions are the default user and virtual hosts of a configuration with Config.ImportsFirstData.
+// firstDefinitions returns the default user, the virtual hosts and the user's permissions in them, for a new cluster that begins empty and
+// imports them (Config.ImportsFirstData).
 func firstDefinitions(cfg *config.Config) []admin.Definition {
 	p := cfg.DefaultPermissions
 	vhosts := []admin.Definition{Definition(admin.SectionVHosts, jsonObject{"name": cfg.DefaultVHost, "description": "Default virtual host"})}

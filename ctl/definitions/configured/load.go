@@ -23,7 +23,7 @@ func Load(ctx context.Context, cfg *config.Config) ([]admin.Definition, error) {
 	if err := checkDefaults(cfg); err != nil {
 		return nil, err
 	}
-	if cfg.ImportsFirstData() {
+	if cfg.ImportsFirstData() { // a new cluster imports its default user and virtual hosts
 		return firstDefinitions(cfg), nil
 	}
 	definitions, err := readDefinitions(cfg.Definitions)
@@ -75,10 +75,10 @@ func readDefinitions(path string) (all []admin.Definition, err error) {
 // checkDefinitions finds the faults in definitions that do not depend on the cluster's state, so that a node with a bad file never begins
 // to serve clients.
 func checkDefinitions(all []admin.Definition, cfg *config.Config) error {
-	if cfg.DefinitionsSkip {
+	if cfg.DefinitionsSkip { // refused definitions are skipped at the import
 		return nil
 	}
-	r := check.File(all, state.New().Image(), check.Options{Alone: true, Hash: Hasher(cfg)})
+	r := check.File(all, state.New().Image(), check.Options{Alone: true, Hash: Hasher(cfg)}) // Alone: the cluster's metadata are not known yet
 	return Refused(&r.Report)
 }
 

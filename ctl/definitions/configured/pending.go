@@ -12,6 +12,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file decides what a starting node imports, given what was imported before. "Rights" are the users and permissions. A mark is a
+// global parameter with the hash of an imported file, or of its rights. Each mark exists once for the cluster and once for each node.
+
 // File is the definitions that a node loads at its start.
 type File struct {
 	all  []admin.Definition
@@ -99,11 +102,12 @@ func (f File) hashWasImported(s *state.State, mark, hash string) bool {
 func (f File) Pending(s *state.State) Pending {
 	p := Pending{Definitions: f.all, KeepsRights: f.rightsImported(s), Unchanged: f.unchanged(s)}
 	switch {
-	case p.Unchanged && f.cfg.DefinitionsOnce:
+	case p.Unchanged && f.cfg.DefinitionsOnce: // definitions.skip_if_unchanged = true
 		p.Definitions = nil
 	case p.KeepsRights:
 		p.Definitions = slices.DeleteFunc(slices.Clone(f.all), SetsRights)
 	}
+	// mark adds the command that sets a mark. With once, the whole import is refused if the mark has that value by then.
 	mark := func(name, hash string, once bool) {
 		if globalValue(s, name) != hash {
 			p.Marks = append(p.Marks, &state.SetGlobalParameter{Name: name, Value: hash, Once: once})

@@ -35,7 +35,7 @@ func (l Loss) String() string {
 		l.Messages, l.cause, len(l.queues), l.queues[0].Name, l.queues[0].VHost)
 }
 
-// Losses has a Loss for each cause.
+// Losses has a Loss for each cause. Plan.Losses spells the causes out.
 type Losses struct{ Deletion, Transient, Exclusive, Restart, Overflow, Expiry, Pause, Stranded Loss }
 
 // addDeleted counts the backlog of an auto-delete queue that loses its last consumer. byMove says that the move of its master cancels
@@ -102,6 +102,7 @@ func (p Plan) Losses(ctx context.Context, n admin.Node) (Losses, error) {
 func (p Plan) addVHostLosses(ctx context.Context, n admin.Node, vhost string, all *Losses) error {
 	var queues, consumed []*info.Queue
 	err := admin.ListQueues.Each(ctx, n, admin.QueueQuery{VHost: vhost, Figures: true}, func(q info.Queue) error {
+		// addTransientLosses reports whether the whole queue disappears. Such a queue is not examined further.
 		if ends := q.Messages > 0 && p.addTransientLosses(&q, all); !ends {
 			queues = append(queues, &q)
 		}
@@ -111,6 +112,7 @@ func (p Plan) addVHostLosses(ctx context.Context, n admin.Node, vhost string, al
 		if q.Messages > 0 && q.Consumers+q.MessagesUnacknowledged > 0 {
 			consumed = append(consumed, q)
 		}
+		// ReturnLoss is the master's prediction of what the queue would destroy if its unacknowledged messages were requeued.
 		if q.ReturnLoss == nil {
 			q.ReturnLoss = &info.ReturnLoss{}
 		}

@@ -16,6 +16,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file predicts what becomes of the messages that are dead-lettered when a Plan disconnects consumers. A queue's ReturnLoss says what
+// a requeue of its unacknowledged messages would destroy. The plan's Pause is how long all consumers stay disconnected during a switch to
+// the standby.
+
 // settingsOf reconstructs a queue's effective settings from the arguments and the policy in its listing.
 func settingsOf(q *info.Queue) declare.Settings {
 	record := &state.Queue{Name: q.Name, Compared: []state.Argument{{Key: state.ArgQueueType, Text: q.TypeName()}}}
@@ -53,8 +57,9 @@ func (p Plan) topology(ctx context.Context, n admin.Node, vhost string, queues [
 		set := settingsOf(q)
 		f := deadletter.Facts(vhost, set)
 		f.Holds = loss.Amount{Messages: int64(q.Messages), Bytes: int64(q.MessageBytes)}
+		// Dead letters that arrive in this queue expire there during the pause if it has a short time to live and no consumers.
 		f.Expires = p.Pause > 0 && q.Consumers == 0 && set.TTL.Set && set.TTL.Value <= p.Pause.Milliseconds()
-		if p.Sheltered && q.Durable {
+		if p.Sheltered && q.Durable { // in a sealed cluster, durable queues accept dead letters beyond their limits
 			f.Limits = loss.Limits{}
 		}
 		facts[q.Name] = f
@@ -77,7 +82,7 @@ func (p Plan) addDeadLetterLosses(ctx context.Context, n admin.Node, queues []*i
 	byName := map[string]*info.Queue{}
 	for _, q := range queues {
 		byName[q.Name] = q
-		if len(q.ReturnLoss.Bounded) > 0 {
+		if len(q.ReturnLoss.Bounded) > 0 { // the requeued messages would go as dead letters to queues with a length limit
 			returns = append(returns, deadLetters(q, min(p.expired(q)+q.ReturnLoss.Overflow, q.MessagesUnacknowledged), q.MessageBytesUnacknowledged))
 		}
 		if p.Pause > 0 && q.Messages > 0 && q.Durable && !q.Exclusive && settingsOf(q).TTL.Set {
@@ -97,6 +102,7 @@ func (p Plan) addDeadLetterLosses(ctx context.Context, n admin.Node, queues []*i
 			byName[a.Queue.Name].ReturnLoss = &info.ReturnLoss{}
 		}
 	}
+	// Messages are stranded if they expire into a queue that is not durable, since such a queue stays behind in the switch.
 	staysBehind := func(v *loss.Visit) bool {
 		q := byName[v.Queue.Name]
 		return !q.Durable && !q.Exclusive && !q.AutoDelete

@@ -19,15 +19,17 @@ func (e *examination) checkBacklogs() {
 		admin.BacklogStuck: &stuck, admin.BacklogReturning: &returning, admin.BacklogPaused: &paused,
 		admin.BacklogNoConsumer: &growing, admin.BacklogBusy: &growing, admin.BacklogBlocked: &blocked,
 	}
+	// Trouble means that the backlog has lasted long enough for an operator to look.
 	noted := func(q *state.Queue) bool { b := e.Backlogs[q.ID]; return b != nil && (b.Trouble || q.Paused) }
 	for _, q := range e.largest(noted, e.bytesOf) {
 		b := e.Backlogs[q.ID]
 		to := byCause[b.Cause]
-		if b.HasRoom {
+		if b.HasRoom { // the stuck consumers could take more, and no message is ready
 			to = &holding
 		}
 		to.add(q.Vhost, q.Name, strings.ToLower(b.Text[:1])+strings.TrimSuffix(b.Text[1:], "."))
 	}
+	// addAbout words its summary with one or many, and makes its command from the first subject. It adds nothing if there are no subjects.
 	const one, many = "queue has a consumer that settles nothing", "queues have consumers that settle nothing"
 	listConsumers := func(s admin.Subject) string {
 		return e.ctl("list_consumers", "-p", s.VHost, "queue_name", "connection_name", "messages_unacknowledged", "oldest_unacknowledged_age")
@@ -113,7 +115,7 @@ func (e *examination) nameLargestQueues(f *admin.Finding, column string, among f
 		f.Cure += " A stream keeps what was read: shorten its retention with the policy key max-length-bytes or max-age."
 	}
 	lead := " Of the queues, most is in "
-	if e.Limited {
+	if e.Limited { // the examination covers only some virtual hosts
 		lead = " Of the queues that you may see, most is in "
 	}
 	f.Cause += lead + strings.Join(named, ", ") + "."

@@ -34,7 +34,7 @@ func LinkFailure(l info.FederationLink) string { return sanitiseError(l.Error) }
 // checkShovels reports the shovels that fail, and those that are defined but run on no node that answers.
 func (e *examination) checkShovels() {
 	var failing subjects
-	runner := e.Cluster.Node
+	runner := e.Cluster.Node // the suggested command asks the node of the first failing shovel
 	unseen := slices.Clone(e.Shovels)
 	for _, n := range e.Cluster.Nodes {
 		for _, s := range e.Reports[n.Name].Shovels {

@@ -10,7 +10,9 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// KeptLetters counts the dead letters that their source queue keeps until the target queues have confirmed them.
+// KeptLetters counts the dead letters that their source queue keeps until the target queues have confirmed them (at-least-once).
+// MessagesDLX counts all waiting dead letters, but only the kept ones are also part of Messages, beside the ready, delayed and
+// unacknowledged messages.
 func KeptLetters(f info.Figures) uint64 {
 	return min(f.MessagesDLX, f.Messages-min(f.Messages, f.MessagesReady+f.MessagesDelayed+f.MessagesUnacknowledged))
 }
@@ -32,6 +34,7 @@ func (e *examination) checkDeadLetters() {
 		if KeptLetters(before) == 0 || now.Discarded.DeadLettered < before.Discarded.DeadLettered { // a lower count means a new master
 			continue
 		}
+		// No dead letter was forwarded if the kept ones have grown by all messages that died between the two measurements.
 		if died := now.Discarded.DeadLettered - before.Discarded.DeadLettered; KeptLetters(now) >= KeptLetters(before)+died {
 			stuck.add(q.Vhost, q.Name, fmt.Sprintf("%d dead letters", KeptLetters(now)))
 		}

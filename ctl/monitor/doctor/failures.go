@@ -48,6 +48,8 @@ func (e *examination) checkFailingWork() {
 // checkMessagesInDoubt finds the queues that may lack messages which a returning copy has put in quarantine. These messages do not count as lost, since
 // they are on disk, and many were never confirmed.
 func (e *examination) checkMessagesInDoubt() {
+	// A queue's messages are owed if a node gives them back by itself, kept if an operator may have to, and gone if no quarantine has them.
+	// first is the command to suggest, and untold are the nodes that have not reported their quarantine.
 	var owed, kept, gone subjects
 	var first string
 	untold := e.nodesThat(func(n info.Node) bool { return !e.Reports[n.Name].Fine(admin.ReportQuarantine) })

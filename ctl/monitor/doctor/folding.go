@@ -43,7 +43,8 @@ func (e *examination) absentNodes() []string {
 	return e.nodesThat(func(n info.Node) bool { return !e.answers(n) })
 }
 
-// lacksOnlyAbsentNodes says whether the nodes that are away account for a queue's trouble and its missing copies.
+// lacksOnlyAbsentNodes says whether the nodes that are away account for a queue's trouble and its missing copies. They do if the master is
+// away. They also do if copies are missing or away, no more are missing than nodes are away, and no member on another node is behind.
 func (e *examination) lacksOnlyAbsentNodes(q *state.Queue, missing int) bool {
 	absent := e.absentNodes()
 	behind := func(m state.Member) bool {

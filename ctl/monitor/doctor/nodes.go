@@ -14,6 +14,11 @@ import (
 	"warren/metadata/forecast"
 )
 
+// This file has the doctor's checks of nodes: the majority, absent and paused nodes, links, disks, alarms and ports. e.Reports has the
+// report of each node that answers. Of the other members, those in e.Empty run with an empty disk, those in e.Apart belong to another
+// cluster now, and those in e.Unlinked run without a link to the examining node. With e.Limited, findings omit paths and addresses. e.start
+// and e.ctl build the command lines that findings suggest.
+
 // askOthers is advice for a node without a majority, whose list of voters may be out of date.
 const askOthers = "If this lasts, run 'warren doctor' on each other node: one that stopped later knows more, and says whether 'warren recover' is needed."
 
@@ -47,7 +52,7 @@ func (e *examination) checkMajority() {
 		e.reportNoService()
 	}
 	outlook := e.Outlook
-	outlook.Queues = nil
+	outlook.Queues = nil // only the majority is to be forecast
 	if !e.endangeredMajority(outlook) {
 		e.zones(outlook)
 	}
@@ -109,7 +114,7 @@ func (e *examination) reportLostMajority() {
 	unlinked := e.nodesThat(func(n info.Node) bool { return n.Voter && e.Unlinked[n.Name] != nil })
 	emptied := e.nodesThat(func(n info.Node) bool { return n.Voter && slices.Contains(e.Empty, n.Name) })
 	switch {
-	case len(emptied) > 0 && e.Votes.Voters-len(emptied) < e.Votes.Needed():
+	case len(emptied) > 0 && e.Votes.Voters-len(emptied) < e.Votes.Needed(): // the voters with data can never be a majority
 		f.Cause += strings.Join(emptied, " and ") + " run with empty disks, which have no votes. "
 		f.Cure, f.Command = "If their disks are lost for good, stop "+stop+", and see what a recovery would cost.", recover
 	case !e.Votes.Majority() && len(unlinked) > 0:
@@ -150,8 +155,9 @@ func (e *examination) endangeredMajority(outlook forecast.Cluster) bool {
 		Cure:  "Bring the missing nodes back before you stop " + strings.Join(needed, " or ") + ".", Command: e.ctl("cluster_status"),
 	}
 	if absent := e.absentNodes(); len(absent) > 0 {
-		f.Command, f.Follows = e.start(absent...), "node_down"
+		f.Command, f.Follows = e.start(absent...), "node_down" // shown under the finding about the absent node
 	}
+	// No node is missing, so the cluster is too small.
 	if len(e.nodesThat(info.Node.Running)) == len(e.Cluster.Nodes) && len(acting) >= e.Votes.Voters {
 		f.Cure = "Add a third node. A witness (warren.witness = true) is enough."
 		f.Command = "rabbitmqctl -n NEW_NODE join_cluster " + why.Quote(e.Cluster.Node)
@@ -467,6 +473,7 @@ func (e *examination) closedPorts(node string, status admin.NodeStatus) {
 				protocol = name
 			}
 		}
+		// The node's text may have a second sentence, which is then the cure.
 		why, cure, configured := strings.Cut(why, ". ")
 		command := Command("rabbitmq-diagnostics", node, "listeners")
 		if !configured {

@@ -15,6 +15,10 @@ import (
 
 // queueTroubles groups the queues by what is wrong with them. Each group becomes one finding in reportOutages or reportRisks.
 type queueTroubles struct {
+	// The queues in refusing have too few copies to confirm, and those in heldUp hang because of a paused node or a broken link. Those in
+	// lost and held lack messages, which in held another copy may still have. recovered may lack messages since a recovery of the cluster,
+	// and the state of unknown cannot be determined. oneDisk and short have one, or too few, of the wanted copies. unmirrored have no
+	// mirror by choice, and noSpare need all their copies for a confirm.
 	down, refusing, heldUp, lost, held, recovered, unknown, oneDisk, short, unmirrored, noSpare subjects
 	// absentHolders are the absent nodes that may have messages which the queues in held lack.
 	absentHolders []string
@@ -142,6 +146,7 @@ func (e *examination) describeAwaited(q *state.Queue) string {
 		return "waits for its last master " + q.Master + "; after warren.recovery_wait, the copy on " + q.LastSynchronised[i].Node +
 			" may go on instead"
 	}
+	// A queue that confirms by majority waits only for the members that are not back yet.
 	var nodes []string
 	for _, p := range q.LastSynchronised {
 		if m, ok := q.Member(p.Node); !ok || m.State == state.MemberAway || !q.Type.ByMajority() {

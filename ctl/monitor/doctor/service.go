@@ -10,6 +10,8 @@ import (
 	"warren/dataplane/base/info"
 )
 
+// This file has the checks for whether new clients are served: by each node and port, by the login services, and within the limits on
+// connections and queues. A refusal is a reason for which a node turns new clients away.
 const descriptorsCure = "Raise the limit (LimitNOFILE in the systemd unit) and restart the node, or close connections."
 
 var refusalCures = map[string]string{
@@ -27,14 +29,15 @@ func (e *examination) refuses(node, kind string) bool {
 	return slices.ContainsFunc(e.Reports[node].Refusals, func(r admin.Refusal) bool { return r.Kind == kind })
 }
 
-// sees says whether the examination covers a virtual host.
+// sees says whether the examination covers a virtual host. A Limited examination covers only VHosts, and its findings omit paths and
+// addresses.
 func (e *examination) sees(vhost string) bool { return !e.Limited || slices.Contains(e.VHosts, vhost) }
 
-// withOwnFinding are the kinds of refusals that the checks in this file skip, because other findings report them. A refusal is a reason for
-// which a node turns new clients away.
+// withOwnFinding are the kinds of refusals that ports and checkRefusals skip, because other findings report them.
 var withOwnFinding = []string{admin.RefusalState, admin.RefusalSealed, admin.RefusalDisk, admin.RefusalLoginService}
 
-// ports finds the ports that turn clients away, unless the same refusal is already reported for the whole node.
+// ports finds the ports that turn clients away, unless the same refusal is already reported for the whole node. A Prospect says whether a
+// new client would be served at one port. Refusals that are no fault (Trouble), such as a suspended listener, are skipped.
 func (e *examination) ports() {
 	for _, n := range e.Cluster.Nodes {
 		report := e.Reports[n.Name]
@@ -64,6 +67,7 @@ func (e *examination) checkRefusals() {
 				e.add(e.refusal(n.Name, r))
 			}
 		}
+		// The warning comes when four fifths of the file descriptors up to which the node takes clients are in use.
 		if s := report.Status; s.SocketsLimit > 0 && s.FilesUsed > s.SocketsLimit/5*4 && !e.refuses(n.Name, admin.RefusalDescriptors) {
 			e.add(admin.Finding{
 				Kind: "clients_refused", Severity: admin.SeverityWarning, Node: n.Name, Summary: n.Name + " will soon turn new clients away",
@@ -147,7 +151,7 @@ func (e *examination) checkLoginServices() {
 			if told[fault.Service] {
 				f.Summary = "No node can use the login service (" + fault.Service + ")"
 			}
-			if !fault.Refuses {
+			if !fault.Refuses { // users can still log in, as with an issuer's cached keys
 				f.Severity = admin.SeverityWarning
 				f.Cause = "Tokens are checked with the keys that the node knows, and those with a new key are refused."
 			}
@@ -178,7 +182,8 @@ func (e *examination) checkUsersExist() {
 	}
 }
 
-// queueCeiling is a limit on the queues of the cluster.
+// queueCeiling is a limit on the queues of the cluster. kind is the kind of its finding, what names the counted queues, key is the
+// configuration key, and cure begins the advice. count is the present number of such queues.
 type queueCeiling struct {
 	kind, what, key, cure string
 	count                 int

@@ -19,7 +19,7 @@ func (e *examination) checkCertificates() {
 	for _, n := range e.Cluster.Nodes {
 		seen := map[[3]string]bool{} // several listeners may share a file
 		for _, c := range e.Reports[n.Name].Certificates {
-			due := c.Fault != "" || !c.Unused && !c.RenewalDue().After(e.Now)
+			due := c.Fault != "" || !c.Unused && !c.RenewalDue().After(e.Now) // Unused: an authority whose expiry affects nobody
 			if key := [3]string{c.File, c.Subject, c.PEM}; due && !seen[key] {
 				seen[key] = true
 				e.add(e.expiring(n.Name, c))
@@ -28,6 +28,7 @@ func (e *examination) checkCertificates() {
 				}
 			}
 		}
+		// A second pass finds the certificates that are not due, but not valid yet.
 		for _, c := range e.Reports[n.Name].Certificates {
 			if key := [3]string{c.File, c.Subject, c.PEM}; !seen[key] && !c.Authority && c.NotBefore.After(e.Now) {
 				seen[key] = true
@@ -37,7 +38,9 @@ func (e *examination) checkCertificates() {
 	}
 }
 
-// expiring returns the finding for a certificate that expires soon, has expired, is not valid yet, or cannot be used.
+// expiring returns the finding for a certificate that expires soon, has expired, is not valid yet, or cannot be used. c.Fault says why the
+// file does not fit its key, c.Part stands for a damaged part of an otherwise readable file, and NotAfter is zero if the certificate could
+// not be read.
 func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 	f := admin.Finding{
 		Kind: "certificate", Severity: admin.SeverityWarning, Node: node,
@@ -129,7 +132,7 @@ func tlsFinding(node string, fault admin.TLSFault) admin.Finding {
 		Command: "warren check-config",
 	}
 	switch fault.Kind {
-	case admin.TLSUntried:
+	case admin.TLSUntried: // the definitions for the next start are still being checked
 		f.Severity, f.Summary, f.Cause = admin.SeverityNote, "The next start of "+node+" is not fully checked", "It is unknown "+f.Cause
 		f.Cure = "Ask again in a few seconds."
 	case admin.TLSUnserving:

@@ -126,6 +126,7 @@ func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.No
 	}
 	v := Verdict{Critical: critical, Endangered: []Endangered{}}
 	for i, q := range critical.Queues {
+		// The types are named as RabbitMQ names them. A classic queue is "classic", except in the answer to QuorumCritical.
 		kind := "classic"
 		if i < len(critical.Types) && (request == admin.QuorumCritical || critical.Types[i] != kind) {
 			kind = "rabbit_" + critical.Types[i] + "_queue"

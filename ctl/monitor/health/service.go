@@ -7,6 +7,9 @@ import (
 	"warren/ctl/admin"
 )
 
+// This file decides whether a node counts as in service. A refusal is one reason why a node turns clients away. Refusal.Trouble is true for
+// a fault, and false for a refusal that comes from the node's state or configuration, such as maintenance or a seal.
+
 // RefusalsOfState derives from a node's status why it turns clients away. It works with the status of any version of Warren.
 func RefusalsOfState(s admin.NodeStatus) []admin.Refusal {
 	state := s.State
@@ -41,13 +44,16 @@ func SharedTrouble(s admin.Service) string {
 	return "no other node serves clients better, but " + s.Refusals[0].Text
 }
 
-// Unfit says whether a node's reasons for turning clients away take it out of service, whatever the state of the other nodes.
+// Unfit says whether a node's reasons for turning clients away take it out of service, whatever the state of the other nodes. That holds
+// for a refusal that is no fault, since the node is then not meant to serve, and for RefusalDisk, since the node then stores nothing that
+// clients send.
 func Unfit(refusals []admin.Refusal) bool {
 	return slices.ContainsFunc(refusals, func(r admin.Refusal) bool { return !r.Trouble() || r.Kind == admin.RefusalDisk })
 }
 
-// ServesBetter says whether a node with the refusals in other serves clients better than a node with those in own. The relation has no
-// cycle, so at least one of the nodes that are not Unfit stays in service.
+// ServesBetter says whether a node with the refusals in other serves clients better than a node with those in own: its refusals reach fewer
+// clients or, with the same reach, are a proper subset. The relation has no cycle, so at least one of the nodes that are not Unfit stays in
+// service.
 func ServesBetter(other, own []admin.Refusal) bool {
 	if Unfit(other) {
 		return false

@@ -31,7 +31,7 @@ func (s Survey) Sections(n *state.Node) []admin.ReportSection {
 	return all
 }
 
-// failedToReport says whether a peer that is up according to the metadata has failed to report on its links or its disk.
+// failedToReport says whether a peer that is up according to the metadata has failed to report on its links (ReportKnowledge) or its disk.
 func (s Survey) failedToReport(n *state.Node) bool {
 	missing := s.Reports[n.Name].Missing()
 	return n.Name != s.Self && n.Status.Up() &&
@@ -39,7 +39,8 @@ func (s Survey) failedToReport(n *state.Node) bool {
 }
 
 // serviceOf says whether a node is open for clients, whether it nevertheless turns new ones away (full), and which login services it cannot
-// use.
+// use. A refusal that is a fault (Trouble) leaves the node open, because the node keeps serving the clients that it has. A node that has
+// not reported on its refusals or logins counts as closed.
 func serviceOf(r admin.NodeReport) (open, full bool, noLogins []string) {
 	if !r.Fine(admin.ReportRefusals) || slices.Contains(r.Missing(), admin.ReportLogins) {
 		return false, false, nil
@@ -84,9 +85,11 @@ func (s Survey) cuts() (cuts []forecast.Cut) {
 		for _, to := range s.Nodes {
 			switch {
 			case !from.Status.Up() || !to.Status.Up():
+			// From does not reach To at all, or only by a detour.
 			case r.Knowledge.Misses(to.Name),
 				slices.ContainsFunc(r.LinkFaults, func(f admin.LinkFault) bool { return f.Node == to.Name && f.Via != "" }):
 				cuts = append(cuts, forecast.Cut{From: from.Name, To: to.Name})
+			// Any other fault leaves the existing link working, and prevents only new connections.
 			case slices.ContainsFunc(r.LinkFaults, func(f admin.LinkFault) bool { return f.Node == to.Name }):
 				cuts = append(cuts, forecast.Cut{From: from.Name, To: to.Name, OnlyNew: true})
 			}
@@ -110,6 +113,7 @@ func (s Survey) ownCuts() (cuts []forecast.Cut) {
 
 // Unchecked lists the assumptions that a forecast cannot verify. They do not forbid a stop.
 func (s Survey) Unchecked() (all []string) {
+	// NoLogins has only open nodes, so equal lengths mean that every open node lacks a login service.
 	if c := s.Complete(forecast.Cluster{}); len(c.Open) > 0 && len(c.NoLogins) == len(c.Open) {
 		all = append(all, "whether the clients of a node that stops can log in again: "+
 			"no node that is in service can use all login services")
@@ -173,8 +177,8 @@ func (s Survey) Complete(c forecast.Cluster, going ...string) forecast.Cluster {
 	return s.withCuts(c, going)
 }
 
-// withCuts adds the broken links to c. Of two nodes that cannot reach each other, it counts one as failed: the one that is to stop anyway,
-// or else the one with more broken links.
+// withCuts adds the broken links to c. Of two nodes that cannot reach each other, it counts one as failed (c.Silent): the one that is to
+// stop anyway, or else the one with more broken links. Links of nodes that are already silent or stopping are ignored.
 func (s Survey) withCuts(c forecast.Cluster, going []string) forecast.Cluster {
 	gone := slices.Concat(c.Silent, c.Stopping)
 	broken := map[string]int{}

@@ -38,12 +38,14 @@ func (c *collector) sendBacklogs(queues []info.Queue, of func(*info.Queue) label
 		q := &queues[i]
 		all[i].Queue = q
 		facts := why.Queue{Name: q.Name, Stream: q.Type == "stream", Paused: q.Paused, Figures: q.Figures}
+		// The metrics name no clients, so the analysis gets an empty description of each.
 		if b := why.Backlog(facts, func(info.PID) why.Client { return why.Client{} }); b != nil {
 			all[i].backlog = *b
 		}
 		greatest = max(greatest, backlogAgeMetric.of(&all[i]))
 	}
 	metrics := backlogMetrics
+	// An endpoint with metrics per object gets each queue's age. The aggregated endpoint gets only the greatest age.
 	if c.perObject {
 		metrics = append(slices.Clip(metrics), backlogAgeMetric)
 	} else {

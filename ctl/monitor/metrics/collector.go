@@ -12,12 +12,14 @@ import (
 
 // selection says which metrics a request wants. If vhosts is empty, it covers all virtual hosts.
 type selection struct {
-	perObject bool
+	perObject bool // a series for each object, instead of sums
 	detailed  bool // only the listed families, with the prefix rabbitmq_detailed_
 	families  []string
 	vhosts    []string
 }
 
+// wants reports whether the request asks for a family, which is a group of metrics that a detailed request can name. A metric without a
+// family appears only in the other requests.
 func (s selection) wants(family string) bool {
 	return !s.detailed || family != "" && slices.Contains(s.families, family)
 }
@@ -40,7 +42,7 @@ type collector struct {
 
 // collect queries the node, and adds all wanted metrics to found.
 func (c *collector) collect() error {
-	var f figures
+	var f figures // collects the node's answers
 	var err error
 	if f.NodeActivity, err = admin.Activity.Ask(c.ctx, c.node, admin.None{}); err != nil {
 		return err
@@ -210,7 +212,7 @@ func (c *collector) queues(f *figures) error {
 		orphans = append(orphans, some...)
 	}
 	of := func(q *info.Queue) labels { return label("queue", q.Name, "vhost", q.VHost) }
-	measured := slices.DeleteFunc(slices.Clone(all), func(q info.Queue) bool { return !q.Known })
+	measured := slices.DeleteFunc(slices.Clone(all), func(q info.Queue) bool { return !q.Known }) // the queues whose masters have reported figures
 	sendObjects(c, c.prefix(), queueMetrics, measured, of)
 	sendObjects(c, "warren_", mirrorMetrics, all, of)
 	sendObjects(c, "warren_", outageMetrics, append(all, orphans...), of)
@@ -237,6 +239,8 @@ func (c *collector) orphans(f *figures, vhost string) ([]info.Queue, error) {
 	if !f.leads() && !standsIn {
 		return nil, nil
 	}
+	// Offline lists only the queues that are down. While a node is unreachable, its queues may still count as running, so all queues are
+	// listed.
 	queues, err := admin.ListQueues.All(c.ctx, c.node, admin.QueueQuery{VHost: vhost, Offline: len(f.cluster.Knowledge.Unreachable) == 0})
 	return slices.DeleteFunc(queues, func(q info.Queue) bool {
 		return q.Node == f.cluster.Node || // already counted as a local queue, whatever this node's state

@@ -6,8 +6,8 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// operationCounter defines a counter of message operations, such as publishes or deliveries. Its value is the sum of the counts of the operations in
-// of.
+// operationCounter defines a counter of message operations, such as publishes or deliveries. An info.Deed is one kind of operation, and the
+// counter's value is the sum over the kinds in the field of.
 type operationCounter struct {
 	name, help string
 	of         []info.Deed
@@ -141,6 +141,7 @@ func (c *collector) traffic(traffic []info.Traffic) {
 		add("channel_queue_metrics", vhostCounters[publishing:]...)
 		add("channel_queue_exchange_metrics", operationCounter{"queue_messages_published_total", routedHelp, []info.Deed{info.Enqueued}})
 	}
+	// The list has entries for exchanges too. Only those for whole virtual hosts are sent.
 	vhosts := slices.DeleteFunc(slices.Clone(traffic), func(t info.Traffic) bool { return t.OfExchange })
 	sendObjects(c, c.prefix(), metrics, vhosts, func(t *info.Traffic) labels { return label("vhost", t.VHost) })
 }
@@ -156,6 +157,7 @@ func (c *collector) sendQueueTraffic(queues []info.Queue, streams []info.QueueTr
 		return
 	}
 	all := slices.DeleteFunc(slices.Clone(streams), func(s info.QueueTraffic) bool { return !c.wantsVHost(s.VHost) })
+	// For a stream that is read on this node, the readers' counters replace the queue's own.
 	read := map[[2]string]bool{}
 	for _, s := range all {
 		read[[2]string{s.VHost, s.Name}] = true

@@ -14,6 +14,8 @@ func JSON(document string) string {
 	var out strings.Builder
 	name := "" // the key of the next value
 	for rest := document; rest != ""; {
+		// Punctuation and white space are copied. So is the opening of a list or an object, unless its key names a secret: such a value is
+		// decoded whole below, and hidden.
 		if strings.IndexByte(" \t\r\n:,]}", rest[0]) >= 0 || !IsSecret(name) && (rest[0] == '{' || rest[0] == '[') {
 			out.WriteByte(rest[0])
 			rest = rest[1:]
@@ -24,7 +26,7 @@ func JSON(document string) string {
 			return quote(Hidden)
 		}
 		rest = rest[len(raw):]
-		if strings.HasPrefix(strings.TrimLeft(rest, " \t\r\n"), ":") {
+		if strings.HasPrefix(strings.TrimLeft(rest, " \t\r\n"), ":") { // a string before a colon is a key
 			name = unquote(raw)
 			out.Write(raw)
 			continue

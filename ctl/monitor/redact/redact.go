@@ -28,7 +28,7 @@ var (
 	assigned = regexp.MustCompile(`(?i)(` + secretName + `=)(?:"(?:[^"\\]|\\.)*"|(?:[^\s&"\\]|\\[^"u])+)`)
 	quoted   = regexp.MustCompile(`(?i)(` + secretName + `(?:":\s*|"(?:>>)?,(?:"?longstr"?,)?(?:<<)?)")(?:[^"\\]|\\.)*("[^:])`)
 	escaped  = regexp.MustCompile(`(?i)(` + secretName + `\\":\s*\\").*?(\\"\s*[,}])`) // JSON within a JSON string
-	webToken = regexp.MustCompile(`eyJ[\w-]{8,}\.[\w-]+\.[\w-]*`)
+	webToken = regexp.MustCompile(`eyJ[\w-]{8,}\.[\w-]+\.[\w-]*`)                      // "eyJ" is the start of a JSON object in base64
 )
 
 // IsSecret says whether a name, such as a configuration key, a variable or a field, is that of a secret.

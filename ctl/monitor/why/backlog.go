@@ -14,10 +14,10 @@ import (
 
 // The thresholds of docs/reference/rules/backlogs.md.
 const (
-	leastGraceMillis  = 60_000
-	usualHoldFactor   = 10
-	longestHoldFactor = 2
-	leastRepeats      = 3
+	leastGraceMillis  = 60_000 // the shortest grace period, and the age at which several causes become trouble
+	usualHoldFactor   = 10     // the grace period is at least this multiple of Work.Usual
+	longestHoldFactor = 2      // and at least this multiple of Work.Longest
+	leastRepeats      = 3      // requeues or failed retries from which messages count as returning
 	// leastGrowth is by how many messages a queue must grow before consumers that have never finished a message count as stuck, and not as
 	// busy with a long first task.
 	leastGrowth = 10
@@ -80,6 +80,7 @@ func Backlog(q Queue, clients Clients) *admin.Backlog {
 	return b
 }
 
+// verdict builds a diagnosis. trouble says that an operator should look at the backlog.
 func verdict(cause string, trouble bool, format string, args ...any) *admin.Backlog {
 	return &admin.Backlog{Cause: cause, Trouble: trouble, Text: fmt.Sprintf(format, args...)}
 }
@@ -93,6 +94,8 @@ func (q *Queue) gracePeriod() int64 {
 // hoarder returns the consumer that holds the backlog as unacknowledged messages, as happens without a prefetch limit. It returns nil if
 // there is none.
 func (q *Queue) hoarder() *info.Holder {
+	// Fullest is the consumer with the most unacknowledged messages, and Reached is when the messages that it now works on were delivered.
+	// A consumer with a prefetch limit is assumed to process up to info.Hoard messages at once.
 	h := q.Work.Fullest
 	if h == nil || h.Messages <= info.Hoard && h.Prefetch > 0 || q.Work.Now.Sub(h.Reached) < hoardMillis {
 		return nil
@@ -133,7 +136,8 @@ func (q *Queue) heldSentence() string {
 	return fmt.Sprintf(" Consumers still hold %s.", counted(q.MessagesUnacknowledged, "message"))
 }
 
-// quiet counts the consumers that, at the given time, had held messages without settling any for the grace period.
+// quiet counts the consumers that, at the given time, had held messages without settling any for the grace period. Work.Quiet lists at most
+// info.MostQuiet consumers, the one that has settled nothing for longest first.
 func (q *Queue) quiet(at clock.Even) (n int) {
 	for n < len(q.Work.Quiet) && at.Sub(q.Work.Quiet[n].Since) >= q.gracePeriod() {
 		n++
@@ -166,12 +170,12 @@ func (q *Queue) stuck(clients Clients) *admin.Backlog {
 	}
 	first, client := w.Quiet[0], clients(w.Quiet[0].Channel)
 	held := span(w.Now.Sub(first.Since))
-	if first.Earlier {
+	if first.Earlier { // the consumer has settled nothing since before this master started
 		held = "at least " + held
 	}
 	holds := fmt.Sprintf("Consumer '%s' has held %s for %s", cmp.Or(client.Name, first.Tag), counted(first.Messages, "message"), held)
 	if w.Blocked != "" { // a worker that publishes its results cannot finish
-		stuck = q.quiet(w.BlockedSince)
+		stuck = q.quiet(w.BlockedSince) // only those that were stuck before the block began
 		if stuck == 0 && client.Blocked {
 			return verdict(admin.BacklogBlocked, true, "%s: its connection also publishes, and is blocked (%s).", holds, w.Blocked)
 		} else if stuck == 0 {
@@ -180,7 +184,7 @@ func (q *Queue) stuck(clients Clients) *admin.Backlog {
 	}
 	var contrast string
 	switch {
-	case w.Usual == 0 && w.Change < leastGrowth:
+	case w.Usual == 0 && w.Change < leastGrowth: // no message was finished yet, and the queue has hardly grown
 		return verdict(admin.BacklogBusy, false, "%s; none was finished yet, so it is stuck or has a long task.", holds)
 	case w.Usual == 0:
 		contrast = fmt.Sprintf("and has finished none, while %d more came in %s", w.Change, span(w.Period))
@@ -204,7 +208,7 @@ func (q *Queue) stuck(clients Clients) *admin.Backlog {
 func (q *Queue) returning() *admin.Backlog {
 	w := q.Work
 	switch {
-	case w.Poison.Abandoned && q.poisoned() != nil:
+	case w.Poison.Abandoned && q.poisoned() != nil: // a message that may crash its consumers is the cause, even if others are finished
 	case w.Repeats >= leastRepeats && w.Repeats > w.Finished:
 		return verdict(admin.BacklogReturning, 1000*q.OldestAge >= leastGraceMillis,
 			"The same messages keep coming back: in the last %s consumers returned them %d times, and finished %s.",
@@ -215,7 +219,8 @@ func (q *Queue) returning() *admin.Backlog {
 	return q.poisoned()
 }
 
-// poisoned detects a single message that consumers keep returning, however slowly.
+// poisoned detects a single message that consumers keep returning, however slowly. The message stops counting when its last return is older
+// than both restartMillis and twice the average time between its returns.
 func (q *Queue) poisoned() *admin.Backlog {
 	w, p := q.Work, q.Work.Poison
 	if p.Times < leastRepeats || w.Now.Sub(p.Last) > max(restartMillis, 2*(p.Last.Sub(p.First))/(p.Times-1)) {
@@ -244,6 +249,7 @@ func (q *Queue) retrying() *admin.Backlog {
 func (q *Queue) unconsumed() *admin.Backlog {
 	w := q.Work
 	switch polled := w.Finished > 0 || q.MessagesUnacknowledged > 0; {
+	// Clients that poll with basic.get count as consumers.
 	case q.Consumers > 0 || q.MessagesReady == 0 || polled && q.MessageStats.Count(info.Got, info.GotNoAck) > 0:
 		return nil
 	case w.Delays():

@@ -31,6 +31,8 @@ func confirms(r admin.RingInfo) []Reason {
 			synchronised++
 		}
 	}
+	// Voters is not 0 for a queue that confirms by majority: a quorum queue or a stream. MinCopies is how many synchronised copies a
+	// confirm needs, and FreeNode the node that would take a temporary stand-in.
 	switch {
 	case synchronised < r.MinCopies && r.Voters > 0:
 		return []Reason{{Kind: Bad, Text: fmt.Sprintf("Publishers wait: a confirm needs %d synchronised members, and the queue has %d. "+

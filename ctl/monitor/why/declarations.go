@@ -11,6 +11,10 @@ import (
 	"warren/metadata/state"
 )
 
+// After alter_queue has changed a queue's declaration, the queue still admits clients that declare it as before (a former declaration),
+// until an operator ends that tolerance with --finish. This file words what the nodes report about such clients, and about clients whose
+// declarations are refused.
+
 // Declarations returns sentences about a queue's former declarations, and about the clients whose declarations it refuses again and
 // again. nodes are the members of the cluster, whose reports may be missing.
 func Declarations(q *state.Queue, reports map[string]admin.NodeReport, nodes []string) (sentences []string) {

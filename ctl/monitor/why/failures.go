@@ -56,8 +56,8 @@ func Expiring(q *state.Queue, f info.Figures, now time.Time) string {
 	consumed := f.Consumers > 0 || f.MessageStats.Count(info.Acked, info.DeliveredNoAck, info.GotNoAck) > 0
 	destroys := f.Discarded.Expired > 0 && f.Discarded.DeadLettered == 0
 	inUse := f.Messages > 0 || now.Sub(f.MessageStats.Since.Time()) < reportExpiryFor
-	parks := f.Work != nil && f.Work.Parks()
-	ownUse := state.IsHoldingQueue(q.Name) || state.IsSessionQueue(q.Name) || state.IsBuffer(q.Name)
+	parks := f.Work != nil && f.Work.Parks()                                                         // the queue is meant to keep dead letters
+	ownUse := state.IsHoldingQueue(q.Name) || state.IsSessionQueue(q.Name) || state.IsBuffer(q.Name) // the broker's own queues
 	if consumed || !destroys || !inUse || parks || ownUse {
 		return ""
 	}
@@ -116,7 +116,8 @@ func since(r info.Run, now time.Time) string {
 	return text
 }
 
-// inDoubt reports whether a quarantined set has messages that q may have confirmed and now lacks.
+// inDoubt reports whether a quarantined set has messages that q may have confirmed and now lacks. Such messages are "in doubt". If the set
+// is Owed, its node returns them to the queue automatically; otherwise an operator has to salvage them.
 func inDoubt(q *state.Queue, set admin.AsideSet) bool {
 	return set.Reason != mirror.WhyUnconfirmed && set.ID == q.ID && set.VHost == q.Vhost && set.Queue == q.Name
 }

@@ -34,7 +34,7 @@ type step struct {
 // quick, or if there are none.
 func (v Vitals) Slowness(q *state.Queue) *Slowness {
 	var confirms vitals.Confirms
-	var entry string
+	var entry string // the node whose publishers see the slowest confirms; a tie goes to the first name
 	for node, r := range v {
 		if c := r.Confirms[q.ID]; cmp.Or(cmp.Compare(c.Took, confirms.Took), cmp.Compare(entry, node)) > 0 {
 			confirms, entry = c, node
@@ -63,6 +63,7 @@ func (v Vitals) Slowness(q *state.Queue) *Slowness {
 	// A ping overtakes the messages that wait for a saturated link, so its round trip shows that they wait, but not for how long. Such a
 	// link is therefore blamed for the unexplained time.
 	full := v.links(slices.DeleteFunc(hops, func(hop [2]string) bool { return !v.congested(hop[0], hop[1]) }))
+	// The unexplained time must be more than half of the total. If a node is also short of processor time, the link must be slow in itself.
 	if full.takes > 0 && 2*rest > total && (processor.takes == 0 || full.takes >= slowLink) {
 		links = step{admin.TroubleLink, full.name + ", where messages wait to be sent", links.takes + rest, full.nodes}
 	}
@@ -94,6 +95,7 @@ func nearWorst(took, worst time.Duration) bool { return 3*took >= 2*worst }
 // disks estimates the time that a confirm waits for disks. The copies write in parallel, so the slowest disk counts.
 func (v Vitals) disks(ring []string) step {
 	s := step{cause: admin.TroubleDisk}
+	// A lack of processor time inflates the commit time that a node measures, so that part is subtracted.
 	commit := func(node string) time.Duration { return max(v[node].Disk.Took-v.processorLag(node), 0) }
 	for _, node := range ring {
 		s.takes = max(s.takes, commit(node))

@@ -39,7 +39,8 @@ func VitalsOf(reports map[string]admin.NodeReport) Vitals {
 	return v
 }
 
-// processorLag estimates by how much a node's lack of processor time inflates the times that it measures, and delays its answers.
+// processorLag estimates by how much a node's lack of processor time inflates the times that it measures, and delays its answers. It adds
+// how long a thread waits to be scheduled (Turn), the throttled share of a limit's period, and a time slice if the processors are busy.
 func (v Vitals) processorLag(node string) time.Duration {
 	p := v[node].Processor
 	processorLag := p.Turn.Took + time.Duration(p.Throttled*float64(limitPeriod))
@@ -83,7 +84,8 @@ func (v Vitals) SlowDisk(node string) bool {
 	return latency.Lasting() && latency.Took-v.processorLag(node) >= vitals.SlowDisk
 }
 
-// Link returns the measurements of the link between two nodes. Both ends measure it, and the lower reading is used.
+// Link returns the measurements of the link between two nodes. Both ends measure it, and the lower reading is used. Usual is the best
+// lasting reading of the last day, or 0 if there was none.
 func (v Vitals) Link(a, b string) vitals.Link {
 	there, back := v[a].Links[b], v[b].Links[a]
 	if there.Periods == 0 || back.Periods > 0 && back.Took < there.Took {

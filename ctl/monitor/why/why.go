@@ -51,7 +51,8 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 	}
 	all = append(all, retryReasons(r)...)
 	all = append(all, raisedLimits(r.Surplus)...)
-	// whether a cure is offered or needless: one sync_queue covers all mirrors, and a synchronisation may be pending
+	// behind is set once no further sync_queue need be offered: one such command covers all mirrors, and a synchronisation may be pending
+	// already.
 	behind := r.SyncWaitsFor != ""
 	for _, m := range r.Members {
 		reason := Reason{Kind: OK, Node: m.Node, Text: m.Node + " " + memberPhrase(r, m)}
@@ -66,6 +67,7 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 	if r.SyncWaitsFor != "" {
 		all = append(all, Reason{Kind: Warn, Text: "The synchronisation waits for " + r.SyncWaitsFor})
 	}
+	// Late counts the lost messages that have returned too late and were quarantined. They get a reason of their own.
 	if r.Late > 0 {
 		r.Lost -= min(r.Lost, r.Late)
 		all = append(all, quarantineReason(r))
@@ -143,7 +145,8 @@ func kindOf(s admin.Successor) string {
 	return OK
 }
 
-// downPhrase says what a queue that is down waits for.
+// downPhrase says what a queue that is down waits for. Recoverers are the nodes whose copies may restart the queue. Awaited are those with
+// possibly incomplete copies, for which the queue waits because its other copies are empty.
 func downPhrase(r admin.RingInfo) string {
 	down := "The queue is down: its last master was " + r.Master + ". "
 	if slices.ContainsFunc(r.Members, func(m admin.RingMember) bool { return m.Node == r.Master && m.State == "joining" }) {
@@ -165,7 +168,9 @@ func downPhrase(r admin.RingInfo) string {
 	return down + "It can be recovered from the disk of " + strings.Join(r.Recoverers, " or ") + ", once that node is back."
 }
 
-// lossPhrase says how many messages the queue has lost, and how.
+// lossPhrase says how many messages the queue has lost, and how. LossEpoch is the epoch that began with the last promotion that cost
+// messages, or 0. Lost is the number of lost messages, and LostMore says that there may be others. Both are valid only if the master has
+// answered (LossKnown).
 func lossPhrase(r admin.RingInfo) string {
 	when, positions := "because a disk could not read them any more", ""
 	if r.LossEpoch > 0 && r.Mode == "" {
@@ -288,7 +293,7 @@ func standInPhrase(m admin.RingMember) string {
 }
 
 // Compared reports whether a mirror is unsynchronised only because the master is still comparing their contents, and is not known to lack
-// any message.
+// any message. Missing counts the messages that the mirror lacks, and More means that it may lack others too.
 func Compared(m admin.RingMember) bool { return m.Answered && m.Missing == 0 && !m.More }
 
 // Lacks formats the number of messages that a mirror lacks with the format string text. It returns "" if the number is unknown.

@@ -25,7 +25,8 @@ func zoneReasons(queue admin.Named, r admin.RingInfo) (all []Reason) {
 	return all
 }
 
-// zonePhrase rates and describes what the failure of one zone does to the queue.
+// zonePhrase rates and describes what the failure of one zone does to the queue. f.Master is the node that would then have the master, or
+// "" if there would be none, and r.Master is the node that has the master now.
 func zonePhrase(r admin.RingInfo, f admin.ZoneFate) (kind, text string) {
 	switch {
 	case f.NoMajority:

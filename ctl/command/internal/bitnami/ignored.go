@@ -36,6 +36,7 @@ func (e Environment) Ignored() map[string]string {
 	if e.writtenForBitnami() && e.getenv(prefix+"USE_LONGNAME") != "" { // RabbitMQ has this variable too, and its operator always sets it
 		ignored[prefix+"USE_LONGNAME"] = "a node's name may be short or long"
 	}
+	// names maps each supported variable, without the prefix RABBITMQ_, to the full name under which the container has set it.
 	for name, given := range e.names {
 		if reason := e.whyIgnored(name); reason != "" {
 			ignored[given] = reason
@@ -47,6 +48,7 @@ func (e Environment) Ignored() map[string]string {
 // whyIgnored returns the reason why a supported variable has no effect in combination with the other variables, or "" if it has an effect.
 func (e Environment) whyIgnored(name string) string {
 	t := translation{Environment: e}
+	// replacements maps RabbitMQ's variables to Bitnami's for the same setting. RabbitMQ's variable wins if both are set.
 	replacements := map[string]string{"DEFAULT_USER": "USERNAME", "DEFAULT_PASS": "PASSWORD", "DEFAULT_VHOST": "VHOST", "ERLANG_COOKIE": "ERL_COOKIE"}
 	maps.Copy(replacements, bitnamiNames)
 	for stronger, weaker := range replacements {

@@ -19,7 +19,8 @@ const (
 	defaultPassword = "bitnami"
 )
 
-// translation collects the settings that an Environment stands for.
+// translation collects the settings that an Environment stands for. The Environment's maps are keyed by a variable's name without the
+// prefix RABBITMQ_: values has the variable's value, and names the full name under which it was set.
 type translation struct {
 	Environment
 	settings []config.Variable
@@ -202,7 +203,9 @@ func (t *translation) translateListeners() {
 	t.tls("management.ssl.", "MANAGEMENT_SSL_", "verify_peer", true)
 }
 
-// tls translates the variables that begin with group into the settings that begin with keys. verify and needsCertificate are the defaults.
+// tls translates the variables that begin with group into the settings that begin with keys. verify is the default of the setting verify,
+// and needsCertificate that of fail_if_no_peer_cert if peers are verified. A file that the group does not name is taken from the SSL_
+// variables.
 func (t *translation) tls(keys, group, verify string, needsCertificate bool) {
 	for _, file := range []string{"CACERTFILE", "CERTFILE", "KEYFILE"} {
 		t.addFrom(keys+strings.ToLower(file), group+file, t.values["SSL_"+file])

@@ -19,14 +19,14 @@ import (
 // options holds the parsed command line, completed from the configuration file and the defaults.
 type options struct {
 	set         *pflag.FlagSet
-	text        map[string]*string
+	text        map[string]*string // the values of the options in given, and of base-uri
 	quiet       bool
 	format      string
 	sort        string
 	sortReverse bool // reverse the sort order
 	depth       int
-	limit       time.Duration
-	words       []string
+	limit       time.Duration // the timeout of a request
+	words       []string      // the command and its arguments
 }
 
 // given lists the string options that a configuration file may also set, under the same name with _ for -.

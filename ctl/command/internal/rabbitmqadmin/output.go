@@ -88,6 +88,7 @@ func rowsOf(text string, columns []string, depth int) (shown []string, rows [][]
 	if err := json.Unmarshal([]byte(text), &all); err != nil {
 		return nil, nil, fmt.Errorf("*** The answer is not a list: %w", err)
 	}
+	// A column with a dotted name, such as message_stats.publish, raises the depth far enough to reach it.
 	for _, c := range columns {
 		depth = max(depth, strings.Count(c, ".")+1)
 	}
@@ -120,7 +121,9 @@ func rowsOf(text string, columns []string, depth int) (shown []string, rows [][]
 	return columns, rows, nil
 }
 
-// flatten stores the values of o as text, with nested values under dotted names, down to the given depth.
+// flatten stores the values of o as text, with nested values under dotted names, down to the given depth. A depth of 1 leaves nested
+// objects out, and a depth of 0 has the effect of 2. The objects under the keys value, definition and arguments are not split, but shown as
+// JSON.
 func flatten(to map[string]string, o object, depth int, prefix string) {
 	for key, raw := range o {
 		var inner object
@@ -187,6 +190,7 @@ func spacedJSON(raw json.RawMessage) string {
 	return b.String()
 }
 
+// table renders the format "table": a grid with ASCII borders and centred headings.
 func table(columns []string, rows [][]string) string {
 	widths := make([]int, len(columns))
 	for _, row := range append([][]string{columns}, rows...) {
@@ -216,6 +220,7 @@ func line(cells []string, widths []int) string {
 	return "| " + strings.Join(padded, " | ") + " |"
 }
 
+// longForm renders the format "long": a block for each row, with one line for each column.
 func longForm(columns []string, rows [][]string) string {
 	width := 0
 	for _, c := range columns {
@@ -252,6 +257,7 @@ func keyValuePairs(columns []string, rows [][]string) string {
 	return strings.Join(lines, "\n")
 }
 
+// names renders the format "bash": only the column "name", separated by spaces.
 func names(columns []string, rows [][]string) string {
 	var all []string
 	if i := slices.Index(columns, "name"); i >= 0 {

@@ -37,6 +37,7 @@ func (l Layout) Check(node string, ignoreRabbitMQ bool) error {
 		return fmt.Errorf("%s\nThe node does not start, because it would have none of those users, queues and messages. "+
 			"To start empty and leave RabbitMQ's files as they are, set %s=true", RabbitMQNote(found...), IgnoreVariable)
 	}
+	// The data directory may not exist yet, so its nearest existing ancestor must be writable.
 	existing := own
 	for !hasAny(existing, ".") && existing != filepath.Dir(existing) {
 		existing = filepath.Dir(existing)
@@ -52,6 +53,7 @@ func (l Layout) Check(node string, ignoreRabbitMQ bool) error {
 	if !ignoreRabbitMQ {
 		places = append(places, l.mnesia(), l.BitnamiDir())
 	}
+	// The directory of a node is named after the node, and so has an "@" in its name.
 	named := slices.DeleteFunc(children(places...), func(dir string) bool { return !strings.Contains(filepath.Base(dir), "@") })
 	for _, dir := range append(places, named...) {
 		if accessDenied(dir, unix.R_OK) {
@@ -80,6 +82,8 @@ func RabbitMQNote(dirs ...string) string {
 // Misplaced returns a warning, in whole sentences, if the node's data are not on the volume, or else "".
 func (l Layout) Misplaced(node string) string {
 	own, base := l.DataDir(node), l.baseForNewNode(node)
+	// The data are in an expected place if they lie below the directory that a new node would choose (without Warren's own subdirectory),
+	// or directly in SystemDir with a volume mounted there. Even an expected place may lie on no volume.
 	if strings.HasPrefix(own, strings.TrimSuffix(base, "/"+ownDir)+"/") || filepath.Dir(own) == l.System && l.mounted(l.System) {
 		return l.OffVolume(own)
 	}

@@ -55,6 +55,7 @@ func Of(getenv func(string) string) (l Layout, ok bool) {
 	return l, true
 }
 
+// mnesia returns the directory in which RabbitMQ's image keeps its nodes' directories by default.
 func (l Layout) mnesia() string { return filepath.Join(l.Home, "mnesia") }
 
 // rabbitDir is where RabbitMQ would keep the data of a node.
@@ -82,6 +83,8 @@ func (l Layout) mounted(dir string) bool {
 }
 
 // baseForNewNode returns the directory in which a new node creates its data directory, chosen so that the data lie on the mounted volume.
+// In order of preference, that is Warren's usual directory if it is mounted and Base is not set, Base if RabbitMQ has no data of the node
+// there, a subdirectory of RabbitMQ's node directory if that is configured or mounted, and a directory beside RabbitMQ's.
 func (l Layout) baseForNewNode(node string) string {
 	usual, theirs := filepath.Join(l.Home, ownDir), l.rabbitDir(node)
 	switch {

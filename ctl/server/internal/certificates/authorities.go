@@ -36,6 +36,7 @@ func markUnused(authorities, chain []admin.Certificate, verifies bool) []admin.C
 	}
 	for i, a := range authorities {
 		renewed := slices.ContainsFunc(authorities, func(b admin.Certificate) bool {
+			// A Replaced certificate is no longer in the file, but the listener still uses it, so a renewal in the file does not help.
 			return !a.Replaced && b.Subject == a.Subject && b.NotAfter.After(a.NotAfter) &&
 				b.NotBefore.Before(time.Now())
 		})
@@ -71,6 +72,7 @@ func (v Inventory) RevocationLists(context.Context, admin.None) (all []admin.Rev
 	if len(modes) == 0 {
 		return nil, nil
 	}
+	// A stored list is needed if some listener refuses clients without a current list, and lists are not downloaded.
 	demanded := slices.ContainsFunc(modes, func(mode string) bool { return mode != config.RevocationBestEffort })
 	for _, l := range clienttls.StoredLists(c.RevocationLists.Directories) {
 		list := admin.RevocationList{File: l.File, Issuer: l.Issuer, From: l.From, Until: l.Until}

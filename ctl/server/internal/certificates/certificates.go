@@ -81,6 +81,8 @@ func (f certificateFile) all() []admin.Certificate {
 	return all
 }
 
+// certificatesOf returns the chain that one listener presents and its certificate authorities, each as stored and as in use. An entry
+// without NotAfter stands for a file or a part of one that cannot be read.
 func (v Inventory) certificatesOf(
 	protocol string, port uint16, files config.ClientTLS,
 ) (chain, authorities certificateFile) {
@@ -134,6 +136,7 @@ func certificatesIn(protocol string, port uint16, file string, authority bool) (
 	if begun := len(certificateBegin.FindAllIndex(text, -1)); len(out) == 0 || len(out) < begun {
 		out = append(out, plain)
 	}
+	// If some certificates can be read, an entry without validity stands for a damaged part and not for the whole file.
 	if slices.ContainsFunc(out, func(c admin.Certificate) bool { return !c.NotAfter.IsZero() }) {
 		for i := range out {
 			out[i].Part = out[i].NotAfter.IsZero()

@@ -18,6 +18,7 @@ const comparisonTimeout = 1500 * time.Millisecond
 // node does better, so a fault that all nodes share takes none of them out of service.
 func (p *Prober) inService(ctx context.Context, _ admin.None) (admin.Service, error) {
 	own, err := p.refusals(ctx, admin.None{})
+	// Unfit refusals take the node out of service whatever the state of the other nodes, so no comparison is needed.
 	if err != nil || len(own) == 0 || health.Unfit(own) {
 		return admin.Service{Refusals: own, InService: len(own) == 0}, err
 	}
@@ -42,6 +43,7 @@ func (p *Prober) peerServesBetter(ctx context.Context, own []admin.Refusal) bool
 			if !other.Fine(admin.ReportRefusals) || !health.ServesBetter(other.Refusals, own) {
 				return
 			}
+			// onlyByLogins is true if the peer's only advantage is that this node's login services fail.
 			onlyByLogins := !health.ServesBetter(other.Refusals, health.WithoutLogins(own))
 			if !onlyByLogins || p.onlyPeerCanLogIn(ctx, n.Name, recovered) {
 				better.Store(true)

@@ -28,6 +28,7 @@ const (
 // WatchDisk measures how fast the disk fills, and how much of that the node's own files cause, until ctx ends.
 func (p *Prober) WatchDisk(ctx context.Context) {
 	own := append([]string{p.cfg.DataDir}, p.cfg.LogFiles...)
+	// s is the current sample, and walked the sample at the last walk. No walk begins before rested.
 	var s, walked alarms.DiskSample
 	var rested time.Time
 	tick := time.NewTicker(diskInterval)
@@ -45,7 +46,7 @@ func (p *Prober) WatchDisk(ctx context.Context) {
 		s.At, s.Free = time.Now(), int64(r.DiskFree)
 		switch change := max(s.Free-walked.Free, walked.Free-s.Free); {
 		case !s.OwnAt.IsZero() && change <= max(0, s.Free-int64(r.DiskFreeLimit))/walkStep:
-			s.OwnAt = s.At
+			s.OwnAt = s.At // the free space has hardly changed, so the last size still counts
 		case machine.IsReal(p.cfg.Machine) && s.At.After(rested):
 			if size, err := cancellableDiskUsage(ctx, own); err == nil {
 				s.Own, s.OwnAt, walked = size, s.At, s
@@ -96,7 +97,7 @@ func diskUsage(ctx context.Context, paths []string) (size int64, _ error) {
 			case err != nil:
 				return err
 			case about.Sys().(*syscall.Stat_t).Dev == home.Sys().(*syscall.Stat_t).Dev:
-				size += about.Sys().(*syscall.Stat_t).Blocks * 512
+				size += about.Sys().(*syscall.Stat_t).Blocks * 512 // stat counts blocks of 512 bytes
 			}
 			return ctx.Err()
 		})
@@ -140,6 +141,8 @@ func withoutPaths(err error) string {
 func (p *Prober) quarantine(context.Context, admin.None) (all []admin.AsideSet, _ error) {
 	sets, err := p.n.Salvage.Sets()
 	for _, s := range sets {
+		// Owed marks messages that are to return to their queue automatically. WhyLate and WhyUnconfirmed mean that the queue has continued
+		// from a shorter copy.
 		if s.Owed != nil || s.Why == mirror.WhyLate || s.Why == mirror.WhyUnconfirmed || s.Why == mirror.WhyDeleted {
 			all = append(all, admin.AsideSet{
 				Name: s.Name, VHost: s.VHost, Queue: s.Label.Name, ID: uint64(s.Queue), Messages: s.Messages, Bytes: s.Bytes, Reason: s.Why,

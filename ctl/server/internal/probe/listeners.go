@@ -112,7 +112,7 @@ func certificatesInUse(n *broker.Node, w *httplisten.Server) func(protocol strin
 		case certificates.OfWebMQTT:
 			return n.ClientFiles(info.PluginWebMQTT).InUse()
 		}
-		return n.ClientFiles("").InUse()
+		return n.ClientFiles("").InUse() // the files of ssl_options
 	}
 }
 
@@ -129,7 +129,7 @@ func (p *Prober) tlsFaults(ctx context.Context, _ admin.None) ([]admin.TLSFault,
 		p.n.ClientFiles(""), p.n.ClientFiles(info.PluginWebSTOMP), p.n.ClientFiles(info.PluginWebMQTT),
 		p.web.FilesOf(certificates.OfAPI), p.web.FilesOf(certificates.OfMetrics),
 	} {
-		names, none := files.Unlisted(time.Now())
+		names, none := files.Unlisted(time.Now()) // none: no authority has a revocation list
 		for _, name := range names {
 			add(admin.TLSFault{Kind: admin.TLSUnlisted, Text: name, All: none})
 		}

@@ -28,7 +28,7 @@ type Prober struct {
 	jobs    Jobs
 	peer    func(name string) admin.Node
 	restart *startup.RestartCheck
-	trend   alarms.Trend
+	trend   alarms.Trend   // samples of the free disk space, which predict the disk alarm
 	stalled watchdog.Guard // remembers the checks that hang, by node and section
 }
 

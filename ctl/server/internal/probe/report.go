@@ -43,7 +43,8 @@ func probeInto[T any](field *T, get func(context.Context, admin.None) (T, error)
 	}
 }
 
-// run runs the probes of the sections in timeouts concurrently, and returns the outcome of each.
+// run runs the probes of the sections in timeouts concurrently, and returns the outcome of each. An Outcome without a State means that the
+// result is unknown, because there was no answer in time.
 func (all probes) run(
 	ctx context.Context, stalled *watchdog.Guard, node string, timeouts map[admin.ReportSection]time.Duration,
 ) map[admin.ReportSection]admin.Outcome {

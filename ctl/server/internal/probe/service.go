@@ -70,7 +70,7 @@ func (p *Prober) refusals(ctx context.Context, _ admin.None) ([]admin.Refusal, e
 	return all, err
 }
 
-// portProspects says for each client port whether a new client would be served there.
+// portProspects says for each client port whether a new client would be served there, which is that port's prospect.
 func (p *Prober) portProspects(context.Context, admin.None) ([]admin.Prospect, error) {
 	if s := p.n.Clients.Server(); s != nil && s.Serving() && !p.serviceState().Suspended {
 		return health.DescribePorts(s.Prospects(time.Now())), nil
@@ -102,6 +102,7 @@ func (p *Prober) loginFaults(ctx context.Context, _ admin.None) (all []admin.Log
 	}
 	faults, _ := p.n.Accounts.Faults(ctx)
 	for _, f := range faults {
+		// Reach: whose logins the fault refuses.
 		all = append(all, admin.LoginFault{Service: f.Service, Text: f.Reason, Refuses: f.Reach != accounts.Nobody})
 	}
 	return all, nil

@@ -88,7 +88,8 @@ func memoryPlan(p alarms.Plan) *admin.MemoryPlan {
 	return out
 }
 
-// serviceState is the part of the status that says whether the node is in service.
+// serviceState is the part of the status that says whether the node is in service. A node in maintenance counts as running unless it is
+// paused. A node that waits for a step of an upgrade is shown as starting, not as paused.
 func (p *Prober) serviceState() admin.NodeStatus {
 	s := admin.NodeStatus{
 		Running: p.n.Ready() || p.n.Maintenance.Active() && p.n.Paused() == "", State: "running",

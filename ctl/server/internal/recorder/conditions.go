@@ -60,21 +60,23 @@ func (r *Recorder) notePause(was bool) (paused bool) {
 type bridgeName struct{ vhost, subject string }
 
 type bridgeState struct {
-	failing int64 // start of the failure in Unix milliseconds; 0 while it runs
-	noted   bool  // the failure is recorded in the history
-	defined func(*state.State) bool
+	failing int64                   // start of the failure in Unix milliseconds; 0 while it runs
+	noted   bool                    // the failure is recorded in the history
+	defined func(*state.State) bool // reports whether the metadata still define the bridge
 }
 
 // noteBridges records the failures of bridges that have begun or ended since the states in before, and returns the new states. The end of a
 // failure is recorded by the node that sees the bridge run, which need not be the node on which the failure began.
 func (r *Recorder) noteBridges(before map[bridgeName]bridgeState) map[bridgeName]bridgeState {
 	now, states := r.n.Now().UnixMilli(), map[bridgeName]bridgeState{}
+	// note advances the state of one bridge. Events.Lasts reports whether the history has a failure of the bridge that has not ended, which
+	// another node may have recorded.
 	note := func(vhost, subject, status, failure string, defined func(*state.State) bool) {
 		name := bridgeName{vhost, subject}
 		s, known := before[name]
 		e := history.Event{Time: now, Kind: history.Bridge, Node: r.cfg.Node, VHost: vhost, Subject: subject}
 		switch {
-		case failure == "" && status != bridge.Running:
+		case failure == "" && status != bridge.Running: // neither failing nor running, so there is nothing to record
 			return
 		case failure == "":
 			if (!known || s.failing != 0) && r.past.Events.Lasts(e) {

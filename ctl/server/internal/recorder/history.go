@@ -24,7 +24,8 @@ func (r *Recorder) Observe(index uint64, at time.Time, changes []state.Change) {
 	}
 }
 
-// isAfterStart says whether a change was made after the node's start, as opposed to being replayed from its log.
+// isAfterStart says whether a change was made after the node's start, as opposed to being replayed from its log. It is false until Attach
+// has given the recorder its node.
 func (r *Recorder) isAfterStart(at time.Time) bool {
 	return r.attached.Load() && !at.Before(r.n.RealTime(r.began).Truncate(time.Millisecond))
 }

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	clientSeriesBytes = 16 << 20
-	seriesLimit       = 100_000 // samples in an answer
+	clientSeriesBytes = 16 << 20 // memory for the samples of connections and channels
+	seriesLimit       = 100_000  // samples in an answer
 	sweepInterval     = time.Minute
 )
 
@@ -36,7 +36,8 @@ var extraColumns = map[string][]string{
 
 func extraStart(kind string) int { return len(gaugeColumns[kind]) + int(info.Deeds) }
 
-// sampleOf puts an object's figures in the order of seriesColumns.
+// sampleOf puts an object's figures in the order of seriesColumns. levels are the values of its gaugeColumns, and late those of its
+// extraColumns.
 func sampleOf(levels []int64, m info.Messages, late ...int64) []int64 {
 	figures := append(make([]int64, 0, len(levels)+int(info.Deeds)+len(late)), levels...)
 	for d := range info.Deeds {
@@ -61,7 +62,8 @@ func vitalFigures(t vitals.Totals) (figures []int64) {
 	return figures
 }
 
-// seriesKinds tells the store, for each kind of object, which nodes sample it and which columns are gauges rather than counters.
+// seriesKinds tells the store, for each kind of object, which nodes sample it (Home) and which columns are gauges rather than counters: the
+// first Levels, and those from LateLevel on. Vital objects are the last to be dropped for want of room.
 func seriesKinds() map[string]series.Kind {
 	return map[string]series.Kind{
 		admin.SeriesNode:  {Home: series.Fixed, Levels: len(gaugeColumns[admin.SeriesNode]), Vital: true, LateLevel: extraStart(admin.SeriesNode) + len(admin.VitalCounters)},
@@ -91,10 +93,12 @@ func (r *Recorder) storeOf(kind string) *series.Store {
 	return r.past.Series
 }
 
+// series answers with this node's own share of the figures.
 func (r *Recorder) series(_ context.Context, queries []admin.SeriesQuery) ([]admin.FigureSeries, error) {
 	return r.readSeries(queries, (*series.Store).ReadOwn)
 }
 
+// clusterSeries answers with the figures of the whole cluster, from this node's copy of the shared samples.
 func (r *Recorder) clusterSeries(_ context.Context, queries []admin.SeriesQuery) ([]admin.FigureSeries, error) {
 	ofClients := func(q admin.SeriesQuery) bool { return r.storeOf(q.Kind) == r.clientSeries }
 	if r.cfg.Config.Witness || slices.ContainsFunc(queries, ofClients) {
@@ -213,6 +217,7 @@ func (r *Recorder) sampleAll(now int64, sampler *queueSampler) {
 		r.storeOf(kind).Add(now, series.Key{Kind: kind, VHost: vhost, Name: name}, figures)
 	}
 	serving := r.serving()
+	// lengths has the queue lengths by virtual host, and all says that the round has left no queue out.
 	lengths, all := r.recordQueues(now, serving, sampler, add)
 	for _, t := range r.n.Traffic.Sums() {
 		if t.OfExchange {

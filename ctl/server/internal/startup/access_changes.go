@@ -122,6 +122,7 @@ func changesOfParameters(cfg *config.Config, s *state.State) (all []accessChange
 			}
 			addresses, _ := parameter.Addresses(p.Component, p.Value) // an unreadable parameter reports its error when it runs
 			for _, u := range addresses {
+				// CheckBorrowed refuses an address that would log in with the node's key files or its access to the loopback interface.
 				if err := accounts.CheckBorrowed(cfg, u); err != nil {
 					effect := fmt.Sprintf("%s '%s' in vhost '%s' goes on, but only an administrator can change it", p.Component, p.Name, v.Name)
 					all = append(all, accessChange{effect, fmt.Sprintf("see its address %s: %v", u.Redacted(), err)})

@@ -63,6 +63,7 @@ func Check(ctx context.Context, settings broker.Config, cookieFile string) error
 	switch id, err := datadir.ReadIdentity(settings.DataDir); {
 	case err == nil:
 		faults = append(faults, id.BelongsTo(settings.Node, settings.DataDir))
+		// The store is older than the node's last start.
 		if messages := filepath.Join(settings.DataDir, "queues"); id.StoreSetBack(store.LastBegun(vfs.OS{}, messages)) {
 			settings.Log.Warn(datadir.StoreSetBackText, "path", messages)
 		}

@@ -31,7 +31,7 @@ func checkLayout(dataDir string) error {
 		directories = append(directories, filepath.Join(dataDir, name))
 	}
 	for _, path := range directories {
-		if err := checkEntry(path, true); err != nil {
+		if err := checkEntry(path, true); err != nil { // must be a directory
 			return err
 		}
 	}
@@ -43,6 +43,7 @@ func checkLayout(dataDir string) error {
 	return nil
 }
 
+// checkEntry checks that path, if it exists, is a directory or, if directory is false, a regular file.
 func checkEntry(path string, directory bool) error {
 	entry, err := os.Stat(path)
 	if target, linkErr := os.Readlink(path); err != nil && linkErr == nil {
@@ -74,7 +75,7 @@ func checkMetadata(settings broker.Config, cfg offline.Config, stored *state.Sta
 	var damage *raftstore.DamageError
 	damaged := errors.As(unread, &damage)
 	switch {
-	case damaged && id.Unused():
+	case damaged && id.Unused(): // the node was never in a cluster, so its metadata hold nothing
 	case damaged && others && id.Cluster != "":
 		return fmt.Errorf("%w. So nothing could be checked against them. Start the node while the other members run: "+
 			"it quarantines the metadata and gets them from those", unread)
@@ -82,6 +83,7 @@ func checkMetadata(settings broker.Config, cfg offline.Config, stored *state.Sta
 		return fmt.Errorf("%w. %s", unread, alone)
 	case unread != nil:
 		return fmt.Errorf("the metadata in %s could not be checked: %w", settings.DataDir, unread)
+	// A node that is Joining was admitted by join_cluster and waits for its leader, so it need not have metadata yet.
 	case stored == nil && id.Cluster != "" && !id.Joining && (others || peers):
 		return fmt.Errorf("the metadata in %s are missing, so nothing could be checked against them. Mount "+
 			"their volume, or start the node while the other members run: it waits until it gets them from those",
@@ -91,6 +93,7 @@ func checkMetadata(settings broker.Config, cfg offline.Config, stored *state.Sta
 			filepath.Join(settings.DataDir, "raft"), alone)
 	}
 	messages := filepath.Join(settings.DataDir, "queues")
+	// id.Up is above 0 once an incarnation has been proposed to the cluster from this disk, so the node may have had copies.
 	if entries, _ := os.ReadDir(messages); len(entries) == 0 && stored != nil && id.Up > 0 && !settings.Witness {
 		settings.Log.Warn("the directory of the messages is missing or empty; a start counts this node's copies "+
 			"as lost", "path", messages)

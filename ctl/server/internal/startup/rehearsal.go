@@ -91,6 +91,8 @@ func rehearseStart(
 	if err != nil {
 		return err
 	}
+	// stored is nil if the node has no metadata, and unread is the error of reading them. ErrChanged means that the running node wrote them
+	// meanwhile.
 	stored, unread := offline.Metadata(cfg)
 	if errors.Is(unread, offline.ErrChanged) {
 		settings.Log.Warn("the metadata in the data directory were not checked", "error", unread)
@@ -111,7 +113,7 @@ func rehearseStart(
 	if stored == nil && (unread != nil || len(settings.Peers) > 1 || settings.JoinOnly) {
 		tolerated = append(tolerated, state.CodeNotFound)
 	}
-	s, err := broker.Rehearse(settings, stored)
+	s, err := broker.Rehearse(settings, stored) // the metadata as they would be once the node is up
 	if err != nil || settings.Witness {
 		return err
 	}

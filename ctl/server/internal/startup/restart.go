@@ -106,6 +106,7 @@ func (r *RestartCheck) try(ctx context.Context, timeout time.Duration) (all []ad
 	return all
 }
 
+// failsHandshakes reports whether the running node already turns all clients away because of a certificate.
 func (r *RestartCheck) failsHandshakes() bool {
 	all := health.RefusalsOfPorts(health.DescribePorts(r.n.ListenerProspects()), false)
 	return slices.ContainsFunc(all, func(one admin.Refusal) bool { return one.Kind == admin.RefusalCertificate })
@@ -121,6 +122,7 @@ func (r *RestartCheck) checkNextDefinitions(
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	// about is the key under which the result is cached, so the dry run is repeated when an input has changed.
 	about := fmt.Sprint(fileFingerprints(settings.Definitions))
 	if settings.DefinitionsServer.URL != "" { // the server is asked again each minute
 		about += fmt.Sprint(time.Now().Truncate(time.Minute).Unix())
@@ -131,6 +133,7 @@ func (r *RestartCheck) checkNextDefinitions(
 	return r.definitions.result(ctx, about, func() error { return r.tryDefinitions(context.WithoutCancel(ctx), settings) })
 }
 
+// tryDefinitions loads the definitions, and rehearses the import of those that the next start would apply.
 func (r *RestartCheck) tryDefinitions(ctx context.Context, settings broker.Config) error {
 	definitions, err := configured.Load(ctx, settings.Config)
 	if err != nil || len(definitions) == 0 || settings.Witness {

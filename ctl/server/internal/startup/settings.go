@@ -18,7 +18,7 @@ import (
 const nextCookieVariable = "WARREN_NEXT_COOKIE"
 
 // FollowCookies sets cfg.Cookies so that the running node notices changes of its cookie files. A node on a simulated machine has no such
-// files.
+// files, and a recovery or a mere check of the configuration runs no node.
 func FollowCookies(cfg *launch.Config) error {
 	if cfg.Machine != nil || cfg.Recover != nil {
 		return nil

@@ -207,8 +207,8 @@ func (d *Detector) startOnce(name string, fn func(context.Context)) {
 
 // claimTask marks a task, which is a name or an incarnation, as under way. It returns false if the task was under way already.
 func (d *Detector) claimTask(task any) bool {
-	_, appliedChanged := d.runningTasks.LoadOrStore(task, true)
-	return !appliedChanged
+	_, running := d.runningTasks.LoadOrStore(task, true)
+	return !running
 }
 
 // release ends a claim.

@@ -203,12 +203,12 @@ func (ch *channel) waitRoom(ctx context.Context) error {
 func (ch *channel) wait(ctx context.Context, ok func(*outbox) bool) error {
 	for {
 		ch.out.mu.Lock()
-		fine, getReturnBytes := ok(&ch.out), ch.out.getReturnBytes > maxReplyBytes
-		if fine && getReturnBytes {
+		fine, replyIsLarge := ok(&ch.out), ch.out.getReturnBytes > maxReplyBytes
+		if fine && replyIsLarge {
 			ch.out.getReturnBytes = 0
 		}
 		ch.out.mu.Unlock()
-		if fine && getReturnBytes && ch.conn.nc.Spooled() {
+		if fine && replyIsLarge && ch.conn.nc.Spooled() {
 			ch.backend.Flush()
 			ch.conn.client.AwaitSent(ctx)
 		}

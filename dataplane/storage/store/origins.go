@@ -38,9 +38,9 @@ func (o *origins) add(present *bitmap, bit, p int, ref, number uint64) {
 			return
 		}
 		// A single message fits both patterns, so the chunk's second message may still switch to the second pattern.
-		consecutiveOrigins := origins{ref: ref - uint64(bit), base: number, consecutiveOrigins: true}
-		if consecutiveOrigins.implied(first) == o.implied(first) && present.next(first+1) == chunkSpan {
-			*o = consecutiveOrigins
+		second := origins{ref: ref - uint64(bit), base: number, consecutiveOrigins: true}
+		if second.implied(first) == o.implied(first) && present.next(first+1) == chunkSpan {
+			*o = second
 			return
 		}
 		for b := first; b < chunkSpan; b = present.next(b + 1) {

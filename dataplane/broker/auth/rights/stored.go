@@ -63,7 +63,7 @@ func loadPermissions(meta Metadata, login door.User, vhost string, version uint6
 func placeholderValues(login door.User, vhost, permission string) map[string]string {
 	values := map[string]string{"{username}": login.Name, "{vhost}": vhost, "{client_id}": login.ClientID}
 	q := door.Question{Kind: door.KindTopic, Permission: permission}
-	// A placeholder stays unfilled if its value is empty, or would act as a wildcard in a binding key (see Fills).
+	// A variable stays unfilled if its value is empty, or would act as a wildcard in a binding key (see Fills).
 	maps.DeleteFunc(values, func(_, value string) bool { return value == "" || !q.Fills(value) })
 	return values
 }

@@ -27,11 +27,14 @@ const (
 // standbyAdmin answers the requests of "warren standby".
 type standbyAdmin struct{ *adapter }
 
+// handlers returns the requests for copying to a standby, for switching to it, and for its reports. A switch relies on the seal, a mark in
+// the metadata that keeps a cluster from admitting clients, so that only one site serves.
 func (a standbyAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.HandleRows(admin.BackupCondensed, a.condensed),
-		admin.HandleAction(admin.SwapSeal, a.swapSeal),
-		admin.HandleQuery(admin.SealObeyed, a.sealObeyed),
+		admin.HandleAction(admin.SwapSeal, a.swapSeal),    // sets, changes or removes the seal
+		admin.HandleQuery(admin.SealObeyed, a.sealObeyed), // succeeds once all running nodes have closed their clients
+		// sealObeyed asks each running node with ObeysSeal whether that node knows of the seal and has no clients left.
 		admin.HandleQuery(admin.ObeysSeal, func(context.Context, admin.None) (bool, error) { return a.n.ObeysSeal(), nil }),
 		admin.HandleQuery(admin.ReportStandby, a.reportStandby),
 		admin.HandleQuery(admin.HearOfStandby, func(_ context.Context, s admin.Standby) (admin.None, error) {
@@ -41,9 +44,12 @@ func (a standbyAdmin) handlers() []admin.Handler {
 	}
 }
 
-// condensed answers a follower's wrapped request through admin.AnswerCondensed. If the answer depends on the metadata alone, condensed
-// first catches up with the leader and passes on the metadata's index, so that a follower which has that index already is not sent the
-// answer again.
+// condensed answers a request that a follower repeats in every round, such as the list of queues. r wraps that request: it has the
+// request's name and arguments, and the checksums of the previous answer's chunks (groups of rows). admin.AnswerCondensed runs the request
+// and condenses the answer, which means that it sends the rows of only those chunks that the follower lacks.
+//
+// If the answer depends on the metadata alone, condensed first catches up with the leader and passes on the metadata's index, so that a
+// follower which has that index already is not sent the answer again.
 func (a standbyAdmin) condensed(ctx context.Context, r admin.CondensedRequest, send func(admin.Chunk) error) error {
 	var index uint64
 	if _, ofMetadata := admin.Condensable(r.Request); ofMetadata {

@@ -12,7 +12,8 @@ import (
 // This file turns a copy that the metadata have named master into the acting master. In a Replica, a is the queue's newest record in the
 // metadata, q holds the messages, meta is the durable state beside them, and standing says how far the copy's content can be trusted.
 // stream says which master sends the operations on the ring, and whether that master has ended its epoch. A promotion is lossy if the copy
-// was not synchronised.
+// was not synchronised. The queue's account of losses (meta.lost) has the number of lost messages, the positions that the queue wants back
+// from other copies (wanted), and the mark more, which says that an unknown number of other messages is lost too.
 
 // obstacle is a reason why a copy that the metadata have named master may not act yet.
 type obstacle uint8
@@ -20,7 +21,8 @@ type obstacle uint8
 const (
 	// none means that the copy may act now.
 	none obstacle = iota
-	// streamUnknown means that the ring has not said from which message on this member receives broadcasts.
+	// streamUnknown means that this copy has just joined the ring, and has not been told with which broadcast of each sender its deliveries
+	// begin (Replica.fresh). Until then it cannot tell whether messages of a member that left are still to come.
 	streamUnknown
 	// senderOpen means that messages of a member that left may still come.
 	senderOpen
@@ -45,8 +47,9 @@ func (r *Replica) obstacle() obstacle {
 		return senderOpen
 	case ends.ended && r.stream != ends && holds(r.view, ends.master):
 		return masterActs
-	// r.grants is the newest view whose members have confirmed that those leases have expired. A copy that was never in a ring had no other
-	// master.
+	// A replaced master that is cut off may go on acting until the leases that the other members granted to its node expire. r.grants is
+	// the version of the newest view whose members have all reported that their leases to nodes declared down have expired. A copy that was
+	// never in a ring had no other master.
 	case r.wasInRing && r.grants < r.a.View.Version && !r.handedOver():
 		return leasesLeft
 	case !r.lossy() && (!r.Synchronised() || r.missedLoss()): // missedLoss: a loss was counted in an epoch that this copy does not know
@@ -57,11 +60,12 @@ func (r *Replica) obstacle() obstacle {
 	return none
 }
 
-// handedOver reports whether the master of the previous epoch has ended its term by itself, with MasterEnds. That master had
-// waited for the leases of all earlier masters, so no other copy can still act, and its successor need not ask the members about
-// their grants. This rests on the old master never acting in that epoch again. KeepMaster gives it a new epoch. After a failure it
-// is opened again within its epoch only while it is alone in the view, and a mirror that has left the view returns with a new
-// Replica.
+// handedOver reports whether the master of the previous epoch has ended its term by itself, with MasterEnds. That master had waited for the
+// leases of all earlier masters, so no other copy can still act, and its successor need not wait for any lease. This rests on the old
+// master never acting in the ended epoch again. It can return to office in two ways, and neither breaks the rule:
+//   - If its planned move is withdrawn (KeepMaster), it continues in a new epoch.
+//   - If its copy fails, the copy is reopened within the same epoch only while it is alone in the view. Every mirror that saw MasterEnds
+//     has then left the view, and returns with a new Replica, which does not remember that operation.
 func (r *Replica) handedOver() bool { return r.stream.ended && r.stream.epoch+1 == r.a.Epoch }
 
 // WaitsFor says, for operators, why a copy that was named master does not act yet; "" for any other copy.
@@ -83,7 +87,9 @@ func (r *Replica) WaitsFor() string {
 // unless no better copy exists and it can count its damage as lost. A copy that continues a queue which was down proposes
 // MasterActing first.
 func (r *Replica) tryBeginActing() error {
-	if r.standing.Trusted() && !r.lossy() && len(r.q.Lost()) > 0 { // DiskDamaged has not been called yet
+	// The store may have lost messages that the queue's host has not yet reported through DiskDamaged. The damage is noted now, so that
+	// obstacle does not take this copy for complete.
+	if r.standing.Trusted() && !r.lossy() && len(r.q.Lost()) > 0 {
 		r.standing.Damage()
 	}
 	switch r.obstacle() {
@@ -119,22 +125,26 @@ func (r *Replica) closing() bool {
 	return false
 }
 
-// beginActing begins this copy's term as master. It counts the messages that the promotion has lost, stores the new epoch and broadcasts NewMaster
-// before anything else happens under that epoch. Then it closes the origins (publishers) of nodes that are down, lets new mirrors join, and
-// starts the queue process.
+// beginActing begins this copy's term as master. It counts the messages that the promotion has lost, stores the new epoch and broadcasts
+// NewMaster before anything else happens under that epoch. Then it closes the origins (publishers) of nodes that are down, lets new mirrors
+// join, and starts the queue process.
 func (r *Replica) beginActing() error {
 	lossy := r.lossy()
-	fresh := len(r.meta.epochs) == 0 && r.a.Epoch == 1 // the queue is new
+	// fresh means here that the queue is new. It is unrelated to r.fresh, which concerns the ring.
+	fresh := len(r.meta.epochs) == 0 && r.a.Epoch == 1
 	// The copy may have missed operations if whole epochs passed while it followed no master, or if its node has run on another store since
-	// (outdated).
+	// this copy was written (outdated).
 	skippedEpochs := !r.standing.Follows() && r.meta.lastEpoch()+1 < r.a.Epoch
 	missed := r.outdated() || skippedEpochs
 	var flags uint64
 	t := &r.term
+	// The new term keeps only the ring's counters and the unsent broadcasts, which belong to this ring member and not to an epoch.
 	r.term = term{
 		Term:     Term{Epoch: r.a.Epoch, HandedOver: r.handedOver(), Missed: missed, Lossy: lossy, New: fresh},
 		received: t.received, persisted: t.persisted, last: t.last, outbox: t.outbox,
 	}
+	// damaged are the positions that this copy's own disk has lost. loss is what the promotion adds to the account, and missing are the
+	// positions to ask the other copies for. A lossy promotion also loses the messages that this copy never received.
 	damaged, lostBefore := r.q.Lost(), r.meta.lost.messages
 	loss := shortfall{messages: r.meta.lost.countNotYetLost(damaged)}
 	missing := damaged
@@ -145,18 +155,25 @@ func (r *Replica) beginActing() error {
 		}
 		flags |= flagLossy
 	}
-	// The queue's losses become uncountable with this promotion, so the term remembers which master preceded it.
+	// If this promotion is what sets the mark more, the previous master can remove the mark again, by returning with a complete copy and
+	// supplying the lost messages (resolveUnknownLoss). The term remembers that master in order to recognise it.
 	if loss.more && !r.meta.lost.more {
 		r.term.unknown.predecessor = r.a.Predecessor
 	}
 	r.meta.lost.add(loss, missing)
+	// A master's content is the queue's content, so from here on this copy lacks nothing. What it lacked is in the account now.
 	r.lacking = lacking{}
-	r.meta.lost.regain(r.held(r.meta.lost.wanted))                                             // messages that the previous master had lost, but this copy holds, are not lost
-	r.returns.forgetIf(func(seq uint64) bool { held, _ := r.q.Next(seq); return held != seq }) // drops the delivery counts of absent messages
+	// Messages that the previous master had lost, but this copy holds, are not lost.
+	r.meta.lost.regain(r.held(r.meta.lost.wanted))
+	// The delivery counts of absent messages are dropped.
+	r.returns.forgetIf(func(seq uint64) bool { held, _ := r.q.Next(seq); return held != seq })
 	r.term.FirstSeq = r.next
 	r.meta.begin(r.a.Epoch, r.next, r.limits)
+	// unreconciled marks a copy that still awaits a synchronisation, which a master does not need.
 	r.meta.unreconciled = false
 	r.standing.Follow()
+	// Transfers from before this term are abandoned: a mirror's partly received table of origins (lines) and its progress in synchronising
+	// (catchUp), and a master's retrievals of lost messages and synchronisations of mirrors (runs).
 	r.lines, r.catchUp, r.retrievals = nil, catchUp{}, nil
 	r.dropRuns()
 	if err := r.forgetLost(damaged); err != nil {
@@ -170,10 +187,13 @@ func (r *Replica) beginActing() error {
 		}
 	}
 	r.role = Master
+	// joiners are the unsynchronised mirrors that this copy let join in an earlier term. Each keeps its baseline, the position from which
+	// it applies the master's operations, but its synchronisation starts again.
 	for m, j := range r.joiners {
 		r.joiners[m] = joiner{baseline: j.baseline}
 	}
 	r.askMirrorsForLost(r.meta.lost.wanted)
+	// An origin must attach again in each term before it may publish, and the numbers of its confirms are reported anew.
 	for _, ref := range r.origin.refs() {
 		s := r.origin.byRef[ref]
 		s.attached, s.confirmed, s.due = false, 0, 0
@@ -187,6 +207,8 @@ func (r *Replica) beginActing() error {
 	if err := r.sendPosition(); err != nil {
 		return err
 	}
+	// Now that every mirror has a baseline, the master can tell which publishes no mirror has. If a confirm needs two disks, those
+	// publishes must wait for a second copy (backfill.go).
 	r.reviewSecondCopies()
 	r.reportPromotion(int(r.meta.lost.messages - lostBefore))
 	return nil
@@ -202,13 +224,14 @@ func (r *Replica) acceptLoss() (loss shortfall, missing []backingqueue.Range, er
 	loss = r.lacksIncludingDamage(damaged)
 	loss.more = loss.more || r.receivedNothingSinceLeaving()
 	missing = backingqueue.Union(damaged, r.lacking.positions)
-	// Without the positions of its losses, this copy can only set a floor, below which the messages of earlier epochs do not count as
-	// history that other copies share with it.
+	// A returning copy normally deletes each message that the master neither holds nor wants, because the queue must have removed it. That
+	// is unsafe if this copy cannot name the positions of its own losses (NamesItsHoles). It then records a floor, which makes returning
+	// copies quarantine such messages of earlier epochs instead, and it marks the number of losses as unknown.
 	if !r.standing.NamesItsHoles() {
-		// The other copies must not treat the messages that this copy lacks as removed.
 		r.meta.floor, loss.more = floor{epoch: r.a.Epoch}, true
 	}
-	// Foreign content has positions that cannot be trusted, so it counts as lost and is quarantined.
+	// Foreign content is not known to be this queue's, so its positions cannot be trusted. It counts as lost, and is moved to the
+	// quarantine. giveBackLabel marks it there as messages that the queue may lack, and that are to be given back to the queue.
 	if held := r.q.Stats().Messages; held > 0 && r.standing.Content() == standing.Foreign {
 		loss.messages += uint64(held)
 		if err := r.setAside(held, r.giveBackLabel(WhyForeign)); err != nil {
@@ -226,13 +249,18 @@ func (r *Replica) acceptLoss() (loss shortfall, missing []backingqueue.Range, er
 
 // receivedNothingSinceLeaving reports, at a promotion with loss, whether this copy has received nothing since it left the view. It then
 // cannot know which messages the queue has accepted meanwhile, even if it knows its own damage. That also applies to a queue without
-// mirrors, whose policy or disk may have changed since.
+// mirrors, whose policy or disk may have changed since. Three things must hold:
+//   - The copy's own count of what it lacks may be out of date. Either the copy still takes itself for complete (Synchronised), although
+//     the promotion is lossy, or it is not known to have followed the previous master until the queue went down (Absent).
+//   - It is not applying a master's operations (Follows).
+//   - It has not stored the present epoch, so it is not merely resuming a term that it had begun.
 func (r *Replica) receivedNothingSinceLeaving() bool {
 	return (r.Synchronised() || r.a.Absent) && !r.standing.Follows() && r.meta.lastEpoch() < r.a.Epoch
 }
 
-// lastBroadcastNumber returns the ring's number of this master's last broadcast. While the outbox holds operations it returns unsentNumber,
-// which windowOpen replaces.
+// lastBroadcastNumber returns the ring's number of this master's last broadcast. Operations that wait in the outbox for room in the ring
+// have no number yet, so the result is then unsentNumber. Once windowOpen has sent the whole outbox, it replaces each stored unsentNumber
+// with the number of the newest broadcast.
 func (r *Replica) lastBroadcastNumber() uint64 {
 	if len(r.term.outbox) > 0 {
 		return unsentNumber

@@ -4,7 +4,10 @@ import "slices"
 
 // When a queue that is down is revived from one member's disk, the copies of absent nodes cannot be compared with it, and may hold further
 // messages. This file records these late copies in the queue's record, and counts the extra messages that they turn out to have
-// (docs/design/recovery.md).
+// (docs/design/recovery.md). Those extra messages are a copy's late end. The copy quarantines them when it returns, and if they may have
+// been confirmed, its node gives them back: it publishes them to the queue again.
+//
+// FeatureRelease8 is the feature flag of version 0.8. It turns LateCopy.Again on, and ends the updates of Queue.Missed.
 
 // Numbers of the commands; see command.go.
 const (
@@ -19,27 +22,31 @@ type LateCopy struct {
 	// Epoch is the epoch in which the queue continued. Next is the first position of that epoch, or 0 if it is not known.
 	Epoch uint64 `msgpack:"e"`
 	Next  uint64 `msgpack:"x,omitempty"`
-	// Proven is copied from RecoverQueue, and means that a compared copy has had no power failure. Alone means that only one copy was
-	// available.
+	// Proven is copied from RecoverQueue. It means that the copy which continued the queue, or one compared with it, has had no power
+	// failure since it was synchronised, and so has lost no writes. Alone means that only one copy was available. If Proven is set and
+	// Alone is not, the late end was never confirmed, because the proven copy would have had those messages too.
 	Proven bool `msgpack:"p,omitempty"`
 	Alone  bool `msgpack:"a,omitempty"`
 	// Behind means that the late copy was not synchronised.
 	Behind bool `msgpack:"b,omitempty"`
-	// Again (FeatureRelease8) is the epoch of the newest further recovery that the copy has missed, or 0. The copy may have followed
-	// the queue in between, without becoming synchronised.
+	// Again (FeatureRelease8) is set if the queue was revived once more without this copy while the entry existed. It is the epoch in which
+	// the queue continued after the newest such recovery, or 0. Epoch stays that of the first one. The copy may have followed the queue in
+	// between, without becoming synchronised.
 	Again uint64 `msgpack:"g,omitempty"`
 }
 
-// Concerns reports whether a copy whose last epoch is epoch may hold confirmed messages beyond the point from which the queue has continued. An
-// unsynchronised copy that was behind by more than one epoch has only the leftovers of an ordinary failover.
+// Concerns reports whether the late copy, whose last stored epoch is epoch, may hold confirmed messages beyond the point from which the
+// queue has continued. An unsynchronised copy that was behind by more than one epoch has only the leftovers of an ordinary failover.
 func (l LateCopy) Concerns(epoch uint64) bool {
+	// The copy has followed the queue since the first recovery, so only a later recovery can have left its messages out.
 	if epoch >= l.Epoch {
 		return epoch < l.Again
 	}
 	return !l.Behind || epoch+1 == l.Epoch
 }
 
-// LateEnd counts the messages that a late copy had beyond the position at which its queue continued in Epoch.
+// LateEnd is the size of a late end: the number of messages that a late copy had beyond the position from which its queue continued. Epoch
+// is the epoch in which the queue continued, and so identifies the recovery.
 type LateEnd struct {
 	Epoch    uint64 `msgpack:"e"`
 	Messages uint64 `msgpack:"m"`
@@ -54,8 +61,9 @@ type CountLateEnd struct {
 	Salvaged uint64 `msgpack:"s"`
 }
 
-// ClaimSalvage reduces Queue.Missed to the given node. Only nodes of 0.7.0 and older propose it, but their logs must still replay. It is
-// refused with CodeStale if the node is not in Queue.Missed.
+// ClaimSalvage reduces Queue.Missed to the given node. Missed lists the members that had returned without any message (Queue.Empty) when
+// the queue last continued with a loss. Only nodes of 0.7.0 and older use that list and propose this command, but their logs must still
+// replay. The command is refused with CodeStale if the node is not in Queue.Missed.
 type ClaimSalvage struct {
 	Queue uint64 `msgpack:"q"`
 	Node  string `msgpack:"n"`
@@ -64,7 +72,8 @@ type ClaimSalvage struct {
 func (*CountLateEnd) number() uint16 { return numCountLateEnd }
 func (*ClaimSalvage) number() uint16 { return numClaimSalvage }
 
-// AwaitsRecovery says whether a queue is down and will continue by itself.
+// AwaitsRecovery says whether a queue is down and will continue by itself: either from a complete copy, or with a loss from the
+// unsynchronised copy that Fallback names, which takes over unless a complete one returns in time.
 func (q *Queue) AwaitsRecovery() bool { return q.hasCandidate() || q.Fallback() != "" }
 
 // hasCandidate says whether a queue is down, and a node is up whose copy vouches for it.
@@ -97,8 +106,8 @@ func (q *Queue) HasCounted(end LateEnd) bool {
 	return slices.ContainsFunc(q.LateEnds, func(e LateEnd) bool { return e.Epoch == end.Epoch && e.Messages >= end.Messages })
 }
 
-// continueFromDisk revives a queue that is down: the member c.Node, which vouches for it, enters the view and becomes master without a loss. The
-// copies that were not compared are recorded as late.
+// continueFromDisk revives a queue that is down: the member c.Node, which vouches for it, enters the view and becomes master without a
+// loss. The copies that were not compared are recorded as late.
 func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
 	if s.notesLateCopies() {
 		q.recordLateCopies(c, s.FeatureEnabled(FeatureRelease8))
@@ -106,25 +115,30 @@ func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
 	m := q.member(c.Node)
 	m.State, m.JoinIndex = MemberUp, index
 	q.promote(c.Node, false) // false: without a loss
-	q.GivenBack = nil        // the disk may have lost or damaged the messages that were given back, and another node may still have them
+	// GivenBack records which quarantined messages have returned to the queue already. It is cleared because the disk may have lost or
+	// damaged those messages, and another node may still have them.
+	q.GivenBack = nil
 }
 
 // continueWithLoss revives a queue that is down with a member that does not vouch for it, and records the loss.
 func (s *State) continueWithLoss(index uint64, q *Queue, node string) {
 	if s.notesLateCopies() && !s.FeatureEnabled(FeatureRelease8) {
-		q.Missed = q.Empty // read only by nodes of 0.7.0 and older
+		q.Missed = q.Empty // read only by nodes of 0.7.0 and older; see ClaimSalvage
 	}
 	m := q.member(node)
 	m.State, m.JoinIndex = MemberUp, index
 	q.promote(node, true)
+	// The other members may have confirmed messages that the new master lacks. noteHolders marks them as holders, which stay members until
+	// the master has fetched those messages (holders.go).
 	s.noteHolders(q)
 }
 
-// recordLateCopies adds to q.Late the members whose copies were not compared when c revived the queue, since they may hold more messages. Unsynchronised
-// copies are added only if c says where the queue continues. A copy that has missed an earlier recovery keeps its entry.
+// recordLateCopies adds to q.Late the members whose copies were not compared when c revived the queue, since they may hold more messages.
+// Unsynchronised copies are added only if c says where the queue continues. A copy that has missed an earlier recovery keeps its entry.
 func (q *Queue) recordLateCopies(c *RecoverQueue, release8 bool) {
 	for _, m := range q.Members {
-		// A torn copy has left LastSynchronised, but knows exactly which messages it has lost.
+		// vouched means that the copy was synchronised when the queue went down. That includes a torn copy, which has left LastSynchronised
+		// because its disk has lost messages, but knows exactly which ones.
 		vouched := hasPlace(q.LastSynchronised, m.Node) || slices.Contains(q.Torn, m.Node)
 		compared := m.Node == c.Node || slices.Contains(c.Compared, m.Node)
 		if compared || (!vouched && c.Next == 0) {
@@ -137,6 +151,8 @@ func (q *Queue) recordLateCopies(c *RecoverQueue, release8 bool) {
 			q.Late = append(q.Late, late)
 			continue
 		}
+		// One entry now stands for several recoveries, so it takes the more cautious value of each field. Without FeatureRelease8 only
+		// Proven is updated, since nodes of older versions must reach the same state from the same command.
 		earlier := &q.Late[i]
 		earlier.Proven = earlier.Proven && c.Proven
 		if release8 {
@@ -145,8 +161,8 @@ func (q *Queue) recordLateCopies(c *RecoverQueue, release8 bool) {
 	}
 }
 
-// pruneLateCopies drops the late copies that are synchronised again, or whose nodes were removed from the cluster. A copy whose node is merely no member
-// any more stays, because it is still on that node's disk.
+// pruneLateCopies drops the late copies that are synchronised again, or whose nodes were removed from the cluster. A copy whose node is
+// merely no member any more stays, because it is still on that node's disk.
 func (s *State) pruneLateCopies(q *Queue) {
 	q.Late = slices.DeleteFunc(q.Late, func(l LateCopy) bool {
 		_, known := s.Node(l.Node)

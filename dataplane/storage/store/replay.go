@@ -11,6 +11,10 @@ import (
 // This file rebuilds the queues at a start, by replaying the records of their segments and of the journal. A State record describes a queue
 // without its messages. A gap is a journal file that has lost records of unknown queues. The records of each queue are numbered, so the
 // queue's next record shows whether the gap has cost it any.
+//
+// Messages that have outlived their journal file are in packs, which all queues share, or, from before the store used packs, in segments,
+// which belong to one queue. Both are loaded before the journal is replayed. A recovering collects the damage of one queue in two fields:
+// what is its description, and more says that messages may be lost whose positions are unknown.
 
 // Record implements segment.Loader. It applies one record of a segment to the queue. A message replaces an earlier one at the same
 // position.
@@ -25,7 +29,8 @@ func (rq *recovering) Record(id uint32, off int64, size int, payload []byte) err
 		}
 		rq.q.segs.Hold(id, 1)
 		rq.q.hold(&rec.Entry, slot{file: id, off: uint32(off), size: uint32(size)}, false) // false: the entry is not kept in memory
-		if !rq.stated {                                                                    // the journal has no State from which to take the next position
+		// stated says that the journal has a State of this queue. Without one, the next position must be derived from the messages.
+		if !rq.stated {
 			rq.q.nextSeq = max(rq.q.nextSeq, rec.Entry.Seq+1)
 		}
 		return nil
@@ -45,12 +50,13 @@ func (rq *recovering) Damaged(id uint32, what string) {
 	rq.r.damaged = true
 }
 
-// Foreign implements segment.Loader.
+// Foreign implements segment.Loader. It moves a file that has a segment's name, but is not that segment, to the directory aside/.
 func (rq *recovering) Foreign(path string) error {
 	return rq.r.s.moveAside(path)
 }
 
-// note adds a sentence to the description of the queue's damage. more says that messages may be lost which cannot be named.
+// note adds the sentence what to the description of the queue's damage. more says that messages may be lost whose positions are unknown.
+// end decides whether the noted damage is reported.
 func (rq *recovering) note(what string, more bool) {
 	if rq.what != "" {
 		rq.what += "; "
@@ -59,9 +65,9 @@ func (rq *recovering) note(what string, more bool) {
 	rq.more = rq.more || more
 }
 
-// life returns the queue to which the current journal record with that ID belongs. It returns nil if the record belongs to an earlier queue
-// with that ID, whose deletion is still to come in the journal. A queue that has had no record yet inherits the journal's last gap, which
-// may have held its records.
+// life returns the queue to which the current journal record with that ID belongs. An ID can have several lives in the journal, each but
+// the last ended by a deletion, and only the last is rebuilt. So life returns nil if a deletion of that ID is still to come. A queue that
+// has had no record yet inherits the journal's last gap, which may have held its records.
 func (r *recovery) life(id backingqueue.ID) *recovering {
 	if r.deleted[id] > 0 { // the deletions of this ID that the replay has not reached yet
 		return nil
@@ -93,8 +99,12 @@ func (r *recovery) Record(pos journal.Pos, payload []byte) error {
 	rq.checkRecordNumbers(rec.Number, 1)
 	rq.q.replay(rec, pos)
 	if rec.Type == record.TypeState {
+		// The queue remembers its newest State, so that restate can tell when to log another. An Exact State lists all held positions and
+		// delivered marks, and so supersedes the earlier records of removals and deliveries.
 		rq.q.stateFile, rq.q.stateSize, rq.q.stateExact = pos.File, pos.Size, rec.State.Exact
-		rq.more = rq.more && !rec.State.Stated // A State that lists the held positions shows exactly what was lost before it.
+		// State.Stated, unlike rq.stated, says that this State lists the positions which the queue held. The list shows exactly which
+		// messages were lost before it, so no earlier loss remains unknown.
+		rq.more = rq.more && !rec.State.Stated
 	}
 	return nil
 }
@@ -111,8 +121,10 @@ func (r *recovery) Lost(file uint32, op record.Op) error {
 		rq.note("messages were in "+r.s.j.Path(file), false)
 	}
 	for seq := op.Seq; seq < op.Seq+op.Count; seq++ {
-		// Packs are older than the journal, so a message found there is an earlier one at the same position. The same holds for
-		// segments once the store uses packs, because segments then get no more removals.
+		// The queue may hold a message at this position that was loaded from a pack or a segment (segmentBits). Packs are older than the
+		// journal, so a message from a pack is not the lost one, but an earlier one at the same position. It is dropped, or markLost would
+		// take the position for intact. The same holds for segments once the store uses packs (packing), because segments then get no more
+		// removals.
 		if it, ok := rq.q.idx.get(seq); ok && it.file&segmentBits != 0 && r.s.packing.Load() {
 			rq.q.release(seq, seq)
 		}
@@ -131,8 +143,8 @@ func (r *recovery) Unknown(file uint32) {
 	}
 }
 
-// checkRecordNumbers checks that the next count records of the queue, numbered from number on, continue its earlier records. If they do, the queue lost
-// nothing in a gap of the journal. Otherwise the damage is noted.
+// checkRecordNumbers checks that the next count records of the queue, numbered from number on, continue its earlier records. If they do,
+// the queue lost nothing in a gap of the journal. Otherwise the damage is noted.
 func (rq *recovering) checkRecordNumbers(number, count uint64) {
 	q := rq.q
 	switch {
@@ -156,9 +168,12 @@ func (rq *recovering) end() {
 	if rq.gap != "" {
 		rq.note("it is not known what was in "+rq.gap, true)
 	}
+	// A damaged pack may explain the lost positions, so its description is added. q.more is the mark that the replayed records have left,
+	// whereas rq.more comes from damage that this start has found.
 	if rq.q.lost != nil && rq.r.packDamage != "" {
 		rq.note(rq.r.packDamage, rq.q.more)
 	}
+	// Noted damage that has cost the queue no message, known or unknown, is not reported.
 	lostMessages := rq.what != "" && rq.q.lost != nil
 	if rq.more || lostMessages {
 		rq.q.damaged, rq.q.more = rq.what, rq.more
@@ -204,6 +219,8 @@ func (q *queue) replay(rec record.Record, pos journal.Pos) {
 		q.origins[rec.Origin.Ref] = rec.Origin
 	case record.TypeCloseOrigin:
 		delete(q.origins, rec.At)
+	// A Meta record is logged when the queue's owner stores its own state (SetMeta). The owner is told of damage when it opens the queue,
+	// so the record counts as its acknowledgement, and clears the report as SetMeta did. The lost positions remain.
 	case record.TypeMeta:
 		q.meta, q.damaged, q.more = append([]byte(nil), rec.Meta...), "", false
 	case record.TypeState:
@@ -214,7 +231,7 @@ func (q *queue) replay(rec record.Record, pos journal.Pos) {
 		}
 		q.meta = append([]byte(nil), rec.State.Meta...)
 		q.damaged, q.more = rec.State.Damaged, rec.State.More
-		// Stated means that the State lists the positions which the queue held.
+		// Stated means that the State lists the positions which the queue held. A list that needs too many ranges may be left out.
 		if rec.State.Stated {
 			q.applyHeldList(rec.State.Held)
 		}

@@ -24,7 +24,9 @@ import (
 type Table struct {
 	// Node is the name of the node that routes. It is set before the first use.
 	Node string
-	// Now reads the cluster's time. It is set before the first use; without it, all BindingTimes are 0.
+	// Now reads the cluster's time, with which the table records when queues were declared and bound (see BindingTimes). From those times a
+	// caller can tell whether an earlier message could have been routed to a queue. Now is set before the first use; without it, all the
+	// times are 0.
 	Now func() clock.Even
 	log *slog.Logger
 
@@ -42,7 +44,10 @@ type vhost struct {
 	queues    map[string]*state.Queue
 	taps      // whether tracing is on, and how many bindings the trace and event exchanges have
 
-	times          map[string]queueTimes // for the queues that were declared or bound since the table was loaded
+	// times says when each queue got its first binding, and when it was last declared or bound. It has only the queues that were declared
+	// or bound since the table was loaded. exchangesBound is when an exchange was last bound to another exchange, which may have opened a
+	// new route to any queue.
+	times          map[string]queueTimes
 	exchangesBound clock.Even
 }
 
@@ -95,7 +100,7 @@ func (t *Table) Reload(s *state.State) {
 func (t *Table) Apply(c state.Change) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.noteBindingTime(c)
+	t.noteBindingTime(c) // records the time if c creates a queue or a binding
 	switch c.Kind {
 	case state.QueueCreated, state.QueueChanged:
 		t.vhost(c.Queue.Vhost).queues[c.Queue.Name] = c.Queue
@@ -250,22 +255,26 @@ func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, eac
 		return nil
 	}
 	more := append(cc, bcc...)
-	if m.Exchange == "" { // A shovel passes the headers CC and BCC on, and would feed its own queue without end.
+	// The default exchange takes each key in CC and BCC as the name of a queue. A shovel passes these headers on when it publishes a
+	// message, so a key that names the shovel's own internal queue would send the message back there without end. Such keys are ignored.
+	if m.Exchange == "" {
 		more = slices.DeleteFunc(more, IsBridgeQueue)
 	}
 	return v.route(t.Node, m, more, s, each)
 }
 
-// mayRouteTo reports whether a message that was published to exchange may be routed to queue by a binding or by name. A holding queue, the own
-// queue of a delayed or history exchange, takes messages only from that exchange. MQTT's fan-out queue takes none from the default
+// mayRouteTo reports whether a message that was published to exchange may be routed to queue by a binding or by name. A holding queue, the
+// own queue of a delayed or history exchange, takes messages only from that exchange. MQTT's fan-out queue takes none from the default
 // exchange, because its subscribers go by the routing key, for which the default exchange checks no topic permission.
 func mayRouteTo(exchange, queue string) bool {
 	return !state.IsHoldingQueue(queue) && (exchange != "" || !strings.HasPrefix(queue, state.FanOutPrefix))
 }
 
-// IsBridgeQueue reports whether a name has the form of the internal queue of a shovel or a federation link. Such a name contains " -> ",
-// unless it was so long that it was truncated before the arrow.
+// IsBridgeQueue reports whether a name has the form of the internal queue of a shovel or a federation link. Such a name begins with one of
+// their prefixes, which is all that state.IsBuffer checks. It also contains " -> ", unless it was so long that it was truncated before the
+// arrow.
 func IsBridgeQueue(name string) bool {
+	// bridge.FitName truncates a name of more than 255 bytes to about this many, and appends a hash that makes the result longer.
 	const shortestCut = 230
 	return state.IsBuffer(name) && (strings.Contains(name, " -> ") || len(name) > shortestCut)
 }

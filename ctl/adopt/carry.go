@@ -89,7 +89,8 @@ func (c *carrier) moveBatch(ctx context.Context, source *amqpclient.Channel, nam
 		flow.Window, flow.Count = 1, 1 // Start with a single message: it shows the message size, and another failure requeues only that one.
 		// The window opens only if no attempt has failed, the message size is known, and no message was seen that one more requeue would
 		// drop. A queue with a delivery limit must also have moved a message already.
-		if proven := t.moved > 0 || !t.has("delivery-limit"); t.attempts == 0 && t.size > 0 && proven && !t.atLastDelivery {
+		proven := t.moved > 0 || !t.has("delivery-limit")
+		if t.attempts == 0 && t.size > 0 && proven && !t.atLastDelivery {
 			flow.Window = min(max(c.from.Share(parallelQueues, windowBytes)/t.size, 1), most)
 			flow.Count = int64(min(count, flow.Window*windowsPerRun))
 		}

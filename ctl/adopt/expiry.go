@@ -89,7 +89,7 @@ func (l *Ledger) dueForRenewal(emptyToo bool) (due []string) {
 	l.locked(func() {
 		for name, t := range l.queues {
 			millis, expires := t.limit("expires")
-			holds := t.left > 0 || t.found == 0 && t.Messages > 0 // until the move has found messages, the last listing counts
+			holds := t.left > 0 || (t.found == 0 && t.Messages > 0) // until the move has found messages, the last listing counts
 			if expires && t.moves() && (emptyToo || holds) && time.Since(t.used).Milliseconds() >= int64(millis)/10 {
 				due = append(due, name)
 			}

@@ -452,7 +452,7 @@ func copyAhead(ctx context.Context, c *carrier, queues, withheld []string) error
 // queue meanwhile.
 func drain(ctx context.Context, c *carrier, queues []string) error {
 	for verifyEmpty := false; ; verifyEmpty = true {
-		if found, err := c.moveRound(ctx, queues, verifyEmpty); err != nil || found == 0 && verifyEmpty {
+		if found, err := c.moveRound(ctx, queues, verifyEmpty); err != nil || (found == 0 && verifyEmpty) {
 			return err
 		}
 	}

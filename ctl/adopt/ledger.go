@@ -143,7 +143,7 @@ func (l *Ledger) list(all []queue, figures bool) {
 		}
 		for name, t := range gone {
 			// A queue with an expiry that has vanished while it still held messages, after the clients had left, has lost those messages.
-			t.expired = t.expired || t.countedInSweep && t.left > 0 && t.moves() && t.has("expires")
+			t.expired = t.expired || (t.countedInSweep && t.left > 0 && t.moves() && t.has("expires"))
 			t.left, t.hidden, t.problem, t.Messages = 0, 0, nil, 0
 			if t.found == 0 && t.movesOrIsCopied() && !t.expired {
 				delete(l.queues, name)

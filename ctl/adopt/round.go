@@ -149,7 +149,8 @@ func (c *carrier) moveQueue(ctx context.Context, l *queueInspector, name string,
 		c.ledger.recordEmptied(name)
 		return 0, nil
 	}
-	if found, err = c.movableCount(t); err != nil || found == 0 && got == nil {
+	found, err = c.movableCount(t)
+	if err != nil || (found == 0 && got == nil) {
 		return 0, err
 	}
 	defer c.ledger.update(name, func(t *tally) { t.lastConsumed = time.Now() })

@@ -171,7 +171,7 @@ func (d *draft) effects() (clauses []string) {
 		{MirrorDropped, "lost a mirror", "lost a mirror", Warning},
 	} {
 		n := d.queues(effect.kind)
-		if n == 0 || effect.kind == MirrorDropped && len(d.causes) > 0 {
+		if n == 0 || (effect.kind == MirrorDropped && len(d.causes) > 0) {
 			continue
 		}
 		d.raiseSeverity(effect.severity)

@@ -93,7 +93,7 @@ func (t *Tally) queue(old, now *state.Queue, down map[string]state.NodeStatus) {
 		m, kept := now.Member(was.Node)
 		_, gone := down[was.Node]
 		switch {
-		case was.State != state.MemberUp || was.Node == old.Master && old.Status == state.QueueRunning: // not a mirror that was up
+		case was.State != state.MemberUp || (was.Node == old.Master && old.Status == state.QueueRunning): // not a mirror that was up
 		case gone:
 			t.Add(droppedNodeDown, 1)
 		case !kept:

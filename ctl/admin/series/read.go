@@ -113,7 +113,7 @@ func (p *part) addTo(all []moment, k Key, kind Kind, counts func(round) bool) {
 	for i := range all {
 		m := &all[i]
 		if !r.advance(m.round) {
-			m.incomplete = m.incomplete || lacks && counts(m.round)
+			m.incomplete = m.incomplete || (lacks && counts(m.round))
 			continue
 		}
 		m.seen = true

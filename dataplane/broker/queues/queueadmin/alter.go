@@ -155,7 +155,8 @@ func (m *Masters) preview(ctx context.Context, cmd *state.AlterQueue, facts *har
 	}
 	m.metadata.View(func(s *state.State) {
 		var refusal *state.Error
-		if facts.After, refusal = s.Altered(matched.(*state.AlterQueue)); refusal != nil {
+		facts.After, refusal = s.Altered(matched.(*state.AlterQueue))
+		if refusal != nil {
 			err = refusal
 			return
 		}

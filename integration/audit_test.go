@@ -59,3 +59,36 @@ func TestAudit(t *testing.T) {
 		t.Error("the log has a password")
 	}
 }
+
+// A purge is in the log and the history with its user and its count, whichever interface it came through. A protected queue refuses it.
+func TestPurgesAreRecordedOrRefused(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/q", "{}")
+	fill := func() {
+		harness.HTTPAPI(t, c, 1, "POST", "exchanges/%2F/amq.default/publish",
+			`{"properties":{},"routing_key":"q","payload":"x","payload_encoding":"string"}`)
+	}
+	fill()
+	c.Ctl(1, "protect_queue", "q")
+	if r := c.Tool("rabbitmqctl", 1, "purge_queue", "q"); r.Code == 0 || !strings.Contains(r.Stderr, "unprotect_queue") {
+		t.Errorf("the purge of a protected queue gives %+v", r)
+	}
+	c.Ctl(1, "unprotect_queue", "q")
+	if r := c.Tool("rabbitmqctl", 1, "purge_queue", "q"); strings.Contains(r.Stdout, "1") || r.Stderr != "Messages purged: 1\n" {
+		t.Errorf("the count must be on standard error only: %+v", r)
+	}
+	fill()
+	harness.HTTPAPI(t, c, 1, "DELETE", "queues/%2F/q/contents", "")
+	fill()
+	harness.HTTPAPI(t, c, 1, "DELETE", "vhosts/%2F", "")
+	_, events := harness.HTTPAPI(t, c, 1, "GET", "events?kind=messages", "")
+	for _, want := range []string{"purged of 1 message by tool at ", "purged of 1 message by user guest", "deleted with 1 message by user guest"} {
+		if !strings.Contains(events, want) {
+			t.Errorf("the history has no %q: %s", want, events)
+		}
+	}
+	if log := c.Log(1); strings.Count(log, `msg="queue purged"`) != 2 || !strings.Contains(log, `msg="virtual host deleted with messages"`) {
+		t.Errorf("the log lacks a removal:\n%s", log)
+	}
+}

@@ -277,7 +277,7 @@ func purgeQueueCommand() command {
 		name: "purge_queue", tools: []string{toolCtl}, group: "Queues",
 		summary: "Deletes all ready messages of a queue",
 		usage:   "<queue> [--timeout <timeout>]",
-		details: []string{"<queue>", "name of the queue"},
+		details: []string{"<queue>", "name of the queue; a purge cannot be undone, but 'warren messages move' to another queue can"},
 		guides:  []string{"queues"},
 		least:   1,
 		most:    1,
@@ -286,9 +286,12 @@ func purgeQueueCommand() command {
 			return []string{fmt.Sprintf("Purging queue '%s' in vhost '%s' ...", c.args[0], c.vhost)}
 		},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			_, err := admin.PurgeQueue.Ask(ctx, node, admin.Named{VHost: c.vhost, Name: c.args[0]})
+			n, err := admin.PurgeQueue.Ask(ctx, node, admin.Named{VHost: c.vhost, Name: c.args[0]})
 			switch admin.CodeOf(err) {
 			case "":
+				if n > 0 { // RabbitMQ prints no count, so standard output has none
+					c.remark(fmt.Sprintf("Messages purged: %d", n))
+				}
 				return c.done()
 			case admin.CodeNotFound, admin.CodeNoSuchVHost:
 				if queueExists(ctx, node, c.vhost, c.args[0]) { // the queue is down, which AMQP also reports as not found

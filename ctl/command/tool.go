@@ -399,6 +399,14 @@ func (c *call) rows(columns []string, whole bool) *format.Rows {
 	return format.NewRows(c.env.Stdout, c.format, columns, (!given || headers) && !c.set["silent"], whole)
 }
 
+// remark tells a person something that RabbitMQ's tool does not print. The text goes to standard error, so that scripts read the same
+// output as before, and is left out wherever the banner is.
+func (c *call) remark(text string) {
+	if !c.set["quiet"] && !c.set["silent"] && !c.format.Machine() {
+		print(c.env.Stderr, text+"\n")
+	}
+}
+
 // done prints the success of a command that has nothing else to say.
 func (c *call) done() error {
 	if c.format != format.FormatJSON {

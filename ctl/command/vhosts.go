@@ -19,8 +19,8 @@ func vhostCommands() []command {
 		protectVHostCommand("enable_vhost_deletion_protection", true), protectVHostCommand("disable_vhost_deletion_protection", false),
 		// RabbitMQ's documentation uses these alternative names.
 		protectVHostCommand("enable_vhost_protection_from_deletion", true), protectVHostCommand("disable_vhost_protection_from_deletion", false),
-		protectQueueCommand("protect_queue", "Protects a queue from deletion by anybody", true),
-		protectQueueCommand("unprotect_queue", "Lets a queue be deleted again", false),
+		protectQueueCommand("protect_queue", "Protects a queue from deletion and purges by anybody", true),
+		protectQueueCommand("unprotect_queue", "Lets a queue be deleted and purged again", false),
 		alterQueueCommand(),
 		pauseCommand(admin.PauseQueue, "Pausing", "Stops a queue's deliveries; it still takes publishes and acknowledgements"),
 		pauseCommand(admin.ResumeQueue, "Resuming", "Lets a paused queue deliver again"),

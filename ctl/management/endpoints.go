@@ -189,7 +189,7 @@ func queueEndpoints() []endpoint {
 		{"queues/{vhost}/{name}/bindings", []method{get(inVHost, "its bindings", (*request).listQueueBindings)}},
 		{"queues/{vhost}/{name}/actions", []method{post(admins, "pause, resume, sync, cancel_sync, transfer or promote", (*request).actOnQueue)}},
 		{"queues/{vhost}/{name}/deletion/protection", []method{
-			post(admins, "protect it from deletion", (*request).protect), remove(admins, "let it be deleted again", (*request).protect),
+			post(admins, "protect it from deletion and purges", (*request).protect), remove(admins, "let it be deleted again", (*request).protect),
 		}},
 		{"queues/{vhost}/{name}/ring", []method{get(inVHost, "its copies, the reasons for their state, and what happens if its master fails", (*request).getRing)}},
 		{"copies", []method{get(user, "where the copies of queues are, those at risk first", (*request).listCopies)}},

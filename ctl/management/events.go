@@ -45,6 +45,10 @@ func (r *request) listEvents() (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Users with the tag monitoring also see the events of deleted virtual hosts, which say who has deleted how many messages.
+	if vhost := r.URL.Query().Get("vhost"); has(r.user.Tags, monitoring) && r.URL.Query().Get("warren_vhost") == "" {
+		q.VHosts, q.Everywhere = []string{vhost}, vhost == ""
+	}
 	all, err := r.events(q)
 	return list[event]{all: describeEvents(all)}, err
 }

@@ -82,6 +82,7 @@ func wireApplication(cfg launch.Config, to *broker.Config, serve func(net.Conn, 
 			cfg.Observe(index, changes)
 		}
 	}
+	to.Removed = rec.AddRemoval
 	to.Admin = func(n *broker.Node, conn net.Conn) { serve(conn, of(n).self) }
 	to.Answer = func(ctx context.Context, n *broker.Node, request []byte) ([]byte, error) {
 		return admin.AnswerCall(admin.WithActor(ctx, "another node"), of(n).self, request)

@@ -12,6 +12,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/admin/history"
 	"warren/ctl/server/internal/recorder"
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/broker/queues/messageadmin"
 	"warren/dataplane/door"
 	"warren/dataplane/queue/selection"
@@ -88,7 +89,13 @@ func (a messageAdmin) operator(ctx context.Context, o selection.Order) messagead
 	if o.Login != "" {
 		name = fmt.Sprintf("%.64s's %s", o.Login, name)
 	}
-	return messageadmin.Operator{Name: name, Record: func(text string) {
+	by := remover(ctx)
+	by.Description = name
+	deleted := func(r removals.Removal) {
+		r.By = by
+		a.n.Removals.Record(r)
+	}
+	return messageadmin.Operator{Name: name, Deleted: deleted, Record: func(text string) {
 		a.recorder.Add(history.Event{Time: a.n.Now().UnixMilli(), Kind: history.Messages, VHost: o.VHost, Queue: o.Queue, Node: a.cfg.Node, Text: text})
 	}}
 }

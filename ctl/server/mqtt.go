@@ -9,6 +9,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/clients/mqttsession"
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/door/mqtt"
@@ -69,6 +70,10 @@ func (a mqttAdmin) deleteRetained(ctx context.Context, f admin.TopicFilter) (uin
 		return 0, err
 	}
 	deleted, err := service.DeleteRetained(ctx, f.VHost, key)
+	a.n.Removals.Record(removals.Removal{
+		Kind: removals.MessagesDeleted, VHost: f.VHost, Queue: state.RetainedTable, By: remover(ctx),
+		Count: removals.Count{Messages: uint64(deleted), Incomplete: err != nil},
+	})
 	if err != nil {
 		return 0, admin.Errorf(admin.CodeUnavailable, "%d retained messages are known to be deleted, and others may be left: %v", deleted, err)
 	}

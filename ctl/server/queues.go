@@ -7,7 +7,10 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/bridge/protected"
+	"warren/dataplane/broker/clients/session"
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
@@ -24,6 +27,14 @@ func (a queueAdmin) handlers() []admin.Handler {
 		admin.HandleChangingQuery(admin.PurgeQueue, a.purgeQueue),
 		admin.HandleList(admin.ListQueueNames, a.listQueueNames),
 	}
+}
+
+// remover returns who has sent a request that removes messages: a user of the HTTP API, or a tool.
+func remover(ctx context.Context) removals.Actor {
+	if p := rights.FromContext(ctx); p != nil {
+		return removals.User(p.User())
+	}
+	return removals.Tool(admin.Actor(ctx))
 }
 
 // deleteQueue deletes a queue, and returns how many messages it had. While an adoption moves the virtual host, it refuses a deletion that
@@ -50,7 +61,7 @@ func (a queueAdmin) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uin
 		return 0, admin.Errorf(admin.CodeRefused, "vhost '%s' is moving, so the queue may have messages and consumers in the old cluster: "+
 			"delete it when the move has ended", d.VHost)
 	}
-	n, counted, err := sessions.DeleteCounting(ctx, q, d.IfUnused, d.IfEmpty)
+	n, counted, err := sessions.DeleteQueue(ctx, q, session.Deletion{By: remover(ctx), IfUnused: d.IfUnused, IfEmpty: d.IfEmpty})
 	switch {
 	case err == nil && !counted && d.TellUncounted:
 		return admin.Uncounted, nil
@@ -73,7 +84,7 @@ func (a queueAdmin) purgeQueue(ctx context.Context, t admin.Named) (uint64, erro
 	if err != nil {
 		return 0, refusal(err)
 	}
-	n, err := sessions.PurgeQueue(ctx, q)
+	n, err := sessions.PurgeQueue(ctx, q, remover(ctx))
 	away := false
 	a.n.View(func(s *state.State) { away, _ = protected.Whereabouts(s, t.VHost) })
 	if err == nil && away {

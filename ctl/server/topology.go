@@ -38,7 +38,7 @@ func (a topologyAdmin) handlers() []admin.Handler {
 			return a.propose(ctx, &state.Protect{Vhost: p.VHost, Queue: p.Queue, On: p.On})
 		}),
 		admin.HandleAction(admin.DeleteVHost, func(ctx context.Context, v admin.Named) error {
-			return a.propose(ctx, &state.DeleteVhost{Name: v.Name})
+			return accessRefusal(a.n.DeleteVHost(ctx, &state.DeleteVhost{Name: v.Name}, remover(ctx)))
 		}),
 	}
 }

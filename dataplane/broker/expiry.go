@@ -33,7 +33,6 @@ func (c queueClients) DeleteUnused(ctx context.Context, q *state.Queue) error {
 	}
 	if err == nil && messages > 0 {
 		c.inc.node.Traffic.Deaths.ExpireWithQueue(messages)
-		c.inc.log.Warn("unused queue has expired, and its messages are deleted with it", "vhost", q.Vhost, "queue", q.Name, "messages", messages)
 	}
 	return err
 }

@@ -42,7 +42,7 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		Log:  logcategory.Queue.Of(inc.log),
 		Self: inc.self, Store: n.storage.Store(), Rings: n.host, Metadata: n.meta, Leases: n.detector, Clock: n.detector, Peers: n.links,
 		Clients: queueClients{inc}, Leaving: n.members.Leaving, Crashed: n.data.Crashed() || again, Fail: inc.cancel, Event: n.Events.Publish,
-		PowerLost: n.data.Identity().PowerLost, GiveBack: n.Salvage.Wake,
+		PowerLost: n.data.Identity().PowerLost, GiveBack: n.Salvage.Wake, Removals: n.Removals,
 		OutdatedBefore: func() uint64 { return n.data.Identity().OutdatedBefore },
 		Block:          n.publisherBlock,
 		ReplaceLeader:  n.replaceLeader(),
@@ -170,7 +170,9 @@ func (inc *incarnation) sessionConfig() session.Config {
 	return session.Config{
 		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ConsumerWindow: inc.node.consumerWindow().Count,
 		Traffic: inc.node.Traffic, Peek: inc.peek, ReadStream: inc.readStream, AwaitsCopy: inc.awaitsCopy,
-		Tap: inc.firehosePublisher, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
+		Removals: inc.node.Removals, Count: inc.node.countMessages,
+		MayHoldMessages: func(q *state.Queue) bool { return inc.queues.MayHoldMessages(q) },
+		Tap:             inc.firehosePublisher, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
 		Declare: cfg.DeclareNode(), Pools: inc.node.Alarms.Pools, Pager: inc.node.Alarms.Pager, Stalls: inc.node.detector.Stalls(),
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"warren/dataplane/broker/cluster/maintenance"
 	"warren/dataplane/broker/cluster/membership"
 	"warren/dataplane/broker/cluster/proposer"
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/broker/host/alarms"
 	"warren/dataplane/broker/host/datadir"
 	"warren/dataplane/broker/host/diskwatch"
@@ -78,6 +79,8 @@ type Node struct {
 	Quotas *quota.Watch
 	// Events publishes this node's events to operators who watch them.
 	Events *events.Stream
+	// Removals records the purges and deletions that are made through this node.
+	Removals *removals.Recorder
 	// Traffic counts what this node's clients do with messages.
 	Traffic *traffic.Register
 
@@ -272,6 +275,7 @@ func (n *Node) renewIncarnation() error {
 
 // closeAll closes the parts that have been opened, and records in the data directory if the store of messages was closed cleanly.
 func (n *Node) closeAll() error {
+	n.Removals.Flush()
 	var errs []error
 	if n.host != nil {
 		n.host.Close()

@@ -20,6 +20,7 @@ import (
 	"warren/dataplane/broker/cluster/maintenance"
 	"warren/dataplane/broker/cluster/membership"
 	"warren/dataplane/broker/cluster/proposer"
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/broker/host/alarms"
 	"warren/dataplane/broker/host/datadir"
 	"warren/dataplane/broker/host/diskwatch"
@@ -265,6 +266,7 @@ func Start(cfg Config) (*Node, error) {
 		stopAsked: make(chan struct{}), anchor: anchor, files: vfs.Watch(anchor), Traffic: traffic.NewRegister(),
 	}
 	n.Events = events.New(cfg.Node, n.Traffic)
+	n.Removals = removals.NewRecorder(n.log, n.Now, cfg.Removed)
 	if err := n.readCertificates(); err != nil {
 		return nil, err
 	}

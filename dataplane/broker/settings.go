@@ -14,6 +14,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/cluster/offline"
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/host/machine"
@@ -47,6 +48,8 @@ type Config struct {
 	// Observe, if not nil, receives all changes of the metadata in order, including those that the node finds in its log when it starts. It
 	// must not block, nor call the Node.
 	Observe raftstore.Subscriber
+	// Removed, if not nil, adds a purge or a deletion of messages to the history. It must not block.
+	Removed func(removals.Entry)
 	// CookieKnown says that the cookie is older than this start, so an existing cluster may have it and connect to this node.
 	CookieKnown bool
 	// Resumed says that the node is starting again by its own decision, which does not end its maintenance.

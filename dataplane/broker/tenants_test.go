@@ -9,6 +9,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/clients"
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/broker/queues/messageadmin"
 	"warren/dataplane/queue/selection"
 	"warren/metadata/parameter"
@@ -224,7 +225,7 @@ func TestQuotaHoldsUpImportsAndNoMove(t *testing.T) {
 			t.Errorf("an import gets %+v, %v", imported, err)
 		}
 		order := selection.Order{VHost: "/", Queue: "dead", Destination: &selection.Destination{To: "work"}}
-		_, err = m.Triage.Start(t.Context(), order, messageadmin.Operator{Record: func(string) {}}, time.Minute)
+		_, err = m.Triage.Start(t.Context(), order, messageadmin.Operator{Record: func(string) {}, Deleted: func(removals.Removal) {}}, time.Minute)
 		check(t, err)
 		m.client().empties("work", strings.Repeat(kilobyte, 14))
 	})

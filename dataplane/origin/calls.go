@@ -223,7 +223,7 @@ func (a *Attachment) handleReply(m *protocol.Reply) {
 		}
 		return
 	}
-	r := &Reply{Code: m.Code, Messages: m.Messages, Consumers: m.Consumers}
+	r := &Reply{Code: m.Code, Messages: m.Messages, Unacked: m.Unacked, Consumers: m.Consumers}
 	if m.Get != nil && len(m.Get.Items) > 0 {
 		item := &m.Get.Items[0]
 		d := a.newDelivery(item)

@@ -85,6 +85,7 @@ type Reply struct {
 	Tag       string        // OpConsume, OpCancel
 	Code      protocol.Code // 0: it succeeded
 	Messages  uint64        // see protocol.Reply
+	Unacked   uint64
 	Consumers uint64
 	Get       *Delivery // OpGet; nil if the queue is empty
 }

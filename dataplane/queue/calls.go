@@ -202,6 +202,13 @@ func (p *Process) prepareDelete(n *node, m *protocol.Call) {
 		p.reply(n, m.ID, protocol.ErrNotEmpty, count)
 	default:
 		p.frozenBy = n
-		p.reply(n, m.ID, 0, count)
+		r := &protocol.Reply{Header: n.head(), ID: m.ID, Messages: uint64(count), Consumers: uint64(p.consumers.count)}
+		if p.set.ReportsUnacked {
+			r.Unacked = uint64(len(p.unacked) + p.letters.lent)
+		}
+		n.send(r)
 	}
 }
+
+// Frozen reports whether a node has prepared the queue's deletion.
+func (p *Process) Frozen() bool { return p.frozenBy != nil }

@@ -56,6 +56,8 @@ type Settings struct {
 	Expires Limit
 	// Held keeps the queue from expiring. The full Expires period begins when the hold ends.
 	Held Held
+	// ReportsUnacked says that all nodes know protocol.Reply.Unacked.
+	ReportsUnacked bool
 	// Paused stops all deliveries to consumers, and a get finds the queue empty.
 	Paused bool
 	// PriorityTakesOver makes a consumer with a higher priority replace the single active consumer (turns.go).

@@ -71,7 +71,10 @@ func (s *State) protectedExchangeRefusal(x *Exchange) *Error {
 }
 
 func protectedQueueText(q *Queue) string {
-	return fmt.Sprintf("its queue '%s' is protected from deletion; remove the protection first", q.Name)
+	return fmt.Sprintf("its queue '%s' is protected from deletion; remove the protection first, with rabbitmqctl unprotect_queue", q.Name)
 }
 
 const protectedText = "it is protected from deletion; remove the protection first"
+
+// ProtectedQueueText is the reason and the remedy for the refusal to delete or purge a protected queue.
+const ProtectedQueueText = protectedText + ", with rabbitmqctl unprotect_queue"

@@ -194,7 +194,7 @@ func (s *State) deleteQueue(c *DeleteQueue) Result {
 		return refused(CodeLocked, KindQueue, c.Vhost, c.Name)
 	}
 	if q.Protected {
-		return Result{Err: &Error{Code: CodeInvalid, Kind: KindQueue, Vhost: c.Vhost, Name: c.Name, Detail: protectedText}}
+		return Result{Err: &Error{Code: CodeInvalid, Kind: KindQueue, Vhost: c.Vhost, Name: c.Name, Detail: ProtectedQueueText}}
 	}
 	expiredUnderSeal := c.Expired && q.Durable && s.Seal().Set() // the master proposed the expiry before it learnt that the cluster is sealed
 	if s.isLiveHoldingQueue(q) || expiredUnderSeal {

@@ -322,7 +322,7 @@ type Queue struct {
 	Recovered bool `msgpack:"rc,omitempty"`
 	// LastLossEpoch is the epoch of the last promotion that counted a loss; 0: none.
 	LastLossEpoch uint64 `msgpack:"le"`
-	// Protected: nobody may delete it.
+	// Protected: nobody may delete or purge it.
 	Protected bool `msgpack:"pr,omitempty"`
 	// Paused: it delivers nothing.
 	Paused bool `msgpack:"paused,omitempty"`

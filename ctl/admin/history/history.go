@@ -81,7 +81,7 @@ const (
 	VHostDeleted       Kind = "vhost_deleted"
 	Certificate        Kind = "certificate" // a certificate has expired, or an expired one was replaced
 	Detour             Kind = "detour"      // a link between two nodes goes through a third, or is direct again
-	Messages           Kind = "messages"    // an operator has moved or deleted messages
+	Messages           Kind = "messages"    // messages were moved, deleted or purged, or deleted with their queue
 	Heartbeats         Kind = "heartbeats"  // a client has missed heartbeats, and was closed
 )
 

@@ -9,5 +9,6 @@
 //   - liveness: the heartbeats between nodes, which feed the failure detector.
 //   - proposer: the changes of metadata that clients and operators ask for.
 //   - events: the events that operators can watch, and that the exchange amq.rabbitmq.event carries.
+//   - removals: the record of purges and deletions of messages, in the log and the history.
 //   - floor: the check at a start whether the other members and the stored metadata are recent enough for this release.
 package cluster

@@ -40,8 +40,8 @@ func samples() []Message {
 		&Welcome{h, Credit{1, 2}, Credit{3, 4}},
 		deliver,
 		&Confirm{h, []Result{{1, 0, 9, false}, {1, 10, 11, true}}, 5, Credit{2, 200}},
-		&Reply{h, 11, ErrNotEmpty, 12, 13, deliver, 0, Turn{}},
-		&Reply{h, 12, 0, 0, 0, nil, 0, Turn{}},
+		&Reply{h, 11, ErrNotEmpty, 12, 13, deliver, 0, Turn{}, 0},
+		&Reply{h, 12, 0, 0, 0, nil, 0, Turn{}, 0},
 		&Cancelled{h, 5, ErrFailover},
 	}
 }

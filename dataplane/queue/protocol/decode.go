@@ -63,6 +63,10 @@ func Decode(b []byte) (Message, error) {
 			n--
 		}
 	}
+	if reply, is := m.(*Reply); is && n > 0 {
+		reply.Unacked = d.Uint()
+		n--
+	}
 	d.SkipN(n)
 	if err := d.failed(); err != nil {
 		return nil, fmt.Errorf("%w: kind %d: %w", ErrMalformed, kind, err)

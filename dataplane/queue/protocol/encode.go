@@ -47,6 +47,9 @@ func appendMessage(b []byte, m Message, p *parts) []byte {
 	if ack, is := m.(*Ack); is {
 		n += ack.optionalFields()
 	}
+	if reply, is := m.(*Reply); is && reply.Unacked > 0 {
+		n++
+	}
 	b = fastmsgpack.AppendArray(b, n+bodyFields[m.Kind()]+laterFields[m.Kind()])
 	b = fastmsgpack.AppendUint(b, Version)
 	b = fastmsgpack.AppendUint(b, uint64(m.Kind()))
@@ -77,7 +80,11 @@ func appendMessage(b []byte, m Message, p *parts) []byte {
 		return appendCredit(appendCredit(b, m.Publish), m.Consumer)
 	case *Reply:
 		b = appendReply(b, m, p)
-		return appendTurn(fastmsgpack.AppendUint(b, m.Consumer), m.Turn)
+		b = appendTurn(fastmsgpack.AppendUint(b, m.Consumer), m.Turn)
+		if m.Unacked > 0 {
+			b = fastmsgpack.AppendUint(b, m.Unacked)
+		}
+		return b
 	case *Cancelled:
 		return fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, m.Consumer), uint64(m.Code))
 	}

@@ -332,6 +332,10 @@ type Reply struct {
 
 	Consumer uint64 // the consumer that Turn belongs to
 	Turn     Turn
+
+	// Unacked (state.FeatureRelease8) is, for OpPrepareDelete, how many messages will be deleted besides Messages, because clients or
+	// operators hold them. It is written only if it is not 0.
+	Unacked uint64
 }
 
 // Cancelled says that the master ended or refused a consumer (master to node).

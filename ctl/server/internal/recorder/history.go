@@ -9,6 +9,7 @@ import (
 
 	"warren/ctl/admin/history"
 	"warren/dataplane/broker/cluster/events"
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/door"
 	"warren/metadata/state"
 )
@@ -32,6 +33,11 @@ func (r *Recorder) isAfterStart(at time.Time) bool {
 
 // Add notes what an operator has done through this node.
 func (r *Recorder) Add(e history.Event) { r.past.Events.Add(e) }
+
+// AddRemoval notes a purge or a deletion of messages through this node. It may be called before Attach.
+func (r *Recorder) AddRemoval(e removals.Entry) {
+	r.Add(history.Event{Time: e.At.UnixMilli(), Kind: history.Messages, VHost: e.VHost, Queue: e.Queue, Node: r.cfg.Node, Text: e.Text})
+}
 
 func (r *Recorder) history(_ context.Context, q history.Query) ([]history.Event, error) {
 	return r.past.Events.Read(q), nil

@@ -2,7 +2,6 @@ package mqttsession
 
 import (
 	"context"
-	"errors"
 	"reflect"
 	"slices"
 	"time"
@@ -106,7 +105,7 @@ func (d *Device) declare(ctx context.Context, name string, quorum bool, expires 
 	return d.session.Propose(ctx, cmd)
 }
 
-// Discard implements door.Device. It deletes a session's queue. The deletion counts as automatic (Expired), and not as somebody's request.
+// Discard implements door.Device. It deletes a session's queue.
 func (d *Device) Discard(ctx context.Context, name string) error {
 	q, exists := d.service.cfg.Routes.Queue(d.id.VHost, name)
 	if !exists {
@@ -115,11 +114,7 @@ func (d *Device) Discard(ctx context.Context, name string) error {
 	if err := d.mayQueue(rights.Configure, name); err != nil {
 		return err
 	}
-	err := d.session.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Expired: true})
-	if e := (*door.Error)(nil); errors.As(err, &e) && e.Code == door.NotFound {
-		return nil
-	}
-	return err
+	return d.session.DiscardQueue(ctx, q)
 }
 
 // Mark implements door.Device. It adds or removes a binding that only records information, and so needs no permission for its routing key.

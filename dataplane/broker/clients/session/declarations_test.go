@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/door"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
@@ -169,7 +170,7 @@ func TestAutoDelete(t *testing.T) {
 		if !q.HadConsumers {
 			t.Error("the metadata do not know that the queue had a consumer")
 		}
-		if _, err := r.service.DeleteQueue(ctx, q, true, false); !errors.Is(err, protocol.ErrInUse) {
+		if _, _, err := r.service.DeleteQueue(ctx, q, Deletion{IfUnused: true}); !errors.Is(err, protocol.ErrInUse) {
 			t.Errorf("delete a queue that is used: %v", err)
 		}
 		c.Close(ctx) // a client that then declares the queue gets a new one
@@ -222,16 +223,16 @@ func TestOperatorsQueues(t *testing.T) {
 		c.Flush()
 		c.expect("1 true")
 		q, _ := r.service.cfg.Routes.Queue("/", "q")
-		if _, err := r.service.DeleteQueue(ctx, q, false, true); !errors.Is(err, protocol.ErrNotEmpty) {
+		if _, _, err := r.service.DeleteQueue(ctx, q, Deletion{IfEmpty: true}); !errors.Is(err, protocol.ErrNotEmpty) {
 			t.Errorf("delete if empty: %v", err)
 		}
-		if n, err := r.service.PurgeQueue(ctx, q); n != 1 || err != nil {
+		if n, err := r.service.PurgeQueue(ctx, q, removals.Broker); n != 1 || err != nil {
 			t.Errorf("purged %d, %v", n, err)
 		}
-		if n, err := r.service.DeleteQueue(ctx, q, true, true); n != 0 || err != nil {
+		if n, _, err := r.service.DeleteQueue(ctx, q, Deletion{IfUnused: true, IfEmpty: true}); n != 0 || err != nil {
 			t.Errorf("deleted with %d messages, %v", n, err)
 		}
-		_, err := r.service.PurgeQueue(ctx, q)
+		_, err := r.service.PurgeQueue(ctx, q, removals.Broker)
 		refused(t, "purge a queue that is gone", err, door.NotFound, "no queue 'q' in vhost '/'")
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/broker/declare"
 	"warren/metadata/state"
 )
@@ -84,7 +85,7 @@ func (s *Service) DeleteOrphans(ctx context.Context) {
 		orphans := s.orphans()
 		left = len(orphans) > 0
 		if left {
-			s.deleteOwned(ctx, orphans)
+			s.deleteOwned(ctx, orphans, removals.Broker)
 		}
 	}
 }
@@ -117,7 +118,7 @@ func (s *Service) orphans() (queues []*state.Queue) {
 }
 
 // deleteOwned deletes exclusive queues on behalf of their owner, and says whether all are gone.
-func (s *Service) deleteOwned(ctx context.Context, queues []*state.Queue) bool {
+func (s *Service) deleteOwned(ctx context.Context, queues []*state.Queue, by removals.Actor) bool {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var last error
@@ -130,8 +131,12 @@ func (s *Service) deleteOwned(ctx context.Context, queues []*state.Queue) bool {
 			if !s.exists(q) {
 				return
 			}
-			s.awaitDeadLetters(ctx, q)
+			removal := queueDeletion(q, by, s.prepareOwned(ctx, q))
+			removal.Detail = "it was exclusive, and its connection has ended"
 			_, err := s.cfg.Node.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Owner: q.Owner})
+			if err == nil { // after a failure, the deletion is tried again
+				s.cfg.Removals.Record(removal)
+			}
 			if err != nil && !errors.Is(err, state.ErrNotFound) {
 				mu.Lock()
 				defer mu.Unlock()
@@ -153,13 +158,19 @@ func (s *Service) exists(q *state.Queue) (exists bool) {
 	return exists
 }
 
-// awaitDeadLetters lets a queue that is about to be deleted pass on the dead letters that are under way.
-func (s *Service) awaitDeadLetters(ctx context.Context, q *state.Queue) {
+// prepareOwned lets an exclusive queue that is about to be deleted pass on the dead letters that are under way, and counts its messages.
+// It does not ask the master of an empty queue without a dead letter exchange.
+func (s *Service) prepareOwned(ctx context.Context, q *state.Queue) removals.Count {
+	if q.Status == state.QueueDown {
+		return removals.Count{Incomplete: true}
+	}
 	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
-	if q.Status == state.QueueDown || !declare.SettingsOf(q, args).DeadLetters.On {
-		return
+	mayHoldMessages := s.cfg.MayHoldMessages != nil && s.cfg.MayHoldMessages(q)
+	if !mayHoldMessages && !declare.SettingsOf(q, args).DeadLetters.On {
+		return removals.Count{}
 	}
 	c := s.cfg.Queues.NewInternalChannel(nil)
 	defer c.Close(ctx)
-	_, _ = c.PrepareDelete(ctx, s.proxy(q), false, false) // the queue is deleted even if its master does not answer
+	contents, err := c.PrepareDelete(ctx, s.proxy(q), false, false) // the queue is deleted even if its master does not answer
+	return s.countOf(contents, err == nil)
 }

@@ -145,21 +145,12 @@ func (c *channel) QueuePurge(ctx context.Context, name string) (uint32, error) {
 	}
 	ctx, done := c.sess.whileAllowed(ctx, name, c.access.read)
 	defer done()
-	q, from, err := c.readableQueue(name)
+	q, _, err := c.readableQueue(name)
 	if err != nil {
 		return 0, err
 	}
-	n, err := purge(ctx, c.queues, q, from)
+	n, err := c.service.purge(ctx, c.queues, q, c.sess.actor())
 	return uint32(n), refusalOr(ctx, err)
-}
-
-// purge drops the ready messages of q through the channel c, and returns their number. It refuses a stream.
-func purge(ctx context.Context, c *queueproxy.Channel, q *state.Queue, at *queueproxy.Proxy) (uint64, error) {
-	if err := declare.NotForStreams("queue.purge", q); err != nil {
-		return 0, err
-	}
-	n, err := c.Purge(ctx, at)
-	return n, callError(q, err)
 }
 
 // Qos implements door.ChannelBackend. It sets the limit of all consumers together, delivers what that makes room for, and tells

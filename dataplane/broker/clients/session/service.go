@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/base/memory"
 	"warren/dataplane/broker/clients/firehose"
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/queueproxy"
 	"warren/dataplane/broker/queues/routing"
@@ -63,6 +64,12 @@ type Config struct {
 	AwaitsCopy func(ctx context.Context, q *state.Queue) (bool, error)
 	// ReadStream returns a reader that is positioned at the start of a stream's consumer.
 	ReadStream func(ctx context.Context, q *state.Queue, start stream.Start, filter *stream.Filter) (StreamReader, error)
+	// Removals records purges and deletions. It may be nil.
+	Removals *removals.Recorder
+	// Count asks the masters of queues how many messages they hold, and waits only briefly.
+	Count func(context.Context, []*state.Queue) removals.Count
+	// MayHoldMessages returns false if a queue is known to be empty without asking its master. If it is nil, no master is asked.
+	MayHoldMessages func(*state.Queue) bool
 	// Declare is what declarations need to know of the node.
 	Declare declare.Node
 	// ConsumerWindow is how many direct replies or messages of a stream may be under way to a consumer whose client has not read them.
@@ -141,82 +148,6 @@ func (s *Service) NoteConsumer(ctx context.Context, q *state.Queue) error {
 		return nil
 	}
 	_, err := s.cfg.Node.Propose(ctx, &state.SetHadConsumers{Queue: q.ID})
-	if errors.Is(err, state.ErrNotFound) {
-		return nil
-	}
-	return refusal(err)
-}
-
-// PurgeQueue drops a queue's ready messages for an operator and returns how many.
-func (s *Service) PurgeQueue(ctx context.Context, q *state.Queue) (uint64, error) {
-	c := s.cfg.Queues.NewInternalChannel(nil)
-	defer c.Close(ctx)
-	return purge(ctx, c, q, s.proxy(q))
-}
-
-// DeleteQueue deletes a queue for an operator, and returns how many ready messages it had. Errors: protocol.ErrInUse (ifUnused),
-// protocol.ErrNotEmpty (ifEmpty), or the *door.Error that a client would get.
-func (s *Service) DeleteQueue(ctx context.Context, q *state.Queue, ifUnused, ifEmpty bool) (uint64, error) {
-	messages, _, err := s.DeleteCounting(ctx, q, ifUnused, ifEmpty)
-	return messages, err
-}
-
-// DeleteCounting is DeleteQueue that also says whether the messages were counted; those of a queue that is down are not.
-func (s *Service) DeleteCounting(ctx context.Context, q *state.Queue, ifUnused, ifEmpty bool) (messages uint64, counted bool, err error) {
-	c := s.cfg.Queues.NewInternalChannel(nil)
-	defer c.Close(ctx)
-	return s.deleteQueue(ctx, c, q, state.Owner{}, ifUnused, ifEmpty)
-}
-
-// deleteQueue deletes a queue for owner, and returns how many ready messages it had, if a master could count them. The master
-// checks the conditions, and takes no more messages while the metadata decide. A queue that is down can be deleted too, but not
-// with ifEmpty, since nobody can check that. ifEmpty also fails while another copy may still bring lost messages back.
-func (s *Service) deleteQueue(
-	ctx context.Context, c *queueproxy.Channel, q *state.Queue, owner state.Owner, ifUnused, ifEmpty bool,
-) (messages uint64, counted bool, err error) {
-	if ifEmpty && len(q.Members) > 1 && q.Status != state.QueueDown {
-		// Depth waits for a master, which knows whether messages are missing
-		if ready, _, err := c.Depth(ctx, s.proxy(q)); err == nil && ready == 0 {
-			if err := s.refuseIfIncomplete(ctx, q); err != nil {
-				return 0, false, err
-			}
-		}
-	}
-	prepared := false
-	if q.Status != state.QueueDown {
-		messages, err = c.PrepareDelete(ctx, s.proxy(q), ifUnused, ifEmpty)
-		if err != nil && !errors.Is(err, protocol.ErrDown) {
-			return 0, false, err
-		}
-		prepared = err == nil
-	}
-	if !prepared && ifEmpty {
-		return 0, false, door.Errorf(door.PreconditionFailed,
-			"queue '%s' in vhost '%s' is down: cannot check whether it is empty", q.Name, q.Vhost)
-	}
-	return messages, prepared, s.proposeDeletion(ctx, c, q, state.DeleteQueue{Owner: owner}, prepared)
-}
-
-// DeleteExpired deletes a queue whose master has found it unused, and returns how many messages the queue held.
-// Error: protocol.ErrInUse if it has been used since.
-func (s *Service) DeleteExpired(ctx context.Context, q *state.Queue) (messages uint64, err error) {
-	c := s.cfg.Queues.NewInternalChannel(nil)
-	defer c.Close(ctx)
-	if messages, err = c.PrepareExpiry(ctx, s.proxy(q)); err != nil {
-		return 0, err
-	}
-	return messages, s.proposeDeletion(ctx, c, q, state.DeleteQueue{Expired: true}, true)
-}
-
-// proposeDeletion removes q from the metadata. If that fails and the master was prepared for the deletion, the master is told to
-// go on. A queue that is gone already is no error.
-func (s *Service) proposeDeletion(ctx context.Context, c *queueproxy.Channel, q *state.Queue, end state.DeleteQueue, prepared bool) error {
-	at := s.proxy(q)
-	end.Vhost, end.Name, end.ID = q.Vhost, q.Name, q.ID
-	_, err := s.cfg.Node.Propose(ctx, &end)
-	if err != nil && prepared {
-		c.AbortDelete(at)
-	}
 	if errors.Is(err, state.ErrNotFound) {
 		return nil
 	}

@@ -115,7 +115,7 @@ func (s *Session) Close(ctx context.Context) {
 	s.closed = true
 	unsettled := s.unsettled
 	s.mu.Unlock()
-	if gone := s.service.deleteOwned(ctx, queues); !gone || unsettled > 0 {
+	if gone := s.service.deleteOwned(ctx, queues, s.actor()); !gone || unsettled > 0 {
 		s.service.owners.suspectOrphans()
 	}
 }

@@ -90,11 +90,7 @@ func (c *topology) ExchangeDelete(ctx context.Context, d door.ExchangeDelete) er
 	if err := c.access.exchange("configure", d.Name); err != nil {
 		return err
 	}
-	_, err := c.propose(ctx, &state.DeleteExchange{Vhost: c.vhost, Name: d.Name, IfUnused: d.IfUnused})
-	if errors.Is(err, state.ErrNotFound) {
-		return nil
-	}
-	return refusal(err)
+	return deletionRefusal(c.deleteExchange(ctx, &state.DeleteExchange{Vhost: c.vhost, Name: d.Name, IfUnused: d.IfUnused}))
 }
 
 // ExchangeBind implements door.ChannelBackend.
@@ -389,7 +385,7 @@ func (c *topology) QueueDelete(ctx context.Context, d door.QueueDelete) (uint32,
 		}
 		return 0, err
 	}
-	n, _, err := c.service.deleteQueue(ctx, c.queues, q, c.sess.owner(), d.IfUnused, d.IfEmpty)
+	n, _, err := c.service.deleteQueue(ctx, c.queues, q, Deletion{By: c.sess.actor(), IfUnused: d.IfUnused, IfEmpty: d.IfEmpty, owner: c.sess.owner()})
 	if errors.Is(err, protocol.ErrDeleted) || errors.Is(err, origin.ErrClosed) {
 		return 0, nil // another client was faster
 	}

@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/selection"
@@ -119,11 +120,12 @@ func (d *desk) permit(write, read string) {
 
 func (d *desk) try(o selection.Order) (selection.Task, error) {
 	o.VHost, o.Queue = "/", cmp.Or(o.Queue, "q")
-	return d.Start(d.ctx, o, Operator{Name: "ada", Record: func(text string) {
+	record := func(text string) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.history = append(d.history, text)
-	}}, 0)
+	}
+	return d.Start(d.ctx, o, Operator{Name: "ada", Record: record, Deleted: func(r removals.Removal) { record(r.Detail) }}, 0)
 }
 
 func (d *desk) begin(o selection.Order) selection.Task {

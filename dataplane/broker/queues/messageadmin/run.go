@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/door"
 	"warren/dataplane/queue/selection"
 	"warren/metadata/base/retry"
@@ -67,8 +68,16 @@ func (r *run) runToEnd(ctx context.Context) error {
 	default:
 		t.State, note = selection.Aborted, err.Error()
 	}
-	if !t.DryRun && (r.startRecorded || t.Done+t.Uncertain > 0) {
-		r.recordInHistory(fmt.Sprintf("%s: %s", t.State, t.Numbers()))
+	changed, outcome := t.Done+t.Uncertain > 0, fmt.Sprintf("%s: %s", t.State, t.Numbers())
+	switch {
+	case t.DryRun:
+	case changed && r.order.Destination == nil:
+		r.by.Deleted(removals.Removal{
+			Kind: removals.MessagesDeleted, VHost: r.q.Vhost, Queue: r.q.Name, Detail: outcome,
+			Count: removals.Count{Messages: uint64(t.Done), Incomplete: t.Uncertain > 0},
+		})
+	case changed || r.startRecorded:
+		r.recordInHistory(outcome)
 	}
 	r.reportProgress(note)
 	return err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/selection"
@@ -42,10 +43,12 @@ type task struct {
 	ended  time.Time
 }
 
-// Operator identifies who gives an order. Record writes to the history in which orders are recorded.
+// Operator identifies who gives an order. Record writes a move, or the beginning of a long task, to the history. Deleted records the
+// outcome of a deletion; the Removal lacks its actor.
 type Operator struct {
-	Name   string
-	Record func(text string)
+	Name    string
+	Record  func(text string)
+	Deleted func(removals.Removal)
 }
 
 // prepare validates an order and returns its run. It refuses an order that cannot have any effect.

@@ -9,6 +9,7 @@ import (
 
 	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/base/memory"
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/broker/queues/deadletter"
 	"warren/dataplane/gm"
 	"warren/dataplane/gm/driver"
@@ -103,6 +104,8 @@ type Config struct {
 	GiveBack func()
 	// Event publishes an event for operators about something that only this node knows. fields alternates names and values.
 	Event func(name string, fields ...any)
+	// Removals records the messages that go with an auto-delete queue, or that a restore replaces. It may be nil.
+	Removals *removals.Recorder
 	// ReplaceLeader forces a new election if the given node, which has stopped responding, leads the metadata. If it is nil, silent or slow
 	// mirrors are never dropped from their rings.
 	ReplaceLeader func(node string)

@@ -94,6 +94,7 @@ type queueCopy struct {
 	followedToEndEpoch uint64            // the last epoch that this copy followed until the queue went down
 	wakeAt             clock.Even        // when the next evWake is scheduled
 	counted            int64             // bytes that this copy has added to Host.usage
+	holdsMessages      atomic.Bool       // counted is above 0; any goroutine may read this
 	flushAgain         bool              // something was done after the last Flush
 	// failed says that the copy takes no further event, because the incarnation ends or the node's whole store has failed.
 	failed     bool
@@ -361,13 +362,7 @@ func (c *queueCopy) performOutput(o *queue.Output) {
 	case queue.LettersConfirmed:
 		c.letters.out.Confirm(o.Positions)
 	case queue.LastConsumerGone:
-		end := &state.DeleteQueue{Vhost: c.q.Vhost, Name: c.q.Name, ID: c.q.ID, Expired: true}
-		c.proposeInBackground("delete an auto-delete queue", func(ctx context.Context) error {
-			if err := c.host.propose(ctx, end); !errors.Is(err, state.ErrNotFound) {
-				return err
-			}
-			return nil
-		})
+		c.autoDelete()
 	case queue.Unused:
 		q := c.q
 		c.proposeInBackground("delete an unused queue", func(ctx context.Context) error {

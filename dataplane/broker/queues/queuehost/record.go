@@ -43,6 +43,7 @@ func (c *queueCopy) configure() {
 	c.letters.to = settings.DeadLetters
 	settings.CountDeliveries = settings.Retry.Attempts != nil || c.q.DeclaredType().ByMajority()
 	settings.Receipts = c.host.release8.Load() // all nodes know protocol.Pause
+	settings.ReportsUnacked = c.host.release8.Load()
 	settings.Reserve, settings.Paused = len(c.q.Reserve) > 0, c.q.Paused
 	settings.Dismissible = c.reserveIsDismissible()
 	// While an adoption moves all of the queue's messages away, neither a pause nor a delayed retry may hold them back.
@@ -172,6 +173,7 @@ func (c *queueCopy) leave() error {
 
 // deleted deletes this node's copy, because the queue was deleted.
 func (c *queueCopy) deleted() error {
+	c.recordEndWithExchange()
 	c.failure.deleted = true
 	c.letters.abandon()
 	c.entry.stop()

@@ -2,15 +2,18 @@ package queuehost
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/message"
 	"warren/dataplane/mirror/snapshot"
 	"warren/dataplane/queue"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/base/retry"
+	"warren/metadata/state"
 )
 
 const (
@@ -57,8 +60,7 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 			if r.Alone && c.restoreTurn != 0 && c.restoreTurn != r.Turn { // A turn of 0 means a new master, which has seen no restore yet.
 				return nil
 			}
-			c.restoreTurn++
-			return re.restore().Begin(r.Step == snapshot.StepReplace, r.Hold) // a replacement purges first; Hold delays dead letters
+			return re.begin(s, r.Step == snapshot.StepReplace, r.Hold)
 		})
 	case snapshot.StepWrite:
 		return re.write(ctx, r)
@@ -72,6 +74,26 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 		return re.count(ctx, r.Step == snapshot.StepEnd)
 	}
 	return snapshot.Progress{}, fmt.Errorf("unknown step %q of a restore", r.Step)
+}
+
+// ErrProtected is the refusal of a restore to replace the messages of a protected queue.
+var ErrProtected = errors.New("its messages cannot be replaced: " + state.ProtectedQueueText)
+
+// begin begins the restore in a queue whose state is s. With purge it first removes the queue's messages, and with hold it delays the dead
+// letters of the restored messages.
+func (re restoreCall) begin(s queue.RestoreState, purge, hold bool) error {
+	c := re.c
+	if purge && c.q.Protected && s.Messages > 0 {
+		return ErrProtected
+	}
+	c.restoreTurn++
+	before := c.process.Counters().Discards.Purged
+	err := re.restore().Begin(purge, hold)
+	c.host.cfg.Removals.Record(removals.Removal{
+		Kind: removals.Purged, VHost: c.q.Vhost, Queue: c.q.Name, By: removals.Restore,
+		Count: removals.Count{Messages: c.process.Counters().Discards.Purged - before},
+	})
+	return err
 }
 
 // look returns the progress with what a tool needs for its plan. It only reads, so a synchronisation does not stop it.

@@ -51,6 +51,7 @@ func (c *queueCopy) countUsage() {
 		delete(u.byVHost, c.q.Vhost)
 	}
 	c.counted = held
+	c.holdsMessages.Store(held > 0)
 }
 
 // awaitInitialCount waits for the masters that a starting node has yet to open, so that their queues are not counted as empty.

@@ -340,24 +340,27 @@ func (c *Channel) Depth(ctx context.Context, p *Proxy) (messages, consumers uint
 	return r.Messages, r.Consumers, nil
 }
 
-// PrepareDelete checks the conditions of a deletion, and returns how many messages will go with the queue. If it
+// Contents is what a queue holds when it is prepared for its deletion. Unacked is 0 without state.FeatureRelease8.
+type Contents struct{ Ready, Unacked, Consumers uint64 }
+
+// PrepareDelete checks the conditions of a deletion, and returns what will go with the queue. If it
 // succeeds, the master takes nothing more until the queue is deleted, AbortDelete is called, or this node's session
 // with the master ends.
-func (c *Channel) PrepareDelete(ctx context.Context, p *Proxy, ifUnused, ifEmpty bool) (messages uint64, err error) {
+func (c *Channel) PrepareDelete(ctx context.Context, p *Proxy, ifUnused, ifEmpty bool) (Contents, error) {
 	r, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.PrepareDelete(c.key, ifUnused, ifEmpty) })
 	if err != nil {
-		return 0, err
+		return Contents{}, err
 	}
-	return r.Messages, nil
+	return Contents{r.Messages, r.Unacked, r.Consumers}, nil
 }
 
 // PrepareExpiry is PrepareDelete for a queue that has expired. It fails with protocol.ErrInUse if the queue has been used since.
-func (c *Channel) PrepareExpiry(ctx context.Context, p *Proxy) (messages uint64, err error) {
+func (c *Channel) PrepareExpiry(ctx context.Context, p *Proxy) (Contents, error) {
 	r, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.PrepareExpiry(c.key) })
 	if err != nil {
-		return 0, err
+		return Contents{}, err
 	}
-	return r.Messages, nil
+	return Contents{r.Messages, r.Unacked, r.Consumers}, nil
 }
 
 // AbortDelete lets a queue go on after PrepareDelete.

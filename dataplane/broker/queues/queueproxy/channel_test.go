@@ -349,7 +349,7 @@ func TestDeletionIsPrepared(t *testing.T) {
 	if _, err := ch.PrepareDelete(ctx, q, false, true); !errors.Is(err, protocol.ErrNotEmpty) {
 		t.Errorf("if-empty: %v", err)
 	}
-	if n, err := ch.PrepareDelete(ctx, q, true, false); n != 1 || err != nil {
+	if n, err := ch.PrepareDelete(ctx, q, true, false); n.Ready != 1 || err != nil {
 		t.Errorf("%d, %v", n, err)
 	}
 	ch.Publish([]*Proxy{q}, 2, text("y"))

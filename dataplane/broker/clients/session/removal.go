@@ -1,0 +1,190 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"warren/dataplane/broker/cluster/removals"
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/queueproxy"
+	"warren/dataplane/door"
+	"warren/dataplane/queue/protocol"
+	"warren/metadata/state"
+)
+
+// This file purges and deletes queues, for clients and for operators, and records the messages that they remove.
+
+// ownQueueWait is how long the deletion of an exchange waits for the master of the exchange's own queue to count its messages.
+const ownQueueWait = 2 * time.Second
+
+// Deletion is a request to delete a queue.
+type Deletion struct {
+	By                removals.Actor
+	IfUnused, IfEmpty bool
+
+	owner state.Owner // the client's connection; zero for an operator, who may also delete exclusive queues
+}
+
+// actor names the session's user for the record of a removal.
+func (s *Session) actor() removals.Actor { return removals.User(s.info.User) }
+
+// PurgeQueue drops a queue's ready messages for an operator and returns how many.
+func (s *Service) PurgeQueue(ctx context.Context, q *state.Queue, by removals.Actor) (uint64, error) {
+	c := s.cfg.Queues.NewInternalChannel(nil)
+	defer c.Close(ctx)
+	return s.purge(ctx, c, q, by)
+}
+
+// purge drops the ready messages of q through the channel c, and returns their number. It refuses a stream and a protected queue.
+func (s *Service) purge(ctx context.Context, c *queueproxy.Channel, q *state.Queue, by removals.Actor) (uint64, error) {
+	if err := declare.NotForStreams("queue.purge", q); err != nil {
+		return 0, err
+	}
+	if q.Protected {
+		return 0, door.Errorf(door.PreconditionFailed, "cannot purge queue '%s' in vhost '%s': %s", q.Name, q.Vhost, state.ProtectedQueueText)
+	}
+	n, err := c.Purge(ctx, s.proxy(q))
+	if err == nil || ctx.Err() != nil { // the master may carry out a purge whose caller has given up
+		// A purge is repeated at a new master, which does not know how many messages the old one has removed.
+		count := removals.Count{Messages: n, Incomplete: err != nil || s.hasNewMaster(q)}
+		s.cfg.Removals.Record(removals.Removal{Kind: removals.Purged, VHost: q.Vhost, Queue: q.Name, By: by, Count: count, Unconfirmed: err != nil})
+	}
+	return n, callError(q, err)
+}
+
+// hasNewMaster reports whether a copy of the queue was promoted since the record q was read.
+func (s *Service) hasNewMaster(q *state.Queue) (promoted bool) {
+	s.cfg.Node.View(func(st *state.State) {
+		now, exists := st.QueueByID(q.ID)
+		promoted = exists && now.Epoch != q.Epoch
+	})
+	return promoted
+}
+
+// DeleteQueue deletes a queue for an operator, and returns how many ready messages it had. Those of a queue that is down are not counted.
+// Errors: protocol.ErrInUse (IfUnused), protocol.ErrNotEmpty (IfEmpty), or the *door.Error that a client would get.
+func (s *Service) DeleteQueue(ctx context.Context, q *state.Queue, d Deletion) (messages uint64, counted bool, err error) {
+	c := s.cfg.Queues.NewInternalChannel(nil)
+	defer c.Close(ctx)
+	return s.deleteQueue(ctx, c, q, d)
+}
+
+// deleteQueue deletes a queue, and returns how many ready messages it had, if a master could count them. The master checks the
+// conditions, and takes no more messages while the metadata decide. A queue that is down can be deleted too, but not with IfEmpty,
+// since nobody can check that. IfEmpty also fails while another copy may still bring lost messages back.
+func (s *Service) deleteQueue(ctx context.Context, c *queueproxy.Channel, q *state.Queue, d Deletion) (messages uint64, counted bool, err error) {
+	if d.IfEmpty && len(q.Members) > 1 && q.Status != state.QueueDown {
+		// Depth waits for a master, which knows whether messages are missing
+		if ready, _, err := c.Depth(ctx, s.proxy(q)); err == nil && ready == 0 {
+			if err := s.refuseIfIncomplete(ctx, q); err != nil {
+				return 0, false, err
+			}
+		}
+	}
+	var contents queueproxy.Contents
+	prepared := false
+	if q.Status != state.QueueDown {
+		contents, err = c.PrepareDelete(ctx, s.proxy(q), d.IfUnused, d.IfEmpty)
+		if err != nil && !errors.Is(err, protocol.ErrDown) {
+			return 0, false, err
+		}
+		prepared = err == nil
+	}
+	if !prepared && d.IfEmpty {
+		return 0, false, door.Errorf(door.PreconditionFailed,
+			"queue '%s' in vhost '%s' is down: cannot check whether it is empty", q.Name, q.Vhost)
+	}
+	err = s.proposeDeletion(ctx, c, q, state.DeleteQueue{Owner: d.owner}, prepared)
+	s.cfg.Removals.RecordOutcome(queueDeletion(q, d.By, s.countOf(contents, prepared)), err)
+	return contents.Ready, prepared, deletionRefusal(err)
+}
+
+// DeleteExpired deletes a queue whose master has found it unused, and returns how many ready messages the queue held.
+// Error: protocol.ErrInUse if it has been used since.
+func (s *Service) DeleteExpired(ctx context.Context, q *state.Queue) (messages uint64, err error) {
+	c := s.cfg.Queues.NewInternalChannel(nil)
+	defer c.Close(ctx)
+	contents, err := c.PrepareExpiry(ctx, s.proxy(q))
+	if err != nil {
+		return 0, err
+	}
+	err = s.proposeDeletion(ctx, c, q, state.DeleteQueue{Expired: true}, true)
+	if err == nil {
+		s.cfg.Removals.Record(removals.Removal{
+			Kind: removals.QueueExpired, VHost: q.Vhost, Queue: q.Name, By: removals.Broker, Count: s.countOf(contents, true),
+		})
+	}
+	return contents.Ready, deletionRefusal(err)
+}
+
+// proposeDeletion removes q from the metadata, and returns the error of Node.Propose. If the proposal fails and the master was prepared
+// for the deletion, the master is told to go on.
+func (s *Service) proposeDeletion(ctx context.Context, c *queueproxy.Channel, q *state.Queue, end state.DeleteQueue, prepared bool) error {
+	at := s.proxy(q)
+	end.Vhost, end.Name, end.ID = q.Vhost, q.Name, q.ID
+	_, err := s.cfg.Node.Propose(ctx, &end)
+	if err != nil && prepared {
+		c.AbortDelete(at)
+	}
+	return err
+}
+
+// deletionRefusal converts the error of a proposed deletion for a client. That the object is gone already is no error.
+func deletionRefusal(err error) error {
+	if errors.Is(err, state.ErrNotFound) {
+		return nil
+	}
+	return refusal(err)
+}
+
+// DiscardQueue deletes the queue of an MQTT session that its client has ended. The deletion counts as automatic (Expired), and does not
+// need the queue's master. The caller must have checked the permissions.
+func (s *Session) DiscardQueue(ctx context.Context, q *state.Queue) error {
+	cfg := &s.service.cfg
+	removal := queueDeletion(q, s.actor(), cfg.Count(ctx, []*state.Queue{q}))
+	removal.Detail = "its MQTT session has ended"
+	_, err := cfg.Node.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Expired: true})
+	cfg.Removals.RecordOutcome(removal, err)
+	return deletionRefusal(err)
+}
+
+// deleteExchange deletes an exchange. The messages in the own queue of a delayed or history exchange go with the exchange, and are recorded.
+func (c *topology) deleteExchange(ctx context.Context, cmd *state.DeleteExchange) error {
+	s := c.service
+	var own *state.Queue
+	s.cfg.Node.View(func(st *state.State) {
+		if x, exists := st.Exchange(cmd.Vhost, cmd.Name); exists {
+			own, _ = st.Queue(x.Vhost, state.OwnQueue(x.Name, x.Type))
+		}
+	})
+	if own == nil {
+		_, err := c.propose(ctx, cmd)
+		return err
+	}
+	at := s.proxy(own)
+	counting, cancel := context.WithTimeout(ctx, ownQueueWait)
+	contents, uncounted := c.queues.PrepareDelete(counting, at, false, false)
+	cancel()
+	_, err := c.propose(ctx, cmd)
+	if err != nil && uncounted == nil {
+		c.queues.AbortDelete(at)
+	}
+	removal := queueDeletion(own, c.sess.actor(), s.countOf(contents, uncounted == nil))
+	removal.Detail = "its exchange was deleted"
+	s.cfg.Removals.RecordOutcome(removal, err)
+	return err
+}
+
+func queueDeletion(q *state.Queue, by removals.Actor, count removals.Count) removals.Removal {
+	return removals.Removal{Kind: removals.QueueDeleted, VHost: q.Vhost, Queue: q.Name, By: by, Count: count}
+}
+
+// countOf returns how many messages go with a queue. answered says whether the queue's master has reported its contents.
+func (s *Service) countOf(contents queueproxy.Contents, answered bool) removals.Count {
+	count := removals.Count{Messages: contents.Ready + contents.Unacked, Incomplete: !answered}
+	if contents.Consumers > 0 { // a master reports the messages that its consumers hold only with the feature flag
+		s.cfg.Node.View(func(st *state.State) { count.Incomplete = !st.FeatureEnabled(state.FeatureRelease8) })
+	}
+	return count
+}

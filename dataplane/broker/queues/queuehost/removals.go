@@ -1,0 +1,56 @@
+package queuehost
+
+import (
+	"context"
+	"errors"
+
+	"warren/dataplane/broker/cluster/removals"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/state"
+)
+
+// This file records the deletions of queues that no client or operator has asked for. Only the master knows how many messages they remove.
+
+// MayHoldMessages returns false if the queue's master is on this node and was empty after its last batch of events. It wakes no queue.
+func (h *Host) MayHoldMessages(q *state.Queue) bool {
+	c := h.copy(backingqueue.ID(q.ID))
+	return q.Master != h.cfg.Self.Name || (c != nil && c.holdsMessages.Load())
+}
+
+// removal describes the deletion of this master's queue by the broker, with the messages that the queue holds now.
+func (c *queueCopy) removal(reason string) removals.Removal {
+	n := c.process.Counters()
+	return removals.Removal{
+		Kind: removals.QueueDeleted, VHost: c.q.Vhost, Queue: c.q.Name, By: removals.Broker, Detail: reason,
+		Count: removals.Count{Messages: uint64(n.Ready + n.Delayed + n.Unacked)},
+	}
+}
+
+// autoDelete deletes an auto-delete queue that has lost its last consumer.
+func (c *queueCopy) autoDelete() {
+	end := &state.DeleteQueue{Vhost: c.q.Vhost, Name: c.q.Name, ID: c.q.ID, Expired: true}
+	removal := c.removal("it is auto-delete, and its last consumer has gone")
+	c.proposeInBackground("delete an auto-delete queue", func(ctx context.Context) error {
+		err := c.host.propose(ctx, end)
+		if err == nil {
+			c.host.cfg.Removals.Record(removal)
+		}
+		if errors.Is(err, state.ErrNotFound) {
+			return nil
+		}
+		return err
+	})
+}
+
+// recordEndWithExchange records the messages of an exchange's own queue that was deleted together with an auto-delete exchange. A client
+// that deletes the exchange has frozen the queue, and records the messages itself. So does an operator who deletes the virtual host.
+func (c *queueCopy) recordEndWithExchange() {
+	if !state.IsHoldingQueue(c.q.Name) || !c.isActingMaster() || c.process.Frozen() {
+		return
+	}
+	vhostRemains := false
+	c.host.cfg.Metadata.View(func(s *state.State) { _, vhostRemains = s.Vhost(c.q.Vhost) })
+	if vhostRemains {
+		c.host.cfg.Removals.Record(c.removal("its exchange was deleted"))
+	}
+}

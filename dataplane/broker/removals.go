@@ -1,0 +1,36 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/cluster/removals"
+	"warren/metadata/state"
+)
+
+// countWait is how long a deletion waits for the masters to count the messages that it will remove, in addition to the round trip.
+const countWait = time.Second
+
+// countMessages asks the masters how many messages the queues hold. The count is incomplete if a master does not answer in time.
+func (n *Node) countMessages(ctx context.Context, queues []*state.Queue) (count removals.Count) {
+	ctx, cancel := context.WithTimeout(ctx, n.links.Timeout(countWait))
+	defer cancel()
+	_, _ = n.Masters.Figures(ctx, queues, func(_ *state.Queue, f info.Figures) error { // each queue gets a row, also without an answer
+		count = count.Plus(removals.Count{Messages: f.Messages, Incomplete: !f.Known})
+		return nil
+	})
+	return count
+}
+
+// DeleteVHost deletes a virtual host, and records the messages that go with it. The error is that of Propose.
+func (n *Node) DeleteVHost(ctx context.Context, cmd *state.DeleteVhost, by removals.Actor) error {
+	var queues []*state.Queue
+	n.meta.View(func(s *state.State) { queues = s.VhostQueues(cmd.Name) })
+	// The time precedes the deletion, so that the history does not show the entry to the users of a later virtual host of the same name.
+	removal := removals.Removal{Kind: removals.VHostDeleted, VHost: cmd.Name, By: by, At: n.Now()}
+	removal.Count = n.countMessages(ctx, queues)
+	_, err := n.Propose(ctx, cmd)
+	n.Removals.RecordOutcome(removal, err)
+	return err
+}

@@ -63,8 +63,9 @@ func TestStagedLetterThatItsTargetHasLostIsSentAnew(t *testing.T) {
 		_, from, to := c.roles()
 		must(t, to.importDefinitions(fullPolicy(0)))
 		ch := to.channel()
+		declareQueue(t, ch, "q", nil)
+		declareQueue(t, from.channel(), "full", nil)
 		for _, target := range []string{"q", "full"} {
-			declareQueue(t, ch, target, nil)
 			must(t, ch.QueueBind(target, "", "amq.fanout", false, nil))
 		}
 		declareQueue(t, from.channel(), "source", rabbit.Table{
@@ -82,10 +83,10 @@ func TestStagedLetterThatItsTargetHasLostIsSentAnew(t *testing.T) {
 		must(t, to.importDefinitions(`{"policies":[{"vhost":"/","name":"q","pattern":"^q$",
 			"definition":{"ha-mode":"all","ha-sync-mode":"manual","ha-promote-on-failure":"always"}}]}`))
 		to.sees("q", "the mirrors have joined, without the letter", func(q info.Queue) bool { return len(q.Mirrors) == 2 })
-		to.Kill()
+		to.wipe() // with its disk, the old master would bring the letter back
 		ch = from.channel()
 		holds(0)
-		to.Start()
+		to.PowerOn()
 		must(t, to.Connect().Close())
 		must(t, from.Stop())
 		from.Start()

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/base/info"
 )
 
 // TestPowerFailures has the power of three nodes fail. The seed chooses the type of the queue, the order of return, and
@@ -126,6 +128,8 @@ func TestStagedMirrorThatMissedAConfirmIsNoReserve(t *testing.T) {
 		master.PowerOn()
 		stale.Start()
 		time.Sleep(time.Minute) // longer than a queue waits for its last master
+		// The messages at the end do not show whether the queue has waited, because the complete copy would give "two" back in any case.
+		stale.sees("q", "is still down", func(q info.Queue) bool { return q.State == "down" })
 		complete.Start()
 		stale.seesInSync(2)
 		stale.delivers("one", "two")

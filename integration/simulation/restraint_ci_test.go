@@ -163,11 +163,15 @@ func withOnlyCompleteCopy(t *testing.T, test func(t *testing.T, c *Cluster, othe
 	})
 }
 
+// The number of messages does not show a promotion with a loss, because the old master would bring the backlog back afterwards.
 func TestStagedPromotionWaitsForACompleteCopyThatAnswers(t *testing.T) {
-	withOnlyCompleteCopy(t, func(t *testing.T, _ *Cluster, other *Node, mend func()) {
+	withOnlyCompleteCopy(t, func(t *testing.T, c *Cluster, other *Node, mend func()) {
 		time.AfterFunc(time.Second, mend)
 		confirmTime(t, other.channel())
 		other.holdsInAll("q", 13)
+		if lossy := c.witness.lossyPromotions(); len(lossy) > 0 {
+			t.Errorf("the promotions with a loss are %q", lossy)
+		}
 	})
 }
 

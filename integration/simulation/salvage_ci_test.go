@@ -10,7 +10,11 @@ import (
 	"testing"
 	"time"
 
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/ctl/admin"
 	"warren/dataplane/base/files/vfs/memfs"
+	"warren/dataplane/base/info"
 )
 
 // A mirror loses its place while its node is away. If the master's disk has lost a message, the old copy gives that one back.
@@ -89,4 +93,43 @@ func TestStagedSettingAsideFails(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A member of a quorum queue loses its place while its node is away, and the only other member then loses its disk. The old copy cannot join
+// a quorum queue again, so its node sets the messages aside and deletes it. The node keeps the copy while its disk fails to set them aside.
+func TestStagedStaleCopyStaysUntilItIsSetAside(t *testing.T) {
+	stageOn(t, 5, func(t *testing.T, c *Cluster) {
+		leader, master, stale := c.roles()
+		member := admin.Membership{VHost: "/", Name: "q", Type: "quorum", Node: stale.Name()}
+		declareQueue(t, master.channel(), "q", rabbit.Table{"x-queue-type": "quorum", "x-quorum-initial-group-size": 1})
+		must(t, order(leader, admin.AddMember, member))
+		leader.seesInSync(1)
+		master.store("one", "two", "three")
+		stale.Kill()
+		leader.seesInSync(0)
+		member.Force = true
+		must(t, order(leader, admin.DeleteMember, member))
+		master.wipe()
+		leader.sees("q", "is down", func(q info.Queue) bool { return q.State == "down" })
+
+		var failures atomic.Int32
+		stale.disk.mem.Fault(func(op memfs.Op) error {
+			if op.Kind == memfs.OpRename && strings.Contains(op.Path, "/aside/unfinished-") && failures.Add(1) <= 2 {
+				return syscall.EIO
+			}
+			return nil
+		})
+		stale.Start()
+		c.logs("content of this copy set aside")
+		if failures.Load() < 2 {
+			t.Fatalf("the disk has failed %d times, want 2", failures.Load())
+		}
+		master.PowerOn()
+		must(t, master.Connect().Close())
+		time.Sleep(5 * time.Second) // the node reports meanwhile that its copy is gone
+		must(t, leader.promote())
+		leader.seesInSync(0)
+		stale.salvageAll()
+		leader.delivers("one", "two", "three")
+	})
 }

@@ -38,7 +38,8 @@ func (s *Store) LimitSessions(most int) {
 // reserveQueues counts the queues that a command declares against the limits until release is called, or refuses the command if they do not
 // fit.
 func (s *Store) reserveQueues(cmd state.Command) (release func(), refused *state.Error) {
-	declared := state.Declarations(cmd)
+	var declared []*state.DeclareQueue
+	s.View(func(st *state.State) { declared = st.Declarations(cmd) })
 	if len(declared) == 0 {
 		return func() {}, nil
 	}

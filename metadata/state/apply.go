@@ -100,7 +100,7 @@ func (s *State) execute(index uint64, cmd Command) Result {
 	case *DeclareQueue:
 		return s.declareQueue(index, c)
 	case *DeleteQueue:
-		return s.deleteQueue(c)
+		return s.deleteQueue(index, c)
 	case *SetHadConsumers:
 		return s.setHadConsumers(c)
 	case *SetPolicy:
@@ -150,7 +150,15 @@ func (s *State) executeTopology(index uint64, cmd Command) Result {
 	case *AddVhost:
 		return s.addVhost(index, c)
 	case *DeleteVhost:
-		return s.deleteVhost(c)
+		return s.deleteVhost(index, c)
+	case *UndeleteQueue:
+		return s.undeleteQueue(index, c)
+	case *UndeleteVhost:
+		return s.undeleteVhost(index, c)
+	case *ForgetDeleted:
+		return s.forgetDeleted(c)
+	case *DropKeptCopies:
+		return s.dropKeptCopies(c)
 	case *MendSession:
 		return s.mendSession(c)
 	case *AlterQueue:

@@ -5,8 +5,20 @@ import "strconv"
 // ClusterQueueLimit is the configuration key that limits the queues of a cluster, and the Key of the refusal with CodeLimit.
 const ClusterQueueLimit = "cluster_queue_limit"
 
-// Declarations returns the queue declarations in a command: the command itself if it is a DeclareQueue, or those inside an Import.
-func Declarations(cmd Command) (queues []*DeclareQueue) {
+// Declarations returns the declarations of the queues that a command may create: the command itself if it is a DeclareQueue, or those
+// inside an Import. The declarations of the queues that an undeletion brings back have only their names.
+func (s *State) Declarations(cmd Command) (queues []*DeclareQueue) {
+	switch c := cmd.(type) {
+	case *UndeleteQueue:
+		return []*DeclareQueue{{Vhost: c.Vhost, Name: c.Name}}
+	case *UndeleteVhost:
+		if t, kept := tableGet(&s.tombstones, c.Tombstone); kept {
+			for _, d := range t.Queues {
+				queues = append(queues, &DeclareQueue{Vhost: t.Vhost, Name: d.Queue.Name})
+			}
+		}
+		return queues
+	}
 	all := []Command{cmd}
 	if c, ok := cmd.(*Import); ok {
 		all, _ = c.decode() // Preparation.Complete refuses an import that cannot be decoded

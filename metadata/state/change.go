@@ -11,7 +11,7 @@ const (
 	// QueueChanged sets Queue to the new record and OldQueue to the previous one. If LastLossEpoch has risen, the node should log and count
 	// a loss of messages.
 	QueueChanged
-	// QueueDeleted sets OldQueue.
+	// QueueDeleted sets OldQueue, and Tombstone if the deletion can be undone.
 	QueueDeleted
 	// ExchangeCreated, ExchangeChanged and ExchangeDeleted set Exchange. An exchange changes when its policy does.
 	ExchangeCreated
@@ -22,7 +22,7 @@ const (
 	BindingRemoved
 	// PoliciesChanged means that the policies of Vhost have changed. Each affected queue has its own QueueChanged.
 	PoliciesChanged
-	// VhostCreated and VhostDeleted set Vhost.
+	// VhostCreated and VhostDeleted set Vhost, and Tombstone if the virtual host comes out of one or goes into one.
 	VhostCreated
 	VhostDeleted
 	// UsersChanged means that users or permissions have changed. User is set if a user was deleted.
@@ -44,19 +44,24 @@ const (
 	SubscriptionRemoved
 	// CalendarChanged means that a BeginEra command has recorded a new clock offset.
 	CalendarChanged
+	// DeletedQueueForgotten means that OldQueue has left its tombstone and will not return, so its copies are to be deleted.
+	DeletedQueueForgotten
+	// TombstoneEvicted means that Tombstone has ended before its time, to make room for another.
+	TombstoneEvicted
 )
 
 // Change tells the node what a command changed, so that it can reconcile. The records are immutable.
 type Change struct {
-	Kind     ChangeKind
-	Vhost    string
-	User     string
-	Node     *Node
-	OldNode  *Node
-	Queue    *Queue
-	OldQueue *Queue
-	Exchange *Exchange
-	Binding  *Binding
+	Kind      ChangeKind
+	Vhost     string
+	User      string
+	Node      *Node
+	OldNode   *Node
+	Queue     *Queue
+	OldQueue  *Queue
+	Exchange  *Exchange
+	Binding   *Binding
+	Tombstone *Tombstone
 }
 
 // Route identifies a queue, an exchange or a binding. A node that has not yet learnt of such an object would drop the messages that are

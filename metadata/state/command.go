@@ -281,6 +281,9 @@ type DeleteQueue struct {
 	Owner Owner  `msgpack:"ow"` // the deleting connection; zero for the broker itself or an operator, who may delete exclusive queues too
 	// Expired means that the queue is deleted automatically, as by x-expires, and not at somebody's request.
 	Expired bool `msgpack:"x,omitempty"`
+	// Keep (FeatureRelease8) leaves a tombstone, if the queue is Keepable. ForGood adds the queue to DestroyedQueues instead.
+	Keep    *Deletion `msgpack:"k,omitempty"`
+	ForGood bool      `msgpack:"g,omitempty"`
 }
 
 // SetHadConsumers remembers that an auto-delete queue had a consumer, so that a new master may delete it.
@@ -370,6 +373,10 @@ type AddVhost struct {
 // DeleteVhost deletes a virtual host with all that is in it.
 type DeleteVhost struct {
 	Name string `msgpack:"n"`
+	// Keep (FeatureRelease8) leaves a tombstone. Without it, the tombstones of the virtual host's queues end too. ForGood adds all those
+	// queues to DestroyedQueues.
+	Keep    *Deletion `msgpack:"k,omitempty"`
+	ForGood bool      `msgpack:"g,omitempty"`
 }
 
 // PutUser creates a user or replaces it; with Create it is refused with CodeExists if there is one.

@@ -30,6 +30,7 @@
 //     cannot confirm without them, and so still hold all that was confirmed.
 //   - A [Match] names the policy and the operator policy of an object, and a [Plan] lists the matches that a change of policies alters.
 //     The effective policy is the merged definition of both, with the mirroring keys that the queue's type implies.
+//   - A [Tombstone] holds the records of a deleted queue or virtual host for as long as the deletion can be undone.
 //   - A holding queue is the broker's own queue of an exchange that stores messages. A job is the work that a parameter asks for, such as
 //     a shovel, and its runner is the node that does that work.
 package state

@@ -117,7 +117,7 @@ func (s *State) Unsupported(feature string) (node string, ok bool) {
 // of the floor (FloorFeatures), which are always enabled.
 func FeatureOf(cmd Command) string {
 	switch cmd.(type) {
-	case *AddStandIn, *ReadmitCopy, *NotePurge, *GiveBack, *AlterQueue:
+	case *AddStandIn, *ReadmitCopy, *NotePurge, *GiveBack, *AlterQueue, *ForgetDeleted, *DropKeptCopies, *UndeleteQueue, *UndeleteVhost:
 		return FeatureRelease8
 	}
 	return ""

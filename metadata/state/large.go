@@ -150,6 +150,9 @@ func (s *State) Clone() *State {
 	largeUnshare(&c.bindingsTo)
 	largeUnshare(&c.queueNames)
 	tableUnshare(&c.replays)
+	tableUnshare(&c.tombstones)
+	largeUnshare(&c.tombstoneByQueue)
+	c.destroyed = slices.Clip(s.destroyed)
 	for i, se := range c.sessions.vals {
 		own := *se
 		own.Done = slices.Clone(se.Done)

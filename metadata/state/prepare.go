@@ -40,6 +40,8 @@ func Gather(cmd Command, s *State) *Preparation {
 	switch c := cmd.(type) {
 	case *AlterQueue:
 		vhost = c.Vhost
+	case *UndeleteQueue:
+		vhost = c.Vhost
 	case *DeclareQueue:
 		vhost = c.Vhost
 	case *DeclareExchange:
@@ -117,6 +119,10 @@ func (p *Preparation) Complete(check func() error) (Command, error) {
 	case *AlterQueue:
 		out := *c
 		out.Match, err = m.match(declaredType(c.To.Compared).PolicyKind(), c.Name)
+		return &out, err
+	case *UndeleteQueue:
+		out := *c
+		out.Match, err = m.match(declaredType(c.As.Compared).PolicyKind(), c.Name)
 		return &out, err
 	case *DeclareExchange:
 		out := *c

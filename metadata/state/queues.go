@@ -182,7 +182,7 @@ func typeClass(t string) string {
 }
 
 // deleteQueue deletes a queue, unless it is exclusive to another connection, is protected, or is the holding queue of an existing exchange.
-func (s *State) deleteQueue(c *DeleteQueue) Result {
+func (s *State) deleteQueue(index uint64, c *DeleteQueue) Result {
 	if _, ok := largeGet(&s.vhosts, c.Vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Vhost)
 	}
@@ -200,8 +200,13 @@ func (s *State) deleteQueue(c *DeleteQueue) Result {
 	if s.isLiveHoldingQueue(q) || expiredUnderSeal {
 		return refused(CodeInUse, KindQueue, c.Vhost, c.Name)
 	}
-	if c.Expired {
+	switch {
+	case c.Expired:
 		s.noteExpired(q)
+	case c.ForGood:
+		s.noteDestroyed(q)
+	case c.Keep != nil && q.Keepable() && s.FeatureEnabled(FeatureRelease8):
+		s.keepQueue(index, q, *c.Keep)
 	}
 	s.dropQueue(q)
 	return Result{Queue: q.ID}

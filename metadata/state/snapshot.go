@@ -41,6 +41,8 @@ type snapshot struct {
 	Replays     []*replay          `msgpack:"replays,omitempty"`    // bindings that are still owed their history
 	Expired     []uint64           `msgpack:"expired,omitempty"`    // see ExpiredQueues
 	Calendar    clock.Calendar     `msgpack:"calendar,omitempty"`
+	Tombstones  []*Tombstone       `msgpack:"tombstones,omitempty"`
+	Destroyed   []uint64           `msgpack:"destroyed,omitempty"` // see DestroyedQueues
 }
 
 // Image is the content of a state at one index. Taking it is cheap (the records are shared), and it may be encoded while
@@ -55,7 +57,7 @@ func (s *State) Image() *Image {
 		Queues: largeAll(&s.queues), Topics: tableAll(&s.topics), VhostLimits: tableAll(&s.vhostLimits), UserLimits: tableAll(&s.userLimits),
 		Globals: tableAll(&s.globals), Parameters: tableAll(&s.parameters), Features: s.Features(), LastQueue: s.lastQueue, Forgotten: s.forgotten}}
 	im.snap.Replays, im.snap.Expired = tableAll(&s.replays), s.ExpiredQueues()
-	im.snap.Calendar = s.calendar
+	im.snap.Calendar, im.snap.Tombstones, im.snap.Destroyed = s.calendar, s.Tombstones(), s.DestroyedQueues()
 	for _, se := range s.sessions.vals {
 		c := *se
 		c.Done = append([]answer(nil), se.Done...)
@@ -154,7 +156,10 @@ func (snap *snapshot) state() *State {
 // loadOptionalParts loads the parts of a snapshot that the first version did not have, such as feature flags, limits and parameters.
 func (s *State) loadOptionalParts(snap *snapshot) {
 	s.features, s.lastQueue, s.forgotten = snap.Features, snap.LastQueue, snap.Forgotten
-	s.expired, s.calendar = slices.Clip(snap.Expired), snap.Calendar
+	s.expired, s.destroyed, s.calendar = slices.Clip(snap.Expired), slices.Clip(snap.Destroyed), snap.Calendar
+	for _, t := range snap.Tombstones {
+		s.putTombstone(t)
+	}
 	for _, p := range snap.Topics {
 		tablePut(&s.topics, key(p.Vhost, p.User, p.Exchange), p)
 	}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"warren/metadata/base/clock"
@@ -33,12 +34,16 @@ type State struct {
 	forgotten   uint64                    // see ForgottenIncarnation
 	expired     []uint64                  // see ExpiredQueues
 	calendar    clock.Calendar
+	tombstones  table[uint64, *Tombstone]
+	destroyed   []uint64 // see DestroyedQueues
 
 	// The fields below are derived from those above, and are not in snapshots.
 	bindingsTo largeTable[string, *Binding] // vhost, kind, destination, source, routing key, arguments
 	queueNames largeTable[string, uint64]   // vhost, name
 	replicas   map[string]int               // copies per node; never iterated, as map order is random
 	masters    map[string]int               // masters per node; never iterated
+
+	tombstoneByQueue largeTable[uint64, uint64] // ID of a deleted queue → ID of its tombstone
 
 	sessionQueues int // see IsSessionQueue
 
@@ -89,14 +94,13 @@ func (s *State) dropQueue(q *Queue) {
 	s.count(q, -1)
 	largeDel(&s.queues, q.ID)
 	largeDel(&s.queueNames, key(q.Vhost, q.Name))
+	tombstone, _ := s.TombstoneOf(q.ID)
+	deletion := Change{Kind: QueueDeleted, Vhost: q.Vhost, OldQueue: q, Tombstone: tombstone}
 	if i, ok := s.changeIndexByQueue[q.ID]; ok {
-		old := s.changes[i].OldQueue
-		if old == nil {
-			old = q
-		}
-		s.changes[i] = Change{Kind: QueueDeleted, Vhost: q.Vhost, OldQueue: old}
+		deletion.OldQueue = cmp.Or(s.changes[i].OldQueue, q)
+		s.changes[i] = deletion
 	} else {
-		s.addQueueChange(q.ID, Change{Kind: QueueDeleted, Vhost: q.Vhost, OldQueue: q})
+		s.addQueueChange(q.ID, deletion)
 	}
 	for _, b := range largeUnder(&s.bindingsTo, key(q.Vhost, string(KindQueue), q.Name)) {
 		s.dropBinding(b)

@@ -49,7 +49,7 @@ func (s *State) addVhost(index uint64, c *AddVhost) Result {
 }
 
 // deleteVhost deletes a virtual host with all that is in it, unless it or one of its queues is protected.
-func (s *State) deleteVhost(c *DeleteVhost) Result {
+func (s *State) deleteVhost(index uint64, c *DeleteVhost) Result {
 	v, ok := largeGet(&s.vhosts, c.Name)
 	if !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Name)
@@ -57,7 +57,17 @@ func (s *State) deleteVhost(c *DeleteVhost) Result {
 	if err := s.protectedVhostRefusal(v); err != nil {
 		return Result{Err: err}
 	}
+	var tombstone *Tombstone
+	if c.Keep != nil && !c.ForGood && s.FeatureEnabled(FeatureRelease8) {
+		tombstone = s.keepVhost(index, v, *c.Keep)
+	}
+	for _, t := range s.tombstonesIn(c.Name) { // none are left if the virtual host is kept
+		s.endTombstone(t, c.ForGood)
+	}
 	for _, q := range s.VhostQueues(c.Name) {
+		if c.ForGood {
+			s.noteDestroyed(q)
+		}
 		s.dropQueue(q)
 	}
 	for _, x := range s.Exchanges(c.Name) {
@@ -75,7 +85,7 @@ func (s *State) deleteVhost(c *DeleteVhost) Result {
 	}
 	s.forgetVhost(c.Name)
 	largeDel(&s.vhosts, c.Name)
-	s.changes = append(s.changes, Change{Kind: VhostDeleted, Vhost: c.Name})
+	s.changes = append(s.changes, Change{Kind: VhostDeleted, Vhost: c.Name, Tombstone: tombstone})
 	return Result{}
 }
 
@@ -95,6 +105,7 @@ func (s *State) deleteUser(c *DeleteUser) Result {
 	}
 	largeDel(&s.users, c.Name)
 	s.forgetUser(c.Name)
+	s.dropUserFromTombstones(c.Name)
 	for _, p := range largeAll(&s.permissions) {
 		if p.User == c.Name {
 			largeDel(&s.permissions, key(p.Vhost, p.User))

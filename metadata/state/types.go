@@ -144,6 +144,9 @@ const (
 	KindMember    Kind = "member"
 	KindFeature   Kind = "feature flag"
 	KindParameter Kind = "parameter"
+
+	KindDeletedQueue Kind = "deleted queue"
+	KindDeletedVhost Kind = "deleted vhost"
 )
 
 // Binding leads from an exchange to a queue or an exchange. Two bindings are the same when all fields are. Immutable.
@@ -253,7 +256,7 @@ func (s QueueStatus) String() string {
 
 // Queue is a queue and its replication. Immutable.
 type Queue struct {
-	// ID is the Raft index of the entry that created it; never used twice.
+	// ID is the Raft index of the entry that created it. No other queue ever gets it, but a deleted queue may return with it (Undeletions).
 	ID           uint64     `msgpack:"id"`
 	Vhost        string     `msgpack:"v"`
 	Name         string     `msgpack:"n"`
@@ -333,6 +336,8 @@ type Queue struct {
 	// the queue in any of these ways. Altered is the Raft index of the last AlterQueue, or 0.
 	Former  []Declaration `msgpack:"fd,omitempty"`
 	Altered uint64        `msgpack:"al,omitempty"`
+	// Undeletions (FeatureRelease8) counts how often the queue has returned from a tombstone.
+	Undeletions uint64 `msgpack:"ud,omitempty"`
 
 	// Type is set only once FeatureQueueTypes is enabled; see DeclaredType. The fields below it are for quorum queues and streams, which
 	// confirm by majority.

@@ -180,7 +180,7 @@ func rehearseImport(
 			return
 		}
 		limit := raftstore.QueueCounts{Ordinary: settings.Replication.MaxQueues(), Sessions: settings.MQTT.SessionLimit}
-		_, refused = raftstore.RoomForQueues(s, state.Declarations(whole), raftstore.QueueCounts{}, limit)
+		_, refused = raftstore.RoomForQueues(s, s.Declarations(whole), raftstore.QueueCounts{}, limit)
 	})
 	if refused != nil {
 		return fmt.Errorf("import the definitions that load_definitions names: nothing was imported: %w", refused)

@@ -50,7 +50,11 @@ func (s *Store) CanSpare(n int64) bool {
 	d := &s.space
 	// left is how much messages may still take above the floor, and Ahead is what the journal has allocated and not written.
 	fits := func() bool { return d.left.Load()+d.floor-s.j.Ahead()-n >= d.alarm()+spareFloors*d.floor }
-	return fits() || (s.measure() == nil && fits())
+	if fits() || (s.measure() == nil && fits()) {
+		return true
+	}
+	s.giveUpKept(0) // the work that asks needs the space more
+	return false
 }
 
 // updateBytesToEndAlarm computes how many more bytes must become free to end the disk alarm. If the alarm is still on although the free space is

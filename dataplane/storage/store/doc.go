@@ -14,6 +14,7 @@
 //   - The pager is the goroutine that frees memory. It writes transient messages to spill files. A flood is when it cannot keep up.
 //   - The scrubber is the goroutine that reads all files regularly to find damage.
 //   - A set is a directory in aside/ with messages of one queue, which an operator can publish again. Users call this quarantine.
+//   - A kept queue is a closed queue that was deleted and may yet be undeleted. The store deletes it when space is short (kept.go).
 //
 // These terms concern disk space:
 //

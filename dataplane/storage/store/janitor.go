@@ -193,6 +193,7 @@ func (s *Store) runJanitor() error {
 	defer s.chores.giveBack(waiting, nil)
 	for {
 		s.probeQuota()
+		s.giveUpKept(s.roomForKept())
 		untidy, deleted := s.chores.take()
 		if err := s.clearAll(deleted); err != nil {
 			s.chores.giveBack(untidy, nil)

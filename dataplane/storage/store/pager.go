@@ -262,6 +262,7 @@ type Usage struct {
 func (s *Store) Usage() (Usage, error) {
 	u := Usage{Bodies: s.ram.Load(), Budget: s.budget.Load(), Pending: s.j.Pending()}
 	err := s.measure()
+	s.giveUpKept(s.roomForKept())
 	if s.space.tight.Load() || s.workLeftUndone.Load() {
 		s.signal(s.wakeJanitor)
 	}

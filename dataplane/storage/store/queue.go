@@ -345,7 +345,7 @@ func (q *queue) reset() {
 
 // dropTransient removes the transient messages, which would not survive a restart either.
 func (q *queue) dropTransient() {
-	for seq, ok := q.idx.next(0); ok; seq, ok = q.idx.next(seq + 1) {
+	for seq, ok := q.idx.next(0); ok && q.idx.count > q.persistent; seq, ok = q.idx.next(seq + 1) {
 		if it, _ := q.idx.get(seq); !it.persistent {
 			q.release(seq, seq)
 		}

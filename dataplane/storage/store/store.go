@@ -94,22 +94,23 @@ type Store struct {
 	published atomic.Bool
 	ahead     readAhead
 
-	owner     journal.Ownership // distinguishes this store's files from those of other stores
-	format    atomic.Int32      // version of the format of new files
-	layout    int               // the layout version in the file FORMAT; guarded by work
-	mayPack   atomic.Bool       // UsePacks was called
-	packing   atomic.Bool       // the store uses packs; changed only under work
-	converted bool              // no queue has segments any more; guarded by work
-	manifest  manifest          // records which packs and journal files must exist
-	space     space             // the account of the disk space
-	cover     cover             // holds space for accepted messages that are not written yet
-	complete  completeness      // the content of the file COMPLETE
-	budget    atomic.Int64      // the limit for message bodies in memory
-	work      vfs.DiskLock      // Held by whoever moves records between files: the janitor, SetAside or recovery.
-	paging    vfs.DiskLock      // Held while spill files of transient messages are written or deleted; taken after work.
-	chores    chores            // the janitor's list of jobs
-	burst     burst             // tracks whether the journal is growing fast
-	pace      pace              // slows this node's publishers
+	owner      journal.Ownership // distinguishes this store's files from those of other stores
+	format     atomic.Int32      // version of the format of new files
+	layout     int               // the layout version in the file FORMAT; guarded by work
+	mayPack    atomic.Bool       // UsePacks was called
+	packing    atomic.Bool       // the store uses packs; changed only under work
+	converted  bool              // no queue has segments any more; guarded by work
+	manifest   manifest          // records which packs and journal files must exist
+	space      space             // the account of the disk space
+	cover      cover             // holds space for accepted messages that are not written yet
+	complete   completeness      // the content of the file COMPLETE
+	budget     atomic.Int64      // the limit for message bodies in memory
+	work       vfs.DiskLock      // Held by whoever moves records between files: the janitor, SetAside or recovery.
+	paging     vfs.DiskLock      // Held while spill files of transient messages are written or deleted; taken after work.
+	chores     chores            // the janitor's list of jobs
+	keptQueues keptQueues        // the closed queues that give way to other uses of the disk
+	burst      burst             // tracks whether the journal is growing fast
+	pace       pace              // slows this node's publishers
 	// The journal file that could not be retired for lack of disk space, with the size that it needed; guarded by work.
 	stuck          journal.FileInfo
 	stuckAt        time.Time                     // since when the janitor has lacked disk space; guarded by work
@@ -271,6 +272,7 @@ func (s *Store) open(id backingqueue.ID, o backingqueue.Options) (*handle, backi
 		return nil, backingqueue.Recovery{}, err
 	}
 	s.queues[id] = q
+	delete(s.keptQueues.byID, id)
 	return h, rec, nil
 }
 

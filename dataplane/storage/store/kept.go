@@ -1,0 +1,132 @@
+package store
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"warren/dataplane/storage/backingqueue"
+)
+
+// A kept queue is a closed queue whose deletion can still be undone. It must never cause or prolong a disk alarm, so the store deletes kept
+// queues by itself, well before the space is needed. The margin gives the janitor time, since freeing shared files takes copying.
+
+// leastKeptIndexes is how many bytes of memory the indexes of kept queues may always take. A memory limit that an operator has set to zero,
+// to block publishers, thus deletes nothing.
+const leastKeptIndexes = 64 << 20
+
+// keptQueues lists the kept queues. It is guarded by Store.mu.
+type keptQueues struct {
+	byID    map[backingqueue.ID]Kept // only those with messages, since the others take no space
+	givenUp []Kept
+}
+
+// Kept describes a kept queue.
+type Kept struct {
+	ID backingqueue.ID
+	// Rank orders the kept queues. The lowest is deleted first.
+	Rank uint64
+	// Stored is the size of the queue's messages on disk, and Index is the size of its index in memory, both in bytes.
+	Stored, Index int64
+}
+
+// Keep marks a closed queue as kept, until it is opened or Unkeep is called. It returns false if the store has no such queue.
+func (s *Store) Keep(id backingqueue.ID, rank uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	q := s.queues[id]
+	if q == nil || !q.durable {
+		return false
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.h == nil && q.stored > 0 {
+		if s.keptQueues.byID == nil {
+			s.keptQueues.byID = map[backingqueue.ID]Kept{}
+		}
+		s.keptQueues.byID[id] = Kept{ID: id, Rank: rank, Stored: q.stored, Index: int64(q.idx.bytes)}
+		s.signal(s.wakeJanitor)
+	}
+	return true
+}
+
+// Unkeep makes a kept queue an ordinary closed queue again, which the store does not delete by itself.
+func (s *Store) Unkeep(id backingqueue.ID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.keptQueues.byID, id)
+}
+
+// Discard deletes a queue that is closed. It does nothing if the queue is open or unknown, and does not wait for the disk.
+func (s *Store) Discard(id backingqueue.ID) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.discardClosed(id)
+}
+
+// discardClosed is Discard for a caller that holds mu.
+func (s *Store) discardClosed(id backingqueue.ID) error {
+	delete(s.keptQueues.byID, id)
+	q := s.queues[id]
+	if s.closed || q == nil || q.h != nil || q.busy {
+		return nil
+	}
+	return s.forget(q)
+}
+
+// TakeGivenUp returns the kept queues that the store has deleted by itself since the last call.
+func (s *Store) TakeGivenUp() []Kept {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	givenUp := s.keptQueues.givenUp
+	s.keptQueues.givenUp = nil
+	return givenUp
+}
+
+// roomForKept returns how many bytes the kept queues may take: as many as are still free above the disk alarm, and none once the disk is
+// near that alarm.
+func (s *Store) roomForKept() int64 {
+	d := &s.space
+	limit := d.effectiveAlarmLimit()
+	if limit >= d.total.Load() { // An operator blocks publishers with a limit that no deletion can meet.
+		limit = 2 * d.floor
+	}
+	room := d.left.Load() + d.floor - limit
+	if room < int64(s.o.JournalFiles+1)*s.o.JournalFileSize {
+		return 0
+	}
+	return room
+}
+
+// giveUpKept deletes kept queues until the rest take at most room bytes of the disk, and their indexes at most half as much memory as the
+// message bodies may. A queue that is too large by itself goes first, so that it does not take the older ones along.
+func (s *Store) giveUpKept(room int64) {
+	memory := max(s.budget.Load()/2, leastKeptIndexes)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var stored, index int64
+	for _, k := range s.keptQueues.byID {
+		stored, index = stored+k.Stored, index+k.Index
+	}
+	if stored <= room && index <= memory {
+		return
+	}
+	order := func(k Kept) uint64 {
+		if k.Stored > room || k.Index > memory {
+			return 0
+		}
+		return k.Rank
+	}
+	for _, k := range slices.SortedFunc(maps.Values(s.keptQueues.byID), func(a, b Kept) int {
+		return cmp.Or(cmp.Compare(order(a), order(b)), cmp.Compare(a.ID, b.ID))
+	}) {
+		if stored <= room && index <= memory {
+			return
+		}
+		if err := s.discardClosed(k.ID); err != nil {
+			return // the journal has failed, which ends the store
+		}
+		stored, index = stored-k.Stored, index-k.Index
+		s.keptQueues.givenUp = append(s.keptQueues.givenUp, k)
+	}
+}

@@ -352,6 +352,15 @@ func (r *Replica) Flush() error {
 
 // Close ends the copy and keeps what it has on disk.
 func (r *Replica) Close() error {
+	r.End()
+	if err := r.q.Close(); err != nil {
+		return fmt.Errorf("close copy of queue %q: %w", r.cfg.Name, err)
+	}
+	return nil
+}
+
+// End is Close without closing the store, which waits for the disk. The caller closes the store afterwards.
+func (r *Replica) End() {
 	if r.role != Idle && r.err == nil {
 		_ = r.markUndatedArrivals() // a release before 0.5 has stored no arrival times; a failure costs only those
 	}
@@ -361,10 +370,6 @@ func (r *Replica) Close() error {
 	if r.role != Expelled {
 		r.stop("closed", false)
 	}
-	if err := r.q.Close(); err != nil {
-		return fmt.Errorf("close copy of queue %q: %w", r.cfg.Name, err)
-	}
-	return nil
 }
 
 // Delete ends the copy and gives its space back.

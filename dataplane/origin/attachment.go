@@ -22,6 +22,8 @@ type Config struct {
 	// Short, if not nil, reports whether the node has no memory for small deliveries. A consumer that has read all its deliveries then
 	// returns its credit at once, which earns it another memory.Allowance.
 	Short func() bool
+	// Undeletions is how often the queue has been undeleted. See protocol.UndeletionMark.
+	Undeletions uint64
 }
 
 // Attachment is this node's half of one queue. It keeps its channels' publishes, acknowledgements, consumers and calls, and repeats them to

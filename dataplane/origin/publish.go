@@ -13,7 +13,7 @@ func (a *Attachment) newOrigin(ch *channel) *originState {
 	a.nextRef++
 	o := &originState{ref: a.nextRef, ch: ch, base: 1, id: backingqueue.OriginID{
 		Node: a.cfg.Self.Name, Incarnation: a.cfg.Self.Incarnation,
-		Connection: ch.key.Connection, Channel: ch.key.Channel,
+		Connection: ch.key.Connection, Channel: ch.key.Channel | protocol.UndeletionMark(a.cfg.Undeletions),
 	}}
 	ch.origin = o
 	a.origins = append(a.origins, o)

@@ -118,9 +118,12 @@ func (t *Tap) Close() error {
 
 // Delete implements backingqueue.Queue.
 func (t *Tap) Delete() error {
-	t.stop(true)
+	t.NoteDeletion()
 	return t.Queue.Delete()
 }
+
+// NoteDeletion breaks the watches off because the queue was deleted, whether or not the copy is kept.
+func (t *Tap) NoteDeletion() { t.stop(true) }
 
 // stop breaks off all watches, because the copy no longer follows the queue or has been deleted.
 func (t *Tap) stop(deleted bool) {

@@ -35,3 +35,8 @@ var RestoreMarks = [...]uint64{HoldMark, PurgedMark, PassedOnMark, UnroutedMark,
 func HasRestoreMark(channel uint64) bool {
 	return slices.ContainsFunc(RestoreMarks[:], func(mark uint64) bool { return channel&mark != 0 })
 }
+
+// UndeletionMark returns the bits that are set in the channel number of each origin of a queue that has been undeleted so often. A channel
+// that outlives a deletion numbers its publishes from 1 again. It must be a new origin, or the queue would confirm them as repeats without
+// storing them.
+func UndeletionMark(undeletions uint64) uint64 { return undeletions % (1 << 15) << 40 }

@@ -20,11 +20,22 @@ func LogChanges(log *slog.Logger, self string, leads func() bool, changes []stat
 			logWithoutEffect(log, nil, c.Queue)
 		case c.Kind == state.QueueChanged && c.OldQueue != nil:
 			logQueue(log, self, leads, c.OldQueue, c.Queue)
+		case c.Kind == state.TombstoneEvicted && leads():
+			logEviction(log, c.Tombstone)
 		case c.Kind == state.QueueDeleted && forgotten >= 0 && leads():
 			log.Warn("queue deleted: its only copy was on a node that was forgotten", "queue", c.OldQueue.Name, "vhost", c.OldQueue.Vhost,
 				"peer", changes[forgotten].OldNode.Name)
 		}
 	}
+}
+
+// logEviction warns that a deletion can no longer be undone, although its time is not over.
+func logEviction(log *slog.Logger, t *state.Tombstone) {
+	if t.Definitions != nil {
+		log.Warn("deleted virtual host is forgotten early, because too many deletions are kept", "vhost", t.Vhost)
+		return
+	}
+	log.Warn("deleted queue is forgotten early, because too many deletions are kept", "queue", t.Queues[0].Queue.Name, "vhost", t.Vhost)
 }
 
 // logWithoutEffect warns of a queue's settings that have no effect, except those in before, which were already logged.

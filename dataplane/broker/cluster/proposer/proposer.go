@@ -171,7 +171,7 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 func (p *Proposer) awaitChange(ctx context.Context, cmd state.Command, index uint64) error {
 	switch cmd.(type) {
 	case *state.SetHadConsumers: // No wait: only the next master needs it, and a later entry names that master.
-	case *state.DeclareQueue, *state.DeclareExchange, *state.Bind, *state.Import, *state.SetPolicy:
+	case *state.DeclareQueue, *state.DeclareExchange, *state.Bind, *state.Import, *state.SetPolicy, *state.UndeleteQueue, *state.UndeleteVhost:
 		// If the client's request goes on to make a binding, the wait for that binding covers this change too.
 		if !door.HasBindingFollowing(ctx) {
 			return p.Await(ctx, Serving, index)

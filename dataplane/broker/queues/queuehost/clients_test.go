@@ -37,11 +37,12 @@ var channel = origin.Channel{Connection: 1, Channel: 1}
 
 // attachment finds or makes the clients' side of a queue.
 func (n *node) attachment(id backingqueue.ID) *attachment {
+	cfg := origin.Config{Self: n.id, Undeletions: n.w.undeletions.Load()}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	a := n.queues[id]
 	if a == nil {
-		a = &attachment{n: n, id: id, core: origin.New(origin.Config{Self: n.id}), answered: map[uint64]bool{}, replies: map[uint64]*origin.Reply{}, ended: map[string]protocol.Code{}}
+		a = &attachment{n: n, id: id, core: origin.New(cfg), answered: map[uint64]bool{}, replies: map[uint64]*origin.Reply{}, ended: map[string]protocol.Code{}}
 		for _, p := range n.links.Connected() {
 			a.core.LinkUp(protocol.NodeID{Name: p.ID.Node, Incarnation: p.ID.Incarnation})
 		}

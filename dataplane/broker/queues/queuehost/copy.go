@@ -39,6 +39,7 @@ const (
 type (
 	evAssign  struct{ q *state.Queue }
 	evDeleted struct{}
+	evKept    struct{} // the queue is deleted, and its copy stays on disk
 	evMessage struct {
 		from protocol.NodeID
 		m    protocol.Message
@@ -63,10 +64,11 @@ type (
 // process serves the clients while the copy is master. Its record (q) is the queue's entry in the metadata. The fields below actor belong
 // to the actor's goroutine, except for the atomic ones.
 type queueCopy struct {
-	host   *Host
-	id     backingqueue.ID
-	newest *state.Queue // the last record that was posted, nil once the queue is deleted; guarded by Host.mu
-	actor  *driver.Actor
+	host         *Host
+	id           backingqueue.ID
+	newest       *state.Queue // the last record that was posted, nil once the queue is deleted; guarded by Host.mu
+	closedAsKept bool         // an evKept was posted; guarded by Host.mu
+	actor        *driver.Actor
 
 	master             atomic.Bool // the replica is acting master
 	durable            atomic.Bool // an evDurable is in the mailbox
@@ -223,6 +225,8 @@ func (c *queueCopy) HandleEvent(ev any) {
 		c.moves.reviewPlacement()
 	case evDeleted:
 		err = c.deleted()
+	case evKept:
+		c.keep()
 	case evNodes:
 		err = c.nodesChanged(ev)
 	case evLinkUp:

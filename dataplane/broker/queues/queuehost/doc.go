@@ -24,6 +24,7 @@
 //     that left while the queue could confirm nothing. A copy is unwritten if nothing was ever stored in it.
 //   - A letter is a dead letter, or a message that an operator moves. A table is an internal queue with keyed rows, for MQTT's sessions
 //     and retained messages. Figures are a queue's statistics. A hold keeps a queue from dropping messages during a restore or an adoption.
+//   - A kept copy is the closed copy of a deleted queue that can still be undeleted.
 //   - To set messages aside is to quarantine them on disk. A barrier marks a point in the master's operations, and is passed when all
 //     copies have stored everything before that point.
 //   - Release 8 is the feature flag state.FeatureRelease8. A clock.Even is a reading of the cluster's shared time, in milliseconds,

@@ -44,6 +44,7 @@ type Host struct {
 	usage               usage         // sums the masters' footprints, for quotas
 	arguments           arguments     // caches the queue arguments that were decoded last
 	backgroundProposals tasks.Line    // runs the copies' background proposals, a limited number at a time
+	closings            tasks.Line    // closes the stores of kept copies
 	createdAt           time.Time
 	release8            atomic.Bool // state.FeatureRelease8 is enabled; see FollowFlags
 
@@ -53,6 +54,9 @@ type Host struct {
 	nodes  map[string]*state.Node
 	up     []protocol.NodeID // the nodes that are up; the slice is replaced, never modified
 	holds  protected.Set
+
+	kept       map[backingqueue.ID]uint64 // the tombstone of each deleted queue of which this node keeps a copy
+	unreported []state.KeptCopy           // the kept copies that this node has lost, until the metadata know that
 }
 
 // New makes a host without copies. It works until ctx ends.
@@ -67,6 +71,8 @@ func New(ctx context.Context, cfg Config) *Host {
 	h.offers.host, h.offers.to = h, map[string]*offerList{}
 	h.clearanceWaits.host, h.clearanceWaits.asked = h, map[string]*clearance{}
 	h.backgroundProposals.Group, h.backgroundProposals.Limit = &h.tasks, backgroundProposalsAtOnce
+	h.closings.Group, h.closings.Limit = &h.tasks, closedAtOnce
+	h.kept = map[backingqueue.ID]uint64{}
 	h.grants = newGrants(&h.cfg)
 	h.wakes = tasks.NewSchedule(cfg.Clock.Time, func(c *queueCopy) { c.post(evWake{}) })
 	h.tasks.Go(func() { h.wakes.Run(ctx) })
@@ -74,8 +80,8 @@ func New(ctx context.Context, cfg Config) *Host {
 	return h
 }
 
-// Start begins the host's background work: watching rings, leaving lossy links, dropping stale copies, replacing mirrors and
-// sweeping dead letters. It is called once the node is up in the cluster.
+// Start begins the host's background work: watching rings, leaving lossy links, dropping stale copies, tending kept ones, replacing
+// mirrors and sweeping dead letters. It is called once the node is up in the cluster.
 func (h *Host) Start() {
 	h.usage.started.Store(true)
 	h.tasks.Go(h.watchRings)
@@ -83,6 +89,7 @@ func (h *Host) Start() {
 		h.tasks.Go(h.leaveLossyLinks)
 	}
 	h.tasks.Go(h.dropStaleCopies)
+	h.tasks.Go(h.tendKept)
 	h.tasks.Go(func() {
 		replacement.Run(h.ctx, h.cfg.Metadata, h.cfg.ReplaceAfter, logcategory.Mirroring.Of(h.cfg.Log))
 	})
@@ -96,6 +103,9 @@ const closedAtOnce = 256
 func (h *Host) Close(ctx context.Context) error {
 	h.mu.Lock()
 	h.ended = true
+	for id := range h.kept { // the queue may be undeleted before the next incarnation begins
+		h.unkeep(id)
+	}
 	h.mu.Unlock()
 	copies := h.all()
 	errs := make([]error, len(copies))
@@ -208,6 +218,7 @@ func (h *Host) FollowFlags(s *state.State) {
 func (h *Host) QueueChanged(q *state.Queue) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.unkeep(backingqueue.ID(q.ID))
 	h.assign(q)
 }
 
@@ -246,16 +257,22 @@ func (h *Host) QueueDeleted(id backingqueue.ID) {
 	}
 }
 
-// forget removes a copy that has deleted itself. A record that the copy had not handled yet may list this node as a member again, and a new
-// copy is then made for it.
+// forget removes a copy that has deleted or closed itself. A record that the copy had not handled yet may list this node as a member again,
+// and a new copy is then made for it.
 func (h *Host) forget(c *queueCopy) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.copies[c.id] == c {
-		delete(h.copies, c.id)
-		if c.newest != nil {
-			h.assign(c.newest)
-		}
+	if h.copies[c.id] != c {
+		return
+	}
+	delete(h.copies, c.id)
+	switch {
+	case c.newest != nil && c.closedAsKept && !h.placed(c.newest): // undeleted, and this node has lost its place meanwhile
+		h.makeStale(c.newest, true)
+	case c.newest != nil:
+		h.assign(c.newest)
+	case c.closedAsKept:
+		h.settleClosed(c.id)
 	}
 }
 

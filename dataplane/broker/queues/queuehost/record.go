@@ -187,12 +187,19 @@ func (c *queueCopy) deleted() error {
 	return nil
 }
 
-// end releases all resources of a deleted copy, and closes its actor. err is the result of the deletion. If that has failed, end only
-// returns the error, and the repair tries again.
+// end ends a copy that has been deleted. err is the result of the deletion. If that has failed, end only returns the error, and the repair
+// tries again.
 func (c *queueCopy) end(err error) error {
 	if err != nil {
 		return err // the repair tries again
 	}
+	c.release()
+	c.host.forget(c)
+	return nil
+}
+
+// release releases the resources of a copy whose replica has ended, and closes its actor.
+func (c *queueCopy) release() {
 	c.failure.stop()
 	c.stall.setWatchLevel(notWatched)
 	c.resign()
@@ -202,9 +209,7 @@ func (c *queueCopy) end(err error) error {
 	c.countUsage()
 	c.transfers.reconcile()
 	c.permits.close()
-	c.host.forget(c)
 	c.actor.Close()
-	return nil
 }
 
 // resign ends the queue process's term as master.
@@ -268,10 +273,11 @@ func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 		return recovery, fmt.Errorf("open this node's copy of queue '%s' in vhost '%s': %w", c.q.Name, c.q.Vhost, err)
 	}
 	// No persistent message is confirmed before it is on this disk. So a copy that was never written is complete, if the disk has lost
-	// nothing.
+	// nothing. But the store may have given up its copy of a queue that has been undeleted since.
+	mayBeGivenUp := c.q.Undeletions > 0 && !recovery.Found
 	since, vouches := mastership.VouchesSince(c.q, c.host.cfg.Self.Name)
 	c.unwritten = vouches && c.q.Durable && !recovery.Damaged && isBlankStore(opened) && c.host.cfg.Store.CompleteSince(since) &&
-		!c.host.cfg.Store.WasSetAside(c.id) && !c.outdated()
+		!c.host.cfg.Store.WasSetAside(c.id) && !c.outdated() && !mayBeGivenUp
 	recovery.Found = recovery.Found && !c.unwritten
 	c.store, c.found = c.withBackupTap(opened), recovery.Found
 	recovery.Found = recovery.Found || c.unwritten

@@ -97,8 +97,13 @@ func (h *Host) dropByMasterAnswers(master string, queues []*state.Queue) (unknow
 func (h *Host) dropStale(q *state.Queue, salvage bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.makeStale(q, salvage)
+}
+
+// makeStale is dropStale for a caller that holds mu.
+func (h *Host) makeStale(q *state.Queue, salvage bool) {
 	id := backingqueue.ID(q.ID)
-	if h.ended || h.copies[id] != nil {
+	if _, kept := h.kept[id]; kept || h.ended || h.copies[id] != nil {
 		return
 	}
 	c := newCopy(h, q)

@@ -35,6 +35,8 @@ type world struct {
 	before8   bool            // the nodes that start from now on do not know that warren_0_8 is enabled
 	configure []func(*Config) // of the nodes that start from now on
 
+	undeletions atomic.Uint64 // of the one queue that a test undeletes
+
 	mu      sync.RWMutex
 	nodes   []*node
 	held    func(state.Command) bool // commands that are not committed at present
@@ -286,8 +288,16 @@ func (n *node) changed(c state.Change) {
 		n.host.QueueChanged(c.Queue)
 		n.attachment(backingqueue.ID(c.Queue.ID)).assign(c.Queue)
 	case state.QueueDeleted:
-		n.host.QueueDeleted(backingqueue.ID(c.OldQueue.ID))
-		n.attachment(backingqueue.ID(c.OldQueue.ID)).do((*origin.Attachment).Delete)
+		id := backingqueue.ID(c.OldQueue.ID)
+		n.attachment(id).do((*origin.Attachment).Delete)
+		if c.Tombstone == nil {
+			n.host.QueueDeleted(id)
+			return
+		}
+		n.host.QueueKept(c.Tombstone, c.OldQueue.ID)
+		n.set(func(n *node) { delete(n.queues, id) })
+	case state.DeletedQueueForgotten:
+		n.host.DeletedQueueForgotten(backingqueue.ID(c.OldQueue.ID))
 	}
 }
 

@@ -60,7 +60,7 @@ func (c *Channel) offerToCore(p *Proxy, h *heldPublish) bool {
 	case err == nil:
 		c.notePublished(p, h)
 	case h.seq != 0:
-		c.countDeletedQueue(h.seq)
+		c.countDeletedQueue(p, h.seq)
 	}
 	return true
 }

@@ -26,6 +26,7 @@ type Proxy struct {
 	core            *origin.Attachment
 	channels        map[origin.Channel]*Channel
 	deleted         bool
+	inKeptVhost     bool   // the queue was deleted with a virtual host that can be undeleted
 	held            uint64 // publishes that channels hold because the core has no room
 	replies         map[uint64]chan *origin.Reply
 	settledCallback []settledCallback // callbacks of WhenSettled, in the order of their counts
@@ -39,12 +40,12 @@ func (p *Proxy) ID() backingqueue.ID { return p.id }
 // Quorum says whether the queue is a quorum queue.
 func (p *Proxy) Quorum() bool { return p.quorum.Load() }
 
-// newProxy makes a proxy whose core knows no master and no link yet.
-func newProxy(t *Table, id backingqueue.ID) *Proxy {
+// newProxy makes a proxy whose core knows no master and no link yet. undeletions is state.Queue.Undeletions.
+func newProxy(t *Table, id backingqueue.ID, undeletions uint64) *Proxy {
 	p := &Proxy{table: t, id: id, channels: map[origin.Channel]*Channel{}, replies: map[uint64]chan *origin.Reply{}}
 	p.core = origin.New(origin.Config{
 		Self: t.cfg.Self, Limits: t.cfg.Limits, NextSession: func() uint64 { return t.sessions.Add(1) },
-		Turns: &turns{proxy: p}, Short: t.short,
+		Turns: &turns{proxy: p}, Short: t.short, Undeletions: undeletions,
 	})
 	return p
 }
@@ -249,8 +250,10 @@ func (p *Proxy) down(q *state.Queue) {
 // delete is called when the queue is gone. It answers all waiting publishes and calls, and makes the channels forget the queue, since a
 // channel may outlive any number of queues.
 func (p *Proxy) delete() {
+	inKeptVhost := p.table.cfg.InKeptVhost != nil && p.table.cfg.InKeptVhost(p.id)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.inKeptVhost = inKeptVhost
 	p.stopRecoveryTimer()
 	p.core.Delete()
 	p.processOutputs()

@@ -47,6 +47,8 @@ type Config struct {
 	Timeout func(time.Duration) time.Duration
 	// Confirmed, if not nil, is called when n publishes were confirmed after the time took. It must not wait.
 	Confirmed func(took time.Duration, n int)
+	// InKeptVhost, if not nil, reports whether a queue was deleted with a virtual host that can be undeleted. It must not wait.
+	InKeptVhost func(backingqueue.ID) bool
 }
 
 // maxPendingReady bounds the kept announcements (protocol.Ready) from masters of queues that this node's metadata do not know yet. One
@@ -109,13 +111,14 @@ func (t *Table) proxy(id backingqueue.ID) *Proxy {
 	if p := t.proxies[id]; p != nil {
 		return p
 	}
-	p := newProxy(t, id)
 	// The record is read under the lock, so that a later change finds the proxy in the table.
 	q, ok := t.cfg.Node.Queue(id)
 	if !ok {
+		p := newProxy(t, id, 0)
 		p.delete()
 		return p
 	}
+	p := newProxy(t, id, q.Undeletions)
 	for n := range t.linked {
 		p.linkUp(n)
 	}
@@ -169,6 +172,11 @@ func (t *Table) QueueChanged(q *state.Queue) {
 	id := backingqueue.ID(q.ID)
 	t.mu.Lock()
 	p := t.proxies[id]
+	// The announcement of an undeleted queue's master may have come while this node took the queue for deleted. So the node attaches
+	// without being asked.
+	if p == nil && q.Undeletions > 0 {
+		p = t.proxy(id)
+	}
 	ready, isPending := t.pending[id]
 	delete(t.pending, id)
 	t.mu.Unlock()

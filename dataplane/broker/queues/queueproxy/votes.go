@@ -119,7 +119,7 @@ func (c *Channel) answered(p *Proxy, o *origin.Output, a answer) {
 // count adds the answer of one queue to the vote on a publish. The result complete is true if all its queues have answered. The result all
 // is true if the publish is to be confirmed. It is called with mu held.
 func (c *Channel) count(p *Proxy, seq uint64, a answer) (complete, all bool) {
-	ok := a == answerTaken || (a == answerDeleted && c.confirmsDeleted())
+	ok := a == answerTaken || (a == answerDeleted && c.confirmsDeleted(p))
 
 	v := c.votes[seq]
 	// With the last answer, the publish needs no deadline for retries any more.
@@ -148,14 +148,14 @@ func (c *Channel) count(p *Proxy, seq uint64, a answer) (complete, all bool) {
 
 // confirmsDeleted reports whether a publish to a queue that is deleted before it answers is confirmed, as if it had gone to no queue. A
 // shovel or federation link gets a refusal instead. It would take a confirm to mean that the message has arrived, whereas its repeat is
-// routed anew.
-func (c *Channel) confirmsDeleted() bool { return c.resends == nil }
+// routed anew. A client whose virtual host may be undeleted gets a refusal too, so that the virtual host returns with all that was confirmed.
+func (c *Channel) confirmsDeleted(p *Proxy) bool { return c.resends == nil && !p.inKeptVhost }
 
 // countDeletedQueue counts the answer of a queue that was deleted after the publish seq had been routed, and tells the Receiver
 // if that was the last answer.
-func (c *Channel) countDeletedQueue(seq uint64) {
+func (c *Channel) countDeletedQueue(p *Proxy, seq uint64) {
 	c.mu.Lock()
-	complete, all := c.count(nil, seq, answerDeleted)
+	complete, all := c.count(p, seq, answerDeleted)
 	c.mu.Unlock()
 	if complete {
 		c.to.Confirm([]uint64{seq}, all)

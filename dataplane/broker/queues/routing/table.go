@@ -30,8 +30,9 @@ type Table struct {
 	Now func() clock.Even
 	log *slog.Logger
 
-	mu     sync.RWMutex
-	vhosts map[string]*vhost
+	mu        sync.RWMutex
+	vhosts    map[string]*vhost
+	suspended *vhost // see Suspend; usually nil
 
 	listeners    atomic.Pointer[listeners] // the virtual hosts in which a traced message or an event could reach a queue
 	ownQueueGone chan struct{}
@@ -137,6 +138,19 @@ func (t *Table) Apply(c state.Change) {
 	}
 }
 
+// Suspend makes Route treat a virtual host as missing until resume is called. The caller applies the changes that remove or bring back
+// all of its routes meanwhile. With only a part of them, a publish would be confirmed as unroutable, and be lost.
+func (t *Table) Suspend(vhost string) (resume func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.suspended = t.vhost(vhost)
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.suspended = nil
+	}
+}
+
 // vhost returns the state of a virtual host, which it creates if necessary. The caller holds mu for writing.
 func (t *Table) vhost(name string) *vhost {
 	v := t.vhosts[name]
@@ -238,7 +252,7 @@ func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, eac
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	v := t.vhosts[vhost]
-	if v == nil {
+	if v == nil || v == t.suspended {
 		return &exchange.UnknownExchangeError{Name: m.Exchange}
 	}
 	cc, bcc, err := door.ExtraKeys(m.Properties)

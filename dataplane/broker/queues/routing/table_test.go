@@ -277,3 +277,16 @@ func TestOnlyBindingsLeadToTheQueueOfMQTTSubscribers(t *testing.T) {
 		t.Errorf("its binding leads to %q", got)
 	}
 }
+
+func TestSuspendedVhostConfirmsNothingAsUnroutable(t *testing.T) {
+	table, _ := follow(t)
+	route := func() error { return table.Route("/", &message.Message{}, &exchange.Scratch{}, func(*state.Queue) {}) }
+	resume := table.Suspend("/")
+	if _, unknown := errors.AsType[*exchange.UnknownExchangeError](route()); !unknown {
+		t.Error("a publish to the suspended virtual host is routed")
+	}
+	resume()
+	if err := route(); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,171 @@
+package queuehost
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"warren/dataplane/origin"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
+	"warren/metadata/state"
+)
+
+// keep deletes the queue q into a tombstone that lasts an hour.
+func (w *world) keep() {
+	w.Must(&state.DeleteQueue{Vhost: "/", Name: "q", Keep: &state.Deletion{Until: clock.Exact(time.Now().Add(time.Hour)).Even}})
+}
+
+func (w *world) tombstone(id backingqueue.ID) (t *state.Tombstone) {
+	w.View(func(s *state.State) { t, _ = s.TombstoneOf(uint64(id)) })
+	return t
+}
+
+func (w *world) undelete(id backingqueue.ID) {
+	t := w.tombstone(id)
+	cmd := &state.UndeleteQueue{
+		Deleted: state.KeptCopy{Tombstone: t.ID, Queue: uint64(id)}, Vhost: "/", Name: "q", As: t.Queues[0].Queue.Declaration(),
+	}
+	w.View(func(s *state.State) {
+		v, _ := s.Vhost("/")
+		cmd.SeenPolicies = v.PolicyVersion
+	})
+	w.undeletions.Add(1)
+	w.Must(cmd)
+}
+
+// withTwoMessages returns a queue with a copy on each node.
+func (w *world) withTwoMessages() backingqueue.ID {
+	w.SetPolicy("^q$", mirrored)
+	q := w.declare(w.nodes[0], "q")
+	w.synced(q, len(w.nodes))
+	w.store(w.nodes[0], q, "1")
+	w.store(w.nodes[0], q, "2")
+	return q
+}
+
+func (w *world) copiesOnDisk() (n int) {
+	for _, node := range w.all() {
+		n += len(node.store.IDs())
+	}
+	return n
+}
+
+// The channel outlives the deletion, and numbers its publishes from 1 again.
+func TestUndeletedQueueHasItsMessagesAndTakesNewOnes(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		q := w.withTwoMessages()
+		w.keep()
+		synctest.Wait()
+		w.holdBack(func(cmd state.Command) bool { _, recovers := cmd.(*state.RecoverQueue); return recovers })
+		w.undelete(q)
+		w.nodes[0].attachment(q).do(func(core *origin.Attachment) { core.Await(w.record(q).Epoch) })
+		number := w.nodes[0].publish(q, "3")
+		w.holdBack(nil)
+		w.until("the queue confirms", func() bool { return w.nodes[0].confirmed(q, number) })
+		w.synced(q, 3)
+		w.wantBodies(q, "1", "2", "3")
+	})
+}
+
+func TestDeletionAndUndeletionDoNotWaitForAHangingDisk(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		q, a := w.withTwoMessages(), w.nodes[0]
+		heal := a.disk.hang()
+		a.publish(q, "unconfirmed")
+		synctest.Wait()
+		w.keep()
+		w.undelete(q)
+		w.keep()
+		w.undelete(q)
+		synctest.Wait()
+		heal()
+		w.synced(q, 1)
+		w.wantBodies(q, "1", "2", "unconfirmed")
+	})
+}
+
+func TestKeptCopiesAreDeletedWithTheirTombstone(t *testing.T) {
+	for name, end := range map[string]func(*world, backingqueue.ID){
+		"when their time is over": func(w *world, _ backingqueue.ID) {
+			w.nodes[1].set(func(n *node) { n.leader = true })
+			time.Sleep(time.Hour - time.Minute)
+			if n := w.copiesOnDisk(); n != 2 {
+				w.t.Errorf("%d copies are left before their time", n)
+			}
+		},
+		"while they are closing": func(w *world, q backingqueue.ID) { w.Must(&state.ForgetDeleted{Queues: []uint64{uint64(q)}}) },
+		"when the queue has returned, and is deleted for good": func(w *world, q backingqueue.ID) {
+			w.undelete(q)
+			w.Must(&state.DeleteQueue{Vhost: "/", Name: "q", ForGood: true})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 2, func(t *testing.T, w *world) {
+				q := w.withTwoMessages()
+				w.keep()
+				end(w, q)
+				w.until("the copies are deleted", func() bool { return w.copiesOnDisk() == 0 && w.tombstone(q) == nil })
+			})
+		})
+	}
+}
+
+func TestNodeReportsTheCopyThatItHasGivenUp(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		q := w.withTwoMessages()
+		w.keep()
+		synctest.Wait()
+		w.nodes[0].store.CanSpare(1 << 60)
+		w.until("the tombstone has one copy", func() bool { return len(w.tombstone(q).Queues[0].Queue.Members) == 1 })
+		w.undelete(q)
+		w.synced(q, 2)
+		w.wantBodies(q, "1", "2")
+	})
+}
+
+func TestCopyThatWasGivenUpDoesNotPassForAnEmptyQueue(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		q := w.withTwoMessages()
+		w.keep()
+		synctest.Wait()
+		for _, n := range w.nodes {
+			n.store.CanSpare(1 << 60)
+		}
+		w.undelete(q) // before the nodes have reported
+		w.synced(q, 2)
+		if w.record(q).LastLossEpoch == 0 {
+			t.Error("the queue continues without its messages, and reports no loss")
+		}
+	})
+}
+
+func TestUndeletedQueueIsNotGivenUp(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		q, a := w.withTwoMessages(), w.nodes[0]
+		w.keep()
+		synctest.Wait()
+		w.undelete(q)
+		a.store.CanSpare(1 << 60) // the copy's actor may not have opened the store yet
+		if !slices.Contains(a.store.IDs(), q) {
+			t.Fatal("the store has deleted the copy")
+		}
+		w.synced(q, 1)
+		w.wantBodies(q, "1", "2")
+	})
+}
+
+func TestQueueThatWasNeverUsedReturnsWithoutALoss(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		w.SetPolicy("^q$", `{"ha-mode":"all","ha-promote-on-failure":"when-synced"}`)
+		q := w.declare(w.nodes[0], "q")
+		w.synced(q, 2)
+		w.keep()
+		w.undelete(q)
+		w.synced(q, 2)
+		if w.record(q).LastLossEpoch != 0 {
+			t.Error("the queue reports a loss")
+		}
+	})
+}

@@ -56,6 +56,11 @@ func rightsQueueOperations() []rightsOperation {
 	const alter, elsewhere = "POST queues/{vhost}/{name}/alter", `"node":"rabbit2@localhost"`
 	remove := func(ch *amqp.Channel) error { _, err := ch.QueueDelete("new", false, false, false); return err }
 	renew := func(ch *amqp.Channel) error { return errors.Join(remove(ch), rightsQueue("new", nil)(ch)) }
+	keep := func(ch *amqp.Channel) error { // an application's deletion is kept only if the queue has a message
+		err := remove(ch)
+		_, declared := ch.QueueDeclare("new", true, false, false, false, nil)
+		return errors.Join(err, declared, ch.QueueBind("new", "", "amq.fanout", false, nil), ch.Publish("", "new", false, false, amqp.Publishing{}), remove(ch))
+	}
 	return []rightsOperation{
 		{"declare a queue", "configure", remove, "QueueDeclare", rightsQueue("new", nil), []rightsRequest{
 			{put, "queues/v/new", "{}"}, {put, "queues/v/new", "{" + elsewhere + "}"},
@@ -71,6 +76,8 @@ func rightsQueueOperations() []rightsOperation {
 		{"delete a queue", "configure", renew, "QueueDelete", remove, []rightsRequest{
 			{"DELETE queues/{vhost}/{name}", "queues/v/new", ""},
 		}},
+		{"undelete a queue", "configure read write", keep, "", nil, []rightsRequest{{"POST deleted/{vhost}/{name}", "deleted/v/new", ""}}},
+		{"destroy a deleted queue", "configure", keep, "", nil, []rightsRequest{{"DELETE deleted/{vhost}/{name}", "deleted/v/new", ""}}},
 		{"purge", "read", nil, "QueuePurge", func(ch *amqp.Channel) error { _, err := ch.QueuePurge("q", false); return err }, []rightsRequest{
 			{"DELETE queues/{vhost}/{name}/contents", "queues/v/q/contents", ""},
 		}},

@@ -71,6 +71,8 @@ type QueueDeletion struct {
 	Name     string `msgpack:"name"`
 	IfEmpty  bool   `msgpack:"if_empty"`
 	IfUnused bool   `msgpack:"if_unused"`
+	// ForGood destroys the queue at once, so that it cannot be undeleted.
+	ForGood bool `msgpack:"for_good,omitempty"`
 	// TellUncounted asks for Uncounted instead of 0 if the queue is down.
 	TellUncounted bool `msgpack:"tell_uncounted,omitempty"`
 }

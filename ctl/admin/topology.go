@@ -25,7 +25,7 @@ const (
 	// SetTracing turns the firehose of a virtual host on or off. Error: CodeNoSuchVHost.
 	SetTracing Action[info.VHost] = "set_tracing"
 	// DeleteVHost deletes a virtual host with everything in it, and closes its connections. Error: CodeNoSuchVHost.
-	DeleteVHost Action[Named] = "delete_vhost"
+	DeleteVHost Action[VHostDeletion] = "delete_vhost"
 
 	// SetPolicy creates or replaces a policy. Errors: CodeNoSuchVHost, CodeBadJSON (Definition is not JSON), CodeValidation with RabbitMQ's
 	// text.
@@ -54,4 +54,11 @@ type Protection struct {
 	VHost string `msgpack:"vhost"`
 	Queue string `msgpack:"queue"`
 	On    bool   `msgpack:"on"`
+}
+
+// VHostDeletion says which virtual host to delete.
+type VHostDeletion struct {
+	Name string `msgpack:"name"`
+	// ForGood destroys the virtual host at once, so that it cannot be undeleted.
+	ForGood bool `msgpack:"for_good,omitempty"`
 }

@@ -163,7 +163,7 @@ func (s *Service) remove(ctx context.Context, w withdrawal) (err error) {
 	case admin.SectionGlobals:
 		err = admin.ClearGlobalParameter.Do(ctx, self, admin.Named{Name: w.name})
 	case admin.SectionVHosts:
-		err = admin.DeleteVHost.Do(ctx, self, admin.Named{Name: w.vhost})
+		err = admin.DeleteVHost.Do(ctx, self, admin.VHostDeletion{Name: w.vhost, ForGood: true})
 	case admin.SectionPermissions:
 		err = admin.ClearPermissions.Do(ctx, self, info.Permission{User: w.name, VHost: w.vhost})
 	case admin.SectionTopicPermissions:
@@ -177,7 +177,7 @@ func (s *Service) remove(ctx context.Context, w withdrawal) (err error) {
 		s.View(func(st *state.State) { set.Limits = check.OwnLimits(st.VhostLimits(w.vhost)) })
 		_, err = s.Propose(ctx, set)
 	case kindQueue:
-		_, err = admin.DeleteQueue.Ask(ctx, self, admin.QueueDeletion{VHost: w.vhost, Name: w.name, IfEmpty: true})
+		_, err = admin.DeleteQueue.Ask(ctx, self, admin.QueueDeletion{VHost: w.vhost, Name: w.name, IfEmpty: true, ForGood: true})
 	case kindExchange:
 		_, err = s.Propose(ctx, &state.DeleteExchange{Vhost: w.vhost, Name: w.name})
 	default:

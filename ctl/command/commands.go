@@ -28,6 +28,7 @@ func commands() []command {
 		clearPolicyCommand(operatorPolicies()), clearPolicyCommand(userPolicies()), listPoliciesCommand(operatorPolicies()),
 		listPoliciesCommand(userPolicies()), setPolicyCommand(operatorPolicies()), setPolicyCommand(userPolicies()),
 		deleteQueueCommand(), listQueuesCommand(), purgeQueueCommand(),
+		listDeletedCommand(), undeleteCommand(), forgetDeletedCommand(),
 		promoteCommand(), rebalanceCommand(), salvageCommand(), transferCommand(),
 		cancelSyncQueueCommand(), setSyncThroughputCommand(), syncQueueCommand(),
 		listBindingsCommand(), listExchangesCommand(),

@@ -234,9 +234,10 @@ func deleteQueueCommand() command {
 			"<queue_name>", "name of the queue",
 			"--if-empty", "refuse while it has messages",
 			"--if-unused", "refuse while it has consumers",
+			"--for-good", forGoodHelp,
 		},
 		guides:  []string{"queues"},
-		flags:   []flag{{"if-empty", 'e', flagBool}, {"if-unused", 'u', flagBool}},
+		flags:   []flag{{"if-empty", 'e', flagBool}, {"if-unused", 'u', flagBool}, {"for-good", 0, flagBool}},
 		least:   1,
 		most:    1,
 		running: true,
@@ -252,7 +253,8 @@ func deleteQueueCommand() command {
 		},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			n, err := admin.DeleteQueue.Ask(ctx, node, admin.QueueDeletion{
-				VHost: c.vhost, Name: c.args[0], IfEmpty: c.set["if-empty"], IfUnused: c.set["if-unused"], TellUncounted: true,
+				VHost: c.vhost, Name: c.args[0], IfEmpty: c.set["if-empty"], IfUnused: c.set["if-unused"], ForGood: c.set["for-good"],
+				TellUncounted: true,
 			})
 			switch admin.CodeOf(err) {
 			case "":

@@ -113,11 +113,12 @@ func deleteVHostCommand() command {
 	return command{
 		name: "delete_vhost", tools: []string{toolCtl}, group: "Virtual hosts",
 		summary: "Deletes a virtual host and everything in it", usage: "<vhost>",
-		details: []string{"<vhost>", "Name of the virtual host to delete, with everything in it"}, guides: []string{"vhosts"},
+		details: []string{"<vhost>", "Name of the virtual host to delete, with everything in it", "--for-good", forGoodHelp},
+		guides:  []string{"vhosts"}, flags: []flag{{"for-good", 0, flagBool}},
 		least: 1, most: 1, running: true,
 		banner: named(`Deleting vhost "%s" ...`),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return admin.DeleteVHost.Do(ctx, node, admin.Named{Name: c.args[0]})
+			return admin.DeleteVHost.Do(ctx, node, admin.VHostDeletion{Name: c.args[0], ForGood: c.set["for-good"]})
 		}),
 	}
 }

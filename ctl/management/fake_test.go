@@ -133,7 +133,8 @@ func TestRights(t *testing.T) {
 // Whatever takes an object refuses what is none.
 func TestBadBodies(t *testing.T) {
 	a := newAPI(t, nil)
-	without := "rebalance/queues vhosts/{vhost}/start/{node} feature-flags/{flag}/enable vhosts/{vhost}/deletion/protection queues/{vhost}/{name}/deletion/protection"
+	without := "rebalance/queues vhosts/{vhost}/start/{node} feature-flags/{flag}/enable vhosts/{vhost}/deletion/protection queues/{vhost}/{name}/deletion/protection " +
+		"deleted/{vhost}/{name}"
 	for _, e := range a.endpoints() {
 		for _, m := range e.methods {
 			if m.verb != http.MethodPut && m.verb != http.MethodPost || strings.Contains(without, e.path) {

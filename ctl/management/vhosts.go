@@ -164,7 +164,7 @@ func (r *request) importDefinition(section string, b body, more map[string]any) 
 }
 
 func (r *request) deleteVHost() (any, error) {
-	err := admin.DeleteVHost.Do(r.Context(), r.node(), admin.Named{Name: r.path["name"]})
+	err := admin.DeleteVHost.Do(r.Context(), r.node(), admin.VHostDeletion{Name: r.path["name"]})
 	switch admin.CodeOf(err) {
 	case admin.CodeNoSuchVHost:
 		return nil, notFound()

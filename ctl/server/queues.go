@@ -61,7 +61,7 @@ func (a queueAdmin) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uin
 		return 0, admin.Errorf(admin.CodeRefused, "vhost '%s' is moving, so the queue may have messages and consumers in the old cluster: "+
 			"delete it when the move has ended", d.VHost)
 	}
-	n, counted, err := sessions.DeleteQueue(ctx, q, session.Deletion{By: remover(ctx), IfUnused: d.IfUnused, IfEmpty: d.IfEmpty})
+	n, counted, err := sessions.DeleteQueue(ctx, q, session.Deletion{By: remover(ctx), IfUnused: d.IfUnused, IfEmpty: d.IfEmpty, ForGood: d.ForGood})
 	switch {
 	case err == nil && !counted && d.TellUncounted:
 		return admin.Uncounted, nil

@@ -37,8 +37,8 @@ func (a topologyAdmin) handlers() []admin.Handler {
 		admin.HandleAction(admin.Protect, func(ctx context.Context, p admin.Protection) error {
 			return a.propose(ctx, &state.Protect{Vhost: p.VHost, Queue: p.Queue, On: p.On})
 		}),
-		admin.HandleAction(admin.DeleteVHost, func(ctx context.Context, v admin.Named) error {
-			return accessRefusal(a.n.DeleteVHost(ctx, &state.DeleteVhost{Name: v.Name}, remover(ctx)))
+		admin.HandleAction(admin.DeleteVHost, func(ctx context.Context, v admin.VHostDeletion) error {
+			return accessRefusal(a.n.DeleteVHost(ctx, &state.DeleteVhost{Name: v.Name, ForGood: v.ForGood}, remover(ctx)))
 		}),
 	}
 }

@@ -164,13 +164,22 @@ func (p proxyNode) LetterAnswered(target backingqueue.ID, letter backingqueue.Or
 	p.inc.queues.LetterAnswered(target, letter, code)
 }
 
+// inKeptVhost is queueproxy.Config.InKeptVhost.
+func (n *Node) inKeptVhost(id backingqueue.ID) (kept bool) {
+	n.meta.View(func(s *state.State) {
+		t, ok := s.TombstoneOf(uint64(id))
+		kept = ok && t.Definitions != nil
+	})
+	return kept
+}
+
 // sessionConfig returns the configuration of the service for clients' sessions.
 func (inc *incarnation) sessionConfig() session.Config {
 	cfg := inc.node.cfg
 	return session.Config{
 		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ConsumerWindow: inc.node.consumerWindow().Count,
 		Traffic: inc.node.Traffic, Peek: inc.peek, ReadStream: inc.readStream, AwaitsCopy: inc.awaitsCopy,
-		Removals: inc.node.Removals, Count: inc.node.countMessages,
+		Removals: inc.node.Removals, Keep: inc.node.keep, Count: inc.node.countMessages,
 		MayHoldMessages: func(q *state.Queue) bool { return inc.queues.MayHoldMessages(q) },
 		Tap:             inc.firehosePublisher, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
 		Declare: cfg.DeclareNode(), Pools: inc.node.Alarms.Pools, Pager: inc.node.Alarms.Pager, Stalls: inc.node.detector.Stalls(),

@@ -100,9 +100,10 @@ func TestUnusedQueuesEnd(t *testing.T) {
 	})
 }
 
-// Clients on all nodes delete one queue at once. None is refused, its consumer is told, and no disk keeps anything of it.
+// Clients on all nodes delete one queue at once. None is refused, its consumer is told, and no disk keeps
+// anything of it beyond warren.keep_deleted.
 func TestDeleteThroughAllNodes(t *testing.T) {
-	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+	inCluster(t, 3, "warren.keep_deleted = 1m", func(t *testing.T, n []*member) {
 		n[0].client().declare("ha", nil).publish("ha", "1")
 		consumer := n[1].client()
 		cancelled := consumer.NotifyCancel(make(chan string, 1))
@@ -117,6 +118,7 @@ func TestDeleteThroughAllNodes(t *testing.T) {
 		}
 		all.Wait()
 		next(t, cancelled)
+		time.Sleep(time.Minute)
 		for _, m := range n {
 			until(t, "the copy is gone", func() bool { return len(m.storage.Store().IDs()) == 0 })
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -90,7 +91,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	inc.queues = queuehost.New(ctx, host)
 	inc.proxies = queueproxy.New(ctx, queueproxy.Config{
 		Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go, Calm: sessionNode{inc}.Calm, Pools: n.Alarms.Pools,
-		Timeout: n.links.Timeout, Confirmed: n.vitals.Confirmed, Limits: n.cfg.Flow.Origin,
+		Timeout: n.links.Timeout, Confirmed: n.vitals.Confirmed, Limits: n.cfg.Flow.Origin, InKeptVhost: n.inKeptVhost,
 	})
 	inc.firehosePublisher = firehose.New(inc.firehoseConfig())
 	inc.sessions = session.New(inc.sessionConfig())
@@ -206,7 +207,7 @@ func (inc *incarnation) begin(ctx context.Context) error {
 		return err
 	}
 	// Done outside loadMetadata, because it waits for the disk, and the metadata must not be blocked that long.
-	for _, id := range inc.loadMetadata() {
+	for _, id := range inc.deleteDestroyed(inc.loadMetadata()) {
 		inc.quarantineUnknownQueue(id)
 	}
 	amqp, amqps := n.listeners.Addresses()
@@ -343,6 +344,12 @@ func (inc *incarnation) applyInitialState(s *state.State) (unknown []backingqueu
 		known[backingqueue.ID(q.ID)] = true
 		inc.queueChanged(q)
 	}
+	for _, t := range s.Tombstones() {
+		for _, d := range t.Queues {
+			_, known[backingqueue.ID(d.Queue.ID)] = d.Queue.Member(inc.self.Name)
+			inc.queues.QueueKept(t, d.Queue.ID)
+		}
+	}
 	for _, id := range inc.node.storage.Store().IDs() {
 		if !known[id] {
 			unknown = append(unknown, id)
@@ -359,6 +366,9 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 		defer events.LogChanges(inc.queueLog, inc.self.Name, inc.node.meta.IsLeader, changes)
 		defer events.LogPromotions(inc.queueLog, inc.self.Name, inc.whyHandedOver, changes)
 		defer events.LogNodes(inc.log, inc.self.Name, changes)
+		if i := slices.IndexFunc(changes, movesWholeVhost); i >= 0 {
+			defer inc.routes.Suspend(changes[i].Vhost)()
+		}
 	}
 	for _, c := range changes {
 		if c.Kind == state.Reset {
@@ -393,8 +403,9 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 			inc.queueChanged(c.Queue)
 			inc.sessions.QueueChanged(c.Queue)
 		case state.QueueDeleted:
-			inc.queueDeleted(backingqueue.ID(c.OldQueue.ID))
-			inc.node.Traffic.Streams.Forget(c.OldQueue.Vhost, c.OldQueue.Name)
+			inc.queueDeleted(c)
+		case state.DeletedQueueForgotten:
+			inc.queues.DeletedQueueForgotten(backingqueue.ID(c.OldQueue.ID))
 		case state.UsersChanged:
 			inc.sessions.UsersChanged()
 			if c.User != "" {
@@ -416,6 +427,11 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 			inc.tasks.Go(inc.cutoverGate.Follow)
 		}
 	}
+}
+
+// movesWholeVhost reports whether a change puts a virtual host into a tombstone, or takes it out of one.
+func movesWholeVhost(c state.Change) bool {
+	return c.Tombstone != nil && (c.Kind == state.VhostDeleted || c.Kind == state.VhostCreated)
 }
 
 // whyHandedOver returns why a node that is up hands its masters over, or "" if the cause does not lie with the node.
@@ -448,9 +464,16 @@ func (inc *incarnation) queueChanged(q *state.Queue) {
 	inc.proxies.QueueChanged(q)
 }
 
-func (inc *incarnation) queueDeleted(id backingqueue.ID) {
-	inc.proxies.QueueDeleted(id)
-	inc.queues.QueueDeleted(id)
+// queueDeleted ends this node's proxy of a deleted queue, and deletes or keeps its copy.
+func (inc *incarnation) queueDeleted(c state.Change) {
+	q := c.OldQueue
+	inc.proxies.QueueDeleted(backingqueue.ID(q.ID))
+	if c.Tombstone != nil {
+		inc.queues.QueueKept(c.Tombstone, q.ID)
+	} else {
+		inc.queues.QueueDeleted(backingqueue.ID(q.ID))
+	}
+	inc.node.Traffic.Streams.Forget(q.Vhost, q.Name)
 }
 
 // linkUp and linkDown are called, in order, when a link to another node begins and ends.

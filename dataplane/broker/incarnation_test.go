@@ -64,7 +64,7 @@ func TestLinksAreReset(t *testing.T) {
 
 // What a queue that is gone has left on a disk is neither deleted nor given to a new queue of its name. An operator can have it.
 func TestQueueIsDeletedInANodesAbsence(t *testing.T) {
-	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+	inCluster(t, 3, "warren.keep_deleted = 0", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("ha", nil)
 		n[0].awaitMirrors("ha", 2)
 		c.publish("ha", "1", "2")

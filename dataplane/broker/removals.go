@@ -23,13 +23,39 @@ func (n *Node) countMessages(ctx context.Context, queues []*state.Queue) (count 
 	return count
 }
 
-// DeleteVHost deletes a virtual host, and records the messages that go with it. The error is that of Propose.
+// KeepsDeleted returns for how long a deletion that this node carries out now can be undone, or 0 if it cannot.
+func (n *Node) KeepsDeleted() (keep time.Duration) {
+	n.meta.View(func(s *state.State) {
+		if s.FeatureEnabled(state.FeatureRelease8) {
+			keep = n.cfg.KeepDeleted
+		}
+	})
+	return keep
+}
+
+// keep returns the description with which a deletion is to be kept, and notes that in its record. It returns nil if nothing is kept.
+func (n *Node) keep(removal *removals.Removal) *state.Deletion {
+	keep, now := n.KeepsDeleted(), n.detector.Time()
+	if keep == 0 {
+		return nil
+	}
+	removal.Detail = "'rabbitmqctl list_deleted' shows until when it can be undeleted"
+	return &state.Deletion{
+		User: removal.By.Name, At: now, Until: now.Add(keep.Milliseconds()), Messages: removal.Messages, Counted: !removal.Incomplete,
+	}
+}
+
+// DeleteVHost deletes a virtual host, and records the messages that go with it. It is kept unless the command says ForGood. The error is
+// that of Propose.
 func (n *Node) DeleteVHost(ctx context.Context, cmd *state.DeleteVhost, by removals.Actor) error {
 	var queues []*state.Queue
 	n.meta.View(func(s *state.State) { queues = s.VhostQueues(cmd.Name) })
 	// The time precedes the deletion, so that the history does not show the entry to the users of a later virtual host of the same name.
 	removal := removals.Removal{Kind: removals.VHostDeleted, VHost: cmd.Name, By: by, At: n.Now()}
 	removal.Count = n.countMessages(ctx, queues)
+	if !cmd.ForGood {
+		cmd.Keep = n.keep(&removal)
+	}
 	_, err := n.Propose(ctx, cmd)
 	n.Removals.RecordOutcome(removal, err)
 	return err

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"warren/dataplane/mirror"
@@ -10,6 +11,20 @@ import (
 	"warren/metadata/base/retry"
 	"warren/metadata/state"
 )
+
+// deleteDestroyed deletes those of the unknown queues on disk that an operator has deleted for good, and returns the others.
+func (inc *incarnation) deleteDestroyed(unknown []backingqueue.ID) (others []backingqueue.ID) {
+	var destroyed []uint64
+	inc.node.meta.View(func(s *state.State) { destroyed = slices.Sorted(slices.Values(s.DestroyedQueues())) })
+	for _, id := range unknown {
+		if _, found := slices.BinarySearch(destroyed, uint64(id)); !found {
+			others = append(others, id)
+		} else if err := inc.node.storage.Store().Discard(id); err != nil {
+			inc.log.Error("could not delete the copy of a queue that was deleted for good", "queue", id, "error", err)
+		}
+	}
+	return others
+}
 
 // quarantineUnknownQueue sets aside the messages of a queue that is on disk but not in the metadata. They are not deleted, because a lost
 // metadata store must not destroy messages (storage.md, recovery). The node's start does not wait while a backlog is copied, unless a new

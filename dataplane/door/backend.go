@@ -57,6 +57,8 @@ type User struct {
 	Address string
 	// Home is the node on which the user's new queues count as declared; "" means this node. Only the HTTP API names another.
 	Home string
+	// ByHTTP says that the connection serves a request of the HTTP API, so that its user counts as an operator and not as an application.
+	ByHTTP bool
 	// ClientID is the identifier that a client of MQTT has chosen. Permissions may depend on it.
 	ClientID string
 	// Standing tracks changes to the user after the login. It may be nil.

@@ -44,11 +44,17 @@ func Fetch(t *testing.T, client *http.Client, address string) string {
 // HTTPAPI sends a request to node i's HTTP API as guest and returns the status and the body.
 func HTTPAPI(t testing.TB, c *cluster.Cluster, i int, verb, path, body string) (int, string) {
 	t.Helper()
+	return HTTPAPIAs(t, c, i, "guest", "guest", verb, path, body)
+}
+
+// HTTPAPIAs is HTTPAPI for any user.
+func HTTPAPIAs(t testing.TB, c *cluster.Cluster, i int, user, password, verb, path, body string) (int, string) {
+	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), verb, c.HTTPAddress(i)+"/api/"+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.SetBasicAuth("guest", "guest")
+	r.SetBasicAuth(user, password)
 	client := http.Client{Timeout: time.Minute}
 	answer, err := client.Do(r)
 	if err != nil {

@@ -85,7 +85,7 @@ func TestStagedUsersOfADeletedVHostAreStillFollowed(t *testing.T) {
 				}
 				c.adoptVHost("v")
 				c.adopt()
-				must(t, order(old, admin.DeleteVHost, admin.Named{Name: "v"}))
+				must(t, order(old, admin.DeleteVHost, admin.VHostDeletion{Name: "v"}))
 				must(t, order(old, admin.DeleteUser, admin.Named{Name: "deleted"}))
 				must(t, order(old, admin.SetUserTags, info.User{Name: "demoted"}))
 				if by == "start" {

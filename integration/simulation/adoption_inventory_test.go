@@ -137,7 +137,7 @@ func (b *backlogs) changeOldCluster(near, old *Node) {
 	_ = order(old, admin.ClearPolicy, admin.Named{VHost: "/", Name: name})
 	_, _ = answer(old, 10*time.Second, admin.DeleteQueue, admin.QueueDeletion{VHost: "/", Name: name})
 	if b.rng.IntN(2) == 0 {
-		_ = order(old, admin.DeleteVHost, admin.Named{Name: "annex"})
+		_ = order(old, admin.DeleteVHost, admin.VHostDeletion{Name: "annex"})
 	}
 	follow()
 }

@@ -183,7 +183,7 @@ func TestRepeatedReplaceLeavesACountedQueueAlone(t *testing.T) {
 func TestGuestLosesItsRightsInAVHostThatTheBackupLacks(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		b := tool{node: serving(t, 1, 1).Nodes[0], dir: t.TempDir()}
-		must(t, order(b.node, admin.DeleteVHost, admin.Named{Name: "/"}))
+		must(t, order(b.node, admin.DeleteVHost, admin.VHostDeletion{Name: "/"}))
 		b.create()
 		b.node = serving(t, 2, 1).Nodes[0]
 		_, said := b.foretold(backup.RestoreOptions{})

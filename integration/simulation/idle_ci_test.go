@@ -42,7 +42,7 @@ func TestStagedIdleShovelNoticesThatItsDestinationsVHostIsDeleted(t *testing.T) 
 		must(t, n.importDefinitions(`{"vhosts":[{"name":"v"}]}`))
 		n.putTransfer("shovel", "s", `{"src-uri":"amqp://","src-queue":"q","dest-uri":"amqp:///v","dest-queue":"q"}`)
 		n.shovelBecomes("running")
-		must(t, order(n, admin.DeleteVHost, admin.Named{Name: "v"}))
+		must(t, order(n, admin.DeleteVHost, admin.VHostDeletion{Name: "v"}))
 		n.shovelBecomes("terminated")
 	})
 }

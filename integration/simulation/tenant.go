@@ -171,5 +171,5 @@ func (t *tenant) judge() {
 	}
 	t.stop()
 	t.working.Wait()
-	insist(n, admin.DeleteVHost, admin.Named{Name: tenantQueue.VHost})
+	insist(n, admin.DeleteVHost, admin.VHostDeletion{Name: tenantQueue.VHost})
 }

@@ -141,6 +141,8 @@ type Config struct {
 	Witness bool
 	// KeepMaintenance: a node that was drained stays in maintenance over a restart, until it is revived.
 	KeepMaintenance bool
+	// KeepDeleted is how long a deletion of a queue or virtual host that this node carries out can be undone. With 0, nothing is kept.
+	KeepDeleted time.Duration
 	// DebugListen is where net/http/pprof is served: a loopback address, or empty for nowhere.
 	DebugListen string
 }
@@ -273,6 +275,7 @@ func Default() *Config {
 		DiskFree:            Limit{Absolute: 50_000_000},
 		QueueMasterLocator:  "client-local",
 		SyncBatchSize:       4096,
+		KeepDeleted:         day,
 		Internode:           Internode{Listen: Listener{Host: "0.0.0.0", Port: DefaultInternodePort}},
 		STOMP:               defaultSTOMP(),
 		MQTT:                defaultMQTT(),

@@ -183,11 +183,13 @@ func whole(unit, least, most time.Duration) form[time.Duration] {
 }
 
 // duration is the form of a duration that is written with its unit, and is at most a day.
-func duration(least time.Duration) form[time.Duration] {
+func duration(least time.Duration) form[time.Duration] { return durationBetween(least, day) }
+
+func durationBetween(least, most time.Duration) form[time.Duration] {
 	return form[time.Duration]{func(s string) (time.Duration, error) {
 		d, err := parseDuration(s)
-		if err == nil && (d < least || d > day) {
-			err = fmt.Errorf("%q is not between %v and %v", clip(s), least, day)
+		if err == nil && (d < least || d > most) {
+			err = fmt.Errorf("%q is not between %v and %v", clip(s), least, most)
 		}
 		return d, err
 	}, func(d time.Duration) (string, bool) { return durationText(d), true }}

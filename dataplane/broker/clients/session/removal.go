@@ -22,8 +22,18 @@ const ownQueueWait = 2 * time.Second
 type Deletion struct {
 	By                removals.Actor
 	IfUnused, IfEmpty bool
+	// ForGood destroys the queue at once, so that it cannot be undeleted.
+	ForGood bool
 
-	owner state.Owner // the client's connection; zero for an operator, who may also delete exclusive queues
+	byApplication bool        // neither an operator's tool nor the HTTP API has asked
+	owner         state.Owner // the client's connection; zero for an operator, who may also delete exclusive queues
+}
+
+// mayBeMistake reports whether the deletion is worth keeping. Applications delete their empty queues as a matter of routine, and the
+// broker deletes only what it no longer needs.
+func (d Deletion) mayBeMistake(count removals.Count) bool {
+	routine := d.byApplication && count == removals.Count{}
+	return !d.ForGood && !routine && d.By != removals.Broker
 }
 
 // actor names the session's user for the record of a removal.
@@ -95,8 +105,12 @@ func (s *Service) deleteQueue(ctx context.Context, c *queueproxy.Channel, q *sta
 		return 0, false, door.Errorf(door.PreconditionFailed,
 			"queue '%s' in vhost '%s' is down: cannot check whether it is empty", q.Name, q.Vhost)
 	}
-	err = s.proposeDeletion(ctx, c, q, state.DeleteQueue{Owner: d.owner}, prepared)
-	s.cfg.Removals.RecordOutcome(queueDeletion(q, d.By, s.countOf(contents, prepared)), err)
+	end, removal := state.DeleteQueue{Owner: d.owner, ForGood: d.ForGood}, queueDeletion(q, d.By, s.countOf(contents, prepared))
+	if s.cfg.Keep != nil && q.Keepable() && d.mayBeMistake(removal.Count) {
+		end.Keep = s.cfg.Keep(&removal)
+	}
+	err = s.proposeDeletion(ctx, c, q, end, prepared)
+	s.cfg.Removals.RecordOutcome(removal, err)
 	return contents.Ready, prepared, deletionRefusal(err)
 }
 

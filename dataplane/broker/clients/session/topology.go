@@ -385,7 +385,9 @@ func (c *topology) QueueDelete(ctx context.Context, d door.QueueDelete) (uint32,
 		}
 		return 0, err
 	}
-	n, _, err := c.service.deleteQueue(ctx, c.queues, q, Deletion{By: c.sess.actor(), IfUnused: d.IfUnused, IfEmpty: d.IfEmpty, owner: c.sess.owner()})
+	n, _, err := c.service.deleteQueue(ctx, c.queues, q, Deletion{
+		By: c.sess.actor(), IfUnused: d.IfUnused, IfEmpty: d.IfEmpty, byApplication: !c.sess.info.User.ByHTTP, owner: c.sess.owner(),
+	})
 	if errors.Is(err, protocol.ErrDeleted) || errors.Is(err, origin.ErrClosed) {
 		return 0, nil // another client was faster
 	}

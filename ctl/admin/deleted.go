@@ -1,0 +1,29 @@
+package admin
+
+import (
+	"time"
+
+	"warren/dataplane/base/info"
+)
+
+// Requests about deleted queues and virtual hosts that are still kept. A user of the HTTP API who is no administrator gets only the queues
+// that were deleted from existing virtual hosts.
+const (
+	// ListDeleted lists the newest deletion first. Without a virtual host, it lists the deleted virtual hosts and the queues that were deleted
+	// singly. With one, it lists all deleted queues of that name of a virtual host.
+	ListDeleted List[DeletedChoice, info.Deleted] = "list_deleted"
+	// Undelete brings back the newest deletion that matches. Errors: CodeNotFound, CodeRefused, and CodeDenied if the user lacks a permission.
+	Undelete Query[DeletedChoice, info.Undeletion] = "undelete"
+	// ForgetDeleted destroys all deletions that match, and lists them. The HTTP API checks the permission to configure the queue. Error: CodeNotFound.
+	ForgetDeleted List[DeletedChoice, info.Deleted] = "forget_deleted"
+	// KeepsDeleted returns how long the node would keep what is deleted now; 0 if a deletion cannot be undone.
+	KeepsDeleted Query[None, time.Duration] = "keeps_deleted"
+)
+
+// DeletedChoice chooses deletions: those of a queue, or without one those of a virtual host.
+type DeletedChoice struct {
+	VHost string `msgpack:"vhost"`
+	Queue string `msgpack:"queue"`
+	// ID, unless it is 0, chooses one of several deletions of that name.
+	ID uint64 `msgpack:"id"`
+}

@@ -1,0 +1,164 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/admin/format"
+	"warren/ctl/monitor/why"
+	"warren/dataplane/base/info"
+)
+
+// This file has the commands that list, undelete and destroy the queues and virtual hosts that are kept after their deletion.
+
+// forGoodHelp describes the option --for-good of delete_queue and delete_vhost.
+const forGoodHelp = "destroy it at once; otherwise 'undelete' can bring it back, by default for 24 hours"
+
+func listDeletedCommand() command {
+	return command{
+		name: "list_deleted", tools: readOnlyTools(), group: "Queues", running: true,
+		summary: "Lists the deleted queues and virtual hosts that can be undeleted",
+		usage:   "[--vhost <vhost>] [--no-table-headers]",
+		details: []string{"--vhost", "lists each deleted queue of this virtual host, also those that were deleted with it"},
+		banner:  line(func(*call) string { return "Listing deleted queues and virtual hosts ..." }),
+		run: withClient(func(ctx context.Context, c *call, node Client) error {
+			all, err := admin.ListDeleted.All(ctx, node, admin.DeletedChoice{VHost: c.text["vhost"]})
+			if err != nil {
+				return err
+			}
+			return table(c, all, deletedColumns()...)
+		}),
+	}
+}
+
+func undeleteCommand() command {
+	return commandOnDeleted("undelete", "Brings back a deleted queue or virtual host, with its bindings and persistent messages", undelete)
+}
+
+func forgetDeletedCommand() command {
+	return commandOnDeleted("forget_deleted", "Destroys what is kept of a deleted queue or virtual host", forgetDeleted)
+}
+
+// commandOnDeleted returns a command that names a deleted queue or virtual host.
+func commandOnDeleted(name, summary string, run func(context.Context, *call, Client, admin.DeletedChoice) error) command {
+	return command{
+		name: name, tools: []string{toolCtl}, group: "Queues", running: true, most: 1, limit: 5 * time.Minute,
+		summary: summary, usage: "[<queue>] [--vhost <vhost>] [--id <id>]", flags: []flag{{"id", 0, flagText}},
+		details: []string{
+			"<queue>", "name of the deleted queue; without it, the command concerns the deleted virtual host that --vhost names",
+			"--id", "chooses one of several deletions of that name, as list_deleted shows them",
+		},
+		check: func(c *call) error {
+			_, err := c.deletedChoice()
+			return err
+		},
+		run: withClient(func(ctx context.Context, c *call, node Client) error {
+			choice, _ := c.deletedChoice() // check has read it before
+			err := run(ctx, c, node, choice)
+			if admin.CodeOf(err) == admin.CodeNotFound { // the usual report of that code has no text
+				return errorf(exitDataErr, "%s", format.Escape(admin.TextOf(err)))
+			}
+			return err
+		}),
+	}
+}
+
+func forgetDeleted(ctx context.Context, c *call, node Client, choice admin.DeletedChoice) error {
+	forgotten, err := admin.ForgetDeleted.All(ctx, node, choice)
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf("The deleted %s '%s' is destroyed.", forgotten[0].Kind, forgotten[0].Name)
+	if len(forgotten) > 1 {
+		text = fmt.Sprintf("The %d deleted %ss named '%s' are destroyed.", len(forgotten), forgotten[0].Kind, forgotten[0].Name)
+	}
+	return c.answer(format.Escape(text), fields{"forgotten": forgotten})
+}
+
+func deletedColumns() []column[info.Deleted] {
+	type d = info.Deleted
+	return []column[d]{
+		fixed("kind", func(d d) any { return d.Kind }),
+		fixed("vhost", func(d d) any { return d.VHost }),
+		fixed("name", func(d d) any { return d.Name }),
+		fixed("messages", func(d d) any { return orUnknown(d.Messages) }),
+		fixed("copies", func(d d) any {
+			if d.Copies == nil {
+				return nil
+			}
+			return *d.Copies
+		}),
+		fixed("deleted_at", func(d d) any { return d.DeletedAt.UTC().Format(time.RFC3339) }),
+		fixed("deleted_by", func(d d) any { return d.DeletedBy }),
+		fixed("kept_until", func(d d) any { return d.KeptUntil.UTC().Format(time.RFC3339) }),
+		fixed("id", func(d d) any { return d.ID }),
+	}
+}
+
+func orUnknown(count *uint64) any {
+	if count == nil {
+		return "unknown"
+	}
+	return *count
+}
+
+// deletedChoice reads from the command line which deletions the command is about.
+func (c *call) deletedChoice() (choice admin.DeletedChoice, err error) {
+	vhost, named := c.text["vhost"]
+	switch {
+	case len(c.args) == 0 && !named, len(c.args) == 1 && c.args[0] == "":
+		return choice, &usageError{status: exitUsage, text: "Name a queue, or only a virtual host with --vhost."}
+	case len(c.args) == 1:
+		choice.Queue = c.args[0]
+	}
+	choice.VHost = "/"
+	if named {
+		choice.VHost = vhost
+	}
+	if id, given := c.text["id"]; given {
+		if choice.ID, err = strconv.ParseUint(id, 10, 64); err != nil || choice.ID == 0 {
+			return choice, &usageError{status: exitUsage, text: "--id takes a number from the column id of list_deleted."}
+		}
+	}
+	return choice, nil
+}
+
+func undelete(ctx context.Context, c *call, node Client, choice admin.DeletedChoice) error {
+	u, err := admin.Undelete.Ask(ctx, node, choice)
+	if err != nil {
+		return err
+	}
+	for _, warning := range u.Warnings {
+		c.warn(format.Escape(warning))
+	}
+	text := fmt.Sprintf("Queue '%s' in vhost '%s' is back. Messages: %v, bindings: %d.", u.Name, choice.VHost, orUnknown(u.Messages), u.Bindings)
+	switch {
+	case choice.Queue == "":
+		text = fmt.Sprintf("Vhost '%s' is back. Queues: %d, messages: %v, bindings: %d.", u.Name, u.Queues, orUnknown(u.Messages), u.Bindings)
+	case u.Renamed:
+		text = fmt.Sprintf("Queue '%s' in vhost '%s' has been declared again, so the deleted queue is back as '%s'. Messages: %v, bindings given to '%[1]s': %[5]d.",
+			choice.Queue, choice.VHost, u.Name, orUnknown(u.Messages), u.Bindings)
+	}
+	text = format.Escape(text)
+	if u.Renamed {
+		text += "\nTo move its messages over, run:\n  " + moveCommand(choice.VHost, u.Name, choice.Queue)
+	}
+	if len(u.Down) > 0 {
+		return errorf(exitUnavailable, "%s\nQueues that are still down: %d. They continue when the nodes of their copies are back; see 'rabbitmqctl why --vhost %s %s'.",
+			text, len(u.Down), format.Escape(why.Quote(choice.VHost)), format.Escape(why.Quote(u.Down[0])))
+	}
+	return c.answer(text, fields{"undeleted": u})
+}
+
+// moveCommand returns the command line that moves all messages of one queue to another.
+func moveCommand(vhost, from, to string) string {
+	source := why.Quote(from)
+	if strings.HasPrefix(from, "-") {
+		source = "-- " + source
+	}
+	return format.Escape(fmt.Sprintf("warren messages move --vhost %s --to %s --yes %s", why.Quote(vhost), why.Quote(to), source))
+}

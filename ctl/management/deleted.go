@@ -1,0 +1,62 @@
+package management
+
+import (
+	"strconv"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/door"
+)
+
+// This file serves the deleted queues and virtual hosts that can be undeleted. The node checks which of them the user may see and change.
+
+// deletedAnswer is the answer of listDeleted.
+type deletedAnswer struct {
+	// KeepSeconds is how long a deletion that is made now can be undone; 0 if it cannot.
+	KeepSeconds float64        `json:"keep_seconds"`
+	Items       []info.Deleted `json:"items"`
+}
+
+func (r *request) listDeleted() (any, error) {
+	keep, err := admin.KeepsDeleted.Ask(r.Context(), r.node(), admin.None{})
+	if err != nil {
+		return nil, err
+	}
+	items, err := admin.ListDeleted.All(r.Context(), r.node(), admin.DeletedChoice{VHost: r.path["vhost"]})
+	return deletedAnswer{KeepSeconds: keep.Seconds(), Items: append([]info.Deleted{}, items...)}, err
+}
+
+// deletedChoice reads which deletions the request is about, and checks that the user may configure the queue, if it names one.
+func (r *request) deletedChoice() (c admin.DeletedChoice, err error) {
+	c.VHost, c.Queue = r.path["vhost"], r.path["name"]
+	if query := r.URL.Query(); query.Has("id") {
+		if c.ID, err = strconv.ParseUint(query.Get("id"), 10, 64); err != nil || c.ID == 0 {
+			return c, badRequest("id must be the id of a deletion, as GET /api/deleted lists it")
+		}
+	}
+	if c.Queue == "" { // only administrators reach the paths of virtual hosts
+		return c, nil
+	}
+	return c, r.may(rights.Configure, c.Queue)
+}
+
+func (r *request) undelete() (any, error) {
+	c, err := r.deletedChoice()
+	if err != nil {
+		return nil, err
+	}
+	undeleted, err := admin.Undelete.Ask(r.Context(), r.node(), c)
+	if admin.CodeOf(err) == admin.CodeDenied {
+		return nil, &door.Error{Code: door.AccessRefused, Text: admin.TextOf(err)}
+	}
+	return undeleted, err
+}
+
+func (r *request) forgetDeleted() (any, error) {
+	c, err := r.deletedChoice()
+	if err == nil {
+		_, err = admin.ForgetDeleted.All(r.Context(), r.node(), c)
+	}
+	return done, err
+}

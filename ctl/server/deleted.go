@@ -1,0 +1,177 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
+	"warren/metadata/state"
+)
+
+// undeleteAttempts is how often an undeletion is planned if a queue takes its name, or a policy changes, before it is committed.
+const undeleteAttempts = 3
+
+// deletedAdmin answers the requests about deleted queues and virtual hosts that are still kept.
+type deletedAdmin struct{ *adapter }
+
+func (a deletedAdmin) handlers() []admin.Handler {
+	return []admin.Handler{
+		admin.HandleList(admin.ListDeleted, a.list),
+		admin.HandleChangingQuery(admin.Undelete, a.undelete),
+		admin.HandleChangingList(admin.ForgetDeleted, a.forget),
+		admin.HandleQuery(admin.KeepsDeleted, func(context.Context, admin.None) (time.Duration, error) { return a.n.KeepsDeleted(), nil }),
+	}
+}
+
+// deletion is a deleted queue in its tombstone, or with a nil queue the tombstone's virtual host.
+type deletion struct {
+	tombstone *state.Tombstone
+	queue     *state.DeletedQueue
+}
+
+// visibleTombstones returns the tombstones that the sender of a request may see, the newest first.
+func (a deletedAdmin) visibleTombstones(ctx context.Context) (all []*state.Tombstone) {
+	a.n.View(func(s *state.State) { all = s.Tombstones() })
+	slices.Reverse(all)
+	user := rights.FromContext(ctx)
+	if user == nil || user.Has(rights.Administrator) {
+		return all
+	}
+	return slices.DeleteFunc(all, func(t *state.Tombstone) bool { return t.OfDeletedVhost() || !user.MayEnter(t.Vhost) })
+}
+
+func (a deletedAdmin) list(ctx context.Context, c admin.DeletedChoice) (rows []info.Deleted, _ error) {
+	for _, t := range a.visibleTombstones(ctx) {
+		switch {
+		case c.VHost == "" && t.Definitions != nil:
+			rows = append(rows, a.describeDeletion(deletion{tombstone: t}))
+		case c.VHost == "" || c.VHost == t.Vhost:
+			for _, d := range t.Queues {
+				if !state.IsHoldingQueue(d.Queue.Name) {
+					rows = append(rows, a.describeDeletion(deletion{t, d}))
+				}
+			}
+		}
+	}
+	return rows, nil
+}
+
+func (a deletedAdmin) describeDeletion(d deletion) info.Deleted {
+	t, queues := d.tombstone, d.tombstone.Queues
+	row := info.Deleted{
+		ID: t.ID, Kind: info.DeletedVHost, VHost: t.Vhost, Name: t.Vhost, OfDeletedVHost: t.OfDeletedVhost(), DeletedBy: t.Deletion.User,
+	}
+	a.n.View(func(s *state.State) {
+		row.DeletedAt, row.KeptUntil = s.Calendar().Real(t.Deletion.At).Time().UTC(), s.Calendar().Real(t.Deletion.Until).Time().UTC()
+	})
+	if d.queue != nil {
+		row.Kind, row.Name, queues = info.DeletedQueue, d.queue.Queue.Name, []*state.DeletedQueue{d.queue}
+	}
+	row.Queues = len(queues)
+	if t.Deletion.Counted && len(queues) == len(t.Queues) { // a virtual host's messages are counted only together
+		row.Messages = &t.Deletion.Messages
+	}
+	for _, q := range queues {
+		if copies := len(q.Queue.LastSynchronised); row.Copies == nil || copies < *row.Copies {
+			row.Copies = &copies
+		}
+	}
+	return row
+}
+
+// chosen returns the deletions that a request names, the newest first, or an error if there are none.
+func (a deletedAdmin) chosen(ctx context.Context, c admin.DeletedChoice) (found []deletion, _ error) {
+	if err := a.n.CatchUp(ctx); err != nil { // the deletion may have gone through another node
+		return nil, refusal(err)
+	}
+	for _, t := range a.visibleTombstones(ctx) {
+		if t.Vhost != c.VHost || (c.ID != 0 && c.ID != t.ID) {
+			continue
+		}
+		if c.Queue == "" && t.Definitions != nil {
+			found = append(found, deletion{tombstone: t})
+		}
+		for _, d := range t.Queues {
+			if d.Queue.Name == c.Queue {
+				found = append(found, deletion{t, d})
+			}
+		}
+	}
+	if len(found) > 0 {
+		return found, nil
+	}
+	what := fmt.Sprintf("queue '%s' in vhost '%s'", c.Queue, c.VHost)
+	if c.Queue == "" {
+		what = fmt.Sprintf("vhost '%s'", c.VHost)
+	}
+	if c.ID != 0 {
+		what += fmt.Sprintf(" with the id %d", c.ID)
+	}
+	if a.n.KeepsDeleted() == 0 {
+		return nil, admin.Errorf(admin.CodeNotFound, "no deleted %s is kept; deletions are kept only with the feature flag %s, "+
+			"and unless warren.keep_deleted is 0", what, state.FeatureRelease8)
+	}
+	return nil, admin.Errorf(admin.CodeNotFound, "no deleted %s is kept; 'rabbitmqctl list_deleted' shows what can be undeleted", what)
+}
+
+func (a deletedAdmin) undelete(ctx context.Context, c admin.DeletedChoice) (info.Undeletion, error) {
+	if a.n.Sealed() {
+		return info.Undeletion{}, admin.Errorf(admin.CodeRefused, "the cluster is sealed for a switch of sites; undelete afterwards")
+	}
+	for attempt := 1; ; attempt++ {
+		found, err := a.chosen(ctx, c)
+		if err != nil {
+			return info.Undeletion{}, err
+		}
+		out, err := a.undeleteOne(ctx, found[0])
+		if errors.Is(err, state.ErrExists) {
+			return out, admin.Errorf(admin.CodeRefused, "vhost '%s' exists again. Delete it first, or undelete the old queues into it one by one; "+
+				"'rabbitmqctl list_deleted --vhost' lists them", c.VHost)
+		}
+		if !errors.Is(err, state.ErrInUse) || attempt == undeleteAttempts {
+			return out, refusal(err)
+		}
+	}
+}
+
+func (a deletedAdmin) undeleteOne(ctx context.Context, d deletion) (info.Undeletion, error) {
+	if d.queue == nil {
+		return a.n.Masters.UndeleteVhost(ctx, d.tombstone)
+	}
+	plan, err := a.n.Masters.PlanUndeletion(ctx, d.tombstone, d.queue)
+	if err != nil {
+		return info.Undeletion{}, err
+	}
+	if user := rights.FromContext(ctx); user != nil {
+		sessions, err := a.n.Sessions()
+		if err != nil {
+			return info.Undeletion{}, err
+		}
+		if err := sessions.MayUndelete(user, d.queue, plan.After.Name); err != nil {
+			return info.Undeletion{}, admin.Errorf(admin.CodeDenied, "%v", err)
+		}
+	}
+	return a.n.Masters.UndeleteQueue(ctx, plan)
+}
+
+func (a deletedAdmin) forget(ctx context.Context, c admin.DeletedChoice) (rows []info.Deleted, _ error) {
+	found, err := a.chosen(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	cmd := &state.ForgetDeleted{ForGood: true}
+	for _, d := range found {
+		rows = append(rows, a.describeDeletion(d))
+		if d.queue == nil {
+			cmd.Tombstones = append(cmd.Tombstones, d.tombstone.ID)
+		} else {
+			cmd.Queues = append(cmd.Queues, d.queue.Queue.ID)
+		}
+	}
+	return rows, a.propose(ctx, cmd)
+}

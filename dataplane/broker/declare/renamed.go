@@ -1,0 +1,34 @@
+package declare
+
+import (
+	"fmt"
+
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
+	"warren/metadata/state"
+)
+
+// Renamed returns the declaration with which a deleted queue returns under another name. The queue's policies may not match that name, so
+// arguments keep its number of copies and its dead letter exchange. The queue does not expire, because no consumer knows of it.
+func Renamed(q *state.Queue) (state.Declaration, error) {
+	args, err := Arguments(q.Arguments)
+	if err != nil {
+		return state.Declaration{}, fmt.Errorf("read the arguments of queue '%s': %w", q.Name, err)
+	}
+	if args == nil {
+		args = door.Table{}
+	}
+	delete(args, "x-expires")
+	if q.Type == state.Classic && q.Mirrored() {
+		args[state.ArgCopies] = int64(max(len(q.Members), 2))
+	}
+	if letters := SettingsFromRecord(q).DeadLetters; letters.On {
+		args["x-dead-letter-exchange"] = letters.Exchange
+		if letters.HasKey {
+			args["x-dead-letter-routing-key"] = letters.Key
+		}
+	}
+	sized := withGroupSize(door.QueueDeclare{Arguments: args}, configuredSize(q))
+	encoded, err := field.AppendTable(nil, args)
+	return state.Declaration{Durable: true, Arguments: encoded, Compared: comparedArguments(sized.Arguments)}, err
+}

@@ -1,0 +1,200 @@
+package queueadmin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/harm"
+	"warren/metadata/base/bounds"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+// This file undeletes queues and virtual hosts from their tombstones, and reports what has returned (docs/design/recovery.md, Deleted queues).
+
+const (
+	// undeletedSuffix ends the name of a queue that returns while another queue has its name.
+	undeletedSuffix = ".undeleted"
+	// recoveryPatience is how long an undeletion waits for its queues to get masters. It outlasts the default warren.recovery_wait.
+	recoveryPatience = 45 * time.Second
+	// mostWarnings is how many warnings an undeletion lists. The rest are counted.
+	mostWarnings = 50
+)
+
+// QueueUndeletion is the checked plan to undelete one queue.
+type QueueUndeletion struct {
+	Deleted *state.DeletedQueue
+	// After is the record with which the queue will return.
+	After *state.Queue
+
+	cmd *state.UndeleteQueue
+}
+
+// PlanUndeletion chooses the name under which a tombstone's queue returns, and refuses if the policies for that name would drop its
+// messages. It changes nothing. A refusal is a *state.Error.
+func (m *Masters) PlanUndeletion(ctx context.Context, t *state.Tombstone, d *state.DeletedQueue) (plan QueueUndeletion, err error) {
+	q := d.Queue
+	if state.IsHoldingQueue(q.Name) {
+		return plan, cannotUndelete(q, "it is the broker's own queue, and returns only with its virtual host")
+	}
+	cmd := &state.UndeleteQueue{Deleted: state.KeptCopy{Tombstone: t.ID, Queue: q.ID}, Vhost: q.Vhost, As: q.Declaration()}
+	var matching *state.Preparation
+	m.metadata.View(func(s *state.State) {
+		if v, exists := s.Vhost(q.Vhost); exists {
+			cmd.Name, cmd.SeenPolicies, matching = freeName(s, q), v.PolicyVersion, state.Gather(cmd, s)
+		}
+	})
+	if matching == nil {
+		return plan, cannotUndelete(q, "its virtual host is deleted; undelete the virtual host, or add one of that name")
+	}
+	if cmd.Name != q.Name {
+		if cmd.As, err = declare.Renamed(q); err != nil {
+			return plan, err
+		}
+	}
+	matched, err := matching.Complete(ctx.Err)
+	if err != nil {
+		return plan, err
+	}
+	plan = QueueUndeletion{Deleted: d, cmd: matched.(*state.UndeleteQueue)}
+	var refusal *state.Error
+	m.metadata.View(func(s *state.State) { plan.After, refusal = s.Undeleted(plan.cmd) })
+	if refusal != nil {
+		return plan, refusal
+	}
+	if rule := harm.Drops(q, plan.After, figuresAtDeletion(t)); rule != "" {
+		return plan, cannotUndelete(q, fmt.Sprintf("as '%s', it would get a policy under which %s; "+
+			"set a policy of a higher priority without that key for this name, and try again", cmd.Name, rule))
+	}
+	return plan, nil
+}
+
+func cannotUndelete(q *state.Queue, why string) error {
+	return &state.Error{Code: state.CodeInvalid, Kind: state.KindDeletedQueue, Vhost: q.Vhost, Name: q.Name, Detail: why}
+}
+
+// freeName returns the deleted queue's own name if no queue has it, and otherwise the first free one of NAME.undeleted, NAME.undeleted.2
+// and so on.
+func freeName(s *state.State, q *state.Queue) string {
+	name := q.Name
+	for attempt := 1; ; attempt++ {
+		if _, taken := s.Queue(q.Vhost, name); !taken {
+			return name
+		}
+		suffix := undeletedSuffix
+		if attempt > 1 {
+			suffix = fmt.Sprintf("%s.%d", undeletedSuffix, attempt)
+		}
+		name = q.Name + suffix
+		if len(name) > bounds.ShortName {
+			name = strings.ToValidUTF8(q.Name[:bounds.ShortName-len(suffix)], "") + suffix
+		}
+	}
+}
+
+// figuresAtDeletion returns the most that a tombstone's queue may hold. The size of the messages is not known.
+func figuresAtDeletion(t *state.Tombstone) info.Figures {
+	const unbounded = 1 << 48
+	f := info.Figures{Known: true, Messages: unbounded, MessageBytes: unbounded}
+	if t.Deletion.Counted {
+		f.Messages = t.Deletion.Messages
+	}
+	return f
+}
+
+// UndeleteQueue carries out a plan, and waits until the queue has a master or cannot get one by itself.
+func (m *Masters) UndeleteQueue(ctx context.Context, plan QueueUndeletion) (info.Undeletion, error) {
+	if _, err := m.metadata.Propose(ctx, plan.cmd); err != nil {
+		return info.Undeletion{}, err
+	}
+	d := plan.Deleted
+	out := m.reportUndeletion(ctx, []*state.DeletedQueue{d}, func(*state.DeletedQueue) string { return plan.After.Name })
+	out.Name, out.Renamed = plan.After.Name, plan.After.Name != d.Queue.Name
+	if expires := declare.SettingsFromRecord(plan.After).Expires; expires.Set {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("queue '%s' expires with its messages after %v without use",
+			out.Name, time.Duration(expires.Value)*time.Millisecond))
+	}
+	return out, nil
+}
+
+// UndeleteVhost undeletes a virtual host, and waits until its queues have masters or cannot get them by themselves.
+func (m *Masters) UndeleteVhost(ctx context.Context, t *state.Tombstone) (info.Undeletion, error) {
+	if _, err := m.metadata.Propose(ctx, &state.UndeleteVhost{Tombstone: t.ID}); err != nil {
+		return info.Undeletion{}, err
+	}
+	out := m.reportUndeletion(ctx, t.Queues, func(d *state.DeletedQueue) string { return d.Queue.Name })
+	out.Name, out.Bindings = t.Vhost, out.Bindings+len(t.Definitions.Bindings)
+	return out, nil
+}
+
+// reportUndeletion waits for the recovery of queues that have returned under the names that nameOf gives, and says what they have got back.
+func (m *Masters) reportUndeletion(ctx context.Context, deleted []*state.DeletedQueue, nameOf func(*state.DeletedQueue) string) info.Undeletion {
+	out := info.Undeletion{Queues: len(deleted), Down: []string{}, Warnings: []string{}}
+	warn := func(text string, args ...any) { out.Warnings = append(out.Warnings, fmt.Sprintf(text, args...)) }
+	before, queues := map[uint64]*state.Queue{}, []*state.Queue{}
+	m.metadata.View(func(s *state.State) {
+		for _, d := range deleted {
+			for _, b := range d.Bindings {
+				if _, exists := s.Exchange(b.Vhost, b.Source); !exists {
+					warn("the binding of queue '%s' with the key '%s' has not returned, because exchange '%s' is gone", b.Destination, b.RoutingKey, b.Source)
+				} else if heir, exists := s.Queue(b.Vhost, b.Destination); !exists || heir.Exclusive {
+					warn("the binding from exchange '%s' has not returned, because queue '%s' is gone or exclusive", b.Source, b.Destination)
+				} else {
+					out.Bindings++
+				}
+			}
+			q, exists := s.Queue(d.Queue.Vhost, nameOf(d))
+			if !exists {
+				continue
+			}
+			if q.ID != d.Queue.ID {
+				warn("queue '%s' has returned without messages, because no node had a copy of it any more", q.Name)
+			}
+			before[q.ID], queues = d.Queue, append(queues, q)
+		}
+	})
+	var messages uint64
+	counted, _ := m.Figures(ctx, m.awaitRecovery(ctx, queues), func(q *state.Queue, f info.Figures) error { // row returns no error
+		messages += f.Messages
+		if q.Status == state.QueueDown {
+			out.Down = append(out.Down, q.Name)
+		} else if q.LastLossEpoch > before[q.ID].LastLossEpoch {
+			warn("queue '%s' may lack messages, because no complete copy of it was left", q.Name)
+		}
+		return nil
+	})
+	if counted {
+		out.Messages = &messages
+	}
+	slices.Sort(out.Down)
+	if more := len(out.Warnings) - mostWarnings; more > 0 {
+		out.Warnings = append(out.Warnings[:mostWarnings], fmt.Sprintf("%d more warnings are not shown", more))
+	}
+	return out
+}
+
+// awaitRecovery waits until none of the queues is about to get a master, and returns their records.
+func (m *Masters) awaitRecovery(ctx context.Context, queues []*state.Queue) (now []*state.Queue) {
+	ctx, cancel := context.WithTimeout(ctx, recoveryPatience)
+	defer cancel()
+	// LastSynchronised stays set until the new master acts.
+	isRecovering := func(q *state.Queue) bool {
+		return q.AwaitsRecovery() || (q.Status == state.QueueRunning && len(q.LastSynchronised) > 0)
+	}
+	for _, q := range queues {
+		latest, exists := m.record(q.ID)
+		for exists && isRecovering(latest) && retry.Sleep(ctx, movePoll) {
+			latest, exists = m.record(q.ID)
+		}
+	}
+	m.metadata.AwaitEverywhere(ctx)
+	for _, q := range queues {
+		now = append(now, m.latest(q))
+	}
+	return now
+}

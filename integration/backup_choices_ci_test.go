@@ -64,3 +64,40 @@ func TestRestoreOfRights(t *testing.T) {
 	old.Ctl(1, "delete_user", "leaver")
 	p.says(p.shell(old, restore, 0), "deleted since the backup", "leaver")
 }
+
+// A worker declares its deleted queue again, but not the queue's bindings.
+func TestRestoreIntoAQueueThatWasDeclaredAgain(t *testing.T) {
+	t.Parallel()
+	p, c := readBackupPage(t), cluster.Start(t, 1)
+	declare := func() { harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/mail", `{"durable":true}`) }
+	bound := func() bool {
+		return strings.Contains(c.Ctl(1, "list_bindings", "source_name", "destination_name"), "events\tmail")
+	}
+	const restore = "warren backup restore -n rabbit@host1 /backup/again --queue mail --if-not-empty "
+	declare()
+	harness.HTTPAPI(t, c, 1, "PUT", "exchanges/%2F/events", `{"durable":true}`)
+	harness.HTTPAPI(t, c, 1, "POST", "bindings/%2F/e/events/q/mail", `{"routing_key":"signup"}`)
+	harness.HTTPAPI(t, c, 1, "POST", "exchanges/%2F/events/publish", `{"routing_key":"signup","properties":{},"payload":"m","payload_encoding":"string"}`)
+	c.Ctl(1, "protect_queue", "mail")
+	p.shell(c, "warren backup create -n rabbit@host1 /backup/again", 0)
+
+	harness.HTTPAPI(t, c, 1, "DELETE", "exchanges/%2F/events", "")
+	p.says(p.shell(c, restore+"append", 0), `binding from exchange "events" to queue "mail" with key "signup" in vhost "/" is missing`)
+	if bound() {
+		t.Error("the original queue has got back a binding that was removed")
+	}
+
+	c.Ctl(1, "unprotect_queue", "mail")
+	c.Ctl(1, "delete_queue", "mail")
+	declare()
+	p.shell(c, restore+"append", 0)
+	if !bound() {
+		t.Error("the new queue lacks the binding")
+	}
+	p.says(p.shell(c, restore+"replace", 65), "unprotect_queue")
+	p.says(c.Ctl(1, "list_queues", "name", "messages"), "mail\t1\n")
+
+	// The protection that the restore itself brings back is no obstacle.
+	c.Ctl(1, "unprotect_queue", "mail")
+	p.shell(c, restore+"replace", 0)
+}

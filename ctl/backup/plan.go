@@ -249,8 +249,32 @@ func (r *restoration) spareFromPurge(q *destination) bool {
 	return true
 }
 
+// refuseProtected takes the queues out of the restore that it would purge, and that are protected before it begins.
+func (r *restoration) refuseProtected(ctx context.Context) error {
+	purged := filter(r.queues.active(), func(q *destination) bool { return r.willPurge(q) && !q.earlier.Begun })
+	if len(purged) == 0 {
+		return nil
+	}
+	present, err := presentObjects(ctx, r.cluster, r.out.Backup)
+	protected := map[archive.Name]bool{}
+	for _, o := range present {
+		if o.Kind == catalog.QueueProtection {
+			protected[archive.Name{VHost: o.VHost, Name: o.Name}] = true
+		}
+	}
+	for _, q := range purged {
+		if protected[q.Name] {
+			r.refuseQueue(q, "its messages cannot be replaced, because %s", state.ProtectedQueueText)
+		}
+	}
+	return err
+}
+
 // verify reads the messages of the queues that are to be purged, and in a dry run those of all.
 func (r *restoration) verify(ctx context.Context) error {
+	if err := r.refuseProtected(ctx); err != nil {
+		return err
+	}
 	queues := filter(r.queues.active(), func(q *destination) bool { return r.DryRun && !r.Unverified || r.willPurge(q) })
 	err := each(ctx, readers, queues, r.loadContents)
 	if err != nil {
@@ -276,10 +300,12 @@ func (r *restoration) verify(ctx context.Context) error {
 // planObjects finds the objects of the selection that the cluster lacks.
 func (r *restoration) planObjects(ctx context.Context) error {
 	b := r.out.Backup
-	if r.Queue != "" {
-		name := archive.Name{VHost: r.VHosts[0], Name: cmp.Or(r.ToQueue, r.Queue)}
-		if _, exists := r.queues.records[name]; exists && !r.out.Resumed {
-			return cmp.Or(r.objects.noteDifferences(nil, false), r.objects.noteWiderRights(ctx))
+	intoExisting := false
+	if r.Queue != "" && !r.out.Resumed {
+		var record admin.BackupQueue
+		record, intoExisting = r.queues.records[archive.Name{VHost: r.VHosts[0], Name: cmp.Or(r.ToQueue, r.Queue)}]
+		if intoExisting && !r.completes(record) {
+			return cmp.Or(r.objects.noteDifferences(nil, false), r.objects.noteWiderRights(ctx), r.objects.noteMissingBindings(ctx))
 		}
 	}
 	all, lost, err := catalogOf(b)
@@ -307,7 +333,9 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	if err := r.objects.noteDifferences(present, foreign); err != nil {
 		return err
 	}
-	r.checkTransient(present)
+	if !intoExisting { // an operator may choose a transient queue as the target of a single queue
+		r.checkTransient(present)
+	}
 	r.warnOfUnboundDelayed(slices.Concat(present, absent))
 	if err := r.twinPlanner.findTwins(ctx); err != nil {
 		return err

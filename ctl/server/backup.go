@@ -74,9 +74,6 @@ func (a backupAdmin) restoreStep(b queuehost.Backups, ctx context.Context, r sna
 	if errors.Is(err, backingqueue.ErrTooLarge) {
 		return p, admin.Errorf(admin.CodeRefused, "a message is too large for the disk of %s", a.cfg.Node)
 	}
-	if errors.Is(err, queuehost.ErrProtected) {
-		return p, admin.Errorf(admin.CodeRefused, "%v", err)
-	}
 	if q != nil && r.Step == snapshot.StepRewind && err == nil && p.Waiting == "" {
 		a.cfg.Log.Warn("restore of a backup begins anew: the queue has lost messages of it", "node", a.cfg.Node,
 			"queue", q.Name, "vhost", q.Vhost)

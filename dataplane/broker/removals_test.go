@@ -10,7 +10,6 @@ import (
 
 	"warren/dataplane/broker/clients/session"
 	"warren/dataplane/broker/cluster/removals"
-	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/mirror/snapshot"
 	"warren/metadata/state"
 )
@@ -160,11 +159,8 @@ func TestProtectedQueueRefusesPurges(t *testing.T) {
 		_, _, err = sessions.DeleteQueue(t.Context(), n[0].queue("q"), session.Deletion{})
 		fails(t, err, "unprotect_queue")
 		h.getsNothing()
-		_, err = backups.Restore(t.Context(), replace)
-		fails(t, err, queuehost.ErrProtected.Error())
 
 		n[0].do(&state.Protect{Vhost: "/", Queue: "q"})
-		h.getsNothing()
 		_, err = backups.Restore(t.Context(), replace)
 		check(t, err)
 		h.gets("queue 'q' was purged of 2 messages by a restore of a backup")

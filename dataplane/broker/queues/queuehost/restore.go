@@ -2,7 +2,6 @@ package queuehost
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"warren/dataplane/queue"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/base/retry"
-	"warren/metadata/state"
 )
 
 const (
@@ -60,7 +58,7 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 			if r.Alone && c.restoreTurn != 0 && c.restoreTurn != r.Turn { // A turn of 0 means a new master, which has seen no restore yet.
 				return nil
 			}
-			return re.begin(s, r.Step == snapshot.StepReplace, r.Hold)
+			return re.begin(r.Step == snapshot.StepReplace, r.Hold)
 		})
 	case snapshot.StepWrite:
 		return re.write(ctx, r)
@@ -76,16 +74,10 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 	return snapshot.Progress{}, fmt.Errorf("unknown step %q of a restore", r.Step)
 }
 
-// ErrProtected is the refusal of a restore to replace the messages of a protected queue.
-var ErrProtected = errors.New("its messages cannot be replaced: " + state.ProtectedQueueText)
-
-// begin begins the restore in a queue whose state is s. With purge it first removes the queue's messages, and with hold it delays the dead
-// letters of the restored messages.
-func (re restoreCall) begin(s queue.RestoreState, purge, hold bool) error {
+// begin begins the restore in the queue. With purge it first removes the queue's messages, and with hold it delays the dead letters of
+// the restored messages. The tool refuses to purge a protected queue; the master cannot, since the restore itself may have protected it.
+func (re restoreCall) begin(purge, hold bool) error {
 	c := re.c
-	if purge && c.q.Protected && s.Messages > 0 {
-		return ErrProtected
-	}
 	c.restoreTurn++
 	before := c.process.Counters().Discards.Purged
 	err := re.restore().Begin(purge, hold)

@@ -3,7 +3,9 @@ package command
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"warren/ctl/admin"
@@ -34,8 +36,32 @@ func syncQueueCommand() command {
 			done := c.showSyncProgress(ctx)
 			err := admin.SyncQueue.Do(ctx, node, admin.Named{VHost: c.vhost, Name: c.args[0]})
 			done()
+			if err == nil {
+				c.warnIfSyncCancelled(ctx, node)
+			}
 			return reportSyncResult(c, err)
 		}),
+	}
+}
+
+// warnIfSyncCancelled warns of the mirrors that a synchronisation has left behind, which only a cancellation does. The command succeeds all
+// the same, as RabbitMQ's does.
+func (c *call) warnIfSyncCancelled(ctx context.Context, node Client) {
+	queues, err := admin.ListQueues.All(ctx, node, admin.QueueQuery{VHost: c.vhost, Name: c.args[0]})
+	if err != nil {
+		c.warn("cannot check whether the synchronisation was finished or cancelled: " + err.Error())
+	}
+	var behind []string
+	for _, q := range queues {
+		for _, mirror := range q.Mirrors {
+			if q.Name == c.args[0] && !slices.Contains(q.InSync, mirror) && !slices.Contains(q.StandIns, mirror.Node) {
+				behind = append(behind, mirror.Node)
+			}
+		}
+	}
+	if len(behind) > 0 {
+		c.warn("the synchronisation was cancelled, so the queue is not synchronised on " + strings.Join(behind, ", ") +
+			". Run sync_queue again to finish it.")
 	}
 }
 

@@ -24,6 +24,8 @@ const (
 	SetEventExchange Action[Switch] = "set_event_exchange"
 	// SetTracing turns the firehose of a virtual host on or off. Error: CodeNoSuchVHost.
 	SetTracing Action[info.VHost] = "set_tracing"
+	// ExchangeDependents returns the queues and exchanges that send dead letters or unroutable messages to an exchange.
+	ExchangeDependents Query[Named, info.ExchangeDependents] = "exchange_dependents"
 	// DeleteVHost deletes a virtual host with everything in it, and closes its connections. Error: CodeNoSuchVHost.
 	DeleteVHost Action[VHostDeletion] = "delete_vhost"
 

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -232,6 +233,10 @@ func changed(existed bool) status {
 // done is the result of a successful change that has nothing to return.
 const done = status(http.StatusNoContent)
 
+// doneWithWarning is done with a text for the person who has asked for the change. Unless the text is empty, it is sent percent-encoded in
+// the header Warren-Warning.
+type doneWithWarning string
+
 // answer writes a result: a status, an error, or an object as JSON.
 func (a *API) answer(w http.ResponseWriter, r *http.Request, result any) {
 	h := w.Header()
@@ -244,6 +249,11 @@ func (a *API) answer(w http.ResponseWriter, r *http.Request, result any) {
 			v.serve(a, w, r)
 		}
 		return
+	case doneWithWarning:
+		if v != "" {
+			h.Set("Warren-Warning", url.PathEscape(string(v)))
+		}
+		result = done
 	case created:
 		h.Set("Location", v.location)
 		result = status(http.StatusCreated)

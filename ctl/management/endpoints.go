@@ -214,6 +214,9 @@ func exchangeEndpoints() []endpoint {
 			get(inVHost, "one exchange", (*request).getExchange), put(inVHost, "declare it", (*request).putExchange),
 			remove(inVHost, "delete it; ?if-unused=true", (*request).deleteExchange),
 		}},
+		{"exchanges/{vhost}/{name}/dependents", []method{
+			get(inVHost, "whose dead letter or alternate exchange it is", (*request).getExchangeDependents),
+		}},
 		{"exchanges/{vhost}/{name}/publish", []method{post(inVHost, "publish a message", (*request).publish)}},
 		{"exchanges/{vhost}/{name}/bindings/source", []method{get(inVHost, "bindings from it", (*request).listBindingsFrom)}},
 		{"exchanges/{vhost}/{name}/bindings/destination", []method{get(inVHost, "bindings to it", (*request).listBindingsTo)}},

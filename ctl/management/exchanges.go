@@ -138,8 +138,13 @@ func (r *request) deleteExchange() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.change("delete_exchange", func(ch *amqpclient.Channel) error {
-		return ch.ExchangeDelete(door.ExchangeDelete{Name: amqpExchangeName(r.path["name"]), IfUnused: ifUnused})
+	name := amqpExchangeName(r.path["name"])
+	dependents, err := admin.ExchangeDependents.Ask(r.Context(), r.node(), admin.Named{VHost: r.path["vhost"], Name: name})
+	if err != nil {
+		return nil, err
+	}
+	return doneWithWarning(dependents.Warning(name)), r.change("delete_exchange", func(ch *amqpclient.Channel) error {
+		return ch.ExchangeDelete(door.ExchangeDelete{Name: name, IfUnused: ifUnused})
 	})
 }
 
@@ -338,4 +343,20 @@ func (r *request) unbind() (any, error) {
 		}
 		return ch.QueueUnbind(bound)
 	})
+}
+
+// getExchangeDependents says what the deletion of an exchange would break.
+func (r *request) getExchangeDependents() (any, error) {
+	x, ok, err := r.findExchange(r.path["name"])
+	if err == nil && !ok {
+		err = notFound()
+	}
+	if err != nil {
+		return nil, err
+	}
+	d, err := admin.ExchangeDependents.Ask(r.Context(), r.node(), admin.Named{VHost: x.VHost, Name: x.Name})
+	return struct {
+		info.ExchangeDependents
+		Warning string `json:"warning"`
+	}{d, d.Warning(x.Name)}, err
 }

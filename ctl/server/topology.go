@@ -11,6 +11,7 @@ import (
 	"warren/ctl/definitions/configured"
 	"warren/ctl/definitions/export"
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/queues/routing"
 	"warren/metadata/base/retry"
 	"warren/metadata/state"
 )
@@ -24,6 +25,7 @@ type topologyAdmin struct {
 func (a topologyAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.HandleList(admin.ListExchanges, a.listExchanges),
+		admin.HandleQuery(admin.ExchangeDependents, a.exchangeDependents),
 		admin.HandleList(admin.ListBindings, a.listBindings),
 		admin.HandleList(admin.ListVHosts, a.listVHosts),
 		admin.HandleAction(admin.PutVHost, a.putVHost),
@@ -50,6 +52,11 @@ func (a topologyAdmin) listExchanges(_ context.Context, t admin.Named) (out []in
 		}
 	})
 	return out, nil
+}
+
+func (a topologyAdmin) exchangeDependents(_ context.Context, x admin.Named) (d info.ExchangeDependents, _ error) {
+	a.n.View(func(s *state.State) { d = routing.Dependents(s, x.VHost, x.Name) })
+	return d, nil
 }
 
 // listBindings lists the bindings of a virtual host, beginning with the implicit binding of each queue to the default exchange.

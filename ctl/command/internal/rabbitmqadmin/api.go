@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"strings"
 
+	"warren/ctl/admin/format"
 	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/base/network/certhint"
 )
@@ -20,6 +21,7 @@ type api struct {
 	base           string
 	user, password string
 	client         *http.Client
+	warnings       io.Writer // gets the warnings that come with answers
 }
 
 func newAPI(o *options) (*api, error) {
@@ -94,6 +96,9 @@ func (a *api) call(verb, path, body string) (string, error) {
 		return "", fmt.Errorf("*** Could not connect: %w", certhint.Explain(err))
 	}
 	defer answer.Body.Close()
+	if warning, err := url.PathUnescape(answer.Header.Get("Warren-Warning")); err == nil && warning != "" {
+		_, _ = fmt.Fprintln(a.warnings, "Warning:", format.Escape(warning)) // there is nowhere to report a failed write
+	}
 	text, err := io.ReadAll(answer.Body)
 	switch {
 	case err != nil:

@@ -16,7 +16,7 @@ import (
 // Run executes the arguments of rabbitmqadmin and returns the exit status: 0, or 1 with the reason on stderr. version is the RabbitMQ
 // version with which the tool is compatible.
 func Run(args []string, stdin io.Reader, stdout, stderr io.Writer, version string) int {
-	text, err := run(args, stdin, version)
+	text, err := run(args, stdin, stderr, version)
 	if err != nil {
 		_, _ = fmt.Fprintf(stderr, "%s\n\n", strings.TrimRight(err.Error(), "\n")) // there is nowhere to report a failed write
 		return 1
@@ -40,7 +40,7 @@ type tool struct {
 }
 
 // run parses the command line and runs its subcommand. It returns the text to print.
-func run(args []string, stdin io.Reader, version string) (string, error) {
+func run(args []string, stdin io.Reader, stderr io.Writer, version string) (string, error) {
 	o, err := readOptions(args)
 	if err != nil {
 		return "", err
@@ -61,6 +61,7 @@ func run(args []string, stdin io.Reader, version string) (string, error) {
 	if t.api, err = newAPI(o); err != nil {
 		return "", err
 	}
+	t.api.warnings = stderr
 	action, ok := map[string]func([]string) (string, error){
 		"list": t.list, "show": t.show, "declare": t.declare, "delete": t.remove, "close": t.close, "purge": t.purge,
 		"export": t.export, "import": t.importDefinitions, "publish": t.publish, "get": t.get,

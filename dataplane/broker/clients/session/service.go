@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/base/memory"
 	"warren/dataplane/broker/clients/firehose"
+	"warren/dataplane/broker/cluster/events"
 	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/queueproxy"
@@ -99,7 +100,8 @@ type Service struct {
 	replies       replies
 	owners        owners
 	declarers     declarers
-	loggedReasons sync.Map // the reasons of the warnings that were logged already
+	summarised    *slog.Logger // for warnings that a client can repeat at will
+	loggedReasons sync.Map     // the reasons of the warnings that were logged already
 	// retaining is read-locked from the routing of a retained message until the table's proxy has that message.
 	retaining sync.RWMutex
 }
@@ -110,7 +112,7 @@ func New(cfg Config) *Service {
 		cfg.Pager = outgoing.NewPager(outgoing.Config{})
 	}
 	return &Service{
-		cfg: cfg, replies: replies{byName: map[string]*replyConsumer{}}, owners: owners{open: map[uint64]bool{}},
+		cfg: cfg, summarised: events.Summarised(cfg.Log), replies: replies{byName: map[string]*replyConsumer{}}, owners: owners{open: map[uint64]bool{}},
 		declarers: declarers{accepted: map[*Session]*acceptedDeclarations{}, refused: map[refusedClient]*refusedDeclaration{}},
 	}
 }

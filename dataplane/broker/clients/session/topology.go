@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/base/logs/logcategory"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/queueproxy"
+	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/origin"
@@ -90,7 +91,21 @@ func (c *topology) ExchangeDelete(ctx context.Context, d door.ExchangeDelete) er
 	if err := c.access.exchange("configure", d.Name); err != nil {
 		return err
 	}
-	return deletionRefusal(c.deleteExchange(ctx, &state.DeleteExchange{Vhost: c.vhost, Name: d.Name, IfUnused: d.IfUnused}))
+	err := c.deleteExchange(ctx, &state.DeleteExchange{Vhost: c.vhost, Name: d.Name, IfUnused: d.IfUnused})
+	if err == nil {
+		c.warnOfDependents(d.Name)
+	}
+	return deletionRefusal(err)
+}
+
+// warnOfDependents logs the queues and exchanges that still send messages to an exchange which the client has deleted.
+func (c *topology) warnOfDependents(exchange string) {
+	var d info.ExchangeDependents
+	c.service.cfg.Node.View(func(st *state.State) { d = routing.Dependents(st, c.vhost, exchange) })
+	if warning := d.Warning(exchange); warning != "" {
+		c.service.summarised.Warn("deleted exchange is still in use", "exchange", exchange, "vhost", c.vhost, "by", c.sess.actor().String(),
+			"reason", warning)
+	}
 }
 
 // ExchangeBind implements door.ChannelBackend.

@@ -6,6 +6,9 @@ type Backlog struct {
 	// Trouble is true if the backlog has lasted long enough that an operator should look.
 	Trouble bool   `msgpack:"trouble" json:"trouble"`
 	Text    string `msgpack:"text" json:"text"`
+	// Message is the id of the message that keeps coming back, and Park the command that moves it aside. Both are empty for other causes.
+	Message string `msgpack:"message,omitempty" json:"message,omitempty"`
+	Park    string `msgpack:"park,omitempty" json:"park,omitempty"`
 	// Stuck counts the stuck consumers that the queue's master has named.
 	Stuck int `msgpack:"stuck" json:"-"`
 	// HasRoom is true if the stuck consumers could take further messages, and none is ready. They then delay only the messages that they

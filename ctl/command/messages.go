@@ -17,17 +17,18 @@ import (
 	"warren/dataplane/queue/selection"
 )
 
-// This file defines the subcommands of "warren messages" and their flags. They are implemented in messages_search.go, messages_tasks.go and
-// messages_import.go.
+// This file defines the subcommands of "warren messages" and their flags. They are implemented in messages_search.go, messages_tasks.go,
+// messages_park.go and messages_import.go.
 
 // messagesCall is one run of a subcommand.
 type messagesCall struct {
 	*call
-	cc         *cli.Context
-	queue      string
-	conditions selection.Selection
-	cluster    *redialingNode
-	moreAsText int // further messages that --text would match, but --body does not; see selection.Found
+	cc             *cli.Context
+	queue          string
+	conditions     selection.Selection
+	cluster        *redialingNode
+	declaresTarget bool // a move declares its target if that is missing
+	moreAsText     int  // further messages that --text would match, but --body does not; see selection.Found
 }
 
 // conditionFlags lists the flags that select messages, as pairs of the name in the HTTP API and the help text.
@@ -94,6 +95,8 @@ func messagesCommand(env Env) *cli.Command {
 			sub("move", "move the selected messages to another queue, or dead letters back to theirs", (*messagesCall).move, []cli.Flag{
 				once("to", "move them to this `QUEUE`"), &cli.BoolFlag{Name: "back", Usage: "send each dead letter back to the queue in which it died"},
 			}, changing, overflowing, selecting, formatted),
+			sub("park", "move the selected messages to QUEUE.parked, also if consumers keep taking them", (*messagesCall).park,
+				changing, selecting, formatted),
 			sub("delete", "delete the selected messages", (*messagesCall).delete, changing, selecting, formatted),
 			sub("export", "write the selected messages to standard output, one line of JSON each", (*messagesCall).export, selecting),
 			sub("import", "publish the lines of an export from standard input into the queue", (*messagesCall).importLines, overflowing, formatted),

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -182,15 +183,24 @@ func (c *messagesCall) printMessages(ctx context.Context, truncate int, plain fu
 func (c *messagesCall) list(ctx context.Context) error {
 	return c.printMessages(ctx, listedBytes, func(t alignedTable, m *messagefile.Shown, first bool) {
 		if first {
-			t.row("id", "age", "state", "reason", "source", "size", "body")
+			t.row("id", "age", "state", "delivery_count", "reason", "source", "size", "body")
 		}
 		if m.Encoding == "base64" {
 			m.Payload = "(binary)"
 		} else if m.Cut {
 			m.Payload += "…"
 		}
-		t.row(m.ID, ageText(m.Age, m.AtLeast), m.State, m.Reason, m.Source, m.PayloadBytes, m.Payload)
+		t.row(m.ID, ageText(m.Age, m.AtLeast), m.State, deliveryCountText(m), m.Reason, m.Source, m.PayloadBytes, m.Payload)
 	})
+}
+
+// deliveryCountText says how often a message has come back from consumers. A classic queue without retries marks a message as redelivered,
+// but counts only for the oldest such message.
+func deliveryCountText(m *messagefile.Shown) string {
+	if m.Returns == 0 && m.Redelivered {
+		return "unknown"
+	}
+	return strconv.Itoa(m.Returns)
 }
 
 func (c *messagesCall) show(ctx context.Context) error {

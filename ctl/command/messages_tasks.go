@@ -51,6 +51,7 @@ func (c *messagesCall) runTask(ctx context.Context, dest *selection.Destination)
 	if name := dashed(o.Select.Blank()); name != "" {
 		return &cliUsageError{fmt.Sprintf("--%s is empty, which would select every message that has none; if you mean those, write --without %[1]s", name)}
 	}
+	o.DeclareTarget = c.declaresTarget
 	o.AllowOverflow = c.cc.Bool("allow-overflow")
 	o.Login = cmp.Or(c.env.Getenv("SUDO_USER"), c.env.Getenv("USER"))
 	progress, began := c.progress(), time.Now()

@@ -134,6 +134,9 @@ func whyText(queue admin.Named, r admin.RingInfo) string {
 	}
 	if r.Backlog != nil {
 		b.WriteString(format.Escape(r.Backlog.Text) + "\n")
+		if r.Backlog.Park != "" {
+			b.WriteString("To move that message to a queue of its own:\n  " + format.Escape(r.Backlog.Park) + "\n")
+		}
 	}
 	return b.String()
 }

@@ -22,6 +22,8 @@ func (a *adapter) backlogs(ctx context.Context, queues []*state.Queue, figures m
 	ctx, cancel := context.WithTimeout(ctx, namesTimeout)
 	defer cancel()
 	all, names := map[uint64]*admin.Backlog{}, map[string]map[info.PID]why.Client{}
+	var cluster string
+	a.n.View(func(s *state.State) { cluster = s.ClusterID() })
 	for _, q := range queues {
 		all[q.ID] = why.Backlog(why.QueueOf(q, figures[q.ID]), func(channel info.PID) why.Client {
 			if names[q.Vhost] == nil && ctx.Err() == nil {
@@ -29,6 +31,7 @@ func (a *adapter) backlogs(ctx context.Context, queues []*state.Queue, figures m
 			}
 			return names[q.Vhost][channel]
 		})
+		why.NamePoison(all[q.ID], q, figures[q.ID], cluster, a.cfg.Node)
 	}
 	return all
 }

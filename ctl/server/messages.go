@@ -12,6 +12,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/admin/history"
 	"warren/ctl/server/internal/recorder"
+	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/cluster/removals"
 	"warren/dataplane/broker/queues/messageadmin"
 	"warren/dataplane/door"
@@ -102,8 +103,29 @@ func (a messageAdmin) operator(ctx context.Context, o selection.Order) messagead
 
 // start begins a task in the background, and returns its status when it has ended, or else after a second.
 func (a messageAdmin) start(ctx context.Context, o selection.Order) (selection.Task, error) {
+	if o.DeclareTarget && o.Destination != nil && rights.FromContext(ctx) == nil {
+		if err := a.declareIfMissing(ctx, o.VHost, o.Destination.To); err != nil {
+			return selection.Task{}, refusal(err)
+		}
+	}
 	t, err := a.n.Triage.Start(ctx, o, a.operator(ctx, o), time.Second)
 	return t, triageRefusal(err)
+}
+
+// declareIfMissing declares a durable queue without arguments, unless the virtual host has a queue of that name.
+func (a messageAdmin) declareIfMissing(ctx context.Context, vhost, name string) error {
+	if _, err := a.queue(vhost, name); err == nil {
+		return nil
+	}
+	sessions, err := a.n.Sessions()
+	if err != nil {
+		return err
+	}
+	cmd, err := sessions.QueueCommand(vhost, door.QueueDeclare{Name: name, Durable: true}, state.Owner{})
+	if err == nil {
+		_, err = a.n.Propose(ctx, cmd)
+	}
+	return err
 }
 
 // tasks lists or cancels the tasks that move or delete messages, on all nodes that are up. A cancellation fails if a node that may have the

@@ -36,6 +36,7 @@ type rejections struct {
 	acked     int64 // the messages that were acknowledged during the run
 	// weight rises with each failed message and falls with each acknowledgement. The run is over at 0.
 	weight    int64
+	answered  bool // a client has rejected a message of the run, and has not only gone away
 	ackedLast bool // an acknowledgement has followed the latest failure
 }
 
@@ -91,6 +92,11 @@ func (p *Process) noteOutcome(u *unacked, m *protocol.Ack) {
 	case u.again: // also if the client never answered, as when a worker crashes on the message each time
 		r.fail(p.now)
 	}
+	// An inspection with basic.get, or a requeue by a shovel, says nothing about the consumers.
+	requeuedByConsumer := m.Outcome != protocol.Acked && m.Asked && u.consumer != nil
+	if !u.carried && (m.Outcome == protocol.Rejected || requeuedByConsumer) {
+		r.answered = true
+	}
 }
 
 // noteFailed counts a message that was rejected for good, or has used up its attempts.
@@ -125,7 +131,7 @@ func (p *Process) Rejections() *info.Rejections {
 		return nil
 	}
 	run := info.Run{Messages: n, First: p.now.Sub(r.first), Last: p.now.Sub(r.last)}
-	return &info.Rejections{Run: run, Acknowledged: r.acked, Discarded: r.discarded}
+	return &info.Rejections{Run: run, Acknowledged: r.acked, Discarded: r.discarded, Unanswered: !r.answered}
 }
 
 // Overflow describes a full queue for monitoring. It is nil unless a length limit has dropped or refused messages in this term, and the

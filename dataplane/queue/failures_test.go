@@ -223,3 +223,23 @@ func TestQueueWithRoomForAnAverageMessageIsNotFull(t *testing.T) {
 	w.get("c", 1)
 	wantEqual(t, "with room for one message", w.proc.Overflow(), nil)
 }
+
+// A consumer that crashes has rejected nothing.
+func TestRunWithoutAnAnswerIsNoRunOfRejections(t *testing.T) {
+	w := newWorkshop(t)
+	w.publish(20)
+	for channel := range uint64(15) {
+		w.consume("c", channel+1, origin.Consume{Prefetch: 1})
+		w.at(w.now.Add(6000))
+		w.atts["c"].CloseChannel(ch(channel + 1))
+		w.run()
+	}
+	if r := w.proc.Rejections(); r == nil || !r.Unanswered {
+		t.Fatalf("after crashes the run is %+v, want it unanswered", r)
+	}
+	_, returns := w.proc.StateOf(w.proc.Work().PoisonSeq)
+	wantEqual(t, "returns of the poison message", returns, 15)
+	w.consume("c", 20, origin.Consume{Prefetch: 1})
+	w.reject("c", 20, "1")
+	wantEqual(t, "unanswered after a rejection", w.proc.Rejections().Unanswered, false)
+}

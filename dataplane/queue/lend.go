@@ -32,7 +32,11 @@ func (p *Process) StateOf(seq uint64) (_ selection.State, returns int) {
 		return selection.Gone, 0
 	}
 	_, held := p.unacked[seq]
-	switch d, returns := p.letters.pending[seq], p.returns(seq); {
+	returns = p.returns(seq)
+	if seq == p.progress.poisonSeq && p.counter() == nil { // a queue that stores no counts still follows the oldest message that comes back
+		returns = int(p.progress.poison.Times)
+	}
+	switch d := p.letters.pending[seq]; {
 	case held:
 		return selection.Held, returns
 	case d != nil && d.lent:

@@ -228,7 +228,7 @@ func (p *Process) Work() *info.Work {
 		Expiring: p.set.DeadLetter, Retries: g.retried, Attended: g.attended, Expired: int64(p.stats.discards.Expired - g.expiredBefore),
 	}
 	if p.holdsPoisonMessage() {
-		w.Poison = g.poison
+		w.Poison, w.PoisonEpoch, w.PoisonSeq = g.poison, p.b.EpochOf(g.poisonSeq), g.poisonSeq
 	}
 	var holders []*consumer
 	for _, n := range p.order {

@@ -135,7 +135,7 @@ func TestConsoleMarksWhatIsBroken(t *testing.T) {
 	b.hasRate("invoices", "Drops")
 	b.hasRate("mail.delay", "Drops")
 	cluster.Eventually(t, 2*browserTimeout, "the rejections have lasted", func() bool {
-		return strings.Contains(e.Ctl(2, "why", "invoices"), "WARNING: work is rejected (consumers_failing)")
+		return strings.Contains(e.Ctl(2, "why", "invoices"), "WARNING: work fails (consumers_failing)")
 	})
 	b.marks(redMarks, "invoices mail.delay reports")
 	b.marks(amberMarks, "")

@@ -14,11 +14,13 @@ import (
 
 // checkFailingWork finds the queues that have no backlog only because their messages are rejected, dropped or expire.
 func (e *examination) checkFailingWork() {
-	var rejecting, dropping, expiring subjects
+	var rejecting, crashing, dropping, expiring subjects
 	for _, q := range e.Outlook.Queues {
 		f := e.Figures[q.ID]
-		if f.Rejections != nil {
-			rejecting.add(q.Vhost, q.Name, why.Rejecting(f.Rejections, e.Now))
+		if r := f.Rejections; r != nil && r.Unanswered {
+			crashing.add(q.Vhost, q.Name, why.Rejecting(r, e.Now))
+		} else if r != nil {
+			rejecting.add(q.Vhost, q.Name, why.Rejecting(r, e.Now))
 		}
 		if f.DroppedLetters != nil {
 			dropping.add(q.Vhost, q.Name, "its dead letters "+why.Dropping(f.DroppedLetters, e.Now))
@@ -36,6 +38,11 @@ func (e *examination) checkFailingWork() {
 		Kind: "consumers_failing", Severity: admin.SeverityWarning,
 		Cause: "The consumers reject at least nine messages in ten, as after a bad release, or while a service that they need is down.",
 		Cure:  "Read the consumers' logs. Until they are fixed, 'rabbitmqctl pause_queue' keeps the messages in their queue.",
+	}, e.whyCommand)
+	e.addAbout(crashing, "queue gets no work done", "queues get no work done", admin.Finding{
+		Kind: "consumers_failing", Severity: admin.SeverityWarning,
+		Cause: "The consumers end, or time out, before they answer. A single message on which they crash can cause that.",
+		Cure:  "Read the consumers' logs. If one message keeps coming back, 'rabbitmqctl why' names it, and prints the command that parks it.",
 	}, e.whyCommand)
 	e.addAbout(dropping, "queue drops its dead letters", "queues drop their dead letters", admin.Finding{
 		Kind: "dead_letters_dropped", Severity: admin.SeverityWarning,

@@ -18,7 +18,7 @@ var markings = map[string]marking{
 	"queues_down":           {admin.MarkBroken, "down"},
 	"queues_not_confirming": {admin.MarkBroken, "no confirms"},
 	"messages_lost":         {admin.MarkBroken, "lacks messages"},
-	"consumers_failing":     {admin.MarkBroken, "work is rejected"},
+	"consumers_failing":     {admin.MarkBroken, "work fails"},
 	"dead_letters_dropped":  {admin.MarkBroken, "drops dead letters"},
 	"queues_one_disk":       {admin.MarkBroken, "one copy left"},
 

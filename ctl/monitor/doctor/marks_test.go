@@ -162,3 +162,14 @@ func TestChecklistForProduction(t *testing.T) {
 		}
 	}
 }
+
+func TestCrashingConsumersAreNotBlamedForRejections(t *testing.T) {
+	for _, unanswered := range []bool{false, true} {
+		f := healthy()
+		f.Figures[1] = info.Figures{Known: true, Rejections: &info.Rejections{Unanswered: unanswered}}
+		said := fmt.Sprintf("%+v", Examine(f).Findings)
+		if !strings.Contains(said, "consumers_failing") || strings.Contains(said, "reject") == unanswered {
+			t.Errorf("with Unanswered %t, the doctor says %s", unanswered, said)
+		}
+	}
+}

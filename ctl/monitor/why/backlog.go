@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
+	"warren/dataplane/queue/selection"
 	"warren/metadata/base/clock"
 	"warren/metadata/state"
 )
@@ -78,6 +80,22 @@ func Backlog(q Queue, clients Clients) *admin.Backlog {
 		b.Trouble, b.Stuck = false, 0
 	}
 	return b
+}
+
+// NamePoison adds to the explanation b of a queue's backlog which message keeps coming back, and the command that parks it. It does nothing
+// for another cause. cluster is the cluster's ID, and node the node that the command asks.
+func NamePoison(b *admin.Backlog, q *state.Queue, f info.Figures, cluster, node string) {
+	facts := QueueOf(q, f)
+	if b == nil || b.Cause != admin.BacklogReturning || f.Work.PoisonSeq == 0 || facts.poisoned() == nil {
+		return
+	}
+	b.Message = selection.ID{Queue: q.ID + selection.Mark(cluster), Epoch: f.Work.PoisonEpoch, Seq: f.Work.PoisonSeq}.String()
+	b.Text += fmt.Sprintf(" The oldest of them has the id %s.", b.Message)
+	b.Park = fmt.Sprintf("warren messages park -n %s -p %s --id %s --yes ", Quote(node), Quote(q.Vhost), b.Message)
+	if strings.HasPrefix(q.Name, "-") {
+		b.Park += "-- "
+	}
+	b.Park += Quote(q.Name)
 }
 
 // verdict builds a diagnosis. trouble says that an operator should look at the backlog.

@@ -37,7 +37,10 @@ func Troubles(q *state.Queue, f info.Figures, v Vitals, now time.Time) (all []ad
 // Rejecting describes a queue's rejections. The caller puts the queue's name before the text.
 func Rejecting(r *info.Rejections, now time.Time) string {
 	text := fmt.Sprintf("has rejected everything %s: %s", since(r.Run, now), counted(r.Messages, "message"))
-	if r.Acknowledged > 0 {
+	switch {
+	case r.Unanswered:
+		text = fmt.Sprintf("gets its messages back without an answer %s, as when consumers crash: %s", since(r.Run, now), counted(r.Messages, "message"))
+	case r.Acknowledged > 0:
 		text = fmt.Sprintf("has rejected nearly everything %s: %d of %d messages", since(r.Run, now), r.Messages, r.Messages+r.Acknowledged)
 	}
 	if r.Discarded > 0 {

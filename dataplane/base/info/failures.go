@@ -18,6 +18,8 @@ type Rejections struct {
 	Acknowledged int64      `msgpack:"a"`
 	// Discarded counts the rejected messages that were dropped because the queue had no dead letter exchange.
 	Discarded int64 `msgpack:"d"`
+	// Unanswered (state.FeatureRelease8) means that no consumer has rejected a message: all of them came back without an answer.
+	Unanswered bool `msgpack:"u,omitempty"`
 }
 
 // DroppedLetters describes a series of dead letters that reached no queue. Cause, Exchange and Key belong to the last one.

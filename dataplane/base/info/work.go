@@ -36,6 +36,9 @@ type Work struct {
 	Fullest *Holder `msgpack:"m"`
 	// Poison counts the requeues of the oldest requeued message, as long as that message is in the queue.
 	Poison Returns `msgpack:"o"`
+	// PoisonEpoch and PoisonSeq (state.FeatureRelease8) are the position of that message. They are 0 if it is not known.
+	PoisonEpoch uint64 `msgpack:"oe"`
+	PoisonSeq   uint64 `msgpack:"os"`
 	// Retries counts the repeated requeues after which a message had to wait for a retry, since a client last finished a message or the
 	// queue was empty.
 	Retries Returns `msgpack:"y"`

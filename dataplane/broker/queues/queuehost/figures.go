@@ -182,6 +182,7 @@ func (c *queueCopy) figures() info.Figures {
 	}
 	if r := f.Rejections; r != nil {
 		r.Since = c.calendar().Real(c.now.Add(-r.First))
+		r.Unanswered = r.Unanswered && c.host.release8.Load()
 	}
 	if c.letters.out != nil {
 		c.letters.out.AddLosses(&f.Discarded)
@@ -200,6 +201,9 @@ func (c *queueCopy) figures() info.Figures {
 	f.MessagesDLX, f.PublishesWaiting = uint64(counters.DeadLetters), uint64(counters.Held)
 	if f.Messages > 0 {
 		f.Work = c.process.Work()
+	}
+	if f.Work != nil && !c.host.release8.Load() {
+		f.Work.PoisonEpoch, f.Work.PoisonSeq = 0, 0
 	}
 	c.describeOldest(&f, stats.FirstSeq)
 	f.Lost, f.LostMore = c.replica.Losses()

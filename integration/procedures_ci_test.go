@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	amqp "github.com/rabbitmq/amqp091-go"
+
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )
@@ -178,7 +180,12 @@ func (s *manualHosts) salvage() {
 	s.awaitSynchronised("deleted", 2)
 	harness.PublishBodies(s.t, s.Cluster, 1, "deleted", 1, 7, 0)
 	s.stop(2)
-	s.Ctl(1, "delete_queue", "deleted")
+	// An application's deletion of an empty queue is not kept, so the absent node quarantines what it has.
+	s.Ctl(1, "purge_queue", "deleted")
+	harness.OnChannel(s.t, s.URI(1), func(ch *amqp.Channel) error {
+		_, err := ch.QueueDelete("deleted", false, false, false)
+		return err
+	})
 	s.launchAlone(2)
 	for _, set := range harness.AsideSets(s.t, s.Cluster, 2) {
 		if set.Messages == 7 {

@@ -35,7 +35,7 @@ func TestPromotionTable(t *testing.T) {
 // A queue that went down with its master's orderly stop: deleted, or promoted by an operator.
 func TestPromotionOnShutdown(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, 3)
+	c := cluster.StartConfigured(t, 3, "warren.keep_deleted = 0") // the deleted queue's messages are to be quarantined
 	for _, name := range []string{"plain", "always", "deleted"} {
 		harness.DeclareQueue(t, c, 1, name)
 		publishTo(t, c, 1, name, harness.TableMessages)

@@ -127,3 +127,22 @@ func TestModulusHash(t *testing.T) {
 		t.Errorf("the shares are %v, want a third and two thirds", shares)
 	}
 }
+
+// Nodes of two releases must send a key to the same queue, or its messages would lose their order.
+func TestHashedKeysKeepTheirQueues(t *testing.T) {
+	tab := NewTable()
+	if err := tab.Declare(Exchange{Name: "x", Type: ConsistentHash}); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 200 {
+		_ = tab.Bind(Binding{Source: "x", Destination: fmt.Sprint("q", i), Key: fmt.Sprint(i * i % 50)}) // the exchange exists
+	}
+	var all uint64
+	for key := range 5000 {
+		queues, _ := tab.Route(&Scratch{}, Message{Exchange: "x", Key: fmt.Sprint(key)})
+		all = hashOf(fmt.Sprint(all, queues))
+	}
+	if want := uint64(15700181016092176589); all != want {
+		t.Errorf("the hash of all routes is %d, and was %d in 0.7.0", all, want)
+	}
+}

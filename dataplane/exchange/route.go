@@ -1,5 +1,7 @@
 package exchange
 
+import "slices"
+
 // Scratch is the working memory of Route. Reusing it lets routing run without allocations. It is not safe for concurrent use. The zero
 // value is ready.
 type Scratch struct {
@@ -10,6 +12,8 @@ type Scratch struct {
 	queues        []string
 	seen          map[string]struct{} // an index of queues, once there are many
 	visited       []string            // the exchanges that the message has reached
+	seenExchanges map[string]struct{} // an index of visited, once there are many
+	rules         []*headersRule      // see headersIndex.candidates
 	headers       map[string]any
 	headersLoaded bool
 	pending       []string // the visited exchanges that have yet to route the message
@@ -26,7 +30,7 @@ func (s *Scratch) Picked() bool { return s.picked }
 // Indirect reports whether the message that was routed last has passed more than one exchange.
 func (s *Scratch) Indirect() bool { return len(s.visited) > 1 }
 
-// maxLinearSearch is the number of queues up to which a linear search for duplicates is faster than a map.
+// maxLinearSearch is the number of names up to which a linear search for duplicates is faster than a map.
 const maxLinearSearch = 16
 
 // Route returns the queues to which the message goes, each once, in an order that depends only on the sequence of the table's changes. It
@@ -65,43 +69,43 @@ func (t *Table) Route(s *Scratch, m Message) ([]string, error) {
 func (s *Scratch) reset() {
 	s.queues, s.visited, s.pending, s.held = s.queues[:0], s.visited[:0], s.pending[:0], s.held[:0]
 	clear(s.seen)
+	clear(s.seenExchanges)
 	s.headers, s.headersLoaded, s.remembered, s.picked = nil, false, s.remembered[:0], false
 }
 
 // visit schedules an exchange for routing, unless it was visited already.
 func (s *Scratch) visit(name string) {
-	for _, v := range s.visited {
-		if v == name {
-			return
-		}
+	if addOnce(&s.visited, &s.seenExchanges, name) {
+		s.pending = append(s.pending, name)
 	}
-	s.visited = append(s.visited, name)
-	s.pending = append(s.pending, name)
 }
 
 // add adds a queue to the result, unless it is there already.
-func (s *Scratch) add(queue string) {
-	if len(s.queues) < maxLinearSearch {
-		for _, q := range s.queues {
-			if q == queue {
-				return
-			}
+func (s *Scratch) add(queue string) { addOnce(&s.queues, &s.seen, queue) }
+
+// addOnce appends a name to a list that lacks it, and reports whether it did. index is filled once the list is long.
+func addOnce(list *[]string, index *map[string]struct{}, name string) bool {
+	if len(*list) < maxLinearSearch {
+		if slices.Contains(*list, name) {
+			return false
 		}
-		s.queues = append(s.queues, queue)
-		return
+		*list = append(*list, name)
+		return true
 	}
-	if len(s.seen) == 0 {
-		if s.seen == nil {
-			s.seen = make(map[string]struct{})
+	if len(*index) == 0 {
+		if *index == nil {
+			*index = make(map[string]struct{})
 		}
-		for _, q := range s.queues {
-			s.seen[q] = struct{}{}
+		for _, listed := range *list {
+			(*index)[listed] = struct{}{}
 		}
 	}
-	if _, ok := s.seen[queue]; !ok {
-		s.seen[queue] = struct{}{}
-		s.queues = append(s.queues, queue)
+	if _, listed := (*index)[name]; listed {
+		return false
 	}
+	(*index)[name] = struct{}{}
+	*list = append(*list, name)
+	return true
 }
 
 func (s *Scratch) addTarget(to target) {
@@ -195,15 +199,18 @@ func (s *Scratch) addMatches(t *trie, key string) bool {
 // routeHeaders adds the targets of the bindings that match the message's headers, and reports whether there are any.
 func (e *exchangeEntry) routeHeaders(s *Scratch, m *Message) bool {
 	// The headers are decoded at most once for each message, and only when an exchange has a binding that needs them.
-	if !s.headersLoaded && m.Headers != nil && len(e.rules) > 0 {
+	if len(e.headers.all) == 0 {
+		return false
+	}
+	if !s.headersLoaded && m.Headers != nil {
 		s.headers = m.Headers()
 	}
-	s.headersLoaded = s.headersLoaded || len(e.rules) > 0
+	s.headersLoaded = true
 	found := false
-	for i := range e.rules {
-		if e.rules[i].matches(s.headers) {
+	for _, rule := range e.headers.candidates(s) {
+		if rule.matches(s.headers) {
 			found = true
-			s.addTarget(e.rules[i].to)
+			s.addTarget(rule.to)
 		}
 	}
 	return found

@@ -25,8 +25,8 @@ type exchangeEntry struct {
 	direct     map[string]*targets // direct
 	topic      trie                // topic
 	unreserved trie                // topic, for bindings with SkipsReserved
-	rules      []headersRule       // headers
-	shares     []share             // x-consistent-hash, x-modulus-hash
+	headers    headersIndex        // headers
+	shares     shares              // x-consistent-hash, x-modulus-hash
 }
 
 // NewTable makes a table that holds the default exchange only.
@@ -84,9 +84,9 @@ func (t *Table) Bind(b Binding) error {
 	case Topic:
 		e.trieOf(b).add(b.Key, id.to)
 	case ConsistentHash, ModulusHash:
-		e.updateHashWeight(id.to)
+		e.shares.add(id.to, b.Key, e.Type)
 	case Headers:
-		e.rules = append(e.rules, newHeadersRule(b, id.key+"\x00"+id.args))
+		e.headers.add(id, newHeadersRule(b))
 	}
 	return nil
 }
@@ -122,14 +122,9 @@ func (t *Table) Unbind(b Binding) bool {
 	case Topic:
 		e.trieOf(b).remove(b.Key, id.to)
 	case ConsistentHash, ModulusHash:
-		e.updateHashWeight(id.to)
+		e.shares.remove(id.to, b.Key, e.Type)
 	case Headers:
-		for i := range e.rules {
-			if e.rules[i].to == id.to && e.rules[i].id == id.key+"\x00"+id.args {
-				e.rules = append(e.rules[:i], e.rules[i+1:]...)
-				break
-			}
-		}
+		e.headers.remove(id)
 	}
 	return true
 }

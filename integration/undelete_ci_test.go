@@ -272,6 +272,8 @@ func TestLaterVhostOfTheSameNameInheritsNothing(t *testing.T) {
 	}
 	harness.HasAll(t, c.Tool("rabbitmqctl", 1, "undelete", "-p", "shop").Stderr, "exists again")
 	harness.HasAll(t, c.Ctl(1, "undelete", "secrets", "-p", "shop"), "Messages: 2")
+	harness.HasAll(t, c.Tool("rabbitmqctl", 1, "delete_vhost", "shop", "--for-good").Stderr, "an earlier vhost named 'shop' is still kept")
+	harness.HasAll(t, c.Ctl(1, "undelete", "-p", "shop"), "Vhost 'shop' is back")
 }
 
 func TestNothingIsKeptWhenTheKeyIsZero(t *testing.T) {

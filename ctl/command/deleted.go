@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -64,6 +65,22 @@ func commandOnDeleted(name, summary string, run func(context.Context, *call, Cli
 			}
 			return err
 		}),
+	}
+}
+
+// warnOfEarlierDeletions warns, after a deletion for good, that earlier deletions of the same name are still kept. queue is empty for a
+// virtual host.
+func (c *call) warnOfEarlierDeletions(ctx context.Context, node Client, vhost, queue string) {
+	if !c.set["for-good"] {
+		return
+	}
+	scope, name, kind := admin.DeletedChoice{VHost: vhost}, queue, info.DeletedQueue
+	if queue == "" {
+		scope, name, kind = admin.DeletedChoice{}, vhost, info.DeletedVHost
+	}
+	kept, _ := admin.ListDeleted.All(ctx, node, scope) // a node of 0.7.0 does not know the request, and keeps nothing
+	if slices.ContainsFunc(kept, func(d info.Deleted) bool { return d.Kind == kind && d.Name == name }) {
+		c.warn(format.Escape(fmt.Sprintf("an earlier %s named '%s' is still kept; 'rabbitmqctl forget_deleted' destroys it", kind, name)))
 	}
 }
 

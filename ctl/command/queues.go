@@ -258,6 +258,7 @@ func deleteQueueCommand() command {
 			})
 			switch admin.CodeOf(err) {
 			case "":
+				c.warnOfEarlierDeletions(ctx, node, c.vhost, c.args[0])
 				if n == admin.Uncounted {
 					return c.message("Queue was successfully deleted with an unknown number of messages: it was down")
 				}

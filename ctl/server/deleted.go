@@ -130,8 +130,8 @@ func (a deletedAdmin) undelete(ctx context.Context, c admin.DeletedChoice) (info
 		}
 		out, err := a.undeleteOne(ctx, found[0])
 		if errors.Is(err, state.ErrExists) {
-			return out, admin.Errorf(admin.CodeRefused, "vhost '%s' exists again. Delete it first, or undelete the old queues into it one by one; "+
-				"'rabbitmqctl list_deleted --vhost' lists them", c.VHost)
+			return out, admin.Errorf(admin.CodeRefused, "vhost '%s' exists again. Delete the new one with --for-good first, or undelete the old "+
+				"queues into it one by one; 'rabbitmqctl list_deleted --vhost' lists them", c.VHost)
 		}
 		if !errors.Is(err, state.ErrInUse) || attempt == undeleteAttempts {
 			return out, refusal(err)
@@ -152,7 +152,7 @@ func (a deletedAdmin) undeleteOne(ctx context.Context, d deletion) (info.Undelet
 		if err != nil {
 			return info.Undeletion{}, err
 		}
-		if err := sessions.MayUndelete(user, d.queue, plan.After.Name); err != nil {
+		if err := sessions.MayUndelete(user, d.queue, plan.After); err != nil {
 			return info.Undeletion{}, admin.Errorf(admin.CodeDenied, "%v", err)
 		}
 	}

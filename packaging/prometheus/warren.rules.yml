@@ -257,7 +257,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.queue }} in vhost {{ $labels.vhost }} has rejected everything, or nearly, since {{ $value | humanizeTimestamp }}"
+          summary: "{{ $labels.queue }} in vhost {{ $labels.vhost }} has consumers that fail on every message, or nearly, since {{ $value | humanizeTimestamp }}"
           todo: Read the logs of its consumers. Until they are fixed, "rabbitmqctl pause_queue" keeps the messages.
           runbook_url: docs/troubleshooting.md#consumers_failing
 

@@ -334,7 +334,7 @@ type Reply struct {
 	Turn     Turn
 
 	// Unacked (state.FeatureRelease8) is, for OpPrepareDelete, how many messages will be deleted besides Messages, because clients or
-	// operators hold them. It is written only if it is not 0.
+	// operators hold them, or they wait as dead letters. It is written only if it is not 0.
 	Unacked uint64
 }
 

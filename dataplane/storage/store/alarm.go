@@ -53,7 +53,9 @@ func (s *Store) CanSpare(n int64) bool {
 	if fits() || (s.measure() == nil && fits()) {
 		return true
 	}
-	s.giveUpKept(0) // the work that asks needs the space more
+	if !d.limitExceedsDisk() {
+		s.giveUpKept(0) // the work that asks needs the space more
+	}
 	return false
 }
 

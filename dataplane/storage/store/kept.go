@@ -83,12 +83,15 @@ func (s *Store) TakeGivenUp() []Kept {
 	return givenUp
 }
 
+// limitExceedsDisk reports whether an operator blocks publishers with a limit of free space that no deletion can meet.
+func (d *space) limitExceedsDisk() bool { return d.low.Load() >= d.total.Load() }
+
 // roomForKept returns how many bytes the kept queues may take: as many as are still free above the disk alarm, and none once the disk is
 // near that alarm.
 func (s *Store) roomForKept() int64 {
 	d := &s.space
 	limit := d.effectiveAlarmLimit()
-	if limit >= d.total.Load() { // An operator blocks publishers with a limit that no deletion can meet.
+	if d.limitExceedsDisk() {
 		limit = 2 * d.floor
 	}
 	room := d.left.Load() + d.floor - limit

@@ -75,7 +75,6 @@ func (h *Host) settleClosed(id backingqueue.ID) {
 // keep ends this copy because its queue was deleted, and leaves its messages on disk. Closing a store waits for the disk, so that is done
 // outside the actor. The host makes no new copy of the queue until then.
 func (c *queueCopy) keep() {
-	c.letters.abandon()
 	c.entry.stop()
 	if c.replica == nil { // the copy is closed already
 		c.release()

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"warren/dataplane/door"
 	"warren/dataplane/origin"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/base/clock"
@@ -166,6 +167,31 @@ func TestQueueThatWasNeverUsedReturnsWithoutALoss(t *testing.T) {
 		w.synced(q, 2)
 		if w.record(q).LastLossEpoch != 0 {
 			t.Error("the queue reports a loss")
+		}
+	})
+}
+
+func TestDeadLetterInFlightStaysInTheKeptQueueOfADeletedVhost(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		n := w.nodes[0]
+		target := w.declare(n, "a") // the first by name is deleted first
+		source := w.declareWith(n, "q", door.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "a"})
+		w.synced(target, 1)
+		w.store(n, source, "1")
+		n.attachment(target).slowDown()
+		n.reject(source)
+		synctest.Wait()
+		deletion := n.call(source, func(core *origin.Attachment) (uint64, error) { return core.PrepareDelete(channel, false, false) })
+		w.until("the master has counted its messages", func() bool { return deletion() != nil })
+		if r := deletion(); r.Messages+r.Unacked != 1 {
+			t.Errorf("a deletion would take the queue for empty: %+v", r)
+		}
+		w.Must(&state.DeleteVhost{Name: "/", Keep: &state.Deletion{}})
+		w.until("the copy is closed", func() bool { return n.host.copy(source) == nil })
+		kept, _, err := n.store.Open(source, backingqueue.Options{Durable: true})
+		w.must(err)
+		if left := kept.Stats().Messages; left != 1 {
+			t.Errorf("the kept copy has %d messages", left)
 		}
 	})
 }

@@ -80,6 +80,17 @@ func (l *letters) report() error {
 	if len(done) == 0 {
 		return nil
 	}
+	return l.removeDone(done)
+}
+
+// removeDone removes the messages whose letters have arrived or have no target. A queue whose deletion is kept removes none: its targets may
+// just have been deleted with the same virtual host, and the letters must be sent again after an undeletion.
+func (l *letters) removeDone(done []protocol.Position) error {
+	kept := false
+	l.c.host.cfg.Metadata.View(func(s *state.State) { _, kept = s.TombstoneOf(l.c.q.ID) })
+	if kept {
+		return nil
+	}
 	if err := l.c.process.LettersDone(done); err != nil {
 		return fmt.Errorf("drop dead letters: %w", err)
 	}
@@ -92,7 +103,7 @@ func (l *letters) answered(target backingqueue.ID, id backingqueue.OriginID, cod
 		return nil
 	}
 	if answer, at := l.out.Answered(target, id, code); answer == deadletter.Delivered {
-		return l.c.process.LettersDone([]protocol.Position{at})
+		return l.removeDone([]protocol.Position{at})
 	}
 	return nil
 }

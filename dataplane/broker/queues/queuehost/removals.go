@@ -22,7 +22,7 @@ func (c *queueCopy) removal(reason string) removals.Removal {
 	n := c.process.Counters()
 	return removals.Removal{
 		Kind: removals.QueueDeleted, VHost: c.q.Vhost, Queue: c.q.Name, By: removals.Broker, Detail: reason,
-		Count: removals.Count{Messages: uint64(n.Ready + n.Delayed + n.Unacked)},
+		Count: removals.Count{Messages: uint64(n.Ready + n.Delayed + n.Unacked + n.DeadLetters)},
 	}
 }
 

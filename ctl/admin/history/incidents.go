@@ -294,11 +294,17 @@ const maxCandidateCauses = 100
 // returns nil if there is none.
 func (g *grouping) causeOf(e Event) (found *draft) {
 	end, _ := slices.BinarySearchFunc(g.nodeOrPolicyDrafts, e.Time+groupingWindow+1, func(d *draft, at int64) int { return cmp.Compare(d.Time, at) })
+	// laterStop is a stop of the node soon after the event. It is the cause unless the node was out of service at the time of the event.
+	var laterStop *draft
 	for _, d := range slices.Backward(g.nodeOrPolicyDrafts[max(0, end-maxCandidateCauses):end]) {
 		back := d.Ended != 0 && e.Time > d.Ended // once the node is back, a master that leaves it does so for another reason
 		unrelated := back && (e.Kind == Promotion || e.Kind == QueueDown || e.isCountedLoss() && e.Time > d.Ended+groupingWindow)
 		if d.ofNode() && !unrelated && d.coversTimeOf(e) && slices.ContainsFunc(d.causes, func(c Event) bool { return c.Node == cmp.Or(e.From, e.Node) }) {
-			return d
+			if e.Time < d.Time {
+				laterStop = d
+			} else if laterStop == nil || !back {
+				return d
+			}
 		}
 		follows := e.routine() || e.Reason == ByPolicy && d.Kind == PolicyChange
 		if d.Kind == PolicyChange {
@@ -308,5 +314,5 @@ func (g *grouping) causeOf(e Event) (found *draft) {
 			found = d
 		}
 	}
-	return found
+	return cmp.Or(laterStop, found)
 }

@@ -86,6 +86,18 @@ func TestPlannedRestarts(t *testing.T) {
 		"100 note: a was stopped. 1 queue moved, nothing was lost. It was back after 10 seconds.")
 }
 
+func TestTheMovesOfADrainDoNotGoToALaterStop(t *testing.T) {
+	var n night
+	n.at(10, becomes("a", state.NodeRunning, state.NodeDraining))
+	n.at(11, each("q", 3, moves))
+	n.at(20, becomes("a", state.NodeDraining, state.NodeRunning))
+	n.at(39, each("other", 1, moves))
+	n.at(40, becomes("a", state.NodeRunning, state.NodeStopped))
+	n.at(50, becomes("a", state.NodeStopped, state.NodeRunning))
+	n.tells(t, "10 note: a was put into maintenance. 3 queues moved, nothing was lost. It was back after 10 seconds.",
+		"40 note: a was stopped. 1 queue moved, nothing was lost. It was back after 10 seconds.")
+}
+
 func TestNothingWasLostIsSaidOnlyIfItHolds(t *testing.T) {
 	died := becomes("a", state.NodeRunning, state.NodeDown)
 	var lossy, deleted, elsewhere night

@@ -56,3 +56,41 @@ func TestPolicyThatWeakensOrMisroutesWarns(t *testing.T) {
 	}
 	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, "clear_policy", "ha"), 0, "and 1 more: the copies go from 2 to 1")
 }
+
+func TestPolicyWithALengthLimitSaysWhatItDrops(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	_, ch := harness.DialChannel(t, c, 1)
+	lengths := map[string]int{"a": 100, "b": 30, "c": 100, "d": 100, "e": 100, "f": 100, "g": 100, "short": 5}
+	harness.DeclareWith(t, ch, "dead", nil)
+	for name, messages := range lengths {
+		harness.DeclareWith(t, ch, name, nil)
+		harness.PublishBodies(t, c, 1, name, 1, messages, 0)
+		harness.Holds(t, c, name, messages)
+	}
+	for _, tc := range []struct {
+		kind, pattern, keys, want, queue string
+		left                             int
+	}{
+		{"policy", "^short", `"max-length":10`, "", "short", 5},
+		{"policy", "^c", `"max-length":10,"overflow":"reject-publish"`, "", "c", 100},
+		{"policy", "^c", `"max-length":10`, "drops up to 90 messages from queue 'c'", "c", 10},
+		{"policy", "^(a|b|short)$", `"max-length":10`, "drops up to 110 messages from 2 queues (90 from 'a', 20 from 'b')", "b", 10},
+		{"policy", "^d$", `"max-length":10,"dead-letter-exchange":"","dead-letter-routing-key":"dead"`, "dead-letters up to 90 messages to queue 'dead'", "dead", 90},
+		{"policy", "^f", `"max-length-bytes":0`, "drops up to 100 messages from queue 'f'", "f", 0},
+		{"operator-policy", "^e", `"max-length":99`, "drops 1 message from queue 'e'", "e", 99},
+	} {
+		_, foreseen := harness.HTTPAPI(t, c, 1, "POST", "what-if/"+tc.kind+"/%2F/p", `{"pattern":"`+tc.pattern+`","definition":{`+tc.keys+`}}`)
+		r := c.Tool("rabbitmqctl", 1, "-q", "set_"+strings.ReplaceAll(tc.kind, "-", "_"), "p", tc.pattern, "{"+tc.keys+"}")
+		warns := strings.Contains(r.Stderr, "length limit") || strings.Contains(foreseen, "length limit")
+		if r.Code != 0 || r.Stdout != "" || !strings.Contains(r.Stderr, tc.want) || !strings.Contains(foreseen, tc.want) || warns != (tc.want != "") {
+			t.Errorf("%+v: got %+v; the console gets %s", tc, r, foreseen)
+		}
+		harness.Holds(t, c, tc.queue, tc.left)
+	}
+
+	c.Ctl(1, "set_policy", "--priority", "2", "roomy", "^g", `{"max-length":1000}`)
+	c.Ctl(1, "set_policy", "--priority", "1", "tight", "^g", `{"max-length":40}`)
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, "clear_policy", "roomy"), 0, "drops up to 60 messages from queue 'g'")
+	harness.Holds(t, c, "g", 40)
+}

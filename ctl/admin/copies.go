@@ -15,7 +15,7 @@ const (
 	History List[history.Query, history.Event] = "history"
 	// TryPolicy says what setting a policy would do. It changes nothing. Errors: those of SetPolicy.
 	TryPolicy Query[PolicyTrial, PolicyOutcome] = "try_policy"
-	// PolicyWarnings returns only PolicyOutcome.Warnings, and asks no other node.
+	// PolicyWarnings returns the warnings about the harm that a policy would do. It asks other nodes only about a stricter length limit.
 	PolicyWarnings Query[PolicyTrial, []string] = "policy_warnings"
 	// ClearingWarnings says what queues would lose if a policy were cleared. Only the policy's name and virtual host are used.
 	ClearingWarnings Query[PolicyTrial, []string] = "policy_warnings_on_clear"
@@ -72,8 +72,8 @@ type PolicyTrial struct {
 }
 
 // PolicyOutcome describes what setting a policy would do. Matches are all queues that would get it. Changes counts the queues whose copies
-// would be on other nodes, and Unmirrored those that would lose their last mirror. Bytes and Messages would have to be copied to new
-// mirrors, unless those may wait for new messages instead.
+// would be on other nodes, and Unmirrored those that would lose their last mirror. Bytes and Messages are the backlog of the queues
+// that would get new mirrors. Each message counts once, however many mirrors need it.
 type PolicyOutcome struct {
 	Matches    Fates         `msgpack:"matches" json:"matches"`
 	Unmirrored int           `msgpack:"unmirrored" json:"unmirrored"`
@@ -85,10 +85,18 @@ type PolicyOutcome struct {
 	Bytes      uint64        `msgpack:"bytes" json:"bytes"`
 	// PassedOver names the queues that the policy matches, but would not apply to because of their type.
 	PassedOver []string `msgpack:"passed_over" json:"passed_over,omitempty"`
-	// Warnings say which queues would have fewer copies or a weaker guarantee, and whose dead letters would have no route.
+	// Warnings say which queues would lose messages, copies or a guarantee, and whose dead letters would have no route.
 	Warnings []string `msgpack:"warnings" json:"warnings,omitempty"`
 	// SingleCopies are the messages that would keep only one copy until an operator synchronises their queues.
 	SingleCopies SingleCopies `msgpack:"single_copies" json:"single_copies"`
+	// Exchanges are the exchanges that would get the policy.
+	Exchanges ExchangeMatches `msgpack:"exchanges" json:"exchanges"`
+}
+
+// ExchangeMatches counts the exchanges of a policy, and names the first few of them.
+type ExchangeMatches struct {
+	Count int      `msgpack:"count" json:"count"`
+	Names []string `msgpack:"names" json:"names"`
 }
 
 // SingleCopies counts the messages of queues whose mirrors all wait for sync_queue.

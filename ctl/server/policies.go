@@ -170,8 +170,8 @@ func (a policyAdmin) policyPassedOver(_ context.Context, t admin.PolicyTrial) ([
 	return a.passedOverWarnings(&set.Policy), nil
 }
 
-// policyWarnings tries a policy in a dry run, and warns of queues that would lose copies or a guarantee, and of dead letters that would
-// reach no queue.
+// policyWarnings tries a policy in a dry run, and warns of queues that would lose messages, copies or a guarantee, and of dead letters
+// that would reach no queue.
 func (a policyAdmin) policyWarnings(ctx context.Context, t admin.PolicyTrial) ([]string, error) {
 	set, err := a.policyCommand(t.Policy, t.Operator)
 	if err != nil {
@@ -181,25 +181,37 @@ func (a policyAdmin) policyWarnings(ctx context.Context, t admin.PolicyTrial) ([
 	if err != nil {
 		return nil, refusal(err)
 	}
-	return warningsOf(ctx, set, changes, after), nil
+	return a.warningsOf(ctx, set, changes, after), nil
 }
 
-// clearingWarnings tries the removal of a policy in a dry run, and warns of queues that would lose copies or a guarantee.
+// clearingWarnings tries the removal of a policy in a dry run, and warns of queues that would lose messages, copies or a guarantee.
 func (a policyAdmin) clearingWarnings(ctx context.Context, t admin.PolicyTrial) ([]string, error) {
 	changes, after, err := a.dryRunCommand(ctx, &state.ClearPolicy{Vhost: t.Policy.VHost, Name: t.Policy.Name, Operator: t.Operator})
 	if err != nil {
 		return nil, refusal(err)
 	}
-	return check.Weakened(nil, changes, after.Nodes()), nil
+	return append(a.excessWarnings(ctx, changes), check.Weakened(nil, changes, after.Nodes())...), nil
 }
 
 // warningsOf returns the warnings about a policy, given the changes and the state that a dry run of set has produced.
-func warningsOf(ctx context.Context, set *state.SetPolicy, changes []state.Change, after *state.State) []string {
+func (a policyAdmin) warningsOf(ctx context.Context, set *state.SetPolicy, changes []state.Change, after *state.State) []string {
 	warnings := check.Weakened(set, changes, after.Nodes())
 	if len(warnings) == 0 && !set.Operator {
 		warnings = displacedMirrors(ctx, after, &set.Policy)
 	}
-	return append(warnings, check.DeadEnds(after, &set.Policy)...)
+	return slices.Concat(a.excessWarnings(ctx, changes), warnings, check.DeadEnds(after, &set.Policy))
+}
+
+// excessWarnings counts the messages that new length limits push out. A silent master must leave time to change the policy, so the count
+// gets at most half of the request's remaining time.
+func (a policyAdmin) excessWarnings(ctx context.Context, changes []state.Change) []string {
+	wait := countTimeout
+	if deadline, limited := ctx.Deadline(); limited {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	return a.n.Masters.ExcessWarnings(ctx, changes)
 }
 
 // displacedMirrors warns of a queue that has no mirrors because policy p, which is already set in s, takes precedence over a policy that

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// singleCopiesTimeout keeps a master that does not answer from holding up set_policy. Its queues are reported as uncounted.
-	singleCopiesTimeout = 3 * time.Second
+	// countTimeout keeps a master that does not answer from holding up set_policy. Its queues are reported as uncounted.
+	countTimeout = 3 * time.Second
 	// maxNamedSingleCopies is the largest number of queues in admin.SingleCopies.Names.
 	maxNamedSingleCopies = 5
 )
@@ -32,7 +32,7 @@ func (a policyAdmin) policySingleCopies(ctx context.Context, t admin.PolicyTrial
 // countSingleCopies counts the messages that have only one copy because all mirrors of their queue wait for sync_queue, and names the
 // queues with the most.
 func countSingleCopies(ctx context.Context, queues []*state.Queue, figures figuresFunc) (admin.SingleCopies, error) {
-	ctx, cancel := context.WithTimeout(ctx, singleCopiesTimeout)
+	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
 	type backlog struct {
 		queue    string

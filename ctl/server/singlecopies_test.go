@@ -76,7 +76,7 @@ func TestSilentMastersLeaveSingleCopiesUncounted(t *testing.T) {
 		began := time.Now()
 		got := singleCopiesOf(t, m, "^q", map[string]uint64{"q7": 9})
 		want := admin.SingleCopies{Messages: 9, Queues: 1, Uncounted: 7, Names: []string{"q7", "q0", "q1", "q2", "q3"}}
-		if took := time.Since(began); !reflect.DeepEqual(got, want) || took > singleCopiesTimeout {
+		if took := time.Since(began); !reflect.DeepEqual(got, want) || took > countTimeout {
 			t.Errorf("got %+v after %s, want %+v", got, took, want)
 		}
 	})

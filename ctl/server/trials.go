@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
 	"warren/dataplane/base/info"
 	"warren/metadata/state"
 )
@@ -49,8 +50,8 @@ func addAffectedQueue(all *admin.Fates, q *state.Queue, to string) {
 
 func noQueues() admin.Fates { return admin.Fates{Queues: []admin.QueueFate{}} }
 
-// tryPolicy reports what setting a policy would do: which queues it matches, which copies are added or dropped, and how much data has to be
-// copied.
+// tryPolicy reports what setting a policy would do: which queues and exchanges it matches, which copies are added or dropped, and how much
+// data has to be copied.
 func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.PolicyOutcome, error) {
 	out := admin.PolicyOutcome{Matches: noQueues(), Queues: []admin.CopiesMoved{}}
 	set, err := a.policyCommand(t.Policy, t.Operator)
@@ -61,7 +62,11 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 	if err != nil {
 		return out, refusal(err)
 	}
-	out.PassedOver, out.Warnings = a.passedOverWarnings(&set.Policy), warningsOf(ctx, set, changes, after)
+	out.PassedOver, out.Warnings = a.passedOverWarnings(&set.Policy), a.warningsOf(ctx, set, changes, after)
+	if unmet, fatal := check.Unmet(&set.Policy, after.Nodes()); unmet != "" && !fatal { // PassedOver has a fatal one
+		out.Warnings = append(out.Warnings, unmet)
+	}
+	out.Exchanges = exchangesUnderPolicy(after.Exchanges(t.Policy.VHost), t)
 	matches := queuesUnderPolicy(after.VhostQueues(t.Policy.VHost), t)
 	for _, q := range matches {
 		addAffectedQueue(&out.Matches, q, "")
@@ -69,7 +74,6 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 	if out.SingleCopies, err = countSingleCopies(ctx, matches, a.n.Masters.Figures); err != nil {
 		return out, err
 	}
-	added := map[uint64]uint64{}
 	var grown []*state.Queue
 	for _, c := range changes {
 		if c.Kind != state.QueueChanged {
@@ -88,13 +92,12 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 			out.Queues = append(out.Queues, moved)
 		}
 		if len(moved.Added) > 0 {
-			added[c.Queue.ID] = uint64(len(moved.Added))
 			grown = append(grown, c.OldQueue)
 		}
 	}
-	_, err = a.n.Masters.Figures(ctx, grown, func(q *state.Queue, f info.Figures) error {
-		out.Messages += added[q.ID] * f.Messages
-		out.Bytes += added[q.ID] * f.MessageBytes
+	_, err = a.n.Masters.Figures(ctx, grown, func(_ *state.Queue, f info.Figures) error {
+		out.Messages += f.Messages
+		out.Bytes += f.MessageBytes
 		return nil
 	})
 	return out, err
@@ -105,6 +108,25 @@ func queuesUnderPolicy(queues []*state.Queue, t admin.PolicyTrial) (matches []*s
 	for _, q := range queues {
 		if t.Operator && q.HasOperator && q.OperatorPolicy == t.Policy.Name || !t.Operator && q.HasPolicy && q.Policy == t.Policy.Name {
 			matches = append(matches, q)
+		}
+	}
+	return matches
+}
+
+// exchangesUnderPolicy counts the exchanges to which the trial's policy applies, and names the first of them.
+func exchangesUnderPolicy(exchanges []*state.Exchange, t admin.PolicyTrial) admin.ExchangeMatches {
+	matches := admin.ExchangeMatches{Names: []string{}}
+	for _, x := range exchanges {
+		applied := x.Policy
+		if t.Operator {
+			applied = x.OperatorPolicy
+		}
+		if applied != t.Policy.Name {
+			continue
+		}
+		matches.Count++
+		if matches.Count <= maxNamedQueues {
+			matches.Names = append(matches.Names, x.Name)
 		}
 	}
 	return matches

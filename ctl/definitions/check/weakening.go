@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/queue"
+	"warren/metadata/placement"
 	"warren/metadata/state"
 )
 
@@ -32,9 +33,20 @@ func Weakened(set *state.SetPolicy, changes []state.Change, nodes []*state.Node)
 	return found.sentences()
 }
 
+// listsNoNode reports whether a queue's policy names its nodes, and none of them can hold a copy.
+func listsNoNode(q *state.Queue, nodes []*state.Node) bool {
+	mode, _, listed := q.Effective.Placement()
+	usable := func(n *state.Node) bool { return !n.Witness && slices.Contains(listed, n.Name) }
+	return mode == placement.ModeNodes && !slices.ContainsFunc(nodes, usable)
+}
+
 // lostCopies lists the ways in which a queue's replication is weaker now than it was.
 func lostCopies(was, now *state.Queue, nodes []*state.Node) (losses []string) {
-	if had, has := was.CopiesWanted(nodes), now.CopiesWanted(nodes); has < had {
+	switch had, has := was.CopiesWanted(nodes), now.CopiesWanted(nodes); {
+	case has >= had:
+	case listsNoNode(now, nodes): // placement then neither adds nor drops a copy
+		losses = append(losses, "ha-params names no node of this cluster, so the copies stay where they are, but a lost one is not replaced")
+	default:
 		losses = append(losses, fmt.Sprintf("the copies go from %d to %d", had, has))
 	}
 	// The ha-* keys below matter only for classic queues that were mirrored.

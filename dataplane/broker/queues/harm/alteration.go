@@ -70,9 +70,7 @@ func (a Alteration) losses() (risks []risk) {
 	}
 	for _, l := range a.Overflow.Risks() {
 		what := fmt.Sprintf("its length limit would drop up to %d of its %d messages", l.Messages, a.Backlog().Messages)
-		if held := a.Figures.MessagesUnacknowledged; held > 0 {
-			what += fmt.Sprintf(", if consumers give back the %d that they hold", held)
-		}
+		what += ifGivenBack(int64(a.Figures.MessagesUnacknowledged))
 		if l.Queue.Name != a.After.Name {
 			what = fmt.Sprintf("up to %d messages beyond its length limit would be lost as dead letters at queue '%s'", l.Messages, l.Queue.Name)
 		}

@@ -82,14 +82,15 @@ func (m *Masters) Alter(ctx context.Context, q *state.Queue, a Alteration) (info
 // planAlterations drafts the alteration of each queue, and judges the drafts together, since the queues may share a dead letter queue.
 func (m *Masters) planAlterations(ctx context.Context, queues []*state.Queue, a Alteration) (drafts []*draft) {
 	var changing []*draft
+	var alterations []*harm.Alteration
 	for _, q := range queues {
 		d := m.draftAlteration(ctx, m.latest(q), a)
 		drafts = append(drafts, d)
 		if d.redeclares() {
-			changing = append(changing, d)
+			changing, alterations = append(changing, d), append(alterations, &d.facts)
 		}
 	}
-	m.predictOverflow(ctx, changing)
+	m.predictOverflow(ctx, alterations)
 	for _, d := range changing {
 		refusals, warnings := d.facts.Judge()
 		d.plan.Refusals, d.plan.Warnings = append(d.plan.Refusals, refusals...), append(d.plan.Warnings, warnings...)
@@ -208,20 +209,20 @@ func (m *Masters) awaitFigures(ctx context.Context, q *state.Queue) (info.Figure
 
 // predictOverflow fills in what becomes of each queue's backlog under its new length limits. The prediction lets each backlog arrive in an
 // empty queue, and follows the excess through the dead letter queues.
-func (m *Masters) predictOverflow(ctx context.Context, drafts []*draft) {
+func (m *Masters) predictOverflow(ctx context.Context, alterations []*harm.Alteration) {
 	described := map[uint64]loss.Queue{}
-	arrivals := make([]loss.Arrival, len(drafts))
-	for i, d := range drafts {
-		q := d.facts.After
+	arrivals := make([]loss.Arrival, len(alterations))
+	for i, a := range alterations {
+		q := a.After
 		facts := deadletter.Facts(q.Vhost, declare.SettingsFromRecord(q))
 		arrivals[i].Queue = loss.Name{VHost: q.Vhost, Name: q.Name}
 		if declare.SettingsFromRecord(q).Overflow == queue.DropHead {
-			arrivals[i].Amount = d.facts.Backlog()
+			arrivals[i].Amount = a.Backlog()
 		} else { // no stored message leaves the queue, but the backlog takes the room of other queues' dead letters
-			facts.Holds = readyIn(d.facts.Figures)
+			facts.Holds = readyIn(a.Figures)
 		}
-		if len(drafts) > 1 { // the other queues' dead letters may arrive before this queue's limits are raised
-			old := deadletter.Facts(q.Vhost, declare.SettingsFromRecord(d.facts.Before))
+		if len(alterations) > 1 { // the other queues' dead letters may arrive before this queue's limits are raised
+			old := deadletter.Facts(q.Vhost, declare.SettingsFromRecord(a.Before))
 			facts.MaxLength, facts.MaxBytes = lowerLimit(old.MaxLength, facts.MaxLength), lowerLimit(old.MaxBytes, facts.MaxBytes)
 		}
 		described[q.ID] = *facts
@@ -241,8 +242,8 @@ func (m *Masters) predictOverflow(ctx context.Context, drafts []*draft) {
 	for _, l := range topology.Predict(arrivals...).Losses {
 		losses[l.Origin] = append(losses[l.Origin], l)
 	}
-	for i, d := range drafts {
-		d.facts.Overflow = loss.Outcome{Losses: losses[arrivals[i].Queue], Visits: topology.Predict(arrivals[i]).Visits}
+	for i, a := range alterations {
+		a.Overflow = loss.Outcome{Losses: losses[arrivals[i].Queue], Visits: topology.Predict(arrivals[i]).Visits}
 	}
 }
 

@@ -17,6 +17,11 @@ const actionWait = 2 * time.Second
 
 // begin runs f in the background, and returns its error if it fails within actionWait. what names the operation in the log.
 func (r *request) begin(what string, f func(context.Context) error) error {
+	return r.beginAndWait(what, actionWait, f)
+}
+
+// beginAndWait is begin with another wait than actionWait.
+func (r *request) beginAndWait(what string, wait time.Duration, f func(context.Context) error) error {
 	failed := make(chan error, 1)
 	r.api.inBackground(func(ctx context.Context) {
 		err := f(admin.WithActor(ctx, admin.Actor(r.Context())))
@@ -28,7 +33,7 @@ func (r *request) begin(what string, f func(context.Context) error) error {
 	select {
 	case err := <-failed:
 		return err
-	case <-time.After(actionWait):
+	case <-time.After(wait):
 		return nil
 	case <-r.Context().Done():
 		return r.Context().Err()
@@ -149,7 +154,11 @@ func (r *request) maintain(what string, action admin.Action[admin.None]) (any, e
 	if !n.Running() {
 		return nil, badRequest("%s %s: the node is %s", what, n.Name, n.Status)
 	}
-	err = r.begin(what+" "+n.Name, func(ctx context.Context) error { return action.Do(ctx, r.api.peer(n.Name), admin.None{}) })
+	run := func(ctx context.Context) error { return action.Do(ctx, r.api.peer(n.Name), admin.None{}) }
+	if r.wantsReport() {
+		return r.beginAndReportMoves(what+" "+n.Name, run)
+	}
+	err = r.begin(what+" "+n.Name, run)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = nil
 	}

@@ -218,6 +218,7 @@ type channel struct {
 	CreatedBy         string            `json:"user_who_performed_action"`
 	ConnectionDetails connectionDetails `json:"connection_details"`
 	ConnectionState   string            `json:"warren_connection_state,omitempty"`
+	ClientName        string            `json:"warren_client_name,omitempty"` // the connection's user_provided_name, if ?columns= asks for it
 	PendingRaft       int               `json:"pending_raft_commands"`
 	erlangProcessStats
 	MessageStats *info.Messages `json:"message_stats,omitempty"`
@@ -257,7 +258,24 @@ func (r *request) channels(keep func(info.Channel) bool) (all []channel, err err
 
 func (r *request) listChannelsThat(keep func(info.Channel) bool) (any, error) {
 	all, err := r.channels(keep)
-	return list[channel]{all: all, name: func(c *channel) string { return c.Name }, sample: sampleRows(r, (*channel).subject)}, err
+	return list[channel]{
+		all: all, name: func(c *channel) string { return c.Name }, sample: sampleRows(r, (*channel).subject),
+		extend: r.addClientNames, extension: "warren_client_name",
+	}, err
+}
+
+// addClientNames gives each channel the name that its client has given to the connection.
+func (r *request) addClientNames(all []channel) error {
+	byConnection := map[info.PID][]*channel{}
+	for i := range all {
+		byConnection[all[i].Connection.PID] = append(byConnection[all[i].Connection.PID], &all[i])
+	}
+	return allowPartial(admin.ListConnections.Each(r.Context(), r.node(), admin.None{}, func(c info.Connection) error {
+		for _, ch := range byConnection[c.PID] {
+			ch.ClientName = describeConnection(c).ProvidedName
+		}
+		return nil
+	}))
 }
 
 func (r *request) listChannels() (any, error) {

@@ -66,6 +66,9 @@ func (r *request) putParameter() (any, error) {
 		return nil, err
 	}
 	_, existed, err := r.findParameter()
+	if err == nil {
+		err = r.checkPrecondition(existed, r.path["component"], r.path["name"])
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -58,6 +58,8 @@ func clusterEndpoints() []endpoint {
 		{"federation-links/state/down", []method{get(monitor, "links that are down", (*request).listLinksDown)}},
 		{"federation-links/{vhost}/state/down", []method{get(monitor, "those of a virtual host", (*request).listLinksDown)}},
 		{"federation-links/vhost/{vhost}/{id}/{node}/restart", []method{remove(policyInVHost, "reconnect a link now", (*request).restartLink)}},
+		{"shovel-status", []method{get(policies, "`shovels` for those who may define them", (*request).listShovels)}},
+		{"federation-status", []method{get(policies, "`federation-links` for those who may define them", (*request).listLinks)}},
 		{"rebalance/queues", []method{post(admins, "spread masters over the nodes", (*request).rebalance)}},
 		{"definitions", []method{
 			get(admins|secret, "export all definitions", (*request).getDefinitions), post(admins, "import a file as a whole, or nothing of it (400 with a report). `?dry_run=true` answers with the report alone, `?skip_unsupported=true` leaves out what is refused, `?map_nodes=old=new,…` maps the nodes that policies name", (*request).postDefinitions),

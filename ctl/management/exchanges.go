@@ -87,8 +87,8 @@ func (r *request) getExchange() (any, error) {
 	return r.sampled(out[0], out[0].subject())
 }
 
-// putExchange declares an exchange. The lookup before the declaration only chooses the response's status, which says whether the exchange
-// is new.
+// putExchange declares an exchange. The lookup before the declaration decides a precondition, and the response's status, which says
+// whether the exchange is new.
 func (r *request) putExchange() (any, error) {
 	b, err := r.body()
 	if err != nil {
@@ -116,6 +116,9 @@ func (r *request) putExchange() (any, error) {
 		return nil, err
 	}
 	_, existed, err := r.findExchange(r.path["name"])
+	if err == nil {
+		err = r.checkPrecondition(existed, "exchange", r.path["name"])
+	}
 	if err != nil {
 		return nil, err
 	}

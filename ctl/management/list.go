@@ -13,6 +13,7 @@ type list[T any] struct {
 	all   []T             // the rows, in their default order
 	name  func(*T) string // the text that ?name= filters by; nil: no pagination
 	alias func(*T) string // a second text that ?name= may match; may be nil
+	keep  func(*T) bool   // a further filter; may be nil
 	// complete, if not nil, fills in the expensive fields, and known lists the fields that are set without it. It is called only for the
 	// returned rows, unless the list is sorted by an expensive field.
 	complete func([]T) error
@@ -59,11 +60,15 @@ func (l list[T]) answer(ctx context.Context, q url.Values) (any, error) {
 
 // selectRows filters, sorts and paginates the rows. If the request asks for a page, it also returns that page's counts, without its items.
 func (l *list[T]) selectRows(ctx context.Context, q url.Values) ([]T, *page, error) {
+	total := len(l.all)
+	if l.keep != nil {
+		l.all = slices.DeleteFunc(l.all, func(row T) bool { return !l.keep(&row) })
+	}
 	if l.name == nil || q.Get("page") == "" {
 		err := l.sort(q)
 		return l.all, nil, err
 	}
-	p, err := pageOf(q, len(l.all))
+	p, err := pageOf(q, total)
 	if err == nil {
 		err = l.filter(ctx, q)
 	}

@@ -144,15 +144,21 @@ func (r *request) publish() (any, error) {
 	if v, _, _ := r.findVHostInfo(r.path["vhost"]); v.Quota != nil && v.Quota.Blocked {
 		return nil, admin.Errorf(admin.CodeUnavailable, "the message is not published: %s; consume or purge some", v.Quota.Reason())
 	}
-	var routed bool
+	var verdict amqpclient.Verdict
 	p.Exchange, p.RoutingKey = amqpExchangeName(r.path["name"]), key
 	err = r.withChannel(func(ch *amqpclient.Channel) (err error) {
 		if err = ch.Confirm(); err == nil {
-			routed, err = publishConfirmed(r.Context(), ch, p)
+			verdict, err = publishConfirmed(r.Context(), ch, p)
 		}
 		return err
 	})
-	return map[string]bool{"routed": routed}, err
+	return published{Routed: verdict == amqpclient.Confirmed, Refused: verdict == amqpclient.Nacked}, err
+}
+
+// published is the response to a publish. Refused means that at least one queue has not taken the message, although others may have.
+type published struct {
+	Routed  bool `json:"routed"`
+	Refused bool `json:"warren_refused,omitempty"`
 }
 
 // amqpExchangeName converts an exchange's name in a URL path to its AMQP name, in which the default exchange is "".

@@ -13,16 +13,16 @@ import (
 // mostMoved limits the messages that one request moves. Clients repeat the request to move more, at their own pace.
 const mostMoved = 500
 
-// publishConfirmed publishes a mandatory message, waits for its confirm, and reports whether it reached a queue.
-func publishConfirmed(ctx context.Context, ch *amqpclient.Channel, m amqpclient.Content) (routed bool, err error) {
+// publishConfirmed publishes a mandatory message, and waits for the broker's verdict.
+func publishConfirmed(ctx context.Context, ch *amqpclient.Channel, m amqpclient.Content) (verdict amqpclient.Verdict, err error) {
 	if err := ch.Publish(m, true); err != nil { // mandatory
-		return false, err
+		return verdict, err
 	}
-	verdict, err := ch.AwaitVerdict(ctx)
+	verdict, err = ch.AwaitVerdict(ctx)
 	if refusal := new(door.Error); errors.As(err, &refusal) {
 		err = badRequest("%d %s", refusal.Code, refusal)
 	}
-	return verdict == amqpclient.Confirmed, err
+	return verdict, err
 }
 
 // moved is the response to a move. Stayed counts the messages that remained because their destination was missing or full.

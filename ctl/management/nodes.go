@@ -336,8 +336,15 @@ func (r *request) setClusterName() (any, error) {
 
 // rebalance starts spreading the queue masters over the nodes, which continues after the response.
 func (r *request) rebalance() (any, error) {
+	run := func(ctx context.Context) error {
+		_, err := admin.Rebalance.All(ctx, r.node(), admin.Rebalancing{})
+		return err
+	}
+	if r.wantsReport() {
+		return r.beginAndReportMoves("rebalancing of masters", run)
+	}
 	r.api.inBackground(func(ctx context.Context) {
-		if _, err := admin.Rebalance.All(admin.WithActor(ctx, admin.Actor(r.Context())), r.node(), admin.Rebalancing{}); err != nil {
+		if err := run(admin.WithActor(ctx, admin.Actor(r.Context()))); err != nil {
 			r.api.log.Warn("rebalancing of masters failed", "error", err)
 		}
 	})

@@ -65,6 +65,9 @@ func (k policyKind) put(r *request) (any, error) {
 		return nil, err
 	}
 	_, existed, err := k.find(r)
+	if err == nil {
+		err = r.checkPrecondition(existed, "policy", p.Name)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -136,6 +139,9 @@ func (r *request) putGlobalParameter() (any, error) {
 		return nil, err
 	}
 	_, existed, err := r.findGlobalParameter()
+	if err == nil {
+		err = r.checkPrecondition(existed, "global parameter", r.path["name"])
+	}
 	if err != nil {
 		return nil, err
 	}

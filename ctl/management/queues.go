@@ -40,6 +40,8 @@ type queue struct {
 	// Findings are the queue's problems according to "warren doctor". A list includes them only if ?columns= names them. They are nil if
 	// unknown.
 	Findings []admin.QueueFinding `json:"warren_findings,omitzero"`
+	// Severity ranks the worst of the findings, so that a list can be sorted by it. It is set together with Findings.
+	Severity severity `json:"warren_severity,omitzero"`
 
 	IdleSince    *string        `json:"idle_since,omitempty"`
 	Owner        any            `json:"owner_pid_details,omitempty"`
@@ -175,10 +177,15 @@ func (r *request) listQueues() (any, error) {
 		l.known = append(l.known, "state")
 	}
 	query := r.URL.Query()
-	if query.Get("page") != "" && cmp.Or(query.Get("sort"), "name") == "name" && l.showsExpensiveFields(splitColumns(query.Get("columns"))) {
+	if r.queryIsTrue("warren_with_findings") {
+		l.keep = func(q **queue) bool { return (*q).Severity != severityNone }
+	}
+	examinesAll := l.keep != nil || query.Get("sort") == "warren_severity"
+	pagedByName := query.Get("page") != "" && cmp.Or(query.Get("sort"), "name") == "name"
+	if pagedByName && !examinesAll && l.showsExpensiveFields(splitColumns(query.Get("columns"))) {
 		return queuePage{r, l}, nil
 	}
-	figures := l.needsAllRowsComplete(query)
+	figures := examinesAll || l.needsAllRowsComplete(query)
 	err := r.eachQueue(r.Context(), r.vhosts(), figures, func(q info.Queue) error {
 		l.all = append(l.all, new(describeQueue(q)))
 		return nil
@@ -189,6 +196,9 @@ func (r *request) listQueues() (any, error) {
 		})
 	} else {
 		l.complete = r.fillQueueFigures
+	}
+	if err == nil && examinesAll {
+		l.extend, err = nil, r.addFindings(l.all)
 	}
 	return l, err
 }
@@ -302,6 +312,9 @@ func (r *request) putQueue() (any, error) {
 		return nil, err
 	}
 	_, existed, err := r.findQueue(r.Context())
+	if err == nil {
+		err = r.checkPrecondition(existed, "queue", r.path["name"])
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -359,7 +372,13 @@ func (r *request) purgeQueue() (any, error) {
 	if err := r.needQueue(); err != nil {
 		return nil, err
 	}
-	return done, r.change("purge_queue", func(ch *amqpclient.Channel) error {
-		return ch.QueuePurge(r.path["name"])
+	var report purged
+	err := r.change("purge_queue", func(ch *amqpclient.Channel) (err error) {
+		report.Messages, err = ch.QueuePurge(r.path["name"])
+		return err
 	})
+	if r.wantsReport() {
+		return report, err
+	}
+	return done, err
 }

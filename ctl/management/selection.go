@@ -152,6 +152,8 @@ func (r *request) listSelected() (any, error) {
 	}
 	switch most := int64(conditions.Limit) * truncate; {
 	case err != nil:
+	case conditions.Limit == 1 && truncate > maxPayloadBytes && truncate <= mostFetchedBytes: // the whole body of one large message
+		err = r.reserveLargeResponse(truncate)
 	case conditions.Limit > maxPeekCount || truncate < 0 || truncate > maxPayloadBytes:
 		err = badRequest("limit must be from 1 to %d, and truncate from 0 to %d", maxPeekCount, maxPayloadBytes)
 	case most > bounds.Document:

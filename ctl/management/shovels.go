@@ -97,7 +97,7 @@ func (r *request) listLinks() (any, error) {
 	out := make([]federationLink, len(all))
 	for i, l := range all {
 		out[i].FederationLink = l
-		if l.Channel != nil {
+		if l.Channel != nil && has(r.user.Tags, monitoring) { // the channel is not the user's own
 			out[i].LocalConnection, out[i].LocalChannel = l.Channel.Connection.PID.String(), new(describeChannel(*l.Channel))
 		}
 	}

@@ -60,7 +60,8 @@ func (r *request) putUser() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !b.has("tags") {
+	partial := r.onlyChanges() && !b.has("password_hash")
+	if !b.has("tags") && !partial {
 		return nil, badRequest("tags_not_present")
 	}
 	hash, err := b.text("password_hash")
@@ -71,13 +72,41 @@ func (r *request) putUser() (any, error) {
 		return nil, badRequest("password_hash is not base64: %s", hash)
 	}
 	u, existed, err := r.findUser(r.path["user"])
+	if err == nil {
+		err = r.checkPrecondition(existed, "user", r.path["user"])
+	}
 	if err != nil {
 		return nil, err
 	}
 	if isProtected(u) {
 		return nil, errProtected
 	}
+	if partial {
+		return done, r.changeUser(b)
+	}
 	return changed(existed), r.importDefinition(admin.SectionUsers, b, map[string]any{"name": r.path["user"]})
+}
+
+// changeUser sets the password and the tags that the body has, and leaves the rest of the user alone. Its requests never create a user.
+func (r *request) changeUser(b body) error {
+	u := info.User{Name: r.path["user"]}
+	password, err := b.text("password")
+	if err == nil && b.has("password") && password == "" {
+		err = badRequest("password must not be empty; leave it out to keep the present one")
+	}
+	if err == nil {
+		err = b.read("tags", &u.Tags)
+	}
+	if err == nil && b.has("password") {
+		err = admin.ChangePassword.Do(r.Context(), r.node(), admin.Credentials{Name: u.Name, Password: password})
+	}
+	if err == nil && b.has("tags") {
+		err = admin.SetUserTags.Do(r.Context(), r.node(), u)
+	}
+	if admin.CodeOf(err) == admin.CodeNoSuchUser { // deleted since the lookup
+		return r.checkPrecondition(false, "user", u.Name)
+	}
+	return err
 }
 
 func (r *request) deleteUser() (any, error) {
@@ -183,6 +212,9 @@ func (r *request) putPermission() (any, error) {
 		return nil, err
 	}
 	_, existed, err := r.findPermission()
+	if err == nil {
+		err = r.checkPrecondition(existed, "permission of", r.path["user"])
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -237,6 +269,9 @@ func (r *request) putTopicPermission() (any, error) {
 		return nil, err
 	}
 	existed := slices.ContainsFunc(all, func(p info.TopicPermission) bool { return p.Exchange == exchange })
+	if err := r.checkPrecondition(existed, "topic permission for", exchange); err != nil {
+		return nil, err
+	}
 	return changed(existed), r.importDefinition(admin.SectionTopicPermissions, b, map[string]any{"user": r.path["user"], "vhost": r.path["vhost"]})
 }
 

@@ -136,6 +136,9 @@ func (r *request) putVHost() (any, error) {
 	}
 	name := r.path["name"]
 	v, existed, err := r.findVHostInfo(name)
+	if err == nil {
+		err = r.checkPrecondition(existed, "virtual host", name)
+	}
 	if err != nil {
 		return nil, err
 	}

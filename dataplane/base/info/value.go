@@ -66,6 +66,12 @@ func (a Arguments) Get(name string) Value {
 	return Value{}
 }
 
+// Field returns an argument's value as JSON shows it, so that the HTTP API can select and sort by it.
+func (a Arguments) Field(name string) (any, bool) {
+	v := a.Get(name)
+	return v.plain(), v.Kind != ""
+}
+
 // Kind is the AMQP type of a Value, by RabbitMQ's name for it (AMQP 0-9-1, 4.2.5.5, and RabbitMQ's errata).
 type Kind string
 
@@ -260,3 +266,13 @@ func (j *JSON) UnmarshalJSON(b []byte) error {
 
 // Read decodes the text.
 func (j JSON) Read(v any) error { return json.Unmarshal([]byte(j), v) }
+
+// Field returns a member of a JSON object, so that the HTTP API can select it.
+func (j JSON) Field(name string) (any, bool) {
+	var members map[string]JSON
+	if j.Read(&members) != nil {
+		return nil, false
+	}
+	member, found := members[name]
+	return member, found
+}

@@ -192,7 +192,7 @@ func TestARefusalEndsOneChannelAndFreesItsNumber(t *testing.T) {
 func TestAnUnansweredCallEndsItsChannel(t *testing.T) {
 	inBroker(t, Login{CallTimeout: time.Minute}, func(t *testing.T, b *broker) {
 		began := time.Now()
-		if err := b.ch.QueuePurge("q"); err == nil || time.Since(began) != time.Minute || b.ch.Err() == nil {
+		if _, err := b.ch.QueuePurge("q"); err == nil || time.Since(began) != time.Minute || b.ch.Err() == nil {
 			t.Errorf("after %v: %v, and the channel has %v", time.Since(began), err, b.ch.Err())
 		}
 	})

@@ -42,9 +42,16 @@ func (ch *Channel) QueueDelete(d door.QueueDelete) error {
 	return checkedCall[*codec.QueueDeleteOk](ch, &codec.QueueDelete{Queue: d.Name, IfUnused: d.IfUnused, IfEmpty: d.IfEmpty}, nil, d.Name)
 }
 
-// QueuePurge drops a queue's ready messages.
-func (ch *Channel) QueuePurge(name string) error {
-	return checkedCall[*codec.QueuePurgeOk](ch, &codec.QueuePurge{Queue: name}, nil, name)
+// QueuePurge drops a queue's ready messages, and returns their number.
+func (ch *Channel) QueuePurge(name string) (uint32, error) {
+	if err := field.CheckShort(nil, name); err != nil {
+		return 0, err
+	}
+	ok, err := call[*codec.QueuePurgeOk](ch, &codec.QueuePurge{Queue: name})
+	if err != nil {
+		return 0, err
+	}
+	return ok.MessageCount, nil
 }
 
 // QueueBind binds a queue. With noWait it does not wait for the answer, and a refusal closes the channel later.

@@ -1,0 +1,40 @@
+package management
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"testing"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+)
+
+func TestConditionalPutOfAUser(t *testing.T) {
+	a := newAPI(t, nil, admin.HandleList(admin.ListUsers, func(context.Context, admin.None) ([]info.User, error) {
+		return []info.User{{Name: "ada"}, {Name: "guarded", Tags: info.Tags{"protected"}}}, nil
+	}))
+	node := &recordingNode{fakeNode: a.node.(*fakeNode)}
+	a.node = node
+	changes := []string{string(admin.ImportDefinitions), string(admin.ChangePassword), string(admin.SetUserTags)}
+	for _, tc := range []struct {
+		header, user, body string
+		status             int
+		requests           []string
+	}{
+		{"X-None", "new", `{"tags":""}`, http.StatusCreated, changes[:1]},
+		{"If-None-Match", "new", `{"tags":""}`, http.StatusCreated, changes[:1]},
+		{"If-None-Match", "ada", `{"tags":""}`, http.StatusPreconditionFailed, nil},
+		{"If-Match", "new", `{"tags":""}`, http.StatusPreconditionFailed, nil},
+		{"If-Match", "ada", `{"password":"secret"}`, http.StatusNoContent, changes[1:2]},
+		{"If-Match", "ada", `{"tags":""}`, http.StatusNoContent, changes[2:]},
+		{"If-Match", "ada", `{"password":"","tags":""}`, http.StatusBadRequest, nil},
+		{"If-Match", "guarded", `{"password":"secret"}`, http.StatusBadRequest, nil},
+	} {
+		w := ask(a, http.MethodPut, "/api/users/"+tc.user, "administrator", tc.body, tc.header, "*")
+		made := slices.DeleteFunc(node.take(), func(request string) bool { return !slices.Contains(changes, request) })
+		if w.Code != tc.status || !slices.Equal(made, tc.requests) {
+			t.Errorf("%+v: got %d %s after the requests %v", tc, w.Code, w.Body, made)
+		}
+	}
+}

@@ -1,0 +1,60 @@
+package management
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"warren/ctl/admin"
+)
+
+// reportWait is how long a request waits for the end of an operation on which it reports.
+const reportWait = 10 * time.Second
+
+// wantsReport reports whether the client asks what its request has done, where RabbitMQ's API answers with a bare 204.
+func (r *request) wantsReport() bool { return r.queryIsTrue("warren_report") }
+
+// purged is the report of a purge.
+type purged struct {
+	Messages uint32 `json:"messages"`
+}
+
+// mastersMoved is the report of an operation that moves masters. Unless it is Finished, the operation continues after the response.
+type mastersMoved struct {
+	Moved    int  `json:"moved"`
+	Finished bool `json:"finished"`
+}
+
+// beginAndReportMoves is begin for an operation that moves masters. It counts the queues whose master has changed meanwhile.
+func (r *request) beginAndReportMoves(what string, f func(context.Context) error) (any, error) {
+	before, err := r.masters()
+	if err != nil {
+		return nil, err
+	}
+	var finished atomic.Bool
+	err = r.beginAndWait(what, reportWait, func(ctx context.Context) error {
+		defer finished.Store(true)
+		return f(ctx)
+	})
+	if err != nil {
+		return nil, err
+	}
+	report := mastersMoved{Finished: finished.Load()}
+	after, err := r.masters()
+	for queue, node := range after {
+		if was, existed := before[queue]; existed && was != node {
+			report.Moved++
+		}
+	}
+	return report, err
+}
+
+// masters returns the node of each queue's master, in all virtual hosts.
+func (r *request) masters() (map[admin.QueueName]string, error) {
+	nodes := map[admin.QueueName]string{}
+	err := admin.ListCopies.Each(r.Context(), r.node(), admin.Named{}, func(q admin.QueueCopies) error {
+		nodes[admin.QueueName{VHost: q.VHost, Name: q.Name}] = q.Master
+		return nil
+	})
+	return nodes, err
+}

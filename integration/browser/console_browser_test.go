@@ -415,7 +415,7 @@ func consoleTakesNodeOut(t *testing.T, c *cluster.Cluster, b *browser) {
 	b.sees("in maintenance")
 	b.open("nodes/rabbit2%40localhost")
 	b.click("Set a policy that mirrors it")
-	b.sees("1 queue would have this policy.", "1 mirror would come", "124 messages")
+	b.sees("1 queue in the virtual host / would have this policy.", "1 mirror would come", "124 messages")
 	b.click("Add")
 	b.sees("The policy applies")
 	b.open("nodes/rabbit2%40localhost")

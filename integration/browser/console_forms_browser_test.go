@@ -103,6 +103,7 @@ func consoleSavesUnchangedForms(t *testing.T, c *cluster.Cluster, b *browser) {
 	b.click("Add")
 	b.sees("ada exists already")
 	b.click("Cancel")
+	b.clean("adding a user twice", "412")
 }
 
 func consoleManagesVHost(t *testing.T, c *cluster.Cluster, b *browser) {
@@ -142,7 +143,8 @@ func consoleManagesShovel(t *testing.T, c *cluster.Cluster, b *browser) {
 	publishMany(t, c, "inbox", 3)
 	b.open("shovels")
 	b.click("Add a shovel")
-	b.fill(map[string]string{"name": "carry", "vhost": "/", "src-uri": "amqp://", "src-queue": "inbox", "dest-uri": c.URI(1) + "%2F", "dest-queue": "archive"})
+	b.fill(map[string]string{"name": "carry", "vhost": "/", "src-queue": "inbox", "dest-uri-place": "another broker", "dest-queue": "archive"})
+	b.fill(map[string]string{"dest-uri": c.URI(1) + "%2F"})
 	b.submit("Add")
 	answers(t, c, "queues/%2F/archive?columns=messages", `{"messages":3}`)
 	b.sees("carry running", "amqp://guest@"+c.Address(1))
@@ -262,7 +264,7 @@ func consoleAsksBeforeMaintenance(t *testing.T, c *cluster.Cluster, b *browser) 
 	node := "nodes/" + url.PathEscape(c.Name(1))
 	b.open(node)
 	b.click("Put it into maintenance")
-	b.sees("Its clients are disconnected")
+	b.sees("Its clients are disconnected", "They are all shut out")
 	b.click("Cancel")
 	answers(t, c, node+"?columns=being_drained", "false")
 	b.click("Put it into maintenance")

@@ -46,7 +46,12 @@ class App extends HTMLElement {
   };
 
   connectedCallback() {
-    api.onSignedOut(({ detail }) => { forgetChoices(); this.user = null; this.refused = detail ?? this.refused; this.paint(); });
+    api.onSignedOut(({ detail }) => {
+      forgetChoices();
+      this.user = this.vhosts = this.overview = this.knowledge = this.shown = null;
+      this.refused = detail ?? this.refused;
+      this.paint();
+    });
     addEventListener('hashchange', () => { this.menu = false; this.paint(); });
     this.start();
   }

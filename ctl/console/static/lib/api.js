@@ -1,6 +1,7 @@
 // The HTTP API of the node that served the page.
 
 import { parse } from './json.js';
+import { inWords } from './refusals.js';
 
 const STORE = 'warren.login';
 const ENDS = 'warren.login.ends';
@@ -38,7 +39,7 @@ export const query = (values) => {
 };
 
 export const isSignedIn = () => login !== null;
-export const onSignedOut = (f) => signedOut.addEventListener('out', f);
+export const onSignedOut = (f, options) => signedOut.addEventListener('out', f, options);
 export const onNewToken = (f) => signedOut.addEventListener('token', f);
 export const usesToken = () => !!login?.startsWith('Bearer ');
 
@@ -125,7 +126,7 @@ export const proxyMayRenew = (status, said) => login === BY_PROXY && refusesLogi
 // refused is the error for an answer that is no success. Who cannot log in any more is signed out; who lacks a right is not.
 export function refused(status, said) {
   if (refusesLogin(status, said)) signOut();
-  return new Refusal(status, said?.reason ?? said?.error ?? `The node answered with the status ${status}.`);
+  return new Refusal(status, inWords(String(said?.reason ?? said?.error ?? `The node answered with the status ${status}.`)));
 }
 
 // stream returns an answer that does not end, as a stream of texts.
@@ -135,6 +136,23 @@ export const get = (where, options) => ask('GET', where, options);
 export const put = (where, body, options) => ask('PUT', where, { body, ...options });
 export const post = (where, body, options) => ask('POST', where, { body, ...options });
 export const remove = (where, options) => ask('DELETE', where, options);
+
+// create and change are PUTs that the node refuses if the object exists already, or no longer. A plain PUT would replace it, or bring it back.
+export const create = (where, body) => put(where, body, { headers: { 'If-None-Match': '*' } });
+export const change = (where, body) => put(where, body, { headers: { 'If-Match': '*' } });
+
+// save writes a form that holds a whole object. seen is that object as the user saw it, or undefined for a new one. If somebody else has
+// changed the object since, their change is not overwritten.
+export async function save(where, body, seen) {
+  if (!seen) return create(where, body);
+  const now = await get(where).catch((error) => {
+    throw error.status === 404 ? new Refusal(412, 'It no longer exists. Nothing was changed.') : error;
+  });
+  if (![now].flat().some((one) => JSON.stringify(one) === JSON.stringify(seen))) {
+    throw new Refusal(412, 'Somebody has changed it since this form was opened, so nothing was saved. Cancel, and open the form again.');
+  }
+  return change(where, body);
+}
 
 // may says whether a user's tags include what another tag, or one of a list of tags, allows.
 export const may = (user, tag) => user.tags.some((t) => [tag].flat().includes(t) || t === 'administrator');

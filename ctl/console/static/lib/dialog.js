@@ -1,19 +1,30 @@
 // Dialogs, and short words about what was done.
 
+import * as api from './api.js';
+import { chosen } from './choices.js';
 import { draw, h } from './dom.js';
 import { button, command } from './parts.js';
+import { fieldOf } from './refusals.js';
+
+const repaintPause = 500; // ms; a dialog may show figures of the screen behind it
+
+const screen = () => location.hash.split('?')[0];
 
 // dialog asks before something is done, and does it: run gets the values of the form. It stays open, with the reason, if that fails.
 // preview, given the values, returns a promise of what is shown below the form as it changes. fields draws the form's inner part; action, the word on its button, may depend on the values, and warns(values) says whether it destroys something; commandOf, given the values, is the line for the shell that does the same.
+// text may be a function, which keeps its figures up to date. A dialog closes when its screen is left. What it has begun then goes on, and
+// its outcome is told.
 /**
  * @param {{title: string, action: any, run: (values: any) => unknown, text?: any, danger?: boolean, warns?: (values: any) => unknown,
  *   fields?: (values: any) => unknown, commandOf?: (values: any) => string, preview?: (values: any) => Promise<any>, done?: any}} options
  */
 export function dialog({ title, text, action, danger = false, warns, fields, commandOf, preview, run, done }) {
   const box = document.createElement('dialog');
-  let failure = '';
+  const typed = new Map(); // what the user has put into each field, also into one that is not shown at present
+  let failure = null; // {message, field}
   let busy = false;
   let foreseen = null;
+  let outdated = false; // foreseen is about other values
   let typing;
   const foresee = () => {
     clearTimeout(typing);
@@ -22,49 +33,83 @@ export function dialog({ title, text, action, danger = false, warns, fields, com
       const asked = values();
       const answer = await preview(asked).catch((error) => h('p', { class: 'second small' }, error.message));
       if (JSON.stringify(asked) !== JSON.stringify(values())) return;
-      foreseen = answer;
+      [foreseen, outdated] = [answer, false];
       paint();
     }, 250);
   };
-  const values = () => Object.fromEntries(new FormData(box.querySelector('form')));
+  const values = () => (box.querySelector('form') ? Object.fromEntries(new FormData(box.querySelector('form'))) : {});
   const submit = async (event) => {
     event.preventDefault();
+    const given = values();
     busy = true;
-    failure = '';
+    failure = null;
     paint();
     try {
-      const result = await run(values());
+      const result = await run(given);
       box.close();
       const said = typeof done === 'function' ? done(result) : done;
       if (said) tell(said);
     } catch (error) {
       if (error.status === undefined) console.error(error);
-      failure = error.message;
+      if (!box.open) return tell(`${title.replace(/\?$/, '')}: ${error.message}`);
+      failure = { message: error.message, field: fieldOf(error, given) };
       busy = false;
       paint();
-      box.querySelector('footer').scrollIntoView({ block: 'nearest' }); // the reason stands above it, and a long form may hide both
+      (box.querySelector('.field .error') ?? box.querySelector('footer')).scrollIntoView({ block: 'nearest' }); // a long form may hide the reason
+      box.querySelector('[aria-invalid]')?.focus();
     }
   };
-  const now = () => (box.querySelector('form') ? values() : {});
-  const paint = () => draw(box, h('form', { method: 'dialog', onsubmit: submit, oninput: () => { paint(); foresee(); } },
-    h('h2', { id: 'dialog-title' }, title),
-    text && h('p', { class: 'second small' }, text),
-    fields?.(now()),
-    foreseen,
-    commandOf && command(commandOf(now())),
-    failure && h('p', { class: 'error', role: 'alert' }, failure),
-    h('footer', {},
-      button('Cancel', () => box.close()),
-      h('button', { type: 'submit', class: `button primary ${danger || warns?.(now()) ? 'danger' : ''}`, disabled: busy }, busy ? 'Working …' : typeof action === 'function' ? action(now()) : action))));
+  const oninput = ({ target }) => {
+    if (target.type !== 'checkbox') typed.set(target.name, target.value);
+    outdated = true;
+    paint();
+    foresee();
+  };
+  const form = (v) => {
+    const inner = h('div', {}, fields?.(v));
+    const atField = failure && markField(inner, failure);
+    return h('form', { method: 'dialog', onsubmit: submit, oninput },
+      h('h2', { id: 'dialog-title' }, title),
+      text && h('p', { class: 'second small' }, typeof text === 'function' ? text() : text),
+      inner.children,
+      foreseen && h('div', { key: 'foreseen', class: outdated ? 'loading' : undefined }, foreseen),
+      commandOf && command(commandOf(v)),
+      failure && !atField && h('p', { key: 'failure', class: 'error', role: 'alert' }, failure.message),
+      busy && h('p', { key: 'busy', class: 'second small' }, 'This can no longer be cancelled. It goes on if you close the dialog.'),
+      h('footer', { key: 'footer' },
+        button(busy ? 'Close the dialog' : 'Cancel', () => box.close()),
+        h('button', { type: 'submit', class: `button primary ${danger || warns?.(v) ? 'danger' : ''}`, disabled: busy }, busy ? 'Working …' : typeof action === 'function' ? action(v) : action)));
+  };
+  // Fields depend on the values, and the values on the fields that are there. So the form is drawn until it agrees with itself.
+  const paint = () => {
+    for (let drawn, round = 0; round < 4 && drawn !== JSON.stringify(values()); round++) {
+      drawn = JSON.stringify(values());
+      draw(box, form(values()));
+      for (const control of box.querySelectorAll('[name]')) {
+        if (typed.has(control.name) && control.value !== typed.get(control.name)) control.value = typed.get(control.name);
+      }
+    }
+  };
+  const [home, open, repainting] = [screen(), new AbortController(), setInterval(paint, repaintPause)];
+  addEventListener('hashchange', () => screen() !== home && box.close(), { signal: open.signal });
+  api.onSignedOut(() => box.close(), { signal: open.signal });
   box.setAttribute('aria-labelledby', 'dialog-title');
   document.body.append(box);
-  box.addEventListener('close', () => box.remove());
+  box.addEventListener('close', () => { open.abort(); clearInterval(repainting); clearTimeout(typing); box.remove(); });
   paint();
-  paint(); // the command depends on the values that the form now has
   foresee();
   box.showModal();
   if (danger) box.querySelector('footer .button').focus();
   else box.querySelector('input, select, textarea, button[type=submit]')?.focus();
+}
+
+// markField puts the reason of a failure below its field, and says whether the form has that field.
+function markField(node, failure) {
+  const control = node.tag === 'label' && failure.field && node.children.find((child) => child.props?.name === failure.field);
+  if (!control) return !!node.children?.some((child) => markField(child, failure));
+  control.props['aria-invalid'] = 'true';
+  node.children.push(h('span', { class: 'error', role: 'alert' }, failure.message));
+  return true;
 }
 
 // tell shows a sentence for a few seconds.
@@ -82,9 +127,14 @@ export function tell(text) {
   setTimeout(() => line.remove(), 4000);
 }
 
-// field is a labelled input of a dialog.
+// field is a labelled input of a dialog. Its key keeps what it holds when other fields come and go.
 export const field = (label, name, props = {}, hint) =>
-  h('label', { class: `field ${props.whole ? 'whole' : ''}` }, label, control(name, props), hint && h('small', {}, hint));
+  h('label', { key: name, class: `field ${props.whole ? 'whole' : ''}` }, label, control(name, props), hint && h('small', {}, hint));
+
+// vhostField chooses among virtual hosts. It begins with the one that the form is about, or else with that of the sidebar.
+/** @type {(names: string[], about?: string) => unknown} */
+export const vhostField = (names, about) =>
+  field('Virtual host', 'vhost', { value: about || chosen('vhost') || names[0], options: names.map((name) => [name, name]) });
 
 function control(name, { whole, options, text, ...props }) {
   // A control must be able to hold the present value, or saving the form would change it: a selection gets it as an option, and only a

@@ -67,8 +67,11 @@ function change(dom, old, node) {
     if (old.text !== node.text) dom.data = node.text;
     return;
   }
-  setProps(dom, old.props, node.props);
+  // A selection keeps its value when its options change places, and its new value may be a new option.
+  const selected = node.tag === 'select' && dom.value;
   if (!node.tag.includes('-')) patch(dom, node.children);
+  if (node.tag === 'select' && dom.value !== selected && node.children.some((option) => option.props?.value === selected)) dom.value = selected;
+  setProps(dom, old.props, node.props);
 }
 
 function setProps(dom, old, props) {

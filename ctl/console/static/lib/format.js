@@ -59,3 +59,6 @@ export function shortNode(name, all) {
   const hosts = new Set(all.map((n) => n.split('@')[1]));
   return hosts.size === all.length ? name.split('@')[1].split('.')[0] : name;
 }
+
+// placed is the name of a queue or another object, with its virtual host unless that is the default one.
+export const placed = (name, vhost) => (!vhost || vhost === '/' ? name : `${name} in ${vhost}`);

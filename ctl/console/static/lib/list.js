@@ -14,7 +14,8 @@ const pageSize = 100;
 export class ListView extends View {
   // A list has: title, word (of one row), from(where) (the path in the API), fields (columns that it needs of the API), columns(data),
   // key(row), first (the order if the address has none: {by, down}), nothing (what is shown if there are no rows at all), beside(where) (what
-  // else it asks for), choosable (whether the user may choose its columns, of which the optional ones are hidden at first).
+  // else it asks for), choosable (whether the user may choose its columns, of which the optional ones are hidden at first), filter (a switch that the
+  // address keeps: its name there, its label, and what is shown if it leaves no row).
   asks(where) {
     const { name, regex, page = 1, sort = this.first?.by, down = this.first?.down ? 'true' : '' } = where.query;
     return {
@@ -38,14 +39,17 @@ export class ListView extends View {
     const body = data.items.length > 0
       ? table(this.shown(data), data.items, { key: this.key, sorted, onSort, label: this.title })
       : data.warren_incomplete ? empty(`No ${this.word} is known`, null)
+      : this.filtered(query) ? empty(this.filter.nothing, null)
       : query.name ? nothingFound(this.word, query) : inVHost() ? empty(`There is no ${this.word}${inVHost()}`, null) : this.nothing();
     return [
       head(this.title, { about: this.about?.(data), actions: this.actions?.(data) }),
       data.warren_incomplete && notice('warn', data.warren_incomplete),
       this.above?.(data),
-      panel(null, {}, (data.total_count > 0 || query.name) && this.bar(data, query), body),
+      panel(null, {}, (data.total_count > 0 || query.name || this.filtered(query)) && this.bar(data, query), body),
     ];
   }
+
+  filtered(query) { return !!this.filter && query[this.filter.name] === 'true'; }
 
   // shown are the columns that the user has chosen, at any width of the page, or else the usual ones.
   shown(data) {
@@ -63,9 +67,10 @@ export class ListView extends View {
   }
 
   bar(data, query) {
-    const found = query.name ? `${count(data.filtered_count)} of ${plural(this.word, data.total_count)}` : plural(this.word, data.total_count);
+    const found = query.name || this.filtered(query) ? `${count(data.filtered_count)} of ${plural(this.word, data.total_count)}` : plural(this.word, data.total_count);
     return h('div', { class: 'bar' },
       searchField(this.word, query),
+      this.filter && check(this.filter.label, this.filter.name, { checked: this.filtered(query), onchange: ({ target }) => amend({ [this.filter.name]: target.checked, page: '' }) }),
       this.choosable && button('Columns', () => this.chooseColumns(data), 'plain'),
       h('div', { class: 'pages push' }, h('span', {}, found), data.page_count > 1 && pager(data)));
   }

@@ -38,7 +38,7 @@ export function renew() {
 }
 
 document.addEventListener('visibilitychange', renew); // browsers open few connections to a node: pages that nobody sees need none
-api.onSignedOut(renew);
+api.onSignedOut(() => { known = new Map(); renew(); }); // the next user must not see these answers
 api.onNewToken(renew); // the node ends a stream when the token with which it began expires
 
 async function run() {

@@ -77,15 +77,25 @@ export const meter = (part, kind = '') =>
   h('span', { class: `meter ${kind}` }, h('i', { style: { width: `${Math.min(100, Math.max(0, 100 * part))}%` } }));
 
 // table draws rows. A column has a head, a cell for a row, and perhaps: number (right-aligned), from (s, m, l or xl: the least width of the
-// page that it is shown at), sort (the field that the server sorts by), tight.
+// page that it is shown at), sort (the field that the server sorts by), downFirst (its first order is descending, as that of numbers is), tight.
 export function table(columns, rows, { key, sorted, onSort, label } = {}) {
   const classes = (c, more) => [c.number && 'number', c.from && `wide-${c.from}`, c.tight && 'tight', more].filter(Boolean).join(' ') || undefined;
   const header = (c) => {
     const now = c.sort && sorted?.by === c.sort ? (sorted.down ? 'descending' : 'ascending') : undefined;
     return h('th', { class: classes(c), scope: 'col', 'aria-sort': now, title: c.title },
-      c.sort && onSort ? h('button', { type: 'button', onclick: () => onSort(c.sort, now ? !sorted.down : !!c.number) }, c.head) : c.head);
+      c.sort && onSort ? h('button', { type: 'button', onclick: () => onSort(c.sort, now ? !sorted.down : !!(c.number || c.downFirst)) }, c.head) : c.head);
   };
   return h('div', { class: `scroll ${columns.length > 12 ? 'wide' : ''} ${columns.length > 9 ? 'dense' : ''}` }, h('table', { 'aria-label': label },
     h('thead', {}, h('tr', {}, columns.map(header))),
-    h('tbody', {}, rows.map((row) => h('tr', { key: key?.(row) }, columns.map((c) => h('td', { class: classes(c, c.class) }, c.cell(row))))))));
+    h('tbody', {}, rows.map((row) => h('tr', { key: key?.(row) }, columns.map((c) => h('td', { class: classes(c, c.class) }, cellOf(c, row))))))));
+}
+
+// cellOf keeps an object of an unexpected shape from breaking its whole list.
+function cellOf(column, row) {
+  try {
+    return column.cell(row);
+  } catch (error) {
+    console.error(error);
+    return h('span', { class: 'zero' }, 'cannot be shown');
+  }
 }

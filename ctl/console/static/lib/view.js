@@ -129,6 +129,15 @@ export class View extends HTMLElement {
       draw(this, head(name.at(-1) ?? list, { where: link(to([list]), 'Back to the list') }), panel(null, {}, empty('This does not exist', 'It may have been deleted, or the address may be wrong.')));
       return;
     }
-    draw(this, failure && notice('bad', failure.message), data ? this.show(data, where) : !failure && waiting());
+    draw(this, failure && notice('bad', failure.message), data ? this.#picture(data, where) : !failure && waiting());
+  }
+
+  #picture(data, where) {
+    try {
+      return this.show(data, where);
+    } catch (error) { // the screen must not stay at "Loading"
+      console.error(error);
+      return notice('bad', `The console cannot show what the node has answered: ${error.message}`);
+    }
   }
 }

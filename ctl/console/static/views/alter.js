@@ -3,7 +3,7 @@
 import * as api from '../lib/api.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
-import { plural } from '../lib/format.js';
+import { placed, plural } from '../lib/format.js';
 import { asText, parse } from '../lib/json.js';
 import { button, notice, shell, table } from '../lib/parts.js';
 import { keyFields, readKeys, withoutFields } from './keys.js';
@@ -37,7 +37,7 @@ const argumentsOf = (q) => Object.fromEntries(Object.entries(q.arguments ?? {}).
 function alter(page, q, at) {
   const others = withoutFields('queue', argumentsOf(q));
   dialog({
-    title: `Alter ${q.name}`, action: 'Alter it', done: (/** @type {Plan} */ plan) => (plan.changes ? 'The queue is altered' : 'Nothing has changed'),
+    title: `Alter ${placed(q.name, q.vhost)}`, action: 'Alter it', done: (/** @type {Plan} */ plan) => (plan.changes ? 'The queue is altered' : 'Nothing has changed'),
     text: 'The queue keeps its messages, bindings and consumers. Clients may then declare it in the former or the new way.',
     fields: () => h('div', { class: 'fields' },
       q.type !== 'stream' && field('Type', 'type', { value: q.type, options: [['classic', 'classic'], ['quorum', 'quorum']] }),
@@ -103,7 +103,7 @@ function readOthers(text = '') {
   try {
     return text.trim() ? parse(text) : {};
   } catch {
-    throw api.refusal(400, 'The other arguments are not valid JSON.');
+    throw Object.assign(api.refusal(400, 'The other arguments are not valid JSON.'), { typed: text });
   }
 }
 

@@ -3,7 +3,7 @@
 import * as api from '../lib/api.js';
 import { dialog } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
-import { duration, known, plural, rate } from '../lib/format.js';
+import { duration, known, placed, plural, rate } from '../lib/format.js';
 import { badge, button, ctl, empty, link, notice, panel, table } from '../lib/parts.js';
 import { to } from '../lib/view.js';
 import { close } from './clients.js';
@@ -37,7 +37,7 @@ export function pauseButton(page, { queue: q, at }) {
   if (q.type === 'stream' || !api.may(page.where.user, 'administrator')) return null;
   if (q.paused) return button('Resume', () => page.act(() => api.post(at + '/actions', { action: 'resume' }), 'The queue delivers again'), 'primary');
   return button('Pause', () => dialog({
-    title: `Pause ${q.name}?`, action: 'Pause it', done: 'The queue is paused', commandOf: () => ctl('pause_queue', q.vhost, q.name),
+    title: `Pause ${placed(q.name, q.vhost)}?`, action: 'Pause it', done: 'The queue is paused', commandOf: () => ctl('pause_queue', q.vhost, q.name),
     text: 'It delivers nothing until it is resumed. Publishers go on, and consumers stay connected. Messages still expire, and length limits still apply.',
     run: async () => { await api.post(at + '/actions', { action: 'pause' }); page.refresh(); },
   }));

@@ -3,6 +3,7 @@
 import * as api from '../lib/api.js';
 import { dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
+import { placed } from '../lib/format.js';
 import { button, empty, link, panel, table } from '../lib/parts.js';
 import { to } from '../lib/view.js';
 import { readObject } from './queues.js';
@@ -12,16 +13,19 @@ const endLink = (b) => (b.destination_type === 'queue' ? link(to(['queues', b.vh
 
 const pathOf = (b) => api.path`bindings/${b.vhost}/e/${b.source}/${b.destination_type === 'queue' ? 'q' : 'e'}/${b.destination}`;
 
+const argumentsOf = (b) => Object.keys(b.arguments).length > 0 && h('code', {}, JSON.stringify(b.arguments));
+const argumentLines = (b) => Object.entries(b.arguments).map(([name, value]) => h('div', {}, h('code', {}, `${name}: ${JSON.stringify(value)}`)));
+
 const unbind = (b, done) => dialog({
   title: 'Remove this binding?', action: 'Remove', danger: true, done: 'The binding is removed',
-  text: `${b.source} no longer routes messages with the key “${b.routing_key}” to ${b.destination}.`,
+  text: [`${b.source} no longer routes messages with the key “${b.routing_key}”`, argumentsOf(b) && [' and the arguments ', argumentsOf(b)], ` to ${placed(b.destination, b.vhost)}.`],
   run: async () => { await api.remove(pathOf(b) + api.path`/${b.properties_key}`); done(); },
 });
 
 const columns = (end, changed) => [
   end,
-  { head: 'Routing key', cell: (b) => (b.routing_key ? h('code', {}, b.routing_key) : h('span', { class: 'zero' }, 'none')) },
-  { head: 'Arguments', from: 's', cell: (b) => Object.keys(b.arguments).length > 0 && h('code', {}, JSON.stringify(b.arguments)) },
+  { head: 'Routing key', cell: (b) => [b.routing_key ? h('code', {}, b.routing_key) : h('span', { class: 'zero' }, 'none'), h('div', { class: 'only-s' }, argumentLines(b))] },
+  { head: 'Arguments', from: 's', cell: argumentsOf },
   { head: '', cell: (b) => b.source !== '' && button('Remove', () => unbind(b, changed), 'plain danger'), tight: true },
 ];
 

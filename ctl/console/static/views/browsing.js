@@ -1,6 +1,9 @@
 // What the tab of a queue's messages has found and chosen, and the moves and removals that it watches.
 
 import * as api from '../lib/api.js';
+import { amend } from '../lib/view.js';
+
+/** @typedef {[name: string, value: string]} Condition */
 
 export const pageSize = 10;
 const mostSummed = 100000;
@@ -10,20 +13,29 @@ const pace = 1000; // ms between two looks at running tasks
 const nothing = () => null;
 
 export class Browsing {
-  /** @type {Record<string, string>} */
-  conditions = {};
+  /** All of them must hold. @type {Condition[]} */
+  conditions = [];
   /** The position after which each page up to the present one begins. */
   pages = [0];
   /** @type {{messages: any[], after?: number, before?: number, examined?: number, more_as_text?: number} | null} */
   found = null;
   /** @type {{groups: any[], messages: number, after?: number} | null} */
   summary = null;
+  /** How many messages match. With `after`, more may. @type {{messages: number, after?: number} | null} */
+  matches = null;
   /** @type {Set<string>} */
   chosen = new Set();
   /** @type {any[]} */
   tasks = [];
   failure = '';
   busy = false;
+  /** The queue has become empty since the last look. */
+  emptied = false;
+  /** The conditions as the address has them; null while the tab is not shown. @type {string | null} */
+  #address = null;
+  /** The queue's length as last seen. @type {number | undefined} */
+  #length;
+  #counts = 0;
   #looks = 0;
   #watching = false;
 
@@ -34,20 +46,53 @@ export class Browsing {
   constructor(view, at) {
     this.view = view;
     this.at = at;
-    this.renew();
     this.watch();
   }
 
-  get narrowed() { return Object.keys(this.conditions).length > 0; }
+  /**
+   * Keeps up with the screen. It looks again if the tab has just been opened, if the address has another search, or if a queue in which
+   * nothing was found has changed. Messages that are shown stay, since somebody may be reading them.
+   * @param {string} address the conditions in the address
+   * @param {number | undefined} length of the queue
+   */
+  follow(address, length) {
+    const changed = length !== this.#length && !this.busy; // a look that is under way may have missed the change
+    if (changed) this.#length = length;
+    if (address !== this.#address) {
+      [this.#address, this.conditions] = [address, [...new URLSearchParams(address)]];
+      this.restart();
+    } else if (changed && !this.narrowed && !this.found?.messages.length) {
+      this.restart();
+    } else if (changed) {
+      this.emptied ||= length === 0;
+    }
+  }
+
+  leave() { [this.#address, this.found] = [null, null]; }
+
+  /** Looks at the first page again, with nothing ticked. */
+  restart() {
+    if (this.#address === null) return;
+    this.chosen.clear();
+    this.pages = [0];
+    this.renew();
+  }
+
+  get narrowed() { return this.conditions.length > 0; }
+
+  /** The conditions as the API takes them. */
+  get #select() {
+    return Object.fromEntries(this.conditions.map(([name]) => [name, this.conditions.filter(([other]) => other === name).map(([, value]) => value)]));
+  }
 
   /** The selection that a button means: what is ticked, or else what matches and was there at the last look. */
-  get meant() { return this.chosen.size > 0 ? { id: [...this.chosen] } : { ...this.conditions, before: this.found?.before }; }
+  get meant() { return this.chosen.size > 0 ? { id: [...this.chosen] } : { ...this.#select, before: this.found?.before }; }
 
-  /** @param {Record<string, string>} conditions */
+  /** Puts a search into the address, so that it outlasts a reload. @param {Condition[]} conditions */
   search(conditions) {
-    this.conditions = conditions;
-    this.chosen.clear();
-    return this.look([0]);
+    this.#address = null; // the same search looks again
+    amend({ find: String(new URLSearchParams(conditions)) }, true);
+    this.view.paint();
   }
 
   /** @param {number[]} pages */
@@ -57,7 +102,7 @@ export class Browsing {
     queueMicrotask(() => this.view.paint());
     const { found, failure } = await this.#list(pages);
     if (look !== this.#looks) return;
-    Object.assign(this, { pages, found, failure, busy: false });
+    Object.assign(this, { pages, found, failure, busy: false, emptied: false });
     this.view.paint();
   }
 
@@ -67,15 +112,25 @@ export class Browsing {
    */
   async #list(pages) {
     try {
-      const select = { ...this.conditions, limit: pageSize, after: pages.at(-1) || undefined };
+      const select = { ...this.#select, limit: pageSize, after: pages.at(-1) || undefined };
       return { found: await api.post(this.at + '/messages/list', { select }), failure: '' };
     } catch (/** @type {any} */ error) {
       return { found: null, failure: error.message.replace(/^select: \w+: /, 'A condition is not valid: ') };
     }
   }
 
+  async #count() {
+    const count = ++this.#counts;
+    this.matches = null;
+    if (!this.narrowed) return;
+    const matches = await api.post(this.at + '/messages/count', { select: this.#select }).catch(nothing);
+    if (count !== this.#counts) return;
+    this.matches = matches;
+    this.view.paint();
+  }
+
   async renew() {
-    await this.look(this.pages);
+    await Promise.all([this.look(this.pages), this.#count()]);
     if (!this.summary && !this.found?.messages.some((m) => m.source)) return;
     this.summary = await api.post(this.at + '/messages/count', { by: ['reason', 'source'], select: { limit: mostSummed } }).catch(nothing);
     this.view.paint();
@@ -84,9 +139,7 @@ export class Browsing {
   /** @param {any} task one that this page has just begun */
   began(task) {
     this.tasks = [...this.tasks.filter((t) => t.state === 'running' && t.id !== task.id), task];
-    this.chosen.clear();
-    this.pages = [0];
-    this.renew();
+    this.restart();
     this.view.refresh();
     if (task.state === 'running') this.watch();
   }

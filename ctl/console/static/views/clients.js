@@ -93,8 +93,10 @@ function channelState({ warren_connection_state: ofConnection, idle_since: idle 
   return idle ? status('off', 'idle') : status('ok', 'running');
 }
 
+const channelName = (c) => [link(to(['channels', c.name]), `${c.connection_details.peer_host}:${c.connection_details.peer_port} (${c.number})`), c.warren_client_name && h('small', {}, c.warren_client_name)];
+
 const channelColumns = () => [
-  { head: 'Channel', sort: 'name', cell: (c) => link(to(['channels', c.name]), `${c.connection_details.peer_host}:${c.connection_details.peer_port} (${c.number})`), class: 'name' },
+  { head: 'Channel', sort: 'name', cell: channelName, class: 'name' },
   { head: 'State', cell: channelState },
   { head: 'Mode', from: 'l', cell: (c) => [c.confirm && badge('', 'confirms'), c.transactional && badge('', 'transactions')] },
   { head: 'Consumers', sort: 'consumer_count', number: true, from: 's', cell: (c) => figure(c.consumer_count) },
@@ -110,6 +112,11 @@ const channelColumns = () => [
 class Channels extends ListView {
   title = 'Channels';
   word = 'channel';
+  fields = [
+    'name', 'number', 'user', 'connection_details', 'warren_client_name', 'warren_connection_state', 'idle_since', 'confirm', 'transactional', 'consumer_count',
+    'messages_unconfirmed', 'messages_unacknowledged', 'prefetch_count', 'global_prefetch_count', 'message_stats',
+  ];
+
   from = () => (chosen('vhost') ? api.path`vhosts/${chosen('vhost')}/channels` : 'channels');
   key = (c) => c.name;
   columns = channelColumns;

@@ -3,6 +3,7 @@
 import * as api from '../lib/api.js';
 import { check, tell } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
+import { download } from '../lib/download.js';
 import { bytes, plural } from '../lib/format.js';
 import { button, command, head, inside, notice, panel } from '../lib/parts.js';
 import { View } from '../lib/view.js';
@@ -20,7 +21,7 @@ class Definitions extends View {
       h('div', { class: 'columns' },
         panel('Download', {}, inside(h('div', { class: 'stack' },
           h('p', { class: 'second small' }, `${contents(now)}. Passwords are hashed.`),
-          h('div', {}, button('Download definitions', () => download(now), 'primary')),
+          h('div', {}, button('Download definitions', () => this.act(async () => download('definitions.json', JSON.stringify(await api.get('definitions'), null, 2))), 'primary')),
           command('rabbitmqctl export_definitions definitions.json')))),
         panel('Import', {}, inside(h('div', { class: 'stack' },
           h('p', { class: 'second small' }, 'Files of Warren and of RabbitMQ. You see what an import does before anything changes.'),
@@ -79,12 +80,4 @@ function outcome(r) {
     r.lines.slice(0, shown).map((l) => notice(marks[l.outcome], h('strong', {}, `${l.subject}: ${l.outcome}. `), l.reason, l.cure && h('span', { class: 'second' }, ` → ${l.cure}`))),
     more > 0 && h('p', { class: 'second small' }, `${more} more. rabbitmqctl import_definitions --dry-run lists all.`),
   ];
-}
-
-function download(content) {
-  const a = document.createElement('a');
-  a.href = URL.createObjectURL(new Blob([JSON.stringify(content, null, 2)], { type: 'application/json' }));
-  a.download = 'definitions.json';
-  a.click();
-  URL.revokeObjectURL(a.href);
 }

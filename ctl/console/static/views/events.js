@@ -90,6 +90,6 @@ const fold = (group) => h('li', { key: 'fold' + group.at(-1).time },
   h('time', { datetime: group[0].time }, time(Date.parse(group[0].time))), mark(kinds[group[0].kind]?.[0] ?? 'off'),
   h('details', {}, h('summary', {}, `${kinds[group[0].kind]?.[1] ?? group[0].kind}: ${plural('queue', new Set(group.map((e) => e.vhost + '\n' + e.queue)).size)}`), h('ol', {}, group.map((e) => h('li', {}, words(e))))));
 
-const words = (e) => [e.node && e.text.startsWith(e.node) ? e.text : e.text[0].toUpperCase() + e.text.slice(1), e.queue && [' ', link(to(['queues', e.vhost, e.queue]), 'Look')]];
+const words = (e) => [e.node && e.text.startsWith(e.node) ? e.text : e.text[0].toUpperCase() + e.text.slice(1), e.queue && [e.vhost !== '/' && ` (virtual host ${e.vhost})`, ' ', link(to(['queues', e.vhost, e.queue]), 'Look')]];
 
 const event = (e) => h('li', { key: e.time + e.text }, h('time', { datetime: e.time }, time(Date.parse(e.time))), mark(kinds[e.kind]?.[0] ?? 'off'), h('span', {}, words(e)));

@@ -3,9 +3,9 @@
 import * as api from '../lib/api.js';
 import { chart, rates } from '../lib/chart.js';
 import { chosen, sampled } from '../lib/choices.js';
-import { check, dialog, field } from '../lib/dialog.js';
+import { check, dialog, field, vhostField } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
-import { rate } from '../lib/format.js';
+import { placed, rate } from '../lib/format.js';
 import { ListView } from '../lib/list.js';
 import { badge, button, empty, facts, head, inside, link, panel } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
@@ -42,11 +42,11 @@ function declare(vhosts) {
     title: 'Declare an exchange', action: 'Declare', done: 'The exchange is declared',
     fields: () => h('div', { class: 'fields' },
       field('Name', 'name', { required: true, whole: true }),
-      field('Virtual host', 'vhost', { options: vhosts.map((v) => [v, v]) }), field('Type', 'type', { options: types.map((t) => [t, t]) }),
+      vhostField(vhosts), field('Type', 'type', { options: types.map((t) => [t, t]) }),
       h('div', { class: 'whole' }, check('Durable: it outlives a restart', 'durable', { checked: true })),
       field('Arguments, as JSON', 'arguments', { text: true, whole: true, placeholder: '{"alternate-exchange": "unrouted"}' })),
     run: async ({ name, vhost, type, durable, arguments: args }) => {
-      await api.put(api.path`exchanges/${vhost}/${name}`, { type, durable: durable === 'on', arguments: readObject(args) });
+      await api.create(api.path`exchanges/${vhost}/${name}`, { type, durable: durable === 'on', arguments: readObject(args) });
       location.hash = to(['exchanges', vhost, name]);
     },
   });
@@ -88,6 +88,6 @@ customElements.define('view-exchange', Exchange);
 const keptBy = new Map([['x-delayed-message', ' So do the messages that it still holds.'], ['x-recent-history', ' So does its history.']]);
 
 const remove = (x, at, bindings) => dialog({
-  title: `Delete ${x.name}?`, text: `Its ${bindings} bindings go with it.${keptBy.get(x.type) ?? ''} Clients that publish to it fail.`, action: 'Delete', danger: true, done: `${x.name} is deleted`,
+  title: `Delete ${placed(x.name, x.vhost)}?`, text: `Its ${bindings} bindings go with it.${keptBy.get(x.type) ?? ''} Clients that publish to it fail.`, action: 'Delete', danger: true, done: `${x.name} is deleted`,
   run: async () => { await api.remove(at); location.hash = '#/exchanges'; },
 });

@@ -1,11 +1,12 @@
-// Federation: its links, for those who monitor, and its upstreams, for policymakers.
+// Federation: its links, and for policymakers its upstreams.
 
+import { whereTo } from '../lib/addresses.js';
 import * as api from '../lib/api.js';
 import { narrowed } from '../lib/choices.js';
 import { h } from '../lib/dom.js';
 import { button, empty, head, link, panel, status, table } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
-import { ackMode, addresses, editParameter, removeParameter } from './parameters.js';
+import { ackMode, editParameter, removeParameter } from './parameters.js';
 import { figure } from './queues.js';
 
 /**
@@ -19,7 +20,7 @@ const upstream = {
   name: 'federation-upstream', word: 'upstream', removal: 'Its links stop, and no more messages come from it.',
   hint: 'prefetch-count, reconnect-delay, max-hops, trust-user-id, queue-type',
   keys: [
-    { key: 'uri', label: 'Address', whole: true, placeholder: 'amqp://user:password@host/vhost' },
+    { key: 'uri', label: 'Upstream', address: 'elsewhere' },
     { key: 'exchange', label: 'Exchange there', placeholder: 'the same name as here' },
     { key: 'queue', label: 'Queue there', placeholder: 'the same name as here' },
     { key: 'expires', label: 'Its buffer expires after, ms', number: true, placeholder: 'never' },
@@ -40,6 +41,10 @@ const statusKinds = { running: 'ok', starting: 'busy', error: 'bad' };
 /** @param {{vhost: string}} thing */
 const vhostOf = (thing) => thing.vhost !== '/' && h('small', {}, thing.vhost);
 
+/** The upstreams of a set. An empty set may be written as an empty object. @param {Parameter} set */
+const members = ({ value }) => (value.length > 0
+  ? value.map((/** @type {{upstream: string}} */ member) => member.upstream).join(', ') : h('span', { class: 'zero' }, 'none: the set is empty'));
+
 class Federation extends View {
   seconds = 2;
 
@@ -48,21 +53,20 @@ class Federation extends View {
     const may = api.may(user, 'policymaker');
     const only = api.query(narrowed());
     return {
-      links: api.may(user, 'monitoring') && 'federation-links' + only, vhosts: 'vhosts?columns=name',
+      links: (api.may(user, 'monitoring') ? 'federation-links' : 'federation-status') + only, vhosts: 'vhosts?columns=name',
       upstreams: may && `parameters/${upstream.name}${only}`, sets: may && `parameters/${upstreamSet.name}${only}`,
     };
   }
 
-  /** @param {{links?: Link[], upstreams?: Parameter[], sets?: Parameter[], vhosts: {name: string}[]}} data */
+  /** @param {{links: Link[], upstreams?: Parameter[], sets?: Parameter[], vhosts: {name: string}[]}} data */
   show({ links, upstreams, sets, vhosts }) {
     const names = vhosts.map((v) => v.name);
     return [
       head('Federation', { about: 'Queues and exchanges that get messages from other brokers. A policy says which, and from which upstreams.' }),
-      links && panel('Links', {}, links.length > 0 ? this.links(links, !!upstreams) : empty('There are no links',
+      panel('Links', {}, links.length > 0 ? this.links(links, !!upstreams) : empty('There are no links',
         'A link begins when a policy with the key federation-upstream or federation-upstream-set matches a queue or an exchange.')),
-      upstreams && this.parameters('Upstreams', upstream, upstreams, names, 'Address', (p) => addresses(p.value.uri)),
-      sets && this.parameters('Upstream sets', upstreamSet, sets, names, 'Upstreams',
-        (p) => p.value.map((/** @type {{upstream: string}} */ member) => member.upstream).join(', ')),
+      upstreams && this.parameters('Upstreams', upstream, upstreams, names, 'Address', (p) => whereTo(p.value.uri, p.vhost)),
+      sets && this.parameters('Upstream sets', upstreamSet, sets, names, 'Upstreams', members),
     ];
   }
 
@@ -79,7 +83,7 @@ class Federation extends View {
         head: 'Queue or exchange', class: 'name',
         cell: (l) => [link(to([l.type + 's', l.vhost, l[l.type]]), l[l.type]), h('small', {}, l.type, l.vhost !== '/' && ` in ${l.vhost}`)],
       },
-      { head: 'Upstream', from: 's', class: 'name', cell: (l) => [l.upstream, h('small', {}, l.uri)] },
+      { head: 'Upstream', from: 's', class: 'name', cell: (l) => [l.upstream, h('small', {}, whereTo(l.uri, l.vhost))] },
       { head: 'State', class: 'name', cell: (l) => [status(statusKinds[l.status] ?? 'off', l.status), h('small', {}, l.error ?? l.node)] },
       { head: 'Moved', from: 'm', number: true, cell: (l) => figure(l.messages_moved) },
       mayRestart && { head: '', tight: true, cell: (l) => button('Restart', () => restart(l), 'plain') },
@@ -93,7 +97,7 @@ class Federation extends View {
    * @param {Parameter[]} all
    * @param {string[]} vhosts
    * @param {string} heading of the column that describes a parameter
-   * @param {(p: Parameter) => string} describe
+   * @param {(p: Parameter) => unknown} describe
    */
   parameters(title, component, all, vhosts, heading, describe) {
     const page = { all, vhosts, changed: () => this.refresh() };

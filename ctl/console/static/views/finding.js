@@ -1,10 +1,13 @@
 // The search among a queue's messages, and the summary of its dead letters.
 
 import { h } from '../lib/dom.js';
-import { count, duration } from '../lib/format.js';
+import { count, duration, plural } from '../lib/format.js';
 import { button, notice, table } from '../lib/parts.js';
 
-/** @typedef {import('./browsing.js').Browsing} Browsing */
+/**
+ * @typedef {import('./browsing.js').Browsing} Browsing
+ * @typedef {import('./browsing.js').Condition} Condition
+ */
 
 /** @type {Record<string, string>} */
 const labels = {
@@ -15,24 +18,44 @@ const labels = {
 };
 const mostGroups = 20;
 
-/** @type {(name: string, value: string) => Record<string, string>} */
-const narrower = (name, value) => (name === 'reason' && !value ? { without: name } : { [name]: value });
+/** @type {(name: string, value: string) => Condition} */
+const narrower = (name, value) => (name === 'reason' && !value ? ['without', name] : [name, value]);
+
+/**
+ * The part of a message that a condition is about. A search has one condition for each part, and each header is a part of its own.
+ * @param {Condition} condition
+ */
+function subjectOf([name, value]) {
+  if (name === 'header') return `header ${value.split('=')[0]}`;
+  if (name === 'without') return value.replaceAll('-', '_');
+  return name === 'text' ? 'body' : name;
+}
+
+/** @type {(conditions: Condition[], added: Condition) => Condition[]} */
+const adding = (conditions, added) => [...conditions.filter((other) => subjectOf(other) !== subjectOf(added)), added];
+
+/** @param {string} name which may come from the address */
+const labelOf = (name) => (Object.hasOwn(labels, name) ? labels[name].replace(/ \(.*/, '') : name);
+
+/** @param {Browsing} browsing */
+export const matchCount = ({ matches }) => matches && h('p', { class: 'small', role: 'status', key: 'matches' },
+  `${matches.after ? 'At least ' : ''}${plural('message', matches.messages)} ${matches.messages === 1 ? 'matches' : 'match'}.`);
 
 /** @param {Browsing} browsing */
 export function searchForm(browsing) {
   const { conditions } = browsing;
-  const without = (/** @type {string} */ name) => Object.fromEntries(Object.entries(conditions).filter(([other]) => other !== name));
   const submit = (/** @type {any} */ event) => {
     event.preventDefault();
     const { condition: { value: name }, text: { value } } = event.target.elements;
-    browsing.search(value ? { ...conditions, [name]: value } : without(name));
+    browsing.search(value ? adding(conditions, [name, value]) : conditions.filter(([other]) => other !== name));
   };
+  const chip = (/** @type {Condition} */ condition) => button(`${labelOf(condition[0])}: ${condition[1] || 'none'} ×`,
+    () => browsing.search(conditions.filter((other) => other !== condition)), 'plain', { title: 'Drop this condition' });
   return h('form', { class: 'actions finder', role: 'search', key: 'search', onsubmit: submit },
     h('select', { name: 'condition', 'aria-label': 'Condition' }, Object.entries(labels).map(([value, label]) => h('option', { value }, label))),
     h('input', { name: 'text', type: 'search', 'aria-label': 'Value to search for', autocomplete: 'off', spellcheck: 'false' }),
     h('button', { type: 'submit', class: 'button' }, browsing.busy ? 'Searching …' : 'Find'),
-    Object.entries(conditions).map(([name, value]) =>
-      button(`${labels[name].replace(/ \(.*/, '')}: ${value || 'none'} ×`, () => browsing.search(without(name)), 'plain', { title: 'Drop this condition' })));
+    conditions.map(chip));
 }
 
 /** @param {Browsing} browsing */
@@ -40,7 +63,7 @@ export function summary(browsing) {
   const sums = browsing.summary;
   if (!sums?.groups.some((g) => g.source)) return null;
   const narrowing = (/** @type {string} */ name) => (/** @type {any} */ g) =>
-    button(g[name] || 'none', () => browsing.search({ ...browsing.conditions, ...narrower(name, g[name]) }), 'plain', { title: `Show only this ${name}` });
+    button(g[name] || 'none', () => browsing.search(adding(browsing.conditions, narrower(name, g[name]))), 'plain', { title: `Show only this ${name}` });
   const columns = [
     { head: 'Reason', cell: narrowing('reason') }, { head: 'Source', cell: narrowing('source'), class: 'name' },
     { head: 'Messages', cell: (/** @type {any} */ g) => count(g.messages), number: true },
@@ -56,8 +79,8 @@ export function summary(browsing) {
 /** @param {Browsing} browsing */
 export function moreAsText(browsing) {
   const more = browsing.found?.more_as_text;
-  const { body, ...others } = browsing.conditions;
+  const body = browsing.conditions.find(([name]) => name === 'body')?.[1];
   if (!more || !body) return null;
   return notice('warn', `${browsing.found?.after ? 'At least ' : ''}${count(more)} more would match where JSON has escaped the text, or AMQP 1.0 has encoded it. `,
-    button('Include them', () => browsing.search({ ...others, text: body })));
+    button('Include them', () => browsing.search(adding(browsing.conditions, ['text', body]))));
 }

@@ -1,7 +1,7 @@
 // What is wrong or risky, as warren doctor lists it.
 
 import { h } from '../lib/dom.js';
-import { count } from '../lib/format.js';
+import { count, placed } from '../lib/format.js';
 import { command, link, mark } from '../lib/parts.js';
 import { to } from '../lib/view.js';
 
@@ -30,8 +30,8 @@ const aboutQueues = (f) => f.kind.startsWith('queues_') || f.kind === 'messages_
 function subjects(f) {
   const shown = (f.subjects ?? []).slice(0, named);
   const more = f.count > shown.length && h('span', { class: 'quiet' }, `and ${count(f.count - shown.length)} more`);
-  if (aboutQueues(f)) return h('p', { class: 'names' }, shown.map((s) => h('a', { href: to(['queues', s.vhost, s.name]), title: s.detail }, s.name)), more);
-  const name = (/** @type {Subject} */ s) => (explained.includes(f.kind) ? link(to(['queues', s.vhost, s.name]), s.name) : s.name);
+  if (aboutQueues(f)) return h('p', { class: 'names' }, shown.map((s) => h('a', { href: to(['queues', s.vhost, s.name]), title: s.detail }, placed(s.name, s.vhost))), more);
+  const name = (/** @type {Subject} */ s) => (explained.includes(f.kind) ? link(to(['queues', s.vhost, s.name]), placed(s.name, s.vhost)) : placed(s.name, s.vhost));
   return [shown.map((s) => h('p', {}, name(s), h('span', { class: 'second' }, ' · ', s.detail))), more];
 }
 

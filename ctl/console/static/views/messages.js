@@ -3,18 +3,20 @@
 import * as api from '../lib/api.js';
 import { dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
-import { bytes, count, duration, plural } from '../lib/format.js';
+import { download } from '../lib/download.js';
+import { bytes, count, duration, placed, plural } from '../lib/format.js';
 import { asText, indented, isTable } from '../lib/json.js';
 import { badge, button, empty, facts, inside, link, notice, panel } from '../lib/parts.js';
 import { to } from '../lib/view.js';
 import { Browsing, pageSize } from './browsing.js';
-import { moreAsText, searchForm, summary } from './finding.js';
+import { matchCount, moreAsText, searchForm, summary } from './finding.js';
 import { readObject } from './queues.js';
 import { askToMove, askToRemove, progress } from './tasks.js';
 
 // messagesOf shows some messages of a queue, which stay as they are. They are fetched once for each page: they may be large.
 export function messagesOf(view, { queue: q, at }) {
   const browsing = view.browsing ??= new Browsing(view, at);
+  browsing.follow(view.where.query.find ?? '', q.messages);
   const { found, chosen, narrowed } = browsing;
   const messages = found?.messages ?? [];
   const changeable = q.type !== 'stream' && messages.some((m) => m.id);
@@ -33,8 +35,9 @@ export function messagesOf(view, { queue: q, at }) {
     ? empty(`None of ${plural('message', found.examined)} matches`, null, button('Search on', () => browsing.look([...browsing.pages, found.after])))
     : empty(narrowed ? 'No message matches' : 'There are no messages here', null));
   return panel('Messages', { about: 'Oldest first. Looking changes nothing: they stay in their places.', actions: pager(browsing, q) },
-    inside(h('div', { class: 'stack' }, progress(browsing), summary(browsing), searchForm(browsing), moreAsText(browsing), browsing.failure && notice('warn', browsing.failure), verbs,
-      messages.map((m, i) => h('div', { class: 'choosable', key: m.id ?? m.position }, changeable && tick(m), message(m, i, q.vhost))),
+    inside(h('div', { class: 'stack' }, progress(browsing), summary(browsing), searchForm(browsing), messages.length > 0 && matchCount(browsing), moreAsText(browsing), browsing.failure && notice('warn', browsing.failure),
+      browsing.emptied && messages.length > 0 && notice('warn', 'The queue has been emptied since this look, so these messages have left it.'), verbs,
+      messages.map((m, i) => h('div', { class: 'choosable', key: m.id ?? m.position }, changeable && tick(m), message(m, i, q.vhost, () => view.act(() => downloadBody(at, m))))),
       found && messages.length === 0 && none())));
 }
 
@@ -79,7 +82,7 @@ function deathsOf(m) {
   return Array.isArray(deaths) && deaths.every(isDeath) ? deaths : [];
 }
 
-function message(m, i, vhost) {
+function message(m, i, vhost, saveBody) {
   const { headers, ...properties } = m.properties;
   const deaths = deathsOf(m);
   const others = Object.entries(headers ?? {}).filter(([k]) => k !== 'x-death' || deaths.length === 0);
@@ -95,7 +98,7 @@ function message(m, i, vhost) {
       ...Object.entries(properties).map(([k, v]) => [title(k), (readable[k] ?? asText)(v)]),
       ...others.map(([k, v]) => [k, typeof v === 'object' ? h('code', {}, asText(v)) : String(v)]),
       ...Object.entries(m.amqp10_properties ?? {}).map(([k, v]) => [`AMQP 1.0 ${k}`, v]),
-      ['Body', aboutBody(m)],
+      ['Body', aboutBody(m, saveBody)],
     ]),
     h('pre', { tabindex: 0 }, pretty(m)));
 }
@@ -103,10 +106,22 @@ function message(m, i, vhost) {
 const title = (name) => name[0].toUpperCase() + name.slice(1).replaceAll('_', ' ');
 
 // aboutBody says how what is shown differs from the body.
-function aboutBody({ payload, payload_encoding: encoding, payload_bytes: size, amqp10_value: value }) {
+function aboutBody({ payload, payload_encoding: encoding, payload_bytes: size, amqp10_value: value }, saveBody) {
   const binary = encoding === 'base64';
   const shown = binary ? atob(payload).length : new TextEncoder().encode(payload).length;
-  return [value !== undefined ? 'a value of AMQP 1.0' : binary && 'binary, shown in base64', shown < size && `only the first ${bytes(shown)} of ${bytes(size)}`].filter(Boolean).join('; ') || undefined;
+  const about = [value !== undefined ? 'a value of AMQP 1.0' : binary && 'binary, shown in base64', shown < size && `only the first ${bytes(shown)} of ${bytes(size)}`].filter(Boolean).join('; ');
+  if (shown >= size) return about;
+  return [about, size > largestDownload ? '. warren messages export saves all of it.' : h('div', {}, button('Download all', saveBody))];
+}
+
+const largestDownload = 32 << 20; // bytes; the API returns no larger body
+
+async function downloadBody(at, m) {
+  const select = { limit: 1, ...(m.id ? { id: m.id } : { after: m.position - 1 || undefined }) };
+  const [whole] = (await api.post(at + '/messages/list', { select, truncate: m.payload_bytes })).messages;
+  if (whole?.payload_bytes !== m.payload_bytes || (!m.id && whole.position !== m.position)) throw api.refusal(404, 'The message has left the queue.');
+  const body = whole.payload_encoding === 'base64' ? Uint8Array.from(atob(whole.payload), (c) => c.charCodeAt(0)) : whole.payload;
+  download(`message-${m.id ?? m.position}.bin`, body);
 }
 
 const pretty = ({ payload, payload_encoding: encoding, amqp10_value: value }) =>
@@ -117,7 +132,7 @@ export function publish({ queue, exchange }, published) {
   const { vhost } = queue ?? exchange;
   const name = exchange?.name || 'amq.default';
   dialog({
-    title: `Publish to ${queue?.name ?? name}`, action: 'Publish',
+    title: `Publish to ${placed(queue?.name ?? name, vhost)}`, action: 'Publish',
     fields: () => h('div', { class: 'fields' },
       field('Body', 'payload', { text: true, whole: true }),
       !queue && field('Routing key', 'routing_key', { whole: true }),
@@ -126,11 +141,12 @@ export function publish({ queue, exchange }, published) {
       field('Headers, as JSON', 'headers', { text: true, whole: true, rows: 2, placeholder: '{"source": "console"}' })),
     run: async (v) => {
       const properties = { delivery_mode: Number(v.delivery_mode), headers: readObject(v.headers), ...(v.content_type && { content_type: v.content_type }) };
-      const { routed } = await api.post(api.path`exchanges/${vhost}/${name}/publish`, {
+      const { routed, warren_refused: refused } = await api.post(api.path`exchanges/${vhost}/${name}/publish`, {
         routing_key: queue?.name ?? v.routing_key, properties, payload: v.payload, payload_encoding: 'string',
       });
-      if (!routed) throw Object.assign(new Error('The message was not confirmed: no queue is bound for this routing key, or one is full or down.'), { status: 200 });
       published();
+      if (refused) throw api.refusal(200, 'The message was not confirmed: a queue has refused it, because that queue is full, down or short of copies. Any other queue that it was routed to has it, and would get it twice if you publish it again.');
+      if (!routed) throw api.refusal(200, 'The message was not delivered: it was routed to no queue.');
     },
     done: 'The message is published and confirmed',
   });

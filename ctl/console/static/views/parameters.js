@@ -1,8 +1,10 @@
 // The forms of runtime parameters, such as shovels and upstreams.
 
+import { hidePasswords, inThisCluster, localAddress, localVHost, restorePasswords } from '../lib/addresses.js';
 import * as api from '../lib/api.js';
-import { dialog, field } from '../lib/dialog.js';
+import { dialog, field, vhostField } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
+import { placed } from '../lib/format.js';
 import { ctl, notice } from '../lib/parts.js';
 import { readObject } from './queues.js';
 
@@ -16,10 +18,12 @@ import { readObject } from './queues.js';
  * @property {boolean} [whole] it takes a row of the form
  * @property {boolean} [number]
  * @property {string[][]} [options]
+ * @property {'here' | 'elsewhere'} [address] it is an address, which a new parameter has in this cluster or at another broker at first
  * @typedef {object} Component
  * @property {string} name in the API
  * @property {string} word for one of them
  * @property {Key[]} keys none: the whole value is written as JSON
+ * @property {string} [implied] the virtual host of an address that names none; by default that of the parameter
  * @property {string} hint below the JSON
  * @property {string} removal what happens when one is removed
  */
@@ -33,11 +37,42 @@ export const ackMode = {
   ],
 };
 
+const elsewhere = 'another broker';
+const inJSON = 'as the JSON says';
+
 /**
- * One URI or several, without passwords and options.
- * @param {string | string[] | undefined} uris
+ * An address is chosen as a virtual host of this cluster, or else typed.
+ * @param {Key} k
+ * @param {Values} v
+ * @param {{vhosts: string[], vhost: string, implied: string}} form vhost is that of the parameter
+ * @param {unknown} old the present value of the key
  */
-export const addresses = (uris) => [uris ?? []].flat().map((uri) => uri.replace(/\/\/([^:/]*):.*@/, '//$1@').replace(/\?.*/, '')).join(', ');
+function addressFields(k, v, { vhosts, vhost, implied }, old) {
+  const text = typeof old === 'string' ? old : '';
+  const oldVHost = localVHost(text, implied);
+  // The present address stays as it is written, with its user and its options.
+  const here = [...new Set([...vhosts, oldVHost ?? vhost])].map((name) => [name === oldVHost ? text : localAddress(name), inThisCluster(name)]);
+  let first = k.address === 'here' ? localAddress(vhost) : elsewhere;
+  if (Array.isArray(old)) first = inJSON;
+  else if (text) first = oldVHost === undefined ? elsewhere : text;
+  const typedVHost = localVHost(v[k.key] ?? '', implied);
+  return [
+    field(k.label, `${k.key}-place`, { value: first, whole: true, options: [...here, [elsewhere, elsewhere], [inJSON, inJSON]] }),
+    (v[`${k.key}-place`] ?? first) === elsewhere && field('Its address', k.key,
+      { value: oldVHost === undefined ? text : '', whole: true, required: true, placeholder: 'amqp://user:password@host/vhost' },
+      typedVHost !== undefined && `Without a host, this is ${inThisCluster(typedVHost)}`),
+  ];
+}
+
+/**
+ * What the form has for a key; nothing if it is empty.
+ * @param {Key} k
+ * @param {Values} v
+ */
+function textOf(k, v) {
+  const place = v[`${k.key}-place`];
+  return [undefined, elsewhere, inJSON].includes(place) ? v[k.key] : place;
+}
 
 /**
  * Adds a parameter or changes one. Whatever has no field, or does not fit into its field, stands in the JSON: nothing is dropped.
@@ -47,33 +82,38 @@ export const addresses = (uris) => [uris ?? []].flat().map((uri) => uri.replace(
  */
 export function editParameter(component, { all, vhosts, changed }, old) {
   const { word, keys } = component;
+  const shown = hidePasswords(old?.value ?? {});
   /** @param {Key} k */
-  const fits = (k) => typeof old?.value[k.key] === (k.number ? 'number' : 'string') && old?.value[k.key] !== '';
-  const rest = keys.length === 0 ? old?.value ?? {}
-    : Object.fromEntries(Object.entries(old?.value ?? {}).filter(([key]) => !keys.some((k) => k.key === key && fits(k))));
+  const fits = (k) => typeof shown[k.key] === (k.number ? 'number' : 'string') && shown[k.key] !== '';
+  const rest = keys.length === 0 ? shown : Object.fromEntries(Object.entries(shown).filter(([key]) => !keys.some((k) => k.key === key && fits(k))));
   /** @param {Values} v */
   const valueOf = (v) => (keys.length === 0 ? readObject(v.others) : {
-    ...readObject(v.others), ...Object.fromEntries(keys.filter((k) => v[k.key]).map((k) => [k.key, k.number ? Number(v[k.key]) : v[k.key]])),
+    ...readObject(v.others), ...Object.fromEntries(keys.filter((k) => textOf(k, v)).map((k) => [k.key, k.number ? Number(v[k.key]) : textOf(k, v)])),
   });
   /** @param {Values} v */
-  const replaces = (v) => !old && all.some((p) => p.vhost === v.vhost && p.name === v.name);
+  const replaces = (v) => !old && all.find((p) => p.vhost === v.vhost && p.name === v.name);
+  /** @type {(k: Key, v: Values) => unknown} */
+  const fieldsOf = (k, v) => {
+    const vhost = old?.vhost ?? v.vhost ?? vhosts[0];
+    if (k.address) return addressFields(k, v, { vhosts, vhost, implied: component.implied ?? vhost }, shown[k.key]);
+    return field(k.label, k.key, {
+      value: fits(k) ? shown[k.key] : '', options: k.options, placeholder: k.placeholder, whole: k.whole, ...(k.number && { type: 'number', step: 'any' }),
+    });
+  };
   dialog({
-    title: old ? `Change the ${word} ${old.name}` : `Add ${/^[aeiou]/.test(word) ? 'an' : 'a'} ${word}`, done: `The ${word} is set`,
+    title: old ? `Change the ${word} ${placed(old.name, old.vhost)}` : `Add ${/^[aeiou]/.test(word) ? 'an' : 'a'} ${word}`, done: `The ${word} is set`,
     action: (/** @type {Values} */ v) => (old ? 'Change' : replaces(v) ? 'Replace' : 'Add'), warns: replaces,
     fields: (/** @type {Values} */ v) => [
       h('div', { class: 'fields' },
-        !old && [field('Name', 'name', { required: true }), field('Virtual host', 'vhost', { options: vhosts.map((name) => [name, name]) })],
-        keys.map((k) => field(k.label, k.key, {
-          value: fits(k) ? old?.value[k.key] : '', options: k.options, placeholder: k.placeholder, whole: k.whole,
-          ...(k.number && { type: 'number', step: 'any' }),
-        })),
+        !old && [field('Name', 'name', { required: true }), vhostField(vhosts)],
+        keys.map((k) => fieldsOf(k, v)),
         field(keys.length > 0 ? 'Other keys, as JSON' : 'Definition, as JSON', 'others',
           { text: true, whole: true, value: Object.keys(rest).length > 0 ? JSON.stringify(rest, null, 2) : '' }, component.hint)),
       replaces(v) && notice('warn', `Replaces the ${word} ${v.name}.`),
     ],
     run: async (/** @type {Values} */ v) => {
       const { vhost, name } = old ?? v;
-      await api.put(api.path`parameters/${component.name}/${vhost}/${name}`, { value: valueOf(v) });
+      await api.save(api.path`parameters/${component.name}/${vhost}/${name}`, { value: restorePasswords(valueOf(v), old?.value) }, old ?? replaces(v));
       changed();
     },
   });
@@ -85,7 +125,7 @@ export function editParameter(component, { all, vhosts, changed }, old) {
  * @param {() => void} changed
  */
 export const removeParameter = (component, p, changed) => dialog({
-  title: `Remove the ${component.word} ${p.name}?`, text: component.removal, action: 'Remove', danger: true, done: `The ${component.word} is removed`,
+  title: `Remove the ${component.word} ${placed(p.name, p.vhost)}?`, text: component.removal, action: 'Remove', danger: true, done: `The ${component.word} is removed`,
   commandOf: () => ctl('clear_parameter', p.vhost, component.name, p.name),
   run: async () => {
     await api.remove(api.path`parameters/${component.name}/${p.vhost}/${p.name}`);

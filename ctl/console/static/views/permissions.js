@@ -1,6 +1,7 @@
 // Permissions and topic permissions, on the page of a user or of a virtual host.
 
 import * as api from '../lib/api.js';
+import { chosen } from '../lib/choices.js';
 import { dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { button, ctl, empty, link, notice, panel, table } from '../lib/parts.js';
@@ -100,6 +101,7 @@ function edit(kind, owner, rows, old) {
   const replaced = (v) => !old && rows.find((p) => keyOf(p) === keyOf(whole(v)));
   const names = Object.keys(kind.patterns);
   const unused = owner.others.find((name) => kind.topic || !rows.some((p) => p[other] === name)) ?? owner.others[0];
+  const first = (other === 'vhost' && chosen('vhost')) || unused;
   dialog({
     title: `${kind.title} of ${old ? `${old.user} in ${old.vhost}` : owner.name}`, done: 'The permissions apply',
     text: old && kind.topic && `For the exchange ${old.exchange}`,
@@ -108,7 +110,7 @@ function edit(kind, owner, rows, old) {
       const gone = replaced(v);
       return [
         h('div', { class: 'fields' },
-          !old && field(sides[other].label, other, { value: unused, options: owner.others.map((name) => [name, name]), whole: !kind.topic }),
+          !old && field(sides[other].label, other, { value: first, options: owner.others.map((name) => [name, name]), whole: !kind.topic }),
           !old && kind.topic && field('Exchange', 'exchange', { required: true, value: 'amq.topic' }),
           names.map((what) => field(capital(what), what, { value: old?.[what] ?? '.*' }, kind.patterns[what]))),
         gone && notice('warn', `Replaces ${names.map((what) => `${what} “${gone[what]}”`).join(', ')}.`),
@@ -120,7 +122,7 @@ function edit(kind, owner, rows, old) {
     },
     run: async (/** @type {Permission} */ v) => {
       const { user, vhost, ...body } = whole(v);
-      await api.put(api.path`${kind.at}/${vhost}/${user}`, body);
+      await api.save(api.path`${kind.at}/${vhost}/${user}`, body, old ?? replaced(v));
       owner.changed();
     },
   });

@@ -2,9 +2,9 @@
 
 import * as api from '../lib/api.js';
 import { narrowed } from '../lib/choices.js';
-import { dialog, field } from '../lib/dialog.js';
+import { dialog, field, vhostField } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
-import { bytes, count, plural } from '../lib/format.js';
+import { bytes, count, placed, plural } from '../lib/format.js';
 import { parse } from '../lib/json.js';
 import { badge, button, ctl, empty, head, notice, panel, shell, table } from '../lib/parts.js';
 import { searchPanel } from '../lib/search.js';
@@ -75,12 +75,13 @@ class Policies extends View {
     const others = withoutFields(form, Object.fromEntries(Object.entries(d).filter(([k]) => operator || !d['ha-mode'] || !own.includes(k))));
     const sync = d['ha-sync-mode'] ?? (old && d['ha-mode'] ? '' : 'automatic'); // a policy without the key stays without
     const all = operator ? this.data.operator : this.data.policies;
-    const replaces = (v) => !old && all.some((p) => p.vhost === v.vhost && p.name === v.name);
+    const seen = (v) => all.find((p) => p.vhost === v.vhost && p.name === v.name);
+    const replaces = (v) => !old && !!seen(v);
     dialog({
-      title: old ? `Change the ${one} ${policy.name}` : `Add ${operator ? 'an' : 'a'} ${one}`, action: (v) => (old ? 'Change' : replaces(v) ? 'Replace' : 'Add'), warns: replaces, done: 'The policy applies',
+      title: old ? `Change the ${one} ${placed(policy.name, policy.vhost)}` : `Add ${operator ? 'an' : 'a'} ${one}`, action: (v) => (old ? 'Change' : replaces(v) ? 'Replace' : 'Add'), warns: replaces, done: 'The policy applies',
       fields: (v) => h('div', { class: 'fields' },
         old ? h('input', { type: 'hidden', name: 'name', value: policy.name }) : field('Name', 'name', { required: true, value: policy?.suggested ?? '' }),
-        old ? h('input', { type: 'hidden', name: 'vhost', value: policy.vhost }) : field('Virtual host', 'vhost', { value: policy?.vhost ?? this.data.vhosts[0], options: this.data.vhosts.map((x) => [x, x]) }),
+        old ? h('input', { type: 'hidden', name: 'vhost', value: policy.vhost }) : vhostField(this.data.vhosts, policy?.vhost),
         field('Pattern', 'pattern', { required: !old, value: policy?.pattern ?? '', placeholder: '^orders\\.' }, 'A regular expression for names'),
         field('Priority', 'priority', { type: 'number', value: policy?.priority ?? 0 }),
         field('Applies to', 'apply-to', { value: policy?.['apply-to'] ?? 'queues', options: targets }),
@@ -94,7 +95,7 @@ class Policies extends View {
       preview: (v) => foresee(kind, v, replaces(v)),
       commandOf: (v) => [ctl(set, v.vhost), v.priority !== '0' && `--priority ${v.priority}`, `--apply-to ${v['apply-to']}`, shell(v.name || 'NAME'), shell(v.pattern || 'PATTERN'), shell(JSON.stringify(tryDefinition(kind, v)))].filter(Boolean).join(' '),
       run: async (v) => {
-        await api.put(api.path`${kind}/${v.vhost}/${v.name}`, bodyOf(kind, v));
+        await api.save(api.path`${kind}/${v.vhost}/${v.name}`, bodyOf(kind, v), seen(v));
         this.refresh();
       },
     });
@@ -102,7 +103,7 @@ class Policies extends View {
 
   clear(kind, p) {
     dialog({
-      title: `Remove the ${kinds[kind].one} ${p.name}?`, action: 'Remove', danger: true, done: 'The policy is removed', commandOf: () => ctl(kinds[kind].clear, p.vhost, p.name),
+      title: `Remove the ${kinds[kind].one} ${placed(p.name, p.vhost)}?`, action: 'Remove', danger: true, done: 'The policy is removed', commandOf: () => ctl(kinds[kind].clear, p.vhost, p.name),
       text: `What it sets no longer applies to names that match ${p.pattern}. ${p.definition['ha-mode'] ? 'Queues that no other policy mirrors lose their mirrors.' : ''}`,
       run: async () => { await api.remove(api.path`${kind}/${p.vhost}/${p.name}`); this.refresh(); },
     });
@@ -122,18 +123,28 @@ async function foresee(kind, v, replaces) {
     if (!replaced) throw error;
     return notice('warn', replaced, '. ', error.message);
   }
-  const { matches, changes, added, dropped, unmirrored, messages, bytes: size } = outcome;
+  const { changes, unmirrored } = outcome;
   const bare = unmirrored > 0 && `${plural('queue', unmirrored)} ${unmirrored === 1 ? 'loses its' : 'lose their'} spare`;
   const warnings = [...outcome.passed_over ?? [], ...outcome.warnings ?? [], ...singleCopies(outcome.single_copies)].map((text) => h('p', {}, h('strong', {}, `${text[0].toUpperCase()}${text.slice(1)}.`)));
   const first = (replaced || bare) && h('p', {}, replaced, replaced && bare && '; ', bare && h('strong', {}, bare), '.');
-  const mirrors = [added > 0 && `${plural('mirror', added)} would come`, dropped > 0 && `${plural('mirror', dropped)} would go`].filter(Boolean).join(', ');
-  const copying = messages > 0 && ` ${plural('message', messages)} (${bytes(size)}) would be copied.`;
-  const some = matches.queues.slice(0, 8).map((q) => q.name).join(', ');
   return notice(first || warnings.length > 0 ? 'warn' : changes > 0 ? 'busy' : 'off', first, warnings,
-    matches.count === 0 ? 'No queue would have this policy now.' : h('strong', {}, `${plural('queue', matches.count)} would have this policy.`), ' ',
-    changes > 0 ? `${mirrors}.` : matches.count > 0 && 'No copy moves.', copying, h('small', { class: 'quiet block' }, some, matches.count > 8 && ' …'),
+    v['apply-to'] !== 'exchanges' && queuesForeseen(kind, v.vhost, outcome),
+    ['exchanges', 'all'].includes(v['apply-to']) && outcome.exchanges && exchangesForeseen(v.vhost, outcome.exchanges));
+}
+
+const mostNamed = 8;
+const someOf = (names, all) => h('small', { class: 'quiet block' }, names.slice(0, mostNamed).join(', '), all > mostNamed && ' …');
+const wouldHave = (word, n, vhost) => (n === 0 ? `No ${word} in the virtual host ${vhost} would have this policy now.`
+  : h('strong', {}, `${plural(word, n)} in the virtual host ${vhost} would have this policy.`));
+
+function queuesForeseen(kind, vhost, { matches, changes, added, dropped, messages, bytes: size }) {
+  const mirrors = [added > 0 && `${plural('mirror', added)} would come`, dropped > 0 && `${plural('mirror', dropped)} would go`].filter(Boolean).join(', ');
+  return h('p', {}, wouldHave('queue', matches.count, vhost), ' ', changes > 0 ? `${mirrors}.` : matches.count > 0 && 'No copy moves now.',
+    messages > 0 && ` The queues that get mirrors hold ${plural('message', messages)} (${bytes(size)}).`, someOf(matches.queues.map((q) => q.name), matches.count),
     matches.count > 0 && h('small', { class: 'quiet block' }, `A queue has one ${kinds[kind].one} at a time, and loses all keys of the one before.`));
 }
+
+const exchangesForeseen = (vhost, { count: n, names }) => h('p', {}, wouldHave('exchange', n, vhost), someOf(names.map((name) => name || '(default)'), n));
 
 // singleCopies words the messages that would wait for a manual synchronisation, as a list of at most one warning.
 function singleCopies({ messages, queues, uncounted } = {}) {

@@ -5,7 +5,7 @@ import { chart, levels, rates } from '../lib/chart.js';
 import { sampled } from '../lib/choices.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
-import { bytes, count, duration, known, plural, rate } from '../lib/format.js';
+import { bytes, count, duration, known, placed, plural, rate } from '../lib/format.js';
 import { asText } from '../lib/json.js';
 import { isBrokersOwn } from '../lib/mqtt.js';
 import { button, command, ctl, empty, facts, head, inside, link, mark, meter, panel, tabs } from '../lib/parts.js';
@@ -39,6 +39,7 @@ class Queue extends View {
     const sections = [['summary', 'Summary'], ['consumers', 'Consumers', known(q.consumers)], ['ring', 'Copies'], ['bindings', 'Bindings'], ['messages', 'Messages', known(q.messages)], ['history', 'History'], ['about', 'Settings']]
       .filter(([id]) => !isBrokersOwn(q) || (id !== 'messages' && id !== 'bindings'));
     const tab = sections.some(([id]) => id === asked) ? asked : 'summary';
+    if (tab !== 'messages') this.browsing?.leave();
     const ringFirst = tab === 'summary' && lacksCopy(q, ring);
     const summary = () => [consumers(this, q, firstConsumers), argumentsOf(q), discards(q.messages_discarded), !ringFirst && this.copies(data)];
     const content = { summary, ring: () => this.copies(data), consumers: () => consumers(this, q), bindings: () => bindingsTo('q', q, data.bindings, () => this.refresh()), messages: () => messagesOf(this, data), history: () => past(data.events), about: () => about(this, data) }[tab];
@@ -46,7 +47,7 @@ class Queue extends View {
       head(q.name, {
         where: [link('#/queues', 'Queues'), ' in ', q.vhost === '/' ? 'the virtual host /' : q.vhost],
         about: [healthOf(q, ring.findings), q.messages_delayed > 0 && ` · ${plural('message', q.messages_delayed)} waiting for a retry`, q.messages_dlx > 0 && ` · ${plural('message', q.messages_dlx)} waiting for another queue`, ' · master on ', api.may(this.where.user, 'monitoring') ? link(to(['nodes', q.node]), q.node) : q.node, q.policy && [' · policy ', link('#/policies', q.policy)]],
-        actions: !isBrokersOwn(q) && [button('Publish', () => publish(data, () => this.refresh())), pauseButton(this, data), q.type !== 'stream' && button('Purge', () => this.purge(data), 'danger'), button('Delete', () => this.delete(data), 'danger')],
+        actions: !isBrokersOwn(q) && [button('Publish', () => publish(data, () => this.contentsChanged())), pauseButton(this, data), q.type !== 'stream' && button('Purge', () => this.purge(data), 'danger'), button('Delete', () => this.delete(data), 'danger')],
       }),
       figures(q),
       explanations(ring),
@@ -69,6 +70,11 @@ class Queue extends View {
       tabs(sections, tab, (id) => to(this.where.path, { tab: id === 'summary' ? '' : id })),
       h('div', { key: 'tab', class: 'tab' }, content()),
     ];
+  }
+
+  contentsChanged() {
+    this.browsing?.restart();
+    this.refresh();
   }
 
   copies(data) {
@@ -117,17 +123,20 @@ class Queue extends View {
     });
   }
 
-  purge({ queue: q, at }) {
+  // The texts of purge and delete follow the screen's figures, since messages keep arriving while the dialog is open.
+  purge({ queue: { name, vhost }, at }) {
+    const text = (q) => `This removes all ready messages from all copies, for good: ${q.warren_figures_known ? `${plural('message', q.messages_ready + (q.messages_delayed ?? 0))} at present, and any that arrive until you purge` : 'their number is unknown'}.${q.messages_dlx > 0 ? ' Those that an unfinished restore holds back go, too.' : ''}`;
     dialog({
-      title: `Purge ${q.name}?`, text: `This removes ${q.warren_figures_known ? plural('message', q.messages_ready + (q.messages_delayed ?? 0)) : 'all ready messages'} from all copies, for good.${q.messages_dlx > 0 ? ' Those that an unfinished restore holds back go, too.' : ''}`, action: 'Purge', danger: true,
-      commandOf: () => ctl('purge_queue', q.vhost, q.name), run: async () => { await api.remove(at + '/contents'); this.refresh(); }, done: 'The ready messages are removed',
+      title: `Purge ${placed(name, vhost)}?`, text: () => text(this.data.queue), action: 'Purge', danger: true, commandOf: () => ctl('purge_queue', vhost, name),
+      run: () => api.remove(at + '/contents?warren_report=true').finally(() => this.contentsChanged()),
+      done: (report) => `${plural('message', report.messages)} removed from ${placed(name, vhost)}`,
     });
   }
 
-  delete({ queue: q, at }) {
+  delete({ queue: { name, vhost }, at }) {
+    const text = (q) => `The queue, its bindings and ${q.warren_figures_known ? plural('message', q.messages) : 'all its messages'} are removed from all nodes.${q.messages_dlx > 0 ? ` It still holds ${plural('dead letter', q.messages_dlx)} for other queues, which would be lost.` : ''}${q.consumers > 0 ? ` ${plural('consumer', q.consumers)} will be cancelled.` : ''}`;
     dialog({
-      title: `Delete ${q.name}?`, action: 'Delete', danger: true, done: `${q.name} is deleted`, commandOf: () => ctl('delete_queue', q.vhost, q.name),
-      text: `The queue, its bindings and ${q.warren_figures_known ? plural('message', q.messages) : 'all its messages'} are removed from all nodes.${q.messages_dlx > 0 ? ` It still holds ${plural('dead letter', q.messages_dlx)} for other queues, which would be lost.` : ''}${q.consumers > 0 ? ` ${plural('consumer', q.consumers)} will be cancelled.` : ''}`,
+      title: `Delete ${placed(name, vhost)}?`, action: 'Delete', danger: true, done: `${name} is deleted`, commandOf: () => ctl('delete_queue', vhost, name), text: () => text(this.data.queue),
       run: async () => { await api.remove(at); location.hash = '#/queues'; },
     });
   }

@@ -3,7 +3,7 @@
 import * as api from '../lib/api.js';
 import { chosen } from '../lib/choices.js';
 import { copiesOf, copy } from '../lib/copies.js';
-import { check, dialog, field } from '../lib/dialog.js';
+import { check, dialog, field, vhostField } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, known, rate } from '../lib/format.js';
 import { asText, parse } from '../lib/json.js';
@@ -69,6 +69,9 @@ class Queues extends ListView {
   ];
 
   from = () => (chosen('vhost') ? api.path`queues/${chosen('vhost')}` : 'queues');
+  filter = { name: 'findings', label: 'Only with findings', nothing: 'No such queue has a finding' };
+  // The filter lists the worst first, since a phone has no column to sort by.
+  more = ({ query }) => this.filtered(query) && { warren_with_findings: true, ...(!query.sort && { sort: 'warren_severity', sort_reverse: true }) };
   choosable = true;
   key = (q) => q.vhost + '\n' + q.name;
 
@@ -84,7 +87,7 @@ class Queues extends ListView {
     return [
       { head: 'Name', sort: 'name', cell: (q) => [queueName(q), ' ', traits(q), h('span', { class: 'only-s' }, places(q)), !isWell(q) && h('span', { class: 'only-m' }, health(q))], class: 'name' },
       beside.nodes.length > 1 && { head: 'Copies', from: 's', cell: places, tight: true },
-      { head: 'State', sort: 'state', from: 'm', cell: health },
+      { head: 'State', sort: 'warren_severity', downFirst: true, from: 'm', cell: health },
       { head: 'Node', sort: 'node', optional: true, cell: (q) => q.node },
       { head: 'Features', from: 'l', cell: featuresOf },
       { head: 'Policy', sort: 'policy', from: 'xl', cell: (q) => q.policy && h('span', { class: 'second' }, q.policy) },
@@ -110,7 +113,7 @@ function declare({ vhosts, nodes, node }) {
     title: 'Declare a queue', action: 'Declare',
     fields: () => h('div', { class: 'fields' },
       field('Name', 'name', { required: true, whole: true }),
-      field('Virtual host', 'vhost', { options: vhosts.map((v) => [v, v]) }),
+      vhostField(vhosts),
       field('Type', 'type', { options: [['', 'default of the virtual host'], ['classic', 'classic'], ['quorum', 'quorum'], ['stream', 'stream']] }),
       nodes.length > 1 && field('Master on', 'node', { options: [['', node], ...nodes.filter((n) => n !== node).map((n) => [n, n])] }),
       h('div', { class: 'whole' }, check('Durable: it outlives a restart', 'durable', { checked: true })),
@@ -119,7 +122,7 @@ function declare({ vhosts, nodes, node }) {
     run: async (values) => {
       const { name, vhost, node, type, durable } = values;
       const typed = { ...readKeys('queue', values, readObject(values.arguments)), ...(type && { 'x-queue-type': type }) };
-      await api.put(api.path`queues/${vhost}/${name}`, { durable: durable === 'on', node: node || undefined, arguments: typed });
+      await api.create(api.path`queues/${vhost}/${name}`, { durable: durable === 'on', node: node || undefined, arguments: typed });
       location.hash = to(['queues', vhost, name]);
     },
     done: 'The queue is declared',
@@ -132,6 +135,6 @@ export function readObject(text) {
   try {
     return parse(text);
   } catch (error) {
-    throw Object.assign(new Error(`This is not JSON: ${error.message}`), { status: 400 });
+    throw Object.assign(new Error(`This is not JSON: ${error.message}`), { status: 400, typed: text });
   }
 }

@@ -1,12 +1,13 @@
-// Shovels: how they are defined, for policymakers, and how they run, for those who monitor.
+// Shovels: how they run, and for policymakers how they are defined.
 
+import { whereTo } from '../lib/addresses.js';
 import * as api from '../lib/api.js';
 import { narrowed } from '../lib/choices.js';
 import { h } from '../lib/dom.js';
 import { button, empty, head, panel, status, table } from '../lib/parts.js';
 import { searchPanel } from '../lib/search.js';
 import { View } from '../lib/view.js';
-import { ackMode, addresses, editParameter, removeParameter } from './parameters.js';
+import { ackMode, editParameter, removeParameter } from './parameters.js';
 import { figure } from './queues.js';
 
 /**
@@ -17,13 +18,13 @@ import { figure } from './queues.js';
 
 /** @type {import('./parameters.js').Component} */
 const component = {
-  name: 'shovel', word: 'shovel', removal: 'It stops. Messages that it has not moved stay in their queue.',
+  name: 'shovel', word: 'shovel', implied: '/', removal: 'It stops. Messages that it has not moved stay in their queue.',
   hint: 'src-delete-after, src-prefetch-count, reconnect-delay, dest-unroutable, dest-add-forward-headers, src-queue-args, dest-queue-args',
   keys: [
-    { key: 'src-uri', label: 'Source', whole: true, placeholder: 'amqp://user:password@host/vhost, or amqp:// for this cluster' },
+    { key: 'src-uri', label: 'Source', address: 'here' },
     { key: 'src-queue', label: 'From the queue', whole: true },
     { key: 'src-exchange', label: 'or from the exchange' }, { key: 'src-exchange-key', label: 'with the binding key' },
-    { key: 'dest-uri', label: 'Destination', whole: true, placeholder: 'amqp://user:password@host/vhost, or amqp:// for this cluster' },
+    { key: 'dest-uri', label: 'Destination', address: 'here' },
     { key: 'dest-queue', label: 'To the queue', whole: true },
     { key: 'dest-exchange', label: 'or to the exchange' }, { key: 'dest-exchange-key', label: 'with the routing key' },
     { ...ackMode, whole: true },
@@ -44,8 +45,17 @@ function end({ defined, running }, side) {
   const exchange = get('exchange');
   const place = get('queue') ?? get('address')
     ?? (exchange === undefined ? get('uri') && 'as published' : `exchange ${exchange || '(default)'}`);
-  return [place, h('small', {}, addresses(get('uri')))];
+  return { place, broker: whereTo(get('uri'), '/') };
 }
+
+/** @param {{place?: string, broker: string}} one an end */
+const endCell = ({ place, broker }) => [place, h('small', {}, broker)];
+
+/** Both ends, for a page that is too narrow for their columns. @param {Shovel} s */
+const ends = (s) => /** @type {const} */ ([['From', 'src'], ['To', 'dest']]).map(([word, side]) => {
+  const { place, broker } = end(s, side);
+  return broker && h('small', { class: 'only-s' }, `${word} ${place} (${broker})`);
+});
 
 /** @param {Shovel} s */
 const stateOf = ({ running: r }) =>
@@ -56,11 +66,11 @@ class Shovels extends View {
 
   asks = (/** @type {{user: object}} */ { user }) => ({
     defined: api.may(user, 'policymaker') && 'parameters/shovel' + api.query(narrowed()),
-    running: api.may(user, 'monitoring') && 'shovels' + api.query(narrowed()), vhosts: 'vhosts?columns=name',
+    running: (api.may(user, 'monitoring') ? 'shovels' : 'shovel-status') + api.query(narrowed()), vhosts: 'vhosts?columns=name',
   });
 
   /**
-   * @param {{defined?: Parameter[], running?: Running[], vhosts: {name: string}[]}} data
+   * @param {{defined?: Parameter[], running: Running[], vhosts: {name: string}[]}} data
    * @param {{query: Record<string, string>}} where
    */
   show({ defined, running, vhosts }, { query }) {
@@ -69,16 +79,16 @@ class Shovels extends View {
     const key = (s) => JSON.stringify([s.vhost, s.name]);
     /** @type {Map<string, Shovel>} */
     const all = new Map(page.all.map((p) => [key(p), { vhost: p.vhost, name: p.name, defined: p }]));
-    for (const r of running ?? []) all.set(key(r), { vhost: r.vhost, name: r.name, ...all.get(key(r)), running: r });
+    for (const r of running) all.set(key(r), { vhost: r.vhost, name: r.name, ...all.get(key(r)), running: r });
     /** @param {Shovel} s */
     const restart = (s) => this.act(() => api.remove(api.path`shovels/vhost/${s.vhost}/${s.name}/restart`), 'The shovel connects again');
     /** @type {(false | undefined | {cell: (s: Shovel) => unknown} & Record<string, unknown>)[]} */
     const columns = [
-      { head: 'Name', cell: (s) => [h('strong', {}, s.name), s.vhost !== '/' && h('small', {}, s.vhost)], class: 'name' },
-      running && { head: 'State', cell: stateOf, class: 'name' },
-      { head: 'From', from: 's', cell: (s) => end(s, 'src'), class: 'name' },
-      { head: 'To', from: 's', cell: (s) => end(s, 'dest'), class: 'name' },
-      running && { head: 'Moved', from: 'm', number: true, cell: (s) => figure(s.running?.messages_moved) },
+      { head: 'Name', cell: (s) => [h('strong', {}, s.name), s.vhost !== '/' && h('small', {}, s.vhost), ends(s)], class: 'name' },
+      { head: 'State', cell: stateOf, class: 'name' },
+      { head: 'From', from: 's', cell: (s) => endCell(end(s, 'src')), class: 'name' },
+      { head: 'To', from: 's', cell: (s) => endCell(end(s, 'dest')), class: 'name' },
+      { head: 'Moved', from: 'm', number: true, cell: (s) => figure(s.running?.messages_moved) },
       defined && {
         head: '', tight: true,
         cell: (s) => s.defined && [

@@ -1,9 +1,9 @@
 // What becomes of queues when a node stops, and how to put a node into maintenance without loss.
 
 import * as api from '../lib/api.js';
-import { dialog } from '../lib/dialog.js';
+import { dialog, tell } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
-import { count, plural, shortNode } from '../lib/format.js';
+import { count, placed, plural, shortNode } from '../lib/format.js';
 import { button, command, inside, link, mark, notice, panel } from '../lib/parts.js';
 import { amend, to } from '../lib/view.js';
 import { progress } from './syncs.js';
@@ -20,7 +20,7 @@ export function fateOf({ node, outcome }, q) {
 
 const sentences = {
   lose: (n) => [`${plural('queue', n)} would lack messages`, 'The mirror that takes over is not synchronised. A durable queue gets them back when a complete copy returns.'],
-  stop: (n) => [`${plural('queue', n)} would stop`, 'Their messages are safe on the node’s disk, but nobody can use them until it is back.'],
+  stop: (n) => [`${plural('queue', n)} would stop`, 'Nobody can use them until the node is back. Durable queues keep their persistent messages, but a classic queue loses its transient ones.'],
   delete: (n) => [`${plural('queue', n)} would be deleted`, 'They are not durable and have no mirror.'],
   refuse: (n) => [`${plural('queue', n)} would refuse publishes`, 'Too few copies would be left to confirm them.'],
   alone: (n) => [`${plural('queue', n)} would have no spare until it is back`, 'One synchronised copy is left: one more fault stops the queue, or costs messages.'],
@@ -32,7 +32,7 @@ const named = 12;
 // names are links to queues, of which the first are known.
 function names({ count: n, queues }) {
   const shown = queues.slice(0, named);
-  return h('p', { class: 'names' }, shown.map((q) => link(to(['queues', q.vhost, q.name]), q.name)), n > shown.length && h('span', { class: 'quiet' }, `and ${count(n - shown.length)} more`));
+  return h('p', { class: 'names' }, shown.map((q) => link(to(['queues', q.vhost, q.name]), placed(q.name, q.vhost))), n > shown.length && h('span', { class: 'quiet' }, `and ${count(n - shown.length)} more`));
 }
 
 // verdict says in a list what would become of queues, the worst first.
@@ -98,14 +98,34 @@ export function service(view, data) {
 
 const post = (view, { name }, what, said) => view.act(() => api.post(api.path`nodes/${name}/${what}`, {}), said);
 
+const moveMasters = (path) => api.post(`${path}?warren_report=true`, {});
+
+// moves words what moveMasters has reported.
+function moves({ moved, finished }) {
+  const so = moved === 0 ? 'No master has moved' : `${plural('master', moved)} ${moved === 1 ? 'has' : 'have'} moved`;
+  return finished ? so : `${so} so far. The node is still at it.`;
+}
+
+// drainCosts warns of what the maintenance costs at once, and of what a stop after it would add. Clients that would find no node after a
+// stop find none during the maintenance either.
+function drainCosts(trial) {
+  const { no_service: noService, no_majority: noMajority, costs } = trial.outcome;
+  const atOnce = noService && !noMajority ? clusterCosts(trial.outcome) : []; // a lost majority takes the place of these costs
+  const later = costs.filter((cost) => !atOnce.includes(cost));
+  return [
+    noService && notice('bad', atOnce.map(sentence).join(' ') || 'No other node would serve its clients.', ' They are all shut out until a node is in service for them again.'),
+    later.length > 0 && notice('warn', `If it is stopped afterwards, ${later.join(', and ')}.`),
+    costs.length === 0 && !isSafe(trial) && notice('warn', 'Some masters have no synchronised mirror, and will stay on the node.'),
+  ];
+}
+
 // drain asks first: it closes all of a node's connections.
 const drain = (view, n, trial) => dialog({
-  title: `Put ${n.name} into maintenance?`, action: 'Put it into maintenance', danger: true, done: `${n.name} is in maintenance`,
-  text: 'Its clients are disconnected, and it takes no new ones. Its masters move to synchronised mirrors.',
-  fields: () => !isSafe(trial) && notice('warn', trial.outcome.costs.length > 0
-    ? `If it is stopped afterwards, ${trial.outcome.costs.join(', and ')}.` : 'Some masters have no synchronised mirror, and will stay on the node.'),
+  title: `Put ${n.name} into maintenance?`, action: 'Put it into maintenance', danger: true, done: (report) => `${n.name} is in maintenance. ${moves(report)}`,
+  text: 'Its clients are disconnected, and it takes no new ones. Masters that have a synchronised mirror move there.',
+  fields: () => drainCosts(trial),
   commandOf: () => `rabbitmq-upgrade -n ${n.name} drain`,
-  run: async () => { await api.post(api.path`nodes/${n.name}/drain`, {}); view.refresh(); },
+  run: () => moveMasters(api.path`nodes/${n.name}/drain`).finally(() => view.refresh()),
 });
 
 // maintained is the panel of a node in maintenance. The command that stops it is there when that harms no queue.
@@ -126,7 +146,7 @@ function maintained(view, { node: n, trial, behind }) {
     left === 0 && (o.alone?.count > 0 || !stoppable) && verdict(trial),
     unchecked(o),
     admin && stuck.length > 0 && cures(view, behind, stuck),
-    admin && ready > 0 && h('div', { class: 'actions' }, button('Move the rest away', () => post(view, n, 'drain', 'The masters have moved'), 'primary')),
+    admin && ready > 0 && h('div', { class: 'actions' }, button('Move the rest away', () => view.act(async () => tell(moves(await moveMasters(api.path`nodes/${n.name}/drain`)))), 'primary')),
     stoppable && command(`rabbitmqctl -n ${n.name} stop`))));
 }
 
@@ -139,8 +159,8 @@ function cures(view, behind, queues) {
   const single = queues.filter((q) => !behind.some((s) => s.queue === q.name && s.vhost === q.vhost));
   return h('ul', { class: 'steps', 'aria-label': 'Before it is stopped' },
     behind.length > 0 && h('li', { key: 'behind' }, h('p', {}, `${plural('queue', behind.length)} with mirrors that are not synchronised`), behind.filter((s) => s.running).map(progress),
-      waiting.length > 0 && button(waiting.length === 1 ? `Synchronise ${waiting[0].queue}` : `Synchronise ${plural('queue', waiting.length)}`, synchronise, 'primary')),
-    single.slice(0, named).map((q) => h('li', { key: q.vhost + '\n' + q.name }, h('p', {}, `${q.name} has no mirror that could take over after this stop`), link(to(['policies'], { mirror: q.name, vhost: q.vhost }), 'Set a policy that mirrors it'))));
+      waiting.length > 0 && button(waiting.length === 1 ? `Synchronise ${placed(waiting[0].queue, waiting[0].vhost)}` : `Synchronise ${plural('queue', waiting.length)}`, synchronise, 'primary')),
+    single.slice(0, named).map((q) => h('li', { key: q.vhost + '\n' + q.name }, h('p', {}, `${placed(q.name, q.vhost)} has no mirror that could take over after this stop`), link(to(['policies'], { mirror: q.name, vhost: q.vhost }), 'Set a policy that mirrors it'))));
 }
 
 // before is the panel of a node that serves clients.
@@ -154,7 +174,7 @@ function before(view, { node: n, trial, failure, behind }) {
     (!idle || !safe || o.alone?.count > 0) && verdict(trial),
     unchecked(o),
     failure.no_majority && !o.no_majority && notice('warn', 'If it failed instead, the cluster would lose its majority, and all nodes would pause.'),
-    failure.lose.count > 0 && notice('bad', `If it failed instead, ${plural('queue', failure.lose.count)} would lack messages while it is away: ${failure.lose.queues.slice(0, named).map((q) => q.name).join(', ')}${failure.lose.count > named ? ' …' : ''}. `,
+    failure.lose.count > 0 && notice('bad', `If it failed instead, ${plural('queue', failure.lose.count)} would lack messages while it is away: ${failure.lose.queues.slice(0, named).map((q) => placed(q.name, q.vhost)).join(', ')}${failure.lose.count > named ? ' …' : ''}. `,
       link(to(['copies'], { without: n.name }), 'Look')),
     admin && !safe && cures(view, behind, o.stop.queues),
     admin && h('div', { class: 'actions' }, button('Put it into maintenance', () => drain(view, n, trial), safe ? 'primary' : '')),
@@ -164,7 +184,7 @@ function before(view, { node: n, trial, failure, behind }) {
 
 // spread asks whether masters should be spread over the nodes.
 export const spread = () => dialog({
-  title: 'Spread the masters', action: 'Spread them', done: 'The masters begin to move', commandOf: () => 'rabbitmq-queues rebalance all',
+  title: 'Spread the masters', action: 'Spread them', done: moves, commandOf: () => 'rabbitmq-queues rebalance all',
   text: 'Masters move between synchronised copies until all nodes have about as many. Publishers and consumers go on, and nothing is lost.',
-  run: () => api.post('rebalance/queues', {}),
+  run: () => moveMasters('rebalance/queues'),
 });

@@ -47,7 +47,7 @@ class Trace extends View {
     this.#follow(v.tracing && this.isConnected ? v.name : undefined);
     const administrator = api.may(this.where.user, 'administrator');
     /** @param {boolean} tracing */
-    const turn = (tracing) => () => this.act(() => api.put(api.path`vhosts/${v.name}`, { tracing }), tracing ? 'Tracing is on' : 'Tracing is off');
+    const turn = (tracing) => () => this.act(() => api.change(api.path`vhosts/${v.name}`, { tracing }), tracing ? 'Tracing is on' : 'Tracing is off');
     const choice = h('select', {
       'aria-label': 'Virtual host', value: v.name, onchange: (/** @type {{target: HTMLSelectElement}} */ e) => amend({ vhost: e.target.value }),
     }, vhosts.map(({ name }) => h('option', { value: name }, name)));

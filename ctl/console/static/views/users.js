@@ -3,7 +3,7 @@
 import * as api from '../lib/api.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
-import { badge, button, ctl, head, link, panel, table } from '../lib/parts.js';
+import { badge, button, ctl, head, link, notice, panel, table } from '../lib/parts.js';
 import { searchPanel } from '../lib/search.js';
 import { View, to } from '../lib/view.js';
 import { limit, limitWords } from './limits.js';
@@ -24,6 +24,9 @@ function tagsOf(v, before = []) {
   return [...new Set([...before.filter((t) => now.includes(t)), ...now])];
 }
 
+// retagged applies the form's changes, from the tags before to those after, to the tags that the user has now.
+const retagged = (now, before, after) => [...new Set([...now.filter((t) => after.includes(t) || !before.includes(t)), ...after.filter((t) => !before.includes(t))])];
+
 class Users extends View {
   asks = () => ({ users: 'users', permissions: 'permissions' });
   read = ({ users, permissions }) => ({ users, vhosts: Map.groupBy(permissions, (p) => p.user) });
@@ -43,8 +46,7 @@ class Users extends View {
       title: 'Add a user', action: 'Add', done: 'The user is added',
       fields: () => h('div', { class: 'fields' }, field('Name', 'name', { required: true }), field('Password', 'password', { type: 'password', required: true, autocomplete: 'new-password' }), tagFields()),
       run: async (v) => {
-        if (this.data.users.some((u) => u.name === v.name)) throw api.refusal(400, `${v.name} exists already. Change the user on their own page.`);
-        await api.put(api.path`users/${v.name}`, { password: v.password, tags: tagsOf(v) });
+        await api.create(api.path`users/${v.name}`, { password: v.password, tags: tagsOf(v) });
         location.hash = to(['users', v.name]);
       },
     });
@@ -57,7 +59,7 @@ class User extends View {
     const at = api.path`users/${name}`;
     return {
       user: at, permissions: at + '/permissions', topics: at + '/topic-permissions', limits: api.path`user-limits/${name}`,
-      vhosts: 'vhosts?columns=name',
+      vhosts: 'vhosts?columns=name', users: 'users?columns=name,tags',
     };
   }
 
@@ -72,13 +74,29 @@ class User extends View {
     panel('Limits', { about: limitWords('user', limits[0]?.value), actions: button('Change the limits', () => limit('user', user.name, limits[0]?.value, () => this.refresh())) }),
   ];
 
+  // lockOut warns if the user, by ceasing to be an administrator, locks out the last one or the one who is signed in.
+  lockOut(user) {
+    const administrators = this.data.users.filter((u) => u.tags.includes('administrator')).map((u) => u.name);
+    if (!administrators.includes(user.name)) return null;
+    if (administrators.length === 1) {
+      return notice('bad', `${user.name} is the last administrator among the cluster’s own users. Afterwards, none of them can manage users here: you would need rabbitmqctl on a node.`);
+    }
+    return user.name === this.where.user.name && notice('warn', 'This is your own user. Afterwards, only another administrator can give you these rights back.');
+  }
+
   change(user, at) {
+    const warning = (v) => v['tag-administrator'] !== 'on' && this.lockOut(user);
     dialog({
-      title: `Change ${user.name}`, action: 'Change', done: 'The user is changed',
-      fields: () => h('div', { class: 'fields' }, field('New password', 'password', { type: 'password', autocomplete: 'new-password', whole: true }, 'Leave it empty to keep the present one'), tagFields(user.tags)),
+      title: `Change ${user.name}`, action: 'Change', done: 'The user is changed', warns: warning,
+      fields: (v) => [
+        h('div', { class: 'fields' }, field('New password', 'password', { type: 'password', autocomplete: 'new-password', whole: true }, 'Leave it empty to keep the present one'), tagFields(user.tags)),
+        warning(v),
+      ],
       run: async (v) => {
-        const secret = v.password ? { password: v.password } : { password_hash: user.password_hash, hashing_algorithm: user.hashing_algorithm };
-        await api.put(at, { ...secret, tags: tagsOf(v, user.tags) });
+        const after = tagsOf(v, user.tags);
+        const present = () => api.get(at).catch((error) => { if (error.status === 404) return user; throw error; }); // the change then says that the user is gone
+        const tags = JSON.stringify(after) === JSON.stringify(user.tags) ? undefined : retagged((await present()).tags, user.tags, after);
+        await api.change(at, { password: v.password || undefined, tags });
         this.refresh();
       },
     });
@@ -87,6 +105,7 @@ class User extends View {
   delete(user, at) {
     dialog({
       title: `Delete ${user.name}?`, text: 'The user’s connections are closed, and the permissions are removed.', action: 'Delete', danger: true, done: `${user.name} is deleted`,
+      fields: () => this.lockOut(user),
       commandOf: () => ctl('delete_user', undefined, user.name), run: async () => { await api.remove(at); location.hash = '#/users'; },
     });
   }

@@ -53,7 +53,7 @@ class VHosts extends View {
     return [
       head('Virtual hosts', {
         about: 'Each has its own queues, exchanges, policies and permissions.',
-        actions: button('Add a virtual host', () => add(vhosts, this.where.user.name), 'primary'),
+        actions: button('Add a virtual host', () => add(this.where.user.name), 'primary'),
       }),
       vhosts.length === 0 ? panel(null, {}, empty('There are no virtual hosts', null))
         : searchPanel('virtual host', vhosts, query, (found) => table(columns, found, { key: (/** @type {VHost} */ v) => v.name, label: 'Virtual hosts' })),
@@ -124,18 +124,17 @@ const settings = (v) => [
   }),
 ];
 
-/**
- * @param {VHost[]} all
- * @param {string} user who is signed in
- */
-const add = (all, user) => dialog({
+/** @param {string} user who is signed in */
+const add = (user) => dialog({
   title: 'Add a virtual host', action: 'Add', done: 'The virtual host is added',
   fields: () => h('div', { class: 'fields' }, field('Name', 'name', { required: true, whole: true }), settings({}),
     h('div', { class: 'whole' }, check(`Give ${user} all permissions in it`, 'permit', { checked: true }))),
   run: async (/** @type {Values} */ { name, permit, ...body }) => {
-    if (all.some((v) => v.name === name)) throw api.refusal(400, `${name} exists already. Change it on its own page.`);
-    await api.put(api.path`vhosts/${name}`, changes({}, body));
-    if (permit) await api.put(api.path`permissions/${name}/${user}`, { configure: '.*', write: '.*', read: '.*' });
+    await api.create(api.path`vhosts/${name}`, changes({}, body));
+    // As in RabbitMQ, the API gives the creator all permissions, unless the creator's permissions are kept outside the cluster.
+    const permissions = api.path`permissions/${name}/${user}`;
+    if (permit) await api.put(permissions, { configure: '.*', write: '.*', read: '.*' });
+    else await api.remove(permissions).catch((error) => { if (error.status !== 404) throw error; });
     location.hash = to(['vhosts', name]);
   },
 });
@@ -158,7 +157,7 @@ function changes(v, values) {
 const change = (v, changed) => dialog({
   title: `Change ${v.name}`, action: 'Change', done: 'The virtual host is changed', fields: () => h('div', { class: 'fields' }, settings(v)),
   run: async (/** @type {Values} */ values) => {
-    await api.put(api.path`vhosts/${v.name}`, changes(v, values));
+    await api.change(api.path`vhosts/${v.name}`, changes(v, values));
     changed();
   },
 });

@@ -76,8 +76,8 @@ func rightsQueueOperations() []rightsOperation {
 		{"delete a queue", "configure", renew, "QueueDelete", remove, []rightsRequest{
 			{"DELETE queues/{vhost}/{name}", "queues/v/new", ""},
 		}},
-		{"undelete a queue", "configure read write", keep, "", nil, []rightsRequest{{"POST deleted/{vhost}/{name}", "deleted/v/new", ""}}},
-		{"destroy a deleted queue", "configure", keep, "", nil, []rightsRequest{{"DELETE deleted/{vhost}/{name}", "deleted/v/new", ""}}},
+		{"undelete a queue", "configure read write", keep, "", nil, []rightsRequest{{"POST deleted/queues/{vhost}/{name}", "deleted/queues/v/new", ""}}},
+		{"destroy a deleted queue", "configure", keep, "", nil, []rightsRequest{{"DELETE deleted/queues/{vhost}/{name}", "deleted/queues/v/new", ""}}},
 		{"purge", "read", nil, "QueuePurge", func(ch *amqp.Channel) error { _, err := ch.QueuePurge("q", false); return err }, []rightsRequest{
 			{"DELETE queues/{vhost}/{name}/contents", "queues/v/q/contents", ""},
 		}},

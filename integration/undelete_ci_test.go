@@ -262,9 +262,9 @@ func TestLaterVhostOfTheSameNameInheritsNothing(t *testing.T) {
 	c.Ctl(1, "set_user_tags", "tenant", "policymaker", "monitoring")
 	c.Ctl(1, "set_permissions", "-p", "shop", "tenant", ".*", ".*", ".*")
 	for request, want := range map[string]string{
-		"GET deleted": `200 {"keep_seconds":86400,"items":[]}`, "GET deleted/shop": `"items":[]`,
-		"POST deleted/shop": "401", "DELETE deleted/shop": "401",
-		"POST deleted/shop/jobs": "404", "POST deleted/shop/secrets": "404", "DELETE deleted/shop/jobs": "404",
+		"GET deleted": `200 {"keep_seconds":86400,"items":[]}`, "GET deleted?vhost=shop": `"items":[]`,
+		"POST deleted/vhosts/shop": "401", "DELETE deleted/vhosts/shop": "401",
+		"POST deleted/queues/shop/jobs": "404", "POST deleted/queues/shop/secrets": "404", "DELETE deleted/queues/shop/jobs": "404",
 	} {
 		method, path, _ := strings.Cut(request, " ")
 		status, body := harness.HTTPAPIAs(t, c, 1, "tenant", "secret", method, path, "")

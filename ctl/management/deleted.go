@@ -23,21 +23,23 @@ func (r *request) listDeleted() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	items, err := admin.ListDeleted.All(r.Context(), r.node(), admin.DeletedChoice{VHost: r.path["vhost"]})
+	items, err := admin.ListDeleted.All(r.Context(), r.node(), admin.DeletedChoice{VHost: r.URL.Query().Get("vhost")})
 	return deletedAnswer{KeepSeconds: keep.Seconds(), Items: append([]info.Deleted{}, items...)}, err
 }
 
 // deletedChoice reads which deletions the request is about, and checks that the user may configure the queue, if it names one.
 func (r *request) deletedChoice() (c admin.DeletedChoice, err error) {
-	c.VHost, c.Queue = r.path["vhost"], r.path["name"]
 	if query := r.URL.Query(); query.Has("id") {
 		if c.ID, err = strconv.ParseUint(query.Get("id"), 10, 64); err != nil || c.ID == 0 {
 			return c, badRequest("id must be the id of a deletion, as GET /api/deleted lists it")
 		}
 	}
-	if c.Queue == "" { // only administrators reach the paths of virtual hosts
+	vhost, ofQueue := r.path["vhost"]
+	if !ofQueue { // only administrators reach the paths of virtual hosts
+		c.VHost = r.path["name"]
 		return c, nil
 	}
+	c.VHost, c.Queue = vhost, r.path["name"]
 	return c, r.may(rights.Configure, c.Queue)
 }
 

@@ -194,11 +194,11 @@ func queueEndpoints() []endpoint {
 			post(admins, "protect it from deletion and purges", (*request).protect), remove(admins, "let it be deleted again", (*request).protect),
 		}},
 		{"queues/{vhost}/{name}/ring", []method{get(inVHost, "its copies, the reasons for their state, and what happens if its master fails", (*request).getRing)}},
-		{"deleted", []method{get(user, "deleted queues and virtual hosts that can be undeleted", (*request).listDeleted)}},
-		{"deleted/{vhost}", []method{get(user, "the deleted queues of a virtual host", (*request).listDeleted),
-			post(admins, "undelete the virtual host; ?id=", (*request).undelete), remove(admins, "destroy it for good; ?id=", (*request).forgetDeleted),
+		{"deleted", []method{get(user, "deleted queues and virtual hosts that can be undeleted; ?vhost= lists each queue of one", (*request).listDeleted)}},
+		{"deleted/vhosts/{name}", []method{
+			post(admins, "undelete a virtual host; ?id=", (*request).undelete), remove(admins, "destroy it for good; ?id=", (*request).forgetDeleted),
 		}},
-		{"deleted/{vhost}/{name}", []method{
+		{"deleted/queues/{vhost}/{name}", []method{
 			post(inVHost, "undelete a queue; ?id=", (*request).undelete), remove(inVHost, "destroy it for good; ?id=", (*request).forgetDeleted),
 		}},
 		{"copies", []method{get(user, "where the copies of queues are, those at risk first", (*request).listCopies)}},

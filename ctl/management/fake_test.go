@@ -134,7 +134,7 @@ func TestRights(t *testing.T) {
 func TestBadBodies(t *testing.T) {
 	a := newAPI(t, nil)
 	without := "rebalance/queues vhosts/{vhost}/start/{node} feature-flags/{flag}/enable vhosts/{vhost}/deletion/protection queues/{vhost}/{name}/deletion/protection " +
-		"deleted/{vhost}/{name}"
+		"deleted/vhosts/{name} deleted/queues/{vhost}/{name}"
 	for _, e := range a.endpoints() {
 		for _, m := range e.methods {
 			if m.verb != http.MethodPut && m.verb != http.MethodPost || strings.Contains(without, e.path) {

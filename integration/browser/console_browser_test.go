@@ -31,7 +31,7 @@ var consoleScreens = []string{
 	"", "copies", "copies?without=rabbit2%40localhost", "copies?without=rabbit2%40localhost&planned=true", "synchronisations", "history", "history?span=600&kind=policy",
 	"nodes", "nodes/rabbit2%40localhost", "queues", "queues?sort=messages&down=true", "queues?name=mail", "queues?name=none", "queues?vhost=empty", "queues/%2F/orders", "queues/%2F/audit.log",
 	"queues/%2F/refunds.dead?tab=messages", "queues/%2F/orders?tab=history", "queues/%2F/orders?tab=consumers", "queues/%2F/orders?tab=bindings", "queues/%2F/invoices?tab=messages", "queues/%2F/orders?tab=about", "exchanges", "exchanges/%2F/shop.events",
-	"exchanges/%2F/amq.default", "connections", "channels", "policies", "vhosts", "vhosts/%2F", "shovels", "federation", "users", "users/guest", "feature-flags", "definitions", "adoption",
+	"exchanges/%2F/amq.default", "connections", "channels", "policies", "vhosts", "vhosts/%2F", "shovels", "federation", "users", "users/guest", "feature-flags", "definitions", "deleted", "adoption",
 }
 
 // fillShop makes the queues of a web shop: mirrored ones, one whose mirrors on other nodes than the second lack all its messages, and one
@@ -316,7 +316,7 @@ func consoleChangesQueue(t *testing.T, c *cluster.Cluster, b *browser) {
 	becomes(t, c, "queues/%2F/from%20console%2F1?columns=messages", `{"messages":0}`, false)
 	b.open("queues/%2F/from%20console%2F1?tab=about")
 	b.click("Protect it from deletion")
-	b.sees("nobody can delete it")
+	b.sees("nobody can delete or purge it")
 	b.click("Delete")
 	b.click("Delete")
 	b.sees("it is protected from deletion; remove the protection first")

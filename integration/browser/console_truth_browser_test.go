@@ -39,6 +39,7 @@ func TestConsoleIsTruthful(t *testing.T) {
 		{"Declare", scene.declarationsSayWhatHappened}, {"Publish", scene.publishSaysWhoHasIt}, {"Preview", scene.previewCountsTruly},
 		{"Findings", scene.queuesSortByFindings}, {"OddObjects", scene.oddObjectsBreakNoList}, {"Clients", scene.clientsHaveNames},
 		{"Bindings", scene.bindingsDifferOnAPhone}, {"Body", scene.largeBodyIsDownloaded}, {"LastAdministrator", scene.lastAdministratorIsWarned},
+		{"Undelete", scene.deletionsAreUndone},
 		{"Policymaker", scene.policymakerSeesOnlyOwnShovel}, {"Maintenance", scene.maintenanceSaysWhatMoved},
 		{"NodeKilled", scene.deadLettersAreWhereThePageSays},
 	} {

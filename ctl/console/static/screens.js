@@ -7,6 +7,7 @@ import './views/syncs.js';
 import './views/events.js';
 import './views/queues.js';
 import './views/queue.js';
+import './views/deleted.js';
 import './views/clients.js';
 import './views/channel.js';
 import './views/devices.js';
@@ -43,6 +44,7 @@ export const screens = [
   screen('nodes/:name', 'view-node', last, { under: 'Nodes' }),
   screen('queues', 'view-queues', 'Queues', { menu: { group: 'Messages', name: 'Queues', total: 'queues' } }),
   screen('queues/:vhost/:name', 'view-queue', last, { under: 'Queues' }),
+  screen('deleted', 'view-deleted', 'Deleted', { menu: { group: 'Messages', name: 'Deleted' } }),
   screen('exchanges', 'view-exchanges', 'Exchanges', { menu: { group: 'Messages', name: 'Exchanges', total: 'exchanges' } }),
   screen('exchanges/:vhost/:name', 'view-exchange', last, { under: 'Exchanges' }),
   screen('connections', 'view-connections', 'Connections', { menu: { group: 'Messages', name: 'Connections', total: 'connections' } }),

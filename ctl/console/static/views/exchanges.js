@@ -7,7 +7,7 @@ import { check, dialog, field, vhostField } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { placed, rate } from '../lib/format.js';
 import { ListView } from '../lib/list.js';
-import { badge, button, empty, facts, head, inside, link, panel } from '../lib/parts.js';
+import { badge, button, empty, facts, head, inside, link, notice, panel } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
 import { unroutable } from './discards.js';
 import { bindingsFrom, bindingsTo } from './bindings.js';
@@ -89,5 +89,9 @@ const keptBy = new Map([['x-delayed-message', ' So do the messages that it still
 
 const remove = (x, at, bindings) => dialog({
   title: `Delete ${placed(x.name, x.vhost)}?`, text: `Its ${bindings} bindings go with it.${keptBy.get(x.type) ?? ''} Clients that publish to it fail.`, action: 'Delete', danger: true, done: `${x.name} is deleted`,
+  preview: async () => {
+    const { warning } = await api.get(at + '/dependents');
+    return warning && notice('warn', warning);
+  },
   run: async () => { await api.remove(at); location.hash = '#/exchanges'; },
 });

@@ -14,6 +14,7 @@ import { View, to } from '../lib/view.js';
 import { alterButtons } from './alter.js';
 import { consumers, explanations, pauseButton } from './backlog.js';
 import { bindingsTo } from './bindings.js';
+import { undoNote } from './deleted.js';
 import { discards } from './discards.js';
 import { eventList, markOf } from './events.js';
 import { messagesOf, publish } from './messages.js';
@@ -133,10 +134,11 @@ class Queue extends View {
     });
   }
 
-  delete({ queue: { name, vhost }, at }) {
+  delete({ queue: { name, vhost, durable, exclusive, auto_delete: deletesItself }, at }) {
     const text = (q) => `The queue, its bindings and ${q.warren_figures_known ? plural('message', q.messages) : 'all its messages'} are removed from all nodes.${q.messages_dlx > 0 ? ` It still holds ${plural('dead letter', q.messages_dlx)} for other queues, which would be lost.` : ''}${q.consumers > 0 ? ` ${plural('consumer', q.consumers)} will be cancelled.` : ''}`;
     dialog({
       title: `Delete ${placed(name, vhost)}?`, action: 'Delete', danger: true, done: `${name} is deleted`, commandOf: () => ctl('delete_queue', vhost, name), text: () => text(this.data.queue),
+      preview: () => undoNote(durable && !exclusive && !deletesItself),
       run: async () => { await api.remove(at); location.hash = '#/queues'; },
     });
   }
@@ -179,12 +181,12 @@ const past = (events) => events && panel(null, {}, events.length > 0 ? eventList
 function about(view, { queue: q, ring, at }) {
   const yes = (b) => (b ? 'yes' : 'no');
   const json = (o) => Object.keys(o).length > 0 && h('code', {}, JSON.stringify(o));
-  const protect = (on) => () => view.act(() => (on ? api.post : api.remove)(at + '/deletion/protection', on ? {} : undefined), on ? 'Nobody can delete the queue now' : 'The queue can be deleted');
+  const protect = (on) => () => view.act(() => (on ? api.post : api.remove)(at + '/deletion/protection', on ? {} : undefined), on ? 'Nobody can delete or purge the queue now' : 'The queue can be deleted');
   const may = api.may(view.where.user, 'administrator') && !q.auto_delete && !q.exclusive;
   return panel('Settings', {
     actions: [!isBrokersOwn(q) && alterButtons(view, { queue: q, ring, at }), may && button(q.protected_from_deletion ? 'Let it be deleted' : 'Protect it from deletion', protect(!q.protected_from_deletion))],
   }, inside(facts([
-    ['Protected', q.protected_from_deletion && 'nobody can delete it'], ['Durable', yes(q.durable)], ['Deletes itself', yes(q.auto_delete)], ['Exclusive', yes(q.exclusive)], ['Arguments', json(q.arguments)],
+    ['Protected', q.protected_from_deletion && 'nobody can delete or purge it'], ['Durable', yes(q.durable)], ['Deletes itself', yes(q.auto_delete)], ['Exclusive', yes(q.exclusive)], ['Arguments', json(q.arguments)],
     ['Policy', q.policy], ['Operator policy', q.operator_policy], ['In effect', json(q.effective_policy_definition)],
     ['Bodies', q.warren_figures_known && `${bytes(q.message_bytes)}, of which ${bytes(q.message_bytes_ram)} in memory`], ['Persistent', q.warren_figures_known && plural('message', q.messages_persistent)],
     ['Memory', q.warren_figures_known && bytes(q.memory)], ['Idle since', q.idle_since && new Date(q.idle_since).toLocaleString('en-GB')],

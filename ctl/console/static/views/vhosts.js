@@ -9,6 +9,7 @@ import { bytes, count, rate } from '../lib/format.js';
 import { button, ctl, empty, facts, head, inside, link, notice, panel, status, table } from '../lib/parts.js';
 import { searchPanel } from '../lib/search.js';
 import { View, to } from '../lib/view.js';
+import { undoNote } from './deleted.js';
 import { limit, limitWords } from './limits.js';
 import { permissionPanels } from './permissions.js';
 import { figure, speed } from './queues.js';
@@ -166,6 +167,7 @@ const change = (v, changed) => dialog({
 const remove = (v) => dialog({
   title: `Delete ${v.name}?`, action: 'Delete', danger: true, done: `${v.name} is deleted`, commandOf: () => ctl('delete_vhost', undefined, v.name),
   text: 'All its queues with their messages, exchanges, policies and permissions go with it, on all nodes. Its connections are closed.',
+  preview: () => undoNote(),
   fields: () => field(`Type ${v.name} to go on`, 'name', { required: true }),
   run: async (/** @type {Values} */ { name }) => {
     if (name !== v.name) throw api.refusal(400, 'That is not its name.');

@@ -1,0 +1,48 @@
+//go:build browser
+
+package browser
+
+// deletionsAreUndone deletes a queue and a virtual host, and brings both back.
+func (s scene) deletionsAreUndone() {
+	s.queue("mistaken", 3)
+	s.open("queues/%2F/mistaken")
+	s.click("Delete")
+	s.sees("This can be undone for 1 d")
+	s.fits("delete-queue")
+	s.submit("Delete")
+	s.put("queues/%2F/mistaken", `{"durable":true,"arguments":{"x-dead-letter-exchange":"graves"}}`)
+	s.put("vhosts/doomed", "{}")
+	s.open("vhosts/doomed")
+	s.click("Delete")
+	s.sees("This can be undone for 1 d")
+	s.set("name", "doomed")
+	s.submit("Delete")
+
+	s.open("deleted")
+	s.sees("by user guest")
+	s.clickInRow("mistaken", "Undelete")
+	s.run(`document.querySelector('dialog [type=submit]').click()`)
+	s.sees("mistaken.undeleted is back with 3 messages", "--to mistaken --yes mistaken.undeleted")
+	s.fits("deleted")
+	s.clickInRow("doomed", "Undelete")
+	s.run(`document.querySelector('dialog [type=submit]').click()`)
+	s.sees("doomed is back")
+	s.has("vhosts", "doomed")
+
+	mustAPI(s.t, s.c, "DELETE", "vhosts/doomed", "")
+	s.clickInRow("doomed", "Destroy")
+	s.run(`document.querySelector('dialog [type=submit]').click()`)
+	s.sees("doomed is destroyed")
+
+	s.put("queues/%2F/passing", `{"durable":false}`)
+	s.open("queues/%2F/passing")
+	s.click("Delete")
+	s.sees("This cannot be undone")
+	s.submit("Delete")
+
+	s.put("exchanges/%2F/graves", `{"type":"fanout"}`)
+	s.open("exchanges/%2F/graves")
+	s.click("Delete")
+	s.sees("mistaken")
+	s.click("Cancel")
+}

@@ -126,6 +126,32 @@ func TestUndeletedQueueWaitsForNoCopyThatIsGone(t *testing.T) {
 	m.expect(id, "down c e1: c. last:c")
 }
 
+// The nodes have given their copies up, but report that only after the undeletion.
+func TestUndeletedQueueWhoseCopiesAreAllEmptyNeedsNoOperator(t *testing.T) {
+	for name, ranInBetween := range map[string]bool{"at its undeletion": false, "after it has run again": true} {
+		t.Run(name, func(t *testing.T) {
+			m, id := keptQueue(t)
+			m.policy("ha", "^q$", `{"ha-mode":"all","ha-promote-on-failure":"when-synced"}`)
+			m.ok(m.undeletion(id, "q"))
+			if ranInBetween {
+				m.ok(&RecoverQueue{Queue: id, Epoch: 1, Node: "a", Incarnation: 1})
+				m.down(ReasonFailure, "a")
+				m.up8("a", 2)
+			}
+			for _, member := range m.queue(id).Members {
+				if m.queue(id).Status != QueueDown {
+					t.Fatalf("the queue runs before %s has reported its copy", member.Node)
+				}
+				m.ok(&MirrorUnsynchronised{Queue: id, Node: member.Node, Incarnation: member.Incarnation, JoinIndex: member.JoinIndex})
+			}
+			q := m.queue(id)
+			if runsWithLoss := q.Status == QueueRunning && q.LastLossEpoch == q.Epoch; runsWithLoss == ranInBetween {
+				t.Errorf("the queue is %+v", q)
+			}
+		})
+	}
+}
+
 func TestQueueWithoutCopiesReturnsEmptyUnderANewID(t *testing.T) {
 	m, id := keptQueue(t)
 	for _, node := range []string{"a", "b", "c"} {

@@ -205,7 +205,10 @@ func (s *State) forgetFormerVouchers(q *Queue) {
 // are up, the one that was in the view last continues with what it has, and among equals the oldest. A member that is known to be empty continues only if no other member, up or away, may have messages.
 func (s *State) reviveUnvouched(index uint64, q *Queue) {
 	// Awaited names the nodes that are away and may have messages, while all copies on running nodes are empty.
-	if q.Status != QueueDown || len(q.LastSynchronised) > 0 || !q.always(ReasonFailure) || len(q.Awaited()) > 0 {
+	if q.Status != QueueDown || len(q.LastSynchronised) > 0 || len(q.Awaited()) > 0 {
+		return
+	}
+	if !q.always(ReasonFailure) && !q.undeletedWithoutCopies() { // an undeleted queue without copies returns empty under any policy
 		return
 	}
 	members := q.membersByAge(MemberJoining)

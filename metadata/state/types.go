@@ -336,8 +336,10 @@ type Queue struct {
 	// the queue in any of these ways. Altered is the Raft index of the last AlterQueue, or 0.
 	Former  []Declaration `msgpack:"fd,omitempty"`
 	Altered uint64        `msgpack:"al,omitempty"`
-	// Undeletions (FeatureRelease8) counts how often the queue has returned from a tombstone.
-	Undeletions uint64 `msgpack:"ud,omitempty"`
+	// Undeletions (FeatureRelease8) counts how often the queue has returned from a tombstone. UndeletedEpoch is the Epoch with which it
+	// has last returned, so the two epochs are equal until the queue gets a master again.
+	Undeletions    uint64 `msgpack:"ud,omitempty"`
+	UndeletedEpoch uint64 `msgpack:"ue,omitempty"`
 
 	// Type is set only once FeatureQueueTypes is enabled; see DeclaredType. The fields below it are for quorum queues and streams, which
 	// confirm by majority.

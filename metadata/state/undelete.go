@@ -95,6 +95,7 @@ func (s *State) reviveDeleted(index uint64, q *Queue) Result {
 		return s.declareAnew(index, q)
 	}
 	q.Undeletions++
+	q.UndeletedEpoch = q.Epoch
 	for i := range q.Members {
 		m := &q.Members[i]
 		m.State = MemberAway
@@ -115,6 +116,13 @@ func (s *State) reviveDeleted(index uint64, q *Queue) Result {
 	s.objectCreated(index, v)
 	s.publish(index, q)
 	return Result{Queue: q.ID, Created: true}
+}
+
+// undeletedWithoutCopies reports whether the queue has had no master since its undeletion, and all its members have found their copies
+// empty. The nodes had then given the copies up, and the undeletion came before their DropKeptCopies.
+func (q *Queue) undeletedWithoutCopies() bool {
+	mayHaveMessages := func(m Member) bool { return m.JoinIndex != 0 && !slices.Contains(q.Empty, m.Node) }
+	return q.Undeletions > 0 && q.UndeletedEpoch == q.Epoch && !slices.ContainsFunc(q.Members, mayHaveMessages)
 }
 
 // declareAnew creates an empty queue with the declaration of q, under a new ID.

@@ -36,7 +36,7 @@ func TestStagedStopOnAHungDisk(t *testing.T) {
 		if n.Stop() == nil {
 			t.Error("the node says that it has closed its files")
 		}
-	})
+	}, keepNothing)
 }
 
 // A node stops although its disk has begun to hang before it was up.

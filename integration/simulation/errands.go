@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,8 +33,10 @@ type errand struct {
 	ctx  context.Context
 	rng  *rand.Rand
 	name string
-	sent int
-	owed map[string]bool // the bodies that were confirmed, and have not arrived
+	// vhost is where its clients connect; empty: the default virtual host.
+	vhost string
+	sent  int
+	owed  map[string]bool // the bodies that were confirmed, and have not arrived
 	// meant sets the parameter to its last value again: an earlier change that got no answer may take effect late.
 	meant func() error
 }
@@ -86,7 +89,7 @@ func (e *errand) on(c *Cluster, what string, use func(context.Context, *rabbit.C
 }
 
 func (e *errand) connect(c *Cluster, use func(context.Context, *rabbit.Channel) error) error {
-	conn, err := oneOf(e.rng, c.Nodes...).Dial()
+	conn, err := oneOf(e.rng, c.Nodes...).dialInto(cmp.Or(e.vhost, "/"), nil)
 	if err != nil {
 		return err
 	}
@@ -172,9 +175,19 @@ func (e *errand) collect(queue string, elsewhere func()) {
 }
 
 // drain takes messages until nothing is owed, or none has come for a second.
-func (e *errand) drain(c *Cluster, queue string) error {
+func (e *errand) drain(c *Cluster, queue string) error { return e.drainFrom(c, queue, false) }
+
+// drainFrom is drain for a queue that may be a stream, which is read from its beginning.
+func (e *errand) drainFrom(c *Cluster, queue string, isStream bool) error {
 	return e.connect(c, func(ctx context.Context, ch *rabbit.Channel) error {
-		in, err := ch.Consume(queue, "", false, false, false, false, nil)
+		var arguments rabbit.Table
+		if isStream {
+			arguments = rabbit.Table{"x-stream-offset": "first"}
+			if err := ch.Qos(mostPrefetch, 0, false); err != nil {
+				return err
+			}
+		}
+		in, err := ch.Consume(queue, "", false, false, false, false, arguments)
 		for err == nil && len(e.owed) > 0 {
 			select {
 			case d, open := <-in:

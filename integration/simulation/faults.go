@@ -38,6 +38,8 @@ const (
 	Planned
 )
 
+const fullDisk = "full disk"
+
 // Faults are those that histories consist of.
 var Faults = []Fault{
 	{"kill", Bearable, ending((*Node).Kill)},
@@ -81,7 +83,7 @@ var Faults = []Fault{
 	{"ten times slower", Bearable, func(n *Node, rng *rand.Rand) func() { return oneOf(rng, (*Node).slowDisk, (*Node).slowLinks)(n) }},
 	{"disk hangs", Bearable, func(n *Node, _ *rand.Rand) func() { return n.disk.hang() }},
 	{"disk fails", Bearable, func(n *Node, _ *rand.Rand) func() { return n.disk.fail(unix.EIO) }},
-	{"full disk", Alarming, func(n *Node, rng *rand.Rand) func() { return n.disk.occupy(1 + rng.Int64N(4096)) }},
+	{fullDisk, Alarming, func(n *Node, rng *rand.Rand) func() { return n.disk.occupy(1 + rng.Int64N(4096)) }},
 	{"memory pressure", Alarming, func(n *Node, _ *rand.Rand) func() {
 		n.ballast.Store(memoryLimit)
 		return func() { n.ballast.Store(0) }

@@ -77,7 +77,7 @@ func TestStagedSettingAsideSparesNewQueues(t *testing.T) {
 		if q := leader.running(1)[0]; q.Lost > 0 || q.LostMore {
 			t.Errorf("%s reports %d lost messages, perhaps more: %t", q.Name, q.Lost, q.LostMore)
 		}
-	})
+	}, keepNothing)
 }
 
 // The power fails before any copy of new queues is stored, and one node comes back empty. The copies of the others are whole.

@@ -50,7 +50,7 @@ func TestStagedBacklogOfADeletedQueueLeavesThePacks(t *testing.T) {
 		away.Start()
 		c.logs("messages of a deleted queue set aside")
 		c.Eventually(time.Minute, "the packs are gone", func() bool { return away.packs() == 0 })
-	})
+	}, keepNothing)
 }
 
 // packs counts the node's files with messages that have outlived the journal.

@@ -133,6 +133,9 @@ func play(t *testing.T, sc *Scenario) {
 	if sc.Altering {
 		s.errands.Go(func() { s.runAlterations(seeded(sc.Seed + 5)) })
 	}
+	if sc.Undeleting {
+		s.errands.Go(func() { s.runUndeletions(seeded(sc.Seed+7), sc) })
+	}
 	var flooding *tenant
 	if sc.Tenant {
 		flooding = s.startTenant(seeded(sc.Seed+4), &s.errands)
@@ -152,7 +155,7 @@ func play(t *testing.T, sc *Scenario) {
 	stop()
 	s.finish(&s.senders)
 	s.errands.Wait()
-	if sc.Errands || sc.Altering {
+	if sc.Errands || sc.Altering || sc.Undeleting {
 		s.tidyErrands(s.rng)
 	}
 	if sc.Sorting {
@@ -228,10 +231,12 @@ func (s *stage) inspect(sc *Scenario) {
 		s.judge(nil)
 		s.c.settled(s.t)
 	}
+	destroyed := s.c.forgetDeleted() // kept copies take space, and may differ by what was under way at the deletion
 	s.t.fill(s.c)
 	time.Sleep(3 * time.Second) // what expires has expired, and removals are written
 	s.c.usesAtMost(atRest)
 	s.c.equalCopies()
+	s.c.holdNothingOf(destroyed)
 }
 
 // upgrade upgrades at most so many nodes. After the last one, an operator enables the feature flags while the next faults come.

@@ -16,6 +16,7 @@ type plot struct {
 	errands       bool          // for certain; otherwise every eighth seed has them
 	sorting       bool          // the same, for every fourth
 	altering      bool          // for certain; otherwise every eighth seed has alterations
+	undeleting    bool          // the same, for undeletions
 	tenant        bool          // for certain; otherwise every fourth seed has one
 	limits        int           // how many limits are small; 0: the seed chooses a few
 	only          string        // the label of its only route; "": the seed chooses several
@@ -98,6 +99,7 @@ func (a *author) chooseClients(p plot) {
 		a.Bystanders, a.Errands = allBystanders(), p.errands || p.only == "" && p.seed%8 == 7
 		a.Tenant = p.tenant || p.only == "" && p.seed%4 == 1
 		a.Altering = !a.Older && (p.altering || (p.only == "" && p.seed%8 == 3))
+		a.Undeleting = !a.Older && (p.undeleting || (p.only == "" && p.seed%8 == 5))
 		a.Sorting = p.sorting || p.only == "" && p.seed%4 == 2
 	}
 	if a.needsFar() {
@@ -188,7 +190,7 @@ func (p plot) copiesScenario() *Scenario {
 func (p plot) scarcityScenario() *Scenario {
 	rng := rand.New(rand.NewPCG(p.seed, 7))
 	return &Scenario{
-		Kind: p.kind, Seed: p.seed, Nodes: p.nodes, Episodes: p.faults, Witness: p.nodes == 3 && p.seed%2 == 1,
+		Kind: p.kind, Seed: p.seed, Nodes: p.nodes, Episodes: p.faults, Witness: p.nodes == 3 && p.seed%2 == 1, Undeleting: p.undeleting,
 		Latency: Span(oneOf(rng, 200*time.Microsecond, 2*time.Millisecond)), Sync: Span(oneOf(rng, time.Millisecond, 8*time.Millisecond)),
 	}
 }

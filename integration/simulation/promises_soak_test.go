@@ -289,7 +289,7 @@ func TestStagedQueueWasDeletedInAbsence(t *testing.T) {
 				t.Fatal("the queue is not set aside")
 			}
 		}
-	})
+	}, keepNothing)
 }
 
 // Messages that nobody takes do not stay in memory, transient ones neither, and their disk space is free again when they are gone.

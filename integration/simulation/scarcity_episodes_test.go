@@ -74,6 +74,7 @@ func (h *scarcityHistory) purgeOneBacklog() {
 }
 
 // deleteBacklogsWhileANodeIsAway has a node quarantine many backlogs that share their files. An operator then deletes the sets.
+// If deleted queues are kept, the node must give the backlogs up by itself instead.
 func (h *scarcityHistory) deleteBacklogsWhileANodeIsAway() {
 	h.fillDisks(h.declare(20, "classic")).stopped.Store(true)
 	h.endFailingNode()
@@ -85,6 +86,9 @@ func (h *scarcityHistory) deleteBacklogsWhileANodeIsAway() {
 	h.awaitNodes()
 	time.Sleep(30 * time.Second)
 	h.expenses.endStretch("the quarantine")
+	if h.failing.conf.KeepDeleted > 0 {
+		return
+	}
 	const quarantine = dataDir + "/queues/aside"
 	sets, err := h.failing.disk.mem.ReadDir(quarantine)
 	must(h.c.t, err)

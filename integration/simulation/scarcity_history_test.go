@@ -46,16 +46,26 @@ type scarcityHistory struct {
 	lastNumber atomic.Uint64 // of the messages, and of the queues' names
 	confirmed  sync.Map      // by the number of a message, the name of its queue
 	delivered  map[uint64]bool
+
+	undeletedWithLoss bool // an undeletion has reported a loss, which the nodes may log too
 }
 
 func playScarcity(t *testing.T, sc *Scenario) {
 	rng := seeded(sc.Seed)
 	watermark := idleMemory + oneOf[uint64](rng, 2<<20, 3<<20)
+	const diskLimit = 7 << 20
+	episodes, diskSize, fileSize := scarcityEpisodes, oneOf[int64](rng, 20<<20, 24<<20), int64(scarceFileSize)
+	if sc.Undeleting {
+		episodes, diskSize, fileSize = undeletionEpisodes, diskLimit+keptRoom, keptFileSize
+	}
 	c := New(t, Options{
 		Seed: sc.Seed, Nodes: sc.Nodes, Path: Path{Latency: time.Duration(sc.Latency)}, Disk: Speed{Sync: time.Duration(sc.Sync)},
-		DiskSize: oneOf[int64](rng, 20<<20, 24<<20), JournalFileSize: scarceFileSize,
+		DiskSize: diskSize, JournalFileSize: fileSize,
 		Configure: func(c *config.Config) {
-			c.DiskFree, c.MemoryLimit.Absolute = config.Limit{Absolute: 7 << 20}, watermark
+			c.DiskFree, c.MemoryLimit.Absolute = config.Limit{Absolute: diskLimit}, watermark
+			if !sc.Undeleting && sc.Seed%4 < 2 {
+				keepNothing(c)
+			}
 		},
 	})
 	h := &scarcityHistory{c: c, rng: rng, discarded: map[string]bool{}, delivered: map[uint64]bool{}}
@@ -73,11 +83,11 @@ func playScarcity(t *testing.T, sc *Scenario) {
 		VHost: "/", Name: "all", Pattern: "^classic", ApplyTo: "queues", Definition: info.JSON(`{"ha-mode":"all","ha-sync-mode":"automatic"}`),
 	})
 	h.expenses = c.checkExpenses()
-	order := rng.Perm(len(scarcityEpisodes))
+	order := rng.Perm(len(episodes))
 	for i := 0; i < sc.Episodes && !t.Failed(); i++ {
-		h.play(scarcityEpisodes[order[i%len(order)]])
+		h.play(episodes[order[i%len(order)]])
 	}
-	for _, wrong := range Confessions(c.log.text(), false) {
+	for _, wrong := range Confessions(c.log.text(), h.undeletedWithLoss) {
 		c.t.Errorf("%s", wrong)
 	}
 }

@@ -54,6 +54,7 @@ type Scenario struct {
 	Tenant     bool     `json:",omitempty"` // floods up to its quota, and has its queue paused
 	Sorting    bool     `json:",omitempty"` // an operator moves and deletes messages by selection
 	Altering   bool     `json:",omitempty"` // an operator alters a queue while clients use it
+	Undeleting bool     `json:",omitempty"` // an operator deletes and undeletes queues and virtual hosts
 	Storms     []Storm  `json:",omitempty"`
 }
 
@@ -121,6 +122,11 @@ func (sc *Scenario) strikes() (all []Strike) {
 
 func (sc *Scenario) has(traits Traits) bool {
 	return slices.ContainsFunc(sc.strikes(), func(s Strike) bool { return s.fault().Traits&traits != 0 })
+}
+
+// takesKeptCopies says whether a fault fills or destroys a disk, which may take the copies of deleted queues with it.
+func (sc *Scenario) takesKeptCopies() bool {
+	return sc.has(Destructive) || slices.ContainsFunc(sc.strikes(), func(s Strike) bool { return s.Fault == fullDisk })
 }
 
 func (sc *Scenario) text() []byte {
@@ -239,6 +245,9 @@ func (sc *Scenario) cast() string {
 	}
 	if sc.Altering {
 		b.WriteString(" An operator alters a queue.")
+	}
+	if sc.Undeleting {
+		b.WriteString(" An operator deletes and undeletes queues.")
 	}
 	if sc.Sorting {
 		b.WriteString(" An operator moves and deletes messages.")

@@ -123,6 +123,7 @@ func (v *variants) withFewerClients() {
 	v.add(func(c *Scenario) { c.Tenant = false })
 	v.add(func(c *Scenario) { c.Sorting = false })
 	v.add(func(c *Scenario) { c.Altering = false })
+	v.add(func(c *Scenario) { c.Undeleting = false })
 	for i := range v.of.Routes {
 		v.add(func(c *Scenario) { c.Routes = c.Routes[i : i+1] })
 	}

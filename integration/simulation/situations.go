@@ -27,6 +27,14 @@ const (
 	diskAlarmOfBacklogs           = "backlogs raise a disk alarm"
 )
 
+// The situations in which an undeletion might lose messages.
+const (
+	undeletedQueue        = "a queue is undeleted"
+	undeletedVHost        = "a virtual host is undeleted"
+	undeletedUnderNewName = "a queue is undeleted under a new name"
+	undeletedWithLoss     = "an undeleted queue has a reported loss"
+)
+
 // situationReached is the text of a line of the trace whose subject is a situation.
 const situationReached = "the situation is reached"
 

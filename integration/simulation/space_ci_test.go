@@ -85,5 +85,5 @@ func TestStagedQuarantineOfASharedBacklogRaisesNoAlarm(t *testing.T) {
 		c.fill(leader, "q", 0)
 		away.salvageAllAs(admin.Salvage{VHost: "/", Queue: "q"})
 		leader.delivers(bodies...)
-	})
+	}, keepNothing)
 }

@@ -17,11 +17,16 @@ import (
 // These tests stage what once went wrong. A seed is no regression test: it fixes the choices of a history, but not the order of goroutines.
 
 // stageOn runs a test on a cluster that serves.
-func stageOn(t *testing.T, nodes int, test func(*testing.T, *Cluster)) {
+func stageOn(t *testing.T, nodes int, test func(*testing.T, *Cluster), settings ...func(*config.Config)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New(t, Options{
 			Nodes: nodes, Path: Path{Latency: 100 * time.Microsecond}, Disk: Speed{Sync: time.Millisecond}, DiskSize: 64 << 20,
-			Configure: func(c *config.Config) { c.DiskFree = config.Limit{Absolute: 1} },
+			Configure: func(c *config.Config) {
+				c.DiskFree = config.Limit{Absolute: 1}
+				for _, set := range settings {
+					set(c)
+				}
+			},
 		})
 		for _, n := range c.Nodes {
 			n.Start()

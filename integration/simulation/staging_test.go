@@ -10,7 +10,11 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/config"
 )
+
+// keepNothing turns the keeping of deleted queues off. A node that has missed a deletion then quarantines its copy.
+func keepNothing(c *config.Config) { c.KeepDeleted = 0 }
 
 // roles waits until all nodes serve, and returns the leader of the metadata and two others.
 func (c *Cluster) roles() (leader, a, b *Node) {

@@ -367,7 +367,9 @@ func TestStagedUnconfirmedEndReturnsAndIsNoLoss(t *testing.T) {
 
 func TestStagedDiskAlarmNamesTheQuarantine(t *testing.T) {
 	t.Parallel()
-	inThree(t, usual, mirrored, func(t *testing.T, _ *Cluster, asked, master, away *Node) {
+	o := usual
+	o.Configure = keepNothing
+	inThree(t, o, mirrored, func(t *testing.T, _ *Cluster, asked, master, away *Node) {
 		master.seesInSync(2)
 		master.store(strings.Repeat("x", 2<<20))
 		away.Kill()

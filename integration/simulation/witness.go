@@ -13,12 +13,13 @@ import (
 type witness struct {
 	mu          sync.Mutex
 	index       uint64
-	followed    []string               // the queues whose masters are recorded
-	joining     map[copyOf]bool        // the copies whose last synchronisation has not ended
-	fromReserve map[string]bool        // the queues that were down, and have continued from such a copy
-	lossy       []string               // the durable queues, for each promotion of an unsynchronised mirror
-	records     map[string]queueRecord // the queues of the default virtual host, by name
-	running     map[string]time.Time   // the nodes that are up and not drained, with the time of their last change
+	followed    []string                  // the queues whose masters are recorded
+	joining     map[copyOf]bool           // the copies whose last synchronisation has not ended
+	fromReserve map[string]bool           // the queues that were down, and have continued from such a copy
+	lossy       []string                  // the durable queues, for each promotion of an unsynchronised mirror
+	records     map[string]queueRecord    // the queues of the default virtual host, by name
+	running     map[string]time.Time      // the nodes that are up and not drained, with the time of their last change
+	deleted     map[uint64][]*state.Queue // by ID, the records that the queues had at their deletions
 	placements  placements
 	refills     refills
 	situations  *situations
@@ -49,8 +50,12 @@ func (w *witness) observe(index uint64, changes []state.Change) {
 	if w.joining == nil {
 		w.joining, w.fromReserve = map[copyOf]bool{}, map[string]bool{}
 		w.records, w.running = map[string]queueRecord{}, map[string]time.Time{}
+		w.deleted = map[uint64][]*state.Queue{}
 	}
 	for _, c := range changes {
+		if c.Queue == nil && c.OldQueue != nil && c.OldQueue.Keepable() {
+			w.deleted[c.OldQueue.ID] = append(w.deleted[c.OldQueue.ID], c.OldQueue)
+		}
 		switch {
 		case c.Kind == state.NodeForgotten:
 			delete(w.running, c.OldNode.Name)
@@ -71,6 +76,16 @@ func (w *witness) record(queue string) (q *state.Queue, ruledSince time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.records[queue].queue, w.records[queue].ruledSince
+}
+
+// hadCopyAtDeletions says whether a node had a copy of a queue each time that the queue was deleted or forgotten.
+func (w *witness) hadCopyAtDeletions(node string, queue uint64) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return !slices.ContainsFunc(w.deleted[queue], func(q *state.Queue) bool {
+		m, member := q.Member(node)
+		return !member || m.JoinIndex == 0
+	})
 }
 
 // runningSince says whether the metadata list a node as running and not drained, and since when.

@@ -244,6 +244,13 @@ func TestMistakesPage(t *testing.T) {
 	c.StopNode(3)
 	e.shell(e.take(mistakesPage, 2), "The deleted queue 'reports' is destroyed")
 	c.StartNode(3)
+	declareInShop(t, c, "secrets", nil, 5)
+	c.Ctl(1, "delete_queue", "-p", "shop", "secrets")
+	c.Ctl(1, "forget_deleted", "-p", "shop", "secrets")
+	harness.ComesToHave(t, func() string {
+		_, events := harness.HTTPAPI(t, c, 1, "GET", "events", "")
+		return events
+	}, "was destroyed with 5 messages")
 	if sets, list := harness.AsideSets(t, c, 3), c.Ctl(3, "list_deleted", "--silent"); len(sets) > 0 || strings.TrimSpace(list) != "" {
 		t.Errorf("the quarantine has %v, and list_deleted says %q", sets, list)
 	}

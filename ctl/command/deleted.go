@@ -161,8 +161,8 @@ func undelete(ctx context.Context, c *call, node Client, choice admin.DeletedCho
 			choice.Queue, choice.VHost, u.Name, orUnknown(u.Messages), u.Bindings)
 	}
 	text = format.Escape(text)
-	if u.Renamed {
-		text += "\nTo move its messages over, run:\n  " + moveCommand(choice.VHost, u.Name, choice.Queue)
+	if u.Renamed && !u.Stream {
+		text += "\nTo move its messages over, run:\n  " + c.moveCommand(choice.VHost, u.Name, choice.Queue)
 	}
 	if len(u.Down) > 0 {
 		return errorf(exitUnavailable, "%s\nQueues that are still down: %d. They continue when the nodes of their copies are back; see 'rabbitmqctl why --vhost %s %s'.",
@@ -172,10 +172,13 @@ func undelete(ctx context.Context, c *call, node Client, choice admin.DeletedCho
 }
 
 // moveCommand returns the command line that moves all messages of one queue to another.
-func moveCommand(vhost, from, to string) string {
-	source := why.Quote(from)
+func (c *call) moveCommand(vhost, from, to string) string {
+	line, source := "warren messages move", why.Quote(from)
+	if node, given := c.text["node"]; given {
+		line += " -n " + why.Quote(node)
+	}
 	if strings.HasPrefix(from, "-") {
 		source = "-- " + source
 	}
-	return format.Escape(fmt.Sprintf("warren messages move --vhost %s --to %s --yes %s", why.Quote(vhost), why.Quote(to), source))
+	return format.Escape(fmt.Sprintf("%s --vhost %s --to %s --yes %s", line, why.Quote(vhost), why.Quote(to), source))
 }

@@ -26,12 +26,18 @@ func TestConditionalPutOfAUser(t *testing.T) {
 		{"If-None-Match", "new", `{"tags":""}`, http.StatusCreated, changes[:1]},
 		{"If-None-Match", "ada", `{"tags":""}`, http.StatusPreconditionFailed, nil},
 		{"If-Match", "new", `{"tags":""}`, http.StatusPreconditionFailed, nil},
-		{"If-Match", "ada", `{"password":"secret"}`, http.StatusNoContent, changes[1:2]},
-		{"If-Match", "ada", `{"tags":""}`, http.StatusNoContent, changes[2:]},
-		{"If-Match", "ada", `{"password":"","tags":""}`, http.StatusBadRequest, nil},
-		{"If-Match", "guarded", `{"password":"secret"}`, http.StatusBadRequest, nil},
+		{"If-Match", "ada", `{"tags":""}`, http.StatusNoContent, changes[:1]},
+		{"", "new", `{"tags":""}`, http.StatusPreconditionFailed, nil},
+		{"", "ada", `{"password":"secret"}`, http.StatusNoContent, changes[1:2]},
+		{"", "ada", `{"tags":""}`, http.StatusNoContent, changes[2:]},
+		{"", "ada", `{"password":"","tags":""}`, http.StatusBadRequest, nil},
+		{"", "guarded", `{"password":"secret"}`, http.StatusBadRequest, nil},
 	} {
-		w := ask(a, http.MethodPut, "/api/users/"+tc.user, "administrator", tc.body, tc.header, "*")
+		verb, path, headers := http.MethodPut, "/api/users/"+tc.user, []string{tc.header, "*"}
+		if tc.header == "" {
+			verb, path, headers = http.MethodPost, path+"/change", nil
+		}
+		w := ask(a, verb, path, "administrator", tc.body, headers...)
 		made := slices.DeleteFunc(node.take(), func(request string) bool { return !slices.Contains(changes, request) })
 		if w.Code != tc.status || !slices.Equal(made, tc.requests) {
 			t.Errorf("%+v: got %d %s after the requests %v", tc, w.Code, w.Body, made)

@@ -60,8 +60,7 @@ func (r *request) putUser() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	partial := r.onlyChanges() && !b.has("password_hash")
-	if !b.has("tags") && !partial {
+	if !b.has("tags") {
 		return nil, badRequest("tags_not_present")
 	}
 	hash, err := b.text("password_hash")
@@ -81,15 +80,25 @@ func (r *request) putUser() (any, error) {
 	if isProtected(u) {
 		return nil, errProtected
 	}
-	if partial {
-		return done, r.changeUser(b)
-	}
 	return changed(existed), r.importDefinition(admin.SectionUsers, b, map[string]any{"name": r.path["user"]})
 }
 
-// changeUser sets the password and the tags that the body has, and leaves the rest of the user alone. Its requests never create a user.
-func (r *request) changeUser(b body) error {
-	u := info.User{Name: r.path["user"]}
+// changeUser sets the password and the tags that the body has, and leaves the rest of the user alone. It never creates a user.
+func (r *request) changeUser() (any, error) {
+	b, err := r.body()
+	if err != nil {
+		return nil, err
+	}
+	u, exists, err := r.findUser(r.path["user"])
+	switch {
+	case err != nil:
+		return nil, err
+	case !exists:
+		return nil, preconditionFailed("user", r.path["user"], "no longer exists")
+	case isProtected(u):
+		return nil, errProtected
+	}
+	u = info.User{Name: u.Name}
 	password, err := b.text("password")
 	if err == nil && b.has("password") && password == "" {
 		err = badRequest("password must not be empty; leave it out to keep the present one")
@@ -104,9 +113,9 @@ func (r *request) changeUser(b body) error {
 		err = admin.SetUserTags.Do(r.Context(), r.node(), u)
 	}
 	if admin.CodeOf(err) == admin.CodeNoSuchUser { // deleted since the lookup
-		return r.checkPrecondition(false, "user", u.Name)
+		return nil, preconditionFailed("user", u.Name, "no longer exists")
 	}
-	return err
+	return done, err
 }
 
 func (r *request) deleteUser() (any, error) {

@@ -10,6 +10,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/broker/cluster/removals"
 	"warren/metadata/state"
 )
 
@@ -129,6 +130,10 @@ func (a deletedAdmin) undelete(ctx context.Context, c admin.DeletedChoice) (info
 			return info.Undeletion{}, err
 		}
 		out, err := a.undeleteOne(ctx, found[0])
+		if err == nil && len(found) > 1 {
+			out.Warnings = append(out.Warnings, fmt.Sprintf("this was the newest of %d deletions of that name; "+
+				"'rabbitmqctl list_deleted' shows the others, and --id chooses one", len(found)))
+		}
 		if errors.Is(err, state.ErrExists) {
 			return out, admin.Errorf(admin.CodeRefused, "vhost '%s' exists again. Delete the new one with --for-good first, or undelete the old "+
 				"queues into it one by one; 'rabbitmqctl list_deleted --vhost' lists them", c.VHost)
@@ -173,5 +178,19 @@ func (a deletedAdmin) forget(ctx context.Context, c admin.DeletedChoice) (rows [
 			cmd.Queues = append(cmd.Queues, d.queue.Queue.ID)
 		}
 	}
-	return rows, a.propose(ctx, cmd)
+	if err := a.propose(ctx, cmd); err != nil {
+		return nil, err
+	}
+	for _, row := range rows {
+		if row.OfDeletedVHost { // a later virtual host of that name would see the entry; the log has the request
+			continue
+		}
+		removal := removals.Removal{Kind: removals.Destroyed, VHost: c.VHost, Queue: c.Queue, By: remover(ctx)}
+		removal.Incomplete = row.Messages == nil
+		if row.Messages != nil {
+			removal.Messages = *row.Messages
+		}
+		a.n.Removals.Record(removal)
+	}
+	return rows, nil
 }

@@ -7,14 +7,14 @@ func (s scene) deletionsAreUndone() {
 	s.queue("mistaken", 3)
 	s.open("queues/%2F/mistaken")
 	s.click("Delete")
-	s.sees("This can be undone for 1 d")
+	s.sees("This can be undone for 24 hours")
 	s.fits("delete-queue")
 	s.submit("Delete")
 	s.put("queues/%2F/mistaken", `{"durable":true,"arguments":{"x-dead-letter-exchange":"graves"}}`)
 	s.put("vhosts/doomed", "{}")
 	s.open("vhosts/doomed")
 	s.click("Delete")
-	s.sees("This can be undone for 1 d")
+	s.sees("This can be undone for 24 hours")
 	s.set("name", "doomed")
 	s.submit("Delete")
 
@@ -45,4 +45,24 @@ func (s scene) deletionsAreUndone() {
 	s.click("Delete")
 	s.sees("mistaken")
 	s.click("Cancel")
+}
+
+// quickSubmitStopsAtALoss submits a length limit before its preview has come, and then removes a policy that hides such a limit.
+func (s scene) quickSubmitStopsAtALoss() {
+	s.queue("backlog", 5)
+	s.put("policies/%2F/shield", `{"pattern":"^backlog$","priority":9,"definition":{"max-length":100}}`)
+	s.put("policies/%2F/hidden", `{"pattern":"^backlog$","priority":8,"definition":{"max-length":2}}`)
+	s.open("policies")
+	s.clickInRow("shield", "Edit")
+	s.set("priority", "7")
+	s.run(`document.querySelector('dialog form').requestSubmit()`)
+	s.sees("drops up to 3 messages")
+	s.click("Cancel")
+	s.has("policies/%2F/shield", `"priority":9`)
+	s.clickInRow("shield", "Remove")
+	s.sees("drops up to 3 messages")
+	s.click("Cancel")
+	for _, name := range []string{"hidden", "shield"} {
+		mustAPI(s.t, s.c, "DELETE", "policies/%2F/"+name, "")
+	}
 }

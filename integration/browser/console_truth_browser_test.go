@@ -40,6 +40,7 @@ func TestConsoleIsTruthful(t *testing.T) {
 		{"Findings", scene.queuesSortByFindings}, {"OddObjects", scene.oddObjectsBreakNoList}, {"Clients", scene.clientsHaveNames},
 		{"Bindings", scene.bindingsDifferOnAPhone}, {"Body", scene.largeBodyIsDownloaded}, {"LastAdministrator", scene.lastAdministratorIsWarned},
 		{"Undelete", scene.deletionsAreUndone},
+		{"QuickSubmit", scene.quickSubmitStopsAtALoss},
 		{"Policymaker", scene.policymakerSeesOnlyOwnShovel}, {"Maintenance", scene.maintenanceSaysWhatMoved},
 		{"NodeKilled", scene.deadLettersAreWhereThePageSays},
 	} {

@@ -32,7 +32,9 @@ type Undeletion struct {
 	// Name is the name under which the queue or virtual host has returned.
 	Name string `msgpack:"name" json:"name"`
 	// Renamed says that another queue has the original name, and has got the bindings.
-	Renamed  bool `msgpack:"renamed" json:"renamed"`
+	Renamed bool `msgpack:"renamed" json:"renamed"`
+	// Stream says that the queue is a stream, whose messages cannot be moved.
+	Stream   bool `msgpack:"stream" json:"stream"`
 	Queues   int  `msgpack:"queues" json:"queues"`
 	Bindings int  `msgpack:"bindings" json:"bindings"`
 	// Messages is how many messages the queues hold now. It is nil if a master does not answer.

@@ -8,6 +8,11 @@ import { fieldOf } from './refusals.js';
 
 const repaintPause = 500; // ms; a dialog may show figures of the screen behind it
 
+const mustBeSeenMark = 'data-must-be-seen';
+
+// mustBeSeen marks a preview that warns of a loss, so that a form which is submitted quickly stops to show it.
+export const mustBeSeen = (content) => h('div', { [mustBeSeenMark]: 'true' }, content);
+
 const screen = () => location.hash.split('?')[0];
 
 // dialog asks before something is done, and does it: run gets the values of the form. It stays open, with the reason, if that fails.
@@ -24,22 +29,35 @@ export function dialog({ title, text, action, danger = false, warns, fields, com
   let failure = null; // {message, field}
   let busy = false;
   let foreseen = null;
-  let outdated = false; // foreseen is about other values
+  let outdated = !!preview; // foreseen is about other values
+  let checking = false; // the form is submitted, and waits for its preview
   let typing;
+  const renewPreview = async () => {
+    clearTimeout(typing);
+    const asked = values();
+    const answer = await preview(asked).catch((error) => h('p', { class: 'second small' }, error.message));
+    if (JSON.stringify(asked) !== JSON.stringify(values())) return;
+    [foreseen, outdated] = [answer, false];
+    paint();
+  };
   const foresee = () => {
     clearTimeout(typing);
-    if (!preview) return;
-    typing = setTimeout(async () => {
-      const asked = values();
-      const answer = await preview(asked).catch((error) => h('p', { class: 'second small' }, error.message));
-      if (JSON.stringify(asked) !== JSON.stringify(values())) return;
-      [foreseen, outdated] = [answer, false];
-      paint();
-    }, 250);
+    if (preview) typing = setTimeout(renewPreview, 250);
+  };
+  // mayGoOn shows the preview of a form that was submitted before it came. The user must submit again if the preview has to be seen.
+  const mayGoOn = async () => {
+    checking = true;
+    paint();
+    await renewPreview();
+    checking = false;
+    paint();
+    if (foreseen?.props?.[mustBeSeenMark]) box.querySelector('footer')?.scrollIntoView({ block: 'nearest' });
+    return box.open && !outdated && !foreseen?.props?.[mustBeSeenMark];
   };
   const values = () => (box.querySelector('form') ? Object.fromEntries(new FormData(box.querySelector('form'))) : {});
   const submit = async (event) => {
     event.preventDefault();
+    if (preview && outdated && !await mayGoOn()) return;
     const given = values();
     busy = true;
     failure = null;
@@ -78,7 +96,7 @@ export function dialog({ title, text, action, danger = false, warns, fields, com
       busy && h('p', { key: 'busy', class: 'second small' }, 'This can no longer be cancelled. It goes on if you close the dialog.'),
       h('footer', { key: 'footer' },
         button(busy ? 'Close the dialog' : 'Cancel', () => box.close()),
-        h('button', { type: 'submit', class: `button primary ${danger || warns?.(v) ? 'danger' : ''}`, disabled: busy }, busy ? 'Working …' : typeof action === 'function' ? action(v) : action)));
+        h('button', { type: 'submit', class: `button primary ${danger || warns?.(v) ? 'danger' : ''}`, disabled: busy || checking }, busy ? 'Working …' : typeof action === 'function' ? action(v) : action)));
   };
   // Fields depend on the values, and the values on the fields that are there. So the form is drawn until it agrees with itself.
   const paint = () => {

@@ -2,6 +2,7 @@
 
 import * as api from '../lib/api.js';
 import { amend } from '../lib/view.js';
+import { conditionsIn } from './finding.js';
 
 /** @typedef {[name: string, value: string]} Condition */
 
@@ -59,7 +60,7 @@ export class Browsing {
     const changed = length !== this.#length && !this.busy; // a look that is under way may have missed the change
     if (changed) this.#length = length;
     if (address !== this.#address) {
-      [this.#address, this.conditions] = [address, [...new URLSearchParams(address)]];
+      [this.#address, this.conditions] = [address, conditionsIn(address)];
       this.restart();
     } else if (changed && !this.narrowed && !this.found?.messages.length) {
       this.restart();

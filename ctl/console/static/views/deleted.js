@@ -8,11 +8,13 @@ import { date, duration, known, placed, plural, time } from '../lib/format.js';
 import { button, command, ctl, empty, head, inside, link, notice, panel, shell, status, table } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
 
+const period = (seconds) => (seconds % 3600 === 0 ? plural('hour', seconds / 3600) : duration(seconds));
+
 // undoNote says in the confirmation of a deletion for how long the deletion can be undone. keepable is false for a queue that is never kept.
 export async function undoNote(keepable = true) {
   const { keep_seconds: seconds } = await api.get('deleted?columns=keep_seconds');
   if (!keepable || seconds === 0) return notice('warn', 'This cannot be undone.');
-  return notice('', `This can be undone for ${duration(seconds)} under “Deleted”, unless the disks get short. Transient queues and messages do not return.`);
+  return notice('', `This can be undone for ${period(seconds)} under “Deleted”, unless the disks get short. Transient queues and messages do not return.`);
 }
 
 const isVHost = (d) => d.kind === 'vhost';
@@ -26,12 +28,14 @@ const copies = (d) => (d.copies === 0 ? status('bad', 'none') : d.copies);
 function outcome({ deleted: d, undeleted: u }) {
   const name = isVHost(d) ? link(to(['vhosts', u.name]), u.name) : link(to(['queues', d.vhost, u.name]), u.name);
   const messages = u.messages === null ? 'an unknown number of messages' : plural('message', u.messages);
+  const movable = u.renamed && !u.stream;
   const move = `warren messages move --vhost ${shell(d.vhost)} --to ${shell(d.name)} --yes ${u.name.startsWith('-') ? '-- ' : ''}${shell(u.name)}`;
   return [
     notice(u.down.length > 0 ? 'warn' : 'ok', name, ` is back with ${messages}.`,
       u.down.length > 0 && ` ${plural('queue', u.down.length)} cannot serve yet: ${u.down.slice(0, 5).join(', ')}.`,
-      u.renamed && ` ${d.name} had been declared again, and has got the bindings. Move the messages over on the queue's Messages tab, or with this command.`),
-    u.renamed && panel(null, {}, inside(command(move))),
+      u.renamed && ` ${d.name} had been declared again, and has got the bindings.`,
+      movable && ' Move the messages over on the queue’s Messages tab, or with this command.'),
+    movable && panel(null, {}, inside(command(move))),
     u.warnings.map((warning) => notice('warn', warning)),
   ];
 }
@@ -42,7 +46,7 @@ class Deleted extends View {
   asks = () => ({ deleted: 'deleted' + api.query({ vhost: chosen('vhost') }) });
 
   show({ deleted: { keep_seconds: seconds, items } }) {
-    const about = seconds > 0 ? `Deleted virtual hosts and durable queues are kept for ${duration(seconds)}, unless the disks get short.`
+    const about = seconds > 0 ? `Deleted virtual hosts and durable queues are kept for ${period(seconds)}, unless the disks get short.`
       : 'Deletions are not kept: warren.keep_deleted is 0, or the feature flag warren_0_8 is off.';
     const name = (d) => [d.name, h('small', {}, isVHost(d) ? `virtual host with ${plural('queue', d.queues)}` : `in ${d.vhost}${d.of_deleted_vhost ? ', which was deleted' : ''}`)];
     return [
@@ -52,7 +56,7 @@ class Deleted extends View {
         { head: 'Name', cell: name, class: 'name' },
         { head: 'Messages', number: true, cell: (d) => known(d.messages) },
         { head: 'Copies', number: true, from: 's', cell: copies },
-        { head: 'Deleted', from: 'm', cell: (d) => [moment(d.deleted_at), h('small', {}, `by ${d.deleted_by}`)] },
+        { head: 'Deleted', from: 'm', cell: (d) => [moment(d.deleted_at), h('small', { class: 'quiet block' }, `by ${d.deleted_by}`)] },
         { head: 'Kept until', from: 'l', cell: (d) => moment(d.kept_until) },
         { head: '', tight: true, cell: (d) => [button('Undelete', () => this.undelete(d), 'plain'), button('Destroy', () => this.destroy(d), 'plain danger')] },
       ], items, { key: (d) => `${d.id}\n${d.name}`, label: 'Deleted queues and virtual hosts' })),

@@ -1,5 +1,6 @@
 // The search among a queue's messages, and the summary of its dead letters.
 
+import { tell } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { count, duration, plural } from '../lib/format.js';
 import { button, notice, table } from '../lib/parts.js';
@@ -34,8 +35,11 @@ function subjectOf([name, value]) {
 /** @type {(conditions: Condition[], added: Condition) => Condition[]} */
 const adding = (conditions, added) => [...conditions.filter((other) => subjectOf(other) !== subjectOf(added)), added];
 
-/** @param {string} name which may come from the address */
-const labelOf = (name) => (Object.hasOwn(labels, name) ? labels[name].replace(/ \(.*/, '') : name);
+/** @param {string} name */
+const labelOf = (name) => labels[name].replace(/ \(.*/, '');
+
+/** @type {(address: string) => Condition[]} The conditions in an address. It may have others, such as a limit, which a removal would not obey. */
+export const conditionsIn = (address) => [...new URLSearchParams(address)].filter(([name]) => Object.hasOwn(labels, name));
 
 /** @param {Browsing} browsing */
 export const matchCount = ({ matches }) => matches && h('p', { class: 'small', role: 'status', key: 'matches' },
@@ -47,7 +51,10 @@ export function searchForm(browsing) {
   const submit = (/** @type {any} */ event) => {
     event.preventDefault();
     const { condition: { value: name }, text: { value } } = event.target.elements;
-    browsing.search(value ? adding(conditions, [name, value]) : conditions.filter(([other]) => other !== name));
+    if (!value) return browsing.search(conditions);
+    const replaced = conditions.find((other) => subjectOf(other) === subjectOf([name, value]) && other[1] !== value);
+    if (replaced) tell(`This replaces “${labelOf(replaced[0])}: ${replaced[1]}”. A search has one condition for each part of a message.`);
+    browsing.search(adding(conditions, [name, value]));
   };
   const chip = (/** @type {Condition} */ condition) => button(`${labelOf(condition[0])}: ${condition[1] || 'none'} ×`,
     () => browsing.search(conditions.filter((other) => other !== condition)), 'plain', { title: 'Drop this condition' });

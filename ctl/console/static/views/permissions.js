@@ -112,7 +112,7 @@ function edit(kind, owner, rows, old) {
         h('div', { class: 'fields' },
           !old && field(sides[other].label, other, { value: first, options: owner.others.map((name) => [name, name]), whole: !kind.topic }),
           !old && kind.topic && field('Exchange', 'exchange', { required: true, value: 'amq.topic' }),
-          names.map((what) => field(capital(what), what, { value: old?.[what] ?? '.*' }, kind.patterns[what]))),
+          names.map((what) => field(capital(what), what, { value: (old || gone)?.[what] ?? '.*' }, kind.patterns[what]))),
         gone && notice('warn', `Replaces ${names.map((what) => `${what} “${gone[what]}”`).join(', ')}.`),
       ];
     },

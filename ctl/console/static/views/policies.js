@@ -2,7 +2,7 @@
 
 import * as api from '../lib/api.js';
 import { narrowed } from '../lib/choices.js';
-import { dialog, field, vhostField } from '../lib/dialog.js';
+import { dialog, field, mustBeSeen, vhostField } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, placed, plural } from '../lib/format.js';
 import { parse } from '../lib/json.js';
@@ -92,8 +92,8 @@ class Policies extends View {
         h('fieldset', { key: 'keys', class: 'fields whole' }, h('legend', {}, 'Usual keys'), keyFields(form, d)),
         h('div', { key: 'others', class: 'whole' }, field('Other keys, as JSON', 'others', { text: true, whole: true, value: Object.keys(others).length > 0 ? JSON.stringify(others, null, 2) : '', placeholder: '{"delayed-retry-type": "all"}' },
           'delayed-retry-type, delayed-retry-min, delayed-retry-max, delayed-retry-multiplier, federation-upstream, or any of the above'))),
-      preview: (v) => foresee(kind, v, replaces(v)),
-      commandOf: (v) => [ctl(set, v.vhost), v.priority !== '0' && `--priority ${v.priority}`, `--apply-to ${v['apply-to']}`, shell(v.name || 'NAME'), shell(v.pattern || 'PATTERN'), shell(JSON.stringify(tryDefinition(kind, v)))].filter(Boolean).join(' '),
+      preview: (v) => foresee(kind, v, replaces(v), old),
+      commandOf: (v) => [ctl(set, v.vhost), v.priority !== '0' && `--priority ${v.priority}`, `--apply-to ${v['apply-to']}`, shell(v.name || 'NAME'), shell(v.pattern || (old ? '' : 'PATTERN')), shell(JSON.stringify(tryDefinition(kind, v)))].filter(Boolean).join(' '),
       run: async (v) => {
         await api.save(api.path`${kind}/${v.vhost}/${v.name}`, bodyOf(kind, v), seen(v));
         this.refresh();
@@ -105,32 +105,42 @@ class Policies extends View {
     dialog({
       title: `Remove the ${kinds[kind].one} ${placed(p.name, p.vhost)}?`, action: 'Remove', danger: true, done: 'The policy is removed', commandOf: () => ctl(kinds[kind].clear, p.vhost, p.name),
       text: `What it sets no longer applies to names that match ${p.pattern}. ${p.definition['ha-mode'] ? 'Queues that no other policy mirrors lose their mirrors.' : ''}`,
+      preview: () => foreseeRemoval(kind, p),
       run: async () => { await api.remove(api.path`${kind}/${p.vhost}/${p.name}`); this.refresh(); },
     });
   }
 }
 customElements.define('view-policies', Policies);
 
-// foresee says what a policy would do, before it is set. replaces: another one has its name.
-async function foresee(kind, v, replaces) {
+// foresee says what a policy would do, before it is set. replaces: another one has its name. old: it exists, and may have an empty pattern.
+async function foresee(kind, v, replaces, old) {
   const replaced = replaces && h('strong', {}, `Replaces ${kinds[kind].one} ${v.name}`);
-  if (!v.pattern) return replaced && notice('warn', replaced, '.');
-  const of = kind === 'policies' ? 'policy' : 'operator-policy';
+  if (!v.pattern && !old) return replaced && notice('warn', replaced, '.');
   let outcome;
   try {
-    outcome = await api.post(api.path`what-if/${of}/${v.vhost}/${v.name || 'new'}`, bodyOf(kind, v));
+    outcome = await api.post(api.path`what-if/${singular(kind)}/${v.vhost}/${v.name || 'new'}`, bodyOf(kind, v));
   } catch (error) {
     if (!replaced) throw error;
     return notice('warn', replaced, '. ', error.message);
   }
   const { changes, unmirrored } = outcome;
   const bare = unmirrored > 0 && `${plural('queue', unmirrored)} ${unmirrored === 1 ? 'loses its' : 'lose their'} spare`;
-  const warnings = [...outcome.passed_over ?? [], ...outcome.warnings ?? [], ...singleCopies(outcome.single_copies)].map((text) => h('p', {}, h('strong', {}, `${text[0].toUpperCase()}${text.slice(1)}.`)));
+  const warnings = [...outcome.passed_over ?? [], ...outcome.warnings ?? [], ...singleCopies(outcome.single_copies)].map(emphasised);
   const first = (replaced || bare) && h('p', {}, replaced, replaced && bare && '; ', bare && h('strong', {}, bare), '.');
-  return notice(first || warnings.length > 0 ? 'warn' : changes > 0 ? 'busy' : 'off', first, warnings,
+  const said = notice(first || warnings.length > 0 ? 'warn' : changes > 0 ? 'busy' : 'off', first, warnings,
     v['apply-to'] !== 'exchanges' && queuesForeseen(kind, v.vhost, outcome),
     ['exchanges', 'all'].includes(v['apply-to']) && outcome.exchanges && exchangesForeseen(v.vhost, outcome.exchanges));
+  return outcome.warnings?.length > 0 ? mustBeSeen(said) : said;
 }
+
+// foreseeRemoval warns of what queues would lose without a policy, also under another one that then applies.
+async function foreseeRemoval(kind, { vhost, name }) {
+  const { warnings } = await api.get(api.path`what-if/${'no-' + singular(kind)}/${vhost}/${name}`);
+  return warnings.length > 0 && mustBeSeen(notice('warn', warnings.map(emphasised)));
+}
+
+const singular = (kind) => (kind === 'policies' ? 'policy' : 'operator-policy');
+const emphasised = (text) => h('p', {}, h('strong', {}, `${text[0].toUpperCase()}${text.slice(1)}.`));
 
 const mostNamed = 8;
 const someOf = (names, all) => h('small', { class: 'quiet block' }, names.slice(0, mostNamed).join(', '), all > mostNamed && ' …');

@@ -96,7 +96,7 @@ class User extends View {
         const after = tagsOf(v, user.tags);
         const present = () => api.get(at).catch((error) => { if (error.status === 404) return user; throw error; }); // the change then says that the user is gone
         const tags = JSON.stringify(after) === JSON.stringify(user.tags) ? undefined : retagged((await present()).tags, user.tags, after);
-        await api.change(at, { password: v.password || undefined, tags });
+        await api.post(at + '/change', { password: v.password || undefined, tags });
         this.refresh();
       },
     });

@@ -36,6 +36,7 @@ const (
 	QueueDeleted    Kind = "queue deleted with messages"
 	QueueExpired    Kind = "unused queue has expired, and its messages are deleted with it"
 	VHostDeleted    Kind = "virtual host deleted with messages"
+	Destroyed       Kind = "deleted queue destroyed before its time"
 	MessagesDeleted Kind = "selected messages deleted"
 )
 
@@ -132,6 +133,8 @@ func (r Removal) sentence() string {
 		text = fmt.Sprintf("queue '%s' was unused, and expired with %s", r.Queue, r.words())
 	case VHostDeleted:
 		text = fmt.Sprintf("virtual host '%s' %s deleted with %s by %s", r.VHost, was, r.words(), r.By)
+	case Destroyed:
+		text = fmt.Sprintf("the deleted queue '%s' %s destroyed with %s by %s", r.Queue, was, r.words(), r.By)
 	case MessagesDeleted:
 		if r.Messages == 1 {
 			were = was

@@ -15,7 +15,7 @@ import (
 // maxNamedExcess is the largest number of queues that one warning of Excess names.
 const maxNamedExcess = 5
 
-// Shortens reports whether the record now has a length limit or a retention that may push out messages which the record was keeps.
+// Shortens reports whether the record now has a length limit, a retention or an expiry that may remove messages which the record was keeps.
 func Shortens(was, now *state.Queue) bool {
 	before, after := declare.SettingsFromRecord(was), declare.SettingsFromRecord(now)
 	if now.Type == state.Stream {
@@ -23,14 +23,18 @@ func Shortens(was, now *state.Queue) bool {
 	}
 	stricter := tighter(before.MaxLength, after.MaxLength) || tighter(before.MaxBytes, after.MaxBytes)
 	beginsToDrop := before.Overflow != queue.DropHead && (after.MaxLength.Set || after.MaxBytes.Set)
-	return after.Overflow == queue.DropHead && (stricter || beginsToDrop)
+	return (after.Overflow == queue.DropHead && (stricter || beginsToDrop)) || expiresSooner(was, now)
+}
+
+func expiresSooner(was, now *state.Queue) bool {
+	return tighter(declare.SettingsFromRecord(was).Expires, declare.SettingsFromRecord(now).Expires)
 }
 
 // Excess warns of the messages that a change of policy pushes out of its queues at once, and gives their numbers. It takes an Alteration
 // for each queue that the change Shortens. Unlike for Judge, the Figures may be unknown.
 func Excess(all []*Alteration) (warnings []string) {
 	dropped, deadLettered := map[string]int64{}, map[string]int64{}
-	var unknown, streams []string
+	var unknown, streams, expiring []string
 	var backlog, held int64
 	for _, a := range all {
 		backlog += a.Backlog().Messages
@@ -41,6 +45,8 @@ func Excess(all []*Alteration) (warnings []string) {
 			unknown = append(unknown, a.After.Name)
 		case a.After.Type == state.Stream && len(a.losses()) > 0:
 			streams = append(streams, a.After.Name)
+		case expiresSooner(a.Before, a.After) && a.Figures.Consumers == 0 && !holdsNothing(a.Figures):
+			expiring = append(expiring, a.After.Name)
 		}
 		risks := a.Overflow.Risks()
 		for _, l := range risks {
@@ -63,6 +69,9 @@ func Excess(all []*Alteration) (warnings []string) {
 	}
 	if len(streams) > 0 {
 		warnings = append(warnings, "the new retention may drop old messages from "+firstOf("stream", streams))
+	}
+	if len(expiring) > 0 {
+		warnings = append(warnings, "the new expiry deletes "+firstOf("queue", expiring)+" with all messages, unless a consumer comes in time")
 	}
 	if len(unknown) > 0 {
 		warnings = append(warnings, "the new limit may drop an unknown number of messages from "+firstOf("queue", unknown)+

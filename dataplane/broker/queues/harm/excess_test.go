@@ -27,3 +27,14 @@ func TestExcessNeitherHidesNorInventsNumbers(t *testing.T) {
 		t.Errorf("got %q\nwant %q", got, want)
 	}
 }
+
+func TestNewExpiryIsNamedForABacklogWithoutConsumers(t *testing.T) {
+	a := &Alteration{Before: record(t, "", nil), After: record(t, `{"expires":5000}`, nil), Figures: info.Figures{Known: true, Messages: 3}}
+	if got := Excess([]*Alteration{a}); !Shortens(a.Before, a.After) || !mentions(got, "the new expiry deletes queue 'q'") {
+		t.Errorf("the warnings are %q", got)
+	}
+	a.Figures.Consumers = 1
+	if got := Excess([]*Alteration{a}); len(got) > 0 {
+		t.Errorf("a queue with a consumer has the warnings %q", got)
+	}
+}

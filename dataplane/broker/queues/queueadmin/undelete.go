@@ -115,6 +115,7 @@ func (m *Masters) UndeleteQueue(ctx context.Context, plan QueueUndeletion) (info
 	d := plan.Deleted
 	out := m.reportUndeletion(ctx, []*state.DeletedQueue{d}, func(*state.DeletedQueue) string { return plan.After.Name })
 	out.Name, out.Renamed = plan.After.Name, plan.After.Name != d.Queue.Name
+	out.Stream = d.Queue.Type == state.Stream
 	if expires := declare.SettingsFromRecord(plan.After).Expires; expires.Set {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("queue '%s' expires with its messages after %v without use",
 			out.Name, time.Duration(expires.Value)*time.Millisecond))
@@ -129,6 +130,10 @@ func (m *Masters) UndeleteVhost(ctx context.Context, t *state.Tombstone) (info.U
 	}
 	out := m.reportUndeletion(ctx, t.Queues, func(d *state.DeletedQueue) string { return d.Queue.Name })
 	out.Name, out.Bindings = t.Vhost, out.Bindings+len(t.Definitions.Bindings)
+	if slices.ContainsFunc(t.Definitions.Parameters, func(p *state.Parameter) bool { return p.Component == "federation-upstream" }) {
+		out.Warnings = append(out.Warnings, "the federation links begin anew, and may have deleted their queues at the upstreams; "+
+			"if an upstream is a Warren, 'rabbitmqctl list_deleted' there shows those queues")
+	}
 	return out, nil
 }
 
@@ -159,8 +164,9 @@ func (m *Masters) reportUndeletion(ctx context.Context, deleted []*state.Deleted
 		}
 	})
 	var messages uint64
-	counted, _ := m.Figures(ctx, m.awaitRecovery(ctx, queues), func(q *state.Queue, f info.Figures) error { // row returns no error
-		messages += f.Messages
+	counted := true
+	_, _ = m.Figures(ctx, m.awaitRecovery(ctx, queues), func(q *state.Queue, f info.Figures) error { // each queue gets a row, also without an answer
+		messages, counted = messages+f.Messages, counted && f.Known
 		if q.Status == state.QueueDown {
 			out.Down = append(out.Down, q.Name)
 		} else if q.LastLossEpoch > before[q.ID].LastLossEpoch {

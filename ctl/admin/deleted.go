@@ -10,7 +10,7 @@ import (
 // that were deleted from existing virtual hosts.
 const (
 	// ListDeleted lists the newest deletion first. Without a virtual host, it lists the deleted virtual hosts and the queues that were deleted
-	// singly. With one, it lists all deleted queues of that name of a virtual host.
+	// singly. With one, it lists only that name's, and also the queues that were deleted with the virtual host.
 	ListDeleted List[DeletedChoice, info.Deleted] = "list_deleted"
 	// Undelete brings back the newest deletion that matches. Errors: CodeNotFound, CodeRefused, and CodeDenied if the user lacks a permission.
 	Undelete Query[DeletedChoice, info.Undeletion] = "undelete"

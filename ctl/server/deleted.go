@@ -48,14 +48,18 @@ func (a deletedAdmin) visibleTombstones(ctx context.Context) (all []*state.Tombs
 
 func (a deletedAdmin) list(ctx context.Context, c admin.DeletedChoice) (rows []info.Deleted, _ error) {
 	for _, t := range a.visibleTombstones(ctx) {
-		switch {
-		case c.VHost == "" && t.Definitions != nil:
+		if c.VHost != "" && c.VHost != t.Vhost {
+			continue
+		}
+		if t.Definitions != nil {
 			rows = append(rows, a.describeDeletion(deletion{tombstone: t}))
-		case c.VHost == "" || c.VHost == t.Vhost:
-			for _, d := range t.Queues {
-				if !state.IsHoldingQueue(d.Queue.Name) {
-					rows = append(rows, a.describeDeletion(deletion{t, d}))
-				}
+		}
+		if t.Definitions != nil && c.VHost == "" {
+			continue
+		}
+		for _, d := range t.Queues {
+			if !state.IsHoldingQueue(d.Queue.Name) {
+				rows = append(rows, a.describeDeletion(deletion{t, d}))
 			}
 		}
 	}

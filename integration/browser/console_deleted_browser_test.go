@@ -61,6 +61,9 @@ func (s scene) quickSubmitStopsAtALoss() {
 	s.has("policies/%2F/shield", `"priority":9`)
 	s.clickInRow("shield", "Remove")
 	s.sees("drops up to 3 messages")
+	s.put("policies/%2F/shield", `{"pattern":"^backlog$","priority":9,"definition":{"max-length":200}}`)
+	s.run(`document.querySelector('dialog [type=submit]').click()`)
+	s.sees("Somebody has changed it")
 	s.click("Cancel")
 	for _, name := range []string{"hidden", "shield"} {
 		mustAPI(s.t, s.c, "DELETE", "policies/%2F/"+name, "")

@@ -64,7 +64,16 @@ func (b *browser) clickInRow(name, text string) {
 func (b *browser) submit(action string) {
 	b.t.Helper()
 	b.click(action)
-	b.wait("the dialog is closed", `!document.querySelector('dialog')`)
+	b.awaitSubmitted()
+}
+
+// awaitSubmitted waits until a dialog has closed. It submits again if the dialog has stopped to show a warning that came after the click.
+func (b *browser) awaitSubmitted() {
+	b.t.Helper()
+	b.wait("the dialog is closed", `(box => {
+		if (box?.querySelector('[data-must-be-seen]')) box.querySelector('[type=submit]:enabled')?.click();
+		return !box;
+	})(document.querySelector('dialog'))`)
 }
 
 // consoleSavesUnchangedForms opens the form of things that have more than it has fields for, and saves it: they must stay as they are.
@@ -90,7 +99,7 @@ func consoleSavesUnchangedForms(t *testing.T, c *cluster.Cluster, b *browser) {
 			b.clickInRow(tc.row, "Edit")
 		}
 		b.wait("the form is saved", `(document.querySelector('dialog [type=submit]').click(), true)`)
-		b.wait("the dialog is closed", `!document.querySelector('dialog')`)
+		b.awaitSubmitted()
 		if _, after := harness.HTTPAPI(t, c, 1, "GET", tc.path, ""); after != before {
 			t.Errorf("%s changed:\n got %s\nwant %s", tc.path, after, before)
 		}

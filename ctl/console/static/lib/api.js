@@ -126,7 +126,9 @@ export const proxyMayRenew = (status, said) => login === BY_PROXY && refusesLogi
 // refused is the error for an answer that is no success. Who cannot log in any more is signed out; who lacks a right is not.
 export function refused(status, said) {
   if (refusesLogin(status, said)) signOut();
-  return new Refusal(status, inWords(String(said?.reason ?? said?.error ?? `The node answered with the status ${status}.`)));
+  const refusal = new Refusal(status, inWords(String(said?.reason ?? said?.error ?? `The node answered with the status ${status}.`)));
+  if (status === 401 && said?.detail) refusal.message = `Access refused: ${said.detail}.`; // the detail names the missing right
+  return refusal;
 }
 
 // stream returns an answer that does not end, as a stream of texts.
@@ -145,13 +147,23 @@ export const change = (where, body) => put(where, body, { headers: { 'If-Match':
 // changed the object since, their change is not overwritten.
 export async function save(where, body, seen) {
   if (!seen) return create(where, body);
+  await requireUnchanged(where, seen);
+  return change(where, body);
+}
+
+// removeSeen removes an object unless somebody else has changed it since the user saw it.
+export async function removeSeen(where, seen) {
+  await requireUnchanged(where, seen);
+  return remove(where);
+}
+
+async function requireUnchanged(where, seen) {
   const now = await get(where).catch((error) => {
     throw error.status === 404 ? new Refusal(412, 'It no longer exists. Nothing was changed.') : error;
   });
   if (![now].flat().some((one) => JSON.stringify(one) === JSON.stringify(seen))) {
     throw new Refusal(412, 'Somebody has changed it since this form was opened, so nothing was saved. Cancel, and open the form again.');
   }
-  return change(where, body);
 }
 
 // may says whether a user's tags include what another tag, or one of a list of tags, allows.

@@ -8,23 +8,52 @@ import { date, duration, known, placed, plural, time } from '../lib/format.js';
 import { button, command, ctl, empty, head, inside, link, notice, panel, shell, status, table } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
 
+/**
+ * @typedef {{id: number, kind: string, vhost: string, name: string, of_deleted_vhost: boolean, deleted_at: string, deleted_by: string,
+ *   kept_until: string, messages: number | null, copies: number | null, queues: number}} Deletion
+ * @typedef {{name: string, renamed: boolean, stream: boolean, messages: number | null, down: string[], warnings: string[]}} Undeletion
+ * @typedef {{deleted: Deletion, undeleted: Undeletion}} Outcome
+ */
+
+/** @param {number} seconds */
 const period = (seconds) => (seconds % 3600 === 0 ? plural('hour', seconds / 3600) : duration(seconds));
 
-// undoNote says in the confirmation of a deletion for how long the deletion can be undone. keepable is false for a queue that is never kept.
-export async function undoNote(keepable = true) {
-  const { keep_seconds: seconds } = await api.get('deleted?columns=keep_seconds');
-  if (!keepable || seconds === 0) return notice('warn', 'This cannot be undone.');
-  return notice('', `This can be undone for ${period(seconds)} under “Deleted”, unless the disks get short. Transient queues and messages do not return.`);
+// undoNote returns the part of a deletion's confirmation that says for how long the deletion can be undone. It is drawn again and again,
+// and asks isKept each time, since the queue may be replaced while the dialog is open.
+export function undoNote(isKept = () => true) {
+  /** @type {number | undefined} */
+  let seconds;
+  api.get('deleted?columns=keep_seconds').then((answer) => { seconds = answer.keep_seconds; }, () => {}); // the dialog then promises nothing
+  return () => {
+    if (!isKept() || seconds === 0) return notice('warn', 'This cannot be undone.');
+    return seconds && notice('', `This can be undone for ${period(seconds)} under “Deleted”, unless the disks get short. Transient queues and messages do not return.`);
+  };
 }
 
+/** @param {Deletion} d */
 const isVHost = (d) => d.kind === 'vhost';
+/** @param {Deletion} d */
 const titleOf = (d) => (isVHost(d) ? `the virtual host ${d.name}` : placed(d.name, d.vhost));
+/** @param {Deletion} d */
 const pathOf = (d) => (isVHost(d) ? api.path`deleted/vhosts/${d.vhost}` : api.path`deleted/queues/${d.vhost}/${d.name}`) + api.query({ id: d.id });
+/** @type {(verb: string, d: Deletion) => string} */
 const commandOf = (verb, d) => (isVHost(d) ? `rabbitmqctl ${verb} -p ${shell(d.vhost)} --id ${d.id}` : ctl(`${verb} --id ${d.id}`, d.vhost, d.name));
+/** @param {string} text */
 const moment = (text) => `${date(Date.parse(text))} ${time(Date.parse(text))}`;
+/** @param {Deletion} d */
 const copies = (d) => (d.copies === 0 ? status('bad', 'none') : d.copies);
 
+/** @param {Deletion} d */
+const described = (d) => `It was deleted at ${moment(d.deleted_at)} by ${d.deleted_by}, with ${d.messages === null ? 'an unknown number of messages' : plural('message', d.messages)}.`;
+
+// whileKept words the refusal of a request about something that is no longer there.
+/** @param {Promise<any>} request */
+const whileKept = (request) => request.catch((error) => {
+  throw error.status === 404 ? api.refusal(404, 'It is no longer kept, or its virtual host is deleted and must be undeleted first.') : error;
+});
+
 // outcome says what an undeletion has brought back, and what is left to do.
+/** @param {Outcome} last */
 function outcome({ deleted: d, undeleted: u }) {
   const name = isVHost(d) ? link(to(['vhosts', u.name]), u.name) : link(to(['queues', d.vhost, u.name]), u.name);
   const messages = u.messages === null ? 'an unknown number of messages' : plural('message', u.messages);
@@ -32,6 +61,7 @@ function outcome({ deleted: d, undeleted: u }) {
   const move = `warren messages move --vhost ${shell(d.vhost)} --to ${shell(d.name)} --yes ${u.name.startsWith('-') ? '-- ' : ''}${shell(u.name)}`;
   return [
     notice(u.down.length > 0 ? 'warn' : 'ok', name, ` is back with ${messages}.`,
+      u.messages !== null && u.messages < (d.messages ?? 0) && ' The others were transient, have expired, or have been consumed since.',
       u.down.length > 0 && ` ${plural('queue', u.down.length)} cannot serve yet: ${u.down.slice(0, 5).join(', ')}.`,
       u.renamed && ` ${d.name} had been declared again, and has got the bindings.`,
       movable && ' Move the messages over on the queue’s Messages tab, or with this command.'),
@@ -41,47 +71,54 @@ function outcome({ deleted: d, undeleted: u }) {
 }
 
 class Deleted extends View {
+  /** @type {Outcome | null} */
   last = null; // the newest undeletion on this screen
 
   asks = () => ({ deleted: 'deleted' + api.query({ vhost: chosen('vhost') }) });
 
+  /** @param {{deleted: {keep_seconds: number, items: Deletion[]}}} data */
   show({ deleted: { keep_seconds: seconds, items } }) {
     const about = seconds > 0 ? `Deleted virtual hosts and durable queues are kept for ${period(seconds)}, unless the disks get short.`
       : 'Deletions are not kept: warren.keep_deleted is 0, or the feature flag warren_0_8 is off.';
+    /** @param {Deletion} d */
     const name = (d) => [d.name, h('small', {}, isVHost(d) ? `virtual host with ${plural('queue', d.queues)}` : `in ${d.vhost}${d.of_deleted_vhost ? ', which was deleted' : ''}`)];
     return [
       head('Deleted', { about }),
       this.last && outcome(this.last),
       panel(null, {}, items.length === 0 ? empty(`Nothing can be undeleted${inVHost()}`, null) : table([
         { head: 'Name', cell: name, class: 'name' },
-        { head: 'Messages', number: true, cell: (d) => known(d.messages) },
+        { head: 'Messages', number: true, cell: (/** @type {Deletion} */ d) => known(d.messages) },
         { head: 'Copies', number: true, from: 's', cell: copies },
-        { head: 'Deleted', from: 'm', cell: (d) => [moment(d.deleted_at), h('small', { class: 'quiet block' }, `by ${d.deleted_by}`)] },
-        { head: 'Kept until', from: 'l', cell: (d) => moment(d.kept_until) },
-        { head: '', tight: true, cell: (d) => [button('Undelete', () => this.undelete(d), 'plain'), button('Destroy', () => this.destroy(d), 'plain danger')] },
-      ], items, { key: (d) => `${d.id}\n${d.name}`, label: 'Deleted queues and virtual hosts' })),
+        { head: 'Deleted', from: 'm', cell: (/** @type {Deletion} */ d) => [moment(d.deleted_at), h('small', { class: 'quiet block' }, `by ${d.deleted_by}`)] },
+        { head: 'Kept until', from: 'l', cell: (/** @type {Deletion} */ d) => moment(d.kept_until) },
+        { head: '', tight: true, cell: (/** @type {Deletion} */ d) => [button('Undelete', () => this.undelete(d), 'plain'), button('Destroy', () => this.destroy(d), 'plain danger')] },
+      ], items, { key: (/** @type {Deletion} */ d) => `${d.id}\n${d.name}`, label: 'Deleted queues and virtual hosts' })),
     ];
   }
 
+  /** @param {Deletion} d */
   undelete(d) {
     const returns = isVHost(d) ? 'It returns with its definitions, its permissions and its durable queues.'
-      : `It returns with its bindings. If the name is taken, it returns as ${d.name}.undeleted, and the bindings go to the present queue.`;
+      : `It returns with its bindings. If the name is taken, it returns under a name like ${d.name}.undeleted, and the bindings go to the present queue.`;
     dialog({
       title: `Undelete ${titleOf(d)}?`, action: 'Undelete', commandOf: () => commandOf('undelete', d),
-      text: `It was deleted at ${moment(d.deleted_at)} by ${d.deleted_by}. ${returns}${d.copies === 0 ? ' Messages are missing, because no complete copy is left.' : ''}`,
+      done: (/** @type {Undeletion} */ u) => `${u.name} is back`, text: `${described(d)} ${returns}${d.copies === 0 ? ' Messages are missing, because no complete copy is left.' : ''}`,
       run: async () => {
-        this.last = { deleted: d, undeleted: await api.post(pathOf(d), {}) };
+        this.last = { deleted: d, undeleted: await whileKept(api.post(pathOf(d), {})) };
         this.paint();
         this.refresh();
+        scrollTo(0, 0); // the outcome is above the list
+        return this.last.undeleted;
       },
     });
   }
 
+  /** @param {Deletion} d */
   destroy(d) {
     dialog({
       title: `Destroy ${titleOf(d)}?`, action: 'Destroy', danger: true, done: `${d.name} is destroyed`, commandOf: () => commandOf('forget_deleted', d),
-      text: 'All nodes delete what they have kept of it. This cannot be undone.',
-      run: async () => { await api.remove(pathOf(d)); this.refresh(); },
+      text: `${described(d)} All nodes delete what they have kept of it${isVHost(d) ? ', and of the queues that were deleted from it earlier' : ''}. This cannot be undone.`,
+      run: async () => { await whileKept(api.remove(pathOf(d))); this.refresh(); },
     });
   }
 }

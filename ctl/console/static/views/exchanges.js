@@ -67,7 +67,7 @@ class Exchange extends View {
     return [
       head(title(x), {
         where: [link('#/exchanges', 'Exchanges'), ' in ', x.vhost === '/' ? 'the virtual host /' : x.vhost], about: `${x.type} exchange`,
-        actions: [!x.internal && button('Publish', () => publish(data, changed)), own && button('Delete', () => remove(x, at, from.length), 'danger')],
+        actions: [!x.internal && button('Publish', () => publish(data, changed)), own && button('Delete', () => remove(x, at, () => this.data.from.length), 'danger')],
       }),
       chart('Messages a second', [
         { name: 'Published', points: rates(x.message_stats?.publish_in_details), shape: 'area' },
@@ -88,7 +88,7 @@ customElements.define('view-exchange', Exchange);
 const keptBy = new Map([['x-delayed-message', ' So do the messages that it still holds.'], ['x-recent-history', ' So does its history.']]);
 
 const remove = (x, at, bindings) => dialog({
-  title: `Delete ${placed(x.name, x.vhost)}?`, text: `Its ${bindings} bindings go with it.${keptBy.get(x.type) ?? ''} Clients that publish to it fail.`, action: 'Delete', danger: true, done: `${x.name} is deleted`,
+  title: `Delete ${placed(x.name, x.vhost)}?`, text: () => `Its ${bindings()} bindings go with it.${keptBy.get(x.type) ?? ''} Clients that publish to it fail.`, action: 'Delete', danger: true, done: `${x.name} is deleted`,
   preview: async () => {
     const { warning } = await api.get(at + '/dependents');
     return warning && mustBeSeen(notice('warn', warning));

@@ -56,7 +56,8 @@ class Policies extends View {
 
   rows(kind, rows, mayChange) {
     return table([
-      { head: 'Name', cell: (p) => [h('strong', {}, p.name), p.vhost !== '/' && h('small', {}, p.vhost)], class: 'name' },
+      { head: 'Name', cell: (p) => [h('strong', {}, p.name), p.vhost !== '/' && h('small', {}, p.vhost),
+        h('small', { class: 'only-s' }, `priority ${p.priority}: ${Object.keys(p.definition).join(', ')}`)], class: 'name' },
       { head: 'Pattern', cell: (p) => h('code', {}, p.pattern) },
       { head: 'Applies to', from: 'm', cell: (p) => p['apply-to'].replaceAll('_', ' ') },
       { head: 'Definition', from: 's', cell: (p) => h('span', { class: 'chips' }, Object.entries(p.definition).map(([k, v]) => badge('', `${k}: ${typeof v === 'object' ? JSON.stringify(v) : v}`))) },
@@ -106,7 +107,7 @@ class Policies extends View {
       title: `Remove the ${kinds[kind].one} ${placed(p.name, p.vhost)}?`, action: 'Remove', danger: true, done: 'The policy is removed', commandOf: () => ctl(kinds[kind].clear, p.vhost, p.name),
       text: `What it sets no longer applies to names that match ${p.pattern}. ${p.definition['ha-mode'] ? 'Queues that no other policy mirrors lose their mirrors.' : ''}`,
       preview: () => foreseeRemoval(kind, p),
-      run: async () => { await api.remove(api.path`${kind}/${p.vhost}/${p.name}`); this.refresh(); },
+      run: async () => { await api.removeSeen(api.path`${kind}/${p.vhost}/${p.name}`, p); this.refresh(); },
     });
   }
 }

@@ -134,11 +134,11 @@ class Queue extends View {
     });
   }
 
-  delete({ queue: { name, vhost, durable, exclusive, auto_delete: deletesItself }, at }) {
+  delete({ queue: { name, vhost }, at }) {
     const text = (q) => `The queue, its bindings and ${q.warren_figures_known ? plural('message', q.messages) : 'all its messages'} are removed from all nodes.${q.messages_dlx > 0 ? ` It still holds ${plural('dead letter', q.messages_dlx)} for other queues, which would be lost.` : ''}${q.consumers > 0 ? ` ${plural('consumer', q.consumers)} will be cancelled.` : ''}`;
     dialog({
       title: `Delete ${placed(name, vhost)}?`, action: 'Delete', danger: true, done: `${name} is deleted`, commandOf: () => ctl('delete_queue', vhost, name), text: () => text(this.data.queue),
-      preview: () => undoNote(durable && !exclusive && !deletesItself),
+      fields: undoNote(() => this.data.queue.durable && !this.data.queue.exclusive && !this.data.queue.auto_delete),
       run: async () => { await api.remove(at); location.hash = '#/queues'; },
     });
   }

@@ -32,7 +32,7 @@ function ask(browsing, verb, orderOf, options) {
   const order = (/** @type {any} */ values) => ({ select: { ...conditions, limit: values.total || undefined }, ...orderOf(values) });
   const at = browsing.at + '/messages/';
   const give = (/** @type {object} */ body) => api.post(at + verb, body).catch((error) => {
-    if (error.message === 'Access refused.') error.message += ` You need the permission to read this queue${verb === 'move' ? ', and to write to amq.default' : ''}.`;
+    if (error.message.startsWith('Access refused')) error.message += ` You need the permission to read this queue${verb === 'move' ? ', and to write to amq.default' : ''}.`;
     throw error;
   });
   dialog({

@@ -164,11 +164,10 @@ const change = (v, changed) => dialog({
 });
 
 /** @param {VHost} v */
-const remove = (v) => dialog({
+const remove = (v, note = undoNote()) => dialog({
   title: `Delete ${v.name}?`, action: 'Delete', danger: true, done: `${v.name} is deleted`, commandOf: () => ctl('delete_vhost', undefined, v.name),
   text: 'All its queues with their messages, exchanges, policies and permissions go with it, on all nodes. Its connections are closed.',
-  preview: () => undoNote(),
-  fields: () => field(`Type ${v.name} to go on`, 'name', { required: true }),
+  fields: () => [field(`Type ${v.name} to go on`, 'name', { required: true }), note()],
   run: async (/** @type {Values} */ { name }) => {
     if (name !== v.name) throw api.refusal(400, 'That is not its name.');
     await api.remove(api.path`vhosts/${v.name}`);

@@ -25,7 +25,7 @@ func diagnose(t *testing.T, c *cluster.Cluster, i int, args ...string) (kinds []
 		t.Fatalf("doctor: %v: %+v", err, r)
 	}
 	for _, f := range d.Findings {
-		if f.Cause == "" || f.Cure == "" || f.Command == "" {
+		if f.Cause == "" || f.Remedy == "" || f.Command == "" {
 			t.Errorf("a finding lacks its cause or cure: %+v", f)
 		}
 		kinds = append(kinds, f.Kind)

@@ -69,24 +69,24 @@ func objectLimits() []limitCase {
 	const policy, permission = `{"pattern":"%s","definition":{"max-length":1}}`, `{"configure":"%s","write":"","read":""}`
 	unclosed := func(n int) string { return xs(n-2) + "**" }
 	return []limitCase{
-		{"queue name", bounds.ShortName, inPath("PUT", "queues/%2F/%s", "{}", xs), "255 bytes", false},
+		{"queue name", bounds.MaxShortName, inPath("PUT", "queues/%2F/%s", "{}", xs), "255 bytes", false},
 		{"vhost name", bounds.Name, inPath("PUT", "vhosts/%s", "{}", xs), "1024 bytes", false},
 		{"user name", bounds.Name, inPath("PUT", "users/%s", `{"password":"p","tags":""}`, xs), "1024 bytes", false},
 		{"policy name", bounds.Name, inPath("PUT", "policies/%2F/%s", `{"pattern":"^$","definition":{"max-length":1}}`, xs), "1024 bytes", false},
 		{"parameter name", bounds.Name, inPath("PUT", "global-parameters/%s", `{"value":1}`, xs), "1024 bytes", false},
 		{"cluster name", bounds.Name, inBody("PUT", "cluster-name", `{"name":"%s"}`, xs), "1024 bytes", false},
-		{"description", bounds.Text, inBody("PUT", "vhosts/v", `{"description":"%s"}`, xs), "65536 bytes", false},
-		{"tags", bounds.Tags, inBody("PUT", "users/u", `{"password":"p","tags":%s}`, numbered(`"t%d"`)), "256 entries", false},
-		{"policy pattern", bounds.Pattern, inBody("PUT", "policies/%2F/p", policy, xs), "32768 bytes", false},
-		{"invalid policy pattern", bounds.Pattern, inBody("PUT", "policies/%2F/p", policy, unclosed), "32768 bytes", true},
-		{"permission pattern", bounds.Pattern, inBody("PUT", "permissions/%2F/u", permission, xs), "32768 bytes", false},
-		{"invalid permission pattern", bounds.Pattern, inBody("PUT", "permissions/%2F/u", permission, unclosed), "32768 bytes", true},
-		{"argument values", bounds.ArgumentValues - 1, inBody("PUT", "queues/%2F/values", `{"arguments":{"a":%s}}`, zeros), "1024 values", false},
-		{"argument bytes", bounds.Arguments - 100, inBody("PUT", "queues/%2F/bytes", `{"arguments":{"a":"%s"}}`, xs), "bytes", false},
+		{"description", bounds.MaxText, inBody("PUT", "vhosts/v", `{"description":"%s"}`, xs), "65536 bytes", false},
+		{"tags", bounds.MaxTags, inBody("PUT", "users/u", `{"password":"p","tags":%s}`, numbered(`"t%d"`)), "256 entries", false},
+		{"policy pattern", bounds.MaxPattern, inBody("PUT", "policies/%2F/p", policy, xs), "32768 bytes", false},
+		{"invalid policy pattern", bounds.MaxPattern, inBody("PUT", "policies/%2F/p", policy, unclosed), "32768 bytes", true},
+		{"permission pattern", bounds.MaxPattern, inBody("PUT", "permissions/%2F/u", permission, xs), "32768 bytes", false},
+		{"invalid permission pattern", bounds.MaxPattern, inBody("PUT", "permissions/%2F/u", permission, unclosed), "32768 bytes", true},
+		{"argument values", bounds.MaxArgumentValues - 1, inBody("PUT", "queues/%2F/values", `{"arguments":{"a":%s}}`, zeros), "1024 values", false},
+		{"argument bytes", bounds.MaxArguments - 100, inBody("PUT", "queues/%2F/bytes", `{"arguments":{"a":"%s"}}`, xs), "bytes", false},
 		{"argument nesting", 31, inBody("PUT", "exchanges/%2F/deep", `{"type":"direct","arguments":{"a":%s}}`, jsonNest), "levels", false},
-		{"parameter bytes", bounds.Document - 100, inBody("PUT", "global-parameters/g", `{"value":"%s"}`, xs), "1048576 bytes", false},
-		{"parameter values", bounds.DocumentValues - 2, inBody("PUT", "global-parameters/g", `{"value":%s}`, zeros), "20000 values", false},
-		{"parameter nesting", bounds.Depth - 3, inBody("PUT", "global-parameters/g", `{"value":%s}`, jsonNest), "40 levels", false},
+		{"parameter bytes", bounds.MaxDocument - 100, inBody("PUT", "global-parameters/g", `{"value":"%s"}`, xs), "1048576 bytes", false},
+		{"parameter values", bounds.MaxDocumentValues - 2, inBody("PUT", "global-parameters/g", `{"value":%s}`, zeros), "20000 values", false},
+		{"parameter nesting", bounds.MaxDepth - 3, inBody("PUT", "global-parameters/g", `{"value":%s}`, jsonNest), "40 levels", false},
 	}
 }
 

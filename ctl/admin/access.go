@@ -9,9 +9,9 @@ const (
 	// AddUser creates a user. Error: CodeAlreadyExists.
 	AddUser Action[Credentials] = "add_user"
 	// The error of these four is CodeNoSuchUser.
-	DeleteUser     Action[Named]       = "delete_user"
+	DeleteUser     Action[ObjectName]  = "delete_user"
 	ChangePassword Action[Credentials] = "change_password"
-	ClearPassword  Action[Named]       = "clear_password"
+	ClearPassword  Action[ObjectName]  = "clear_password"
 	SetUserTags    Action[info.User]   = "set_user_tags"
 	// Authenticate checks a password. Error: CodeDenied, also for a user that does not exist.
 	Authenticate Action[Credentials] = "authenticate_user"
@@ -45,7 +45,7 @@ const (
 	// SetGlobalParameter creates or replaces a parameter. Errors: CodeBadJSON, CodeValidation.
 	SetGlobalParameter Action[info.Parameter] = "set_global_parameter"
 	// ClearGlobalParameter removes a parameter. Error: CodeNotFound.
-	ClearGlobalParameter Action[Named]              = "clear_global_parameter"
+	ClearGlobalParameter Action[ObjectName]         = "clear_global_parameter"
 	ListGlobalParameters List[None, info.Parameter] = "list_global_parameters"
 
 	// SetParameter creates or replaces a runtime parameter of a virtual host. Errors: CodeNoSuchVHost, CodeBadJSON, CodeValidation.
@@ -63,7 +63,7 @@ const (
 	DefinedLinks   List[None, info.FederationLink] = "defined_federation_links"
 	// LinksOfNode lists the federation links that this node runs. RestartLink restarts one of them, by its ID. Error: CodeNotFound.
 	LinksOfNode List[None, info.FederationLink] = "federation_links_of_node"
-	RestartLink Action[Named]                   = "restart_federation_link"
+	RestartLink Action[ObjectName]              = "restart_federation_link"
 	// RestartJob restarts a shovel at once, on whichever node it runs. Error: CodeNotFound.
 	RestartJob Action[ParameterName] = "restart_job"
 

@@ -18,9 +18,9 @@ type NodeActivity struct {
 	// Events count what happened to the queues whose masters are here.
 	Events []EventCount `json:"events"`
 	// Traffic counts the clients' operations on messages, by virtual host and by exchange.
-	Traffic []info.Traffic `json:"traffic"`
-	Sizes   info.Sizes     `json:"sizes"`  // published messages by the size of their bodies
-	Deaths  []info.Deaths  `json:"deaths"` // dropped and dead-lettered messages, by queue type and cause
+	Traffic []info.Traffic       `json:"traffic"`
+	Sizes   info.Sizes           `json:"sizes"`  // published messages by the size of their bodies
+	Deaths  []info.DiscardCounts `json:"deaths"` // dropped and dead-lettered messages, by queue type and cause
 	// AbandonedLetters is how many dead letters were deleted with their queues.
 	AbandonedLetters uint64 `json:"abandoned_letters,omitempty"`
 	// ExpiredWithQueues is how many messages were deleted because their queues expired.
@@ -104,15 +104,15 @@ var (
 	VitalLevels = []string{"elections", "store_live_bytes", "store_dead_bytes"}
 )
 
-// PastHeld says which of the cluster's samples, and which of the asked node's events, the asking node has already. Nodes exchange these so
+// HistoryCursors says which of the cluster's samples, and which of the asked node's events, the asking node has already. Nodes exchange these so
 // that each has the cluster's history.
-type PastHeld struct {
-	Series []series.Holding `msgpack:"series"`
-	Events history.Cursor   `msgpack:"events"`
+type HistoryCursors struct {
+	Series []series.PartCursor `msgpack:"series"`
+	Events history.Cursor      `msgpack:"events"`
 }
 
-// PastOffer answers a PastHeld with the samples and events that the asking node lacks.
-type PastOffer struct {
-	Series []series.Offer `msgpack:"series"`
-	Events history.News   `msgpack:"events"`
+// HistoryOffer answers a HistoryCursors with the samples and events that the asking node lacks.
+type HistoryOffer struct {
+	Series []series.Offer    `msgpack:"series"`
+	Events history.EventPage `msgpack:"events"`
 }

@@ -46,7 +46,7 @@ func (f *fakeNode) setPolicy(_ context.Context, p info.Policy) error {
 	return f.err
 }
 
-func (f *fakeNode) listPolicies(_ context.Context, t Named) ([]info.Policy, error) {
+func (f *fakeNode) listPolicies(_ context.Context, t ObjectName) ([]info.Policy, error) {
 	if t.VHost != "/" {
 		return nil, Errorf(CodeNoSuchVHost, "%s", t.VHost)
 	}
@@ -108,7 +108,7 @@ func TestRequests(t *testing.T) {
 	if err := SetPolicy.Do(ctx, c, p); err != nil {
 		t.Fatal(err)
 	}
-	got, err := ListPolicies.All(ctx, c, Named{VHost: "/"})
+	got, err := ListPolicies.All(ctx, c, ObjectName{VHost: "/"})
 	if err != nil || !reflect.DeepEqual(got, []info.Policy{p}) {
 		t.Errorf("%v, %v", got, err)
 	}
@@ -125,7 +125,7 @@ func TestRequestsInProcess(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(all, []info.Queue{queue(0, "v"), queue(1, "v")}) {
 		t.Errorf("%v, %v", all, err)
 	}
-	if _, err := PurgeQueue.Ask(t.Context(), node.node(), Named{}); CodeOf(err) != CodeUnsupported {
+	if _, err := PurgeQueue.Ask(t.Context(), node.node(), ObjectName{}); CodeOf(err) != CodeUnsupported {
 		t.Errorf("a request without a handler: %v", err)
 	}
 	stopped := NewHandlers(Errorf(CodeUnavailable, "stopped"), nil)
@@ -142,7 +142,7 @@ func TestRefusalKeepsCodeAndConnection(t *testing.T) {
 	if !errors.As(err, &e) || *e != (Error{CodeValidation, "two\nlines"}) {
 		t.Fatalf("got %v", err)
 	}
-	if _, err := ListPolicies.All(t.Context(), c, Named{VHost: "nosuch"}); CodeOf(err) != CodeNoSuchVHost {
+	if _, err := ListPolicies.All(t.Context(), c, ObjectName{VHost: "nosuch"}); CodeOf(err) != CodeNoSuchVHost {
 		t.Errorf("the connection did not go on: %v", err)
 	}
 	node.err = errors.New("boom")

@@ -15,11 +15,11 @@ const (
 	ListAdoptions List[AdoptionQuery, info.Adoption] = "list_adoptions"
 	// AdoptionAccount asks the mover of a virtual host for its account: how many messages of each queue were found, moved and left.
 	AdoptionAccount Query[AdoptionQuery, NodeAdoption] = "adoption_account"
-	// Unadopted finds the virtual hosts and users of the old clusters that no adoption covers. Of its arguments, only IgnoreClients is
+	// FindUnadopted finds the virtual hosts and users of the old clusters that no adoption covers. Of its arguments, only IgnoreClients is
 	// used.
-	Unadopted Query[AdoptionChange, Remainder] = "adoption_remainder"
-	// AdoptionsSeen lists the adoptions as one node sees them, without asking others. Only the mover reports figures and a problem.
-	AdoptionsSeen List[None, SeenAdoption] = "adoptions_seen"
+	FindUnadopted Query[AdoptionChange, UnadoptedReport] = "adoption_remainder"
+	// ListLocalAdoptions lists the adoptions as one node sees them, without asking others. Only the mover reports figures and a problem.
+	ListLocalAdoptions List[None, LocalAdoptionStatus] = "adoptions_seen"
 	// AdoptionOfNode asks one node for its state in an adoption. Only nodes send it.
 	AdoptionOfNode Query[AdoptionVersion, NodeAdoption] = "adoption_of_node"
 )
@@ -60,14 +60,14 @@ type AdoptionQuery struct {
 	Census bool   `msgpack:"census"`
 }
 
-// Remainder lists what no adoption covers. Faults name what would be lost if the old cluster were switched off, and Notes what might be.
-type Remainder struct {
+// UnadoptedReport lists what no adoption covers. Faults name what would be lost if the old cluster were switched off, and Notes what might be.
+type UnadoptedReport struct {
 	Faults []string `msgpack:"faults"`
 	Notes  []string `msgpack:"notes"`
 }
 
-// SeenAdoption is a row of AdoptionsSeen.
-type SeenAdoption struct {
+// LocalAdoptionStatus is a row of ListLocalAdoptions.
+type LocalAdoptionStatus struct {
 	Adoption info.Adoption `msgpack:"adoption"`
 	// Refusing is true if the node cannot pass clients through to the old cluster.
 	Refusing bool `msgpack:"refusing"`
@@ -97,9 +97,9 @@ type NodeAdoption struct {
 
 	// Accounts is always true, because 0.7.0 requires it. Complete says that under the requested version every queue was found empty or was
 	// given up.
-	Accounts bool                `msgpack:"accounts"`
-	Complete bool                `msgpack:"complete"`
-	Queues   []info.QueueAccount `msgpack:"queues"`
+	Accounts bool                   `msgpack:"accounts"`
+	Complete bool                   `msgpack:"complete"`
+	Queues   []info.QueueMoveCounts `msgpack:"queues"`
 	// Risks maps a queue to the risk that the operator must accept for its messages that stay behind, or that the destination drops.
 	Risks map[string]string `msgpack:"risks,omitempty"`
 	// Notes say what else was done, and Faults what could not be.

@@ -7,14 +7,14 @@ const (
 	// PlanAlterations says what AlterQueues would do to the named queue, or to each queue that the pattern matches. A pattern leaves out
 	// exclusive queues and the broker's own. A change that is not possible is no error: its plan has Refusals.
 	// Errors: CodeNoSuchVHost, CodeNotFound, CodeValidation for the pattern.
-	PlanAlterations List[Alteration, info.AlterationPlan] = "plan_alterations"
+	PlanAlterations List[AlterRequest, info.AlterationPlan] = "plan_alterations"
 	// AlterQueues alters the same queues. It lists each one when its master serves by the new declaration, and stops at the first
 	// that is refused. Errors: those of PlanAlterations, and CodeRefused.
-	AlterQueues List[Alteration, info.AlterationPlan] = "alter_queues"
+	AlterQueues List[AlterRequest, info.AlterationPlan] = "alter_queues"
 )
 
-// Alteration has the arguments of alter_queue. A queue's type is the argument x-queue-type in Set.
-type Alteration struct {
+// AlterRequest has the arguments of alter_queue. A queue's type is the argument x-queue-type in Set.
+type AlterRequest struct {
 	VHost string `msgpack:"vhost"`
 	Name  string `msgpack:"name"`
 	// Matching, unless it is empty, is a pattern that chooses the queues instead of Name.

@@ -1,11 +1,11 @@
 package admin
 
-// Backlog is the diagnosis of why messages wait in a queue.
-type Backlog struct {
+// BacklogDiagnosis is the diagnosis of why messages wait in a queue.
+type BacklogDiagnosis struct {
 	Cause string `msgpack:"cause" json:"cause"`
-	// Trouble is true if the backlog has lasted long enough that an operator should look.
-	Trouble bool   `msgpack:"trouble" json:"trouble"`
-	Text    string `msgpack:"text" json:"text"`
+	// NeedsAttention is true if the backlog has lasted long enough that an operator should look.
+	NeedsAttention bool   `msgpack:"trouble" json:"trouble"`
+	Text           string `msgpack:"text" json:"text"`
 	// Message is the id of the message that keeps coming back, and Park the command that moves it aside. Both are empty for other causes.
 	Message string `msgpack:"message,omitempty" json:"message,omitempty"`
 	Park    string `msgpack:"park,omitempty" json:"park,omitempty"`
@@ -18,7 +18,7 @@ type Backlog struct {
 	Waiting int64 `msgpack:"waiting" json:"-"`
 }
 
-// Causes of a Backlog.
+// Causes of a BacklogDiagnosis.
 const (
 	BacklogPaused     = "paused"
 	BacklogStuck      = "stuck_consumer"   // a consumer holds messages and does not finish them
@@ -31,20 +31,20 @@ const (
 	BacklogUnknown    = "unknown"
 )
 
-// Trouble is a problem of a queue that its length does not show, such as slow confirms or dropped messages.
-type Trouble struct {
+// QueueProblem is a problem of a queue that its length does not show, such as slow confirms or dropped messages.
+type QueueProblem struct {
 	Cause string `msgpack:"cause" json:"cause"`
 	Text  string `msgpack:"text" json:"text"`
 }
 
-// Causes of a Trouble. The first four are those of slow confirms.
+// Causes of a NeedsAttention. The first four are those of slow confirms.
 const (
-	TroubleDisk      = "disk"
-	TroubleLink      = "link"
-	TroubleProcessor = "processor"
-	TroubleLoad      = "load" // messages probably wait behind earlier ones, or are large
-	TroubleRejecting = "rejecting"
-	TroubleDropped   = "dead_letters_dropped"
-	TroubleExpiring  = "expiring"
-	TroubleFull      = "full"
+	ProblemDisk      = "disk"
+	ProblemLink      = "link"
+	ProblemProcessor = "processor"
+	ProblemLoad      = "load" // messages probably wait behind earlier ones, or are large
+	ProblemRejecting = "rejecting"
+	ProblemDropped   = "dead_letters_dropped"
+	ProblemExpiring  = "expiring"
+	ProblemFull      = "full"
 )

@@ -19,7 +19,7 @@ const (
 	// BackupObjects lists the applications' definitions in the order of a restore, as up to date as BackupCluster.
 	BackupObjects List[None, BackupObject] = "backup_objects"
 	// BackupDefine creates objects of a backup in one change. What the cluster refuses is left out, and is in the report.
-	BackupDefine Query[BackupDefinitions, BackupDefined] = "backup_define"
+	BackupDefine Query[BackupDefinitions, BackupDefineResult] = "backup_define"
 	// BackupDefaults lists the objects that the first virtual host has unchanged from default_limits, default_policies and default_users,
 	// as long as it has no queue.
 	BackupDefaults List[None, BackupObject] = "backup_defaults"
@@ -122,16 +122,16 @@ type BackupDefinitions struct {
 	VHosts []string `msgpack:"vhosts"`
 	Queue  string   `msgpack:"queue"`
 	// Origins, packed like Packed, are the queues that get restored messages, and the objects that publish by themselves. See
-	// BackupDefined.Reached.
+	// BackupDefineResult.Reached.
 	Origins []byte `msgpack:"origins"`
-	// Senders are the queues that get restored messages. See BackupDefined.Targets.
+	// Senders are the queues that get restored messages. See BackupDefineResult.Targets.
 	Senders []QueueName `msgpack:"senders"`
-	// Sizes say how many bytes each copy of the Senders gets. See BackupDefined.Disks.
+	// Sizes say how many bytes each copy of the Senders gets. See BackupDefineResult.Disks.
 	Sizes []int64 `msgpack:"sizes,omitempty"`
 }
 
-// BackupDefined is the answer to BackupDefine.
-type BackupDefined struct {
+// BackupDefineResult is the answer to BackupDefine.
+type BackupDefineResult struct {
 	Report ImportReport `msgpack:"report"`
 	// Refused names all objects that are left out. The report may not have room for all of them.
 	Refused []string `msgpack:"refused"`
@@ -144,7 +144,7 @@ type BackupDefined struct {
 	// Targets answers Senders with all queues that their messages can reach without a client's doing.
 	Targets []BackupQueue `msgpack:"targets"`
 	// Reached answers Origins.
-	Reached []BackupReached `msgpack:"reached"`
+	Reached []BackupLimitedTarget `msgpack:"reached"`
 	// Disks answers Sizes, by node.
 	Disks map[string]BackupDisk `msgpack:"disks,omitempty"`
 }
@@ -157,8 +157,8 @@ type BackupDisk struct {
 	Known bool  `msgpack:"known"`
 }
 
-// BackupReached is a queue of the cluster that has messages and a length limit, and that messages of BackupDefinitions.Origins can reach.
-type BackupReached struct {
+// BackupLimitedTarget is a queue of the cluster that has messages and a length limit, and that messages of BackupDefinitions.Origins can reach.
+type BackupLimitedTarget struct {
 	Queue BackupQueue `msgpack:"queue"`
 	// Known is true if the queue has reported how many Messages it has, and how many Bytes their bodies have.
 	Known    bool   `msgpack:"known"`
@@ -207,5 +207,5 @@ type BackupCopy struct {
 	JoinIndex uint64 `msgpack:"join_index"`
 }
 
-// CureTooFewCopies is the advice in a report's lines about queues that will refuse publishes.
-const CureTooFewCopies = "add nodes, or lower ha-min-in-sync with rabbitmqctl set_policy"
+// RemedyTooFewCopies is the advice in a report's lines about queues that will refuse publishes.
+const RemedyTooFewCopies = "add nodes, or lower ha-min-in-sync with rabbitmqctl set_policy"

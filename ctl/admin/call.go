@@ -15,13 +15,13 @@ type callAnswer struct {
 	Text string               `msgpack:"text"`
 }
 
-// Over returns a Node whose requests go through call: one message for the request, and one for the whole answer, of at most MaxAnswer
+// NodeOverCall returns a Node whose requests go through call: one message for the request, and one for the whole answer, of at most MaxAnswer
 // bytes. Nodes ask each other in this way; the receiving node runs AnswerCall.
-func Over(call func(ctx context.Context, request []byte) (answer []byte, err error)) Node {
+func NodeOverCall(call func(ctx context.Context, request []byte) (answer []byte, err error)) Node {
 	return caller(call)
 }
 
-// caller is the Node that Over returns.
+// caller is the Node that NodeOverCall returns.
 type caller func(context.Context, []byte) ([]byte, error)
 
 // Call implements Node.
@@ -53,7 +53,7 @@ func (c caller) Call(ctx context.Context, name string, args any, row func(any) e
 	return nil
 }
 
-// AnswerCall runs a request that Over sent. An error means that the request could not be read.
+// AnswerCall runs a request that NodeOverCall sent. An error means that the request could not be read.
 func AnswerCall(ctx context.Context, node Node, message []byte) ([]byte, error) {
 	var req request
 	if err := link.Unmarshal(message, &req); err != nil {

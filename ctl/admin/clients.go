@@ -9,9 +9,9 @@ import (
 // Requests about clients, over the whole cluster.
 const (
 	// These lists end with CodeTimeout if some node did not answer.
-	ListConnections List[None, info.Connection] = "list_connections"
-	ListChannels    List[None, info.Channel]    = "list_channels"
-	ListConsumers   List[Named, info.Consumer]  = "list_consumers" // of a virtual host; a Name may narrow it to one queue
+	ListConnections List[None, info.Connection]     = "list_connections"
+	ListChannels    List[None, info.Channel]        = "list_channels"
+	ListConsumers   List[ObjectName, info.Consumer] = "list_consumers" // of a virtual host; a Name may narrow it to one queue
 	// ClientsOfNode lists the connections and channels of the node asked alone, a few in each row, and without
 	// their properties.
 	ClientsOfNode List[None, NodeClients] = "clients_of_node"

@@ -27,11 +27,11 @@ const (
 	Reset Action[ResetQuery] = "reset"
 	// JoinCluster makes the node a member of the cluster of the node named. Errors: CodeRefused while the application runs or if it is the
 	// node itself, CodeAlreadyExists if it is a member, CodeUnreachable with one reason a line.
-	JoinCluster Action[Named] = "join_cluster"
+	JoinCluster Action[ObjectName] = "join_cluster"
 	// ForgetNode takes another node out of the cluster. Errors: CodeNotFound, CodeInUse while it is up, CodeUnsafe.
 	ForgetNode Action[Removal] = "forget_cluster_node"
 	// OnlyCopies lists the queues whose only copy is on the named node, and that would be deleted with it.
-	OnlyCopies Query[Named, []QueueName] = "only_copies"
+	OnlyCopies Query[ObjectName, []QueueName] = "only_copies"
 	// Drain puts this node into maintenance and Revive takes it out again. Both return when it is done.
 	Drain  Action[None] = "drain"
 	Revive Action[None] = "revive"
@@ -39,7 +39,7 @@ const (
 	MarkRetiring Action[None] = "mark_retiring"
 	// EnableFeature enables a feature flag. The name "all" enables all flags that every node supports. Error: CodeNotFound if this node
 	// does not know the flag.
-	EnableFeature Action[Named] = "enable_feature_flag"
+	EnableFeature Action[ObjectName] = "enable_feature_flag"
 )
 
 // ResetQuery says how to reset a node. Force resets it without asking the other members.
@@ -61,7 +61,7 @@ type Cluster struct {
 	Waiting      string          `msgpack:"waiting"`    // why a starting node is not up yet, if it knows
 	Sealed       string          `msgpack:"sealed"`     // why the whole cluster serves no clients; empty: it has no seal
 
-	Knowledge Knowledge `msgpack:"knowledge"` // how far this node's statements can be trusted
+	Knowledge ClusterVisibility `msgpack:"knowledge"` // how far this node's statements can be trusted
 }
 
 // FeatureFlag is a capability that is enabled or disabled for the whole cluster.
@@ -100,7 +100,7 @@ type NodeStatus struct {
 	// MQTT is zero if the node's version has no MQTT.
 	MQTT MQTTStatus `msgpack:"mqtt"`
 
-	Knowledge Knowledge `msgpack:"knowledge"` // how far this node's statements about the cluster can be trusted
+	Knowledge ClusterVisibility `msgpack:"knowledge"` // how far this node's statements about the cluster can be trusted
 
 	Processors       int           `msgpack:"processors"`
 	UnreachableAfter time.Duration `msgpack:"unreachable_after"` // the silence after which another node counts as unreachable
@@ -136,7 +136,7 @@ type NodeStatus struct {
 	// DiskReclaimable is how many bytes of removed messages are still to be freed during a disk alarm. It is 0 without an alarm.
 	DiskReclaimable uint64 `msgpack:"disk_reclaimable,omitempty"`
 
-	DiskFilling *DiskFilling `msgpack:"disk_filling,omitempty"` // nil: no alarm is foreseen
+	DiskFilling *DiskForecast `msgpack:"disk_filling,omitempty"` // nil: no alarm is foreseen
 
 	Goroutines  uint64 `msgpack:"goroutines"`
 	Connections uint64 `msgpack:"connections"`
@@ -148,11 +148,11 @@ type NodeStatus struct {
 	// LimitedConnections counts the node's connections to each virtual host that has max-connections.
 	LimitedConnections map[string]int64 `msgpack:"limited_connections,omitempty"`
 	// LimitedUsers counts the connections and channels on the node of each user who has limits.
-	LimitedUsers map[string]Load `msgpack:"limited_users,omitempty"`
+	LimitedUsers map[string]UserConnectionCounts `msgpack:"limited_users,omitempty"`
 }
 
-// Load counts a user's open connections and channels.
-type Load struct {
+// UserConnectionCounts counts a user's open connections and channels.
+type UserConnectionCounts struct {
 	Connections int64 `msgpack:"connections"`
 	Channels    int64 `msgpack:"channels"`
 }

@@ -47,8 +47,8 @@ type Chunk struct {
 	Rows  []byte `msgpack:"r,omitempty"` // deflated; empty if the client has these rows already
 }
 
-// Condensable reports whether BackupCondensed takes a request, and whether the answer depends on the metadata alone.
-func Condensable(request string) (ok, ofMetadata bool) {
+// IsCondensable reports whether BackupCondensed takes a request, and whether the answer depends on the metadata alone.
+func IsCondensable(request string) (ok, ofMetadata bool) {
 	switch request {
 	case string(BackupQueues), string(BackupObjects), string(ExportDefinitions):
 		return true, true
@@ -85,7 +85,7 @@ func inflate(packed []byte) ([]byte, error) {
 // call, or 0 if the answer depends on more than the metadata.
 func AnswerCondensed(ctx context.Context, node Node, r CondensedRequest, index uint64, send func(Chunk) error) error {
 	args, err := inflate(r.Args)
-	if ok, _ := Condensable(r.Request); !ok || err != nil {
+	if ok, _ := IsCondensable(r.Request); !ok || err != nil {
 		return Errorf(CodeBadRequest, "the request %q cannot be condensed, or is malformed", r.Request)
 	}
 	first := Chunk{Index: index, Same: index != 0 && index == r.Index}
@@ -120,10 +120,10 @@ func AnswerCondensed(ctx context.Context, node Node, r CondensedRequest, index u
 	return flush()
 }
 
-// Condenser is the client's cache of one cluster's condensed answers. The zero value is ready for use by any goroutine.
-type Condenser struct {
+// CondensedCache is the client's cache of one cluster's condensed answers. The zero value is ready for use by any goroutine.
+type CondensedCache struct {
 	mu                sync.Mutex
-	currentCache, old map[string]condensed // the answers since the last Age, and those of the period before
+	currentCache, old map[string]condensed // the answers since the last EvictUnused, and those of the period before
 }
 
 // condensed is a cached answer. It is never changed.
@@ -135,16 +135,16 @@ type condensed struct {
 
 var errUnknownChunk = errors.New("the node has left out a part of its answer that is not known here")
 
-// Age forgets the answers that were not renewed since the last call.
-func (c *Condenser) Age() {
+// EvictUnused forgets the answers that were not renewed since the last call.
+func (c *CondensedCache) EvictUnused() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.old, c.currentCache = c.currentCache, nil
 }
 
-// Call is Node.Call for a request that is Condensable. topic separates the cached answers to one request: those with the same topic are
+// Call is Node.Call for a request that is IsCondensable. topic separates the cached answers to one request: those with the same topic are
 // expected to be alike.
-func (c *Condenser) Call(ctx context.Context, node Node, topic, request string, args any, row func(any) error) error {
+func (c *CondensedCache) Call(ctx context.Context, node Node, topic, request string, args any, row func(any) error) error {
 	c.mu.Lock()
 	last, ok := c.currentCache[request+topic]
 	if !ok {

@@ -8,7 +8,7 @@ import (
 // Requests about the copies of queues, the cluster's history, and the effects that a policy would have.
 const (
 	// ListCopies lists where the copies of a virtual host's queues are, or those of all virtual hosts for "". It reads only the metadata.
-	ListCopies List[Named, QueueCopies] = "list_copies"
+	ListCopies List[ObjectName, QueueCopies] = "list_copies"
 	// ListSynchronisations lists the queues with mirrors that are not synchronised, in all virtual hosts.
 	ListSynchronisations List[None, Synchronisation] = "list_synchronisations"
 	// History lists what happened, as this node knows it, newest first.
@@ -52,14 +52,14 @@ type Synchronisation struct {
 	Manual  bool       `msgpack:"manual"`
 }
 
-// Fates is a group of queues with the same outcome: their number, and the first few of them.
-type Fates struct {
-	Count  int         `msgpack:"count" json:"count"`
-	Queues []QueueFate `msgpack:"queues" json:"queues"`
+// QueueGroup is a group of queues with the same outcome: their number, and the first few of them.
+type QueueGroup struct {
+	Count  int             `msgpack:"count" json:"count"`
+	Queues []AffectedQueue `msgpack:"queues" json:"queues"`
 }
 
-// QueueFate is a queue, and the node to which its master would move, if to any.
-type QueueFate struct {
+// AffectedQueue is a queue, and the node to which its master would move, if to any.
+type AffectedQueue struct {
 	VHost string `msgpack:"vhost" json:"vhost"`
 	Name  string `msgpack:"name" json:"name"`
 	To    string `msgpack:"to" json:"to,omitempty"`
@@ -75,16 +75,16 @@ type PolicyTrial struct {
 // would be on other nodes, and Unmirrored those that would lose their last mirror. Bytes and Messages are the backlog of the queues
 // that would get new mirrors. Each message counts once, however many mirrors need it.
 type PolicyOutcome struct {
-	Matches    Fates         `msgpack:"matches" json:"matches"`
+	Matches    QueueGroup    `msgpack:"matches" json:"matches"`
 	Unmirrored int           `msgpack:"unmirrored" json:"unmirrored"`
 	Changes    int           `msgpack:"changes" json:"changes"`
-	Queues     []CopiesMoved `msgpack:"queues" json:"queues"` // the first few of the queues that change
+	Queues     []CopyChanges `msgpack:"queues" json:"queues"` // the first few of the queues that change
 	Added      int           `msgpack:"added" json:"added"`   // mirrors added, over all queues
 	Dropped    int           `msgpack:"dropped" json:"dropped"`
 	Messages   uint64        `msgpack:"messages" json:"messages"`
 	Bytes      uint64        `msgpack:"bytes" json:"bytes"`
-	// PassedOver names the queues that the policy matches, but would not apply to because of their type.
-	PassedOver []string `msgpack:"passed_over" json:"passed_over,omitempty"`
+	// SkippedQueues names the queues that the policy matches, but would not apply to because of their type.
+	SkippedQueues []string `msgpack:"passed_over" json:"passed_over,omitempty"`
 	// Warnings say which queues would lose messages, copies or a guarantee, and whose dead letters would have no route.
 	Warnings []string `msgpack:"warnings" json:"warnings,omitempty"`
 	// SingleCopies are the messages that would keep only one copy until an operator synchronises their queues.
@@ -111,8 +111,8 @@ type SingleCopies struct {
 	Names []string `msgpack:"names" json:"names"`
 }
 
-// CopiesMoved lists the nodes on which a queue would gain copies, and those on which it would lose them.
-type CopiesMoved struct {
+// CopyChanges lists the nodes on which a queue would gain copies, and those on which it would lose them.
+type CopyChanges struct {
 	VHost   string   `msgpack:"vhost" json:"vhost"`
 	Name    string   `msgpack:"name" json:"name"`
 	Added   []string `msgpack:"added" json:"added"`

@@ -71,20 +71,20 @@ type ImportReport struct {
 	Changed   int  `msgpack:"changed" json:"changed"`
 	Ignored   int  `msgpack:"ignored" json:"ignored"`
 	Refused   int  `msgpack:"refused" json:"refused"`
-	// Lines has at most MaxImportLines lines, the refusals first. More counts the lines that were left out.
-	Lines []ImportLine `msgpack:"lines" json:"lines"`
-	More  int          `msgpack:"more" json:"more"`
+	// Lines has at most MaxImportLines lines, the refusals first. OmittedLines counts the lines that were left out.
+	Lines        []ImportLine `msgpack:"lines" json:"lines"`
+	OmittedLines int          `msgpack:"more" json:"more"`
 }
 
 // MaxImportLines is the most lines that a report has.
 const MaxImportLines = 10_000
 
-// ImportLine reports the outcome for one object of a file. Cure is advice for the operator, and may be empty.
+// ImportLine reports the outcome for one object of a file. Remedy is advice for the operator, and may be empty.
 type ImportLine struct {
 	Outcome string `msgpack:"outcome" json:"outcome"`
 	Subject string `msgpack:"subject" json:"subject"`
 	Reason  string `msgpack:"reason" json:"reason"`
-	Cure    string `msgpack:"cure" json:"cure"`
+	Remedy  string `msgpack:"cure" json:"cure"`
 }
 
 // Outcomes of an ImportLine.
@@ -100,8 +100,8 @@ const (
 // String is the line as it is printed.
 func (l ImportLine) String() string {
 	s := fmt.Sprintf("%s: %s: %s", l.Outcome, l.Subject, l.Reason)
-	if l.Cure != "" {
-		s += " (" + l.Cure + ")"
+	if l.Remedy != "" {
+		s += " (" + l.Remedy + ")"
 	}
 	return s
 }
@@ -112,7 +112,7 @@ func (r *ImportReport) Refusals() string {
 	var all []string
 	for _, l := range r.Lines {
 		if l.Outcome == ImportRefused && len(all) < most {
-			all = append(all, fmt.Sprintf("%s: %s (%s)", l.Subject, l.Reason, l.Cure))
+			all = append(all, fmt.Sprintf("%s: %s (%s)", l.Subject, l.Reason, l.Remedy))
 		}
 	}
 	if r.Refused > len(all) {
@@ -155,8 +155,8 @@ func IsImportMark(name string) bool {
 	return name == ImportedParameter || strings.HasPrefix(name, ImportedParameter+":")
 }
 
-// OwnRecord reports whether a global parameter is one of the cluster's internal records. Exports leave those out, and imports do not set
+// IsInternalParameter reports whether a global parameter is one of the cluster's internal records. Exports leave those out, and imports do not set
 // them. A node of 0.7.0 knows only some of these names.
-func OwnRecord(name string) bool {
+func IsInternalParameter(name string) bool {
 	return IsImportMark(name) || strings.HasPrefix(name, BackupParameters)
 }

@@ -11,17 +11,17 @@ import (
 const (
 	// ListDeleted lists the newest deletion first. Without a virtual host, it lists the deleted virtual hosts and the queues that were deleted
 	// singly. With one, it lists only that name's, and also the queues that were deleted with the virtual host.
-	ListDeleted List[DeletedChoice, info.Deleted] = "list_deleted"
+	ListDeleted List[DeletedSelector, info.DeletedObject] = "list_deleted"
 	// Undelete brings back the newest deletion that matches. Errors: CodeNotFound, CodeRefused, and CodeDenied if the user lacks a permission.
-	Undelete Query[DeletedChoice, info.Undeletion] = "undelete"
+	Undelete Query[DeletedSelector, info.Undeletion] = "undelete"
 	// ForgetDeleted destroys all deletions that match, and lists them. The HTTP API checks the permission to configure the queue. Error: CodeNotFound.
-	ForgetDeleted List[DeletedChoice, info.Deleted] = "forget_deleted"
-	// KeepsDeleted returns how long the node would keep what is deleted now; 0 if a deletion cannot be undone.
-	KeepsDeleted Query[None, time.Duration] = "keeps_deleted"
+	ForgetDeleted List[DeletedSelector, info.DeletedObject] = "forget_deleted"
+	// DeletionRetention returns how long the node would keep what is deleted now; 0 if a deletion cannot be undone.
+	DeletionRetention Query[None, time.Duration] = "keeps_deleted"
 )
 
-// DeletedChoice chooses deletions: those of a queue, or without one those of a virtual host.
-type DeletedChoice struct {
+// DeletedSelector chooses deletions: those of a queue, or without one those of a virtual host.
+type DeletedSelector struct {
 	VHost string `msgpack:"vhost"`
 	Queue string `msgpack:"queue"`
 	// ID, unless it is 0, chooses one of several deletions of that name.

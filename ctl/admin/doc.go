@@ -2,12 +2,12 @@
 //
 // Each request is a constant that names its arguments and its answer:
 //
-//	PurgeQueue Query[Named, uint64] = "purge_queue"
+//	PurgeQueue Query[ObjectName, uint64] = "purge_queue"
 //
 // A node answers it with a handler, and whoever has a Node asks:
 //
 //	node := admin.NewHandlers(nil, []admin.Handler{admin.HandleQuery(admin.PurgeQueue, purge)})
-//	n, err := admin.PurgeQueue.Ask(ctx, node, admin.Named{VHost: "/", Name: "orders"})
+//	n, err := admin.PurgeQueue.Ask(ctx, node, admin.ObjectName{VHost: "/", Name: "orders"})
 //
 // Over a network, Serve answers for a node on a connection that the inter-node listener has authenticated (link.ProtoAdmin, with the
 // cookie handshake of dataplane/link), and NewClient makes a Node of the other end.

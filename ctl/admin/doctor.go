@@ -12,7 +12,7 @@ const (
 	Certificates List[None, Certificate] = "certificates"
 	// BundleFiles returns the files that a bug report needs from the named node: its status, configuration, log and profiles, without
 	// secrets. The node that is asked forwards the request. Error: CodeUnreachable.
-	BundleFiles List[Named, BundleFile] = "bundle_files"
+	BundleFiles List[ObjectName, BundleFile] = "bundle_files"
 )
 
 // Scope says what an examination covers. If Limited, the user may see only the nodes and the queues of VHosts.
@@ -70,15 +70,15 @@ type Finding struct {
 	Mark     string `msgpack:"mark,omitempty" json:"mark"`
 	Summary  string `msgpack:"summary" json:"summary"` // without a full stop
 	Cause    string `msgpack:"cause" json:"cause"`
-	Cure     string `msgpack:"cure" json:"cure"`
+	Remedy   string `msgpack:"cure" json:"cure"`
 	Command  string `msgpack:"command" json:"command"`     // a line for the shell
 	Node     string `msgpack:"node" json:"node,omitempty"` // the node that the finding is about
 	// Count is how many queues, shovels or links the finding is about. Subjects are the first few of them.
 	Count    int       `msgpack:"count" json:"count,omitempty"`
 	Subjects []Subject `msgpack:"subjects" json:"subjects,omitempty"`
-	// Follows is the kind of another finding whose cure also cures this one. This finding is shown under the first finding of that kind
+	// CausedBy is the kind of another finding whose cure also cures this one. This finding is shown under the first finding of that kind
 	// that itself follows none.
-	Follows string `msgpack:"follows,omitempty" json:"follows,omitempty"`
+	CausedBy string `msgpack:"follows,omitempty" json:"follows,omitempty"`
 }
 
 // Subject is something in a virtual host that a finding is about.
@@ -103,19 +103,19 @@ type RevocationList struct {
 type TLSFault struct {
 	Kind string `msgpack:"kind"`
 	Text string `msgpack:"text"`
-	// All, for TLSUnlisted, means that no authority of the listener has a revocation list.
+	// All, for TLSMissingCRL, means that no authority of the listener has a revocation list.
 	All bool `msgpack:"all,omitempty"`
 }
 
 // Kinds of TLSFault. The comment of each says what its Text holds.
 const (
-	TLSStopsStart = "stops_start" // the error of the next start
-	TLSDistrusted = "distrusted"  // why other nodes would refuse this one after its next start
-	TLSUnserving  = "unserving"   // why it would turn all clients away after its next start
-	TLSUnchecked  = "unchecked"   // not a fault: the peers that did not say whether they would admit the node
-	TLSUntried    = "untried"     // not a fault: the definitions for the next start are still being checked
-	TLSUnlisted   = "unlisted"    // an authority whose clients are refused for want of a revocation list
-	TLSLeftOut    = "left_out"    // a file of the trust store that cannot be used
+	TLSStopsStart        = "stops_start" // the error of the next start
+	TLSRejectedByPeers   = "distrusted"  // why other nodes would refuse this one after its next start
+	TLSRejectsClients    = "unserving"   // why it would turn all clients away after its next start
+	TLSUnchecked         = "unchecked"   // not a fault: the peers that did not say whether they would admit the node
+	TLSCheckPending      = "untried"     // not a fault: the definitions for the next start are still being checked
+	TLSMissingCRL        = "unlisted"    // an authority whose clients are refused for want of a revocation list
+	TLSUnusableTrustFile = "left_out"    // a file of the trust store that cannot be used
 )
 
 // BundleFile is one file of a node for a bug report.

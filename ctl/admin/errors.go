@@ -94,5 +94,5 @@ func TextOf(err error) string {
 	return err.Error()
 }
 
-// Unsupported says whether a request has failed because the node's release does not know it.
-func Unsupported(err error) bool { return CodeOf(err) == CodeUnsupported }
+// IsUnsupported says whether a request has failed because the node's release does not know it.
+func IsUnsupported(err error) bool { return CodeOf(err) == CodeUnsupported }

@@ -2,8 +2,8 @@ package admin
 
 import "time"
 
-// DiskFilling is the forecast for a disk that will soon raise the disk alarm. Left is the time until then.
-type DiskFilling struct {
+// DiskForecast is the forecast for a disk that will soon raise the disk alarm. Left is the time until then.
+type DiskForecast struct {
 	Left   time.Duration `msgpack:"left"`
 	Period time.Duration `msgpack:"period"` // the time over which the rates were measured
 	// Rate is how fast the free space shrinks, and OwnRate how fast the node's own files grow, in bytes per second. OwnRate is valid only
@@ -22,7 +22,7 @@ const (
 )
 
 // FilledBy names who fills the disk: whoever causes at least a fifth of the loss of free space.
-func (f DiskFilling) FilledBy() string {
+func (f DiskForecast) FilledBy() string {
 	switch {
 	case !f.OwnKnown:
 		return FilledByUnknown

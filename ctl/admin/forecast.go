@@ -7,9 +7,9 @@ const (
 	// ClaimRemoval is Forecast for the removal of a node that is not up, and also registers that removal. The caller goes on to remove the
 	// node unless StopOutcome.Replicated lists harm to the messages of a replicated queue. Of two concurrent claims, the later one counts
 	// the earlier one's node as gone. Error: CodeNotFound.
-	ClaimRemoval Query[Named, StopOutcome] = "claim_removal"
+	ClaimRemoval Query[ObjectName, StopOutcome] = "claim_removal"
 	// Vacate creates replacements for a node's copies on the nodes that stay, and returns when they are complete.
-	Vacate Action[Vacancy] = "vacate"
+	Vacate Action[VacateRequest] = "vacate"
 )
 
 // CodeUnsafe means that the request would cost a majority or the last complete copies, and was not forced. Text says which.
@@ -25,8 +25,8 @@ type Plan struct {
 	Remove    []string `msgpack:"remove"`
 }
 
-// Vacancy names the node to vacate, and in Leaving all nodes that are going to be removed.
-type Vacancy struct {
+// VacateRequest names the node to vacate, and in Leaving all nodes that are going to be removed.
+type VacateRequest struct {
 	Node    string   `msgpack:"node"`
 	Leaving []string `msgpack:"leaving"`
 }
@@ -47,20 +47,20 @@ type StopOutcome struct {
 	// NoService means that the last node that accepts clients would be gone.
 	NoService bool `msgpack:"no_service" json:"no_service"`
 
-	Move   Fates `msgpack:"move" json:"move"`
-	Lose   Fates `msgpack:"lose" json:"lose"`
-	Stop   Fates `msgpack:"stop" json:"stop"`
-	Delete Fates `msgpack:"delete" json:"delete"`
-	Refuse Fates `msgpack:"refuse" json:"refuse"`
-	Alone  Fates `msgpack:"alone" json:"alone"`
+	Move   QueueGroup `msgpack:"move" json:"move"`
+	Lose   QueueGroup `msgpack:"lose" json:"lose"`
+	Stop   QueueGroup `msgpack:"stop" json:"stop"`
+	Delete QueueGroup `msgpack:"delete" json:"delete"`
+	Refuse QueueGroup `msgpack:"refuse" json:"refuse"`
+	Alone  QueueGroup `msgpack:"alone" json:"alone"`
 
 	// Costs lists all harm, as clauses for a message. The next three are subsets of it. Unsafe leaves out the queues that are neither
-	// durable nor replicated. Lasting is the harm that moving copies cannot avoid, and Replicated the harm to the messages of queues with
+	// durable nor replicated. UnavoidableCosts is the harm that moving copies cannot avoid, and Replicated the harm to the messages of queues with
 	// several copies.
-	Costs      []string `msgpack:"costs" json:"costs"`
-	Unsafe     []string `msgpack:"unsafe" json:"-"`
-	Lasting    []string `msgpack:"lasting" json:"-"`
-	Replicated []string `msgpack:"replicated" json:"-"`
+	Costs            []string `msgpack:"costs" json:"costs"`
+	Unsafe           []string `msgpack:"unsafe" json:"-"`
+	UnavoidableCosts []string `msgpack:"lasting" json:"-"`
+	Replicated       []string `msgpack:"replicated" json:"-"`
 	// Cluster is the part of Costs that concerns no single queue. Each of these makes the checks before a stop refuse it.
 	Cluster []string `msgpack:"cluster,omitempty" json:"cluster_costs,omitempty"`
 	// Unchecked lists, as clauses, what the forecast could not find out and has assumed to be in order.

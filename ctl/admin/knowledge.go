@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Freshness says how current this node's knowledge of the cluster is.
-const Freshness Query[None, Knowledge] = "freshness"
+// GetClusterVisibility says how current this node's knowledge of the cluster is.
+const GetClusterVisibility Query[None, ClusterVisibility] = "freshness"
 
 // StatusUnreachable is the status of a node that the metadata count as up, but that does not answer the node that reports the status.
 const StatusUnreachable = "unreachable"
@@ -17,8 +17,8 @@ const StatusUnreachable = "unreachable"
 // majority. A shovel or federation link has this state when no node reports on it.
 const StateUnknown = "unknown"
 
-// Knowledge says how far a node's statements about its cluster can be trusted. The zero value means that they are current and complete.
-type Knowledge struct {
+// ClusterVisibility says how far a node's statements about its cluster can be trusted. The zero value means that they are current and complete.
+type ClusterVisibility struct {
 	// Stale is true if the node is out of touch with a majority, so that others may have changed the metadata, or nobody can.
 	Stale bool `msgpack:"stale"`
 	// Age is how long the node has been Stale. It is negative if the node has not been in touch since it started.
@@ -26,19 +26,19 @@ type Knowledge struct {
 	// Cause says why the node is Stale although it can reach a majority. It is empty if the node cannot reach one.
 	Cause string `msgpack:"cause"`
 	// Unreachable are the nodes with StatusUnreachable.
-	Unreachable []Silence `msgpack:"unreachable"`
+	Unreachable []UnreachableNode `msgpack:"unreachable"`
 	// Voters are the voting members of the metadata's Raft group, according to this node's log.
 	Voters []string `msgpack:"voters,omitempty"`
 }
 
-// Silence says how long a node has not answered, counted at most from the start of the reporting node.
-type Silence struct {
+// UnreachableNode says how long a node has not answered, counted at most from the start of the reporting node.
+type UnreachableNode struct {
 	Node string        `msgpack:"node"`
 	For  time.Duration `msgpack:"for"`
 }
 
 // UnreachableNodes names the nodes of Unreachable.
-func (k Knowledge) UnreachableNodes() []string {
+func (k ClusterVisibility) UnreachableNodes() []string {
 	nodes := []string{}
 	for _, silence := range k.Unreachable {
 		nodes = append(nodes, silence.Node)
@@ -46,8 +46,8 @@ func (k Knowledge) UnreachableNodes() []string {
 	return nodes
 }
 
-// Doubt returns sentences for the operator about what the node does not know, or "" if its knowledge is current and complete.
-func (k Knowledge) Doubt() string {
+// Warning returns sentences for the operator about what the node does not know, or "" if its knowledge is current and complete.
+func (k ClusterVisibility) Warning() string {
 	var sentences []string
 	switch {
 	case k.Stale && k.Cause != "":
@@ -56,11 +56,11 @@ func (k Knowledge) Doubt() string {
 		sentences = append(sentences, "This node has not reached a majority of its cluster since it started, "+
 			"so what it knows is from before its start.")
 	case k.Stale:
-		sentences = append(sentences, fmt.Sprintf("This node has no majority, so what it knows of the cluster is %s old.", Span(k.Age)))
+		sentences = append(sentences, fmt.Sprintf("This node has no majority, so what it knows of the cluster is %s old.", FormatDuration(k.Age)))
 	}
 	var silent []string
 	for _, s := range k.Unreachable {
-		silent = append(silent, fmt.Sprintf("%s for %s", s.Node, Span(s.For)))
+		silent = append(silent, fmt.Sprintf("%s for %s", s.Node, FormatDuration(s.For)))
 	}
 	if len(silent) > 0 {
 		sentences = append(sentences, "There is no answer from "+strings.Join(silent, " and from ")+
@@ -69,8 +69,8 @@ func (k Knowledge) Doubt() string {
 	return strings.Join(sentences, " ")
 }
 
-// Span formats a duration for people, in a single unit.
-func Span(d time.Duration) string {
+// FormatDuration formats a duration for people, in a single unit.
+func FormatDuration(d time.Duration) string {
 	switch {
 	case d < 2*time.Minute:
 		return fmt.Sprintf("%d s", max(d/time.Second, 1))
@@ -82,7 +82,7 @@ func Span(d time.Duration) string {
 	return fmt.Sprintf("%d days", d/(24*time.Hour))
 }
 
-// Misses says whether a node is among Unreachable.
-func (k Knowledge) Misses(node string) bool {
-	return slices.ContainsFunc(k.Unreachable, func(s Silence) bool { return s.Node == node })
+// IsUnreachable says whether a node is among Unreachable.
+func (k ClusterVisibility) IsUnreachable(node string) bool {
+	return slices.ContainsFunc(k.Unreachable, func(s UnreachableNode) bool { return s.Node == node })
 }

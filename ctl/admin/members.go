@@ -4,27 +4,27 @@ package admin
 // and with CodeQueueType if it has another type than the request names.
 const (
 	// MemberStatus lists the members of a queue, by name.
-	MemberStatus List[Membership, MemberState] = "member_status"
+	MemberStatus List[MemberRequest, MemberState] = "member_status"
 	// AddMember gives a node a copy, and returns before that is synchronised. Error: CodeRefused with the reason.
-	AddMember Action[Membership] = "add_member"
+	AddMember Action[MemberRequest] = "add_member"
 	// DeleteMember takes a node's copy away, after moving the leader if it is there. Errors: CodeRefused with the reason,
 	// CodeUnsafe.
-	DeleteMember Action[Membership] = "delete_member"
+	DeleteMember Action[MemberRequest] = "delete_member"
 	// Grow adds a member on a node to quorum queues. Errors: CodeValidation for a pattern, CodeNotFound for the node.
-	Grow List[Growth, Resized] = "grow"
+	Grow List[GrowRequest, ResizeResult] = "grow"
 	// Shrink deletes the members that quorum queues have on a node. Error: CodeNotFound.
-	Shrink List[Removal, Resized] = "shrink"
+	Shrink List[Removal, ResizeResult] = "shrink"
 	// QuorumCritical lists the queues that would be without a majority if this node stopped.
-	QuorumCritical Query[None, Critical] = "quorum_critical"
-	// PolicyPassedOver returns sentences about the queues that a policy matches, but does not apply to because of their type.
-	PolicyPassedOver Query[PolicyTrial, []string] = "policy_passed_over"
+	QuorumCritical Query[None, CriticalReport] = "quorum_critical"
+	// PolicySkipWarnings returns sentences about the queues that a policy matches, but does not apply to because of their type.
+	PolicySkipWarnings Query[PolicyTrial, []string] = "policy_passed_over"
 )
 
 // CodeQueueType means that the queue is not of the type that the request is for. The error's Text is the queue's type.
 const CodeQueueType Code = "queue_type"
 
-// Membership names a queue that must be of a type, and a node if the request needs one.
-type Membership struct {
+// MemberRequest names a queue that must be of a type, and a node if the request needs one.
+type MemberRequest struct {
 	VHost string `msgpack:"vhost"`
 	Name  string `msgpack:"name"`
 	Type  string `msgpack:"type"`
@@ -95,17 +95,17 @@ func (m MemberState) StreamFields() []Field {
 	return fields
 }
 
-// Growth selects the queues that get a member on Node, by regular expressions. With Even, only queues with an even number of members are
+// GrowRequest selects the queues that get a member on Node, by regular expressions. With Even, only queues with an even number of members are
 // selected.
-type Growth struct {
+type GrowRequest struct {
 	Node         string `msgpack:"node"`
 	VHostPattern string `msgpack:"vhost_pattern"`
 	QueuePattern string `msgpack:"queue_pattern"`
 	Even         bool   `msgpack:"even"`
 }
 
-// Resized is the result of Grow or Shrink for one queue. Size is its number of members now, and Error says why nothing changed, if so.
-type Resized struct {
+// ResizeResult is the result of Grow or Shrink for one queue. Size is its number of members now, and Error says why nothing changed, if so.
+type ResizeResult struct {
 	VHost string `msgpack:"vhost"`
 	Name  string `msgpack:"name"`
 	Size  int    `msgpack:"size"`

@@ -10,23 +10,23 @@ import (
 // Requests about the messages of a queue. Errors: CodeNotFound, CodeRefused, CodeDenied and CodeUnavailable.
 const (
 	// SearchMessages does one step of a search; see EachStep.
-	SearchMessages List[selection.Search, FoundPart] = "search_messages"
+	SearchMessages List[selection.Search, SearchResultPart] = "search_messages"
 	// StartMessageTask begins to move or delete messages, and answers when that is done or after a second.
-	StartMessageTask Query[selection.Order, selection.Task] = "start_message_task"
-	// MoveMessages is like StartMessageTask, but runs only while its caller waits. It starts on no further messages after LongestMove.
-	MoveMessages Query[selection.Order, selection.Task] = "move_messages"
+	StartMessageTask Query[selection.TaskRequest, selection.Task] = "start_message_task"
+	// MoveMessages is like StartMessageTask, but runs only while its caller waits. It starts on no further messages after MaxMoveDuration.
+	MoveMessages Query[selection.TaskRequest, selection.Task] = "move_messages"
 	// MessageTasks lists the tasks of all nodes that answer, oldest first. CancelMessageTasks ends them.
 	MessageTasks       List[TaskQuery, selection.Task] = "message_tasks"
 	CancelMessageTasks List[TaskQuery, selection.Task] = "cancel_message_tasks"
 	// ImportMessages publishes messages into a queue.
-	ImportMessages Query[selection.Import, selection.Imported] = "import_messages"
+	ImportMessages Query[selection.Import, selection.ImportResult] = "import_messages"
 )
 
 const (
-	// LongestMove limits MoveMessages.
-	LongestMove = 10 * time.Second
-	// BodyPiece is how much of a large body one row or request has.
-	BodyPiece = 2 << 20
+	// MaxMoveDuration limits MoveMessages.
+	MaxMoveDuration = 10 * time.Second
+	// BodyChunkBytes is how much of a large body one row or request has.
+	BodyChunkBytes = 2 << 20
 )
 
 // TaskQuery selects the message tasks of a queue, or the one with an ID. Wait is how long to wait for them to end.
@@ -38,19 +38,19 @@ type TaskQuery struct {
 	Local bool          `msgpack:"local"` // only those of the node that is asked
 }
 
-// FoundPart is a row of SearchMessages. The first row has the step's result in Found. Later rows have, in More, the rest of the last found
+// SearchResultPart is a row of SearchMessages. The first row has the step's result in Found. Later rows have, in More, the rest of the last found
 // message's body.
-type FoundPart struct {
-	Found selection.Found `msgpack:"found"`
-	More  []byte          `msgpack:"more"`
+type SearchResultPart struct {
+	Found selection.StepResult `msgpack:"found"`
+	More  []byte               `msgpack:"more"`
 }
 
 // EachStep runs a search step by step, up to the queue's end or the selection's limit, and calls each with the result of every step. No
 // request is open while each runs.
-func EachStep(ctx context.Context, node Node, s selection.Search, each func(*selection.Found) error) error {
+func EachStep(ctx context.Context, node Node, s selection.Search, each func(*selection.StepResult) error) error {
 	for {
-		var found *selection.Found
-		err := SearchMessages.Each(ctx, node, s, func(part FoundPart) error {
+		var found *selection.StepResult
+		err := SearchMessages.Each(ctx, node, s, func(part SearchResultPart) error {
 			if found == nil {
 				found = &part.Found
 			} else {

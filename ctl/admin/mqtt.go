@@ -10,7 +10,7 @@ const (
 	// says how many were deleted.
 	DeleteRetained Query[TopicFilter, uint64] = "delete_retained"
 	// StoredSession describes the session of an MQTT client identifier, as the metadata have it.
-	StoredSession Query[Named, MQTTSession] = "mqtt_session"
+	StoredSession Query[ObjectName, MQTTSession] = "mqtt_session"
 )
 
 // TopicFilter chooses topics of a virtual host. An empty Filter is refused.

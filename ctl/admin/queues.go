@@ -15,16 +15,16 @@ const (
 	// DeleteQueue deletes a queue and returns how many ready messages it had. Errors: CodeNotEmpty (IfEmpty), CodeInUse (IfUnused).
 	DeleteQueue Query[QueueDeletion, uint64] = "delete_queue"
 	// PurgeQueue removes the ready messages of a queue and returns how many there were.
-	PurgeQueue Query[Named, uint64] = "purge_queue"
+	PurgeQueue Query[ObjectName, uint64] = "purge_queue"
 
 	// Peek lists messages of a queue, oldest first, and changes nothing. Errors: CodeRefused if the queue is down, CodeUnavailable.
 	Peek List[PeekQuery, PeekedMessage] = "peek"
 
 	// SyncQueue synchronises all mirrors of a queue. It returns when they are synchronised, or when the synchronisation was cancelled.
 	// Errors: CodeNotMirrored, CodeUnavailable.
-	SyncQueue Action[Named] = "sync_queue"
+	SyncQueue Action[ObjectName] = "sync_queue"
 	// CancelSyncQueue ends a synchronisation. Errors: CodeNotSyncing, CodeUnavailable.
-	CancelSyncQueue Action[Named] = "cancel_sync_queue"
+	CancelSyncQueue Action[ObjectName] = "cancel_sync_queue"
 
 	// TransferQueue moves a queue's master to the synchronised mirror on a node, without loss, and returns when it is done. Error:
 	// CodeRefused with the reason; nothing has changed then.
@@ -36,19 +36,19 @@ const (
 	PromoteQueue Action[PromotionPlan] = "promote_queue"
 	// Rebalance spreads the masters of mirrored queues over the running nodes. It returns how many masters each node has then, sorted by
 	// node, or nothing if no queue is selected. Errors: CodeValidation for a pattern, CodeRefused while another rebalancing is in progress.
-	Rebalance List[Rebalancing, NodeMasters] = "rebalance"
+	Rebalance List[RebalanceRequest, NodeMasters] = "rebalance"
 
 	// Ring describes the members of a queue's ring.
-	Ring Query[Named, RingInfo] = "ring"
+	Ring Query[ObjectName, RingInfo] = "ring"
 	// CriticalQueues lists the queues that would lose their last synchronised copy if this node stopped.
-	CriticalQueues Query[None, Critical] = "critical_queues"
+	CriticalQueues Query[None, CriticalReport] = "critical_queues"
 
 	// ListSalvage lists the sets of messages that this node has set aside (quarantined outside their queues), oldest first.
-	ListSalvage List[None, AsideSet] = "list_salvage"
+	ListSalvage List[None, QuarantineSet] = "list_salvage"
 	// PublishSalvage publishes a set of quarantined messages again, in order, and returns when every message is confirmed. After an error,
 	// whose text says how far it came, it may be repeated, and skips the messages already published. Errors: CodeNotFound (the set or its
 	// target), CodeInUse (another call publishes it), CodeRefused, CodeUnavailable.
-	PublishSalvage Query[Salvage, Salvaged] = "salvage"
+	PublishSalvage Query[SalvageRequest, SalvageResult] = "salvage"
 )
 
 // QueueQuery selects queues. Without Online, Offline and Local all queues of the vhost are meant.
@@ -73,12 +73,12 @@ type QueueDeletion struct {
 	IfUnused bool   `msgpack:"if_unused"`
 	// ForGood destroys the queue at once, so that it cannot be undeleted.
 	ForGood bool `msgpack:"for_good,omitempty"`
-	// TellUncounted asks for Uncounted instead of 0 if the queue is down.
+	// TellUncounted asks for UnknownCount instead of 0 if the queue is down.
 	TellUncounted bool `msgpack:"tell_uncounted,omitempty"`
 }
 
-// Uncounted stands for an unknown number of messages.
-const Uncounted = ^uint64(0)
+// UnknownCount stands for an unknown number of messages.
+const UnknownCount = ^uint64(0)
 
 // QueueName names a queue.
 type QueueName struct {
@@ -93,8 +93,8 @@ type QueueOnNode struct {
 	Node  string `msgpack:"node"`
 }
 
-// Critical lists the queues that stopping a node would endanger. Alone means that the cluster has no other node, so no queue is safe.
-type Critical struct {
+// CriticalReport lists the queues that stopping a node would endanger. Alone means that the cluster has no other node, so no queue is safe.
+type CriticalReport struct {
 	Alone  bool        `msgpack:"alone"`
 	Queues []QueueName `msgpack:"queues"`
 	// Types has the type of each queue.
@@ -130,8 +130,8 @@ type PromotionPlan struct {
 	Returns bool `msgpack:"returns,omitempty"`
 }
 
-// Rebalancing selects queues by regular expressions. An empty one matches every name.
-type Rebalancing struct {
+// RebalanceRequest selects queues by regular expressions. An empty one matches every name.
+type RebalanceRequest struct {
 	VHostPattern string `msgpack:"vhost_pattern"`
 	QueuePattern string `msgpack:"queue_pattern"`
 	// Type selects a queue type; "" and "all" select every type.
@@ -149,10 +149,10 @@ type NodeMasters struct {
 
 // RingInfo is a queue's ring: its members, and what the metadata would decide if its master's node went down now.
 type RingInfo struct {
-	// Backlog explains why messages wait in the queue. It is nil if there is nothing to explain.
-	Backlog *Backlog `msgpack:"backlog,omitempty" json:"backlog,omitempty"`
-	// Troubles are further problems, such as slow confirms or rejected messages.
-	Troubles []Trouble `msgpack:"troubles,omitempty" json:"troubles,omitempty"`
+	// BacklogDiagnosis explains why messages wait in the queue. It is nil if there is nothing to explain.
+	Backlog *BacklogDiagnosis `msgpack:"backlog,omitempty" json:"backlog,omitempty"`
+	// Problems are further problems, such as slow confirms or rejected messages.
+	Problems []QueueProblem `msgpack:"troubles,omitempty" json:"troubles,omitempty"`
 	// Findings are the findings of warren doctor about the queue. A node before 0.7.0 sends none.
 	Findings []QueueFinding `msgpack:"findings,omitempty" json:"findings,omitzero"`
 	// Exclusive is true if the queue belongs to a connection, and so is never mirrored.
@@ -161,13 +161,13 @@ type RingInfo struct {
 	Ineffective []string `msgpack:"ineffective" json:"-"`
 	// Declarations has sentences about the queue's former declarations, and about the clients whose declarations it refuses.
 	Declarations []string `msgpack:"declarations" json:"-"`
-	// Former is the number of former declarations that the queue admits.
-	Former int `msgpack:"former" json:"former_declarations"`
-	// Surplus, Delayed, NextRetry and LastRetry are as in info.Figures.
-	Surplus   info.Surplus `msgpack:"surplus" json:"-"`
-	Delayed   uint64       `msgpack:"delayed,omitempty" json:"-"`
-	NextRetry int64        `msgpack:"next_retry,omitempty" json:"-"`
-	LastRetry int64        `msgpack:"last_retry,omitempty" json:"-"`
+	// FormerDeclarations is the number of former declarations that the queue admits.
+	FormerDeclarations int `msgpack:"former" json:"former_declarations"`
+	// LimitIncrease, Delayed, NextRetry and LastRetry are as in info.Figures.
+	LimitIncrease info.LimitIncrease `msgpack:"surplus" json:"-"`
+	Delayed       uint64             `msgpack:"delayed,omitempty" json:"-"`
+	NextRetry     int64              `msgpack:"next_retry,omitempty" json:"-"`
+	LastRetry     int64              `msgpack:"last_retry,omitempty" json:"-"`
 	// SyncWaitsFor is as in info.Figures.
 	SyncWaitsFor string `msgpack:"sync_waits_for,omitempty" json:"sync_waits_for,omitempty"`
 	// OwnMode is true if Mode comes from the queue's arguments, even if a policy applies to the queue.
@@ -177,7 +177,7 @@ type RingInfo struct {
 	Mode       string       `msgpack:"mode" json:"mode"`       // ha-mode; empty: not mirrored
 	Count      int          `msgpack:"count" json:"count"`     // the number of copies, for ha-mode exactly
 	Nodes      []string     `msgpack:"nodes" json:"nodes"`     // the nodes, for ha-mode nodes
-	ByHand     bool         `msgpack:"by_hand" json:"by_hand"` // ha-sync-mode is manual
+	ManualSync bool         `msgpack:"by_hand" json:"by_hand"` // ha-sync-mode is manual
 	Status     string       `msgpack:"status" json:"status"`   // running, down
 	Master     string       `msgpack:"master" json:"master"`   // the last master, if the queue is down
 	Epoch      uint64       `msgpack:"epoch" json:"epoch"`
@@ -187,16 +187,16 @@ type RingInfo struct {
 	OnShutdown Successor    `msgpack:"on_shutdown" json:"on_shutdown"`
 	// Recoverers are the nodes whose copies may restart a queue that is down.
 	Recoverers []string `msgpack:"recoverers" json:"recoverers"`
-	// Awaited are the nodes whose possibly incomplete copies the queue waits for, because its other copies are empty.
-	Awaited []string `msgpack:"awaited" json:"awaited,omitempty"`
+	// AwaitedNodes are the nodes whose possibly incomplete copies the queue waits for, because its other copies are empty.
+	AwaitedNodes []string `msgpack:"awaited" json:"awaited,omitempty"`
 	// Recovered is true if the queue was declared before a recovery of its cluster.
 	Recovered bool `msgpack:"recovered" json:"recovered,omitempty"`
-	// Late is how many of the Lost messages have returned too late, and were quarantined.
-	Late uint64 `msgpack:"late,omitempty" json:"late,omitempty"`
-	// Salvage is the command that publishes the Late messages again. It is empty if no reachable node has them.
-	Salvage string `msgpack:"salvage,omitempty" json:"-"`
-	// Owing is a clause about the nodes that will return the Late messages automatically. It is empty if no reachable node will.
-	Owing string `msgpack:"owing,omitempty" json:"-"`
+	// LateMessages is how many of the Lost messages have returned too late, and were quarantined.
+	LateMessages uint64 `msgpack:"late,omitempty" json:"late,omitempty"`
+	// SalvageCommand is the command that publishes the LateMessages messages again. It is empty if no reachable node has them.
+	SalvageCommand string `msgpack:"salvage,omitempty" json:"-"`
+	// PendingGiveBack is a clause about the nodes that will return the LateMessages messages automatically. It is empty if no reachable node will.
+	PendingGiveBack string `msgpack:"owing,omitempty" json:"-"`
 	// FreeNode is the node that gets a temporary mirror as soon as a confirm waits for a second disk. It is empty if there is none.
 	FreeNode string `msgpack:"free_node,omitempty" json:"-"`
 	// LossEpoch is the epoch that began with the last promotion that cost messages, or 0. Lost is the number of lost messages, LostMore
@@ -214,13 +214,13 @@ type RingInfo struct {
 	MinCopies int    `msgpack:"min_copies" json:"min_copies"`
 	Voters    int    `msgpack:"voters" json:"voters"`
 
-	// Doubt says what the node that answers does not know; see Knowledge.
-	Doubt string `msgpack:"doubt" json:"doubt,omitempty"`
+	// VisibilityWarning says what the node that answers does not know; see ClusterVisibility.
+	VisibilityWarning string `msgpack:"doubt" json:"doubt,omitempty"`
 
 	// Zones says for each zone of the cluster what its failure would do. Misplaced means that rebalancing would spread the copies over the
 	// zones better.
-	Zones     []ZoneFate `msgpack:"zones" json:"zones,omitempty"`
-	Misplaced bool       `msgpack:"misplaced" json:"misplaced,omitempty"`
+	Zones     []ZoneFailureEffect `msgpack:"zones" json:"zones,omitempty"`
+	Misplaced bool                `msgpack:"misplaced" json:"misplaced,omitempty"`
 }
 
 // RingMember describes the copy of a queue on one node. Received and Persisted count the operations that it has from the present master,
@@ -235,23 +235,23 @@ type RingMember struct {
 	Answered     bool   `msgpack:"answered" json:"answered"`
 	Received     uint64 `msgpack:"received" json:"received"`
 	Persisted    uint64 `msgpack:"persisted" json:"persisted"`
-	// Missing is how many messages from before its joining an unsynchronised mirror lacks. More means that it may lack others too.
+	// Missing is how many messages from before its joining an unsynchronised mirror lacks. MayLackMore means that it may lack others too.
 	Missing     int   `msgpack:"missing" json:"missing"`
-	More        bool  `msgpack:"more" json:"more"`
+	MayLackMore bool  `msgpack:"more" json:"more"`
 	Window      int64 `msgpack:"window" json:"window"` // bytes in flight at this member, out of WindowLimit; see broker.Watermark
 	WindowLimit int64 `msgpack:"window_limit" json:"window_limit"`
 
 	Zone string `msgpack:"zone" json:"zone,omitempty"`
 	// Empty means that the queue is down, and this member has returned without any message.
 	Empty bool `msgpack:"empty" json:"empty,omitempty"`
-	// LeftOut is a clause that says why the master has taken the member out of the ring.
-	LeftOut string `msgpack:"left_out,omitempty" json:"left_out,omitempty"`
+	// ExclusionReason is a clause that says why the master has taken the member out of the ring.
+	ExclusionReason string `msgpack:"left_out,omitempty" json:"left_out,omitempty"`
 	// Temporary means that the member is a temporary stand-in, which gets new messages and no backlog.
 	Temporary bool `msgpack:"temporary,omitempty" json:"temporary,omitempty"`
 	// Holder means that the copy may have confirmed messages that the queue lacks.
 	Holder bool `msgpack:"holder,omitempty" json:"holder,omitempty"`
-	// Filled means that the master synchronises the member automatically.
-	Filled bool `msgpack:"filled,omitempty" json:"-"`
+	// AutoSync means that the master synchronises the member automatically.
+	AutoSync bool `msgpack:"filled,omitempty" json:"-"`
 	// Cancelled says that an operator has cancelled the member's synchronisation.
 	Cancelled bool `msgpack:"cancelled,omitempty" json:"-"`
 }
@@ -271,9 +271,9 @@ type Successor struct {
 	NoService  bool `msgpack:"no_service" json:"no_service"`
 }
 
-// AsideSet is a set of one queue's messages that a node has quarantined outside the queue. VHost and Queue are empty if the node does not
+// QuarantineSet is a set of one queue's messages that a node has quarantined outside the queue. VHost and Queue are empty if the node does not
 // know them. Reason is empty if the release that set the messages aside stored none. Time is in Unix seconds.
-type AsideSet struct {
+type QuarantineSet struct {
 	Name      string `msgpack:"name"`
 	VHost     string `msgpack:"vhost"`
 	Queue     string `msgpack:"queue"`
@@ -288,10 +288,10 @@ type AsideSet struct {
 	Owed bool `msgpack:"owed,omitempty"`
 }
 
-// Salvage says which set of quarantined messages to publish again, and where: to Queue, or to Exchange with RoutingKey (if empty, each
+// SalvageRequest says which set of quarantined messages to publish again, and where: to Queue, or to Exchange with RoutingKey (if empty, each
 // message's own), or else to the queue that the set came from. An empty VHost means the set's own. Restart begins again with the first
 // message. Keep keeps the set afterwards.
-type Salvage struct {
+type SalvageRequest struct {
 	Set        string `msgpack:"set"`
 	VHost      string `msgpack:"vhost"`
 	Queue      string `msgpack:"queue"`
@@ -303,9 +303,9 @@ type Salvage struct {
 	AllowOverflow bool `msgpack:"allow_overflow,omitempty"`
 }
 
-// Salvaged is the result of PublishSalvage. Published counts the messages of this call, and Before those of earlier calls. Kept means that
+// SalvageResult is the result of PublishSalvage. Published counts the messages of this call, and Before those of earlier calls. Kept means that
 // the set still exists. Damage has a line for each part of the set that could not be read.
-type Salvaged struct {
+type SalvageResult struct {
 	Published int    `msgpack:"published"`
 	Before    int    `msgpack:"before"`
 	Kept      bool   `msgpack:"kept"`

@@ -21,37 +21,37 @@ type ReportSection string
 
 // The sections, in the order of the fields.
 const (
-	ReportStatus       ReportSection = "status"
-	ReportKnowledge    ReportSection = "knowledge"
-	ReportListeners    ReportSection = "listeners" // the listeners that are open
-	ReportRefusals     ReportSection = "refusals"  // why the node turns clients away
-	ReportProtocols    ReportSection = "protocols" // the configured protocols, in service or not
-	ReportPorts        ReportSection = "ports"     // whether a new client would be served at each port
-	ReportLogins       ReportSection = "login_services"
-	ReportDisk         ReportSection = "disk"      // makes a small synced write
-	ReportNewLinks     ReportSection = "new_links" // connects to each member that the node can hear
-	ReportRestart      ReportSection = "restart"   // rehearses the next start
-	ReportTLS          ReportSection = "tls"       // checks the TLS files in use, and briefly rehearses their use
-	ReportCertificates ReportSection = "certificates"
-	ReportRevocation   ReportSection = "revocation_lists"
-	ReportShovels      ReportSection = "shovels"
-	ReportFederation   ReportSection = "federation_links"
-	ReportVitals       ReportSection = "vitals"
-	ReportQuarantine   ReportSection = "quarantine"
-	ReportRefused      ReportSection = "refused_declarations" // clients whose declarations of a queue are refused repeatedly
-	ReportFormer       ReportSection = "former_declarations"  // looks at every declaration of every connection
+	ReportStatus              ReportSection = "status"
+	ReportVisibility          ReportSection = "knowledge"
+	ReportListeners           ReportSection = "listeners" // the listeners that are open
+	ReportRefusals            ReportSection = "refusals"  // why the node turns clients away
+	ReportProtocols           ReportSection = "protocols" // the configured protocols, in service or not
+	ReportPorts               ReportSection = "ports"     // whether a new client would be served at each port
+	ReportLogins              ReportSection = "login_services"
+	ReportDisk                ReportSection = "disk"      // makes a small synced write
+	ReportNewLinks            ReportSection = "new_links" // connects to each member that the node can hear
+	ReportRestart             ReportSection = "restart"   // rehearses the next start
+	ReportTLS                 ReportSection = "tls"       // checks the TLS files in use, and briefly rehearses their use
+	ReportCertificates        ReportSection = "certificates"
+	ReportRevocation          ReportSection = "revocation_lists"
+	ReportShovels             ReportSection = "shovels"
+	ReportFederation          ReportSection = "federation_links"
+	ReportVitals              ReportSection = "vitals"
+	ReportQuarantine          ReportSection = "quarantine"
+	ReportRefusedDeclarations ReportSection = "refused_declarations" // clients whose declarations of a queue are refused repeatedly
+	ReportFormerDeclarers     ReportSection = "former_declarations"  // looks at every declaration of every connection
 )
 
-// NodeReport is the result of a node's self-examination. A field is valid only if its section is Fine.
+// NodeReport is the result of a node's self-examination. A field is valid only if its section is HasResult.
 type NodeReport struct {
 	Sections map[ReportSection]Outcome `msgpack:"sections"` // the outcomes of the sections that were asked for
 
 	Status        NodeStatus                `msgpack:"status"`
-	Knowledge     Knowledge                 `msgpack:"knowledge"`
+	Knowledge     ClusterVisibility         `msgpack:"knowledge"`
 	Listeners     []info.Listener           `msgpack:"listeners"`
 	Refusals      []Refusal                 `msgpack:"refusals"`
 	Protocols     []string                  `msgpack:"protocols"`
-	Prospects     []Prospect                `msgpack:"ports"`
+	Prospects     []PortReadiness           `msgpack:"ports"`
 	LoginFaults   []LoginFault              `msgpack:"login_services"`
 	DiskFault     string                    `msgpack:"disk"`
 	LinkFaults    []LinkFault               `msgpack:"new_links"`
@@ -62,7 +62,7 @@ type NodeReport struct {
 	Shovels       []info.Shovel             `msgpack:"shovels"`
 	Links         []info.FederationLink     `msgpack:"federation_links"`
 	Vitals        vitals.Readings           `msgpack:"vitals"`
-	Quarantine    []AsideSet                `msgpack:"quarantine"` // messages set aside after an outage, or from deleted queues
+	Quarantine    []QuarantineSet           `msgpack:"quarantine"` // messages set aside after an outage, or from deleted queues
 	Refused       []info.RefusedDeclaration `msgpack:"refused_declarations"`
 	Former        []info.FormerDeclarers    `msgpack:"former_declarations"` // connections that declared an altered queue in its former way
 }
@@ -77,18 +77,18 @@ type Outcome struct {
 
 // States of an Outcome.
 const (
-	OutcomeUnknown = ""       // there is no answer
-	OutcomeFine    = "fine"   // the probe has a result, which may name faults
-	OutcomeFailed  = "failed" // the probe has met an error
+	OutcomeUnknown   = ""       // there is no answer
+	OutcomeCompleted = "fine"   // the probe has a result, which may name faults
+	OutcomeFailed    = "failed" // the probe has met an error
 )
 
-// Fine says whether a section has a result.
-func (r NodeReport) Fine(s ReportSection) bool { return r.Sections[s].State == OutcomeFine }
+// HasResult says whether a section has a result.
+func (r NodeReport) HasResult(s ReportSection) bool { return r.Sections[s].State == OutcomeCompleted }
 
 // Missing returns the requested sections that have no result, except those that the node's release does not support.
 func (r NodeReport) Missing() (missing []ReportSection) {
 	for s, outcome := range r.Sections {
-		if outcome.State != OutcomeFine && !outcome.Unsupported {
+		if outcome.State != OutcomeCompleted && !outcome.Unsupported {
 			missing = append(missing, s)
 		}
 	}

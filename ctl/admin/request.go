@@ -31,8 +31,8 @@ type List[A, R any] string
 // None is the argument of a request that takes none.
 type None struct{}
 
-// Named is the argument of a request about one object: by VHost and Name if it is in a virtual host, and otherwise by one of the two.
-type Named struct {
+// ObjectName is the argument of a request about one object: by VHost and Name if it is in a virtual host, and otherwise by one of the two.
+type ObjectName struct {
 	VHost string `msgpack:"vhost"`
 	Name  string `msgpack:"name"`
 }
@@ -215,8 +215,8 @@ func HandleChangingList[A, R any](r List[A, R], f func(context.Context, A) ([]R,
 	return h
 }
 
-// Guarded returns handlers that call guard first, and answer with its error if there is one.
-func Guarded(guard func() error, all ...[]Handler) []Handler {
+// WithGuard returns handlers that call guard first, and answer with its error if there is one.
+func WithGuard(guard func() error, all ...[]Handler) []Handler {
 	guarded := slices.Concat(all...)
 	for i, h := range guarded {
 		guarded[i].run = func(ctx context.Context, args any, row func(any) error) error {
@@ -267,8 +267,8 @@ func (h *Handlers) Call(ctx context.Context, request string, args any, row func(
 	return Errorf(CodeUnsupported, "this node does not know the request %q", request)
 }
 
-// Answers reports whether there is a handler for a request.
-func (h *Handlers) Answers(request string) bool {
+// Handles reports whether there is a handler for a request.
+func (h *Handlers) Handles(request string) bool {
 	_, ok := h.byName[request]
 	return ok
 }

@@ -16,7 +16,7 @@ const (
 	// SetDiskMonitoring switches the node's limit of free disk space on or off, until it restarts.
 	SetDiskMonitoring Action[Switch] = "set_disk_monitoring"
 	// SetLogLevel sets the level to debug, info, notice, warning, error, critical or none. Error: CodeValidation.
-	SetLogLevel Action[Named] = "set_log_level"
+	SetLogLevel Action[ObjectName] = "set_log_level"
 	// RotateLogs begins a new log file. Error: CodeRefused if there is none.
 	RotateLogs Action[None] = "rotate_logs"
 	// CollectGarbage returns free memory to the system.
@@ -40,9 +40,9 @@ const (
 	// ClusterSeries is Series for the whole cluster, from the node's copy of what all nodes have measured. It leaves out
 	// the times for which figures are missing. Error: CodeUnsupported if the node keeps no such copy.
 	ClusterSeries List[[]SeriesQuery, FigureSeries] = "cluster_series"
-	// OfferPast and SeriesPage are how nodes copy samples and events from each other.
-	OfferPast  Query[PastHeld, PastOffer]             = "offer_past"
-	SeriesPage Query[series.PageQuery, []series.News] = "series_page"
+	// OfferHistory and SeriesPage are how nodes copy samples and events from each other.
+	OfferHistory Query[HistoryCursors, HistoryOffer]         = "offer_past"
+	SeriesPage   Query[series.PageQuery, []series.LogUpdate] = "series_page"
 	// Logins counts the logins of clients, in one row, or in one for each address and user while TrackLoginSources is on.
 	Logins            List[Switch, LoginCount] = "logins"
 	ResetLogins       Action[None]             = "reset_logins"

@@ -5,7 +5,7 @@ package admin
 const Refusals List[None, Refusal] = "refusals"
 
 // InService says whether a load balancer should send clients to the node.
-const InService Query[None, Service] = "in_service"
+const InService Query[None, ServiceStatus] = "in_service"
 
 // AwaitedCopies lists the queues whose copies the node has yet to get since its start. Once the list has been empty, it stays empty. Error:
 // CodeUnavailable while the node is not up.
@@ -14,23 +14,23 @@ const AwaitedCopies List[None, QueueName] = "awaited_copies"
 // AbsentPeers names the configured peers that do not run, if nothing else keeps an empty node from forming a new cluster.
 const AbsentPeers Query[None, []string] = "absent_peers"
 
-// Service is the answer to InService.
-type Service struct {
+// ServiceStatus is the answer to InService.
+type ServiceStatus struct {
 	// Refusals are the node's reasons to turn clients away. A node with refusals is still in service if they are no worse than those of the
 	// other nodes.
 	Refusals  []Refusal `msgpack:"refusals"`
 	InService bool      `msgpack:"in_service"`
 }
 
-// LoginsProven makes the node try its login services now, and reports whether anybody could log in.
-const LoginsProven Query[None, bool] = "logins_proven"
+// ProbeLogins makes the node try its login services now, and reports whether anybody could log in.
+const ProbeLogins Query[None, bool] = "logins_proven"
 
-// Prospects lists the ports of a node that is in service, and whether a new client would be served at each. The refusal of a port is also
+// ListPortReadiness lists the ports of a node that is in service, and whether a new client would be served at each. The refusal of a port is also
 // in Refusals only if it leaves the node without a relevant port.
-const Prospects List[None, Prospect] = "prospects"
+const ListPortReadiness List[None, PortReadiness] = "prospects"
 
 // TryCredentials asks a running node whether it would accept another node with these credentials. It changes nothing.
-const TryCredentials Query[NodeCredentials, Admission] = "try_credentials"
+const TryCredentials Query[NodeCredentials, CredentialsVerdict] = "try_credentials"
 
 // NodeCredentials are what a node would show to the others after its next start.
 type NodeCredentials struct {
@@ -38,14 +38,14 @@ type NodeCredentials struct {
 	CookieHashes []string `msgpack:"cookie_hashes"`
 }
 
-// Admission is a running node's verdict on NodeCredentials.
-type Admission struct {
+// CredentialsVerdict is a running node's verdict on NodeCredentials.
+type CredentialsVerdict struct {
 	Refusal string   `msgpack:"refusal"` // why the answering node refuses them, as a clause; "" if it accepts them
 	Chain   [][]byte `msgpack:"chain"`   // the answering node's own, which the other node has to accept in turn
 }
 
-// Prospect says whether a new client would be served at a port.
-type Prospect struct {
+// PortReadiness says whether a new client would be served at a port.
+type PortReadiness struct {
 	Protocol string `msgpack:"protocol"`
 	Port     uint16 `msgpack:"port"`
 	AMQP     bool   `msgpack:"amqp,omitempty"`
@@ -56,7 +56,7 @@ type Prospect struct {
 }
 
 // Serves says whether some new clients are served at the port.
-func (p Prospect) Serves() bool { return p.Refusal.Kind == "" || p.Partly }
+func (p PortReadiness) Serves() bool { return p.Refusal.Kind == "" || p.Partly }
 
 // LoginFaults lists the services of auth_backends that the node cannot use.
 const LoginFaults List[None, LoginFault] = "login_faults"
@@ -78,10 +78,10 @@ type LinkFault struct {
 
 // ShortOfDescriptors lists the nodes that have used up their file descriptors for clients. It asks the node in Name, or all nodes if Name
 // is empty.
-const ShortOfDescriptors List[Named, Shortage] = "short_of_descriptors"
+const ShortOfDescriptors List[ObjectName, DescriptorShortage] = "short_of_descriptors"
 
-// Shortage names a node that is short of file descriptors, or one that was asked and did not answer.
-type Shortage struct {
+// DescriptorShortage names a node that is short of file descriptors, or one that was asked and did not answer.
+type DescriptorShortage struct {
 	Name   string `msgpack:"name"`
 	Silent bool   `msgpack:"silent,omitempty"`
 }
@@ -115,9 +115,9 @@ const (
 	RefusalLoginService = "login_service"
 )
 
-// Trouble reports whether the refusal is a fault: the node is meant to serve the new clients that it turns away. It keeps serving those
+// IsFault reports whether the refusal is a fault: the node is meant to serve the new clients that it turns away. It keeps serving those
 // that it has.
-func (r Refusal) Trouble() bool {
+func (r Refusal) IsFault() bool {
 	switch r.Kind {
 	case RefusalState, RefusalSealed, RefusalNoListener, RefusalClosed:
 		return false

@@ -14,24 +14,24 @@ const (
 	BackupReadMany List[snapshot.ReadRequests, snapshot.Block] = "backup_read_many"
 	// BackupDigests answers each request with the snapshot.Digest of its messages.
 	BackupDigests List[snapshot.ReadRequests, []byte] = "backup_digests"
-	// BackupCondensed runs another request, and leaves out the parts of the answer that the client has already; see Condenser.
+	// BackupCondensed runs another request, and leaves out the parts of the answer that the client has already; see CondensedCache.
 	BackupCondensed List[CondensedRequest, Chunk] = "backup_condensed"
 	// SwapSeal changes the cluster's seal from Was to Now. Error: CodeRefused if the seal is no longer Was.
 	SwapSeal Action[SealChange] = "swap_seal"
-	// SealObeyed succeeds once no node serves clients. Error: CodeUnavailable until then.
-	SealObeyed Query[None, None] = "seal_obeyed"
-	// ObeysSeal is SealObeyed for the node that is asked.
-	ObeysSeal Query[None, bool] = "obeys_seal"
-	// ReportStandby tells a cluster the state of its standby, and HearOfStandby passes that on to another node.
-	ReportStandby Query[Standby, None] = "report_standby"
-	HearOfStandby Query[Standby, None] = "hear_of_standby"
+	// AwaitSealEnforced succeeds once no node serves clients. Error: CodeUnavailable until then.
+	AwaitSealEnforced Query[None, None] = "seal_obeyed"
+	// AwaitSealEnforcedOnNode is AwaitSealEnforced for the node that is asked.
+	AwaitSealEnforcedOnNode Query[None, bool] = "obeys_seal"
+	// ReportStandby tells a cluster the state of its standby, and NotifyStandbyStatus passes that on to another node.
+	ReportStandby       Query[Standby, None] = "report_standby"
+	NotifyStandbyStatus Query[Standby, None] = "hear_of_standby"
 )
 
 // StandbyParameters is the prefix of the global parameters in which a cluster remembers its standbys.
 const StandbyParameters = BackupParameters + "standby_"
 
-// StandbyBehind is the age at which a standby is reported as behind. The alert WarrenStandbyBehind uses the same threshold.
-const StandbyBehind = 2 * time.Minute
+// StandbyLagThreshold is the age at which a standby is reported as behind. The alert WarrenStandbyBehind uses the same threshold.
+const StandbyLagThreshold = 2 * time.Minute
 
 // SealChange are the arguments of SwapSeal.
 type SealChange struct {

@@ -6,8 +6,8 @@ import "warren/dataplane/base/info"
 const (
 	// ListExchanges and ListBindings list nothing for a virtual host that does not exist. The implicit bindings of the default exchange
 	// are among the bindings.
-	ListExchanges List[Named, info.Exchange] = "list_exchanges"
-	ListBindings  List[Named, info.Binding]  = "list_bindings"
+	ListExchanges List[ObjectName, info.Exchange] = "list_exchanges"
+	ListBindings  List[ObjectName, info.Binding]  = "list_bindings"
 
 	ListVHosts List[None, info.VHost] = "list_vhosts"
 	// PutVHost creates a virtual host. It changes nothing if there is one of that name. Error: CodeRefused for an unknown queue type.
@@ -16,8 +16,8 @@ const (
 	// CodeRefused for a queue that deletes itself.
 	Protect Action[Protection] = "protect_from_deletion"
 	// PauseQueue stops a queue's deliveries until ResumeQueue. Errors: CodeNoSuchVHost, CodeNotFound, CodeRefused.
-	PauseQueue  Action[Named] = "pause_queue"
-	ResumeQueue Action[Named] = "resume_queue"
+	PauseQueue  Action[ObjectName] = "pause_queue"
+	ResumeQueue Action[ObjectName] = "resume_queue"
 	// SetVHostTags replaces the tags of a virtual host. Error: CodeNoSuchVHost.
 	SetVHostTags Action[info.VHost] = "set_vhost_tags"
 	// SetEventExchange creates amq.rabbitmq.event in the virtual host that the node is configured with, or deletes it.
@@ -25,7 +25,7 @@ const (
 	// SetTracing turns the firehose of a virtual host on or off. Error: CodeNoSuchVHost.
 	SetTracing Action[info.VHost] = "set_tracing"
 	// ExchangeDependents returns the queues and exchanges that send dead letters or unroutable messages to an exchange.
-	ExchangeDependents Query[Named, info.ExchangeDependents] = "exchange_dependents"
+	ExchangeDependents Query[ObjectName, info.ExchangeDependents] = "exchange_dependents"
 	// DeleteVHost deletes a virtual host with everything in it, and closes its connections. Error: CodeNoSuchVHost.
 	DeleteVHost Action[VHostDeletion] = "delete_vhost"
 
@@ -35,14 +35,14 @@ const (
 	// PolicyTies names the other policies of the same priority that match a queue which the policy matches, too. The first by name applies.
 	PolicyTies Query[PolicyTrial, []PolicyTie] = "policy_ties"
 	// ClearPolicy removes a policy. Errors: CodeNoSuchVHost, CodeNotFound.
-	ClearPolicy Action[Named] = "clear_policy"
+	ClearPolicy Action[ObjectName] = "clear_policy"
 	// ListPolicies lists the policies of a virtual host by ascending priority, then by name. Error: CodeNoSuchVHost.
-	ListPolicies List[Named, info.Policy] = "list_policies"
+	ListPolicies List[ObjectName, info.Policy] = "list_policies"
 
 	// These three are SetPolicy, ClearPolicy and ListPolicies for operator policies.
-	SetOperatorPolicy    Action[info.Policy]      = "set_operator_policy"
-	ClearOperatorPolicy  Action[Named]            = "clear_operator_policy"
-	ListOperatorPolicies List[Named, info.Policy] = "list_operator_policies"
+	SetOperatorPolicy    Action[info.Policy]           = "set_operator_policy"
+	ClearOperatorPolicy  Action[ObjectName]            = "clear_operator_policy"
+	ListOperatorPolicies List[ObjectName, info.Policy] = "list_operator_policies"
 )
 
 // PolicyTie is another policy of the same priority, and the name of a queue that both match.

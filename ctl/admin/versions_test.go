@@ -54,11 +54,11 @@ func TestRowsOfOtherVersions(t *testing.T) {
 // is no answer.
 func TestAnswersOfNewerVersions(t *testing.T) {
 	c := answers(t, frame(t, map[string]any{"k": "error", "code": "too_purple", "text": "the queue is too purple"}))
-	if _, err := PurgeQueue.Ask(t.Context(), c, Named{VHost: "/", Name: "q"}); CodeOf(err) != "too_purple" || err.Error() != "too_purple: the queue is too purple" {
+	if _, err := PurgeQueue.Ask(t.Context(), c, ObjectName{VHost: "/", Name: "q"}); CodeOf(err) != "too_purple" || err.Error() != "too_purple: the queue is too purple" {
 		t.Errorf("%v", err)
 	}
 	c = answers(t, frame(t, map[string]any{"k": "picture"}))
-	if _, err := PurgeQueue.Ask(t.Context(), c, Named{VHost: "/", Name: "q"}); err == nil {
+	if _, err := PurgeQueue.Ask(t.Context(), c, ObjectName{VHost: "/", Name: "q"}); err == nil {
 		t.Error("an unknown frame was taken for an answer")
 	}
 }

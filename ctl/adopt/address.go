@@ -45,7 +45,7 @@ func isMoverExchange(exchange string) bool {
 // addresser chooses the exchange and the properties with which the messages of one queue are published in the other cluster (adoption.md,
 // Moving messages).
 type addresser struct {
-	*carrier
+	*messageMover
 	queue      queue
 	hashes     map[string]string // the hash exchange that led a message to the queue, by the exchange that it was published to
 	via        string            // the hash exchange that the channel to Warren has declared last
@@ -54,9 +54,9 @@ type addresser struct {
 }
 
 // addresser prepares the addressing of one queue's messages.
-func (c *carrier) addresser(name string) *addresser {
+func (c *messageMover) addresser(name string) *addresser {
 	hashes, _ := c.shards.hashesOf(name)
-	a := &addresser{carrier: c, queue: c.ledger.tally(name).queue, hashes: hashes, inlets: map[string]bool{}, timeToLive: unlimitedTTL}
+	a := &addresser{messageMover: c, queue: c.ledger.tally(name).queue, hashes: hashes, inlets: map[string]bool{}, timeToLive: unlimitedTTL}
 	if ttl, limited := a.queue.limit("message-ttl"); limited {
 		a.timeToLive = int64(ttl)
 	}
@@ -81,10 +81,10 @@ func (a *addresser) noteExpiry(expiration string) {
 func (a *addresser) open() (*amqpclient.Channel, error) {
 	l := queueInspector{conn: a.to}
 	_, err := l.inspect(a.queue.Name)
-	if amqpclient.Missing(err) && a.queue.hasReservedName() && !a.to.URI.Local {
+	if amqpclient.IsNotFound(err) && a.queue.hasReservedName() && !a.to.URI.IsLocal {
 		return nil, fmt.Errorf("RabbitMQ cannot declare queues whose names begin with 'amq.'; %s: %w", cureForReserved, err)
 	}
-	if amqpclient.Refused(err, door.NotFound) {
+	if amqpclient.HasReplyCode(err, door.NotFound) {
 		return nil, fmt.Errorf("the cluster to which it moves has no such queue; declare it there, or start its node: %w", err)
 	}
 	if err != nil {
@@ -107,13 +107,13 @@ func (a *addresser) close() {
 
 // address turns a delivery into the message that is published in the other cluster. It chooses the route, and removes the headers that the
 // source, or an earlier move back to the old cluster, has added.
-func (a *addresser) address(d *amqpclient.Received) bridge.Letter {
-	l := bridge.Letter{Content: d.Content, Mandatory: true}
+func (a *addresser) address(d *amqpclient.Delivery) bridge.OutgoingMessage {
+	l := bridge.OutgoingMessage{Content: d.Content, Mandatory: true}
 	p := property.Edit(d.Properties)
 	a.noteExpiry(p.Text(property.Expiration))
 	// A quorum queue adds this header to each delivery, and so does Warren's queue with retries. The destination counts anew, so it is
 	// removed. On a first delivery, a count above 0 can only come from the publisher, and stays.
-	counts := a.queue.Type == quorum || !a.to.URI.Local && a.queue.has(policy.RetryType)
+	counts := a.queue.Type == quorum || !a.to.URI.IsLocal && a.queue.has(policy.RetryType)
 	if count, counted := p.Header(deliveryCountHeader); counted && counts && (d.Redelivered || count == int64(0)) {
 		p.DeleteHeader(deliveryCountHeader)
 	}
@@ -124,14 +124,14 @@ func (a *addresser) address(d *amqpclient.Received) bridge.Letter {
 		}
 	}
 	l.Via = a.hashes[l.Exchange] // the hash exchange that led the message to this queue, or ""
-	// URI.Local means that the destination is Warren. Otherwise the message moves back to RabbitMQ.
-	if !a.to.URI.Local {
+	// URI.IsLocal means that the destination is Warren. Otherwise the message moves back to RabbitMQ.
+	if !a.to.URI.IsLocal {
 		a.routeToOldCluster(&l, p)
 	}
 	l.Properties, l.Err = p.Bytes()
 	mayBeClassic := a.queue.Type != quorum && !a.queue.isStream() || l.Via != ""
 	// RabbitMQ keeps a large message of a classic queue in the virtual host's shared store, apart from the queue's own files.
-	l.StoredApart = !a.to.URI.Local && mayBeClassic && len(l.Body)+len(l.Properties) >= sharedStoreSize
+	l.StoredSeparately = !a.to.URI.IsLocal && mayBeClassic && len(l.Body)+len(l.Properties) >= sharedStoreSize
 	return l
 }
 
@@ -142,7 +142,7 @@ const federatedInletSuffix = ".federated"
 // routeToOldCluster routes a message on the way back so that it reaches only its queue, or the hash exchange that chooses the queue, and
 // keeps its routing key. Its own exchange might lead to other queues too, so it mostly goes through an inlet. It also changes the
 // properties that RabbitMQ would refuse.
-func (a *addresser) routeToOldCluster(l *bridge.Letter, p *property.Editor) {
+func (a *addresser) routeToOldCluster(l *bridge.OutgoingMessage, p *property.Editor) {
 	_, cc := p.Header("CC")
 	_, bcc := p.Header("BCC")
 	// No inlet is needed if the default exchange leads to the queue alone (direct), or if the message was published straight to its hash
@@ -195,9 +195,9 @@ func addTimestampIfExpiring(properties []byte, p *property.Editor, now time.Time
 // prepare readies the destination's channel for a letter. In the old cluster it declares and binds the letter's inlet.
 // Warren routes a mover's messages to the queue or hash exchange that its channel has declared last, so there it declares
 // that one.
-func (a *addresser) prepare(ch *amqpclient.Channel, l *bridge.Letter) (err error) {
+func (a *addresser) prepare(ch *amqpclient.Channel, l *bridge.OutgoingMessage) (err error) {
 	switch {
-	case !a.to.URI.Local && isMoverExchange(l.Exchange) && !a.inlets[l.Exchange]:
+	case !a.to.URI.IsLocal && isMoverExchange(l.Exchange) && !a.inlets[l.Exchange]:
 		err = ch.ExchangeDeclare(door.ExchangeDeclare{Name: l.Exchange, Type: "fanout", AutoDelete: true})
 		if err == nil && l.Via != "" {
 			err = ch.ExchangeBind(door.Binding{Source: l.Exchange, Destination: l.Via})
@@ -205,7 +205,7 @@ func (a *addresser) prepare(ch *amqpclient.Channel, l *bridge.Letter) (err error
 			err = ch.QueueBind(door.Binding{Source: l.Exchange, Destination: a.queue.Name}, false)
 		}
 		a.inlets[l.Exchange] = err == nil
-	case !a.to.URI.Local, l.Via == a.via:
+	case !a.to.URI.IsLocal, l.Via == a.via:
 	case l.Via == "":
 		_, err = ch.QueueDeclare(door.QueueDeclare{Name: a.queue.Name, Passive: true})
 	default:

@@ -22,7 +22,7 @@ func TestMessagesOfOtherUsersGoBack(t *testing.T) {
 			keptID       string
 			header       any
 		}{{"alice", false, "", "alice"}, {"alice", true, "alice", nil}, {own, false, own, nil}} {
-			var d amqpclient.Received
+			var d amqpclient.Delivery
 			properties, err := property.Append(nil, property.List{Present: property.UserID, UserID: tc.user})
 			bt.Check(t, err)
 			d.Exchange, d.RoutingKey, d.Properties, back.impersonates = "x", "k", properties, tc.impersonates
@@ -47,7 +47,7 @@ func TestExpiringMessagesOfDevicesGoBackWithATimestamp(t *testing.T) {
 		}{{session, expiring, true}, {session, dated, false}, {session, property.List{}, false}, {"q", expiring, false}} {
 			to := c.carrier(false).addresser(tc.queue)
 			to.queue.Name = tc.queue
-			var d amqpclient.Received
+			var d amqpclient.Delivery
 			properties, err := property.Append(nil, tc.List)
 			bt.Check(t, err)
 			d.Exchange, d.RoutingKey, d.Properties = "amq.topic", "k", properties
@@ -65,7 +65,7 @@ func TestOnlyTextGoesBackAsAFilterValue(t *testing.T) {
 		to := c.carrier(false).addresser("s")
 		to.queue = queue{Name: "s", Type: "stream"}
 		for value, kept := range map[any]bool{"é": true, int64(7): false, "\xff": false, "a\x00": false, strings.Repeat("a", 4097): false} {
-			var d amqpclient.Received
+			var d amqpclient.Delivery
 			properties, err := property.Append(nil, property.List{Present: property.Headers, Headers: door.Table{"x-stream-filter-value": value}})
 			bt.Check(t, err)
 			d.RoutingKey, d.Properties = "s", properties

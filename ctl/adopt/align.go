@@ -12,9 +12,9 @@ import (
 	"warren/dataplane/exchange"
 )
 
-// align makes the exchanges, queues and bindings of the other cluster match those of home, the cluster that serves the clients. It returns
+// alignTopology makes the exchanges, queues and bindings of the other cluster match those of home, the cluster that serves the clients. It returns
 // the part of the home's topology that moves. It deletes no queue.
-func align(ctx context.Context, home, other side) (want topology, err error) {
+func alignTopology(ctx context.Context, home, other side) (want topology, err error) {
 	var have topology
 	var types []string
 	g, both := errgroup.WithContext(ctx)
@@ -49,7 +49,7 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 	if err := rebind(ctx, other, have, want, own); err != nil {
 		return want, err
 	}
-	if kept := pick(outdated, func(x info.Exchange) (string, bool) { return x.Name, precious(x) }); len(kept) > 0 {
+	if kept := filterMap(outdated, func(x info.Exchange) (string, bool) { return x.Name, precious(x) }); len(kept) > 0 {
 		return want, fmt.Errorf("these exchanges have other properties in the other cluster, where they delay messages or are bound to an "+
 			"exchange that cannot be replaced; delete them there when no message waits for them: %s", listNames(kept))
 	}
@@ -59,8 +59,8 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 // alignDuringMove calls align, and also replaces Warren's empty queues whose properties differ from the home's. No such queue exists when a
 // switch begins, so a client has redeclared it since, and the outdated limits could drop its messages.
 func alignDuringMove(ctx context.Context, home, other side) (topology, error) {
-	t, err := align(ctx, home, other)
-	warren, isHere := other.(here) // the type here is Warren's side
+	t, err := alignTopology(ctx, home, other)
+	warren, isHere := other.(warrenSide) // the type here is Warren's side
 	if err != nil || !isHere {
 		return t, err
 	}
@@ -72,7 +72,7 @@ func alignDuringMove(ctx context.Context, home, other side) (topology, error) {
 	if err != nil || !deleted {
 		return t, err
 	}
-	return align(ctx, home, other)
+	return alignTopology(ctx, home, other)
 }
 
 // targetTopology returns the topology that the destination should have: the part of whole, the home's topology, that the destination's exchange
@@ -81,7 +81,7 @@ func alignDuringMove(ctx context.Context, home, other side) (topology, error) {
 func targetTopology(ctx context.Context, home side, whole, have topology, types []string) (want topology, err error) {
 	want = whole.withExchangeTypes(types)
 	// Remember the destination's queues, and its exchanges that divert messages to streams or to queues which do not move.
-	want.there, want.isOldCluster, want.diverting = have.Queues, whole.isOldCluster, have.feedsStaying
+	want.destinationQueues, want.isOldCluster, want.diverting = have.Queues, whole.isOldCluster, have.feedsStaying
 	// Objects that only the destination has lose the bindings that the home lacks (stale ones). Objects that one of the clusters cannot
 	// have keep their bindings, since their absence does not mean that they were deleted.
 	extra := have.without(whole)
@@ -101,7 +101,7 @@ func targetTopology(ctx context.Context, home side, whole, have topology, types 
 	diverts := func(x info.Exchange) (string, bool) {
 		return x.Name, exchange.Hashes(x.Type) && want.diverting[x.Name]
 	}
-	if hashes := pick(want.Exchanges, diverts); len(hashes) > 0 {
+	if hashes := filterMap(want.Exchanges, diverts); len(hashes) > 0 {
 		want.notes = append(want.notes, "these hash exchanges lead to streams or temporary queues at the destination, which get a share of the new "+
 			"messages; waiting ones stay in their queues: "+listNames(hashes))
 	}

@@ -52,6 +52,6 @@ func (p policies) alternates(anyOfEqual bool) func(info.Exchange) []string {
 		if own := textOf(x.Arguments, alternateKey); own != "" || len(chosen) == 0 {
 			return []string{own}
 		}
-		return pick(chosen, func(l listedPolicy) (string, bool) { return textOf(l.Definition, alternateKey), true })
+		return filterMap(chosen, func(l listedPolicy) (string, bool) { return textOf(l.Definition, alternateKey), true })
 	}
 }

@@ -41,10 +41,10 @@ func (q queue) maxAge() (millis int64, text string) {
 	return millis, text
 }
 
-// threats names the destination's settings by which it can drop messages that the source would have kept. now is the
+// lossySettings names the destination's settings by which it can drop messages that the source would have kept. now is the
 // queue's expected load, and most its largest. A length limit that the source has too is compared with now, and any other
 // with most.
-func (p queuePair) threats(now, most load) (all []string) {
+func (p queuePair) lossySettings(now, most load) (all []string) {
 	name := func(key string) {
 		n, _ := p.to.limit(key)
 		all = append(all, fmt.Sprint(key, " ", n))
@@ -156,7 +156,7 @@ func predictDestination(ctx context.Context, home, other side, queues []queue, r
 // until the cutover, so a tighter limit must leave a margin. shared is the load of all queues behind hash exchanges, because any one of
 // them may receive all of it.
 func (e inventory) queuesAtRisk(sharded []string, shared load) (all []string) {
-	for _, p := range queuePairs(e.queues, e.there) {
+	for _, p := range queuePairs(e.queues, e.destinationQueues) {
 		now := load{p.from.Messages + p.to.Messages, p.from.Bytes + p.to.Bytes}
 		most := now
 		if slices.Contains(sharded, p.from.Name) {
@@ -170,7 +170,7 @@ func (e inventory) queuesAtRisk(sharded []string, shared load) (all []string) {
 		}
 		// The margin is twice the load, and cutMessages further messages of an assumed size.
 		most = load{2*most.messages + cutMessages, 2*most.bytes + cutMessages*messageBytes}
-		if threats := p.threats(now, most); len(threats) > 0 {
+		if threats := p.lossySettings(now, most); len(threats) > 0 {
 			all = append(all, fmt.Sprintf("%s (%s)", p.from.Name, strings.Join(threats, ", ")))
 		}
 	}
@@ -183,7 +183,7 @@ const unknownSize = 1 << 62
 // checkArrivals records whether the destination's limits have dropped messages that were moved since the last check. The destination's
 // policies may have changed since the move began, and a forced move has not checked them. there holds the destination's queues, or is nil
 // if they have to be listed.
-func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, there []queue) error {
+func (c *messageMover) checkArrivals(ctx context.Context, from, to side, source, there []queue) error {
 	// A queue is skipped if nothing was moved since its last check. Until the cutover a sharded queue is always checked, because it may
 	// receive the messages of other queues.
 	source = except(source, func(q queue) bool {
@@ -211,34 +211,34 @@ func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, ther
 	// queues declared since the listing are like the source's
 	there = slices.Concat(there, except(source, func(q queue) bool { return known[q.Name] }))
 	for _, p := range queuePairs(ours.apply(source, false), theirs.apply(there, false)) {
-		// URI.Local means that the connection leads to Warren, so the other end is the old cluster.
-		p.from.inOld, p.to.inOld = c.to.URI.Local, !c.to.URI.Local
+		// URI.IsLocal means that the connection leads to Warren, so the other end is the old cluster.
+		p.from.inOld, p.to.inOld = c.to.URI.IsLocal, !c.to.URI.IsLocal
 		c.checkArrival(p)
 	}
 	return nil
 }
 
 // hasUncheckedPredecessor reports whether the previous worker may have moved messages of a queue without checking their arrival.
-func (c *carrier) hasUncheckedPredecessor(queue string) (may bool) {
+func (c *messageMover) hasUncheckedPredecessor(queue string) (may bool) {
 	c.ledger.locked(func() { may = !c.sweeping && c.ledger.interrupted(queue) })
 	return may
 }
 
 // checkArrival checks one queue whose destination has stricter settings than its source. It records in the ledger how many
 // of the moved messages are missing there, if that can be counted, and which settings can have dropped them.
-func (c *carrier) checkArrival(p queuePair) {
+func (c *messageMover) checkArrival(p queuePair) {
 	t := c.ledger.tally(p.from.Name)
 	sent := t.moved - t.arrivalsChecked
 	defer c.ledger.update(t.Name, func(u *tally) { u.arrivalsChecked = t.moved })
-	if all := (load{unknownSize, unknownSize}); len(p.threats(all, all)) == 0 { // no setting could drop messages at any load
+	if all := (load{unknownSize, unknownSize}); len(p.lossySettings(all, all)) == 0 { // no setting could drop messages at any load
 		return
 	}
 	q, err := c.to.Inspect(t.Name)
 	hashes, _ := c.shards.hashesOf(t.Name)
 	// The count proves nothing if clients consume, if a hash exchange routes messages to other queues, or for a stream in RabbitMQ, whose
 	// figures are seconds old.
-	countable := (err == nil || amqpclient.Missing(err)) && !c.sweeping && q.Consumers == 0 &&
-		!c.hasUncheckedPredecessor(t.Name) && len(hashes) == 0 && (c.to.URI.Local || !p.to.isStream())
+	countable := (err == nil || amqpclient.IsNotFound(err)) && !c.sweeping && q.Consumers == 0 &&
+		!c.hasUncheckedPredecessor(t.Name) && len(hashes) == 0 && (c.to.URI.IsLocal || !p.to.isStream())
 	var dropped uint64
 	if countable {
 		dropped = sent - min(sent, uint64(q.Messages))
@@ -253,20 +253,20 @@ func (c *carrier) checkArrival(p queuePair) {
 			now = most
 		}
 	}
-	if threats := p.threats(now, most); len(threats) > 0 {
+	if threats := p.lossySettings(now, most); len(threats) > 0 {
 		c.ledger.update(t.Name, func(t *tally) {
 			t.missing = max(t.missing, dropped)
-			t.threats = strings.Join(threats, ", ")
+			t.lossySettings = strings.Join(threats, ", ")
 		})
 	}
 }
 
-// displaced names the destination's streams in which retention, to make room for the copy, can remove messages that exist nowhere else. It
+// streamsAtRetentionRisk names the destination's streams in which retention, to make room for the copy, can remove messages that exist nowhere else. It
 // also names a stream whose source has retention, because the next move would assume that retention had removed those messages from the
 // source.
-func (s *Service) displaced(ctx context.Context, vhost string, all []queuePair) []string {
+func (s *Service) streamsAtRetentionRisk(ctx context.Context, vhost string, all []queuePair) []string {
 	retains := func(q queue) bool { _, age := q.maxAge(); return age != "" || q.has("max-length-bytes") }
-	limited := pick(all, func(p queuePair) (string, bool) {
+	limited := filterMap(all, func(p queuePair) (string, bool) {
 		return p.to.Name, p.to.isStream() && !p.to.absent && (retains(p.from) || retains(p.to))
 	})
 	if len(limited) == 0 {

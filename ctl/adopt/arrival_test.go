@@ -60,7 +60,7 @@ func TestLimitsOfTheDestinationAreForeseen(t *testing.T) {
 		var back record
 		back.Here = true
 		var err error
-		e.there, err = predictDestination(t.Context(), nil, listing(t, map[string]string{c.path: c.there}), e.queues, back)
+		e.destinationQueues, err = predictDestination(t.Context(), nil, listing(t, map[string]string{c.path: c.there}), e.queues, back)
 		bt.Check(t, err)
 		if err := e.accepted(nil); c.want == "" {
 			bt.Check(t, err)

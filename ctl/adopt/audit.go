@@ -20,7 +20,7 @@ const auditTimeout = 2 * statisticsLag
 
 // audit records in the ledger the messages that are left in the source although no round finds them: unacknowledged and
 // delayed ones, waiting dead letters, those of absent copies, and those of streams that the other cluster lacks.
-func (c *carrier) audit(ctx context.Context, from side) error {
+func (c *messageMover) audit(ctx context.Context, from side) error {
 	delayed, err := from.delays(ctx) // ask first, so that a message that becomes due meanwhile is found in its queue
 	if err != nil {
 		return err
@@ -30,14 +30,14 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 		return err
 	}
 	// The figures of an at-least-once queue may not yet include messages that were dead-lettered just before the cutover.
-	if slices.ContainsFunc(all, queue.deadLettersAtLeastOnce) && !c.from.URI.Local && retry.Sleep(ctx, statisticsLag) {
+	if slices.ContainsFunc(all, queue.deadLettersAtLeastOnce) && !c.from.URI.IsLocal && retry.Sleep(ctx, statisticsLag) {
 		if all, err = c.listWithFigures(ctx, from); err != nil {
 			return err
 		}
 	}
 	// unseen records that some nodes of the old cluster cannot be reached, so that their messages cannot be counted.
 	var unseen error
-	if o, isOld := from.(old); isOld {
+	if o, isOld := from.(rabbitSide); isOld {
 		unseen = o.checkAllNodesRun(ctx)
 		if unseen != nil && !errors.Is(unseen, errNodesUnreachable) {
 			return unseen
@@ -47,9 +47,9 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 	streams := names(all, queue.isStream)
 	holds := func(q queue) bool {
 		if t := c.ledger.tally(q.Name); t.skipped { // the queue was given up, and its ready messages (t.left) are in the account already
-			return q.moves() && q.Messages > t.left
+			return q.isMovable() && q.Messages > t.left
 		}
-		return q.moves() && q.Messages > 0
+		return q.isMovable() && q.Messages > 0
 	}
 	// A suspect is a queue that is still listed with messages. The figures may lag, so the suspects are moved and listed again until
 	// auditTimeout. The messages that remain then count as hidden from consumers.
@@ -80,14 +80,14 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 }
 
 // auditCopies finds the queues whose damaged messages may come back from a copy that is away. No count includes those.
-func (c *carrier) auditCopies(ctx context.Context, queues []string) error {
+func (c *messageMover) auditCopies(ctx context.Context, queues []string) error {
 	return eachQueue(ctx, c.from, queues, func(_ *queueInspector, name string) error {
 		if c.ledger.tally(name).skipped {
 			return nil
 		}
 		err := whole(c.from, name)
 		t := c.ledger.update(name, func(t *tally) { t.awaitsCopy = errors.Is(err, bridge.ErrAwaitsCopy) })
-		if t.awaitsCopy || amqpclient.Missing(err) { // the account reports the queue, or it was deleted
+		if t.awaitsCopy || amqpclient.IsNotFound(err) { // the account reports the queue, or it was deleted
 			return nil
 		}
 		return err
@@ -97,8 +97,8 @@ func (c *carrier) auditCopies(ctx context.Context, queues []string) error {
 // whole returns bridge.ErrAwaitsCopy if a queue may still get lost messages back from a mirror. Only Warren does that, so
 // RabbitMQ is not asked.
 func whole(conn *bridge.Connection, name string) (err error) {
-	if amqpclient.TakesResends(conn.Server) {
-		_, err = conn.InspectWhole(name)
+	if amqpclient.SupportsResends(conn.ServerProperties) {
+		_, err = conn.InspectComplete(name)
 	}
 	return err
 }
@@ -111,7 +111,7 @@ func (q queue) deadLettersAtLeastOnce() bool {
 }
 
 // auditStream counts the messages of a stream that the other cluster lacks.
-func (c *carrier) auditStream(ctx context.Context, name string) error {
+func (c *messageMover) auditStream(ctx context.Context, name string) error {
 	p, err := c.examineStream(ctx, name)
 	if err == nil {
 		c.ledger.update(name, func(t *tally) { t.hidden = uint64(p.before(p.sourceEnd)) }) // all offsets of the source that the other cluster lacks

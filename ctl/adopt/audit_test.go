@@ -131,8 +131,8 @@ func TestChangesFollowRedirects(t *testing.T) {
 			}
 		}))
 		defer web.Close()
-		behind := func(front string) old {
-			return old{record: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL + front}}, last: new(lastWorking)}
+		behind := func(front string) rabbitSide {
+			return rabbitSide{record: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL + front}}, last: new(lastWorking)}
 		}
 		for method, body := range map[string]string{http.MethodDelete: "", http.MethodPut: "{}"} {
 			bt.Check(t, behind("/front").request(t.Context(), method, "parameters/shovel/%2F/s", []byte(body), nil))
@@ -144,7 +144,7 @@ func TestChangesFollowRedirects(t *testing.T) {
 
 // Each node of RabbitMQ counts its own delayed messages, and one of the nodes is down.
 func TestDelayedMessagesAreLeft(t *testing.T) {
-	node := func(waiting int) old {
+	node := func(waiting int) rabbitSide {
 		return listing(t, map[string]string{"/api/exchanges/v": fmt.Sprintf(`[{"name":"plain","type":"direct"},
 			{"name":"later","type":"x-delayed-message","messages_delayed":%d},{"name":"idle","type":"x-delayed-message"},
 			{"name":"warrens","type":"x-delayed-message","messages_delayed":1}]`, waiting)})

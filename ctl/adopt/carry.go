@@ -34,8 +34,8 @@ const (
 	publishAttempts = 3
 )
 
-// carrier moves messages from the queues of one cluster to the queues of the same name in the other.
-type carrier struct {
+// messageMover moves messages from the queues of one cluster to the queues of the same name in the other.
+type messageMover struct {
 	from, to *bridge.Connection
 	ledger   *Ledger
 	shards   shards // the queues behind consistent-hash exchanges
@@ -50,14 +50,14 @@ type carrier struct {
 	stalls func(queue string) bool
 }
 
-func (c *carrier) close() {
+func (c *messageMover) close() {
 	c.from.Close()
 	c.to.Close()
 }
 
 // moveBatch moves count messages of a queue. got holds the first messages, if the caller has already fetched them on source. It ends early
 // when the queue is empty, because counted messages can expire or be removed. The caller closes source.
-func (c *carrier) moveBatch(ctx context.Context, source *amqpclient.Channel, name string, count int, got []amqpclient.Received) error {
+func (c *messageMover) moveBatch(ctx context.Context, source *amqpclient.Channel, name string, count int, got []amqpclient.Delivery) error {
 	to := c.addresser(name)
 	defer to.close()
 	most, release, err := c.bypassLengthLimit(c.ledger.tally(name), count)
@@ -74,12 +74,12 @@ func (c *carrier) moveBatch(ctx context.Context, source *amqpclient.Channel, nam
 		// none.
 		deliveries := c.deliveryCounts(t.queue)
 		flow := bridge.Flow{
-			Source: source, Queue: name, Got: got, Open: to.open, Prepare: to.prepare, Mode: transfer.OnConfirm, Idle: idleTimeout,
-			Attempts: publishAttempts, Refused: c.refused, Recount: recountInterval,
-			CancelReorders: t.Type == quorum && deliveries.limit < 0 && !amqpclient.TakesResends(c.from.Server),
-			Started:        func() { started = true; c.ledger.update(name, func(t *tally) { t.headMayHaveMoved = true }) },
-			Moved:          func(n int) { moved += n; c.ledger.moved(name, n); c.moved(n) },
-			Address: func(d *amqpclient.Received) bridge.Letter {
+			Source: source, Queue: name, Prefetched: got, Open: to.open, Prepare: to.prepare, Mode: transfer.OnConfirm, Idle: idleTimeout,
+			Attempts: publishAttempts, OnRefused: c.refused, Recount: recountInterval,
+			CancelReorders: t.Type == quorum && deliveries.limit < 0 && !amqpclient.SupportsResends(c.from.ServerProperties),
+			OnStarted:      func() { started = true; c.ledger.update(name, func(t *tally) { t.headMayHaveMoved = true }) },
+			OnMoved:        func(n int) { moved += n; c.ledger.moved(name, n); c.moved(n) },
+			Address: func(d *amqpclient.Delivery) bridge.OutgoingMessage {
 				largest = max(largest, len(d.Body)+len(d.Properties))
 				readFromSource = load{readFromSource.messages + 1, readFromSource.bytes + uint64(len(d.Body))}
 				deliveries.take(d)
@@ -91,7 +91,7 @@ func (c *carrier) moveBatch(ctx context.Context, source *amqpclient.Channel, nam
 		// drop. A queue with a delivery limit must also have moved a message already.
 		proven := t.moved > 0 || !t.has("delivery-limit")
 		if t.attempts == 0 && t.size > 0 && proven && !t.atLastDelivery {
-			flow.Window = min(max(c.from.Share(parallelQueues, windowBytes)/t.size, 1), most)
+			flow.Window = min(max(c.from.BudgetShare(parallelQueues, windowBytes)/t.size, 1), most)
 			flow.Count = int64(min(count, flow.Window*windowsPerRun))
 		}
 		err := flow.Run(ctx)
@@ -129,7 +129,7 @@ func (c *carrier) moveBatch(ctx context.Context, source *amqpclient.Channel, nam
 
 // awaitDestinationCopies waits while a queue with a delivery limit has a destination that lacks the copies for a confirm. Messages
 // that the mover took now would be given back if it restarted, and each return counts against that limit.
-func (c *carrier) awaitDestinationCopies(ctx context.Context, t tally) error {
+func (c *messageMover) awaitDestinationCopies(ctx context.Context, t tally) error {
 	if c.stalls == nil || !t.has("delivery-limit") || !c.stalls(t.Name) {
 		return nil
 	}
@@ -146,7 +146,7 @@ func (c *carrier) awaitDestinationCopies(ctx context.Context, t tally) error {
 
 // recordFullDestination records the length of a destination queue that has rejected a publish, so that further messages are consumed only when it has
 // room.
-func (c *carrier) recordFullDestination(t tally, err error) {
+func (c *messageMover) recordFullDestination(t tally, err error) {
 	if !errors.Is(err, bridge.ErrNacked) || !t.rejectsWhenFull() {
 		return
 	}
@@ -158,9 +158,9 @@ func (c *carrier) recordFullDestination(t tally, err error) {
 // bypassLengthLimit lets a queue of the old cluster that rejects publishes take more than its length limit. The limit counts only
 // ready messages, so a consumer holds the excess until release is called. most is the largest window that the move may use.
 // Warren needs none of this: it exempts its own mover from limits.
-func (c *carrier) bypassLengthLimit(t tally, count int) (most int, release func(), err error) {
-	// No room is needed if the destination is Warren (URI.Local), already serves the clients, or does not reject publishes.
-	if c.to.URI.Local || c.sweeping || !t.rejectsWhenFull() {
+func (c *messageMover) bypassLengthLimit(t tally, count int) (most int, release func(), err error) {
+	// No room is needed if the destination is Warren (URI.IsLocal), already serves the clients, or does not reject publishes.
+	if c.to.URI.IsLocal || c.sweeping || !t.rejectsWhenFull() {
 		return window, func() {}, nil
 	}
 	q, err := c.to.Inspect(t.Name)

@@ -62,7 +62,7 @@ type listener struct {
 	Port     any
 }
 
-func (o old) overview(ctx context.Context) (v overview, err error) {
+func (o rabbitSide) overview(ctx context.Context) (v overview, err error) {
 	err = o.get(ctx, "overview?columns=disable_stats,exchange_types,listeners,rabbitmq_version", &v)
 	return v, err
 }
@@ -70,7 +70,7 @@ func (o old) overview(ctx context.Context) (v overview, err error) {
 // clients lists the connections to the virtual host in the old cluster, and sets their via. It merges two lists. RabbitMQ's statistics have
 // the client properties, but are seconds old and may be switched off. Its register of connections is always up to date, but has only names
 // and users.
-func (o old) clients(ctx context.Context) (all []client, err error) {
+func (o rabbitSide) clients(ctx context.Context) (all []client, err error) {
 	v, err := o.overview(ctx)
 	if err == nil && !v.NoStatistics {
 		err = o.get(ctx, "vhosts/"+url.PathEscape(o.vhost)+"/connections?columns=name,user,auth_mechanism,protocol,client_properties", &all)
@@ -157,7 +157,7 @@ func (d *channelDetails) UnmarshalJSON(text []byte) error {
 }
 
 // consumers lists the consumers in the old cluster. known is false, and the list empty, if its statistics are switched off.
-func (o old) consumers(ctx context.Context) (all []consumer, known bool, err error) {
+func (o rabbitSide) consumers(ctx context.Context) (all []consumer, known bool, err error) {
 	v, err := o.overview(ctx)
 	if err != nil || v.NoStatistics {
 		return nil, false, err
@@ -168,7 +168,7 @@ func (o old) consumers(ctx context.Context) (all []consumer, known bool, err err
 
 // checkNoConsumers returns an error if a directly connected client consumes from a queue that moves, because the cutover would wait for that
 // consumer. Without statistics, the consumer is only detected during the cutover.
-func (o old) checkNoConsumers(ctx context.Context, theirs snapshot) error {
+func (o rabbitSide) checkNoConsumers(ctx context.Context, theirs snapshot) error {
 	all, _, err := o.consumers(ctx)
 	moving, direct := names(theirs.queues, queue.movesOrIsCopied), map[string]string{}
 	for _, c := range theirs.clients {

@@ -17,7 +17,7 @@ import (
 // otherVHosts returns the virtual hosts of the local cluster that a link uses, except own, in which it is defined.
 func (l link) otherVHosts(own string) []string {
 	uris, _ := parameter.Addresses(l.Component, string(l.Value)) // an unreadable definition yields no URIs
-	return pick(uris, func(u parameter.URI) (string, bool) { return u.VHost, u.Local && u.HasVHost && u.VHost != own })
+	return filterMap(uris, func(u parameter.URI) (string, bool) { return u.VHost, u.IsLocal && u.HasVHost && u.VHost != own })
 }
 
 // vhostsAwaitedBy names the other virtual hosts that a link uses and that Warren still serves. They have to go back before the
@@ -35,7 +35,7 @@ func (s *Service) waitingLinks(r record) []string {
 	if r.Here || !r.Handover { // Here: Warren serves the clients; Handover: links are still to be transferred
 		return nil
 	}
-	return pick(s.links(r.vhost), func(l link) (string, bool) { return l.Name, len(s.vhostsAwaitedBy(l, r.vhost)) > 0 })
+	return filterMap(s.links(r.vhost), func(l link) (string, bool) { return l.Name, len(s.vhostsAwaitedBy(l, r.vhost)) > 0 })
 }
 
 // linksToUnadoptedVHosts names the links that use a virtual host of Warren which is not being adopted, and so cannot go back.
@@ -44,7 +44,7 @@ func (s *Service) linksToUnadoptedVHosts(own string) []string {
 		_, err := s.record(vhost)
 		return errors.Is(err, errNotAdopted) && s.knowsVHost(vhost)
 	}
-	return pick(s.links(own), func(l link) (string, bool) { return l.Name, slices.ContainsFunc(l.otherVHosts(own), stays) })
+	return filterMap(s.links(own), func(l link) (string, bool) { return l.Name, slices.ContainsFunc(l.otherVHosts(own), stays) })
 }
 
 func (s *Service) knowsVHost(name string) (exists bool) {
@@ -62,10 +62,10 @@ func (s *Service) vhostsUsedByLinks(own string) (all []string) {
 
 // foreignLinks names the links that use this virtual host and are defined in another virtual host of the old cluster, except in those listed in
 // moved.
-func (o old) foreignLinks(ctx context.Context, moved []string) (all []string, _ error) {
+func (o rabbitSide) foreignLinks(ctx context.Context, moved []string) (all []string, _ error) {
 	byVHost, err := o.linksByVHost(ctx)
 	for vhost, links := range byVHost {
-		all = append(all, pick(links, func(l link) (string, bool) {
+		all = append(all, filterMap(links, func(l link) (string, bool) {
 			return fmt.Sprintf("%s of vhost '%s'", l.Name, vhost), slices.Contains(l.otherVHosts(vhost), o.vhost) && !slices.Contains(moved, vhost)
 		})...)
 	}
@@ -74,7 +74,7 @@ func (o old) foreignLinks(ctx context.Context, moved []string) (all []string, _ 
 
 // linksEndedBySwitch returns the links whose connections to this virtual host end with the switch: its own links, and those of the virtual
 // hosts that move first.
-func (o old) linksEndedBySwitch(ctx context.Context) ([]link, error) {
+func (o rabbitSide) linksEndedBySwitch(ctx context.Context) ([]link, error) {
 	byVHost, err := o.linksByVHost(ctx)
 	links := byVHost[o.vhost]
 	for _, vhost := range o.movedFirst {
@@ -88,7 +88,7 @@ func (o old) linksEndedBySwitch(ctx context.Context) ([]link, error) {
 func (s *Service) checkForeignLinks(r record) error {
 	var vhosts []*state.Vhost
 	s.View(func(st *state.State) { vhosts = st.Vhosts() })
-	apart := pick(vhosts, func(v *state.Vhost) (string, bool) {
+	apart := filterMap(vhosts, func(v *state.Vhost) (string, bool) {
 		other, err := s.record(v.Name)
 		bothInWarren := err != nil && r.Here // a virtual host without a record is not being adopted, so Warren serves it
 		sameHome := err == nil && other.Here == r.Here && other.Phase == parameter.Settled
@@ -111,11 +111,11 @@ func (r record) linksToOldNodes(links []link) []string {
 		}
 		return "localhost " + u.Port
 	}
-	nodes := pick(r.URIs, func(text string) (string, bool) {
+	nodes := filterMap(r.URIs, func(text string) (string, bool) {
 		u, err := parameter.ParseURI(text)
 		return endpoint(u), err == nil
 	})
-	return pick(links, func(l link) (string, bool) {
+	return filterMap(links, func(l link) (string, bool) {
 		uris, _ := parameter.Addresses(l.Component, string(l.Value)) // an unreadable definition yields no URIs
 		return l.Name, slices.ContainsFunc(uris, func(u parameter.URI) bool { return slices.Contains(nodes, endpoint(u)) })
 	})

@@ -18,7 +18,7 @@ type delays map[string]uint64
 
 // delays asks every address of the HTTP API for the delayed messages, and takes the highest count of each exchange. Several
 // addresses may lead to one node, so the counts cannot be added. It fails only if no address answers.
-func (o old) delays(ctx context.Context) (delays, error) {
+func (o rabbitSide) delays(ctx context.Context) (delays, error) {
 	found := delays{}
 	var failure error
 	failures := 0
@@ -48,7 +48,7 @@ func (o old) delays(ctx context.Context) (delays, error) {
 }
 
 // delays returns nothing for Warren, whose delayed messages wait in queues.
-func (here) delays(context.Context) (delays, error) { return nil, nil }
+func (warrenSide) delays(context.Context) (delays, error) { return nil, nil }
 
 // withoutHoldingQueues returns d without the exchanges whose delayed messages wait in one of the given queues, as they do if the old cluster is a
 // Warren.
@@ -61,7 +61,7 @@ func (d delays) withoutHoldingQueues(all []queue) delays {
 }
 
 // countable fails if a node is down that may hold messages of these exchanges.
-func (d delays) countable(ctx context.Context, o old) error {
+func (d delays) countable(ctx context.Context, o rabbitSide) error {
 	if len(d) == 0 {
 		return nil
 	}
@@ -79,9 +79,9 @@ func (d delays) waiting() []string {
 
 // rows returns a line of the operator's account for each exchange with delayed messages, under the name of the queue in which Warren would
 // keep them.
-func (d delays) rows() (all []info.QueueAccount) {
+func (d delays) rows() (all []info.QueueMoveCounts) {
 	for _, name := range d.waiting() {
-		all = append(all, info.QueueAccount{
+		all = append(all, info.QueueMoveCounts{
 			Queue: state.HoldingQueue(name), Found: d[name], Left: d[name], Stays: true,
 			Problem: fmt.Sprintf("at least so many are delayed in exchange '%s', and follow when they are due", name),
 		})

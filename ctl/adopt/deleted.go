@@ -56,11 +56,11 @@ func (s *Service) planDeleted(ctx context.Context, p *plan, settings []entry, de
 		}
 		maps.Copy(p.users, own.users)
 		for _, w := range own.withdrawn {
-			if w.kind == admin.SectionUsers && !slices.ContainsFunc(p.withdrawn, func(o withdrawal) bool { return o.String() == w.String() }) {
+			if w.kind == admin.SectionUsers && !slices.ContainsFunc(p.withdrawn, func(o withdrawnDefinition) bool { return o.String() == w.String() }) {
 				p.withdrawn = append(p.withdrawn, w)
 			}
 		}
-		p.withdrawn = append(p.withdrawn, withdrawal{vhost: r.vhost, kind: admin.SectionVHosts})
+		p.withdrawn = append(p.withdrawn, withdrawnDefinition{vhost: r.vhost, kind: admin.SectionVHosts})
 		for _, heir := range heirs {
 			heir.inheritUsers(r)
 		}
@@ -85,7 +85,7 @@ func (s *Service) withdrawVHost(ctx context.Context, r record, settings []entry)
 	if err := s.planDeleted(ctx, &p, settings, []*record{&r}, heirs); err != nil {
 		return report, err
 	}
-	if report, _, err = s.apply(ctx, p, false, check.Options{MapNodes: r.MapNodes, Skip: r.Skip}, heirs); err != nil { // false: no dry run
+	if report, _, err = s.apply(ctx, p, false, check.Options{MapNodes: r.MapNodes, SkipRefused: r.Skip}, heirs); err != nil { // false: no dry run
 		return report, err
 	}
 	if report.Refused > 0 && !r.Skip {

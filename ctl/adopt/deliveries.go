@@ -28,17 +28,17 @@ type deliveryCounts struct {
 }
 
 // deliveryCounts starts the counts for a run on a queue, with the delivery limit that applies to the mover at its source.
-func (c *carrier) deliveryCounts(q queue) *deliveryCounts {
-	version, _ := c.from.Server["version"].(string)
+func (c *messageMover) deliveryCounts(q queue) *deliveryCounts {
+	version, _ := c.from.ServerProperties["version"].(string)
 	limit, limited := release(version).deliveryLimit(q)
-	if !limited || q.Type != quorum || amqpclient.TakesResends(c.from.Server) { // a Warren counts no delivery to a mover
+	if !limited || q.Type != quorum || amqpclient.SupportsResends(c.from.ServerProperties) { // a Warren counts no delivery to a mover
 		limit = -1
 	}
 	return &deliveryCounts{limit: int64(limit)}
 }
 
 // take records how often a delivered message had been requeued before.
-func (d *deliveryCounts) take(r *amqpclient.Received) {
+func (d *deliveryCounts) take(r *amqpclient.Delivery) {
 	if d.limit < 0 {
 		return
 	}
@@ -102,7 +102,7 @@ func (l *Ledger) recordTakeover(a parameter.Adoption) { l.locked(func() { l.stat
 // applyTakeover updates the tally of a queue with a delivery limit when a mover that has taken the work over first looks at it.
 // The source has got back what the previous mover held, and may have dropped some of it. A queue that still has messages
 // after the cut is halted: the previous mover may have left them to spare their last deliveries.
-func (c *carrier) applyTakeover(t tally) tally {
+func (c *messageMover) applyTakeover(t tally) tally {
 	var found *parameter.Adoption
 	c.ledger.locked(func() { found = c.ledger.stateAtTakeover })
 	if found == nil || t.seen || c.deliveryCounts(t.queue).limit < 0 {

@@ -14,7 +14,7 @@ import (
 )
 
 // refusedSweeper sweeps a queue that counts every return, as RabbitMQ's does, into one that is full until its message x is taken.
-func (c *clusters) refusedSweeper(limit int) *carrier {
+func (c *clusters) refusedSweeper(limit int) *messageMover {
 	c.declare("q", bt.Limited(limit))
 	c.here.Delete("q")
 	c.here.Declare("q", bt.Full(1))
@@ -23,8 +23,8 @@ func (c *clusters) refusedSweeper(limit int) *carrier {
 	sweeper := c.carrier(true)
 	sweeper.sweeping = true
 	for b, conn := range map[*bt.Broker]**bridge.Connection{c.old: &sweeper.from, c.here: &sweeper.to} {
-		dialer := bridge.Dialer{Local: bt.Local(b), Properties: map[string]any{door.Resends: false}}
-		plain, err := dialer.Dial(c.t.Context(), parameter.URI{Local: true}, "/", "")
+		dialer := bridge.Dialer{Local: bt.Local(b), Properties: map[string]any{door.ResendsProperty: false}}
+		plain, err := dialer.Dial(c.t.Context(), parameter.URI{IsLocal: true}, "/", "")
 		bt.Check(c.t, err)
 		c.t.Cleanup(plain.Close)
 		*conn = plain
@@ -33,7 +33,7 @@ func (c *clusters) refusedSweeper(limit int) *carrier {
 }
 
 // retry is a repeated command, and all the attempts that the mover makes by itself afterwards.
-func (c *clusters) retry(sweeper *carrier, accepted bool) (account admin.NodeAdoption) {
+func (c *clusters) retry(sweeper *messageMover, accepted bool) (account admin.NodeAdoption) {
 	c.ledger.Answer(admin.AdoptionVersion{Retry: true, RiskDeliveries: accepted}, new(admin.NodeAdoption))
 	for range 5 {
 		_, _ = sweeper.moveRound(c.t.Context(), []string{"q"}, true) // the account has the failures
@@ -94,7 +94,7 @@ func TestMessageThatTheSourceDropsIsALoss(t *testing.T) {
 }
 
 // succeed gives the carrier the empty ledger of a mover that has found this record.
-func (c *clusters) succeed(mover *carrier, found parameter.Adoption) {
+func (c *clusters) succeed(mover *messageMover, found parameter.Adoption) {
 	c.ledger = newLedger()
 	c.ledger.begin(found)
 	c.ledger.recordTakeover(found)

@@ -71,7 +71,7 @@ func (s *Service) findDependents(ctx context.Context, p plan) error {
 			continue
 		}
 		if _, known := found[w.vhost]; !known {
-			t, err := here{Service: s, vhost: w.vhost}.topology(ctx)
+			t, err := warrenSide{Service: s, vhost: w.vhost}.topology(ctx)
 			if err != nil {
 				return err
 			}

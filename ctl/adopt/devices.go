@@ -156,7 +156,7 @@ func (t topology) withPortableSubscriptions(other topology) topology {
 
 // mqttPorts names the old cluster's listeners for MQTT. They are the only sign of retained messages.
 func (v overview) mqttPorts() []string {
-	return pick(v.Listeners, func(l listener) (string, bool) {
+	return filterMap(v.Listeners, func(l listener) (string, bool) {
 		return fmt.Sprintf("%s at port %v", l.Protocol, l.Port), strings.Contains(l.Protocol, "mqtt")
 	})
 }
@@ -164,7 +164,7 @@ func (v overview) mqttPorts() []string {
 // deviceFindings adds the findings about MQTT clients, sessions, wills and retained messages, for a move to Warren or, with e.back, to the
 // old cluster. add takes the name of the risk that the operator must accept, or "" for a mere note, the text, and the objects concerned.
 func (e inventory) deviceFindings(add func(risk, text string, about []string)) {
-	sessions := names(e.queues, func(q queue) bool { return q.moves() && state.IsSessionQueue(q.Name) })
+	sessions := names(e.queues, func(q queue) bool { return q.isMovable() && state.IsSessionQueue(q.Name) })
 	clients := e.clientsUsing("MQTT")
 	if e.back {
 		add("", "MQTT clients are closed and cannot be passed through; point them to the old cluster afterwards", clients)
@@ -177,12 +177,12 @@ func (e inventory) deviceFindings(add func(risk, text string, about []string)) {
 	add("", "MQTT clients cannot be passed through, and Warren refuses them until the switch; stop them for it, and they find their "+
 		"persistent sessions at Warren's MQTT port afterwards. The wills of their connections do not move", clients)
 	add("", "retained messages of MQTT do not move; publish them again after the switch",
-		slices.Concat(e.mqttPorts, pick(sessions, func(name string) (string, bool) { return name, len(e.mqttPorts) == 0 })))
+		slices.Concat(e.mqttPorts, filterMap(sessions, func(name string) (string, bool) { return name, len(e.mqttPorts) == 0 })))
 	add("", "MQTT sessions move with their subscriptions and messages, and their expiry begins again. Without a policy, each gets its "+
 		"second copy when its client connects", sessions)
 	add("", "wills that wait for their delay move, and it begins again; they lose their retain flag",
 		names(e.queues, func(q queue) bool { return strings.HasPrefix(q.Name, mqtt.WillPrefix) && q.mayHold() }))
 	add("", fmt.Sprintf("subscriptions lose their options and identifiers, which cannot be read if the identifier is above %d; have the "+
 		"clients subscribe again", largestID),
-		pick(e.topology.Bindings, func(b binding) (string, bool) { return b.RoutingKey + " of " + b.Destination, b.optionsLost }))
+		filterMap(e.topology.Bindings, func(b binding) (string, bool) { return b.RoutingKey + " of " + b.Destination, b.optionsLost }))
 }

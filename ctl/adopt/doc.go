@@ -15,7 +15,7 @@
 //   - settled: the mover sweeps, that is, brings home what still arrives on the other side.
 //
 // Further terms:
-//   - A link is a shovel or a federation upstream. Letters are dead letters, except for bridge.Letter.
+//   - A link is a shovel or a federation upstream. Letters are dead letters, except for bridge.OutgoingMessage.
 //   - A finding is something that a move does not carry over as it is. One that can cost messages or their order has a
 //     risk, which the operator must accept by name.
 //   - A sharded queue is bound to a hash exchange. An inlet is a fanout exchange through which the mover reaches one queue

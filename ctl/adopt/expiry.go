@@ -27,7 +27,7 @@ const (
 // expiresWithin reports whether a queue that moves has an x-expires below d.
 func (q queue) expiresWithin(d time.Duration) bool {
 	millis, set := q.limit("expires")
-	return set && q.moves() && int64(millis) < d.Milliseconds()
+	return set && q.isMovable() && int64(millis) < d.Milliseconds()
 }
 
 // expiryFindings adds the findings about queues and messages that can expire during a move. ahead names the queues that are copied before
@@ -36,8 +36,8 @@ func (e inventory) expiryFindings(add func(risk, text string, about []string), s
 	add("limits", "consumers hold messages of these queues beyond their time to live, which are dropped when they reconnect; let them "+
 		"finish, or route the dead letters to a queue with room", e.overdueLosses())
 	add("limits", "messages of these queues are older than their message-ttl policy, and would get that time to live by moving; "+
-		"consume them, or remove the policy", pick(e.queues, func(q queue) (string, bool) {
-		return fmt.Sprintf("%s (%d)", q.Name, q.predatesTTL), q.moves() && q.predatesTTL > 0
+		"consume them, or remove the policy", filterMap(e.queues, func(q queue) (string, bool) {
+		return fmt.Sprintf("%s (%d)", q.Name, q.predatesTTL), q.isMovable() && q.predatesTTL > 0
 	}))
 	add("limits", "a hash exchange can give these queues the messages of others that keep them longer or safer; let those get empty first",
 		s.weakerSiblings(e.queues))
@@ -53,13 +53,13 @@ func (e inventory) expiryFindings(add func(risk, text string, about []string), s
 // connection that publishes.
 func (j *job) keepQueuesAlive(ctx context.Context, r record) {
 	_, in := j.sides(r)
-	// Split means that a move is under way, so that messages may be in both clusters.
-	if r.Split() {
+	// MayBeSplit means that a move is under way, so that messages may be in both clusters.
+	if r.MayBeSplit() {
 		in = j.old(r)
 	}
 	var conn *bridge.Connection
 	for ok := true; ok; ok = retry.Sleep(ctx, time.Second/2) {
-		queues := j.ledger.dueForRenewal(r.Split())
+		queues := j.ledger.dueForRenewal(r.MayBeSplit())
 		if conn != nil && (conn.Err() != nil || len(queues) == 0) {
 			conn.Close()
 			conn = nil
@@ -72,7 +72,7 @@ func (j *job) keepQueuesAlive(ctx context.Context, r record) {
 		}
 		_ = eachQueue(ctx, conn, queues, func(l *queueInspector, name string) error { // the mover's next round reports failures
 			_, err := l.inspect(name)
-			if err == nil || amqpclient.Refused(err, door.NotFound) {
+			if err == nil || amqpclient.HasReplyCode(err, door.NotFound) {
 				j.ledger.update(name, func(t *tally) { t.used = time.Now() })
 			}
 			return err
@@ -90,7 +90,7 @@ func (l *Ledger) dueForRenewal(emptyToo bool) (due []string) {
 		for name, t := range l.queues {
 			millis, expires := t.limit("expires")
 			holds := t.left > 0 || (t.found == 0 && t.Messages > 0) // until the move has found messages, the last listing counts
-			if expires && t.moves() && (emptyToo || holds) && time.Since(t.used).Milliseconds() >= int64(millis)/10 {
+			if expires && t.isMovable() && (emptyToo || holds) && time.Since(t.used).Milliseconds() >= int64(millis)/10 {
 				due = append(due, name)
 			}
 		}
@@ -109,10 +109,10 @@ func (l *Ledger) noteMissing(t topology, withheld []string) {
 	// whole is false if another node began the move, so that this ledger may not know of all moved messages. t.there are the queues that
 	// the destination had when t was aligned with it.
 	_, whole := l.partlyMoved()
-	for _, q := range t.without(topology{Queues: t.there}).Queues {
+	for _, q := range t.without(topology{Queues: t.destinationQueues}).Queues {
 		l.update(q.Name, func(t *tally) {
-			if q.moves() && (t.moved > 0 || !whole && slices.Contains(withheld, q.Name)) {
-				t.missing, t.arrivalsChecked, t.threats = t.moved, t.moved,
+			if q.isMovable() && (t.moved > 0 || !whole && slices.Contains(withheld, q.Name)) {
+				t.missing, t.arrivalsChecked, t.lossySettings = t.moved, t.moved,
 					"deleted the queue during the move, or let it expire"
 			}
 		})

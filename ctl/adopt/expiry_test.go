@@ -11,7 +11,7 @@ import (
 )
 
 func TestQueueThatTheDestinationHasLostIsInTheAccount(t *testing.T) {
-	aligned := topology{Queues: []queue{{Name: "lost"}, {Name: "kept"}, {Name: "new"}}, there: []queue{{Name: "kept"}}}
+	aligned := topology{Queues: []queue{{Name: "lost"}, {Name: "kept"}, {Name: "new"}}, destinationQueues: []queue{{Name: "kept"}}}
 	c := &clusters{t: t, ledger: newLedger()}
 	c.ledger.begin(parameter.Adoption{Phase: parameter.Preparing})
 	c.ledger.moved("lost", 3)

@@ -59,11 +59,11 @@ func (r release) refuses(q queue, a info.Argument) bool {
 
 // refused names the arguments of a queue that this release refuses.
 func (r release) refused(q queue) []string {
-	return pick(q.Arguments, func(a info.Argument) (string, bool) { return a.Name, r.refuses(q, a) })
+	return filterMap(q.Arguments, func(a info.Argument) (string, bool) { return a.Name, r.refuses(q, a) })
 }
 
 // withoutExtensions returns copies of the queues without the arguments that the old cluster would refuse.
-func (o old) withoutExtensions(ctx context.Context, all []queue) ([]queue, error) {
+func (o rabbitSide) withoutExtensions(ctx context.Context, all []queue) ([]queue, error) {
 	// A release that cannot be parsed counts as the oldest. If even that one refuses nothing, the old cluster need not be asked for its
 	// version.
 	const strictest = release("")
@@ -83,20 +83,20 @@ func (o old) withoutExtensions(ctx context.Context, all []queue) ([]queue, error
 func (e inventory) extensionFindings(add func(risk, text string, about []string)) {
 	if !e.back {
 		add("paused", "these queues are paused in Warren, so their consumers get nothing after the switch; run rabbitmqctl resume_queue",
-			names(e.there, func(q queue) bool { return q.paused }))
+			names(e.destinationQueues, func(q queue) bool { return q.paused }))
 		return
 	}
 	add("paused", "RabbitMQ cannot pause a queue, so the consumers of these get their messages",
-		names(e.queues, func(q queue) bool { return q.moves() && q.paused }))
+		names(e.queues, func(q queue) bool { return q.isMovable() && q.paused }))
 	add("", "these queues admit former declarations too, and RabbitMQ admits only one; update their clients, and run alter_queue --finish",
-		names(e.queues, func(q queue) bool { return q.moves() && q.acceptsFormerArguments }))
+		names(e.queues, func(q queue) bool { return q.isMovable() && q.acceptsFormerArguments }))
 	add("retries", "the messages that wait for a retry in these queues are due at once, and lose their counts; "+
 		"those whose time to live has passed expire now instead of then",
-		names(e.queues, func(q queue) bool { return q.moves() && q.delayed }))
+		names(e.queues, func(q queue) bool { return q.isMovable() && q.delayed }))
 	add("limits", "waiting retries keep these queues from expiring only in Warren, so RabbitMQ can delete them with their messages; "+
-		"start their consumers first", names(e.queues, func(q queue) bool { return q.moves() && q.delayed && q.has("expires") }))
+		"start their consumers first", names(e.queues, func(q queue) bool { return q.isMovable() && q.delayed && q.has("expires") }))
 	add("arguments", "RabbitMQ refuses these arguments, so the queues go back without them, and their clients must declare them so",
-		pick(e.there, func(q queue) (string, bool) {
+		filterMap(e.destinationQueues, func(q queue) (string, bool) {
 			refused := e.release.refused(q)
 			return fmt.Sprintf("%s (%s)", q.Name, strings.Join(refused, ", ")), q.absent && q.movesOrIsCopied() && len(refused) > 0
 		}))

@@ -39,7 +39,7 @@ func (s *Service) finish(ctx context.Context, c admin.AdoptionChange) error {
 	// Without the record, the imported links would start in Warren too, and consume the old cluster's messages.
 	for _, l := range s.links(r.vhost) {
 		if _, imported := r.Imported[keyOf(l.Component, l.Name)]; err == nil && !r.Here && imported {
-			err = s.remove(ctx, withdrawal{vhost: r.vhost, kind: l.Component, name: l.Name})
+			err = s.remove(ctx, withdrawnDefinition{vhost: r.vhost, kind: l.Component, name: l.Name})
 		}
 	}
 	if err == nil {
@@ -70,7 +70,7 @@ func (s *Service) checkNothingLeft(ctx context.Context, r record, ignoreClients 
 // checkNoMessagesLeft checks that the cluster being retired has no messages.
 func (s *Service) checkNoMessagesLeft(ctx context.Context, r record, ignoreClients bool) error {
 	_, other := s.sides(r)
-	if warren, isHere := other.(here); isHere {
+	if warren, isHere := other.(warrenSide); isHere {
 		if left, err := warren.nonEmptyMQTTTables(ctx, func(q info.Queue) uint64 { return q.MessagesDLX }); err != nil || len(left) > 0 {
 			return cmp.Or(err, fmt.Errorf("wills or messages with QoS 2 wait in %s for a queue that is full or down", listNames(left)))
 		}
@@ -127,7 +127,7 @@ func checkQueuesEmpty(ctx context.Context, other side, all []queue, ignoreClient
 	// if its leader is slow or down.
 	held := func(q queue) bool {
 		inQuorumQueue, withClients := q.Type == quorum && q.Messages > 0, ignoreClients && q.Unacknowledged > 0
-		return q.moves() && (inQuorumQueue || q.letters || withClients) // letters: dead letters wait in the queue
+		return q.isMovable() && (inQuorumQueue || q.letters || withClients) // letters: dead letters wait in the queue
 	}
 	if left := names(all, held); len(left) > 0 {
 		return fmt.Errorf("messages are left in the cluster being retired, in the queues %s", listNames(left))
@@ -173,7 +173,7 @@ func (s *Service) leftInStreams(ctx context.Context, vhost string, streams []str
 		}
 		account, err = s.Account(ctx, vhost)
 	}
-	return pick(account.Queues, func(q info.QueueAccount) (string, bool) {
+	return filterMap(account.Queues, func(q info.QueueMoveCounts) (string, bool) {
 		return fmt.Sprintf("%s (%d)", q.Queue, q.Left), q.Left > 0 && slices.Contains(streams, q.Queue)
 	}), err
 }

@@ -48,7 +48,7 @@ func (j *job) reimportSettings(ctx context.Context, r *record) error {
 	if err != nil {
 		return err
 	}
-	report, _, err := j.apply(ctx, p, false, check.Options{MapNodes: r.MapNodes, Skip: r.Skip}, nil) // no dry run, and no record is written
+	report, _, err := j.apply(ctx, p, false, check.Options{MapNodes: r.MapNodes, SkipRefused: r.Skip}, nil) // no dry run, and no record is written
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (j *job) reimportSettings(ctx context.Context, r *record) error {
 	for _, line := range report.Lines {
 		if line.Outcome == admin.ImportRefused {
 			j.ledger.note(line.Subject + " is skipped: " + line.Reason)
-		} else if slices.ContainsFunc(p.withdrawn, func(w withdrawal) bool { return w.String() == line.Subject }) {
+		} else if slices.ContainsFunc(p.withdrawn, func(w withdrawnDefinition) bool { return w.String() == line.Subject }) {
 			j.ledger.note(line.Subject + ": " + line.Reason)
 		}
 	}
@@ -154,7 +154,7 @@ func (j *job) keepAligning(ctx context.Context, r record) error {
 	from, to := j.sides(r)
 	for wait := routesPause; retry.Sleep(ctx, wait); {
 		began := time.Now()
-		if _, err := align(ctx, from, to); err != nil && ctx.Err() == nil {
+		if _, err := alignTopology(ctx, from, to); err != nil && ctx.Err() == nil {
 			j.ledger.note("the destination could not follow the bindings for a while, so dead letters may have missed new ones")
 			j.Log.Debug("could not align the destination", "vhost", j.vhost, "error", err)
 		}

@@ -19,23 +19,23 @@ import (
 	"warren/metadata/state"
 )
 
-// here is Warren's side of a virtual host that is being adopted. It implements side; old is its counterpart for RabbitMQ.
-type here struct {
+// warrenSide is Warren's side of a virtual host that is being adopted. It implements side; old is its counterpart for RabbitMQ.
+type warrenSide struct {
 	*Service
 	vhost string
 	skip  bool // imports leave out what Warren does not support
 }
 
-func (h here) dial(ctx context.Context) (*bridge.Connection, error) {
-	return h.dialer().Dial(ctx, parameter.URI{Local: true}, h.vhost, moverName)
+func (h warrenSide) dial(ctx context.Context) (*bridge.Connection, error) {
+	return h.dialer().Dial(ctx, parameter.URI{IsLocal: true}, h.vhost, moverName)
 }
 
-func (h here) queues(ctx context.Context, figures bool) ([]queue, error) {
+func (h warrenSide) queues(ctx context.Context, figures bool) ([]queue, error) {
 	return h.named(ctx, "", figures)
 }
 
 // named lists the queue with this name, or all queues if name is empty. With figures, it also gets their sizes and policies.
-func (h here) named(ctx context.Context, name string, figures bool) (all []queue, err error) {
+func (h warrenSide) named(ctx context.Context, name string, figures bool) (all []queue, err error) {
 	err = admin.ListQueues.Each(ctx, h.Node(h.Self), admin.QueueQuery{VHost: h.vhost, Name: name, Figures: figures}, func(q info.Queue) error {
 		// Internal queues do not move: a history queue holds only copies, and a table's rows are never consumed.
 		if state.IsHistoryQueue(q.Name) || state.IsTable(q.Name) || name != "" && q.Name != name {
@@ -44,7 +44,7 @@ func (h here) named(ctx context.Context, name string, figures bool) (all []queue
 		one := queue{
 			Name: q.Name, VHost: q.VHost, Type: textOf(q.Arguments, "x-queue-type"), Durable: q.Durable, AutoDelete: q.AutoDelete,
 			Exclusive: q.Exclusive, Arguments: q.Arguments, Messages: q.Messages, Bytes: q.MessageBytes, Unacknowledged: q.MessagesUnacknowledged,
-			paused: q.Paused, delayed: q.MessagesDelayed > 0, acceptsFormerArguments: q.Former > 0,
+			paused: q.Paused, delayed: q.MessagesDelayed > 0, acceptsFormerArguments: q.FormerDeclarations > 0,
 		}
 		// overdue counts the unacknowledged messages that are past their time to live, and so expire when they are requeued.
 		if q.ReturnLoss != nil {
@@ -69,7 +69,7 @@ func (h here) named(ctx context.Context, name string, figures bool) (all []queue
 }
 
 // stalls reports whether a queue cannot confirm publishes because it lacks a majority of synchronised copies.
-func (h here) stalls(name string) (stalls bool) {
+func (h warrenSide) stalls(name string) (stalls bool) {
 	h.View(func(st *state.State) {
 		q, exists := st.Queue(h.vhost, name)
 		stalls = exists && q.Status == state.QueueRunning && q.Type.ByMajority() && q.SynchronisedCopies() < q.MinCopies()
@@ -78,7 +78,7 @@ func (h here) stalls(name string) (stalls bool) {
 }
 
 // nonEmptyMQTTTables names the internal queues that hold MQTT's tables, if count is not 0 for them or they cannot be counted.
-func (h here) nonEmptyMQTTTables(ctx context.Context, count func(info.Queue) uint64) (filled []string, err error) {
+func (h warrenSide) nonEmptyMQTTTables(ctx context.Context, count func(info.Queue) uint64) (filled []string, err error) {
 	err = admin.ListQueues.Each(ctx, h.Node(h.Self), admin.QueueQuery{VHost: h.vhost, Figures: true}, func(q info.Queue) error {
 		if state.IsTable(q.Name) && (count(q) > 0 || q.State == "down" || q.State == "unknown") {
 			filled = append(filled, q.Name)
@@ -90,37 +90,37 @@ func (h here) nonEmptyMQTTTables(ctx context.Context, count func(info.Queue) uin
 
 // mayHold reports whether the queue of this name, or with "" any queue, may have messages. Unacknowledged messages count,
 // since the mover may have taken them all.
-func (h here) mayHold(ctx context.Context, name string) bool {
+func (h warrenSide) mayHold(ctx context.Context, name string) bool {
 	all, err := h.named(ctx, name, true)
 	return err != nil || slices.ContainsFunc(all, queue.mayHold)
 }
 
-func (h here) consumers(ctx context.Context) (all []consumer, known bool, err error) {
-	err = admin.ListConsumers.Each(ctx, h.Node(h.Self), admin.Named{VHost: h.vhost}, func(c info.Consumer) error {
+func (h warrenSide) consumers(ctx context.Context) (all []consumer, known bool, err error) {
+	err = admin.ListConsumers.Each(ctx, h.Node(h.Self), admin.ObjectName{VHost: h.vhost}, func(c info.Consumer) error {
 		all = append(all, consumer{Queue: struct{ Name string }{c.Queue}, Acks: c.Ack})
 		return nil
 	})
 	return all, true, err
 }
 
-func (h here) links(context.Context) ([]link, error) { return h.Service.links(h.vhost), nil }
+func (h warrenSide) links(context.Context) ([]link, error) { return h.Service.links(h.vhost), nil }
 
-func (here) exchangeTypes(context.Context) ([]string, error) { return nil, nil }
+func (warrenSide) exchangeTypes(context.Context) ([]string, error) { return nil, nil }
 
 // topology lists Warren's exchanges, queues and bindings that move.
-func (h here) topology(ctx context.Context) (t topology, err error) {
+func (h warrenSide) topology(ctx context.Context) (t topology, err error) {
 	if t.Queues, err = h.queues(ctx, false); err != nil {
 		return t, err
 	}
-	t.Exchanges, err = admin.ListExchanges.All(ctx, h.Node(h.Self), admin.Named{VHost: h.vhost})
+	t.Exchanges, err = admin.ListExchanges.All(ctx, h.Node(h.Self), admin.ObjectName{VHost: h.vhost})
 	for _, b := range h.bindings() {
 		table, _ := field.DecodeTable(b.Arguments) // empty bytes mean no arguments
 		t.Bindings = append(t.Bindings, binding{Binding: describe(b), table: table})
 	}
-	return t.moving(), err
+	return t.movablePart(), err
 }
 
-func (h here) bindings() (all []*state.Binding) {
+func (h warrenSide) bindings() (all []*state.Binding) {
 	h.View(func(s *state.State) { all = s.Bindings(h.vhost) })
 	return all
 }
@@ -133,7 +133,7 @@ func describe(b *state.Binding) info.Binding {
 }
 
 // clients lists Warren's connections to the virtual host, except those of the HTTP API.
-func (h here) clients(ctx context.Context) (all []client, err error) {
+func (h warrenSide) clients(ctx context.Context) (all []client, err error) {
 	err = admin.ListConnections.Each(ctx, h.Node(h.Self), admin.None{}, func(c info.Connection) error {
 		if c.VHost == h.vhost && c.Protocol != info.ProtocolHTTP {
 			all = append(all, client{Name: c.Name(), User: c.User, Protocol: c.Protocol, Properties: c.Properties})
@@ -154,7 +154,7 @@ func (t topology) entries() ([]admin.Definition, error) {
 
 // unsupportedObjects returns the exchanges and queues of t that Warren would refuse. It tries an import as a dry run, and bisects
 // what is refused.
-func (h here) unsupportedObjects(ctx context.Context, t topology) (map[object]bool, error) {
+func (h warrenSide) unsupportedObjects(ctx context.Context, t topology) (map[object]bool, error) {
 	all, err := t.entries()
 	if err != nil || len(all) == 0 {
 		return map[object]bool{}, err
@@ -175,12 +175,12 @@ func (h here) unsupportedObjects(ctx context.Context, t topology) (map[object]bo
 }
 
 // declare imports the objects of t into Warren.
-func (h here) declare(ctx context.Context, t topology) error {
+func (h warrenSide) declare(ctx context.Context, t topology) error {
 	all, err := t.entries()
 	if err != nil {
 		return err
 	}
-	r, err := h.Import(ctx, all, false, check.Options{Skip: h.skip})
+	r, err := h.Import(ctx, all, false, check.Options{SkipRefused: h.skip})
 	if err == nil && !r.Report.Imported {
 		return fmt.Errorf("the old cluster has definitions that Warren does not support: %s", r.Report.Refusals())
 	}
@@ -188,7 +188,7 @@ func (h here) declare(ctx context.Context, t topology) error {
 }
 
 // unbind deletes bindings in Warren. A binding that is gone already is no error.
-func (h here) unbind(ctx context.Context, all []binding) error {
+func (h warrenSide) unbind(ctx context.Context, all []binding) error {
 	stale := topology{Bindings: all}.objects()
 	for _, b := range h.bindings() {
 		if !stale[object{"binding", identity(describe(b))}] {
@@ -201,13 +201,13 @@ func (h here) unbind(ctx context.Context, all []binding) error {
 	return nil
 }
 
-func (h here) deleteExchange(ctx context.Context, name string) error {
-	return h.remove(ctx, withdrawal{vhost: h.vhost, kind: kindExchange, name: name})
+func (h warrenSide) deleteExchange(ctx context.Context, name string) error {
+	return h.remove(ctx, withdrawnDefinition{vhost: h.vhost, kind: kindExchange, name: name})
 }
 
 // deleteDiffering deletes Warren's queues whose properties differ from those in wanted, as a dry run of an import shows. It spares queues
 // that are protected or may hold messages.
-func (h here) deleteDiffering(ctx context.Context, wanted []queue) (deleted bool, err error) {
+func (h warrenSide) deleteDiffering(ctx context.Context, wanted []queue) (deleted bool, err error) {
 	if len(wanted) == 0 {
 		return false, nil
 	}
@@ -220,7 +220,7 @@ func (h here) deleteDiffering(ctx context.Context, wanted []queue) (deleted bool
 		return false, err
 	}
 	for _, q := range wanted {
-		w := withdrawal{vhost: h.vhost, kind: kindQueue, name: q.Name}
+		w := withdrawnDefinition{vhost: h.vhost, kind: kindQueue, name: q.Name}
 		if !slices.Contains(trial.Differing, w.String()) || h.mayHold(ctx, q.Name) {
 			continue
 		}

@@ -38,7 +38,7 @@ func (r record) ofAnotherCluster(than parameter.Adoption) bool {
 }
 
 // id is the cluster's internal_cluster_id; "" if it has none.
-func (o old) id(ctx context.Context) (string, error) {
+func (o rabbitSide) id(ctx context.Context) (string, error) {
 	var all []struct {
 		Name  string
 		Value any
@@ -53,7 +53,7 @@ func (o old) id(ctx context.Context) (string, error) {
 }
 
 // checkID fails if the HTTP API reports a different cluster ID than the adoption's record has. It is meant for a single address.
-func (o old) checkID(ctx context.Context) error {
+func (o rabbitSide) checkID(ctx context.Context) error {
 	if o.record.Cluster == "" {
 		return nil
 	}
@@ -67,12 +67,12 @@ func (o old) checkID(ctx context.Context) error {
 
 // checkSameCluster makes sure that a connection leads to the cluster that the HTTP API describes. With several addresses it
 // declares a probe, an exchange with a random name, which each address that answers must list.
-func (o old) checkSameCluster(ctx context.Context, conn *bridge.Connection) error {
+func (o rabbitSide) checkSameCluster(ctx context.Context, conn *bridge.Connection) error {
 	if len(o.record.URIs) == 1 && len(o.record.Management) == 1 {
 		return o.checkID(ctx)
 	}
 	name, remove, err := declareProbe(conn)
-	if amqpclient.Refused(err, door.AccessRefused) {
+	if amqpclient.HasReplyCode(err, door.AccessRefused) {
 		return nil // a user who may not declare exchanges cannot begin a move either
 	}
 	if err != nil {
@@ -84,7 +84,7 @@ func (o old) checkSameCluster(ctx context.Context, conn *bridge.Connection) erro
 
 // checkSingleCluster checks that all reachable addresses lead to the same cluster. The HTTP API lists what has to move, so the API of another
 // cluster would make a move seem complete. Equal names of queues prove nothing, since an import copies them.
-func (o old) checkSingleCluster(ctx context.Context) error {
+func (o rabbitSide) checkSingleCluster(ctx context.Context) error {
 	probes := map[string]string{} // the URIs, by the exchange that was declared through each
 	var failure error
 	for _, uri := range o.record.URIs {
@@ -111,7 +111,7 @@ func (o old) checkSingleCluster(ctx context.Context) error {
 
 // checkProbesListed fails if an address of the HTTP API does not list every probe, or if no address answers. Once one address has listed them all,
 // the others get only probeWait to answer.
-func (o old) checkProbesListed(ctx context.Context, probes map[string]string) error {
+func (o rabbitSide) checkProbesListed(ctx context.Context, probes map[string]string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	timeout := time.AfterFunc(2*requestTimeout, cancel)
@@ -155,7 +155,7 @@ func declareProbe(conn *bridge.Connection) (name string, remove func(), err erro
 }
 
 // unseen returns the probes that the HTTP API did not list in its last answer.
-func (o old) unseen(ctx context.Context, probes map[string]string) (names []string, _ error) {
+func (o rabbitSide) unseen(ctx context.Context, probes map[string]string) (names []string, _ error) {
 	for end := time.Now().Add(probeWait); ; {
 		var all []struct{ Name string }
 		if err := o.get(ctx, "exchanges/"+url.PathEscape(o.vhost)+"?disable_stats=true&columns=name", &all); err != nil {

@@ -29,9 +29,9 @@ const inexactBindings = "these bindings have a key or a header's value that may 
 func (e inventory) bindingFindings(add func(risk, text string, about []string)) {
 	add("binding-values", inexactBindings, e.topology.inexact())
 	add("temporary-queues", "RabbitMQ cannot declare these server-named queues, so they stay behind, and what is published for them is lost",
-		// there holds the queues as the other cluster will have them, back means a move from Warren to RabbitMQ, and absent that a queue
+		// destinationQueues holds the queues as the other cluster will have them, back means a move from Warren to RabbitMQ, and absent that a queue
 		// does not exist there yet. RabbitMQ reserves the names that begin with "amq.".
-		names(e.there, func(q queue) bool { return e.back && q.absent && q.hasReservedName() && q.moves() }))
+		names(e.destinationQueues, func(q queue) bool { return e.back && q.absent && q.hasReservedName() && q.isMovable() }))
 	add("", "the arguments of these bindings can get other types, and then a client's unbind does not find them; delete them by the HTTP API instead",
 		e.topology.retypedBindings())
 }
@@ -52,7 +52,7 @@ func (t topology) retypedBindings() []string {
 }
 
 func (t topology) bindingsWith(f func(binding) bool) []string {
-	return slices.Compact(slices.Sorted(slices.Values(pick(t.Bindings, func(b binding) (string, bool) {
+	return slices.Compact(slices.Sorted(slices.Values(filterMap(t.Bindings, func(b binding) (string, bool) {
 		return fmt.Sprintf("from '%s' to '%s'", b.Source, b.Destination), f(b)
 	}))))
 }

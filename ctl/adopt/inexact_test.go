@@ -54,7 +54,7 @@ func TestWhatRabbitMQWouldRefuseStaysBehind(t *testing.T) {
 		Exchanges: []info.Exchange{{Name: "h", Type: "headers"}, {Name: "f", Type: "fanout"}},
 		Bindings:  []binding{boundBy("h", "q", void), boundBy("f", "q", void), boundBy("f", "amq.gen-new", nil), boundBy("f", "amq.gen-old", nil)},
 	}
-	got := pick(ours.declarable(topology{isOldCluster: true, Queues: []queue{{Name: "amq.gen-old"}}}).Bindings, func(b binding) (string, bool) {
+	got := filterMap(ours.declarable(topology{isOldCluster: true, Queues: []queue{{Name: "amq.gen-old"}}}).Bindings, func(b binding) (string, bool) {
 		return identity(b.Binding), true
 	})
 	if want := []string{identity(boundBy("f", "q", nil).Binding), identity(ours.Bindings[3].Binding)}; !slices.Equal(got, want) {

@@ -58,13 +58,13 @@ type job struct {
 // Job moves the messages of the virtual host of p, whatever the later versions of p ask for.
 func (s *Service) Job(p *state.Parameter, ledgers *Ledgers) bridge.Job {
 	j := &job{Service: s, vhost: p.Vhost, term: p.Term, ledger: ledgers.of(p)}
-	if p.Doubt { // the previous mover may be at work until its leases expire
+	if p.PreviousRunnerMayRun { // the previous mover may be at work until its leases expire
 		j.takenOver = time.Now()
 	}
 	return bridge.Job{
 		Key: bridge.Key{Kind: p.Component, VHost: p.Vhost, Name: p.Name}, Version: strconv.FormatUint(p.Term, 10),
 		Retry: pollInterval, Run: j.run,
-		About: j.ledger,
+		Details: j.ledger,
 		Clean: func(context.Context, *bridge.Progress) error {
 			if now := s.parameter(p.Vhost); now == nil || now.Term != p.Term {
 				ledgers.drop(p)
@@ -105,7 +105,7 @@ func (j *job) step(ctx context.Context, r record) error {
 	if !repeats {
 		// Another node has begun the move if this ledger is new, and this node was named after the record's last change or finds the
 		// messages split between the clusters.
-		takesOver := !j.ledger.begun() && (r.term > r.version || r.Split()) && r.Phase != parameter.Preparing
+		takesOver := !j.ledger.begun() && (r.term > r.version || r.MayBeSplit()) && r.Phase != parameter.Preparing
 		j.version, j.since, j.refused = r.version, time.Now(), time.Time{}
 		j.ledger.begin(r.Adoption)
 		if takesOver {
@@ -184,7 +184,7 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		defer cancel()
 	}
 	if r.Phase == parameter.Preparing {
-		j.progress.Recount()
+		j.progress.ResetCount()
 	}
 	// from is the home. Once the move is settled, late messages go the other way, to the home.
 	from, to := j.sides(r)
@@ -227,16 +227,16 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 	}
 	c.shards = t.shards() // the queues behind consistent-hash exchanges
 	// Return means that the operator has cancelled the move. If no message has moved, nothing has to be brought back.
-	if r.Return && c.nothingArrived(ctx, names(t.Queues, queue.moves)) {
+	if r.Return && c.nothingArrived(ctx, names(t.Queues, queue.isMovable)) {
 		return r.SettledAt(r.Here), nil
 	}
 	return j.moveMessages(ctx, c, r, t)
 }
 
 // moveMessages moves what a phase has to move of an aligned topology, and returns the next phase.
-func (j *job) moveMessages(ctx context.Context, c *carrier, r record, t topology) (next parameter.Adoption, err error) {
+func (j *job) moveMessages(ctx context.Context, c *messageMover, r record, t topology) (next parameter.Adoption, err error) {
 	from, to := j.sides(r)
-	queues := names(t.Queues, queue.moves)
+	queues := names(t.Queues, queue.isMovable)
 	c.noteSharded(queues)
 	// the first read can find damaged messages, so Warren's loss counters are recorded before it
 	firstRead := r.Here && r.Phase == parameter.Preparing
@@ -267,10 +267,10 @@ func (j *job) moveMessages(ctx context.Context, c *carrier, r record, t topology
 			return next, err
 		}
 		c.recordShortfall(ctx, queues)
-		return next, c.checkArrivals(ctx, from, to, t.Queues, t.there)
+		return next, c.checkArrivals(ctx, from, to, t.Queues, t.destinationQueues)
 	case parameter.Copying:
 		follow := func(ctx context.Context) error { return j.keepAligning(ctx, r) }
-		if err := bridge.Beside(ctx, follow, func(ctx context.Context) error { return copyAhead(ctx, c, queues, r.Withheld) }); err != nil {
+		if err := bridge.RunWithWatcher(ctx, follow, func(ctx context.Context) error { return copyAhead(ctx, c, queues, r.Withheld) }); err != nil {
 			return next, err
 		}
 		c.recordShortfall(ctx, r.Withheld)
@@ -284,7 +284,7 @@ func (j *job) moveMessages(ctx context.Context, c *carrier, r record, t topology
 }
 
 // listWithFigures lists the source's queues with their sizes and policies, and enters them into the ledger.
-func (c *carrier) listWithFigures(ctx context.Context, from side) ([]queue, error) {
+func (c *messageMover) listWithFigures(ctx context.Context, from side) ([]queue, error) {
 	all, err := from.queues(ctx, true)
 	if err == nil {
 		c.ledger.list(all, true)
@@ -293,14 +293,14 @@ func (c *carrier) listWithFigures(ctx context.Context, from side) ([]queue, erro
 }
 
 // connect opens a connection to each side, and returns the carrier between them.
-func (j *job) connect(ctx context.Context, from, to side) (c *carrier, err error) {
-	c = &carrier{ledger: j.ledger, moved: j.progress.Moved, refused: j.progress.Refused, now: j.Now}
-	if o, back := to.(old); back {
+func (j *job) connect(ctx context.Context, from, to side) (c *messageMover, err error) {
+	c = &messageMover{ledger: j.ledger, moved: j.progress.Moved, refused: j.progress.Refused, now: j.Now}
+	if o, back := to.(rabbitSide); back {
 		if c.impersonates, err = o.impersonates(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if warren, isHere := to.(here); isHere {
+	if warren, isHere := to.(warrenSide); isHere {
 		c.stalls = warren.stalls
 	}
 	if c.from, err = from.dial(ctx); err != nil {
@@ -314,8 +314,8 @@ func (j *job) connect(ctx context.Context, from, to side) (c *carrier, err error
 }
 
 // oldClusterConn is the connection to the old cluster.
-func (c *carrier) oldClusterConn(from side) *bridge.Connection {
-	if _, isOld := from.(old); isOld {
+func (c *messageMover) oldClusterConn(from side) *bridge.Connection {
+	if _, isOld := from.(rabbitSide); isOld {
 		return c.from
 	}
 	return c.to
@@ -347,7 +347,7 @@ func (j *job) awaitClosedClients(ctx context.Context, r record) error {
 // sweep runs after the cutover. It keeps moving messages that arrive in the other cluster, such as delayed ones, or that the move has left
 // there, to the serving cluster. If the operator's account is not yet complete, sweep also audits the source. It returns nil only when it
 // has handed the shovels and upstreams over, and errNewResults when the record has to be saved.
-func (j *job) sweep(ctx context.Context, c *carrier, from, to side, r record) error {
+func (j *job) sweep(ctx context.Context, c *messageMover, from, to side, r record) error {
 	c.sweeping = true
 	for waiting := []string(nil); ; {
 		began := time.Now()
@@ -393,9 +393,9 @@ func (j *job) sweep(ctx context.Context, c *carrier, from, to side, r record) er
 
 // sweepOnce makes one round over the queues of the cluster that is not the home, and returns how many messages it found.
 // thorough also refreshes the topology and the figures, and verifies that quorum queues are empty.
-func (j *job) sweepOnce(ctx context.Context, c *carrier, from, to side, thorough bool) (int64, error) {
+func (j *job) sweepOnce(ctx context.Context, c *messageMover, from, to side, thorough bool) (int64, error) {
 	if thorough || c.shards.hashes == nil {
-		t, err := here{Service: j.Service, vhost: j.vhost}.topology(ctx)
+		t, err := warrenSide{Service: j.Service, vhost: j.vhost}.topology(ctx)
 		if err == nil {
 			t, err = t.withDivertingExchanges(ctx, to)
 		}
@@ -412,12 +412,12 @@ func (j *job) sweepOnce(ctx context.Context, c *carrier, from, to side, thorough
 		return 0, err
 	}
 	j.ledger.list(all, thorough)
-	return c.moveRound(ctx, names(all, queue.moves), thorough)
+	return c.moveRound(ctx, names(all, queue.isMovable), thorough)
 }
 
 // prepare counts the queues in both clusters, so that a problem which would fail the cutover shows before clients are affected. It returns
 // the next phase: copying if further queues are long enough to be withheld from their consumers, and otherwise cutting.
-func prepare(ctx context.Context, c *carrier, home side, queues []string, a parameter.Adoption) (parameter.Adoption, error) {
+func prepare(ctx context.Context, c *messageMover, home side, queues []string, a parameter.Adoption) (parameter.Adoption, error) {
 	all, err := c.listWithFigures(ctx, home)
 	if err == nil {
 		err = c.count(ctx, queues)
@@ -437,7 +437,7 @@ func prepare(ctx context.Context, c *carrier, home side, queues []string, a para
 }
 
 // copyAhead moves the messages of the withheld queues before the cutover, until few are left or copyRounds is reached.
-func copyAhead(ctx context.Context, c *carrier, queues, withheld []string) error {
+func copyAhead(ctx context.Context, c *messageMover, queues, withheld []string) error {
 	queues = except(queues, func(name string) bool { _, ok := slices.BinarySearch(withheld, name); return !ok })
 
 	for range copyRounds {
@@ -450,7 +450,7 @@ func copyAhead(ctx context.Context, c *carrier, queues, withheld []string) error
 
 // drain empties queues that no client uses. It ends only after a round that finds nothing, because dead letters can pass from queue to
 // queue meanwhile.
-func drain(ctx context.Context, c *carrier, queues []string) error {
+func drain(ctx context.Context, c *messageMover, queues []string) error {
 	for verifyEmpty := false; ; verifyEmpty = true {
 		if found, err := c.moveRound(ctx, queues, verifyEmpty); err != nil || (found == 0 && verifyEmpty) {
 			return err
@@ -467,7 +467,7 @@ func (j *job) revertToCopying(ctx context.Context, r record) error {
 		if err != nil {
 			return err
 		}
-		partlyMoved = names(all, queue.moves)
+		partlyMoved = names(all, queue.isMovable)
 	}
 	r.Phase, r.Withheld = parameter.Copying, slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Withheld, partlyMoved))))
 	return j.save(ctx, r)

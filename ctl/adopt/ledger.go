@@ -143,7 +143,7 @@ func (l *Ledger) list(all []queue, figures bool) {
 		}
 		for name, t := range gone {
 			// A queue with an expiry that has vanished while it still held messages, after the clients had left, has lost those messages.
-			t.expired = t.expired || (t.countedInSweep && t.left > 0 && t.moves() && t.has("expires"))
+			t.expired = t.expired || (t.countedInSweep && t.left > 0 && t.isMovable() && t.has("expires"))
 			t.left, t.hidden, t.problem, t.Messages = 0, 0, nil, 0
 			if t.found == 0 && t.movesOrIsCopied() && !t.expired {
 				delete(l.queues, name)
@@ -223,7 +223,7 @@ func (l *Ledger) failed(name string, err error) (skipped bool) {
 			t.since = time.Now()
 		}
 		t.problem = err
-		var stuck *bridge.Stuck
+		var stuck *bridge.StuckError
 		switch {
 		case !errors.As(err, new(attemptError)): // nothing was consumed, so further attempts cost no deliveries
 			t.skipped = t.skipped || time.Since(t.since) > queueTimeout
@@ -239,7 +239,7 @@ func (l *Ledger) failed(name string, err error) (skipped bool) {
 
 // lasting reports whether the destination will refuse a message again until somebody does something.
 func lasting(cause error, q queue) bool {
-	return errors.Is(cause, field.ErrUnsendable) || amqpclient.Refused(cause, door.PreconditionFailed) || amqpclient.Refused(cause, door.AccessRefused) ||
+	return errors.Is(cause, field.ErrUnsendable) || amqpclient.HasReplyCode(cause, door.PreconditionFailed) || amqpclient.HasReplyCode(cause, door.AccessRefused) ||
 		errors.Is(cause, bridge.ErrNacked) && q.rejectsWhenFull()
 }
 
@@ -294,9 +294,9 @@ func (l *Ledger) allDrained() bool {
 
 // row returns a queue's line in the account. risk names the risk that the operator must accept because messages of the queue stay behind or
 // were dropped.
-func (t *tally) row() (row info.QueueAccount, risk string) {
+func (t *tally) row() (row info.QueueMoveCounts, risk string) {
 	if !t.movesOrIsCopied() {
-		row = info.QueueAccount{Queue: t.Name, Found: t.Messages, Left: t.Messages, Stays: true}
+		row = info.QueueMoveCounts{Queue: t.Name, Found: t.Messages, Left: t.Messages, Stays: true}
 		switch {
 		case t.awaitsCopy:
 			row.Problem = bridge.ErrAwaitsCopy.Error()
@@ -310,7 +310,7 @@ func (t *tally) row() (row info.QueueAccount, risk string) {
 		return row, risk
 	}
 	left := t.left + t.hidden
-	row = info.QueueAccount{Queue: t.Name, Found: max(t.found, t.moved+left), Moved: t.moved - t.missing, Left: left}
+	row = info.QueueMoveCounts{Queue: t.Name, Found: max(t.found, t.moved+left), Moved: t.moved - t.missing, Left: left}
 	switch {
 	case t.problem != nil:
 		row.Problem = t.problemText()
@@ -384,10 +384,10 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 // vanishedNotes returns a note on the messages that were counted, but were neither moved nor are still at the source. The note lists the
 // possible causes, because the source does not report the actual one.
 func (l *Ledger) vanishedNotes() []string {
-	gone := pick(slices.Sorted(maps.Keys(l.queues)), func(name string) (string, bool) {
+	gone := filterMap(slices.Sorted(maps.Keys(l.queues)), func(name string) (string, bool) {
 		t := l.queues[name]
 		n := t.found - min(t.found, t.moved+t.left+t.hidden+t.droppedAtDeliveryLimit+t.damaged)
-		return fmt.Sprintf("%s (%d)", name, n), n > 0 && t.moves()
+		return fmt.Sprintf("%s (%d)", name, n), n > 0 && t.isMovable()
 	})
 	if len(gone) == 0 {
 		return nil

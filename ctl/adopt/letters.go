@@ -46,11 +46,11 @@ func (q queue) limits() (l loss.Limits) {
 func (e inventory) predict(among []queue, arrivals []loss.Arrival, adjust func(queue, *loss.Queue)) loss.Outcome {
 	facts := map[string]*loss.Queue{}
 	for _, q := range among {
-		f := &loss.Queue{Refuses: q.rejectsWhenFull(), Holds: q.amount(q.Messages), KeepsLetters: q.has(deadLetterKey) && q.deadLettersAtLeastOnce()}
+		f := &loss.Queue{RejectsPublish: q.rejectsWhenFull(), Current: q.amount(q.Messages), KeepsLetters: q.has(deadLetterKey) && q.deadLettersAtLeastOnce()}
 		if q.has(deadLetterKey) {
 			f.DeadLetters = &loss.Address{Exchange: q.setting(deadLetterKey), Key: q.setting(deadLetterRoutingKey), HasKey: q.has(deadLetterRoutingKey)}
 		}
-		if q.moves() {
+		if q.isMovable() {
 			f.Limits = q.limits()
 		}
 		if q.movesOrIsCopied() {
@@ -58,21 +58,23 @@ func (e inventory) predict(among []queue, arrivals []loss.Arrival, adjust func(q
 			facts[q.Name] = f
 		}
 	}
-	bindings := pick(e.topology.Bindings, func(b binding) (info.Binding, bool) { return b.Binding, true })
+	bindings := filterMap(e.topology.Bindings, func(b binding) (info.Binding, bool) { return b.Binding, true })
 	return loss.TopologyOf(facts, e.topology.Exchanges, bindings, e.alternates).Predict(arrivals...)
 }
 
 // deadLetterArrival describes a number of the queue's messages as being dead-lettered, as input for predict.
 func (q queue) deadLetterArrival(messages uint64) loss.Arrival {
-	return loss.Arrival{Queue: loss.Name{Name: q.Name}, Amount: q.amount(messages), Dying: true}
+	return loss.Arrival{Queue: loss.Name{Name: q.Name}, Amount: q.amount(messages), DeadLettered: true}
 }
 
 // overdueLosses names the queues whose overdue messages (held by consumers beyond their time to live) would be dead-lettered to no queue,
 // or to a full one.
 func (e inventory) overdueLosses() []string {
-	overdue := pick(e.queues, func(q queue) (loss.Arrival, bool) { return q.deadLetterArrival(q.overdue), q.moves() && q.overdue > 0 })
+	overdue := filterMap(e.queues, func(q queue) (loss.Arrival, bool) {
+		return q.deadLetterArrival(q.overdue), q.isMovable() && q.overdue > 0
+	})
 	risks := e.predict(e.queues, overdue, func(queue, *loss.Queue) {}).Risks()
-	return pick(overdue, func(a loss.Arrival) (string, bool) {
+	return filterMap(overdue, func(a loss.Arrival) (string, bool) {
 		return fmt.Sprintf("%s (%d)", a.Queue.Name, a.Messages), slices.ContainsFunc(risks, func(l loss.Loss) bool { return l.Origin == a.Queue })
 	})
 }
@@ -84,12 +86,12 @@ func (e inventory) overflowingDelayTargets() []string {
 	for _, c := range e.consumers {
 		consumed[c.Queue.Name] = true
 	}
-	delays := func(q queue) bool { return q.moves() && q.has("message-ttl") && !consumed[q.Name] }
-	due := pick(e.queues, func(q queue) (loss.Arrival, bool) { return q.deadLetterArrival(q.Messages), delays(q) })
+	delays := func(q queue) bool { return q.isMovable() && q.has("message-ttl") && !consumed[q.Name] }
+	due := filterMap(e.queues, func(q queue) (loss.Arrival, bool) { return q.deadLetterArrival(q.Messages), delays(q) })
 	// Assume that a target's present messages have been consumed when the delayed ones fall due.
-	outcome := e.predict(e.queues, due, func(q queue, f *loss.Queue) { f.Holds, f.Expires = loss.Amount{}, delays(q) && f.DeadLetters != nil })
+	outcome := e.predict(e.queues, due, func(q queue, f *loss.Queue) { f.Current, f.Expires = loss.Amount{}, delays(q) && f.DeadLetters != nil })
 	risks := outcome.Risks()
-	return pick(outcome.Visits, func(v *loss.Visit) (string, bool) {
+	return filterMap(outcome.Inflows, func(v *loss.Inflow) (string, bool) {
 		overflows := func(l loss.Loss) bool { return l.Queue == v.Queue && l.Cause != loss.Expired }
 		return fmt.Sprintf("%s (%d fall due)", v.Queue.Name, v.Messages), slices.ContainsFunc(risks, overflows)
 	})
@@ -100,17 +102,17 @@ func (e inventory) overflowingDelayTargets() []string {
 // which no listing shows.
 func (e inventory) waitingLosses(ahead []string) []string {
 	soon, passing := names(e.queues, e.expiresSoon), names(e.queues, func(q queue) bool { return q.has(deadLetterKey) })
-	expiring := pick(e.queues, func(q queue) (loss.Arrival, bool) {
+	expiring := filterMap(e.queues, func(q queue) (loss.Arrival, bool) {
 		return q.deadLetterArrival(2 * q.Messages), slices.Contains(ahead, q.Name) && (e.expiresSoon(q) || !q.has("message-ttl"))
 	})
 	// e.there holds the queues as the other cluster will have them. Each is taken to hold the source's messages too.
-	there := pick(queuePairs(e.queues, e.there), func(p queuePair) (queue, bool) { // the limits of both clusters apply
+	there := filterMap(queuePairs(e.queues, e.destinationQueues), func(p queuePair) (queue, bool) { // the limits of both clusters apply
 		p.to.Messages, p.to.Bytes = p.to.Messages+p.from.Messages, p.to.Bytes+p.from.Bytes
 		return p.to, true
 	})
 	adjust := func(q queue, f *loss.Queue) { f.Expires = e.expiresSoon(q) }
 	risks := slices.Concat(e.predict(e.queues, expiring, adjust).Risks(), e.predict(there, expiring, adjust).Risks())
-	return pick(risks, func(l loss.Loss) (string, bool) {
+	return filterMap(risks, func(l loss.Loss) (string, bool) {
 		// If expirations are only assumed, a loss on the queue's own route, such as a retry loop, is not reported.
 		byRoute := l.Queue == l.Origin || (l.Cause == loss.Expired && slices.Contains(passing, l.Queue.Name))
 		return l.Queue.Name, !byRoute || slices.Contains(soon, l.Origin.Name)

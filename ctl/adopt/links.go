@@ -15,7 +15,7 @@ import (
 
 // Links (shovels and federation upstreams) run in one cluster at a time. Warren always has their definitions, and runs them while it serves
 // the virtual host. They are cleared in the old cluster before messages move, and set there again when the virtual host moves back. In the
-// adoption's record, Here means that Warren serves the virtual host, Split that a queue's messages may be in both clusters, and Handover
+// adoption's record, Here means that Warren serves the virtual host, MayBeSplit that a queue's messages may be in both clusters, and Handover
 // that the links have yet to be transferred.
 
 // link is a runtime parameter as the HTTP API lists it.
@@ -24,13 +24,13 @@ type link struct {
 	Value           json.RawMessage
 }
 
-func (o old) links(ctx context.Context) ([]link, error) {
+func (o rabbitSide) links(ctx context.Context) ([]link, error) {
 	all, err := o.linksByVHost(ctx)
 	return all[o.vhost], err
 }
 
 // linksByVHost lists the shovels and federation upstreams of all virtual hosts of the old cluster.
-func (o old) linksByVHost(ctx context.Context) (map[string][]link, error) {
+func (o rabbitSide) linksByVHost(ctx context.Context) (map[string][]link, error) {
 	var listed []struct {
 		link
 		VHost string
@@ -44,7 +44,7 @@ func (o old) linksByVHost(ctx context.Context) (map[string][]link, error) {
 	return all, err
 }
 
-func (o old) linkPath(component, name string) string {
+func (o rabbitSide) linkPath(component, name string) string {
 	return fmt.Sprintf("parameters/%s/%s/%s", component, url.PathEscape(o.vhost), url.PathEscape(name))
 }
 
@@ -75,7 +75,7 @@ func (j *job) prepareLinks(ctx context.Context, r record) error {
 	if r.Here {
 		return nil
 	}
-	if err := j.resetShovelPositions(ctx, r); err != nil || !r.Split() || !r.Handover {
+	if err := j.resetShovelPositions(ctx, r); err != nil || !r.MayBeSplit() || !r.Handover {
 		return err
 	}
 	return j.clearOldLinks(ctx, r)

@@ -24,7 +24,7 @@ type total struct {
 }
 
 // queues lists the old cluster's queues. With figures it joins the totals, the statistics and the policies.
-func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) {
+func (o rabbitSide) queues(ctx context.Context, figures bool) (all []queue, err error) {
 	path := "queues/" + url.PathEscape(o.vhost)
 	if !figures {
 		err = o.get(ctx, path+"?disable_stats=true&"+queueColumns, &all)
@@ -58,7 +58,7 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 // omittedFromTotals returns the queues that the totals leave out, without figures. others are the queues in the statistics. While a node is
 // down, queues are also found by their default bindings. While all nodes run, a missing temporary queue has just been declared or deleted,
 // and is left out.
-func (o old) omittedFromTotals(ctx context.Context, totals []total, others []queue, nodeIsDown bool) (absent []total, _ error) {
+func (o rabbitSide) omittedFromTotals(ctx context.Context, totals []total, others []queue, nodeIsDown bool) (absent []total, _ error) {
 	if nodeIsDown { // with management.enable_queue_totals, each listing of queues is that of the totals
 		var bindings []struct{ Source, Destination string }
 		if err := o.get(ctx, "bindings/"+url.PathEscape(o.vhost)+"?columns=source,destination", &bindings); err != nil {

@@ -56,7 +56,7 @@ func TestDeletionOfAnExchangeIsNoSetting(t *testing.T) {
 
 func TestQueueDoesNotGoBackIntoAStream(t *testing.T) {
 	var e inventory
-	e.queues, e.there = []queue{{Name: "q"}}, []queue{{Name: "q", Type: "stream"}}
+	e.queues, e.destinationQueues = []queue{{Name: "q"}}, []queue{{Name: "q", Type: "stream"}}
 	bt.Check(t, e.checkStreamTypes())
 	e.back = true
 	bt.Says(t, e.checkStreamTypes(), "are streams in the old cluster")

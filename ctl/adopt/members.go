@@ -18,20 +18,20 @@ type member struct {
 	Running bool
 }
 
-func (o old) members(ctx context.Context) (all []member, err error) {
+func (o rabbitSide) members(ctx context.Context) (all []member, err error) {
 	err = o.get(ctx, "nodes?disable_stats=true&columns=name,running", &all)
 	return all, err
 }
 
 // downNodes names the members that do not run.
-func (o old) downNodes(ctx context.Context) ([]string, error) {
+func (o rabbitSide) downNodes(ctx context.Context) ([]string, error) {
 	all, err := o.members(ctx)
-	return pick(all, func(n member) (string, bool) { return n.Name, !n.Running }), err
+	return filterMap(all, func(n member) (string, bool) { return n.Name, !n.Running }), err
 }
 
 // unreadyNodes names the nodes, sorted, on which the virtual host does not run. It fails while a node is starting or
 // stopping.
-func (o old) unreadyNodes(ctx context.Context) (unready []string, _ error) {
+func (o rabbitSide) unreadyNodes(ctx context.Context) (unready []string, _ error) {
 	var vhost struct {
 		States any `json:"cluster_state"` // an empty object is written as a list
 	}
@@ -53,7 +53,7 @@ func (o old) unreadyNodes(ctx context.Context) (unready []string, _ error) {
 }
 
 // checkListingComplete fails if a topology may lack queues or bindings of the nodes that were unready before it was listed.
-func (o old) checkListingComplete(ctx context.Context, t topology, unready []string) error {
+func (o rabbitSide) checkListingComplete(ctx context.Context, t topology, unready []string) error {
 	if len(unready) == 0 {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (o old) checkListingComplete(ctx context.Context, t topology, unready []str
 	for _, b := range t.Bindings {
 		listed[b.Destination] = listed[b.Destination] || b.Source == ""
 	}
-	hidden := pick(all, func(q stated) (string, bool) {
+	hidden := filterMap(all, func(q stated) (string, bool) {
 		return q.Name, q.movesOrIsCopied() && q.State == "down" && !listed[q.Name]
 	})
 	if len(hidden) > 0 {
@@ -89,7 +89,7 @@ func (o old) checkListingComplete(ctx context.Context, t topology, unready []str
 var errNodesUnreachable = errors.New("these nodes of the old cluster are down or cut off, and messages that only they hold are not counted")
 
 // checkAllNodesRun fails with errNodesUnreachable unless every member runs.
-func (o old) checkAllNodesRun(ctx context.Context) error {
+func (o rabbitSide) checkAllNodesRun(ctx context.Context) error {
 	down, err := o.downNodes(ctx)
 	if len(down) > 0 {
 		return fmt.Errorf("%w: %s. Start them, or empty them and remove them with forget_cluster_node", errNodesUnreachable, listNames(down))

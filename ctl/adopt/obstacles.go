@@ -62,7 +62,7 @@ func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChang
 		e.types, err = other.exchangeTypes(ctx)
 	}
 	if err == nil {
-		e.there, err = predictDestination(ctx, home, other, e.queues, r)
+		e.destinationQueues, err = predictDestination(ctx, home, other, e.queues, r)
 	}
 	if err == nil {
 		e.topology, err = e.topology.withDivertingExchanges(ctx, other)
@@ -70,7 +70,7 @@ func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChang
 	// These two comparisons feed only findings of the risk "limits", so they are skipped if the operator has accepted that risk.
 	if err == nil && !slices.Contains(c.Accept, "limits") {
 		err = e.compareAlternates(ctx, home, other, r)
-		e.displaced = s.displaced(ctx, r.vhost, queuePairs(e.queues, e.there))
+		e.displaced = s.streamsAtRetentionRisk(ctx, r.vhost, queuePairs(e.queues, e.destinationQueues))
 	}
 	if err != nil {
 		return e, errors.Join(clientsLeft, err)

@@ -39,9 +39,9 @@ const (
 	moverName         = "warren adopt"
 )
 
-// old is a virtual host in the old cluster, the RabbitMQ from which Warren adopts it. It is reached by AMQP and by the management plugin's
+// rabbitSide is a virtual host in the old cluster, the RabbitMQ from which Warren adopts it. It is reached by AMQP and by the management plugin's
 // HTTP API.
-type old struct {
+type rabbitSide struct {
 	vhost        string
 	record       parameter.Adoption
 	dialer       bridge.Dialer
@@ -82,7 +82,7 @@ func managementOf(uris, given []string) (usual []string, err error) {
 	}
 	for _, text := range uris {
 		u, err := parameter.ParseURI(text)
-		if err != nil || u.Local || u.VHost != "" {
+		if err != nil || u.IsLocal || u.VHost != "" {
 			return nil, fmt.Errorf("%s is not of the form amqp://USER:PASSWORD@HOST:PORT; name a virtual host with --vhost", parameter.Redact(text))
 		}
 		if err := u.CheckOptions(); err != nil {
@@ -106,7 +106,7 @@ func managementOf(uris, given []string) (usual []string, err error) {
 }
 
 // dial opens an AMQP connection to the virtual host under the name moverName, at the first address that works.
-func (o old) dial(ctx context.Context) (c *bridge.Connection, err error) {
+func (o rabbitSide) dial(ctx context.Context) (c *bridge.Connection, err error) {
 	err = tryAddresses(o.record.URIs, &o.last.amqp, func(text string) error {
 		uri, err := parameter.ParseURI(text)
 		if err == nil {
@@ -118,13 +118,13 @@ func (o old) dial(ctx context.Context) (c *bridge.Connection, err error) {
 	return c, err
 }
 
-func (o old) firstURI() parameter.URI {
+func (o rabbitSide) firstURI() parameter.URI {
 	u, _ := parameter.ParseURI(o.record.URIs[0]) // managementOf has accepted it
 	return u
 }
 
 // request sends a request to the HTTP API, with the login and the certificates of the first URI. answer may be nil.
-func (o old) request(ctx context.Context, method, path string, body []byte, answer any) error {
+func (o rabbitSide) request(ctx context.Context, method, path string, body []byte, answer any) error {
 	first := o.firstURI()
 	user, password := first.Credentials()
 	return tryAddresses(o.record.Management, &o.last.http, func(base string) error {
@@ -183,7 +183,7 @@ func readAnswer(r *http.Response, answer any) error {
 
 // get reads a path of the HTTP API into answer. It accepts the answer only from a node that has the cluster ID of the
 // record.
-func (o old) get(ctx context.Context, path string, answer any) error {
+func (o rabbitSide) get(ctx context.Context, path string, answer any) error {
 	return tryAddresses(o.record.Management, &o.last.http, func(address string) error {
 		one := o.at(address)
 		var check errgroup.Group // check concurrently, because clients may be waiting
@@ -201,7 +201,7 @@ func (o old) get(ctx context.Context, path string, answer any) error {
 }
 
 // at returns a copy of o that uses only this address of the HTTP API.
-func (o old) at(address string) old {
+func (o rabbitSide) at(address string) rabbitSide {
 	o.record.Management, o.last = []string{address}, new(lastWorking)
 	return o
 }
@@ -213,7 +213,7 @@ func withoutURIs(text string) string { return uriText.ReplaceAllString(text, "am
 
 // recountEmpty counts by AMQP the queues that which selects, if they seem empty or have no count. The cluster's statistics may be missing
 // or seconds old.
-func (o old) recountEmpty(ctx context.Context, all []queue, which func(queue) bool) {
+func (o rabbitSide) recountEmpty(ctx context.Context, all []queue, which func(queue) bool) {
 	seemsEmpty := func(q queue) bool { return (q.Messages == 0 || q.uncounted) && which(q) }
 	if !slices.ContainsFunc(all, seemsEmpty) {
 		return
@@ -234,7 +234,7 @@ func (o old) recountEmpty(ctx context.Context, all []queue, which func(queue) bo
 	}
 }
 
-func (o old) exchangeTypes(ctx context.Context) (all []string, err error) {
+func (o rabbitSide) exchangeTypes(ctx context.Context) (all []string, err error) {
 	v, err := o.overview(ctx)
 	for _, t := range v.Types {
 		all = append(all, t.Name)
@@ -243,7 +243,7 @@ func (o old) exchangeTypes(ctx context.Context) (all []string, err error) {
 }
 
 // unsupportedObjects returns the exchanges of t whose types the old cluster lacks.
-func (o old) unsupportedObjects(ctx context.Context, t topology) (map[object]bool, error) {
+func (o rabbitSide) unsupportedObjects(ctx context.Context, t topology) (map[object]bool, error) {
 	if len(t.Exchanges) == 0 {
 		return map[object]bool{}, nil
 	}
@@ -253,7 +253,7 @@ func (o old) unsupportedObjects(ctx context.Context, t topology) (map[object]boo
 
 // topology lists the exchanges, queues and bindings that move. It does not use the export of definitions, which leaves out
 // internal exchanges.
-func (o old) topology(ctx context.Context) (t topology, err error) {
+func (o rabbitSide) topology(ctx context.Context) (t topology, err error) {
 	// A node on which the virtual host does not run may leave gaps in the listing, so such nodes are noted first, for checkListingComplete.
 	unready, err := o.unreadyNodes(ctx)
 	if err != nil {
@@ -273,13 +273,13 @@ func (o old) topology(ctx context.Context) (t topology, err error) {
 	if err = g.Wait(); err == nil {
 		err = o.checkListingComplete(ctx, t, unready)
 	}
-	t = t.moving() // leaves out temporary queues, and what links and movers have declared
+	t = t.movablePart() // leaves out temporary queues, and what links and movers have declared
 	t.isOldCluster = true
 	return t, err
 }
 
 // declare imports the objects of t into the old cluster, and waits until its nodes have written new durable queues to disk.
-func (o old) declare(ctx context.Context, t topology) error {
+func (o rabbitSide) declare(ctx context.Context, t topology) error {
 	var err error
 	if t.Queues, err = o.withoutExtensions(ctx, t.Queues); err != nil {
 		return err
@@ -303,7 +303,7 @@ func (o old) declare(ctx context.Context, t topology) error {
 }
 
 // unbind deletes bindings in the old cluster, through its HTTP API.
-func (o old) unbind(ctx context.Context, all []binding) error {
+func (o rabbitSide) unbind(ctx context.Context, all []binding) error {
 	for _, b := range all {
 		path := fmt.Sprintf("bindings/%s/e/%s/%.1s/%s/%s", url.PathEscape(o.vhost), url.PathEscape(b.Source), b.DestinationKind,
 			url.PathEscape(b.Destination), url.PathEscape(b.Key))
@@ -314,12 +314,12 @@ func (o old) unbind(ctx context.Context, all []binding) error {
 	return nil
 }
 
-func (o old) deleteExchange(ctx context.Context, name string) error {
+func (o rabbitSide) deleteExchange(ctx context.Context, name string) error {
 	return o.request(ctx, http.MethodDelete, "exchanges/"+url.PathEscape(o.vhost)+"/"+url.PathEscape(name), nil, nil)
 }
 
 // impersonates says whether the user may publish messages with the user_id of others.
-func (o old) impersonates(ctx context.Context) (bool, error) {
+func (o rabbitSide) impersonates(ctx context.Context) (bool, error) {
 	login, _ := o.firstURI().Credentials()
 	var user struct {
 		Name string

@@ -15,7 +15,7 @@ func TestNewQueueOfTheOldClusterIsNotUsedBeforeItIsWritten(t *testing.T) {
 	declared := make(chan time.Time, 1)
 	web := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { declared <- time.Now() }))
 	defer web.Close()
-	o := old{record: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL}}, last: new(lastWorking)}
+	o := rabbitSide{record: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL}}, last: new(lastWorking)}
 	var q queue
 	q.Name, q.Durable = "new", true
 	bt.Check(t, o.declare(t.Context(), topology{Queues: []queue{q}}))

@@ -83,14 +83,14 @@ func (d recentDeliveries) earlier() uint64 {
 // countOverdue sets overdue and predatesTTL in the queues. RabbitMQ does not report a message's age. But if a queue has more unacknowledged
 // messages than it has delivered within its message-ttl, the rest must be overdue. Messages that predate the policy are inferred likewise
 // from the queue's length.
-func (o old) countOverdue(ctx context.Context, all []queue) {
+func (o rabbitSide) countOverdue(ctx context.Context, all []queue) {
 	var asking errgroup.Group
 	asking.SetLimit(overdueAtOnce)
 	for i, q := range all {
 		millis, _ := q.limit("message-ttl")
 		ready := q.Messages - min(q.Messages, q.Unacknowledged)
 		held, waiting := q.has("message-ttl") && q.Unacknowledged > 0, q.expiresByPolicy() && ready > 0
-		if !q.moves() || !held && !waiting || millis/1000 > longestHold {
+		if !q.isMovable() || !held && !waiting || millis/1000 > longestHold {
 			continue
 		}
 		asking.Go(func() error {

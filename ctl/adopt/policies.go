@@ -28,7 +28,7 @@ type listedPolicy struct {
 // declared.
 type policies struct{ user, operator []listedPolicy }
 
-func (o old) policies(ctx context.Context) (p policies, err error) {
+func (o rabbitSide) policies(ctx context.Context) (p policies, err error) {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return o.get(ctx, "policies/"+url.PathEscape(o.vhost), &p.user) })
 	g.Go(func() error { return o.get(ctx, "operator-policies/"+url.PathEscape(o.vhost), &p.operator) })
@@ -36,9 +36,9 @@ func (o old) policies(ctx context.Context) (p policies, err error) {
 	return p, err
 }
 
-func (h here) policies(ctx context.Context) (p policies, err error) {
-	list := func(request admin.List[admin.Named, info.Policy], into *[]listedPolicy) error {
-		return request.Each(ctx, h.Node(h.Self), admin.Named{VHost: h.vhost}, func(one info.Policy) error {
+func (h warrenSide) policies(ctx context.Context) (p policies, err error) {
+	list := func(request admin.List[admin.ObjectName, info.Policy], into *[]listedPolicy) error {
+		return request.Each(ctx, h.Node(h.Self), admin.ObjectName{VHost: h.vhost}, func(one info.Policy) error {
 			l := listedPolicy{Name: one.Name, Pattern: one.Pattern, ApplyTo: policy.ApplyTo(one.ApplyTo), Priority: one.Priority}
 			if err := one.Definition.Read(&l.Definition); err != nil {
 				return fmt.Errorf("read policy '%s': %w", one.Name, err)

@@ -67,37 +67,37 @@ func readsStream(ctx context.Context, home side, s parameter.Shovel) (bool, erro
 	if len(s.Source.URIs) == 0 {
 		return false, nil
 	}
-	if uri := s.Source.URIs[0]; uri.Local { // the URI names no host, and so means the shovel's own cluster
+	if uri := s.Source.URIs[0]; uri.IsLocal { // the URI names no host, and so means the shovel's own cluster
 		all, err := home.in(uri.ShovelVHost()).queues(ctx, false)
 		return slices.Contains(names(all, queue.isStream), *s.Source.Queue), err
 	}
-	c, err := home.outward().DialAny(ctx, s.Source.URIs, 0, "/", moverName)
+	c, err := home.outboundDialer().DialAny(ctx, s.Source.URIs, 0, "/", moverName)
 	if err != nil {
 		return false, err
 	}
 	defer c.Close()
 	is, err := c.IsStream(*s.Source.Queue)
-	if amqpclient.Missing(err) {
+	if amqpclient.IsNotFound(err) {
 		return false, nil
 	}
 	return is, err
 }
 
 // in implements side. It returns another virtual host of the same cluster.
-func (o old) in(vhost string) side {
+func (o rabbitSide) in(vhost string) side {
 	o.vhost = vhost
 	return o
 }
 
-func (h here) in(vhost string) side {
+func (h warrenSide) in(vhost string) side {
 	h.vhost = vhost
 	return h
 }
 
-// outward implements side. It returns a dialer for connections to other brokers.
-func (o old) outward() bridge.Dialer { return o.dialer }
+// outboundDialer implements side. It returns a dialer for connections to other brokers.
+func (o rabbitSide) outboundDialer() bridge.Dialer { return o.dialer }
 
-func (h here) outward() bridge.Dialer { return h.dialer() }
+func (h warrenSide) outboundDialer() bridge.Dialer { return h.dialer() }
 
 // withResumeOffset returns the definition of a shovel for the move back to the old cluster. RabbitMQ would start reading a stream at its end, so the
 // definition gets a start offset, which is also returned. start is nil if the definition is unchanged.
@@ -149,7 +149,7 @@ const consumerArguments = "src-consumer-args"
 // offsetMatchesInBoth reports whether a shovel finds the same message at an offset of its source, whichever cluster runs it.
 func (s *Service) offsetMatchesInBoth(ctx context.Context, r record, settings parameter.Shovel, offset int64) bool {
 	// A source at a remote broker is the same stream for both clusters.
-	if offset < 0 || len(settings.Source.URIs) == 0 || !settings.Source.URIs[0].Local {
+	if offset < 0 || len(settings.Source.URIs) == 0 || !settings.Source.URIs[0].IsLocal {
 		return true
 	}
 	var marks []mark

@@ -22,13 +22,13 @@ var errPredecessor = errors.New("the previous worker fell silent, and the old cl
 
 // checkPredecessorGone returns errPredecessor while a mover that was declared down may hold messages of the source.
 func (j *job) checkPredecessorGone(ctx context.Context, r record, from side) error {
-	source, isOld := from.(old) // the messages come from the old cluster
+	source, isOld := from.(rabbitSide) // the messages come from the old cluster
 	takesMessages := r.Phase == parameter.Copying || r.Phase == parameter.Cutting
 	if j.takenOver.IsZero() || !isOld || !takesMessages {
 		return nil
 	}
 	lost := bridge.LostConnection{At: j.takenOver, Grace: predecessorGrace}
-	addresses := pick(source.record.URIs, func(text string) (parameter.URI, bool) { // the previous mover may have used any address
+	addresses := filterMap(source.record.URIs, func(text string) (parameter.URI, bool) { // the previous mover may have used any address
 		u, err := parameter.ParseURI(text)
 		return u, err == nil
 	})
@@ -47,7 +47,7 @@ func (j *job) checkPredecessorGone(ctx context.Context, r record, from side) err
 
 // hasMover reports whether the old cluster has a connection that may belong to a mover on a node that is down. Without statistics, such a
 // connection can be recognised only by its user.
-func (o old) hasMover(ctx context.Context) (bool, error) {
+func (o rabbitSide) hasMover(ctx context.Context) (bool, error) {
 	all, err := o.clients(ctx)
 	user, _ := o.firstURI().Credentials()
 	own := o.outgoing(ctx) // the connections of Warren's nodes that answer, by local address

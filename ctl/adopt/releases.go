@@ -25,7 +25,7 @@ func (r release) since(major, minor int) bool {
 	return slices.Compare(has[:], []int{major, minor}) >= 0
 }
 
-func (o old) release(ctx context.Context) (release, error) {
+func (o rabbitSide) release(ctx context.Context) (release, error) {
 	v, err := o.overview(ctx)
 	return v.Release, err
 }
@@ -43,7 +43,7 @@ func (r release) deliveryLimit(q queue) (n int, limited bool) {
 func (e inventory) releaseFindings(add func(risk, text string, about []string)) {
 	if !e.release.since(4, 2) {
 		add("", "RabbitMQ's shovels to AMQP 1.0 send the routing key, the exchange and x- headers as application properties, and Warren's "+
-			"do not; check that the receivers do without them", pick(e.links, func(l link) (string, bool) { return l.Name, l.convertsToAMQP10() }))
+			"do not; check that the receivers do without them", filterMap(e.links, func(l link) (string, bool) { return l.Name, l.convertsToAMQP10() }))
 	}
 	if !e.release.since(4, 0) {
 		return

@@ -25,7 +25,7 @@ func TestWhatAReleaseImpliesIsNamed(t *testing.T) {
 		e.release = version
 		var named [][]string
 		e.releaseFindings(func(_, _ string, about []string) { named = append(named, slices.Sorted(slices.Values(about))) })
-		limits := pick(e.queues, func(q queue) (int, bool) { n, _ := version.deliveryLimit(q); return n, q.Type == quorum })
+		limits := filterMap(e.queues, func(q queue) (int, bool) { n, _ := version.deliveryLimit(q); return n, q.Type == quorum })
 		if got := fmt.Sprint(named, limits); got != want {
 			t.Errorf("%s: the findings and limits are %s, want %s", version, got, want)
 		}

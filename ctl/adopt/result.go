@@ -73,8 +73,8 @@ func (t *tally) lossByLimits() string {
 	switch {
 	case t.expired:
 		return "it has expired or was deleted at its source, with the messages that waited there"
-	case t.missing > 0 && t.threats != "":
-		return lacks() + ": it has " + t.threats
+	case t.missing > 0 && t.lossySettings != "":
+		return lacks() + ": it has " + t.lossySettings
 	case t.missing > 0:
 		return lacks()
 	case t.damaged > 0:
@@ -83,8 +83,8 @@ func (t *tally) lossByLimits() string {
 	case t.outgrewLimit:
 		return "it has outgrown its length limit, by new messages or by those that an interruption has copied twice; " +
 			"the other cluster drops its oldest ones for them, at the next publish at the latest"
-	case t.threats != "":
-		return "the other cluster may have dropped some, or can do so: it has " + t.threats
+	case t.lossySettings != "":
+		return "the other cluster may have dropped some, or can do so: it has " + t.lossySettings
 	}
 	return ""
 }
@@ -92,9 +92,9 @@ func (t *tally) lossByLimits() string {
 // ownResults are the results of the queues that this worker has not verified in this move, or that were moving when it took
 // over. The caller holds l.mu.
 func (l *Ledger) ownResults() []result {
-	return pick(slices.Sorted(maps.Keys(l.queues)), func(name string) (result, bool) {
+	return filterMap(slices.Sorted(maps.Keys(l.queues)), func(name string) (result, bool) {
 		r, verified := l.queues[name].result()
-		return r, !verified || l.queues[name].moves() && l.interrupted(name)
+		return r, !verified || l.queues[name].isMovable() && l.interrupted(name)
 	})
 }
 
@@ -113,7 +113,7 @@ func (l *Ledger) pastResults() (all []result) {
 
 // asFormer returns copies of results, marked as belonging to an earlier move.
 func asFormer(all []result) []result {
-	return pick(all, func(r result) (result, bool) { r.Former = true; return r, true })
+	return filterMap(all, func(r result) (result, bool) { r.Former = true; return r, true })
 }
 
 // keepUnreported carries the results over to the next move, unless an operator has received them. The caller holds l.mu.
@@ -131,13 +131,13 @@ func (l *Ledger) keepUnreported(nextIsSweep bool) {
 
 // countAbandonedMove checks the arrivals of a previous move that was abandoned before its cutover. It must run before the sweep moves those
 // messages back.
-func (c *carrier) countAbandonedMove(ctx context.Context) error {
-	outward, due := &carrier{from: c.to, to: c.from, shards: c.shards, now: c.now}, false
+func (c *messageMover) countAbandonedMove(ctx context.Context) error {
+	outward, due := &messageMover{from: c.to, to: c.from, shards: c.shards, now: c.now}, false
 	c.ledger.locked(func() { outward.ledger, due = c.ledger.former, c.ledger.uncounted })
 	if !due {
 		return nil
 	}
-	outward.recordShortfall(ctx, names(outward.ledger.listedQueues(), queue.moves))
+	outward.recordShortfall(ctx, names(outward.ledger.listedQueues(), queue.isMovable))
 	err := cmp.Or(ctx.Err(), c.from.Err())
 	c.ledger.locked(func() { c.ledger.uncounted = err != nil })
 	return err
@@ -188,7 +188,7 @@ func (l *Ledger) addResults(out *admin.NodeAdoption) {
 			unverifiable = append(unverifiable, r.Queue)
 		}
 		if i < len(past) && r.Risks != "" {
-			out.Queues = append(out.Queues, info.QueueAccount{Queue: r.Queue, Found: r.Short, Problem: r.Reason})
+			out.Queues = append(out.Queues, info.QueueMoveCounts{Queue: r.Queue, Found: r.Short, Problem: r.Reason})
 			out.Risks[r.Queue] = joinRisks(out.Risks[r.Queue], r.Risks)
 		}
 	}
@@ -200,7 +200,7 @@ func (l *Ledger) addResults(out *admin.NodeAdoption) {
 			"check them if a node there has failed: "+listNames(unverifiable))
 	}
 	if l.former != nil {
-		out.Notes = append(out.Notes, pick(l.former.notes, func(note string) (string, bool) {
+		out.Notes = append(out.Notes, filterMap(l.former.notes, func(note string) (string, bool) {
 			return beforeThisMove + ": " + note, !slices.Contains(l.notes, note)
 		})...)
 	}

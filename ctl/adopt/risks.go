@@ -66,9 +66,9 @@ type inventory struct {
 	tables []string
 	// displaced names the streams with retention that have messages which exist only in the other cluster.
 	displaced []string
-	// there holds the queues as the other cluster will have them. back is true on the way back.
-	there []queue
-	back  bool
+	// destinationQueues holds the queues as the other cluster will have them. back is true on the way back.
+	destinationQueues []queue
+	back              bool
 }
 
 // takeInventory lists the topology, consumers and links of the home, in addition to the queues and clients in has.
@@ -80,11 +80,11 @@ func takeInventory(ctx context.Context, home side, has snapshot) (e inventory, e
 	if err == nil {
 		e.links, err = home.links(ctx)
 	}
-	if warren, isHere := home.(here); isHere && err == nil {
+	if warren, isHere := home.(warrenSide); isHere && err == nil {
 		e.tables, err = warren.nonEmptyMQTTTables(ctx, func(q info.Queue) uint64 { return q.Messages })
 	}
 	// whether a quorum queue behind a hash exchange is empty decides the risks for the other shards
-	if o, isOld := home.(old); isOld && err == nil {
+	if o, isOld := home.(rabbitSide); isOld && err == nil {
 		shards := e.topology.shards()
 		o.recountEmpty(ctx, e.queues, func(q queue) bool {
 			hashes, _ := shards.hashesOf(q.Name)
@@ -106,7 +106,7 @@ func (e inventory) findings() (all []finding) {
 	queues := func(f func(queue) bool) []string { return names(e.queues, f) }
 	// ahead names the long queues, which are copied before the cutover while their consumers wait. moving names the queues that the move
 	// empties. shards records which queues are behind consistent-hash exchanges.
-	ahead, moving, shards := longQueues(e.queues), queues(queue.moves), e.topology.shards()
+	ahead, moving, shards := longQueues(e.queues), queues(queue.isMovable), e.topology.shards()
 	temporary := func(q queue) bool { return q.Exclusive || q.AutoDelete }
 	add("temporary-queues", "exclusive and auto-delete queues do not move, and their messages are lost",
 		queues(func(q queue) bool { return temporary(q) && q.mayHold() }))
@@ -127,8 +127,8 @@ func (e inventory) findings() (all []finding) {
 			return outgrows || getsOthers
 		}))
 	add("limits", "these queues exceed their length limits with what their consumers hold, and drop their oldest messages when those "+
-		"reconnect; raise the limits, or let the queues get shorter", pick(e.queues, func(q queue) (string, bool) {
-		return fmt.Sprintf("%s (%d of %d held)", q.Name, q.Unacknowledged, q.Messages), q.moves() && q.Unacknowledged > 0 && q.wouldDrop(q.Messages)
+		"reconnect; raise the limits, or let the queues get shorter", filterMap(e.queues, func(q queue) (string, bool) {
+		return fmt.Sprintf("%s (%d of %d held)", q.Name, q.Unacknowledged, q.Messages), q.isMovable() && q.Unacknowledged > 0 && q.wouldDrop(q.Messages)
 	}))
 	add("limits", "the other cluster's policies or arguments for these queues can drop what arrives; change them there",
 		e.queuesAtRisk(sharded, hashed))
@@ -144,7 +144,7 @@ func (e inventory) findings() (all []finding) {
 			limit, ok := q.limit("delivery-limit")
 			return ok && limit < lowDeliveryLimit && q.Type == quorum && q.mayHold()
 		}))
-	add("auto-ack", "consumers without acknowledgements lose what is under way when they reconnect", pick(e.consumers, func(c consumer) (string, bool) {
+	add("auto-ack", "consumers without acknowledgements lose what is under way when they reconnect", filterMap(e.consumers, func(c consumer) (string, bool) {
 		return c.Queue.Name, !c.Acks && slices.Contains(moving, c.Queue.Name)
 	}))
 	add("delayed", "delayed messages cannot all be counted, and come over when they are due; finish after the longest delay",
@@ -169,13 +169,13 @@ func (e inventory) findings() (all []finding) {
 		e.exchanges(func(name, _ string) bool { return shards.hashes[name] }))
 	add("", "the history of exchanges starts empty", e.exchanges(func(_, kind string) bool { return kind == exchange.History }))
 	add("", "logins by certificate cannot be passed through; stop these clients for the switch",
-		pick(e.clients, func(c client) (string, bool) { return c.label(), c.Mechanism == "EXTERNAL" }))
+		filterMap(e.clients, func(c client) (string, bool) { return c.label(), c.Mechanism == "EXTERNAL" }))
 	add("", e.protocolWarning("STOMP", "queues and durable subscriptions"), e.clientsUsing("STOMP"))
 	add("", e.protocolWarning("AMQP 1.0", "queues"), e.clientsUsing("AMQP 1"))
 	add("", "Warren does not speak the protocol of these clients, so they cannot follow the switch", e.clientsUsing("stream"))
 	e.deviceFindings(add)
-	add("", "shovels with src-delete-after begin their count again", pick(e.links, func(l link) (string, bool) { return l.Name, l.counts() }))
-	add("", "shovels and federation upstreams move with the virtual host", pick(e.links, func(l link) (string, bool) { return l.Name, true }))
+	add("", "shovels with src-delete-after begin their count again", filterMap(e.links, func(l link) (string, bool) { return l.Name, l.counts() }))
+	add("", "shovels and federation upstreams move with the virtual host", filterMap(e.links, func(l link) (string, bool) { return l.Name, true }))
 	return all
 }
 
@@ -195,13 +195,13 @@ func (e inventory) streamFindings(add func(risk, text string, about []string)) {
 // linkFindings adds the findings about shovels and federation links.
 func (e inventory) linkFindings(add func(risk, text string, about []string)) {
 	add("links", "shovels from an exchange and federated exchanges lose what waits for them, and what is published until they run again",
-		pick(e.links, func(l link) (string, bool) { return l.Name, e.fromExchange(l) }))
+		filterMap(e.links, func(l link) (string, bool) { return l.Name, e.fromExchange(l) }))
 	add("links", "these queues do not move, so the shovels and federation links that read them, wherever those run, lose what is published "+
 		"until they have declared them in the other cluster; RabbitMQ cannot federate an exchange from Warren at all", names(e.queues, func(q queue) bool { return ownedByLink(q.Name) }))
 	// unnamed says that a temporary queue with a name chosen by the broker exists, as a shovel declares one to read an exchange.
 	unnamed := slices.ContainsFunc(e.queues, func(q queue) bool { return q.hasReservedName() && (q.Exclusive || q.AutoDelete) })
 	add("links", "these shovels are defined elsewhere, and if they read an exchange, they lose what is published until they have reconnected",
-		pick(e.clients, func(c client) (string, bool) {
+		filterMap(e.clients, func(c client) (string, bool) {
 			name := textOf(c.Properties, "connection_name")
 			return name, unnamed && strings.HasPrefix(name, "Shovel ") && !c.belongsTo(e.links)
 		}))
@@ -216,7 +216,7 @@ func (e inventory) linkFindings(add func(risk, text string, about []string)) {
 
 // clientsUsing names the clients of some protocols.
 func (e inventory) clientsUsing(protocols ...string) []string {
-	return pick(e.clients, func(c client) (string, bool) {
+	return filterMap(e.clients, func(c client) (string, bool) {
 		return c.label() + " (" + c.Protocol + ")", c.usesProtocol(protocols...)
 	})
 }
@@ -239,8 +239,8 @@ func (e inventory) streamShovelWarning() string {
 	return "shovels from a stream lose their offset, and copy the whole stream again so that they skip nothing" + cure
 }
 
-// pick maps all with f, and keeps the results for which f returns true.
-func pick[T, U any](all []T, f func(T) (U, bool)) (out []U) {
+// filterMap maps all with f, and keeps the results for which f returns true.
+func filterMap[T, U any](all []T, f func(T) (U, bool)) (out []U) {
 	for _, one := range all {
 		if name, ok := f(one); ok {
 			out = append(out, name)
@@ -287,12 +287,12 @@ func (e inventory) accepted(accept []string) error {
 // checkStreamTypes refuses a move if a name belongs to a stream in one cluster and to another type of queue in the other. The two could never be
 // compared, so the move would not end.
 func (e inventory) checkStreamTypes() error {
-	emptied := names(e.queues, queue.moves)
-	if unfit := names(e.there, func(q queue) bool { return e.back && q.isStream() && slices.Contains(emptied, q.Name) }); len(unfit) > 0 {
+	emptied := names(e.queues, queue.isMovable)
+	if unfit := names(e.destinationQueues, func(q queue) bool { return e.back && q.isStream() && slices.Contains(emptied, q.Name) }); len(unfit) > 0 {
 		return fmt.Errorf("these queues are streams in the old cluster; delete them there: %s", listNames(unfit))
 	}
 	streams := names(e.queues, queue.isStream)
-	unfit := names(e.there, func(q queue) bool { return !q.isStream() && slices.Contains(streams, q.Name) })
+	unfit := names(e.destinationQueues, func(q queue) bool { return !q.isStream() && slices.Contains(streams, q.Name) })
 	if len(unfit) == 0 {
 		return nil
 	}
@@ -305,7 +305,7 @@ const cureForReserved = "consume their messages in Warren, or move them to a que
 // checkReservedNames refuses a way back on which messages would find no queue, because the old cluster cannot declare its name.
 func (e inventory) checkReservedNames() error {
 	holding := names(e.queues, func(q queue) bool { return q.movesOrIsCopied() && q.mayHold() })
-	unfit := names(e.there, func(q queue) bool { return q.absent && q.hasReservedName() && slices.Contains(holding, q.Name) })
+	unfit := names(e.destinationQueues, func(q queue) bool { return q.absent && q.hasReservedName() && slices.Contains(holding, q.Name) })
 	if !e.back || len(unfit) == 0 {
 		return nil
 	}

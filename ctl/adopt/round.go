@@ -69,13 +69,13 @@ func (l *queueInspector) inspect(name string) (q door.QueueInfo, err error) {
 
 // verifyEmpty checks by a basic.get that a quorum queue which was reported empty is empty. RabbitMQ also reports a queue as empty while its
 // leader is slow or down, but only the leader can answer a get. A message in got is unacknowledged on the inspector's channel.
-func (l *queueInspector) verifyEmpty(name string) (q door.QueueInfo, got []amqpclient.Received, err error) {
+func (l *queueInspector) verifyEmpty(name string) (q door.QueueInfo, got []amqpclient.Delivery, err error) {
 	d, ok, err := l.ch.Get(name)
 	switch {
-	case amqpclient.Refused(err, door.ResourceLocked): // the leader has answered that it has a single active consumer
+	case amqpclient.HasReplyCode(err, door.ResourceLocked): // the leader has answered that it has a single active consumer
 		q, err = l.inspect(name)
 	case ok:
-		q.Messages, got = d.Remaining+1, []amqpclient.Received{d}
+		q.Messages, got = d.Remaining+1, []amqpclient.Delivery{d}
 	}
 	return q, got, err
 }
@@ -88,7 +88,7 @@ func (l *queueInspector) close() {
 
 // eachMovableQueue calls f for the queues, several at once, and records their failures in the ledger. It skips queues whose next attempt is not due
 // and, except in a sweep, queues that were given up. A queue's failure is returned until the queue is given up.
-func (c *carrier) eachMovableQueue(ctx context.Context, conn *bridge.Connection, queues []string, f func(l *queueInspector, name string) error) error {
+func (c *messageMover) eachMovableQueue(ctx context.Context, conn *bridge.Connection, queues []string, f func(l *queueInspector, name string) error) error {
 	return eachQueue(ctx, conn, queues, func(l *queueInspector, name string) error {
 		t := c.ledger.tally(name)
 		if t.skipped && !c.sweeping {
@@ -112,7 +112,7 @@ func (c *carrier) eachMovableQueue(ctx context.Context, conn *bridge.Connection,
 
 // moveRound moves the messages that the queues hold now to the other cluster. It returns how many it found in the queues that are not given
 // up. With verifyEmpty, it checks each quorum queue that is reported empty.
-func (c *carrier) moveRound(ctx context.Context, queues []string, verifyEmpty bool) (int64, error) {
+func (c *messageMover) moveRound(ctx context.Context, queues []string, verifyEmpty bool) (int64, error) {
 	var found atomic.Int64
 	err := c.eachMovableQueue(ctx, c.from, queues, func(l *queueInspector, name string) error {
 		n, err := c.moveQueue(ctx, l, name, verifyEmpty)
@@ -124,13 +124,13 @@ func (c *carrier) moveRound(ctx context.Context, queues []string, verifyEmpty bo
 
 // moveQueue counts one queue at the source and moves its ready messages, as far as movableCount permits. It returns how many it set out to
 // move, and fails while the queue has another consumer.
-func (c *carrier) moveQueue(ctx context.Context, l *queueInspector, name string, verifyEmpty bool) (found int, err error) {
+func (c *messageMover) moveQueue(ctx context.Context, l *queueInspector, name string, verifyEmpty bool) (found int, err error) {
 	q, err := l.inspect(name)
 	for err == nil && q.Consumers > 0 && time.Since(c.ledger.tally(name).lastConsumed) < ownConsumerTimeout &&
 		retry.Sleep(ctx, pollInterval/5) {
 		q, err = l.inspect(name)
 	}
-	var got []amqpclient.Received
+	var got []amqpclient.Delivery
 	if t := c.ledger.tally(name); err == nil && verifyEmpty && q.Messages == 0 && q.Consumers == 0 && t.Type == quorum && !t.halted {
 		q, got, err = l.verifyEmpty(name)
 	}
@@ -166,7 +166,7 @@ func (c *carrier) moveQueue(ctx context.Context, l *queueInspector, name string,
 
 // movableCount returns how many of a queue's messages can be consumed now without having to requeue them. That is normally all of them, none
 // for a halted queue, and only as many as fit if the destination was found full.
-func (c *carrier) movableCount(t tally) (int, error) {
+func (c *messageMover) movableCount(t tally) (int, error) {
 	// capacity is the length at which the destination was found full, or 0 if it never was. attempts counts the failed attempts that have
 	// requeued messages, and nearLimit says that a requeued message is near its delivery limit.
 	switch {
@@ -180,7 +180,7 @@ func (c *carrier) movableCount(t tally) (int, error) {
 }
 
 // count notes the lengths of queues, and makes sure that each answers in both clusters.
-func (c *carrier) count(ctx context.Context, queues []string) error {
+func (c *messageMover) count(ctx context.Context, queues []string) error {
 	errSource := c.eachMovableQueue(ctx, c.from, queues, func(l *queueInspector, name string) error {
 		q, err := l.inspect(name)
 		if t := c.ledger.tally(name); err == nil && t.Type == quorum && t.uncounted && q.Messages+q.Consumers == 0 {
@@ -194,7 +194,7 @@ func (c *carrier) count(ctx context.Context, queues []string) error {
 	})
 	return cmp.Or(errSource, c.eachMovableQueue(ctx, c.to, queues, func(l *queueInspector, name string) error {
 		_, err := l.inspect(name)
-		if t := c.ledger.tally(name); amqpclient.Refused(err, door.NotFound) && t.hasReservedName() && t.left == 0 && !c.to.URI.Local {
+		if t := c.ledger.tally(name); amqpclient.HasReplyCode(err, door.NotFound) && t.hasReservedName() && t.left == 0 && !c.to.URI.IsLocal {
 			return nil // the old cluster cannot have this queue, and it is empty
 		}
 		return err
@@ -202,7 +202,7 @@ func (c *carrier) count(ctx context.Context, queues []string) error {
 }
 
 // nothingArrived reports whether the destination is known to hold no message of the queues.
-func (c *carrier) nothingArrived(ctx context.Context, queues []string) bool {
+func (c *messageMover) nothingArrived(ctx context.Context, queues []string) bool {
 	return eachQueue(ctx, c.to, queues, func(l *queueInspector, name string) error {
 		q, err := l.inspect(name)
 		if q.Messages > 0 {

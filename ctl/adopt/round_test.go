@@ -43,19 +43,19 @@ func (c *clusters) declare(name string, args rabbit.Table) {
 	c.listed = append(c.listed, queue{Name: name, Type: kind, Arguments: door.Table(args).Describe()})
 }
 
-// carrier is one to Warren or back, with connections of its own.
-func (c *clusters) carrier(toWarren bool) *carrier {
+// messageMover is one to Warren or back, with connections of its own.
+func (c *clusters) carrier(toWarren bool) *messageMover {
 	dial := func(b *bt.Broker, properties map[string]any) *bridge.Connection {
-		conn, err := bridge.Dialer{Local: bt.Local(b), Properties: properties}.Dial(c.t.Context(), parameter.URI{Local: true}, "/", "")
+		conn, err := bridge.Dialer{Local: bt.Local(b), Properties: properties}.Dial(c.t.Context(), parameter.URI{IsLocal: true}, "/", "")
 		bt.Check(c.t, err)
 		c.t.Cleanup(conn.Close)
 		return conn
 	}
 	old, here := dial(c.old, nil), dial(c.here, map[string]any{door.ViaProperty: door.ViaMover})
-	old.URI.Local = false
+	old.URI.IsLocal = false
 	c.ledger.begin(parameter.Adoption{Here: !toWarren, Phase: parameter.Cutting})
 	c.ledger.list(c.listed, true)
-	out := &carrier{from: here, to: old, ledger: c.ledger, shards: c.topology.shards(), moved: func(int) {}, refused: func(error) {}, now: time.Now}
+	out := &messageMover{from: here, to: old, ledger: c.ledger, shards: c.topology.shards(), moved: func(int) {}, refused: func(error) {}, now: time.Now}
 	if toWarren {
 		out.from, out.to = old, here
 	}
@@ -67,7 +67,7 @@ func (c *clusters) cut(toWarren bool) {
 	c.t.Helper()
 	mover := c.carrier(toWarren)
 	for end := time.Now().Add(time.Minute); ; time.Sleep(pollInterval) {
-		err := drain(c.t.Context(), mover, names(c.listed, queue.moves))
+		err := drain(c.t.Context(), mover, names(c.listed, queue.isMovable))
 		if err == nil {
 			return
 		}
@@ -77,7 +77,7 @@ func (c *clusters) cut(toWarren bool) {
 	}
 }
 
-func (c *clusters) account(name string) (row info.QueueAccount) {
+func (c *clusters) account(name string) (row info.QueueMoveCounts) {
 	var answer admin.NodeAdoption
 	c.ledger.Answer(admin.AdoptionVersion{Account: true}, &answer)
 	for _, q := range answer.Queues {
@@ -161,7 +161,7 @@ func TestOneQueueHoldsUpOnlyItself(t *testing.T) {
 		sweeper := c.carrier(false)
 		sweeper.sweeping = true
 		for range 30 {
-			_, err := sweeper.moveRound(t.Context(), names(c.listed, queue.moves), true)
+			_, err := sweeper.moveRound(t.Context(), names(c.listed, queue.isMovable), true)
 			bt.Check(t, err)
 			bt.Pass(time.Minute)
 		}

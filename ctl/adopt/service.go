@@ -96,14 +96,14 @@ func (s *Service) dialer() bridge.Dialer {
 	return d
 }
 
-func (s *Service) old(r record) old {
-	return old{
+func (s *Service) old(r record) rabbitSide {
+	return rabbitSide{
 		vhost: r.vhost, record: r.Adoption, dialer: s.dialer(), last: &s.last, optionsCache: &s.optionsCache, outgoing: s.outgoing,
 		clearsLinks: !r.Here,
 	}
 }
 
-func (s *Service) here(r record) here { return here{s, r.vhost, r.Skip} }
+func (s *Service) here(r record) warrenSide { return warrenSide{s, r.vhost, r.Skip} }
 
 // sides returns the side that serves the clients according to the record, and the other one.
 func (s *Service) sides(r record) (home, other side) {
@@ -156,7 +156,7 @@ func (s *Service) status(ctx context.Context, p *state.Parameter, census bool) (
 	if census {
 		ours, errHere := takeSnapshot(ctx, s.here(r))
 		theirs, errOld := takeSnapshot(ctx, s.old(r))
-		out.Warren, out.Old, err = ours.Census, theirs.Census, cmp.Or(err, errHere, errOld)
+		out.Warren, out.Old, err = ours.VHostCounts, theirs.VHostCounts, cmp.Or(err, errHere, errOld)
 		if uncounted := slices.Concat(theirs.uncounted(), ours.uncounted()); err == nil && len(uncounted) > 0 {
 			err = fmt.Errorf("%s: %s", uncountedQueues, listNames(uncounted))
 		}
@@ -256,11 +256,11 @@ func (s *Service) alignIfPossible(ctx context.Context, r record) (report admin.I
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	home, other := s.sides(r)
-	t, err := align(ctx, home, other)
+	t, err := alignTopology(ctx, home, other)
 	if err != nil {
 		report.Ignored, report.Lines = 1, []admin.ImportLine{{
 			Outcome: admin.ImportIgnored, Subject: fmt.Sprintf("new exchanges, queues and bindings in vhost '%s'", r.vhost),
-			Reason: "they cannot be copied: " + err.Error(), Cure: "declare those that are missing or differ; then their messages follow",
+			Reason: "they cannot be copied: " + err.Error(), Remedy: "declare those that are missing or differ; then their messages follow",
 		}}
 	}
 	for _, note := range t.notes {
@@ -310,7 +310,7 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 const statisticsLag = 6 * time.Second
 
 // checkNoClients returns an error if clients use the old cluster directly. With ignore, only clients that consume from a moving queue count.
-func (o old) checkNoClients(ctx context.Context, ignore bool) (snapshot, error) {
+func (o rabbitSide) checkNoClients(ctx context.Context, ignore bool) (snapshot, error) {
 	theirs, err := takeSnapshot(ctx, o)
 	if err == nil && ignore {
 		return theirs, o.checkNoConsumers(ctx, theirs)
@@ -333,8 +333,8 @@ func (o old) checkNoClients(ctx context.Context, ignore bool) (snapshot, error) 
 // checkNotSealed returns an error if this cluster is sealed, because its clients have left for another site and would not get adopted messages.
 func (s *Service) checkNotSealed() (err error) {
 	s.View(func(st *state.State) {
-		if seal := st.Seal(); seal.Set() {
-			err = fmt.Errorf("this cluster is sealed, because %s; adopt at the site that serves, or run warren standby unseal first", seal.Why())
+		if seal := st.Seal(); seal.IsSet() {
+			err = fmt.Errorf("this cluster is sealed, because %s; adopt at the site that serves, or run warren standby unseal first", seal.Reason())
 		}
 	})
 	return err

@@ -122,7 +122,7 @@ func (s shards) withSiblings(queues, candidates []string) []string {
 // avoidLimitedNewcomers stops publishing the backlog through a hash exchange if a queue with a limit has been bound to it since the risks
 // were checked. withheld names, sorted, the queues that are being moved. Such a newcomer is recognised by not being among them, because all
 // earlier shards of a long queue, the queues behind the same hash exchange, were withheld with it.
-func (c *carrier) avoidLimitedNewcomers(queues []queue, withheld []string) {
+func (c *messageMover) avoidLimitedNewcomers(queues []queue, withheld []string) {
 	limited := func(q queue) bool {
 		return q.has("max-length", "max-length-bytes", "message-ttl", "expires")
 	}
@@ -178,8 +178,8 @@ func (s shards) weakerSiblings(queues []queue) []string {
 	return names(queues, func(to queue) bool {
 		stronger := func(from queue) bool {
 			lessReplicated := to.Type != quorum && (from.Type == quorum || from.has("ha-mode") && !to.has("ha-mode"))
-			// threats names the settings by which the receiving queue could drop messages that the other would have kept.
-			return lessReplicated || len(queuePair{from, to}.threats(load{}, load{})) > 0 // lengths have a finding of their own
+			// lossySettings names the settings by which the receiving queue could drop messages that the other would have kept.
+			return lessReplicated || len(queuePair{from, to}.lossySettings(load{}, load{})) > 0 // lengths have a finding of their own
 		}
 		return slices.ContainsFunc(s.feeders[object{kindQueue, to.Name}], func(x string) bool { return slices.ContainsFunc(holding[x], stronger) })
 	})

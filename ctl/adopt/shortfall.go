@@ -21,14 +21,14 @@ type arrivals struct {
 	expiries        expiries // when the moved messages can expire
 	sharded         bool     // the queue was behind a hash exchange, so it may have swapped messages with other queues
 	arrivalsChecked uint64   // moved messages that were checked against the destination's limits; see checkArrivals
-	threats         string   // the destination's settings that can drop the queue's messages
+	lossySettings   string   // the destination's settings that can drop the queue's messages
 	firstLength     uint64   // the length at the source when this worker began to consume
 	readFromSource  load     // consumed from the source, including repeats
 	outgrewLimit    bool     // duplicates or new messages have exceeded the length limit; see outgrowsLimit
 }
 
 // noteSharded remembers which of the queues are behind hash exchanges now.
-func (c *carrier) noteSharded(queues []string) {
+func (c *messageMover) noteSharded(queues []string) {
 	for _, name := range queues {
 		if hashes, _ := c.shards.hashesOf(name); len(hashes) > 0 {
 			c.ledger.update(name, func(t *tally) { t.sharded = true })
@@ -39,30 +39,30 @@ func (c *carrier) noteSharded(queues []string) {
 // recordShortfall counts the queues at the destination, and records in the ledger which hold fewer messages than were sent to them. A
 // shortfall fails the move, unless the messages may have expired or met a limit, as they would have at the source. Queues behind hash
 // exchanges are counted together.
-func (c *carrier) recordShortfall(ctx context.Context, queues []string) {
+func (c *messageMover) recordShortfall(ctx context.Context, queues []string) {
 	alone := except(queues, func(name string) bool { t := c.ledger.tally(name); return t.sharded || t.moved == 0 })
 	sharded := names(c.ledger.listedQueues(), func(q queue) bool { return c.ledger.tally(q.Name).sharded })
 	held := c.countArrived(ctx, slices.Concat(alone, sharded))
 	c.noteDeadLetters(held)
 	for _, name := range alone {
 		c.compareArrived(held, name)
-		// URI.Local is true if the destination is Warren.
-		c.ledger.update(name, func(t *tally) { t.outgrewLimit = t.outgrowsLimit(held[name], c.to.URI.Local) })
+		// URI.IsLocal is true if the destination is Warren.
+		c.ledger.update(name, func(t *tally) { t.outgrewLimit = t.outgrowsLimit(held[name], c.to.URI.IsLocal) })
 	}
 	c.compareArrived(held, sharded...)
 }
 
 // noteDeadLetters marks a queue as unverifiable if dead letters from other queues could hide a shortfall in its length.
-func (c *carrier) noteDeadLetters(held map[string]uint64) {
+func (c *messageMover) noteDeadLetters(held map[string]uint64) {
 	// Assume that every message that a queue lacks was dead-lettered, and predict how many of those dead letters each other queue can have
 	// received.
 	e := inventory{snapshot: snapshot{queues: c.ledger.listedQueues()}, topology: c.shards.topology}
-	died := pick(e.queues, func(q queue) (loss.Arrival, bool) {
+	died := filterMap(e.queues, func(q queue) (loss.Arrival, bool) {
 		moved := c.ledger.tally(q.Name).moved
 		return q.deadLetterArrival(moved - min(moved, held[q.Name])), true
 	})
 	incoming := map[string]uint64{}
-	for _, v := range e.predict(e.queues, died, func(_ queue, f *loss.Queue) { f.Expires = true }).Visits {
+	for _, v := range e.predict(e.queues, died, func(_ queue, f *loss.Queue) { f.Expires = true }).Inflows {
 		incoming[v.Queue.Name] = uint64(v.Messages)
 	}
 	for name, length := range held {
@@ -73,7 +73,7 @@ func (c *carrier) noteDeadLetters(held map[string]uint64) {
 
 // countArrived returns the lengths at the destination, of those queues that can be counted. A queue with consumers cannot, since they may
 // have taken messages.
-func (c *carrier) countArrived(ctx context.Context, queues []string) map[string]uint64 {
+func (c *messageMover) countArrived(ctx context.Context, queues []string) map[string]uint64 {
 	var mu sync.Mutex
 	held := map[string]uint64{}
 	_ = eachQueue(ctx, c.to, queues, func(l *queueInspector, name string) error { // the account reports queues that do not answer
@@ -90,7 +90,7 @@ func (c *carrier) countArrived(ctx context.Context, queues []string) map[string]
 
 // compareArrived compares the messages moved for a group of queues with their lengths at the destination. A surplus in one queue makes up
 // for a lack in another. The rest is each queue's shortfall, which counts as missing unless expiry or a length limit explains it.
-func (c *carrier) compareArrived(held map[string]uint64, together ...string) {
+func (c *messageMover) compareArrived(held map[string]uint64, together ...string) {
 	var surplus uint64
 	for _, name := range together {
 		n, counted := held[name]
@@ -107,7 +107,7 @@ func (c *carrier) compareArrived(held map[string]uint64, together ...string) {
 			lacks := t.moved - min(t.moved, held[name])
 			elsewhere := min(lacks, surplus)
 			t.shortfall, surplus = lacks-elsewhere, surplus-elsewhere
-			uncounted := t.Type == quorum && held[name] == 0 && !c.to.URI.Local // RabbitMQ reports 0 while the leader is down
+			uncounted := t.Type == quorum && held[name] == 0 && !c.to.URI.IsLocal // RabbitMQ reports 0 while the leader is down
 			expired := t.expiries.due()
 			missing := t.shortfall - min(t.shortfall, expired)
 			exact := !t.unverifiable && expired == 0 // only an exact count may lower an earlier one

@@ -9,7 +9,7 @@ import (
 )
 
 func TestSiblingsOfAnUncountedQueueAreNamedToo(t *testing.T) {
-	c := &carrier{ledger: newLedger()}
+	c := &messageMover{ledger: newLedger()}
 	c.compareArrived(map[string]uint64{"counted-shard": 3}, "counted-shard", "down-shard")
 	if notes := strings.Join(reportOf(c.ledger).Notes, "\n"); !strings.Contains(notes, "counted-shard") {
 		t.Errorf("the notes are %q", notes)

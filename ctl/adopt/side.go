@@ -15,8 +15,8 @@ type side interface {
 	dial(ctx context.Context) (*bridge.Connection, error)
 	// in returns another virtual host of the same cluster.
 	in(vhost string) side
-	// outward returns a dialer for connections to other brokers.
-	outward() bridge.Dialer
+	// outboundDialer returns a dialer for connections to other brokers.
+	outboundDialer() bridge.Dialer
 	// queues lists all queues; with figures, which takes longer, also their sizes.
 	queues(ctx context.Context, figures bool) ([]queue, error)
 	// topology returns the exchanges, queues and bindings that move.
@@ -52,7 +52,7 @@ func listNames(all []string) string {
 
 // snapshot is a side's queues and clients at one moment, with their totals.
 type snapshot struct {
-	info.Census
+	info.VHostCounts
 	queues  []queue
 	clients []client
 }

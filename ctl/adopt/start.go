@@ -52,7 +52,7 @@ func hasVHost(settings []entry, name string) bool {
 }
 
 // settings are the old cluster's definitions without exchanges, queues and bindings.
-func (o old) settings(ctx context.Context) (out []entry, err error) {
+func (o rabbitSide) settings(ctx context.Context) (out []entry, err error) {
 	var text json.RawMessage
 	if err := o.get(ctx, "definitions", &text); err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func (o old) settings(ctx context.Context) (out []entry, err error) {
 // plan lists the imports and deletions that make Warren's definitions match the old cluster's.
 type plan struct {
 	definitions []admin.Definition
-	withdrawn   []withdrawal
+	withdrawn   []withdrawnDefinition
 	// imported holds the keys of the definitions that each virtual host's adoption record listed before this plan.
 	imported map[string]map[string]string
 	// known holds, by virtual host, the keys that the record listed before or lists now.
@@ -177,7 +177,7 @@ func (s *Service) choose(r record, settings []entry, shared bool, take []bool, n
 func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Options, records []*record) (admin.ImportReport, []string, error) {
 	o.Adopted = true
 	trial, err := s.Import(ctx, p.definitions, true, o) // a dry run
-	if err != nil || trial.Report.Refused > 0 && !o.Skip {
+	if err != nil || trial.Report.Refused > 0 && !o.SkipRefused {
 		return trial.Report, nil, err
 	}
 	// A definition that was imported earlier and now differs is withdrawn, so that the import creates it anew.
@@ -214,7 +214,7 @@ func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Option
 	}
 	result, err := s.Import(ctx, p.definitions, false, o, updates...)
 	report := result.Report
-	report.Lines, report.More = append(report.Lines, deletions.Lines...), report.More+deletions.More
+	report.Lines, report.OmittedLines = append(report.Lines, deletions.Lines...), report.OmittedLines+deletions.OmittedLines
 	report.Changed, report.Ignored = report.Changed+deletions.Changed, report.Ignored+deletions.Ignored
 	return report, result.Differing, err
 }
@@ -250,7 +250,7 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 		}
 		r, err := s.inspect(ctx, e.VHost, a, settings, &report)
 		if err == nil && len(all) == 0 { // the addresses are the same for all
-			if err = s.old(r).checkSingleCluster(ctx); amqpclient.Refused(err, door.AccessRefused) {
+			if err = s.old(r).checkSingleCluster(ctx); amqpclient.HasReplyCode(err, door.AccessRefused) {
 				err = nil // a read-only user may inspect and start; the switch repeats the check
 			}
 		}
@@ -286,7 +286,7 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 		}
 		s.withdrawInitialGuest(&p, settings)
 	}
-	report.Import, _, err = s.apply(ctx, p, q.DryRun, check.Options{MapNodes: a.MapNodes, Skip: a.Skip}, all)
+	report.Import, _, err = s.apply(ctx, p, q.DryRun, check.Options{MapNodes: a.MapNodes, SkipRefused: a.Skip}, all)
 	return report, err
 }
 
@@ -338,9 +338,9 @@ func (s *Service) inspect(ctx context.Context, vhost string, a parameter.Adoptio
 	e, err := takeInventory(ctx, s.old(r), theirs)
 	e.release, e.mqttPorts, e.linkedToOldNodes = v.Release, v.mqttPorts(), r.linksToOldNodes(e.links)
 	if err == nil && !r.Here && !fresh { // before the start, Warren may lack the virtual host
-		e.there, err = predictDestination(ctx, s.old(r), s.here(r), e.queues, r)
+		e.destinationQueues, err = predictDestination(ctx, s.old(r), s.here(r), e.queues, r)
 	}
-	report.VHosts = append(report.VHosts, info.Adoption{VHost: vhost, Home: r.home(), Phase: string(r.Phase), Old: theirs.Census, Warren: ours.Census})
+	report.VHosts = append(report.VHosts, info.Adoption{VHost: vhost, Home: r.home(), Phase: string(r.Phase), Old: theirs.VHostCounts, Warren: ours.VHostCounts})
 	for _, f := range e.findings() {
 		report.Notes = append(report.Notes, fmt.Sprintf("vhost '%s': %s", vhost, f))
 	}
@@ -357,7 +357,7 @@ func (s *Service) reimport(ctx context.Context, r record, settings []entry) (rep
 		return report, err
 	}
 	p.strict = true
-	report, differing, err := s.apply(ctx, p, false, check.Options{MapNodes: r.MapNodes, Skip: r.Skip}, []*record{&r})
+	report, differing, err := s.apply(ctx, p, false, check.Options{MapNodes: r.MapNodes, SkipRefused: r.Skip}, []*record{&r})
 	switch {
 	case err != nil || report.Imported:
 	case len(differing) > 0:

@@ -17,7 +17,7 @@ import (
 )
 
 // listing is an old cluster whose HTTP API has these answers, and otherwise empty lists.
-func listing(t *testing.T, answers map[string]string) old {
+func listing(t *testing.T, answers map[string]string) rabbitSide {
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		path := r.URL.Path
 		if r.URL.Query().Has("enable_queue_totals") {
@@ -36,7 +36,7 @@ func listing(t *testing.T, answers map[string]string) old {
 		_, _ = io.WriteString(w, text)
 	}))
 	t.Cleanup(web.Close)
-	return old{
+	return rabbitSide{
 		vhost: "v", record: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL}}, last: new(lastWorking),
 		clearsLinks: true, optionsCache: new(optionsCache),
 		outgoing: func(context.Context) map[string]string {
@@ -145,7 +145,7 @@ func TestWayBackRefusesQueuesWithReservedNames(t *testing.T) {
 		{Name: "amq.gen-new", Messages: 1}, {Name: "plain", Messages: 1},
 	}
 	var err error
-	e.there, err = predictDestination(t.Context(), nil, other, e.queues, record{Adoption: parameter.Adoption{Here: true}})
+	e.destinationQueues, err = predictDestination(t.Context(), nil, other, e.queues, record{Adoption: parameter.Adoption{Here: true}})
 	bt.Check(t, err)
 	if got := fmt.Sprint(e.checkReservedNames()); !strings.HasSuffix(got, "another name: amq.gen-new") {
 		t.Errorf("the way back: %s", got)

@@ -29,7 +29,7 @@ var (
 
 // fingerprintedOffset returns a delivery's offset and fingerprint. The fingerprint leaves out the headers and the exchange, which change when a message
 // moves back to RabbitMQ.
-func fingerprintedOffset(d *amqpclient.Received) mark {
+func fingerprintedOffset(d *amqpclient.Delivery) mark {
 	offset, _ := bridge.Offset(d)
 	id := property.Edit(d.Properties).Text(property.MessageID)
 	both := [2]uint64{maphash.Bytes(fingerprintSeed, d.Body), maphash.String(fingerprintSeed, id)}
@@ -45,7 +45,7 @@ type checkpoint struct {
 
 // streamPair is the state of a stream in both clusters at one moment.
 type streamPair struct {
-	*carrier
+	*messageMover
 	name                      string
 	sourceEnd, destinationEnd int64
 	difference                // the source's offsets that the destination lacks
@@ -53,7 +53,7 @@ type streamPair struct {
 
 // copyStreams brings the destination's streams up to date, in rounds, until a round finds no more than most messages. Unlike a queue, a
 // stream is never skipped after failures, because new messages would take the offsets of the missing ones.
-func (c *carrier) copyStreams(ctx context.Context, streams []string, most int64) error {
+func (c *messageMover) copyStreams(ctx context.Context, streams []string, most int64) error {
 	return eachQueue(ctx, c.from, streams, func(_ *queueInspector, name string) error {
 		for range copyRounds {
 			if found, err := c.copyStream(ctx, name); err != nil || found <= most {
@@ -68,7 +68,7 @@ func (c *carrier) copyStreams(ctx context.Context, streams []string, most int64)
 }
 
 // copyStream copies what the destination lacks now, and returns how many offsets that was.
-func (c *carrier) copyStream(ctx context.Context, name string) (found int64, err error) {
+func (c *messageMover) copyStream(ctx context.Context, name string) (found int64, err error) {
 	p, err := c.examineStream(ctx, name)
 	if err != nil {
 		return 0, err
@@ -83,15 +83,15 @@ func (c *carrier) copyStream(ctx context.Context, name string) (found int64, err
 
 // examineStream finds out which messages of a stream the destination lacks. During a sweep, which moves late messages after the destination
 // has begun to serve the clients, a stream that does not exist there lacks all of them.
-func (c *carrier) examineStream(ctx context.Context, name string) (p *streamPair, err error) {
-	p = &streamPair{carrier: c, name: name}
+func (c *messageMover) examineStream(ctx context.Context, name string) (p *streamPair, err error) {
+	p = &streamPair{messageMover: c, name: name}
 	var errDestination error
 	var asking sync.WaitGroup
 	asking.Go(func() { p.destinationEnd, errDestination = c.to.StreamEnd(ctx, name, idleTimeout) })
 	p.sourceEnd, err = c.from.StreamEnd(ctx, name, idleTimeout)
 	asking.Wait()
 	// it was deleted, or redeclared as another type of queue
-	if c.sweeping && (amqpclient.Missing(errDestination) || amqpclient.Refused(errDestination, door.PreconditionFailed)) {
+	if c.sweeping && (amqpclient.IsNotFound(errDestination) || amqpclient.HasReplyCode(errDestination, door.PreconditionFailed)) {
 		errDestination = nil
 	}
 	if err = errors.Join(err, errDestination); err != nil {
@@ -146,13 +146,13 @@ func (p *streamPair) reader(ctx context.Context, c *bridge.Connection, end int64
 		if from >= end {
 			return nil, nil
 		}
-		flow := bridge.Flow{Window: min(most, window), Open: c.Channel, Moved: func(int) {}, Refused: func(error) {}}
-		err = p.follow(ctx, c, from, flow, func(d *amqpclient.Received) (_ bridge.Letter, enough bool) {
+		flow := bridge.Flow{Window: min(most, window), Open: c.Channel, OnMoved: func(int) {}, OnRefused: func(error) {}}
+		err = p.follow(ctx, c, from, flow, func(d *amqpclient.Delivery) (_ bridge.OutgoingMessage, enough bool) {
 			m := fingerprintedOffset(d)
 			if m.offset >= from && m.offset < end && len(marks) < most {
 				marks = append(marks, m)
 			}
-			return bridge.Letter{Drop: true}, len(marks) == most || m.offset >= end-1
+			return bridge.OutgoingMessage{Drop: true}, len(marks) == most || m.offset >= end-1
 		})
 		p.ledger.locked(func() { p.ledger.progress = time.Now() })
 		return marks, err
@@ -163,15 +163,15 @@ func (p *streamPair) reader(ctx context.Context, c *bridge.Connection, end int64
 // handled. follow fails if the stream stops delivering before that.
 func (p *streamPair) follow(
 	ctx context.Context, c *bridge.Connection, from int64, flow bridge.Flow,
-	address func(*amqpclient.Received) (l bridge.Letter, enough bool),
+	address func(*amqpclient.Delivery) (l bridge.OutgoingMessage, enough bool),
 ) error {
 	reached, done := make(chan struct{}), false
 	flow.Queue, flow.Arguments = p.name, door.Table{stream.OffsetHeader: from}
-	if c == p.from && amqpclient.TakesResends(c.Server) { // wait for absent copies, because a skipped message would not be counted as left
+	if c == p.from && amqpclient.SupportsResends(c.ServerProperties) { // wait for absent copies, because a skipped message would not be counted as left
 		flow.Arguments[stream.AwaitCopies] = true
 	}
 	flow.Count, flow.Mode, flow.Idle, flow.Pause = -1, transfer.OnConfirm, bridge.StreamTimeout, reached
-	flow.Address = func(d *amqpclient.Received) bridge.Letter {
+	flow.Address = func(d *amqpclient.Delivery) bridge.OutgoingMessage {
 		l, enough := address(d)
 		if enough && !done {
 			done = true
@@ -197,8 +197,8 @@ func (p *streamPair) copy(ctx context.Context) error {
 	// next is the offset at which the destination would append. displaced is set when a message cannot keep its offset.
 	at, next, displaced := checkpoint{destinationEnd: p.destinationEnd}, p.destinationEnd, false
 	var underWay []bool // for each delivery in flight, whether it is copied
-	flow := bridge.Flow{Window: window, Open: to.open, Prepare: to.prepare, Attempts: 1, Refused: p.refused}
-	flow.Moved = func(n int) {
+	flow := bridge.Flow{Window: window, Open: to.open, Prepare: to.prepare, Attempts: 1, OnRefused: p.refused}
+	flow.OnMoved = func(n int) {
 		copied := len(except(underWay[:n], func(is bool) bool { return !is }))
 		underWay = underWay[n:]
 		at.destinationEnd += int64(copied)
@@ -211,12 +211,12 @@ func (p *streamPair) copy(ctx context.Context) error {
 				"were lacking follow behind them, at new offsets", p.name))
 		}
 	}
-	err := p.follow(ctx, p.from, p.lacking[0].first, flow, func(d *amqpclient.Received) (bridge.Letter, bool) {
+	err := p.follow(ctx, p.from, p.lacking[0].first, flow, func(d *amqpclient.Delivery) (bridge.OutgoingMessage, bool) {
 		at.last = fingerprintedOffset(d)
 		enough, lacks := at.last.offset >= p.sourceEnd-1, p.lacks(at.last.offset)
 		underWay = append(underWay, lacks)
 		if !lacks {
-			return bridge.Letter{Drop: true}, enough
+			return bridge.OutgoingMessage{Drop: true}, enough
 		}
 		l := to.address(d)
 		if at.last.offset < next && l.Err == nil {
@@ -225,7 +225,7 @@ func (p *streamPair) copy(ctx context.Context) error {
 			edited.SetHeader(stream.OffsetHeader, next)
 			l.Properties, l.Err = edited.Bytes()
 		}
-		if p.to.URI.Local { // Local means Warren, which can skip offsets; RabbitMQ can only append
+		if p.to.URI.IsLocal { // IsLocal means Warren, which can skip offsets; RabbitMQ can only append
 			next = max(next, at.last.offset)
 		}
 		next++

@@ -46,12 +46,12 @@ func ownedByLink(name string) bool {
 	return strings.HasPrefix(name, federation.BufferPrefix) || strings.HasPrefix(name, shovel.BufferPrefix) && strings.Contains(name, " -> ")
 }
 
-// moves says whether the queue outlives its clients' connections, can exist in both clusters, and is emptied by a move.
-func (q queue) moves() bool {
+// isMovable says whether the queue outlives its clients' connections, can exist in both clusters, and is emptied by a move.
+func (q queue) isMovable() bool {
 	return !q.Exclusive && !q.AutoDelete && !q.isStream() && !ownedByLink(q.Name) && !state.IsHoldingQueue(q.Name)
 }
 
-func (q queue) movesOrIsCopied() bool { return q.moves() || q.isStream() }
+func (q queue) movesOrIsCopied() bool { return q.isMovable() || q.isStream() }
 
 // hasReservedName reports whether RabbitMQ refuses to declare a queue of this name, and skips it in an import.
 func (q queue) hasReservedName() bool { return strings.HasPrefix(q.Name, "amq.") }
@@ -91,7 +91,7 @@ func longQueues(all []queue) []string {
 	}
 	var sum uint64
 	return names(slices.SortedFunc(slices.Values(all), func(a, b queue) int { return cmp.Compare(rank(a), rank(b)) }), func(q queue) bool {
-		if !q.moves() || weight(q) == 0 {
+		if !q.isMovable() || weight(q) == 0 {
 			return false
 		}
 		if sum+weight(q) > cutMessages {
@@ -135,8 +135,8 @@ type topology struct {
 	Bindings  []binding       `json:"bindings,omitempty"`
 	// hasExchangePolicy is true if a policy applies to an exchange, and so may federate it.
 	hasExchangePolicy bool
-	// there are the queues that the other cluster had when it was aligned.
-	there []queue
+	// destinationQueues are the queues that the other cluster had when it was aligned.
+	destinationQueues []queue
 	// keepBindings are exchanges and queues of the other cluster that keep their bindings, because they cannot be copied.
 	keepBindings map[object]bool
 	// feedsStaying are the exchanges that lead to a stream or to a queue which does not move. diverting is the same set for the other
@@ -169,9 +169,9 @@ func (t topology) objects() map[object]bool {
 // except returns a copy of all without the elements for which f holds.
 func except[T any](all []T, f func(T) bool) []T { return slices.DeleteFunc(slices.Clone(all), f) }
 
-// moving returns the part of t that moves with the virtual host. It leaves out temporary queues, what links and movers have
+// movablePart returns the part of t that moves with the virtual host. It leaves out temporary queues, what links and movers have
 // declared for themselves, and the bindings of those.
-func (t topology) moving() (out topology) {
+func (t topology) movablePart() (out topology) {
 	out.Queues = except(t.Queues, func(q queue) bool { return !q.movesOrIsCopied() })
 	out.Exchanges = except(t.Exchanges, func(x info.Exchange) bool {
 		return x.Name == "" || isMoverExchange(x.Name) || ownedByLink(x.Name)
@@ -244,7 +244,7 @@ func (t topology) differingQueues() []string {
 		return canonical(except(q.Arguments, func(a info.Argument) bool { return a.Name == state.ArgQueueType }), cmp.Or(q.Type, "classic"), q.Durable)
 	}
 	there := map[string]string{}
-	for _, q := range t.there {
+	for _, q := range t.destinationQueues {
 		there[q.Name] = properties(q)
 	}
 	return names(t.Queues, func(q queue) bool { was, exists := there[q.Name]; return exists && was != properties(q) })
@@ -255,5 +255,5 @@ func (t topology) withExchangeTypes(types []string) topology {
 	if len(types) > 0 {
 		t.Exchanges = except(t.Exchanges, func(x info.Exchange) bool { return !slices.Contains(types, x.Type) })
 	}
-	return t.moving()
+	return t.movablePart()
 }

@@ -22,7 +22,7 @@ func TestOnlyRemovedBindingsAreStale(t *testing.T) {
 		if err := json.Unmarshal([]byte(strings.ReplaceAll(text, `"to"`, `"destination_type":"queue","destination"`)), &all); err != nil {
 			t.Fatal(err)
 		}
-		return all.moving()
+		return all.movablePart()
 	}
 	home := read(`{"exchanges":[{"name":"x"}],"queues":[{"name":"q"}],"bindings":[{"source":"x","to":"q","arguments":{"a":1,"b":2}}]}`)
 	slices.Reverse(home.Bindings[0].Arguments)

@@ -13,9 +13,9 @@ import (
 // The old cluster may have virtual hosts that are not being adopted: they were created after the start, were left out of it, or are
 // finished. No mover counts their messages, so this file checks what switching off the old cluster would lose of them.
 
-// Unadopted answers admin.Unadopted. It asks each old cluster that an adoption record names for its virtual hosts, and checks those that
+// Unadopted answers admin.FindUnadopted. It asks each old cluster that an adoption record names for its virtual hosts, and checks those that
 // have no record. The Faults of the result say what switching off would lose.
-func (s *Service) Unadopted(ctx context.Context, c admin.AdoptionChange) (out admin.Remainder, err error) {
+func (s *Service) Unadopted(ctx context.Context, c admin.AdoptionChange) (out admin.UnadoptedReport, err error) {
 	var all []*state.Parameter
 	s.View(func(st *state.State) { all = st.AllParameters() })
 	var clusters []record
@@ -57,7 +57,7 @@ func (s *Service) Unadopted(ctx context.Context, c admin.AdoptionChange) (out ad
 // newUsers names the old cluster's users that Warren has never had. A switch imports only the users of its own virtual host.
 func (s *Service) newUsers(settings []entry, imported map[string]bool) (all []string) {
 	s.View(func(st *state.State) {
-		all = pick(settings, func(e entry) (string, bool) {
+		all = filterMap(settings, func(e entry) (string, bool) {
 			_, exists := st.User(e.Name)
 			return e.Name, e.definition.Section == admin.SectionUsers && !exists && !imported[e.key()]
 		})
@@ -66,7 +66,7 @@ func (s *Service) newUsers(settings []entry, imported map[string]bool) (all []st
 }
 
 // checkUnadopted adds to out what a virtual host that is not being adopted would lose if the old cluster were switched off.
-func (s *Service) checkUnadopted(ctx context.Context, r record, ignoreClients bool, out *admin.Remainder) {
+func (s *Service) checkUnadopted(ctx context.Context, r record, ignoreClients bool, out *admin.UnadoptedReport) {
 	fault := func(text string, args ...any) {
 		out.Faults = append(out.Faults, fmt.Sprintf("vhost '%s' of the old cluster is not being adopted, and ", r.vhost)+fmt.Sprintf(text, args...))
 	}

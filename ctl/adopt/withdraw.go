@@ -38,8 +38,8 @@ func (t topology) keys() map[string]string {
 	return all
 }
 
-// withdrawal is a definition that the old cluster does not have any more, or has with other properties.
-type withdrawal struct {
+// withdrawnDefinition is a definition that the old cluster does not have any more, or has with other properties.
+type withdrawnDefinition struct {
 	vhost, kind, name, exchange string
 	differs                     bool // the old cluster still has it, with other properties
 	// initial is true for the user guest that a new Warren cluster begins with, if the old cluster lacks that user.
@@ -49,12 +49,12 @@ type withdrawal struct {
 }
 
 // withdrawalOf is the inverse of keyOf: it describes the definition that a key names.
-func withdrawalOf(vhost, key string) withdrawal {
+func withdrawalOf(vhost, key string) withdrawnDefinition {
 	parts := append(strings.SplitN(key, "\x00", 3), "", "")
-	return withdrawal{vhost: vhost, kind: parts[0], name: parts[1], exchange: parts[2]}
+	return withdrawnDefinition{vhost: vhost, kind: parts[0], name: parts[1], exchange: parts[2]}
 }
 
-func (w withdrawal) String() string {
+func (w withdrawnDefinition) String() string {
 	switch w.kind {
 	case admin.SectionUsers:
 		return fmt.Sprintf("user '%s'", w.name)
@@ -84,8 +84,8 @@ func (s *Service) withdraw(ctx context.Context, p plan, dryRun bool, report *adm
 			cause, effect = "the old cluster has no such user", "the one that this cluster began with is deleted"
 		}
 		line := admin.ImportLine{Outcome: admin.ImportChanged, Subject: w.String(), Reason: cause + ", and " + effect}
-		if why := s.stays(ctx, p, w); why != "" {
-			line.Outcome, line.Reason, line.Cure = admin.ImportIgnored, cause+", but "+why, "delete it in Warren if it should go"
+		if why := s.keepReason(ctx, p, w); why != "" {
+			line.Outcome, line.Reason, line.Remedy = admin.ImportIgnored, cause+", but "+why, "delete it in Warren if it should go"
 			report.Ignored++
 		} else {
 			if !dryRun {
@@ -101,14 +101,14 @@ func (s *Service) withdraw(ctx context.Context, p plan, dryRun bool, report *adm
 		if len(report.Lines) < admin.MaxImportLines {
 			report.Lines = append(report.Lines, line)
 		} else {
-			report.More++
+			report.OmittedLines++
 		}
 	}
 	return nil
 }
 
-// stays returns the reason why Warren keeps a definition that the old cluster has deleted, or "" if Warren deletes it too.
-func (s *Service) stays(ctx context.Context, of plan, w withdrawal) (why string) {
+// keepReason returns the reason why Warren keeps a definition that the old cluster has deleted, or "" if Warren deletes it too.
+func (s *Service) keepReason(ctx context.Context, of plan, w withdrawnDefinition) (why string) {
 	switch {
 	case w.kind == admin.SectionUsers:
 		s.View(func(st *state.State) {
@@ -124,13 +124,13 @@ func (s *Service) stays(ctx context.Context, of plan, w withdrawal) (why string)
 	case w.dependent != object{}:
 		why = fmt.Sprintf("that could take a binding of %s '%s' along, which cannot be imported again as it is", w.dependent.kind, w.dependent.name)
 	case w.kind == kindQueue, w.kind == admin.SectionVHosts:
-		if (here{Service: s, vhost: w.vhost}).mayHold(ctx, w.name) {
+		if (warrenSide{Service: s, vhost: w.vhost}).mayHold(ctx, w.name) {
 			why = "it may hold messages here"
 		}
 	case w.kind == kindExchange:
 		delays := false
 		s.View(func(st *state.State) { _, delays = st.Queue(w.vhost, state.HoldingQueue(w.name)) })
-		if delays && (here{Service: s, vhost: w.vhost}).mayHold(ctx, state.HoldingQueue(w.name)) {
+		if delays && (warrenSide{Service: s, vhost: w.vhost}).mayHold(ctx, state.HoldingQueue(w.name)) {
 			why = "it may hold delayed messages here"
 		}
 	case slices.Contains(parameter.Components(), w.kind): // a shovel, an upstream or a set of upstreams
@@ -155,13 +155,13 @@ func servedHere(st *state.State, vhost string) bool {
 }
 
 // remove deletes one definition in Warren. It is no error if the definition is gone already.
-func (s *Service) remove(ctx context.Context, w withdrawal) (err error) {
-	self, named := s.Node(s.Self), admin.Named{VHost: w.vhost, Name: w.name}
+func (s *Service) remove(ctx context.Context, w withdrawnDefinition) (err error) {
+	self, named := s.Node(s.Self), admin.ObjectName{VHost: w.vhost, Name: w.name}
 	switch w.kind {
 	case admin.SectionUsers:
-		err = admin.DeleteUser.Do(ctx, self, admin.Named{Name: w.name})
+		err = admin.DeleteUser.Do(ctx, self, admin.ObjectName{Name: w.name})
 	case admin.SectionGlobals:
-		err = admin.ClearGlobalParameter.Do(ctx, self, admin.Named{Name: w.name})
+		err = admin.ClearGlobalParameter.Do(ctx, self, admin.ObjectName{Name: w.name})
 	case admin.SectionVHosts:
 		err = admin.DeleteVHost.Do(ctx, self, admin.VHostDeletion{Name: w.vhost, ForGood: true})
 	case admin.SectionPermissions:
@@ -191,7 +191,7 @@ func (s *Service) remove(ctx context.Context, w withdrawal) (err error) {
 }
 
 // withdrawn returns the record's imported definitions that are not in has, the keys of the old cluster's current definitions.
-func (r record) withdrawn(has map[string]string) (all []withdrawal) {
+func (r record) withdrawn(has map[string]string) (all []withdrawnDefinition) {
 	for _, key := range slices.Sorted(maps.Keys(r.Imported)) {
 		if _, ok := has[key]; !ok {
 			all = append(all, withdrawalOf(r.vhost, key))
@@ -204,9 +204,9 @@ func (r record) withdrawn(has map[string]string) (all []withdrawal) {
 // in Warren. Otherwise the migration would end with an administrator whose password everybody knows.
 func (s *Service) withdrawInitialGuest(p *plan, settings []entry) {
 	const guest = "guest"
-	w := withdrawal{kind: admin.SectionUsers, name: guest, initial: true}
+	w := withdrawnDefinition{kind: admin.SectionUsers, name: guest, initial: true}
 	if slices.ContainsFunc(settings, func(e entry) bool { return e.key() == keyOf(w.kind, guest) }) ||
-		slices.ContainsFunc(p.withdrawn, func(other withdrawal) bool { return other.String() == w.String() }) {
+		slices.ContainsFunc(p.withdrawn, func(other withdrawnDefinition) bool { return other.String() == w.String() }) {
 		return
 	}
 	s.View(func(st *state.State) {

@@ -16,7 +16,7 @@ import (
 // go there but reached no queue (Unrouted).
 
 // account completes the result of a restore with a line for each queue, and with the reasons for missing messages.
-func (r *restoration) account() {
+func (r *restoreJob) account() {
 	slices.SortFunc(r.queues.all, func(a, b *destination) int {
 		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name.Name, b.Name.Name))
 	})
@@ -37,7 +37,7 @@ func (r *restoration) account() {
 				"and the logs of their nodes", q.Name))
 		}
 		if errors.Is(q.failure, errOvertaken) {
-			r.out.Rival = "Another restore has taken some of the queues, so let it end; " + rivalCure
+			r.out.TakeoverAdvice = "Another restore has taken some of the queues, so let it end; " + rivalCure
 		}
 		r.noteOffsets(q)
 		r.forwarder.accountForLetters(q, line)
@@ -46,7 +46,7 @@ func (r *restoration) account() {
 			r.note("%s has dropped %d messages of the backup that no warning has named: they have expired, or other "+
 				"publishes have pushed them over its limit; the backup still has them", q.Name, dropped-q.expectedDrops)
 		}
-		if q.refusal == "" && line.Lacking() > 0 {
+		if q.refusal == "" && line.Unaccounted() > 0 {
 			r.out.Losses = append(r.out.Losses, q.damage()...)
 		}
 	}
@@ -111,8 +111,8 @@ func (q *destination) damage() (sentences []string) {
 }
 
 // noteMissing names the selected queues that the backup lacks, and the earlier backups that have them.
-func (r *restoration) noteMissing(sh *candidates) {
-	missing := slices.DeleteFunc(slices.Clone(r.out.Backup.Missing), func(m archive.Missing) bool { return !r.includes(m.Name) })
+func (r *restoreJob) noteMissing(sh *candidates) {
+	missing := slices.DeleteFunc(slices.Clone(r.out.Backup.Missing), func(m archive.MissingQueue) bool { return !r.includes(m.Name) })
 	if len(missing) == 0 {
 		return
 	}

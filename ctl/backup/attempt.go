@@ -23,7 +23,7 @@ type attempt struct {
 	// warned holds the obstacles already reported, because definitions are checked more than once.
 	warned  map[string]bool
 	notesMu sync.Mutex // guards out.Notes while queues are filled
-	out     Restored
+	out     RestoreResult
 }
 
 // read returns the records of one of a queue's blocks, translated to the target cluster's time, in buffer if they fit. If
@@ -54,8 +54,8 @@ func (a *attempt) note(format string, args ...any) {
 
 // tellOperator reports at once to the operator what the restore is going to change.
 func (a *attempt) tellOperator(format string, args ...any) {
-	if a.Change != nil {
-		a.Change(fmt.Sprintf(format, args...))
+	if a.OnChange != nil {
+		a.OnChange(fmt.Sprintf(format, args...))
 	}
 }
 
@@ -82,24 +82,24 @@ func (a *attempt) willPurge(q *destination) bool {
 
 // warnOnce reports an obstacle to the operator, once for each text.
 func (a *attempt) warnOnce(obstacle string) {
-	if a.Obstacle != nil && !a.warned[obstacle] {
+	if a.OnObstacle != nil && !a.warned[obstacle] {
 		a.warned[obstacle] = true
-		a.Obstacle(obstacle)
+		a.OnObstacle(obstacle)
 	}
 }
 
 // warnOfReport announces each line of the cluster's report about definitions.
 func (a *attempt) warnOfReport(report admin.ImportReport) {
 	for _, line := range report.Lines {
-		a.out.TooFewCopies = a.out.TooFewCopies || line.Cure == admin.CureTooFewCopies
+		a.out.TooFewCopies = a.out.TooFewCopies || line.Remedy == admin.RemedyTooFewCopies
 		subject := line.Subject
 		if line.Outcome == admin.ImportRefused {
 			subject += " is not restored"
 		}
-		a.warnOnce(fmt.Sprintf("%s: %s (%s)", subject, line.Reason, line.Cure))
+		a.warnOnce(fmt.Sprintf("%s: %s (%s)", subject, line.Reason, line.Remedy))
 	}
-	if report.More > 0 {
-		a.warnOnce(fmt.Sprintf("%d more warnings are left out (--vhost restores less at a time)", report.More))
+	if report.OmittedLines > 0 {
+		a.warnOnce(fmt.Sprintf("%d more warnings are left out (--vhost restores less at a time)", report.OmittedLines))
 	}
 }
 

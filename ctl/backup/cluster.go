@@ -205,9 +205,9 @@ func (c *cluster) runDirectly(ctx context.Context, node string, timeout time.Dur
 	}
 }
 
-// through runs a request on the first node that can be reached, beginning with the one that answered last. If the request
+// withAnyNode runs a request on the first node that can be reached, beginning with the one that answered last. If the request
 // fails there, the next call begins with the following node.
-func (c *cluster) through(ctx context.Context, timeout time.Duration, r request) (err error) {
+func (c *cluster) withAnyNode(ctx context.Context, timeout time.Duration, r request) (err error) {
 	defer func() { c.delays.note(err) }()
 	nodes := slices.Sorted(maps.Keys(c.info.Addresses))
 	c.mu.Lock()
@@ -236,7 +236,7 @@ func (c *cluster) through(ctx context.Context, timeout time.Duration, r request)
 func (c *cluster) at(ctx context.Context, node string, r request) error {
 	err := c.runDirectly(ctx, node, callTimeout, r)
 	if errors.Is(err, errUnreached) {
-		err = c.through(ctx, callTimeout, r)
+		err = c.withAnyNode(ctx, callTimeout, r)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", node, err)
@@ -248,19 +248,19 @@ func (c *cluster) at(ctx context.Context, node string, r request) error {
 func (c *cluster) onAnyNode(ctx context.Context, r request) error {
 	// Skip the probe below for a distant cluster. During a backup's cut, each round trip prolongs the time in which the nodes must keep all
 	// removed messages.
-	if c.distant && c.through(ctx, callTimeout, r) == nil {
+	if c.distant && c.withAnyNode(ctx, callTimeout, r) == nil {
 		return nil
 	}
 	return wrapUnanswered(repeat(ctx, func() error {
 		// Probe with a short timeout first, so that a silent node does not cost slowTimeout.
-		err := c.through(ctx, callTimeout, func(ctx context.Context, n admin.Node) error {
+		err := c.withAnyNode(ctx, callTimeout, func(ctx context.Context, n admin.Node) error {
 			_, err := admin.BackupCluster.Ask(ctx, n, admin.None{})
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		return c.through(ctx, slowTimeout, r)
+		return c.withAnyNode(ctx, slowTimeout, r)
 	}))
 }
 
@@ -300,8 +300,8 @@ func repeat(ctx context.Context, try func() error) error {
 	}
 }
 
-// each calls f for all items, atOnce at a time. It stops at the first error.
-func each[T any](ctx context.Context, atOnce int, items []T, f func(context.Context, T) error) error {
+// forEachParallel calls f for all items, atOnce at a time. It stops at the first error.
+func forEachParallel[T any](ctx context.Context, atOnce int, items []T, f func(context.Context, T) error) error {
 	g, running := errgroup.WithContext(ctx)
 	g.SetLimit(atOnce)
 	for _, item := range items {
@@ -342,7 +342,7 @@ func (c *cluster) setGlobal(ctx context.Context, name string, value any) error {
 // clearGlobal removes a global parameter, if it exists.
 func (c *cluster) clearGlobal(ctx context.Context, name string) error {
 	err := c.onAnyNode(ctx, func(ctx context.Context, n admin.Node) error {
-		return admin.ClearGlobalParameter.Do(ctx, n, admin.Named{Name: name})
+		return admin.ClearGlobalParameter.Do(ctx, n, admin.ObjectName{Name: name})
 	})
 	if admin.CodeOf(err) == admin.CodeNotFound {
 		return nil

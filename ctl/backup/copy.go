@@ -21,8 +21,8 @@ import (
 
 const (
 	nodesAtOnce = 8
-	// readers is how many blocks are read at a time. More would take too much CPU from the clients of a small node.
-	readers = 2
+	// parallelReads is how many blocks are read at a time. More would take too much CPU from the clients of a small node.
+	parallelReads = 2
 	// partBytes is roughly how much of one queue a reader copies before it takes the next part.
 	partBytes = 16 << 20
 )
@@ -131,7 +131,7 @@ func (q *source) failed() bool {
 
 // target names the copy that is read, for a request to its node.
 func (q *source) target() snapshot.Target {
-	return snapshot.Target{Queue: q.ID, JoinIndex: q.reader.JoinIndex, From: q.from, Moves: q.Moves}
+	return snapshot.Target{Queue: q.ID, JoinIndex: q.reader.JoinIndex, From: q.from, ForwardsMessages: q.Moves}
 }
 
 func targets(queues []*source) (all []snapshot.Target) {
@@ -143,12 +143,12 @@ func targets(queues []*source) (all []snapshot.Target) {
 
 // askByNode groups queues by the node whose copy is read, and calls sendRequest with batches of each node's queues. A failed request becomes
 // the fault of the queues in its batch and in the node's later batches.
-func (c *creation) askByNode(ctx context.Context, queues []*source, sendRequest func(context.Context, admin.Node, snapshot.Address, []*source) error) error {
+func (c *backupJob) askByNode(ctx context.Context, queues []*source, sendRequest func(context.Context, admin.Node, snapshot.Address, []*source) error) error {
 	on := map[string][]*source{}
 	for _, q := range queues {
 		on[q.reader.Node], c.sessionNodes[q.reader.Node] = append(on[q.reader.Node], q), true
 	}
-	return each(ctx, nodesAtOnce, slices.Sorted(maps.Keys(on)), func(ctx context.Context, node string) error {
+	return forEachParallel(ctx, nodesAtOnce, slices.Sorted(maps.Keys(on)), func(ctx context.Context, node string) error {
 		var err error
 		for batch := range slices.Chunk(on[node], snapshot.MaxTargets) {
 			if err == nil {
@@ -166,7 +166,7 @@ func (c *creation) askByNode(ctx context.Context, queues []*source, sendRequest 
 
 // survey asks which messages the queues hold, and drops the blocks that are no longer needed. With watch, the nodes begin
 // to keep the messages that are removed before the tool has read them.
-func (c *creation) survey(ctx context.Context, queues []*source, watch bool) error {
+func (c *backupJob) survey(ctx context.Context, queues []*source, watch bool) error {
 	return c.askByNode(ctx, queues, func(ctx context.Context, n admin.Node, at snapshot.Address, batch []*source) error {
 		all, err := admin.BackupSurvey.All(ctx, n, snapshot.SurveyRequest{Address: at, Targets: targets(batch), Watch: watch})
 		if err == nil && len(all) != len(batch) {
@@ -191,7 +191,7 @@ func (c *creation) survey(ctx context.Context, queues []*source, watch bool) err
 func current(blocks []archive.Block, s *snapshot.Survey) (kept []archive.Block) {
 	for _, b := range blocks {
 		// A block counts only for the positions of its own epoch, since a later master may have given the same positions to other messages.
-		b.Positions = b.Positions.And(s.Epochs.Span(b.Epoch)).And(s.Held)
+		b.Positions = b.Positions.Intersect(s.Epochs.Span(b.Epoch)).Intersect(s.Held)
 		if len(b.Positions) > 0 {
 			kept = append(kept, b)
 		}
@@ -214,11 +214,11 @@ func sortBlocks(blocks []archive.Block) {
 // interleave. A block that lacks a message within its span is dropped and read again.
 func (q *source) lacking() (gaps []snapshot.Set) {
 	q.blocks = slices.DeleteFunc(q.blocks, func(b archive.Block) bool {
-		return snapshot.Between(b.Positions.First(), b.Positions.Last()+1).And(q.survey.Held).Count() > b.Positions.Count()
+		return snapshot.Between(b.Positions.First(), b.Positions.Last()+1).Intersect(q.survey.Held).Count() > b.Positions.Count()
 	})
 	from := uint64(0)
 	gap := func(end uint64) {
-		if s := snapshot.Between(from, end).And(q.survey.Held); len(s) > 0 {
+		if s := snapshot.Between(from, end).Intersect(q.survey.Held); len(s) > 0 {
 			gaps = append(gaps, s)
 		}
 	}
@@ -238,18 +238,18 @@ type part struct {
 
 // copy reads the messages of the surveyed queues that the directory lacks, after reusing the blocks of earlier backups. It
 // returns about how many bytes were to be read. A queue's failure is recorded as its fault; an error ends the backup.
-func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (bytes int64, _ error) {
+func (c *backupJob) copy(ctx context.Context, queues []*source, throttled bool) (bytes int64, _ error) {
 	queues = slices.DeleteFunc(slices.Clone(queues), (*source).failed)
 	reuse := func(ctx context.Context, q *source) error { return c.reuse(ctx, q, throttled) }
 	// atOnce returns its argument for a standby's round, and otherwise readers.
-	if err := each(ctx, c.atOnce(queuesAtOnce), queues, reuse); err != nil {
+	if err := forEachParallel(ctx, c.atOnce(queuesAtOnce), queues, reuse); err != nil {
 		return 0, err
 	}
 	var parts []part
 	var messages uint64
 	perPart := uint64(partBytes)
 	if throttled && c.BytesPerSecond > 0 { // use small parts, so that a low rate limit holds in every second
-		perPart = min(perPart, c.BytesPerSecond/(2*readers))
+		perPart = min(perPart, c.BytesPerSecond/(2*parallelReads))
 	}
 	for _, q := range queues {
 		size := q.meanSize()
@@ -266,7 +266,7 @@ func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (
 		return 0, err
 	}
 	var silent sync.Map // nodes that timed out; their other queues fail without waiting
-	err = each(ctx, c.atOnce(distantReaders), parts, func(ctx context.Context, p part) error {
+	err = forEachParallel(ctx, c.atOnce(distantReaders), parts, func(ctx context.Context, p part) error {
 		if err, ok := silent.Load(p.of.reader.Node); ok {
 			p.of.fail(err.(error))
 		}
@@ -288,7 +288,7 @@ func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (
 
 // copyPart copies the messages of a part. It returns a fault of the queue, which another pass may overcome, or an error that ends the
 // backup.
-func (c *creation) copyPart(ctx context.Context, p part, throttled bool) (fault, err error) {
+func (c *backupJob) copyPart(ctx context.Context, p part, throttled bool) (fault, err error) {
 	q := p.of
 	for left := p.positions; len(left) > 0 && !q.failed(); {
 		block, fault := c.read(ctx, q, c.cluster.batchSize.first(left, q.meanSize()))
@@ -304,7 +304,7 @@ func (c *creation) copyPart(ctx context.Context, p part, throttled bool) (fault,
 
 // store writes a block that was read for a part, and returns the part's remaining positions. It notes if wanted messages
 // had left the queue before they were read.
-func (c *creation) store(ctx context.Context, p part, block snapshot.Block, throttled bool) (left snapshot.Set, err error) {
+func (c *backupJob) store(ctx context.Context, p part, block snapshot.Block, throttled bool) (left snapshot.Set, err error) {
 	q := p.of
 	var stored []archive.Block
 	if len(block.Positions) > 0 {
@@ -316,7 +316,7 @@ func (c *creation) store(ctx context.Context, p part, block snapshot.Block, thro
 		stored = append(stored, b)
 	}
 	covered := snapshot.Between(0, block.Next)
-	gone := covered.And(p.positions).Count() > block.Positions.Count()
+	gone := covered.Intersect(p.positions).Count() > block.Positions.Count()
 	q.mu.Lock()
 	q.blocks, q.gone = append(q.blocks, stored...), q.gone || gone
 	q.mu.Unlock()
@@ -328,11 +328,11 @@ func (c *creation) store(ctx context.Context, p part, block snapshot.Block, thro
 }
 
 // read fetches the block that begins with the first of the positions, in as many pieces as it has.
-func (c *creation) read(ctx context.Context, q *source, positions snapshot.Set) (block snapshot.Block, _ error) {
+func (c *backupJob) read(ctx context.Context, q *source, positions snapshot.Set) (block snapshot.Block, _ error) {
 	r := snapshot.ReadRequest{Address: snapshot.Address{Node: q.reader.Node, Session: c.session}, Target: q.target(), Positions: positions}
 	for {
 		var piece snapshot.Block
-		r.Most = c.cluster.batchSize.piece(r.Offset)
+		r.MaxBytes = c.cluster.batchSize.piece(r.Offset)
 		began := time.Now()
 		err := c.cluster.at(ctx, r.Node, func(ctx context.Context, n admin.Node) (err error) {
 			piece, err = admin.BackupRead.Ask(ctx, n, r)
@@ -340,7 +340,7 @@ func (c *creation) read(ctx context.Context, q *source, positions snapshot.Set) 
 		})
 		c.cluster.batchSize.adapt(time.Since(began), len(piece.Data), err)
 		switch {
-		case timedOut(err) && r.Offset > 0 && c.cluster.batchSize.piece(r.Offset) < r.Most:
+		case timedOut(err) && r.Offset > 0 && c.cluster.batchSize.piece(r.Offset) < r.MaxBytes:
 			continue // the network has slowed down: retry with a smaller piece, and keep the data so far
 		case err != nil:
 			return block, err

@@ -35,8 +35,8 @@ type CreateOptions struct {
 	Meter
 }
 
-// Created is the result of a backup.
-type Created struct {
+// CreateResult is the result of a backup.
+type CreateResult struct {
 	*archive.Backup
 	// Copied is how many messages were read, Written how many bytes they added to the directory.
 	Copied  uint64
@@ -45,9 +45,9 @@ type Created struct {
 	Notes []string
 }
 
-// creation is the state of one call of Create. It copies the queues' messages in passes until little is left, and then takes the cut, which
+// backupJob is the state of one call of Create. It copies the queues' messages in passes until little is left, and then takes the cut, which
 // fixes one consistent moment across all queues.
-type creation struct {
+type backupJob struct {
 	CreateOptions
 	cluster      *cluster
 	dir          *archive.Dir
@@ -74,7 +74,7 @@ type creation struct {
 
 // Create adds a backup of a running cluster to a directory that is open for writing. A queue that cannot be read is not an error, but is
 // listed as missing in the backup. After an error, the blocks that were copied are kept for the next call.
-func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, error) {
+func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*CreateResult, error) {
 	if err := dir.RefuseStandby(); err != nil {
 		return nil, err
 	}
@@ -119,11 +119,11 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 			c.notes = append(c.notes, fmt.Sprintf("the cluster could not record the time of this backup for its metrics: %v", err))
 		}
 	}
-	return &Created{Backup: b, Copied: c.meter.done, Written: written, Notes: c.notes}, nil
+	return &CreateResult{Backup: b, Copied: c.meter.done, Written: written, Notes: c.notes}, nil
 }
 
 // newCreation begins a manifest with a new ID, and finds the blocks of earlier backups that it may reuse.
-func newCreation(cluster *cluster, dir *archive.Dir, o CreateOptions) (c *creation, b *archive.Backup, err error) {
+func newCreation(cluster *cluster, dir *archive.Dir, o CreateOptions) (c *backupJob, b *archive.Backup, err error) {
 	b = &archive.Backup{
 		Version: o.Version, Cluster: cluster.info.ID, ClusterName: cluster.info.Name, VHosts: o.VHosts,
 		Predecessors: cluster.info.Predecessors, DefaultType: cluster.info.DefaultType, Clocks: cluster.clocks(),
@@ -131,7 +131,7 @@ func newCreation(cluster *cluster, dir *archive.Dir, o CreateOptions) (c *creati
 	if b.ID, err = dir.NewID(time.Now()); err != nil {
 		return nil, nil, err
 	}
-	c = &creation{
+	c = &backupJob{
 		CreateOptions: o, cluster: cluster, dir: dir, writer: dir.NewWriter(b.ID, b.Cluster), meter: o.start(), session: rand.Uint64(),
 		queues: map[uint64]*source{}, sessionNodes: map[string]bool{},
 	}
@@ -168,7 +168,7 @@ func caveats(b *archive.Backup, of admin.BackupClusterInfo) (all []string) {
 
 // run copies until little is left, and then takes the cut. If a queue has a fault, run repeats both steps, keeping the blocks that it has,
 // up to maxCuts times. The limit is for the whole backup, because short-lived queues would never reach a limit per queue.
-func (c *creation) run(ctx context.Context, b *archive.Backup) error {
+func (c *backupJob) run(ctx context.Context, b *archive.Backup) error {
 	for attempt := 1; ; attempt++ {
 		if err := c.catchUp(ctx, b); err != nil {
 			return err
@@ -185,7 +185,7 @@ func (c *creation) run(ctx context.Context, b *archive.Backup) error {
 
 // catchUp makes passes before a cut. It goes on while each pass copies more than smallTail and less than half of the one
 // before, and for a limited time while queues that still exist have faults.
-func (c *creation) catchUp(ctx context.Context, b *archive.Backup) error {
+func (c *backupJob) catchUp(ctx context.Context, b *archive.Backup) error {
 	hopeless := func(q *source) bool { return isPermanent(q.fault) || time.Since(q.failing) > failureTimeout }
 	var failing time.Time
 	err := c.refresh(ctx, b)
@@ -219,7 +219,7 @@ func (c *creation) catchUp(ctx context.Context, b *archive.Backup) error {
 }
 
 // pass copies the messages that the queues hold and the directory lacks, and returns their approximate size.
-func (c *creation) pass(ctx context.Context) (bytes int64, _ error) {
+func (c *backupJob) pass(ctx context.Context) (bytes int64, _ error) {
 	queues := c.readable()
 	if err := c.survey(ctx, queues, false); err != nil { // no watch: the nodes need not keep removed messages yet
 		return 0, err
@@ -228,7 +228,7 @@ func (c *creation) pass(ctx context.Context) (bytes int64, _ error) {
 }
 
 // refresh brings the list of queues up to date, and chooses the copies to read.
-func (c *creation) refresh(ctx context.Context, b *archive.Backup) error {
+func (c *backupJob) refresh(ctx context.Context, b *archive.Backup) error {
 	now, err := c.listQueues(ctx, b)
 	if err != nil {
 		return err
@@ -244,7 +244,7 @@ func (c *creation) refresh(ctx context.Context, b *archive.Backup) error {
 }
 
 // listQueues returns the cluster's durable queues in the virtual hosts that b covers, by ID.
-func (c *creation) listQueues(ctx context.Context, b *archive.Backup) (map[uint64]admin.BackupQueue, error) {
+func (c *backupJob) listQueues(ctx context.Context, b *archive.Backup) (map[uint64]admin.BackupQueue, error) {
 	all, err := c.cluster.queues(ctx)
 	byID := map[uint64]admin.BackupQueue{}
 	for _, q := range all {
@@ -256,7 +256,7 @@ func (c *creation) listQueues(ctx context.Context, b *archive.Backup) (map[uint6
 }
 
 // add begins to back up a queue that the cluster has listed.
-func (c *creation) add(record admin.BackupQueue) *source {
+func (c *backupJob) add(record admin.BackupQueue) *source {
 	q := &source{earlier: c.earlier[record.ID], masterFirst: c.forStandby}
 	q.assign(record, c.cluster.info.Node)
 	c.queues[record.ID] = q
@@ -264,7 +264,7 @@ func (c *creation) add(record admin.BackupQueue) *source {
 }
 
 // readable are the queues that are neither down nor given up, oldest first.
-func (c *creation) readable() (queues []*source) {
+func (c *backupJob) readable() (queues []*source) {
 	for _, id := range slices.Sorted(maps.Keys(c.queues)) {
 		if q := c.queues[id]; q.missing() == "" {
 			queues = append(queues, q)
@@ -275,7 +275,7 @@ func (c *creation) readable() (queues []*source) {
 
 // collectFaults clears the faults after a pass or a cut. It gives up the failed queues for which hopeless returns true, and returns the other
 // failed queues, which are to be read again.
-func (c *creation) collectFaults(hopeless func(*source) bool) (again []*source) {
+func (c *backupJob) collectFaults(hopeless func(*source) bool) (again []*source) {
 	for _, q := range c.queues {
 		if q.fault == nil || errors.Is(q.fault, errDamaged) { // damage needs no timeout, because a copy reports each damaged message only once
 			q.failing = time.Time{}
@@ -294,7 +294,7 @@ func (c *creation) collectFaults(hopeless func(*source) bool) (again []*source) 
 }
 
 // describe completes the manifest after the cut.
-func (c *creation) describe(b *archive.Backup) {
+func (c *backupJob) describe(b *archive.Backup) {
 	b.Finished = time.Now().UTC().Truncate(time.Second)
 	byName := func(a, b *source) int { return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name, b.Name)) }
 	b.Queues, b.Caveats = []archive.Queue{}, caveats(b, c.cluster.info)
@@ -305,11 +305,11 @@ func (c *creation) describe(b *archive.Backup) {
 	for _, q := range slices.SortedFunc(maps.Values(c.queues), byName) {
 		name := archive.Name{VHost: q.VHost, Name: q.Name}
 		if reason := q.missing(); reason != "" {
-			b.Missing = append(b.Missing, archive.Missing{Name: name, Reason: reason})
+			b.Missing = append(b.Missing, archive.MissingQueue{Name: name, Reason: reason})
 			continue
 		}
 		if lost := q.lost(); lost > 0 {
-			b.Missing = append(b.Missing, archive.Missing{Name: name, Reason: fmt.Sprintf(
+			b.Missing = append(b.Missing, archive.MissingQueue{Name: name, Reason: fmt.Sprintf(
 				"%d messages are damaged on the cluster's disks or were lost in a failover, and no copy has them; "+
 					"the backup has all others", lost)})
 		}
@@ -325,7 +325,7 @@ func (c *creation) describe(b *archive.Backup) {
 
 // noteExpired records in the manifest which queues have ended by their own x-expires or the like, so that prune need not
 // keep older backups for them. If the cluster does not say, prune keeps those backups.
-func (c *creation) noteExpired(ctx context.Context, b *archive.Backup) error {
+func (c *backupJob) noteExpired(ctx context.Context, b *archive.Backup) error {
 	var ids []uint64
 	err := c.cluster.onAnyNode(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		ids, err = admin.BackupExpired.Ask(ctx, n, admin.None{})
@@ -338,7 +338,7 @@ func (c *creation) noteExpired(ctx context.Context, b *archive.Backup) error {
 }
 
 // record tells the cluster of a complete backup of all its virtual hosts.
-func (c *creation) record(ctx context.Context, b *archive.Backup) error {
+func (c *backupJob) record(ctx context.Context, b *archive.Backup) error {
 	value, err := json.Marshal(admin.LastBackup{
 		ID: b.ID, Time: c.cluster.now().Real.Seconds(), Queues: len(b.Queues), Messages: b.Messages(), VHosts: b.VHosts,
 	})

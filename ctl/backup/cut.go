@@ -35,7 +35,7 @@ var (
 // cut watches and marks all queues, reads what is still lacking, and saves the definitions. Afterwards either each queue
 // has the blocks of the backup, or some queue has a fault and the cut must be repeated. With last, it is completed for the
 // other queues despite faults.
-func (c *creation) cut(ctx context.Context, b *archive.Backup, last bool) error {
+func (c *backupJob) cut(ctx context.Context, b *archive.Backup, last bool) error {
 	earlier, err := exportCatalog(ctx, c.cluster)
 	if err != nil {
 		return err
@@ -63,13 +63,13 @@ func (c *creation) cut(ctx context.Context, b *archive.Backup, last bool) error 
 }
 
 // anyFault reports whether a queue that is not given up has a fault, that is, a failure that a later cut may overcome.
-func (c *creation) anyFault() bool {
+func (c *backupJob) anyFault() bool {
 	return slices.ContainsFunc(c.readable(), func(q *source) bool { return q.fault != nil })
 }
 
 // watch has the nodes watch all queues, and lists the queues again until it finds no new one. That last listing is the
 // moment of the cut. After maxListings, only a new queue that passes messages on is a fault.
-func (c *creation) watch(ctx context.Context, b *archive.Backup) error {
+func (c *backupJob) watch(ctx context.Context, b *archive.Backup) error {
 	added := c.readable()
 	for listings := 0; ; listings++ {
 		if err := c.survey(ctx, added, true); err != nil { // true: the nodes begin to watch
@@ -99,7 +99,7 @@ func (c *creation) watch(ctx context.Context, b *archive.Backup) error {
 }
 
 // mark records where each queue ends, and adds the messages that have arrived since the watch to those that the backup needs.
-func (c *creation) mark(ctx context.Context, queues []*source) error {
+func (c *backupJob) mark(ctx context.Context, queues []*source) error {
 	return c.askByNode(ctx, queues, func(ctx context.Context, n admin.Node, at snapshot.Address, batch []*source) error {
 		marks, err := admin.BackupMark.All(ctx, n, snapshot.MarkRequest{Address: at, Targets: targets(batch)})
 		if err == nil && len(marks) != len(batch) {
@@ -118,7 +118,7 @@ func (c *creation) mark(ctx context.Context, queues []*source) error {
 			// mark.
 			q.survey.Held = snapshot.Union(q.survey.Held, snapshot.Between(q.survey.Next, marks[i].Next))
 			q.survey.Next, q.idle = marks[i].Next, len(q.survey.Held) == 0
-			if wanted, holds := q.survey.Held.Count(), marks[i].Holds; holds != nil {
+			if wanted, holds := q.survey.Held.Count(), marks[i].Messages; holds != nil {
 				q.left = wanted - min(wanted, *holds)
 			}
 		}
@@ -127,7 +127,7 @@ func (c *creation) mark(ctx context.Context, queues []*source) error {
 }
 
 // validateCut checks against the metadata that the cut is valid. A copy that was read may have left its queue's ring without knowing it yet.
-func (c *creation) validateCut(ctx context.Context, b *archive.Backup, queues []*source) error {
+func (c *backupJob) validateCut(ctx context.Context, b *archive.Backup, queues []*source) error {
 	now, err := c.listQueues(ctx, b)
 	if err != nil {
 		return err
@@ -151,7 +151,7 @@ func (c *creation) validateCut(ctx context.Context, b *archive.Backup, queues []
 // handleDeleted handles a queue that was deleted during the cut. An idle queue is just left out. The messages of any other
 // may have moved to a queue that the cut does not cover, so the cut is repeated. After cutsForDeletions cuts, a queue that
 // is not known to pass messages on only gets a caveat.
-func (c *creation) handleDeleted(q *source) {
+func (c *backupJob) handleDeleted(q *source) {
 	switch {
 	case q.idle:
 		delete(c.queues, q.ID)
@@ -164,10 +164,10 @@ func (c *creation) handleDeleted(q *source) {
 }
 
 // unwatch ends the backup's session on the nodes. Errors are ignored, because sessions expire anyway.
-func (c *creation) unwatch(ctx context.Context) {
+func (c *backupJob) unwatch(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	_ = each(ctx, nodesAtOnce, slices.Sorted(maps.Keys(c.sessionNodes)), func(ctx context.Context, node string) error {
+	_ = forEachParallel(ctx, nodesAtOnce, slices.Sorted(maps.Keys(c.sessionNodes)), func(ctx context.Context, node string) error {
 		_ = c.cluster.at(ctx, node, func(ctx context.Context, n admin.Node) error {
 			_, err := admin.BackupEnd.Ask(ctx, n, snapshot.Address{Node: node, Session: c.session})
 			return err

@@ -74,7 +74,7 @@ func clearDefault(ctx context.Context, n admin.Node, o catalog.Object, wanted []
 	case catalog.Permission:
 		return admin.ClearPermissions.Do(ctx, n, info.Permission{User: o.Name, VHost: o.VHost})
 	case catalog.OperatorPolicy:
-		return admin.ClearOperatorPolicy.Do(ctx, n, admin.Named{VHost: o.VHost, Name: o.Name})
+		return admin.ClearOperatorPolicy.Do(ctx, n, admin.ObjectName{VHost: o.VHost, Name: o.Name})
 	case catalog.VHostLimits:
 		return admin.SetVHostLimits.Do(ctx, n, admin.Limits{Owner: o.VHost})
 	}

@@ -106,7 +106,7 @@ func vhostsIn(b *archive.Backup) (names []string, _ error) {
 // saveDefinitions stores the cluster's definitions in a backup, as JSON and as a catalog. earlier are the cluster's objects from before the
 // cut. The shovels' positions are taken from them, because a position must not be ahead of the messages that the backup has of the shovel's
 // destination.
-func (c *creation) saveDefinitions(ctx context.Context, b *archive.Backup, earlier []catalog.Object) error {
+func (c *backupJob) saveDefinitions(ctx context.Context, b *archive.Backup, earlier []catalog.Object) error {
 	all, err := exportDefinitions(ctx, c.cluster)
 	if err != nil {
 		return err

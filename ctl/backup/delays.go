@@ -21,8 +21,8 @@ const (
 	silentAfter = 3 * time.Second
 )
 
-// Copying is the reason given for a slow round that has met no fault.
-const Copying = "it has much to copy for the line or for the directory's disk"
+// DelayCopying is the reason given for a slow round that has met no fault.
+const DelayCopying = "it has much to copy for the line or for the directory's disk"
 
 // delays tracks what the requests to a cluster are waiting for. Its methods may be called from any goroutine.
 type delays struct {
@@ -97,7 +97,7 @@ func (d *delays) reason() string {
 	case d.fault != "":
 		return d.fault
 	}
-	return Copying
+	return DelayCopying
 }
 
 // reportDelays is called when a round begins. Once the round has lasted explainAfter, it calls tellOperator with each new reason for the

@@ -21,9 +21,9 @@ const (
 	longQueuesAtOnce = 2
 )
 
-// filler writes the backup's messages to the queues of a restore and counts them. It rewinds a queue that has lost messages, which means
+// queueWriter writes the backup's messages to the queues of a restore and counts them. It rewinds a queue that has lost messages, which means
 // filling it again from the start. A run is the restore across all its attempts; a queue's master remembers the run and its progress.
-type filler struct {
+type queueWriter struct {
 	*attempt
 	queues  *queueSet
 	objects *objectSet
@@ -34,7 +34,7 @@ type filler struct {
 }
 
 // fill writes the messages to the queues, and retries in rounds until each queue is filled or given up.
-func (f *filler) fill(ctx context.Context) error {
+func (f *queueWriter) fill(ctx context.Context) error {
 	for {
 		if err := f.fillRound(ctx); err != nil || len(f.queues.unfilled()) == 0 {
 			return err
@@ -48,7 +48,7 @@ func (f *filler) fill(ctx context.Context) error {
 // fillRound tries each unfilled queue once. It claims all queues before it fills any, because a running shovel or a consumer's rejection
 // can move messages from one queue to another. For the same reason it fills the queues that pass messages on last, and only when no queue
 // is left to be purged.
-func (f *filler) fillRound(ctx context.Context) error {
+func (f *queueWriter) fillRound(ctx context.Context) error {
 	unclaimed := filter(f.queues.unfilled(), func(q *destination) bool { return !q.claimed })
 	unclaimed, err := f.queues.round(ctx, queuesAtOnce, unclaimed, failureTimeout, f.claim)
 	if err != nil {
@@ -78,7 +78,7 @@ func (f *filler) fillRound(ctx context.Context) error {
 // claim registers the run with a queue's master, or finds out how far an earlier attempt has come. Depending on the plan, the master
 // appends, purges or rewinds. Messages that have arrived since the plan found the queue empty, such as events, stay in front. If they come
 // from another restore, the claim fails.
-func (f *filler) claim(ctx context.Context, q *destination) error {
+func (f *queueWriter) claim(ctx context.Context, q *destination) error {
 	step := snapshot.StepAppend
 	switch {
 	case q.rewinds > 0:
@@ -88,11 +88,11 @@ func (f *filler) claim(ctx context.Context, q *destination) error {
 	case q.unknown && f.IfNotEmpty != Append: // the plan could not tell whether the queue is empty; StepBegin requires that
 		step = snapshot.StepBegin
 	}
-	// With Alone, the master refuses if another restore has begun or ended since it reported Turn. With Hold, the master holds back the
+	// With IfTurnUnchanged, the master refuses if another restore has begun or ended since it reported Turn. With Hold, the master holds back the
 	// dead letters of the restored messages.
 	alone := step == snapshot.StepAppend && f.IfNotEmpty != Append
 	p, err := f.queues.sendRequest(ctx, q, snapshot.RestoreRequest{
-		Step: step, Alone: alone, Turn: q.turn, Hold: f.queues.current(q).Moves,
+		Step: step, IfTurnUnchanged: alone, Turn: q.turn, Hold: f.queues.current(q).Moves,
 	})
 	switch {
 	case err != nil:
@@ -100,7 +100,7 @@ func (f *filler) claim(ctx context.Context, q *destination) error {
 	case p.Waiting != "":
 		return waitingError(p.Waiting)
 	case p.Begun:
-		q.claimed, q.number, q.account = true, p.Number, snapshot.Account{}
+		q.claimed, q.number, q.account = true, p.Number, snapshot.RestoreCounts{}
 		if step == snapshot.StepReplace && p.Number == 0 && p.Messages > 0 {
 			f.note("%s keeps %d unacknowledged messages beside those of the backup", q.Name, p.Messages)
 		}
@@ -121,7 +121,7 @@ func (f *filler) claim(ctx context.Context, q *destination) error {
 
 // fillQueue writes the queue's blocks, and returns when all its copies have them on disk. It writes again if the queue
 // reports fewer, as a new master may after a failover.
-func (f *filler) fillQueue(ctx context.Context, q *destination) error {
+func (f *queueWriter) fillQueue(ctx context.Context, q *destination) error {
 	for !q.filled {
 		last, err := f.writeBlocks(ctx, q)
 		if err != nil {
@@ -138,7 +138,7 @@ func (f *filler) fillQueue(ctx context.Context, q *destination) error {
 // writeBlocks sends the blocks that the queue lacks. A restore numbers a queue's messages from 1, and last is the number
 // that the queue has to reach. Blocks that an earlier attempt has restored are read once as well, so that the result names
 // all damage.
-func (f *filler) writeBlocks(ctx context.Context, q *destination) (last uint64, _ error) {
+func (f *queueWriter) writeBlocks(ctx context.Context, q *destination) (last uint64, _ error) {
 	var buffer []byte
 	next := uint64(1)
 	for i, b := range q.source.Blocks {
@@ -173,16 +173,16 @@ func (f *filler) writeBlocks(ctx context.Context, q *destination) (last uint64, 
 
 // write sends one block to the queue's master. first is the number of the block's first message. after is the number of the last message
 // written before it, which is lower than first-1 if damaged blocks lie between.
-func (f *filler) write(ctx context.Context, q *destination, b archive.Block, data []byte, after, first uint64) error {
+func (f *queueWriter) write(ctx context.Context, q *destination, b archive.Block, data []byte, after, first uint64) error {
 	b.Dues = f.times.dues(b.Dues)
 	if q.redelivered {
 		b.Redelivered = b.Positions
 	}
-	// With Spare, the queue refuses a message that would make its length limit drop one from another source. With Exempt, the queue keeps
+	// With NoEviction, the queue refuses a message that would make its length limit drop one from another source. With ExceedLimit, the queue keeps
 	// the messages although they exceed that limit.
 	_, err := f.queues.step(ctx, q, snapshot.RestoreRequest{
 		Step: snapshot.StepWrite, After: after, First: first, Positions: b.Positions, Redelivered: b.Redelivered, Counts: b.Counts,
-		Dues: b.Dues, Data: data, Spare: !f.rehearsal && !f.AllowOverflow && !state.IsHistoryQueue(q.Name.Name), Exempt: q.limitExempt,
+		RetryTimes: b.Dues, Data: data, NoEviction: !f.rehearsal && !f.AllowOverflow && !state.IsHistoryQueue(q.Name.Name), ExceedLimit: q.limitExempt,
 		KeepExpiry: f.keepsSavedExpiry(q, f.queues.current(q)),
 	})
 	if err != nil {
@@ -192,7 +192,7 @@ func (f *filler) write(ctx context.Context, q *destination, b archive.Block, dat
 }
 
 // fillAndCount fills the queues, waits for their mirrors and counts their messages, until no queue has to be filled anew.
-func (f *filler) fillAndCount(ctx context.Context) error {
+func (f *queueWriter) fillAndCount(ctx context.Context) error {
 	for len(f.queues.unfilled()) > 0 {
 		if err := f.fill(ctx); err != nil {
 			return err
@@ -210,10 +210,10 @@ func (f *filler) fillAndCount(ctx context.Context) error {
 
 // forgetRun tells the queues to forget the run, which has ended. Failures are ignored, because a queue that remembers the run only wastes a
 // few bytes.
-func (f *filler) forgetRun(ctx context.Context) {
+func (f *queueWriter) forgetRun(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, failureTimeout)
 	defer cancel()
-	_ = each(ctx, queuesAtOnce, f.queues.active(), func(ctx context.Context, q *destination) error {
+	_ = forEachParallel(ctx, queuesAtOnce, f.queues.active(), func(ctx context.Context, q *destination) error {
 		_, _ = f.queues.sendRequest(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepEnd})
 		return nil
 	})
@@ -224,7 +224,7 @@ const maxRewinds = 3
 
 // count asks a queue what has become of its messages. If some are not accounted for, the queue is to be filled anew:
 // they were purged, or were transient when all its nodes stopped, or a failover or a disk has lost them.
-func (f *filler) count(ctx context.Context, q *destination) error {
+func (f *queueWriter) count(ctx context.Context, q *destination) error {
 	p, err := f.queues.step(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepCount})
 	if err != nil {
 		return err
@@ -263,14 +263,14 @@ func (q *destination) rewind() {
 }
 
 // countFailed asks the queues that were given up how many messages of the backup they have so far.
-func (f *filler) countFailed(ctx context.Context) {
+func (f *queueWriter) countFailed(ctx context.Context) {
 	failed := filter(f.queues.all, func(q *destination) bool {
 		return q.failure != nil && (q.claimed || q.earlier.Begun)
 	})
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	// A queue that does not answer keeps its last count, and its failure is reported already.
-	_ = each(ctx, queuesAtOnce, failed, func(ctx context.Context, q *destination) error {
+	_ = forEachParallel(ctx, queuesAtOnce, failed, func(ctx context.Context, q *destination) error {
 		p, err := f.queues.sendRequest(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepCount})
 		if err == nil && p.Begun && p.Waiting == "" {
 			q.account, q.newest, q.number = p.Account, p.Newest, p.Number

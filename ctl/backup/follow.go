@@ -18,11 +18,11 @@ const closeBehind = 15 * time.Second
 // Round is one of the backups that a standby makes, one after another, to follow its primary.
 type Round struct {
 	*archive.Backup
-	// Moment is the time just before the cut. If nothing has changed, Backup is that of an earlier round.
-	Moment time.Time
-	Notes  []string
-	// Outdated is how many of the bytes that the previous round wrote were no longer needed by this round.
-	Outdated int64
+	// CutTime is the time just before the cut. If nothing has changed, Backup is that of an earlier round.
+	CutTime time.Time
+	Notes   []string
+	// ObsoleteBytes is how many of the bytes that the previous round wrote were no longer needed by this round.
+	ObsoleteBytes int64
 }
 
 // Round adds a backup to a standby's directory. With a compactor, it moves the live blocks out of mostly dead files, which the directory's
@@ -32,7 +32,7 @@ func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, com
 	if err := s.Refresh(ctx); err != nil {
 		return nil, err
 	}
-	s.condenser.Age() // forgets the cached answers that the last round did not use
+	s.condenser.EvictUnused() // forgets the cached answers that the last round did not use
 	c, b, err := newCreation(s.cluster, dir, o)
 	if err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, com
 	var outdated int64
 	if err = c.run(ctx, b); err == nil {
 		c.describe(b)
-		outdated = b.Outdates(c.previous) // must be computed before a compaction moves blocks
+		outdated = b.ObsoletedBytes(c.previous) // must be computed before a compaction moves blocks
 	}
 	if _, closing := c.writer.Close(); cmp.Or(err, closing) == nil {
 		b, err = c.commitRound(ctx, b, compactor)
@@ -59,12 +59,12 @@ func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, com
 	if b.Complete() {
 		s.lastCut = c.moment
 	}
-	return &Round{Backup: b, Moment: c.moment, Notes: append(c.notes, c.damageNotes()...), Outdated: outdated}, nil
+	return &Round{Backup: b, CutTime: c.moment, Notes: append(c.notes, c.damageNotes()...), ObsoleteBytes: outdated}, nil
 }
 
 // commitRound compacts the directory if asked to, and writes the round's manifest. If nothing has changed since the
 // previous backup, it returns that one instead.
-func (c *creation) commitRound(ctx context.Context, b *archive.Backup, compactor *archive.Compactor) (*archive.Backup, error) {
+func (c *backupJob) commitRound(ctx context.Context, b *archive.Backup, compactor *archive.Compactor) (*archive.Backup, error) {
 	if compactor != nil {
 		// If the disk has no room for the compaction, the cut is still valid, and committing it may free space.
 		if err := compactor.Compact(ctx, c.writer, b); isFull(err) {
@@ -87,7 +87,7 @@ func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is
 
 // dropUnusableFiles removes the data files of a failed round on which the next round cannot build, or all of them if the disk is
 // full. Rounds that fail again and again would otherwise fill the disk.
-func (c *creation) dropUnusableFiles(cause error) error {
+func (c *backupJob) dropUnusableFiles(cause error) error {
 	if len(c.queues) == 0 && !isFull(cause) {
 		return nil
 	}
@@ -106,7 +106,7 @@ func (c *creation) dropUnusableFiles(cause error) error {
 
 // skipFirstPass reports whether a standby's round can take its first cut without a copying pass, because the previous round is recent and no
 // master has changed. It then sets for each queue the position from which the nodes have to keep messages. It returns true at most once.
-func (c *creation) skipFirstPass() bool {
+func (c *backupJob) skipFirstPass() bool {
 	if !c.lastCutIsRecent || c.previous == nil {
 		return false
 	}

@@ -89,7 +89,7 @@ func (a *attempt) loadContents(ctx context.Context, q *destination) error {
 
 // rulesAfter returns the queues' rules under the restored definitions. The cluster's survey lists the limits of at most
 // admin.MaxImportLines queues. Beyond that, the rules are read from the queues themselves, except in a dry run, which has not created them.
-func (c *limitCheck) rulesAfter(ctx context.Context, survey admin.BackupDefined) (map[archive.Name]admin.BackupQueue, error) {
+func (c *limitCheck) rulesAfter(ctx context.Context, survey admin.BackupDefineResult) (map[archive.Name]admin.BackupQueue, error) {
 	rules := map[archive.Name]admin.BackupQueue{}
 	for _, q := range survey.Moving {
 		rules[archive.Name{VHost: q.VHost, Name: q.Name}] = admin.BackupQueue{Moves: true}
@@ -117,7 +117,7 @@ func (c *limitCheck) rulesAfter(ctx context.Context, survey admin.BackupDefined)
 
 // warnOfDrops gives each queue the rules that it has under the restored definitions, and warns of the messages that those
 // rules will drop. It may hold a queue back.
-func (c *limitCheck) warnOfDrops(ctx context.Context, survey admin.BackupDefined) error {
+func (c *limitCheck) warnOfDrops(ctx context.Context, survey admin.BackupDefineResult) error {
 	rules, err := c.rulesAfter(ctx, survey)
 	if err != nil {
 		return err

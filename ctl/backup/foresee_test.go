@@ -29,7 +29,7 @@ func TestQueueBeyondTheSurveyKeepsItsSurplus(t *testing.T) {
 	node := nodeWithQueue{admin.BackupQueue{VHost: name.VHost, Name: name.Name, MaxLength: limit}}
 	var obstacles []string
 	r := newRestoration(&attempt{
-		RestoreOptions: RestoreOptions{Sealed: true, Obstacle: func(text string) { obstacles = append(obstacles, text) }},
+		RestoreOptions: RestoreOptions{Sealed: true, OnObstacle: func(text string) { obstacles = append(obstacles, text) }},
 		warned:         map[string]bool{},
 		cluster: &cluster{
 			info: admin.BackupClusterInfo{KeepsSurplus: true, Addresses: map[string]string{"n": ""}},
@@ -39,7 +39,7 @@ func TestQueueBeyondTheSurveyKeepsItsSurplus(t *testing.T) {
 	source := &archive.Queue{Name: name, MaxLength: limit, Blocks: []archive.Block{{Positions: snapshot.Between(1, 4)}}}
 	q := &destination{Name: name, source: source}
 	r.queues.all = []*destination{q}
-	survey := admin.BackupDefined{Limited: make([]admin.BackupQueue, admin.MaxImportLines)}
+	survey := admin.BackupDefineResult{Limited: make([]admin.BackupQueue, admin.MaxImportLines)}
 	if err := r.limits.warnOfDrops(t.Context(), survey); err != nil {
 		t.Fatal(err)
 	}

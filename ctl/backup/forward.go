@@ -32,7 +32,7 @@ type gaps map[string][]catalog.Object
 
 func gapsOf(wanted, present []catalog.Object) gaps {
 	g := gaps{}
-	for _, o := range catalog.Gaps(wanted, present) {
+	for _, o := range catalog.RoutingGaps(wanted, present) {
 		g[o.VHost] = append(g[o.VHost], o)
 	}
 	return g
@@ -58,7 +58,7 @@ func (g gaps) in(vhosts ...string) (text string) {
 func withShovelRoutes(all, wanted []catalog.Object, vhosts []string) []catalog.Object {
 	var others []string
 	for _, t := range transfersOf(wanted) {
-		others = append(others, t.Near...) // Near: the virtual hosts that are surely in the shovel's own cluster
+		others = append(others, t.LocalVHosts...) // Near: the virtual hosts that are surely in the shovel's own cluster
 	}
 	others = slices.DeleteFunc(others, func(vhost string) bool { return len(vhosts) == 0 || slices.Contains(vhosts, vhost) })
 	if len(others) == 0 {
@@ -91,7 +91,7 @@ type forwarder struct {
 	run     *run
 	queues  *queueSet
 	objects *objectSet
-	filler  *filler
+	filler  *queueWriter
 	targets *targetWatch
 	gaps    gaps
 	waits   []string // reports of what cannot run because of gaps

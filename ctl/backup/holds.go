@@ -46,7 +46,7 @@ func (r *run) chooseHolds(queues []*destination, movers []catalog.Object) {
 	}
 	r.holds = holdsOn(queues, func(q *destination) (string, string) { return q.VHost, q.Name.Name })
 	for _, o := range movers {
-		if catalog.Transfers(o) {
+		if catalog.IsTransfer(o) {
 			h := cmp.Or(r.holds[o.VHost], &parameter.Hold{})
 			r.holds[o.VHost], h.Movers = h, append(h.Movers, parameter.MoverName(o.Detail, o.Name))
 		}
@@ -60,7 +60,7 @@ func (s *queueSet) toBeFilled() []*destination {
 
 // releaseHolds rewrites the record so that it holds only the shovels and links that still have to wait. waiting are those that
 // have not been created yet.
-func (r *restoration) releaseHolds(ctx context.Context, waiting []catalog.Object) error {
+func (r *restoreJob) releaseHolds(ctx context.Context, waiting []catalog.Object) error {
 	held := len(r.run.holds) > 0
 	// While the restore is unfinished, all its queues stay held. With ForwardAnyway, only the queues that have failed do.
 	queues := filter(r.queues.toBeFilled(), func(q *destination) bool {

@@ -12,8 +12,8 @@ import (
 
 // planKeeps lists the selected queues that can expire as keeps of the record. A resumed restore also treats all objects of the backup that
 // the cluster has already as created by itself.
-func (r *restoration) planKeeps() {
-	expiring := catalog.Expiring(r.objects.wanted, r.objects.present)
+func (r *restoreJob) planKeeps() {
+	expiring := catalog.ExpiringQueues(r.objects.wanted, r.objects.present)
 	r.run.keeps = holdsOn(expiring, func(q catalog.Object) (string, string) { return q.VHost, q.Name })
 	if r.out.Resumed { // the earlier attempt may have created any of these objects
 		absent := catalog.Without(slices.Clone(r.objects.wanted), r.objects.present)
@@ -44,7 +44,7 @@ func (s *objectSet) findVanished(ctx context.Context) (gone []string, _ error) {
 		return nil, err
 	}
 	for _, o := range catalog.Without(slices.Clone(s.created), present) {
-		if !catalog.Retires(o) { // a running shovel or federation link removes some objects as part of its work
+		if !catalog.IsRemovedByTransfer(o) { // a running shovel or federation link removes some objects as part of its work
 			gone = append(gone, catalog.Describe(o)+" was restored and has gone again: somebody has deleted it, or it "+
 				"was auto-delete or transient, or belonged to something that was")
 		}

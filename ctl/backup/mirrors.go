@@ -19,9 +19,9 @@ const waitingForMirrors waitingError = "too few of its copies are in sync, so it
 // after that timeout.
 func (s *queueSet) syncMirrors(ctx context.Context, queues []*destination) {
 	// Errors are ignored, because the caller sees that the queue is still behind.
-	_ = each(ctx, queuesAtOnce, queues, func(ctx context.Context, q *destination) error {
-		_ = s.cluster.through(ctx, callTimeout, func(ctx context.Context, n admin.Node) error {
-			return admin.SyncQueue.Do(ctx, n, admin.Named{VHost: q.VHost, Name: q.Name.Name})
+	_ = forEachParallel(ctx, queuesAtOnce, queues, func(ctx context.Context, q *destination) error {
+		_ = s.cluster.withAnyNode(ctx, callTimeout, func(ctx context.Context, n admin.Node) error {
+			return admin.SyncQueue.Do(ctx, n, admin.ObjectName{VHost: q.VHost, Name: q.Name.Name})
 		})
 		return nil
 	})

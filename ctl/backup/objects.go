@@ -31,7 +31,7 @@ type objectSet struct {
 // that the queues then have.
 func (s *objectSet) askToDefine(
 	ctx context.Context, objects []catalog.Object, dryRun, survey bool,
-) (admin.BackupDefined, error) {
+) (admin.BackupDefineResult, error) {
 	return s.send(ctx, objects, s.definitions(dryRun, survey))
 }
 
@@ -47,7 +47,7 @@ func (s *objectSet) definitions(dryRun, survey bool) admin.BackupDefinitions {
 // send packs objects into a request to define them, and has any node answer it.
 func (s *objectSet) send(
 	ctx context.Context, objects []catalog.Object, request admin.BackupDefinitions,
-) (defined admin.BackupDefined, err error) {
+) (defined admin.BackupDefineResult, err error) {
 	if request.Packed, err = catalog.Pack(objects); err != nil {
 		return defined, err
 	}

@@ -9,7 +9,7 @@ const movedOffsets = "an offset that a reader or a shovel has stored means anoth
 
 // foreseeOffsets warns of the streams that have already used the offset of the next message to be restored, so that the
 // backup's messages get other offsets.
-func (r *restoration) foreseeOffsets() {
+func (r *restoreJob) foreseeOffsets() {
 	for _, q := range r.queues.active() {
 		remaining := q.remaining()
 		if !isStream(q.source.Type) || remaining == 0 {
@@ -39,7 +39,7 @@ func (q *destination) positionAfter(n uint64) uint64 {
 
 // noteOffsets reports a stream whose newest restored message has a higher offset than in the backup. q.newest is that message's offset in
 // the stream, and q.number its number among the restored messages, counted from 1.
-func (r *restoration) noteOffsets(q *destination) {
+func (r *restoreJob) noteOffsets(q *destination) {
 	if !isStream(q.source.Type) || q.newest == 0 || q.number == 0 {
 		return
 	}

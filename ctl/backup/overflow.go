@@ -21,7 +21,7 @@ const overflowRemedy = "the backup still has its own (raise the limit, and resto
 // accountForOverflows adds to the result the messages that length limits have dropped, or in a dry run would drop, in the restored queues
 // and in the queues to which they pass messages on (Targets). It must be called after account, which gives the result its line for each
 // queue.
-func (r *restoration) accountForOverflows(ctx context.Context) error {
+func (r *restoreJob) accountForOverflows(ctx context.Context) error {
 	if r.AllowOverflow {
 		return nil
 	}

@@ -26,7 +26,7 @@ const queryTimeout = 10 * time.Second
 
 // plan works out what the restore has to do, and warns the operator of obstacles. It changes nothing in the cluster, except that it removes
 // the defaults from the configuration.
-func (r *restoration) plan(ctx context.Context, sh *candidates) error {
+func (r *restoreJob) plan(ctx context.Context, sh *candidates) error {
 	if err := r.queues.list(ctx); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (r *restoration) plan(ctx context.Context, sh *candidates) error {
 	if err := r.planObjects(ctx); err != nil {
 		return err
 	}
-	if err := r.filler.planResend(ctx); err != nil {
+	if err := r.queueWriter.planResend(ctx); err != nil {
 		return err
 	}
 	if err := r.limits.predictLimits(ctx); err != nil {
@@ -80,7 +80,7 @@ func (r *restoration) plan(ctx context.Context, sh *candidates) error {
 	if err := r.twinPlanner.planPositions(); err != nil {
 		return err
 	}
-	if err := r.targets.foresee(ctx); err != nil {
+	if err := r.targets.predictDrops(ctx); err != nil {
 		return err
 	}
 	r.planKeeps() // the queues that must not expire during the restore
@@ -94,11 +94,11 @@ func (r *restoration) plan(ctx context.Context, sh *candidates) error {
 
 // checkServesClients refuses a sealed cluster, whose clients have left for another site. It also refuses a virtual host whose messages an adoption
 // would pass on to the old cluster, because the restore cannot see that cluster's queues and limits.
-func (r *restoration) checkServesClients() error {
+func (r *restoreJob) checkServesClients() error {
 	// A cluster that is sealed as "filling" is the target of a standby's take-over, which needs this restore.
-	if seal := r.cluster.info.Seal; seal.Set() && seal.Role != state.SealFilling {
+	if seal := r.cluster.info.Seal; seal.IsSet() && seal.Role != state.SealFilling {
 		return admin.Errorf(admin.CodeRefused, "nothing was restored: this cluster is sealed, because %s. "+
-			"Restore into that cluster, or run warren standby unseal first", seal.Why())
+			"Restore into that cluster, or run warren standby unseal first", seal.Reason())
 	}
 	for _, q := range r.queues.all {
 		if slices.Contains(r.cluster.info.Away, q.VHost) {
@@ -110,7 +110,7 @@ func (r *restoration) checkServesClients() error {
 }
 
 // checkNewName refuses to declare a queue that no application could declare.
-func (r *restoration) checkNewName() error {
+func (r *restoreJob) checkNewName() error {
 	if r.ToQueue == "" {
 		return nil
 	}
@@ -128,7 +128,7 @@ func (r *restoration) checkNewName() error {
 }
 
 // selectQueues makes a destination for each selected queue that has messages in the backup.
-func (r *restoration) selectQueues(sh *candidates) {
+func (r *restoreJob) selectQueues(sh *candidates) {
 	b, total := r.out.Backup, uint64(0)
 	for i := range b.Queues {
 		if q := &b.Queues[i]; r.includes(q.Name) && len(q.Blocks) > 0 {
@@ -154,7 +154,7 @@ func (r *restoration) selectQueues(sh *candidates) {
 
 // checkTypes refuses to restore a stream into a queue or the reverse, because a stream's messages store their timestamp in the field where
 // others store their expiry.
-func (r *restoration) checkTypes() {
+func (r *restoreJob) checkTypes() {
 	for _, q := range r.queues.all {
 		if r.ResetExpiry && isStream(q.source.Type) {
 			r.note("%s is a stream, so --reset-expiry has no effect", q.Name)
@@ -168,7 +168,7 @@ func (r *restoration) checkTypes() {
 
 // checkDefaultType warns if the backup's nodes had another default_queue_type, without which applications may fail to declare their queues
 // again.
-func (r *restoration) checkDefaultType() {
+func (r *restoreJob) checkDefaultType() {
 	was := r.out.Backup.DefaultType
 	if was != "" && was != state.Classic.String() && was != r.cluster.info.DefaultType {
 		r.warnOnce(fmt.Sprintf("the backup's nodes had default_queue_type = %s, and %s has not, so applications that "+
@@ -180,10 +180,10 @@ func (r *restoration) checkDefaultType() {
 func isStream(queueType string) bool { return queueType == state.Stream.String() }
 
 // checkEmpty applies IfNotEmpty to the queues that hold messages which are not from this restore.
-func (r *restoration) checkEmpty(ctx context.Context) error {
+func (r *restoreJob) checkEmpty(ctx context.Context) error {
 	existing := filter(r.queues.active(), func(q *destination) bool { _, ok := r.queues.records[q.Name]; return ok })
 	err := r.queues.repeatRounds(ctx, existing, queryTimeout, func(ctx context.Context, q *destination) error {
-		p, err := r.queues.sendRequest(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepLook})
+		p, err := r.queues.sendRequest(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepStatus})
 		if err == nil && !p.Begun {
 			q.ownMessages, q.bytes = uint64(p.Messages), p.Bytes
 		}
@@ -232,7 +232,7 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 // spareFromPurge is called when a restore with replace is resumed, for a queue that has messages and no record of this restore. Those
 // messages may have been published since the first attempt. It reports whether they must not be purged; the queue is then appended to, or
 // fails.
-func (r *restoration) spareFromPurge(q *destination) bool {
+func (r *restoreJob) spareFromPurge(q *destination) bool {
 	// The queue was declared after the first attempt, or a failover has lost its messages (LossEpoch).
 	renewed := q.id > r.run.Newest || r.queues.records[q.Name].LossEpoch > 0
 	switch {
@@ -250,7 +250,7 @@ func (r *restoration) spareFromPurge(q *destination) bool {
 }
 
 // refuseProtected takes the queues out of the restore that it would purge, and that are protected before it begins.
-func (r *restoration) refuseProtected(ctx context.Context) error {
+func (r *restoreJob) refuseProtected(ctx context.Context) error {
 	purged := filter(r.queues.active(), func(q *destination) bool { return r.willPurge(q) && !q.earlier.Begun })
 	if len(purged) == 0 {
 		return nil
@@ -271,12 +271,12 @@ func (r *restoration) refuseProtected(ctx context.Context) error {
 }
 
 // verify reads the messages of the queues that are to be purged, and in a dry run those of all.
-func (r *restoration) verify(ctx context.Context) error {
+func (r *restoreJob) verify(ctx context.Context) error {
 	if err := r.refuseProtected(ctx); err != nil {
 		return err
 	}
-	queues := filter(r.queues.active(), func(q *destination) bool { return r.DryRun && !r.Unverified || r.willPurge(q) })
-	err := each(ctx, readers, queues, r.loadContents)
+	queues := filter(r.queues.active(), func(q *destination) bool { return r.DryRun && !r.SkipVerify || r.willPurge(q) })
+	err := forEachParallel(ctx, parallelReads, queues, r.loadContents)
 	if err != nil {
 		return err
 	}
@@ -298,7 +298,7 @@ func (r *restoration) verify(ctx context.Context) error {
 }
 
 // planObjects finds the objects of the selection that the cluster lacks.
-func (r *restoration) planObjects(ctx context.Context) error {
+func (r *restoreJob) planObjects(ctx context.Context) error {
 	b := r.out.Backup
 	intoExisting := false
 	if r.Queue != "" && !r.out.Resumed {
@@ -346,7 +346,7 @@ func (r *restoration) planObjects(ctx context.Context) error {
 			continue
 		}
 		r.reportShovelQueues(o)
-		if catalog.Publishes(o) {
+		if catalog.StartsPublishing(o) {
 			r.objects.late = append(r.objects.late, o)
 		} else {
 			r.objects.early = append(r.objects.early, o)
@@ -358,14 +358,14 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	// An earlier attempt may have restored the limits of a virtual host, and the backup can exceed them. So they are lifted while the
 	// missing objects are created.
 	lacking := len(r.objects.early)
-	r.objects.early, err = catalog.AroundLimits(r.objects.early, r.objects.wanted, present)
+	r.objects.early, err = catalog.WithLimitsLifted(r.objects.early, r.objects.wanted, present)
 	r.out.Definitions -= len(r.objects.early) - lacking // the limits exist, and do not count as created
 	return err
 }
 
 // pauses reports whether a queue that is paused in the backup is to be paused, and tells the operator. A queue that the restore neither
 // creates nor fills stays as it is.
-func (r *restoration) pauses(name archive.Name) bool {
+func (r *restoreJob) pauses(name archive.Name) bool {
 	record, exists := r.queues.records[name]
 	pauses := !exists || record.ID > r.run.Newest || slices.ContainsFunc(r.queues.active(), func(q *destination) bool { return q.Name == name })
 	if pauses {
@@ -377,7 +377,7 @@ func (r *restoration) pauses(name archive.Name) bool {
 }
 
 // checkTransient gives up each queue whose name is used by a transient queue in the cluster.
-func (r *restoration) checkTransient(present []catalog.Object) {
+func (r *restoreJob) checkTransient(present []catalog.Object) {
 	transient := map[archive.Name]bool{}
 	for _, o := range present {
 		if catalog.IsTransientQueue(o) {
@@ -394,7 +394,7 @@ func (r *restoration) checkTransient(present []catalog.Object) {
 }
 
 // warnOfUnboundDelayed warns of delayed exchanges that get restored messages and have no binding. objects are all objects that the cluster will have.
-func (r *restoration) warnOfUnboundDelayed(objects []catalog.Object) {
+func (r *restoreJob) warnOfUnboundDelayed(objects []catalog.Object) {
 	bound := map[archive.Name]bool{}
 	for _, o := range objects {
 		if source, ok := catalog.SourceOf(o); ok {
@@ -415,7 +415,7 @@ func isDelayQueue(name string) bool {
 }
 
 // reportShovelQueues names the queues of the cluster that a new shovel is going to use.
-func (r *restoration) reportShovelQueues(o catalog.Object) {
+func (r *restoreJob) reportShovelQueues(o catalog.Object) {
 	for _, name := range catalog.QueuesOf(o) {
 		if _, exists := r.queues.records[archive.Name{VHost: o.VHost, Name: name}]; exists && !r.out.Resumed {
 			r.tellOperator("%s is created, and moves messages from or to queue %q, which is in the cluster already",

@@ -37,7 +37,7 @@ func (c *limitCheck) checkReach(ctx context.Context) error {
 // messages of the backup.
 func (c *limitCheck) askForReach(
 	ctx context.Context, origins []catalog.Object,
-) (defined admin.BackupDefined, err error) {
+) (defined admin.BackupDefineResult, err error) {
 	if len(origins) == 0 {
 		return defined, nil
 	}
@@ -53,7 +53,7 @@ func (c *limitCheck) askForReach(
 		resumed := q.earlier.Begun && q.earlier.Others == 0
 		onlyRestored[q.Name] = c.willPurge(q) || resumed || q.unknown && c.out.Resumed
 	}
-	defined.Reached = slices.DeleteFunc(defined.Reached, func(to admin.BackupReached) bool {
+	defined.Reached = slices.DeleteFunc(defined.Reached, func(to admin.BackupLimitedTarget) bool {
 		return onlyRestored[nameOf(to.Queue)]
 	})
 	return defined, err
@@ -65,7 +65,7 @@ func nameOf(q admin.BackupQueue) archive.Name { return archive.Name{VHost: q.VHo
 // and a length limit. It is unknown how many messages they would bring.
 func (c *limitCheck) holdBackFeeders(ctx context.Context) error {
 	feeders := slices.DeleteFunc(slices.Concat(c.objects.early, c.objects.late), func(o catalog.Object) bool {
-		return !catalog.Feeds(o)
+		return !catalog.FeedsQueues(o)
 	})
 	defined, err := c.askForReach(ctx, feeders)
 	if err != nil {
@@ -84,7 +84,7 @@ func (c *limitCheck) holdBackFeeders(ctx context.Context) error {
 }
 
 // describeEndangered describes the messages of a queue that could be pushed out, as a part of a sentence.
-func describeEndangered(to admin.BackupReached) string {
+func describeEndangered(to admin.BackupLimitedTarget) string {
 	if !to.Known {
 		return fmt.Sprintf("those of %s, which has a length limit and does not answer", nameOf(to.Queue))
 	}
@@ -199,7 +199,7 @@ func (q *destination) maxDeadLetters(rules admin.BackupQueue) uint64 {
 // fits reports whether a queue has room for the given number of messages from each sender. copies says how often each message of a sender
 // arrives. All bytes of a sender count, as an upper bound, even if only some of its messages arrive. A queue that has not reported its
 // length has no room.
-func fits(to admin.BackupReached, senders map[*destination]uint64, copies map[*destination]int64) bool {
+func fits(to admin.BackupLimitedTarget, senders map[*destination]uint64, copies map[*destination]int64) bool {
 	messages, bytes := int64(to.Messages), int64(to.Bytes)
 	for q, n := range senders {
 		if n > 0 && !q.skipped && q.failure == nil {

@@ -21,7 +21,7 @@ type RehearseOptions struct {
 
 // Rehearse restores a backup into an empty cluster, and compares that with the manifest. Shovels and federation
 // upstreams are checked, and not created. Whatever does not come back is among the result's Losses or Failures.
-func Rehearse(ctx context.Context, dir *archive.Dir, o RehearseOptions) (*Restored, error) {
+func Rehearse(ctx context.Context, dir *archive.Dir, o RehearseOptions) (*RestoreResult, error) {
 	options := RestoreOptions{Selection: Selection{ID: o.ID}, Meter: o.Meter, Sealed: dir.IsStandby()}
 	r := newRestoration(&attempt{RestoreOptions: options, dir: dir, rehearsal: true})
 	r.targets.warnOfTarget = o.Warn
@@ -42,9 +42,9 @@ func (s *objectSet) compare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Shovels and upstreams (Transfers) are left out, because a rehearsal does not create them. With false, an object that is still a new
+	// Shovels and upstreams (IsTransfer) are left out, because a rehearsal does not create them. With false, an object that is still a new
 	// cluster's default counts as present.
-	absent, differing := catalog.Compare(slices.DeleteFunc(s.wanted, catalog.Transfers), present, false)
+	absent, differing := catalog.Compare(slices.DeleteFunc(s.wanted, catalog.IsTransfer), present, false)
 	for _, o := range absent {
 		s.out.Losses = append(s.out.Losses, catalog.Describe(o)+" has not come back")
 	}

@@ -22,7 +22,7 @@ const (
 )
 
 // noteLoss records that a queue of a virtual host has lost restored messages, for resendPassedOn.
-func (f *filler) noteLoss(q *destination) {
+func (f *queueWriter) noteLoss(q *destination) {
 	f.emptiedMu.Lock()
 	defer f.emptiedMu.Unlock()
 	lost := transientMessages
@@ -35,7 +35,7 @@ func (f *filler) noteLoss(q *destination) {
 
 // planResend prepares a resumed restore whose earlier attempt has passed messages on. If a queue of their virtual host has
 // been deleted since or is going to be purged, their senders are filled anew.
-func (f *filler) planResend(ctx context.Context) error {
+func (f *queueWriter) planResend(ctx context.Context) error {
 	if !slices.ContainsFunc(f.queues.active(), func(q *destination) bool {
 		return q.earlier.Account.PassedOn+q.earlier.Account.Consumed > 0
 	}) {
@@ -63,15 +63,15 @@ func (f *filler) planResend(ctx context.Context) error {
 }
 
 // resendPassedOn rewinds the queues whose messages may have moved to a queue that has lost messages, so that they are filled again.
-func (f *filler) resendPassedOn() {
+func (f *queueWriter) resendPassedOn() {
 	if len(f.lossByVHost) == 0 {
 		return
 	}
 	hasLost := func(vhost string) bool { return f.lossByVHost[vhost] >= transientMessages }
 	shovelled := map[*destination]bool{}
 	for _, t := range transfersOf(f.objects.present) {
-		// The shovel reads a queue of this cluster, and one of its virtual hosts here (Near) has lost messages.
-		if t.Local && slices.ContainsFunc(t.Near, hasLost) {
+		// The shovel reads a queue of this cluster, and one of its virtual hosts here (LocalVHosts) has lost messages.
+		if t.ReadsLocally && slices.ContainsFunc(t.LocalVHosts, hasLost) {
 			for _, q := range readBy(t, f.queues.active()) {
 				shovelled[q] = q.account.Consumed > 0
 			}

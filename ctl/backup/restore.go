@@ -35,27 +35,27 @@ type RestoreOptions struct {
 	AllowOverflow bool
 	// ResetExpiry removes the messages' expiry, so that only their queue's time to live applies, counted from now. It requires Queue.
 	ResetExpiry bool
-	// Sealed says that the cluster has no clients during the restore. Unverified makes a dry run skip reading the messages to find damage.
-	Sealed, Unverified bool
+	// Sealed says that the cluster has no clients during the restore. SkipVerify makes a dry run skip reading the messages to find damage.
+	Sealed, SkipVerify bool
 	// ForwardAnyway lets messages move on to other queues although the restore is incomplete.
 	ForwardAnyway bool
 	// Reread, if not nil, is asked for the records of a block that is damaged in the directory. It returns none if they are gone for good.
 	// It may be called from several goroutines.
 	Reread func(context.Context, *archive.Queue, archive.Block) ([]byte, error)
 	Meter
-	// Waiting, if not nil, is told why a queue has begun to wait. It may be called from several goroutines.
-	Waiting func(queue archive.Name, reason string)
-	// Obstacle, if not nil, is told what cannot work in the cluster, with the cure, before the first message moves.
-	Obstacle func(text string)
-	// Change, if not nil, is told what the restore changes for users and queues that the cluster has, before it does.
-	Change func(text string)
+	// OnWaiting, if not nil, is told why a queue has begun to wait. It may be called from several goroutines.
+	OnWaiting func(queue archive.Name, reason string)
+	// OnObstacle, if not nil, is told what cannot work in the cluster, with the cure, before the first message moves.
+	OnObstacle func(text string)
+	// OnChange, if not nil, is told what the restore changes for users and queues that the cluster has, before it does.
+	OnChange func(text string)
 	// Report, if not nil, gets the result before the restore's record is cleared in the cluster. If the caller dies before it has shown the
 	// result, repeating the call therefore resumes the restore instead of beginning a new one.
-	Report func(*Restored)
+	Report func(*RestoreResult)
 }
 
-// Restored is the result of a restore, or the plan of a dry run.
-type Restored struct {
+// RestoreResult is the result of a restore, or the plan of a dry run.
+type RestoreResult struct {
 	Backup  *archive.Backup
 	Resumed bool
 	// Definitions is the number of definitions that were created.
@@ -76,8 +76,8 @@ type Restored struct {
 	TooFewCopies bool
 	// Failures name the queues that are not finished. Repeating the restore resumes them.
 	Failures []string
-	// Rival is advice for the operator if another restore has taken over some of those queues, so that a repeat would not resume them.
-	Rival string
+	// TakeoverAdvice is advice for the operator if another restore has taken over some of those queues, so that a repeat would not resume them.
+	TakeoverAdvice string
 	// Refused is true if the single queue that was requested cannot be declared. No unfinished restore is then left in the cluster.
 	Refused bool
 }
@@ -94,8 +94,8 @@ type RestoredQueue struct {
 	Dropped, Unrouted uint64
 }
 
-// Lacking is how many of the backup's messages are not accounted for.
-func (q RestoredQueue) Lacking() uint64 {
+// Unaccounted is how many of the backup's messages are not accounted for.
+func (q RestoredQueue) Unaccounted() uint64 {
 	return q.InBackup - q.Messages - q.PassedOn - q.Waiting - q.Dropped
 }
 
@@ -115,13 +115,13 @@ func (e *NotEmptyError) Error() string {
 	return b.String() + "nothing was restored: say what to do with --if-not-empty append, replace or skip, or use --queue with --to-queue"
 }
 
-// restoration is one call of Restore: it makes the plan, and has its parts carry that out in order.
-type restoration struct {
+// restoreJob is one call of Restore: it makes the plan, and has its parts carry that out in order.
+type restoreJob struct {
 	*attempt
 	run            *run // the record in the cluster by which a later attempt resumes
 	queues         *queueSet
 	objects        *objectSet   // the definitions; late ones, such as shovels, publish to queues
-	filler         *filler      // writes the messages to the queues, and counts them there
+	queueWriter    *queueWriter // writes the messages to the queues, and counts them there
 	targets        *targetWatch // counts drops in the queues to which messages are passed on
 	limits         *limitCheck  // predicts which messages the queues' limits will drop
 	twinPlanner    *twinPlanner // for shovels and upstreams that the cluster has as duplicates
@@ -130,24 +130,24 @@ type restoration struct {
 }
 
 // newRestoration creates the parts of a restore, which all share the attempt a.
-func newRestoration(a *attempt) *restoration {
-	r := &restoration{attempt: a}
+func newRestoration(a *attempt) *restoreJob {
+	r := &restoreJob{attempt: a}
 	r.run = &run{attempt: a}
 	r.queues = &queueSet{attempt: a, run: r.run}
 	r.objects = &objectSet{attempt: a}
-	r.filler = &filler{attempt: a, queues: r.queues, objects: r.objects, lossByVHost: map[string]lossKind{}}
+	r.queueWriter = &queueWriter{attempt: a, queues: r.queues, objects: r.objects, lossByVHost: map[string]lossKind{}}
 	r.targets = &targetWatch{attempt: a, queues: r.queues, objects: r.objects}
 	r.limits = &limitCheck{attempt: a, queues: r.queues, objects: r.objects}
 	r.twinPlanner = &twinPlanner{attempt: a, run: r.run, queues: r.queues, objects: r.objects}
 	r.forwarder = &forwarder{
-		attempt: a, run: r.run, queues: r.queues, objects: r.objects, filler: r.filler, targets: r.targets,
+		attempt: a, run: r.run, queues: r.queues, objects: r.objects, filler: r.queueWriter, targets: r.targets,
 	}
 	return r
 }
 
 // Restore brings a backup back into a running cluster. It creates the definitions that the cluster lacks, and changes none that exists.
 // After an error or a crash, repeating the call resumes the restore. Errors: *SelectionError, *NotEmptyError, and others.
-func Restore(ctx context.Context, dir *archive.Dir, o RestoreOptions) (*Restored, error) {
+func Restore(ctx context.Context, dir *archive.Dir, o RestoreOptions) (*RestoreResult, error) {
 	if err := o.Normalise(); err != nil {
 		return nil, err
 	}
@@ -162,7 +162,7 @@ func Restore(ctx context.Context, dir *archive.Dir, o RestoreOptions) (*Restored
 }
 
 // planAndExecute connects, plans the restore, carries it out unless it is a dry run, and makes the result.
-func (r *restoration) planAndExecute(ctx context.Context, sh *candidates) (_ *Restored, err error) {
+func (r *restoreJob) planAndExecute(ctx context.Context, sh *candidates) (_ *RestoreResult, err error) {
 	if r.cluster, err = connect(ctx, r.Dial); err != nil {
 		return nil, err
 	}
@@ -179,7 +179,7 @@ func (r *restoration) planAndExecute(ctx context.Context, sh *candidates) (_ *Re
 			defineMode{dryRun: true, warnOnce: true, count: true})
 	} else {
 		err = r.executePlan(ctx)
-		r.filler.countFailed(ctx)
+		r.queueWriter.countFailed(ctx)
 		r.out.Refused = (err == nil || isPermanent(err)) && r.nothingToResume()
 		if r.out.Refused {
 			err = cmp.Or(err, r.run.end(ctx))
@@ -211,7 +211,7 @@ func (r *restoration) planAndExecute(ctx context.Context, sh *candidates) (_ *Re
 
 // nothingToResume reports whether the restore is of a single queue that was never found or declared. Its record then protects nothing, and
 // would stay for ever if the operator retried with another name.
-func (r *restoration) nothingToResume() bool {
+func (r *restoreJob) nothingToResume() bool {
 	return r.Queue != "" && slices.ContainsFunc(r.queues.all, func(q *destination) bool {
 		return q.id == 0 && r.queues.current(q).ID == 0
 	})
@@ -219,7 +219,7 @@ func (r *restoration) nothingToResume() bool {
 
 // executePlan does what the plan has found. It records the run, creates the early objects, fills and counts the queues,
 // creates the late objects, and counts once more. If that count finds a loss, it fills again.
-func (r *restoration) executePlan(ctx context.Context) error {
+func (r *restoreJob) executePlan(ctx context.Context) error {
 	if err := r.begin(ctx); err != nil {
 		return err
 	}
@@ -262,7 +262,7 @@ func (r *restoration) executePlan(ctx context.Context) error {
 			return err
 		}
 		// A node may have crashed while the metadata were changed.
-		if err := r.queues.repeatRounds(ctx, r.queues.active(), failureTimeout, r.filler.count); err != nil {
+		if err := r.queues.repeatRounds(ctx, r.queues.active(), failureTimeout, r.queueWriter.count); err != nil {
 			return err
 		}
 		if !r.forwarder.unfinished() {
@@ -280,7 +280,7 @@ func (r *restoration) executePlan(ctx context.Context) error {
 
 // finish ends a restore whose queues are counted. If an object that the restore created has vanished, it instead resets the record's
 // Counted to counted, so that a repeat resumes as after any other failure.
-func (r *restoration) finish(ctx context.Context, counted uint64) (err error) {
+func (r *restoreJob) finish(ctx context.Context, counted uint64) (err error) {
 	if r.forwarder.waits, err = r.objects.findVanished(ctx); err != nil {
 		return err
 	}
@@ -288,7 +288,7 @@ func (r *restoration) finish(ctx context.Context, counted uint64) (err error) {
 		r.run.Counted = counted
 		return r.run.record(ctx)
 	}
-	r.filler.forgetRun(ctx)
+	r.queueWriter.forgetRun(ctx)
 	r.endAfterReport = r.Report != nil
 	if r.endAfterReport {
 		return nil
@@ -297,9 +297,9 @@ func (r *restoration) finish(ctx context.Context, counted uint64) (err error) {
 }
 
 // fillAndForward returns when each queue has failed, or was counted and has its messages or has passed them on.
-func (r *restoration) fillAndForward(ctx context.Context) error {
+func (r *restoreJob) fillAndForward(ctx context.Context) error {
 	for {
-		if err := r.filler.fillAndCount(ctx); err != nil {
+		if err := r.queueWriter.fillAndCount(ctx); err != nil {
 			return err
 		}
 		if err := r.forwarder.forward(ctx); err != nil || len(r.queues.unfilled()) == 0 {
@@ -309,7 +309,7 @@ func (r *restoration) fillAndForward(ctx context.Context) error {
 }
 
 // defineLate creates the objects that publish to queues, such as shovels, except those that must wait because the restore is unfinished.
-func (r *restoration) defineLate(ctx context.Context) error {
+func (r *restoreJob) defineLate(ctx context.Context) error {
 	failed := map[string]bool{} // by name alone: a shovel's address may lead to any virtual host
 	for _, q := range r.queues.all {
 		failed[q.Name.Name] = failed[q.Name.Name] || q.failure != nil
@@ -317,7 +317,7 @@ func (r *restoration) defineLate(ctx context.Context) error {
 	var now, tried, waiting []catalog.Object
 	for _, o := range r.objects.late {
 		switch {
-		case r.rehearsal && catalog.Transfers(o):
+		case r.rehearsal && catalog.IsTransfer(o):
 			tried = append(tried, o)
 		case slices.ContainsFunc(catalog.QueuesOf(o), func(name string) bool { return failed[name] }):
 			r.out.Failures = append(r.out.Failures, catalog.Describe(o)+" starts when its queues have their messages")
@@ -344,13 +344,13 @@ func (r *restoration) defineLate(ctx context.Context) error {
 // defineMode says what define does.
 type defineMode struct {
 	dryRun bool
-	// warnOnce reports the objects that will not work to Obstacle. count adds the outcome to the result.
+	// warnOnce reports the objects that will not work to OnObstacle. count adds the outcome to the result.
 	warnOnce, count bool
 }
 
 // define creates objects. An object that the cluster refuses is left out and reported, because in an emergency the operator needs the rest
 // all the more.
-func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode defineMode) error {
+func (r *restoreJob) define(ctx context.Context, objects []catalog.Object, mode defineMode) error {
 	// The survey predicts which messages the limits will drop, and which will have to wait. It goes with the one call that both warns and
 	// counts.
 	survey := mode.warnOnce && mode.count && !r.rehearsal

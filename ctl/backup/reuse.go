@@ -17,7 +17,7 @@ import (
 type earlier map[string][]archive.Block
 
 // loadEarlier finds the blocks that b may use again: for each queue those of its newest backup, and those of interrupted backups.
-func (c *creation) loadEarlier(b *archive.Backup) error {
+func (c *backupJob) loadEarlier(b *archive.Backup) error {
 	c.earlier = map[uint64]earlier{}
 	add := func(queue uint64, term string, block archive.Block) {
 		if c.earlier[queue] == nil {
@@ -39,7 +39,7 @@ func (c *creation) loadEarlier(b *archive.Backup) error {
 		if old.Cluster != b.Cluster || old.FromData {
 			continue
 		}
-		c.dir.Learn(old) // adopts what that backup knows of the data files' integrity
+		c.dir.AdoptStamps(old) // adopts what that backup knows of the data files' integrity
 		c.previous = cmp.Or(c.previous, old)
 		for _, q := range old.Queues {
 			if c.earlier[q.ID] == nil {
@@ -53,7 +53,7 @@ func (c *creation) loadEarlier(b *archive.Backup) error {
 			break
 		}
 	}
-	unfinished, err := c.dir.Unfinished()
+	unfinished, err := c.dir.UnfinishedFiles()
 	for _, name := range unfinished {
 		index, err := c.dir.ReadIndex(name)
 		if err != nil {
@@ -70,7 +70,7 @@ func (c *creation) loadEarlier(b *archive.Backup) error {
 
 // reuse runs after a queue's first survey, and adopts those of its earlier blocks that still hold its messages. A cluster that was started
 // from old disks assigns the same epochs and positions again, so blocks of another term are first compared with the queue.
-func (c *creation) reuse(ctx context.Context, q *source, throttled bool) error {
+func (c *backupJob) reuse(ctx context.Context, q *source, throttled bool) error {
 	if q.earlier == nil {
 		return nil
 	}
@@ -94,8 +94,8 @@ func (c *creation) reuse(ctx context.Context, q *source, throttled bool) error {
 
 // inDamagedFile reports whether a block lies in a damaged or missing file. All messages of such a file are copied again, so that only older
 // backups depend on it.
-func (c *creation) inDamagedFile(b archive.Block) bool {
-	err := c.dir.Check(b, archive.TrustFor)
+func (c *backupJob) inDamagedFile(b archive.Block) bool {
+	err := c.dir.Check(b, archive.VerificationTTL)
 	if err != nil {
 		c.damagedFiles.Store(b.File, err)
 	}
@@ -103,7 +103,7 @@ func (c *creation) inDamagedFile(b archive.Block) bool {
 }
 
 // damageNotes returns a note for each file that inDamagedFile has rejected.
-func (c *creation) damageNotes() (notes []string) {
+func (c *backupJob) damageNotes() (notes []string) {
 	for _, err := range c.damagedFiles.Range {
 		notes = append(notes, fmt.Sprintf("%v; its messages were copied again, and verify names any older backup that needs it", err))
 	}
@@ -113,7 +113,7 @@ func (c *creation) damageNotes() (notes []string) {
 
 // unchangedBlocks returns the blocks whose messages the queue holds at the same positions. It compares digests of all messages, because a sample
 // proves nothing: two histories may end with the same message, such as a heartbeat.
-func (c *creation) unchangedBlocks(ctx context.Context, q *source, blocks []archive.Block, throttled bool) (same []archive.Block, _ error) {
+func (c *backupJob) unchangedBlocks(ctx context.Context, q *source, blocks []archive.Block, throttled bool) (same []archive.Block, _ error) {
 	var buffer []byte
 	for len(blocks) > 0 {
 		n := 0
@@ -138,7 +138,7 @@ func (c *creation) unchangedBlocks(ctx context.Context, q *source, blocks []arch
 
 // digests has the node compute a digest of the queue's messages at the positions of each block, so that no message has to
 // be transferred for the comparison.
-func (c *creation) digests(ctx context.Context, q *source, blocks []archive.Block, throttled bool) (sums [][]byte, err error) {
+func (c *backupJob) digests(ctx context.Context, q *source, blocks []archive.Block, throttled bool) (sums [][]byte, err error) {
 	r, size := snapshot.ReadRequests{Address: snapshot.Address{Node: q.reader.Node, Session: c.session}}, 0
 	for _, b := range blocks {
 		r.Reads, size = append(r.Reads, snapshot.ReadRequest{Target: q.target(), Positions: b.Positions}), size+b.Size

@@ -20,22 +20,22 @@ import (
 func (s *objectSet) planRights(all, present, absent []catalog.Object) {
 	b, own := s.out.Backup, s.cluster.info
 	related := b.Cluster == own.ID || slices.Contains(own.Predecessors, b.Cluster) // the cluster once had the backup's users
-	for _, grant := range catalog.Grants(absent, present, related, s.out.Resumed) {
+	for _, grant := range catalog.GrantWarnings(absent, present, related, s.out.Resumed) {
 		s.tellOperator("%s", grant)
 	}
-	// whole means that neither the restore nor the backup is limited to some virtual hosts. Strangers names the cluster's users that the
+	// whole means that neither the restore nor the backup is limited to some virtual hosts. ExtraUserWarnings names the cluster's users that the
 	// restore does not bring.
 	whole := len(s.VHosts) == 0 && len(b.VHosts) == 0
 	if whole && !s.rehearsal {
-		s.out.Notes = append(s.out.Notes, catalog.Strangers(s.wanted, present)...)
+		s.out.Notes = append(s.out.Notes, catalog.ExtraUserWarnings(s.wanted, present)...)
 	}
 	if !s.rehearsal {
-		s.out.Notes = append(s.out.Notes, catalog.WiderRights(all, s.wanted, present)...)
+		s.out.Notes = append(s.out.Notes, catalog.WiderRightsWarnings(all, s.wanted, present)...)
 	}
 	// surplus means that guest has a new cluster's default permission in "/" although the restore does not want it, and known that the
 	// backup has the user guest. The permission is revoked only in another cluster than the backup's own, and not by the restore of a
 	// single queue.
-	surplus, known := catalog.SurplusPermission(all, s.wanted, present, whole)
+	surplus, known := catalog.HasExtraGuestPermission(all, s.wanted, present, whole)
 	surplus = surplus && s.Queue == ""
 	s.revokesGuest = surplus && known && b.Cluster != own.ID
 	if s.revokesGuest && !s.rehearsal {
@@ -75,14 +75,14 @@ func (s *objectSet) noteWiderRights(ctx context.Context) error {
 		return err
 	}
 	present, err := presentObjects(ctx, s.cluster, s.out.Backup)
-	s.out.Notes = append(s.out.Notes, catalog.WiderRights(all, wanted, present)...)
+	s.out.Notes = append(s.out.Notes, catalog.WiderRightsWarnings(all, wanted, present)...)
 	return err
 }
 
 // leaveOutSuperseded leaves out the backup's bindings of a shovel's or link's queue that has other bindings in the cluster. Restoring them
 // would widen what the shovel or link passes on.
 func (s *objectSet) leaveOutSuperseded(present []catalog.Object) {
-	superseded := catalog.Superseded(s.wanted, present, s.out.Resumed)
+	superseded := catalog.SupersededBindings(s.wanted, present, s.out.Resumed)
 	for _, o := range superseded {
 		s.note("%s is left out: the queue's shovel or link has other bindings here", catalog.Describe(o))
 	}
@@ -108,7 +108,7 @@ func (s *objectSet) revokeGuest(ctx context.Context) error {
 
 func (s *objectSet) deleteGuest(ctx context.Context) error {
 	err := s.cluster.onAnyNode(ctx, func(ctx context.Context, n admin.Node) error {
-		err := admin.DeleteUser.Do(ctx, n, admin.Named{Name: "guest"})
+		err := admin.DeleteUser.Do(ctx, n, admin.ObjectName{Name: "guest"})
 		if admin.CodeOf(err) == admin.CodeNoSuchUser { // an earlier attempt has succeeded
 			return nil
 		}

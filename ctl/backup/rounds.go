@@ -77,14 +77,14 @@ type destination struct {
 	// claimed is set once the queue's master has begun the restore, and filled once the queue has accepted the backup's last message. A
 	// rewind clears both: it starts the queue's restore again, because restored messages may have been lost.
 	claimed, filled bool
-	number          uint64           // the number of the last restored message that the queue has accepted
-	checked         int              // how many blocks have been read
-	damaged         map[int]error    // by block
-	account         snapshot.Account // the master's count of what became of the restored messages
-	newest          uint64           // the position of its newest restored message at the last count
-	rewinds         int              // how often the queue's restore was started again
-	redelivered     bool             // consumers may have had its messages before a rewind
-	behind          bool             // a mirror is not synchronised
+	number          uint64                 // the number of the last restored message that the queue has accepted
+	checked         int                    // how many blocks have been read
+	damaged         map[int]error          // by block
+	account         snapshot.RestoreCounts // the master's count of what became of the restored messages
+	newest          uint64                 // the position of its newest restored message at the last count
+	rewinds         int                    // how often the queue's restore was started again
+	redelivered     bool                   // consumers may have had its messages before a rewind
+	behind          bool                   // a mirror is not synchronised
 
 	stall   stall
 	waiting string // the last reason that the operator was told
@@ -129,7 +129,7 @@ type work func(context.Context, *destination) error
 func (s *queueSet) round(
 	ctx context.Context, atOnce int, queues []*destination, limit time.Duration, w work,
 ) ([]*destination, error) {
-	err := each(ctx, atOnce, queues, func(ctx context.Context, q *destination) error {
+	err := forEachParallel(ctx, atOnce, queues, func(ctx context.Context, q *destination) error {
 		err := w(ctx, q)
 		switch {
 		case ctx.Err() != nil:
@@ -173,9 +173,9 @@ func (s *queueSet) retryLater(ctx context.Context, q *destination, limit time.Du
 
 // reportWaiting tells the operator why a queue waits, unless that reason was the last one told.
 func (s *queueSet) reportWaiting(q *destination, reason string) {
-	if reason != q.waiting && s.Waiting != nil {
+	if reason != q.waiting && s.OnWaiting != nil {
 		q.waiting = reason
-		s.Waiting(q.Name, reason)
+		s.OnWaiting(q.Name, reason)
 	}
 }
 

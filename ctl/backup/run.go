@@ -107,7 +107,7 @@ func (r *run) find(ctx context.Context, sh *candidates) error {
 // checkSurpassed makes the operator choose a backup if an earlier one is further in a queue's history than the newest. Each may have
 // messages that the other lacks.
 func (r *run) checkSurpassed(sh *candidates) error {
-	s := r.dir.Surpassing(r.out.Backup, r.includes)
+	s := r.dir.FindEarlierAhead(r.out.Backup, r.includes)
 	switch {
 	case s == nil:
 	case r.ID != "" || r.rehearsal:
@@ -132,7 +132,7 @@ func (r *run) otherRuns(ctx context.Context) (runs []uint64, _ error) {
 }
 
 // checkNotTakenOver fails if queues have forgotten the run because another tool has ended it. They cannot be counted then.
-func (r *restoration) checkNotTakenOver(ctx context.Context) error {
+func (r *restoreJob) checkNotTakenOver(ctx context.Context) error {
 	if !slices.ContainsFunc(r.queues.all, func(q *destination) bool {
 		return errors.Is(q.failure, errForgotten) || errors.Is(q.failure, errOvertaken)
 	}) {
@@ -192,7 +192,7 @@ func (r *run) record(ctx context.Context) error {
 
 // begin writes the run's record, and then clears the records of the restores that this one gives up. In that order no held
 // shovel can run in between.
-func (r *restoration) begin(ctx context.Context) error {
+func (r *restoreJob) begin(ctx context.Context) error {
 	r.run.Replaced = r.run.Replaced || r.IfNotEmpty == Replace
 	r.run.chooseHolds(r.queues.toBeFilled(), r.objects.late)
 	if err := r.run.record(ctx); err != nil {
@@ -209,7 +209,7 @@ func (r *restoration) begin(ctx context.Context) error {
 // recordCounted records that all queues were counted, unless a queue was skipped, had damaged blocks, or was to pass on messages that
 // reached no queue (Unrouted). Once a whole backup of another cluster has come back with nothing left out, this cluster is that one's
 // successor.
-func (r *restoration) recordCounted(ctx context.Context) error {
+func (r *restoreJob) recordCounted(ctx context.Context) error {
 	b, own := r.out.Backup, r.cluster.info
 	counted := !slices.ContainsFunc(r.queues.all, func(q *destination) bool {
 		return q.skipped || len(q.damaged) > 0 || q.account.Unrouted > 0

@@ -187,7 +187,7 @@ func (sh *candidates) lastFullBackups(b *archive.Backup) map[archive.Name]string
 			continue // skip unreadable backups and those of other clusters
 		}
 		for _, q := range old.Queues {
-			if !slices.ContainsFunc(old.Missing, func(m archive.Missing) bool { return m.Name == q.Name }) {
+			if !slices.ContainsFunc(old.Missing, func(m archive.MissingQueue) bool { return m.Name == q.Name }) {
 				last[q.Name] = id
 			}
 		}

@@ -17,23 +17,23 @@ import (
 const distantReaders = 4
 
 // atOnce is how many requests may be under way at a time: ofFollower for a follower, and otherwise readers.
-func (c *creation) atOnce(ofFollower int) int {
+func (c *backupJob) atOnce(ofFollower int) int {
 	if c.forStandby {
 		return ofFollower
 	}
-	return readers
+	return parallelReads
 }
 
 // copyShortParts reads the short parts of a follower's round in batches, and returns what is left. A part is a set of positions in one
 // queue (part.of), and is short if its estimated size is at most half of a batch.
-func (c *creation) copyShortParts(ctx context.Context, parts []part, throttled bool) ([]part, error) {
+func (c *backupJob) copyShortParts(ctx context.Context, parts []part, throttled bool) ([]part, error) {
 	if !c.forStandby {
 		return parts, nil
 	}
 	batches, rest := batchParts(parts, c.cluster.batchSize.limit())
 	var mu sync.Mutex
 	var failed sync.Map // the nodes whose batch request has failed
-	err := each(ctx, distantReaders, batches, func(ctx context.Context, batch []part) (err error) {
+	err := forEachParallel(ctx, distantReaders, batches, func(ctx context.Context, batch []part) (err error) {
 		node := batch[0].of.reader.Node
 		var blocks []snapshot.Block
 		if _, has := failed.Load(node); !has {
@@ -76,10 +76,10 @@ func batchParts(parts []part, most uint64) (batches [][]part, long []part) {
 }
 
 // readMany reads the first block of each part in one request to a node.
-func (c *creation) readMany(ctx context.Context, node string, batch []part) (blocks []snapshot.Block, err error) {
+func (c *backupJob) readMany(ctx context.Context, node string, batch []part) (blocks []snapshot.Block, err error) {
 	r := snapshot.ReadRequests{Address: snapshot.Address{Node: node, Session: c.session}}
 	for _, p := range batch {
-		r.Reads = append(r.Reads, snapshot.ReadRequest{Target: p.of.target(), Positions: p.positions, Most: c.cluster.batchSize.piece(0)})
+		r.Reads = append(r.Reads, snapshot.ReadRequest{Target: p.of.target(), Positions: p.positions, MaxBytes: c.cluster.batchSize.piece(0)})
 	}
 	began, size := time.Now(), 0
 	err = c.cluster.at(ctx, node, func(ctx context.Context, n admin.Node) (err error) {

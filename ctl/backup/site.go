@@ -32,15 +32,15 @@ var ErrOtherCluster = errors.New("another cluster answers at that address")
 // Site is a long-lived connection from a standby to a cluster. Unless a method says otherwise, only one goroutine may call it.
 type Site struct {
 	cluster   *cluster
-	condenser admin.Condenser
+	condenser admin.CondensedCache
 	session   uint64 // the backup session that Reread uses
 	// lastCut is the moment of the last round, if that was complete.
 	lastCut time.Time
 }
 
-// Reach connects to the cluster with this ID, or to any cluster if id is empty. If the node that the operator has named does not answer, it
+// ConnectSite connects to the cluster with this ID, or to any cluster if id is empty. If the node that the operator has named does not answer, it
 // tries the nodes in others, which maps names to addresses. If all fail, it returns the named node's error.
-func Reach(ctx context.Context, dial Dial, id string, others map[string]string) (*Site, error) {
+func ConnectSite(ctx context.Context, dial Dial, id string, others map[string]string) (*Site, error) {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	waiting, ready := context.WithTimeout(ctx, headStart)
@@ -48,7 +48,9 @@ func Reach(ctx context.Context, dial Dial, id string, others map[string]string) 
 	s := &Site{session: rand.Uint64()}
 	var first sync.Once
 	try := func(node, address string) error {
-		c, err := connect(ctx, func(ctx context.Context, _, _ string) (Connection, error) { return s.through(dial)(ctx, node, address) })
+		c, err := connect(ctx, func(ctx context.Context, _, _ string) (Connection, error) {
+			return s.condensingDial(dial)(ctx, node, address)
+		})
 		if err != nil {
 			return err
 		}
@@ -78,27 +80,27 @@ func Reach(ctx context.Context, dial Dial, id string, others map[string]string) 
 	if s.cluster == nil {
 		return nil, err
 	}
-	s.cluster.dial, s.cluster.distant = s.through(dial), true // distant: polled over a long-distance connection
+	s.cluster.dial, s.cluster.distant = s.condensingDial(dial), true // distant: polled over a long-distance connection
 	return s, nil
 }
 
-// through wraps a Dial so that long lists cross the network only as their differences from earlier answers.
-func (s *Site) through(dial Dial) Dial {
+// condensingDial wraps a Dial so that long lists cross the network only as their differences from earlier answers.
+func (s *Site) condensingDial(dial Dial) Dial {
 	return func(ctx context.Context, node, address string) (Connection, error) {
 		conn, err := dial(ctx, node, address)
 		return condensing{conn, &s.condenser}, err
 	}
 }
 
-// condensing is a connection whose calls go through an admin.Condenser where the request allows it.
+// condensing is a connection whose calls go through an admin.CondensedCache where the request allows it.
 type condensing struct {
 	Connection
-	condenser *admin.Condenser
+	condenser *admin.CondensedCache
 }
 
 // Call implements admin.Node.
 func (c condensing) Call(ctx context.Context, request string, args any, row func(any) error) error {
-	if ok, _ := admin.Condensable(request); !ok {
+	if ok, _ := admin.IsCondensable(request); !ok {
 		return c.Connection.Call(ctx, request, args, row)
 	}
 	// The condenser compares an answer with the last one of the same topic. A batch's first queue serves as the topic of that batch.
@@ -120,14 +122,14 @@ func (s *Site) Info() admin.BackupClusterInfo { return s.cluster.info }
 
 // Ask runs a short request that every node can answer, until one does. It may be run more than once.
 func (s *Site) Ask(ctx context.Context, r func(context.Context, admin.Node) error) error {
-	return wrapUnanswered(repeat(ctx, func() error { return s.cluster.through(ctx, callTimeout, r) }))
+	return wrapUnanswered(repeat(ctx, func() error { return s.cluster.withAnyNode(ctx, callTimeout, r) }))
 }
 
-// Answers reports whether the cluster has a majority that answers in time through any node. It may be called while another request waits.
-func (s *Site) Answers(ctx context.Context, within time.Duration) bool {
+// IsResponsive reports whether the cluster has a majority that answers in time through any node. It may be called while another request waits.
+func (s *Site) IsResponsive(ctx context.Context, within time.Duration) bool {
 	for range s.cluster.info.Addresses { // after each failure, the next node is tried
 		attempt, cancel := context.WithTimeout(ctx, within)
-		err := s.cluster.through(attempt, within, func(ctx context.Context, n admin.Node) error {
+		err := s.cluster.withAnyNode(attempt, within, func(ctx context.Context, n admin.Node) error {
 			_, err := admin.BackupCluster.Ask(ctx, n, admin.None{})
 			return err
 		})
@@ -171,7 +173,7 @@ func (s *Site) Reread(ctx context.Context, of *archive.Queue, b archive.Block) (
 	if all[i].Down {
 		return nil, errDown
 	}
-	c, q := &creation{cluster: s.cluster, session: s.session}, &source{BackupQueue: all[i], reader: all[i].Master}
+	c, q := &backupJob{cluster: s.cluster, session: s.session}, &source{BackupQueue: all[i], reader: all[i].Master}
 	for left := b.Positions; len(left) > 0; {
 		block, err := c.read(ctx, q, left)
 		if err = cmp.Or(err, q.fault); err != nil {

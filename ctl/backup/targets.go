@@ -81,8 +81,8 @@ type targetWatch struct {
 	before map[archive.Name]reading
 }
 
-// foresee finds the targets, and warns of those whose rules can drop what they get.
-func (w *targetWatch) foresee(ctx context.Context) error {
+// predictDrops finds the targets, and warns of those whose rules can drop what they get.
+func (w *targetWatch) predictDrops(ctx context.Context) error {
 	// The request is a dry run. It names the restored queues as senders, so that the cluster answers with the queues that their messages
 	// can reach.
 	request := w.objects.definitions(true, false)

@@ -80,7 +80,7 @@ func (t translation) timeOf(q *archive.Queue, at clock.Even) clock.Even {
 }
 
 // dues translates the times at which delayed retries are due.
-func (t translation) dues(of snapshot.Dues) (shifted snapshot.Dues) {
+func (t translation) dues(of snapshot.RetryTimes) (shifted snapshot.RetryTimes) {
 	for _, pair := range of {
 		shifted = append(shifted, [2]uint64{pair[0], uint64(t.deadline(clock.Even(pair[1])))})
 	}

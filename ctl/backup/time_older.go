@@ -45,7 +45,7 @@ func (a *attempt) estimateClocks(ctx context.Context) (*archive.Clocks, error) {
 	if err != nil {
 		return nil, err
 	}
-	declared, err := catalog.Declared(objects)
+	declared, err := catalog.DeclaredQueues(objects)
 	if err != nil {
 		return nil, err
 	}
@@ -63,13 +63,13 @@ func (a *attempt) estimateClocks(ctx context.Context) (*archive.Clocks, error) {
 	case found.surelyAfter.Sub(finished.Even) > lag:
 		offset = finished.Even.Sub(found.surelyAfter)
 		a.note("the backup is of a version before 0.6, and its cluster's time was ahead by at least %s; its messages are dated that much earlier",
-			admin.Span(-time.Duration(offset)*time.Millisecond))
+			admin.FormatDuration(-time.Duration(offset)*time.Millisecond))
 	// no evidence, or an arrival after that expiry shows that a queue was merely stalled
 	case found.after == 0, found.after.Sub(found.before) > lag:
 	case found.before < clock.Exact(b.Began().Add(-expiryLag)).Even:
 		offset = finished.Even.Sub(found.after)
 		a.note("the backup is of a version before 0.6, and its cluster's time was behind by up to %s; its messages are dated that much later",
-			admin.Span(time.Duration(offset)*time.Millisecond))
+			admin.FormatDuration(time.Duration(offset)*time.Millisecond))
 	}
 	return &archive.Clocks{Calendar: clock.Calendar{{Offset: offset}}}, ctx.Err()
 }

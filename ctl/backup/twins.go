@@ -21,29 +21,29 @@ type twinPlanner struct {
 	run     *run
 	queues  *queueSet
 	objects *objectSet
-	twins   []catalog.Twin
+	twins   []catalog.TransferPair
 }
 
 // continueTwin schedules a twin to be set again when the restore is complete, with the backup's site and, if positioned, the backup's
 // position.
-func (k *twinPlanner) continueTwin(t catalog.Twin, positioned bool) error {
-	o, err := t.Continued(positioned)
+func (k *twinPlanner) continueTwin(t catalog.TransferPair, positioned bool) error {
+	o, err := t.WithSavedProgress(positioned)
 	k.objects.late = append(catalog.Without(k.objects.late, []catalog.Object{o}), o)
 	return err
 }
 
 // hasOwnSite reports whether the site of the cluster's twin is this cluster's name, and not one from an earlier restore.
-func (k *twinPlanner) hasOwnSite(t catalog.Twin) bool {
+func (k *twinPlanner) hasOwnSite(t catalog.TransferPair) bool {
 	own := k.cluster.info
-	// There is the cluster's version of the twin, and Saved the backup's.
-	return t.There.Site == own.Name || t.There.Site == state.TaggedSite(own.Name, own.ID)
+	// Current is the cluster's version of the twin, and Saved the backup's.
+	return t.Current.Site == own.Name || t.Current.Site == state.TaggedSite(own.Name, own.ID)
 }
 
 // warnOfSharedQueues warns that restored shovels and links would share their queues at other brokers with those of the original
 // cluster, if that still runs.
 func (k *twinPlanner) warnOfSharedQueues() {
 	if !k.rehearsal && k.out.Backup.Cluster != k.cluster.info.ID &&
-		slices.ContainsFunc(k.objects.late, catalog.ReachesOut) {
+		slices.ContainsFunc(k.objects.late, catalog.HasRemoteHost) {
 		k.tellOperator("the restored shovels and federation links use the same queues at other brokers as those of cluster "+
 			"%q; if that still runs, each cluster gets only a part of the messages", k.out.Backup.ClusterName)
 	}
@@ -62,16 +62,16 @@ func (k *twinPlanner) planSites() error {
 	for _, t := range k.twins {
 		subject := catalog.Describe(t.Object)
 		// buffer is the queue through which the backup's shovel read a local exchange, and named says that its name contains the site.
-		// Orphans means that the cluster's twin does not use the queues that the backup's had at other brokers.
+		// OrphansRemoteQueues means that the cluster's twin does not use the queues that the backup's had at other brokers.
 		buffer, named := t.LocalBuffer(k.objects.wanted)
 		switch {
 		case buffer != "" && !t.ReadsAsSaved():
 			k.reportLoss("%s is in the cluster already with another source, so nothing empties its queue %q; %s",
 				subject, buffer, twinCure)
 			continue
-		case named && !t.Orphans():
+		case named && !t.OrphansRemoteQueues():
 			k.tellOperator("%s is in the cluster already, and takes over its queue %q", subject, buffer)
-		case !t.Orphans() || k.out.Backup.Cluster == own.ID:
+		case !t.OrphansRemoteQueues() || k.out.Backup.Cluster == own.ID:
 			continue
 		// mustStillCreate: an earlier attempt has held the twin and not set it again.
 		case (renames || !k.hasOwnSite(t)) && !k.run.mustStillCreate(t.Object):
@@ -109,7 +109,7 @@ func (k *twinPlanner) planPositions() error {
 
 // takesPosition reports whether a twin is to be set again with its stream position from the backup. If the twin needs that
 // position and cannot take it, takesPosition refuses the stream or reports a loss.
-func (k *twinPlanner) takesPosition(t catalog.Twin) bool {
+func (k *twinPlanner) takesPosition(t catalog.TransferPair) bool {
 	if k.run.mustStillCreate(t.Object) { // an earlier attempt has held the twin and not set it again
 		return true
 	}
@@ -125,14 +125,14 @@ func (k *twinPlanner) takesPosition(t catalog.Twin) bool {
 	})
 	// carriesOn is true if the twin already continues the work of the backup's shovel, so that its own position is at least as good.
 	related := k.out.Backup.Cluster == own.ID || slices.Contains(own.Predecessors, k.out.Backup.Cluster)
-	hasSavedSite := t.There.Site == t.Saved.Site && (!k.hasOwnSite(t) || k.out.Resumed)
+	hasSavedSite := t.Current.Site == t.Saved.Site && (!k.hasOwnSite(t) || k.out.Resumed)
 	carriesOn := related || hasSavedSite
 	if *t.Saved.Position == state.UnknownPosition(name) { // the backup does not know how far the shovel had come
 		return len(streams) > 0 && local || !local && !carriesOn
 	}
-	carriesOn = carriesOn || t.There.Position != nil && t.There.Position.Next == t.Saved.Position.Next
+	carriesOn = carriesOn || t.Current.Position != nil && t.Current.Position.Next == t.Saved.Position.Next
 	switch {
-	case len(streams) > 0 && local && t.Saved.Value == t.There.Value:
+	case len(streams) > 0 && local && t.Saved.Value == t.Current.Value:
 		k.tellOperator("%s is in the cluster already; it waits while its stream is filled, and comes back at offset %d",
 			subject, t.Saved.Position.Next)
 		return true

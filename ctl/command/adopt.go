@@ -68,8 +68,8 @@ func adoptCommand() command {
 	}
 }
 
-// say prints a line for human readers. It prints nothing under --silent or a machine-readable format.
-func (c *call) say(text string, args ...any) {
+// printInfo prints a line for human readers. It prints nothing under --silent or a machine-readable format.
+func (c *call) printInfo(text string, args ...any) {
 	if !c.format.Machine() && !c.set["silent"] {
 		print(c.env.Stdout, fmt.Sprintf(text, args...)+"\n")
 	}
@@ -77,10 +77,10 @@ func (c *call) say(text string, args ...any) {
 
 func (c *call) sayImport(r *admin.ImportReport) {
 	for _, l := range r.Lines {
-		c.say("%s", l)
+		c.printInfo("%s", l)
 	}
-	if r.More > 0 {
-		c.say("%d more lines", r.More)
+	if r.OmittedLines > 0 {
+		c.printInfo("%d more lines", r.OmittedLines)
 	}
 }
 
@@ -93,7 +93,7 @@ func startAdoption(ctx context.Context, c *call, node Client, q admin.AdoptionSt
 	}
 	r, err := admin.StartAdoption.Ask(ctx, node, q)
 	if err == nil && c.format == format.FormatJSON {
-		err = c.document(r)
+		err = c.printJSON(r)
 	}
 	if err != nil {
 		return err
@@ -102,19 +102,19 @@ func startAdoption(ctx context.Context, c *call, node Client, q admin.AdoptionSt
 		c.sayAdoption(a)
 	}
 	for _, note := range r.Notes {
-		c.say("note: %s", note)
+		c.printInfo("note: %s", note)
 	}
 	c.sayImport(&r.Import)
-	c.say("definitions: %s", r.Import.Summary())
+	c.printInfo("definitions: %s", r.Import.Summary())
 	switch {
 	case r.Import.Refused > 0 && !q.SkipUnsupported:
 		return errorf(exitUnavailable, "Nothing was changed. Correct what is refused in the old cluster, or leave it out with --skip-unsupported")
 	case q.DryRun:
-		c.say("Nothing was changed. Next: warren adopt start, with the same arguments")
+		c.printInfo("Nothing was changed. Next: warren adopt start, with the same arguments")
 	case len(r.VHosts) > 0 && !slices.ContainsFunc(r.VHosts, func(a info.Adoption) bool { return a.Home != info.HomeWarren }):
-		c.say("Warren serves these virtual hosts already. Next: warren adopt status, warren adopt finish")
+		c.printInfo("Warren serves these virtual hosts already. Next: warren adopt status, warren adopt finish")
 	default:
-		c.say("Point the clients to Warren, in any order. Next: warren adopt status, warren adopt switch")
+		c.printInfo("Point the clients to Warren, in any order. Next: warren adopt status, warren adopt switch")
 	}
 	return nil
 }
@@ -137,15 +137,15 @@ func adoptionStatusLine(a info.Adoption) string {
 }
 
 func (c *call) sayAdoption(a info.Adoption) {
-	c.say("%s", adoptionStatusLine(a))
+	c.printInfo("%s", adoptionStatusLine(a))
 	if o := a.Old; o.Known {
-		c.say("  old cluster: %d queues, %d messages, %d bytes; %d clients left, %d through Warren", o.Queues, o.Messages, o.Bytes, o.Clients, o.Passed)
+		c.printInfo("  old cluster: %d queues, %d messages, %d bytes; %d clients left, %d through Warren", o.Queues, o.Messages, o.Bytes, o.Clients, o.Passed)
 	}
 	for _, name := range a.Old.Labels {
-		c.say("    left: %s", name)
+		c.printInfo("    left: %s", name)
 	}
 	if w := a.Warren; w.Known {
-		c.say("  Warren: %d queues, %d messages, %d bytes; %d clients", w.Queues, w.Messages, w.Bytes, w.Clients)
+		c.printInfo("  Warren: %d queues, %d messages, %d bytes; %d clients", w.Queues, w.Messages, w.Bytes, w.Clients)
 	}
 }
 
@@ -156,7 +156,7 @@ func adoptionStatus(ctx context.Context, c *call, node Client) error {
 	case err != nil:
 		return err
 	case c.format == format.FormatJSON:
-		return c.document(append([]info.Adoption{}, all...))
+		return c.printJSON(append([]info.Adoption{}, all...))
 	case len(all) == 0:
 		c.sayNoneAdopted()
 	}
@@ -173,10 +173,10 @@ func adoptionStatus(ctx context.Context, c *call, node Client) error {
 // of all adoptions.
 func (c *call) sayNoneAdopted() {
 	if vhost := c.text["vhost"]; vhost != "" {
-		c.say("Nothing is being adopted in vhost '%s'. warren adopt status, without --vhost, shows the others.", vhost)
+		c.printInfo("Nothing is being adopted in vhost '%s'. warren adopt status, without --vhost, shows the others.", vhost)
 		return
 	}
-	c.say("Nothing is being adopted.")
+	c.printInfo("Nothing is being adopted.")
 }
 
 // changeAdoptions runs "switch", "back" or "finish" for the selected virtual hosts, one after the other.
@@ -216,14 +216,14 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 				arrived = append(arrived, change)
 			}
 		} else if err = admin.FinishAdoption.Do(ctx, node, change); err == nil {
-			c.say("vhost '%s': finished; the two clusters are independent now", a.VHost)
+			c.printInfo("vhost '%s': finished; the two clusters are independent now", a.VHost)
 			switch {
 			case a.Phase != string(parameter.Settled):
-				c.say("vhost '%s': its move was broken off, so both clusters can hold some of its messages; join them with a shovel", a.VHost)
+				c.printInfo("vhost '%s': its move was broken off, so both clusters can hold some of its messages; join them with a shovel", a.VHost)
 			case a.Home != info.HomeWarren && change.Force:
-				c.say("vhost '%s': the old cluster was its home; nobody has checked whether messages or clients are left in Warren", a.VHost)
+				c.printInfo("vhost '%s': the old cluster was its home; nobody has checked whether messages or clients are left in Warren", a.VHost)
 			case a.Home != info.HomeWarren:
-				c.say("vhost '%s': it has not moved to Warren; its messages and clients stay in the old cluster", a.VHost)
+				c.printInfo("vhost '%s': it has not moved to Warren; its messages and clients stay in the old cluster", a.VHost)
 			}
 		}
 		if errors.Is(err, errIncomplete) { // continue with the other virtual hosts
@@ -327,7 +327,7 @@ func moveAdoption(ctx context.Context, c *call, node Client, change admin.Adopti
 			problem = all[0].Problem
 		}
 		if now := adoptionStatusLine(all[0]); now != last {
-			c.say("%s", now)
+			c.printInfo("%s", now)
 			last = now
 		}
 		if settled {

@@ -97,7 +97,7 @@ func (c *call) sayAccount(account admin.NodeAdoption, change admin.AdoptionChang
 	const row = "  %9v %9v %9v  %s"
 	var found, moved, left uint64
 	empty := 0
-	c.say(row, "found", "moved", "left", "queue")
+	c.printInfo(row, "found", "moved", "left", "queue")
 	for _, q := range account.Queues {
 		if q.Found+q.Moved+q.Left == 0 && q.Problem == "" {
 			empty++
@@ -110,15 +110,15 @@ func (c *call) sayAccount(account admin.NodeAdoption, change admin.AdoptionChang
 		case q.Problem != "" || q.Left > 0:
 			name += ": " + q.Problem
 		}
-		c.say(row, q.Found, q.Moved, q.Left, name)
+		c.printInfo(row, q.Found, q.Moved, q.Left, name)
 		found, moved, left = found+q.Found, moved+q.Moved, left+q.Left
 	}
-	c.say(row, found, moved, left, "in all")
+	c.printInfo(row, found, moved, left, "in all")
 	if empty > 0 {
-		c.say("  queues without messages, which are not listed: %d", empty)
+		c.printInfo("  queues without messages, which are not listed: %d", empty)
 	}
 	for _, note := range account.Notes {
-		c.say("note: %s", note)
+		c.printInfo("note: %s", note)
 	}
 	return accountError(account, change)
 }

@@ -11,7 +11,7 @@ import (
 
 func TestWhatIsDroppedFailsAMove(t *testing.T) {
 	account := admin.NodeAdoption{
-		Queues: []info.QueueAccount{{Queue: "q", Found: 9, Moved: 1, Problem: "dropped"}}, Risks: map[string]string{"q": "limits"},
+		Queues: []info.QueueMoveCounts{{Queue: "q", Found: 9, Moved: 1, Problem: "dropped"}}, Risks: map[string]string{"q": "limits"},
 	}
 	for _, back := range []bool{false, true} {
 		if got := accountFaults(account, admin.AdoptionChange{Back: back, Accept: []string{"streams"}}); len(got) != 1 {
@@ -26,7 +26,7 @@ func TestWhatIsDroppedFailsAMove(t *testing.T) {
 // Messages in a queue that does not move fail a switch, unless the operator has given them up by the name of their risk.
 func TestWhatStaysFailsASwitch(t *testing.T) {
 	account := admin.NodeAdoption{
-		Queues: []info.QueueAccount{{Queue: "reply", Found: 1, Left: 1, Stays: true}}, Risks: map[string]string{"reply": "temporary-queues"},
+		Queues: []info.QueueMoveCounts{{Queue: "reply", Found: 1, Left: 1, Stays: true}}, Risks: map[string]string{"reply": "temporary-queues"},
 	}
 	for _, c := range []struct {
 		change admin.AdoptionChange
@@ -44,7 +44,7 @@ func TestWhatStaysFailsASwitch(t *testing.T) {
 
 // No risk gives delayed messages up, in either direction.
 func TestDelayedMessagesFailAMove(t *testing.T) {
-	account := admin.NodeAdoption{Queues: []info.QueueAccount{{Queue: "amq.delayed.x", Found: 5, Left: 5, Stays: true}}}
+	account := admin.NodeAdoption{Queues: []info.QueueMoveCounts{{Queue: "amq.delayed.x", Found: 5, Left: 5, Stays: true}}}
 	for _, back := range []bool{false, true} {
 		change := admin.AdoptionChange{Back: back, Accept: []string{"exchange-types", "delayed"}}
 		if got := accountFaults(account, change); len(got) != 1 {
@@ -55,7 +55,7 @@ func TestDelayedMessagesFailAMove(t *testing.T) {
 
 func TestLossWithTwoRisksNeedsBoth(t *testing.T) {
 	account := admin.NodeAdoption{
-		Queues: []info.QueueAccount{{Queue: "q", Problem: "dropped"}}, Risks: map[string]string{"q": "limits,delivery-limit"},
+		Queues: []info.QueueMoveCounts{{Queue: "q", Problem: "dropped"}}, Risks: map[string]string{"q": "limits,delivery-limit"},
 	}
 	for accept, want := range map[string]int{"limits": 1, "delivery-limit": 1, "delivery-limit,limits": 0} {
 		if faults := accountFaults(account, admin.AdoptionChange{Accept: strings.Split(accept, ",")}); len(faults) != want {

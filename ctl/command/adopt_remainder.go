@@ -17,12 +17,12 @@ const unadoptedAdvice = "Adopt it with warren adopt start --vhost, delete it in 
 // unadoptedFaults prints the notes on the parts of the old cluster that are not being adopted, and returns a description of each loss that they
 // risk.
 func (c *call) unadoptedFaults(ctx context.Context, node Client) (faults []string) {
-	r, err := admin.Unadopted.Ask(ctx, node, admin.AdoptionChange{IgnoreClients: c.set["ignore-clients"]})
+	r, err := admin.FindUnadopted.Ask(ctx, node, admin.AdoptionChange{IgnoreClients: c.set["ignore-clients"]})
 	if err != nil {
 		return []string{"it is unknown whether the old cluster has other virtual hosts: " + err.Error()}
 	}
 	for _, note := range r.Notes {
-		c.say("note: %s", note)
+		c.printInfo("note: %s", note)
 	}
 	return r.Faults
 }
@@ -30,7 +30,7 @@ func (c *call) unadoptedFaults(ctx context.Context, node Client) (faults []strin
 // noteUnadopted prints the remainder's faults as mere notes. It is for commands that promise nothing about other virtual hosts.
 func (c *call) noteUnadopted(ctx context.Context, node Client) {
 	for _, fault := range c.unadoptedFaults(ctx, node) {
-		c.say("note: %s", fault)
+		c.printInfo("note: %s", fault)
 	}
 }
 

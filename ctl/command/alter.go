@@ -52,8 +52,8 @@ func alterQueueCommand() command {
 }
 
 // alteration reads the request from the command line.
-func (c *call) alteration() (admin.Alteration, error) {
-	a := admin.Alteration{
+func (c *call) alteration() (admin.AlterRequest, error) {
+	a := admin.AlterRequest{
 		VHost: c.vhost, Unset: c.lists["unset"], Durable: c.set["durable"], Finish: c.set["finish"], Force: c.set["force"],
 		AllowOverflow: c.set["allow-overflow"],
 	}
@@ -100,7 +100,7 @@ func alterQueues(ctx context.Context, c *call, node Client) error {
 	dryRun, refused := c.set["dry-run"], refusalsOf(plans)
 	for _, plan := range plans {
 		if dryRun || (a.Matching == "" && refused == "") {
-			c.say("%s", settingsText(c.vhost, plan))
+			c.printInfo("%s", settingsText(c.vhost, plan))
 		}
 		for _, warning := range plan.Warnings {
 			c.warn(format.Escape(fmt.Sprintf("queue '%s': %s", plan.Queue, warning)))
@@ -115,9 +115,9 @@ func alterQueues(ctx context.Context, c *call, node Client) error {
 		}
 	}
 	if c.format.Machine() {
-		return c.document(fields{"result": "ok", "dry_run": dryRun, "queues": plans})
+		return c.printJSON(fields{"result": "ok", "dry_run": dryRun, "queues": plans})
 	}
-	c.say("%s", alterationSummary(plans, a.Finish, dryRun))
+	c.printInfo("%s", alterationSummary(plans, a.Finish, dryRun))
 	return nil
 }
 
@@ -133,7 +133,7 @@ func refusalsOf(plans []info.AlterationPlan) (lines string) {
 }
 
 // carryOutAlterations has the node alter the queues that were planned, and shows its progress.
-func (c *call) carryOutAlterations(ctx context.Context, node Client, a admin.Alteration, planned int) error {
+func (c *call) carryOutAlterations(ctx context.Context, node Client, a admin.AlterRequest, planned int) error {
 	display, began := c.progress(), time.Now()
 	defer display.end()
 	done, printed := 0, began
@@ -145,7 +145,7 @@ func (c *call) carryOutAlterations(ctx context.Context, node Client, a admin.Alt
 			display.draw(line)
 		} else if time.Since(printed) >= progressInterval {
 			printed = time.Now()
-			c.say("%s", line)
+			c.printInfo("%s", line)
 		}
 		return nil
 	})
@@ -180,7 +180,7 @@ func alterationSummary(plans []info.AlterationPlan, finish, dryRun bool) string 
 	for _, plan := range plans {
 		if plan.Changes {
 			changed++
-			tolerant = tolerant || plan.Former > 0 // the queue still admits former declarations
+			tolerant = tolerant || plan.FormerDeclarations > 0 // the queue still admits former declarations
 		}
 	}
 	count := fmt.Sprintf("%d of %d queues", changed, len(plans))

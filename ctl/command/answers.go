@@ -24,7 +24,7 @@ func (c *call) answer(text string, more fields) error {
 	}
 	all := fields{"node": c.node, "result": "ok", "message": text}
 	maps.Copy(all, more)
-	return c.document(all)
+	return c.printJSON(all)
 }
 
 // value prints like answer, for a command whose result is the text itself.

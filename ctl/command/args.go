@@ -45,8 +45,8 @@ func generalFlags() []flag {
 	}
 }
 
-// parsed is a parsed command line. Flags may stand anywhere before "--".
-type parsed struct {
+// parsedArgs is a parsed command line. Flags may stand anywhere before "--".
+type parsedArgs struct {
 	text    map[string]string   // values of flagText and flagInteger flags
 	set     map[string]bool     // values of flagBool flags
 	lists   map[string][]string // all values of the same flags, of which text has only the last
@@ -59,8 +59,8 @@ type badFlag struct{ name, value string }
 
 // parse parses argv by the rules of RabbitMQ's tools (Elixir's OptionParser): --flag value, --flag=value, -f value, and --no-flag for a
 // boolean flag. A value cannot begin with "-" unless it is a negative number.
-func parse(argv []string, flags []flag) parsed {
-	p := parsed{text: map[string]string{}, set: map[string]bool{}, lists: map[string][]string{}}
+func parse(argv []string, flags []flag) parsedArgs {
+	p := parsedArgs{text: map[string]string{}, set: map[string]bool{}, lists: map[string][]string{}}
 	for i := 0; i < len(argv); i++ {
 		arg := argv[i]
 		if arg == "--" {
@@ -94,7 +94,7 @@ func parse(argv []string, flags []flag) parsed {
 }
 
 // boolean records a boolean flag. on is false for the --no- form, and the value "false" inverts either form.
-func (p *parsed) boolean(f flag, on bool, typed, value string, hasValue bool) {
+func (p *parsedArgs) boolean(f flag, on bool, typed, value string, hasValue bool) {
 	switch {
 	case !hasValue:
 		p.set[f.name] = on

@@ -32,16 +32,16 @@ type repeatedFlag []string
 func (r *repeatedFlag) Set(value string) error { *r = append(*r, value); return nil }
 func (r *repeatedFlag) String() string         { return strings.Join(*r, " ") }
 
-// single is a flag that refuses a second, different value, which would otherwise silently replace the first.
-type single string
+// singleValueFlag is a flag that refuses a second, different value, which would otherwise silently replace the first.
+type singleValueFlag string
 
-func (s *single) String() string { return string(*s) }
+func (s *singleValueFlag) String() string { return string(*s) }
 
-func (s *single) Set(value string) error {
+func (s *singleValueFlag) Set(value string) error {
 	if *s != "" && string(*s) != value {
 		return errors.New("it takes one name; run the command once for each")
 	}
-	*s = single(value)
+	*s = singleValueFlag(value)
 	return nil
 }
 
@@ -103,7 +103,7 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 				text("drop-cluster", "remove all backups of the cluster with this `ID`")),
 			sub("restore", "restore a backup into a running cluster", (*backupCall).restore, slices.Concat(ofCluster, []cli.Flag{
 				text("id", "the `ID` of the backup (default: the newest)"),
-				&cli.GenericFlag{Name: "queue", Usage: "only this `QUEUE`", Value: new(single)},
+				&cli.GenericFlag{Name: "queue", Usage: "only this `QUEUE`", Value: new(singleValueFlag)},
 				text("to-queue", "restore the queue under this `NAME`"),
 				text("if-not-empty", "`WHAT` to do with a queue that has messages: append, replace or skip (default: refuse the restore)"),
 				text("map-node", "`OLD=NEW,…` replaces node names in policies"),
@@ -350,12 +350,12 @@ func (c *backupCall) restore(ctx context.Context) error {
 	progress := c.showProgress("messages")
 	o := backup.RestoreOptions{
 		Selection:  backup.Selection{ID: c.cc.String("id"), VHosts: c.vhosts, Queue: c.cc.String("queue"), ToQueue: c.cc.String("to-queue")},
-		IfNotEmpty: backup.IfNotEmpty(c.cc.String("if-not-empty")), DryRun: c.cc.Bool("dry-run"), Waiting: progress.waiting,
+		IfNotEmpty: backup.IfNotEmpty(c.cc.String("if-not-empty")), DryRun: c.cc.Bool("dry-run"), OnWaiting: progress.waiting,
 		AllowOverflow: c.cc.Bool("allow-overflow"),
 		ResetExpiry:   c.cc.Bool("reset-expiry"),
 		ForwardAnyway: c.cc.Bool("forward-anyway"),
-		Obstacle:      func(text string) { c.say("Warning: %s", text) },
-		Change:        func(text string) { c.say("Note: %s", text) },
+		OnObstacle:    func(text string) { c.printInfo("Warning: %s", text) },
+		OnChange:      func(text string) { c.printInfo("Note: %s", text) },
 	}
 	if !slices.Contains([]backup.IfNotEmpty{backup.Refuse, backup.Append, backup.Replace, backup.Skip}, o.IfNotEmpty) {
 		return &cliUsageError{fmt.Sprintf("--if-not-empty is append, replace or skip, not %q", o.IfNotEmpty)}
@@ -382,7 +382,7 @@ func (c *backupCall) restore(ctx context.Context) error {
 	}
 	defer dir.Close()
 	var verdict error
-	o.Report = func(restored *backup.Restored) {
+	o.Report = func(restored *backup.RestoreResult) {
 		progress.end()
 		verdict = c.sayRestored(restored, o.DryRun)
 	}

@@ -84,14 +84,14 @@ func sizeText(bytes int64) string {
 
 func (c *backupCall) sayNotes(notes []string) {
 	for _, note := range notes {
-		c.say("Note: %s", note)
+		c.printInfo("Note: %s", note)
 	}
 }
 
 // sayCreated prints the result of "backup create", and fails if the backup is partial.
-func (c *backupCall) sayCreated(b *backup.Created) error {
+func (c *backupCall) sayCreated(b *backup.CreateResult) error {
 	c.sayNotes(b.Notes)
-	c.say("Backup %s is %s: %d messages in %d queues; copied %d messages, %s", b.ID, backupStatus(b.Backup), b.Messages(), len(b.Queues),
+	c.printInfo("Backup %s is %s: %d messages in %d queues; copied %d messages, %s", b.ID, backupStatus(b.Backup), b.Messages(), len(b.Queues),
 		b.Copied, sizeText(b.Written))
 	if b.Complete() {
 		return nil
@@ -130,7 +130,7 @@ func (c *backupCall) listBackups(dir *archive.Dir, ids []string) error {
 			vhosts = strings.Join(b.VHosts, ",")
 		}
 		status := backupStatus(b)
-		if err := b.Lacks(sizes); err != nil {
+		if err := b.CheckFileSizes(sizes); err != nil {
 			status = "damaged"
 			damage += fmt.Sprintf("Backup %s is damaged: %v; warren backup verify says what it has lost\n", b.ID, err)
 		}
@@ -143,7 +143,7 @@ func (c *backupCall) listBackups(dir *archive.Dir, ids []string) error {
 		return err
 	}
 	print(c.env.Stderr, damage)
-	unfinished, err := dir.Unfinished()
+	unfinished, err := dir.UnfinishedFiles()
 	if len(unfinished) > 0 {
 		print(c.env.Stderr, "A further backup is running or was interrupted; it cannot be restored, and the next create goes on with it\n")
 	}
@@ -163,7 +163,7 @@ func (c *backupCall) listQueues(b *archive.Backup) error {
 		delete(faults, q.Name)
 	}
 	for _, m := range b.Missing {
-		if m.Nameless() { // queues that the metadata do not know, so there is no name for a row
+		if m.IsUnknownToMetadata() { // queues that the metadata do not know, so there is no name for a row
 			print(c.env.Stderr, fmt.Sprintf("The backup lacks messages of %s\n", m))
 		} else if _, left := faults[m.Name]; left {
 			err = errors.Join(err, rows.Row([]any{m.VHost, m.Name.Name, "", 0, m.Reason}))
@@ -173,12 +173,12 @@ func (c *backupCall) listQueues(b *archive.Backup) error {
 }
 
 // sayVerified prints the result of "backup verify", and fails if files are damaged or no backup is finished.
-func (c *backupCall) sayVerified(dir *archive.Dir, found archive.Findings) error {
+func (c *backupCall) sayVerified(dir *archive.Dir, found archive.VerifyResult) error {
 	for _, err := range found.Leftovers {
-		c.say("Note: %v; no backup needs that file", err)
+		c.printInfo("Note: %v; no backup needs that file", err)
 	}
 	if n := len(found.Orphans); n > 0 {
-		c.say("Note: %d data files belong to no backup, the newest is %s. A backup is running or was interrupted, or both of its "+
+		c.printInfo("Note: %d data files belong to no backup, the newest is %s. A backup is running or was interrupted, or both of its "+
 			"manifests are gone: check that warren backup list has all that you expect", n, found.Orphans[n-1])
 	}
 	var lines []string
@@ -195,35 +195,35 @@ func (c *backupCall) sayVerified(dir *archive.Dir, found archive.Findings) error
 	case found.Backups == 0:
 		return errorf(exitDataErr, "%s has no finished backup", dir.Path())
 	}
-	c.say("No damage in %d backups and %d data files of %s", found.Backups, found.Files-len(found.Leftovers),
+	c.printInfo("No damage in %d backups and %d data files of %s", found.Backups, found.Files-len(found.Leftovers),
 		sizeText(found.Bytes))
 	return nil
 }
 
 // sayPruned prints the result of "backup prune": which backups were removed, and why others were kept or not counted.
-func (c *backupCall) sayPruned(p archive.Pruned) {
+func (c *backupCall) sayPruned(p archive.PruneResult) {
 	for _, err := range p.Damaged {
-		c.say("Note: %v", err)
+		c.printInfo("Note: %v", err)
 	}
 	// A backup is surpassed if an earlier backup has a later state of one of its queues. A backup is spared if it stays only because later
 	// backups lack some of its queues.
-	for _, s := range p.Surpassed {
-		c.say("Note: %s, so it does not count", s)
+	for _, s := range p.Regressed {
+		c.printInfo("Note: %s, so it does not count", s)
 	}
-	for _, s := range p.Spared {
+	for _, s := range p.RetainedForQueues {
 		queues := s.Queues[0].String()
 		if len(s.Queues) > 1 {
 			queues += fmt.Sprintf(" and %d more", len(s.Queues)-1)
 		}
-		c.say("Note: backup %s stays as the last with the messages of %s; --drop-lost-queues lets it go", s.ID, queues)
+		c.printInfo("Note: backup %s stays as the last with the messages of %s; --drop-lost-queues lets it go", s.ID, queues)
 	}
-	for _, id := range slices.Sorted(maps.Keys(p.Earlier)) {
-		c.say("Note: the backups of the other cluster %q are counted apart; --drop-cluster %s removes them", p.Earlier[id], id)
+	for _, id := range slices.Sorted(maps.Keys(p.FormerClusters)) {
+		c.printInfo("Note: the backups of the other cluster %q are counted apart; --drop-cluster %s removes them", p.FormerClusters[id], id)
 	}
 	for _, id := range slices.Backward(p.Removed) {
-		c.say("Removed backup %s", id)
+		c.printInfo("Removed backup %s", id)
 	}
-	c.say("Kept %d backups; freed %s in %d files", p.Kept, sizeText(p.Bytes), p.Files)
+	c.printInfo("Kept %d backups; freed %s in %d files", p.Kept, sizeText(p.Bytes), p.Files)
 }
 
 // accountText describes what became of the backed-up messages of one queue, or of all queues. restored is the word to print for the
@@ -245,21 +245,21 @@ func accountText(q backup.RestoredQueue, restored string) string {
 	if q.Unrouted > 0 {
 		text += fmt.Sprintf(", %d passed on to NO queue", q.Unrouted)
 	}
-	if q.Lacking() > 0 {
-		text += fmt.Sprintf(", %d NOT %s", q.Lacking(), restored)
+	if q.Unaccounted() > 0 {
+		text += fmt.Sprintf(", %d NOT %s", q.Unaccounted(), restored)
 	}
 	return text
 }
 
 // sayAccount prints the notes of a restore and the message counts of each queue, and returns the totals.
-func (c *backupCall) sayAccount(r *backup.Restored, restored string) (all backup.RestoredQueue) {
+func (c *backupCall) sayAccount(r *backup.RestoreResult, restored string) (all backup.RestoredQueue) {
 	c.sayNotes(r.Notes)
 	if r.Resumed {
-		c.say("Note: this goes on with an unfinished restore")
+		c.printInfo("Note: this goes on with an unfinished restore")
 	}
 	for _, q := range r.Queues {
-		c.say("%s: %d messages", q.Name, q.Messages) // scripts read this line
-		c.say("  account: %s", accountText(q, restored))
+		c.printInfo("%s: %d messages", q.Name, q.Messages) // scripts read this line
+		c.printInfo("  account: %s", accountText(q, restored))
 		all.InBackup += q.InBackup
 		all.Messages += q.Messages
 		all.Consumed += q.Consumed
@@ -269,10 +269,10 @@ func (c *backupCall) sayAccount(r *backup.Restored, restored string) (all backup
 		all.Unrouted += q.Unrouted
 	}
 	if len(r.Queues) > 1 {
-		c.say("In all: %s", accountText(all, restored))
+		c.printInfo("In all: %s", accountText(all, restored))
 	}
 	for _, target := range r.Targets {
-		c.say("%s", targetText(target))
+		c.printInfo("%s", targetText(target))
 	}
 	return all
 }
@@ -300,20 +300,20 @@ func targetText(t backup.TargetDrops) string {
 }
 
 // sayRestored prints the result of "backup restore", and fails if the restore was refused, is unfinished or has lost messages.
-func (c *backupCall) sayRestored(r *backup.Restored, dryRun bool) error {
+func (c *backupCall) sayRestored(r *backup.RestoreResult, dryRun bool) error {
 	verb, restored := "Restored", "restored"
 	if dryRun {
 		verb, restored = "Would restore", "restorable"
 	}
 	all := c.sayAccount(r, restored)
-	c.say("%s %d messages in %d queues, and %d definitions, from backup %s", verb, all.Messages, len(r.Queues), r.Definitions,
+	c.printInfo("%s %d messages in %d queues, and %d definitions, from backup %s", verb, all.Messages, len(r.Queues), r.Definitions,
 		r.Backup.ID)
 	switch {
 	case r.Refused:
 		return errorf(exitUnavailable, "%s\nNo message was restored",
 			strings.Join(slices.Concat(r.Losses, r.Overflows, r.Failures), "\n"))
-	case r.Rival != "": // another restore has taken over queues, so a repeat would not resume them
-		return errorf(exitUnavailable, "%s\n%s", strings.Join(slices.Concat(r.Losses, r.Overflows, r.Failures), "\n"), r.Rival)
+	case r.TakeoverAdvice != "": // another restore has taken over queues, so a repeat would not resume them
+		return errorf(exitUnavailable, "%s\n%s", strings.Join(slices.Concat(r.Losses, r.Overflows, r.Failures), "\n"), r.TakeoverAdvice)
 	case len(r.Failures) > 0:
 		return errorf(exitUnavailable, "%s\nThe restore is not finished; the same command goes on with it",
 			strings.Join(slices.Concat(r.Losses, r.Overflows, r.Failures), "\n"))
@@ -326,7 +326,7 @@ func (c *backupCall) sayRestored(r *backup.Restored, dryRun bool) error {
 }
 
 // sayRehearsed prints the result of "backup rehearse", and fails if the temporary node did not get all of the backup.
-func (c *backupCall) sayRehearsed(r *backup.Restored) error {
+func (c *backupCall) sayRehearsed(r *backup.RestoreResult) error {
 	all := c.sayAccount(r, "restored")
 	problems := strings.Join(slices.Concat(r.Losses, r.Overflows, r.Failures), "\n")
 	switch {
@@ -335,7 +335,7 @@ func (c *backupCall) sayRehearsed(r *backup.Restored) error {
 	case len(r.Failures) > 0:
 		return errorf(exitUnavailable, "%s\nThe temporary node could not take backup %s", problems, r.Backup.ID)
 	}
-	c.say("Backup %s works: a temporary node took its %d messages in %d queues, and has its definitions", r.Backup.ID,
+	c.printInfo("Backup %s works: a temporary node took its %d messages in %d queues, and has its definitions", r.Backup.ID,
 		all.InBackup, len(r.Queues))
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 
 func TestOverflowFailsARestoreAndARehearsal(t *testing.T) {
 	c := &backupCall{call: &call{command: &command{}, env: Env{Stdout: io.Discard}}}
-	r := &backup.Restored{Backup: &archive.Backup{ID: "b"}, Overflows: []string{"3 dropped"}}
+	r := &backup.RestoreResult{Backup: &archive.Backup{ID: "b"}, Overflows: []string{"3 dropped"}}
 	got := []error{c.sayRestored(r, false), c.sayRehearsed(r)}
 	want := []error{errorf(exitDataErr, "3 dropped"), errorf(exitDataErr, "3 dropped\nBackup b cannot be restored completely")}
 	if !reflect.DeepEqual(got, want) {

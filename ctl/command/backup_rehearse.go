@@ -22,7 +22,7 @@ func (c *backupCall) rehearse(ctx context.Context) (err error) {
 	}
 	progress := c.showProgress("messages")
 	o := backup.RehearseOptions{ID: c.cc.String("id")}
-	o.Warn = func(text string) { c.say("Warning: %s", text) }
+	o.Warn = func(text string) { c.printInfo("Warning: %s", text) }
 	if o.Meter, err = c.meter(progress); err != nil {
 		return err
 	}

@@ -40,8 +40,8 @@ func TestBackupListsNoRowForUnknownQueues(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	unknown := archive.Missing{Name: archive.Name{Name: "number 12 or higher"}, Reason: "there may be newer queues"}
-	b := &archive.Backup{ID: "20261225T210044Z", Missing: []archive.Missing{unknown}}
+	unknown := archive.MissingQueue{Name: archive.Name{Name: "number 12 or higher"}, Reason: "there may be newer queues"}
+	b := &archive.Backup{ID: "20261225T210044Z", Missing: []archive.MissingQueue{unknown}}
 	if err := errors.Join(dir.Commit(b), dir.Close()); err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 // withBitnami returns an Env in which the variables and files of Bitnami's image replace RabbitMQ's where those are unset. This applies
 // only in Warren's container image, because elsewhere names such as RABBITMQ_PASSWORD belong to applications.
 func withBitnami(env Env) Env {
-	layout, inImage := volume.Of(env.Getenv)
+	layout, inImage := volume.DetectLayout(env.Getenv)
 	if !inImage {
 		return env
 	}
@@ -32,7 +32,7 @@ func readWithBitnami(sources config.Sources, env Env) (*config.Config, []config.
 		return nil, nil, err
 	}
 	// The loopback_users key contains the first user's name, which is known only after a first read. So the configuration is read again.
-	if access := env.bitnami.Access(c); len(access) > 0 {
+	if access := env.bitnami.LoopbackUsersSetting(c); len(access) > 0 {
 		sources.Variables = append(sources.Variables, access...)
 		if c, warnings, err = config.Read(sources); err != nil {
 			return nil, nil, err

@@ -20,7 +20,7 @@ func certificatesCommand() command {
 				for _, x := range p.Certificates {
 					list = append(list, certificateDocument(x))
 				}
-				return c.document(list)
+				return c.printJSON(list)
 			}
 			if len(p.Certificates) == 0 {
 				return c.message("#{}")
@@ -85,7 +85,7 @@ func certificateExpirationCommand() command {
 			text := fmt.Sprintf("No certificates are expiring within %d %s.", count, unit)
 			failed := false
 			list := format.List{}
-			for _, x := range health.Expiring(p.Certificates, until) {
+			for _, x := range health.ExpiringCertificates(p.Certificates, until) {
 				if !failed {
 					failed, text = true, fmt.Sprintf("Error:\nCertificates of node %s that expire within %d %s, or cannot be read:", c.node, count, unit)
 				}

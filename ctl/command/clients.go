@@ -72,23 +72,23 @@ func tlsText(field func(*info.TLS) string) func(info.Connection) any {
 func connectionColumns() []column[info.Connection] {
 	type x = info.Connection
 	return []column[x]{
-		fixed("pid", func(x x) any { return pidValue(x.PID) }),
-		fixed("name", func(x x) any { return x.Name() }),
-		fixed("port", func(x x) any { return x.Port }),
-		fixed("host", func(x x) any { return x.Host }),
-		fixed("peer_port", func(x x) any { return x.PeerPort }),
-		fixed("peer_host", func(x x) any { return x.PeerHost }),
-		fixed("ssl", func(x x) any { return x.TLS != nil }),
-		fixed("ssl_protocol", tlsWord(func(t *info.TLS) string { return t.Protocol })),
-		fixed("ssl_key_exchange", tlsWord(func(t *info.TLS) string { return t.KeyExchange })),
-		fixed("ssl_cipher", tlsWord(func(t *info.TLS) string { return t.Cipher })),
-		fixed("ssl_hash", tlsWord(func(t *info.TLS) string { return t.Hash })),
-		fixed("peer_cert_subject", tlsText(func(t *info.TLS) string { return t.PeerSubject })),
-		fixed("peer_cert_issuer", tlsText(func(t *info.TLS) string { return t.PeerIssuer })),
-		fixed("peer_cert_validity", tlsText(func(t *info.TLS) string { return t.PeerValidity })),
-		fixed("state", func(x x) any { return format.Atom(x.State) }),
-		fixed("channels", func(x x) any { return x.Channels }),
-		fixed("protocol", func(x x) any {
+		knownColumn("pid", func(x x) any { return pidValue(x.PID) }),
+		knownColumn("name", func(x x) any { return x.Name() }),
+		knownColumn("port", func(x x) any { return x.Port }),
+		knownColumn("host", func(x x) any { return x.Host }),
+		knownColumn("peer_port", func(x x) any { return x.PeerPort }),
+		knownColumn("peer_host", func(x x) any { return x.PeerHost }),
+		knownColumn("ssl", func(x x) any { return x.TLS != nil }),
+		knownColumn("ssl_protocol", tlsWord(func(t *info.TLS) string { return t.Protocol })),
+		knownColumn("ssl_key_exchange", tlsWord(func(t *info.TLS) string { return t.KeyExchange })),
+		knownColumn("ssl_cipher", tlsWord(func(t *info.TLS) string { return t.Cipher })),
+		knownColumn("ssl_hash", tlsWord(func(t *info.TLS) string { return t.Hash })),
+		knownColumn("peer_cert_subject", tlsText(func(t *info.TLS) string { return t.PeerSubject })),
+		knownColumn("peer_cert_issuer", tlsText(func(t *info.TLS) string { return t.PeerIssuer })),
+		knownColumn("peer_cert_validity", tlsText(func(t *info.TLS) string { return t.PeerValidity })),
+		knownColumn("state", func(x x) any { return format.Atom(x.State) }),
+		knownColumn("channels", func(x x) any { return x.Channels }),
+		knownColumn("protocol", func(x x) any {
 			if name, version, ok := stompVersion(x); ok {
 				return format.Tuple{format.Atom(name), version}
 			}
@@ -103,20 +103,20 @@ func connectionColumns() []column[info.Connection] {
 			}
 			return format.Version{0, 9, 1}
 		}),
-		fixed("auth_mechanism", func(x x) any { return x.Mechanism }),
-		fixed("user", func(x x) any { return x.User }),
-		fixed("vhost", func(x x) any { return x.VHost }),
-		fixed("timeout", func(x x) any { return x.Heartbeat }),
-		fixed("frame_max", func(x x) any { return x.FrameMax }),
-		fixed("channel_max", func(x x) any { return x.ChannelMax }),
-		fixed("client_properties", func(x x) any { return argumentTable(x.Properties) }),
-		fixed("container_id", func(x x) any { return x.Details.Get("container_id").Text }),
-		fixed("connected_at", func(x x) any { return x.ConnectedAt }),
-		fixed("recv_oct", func(x x) any { return x.Received }),
-		fixed("recv_cnt", func(x x) any { return x.Reads }),
-		fixed("send_oct", func(x x) any { return x.Sent }),
-		fixed("send_cnt", func(x x) any { return x.Writes }),
-		fixed("send_pend", func(x x) any { return x.Pending }),
+		knownColumn("auth_mechanism", func(x x) any { return x.Mechanism }),
+		knownColumn("user", func(x x) any { return x.User }),
+		knownColumn("vhost", func(x x) any { return x.VHost }),
+		knownColumn("timeout", func(x x) any { return x.Heartbeat }),
+		knownColumn("frame_max", func(x x) any { return x.FrameMax }),
+		knownColumn("channel_max", func(x x) any { return x.ChannelMax }),
+		knownColumn("client_properties", func(x x) any { return argumentTable(x.Properties) }),
+		knownColumn("container_id", func(x x) any { return x.Details.Get("container_id").Text }),
+		knownColumn("connected_at", func(x x) any { return x.ConnectedAt }),
+		knownColumn("recv_oct", func(x x) any { return x.Received }),
+		knownColumn("recv_cnt", func(x x) any { return x.Reads }),
+		knownColumn("send_oct", func(x x) any { return x.Sent }),
+		knownColumn("send_cnt", func(x x) any { return x.Writes }),
+		knownColumn("send_pend", func(x x) any { return x.Pending }),
 	}
 }
 
@@ -139,21 +139,21 @@ func listConnectionsCommand() command {
 func channelColumns() []column[info.Channel] {
 	type x = info.Channel
 	return []column[x]{
-		fixed("pid", func(x x) any { return pidValue(x.PID) }),
-		fixed("connection", func(x x) any { return pidValue(x.Connection.PID) }),
-		fixed("name", func(x x) any { return fmt.Sprintf("%s (%d)", x.Connection.Name(), x.Number) }),
-		fixed("number", func(x x) any { return x.Number }),
-		fixed("user", func(x x) any { return x.Connection.User }),
-		fixed("vhost", func(x x) any { return x.Connection.VHost }),
-		fixed("transactional", func(x x) any { return x.Transactional }),
-		fixed("confirm", func(x x) any { return x.Confirm }),
-		fixed("consumer_count", func(x x) any { return x.Consumers }),
-		fixed("messages_unacknowledged", func(x x) any { return x.Unacknowledged }),
-		fixed("messages_uncommitted", func(x x) any { return x.Uncommitted }),
-		fixed("acks_uncommitted", func(x x) any { return x.AcksOpen }),
-		fixed("messages_unconfirmed", func(x x) any { return x.Unconfirmed }),
-		fixed("prefetch_count", func(x x) any { return x.Prefetch }),
-		fixed("global_prefetch_count", func(x x) any { return x.GlobalPrefetch }),
+		knownColumn("pid", func(x x) any { return pidValue(x.PID) }),
+		knownColumn("connection", func(x x) any { return pidValue(x.Connection.PID) }),
+		knownColumn("name", func(x x) any { return fmt.Sprintf("%s (%d)", x.Connection.Name(), x.Number) }),
+		knownColumn("number", func(x x) any { return x.Number }),
+		knownColumn("user", func(x x) any { return x.Connection.User }),
+		knownColumn("vhost", func(x x) any { return x.Connection.VHost }),
+		knownColumn("transactional", func(x x) any { return x.Transactional }),
+		knownColumn("confirm", func(x x) any { return x.Confirm }),
+		knownColumn("consumer_count", func(x x) any { return x.Consumers }),
+		knownColumn("messages_unacknowledged", func(x x) any { return x.Unacknowledged }),
+		knownColumn("messages_uncommitted", func(x x) any { return x.Uncommitted }),
+		knownColumn("acks_uncommitted", func(x x) any { return x.AcksOpen }),
+		knownColumn("messages_unconfirmed", func(x x) any { return x.Unconfirmed }),
+		knownColumn("prefetch_count", func(x x) any { return x.Prefetch }),
+		knownColumn("global_prefetch_count", func(x x) any { return x.GlobalPrefetch }),
 	}
 }
 
@@ -173,8 +173,8 @@ func listChannelsCommand() command {
 
 func consumerColumns() []column[info.Consumer] {
 	type x = info.Consumer
-	held := func(name string, of func(*info.Holding) any) column[x] {
-		return fixed(name, func(x x) any {
+	held := func(name string, of func(*info.UnackedStats) any) column[x] {
+		return knownColumn(name, func(x x) any {
 			if x.Held == nil {
 				return nil
 			}
@@ -182,20 +182,20 @@ func consumerColumns() []column[info.Consumer] {
 		})
 	}
 	return []column[x]{
-		fixed("queue_name", func(x x) any { return x.Queue }),
-		fixed("channel_pid", func(x x) any { return pidValue(x.Channel) }),
-		fixed("consumer_tag", func(x x) any { return x.Tag }),
-		fixed("ack_required", func(x x) any { return x.Ack }),
-		fixed("prefetch_count", func(x x) any { return x.Prefetch }),
-		fixed("active", func(x x) any { return x.Activity != "waiting" }),
-		fixed("activity_status", func(x x) any { return format.Atom(x.Activity) }),
-		fixed("connection_name", func(x x) any { return x.Client }),
-		fixed("user", func(x x) any { return x.User }),
-		held("messages_unacknowledged", func(h *info.Holding) any { return h.Messages }),
-		held("oldest_unacknowledged_age", func(h *info.Holding) any { return h.Age }),
-		held("oldest_unacknowledged_age_at_least", func(h *info.Holding) any { return h.AgeAtLeast }),
-		held("ack_rate", func(h *info.Holding) any { return h.AckRate }),
-		fixed("arguments", func(x x) any { return argumentTable(x.Arguments) }),
+		knownColumn("queue_name", func(x x) any { return x.Queue }),
+		knownColumn("channel_pid", func(x x) any { return pidValue(x.Channel) }),
+		knownColumn("consumer_tag", func(x x) any { return x.Tag }),
+		knownColumn("ack_required", func(x x) any { return x.Ack }),
+		knownColumn("prefetch_count", func(x x) any { return x.Prefetch }),
+		knownColumn("active", func(x x) any { return x.Activity != "waiting" }),
+		knownColumn("activity_status", func(x x) any { return format.Atom(x.Activity) }),
+		knownColumn("connection_name", func(x x) any { return x.Client }),
+		knownColumn("user", func(x x) any { return x.User }),
+		held("messages_unacknowledged", func(h *info.UnackedStats) any { return h.Messages }),
+		held("oldest_unacknowledged_age", func(h *info.UnackedStats) any { return h.Age }),
+		held("oldest_unacknowledged_age_at_least", func(h *info.UnackedStats) any { return h.AgeAtLeast }),
+		held("ack_rate", func(h *info.UnackedStats) any { return h.AckRate }),
+		knownColumn("arguments", func(x x) any { return argumentTable(x.Arguments) }),
 	}
 }
 
@@ -210,7 +210,7 @@ func listConsumersCommand() command {
 			standard := []string{"queue_name", "channel_pid", "consumer_tag", "ack_required", "prefetch_count", "active", "arguments"}
 			return printStreamedRows(c, consumerColumns(), standard,
 				func(row func(info.Consumer) error) error {
-					return admin.ListConsumers.Each(ctx, node, admin.Named{VHost: c.vhost}, row)
+					return admin.ListConsumers.Each(ctx, node, admin.ObjectName{VHost: c.vhost}, row)
 				})
 		}),
 	}

@@ -18,7 +18,7 @@ func amqp10Columns() (all []column[info.Connection]) {
 	} {
 		all = append(all, shared[slices.Index(headers(shared), name)])
 	}
-	return append(all, fixed("node", func(x x) any { return format.Atom(x.PID.Node) }))
+	return append(all, knownColumn("node", func(x x) any { return format.Atom(x.PID.Node) }))
 }
 
 func listAMQP10Command() command {

@@ -37,14 +37,14 @@ func mqttColumns() []column[info.Connection] {
 	}
 	all := slices.DeleteFunc(connectionColumns(), func(c column[x]) bool { return !slices.Contains(shared, c.name) })
 	all = append(all,
-		fixed("conn_name", func(x x) any { return x.Name() }),
-		fixed("connection_state", func(x x) any { return format.Atom(x.State) }),
-		fixed("retainer_pid", func(x) any { return nil })) // no single process keeps the retained messages
+		knownColumn("conn_name", func(x x) any { return x.Name() }),
+		knownColumn("connection_state", func(x x) any { return format.Atom(x.State) }),
+		knownColumn("retainer_pid", func(x) any { return nil })) // no single process keeps the retained messages
 	for _, name := range []string{
 		"client_id", "user_property", "ssl_login_name", "clean_sess", "will_msg", "exchange", "prefetch",
 		"messages_unconfirmed", "messages_unacknowledged", "session_expiry", "subscriptions", "messages_dropped",
 	} {
-		all = append(all, fixed(name, func(x x) any {
+		all = append(all, knownColumn(name, func(x x) any {
 			if v := x.Details.Get(name); v.Kind != "" {
 				return fieldValue(v)
 			}

@@ -23,17 +23,17 @@ func stompVersion(c info.Connection) (name, version string, ok bool) {
 func stompColumns() []column[info.Connection] {
 	type x = info.Connection
 	own := []column[x]{
-		fixed("conn_name", func(x x) any { return x.Name() }),
-		fixed("connection", func(x x) any { return pidValue(x.PID) }),
-		fixed("connection_state", func(x x) any { return format.Atom(x.State) }),
-		fixed("session_id", func(x x) any { return x.Details.Get("session_id").Text }),
+		knownColumn("conn_name", func(x x) any { return x.Name() }),
+		knownColumn("connection", func(x x) any { return pidValue(x.PID) }),
+		knownColumn("connection_state", func(x x) any { return format.Atom(x.State) }),
+		knownColumn("session_id", func(x x) any { return x.Details.Get("session_id").Text }),
 		// A STOMP connection has one channel, whose PID is the connection's with the serial number 1.
-		fixed("channel", func(x x) any { x.PID.Serial = 1; return pidValue(x.PID) }),
-		fixed("version", func(x x) any { _, version, _ := stompVersion(x); return version }),
-		fixed("implicit_connect", func(x x) any { return x.Details.Get("implicit_connect").Bool }),
-		fixed("auth_login", func(x x) any { return x.User }),
-		fixed("auth_mechanism", func(x x) any { return format.Atom(x.Details.Get("auth_mechanism").Text) }),
-		fixed("peer_addr", func(x x) any { return x.PeerHost }),
+		knownColumn("channel", func(x x) any { x.PID.Serial = 1; return pidValue(x.PID) }),
+		knownColumn("version", func(x x) any { _, version, _ := stompVersion(x); return version }),
+		knownColumn("implicit_connect", func(x x) any { return x.Details.Get("implicit_connect").Bool }),
+		knownColumn("auth_login", func(x x) any { return x.User }),
+		knownColumn("auth_mechanism", func(x x) any { return format.Atom(x.Details.Get("auth_mechanism").Text) }),
+		knownColumn("peer_addr", func(x x) any { return x.PeerHost }),
 	}
 	shared := []string{
 		"host", "port", "peer_host", "peer_port", "protocol", "channels", "channel_max", "frame_max", "client_properties", "ssl",

@@ -39,7 +39,7 @@ func environmentCommand() command {
 				for i, p := range all {
 					settings[i] = format.Pair{Name: p.Name, Value: p.Value}
 				}
-				return c.document(format.Map{{Name: "warren", Value: settings}})
+				return c.printJSON(format.Map{{Name: "warren", Value: settings}})
 			}
 			lines := make([]string, len(all))
 			for i, p := range all {
@@ -97,7 +97,7 @@ func reportCommand() command {
 func unresponsiveColumns() []column[info.Queue] {
 	all := slices.DeleteFunc(queueColumns(), func(x column[info.Queue]) bool { return x.figure })
 	recoverable := func(q info.Queue) any { return mirrorList(q, q.InSync) }
-	return append(all, fixed("recoverable_slaves", recoverable), fixed("recoverable_mirrors", recoverable))
+	return append(all, knownColumn("recoverable_slaves", recoverable), knownColumn("recoverable_mirrors", recoverable))
 }
 
 func listUnresponsiveQueuesCommand() command {

@@ -33,7 +33,7 @@ func clusterStatusCommand() command {
 			}
 			switch c.format {
 			case format.FormatJSON:
-				return c.document(clusterDocument(s, processors(ctx, node)))
+				return c.printJSON(clusterDocument(s, processors(ctx, node)))
 			case format.FormatErlang:
 				return c.term(clusterTerm(s, processors(ctx, node)))
 			}
@@ -99,7 +99,7 @@ func (c *call) clusterText(cluster admin.Cluster) string {
 	if cluster.Paused != "" {
 		s.line("This node is paused: %s", cluster.Paused)
 	}
-	if doubt := cluster.Knowledge.Doubt(); doubt != "" {
+	if doubt := cluster.Knowledge.Warning(); doubt != "" {
 		s.line("%s", doubt)
 	}
 	if cluster.Waiting != "" {
@@ -199,7 +199,7 @@ func clusterDocument(s admin.Cluster, processors format.Map) map[string]any {
 		"cpu_cores":          processors,
 		"cluster_name":       s.ClusterName,
 		"disk_nodes":         textList(members(s, func(n info.Node) bool { return !n.Witness })),
-		"doubt":              s.Knowledge.Doubt(),
+		"doubt":              s.Knowledge.Warning(),
 		"feature_flags":      flagDocuments(s.FeatureFlags),
 		"metadata_leader":    leader,
 		"metadata_voters":    textList(members(s, func(n info.Node) bool { return n.Voter })),

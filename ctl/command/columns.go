@@ -16,13 +16,13 @@ type column[R any] struct {
 	figure bool // the value may be unknown; see the function figure
 }
 
-// fixed returns a column whose value is always known.
-func fixed[R any](name string, value func(R) any) column[R] {
+// knownColumn returns a column whose value is always known.
+func knownColumn[R any](name string, value func(R) any) column[R] {
 	return column[R]{name: name, value: value}
 }
 
-// figure returns a column whose value may be unknown for a row, such as the message count of a queue that does not answer.
-func figure[R any](name string, value func(R) any) column[R] {
+// optionalColumn returns a column whose value may be unknown for a row, such as the message count of a queue that does not answer.
+func optionalColumn[R any](name string, value func(R) any) column[R] {
 	return column[R]{name: name, value: value, figure: true}
 }
 

@@ -200,7 +200,7 @@ func importDefinitions(ctx context.Context, c *call, node Client) error {
 func (c *call) reportImport(r *admin.ImportReport) error {
 	dry, refused := c.set["dry-run"], r.Refused > 0 && !c.set["skip-unsupported"]
 	if dry && c.format == format.FormatJSON {
-		if err := c.document(r); err != nil {
+		if err := c.printJSON(r); err != nil {
 			return err
 		}
 	} else {
@@ -211,8 +211,8 @@ func (c *call) reportImport(r *admin.ImportReport) error {
 		for _, l := range r.Lines {
 			print(out, l.String()+"\n")
 		}
-		if r.More > 0 {
-			print(out, fmt.Sprintf("%d more lines\n", r.More))
+		if r.OmittedLines > 0 {
+			print(out, fmt.Sprintf("%d more lines\n", r.OmittedLines))
 		}
 		if dry || len(r.Lines) > 0 {
 			print(out, r.Summary()+"\n")

@@ -27,7 +27,7 @@ func listDeletedCommand() command {
 		details: []string{"--vhost", "lists each deleted queue of this virtual host, also those that were deleted with it"},
 		banner:  line(func(*call) string { return "Listing deleted queues and virtual hosts ..." }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			all, err := admin.ListDeleted.All(ctx, node, admin.DeletedChoice{VHost: c.text["vhost"]})
+			all, err := admin.ListDeleted.All(ctx, node, admin.DeletedSelector{VHost: c.text["vhost"]})
 			if err != nil {
 				return err
 			}
@@ -45,7 +45,7 @@ func forgetDeletedCommand() command {
 }
 
 // commandOnDeleted returns a command that names a deleted queue or virtual host.
-func commandOnDeleted(name, summary string, run func(context.Context, *call, Client, admin.DeletedChoice) error) command {
+func commandOnDeleted(name, summary string, run func(context.Context, *call, Client, admin.DeletedSelector) error) command {
 	return command{
 		name: name, tools: []string{toolCtl}, group: "Queues", running: true, most: 1, limit: 5 * time.Minute,
 		summary: summary, usage: "[<queue>] [--vhost <vhost>] [--id <id>]", flags: []flag{{"id", 0, flagText}},
@@ -74,17 +74,17 @@ func (c *call) warnOfEarlierDeletions(ctx context.Context, node Client, vhost, q
 	if !c.set["for-good"] {
 		return
 	}
-	scope, name, kind := admin.DeletedChoice{VHost: vhost}, queue, info.DeletedQueue
+	scope, name, kind := admin.DeletedSelector{VHost: vhost}, queue, info.DeletedQueue
 	if queue == "" {
-		scope, name, kind = admin.DeletedChoice{}, vhost, info.DeletedVHost
+		scope, name, kind = admin.DeletedSelector{}, vhost, info.DeletedVHost
 	}
 	kept, _ := admin.ListDeleted.All(ctx, node, scope) // a node of 0.7.0 does not know the request, and keeps nothing
-	if slices.ContainsFunc(kept, func(d info.Deleted) bool { return d.Kind == kind && d.Name == name }) {
+	if slices.ContainsFunc(kept, func(d info.DeletedObject) bool { return d.Kind == kind && d.Name == name }) {
 		c.warn(format.Escape(fmt.Sprintf("an earlier %s named '%s' is still kept; 'rabbitmqctl forget_deleted' destroys it", kind, name)))
 	}
 }
 
-func forgetDeleted(ctx context.Context, c *call, node Client, choice admin.DeletedChoice) error {
+func forgetDeleted(ctx context.Context, c *call, node Client, choice admin.DeletedSelector) error {
 	forgotten, err := admin.ForgetDeleted.All(ctx, node, choice)
 	if err != nil {
 		return err
@@ -96,23 +96,23 @@ func forgetDeleted(ctx context.Context, c *call, node Client, choice admin.Delet
 	return c.answer(format.Escape(text), fields{"forgotten": forgotten})
 }
 
-func deletedColumns() []column[info.Deleted] {
-	type d = info.Deleted
+func deletedColumns() []column[info.DeletedObject] {
+	type d = info.DeletedObject
 	return []column[d]{
-		fixed("kind", func(d d) any { return d.Kind }),
-		fixed("vhost", func(d d) any { return d.VHost }),
-		fixed("name", func(d d) any { return d.Name }),
-		fixed("messages", func(d d) any { return orUnknown(d.Messages) }),
-		fixed("copies", func(d d) any {
+		knownColumn("kind", func(d d) any { return d.Kind }),
+		knownColumn("vhost", func(d d) any { return d.VHost }),
+		knownColumn("name", func(d d) any { return d.Name }),
+		knownColumn("messages", func(d d) any { return orUnknown(d.Messages) }),
+		knownColumn("copies", func(d d) any {
 			if d.Copies == nil {
 				return nil
 			}
 			return *d.Copies
 		}),
-		fixed("deleted_at", func(d d) any { return d.DeletedAt.UTC().Format(time.RFC3339) }),
-		fixed("deleted_by", func(d d) any { return d.DeletedBy }),
-		fixed("kept_until", func(d d) any { return d.KeptUntil.UTC().Format(time.RFC3339) }),
-		fixed("id", func(d d) any { return d.ID }),
+		knownColumn("deleted_at", func(d d) any { return d.DeletedAt.UTC().Format(time.RFC3339) }),
+		knownColumn("deleted_by", func(d d) any { return d.DeletedBy }),
+		knownColumn("kept_until", func(d d) any { return d.KeptUntil.UTC().Format(time.RFC3339) }),
+		knownColumn("id", func(d d) any { return d.ID }),
 	}
 }
 
@@ -124,7 +124,7 @@ func orUnknown(count *uint64) any {
 }
 
 // deletedChoice reads from the command line which deletions the command is about.
-func (c *call) deletedChoice() (choice admin.DeletedChoice, err error) {
+func (c *call) deletedChoice() (choice admin.DeletedSelector, err error) {
 	vhost, named := c.text["vhost"]
 	switch {
 	case len(c.args) == 0 && !named, len(c.args) == 1 && c.args[0] == "":
@@ -144,7 +144,7 @@ func (c *call) deletedChoice() (choice admin.DeletedChoice, err error) {
 	return choice, nil
 }
 
-func undelete(ctx context.Context, c *call, node Client, choice admin.DeletedChoice) error {
+func undelete(ctx context.Context, c *call, node Client, choice admin.DeletedSelector) error {
 	u, err := admin.Undelete.Ask(ctx, node, choice)
 	if err != nil {
 		return err

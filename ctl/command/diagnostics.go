@@ -72,7 +72,7 @@ func (c *call) result(text string) error { return c.passCheckWith(text, fields{}
 func (c *call) passCheckWith(text string, more fields) error {
 	if c.format == format.FormatJSON {
 		more["result"] = "ok"
-		return c.document(more)
+		return c.printJSON(more)
 	}
 	if c.set["silent"] {
 		return nil
@@ -105,7 +105,7 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 				kind = "local alarms"
 			}
 			// A node that is unsure of the cluster's state can vouch only for its own alarms.
-			if doubt := knowledge.Doubt(); doubt != "" && !local {
+			if doubt := knowledge.Warning(); doubt != "" && !local {
 				if check && len(all) == 0 {
 					return c.failCheck("Error:\nWhether the cluster has alarms is unknown. " + doubt)
 				}
@@ -117,7 +117,7 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 				byPlace["alarms"] = textList(all)
 				return c.answer(fmt.Sprintf("Node %s reported alarms", c.node), byPlace)
 			case !check && c.format == format.FormatJSON:
-				return c.document(map[string]any{"alarms": textList(all), "node": c.node, "result": "ok"})
+				return c.printJSON(map[string]any{"alarms": textList(all), "node": c.node, "result": "ok"})
 			case len(all) == 0 && check:
 				return c.result(fmt.Sprintf("Node %s reported no %s", c.node, kind))
 			case len(all) == 0:
@@ -147,7 +147,7 @@ func runningCommand(name, summary, banner string) command {
 		case !s.Running && name == "check_running":
 			return c.failCheck("Error:\n" + text)
 		case name == "is_running" && c.format == format.FormatJSON:
-			return c.document(map[string]any{"message": text, "result": s.Running})
+			return c.printJSON(map[string]any{"message": text, "result": s.Running})
 		}
 		return c.message(text)
 	})
@@ -166,7 +166,7 @@ func isBootingCommand() command {
 				text = fmt.Sprintf("RabbitMQ on node %s is booting", c.node)
 			}
 			if c.format == format.FormatJSON {
-				return c.document(map[string]any{"message": text, "result": booting})
+				return c.printJSON(map[string]any{"message": text, "result": booting})
 			}
 			return c.message(text)
 		})
@@ -259,7 +259,7 @@ func checkPortConnectivityCommand() command {
 			}
 			// The kernel completes a TCP handshake even if the node has no file descriptor to accept it, so that case needs a check of its
 			// own.
-			short, err := admin.ShortOfDescriptors.All(ctx, node, admin.Named{Name: s.Name})
+			short, err := admin.ShortOfDescriptors.All(ctx, node, admin.ObjectName{Name: s.Name})
 			if err != nil {
 				return err
 			}
@@ -303,7 +303,7 @@ func checkVirtualHostsCommand() command {
 			if err != nil {
 				return err
 			}
-			trouble, err := health.VHostTrouble(ctx, node, s)
+			trouble, err := health.VHostProblem(ctx, node, s)
 			if err != nil {
 				return err
 			}
@@ -325,13 +325,13 @@ func checkInServiceCommand() command {
 			case !s.InService:
 				return c.outOfService(s)
 			case len(s.Refusals) > 0:
-				return c.result(fmt.Sprintf("Node %s is in service: %s", c.node, health.SharedTrouble(s)))
+				return c.result(fmt.Sprintf("Node %s is in service: %s", c.node, health.SharedRefusalWarning(s)))
 			}
 			return c.result(fmt.Sprintf("Node %s is in service", c.node))
 		})
 }
 
-func (c *call) outOfService(s admin.Service) error {
+func (c *call) outOfService(s admin.ServiceStatus) error {
 	return c.failCheck(fmt.Sprintf("Error:\nNode %s does not serve clients: %s", c.node, s.Refusals[0].Text))
 }
 
@@ -343,15 +343,15 @@ func listenersCommand() command {
 				return err
 			}
 			if c.format == format.FormatJSON {
-				return c.document(map[string]any{"listeners": listenerDocuments(s.Listeners), "node": c.node, "result": "ok"})
+				return c.printJSON(map[string]any{"listeners": listenerDocuments(s.Listeners), "node": c.node, "result": "ok"})
 			}
 			if c.format != format.FormatTable {
 				return table(c, s.Listeners,
-					fixed("node", func(l info.Listener) any { return format.Atom(l.Node) }),
-					fixed("protocol", func(l info.Listener) any { return format.Atom(l.Protocol) }),
-					fixed("interface", func(l info.Listener) any { return l.Interface }),
-					fixed("port", func(l info.Listener) any { return l.Port }),
-					fixed("purpose", func(l info.Listener) any { return l.Purpose }))
+					knownColumn("node", func(l info.Listener) any { return format.Atom(l.Node) }),
+					knownColumn("protocol", func(l info.Listener) any { return format.Atom(l.Protocol) }),
+					knownColumn("interface", func(l info.Listener) any { return l.Interface }),
+					knownColumn("port", func(l info.Listener) any { return l.Port }),
+					knownColumn("purpose", func(l info.Listener) any { return l.Purpose }))
 			}
 			for _, l := range s.Listeners {
 				print(c.env.Stdout, fmt.Sprintf("Interface: %s, port: %d, protocol: %s, purpose: %s\n", l.Interface, l.Port, l.Protocol, l.Purpose))
@@ -385,7 +385,7 @@ func memoryBreakdownCommand() command {
 					}
 					document[i] = format.Pair{Name: m.Name, Value: share}
 				}
-				return c.document(document)
+				return c.printJSON(document)
 			}
 			unit := "gb"
 			if u, ok := c.text["unit"]; ok {
@@ -420,7 +420,7 @@ func serverVersionCommand() command {
 			}
 			release := cmp.Or(s.RabbitMQ, announcedRelease()) // a node reports no release after stop_app
 			if c.format == format.FormatJSON {
-				return c.document(map[string]any{"result": "ok", "value": release})
+				return c.printJSON(map[string]any{"result": "ok", "value": release})
 			}
 			return c.message(release)
 		})

@@ -22,9 +22,9 @@ func TestMastersThatStayAreReported(t *testing.T) {
 		}),
 		admin.HandleAction(admin.Drain, func(context.Context, admin.None) error { return nil }),
 		admin.HandleQuery(admin.Forecast, func(context.Context, admin.Plan) (admin.StopOutcome, error) {
-			return admin.StopOutcome{Move: admin.Fates{Count: 7, Queues: []admin.QueueFate{{VHost: "/", Name: "q"}}}}, nil
+			return admin.StopOutcome{Move: admin.QueueGroup{Count: 7, Queues: []admin.AffectedQueue{{VHost: "/", Name: "q"}}}}, nil
 		}),
-		admin.HandleList(admin.Rebalance, func(context.Context, admin.Rebalancing) ([]admin.NodeMasters, error) {
+		admin.HandleList(admin.Rebalance, func(context.Context, admin.RebalanceRequest) ([]admin.NodeMasters, error) {
 			return []admin.NodeMasters{{Node: "a", Masters: 7, Stayed: "a keeps 7 masters"}}, nil
 		}),
 	})}

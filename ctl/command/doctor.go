@@ -64,15 +64,15 @@ func runDoctor(ctx context.Context, c *call) error {
 	}
 	for i, f := range diagnosis.Findings {
 		// Ignoring a broader kind covers its parts.
-		if slices.Contains(ignoredKinds(c), f.Kind) || slices.Contains(ignoredKinds(c), doctor.PartOf[f.Kind]) {
+		if slices.Contains(ignoredKinds(c), f.Kind) || slices.Contains(ignoredKinds(c), doctor.BroaderKind[f.Kind]) {
 			diagnosis.Findings[i].Severity = admin.SeverityNote
 		}
 	}
 	production := diagnosis.Production
-	diagnosis = doctor.Conclude(diagnosis.Node, diagnosis.Cluster, diagnosis.Findings)
+	diagnosis = doctor.Summarise(diagnosis.Node, diagnosis.Cluster, diagnosis.Findings)
 	diagnosis.Production = production
 	if c.format == format.FormatJSON {
-		err = c.document(diagnosis)
+		err = c.printJSON(diagnosis)
 	} else {
 		print(c.env.Stdout, diagnosisText(diagnosis))
 	}
@@ -146,16 +146,16 @@ func diagnosisText(d admin.Diagnosis) string {
 	counts := map[string]int{}
 	for i, f := range d.Findings {
 		// A finding that is a consequence of another is printed below that one.
-		if f.Follows != "" {
+		if f.CausedBy != "" {
 			continue
 		}
 		counts[f.Severity]++
 		line("%s: %s (%s)", strings.ToUpper(f.Severity), f.Summary, f.Kind)
 		subjects(f)
 		line("  Cause: %s", f.Cause)
-		line("  Cure:  %s", f.Cure)
+		line("  Cure:  %s", f.Remedy)
 		line("  Run:   %s", f.Command)
-		for _, follower := range doctor.Followers(d.Findings, i) {
+		for _, follower := range doctor.Consequences(d.Findings, i) {
 			line("  Also:  %s (%s)", follower.Summary, follower.Kind)
 			subjects(follower)
 		}

@@ -46,7 +46,7 @@ func writeBundle(ctx context.Context, c *call, node Client, diagnosis admin.Diag
 	files = append(files, topology...)
 	for _, n := range cluster.Nodes {
 		asking, cancel := context.WithTimeout(ctx, bundleTimeout)
-		own, err := admin.BundleFiles.All(asking, node, admin.Named{Name: n.Name})
+		own, err := admin.BundleFiles.All(asking, node, admin.ObjectName{Name: n.Name})
 		cancel()
 		if err != nil {
 			missing = append(missing, n.Name+": "+admin.TextOf(err))
@@ -84,15 +84,15 @@ func topologyFiles(ctx context.Context, node Client) ([]admin.BundleFile, error)
 	}
 	var policies []info.Policy
 	for _, v := range vhosts {
-		for _, list := range []admin.List[admin.Named, info.Policy]{admin.ListPolicies, admin.ListOperatorPolicies} {
-			some, err := list.All(ctx, node, admin.Named{VHost: v.Name})
+		for _, list := range []admin.List[admin.ObjectName, info.Policy]{admin.ListPolicies, admin.ListOperatorPolicies} {
+			some, err := list.All(ctx, node, admin.ObjectName{VHost: v.Name})
 			if err != nil {
 				return nil, err
 			}
 			policies = append(policies, some...)
 		}
 	}
-	copies, err := admin.ListCopies.All(ctx, node, admin.Named{})
+	copies, err := admin.ListCopies.All(ctx, node, admin.ObjectName{})
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ func TestPurgeSaysWhyAQueueThatExistsIsNotFound(t *testing.T) {
 // The manual of 0.7.0 names the kind mqtt_disabled, which is never found any more.
 func TestDoctorMayIgnoreAFormerKind(t *testing.T) {
 	for kinds, accepted := range map[string]bool{"mqtt_disabled,no_tls": true, "mqtt_disabled,no_such_kind": false} {
-		c := &call{parsed: parsed{text: map[string]string{"ignore": kinds}}}
+		c := &call{parsedArgs: parsedArgs{text: map[string]string{"ignore": kinds}}}
 		if err := checkDoctor(c); (err == nil) != accepted {
 			t.Errorf("--ignore %s: got %v, want accepted: %t", kinds, err, accepted)
 		}

@@ -43,8 +43,8 @@ func requireApp(ctx context.Context, node Client) error {
 func (c *call) warn(text string) { print(c.env.Stderr, "Warning: "+text+"\n") }
 
 // warnIfViewUncertain warns if the node's view of the cluster may be incomplete or outdated.
-func (c *call) warnIfViewUncertain(k admin.Knowledge) {
-	if doubt := k.Doubt(); doubt != "" {
+func (c *call) warnIfViewUncertain(k admin.ClusterVisibility) {
+	if doubt := k.Warning(); doubt != "" {
 		c.warn(doubt + " 'warren doctor' says what to do.")
 	}
 }

@@ -14,13 +14,13 @@ import (
 func exchangeColumns() []column[info.Exchange] {
 	type x = info.Exchange
 	return []column[x]{
-		fixed("name", func(x x) any { return x.Name }),
-		fixed("type", func(x x) any { return format.Atom(x.Type) }),
-		fixed("durable", func(x x) any { return x.Durable }),
-		fixed("auto_delete", func(x x) any { return x.AutoDelete }),
-		fixed("internal", func(x x) any { return x.Internal }),
-		fixed("arguments", func(x x) any { return argumentTable(x.Arguments) }),
-		fixed("policy", func(x x) any { return x.Policy }),
+		knownColumn("name", func(x x) any { return x.Name }),
+		knownColumn("type", func(x x) any { return format.Atom(x.Type) }),
+		knownColumn("durable", func(x x) any { return x.Durable }),
+		knownColumn("auto_delete", func(x x) any { return x.AutoDelete }),
+		knownColumn("internal", func(x x) any { return x.Internal }),
+		knownColumn("arguments", func(x x) any { return argumentTable(x.Arguments) }),
+		knownColumn("policy", func(x x) any { return x.Policy }),
 	}
 }
 
@@ -39,7 +39,7 @@ func listExchangesCommand() command {
 			if err != nil {
 				return err
 			}
-			all, err := admin.ListExchanges.All(ctx, node, admin.Named{VHost: c.vhost})
+			all, err := admin.ListExchanges.All(ctx, node, admin.ObjectName{VHost: c.vhost})
 			if err != nil {
 				return err
 			}
@@ -51,12 +51,12 @@ func listExchangesCommand() command {
 func bindingColumns() []column[info.Binding] {
 	type b = info.Binding
 	return []column[b]{
-		fixed("source_name", func(b b) any { return b.Source }),
-		fixed("source_kind", func(b) any { return format.Atom("exchange") }),
-		fixed("destination_name", func(b b) any { return b.Destination }),
-		fixed("destination_kind", func(b b) any { return format.Atom(b.DestinationKind) }),
-		fixed("routing_key", func(b b) any { return b.RoutingKey }),
-		fixed("arguments", func(b b) any { return argumentTable(b.Arguments) }),
+		knownColumn("source_name", func(b b) any { return b.Source }),
+		knownColumn("source_kind", func(b) any { return format.Atom("exchange") }),
+		knownColumn("destination_name", func(b b) any { return b.Destination }),
+		knownColumn("destination_kind", func(b b) any { return format.Atom(b.DestinationKind) }),
+		knownColumn("routing_key", func(b b) any { return b.RoutingKey }),
+		knownColumn("arguments", func(b b) any { return argumentTable(b.Arguments) }),
 	}
 }
 
@@ -76,7 +76,7 @@ func listBindingsCommand() command {
 			if err != nil {
 				return err
 			}
-			all, err := admin.ListBindings.All(ctx, node, admin.Named{VHost: c.vhost})
+			all, err := admin.ListBindings.All(ctx, node, admin.ObjectName{VHost: c.vhost})
 			if err != nil {
 				return err
 			}

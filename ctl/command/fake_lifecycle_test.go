@@ -18,7 +18,7 @@ func (f *fakeNode) startApp(context.Context, admin.None) error {
 
 func (f *fakeNode) reset(context.Context, admin.ResetQuery) error { return nil }
 
-func (f *fakeNode) joinCluster(_ context.Context, t admin.Named) error {
+func (f *fakeNode) joinCluster(_ context.Context, t admin.ObjectName) error {
 	switch t.Name {
 	case "rmq3@localhost": // whose session it is
 		return admin.Errorf(admin.CodeRefused, "Error: cannot cluster node with itself: %s", t.Name)
@@ -28,7 +28,7 @@ func (f *fakeNode) joinCluster(_ context.Context, t admin.Named) error {
 	return nil
 }
 
-func (f *fakeNode) onlyCopies(context.Context, admin.Named) ([]admin.QueueName, error) {
+func (f *fakeNode) onlyCopies(context.Context, admin.ObjectName) ([]admin.QueueName, error) {
 	return f.critical, nil
 }
 
@@ -48,19 +48,19 @@ func (f *fakeNode) drain(context.Context, admin.None) error { return nil }
 
 func (f *fakeNode) revive(context.Context, admin.None) error { return nil }
 
-func (f *fakeNode) criticalQueues(context.Context, admin.None) (admin.Critical, error) {
+func (f *fakeNode) criticalQueues(context.Context, admin.None) (admin.CriticalReport, error) {
 	critical := f.stopCosts
 	critical.Queues, critical.Counted = f.critical, true
 	return critical, nil
 }
 
-func (f *fakeNode) quorumCritical(context.Context, admin.None) (admin.Critical, error) {
+func (f *fakeNode) quorumCritical(context.Context, admin.None) (admin.CriticalReport, error) {
 	critical := f.stopCosts
 	critical.Counted = true
 	return critical, nil
 }
 
-func (f *fakeNode) enableFeature(_ context.Context, t admin.Named) error {
+func (f *fakeNode) enableFeature(_ context.Context, t admin.ObjectName) error {
 	if t.Name == "nosuch" {
 		return admin.Errorf(admin.CodeNotFound, "%s", t.Name)
 	}

@@ -19,7 +19,7 @@ func checkedPolicy(f *fakeNode, p info.Policy, operator bool) (info.Policy, erro
 	} else if err != nil {
 		return p, err
 	}
-	if _, err := f.listPolicies(context.Background(), admin.Named{VHost: p.VHost}); err != nil {
+	if _, err := f.listPolicies(context.Background(), admin.ObjectName{VHost: p.VHost}); err != nil {
 		return p, err
 	}
 	p.Definition = info.JSON(d.JSON())
@@ -34,7 +34,7 @@ func (f *fakeNode) setOperatorPolicy(_ context.Context, p info.Policy) error {
 	return err
 }
 
-func (f *fakeNode) clearOperatorPolicy(_ context.Context, t admin.Named) error {
+func (f *fakeNode) clearOperatorPolicy(_ context.Context, t admin.ObjectName) error {
 	for i, p := range f.operators {
 		if p.VHost == t.VHost && p.Name == t.Name {
 			f.operators = append(f.operators[:i], f.operators[i+1:]...)
@@ -44,7 +44,7 @@ func (f *fakeNode) clearOperatorPolicy(_ context.Context, t admin.Named) error {
 	return admin.Errorf(admin.CodeNotFound, "operator policy %s", t.Name)
 }
 
-func (f *fakeNode) listOperatorPolicies(ctx context.Context, t admin.Named) (all []info.Policy, err error) {
+func (f *fakeNode) listOperatorPolicies(ctx context.Context, t admin.ObjectName) (all []info.Policy, err error) {
 	_, err = f.listPolicies(ctx, t)
 	for _, p := range f.operators {
 		if p.VHost == t.VHost {
@@ -54,7 +54,7 @@ func (f *fakeNode) listOperatorPolicies(ctx context.Context, t admin.Named) (all
 	return all, err
 }
 
-func (f *fakeNode) syncQueue(_ context.Context, t admin.Named) error {
+func (f *fakeNode) syncQueue(_ context.Context, t admin.ObjectName) error {
 	q, err := f.find(t.VHost, t.Name)
 	if err == nil && !q.Mirrored {
 		err = admin.Errorf(admin.CodeNotMirrored, "%s", t.Name)
@@ -62,7 +62,7 @@ func (f *fakeNode) syncQueue(_ context.Context, t admin.Named) error {
 	return err
 }
 
-func (f *fakeNode) cancelSyncQueue(_ context.Context, t admin.Named) error {
+func (f *fakeNode) cancelSyncQueue(_ context.Context, t admin.ObjectName) error {
 	q, err := f.find(t.VHost, t.Name)
 	if err == nil && q.State != "syncing" {
 		err = admin.Errorf(admin.CodeNotSyncing, "%s", t.Name)
@@ -90,24 +90,24 @@ func (f *fakeNode) promoteQueue(_ context.Context, p admin.PromotionPlan) error 
 	return nil
 }
 
-func (f *fakeNode) rebalance(_ context.Context, r admin.Rebalancing) ([]admin.NodeMasters, error) {
+func (f *fakeNode) rebalance(_ context.Context, r admin.RebalanceRequest) ([]admin.NodeMasters, error) {
 	if r.QueuePattern != "" || r.VHostPattern != "" || r.Type == "quorum" {
 		return nil, nil
 	}
 	return f.masters, nil
 }
 
-func (f *fakeNode) listSalvage(context.Context, admin.None) ([]admin.AsideSet, error) {
+func (f *fakeNode) listSalvage(context.Context, admin.None) ([]admin.QuarantineSet, error) {
 	return f.aside, nil
 }
 
-func (f *fakeNode) publishSalvage(_ context.Context, s admin.Salvage) (admin.Salvaged, error) {
+func (f *fakeNode) publishSalvage(_ context.Context, s admin.SalvageRequest) (admin.SalvageResult, error) {
 	for _, set := range f.aside {
 		if set.Name == s.Set {
 			f.salvage = s
-			return admin.Salvaged{Published: set.Messages - set.Published, Before: set.Published, Kept: s.Keep, Target: "queue 'orders' in vhost '/'",
+			return admin.SalvageResult{Published: set.Messages - set.Published, Before: set.Published, Kept: s.Keep, Target: "queue 'orders' in vhost '/'",
 				Damage: f.damage}, f.byHand
 		}
 	}
-	return admin.Salvaged{}, admin.Errorf(admin.CodeNotFound, "nothing is quarantined as '%s' on this node", s.Set)
+	return admin.SalvageResult{}, admin.Errorf(admin.CodeNotFound, "nothing is quarantined as '%s' on this node", s.Set)
 }

@@ -28,18 +28,18 @@ type fakeNode struct {
 	invalid   map[string]string // policy definition or pattern → the validator's text
 	stopped   bool
 	critical  []admin.QueueName
-	stopCosts admin.Critical // what both checks before a stop say of the cluster
-	lost      string         // a node that is not up
-	queueErr  error          // at the end of ListQueues
-	hang      bool           // Status never answers
+	stopCosts admin.CriticalReport // what both checks before a stop say of the cluster
+	lost      string               // a node that is not up
+	queueErr  error                // at the end of ListQueues
+	hang      bool                 // Status never answers
 
 	strict      bool // policies are checked as a node does
 	operators   []info.Policy
 	transferred admin.QueueOnNode
 	plan        admin.PromotionPlan
 	promoted    admin.PromotionPlan
-	aside       []admin.AsideSet
-	salvage     admin.Salvage
+	aside       []admin.QuarantineSet
+	salvage     admin.SalvageRequest
 	damage      string
 	byHand      error
 	masters     []admin.NodeMasters
@@ -74,7 +74,7 @@ func (f *fakeNode) node() admin.Node {
 		admin.HandleQuery(admin.PolicyTies, nothing[admin.PolicyTrial, []admin.PolicyTie]),
 		admin.HandleQuery(admin.PolicyWarnings, nothing[admin.PolicyTrial, []string]),
 		admin.HandleQuery(admin.ClearingWarnings, nothing[admin.PolicyTrial, []string]),
-		admin.HandleList(admin.ShortOfDescriptors, nothing[admin.Named, []admin.Shortage]),
+		admin.HandleList(admin.ShortOfDescriptors, nothing[admin.ObjectName, []admin.DescriptorShortage]),
 		admin.HandleAction(admin.SetEventExchange, func(context.Context, admin.Switch) error { return nil }),
 		admin.HandleAction(admin.ClearPolicy, f.clearPolicy),
 		admin.HandleList(admin.ListPolicies, f.listPolicies),
@@ -159,7 +159,7 @@ func (f *fakeNode) setPolicy(_ context.Context, p info.Policy) error {
 	return nil
 }
 
-func (f *fakeNode) clearPolicy(_ context.Context, t admin.Named) error {
+func (f *fakeNode) clearPolicy(_ context.Context, t admin.ObjectName) error {
 	before := len(f.policies)
 	f.policies = slices.DeleteFunc(f.policies, func(o info.Policy) bool { return o.VHost == t.VHost && o.Name == t.Name })
 	if len(f.policies) == before {
@@ -168,7 +168,7 @@ func (f *fakeNode) clearPolicy(_ context.Context, t admin.Named) error {
 	return nil
 }
 
-func (f *fakeNode) listPolicies(_ context.Context, t admin.Named) ([]info.Policy, error) {
+func (f *fakeNode) listPolicies(_ context.Context, t admin.ObjectName) ([]info.Policy, error) {
 	if !slices.Contains(f.vhosts, t.VHost) {
 		return nil, admin.Errorf(admin.CodeNoSuchVHost, "%s", t.VHost)
 	}
@@ -218,7 +218,7 @@ func (f *fakeNode) deleteQueue(_ context.Context, d admin.QueueDeletion) (uint64
 	return q.MessagesReady, nil
 }
 
-func (f *fakeNode) purgeQueue(_ context.Context, t admin.Named) (uint64, error) {
+func (f *fakeNode) purgeQueue(_ context.Context, t admin.ObjectName) (uint64, error) {
 	if _, err := f.find(t.VHost, t.Name); err != nil {
 		return 0, err
 	}
@@ -233,11 +233,11 @@ func (f *fakeNode) purgeQueue(_ context.Context, t admin.Named) (uint64, error) 
 	return 0, nil
 }
 
-func (f *fakeNode) listExchanges(_ context.Context, t admin.Named) ([]info.Exchange, error) {
+func (f *fakeNode) listExchanges(_ context.Context, t admin.ObjectName) ([]info.Exchange, error) {
 	return slices.DeleteFunc(slices.Clone(f.exchanges), func(x info.Exchange) bool { return x.VHost != t.VHost }), nil
 }
 
-func (f *fakeNode) listBindings(_ context.Context, t admin.Named) ([]info.Binding, error) {
+func (f *fakeNode) listBindings(_ context.Context, t admin.ObjectName) ([]info.Binding, error) {
 	return slices.DeleteFunc(slices.Clone(f.bindings), func(b info.Binding) bool { return b.VHost != t.VHost }), nil
 }
 

@@ -14,13 +14,13 @@ import (
 func federationCommands() []command {
 	type l = info.FederationLink
 	columns := []column[l]{
-		fixed("consumer_tag", func(l l) any { return l.ConsumerTag }), fixed("error", func(l l) any { return l.Error }),
-		fixed("exchange", func(l l) any { return l.Exchange }), fixed("id", func(l l) any { return l.ID }),
-		fixed("last_changed", func(l l) any { return l.Timestamp }), fixed("queue", func(l l) any { return l.Queue }),
-		fixed("status", func(l l) any { return l.Status }), fixed("type", func(l l) any { return l.Type }),
-		fixed("upstream", func(l l) any { return l.Upstream }), fixed("upstream_exchange", func(l l) any { return l.UpstreamExchange }),
-		fixed("upstream_queue", func(l l) any { return l.UpstreamQueue }), fixed("uri", func(l l) any { return l.URI }),
-		fixed("vhost", func(l l) any { return l.VHost }),
+		knownColumn("consumer_tag", func(l l) any { return l.ConsumerTag }), knownColumn("error", func(l l) any { return l.Error }),
+		knownColumn("exchange", func(l l) any { return l.Exchange }), knownColumn("id", func(l l) any { return l.ID }),
+		knownColumn("last_changed", func(l l) any { return l.Timestamp }), knownColumn("queue", func(l l) any { return l.Queue }),
+		knownColumn("status", func(l l) any { return l.Status }), knownColumn("type", func(l l) any { return l.Type }),
+		knownColumn("upstream", func(l l) any { return l.Upstream }), knownColumn("upstream_exchange", func(l l) any { return l.UpstreamExchange }),
+		knownColumn("upstream_queue", func(l l) any { return l.UpstreamQueue }), knownColumn("uri", func(l l) any { return l.URI }),
+		knownColumn("vhost", func(l l) any { return l.VHost }),
 	}
 	return []command{
 		{
@@ -51,7 +51,7 @@ func federationCommands() []command {
 				return fmt.Sprintf("Restarting federation link %s on node %s", c.args[0], c.node)
 			}),
 			run: change(func(ctx context.Context, c *call, node Client) error {
-				err := admin.RestartLink.Do(ctx, node, admin.Named{Name: c.args[0]})
+				err := admin.RestartLink.Do(ctx, node, admin.ObjectName{Name: c.args[0]})
 				if admin.CodeOf(err) == admin.CodeNotFound {
 					return errorf(exitUnavailable, "Link with the given ID was not found")
 				}

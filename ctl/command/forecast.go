@@ -82,7 +82,7 @@ func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 		var outcome admin.StopOutcome
 		asking, cancel := context.WithTimeout(ctx, peerTimeout)
 		err := c.on(asking, member, func(ctx context.Context, _ *call, peer Client) (err error) {
-			outcome, err = admin.ClaimRemoval.Ask(ctx, peer, admin.Named{Name: cluster.Node})
+			outcome, err = admin.ClaimRemoval.Ask(ctx, peer, admin.ObjectName{Name: cluster.Node})
 			return err
 		})
 		timedOut := asking.Err() != nil
@@ -107,7 +107,7 @@ func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 
 // reportFailovers names the queues that may lack messages of a node that was forgotten. lose has the first few of the queues that the
 // forecast expects to lose messages, and their total number.
-func (c *call) reportFailovers(lose admin.Fates, node string) {
+func (c *call) reportFailovers(lose admin.QueueGroup, node string) {
 	for _, q := range lose.Queues {
 		if q.To != "" {
 			c.warn(fmt.Sprintf("queue '%s' in vhost '%s' continues with its copy on %s, which may lack confirmed messages that %s had. "+

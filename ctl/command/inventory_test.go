@@ -26,7 +26,7 @@ func TestInventory(t *testing.T) {
 			if strings.HasPrefix(word, "--") {
 				_, _, known = find(slices.Concat(generalFlags(), cmd.flags), word)
 			} else if cmd.check != nil {
-				known = cmd.check(&call{parsed: parsed{args: []string{word}}}) == nil
+				known = cmd.check(&call{parsedArgs: parsedArgs{args: []string{word}}}) == nil
 			}
 			if !known {
 				t.Errorf("%s %s %s has no fate", words[0], words[1], word)

@@ -10,7 +10,7 @@ func TestLastNodeOfAStoppedClusterWaitsForNothing(t *testing.T) {
 	t.Parallel()
 	s := newSession(t)
 	costs := []string{"no node would serve clients"}
-	s.node.stopCosts = admin.Critical{Cluster: costs, Costs: costs, Last: true}
+	s.node.stopCosts = admin.CriticalReport{Cluster: costs, Costs: costs, Last: true}
 	for _, wait := range []string{"await_online_quorum_plus_one", "await_online_synchronized_mirror", "await_safe_stop"} {
 		if r := s.run("rabbitmq-upgrade", wait, "-t", "1"); r.status != exitOK {
 			t.Errorf("%s: %+v", wait, r)

@@ -58,8 +58,8 @@ func rewordNoParameter(err error) error {
 // limitRows prints limits. With --global, each row also names its user or vhost in the column owner. Otherwise only the limits are printed,
 // without a header.
 func limitRows(c *call, owner string, all []admin.Limits) error {
-	of := fixed(owner, func(l admin.Limits) any { return l.Owner })
-	limits := fixed("limits", func(l admin.Limits) any { return l.Definition })
+	of := knownColumn(owner, func(l admin.Limits) any { return l.Owner })
+	limits := knownColumn("limits", func(l admin.Limits) any { return l.Definition })
 	if c.set["global"] {
 		return table(c, all, of, limits)
 	}

@@ -49,7 +49,7 @@ func openLog(s *launch.Config, format string, env Env) (err error) {
 		console = io.Discard
 	}
 	if _, isFile := console.(*os.File); isFile {
-		console = logoutput.NewOutlet(console, l.droppedLinesNotice(l.json, "nobody read them"))
+		console = logoutput.NewNonBlockingWriter(console, l.droppedLinesNotice(l.json, "nobody read them"))
 	}
 	s.LogTail = logtail.New(console)
 	fileLevel, syslogLevel := l.level(l.settings.FileLevel), l.level(l.settings.Syslog.Level)
@@ -59,7 +59,7 @@ func openLog(s *launch.Config, format string, env Env) (err error) {
 		report := slog.New(l.outputs(s.LogLevel, fileLevel, nil))
 		l.syslog = logoutput.OpenSyslog(l.settings.Syslog, cmp.Or(host, "-"), report)
 	}
-	router := &logoutput.Router{Usual: l.outputs(s.LogLevel, fileLevel, syslogLevel)}
+	router := &logoutput.Router{Default: l.outputs(s.LogLevel, fileLevel, syslogLevel)}
 	// A category with a file of its own is logged only there. A category with only a level of its own goes to the usual outputs at that
 	// level.
 	for c, own := range l.settings.Categories {

@@ -24,13 +24,13 @@ func loginCommands() []command {
 func loginStatsCommand() command {
 	type l = admin.LoginCount
 	figures := []column[l]{
-		fixed("protocol", func(x l) any { return x.Protocol }),
-		fixed("auth_attempts", func(x l) any { return x.Failed + x.Succeeded }),
-		fixed("auth_attempts_failed", func(x l) any { return x.Failed }),
-		fixed("auth_attempts_succeeded", func(x l) any { return x.Succeeded }),
+		knownColumn("protocol", func(x l) any { return x.Protocol }),
+		knownColumn("auth_attempts", func(x l) any { return x.Failed + x.Succeeded }),
+		knownColumn("auth_attempts_failed", func(x l) any { return x.Failed }),
+		knownColumn("auth_attempts_succeeded", func(x l) any { return x.Succeeded }),
 	}
 	bySource := append([]column[l]{
-		fixed("remote_address", func(x l) any { return x.Source }), fixed("username", func(x l) any { return x.User }),
+		knownColumn("remote_address", func(x l) any { return x.Source }), knownColumn("username", func(x l) any { return x.User }),
 	}, figures...)
 	return command{
 		name: "list_node_auth_attempt_stats", tools: readOnlyTools(), group: groupMonitoring, usage: "[--by-source]", running: true,
@@ -61,7 +61,7 @@ func loginStatsCommand() command {
 					}
 					list[i] = row
 				}
-				return c.document(map[string]any{"attempts": list, "node": c.node, "result": "ok"})
+				return c.printJSON(map[string]any{"attempts": list, "node": c.node, "result": "ok"})
 			}
 			if len(all) == 0 {
 				return c.message(fmt.Sprintf("Node %s reported no authentication attempt stats", c.node))

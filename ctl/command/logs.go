@@ -71,7 +71,7 @@ func logTailCommand() command {
 			if err != nil {
 				return err
 			}
-			return table(c, all, fixed("message", func(l admin.LogLine) any { return l.Text }))
+			return table(c, all, knownColumn("message", func(l admin.LogLine) any { return l.Text }))
 		})
 	cmd.guides = nil
 	cmd.details = []string{"<number>", "number of lines to print. Defaults to 50. A node keeps the last 10000 in memory"}

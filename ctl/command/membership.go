@@ -170,7 +170,7 @@ func joinCluster(ctx context.Context, c *call, node Client) error {
 	if err := checkReset(ctx, c, node, target); err != nil {
 		return err
 	}
-	err = admin.JoinCluster.Do(ctx, node, admin.Named{Name: target})
+	err = admin.JoinCluster.Do(ctx, node, admin.ObjectName{Name: target})
 	switch admin.CodeOf(err) {
 	case admin.CodeAlreadyExists:
 		return c.message(admin.TextOf(err))
@@ -208,7 +208,7 @@ func forgetNodeCommand() command {
 			if err != nil {
 				return err
 			}
-			only, _ := admin.OnlyCopies.Ask(ctx, node, admin.Named{Name: target}) // only for warnings; ForgetNode reports any error
+			only, _ := admin.OnlyCopies.Ask(ctx, node, admin.ObjectName{Name: target}) // only for warnings; ForgetNode reports any error
 			cost, _ := admin.Forecast.Ask(ctx, node, admin.Plan{Remove: []string{target}})
 			err = admin.ForgetNode.Do(ctx, node, admin.Removal{Name: target, Force: c.set["force"]})
 			switch admin.CodeOf(err) {

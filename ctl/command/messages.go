@@ -28,7 +28,7 @@ type messagesCall struct {
 	conditions     selection.Selection
 	cluster        *redialingNode
 	declaresTarget bool // a move declares its target if that is missing
-	moreAsText     int  // further messages that --text would match, but --body does not; see selection.Found
+	moreAsText     int  // further messages that --text would match, but --body does not; see selection.StepResult
 }
 
 // conditionFlags lists the flags that select messages, as pairs of the name in the HTTP API and the help text.
@@ -52,7 +52,7 @@ func dashed(name string) string { return strings.ReplaceAll(name, "_", "-") }
 
 func messagesCommand(env Env) *cli.Command {
 	once := func(name, usage string) cli.Flag {
-		return &cli.GenericFlag{Name: name, Usage: usage, Value: new(single)}
+		return &cli.GenericFlag{Name: name, Usage: usage, Value: new(singleValueFlag)}
 	}
 	var selecting []cli.Flag
 	for _, f := range conditionFlags {
@@ -64,7 +64,7 @@ func messagesCommand(env Env) *cli.Command {
 		&cli.IntFlag{Name: "rate", Usage: "at most `N` messages a second", DefaultText: "no limit"},
 	}
 	overflowing := []cli.Flag{&cli.BoolFlag{Name: "allow-overflow", Usage: "go on although the oldest messages are pushed out of a full queue"}}
-	vhost := new(single)
+	vhost := new(singleValueFlag)
 	common := append([]cli.Flag{
 		&cli.GenericFlag{Name: "vhost", Usage: "the queue's `VHOST` (default: /)", Value: vhost},
 		&cli.GenericFlag{Name: "p", Usage: "the same as --vhost `VHOST`", Value: vhost},

@@ -36,8 +36,8 @@ var errImportsStandardInput = &cliUsageError{"messages import reads standard inp
 type importer struct {
 	*messagesCall
 	maxSize  int64
-	room     *selection.Room    // room as last measured, minus what was sent since; nil: no limit
-	patience selection.Patience // decides how long to wait for consumers to make room
+	room     *selection.Room      // room as last measured, minus what was sent since; nil: no limit
+	patience selection.RoomWaiter // decides how long to wait for consumers to make room
 
 	batch    []selection.Content
 	lines    []int // input line number of each message in batch
@@ -71,7 +71,7 @@ func (c *messagesCall) importLines(ctx context.Context) error {
 		if err := im.reserveRoom(ctx, line, int64(len(m.Body))); err != nil {
 			return err
 		}
-		if len(im.batch) == maxImportBatch || im.bytes+len(m.Body)+len(m.Properties) > admin.BodyPiece {
+		if len(im.batch) == maxImportBatch || im.bytes+len(m.Body)+len(m.Properties) > admin.BodyChunkBytes {
 			if err := im.flush(ctx); err != nil {
 				return err
 			}
@@ -109,7 +109,7 @@ func (im *importer) check(ctx context.Context, in io.Reader, room *selection.Roo
 	switch {
 	case err != nil:
 		return 0, errorf(exitDataErr, "%s\nNothing was imported.", format.Escape(err.Error()))
-	case surplus > 0 && !room.Drained && !room.Refuses:
+	case surplus > 0 && !room.HasConsumers && !room.Refuses:
 		return 0, errorf(exitUnavailable, "the queue has room for %d of the %d messages, and the other %d would %s\n"+
 			"Nothing was imported. %s", total-surplus, total, surplus, overflowCostText(room), overflowAdvice)
 	}
@@ -118,8 +118,8 @@ func (im *importer) check(ctx context.Context, in io.Reader, room *selection.Roo
 
 // overflowCostText says what messages beyond the queue's room would do, as the end of a sentence.
 func overflowCostText(room *selection.Room) string {
-	if room.Beyond != "" {
-		return "cause a loss: " + format.Escape(room.Beyond)
+	if room.LimitReason != "" {
+		return "cause a loss: " + format.Escape(room.LimitReason)
 	}
 	return "push its oldest ones out"
 }
@@ -188,7 +188,7 @@ func (im *importer) each(ctx context.Context, in io.Reader, take func(line int, 
 		}
 		m, err := messagefile.Parse(lines.Bytes())
 		if err == nil {
-			_, err = m.Published(0, im.maxSize)
+			_, err = m.AsPublished(0, im.maxSize)
 		}
 		if err != nil {
 			return fmt.Errorf("line %d: %w", number, err)
@@ -259,13 +259,13 @@ func lineRange(first, last int) string {
 }
 
 // send sends the batch once. A large message is alone in its batch, and is uploaded in pieces.
-func (im *importer) send(ctx context.Context) (answer selection.Imported, err error) {
+func (im *importer) send(ctx context.Context) (answer selection.ImportResult, err error) {
 	r, m := im.importOf(im.batch), im.batch[0]
-	if len(m.Body) <= admin.BodyPiece {
+	if len(m.Body) <= admin.BodyChunkBytes {
 		return admin.ImportMessages.Ask(ctx, im.cluster, r)
 	}
 	r.Upload, r.Messages = rand.Text(), []selection.Content{m}
-	for piece := range slices.Chunk(m.Body, admin.BodyPiece) {
+	for piece := range slices.Chunk(m.Body, admin.BodyChunkBytes) {
 		r.Messages[0].Body, r.More = piece, r.Offset+len(piece) < len(m.Body)
 		if answer, err = admin.ImportMessages.Ask(ctx, im.cluster, r); err != nil || answer.Blocked != "" {
 			break

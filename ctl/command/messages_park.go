@@ -65,7 +65,7 @@ func (c *messagesCall) park(ctx context.Context) (err error) {
 
 // countHeld counts the selected messages, and those of them that consumers hold.
 func (c *messagesCall) countHeld(ctx context.Context) (selected, held int, err error) {
-	err = c.search(ctx, selection.Search{Detail: selection.Contents, Truncate: 1}, func(found *selection.Found) error {
+	err = c.search(ctx, selection.Search{Detail: selection.Contents, Truncate: 1}, func(found *selection.StepResult) error {
 		for _, hit := range found.Hits {
 			selected++
 			if hit.State == selection.Held {
@@ -84,7 +84,7 @@ func (c *messagesCall) pauseDeliveries(ctx context.Context) (resume func() error
 	if err != nil || slices.ContainsFunc(queues, func(q info.Queue) bool { return q.Paused }) {
 		return func() error { return nil }, err
 	}
-	queue := admin.Named{VHost: c.vhost, Name: c.queue}
+	queue := admin.ObjectName{VHost: c.vhost, Name: c.queue}
 	resume = func() error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), taskCallTimeout)
 		defer cancel()

@@ -27,7 +27,7 @@ const listedBytes = 60
 
 // search scans the queue for the selected messages, and calls each with the result of every step. It shows a progress bar between those
 // calls. It fails at the end if a message named with --id was not found.
-func (c *messagesCall) search(ctx context.Context, s selection.Search, each func(*selection.Found) error) error {
+func (c *messagesCall) search(ctx context.Context, s selection.Search, each func(*selection.StepResult) error) error {
 	s.VHost, s.Queue, s.Select = c.vhost, c.queue, c.conditions
 	progress, began, examined := c.progress(), time.Now(), 0
 	defer progress.end()
@@ -35,7 +35,7 @@ func (c *messagesCall) search(ctx context.Context, s selection.Search, each func
 	for _, id := range s.Select.IDs {
 		absent[id.Seq] = id
 	}
-	err := admin.EachStep(ctx, c.cluster, s, func(found *selection.Found) error {
+	err := admin.EachStep(ctx, c.cluster, s, func(found *selection.StepResult) error {
 		for _, hit := range found.Hits {
 			delete(absent, hit.Seq)
 		}
@@ -114,7 +114,7 @@ func (c *messagesCall) count(ctx context.Context) error {
 		return &cliUsageError{"--by: " + err.Error()}
 	}
 	var tally selection.Tally
-	err = c.search(ctx, selection.Search{By: by}, func(found *selection.Found) error {
+	err = c.search(ctx, selection.Search{By: by}, func(found *selection.StepResult) error {
 		tally.Merge(&found.Tally)
 		return nil
 	})
@@ -147,10 +147,10 @@ func (c *messagesCall) count(ctx context.Context) error {
 }
 
 // printMessages prints the selected messages with bodies cut to truncate bytes: as a JSON array, or by calling plain for each.
-func (c *messagesCall) printMessages(ctx context.Context, truncate int, plain func(t alignedTable, m *messagefile.Shown, first bool)) error {
+func (c *messagesCall) printMessages(ctx context.Context, truncate int, plain func(t alignedTable, m *messagefile.DisplayMessage, first bool)) error {
 	out, shown, asJSON := bufio.NewWriter(c.env.Stdout), 0, c.format == format.FormatJSON
 	table := newAlignedTable(out)
-	err := c.search(ctx, selection.Search{Detail: selection.Contents, Truncate: truncate}, func(found *selection.Found) error {
+	err := c.search(ctx, selection.Search{Detail: selection.Contents, Truncate: truncate}, func(found *selection.StepResult) error {
 		for i := range found.Hits {
 			m, err := messagefile.Show(found, &found.Hits[i])
 			shown++
@@ -181,7 +181,7 @@ func (c *messagesCall) printMessages(ctx context.Context, truncate int, plain fu
 }
 
 func (c *messagesCall) list(ctx context.Context) error {
-	return c.printMessages(ctx, listedBytes, func(t alignedTable, m *messagefile.Shown, first bool) {
+	return c.printMessages(ctx, listedBytes, func(t alignedTable, m *messagefile.DisplayMessage, first bool) {
 		if first {
 			t.row("id", "age", "state", "delivery_count", "reason", "source", "size", "body")
 		}
@@ -196,7 +196,7 @@ func (c *messagesCall) list(ctx context.Context) error {
 
 // deliveryCountText says how often a message has come back from consumers. A classic queue without retries marks a message as redelivered,
 // but counts only for the oldest such message.
-func deliveryCountText(m *messagefile.Shown) string {
+func deliveryCountText(m *messagefile.DisplayMessage) string {
 	if m.Returns == 0 && m.Redelivered {
 		return "unknown"
 	}
@@ -207,7 +207,7 @@ func (c *messagesCall) show(ctx context.Context) error {
 	if !c.hasCondition() {
 		return &cliUsageError{"messages show needs a condition, such as --id ID or --limit 1; warren messages list has the ids"}
 	}
-	return c.printMessages(ctx, math.MaxInt32, func(t alignedTable, m *messagefile.Shown, first bool) {
+	return c.printMessages(ctx, math.MaxInt32, func(t alignedTable, m *messagefile.DisplayMessage, first bool) {
 		if !first {
 			print(t, "\n")
 		}
@@ -250,7 +250,7 @@ func (t alignedTable) fields(prefix string, object []byte) {
 func (c *messagesCall) export(ctx context.Context) error {
 	var lines []byte
 	exported, complete := 0, false
-	err := c.search(ctx, selection.Search{Detail: selection.Contents, Truncate: math.MaxInt32}, func(found *selection.Found) error {
+	err := c.search(ctx, selection.Search{Detail: selection.Contents, Truncate: math.MaxInt32}, func(found *selection.StepResult) error {
 		lines = lines[:0]
 		for i := range found.Hits {
 			lines = messagefile.Append(lines, found.ID(&found.Hits[i]), found.Hits[i].Content)

@@ -43,12 +43,12 @@ func (c *messagesCall) delete(ctx context.Context) error {
 // runTask starts a task that moves the selected messages to dest, or deletes them if dest is nil, and polls it until it ends. An interrupt
 // cancels the task, and the command still waits for its final counts.
 func (c *messagesCall) runTask(ctx context.Context, dest *selection.Destination) error {
-	o := selection.Order{VHost: c.vhost, Queue: c.queue, Select: c.conditions, Destination: dest, Rate: c.cc.Int("rate"), DryRun: !c.cc.Bool("yes")}
+	o := selection.TaskRequest{VHost: c.vhost, Queue: c.queue, Select: c.conditions, Destination: dest, Rate: c.cc.Int("rate"), DryRun: !c.cc.Bool("yes")}
 	if c.cc.IsSet("rate") && o.Rate < 1 {
 		return &cliUsageError{"--rate must be 1 or more messages a second"}
 	}
-	// Blank names a condition with an empty value, which probably comes from a script's unset variable.
-	if name := dashed(o.Select.Blank()); name != "" {
+	// EmptyCondition names a condition with an empty value, which probably comes from a script's unset variable.
+	if name := dashed(o.Select.EmptyCondition()); name != "" {
 		return &cliUsageError{fmt.Sprintf("--%s is empty, which would select every message that has none; if you mean those, write --without %[1]s", name)}
 	}
 	o.DeclareTarget = c.declaresTarget
@@ -78,7 +78,7 @@ func (c *messagesCall) runTask(ctx context.Context, dest *selection.Destination)
 		if err := c.follow(lasting, &t, ctx.Err() != nil); err != nil && lasting.Err() != nil {
 			return c.unconfirmedCancelError(t.ID)
 		} else if err != nil {
-			return c.lostTaskError(err, fmt.Sprintf("The task on %s was last at %s.", t.Node, t.Numbers()))
+			return c.lostTaskError(err, fmt.Sprintf("The task on %s was last at %s.", t.Node, t.Summary()))
 		}
 	}
 	progress.end()
@@ -162,7 +162,7 @@ func (c *messagesCall) sayOutcome(ctx context.Context, t *selection.Task) (err e
 	if c.format == format.FormatJSON {
 		err = writeJSON(c.env.Stdout, t)
 	} else {
-		text := t.Numbers() + ".\n"
+		text := t.Summary() + ".\n"
 		for _, cause := range t.Causes {
 			text += fmt.Sprintf("  %d: %s\n", cause.Messages, format.Escape(cause.Text))
 		}
@@ -173,7 +173,7 @@ func (c *messagesCall) sayOutcome(ctx context.Context, t *selection.Task) (err e
 		if slices.ContainsFunc(t.Causes, func(c selection.Cause) bool { return c.Text == selection.HeldByConsumer }) {
 			print(c.env.Stderr, c.heldAdvice(ctx))
 		}
-		if t.Spared { // some messages failed that --allow-overflow would have moved
+		if t.OverflowRefused { // some messages failed that --allow-overflow would have moved
 			print(c.env.Stderr, "Make room, or accept the loss of messages with --allow-overflow.\n")
 		}
 	}
@@ -240,7 +240,7 @@ func (c *messagesCall) sayTasks(all []selection.Task, none string) error {
 		if t.Verb == "move" && t.To == "" {
 			t.To = "(back)"
 		}
-		table.row(t.ID, time.UnixMilli(t.Began).Format(time.TimeOnly), t.State, t.To, t.Numbers(), t.By, t.Note)
+		table.row(t.ID, time.UnixMilli(t.Began).Format(time.TimeOnly), t.State, t.To, t.Summary(), t.By, t.Note)
 	}
 	return table.Flush()
 }

@@ -57,7 +57,7 @@ func runMessages(t *testing.T, line string, answers ...any) (int, string) {
 
 func TestMessagesSayWhatAFailureLeaves(t *testing.T) {
 	running := selection.Task{Node: "rabbit@a", Verb: "move", State: selection.Running, Done: 5}
-	part := admin.FoundPart{Found: selection.Found{Hits: []selection.Hit{{Content: &selection.Content{}}}}}
+	part := admin.SearchResultPart{Found: selection.StepResult{Hits: []selection.Hit{{Content: &selection.Content{}}}}}
 	for _, tc := range []struct {
 		line    string
 		answers []any
@@ -72,7 +72,7 @@ func TestMessagesSayWhatAFailureLeaves(t *testing.T) {
 		{"delete q --body x", nil, exitTempFail, "Run the command again"},
 		{"count q", nil, exitTempFail, "the node has stopped answering"},
 		{"export q", []any{part}, exitTempFail, "The export is incomplete"},
-		{"import q", []any{selection.Imported{}}, exitTempFail, "may or may not have these lines: 1-2"},
+		{"import q", []any{selection.ImportResult{}}, exitTempFail, "may or may not have these lines: 1-2"},
 		{"import q file", nil, exitUsage, "QUEUE < FILE"},
 	} {
 		if status, said := runMessages(t, tc.line, tc.answers...); status != tc.status || !strings.Contains(said, tc.want) {
@@ -160,7 +160,7 @@ func TestSecondSignalLeavesNoTaskUnmentioned(t *testing.T) {
 
 func TestImportGivesASilentNodeUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		status, said := runMessages(t, "import q", selection.Imported{}, silence{})
+		status, said := runMessages(t, "import q", selection.ImportResult{}, silence{})
 		if status != exitTempFail || !strings.Contains(said, "may or may not have these lines: 1-2") {
 			t.Errorf("the import ends with %d and %q", status, said)
 		}

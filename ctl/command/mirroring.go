@@ -183,7 +183,7 @@ func (c *call) warnOfUnmovedMasters(counts []admin.NodeMasters) {
 
 // rebalance spreads the masters and prints their number per node. As in RabbitMQ, the result is a table with borders even under -q and -s.
 func rebalance(ctx context.Context, c *call, node Client) error {
-	counts, err := admin.Rebalance.All(ctx, node, admin.Rebalancing{
+	counts, err := admin.Rebalance.All(ctx, node, admin.RebalanceRequest{
 		VHostPattern: c.text["vhost-pattern"], QueuePattern: c.text["queue-pattern"], Type: c.args[0],
 	})
 	if err != nil {
@@ -195,7 +195,7 @@ func rebalance(ctx context.Context, c *call, node Client) error {
 		columns[1] = "Number of streams"
 	}
 	if c.format == format.FormatJSON {
-		return c.document(mastersDocument(c.node, counts, columns[1]))
+		return c.printJSON(mastersDocument(c.node, counts, columns[1]))
 	}
 	if len(counts) == 0 {
 		rows := format.NewRows(c.env.Stdout, format.FormatPretty, []string{"Output"}, true, true)

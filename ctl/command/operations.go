@@ -136,7 +136,7 @@ func diskMonitoringCommand(verb, doing, summary string, on bool) command {
 func listDeprecatedFeaturesCommand() command {
 	var columns []column[struct{}]
 	for _, name := range []string{"name", "deprecation_phase", "provided_by", "desc", "doc_url"} {
-		columns = append(columns, fixed(name, func(struct{}) any { return nil }))
+		columns = append(columns, knownColumn(name, func(struct{}) any { return nil }))
 	}
 	return command{
 		name: "list_deprecated_features", tools: readOnlyTools(), group: "Feature flags", summary: "Shows an empty list: Warren deprecates nothing",
@@ -162,9 +162,9 @@ func metadataStoreStatusCommand() command {
 				return err
 			}
 			return table(c, cluster.Nodes,
-				fixed("Node Name", func(n info.Node) any { return n.Name }),
-				fixed("Raft State", func(n info.Node) any { return raftState(n) }),
-				fixed("Membership", func(n info.Node) any { return map[bool]string{true: "voter", false: "non_voter"}[n.Voter] }))
+				knownColumn("Node Name", func(n info.Node) any { return n.Name }),
+				knownColumn("Raft State", func(n info.Node) any { return raftState(n) }),
+				knownColumn("Membership", func(n info.Node) any { return map[bool]string{true: "voter", false: "non_voter"}[n.Voter] }))
 		}),
 	}
 }
@@ -227,7 +227,7 @@ func unsupportedFeatureCommands() (all []command) {
 		{toolDiagnostics, "consistent_hash_exchange_ring_state", "Warren keeps no hash ring; list_bindings shows the weights"},
 	} {
 		for name := range strings.FieldsSeq(family.names) {
-			all = append(all, absent(name, "Operations", "Not supported: "+family.why, "", 0, anyNumber, nil, family.why, family.tool))
+			all = append(all, unsupportedCommand(name, "Operations", "Not supported: "+family.why, "", 0, anyNumber, nil, family.why, family.tool))
 		}
 	}
 	return all

@@ -55,7 +55,7 @@ func setParameter(ctx context.Context, c *call, node Client, p admin.ParameterCh
 	if err := admin.SetParameter.Do(ctx, node, p); err != nil {
 		return err
 	}
-	for _, note := range parameter.Ineffective(p.Component, p.Value) {
+	for _, note := range parameter.IneffectiveWarnings(p.Component, p.Value) {
 		c.warn(note)
 	}
 	return nil
@@ -92,8 +92,8 @@ func listParametersCommand() command {
 			if err != nil {
 				return err
 			}
-			return table(c, all, fixed("component", func(p info.Parameter) any { return p.Component }),
-				fixed("name", func(p info.Parameter) any { return p.Name }), parameterValue(c))
+			return table(c, all, knownColumn("component", func(p info.Parameter) any { return p.Component }),
+				knownColumn("name", func(p info.Parameter) any { return p.Name }), parameterValue(c))
 		}),
 	}
 }
@@ -101,7 +101,7 @@ func listParametersCommand() command {
 // parameterValue returns the column with the parameters' values. They are shown in full for scripts, but with secrets redacted within the
 // command "report".
 func parameterValue(c *call) column[info.Parameter] {
-	return fixed("value", func(p info.Parameter) any {
+	return knownColumn("value", func(p info.Parameter) any {
 		if _, inReport := c.env.Stdout.(*redact.Writer); inReport {
 			return redact.JSON(string(p.Value))
 		}
@@ -131,7 +131,7 @@ func clearGlobalParameterCommand() command {
 		running: true,
 		banner:  named(`Clearing global runtime parameter "%s" ...`),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return rewordNoParameter(admin.ClearGlobalParameter.Do(ctx, node, admin.Named{Name: c.args[0]}))
+			return rewordNoParameter(admin.ClearGlobalParameter.Do(ctx, node, admin.ObjectName{Name: c.args[0]}))
 		}),
 	}
 }
@@ -146,7 +146,7 @@ func listGlobalParametersCommand() command {
 			if err != nil {
 				return err
 			}
-			return table(c, all, fixed("name", func(p info.Parameter) any { return p.Name }), parameterValue(c))
+			return table(c, all, knownColumn("name", func(p info.Parameter) any { return p.Name }), parameterValue(c))
 		}),
 	}
 }

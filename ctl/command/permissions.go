@@ -104,22 +104,22 @@ func clearTopicPermissionsCommand() command {
 func permissionColumns() []column[info.Permission] {
 	type p = info.Permission
 	return []column[p]{
-		fixed("user", func(p p) any { return p.User }),
-		fixed("vhost", func(p p) any { return p.VHost }),
-		fixed("configure", func(p p) any { return p.Configure }),
-		fixed("write", func(p p) any { return p.Write }),
-		fixed("read", func(p p) any { return p.Read }),
+		knownColumn("user", func(p p) any { return p.User }),
+		knownColumn("vhost", func(p p) any { return p.VHost }),
+		knownColumn("configure", func(p p) any { return p.Configure }),
+		knownColumn("write", func(p p) any { return p.Write }),
+		knownColumn("read", func(p p) any { return p.Read }),
 	}
 }
 
 func topicPermissionColumns() []column[info.TopicPermission] {
 	type p = info.TopicPermission
 	return []column[p]{
-		fixed("user", func(p p) any { return p.User }),
-		fixed("vhost", func(p p) any { return p.VHost }),
-		fixed("exchange", func(p p) any { return p.Exchange }),
-		fixed("write", func(p p) any { return p.Write }),
-		fixed("read", func(p p) any { return p.Read }),
+		knownColumn("user", func(p p) any { return p.User }),
+		knownColumn("vhost", func(p p) any { return p.VHost }),
+		knownColumn("exchange", func(p p) any { return p.Exchange }),
+		knownColumn("write", func(p p) any { return p.Write }),
+		knownColumn("read", func(p p) any { return p.Read }),
 	}
 }
 

@@ -54,7 +54,7 @@ func pluginCommands() []command {
 		changePlugins("enable", "Turns on MQTT, STOMP or the event exchange; for other plugins it succeeds if their function is built in", "Enabling"),
 		changePlugins("disable", "Turns off MQTT, STOMP or the event exchange; other plugins keep working, as implicitly enabled", "Disabling"),
 		changePlugins("set", "Enables plugins, and lists all others as implicitly enabled", "Enabling"),
-		absent("directories", group, "Not supported: Warren has no plugin files", "", 0, 0, nil,
+		unsupportedCommand("directories", group, "Not supported: Warren has no plugin files", "", 0, 0, nil,
 			"Warren has no plugin files; 'rabbitmq-plugins list' shows what is built in", toolPlugins).
 			with(flag{"offline", 0, flagBool}, flag{"online", 0, flagBool}),
 	}
@@ -169,7 +169,7 @@ func listPlugins(ctx context.Context, c *call) error {
 		return c.lines(lines)
 	}
 	state, detail := "running", "normal"
-	if c.dialled == nil { // no connection to the node was made
+	if c.conn == nil { // no connection to the node was made
 		state = "node_down"
 	}
 	for _, flag := range []string{"verbose", "minimal"} {
@@ -181,7 +181,7 @@ func listPlugins(ctx context.Context, c *call) error {
 	if c.format == format.FormatErlang {
 		return c.term(all)
 	}
-	return c.document(all)
+	return c.printJSON(all)
 }
 
 // pluginRecord describes a plugin for the JSON and Erlang formatters. sign is its marker in the text output, such as [E*].

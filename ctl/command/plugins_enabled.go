@@ -168,5 +168,5 @@ func (c *call) switchEventExchange(ctx context.Context, on bool) error {
 		}
 		return nil
 	}
-	return admin.SetEventExchange.Do(ctx, c.dialled, admin.Switch{On: on})
+	return admin.SetEventExchange.Do(ctx, c.conn, admin.Switch{On: on})
 }

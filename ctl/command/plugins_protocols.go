@@ -98,7 +98,7 @@ func (c *call) switchProtocols(ctx context.Context, unsaved error) error {
 		return nil
 	}
 	_, before := c.enabledProtocols(ctx)
-	on, err := admin.SwitchPlugins.Ask(ctx, c.dialled, change)
+	on, err := admin.SwitchPlugins.Ask(ctx, c.conn, change)
 	if err != nil {
 		return err
 	}

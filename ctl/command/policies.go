@@ -20,8 +20,8 @@ type policyKind struct {
 	setting, clear string // what the banners of the set and clear commands call a policy
 	listing        string // what the banner of the list command calls the policies
 	set            admin.Action[info.Policy]
-	remove         admin.Action[admin.Named]
-	all            admin.List[admin.Named, info.Policy]
+	remove         admin.Action[admin.ObjectName]
+	all            admin.List[admin.ObjectName, info.Policy]
 }
 
 func userPolicies() policyKind {
@@ -100,7 +100,7 @@ func setPolicy(ctx context.Context, c *call, node Client, w policyKind) error {
 		return err
 	}
 	warnOfTies(ctx, c, node, trial)
-	passed, _ := admin.PolicyPassedOver.Ask(ctx, node, trial) // an error is ignored, since the node also logs these warnings
+	passed, _ := admin.PolicySkipWarnings.Ask(ctx, node, trial) // an error is ignored, since the node also logs these warnings
 	for _, sentence := range append(passed, warnings...) {
 		print(c.env.Stderr, fmt.Sprintf("Warning: policy '%s' is set, but %s\n", p.Name, format.Escape(sentence)))
 	}
@@ -146,7 +146,7 @@ func clearPolicyCommand(w policyKind) command {
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			trial := admin.PolicyTrial{Policy: info.Policy{VHost: c.vhost, Name: c.args[0]}, Operator: w.prefix != ""}
 			warnings := askForWarnings(ctx, node, admin.ClearingWarnings, trial)
-			err := w.remove.Do(ctx, node, admin.Named{VHost: c.vhost, Name: c.args[0]})
+			err := w.remove.Do(ctx, node, admin.ObjectName{VHost: c.vhost, Name: c.args[0]})
 			switch admin.CodeOf(err) {
 			case "":
 				for _, sentence := range warnings {
@@ -172,7 +172,7 @@ func listPoliciesCommand(w policyKind) command {
 			return []string{fmt.Sprintf(`Listing %s for vhost "%s" ...`, w.listing, c.vhost)}
 		},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			policies, err := w.all.All(ctx, node, admin.Named{VHost: c.vhost})
+			policies, err := w.all.All(ctx, node, admin.ObjectName{VHost: c.vhost})
 			if err != nil {
 				return err
 			}

@@ -66,7 +66,7 @@ func mirrorsManually(t admin.PolicyTrial) bool {
 }
 
 func whyUncounted(err error) string {
-	if admin.Unsupported(err) {
+	if admin.IsUnsupported(err) {
 		return "the node runs an older version"
 	}
 	return admin.TextOf(err)

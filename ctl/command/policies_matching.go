@@ -38,7 +38,7 @@ func listMatchingPolicies(ctx context.Context, c *call, node Client) error {
 	if err != nil {
 		return err
 	}
-	all, err := admin.ListPolicies.All(ctx, node, admin.Named{VHost: c.vhost})
+	all, err := admin.ListPolicies.All(ctx, node, admin.ObjectName{VHost: c.vhost})
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func listMatchingPolicies(ctx context.Context, c *call, node Client) error {
 func policyKindOf(ctx context.Context, c *call, node Client) (policy.ApplyTo, error) {
 	missing := errorf(exitUnavailable, "no %s '%s' in vhost '%s'", objectType(c), c.args[0], c.vhost)
 	if objectType(c) == "exchange" {
-		exchanges, err := admin.ListExchanges.All(ctx, node, admin.Named{VHost: c.vhost})
+		exchanges, err := admin.ListExchanges.All(ctx, node, admin.ObjectName{VHost: c.vhost})
 		if err == nil && !slices.ContainsFunc(exchanges, func(x info.Exchange) bool { return x.Name == c.args[0] }) {
 			err = missing
 		}

@@ -43,7 +43,7 @@ func mirroringPolicies(ctx context.Context, node Client, w policyKind) (found []
 		return nil, err
 	}
 	for _, v := range vhosts {
-		policies, err := w.all.All(ctx, node, admin.Named{VHost: v.Name})
+		policies, err := w.all.All(ctx, node, admin.ObjectName{VHost: v.Name})
 		if err != nil && admin.CodeOf(err) != admin.CodeNoSuchVHost { // the vhost was deleted meanwhile
 			return nil, err
 		}
@@ -81,9 +81,9 @@ func definitionValue(definition info.JSON) format.Definition {
 func policyColumns() []column[info.Policy] {
 	type p = info.Policy
 	return []column[p]{
-		fixed("vhost", func(p p) any { return p.VHost }), fixed("name", func(p p) any { return p.Name }),
-		fixed("pattern", func(p p) any { return p.Pattern }), fixed("apply-to", func(p p) any { return p.ApplyTo }),
-		fixed("definition", func(p p) any { return definitionValue(p.Definition) }), fixed("priority", func(p p) any { return p.Priority }),
+		knownColumn("vhost", func(p p) any { return p.VHost }), knownColumn("name", func(p p) any { return p.Name }),
+		knownColumn("pattern", func(p p) any { return p.Pattern }), knownColumn("apply-to", func(p p) any { return p.ApplyTo }),
+		knownColumn("definition", func(p p) any { return definitionValue(p.Definition) }), knownColumn("priority", func(p p) any { return p.Priority }),
 	}
 }
 
@@ -142,7 +142,7 @@ func removeMirroring(ctx context.Context, _ *call, node Client) error {
 			keys := definitionKeys(p.Definition)
 			maps.DeleteFunc(keys, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, "ha-") })
 			if len(keys) == 0 {
-				err = w.remove.Do(ctx, node, admin.Named{VHost: p.VHost, Name: p.Name})
+				err = w.remove.Do(ctx, node, admin.ObjectName{VHost: p.VHost, Name: p.Name})
 			} else {
 				rest, _ := json.Marshal(keys) // cannot fail: the keys were read from JSON
 				p.Definition = info.JSON(rest)

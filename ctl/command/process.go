@@ -51,7 +51,7 @@ func osEnvCommand() command {
 				name, value, _ := strings.Cut(v, "=")
 				variables[name] = value
 			}
-			return c.document(map[string]any{"node": c.node, "result": "ok", "variables": variables})
+			return c.printJSON(map[string]any{"node": c.node, "result": "ok", "variables": variables})
 		})
 }
 
@@ -60,7 +60,7 @@ func commandLineCommand() command {
 		"Shows the node's command-line arguments", "", "Command line arguments of node %s ...",
 		func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
-				return c.document(textList(p.Arguments))
+				return c.printJSON(textList(p.Arguments))
 			}
 			quoted := make([]string, len(p.Arguments))
 			for i, a := range p.Arguments {
@@ -78,7 +78,7 @@ func networkInterfacesCommand() command {
 				for _, i := range p.Interfaces {
 					all[i.Name] = map[string]any{"hwaddr": i.Hardware, "addr": textList(i.Addresses), "flags": textList(i.Flags)}
 				}
-				return c.document(map[string]any{
+				return c.printJSON(map[string]any{
 					"interfaces": all, "message": "Node " + c.node + " reported network interfaces", "node": c.node, "result": "ok",
 				})
 			}
@@ -108,7 +108,7 @@ func resolverInfoCommand() command {
 					all[strings.ReplaceAll(strings.ToLower(r.Node), " ", "_")] = r.Text
 				}
 				resolver := fields{"hosts_file": all["hosts_file"], "lookup": all["lookup_order"], "resolv_conf": all["resolver_conf_file"]}
-				return c.document(fields{"node": c.node, "resolver": resolver, "resolver_settings": all, "result": "ok"})
+				return c.printJSON(fields{"node": c.node, "resolver": resolver, "resolver_settings": all, "result": "ok"})
 			}
 			lines := []string{c.tool.bold("Hostname Resolver Settings"), ""}
 			for _, r := range p.Resolver {
@@ -131,7 +131,7 @@ func resolveHostnameCommand() command {
 				return err
 			}
 			if c.format == format.FormatJSON {
-				return c.document(fields{
+				return c.printJSON(fields{
 					"address_family": addressFamily(c), "addresses": textList(all), "hostname": c.args[0], "node": c.node, "result": "ok",
 				})
 			}
@@ -155,7 +155,7 @@ func cookieHashCommand() command {
 	return aboutProcess("erlang_cookie_hash", groupConfiguration, "Shows a hash of the node's cookie (the shared secret)", timeoutUsage,
 		"Asking node %s its Erlang cookie hash...", func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
-				return c.document(map[string]any{"result": "ok", "value": p.CookieHash})
+				return c.printJSON(map[string]any{"result": "ok", "value": p.CookieHash})
 			}
 			return c.message(p.CookieHash)
 		})
@@ -179,7 +179,7 @@ func cookieSourcesCommand() command {
 		}
 		info, err := os.Stat(file)
 		if c.format == format.FormatJSON {
-			return c.document(cookieDocument(c, file, switched))
+			return c.printJSON(cookieDocument(c, file, switched))
 		}
 		lines := []string{
 			c.tool.bold("Cookie File"), "", "Effective user: " + c.env.Getenv("USER"), "Cookie file path: " + file,
@@ -286,7 +286,7 @@ func maybeStuckCommand() command {
 				for _, g := range p.Waiting {
 					list = append(list, map[string]any{"count": g.Count, "state": g.State, "since": g.Since, "stack": textList(g.Stack)})
 				}
-				return c.document(list)
+				return c.printJSON(list)
 			}
 			lines := []string{fmt.Sprintf("Found %d suspicious places.", len(p.Waiting))}
 			for _, g := range p.Waiting {
@@ -312,7 +312,7 @@ func discoverPeersCommand() command {
 			}
 			switch {
 			case c.format == format.FormatJSON:
-				return c.document(map[string]any{"nodes": textList(peers), "result": "ok"})
+				return c.printJSON(map[string]any{"nodes": textList(peers), "result": "ok"})
 			case c.format == format.FormatErlang:
 				return c.term(atoms(peers))
 			case len(peers) == 0:
@@ -332,7 +332,7 @@ func tlsVersionsCommand() command {
 	cmd.run = func(_ context.Context, c *call) error {
 		versions := []string{"tlsv1.3", "tlsv1.2"}
 		if c.format == format.FormatJSON {
-			return c.document(map[string]any{"versions": textList(versions)})
+			return c.printJSON(map[string]any{"versions": textList(versions)})
 		}
 		if c.format == format.FormatErlang {
 			return c.term(atoms(versions))
@@ -365,7 +365,7 @@ func cipherSuitesCommand() command {
 			names = append(names, s.Name)
 		}
 		if c.format == format.FormatJSON {
-			return c.document(map[string]any{"cipher_suites": textList(names)})
+			return c.printJSON(map[string]any{"cipher_suites": textList(names)})
 		}
 		if c.format == format.FormatErlang {
 			return c.term(charLists(names))

@@ -97,80 +97,80 @@ func queueColumns() []column[info.Queue] {
 	slaves := func(q q) any { return mirrorList(q, q.Mirrors) }
 	synchronised := func(q q) any { return mirrorList(q, q.InSync) }
 	return []column[q]{
-		fixed("name", func(q q) any { return q.Name }),
-		fixed("durable", func(q q) any { return q.Durable }),
-		fixed("auto_delete", func(q q) any { return q.AutoDelete }),
-		fixed("exclusive", func(q q) any { return q.Exclusive }),
-		fixed("arguments", func(q q) any { return argumentTable(q.Arguments) }),
-		fixed("policy", func(q q) any { return q.Policy }),
-		fixed("operator_policy", func(q q) any { return q.OperatorPolicy }),
-		fixed("effective_policy_definition", func(q q) any { return definitionValue(q.EffectivePolicy) }),
-		fixed("pid", func(q q) any { return pidValue(q.PID) }),
-		fixed("owner_pid", func(q q) any { return pidValue(q.OwnerPID) }),
-		fixed("slave_pids", slaves),
-		fixed("synchronised_slave_pids", synchronised),
-		fixed("mirror_pids", slaves),
-		fixed("synchronised_mirror_pids", synchronised),
-		fixed("state", queueState),
-		fixed("type", func(q q) any { return format.Atom(q.TypeName()) }),
-		fixed("leader", unlessClassic(func(q q) any { return format.Atom(q.Node) })),
-		fixed("members", unlessClassic(func(q q) any { return atomList(q.Replicas) })),
-		fixed("online", unlessClassic(func(q q) any { return atomList(q.Online()) })),
+		knownColumn("name", func(q q) any { return q.Name }),
+		knownColumn("durable", func(q q) any { return q.Durable }),
+		knownColumn("auto_delete", func(q q) any { return q.AutoDelete }),
+		knownColumn("exclusive", func(q q) any { return q.Exclusive }),
+		knownColumn("arguments", func(q q) any { return argumentTable(q.Arguments) }),
+		knownColumn("policy", func(q q) any { return q.Policy }),
+		knownColumn("operator_policy", func(q q) any { return q.OperatorPolicy }),
+		knownColumn("effective_policy_definition", func(q q) any { return definitionValue(q.EffectivePolicy) }),
+		knownColumn("pid", func(q q) any { return pidValue(q.PID) }),
+		knownColumn("owner_pid", func(q q) any { return pidValue(q.OwnerPID) }),
+		knownColumn("slave_pids", slaves),
+		knownColumn("synchronised_slave_pids", synchronised),
+		knownColumn("mirror_pids", slaves),
+		knownColumn("synchronised_mirror_pids", synchronised),
+		knownColumn("state", queueState),
+		knownColumn("type", func(q q) any { return format.Atom(q.TypeName()) }),
+		knownColumn("leader", unlessClassic(func(q q) any { return format.Atom(q.Node) })),
+		knownColumn("members", unlessClassic(func(q q) any { return atomList(q.Replicas) })),
+		knownColumn("online", unlessClassic(func(q q) any { return atomList(q.Online()) })),
 		// Not in RabbitMQ: the copies that a publisher confirm depends on.
-		fixed("synchronised_copies", func(q q) any { return q.SynchronisedCopies }),
-		fixed("min_copies", func(q q) any { return q.MinCopies }),
-		fixed("confirms", func(q q) any { return q.Confirms }),
-		figure("messages_delayed", func(q q) any { return q.MessagesDelayed }),
-		figure("messages_dlx", func(q q) any { return q.MessagesDLX }),
-		figure("messages", func(q q) any { return q.Messages }),
-		figure("messages_ready", func(q q) any { return q.MessagesReady }),
-		figure("messages_unacknowledged", func(q q) any { return q.MessagesUnacknowledged }),
-		figure("messages_persistent", func(q q) any { return q.MessagesPersistent }),
-		figure("messages_ram", func(q q) any { return q.MessagesRAM }),
-		figure("messages_ready_ram", absent),
-		figure("messages_unacknowledged_ram", absent),
-		figure("message_bytes", func(q q) any { return q.MessageBytes }),
-		figure("message_bytes_ready", func(q q) any { return q.MessageBytesReady }),
-		figure("message_bytes_unacknowledged", func(q q) any { return q.MessageBytesUnacknowledged }),
-		figure("message_bytes_persistent", func(q q) any { return q.MessageBytesPersistent }),
-		figure("message_bytes_footprint", func(q q) any { return q.Footprint }),
-		figure("message_bytes_ram", func(q q) any { return q.MessageBytesRAM }),
-		figure("memory", func(q q) any { return q.Memory }),
-		figure("consumers", func(q q) any { return q.Consumers }),
-		figure("consumer_capacity", func(q q) any { return q.ConsumerCapacity }),
-		figure("consumer_utilisation", func(q q) any { return q.ConsumerCapacity }),
-		figure("exclusive_consumer_pid", func(q q) any { return pidValue(q.ExclusiveConsumerPID) }),
-		figure("exclusive_consumer_tag", func(q q) any { return q.ExclusiveConsumerTag }),
-		figure("head_message_timestamp", func(q q) any {
+		knownColumn("synchronised_copies", func(q q) any { return q.SynchronisedCopies }),
+		knownColumn("min_copies", func(q q) any { return q.MinCopies }),
+		knownColumn("confirms", func(q q) any { return q.Confirms }),
+		optionalColumn("messages_delayed", func(q q) any { return q.MessagesDelayed }),
+		optionalColumn("messages_dlx", func(q q) any { return q.MessagesDLX }),
+		optionalColumn("messages", func(q q) any { return q.Messages }),
+		optionalColumn("messages_ready", func(q q) any { return q.MessagesReady }),
+		optionalColumn("messages_unacknowledged", func(q q) any { return q.MessagesUnacknowledged }),
+		optionalColumn("messages_persistent", func(q q) any { return q.MessagesPersistent }),
+		optionalColumn("messages_ram", func(q q) any { return q.MessagesRAM }),
+		optionalColumn("messages_ready_ram", absent),
+		optionalColumn("messages_unacknowledged_ram", absent),
+		optionalColumn("message_bytes", func(q q) any { return q.MessageBytes }),
+		optionalColumn("message_bytes_ready", func(q q) any { return q.MessageBytesReady }),
+		optionalColumn("message_bytes_unacknowledged", func(q q) any { return q.MessageBytesUnacknowledged }),
+		optionalColumn("message_bytes_persistent", func(q q) any { return q.MessageBytesPersistent }),
+		optionalColumn("message_bytes_footprint", func(q q) any { return q.Footprint }),
+		optionalColumn("message_bytes_ram", func(q q) any { return q.MessageBytesRAM }),
+		optionalColumn("memory", func(q q) any { return q.Memory }),
+		optionalColumn("consumers", func(q q) any { return q.Consumers }),
+		optionalColumn("consumer_capacity", func(q q) any { return q.ConsumerCapacity }),
+		optionalColumn("consumer_utilisation", func(q q) any { return q.ConsumerCapacity }),
+		optionalColumn("exclusive_consumer_pid", func(q q) any { return pidValue(q.ExclusiveConsumerPID) }),
+		optionalColumn("exclusive_consumer_tag", func(q q) any { return q.ExclusiveConsumerTag }),
+		optionalColumn("head_message_timestamp", func(q q) any {
 			if q.HeadTimestamp == 0 {
 				return nil
 			}
 			return q.HeadTimestamp
 		}),
-		fixed("paused", func(q q) any { return q.Paused }),
-		figure("oldest_message_age", func(q q) any {
+		knownColumn("paused", func(q q) any { return q.Paused }),
+		optionalColumn("oldest_message_age", func(q q) any {
 			if age, known := q.Age(); known {
 				return age
 			}
 			return nil
 		}),
-		figure("oldest_message_age_at_least", func(q q) any { return q.OldestAgeAtLeast }),
-		figure("disk_reads", absent),
-		figure("disk_writes", absent),
+		optionalColumn("oldest_message_age_at_least", func(q q) any { return q.OldestAgeAtLeast }),
+		optionalColumn("disk_reads", absent),
+		optionalColumn("disk_writes", absent),
 		// Not in RabbitMQ: the messages lost through disk faults or the promotion of unsynchronised mirrors, and whether that count is
 		// complete.
-		figure("messages_lost", func(q q) any { return q.KnownLost() }),
-		figure("messages_in_doubt", func(q q) any { return q.InDoubt }),
-		figure("messages_lost_unknown", func(q q) any { return q.LostMore }),
-		figure("messages_lost_positions", func(q q) any { return q.LostPositions }),
-		figure("messages_discarded", func(q q) any { return discardsValue(q.Discarded) }),
+		optionalColumn("messages_lost", func(q q) any { return q.KnownLost() }),
+		optionalColumn("messages_in_doubt", func(q q) any { return q.InDoubt }),
+		optionalColumn("messages_lost_unknown", func(q q) any { return q.LostMore }),
+		optionalColumn("messages_lost_positions", func(q q) any { return q.LostPositions }),
+		optionalColumn("messages_discarded", func(q q) any { return discardsValue(q.Discarded) }),
 		// Not in RabbitMQ: the progress of a synchronisation. The remaining amounts are estimates, and the time is in seconds.
-		figure("sync_messages_to_go", whileSyncing(func(q q) any { return q.SyncToGo })),
-		figure("sync_bytes", whileSyncing(func(q q) any { return q.SyncBytes })),
-		figure("sync_bytes_to_go", whileSyncing(func(q q) any { return q.SyncBytesToGo })),
-		figure("sync_messages_rate", whileSyncing(func(q q) any { return q.SyncRate })),
-		figure("sync_time_to_go", whileSyncing(syncTimeToGo)),
-		figure("sync_waits_for", func(q q) any { return q.SyncWaitsFor }),
+		optionalColumn("sync_messages_to_go", whileSyncing(func(q q) any { return q.SyncToGo })),
+		optionalColumn("sync_bytes", whileSyncing(func(q q) any { return q.SyncBytes })),
+		optionalColumn("sync_bytes_to_go", whileSyncing(func(q q) any { return q.SyncBytesToGo })),
+		optionalColumn("sync_messages_rate", whileSyncing(func(q q) any { return q.SyncRate })),
+		optionalColumn("sync_time_to_go", whileSyncing(syncTimeToGo)),
+		optionalColumn("sync_waits_for", func(q q) any { return q.SyncWaitsFor }),
 	}
 }
 
@@ -259,7 +259,7 @@ func deleteQueueCommand() command {
 			switch admin.CodeOf(err) {
 			case "":
 				c.warnOfEarlierDeletions(ctx, node, c.vhost, c.args[0])
-				if n == admin.Uncounted {
+				if n == admin.UnknownCount {
 					return c.message("Queue was successfully deleted with an unknown number of messages: it was down")
 				}
 				return c.message(fmt.Sprintf("Queue was successfully deleted with %d ready messages", n))
@@ -289,7 +289,7 @@ func purgeQueueCommand() command {
 			return []string{fmt.Sprintf("Purging queue '%s' in vhost '%s' ...", c.args[0], c.vhost)}
 		},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			n, err := admin.PurgeQueue.Ask(ctx, node, admin.Named{VHost: c.vhost, Name: c.args[0]})
+			n, err := admin.PurgeQueue.Ask(ctx, node, admin.ObjectName{VHost: c.vhost, Name: c.args[0]})
 			switch admin.CodeOf(err) {
 			case "":
 				if n > 0 { // RabbitMQ prints no count, so standard output has none

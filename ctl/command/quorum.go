@@ -87,14 +87,14 @@ func memberError(err error, otherType string) error {
 // queueMembers returns the members of the queue on the command line, which must be of the type kind. otherType is the error's format if it
 // is not.
 func queueMembers(ctx context.Context, c *call, node Client, kind, otherType string) ([]admin.MemberState, error) {
-	all, err := admin.MemberStatus.All(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: kind})
+	all, err := admin.MemberStatus.All(ctx, node, admin.MemberRequest{VHost: c.vhost, Name: c.args[0], Type: kind})
 	return all, memberError(err, otherType)
 }
 
 // changeMember returns the run function that adds or deletes a member of a queue of the type kind.
-func changeMember(action admin.Action[admin.Membership], kind string) func(context.Context, *call, Client) error {
+func changeMember(action admin.Action[admin.MemberRequest], kind string) func(context.Context, *call, Client) error {
 	return func(ctx context.Context, c *call, node Client) error {
-		err := action.Do(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: kind, Node: c.args[1], Force: c.set["force"]})
+		err := action.Do(ctx, node, admin.MemberRequest{VHost: c.vhost, Name: c.args[0], Type: kind, Node: c.args[1], Force: c.set["force"]})
 		if code := admin.CodeOf(err); code == admin.CodeNotFound || code == admin.CodeNoSuchVHost {
 			return &exitError{exitDataErr, fmt.Sprintf("queue '%s' was not found in virtual host '%s'", c.args[0], c.vhost)}
 		}
@@ -141,7 +141,7 @@ const peekBytes = 64
 
 // peekQuorum implements peek, which Warren also allows for classic queues.
 func peekQuorum(ctx context.Context, c *call, node Client) error {
-	_, err := admin.MemberStatus.All(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: "quorum"})
+	_, err := admin.MemberStatus.All(ctx, node, admin.MemberRequest{VHost: c.vhost, Name: c.args[0], Type: "quorum"})
 	classic := admin.CodeOf(err) == admin.CodeQueueType && admin.TextOf(err) == "classic"
 	if err != nil && !classic {
 		return memberError(err, "Cannot peek into a %s queue")
@@ -162,7 +162,7 @@ func peekQuorum(ctx context.Context, c *call, node Client) error {
 		delete(fields, "header.x-delivery-count")
 	}
 	if c.format == format.FormatJSON {
-		return c.document(map[string]any{"result": "ok", "message": fields})
+		return c.printJSON(map[string]any{"result": "ok", "message": fields})
 	}
 	var rows [][]admin.Field
 	for _, key := range slices.Sorted(maps.Keys(fields)) {
@@ -214,7 +214,7 @@ func growCommand() command {
 		},
 		banner: line(func(c *call) string { return fmt.Sprintf("Growing %s quorum queues on %s...", c.args[1], c.args[0]) }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			return c.reportResize(admin.Grow.All(ctx, node, admin.Growth{
+			return c.reportResize(admin.Grow.All(ctx, node, admin.GrowRequest{
 				Node: c.args[0], VHostPattern: c.text["vhost-pattern"], QueuePattern: c.text["queue-pattern"], Even: c.args[1] == "even",
 			}))
 		}),
@@ -240,7 +240,7 @@ func shrinkCommand() command {
 
 // reportResize prints the result of grow or shrink. It fails if any queue could not be changed, so that a script does not carry on as if all had
 // been.
-func (c *call) reportResize(queues []admin.Resized, err error) error {
+func (c *call) reportResize(queues []admin.ResizeResult, err error) error {
 	switch admin.CodeOf(err) {
 	case "":
 	case admin.CodeNotFound:
@@ -248,7 +248,7 @@ func (c *call) reportResize(queues []admin.Resized, err error) error {
 	default:
 		return err
 	}
-	failed := slices.DeleteFunc(slices.Clone(queues), func(q admin.Resized) bool { return q.Error == "" })
+	failed := slices.DeleteFunc(slices.Clone(queues), func(q admin.ResizeResult) bool { return q.Error == "" })
 	if c.set["errors-only"] {
 		queues = failed
 	}
@@ -258,14 +258,14 @@ func (c *call) reportResize(queues []admin.Resized, err error) error {
 	return errorf(exitUnavailable, "the members on %s are unchanged for %d of the queues; their rows say why", c.args[0], len(failed))
 }
 
-func (c *call) printResized(queues []admin.Resized) error {
+func (c *call) printResized(queues []admin.ResizeResult) error {
 	if len(queues) == 0 && c.format != format.FormatJSON {
 		return c.message("")
 	}
-	type r = admin.Resized
+	type r = admin.ResizeResult
 	return printRows(c, []column[r]{
-		fixed("vhost", func(q r) any { return q.VHost }), fixed("name", func(q r) any { return q.Name }),
-		fixed("size", func(q r) any { return q.Size }), fixed("result", func(q r) any {
+		knownColumn("vhost", func(q r) any { return q.VHost }), knownColumn("name", func(q r) any { return q.Name }),
+		knownColumn("size", func(q r) any { return q.Size }), knownColumn("result", func(q r) any {
 			if q.Error != "" {
 				return "error: " + q.Error
 			}
@@ -294,16 +294,16 @@ const nodeStillNeededText = "time is up, and the cluster still needs the node"
 // awaitSafeToStop returns a run function that waits until none of the requests finds the node indispensable, and then prints the last
 // request's warnings. The last running node of a cluster that is being stopped does not wait. timeUp is the first line of the error if
 // queues still need the node at the timeout.
-func awaitSafeToStop(timeUp string, requests ...admin.Query[admin.None, admin.Critical]) func(context.Context, *call) error {
+func awaitSafeToStop(timeUp string, requests ...admin.Query[admin.None, admin.CriticalReport]) func(context.Context, *call) error {
 	return withClient(func(ctx context.Context, c *call, node Client) error {
-		var last, refusal health.Verdict
+		var last, refusal health.StopVerdict
 		err := waitFor(ctx, func() (bool, error) {
 			for _, request := range requests {
-				verdict, err := health.Critical(ctx, node, request)
+				verdict, err := health.CheckStop(ctx, node, request)
 				if err != nil {
 					return false, err
 				}
-				if !verdict.Safe() && !verdict.Last {
+				if !verdict.IsSafe() && !verdict.Last {
 					refusal = verdict
 					return false, nil
 				}
@@ -334,7 +334,7 @@ func (c *call) stopCostText(costs []string) string {
 }
 
 // warnOfRemainingRisks warns of the risks that remain although the node may stop.
-func (c *call) warnOfRemainingRisks(v health.Verdict) {
+func (c *call) warnOfRemainingRisks(v health.StopVerdict) {
 	c.warnOfUnchecked(v.Unchecked)
 	if len(v.Unmirrored) > 0 {
 		c.warn("some queues have their only copy on this node. " + c.stopCostText(v.Unmirrored))
@@ -363,15 +363,15 @@ type criticalCheckTexts struct{ none, some, each string }
 
 // checkCritical returns the run function of a check that fails, and names the endangered queues, if request finds that the node cannot stop
 // safely.
-func checkCritical(request admin.Query[admin.None, admin.Critical], words criticalCheckTexts) func(context.Context, *call) error {
+func checkCritical(request admin.Query[admin.None, admin.CriticalReport], words criticalCheckTexts) func(context.Context, *call) error {
 	return withClient(func(ctx context.Context, c *call, node Client) error {
-		verdict, err := health.Critical(ctx, node, request)
+		verdict, err := health.CheckStop(ctx, node, request)
 		switch {
 		case err != nil:
 			return err
 		case verdict.Alone:
 			return c.passed("Target node seems to be the only one in a single node cluster, the check does not apply")
-		case verdict.Safe():
+		case verdict.IsSafe():
 			c.warnOfRemainingRisks(verdict)
 			return c.passed(fmt.Sprintf(words.none, c.node))
 		}
@@ -382,7 +382,7 @@ func checkCritical(request admin.Query[admin.None, admin.Critical], words critic
 			lines = append(lines, message)
 		}
 		list := format.List{}
-		for i, q := range verdict.Endangered {
+		for i, q := range verdict.CriticalQueues {
 			each := words.each
 			if i < len(verdict.Refusing) && verdict.Refusing[i] {
 				each = "%s would have fewer synchronised copies than ha-min-in-sync demands if node %s is stopped"

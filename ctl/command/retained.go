@@ -16,9 +16,9 @@ const filterDetail = "an MQTT topic filter, such as 'meters/+/state'; '#' matche
 func retainedColumns() []column[admin.RetainedMessage] {
 	type m = admin.RetainedMessage
 	return []column[m]{
-		fixed("topic", func(m m) any { return m.Topic }),
-		fixed("payload_bytes", func(m m) any { return m.Size }),
-		fixed("expires", func(m m) any {
+		knownColumn("topic", func(m m) any { return m.Topic }),
+		knownColumn("payload_bytes", func(m m) any { return m.Size }),
+		knownColumn("expires", func(m m) any {
 			if m.Expires == 0 {
 				return "never"
 			}
@@ -67,7 +67,7 @@ func deleteRetainedCommand() command {
 			case err != nil:
 				return notFoundAsText(err)
 			case c.format == format.FormatJSON:
-				return c.document(map[string]any{"result": "ok", "deleted": deleted})
+				return c.printJSON(map[string]any{"result": "ok", "deleted": deleted})
 			case deleted == 1:
 				return c.message("Deleted 1 retained message")
 			}

@@ -75,7 +75,7 @@ func (r retirement) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := r.accept(strings.Join(r.leaving, " and "), outcome.Lasting); err != nil { // Lasting is the harm that moving copies cannot avoid
+	if err := r.accept(strings.Join(r.leaving, " and "), outcome.UnavoidableCosts); err != nil { // UnavoidableCosts is the harm that moving copies cannot avoid
 		return err
 	}
 	if err := r.checkTransient(ctx); err != nil {
@@ -143,7 +143,7 @@ func (r *retirement) members(ctx context.Context) (nodes []info.Node, err error)
 // on runs a step against another node. Each step gets a new connection, because stop_app closes a node's connections.
 func (c *call) on(ctx context.Context, n info.Node, step func(context.Context, *call, Client) error) error {
 	there := *c
-	there.node, there.assumedNode, there.dialled, there.text = n.Name, "", nil, map[string]string{"address": n.Address}
+	there.node, there.assumedNode, there.conn, there.text = n.Name, "", nil, map[string]string{"address": n.Address}
 	for name, value := range c.text {
 		if name != "address" {
 			there.text[name] = value
@@ -296,7 +296,7 @@ func (r retirement) moveMasters(ctx context.Context, there *call, node Client) e
 					kept = append(kept, q)
 				}
 			case len(q.Mirrors) > 0:
-				err = errors.Join(err, admin.SyncQueue.Do(ctx, r.staying, admin.Named{VHost: q.VHost, Name: q.Name}))
+				err = errors.Join(err, admin.SyncQueue.Do(ctx, r.staying, admin.ObjectName{VHost: q.VHost, Name: q.Name}))
 			}
 		}
 		if ctx.Err() == nil { // a round that was cut short has an incomplete result
@@ -321,7 +321,7 @@ func (r retirement) moveMasters(ctx context.Context, there *call, node Client) e
 // moveMirrors waits until the node's mirrors are replaced by complete copies on the remaining nodes. The node has no masters by then.
 func (r retirement) moveMirrors(ctx context.Context, there *call, _ Client) error {
 	if !r.set["force"] {
-		err := admin.Vacate.Do(ctx, r.staying, admin.Vacancy{Node: there.node, Leaving: r.leaving})
+		err := admin.Vacate.Do(ctx, r.staying, admin.VacateRequest{Node: there.node, Leaving: r.leaving})
 		switch {
 		case errors.Is(err, context.DeadlineExceeded) || admin.CodeOf(err) == admin.CodeTimeout:
 			return errorf(exitTempFail, "time is up, and the copies that take the place of those on %s are not complete yet; "+

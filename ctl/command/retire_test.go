@@ -159,7 +159,7 @@ func TestAdviceToMirrorKeepsAnOperatorPolicy(t *testing.T) {
 func TestRetirementWaitsForAnOwedSet(t *testing.T) {
 	r, f, _ := retiring("", nil)
 	for owed, want := range map[bool]string{false: "salvage set-1", true: "why -p / orders"} {
-		f.aside = []admin.AsideSet{{Name: "set-1", VHost: "/", Queue: "orders", Owed: owed}}
+		f.aside = []admin.QuarantineSet{{Name: "set-1", VHost: "/", Queue: "orders", Owed: owed}}
 		if err := r.checkQuarantine(t.Context(), r.call, r.staying); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the refusal is %v, want one with %q", err, want)
 		}

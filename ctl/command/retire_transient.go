@@ -131,7 +131,7 @@ func (r retirement) buildMovePolicy(ctx context.Context, queues []info.Queue, to
 		VHost: queues[0].VHost, Name: tempMovePolicy, Pattern: "^(" + strings.Join(names, "|") + ")$", ApplyTo: "queues", Priority: math.MaxInt32,
 	}
 	keys := map[string]json.RawMessage{}
-	err := admin.ListOperatorPolicies.Each(ctx, r.staying, admin.Named{VHost: moving.VHost}, func(displaced info.Policy) error {
+	err := admin.ListOperatorPolicies.Each(ctx, r.staying, admin.ObjectName{VHost: moving.VHost}, func(displaced info.Policy) error {
 		if displaced.Name != queues[0].OperatorPolicy {
 			return nil
 		}
@@ -163,7 +163,7 @@ func (r retirement) moveByPolicy(ctx context.Context, queues []info.Queue, to st
 	}
 	return waitFor(ctx, func() (bool, error) {
 		if r.discardsTransient() && time.Since(began) > patience {
-			return false, fmt.Errorf("the move to %s has taken more than %s", to, admin.Span(patience))
+			return false, fmt.Errorf("the move to %s has taken more than %s", to, admin.FormatDuration(patience))
 		}
 		now, err := admin.ListQueues.All(ctx, r.staying, admin.QueueQuery{VHost: vhost})
 		waits := func(q info.Queue) bool {
@@ -194,10 +194,10 @@ func (r retirement) clearMovingPolicies(ctx context.Context) error {
 func clearOperatorPolicies(ctx context.Context, node Client, name string) error {
 	vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
 	for _, v := range vhosts {
-		policies, listing := admin.ListOperatorPolicies.All(ctx, node, admin.Named{VHost: v.Name})
+		policies, listing := admin.ListOperatorPolicies.All(ctx, node, admin.ObjectName{VHost: v.Name})
 		err = errors.Join(err, listing)
 		if slices.ContainsFunc(policies, func(p info.Policy) bool { return p.Name == name }) {
-			err = errors.Join(err, admin.ClearOperatorPolicy.Do(ctx, node, admin.Named{VHost: v.Name, Name: name}))
+			err = errors.Join(err, admin.ClearOperatorPolicy.Do(ctx, node, admin.ObjectName{VHost: v.Name, Name: name}))
 		}
 	}
 	return err

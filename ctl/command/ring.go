@@ -20,19 +20,19 @@ func ringCommands() []command {
 	}
 }
 
-func ringCommand(name, summary string, text func(queue admin.Named, r admin.RingInfo) string) command {
+func ringCommand(name, summary string, text func(queue admin.ObjectName, r admin.RingInfo) string) command {
 	return command{
 		name: name, tools: []string{toolCtl, toolQueues}, group: "Replication", summary: summary, usage: "[--vhost <vhost>] <queue>",
 		details: []string{"<queue>", "name of the queue"}, least: 1, most: 1, running: true,
 		check: checkDocumentFormat,
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			queue := admin.Named{VHost: c.vhost, Name: c.args[0]}
+			queue := admin.ObjectName{VHost: c.vhost, Name: c.args[0]}
 			r, err := admin.Ring.Ask(ctx, node, queue)
 			if err != nil {
 				return noQueue(c, err)
 			}
 			if c.format == format.FormatJSON {
-				return c.document(r)
+				return c.printJSON(r)
 			}
 			print(c.env.Stdout, text(queue, r))
 			return nil
@@ -76,7 +76,7 @@ func specialRoleText(m admin.RingMember) string {
 }
 
 // ringText returns the output of "ring": a drawing of the members that are up, followed by a list of the others.
-func ringText(queue admin.Named, r admin.RingInfo) string {
+func ringText(queue admin.ObjectName, r admin.RingInfo) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s, epoch %d, view %d\n\n", format.Escape(queue.Name), r.Status, r.Epoch, r.View)
 	var inside, outside []admin.RingMember
@@ -94,8 +94,8 @@ func ringText(queue admin.Named, r admin.RingInfo) string {
 		}
 		synchronised := "synchronised"
 		if !m.Synchronised {
-			synchronised = "NOT synchronised" + why.Lacks(m, ", lacks %s messages")
-			if why.Compared(m) {
+			synchronised = "NOT synchronised" + why.FormatMissing(m, ", lacks %s messages")
+			if why.IsBeingCompared(m) {
 				synchronised = "NOT synchronised, being compared with the master"
 			}
 		}
@@ -118,7 +118,7 @@ func ringText(queue admin.Named, r admin.RingInfo) string {
 }
 
 // whyText returns the output of "why", with one fact per line.
-func whyText(queue admin.Named, r admin.RingInfo) string {
+func whyText(queue admin.ObjectName, r admin.RingInfo) string {
 	var b strings.Builder
 	for _, reason := range why.Explain(queue, r) {
 		if reason.Node != "" {
@@ -129,7 +129,7 @@ func whyText(queue admin.Named, r admin.RingInfo) string {
 	for _, f := range r.Findings {
 		fmt.Fprintf(&b, "%s: %s (%s)\n", strings.ToUpper(f.Severity), format.Escape(f.Label), format.Escape(f.Kind))
 	}
-	for _, trouble := range r.Troubles {
+	for _, trouble := range r.Problems {
 		b.WriteString(format.Escape(trouble.Text) + "\n")
 	}
 	if r.Backlog != nil {

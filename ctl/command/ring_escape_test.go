@@ -8,7 +8,7 @@ import (
 )
 
 func TestRingAndWhyEscapeNames(t *testing.T) {
-	queue := admin.Named{VHost: "/", Name: "q\x1b[2J"}
+	queue := admin.ObjectName{VHost: "/", Name: "q\x1b[2J"}
 	ring := admin.RingInfo{Status: "running", Master: "a@b", Members: []admin.RingMember{{Node: "a@b", State: "up"}}}
 	for _, text := range []string{ringText(queue, ring), whyText(queue, ring)} {
 		if strings.Contains(text, "\x1b") || !strings.Contains(text, `q\x1b[2J`) {

@@ -29,13 +29,13 @@ func TestRingText(t *testing.T) {
  +------+
   ... c@h  away (node down)
 `
-	if got := ringText(admin.Named{VHost: "/", Name: "orders"}, ringOfThree()); got != want {
+	if got := ringText(admin.ObjectName{VHost: "/", Name: "orders"}, ringOfThree()); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
 
 func TestWhyText(t *testing.T) {
-	got := whyText(admin.Named{VHost: "/", Name: "orders"}, ringOfThree())
+	got := whyText(admin.ObjectName{VHost: "/", Name: "orders"}, ringOfThree())
 	want := "Queue 'orders' has 3 copies, the master included: policy 'ha' sets ha-mode to exactly.\n- a@h is the master\n- b@h is a mirror"
 	if !strings.HasPrefix(got, want) {
 		t.Errorf("got\n%s\nwant\n%s…", got, want)

@@ -165,7 +165,7 @@ func setLogLevelCommand() command {
 		},
 		banner: named("Setting log level to %q ..."),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return admin.SetLogLevel.Do(ctx, node, admin.Named{Name: c.args[0]})
+			return admin.SetLogLevel.Do(ctx, node, admin.ObjectName{Name: c.args[0]})
 		}),
 	}
 }

@@ -11,19 +11,19 @@ import (
 // salvageLimit is the timeout of the command salvage. If it is run again, it continues where it stopped.
 const salvageLimit = 24 * time.Hour
 
-func quarantineColumns() []column[admin.AsideSet] {
-	type a = admin.AsideSet
+func quarantineColumns() []column[admin.QuarantineSet] {
+	type a = admin.QuarantineSet
 	return []column[a]{
-		fixed("set", func(a a) any { return a.Name }),
-		fixed("vhost", func(a a) any { return a.VHost }),
-		fixed("queue", func(a a) any { return a.Queue }),
-		fixed("messages", func(a a) any { return a.Messages }),
-		fixed("message_bytes", func(a a) any { return a.Bytes }),
-		fixed("published", func(a a) any { return a.Published }),
-		fixed("set_aside", func(a a) any { return time.Unix(a.Time, 0).UTC().Format(time.RFC3339) }),
-		fixed("reason", func(a a) any { return a.Reason }),
-		fixed("path", func(a a) any { return a.Path }),
-		fixed("returns_by_itself", func(a a) any { return a.Owed }),
+		knownColumn("set", func(a a) any { return a.Name }),
+		knownColumn("vhost", func(a a) any { return a.VHost }),
+		knownColumn("queue", func(a a) any { return a.Queue }),
+		knownColumn("messages", func(a a) any { return a.Messages }),
+		knownColumn("message_bytes", func(a a) any { return a.Bytes }),
+		knownColumn("published", func(a a) any { return a.Published }),
+		knownColumn("set_aside", func(a a) any { return time.Unix(a.Time, 0).UTC().Format(time.RFC3339) }),
+		knownColumn("reason", func(a a) any { return a.Reason }),
+		knownColumn("path", func(a a) any { return a.Path }),
+		knownColumn("returns_by_itself", func(a a) any { return a.Owed }),
 	}
 }
 
@@ -92,7 +92,7 @@ func salvage(ctx context.Context, c *call, node Client) error {
 		}
 		return table(c, sets, quarantineColumns()...)
 	}
-	done, err := admin.PublishSalvage.Ask(ctx, node, admin.Salvage{
+	done, err := admin.PublishSalvage.Ask(ctx, node, admin.SalvageRequest{
 		Set: c.args[0], VHost: c.text["vhost"], Queue: c.text["to-queue"], Exchange: c.text["exchange"], RoutingKey: c.text["routing-key"],
 		Keep: c.set["keep"], Restart: c.set["restart"], AllowOverflow: c.set["allow-overflow"],
 	})

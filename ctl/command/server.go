@@ -198,7 +198,7 @@ func logWarnings(s launch.Config, warnings []config.Warning, env Env) {
 	}
 	warnIfNotInPeerList(s)
 	warnOfVariables(s.Log, env)
-	for _, text := range env.bitnami.Omissions(s.Config.Internode.TLS.On()) {
+	for _, text := range env.bitnami.UnsupportedWarnings(s.Config.Internode.TLS.On()) {
 		s.Log.Warn(text)
 	}
 }

@@ -22,7 +22,7 @@ func erlangCookie(env Env) (secret, source string, err error) {
 	if source == "" {
 		secret, source = env.bitnami.Cookie()
 	}
-	if layout, inImage := volume.Of(env.Getenv); source == "" && inImage {
+	if layout, inImage := volume.DetectLayout(env.Getenv); source == "" && inImage {
 		content, err := textfile.Read(layout.CookieFile())
 		if errors.Is(err, os.ErrNotExist) {
 			return "", "", nil
@@ -117,7 +117,7 @@ func readCookieOnly(s *launch.Config, env Env) error {
 // volumeCookie implements Dialer.LastCookie: it reads the cookie from the container's volume or environment. It is needed because no node
 // is registered in a container that is read-only or runs only tools.
 func volumeCookie(node string, env Env) (secret []byte, source string) {
-	if layout, inImage := volume.Of(env.Getenv); inImage {
+	if layout, inImage := volume.DetectLayout(env.Getenv); inImage {
 		file := filepath.Join(layout.DataDir(node), locate.CookieName)
 		if own, err := locate.ReadCookie(file); err == nil {
 			return own, file

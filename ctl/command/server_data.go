@@ -22,7 +22,7 @@ func defaultNode(env Env) (string, error) {
 // inheritedNodeName returns the name that a node really has. If node is merely the default name derived from a container's generated host name,
 // that is the name of the earlier container's node whose data are on the volume. Otherwise it is node itself.
 func inheritedNodeName(node string, env Env) string {
-	layout, inImage := volume.Of(env.Getenv)
+	layout, inImage := volume.DetectLayout(env.Getenv)
 	if _, host, _ := strings.Cut(env.Getenv("RABBITMQ_NODENAME"), "@"); !inImage || host != "" {
 		return node
 	}
@@ -45,7 +45,7 @@ func hostOfNode(node string, env Env) string {
 // dataDir returns the node's data directory. flag is --data, and takes precedence. The default is on a container's volume, or else below
 // RABBITMQ_MNESIA_BASE as in RabbitMQ, or else below the user's or the system's directory for data.
 func dataDir(flag, node string, env Env) (string, error) {
-	layout, inImage := volume.Of(env.Getenv)
+	layout, inImage := volume.DetectLayout(env.Getenv)
 	dir := filepath.Join(volume.SystemDir, node)
 	switch base, home := env.Getenv("RABBITMQ_MNESIA_BASE"), env.Getenv("HOME"); {
 	case flag != "":
@@ -67,7 +67,7 @@ func dataDir(flag, node string, env Env) (string, error) {
 // checkDataDir runs before anything is written to the data directory. It refuses a start if the volume is missing, is inaccessible or holds
 // RabbitMQ's data, and collects lesser warnings in s. flag is --data.
 func checkDataDir(s *launch.Config, flag string, env Env) error {
-	layout, inImage := volume.Of(env.Getenv)
+	layout, inImage := volume.DetectLayout(env.Getenv)
 	node, dir := s.Node, s.DataDir
 	if err := volume.NewGuard(dir, env.Getenv).Check(); err != nil {
 		return err // not a configuration error, so that a service manager retries until the volume is mounted
@@ -77,13 +77,13 @@ func checkDataDir(s *launch.Config, flag string, env Env) error {
 			s.DataNotes = []string{volume.RabbitMQNote(dir)}
 		}
 		if inImage {
-			s.DataMisplaced = layout.OffVolume(dir)
+			s.DataMisplaced = layout.OffVolumeWarning(dir)
 		}
 		return nil
 	}
-	s.DataNotes, s.DataMisplaced = layout.Notes(node), layout.Misplaced(node)
+	s.DataNotes, s.DataMisplaced = layout.Notes(node), layout.MisplacedWarning(node)
 	err := layout.Check(node, env.Getenv(volume.IgnoreVariable) == "true")
-	if closed := new(volume.ClosedError); errors.As(err, &closed) {
+	if closed := new(volume.PermissionError); errors.As(err, &closed) {
 		err = fmt.Errorf("%w. Run the image warren:%s-root without naming a user: it takes the directory over and drops its "+
 			"rights. Or name the directory's owner as the container's user, or give it away on the host, with chown -R %d", err, Version, os.Getuid())
 	}

@@ -19,16 +19,16 @@ func shovelCommands() []command {
 func shovelColumns() []column[info.Shovel] {
 	type s = info.Shovel
 	return []column[s]{
-		fixed("destination", func(s s) any { return s.DestURI }), fixed("destination_exchange", func(s s) any { return s.DestExchange }),
-		fixed("destination_exchange_key", func(s s) any { return s.DestKey }), fixed("destination_protocol", func(s s) any { return s.DestProtocol }),
-		fixed("destination_queue", func(s s) any { return s.DestQueue }), fixed("last_changed", func(s s) any { return s.Timestamp }),
-		fixed("name", func(s s) any { return s.Name }), fixed("source", func(s s) any { return s.SrcURI }),
-		fixed("source_exchange", func(s s) any { return s.SrcExchange }), fixed("source_exchange_key", func(s s) any { return s.SrcKey }),
-		fixed("source_protocol", func(s s) any { return s.SrcProtocol }), fixed("source_queue", func(s s) any { return s.SrcQueue }),
-		fixed("state", func(s s) any { return s.State }), fixed("termination_reason", func(s s) any { return s.Reason }),
-		fixed("type", func(s s) any { return s.Type }), fixed("vhost", func(s s) any { return s.VHost }),
-		fixed("source_address", func(s s) any { return s.SrcAddress }),
-		fixed("destination_address", func(s s) any { return s.DestAddress }),
+		knownColumn("destination", func(s s) any { return s.DestURI }), knownColumn("destination_exchange", func(s s) any { return s.DestExchange }),
+		knownColumn("destination_exchange_key", func(s s) any { return s.DestKey }), knownColumn("destination_protocol", func(s s) any { return s.DestProtocol }),
+		knownColumn("destination_queue", func(s s) any { return s.DestQueue }), knownColumn("last_changed", func(s s) any { return s.Timestamp }),
+		knownColumn("name", func(s s) any { return s.Name }), knownColumn("source", func(s s) any { return s.SrcURI }),
+		knownColumn("source_exchange", func(s s) any { return s.SrcExchange }), knownColumn("source_exchange_key", func(s s) any { return s.SrcKey }),
+		knownColumn("source_protocol", func(s s) any { return s.SrcProtocol }), knownColumn("source_queue", func(s s) any { return s.SrcQueue }),
+		knownColumn("state", func(s s) any { return s.State }), knownColumn("termination_reason", func(s s) any { return s.Reason }),
+		knownColumn("type", func(s s) any { return s.Type }), knownColumn("vhost", func(s s) any { return s.VHost }),
+		knownColumn("source_address", func(s s) any { return s.SrcAddress }),
+		knownColumn("destination_address", func(s s) any { return s.DestAddress }),
 	}
 }
 

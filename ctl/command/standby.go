@@ -140,11 +140,11 @@ func (c standbyCall) follow(ctx context.Context) error {
 		return err
 	}
 	said := 0
-	o.Version, o.Say = Version, func(text string) {
+	o.Version, o.Print = Version, func(text string) {
 		progress.end()
 		said++
 		progress.quiet = progress.quiet || said > 1 // show progress only in the first round, which is the long one
-		c.say("%s %s", time.Now().UTC().Format(time.RFC3339), text)
+		c.printInfo("%s %s", time.Now().UTC().Format(time.RFC3339), text)
 	}
 	if o.MapNodes, err = c.nodeMap(); err != nil {
 		return err
@@ -168,8 +168,8 @@ func (c standbyCall) promote(ctx context.Context) error {
 	o := standby.PromoteOptions{
 		Version: Version, Force: c.cc.Bool("force"), Partial: c.cc.Bool("partial"), DryRun: c.cc.Bool("dry-run"),
 		Complete: c.cc.Bool("complete"), DiscardTransient: c.cc.Bool("discard-transient"), DiscardExpired: c.cc.Bool("discard-expired"),
-		Say: func(text string) { c.say("%s", text) },
-		Restore: backup.RestoreOptions{Meter: backup.Meter{Progress: progress.show}, Waiting: progress.waiting, Report: func(r *backup.Restored) {
+		Print: func(text string) { c.printInfo("%s", text) },
+		Restore: backup.RestoreOptions{Meter: backup.Meter{Progress: progress.show}, OnWaiting: progress.waiting, Report: func(r *backup.RestoreResult) {
 			progress.end()
 			c.sayAccount(r, "restored")
 		}},
@@ -196,11 +196,11 @@ func (c standbyCall) promote(ctx context.Context) error {
 		return err
 	}
 	if o.DryRun {
-		c.say("The cluster of %s can take over, from a cut that is %s old", t.Target.Node, admin.Span(t.Cut.Age()))
+		c.printInfo("The cluster of %s can take over, from a cut that is %s old", t.Target.Node, admin.FormatDuration(t.Cut.Age()))
 		c.sayTakeoverEstimate(t.Cut)
 		return nil
 	}
-	now, err := standby.Look(path)
+	now, err := standby.ReadStatus(path)
 	c.sayTakenOver(t, err == nil && now.Following)
 	if len(t.Losses)+len(t.Drops) > 0 {
 		return errorf(exitDataErr, "%s\nThe take-over is finished without that", strings.Join(slices.Concat(t.Losses, t.Drops), "\n"))
@@ -220,15 +220,15 @@ func (c standbyCall) unseal(ctx context.Context) error {
 	}
 	switch was.Role {
 	case "":
-		c.say("The cluster has no seal; nothing was changed")
+		c.printInfo("The cluster has no seal; nothing was changed")
 		return nil
 	case state.SealLeaving:
-		c.say("Note: this gives the switch up. Empty the cluster of %s before the next one", was.PartnerNode)
+		c.printInfo("Note: this gives the switch up. Empty the cluster of %s before the next one", was.PartnerNode)
 	case state.SealFilling:
-		c.say("Warning: its take-over was not finished, so it may lack messages, and the cluster of %s may serve as well", was.PartnerNode)
+		c.printInfo("Warning: its take-over was not finished, so it may lack messages, and the cluster of %s may serve as well", was.PartnerNode)
 	default:
-		c.say("Warning: %s. If that still runs, both sites serve, and deliver the same messages", was.Why())
+		c.printInfo("Warning: %s. If that still runs, both sites serve, and deliver the same messages", was.Reason())
 	}
-	c.say("The seal is removed, and the cluster serves")
+	c.printInfo("The seal is removed, and the cluster serves")
 	return nil
 }

@@ -24,7 +24,7 @@ func (c standbyCall) status(context.Context) error {
 	if name := c.cc.String("formatter"); name != "" && name != "json" {
 		return &cliUsageError{fmt.Sprintf("the formatter %q is not supported; use json", name)}
 	}
-	s, err := standby.Look(c.cc.Args().First())
+	s, err := standby.ReadStatus(c.cc.Args().First())
 	if err != nil {
 		return err
 	}
@@ -73,29 +73,29 @@ func (c standbyCall) sayStatus(s *standby.Status) {
 	if t := s.Takeover; t != nil && t.Done {
 		c.sayTakenOver(t, s.Following)
 		for _, text := range lostIn(t) {
-			c.say("Warning: %s", text)
+			c.printInfo("Warning: %s", text)
 		}
 		return
 	}
-	c.say("Standby of the cluster of %s", s.Primary.Node)
+	c.printInfo("Standby of the cluster of %s", s.Primary.Node)
 	if cut := s.Complete; cut != nil {
-		c.say("The last complete cut is %s old (%s)", admin.Span(cut.Age()), cut.Moment.UTC().Format(time.RFC3339))
+		c.printInfo("The last complete cut is %s old (%s)", admin.FormatDuration(cut.Age()), cut.Moment.UTC().Format(time.RFC3339))
 	}
 	if cut := s.Partial; cut != nil {
-		c.say("A partial cut is %s old, and has %d messages in %d queues; promote --partial takes it", admin.Span(cut.Age()), cut.Messages, cut.Queues)
+		c.printInfo("A partial cut is %s old, and has %d messages in %d queues; promote --partial takes it", admin.FormatDuration(cut.Age()), cut.Messages, cut.Queues)
 	}
 	if s.Chosen != nil {
 		c.sayTakeoverEstimate(s.Chosen)
 	}
 	if s.Delay != "" {
-		c.say("Warning: the round is slow: %s", s.Delay)
+		c.printInfo("Warning: the round is slow: %s", s.Delay)
 	}
 	c.sayNotes(s.Notes)
 }
 
 func (c standbyCall) sayTakeoverEstimate(cut *standby.Cut) {
-	c.say("A take-over would bring the definitions and %d messages in %d queues (%s), and take about %s",
-		cut.Messages, cut.Queues, sizeText(cut.Bytes), admin.Span(cut.Duration()))
+	c.printInfo("A take-over would bring the definitions and %d messages in %d queues (%s), and take about %s",
+		cut.Messages, cut.Queues, sizeText(cut.Bytes), admin.FormatDuration(cut.Duration()))
 }
 
 // sayTakenOver describes a finished take-over, and whether the old cluster is sealed. following says whether a follower process still runs.
@@ -104,18 +104,18 @@ func (c standbyCall) sayTakenOver(t *standby.Takeover, following bool) {
 	if len(t.Losses)+len(t.Drops) > 0 {
 		share = "only a part of the"
 	}
-	c.say("The cluster of %s has taken over with %s %d messages of %s, and serves",
+	c.printInfo("The cluster of %s has taken over with %s %d messages of %s, and serves",
 		t.Target.Node, share, t.Cut.Messages, t.Cut.Moment.UTC().Format(time.RFC3339))
 	const both = "Warning: the old cluster is not sealed yet, so both sites can serve; keep the clients away from it. "
 	switch {
 	case t.Fenced && t.Forced:
-		c.say("The old cluster is sealed, and keeps the messages that came after the cut")
+		c.printInfo("The old cluster is sealed, and keeps the messages that came after the cut")
 	case t.Fenced:
-		c.say("The old cluster is sealed")
+		c.printInfo("The old cluster is sealed")
 	case following:
-		c.say(both + "The follower seals it as soon as it answers")
+		c.printInfo(both + "The follower seals it as soon as it answers")
 	default:
-		c.say(both + "Start warren standby follow on this directory: it seals that cluster as soon as it answers")
+		c.printInfo(both + "Start warren standby follow on this directory: it seals that cluster as soon as it answers")
 	}
 }
 

@@ -40,7 +40,7 @@ func statusCommand() command {
 			c.warnIfViewUncertain(s.Knowledge)
 			switch pluginsFile := enabledPluginsFile("", c.env); c.format {
 			case format.FormatJSON:
-				return c.document(statusDocument(s, pluginsFile))
+				return c.printJSON(statusDocument(s, pluginsFile))
 			case format.FormatErlang:
 				return c.term(statusTerm(s, pluginsFile))
 			}

@@ -22,7 +22,7 @@ func streamCommands() []command {
 	status.flags, status.least, status.most = []flag{{"tracking", 0, flagBool}}, 1, 1
 	status.tools = append(status.tools, toolDiagnostics)
 	const why = "retention comes from arguments and policies; set max-age with set_policy"
-	retention := absent("set_stream_retention_policy", "Policies", "Not supported: "+why, "", 0, anyNumber, nil, why, toolStreams)
+	retention := unsupportedCommand("set_stream_retention_policy", "Policies", "Not supported: "+why, "", 0, anyNumber, nil, why, toolStreams)
 	return []command{add, withForceFlag(remove), restart, status, retention}
 }
 
@@ -35,9 +35,9 @@ func streamCommand(name, group, summary, banner, usage string, run func(context.
 }
 
 // changeReplica returns the run function that adds or removes a replica. otherType is the error's format if the queue is not a stream.
-func changeReplica(action admin.Action[admin.Membership], otherType string) func(context.Context, *call, Client) error {
+func changeReplica(action admin.Action[admin.MemberRequest], otherType string) func(context.Context, *call, Client) error {
 	return func(ctx context.Context, c *call, node Client) error {
-		return memberError(action.Do(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: "stream", Node: c.args[1], Force: c.set["force"]}), otherType)
+		return memberError(action.Do(ctx, node, admin.MemberRequest{VHost: c.vhost, Name: c.args[0], Type: "stream", Node: c.args[1], Force: c.set["force"]}), otherType)
 	}
 }
 

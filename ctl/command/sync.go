@@ -34,7 +34,7 @@ func syncQueueCommand() command {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), syncLimit)
 			defer cancel()
 			done := c.showSyncProgress(ctx)
-			err := admin.SyncQueue.Do(ctx, node, admin.Named{VHost: c.vhost, Name: c.args[0]})
+			err := admin.SyncQueue.Do(ctx, node, admin.ObjectName{VHost: c.vhost, Name: c.args[0]})
 			done()
 			if err == nil {
 				c.warnIfSyncCancelled(ctx, node)
@@ -130,7 +130,7 @@ func cancelSyncQueueCommand() command {
 			return []string{fmt.Sprintf("Stopping synchronising queue '%s' in vhost '%s' ...", c.args[0], c.vhost)}
 		},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			return reportSyncResult(c, admin.CancelSyncQueue.Do(ctx, node, admin.Named{VHost: c.vhost, Name: c.args[0]}))
+			return reportSyncResult(c, admin.CancelSyncQueue.Do(ctx, node, admin.ObjectName{VHost: c.vhost, Name: c.args[0]}))
 		}),
 	}
 }

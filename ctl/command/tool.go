@@ -96,16 +96,16 @@ const anyNumber = math.MaxInt32
 
 // call is one run of a command.
 type call struct {
-	tool    *tool
-	command *command
-	argv    []string
-	parsed  // the command line: text and set hold the flags, and args the arguments
-	env     Env
-	node    string
-	vhost   string
-	timeout time.Duration
-	format  format.Format
-	dialled Client // the connection to the node; nil until client has made it
+	tool       *tool
+	command    *command
+	argv       []string
+	parsedArgs // the command line: text and set hold the flags, and args the arguments
+	env        Env
+	node       string
+	vhost      string
+	timeout    time.Duration
+	format     format.Format
+	conn       Client // the connection to the node; nil until client has made it
 	// assumedNode holds the default node name if the user gave only --address. node then holds the address, until the node has reported its
 	// real name.
 	assumedNode string
@@ -150,15 +150,15 @@ func runTool(ctx context.Context, t *tool, argv []string, env Env) int {
 		return exitUsage
 	}
 	c := &call{tool: t, command: cmd, argv: argv, env: env, format: format.FormatTable}
-	c.parsed = parse(argv, append(generalFlags(), cmd.flags...))
+	c.parsedArgs = parse(argv, append(generalFlags(), cmd.flags...))
 	c.args = without(c.args, first.args[0])
 	if c.set["help"] {
 		print(env.Stdout, t.helpFor(cmd))
 		return exitOK
 	}
 	err := c.execute(ctx)
-	if c.dialled != nil {
-		_ = c.dialled.Close() // the command's outcome is already known
+	if c.conn != nil {
+		_ = c.conn.Close() // the command's outcome is already known
 	}
 	if err == nil {
 		return exitOK
@@ -183,7 +183,7 @@ func without(args []string, name string) []string {
 	return args
 }
 
-func (t *tool) runWithoutCommand(p parsed, env Env) int {
+func (t *tool) runWithoutCommand(p parsedArgs, env Env) int {
 	switch {
 	case p.set["version"]:
 		print(env.Stdout, announcedRelease()+"\n")
@@ -326,8 +326,8 @@ func (c *call) target() Target {
 
 // client connects to the node; a second call gives the same connection.
 func (c *call) client(ctx context.Context) (Client, error) {
-	if c.dialled != nil {
-		return c.dialled, nil
+	if c.conn != nil {
+		return c.conn, nil
 	}
 	client, err := c.env.Dial(ctx, c.target())
 	if err != nil {
@@ -337,7 +337,7 @@ func (c *call) client(ctx context.Context) (Client, error) {
 		}
 		return nil, &unreachableError{Node: c.node, Reasons: []string{err.Error()}}
 	}
-	c.dialled = client
+	c.conn = client
 	if c.assumedNode != "" {
 		if status, err := admin.Status.Ask(ctx, client, admin.None{}); err == nil && status.Name != "" {
 			c.node, c.assumedNode = status.Name, ""
@@ -412,20 +412,20 @@ func (c *call) done() error {
 	if c.format != format.FormatJSON {
 		return nil
 	}
-	return c.document(map[string]any{"node": c.node, "result": "ok"})
+	return c.printJSON(map[string]any{"node": c.node, "result": "ok"})
 }
 
 // message prints the one line that is a command's answer.
 func (c *call) message(text string) error {
 	if c.format == format.FormatJSON {
-		return c.document(map[string]any{"message": text})
+		return c.printJSON(map[string]any{"message": text})
 	}
 	print(c.env.Stdout, text+"\n")
 	return nil
 }
 
-// document prints v as JSON.
-func (c *call) document(v any) error {
+// printJSON prints v as JSON.
+func (c *call) printJSON(v any) error {
 	text, err := format.JSON(v)
 	if err != nil {
 		return err

@@ -59,13 +59,13 @@ func postUpgradeCommand() command {
 			return []string{"Executing post upgrade tasks...", "Rebalancing queue masters..."}
 		},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			counts, err := admin.Rebalance.All(ctx, node, admin.Rebalancing{})
+			counts, err := admin.Rebalance.All(ctx, node, admin.RebalanceRequest{})
 			if err != nil {
 				return err
 			}
 			c.warnOfUnmovedMasters(counts)
 			if c.format == format.FormatJSON {
-				return c.document(mastersDocument(c.node, counts, "Number of quorum queues"))
+				return c.printJSON(mastersDocument(c.node, counts, "Number of quorum queues"))
 			}
 			for _, n := range counts {
 				print(c.env.Stdout, fmt.Sprintf("[{\"Node name\", :%s}, {\"Number of quorum queues\", %d}, {\"Number of replicated classic queues\", %d}]\n",
@@ -112,7 +112,7 @@ func mirrorCriticalCommand() command {
 func (c *call) passed(text string) error {
 	switch {
 	case c.format == format.FormatJSON:
-		return c.document(map[string]any{"result": "ok"})
+		return c.printJSON(map[string]any{"result": "ok"})
 	case c.set["quiet"] || c.set["silent"]:
 		return nil
 	}
@@ -122,12 +122,12 @@ func (c *call) passed(text string) error {
 func featureColumns() []column[admin.FeatureFlag] {
 	type f = admin.FeatureFlag
 	return []column[f]{
-		fixed("name", func(f f) any { return f.Name }),
-		fixed("state", func(f f) any { return f.State }),
-		fixed("stability", func(f f) any { return f.Stability }),
-		fixed("provided_by", func(f f) any { return "rabbit" }),
-		fixed("desc", func(f f) any { return f.Description }),
-		fixed("doc_url", func(f f) any { return "" }),
+		knownColumn("name", func(f f) any { return f.Name }),
+		knownColumn("state", func(f f) any { return f.State }),
+		knownColumn("stability", func(f f) any { return f.Stability }),
+		knownColumn("provided_by", func(f f) any { return "rabbit" }),
+		knownColumn("desc", func(f f) any { return f.Description }),
+		knownColumn("doc_url", func(f f) any { return "" }),
 	}
 }
 
@@ -173,7 +173,7 @@ func enableFeatureCommand() command {
 			return []string{fmt.Sprintf("Enabling feature flag %q ...", c.args[0])}
 		},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			err := admin.EnableFeature.Do(ctx, node, admin.Named{Name: c.args[0]})
+			err := admin.EnableFeature.Do(ctx, node, admin.ObjectName{Name: c.args[0]})
 			if admin.CodeOf(err) == admin.CodeNotFound {
 				return errorf(exitUsage, "This feature flag is not supported by node %s", c.node)
 			}

@@ -138,7 +138,7 @@ func clearPasswordCommand() command {
 		details: userName(),
 		banner:  named(`Clearing password for user "%s" ...`),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return noUserAsTerm(admin.ClearPassword.Do(ctx, node, admin.Named{Name: c.args[0]}))
+			return noUserAsTerm(admin.ClearPassword.Do(ctx, node, admin.ObjectName{Name: c.args[0]}))
 		}),
 	}
 }
@@ -151,7 +151,7 @@ func deleteUserCommand() command {
 		details: userName(),
 		banner:  named(`Deleting user "%s" ...`),
 		run: change(func(ctx context.Context, c *call, node Client) error {
-			return admin.DeleteUser.Do(ctx, node, admin.Named{Name: c.args[0]})
+			return admin.DeleteUser.Do(ctx, node, admin.ObjectName{Name: c.args[0]})
 		}),
 	}
 }
@@ -184,8 +184,8 @@ func listUsersCommand() command {
 			if err != nil {
 				return err
 			}
-			return table(c, all, fixed("user", func(u info.User) any { return u.Name }),
-				fixed("tags", func(u info.User) any { return textList(u.Tags) }))
+			return table(c, all, knownColumn("user", func(u info.User) any { return u.Name }),
+				knownColumn("tags", func(u info.User) any { return textList(u.Tags) }))
 		}),
 	}
 }

@@ -38,7 +38,7 @@ func warnOfVariables(log *slog.Logger, env Env) {
 				continue
 			}
 			name = "RABBITMQ_" + name
-			if getenv(name) != "" && !env.bitnami.Honours(name) {
+			if getenv(name) != "" && !env.bitnami.Translates(name) {
 				log.Warn("environment variable has no effect", "variable", name, "reason", group.why)
 			}
 		}
@@ -76,7 +76,7 @@ func withSecretFiles(getenv func(string) string) (func(string) string, error) {
 // pidFile returns the pid file that `rabbitmqctl wait` looks for, or "" if the node writes none.
 func pidFile(env Env) string {
 	named := env.Getenv("RABBITMQ_PID_FILE")
-	if layout, inImage := volume.Of(env.Getenv); inImage && named == "" {
+	if layout, inImage := volume.DetectLayout(env.Getenv); inImage && named == "" {
 		if node, err := defaultNode(env); err == nil {
 			return layout.PIDFile(node)
 		}

@@ -30,7 +30,7 @@ func vhostCommands() []command {
 func vhostColumns() []column[info.VHost] {
 	type v = info.VHost
 	quota := func(name string, of func(*info.Quota) any) column[v] {
-		return fixed(name, func(v v) any {
+		return knownColumn(name, func(v v) any {
 			if v.Quota == nil {
 				return nil
 			}
@@ -38,16 +38,16 @@ func vhostColumns() []column[info.VHost] {
 		})
 	}
 	return []column[v]{
-		fixed("name", func(v v) any { return v.Name }),
-		fixed("tracing", func(v v) any { return v.Tracing }),
-		fixed("tags", func(v v) any { return textList(v.Tags) }),
-		fixed("description", func(v v) any { return v.Description }),
-		fixed("default_queue_type", func(v v) any { return v.DefaultQueueType }),
-		fixed("protected_from_deletion", func(v v) any { return v.Protected }),
+		knownColumn("name", func(v v) any { return v.Name }),
+		knownColumn("tracing", func(v v) any { return v.Tracing }),
+		knownColumn("tags", func(v v) any { return textList(v.Tags) }),
+		knownColumn("description", func(v v) any { return v.Description }),
+		knownColumn("default_queue_type", func(v v) any { return v.DefaultQueueType }),
+		knownColumn("protected_from_deletion", func(v v) any { return v.Protected }),
 		quota("quota_bytes", func(q *info.Quota) any { return q.Limit }),
 		quota("quota_used_bytes", func(q *info.Quota) any { return q.Used }),
 		quota("quota_blocked", func(q *info.Quota) any { return q.Blocked }),
-		fixed("cluster_state", func(v v) any {
+		knownColumn("cluster_state", func(v v) any {
 			state := make(format.Map, len(v.ClusterState))
 			for i, s := range v.ClusterState {
 				state[i] = format.Pair{Name: s.Node, Value: format.Atom(s.Text)}

@@ -15,17 +15,17 @@ const (
 	memoryPerValue = 200
 )
 
-// LeastMemory is what an import may take however low a node's memory watermark is set.
-const LeastMemory = 128 << 20
+// MinImportMemory is what an import may take however low a node's memory watermark is set.
+const MinImportMemory = 128 << 20
 
 // CheckSize refuses a file that nests too deep, or whose import would need more memory than the node's memory watermark. It needs hardly
 // any memory itself, so call it before Parse.
 func CheckSize(text []byte, watermark uint64) error {
-	values, err := bounds.Values("the file", textfile.Decode(text))
+	values, err := bounds.CountValues("the file", textfile.Decode(text))
 	if err != nil {
 		return err
 	}
-	need, have := memoryPerByte*uint64(len(text))+memoryPerValue*uint64(max(values, 0)), max(watermark, LeastMemory)
+	need, have := memoryPerByte*uint64(len(text))+memoryPerValue*uint64(max(values, 0)), max(watermark, MinImportMemory)
 	if need > have {
 		return fmt.Errorf("importing this file would take about %d MiB of memory, and the limit is %d MiB; "+
 			"split the file, or raise vm_memory_high_watermark", need>>20, have>>20)

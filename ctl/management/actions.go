@@ -45,7 +45,7 @@ func (r *request) beginAndWait(what string, wait time.Duration, f func(context.C
 func (r *request) actOnQueue() (any, error) {
 	b, err := r.body()
 	if err == nil {
-		err = b.need("action")
+		err = b.requireKeys("action")
 	}
 	if err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func (r *request) actOnQueue() (any, error) {
 	if err := r.needQueue(); err != nil {
 		return nil, err
 	}
-	name := admin.Named{VHost: r.path["vhost"], Name: r.path["name"]}
+	name := admin.ObjectName{VHost: r.path["vhost"], Name: r.path["name"]}
 	switch action {
 	case "sync":
 		return done, r.begin(fmt.Sprintf("synchronisation of queue '%s' in vhost '%s'", name.Name, name.VHost), func(ctx context.Context) error {
@@ -125,7 +125,7 @@ type ring struct {
 
 // getRing handles GET queues/{vhost}/{name}/ring.
 func (r *request) getRing() (any, error) {
-	queue := admin.Named{VHost: r.path["vhost"], Name: r.path["name"]}
+	queue := admin.ObjectName{VHost: r.path["vhost"], Name: r.path["name"]}
 	found, err := admin.Ring.Ask(r.Context(), r.node(), queue)
 	if err != nil {
 		return nil, err

@@ -42,13 +42,13 @@ type admission struct {
 	running connlimit.Shares // running requests, until their responses are sent
 	memory  connlimit.Shares // bytes of large bodies
 	imports connlimit.Shares // imports of definitions; each may use memory up to the watermark
-	fetches connlimit.Shares // responses with more message bytes than bounds.Document
+	fetches connlimit.Shares // responses with more message bytes than bounds.MaxDocument
 	live    connlimit.Shares // streaming responses (server-sent events)
 	signOns connlimit.Shares // steps of single sign-ons, by resource server instead of by user
 }
 
 func newAdmission(maxBody int64) *admission {
-	perUser := max(maxBody, bounds.Document)
+	perUser := max(maxBody, bounds.MaxDocument)
 	return &admission{
 		running: connlimit.Shares{Total: requestsAtOnce, PerUser: requestsPerUser, Guaranteed: requestsGuaranteed},
 		memory:  connlimit.Shares{Total: 2 * perUser, PerUser: perUser},
@@ -111,7 +111,7 @@ func checkQuery(q url.Values) error {
 			return badRequest("%v", &bounds.Error{What: key, Unit: "names", Limit: mostColumns})
 		}
 	}
-	if err := bounds.Bytes("the filter", q.Get("name"), bounds.Name); err != nil {
+	if err := bounds.CheckLength("the filter", q.Get("name"), bounds.Name); err != nil {
 		return badRequest("%v", err)
 	}
 	return nil
@@ -122,7 +122,7 @@ func (r *request) admitImport(text []byte) error {
 	if err := r.take(&r.api.admission.imports, 1); err != nil {
 		return err
 	}
-	if definitions.CheckSize(text, definitions.LeastMemory) == nil { // a file that suits even the least memory needs no question to the node
+	if definitions.CheckSize(text, definitions.MinImportMemory) == nil { // a file that suits even the least memory needs no question to the node
 		return nil
 	}
 	status, err := admin.Status.Ask(r.Context(), r.node(), admin.None{})
@@ -141,7 +141,7 @@ func (a *API) bodyLimit(e *endpoint) int64 {
 	if e.path == "all-configuration" || strings.HasPrefix(e.path, "definitions") || strings.HasSuffix(e.path, "/publish") {
 		return a.cfg.MaxBody
 	}
-	return min(a.cfg.MaxBody, bounds.Document)
+	return min(a.cfg.MaxBody, bounds.MaxDocument)
 }
 
 // readBody reads the body that comes with a PUT, POST or DELETE.
@@ -186,7 +186,7 @@ func (r *request) readBody(w http.ResponseWriter, most int64) error {
 func (r *request) tooLarge(w http.ResponseWriter, most int64) error {
 	// A client that sent Expect waits for the response before it sends its body. Lend lets a new connection take this one's slot meanwhile.
 	if r.Header.Get("Expect") == "" {
-		defer connlimit.Lend(r.Context())()
+		defer connlimit.AllowEviction(r.Context())()
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(time.Second))
 		_, _ = io.Copy(io.Discard, r.Body) // the response is the same after an error
 	}
@@ -209,7 +209,7 @@ type deadlineReader struct {
 
 // Read implements io.Reader.
 func (d deadlineReader) Read(b []byte) (int, error) {
-	defer connlimit.Lend(d.request.Context())()
+	defer connlimit.AllowEviction(d.request.Context())()
 	_ = d.control.SetReadDeadline(time.Now().Add(min(clientIdleTimeout, time.Until(d.deadline)))) // not every writer has deadlines
 	return d.body.Read(b)
 }

@@ -107,12 +107,12 @@ func TestInputBeyondItsLimitIsRefused(t *testing.T) {
 		status           int
 		want             string
 	}{
-		{"PUT", "queues/%2F/q", arguments("[" + strings.Repeat("0,", bounds.Document/2) + "0]"), 413, "more than 1048576 bytes"},
-		{"PUT", "queues/%2F/q", arguments("[" + strings.Repeat("0,", bounds.DocumentValues) + "0]"), 400, "more than 20000 values"},
+		{"PUT", "queues/%2F/q", arguments("[" + strings.Repeat("0,", bounds.MaxDocument/2) + "0]"), 413, "more than 1048576 bytes"},
+		{"PUT", "queues/%2F/q", arguments("[" + strings.Repeat("0,", bounds.MaxDocumentValues) + "0]"), 400, "more than 20000 values"},
 		{"PUT", "queues/%2F/q", arguments(strings.Repeat("[", 50) + strings.Repeat("]", 50)), 400, "more than 40 levels"},
 		{"PUT", "queues/%2F/q", arguments("1e999"), 400, "too large"},
 		{"PUT", "queues/%2F/q", `{"durable":"` + strings.Repeat("x", 100_000) + `"}`, 400, "more bytes)"},
-		{"POST", "exchanges/%2F/x/publish", `{"properties":[` + strings.Repeat("0,", bounds.Document) + "0]}", 400, "more than 20000 values"},
+		{"POST", "exchanges/%2F/x/publish", `{"properties":[` + strings.Repeat("0,", bounds.MaxDocument) + "0]}", 400, "more than 20000 values"},
 		{"GET", "queues?page=9223372036854775807&page_size=500", "", 400, "page_out_of_range"},
 		{"GET", "queues?columns=" + strings.Repeat("a,", 300), "", 400, "more than 256 names"},
 		{"GET", "queues?page=1&use_regex=true&name=" + strings.Repeat("(", 2000), "", 400, "more than 1024 bytes"},

@@ -19,7 +19,7 @@ import (
 func (r *request) alterQueue() (any, error) {
 	a, dryRun, err := r.alteration()
 	if err == nil {
-		err = r.may(rights.Configure, a.Name)
+		err = r.checkQueuePermission(rights.Configure, a.Name)
 	}
 	if err == nil {
 		err = r.needQueue()
@@ -51,7 +51,7 @@ func (r *request) alterQueue() (any, error) {
 var alterationKeys = []string{"set", "unset", "type", "durable", "finish", "dry_run", "force", "allow_overflow"}
 
 // alteration reads the request's body.
-func (r *request) alteration() (a admin.Alteration, dryRun bool, _ error) {
+func (r *request) alteration() (a admin.AlterRequest, dryRun bool, _ error) {
 	b, err := r.body()
 	if err != nil {
 		return a, false, err
@@ -88,9 +88,9 @@ func (r *request) mayDeadLetterTo(exchange *string) error {
 	if exchange == nil {
 		return nil
 	}
-	write := door.Question{Kind: door.KindExchange, VHost: r.path["vhost"], Permission: rights.Write, Name: *exchange}
+	write := door.PermissionQuery{Kind: door.KindExchange, VHost: r.path["vhost"], Permission: rights.Write, Name: *exchange}
 	if r.principal.Check(write) != nil {
 		return unauthorised("Access refused.")
 	}
-	return r.may(rights.Read, r.path["name"])
+	return r.checkQueuePermission(rights.Read, r.path["name"])
 }

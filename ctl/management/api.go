@@ -44,8 +44,8 @@ type Node interface {
 	Follow(about info.Connection, user door.User, end func(reason string)) (done func())
 	// Budget is the memory budget that the API's AMQP connections, such as traces, share with the node's shovels and federation links.
 	Budget() *amqpclient.Budget
-	// Answers is the memory pool for large responses.
-	Answers() *pools.Pool
+	// ResponsePool is the memory pool for large responses.
+	ResponsePool() *pools.Pool
 }
 
 const (
@@ -147,7 +147,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	req := &request{Request: r.WithContext(ctx), api: a, path: values, held: held, right: m.right}
-	if m.right.tag() != nobody { // the method requires a login
+	if m.right.tag() != noLogin { // the method requires a login
 		if err := req.logIn(w); err != nil {
 			return err
 		}
@@ -167,7 +167,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 	if err := req.admit(w, e); err != nil { // reads the body, and waits for a slot among the running requests
 		return err
 	}
-	if m.right.tag() != nobody {
+	if m.right.tag() != noLogin {
 		req.setStalenessHeaders(w)
 	}
 	if m.verb == http.MethodGet {
@@ -190,7 +190,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 		if e.path == "overview" {
 			widenMessageStatsColumns(columns)
 		}
-		result = only(result, columns)
+		result = selectColumns(result, columns)
 	}
 	if req.brief {
 		dropUnset(result)

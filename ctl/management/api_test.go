@@ -101,7 +101,7 @@ func TestPageAsksOnlyItsQueues(t *testing.T) {
 			asked += len(names)
 			return admin.DescribeQueues.All(ctx, real, names)
 		}),
-		admin.HandleList(admin.ListExchanges, func(context.Context, admin.Named) ([]info.Exchange, error) { return nil, nil }),
+		admin.HandleList(admin.ListExchanges, func(context.Context, admin.ObjectName) ([]info.Exchange, error) { return nil, nil }),
 		admin.HandleList(admin.ListConnections, func(context.Context, admin.None) ([]info.Connection, error) { return nil, nil }))
 	for path, want := range map[string]string{ // the node does not know ListQueues
 		"queues?page=2&page_size=2&columns=messages":                             `"items":[{"messages":2},{"messages":3}]`,
@@ -119,12 +119,12 @@ func TestPageAsksOnlyItsQueues(t *testing.T) {
 // Segments that are escaped slashes or empty, and trailing slashes.
 func TestPaths(t *testing.T) {
 	a := newAPI(t, nil, append(queueHandlers(named("a/b", 1)),
-		admin.HandleList(admin.ListExchanges, func(context.Context, admin.Named) ([]info.Exchange, error) {
+		admin.HandleList(admin.ListExchanges, func(context.Context, admin.ObjectName) ([]info.Exchange, error) {
 			return []info.Exchange{{VHost: "/", Type: "direct"}}, nil
 		}),
-		admin.HandleList(admin.ListBindings, func(context.Context, admin.Named) ([]info.Binding, error) { return nil, nil }),
+		admin.HandleList(admin.ListBindings, func(context.Context, admin.ObjectName) ([]info.Binding, error) { return nil, nil }),
 		admin.HandleRows(admin.ListChannels, func(context.Context, admin.None, func(info.Channel) error) error { return nil }),
-		admin.HandleRows(admin.ListConsumers, func(context.Context, admin.Named, func(info.Consumer) error) error { return nil }))...)
+		admin.HandleRows(admin.ListConsumers, func(context.Context, admin.ObjectName, func(info.Consumer) error) error { return nil }))...)
 	for path, want := range map[string]int{
 		"/api/queues/%2F/a%2Fb": 200, "/api/queues/%2F/a%2fb": 200, "/api/queues/%2F/none": 404, "/api/queues/%2F/a/b": 404, "/api/queues/": 200,
 		"/api/exchanges/%2F//bindings/source": 200, "/api/exchanges/%2F/amq.default": 200, "/api/exchanges/%2F/": 200, "/api/nope": 404, "/api": 301,
@@ -253,7 +253,7 @@ func TestBodyValues(t *testing.T) {
 	}
 	for _, read := range []func() error{
 		func() error { _, err := b.text("text"); return err }, func() error { _, err := b.flag("n"); return err },
-		func() error { _, err := b.number("yes"); return err }, func() error { return b.need("yes", "absent") },
+		func() error { _, err := b.number("yes"); return err }, func() error { return b.requireKeys("yes", "absent") },
 	} {
 		if faultOf(read()).status != 400 {
 			t.Error("a value of the wrong type was taken")

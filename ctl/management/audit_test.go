@@ -13,11 +13,11 @@ import (
 // The node of these tests has no AMQP, so each change is refused.
 func TestChangesOverAChannelAreAudited(t *testing.T) {
 	a := newAPI(t, nil, append(queueHandlers(named("q", 1)),
-		admin.HandleQuery(admin.ExchangeDependents, func(context.Context, admin.Named) (d info.ExchangeDependents, _ error) { return d, nil }),
-		admin.HandleList(admin.ListExchanges, func(context.Context, admin.Named) ([]info.Exchange, error) {
+		admin.HandleQuery(admin.ExchangeDependents, func(context.Context, admin.ObjectName) (d info.ExchangeDependents, _ error) { return d, nil }),
+		admin.HandleList(admin.ListExchanges, func(context.Context, admin.ObjectName) ([]info.Exchange, error) {
 			return []info.Exchange{{VHost: "/", Name: "x", Type: "direct"}}, nil
 		}),
-		admin.HandleList(admin.ListBindings, func(context.Context, admin.Named) ([]info.Binding, error) {
+		admin.HandleList(admin.ListBindings, func(context.Context, admin.ObjectName) ([]info.Binding, error) {
 			return []info.Binding{{VHost: "/", Source: "x", Destination: "q", DestinationKind: "queue"}}, nil
 		}))...)
 	for _, tc := range []struct{ verb, path, body, want string }{
@@ -44,7 +44,7 @@ func TestChangesOverAChannelAreAudited(t *testing.T) {
 
 func TestActionsThatOutliveTheirRequestNameTheUser(t *testing.T) {
 	actors := make(chan string, 1)
-	a := newAPI(t, nil, append(queueHandlers(named("q", 1)), admin.HandleAction(admin.SyncQueue, func(ctx context.Context, _ admin.Named) error {
+	a := newAPI(t, nil, append(queueHandlers(named("q", 1)), admin.HandleAction(admin.SyncQueue, func(ctx context.Context, _ admin.ObjectName) error {
 		actors <- admin.Actor(ctx)
 		return nil
 	}))...)

@@ -22,7 +22,7 @@ func readBody(text []byte) (body, error) {
 	if len(text) == 0 || string(text) == "null" || string(text) == "undefined" {
 		return body{}, nil
 	}
-	if err := bounds.Shape("the request", text); err != nil {
+	if err := bounds.CheckJSONShape("the request", text); err != nil {
 		return nil, badRequest("%v", err)
 	}
 	var b body
@@ -41,8 +41,8 @@ func (b body) has(key string) bool {
 	return ok && string(v) != "null"
 }
 
-// need returns a fault that names the keys that are absent.
-func (b body) need(keys ...string) error {
+// requireKeys returns a fault that names the keys that are absent.
+func (b body) requireKeys(keys ...string) error {
 	absent := slices.DeleteFunc(keys, func(key string) bool { _, ok := b[key]; return ok })
 	if len(absent) == 0 {
 		return nil

@@ -27,7 +27,7 @@ func (r *request) withChannelAs(properties door.Table, f func(*amqpclient.Channe
 		return unauthorised("Access refused.")
 	}
 	login := r.principal.User()
-	login.Home = r.home // the node on which new queues count as declared
+	login.HomeNode = r.homeNode // the node on which new queues count as declared
 	login.ByHTTP = true
 	nc, err := r.api.node.Dial(login)
 	if err != nil {

@@ -159,7 +159,7 @@ func (r *request) getConnection() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.sampled(c, c.subject())
+	return r.withSamples(c, c.subject())
 }
 
 // subject identifies the connection's time series.
@@ -308,7 +308,7 @@ func (r *request) getChannel() (any, error) {
 	}
 	out.ConsumerDetails = slices.DeleteFunc(consumers, func(c consumer) bool { return c.Channel != out.PID })
 	out.Publishes, out.Deliveries = []any{}, []any{}
-	return r.sampled(out, out.subject())
+	return r.withSamples(out, out.subject())
 }
 
 // consumer is a consumer of a queue.
@@ -322,7 +322,7 @@ type consumer struct {
 	Timeout        int64          `json:"consumer_timeout"` // ms
 }
 
-// holding describes a consumer's unacknowledged messages. It is info.Holding with null for unknown values.
+// holding describes a consumer's unacknowledged messages. It is info.UnackedStats with null for unknown values.
 type holding struct {
 	Unacknowledged *int64   `json:"messages_unacknowledged"`
 	Age            *int64   `json:"oldest_unacknowledged_age"`
@@ -330,7 +330,7 @@ type holding struct {
 	AckRate        *float64 `json:"ack_rate"`
 }
 
-func holdingOf(h *info.Holding) holding {
+func holdingOf(h *info.UnackedStats) holding {
 	if h == nil {
 		return holding{}
 	}
@@ -354,11 +354,11 @@ type channelDetails struct {
 
 // consumersOf returns the consumers of a virtual host, in the order of their queues.
 func (r *request) consumersOf(vhost string) ([]consumer, error) {
-	return r.consumers(admin.Named{VHost: vhost})
+	return r.consumers(admin.ObjectName{VHost: vhost})
 }
 
 // consumers returns the consumers of a virtual host or of one queue, each with the details of its channel.
-func (r *request) consumers(of admin.Named) (all []consumer, err error) {
+func (r *request) consumers(of admin.ObjectName) (all []consumer, err error) {
 	all = []consumer{}
 	channels := map[info.PID]info.Channel{}
 	err = allowPartial(admin.ListChannels.Each(r.Context(), r.node(), admin.None{}, func(c info.Channel) error {

@@ -139,7 +139,7 @@ func (r *request) listCopies() (any, error) {
 		g.nodes = append(g.nodes, nodeCopyCounts{Name: n.Name, Running: n.Running(), Status: n.Status, Zone: n.Zone})
 	}
 	for _, vhost := range r.vhosts() {
-		err := admin.ListCopies.Each(r.Context(), r.node(), admin.Named{VHost: vhost}, func(q admin.QueueCopies) error {
+		err := admin.ListCopies.Each(r.Context(), r.node(), admin.ObjectName{VHost: vhost}, func(q admin.QueueCopies) error {
 			if q.Exclusive {
 				return nil
 			}
@@ -230,7 +230,7 @@ func (r *request) listSynchronisations() (any, error) {
 	}
 	all := []synchronisation{}
 	err := allowPartial(admin.ListSynchronisations.Each(r.Context(), r.node(), admin.None{}, func(s admin.Synchronisation) error {
-		if r.sees(s.Queue.VHost) {
+		if r.canSeeVHost(s.Queue.VHost) {
 			all = append(all, describeSynchronisation(s))
 		}
 		return nil

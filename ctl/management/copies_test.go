@@ -25,7 +25,7 @@ func placed(name, status string, mirrors ...string) admin.QueueCopies {
 
 func TestCopies(t *testing.T) {
 	a := newAPI(t, nil, append(queueHandlers(named("safe", 5), named("spare", 9), named("risky", 7), named("down", 0)),
-		admin.HandleList(admin.ListCopies, func(context.Context, admin.Named) ([]admin.QueueCopies, error) {
+		admin.HandleList(admin.ListCopies, func(context.Context, admin.ObjectName) ([]admin.QueueCopies, error) {
 			return []admin.QueueCopies{
 				placed("safe", "running", "rabbit@b", "rabbit@c"), placed("spare", "running", "rabbit@b"), placed("risky", "running", "rabbit@b?"),
 				placed("down", "down", "rabbit@b?"), {VHost: "/", Name: "reply", Exclusive: true, Master: "rabbit@a"},

@@ -27,7 +27,7 @@ func (r *request) parameters() ([]info.Parameter, error) {
 	err := admin.ListParameters.Each(r.Context(), r.node(), admin.AccessQuery{}, func(p info.Parameter) error {
 		component, ofComponent := r.path["component"]
 		vhost, ofVHost := r.path["vhost"]
-		if r.sees(p.VHost) && (!ofComponent || p.Component == component) && (!ofVHost || p.VHost == vhost) {
+		if r.canSeeVHost(p.VHost) && (!ofComponent || p.Component == component) && (!ofVHost || p.VHost == vhost) {
 			all = append(all, p)
 		}
 		return nil
@@ -60,7 +60,7 @@ func (r *request) getParameter() (any, error) {
 func (r *request) putParameter() (any, error) {
 	b, err := r.body()
 	if err == nil {
-		err = b.need("value")
+		err = b.requireKeys("value")
 	}
 	if err != nil {
 		return nil, err
@@ -210,7 +210,7 @@ func stripForVHostImport(all []admin.Definition) ([]byte, error) {
 		if slices.Contains(clusterSections(), d.Section) {
 			continue
 		}
-		if err := bounds.JSON("an entry", d.JSON); err != nil {
+		if err := bounds.CheckJSON("an entry", d.JSON); err != nil {
 			return nil, badRequest("%s: %v", d.Section, err)
 		}
 		var object body

@@ -14,21 +14,21 @@ import (
 // deletedAnswer is the answer of listDeleted.
 type deletedAnswer struct {
 	// KeepSeconds is how long a deletion that is made now can be undone; 0 if it cannot.
-	KeepSeconds float64        `json:"keep_seconds"`
-	Items       []info.Deleted `json:"items"`
+	KeepSeconds float64              `json:"keep_seconds"`
+	Items       []info.DeletedObject `json:"items"`
 }
 
 func (r *request) listDeleted() (any, error) {
-	keep, err := admin.KeepsDeleted.Ask(r.Context(), r.node(), admin.None{})
+	keep, err := admin.DeletionRetention.Ask(r.Context(), r.node(), admin.None{})
 	if err != nil {
 		return nil, err
 	}
-	items, err := admin.ListDeleted.All(r.Context(), r.node(), admin.DeletedChoice{VHost: r.URL.Query().Get("vhost")})
-	return deletedAnswer{KeepSeconds: keep.Seconds(), Items: append([]info.Deleted{}, items...)}, err
+	items, err := admin.ListDeleted.All(r.Context(), r.node(), admin.DeletedSelector{VHost: r.URL.Query().Get("vhost")})
+	return deletedAnswer{KeepSeconds: keep.Seconds(), Items: append([]info.DeletedObject{}, items...)}, err
 }
 
 // deletedChoice reads which deletions the request is about, and checks that the user may configure the queue, if it names one.
-func (r *request) deletedChoice() (c admin.DeletedChoice, err error) {
+func (r *request) deletedChoice() (c admin.DeletedSelector, err error) {
 	if query := r.URL.Query(); query.Has("id") {
 		if c.ID, err = strconv.ParseUint(query.Get("id"), 10, 64); err != nil || c.ID == 0 {
 			return c, badRequest("id must be the id of a deletion, as GET /api/deleted lists it")
@@ -40,7 +40,7 @@ func (r *request) deletedChoice() (c admin.DeletedChoice, err error) {
 		return c, nil
 	}
 	c.VHost, c.Queue = vhost, r.path["name"]
-	return c, r.may(rights.Configure, c.Queue)
+	return c, r.checkQueuePermission(rights.Configure, c.Queue)
 }
 
 func (r *request) undelete() (any, error) {

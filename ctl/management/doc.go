@@ -10,6 +10,6 @@
 // fault is an error with its HTTP status. An admin request is sent with Ask (one result), All or Each (many results), or Do (no result).
 //
 // Responses are computed from the node's current state. Only the samples for rates are collected in advance. Figures are an object's
-// statistics, such as a queue's length. A node's knowledge (admin.Knowledge) says how current its view of the cluster is, and Doubt words
+// statistics, such as a queue's length. A node's knowledge (admin.ClusterVisibility) says how current its view of the cluster is, and Doubt words
 // that as a warning. The console is the web UI that uses this API.
 package management

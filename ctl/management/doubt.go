@@ -11,8 +11,8 @@ import (
 
 // knowledge returns how current this node's view of the cluster is: whether it has lost the majority, and which nodes it cannot reach. It
 // ignores an error, because the request itself will then fail too.
-func (r *request) knowledge() admin.Knowledge {
-	k, _ := admin.Freshness.Ask(r.Context(), r.node(), admin.None{})
+func (r *request) knowledge() admin.ClusterVisibility {
+	k, _ := admin.GetClusterVisibility.Ask(r.Context(), r.node(), admin.None{})
 	return k
 }
 
@@ -32,13 +32,13 @@ func (r *request) setStalenessHeaders(w http.ResponseWriter) {
 
 // getFreshness handles GET /api/freshness, which returns the same information in the body.
 func (r *request) getFreshness() (any, error) {
-	k, err := admin.Freshness.Ask(r.Context(), r.node(), admin.None{})
+	k, err := admin.GetClusterVisibility.Ask(r.Context(), r.node(), admin.None{})
 	answer := struct {
 		Stale       bool     `json:"stale"`
 		Age         *int64   `json:"age_seconds"` // null if the node's view dates from before its start
 		Unreachable []string `json:"unreachable_nodes"`
 		Doubt       string   `json:"doubt"`
-	}{Stale: k.Stale, Unreachable: k.UnreachableNodes(), Doubt: k.Doubt()}
+	}{Stale: k.Stale, Unreachable: k.UnreachableNodes(), Doubt: k.Warning()}
 	if k.Age >= 0 {
 		answer.Age = new(int64(k.Age / time.Second))
 	}

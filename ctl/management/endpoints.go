@@ -96,12 +96,12 @@ func healthEndpoints() []endpoint {
 			get(user, "no certificate of this node expires within so many days, weeks, months or years", (*request).checkCertificates),
 		}},
 		{"health/checks/reached-target-cluster-size", []method{
-			get(anybody, "all configured nodes have joined, and a majority is up; needs no login", (*request).checkClusterSize),
+			get(anyUser, "all configured nodes have joined, and a majority is up; needs no login", (*request).checkClusterSize),
 		}},
-		{"health/checks/ready-to-serve-clients", []method{get(anybody, "this node serves clients; needs no login", (*request).checkInService)}},
-		{"health/checks/is-in-service", []method{get(anybody, "the same", (*request).checkInService)}},
+		{"health/checks/ready-to-serve-clients", []method{get(anyUser, "this node serves clients; needs no login", (*request).checkInService)}},
+		{"health/checks/is-in-service", []method{get(anyUser, "the same", (*request).checkInService)}},
 		{"health/checks/below-node-connection-limit", []method{
-			get(anybody, "this node has fewer clients than connection_max; needs no login", (*request).checkConnections),
+			get(anyUser, "this node has fewer clients than connection_max; needs no login", (*request).checkConnections),
 		}},
 		{"healthchecks/node", []method{get(user, "this node runs and has no alarm", (*request).checkNode)}},
 		{"healthchecks/node/{node}", []method{get(user, "a node runs and has no alarm", (*request).checkNode)}},

@@ -95,7 +95,7 @@ func (r *request) vhostDeletions() (map[string]int64, error) {
 	if err := r.loadVisibleVHosts(); err != nil {
 		return nil, err
 	}
-	q := history.Query{VHosts: r.vhosts(), Kinds: []history.Kind{history.VHostDeleted}, Limit: historystore.MostEvents}
+	q := history.Query{VHosts: r.vhosts(), Kinds: []history.Kind{history.VHostDeleted}, Limit: historystore.MaxEvents}
 	all, err := admin.History.All(r.Context(), r.node(), q)
 	times := map[string]int64{}
 	for _, e := range all {

@@ -34,7 +34,7 @@ func (r *request) listExchanges() (any, error) {
 	}
 	var all []exchange
 	for _, vhost := range r.vhosts() {
-		some, err := admin.ListExchanges.All(r.Context(), r.node(), admin.Named{VHost: vhost})
+		some, err := admin.ListExchanges.All(r.Context(), r.node(), admin.ObjectName{VHost: vhost})
 		if err != nil {
 			return nil, err
 		}
@@ -58,7 +58,7 @@ func (r *request) fillExchangeStats(all []exchange) error {
 
 // findExchange looks up an exchange in the path's virtual host. The default exchange is named amq.default or "".
 func (r *request) findExchange(name string) (info.Exchange, bool, error) {
-	all, err := admin.ListExchanges.All(r.Context(), r.node(), admin.Named{VHost: r.path["vhost"]})
+	all, err := admin.ListExchanges.All(r.Context(), r.node(), admin.ObjectName{VHost: r.path["vhost"]})
 	i := slices.IndexFunc(all, func(x info.Exchange) bool { return x.Name == amqpExchangeName(name) })
 	if err != nil || i < 0 {
 		return info.Exchange{}, false, err
@@ -84,7 +84,7 @@ func (r *request) getExchange() (any, error) {
 	if err := r.fillExchangeStats(out); err != nil {
 		return nil, err
 	}
-	return r.sampled(out[0], out[0].subject())
+	return r.withSamples(out[0], out[0].subject())
 }
 
 // putExchange declares an exchange. The lookup before the declaration decides a precondition, and the response's status, which says
@@ -142,7 +142,7 @@ func (r *request) deleteExchange() (any, error) {
 		return nil, err
 	}
 	name := amqpExchangeName(r.path["name"])
-	dependents, err := admin.ExchangeDependents.Ask(r.Context(), r.node(), admin.Named{VHost: r.path["vhost"], Name: name})
+	dependents, err := admin.ExchangeDependents.Ask(r.Context(), r.node(), admin.ObjectName{VHost: r.path["vhost"], Name: name})
 	if err != nil {
 		return nil, err
 	}
@@ -195,7 +195,7 @@ func (r *request) bindings() ([]info.Binding, error) {
 	}
 	var all []info.Binding
 	for _, vhost := range r.vhosts() {
-		some, err := admin.ListBindings.All(r.Context(), r.node(), admin.Named{VHost: vhost})
+		some, err := admin.ListBindings.All(r.Context(), r.node(), admin.ObjectName{VHost: vhost})
 		if err != nil {
 			return nil, err
 		}
@@ -357,7 +357,7 @@ func (r *request) getExchangeDependents() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := admin.ExchangeDependents.Ask(r.Context(), r.node(), admin.Named{VHost: x.VHost, Name: x.Name})
+	d, err := admin.ExchangeDependents.Ask(r.Context(), r.node(), admin.ObjectName{VHost: x.VHost, Name: x.Name})
 	return struct {
 		info.ExchangeDependents
 		Warning string `json:"warning"`

@@ -32,7 +32,7 @@ func (f *fakeNode) Peer(string) admin.Node { return f.Self() }
 func (*fakeNode) RefreshRights(context.Context) error { return nil }
 
 func (*fakeNode) Budget() *amqpclient.Budget { return nil }
-func (*fakeNode) Answers() *pools.Pool       { return nil }
+func (*fakeNode) ResponsePool() *pools.Pool  { return nil }
 
 func (*fakeNode) Follow(info.Connection, door.User, func(string)) func() { return func() {} }
 
@@ -47,7 +47,7 @@ func (*fakeNode) LogIn(_ context.Context, l admin.Login) (*rights.Principal, err
 
 type defaultVHostOnly struct{}
 
-func (defaultVHostOnly) Allows(q door.Question) bool { return q.VHost == "/" }
+func (defaultVHostOnly) Allows(q door.PermissionQuery) bool { return q.VHost == "/" }
 
 func (f *fakeNode) Self() admin.Node {
 	return admin.NewHandlers(nil, f.handlers, []admin.Handler{
@@ -98,12 +98,12 @@ func examplePath(e endpoint) string {
 func TestRights(t *testing.T) {
 	a := newAPI(t, nil)
 	enough := map[tag]string{
-		nobody: "nobody management policymaker monitoring administrator", management: "management policymaker monitoring administrator",
+		noLogin: "nobody management policymaker monitoring administrator", management: "management policymaker monitoring administrator",
 		policymaker: "policymaker administrator", monitoring: "monitoring administrator", administrator: "administrator",
 	}
 	for _, e := range a.endpoints() {
 		for _, m := range e.methods {
-			if m.right.tag() != nobody {
+			if m.right.tag() != noLogin {
 				if w := ask(a, m.verb, examplePath(e), "", ""); w.Code != http.StatusUnauthorized || w.Header().Get("WWW-Authenticate") == "" {
 					t.Errorf("%s %s without credentials: %d", m.verb, e.path, w.Code)
 				}

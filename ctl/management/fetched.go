@@ -24,7 +24,7 @@ func jsonSize(text string) int {
 // answerFactor estimates the memory that a message needs until it has been sent as JSON, as a multiple of its size.
 const answerFactor = 4
 
-// fetchBudget accounts for the memory of the messages that a request collects for its response. Once they exceed bounds.Document, the size
+// fetchBudget accounts for the memory of the messages that a request collects for its response. Once they exceed bounds.MaxDocument, the size
 // limit of one JSON object, it reserves memory from the node's pool for large responses. The request gives its reservations back by the
 // functions in request.held.
 type fetchBudget struct {
@@ -35,7 +35,7 @@ type fetchBudget struct {
 
 // reserve reserves memory for a message body of the given size, and waits if necessary.
 func (f *fetchBudget) reserve(body int64) error {
-	if int64(f.bytes)+body <= bounds.Document {
+	if int64(f.bytes)+body <= bounds.MaxDocument {
 		return nil
 	}
 	if f.large { // waiting for a pool of which it already holds a part could deadlock
@@ -63,20 +63,20 @@ func (r *request) reserveLargeResponse(bytes int64) error {
 	if err := r.take(&r.api.admission.fetches, 1); err != nil {
 		return err
 	}
-	pool, size := r.api.node.Answers(), answerFactor*bytes
+	pool, size := r.api.node.ResponsePool(), answerFactor*bytes
 	if pool.Take(r.Context(), size, "user '"+r.user.Name+"'") != nil {
 		return &fault{status: http.StatusServiceUnavailable, kind: "timeout",
 			reason: "the node had no memory for the messages in time; ask for fewer, or try again"}
 	}
-	*r.held = append(*r.held, func() { pool.Give(size) })
+	*r.held = append(*r.held, func() { pool.Release(size) })
 	return r.reauthorise() // the user's rights may have changed during the wait
 }
 
 // growReservation enlarges the request's reservation without waiting.
 func (r *request) growReservation(bytes int64) {
-	pool := r.api.node.Answers()
+	pool := r.api.node.ResponsePool()
 	pool.Add(bytes)
-	*r.held = append(*r.held, func() { pool.Give(bytes) })
+	*r.held = append(*r.held, func() { pool.Release(bytes) })
 }
 
 // rowCost estimates the bytes that one listed connection, channel or consumer needs until the response is sent.
@@ -85,7 +85,7 @@ const rowCost = 3 << 10
 // reserveRowMemory reserves memory for one more listed connection, channel or consumer. Requests for long lists may have to wait for each other.
 func (r *request) reserveRowMemory() error {
 	if r.listing == nil {
-		r.listing = &pools.Listing{Pool: r.api.node.Answers(), Who: "user '" + r.user.Name + "'"}
+		r.listing = &pools.Listing{Pool: r.api.node.ResponsePool(), Requester: "user '" + r.user.Name + "'"}
 		*r.held = append(*r.held, r.listing.Release)
 	}
 	if r.listing.Add(r.Context(), rowCost) != nil {

@@ -103,8 +103,8 @@ func sortKeyOf(v any) (k sortKey) {
 	return k
 }
 
-// only returns v reduced to the given columns, each of which is a path of JSON names. The nesting of the fields is kept.
-func only(v any, columns [][]string) map[string]any {
+// selectColumns returns v reduced to the given columns, each of which is a path of JSON names. The nesting of the fields is kept.
+func selectColumns(v any, columns [][]string) map[string]any {
 	out := map[string]any{}
 	for _, path := range columns {
 		value, ok := lookup(v, path)

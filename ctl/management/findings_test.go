@@ -33,7 +33,7 @@ func TestOnlyThePageIsExaminedAndOnlyIfAsked(t *testing.T) {
 
 func TestRingOfHealthyQueueHasEmptyFindings(t *testing.T) {
 	a := newAPI(t, nil, append(queueHandlers(named("a", 0)),
-		admin.HandleQuery(admin.Ring, func(context.Context, admin.Named) (admin.RingInfo, error) {
+		admin.HandleQuery(admin.Ring, func(context.Context, admin.ObjectName) (admin.RingInfo, error) {
 			return admin.RingInfo{Status: "running"}, nil
 		}))...)
 	if w := ask(a, http.MethodGet, "/api/queues/%2F/a/ring", "administrator", ""); !strings.Contains(w.Body.String(), `"findings":[]`) {

@@ -33,7 +33,7 @@ type alarm struct {
 }
 
 // alarms returns the alarms of one node, or of all nodes if node is "".
-func (r *request) alarms(node string) ([]alarm, admin.Knowledge, error) {
+func (r *request) alarms(node string) ([]alarm, admin.ClusterVisibility, error) {
 	raised, knowledge, err := health.Alarms(r.Context(), r.node(), node)
 	var all []alarm
 	for _, a := range raised {
@@ -45,7 +45,7 @@ func (r *request) alarms(node string) ([]alarm, admin.Knowledge, error) {
 // checkAlarms fails if any node has an alarm, or if this node's view of the cluster is too incomplete to rule that out.
 func (r *request) checkAlarms() (any, error) {
 	all, knowledge, err := r.alarms("")
-	if doubt := knowledge.Doubt(); err == nil && len(all) == 0 && doubt != "" {
+	if doubt := knowledge.Warning(); err == nil && len(all) == 0 && doubt != "" {
 		return unhealthy("Whether the cluster has alarms is unknown. "+doubt, nil)
 	}
 	if err != nil || len(all) == 0 {
@@ -88,11 +88,11 @@ func (r *request) checkNode() (any, error) {
 		return unhealthy("node "+name+" is "+cluster.Nodes[i].Status, nil)
 	}
 	if cluster.Knowledge.Stale {
-		return unhealthy(cluster.Knowledge.Doubt(), nil)
+		return unhealthy(cluster.Knowledge.Warning(), nil)
 	}
 	all, knowledge, err := r.alarms(name)
-	if knowledge.Misses(name) {
-		return unhealthy(knowledge.Doubt(), nil)
+	if knowledge.IsUnreachable(name) {
+		return unhealthy(knowledge.Warning(), nil)
 	}
 	// Ignore the alarm for file descriptors. Orchestrators restart a node that fails this check, and having many clients is no reason for a
 	// restart.
@@ -108,7 +108,7 @@ func (r *request) checkVHosts() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	trouble, err := health.VHostTrouble(r.Context(), r.node(), s)
+	trouble, err := health.VHostProblem(r.Context(), r.node(), s)
 	if err != nil || trouble == "" {
 		return healthyUnless(err)
 	}
@@ -141,12 +141,12 @@ func (r *request) checkCritical() (any, error) {
 }
 
 // checkStop fails if this node cannot be stopped safely. reason is RabbitMQ's message for the case that queues need the node.
-func (r *request) checkStop(request admin.Query[admin.None, admin.Critical], reason string) (any, error) {
-	verdict, err := health.Critical(r.Context(), r.node(), request)
-	if err == nil && verdict.Safe() && len(verdict.Unchecked) > 0 {
+func (r *request) checkStop(request admin.Query[admin.None, admin.CriticalReport], reason string) (any, error) {
+	verdict, err := health.CheckStop(r.Context(), r.node(), request)
+	if err == nil && verdict.IsSafe() && len(verdict.Unchecked) > 0 {
 		return map[string]any{"status": "ok", "unchecked": verdict.Unchecked}, nil
 	}
-	if err != nil || verdict.Safe() {
+	if err != nil || verdict.IsSafe() {
 		return healthyUnless(err)
 	}
 	if len(verdict.Cluster) > 0 {
@@ -157,11 +157,11 @@ func (r *request) checkStop(request admin.Query[admin.None, admin.Critical], rea
 			return nil, err
 		}
 		visible := r.vhosts()
-		verdict.Endangered = slices.DeleteFunc(verdict.Endangered, func(q health.Endangered) bool {
+		verdict.CriticalQueues = slices.DeleteFunc(verdict.CriticalQueues, func(q health.CriticalQueue) bool {
 			return !slices.Contains(visible, q.VirtualHost)
 		})
 	}
-	return unhealthy(reason, map[string]any{"queues": verdict.Endangered})
+	return unhealthy(reason, map[string]any{"queues": verdict.CriticalQueues})
 }
 
 func (r *request) checkPort() (any, error) {
@@ -210,7 +210,7 @@ func (r *request) checkCertificates() (any, error) {
 		return nil, err
 	}
 	expired := []map[string]any{}
-	for _, c := range health.Expiring(p.Certificates, until) {
+	for _, c := range health.ExpiringCertificates(p.Certificates, until) {
 		expired = append(expired, map[string]any{
 			"protocol": c.Protocol, "port": c.Port, "node": r.api.node.Name(), "certfile": c.File, "certfile_expires_on": c.NotAfter.UTC().Format(time.RFC3339),
 		})
@@ -228,7 +228,7 @@ func (r *request) checkInService() (any, error) {
 	case err != nil || len(s.Refusals) == 0:
 		return healthyUnless(err)
 	case s.InService:
-		return map[string]string{"status": "ok", "warning": health.SharedTrouble(s)}, nil
+		return map[string]string{"status": "ok", "warning": health.SharedRefusalWarning(s)}, nil
 	}
 	return unhealthy("the node does not serve clients: "+s.Refusals[0].Text, nil)
 }
@@ -282,7 +282,7 @@ func (r *request) checkAliveness() (any, error) {
 		return nil, err
 	}
 	for _, refusal := range refusals { // the test's own connection uses no socket, so it would miss some of these refusals
-		if refusal.Trouble() && refusal.VHost == "" {
+		if refusal.IsFault() && refusal.VHost == "" {
 			return unhealthy("the node turns clients away: "+refusal.Text, nil)
 		}
 	}

@@ -38,7 +38,7 @@ func (r *request) listIncidents() (any, error) {
 	if whole {
 		group = history.Incidents
 	}
-	events, err := r.events(history.Query{VHosts: q.VHosts, Everywhere: whole, Limit: 2 * historystore.MostEvents})
+	events, err := r.events(history.Query{VHosts: q.VHosts, Everywhere: whole, Limit: 2 * historystore.MaxEvents})
 	out := []incident{}
 	for _, i := range group(events) {
 		concerns := func(e history.Event) bool {

@@ -24,8 +24,8 @@ func memberEndpoints() []endpoint {
 
 const accepted = status(http.StatusAccepted)
 
-func (r *request) membership() admin.Membership {
-	return admin.Membership{VHost: r.path["vhost"], Name: r.path["queue"], Type: "quorum"}
+func (r *request) membership() admin.MemberRequest {
+	return admin.MemberRequest{VHost: r.path["vhost"], Name: r.path["queue"], Type: "quorum"}
 }
 
 // typeReason returns RabbitMQ's error code for a queue that is not a quorum queue.
@@ -59,7 +59,7 @@ func unavailable(reason string) *fault {
 }
 
 // changeMember adds or deletes, by action, the queue's member on the node that the body names.
-func (r *request) changeMember(action admin.Action[admin.Membership]) error {
+func (r *request) changeMember(action admin.Action[admin.MemberRequest]) error {
 	t := r.membership()
 	if err := r.memberFields(map[string]*string{"node": &t.Node}); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (r *request) memberFields(fields map[string]*string) error {
 		if fields[key] == nil {
 			continue
 		}
-		if err := b.need(key); err != nil {
+		if err := b.requireKeys(key); err != nil {
 			return err
 		}
 		if *fields[key], err = b.text(key); err != nil {
@@ -107,7 +107,7 @@ func (r *request) memberFields(fields map[string]*string) error {
 // grow adds a member on the path's node to the matching quorum queues: to all, or with the strategy "even" to those with an even number of
 // members.
 func (r *request) grow() (any, error) {
-	g, strategy := admin.Growth{Node: r.path["node"]}, ""
+	g, strategy := admin.GrowRequest{Node: r.path["node"]}, ""
 	if err := r.memberFields(map[string]*string{"vhost_pattern": &g.VHostPattern, "queue_pattern": &g.QueuePattern, "strategy": &strategy}); err != nil {
 		return nil, err
 	}
@@ -128,8 +128,8 @@ func (r *request) shrink() (any, error) {
 }
 
 // resizeError returns an error if grow or shrink could not change some queues, so that a script does not wrongly assume that a node is empty.
-func resizeError(queues []admin.Resized, err error) error {
-	failed := slices.DeleteFunc(queues, func(q admin.Resized) bool { return q.Error == "" })
+func resizeError(queues []admin.ResizeResult, err error) error {
+	failed := slices.DeleteFunc(queues, func(q admin.ResizeResult) bool { return q.Error == "" })
 	if err != nil || len(failed) == 0 {
 		return err
 	}

@@ -35,7 +35,7 @@ type message struct {
 func (r *request) getMessages() (any, error) {
 	b, err := r.body()
 	if err == nil {
-		err = b.need("count", "ackmode", "encoding")
+		err = b.requireKeys("count", "ackmode", "encoding")
 	}
 	var count, truncate int64
 	var mode, encoding string
@@ -60,8 +60,8 @@ func (r *request) getMessages() (any, error) {
 		return nil, badRequest("count and truncate must not be negative")
 	}
 	messages := []message{}
-	// With door.Inspects, a requeue does not count against a message.
-	err = r.withChannelAs(door.Table{door.Inspects: true}, func(ch *amqpclient.Channel) error {
+	// With door.InspectProperty, a requeue does not count against a message.
+	err = r.withChannelAs(door.Table{door.InspectProperty: true}, func(ch *amqpclient.Channel) error {
 		var last uint64
 		answer := fetchBudget{request: r} // limits the memory that the response takes
 		for range min(count, mostMessages) {
@@ -97,14 +97,14 @@ func (r *request) getMessages() (any, error) {
 	return messages, err
 }
 
-func describeMessage(d amqpclient.Received, encoding string, truncate int) (message, error) {
+func describeMessage(d amqpclient.Delivery, encoding string, truncate int) (message, error) {
 	p, err := property.Decode(d.Properties)
 	if len(p.Headers) == 0 {
 		p.Present &^= property.Headers
 	}
 	m := message{
 		PayloadBytes: len(d.Body), Redelivered: d.Redelivered, Exchange: d.Exchange, RoutingKey: d.RoutingKey, MessageCount: d.Remaining,
-		Properties: plainTable(p.Named()),
+		Properties: plainTable(p.ToMap()),
 	}
 	m.Payload, m.Encoding = payloadOf(d.Body, encoding, truncate)
 	return m, err
@@ -126,7 +126,7 @@ func payloadOf(body []byte, encoding string, truncate int) (payload, used string
 func (r *request) publish() (any, error) {
 	b, err := r.body()
 	if err == nil {
-		err = b.need("routing_key", "properties", "payload", "payload_encoding")
+		err = b.requireKeys("routing_key", "properties", "payload", "payload_encoding")
 	}
 	if err != nil {
 		return nil, err
@@ -204,7 +204,7 @@ func messageFromBody(b body) (p amqpclient.Content, err error) {
 func encodeProperties(given body) (_ []byte, err error) {
 	named := door.Table{}
 	// A list with all flags set yields the names of all properties.
-	for name := range (property.List{Present: math.MaxUint16}).Named() {
+	for name := range (property.List{Present: math.MaxUint16}).ToMap() {
 		if !given.has(name) {
 			continue
 		}
@@ -232,7 +232,7 @@ func encodeProperties(given body) (_ []byte, err error) {
 			return nil, badRequest("delivery_mode and priority must be between 0 and 255")
 		}
 	}
-	p, err := property.FromNamed(named)
+	p, err := property.FromMap(named)
 	var encoded []byte
 	if err == nil {
 		encoded, err = property.Append(nil, p)

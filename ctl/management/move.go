@@ -56,7 +56,7 @@ func (r *request) move() (any, error) {
 		return nil, badRequest("the messages are in queue '%s' already", to)
 	}
 	// With AsPublish, the messages move in the order of delivery, and get their target's name as their routing key.
-	o := selection.Order{
+	o := selection.TaskRequest{
 		VHost: r.path["vhost"], Queue: r.path["name"], Select: selection.Selection{Limit: int(count)}, Destination: &selection.Destination{To: to, AsPublish: true},
 	}
 	if o.DryRun, err = b.flag("dry_run"); err != nil {
@@ -69,6 +69,6 @@ func (r *request) move() (any, error) {
 		return nil, badRequest("this route moves the next messages, and takes neither offset nor select; choose messages with messages/move")
 	}
 	t, err := admin.MoveMessages.Ask(r.Context(), r.node(), o)
-	result := moved{t.Done, t.Failed, t.Uncertain, t.Spared}
+	result := moved{t.Done, t.Failed, t.Uncertain, t.OverflowRefused}
 	return result, r.audit("move_messages", messageFault(err))
 }

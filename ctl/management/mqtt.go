@@ -94,10 +94,10 @@ func (r *request) listDevices() (any, error) {
 	if err := r.loadVisibleVHosts(); err != nil {
 		return nil, err
 	}
-	found := map[admin.Named]device{}
+	found := map[admin.ObjectName]device{}
 	others, err := r.eachDevice(func(c *info.Connection) {
-		if d := connectedDevice(c); r.sees(d.VHost) {
-			found[admin.Named{VHost: d.VHost, Name: d.ClientID}] = d
+		if d := connectedDevice(c); r.canSeeVHost(d.VHost) {
+			found[admin.ObjectName{VHost: d.VHost, Name: d.ClientID}] = d
 		}
 	})
 	if err != nil {
@@ -105,7 +105,7 @@ func (r *request) listDevices() (any, error) {
 	}
 	err = admin.ListQueueNames.Each(r.Context(), r.node(), r.vhosts(), func(q admin.QueueName) error {
 		id, ok := mqtt.ClientOf(q.Name)
-		if key := (admin.Named{VHost: q.VHost, Name: id}); ok && found[key].State == "" {
+		if key := (admin.ObjectName{VHost: q.VHost, Name: id}); ok && found[key].State == "" {
 			found[key] = device{ClientID: id, VHost: q.VHost, State: others}
 		}
 		return nil
@@ -122,7 +122,7 @@ func (r *request) listDevices() (any, error) {
 
 // getDevice describes one MQTT client from its stored session and, if it has one, its connection.
 func (r *request) getDevice() (any, error) {
-	client := admin.Named{VHost: r.path["vhost"], Name: r.path["name"]}
+	client := admin.ObjectName{VHost: r.path["vhost"], Name: r.path["name"]}
 	stored, err := admin.StoredSession.Ask(r.Context(), r.node(), client)
 	if err != nil {
 		return nil, err

@@ -163,7 +163,7 @@ func (r *request) getNode() (any, error) {
 		m := memoryOf(s)
 		out.Memory = &m
 	}
-	return r.sampled(out, out.subject())
+	return r.withSamples(out, out.subject())
 }
 
 // findNode returns the node of the path, and its status if it runs.
@@ -308,7 +308,7 @@ func (r *request) listFeatureFlags() (any, error) {
 }
 
 func (r *request) enableFeatureFlag() (any, error) {
-	err := admin.EnableFeature.Do(r.Context(), r.node(), admin.Named{Name: r.path["flag"]})
+	err := admin.EnableFeature.Do(r.Context(), r.node(), admin.ObjectName{Name: r.path["flag"]})
 	if admin.CodeOf(err) == admin.CodeNotFound || r.path["flag"] == "all" {
 		return nil, badRequest("unsupported")
 	}
@@ -323,7 +323,7 @@ func (r *request) getClusterName() (any, error) {
 func (r *request) setClusterName() (any, error) {
 	b, err := r.body()
 	if err == nil {
-		err = b.need("name")
+		err = b.requireKeys("name")
 	}
 	if err == nil {
 		_, err = b.text("name")
@@ -337,7 +337,7 @@ func (r *request) setClusterName() (any, error) {
 // rebalance starts spreading the queue masters over the nodes, which continues after the response.
 func (r *request) rebalance() (any, error) {
 	run := func(ctx context.Context) error {
-		_, err := admin.Rebalance.All(ctx, r.node(), admin.Rebalancing{})
+		_, err := admin.Rebalance.All(ctx, r.node(), admin.RebalanceRequest{})
 		return err
 	}
 	if r.wantsReport() {

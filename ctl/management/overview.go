@@ -43,7 +43,7 @@ type overview struct {
 	Refusing      []string `json:"warren_refusing_vhosts,omitempty"`
 	LastBackup    int64    `json:"warren_last_backup"`           // in Unix seconds; 0: never
 	StandbyAge    float64  `json:"warren_standby_age,omitempty"` // in seconds
-	Doubt         string   `json:"warren_doubt"`                 // a warning if this node's view of the cluster is incomplete; see admin.Knowledge
+	Doubt         string   `json:"warren_doubt"`                 // a warning if this node's view of the cluster is incomplete; see admin.ClusterVisibility
 	UnknownQueues int      `json:"warren_unknown_queues"`        // queues missing from the totals, because their masters did not answer
 	Unconsumed    int      `json:"warren_unconsumed_queues"`     // queues with ready messages but no consumer
 }
@@ -96,7 +96,7 @@ func (r *request) overview() (any, error) {
 		ErlangFullVersion: runtime.Version() + ", not Erlang", SupportStatus: "supported",
 		Node: cluster.Node, Contexts: []webContext{}, Listeners: []listener{}, Alarms: append([]info.Alarm{}, cluster.Alarms...),
 	}
-	o.Doubt, o.Version = cluster.Knowledge.Doubt(), r.api.cfg.ProductVersion
+	o.Doubt, o.Version = cluster.Knowledge.Warning(), r.api.cfg.ProductVersion
 	o.DisableStats, o.QueueTotalsOn = r.queryIsTrue(withoutStatistics), r.queryIsTrue(withQueueTotals)
 	statuses := r.api.statuses(r.Context(), cluster.Nodes)
 	for _, n := range cluster.Nodes {
@@ -115,7 +115,7 @@ func (r *request) overview() (any, error) {
 		}
 		(*info.Messages)(&o.ChurnRates).Add(n.Churn)
 		for _, t := range n.Traffic {
-			if !t.OfExchange && r.sees(t.VHost) { // the counts of single exchanges are left out
+			if !t.OfExchange && r.canSeeVHost(t.VHost) { // the counts of single exchanges are left out
 				(*info.Messages)(&o.MessageStats).Add(t.Messages)
 			}
 		}
@@ -127,8 +127,8 @@ func (r *request) overview() (any, error) {
 	for _, n := range cluster.Nodes {
 		nodes = append(nodes, n.Name)
 	}
-	// sampled adds the time series that the request asks for, of the visible virtual hosts and of the nodes.
-	return r.sampled(o, subject{kind: admin.SeriesVHost, names: vhosts}, subject{kind: admin.SeriesNode, names: nodes})
+	// withSamples adds the time series that the request asks for, of the visible virtual hosts and of the nodes.
+	return r.withSamples(o, subject{kind: admin.SeriesVHost, names: vhosts}, subject{kind: admin.SeriesNode, names: nodes})
 }
 
 // widenMessageStatsColumns replaces columns that name a part of message_stats with all of message_stats, as RabbitMQ's overview does.
@@ -145,13 +145,13 @@ func (r *request) count(ctx context.Context, o *overview) error {
 	if err := r.loadMonitoredVHosts(); err != nil {
 		return err
 	}
-	o.Refusing = slices.DeleteFunc(r.refusedVHosts(), func(vhost string) bool { return !r.sees(vhost) })
+	o.Refusing = slices.DeleteFunc(r.refusedVHosts(), func(vhost string) bool { return !r.canSeeVHost(vhost) })
 	all := has(r.user.Tags, monitoring)
 	if err := r.countQueues(ctx, o); err != nil {
 		return err
 	}
 	for vhost := range r.visible {
-		exchanges, err := admin.ListExchanges.All(ctx, r.node(), admin.Named{VHost: vhost})
+		exchanges, err := admin.ListExchanges.All(ctx, r.node(), admin.ObjectName{VHost: vhost})
 		if err != nil {
 			return err
 		}
@@ -160,7 +160,7 @@ func (r *request) count(ctx context.Context, o *overview) error {
 	return allowPartial(admin.ListConnections.Each(ctx, r.node(), admin.None{}, func(c info.Connection) error {
 		// Only a monitoring user sees the connections of other users. The parameter warren_vhost narrows the count to the chosen virtual
 		// host.
-		visible, chosen := all || c.User == r.user.Name, r.sees(c.VHost) || !r.URL.Query().Has("warren_vhost")
+		visible, chosen := all || c.User == r.user.Name, r.canSeeVHost(c.VHost) || !r.URL.Query().Has("warren_vhost")
 		if visible && chosen && !r.omitsLiveStream(c) {
 			o.ObjectTotals.Connections++
 			o.ObjectTotals.Channels += int(c.Channels)
@@ -198,8 +198,8 @@ func needsNoConsumer(q info.Queue) bool {
 	switch {
 	case q.Type == "stream" || state.IsHoldingQueue(q.Name) || ofSession:
 		return true
-	case q.Work != nil: // the same judgement as in "rabbitmqctl why"
-		return q.Work.Delays() || q.Work.Parks() // a retry queue or a dead-letter queue
+	case q.ConsumerProgress != nil: // the same judgement as in "rabbitmqctl why"
+		return q.ConsumerProgress.IsDelayQueue() || q.ConsumerProgress.IsParkingQueue() // a retry queue or a dead-letter queue
 	}
 	return deadLettersOnExpiry(q)
 }
@@ -232,7 +232,7 @@ func allowPartial(err error) error {
 
 func (r *request) whoAmI() (any, error) {
 	return map[string]any{
-		"name": r.user.Name, "tags": r.user.Tags, "is_internal_user": r.principal.Internal(),
+		"name": r.user.Name, "tags": r.user.Tags, "is_internal_user": r.principal.IsInternal(),
 		"login_session_timeout": r.api.cfg.SessionTimeout.Minutes(),
 	}, nil
 }

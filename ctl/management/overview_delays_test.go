@@ -17,10 +17,10 @@ func TestRetryQueueNeedsNoConsumer(t *testing.T) {
 		{info.Queue{Arguments: info.Arguments{letters, ttl}}, true},
 		{info.Queue{Arguments: info.Arguments{ttl}, EffectivePolicy: `{"dead-letter-exchange":""}`}, true},
 		{info.Queue{Arguments: info.Arguments{letters}, Figures: expiring}, true},
-		{info.Queue{Arguments: info.Arguments{letters}, Figures: info.Figures{Work: &info.Work{Expiring: true}}}, true},
-		{info.Queue{Arguments: info.Arguments{letters, ttl}, Figures: info.Figures{Work: &info.Work{Expiring: true, Consumed: true}}}, false},
-		{info.Queue{Figures: info.Figures{Work: &info.Work{Death: "rejected"}}}, true},
-		{info.Queue{Name: "amq.delayed.later", Figures: info.Figures{Work: &info.Work{}}}, true},
+		{info.Queue{Arguments: info.Arguments{letters}, Figures: info.Figures{ConsumerProgress: &info.ConsumerProgress{Expiring: true}}}, true},
+		{info.Queue{Arguments: info.Arguments{letters, ttl}, Figures: info.Figures{ConsumerProgress: &info.ConsumerProgress{Expiring: true, Consumed: true}}}, false},
+		{info.Queue{Figures: info.Figures{ConsumerProgress: &info.ConsumerProgress{Death: "rejected"}}}, true},
+		{info.Queue{Name: "amq.delayed.later", Figures: info.Figures{ConsumerProgress: &info.ConsumerProgress{}}}, true},
 	} {
 		if needsNoConsumer(tc.queue) != tc.want {
 			t.Errorf("case %d: want %v", i, tc.want)

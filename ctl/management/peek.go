@@ -57,7 +57,7 @@ func (r *request) peek() (any, error) {
 		return nil, err
 	}
 	// A truncate of 0 means whole bodies, so the response may be as large as its limit. A large response reserves its memory first.
-	if truncate == 0 || count*truncate > bounds.Document {
+	if truncate == 0 || count*truncate > bounds.MaxDocument {
 		if err := r.reserveLargeResponse(min(cmp.Or(count*truncate, mostFetchedBytes), mostFetchedBytes)); err != nil {
 			return nil, err
 		}
@@ -75,7 +75,7 @@ func (r *request) peek() (any, error) {
 			Position: m.Position, PayloadBytes: m.Size, Redelivered: m.Redelivered, Unacknowledged: m.Unacknowledged, Exchange: m.Exchange,
 			RoutingKey: m.RoutingKey, Properties: m.Properties,
 		}
-		out[i].Payload, out[i].Encoding = payloadOf(messagefile.WholeCharacters(m.Body, int64(m.Size)), encoding, 0)
+		out[i].Payload, out[i].Encoding = payloadOf(messagefile.TrimPartialRune(m.Body, int64(m.Size)), encoding, 0)
 		size += jsonSize(out[i].Payload) + len(m.Properties)
 		if size > mostFetchedBytes {
 			return nil, badRequest("the messages have more than %d MiB as JSON, which is the limit; lower count or truncate", mostFetchedBytes>>20)
@@ -90,12 +90,12 @@ func (r *request) recheckReadRights() error {
 	if err := r.reauthorise(); err != nil {
 		return err
 	}
-	return r.may(rights.Read, r.path["name"])
+	return r.checkQueuePermission(rights.Read, r.path["name"])
 }
 
 // mayPeek applies the checks of basic.get: the user needs read permission, and the queue must not be exclusive.
 func (r *request) mayPeek() error {
-	if err := r.may(rights.Read, r.path["name"]); err != nil {
+	if err := r.checkQueuePermission(rights.Read, r.path["name"]); err != nil {
 		return err
 	}
 	q, _, err := r.findQueue(r.Context())

@@ -11,9 +11,9 @@ import (
 // policyKind holds the admin requests for either policies or operator policies. Its methods are the HTTP handlers that both kinds share.
 type policyKind struct {
 	operator bool
-	all      admin.List[admin.Named, info.Policy]
+	all      admin.List[admin.ObjectName, info.Policy]
 	set      admin.Action[info.Policy]
-	clear    admin.Action[admin.Named]
+	clear    admin.Action[admin.ObjectName]
 }
 
 func userPolicies() policyKind {
@@ -30,7 +30,7 @@ func (k policyKind) list(r *request) (any, error) {
 	}
 	var out []info.Policy
 	for _, vhost := range r.vhosts() {
-		some, err := k.all.All(r.Context(), r.node(), admin.Named{VHost: vhost})
+		some, err := k.all.All(r.Context(), r.node(), admin.ObjectName{VHost: vhost})
 		if err != nil {
 			return nil, err
 		}
@@ -40,7 +40,7 @@ func (k policyKind) list(r *request) (any, error) {
 }
 
 func (k policyKind) find(r *request) (info.Policy, bool, error) {
-	all, err := k.all.All(r.Context(), r.node(), admin.Named{VHost: r.path["vhost"]})
+	all, err := k.all.All(r.Context(), r.node(), admin.ObjectName{VHost: r.path["vhost"]})
 	i := slices.IndexFunc(all, func(p info.Policy) bool { return p.Name == r.path["name"] })
 	if err != nil || i < 0 {
 		return info.Policy{}, false, err
@@ -78,7 +78,7 @@ func (k policyKind) remove(r *request) (any, error) {
 	if err := r.mayChangePolicies(k); err != nil {
 		return nil, err
 	}
-	return done, k.clear.Do(r.Context(), r.node(), admin.Named{VHost: r.path["vhost"], Name: r.path["name"]})
+	return done, k.clear.Do(r.Context(), r.node(), admin.ObjectName{VHost: r.path["vhost"], Name: r.path["name"]})
 }
 
 // mayChangePolicies refuses changes of operator policies if management.restrictions.operator_policy_changes.disabled is set.
@@ -133,7 +133,7 @@ func (r *request) getGlobalParameter() (any, error) {
 func (r *request) putGlobalParameter() (any, error) {
 	b, err := r.body()
 	if err == nil {
-		err = b.need("value")
+		err = b.requireKeys("value")
 	}
 	if err != nil {
 		return nil, err
@@ -149,5 +149,5 @@ func (r *request) putGlobalParameter() (any, error) {
 }
 
 func (r *request) deleteGlobalParameter() (any, error) {
-	return done, admin.ClearGlobalParameter.Do(r.Context(), r.node(), admin.Named{Name: r.path["name"]})
+	return done, admin.ClearGlobalParameter.Do(r.Context(), r.node(), admin.ObjectName{Name: r.path["name"]})
 }

@@ -282,13 +282,13 @@ func (r *request) getQueue() (any, error) {
 	if r.brief {
 		return out, nil
 	}
-	consumers, err := r.consumers(admin.Named{VHost: q.VHost, Name: q.Name})
+	consumers, err := r.consumers(admin.ObjectName{VHost: q.VHost, Name: q.Name})
 	if err != nil {
 		return nil, err
 	}
 	out.ConsumerDetails = slices.DeleteFunc(consumers, func(c consumer) bool { return c.Queue.Name != q.Name })
 	out.Incoming, out.Deliveries = []any{}, []any{}
-	return r.sampled(out, out.subject())
+	return r.withSamples(out, out.subject())
 }
 
 func (r *request) putQueue() (any, error) {
@@ -338,7 +338,7 @@ func (r *request) declareAt(node string) error {
 	if !slices.ContainsFunc(cluster.Nodes, func(n info.Node) bool { return n.Name == node && n.Running() }) {
 		return badRequest("Node %s could not be contacted", node)
 	}
-	r.home = node
+	r.homeNode = node
 	return nil
 }
 

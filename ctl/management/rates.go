@@ -96,7 +96,7 @@ type nodeChurn struct {
 }
 
 func churnOf(m info.Messages) nodeChurn {
-	rate := func(d info.Deed) details { return details{m.Rate(d)} }
+	rate := func(d info.Operation) details { return details{m.Rate(d)} }
 	return nodeChurn{
 		m.Count(info.ConnectionCreated), rate(info.ConnectionCreated),
 		m.Count(info.ConnectionClosed), rate(info.ConnectionClosed),
@@ -141,7 +141,7 @@ func (c *lengthRates) add(m info.Messages) {
 
 // messageStatsOrNil is nil if nothing was counted: RabbitMQ leaves message_stats out then.
 func messageStatsOrNil(m info.Messages) *info.Messages {
-	if !m.Some() {
+	if !m.Any() {
 		return nil
 	}
 	return new(m)

@@ -14,15 +14,15 @@ import (
 
 func TestRates(t *testing.T) {
 	busy := named("busy", 1)
-	busy.MessageStats = info.Messages{Counts: make([]uint64, info.Deeds), Rates: make([]float64, info.Deeds)}
+	busy.MessageStats = info.Messages{Counts: make([]uint64, info.NumOperations), Rates: make([]float64, info.NumOperations)}
 	busy.MessageStats.Counts[info.Published], busy.MessageStats.Rates[info.Published] = 9, 3
 	busy.MessageStats.Counts[info.Delivered], busy.MessageStats.Rates[info.Delivered] = 5, 2
-	busy.MessageStats.Growth = &info.Growth{Ready: 1, Unacknowledged: 2}
+	busy.MessageStats.Growth = &info.LengthRates{Ready: 1, Unacknowledged: 2}
 	idle := named("idle", 1)
 	idle.MessageStats.Since = 1_800_000_000_000
 	a := newAPI(t, nil, append(queueHandlers(idle, busy),
 		admin.HandleRows(admin.ListChannels, func(context.Context, admin.None, func(info.Channel) error) error { return nil }),
-		admin.HandleRows(admin.ListConsumers, func(context.Context, admin.Named, func(info.Consumer) error) error { return nil }))...)
+		admin.HandleRows(admin.ListConsumers, func(context.Context, admin.ObjectName, func(info.Consumer) error) error { return nil }))...)
 	for path, want := range map[string]string{
 		"/api/queues/%2F/busy?columns=message_stats.publish,message_stats.deliver_get_details.rate": `{"message_stats":{"deliver_get_details":{"rate":2},"publish":9}}`,
 		"/api/queues?columns=name&sort=message_stats.publish_details.rate&sort_reverse=true":        `[{"name":"busy"},{"name":"idle"}]`,
@@ -54,7 +54,7 @@ func TestSamples(t *testing.T) {
 	busy.MessageStats = info.Messages{Counts: []uint64{9}, Rates: []float64{3}}
 	a := newAPI(t, nil, append(queueHandlers(busy), seriesHandler(),
 		admin.HandleRows(admin.ListChannels, func(context.Context, admin.None, func(info.Channel) error) error { return nil }),
-		admin.HandleRows(admin.ListConsumers, func(context.Context, admin.Named, func(info.Consumer) error) error { return nil }))...)
+		admin.HandleRows(admin.ListConsumers, func(context.Context, admin.ObjectName, func(info.Consumer) error) error { return nil }))...)
 	// Both nodes answer, so that everything is there twice.
 	const publish = `{"message_stats":{"publish_details":{"avg":9,"avg_rate":3.6,"rate":3,"samples":[{"sample":18,"timestamp":10000},{"sample":0,"timestamp":5000}]}}}`
 	for path, want := range map[string]string{
@@ -76,7 +76,7 @@ func TestSamples(t *testing.T) {
 func TestOverviewRates(t *testing.T) {
 	counts := info.Messages{Counts: []uint64{7}}
 	a := newAPI(t, nil, append(queueHandlers(),
-		admin.HandleList(admin.ListExchanges, func(context.Context, admin.Named) ([]info.Exchange, error) { return nil, nil }),
+		admin.HandleList(admin.ListExchanges, func(context.Context, admin.ObjectName) ([]info.Exchange, error) { return nil, nil }),
 		admin.HandleRows(admin.ListConnections, func(context.Context, admin.None, func(info.Connection) error) error { return nil }),
 		admin.HandleQuery(admin.Status, func(context.Context, admin.None) (admin.NodeStatus, error) { return admin.NodeStatus{}, nil }),
 		admin.HandleQuery(admin.Activity, func(context.Context, admin.None) (admin.NodeActivity, error) {

@@ -40,7 +40,7 @@ func TestNoRouteGoesByStaleRights(t *testing.T) {
 	defer a.Close()
 	for _, e := range a.endpoints() {
 		for _, m := range e.methods {
-			if m.right == anybody {
+			if m.right == anyUser {
 				continue
 			}
 			*node = stalledNode{}

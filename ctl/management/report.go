@@ -52,7 +52,7 @@ func (r *request) beginAndReportMoves(what string, f func(context.Context) error
 // masters returns the node of each queue's master, in all virtual hosts.
 func (r *request) masters() (map[admin.QueueName]string, error) {
 	nodes := map[admin.QueueName]string{}
-	err := admin.ListCopies.Each(r.Context(), r.node(), admin.Named{}, func(q admin.QueueCopies) error {
+	err := admin.ListCopies.Each(r.Context(), r.node(), admin.ObjectName{}, func(q admin.QueueCopies) error {
 		nodes[admin.QueueName{VHost: q.VHost, Name: q.Name}] = q.Master
 		return nil
 	})

@@ -30,11 +30,11 @@ type request struct {
 	principal *rights.Principal
 	// visible holds the virtual hosts whose objects the user's lists may show; see loadVisibleVHosts.
 	visible map[string]bool
-	// home is the node on which queues count as declared, which places their masters; "" means this node.
-	home string
+	// homeNode is the node on which queues count as declared, which places their masters; "" means this node.
+	homeNode string
 	// right and needs are the tag and the permissions that the user must keep while the request waits or streams.
 	right right
-	needs []door.Question
+	needs []door.PermissionQuery
 }
 
 func (r *request) node() admin.Node { return r.api.node.Self() }
@@ -107,7 +107,7 @@ func (r *request) reauthorise() error {
 			return err
 		}
 	}
-	now, err := r.principal.Now()
+	now, err := r.principal.Refreshed()
 	if err != nil {
 		return unauthorised(err.Error())
 	}
@@ -125,7 +125,9 @@ var errLoginFailed error = &fault{status: http.StatusUnauthorized, kind: "not_au
 var errNoCredentials error = &fault{status: http.StatusUnauthorized}
 
 // has reports whether a user's tags include or imply the tag need.
-func has(tags []string, need tag) bool { return need == nobody || rights.Tag(need.String()).In(tags) }
+func has(tags []string, need tag) bool {
+	return need == noLogin || rights.Tag(need.String()).GrantedBy(tags)
+}
 
 // authorise checks the user's tags, the virtual host of the path, and the user's permissions there.
 func (r *request) authorise(m *method) error {
@@ -138,7 +140,7 @@ func (r *request) authorise(m *method) error {
 		}[m.right.tag()])
 	}
 	vhost, inVHost := r.path["vhost"]
-	if m.right.tag() == nobody || !inVHost {
+	if m.right.tag() == noLogin || !inVHost {
 		return nil
 	}
 	if err := r.needVHost(vhost, m.verb); err != nil {
@@ -202,11 +204,11 @@ func (r *request) loadVisible(all bool) error {
 	return r.Context().Err()
 }
 
-// may checks the user's permission for a queue in the path's virtual host. It is for handlers that use no AMQP connection, which would
+// checkQueuePermission checks the user's permission for a queue in the path's virtual host. It is for handlers that use no AMQP connection, which would
 // check that itself.
-func (r *request) may(permission, queue string) error {
+func (r *request) checkQueuePermission(permission, queue string) error {
 	vhost := r.path["vhost"]
-	question := door.Question{Kind: door.KindQueue, VHost: vhost, Permission: permission, Name: queue}
+	question := door.PermissionQuery{Kind: door.KindQueue, VHost: vhost, Permission: permission, Name: queue}
 	if !r.principal.MayEnter(vhost) || r.principal.Check(question) != nil {
 		return unauthorised("Access refused.")
 	}
@@ -222,5 +224,5 @@ func wholeNumber(text string, least, most int) (int, error) {
 	return n, nil
 }
 
-// sees reports whether lists show the user what is in a virtual host.
-func (r *request) sees(vhost string) bool { return r.visible[vhost] }
+// canSeeVHost reports whether lists show the user what is in a virtual host.
+func (r *request) canSeeVHost(vhost string) bool { return r.visible[vhost] }

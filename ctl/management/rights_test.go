@@ -106,7 +106,7 @@ const anyBody = `{"name":"x","value":1,"tags":"","users":["x"],"pattern":"","def
 	`"configure":"","write":"","read":"","exchange":"x"}`
 
 func hasTag(user, need string) bool {
-	return need == "anybody" || need != "cookie" && rights.Tag(need).In([]string{user})
+	return need == "anybody" || need != "cookie" && rights.Tag(need).GrantedBy([]string{user})
 }
 
 // Each route admits exactly the users of its row, and makes no request for a user whose tag does not suffice for that request.
@@ -149,7 +149,7 @@ func TestRoutesAgainstTheRowsOfRights(t *testing.T) {
 
 // An administrator sees all virtual hosts without having permissions in them; the tag monitoring shows their totals only.
 func TestListsOfVirtualHostsWithoutPermissions(t *testing.T) {
-	a := newAPI(t, nil, admin.HandleList(admin.ListPolicies, func(_ context.Context, n admin.Named) ([]info.Policy, error) {
+	a := newAPI(t, nil, admin.HandleList(admin.ListPolicies, func(_ context.Context, n admin.ObjectName) ([]info.Policy, error) {
 		return []info.Policy{{VHost: n.VHost, Definition: "{}"}}, nil
 	}))
 	for _, c := range []struct {

@@ -20,7 +20,7 @@ const (
 
 // The rights that endpoints require.
 const (
-	anybody        = right(nobody)
+	anyUser        = right(noLogin)
 	user           = right(management)
 	inVHost        = right(management) | ofVHost
 	policies       = right(policymaker)
@@ -38,7 +38,7 @@ func (r right) vhost() bool { return r&ofVHost != 0 }
 type tag uint8
 
 const (
-	nobody tag = iota // no login
+	noLogin tag = iota // no login
 	management
 	policymaker
 	monitoring

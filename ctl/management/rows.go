@@ -89,7 +89,7 @@ func rowsMatchingName(ctx context.Context, q url.Values, rows int, names func(ro
 		ok, err := keep(name)
 		if !ok && err == nil && alias != "" {
 			if expression { // matching needs bounded memory only up to this length
-				alias = alias[:min(len(alias), bounds.ShortName)]
+				alias = alias[:min(len(alias), bounds.MaxShortName)]
 			}
 			ok, err = keep(alias)
 		}
@@ -132,7 +132,7 @@ func sortedRows(rows int, row func(int) any, path []string, reverse bool) []int 
 func projectRows(rows int, row func(int) any, columns [][]string) []map[string]any {
 	cut := make([]map[string]any, rows)
 	for i := range rows {
-		cut[i] = only(row(i), columns)
+		cut[i] = selectColumns(row(i), columns)
 	}
 	return cut
 }

@@ -59,8 +59,8 @@ type subject struct {
 	names       []string
 }
 
-// sampled returns v with the samples that the request asks for added to its X_details fields.
-func (r *request) sampled(v any, of ...subject) (any, error) {
+// withSamples returns v with the samples that the request asks for added to its X_details fields.
+func (r *request) withSamples(v any, of ...subject) (any, error) {
 	all, err := r.withSamplesAll([]any{v}, [][]subject{of})
 	if err != nil {
 		return nil, err

@@ -10,7 +10,7 @@ import (
 // checkSeal refuses requests that change something while the cluster is sealed. A cluster is sealed during and after a switch to its
 // standby site, which would not receive the changes.
 func (a *API) checkSeal(e *endpoint, m *method) error {
-	reads := m.verb == http.MethodGet || m.right == anybody || strings.HasPrefix(e.path, "what-if/") || strings.HasSuffix(e.path, "/peek")
+	reads := m.verb == http.MethodGet || m.right == anyUser || strings.HasPrefix(e.path, "what-if/") || strings.HasSuffix(e.path, "/peek")
 	if reads || a.cfg.Sealed == nil || !a.cfg.Sealed() {
 		return nil
 	}

@@ -92,10 +92,10 @@ type searchProgress struct {
 
 // search scans the path's queue in steps, and passes each step's result to each. It stops at the end of the queue, after longestSearch, or
 // when each returns errResponseFull.
-func (r *request) search(s selection.Search, each func(*selection.Found) error) (out searchProgress, err error) {
+func (r *request) search(s selection.Search, each func(*selection.StepResult) error) (out searchProgress, err error) {
 	s.VHost, s.Queue = r.path["vhost"], r.path["name"]
 	end := time.Now().Add(longestSearch)
-	err = admin.EachStep(r.Context(), r.node(), s, func(found *selection.Found) error {
+	err = admin.EachStep(r.Context(), r.node(), s, func(found *selection.StepResult) error {
 		err := each(found)
 		out.Examined, out.After, out.Before = out.Examined+found.Examined, found.After, found.Horizon.End
 		out.MoreAsText += found.MoreAsText
@@ -128,7 +128,7 @@ func (r *request) countSelected() (any, error) {
 		return nil, badRequest("by: %v", err)
 	}
 	var tally selection.Tally
-	progress, err := r.search(selection.Search{Select: conditions, By: by}, func(found *selection.Found) error {
+	progress, err := r.search(selection.Search{Select: conditions, By: by}, func(found *selection.StepResult) error {
 		tally.Merge(&found.Tally)
 		return nil
 	})
@@ -156,14 +156,14 @@ func (r *request) listSelected() (any, error) {
 		err = r.reserveLargeResponse(truncate)
 	case conditions.Limit > maxPeekCount || truncate < 0 || truncate > maxPayloadBytes:
 		err = badRequest("limit must be from 1 to %d, and truncate from 0 to %d", maxPeekCount, maxPayloadBytes)
-	case most > bounds.Document:
+	case most > bounds.MaxDocument:
 		err = r.reserveLargeResponse(min(most, selection.StepBytes))
 	}
 	if err != nil {
 		return nil, err
 	}
-	all, size := []messagefile.Shown{}, 0
-	progress, err := r.search(selection.Search{Select: conditions, Detail: selection.Contents, Truncate: int(truncate)}, func(found *selection.Found) error {
+	all, size := []messagefile.DisplayMessage{}, 0
+	progress, err := r.search(selection.Search{Select: conditions, Detail: selection.Contents, Truncate: int(truncate)}, func(found *selection.StepResult) error {
 		for i := range found.Hits {
 			m, err := messagefile.Show(found, &found.Hits[i])
 			if err != nil {
@@ -178,13 +178,13 @@ func (r *request) listSelected() (any, error) {
 		return nil
 	})
 	return struct {
-		Messages []messagefile.Shown `json:"messages"`
+		Messages []messagefile.DisplayMessage `json:"messages"`
 		searchProgress
 	}{all, progress}, err
 }
 
 // order parses the body of a move or a deletion, which may have the given additional keys.
-func (r *request) order(keys ...string) (b body, o selection.Order, err error) {
+func (r *request) order(keys ...string) (b body, o selection.TaskRequest, err error) {
 	o.VHost, o.Queue = r.path["vhost"], r.path["name"]
 	if b, o.Select, err = r.parseSelection(append(keys, "rate", "dry_run")...); err != nil {
 		return nil, o, err
@@ -201,7 +201,7 @@ func (r *request) order(keys ...string) (b body, o selection.Order, err error) {
 	return b, o, err
 }
 
-func (r *request) startTask(o selection.Order) (any, error) {
+func (r *request) startTask(o selection.TaskRequest) (any, error) {
 	t, err := admin.StartMessageTask.Ask(r.Context(), r.node(), o)
 	return t, messageFault(err)
 }
@@ -233,7 +233,7 @@ func (r *request) moveSelected() (any, error) {
 
 // askTasks sends a request about the queue's tasks. It returns the task that the path names, or else all of them.
 func (r *request) askTasks(request admin.List[admin.TaskQuery, selection.Task], wait time.Duration) (any, error) {
-	if err := r.may(rights.Read, r.path["name"]); err != nil {
+	if err := r.checkQueuePermission(rights.Read, r.path["name"]); err != nil {
 		return nil, err
 	}
 	id, one := r.path["task"]

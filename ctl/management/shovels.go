@@ -50,7 +50,7 @@ func (r *request) shovels() ([]info.Shovel, error) {
 	vhost, one := r.path["vhost"]
 	return slices.DeleteFunc(all, func(s info.Shovel) bool {
 		static := s.VHost == ""
-		return one && s.VHost != vhost || !r.sees(s.VHost) && !(static && has(r.user.Tags, administrator))
+		return one && s.VHost != vhost || !r.canSeeVHost(s.VHost) && !(static && has(r.user.Tags, administrator))
 	}), err
 }
 
@@ -89,7 +89,7 @@ func (r *request) links() ([]info.FederationLink, error) {
 		return l.Node, [2]string{l.VHost, l.ID}
 	})
 	vhost, one := r.path["vhost"]
-	return slices.DeleteFunc(all, func(l info.FederationLink) bool { return one && l.VHost != vhost || !r.sees(l.VHost) }), err
+	return slices.DeleteFunc(all, func(l info.FederationLink) bool { return one && l.VHost != vhost || !r.canSeeVHost(l.VHost) }), err
 }
 
 func (r *request) listLinks() (any, error) {
@@ -129,7 +129,7 @@ func (r *request) restartLink() (any, error) {
 	}
 	for _, l := range all {
 		if l.ID == r.path["id"] && l.Status != admin.StateUnknown {
-			return done, admin.RestartLink.Do(r.Context(), r.api.peer(l.Node), admin.Named{Name: l.ID})
+			return done, admin.RestartLink.Do(r.Context(), r.api.peer(l.Node), admin.ObjectName{Name: l.ID})
 		}
 	}
 	return nil, notFound()
@@ -138,7 +138,7 @@ func (r *request) restartLink() (any, error) {
 // refusedVHosts returns the virtual hosts that are being adopted from RabbitMQ and whose clients this node refuses, because it cannot reach
 // that old cluster.
 func (r *request) refusedVHosts() (all []string) {
-	seen, _ := admin.AdoptionsSeen.All(r.Context(), r.node(), admin.None{}) // other requests report a node that cannot answer
+	seen, _ := admin.ListLocalAdoptions.All(r.Context(), r.node(), admin.None{}) // other requests report a node that cannot answer
 	for _, a := range seen {
 		if a.Refusing {
 			all = append(all, a.Adoption.VHost)

@@ -22,10 +22,10 @@ const signOnPath = "auth/sign-on/"
 
 func signOnEndpoints() []endpoint {
 	return []endpoint{
-		{"auth", []method{get(anybody, "the ways to sign in to the console", (*request).authSettings)}},
-		{signOnPath + "begin", []method{post(anybody, "where the console signs in at an OAuth 2 provider", (*request).beginSignOn)}},
-		{signOnPath + "tokens", []method{post(anybody, "trades the provider's code or refresh token for tokens", (*request).signOnTokens)}},
-		{signOnPath + "end", []method{post(anybody, "revokes the refresh token, and says where to sign out", (*request).endSignOn)}},
+		{"auth", []method{get(anyUser, "the ways to sign in to the console", (*request).authSettings)}},
+		{signOnPath + "begin", []method{post(anyUser, "where the console signs in at an OAuth 2 provider", (*request).beginSignOn)}},
+		{signOnPath + "tokens", []method{post(anyUser, "trades the provider's code or refresh token for tokens", (*request).signOnTokens)}},
+		{signOnPath + "end", []method{post(anyUser, "revokes the refresh token, and says where to sign out", (*request).endSignOn)}},
 	}
 }
 

@@ -44,7 +44,7 @@ func (r *request) trace() (any, error) {
 	if err == nil && !v.Tracing {
 		err = badRequest("tracing is off in vhost '%s'; an administrator turns it on with rabbitmqctl trace_on", v.Name)
 	}
-	r.needs = []door.Question{
+	r.needs = []door.PermissionQuery{
 		{Kind: door.KindVHost, VHost: v.Name},
 		{Kind: door.KindExchange, VHost: v.Name, Permission: rights.Read, Name: state.TraceExchange},
 		{Kind: door.KindTopic, VHost: v.Name, Permission: rights.Read, Name: state.TraceExchange, RoutingKey: "#"},
@@ -99,7 +99,7 @@ func (t traceStream) send(ctx context.Context, s *eventStream, ch *amqpclient.Ch
 	defer heartbeat.Stop()
 	for s.flush() {
 		select {
-		case <-ch.News():
+		case <-ch.Notifications():
 		case <-heartbeat.C:
 		case <-ctx.Done():
 			return

@@ -46,7 +46,7 @@ func (k policyKind) tryRemoval(r *request) (any, error) {
 func (r *request) policyOfBody() (info.Policy, error) {
 	b, err := r.body()
 	if err == nil {
-		err = b.need("pattern", "definition")
+		err = b.requireKeys("pattern", "definition")
 	}
 	p := info.Policy{VHost: r.path["vhost"], Name: r.path["name"], ApplyTo: "all", Definition: info.JSON(b["definition"])}
 	if err == nil {

@@ -126,7 +126,7 @@ func (r *request) deleteUser() (any, error) {
 	if isProtected(u) {
 		return nil, errProtected
 	}
-	err = admin.DeleteUser.Do(r.Context(), r.node(), admin.Named{Name: r.path["user"]})
+	err = admin.DeleteUser.Do(r.Context(), r.node(), admin.ObjectName{Name: r.path["user"]})
 	if admin.CodeOf(err) == admin.CodeNoSuchUser {
 		return nil, notFound()
 	}
@@ -137,7 +137,7 @@ func (r *request) deleteUser() (any, error) {
 func (r *request) deleteUsers() (any, error) {
 	b, err := r.body()
 	if err == nil {
-		err = b.need("users")
+		err = b.requireKeys("users")
 	}
 	var names []string
 	if err == nil {
@@ -156,7 +156,7 @@ func (r *request) deleteUsers() (any, error) {
 			r.api.log.Warn("a bulk deletion has left out a user with the tag protected; delete the user with rabbitmqctl", "user", name)
 			continue
 		}
-		err := admin.DeleteUser.Do(r.Context(), r.node(), admin.Named{Name: name})
+		err := admin.DeleteUser.Do(r.Context(), r.node(), admin.ObjectName{Name: name})
 		if err != nil && admin.CodeOf(err) != admin.CodeNoSuchUser { // a missing user counts as deleted
 			return nil, err
 		}
@@ -215,7 +215,7 @@ func (r *request) getPermission() (any, error) {
 func (r *request) putPermission() (any, error) {
 	b, err := r.body()
 	if err == nil {
-		err = b.need("configure", "write", "read")
+		err = b.requireKeys("configure", "write", "read")
 	}
 	if err != nil {
 		return nil, err
@@ -261,7 +261,7 @@ func (r *request) getTopicPermissions() (any, error) {
 func (r *request) putTopicPermission() (any, error) {
 	b, err := r.body()
 	if err == nil {
-		err = b.need("exchange", "write", "read")
+		err = b.requireKeys("exchange", "write", "read")
 	}
 	var exchange string
 	if err == nil {

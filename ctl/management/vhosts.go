@@ -91,7 +91,7 @@ func (r *request) listVHosts() (any, error) {
 	vhosts, err := admin.ListVHosts.All(r.Context(), r.node(), admin.None{})
 	var all []vhost
 	for _, v := range vhosts {
-		if r.sees(v.Name) {
+		if r.canSeeVHost(v.Name) {
 			all = append(all, describeVHost(v))
 		}
 	}
@@ -125,7 +125,7 @@ func (r *request) getVHost() (any, error) {
 	if err := r.totals(all); err != nil {
 		return nil, err
 	}
-	return r.sampled(&all[0], subject{kind: admin.SeriesVHost, names: []string{v.Name}})
+	return r.withSamples(&all[0], subject{kind: admin.SeriesVHost, names: []string{v.Name}})
 }
 
 // putVHost creates a virtual host and gives its creator full permissions there. For an existing one, it changes the fields in the request.
@@ -207,7 +207,7 @@ func (r *request) listVHostLimits() (any, error) {
 	all, err := admin.ListVHostLimits.All(r.Context(), r.node(), admin.AccessQuery{VHost: name, ByHost: one})
 	var out []limits
 	for _, l := range all {
-		if r.sees(l.Owner) {
+		if r.canSeeVHost(l.Owner) {
 			out = append(out, limits{VHost: l.Owner, Value: info.JSON(l.Definition)})
 		}
 	}
@@ -259,7 +259,7 @@ func mergeLimit(text, name string, value int64) (string, error) {
 func (r *request) limitValue() (any, error) {
 	b, err := r.body()
 	if err == nil {
-		err = b.need("value")
+		err = b.requireKeys("value")
 	}
 	if err != nil {
 		return nil, err

@@ -53,7 +53,7 @@ func (e supervisedStream) serve(a *API, w http.ResponseWriter, r *http.Request) 
 
 // stillAllowed checks the login, the tag and the permissions of a streaming request again.
 func (r *request) stillAllowed() error {
-	now, err := r.principal.Now()
+	now, err := r.principal.Refreshed()
 	if err != nil {
 		return err
 	}

@@ -26,8 +26,10 @@ func (a accessAdmin) handlers() []admin.Handler {
 		admin.HandleAction(admin.ChangePassword, a.changePassword),
 		admin.HandleAction(admin.Authenticate, a.authenticate),
 		admin.HandleQuery(admin.LogIn, a.logIn),
-		admin.HandleAction(admin.DeleteUser, func(ctx context.Context, u admin.Named) error { return a.propose(ctx, &state.DeleteUser{Name: u.Name}) }),
-		admin.HandleAction(admin.ClearPassword, func(ctx context.Context, u admin.Named) error {
+		admin.HandleAction(admin.DeleteUser, func(ctx context.Context, u admin.ObjectName) error {
+			return a.propose(ctx, &state.DeleteUser{Name: u.Name})
+		}),
+		admin.HandleAction(admin.ClearPassword, func(ctx context.Context, u admin.ObjectName) error {
 			return a.propose(ctx, &state.SetUserPassword{Name: u.Name})
 		}),
 		admin.HandleAction(admin.SetUserTags, func(ctx context.Context, u info.User) error {
@@ -78,7 +80,7 @@ func (a accessAdmin) logIn(ctx context.Context, l admin.Login) (info.User, error
 func (a accessAdmin) principal(ctx context.Context, l admin.Login) (*rights.Principal, error) {
 	p, err := a.checkLogin(ctx, l)
 	if err != nil {
-		a.cfg.Log.Warn("login refused", "node", a.cfg.Node, "user", bounds.LoginName(l.Name), "peer", l.Address, "error", err)
+		a.cfg.Log.Warn("login refused", "node", a.cfg.Node, "user", bounds.ClipLoginName(l.Name), "peer", l.Address, "error", err)
 		a.loginThrottle.wait(ctx, l.Address)
 	}
 	return p, err
@@ -88,7 +90,7 @@ func (a accessAdmin) principal(ctx context.Context, l admin.Login) (*rights.Prin
 func (a accessAdmin) checkLogin(ctx context.Context, l admin.Login) (*rights.Principal, error) {
 	account := a.n.Accounts.LogIn(ctx, l.Name, l.Password)
 	if account == nil {
-		return nil, admin.Errorf(admin.CodeDenied, "user '%s' - invalid credentials", bounds.LoginName(l.Name))
+		return nil, admin.Errorf(admin.CodeDenied, "user '%s' - invalid credentials", bounds.ClipLoginName(l.Name))
 	}
 	loopback := rights.Loopback{Users: a.cfg.Config.LoopbackUsers, PrivateGuest: a.cfg.Config.PrivateGuest, Password: a.cfg.Config.LoopbackPassword}
 	err := loopback.Check(rights.Login{

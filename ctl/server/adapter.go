@@ -35,7 +35,7 @@ func (a *adapter) requireCaughtUp() error {
 
 // peer returns a client that sends admin requests to another node over the link between nodes.
 func (a *adapter) peer(name string) admin.Node {
-	return admin.Over(func(ctx context.Context, request []byte) ([]byte, error) {
+	return admin.NodeOverCall(func(ctx context.Context, request []byte) ([]byte, error) {
 		answer, err := a.n.AskPeer(ctx, name, request)
 		if err != nil {
 			return nil, admin.Errorf(admin.CodeUnreachable, "%v", err)

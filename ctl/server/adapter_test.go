@@ -58,7 +58,7 @@ func TestEveryRequestIsAnswered(t *testing.T) {
 		t.Errorf("only %d requests were found", len(all))
 	}
 	for _, name := range all {
-		if !node.Answers(name) {
+		if !node.Handles(name) {
 			t.Errorf("package admin declares the request %s, but a node has no handler for it", name)
 		}
 	}

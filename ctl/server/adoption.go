@@ -44,7 +44,7 @@ func (a adoptionAdmin) handlers() []admin.Handler {
 			account, err := a.adoptions().Account(ctx, q.VHost)
 			return account, refusalInVhost(q.VHost, err)
 		}),
-		admin.HandleQuery(admin.Unadopted, func(ctx context.Context, c admin.AdoptionChange) (admin.Remainder, error) {
+		admin.HandleQuery(admin.FindUnadopted, func(ctx context.Context, c admin.AdoptionChange) (admin.UnadoptedReport, error) {
 			remainder, err := a.adoptions().Unadopted(ctx, c)
 			if err != nil {
 				err = admin.Errorf(admin.CodeRefused, "%v", err)
@@ -52,7 +52,7 @@ func (a adoptionAdmin) handlers() []admin.Handler {
 			return remainder, err
 		}),
 		admin.HandleQuery(admin.AdoptionOfNode, a.adoptionOfNode),
-		admin.HandleList(admin.AdoptionsSeen, a.adoptionsSeen),
+		admin.HandleList(admin.ListLocalAdoptions, a.adoptionsSeen),
 	}
 }
 
@@ -90,13 +90,13 @@ func (a adoptionAdmin) adoptions() *adopt.Service {
 // adoptionOfNode reports whether this node obeys a version of an adoption's record, and the progress of the move if this node runs it.
 func (a adoptionAdmin) adoptionOfNode(_ context.Context, v admin.AdoptionVersion) (admin.NodeAdoption, error) {
 	// Accounts is always true, because version 0.7.0 requires it.
-	out := admin.NodeAdoption{Obeys: a.n.Obeys(v.VHost, v.Version), Accounts: true}
+	out := admin.NodeAdoption{Obeys: a.n.HasAppliedAdoption(v.VHost, v.Version), Accounts: true}
 	if v.Connections {
-		out.Connections = a.n.Outgoing()
+		out.Connections = a.n.AdoptionConnections()
 	}
 	if jobs := a.n.Jobs(); jobs != nil {
 		for _, s := range jobs.Statuses(state.ComponentAdoption) {
-			if ledger, ok := s.About.(*adopt.Ledger); ok && s.Key.VHost == v.VHost {
+			if ledger, ok := s.Details.(*adopt.Ledger); ok && s.Key.VHost == v.VHost {
 				out.Moved, out.Problem = s.Moved, s.Reason
 				ledger.Answer(v, &out)
 			}
@@ -106,7 +106,7 @@ func (a adoptionAdmin) adoptionOfNode(_ context.Context, v admin.AdoptionVersion
 }
 
 // adoptionsSeen describes all adoptions as this node sees them.
-func (a adoptionAdmin) adoptionsSeen(ctx context.Context, _ admin.None) (out []admin.SeenAdoption, err error) {
+func (a adoptionAdmin) adoptionsSeen(ctx context.Context, _ admin.None) (out []admin.LocalAdoptionStatus, err error) {
 	var all []*state.Parameter
 	a.n.View(func(s *state.State) { all = s.AllParameters() })
 	for _, p := range all {
@@ -118,8 +118,8 @@ func (a adoptionAdmin) adoptionsSeen(ctx context.Context, _ admin.None) (out []a
 			return nil, err
 		}
 		mover, _ := a.adoptionOfNode(ctx, admin.AdoptionVersion{VHost: p.Vhost}) // it never fails
-		out = append(out, admin.SeenAdoption{
-			Adoption: adopt.Describe(p, record, mover), Refusing: a.n.Refuses(ctx, p.Vhost, record), Mover: p.Runner.Node == a.cfg.Node,
+		out = append(out, admin.LocalAdoptionStatus{
+			Adoption: adopt.Describe(p, record, mover), Refusing: a.n.CannotProxy(ctx, p.Vhost, record), Mover: p.Runner.Node == a.cfg.Node,
 		})
 	}
 	return out, nil

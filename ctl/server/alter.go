@@ -30,7 +30,7 @@ func (a alterationAdmin) handlers() []admin.Handler {
 
 // plan gives row the plan for each chosen queue. An altered queue still accepts declarations with its former arguments until --finish, so
 // the plans for --finish name the connections that would be refused from then on.
-func (a alterationAdmin) plan(ctx context.Context, r admin.Alteration, row func(info.AlterationPlan) error) error {
+func (a alterationAdmin) plan(ctx context.Context, r admin.AlterRequest, row func(info.AlterationPlan) error) error {
 	alteration, err := a.alterationOf(r)
 	if err == nil {
 		err = refusal(a.n.CatchUp(ctx)) // a queue or a policy may have been changed through another node
@@ -45,7 +45,7 @@ func (a alterationAdmin) plan(ctx context.Context, r admin.Alteration, row func(
 	var declarers why.FormerDeclarers
 	if r.Finish {
 		nodes := a.prober.Members()
-		declarers = why.FormerDeclarersOf(a.prober.Gather(ctx, nodes, admin.ReportFormer), nodes)
+		declarers = why.FormerDeclarersOf(a.prober.Gather(ctx, nodes, admin.ReportFormerDeclarers), nodes)
 	}
 	for i, plan := range a.n.Masters.PlanAlterations(ctx, queues, alteration) {
 		q := queues[i]
@@ -53,7 +53,7 @@ func (a alterationAdmin) plan(ctx context.Context, r admin.Alteration, row func(
 			continue
 		}
 		if r.Finish && plan.Changes {
-			plan.Warnings = append(plan.Warnings, declarers.AtFinish(q, r.HideClients)...)
+			plan.Warnings = append(plan.Warnings, declarers.FinishWarnings(q, r.HideClients)...)
 		}
 		if err := row(plan); err != nil {
 			return err
@@ -64,7 +64,7 @@ func (a alterationAdmin) plan(ctx context.Context, r admin.Alteration, row func(
 
 // alter alters the chosen queues, several at a time, and gives row the plan of each one when it has been carried out. It
 // checks each queue again, and stops at the first that is refused.
-func (a alterationAdmin) alter(ctx context.Context, r admin.Alteration, row func(info.AlterationPlan) error) error {
+func (a alterationAdmin) alter(ctx context.Context, r admin.AlterRequest, row func(info.AlterationPlan) error) error {
 	alteration, err := a.alterationOf(r)
 	if err != nil {
 		return err
@@ -105,7 +105,7 @@ func (a alterationAdmin) wasDeleted(q *state.Queue) bool {
 	return !exists
 }
 
-func (a alterationAdmin) alterationOf(r admin.Alteration) (queueadmin.Alteration, error) {
+func (a alterationAdmin) alterationOf(r admin.AlterRequest) (queueadmin.Alteration, error) {
 	sessions, err := a.n.Sessions()
 	if err != nil {
 		return queueadmin.Alteration{}, refusal(err)
@@ -115,7 +115,7 @@ func (a alterationAdmin) alterationOf(r admin.Alteration) (queueadmin.Alteration
 }
 
 // chosenQueues returns the named queue, or the queues that match the pattern and that an operator can alter.
-func (a alterationAdmin) chosenQueues(r admin.Alteration) (queues []*state.Queue, _ error) {
+func (a alterationAdmin) chosenQueues(r admin.AlterRequest) (queues []*state.Queue, _ error) {
 	if r.Matching == "" {
 		q, err := a.queue(r.VHost, r.Name)
 		return []*state.Queue{q}, err

@@ -59,5 +59,5 @@ func (a *startupWaitAdmin) awaitedCopies(context.Context, admin.None) (awaited [
 // awaitsAutomaticSync says whether a queue's master is going to synchronise the copy on a node without an operator's help.
 func awaitsAutomaticSync(q *state.Queue, node string) bool {
 	m, isMember := q.Member(node)
-	return isMember && !m.Synchronised && q.Status == state.QueueRunning && q.FillsUnasked(m)
+	return isMember && !m.Synchronised && q.Status == state.QueueRunning && q.SyncsAutomatically(m)
 }

@@ -18,10 +18,10 @@ const namesTimeout = 3 * time.Second
 
 // backlogs explains the backlog of each queue, and returns the results by queue ID. It lists clients only in the virtual hosts where an
 // explanation has to name a consumer.
-func (a *adapter) backlogs(ctx context.Context, queues []*state.Queue, figures map[uint64]info.Figures) map[uint64]*admin.Backlog {
+func (a *adapter) backlogs(ctx context.Context, queues []*state.Queue, figures map[uint64]info.Figures) map[uint64]*admin.BacklogDiagnosis {
 	ctx, cancel := context.WithTimeout(ctx, namesTimeout)
 	defer cancel()
-	all, names := map[uint64]*admin.Backlog{}, map[string]map[info.PID]why.Client{}
+	all, names := map[uint64]*admin.BacklogDiagnosis{}, map[string]map[info.PID]why.Client{}
 	var cluster string
 	a.n.View(func(s *state.State) { cluster = s.ClusterID() })
 	for _, q := range queues {
@@ -49,10 +49,10 @@ func (a *adapter) consumingClients(ctx context.Context, vhost string) map[info.P
 }
 
 // pauseQueue stops a queue's deliveries. It returns once every node that may still serve clients knows of the pause.
-func (a *adapter) pauseQueue(ctx context.Context, q admin.Named) error {
+func (a *adapter) pauseQueue(ctx context.Context, q admin.ObjectName) error {
 	// A virtual host is away while an adoption has not yet moved it here from the old cluster.
 	away := false
-	a.n.View(func(s *state.State) { away, _ = protected.Whereabouts(s, q.VHost) })
+	a.n.View(func(s *state.State) { away, _ = protected.MessageLocation(s, q.VHost) })
 	if away {
 		return admin.Errorf(admin.CodeRefused, "vhost '%s' is served by the old cluster, which cannot pause a queue, or is moving; see warren adopt status", q.VHost)
 	}

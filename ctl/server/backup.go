@@ -91,7 +91,7 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 	}
 	var unused *state.Image // the metadata of a cluster that is not in use yet, whose defaults the tool is told
 	a.n.View(func(s *state.State) {
-		if a.cfg.Config.ImportsFirstData() && analysis.Unused(s) {
+		if a.cfg.Config.ImportsFirstData() && analysis.IsUnused(s) {
 			unused = s.Image()
 		}
 		c = admin.BackupClusterInfo{
@@ -106,7 +106,7 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 		}
 		for _, v := range s.Vhosts() {
 			c.VHosts, c.Adopting = append(c.VHosts, v.Name), c.Adopting || s.Adoption(v.Name) != nil
-			if away, _ := protected.Whereabouts(s, v.Name); away {
+			if away, _ := protected.MessageLocation(s, v.Name); away {
 				c.Away = append(c.Away, v.Name)
 			}
 		}

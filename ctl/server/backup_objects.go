@@ -33,14 +33,14 @@ func (a backupAdmin) backupObjects(ctx context.Context, _ admin.None) ([]admin.B
 }
 
 // backupDefine checks the definitions of a backup against the cluster and, unless it is a dry run, restores them atomically.
-func (a backupAdmin) backupDefine(ctx context.Context, d admin.BackupDefinitions) (out admin.BackupDefined, _ error) {
+func (a backupAdmin) backupDefine(ctx context.Context, d admin.BackupDefinitions) (out admin.BackupDefineResult, _ error) {
 	sessions, err := a.n.Sessions()
 	if err != nil {
 		return out, admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
 	cluster := analysis.Cluster{Quotas: a.cfg.Config.Quotas, Figures: a.n.Masters.Figures, Options: check.Options{
 		Node: sessions.DeclareNode(), MapNodes: d.MapNodes, MaxQueues: a.cfg.Config.Replication.MaxQueues(),
-		Memory: max(a.n.Alarms.MemoryLimit(), definitions.LeastMemory),
+		Memory: max(a.n.Alarms.MemoryLimit(), definitions.MinImportMemory),
 	}}
 	for attempt := 1; ; attempt++ {
 		now, err := a.currentImage(ctx)

@@ -51,7 +51,7 @@ func (a bridgeAdmin) definedShovels(context.Context, admin.None) (all []info.Sho
 // definedLinks lists all federation links that the metadata define, each with the status "unknown".
 func (a bridgeAdmin) definedLinks(context.Context, admin.None) (all []info.FederationLink, _ error) {
 	var links []federation.Link
-	a.n.View(func(s *state.State) { links = federation.Defined(s) })
+	a.n.View(func(s *state.State) { links = federation.DefinedLinks(s) })
 	for _, l := range links {
 		one := a.describeLink(bridge.Status{Key: l.Key()}, l)
 		one.Node, one.Status, one.Error, one.Timestamp = l.Runner, admin.StateUnknown, unknownStatusReason(l.Runner), ""
@@ -62,7 +62,7 @@ func (a bridgeAdmin) definedLinks(context.Context, admin.None) (all []info.Feder
 
 // shovelsOfNode lists the shovels that run on this node. A paused node lists the shovels that it had to stop.
 func (a bridgeAdmin) shovelsOfNode(ctx context.Context, none admin.None) (own []info.Shovel, _ error) {
-	if a.n.Paused() == "" {
+	if a.n.PauseReason() == "" {
 		return a.shovels(), nil
 	}
 	all, err := a.definedShovels(ctx, none)
@@ -77,7 +77,7 @@ func (a bridgeAdmin) shovelsOfNode(ctx context.Context, none admin.None) (own []
 
 // linksOfNode is shovelsOfNode for federation links.
 func (a bridgeAdmin) linksOfNode(ctx context.Context, none admin.None) (own []info.FederationLink, _ error) {
-	if a.n.Paused() == "" {
+	if a.n.PauseReason() == "" {
 		return a.linksWithChannels(ctx, none)
 	}
 	all, err := a.definedLinks(ctx, none)

@@ -24,9 +24,9 @@ import (
 const processorSample = time.Second
 
 // bundleFiles collects the named node's files for a bug report, with their secrets hidden. It forwards a request for another node.
-func (a doctorAdmin) bundleFiles(ctx context.Context, of admin.Named) ([]admin.BundleFile, error) {
+func (a doctorAdmin) bundleFiles(ctx context.Context, of admin.ObjectName) ([]admin.BundleFile, error) {
 	if of.Name != a.cfg.Node {
-		if !a.n.Hears(of.Name) {
+		if !a.n.IsResponsive(of.Name) {
 			return nil, admin.Errorf(admin.CodeUnreachable, "it does not answer %s", a.cfg.Node)
 		}
 		return admin.BundleFiles.All(ctx, a.peer(of.Name), of)
@@ -42,7 +42,7 @@ func (a doctorAdmin) bundleFiles(ctx context.Context, of admin.Named) ([]admin.B
 		fmt.Fprintf(&lines, "%s = %s\n", s.Name, redact.Setting(s.Name, s.Value))
 	}
 	b.add("configuration.txt", []byte(lines.String()), err)
-	everything := history.Query{Limit: historystore.MostEvents}
+	everything := history.Query{Limit: historystore.MaxEvents}
 	a.n.View(func(s *state.State) {
 		for _, v := range s.Vhosts() {
 			everything.VHosts = append(everything.VHosts, v.Name)
@@ -58,7 +58,7 @@ func (a doctorAdmin) bundleFiles(ctx context.Context, of admin.Named) ([]admin.B
 	return b.files, nil
 }
 
-func (p *stopped) bundleFiles(ctx context.Context, of admin.Named) ([]admin.BundleFile, error) {
+func (p *stoppedNodeAdmin) bundleFiles(ctx context.Context, of admin.ObjectName) ([]admin.BundleFile, error) {
 	if of.Name != p.cfg.Node {
 		return nil, admin.Errorf(admin.CodeUnreachable, "the application of %s is stopped, so it asks no other node", p.cfg.Node)
 	}

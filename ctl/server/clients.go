@@ -23,8 +23,8 @@ func (a clientAdmin) handlers() []admin.Handler {
 	}
 }
 
-// silence returns err, or else a timeout error if some nodes did not answer, so that the caller learns that a listing is incomplete.
-func silence(nodes int, err error) error {
+// errorIfSilent returns err, or else a timeout error if some nodes did not answer, so that the caller learns that a listing is incomplete.
+func errorIfSilent(nodes int, err error) error {
 	if err == nil && nodes > 0 {
 		return admin.Errorf(admin.CodeTimeout, "some nodes did not list their clients")
 	}
@@ -32,7 +32,7 @@ func silence(nodes int, err error) error {
 }
 
 func (a clientAdmin) listConnections(ctx context.Context, _ admin.None, row func(info.Connection) error) error {
-	return silence(a.n.Clients.List(ctx, clients.Connections, "", func(c clients.Client) error { return row(c.Connection) }))
+	return errorIfSilent(a.n.Clients.List(ctx, clients.Connections, "", func(c clients.Client) error { return row(c.Connection) }))
 }
 
 // clientsOfNode lists this node's own connections, each in one row with its channels.
@@ -41,7 +41,7 @@ func (a clientAdmin) clientsOfNode(_ context.Context, _ admin.None, row func(adm
 	if s == nil {
 		return nil
 	}
-	s.Briefs(func(c clients.Client) {
+	s.Summaries(func(c clients.Client) {
 		for i := range c.Channels {
 			c.Channels[i].Connection = c.Connection
 		}
@@ -53,7 +53,7 @@ func (a clientAdmin) clientsOfNode(_ context.Context, _ admin.None, row func(adm
 }
 
 func (a clientAdmin) listChannels(ctx context.Context, _ admin.None, row func(info.Channel) error) error {
-	return silence(a.n.Clients.List(ctx, clients.Channels, "", func(c clients.Client) error {
+	return errorIfSilent(a.n.Clients.List(ctx, clients.Channels, "", func(c clients.Client) error {
 		for _, ch := range c.Channels {
 			ch.Connection = c.Connection
 			if err := row(ch); err != nil {
@@ -65,9 +65,9 @@ func (a clientAdmin) listChannels(ctx context.Context, _ admin.None, row func(in
 }
 
 // listConsumers lists the consumers in a virtual host, or of one queue if t names one, with what the queues' masters report about each.
-func (a clientAdmin) listConsumers(ctx context.Context, t admin.Named, row func(info.Consumer) error) error {
+func (a clientAdmin) listConsumers(ctx context.Context, t admin.ObjectName, row func(info.Consumer) error) error {
 	activity, complete := a.n.Masters.Activities(ctx, t.VHost)
-	held := a.n.Masters.Holdings(ctx, t.VHost, t.Name)
+	held := a.n.Masters.UnackedStats(ctx, t.VHost, t.Name)
 	silent, err := a.n.Clients.List(ctx, clients.Consumers, t.VHost, func(c clients.Client) error {
 		for _, k := range c.Consumers {
 			if t.Name != "" && k.Queue != t.Name {
@@ -84,7 +84,7 @@ func (a clientAdmin) listConsumers(ctx context.Context, t admin.Named, row func(
 	if !complete { // a master that does not answer also makes the listing incomplete
 		silent++
 	}
-	return silence(silent, err)
+	return errorIfSilent(silent, err)
 }
 
 // closeConnections closes the selected connections, and returns their number. It fails if a node that may have some of them does not

@@ -19,19 +19,19 @@ func (a clusterAdmin) clusterStatus(context.Context, admin.None) (admin.Cluster,
 		return admin.Cluster{}, fmt.Errorf("read the members of the metadata group: %w", err)
 	}
 	// knowledge says which nodes this node cannot reach. A leader among those nodes is not reported as the leader.
-	leader, knowledge := a.n.Leader(), a.prober.Knowledge()
-	if knowledge.Misses(leader) {
+	leader, knowledge := a.n.Leader(), a.prober.Visibility()
+	if knowledge.IsUnreachable(leader) {
 		leader = ""
 	}
 	s := admin.Cluster{
-		FeatureFlags: a.featureFlags(), Node: a.cfg.Node, HasLeader: leader != "", Paused: a.n.Paused(),
-		Waiting: a.n.Waiting(), Listeners: a.prober.Listeners(),
+		FeatureFlags: a.featureFlags(), Node: a.cfg.Node, HasLeader: leader != "", Paused: a.n.PauseReason(),
+		Waiting: a.n.WaitReason(), Listeners: a.prober.Listeners(),
 	}
 	s.Knowledge = knowledge
 	a.n.View(func(st *state.State) {
 		s.ClusterName = st.ClusterName()
-		if seal := st.Seal(); seal.Set() {
-			s.Sealed = seal.Why()
+		if seal := st.Seal(); seal.IsSet() {
+			s.Sealed = seal.Reason()
 		}
 		for _, m := range members {
 			n, ok := st.Node(m.Name)
@@ -40,7 +40,7 @@ func (a clusterAdmin) clusterStatus(context.Context, admin.None) (admin.Cluster,
 			}
 			about := nodeInfo(n, m, leader)
 			about.Status = a.statusOf(n, knowledge)
-			if !ok && (m.Name == a.cfg.Node || a.n.Hears(m.Name)) { // it runs, but has no record yet
+			if !ok && (m.Name == a.cfg.Node || a.n.IsResponsive(m.Name)) { // it runs, but has no record yet
 				about.Status = "starting"
 			}
 			s.Nodes = append(s.Nodes, about)
@@ -54,7 +54,7 @@ func (a clusterAdmin) clusterStatus(context.Context, admin.None) (admin.Cluster,
 	}
 	for _, silence := range knowledge.Unreachable {
 		s.Unreachable = append(s.Unreachable, info.NodeText{
-			Node: silence.Node, Text: "no answer for " + admin.Span(silence.For),
+			Node: silence.Node, Text: "no answer for " + admin.FormatDuration(silence.For),
 		})
 	}
 	return s, nil
@@ -82,7 +82,7 @@ func (a clusterAdmin) listListeners(ctx context.Context, _ admin.None) (out []in
 	reports := a.prober.Gather(ctx, a.prober.Members(), admin.ReportListeners)
 	for _, n := range cluster.Nodes {
 		listeners := cluster.Listeners
-		if r := reports[n.Name]; r.Fine(admin.ReportListeners) && n.Running() { // Fine: the node has delivered that part of its report
+		if r := reports[n.Name]; r.HasResult(admin.ReportListeners) && n.Running() { // Fine: the node has delivered that part of its report
 			listeners = r.Listeners
 		}
 		for _, l := range listeners {

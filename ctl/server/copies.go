@@ -17,7 +17,7 @@ func (a replicaAdmin) copyHandlers() []admin.Handler {
 }
 
 // listCopies lists the copies of each queue and their states, in one virtual host or, if none is named, in all.
-func (a replicaAdmin) listCopies(_ context.Context, t admin.Named) (out []admin.QueueCopies, _ error) {
+func (a replicaAdmin) listCopies(_ context.Context, t admin.ObjectName) (out []admin.QueueCopies, _ error) {
 	var queues []*state.Queue
 	var nodes []*state.Node
 	a.n.View(func(s *state.State) {
@@ -29,7 +29,7 @@ func (a replicaAdmin) listCopies(_ context.Context, t admin.Named) (out []admin.
 		}
 	})
 	out = slices.Grow(out, len(queues))
-	knowledge := a.prober.Knowledge()
+	knowledge := a.prober.Visibility()
 	for _, q := range queues {
 		c := admin.QueueCopies{
 			VHost: q.Vhost, Name: q.Name, Policy: q.Policy, Status: knownStatus(q, knowledge), Master: q.Master, Mirrored: q.Mirrored(),

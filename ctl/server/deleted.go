@@ -25,7 +25,7 @@ func (a deletedAdmin) handlers() []admin.Handler {
 		admin.HandleList(admin.ListDeleted, a.list),
 		admin.HandleChangingQuery(admin.Undelete, a.undelete),
 		admin.HandleChangingList(admin.ForgetDeleted, a.forget),
-		admin.HandleQuery(admin.KeepsDeleted, func(context.Context, admin.None) (time.Duration, error) { return a.n.KeepsDeleted(), nil }),
+		admin.HandleQuery(admin.DeletionRetention, func(context.Context, admin.None) (time.Duration, error) { return a.n.DeletionRetention(), nil }),
 	}
 }
 
@@ -46,7 +46,7 @@ func (a deletedAdmin) visibleTombstones(ctx context.Context) (all []*state.Tombs
 	return slices.DeleteFunc(all, func(t *state.Tombstone) bool { return t.OfDeletedVhost() || !user.MayEnter(t.Vhost) })
 }
 
-func (a deletedAdmin) list(ctx context.Context, c admin.DeletedChoice) (rows []info.Deleted, _ error) {
+func (a deletedAdmin) list(ctx context.Context, c admin.DeletedSelector) (rows []info.DeletedObject, _ error) {
 	for _, t := range a.visibleTombstones(ctx) {
 		if c.VHost != "" && c.VHost != t.Vhost {
 			continue
@@ -66,9 +66,9 @@ func (a deletedAdmin) list(ctx context.Context, c admin.DeletedChoice) (rows []i
 	return rows, nil
 }
 
-func (a deletedAdmin) describeDeletion(d deletion) info.Deleted {
+func (a deletedAdmin) describeDeletion(d deletion) info.DeletedObject {
 	t, queues := d.tombstone, d.tombstone.Queues
-	row := info.Deleted{
+	row := info.DeletedObject{
 		ID: t.ID, Kind: info.DeletedVHost, VHost: t.Vhost, Name: t.Vhost, OfDeletedVHost: t.OfDeletedVhost(), DeletedBy: t.Deletion.User,
 	}
 	a.n.View(func(s *state.State) {
@@ -90,7 +90,7 @@ func (a deletedAdmin) describeDeletion(d deletion) info.Deleted {
 }
 
 // chosen returns the deletions that a request names, the newest first, or an error if there are none.
-func (a deletedAdmin) chosen(ctx context.Context, c admin.DeletedChoice) (found []deletion, _ error) {
+func (a deletedAdmin) chosen(ctx context.Context, c admin.DeletedSelector) (found []deletion, _ error) {
 	if err := a.n.CatchUp(ctx); err != nil { // the deletion may have gone through another node
 		return nil, refusal(err)
 	}
@@ -117,14 +117,14 @@ func (a deletedAdmin) chosen(ctx context.Context, c admin.DeletedChoice) (found 
 	if c.ID != 0 {
 		what += fmt.Sprintf(" with the id %d", c.ID)
 	}
-	if a.n.KeepsDeleted() == 0 {
+	if a.n.DeletionRetention() == 0 {
 		return nil, admin.Errorf(admin.CodeNotFound, "no deleted %s is kept; deletions are kept only with the feature flag %s, "+
 			"and unless warren.keep_deleted is 0", what, state.FeatureRelease8)
 	}
 	return nil, admin.Errorf(admin.CodeNotFound, "no deleted %s is kept; 'rabbitmqctl list_deleted' shows what can be undeleted", what)
 }
 
-func (a deletedAdmin) undelete(ctx context.Context, c admin.DeletedChoice) (info.Undeletion, error) {
+func (a deletedAdmin) undelete(ctx context.Context, c admin.DeletedSelector) (info.Undeletion, error) {
 	if a.n.Sealed() {
 		return info.Undeletion{}, admin.Errorf(admin.CodeRefused, "the cluster is sealed for a switch of sites; undelete afterwards")
 	}
@@ -168,12 +168,12 @@ func (a deletedAdmin) undeleteOne(ctx context.Context, d deletion) (info.Undelet
 	return a.n.Masters.UndeleteQueue(ctx, plan)
 }
 
-func (a deletedAdmin) forget(ctx context.Context, c admin.DeletedChoice) (rows []info.Deleted, _ error) {
+func (a deletedAdmin) forget(ctx context.Context, c admin.DeletedSelector) (rows []info.DeletedObject, _ error) {
 	found, err := a.chosen(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	cmd := &state.ForgetDeleted{ForGood: true}
+	cmd := &state.ForgetDeleted{Permanent: true}
 	for _, d := range found {
 		rows = append(rows, a.describeDeletion(d))
 		if d.queue == nil {
@@ -189,7 +189,7 @@ func (a deletedAdmin) forget(ctx context.Context, c admin.DeletedChoice) (rows [
 		if row.OfDeletedVHost { // a later virtual host of that name would see the entry; the log has the request
 			continue
 		}
-		removal := removals.Removal{Kind: removals.Destroyed, VHost: c.VHost, Queue: c.Queue, By: remover(ctx)}
+		removal := removals.Removal{Kind: removals.Destroyed, VHost: c.VHost, Queue: c.Queue, By: removalActor(ctx)}
 		removal.Incomplete = row.Messages == nil
 		if row.Messages != nil {
 			removal.Messages = *row.Messages

@@ -18,8 +18,8 @@ import (
 // describer describes the queues of one listing. Most queues have the same arguments and policy as the previous one, so it caches the last
 // decoded values and shares them.
 type describer struct {
-	knowledge admin.Knowledge            // whether this node has a majority, and which peers it does not reach
-	masters   map[string]admin.Knowledge // the same for the nodes of the queues' masters, by node
+	visibility admin.ClusterVisibility            // whether this node has a majority, and which peers it does not reach
+	masters    map[string]admin.ClusterVisibility // the same for the nodes of the queues' masters, by node
 	// arguments is the decoded form of encoded, and policy is the JSON of definition. Both pairs are those of an earlier queue.
 	encoded    []byte
 	arguments  info.Arguments
@@ -28,8 +28,8 @@ type describer struct {
 }
 
 func (a *adapter) describer(ctx context.Context, queues []*state.Queue) *describer {
-	masters := a.prober.KnowledgeOfMasters(ctx, queues)
-	return &describer{knowledge: a.prober.Knowledge(), masters: masters}
+	masters := a.prober.VisibilityOfMasters(ctx, queues)
+	return &describer{visibility: a.prober.Visibility(), masters: masters}
 }
 
 // queueInfo describes a queue from its record in the metadata and the figures that its master has reported.
@@ -44,7 +44,7 @@ func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 	out := info.Queue{
 		Name: q.Name, VHost: q.Vhost, Node: q.Master, Durable: q.Durable, AutoDelete: q.AutoDelete, Exclusive: q.Exclusive,
 		Arguments: d.arguments, Policy: q.Policy, OperatorPolicy: q.OperatorPolicy, Mirrored: q.Mirrored(), State: q.Status.String(), Figures: f,
-		Protected: q.Protected, Paused: q.Paused, Former: len(q.Former), Replicas: q.Replicas(),
+		Protected: q.Protected, Paused: q.Paused, FormerDeclarations: len(q.FormerDeclarations), Replicas: q.Replicas(),
 		Type: q.DeclaredType().String(), SynchronisedCopies: q.SynchronisedCopies(), MinCopies: q.MinCopies(), Confirms: confirmsOf(q),
 	}
 	if q.HasPolicy || q.HasOperator {
@@ -80,9 +80,9 @@ func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 			out.Returning = append(out.Returning, m.Node)
 		}
 	}
-	hideUnconfirmedState(&out, d.knowledge)
+	hideUnconfirmedState(&out, d.visibility)
 	// A queue that the metadata list as running confirms nothing while a link of its ring is broken or its master's node is paused.
-	if out.State != admin.StateUnknown && health.HeldUp(q, d.masters) != "" {
+	if out.State != admin.StateUnknown && health.ConfirmStallReason(q, d.masters) != "" {
 		out.Confirms = info.ConfirmsWaiting
 	}
 	return out

@@ -6,7 +6,7 @@
 //
 // Terms: the "application" is the broker within the process, which stop_app and start_app stop and start. A queue's "figures" are the
 // statistics that its master reports. An "outlook" is the snapshot of nodes and queues from which a "forecast" predicts the effect of
-// stopping nodes. "Knowledge" (admin.Knowledge) says whether this node's metadata may be stale, and which peers it cannot reach (Misses). A
+// stopping nodes. "Knowledge" (admin.ClusterVisibility) says whether this node's metadata may be stale, and which peers it cannot reach (Misses). A
 // node without a majority is "paused". An "adoption" moves a virtual host here from an old cluster. A "sealed" cluster admits no clients,
 // because its standby site takes over.
 package server

@@ -46,7 +46,7 @@ func (a doctorAdmin) handlers() []admin.Handler {
 func (a doctorAdmin) reports(ctx context.Context, nodes []string) map[string]admin.NodeReport {
 	all := a.prober.Gather(ctx, nodes, admin.ReportStatus, admin.ReportRefusals, admin.ReportPorts, admin.ReportLogins,
 		admin.ReportDisk, admin.ReportNewLinks, admin.ReportTLS, admin.ReportCertificates, admin.ReportRevocation,
-		admin.ReportShovels, admin.ReportFederation, admin.ReportVitals, admin.ReportQuarantine, admin.ReportRefused)
+		admin.ReportShovels, admin.ReportFederation, admin.ReportVitals, admin.ReportQuarantine, admin.ReportRefusedDeclarations)
 	for node, r := range all {
 		if !r.Status.Running { // the doctor reports the node's state instead of its effects
 			r.Refusals, r.Prospects, r.LoginFaults = nil, nil, nil
@@ -55,7 +55,7 @@ func (a doctorAdmin) reports(ctx context.Context, nodes []string) map[string]adm
 			r.DiskFault, r.Shovels, r.Links = "", nil, nil
 		}
 		all[node] = r
-		if !r.Fine(admin.ReportStatus) {
+		if !r.HasResult(admin.ReportStatus) {
 			a.cfg.Log.Debug("node did not describe itself", "peer", node,
 				"error", r.Sections[admin.ReportStatus].Reason)
 			delete(all, node)
@@ -72,8 +72,8 @@ func (a doctorAdmin) examine(ctx context.Context, scope admin.Scope) (admin.Diag
 		return admin.Diagnosis{}, err
 	}
 	f := doctor.Facts{
-		Now: a.n.Now(), Cluster: cluster, Outlook: a.n.Masters.Outlook(), Votes: a.n.Votes(), Limited: scope.Limited,
-		VHosts: scope.VHosts, Quiet: map[string]time.Duration{}, Figures: map[uint64]info.Figures{},
+		Now: a.n.Now(), Cluster: cluster, Outlook: a.n.Masters.ForecastInput(), Votes: a.n.Votes(), Limited: scope.Limited,
+		VHosts: scope.VHosts, SilentFor: map[string]time.Duration{}, Figures: map[uint64]info.Figures{},
 		RecoverCommand: startup.RecoverCommand(a.cfg),
 	}
 	// A limited user may see only the queues of some virtual hosts.
@@ -84,23 +84,23 @@ func (a doctorAdmin) examine(ctx context.Context, scope admin.Scope) (admin.Diag
 		})
 	}
 	for _, n := range cluster.Nodes {
-		f.Quiet[n.Name] = a.n.Quiet(n.Name)
+		f.SilentFor[n.Name] = a.n.SilentFor(n.Name)
 	}
 	a.n.View(func(s *state.State) { readDefinitionFacts(s, &f) })
 	a.n.View(func(s *state.State) { f.Standbys, f.Seal = a.standbys.now(s, a.n.Now()), s.Seal() })
 	a.n.View(func(s *state.State) { f.NoUsers = len(s.Users()) == 0 && startup.OnlyOwnUsers(a.cfg.Config) })
 	f.LetterCycles = a.deadLetterCycles(f.Outlook.Queues)
-	f.Reports = a.reports(ctx, slices.Sorted(maps.Keys(f.Quiet)))
+	f.Reports = a.reports(ctx, slices.Sorted(maps.Keys(f.SilentFor)))
 	f.Traffic = a.traffic(ctx, slices.Sorted(maps.Keys(f.Reports)))
 	if scope.Production {
 		f.Checklist = a.checklistFacts()
 	}
-	// Members that run but are not heard have formed another cluster (Apart), have no metadata (Empty), or have no link to this node
-	// (Unlinked). Rivals are nodes of other clusters that count this node as their member.
-	unheard := a.n.UnheardMembers(ctx)
-	f.Apart, f.Unlinked, f.Rivals = unheard.Apart, unheard.Unlinked, a.n.Rivals()
+	// Members that run but are not heard have formed another cluster (InOtherCluster), have no metadata (Empty), or have no link to this node
+	// (Unlinked). ForeignCallers are nodes of other clusters that count this node as their member.
+	unheard := a.n.ProbeUnreachableMembers(ctx)
+	f.NodesInOtherCluster, f.Unlinked, f.ForeignCallers = unheard.InOtherCluster, unheard.Unlinked, a.n.ForeignCallers()
 	if cluster.Knowledge.Stale { // with a majority, an empty node is about to join
-		f.Empty = unheard.Empty
+		f.EmptyNodes = unheard.Empty
 	}
 	measuring, cancel := context.WithTimeout(ctx, figuresTimeout)
 	defer cancel()
@@ -146,7 +146,7 @@ func (a doctorAdmin) checklistFacts() *doctor.ChecklistFacts {
 // examineQueues returns the doctor's findings for the named queues. It gathers only the facts that those findings need, so that one page of
 // a long listing is cheap.
 func (a doctorAdmin) examineQueues(ctx context.Context, names []admin.QueueName) ([]admin.QueueDiagnosis, error) {
-	f := doctor.Facts{Outlook: a.n.Masters.OutlookOf(a.queuesNamed(names)...), Figures: map[uint64]info.Figures{}}
+	f := doctor.Facts{Outlook: a.n.Masters.ForecastInputFor(a.queuesNamed(names)...), Figures: map[uint64]info.Figures{}}
 	measuring, cancel := context.WithTimeout(ctx, figuresTimeout)
 	defer cancel()
 	if err := measureQueues(measuring, a.n, &f); err != nil {
@@ -169,9 +169,9 @@ func (a *adapter) diagnoseQueues(ctx context.Context, f doctor.Facts) (_ []admin
 // reportsAbout gathers the report sections that explain the state of some queues. It asks all nodes, since any node may have their
 // publishers, or their messages in quarantine.
 func (a *adapter) reportsAbout(ctx context.Context, queues ...*state.Queue) map[string]admin.NodeReport {
-	sections := []admin.ReportSection{admin.ReportStatus, admin.ReportVitals, admin.ReportRefused}
-	if len(queues) == 1 && len(queues[0].Former) > 0 { // only the explanation of a single queue names its former declarers
-		sections = append(sections, admin.ReportFormer)
+	sections := []admin.ReportSection{admin.ReportStatus, admin.ReportVitals, admin.ReportRefusedDeclarations}
+	if len(queues) == 1 && len(queues[0].FormerDeclarations) > 0 { // only the explanation of a single queue names its former declarers
+		sections = append(sections, admin.ReportFormerDeclarers)
 	}
 	if slices.ContainsFunc(queues, func(q *state.Queue) bool { return q.LateMessages() > 0 }) {
 		sections = append(sections, admin.ReportQuarantine) // only when needed, since it reads the disk
@@ -189,11 +189,11 @@ func measureQueues(ctx context.Context, n *broker.Node, f *doctor.Facts) error {
 			f.Figures[q.ID] = figures
 			return nil
 		})
-		silent := n.Silent()
+		silent := n.SilentNodes()
 		// A master counts as moving if it gave no figures although it was not merely late, its queue runs, and its node answers.
 		moving := func(q *state.Queue) bool {
 			got := f.Figures[q.ID]
-			return !got.Known && !got.Late && q.Status == state.QueueRunning && !slices.Contains(silent, q.Master)
+			return !got.Known && !got.TimedOut && q.Status == state.QueueRunning && !slices.Contains(silent, q.Master)
 		}
 		if err != nil || attempt == attempts || !slices.ContainsFunc(f.Outlook.Queues, moving) ||
 			!retry.Sleep(ctx, pause) {
@@ -222,9 +222,9 @@ func (a doctorAdmin) remeasureDeadLetters(ctx context.Context, f *doctor.Facts) 
 	if !retry.Sleep(ctx, deadLetterGrace) {
 		return ctx.Err()
 	}
-	f.Earlier = map[uint64]info.Figures{}
+	f.EarlierFigures = map[uint64]info.Figures{}
 	_, err := a.n.Masters.Figures(ctx, keeping, func(q *state.Queue, figures info.Figures) error {
-		f.Earlier[q.ID], f.Figures[q.ID] = f.Figures[q.ID], figures
+		f.EarlierFigures[q.ID], f.Figures[q.ID] = f.Figures[q.ID], figures
 		return nil
 	})
 	return err
@@ -244,13 +244,13 @@ func (a doctorAdmin) deadLetterCycles(queues []*state.Queue) map[string][][]stri
 // readDefinitionFacts copies the limits, users, policies and parameters that the doctor checks from the metadata into f.
 func readDefinitionFacts(s *state.State, f *doctor.Facts) {
 	f.ConnectionLimits, f.UserLimits = probe.ConnectionLimits(s), s.AllUserLimits()
-	f.QueueLimits = map[string]doctor.Fill{}
+	f.QueueLimits = map[string]doctor.LimitUsage{}
 	f.QueueCount, f.SessionQueues = s.QueueCount()-s.SessionQueueCount(), s.SessionQueueCount()
 	if last := lastBackup(s); last > 0 {
 		f.LastBackup = time.Unix(last, 0)
 	}
 	for _, u := range s.Users() {
-		if rights.Policymaker.In(u.Tags) && !rights.Administrator.In(u.Tags) {
+		if rights.Policymaker.GrantedBy(u.Tags) && !rights.Administrator.GrantedBy(u.Tags) {
 			f.Policymakers = append(f.Policymakers, u.Name)
 		}
 	}
@@ -261,7 +261,7 @@ func readDefinitionFacts(s *state.State, f *doctor.Facts) {
 	}
 	for _, v := range s.Vhosts() {
 		if limit, limited := s.VhostLimits(v.Name).Get(state.LimitQueues); limited {
-			f.QueueLimits[v.Name] = doctor.Fill{Count: int64(len(s.VhostQueues(v.Name))), Limit: limit}
+			f.QueueLimits[v.Name] = doctor.LimitUsage{Count: int64(len(s.VhostQueues(v.Name))), Limit: limit}
 		}
 		f.Policies = slices.Concat(f.Policies, s.Policies(v.Name, false), s.Policies(v.Name, true)) // the users' and the operator policies
 		for _, p := range s.Parameters(v.Name) {
@@ -276,7 +276,7 @@ func readDefinitionFacts(s *state.State, f *doctor.Facts) {
 }
 
 // examine gives the only finding for a node whose application is stopped.
-func (p *stopped) examine(context.Context, admin.Scope) (admin.Diagnosis, error) {
+func (p *stoppedNodeAdmin) examine(context.Context, admin.Scope) (admin.Diagnosis, error) {
 	return doctor.Unavailable(p.cfg.Node, "Its application was stopped with stop_app.",
 		"Start it, or ask another node.",
 		doctor.Command("rabbitmqctl", p.cfg.Node, "start_app")), nil

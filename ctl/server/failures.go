@@ -36,7 +36,7 @@ func (f *loginThrottle) wait(ctx context.Context, address string) {
 		return
 	}
 	// While it sleeps, the connection may be closed to make room for another client.
-	defer connlimit.Lend(ctx)()
+	defer connlimit.AllowEviction(ctx)()
 	retry.Sleep(ctx, failureDelay)
 }
 

@@ -19,7 +19,7 @@ func (a bridgeAdmin) federationLinks() (out []info.FederationLink) {
 		return nil
 	}
 	for _, s := range jobs.Statuses(federation.QueueLink, federation.ExchangeLink) {
-		if l, ok := s.About.(federation.Link); ok {
+		if l, ok := s.Details.(federation.Link); ok {
 			out = append(out, a.describeLink(s, l))
 		}
 	}
@@ -68,7 +68,7 @@ func linkID(k bridge.Key) string {
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(fmt.Appendf(nil, "%s\x00%s\x00%s", k.Kind, k.VHost, k.Name)))
 }
 
-func (a bridgeAdmin) restartLink(_ context.Context, l admin.Named) error {
+func (a bridgeAdmin) restartLink(_ context.Context, l admin.ObjectName) error {
 	if jobs := a.n.Jobs(); jobs != nil {
 		for _, s := range jobs.Statuses(federation.QueueLink, federation.ExchangeLink) {
 			if linkID(s.Key) == l.Name && jobs.Restart(s.Key) {

@@ -23,13 +23,13 @@ func (a forecaster) handlers() []admin.Handler {
 		admin.HandleQuery(admin.Forecast, a.forecast),
 		admin.HandleQuery(admin.ClaimRemoval, a.claimRemoval),
 		admin.HandleQuery(admin.TryZone, a.tryZone),
-		admin.HandleQuery(admin.CriticalQueues, func(ctx context.Context, _ admin.None) (admin.Critical, error) {
-			return answerUnlessTimedOut(ctx, a.critical(ctx, a.n.Masters.Critical))
+		admin.HandleQuery(admin.CriticalQueues, func(ctx context.Context, _ admin.None) (admin.CriticalReport, error) {
+			return answerUnlessTimedOut(ctx, a.critical(ctx, a.n.Masters.StopRisks))
 		}),
-		admin.HandleQuery(admin.QuorumCritical, func(ctx context.Context, _ admin.None) (admin.Critical, error) {
-			return answerUnlessTimedOut(ctx, a.critical(ctx, a.n.Masters.QuorumCritical))
+		admin.HandleQuery(admin.QuorumCritical, func(ctx context.Context, _ admin.None) (admin.CriticalReport, error) {
+			return answerUnlessTimedOut(ctx, a.critical(ctx, a.n.Masters.QuorumStopRisks))
 		}),
-		admin.HandleAction(admin.Vacate, func(ctx context.Context, v admin.Vacancy) error {
+		admin.HandleAction(admin.Vacate, func(ctx context.Context, v admin.VacateRequest) error {
 			return vacateError(a.n.Masters.Vacate(ctx, v.Node, v.Leaving))
 		}),
 	}
@@ -64,8 +64,8 @@ func (a forecaster) forecast(ctx context.Context, p admin.Plan) (admin.StopOutco
 	}
 	// The survey gathers the nodes' present reports, and Complete adds them to the outlook, which is this node's own view of the cluster.
 	asked := a.prober.Survey(ctx, slices.Concat(p.Fail, p.Stop)...)
-	outlook := asked.Complete(a.n.Masters.Outlook(), slices.Concat(p.Fail, p.LoseDisks, p.Stop, p.Remove)...)
-	out := stopOutcome(forecast.Of(outlook, steps...), slices.Concat(p.Fail, p.Stop))
+	outlook := asked.Complete(a.n.Masters.ForecastInput(), slices.Concat(p.Fail, p.LoseDisks, p.Stop, p.Remove)...)
+	out := stopOutcome(forecast.Simulate(outlook, steps...), slices.Concat(p.Fail, p.Stop))
 	restarts, unchecked := asked.RestartCosts()
 	out.Cluster, out.Costs = append(out.Cluster, restarts...), append(out.Costs, restarts...)
 	out.Unchecked = append(asked.Unchecked(), unchecked...)
@@ -85,17 +85,17 @@ func answerUnlessTimedOut[T any](ctx context.Context, answer T) (none T, _ error
 }
 
 // stopOutcome groups the queues of a forecast by what happens to them. gone are the nodes that stop or fail, and are expected to come back.
-// Unsafe has the costs for queues that are replicated or would lose messages. Lasting has those that moving copies cannot avoid: too few
-// nodes for a confirm, or a loss in a queue whose policy lists no remaining node (Homeless).
+// Unsafe has the costs for queues that are replicated or would lose messages. UnavoidableCosts has those that moving copies cannot avoid: too few
+// nodes for a confirm, or a loss in a queue whose policy lists no remaining node (NoPolicyNodeLeft).
 func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 	out := admin.StopOutcome{
 		NoMajority: o.NoMajority, NoService: o.NoService,
 		Move: noQueues(), Lose: noQueues(), Stop: noQueues(), Delete: noQueues(), Refuse: noQueues(), Alone: noQueues(),
-		Cluster:    append([]string{}, o.ClusterCosts()...),
-		Costs:      append([]string{}, o.Costs()...),
-		Unsafe:     o.Only(func(f forecast.Fate) bool { return f.Replicated || f.Loses }).Costs(),
-		Lasting:    o.Only(func(f forecast.Fate) bool { return f.TooFewNodes || f.Homeless && f.Loses }).Costs(),
-		Replicated: lossesOfReplicated(o),
+		Cluster:          append([]string{}, o.ClusterCosts()...),
+		Costs:            append([]string{}, o.Costs()...),
+		Unsafe:           o.Only(func(f forecast.QueueOutcome) bool { return f.Replicated || f.LosesMessages }).Costs(),
+		UnavoidableCosts: o.Only(func(f forecast.QueueOutcome) bool { return f.TooFewNodes || f.NoPolicyNodeLeft && f.LosesMessages }).Costs(),
+		Replicated:       lossesOfReplicated(o),
 	}
 	awaited := func(m state.Member) bool { return m.State == state.MemberAway && slices.Contains(gone, m.Node) }
 	for _, f := range o.Queues {
@@ -104,23 +104,23 @@ func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 		case f.Deleted():
 			addAffectedQueue(&out.Delete, f.Before, "")
 			continue
-		case f.Stops(), f.Moves() && o.NoMajority:
+		case f.GoesDown(), f.ChangesMaster() && o.NoMajority:
 			addAffectedQueue(&out.Stop, f.Before, "")
-		case f.Moves():
+		case f.ChangesMaster():
 			successor = f.After.Master
 			addAffectedQueue(&out.Move, f.Before, successor)
-		case f.Loses && f.After.Status == state.QueueRunning: // the queue was down, and a copy is promoted
+		case f.LosesMessages && f.After.Status == state.QueueRunning: // the queue was down, and a copy is promoted
 			successor = f.After.Master
 		}
-		if f.Loses {
+		if f.LosesMessages {
 			addAffectedQueue(&out.Lose, f.Before, successor)
 		}
-		if f.Refuses() || f.TooFewNodes {
+		if f.RefusesPublishes() || f.TooFewNodes {
 			addAffectedQueue(&out.Refuse, f.Before, "")
 		}
-		// Alone lists the queues that run on without a synchronised mirror, because they lose the last one, or a mirror on a node in gone
+		// LosesLastMirror lists the queues that run on without a synchronised mirror, because they lose the last one, or a mirror on a node in gone
 		// is away already.
-		if f.Alone() || forecast.WithoutSpare(f.After) && slices.ContainsFunc(f.Before.Members, awaited) {
+		if f.LosesLastMirror() || forecast.LacksSynchronisedMirror(f.After) && slices.ContainsFunc(f.Before.Members, awaited) {
 			addAffectedQueue(&out.Alone, f.Before, "")
 		}
 	}
@@ -131,20 +131,20 @@ func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 // policy accepts the loss. A queue counts even if earlier removals have left nodes for only one copy. No policy accepts the loss of a
 // holder, which is a copy with confirmed messages that its queue lacks.
 func lossesOfReplicated(o forecast.Outcome) []string {
-	unaccepted := func(f forecast.Fate) bool {
-		return f.LosesHolder || (f.Replicated || f.Before.Mirrored()) && f.Loses && !f.FailsOver()
+	unaccepted := func(f forecast.QueueOutcome) bool {
+		return f.LosesHolder || (f.Replicated || f.Before.Mirrored()) && f.LosesMessages && !f.FailsOver()
 	}
 	return forecast.Outcome{Queues: o.Where(unaccepted)}.Costs()
 }
 
 // tryZone forecasts the failure of all nodes in a zone.
-func (a forecaster) tryZone(ctx context.Context, zone admin.Named) (admin.ZoneOutcome, error) {
-	outlook := a.prober.Survey(ctx).Complete(a.n.Masters.Outlook())
+func (a forecaster) tryZone(ctx context.Context, zone admin.ObjectName) (admin.ZoneOutcome, error) {
+	outlook := a.prober.Survey(ctx).Complete(a.n.Masters.ForecastInput())
 	nodes := outlook.Zone(zone.Name)
 	if len(nodes) == 0 || zone.Name == "" {
 		return admin.ZoneOutcome{}, admin.Errorf(admin.CodeNotFound, "no node is in zone '%s'", zone.Name)
 	}
-	outcome := forecast.Of(outlook, forecast.Fail(nodes...))
+	outcome := forecast.Simulate(outlook, forecast.Fail(nodes...))
 	out := admin.ZoneOutcome{StopOutcome: stopOutcome(outcome, nil), Nodes: []string{}}
 	if outcome.NoMajority { // show where the masters would move if there were a majority
 		placed := stopOutcome(forecast.Outcome{Queues: outcome.Queues}, nil)
@@ -159,18 +159,18 @@ func (a forecaster) tryZone(ctx context.Context, zone admin.Named) (admin.ZoneOu
 }
 
 // critical reports what makes a stop of this node unsafe. judge selects the queues that count as endangered.
-func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) queueadmin.Danger) admin.Critical {
+func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) queueadmin.StopRisks) admin.CriticalReport {
 	asked := a.prober.Survey(ctx, a.cfg.Node)
-	outlook := asked.Complete(a.n.Masters.Outlook(), a.cfg.Node)
+	outlook := asked.Complete(a.n.Masters.ForecastInput(), a.cfg.Node)
 	danger := judge(outlook)
-	out := admin.Critical{Alone: danger.Alone, Cluster: danger.ClusterCosts(), Unmirrored: danger.Unmirrored.Costs()}
+	out := admin.CriticalReport{Alone: danger.SingleNode, Cluster: danger.ClusterCosts(), Unmirrored: danger.Unmirrored.Costs()}
 	out.Costs, out.Counted, out.Unchecked = danger.Costs(), true, asked.Unchecked() // the tools of 0.7.0 require Counted
-	out.Last = a.n.Paused() == "" && outlook.StoppedExcept(a.cfg.Node)              // the whole cluster is being stopped
-	if why := a.n.Paused(); why != "" && !danger.Alone && len(out.Cluster) == 0 {
+	out.Last = a.n.PauseReason() == "" && outlook.StoppedExcept(a.cfg.Node)         // the whole cluster is being stopped
+	if why := a.n.PauseReason(); why != "" && !danger.SingleNode && len(out.Cluster) == 0 {
 		out.Cluster = []string{"this node is paused (" + why + "), and does not know what its stop would cost"}
 		out.Costs = out.Cluster
 	}
-	if !danger.Alone { // Alone: the cluster has no other node for queues
+	if !danger.SingleNode { // Alone: the cluster has no other node for queues
 		restarts, unchecked := asked.RestartCosts()
 		out.Unchecked = append(out.Unchecked, unchecked...)
 		out.Cluster, out.Costs = slices.Concat(out.Cluster, restarts), slices.Concat(out.Costs, restarts)
@@ -178,7 +178,7 @@ func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) q
 	for _, f := range danger.Queues {
 		out.Queues = append(out.Queues, admin.QueueName{VHost: f.Before.Vhost, Name: f.Before.Name})
 		out.Types = append(out.Types, f.Before.DeclaredType().String())
-		out.Refusing = append(out.Refusing, f.Refuses() && !f.Loses && !f.Before.Type.ByMajority())
+		out.Refusing = append(out.Refusing, f.RefusesPublishes() && !f.LosesMessages && !f.Before.Type.ByMajority())
 	}
 	return out
 }

@@ -58,8 +58,8 @@ func (n *webNode) LogIn(ctx context.Context, l admin.Login) (*rights.Principal, 
 // Budget implements management.Node.
 func (n *webNode) Budget() *amqpclient.Budget { return n.a.n.Dialer().Budget }
 
-// Answers implements management.Node.
-func (n *webNode) Answers() *memory.Pool { return n.a.n.Alarms.Pools.HTTP }
+// ResponsePool implements management.Node.
+func (n *webNode) ResponsePool() *memory.Pool { return n.a.n.Alarms.Pools.HTTP }
 
 // Follow implements management.Node.
 func (n *webNode) Follow(about info.Connection, user door.User, end func(reason string)) (done func()) {
@@ -100,9 +100,9 @@ func (a *application) serveHTTP() (stop func(), err error) {
 		stop()
 		return nil, fmt.Errorf("HTTP API: %w", err)
 	}
-	about := metrics.About{Node: a.cfg.Node, Version: version, ProductVersion: a.cfg.Version}
+	about := metrics.NodeInfo{Node: a.cfg.Node, Version: version, ProductVersion: a.cfg.Version}
 	names := [2]string{"http/prometheus", "https/prometheus"}
-	about.Answers = a.n.Alarms.Pools.HTTP
+	about.ResponsePool = a.n.Alarms.Pools.HTTP
 	exporter := metrics.New(cfg.Prometheus, a.self, about, a.cfg.Log)
 	err = a.web.Serve("prometheus", cfg.Prometheus.HTTP, exporter, "Prometheus exporter API over HTTP", names)
 	if err != nil {

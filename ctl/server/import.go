@@ -36,7 +36,7 @@ func (a definitionAdmin) applyDefinitions(ctx context.Context, f admin.Definitio
 	if err != nil {
 		return admin.ImportReport{}, err
 	}
-	memory := max(a.n.Alarms.MemoryLimit(), definitions.LeastMemory)
+	memory := max(a.n.Alarms.MemoryLimit(), definitions.MinImportMemory)
 	if err := definitions.CheckSize(text, memory); err != nil {
 		return admin.ImportReport{}, admin.Errorf(admin.CodeBadRequest, "%v", err)
 	}
@@ -45,7 +45,7 @@ func (a definitionAdmin) applyDefinitions(ctx context.Context, f admin.Definitio
 		return admin.ImportReport{}, admin.Errorf(admin.CodeBadJSON, "%v", err)
 	}
 	r, err := a.applyAndAwaitNodes(ctx, all, f.DryRun, check.Options{
-		MapNodes: f.MapNodes, Skip: f.SkipUnsupported, VHost: f.VHost, Memory: memory, Interrupted: ctx.Err,
+		MapNodes: f.MapNodes, SkipRefused: f.SkipUnsupported, VHost: f.VHost, Memory: memory, Interrupted: ctx.Err,
 	})
 	return r.Report, accessRefusal(err)
 }
@@ -92,7 +92,7 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 			return r, fmt.Errorf("nothing was imported: %w", err)
 		}
 		// NoRoom means that the file needs more memory than the node allows, so nothing of it is imported.
-		if dryRun || r.NoRoom || r.Report.Refused > 0 && !o.Skip {
+		if dryRun || r.NoRoom || r.Report.Refused > 0 && !o.SkipRefused {
 			return r, nil
 		}
 		err = a.proposeAtomically(ctx, append(r.Commands, more...))
@@ -114,7 +114,7 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 
 // importDefinitions imports objects as if each were declared on its own. The first refusal is returned as the error.
 func (a definitionAdmin) importDefinitions(ctx context.Context, all []admin.Definition) error {
-	r, err := a.applyAndAwaitNodes(ctx, all, false, check.Options{Single: true})
+	r, err := a.applyAndAwaitNodes(ctx, all, false, check.Options{SingleObjects: true})
 	if err == nil {
 		err = r.Fault
 	}
@@ -125,8 +125,8 @@ func (a definitionAdmin) importDefinitions(ctx context.Context, all []admin.Defi
 // already has permissions there. before lists the virtual hosts that existed earlier.
 func (a definitionAdmin) grantCreator(ctx context.Context, before []*state.Vhost, executed []state.Command) error {
 	by := rights.FromContext(ctx)
-	// A user whose permissions are not in the metadata (not Internal) is not the cluster's user of the same name, and gets no grant.
-	if by == nil || !by.Internal() {
+	// A user whose permissions are not in the metadata (not IsInternal) is not the cluster's user of the same name, and gets no grant.
+	if by == nil || !by.IsInternal() {
 		return nil
 	}
 	existed := make(map[string]bool, len(before))

@@ -46,7 +46,7 @@ func (a clusterAdmin) handlers() []admin.Handler {
 		admin.HandleAction(admin.StopApp, func(context.Context, admin.None) error { a.n.StopApp(); return nil }),
 		admin.HandleAction(admin.StartApp, func(context.Context, admin.None) error { return nil }),
 		admin.HandleAction(admin.Reset, func(context.Context, admin.ResetQuery) error { return runs }),
-		admin.HandleAction(admin.JoinCluster, func(context.Context, admin.Named) error { return runs }),
+		admin.HandleAction(admin.JoinCluster, func(context.Context, admin.ObjectName) error { return runs }),
 		admin.HandleAction(admin.Drain, func(ctx context.Context, _ admin.None) error { return a.unlessPaused(ctx, a.n.Maintenance.Drain) }),
 		admin.HandleAction(admin.MarkRetiring, func(context.Context, admin.None) error { return refusal(a.n.Maintenance.MarkRetiring()) }),
 		admin.HandleAction(admin.Revive, func(ctx context.Context, _ admin.None) error { return a.unlessPaused(ctx, a.revive) }),
@@ -63,7 +63,7 @@ func (a clusterAdmin) revive(ctx context.Context) error {
 
 // unlessPaused makes a change, but fails at once on a node without a majority, where the operator would wait for a leader in vain.
 func (a clusterAdmin) unlessPaused(ctx context.Context, change func(context.Context) error) error {
-	if why := a.n.Paused(); why != "" && !a.n.Votes().Majority() {
+	if why := a.n.PauseReason(); why != "" && !a.n.Votes().Majority() {
 		return admin.Errorf(admin.CodeUnavailable, "node is paused (%s); it serves no clients, and can be stopped as it is", why)
 	}
 	return refusal(change(ctx))
@@ -86,7 +86,7 @@ func (a clusterAdmin) forgetNode(ctx context.Context, t admin.Removal) error {
 	return refusal(err)
 }
 
-func (a clusterAdmin) onlyCopies(_ context.Context, t admin.Named) (out []admin.QueueName, _ error) {
+func (a clusterAdmin) onlyCopies(_ context.Context, t admin.ObjectName) (out []admin.QueueName, _ error) {
 	for _, q := range a.n.Maintenance.OnlyCopies(t.Name) {
 		out = append(out, admin.QueueName{VHost: q.Vhost, Name: q.Name})
 	}
@@ -94,7 +94,7 @@ func (a clusterAdmin) onlyCopies(_ context.Context, t admin.Named) (out []admin.
 }
 
 // enableFeature enables one feature flag, or all of them. RabbitMQ's own flags always count as enabled.
-func (a clusterAdmin) enableFeature(ctx context.Context, t admin.Named) error {
+func (a clusterAdmin) enableFeature(ctx context.Context, t admin.ObjectName) error {
 	names := []string{t.Name}
 	switch {
 	case t.Name == "all":
@@ -108,14 +108,14 @@ func (a clusterAdmin) enableFeature(ctx context.Context, t admin.Named) error {
 	return refusal(err)
 }
 
-// stopped carries out the requests of operators on a node whose application is stopped.
-type stopped struct {
+// stoppedNodeAdmin carries out the requests of operators on a node whose application is stopped.
+type stoppedNodeAdmin struct {
 	process
-	s *offline.Stopped
+	s *offline.StoppedNode
 }
 
 // node returns the admin handlers of a stopped application. All other requests are refused with a hint to run start_app.
-func (p *stopped) node() admin.Node {
+func (p *stoppedNodeAdmin) node() admin.Node {
 	refusal := admin.Errorf(admin.CodeUnavailable, "the application is stopped on this node; start it with start_app")
 	return admin.NewHandlers(refusal, p.handlers(), []admin.Handler{
 		admin.HandleQuery(admin.Status, p.status),
@@ -124,14 +124,14 @@ func (p *stopped) node() admin.Node {
 		admin.HandleAction(admin.JoinCluster, p.joinCluster),
 		admin.HandleQuery(admin.Examine, p.examine),
 		admin.HandleList(admin.BundleFiles, p.bundleFiles),
-		admin.HandleList(admin.ShortOfDescriptors, func(context.Context, admin.Named) ([]admin.Shortage, error) { return nil, nil }),
+		admin.HandleList(admin.ShortOfDescriptors, func(context.Context, admin.ObjectName) ([]admin.DescriptorShortage, error) { return nil, nil }),
 		admin.HandleAction(admin.Stop, func(context.Context, admin.None) error { p.s.Stop(); return nil }),
 		admin.HandleAction(admin.StartApp, func(context.Context, admin.None) error { p.s.StartApp(); return nil }),
 		admin.HandleAction(admin.StopApp, func(context.Context, admin.None) error { return nil }),
 	})
 }
 
-func (p *stopped) status(context.Context, admin.None) (admin.NodeStatus, error) {
+func (p *stoppedNodeAdmin) status(context.Context, admin.None) (admin.NodeStatus, error) {
 	return admin.NodeStatus{
 		Name: p.cfg.Node, Version: p.cfg.Version, GoVersion: runtime.Version(), OS: runtime.GOOS + "/" + runtime.GOARCH,
 		PID: p.cfg.Machine.Usage().PID, State: stoppedState, DataDir: p.cfg.DataDir,
@@ -139,7 +139,7 @@ func (p *stopped) status(context.Context, admin.None) (admin.NodeStatus, error) 
 }
 
 // clusterStatus lists the members that the node knew when it stopped. Their status is unknown.
-func (p *stopped) clusterStatus(context.Context, admin.None) (admin.Cluster, error) {
+func (p *stoppedNodeAdmin) clusterStatus(context.Context, admin.None) (admin.Cluster, error) {
 	members, err := p.s.Members()
 	s := admin.Cluster{Node: p.cfg.Node, Paused: "its application is stopped"}
 	for _, m := range members {
@@ -151,16 +151,16 @@ func (p *stopped) clusterStatus(context.Context, admin.None) (admin.Cluster, err
 	return s, err
 }
 
-func (p *stopped) reset(ctx context.Context, q admin.ResetQuery) error {
+func (p *stoppedNodeAdmin) reset(ctx context.Context, q admin.ResetQuery) error {
 	return membershipRefusal(p.s.Reset(ctx, q.Force))
 }
 
-func (p *stopped) joinCluster(ctx context.Context, t admin.Named) error {
+func (p *stoppedNodeAdmin) joinCluster(ctx context.Context, t admin.ObjectName) error {
 	return membershipRefusal(p.s.Join(ctx, raftstore.Peer{Name: t.Name, Addr: p.addressOf(t.Name)}))
 }
 
 // addressOf finds the inter-node address of a node: in the configuration, among the nodes of this machine, or by its name.
-func (p *stopped) addressOf(node string) string {
+func (p *stoppedNodeAdmin) addressOf(node string) string {
 	for _, peer := range p.cfg.Config.Peers {
 		if peer.Node == node {
 			return peer.Address

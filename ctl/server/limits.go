@@ -24,7 +24,7 @@ func (a parameterAdmin) limitHandlers() []admin.Handler {
 		admin.HandleList(admin.ListUserLimits, a.listUserLimits),
 		admin.HandleAction(admin.SetGlobalParameter, a.setGlobalParameter),
 		admin.HandleList(admin.ListGlobalParameters, a.listGlobalParameters),
-		admin.HandleAction(admin.ClearGlobalParameter, func(ctx context.Context, p admin.Named) error {
+		admin.HandleAction(admin.ClearGlobalParameter, func(ctx context.Context, p admin.ObjectName) error {
 			if p.Name == state.SealParameter {
 				return errSealParameter
 			}

@@ -20,10 +20,10 @@ func (a definitionAdmin) logImport(r *admin.ImportReport) {
 	const most = 100
 	for i, l := range r.Lines {
 		if i == most {
-			a.cfg.Log.Warn("more definitions are changed or ignored", "node", a.cfg.Node, "count", len(r.Lines)+r.More-most)
+			a.cfg.Log.Warn("more definitions are changed or ignored", "node", a.cfg.Node, "count", len(r.Lines)+r.OmittedLines-most)
 			return
 		}
-		a.cfg.Log.Warn("definition "+l.Outcome, "node", a.cfg.Node, "object", l.Subject, "reason", l.Reason, "cure", l.Cure)
+		a.cfg.Log.Warn("definition "+l.Outcome, "node", a.cfg.Node, "object", l.Subject, "reason", l.Reason, "cure", l.Remedy)
 	}
 }
 
@@ -38,7 +38,7 @@ func (a definitionAdmin) loadDefinitions(ctx context.Context, all []admin.Defini
 	if err != nil {
 		return err
 	}
-	options := check.Options{MapNodes: nodes, Skip: a.cfg.Config.DefinitionsSkip}
+	options := check.Options{MapNodes: nodes, SkipRefused: a.cfg.Config.DefinitionsSkip}
 	pause := 50 * time.Millisecond
 	for {
 		if !retry.Sleep(ctx, pause) {

@@ -18,8 +18,8 @@ import (
 
 // memberHandlers returns the handlers that show, add and delete the members of quorum queues and streams.
 func (a replicaAdmin) memberHandlers() []admin.Handler {
-	change := func(do memberChange) func(context.Context, admin.Membership) error {
-		return func(ctx context.Context, t admin.Membership) error {
+	change := func(do memberChange) func(context.Context, admin.MemberRequest) error {
+		return func(ctx context.Context, t admin.MemberRequest) error {
 			q, err := a.queueOfType(t)
 			if err != nil {
 				return err
@@ -37,15 +37,15 @@ func (a replicaAdmin) memberHandlers() []admin.Handler {
 }
 
 // memberChange adds or deletes the member that t names.
-type memberChange func(ctx context.Context, q *state.Queue, t admin.Membership) error
+type memberChange func(ctx context.Context, q *state.Queue, t admin.MemberRequest) error
 
-func (a replicaAdmin) addMember(ctx context.Context, q *state.Queue, t admin.Membership) error {
+func (a replicaAdmin) addMember(ctx context.Context, q *state.Queue, t admin.MemberRequest) error {
 	return a.n.Masters.AddMember(ctx, q, t.Node)
 }
 
 // deleteMember removes a queue's member. Unless it is forced, it passes on which nodes are silent or cannot write, so that the safety check
 // does not rely on their copies.
-func (a replicaAdmin) deleteMember(ctx context.Context, q *state.Queue, t admin.Membership) error {
+func (a replicaAdmin) deleteMember(ctx context.Context, q *state.Queue, t admin.MemberRequest) error {
 	if _, has := q.Member(t.Node); !has && !a.hasNode(t.Node) {
 		return errors.New("node " + t.Node + " is not a member of the cluster")
 	}
@@ -71,7 +71,7 @@ func memberRefusal(err error) error {
 	return manualActionError(err)
 }
 
-func (a replicaAdmin) queueOfType(t admin.Membership) (*state.Queue, error) {
+func (a replicaAdmin) queueOfType(t admin.MemberRequest) (*state.Queue, error) {
 	q, err := a.queue(t.VHost, t.Name)
 	if err == nil && q.DeclaredType().String() != t.Type {
 		return nil, admin.Errorf(admin.CodeQueueType, "%s", q.DeclaredType())
@@ -81,7 +81,7 @@ func (a replicaAdmin) queueOfType(t admin.Membership) (*state.Queue, error) {
 
 // memberStatus describes each member of a queue in the Raft terms that RabbitMQ's tools use, although Warren replicates queues through a
 // ring.
-func (a replicaAdmin) memberStatus(ctx context.Context, t admin.Membership) (out []admin.MemberState, _ error) {
+func (a replicaAdmin) memberStatus(ctx context.Context, t admin.MemberRequest) (out []admin.MemberState, _ error) {
 	q, err := a.queueOfType(t)
 	if err != nil {
 		return nil, err
@@ -92,7 +92,7 @@ func (a replicaAdmin) memberStatus(ctx context.Context, t admin.Membership) (out
 	for _, mark := range marks {
 		committed = min(committed, mark.Persisted)
 	}
-	readers, knowledge := a.streamReaders(ctx, q), a.prober.Knowledge()
+	readers, knowledge := a.streamReaders(ctx, q), a.prober.Visibility()
 	for _, m := range q.Members {
 		m = memberAwayIfUnreachable(m, knowledge)
 		one := admin.MemberState{Node: m.Node, Role: "noproc", Term: q.Epoch} // RabbitMQ's word for a member that is not running
@@ -124,7 +124,7 @@ func (a replicaAdmin) streamReaders(ctx context.Context, q *state.Queue) map[str
 	if q.Type != state.Stream {
 		return readers
 	}
-	_ = admin.ListConsumers.Each(ctx, a.self, admin.Named{VHost: q.Vhost}, func(c info.Consumer) error {
+	_ = admin.ListConsumers.Each(ctx, a.self, admin.ObjectName{VHost: q.Vhost}, func(c info.Consumer) error {
 		if c.Queue != q.Name {
 			return nil
 		}
@@ -161,24 +161,24 @@ func queuePatterns(vhostPattern, queuePattern string) (func(*state.Queue) bool, 
 
 // grow adds a member on g.Node to each matching quorum queue that has none there. With g.Even, it chooses only queues with an even number
 // of members.
-func (a replicaAdmin) grow(ctx context.Context, g admin.Growth) ([]admin.Resized, error) {
+func (a replicaAdmin) grow(ctx context.Context, g admin.GrowRequest) ([]admin.ResizeResult, error) {
 	matches, err := queuePatterns(g.VHostPattern, g.QueuePattern)
 	if err != nil {
 		return nil, err
 	}
-	return a.resize(ctx, admin.Membership{Node: g.Node}, 1, a.addMember, func(q *state.Queue, member bool) bool {
+	return a.resize(ctx, admin.MemberRequest{Node: g.Node}, 1, a.addMember, func(q *state.Queue, member bool) bool {
 		return !member && (!g.Even || len(q.Members)%2 == 0) && matches(q)
 	})
 }
 
-func (a replicaAdmin) shrink(ctx context.Context, t admin.Removal) ([]admin.Resized, error) {
-	return a.resize(ctx, admin.Membership{Node: t.Name, Force: t.Force}, -1, a.deleteMember, func(_ *state.Queue, member bool) bool { return member })
+func (a replicaAdmin) shrink(ctx context.Context, t admin.Removal) ([]admin.ResizeResult, error) {
+	return a.resize(ctx, admin.MemberRequest{Node: t.Name, Force: t.Force}, -1, a.deleteMember, func(_ *state.Queue, member bool) bool { return member })
 }
 
 // resize applies change to each quorum queue that chosen selects. by is the resulting change in the number of members, 1 or -1. A failure
 // for one queue does not stop the others.
-func (a replicaAdmin) resize(ctx context.Context, t admin.Membership, by int, change memberChange,
-	chosen func(q *state.Queue, member bool) bool) (out []admin.Resized, _ error) {
+func (a replicaAdmin) resize(ctx context.Context, t admin.MemberRequest, by int, change memberChange,
+	chosen func(q *state.Queue, member bool) bool) (out []admin.ResizeResult, _ error) {
 	node := t.Node
 	if !a.hasNode(node) {
 		return nil, admin.Errorf(admin.CodeNotFound, "%s", node)
@@ -189,7 +189,7 @@ func (a replicaAdmin) resize(ctx context.Context, t admin.Membership, by int, ch
 		if _, member := q.Member(node); q.DeclaredType() != state.Quorum || !chosen(q, member) {
 			continue
 		}
-		one := admin.Resized{VHost: q.Vhost, Name: q.Name, Size: len(q.Members) + by}
+		one := admin.ResizeResult{VHost: q.Vhost, Name: q.Name, Size: len(q.Members) + by}
 		if err := change(ctx, q, t); ctx.Err() != nil {
 			return out, refusal(ctx.Err())
 		} else if err != nil {

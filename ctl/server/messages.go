@@ -34,8 +34,8 @@ func (a messageAdmin) handlers() []admin.Handler {
 		admin.HandleRows(admin.SearchMessages, a.search),
 		admin.HandleChangingQuery(admin.StartMessageTask, a.start),
 		// the HTTP route writes the audit log
-		admin.HandleQuery(admin.MoveMessages, func(ctx context.Context, o selection.Order) (selection.Task, error) {
-			t, err := a.n.Triage.Do(ctx, o, a.operator(ctx, o), admin.LongestMove)
+		admin.HandleQuery(admin.MoveMessages, func(ctx context.Context, o selection.TaskRequest) (selection.Task, error) {
+			t, err := a.n.Triage.Do(ctx, o, a.operator(ctx, o), admin.MaxMoveDuration)
 			return t, triageRefusal(err)
 		}),
 		admin.HandleList(admin.MessageTasks, func(ctx context.Context, q admin.TaskQuery) ([]selection.Task, error) {
@@ -44,7 +44,7 @@ func (a messageAdmin) handlers() []admin.Handler {
 		admin.HandleChangingList(admin.CancelMessageTasks, func(ctx context.Context, q admin.TaskQuery) ([]selection.Task, error) {
 			return a.tasks(ctx, admin.CancelMessageTasks, q)
 		}),
-		admin.HandleChangingQuery(admin.ImportMessages, func(ctx context.Context, r selection.Import) (selection.Imported, error) {
+		admin.HandleChangingQuery(admin.ImportMessages, func(ctx context.Context, r selection.Import) (selection.ImportResult, error) {
 			out, err := a.n.Triage.Import(ctx, r)
 			return out, triageRefusal(err)
 		}),
@@ -64,7 +64,7 @@ func triageRefusal(err error) error {
 }
 
 // search runs one step of a search in a queue. A body that is too large for one row follows in further rows.
-func (a messageAdmin) search(ctx context.Context, s selection.Search, row func(admin.FoundPart) error) error {
+func (a messageAdmin) search(ctx context.Context, s selection.Search, row func(admin.SearchResultPart) error) error {
 	found, err := a.n.Triage.Search(ctx, s)
 	if err != nil {
 		return triageRefusal(err)
@@ -72,25 +72,25 @@ func (a messageAdmin) search(ctx context.Context, s selection.Search, row func(a
 	var rest []byte // only the last message of a step can be larger than a row
 	if n := len(found.Hits); n > 0 && s.Detail == selection.Contents {
 		last := found.Hits[n-1].Content
-		cut := min(len(last.Body), admin.BodyPiece)
+		cut := min(len(last.Body), admin.BodyChunkBytes)
 		last.Body, rest = last.Body[:cut], last.Body[cut:]
 	}
-	err = row(admin.FoundPart{Found: found})
-	for piece := range slices.Chunk(rest, admin.BodyPiece) {
+	err = row(admin.SearchResultPart{Found: found})
+	for piece := range slices.Chunk(rest, admin.BodyChunkBytes) {
 		if err == nil {
-			err = row(admin.FoundPart{More: piece})
+			err = row(admin.SearchResultPart{More: piece})
 		}
 	}
 	return err
 }
 
 // operator names who has ordered a task, and lets the task write to the cluster's history.
-func (a messageAdmin) operator(ctx context.Context, o selection.Order) messageadmin.Operator {
+func (a messageAdmin) operator(ctx context.Context, o selection.TaskRequest) messageadmin.Operator {
 	name := admin.Actor(ctx)
 	if o.Login != "" {
 		name = fmt.Sprintf("%.64s's %s", o.Login, name)
 	}
-	by := remover(ctx)
+	by := removalActor(ctx)
 	by.Description = name
 	deleted := func(r removals.Removal) {
 		r.By = by
@@ -102,7 +102,7 @@ func (a messageAdmin) operator(ctx context.Context, o selection.Order) messagead
 }
 
 // start begins a task in the background, and returns its status when it has ended, or else after a second.
-func (a messageAdmin) start(ctx context.Context, o selection.Order) (selection.Task, error) {
+func (a messageAdmin) start(ctx context.Context, o selection.TaskRequest) (selection.Task, error) {
 	if o.DeclareTarget && o.Destination != nil && rights.FromContext(ctx) == nil {
 		if err := a.declareIfMissing(ctx, o.VHost, o.Destination.To); err != nil {
 			return selection.Task{}, refusal(err)

@@ -68,7 +68,7 @@ func (a replicaAdmin) promoteQueue(ctx context.Context, p admin.PromotionPlan) e
 }
 
 // rebalance spreads the masters of the chosen queues over the nodes, and returns how many each node has afterwards.
-func (a replicaAdmin) rebalance(ctx context.Context, r admin.Rebalancing) (out []admin.NodeMasters, _ error) {
+func (a replicaAdmin) rebalance(ctx context.Context, r admin.RebalanceRequest) (out []admin.NodeMasters, _ error) {
 	named, err := queuePatterns(r.VHostPattern, r.QueuePattern)
 	if err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (a replicaAdmin) rebalance(ctx context.Context, r admin.Rebalancing) (out [
 	return out, manualActionError(err)
 }
 
-func (a replicaAdmin) syncQueue(ctx context.Context, t admin.Named) error {
+func (a replicaAdmin) syncQueue(ctx context.Context, t admin.ObjectName) error {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (a replicaAdmin) syncQueue(ctx context.Context, t admin.Named) error {
 	return syncRefusal(a.n.Masters.Synchronise(ctx, q))
 }
 
-func (a replicaAdmin) cancelSyncQueue(ctx context.Context, t admin.Named) error {
+func (a replicaAdmin) cancelSyncQueue(ctx context.Context, t admin.ObjectName) error {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
 		return err

@@ -71,7 +71,7 @@ func (a mqttAdmin) deleteRetained(ctx context.Context, f admin.TopicFilter) (uin
 	}
 	deleted, err := service.DeleteRetained(ctx, f.VHost, key)
 	a.n.Removals.Record(removals.Removal{
-		Kind: removals.MessagesDeleted, VHost: f.VHost, Queue: state.RetainedTable, By: remover(ctx),
+		Kind: removals.MessagesDeleted, VHost: f.VHost, Queue: state.RetainedTable, By: removalActor(ctx),
 		Count: removals.Count{Messages: uint64(deleted), Incomplete: err != nil},
 	})
 	if err != nil {
@@ -82,7 +82,7 @@ func (a mqttAdmin) deleteRetained(ctx context.Context, f admin.TopicFilter) (uin
 
 // storedSession returns the queues of an MQTT client's session (at most one each for QoS 0 and 1), and the subscriptions that their
 // bindings represent.
-func (a mqttAdmin) storedSession(_ context.Context, client admin.Named) (out admin.MQTTSession, _ error) {
+func (a mqttAdmin) storedSession(_ context.Context, client admin.ObjectName) (out admin.MQTTSession, _ error) {
 	topics := a.topics()
 	for queueQoS := range byte(2) {
 		name := mqtt.SessionQueue(client.Name, queueQoS)
@@ -98,7 +98,7 @@ func (a mqttAdmin) storedSession(_ context.Context, client admin.Named) (out adm
 				continue
 			}
 			arguments, _ := declare.Arguments(b.Arguments) // unreadable arguments have no effect
-			if mqtt.IsNote(b.RoutingKey, arguments) {
+			if mqtt.IsMarkBinding(b.RoutingKey, arguments) {
 				continue
 			}
 			filter, qos := topics.SubscriptionOf(b.RoutingKey, arguments, queueQoS)

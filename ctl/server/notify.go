@@ -46,10 +46,10 @@ func (a *application) logStartupComplete(ctx context.Context) {
 
 // systemdStatus describes the node's state in a few words. It returns "" while the node starts.
 func (a *application) systemdStatus() string {
-	if why := a.n.Paused(); why != "" {
+	if why := a.n.PauseReason(); why != "" {
 		return "paused: " + why
 	}
-	if why := a.n.Waiting(); why != "" {
+	if why := a.n.WaitReason(); why != "" {
 		return "waiting: " + why
 	}
 	if a.n.Maintenance.Active() {

@@ -70,7 +70,7 @@ func (a parameterAdmin) checkAddressAccess(ctx context.Context, by *rights.Princ
 		case p.Component == parameter.ComponentShovel:
 			vhost = "/"
 		}
-		if u.Local && !by.MayEnter(vhost) { // Local: the address names no host, and so means this cluster
+		if u.IsLocal && !by.MayEnter(vhost) { // Local: the address names no host, and so means this cluster
 			return admin.Errorf(admin.CodeValidation, `user "%s" may not connect to vhost "%s"`, by.User().Name, vhost)
 		}
 	}
@@ -96,16 +96,16 @@ func (a parameterAdmin) hasSameValue(p *state.SetParameter) (same bool) {
 	return same
 }
 
-// checkNotNodeCredentials returns an error if an address would log in with credentials that belong to the node (accounts.CheckBorrowed). It also
+// checkNotNodeCredentials returns an error if an address would log in with credentials that belong to the node (accounts.CheckURICredentials). It also
 // checks the user that an access token in the address names.
 func (a parameterAdmin) checkNotNodeCredentials(ctx context.Context, u parameter.URI) error {
-	err := accounts.CheckBorrowed(a.cfg.Config, u)
+	err := accounts.CheckURICredentials(a.cfg.Config, u)
 	user, password := u.Login("")
 	if err != nil || !oauthtoken.IsToken(password) {
 		return err
 	}
 	if account := a.n.Accounts.LogIn(ctx, user, password); account != nil {
-		return accounts.CheckBorrowedUser(a.cfg.Config, account.Name, password)
+		return accounts.CheckURIUser(a.cfg.Config, account.Name, password)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (a queueAdmin) peek(ctx context.Context, p admin.PeekQuery) ([]admin.Peeked
 	}
 	// During an adoption, a virtual host that is away and not yet moving has its messages in the old cluster.
 	var away, moving bool
-	a.n.View(func(s *state.State) { away, moving = protected.Whereabouts(s, p.VHost) })
+	a.n.View(func(s *state.State) { away, moving = protected.MessageLocation(s, p.VHost) })
 	if away && !moving && len(messages) == 0 {
 		return nil, admin.Errorf(admin.CodeUnavailable, "the messages of vhost '%s' are in the old cluster (warren adopt status); look there", p.VHost)
 	}
@@ -38,7 +38,7 @@ func (a queueAdmin) peek(ctx context.Context, p admin.PeekQuery) ([]admin.Peeked
 	size := 0
 	for i, m := range messages {
 		out[i] = admin.PeekedMessage{
-			Position: m.Position, Redelivered: m.Delivered, Unacknowledged: m.Taken, Exchange: m.Exchange, RoutingKey: m.RoutingKey, Body: m.Body, Size: m.Size,
+			Position: m.Position, Redelivered: m.Delivered, Unacknowledged: m.Unacked, Exchange: m.Exchange, RoutingKey: m.RoutingKey, Body: m.Body, Size: m.Size,
 			Returns: m.Returns,
 		}
 		// A consumer of a stream gets each message's offset as a header, so the peeked message shows that header too.

@@ -21,11 +21,13 @@ func (a policyAdmin) handlers() []admin.Handler {
 	set := func(operator bool) func(context.Context, info.Policy) error {
 		return func(ctx context.Context, p info.Policy) error { return a.setPolicy(ctx, p, operator) }
 	}
-	clear := func(operator bool) func(context.Context, admin.Named) error {
-		return func(ctx context.Context, p admin.Named) error { return a.clearPolicy(ctx, p.VHost, p.Name, operator) }
+	clear := func(operator bool) func(context.Context, admin.ObjectName) error {
+		return func(ctx context.Context, p admin.ObjectName) error {
+			return a.clearPolicy(ctx, p.VHost, p.Name, operator)
+		}
 	}
-	list := func(operator bool) func(context.Context, admin.Named) ([]info.Policy, error) {
-		return func(_ context.Context, p admin.Named) ([]info.Policy, error) {
+	list := func(operator bool) func(context.Context, admin.ObjectName) ([]info.Policy, error) {
+		return func(_ context.Context, p admin.ObjectName) ([]info.Policy, error) {
 			return a.listPolicies(p.VHost, operator)
 		}
 	}
@@ -34,7 +36,7 @@ func (a policyAdmin) handlers() []admin.Handler {
 		admin.HandleQuery(admin.TryPolicy, a.tryPolicy),
 		admin.HandleQuery(admin.PolicyWarnings, a.policyWarnings),
 		admin.HandleQuery(admin.ClearingWarnings, a.clearingWarnings),
-		admin.HandleQuery(admin.PolicyPassedOver, a.policyPassedOver),
+		admin.HandleQuery(admin.PolicySkipWarnings, a.policyPassedOver),
 		admin.HandleQuery(admin.PolicySingleCopies, a.policySingleCopies),
 		admin.HandleAction(admin.SetPolicy, set(false)),
 		admin.HandleAction(admin.ClearPolicy, clear(false)),
@@ -110,7 +112,7 @@ func (a policyAdmin) policyTies(ctx context.Context, t admin.PolicyTrial) (ties 
 	}
 	applies := func(p *state.Policy, q *state.Queue) bool {
 		// A policy with a key foreign to the queue's type is passed over.
-		return p.ApplyTo.Covers(q.DeclaredType().PolicyKind()) && check.ForeignKey(p, q.DeclaredType()) == ""
+		return p.ApplyTo.Covers(q.DeclaredType().PolicyKind()) && check.SkipReason(p, q.DeclaredType()) == ""
 	}
 	for _, o := range others {
 		both, err := queuesMatching(ctx, o.Pattern, queues)
@@ -190,16 +192,16 @@ func (a policyAdmin) clearingWarnings(ctx context.Context, t admin.PolicyTrial) 
 	if err != nil {
 		return nil, refusal(err)
 	}
-	return append(a.excessWarnings(ctx, changes), check.Weakened(nil, changes, after.Nodes())...), nil
+	return append(a.excessWarnings(ctx, changes), check.WeakeningWarnings(nil, changes, after.Nodes())...), nil
 }
 
 // warningsOf returns the warnings about a policy, given the changes and the state that a dry run of set has produced.
 func (a policyAdmin) warningsOf(ctx context.Context, set *state.SetPolicy, changes []state.Change, after *state.State) []string {
-	warnings := check.Weakened(set, changes, after.Nodes())
+	warnings := check.WeakeningWarnings(set, changes, after.Nodes())
 	if len(warnings) == 0 && !set.Operator {
 		warnings = displacedMirrors(ctx, after, &set.Policy)
 	}
-	return slices.Concat(a.excessWarnings(ctx, changes), warnings, check.DeadEnds(after, &set.Policy))
+	return slices.Concat(a.excessWarnings(ctx, changes), warnings, check.UnroutableDeadLetterWarnings(after, &set.Policy))
 }
 
 // excessWarnings counts the messages that new length limits push out. A silent master must leave time to change the policy, so the count
@@ -242,8 +244,8 @@ func (a policyAdmin) passedOverWarnings(p *state.Policy) (sentences []string) {
 	var queues []*state.Queue
 	var nodes []*state.Node
 	a.n.View(func(s *state.State) { queues, nodes = s.VhostQueues(p.Vhost), s.Nodes() })
-	sentences = check.PassedOver(p, queues)
-	if sentence, fatal := check.Unmet(p, nodes); fatal {
+	sentences = check.SkipWarnings(p, queues)
+	if sentence, fatal := check.UnmetMirroring(p, nodes); fatal {
 		sentences = append(sentences, sentence)
 	}
 	return sentences

@@ -29,8 +29,8 @@ func (a queueAdmin) handlers() []admin.Handler {
 	}
 }
 
-// remover returns who has sent a request that removes messages: a user of the HTTP API, or a tool.
-func remover(ctx context.Context) removals.Actor {
+// removalActor returns who has sent a request that removes messages: a user of the HTTP API, or a tool.
+func removalActor(ctx context.Context) removals.Actor {
 	if p := rights.FromContext(ctx); p != nil {
 		return removals.User(p.User())
 	}
@@ -54,17 +54,17 @@ func (a queueAdmin) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uin
 	// split means that the adoption transfers the queue's messages before the clients are switched, so both clusters may hold some.
 	var moving, split bool
 	a.n.View(func(s *state.State) {
-		_, moving = protected.Whereabouts(s, d.VHost)
+		_, moving = protected.MessageLocation(s, d.VHost)
 		split = isCopiedBeforeSwitch(s, q)
 	})
 	if moving && (d.IfEmpty || d.IfUnused || split && q.Status != state.QueueDown) {
 		return 0, admin.Errorf(admin.CodeRefused, "vhost '%s' is moving, so the queue may have messages and consumers in the old cluster: "+
 			"delete it when the move has ended", d.VHost)
 	}
-	n, counted, err := sessions.DeleteQueue(ctx, q, session.Deletion{By: remover(ctx), IfUnused: d.IfUnused, IfEmpty: d.IfEmpty, ForGood: d.ForGood})
+	n, counted, err := sessions.DeleteQueue(ctx, q, session.Deletion{By: removalActor(ctx), IfUnused: d.IfUnused, IfEmpty: d.IfEmpty, Permanent: d.ForGood})
 	switch {
 	case err == nil && !counted && d.TellUncounted:
-		return admin.Uncounted, nil
+		return admin.UnknownCount, nil
 	case errors.Is(err, protocol.ErrInUse):
 		return 0, admin.Errorf(admin.CodeInUse, "%v", err)
 	case errors.Is(err, protocol.ErrNotEmpty):
@@ -75,7 +75,7 @@ func (a queueAdmin) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uin
 
 // purgeQueue purges a queue, and returns the number of messages. It also returns an error if an adoption has left messages in the old
 // cluster.
-func (a queueAdmin) purgeQueue(ctx context.Context, t admin.Named) (uint64, error) {
+func (a queueAdmin) purgeQueue(ctx context.Context, t admin.ObjectName) (uint64, error) {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
 		return 0, err
@@ -84,9 +84,9 @@ func (a queueAdmin) purgeQueue(ctx context.Context, t admin.Named) (uint64, erro
 	if err != nil {
 		return 0, refusal(err)
 	}
-	n, err := sessions.PurgeQueue(ctx, q, remover(ctx))
+	n, err := sessions.PurgeQueue(ctx, q, removalActor(ctx))
 	away := false
-	a.n.View(func(s *state.State) { away, _ = protected.Whereabouts(s, t.VHost) })
+	a.n.View(func(s *state.State) { away, _ = protected.MessageLocation(s, t.VHost) })
 	if err == nil && away {
 		return n, admin.Errorf(admin.CodeRefused, "purged %d messages in Warren, but the messages of vhost '%s' are in the old cluster, "+
 			"or are moving (warren adopt status): purge the queue there, too", n, t.VHost)
@@ -103,9 +103,9 @@ func (a queueAdmin) listQueues(ctx context.Context, query admin.QueueQuery, row 
 			queues = append(queues, s.VhostQueues(vhost)...)
 		}
 	})
-	var known admin.Knowledge
+	var known admin.ClusterVisibility
 	if query.Online || query.Offline {
-		known = a.prober.Knowledge()
+		known = a.prober.Visibility()
 	}
 	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool {
 		down := q.Status == state.QueueDown || knownStatus(q, known) == admin.StateUnknown

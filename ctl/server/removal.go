@@ -13,7 +13,7 @@ import (
 // claimRemoval marks a node as departing, and forecasts the effect of its removal. Removals that began earlier count as done, because two
 // concurrent removals would otherwise each rely on the other node's copy. The mark is cleared again if the removal would lose messages of
 // replicated queues.
-func (a forecaster) claimRemoval(ctx context.Context, t admin.Named) (admin.StopOutcome, error) {
+func (a forecaster) claimRemoval(ctx context.Context, t admin.ObjectName) (admin.StopOutcome, error) {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return admin.StopOutcome{}, refusal(err)
 	}
@@ -24,13 +24,13 @@ func (a forecaster) claimRemoval(ctx context.Context, t admin.Named) (admin.Stop
 		return admin.StopOutcome{}, err
 	}
 	// The nodes' reports complete what the metadata say of the cluster.
-	outlook := a.prober.Survey(ctx).Complete(a.n.Masters.Outlook(), t.Name)
+	outlook := a.prober.Survey(ctx).Complete(a.n.Masters.ForecastInput(), t.Name)
 	earlier := departingBefore(outlook.Nodes, t.Name)
 	var steps []forecast.Step
 	for _, node := range append(earlier, t.Name) {
 		steps = append(steps, forecast.Remove(node))
 	}
-	outcome := forecast.Of(outlook, steps...).Only(func(f forecast.Fate) bool {
+	outcome := forecast.Simulate(outlook, steps...).Only(func(f forecast.QueueOutcome) bool {
 		_, member := f.Before.Member(t.Name)
 		return member
 	})
@@ -65,10 +65,10 @@ func (a forecaster) checkRemoval(ctx context.Context, node string) error {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return refusal(err)
 	}
-	if !slices.ContainsFunc(a.n.Masters.OutlookOf().Nodes, func(n *state.Node) bool { return n.Name == node && !n.Status.Up() }) {
+	if !slices.ContainsFunc(a.n.Masters.ForecastInputFor().Nodes, func(n *state.Node) bool { return n.Name == node && !n.Status.Up() }) {
 		return nil // Forget refuses a node that is up, and an unknown node has no copies
 	}
-	outcome, err := a.claimRemoval(ctx, admin.Named{Name: node})
+	outcome, err := a.claimRemoval(ctx, admin.ObjectName{Name: node})
 	if err != nil || len(outcome.Replicated) == 0 {
 		return err
 	}

@@ -27,15 +27,15 @@ func policySetsMode(s *state.State, q *state.Queue) bool {
 
 // ring gathers everything that package why needs to explain one queue: its mirroring settings, the state of each copy, lost messages, and
 // what failures of nodes would do. A queue's ring is the chain of copies through which its messages are replicated.
-func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, error) {
+func (a replicaAdmin) ring(ctx context.Context, t admin.ObjectName) (admin.RingInfo, error) {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
 		return admin.RingInfo{}, err
 	}
-	ha, knowledge := q.Effective.HA(), a.prober.Knowledge()
+	ha, knowledge := q.Effective.HA(), a.prober.Visibility()
 	ring := admin.RingInfo{
-		Policy: q.Policy, Mode: ha.Mode, Count: ha.Count, Nodes: ha.Nodes, ByHand: ha.SyncMode != "automatic", Status: knownStatus(q, knowledge), Master: q.Master,
-		Epoch: q.Epoch, View: q.ViewVersion, Doubt: knowledge.Doubt(), Exclusive: q.Exclusive,
+		Policy: q.Policy, Mode: ha.Mode, Count: ha.Count, Nodes: ha.Nodes, ManualSync: ha.SyncMode != "automatic", Status: knownStatus(q, knowledge), Master: q.Master,
+		Epoch: q.Epoch, View: q.ViewVersion, VisibilityWarning: knowledge.Warning(), Exclusive: q.Exclusive,
 	}
 	// OwnMode says that the mirroring mode does not come from a policy, even if a policy applies to the queue.
 	a.n.View(func(s *state.State) { ring.OwnMode = q.IsTable() || !policySetsMode(s, q) })
@@ -53,20 +53,20 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 		ring.Ineffective = append(ring.Ineffective, fmt.Sprintf("Its setting '%s' has no effect: %s.", note.Argument, note.Reason))
 	}
 	ring.Ineffective = append(ring.Ineffective, a.policiesPassedOver(q)...)
-	// Recoverers are the nodes whose copies may restart a queue that is down. Awaited are the nodes whose possibly incomplete copies the
-	// queue waits for. Late counts the lost messages that returned too late, and were quarantined.
+	// Recoverers are the nodes whose copies may restart a queue that is down. AwaitedNodes are the nodes whose possibly incomplete copies the
+	// queue waits for. LateMessages counts the lost messages that returned too late, and were quarantined.
 	for _, p := range q.LastSynchronised {
 		ring.Recoverers = append(ring.Recoverers, p.Node)
 	}
-	ring.Awaited, ring.Recovered = q.Awaited(), q.Recovered
-	ring.Late = q.LateMessages()
+	ring.AwaitedNodes, ring.Recovered = q.AwaitedNodes(), q.Recovered
+	ring.LateMessages = q.LateMessages()
 	figures := map[uint64]info.Figures{}
 	ring.LossEpoch = q.LastLossEpoch
 	if ring.LossEpoch > 0 || q.Status == state.QueueRunning {
 		_, err = a.n.Masters.Figures(ctx, []*state.Queue{q}, func(_ *state.Queue, f info.Figures) error {
 			ring.LossKnown, ring.Lost, ring.LostMore, ring.LostPositions = f.Known, f.Lost, f.LostMore, f.LostPositions
 			figures[q.ID] = f
-			ring.Surplus, ring.SyncWaitsFor = f.Surplus, f.SyncWaitsFor
+			ring.LimitIncrease, ring.SyncWaitsFor = f.LimitIncrease, f.SyncWaitsFor
 			ring.Delayed, ring.NextRetry, ring.LastRetry = f.MessagesDelayed, a.unixMillis(f.NextRetry), a.unixMillis(f.LastRetry)
 			return nil
 		})
@@ -89,18 +89,18 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 			m = memberAwayIfUnreachable(m, knowledge)
 			out := admin.RingMember{
 				Node: m.Node, NodeStatus: "unknown", State: m.State.String(), Synchronised: m.Synchronised, Age: m.JoinIndex, Replaces: m.Replaces,
-				Temporary: m.StandsInTemporarily(), Holder: m.Holder, Filled: q.FillsUnasked(m),
+				Temporary: m.StandsInTemporarily(), Holder: m.Holder, AutoSync: q.SyncsAutomatically(m),
 			}
 			if n, ok := s.Node(m.Node); ok {
 				out.NodeStatus, out.Zone = a.statusOf(n, knowledge), n.Zone
 			}
 			out.Empty = slices.Contains(q.Empty, m.Node) || q.IsUnwritten(m.Node) // it has returned without any message
-			out.LeftOut = vitals.LeftOut(figures[q.ID].LeftOut[m.Node], m.Node, q.Master)
+			out.ExclusionReason = vitals.ExplainExclusion(figures[q.ID].ExcludedMirrors[m.Node], m.Node, q.Master)
 			out.Cancelled = slices.Contains(figures[q.ID].SyncCancelled, m.Node)
 			// A watermark says how far a member has received and persisted the queue's messages. A member without one has not answered.
 			mark, ok := marks[m.Node]
 			out.Answered, out.Received, out.Persisted = ok, mark.Received, mark.Persisted
-			out.Missing, out.More = mark.Missing, mark.More
+			out.Missing, out.MayLackMore = mark.Missing, mark.MayLackMore
 			out.Window, out.WindowLimit = mark.Window, mark.Limit
 			ring.Members = append(ring.Members, out)
 		}
@@ -111,12 +111,12 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 // addTroubles adds the analysis of the queue's backlog, its other problems, and the doctor's findings about it.
 func (a replicaAdmin) addTroubles(ctx context.Context, ring *admin.RingInfo, q *state.Queue, figures map[uint64]info.Figures) (why.Vitals, error) {
 	f := doctor.Facts{
-		Outlook: a.n.Masters.OutlookOf(q), Figures: figures, Backlogs: a.backlogs(ctx, []*state.Queue{q}, figures), Reports: a.reportsAbout(ctx, q),
+		Outlook: a.n.Masters.ForecastInputFor(q), Figures: figures, Backlogs: a.backlogs(ctx, []*state.Queue{q}, figures), Reports: a.reportsAbout(ctx, q),
 	}
 	vitals := why.VitalsOf(f.Reports)
-	ring.Backlog, ring.Troubles, ring.Salvage = f.Backlogs[q.ID], why.Troubles(q, figures[q.ID], vitals, a.n.Now()), why.SalvageCommand(q, f.Reports)
-	ring.Former, ring.Declarations = len(q.Former), why.Declarations(q, f.Reports, a.prober.Members())
-	ring.Owing = why.Owing(q, f.Reports, f.Outlook.Features)
+	ring.Backlog, ring.Problems, ring.SalvageCommand = f.Backlogs[q.ID], why.Problems(q, figures[q.ID], vitals, a.n.Now()), why.SalvageCommand(q, f.Reports)
+	ring.FormerDeclarations, ring.Declarations = len(q.FormerDeclarations), why.Declarations(q, f.Reports, a.prober.Members())
+	ring.PendingGiveBack = why.DescribePendingGiveBack(q, f.Reports, f.Outlook.Features)
 	marked, err := a.diagnoseQueues(ctx, f)
 	if err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func (a replicaAdmin) policiesPassedOver(q *state.Queue) (sentences []string) {
 	var policies []*state.Policy
 	a.n.View(func(s *state.State) { policies = s.Policies(q.Vhost, false) })
 	for _, p := range policies {
-		reason := check.ForeignKey(p, q.Type)
+		reason := check.SkipReason(p, q.Type)
 		if reason == "" || !p.ApplyTo.Covers(q.Type.PolicyKind()) {
 			continue
 		}
@@ -148,21 +148,21 @@ func (a replicaAdmin) addForecasts(ctx context.Context, ring *admin.RingInfo, q 
 	}
 	// The outlook is the input of a forecast. It is completed with the nodes' own reports.
 	asked := a.prober.Survey(ctx)
-	outlook := asked.Complete(a.n.Masters.OutlookOf(q), q.Master)
-	if len(outlook.Cuts) > 0 {
-		ring.Doubt = strings.TrimSpace(ring.Doubt + " Node " + outlook.Cuts[0].String() +
+	outlook := asked.Complete(a.n.Masters.ForecastInputFor(q), q.Master)
+	if len(outlook.BrokenLinks) > 0 {
+		ring.VisibilityWarning = strings.TrimSpace(ring.VisibilityWarning + " Node " + outlook.BrokenLinks[0].String() +
 			", so queues may hang, and a stop may cost more than is said here.")
 	}
-	ring.OnFailure = successor(q, forecast.Of(outlook, forecast.Fail(q.Master)))
-	ring.OnShutdown = successor(q, forecast.Of(outlook, forecast.Stop(q.Master)))
+	ring.OnFailure = successor(q, forecast.Simulate(outlook, forecast.Fail(q.Master)))
+	ring.OnShutdown = successor(q, forecast.Simulate(outlook, forecast.Stop(q.Master)))
 	var zones []string
 	a.n.View(func(s *state.State) {
 		zones = s.Zones()
-		_, _, ring.Misplaced = q.Misplaced(s.Placement())
+		_, _, ring.Misplaced = q.ZoneRebalanceMove(s.Placement())
 	})
 	for _, zone := range zones {
-		s := successor(q, forecast.Of(outlook, forecast.Fail(outlook.Zone(zone)...)))
-		ring.Zones = append(ring.Zones, admin.ZoneFate{
+		s := successor(q, forecast.Simulate(outlook, forecast.Fail(outlook.Zone(zone)...)))
+		ring.Zones = append(ring.Zones, admin.ZoneFailureEffect{
 			Zone: zone, Master: s.Node, Loss: s.Loss, Returns: s.Returns, Deleted: s.Deleted, Refuse: s.Refuse, NoMajority: s.NoMajority,
 		})
 	}
@@ -173,7 +173,7 @@ func (a replicaAdmin) addForecasts(ctx context.Context, ring *admin.RingInfo, q 
 func successor(q *state.Queue, o forecast.Outcome) admin.Successor {
 	after, returns := q, false
 	if len(o.Queues) > 0 {
-		after, returns = o.Queues[0].After, o.Queues[0].Returns
+		after, returns = o.Queues[0].After, o.Queues[0].LossIsTemporary
 	}
 	s := admin.Successor{Returns: returns, NoMajority: o.NoMajority, NoService: o.NoService, Deleted: after == nil}
 	if after != nil && after.Status == state.QueueRunning {

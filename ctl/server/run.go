@@ -29,10 +29,10 @@ func Run(ctx context.Context, cfg launch.Config) error {
 		return err
 	}
 	if cfg.Machine == nil { // the node has the process to itself
-		machine.PaceCollector()
+		machine.TuneGC()
 		defer returnMemoryAtRest(ctx)()
 	}
-	cfg.Machine = machine.Or(cfg.Machine)
+	cfg.Machine = machine.OrReal(cfg.Machine)
 	settings := startup.Settings(cfg)
 	switch {
 	case cfg.Recover != nil:
@@ -61,7 +61,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	}
 	// The anchor detects a data directory that is moved or replaced across stop_app, start_app and the node's own restarts.
 	anchor := vfs.Anchor(cfg.Machine.Files(), cfg.DataDir)
-	defer anchor.Release()
+	defer anchor.Unpin()
 	var last *broker.Node
 	// The application is the broker within the process, which stop_app and start_app stop and start. Each turn runs either the application
 	// (NextNode) or its stopped state (NextStopped), until the process is to end (NextNothing).
@@ -80,8 +80,8 @@ func Run(ctx context.Context, cfg launch.Config) error {
 			next, err = runNode(ctx, &settings, anchor, adapt, definitions)
 		case broker.NextStopped:
 			p := process{cfg, certificates.Inventory{Config: cfg.Config}}
-			next, err = runStopped(ctx, settings, anchor, func(s *offline.Stopped, conn net.Conn) {
-				serve(conn, (&stopped{p, s}).node())
+			next, err = runStopped(ctx, settings, anchor, func(s *offline.StoppedNode, conn net.Conn) {
+				serve(conn, (&stoppedNodeAdmin{p, s}).node())
 			})
 		default:
 			return nil
@@ -127,9 +127,9 @@ func startNode(ctx context.Context, settings broker.Config) (*broker.Node, error
 }
 
 // runNode runs the application from one start to its stop, and returns what the process is to do next.
-func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored, adapt func(*broker.Node) *application,
+func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.AnchoredFS, adapt func(*broker.Node) *application,
 	definitions []admin.Definition,
-) (broker.Next, error) {
+) (broker.NextAction, error) {
 	settings.HoldClients = len(definitions) > 0 && !settings.Witness // clients wait until the definitions are loaded
 	n, err := startNode(ctx, *settings)
 	if errors.Is(err, membership.ErrOutdated) { // the data directory is older than the node's last incarnation
@@ -137,8 +137,8 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored,
 	} else if err != nil {
 		return broker.NextNothing, err
 	}
-	anchor.Release()
-	if err := anchor.Hold("."); err != nil {
+	anchor.Unpin()
+	if err := anchor.Pin("."); err != nil {
 		n.Stop()
 		return broker.NextNothing, errors.Join(err, n.Run(ctx))
 	}
@@ -178,14 +178,14 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored,
 		return broker.NextNothing, err
 	}
 	// Resumed says that the node starts again by its own decision, which does not end its maintenance.
-	settings.Resumed = n.Next() == broker.NextNode && (settings.Resumed || n.CaughtUp())
-	return n.Next(), nil
+	settings.Resumed = n.NextAction() == broker.NextNode && (settings.Resumed || n.CaughtUp())
+	return n.NextAction(), nil
 }
 
 // runStopped serves operators while the application is stopped with stop_app, and returns what the process is to do next.
 func runStopped(
-	ctx context.Context, settings broker.Config, files vfs.FS, serve func(*offline.Stopped, net.Conn),
-) (broker.Next, error) {
+	ctx context.Context, settings broker.Config, files vfs.FS, serve func(*offline.StoppedNode, net.Conn),
+) (broker.NextAction, error) {
 	cfg, err := settings.Offline()
 	if err != nil {
 		return broker.NextNothing, err
@@ -205,7 +205,7 @@ func runStopped(
 func returnMemoryAtRest(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	running.Go(func() { machine.ReturnAtRest(ctx) })
+	running.Go(func() { machine.ReturnMemoryWhenIdle(ctx) })
 	return func() {
 		cancel()
 		running.Wait()

@@ -70,7 +70,7 @@ func (a runtimeAdmin) handlers() []admin.Handler {
 }
 
 // setLogLevel sets one level for the whole log, including the outputs and categories that have levels of their own (OwnLogLevels).
-func (p process) setLogLevel(_ context.Context, t admin.Named) error {
+func (p process) setLogLevel(_ context.Context, t admin.ObjectName) error {
 	l, err := config.ParseLogLevel(t.Name)
 	if err != nil {
 		return admin.Errorf(admin.CodeValidation, "%v", err)
@@ -249,7 +249,7 @@ func (a runtimeAdmin) activity(context.Context, admin.None) (admin.NodeActivity,
 	out.Events, out.LastLoss = a.recorder.Counts()
 	a.n.View(func(s *state.State) {
 		out.ClusterID, out.ClusterName, out.LastBackup = s.ClusterID(), s.ClusterName(), lastBackup(s)
-		out.Standbys, out.Sealed = a.standbys.now(s, a.n.Now()), s.Seal().Set()
+		out.Standbys, out.Sealed = a.standbys.now(s, a.n.Now()), s.Seal().IsSet()
 		for _, q := range s.Queues() {
 			if q.Master == a.cfg.Node {
 				out.Masters++

@@ -10,14 +10,14 @@ import (
 )
 
 // listSalvage lists the sets of messages that this node has quarantined, which means that it keeps them on disk outside their queues.
-func (a replicaAdmin) listSalvage(context.Context, admin.None) (out []admin.AsideSet, _ error) {
+func (a replicaAdmin) listSalvage(context.Context, admin.None) (out []admin.QuarantineSet, _ error) {
 	sets, err := a.n.Salvage.Sets()
 	for _, s := range sets {
-		set := admin.AsideSet{
+		set := admin.QuarantineSet{
 			Name: s.Name, VHost: s.VHost, Queue: s.Label.Name, ID: uint64(s.Queue), Time: s.When.Unix(), Reason: s.Why,
-			Messages: s.Messages, Bytes: s.Bytes, Published: s.Published, Path: s.Path, Owed: a.n.Salvage.GoesBack(&s),
+			Messages: s.Messages, Bytes: s.Bytes, Published: s.Published, Path: s.Path, Owed: a.n.Salvage.IsAutoGivenBack(&s),
 		}
-		if !s.Noted {
+		if !s.HasNote {
 			set.Reason = "not recorded; the queue may still have these messages"
 		}
 		out = append(out, set)
@@ -26,12 +26,12 @@ func (a replicaAdmin) listSalvage(context.Context, admin.None) (out []admin.Asid
 }
 
 // salvage publishes the messages of one quarantined set again.
-func (a replicaAdmin) salvage(ctx context.Context, s admin.Salvage) (admin.Salvaged, error) {
+func (a replicaAdmin) salvage(ctx context.Context, s admin.SalvageRequest) (admin.SalvageResult, error) {
 	done, err := a.n.Salvage.Publish(ctx, quarantine.Request{
 		Set: s.Set, VHost: s.VHost, Queue: s.Queue, Exchange: s.Exchange, RoutingKey: s.RoutingKey, Restart: s.Restart, Keep: s.Keep,
 		AllowOverflow: s.AllowOverflow,
 	})
-	out := admin.Salvaged{Published: done.Published, Before: done.Before, Kept: done.Kept, Damage: done.Damage, Target: done.Target}
+	out := admin.SalvageResult{Published: done.Published, Before: done.Before, Kept: done.Kept, Damage: done.Damage, Target: done.Target}
 	switch {
 	case errors.Is(err, backingqueue.ErrNotFound):
 		return out, admin.Errorf(admin.CodeNotFound, "nothing is quarantined as '%s' on this node", s.Set)

@@ -33,8 +33,8 @@ func (a standbyAdmin) sealObeyed(ctx context.Context, none admin.None) (admin.No
 		return none, admin.Errorf(admin.CodeRefused, "somebody has removed the seal")
 	}
 	for name, node := range a.nodesUp() {
-		ctx, cancel := context.WithTimeout(ctx, peerTimeout+a.n.HearingLimit())
-		obeys, _ := admin.ObeysSeal.Ask(ctx, node, none)
+		ctx, cancel := context.WithTimeout(ctx, peerTimeout+a.n.SilenceLimit())
+		obeys, _ := admin.AwaitSealEnforcedOnNode.Ask(ctx, node, none)
 		cancel()
 		if !obeys {
 			return none, admin.Errorf(admin.CodeUnavailable, "%s does not answer, or has not closed its clients yet", name)

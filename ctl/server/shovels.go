@@ -37,7 +37,7 @@ func (a bridgeAdmin) shovels() (out []info.Shovel) {
 		return nil
 	}
 	for _, s := range jobs.Statuses(parameter.ComponentShovel) {
-		definition, _ := s.About.(shovel.Definition) // missing if this version cannot read the definition
+		definition, _ := s.Details.(shovel.Definition) // missing if this version cannot read the definition
 		one := info.Shovel{
 			Node: a.cfg.Node, Timestamp: rabbitTime(a.n.RealTime(s.Changed)), Name: s.Key.Name, VHost: s.Key.VHost, Type: cmp.Or(definition.Type, shovel.Dynamic),
 			State: s.State, Reason: s.Reason, Messages: s.Moved, SrcURI: s.From, DestURI: s.To,

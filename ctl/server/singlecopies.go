@@ -74,7 +74,7 @@ func waitsForSyncQueue(q *state.Queue) bool {
 		if m.Node == q.Master {
 			continue
 		}
-		if m.Synchronised || q.FillsUnasked(m) { // FillsUnasked: the master copies the backlog without a request
+		if m.Synchronised || q.SyncsAutomatically(m) { // SyncsAutomatically: the master copies the backlog without a request
 			return false
 		}
 		hasMirror = hasMirror || q.WaitsForSyncQueue(m)

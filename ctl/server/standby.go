@@ -32,12 +32,12 @@ type standbyAdmin struct{ *adapter }
 func (a standbyAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.HandleRows(admin.BackupCondensed, a.condensed),
-		admin.HandleAction(admin.SwapSeal, a.swapSeal),    // sets, changes or removes the seal
-		admin.HandleQuery(admin.SealObeyed, a.sealObeyed), // succeeds once all running nodes have closed their clients
-		// sealObeyed asks each running node with ObeysSeal whether that node knows of the seal and has no clients left.
-		admin.HandleQuery(admin.ObeysSeal, func(context.Context, admin.None) (bool, error) { return a.n.ObeysSeal(), nil }),
+		admin.HandleAction(admin.SwapSeal, a.swapSeal),           // sets, changes or removes the seal
+		admin.HandleQuery(admin.AwaitSealEnforced, a.sealObeyed), // succeeds once all running nodes have closed their clients
+		// sealObeyed asks each running node with HasEnforcedSeal whether that node knows of the seal and has no clients left.
+		admin.HandleQuery(admin.AwaitSealEnforcedOnNode, func(context.Context, admin.None) (bool, error) { return a.n.HasEnforcedSeal(), nil }),
 		admin.HandleQuery(admin.ReportStandby, a.reportStandby),
-		admin.HandleQuery(admin.HearOfStandby, func(_ context.Context, s admin.Standby) (admin.None, error) {
+		admin.HandleQuery(admin.NotifyStandbyStatus, func(_ context.Context, s admin.Standby) (admin.None, error) {
 			a.standbys.remember(s)
 			return admin.None{}, nil
 		}),
@@ -52,7 +52,7 @@ func (a standbyAdmin) handlers() []admin.Handler {
 // follower which has that index already is not sent the answer again.
 func (a standbyAdmin) condensed(ctx context.Context, r admin.CondensedRequest, send func(admin.Chunk) error) error {
 	var index uint64
-	if _, ofMetadata := admin.Condensable(r.Request); ofMetadata {
+	if _, ofMetadata := admin.IsCondensable(r.Request); ofMetadata {
 		if err := a.n.CatchUp(ctx); err != nil {
 			return admin.Errorf(admin.CodeUnavailable, "%v", err)
 		}
@@ -90,7 +90,7 @@ func (a standbyAdmin) reportStandby(ctx context.Context, s admin.Standby) (none 
 	defer cancel()
 	var telling sync.WaitGroup
 	for _, node := range a.nodesUp() {
-		telling.Go(func() { _, _ = admin.HearOfStandby.Ask(ctx, node, s) }) // a node that misses the report only shows a higher age
+		telling.Go(func() { _, _ = admin.NotifyStandbyStatus.Ask(ctx, node, s) }) // a node that misses the report only shows a higher age
 	}
 	telling.Wait()
 	return none, nil

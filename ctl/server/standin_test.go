@@ -40,7 +40,7 @@ func TestStandInDoesNotChangeTheCountOfSingleCopies(t *testing.T) {
 	if waitsForSyncQueue(&q) {
 		t.Error("a stand-in counts as a mirror that waits for sync_queue")
 	}
-	q.Members = []state.Member{master, {Node: "b", State: state.MemberUp}, {Node: "c", State: state.MemberUp, Temporary: true, Filled: true}}
+	q.Members = []state.Member{master, {Node: "b", State: state.MemberUp}, {Node: "c", State: state.MemberUp, Temporary: true, AutoSync: true}}
 	if !waitsForSyncQueue(&q) {
 		t.Error("a stand-in that was once synchronised hides a mirror that waits for sync_queue")
 	}

@@ -33,19 +33,19 @@ func (a topologyAdmin) handlers() []admin.Handler {
 		admin.HandleAction(admin.SetEventExchange, a.setEventExchange),
 		admin.HandleAction(admin.SetTracing, a.setTracing),
 		admin.HandleAction(admin.PauseQueue, a.pauseQueue),
-		admin.HandleAction(admin.ResumeQueue, func(ctx context.Context, q admin.Named) error {
+		admin.HandleAction(admin.ResumeQueue, func(ctx context.Context, q admin.ObjectName) error {
 			return a.propose(ctx, &state.PauseQueue{Vhost: q.VHost, Queue: q.Name})
 		}),
 		admin.HandleAction(admin.Protect, func(ctx context.Context, p admin.Protection) error {
 			return a.propose(ctx, &state.Protect{Vhost: p.VHost, Queue: p.Queue, On: p.On})
 		}),
 		admin.HandleAction(admin.DeleteVHost, func(ctx context.Context, v admin.VHostDeletion) error {
-			return accessRefusal(a.n.DeleteVHost(ctx, &state.DeleteVhost{Name: v.Name, ForGood: v.ForGood}, remover(ctx)))
+			return accessRefusal(a.n.DeleteVHost(ctx, &state.DeleteVhost{Name: v.Name, Permanent: v.ForGood}, removalActor(ctx)))
 		}),
 	}
 }
 
-func (a topologyAdmin) listExchanges(_ context.Context, t admin.Named) (out []info.Exchange, _ error) {
+func (a topologyAdmin) listExchanges(_ context.Context, t admin.ObjectName) (out []info.Exchange, _ error) {
 	a.n.View(func(s *state.State) {
 		for _, x := range s.Exchanges(t.VHost) {
 			out = append(out, export.Exchange(x))
@@ -54,13 +54,13 @@ func (a topologyAdmin) listExchanges(_ context.Context, t admin.Named) (out []in
 	return out, nil
 }
 
-func (a topologyAdmin) exchangeDependents(_ context.Context, x admin.Named) (d info.ExchangeDependents, _ error) {
+func (a topologyAdmin) exchangeDependents(_ context.Context, x admin.ObjectName) (d info.ExchangeDependents, _ error) {
 	a.n.View(func(s *state.State) { d = routing.Dependents(s, x.VHost, x.Name) })
 	return d, nil
 }
 
 // listBindings lists the bindings of a virtual host, beginning with the implicit binding of each queue to the default exchange.
-func (a topologyAdmin) listBindings(_ context.Context, t admin.Named) (out []info.Binding, _ error) {
+func (a topologyAdmin) listBindings(_ context.Context, t admin.ObjectName) (out []info.Binding, _ error) {
 	a.n.View(func(s *state.State) {
 		for _, q := range s.VhostQueues(t.VHost) {
 			out = append(out, info.Binding{
@@ -76,14 +76,14 @@ func (a topologyAdmin) listBindings(_ context.Context, t admin.Named) (out []inf
 
 func (a topologyAdmin) listVHosts(context.Context, admin.None) (out []info.VHost, _ error) {
 	// RabbitMQ lists a virtual host's state on each node, and here that is the node's own state. knowledge says which nodes this node
-	// cannot reach (Misses), and whether it is out of touch with a majority (Stale).
-	knowledge := a.prober.Knowledge()
+	// cannot reach (IsUnreachable), and whether it is out of touch with a majority (Stale).
+	knowledge := a.prober.Visibility()
 	a.n.View(func(s *state.State) {
 		var running []info.NodeText
 		for _, n := range s.Nodes() {
 			text := "running"
 			switch {
-			case !n.Status.Up(), knowledge.Misses(n.Name):
+			case !n.Status.Up(), knowledge.IsUnreachable(n.Name):
 				text = "nodedown"
 			case knowledge.Stale:
 				text = "stopped"

@@ -23,7 +23,7 @@ func (a policyAdmin) dryRunCommand(ctx context.Context, cmd state.Command) ([]st
 	a.n.View(func(s *state.State) { image = s.Image() })
 	s := image.State()
 	// Some commands must be prepared from the state before they can be applied.
-	if p := state.Gather(cmd, s); p != nil {
+	if p := state.BeginPreparation(cmd, s); p != nil {
 		var err error
 		if cmd, err = p.Complete(ctx.Err); err != nil {
 			return nil, nil, err
@@ -41,19 +41,19 @@ func (a policyAdmin) dryRunCommand(ctx context.Context, cmd state.Command) ([]st
 }
 
 // addAffectedQueue counts a queue in a list of affected queues, and names it unless the list is full. to is the node of its new master, if any.
-func addAffectedQueue(all *admin.Fates, q *state.Queue, to string) {
+func addAffectedQueue(all *admin.QueueGroup, q *state.Queue, to string) {
 	all.Count++
 	if all.Count <= maxNamedQueues {
-		all.Queues = append(all.Queues, admin.QueueFate{VHost: q.Vhost, Name: q.Name, To: to})
+		all.Queues = append(all.Queues, admin.AffectedQueue{VHost: q.Vhost, Name: q.Name, To: to})
 	}
 }
 
-func noQueues() admin.Fates { return admin.Fates{Queues: []admin.QueueFate{}} }
+func noQueues() admin.QueueGroup { return admin.QueueGroup{Queues: []admin.AffectedQueue{}} }
 
 // tryPolicy reports what setting a policy would do: which queues and exchanges it matches, which copies are added or dropped, and how much
 // data has to be copied.
 func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.PolicyOutcome, error) {
-	out := admin.PolicyOutcome{Matches: noQueues(), Queues: []admin.CopiesMoved{}}
+	out := admin.PolicyOutcome{Matches: noQueues(), Queues: []admin.CopyChanges{}}
 	set, err := a.policyCommand(t.Policy, t.Operator)
 	if err != nil {
 		return out, err
@@ -62,8 +62,8 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 	if err != nil {
 		return out, refusal(err)
 	}
-	out.PassedOver, out.Warnings = a.passedOverWarnings(&set.Policy), a.warningsOf(ctx, set, changes, after)
-	if unmet, fatal := check.Unmet(&set.Policy, after.Nodes()); unmet != "" && !fatal { // PassedOver has a fatal one
+	out.SkippedQueues, out.Warnings = a.passedOverWarnings(&set.Policy), a.warningsOf(ctx, set, changes, after)
+	if unmet, fatal := check.UnmetMirroring(&set.Policy, after.Nodes()); unmet != "" && !fatal { // SkippedQueues has a fatal one
 		out.Warnings = append(out.Warnings, unmet)
 	}
 	out.Exchanges = exchangesUnderPolicy(after.Exchanges(t.Policy.VHost), t)
@@ -79,7 +79,7 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 		if c.Kind != state.QueueChanged {
 			continue
 		}
-		moved := admin.CopiesMoved{VHost: c.Queue.Vhost, Name: c.Queue.Name, Added: nodesNotIn(c.Queue, c.OldQueue), Dropped: nodesNotIn(c.OldQueue, c.Queue)}
+		moved := admin.CopyChanges{VHost: c.Queue.Vhost, Name: c.Queue.Name, Added: nodesNotIn(c.Queue, c.OldQueue), Dropped: nodesNotIn(c.OldQueue, c.Queue)}
 		if len(moved.Added)+len(moved.Dropped) == 0 {
 			continue
 		}

@@ -267,7 +267,7 @@ func TestAMQP10SessionHoldsNoRoomWhileItWaitsForRoom(t *testing.T) {
 		if pools.Small.Full() {
 			t.Errorf("the session holds %d bytes", pools.Small.Used())
 		}
-		pools.Large.Give(pools.Large.Limit())
+		pools.Large.Release(pools.Large.Limit())
 		for !strings.HasSuffix(string(c.payload), "small") {
 			hear[*amqp10wire.Transfer](c)
 		}
@@ -288,7 +288,7 @@ func TestAMQP10DrainWaitsForMemory(t *testing.T) {
 				_, err := publisher.QueuePurge("q", false)
 				check(t, err)
 			}
-			pool.Give(pool.Limit())
+			pool.Release(pool.Limit())
 			hear[*amqp10wire.Flow](c)
 			if (c.transfers == 0) != purged {
 				t.Errorf("purged: %v; the drain ends after %d frames", purged, c.transfers)

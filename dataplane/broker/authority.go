@@ -27,7 +27,7 @@ const (
 // ErrNotUp if it cannot find out.
 func (n *Node) RefreshRights(ctx context.Context) error {
 	timeout := electionWait
-	if n.Paused() != "" {
+	if n.PauseReason() != "" {
 		timeout = pausedWait
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -49,7 +49,7 @@ func (n *Node) RefreshRights(ctx context.Context) error {
 // stall the node may have been declared down, and commands that revoke permissions have then completed without waiting for it.
 type stallGuard struct {
 	inc           *incarnation
-	question      retry.Question
+	question      retry.Coalescer
 	confirmedUpAt atomic.Int64 // when the incarnation was last known to be up, by the detector's clock
 	asking        atomic.Bool  // confirmedUp has started a goroutine that is asking the leader
 }

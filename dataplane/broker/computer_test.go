@@ -115,14 +115,14 @@ func (c *computer) format() {
 	c.disk, c.metadata = memfs.New(), metadataDisk{raft.NewInmemStore(), raft.NewInmemSnapshotStore()}
 }
 
-func (c *computer) Files() vfs.FS               { return sparse{c.disk} }
-func (c *computer) Now() time.Time              { return time.Now() }
-func (c *computer) BootTime() time.Duration     { return time.Since(time.Unix(0, 0)) }
-func (c *computer) MemoryUsed() (uint64, error) { return c.memory.Load(), nil }
-func (c *computer) Usage() machine.Usage        { return machine.Usage{} }
-func (c *computer) ReturnMemory()               {}
-func (c *computer) CollectFrom(int64, uint64)   {}
-func (c *computer) Uncollected() uint64         { return 0 }
+func (c *computer) Files() vfs.FS                { return sparse{c.disk} }
+func (c *computer) Now() time.Time               { return time.Now() }
+func (c *computer) BootTime() time.Duration      { return time.Since(time.Unix(0, 0)) }
+func (c *computer) MemoryUsed() (uint64, error)  { return c.memory.Load(), nil }
+func (c *computer) Usage() machine.Usage         { return machine.Usage{} }
+func (c *computer) ReturnMemory()                {}
+func (c *computer) SetGCThreshold(int64, uint64) {}
+func (c *computer) Uncollected() uint64          { return 0 }
 
 func (c *computer) OpenMetadata(string, hclog.Logger) (raftstore.Disk, error) { return c.metadata, nil }
 

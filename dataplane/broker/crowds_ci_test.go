@@ -70,12 +70,12 @@ func TestCrowdWaitsWhereTheDiskIsFull(t *testing.T) {
 				quick.publish("small", fmt.Sprint(i))
 				next(t, deliveries)
 			}
-			quick.publish("small", strings.Repeat("x", 2*memory.Allowance))
+			quick.publish("small", strings.Repeat("x", 2*memory.ConsumerAllowance))
 			time.Sleep(time.Second)
 			if nodes == 1 && pools.Small.Usage().Waiting == 0 {
 				t.Error("a message beyond the allowance does not wait")
 			}
-			pools.Small.Give(pools.Small.Limit())
+			pools.Small.Release(pools.Small.Limit())
 			next(t, deliveries)
 
 			check(t, crowd.Read(testContext(t), true))

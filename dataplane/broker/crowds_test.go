@@ -157,7 +157,7 @@ func TestNodeNearItsLimitRefusesNewcomers(t *testing.T) {
 		check(t, err)
 
 		n[0].memory.Store(1200 << 20) // above the watermark, where consumers are needed
-		until(t, "the alarm is raised", func() bool { return n[0].Alarms.Own() == alarms.Memory })
+		until(t, "the alarm is raised", func() bool { return n[0].Alarms.Local() == alarms.Memory })
 		n[0].client().consume("other")
 
 		n[0].memory.Store(1700 << 20)
@@ -214,7 +214,7 @@ func TestConsumersWithoutAPrefetchWaitWhileMemoryIsShort(t *testing.T) {
 				}
 			}
 			first := count()
-			if first < memory.Hoard || first == messages || nodes == 1 && first > memory.Hoard {
+			if first < memory.UnackedLimit || first == messages || nodes == 1 && first > memory.UnackedLimit {
 				t.Errorf("the consumer has got %d messages", first)
 			}
 			next(t, at.client().consume("other"))

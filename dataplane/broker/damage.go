@@ -31,9 +31,9 @@ func openStore(cfg raftstore.Config, data *datadir.Dir, log *slog.Logger) (*raft
 	if !errors.As(err, &damage) {
 		return store, err
 	}
-	// Damaged metadata may be set aside if the directory has never been in a cluster (Unused), so that they hold nothing, or if other
+	// Damaged metadata may be set aside if the directory has never been in a cluster (IsUnused), so that they hold nothing, or if other
 	// members can send them again.
-	if !data.Identity().Unused() && (cfg.Cluster == "" || len(others) == 0) {
+	if !data.Identity().IsUnused() && (cfg.Cluster == "" || len(others) == 0) {
 		return nil, fmt.Errorf("%w. No other node has them: restore the data directory from a backup, or move it away to start empty. "+
 			"'warren backup create DIR --from-data DATA_DIRECTORY' saves its messages and definitions for the empty node", err)
 	}

@@ -37,7 +37,7 @@ func TestDisplacedDataDirectory(t *testing.T) {
 				<-time.After(time.Minute) // of virtual time, in which the node tries its disk again and again
 
 				var displaced *vfs.DisplacedError
-				if err := n.ProveDisk(t.Context()); !errors.As(err, &displaced) || displaced.Path != c.path || n.Ready() {
+				if err := n.ProbeDisk(t.Context()); !errors.As(err, &displaced) || displaced.Path != c.path || n.Ready() {
 					t.Fatalf("the test write says %v; ready: %v", err, n.Ready())
 				}
 				if names, err := n.disk.ReadDir(c.path); len(names) > 0 || errors.Is(err, fs.ErrNotExist) == c.replaced {

@@ -17,7 +17,7 @@ import (
 // connect to a member that is away.
 const oldClusterWindow = 1500 * time.Millisecond
 
-// oldClusterWait returns the value for membership's Config.Listen: how long to wait for a call before forming a new cluster.
+// oldClusterWait returns the value for membership's Config.ContactWait: how long to wait for a call before forming a new cluster.
 func (c Config) oldClusterWait() time.Duration {
 	// An old cluster can connect only if the cookie is older than this start (CookieKnown).
 	if c.CookieKnown && len(c.Peers) == 0 {
@@ -41,10 +41,10 @@ func (n *Node) endIfNumberTaken() {
 // should not have been formed, and its clients are sent away. If they have stored nothing, the node starts again, empty.
 func (n *Node) onClaimChanged(ctx context.Context) {
 	if inc := n.current.Load(); inc != nil {
-		inc.clients.Follow()
+		inc.clients.Reconcile()
 		inc.tasks.Go(inc.assignJobs)
 	}
-	why := n.members.Claimed()
+	why := n.members.ClaimConflict()
 	if why == "" {
 		n.log.Info("no other cluster counts this node as its member; it serves clients again")
 		return

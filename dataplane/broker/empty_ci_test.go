@@ -26,8 +26,8 @@ func TestEmptyNodeWaitsForAClusterWithoutMajority(t *testing.T) {
 		b.config.CookieKnown = true
 		b.launch()
 		time.Sleep(time.Minute)
-		if b.Ready() || b.meta.Standing() != raftstore.Empty || !strings.Contains(b.Waiting(), "rabbit@a called it") {
-			t.Fatalf("ready: %t; waiting: %q", b.Ready(), b.Waiting())
+		if b.Ready() || b.meta.JoinState() != raftstore.Empty || !strings.Contains(b.WaitReason(), "rabbit@a called it") {
+			t.Fatalf("ready: %t; waiting: %q", b.Ready(), b.WaitReason())
 		}
 	})
 }
@@ -36,8 +36,8 @@ func TestUnusedClusterIsAbandoned(t *testing.T) {
 	joinedByHand(t, 3, func(t *testing.T, _ []*member, c *member) {
 		aloneFirst(c, func() {})
 		check(t, next(t, c.ended))
-		if c.Next() != NextNode || c.data.Identity().Cluster != "" {
-			t.Fatalf("next is %v, with %+v", c.Next(), c.data.Identity())
+		if c.NextAction() != NextNode || c.data.Identity().Cluster != "" {
+			t.Fatalf("next is %v, with %+v", c.NextAction(), c.data.Identity())
 		}
 		files := c.disk
 		c.format() // this computer keeps the metadata apart from its files
@@ -57,8 +57,8 @@ func TestUsedClusterIsKeptAndServesNobody(t *testing.T) {
 		next(t, early.closed)
 		refuses := func() {
 			t.Helper()
-			if _, err := c.logIn("guest", "/"); err == nil || !strings.Contains(c.Paused(), "forget_cluster_node rabbit@c") {
-				t.Fatalf("login: %v; paused: %q", err, c.Paused())
+			if _, err := c.logIn("guest", "/"); err == nil || !strings.Contains(c.PauseReason(), "forget_cluster_node rabbit@c") {
+				t.Fatalf("login: %v; paused: %q", err, c.PauseReason())
 			}
 		}
 		refuses()

@@ -50,8 +50,8 @@ func TestEmptyNodeNeverLinksAsItsPredecessor(t *testing.T) {
 				t.Fatalf("after %v it is linked as %v; its predecessor was %d", c.Uptime(), linked.ID, before)
 			}
 		}
-		if c.data.Before() != 0 {
-			t.Errorf("it vouches for the end of incarnation %d, which ran on another disk", c.data.Before())
+		if c.data.PreviousIncarnation() != 0 {
+			t.Errorf("it vouches for the end of incarnation %d, which ran on another disk", c.data.PreviousIncarnation())
 		}
 	})
 }

@@ -20,7 +20,7 @@ const (
 // and reason is nil for an orderly stop. After an error the whole node has to stop. It is not an error if copies could not be closed
 // because the disk has failed, since the node recovers the disk next.
 func (inc *incarnation) end(running context.Context, reason error) error {
-	failed := diskwatch.IsDisk(reason)
+	failed := diskwatch.IsDiskError(reason)
 	text := "broker forced connection closure with reason 'shutdown'"
 	if reason != nil {
 		text = "the node left the cluster temporarily: " + reason.Error()
@@ -43,7 +43,7 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 	}
 	inc.stopFollowingMetadata()
 	// The copies get shutDeadline to close. The time in which the disk hangs does not count, unless the node is to stop.
-	ctx, cancel := diskwatch.While(running, shutDeadline, inc.node.meta.Stalled)
+	ctx, cancel := diskwatch.WithDiskTimeout(running, shutDeadline, inc.node.meta.Stalled)
 	defer cancel()
 	err := inc.queues.Close(ctx)
 	inc.cancel(ErrStopped)
@@ -55,7 +55,7 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 	}
 	inc.tasks.Wait()
 	inc.queues.Wait()
-	if diskwatch.IsDisk(err) {
+	if diskwatch.IsDiskError(err) {
 		inc.log.Debug("closing copies after a failure of the disk", "error", err)
 		return nil
 	}
@@ -82,8 +82,8 @@ func (inc *incarnation) recordDown(ctx context.Context, reason state.Reason) err
 
 // stepDown tells the other nodes that this node stops, and transfers Raft leadership to one of them.
 func (inc *incarnation) stepDown() {
-	inc.node.members.TellLeaving()
-	staying := inc.node.members.Staying()
+	inc.node.members.AnnounceStop()
+	staying := inc.node.members.StayingNodes()
 	if len(staying) == 0 {
 		return
 	}
@@ -121,7 +121,7 @@ func (inc *incarnation) stopFollowingMetadata() {
 func (inc *incarnation) recordOrderlyStop() {
 	ctx, cancel := context.WithTimeout(context.Background(), inc.node.links.Timeout(announceTimeout))
 	defer cancel()
-	staying := inc.node.members.Staying()
+	staying := inc.node.members.StayingNodes()
 	err := inc.node.members.WhileMajority(ctx, func(ctx context.Context) error {
 		err := inc.recordDown(ctx, state.ReasonShutdown)
 		if err == nil && len(staying) > 0 {

@@ -12,16 +12,16 @@ import (
 // linkEvidence implements detector.Links. It gives the failure detector the evidence about this node's links to other nodes.
 type linkEvidence struct{ n *Node }
 
-// Work implements detector.Links.
-func (l linkEvidence) Work() int64 { return l.n.links.Work() }
+// PayloadBytes implements detector.Links.
+func (l linkEvidence) PayloadBytes() int64 { return l.n.links.PayloadBytes() }
 
-// Awaited implements detector.Links.
-func (l linkEvidence) Awaited(lossy []string) []string {
+// AwaitedNodes implements detector.Links.
+func (l linkEvidence) AwaitedNodes(lossy []string) []string {
 	inc := l.n.current.Load()
 	if inc == nil {
 		return nil
 	}
-	return append(inc.queues.Awaited(), inc.proxies.AwaitedMasters(lossy, queuehost.Standstill)...)
+	return append(inc.queues.AwaitedNodes(), inc.proxies.AwaitedMasters(lossy, queuehost.StallThreshold)...)
 }
 
 // Quality implements detector.Links.
@@ -37,11 +37,11 @@ func (l linkEvidence) BetterWithout(nodes []string) bool {
 	})
 	frees := false // some master would move away from the nodes
 	var after []*state.Queue
-	for _, f := range forecast.Of(c, forecast.Fail(nodes...)).Queues {
-		if f.Moves() && f.Loses { // an unsynchronised mirror would be promoted
+	for _, f := range forecast.Simulate(c, forecast.Fail(nodes...)).Queues {
+		if f.ChangesMaster() && f.LosesMessages { // an unsynchronised mirror would be promoted
 			return false
 		}
-		frees = frees || f.Moves()
+		frees = frees || f.ChangesMaster()
 		if !f.Deleted() {
 			after = append(after, f.After)
 		}
@@ -58,9 +58,9 @@ func (d diskEvidence) Failure() string { return d.n.storage.Failure() }
 // Stalled implements detector.Disk.
 func (d diskEvidence) Stalled() time.Duration { return d.n.meta.Stalled() }
 
-// Answers implements detector.Disk. It makes a test write. A full disk counts as answering, but a disk on which another call hangs does
+// ProbeWrite implements detector.Disk. It makes a test write. A full disk counts as answering, but a disk on which another call hangs does
 // not.
-func (d diskEvidence) Answers(ctx context.Context) bool {
-	err := d.n.storage.Prove(ctx)
+func (d diskEvidence) ProbeWrite(ctx context.Context) bool {
+	err := d.n.storage.Probe(ctx)
 	return (err == nil || d.n.storage.NoRoom() != nil) && d.Stalled() < time.Second
 }

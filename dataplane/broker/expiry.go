@@ -21,15 +21,15 @@ const callAwaited = "queue.awaited"
 // awaitedTimeout is how long a node has to answer that call, in addition to the round trip.
 const awaitedTimeout = 2 * time.Second
 
-// DeleteUnused implements queuehost.Clients. It deletes a queue that has been unused for its x-expires. It returns queuehost.ErrKept if the
+// DeleteUnused implements queuehost.Clients. It deletes a queue that has been unused for its x-expires. It returns queuehost.ErrNotDeleted if the
 // queue is protected from deletion, is in use again, or may be awaited by a client.
 func (c queueClients) DeleteUnused(ctx context.Context, q *state.Queue) error {
 	if q.Protected || c.inc.node.mayBeAwaited(ctx, q) {
-		return queuehost.ErrKept
+		return queuehost.ErrNotDeleted
 	}
 	messages, err := c.inc.sessions.DeleteExpired(ctx, q)
 	if errors.Is(err, protocol.ErrInUse) {
-		return queuehost.ErrKept
+		return queuehost.ErrNotDeleted
 	}
 	if err == nil && messages > 0 {
 		c.inc.node.Traffic.Deaths.ExpireWithQueue(messages)
@@ -55,7 +55,7 @@ func (n *Node) mayBeAwaited(ctx context.Context, q *state.Queue) bool {
 		calls.Go(func() error {
 			awaited, err := link.Ask[bool](ctx, n.links, node, callAwaited, q.ID)
 			if awaited {
-				return queuehost.ErrKept
+				return queuehost.ErrNotDeleted
 			}
 			return err
 		})
@@ -66,5 +66,5 @@ func (n *Node) mayBeAwaited(ctx context.Context, q *state.Queue) bool {
 // awaited answers callAwaited.
 func (n *Node) awaited(_ context.Context, id uint64) (bool, error) {
 	inc := n.current.Load()
-	return inc != nil && inc.proxies.Awaited(backingqueue.ID(id)), nil
+	return inc != nil && inc.proxies.HasWaitingCall(backingqueue.ID(id)), nil
 }

@@ -77,7 +77,7 @@ func (n *Node) enableFloorFlags(ctx context.Context) {
 	var older bool // a member's last release lacks a flag of the floor
 	n.meta.View(func(s *state.State) {
 		older = slices.ContainsFunc(state.FloorFeatures(), func(name string) bool {
-			_, unsupported := s.Unsupported(name)
+			_, unsupported := s.NodeLackingFeature(name)
 			return unsupported
 		})
 	})
@@ -110,7 +110,7 @@ func (n *Node) memberReleases() (all floor.Members) {
 			one.Release = releaseWith(n.cfg.features())
 		case linked:
 			one.Release = releaseWith(peer.Hello.Features)
-		case n.links.TooOld(m.Name):
+		case n.links.IsPeerTooOld(m.Name):
 			one.Release = floor.TooOld
 		}
 		n.meta.View(func(s *state.State) {

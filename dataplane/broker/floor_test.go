@@ -42,16 +42,16 @@ func TestClusterIsConvertedOnlyWhenNoOlderMemberRuns(t *testing.T) {
 		belowFloor(t, n)
 		upgrade(n[0], n[1])
 		time.Sleep(time.Minute)
-		if atFloor(n[0]) || n[0].Up() || !strings.Contains(n[0].Waiting(), "rabbitmqctl -n rabbit@c enable_feature_flag all") {
-			t.Fatalf("beside an older member, the node is up: %t, and waits for %q", n[0].Up(), n[0].Waiting())
+		if atFloor(n[0]) || n[0].Up() || !strings.Contains(n[0].WaitReason(), "rabbitmqctl -n rabbit@c enable_feature_flag all") {
+			t.Fatalf("beside an older member, the node is up: %t, and waits for %q", n[0].Up(), n[0].WaitReason())
 		}
 		if !n[2].meta.IsLeader() {
 			t.Error("a node that waits has kept the leadership")
 		}
 		stopAll(n[2])
 		until(t, "two of the three nodes serve", func() bool { return n[0].Ready() && n[1].Ready() })
-		if !atFloor(n[0]) || n[0].Waiting() != "" {
-			t.Errorf("the node serves below the floor, or waits for %q", n[0].Waiting())
+		if !atFloor(n[0]) || n[0].WaitReason() != "" {
+			t.Errorf("the node serves below the floor, or waits for %q", n[0].WaitReason())
 		}
 		upgrade(n[2])
 		until(t, "the third node serves", n[2].Ready)
@@ -66,8 +66,8 @@ func TestTooOldMemberIsRefused(t *testing.T) {
 		n[2].launch()
 		upgrade(n[0], n[1])
 		time.Sleep(time.Minute)
-		if atFloor(n[0]) || n[0].Hears(n[2].cfg.Node) || !strings.Contains(n[0].Waiting(), "runs on rabbit@c") {
-			t.Errorf("beside a member that is too old, the node waits for %q", n[0].Waiting())
+		if atFloor(n[0]) || n[0].IsResponsive(n[2].cfg.Node) || !strings.Contains(n[0].WaitReason(), "runs on rabbit@c") {
+			t.Errorf("beside a member that is too old, the node waits for %q", n[0].WaitReason())
 		}
 		if leader, _ := n[2].meta.Leader(); leader != "" {
 			t.Errorf("the old member follows %s in Raft", leader)

@@ -41,21 +41,21 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 	return queuehost.Config{
 		Log:  logcategory.Queue.Of(inc.log),
 		Self: inc.self, Store: n.storage.Store(), Rings: n.host, Metadata: n.meta, Leases: n.detector, Clock: n.detector, Peers: n.links,
-		Clients: queueClients{inc}, Leaving: n.members.Leaving, Crashed: n.data.Crashed() || again, Fail: inc.cancel, Event: n.Events.Publish,
+		Clients: queueClients{inc}, IsStopping: n.members.Leaving, Crashed: n.data.Crashed() || again, Fail: inc.cancel, Event: n.Events.Publish,
 		PowerLost: n.data.Identity().PowerLost, GiveBack: n.Salvage.Wake, Removals: n.Removals,
-		OutdatedBefore: func() uint64 { return n.data.Identity().OutdatedBefore },
-		Block:          n.publisherBlock,
-		ReplaceLeader:  n.replaceLeader(),
-		Pools:          n.Alarms.Pools,
-		Held:           n.relay.Held,
-		Limping:        n.detector.Limping,
-		SoundWithout:   n.mayTakeMastersOf,
-		KeepsMirrors:   n.detector.KeepsMirrors,
-		Stalls:         n.detector.Stalls(),
-		Deaths:         &n.Traffic.Deaths,
-		RetainedLimit:  n.cfg.MQTT.RetainedLimit, RetainedBytes: n.cfg.MQTT.RetainedBytes,
+		OutdatedBefore:      func() uint64 { return n.data.Identity().OutdatedBefore },
+		BlockReason:         n.publisherBlock,
+		ReplaceLeader:       n.replaceLeader(),
+		Pools:               n.Alarms.Pools,
+		IsBackpressured:     n.relay.IsBackpressured,
+		HasLossyLinks:       n.detector.HasLossyLinks,
+		LinksHealthyWithout: n.mayTakeMastersOf,
+		KeepsMirrors:        n.detector.KeepsMirrors,
+		Stalls:              n.detector.Stalls(),
+		Deaths:              &n.Traffic.Deaths,
+		RetainedLimit:       n.cfg.MQTT.RetainedLimit, RetainedBytes: n.cfg.MQTT.RetainedBytes,
 		// The node is behind if the metadata may have changed without it: while it is paused, or has not caught up since it stalled.
-		WillGrace: n.cfg.MQTT.WillGrace, Behind: func() bool { return n.Paused() != "" || !inc.stall.confirmedUp() },
+		WillGrace: n.cfg.MQTT.WillGrace, MetadataStale: func() bool { return n.PauseReason() != "" || !inc.stall.confirmedUp() },
 		PauseEnded:  func() clock.Even { return clock.Even(n.pauseEnded.Load()) },
 		QueueLimits: n.cfg.Flow.Queue, MirrorLimits: n.cfg.Flow.Mirror, RingLimits: n.cfg.Flow.Ring, Defects: &n.Traffic.Defects,
 		Lease: n.cfg.Timing.Lease, RecoveryWait: n.cfg.Timing.RecoveryWait,
@@ -71,7 +71,7 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 // an alarm block them, the older one is reported.
 func (n *Node) publisherBlock(vhost string) (reason string, since time.Time) {
 	reason, since = n.Quotas.Block(vhost)
-	if alarm, raised := n.Alarms.Block(); alarm != "" && (reason == "" || raised.Before(since)) {
+	if alarm, raised := n.Alarms.BlockReason(); alarm != "" && (reason == "" || raised.Before(since)) {
 		return alarm, raised
 	}
 	return reason, since
@@ -124,7 +124,7 @@ func (c queueClients) Publish(target backingqueue.ID, letter backingqueue.Origin
 }
 
 // PublishMoved implements queuehost.Clients.
-func (c queueClients) PublishMoved(target backingqueue.ID, all []origin.Moved) {
+func (c queueClients) PublishMoved(target backingqueue.ID, all []origin.MovedMessage) {
 	c.inc.proxies.PublishMoved(target, all)
 }
 
@@ -148,8 +148,8 @@ func (p proxyNode) Queue(id backingqueue.ID) (*state.Queue, bool) {
 	return currentInc{p.inc.node}.queue(id)
 }
 
-// Had implements queueproxy.Node.
-func (p proxyNode) Had(id backingqueue.ID) (had bool) {
+// QueueExisted implements queueproxy.Node.
+func (p proxyNode) QueueExisted(id backingqueue.ID) (had bool) {
 	p.inc.node.meta.View(func(s *state.State) { had = s.HadQueue(uint64(id)) })
 	return had
 }
@@ -179,9 +179,9 @@ func (inc *incarnation) sessionConfig() session.Config {
 	return session.Config{
 		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ConsumerWindow: inc.node.consumerWindow().Count,
 		Traffic: inc.node.Traffic, Peek: inc.peek, ReadStream: inc.readStream, AwaitsCopy: inc.awaitsCopy,
-		Removals: inc.node.Removals, Keep: inc.node.keep, Count: inc.node.countMessages,
+		Removals: inc.node.Removals, DeletionRecord: inc.node.keep, Count: inc.node.countMessages,
 		MayHoldMessages: func(q *state.Queue) bool { return inc.queues.MayHoldMessages(q) },
-		Tap:             inc.firehosePublisher, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
+		Tracer:          inc.firehosePublisher, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
 		Declare: cfg.DeclareNode(), Pools: inc.node.Alarms.Pools, Pager: inc.node.Alarms.Pager, Stalls: inc.node.detector.Stalls(),
 	}
 }
@@ -248,8 +248,8 @@ func toClientError(err error) error {
 	return err
 }
 
-// Calm implements session.Node.
-func (s sessionNode) Calm() <-chan struct{} { return s.inc.node.storage.Store().Calm() }
+// Backpressure implements session.Node.
+func (s sessionNode) Backpressure() <-chan struct{} { return s.inc.node.storage.Store().Backpressure() }
 
 // Up implements session.Node.
 func (s sessionNode) Up(id protocol.NodeID) bool {
@@ -273,10 +273,10 @@ func (inc *incarnation) clientsConfig() clients.Config {
 	server.Logger = logcategory.Connection.Of(inc.log)
 	server.Version = n.cfg.Version
 	server.Memory = door.MemoryPlan{
-		Incoming: n.Alarms.Pools.Incoming, Pager: n.Alarms.Pager, Afford: n.Alarms.Afford, Measure: n.Alarms.MeasureMemory,
+		Incoming: n.Alarms.Pools.Incoming, Pager: n.Alarms.Pager, CheckHeadroom: n.Alarms.CheckHeadroom, Measure: n.Alarms.MeasureMemory,
 	}
 	server.Clock, server.Admit, server.QueueTimeout = n.detector, inc.cutoverGate.Admit, inc.sessions.ConsumerTimeout
-	server.Silent = func(vhost, client string, silence time.Duration) {
+	server.OnMissedHeartbeats = func(vhost, client string, silence time.Duration) {
 		n.Events.Publish("connection.heartbeats.missed", "node", n.cfg.Node, "vhost", vhost, "client", client, "silence", silence.String())
 	}
 	server.AwaitAwake = inc.stall.await
@@ -297,7 +297,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 		BlockedVHosts: n.Quotas.Blocked, Sealed: n.Sealed, Stalls: n.detector.Stalls(), LoopbackPassword: n.cfg.LoopbackPassword,
 		// During a memory alarm of this node, its own shovels, federation links and adoptions are not blocked, because only their publishes
 		// free the messages that they hold. A disk alarm blocks them too.
-		SpareJobs: func() bool { return n.shortOfMemory() && n.Alarms.All()&alarms.Disk == 0 },
+		ExemptJobs: func() bool { return n.shortOfMemory() && n.Alarms.All()&alarms.Disk == 0 },
 	}
 }
 
@@ -306,7 +306,7 @@ func newClients(n *Node) *clients.Cluster {
 	return &clients.Cluster{
 		Self: n.cfg.Node, Links: n.links, Log: n.log, Nodes: currentInc{n}.upNodes,
 		Reachable: func(node string) bool { return n.detector.Reachable(node) && !n.links.Silent(node) },
-		Silent:    n.Silent,
+		Silent:    n.SilentNodes,
 		Server: func() *clients.Server {
 			if inc := n.current.Load(); inc != nil {
 				return inc.clients
@@ -342,10 +342,10 @@ var _ clients.Node = clientNode{}
 // View implements clients.Node.
 func (c clientNode) View(f func(*state.State)) { c.inc.node.meta.View(f) }
 
-// Closed implements clients.Node.
-func (c clientNode) Closed() string {
+// ClosedReason implements clients.Node.
+func (c clientNode) ClosedReason() string {
 	n := c.inc.node
-	switch why := n.Paused(); {
+	switch why := n.PauseReason(); {
 	case why != "":
 		return "the node is paused: " + why
 	case n.Maintenance.Active() && !c.inc.listenersResumed.Load():

@@ -56,7 +56,7 @@ type incarnation struct {
 	clients           *clients.Server
 	cutoverGate       *cutover.Gate
 	firehosePublisher *firehose.Publisher
-	relay             relay.Local // carries the queues' messages to and from other nodes
+	relay             relay.Endpoint // carries the queues' messages to and from other nodes
 
 	jobs      *bridge.Runner
 	assigning sync.Mutex // held by assignJobs
@@ -90,7 +90,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	}
 	inc.queues = queuehost.New(ctx, host)
 	inc.proxies = queueproxy.New(ctx, queueproxy.Config{
-		Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go, Calm: sessionNode{inc}.Calm, Pools: n.Alarms.Pools,
+		Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go, Backpressure: sessionNode{inc}.Backpressure, Pools: n.Alarms.Pools,
 		Timeout: n.links.Timeout, Confirmed: n.vitals.Confirmed, Limits: n.cfg.Flow.Origin, InKeptVhost: n.inKeptVhost,
 	})
 	inc.firehosePublisher = firehose.New(inc.firehoseConfig())
@@ -100,7 +100,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	inc.cutoverGate.Network, inc.cutoverGate.Sealed = n.machine.Dial, n.Sealed
 	inc.clients = clients.New(ctx, inc.clientsConfig())
 	inc.jobs = bridge.NewRunner(inc.log)
-	inc.relay = relay.Local{
+	inc.relay = relay.Endpoint{
 		Self: inc.self, Masters: inc.queues, Proxies: inc.proxies, Replies: inc.sessions, Relay: n.relay,
 		Pools: n.Alarms.Pools, Resume: inc.queues.Resume,
 	}
@@ -156,7 +156,7 @@ func (inc *incarnation) persistIncarnation() error {
 	n.meta.View(func(s *state.State) { index = s.Index() })
 	// NodeUp gives the node a vote. A node that may become leader after a power failure of all nodes must have stored its clock's offset by
 	// then.
-	err := errors.Join(n.data.SetTime(n.detector.SharedTime()), n.data.SetUp(inc.self.Incarnation), n.data.SetMessages(n.storage.Store().Begun()),
+	err := errors.Join(n.data.SetTime(n.detector.SharedTime()), n.data.SetProposedIncarnation(inc.self.Incarnation), n.data.SetStoreIncarnation(n.storage.Store().RecordedIncarnation()),
 		n.data.SetCaughtUp(index))
 	if err != nil {
 		return &diskwatch.DiskError{Err: err}
@@ -173,7 +173,7 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	defer stop()
 	n := inc.node
 	// An incarnation must not reuse a number that the cluster knows from a previous disk of this node.
-	if n.members.NumberTaken() {
+	if n.members.IncarnationTaken() {
 		return errNumberTaken
 	}
 	if !n.members.MayVote() {
@@ -216,7 +216,7 @@ func (inc *incarnation) begin(ctx context.Context) error {
 		n.Accounts.EndAllLogins()
 	}
 	r, err := n.meta.Propose(starting, &state.NodeUp{
-		Node: inc.self.Name, Incarnation: inc.self.Incarnation, Before: n.data.Before(), Witness: n.cfg.Witness,
+		Node: inc.self.Name, Incarnation: inc.self.Incarnation, EndedIncarnation: n.data.PreviousIncarnation(), Witness: n.cfg.Witness,
 		Addresses: state.Addresses{
 			AMQP: amqp, AMQPS: amqps, Internode: n.cfg.InternodeAddress(),
 		},
@@ -231,7 +231,7 @@ func (inc *incarnation) begin(ctx context.Context) error {
 		return fmt.Errorf("propose NodeUp: %w", err)
 	}
 	if err := r.Refusal(); errors.Is(err, state.ErrFeature) {
-		return &membership.UnwelcomeError{Text: fmt.Sprintf("this version is too old for the cluster: %v", err)}
+		return &membership.RejectedError{Text: fmt.Sprintf("this version is too old for the cluster: %v", err)}
 	} else if err != nil {
 		return fmt.Errorf("NodeUp of incarnation %d was refused: %w", inc.self.Incarnation, err)
 	}
@@ -308,10 +308,10 @@ func (inc *incarnation) askWhyLeaderless(ctx context.Context, complain bool) err
 		}
 	})
 	n.members.LostMajority(ctx)
-	if complain && ctx.Err() == nil && n.Waiting() == "" && n.meta.Standing() == raftstore.Settled {
-		inc.log.Error("node cannot start: it reaches no majority of its cluster", "voters", n.Voters(), "cure", detector.MajorityCure)
+	if complain && ctx.Err() == nil && n.WaitReason() == "" && n.meta.JoinState() == raftstore.Established {
+		inc.log.Error("node cannot start: it reaches no majority of its cluster", "voters", n.Voters(), "cure", detector.MajorityRemedy)
 	}
-	return n.members.Disowned(ctx)
+	return n.members.CheckStillMember(ctx)
 }
 
 // loadMetadata reads the whole state of the metadata, and follows its changes from then on. It returns the queues that are on disk but not in the
@@ -361,7 +361,7 @@ func (inc *incarnation) applyInitialState(s *state.State) (unknown []backingqueu
 // apply handles the changes of one command. It is called in log order, under Node.applyMu.
 func (inc *incarnation) apply(index uint64, changes []state.Change) {
 	if index > inc.loadedIndex.Load() {
-		changes = inc.queues.BusyFirst(changes)
+		changes = inc.queues.PrioritiseBusyQueues(changes)
 		// deferred, so that logging does not delay a failover
 		defer events.LogChanges(inc.queueLog, inc.self.Name, inc.node.meta.IsLeader, changes)
 		defer events.LogPromotions(inc.queueLog, inc.self.Name, inc.whyHandedOver, changes)

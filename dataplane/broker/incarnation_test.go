@@ -138,7 +138,7 @@ func TestForgottenNode(t *testing.T) {
 func TestMajorityHasLostItsDisks(t *testing.T) {
 	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		for _, m := range n {
-			m.members.TellLeaving() // so that none takes over the votes of another
+			m.members.AnnounceStop() // so that none takes over the votes of another
 		}
 		stopAll(n...)
 		n[1].format()
@@ -147,7 +147,9 @@ func TestMajorityHasLostItsDisks(t *testing.T) {
 		for _, m := range n {
 			m.launch()
 		}
-		until(t, "it says why it waits", func() bool { return strings.Contains(n[0].Waiting(), "warren recover --lost rabbit@b --lost rabbit@c") })
+		until(t, "it says why it waits", func() bool {
+			return strings.Contains(n[0].WaitReason(), "warren recover --lost rabbit@b --lost rabbit@c")
+		})
 		if slices.ContainsFunc(n, (*member).Serving) {
 			t.Error("a node serves")
 		}

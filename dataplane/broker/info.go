@@ -46,7 +46,7 @@ func (n *Node) CaughtUp() bool { return n.caughtUp.Load() }
 // the server closes its clients a moment later.
 func (n *Node) Serving() bool {
 	inc := n.current.Load()
-	return inc != nil && inc.ctx.Err() == nil && n.Paused() == "" && inc.clients.Serving()
+	return inc != nil && inc.ctx.Err() == nil && n.PauseReason() == "" && inc.clients.Serving()
 }
 
 // Ready reports whether this node fulfils its role. An ordinary node must serve clients, and a witness must be up and not paused. Both must
@@ -59,23 +59,23 @@ func (n *Node) Ready() bool {
 	if !n.cfg.Witness {
 		return n.Serving() && !inc.voteless.Load()
 	}
-	return inc.ctx.Err() == nil && n.Paused() == "" && !n.Maintenance.Active() && inc.clients.Started() && !inc.voteless.Load()
+	return inc.ctx.Err() == nil && n.PauseReason() == "" && !n.Maintenance.Active() && inc.clients.Started() && !inc.voteless.Load()
 }
 
-// BeganEmpty reports whether the node was started with a list of peers and without the data of a cluster.
-func (n *Node) BeganEmpty() bool { return n.members.BeganEmpty() }
+// StartedEmpty reports whether the node was started with a list of peers and without the data of a cluster.
+func (n *Node) StartedEmpty() bool { return n.members.StartedEmpty() }
 
 // AbsentPeers returns the configured peers that have yet to be started before this empty node can form a cluster; see
 // membership.Members.AbsentPeers.
 func (n *Node) AbsentPeers(ctx context.Context) []string { return n.members.AbsentPeers(ctx) }
 
-// Waiting returns a text for operators that says what keeps a starting node from being up, or "" if no reason is known.
-func (n *Node) Waiting() string {
+// WaitReason returns a text for operators that says what keeps a starting node from being up, or "" if no reason is known.
+func (n *Node) WaitReason() string {
 	if what := n.UpgradeStep(); what != "" {
 		return what
 	}
-	if what := n.meta.Waiting(); what != "" {
+	if what := n.meta.WaitReason(); what != "" {
 		return what
 	}
-	return n.members.Waiting()
+	return n.members.WaitReason()
 }

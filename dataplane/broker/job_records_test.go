@@ -50,7 +50,7 @@ func leaveOldQueueOfALink(t *testing.T, n []*member) {
 			for _, m := range n {
 				all = append(all, m.Jobs().Statuses(federation.ExchangeLink)...)
 			}
-			return len(all) == 1 && all[0].State == bridge.Running && all[0].About.(federation.Link).Source() == exchange
+			return len(all) == 1 && all[0].State == bridge.Running && all[0].Details.(federation.Link).Source() == exchange
 		})
 	}
 	follow("amq.fanout")

@@ -37,31 +37,31 @@ func (inc *incarnation) assignJobs() {
 	inc.assigning.Lock()
 	defer inc.assigning.Unlock()
 	var all, ended []bridge.Job
-	if inc.node.Paused() == "" {
+	if inc.node.PauseReason() == "" {
 		inc.node.meta.View(func(s *state.State) { all, ended = inc.assignedJobs(s) })
 	}
-	inc.jobs.Inherit(ended) // cleans up after ended jobs; must precede the start of their successors
+	inc.jobs.CleanOrphans(ended) // cleans up after ended jobs; must precede the start of their successors
 	inc.jobs.Set(all)
 }
 
 // assignedJobs returns the jobs that this node should run, and the ended jobs that it has to clean up after.
 func (inc *incarnation) assignedJobs(s *state.State) (all, ended []bridge.Job) {
-	// Doubt is how long a job's previous node may still be running it after it was declared down: until its lease ends, and the grace after
+	// TakeoverDelay is how long a job's previous node may still be running it after it was declared down: until its lease ends, and the grace after
 	// that.
 	cfg := shovel.Config{
-		Dialer: dialerAfter(inc.node, s.Index()), Cluster: s.ClusterName(), Remove: inc.removeParameter, Doubt: inc.node.cfg.Timing.Lease + jobStopGrace,
-		Find: inc.shovel, View: inc.node.meta.View, Note: inc.noteProgress, Memory: &inc.node.shovelPositions, Clock: inc.node,
-		OwnSite:   s.OwnSite(),
-		Sources:   bridge.Sources{View: inc.node.meta.View, Propose: inc.node.Propose},
-		Bookmarks: &shovel.Bookmarks{Files: inc.node.machine.Files(), Dir: inc.node.cfg.DataDir},
+		Dialer: dialerAfter(inc.node, s.Index()), Cluster: s.ClusterName(), Remove: inc.removeParameter, TakeoverDelay: inc.node.cfg.Timing.Lease + jobStopGrace,
+		Find: inc.shovel, View: inc.node.meta.View, RecordProgress: inc.noteProgress, Started: &inc.node.shovelPositions, Clock: inc.node,
+		OwnSite: s.OwnSite(),
+		Sources: bridge.Sources{View: inc.node.meta.View, Propose: inc.node.Propose},
+		Offsets: &shovel.OffsetStore{Files: inc.node.machine.Files(), Dir: inc.node.cfg.DataDir},
 	}
 	for _, static := range inc.node.cfg.Shovels {
 		all = append(all, cfg.StaticJob(static))
 	}
-	self := state.Place{Node: inc.self.Name, Incarnation: inc.self.Incarnation}
+	self := state.NodeIncarnation{Node: inc.self.Name, Incarnation: inc.self.Incarnation}
 	for _, p := range s.AllParameters() {
 		if p.Runner == self && p.Component == parameter.ComponentShovel {
-			all, ended = append(all, cfg.Job(p)), append(ended, cfg.Ended(p)...)
+			all, ended = append(all, cfg.Job(p)), append(ended, cfg.EndedJobs(p)...)
 		}
 	}
 	links, faults := federation.Plan(s, self)
@@ -69,7 +69,7 @@ func (inc *incarnation) assignedJobs(s *state.State) (all, ended []bridge.Job) {
 		inc.log.Warn("federation upstream skipped", "error", err)
 	}
 	fed := federation.Config{
-		Dialer: cfg.Dialer, Cluster: cfg.Cluster, OwnSite: cfg.OwnSite, Doubt: cfg.Doubt, View: cfg.View, Note: cfg.Note, Sources: cfg.Sources,
+		Dialer: cfg.Dialer, Cluster: cfg.Cluster, OwnSite: cfg.OwnSite, TakeoverDelay: cfg.TakeoverDelay, View: cfg.View, RecordProgress: cfg.RecordProgress, Sources: cfg.Sources,
 		Demand: inc.queues.Demand,
 	}
 	for _, l := range links {
@@ -77,7 +77,7 @@ func (inc *incarnation) assignedJobs(s *state.State) (all, ended []bridge.Job) {
 	}
 	for _, p := range s.AllParameters() {
 		if p.Runner == self && p.Component == parameter.ComponentUpstream {
-			for _, l := range federation.Ended(s, p) {
+			for _, l := range federation.EndedLinks(s, p) {
 				ended = append(ended, fed.Job(l))
 			}
 		}
@@ -88,18 +88,18 @@ func (inc *incarnation) assignedJobs(s *state.State) (all, ended []bridge.Job) {
 		}
 		// Shovels and federation links run only in the virtual host's home, the cluster that serves its clients (Here: this one), and not
 		// while a move has split the messages between the clusters.
-		if a, err := parameter.ParseAdoption(p.Value); err != nil || !a.Here || a.Split() {
+		if a, err := parameter.ParseAdoption(p.Value); err != nil || !a.Here || a.MayBeSplit() {
 			away := func(j bridge.Job) bool { return j.Key.VHost == p.Vhost }
 			all, ended = slices.DeleteFunc(all, away), slices.DeleteFunc(ended, away)
 		}
 		if adopt := inc.node.cfg.Adopt; adopt != nil && p.Runner == self {
-			all = append(all, adopt(inc.node, p).After(p, cfg.Doubt, cfg.Note))
+			all = append(all, adopt(inc.node, p).WithHistory(p, cfg.TakeoverDelay, cfg.RecordProgress))
 		}
 	}
 	// Mark the jobs that have to wait for the end of a hold, which a restore, an adoption or a seal sets; see package protected.
 	held := protected.Read(s)
-	held.Stop(all)
-	held.Stop(ended)
+	held.HoldJobs(all)
+	held.HoldJobs(ended)
 	return all, ended
 }
 
@@ -113,19 +113,19 @@ func (inc *incarnation) shovel(vhost, name string) (p *state.Parameter) {
 	return p
 }
 
-// Outgoing returns this node's connections to the old clusters of adoptions, as a map from each local address to the kind of the
+// AdoptionConnections returns this node's connections to the old clusters of adoptions, as a map from each local address to the kind of the
 // connection.
-func (n *Node) Outgoing() map[string]string {
+func (n *Node) AdoptionConnections() map[string]string {
 	if inc := n.current.Load(); inc != nil {
 		return inc.cutoverGate.Outgoing()
 	}
 	return nil
 }
 
-// Refuses reports whether this node has to pass the clients of a virtual host through to the old cluster, and cannot.
-func (n *Node) Refuses(ctx context.Context, vhost string, a parameter.Adoption) bool {
+// CannotProxy reports whether this node has to pass the clients of a virtual host through to the old cluster, and cannot.
+func (n *Node) CannotProxy(ctx context.Context, vhost string, a parameter.Adoption) bool {
 	inc := n.current.Load()
-	return inc != nil && inc.cutoverGate.Refuses(ctx, vhost, a)
+	return inc != nil && inc.cutoverGate.CannotProxy(ctx, vhost, a)
 }
 
 // MoverDialer is a Dialer whose connections are listed in Outgoing.
@@ -140,10 +140,10 @@ func (n *Node) MoverDialer() bridge.Dialer {
 	return d
 }
 
-// Obeys reports whether all of this node's clients of a virtual host follow the given version of its adoption's record.
-func (n *Node) Obeys(vhost string, version uint64) bool {
+// HasAppliedAdoption reports whether all of this node's clients of a virtual host follow the given version of its adoption's record.
+func (n *Node) HasAppliedAdoption(vhost string, version uint64) bool {
 	inc := n.current.Load()
-	return inc != nil && inc.cutoverGate.Obeys(vhost, version)
+	return inc != nil && inc.cutoverGate.HasApplied(vhost, version)
 }
 
 // Dialer returns a dialer that connects to other brokers, and to this node.
@@ -216,7 +216,7 @@ func (inc *incarnation) noteProgress(ctx context.Context, note *state.NoteProgre
 	return err
 }
 
-func (n *Node) shortOfMemory() bool { return n.Alarms.Own()&alarms.Memory != 0 }
+func (n *Node) shortOfMemory() bool { return n.Alarms.Local()&alarms.Memory != 0 }
 
 // changesJobs reports whether a change of the metadata may change a node's jobs.
 func changesJobs(c state.Change) bool {

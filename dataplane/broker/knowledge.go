@@ -19,24 +19,24 @@ import (
 // This file tells operators what a node knows about its cluster. The metadata record what a majority has decided. Without a majority they
 // do not change, and go on listing dead nodes as up. So the answers combine the metadata with which nodes this node currently hears.
 
-// hears reports whether a node is linked and answers. The limit, HearingLimit, lies above the jitter of a busy machine's heartbeats, and
+// hears reports whether a node is linked and answers. The limit, SilenceLimit, lies above the jitter of a busy machine's heartbeats, and
 // below the time after which a leader declares the node down.
 func (n *Node) hears(node string) (incarnation uint64, ok bool) {
 	peer, linked := n.links.Peer(node)
-	return peer.ID.Incarnation, linked && n.detector.Quiet(node) < n.HearingLimit()
+	return peer.ID.Incarnation, linked && n.detector.SilentFor(node) < n.SilenceLimit()
 }
 
-// HearingLimit is how long a node may be silent before it counts as unreachable.
-func (n *Node) HearingLimit() time.Duration { return n.cfg.Timing.UnreachableAfter * 2 / 3 }
+// SilenceLimit is how long a node may be silent before it counts as unreachable.
+func (n *Node) SilenceLimit() time.Duration { return n.cfg.Timing.UnreachableAfter * 2 / 3 }
 
-// Hears says whether another node answers, whatever the metadata say of it.
-func (n *Node) Hears(node string) bool {
+// IsResponsive says whether another node answers, whatever the metadata say of it.
+func (n *Node) IsResponsive(node string) bool {
 	_, ok := n.hears(node)
 	return ok
 }
 
-// Quiet returns how long another node has not answered, at most the time since this node started.
-func (n *Node) Quiet(node string) time.Duration { return n.detector.Quiet(node) }
+// SilentFor returns how long another node has not answered, at most the time since this node started.
+func (n *Node) SilentFor(node string) time.Duration { return n.detector.SilentFor(node) }
 
 func (n *Node) upInMetadata() (up []*state.Node) {
 	n.meta.View(func(s *state.State) {
@@ -49,8 +49,8 @@ func (n *Node) upInMetadata() (up []*state.Node) {
 	return up
 }
 
-// Silent returns the nodes that the metadata count as up, although they do not answer this node or have restarted since.
-func (n *Node) Silent() (names []string) {
+// SilentNodes returns the nodes that the metadata count as up, although they do not answer this node or have restarted since.
+func (n *Node) SilentNodes() (names []string) {
 	for _, node := range n.upInMetadata() {
 		if node.Name == n.cfg.Node {
 			continue
@@ -62,8 +62,8 @@ func (n *Node) Silent() (names []string) {
 	return names
 }
 
-// Stopping returns the other nodes that are up and have announced their stop.
-func (n *Node) Stopping() (names []string) {
+// StoppingNodes returns the other nodes that are up and have announced their stop.
+func (n *Node) StoppingNodes() (names []string) {
 	for _, node := range n.upInMetadata() {
 		if n.members.Leaving(node.Name, node.Incarnation) {
 			names = append(names, node.Name)
@@ -77,31 +77,31 @@ func (n *Node) Votes() forecast.Votes {
 	var votes forecast.Votes
 	for _, voter := range n.Voters() {
 		votes.Voters++
-		if voter == n.cfg.Node || n.Hears(voter) {
+		if voter == n.cfg.Node || n.IsResponsive(voter) {
 			votes.Up++
 		}
 	}
 	return votes
 }
 
-// Unheard lists the members that are running, although this node does not hear them.
-type Unheard struct {
-	Empty []string // members that say that they have no metadata
-	Apart []string // members that have formed another cluster
+// UnreachableMembers lists the members that are running, although this node does not hear them.
+type UnreachableMembers struct {
+	Empty          []string // members that say that they have no metadata
+	InOtherCluster []string // members that have formed another cluster
 	// Unlinked has the remaining members, each with the error of the handshake, or nil if the member does answer a direct question.
 	Unlinked map[string]error
 }
 
-// Rivals returns the nodes of other clusters that count this node as their member. It returns none if this node has paused because of them.
-func (n *Node) Rivals() []string {
-	if n.members.Claimed() != "" {
+// ForeignCallers returns the nodes of other clusters that count this node as their member. It returns none if this node has paused because of them.
+func (n *Node) ForeignCallers() []string {
+	if n.members.ClaimConflict() != "" {
 		return nil
 	}
-	return n.members.Rivals()
+	return n.members.ForeignCallers()
 }
 
-// UnheardMembers asks the members that this node does not hear, to find out why.
-func (n *Node) UnheardMembers(ctx context.Context) (found Unheard) {
+// ProbeUnreachableMembers asks the members that this node does not hear, to find out why.
+func (n *Node) ProbeUnreachableMembers(ctx context.Context) (found UnreachableMembers) {
 	members, err := n.Members()
 	if err != nil {
 		return found
@@ -110,14 +110,14 @@ func (n *Node) UnheardMembers(ctx context.Context) (found Unheard) {
 	failures := make([]error, len(members))
 	ctx, cancel := context.WithTimeout(ctx, n.links.Timeout(time.Second))
 	defer cancel()
-	answers := make([]*raftstore.Answer, len(members))
+	answers := make([]*raftstore.JoinStatus, len(members))
 	var asking sync.WaitGroup
 	for i, m := range members {
-		if m.Name == n.cfg.Node || n.Hears(m.Name) {
+		if m.Name == n.cfg.Node || n.IsResponsive(m.Name) {
 			continue
 		}
 		asking.Go(func() {
-			answer, err := n.members.Standing(ctx, m.Peer)
+			answer, err := n.members.QueryJoinState(ctx, m.Peer)
 			failures[i] = err
 			if err == nil {
 				answers[i] = &answer
@@ -125,16 +125,16 @@ func (n *Node) UnheardMembers(ctx context.Context) (found Unheard) {
 		})
 	}
 	asking.Wait()
-	own := n.meta.Answer().Cluster
+	own := n.meta.JoinStatus().Cluster
 	for i, m := range members {
 		switch answer := answers[i]; {
-		case link.Disagrees(failures[i]):
+		case link.IsHandshakeMismatch(failures[i]):
 			found.Unlinked[m.Name] = failures[i]
 		case answer == nil:
-		case answer.Standing == raftstore.Empty || answer.Standing == raftstore.Orphaned:
+		case answer.JoinState == raftstore.Empty || answer.JoinState == raftstore.MetadataMissing:
 			found.Empty = append(found.Empty, m.Name)
 		case own != "" && answer.Cluster != "" && answer.Cluster != own:
-			found.Apart = append(found.Apart, m.Name)
+			found.InOtherCluster = append(found.InOtherCluster, m.Name)
 		default:
 			found.Unlinked[m.Name] = nil
 		}
@@ -155,7 +155,7 @@ func (n *Node) TryLinks(ctx context.Context) (map[string]error, error) {
 	failures := make([]error, len(members))
 	var dialling sync.WaitGroup
 	for i, m := range members {
-		if m.Name == n.cfg.Node || !n.Hears(m.Name) {
+		if m.Name == n.cfg.Node || !n.IsResponsive(m.Name) {
 			continue
 		}
 		if via := n.DetourTo(m.Name); via != "" {
@@ -174,8 +174,8 @@ func (n *Node) TryLinks(ctx context.Context) (map[string]error, error) {
 	dialling.Wait()
 	faults := map[string]error{}
 	for i, m := range members {
-		// A node that has gone meanwhile is reported by Silent instead.
-		if err := failures[i]; err != nil && n.Hears(m.Name) {
+		// A node that has gone meanwhile is reported by SilentNodes instead.
+		if err := failures[i]; err != nil && n.IsResponsive(m.Name) {
 			faults[m.Name] = err
 		}
 	}
@@ -190,22 +190,22 @@ func (n *Node) Timeout(work time.Duration) time.Duration { return n.links.Timeou
 
 // DialLimit is how long TryLinks waits for a connection.
 func (n *Node) DialLimit() time.Duration {
-	return n.links.Timeout(max(n.HearingLimit(), 2*time.Second))
+	return n.links.Timeout(max(n.SilenceLimit(), 2*time.Second))
 }
 
-// DiskTrouble returns why this node's disk keeps it from working, or "" if the disk is fine.
-func (n *Node) DiskTrouble() string {
+// DiskProblem returns why this node's disk keeps it from working, or "" if the disk is fine.
+func (n *Node) DiskProblem() string {
 	if n.meta.Stalled() > diskwatch.Timeout {
 		return cmp.Or(n.storage.Failure(), detector.DiskStalls)
 	}
 	return n.storage.Failure()
 }
 
-// Unwritable returns the error of the last test write to this node's disk, or nil if that succeeded.
-func (n *Node) Unwritable() error { return n.storage.Unwritable() }
+// WriteError returns the error of the last test write to this node's disk, or nil if that succeeded.
+func (n *Node) WriteError() error { return n.storage.WriteError() }
 
-// ProveDisk is Unwritable after a new test write.
-func (n *Node) ProveDisk(ctx context.Context) error { return n.storage.Prove(ctx) }
+// ProbeDisk is WriteError after a new test write.
+func (n *Node) ProbeDisk(ctx context.Context) error { return n.storage.Probe(ctx) }
 
 // Stale reports whether this node is out of touch with a majority, so that its metadata may be out of date. age says for how long, and is
 // negative if the metadata are from before the node's start.
@@ -214,7 +214,7 @@ func (n *Node) Stale() (age time.Duration, stale bool) {
 	switch {
 	case !n.CaughtUp():
 		return -1, true
-	case n.Paused() == "" && n.Votes().Majority():
+	case n.PauseReason() == "" && n.Votes().Majority():
 		return 0, false
 	case !ever:
 		return n.Uptime(), true
@@ -224,11 +224,11 @@ func (n *Node) Stale() (age time.Duration, stale bool) {
 
 // logCostOfStop logs what the node's stop will cost the cluster. A stop is never refused.
 func (inc *incarnation) logCostOfStop() {
-	outlook := inc.node.Masters.Outlook()
+	outlook := inc.node.Masters.ForecastInput()
 	if len(outlook.Nodes) < 2 {
 		return
 	}
-	if costs := forecast.Of(outlook, forecast.Stop(inc.self.Name)).Costs(); len(costs) > 0 {
+	if costs := forecast.Simulate(outlook, forecast.Stop(inc.self.Name)).Costs(); len(costs) > 0 {
 		inc.log.Warn("this stop has a cost until the node is back", "forecast", strings.Join(costs, "; "))
 	}
 }

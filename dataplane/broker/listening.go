@@ -29,11 +29,11 @@ func (n *Node) ResumeListeners() error {
 		}
 		inc.listenersResumed.Store(true)
 	}
-	inc.clients.Follow()
+	inc.clients.Reconcile()
 	if err := inc.clients.Resume(); err != nil {
 		return err
 	}
-	if why := (clientNode{inc}).Closed(); why != "" {
+	if why := (clientNode{inc}).ClosedReason(); why != "" {
 		return fmt.Errorf("%w: %s", ErrStaysClosed, why)
 	}
 	if !n.Serving() {
@@ -67,13 +67,15 @@ func (n *Node) CheckFiles() error {
 func (n *Node) InternodeAddress() string { return n.cfg.InternodeAddress() }
 
 // LinkCertificates returns the certificates that the node shows to other nodes and to tools.
-func (n *Node) LinkCertificates() clienttls.InUse { return clienttls.InUse{Chain: n.linkChain} }
+func (n *Node) LinkCertificates() clienttls.LoadedCertificates {
+	return clienttls.LoadedCertificates{Chain: n.linkChain}
+}
 
 // LinkAuthorities returns the certificate authorities against which the node verifies other nodes, or nil without TLS between nodes.
 func (n *Node) LinkAuthorities() *x509.CertPool { return n.linkAuthorities }
 
-// ListenerProspects describes each port for clients that the node is configured for, whether or not it is in service.
-func (n *Node) ListenerProspects() []clients.Prospect { return n.listeners.Prospects(time.Now()) }
+// PortReadiness describes each port for clients that the node is configured for, whether or not it is in service.
+func (n *Node) PortReadiness() []clients.PortReadiness { return n.listeners.PortReadiness(time.Now()) }
 
 // EnabledPlugins returns the plugins of info.ProtocolPlugins that were enabled by name, at the start or since.
 func (n *Node) EnabledPlugins() []string { return n.listeners.Plugins() }

@@ -187,7 +187,7 @@ func TestMQTTWillsWaitWhileTheOnlyCopyIsPaused(t *testing.T) {
 		stopAll(n[1])
 		time.Sleep(10 * time.Second)
 		heal := n[0].cutOff()
-		until(t, "the node is paused", func() bool { return n[0].Paused() != "" })
+		until(t, "the node is paused", func() bool { return n[0].PauseReason() != "" })
 		time.Sleep(time.Minute)
 		heal()
 		watcher := n[0].comeBack(lasting("watcher"))

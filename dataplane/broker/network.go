@@ -66,7 +66,7 @@ func registerHandlers(n *Node) {
 	n.links.HandleCall(callPropose, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		return n.meta.HandleForward(ctx, body)
 	})
-	n.links.HandleCall(callAwaited, link.Answer(n.awaited))
+	n.links.HandleCall(callAwaited, link.TypedHandler(n.awaited))
 	if n.cfg.Answer != nil {
 		n.links.HandleCall(callOperator, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 			return n.cfg.Answer(ctx, n, body)
@@ -82,7 +82,7 @@ func (n *Node) AskPeer(ctx context.Context, node string, request []byte) ([]byte
 	return n.links.Call(ctx, node, callOperator, request)
 }
 
-// rerouted implements link's Config.Rerouted. Only one end of the link publishes the event, so that operators see it once.
+// rerouted implements link's Config.OnReroute. Only one end of the link publishes the event, so that operators see it once.
 func (n *Node) rerouted(peer, via string) {
 	if n.cfg.Node < peer {
 		n.Events.Publish("node.link.rerouted", "node", n.cfg.Node, "peer", peer, "via", via)

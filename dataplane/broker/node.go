@@ -41,13 +41,13 @@ import (
 	"warren/metadata/state"
 )
 
-// Next says what the process should do after a node's Run has returned.
-type Next uint8
+// NextAction says what the process should do after a node's Run has returned.
+type NextAction uint8
 
 // NextNothing starts nothing. NextStopped continues as the same node with its application stopped (see package offline). NextNode starts
 // the node again.
 const (
-	NextNothing Next = iota
+	NextNothing NextAction = iota
 	NextStopped
 	NextNode
 )
@@ -82,7 +82,7 @@ type Node struct {
 	// Removals records the purges and deletions that are made through this node.
 	Removals *removals.Recorder
 	// Traffic counts what this node's clients do with messages.
-	Traffic *traffic.Register
+	Traffic *traffic.Registry
 
 	cfg     Config
 	machine machine.Machine
@@ -90,8 +90,8 @@ type Node struct {
 	// wasUp says that an incarnation of this process has been up. loginsEnded says that the logins of the last one have been ended.
 	wasUp, loginsEnded atomic.Bool
 
-	files  *vfs.Watched  // the machine's file system
-	anchor *vfs.Anchored // the layer beneath files, which keeps hold of the data directory that was opened
+	files  *vfs.WatchedFS  // the machine's file system
+	anchor *vfs.AnchoredFS // the layer beneath files, which keeps hold of the data directory that was opened
 	data   *datadir.Dir
 	began  time.Time
 	// transfers is the memory for the messages that shovels, federation links, adoptions and traces hold.
@@ -118,8 +118,8 @@ type Node struct {
 	caughtUp           atomic.Bool   // an incarnation has caught up with the metadata
 	admitted           atomic.Bool   // AdmitClients was called
 	abandonsOwnCluster atomic.Bool   // the node stops in order to return to its old cluster
-	next               atomic.Uint32 // a Next
-	shovelPositions    shovel.Memory
+	next               atomic.Uint32 // a NextAction
+	shovelPositions    shovel.StartedShovels
 	stopAsked          chan struct{} // closed by Stop
 	stopOnce           sync.Once
 
@@ -138,7 +138,7 @@ type Node struct {
 // Stop asks the node to stop in good order, after which Run returns. It may be called from any goroutine, repeatedly.
 func (n *Node) Stop() { n.stopOnce.Do(func() { close(n.stopAsked) }) }
 
-// StopApp is Stop, after which Next is NextStopped.
+// StopApp is Stop, after which NextAction is NextStopped.
 func (n *Node) StopApp() {
 	n.next.Store(uint32(NextStopped))
 	n.Stop()
@@ -146,7 +146,7 @@ func (n *Node) StopApp() {
 
 // stopReason says why Stop was called.
 func (n *Node) stopReason() error {
-	switch n.Next() {
+	switch n.NextAction() {
 	case NextStopped:
 		return errors.New("an operator ran stop_app")
 	case NextNode:
@@ -155,8 +155,8 @@ func (n *Node) stopReason() error {
 	return errors.New("it was told to stop")
 }
 
-// Next returns what the process should do after Run has returned.
-func (n *Node) Next() Next { return Next(n.next.Load()) }
+// NextAction returns what the process should do after Run has returned.
+func (n *Node) NextAction() NextAction { return NextAction(n.next.Load()) }
 
 // Run serves until ctx ends or Stop is called, and then stops in good order: masters are handed over, clients closed. It
 // returns nil then, and the reason if the node had to stop by itself. Nothing of the node runs afterwards.
@@ -173,7 +173,7 @@ func (n *Node) Run(ctx context.Context) error {
 	background.Go(func() { n.keepCalendar(detecting) })
 	background.Go(func() { n.Alarms.Run(detecting) })
 	background.Go(func() { n.Quotas.Run(detecting) })
-	background.Go(func() { n.storage.RunProofs(detecting) })
+	background.Go(func() { n.storage.RunProbes(detecting) })
 	background.Go(func() { n.storage.RunTimings(detecting) })
 	background.Go(func() { n.Traffic.Run(detecting) })
 	background.Go(func() { n.maintainMeters(detecting) })
@@ -204,7 +204,7 @@ func (n *Node) runIncarnations(ctx context.Context, background *sync.WaitGroup) 
 		n.newest.Store(inc)
 		start := time.Now()
 		err := inc.run(ctx)
-		var unwelcome *membership.UnwelcomeError
+		var unwelcome *membership.RejectedError
 		switch {
 		case ctx.Err() != nil:
 			n.log.Info("node is stopping", "reason", context.Cause(ctx))
@@ -223,8 +223,8 @@ func (n *Node) runIncarnations(ctx context.Context, background *sync.WaitGroup) 
 			level = slog.LevelInfo
 		}
 		n.log.Log(ctx, level, "incarnation ended; rejoining with a new one", "incarnation", inc.self.Incarnation, "reason", err)
-		if diskwatch.IsDisk(err) {
-			n.storage.Note(err)
+		if diskwatch.IsDiskError(err) {
+			n.storage.RecordFailure(err)
 		}
 		if err := inc.end(ctx, err); err != nil {
 			return err
@@ -249,7 +249,7 @@ func (n *Node) runIncarnations(ctx context.Context, background *sync.WaitGroup) 
 
 // renewWhenDiskWorks prepares a new incarnation as soon as the disk works, unless ctx ends first. err is the reason why the last incarnation ended.
 func (n *Node) renewWhenDiskWorks(ctx context.Context, err error) {
-	if !diskwatch.IsDisk(err) {
+	if !diskwatch.IsDiskError(err) {
 		err = n.renewIncarnation()
 	}
 	if err != nil {
@@ -266,7 +266,7 @@ func (n *Node) renewIncarnation() error {
 	if err != nil {
 		return err
 	}
-	n.links.Rehello()
+	n.links.ReconnectAll()
 	n.peers.Renew()
 	n.detector.Renew(incarnation)
 	n.members.Refresh()
@@ -292,18 +292,18 @@ func (n *Node) closeAll() error {
 	if n.storage != nil {
 		clean, err := n.storage.Close()
 		if clean {
-			err = n.data.SetClosed()
+			err = n.data.SetCleanShutdown()
 		}
 		errs = append(errs, err)
 	}
 	// A node that formed a cluster of its own by mistake gives it up, unless clients have stored something meanwhile.
 	if n.abandonsOwnCluster.Load() && errors.Join(errs...) == nil && n.unused() {
-		errs = append(errs, n.data.Abandon())
+		errs = append(errs, n.data.DeleteSoloCluster())
 	}
 	if n.data != nil {
 		n.data.Close()
 	}
-	n.anchor.Release()
+	n.anchor.Unpin()
 	return errors.Join(errs...)
 }
 
@@ -373,9 +373,9 @@ func (n *Node) Pause(paused bool, why string) {
 	}
 }
 
-// Paused returns why this node serves no clients at present, or "" if it is not paused.
-func (n *Node) Paused() string {
-	if why := n.members.Claimed(); why != "" {
+// PauseReason returns why this node serves no clients at present, or "" if it is not paused.
+func (n *Node) PauseReason() string {
+	if why := n.members.ClaimConflict(); why != "" {
 		return why
 	}
 	n.pauseMu.Lock()

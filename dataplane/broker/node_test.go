@@ -109,8 +109,8 @@ func TestNode(t *testing.T) {
 	brokertest.Until(t, "the next incarnation", func() bool { return n.data.Identity().Incarnation > first && n.Ready() })
 
 	n.StopApp()
-	if err := <-n.ended; err != nil || n.Next() != NextStopped {
-		t.Errorf("stopped with %v, next is %v", err, n.Next())
+	if err := <-n.ended; err != nil || n.NextAction() != NextStopped {
+		t.Errorf("stopped with %v, next is %v", err, n.NextAction())
 	}
 	cfg.Witness = true
 	n = start(t, cfg, func(n *running) bool { return len(n.ended) > 0 })

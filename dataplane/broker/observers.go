@@ -24,7 +24,7 @@ func (n *Node) Propose(ctx context.Context, cmd state.Command) (state.Result, er
 // firehoseConfig configures the firehose, which publishes traced messages and the node's events to exchanges.
 func (inc *incarnation) firehoseConfig() firehose.Config {
 	return firehose.Config{
-		Node: inc.self.Name, Log: inc.log, Routes: inc.routes, Proxies: inc.proxies, Leads: inc.node.meta.IsLeader, Calm: sessionNode{inc}.Calm,
+		Node: inc.self.Name, Log: inc.log, Routes: inc.routes, Proxies: inc.proxies, IsLeader: inc.node.meta.IsLeader, Backpressure: sessionNode{inc}.Backpressure,
 		Pool: inc.node.Alarms.Pools.Firehose,
 	}
 }
@@ -47,5 +47,5 @@ func (n *Node) HoldsClients() bool { return n.cfg.HoldClients && !n.admitted.Loa
 // Joined says whether the node is up in its cluster and reaches a majority, whether or not it serves clients.
 func (n *Node) Joined() bool {
 	inc := n.current.Load()
-	return inc != nil && inc.clients.Started() && n.Paused() == ""
+	return inc != nil && inc.clients.Started() && n.PauseReason() == ""
 }

@@ -39,7 +39,7 @@ import (
 )
 
 // This file starts a node, and connects its parts to each other. The parts that are made here outlive the node's incarnations, and reach
-// the current incarnation through currentInc. The anchor (vfs.Anchored) records the identity of the data directory's entries at each Hold,
+// the current incarnation through currentInc. The anchor (vfs.AnchoredFS) records the identity of the data directory's entries at each Hold,
 // so that later calls can check that the entries are still the same.
 
 // open opens the parts of the node that last as long as its process, each after those that it needs.
@@ -47,13 +47,13 @@ func (n *Node) open() (err error) {
 	messages := filepath.Join(n.cfg.DataDir, "queues")
 	// A start has to write small files even if the disk is full. Release and UsingReserve give these writes some of the space that the
 	// store has reserved.
-	if err := store.Release(n.files, messages); err != nil {
+	if err := store.ReleaseReserve(n.files, messages); err != nil {
 		return err
 	}
 	if n.data, err = datadir.Open(store.UsingReserve(n.files, messages), n.machine.Now, n.cfg.DataDir, n.cfg.Node); err != nil {
 		return err
 	}
-	if err := n.anchor.Hold("."); err != nil {
+	if err := n.anchor.Pin("."); err != nil {
 		return err
 	}
 	if err := n.checkStoreAndTakeNumber(messages); err != nil {
@@ -68,10 +68,10 @@ func (n *Node) open() (err error) {
 		n.linkAuthorities = links.ServerTLS.ClientCAs
 	}
 	links.Hello = n.hello
-	links.NoDetours, links.Rerouted = n.cfg.Replication.DirectLinksOnly, n.rerouted
+	links.NoDetours, links.OnReroute = n.cfg.Replication.DirectLinksOnly, n.rerouted
 	links.RequiredFeature = state.FloorFeature
-	links.Pinged = n.vitals.Pinged
-	links.Called = func(h link.Hello) { n.members.Called(h) }
+	links.OnRoundTrip = n.vitals.RecordRoundTrip
+	links.OnLinkRequest = func(h link.Hello) { n.members.RecordCaller(h) }
 	if n.links, err = link.New(links); err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (n *Node) open() (err error) {
 	n.host = driver.NewHost(n.links, driver.Config{Log: logcategory.Mirroring.Of(n.cfg.Log)})
 	n.members = membership.New(membership.Config{
 		Self: n.cfg.Node, Address: n.cfg.InternodeAddress(), DataDir: n.cfg.DataDir, Log: n.log, Data: n.data, Links: n.links, Peers: n.cfg.Peers,
-		RecoverCommand: n.cfg.RecoverCommand, Listen: n.cfg.oldClusterWait(), Renew: n.endIfNumberTaken,
+		RecoverCommand: n.cfg.RecoverCommand, ContactWait: n.cfg.oldClusterWait(), Renew: n.endIfNumberTaken,
 		Forget: func(ctx context.Context, node string) error {
 			if err := n.Maintenance.Forget(ctx, node); !errors.Is(err, maintenance.ErrNotMember) {
 				return err
@@ -92,7 +92,7 @@ func (n *Node) open() (err error) {
 	if err := n.openMetadata(); err != nil {
 		return err
 	}
-	if err := n.anchor.Hold(datadir.Parts()...); err != nil {
+	if err := n.anchor.Pin(datadir.EssentialEntries()...); err != nil {
 		return err
 	}
 	n.openParts()
@@ -117,8 +117,8 @@ func (n *Node) openStorage(messages string) error {
 	pools, disk := alarms.NewPools(alarms.Bytes(n.cfg.MemoryLimit)), &spool{node: n}
 	n.transfers = &amqpclient.Budget{Pool: pools.Transfers, Short: n.shortOfMemory, Spool: disk}
 	opening := diskwatch.New(diskwatch.Config{
-		Dir: messages, OtherDirs: others, Files: n.files, InPlace: n.anchor.Check, Log: n.log, Low: nonBlockingSignal(flood),
-		Pools: pools, JournalFileSize: n.cfg.JournalFileSize, Synced: n.vitals.DiskCommitted,
+		Dir: messages, OtherDirs: others, Files: n.files, CheckDirs: n.anchor.Check, Log: n.log, OnPressure: nonBlockingSignal(flood),
+		Pools: pools, JournalFileSize: n.cfg.JournalFileSize, OnCommit: n.vitals.DiskCommitted,
 	})
 	if err := opening.Open(alarms.BodiesBytes(alarms.Bytes(n.cfg.MemoryLimit))); err != nil {
 		return err
@@ -127,7 +127,7 @@ func (n *Node) openStorage(messages string) error {
 	n.Alarms = alarms.New(alarms.Config{
 		Machine: n.machine,
 		Self:    n.cfg.Node, Log: n.log, Store: n.storage, Links: n.links, Up: n.peerUp, Memory: n.cfg.MemoryLimit, DiskFree: n.cfg.DiskFree,
-		Flood: flood, Pools: pools, Spool: disk, Changed: currentInc{n}.updateClients, Event: n.Events.PublishShared,
+		CheckNow: flood, Pools: pools, Spool: disk, Changed: currentInc{n}.updateClients, Event: n.Events.PublishShared,
 	})
 	n.backups.Pool, n.backups.Spool = pools.Backups, n.Alarms.Pager.Spool()
 	return nil
@@ -137,8 +137,8 @@ func (n *Node) openStorage(messages string) error {
 // process's first incarnation.
 func (n *Node) checkStoreAndTakeNumber(messages string) error {
 	id := n.data.Identity()
-	if id.StoreSetBack(store.LastBegun(n.files, messages)) {
-		n.log.Warn(datadir.StoreSetBackText, "path", messages)
+	if id.IsStoreRolledBack(store.LastRecordedIncarnation(n.files, messages)) {
+		n.log.Warn(datadir.StoreRolledBackText, "path", messages)
 		if err := n.data.SetStoreOutdated(); err != nil {
 			return err
 		}
@@ -169,12 +169,12 @@ func (n *Node) openMetadata() (err error) {
 	})
 	group := new(struct{ *raftstore.Store }) // a forward reference to the metadata, which are opened below
 	n.detector = detector.New(detector.Config{
-		Self: n.cfg.Node, Incarnation: id.Incarnation, Before: n.data.Before(), Clock: n.machine.BootTime,
+		Self: n.cfg.Node, Incarnation: id.Incarnation, EndedIncarnation: n.data.PreviousIncarnation(), Clock: n.machine.BootTime,
 		Wall: func() clock.Real { return clock.RealOf(n.machine.Now()) }, TimeAhead: id.TimeAhead, TimeReached: id.TimeReached,
 		Network: n.peers, Raft: group, Events: n, Timing: n.cfg.detectorTiming(), Logger: n.log,
 		Disk: diskEvidence{n}, Yield: n.host.Yield, RoundTrip: n.links.RoundTrip,
-		CatchUp: func(ctx context.Context) error { return group.CatchUp(ctx) }, Stored: func() uint64 { return group.Stored() },
-		Links: linkEvidence{n}, Members: func() []string { return group.MemberNames() }, Cure: n.UpgradeStep,
+		CatchUp: func(ctx context.Context) error { return group.CatchUp(ctx) }, Stored: func() uint64 { return group.LastLogIndex() },
+		Links: linkEvidence{n}, Members: func() []string { return group.MemberNames() }, Remedy: n.UpgradeStep,
 	})
 	n.peers.Serve(n.detector)
 	n.Traffic.Clock = n.detector
@@ -184,12 +184,12 @@ func (n *Node) openMetadata() (err error) {
 	}
 	cfg := raftstore.Config{
 		Dir: filepath.Join(n.cfg.DataDir, "raft"), Self: n.cfg.Node, Addr: n.cfg.InternodeAddress(),
-		Cluster: id.Cluster, Identified: id.Identified, SetCluster: n.enterCluster,
-		Founding: func() error { return n.data.SetUp(n.data.Identity().Incarnation) },
-		Stream:   n.links.Stream(link.ProtoRaft), Peers: n.cfg.raftPeers(), JoinOnly: n.cfg.JoinOnly,
-		Ask: n.members.Standing, Enter: n.members.Enter,
-		Claim: n.members.Claim, AddressOf: n.members.Told, Join: id.Joining, Hold: n.members.HoldsBack(), Shunned: id.Shunned,
-		Barred: n.links.TooOld,
+		Cluster: id.Cluster, HasChecksums: id.Identified, SetCluster: n.enterCluster,
+		OnBootstrap: func() error { return n.data.SetProposedIncarnation(n.data.Identity().Incarnation) },
+		Stream:      n.links.Stream(link.ProtoRaft), Peers: n.cfg.raftPeers(), JoinOnly: n.cfg.JoinOnly,
+		Ask: n.members.QueryJoinState, Enter: n.members.Enter,
+		Claim: n.members.Claim, AddressOf: n.members.AnnouncedAddress, Join: id.Joining, Hold: n.members.MustVerifyDisk(), ExcludedNodes: id.Shunned,
+		IsTooOld: n.links.IsPeerTooOld,
 		Forward: func(ctx context.Context, node string, request []byte) ([]byte, error) {
 			return n.links.Call(ctx, node, callPropose, request)
 		},
@@ -200,8 +200,8 @@ func (n *Node) openMetadata() (err error) {
 			if err != nil {
 				return nil, err
 			}
-			disk = raftstore.Guarded(disk, n.anchor.Check)
-			return raftstore.Retrying(disk, func() bool { return n.storage.Store().MakeRoom() }, n.log), nil
+			disk = raftstore.GuardedDisk(disk, n.anchor.Check)
+			return raftstore.RetryingDisk(disk, func() bool { return n.storage.Store().MakeRoom() }, n.log), nil
 		},
 		Stalled: n.storage.Stalled, StalledAlone: n.detector.StalledAlone,
 		Damaged: func(error) { // Restart the node: the next start finds the damage and repairs it.
@@ -232,9 +232,9 @@ func (n *Node) openParts() {
 	n.Proposer = proposer.New(proposer.Config{
 		Self: n.cfg.Node, Log: n.log, Metadata: guardQuotas(n.meta, n.cfg.Quotas), Links: n.links, Up: here.context,
 		Nodes: peerProgress{n.detector, n.meta}, Stalls: n.detector.Stalls(),
-		Settle: func(ctx context.Context) error {
+		EnforceRevocations: func(ctx context.Context) error {
 			if s := n.Clients.Server(); s != nil {
-				return s.Settle(ctx)
+				return s.AwaitRevocations(ctx)
 			}
 			return nil
 		},
@@ -263,7 +263,7 @@ func Start(cfg Config) (*Node, error) {
 	anchor := vfs.Anchor(cfg.machine().Files(), cfg.DataDir)
 	n := &Node{
 		cfg: cfg, machine: cfg.machine(), log: cfg.Log.With("node", cfg.Node), began: time.Now(),
-		stopAsked: make(chan struct{}), anchor: anchor, files: vfs.Watch(anchor), Traffic: traffic.NewRegister(),
+		stopAsked: make(chan struct{}), anchor: anchor, files: vfs.Watch(anchor), Traffic: traffic.NewRegistry(),
 	}
 	n.Events = events.New(cfg.Node, n.Traffic)
 	n.Removals = removals.NewRecorder(n.log, n.Now, cfg.Removed)
@@ -271,7 +271,7 @@ func Start(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	// The addresses are tested early, so that a node whose ports are taken does not join its cluster first.
-	if err := n.listeners.Try(); err != nil {
+	if err := n.listeners.CheckAddresses(); err != nil {
 		return nil, err
 	}
 	if err := n.open(); err != nil {

@@ -16,8 +16,8 @@ func TestBeforeTheClusterForms(t *testing.T) {
 		a.launch()
 		n[1].launch()
 		time.Sleep(10 * time.Second)
-		if !strings.Contains(a.Waiting(), "rabbit@c") || a.Ready() || a.CaughtUp() || a.Leader() != "" || a.Jobs() != nil {
-			t.Errorf("waits for %q; ready %v, leader %q", a.Waiting(), a.Ready(), a.Leader())
+		if !strings.Contains(a.WaitReason(), "rabbit@c") || a.Ready() || a.CaughtUp() || a.Leader() != "" || a.Jobs() != nil {
+			t.Errorf("waits for %q; ready %v, leader %q", a.WaitReason(), a.Ready(), a.Leader())
 		}
 		_, sessions := a.Sessions()
 		for i, err := range []error{sessions, a.Maintenance.Drain(t.Context()), a.Maintenance.Forget(t.Context(), "rabbit@c")} {
@@ -27,6 +27,6 @@ func TestBeforeTheClusterForms(t *testing.T) {
 		}
 		stopAll(n[1])
 		startAll(n[1], n[2])
-		until(t, "it serves", func() bool { return a.Ready() && a.CaughtUp() && a.Waiting() == "" })
+		until(t, "it serves", func() bool { return a.Ready() && a.CaughtUp() && a.WaitReason() == "" })
 	})
 }

@@ -155,7 +155,7 @@ func TestCutOfAnAdoption(t *testing.T) {
 		enter(parameter.Cutting)
 		next(t, c.closed)
 		version := a.current.Load().adoption("/").Version
-		until(t, "all have left", func() bool { return a.Obeys("/", version) && !a.shovels() })
+		until(t, "all have left", func() bool { return a.HasAppliedAdoption("/", version) && !a.shovels() })
 		enter(parameter.Settled)
 		c = a.client()
 		c.publish("ha.from", "1")

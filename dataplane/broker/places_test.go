@@ -12,7 +12,7 @@ import (
 // A port holds as many silent connections as docs/reference/limits.md says, and closes one for each further one.
 func TestPortsHoldSoManySilentConnections(t *testing.T) {
 	inCluster(t, 1, "proxy_protocol = true", func(t *testing.T, n []*member) {
-		for address, limit := range map[string]int{"a:25672": connlimit.Afford(256), "a:5672": connlimit.Afford(1024)} {
+		for address, limit := range map[string]int{"a:25672": connlimit.CapToFileLimit(256), "a:5672": connlimit.CapToFileLimit(1024)} {
 			var closed atomic.Int64
 			for _, step := range []struct{ more, closed int }{{limit, 0}, {3, 3}} {
 				for range step.more {

@@ -193,7 +193,7 @@ func (p *randomTopology) chooseArrivals() (all []loss.Arrival) {
 func (p *randomTopology) predict(arrivals []loss.Arrival) (outcome loss.Outcome) {
 	p.node.View(func(s *state.State) {
 		t := loss.Topology{Reach: func(to loss.Address) map[string]bool {
-			reached := routing.Reach(s, to)
+			reached := routing.ReachableQueues(s, to)
 			for _, name := range p.queues {
 				if to.Exchange == "" && !to.HasKey {
 					reached[name] = false
@@ -207,8 +207,8 @@ func (p *randomTopology) predict(arrivals []loss.Arrival) (outcome loss.Outcome)
 				return nil
 			}
 			args, _ := declare.Arguments(q.Arguments)
-			facts := deadletter.Facts(q.Vhost, declare.SettingsOf(q, args))
-			facts.Holds, facts.Expires = p.held[q.Name], p.expires[q.Name]
+			facts := deadletter.DescribeQueue(q.Vhost, declare.SettingsOf(q, args))
+			facts.Current, facts.Expires = p.held[q.Name], p.expires[q.Name]
 			return facts
 		}
 		outcome = t.Predict(arrivals...)

@@ -31,7 +31,7 @@ func (p currentInc) context() context.Context {
 }
 
 // relay returns the current incarnation's endpoint of the relay, or nil. It is the argument present of relay.New.
-func (p currentInc) relay() *relay.Local {
+func (p currentInc) relay() *relay.Endpoint {
 	if inc := p.current.Load(); inc != nil {
 		return &inc.relay
 	}
@@ -42,7 +42,7 @@ func (p currentInc) relay() *relay.Local {
 func (p currentInc) CloseClients() {
 	if inc := p.current.Load(); inc != nil {
 		inc.listenersResumed.Store(false)
-		inc.clients.Follow()
+		inc.clients.Reconcile()
 	}
 }
 

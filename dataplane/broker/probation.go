@@ -49,7 +49,7 @@ func (n *Node) serveProbation(ctx context.Context) {
 		n.log.Warn("this node was declared down; it returns when its links have been steady, or when it is needed")
 	}).Stop()
 	// steady is the time since which the leader has been reachable without a gap.
-	for steady := time.Now(); !n.needed() && (time.Since(steady) < p.length || !n.linksAreSteady(ctx, n.links.Steady)); {
+	for steady := time.Now(); !n.needed() && (time.Since(steady) < p.length || !n.linksAreSteady(ctx, n.links.ProbeLossFree)); {
 		if !retry.Sleep(ctx, probationPoll) {
 			return
 		}
@@ -78,15 +78,15 @@ func (n *Node) linksAreSteady(ctx context.Context, trial func(ctx context.Contex
 	}
 	trials.Wait()
 	// Together with this node, half of the nodes (rounded down) are a majority.
-	return int(steady.Load()) >= len(nodes)/2 && !n.detector.Limping(n.cfg.Node)
+	return int(steady.Load()) >= len(nodes)/2 && !n.detector.HasLossyLinks(n.cfg.Node)
 }
 
 // mayTakeMastersOf says whether this node may take the masters of a node whose links are lossy. It needs steady links to a majority in
 // which no node has had lossy links lately. So nothing moves when all nodes have the same trouble.
 func (n *Node) mayTakeMastersOf(ctx context.Context, lossy string) bool {
-	distrusted := n.detector.Distrusted()
+	distrusted := n.detector.RecentlyLossyNodes()
 	eligible := !n.cfg.Witness && !slices.Contains(distrusted, n.cfg.Node)
-	return eligible && n.linksAreSteady(ctx, n.links.SteadyUnderLoad, append(distrusted, lossy)...)
+	return eligible && n.linksAreSteady(ctx, n.links.ProbeLossFreeUnderLoad, append(distrusted, lossy)...)
 }
 
 // needed reports whether this node leads the metadata, or the cluster needs it.

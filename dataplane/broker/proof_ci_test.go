@@ -26,7 +26,7 @@ func TestQuietNodeFindsThatItsDiskFails(t *testing.T) {
 		} {
 			n[2].refuse(fault.kind, fault.dir, fault.err)
 			until(t, "the others go on without it", func() bool { return !n[0].sees(n[2]).Status.Up() && !n[2].Serving() })
-			if trouble := n[2].DiskTrouble(); !strings.Contains(trouble, fault.err.Error()) {
+			if trouble := n[2].DiskProblem(); !strings.Contains(trouble, fault.err.Error()) {
 				t.Errorf("after %v in %s it says %q", fault.err, fault.dir, trouble)
 			}
 			n[2].disk.Fault(nil)

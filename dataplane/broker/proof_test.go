@@ -24,7 +24,7 @@ func TestDiskWithoutInodesOrQuotaRaisesTheAlarm(t *testing.T) {
 		for kind, err := range map[memfs.OpKind]error{memfs.OpCreate: syscall.ENOSPC, memfs.OpWrite: syscall.EDQUOT} {
 			n[1].refuse(kind, "/data", err)
 			until(t, "the other node has the alarm", func() bool { return n[0].Alarms.All() == alarms.Disk })
-			if n[1].ProveDisk(t.Context()) == nil || !n[1].Serving() {
+			if n[1].ProbeDisk(t.Context()) == nil || !n[1].Serving() {
 				t.Errorf("after %v it has to fail the proof, and go on serving consumers", err)
 			}
 			n[1].disk.Fault(nil)
@@ -36,7 +36,7 @@ func TestDiskWithoutInodesOrQuotaRaisesTheAlarm(t *testing.T) {
 func TestLackOfDescriptorsIsNoFaultOfTheDisk(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		n[0].refuse(memfs.OpCreate, "/data", syscall.EMFILE)
-		check(t, n[0].ProveDisk(t.Context()))
+		check(t, n[0].ProbeDisk(t.Context()))
 		n[0].disk.Fault(nil)
 	})
 }

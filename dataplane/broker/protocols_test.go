@@ -129,7 +129,7 @@ var rules = []struct {
 		check(r.T, s.send(letter{key: r.q, body: body}))
 		r.withoutSpool()
 		check(r.T, s.send(letter{key: r.q, body: body}))
-		pool.Give(pool.Limit())
+		pool.Release(pool.Limit())
 		for range 2 {
 			if got := r.client().take(r.q).Body; string(got) != body {
 				r.Errorf("the message has changed, to %d bytes", len(got))
@@ -143,7 +143,7 @@ var rules = []struct {
 		r.memory.Store(2 << 30) // the alarms have not looked yet
 		go func() { sent <- s.send(letter{key: r.q, body: string(make([]byte, 300<<10))}) }()
 		time.Sleep(10 * time.Millisecond)
-		if r.Alarms.Own() == 0 {
+		if r.Alarms.Local() == 0 {
 			r.Error("there is no alarm")
 		}
 		r.memory.Store(0)

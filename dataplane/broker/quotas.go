@@ -21,7 +21,7 @@ func guardQuotas(meta proposer.Metadata, quotas state.Quotas) quotaGuard {
 
 // Propose implements proposer.Metadata.
 func (g quotaGuard) Propose(ctx context.Context, cmd state.Command) (r state.Result, err error) {
-	if !g.quotas.Limits(cmd) {
+	if !g.quotas.AppliesTo(cmd) {
 		return g.Metadata.Propose(ctx, cmd)
 	}
 	select {

@@ -32,7 +32,7 @@ func Rehearse(cfg Config, stored *state.State) (*state.State, error) {
 	up := &state.NodeUp{Node: cfg.Node, Incarnation: s.ForgottenIncarnation() + 1, Witness: cfg.Witness}
 	up.Versions.Features = cfg.features()
 	if self, known := s.Node(cfg.Node); known {
-		up.Incarnation, up.Before = self.Incarnation+1, self.Incarnation
+		up.Incarnation, up.EndedIncarnation = self.Incarnation+1, self.Incarnation
 		steps = append(steps, &state.SetDraining{Node: cfg.Node})
 	}
 	for _, cmd := range append(steps, up) {

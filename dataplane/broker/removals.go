@@ -23,8 +23,8 @@ func (n *Node) countMessages(ctx context.Context, queues []*state.Queue) (count 
 	return count
 }
 
-// KeepsDeleted returns for how long a deletion that this node carries out now can be undone, or 0 if it cannot.
-func (n *Node) KeepsDeleted() (keep time.Duration) {
+// DeletionRetention returns for how long a deletion that this node carries out now can be undone, or 0 if it cannot.
+func (n *Node) DeletionRetention() (keep time.Duration) {
 	n.meta.View(func(s *state.State) {
 		if s.FeatureEnabled(state.FeatureRelease8) {
 			keep = n.cfg.KeepDeleted
@@ -35,7 +35,7 @@ func (n *Node) KeepsDeleted() (keep time.Duration) {
 
 // keep returns the description with which a deletion is to be kept, and notes that in its record. It returns nil if nothing is kept.
 func (n *Node) keep(removal *removals.Removal) *state.Deletion {
-	keep, now := n.KeepsDeleted(), n.detector.Time()
+	keep, now := n.DeletionRetention(), n.detector.Time()
 	if keep == 0 {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (n *Node) keep(removal *removals.Removal) *state.Deletion {
 	}
 }
 
-// DeleteVHost deletes a virtual host, and records the messages that go with it. It is kept unless the command says ForGood. The error is
+// DeleteVHost deletes a virtual host, and records the messages that go with it. It is kept unless the command says Permanent. The error is
 // that of Propose.
 func (n *Node) DeleteVHost(ctx context.Context, cmd *state.DeleteVhost, by removals.Actor) error {
 	var queues []*state.Queue
@@ -53,7 +53,7 @@ func (n *Node) DeleteVHost(ctx context.Context, cmd *state.DeleteVhost, by remov
 	// The time precedes the deletion, so that the history does not show the entry to the users of a later virtual host of the same name.
 	removal := removals.Removal{Kind: removals.VHostDeleted, VHost: cmd.Name, By: by, At: n.Now()}
 	removal.Count = n.countMessages(ctx, queues)
-	if !cmd.ForGood {
+	if !cmd.Permanent {
 		cmd.Keep = n.keep(&removal)
 	}
 	_, err := n.Propose(ctx, cmd)

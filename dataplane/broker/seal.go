@@ -5,15 +5,15 @@ import "warren/metadata/state"
 // Sealed reports whether the cluster is sealed, as far as this node knows. A sealed cluster admits no clients, so that only one site serves
 // during and after a switch to the standby.
 func (n *Node) Sealed() (sealed bool) {
-	n.meta.View(func(s *state.State) { sealed = s.Seal().Set() })
+	n.meta.View(func(s *state.State) { sealed = s.Seal().IsSet() })
 	return sealed
 }
 
-// ObeysSeal reports whether this node knows of a seal, and has neither clients left nor an operator who changes messages. The gate counts
+// HasEnforcedSeal reports whether this node knows of a seal, and has neither clients left nor an operator who changes messages. The gate counts
 // shovels and federation links as clients, but not the job that moves an adopted virtual host's messages, so that is checked separately.
-func (n *Node) ObeysSeal() bool {
+func (n *Node) HasEnforcedSeal() bool {
 	inc := n.current.Load()
-	return inc != nil && inc.cutoverGate.Empty() && n.Triage.Idle() && inc.jobs.AllHeld(state.ComponentAdoption)
+	return inc != nil && inc.cutoverGate.IsSealEnforced() && n.Triage.Idle() && inc.jobs.AllHeld(state.ComponentAdoption)
 }
 
 // closeClientsIfSealed closes the clients if the cluster is sealed. It first waits until all masters know of the seal, because an auto-delete queue
@@ -21,6 +21,6 @@ func (n *Node) ObeysSeal() bool {
 func (inc *incarnation) closeClientsIfSealed() {
 	if inc.node.Sealed() {
 		inc.node.AwaitEverywhere(inc.ctx)
-		inc.cutoverGate.Expel()
+		inc.cutoverGate.RevokeAllIfSealed()
 	}
 }

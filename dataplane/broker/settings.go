@@ -75,7 +75,7 @@ func (c Config) features() []string {
 }
 
 func (c Config) machine() machine.Machine {
-	return machine.Or(c.Machine)
+	return machine.OrReal(c.Machine)
 }
 
 // InternodeAddress is where other nodes reach this one.

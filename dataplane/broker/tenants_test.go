@@ -224,7 +224,7 @@ func TestQuotaHoldsUpImportsAndNoMove(t *testing.T) {
 		if err != nil || !strings.Contains(imported.Blocked, "max-bytes") {
 			t.Errorf("an import gets %+v, %v", imported, err)
 		}
-		order := selection.Order{VHost: "/", Queue: "dead", Destination: &selection.Destination{To: "work"}}
+		order := selection.TaskRequest{VHost: "/", Queue: "dead", Destination: &selection.Destination{To: "work"}}
 		_, err = m.Triage.Start(t.Context(), order, messageadmin.Operator{Record: func(string) {}, Deleted: func(removals.Removal) {}}, time.Minute)
 		check(t, err)
 		m.client().empties("work", strings.Repeat(kilobyte, 14))

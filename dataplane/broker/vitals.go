@@ -36,7 +36,7 @@ func (n *Node) maintainMeters(ctx context.Context) {
 	const periodsPerSweep = 4
 	for period := 0; retry.Sleep(ctx, vitals.Period); period++ {
 		if machine.IsReal(n.machine) {
-			n.vitals.Used(machine.ProcessorUse())
+			n.vitals.RecordProcessorUse(machine.ProcessorUse())
 		}
 		if period%periodsPerSweep == 0 && n.CaughtUp() {
 			n.meta.View(n.sweepMeters)

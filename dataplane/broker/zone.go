@@ -35,7 +35,7 @@ func (inc *incarnation) startPlacement(ctx context.Context) {
 	n := inc.node
 	if n.cfg.Replication.AutoRebalance {
 		// Rebalancing would bring back the masters that have left a node with lossy links.
-		inCharge := func() bool { return n.meta.IsLeader() && len(n.detector.Distrusted()) == 0 }
+		inCharge := func() bool { return n.meta.IsLeader() && len(n.detector.RecentlyLossyNodes()) == 0 }
 		inc.tasks.Go(func() { n.Masters.KeepBalanced(inc.ctx, inCharge) })
 	}
 	err := inc.recordZone(ctx)

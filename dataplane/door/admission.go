@@ -101,7 +101,7 @@ func (l *pendingLogins) evict(host string, evictAfter time.Duration) bool {
 		delete(l.byHost, host)
 	}
 	oldest.evicted.Store(true)
-	oldest.Cut()
+	oldest.Abort()
 	return true
 }
 
@@ -132,7 +132,7 @@ var (
 // admit waits until the limits allow the new connection c, and makes room by closing a silent pending connection if it can. Otherwise it
 // returns the limit that was reached: at once for connection_max, and after HandshakeTimeout for the others. The listener accepts nothing
 // meanwhile, so further clients wait in the kernel's backlog instead of being turned away.
-func (d *Door) admit(c *Client) error {
+func (d *Acceptor) admit(c *Client) error {
 	host := hostOf(c.Info.Remote)
 	if _, n := d.pendingLogins.count(host); n >= max(1, d.cfg.MaxHandshakes/addressShare) {
 		d.pendingLogins.evict(host, d.cfg.EvictAfter)
@@ -172,10 +172,10 @@ func (d *Door) admit(c *Client) error {
 }
 
 // limitReached returns the limit that leaves no place for c, or nil. c itself is not counted yet.
-func (d *Door) limitReached(c *Client) error { return d.limitReachedAt(descriptor(c.Socket.Conn)) }
+func (d *Acceptor) limitReached(c *Client) error { return d.limitReachedAt(descriptor(c.Socket.Conn)) }
 
 // limitReachedAt is limitReached for a connection whose descriptor has the number fd.
-func (d *Door) limitReachedAt(fd int) error {
+func (d *Acceptor) limitReachedAt(fd int) error {
 	// The system assigns the lowest free number, so all descriptors below fd are in use: by clients, by other nodes, or by files.
 	if d.cfg.MaxDescriptor > 0 && fd > d.cfg.MaxDescriptor {
 		return errDescriptors
@@ -192,7 +192,7 @@ func (d *Door) limitReachedAt(fd int) error {
 }
 
 // logEviction counts a silent connection that was closed for the reason why, and logs the count at most once per logInterval.
-func (d *Door) logEviction(why error) {
+func (d *Acceptor) logEviction(why error) {
 	d.evicted.Add(1)
 	now := time.Now().UnixNano()
 	last := d.evictionLoggedAt.Load()

@@ -12,11 +12,11 @@ import (
 	"warren/dataplane/message"
 )
 
-// Backend is the broker behind a [Door]. Its methods may be called from any goroutine.
+// Backend is the broker behind an [Acceptor]. Its methods may be called from any goroutine.
 //
 // An error from a method of Backend, Session or ChannelBackend is sent to the client. An [*Error] (found by errors.As) keeps its code and
 // text; any other error is logged and becomes 541 INTERNAL_ERROR. The code decides whether the channel or the connection is closed (AMQP
-// 0-9-1 section 1.2, see [Error.Hard]).
+// 0-9-1 section 1.2, see [Error.IsConnectionError]).
 //
 // The context of a request ends when its client is gone or the server stops. The caller sets no other timeout, so the backend must bound
 // its own waiting.
@@ -51,38 +51,38 @@ type User struct {
 	System       bool // the broker itself, who may do everything
 	// Rights decides the user's permissions. If it is nil, the cluster's metadata decide.
 	Rights Rights
-	// Pass is the credential with which the user logged in, if it expires, and otherwise nil.
-	Pass Pass
+	// Credential is the credential with which the user logged in, if it expires, and otherwise nil.
+	Credential ExpiringCredential
 	// Address is where the user logged in from, without a port; "" if that is within this process.
 	Address string
-	// Home is the node on which the user's new queues count as declared; "" means this node. Only the HTTP API names another.
-	Home string
+	// HomeNode is the node on which the user's new queues count as declared; "" means this node. Only the HTTP API names another.
+	HomeNode string
 	// ByHTTP says that the connection serves a request of the HTTP API, so that its user counts as an operator and not as an application.
 	ByHTTP bool
 	// ClientID is the identifier that a client of MQTT has chosen. Permissions may depend on it.
 	ClientID string
-	// Standing tracks changes to the user after the login. It may be nil.
-	Standing Standing
+	// LoginState tracks changes to the user after the login. It may be nil.
+	LoginState LoginState
 }
 
 // TagImpersonator is the tag of a user who may publish under other users' names.
 const TagImpersonator = "impersonator"
 
-// Standing reports changes to a user since the login. Its methods may be called from any goroutine.
-type Standing interface {
+// LoginState reports changes to a user since the login. Its methods may be called from any goroutine.
+type LoginState interface {
 	// Ended reports whether the user has been deleted, or an operator has closed the user's connections.
 	Ended() bool
 	// Tags returns the user's current tags.
 	Tags() []string
 }
 
-// Ended says whether the user has to log in again; see [Standing].
-func (u User) Ended() bool { return u.Standing != nil && u.Standing.Ended() }
+// Ended says whether the user has to log in again; see [LoginState].
+func (u User) Ended() bool { return u.LoginState != nil && u.LoginState.Ended() }
 
 // MayImpersonate says whether the user may publish with another user's user-id now.
 func (u User) MayImpersonate() bool {
-	if u.Standing != nil {
-		return slices.Contains(u.Standing.Tags(), TagImpersonator)
+	if u.LoginState != nil {
+		return slices.Contains(u.LoginState.Tags(), TagImpersonator)
 	}
 	return u.Impersonator
 }
@@ -91,11 +91,11 @@ func (u User) MayImpersonate() bool {
 type Rights interface {
 	// Allows reports whether the permission is granted. It returns false if the service cannot be reached. It returns within ten seconds,
 	// and at once if the same question was asked recently. It may be called from any goroutine.
-	Allows(Question) bool
+	Allows(PermissionQuery) bool
 }
 
-// Question asks for a permission.
-type Question struct {
+// PermissionQuery asks for a permission.
+type PermissionQuery struct {
 	Kind       string // the kind of resource; see the Kind constants
 	VHost      string
 	Permission string // configure, write or read; not for a virtual host
@@ -106,18 +106,20 @@ type Question struct {
 	Delayed    bool   // KindTopic: the exchange is a delayed one that routes by topic
 }
 
-// Fills reports whether a value, such as the user's name, may be substituted for its variable in the pattern of a permission. A topic
+// CanSubstitute reports whether a value, such as the user's name, may be substituted for its variable in the pattern of a permission. A topic
 // permission to read is matched against a binding key. There, a value with the word * or # would act as a wildcard, and so cover the topics
 // of all clients.
-func (q Question) Fills(value string) bool {
+func (q PermissionQuery) CanSubstitute(value string) bool {
 	if q.Kind != KindTopic || q.Permission != "read" {
 		return true
 	}
 	return !slices.ContainsFunc(strings.Split(value, "."), func(word string) bool { return word == "*" || word == "#" })
 }
 
-// FillsClientID reports whether the client has an identifier that may be substituted for its variable; see Fills.
-func (q Question) FillsClientID() bool { return q.ClientID != "" && q.Fills(q.ClientID) }
+// CanSubstituteClientID reports whether the client has an identifier that may be substituted for its variable; see CanSubstitute.
+func (q PermissionQuery) CanSubstituteClientID() bool {
+	return q.ClientID != "" && q.CanSubstitute(q.ClientID)
+}
 
 // Kinds of questions.
 const (
@@ -127,8 +129,8 @@ const (
 	KindTopic    = "topic" // a routing key with an exchange that routes by topic
 )
 
-// Pass is a credential that expires, such as a token. Its methods may be called from any goroutine.
-type Pass interface {
+// ExpiringCredential is a credential that expires, such as a token. Its methods may be called from any goroutine.
+type ExpiringCredential interface {
 	// Expires is when the login ends.
 	Expires() time.Time
 	// Renew replaces the credential with a new secret of the same user. The error says why the secret was refused.
@@ -229,7 +231,7 @@ type ChannelBackend interface {
 	// Cancel detaches a consumer. No Deliver for the tag begins after Cancel has returned. The consumer's unsettled deliveries stay valid.
 	Cancel(ctx context.Context, tag string) error
 	// Get takes one message; ok is false if the queue is empty.
-	Get(ctx context.Context, queue string, noAck bool) (g Got, ok bool, err error)
+	Get(ctx context.Context, queue string, noAck bool) (g GetResult, ok bool, err error)
 	// Qos sets the prefetch limit for all consumers of the channel together (global=true, in RabbitMQ's meaning). A basic.qos with
 	// global=false arrives here as 0, which means no limit, and its count becomes the Consume.Prefetch of later consumers.
 	Qos(ctx context.Context, globalPrefetch uint16) error
@@ -278,8 +280,8 @@ type Delivery struct {
 	Message     message.Message
 }
 
-// Got is the answer to basic.get.
-type Got struct {
+// GetResult is the answer to basic.get.
+type GetResult struct {
 	Token       Token // not handed back if no-ack
 	Redelivered bool
 	Message     message.Message
@@ -310,9 +312,9 @@ const (
 type Publish struct {
 	Seq       uint64 // in confirm mode: 1, 2, 3, … of this channel; 0: no confirm wanted
 	Mandatory bool
-	// Retain makes the message also the retained message of its routing key; see Device.ProvideRetained.
+	// Retain makes the message also the retained message of its routing key; see Device.EnsureRetainedTable.
 	Retain bool
-	// Deferred means that the message is checked, counted and retained now, but reaches its queues only through DeviceMemory.Release.
+	// Deferred means that the message is checked, counted and retained now, but reaches its queues only through SessionStore.Release.
 	Deferred bool
 	// Message has validated and scanned properties (Expiry is the arrival time plus the expiration). Its Exchange and RoutingKey say where
 	// it goes. Body and Properties share no memory with the connection's buffers, and may be kept.

@@ -13,13 +13,13 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// Front is a protocol's side of one channel. Its methods may be called from any goroutine.
-type Front interface {
+// ChannelFrontend is a protocol's side of one channel. Its methods may be called from any goroutine.
+type ChannelFrontend interface {
 	Sink
 	// Describe returns the channel's statistics for operators.
 	Describe() info.Channel
-	// Waiting returns the ages of the deliveries that the client has not settled; see Deliveries.Look.
-	Waiting(now time.Time) Ages
+	// UnsettledAges returns the ages of the deliveries that the client has not settled; see Deliveries.CollectAges.
+	UnsettledAges(now time.Time) Ages
 }
 
 // Channel wraps a ChannelBackend in the rules that hold for all protocols. Its methods are called under the same conditions as
@@ -27,14 +27,14 @@ type Front interface {
 type Channel struct {
 	backend  ChannelBackend
 	client   *Client
-	front    Front
+	front    ChannelFrontend
 	info     ChannelInfo
 	closed   chan struct{}   // closed when Close has finished
 	schedule overdueSchedule // when the consumer timeout is checked next
 }
 
 // OpenChannel begins a channel; it may be called from any goroutine. Exactly one Close follows if err is nil.
-func (c *Client) OpenChannel(ctx context.Context, info ChannelInfo, front Front) (*Channel, error) {
+func (c *Client) OpenChannel(ctx context.Context, info ChannelInfo, front ChannelFrontend) (*Channel, error) {
 	if info.ID > 1 { // the memory for the first channel was checked with its connection
 		if refusal := c.checkMemory("channel", channelCost, PreconditionFailed); refusal != nil {
 			return nil, refusal
@@ -194,7 +194,7 @@ func (ch *Channel) Consume(ctx context.Context, c Consume, others int) error {
 }
 
 // Get is ChannelBackend.Get, but a queue that is being moved by an adoption appears empty.
-func (ch *Channel) Get(ctx context.Context, queue string, noAck bool) (g Got, ok bool, err error) {
+func (ch *Channel) Get(ctx context.Context, queue string, noAck bool) (g GetResult, ok bool, err error) {
 	queue = CleanName(queue)
 	if ch.client.Ticket.Withholds(queue) {
 		return g, false, nil
@@ -207,7 +207,7 @@ func (ch *Channel) Get(ctx context.Context, queue string, noAck bool) (g Got, ok
 func (ch *Channel) DefaultQos(ctx context.Context) (each, global uint16, err error) {
 	cfg := &ch.client.door.cfg
 	switch {
-	case cfg.Prefetch == 0 || ch.client.Local != nil:
+	case cfg.Prefetch == 0 || ch.client.LocalUser != nil:
 		return 0, 0, nil
 	case !cfg.GlobalPrefetch:
 		return cfg.Prefetch, 0, nil

@@ -48,8 +48,8 @@ type Client struct {
 	Log    *slog.Logger
 	// Info is completed by the protocol and by the methods here. It does not change after Open.
 	Info ConnectionInfo
-	// Local is the user of a connection from within this process, and nil for any other; see Door.Enter.
-	Local *User
+	// LocalUser is the user of a connection from within this process, and nil for any other; see Acceptor.ServeConn.
+	LocalUser *User
 	// Context ends with Cancel.
 	Context context.Context
 	// Open sets Ticket and Session. The ticket says whether an adoption passes the connection through to the old cluster; such a connection
@@ -57,7 +57,7 @@ type Client struct {
 	Ticket  Ticket
 	Session Session
 
-	door                *Door
+	door                *Acceptor
 	conn                Conn // the protocol's side of the connection
 	cancel              context.CancelCauseFunc
 	returnTicket        func()          // see ReturnTicket
@@ -74,11 +74,11 @@ type Client struct {
 	channels map[*Channel]struct{}
 }
 
-func newClient(d *Door, nc net.Conn, local *User) *Client {
+func newClient(d *Acceptor, nc net.Conn, local *User) *Client {
 	id := d.nextID.Add(1)
 	c := &Client{
 		Socket: newMeter(nc), Log: d.cfg.Logger.With("connection", id, "remote", nc.RemoteAddr().String()),
-		Info: ConnectionInfo{ID: id, Remote: nc.RemoteAddr(), Local: nc.LocalAddr()}, Local: local,
+		Info: ConnectionInfo{ID: id, Remote: nc.RemoteAddr(), Local: nc.LocalAddr()}, LocalUser: local,
 		door: d, connected: clock.Read(d.cfg.Clock).Real, returnTicket: func() {},
 	}
 	// The account tracks the socket's spooled output as well as the messages that the protocol holds.
@@ -88,17 +88,17 @@ func newClient(d *Door, nc net.Conn, local *User) *Client {
 	return c
 }
 
-// Limits returns the door's configuration; see Door.Limits.
+// Limits returns the door's configuration; see Acceptor.Limits.
 func (c *Client) Limits() *Config { return &c.door.cfg }
 
-// Cancel ends Context. Like Cut, it may be called from any goroutine.
+// Cancel ends Context. Like Abort, it may be called from any goroutine.
 func (c *Client) Cancel() { c.cancel(ErrGone) }
 
-// Cut closes the socket without telling the client why.
-func (c *Client) Cut() { _ = c.Socket.Close() } // an error does not matter: reads and writes fail from now on
+// Abort closes the socket without telling the client why.
+func (c *Client) Abort() { _ = c.Socket.Close() } // an error does not matter: reads and writes fail from now on
 
-// CrowdedOut reports whether the connection was cut in favour of another. The door has logged that.
-func (c *Client) CrowdedOut() bool { return c.evicted.Load() }
+// WasEvicted reports whether the connection was cut in favour of another. The door has logged that.
+func (c *Client) WasEvicted() bool { return c.evicted.Load() }
 
 // Read reads from the socket. Before the login, it records since when the client has been silent. After a read, it waits while
 // Config.AwaitAwake says that the node may not act on input.
@@ -165,10 +165,10 @@ func (c *Client) handshakeTLS() error {
 	return nil
 }
 
-// Certified returns the name of the user that the client's certificate identifies. The error is an *Error.
-func (c *Client) Certified() (string, error) {
-	if c.Local != nil {
-		return c.Local.Name, nil
+// CertificateUser returns the name of the user that the client's certificate identifies. The error is an *Error.
+func (c *Client) CertificateUser() (string, error) {
+	if c.LocalUser != nil {
+		return c.LocalUser.Name, nil
 	}
 	if c.Info.TLS == nil || len(c.Info.TLS.PeerCertificates) == 0 || c.door.cfg.CertUser == nil {
 		return "", Errorf(AccessRefused, "connection peer presented no TLS (x.509) certificate")
@@ -184,8 +184,8 @@ func (c *Client) Certified() (string, error) {
 // refusal, the protocol keeps the connection open for Config.RefusalDelay.
 func (c *Client) LogIn(cred Credentials) (err error) {
 	cred.Remote, c.Info.Mechanism = c.Info.Remote, cred.Mechanism
-	if c.Local != nil {
-		c.Info.User = *c.Local
+	if c.LocalUser != nil {
+		c.Info.User = *c.LocalUser
 		return nil
 	}
 	cred.Proxy = proxyOf(c.Socket.Conn)
@@ -237,7 +237,7 @@ func (c *Client) Open(vhost string, passThrough func() error) *Error {
 	case again && c.Ticket.Adopted:
 		err = Errorf(NotAllowed,
 			"the address of the old cluster of vhost '%s' leads back to Warren: name its own nodes with warren adopt start", vhost)
-	case len(c.Ticket.Elsewhere) == 0: // no other cluster serves the virtual host
+	case len(c.Ticket.ProxyDialers) == 0: // no other cluster serves the virtual host
 		c.Session, err = c.door.backend.Open(c.Context, c.Info)
 	case passThrough == nil:
 		err = Errorf(NotAllowed, "vhost '%s' is served by the old cluster until warren adopt switch, and only AMQP 0-9-1 is "+
@@ -258,7 +258,7 @@ func (c *Client) Open(vhost string, passThrough func() error) *Error {
 // lookUpHosts resolves the host names of both ends of the connection, if Config.HostName is set.
 func (c *Client) lookUpHosts() {
 	name := c.door.cfg.HostName
-	if name == nil || c.Local != nil {
+	if name == nil || c.LocalUser != nil {
 		return
 	}
 	peer, _ := hostPort(c.Info.Remote)
@@ -281,7 +281,7 @@ func (c *Client) Established() {
 	if c.Info.Protocol != "" {
 		about = append(about, "protocol", c.Info.Protocol)
 	}
-	c.Note("connection opened", about...)
+	c.LogEvent("connection opened", about...)
 }
 
 // Close ends the session that Open has begun, once all channels are closed.
@@ -296,10 +296,10 @@ func (c *Client) Close() {
 // Conn.Serve returns.
 func (c *Client) ReturnTicket() { c.returnTicket() }
 
-// Note logs an ordinary event of the connection: at the level info, or debug for a local connection.
-func (c *Client) Note(text string, args ...any) {
+// LogEvent logs an ordinary event of the connection: at the level info, or debug for a local connection.
+func (c *Client) LogEvent(text string, args ...any) {
 	level := slog.LevelInfo
-	if c.Local != nil {
+	if c.LocalUser != nil {
 		level = slog.LevelDebug
 	}
 	c.Log.Log(c.Context, level, text, args...)
@@ -312,11 +312,11 @@ func (c *Client) LogEnd(failure *Error, err error) {
 	defer c.door.logEndMu.Unlock()
 	switch {
 	case failure != nil && failure.Code == ConnectionForced:
-		c.Note("connection closed by the server", "reason", failure.Error())
+		c.LogEvent("connection closed by the server", "reason", failure.Error())
 	case failure != nil:
 		c.Log.Warn("connection closed by the server", "error", failure)
 	case err == nil:
-		c.Note("connection closed")
+		c.LogEvent("connection closed")
 	case errors.Is(err, io.EOF):
 		c.Log.Warn("client closed the connection unexpectedly")
 	default:
@@ -338,8 +338,8 @@ func (c *Client) AwaitAdmission() error {
 	return nil
 }
 
-// Alarmed reports whether AwaitAlarm would wait. It may be called from any goroutine.
-func (c *Client) Alarmed() bool { return c.alarm() != nil }
+// IsBlockedByAlarm reports whether AwaitAlarm would wait. It may be called from any goroutine.
+func (c *Client) IsBlockedByAlarm() bool { return c.alarm() != nil }
 
 // AwaitAlarmWithin is like AwaitAlarm, for a part of the connection that ends with ctx. It may be called from any goroutine that may call
 // Conn.Blocked.
@@ -373,11 +373,11 @@ func (c *Client) failIfBlockedAndGone() {
 // alarm returns the alarm that blocks this client, or nil. An alarm of the node comes first, unless it exempts local shovels and similar
 // jobs. The quota of a virtual host never blocks the mover of an adoption, because the consumers that would make room wait for the mover.
 func (c *Client) alarm() *alarm {
-	// A local job is a connection from within this process that keeps refused messages and publishes them again (Resends).
-	if a := c.door.alarm.Load(); a != nil && !(a.exemptsJobs && c.Local != nil && c.Info.Resends()) {
+	// A local job is a connection from within this process that keeps refused messages and publishes them again (HasResendsProperty).
+	if a := c.door.alarm.Load(); a != nil && !(a.exemptsJobs && c.LocalUser != nil && c.Info.HasResendsProperty()) {
 		return a
 	}
-	if a := c.door.blockedVHosts()[c.Info.VHost]; a != nil && !c.Info.Mover() {
+	if a := c.door.blockedVHosts()[c.Info.VHost]; a != nil && !c.Info.IsMover() {
 		return a
 	}
 	return nil

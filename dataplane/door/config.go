@@ -10,7 +10,7 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Config configures a [Door], which accepts the connections of clients. A field that is zero gets its default.
+// Config configures an [Acceptor], which accepts the connections of clients. A field that is zero gets its default.
 type Config struct {
 	MaxMessageSize   int64         // the largest body in octets; default 128 MiB
 	ConsumerTimeout  time.Duration // an unacknowledged delivery closes its channel after this time; 0: never
@@ -47,8 +47,8 @@ type Config struct {
 	Stamp func(properties []byte, now clock.Real) []byte
 	// AwaitAwake, if not nil, is called after each read from a client. It blocks while the node must not act on input.
 	AwaitAwake func(context.Context)
-	// Silent, if not nil, is called for each client that is disconnected because it missed its heartbeats.
-	Silent func(vhost, client string, silence time.Duration)
+	// OnMissedHeartbeats, if not nil, is called for each client that is disconnected because it missed its heartbeats.
+	OnMissedHeartbeats func(vhost, client string, silence time.Duration)
 	// CheckCertificate, if not nil, repeats the checks of a TLS handshake at the login. protocol is ConnectionInfo.Protocol; it is needed
 	// because WebSocket listeners have their own certificates.
 	CheckCertificate func(s *tls.ConnectionState, protocol string) error
@@ -74,7 +74,7 @@ func (c Config) withDefaults() Config {
 	orDefault(&c.RefusalDelay, defaultRefusalDelay)
 	c.Memory = c.Memory.withDefaults()
 	if c.Clock == nil {
-		c.Clock = clock.Lone(time.Now)
+		c.Clock = clock.Standalone(time.Now)
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()

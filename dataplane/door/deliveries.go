@@ -2,8 +2,8 @@ package door
 
 import "sort"
 
-// Unsettled is a delivery that waits for its acknowledgement.
-type Unsettled struct {
+// UnsettledDelivery is a delivery that waits for its acknowledgement.
+type UnsettledDelivery struct {
 	Tag     uint64
 	Token   Token
 	settled bool
@@ -12,7 +12,7 @@ type Unsettled struct {
 // Deliveries holds a channel's unacknowledged deliveries, in the order of their tags. A settled entry stays as a hole until holes are the
 // majority, so memory is proportional to the unsettled deliveries. The owner does the locking.
 type Deliveries struct {
-	entries []Unsettled
+	entries []UnsettledDelivery
 	holes   int
 	last    uint64 // the highest tag
 	marks   []mark // by ascending time and tag; see overdue.go
@@ -20,7 +20,7 @@ type Deliveries struct {
 
 // Add records a delivery, whose tag must be higher than all earlier ones.
 func (u *Deliveries) Add(tag uint64, t Token) {
-	u.entries = append(u.entries, Unsettled{Tag: tag, Token: t})
+	u.entries = append(u.entries, UnsettledDelivery{Tag: tag, Token: t})
 	u.last = tag
 }
 
@@ -41,7 +41,7 @@ func (u *Deliveries) find(tag uint64) int {
 
 // Take removes the entry with the tag, or with multiple all entries up to it (tag 0: all), and appends them to out. It
 // reports false, and removes nothing, if no entry has the tag (RabbitMQ: "unknown delivery tag").
-func (u *Deliveries) Take(tag uint64, multiple bool, out []Unsettled) ([]Unsettled, bool) {
+func (u *Deliveries) Take(tag uint64, multiple bool, out []UnsettledDelivery) ([]UnsettledDelivery, bool) {
 	last := len(u.entries) - 1
 	if tag != 0 || !multiple {
 		last = u.find(tag)
@@ -65,7 +65,7 @@ func (u *Deliveries) Take(tag uint64, multiple bool, out []Unsettled) ([]Unsettl
 }
 
 // PutBack makes entries that Take has removed unsettled again, for tx.rollback. It takes over the memory of es.
-func (u *Deliveries) PutBack(es []Unsettled) {
+func (u *Deliveries) PutBack(es []UnsettledDelivery) {
 	for _, e := range u.entries {
 		if !e.settled {
 			es = append(es, e)

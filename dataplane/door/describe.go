@@ -19,18 +19,18 @@ type Description struct {
 	Channels []info.Channel
 }
 
-// Describe describes all connections that have opened a vhost, in no order, except those from within this process (Client.Local).
-func (d *Door) Describe() []Description {
-	return d.describe(func(c *Client) bool { return c.Local == nil })
+// Describe describes all connections that have opened a vhost, in no order, except those from within this process (Client.LocalUser).
+func (d *Acceptor) Describe() []Description {
+	return d.describe(func(c *Client) bool { return c.LocalUser == nil })
 }
 
 // DescribeSystem is Describe for the connections of the broker itself, such as those of shovels.
-func (d *Door) DescribeSystem() []Description {
-	return d.describe(func(c *Client) bool { return c.Local != nil && c.Local.System })
+func (d *Acceptor) DescribeSystem() []Description {
+	return d.describe(func(c *Client) bool { return c.LocalUser != nil && c.LocalUser.System })
 }
 
 // describe describes the open connections that wanted selects.
-func (d *Door) describe(wanted func(*Client) bool) []Description {
+func (d *Acceptor) describe(wanted func(*Client) bool) []Description {
 	clients := d.snapshot()
 	all := make([]Description, 0, len(clients))
 	for _, c := range clients {
@@ -43,13 +43,13 @@ func (d *Door) describe(wanted func(*Client) bool) []Description {
 
 // Clients lists the connections that Describe would describe, in no order. A description takes kilobytes, so a caller that expects very
 // many connections filters this list first, and describes one at a time.
-func (d *Door) Clients() []*Client {
-	return slices.DeleteFunc(d.snapshot(), func(c *Client) bool { return !c.open.Load() || c.Local != nil })
+func (d *Acceptor) Clients() []*Client {
+	return slices.DeleteFunc(d.snapshot(), func(c *Client) bool { return !c.open.Load() || c.LocalUser != nil })
 }
 
-// Briefs calls each once per connection, with a short description. It omits the client's properties and the protocol's details, which make
+// Summaries calls each once per connection, with a short description. It omits the client's properties and the protocol's details, which make
 // up most of the cost.
-func (d *Door) Briefs(each func(Description)) {
+func (d *Acceptor) Summaries(each func(Description)) {
 	for _, c := range d.Clients() {
 		each(c.brief())
 	}

@@ -14,10 +14,10 @@ type DeviceSession interface {
 }
 
 // Device provides the broker's services to one connection of a device, beyond those of its channel (docs/design/mqtt.md). "The memory"
-// below is the session's replicated state; see DeviceMemory.
+// below is the session's replicated state; see SessionStore.
 type Device interface {
 	DeviceQueues
-	DeviceMemory
+	SessionStore
 	// Claim closes the client's other connections in the cluster, and returns when they can no longer change anything.
 	//
 	// It returns early, with complete false, if only unresponsive nodes remain, isNew returns true and the memory has no record of the
@@ -30,15 +30,15 @@ type Device interface {
 	// Claimed reports whether all nodes that AwaitClaim would wait for have answered.
 	Claimed() bool
 	// May returns an error if the user lacks the permission in the virtual host.
-	May(Question) error
+	May(PermissionQuery) error
 	// Retained returns one page of the retained messages whose routing keys match pattern, starting at the key from. next is the start of
 	// the next page, or "" after the last. The caller releases the messages. If there is no room for them in memory, Retained waits if
 	// mayWait is set, and fails otherwise.
-	Retained(ctx context.Context, pattern, from string, mayWait bool) (page []*outgoing.Parked, next string, err error)
+	Retained(ctx context.Context, pattern, from string, mayWait bool) (page []*outgoing.ParkedMessage, next string, err error)
 	// AwaitRetained waits until the retained messages that any node has routed so far are stored.
 	AwaitRetained(ctx context.Context)
-	// ProvideRetained prepares the storage of retained messages. Call it before a publish with Publish.Retain.
-	ProvideRetained(ctx context.Context) error
+	// EnsureRetainedTable prepares the storage of retained messages. Call it before a publish with Publish.Retain.
+	EnsureRetainedTable(ctx context.Context) error
 	// WhenSettled calls then once the deliveries that were settled so far on the token's queue can never be redelivered. then must not
 	// block or call the channel.
 	WhenSettled(t Token, then func())
@@ -52,19 +52,19 @@ type Device interface {
 type DeviceQueues interface {
 	// SessionQueue describes a queue as this node knows it.
 	SessionQueue(name string) (q SessionQueue, exists bool)
-	// Provide declares a replicated queue that is deleted when it has been unused for the time expires (0: never). If the queue exists,
+	// EnsureQueue declares a replicated queue that is deleted when it has been unused for the time expires (0: never). If the queue exists,
 	// Provide sets its expiry.
-	Provide(ctx context.Context, queue string, quorum bool, expires time.Duration) error
-	// Prolong is Provide for a queue that several sessions share. It never shortens the expiry.
-	Prolong(ctx context.Context, queue string, quorum bool, expires time.Duration) error
+	EnsureQueue(ctx context.Context, queue string, quorum bool, expires time.Duration) error
+	// EnsureSharedQueue is EnsureQueue for a queue that several sessions share. It never shortens the expiry.
+	EnsureSharedQueue(ctx context.Context, queue string, quorum bool, expires time.Duration) error
 	// Discard deletes a queue, even one that another connection has left behind.
 	Discard(ctx context.Context, queue string) error
-	// Mend clears SessionQueue.Incomplete, once the client has learnt of it.
-	Mend(ctx context.Context, queue string) error
+	// ClearIncomplete clears SessionQueue.Incomplete, once the client has learnt of it.
+	ClearIncomplete(ctx context.Context, queue string) error
 	// Mark adds or removes a binding that only records information, and so needs no permission for its routing key.
 	Mark(ctx context.Context, b Binding, on bool) error
-	// Marked reports whether any queue has a binding with the source and the key of b, and at least its arguments.
-	Marked(b Binding) bool
+	// HasMark reports whether any queue has a binding with the source and the key of b, and at least its arguments.
+	HasMark(b Binding) bool
 	// RoutesByTopic reports whether an exchange is a topic exchange.
 	RoutesByTopic(exchange string) bool
 	// Listen subscribes without a queue: the sink is offered the messages that the binding b from a topic exchange would route to
@@ -88,34 +88,34 @@ type SessionQueue struct {
 	Incomplete bool
 }
 
-// Outlasts reports whether the queue's present expiry is longer than the given one. For both, 0 means "never".
-func (q SessionQueue) Outlasts(expiry time.Duration) bool {
+// ExpiresLaterThan reports whether the queue's present expiry is longer than the given one. For both, 0 means "never".
+func (q SessionQueue) ExpiresLaterThan(expiry time.Duration) bool {
 	return expiry > 0 && (q.Expires == 0 || expiry < q.Expires)
 }
 
-// DeviceMemory is the replicated state of a device's session apart from its queues: its unfinished QoS 2 handshakes and its will. Changes
+// SessionStore is the replicated state of a device's session apart from its queues: its unfinished QoS 2 handshakes and its will. Changes
 // are stored in the order of the calls, which may come from any goroutine and do not block. The callback done, which may be nil, reports
 // whether a change was stored; it must not block.
-type DeviceMemory interface {
-	// Recall reads the state that earlier connections have left, and cancels their wills. With clean, it sends the delayed wills instead. A
+type SessionStore interface {
+	// LoadState reads the state that earlier connections have left, and cancels their wills. With clean, it sends the delayed wills instead. A
 	// session of another user that has no queues to protect it is taken over only if seize returns nil. The same applies to another user's
 	// will, which otherwise stays untouched.
-	Recall(ctx context.Context, clean bool, seize func() error) (Memory, error)
+	LoadState(ctx context.Context, clean bool, seize func() error) (SessionState, error)
 	// Describe sets how long the memory outlasts the connection, and whether the session has queues. An expiry of 0 deletes the memory at
 	// Close.
 	Describe(expiry time.Duration, subscribed bool)
-	// Remember records a session without queues, so that its next connection finds it. It waits briefly for the record to be stored; a
+	// RecordSession records a session without queues, so that its next connection finds it. It waits briefly for the record to be stored; a
 	// failure does not end the connection.
-	Remember(ctx context.Context)
-	// Forget deletes the state that Recall has read.
-	Forget()
+	RecordSession(ctx context.Context)
+	// DeleteState deletes the state that LoadState has read.
+	DeleteState()
 	// Hold stores a message under a packet identifier, replacing any earlier one. Release publishes that message exactly once.
 	Hold(id uint16, m message.Message, done func(ok bool))
 	Release(id uint16, done func(ok bool))
 	// DropHeld deletes a held message without publishing it.
 	DropHeld(id uint16)
 	// NoteSent remembers a delivery with QoS 2 until ForgetSent.
-	NoteSent(s Sent, done func(ok bool))
+	NoteSent(s PendingQoS2, done func(ok bool))
 	ForgetSent(id uint16)
 	// KeepWill stores a will. If the node dies, the will is published, at the earliest after the delay, unless the client reconnects in
 	// time.
@@ -130,15 +130,15 @@ type DeviceMemory interface {
 // NeverExpires is the expiry of a session that is kept until it is explicitly ended.
 const NeverExpires = time.Duration(1<<63 - 1)
 
-// Memory is the session state that earlier connections of a device have left.
-type Memory struct {
+// SessionState is the session state that earlier connections of a device have left.
+type SessionState struct {
 	Known      bool // a session has used QoS 2 or was remembered, and has not ended
 	Subscribed bool // the session had queues
-	Sent       []Sent
+	Sent       []PendingQoS2
 }
 
-// Sent is a delivery with QoS 2 whose handshake is not complete.
-type Sent struct {
+// PendingQoS2 is a delivery with QoS 2 whose handshake is not complete.
+type PendingQoS2 struct {
 	ID       uint16 // the packet identifier
 	Message  string // the message's ID, assigned by its publisher's node
 	Received bool   // the client has sent PUBREC
@@ -147,7 +147,7 @@ type Sent struct {
 // DeviceSink is a protocol's side of a Device. Its methods may be called from any goroutine, and must not block.
 type DeviceSink interface {
 	// Offer hands over a message from Listen, which is shared with other sinks. A sink that keeps the message must retain it.
-	Offer(*outgoing.Shared)
+	Offer(*outgoing.SharedMessage)
 	// TakenOver ends the connection in favour of a later one.
 	TakenOver()
 	// CheckSubscriptions ends the connection if one of its bindings was removed. The queue is "" for the bindings of Listen.
@@ -166,8 +166,8 @@ func (c *Client) Device(sink DeviceSink) (Device, error) {
 	return s.Device(sink), nil
 }
 
-// Leaving reports whether the door is closing all its connections.
-func (c *Client) Leaving() bool { return c.door.isClosed() }
+// IsShuttingDown reports whether the door is closing all its connections.
+func (c *Client) IsShuttingDown() bool { return c.door.isClosed() }
 
 // Detailer is a Conn whose ConnectionInfo.Details change during the connection.
 type Detailer interface{ Details() Table }

@@ -1,12 +1,12 @@
 // Package door accepts the connections of clients, and enforces the rules on connections, channels and publishes that all
 // protocols share. A protocol then only parses, translates and writes.
 //
-// A [Door] owns the listeners. A [Client] is the door's side of one connection, and a [Conn] the protocol's side. Likewise, a
-// [Channel] is the door's side of one channel, and a [Front] the protocol's. The [Backend] is the broker behind the door, which no
+// An [Acceptor] owns the listeners. A [Client] is the door's side of one connection, and a [Conn] the protocol's side. Likewise, a
+// [Channel] is the door's side of one channel, and a [ChannelFrontend] the protocol's. The [Backend] is the broker behind the door, which no
 // protocol can reach past these rules.
 //
-//	client ── Protocol ──calls──▶ Client, Channel ──calls──▶ Backend, Session, ChannelBackend
-//	                   ◀──calls── Conn, Front     ◀──calls── Sink
+//	client ── Protocol ──calls──▶ Client, Channel       ──calls──▶ Backend, Session, ChannelBackend
+//	                   ◀──calls── Conn, ChannelFrontend ◀──calls── Sink
 //
 //	door.go        listeners, the register of connections, the alarm
 //	admission.go   places for connections that have not logged in

@@ -37,8 +37,8 @@ type Conn interface {
 // ErrClosed is what Serve returns after Shutdown.
 var ErrClosed = errors.New("the server is closed")
 
-// Door accepts connections and serves a Backend over them. Its methods may be called from any goroutine.
-type Door struct {
+// Acceptor accepts connections and serves a Backend over them. Its methods may be called from any goroutine.
+type Acceptor struct {
 	cfg           Config
 	backend       Backend
 	nextID        atomic.Uint64
@@ -74,9 +74,9 @@ type alarm struct {
 }
 
 // New makes a door; Serve gives it listeners.
-func New(cfg Config, b Backend) *Door {
+func New(cfg Config, b Backend) *Acceptor {
 	cfg = cfg.withDefaults()
-	return &Door{
+	return &Acceptor{
 		cfg: cfg, backend: b,
 		over:          make(chan struct{}),
 		pendingLogins: newPendingLogins(),
@@ -87,11 +87,11 @@ func New(cfg Config, b Backend) *Door {
 }
 
 // Limits returns the door's configuration with the defaults filled in. It must not be changed.
-func (d *Door) Limits() *Config { return &d.cfg }
+func (d *Acceptor) Limits() *Config { return &d.cfg }
 
 // Serve accepts connections from l, which may also be a TLS listener, until Shutdown (ErrClosed) or until l fails for
 // good. It closes l. Several Serves may run at once.
-func (d *Door) Serve(l net.Listener, p Protocol) error {
+func (d *Acceptor) Serve(l net.Listener, p Protocol) error {
 	defer func() { _ = l.Close() }() // nothing is written through a listener
 	d.mu.Lock()
 	if d.closed {
@@ -114,7 +114,7 @@ func (d *Door) Serve(l net.Listener, p Protocol) error {
 		nc, err := l.Accept()
 		if err == nil {
 			backoff.Reset()
-			d.Enter(nc, p, nil)
+			d.ServeConn(nc, p, nil)
 			continue
 		}
 		if d.isClosed() {
@@ -129,15 +129,15 @@ func (d *Door) Serve(l net.Listener, p Protocol) error {
 	}
 }
 
-func (d *Door) isClosed() bool {
+func (d *Acceptor) isClosed() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.closed
 }
 
-// Enter serves nc on a new goroutine as soon as the connection limits allow it. If local is not nil, the connection comes from within this
+// ServeConn serves nc on a new goroutine as soon as the connection limits allow it. If local is not nil, the connection comes from within this
 // process and acts for that user without a login. Such connections are not listed, and are logged only at the level debug.
-func (d *Door) Enter(nc net.Conn, p Protocol, local *User) {
+func (d *Acceptor) ServeConn(nc net.Conn, p Protocol, local *User) {
 	c := newClient(d, nc, local)
 	c.conn = p.Attach(c)
 	if err := d.admit(c); err != nil {
@@ -177,7 +177,7 @@ func (d *Door) Enter(nc net.Conn, p Protocol, local *User) {
 
 // Shutdown stops accepting, closes every connection with 320 CONNECTION_FORCED and the text, and waits until all are gone
 // and their sessions closed. When ctx ends, connections that are still there are cut off, and ctx's error is returned.
-func (d *Door) Shutdown(ctx context.Context, text string) error {
+func (d *Acceptor) Shutdown(ctx context.Context, text string) error {
 	d.mu.Lock()
 	if !d.closed {
 		d.closed = true
@@ -202,14 +202,14 @@ func (d *Door) Shutdown(ctx context.Context, text string) error {
 	case <-ctx.Done():
 	}
 	for _, c := range clients {
-		c.Cut()
+		c.Abort()
 	}
 	<-done
 	return fmt.Errorf("close the clients' connections: %w", ctx.Err())
 }
 
 // snapshot returns all connections, including those that have not logged in.
-func (d *Door) snapshot() []*Client {
+func (d *Acceptor) snapshot() []*Client {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Collect(maps.Values(d.clients))
@@ -217,15 +217,17 @@ func (d *Door) snapshot() []*Client {
 
 // Block stops taking publishes until Unblock. A connection that publishes is not read any more, and is told the reason if its
 // protocol allows that. Connections that only consume go on.
-func (d *Door) Block(reason string) { d.setAlarm(&alarm{reason: reason}) }
+func (d *Acceptor) Block(reason string) { d.setAlarm(&alarm{reason: reason}) }
 
 // BlockAllButJobs is like Block, for a node that is itself short of memory. Its own shovels, federation links and the movers of adoptions
 // continue, because only their publishes free the memory of the messages that they hold.
-func (d *Door) BlockAllButJobs(reason string) { d.setAlarm(&alarm{reason: reason, exemptsJobs: true}) }
+func (d *Acceptor) BlockAllButJobs(reason string) {
+	d.setAlarm(&alarm{reason: reason, exemptsJobs: true})
+}
 
 // setAlarm sets or replaces the node's alarm. It wakes blocked connections only if the new alarm exempts other clients than the old one, so
 // that they check whether it still applies to them.
-func (d *Door) setAlarm(a *alarm) {
+func (d *Acceptor) setAlarm(a *alarm) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	old := d.alarm.Load()
@@ -240,7 +242,7 @@ func (d *Door) setAlarm(a *alarm) {
 }
 
 // Unblock ends what Block began; without Block it does nothing.
-func (d *Door) Unblock() {
+func (d *Acceptor) Unblock() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if old := d.alarm.Swap(nil); old != nil {
@@ -250,7 +252,7 @@ func (d *Door) Unblock() {
 
 // BlockVHosts is Block for the clients of the virtual hosts in reasons. Virtual hosts that an earlier call has blocked, and that
 // reasons lacks, are unblocked.
-func (d *Door) BlockVHosts(reasons map[string]string) {
+func (d *Acceptor) BlockVHosts(reasons map[string]string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	before, now := d.blockedVHosts(), map[string]*alarm{}
@@ -269,7 +271,7 @@ func (d *Door) BlockVHosts(reasons map[string]string) {
 }
 
 // blockedVHosts returns the alarms of BlockVHosts by virtual host. The map must not be changed.
-func (d *Door) blockedVHosts() map[string]*alarm {
+func (d *Acceptor) blockedVHosts() map[string]*alarm {
 	if all := d.vhostAlarms.Load(); all != nil {
 		return *all
 	}
@@ -277,7 +279,7 @@ func (d *Door) blockedVHosts() map[string]*alarm {
 }
 
 // Connections describes the connections that have opened a vhost, in no order.
-func (d *Door) Connections() []ConnectionInfo {
+func (d *Acceptor) Connections() []ConnectionInfo {
 	clients := d.snapshot()
 	infos := make([]ConnectionInfo, 0, len(clients))
 	for _, c := range clients {
@@ -288,15 +290,15 @@ func (d *Door) Connections() []ConnectionInfo {
 	return infos
 }
 
-// Pending counts the connections that have not opened a vhost yet.
-func (d *Door) Pending() int {
+// PendingConnections counts the connections that have not opened a vhost yet.
+func (d *Acceptor) PendingConnections() int {
 	n, _ := d.pendingLogins.count("")
 	return n
 }
 
-// ClosePassed closes, with 320 and the text, the connections that are passed through to an old cluster and whose user the function of
+// CloseProxied closes, with 320 and the text, the connections that are passed through to an old cluster and whose user the function of
 // accepts. It returns their number. No listing shows such connections, so CloseConnection cannot be used for them.
-func (d *Door) ClosePassed(of func(User) bool, text string) (closed uint64) {
+func (d *Acceptor) CloseProxied(of func(User) bool, text string) (closed uint64) {
 	for _, c := range d.snapshot() {
 		if c.passedThrough.Load() && of(c.Info.User) {
 			c.conn.Fail(Errorf(ConnectionForced, "%s", text))
@@ -307,7 +309,7 @@ func (d *Door) ClosePassed(of func(User) bool, text string) (closed uint64) {
 }
 
 // CloseConnection closes one connection with 320 CONNECTION_FORCED and the text; false if there is none with the id.
-func (d *Door) CloseConnection(id uint64, text string) bool {
+func (d *Acceptor) CloseConnection(id uint64, text string) bool {
 	d.mu.Lock()
 	c := d.clients[id]
 	d.mu.Unlock()

@@ -73,8 +73,8 @@ func (e *Error) Error() string {
 	return CodeName(e.Code) + " - " + e.Text
 }
 
-// Hard reports whether the exception closes the connection and not only the channel.
-func (e *Error) Hard() bool {
+// IsConnectionError reports whether the exception closes the connection and not only the channel.
+func (e *Error) IsConnectionError() bool {
 	switch e.Code {
 	case ContentTooLarge, NoRoute, NoConsumers, AccessRefused, NotFound, ResourceLocked, PreconditionFailed:
 		return false

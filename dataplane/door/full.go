@@ -20,8 +20,8 @@ const (
 )
 
 // Shortage says which limit a client would meet if it connected now. It predicts the decision of admit, and changes nothing.
-func (d *Door) Shortage() Shortage {
-	if checkMemory := d.cfg.Memory.Afford; checkMemory != nil && checkMemory(0) != nil {
+func (d *Acceptor) Shortage() Shortage {
+	if checkMemory := d.cfg.Memory.CheckHeadroom; checkMemory != nil && checkMemory(0) != nil {
 		return ShortOfMemory
 	}
 	next := 0

@@ -10,19 +10,19 @@ import (
 // three.
 const MissedHeartbeats = 3
 
-// SilenceRemedy is the advice that operators get about a client that has missed its heartbeats.
-const SilenceRemedy = "if the client was busy with a long job, let it work in another thread than its connection's, or give it a longer heartbeat"
+// MissedHeartbeatsRemedy is the advice that operators get about a client that has missed its heartbeats.
+const MissedHeartbeatsRemedy = "if the client was busy with a long job, let it work in another thread than its connection's, or give it a longer heartbeat"
 
 // longestClientName limits how many characters of a client's self-chosen name are reported.
 const longestClientName = 200
 
-// NoteSilence logs and reports that a client is disconnected because it has sent nothing, not even a heartbeat, for the given time.
-func (c *Client) NoteSilence(silence time.Duration) {
+// ReportMissedHeartbeats logs and reports that a client is disconnected because it has sent nothing, not even a heartbeat, for the given time.
+func (c *Client) ReportMissedHeartbeats(silence time.Duration) {
 	given, _ := c.Info.ClientProperties["connection_name"].(string)
 	name := fmt.Sprintf("%.*s", longestClientName, cmp.Or(given, c.Info.Name()))
 	c.Log.Warn("client has missed its heartbeats; closing its connection", "client", name, "user", c.Info.User.Name, "vhost", c.Info.VHost,
-		"silence", silence, "remedy", SilenceRemedy)
-	if report := c.door.cfg.Silent; report != nil {
+		"silence", silence, "remedy", MissedHeartbeatsRemedy)
+	if report := c.door.cfg.OnMissedHeartbeats; report != nil {
 		report(c.Info.VHost, name, silence)
 	}
 }

@@ -9,7 +9,7 @@ import (
 // The figures in these tests are those of docs/reference/limits.md.
 
 func TestTransactionOf128MiB(t *testing.T) {
-	var size Uncommitted
+	var size TxSize
 	for range 128 {
 		if err := size.Add(1 << 20); err != nil {
 			t.Fatal(err)

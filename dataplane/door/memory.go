@@ -16,8 +16,8 @@ type MemoryPlan struct {
 	// Pager counts the messages on their way to clients, and moves them to disk (the spool) if memory is short. If it is nil, they have no
 	// limit.
 	Pager *outgoing.Pager
-	// Afford, if not nil, returns an error if the node cannot spare the bytes for a new connection, channel or consumer.
-	Afford func(bytes int64) error
+	// CheckHeadroom, if not nil, returns an error if the node cannot spare the bytes for a new connection, channel or consumer.
+	CheckHeadroom func(bytes int64) error
 	// Measure, if not nil, checks the node's memory at once, and raises the memory alarm if necessary.
 	Measure func()
 }
@@ -48,11 +48,11 @@ func (m MemoryPlan) withDefaults() MemoryPlan {
 
 // intake makes the store for unfinished bodies; largest is the size of the largest message.
 func (m MemoryPlan) intake(largest int64) *incoming.Intake {
-	return incoming.New(incoming.Config{Pool: m.Incoming, Spool: m.Pager.Spool(), Largest: largest, Measure: m.Measure})
+	return incoming.New(incoming.Config{Pool: m.Incoming, Spool: m.Pager.Spool(), MaxMessageSize: largest, Measure: m.Measure})
 }
 
-// Unfinished returns the bytes of memory in the bodies that clients are still sending.
-func (d *Door) Unfinished() int64 { return d.cfg.Memory.Incoming.Used() }
+// IncompleteBodyBytes returns the bytes of memory in the bodies that clients are still sending.
+func (d *Acceptor) IncompleteBodyBytes() int64 { return d.cfg.Memory.Incoming.Used() }
 
 // publisher adapts a Client to incoming.Publisher.
 type publisher struct{ *Client }
@@ -62,8 +62,8 @@ func (p publisher) Name() string { return p.Info.Name() }
 // Refuse implements incoming.Publisher: it closes the connection with 506 RESOURCE_ERROR.
 func (p publisher) Refuse(why error) { p.conn.Fail(Errorf(ResourceError, "%v", why)) }
 
-// Waits implements incoming.Publisher: the connection counts as blocked while it waits for room for a body.
-func (p publisher) Waits(waits bool) {
+// SetWaiting implements incoming.Publisher: the connection counts as blocked while it waits for room for a body.
+func (p publisher) SetWaiting(waits bool) {
 	if waits {
 		p.setBlocked("low on memory")
 	} else {
@@ -74,8 +74,8 @@ func (p publisher) Waits(waits bool) {
 // checkMemory returns a refusal with the given code if the node cannot spare the bytes for a new object; what is "connection", "channel",
 // "consumer" or "link". Local connections are never refused, because other limits bound them.
 func (c *Client) checkMemory(what string, bytes int64, code uint16) *Error {
-	checkMemory := c.door.cfg.Memory.Afford
-	if checkMemory == nil || c.Local != nil {
+	checkMemory := c.door.cfg.Memory.CheckHeadroom
+	if checkMemory == nil || c.LocalUser != nil {
 		return nil
 	}
 	if err := checkMemory(bytes); err != nil {
@@ -97,7 +97,7 @@ func (c *Client) cleanUp() {
 		defer cancel()
 		c.AwaitSent(ctx)
 	}
-	c.Cut()
+	c.Abort()
 	c.Socket.spoolConn.Wait()
 }
 

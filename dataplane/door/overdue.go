@@ -22,7 +22,7 @@ type mark struct {
 
 // watchDeliveries runs until stop is closed. At each tick it closes the channels that have a delivery beyond its consumer timeout,
 // and the blocked connections whose clients are gone.
-func (d *Door) watchDeliveries(stop <-chan struct{}) {
+func (d *Acceptor) watchDeliveries(stop <-chan struct{}) {
 	tick := time.NewTicker(max(min(cmp.Or(d.cfg.ConsumerTimeout/4, minCheckInterval), minCheckInterval), time.Millisecond))
 	defer tick.Stop()
 	for {
@@ -44,7 +44,7 @@ func (d *Door) watchDeliveries(stop <-chan struct{}) {
 // checkOverdue fails the channel if a delivery has exceeded its consumer timeout. A delivery has no timestamp of its own: its age
 // counts from the first look that saw it. So a channel is closed at most two looks late.
 func (ch *Channel) checkOverdue(now time.Time) {
-	timeout := ch.schedule.overdue(now, ch.front.Waiting, ch.client.door.timeoutOf)
+	timeout := ch.schedule.overdue(now, ch.front.UnsettledAges, ch.client.door.timeoutOf)
 	if timeout == 0 {
 		return
 	}
@@ -81,9 +81,9 @@ func (l *overdueSchedule) overdue(now time.Time, look func(time.Time) Ages, time
 // deliveries.
 type Ages map[any]time.Time
 
-// Look adds the ages of the unsettled deliveries to since, which may be nil, and returns it. It marks the present highest tag with
+// CollectAges adds the ages of the unsettled deliveries to since, which may be nil, and returns it. It marks the present highest tag with
 // now. A delivery's time is that of the earliest mark that covers its tag. Marks that date no unsettled delivery are dropped.
-func (u *Deliveries) Look(now time.Time, since Ages) Ages {
+func (u *Deliveries) CollectAges(now time.Time, since Ages) Ages {
 	if len(u.entries) == 0 {
 		u.marks = nil
 		return since
@@ -112,7 +112,7 @@ func (u *Deliveries) Look(now time.Time, since Ages) Ages {
 
 // timeoutOf returns the consumer timeout for deliveries with this Token.Ref: that of their queue, or else that of the node. 0
 // means none.
-func (d *Door) timeoutOf(ref any) time.Duration {
+func (d *Acceptor) timeoutOf(ref any) time.Duration {
 	if d.cfg.QueueTimeout != nil {
 		if own, ok := d.cfg.QueueTimeout(ref); ok {
 			return own

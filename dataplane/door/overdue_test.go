@@ -13,7 +13,7 @@ type waits struct {
 }
 
 func (w *waits) overdue(now time.Time, timeoutOf func(any) time.Duration) time.Duration {
-	return w.overdueSchedule.overdue(now, func(now time.Time) Ages { return w.unacked.Look(now, nil) }, timeoutOf)
+	return w.overdueSchedule.overdue(now, func(now time.Time) Ages { return w.unacked.CollectAges(now, nil) }, timeoutOf)
 }
 
 // TestOverdue looks at a channel every minute: only a delivery that has waited for the whole timeout closes it.

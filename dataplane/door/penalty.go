@@ -1,7 +1,7 @@
 package door
 
-// Inspects is the client property of a connection that takes messages only to show them. Its channels requeue without penalty.
-const Inspects = "warren.inspects"
+// InspectProperty is the client property of a connection that takes messages only to show them. Its channels requeue without penalty.
+const InspectProperty = "warren.inspects"
 
 // PenaltyWaiver is a ChannelBackend whose queues may apply a penalty, such as a retry delay, to requeued messages.
 type PenaltyWaiver interface {
@@ -12,7 +12,7 @@ type PenaltyWaiver interface {
 // WaivePenaltyIfLeaving exempts the deliveries that a closing channel requeues from the retry penalty of their queues, if the node itself
 // has disconnected the client because it is stopping or its cluster is sealed. Call it before they are requeued.
 func (ch *Channel) WaivePenaltyIfLeaving() {
-	if backend, ok := ch.backend.(PenaltyWaiver); ok && (ch.client.Leaving() || ch.client.Ticket.Sealed()) {
+	if backend, ok := ch.backend.(PenaltyWaiver); ok && (ch.client.IsShuttingDown() || ch.client.Ticket.Sealed()) {
 		backend.RequeueWithoutPenalty()
 	}
 }

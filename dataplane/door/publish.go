@@ -9,11 +9,11 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Claims are the properties of a message that the broker checks. A nil slice is a property that the message lacks.
-type Claims struct{ UserID, Expiration []byte }
+// CheckedProperties are the properties of a message that the broker checks. A nil slice is a property that the message lacks.
+type CheckedProperties struct{ UserID, Expiration []byte }
 
-// Accepted is a message that has passed the checks of Accept.
-type Accepted struct {
+// AcceptedMessage is a message that has passed the checks of Accept.
+type AcceptedMessage struct {
 	publish Publish
 	ttl     int64 // milliseconds from Channel.Publish on, or noTTL
 	// impersonates is set if the message names another user as its sender. The permission for that may be revoked before a transaction commits.
@@ -33,33 +33,33 @@ func (c *Client) CheckSize(size uint64) error {
 
 // Accept checks a message before it is published or joins a transaction, and stamps it. It refuses a message that is too large,
 // that names another user without the right to do so, or that has a malformed expiration.
-func (ch *Channel) Accept(p Publish, claims Claims) (Accepted, error) {
+func (ch *Channel) Accept(p Publish, claims CheckedProperties) (AcceptedMessage, error) {
 	if err := ch.client.CheckSize(uint64(len(p.Message.Body))); err != nil {
-		return Accepted{}, err
+		return AcceptedMessage{}, err
 	}
 	ttl, err := ch.checkClaims(claims)
 	if err == nil {
-		p.Message.Properties = ch.Stamped(p.Message.Properties)
-		return Accepted{p, ttl, claims.UserID != nil && string(claims.UserID) != ch.client.Info.User.Name}, nil
+		p.Message.Properties = ch.ApplyStamps(p.Message.Properties)
+		return AcceptedMessage{p, ttl, claims.UserID != nil && string(claims.UserID) != ch.client.Info.User.Name}, nil
 	}
 	// RabbitMQ reports a missing exchange or permission before any other error.
 	if first := (*Error)(nil); errors.As(ch.backend.Check(p), &first) && first.Code != PreconditionFailed {
-		return Accepted{}, first
+		return AcceptedMessage{}, first
 	}
-	return Accepted{}, err
+	return AcceptedMessage{}, err
 }
 
-// Stamped returns the properties with the additions of Config.Stamp, as Accept does. A message that an adoption moves from another cluster
+// ApplyStamps returns the properties with the additions of Config.Stamp, as Accept does. A message that an adoption moves from another cluster
 // keeps its original stamps.
-func (ch *Channel) Stamped(properties []byte) []byte {
-	if cfg := &ch.client.door.cfg; cfg.Stamp != nil && !ch.client.Info.Mover() {
+func (ch *Channel) ApplyStamps(properties []byte) []byte {
+	if cfg := &ch.client.door.cfg; cfg.Stamp != nil && !ch.client.Info.IsMover() {
 		return cfg.Stamp(properties, clock.Read(cfg.Clock).Real)
 	}
 	return properties
 }
 
 // checkClaims checks the user_id against the connection's user, and returns the expiration in milliseconds, or noTTL.
-func (ch *Channel) checkClaims(c Claims) (ttl int64, err error) {
+func (ch *Channel) checkClaims(c CheckedProperties) (ttl int64, err error) {
 	user := &ch.client.Info.User
 	if c.UserID != nil && string(c.UserID) != user.Name && !user.MayImpersonate() {
 		return 0, Errorf(PreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'", c.UserID, user.Name)
@@ -75,7 +75,7 @@ func (ch *Channel) checkClaims(c Claims) (ttl int64, err error) {
 
 // Publish starts the message's time to live, and calls ChannelBackend.Publish with seq as Publish.Seq. The protocol must enforce
 // Config.MaxUnconfirmed.
-func (ch *Channel) Publish(a *Accepted, seq uint64) (wait <-chan struct{}, err error) {
+func (ch *Channel) Publish(a *AcceptedMessage, seq uint64) (wait <-chan struct{}, err error) {
 	if user := &ch.client.Info.User; a.impersonates && !user.MayImpersonate() {
 		return nil, Errorf(PreconditionFailed, "user_id property names another user, and '%s' has lost the tag impersonator", user.Name)
 	}
@@ -87,7 +87,7 @@ func (ch *Channel) Publish(a *Accepted, seq uint64) (wait <-chan struct{}, err e
 }
 
 // Message is the message as it was published, or will be.
-func (a *Accepted) Message() message.Message { return a.publish.Message }
+func (a *AcceptedMessage) Message() message.Message { return a.publish.Message }
 
 // maxTxEntries and maxTxBytes limit the total size of a channel's open transactions.
 const (
@@ -95,11 +95,11 @@ const (
 	maxTxBytes   = 128 << 20
 )
 
-// Uncommitted is the total size of a channel's open transactions.
-type Uncommitted struct{ Entries, Bytes int64 }
+// TxSize is the total size of a channel's open transactions.
+type TxSize struct{ Entries, Bytes int64 }
 
 // Add counts one more entry of a transaction, and refuses it beyond the limits.
-func (u *Uncommitted) Add(bytes int) error {
+func (u *TxSize) Add(bytes int) error {
 	u.Entries++
 	u.Bytes += int64(bytes)
 	if u.Entries > maxTxEntries || u.Bytes > maxTxBytes {
@@ -109,11 +109,13 @@ func (u *Uncommitted) Add(bytes int) error {
 	return nil
 }
 
-// Size returns the bytes of the body and the properties, which Uncommitted counts.
-func (a *Accepted) Size() int { return len(a.publish.Message.Body) + len(a.publish.Message.Properties) }
+// Size returns the bytes of the body and the properties, which TxSize counts.
+func (a *AcceptedMessage) Size() int {
+	return len(a.publish.Message.Body) + len(a.publish.Message.Properties)
+}
 
 // Check returns the error that Publish would return now. It is called when a message is added to a transaction.
-func (ch *Channel) Check(a *Accepted) error { return ch.backend.Check(a.publish) }
+func (ch *Channel) Check(a *AcceptedMessage) error { return ch.backend.Check(a.publish) }
 
 // MaxExpiration is the limit of an expiration in milliseconds, for protocols that can express longer times.
 const MaxExpiration = property.MaxExpiration

@@ -16,27 +16,29 @@ const (
 	ViaMover    = "mover"
 )
 
-// Resends is a client property of shovels, federation links and movers, and the capability of brokers that support it. Such a client keeps
+// ResendsProperty is a client property of shovels, federation links and movers, and the capability of brokers that support it. Such a client keeps
 // a refused message, and publishes it again on the same channel. So the refusal creates no dead letter, and queues that accepted the
 // message the first time do not get it again.
-const Resends = "warren.resends"
+const ResendsProperty = "warren.resends"
 
-// Resends reports whether the client has the property Resends.
-func (c *ConnectionInfo) Resends() bool { return c.ClientProperties[Resends] == true }
+// HasResendsProperty reports whether the client has the property HasResendsProperty.
+func (c *ConnectionInfo) HasResendsProperty() bool {
+	return c.ClientProperties[ResendsProperty] == true
+}
 
-// Mover reports whether this is the node's own connection that transfers a virtual host's messages in an adoption.
-func (c *ConnectionInfo) Mover() bool {
+// IsMover reports whether this is the node's own connection that transfers a virtual host's messages in an adoption.
+func (c *ConnectionInfo) IsMover() bool {
 	return c.User.System && c.ClientProperties[ViaProperty] == ViaMover
 }
 
 // Ticket is a connection's admission to a virtual host. It says which cluster serves the connection, and for how long. The zero value means
 // this cluster, without a limit.
 type Ticket struct {
-	// Elsewhere holds a dial function for each node of another broker. If it is not empty, the connection is passed through to the first
+	// ProxyDialers holds a dial function for each node of another broker. If it is not empty, the connection is passed through to the first
 	// node that answers.
-	Elsewhere []func(context.Context) (net.Conn, error)
-	// Passed, if not nil, is called with whether one of those nodes has answered.
-	Passed func(answered bool)
+	ProxyDialers []func(context.Context) (net.Conn, error)
+	// OnProxyResult, if not nil, is called with whether one of those nodes has answered.
+	OnProxyResult func(answered bool)
 	// Adopted is set if the virtual host is being taken over from another broker, whichever cluster serves it now.
 	Adopted bool
 	// Withheld lists, sorted, the queues that are being moved. The client may consume from them, but receives nothing.
@@ -71,7 +73,7 @@ func QueueIsMoving() *Error {
 // failed. A connection that is served here then returns the ticket as soon as its channels are closed, without waiting for the
 // client.
 func (c *Client) takeTicket() (err error) {
-	if c.door.cfg.Admit == nil || c.Info.Mover() {
+	if c.door.cfg.Admit == nil || c.Info.IsMover() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(c.Context, c.door.cfg.HandshakeTimeout)
@@ -87,7 +89,7 @@ func (c *Client) takeTicket() (err error) {
 		} else {
 			c.conn.Fail(Errorf(ConnectionForced, "vhost '%s' is moving to another cluster; connect again", c.Info.VHost))
 		}
-		if len(c.Ticket.Elsewhere) == 0 { // a client that is slow to answer must not hold up the others
+		if len(c.Ticket.ProxyDialers) == 0 { // a client that is slow to answer must not hold up the others
 			c.awaitChannels()
 			giveBack()
 		}

@@ -17,16 +17,16 @@ const (
 	recordBytes = 64 << 10
 )
 
-// Postponed holds the messages of an open transaction. If memory is short, they wait in the spool on disk, because in memory they could
-// raise the alarm that keeps their own commit from being read. One goroutine at a time uses a Postponed, and ends it with Commit or Drop.
-type Postponed struct {
+// TxBuffer holds the messages of an open transaction. If memory is short, they wait in the spool on disk, because in memory they could
+// raise the alarm that keeps their own commit from being read. One goroutine at a time uses a TxBuffer, and ends it with Commit or Drop.
+type TxBuffer struct {
 	channel *Channel
-	shelf   incoming.Shelf // counts the memory of newest, and keeps the older messages in the spool
-	newest  []postponed    // the messages in memory, which follow those in the spool
+	shelf   incoming.TxAccount // counts the memory of newest, and keeps the older messages in the spool
+	newest  []postponed        // the messages in memory, which follow those in the spool
 	count   int
 }
 
-// postponed is an Accepted in a form that can be encoded. The spool does not outlast the process, so the encoding needs no version.
+// postponed is an AcceptedMessage in a form that can be encoded. The spool does not outlast the process, so the encoding needs no version.
 type postponed struct {
 	Publish Publish
 	TTL     int64
@@ -44,22 +44,22 @@ func (p *postponed) cost() int64 {
 	return int64(cost)
 }
 
-// Postpone returns an empty store for the messages of a new transaction.
-func (ch *Channel) Postpone() Postponed {
-	return Postponed{channel: ch, shelf: ch.client.Bodies.Shelf()}
+// NewTxBuffer returns an empty store for the messages of a new transaction.
+func (ch *Channel) NewTxBuffer() TxBuffer {
+	return TxBuffer{channel: ch, shelf: ch.client.Bodies.NewTxAccount()}
 }
 
 // Len is how many messages were added.
-func (p *Postponed) Len() int { return p.count }
+func (p *TxBuffer) Len() int { return p.count }
 
 // Add keeps a message, with notes that the protocol gets back at the commit. If memory is short, the transaction moves to the
 // spool. Add fails if neither memory nor disk has room, and the transaction then has to end.
-func (p *Postponed) Add(a Accepted, notes ...string) error {
+func (p *TxBuffer) Add(a AcceptedMessage, notes ...string) error {
 	m := postponed{a.publish, a.ttl, a.impersonates, notes}
 	p.newest = append(p.newest, m)
 	p.count++
 	p.shelf.Count(m.cost())
-	if p.shelf.Crowded() && !p.spool() && p.shelf.Overdrawn() {
+	if p.shelf.ShouldSpool() && !p.spool() && p.shelf.IsOverLimit() {
 		return Errorf(PreconditionFailed, "the node has neither memory nor disk space for the open transactions; "+
 			"commit more often, or free disk space")
 	}
@@ -68,13 +68,13 @@ func (p *Postponed) Add(a Accepted, notes ...string) error {
 
 // spool moves the messages that are in memory to the disk, in records of about recordBytes. It reports whether the disk has taken
 // all of them.
-func (p *Postponed) spool() bool {
+func (p *TxBuffer) spool() bool {
 	for len(p.newest) > 0 {
 		n, cost := 0, int64(0)
 		for ; n < len(p.newest) && cost < recordBytes; n++ {
 			cost += p.newest[n].cost()
 		}
-		if !p.shelf.HasDisk(cost) || !p.putRecord(p.newest[:n]) {
+		if !p.shelf.HasSpoolRoom(cost) || !p.putRecord(p.newest[:n]) {
 			return false
 		}
 		clear(p.newest[:n])
@@ -87,7 +87,7 @@ func (p *Postponed) spool() bool {
 
 // putRecord writes messages to the spool as one record, and reports success. The last body is a separate part of the record: only
 // that body can be large, and this way it is not copied.
-func (p *Postponed) putRecord(run []postponed) bool {
+func (p *TxBuffer) putRecord(run []postponed) bool {
 	last := &run[len(run)-1].Publish.Message
 	body := last.Body
 	var rest bytes.Buffer
@@ -100,7 +100,7 @@ func (p *Postponed) putRecord(run []postponed) bool {
 }
 
 // takeRecord reads the oldest record back from the spool. It waits while an alarm blocks the connection.
-func (p *Postponed) takeRecord() (run []postponed, err error) {
+func (p *TxBuffer) takeRecord() (run []postponed, err error) {
 	p.channel.Flush()
 	parts, err := p.shelf.Take(p.admit)
 	for errors.Is(err, incoming.ErrAlarm) {
@@ -121,10 +121,10 @@ func (p *Postponed) takeRecord() (run []postponed, err error) {
 // admit decides whether a record of so many bytes may be read back now. During an alarm it returns incoming.ErrAlarm, so that the
 // commit waits. A commit whose connection has ended goes on despite the alarm, so that it is not left half done, unless the node
 // could run out of memory.
-func (p *Postponed) admit(bytes int64) error {
+func (p *TxBuffer) admit(bytes int64) error {
 	c := p.channel.client
-	switch checkMemory := c.door.cfg.Memory.Afford; {
-	case !c.Alarmed():
+	switch checkMemory := c.door.cfg.Memory.CheckHeadroom; {
+	case !c.IsBlockedByAlarm():
 	case c.Context.Err() == nil:
 		return incoming.ErrAlarm
 	case checkMemory != nil:
@@ -134,17 +134,17 @@ func (p *Postponed) admit(bytes int64) error {
 }
 
 // Commit calls publish for each message in order, stops at the first error, and ends the transaction.
-func (p *Postponed) Commit(publish func(a Accepted, notes []string) error) error {
+func (p *TxBuffer) Commit(publish func(a AcceptedMessage, notes []string) error) error {
 	defer p.Drop()
 	publishAll := func(run []postponed) error {
 		for _, m := range run {
-			if err := publish(Accepted{m.Publish, m.TTL, m.Foreign}, m.Notes); err != nil {
+			if err := publish(AcceptedMessage{m.Publish, m.TTL, m.Foreign}, m.Notes); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
-	for p.shelf.Spooled() {
+	for p.shelf.HasSpooled() {
 		run, err := p.takeRecord()
 		if err == nil {
 			err = publishAll(run)
@@ -157,7 +157,7 @@ func (p *Postponed) Commit(publish func(a Accepted, notes []string) error) error
 }
 
 // Drop discards the remaining messages.
-func (p *Postponed) Drop() {
+func (p *TxBuffer) Drop() {
 	p.shelf.Free()
 	p.newest = nil
 }

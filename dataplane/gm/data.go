@@ -249,7 +249,7 @@ func (g *Group) reassemble(s *sender, p *parsed) (whole []byte, why string) {
 	if need := len(f.body) + len(p.body); need > cap(f.body) {
 		room := int64(f.total)
 		if need <= finalBufferFrom {
-			room = bigcopy.Room(int64(max(need, partialBuffer)), room)
+			room = bigcopy.NextBufferSize(int64(max(need, partialBuffer)), room)
 		}
 		f.body = bigcopy.Append(make([]byte, 0, room), f.body)
 	}
@@ -261,7 +261,7 @@ func (g *Group) reassemble(s *sender, p *parsed) (whole []byte, why string) {
 }
 
 // partialBuffer is the smallest buffer for reassembling a message that is larger than that. A message of up to eight times as much
-// (bigcopy.Room) gets its final buffer at once.
+// (bigcopy.NextBufferSize) gets its final buffer at once.
 const partialBuffer = 256 << 10
 
 // finalBufferFrom is how much of a message must have arrived before its full buffer is allocated. Growing in further steps would add an

@@ -27,8 +27,8 @@ func Ask[A any](ctx context.Context, c Caller, node, method string, question any
 	return answer, nil
 }
 
-// Answer wraps a typed function as the handler of a method that other nodes call with Ask.
-func Answer[Q, A any](f func(context.Context, Q) (A, error)) CallHandler {
+// TypedHandler wraps a typed function as the handler of a method that other nodes call with Ask.
+func TypedHandler[Q, A any](f func(context.Context, Q) (A, error)) CallHandler {
 	return func(ctx context.Context, from PeerID, body []byte) ([]byte, error) {
 		var question Q
 		if err := Unmarshal(body, &question); err != nil {

@@ -16,7 +16,7 @@ func (l loopback) Call(ctx context.Context, _, _ string, body []byte) ([]byte, e
 func TestAsk(t *testing.T) {
 	ctx := context.Background()
 	refused := errors.New("no")
-	half := loopback{Answer(func(_ context.Context, n int) (int, error) {
+	half := loopback{TypedHandler(func(_ context.Context, n int) (int, error) {
 		if n%2 != 0 {
 			return 0, refused
 		}

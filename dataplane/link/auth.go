@@ -70,9 +70,9 @@ type Identity struct {
 	To      string `msgpack:"t,omitempty"` // the node that is expected at the other end; empty: any
 }
 
-// judge returns the status with which this node answers a caller that has proved the cookie. It refuses a caller that expects another node, or that
+// checkCaller returns the status with which this node answers a caller that has proved the cookie. It refuses a caller that expects another node, or that
 // belongs to another cluster. Questions about membership may come from any cluster.
-func (own Identity) judge(proto Proto, other Identity) byte {
+func (own Identity) checkCaller(proto Proto, other Identity) byte {
 	switch {
 	case other.To != "" && other.To != own.Node:
 		return statusNode
@@ -346,7 +346,7 @@ func (a *acceptor) answer(conn net.Conn, t transcript) error {
 	if err != nil {
 		return err
 	}
-	status := []byte{own.judge(t.proto, other)}
+	status := []byte{own.checkCaller(t.proto, other)}
 	_, err = conn.Write(slices.Concat(status, binary.BigEndian.AppendUint16(nil, uint16(len(id))), id, t.proof("server", status, raw, id)))
 	if err != nil {
 		return fmt.Errorf("link: send the proof: %w", err)

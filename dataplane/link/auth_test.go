@@ -308,7 +308,7 @@ func FuzzReadMessage(f *testing.F) {
 			t.Fatal("an oversize message was read")
 		}
 		_ = h.validate()
-		_, _ = judge(wireHello{Node: "b@h", Lo: 1, Hi: 1}, h)
+		_, _ = negotiateVersion(wireHello{Node: "b@h", Lo: 1, Hi: 1}, h)
 		var r wireReply
 		_ = readMessage(bytes.NewReader(in), &r)
 	})

@@ -19,8 +19,8 @@ const (
 	ProtoRaft  Proto = 'R'
 	ProtoPeer  Proto = 'L' // the link between two nodes; only this package serves it
 	ProtoAdmin Proto = 'A'
-	// ProtoLife is an idle connection whose closing proves that a process has ended (dataplane/link/exitwatch).
-	ProtoLife Proto = 'V'
+	// ProtoLifeline is an idle connection whose closing proves that a process has ended (dataplane/link/exitwatch).
+	ProtoLifeline Proto = 'V'
 	// ProtoMembers is for nodes that have no link yet. It carries one request about membership, and its answer.
 	ProtoMembers Proto = 'M'
 	// protoEncryptedPeer is ProtoPeer inside the TLS that the handshake adds.
@@ -114,18 +114,18 @@ type Config struct {
 	Cookies func() [][]byte
 	// Hello is called in every handshake. The Node of its result is overwritten with Config.Node. Call Rehello when the result changes.
 	Hello func() Hello
-	// Called, if not nil, is called for each node that has proved the cookie and asks for a link, even if the link is refused. It must not
+	// OnLinkRequest, if not nil, is called for each node that has proved the cookie and asks for a link, even if the link is refused. It must not
 	// block.
-	Called func(Hello)
-	// RequiredFeature, if not empty, is a feature flag without which a node is too old for a link. See Transport.TooOld.
+	OnLinkRequest func(Hello)
+	// RequiredFeature, if not empty, is a feature flag without which a node is too old for a link. See Transport.IsPeerTooOld.
 	RequiredFeature string
 	// NoDetours turns relaying off: this node's links are direct or missing, and it relays none for other nodes.
 	NoDetours bool
-	// Rerouted, if not nil, is called when a link changes its route. via lists the relaying nodes, and is "" for the direct route. It must
+	// OnReroute, if not nil, is called when a link changes its route. via lists the relaying nodes, and is "" for the direct route. It must
 	// not block.
-	Rerouted func(node, via string)
-	// Pinged, if not nil, is told of each round trip that was measured. It must not block.
-	Pinged func(node string, took time.Duration)
+	OnReroute func(node, via string)
+	// OnRoundTrip, if not nil, is told of each round trip that was measured. It must not block.
+	OnRoundTrip func(node string, took time.Duration)
 	// ServerTLS and ClientTLS, both or none, wrap every connection of every protocol. For mutual authentication set
 	// ClientAuth and ClientCAs in the first, Certificates and RootCAs in the second.
 	ServerTLS, ClientTLS *tls.Config

@@ -343,7 +343,7 @@ func (c routedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// reportRouteChange logs the session's route and tells Config.Rerouted of it, if the route differs from that of the peer's previous session.
+// reportRouteChange logs the session's route and tells Config.OnReroute of it, if the route differs from that of the peer's previous session.
 func (s *session) reportRouteChange() {
 	via := s.info.Via
 	if via == s.p.lastReportedVia {
@@ -355,7 +355,7 @@ func (s *session) reportRouteChange() {
 	} else {
 		s.t.log.Warn("the direct link is broken; another node carries it", "peer", s.id.Node, "via", via)
 	}
-	if s.t.cfg.Rerouted != nil {
-		s.t.cfg.Rerouted(s.id.Node, via)
+	if s.t.cfg.OnReroute != nil {
+		s.t.cfg.OnReroute(s.id.Node, via)
 	}
 }

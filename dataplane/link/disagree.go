@@ -6,9 +6,9 @@ import (
 	"net"
 )
 
-// Disagrees reports whether a connection has failed because the two sides do not accept each other's cookie, certificate or version. In
+// IsHandshakeMismatch reports whether a connection has failed because the two sides do not accept each other's cookie, certificate or version. In
 // that case the other side is running, and another attempt will fail in the same way.
-func Disagrees(err error) bool {
+func IsHandshakeMismatch(err error) bool {
 	var certificate *tls.CertificateVerificationError
 	var notTLS tls.RecordHeaderError
 	var alert *net.OpError // package tls does not export the type of the alerts that it receives

@@ -17,9 +17,9 @@ const (
 	maxPollInterval = 32 * time.Millisecond
 )
 
-// flight tracks the bytes that were written to a link and have not reached the other computer. It feeds a fair.Flight with the kernel's figures.
+// flight tracks the bytes that were written to a link and have not reached the other computer. It feeds a fair.InFlightLimiter with the kernel's figures.
 type flight struct {
-	fair.Flight
+	fair.InFlightLimiter
 	tcpStats func() (fair.TCPStats, bool) // nil if the system has no such figures
 	began    time.Time
 	timeout  time.Duration
@@ -53,14 +53,14 @@ func belowTLSConn(conn net.Conn) net.Conn {
 // frames must wait. It fails with a timeout if the link has been full and nothing has arrived for the link's timeout.
 func (f *flight) updateFlight() (write int, full bool, err error) {
 	if f.tcpStats == nil {
-		return fair.MostWrite, false, nil
+		return fair.MaxWrite, false, nil
 	}
 	now, before := time.Now(), f.Arrived()
-	if clock := now.Sub(f.began).Nanoseconds(); f.Due(clock) {
+	if clock := now.Sub(f.began).Nanoseconds(); f.RetryTime(clock) {
 		s, known := f.tcpStats()
 		if !known {
 			f.tcpStats = nil
-			return fair.MostWrite, false, nil
+			return fair.MaxWrite, false, nil
 		}
 		f.Observe(clock, s)
 	}
@@ -70,7 +70,7 @@ func (f *flight) updateFlight() (write int, full bool, err error) {
 	if now.Sub(f.moved) > f.timeout {
 		err = fmt.Errorf("nothing has arrived for %v: %w", f.timeout, os.ErrDeadlineExceeded)
 	}
-	return f.Write(), f.Full(), err
+	return f.WriteSize(), f.Full(), err
 }
 
 // pollInterval returns how long the writer of a full link waits before it calls updateFlight again. That is about as long as the time since

@@ -77,8 +77,8 @@ func (h wireHello) validate() error {
 	return nil
 }
 
-// judge compares two hellos and returns the protocol version to speak, or why the two nodes must not be linked.
-func judge(own, other wireHello) (int, *RefusedError) {
+// negotiateVersion compares two hellos and returns the protocol version to speak, or why the two nodes must not be linked.
+func negotiateVersion(own, other wireHello) (int, *RefusedError) {
 	switch {
 	case own.Node == other.Node:
 		return 0, &RefusedError{Node: other.Node, code: codeNameClash, Text: fmt.Sprintf(

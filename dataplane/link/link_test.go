@@ -201,7 +201,7 @@ func TestRefusals(t *testing.T) {
 
 func TestEmptyClusterFits(t *testing.T) {
 	own, other := wireHello{Node: "a", Cluster: "c", Lo: 1, Hi: 3}, wireHello{Node: "b", Lo: 2, Hi: 5}
-	if p, refusal := judge(own, other); refusal != nil || p != 3 {
+	if p, refusal := negotiateVersion(own, other); refusal != nil || p != 3 {
 		t.Errorf("protocol %d, %v", p, refusal)
 	}
 }
@@ -215,7 +215,7 @@ func TestRehello(t *testing.T) {
 			n, other = b, a
 		}
 		n.setHello(Hello{Cluster: "c1", Incarnation: uint64(i)})
-		n.Rehello()
+		n.ReconnectAll()
 		n.rec.waitUps(t, i)
 		other.rec.waitUps(t, i)
 		want := fmt.Sprintf("up %s/%d", n.Node(), i)

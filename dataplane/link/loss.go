@@ -14,7 +14,7 @@ const lossPause = 400 * time.Millisecond
 // losses records the packet loss on the direct route to a peer. The record outlasts the peer's sessions.
 type losses struct {
 	mu      sync.Mutex
-	loss    fair.Loss
+	loss    fair.LossTracker
 	sampled time.Time
 	session uint64
 }
@@ -35,10 +35,10 @@ func (t *Transport) quality(node string, maxAge time.Duration) (sound, lossy boo
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
-		return false, l.loss.Lossy()
+		return false, l.loss.IsLossy()
 	}
 	if s.info.Via != "" { // the direct route starts with a clean record when it is used again
-		l.loss = fair.Loss{}
+		l.loss = fair.LossTracker{}
 		return false, false
 	}
 	if l.session != s.id.Session {
@@ -51,7 +51,7 @@ func (t *Transport) quality(node string, maxAge time.Duration) (sound, lossy boo
 		}
 		l.sampled = time.Now()
 	}
-	return !l.loss.Doubtful(), l.loss.Lossy()
+	return !l.loss.MayBeLossy(), l.loss.IsLossy()
 }
 
 // busy reports whether the link carried much data while it lost packets, as it does at a rate limit.

@@ -8,7 +8,7 @@ import (
 
 const (
 	// pieceBuffer is the smallest buffer for a large frame that arrives in pieces. The buffer grows with the bytes that arrive
-	// (bigcopy.Room).
+	// (bigcopy.NextBufferSize).
 	pieceBuffer = 256 << 10
 	// maxInlineBuffer is the largest buffer that a link's reader allocates itself, because it reads no heartbeats while it clears or copies
 	// memory.
@@ -38,7 +38,7 @@ func (o *openFrame) room(n int, allocators *sync.WaitGroup) []byte {
 	switch {
 	case o.final != nil || o.got <= len(o.body):
 	case o.got <= maxInlineBuffer:
-		grown := make([]byte, min(maxInlineBuffer, bigcopy.Room(int64(max(o.got, pieceBuffer)), int64(o.size))))
+		grown := make([]byte, min(maxInlineBuffer, bigcopy.NextBufferSize(int64(max(o.got, pieceBuffer)), int64(o.size))))
 		copy(grown, o.body)
 		o.body = grown
 	default:

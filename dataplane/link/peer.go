@@ -31,7 +31,7 @@ type peer struct {
 
 	searching       atomic.Bool // a search for another route is running
 	probing         atomic.Bool // see probeOtherLinks
-	tooOld          atomic.Bool // see Transport.TooOld
+	tooOld          atomic.Bool // see Transport.IsPeerTooOld
 	losses          losses
 	lastRace        time.Time // when the routes last raced (narrow.go); guarded by searching
 	lastReportedVia string    // the route of the last link; guarded by turn
@@ -100,9 +100,9 @@ func (t *Transport) SetPeers(peers []Peer) {
 	}
 }
 
-// Rehello closes every link with a goodbye, and has it made again with the present result of Config.Hello. A node calls it when it begins a
+// ReconnectAll closes every link with a goodbye, and has it made again with the present result of Config.Hello. A node calls it when it begins a
 // new incarnation or joins a cluster. It does not wait.
-func (t *Transport) Rehello() {
+func (t *Transport) ReconnectAll() {
 	t.helloGen.Add(1)
 	for _, p := range t.peerList() {
 		p.closeSession(Cause{Kind: CauseLocal, Err: errors.New("link: the node's hello changed")})
@@ -286,7 +286,7 @@ func (p *peer) note(err error, addr string) {
 	level := slog.LevelInfo
 	var refused *RefusedError
 	lastingRefusal := errors.As(err, &refused) && refused.code != codeUnknownPeer && refused.code != codeStale
-	if Disagrees(err) || lastingRefusal {
+	if IsHandshakeMismatch(err) || lastingRefusal {
 		level = slog.LevelWarn
 	}
 	p.t.log.Log(p.t.ctx, level, "cannot link", "peer", p.node, "addr", addr, "error", err)
@@ -298,7 +298,7 @@ func (p *peer) dial(r *route, addr string) error {
 	if err != nil {
 		return err
 	}
-	helloGen := p.t.helloGen.Load() // read before the hello, so that a Rehello from now on outdates the session
+	helloGen := p.t.helloGen.Load() // read before the hello, so that a ReconnectAll from now on outdates the session
 	own := p.t.hello()
 	other, protocol, err := p.exchangeHellos(r, conn, own)
 	if err != nil {
@@ -342,7 +342,7 @@ func (p *peer) exchangeHellos(r *route, conn net.Conn, own wireHello) (wireHello
 	if err := other.validate(); err != nil {
 		return other, 0, err
 	}
-	protocol, refusal := judge(own, other)
+	protocol, refusal := negotiateVersion(own, other)
 	if refusal == nil && other.Node != p.node {
 		refusal = &RefusedError{Node: p.node, code: codeWrongNode, Text: fmt.Sprintf(
 			"%s expects %s there, but %s answers", own.Node, p.node, other.Node)}
@@ -393,10 +393,10 @@ func (t *Transport) acceptHello(tc *trackedConn, conn net.Conn, own wireHello, h
 	if err := h.validate(); err != nil {
 		return nil, errors.Join(err, writeMessage(conn, wireReply{Hello: own, Code: codeMalformed, Text: err.Error()}))
 	}
-	if t.cfg.Called != nil {
-		t.cfg.Called(h.public())
+	if t.cfg.OnLinkRequest != nil {
+		t.cfg.OnLinkRequest(h.public())
 	}
-	protocol, refusal := judge(own, h)
+	protocol, refusal := negotiateVersion(own, h)
 	if refusal == nil {
 		refusal = t.refuseOldRelease(h)
 	}
@@ -477,7 +477,7 @@ func (p *peer) handleDialRequest(h wireHello) {
 }
 
 // serve makes s the peer's session and runs it until it ends. It first closes the previous session and waits for its LinkDown. It drops s if s has
-// become outdated meanwhile: by a newer connection, a revocation, Rehello, or another route.
+// become outdated meanwhile: by a newer connection, a revocation, ReconnectAll, or another route.
 func (p *peer) serve(s *session) {
 	p.mu.Lock()
 	p.ticket++

@@ -20,8 +20,8 @@ const rateBytes = 64 << 10
 
 // Rate is a lower and an upper bound for the bytes that a link echoes in a second. The bounds are far apart if the link is long or busy.
 type Rate struct {
-	Least float64
-	Most  float64
+	Min float64
+	Max float64
 }
 
 // MeasureRate measures the link to a node. Errors: those of Call.
@@ -38,12 +38,12 @@ func MeasureRate(ctx context.Context, c Caller, node string) (Rate, error) {
 	// measured.
 	const trips = 3 // round trips that distance alone may cost
 	in := func(d time.Duration) float64 { return rateBytes / max(d, time.Millisecond).Seconds() }
-	return Rate{Least: in(took[2]), Most: in(took[2] - trips*took[0])}, nil
+	return Rate{Min: in(took[2]), Max: in(took[2] - trips*took[0])}, nil
 }
 
-// Steady reports whether a quick series of calls to a node loses no packets. A loss shows as an uneven delay, or in the kernel's count for
+// ProbeLossFree reports whether a quick series of calls to a node loses no packets. A loss shows as an uneven delay, or in the kernel's count for
 // the first hop of the link's route.
-func (t *Transport) Steady(ctx context.Context, node string) bool {
+func (t *Transport) ProbeLossFree(ctx context.Context, node string) bool {
 	if _, err := t.Call(ctx, node, callEcho, make([]byte, trialBytes)); err != nil {
 		return false
 	}
@@ -58,10 +58,10 @@ func (t *Transport) Steady(ctx context.Context, node string) bool {
 // burstBytes is the size of the call that looks for a rate limit. A limit that drops packets lets only smaller bursts through.
 const burstBytes = 128 << 10
 
-// SteadyUnderLoad is Steady after a burst of data in both directions, because a rate limit does not show on an idle link.
-func (t *Transport) SteadyUnderLoad(ctx context.Context, node string) bool {
+// ProbeLossFreeUnderLoad is ProbeLossFree after a burst of data in both directions, because a rate limit does not show on an idle link.
+func (t *Transport) ProbeLossFreeUnderLoad(ctx context.Context, node string) bool {
 	_, err := t.Call(ctx, node, callEcho, make([]byte, burstBytes))
-	return err == nil && t.Steady(ctx, node)
+	return err == nil && t.ProbeLossFree(ctx, node)
 }
 
 // echoSeries makes 25 empty echo calls, 10 ms apart so that each has a packet of its own, and returns their round trips.

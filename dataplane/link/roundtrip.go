@@ -81,7 +81,7 @@ func (r *roundTrips) answered(s *session) {
 	}
 	r.session = 0
 	took := time.Since(r.sent)
-	if tell := s.p.t.cfg.Pinged; tell != nil {
+	if tell := s.p.t.cfg.OnRoundTrip; tell != nil {
 		tell(s.p.node, took)
 	}
 	r.samples = append(r.samples[max(len(r.samples)+1-keptSamples, 0):], min(took, maxRoundTrip))

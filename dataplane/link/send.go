@@ -53,7 +53,7 @@ func (t *Transport) Sending(to PeerID, f Flow) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.waiting.Holds(f)
+	return s.waiting.HasFrames(f)
 }
 
 // Flush wakes the link's writer to send the queued frames.
@@ -71,11 +71,11 @@ func (t *Transport) FlushNow(to PeerID) {
 	}
 }
 
-// Lateness is the longest time that a frame which is not urgent waits to leave together with another one. A frame that leaves alone costs
+// MaxFlushDelay is the longest time that a frame which is not urgent waits to leave together with another one. A frame that leaves alone costs
 // its receiver an extra wake-up.
-const Lateness = 20 * time.Millisecond
+const MaxFlushDelay = 20 * time.Millisecond
 
-// FlushSoon is Flush for frames that are not urgent: they leave with the next write, or after Lateness.
+// FlushSoon is Flush for frames that are not urgent: they leave with the next write, or after MaxFlushDelay.
 func (t *Transport) FlushSoon(to PeerID) {
 	if s, err := t.sessionByID(to, FirstUserKind); err == nil {
 		s.wakeWriterSoon()

@@ -59,7 +59,7 @@ type session struct {
 	flushDeferred bool
 	late          *time.Timer
 	waiting       *fair.Scheduler // the scheduler, which shares the link among the flows
-	pace          fair.Pace
+	pace          fair.WriteSizer
 	writeSize     int                    // bytes per write, as the pace and the bytes in flight allow
 	nextID        uint64                 // for numbering this node's calls
 	calls         map[uint64]chan answer // the calls that await their answers, by ID
@@ -81,7 +81,7 @@ func (t *Transport) newSession(p *peer, r *route, conn *trackedConn, data net.Co
 		s.data = data
 		s.records.hold() // TLS now only collects its records, and the writer sends them
 	}
-	s.writeSize = fair.LeastWrite
+	s.writeSize = fair.MinWrite
 	s.waiting = fair.New(s.writeSize / 2)
 	s.info = PeerInfo{ID: s.id, Hello: other.public(), Protocol: protocol, Remote: conn.RemoteAddr(), Via: r.via}
 	s.info.Encrypted = s.records != nil || t.cfg.ClientTLS != nil

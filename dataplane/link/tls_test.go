@@ -105,14 +105,14 @@ func TestRefusedCertificatesAreToldFromANodeThatIsGone(t *testing.T) {
 		"it has another name":      {Certificates: own, RootCAs: ca.pool, ServerName: "other"},
 		"it has another authority": {Certificates: own, RootCAs: newAuthority(t).pool},
 	} {
-		if _, err := DialAuthenticated(t.Context(), addr, ProtoAdmin, cookie, conf); !Disagrees(err) {
+		if _, err := DialAuthenticated(t.Context(), addr, ProtoAdmin, cookie, conf); !IsHandshakeMismatch(err) {
 			t.Errorf("%s: %v is no disagreement", name, err)
 		}
 	}
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := DialAuthenticated(t.Context(), addr, ProtoAdmin, cookie, nil); err == nil || Disagrees(err) {
+	if _, err := DialAuthenticated(t.Context(), addr, ProtoAdmin, cookie, nil); err == nil || IsHandshakeMismatch(err) {
 		t.Errorf("a node that is gone: %v", err)
 	}
 }

@@ -19,8 +19,8 @@ func (t *Transport) refuseOldRelease(other wireHello) *RefusedError {
 		"%s runs a release without the feature flag %s, which is too old for the release of %s", other.Node, required, t.cfg.Node)}
 }
 
-// TooOld reports whether a peer has answered the last attempt to link with a release that is too old. Attempts are repeated within Config.RetryMax.
-func (t *Transport) TooOld(node string) bool {
+// IsPeerTooOld reports whether a peer has answered the last attempt to link with a release that is too old. Attempts are repeated within Config.RetryMax.
+func (t *Transport) IsPeerTooOld(node string) bool {
 	p := t.peer(node)
 	return p != nil && p.tooOld.Load()
 }

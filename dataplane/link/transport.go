@@ -75,7 +75,7 @@ func New(cfg Config) (*Transport, error) {
 	t := &Transport{
 		cfg: cfg, ln: ln,
 		log:      cfg.Log.With("node", cfg.Node),
-		admit:    connlimit.New(connlimit.Afford(maxHandshakes)),
+		admit:    connlimit.New(connlimit.CapToFileLimit(maxHandshakes)),
 		handlers: map[Proto]func(net.Conn){},
 		peers:    map[string]*peer{},
 		conns:    map[*trackedConn]struct{}{},
@@ -251,9 +251,9 @@ func (t *Transport) acceptLoop() {
 }
 
 // serve does the server's handshakes on an accepted connection and hands it to its protocol.
-func (t *Transport) serve(tc *trackedConn, place *connlimit.Place) {
+func (t *Transport) serve(tc *trackedConn, place *connlimit.Slot) {
 	defer t.wg.Done()
-	defer place.Leave()
+	defer place.Release()
 	_ = tc.SetDeadline(time.Now().Add(HandshakeTimeout))
 	conn, proto, err := t.auth.accept(tc)
 	if err != nil {
@@ -264,13 +264,13 @@ func (t *Transport) serve(tc *trackedConn, place *connlimit.Place) {
 		_ = tc.Close()
 		return
 	}
-	place.Keep() // the client has proved the cookie
+	place.MarkBusy() // the client has proved the cookie
 	if proto == ProtoPeer || proto == protoEncryptedPeer {
-		t.acceptPeer(tc, conn, place.Leave)
+		t.acceptPeer(tc, conn, place.Release)
 		return
 	}
 	_ = tc.SetDeadline(time.Time{})
-	place.Leave()
+	place.Release()
 	t.mu.RLock()
 	h := t.handlers[proto]
 	t.mu.RUnlock()

@@ -53,7 +53,7 @@ func TestLinkThroughATunnel(t *testing.T) {
 			if info, _ := a.Peer("b@h"); err != nil || !bytes.Equal(got, sent) || info.Via != "c@h" {
 				t.Errorf("%d bytes have come back through %q: %v", len(got), info.Via, err)
 			}
-			if work, least := carrier.Work(), 4*int64(len(sent)-trialAllowance); work < least {
+			if work, least := carrier.PayloadBytes(), 4*int64(len(sent)-trialAllowance); work < least {
 				t.Errorf("the carrier counts %d bytes as its work, and has relayed at least %d", work, least)
 			}
 		})

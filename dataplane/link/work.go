@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// CountAsProbes excludes the frames of the given kinds from Work. Call it before Start.
+// CountAsProbes excludes the frames of the given kinds from PayloadBytes. Call it before Start.
 func (t *Transport) CountAsProbes(kinds ...FrameKind) { t.probeKinds = kinds }
 
-// Work returns the bytes of real traffic on this node's links: Traffic in both directions, less the test traffic (probes), of which a
+// PayloadBytes returns the bytes of real traffic on this node's links: Traffic in both directions, less the test traffic (probes), of which a
 // failing link causes a lot. The number can fall while probes are in flight. It includes the bytes that this node relays for the detours of
 // other nodes, since they use its bandwidth too.
-func (t *Transport) Work() int64 {
+func (t *Transport) PayloadBytes() int64 {
 	sent, received := t.Traffic()
 	return int64(sent+received) + t.relayedBytes.Load() - t.probeBytes.Load()
 }
@@ -19,7 +19,7 @@ func (t *Transport) Work() int64 {
 // trialAllowance is how many bytes at the beginning of a tunnel do not count as work: the tunnel may be only the trial of a route.
 const trialAllowance = 16 * trialBytes
 
-// relayMeter adds one direction of a tunnel to the Work of the carrier, which is the node that relays a detour between two other nodes.
+// relayMeter adds one direction of a tunnel to the PayloadBytes of the carrier, which is the node that relays a detour between two other nodes.
 type relayMeter struct {
 	t      *Transport
 	passed int64
@@ -32,7 +32,7 @@ func (m *relayMeter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// countProbe records the bytes of a frame of one of the probeKinds, so that Work leaves them out.
+// countProbe records the bytes of a frame of one of the probeKinds, so that PayloadBytes leaves them out.
 func (t *Transport) countProbe(kind FrameKind, parts ...[]byte) {
 	if !slices.Contains(t.probeKinds, kind) {
 		return
@@ -42,7 +42,7 @@ func (t *Transport) countProbe(kind FrameKind, parts ...[]byte) {
 	}
 }
 
-// countEcho records the bytes of an echo call and of its answer, so that Work leaves them out.
+// countEcho records the bytes of an echo call and of its answer, so that PayloadBytes leaves them out.
 func (t *Transport) countEcho(body []byte) { t.probeBytes.Add(2 * int64(len(body))) }
 
 // answerEcho is the handler of callEcho.

@@ -54,7 +54,7 @@ func (s *session) queue(f Flow, kind FrameKind, parts ...[]byte) (room int, err 
 		return 0, fmt.Errorf("%w: %s", ErrNotConnected, s.id.Node)
 	case s.waiting.Waiting() == 0 && s.next.size+size <= s.writeSize:
 		s.next.frame(kind, size, parts)
-		return s.waiting.Share(), nil
+		return s.waiting.FlowLimit(), nil
 	}
 	return s.waiting.Push(f, fair.Frame{Kind: uint8(kind), Parts: slices.Clone(parts)}), nil
 }
@@ -78,7 +78,7 @@ func (s *session) wakeWriter() {
 	}
 }
 
-// wakeWriterSoon arranges for the writer to be woken after Lateness, unless that is arranged already. A write does not stop the timer, because
+// wakeWriterSoon arranges for the writer to be woken after MaxFlushDelay, unless that is arranged already. A write does not stop the timer, because
 // resetting a running timer is cheaper than starting one, which would wake a thread.
 func (s *session) wakeWriterSoon() {
 	s.mu.Lock()
@@ -86,9 +86,9 @@ func (s *session) wakeWriterSoon() {
 	switch {
 	case s.flushDeferred || s.closing:
 	case s.late == nil:
-		s.late = time.AfterFunc(Lateness, s.wakeWriter)
+		s.late = time.AfterFunc(MaxFlushDelay, s.wakeWriter)
 	default:
-		s.late.Reset(Lateness)
+		s.late.Reset(MaxFlushDelay)
 	}
 	s.flushDeferred = true
 }
@@ -103,7 +103,7 @@ func (s *session) take(most int, full bool) (batch outgoing, drained []Flow, sha
 	if s.closing && !s.flush {
 		return batch, nil, 0, true
 	}
-	if size := min(most, s.pace.Write()); size != s.writeSize {
+	if size := min(most, s.pace.WriteSize()); size != s.writeSize {
 		s.writeSize = size
 		s.waiting.SetTurn(size / 2)
 	}
@@ -124,14 +124,14 @@ func (s *session) take(most int, full bool) (batch outgoing, drained []Flow, sha
 		s.urgent.frame(kindGoodbye, len(s.cause.Err.Error()), [][]byte{[]byte(s.cause.Err.Error())})
 		s.flush = false
 	}
-	return s.urgent.take(), s.waiting.Drained(), s.waiting.Share(), false
+	return s.urgent.take(), s.waiting.Drained(), s.waiting.FlowLimit(), false
 }
 
 // writeLoop writes what is queued until the link closes.
 func (s *session) writeLoop() error {
 	keepalive := time.NewTicker(s.t.cfg.Keepalive)
 	defer keepalive.Stop()
-	s.limitUnsent(fair.MostWrite)
+	s.limitUnsent(fair.MaxWrite)
 	s.turn.Lock()
 	defer s.turn.Unlock()
 	var last time.Time // when the previous write ended; zero after a pause
@@ -240,7 +240,7 @@ func (s *session) write(bufs net.Buffers) error {
 
 // encrypt takes one write's worth out of bufs. The records are valid until the next call.
 func (s *session) encrypt(bufs *net.Buffers) ([]byte, error) {
-	records, err := s.records.encrypt(s.data, bufs, fair.MostWrite)
+	records, err := s.records.encrypt(s.data, bufs, fair.MaxWrite)
 	if err != nil {
 		return nil, fmt.Errorf("link: encrypt for %s: %w", s.id.Node, err)
 	}
@@ -312,9 +312,9 @@ func (s *session) recordWrite(size int, took time.Duration) {
 		delivered = deliveryRate(tcp)
 	}
 	s.mu.Lock()
-	before := s.pace.Write()
+	before := s.pace.WriteSize()
 	s.pace.Adapt(delivered)
-	now := s.pace.Write()
+	now := s.pace.WriteSize()
 	s.mu.Unlock()
 	if now != before {
 		s.limitUnsent(now)

@@ -29,8 +29,8 @@ const (
 // For most messages, the fields other than the two names, the properties and the body take 8 bytes. Decode reads the result.
 func Append(b []byte, m *Message) []byte { return bigcopy.Append(AppendHead(b, m), m.Body) }
 
-// InPlace is the size from which a body is not copied, but sent from its own memory after the output of AppendHead.
-const InPlace = 512
+// ZeroCopyThreshold is the size from which a body is not copied, but sent from its own memory after the output of AppendHead.
+const ZeroCopyThreshold = 512
 
 // AppendHead is Append without the bytes of the body, which are the end of the encoding.
 func AppendHead(b []byte, m *Message) []byte {
@@ -56,7 +56,7 @@ func Size(m *Message) int {
 
 // Split returns the body if it is large enough to be sent in place, and otherwise nil. size is an upper bound for the rest of the encoding.
 func Split(m *Message) (inPlace []byte, size int) {
-	if len(m.Body) < InPlace {
+	if len(m.Body) < ZeroCopyThreshold {
 		return nil, Size(m)
 	}
 	return m.Body, Size(m) - len(m.Body)

@@ -14,7 +14,7 @@ type Message struct {
 	Priority   uint8 // from the properties
 	// Hops counts how often the broker has dead-lettered the message since a client last published or rejected it, up to MaxHops.
 	Hops uint8
-	// FansOut is set if the message's copies for all its target queues take much memory on this node; see For. The flag is neither sent nor
+	// FansOut is set if the message's copies for all its target queues take much memory on this node; see WithFanOut. The flag is neither sent nor
 	// stored.
 	FansOut bool
 	// Expiry is when the message expires, on the cluster's steady clock; 0 means never (mirroring.md: expiry travels as an absolute time).
@@ -27,8 +27,8 @@ const MaxHops = 63
 // fanOutBytes is the total size of a message's copies from which FansOut is set.
 const fanOutBytes = 256 << 10
 
-// For returns the message with FansOut set for the given number of target queues.
-func (m Message) For(queues int) Message {
+// WithFanOut returns the message with FansOut set for the given number of target queues.
+func (m Message) WithFanOut(queues int) Message {
 	m.FansOut = queues > 2 && queues*(len(m.Body)+len(m.Properties)) >= fanOutBytes
 	return m
 }

@@ -98,11 +98,11 @@ func (l *lostMessages) wantsBetween(from, to uint64) bool {
 	return from < to && len(rest) > 0 && rest[0].First < to
 }
 
-// coarse returns the account with at most the given number of runs of wanted positions, so that it fits into the copy's stored metadata.
+// withMergedRuns returns the account with at most the given number of runs of wanted positions, so that it fits into the copy's stored metadata.
 // The last run then covers all further runs and the gaps between them, so no copy drops a lost message. A consumed message in such a gap
 // may be mistaken for a found one, so the count is marked as unknown.
-func (l lostMessages) coarse(runs int) lostMessages {
+func (l lostMessages) withMergedRuns(runs int) lostMessages {
 	l.more = l.more || len(l.wanted) > runs
-	l.wanted = coarse(l.wanted, runs)
+	l.wanted = mergeRuns(l.wanted, runs)
 	return l
 }

@@ -24,10 +24,10 @@ type Ring interface {
 	BroadcastParts(class gm.Class, head, tail []byte) (number uint64, err error)
 	// Full reports whether a message of class Bulk would not fit now. If so, a gm.WindowOpen follows.
 	Full() bool
-	// Lazy says that nobody waits for this member's newest message, so it may be sent a few milliseconds later, with others.
-	Lazy(number uint64)
-	// Awaited says that sender waits until all members have received its message with this number, whether or not it is on disk.
-	Awaited(sender gm.Member, number uint64)
+	// MarkLazy says that nobody waits for this member's newest message, so it may be sent a few milliseconds later, with others.
+	MarkLazy(number uint64)
+	// MarkAwaited says that sender waits until all members have received its message with this number, whether or not it is on disk.
+	MarkAwaited(sender gm.Member, number uint64)
 	// Persisted says that all of sender's messages up to number are durable here. Senders that have left are ignored.
 	Persisted(sender gm.Member, number uint64)
 	// Leave ends the membership; no output follows.
@@ -35,7 +35,7 @@ type Ring interface {
 }
 
 // Env is the interface through which a Replica uses its node. It is called on the goroutine that called the Replica. None of its methods
-// may call the Replica back, apart from Acting, whose result receives later events.
+// may call the Replica back, apart from BecameMaster, whose result receives later events.
 type Env interface {
 	// JoinRing makes this node's member of the queue's group; the first Install follows.
 	JoinRing(self gm.Member) (Ring, error)
@@ -57,10 +57,10 @@ type Env interface {
 	// rest once the receiver has answered. The receiving Replica gets the message in one piece through SyncMessage. The result is false if
 	// the member cannot be reached now. LinkDown reports when messages may have been lost with a link.
 	SendSync(to gm.Member, head, rest []byte) bool
-	// Acting says that this node's copy is the master from now on. Backing may be used, and its events go to the returned value.
-	Acting(t Term) queue.Events
+	// BecameMaster says that this node's copy is the master from now on. Backing may be used, and its events go to the returned value.
+	BecameMaster(t Term) queue.Events
 	// Resigned says that the copy is no longer the master, or has suspended its operations. No event follows, and every Backing call fails
-	// with ErrNotActing until the next Acting.
+	// with ErrNotActing until the next BecameMaster.
 	Resigned(r Resignation)
 	// Report passes on an event for the operator's log. Each event is reported once.
 	Report(e Event)
@@ -96,16 +96,16 @@ type Assignment struct {
 	Predecessor Predecessor
 	// Recovering is set if the master was named by RecoverQueue, and MasterActing is not committed yet.
 	Recovering bool
-	// Absent is set unless this node is known to have followed the previous epoch's master until the queue went down.
-	Absent bool
-	// Late is this node's entry in state.Queue.Late, if it has one: the queue has continued after an outage without comparing this copy.
+	// MissedPreviousEpoch is set unless this node is known to have followed the previous epoch's master until the queue went down.
+	MissedPreviousEpoch bool
+	// Late is this node's entry in state.Queue.LateCopies, if it has one: the queue has continued after an outage without comparing this copy.
 	Late state.LateCopy
 	// Purge is the last purge that an absent copy may have missed, or nil.
 	Purge *state.Purge
 	Sync  SyncPolicy
-	// Repaired are the nodes whose mirrors are synchronised without being asked, even if Sync is not Automatic. Temporary are the nodes to
+	// AutoSyncNodes are the nodes whose mirrors are synchronised without being asked, even if Sync is not Automatic. Temporary are the nodes to
 	// whose mirrors Sync.Automatic does not apply.
-	Repaired, Temporary []string
+	AutoSyncNodes, Temporary []string
 	// With TwoDisks, a persistent message is confirmed only when a mirror has it too, unless Replica.ConfirmAlone says otherwise.
 	TwoDisks bool
 	// Durable makes a copy durable that was opened as transient, because its queue has been altered. View has a new version then.
@@ -120,8 +120,8 @@ type Term struct {
 	FirstSeq uint64 // the first position (sequence number) that this master assigns
 	// HandedOver is set if this copy has seen the previous master end its epoch, and so has received all of that master's operations.
 	HandedOver bool
-	// Missed is set if this copy continues from its disk, and the queue has had masters that the disk knows nothing of.
-	Missed bool
+	// MissedEpochs is set if this copy continues from its disk, and the queue has had masters that the disk knows nothing of.
+	MissedEpochs bool
 	// Lossy is set if this copy was promoted without being synchronised.
 	Lossy bool
 	// Lost is how many messages of the old master this copy is known to lack, not counting those that were in flight. It is -1 if the
@@ -135,7 +135,7 @@ type Term struct {
 type Resignation uint8
 
 const (
-	// Suspended means that a planned move is under way. If the move fails, Acting follows with a new epoch, and otherwise Deposed.
+	// Suspended means that a planned move is under way. If the move fails, BecameMaster follows with a new epoch, and otherwise Deposed.
 	Suspended Resignation = iota + 1
 	// Deposed means that another member is master, and this copy stays as a mirror.
 	Deposed
@@ -206,8 +206,8 @@ const (
 	SyncInterrupted
 	// Lost says that this master's disk has lost Messages that no other copy is known to have. Detail gives their positions.
 	Lost
-	// Found says that another copy had Messages that counted as lost.
-	Found
+	// LostMessagesRecovered says that another copy had Messages that counted as lost.
+	LostMessagesRecovered
 	// WasExpelled says that the copy has stopped because it is no longer in the view.
 	WasExpelled
 )
@@ -258,9 +258,9 @@ type Config struct {
 	// MayFill reports whether a synchronisation may add so many bytes to the disk of this copy, as a mirror. It is asked only with
 	// warren_0_8, since a master of 0.7.0 cannot be told to wait. nil: a synchronisation may take all that the store admits.
 	MayFill func(bytes int) bool
-	// Release8, if not nil, reports whether the feature flag warren_0_8 is enabled. The lists of held and lacking positions need it
+	// FeatureRelease8Enabled, if not nil, reports whether the feature flag warren_0_8 is enabled. The lists of held and lacking positions need it
 	// (lacking.go).
-	Release8 func() bool
+	FeatureRelease8Enabled func() bool
 	// Calendar may be nil. The copy then does not record when messages arrive.
 	Calendar Calendar
 	// Limits has every field set (Limits.WithDefaults), and may be shared between copies. nil: the defaults.

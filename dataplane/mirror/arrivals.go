@@ -52,7 +52,7 @@ func (r *Replica) noteArrival(e *backingqueue.Entry) error {
 	}
 	if now := r.cfg.Calendar.Now(); !a.table.Covers(now) {
 		if len(a.table) >= a.thinAt || r.q.Stats().Messages == 0 {
-			a.table = a.table.Thin(now, r.mayHold)
+			a.table = a.table.Compact(now, r.mayHold)
 			a.thinAt = 2 * len(a.table)
 		}
 		a.table, a.changed = a.table.Add(e.Seq, now), true
@@ -79,7 +79,7 @@ func (r *Replica) markUndatedArrivals() error {
 		return nil
 	}
 	stats := r.q.Stats()
-	missing := int(r.lacks().messages) // messages that the master holds and this copy does not
+	missing := int(r.missingCount().messages) // messages that the master holds and this copy does not
 	if a := &r.arrivals; len(a.table) == 0 && stats.Messages+missing > 0 {
 		a.table, a.changed = ages.Table{{Arrival: ages.Arrival{To: r.cfg.Calendar.Now()}}}, true
 	}

@@ -24,7 +24,7 @@ func dated(t *testing.T, calendar *playedCalendar, messages uint64) *pair {
 	p.a.rep.cfg.Calendar = calendar
 	for n := uint64(1); n <= messages; n++ {
 		calendar.now = clock.Even(n * minute)
-		p.a.publish(n, queue.TakenNew)
+		p.a.publish(n, queue.PublishStored)
 	}
 	return p
 }
@@ -48,7 +48,7 @@ func TestAgesOutliveARestartAndThoseOfConsumedMessagesAreDropped(t *testing.T) {
 			p.remove(n - 1)
 		}
 		calendar.now = clock.Even(n * minute)
-		p.a.publish(n, queue.TakenNew)
+		p.a.publish(n, queue.PublishStored)
 	}
 	p.a.wantArrivals("the master", 37, 38, 39, 40)
 	marks := len(p.a.rep.Arrivals())
@@ -66,7 +66,7 @@ func TestMirrorTakesTheAgesOfOlderMessagesFromItsMaster(t *testing.T) {
 	p.join(SyncPolicy{}, nil, calendar.configure)
 	for n := uint64(4); n <= 8; n++ {
 		calendar.now = clock.Even(n * minute)
-		p.a.publish(n, queue.TakenNew)
+		p.a.publish(n, queue.PublishStored)
 		p.ring()
 	}
 	p.b.wantArrivals("the mirror", 4, 8)

@@ -18,7 +18,7 @@ func (r *Replica) Assign(a Assignment) error {
 		}
 		return nil
 	}
-	prev := r.a
+	prev := r.assignment
 	// lastLoss records only the losses of earlier epochs, not one that the present promotion has counted; see missedLoss.
 	if a.LastLossEpoch < a.Epoch {
 		r.lastLoss = max(r.lastLoss, a.LastLossEpoch)
@@ -38,7 +38,7 @@ func (r *Replica) Assign(a Assignment) error {
 			r.joiners[m] = j
 		}
 	}
-	r.a, r.self = a, self
+	r.assignment, r.self = a, self
 	if err := r.becomeDurable(); err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (r *Replica) Assign(a Assignment) error {
 // becomeDurable switches a transient copy's store if the queue has been made durable. That must precede the installation of the view, in
 // which the master's persistent messages arrive.
 func (r *Replica) becomeDurable() error {
-	if !r.a.Durable || r.cfg.Durable {
+	if !r.assignment.Durable || r.cfg.Durable {
 		return nil
 	}
 	lsn, err := r.q.MakeDurable()
@@ -82,16 +82,16 @@ func (r *Replica) becomeDurable() error {
 // the ring, and notes the members that have left, whose last messages may still come.
 func (r *Replica) connect() error {
 	switch {
-	case r.a.Mirrored && r.ring == nil:
+	case r.assignment.Mirrored && r.ring == nil:
 		ring, err := r.env.JoinRing(r.self)
 		if err != nil {
 			return r.failed("join the ring", err)
 		}
-		// fresh says that the ring has yet to tell this member from which message on it receives broadcasts.
-		r.ring, r.view, r.fresh, r.wasInRing = ring, gm.View{}, true, true
-	case !r.a.Mirrored && r.ring != nil:
+		// awaitingBaseline says that the ring has yet to tell this member from which message on it receives broadcasts.
+		r.ring, r.view, r.awaitingBaseline, r.wasInRing = ring, gm.View{}, true, true
+	case !r.assignment.Mirrored && r.ring != nil:
 		r.ring.Leave()
-		r.ring, r.view, r.fresh = nil, gm.View{}, false
+		r.ring, r.view, r.awaitingBaseline = nil, gm.View{}, false
 		r.persist.want(r.term.waitForLocalDiskOnly(), needNow)
 		r.persist.reset()
 		r.incoming = nil
@@ -99,23 +99,23 @@ func (r *Replica) connect() error {
 		clear(r.joiners)
 		clear(r.departed)
 	}
-	if r.ring == nil || r.a.View.Version <= r.view.Version {
+	if r.ring == nil || r.assignment.View.Version <= r.view.Version {
 		return nil
 	}
 	for _, m := range r.view.Members {
-		if !holds(r.a.View, m) {
+		if !holds(r.assignment.View, m) {
 			if _, known := r.departed[m]; !known {
 				r.departed[m] = false // becomes true once no more of its messages can come
 			}
 			delete(r.joiners, m)
 		}
 	}
-	r.view = r.a.View
+	r.view = r.assignment.View
 	// The oldest member of a view has nobody from whom it could learn where the broadcasts begin.
 	if r.view.Members[0] == r.self {
-		r.fresh = false
+		r.awaitingBaseline = false
 	}
-	if err := r.ring.Install(r.a.View); err != nil {
+	if err := r.ring.Install(r.assignment.View); err != nil {
 		return r.failed("install view", err)
 	}
 	return nil
@@ -125,25 +125,25 @@ func (r *Replica) connect() error {
 // this copy if it is named master but has found no store, and lets a first member of a new queue apply the master's operations at once. The
 // record alone never makes a copy synchronised, because its disk may have lost a message since the master declared it complete.
 func (r *Replica) reconcileWithRecord() {
-	for i, m := range r.a.View.Members {
-		if i < len(r.a.Synchronised) && r.a.Synchronised[i] {
+	for i, m := range r.assignment.View.Members {
+		if i < len(r.assignment.Synchronised) && r.assignment.Synchronised[i] {
 			delete(r.joiners, m)
 		}
 	}
-	empty := r.role == Idle && !r.cfg.Recovery.Found && r.a.Epoch > 1 && r.a.Master == r.self
+	empty := r.role == Idle && !r.cfg.Recovery.Found && r.assignment.Epoch > 1 && r.assignment.Master == r.self
 	r.lackingUnlisted.more = r.lackingUnlisted.more || empty // the store is missing, so an unknown number of messages is lost
 	// The rest concerns only a copy that the record counts as synchronised, and that was not promoted with a loss (lossy).
-	if !r.recordedAsSynchronised(r.self) || r.lossy() {
+	if !r.recordedAsSynchronised(r.self) || r.isLossyPromotion() {
 		r.unsyncProposed = false
 		return
 	}
-	// The record counts this copy as synchronised, but its store is gone, so the copy must not be trusted (Disown).
+	// The record counts this copy as synchronised, but its store is gone, so the copy must not be trusted (MarkForeign).
 	if empty {
-		r.standing.Disown()
+		r.copyState.MarkForeign()
 	}
 	blank := len(r.meta.epochs) == 0 && r.next == 1
-	if r.role == Idle && r.ring != nil && blank && r.standing.Trusted() && !r.missedLoss() {
-		r.standing.Follow() // a new queue starts empty on every member
+	if r.role == Idle && r.ring != nil && blank && r.copyState.IsTrusted() && !r.missedLoss() {
+		r.copyState.Follow() // a new queue starts empty on every member
 	}
 }
 
@@ -151,7 +151,7 @@ func (r *Replica) reconcileWithRecord() {
 // copy or none. If the previous master is still in the view, this is a planned move, and this copy must wait for that master's last
 // operation, MasterEnds.
 func (r *Replica) updateRole(prev Assignment) {
-	if r.a.Epoch > prev.Epoch {
+	if r.assignment.Epoch > prev.Epoch {
 		r.masterActingProposed = false
 		switch {
 		case r.role == Promoting && prev.Master == r.self: // named again before it acted, so it still waits for the same things
@@ -161,7 +161,7 @@ func (r *Replica) updateRole(prev Assignment) {
 			r.awaitedMasterEnd = stream{}
 		}
 	}
-	if r.a.Status != Running || r.a.Master != r.self {
+	if r.assignment.Status != Running || r.assignment.Master != r.self {
 		if r.role != Slave {
 			r.depose()
 		}
@@ -171,12 +171,12 @@ func (r *Replica) updateRole(prev Assignment) {
 	switch {
 	case r.role == Idle || r.role == Slave:
 		r.role = Promoting
-	case r.role != Promoting && r.a.Epoch > r.term.Epoch:
+	case r.role != Promoting && r.assignment.Epoch > r.term.Epoch:
 		if r.role == Master {
 			r.env.Resigned(Suspended)
 		}
 		r.role = Promoting
-		r.grants = max(r.grants, r.a.View.Version) // after a failed move (KeepMaster), no other master's leases have to expire
+		r.grants = max(r.grants, r.assignment.View.Version) // after a failed move (KeepMaster), no other master's leases have to expire
 	}
 }
 
@@ -185,7 +185,7 @@ func (r *Replica) updateRole(prev Assignment) {
 func (r *Replica) depose() {
 	if r.role == Master || r.role == Ending {
 		r.env.Resigned(Deposed)
-		r.env.Report(r.event(MasterStopped, r.a.Master, 0, "another member is master"))
+		r.env.Report(r.event(MasterStopped, r.assignment.Master, 0, "another member is master"))
 	}
 	r.retrievals = nil
 	r.dropRuns()

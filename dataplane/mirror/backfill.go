@@ -33,10 +33,10 @@ func (r *Replica) reviewSecondCopies() {
 	s := &r.term.second
 	// Without TwoDisks a confirm needs no mirror, so from stays 0 and no publish is single.
 	s.from = 0
-	if r.a.TwoDisks {
+	if r.assignment.TwoDisks {
 		s.from = math.MaxUint64
 	}
-	for _, m := range r.a.View.Members {
+	for _, m := range r.assignment.View.Members {
 		if m != r.self {
 			s.from = min(s.from, r.joiners[m].baseline) // 0 for a synchronised mirror, which is not in joiners and has everything
 		}

@@ -17,7 +17,7 @@ func (g *rig) twoDisks(version uint64, synced int, ms ...gm.Member) {
 		a.Synchronised = append(a.Synchronised, i < synced)
 	}
 	g.must(g.rep.Assign(a))
-	g.must(g.rep.GrantsClear(version))
+	g.must(g.rep.LeaseGrantsExpired(version))
 }
 
 // settled lets the ring and the disk complete all that was broadcast.
@@ -32,13 +32,13 @@ func bereft(t *testing.T) *rig {
 	g := newRig(t, mA, nil, release8(Limits{}))
 	g.twoDisks(2, 2, mA, mB)
 	g.attach(1)
-	g.publish(1, queue.TakenNew)
+	g.publish(1, queue.PublishStored)
 	g.settled()
 	g.wants("with the mirror", "confirm 1")
-	g.publish(2, queue.TakenNew)
+	g.publish(2, queue.PublishStored)
 	g.twoDisks(3, 1, mA)
 	g.closed(mB)
-	g.publish(3, queue.TakenNew)
+	g.publish(3, queue.PublishStored)
 	g.settled()
 	g.wants("alone")
 	if !g.rep.AwaitsMirror() {
@@ -64,7 +64,7 @@ func TestConfirmWaitsUntilAStandInHasTheMessage(t *testing.T) {
 		standIn.hear(mA, m.payload)
 	}
 	standIn.holds("the stand-in", 2, 3)
-	if lacks, more := standIn.rep.Lacks(); lacks != 1 || more {
+	if lacks, more := standIn.rep.MissingCount(); lacks != 1 || more {
 		t.Errorf("the stand-in lacks %d messages (perhaps more: %t)", lacks, more)
 	}
 	_, err := standIn.rep.SyncStep()
@@ -110,10 +110,10 @@ func TestRepeatAfterAFailoverIsBackfilled(t *testing.T) {
 		Master: mB, Epoch: 2, TwoDisks: true,
 	}
 	g.must(g.rep.Assign(a))
-	g.must(g.rep.GrantsClear(5))
+	g.must(g.rep.LeaseGrantsExpired(5))
 	g.closed(mA)
 	g.attach(2)
-	g.publish(2, queue.TakenRepeat)
+	g.publish(2, queue.PublishDuplicate)
 	g.settled()
 	g.wants("alone")
 	a.View, a.Synchronised = gm.View{Version: 6, Members: []gm.Member{mB, mC}}, []bool{true, false}

@@ -12,7 +12,7 @@ import (
 // broadcastApplied broadcasts to the queue's other copies an operation that this copy has already applied, and that uses none of the ring's
 // flow-control credit. n says how urgently the local store must make the operation durable. If the ring has no room, the operation waits in
 // the outbox, a FIFO of deferred broadcasts.
-func (r *Replica) broadcastApplied(class gm.Class, payload []byte, n need) error {
+func (r *Replica) broadcastApplied(class gm.Class, payload []byte, n durabilityNeed) error {
 	return r.castDeferred(deferred{class: class, payload: payload, lsn: r.q.Last(), need: r.durable(n)})
 }
 
@@ -20,7 +20,7 @@ func (r *Replica) broadcastApplied(class gm.Class, payload []byte, n need) error
 // publishes). They are broadcast as one message before any other broadcast, at the next Flush, or when they reach Limits.GatherBytes.
 func (r *Replica) gatherSmallOp(payload []byte) error {
 	r.term.gathered = joinOps(r.term.gathered, payload)
-	if !r.limits.Hit("GatherBytes", len(r.term.gathered) >= r.limits.GatherBytes) {
+	if !r.limits.NoteReached("GatherBytes", len(r.term.gathered) >= r.limits.GatherBytes) {
 		return nil
 	}
 	return r.broadcastGathered()
@@ -47,7 +47,7 @@ func (r *Replica) castDeferred(d deferred) error {
 			return err
 		}
 	}
-	if r.limits.Hit("OutboxOperations", len(r.term.outbox) >= r.limits.OutboxOperations) {
+	if r.limits.NoteReached("OutboxOperations", len(r.term.outbox) >= r.limits.OutboxOperations) {
 		return r.failed("broadcast", fmt.Errorf("%d operations wait: %w", len(r.term.outbox), gm.ErrWindowFull))
 	}
 	r.term.outbox = append(r.term.outbox, d)
@@ -65,7 +65,7 @@ func (r *Replica) send(d deferred) (full bool, err error) {
 		return false, r.failed("broadcast", err)
 	}
 	if d.lazy {
-		r.ring.Lazy(n)
+		r.ring.MarkLazy(n)
 	}
 	r.term.last = n
 	r.persist.push(r.self, n, d.lsn, d.need)
@@ -109,6 +109,6 @@ type deferred struct {
 	class   gm.Class
 	payload []byte
 	lsn     backingqueue.LSN
-	need    need
+	need    durabilityNeed
 	lazy    bool
 }

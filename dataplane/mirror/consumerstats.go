@@ -8,7 +8,7 @@ import (
 // consumerStats holds the newest statistics of how long the queue's consumers take, so that they survive a change of master.
 type consumerStats struct {
 	queue.ConsumerStats
-	untold bool // the statistics have yet to be stored and broadcast
+	unsent bool // the statistics have yet to be stored and broadcast
 }
 
 var _ queue.ConsumerStatsKeeper = backing{}
@@ -18,15 +18,15 @@ func (b backing) ConsumerStats() queue.ConsumerStats { return b.r.consumerStats.
 
 // KeepConsumerStats implements queue.ConsumerStatsKeeper.
 func (b backing) KeepConsumerStats(stats queue.ConsumerStats) {
-	b.r.consumerStats = consumerStats{ConsumerStats: stats, untold: true}
+	b.r.consumerStats = consumerStats{ConsumerStats: stats, unsent: true}
 }
 
 // resend has the statistics sent again, for a mirror that joins.
-func (s *consumerStats) resend() { s.untold = s.ConsumerStats != queue.ConsumerStats{} }
+func (s *consumerStats) resend() { s.unsent = s.ConsumerStats != queue.ConsumerStats{} }
 
 // servedFlag encodes stats.Served as a number, for the ring and the disk.
 func servedFlag(stats queue.ConsumerStats) uint64 {
-	if stats.Served {
+	if stats.HadRegularConsumers {
 		return 1
 	}
 	return 0
@@ -34,7 +34,7 @@ func servedFlag(stats queue.ConsumerStats) uint64 {
 
 // broadcastConsumerStats stores and broadcasts new statistics.
 func (r *Replica) broadcastConsumerStats() error {
-	if !r.consumerStats.untold || r.role != Master {
+	if !r.consumerStats.unsent || r.role != Master {
 		return nil
 	}
 	stats := r.consumerStats.ConsumerStats
@@ -48,12 +48,12 @@ func (r *Replica) broadcastConsumerStats() error {
 func encodeConsumerStats(stats queue.ConsumerStats) []byte {
 	b := head(start(32), 3, opConsumerStats)
 	b = fastmsgpack.AppendUint(b, servedFlag(stats))
-	b = fastmsgpack.AppendInt(b, stats.Usual)
+	b = fastmsgpack.AppendInt(b, stats.Typical)
 	return fastmsgpack.AppendInt(b, stats.Longest)
 }
 
 func readConsumerStats(r *fastmsgpack.Reader) queue.ConsumerStats {
-	return queue.ConsumerStats{Served: r.Uint() != 0, Usual: r.Int(), Longest: r.Int()}
+	return queue.ConsumerStats{HadRegularConsumers: r.Uint() != 0, Typical: r.Int(), Longest: r.Int()}
 }
 
 // storeConsumerStats adopts the statistics and writes them. They become durable with the next sync.

@@ -11,7 +11,7 @@ func (g *rig) statsKeeper() queue.ConsumerStatsKeeper {
 }
 
 func TestHowLongConsumersTakeOutlivesTheMaster(t *testing.T) {
-	stats := queue.ConsumerStats{Served: true, Usual: 20, Longest: 900}
+	stats := queue.ConsumerStats{HadRegularConsumers: true, Typical: 20, Longest: 900}
 	for _, joinsLater := range []bool{true, false} {
 		p := alone(t, 1)
 		if !joinsLater {

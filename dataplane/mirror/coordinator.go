@@ -16,7 +16,7 @@ func (r *Replica) sendPosition() error {
 		return nil
 	}
 	var to []gm.Member
-	for _, m := range r.a.View.Members {
+	for _, m := range r.assignment.View.Members {
 		if _, ok := r.joiners[m]; !ok && m != r.self && !r.recordedAsSynchronised(m) {
 			to = append(to, m)
 		}
@@ -27,10 +27,10 @@ func (r *Replica) sendPosition() error {
 	// held lists the positions of the master's messages, merged into at most Limits.HeldRanges ranges. It is sent only once the feature
 	// flag warren_0_8 is enabled.
 	var held []backingqueue.Range
-	if r.release8() {
+	if r.featureRelease8Enabled() {
 		held = r.allHeld()
-		r.limits.Hit("HeldRanges", len(held) > r.limits.HeldRanges)
-		held = coarse(held, r.limits.HeldRanges)
+		r.limits.NoteReached("HeldRanges", len(held) > r.limits.HeldRanges)
+		held = mergeRuns(held, r.limits.HeldRanges)
 	}
 	st := r.q.Stats()
 	// A damaged message that the store has just dropped is missing from st, so the Position must list it as lost.
@@ -45,7 +45,7 @@ func (r *Replica) sendPosition() error {
 	// The table of origins (publishers) goes in parts. The first part is sent even if the table is empty.
 	for first := true; first || len(lines) > 0; first = false {
 		n := len(lines)
-		if r.limits.Hit("OriginsPerMessage", n > r.limits.OriginsPerMessage) {
+		if r.limits.NoteReached("OriginsPerMessage", n > r.limits.OriginsPerMessage) {
 			n = r.limits.OriginsPerMessage
 		}
 		if err := r.broadcastApplied(gm.Control, encodeOrigins(first, lines[:n]), needNothing); err != nil {
@@ -97,13 +97,13 @@ func (r *Replica) proposeSynchronised() error {
 	if err := r.completeDrainedJoiners(); err != nil {
 		return err
 	}
-	for _, m := range r.a.View.Members {
+	for _, m := range r.assignment.View.Members {
 		j, ok := r.joiners[m]
 		if ok && j.whole && !j.proposed && j.number <= r.term.persisted && r.retrievals[m] == nil {
 			j.proposed = true
 			r.joiners[m] = j
 			r.env.Propose(&state.MirrorSynchronised{
-				Queue: uint64(r.cfg.Queue), Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex, View: r.a.View.Version,
+				Queue: uint64(r.cfg.Queue), Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex, View: r.assignment.View.Version,
 			})
 		}
 	}
@@ -117,7 +117,7 @@ func (r *Replica) completeDrainedJoiners() error {
 		return nil
 	}
 	var done []gm.Member
-	for _, m := range r.a.View.Members {
+	for _, m := range r.assignment.View.Members {
 		j, ok := r.joiners[m]
 		if !ok || j.whole {
 			continue
@@ -152,7 +152,7 @@ type move struct {
 // master.
 func (r *Replica) HandOver(to gm.Member) error {
 	if r.role != Master || r.ring == nil {
-		return fmt.Errorf("hand over queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
+		return fmt.Errorf("hand over queue %q, epoch %d: %w", r.cfg.Name, r.assignment.Epoch, ErrNotActing)
 	}
 	// A stale mirror counts as synchronised, but lacks lost messages that this master has got back.
 	if to == r.self || !r.recordedAsSynchronised(to) || r.term.staleMirrors[to] {

@@ -18,11 +18,11 @@ const pageSize = 64
 // in memory, at most one for each message of the queue, so that the next master can continue with them.
 type returns struct {
 	pages map[uint64][]tally // by position/pageSize; ascending, and never empty
-	line  int                // the value stored at the pseudo-position queue.DoubtLine
+	line  int                // the value stored at the pseudo-position queue.DoubtMarkerPosition
 
 	// On the master, untold has the pages with tallies that the mirrors have not been sent, and marks the positions of urgent counts that
 	// they have not been sent.
-	untold map[uint64]struct{}
+	unsent map[uint64]struct{}
 	marks  []uint64
 
 	changed map[uint64]uint64 // by page, a bit for each position whose stored count is out of date
@@ -57,10 +57,10 @@ func (t *returns) find(seq uint64) (page []tally, i int, found bool) {
 	return page, i, found
 }
 
-// get returns the count of a position, which is zero if none is stored. The pseudo-position queue.DoubtLine holds the doubt line, the
+// get returns the count of a position, which is zero if none is stored. The pseudo-position queue.DoubtMarkerPosition holds the doubt line, the
 // position below which a "delivered" mark counts as no attempt.
 func (t *returns) get(seq uint64) returnCount {
-	if seq == queue.DoubtLine {
+	if seq == queue.DoubtMarkerPosition {
 		return returnCount{count: t.line}
 	}
 	if len(t.pages) > 0 {
@@ -74,7 +74,7 @@ func (t *returns) get(seq uint64) returnCount {
 // set records a count in memory, and notes that the store is out of date.
 func (t *returns) set(c returnCount) {
 	t.markDirty(c.seq)
-	if c.seq == queue.DoubtLine {
+	if c.seq == queue.DoubtMarkerPosition {
 		t.line = c.count
 		return
 	}
@@ -147,7 +147,7 @@ func (t *returns) forgetOnPage(number uint64, gone func(seq uint64) bool) {
 	switch {
 	case len(page) == 0:
 		delete(t.pages, number)
-		delete(t.untold, number)
+		delete(t.unsent, number)
 	case 4*len(page) < cap(page):
 		t.pages[number] = slices.Clone(page)
 	default:

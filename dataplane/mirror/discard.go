@@ -55,7 +55,7 @@ func drained(st backingqueue.Stats, end uint64) bool { return st.Messages == 0 |
 // loss that this copy has not seen, or else at 0.
 func (r *Replica) sharedHistory(p *op) (lo, hi uint64) {
 	// Foreign content is not known to be the queue's at all.
-	if r.standing.Content() == standing.Foreign {
+	if r.copyState.Content() == standing.Foreign {
 		return 0, 0
 	}
 	hi = min(commonEnd(r.meta.epochs, r.next, p.epochs, p.seq), p.seq)
@@ -143,13 +143,13 @@ func (r *Replica) keepSharedHistory(p *op, lines []originLine) (kept int, err er
 func (r *Replica) removeUnshared(p *op, lines []originLine, unshared []backingqueue.Range, common uint64) error {
 	unseenFloor := p.floor.epoch > 0 && p.floor != r.meta.floor
 	forgotten := common == 0 && (isTruncated(p.epochs) || isTruncated(r.meta.epochs)) // a common epoch may have been dropped
-	incomparable := forgotten || r.standing.Content() == standing.Foreign
+	incomparable := forgotten || r.copyState.Content() == standing.Foreign
 	// The queue may lack messages if some of its lost messages are still missing, if it has lost an unknown number (more), or if it has
 	// continued after an outage without comparing this copy (Late.Concerns).
-	mayLack := p.lost.missing() > 0 || p.lost.more || r.a.Late.Concerns(r.meta.lastEpoch())
+	mayLack := p.lost.missing() > 0 || p.lost.more || r.assignment.Late.Concerns(r.meta.lastEpoch())
 	switch {
 	// The queue has had a loss that this copy has not seen. giveBackLabel marks the messages to be given back to the queue.
-	case r.a.LastLossEpoch > r.meta.lastEpoch() || unseenFloor:
+	case r.assignment.LastLossEpoch > r.meta.lastEpoch() || unseenFloor:
 		return r.quarantine(unshared, r.giveBackLabel(WhyDiverged))
 	case incomparable && mayLack:
 		return r.quarantine(unshared, r.giveBackLabel(WhyDiverged))

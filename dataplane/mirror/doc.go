@@ -4,7 +4,7 @@
 // # Terms
 //
 //   - A copy is one node's [Replica] with its store (Replica.q). The queue process (package queue) serves clients through the master's copy.
-//   - The record is the queue's entry in the cluster's metadata; Replica.a is its newest [Assignment]. The view is the list of members
+//   - The record is the queue's entry in the cluster's metadata; Replica.assignment is its newest [Assignment]. The view is the list of members
 //     that are up, and the ring (package gm) carries broadcasts among them. The stream is the sequence of the master's operations.
 //   - An epoch, or term, is one master's time in office. A position (seq) numbers a message in the queue, and grows for ever.
 //   - An origin is a source of publishes, such as a channel. It numbers its publishes, so that a master recognises a repeat. A ref is the
@@ -33,8 +33,8 @@
 //	New(Config) (*Replica, error)          the copy, over an open backing queue
 //	Assign(Assignment) error               each change of the queue's record in the metadata, in log order
 //	Output(gm.Output) error                each output of the ring member but Send and ResetLink
-//	DurableMoved()                         the backing queue's watermark has moved (Options.OnDurable)
-//	GrantsClear(viewVersion) error         every member of that view has told that it has no unexpired grant left to any
+//	DurableAdvanced()                         the backing queue's watermark has moved (Options.OnDurable)
+//	LeaseGrantsExpired(viewVersion) error         every member of that view has told that it has no unexpired grant left to any
 //	                                       incarnation that was declared down unfenced
 //	ProposalFailed(state.Command) error    a proposal was refused or got no answer
 //	NodeDown(node, incarnation) error      its channels are gone
@@ -80,7 +80,7 @@
 // before what other queues want there. When the last is answered SyncEnd names the mirror: at that point
 // of the stream it has exactly what the master has. Where consumers have drained all that is below the baseline, SyncEnd says so
 // without any of this. Whatever breaks a synchronisation, the next one finds by the offer what has arrived. A mirror that has
-// nothing to offer is left alone until SyncQueue, unless the policy or Assignment.Repaired says otherwise.
+// nothing to offer is left alone until SyncQueue, unless the policy or Assignment.AutoSyncNodes says otherwise.
 //
 // Offers are made to each master anew: what one master removed, or sent, another may not have heard of.
 //

@@ -55,7 +55,7 @@ func (r *Replica) Transfers() iter.Seq[Transfer] {
 		if r.role != Master {
 			return
 		}
-		for _, m := range r.a.View.Members {
+		for _, m := range r.assignment.View.Members {
 			if run := r.runs[m]; run != nil && !run.answered() && !yield(r.transferOf(run)) {
 				return
 			}

@@ -165,7 +165,7 @@ func fullMirror(t *testing.T, configure ...func(*Config)) *pair {
 	t.Helper()
 	p := alone(t, 6)
 	p.join(SyncPolicy{Automatic: true, Blocking: true}, nil, configure...)
-	p.b.store.Full(true)
+	p.b.store.SetFull(true)
 	p.offers()
 	p.take(steps(p.a))
 	return p
@@ -187,7 +187,7 @@ func TestMirrorWithoutRoomWaitsWithoutAPlace(t *testing.T) {
 	if n := p.a.timesReported(SyncInterrupted); n != 1 {
 		t.Errorf("the full disk was reported %d times", n)
 	}
-	p.b.store.Full(false)
+	p.b.store.SetFull(false)
 	p.ticks(noRoomRetryTicks)
 	p.finish()
 }
@@ -215,7 +215,7 @@ func TestFullMirrorIsSilentBeforeTheFeatureFlag(t *testing.T) {
 	if p.a.rep.runs[p.self] == nil {
 		t.Fatal("the mirror has said that it has no room")
 	}
-	p.b.store.Full(false)
+	p.b.store.SetFull(false)
 	p.ticks(stalledTicks + 1 + retryTicks)
 	p.finish()
 }
@@ -224,7 +224,7 @@ func TestRetrievalAwaitsItsTurn(t *testing.T) {
 	p := alone(t, 3)
 	gate := p.gated(AwaitTurn)
 	p.a.sync()
-	p.a.must(p.a.store.Rot(simQueue, 3))
+	p.a.must(p.a.store.Corrupt(simQueue, 3))
 	if _, held, err := p.a.rep.Backing().Get(3); held || err != nil {
 		t.Fatalf("held %t, %v", held, err)
 	}

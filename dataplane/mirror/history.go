@@ -23,7 +23,7 @@ type History struct {
 // History returns how far this copy has followed its queue.
 func (r *Replica) History() History {
 	// Partial is the state of a reserve copy whose synchronisation was cut short; see AcceptReserve.
-	partial := r.standing.Extent() == standing.Partial
+	partial := r.copyState.Extent() == standing.Partial
 	return History{Epoch: r.meta.lastEpoch(), Next: r.next, Partial: partial, Held: r.q.Stats().Persistent}
 }
 
@@ -43,7 +43,7 @@ func (h History) Compare(other History) int {
 }
 
 // outdated reports whether the node has run on another store since this copy was written.
-func (r *Replica) outdated() bool { return r.standing.Extent() == standing.Outdated }
+func (r *Replica) outdated() bool { return r.copyState.Extent() == standing.Outdated }
 
 // MayHoldLostMessages reports whether this copy may have messages that its queue lacks, although the metadata do not know that. If the copy
 // is outdated, the metadata describe another store than this one. Once such a copy follows the master, it knows exactly which messages the
@@ -54,10 +54,10 @@ func (r *Replica) MayHoldLostMessages() bool {
 	return r.outdated() || holdsWanted
 }
 
-// KeepEnd is called before a late copy is deleted, that is, a copy which has returned after its queue continued from a shorter one. It
+// QuarantineLateEnd is called before a late copy is deleted, that is, a copy which has returned after its queue continued from a shorter one. It
 // quarantines the messages beyond the position from which the queue continued, since they may have been confirmed.
-func (r *Replica) KeepEnd(late state.LateCopy) error {
-	r.a.Late = late // isLate and quarantineDivergedTail read it from there
+func (r *Replica) QuarantineLateEnd(late state.LateCopy) error {
+	r.assignment.Late = late // isLate and quarantineDivergedTail read it from there
 	if !r.isLate(late.Next) {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (r *Replica) KeepEnd(late state.LateCopy) error {
 // queue's. That is possible even for a copy that left the queue several epochs before a recovery, since the disk that continued may have
 // lost those epochs entirely. The histories then diverge exactly where that disk ended.
 func (r *Replica) isLate(parting uint64) bool {
-	late, epoch := r.a.Late, r.meta.lastEpoch()
+	late, epoch := r.assignment.Late, r.meta.lastEpoch()
 	return late.Concerns(epoch) || (epoch < late.Epoch && late.Next > 0 && parting == late.Next)
 }
 
@@ -89,7 +89,7 @@ func (r *Replica) quarantineDivergedTail(end []backingqueue.Range, parting uint6
 		if err != nil {
 			return r.failed("read the end of this copy", err)
 		}
-		if s := r.origin.byRef[e.Ref]; s == nil || !theirs[s.ID].showsAnswered(e.Number, r.a.Late.Proven) {
+		if s := r.origin.byRef[e.Ref]; s == nil || !theirs[s.ID].showsAnswered(e.Number, r.assignment.Late.NoPowerLoss) {
 			unknown = extend(unknown, e.Seq)
 		}
 	}
@@ -97,9 +97,9 @@ func (r *Replica) quarantineDivergedTail(end []backingqueue.Range, parting uint6
 	if n == 0 {
 		return nil
 	}
-	// If the recovery compared several copies (not Alone), and one of them had had no power failure (Proven), these messages were never
+	// If the recovery compared several copies (not Alone), and one of them had had no power failure (NoPowerLoss), these messages were never
 	// confirmed. They are then quarantined without being given back.
-	if comparedAndProven := late && r.a.Late.Proven && !r.a.Late.Alone; comparedAndProven {
+	if comparedAndProven := late && r.assignment.Late.NoPowerLoss && !r.assignment.Late.Alone; comparedAndProven {
 		return r.setAsidePart(unknown, n, Quarantine{Why: WhyUnconfirmed})
 	}
 	return r.setAsidePart(unknown, n, r.giveBackLabel(WhyLate))

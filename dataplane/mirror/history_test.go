@@ -64,13 +64,13 @@ func TestEndOfALateCopyIsSetAsideBeforeTheCopyIsDeleted(t *testing.T) {
 	}{
 		"a disk may have forgotten":        {state.LateCopy{Epoch: 2, Next: 4}, WhyLate},
 		"that disk forgot a whole epoch":   {state.LateCopy{Epoch: 3, Next: 4, Behind: true}, WhyLate},
-		"only one copy was there":          {state.LateCopy{Epoch: 2, Next: 4, Proven: true, Alone: true}, WhyLate},
-		"sound copies were compared":       {state.LateCopy{Epoch: 2, Next: 4, Proven: true}, WhyUnconfirmed},
+		"only one copy was there":          {state.LateCopy{Epoch: 2, Next: 4, NoPowerLoss: true, Alone: true}, WhyLate},
+		"sound copies were compared":       {state.LateCopy{Epoch: 2, Next: 4, NoPowerLoss: true}, WhyUnconfirmed},
 		"the copy is no longer":            {state.LateCopy{Epoch: 2, Next: 6}, ""},
 		"the copy has seen the next epoch": {state.LateCopy{Epoch: 1, Next: 4}, ""},
 	} {
 		g := newRig(t, mB2, earlier(t, 5))
-		g.must(g.rep.KeepEnd(c.late))
+		g.must(g.rep.QuarantineLateEnd(c.late))
 		var aside []uint64
 		if c.why != "" {
 			aside = []uint64{4, 5}
@@ -78,7 +78,7 @@ func TestEndOfALateCopyIsSetAsideBeforeTheCopyIsDeleted(t *testing.T) {
 		if why := g.reported(SetAside).Detail; why != c.why || !slices.Equal(g.aside, aside) {
 			t.Errorf("%s: %v are set aside, because %q", name, g.aside, why)
 		}
-		if owed := g.label.Owed; (owed != nil && owed.Since == c.late.Epoch && g.label.Messages == 2) != (c.why == WhyLate) {
+		if owed := g.label.GiveBack; (owed != nil && owed.Since == c.late.Epoch && g.label.Messages == 2) != (c.why == WhyLate) {
 			t.Errorf("%s: owed to the queue: %+v", name, owed)
 		}
 	}
@@ -95,7 +95,7 @@ func TestLateMirrorSetsAsideWhatTheMasterCannotAccountFor(t *testing.T) {
 	}{
 		"an ordinary failover":      {},
 		"a disk may have forgotten": {late: state.LateCopy{Epoch: 2}, aside: []uint64{4, 5}, why: WhyLate},
-		"no disk has forgotten":     {late: state.LateCopy{Epoch: 2, Proven: true}, aside: []uint64{5}, why: WhyUnconfirmed},
+		"no disk has forgotten":     {late: state.LateCopy{Epoch: 2, NoPowerLoss: true}, aside: []uint64{5}, why: WhyUnconfirmed},
 		"the store was away":        {outdated: true, aside: []uint64{4, 5}, why: WhyLate},
 	} {
 		g := newRig(t, mB2, earlier(t, 5), func(cfg *Config) { cfg.Outdated = c.outdated })
@@ -111,9 +111,9 @@ func TestDivergedMessagesAreOwedWithTheirEpochs(t *testing.T) {
 	g := newRig(t, mB2, earlier(t, 5))
 	g.rep.meta.epochs = []epochStart{{1, 1}, {2, 4}}
 	g.rejoin(Assignment{LastLossEpoch: 3}, nil, op{epoch: 4, seq: 1, epochs: []epochStart{{4, 1}}})
-	want := Quarantine{Why: WhyDiverged, Messages: 5, Owed: &Owed{Since: 3, Epochs: []state.Span{{Epoch: 1, First: 1, Last: 3}, {Epoch: 2, First: 4, Last: 5}}}}
+	want := Quarantine{Why: WhyDiverged, Messages: 5, GiveBack: &GiveBackInfo{Since: 3, Epochs: []state.Span{{Epoch: 1, First: 1, Last: 3}, {Epoch: 2, First: 4, Last: 5}}}}
 	if !reflect.DeepEqual(g.label, want) {
-		t.Errorf("the set is described as %+v, %+v", g.label, g.label.Owed)
+		t.Errorf("the set is described as %+v, %+v", g.label, g.label.GiveBack)
 	}
 }
 
@@ -130,7 +130,7 @@ func TestBelowAFloorOnlyWhatTheMasterLacksIsQuarantined(t *testing.T) {
 		g.rejoin(Assignment{LastLossEpoch: 2}, nil, op{
 			epoch: 2, seq: 6, oldest: 1, count: 4, held: c.held, epochs: []epochStart{{1, 1}, {2, 6}}, floor: floor{epoch: 2},
 		})
-		if kept := g.rep.q.Stats().Messages; !slices.Equal(g.aside, c.aside) || kept+g.label.Messages != 5 || g.label.Owed == nil {
+		if kept := g.rep.q.Stats().Messages; !slices.Equal(g.aside, c.aside) || kept+g.label.Messages != 5 || g.label.GiveBack == nil {
 			t.Errorf("%s: %d messages are kept, and %v are set aside as %+v", name, kept, g.aside, g.label)
 		}
 	}
@@ -161,10 +161,10 @@ func TestMasterKnowsWhetherItHasMissedAnEpoch(t *testing.T) {
 			Mirrored: true, Status: Running, View: gm.View{Version: 9, Members: []gm.Member{c.self}},
 			Synchronised: []bool{true}, Master: c.self, Epoch: c.epoch, LastLossEpoch: c.epoch,
 		}))
-		g.must(g.rep.GrantsClear(9))
+		g.must(g.rep.LeaseGrantsExpired(9))
 		g.closed(mA)
 		g.role(Master)
-		if got := g.terms[0].Missed; got != c.want {
+		if got := g.terms[0].MissedEpochs; got != c.want {
 			t.Errorf("%s: missed: %t", name, got)
 		}
 	}

@@ -9,22 +9,22 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// This file has the methods by which a backup reads a copy. All but Complete also work on a Replica that was made by New and never
+// This file has the methods by which a backup reads a copy. All but IsComplete also work on a Replica that was made by New and never
 // assigned. A position is a message's sequence number, and an epoch is one master's term.
 
-// Complete reports whether this copy holds the whole queue and receives all that is added to it.
-func (r *Replica) Complete() bool {
+// IsComplete reports whether this copy holds the whole queue and receives all that is added to it.
+func (r *Replica) IsComplete() bool {
 	switch r.role {
 	case Master, Ending: // Ending: a master during a planned move
 		return len(r.q.Lost()) == 0 // Lost lists the messages that the disk has lost
 	case Slave, Promoting:
-		return r.standing.Follows() && r.Synchronised() && len(r.q.Lost()) == 0
+		return r.copyState.IsFollowing() && r.Synchronised() && len(r.q.Lost()) == 0
 	}
 	return false
 }
 
-// Follows reports whether this copy is a mirror that receives all that is added to the queue.
-func (r *Replica) Follows() bool { return r.role == Slave && r.standing.Follows() }
+// IsFollowing reports whether this copy is a mirror that receives all that is added to the queue.
+func (r *Replica) IsFollowing() bool { return r.role == Slave && r.copyState.IsFollowing() }
 
 // Epochs calls each for every entry of the epoch table, oldest first. The master of epoch assigned the positions from first on.
 func (r *Replica) Epochs(each func(epoch, first uint64)) {
@@ -46,9 +46,9 @@ func (r *Replica) Attempts(each func(position uint64, count int, due clock.Even)
 func (r *Replica) Gaps() []backingqueue.Range {
 	gaps := slices.Clone(r.q.Lost())
 	switch m := &r.meta; {
-	// Recovery.More says that the disk has lost messages at unknown positions. An unreconciled copy has joined a view and has not been
+	// Recovery.MayHaveLostMore says that the disk has lost messages at unknown positions. An unreconciled copy has joined a view and has not been
 	// synchronised since, so it may lack anything below its baseline, or anything at all if the baseline is unknown.
-	case r.cfg.Recovery.More, m.unreconciled && !m.baselineKnown:
+	case r.cfg.Recovery.MayHaveLostMore, m.unreconciled && !m.baselineKnown:
 		gaps = append(gaps, backingqueue.Range{First: 1, Last: math.MaxUint64 - 1})
 	case m.unreconciled && m.baseline > 1:
 		gaps = append(gaps, backingqueue.Range{First: 1, Last: m.baseline - 1})
@@ -62,5 +62,5 @@ func (r *Replica) Recoverable() (wanted []backingqueue.Range, lossEpoch uint64) 
 	return slices.Clone(r.meta.lost.wanted), r.meta.floor.epoch
 }
 
-// LostInAll returns how many messages the queue has ever lost to damaged disks and promotions, as far as this copy knows.
-func (r *Replica) LostInAll() uint64 { return r.meta.lost.messages }
+// TotalLost returns how many messages the queue has ever lost to damaged disks and promotions, as far as this copy knows.
+func (r *Replica) TotalLost() uint64 { return r.meta.lost.messages }

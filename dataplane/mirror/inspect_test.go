@@ -36,8 +36,8 @@ func TestWhatABackupLearnsOfACopy(t *testing.T) {
 		"unnamed damage":        {withUnnamedDamage, false, false, []backingqueue.Range{{First: 1, Last: math.MaxUint64 - 1}}},
 	} {
 		r := c.copy().rep
-		if r.Complete() != c.complete || r.Follows() != c.follows || !slices.Equal(r.Gaps(), c.gaps) {
-			t.Errorf("%s: complete: %t, follows: %t, gaps: %v", name, r.Complete(), r.Follows(), r.Gaps())
+		if r.IsComplete() != c.complete || r.IsFollowing() != c.follows || !slices.Equal(r.Gaps(), c.gaps) {
+			t.Errorf("%s: complete: %t, follows: %t, gaps: %v", name, r.IsComplete(), r.IsFollowing(), r.Gaps())
 		}
 	}
 }
@@ -47,8 +47,8 @@ func TestCopyTellsItsEpochsAndLossesWithoutARecord(t *testing.T) {
 	var epochs []epochStart
 	r.Epochs(func(epoch, first uint64) { epochs = append(epochs, epochStart{epoch, first}) })
 	wanted, lossEpoch := r.Recoverable()
-	if !slices.Equal(epochs, []epochStart{{1, 1}, {2, 4}}) || !slices.Equal(wanted, []backingqueue.Range{{First: 2, Last: 2}}) || lossEpoch != 0 || r.LostInAll() != 1 {
-		t.Errorf("epochs %v; %d messages are lost, at %v; the last loss by a promotion was in epoch %d", epochs, r.LostInAll(), wanted, lossEpoch)
+	if !slices.Equal(epochs, []epochStart{{1, 1}, {2, 4}}) || !slices.Equal(wanted, []backingqueue.Range{{First: 2, Last: 2}}) || lossEpoch != 0 || r.TotalLost() != 1 {
+		t.Errorf("epochs %v; %d messages are lost, at %v; the last loss by a promotion was in epoch %d", epochs, r.TotalLost(), wanted, lossEpoch)
 	}
 }
 

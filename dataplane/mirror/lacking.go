@@ -56,12 +56,12 @@ func (r *Replica) loadLacking() {
 	r.lacking.surplus = max(0, r.lacking.surplus-int(m.lacks.messages))
 }
 
-// lacks returns how many messages the master holds and this copy does not, except those recorded as lost. The number is exact or too high,
-// unless it is marked as unknown. While the copy does not apply the master's operations (Follows), the missing messages whose positions are
+// missingCount returns how many messages the master holds and this copy does not, except those recorded as lost. The number is exact or too high,
+// unless it is marked as unknown. While the copy does not apply the master's operations (IsFollowing), the missing messages whose positions are
 // unknown (lackingUnlisted) count too.
-func (r *Replica) lacks() shortfall {
+func (r *Replica) missingCount() shortfall {
 	lacks := r.lacking.count()
-	if !r.standing.Follows() {
+	if !r.copyState.IsFollowing() {
 		lacks.messages += r.lackingUnlisted.messages
 		lacks.more = lacks.more || r.lackingUnlisted.more
 	}
@@ -70,13 +70,13 @@ func (r *Replica) lacks() shortfall {
 
 // lacksIncludingDamage returns lacks, including the damaged positions that neither the list nor the account has yet.
 func (r *Replica) lacksIncludingDamage(damaged []backingqueue.Range) shortfall {
-	lacks := r.lacks()
+	lacks := r.missingCount()
 	lacks.messages += r.meta.lost.countNotYetLost(subtract(damaged, r.lacking.positions))
 	return lacks
 }
 
-// Lacks returns how many of the master's messages this copy does not have, for operators. more says that it may lack others.
-func (r *Replica) Lacks() (messages int, more bool) {
+// MissingCount returns how many of the master's messages this copy does not have, for operators. more says that it may lack others.
+func (r *Replica) MissingCount() (messages int, more bool) {
 	lacks := r.lacksIncludingDamage(r.q.Lost())
 	return int(lacks.messages) + positionsIn(r.owed), lacks.more
 }

@@ -42,7 +42,7 @@ func (g *rig) succeed(lastLoss uint64) {
 		Mirrored: true, Status: Running, View: gm.View{Version: 9, Members: []gm.Member{mB, mC}},
 		Synchronised: []bool{true, false}, Master: mB, Epoch: 2, LastLossEpoch: lastLoss,
 	}))
-	g.must(g.rep.GrantsClear(9))
+	g.must(g.rep.LeaseGrantsExpired(9))
 	g.closed(mA)
 	g.role(Master)
 }
@@ -70,7 +70,7 @@ func TestMasterFailsWhileItPassesOnAFoundMessage(t *testing.T) {
 			}
 			g.succeed(2)
 			lost, more := g.rep.Losses()
-			if held := g.rep.Store().Stats().Messages; held != 2 || lost != c.lost || more || g.rep.Wants(2, 3) != (c.lost > 0) {
+			if held := g.rep.Store().Stats().Messages; held != 2 || lost != c.lost || more || g.rep.MayRecoverRange(2, 3) != (c.lost > 0) {
 				t.Errorf("it holds %d messages and has lost %d (perhaps more: %t), at %q", held, lost, more, g.rep.LostPositions())
 			}
 			whole := newRig(t, mB, nil)
@@ -106,7 +106,7 @@ func joinedLate(t *testing.T, limits Limits) *rig {
 
 func release8(limits Limits) func(*Config) {
 	limits = limits.WithDefaults()
-	return func(c *Config) { c.Release8, c.Limits = func() bool { return true }, &limits }
+	return func(c *Config) { c.FeatureRelease8Enabled, c.Limits = func() bool { return true }, &limits }
 }
 
 func TestPromotedMirrorAsksForExactlyWhatItLacks(t *testing.T) {

@@ -114,8 +114,8 @@ func (l Limits) WithDefaults() Limits {
 // defaultLimits is shared by all copies whose Config has no limits.
 var defaultLimits = DefaultLimits()
 
-// Hit returns reached. If reached is true, it also calls Reached with the name of the limit.
-func (l *Limits) Hit(name string, reached bool) bool {
+// NoteReached returns reached. If reached is true, it also calls Reached with the name of the limit.
+func (l *Limits) NoteReached(name string, reached bool) bool {
 	if reached && l.Reached != nil {
 		l.Reached(name)
 	}
@@ -124,7 +124,7 @@ func (l *Limits) Hit(name string, reached bool) bool {
 
 // rangesInMessage returns as many of the first runs as fit into one message.
 func (l *Limits) rangesInMessage(rs []backingqueue.Range) []backingqueue.Range {
-	if l.Hit("RangesPerMessage", len(rs) > l.RangesPerMessage) {
+	if l.NoteReached("RangesPerMessage", len(rs) > l.RangesPerMessage) {
 		return rs[:l.RangesPerMessage]
 	}
 	return rs

@@ -47,7 +47,7 @@ func (r *Replica) handleReadError(err error) error {
 
 // hasSynchronisedMirror reports whether the metadata count another member of the view as synchronised.
 func (r *Replica) hasSynchronisedMirror() bool {
-	return slices.ContainsFunc(r.a.View.Members, func(m gm.Member) bool { return m != r.self && r.recordedAsSynchronised(m) })
+	return slices.ContainsFunc(r.assignment.View.Members, func(m gm.Member) bool { return m != r.self && r.recordedAsSynchronised(m) })
 }
 
 // DiskDamaged handles messages that the store has lost (backingqueue.Options.OnDamage). A master fails if a synchronised mirror
@@ -67,10 +67,10 @@ func (r *Replica) DiskDamaged() error {
 	case Slave:
 		// The mirror keeps applying the master's operations while the metadata count it as synchronised, because it may be the last copy
 		// that does.
-		r.standing.Damage()
+		r.copyState.MarkDamaged()
 		return r.settle()
 	case Promoting, Ending, Idle:
-		r.standing.Damage()
+		r.copyState.MarkDamaged()
 	}
 	return nil
 }
@@ -79,23 +79,23 @@ func (r *Replica) DiskDamaged() error {
 // the messages that its disk has lost, it counts them as lost and is Synchronised again, since waiting would bring no better copy. Copies
 // that return later are asked for those messages. Any other copy stays as it is.
 func (r *Replica) AcceptDamage() error {
-	if r.role != Idle || !r.KnowsItsDamage() {
+	if r.role != Idle || !r.HasOnlyKnownLosses() {
 		return nil
 	}
 	return r.acceptDamage()
 }
 
-// KnowsItsDamage reports whether this copy is synchronised except for messages that its disk has lost, and knows their positions.
-func (r *Replica) KnowsItsDamage() bool {
-	// Holed means that the disk has lost messages, and the store knows the position of each. The node must not have run on another store
+// HasOnlyKnownLosses reports whether this copy is synchronised except for messages that its disk has lost, and knows their positions.
+func (r *Replica) HasOnlyKnownLosses() bool {
+	// KnownGaps means that the disk has lost messages, and the store knows the position of each. The node must not have run on another store
 	// since (outdated), and the copy must not lack an unknown number of further messages (more).
-	return r.standing.Content() == standing.Holed && !r.outdated() && !r.lacks().more && r.knowsLostPositions()
+	return r.copyState.Content() == standing.KnownGaps && !r.outdated() && !r.missingCount().more && r.knowsLostPositions()
 }
 
 // knowsLostPositions reports whether this copy was synchronised, has seen every loss of its queue, and knows the position of every message that
 // its disk has lost since.
 func (r *Replica) knowsLostPositions() bool {
-	return r.standing.NamesItsHoles() && !r.meta.unreconciled && !r.missedLoss() // unreconciled: joined a view, and not synchronised since
+	return r.copyState.KnowsAllGaps() && !r.meta.unreconciled && !r.missedLoss() // unreconciled: joined a view, and not synchronised since
 }
 
 // missedLoss reports whether a loss was counted in an epoch that this copy does not know.
@@ -103,7 +103,7 @@ func (r *Replica) missedLoss() bool { return r.meta.lastEpoch() < r.lastLoss }
 
 // acceptDamage counts the damaged messages as lost for the queue, and makes this copy trusted again without them.
 func (r *Replica) acceptDamage() error {
-	r.standing.WriteOff()
+	r.copyState.WriteOff()
 	r.markLoss() // a publish that is repeated must not be confirmed for a message that is gone
 	return r.writeOffDamage()
 }
@@ -133,7 +133,7 @@ func (r *Replica) broadcastLoss() error {
 		return nil
 	}
 	r.term.lossUnsent = false
-	if len(r.a.View.Members) == 1 {
+	if len(r.assignment.View.Members) == 1 {
 		return nil // a mirror that joins later gets the account with its own Position
 	}
 	p := &op{epoch: r.term.Epoch, seq: r.next, ref: r.meta.nextRef, epochs: r.meta.epochs, floor: r.meta.floor, lost: r.meta.lost}
@@ -178,11 +178,11 @@ func describe(rs []backingqueue.Range) string {
 	return s
 }
 
-// Wants reports whether the queue has lost a message in [from, to) that another copy may still have.
-func (r *Replica) Wants(from, to uint64) bool { return r.meta.lost.wantsBetween(from, to) }
+// MayRecoverRange reports whether the queue has lost a message in [from, to) that another copy may still have.
+func (r *Replica) MayRecoverRange(from, to uint64) bool { return r.meta.lost.wantsBetween(from, to) }
 
-// Wanted returns how many lost messages another copy may still have.
-func (r *Replica) Wanted() int { return positionsIn(r.meta.lost.wanted) }
+// RecoverableCount returns how many lost messages another copy may still have.
+func (r *Replica) RecoverableCount() int { return positionsIn(r.meta.lost.wanted) }
 
 // Retrieving reports whether this master is fetching lost messages from a mirror.
 func (r *Replica) Retrieving() bool { return len(r.retrievals) > 0 }

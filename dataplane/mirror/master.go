@@ -172,7 +172,7 @@ var (
 // attached in this term.
 func (b backing) attached(id backingqueue.OriginID) (*originState, error) {
 	if b.r.role != Master {
-		return nil, fmt.Errorf("queue %q, epoch %d: %w", b.r.cfg.Name, b.r.a.Epoch, ErrNotActing)
+		return nil, fmt.Errorf("queue %q, epoch %d: %w", b.r.cfg.Name, b.r.assignment.Epoch, ErrNotActing)
 	}
 	s := b.r.origin.find(id)
 	if s == nil || !s.attached {
@@ -182,25 +182,25 @@ func (b backing) attached(id backingqueue.OriginID) (*originState, error) {
 }
 
 // Publish implements queue.Backing. The position of a repeat is given only if the copy had to look it up (0: not looked up).
-func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.Taken, uint64, error) {
+func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.PublishResult, uint64, error) {
 	r := b.r
 	s, err := b.attached(id)
 	if err != nil {
 		return 0, 0, err
 	}
-	if taken, seq := r.known(s, e.Number); taken != queue.TakenNew {
+	if taken, seq := r.known(s, e.Number); taken != queue.PublishStored {
 		return taken, seq, nil
 	}
-	e.Message.Persistent = e.Message.Persistent || r.a.StoreAll
+	e.Message.Persistent = e.Message.Persistent || r.assignment.StoreAll
 	e.Seq, e.Ref = r.next, s.Ref
 	switch err := r.q.Admit(e); {
 	case errors.Is(err, backingqueue.ErrFull):
 		r.diskFull = true
-		return queue.TakenFull, 0, nil
+		return queue.PublishWindowFull, 0, nil
 	case errors.Is(err, backingqueue.ErrTooLarge):
 		taken, err := b.Refuse(id, e.Number)
-		if taken == queue.TakenNew {
-			taken = queue.TakenRefused
+		if taken == queue.PublishStored {
+			taken = queue.PublishRefused
 		}
 		return taken, 0, err
 	case err != nil:
@@ -209,11 +209,11 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 	w := waiting{origin: s, n: e.Number, end: e.Seq + 1, persist: e.Message.Persistent && r.cfg.Durable}
 	if r.ring != nil {
 		if r.ring.Full() { // checked first, to save the encoding
-			return queue.TakenFull, 0, nil
+			return queue.PublishWindowFull, 0, nil
 		}
 		if w.number, err = r.broadcastBulk(publishParts(&e)); err != nil {
 			if errors.Is(err, gm.ErrWindowFull) {
-				return queue.TakenFull, 0, nil
+				return queue.PublishWindowFull, 0, nil
 			}
 			return 0, 0, err
 		}
@@ -229,35 +229,35 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 	r.trackDurability(w)
 	w.single = r.term.second.isSingle(&w)
 	r.term.pending = append(r.term.pending, w)
-	return queue.TakenNew, e.Seq, nil
+	return queue.PublishStored, e.Seq, nil
 }
 
-// Starved reports whether publishes wait because this master's disk has no room for them. If so, the owner calls Retry from time to time.
-func (r *Replica) Starved() bool { return r.diskFull && r.role == Master }
+// IsWaitingForDisk reports whether publishes wait because this master's disk has no room for them. If so, the owner calls Retry from time to time.
+func (r *Replica) IsWaitingForDisk() bool { return r.diskFull && r.role == Master }
 
 // Retry lets the queue process try the publishes again that found no room on the disk.
 func (r *Replica) Retry() {
-	if r.Starved() {
+	if r.IsWaitingForDisk() {
 		r.diskFull = false
 		r.term.events.WindowOpen()
 	}
 }
 
-// known classifies a publish by its number and the table of origins, which has each publisher's latest number. It returns TakenNew for the
-// origin's next number, TakenGap beyond that, and for a repeat TakenRefused, TakenLost or TakenRepeat. For TakenRepeat it also schedules
+// known classifies a publish by its number and the table of origins, which has each publisher's latest number. It returns PublishStored for the
+// origin's next number, PublishGap beyond that, and for a repeat PublishRefused, PublishLost or PublishDuplicate. For PublishDuplicate it also schedules
 // the confirm. seq is the repeated message's position if that had to be looked up.
-func (r *Replica) known(s *originState, number uint64) (taken queue.Taken, seq uint64) {
+func (r *Replica) known(s *originState, number uint64) (taken queue.PublishResult, seq uint64) {
 	switch {
 	case number == s.Number+1:
-		return queue.TakenNew, 0
+		return queue.PublishStored, 0
 	case number > s.Number:
-		return queue.TakenGap, 0
+		return queue.PublishGap, 0
 	case r.meta.isRefused(s.Ref, number):
-		return queue.TakenRefused, 0
+		return queue.PublishRefused, 0
 	case number <= r.meta.losses[s.Ref]: // the publish may have been lost, so the store is searched for it
 		held, ok := r.q.Find(0, s.Ref, number)
 		if !ok {
-			return queue.TakenLost, 0
+			return queue.PublishLost, 0
 		}
 		seq = held
 	}
@@ -265,12 +265,12 @@ func (r *Replica) known(s *originState, number uint64) (taken queue.Taken, seq u
 	w := r.wait(waiting{origin: s, n: number, persist: r.cfg.Durable}, needNow)
 	w.single = r.term.second.isSingle(&w)
 	r.term.pending = append(r.term.pending, w)
-	return queue.TakenRepeat, seq
+	return queue.PublishDuplicate, seq
 }
 
 // wait returns w set to wait for everything that was stored and broadcast so far. Without a broadcast to wait for, it asks for a
 // sync of the local disk with the urgency n.
-func (r *Replica) wait(w waiting, n need) waiting {
+func (r *Replica) wait(w waiting, n durabilityNeed) waiting {
 	w.lsn, w.number, w.unsent = r.q.Last(), r.term.last, len(r.term.outbox) > 0
 	if w.number == 0 && w.persist {
 		r.persist.want(w.lsn, n)
@@ -308,25 +308,25 @@ func (r *Replica) trackDurability(w waiting) {
 }
 
 // Refuse implements queue.Backing.
-func (b backing) Refuse(id backingqueue.OriginID, number uint64) (queue.Taken, error) {
+func (b backing) Refuse(id backingqueue.OriginID, number uint64) (queue.PublishResult, error) {
 	r := b.r
 	s, err := b.attached(id)
 	if err != nil {
 		return 0, err
 	}
-	if taken, _ := r.known(s, number); taken != queue.TakenNew {
+	if taken, _ := r.known(s, number); taken != queue.PublishStored {
 		return taken, nil
 	}
 	// The refusal of a dead letter is not recorded. No later confirm covers its number, so its repeat can be judged anew, and thousands of
 	// refusals would not fit into the meta.
 	if queue.IsLetter(id) && !queue.IsRestore(id) {
-		return queue.TakenNew, nil
+		return queue.PublishStored, nil
 	}
 	w := waiting{}
 	if r.ring != nil {
 		if w.number, err = r.broadcastBulk(encodeRefused(s.Ref, number), nil); err != nil {
 			if errors.Is(err, gm.ErrWindowFull) {
-				return queue.TakenFull, nil
+				return queue.PublishWindowFull, nil
 			}
 			return 0, err
 		}
@@ -336,7 +336,7 @@ func (b backing) Refuse(id backingqueue.OriginID, number uint64) (queue.Taken, e
 	}
 	w.lsn = r.q.Last()
 	r.trackDurability(w)
-	return queue.TakenNew, nil
+	return queue.PublishStored, nil
 }
 
 // AttachOrigin implements queue.Backing. It comes before the first Publish of the origin in each term. lowest is the lowest publish number
@@ -344,7 +344,7 @@ func (b backing) Refuse(id backingqueue.OriginID, number uint64) (queue.Taken, e
 func (b backing) AttachOrigin(id backingqueue.OriginID, lowest uint64) error {
 	r := b.r
 	if r.role != Master {
-		return fmt.Errorf("attach to queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
+		return fmt.Errorf("attach to queue %q, epoch %d: %w", r.cfg.Name, r.assignment.Epoch, ErrNotActing)
 	}
 	number := max(lowest, 1) - 1
 	s := r.origin.find(id)
@@ -369,7 +369,7 @@ func (b backing) AttachOrigin(id backingqueue.OriginID, lowest uint64) error {
 
 // broadcastOrigin broadcasts that an origin was opened or closed here. n says whether, and how urgently, that must be durable. Each dead
 // letter has an origin of its own, so those operations are gathered into shared broadcasts.
-func (r *Replica) broadcastOrigin(id backingqueue.OriginID, payload []byte, n need) error {
+func (r *Replica) broadcastOrigin(id backingqueue.OriginID, payload []byte, n durabilityNeed) error {
 	switch {
 	case r.ring == nil:
 		return nil
@@ -383,14 +383,16 @@ func (r *Replica) broadcastOrigin(id backingqueue.OriginID, payload []byte, n ne
 
 // openedNeed says whether an OriginOpened must be durable. A channel repeats its numbers to each master, so its origin need not be. But the
 // origin is the only record that a dead letter was acknowledged before it arrived, and the only record of a restore's state.
-func openedNeed(id backingqueue.OriginID, number uint64) need {
+func openedNeed(id backingqueue.OriginID, number uint64) durabilityNeed {
 	takenLetter := queue.IsLetter(id) && number > 0
 	return needFor(takenLetter || queue.IsRestore(id), needSoon)
 }
 
 // closedNeed says whether an OriginClosed must be durable. That is so for a restore, whose origins hold its state. Any other
 // origin that comes back after a crash is simply closed again.
-func closedNeed(id backingqueue.OriginID) need { return needFor(queue.IsRestore(id), needSoon) }
+func closedNeed(id backingqueue.OriginID) durabilityNeed {
+	return needFor(queue.IsRestore(id), needSoon)
+}
 
 // hasStaleLossOrRefusal reports whether the meta still has a loss or a refusal of the origin's publishes up to number. The origin will not
 // repeat those publishes, so such entries can be dropped.
@@ -406,7 +408,7 @@ func (r *Replica) hasStaleLossOrRefusal(ref, number uint64) bool {
 func (b backing) CloseOrigin(id backingqueue.OriginID) error {
 	r := b.r
 	if r.role != Master {
-		return fmt.Errorf("close an origin of queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
+		return fmt.Errorf("close an origin of queue %q, epoch %d: %w", r.cfg.Name, r.assignment.Epoch, ErrNotActing)
 	}
 	if s := r.origin.find(id); s != nil {
 		return r.closeOrigin(s)
@@ -436,7 +438,7 @@ func (r *Replica) broadcastControl(payload []byte) error {
 func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op, error) {
 	r := b.r
 	if r.role != Master {
-		return 0, fmt.Errorf("remove from queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
+		return 0, fmt.Errorf("remove from queue %q, epoch %d: %w", r.cfg.Name, r.assignment.Epoch, ErrNotActing)
 	}
 	t := &r.term
 	t.ops++
@@ -489,7 +491,7 @@ func (r *Replica) removed(op queue.Op, rs []backingqueue.Range, reason queue.Rea
 func (b backing) Delivered(rs []backingqueue.Range, counted bool) error {
 	r := b.r
 	if r.role != Master {
-		return fmt.Errorf("mark as delivered in queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
+		return fmt.Errorf("mark as delivered in queue %q, epoch %d: %w", r.cfg.Name, r.assignment.Epoch, ErrNotActing)
 	}
 	if err := r.broadcastUrgentCounts(); err != nil {
 		return err

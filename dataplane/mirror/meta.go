@@ -66,7 +66,7 @@ func (m *meta) lastEpoch() uint64 {
 }
 
 // begin adds an epoch that gives out positions from first on. It drops the epochs that gave out no position before first, and the oldest
-// entries beyond Limits.Epochs. A master that is opened again within its epoch changes nothing. Limits.Hit, here and below, returns its
+// entries beyond Limits.Epochs. A master that is opened again within its epoch changes nothing. Limits.NoteReached, here and below, returns its
 // condition and reports that the named limit was reached.
 func (m *meta) begin(epoch, first uint64, l *Limits) {
 	if epoch == m.lastEpoch() {
@@ -76,7 +76,7 @@ func (m *meta) begin(epoch, first uint64, l *Limits) {
 		m.epochs = m.epochs[:n-1]
 	}
 	m.epochs = append(m.epochs, epochStart{epoch, first})
-	if n := len(m.epochs) - l.Epochs; l.Hit("Epochs", n > 0) {
+	if n := len(m.epochs) - l.Epochs; l.NoteReached("Epochs", n > 0) {
 		m.epochs = slices.Clone(m.epochs[n:])
 	}
 }
@@ -141,7 +141,7 @@ func (m *meta) forgetRefusals(l *Limits) {
 			most = ref
 		}
 	}
-	if !l.Hit("RefusedRanges", total > l.RefusedRanges) {
+	if !l.NoteReached("RefusedRanges", total > l.RefusedRanges) {
 		return
 	}
 	rs := m.refused[most]
@@ -181,12 +181,12 @@ func (m *meta) settle(ref, number uint64) {
 // saveMeta writes the meta, with the present count of what this copy lacks and with the exact list of lost positions. It stores
 // nextRef ahead of its true value, so that further origins can be opened without another write.
 func (r *Replica) saveMeta() error {
-	r.meta.lacks = r.lacks()
+	r.meta.lacks = r.missingCount()
 	stored := r.meta
 	stored.lacking = nil
-	if stored.unreconciled && r.release8() {
-		r.limits.Hit("LackingRanges", len(r.lacking.positions) > r.limits.LackingRanges)
-		stored.lacking = append([]backingqueue.Range{}, coarse(r.lacking.positions, r.limits.LackingRanges)...)
+	if stored.unreconciled && r.featureRelease8Enabled() {
+		r.limits.NoteReached("LackingRanges", len(r.lacking.positions) > r.limits.LackingRanges)
+		stored.lacking = append([]backingqueue.Range{}, mergeRuns(r.lacking.positions, r.limits.LackingRanges)...)
 	}
 	// The margin grows with the size of the meta and with the number of open origins, such as dead letters in flight.
 	stored.nextRef += uint64(len(stored.losses) + len(stored.refused) + len(r.origin.byRef)/2)
@@ -214,7 +214,7 @@ func (m *meta) encode(l *Limits) []byte {
 	b = fastmsgpack.AppendBool(fastmsgpack.AppendUint(fastmsgpack.AppendBool(b, m.unreconciled), m.baseline), m.baselineKnown)
 	b = fastmsgpack.AppendUint(b, m.nextRef)
 	refs := slices.Sorted(maps.Keys(m.losses))
-	if l.Hit("LossOrigins", len(refs) > l.LossOrigins) {
+	if l.NoteReached("LossOrigins", len(refs) > l.LossOrigins) {
 		refs = refs[len(refs)-l.LossOrigins:]
 	}
 	b = fastmsgpack.AppendArray(b, 2*len(refs))
@@ -227,7 +227,7 @@ func (m *meta) encode(l *Limits) []byte {
 	for _, ref := range refs {
 		b = appendRanges(fastmsgpack.AppendUint(b, ref), m.refused[ref])
 	}
-	lost := m.lost.coarse(l.WantedRanges)
+	lost := m.lost.withMergedRuns(l.WantedRanges)
 	b = lost.append(appendShortfall(b, m.lacks), 4)
 	if m.lacking != nil {
 		b = appendRanges(b, m.lacking)

@@ -55,7 +55,7 @@ func TestNoRefusalIsConfirmedAfterARestart(t *testing.T) {
 	again, err := New(g.rep.cfg)
 	g.must(err)
 	for ref := uint64(1); ref <= origins; ref++ {
-		if taken, _ := again.known(again.origin.byRef[ref], 1); taken != queue.TakenRefused && taken != queue.TakenLost {
+		if taken, _ := again.known(again.origin.byRef[ref], 1); taken != queue.PublishRefused && taken != queue.PublishLost {
 			t.Fatalf("the repeat of origin %d is taken as %v", ref, taken)
 		}
 	}

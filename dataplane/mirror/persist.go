@@ -16,17 +16,17 @@ type persistQueue struct {
 	soon    backingqueue.LSN // the newest change for which SyncSoon was called
 }
 
-// need says whether, and how urgently, the local store must make an operation durable before the operation counts as persisted.
-type need uint8
+// durabilityNeed says whether, and how urgently, the local store must make an operation durable before the operation counts as persisted.
+type durabilityNeed uint8
 
 const (
-	needNothing need = iota // it counts as persisted as soon as the operations before it do
-	needSoon                // it must be durable, but no client waits for that, as for a removal
+	needNothing durabilityNeed = iota // it counts as persisted as soon as the operations before it do
+	needSoon                          // it must be durable, but no client waits for that, as for a removal
 	needNow
 )
 
 // needFor returns n if some is true, and needNothing otherwise.
-func needFor(some bool, n need) need {
+func needFor(some bool, n durabilityNeed) durabilityNeed {
 	if some {
 		return n
 	}
@@ -34,7 +34,7 @@ func needFor(some bool, n need) need {
 }
 
 // removalNeed returns how urgently a removal of persistent messages must be durable. A client waits for the removal of a purge or a move.
-func removalNeed(reason queue.Reason) need {
+func removalNeed(reason queue.Reason) durabilityNeed {
 	if reason == queue.ReasonPurged || reason == queue.ReasonTaken {
 		return needNow
 	}
@@ -42,10 +42,10 @@ func removalNeed(reason queue.Reason) need {
 }
 
 // durable returns n for a durable queue, and needNothing for a queue that does not survive a restart.
-func (r *Replica) durable(n need) need { return needFor(r.cfg.Durable, n) }
+func (r *Replica) durable(n durabilityNeed) durabilityNeed { return needFor(r.cfg.Durable, n) }
 
 // want notes that the store must be durable up to lsn.
-func (p *persistQueue) want(lsn backingqueue.LSN, n need) {
+func (p *persistQueue) want(lsn backingqueue.LSN, n durabilityNeed) {
 	if n >= needSoon {
 		p.needed = max(p.needed, lsn)
 	}
@@ -63,7 +63,7 @@ type persistEntry struct {
 
 // push adds the sender's message with this number, whose changes end at lsn. If none of its changes must be durable, it counts as persisted
 // together with the messages before it.
-func (p *persistQueue) push(sender gm.Member, number uint64, lsn backingqueue.LSN, n need) {
+func (p *persistQueue) push(sender gm.Member, number uint64, lsn backingqueue.LSN, n durabilityNeed) {
 	p.want(lsn, n)
 	if n := len(p.entries); n > 0 && p.entries[n-1].lsn == p.needed && p.entries[n-1].sender == sender {
 		p.entries[n-1].number = number

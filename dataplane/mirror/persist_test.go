@@ -76,7 +76,7 @@ func TestRemovalsShareSyncs(t *testing.T) {
 	}
 	g.flush()
 	c.wants(t, "the master's removal", "soon ")
-	g.publish(3, queue.TakenNew)
+	g.publish(3, queue.PublishStored)
 	g.flush()
 	c.wants(t, "the master's publish", "now ")
 	g.progress(g.number, removal-1)
@@ -101,7 +101,7 @@ func TestUnmirroredWhileSomethingWaits(t *testing.T) {
 	for range 3 {
 		g.flush()
 		g.store.FlushSynced()
-		g.rep.DurableMoved()
+		g.rep.DurableAdvanced()
 	}
 	g.flush()
 	g.wants("unmirrored", "confirm 1", fmt.Sprintf("stable %d", op))
@@ -112,7 +112,7 @@ func TestTransientMessageOfAnUnmirroredQueueCostsNoSync(t *testing.T) {
 	g.must(g.rep.Assign(Assignment{
 		Status: Running, View: gm.View{Version: 1, Members: []gm.Member{mA}}, Synchronised: []bool{true}, Master: mA, Epoch: 1,
 	}))
-	g.must(g.rep.GrantsClear(1))
+	g.must(g.rep.LeaseGrantsExpired(1))
 	g.attach(1)
 	c := g.countSyncs()
 	_, seq, err := g.rep.Backing().Publish(chX, backingqueue.Entry{Number: 1, Message: message.Message{Body: []byte("transient")}})

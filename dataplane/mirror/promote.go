@@ -22,7 +22,7 @@ const (
 	// none means that the copy may act now.
 	none obstacle = iota
 	// streamUnknown means that this copy has just joined the ring, and has not been told with which broadcast of each sender its deliveries
-	// begin (Replica.fresh). Until then it cannot tell whether messages of a member that left are still to come.
+	// begin (Replica.awaitingBaseline). Until then it cannot tell whether messages of a member that left are still to come.
 	streamUnknown
 	// senderOpen means that messages of a member that left may still come.
 	senderOpen
@@ -41,7 +41,7 @@ const (
 func (r *Replica) obstacle() obstacle {
 	ends := r.awaitedMasterEnd
 	switch {
-	case r.fresh:
+	case r.awaitingBaseline:
 		return streamUnknown
 	case r.closing():
 		return senderOpen
@@ -50,11 +50,11 @@ func (r *Replica) obstacle() obstacle {
 	// A replaced master that is cut off may go on acting until the leases that the other members granted to its node expire. r.grants is
 	// the version of the newest view whose members have all reported that their leases to nodes declared down have expired. A copy that was
 	// never in a ring had no other master.
-	case r.wasInRing && r.grants < r.a.View.Version && !r.handedOver():
+	case r.wasInRing && r.grants < r.assignment.View.Version && !r.handedOver():
 		return leasesLeft
-	case !r.lossy() && (!r.Synchronised() || r.missedLoss()): // missedLoss: a loss was counted in an epoch that this copy does not know
+	case !r.isLossyPromotion() && (!r.Synchronised() || r.missedLoss()): // missedLoss: a loss was counted in an epoch that this copy does not know
 		return contentLacking
-	case r.a.Recovering:
+	case r.assignment.Recovering:
 		return uncommitted
 	}
 	return none
@@ -66,10 +66,10 @@ func (r *Replica) obstacle() obstacle {
 //   - If its planned move is withdrawn (KeepMaster), it continues in a new epoch.
 //   - If its copy fails, the copy is reopened within the same epoch only while it is alone in the view. Every mirror that saw MasterEnds
 //     has then left the view, and returns with a new Replica, which does not remember that operation.
-func (r *Replica) handedOver() bool { return r.stream.ended && r.stream.epoch+1 == r.a.Epoch }
+func (r *Replica) handedOver() bool { return r.stream.ended && r.stream.epoch+1 == r.assignment.Epoch }
 
-// WaitsFor says, for operators, why a copy that was named master does not act yet; "" for any other copy.
-func (r *Replica) WaitsFor() string {
+// WaitReason says, for operators, why a copy that was named master does not act yet; "" for any other copy.
+func (r *Replica) WaitReason() string {
 	if r.role != Promoting {
 		return ""
 	}
@@ -89,14 +89,14 @@ func (r *Replica) WaitsFor() string {
 func (r *Replica) tryBeginActing() error {
 	// The store may have lost messages that the queue's host has not yet reported through DiskDamaged. The damage is noted now, so that
 	// obstacle does not take this copy for complete.
-	if r.standing.Trusted() && !r.lossy() && len(r.q.Lost()) > 0 {
-		r.standing.Damage()
+	if r.copyState.IsTrusted() && !r.isLossyPromotion() && len(r.q.Lost()) > 0 {
+		r.copyState.MarkDamaged()
 	}
 	switch r.obstacle() {
 	case none:
 		return r.beginActing()
 	case contentLacking:
-		if r.KnowsItsDamage() && !r.hasSynchronisedMirror() && !r.a.Recovering { // no better copy can be chosen
+		if r.HasOnlyKnownLosses() && !r.hasSynchronisedMirror() && !r.assignment.Recovering { // no better copy can be chosen
 			r.unsyncProposed = false
 			if err := r.acceptDamage(); err != nil {
 				return err
@@ -108,7 +108,7 @@ func (r *Replica) tryBeginActing() error {
 		if !r.masterActingProposed {
 			r.masterActingProposed = true
 			r.env.Propose(&state.MasterActing{
-				Queue: uint64(r.cfg.Queue), Epoch: r.a.Epoch, Node: r.self.Node, Incarnation: r.self.Incarnation,
+				Queue: uint64(r.cfg.Queue), Epoch: r.assignment.Epoch, Node: r.self.Node, Incarnation: r.self.Incarnation,
 			})
 		}
 	}
@@ -129,18 +129,18 @@ func (r *Replica) closing() bool {
 // NewMaster before anything else happens under that epoch. Then it closes the origins (publishers) of nodes that are down, lets new mirrors
 // join, and starts the queue process.
 func (r *Replica) beginActing() error {
-	lossy := r.lossy()
+	lossy := r.isLossyPromotion()
 	// fresh means here that the queue is new. It is unrelated to r.fresh, which concerns the ring.
-	fresh := len(r.meta.epochs) == 0 && r.a.Epoch == 1
+	fresh := len(r.meta.epochs) == 0 && r.assignment.Epoch == 1
 	// The copy may have missed operations if whole epochs passed while it followed no master, or if its node has run on another store since
 	// this copy was written (outdated).
-	skippedEpochs := !r.standing.Follows() && r.meta.lastEpoch()+1 < r.a.Epoch
+	skippedEpochs := !r.copyState.IsFollowing() && r.meta.lastEpoch()+1 < r.assignment.Epoch
 	missed := r.outdated() || skippedEpochs
 	var flags uint64
 	t := &r.term
 	// The new term keeps only the ring's counters and the unsent broadcasts, which belong to this ring member and not to an epoch.
 	r.term = term{
-		Term:     Term{Epoch: r.a.Epoch, HandedOver: r.handedOver(), Missed: missed, Lossy: lossy, New: fresh},
+		Term:     Term{Epoch: r.assignment.Epoch, HandedOver: r.handedOver(), MissedEpochs: missed, Lossy: lossy, New: fresh},
 		received: t.received, persisted: t.persisted, last: t.last, outbox: t.outbox,
 	}
 	// damaged are the positions that this copy's own disk has lost. loss is what the promotion adds to the account, and missing are the
@@ -158,7 +158,7 @@ func (r *Replica) beginActing() error {
 	// If this promotion is what sets the mark more, the previous master can remove the mark again, by returning with a complete copy and
 	// supplying the lost messages (resolveUnknownLoss). The term remembers that master in order to recognise it.
 	if loss.more && !r.meta.lost.more {
-		r.term.unknown.predecessor = r.a.Predecessor
+		r.term.unknown.predecessor = r.assignment.Predecessor
 	}
 	r.meta.lost.add(loss, missing)
 	// A master's content is the queue's content, so from here on this copy lacks nothing. What it lacked is in the account now.
@@ -168,10 +168,10 @@ func (r *Replica) beginActing() error {
 	// The delivery counts of absent messages are dropped.
 	r.returns.forgetIf(func(seq uint64) bool { held, _ := r.q.Next(seq); return held != seq })
 	r.term.FirstSeq = r.next
-	r.meta.begin(r.a.Epoch, r.next, r.limits)
+	r.meta.begin(r.assignment.Epoch, r.next, r.limits)
 	// unreconciled marks a copy that still awaits a synchronisation, which a master does not need.
 	r.meta.unreconciled = false
-	r.standing.Follow()
+	r.copyState.Follow()
 	// Transfers from before this term are abandoned: a mirror's partly received table of origins (lines) and its progress in synchronising
 	// (catchUp), and a master's retrievals of lost messages and synchronisations of mirrors (runs).
 	r.lines, r.catchUp, r.retrievals = nil, catchUp{}, nil
@@ -180,9 +180,9 @@ func (r *Replica) beginActing() error {
 		return err
 	}
 	r.persist.want(r.q.Last(), r.durable(needNow)) // synced at once, because a queue that is not found on a damaged disk counts as lost
-	r.stream = stream{epoch: r.a.Epoch, master: r.self}
+	r.stream = stream{epoch: r.assignment.Epoch, master: r.self}
 	if r.ring != nil {
-		if err := r.broadcastApplied(gm.Barrier, encodeNewMaster(r.a.Epoch, r.next, flags, r.meta.lost), needNow); err != nil {
+		if err := r.broadcastApplied(gm.Barrier, encodeNewMaster(r.assignment.Epoch, r.next, flags, r.meta.lost), needNow); err != nil {
 			return err
 		}
 	}
@@ -225,14 +225,14 @@ func (r *Replica) acceptLoss() (loss shortfall, missing []backingqueue.Range, er
 	loss.more = loss.more || r.receivedNothingSinceLeaving()
 	missing = backingqueue.Union(damaged, r.lacking.positions)
 	// A returning copy normally deletes each message that the master neither holds nor wants, because the queue must have removed it. That
-	// is unsafe if this copy cannot name the positions of its own losses (NamesItsHoles). It then records a floor, which makes returning
+	// is unsafe if this copy cannot name the positions of its own losses (KnowsAllGaps). It then records a floor, which makes returning
 	// copies quarantine such messages of earlier epochs instead, and it marks the number of losses as unknown.
-	if !r.standing.NamesItsHoles() {
-		r.meta.floor, loss.more = floor{epoch: r.a.Epoch}, true
+	if !r.copyState.KnowsAllGaps() {
+		r.meta.floor, loss.more = floor{epoch: r.assignment.Epoch}, true
 	}
 	// Foreign content is not known to be this queue's, so its positions cannot be trusted. It counts as lost, and is moved to the
 	// quarantine. giveBackLabel marks it there as messages that the queue may lack, and that are to be given back to the queue.
-	if held := r.q.Stats().Messages; held > 0 && r.standing.Content() == standing.Foreign {
+	if held := r.q.Stats().Messages; held > 0 && r.copyState.Content() == standing.Foreign {
 		loss.messages += uint64(held)
 		if err := r.setAside(held, r.giveBackLabel(WhyForeign)); err != nil {
 			return loss, nil, err
@@ -251,11 +251,11 @@ func (r *Replica) acceptLoss() (loss shortfall, missing []backingqueue.Range, er
 // cannot know which messages the queue has accepted meanwhile, even if it knows its own damage. That also applies to a queue without
 // mirrors, whose policy or disk may have changed since. Three things must hold:
 //   - The copy's own count of what it lacks may be out of date. Either the copy still takes itself for complete (Synchronised), although
-//     the promotion is lossy, or it is not known to have followed the previous master until the queue went down (Absent).
-//   - It is not applying a master's operations (Follows).
+//     the promotion is lossy, or it is not known to have followed the previous master until the queue went down (MissedPreviousEpoch).
+//   - It is not applying a master's operations (IsFollowing).
 //   - It has not stored the present epoch, so it is not merely resuming a term that it had begun.
 func (r *Replica) receivedNothingSinceLeaving() bool {
-	return (r.Synchronised() || r.a.Absent) && !r.standing.Follows() && r.meta.lastEpoch() < r.a.Epoch
+	return (r.Synchronised() || r.assignment.MissedPreviousEpoch) && !r.copyState.IsFollowing() && r.meta.lastEpoch() < r.assignment.Epoch
 }
 
 // lastBroadcastNumber returns the ring's number of this master's last broadcast. Operations that wait in the outbox for room in the ring
@@ -268,7 +268,7 @@ func (r *Replica) lastBroadcastNumber() uint64 {
 	return r.term.last
 }
 
-// reportPromotion reports the promotion, and starts the queue process through Env.Acting. lost is how many messages the promotion is
+// reportPromotion reports the promotion, and starts the queue process through Env.BecameMaster. lost is how many messages the promotion is
 // known to have lost.
 func (r *Replica) reportPromotion(lost int) {
 	held := r.q.Stats().Messages
@@ -279,7 +279,7 @@ func (r *Replica) reportPromotion(lost int) {
 	} else {
 		r.env.Report(r.event(Promoted, r.self, held, ""))
 	}
-	r.term.events = r.env.Acting(r.term.Term)
+	r.term.events = r.env.BecameMaster(r.term.Term)
 }
 
 // Losses returns how many messages the queue is known to have lost, to damaged disks and promotions of unsynchronised copies. more says

@@ -15,7 +15,7 @@ func TestObstacle(t *testing.T) {
 		want   obstacle
 	}{
 		{"nothing", func(*Replica) {}, none},
-		{"the ring has not told where its stream begins", func(r *Replica) { r.fresh = true }, streamUnknown},
+		{"the ring has not told where its stream begins", func(r *Replica) { r.awaitingBaseline = true }, streamUnknown},
 		{"a member left and may still be heard", func(r *Replica) { r.departed[old] = false }, senderOpen},
 		{"it left and is closed", func(r *Replica) { r.departed[old] = true }, none},
 		{"a planned move, and the old master acts", func(r *Replica) {
@@ -33,18 +33,18 @@ func TestObstacle(t *testing.T) {
 		{"it has taken its move back", func(r *Replica) { r.grants, r.stream = 4, stream{2, old, false} }, leasesLeft},
 		{"there was no ring, so nobody granted anything", func(r *Replica) { r.ring, r.wasInRing, r.grants = nil, false, 0 }, none},
 		{"the policy was removed after the promotion", func(r *Replica) { r.ring, r.grants = nil, 0 }, leasesLeft},
-		{"it is damaged", func(r *Replica) { r.standing.Disown() }, contentLacking},
+		{"it is damaged", func(r *Replica) { r.copyState.MarkForeign() }, contentLacking},
 		{"it was not brought up to date", func(r *Replica) { r.meta.unreconciled = true }, contentLacking},
 		{"it did not see a loss", func(r *Replica) { r.lastLoss = 2 }, contentLacking},
-		{"it is damaged, and the loss is counted", func(r *Replica) { r.standing.Disown(); r.a.LastLossEpoch = 3 }, none},
-		{"it is damaged, and the record knows", func(r *Replica) { r.standing.Disown(); r.a.Synchronised[0] = false }, none},
-		{"the queue was down", func(r *Replica) { r.a.Recovering = true }, uncommitted},
-		{"grants before content", func(r *Replica) { r.standing.Disown(); r.grants = 4 }, leasesLeft},
+		{"it is damaged, and the loss is counted", func(r *Replica) { r.copyState.MarkForeign(); r.assignment.LastLossEpoch = 3 }, none},
+		{"it is damaged, and the record knows", func(r *Replica) { r.copyState.MarkForeign(); r.assignment.Synchronised[0] = false }, none},
+		{"the queue was down", func(r *Replica) { r.assignment.Recovering = true }, uncommitted},
+		{"grants before content", func(r *Replica) { r.copyState.MarkForeign(); r.grants = 4 }, leasesLeft},
 	} {
 		r := &Replica{
 			self: mA, ring: simRing{}, wasInRing: true, grants: 5, departed: map[gm.Member]bool{}, view: gm.View{Version: 5, Members: []gm.Member{mA}},
 			meta: meta{epochs: []epochStart{{1, 1}}},
-			a: Assignment{
+			assignment: Assignment{
 				Mirrored: true, Status: Running, Epoch: 3, Master: mA, Synchronised: []bool{true}, View: gm.View{Version: 5, Members: []gm.Member{mA}},
 			},
 		}

@@ -15,7 +15,7 @@ import (
 func (b backing) PurgeLost() (queue.Op, error) {
 	r := b.r
 	if r.role != Master {
-		return 0, fmt.Errorf("purge queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
+		return 0, fmt.Errorf("purge queue %q, epoch %d: %w", r.cfg.Name, r.assignment.Epoch, ErrNotActing)
 	}
 	r.term.lossUnsent = r.term.lossUnsent || r.hasUnannouncedRecoveries()
 	if err := r.broadcastLoss(); err != nil { // the mirrors must know which lost messages were recovered, since the purge removes those too
@@ -42,12 +42,12 @@ func (b backing) PurgeLost() (queue.Op, error) {
 	return r.term.ops, nil
 }
 
-// Purged describes a purge that this master has just carried out, for the queue's record in the metadata.
-func (r *Replica) Purged() state.Purge {
+// DescribePurge describes a purge that this master has just carried out, for the queue's record in the metadata.
+func (r *Replica) DescribePurge() state.Purge {
 	purge := state.Purge{Epoch: r.term.Epoch, Next: r.next}
 	// The purge has spared whatever is still here, such as the messages that consumers hold. coarse merges the ranges beyond the record's
 	// limit, and spans divides each range by the epochs that assigned its positions.
-	for _, held := range coarse(r.allHeld(), state.MaxSpans) {
+	for _, held := range mergeRuns(r.allHeld(), state.MaxSpans) {
 		purge.Spared = append(purge.Spared, r.spans(held.First, held.Last+1)...)
 	}
 	return purge
@@ -59,7 +59,7 @@ func (r *Replica) applyMissedPurge() error {
 	var purged []backingqueue.Range
 	// Epochs may reuse positions, so the purge is compared with this copy's positions epoch by epoch.
 	for _, own := range r.spans(1, r.next) {
-		for _, s := range r.a.Purge.Removed(own.Epoch) {
+		for _, s := range r.assignment.Purge.Removed(own.Epoch) {
 			purged = append(purged, span(max(s.First, own.First), min(s.Last, own.Last)+1)...)
 		}
 	}

@@ -27,7 +27,7 @@ func TestPurgeGivesLostMessagesUpOnAllCopies(t *testing.T) {
 	mirror.sync()
 	mirror.hear(mA, purge.payload)
 	mirror.flush()
-	if mirror.persisted[mA] == mirror.from[mA] || mirror.rep.Wants(2, 3) {
+	if mirror.persisted[mA] == mirror.from[mA] || mirror.rep.MayRecoverRange(2, 3) {
 		t.Errorf("before its disk has synced, the mirror reports message %d of %d and wants %q", mirror.persisted[mA], mirror.from[mA], mirror.rep.LostPositions())
 	}
 }
@@ -35,7 +35,7 @@ func TestPurgeGivesLostMessagesUpOnAllCopies(t *testing.T) {
 func TestPurgeIsDescribedWithWhatItSpared(t *testing.T) {
 	p := alone(t, 5)
 	p.remove(1, 2, 5)
-	got := p.a.rep.Purged()
+	got := p.a.rep.DescribePurge()
 	if got.Epoch != 1 || got.Next != 6 || !slices.Equal(got.Spared, []state.Span{{Epoch: 1, First: 3, Last: 4}}) {
 		t.Errorf("the purge is %+v", got)
 	}
@@ -47,7 +47,7 @@ func TestCopyThatContinuesAfterAMissedPurgeDropsWhatWasPurged(t *testing.T) {
 		Mirrored: true, Status: Running, View: gm.View{Version: 9, Members: []gm.Member{mB2}}, Synchronised: []bool{true}, Master: mB2,
 		Epoch: 2, LastLossEpoch: 2, Purge: &state.Purge{Epoch: 1, Next: 9, Spared: []state.Span{{Epoch: 1, First: 2, Last: 3}}},
 	}))
-	g.must(g.rep.GrantsClear(9))
+	g.must(g.rep.LeaseGrantsExpired(9))
 	g.role(Master)
 	g.holds("the new master", 2, 3)
 }

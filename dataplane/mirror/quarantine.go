@@ -25,12 +25,12 @@ type Quarantine struct {
 	Why string
 	// Messages is how many there are.
 	Messages int
-	// Owed is nil unless the queue may lack the messages. The node then gives them back (recovery.md, Diverged copies).
-	Owed *Owed
+	// GiveBack is nil unless the queue may lack the messages. The node then gives them back (recovery.md, Diverged copies).
+	GiveBack *GiveBackInfo
 }
 
-// Owed is what a node needs to give quarantined messages back to their queue.
-type Owed struct {
+// GiveBackInfo is what a node needs to give quarantined messages back to their queue.
+type GiveBackInfo struct {
 	// Since is the epoch (master's term) with which the queue continued without the messages.
 	Since uint64
 	// Epochs says which epoch gave out which of the copy's positions.
@@ -42,11 +42,11 @@ type Owed struct {
 func (r *Replica) giveBackLabel(why string) Quarantine {
 	// The queue continued without the messages at its last loss, or at a recovery from disk that did not compare this copy (Late). If
 	// neither is newer than this copy's own last epoch, the present epoch counts.
-	since := max(r.a.LastLossEpoch, r.a.Late.Epoch, r.a.Late.Again)
+	since := max(r.assignment.LastLossEpoch, r.assignment.Late.Epoch, r.assignment.Late.Again)
 	if since <= r.meta.lastEpoch() {
-		since = r.a.Epoch
+		since = r.assignment.Epoch
 	}
-	return Quarantine{Why: why, Owed: &Owed{Since: since, Epochs: r.spans(1, r.next)}}
+	return Quarantine{Why: why, GiveBack: &GiveBackInfo{Since: since, Epochs: r.spans(1, r.next)}}
 }
 
 // spans divides the positions from first up to end by the epochs that gave them out. Positions whose epoch this copy has forgotten

@@ -110,8 +110,8 @@ func cut(rs []backingqueue.Range, g backingqueue.Range) []backingqueue.Range {
 	return slices.Replace(rs, from, to, left...)
 }
 
-// coarse returns at most the given number of runs that cover rs. The last run then includes all further runs and the gaps between them.
-func coarse(rs []backingqueue.Range, runs int) []backingqueue.Range {
+// mergeRuns returns at most the given number of runs that cover rs. The last run then includes all further runs and the gaps between them.
+func mergeRuns(rs []backingqueue.Range, runs int) []backingqueue.Range {
 	if len(rs) <= runs {
 		return rs
 	}

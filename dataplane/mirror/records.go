@@ -15,7 +15,7 @@ import (
 // mapping:
 //
 //	Ref                Number        ID.Connection  ID.Channel  ID.Node
-//	consumerStatsRef   1 if Served   Usual          Longest
+//	consumerStatsRef   1 if served   Typical        Longest
 //	arrivalRef+index   the position  From           To
 //	wantedRef          wantedVersion the lists      1 if more
 //	wantedRef+1+index  wantedVersion                            runs of positions
@@ -119,7 +119,7 @@ func (s recordStore) read() (records, error) {
 	for _, line := range s.q.Origins() {
 		switch ref, id := line.Ref, line.ID; {
 		case ref == consumerStatsRef:
-			all.consumerStats = queue.ConsumerStats{Served: line.Number != 0, Usual: int64(id.Connection), Longest: int64(id.Channel)}
+			all.consumerStats = queue.ConsumerStats{HadRegularConsumers: line.Number != 0, Typical: int64(id.Connection), Longest: int64(id.Channel)}
 		case ref >= arrivalRef && ref < arrivalRefEnd:
 			mark := ages.Mark{Seq: line.Number, Arrival: ages.Arrival{From: clock.Even(id.Connection), To: clock.Even(id.Channel)}}
 			all.marks = append(all.marks, markRecord{index: int(ref - arrivalRef), mark: mark})
@@ -142,7 +142,7 @@ func (s recordStore) read() (records, error) {
 }
 
 func (s recordStore) putConsumerStats(stats queue.ConsumerStats) error {
-	times := backingqueue.OriginID{Connection: uint64(stats.Usual), Channel: uint64(stats.Longest)}
+	times := backingqueue.OriginID{Connection: uint64(stats.Typical), Channel: uint64(stats.Longest)}
 	return s.put(consumerStatsRef, servedFlag(stats), times)
 }
 

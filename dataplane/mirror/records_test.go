@@ -13,9 +13,9 @@ import (
 
 // One record of each kind, and the lines in which version 0.5.0 stores them. These lines must never change.
 var (
-	releasedStats = queue.ConsumerStats{Served: true, Usual: 40, Longest: 9000}
+	releasedStats = queue.ConsumerStats{HadRegularConsumers: true, Typical: 40, Longest: 9000}
 	releasedMarks = ages.Table{{Seq: 3, Arrival: ages.Arrival{To: 1000}}, {Seq: 70, Arrival: ages.Arrival{From: 2000, To: 3000}}}
-	releasedAlone = []returnCount{{seq: queue.DoubtLine, count: 5}, {seq: 7, count: 2}}
+	releasedAlone = []returnCount{{seq: queue.DoubtMarkerPosition, count: 5}, {seq: 7, count: 2}}
 	releasedPaged = []returnCount{{129, 1, 1000}, {130, 200, 990}, {191, 3, 0}}
 
 	releasedLines = []backingqueue.Origin{

@@ -27,19 +27,19 @@ type Replica struct {
 
 	role Role
 	self gm.Member
-	// a is the queue's newest record in the cluster's metadata.
-	a         Assignment
-	lastLoss  uint64 // the LastLossEpoch of assignments before this epoch
-	ring      Ring
-	view      gm.View      // the newest view that was installed in the ring
-	fresh     bool         // the ring has not yet said from which message on this member receives broadcasts
-	wasInRing bool         // the copy has been in a ring, so another node may have been master and hold leases
-	persist   persistQueue // ring messages whose effects are not durable yet
+	// assignment is the queue's newest record in the cluster's metadata.
+	assignment       Assignment
+	lastLoss         uint64 // the LastLossEpoch of assignments before this epoch
+	ring             Ring
+	view             gm.View      // the newest view that was installed in the ring
+	awaitingBaseline bool         // the ring has not yet said from which message on this member receives broadcasts
+	wasInRing        bool         // the copy has been in a ring, so another node may have been master and hold leases
+	persist          persistQueue // ring messages whose effects are not durable yet
 
 	stream          stream
-	standing        standing.Standing // whether the copy follows the master, and its disk is trusted
-	lacking         lacking           // positions of messages that the master holds and this mirror does not
-	lackingUnlisted shortfall         // messages at unknown positions that the copy lacks while it does not follow the master
+	copyState       standing.State // whether the copy follows the master, and its disk is trusted
+	lacking         lacking        // positions of messages that the master holds and this mirror does not
+	lackingUnlisted shortfall      // messages at unknown positions that the copy lacks while it does not follow the master
 	// lines collects the master's table of origins from Origins operations, until the Position that follows them.
 	lines []originLine
 	// table is set if lines began with the first chunk, and so is complete when the Position comes.
@@ -48,7 +48,7 @@ type Replica struct {
 	departed map[gm.Member]bool // members that left the view; true once no more of their messages can come
 	// awaitedMasterEnd is, in a planned move, the state that stream must reach before this copy acts: the old master has ended its epoch.
 	awaitedMasterEnd     stream
-	grants               uint64 // the newest view version that GrantsClear has covered
+	grants               uint64 // the newest view version that LeaseGrantsExpired has covered
 	unsyncProposed       bool   // MirrorUnsynchronised is proposed and not committed
 	masterActingProposed bool   // MasterActing is proposed and not committed
 
@@ -104,12 +104,12 @@ func New(c Config) (*Replica, error) {
 	}
 	r := &Replica{
 		cfg: c, limits: cmp.Or(c.Limits, &defaultLimits), env: c.Env, gate: cmp.Or[Gate](c.Gate, openGate{}), q: c.Store, meta: m,
-		standing: standing.Open(standing.Disk{Damaged: c.Recovery.Damaged, Unnamed: c.Recovery.More, Outdated: c.Outdated}),
-		joiners:  map[gm.Member]joiner{}, departed: map[gm.Member]bool{},
+		copyState: standing.Open(standing.Disk{Damaged: c.Recovery.Damaged, UnknownPositions: c.Recovery.MayHaveLostMore, Outdated: c.Outdated}),
+		joiners:   map[gm.Member]joiner{}, departed: map[gm.Member]bool{},
 	}
 	// The store may have lost more messages than it can name positions for.
 	unnamed := c.Recovery.Lost - min(c.Recovery.Lost, uint64(positionsIn(r.q.Lost())))
-	r.lackingUnlisted = shortfall{unnamed, m.lacks.more || c.Recovery.More || c.Outdated}
+	r.lackingUnlisted = shortfall{unnamed, m.lacks.more || c.Recovery.MayHaveLostMore || c.Outdated}
 	r.next = max(1, r.q.Stats().NextSeq)
 	if err := r.loadRecords(); err != nil {
 		return nil, fmt.Errorf("open copy of queue %q in vhost %q: %w", c.Name, c.VHost, err)
@@ -138,8 +138,10 @@ func (r *Replica) loadRecords() error {
 	return r.returns.load(stored.counts)
 }
 
-// release8 reports whether warren_0_8 is enabled.
-func (r *Replica) release8() bool { return r.cfg.Release8 != nil && r.cfg.Release8() }
+// featureRelease8Enabled reports whether warren_0_8 is enabled.
+func (r *Replica) featureRelease8Enabled() bool {
+	return r.cfg.FeatureRelease8Enabled != nil && r.cfg.FeatureRelease8Enabled()
+}
 
 // Role is what this copy is at present.
 func (r *Replica) Role() Role { return r.role }
@@ -154,8 +156,8 @@ func (r *Replica) Store() backingqueue.Queue { return r.q }
 func (r *Replica) Synchronised() bool {
 	// unreconciled means that the copy has joined a view and has not been synchronised since. Such a copy still counts if it is Partial,
 	// that is, a reserve copy that has every confirmed message; see AcceptReserve.
-	reconciled := !r.meta.unreconciled || r.standing.Extent() == standing.Partial
-	return r.standing.Trusted() && reconciled
+	reconciled := !r.meta.unreconciled || r.copyState.Extent() == standing.Partial
+	return r.copyState.IsTrusted() && reconciled
 }
 
 // settle takes the steps that any input may have made possible. A promoted copy tries to act. A master serves its joiners. An ending master
@@ -179,10 +181,10 @@ func (r *Replica) settle() error {
 	case Ending:
 		r.tryTransfer()
 	case Slave:
-		if r.standing.Follows() && !r.standing.Trusted() && !r.recordedAsSynchronised(r.self) {
-			return r.stopFollowing((*standing.Standing).Detach, "the disk has lost messages")
+		if r.copyState.IsFollowing() && !r.copyState.IsTrusted() && !r.recordedAsSynchronised(r.self) {
+			return r.stopFollowing((*standing.State).Detach, "the disk has lost messages")
 		}
-		if complete := r.standing.Follows() && r.Synchronised(); r.recordedAsSynchronised(r.self) && r.ring != nil && !complete {
+		if complete := r.copyState.IsFollowing() && r.Synchronised(); r.recordedAsSynchronised(r.self) && r.ring != nil && !complete {
 			r.proposeSelfUnsynchronised("this copy does not follow the stream")
 		}
 		if r.recordedAsSynchronised(r.self) && len(r.owed) > 0 {
@@ -216,7 +218,7 @@ func (r *Replica) Output(o gm.Output) error {
 	// The ring has skipped messages for this member, so the copy has missed operations.
 	case gm.BaselineRaised:
 		r.table = false
-		if r.standing.Follows() {
+		if r.copyState.IsFollowing() {
 			err = r.requestNewBaseline(fmt.Sprintf("baseline of %s raised from %d to %d", o.Sender.Node, o.From, o.Number))
 		}
 	case gm.Expelled:
@@ -233,7 +235,7 @@ func (r *Replica) Output(o gm.Output) error {
 // closed notes that no further message of the departed member m will come. A ring that this copy has just joined may report that before it
 // names m in its baselines, so the fact is kept until joined is called.
 func (r *Replica) closed(m gm.Member) {
-	if r.fresh {
+	if r.awaitingBaseline {
 		r.departed[m] = true
 		return
 	}
@@ -244,36 +246,36 @@ func (r *Replica) closed(m gm.Member) {
 // left already. A mirror that does not follow the stream then waits for a baseline, and notes on disk that its old content is not up to
 // date.
 func (r *Replica) joined(bs []gm.Baseline) error {
-	r.fresh = false
+	r.awaitingBaseline = false
 	for _, b := range bs {
 		if _, known := r.departed[b.Sender]; !known && !holds(r.view, b.Sender) {
 			r.departed[b.Sender] = false
 		}
 	}
 	maps.DeleteFunc(r.departed, func(_ gm.Member, closed bool) bool { return closed })
-	if r.standing.Follows() || r.role == Promoting || r.view.Members[0] == r.self {
+	if r.copyState.IsFollowing() || r.role == Promoting || r.view.Members[0] == r.self {
 		return nil
 	}
-	r.standing.AwaitBaseline()
-	// The note is on disk already, unless the disk has since lost messages at unknown positions (Unsure).
-	if noted := r.meta.unreconciled && !r.meta.baselineKnown; noted && r.standing.Content() != standing.Unsure {
+	r.copyState.AwaitBaseline()
+	// The note is on disk already, unless the disk has since lost messages at unknown positions (UnknownGaps).
+	if noted := r.meta.unreconciled && !r.meta.baselineKnown; noted && r.copyState.Content() != standing.UnknownGaps {
 		return nil
 	}
 	return r.awaitBaseline()
 }
 
-// DurableMoved is called when more of the store's changes have become durable. It tells the ring, and the master of a
+// DurableAdvanced is called when more of the store's changes have become durable. It tells the ring, and the master of a
 // synchronisation. Confirms follow at the next Flush.
-func (r *Replica) DurableMoved() {
+func (r *Replica) DurableAdvanced() {
 	r.reportPersisted()
 	if r.role != Expelled && r.batchesStored() {
 		r.ackBatches()
 	}
 }
 
-// GrantsClear says that every member of the view with that version has confirmed that all leases have expired which it granted to
+// LeaseGrantsExpired says that every member of the view with that version has confirmed that all leases have expired which it granted to
 // incarnations that were declared down without being fenced (metadata.md). A promoted master waits for this.
-func (r *Replica) GrantsClear(version uint64) error {
+func (r *Replica) LeaseGrantsExpired(version uint64) error {
 	r.grants = max(r.grants, version)
 	return r.settle()
 }
@@ -364,7 +366,7 @@ func (r *Replica) End() {
 	if r.role != Idle && r.err == nil {
 		_ = r.markUndatedArrivals() // a release before 0.5 has stored no arrival times; a failure costs only those
 	}
-	if r.role == Slave && r.standing.Follows() && r.meta.unreconciled {
+	if r.role == Slave && r.copyState.IsFollowing() && r.meta.unreconciled {
 		_ = r.saveMeta() // stores that fewer messages are lacking now; if that fails, the older, higher number stays
 	}
 	if r.role != Expelled {
@@ -404,13 +406,13 @@ func (r *Replica) stop(why string, expelled bool) {
 // process ignores errors once it has resigned.
 func (r *Replica) failed(what string, err error) error {
 	r.stop(what, false)
-	r.err = fmt.Errorf("%s for queue %q in vhost %q, epoch %d: %w", what, r.cfg.Name, r.cfg.VHost, r.a.Epoch, err)
+	r.err = fmt.Errorf("%s for queue %q in vhost %q, epoch %d: %w", what, r.cfg.Name, r.cfg.VHost, r.assignment.Epoch, err)
 	return r.err
 }
 
 // event makes an Event with the present epoch and view. n is its number of messages.
 func (r *Replica) event(k EventKind, m gm.Member, n int, detail string) Event {
-	return Event{Kind: k, Epoch: r.a.Epoch, View: r.a.View.Version, Member: m, Messages: n, Detail: detail}
+	return Event{Kind: k, Epoch: r.assignment.Epoch, View: r.assignment.View.Version, Member: m, Messages: n, Detail: detail}
 }
 
 // find returns the member of v that is this incarnation of this node.
@@ -425,17 +427,17 @@ func (r *Replica) find(v gm.View) (gm.Member, bool) {
 
 // recordedAsSynchronised reports whether the metadata count m as synchronised.
 func (r *Replica) recordedAsSynchronised(m gm.Member) bool {
-	for i, x := range r.a.View.Members {
+	for i, x := range r.assignment.View.Members {
 		if x == m {
-			return i < len(r.a.Synchronised) && r.a.Synchronised[i]
+			return i < len(r.assignment.Synchronised) && r.assignment.Synchronised[i]
 		}
 	}
 	return false
 }
 
-// lossy reports whether this copy is named master although it was not synchronised.
-func (r *Replica) lossy() bool {
-	return r.a.Status == Running && r.a.Master == r.self && (r.a.LastLossEpoch == r.a.Epoch || !r.recordedAsSynchronised(r.self))
+// isLossyPromotion reports whether this copy is named master although it was not synchronised.
+func (r *Replica) isLossyPromotion() bool {
+	return r.assignment.Status == Running && r.assignment.Master == r.self && (r.assignment.LastLossEpoch == r.assignment.Epoch || !r.recordedAsSynchronised(r.self))
 }
 
 // holds reports whether m is a member of the view.
@@ -455,12 +457,12 @@ func (r *Replica) proposeSelfUnsynchronised(why string) {
 		r.unsyncProposed = true
 		r.env.Propose(&state.MirrorUnsynchronised{
 			Queue: uint64(r.cfg.Queue), Node: r.self.Node, Incarnation: r.self.Incarnation, JoinIndex: r.self.JoinIndex, Reason: why,
-			UnlessLast: r.KnowsItsDamage() && (r.standing.Follows() || r.role == Promoting),
+			UnlessLast: r.HasOnlyKnownLosses() && (r.copyState.IsFollowing() || r.role == Promoting),
 		})
 	}
 }
 
-// Backing returns the interface through which the queue process uses the master. It is usable from Env.Acting until Env.Resigned.
+// Backing returns the interface through which the queue process uses the master. It is usable from Env.BecameMaster until Env.Resigned.
 func (r *Replica) Backing() queue.Backing { return backing{r} }
 
 // Progress returns the number of this copy's newest broadcast, and the numbers up to which every member of the view has received and

@@ -4,8 +4,8 @@ import (
 	"warren/dataplane/mirror/internal/standing"
 )
 
-// Intact reports whether this copy has everything that it ever stored and was not told to remove.
-func (r *Replica) Intact() bool { return r.standing.Trusted() && len(r.q.Lost()) == 0 }
+// IsIntact reports whether this copy has everything that it ever stored and was not told to remove.
+func (r *Replica) IsIntact() bool { return r.copyState.IsTrusted() && len(r.q.Lost()) == 0 }
 
 // AcceptReserve prepares a reserve copy to continue a queue that is down (recovery.md, The reserve). A reserve copy left the queue when it
 // had too few copies to confirm without it, so it holds every confirmed message, even if its synchronisation was cut short. The messages
@@ -14,13 +14,13 @@ func (r *Replica) Intact() bool { return r.standing.Trusted() && len(r.q.Lost())
 func (r *Replica) AcceptReserve() error {
 	// There is nothing to prepare unless the copy is idle, intact, not synchronised since it joined (unreconciled), and not accepted
 	// already (Partial).
-	if r.role != Idle || !r.meta.unreconciled || r.standing.Extent() == standing.Partial || !r.Intact() {
+	if r.role != Idle || !r.meta.unreconciled || r.copyState.Extent() == standing.Partial || !r.IsIntact() {
 		return nil
 	}
 	if err := r.cutAtGap(); err != nil {
 		return err
 	}
-	r.standing.StandForReserve()
+	r.copyState.AcceptAsReserve()
 	r.markLoss() // from now on, a repeated publish is nacked unless its message is here
 	return nil
 }

@@ -63,7 +63,7 @@ func (r *Replica) askMirrorsForLost(lost []backingqueue.Range) {
 	if len(lost) == 0 || r.role != Master {
 		return
 	}
-	for _, m := range r.a.View.Members {
+	for _, m := range r.assignment.View.Members {
 		j, joins := r.joiners[m]
 		switch {
 		case m == r.self:
@@ -82,7 +82,7 @@ func (r *Replica) resumeRetrievals() {
 	if len(r.retrievals) == 0 {
 		return
 	}
-	for _, m := range r.a.View.Members {
+	for _, m := range r.assignment.View.Members {
 		if v := r.retrievals[m]; v != nil {
 			r.sendWant(m, v)
 		}
@@ -126,7 +126,7 @@ func (r *Replica) pauseRetrievals(node string, incarnation uint64) error {
 func (r *Replica) reviewRetrievals() error {
 	maps.DeleteFunc(r.term.staleMirrors, func(m gm.Member, _ bool) bool { return !r.recordedAsSynchronised(m) })
 	for m, v := range r.retrievals {
-		if holds(r.a.View, m) {
+		if holds(r.assignment.View, m) {
 			continue
 		}
 		delete(r.retrievals, m)
@@ -148,10 +148,10 @@ func (r *Replica) answerWant(node string, incarnation uint64, m *syncMessage) {
 	f := syncMessage{kind: syncFound, epoch: m.epoch, to: m.gone[len(m.gone)-1].Last}
 	var entries []byte
 	for e, err := range r.entries(m.gone) {
-		if err != nil || !r.standing.Follows() {
+		if err != nil || !r.copyState.IsFollowing() {
 			break // an error means that the store is closed
 		}
-		if f.count > 0 && r.limits.Hit("BatchBytes", len(entries) >= r.limits.BatchBytes) {
+		if f.count > 0 && r.limits.NoteReached("BatchBytes", len(entries) >= r.limits.BatchBytes) {
 			f.to = e.Seq - 1
 			break
 		}
@@ -226,7 +226,7 @@ func (r *Replica) regainBatch(v *retrieval) error {
 	if err := r.saveMeta(); err != nil {
 		return err
 	}
-	if r.limits.Hit("UnstoredBytes", v.unstored >= r.limits.UnstoredBytes) {
+	if r.limits.NoteReached("UnstoredBytes", v.unstored >= r.limits.UnstoredBytes) {
 		// storing holds the next Want back until this sync has ended.
 		v.unstored, v.storing = 0, r.q.Last()
 		r.q.Sync()
@@ -260,8 +260,8 @@ func (r *Replica) announceRecovered(from gm.Member, v *retrieval) error {
 	if err := r.broadcastLoss(); err != nil { // at once, so that the sending mirror counts as synchronised only when this disk has the messages
 		return err
 	}
-	r.env.Report(r.event(Found, from, positionsIn(got), ""))
-	for _, m := range r.a.View.Members {
+	r.env.Report(r.event(LostMessagesRecovered, from, positionsIn(got), ""))
+	for _, m := range r.assignment.View.Members {
 		switch {
 		case m == r.self || m == from:
 		case r.recordedAsSynchronised(m):

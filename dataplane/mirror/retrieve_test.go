@@ -60,7 +60,7 @@ func TestLostMessageIsTakenOnlyFromTheMirrorThatWasAsked(t *testing.T) {
 	g.must(g.rep.SyncMessage(mC.Node, mC.Incarnation+1, foundSecond(1)))
 	g.must(g.rep.SyncMessage(mC.Node, mC.Incarnation, foundSecond(2)))
 	g.holds("after the answers of another node, incarnation and epoch", 1, 3)
-	if n := g.rep.Wanted(); n != 1 {
+	if n := g.rep.RecoverableCount(); n != 1 {
 		t.Errorf("%d messages are wanted", n)
 	}
 	g.must(g.rep.SyncMessage(mC.Node, mC.Incarnation, foundSecond(1)))
@@ -82,7 +82,7 @@ func TestOtherMirrorsStopCountingWhenALostMessageReturns(t *testing.T) {
 func TestJoinerBeginsAnewOnlyForALossThatItsOfferWouldMiss(t *testing.T) {
 	for lost, want := range map[uint64]bool{3: false, 4: true} {
 		p := newPair(t, 3, SyncPolicy{}, nil)
-		p.a.publish(4, queue.TakenNew)
+		p.a.publish(4, queue.PublishStored)
 		p.a.meetDamage(lost)
 		p.a.flush()
 		anew := false

@@ -14,14 +14,16 @@ import (
 // ahead of the master's next operation.
 
 // urgent reports whether a count must be on every disk before the master's next operation. That applies to two special values: the mark of
-// a message that waits to be dead-lettered (queue.DeathMark), and the value at the unused position queue.DoubtLine, which is the position
+// a message that waits to be dead-lettered (queue.DeathMark), and the value at the unused position queue.DoubtMarkerPosition, which is the position
 // below which "delivered" marks may be in doubt.
-func (c returnCount) urgent() bool { return c.count > queue.DeathMark || c.seq == queue.DoubtLine }
+func (c returnCount) urgent() bool {
+	return c.count > queue.DeathMark || c.seq == queue.DoubtMarkerPosition
+}
 
 // resend has all counts sent again, for a mirror that joins.
 func (t *returns) resend() {
-	if t.line > 0 { // the value at queue.DoubtLine, which is kept outside the pages
-		t.markUnsent(t.get(queue.DoubtLine))
+	if t.line > 0 { // the value at queue.DoubtMarkerPosition, which is kept outside the pages
+		t.markUnsent(t.get(queue.DoubtMarkerPosition))
 	}
 	for c := range t.all() {
 		t.markUnsent(c)
@@ -35,11 +37,11 @@ func (t *returns) markUnsent(c returnCount) {
 		t.marks = append(t.marks, c.seq)
 		return
 	}
-	if t.untold == nil {
-		t.untold = map[uint64]struct{}{}
+	if t.unsent == nil {
+		t.unsent = map[uint64]struct{}{}
 	}
 	page, i, _ := t.find(c.seq)
-	page[i].untold, t.untold[c.seq/pageSize] = true, struct{}{}
+	page[i].untold, t.unsent[c.seq/pageSize] = true, struct{}{}
 }
 
 // broadcastUrgentCounts stores and broadcasts the new urgent counts, so that they are durable on all copies with whatever follows them.
@@ -59,7 +61,7 @@ func (r *Replica) broadcastUrgentCounts() error {
 	if err := r.storeReturns(); err != nil || r.ring == nil {
 		return err
 	}
-	r.limits.Hit("CountsPerMessage", len(counts) > r.limits.CountsPerMessage)
+	r.limits.NoteReached("CountsPerMessage", len(counts) > r.limits.CountsPerMessage)
 	for part := range slices.Chunk(counts, r.limits.CountsPerMessage) {
 		// needSoon means that the counts must become durable, but that no client waits for that.
 		if err := r.broadcastApplied(gm.Barrier, encodeReturns(part), needSoon); err != nil {
@@ -73,7 +75,7 @@ func (r *Replica) broadcastUrgentCounts() error {
 // sent. left are the pages that did not fit.
 func (t *returns) take(numbers []uint64, l *Limits) (counts []returnCount, left []uint64) {
 	for ; len(numbers) > 0; numbers = numbers[1:] {
-		if len(counts) > 0 && l.Hit("CountsPerMessage", len(counts)+pageSize > l.CountsPerMessage) {
+		if len(counts) > 0 && l.NoteReached("CountsPerMessage", len(counts)+pageSize > l.CountsPerMessage) {
 			break
 		}
 		page := t.pages[numbers[0]]
@@ -82,14 +84,14 @@ func (t *returns) take(numbers []uint64, l *Limits) (counts []returnCount, left 
 				counts, page[i].untold = append(counts, page[i].on(numbers[0])), false
 			}
 		}
-		delete(t.untold, numbers[0])
+		delete(t.unsent, numbers[0])
 	}
 	return counts, numbers
 }
 
 // applyCounts applies counts from the master. Urgent counts are written at once and must become durable; others are written at the
 // next Flush.
-func (r *Replica) applyCounts(counts []returnCount) (need, error) {
+func (r *Replica) applyCounts(counts []returnCount) (durabilityNeed, error) {
 	for _, c := range counts {
 		r.returns.set(c)
 	}
@@ -108,10 +110,10 @@ func (r *Replica) broadcastCounts(lastChance bool) error {
 	}
 	// The outbox holds the broadcasts for which the ring has no room yet.
 	waits := func() bool { return len(r.term.outbox) > 0 && !lastChance }
-	if err := r.broadcastUrgentCounts(); err != nil || len(t.untold) == 0 || waits() {
+	if err := r.broadcastUrgentCounts(); err != nil || len(t.unsent) == 0 || waits() {
 		return err
 	}
-	for numbers := slices.Sorted(maps.Keys(t.untold)); len(numbers) > 0; {
+	for numbers := slices.Sorted(maps.Keys(t.unsent)); len(numbers) > 0; {
 		var counts []returnCount
 		counts, numbers = t.take(numbers, r.limits)
 		if len(counts) == 0 {
@@ -121,12 +123,12 @@ func (r *Replica) broadcastCounts(lastChance bool) error {
 			return err
 		}
 	}
-	t.untold = nil // dropped, because a map that was once large stays slow to iterate over
+	t.unsent = nil // dropped, because a map that was once large stays slow to iterate over
 	return nil
 }
 
-// Marked implements queue.Backing.
-func (b backing) Marked(seq uint64) bool { return b.r.q.Delivered(seq) }
+// IsMarkedDelivered implements queue.Backing.
+func (b backing) IsMarkedDelivered(seq uint64) bool { return b.r.q.Delivered(seq) }
 
 // Returns implements queue.Backing.
 func (b backing) Returns(seq uint64) int { return b.r.returns.get(seq).count }
@@ -134,11 +136,13 @@ func (b backing) Returns(seq uint64) int { return b.r.returns.get(seq).count }
 // SetReturns implements queue.Backing.
 func (b backing) SetReturns(seq uint64, count int) { b.change(returnCount{seq: seq, count: count}) }
 
-// Due implements queue.Backing.
-func (b backing) Due(seq uint64) clock.Even { return b.r.returns.get(seq).due }
+// RetryTime implements queue.Backing.
+func (b backing) RetryTime(seq uint64) clock.Even { return b.r.returns.get(seq).due }
 
-// SetDue implements queue.Backing.
-func (b backing) SetDue(seq uint64, due clock.Even) { b.change(returnCount{seq, b.Returns(seq), due}) }
+// SetRetryTime implements queue.Backing.
+func (b backing) SetRetryTime(seq uint64, due clock.Even) {
+	b.change(returnCount{seq, b.Returns(seq), due})
+}
 
 // change sets a count, and has it sent to the mirrors.
 func (b backing) change(c returnCount) {
@@ -146,8 +150,8 @@ func (b backing) change(c returnCount) {
 	b.r.returns.markUnsent(c)
 }
 
-// Dues implements queue.Backing.
-func (b backing) Dues() iter.Seq2[uint64, clock.Even] {
+// RetryTimes implements queue.Backing.
+func (b backing) RetryTimes() iter.Seq2[uint64, clock.Even] {
 	return func(yield func(uint64, clock.Even) bool) {
 		for c := range b.r.returns.all() {
 			if c.due != 0 && !yield(c.seq, c.due) {

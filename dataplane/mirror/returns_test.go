@@ -50,7 +50,7 @@ func TestReturnsOutliveTheMaster(t *testing.T) {
 	b.SetReturns(3, 3)
 	_, err := b.Remove([]backingqueue.Range{{First: 1, Last: 100}}, queue.ReasonPurged)
 	g.must(err)
-	if left := g.rep.returns; len(left.pages)+len(left.untold) > 0 {
+	if left := g.rep.returns; len(left.pages)+len(left.unsent) > 0 {
 		t.Errorf("after a purge: %v", left)
 	}
 }
@@ -100,8 +100,8 @@ func TestNewMasterFindsRetriesAndDeadLetters(t *testing.T) {
 	g.hear(mA, encodeReturns([]returnCount{{1, 1, 0}, {2, 2, 7000}, {3, dead, 0}, {4, queue.DeathMark, 0}, {5, dead, 0}}))
 	g.succeed(0)
 	b := g.rep.Backing()
-	b.SetDue(1, 9000)
-	if got := maps.Collect(b.Dues()); !maps.Equal(got, map[uint64]clock.Even{1: 9000, 2: 7000}) || b.Due(2) != 7000 || b.Returns(1) != 1 {
+	b.SetRetryTime(1, 9000)
+	if got := maps.Collect(b.RetryTimes()); !maps.Equal(got, map[uint64]clock.Even{1: 9000, 2: 7000}) || b.RetryTime(2) != 7000 || b.Returns(1) != 1 {
 		t.Errorf("retries are due at %v, and the first message has come back %d times", got, b.Returns(1))
 	}
 	if got := slices.Collect(b.DeathMarks()); !slices.Equal(got, []uint64{3, 5}) {

@@ -83,7 +83,7 @@ func (g *rig) open(self gm.Member, damaged bool, configure ...func(*Config)) {
 	g.t.Helper()
 	q, rec, err := g.store.Open(simQueue, backingqueue.Options{Durable: true})
 	g.must(err)
-	rec.Damaged, rec.More = rec.Damaged || damaged, damaged
+	rec.Damaged, rec.MayHaveLostMore = rec.Damaged || damaged, damaged
 	cfg := Config{
 		Queue: simQueue, Name: "q", VHost: "/", Node: self.Node, Incarnation: self.Incarnation, Durable: true, Store: q, Recovery: rec, Env: g,
 	}
@@ -106,8 +106,8 @@ func (g *rig) JoinRing(gm.Member) (Ring, error) {
 	return g, nil
 }
 func (g *rig) Install(gm.View) error                    { return nil }
-func (g *rig) Lazy(n uint64)                            { g.lazy = append(g.lazy, n) }
-func (g *rig) Awaited(m gm.Member, n uint64)            { g.awaited = append(g.awaited, awaited{m, n}) }
+func (g *rig) MarkLazy(n uint64)                        { g.lazy = append(g.lazy, n) }
+func (g *rig) MarkAwaited(m gm.Member, n uint64)        { g.awaited = append(g.awaited, awaited{m, n}) }
 func (g *rig) Leave()                                   { g.ring = false }
 func (g *rig) Persisted(m gm.Member, n uint64)          { g.persisted[m] = n }
 func (g *rig) Propose(c state.Command)                  { g.proposed = append(g.proposed, c) }
@@ -167,7 +167,7 @@ func (g *rig) SendSync(to gm.Member, head, rest []byte) bool {
 	return true
 }
 
-func (g *rig) Acting(t Term) queue.Events {
+func (g *rig) BecameMaster(t Term) queue.Events {
 	g.terms = append(g.terms, t)
 	return g
 }
@@ -193,7 +193,7 @@ func (g *rig) assign(version, epoch uint64, master gm.Member, synced int, ms ...
 		a.Synchronised = append(a.Synchronised, i < synced)
 	}
 	g.must(g.rep.Assign(a))
-	g.must(g.rep.GrantsClear(version))
+	g.must(g.rep.LeaseGrantsExpired(version))
 	return a
 }
 
@@ -224,7 +224,7 @@ func (g *rig) flush() {
 func (g *rig) sync() {
 	g.t.Helper()
 	g.store.Flush()
-	g.rep.DurableMoved()
+	g.rep.DurableAdvanced()
 	g.must(g.rep.Flush())
 }
 
@@ -253,7 +253,7 @@ func pubOp(seq, number uint64, text string) []byte {
 }
 
 // publish sends number of chX and wants the answer.
-func (g *rig) publish(number uint64, want queue.Taken) uint64 {
+func (g *rig) publish(number uint64, want queue.PublishResult) uint64 {
 	g.t.Helper()
 	taken, seq, err := g.rep.Backing().Publish(chX, backingqueue.Entry{Number: number, Message: msgOf(fmt.Sprint("m", number))})
 	g.must(err)

@@ -16,8 +16,8 @@ type safety struct {
 
 var _ queue.LogBacking = backing{}
 
-// Safe returns the position before which this copy of a stream may be read. changed is closed when that position may have changed.
-func (r *Replica) Safe() (end uint64, changed <-chan struct{}) {
+// SafePosition returns the position before which this copy of a stream may be read. changed is closed when that position may have changed.
+func (r *Replica) SafePosition() (end uint64, changed <-chan struct{}) {
 	if r.safety.changed == nil {
 		r.safety.changed = make(chan struct{})
 	}
@@ -68,7 +68,7 @@ func (b backing) SetSafe(end uint64) { b.r.setSafe(end) }
 func (b backing) SkipTo(seq uint64) error {
 	r := b.r
 	if r.role != Master {
-		return fmt.Errorf("skip positions of queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
+		return fmt.Errorf("skip positions of queue %q, epoch %d: %w", r.cfg.Name, r.assignment.Epoch, ErrNotActing)
 	}
 	if err := r.skipTo(seq); err != nil {
 		return err

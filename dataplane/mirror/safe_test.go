@@ -19,12 +19,12 @@ func isClosed(c <-chan struct{}) bool {
 
 func TestReadersOfAMirrorLearnHowFarAStreamIsSafe(t *testing.T) {
 	p := newPair(t, 3, SyncPolicy{}, nil)
-	_, first := p.b.rep.Safe()
-	_, second := p.b.rep.Safe()
+	_, first := p.b.rep.SafePosition()
+	_, second := p.b.rep.SafePosition()
 	p.a.rep.Backing().(queue.LogBacking).SetSafe(3)
 	p.a.flush()
 	p.ring()
-	end, next := p.b.rep.Safe()
+	end, next := p.b.rep.SafePosition()
 	if end != 3 || !isClosed(first) || !isClosed(second) {
 		t.Errorf("safe before %d; the readers are woken: %t and %t", end, isClosed(first), isClosed(second))
 	}
@@ -55,7 +55,7 @@ func TestAllCopiesSkipThePositionsThatTheMasterSkips(t *testing.T) {
 		t.Errorf("a mirror skips by itself: %v", err)
 	}
 	p.a.must(p.a.rep.Backing().(queue.LogBacking).SkipTo(10))
-	p.a.publish(1, queue.TakenNew)
+	p.a.publish(1, queue.PublishStored)
 	p.ring()
 	p.a.holds("the master", 10)
 	p.b.holds("the mirror", 10)

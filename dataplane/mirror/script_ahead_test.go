@@ -17,7 +17,7 @@ func largePair(t *testing.T, n uint64, size int) *pair {
 	p.a.attach(1)
 	for i := uint64(1); i <= n; i++ {
 		e := backingqueue.Entry{Number: i, Message: message.Message{Body: make([]byte, size), Persistent: true}}
-		if taken, _, err := p.a.rep.Backing().Publish(chX, e); err != nil || taken != queue.TakenNew {
+		if taken, _, err := p.a.rep.Backing().Publish(chX, e); err != nil || taken != queue.PublishStored {
 			t.Fatalf("publish: %v, %v", taken, err)
 		}
 	}
@@ -62,7 +62,7 @@ func TestSyncAheadIsLimited(t *testing.T) {
 			break
 		}
 	}
-	p.b.rep.DurableMoved()
+	p.b.rep.DurableAdvanced()
 	p.take(nil) // what b has to say
 	if len(steps(p.a)) == 0 {
 		t.Fatal("the mirror's disk has what it was asked to sync, and nothing more is sent")
@@ -103,7 +103,7 @@ func TestLittleIsStoredToo(t *testing.T) {
 	}
 	p.take(batches)
 	p.b.store.FlushSynced()
-	p.b.rep.DurableMoved()
+	p.b.rep.DurableAdvanced()
 	p.take(nil) // what b has to say
 	if run := p.a.rep.runs[p.self]; run.ahead != 0 || run.unstored != 0 {
 		t.Errorf("%d bytes are not taken, %d not stored", run.ahead, run.unstored)

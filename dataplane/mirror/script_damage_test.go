@@ -12,7 +12,7 @@ import (
 func (g *rig) meetDamage(seq uint64) {
 	g.t.Helper()
 	g.sync()
-	g.must(g.store.Rot(simQueue, seq))
+	g.must(g.store.Corrupt(simQueue, seq))
 	if _, _, err := g.rep.Store().Get(seq); err == nil {
 		g.t.Fatalf("message %d can be read", seq)
 	}
@@ -51,7 +51,7 @@ func TestCopyOfAQueueThatIsDownKeepsItsMessages(t *testing.T) {
 			Mirrored: true, Status: Running, View: gm.View{Version: 12, Members: []gm.Member{b3}},
 			Synchronised: []bool{true}, Master: b3, Epoch: 2, LastLossEpoch: 2,
 		}))
-		g.must(g.rep.GrantsClear(12))
+		g.must(g.rep.LeaseGrantsExpired(12))
 		g.role(Master)
 		if held := g.rep.Store().Stats().Messages; held != c.held {
 			t.Errorf("%s: it goes on with %d messages, want %d", name, held, c.held)
@@ -75,7 +75,7 @@ func TestLastMirrorTakesOverWithItsDamage(t *testing.T) {
 	g.closed(mA)
 	g.role(Master)
 	lost, more := g.rep.Losses()
-	if held := g.rep.Store().Stats().Messages; held != 3 || lost != 1 || more || !g.rep.Wants(2, 3) {
+	if held := g.rep.Store().Stats().Messages; held != 3 || lost != 1 || more || !g.rep.MayRecoverRange(2, 3) {
 		t.Errorf("it holds %d messages and has lost %d (perhaps more: %t), at %q", held, lost, more, g.rep.LostPositions())
 	}
 }
@@ -103,13 +103,13 @@ func TestCopyWithUntoldDamageLeavesTheQueueToAWholeOne(t *testing.T) {
 	g := newRig(t, mB, nil)
 	g.mirror(3)
 	g.sync()
-	g.must(g.store.Rot(simQueue, 2))
+	g.must(g.store.Corrupt(simQueue, 2))
 	if _, _, err := g.rep.Store().Get(2); err == nil {
 		t.Fatal("the message can be read")
 	}
 	g.assign(3, 2, mB, 2, mB, member3("c", 1, 3))
 	g.closed(mA)
-	g.must(g.rep.GrantsClear(3))
+	g.must(g.rep.LeaseGrantsExpired(3))
 	g.role(Promoting)
 }
 
@@ -122,7 +122,7 @@ func TestAcknowledgedMessageIsNotLost(t *testing.T) {
 	g.closed(mA)
 	g.role(Master)
 	g.must(g.rep.Backing().Consumed(2))
-	if lost, _ := g.rep.Losses(); lost != 0 || g.rep.Wants(2, 3) {
+	if lost, _ := g.rep.Losses(); lost != 0 || g.rep.MayRecoverRange(2, 3) {
 		t.Errorf("it has lost %d messages, at %q", lost, g.rep.LostPositions())
 	}
 }
@@ -146,7 +146,7 @@ func TestQueueLearnsOfMessagesFromAnInterruptedRetrieval(t *testing.T) {
 	g.synced = nil
 	g.must(g.rep.LinkDown(giver.Node, giver.Incarnation))
 	g.wants("the link has ended")
-	if g.rep.Wants(1, 2) || !g.rep.Wants(2, 3) {
+	if g.rep.MayRecoverRange(1, 2) || !g.rep.MayRecoverRange(2, 3) {
 		t.Errorf("it wants %q", g.rep.LostPositions())
 	}
 	g.must(g.rep.SyncTick())
@@ -184,7 +184,7 @@ func TestRestartedCopyThatIsNamedMasterReportsThatItKnowsItsDamage(t *testing.T)
 		Mirrored: true, Status: Running, View: gm.View{Version: 12, Members: []gm.Member{mB2}},
 		Synchronised: []bool{true}, Master: mB2, Epoch: 2, Recovering: true,
 	}))
-	g.must(g.rep.GrantsClear(12))
+	g.must(g.rep.LeaseGrantsExpired(12))
 	g.role(Promoting)
 	if len(g.proposed) != 1 {
 		t.Fatalf("the copy proposes %+v", g.proposed)

@@ -16,7 +16,7 @@ func (g *rig) promoteWithLoss(self gm.Member) {
 		Mirrored: true, Status: Running, View: gm.View{Version: 20, Members: []gm.Member{self}},
 		Synchronised: []bool{true}, Master: self, Epoch: 2, LastLossEpoch: 2,
 	}))
-	g.must(g.rep.GrantsClear(20))
+	g.must(g.rep.LeaseGrantsExpired(20))
 	g.closed(mA)
 	g.role(Master)
 }
@@ -25,7 +25,7 @@ func (g *rig) promoteWithLoss(self gm.Member) {
 func (g *rig) rot(seq uint64) {
 	g.t.Helper()
 	g.sync()
-	g.must(g.store.Rot(simQueue, seq))
+	g.must(g.store.Corrupt(simQueue, seq))
 	if _, _, err := g.rep.Store().Get(seq); err == nil {
 		g.t.Fatalf("message %d can be read", seq)
 	}
@@ -92,7 +92,7 @@ func (g *rig) deletedByAWholeCopy(n uint64) int {
 	g.t.Helper()
 	whole, r := newRig(g.t, mB, nil), g.rep
 	whole.mirror(n)
-	whole.rep.a.LastLossEpoch = r.a.LastLossEpoch
+	whole.rep.assignment.LastLossEpoch = r.assignment.LastLossEpoch
 	position := op{seq: r.next, count: r.q.Stats().Messages, held: r.allHeld(), epochs: r.meta.epochs, floor: r.meta.floor, lost: r.meta.lost}
 	kept, err := whole.rep.keepSharedHistory(&position, nil)
 	g.must(err)
@@ -143,7 +143,7 @@ func TestLostPositionsOutliveARestart(t *testing.T) {
 	g.attach(1)
 	var damaged []backingqueue.Range
 	for seq := uint64(1); seq <= messages; seq++ {
-		g.publish(seq, queue.TakenNew)
+		g.publish(seq, queue.PublishStored)
 		if seq%2 == 0 {
 			damaged = extend(damaged, seq)
 			g.must(g.rep.DiskDamaged())
@@ -176,7 +176,7 @@ func TestSynchronisedMirrorRemembersWhatItIsOwed(t *testing.T) {
 	}
 	g.sync()
 	g.crashes(mB, func(h *rig) {
-		if !h.rep.Wants(2, 3) {
+		if !h.rep.MayRecoverRange(2, 3) {
 			t.Error("after a restart it does not want the message")
 		}
 	})
@@ -229,7 +229,7 @@ func TestAbsentCopyOfAnUnmirroredQueueCannotCountItsLoss(t *testing.T) {
 	g = g.reopen(b2)
 	g.must(g.rep.Assign(Assignment{
 		Status: Running, View: gm.View{Version: 9, Members: []gm.Member{b2}}, Synchronised: []bool{true}, Master: b2,
-		Epoch: 2, LastLossEpoch: 2, Absent: true,
+		Epoch: 2, LastLossEpoch: 2, MissedPreviousEpoch: true,
 	}))
 	g.role(Master)
 	if lost, unknown := g.rep.Losses(); lost != 1 || !unknown {

@@ -24,7 +24,7 @@ func TestLossyPromotion(t *testing.T) {
 	a := Assignment{Mirrored: true, Status: Running, View: gm.View{Version: 5, Members: []gm.Member{mB, mC}}, Synchronised: []bool{true, false}, Master: mB, Epoch: 2, LastLossEpoch: 2}
 	g.must(g.rep.Assign(a))
 	g.closed(mA)
-	g.must(g.rep.GrantsClear(5))
+	g.must(g.rep.LeaseGrantsExpired(5))
 	g.role(Master)
 	if tm := g.terms[0]; !tm.Lossy || tm.Lost != 2 {
 		t.Fatalf("term %+v", tm)
@@ -36,12 +36,12 @@ func TestLossyPromotion(t *testing.T) {
 		t.Fatalf("it wants %s, and has the floor %+v", wanted, g.rep.meta.floor)
 	}
 	g.attach(1)
-	g.publish(1, queue.TakenLost)
-	g.publish(2, queue.TakenLost)
-	if seq := g.publish(3, queue.TakenRepeat); seq != 3 {
+	g.publish(1, queue.PublishLost)
+	g.publish(2, queue.PublishLost)
+	if seq := g.publish(3, queue.PublishDuplicate); seq != 3 {
 		t.Fatalf("at %d", seq)
 	}
-	g.publish(4, queue.TakenNew)
+	g.publish(4, queue.PublishStored)
 
 	h := newRig(t, mC, nil)
 	a.Synchronised[1] = false
@@ -56,8 +56,8 @@ func TestLossyPromotion(t *testing.T) {
 	h.closed(mB)
 	h.role(Master)
 	h.attach(1)
-	h.publish(1, queue.TakenLost)
-	h.publish(4, queue.TakenRepeat)
+	h.publish(1, queue.PublishLost)
+	h.publish(4, queue.PublishDuplicate)
 	h.attach(5)
 	if len(h.rep.meta.losses) != 0 {
 		t.Fatal("a loss is remembered that no repeat can ask for")
@@ -91,7 +91,7 @@ func TestLossIsKnownOrNot(t *testing.T) {
 		g.must(g.rep.Assign(Assignment{
 			Mirrored: true, Status: Running, View: gm.View{Version: 5, Members: []gm.Member{mB}}, Synchronised: []bool{true}, Master: mB, Epoch: 2, LastLossEpoch: 2,
 		}))
-		g.must(g.rep.GrantsClear(5))
+		g.must(g.rep.LeaseGrantsExpired(5))
 		g.role(Master)
 		if tm := g.terms[0]; !tm.Lossy || tm.Lost != c.lost {
 			t.Errorf("%s: term %+v", name, tm)
@@ -107,7 +107,7 @@ func TestTransfer(t *testing.T) {
 	g := newRig(t, mA, nil)
 	g.assign(2, 1, mA, 2, mA, mB)
 	g.attach(1)
-	g.publish(1, queue.TakenNew)
+	g.publish(1, queue.PublishStored)
 	if err := g.rep.HandOver(mC); !errors.Is(err, ErrNoTarget) {
 		t.Fatalf("hand over to a stranger: %v", err)
 	}
@@ -187,7 +187,7 @@ func TestKeepMaster(t *testing.T) {
 	g := newRig(t, mA, nil)
 	g.assign(2, 1, mA, 2, mA, mB)
 	g.attach(1)
-	g.publish(1, queue.TakenNew)
+	g.publish(1, queue.PublishStored)
 	g.must(g.rep.HandOver(mB))
 	g.progress(g.number, 0)
 	g.rep.HandOverTimeout()
@@ -202,7 +202,7 @@ func TestKeepMaster(t *testing.T) {
 		t.Fatalf("NewMaster %+v", o)
 	}
 	g.attach(1)
-	g.publish(1, queue.TakenRepeat)
+	g.publish(1, queue.PublishDuplicate)
 	g.progress(g.number, g.number)
 	g.wants("after resuming", "confirm 1")
 }
@@ -214,7 +214,7 @@ func TestUnmirroredAndBack(t *testing.T) {
 	g.must(g.rep.Assign(a))
 	g.role(Master)
 	g.attach(1)
-	g.publish(1, queue.TakenNew)
+	g.publish(1, queue.PublishStored)
 	g.flush()
 	g.wants("not durable")
 	if len(g.store.SyncPending()) != 1 {
@@ -224,7 +224,7 @@ func TestUnmirroredAndBack(t *testing.T) {
 	g.sync()
 	g.wants("durable", "confirm 1")
 	g.leases = true
-	g.publish(2, queue.TakenNew)
+	g.publish(2, queue.PublishStored)
 	a.Mirrored = true
 	g.must(g.rep.Assign(a))
 	if !g.ring {
@@ -232,10 +232,10 @@ func TestUnmirroredAndBack(t *testing.T) {
 	}
 	op, err := g.rep.Backing().Remove([]backingqueue.Range{{First: 1, Last: 1}}, queue.ReasonAcked)
 	g.must(err)
-	g.publish(3, queue.TakenNew)
+	g.publish(3, queue.PublishStored)
 	g.sync()
 	g.wants("the ring has not spoken", "confirm 2")
-	g.publish(4, queue.TakenNew)
+	g.publish(4, queue.PublishStored)
 	a.Mirrored = false
 	g.must(g.rep.Assign(a))
 	if g.ring || op != 1 {
@@ -253,7 +253,7 @@ func TestMarksOfAFullRingAreHandedOver(t *testing.T) {
 	g.assign(2, 1, mA, 2, mA, mB)
 	g.attach(1)
 	for number := range uint64(4) {
-		g.publish(1+number, queue.TakenNew)
+		g.publish(1+number, queue.PublishStored)
 	}
 	g.full = true
 	want := []backingqueue.Range{{First: 2, Last: 2}, {First: 4, Last: 4}}
@@ -267,22 +267,22 @@ func TestMarksOfAFullRingAreHandedOver(t *testing.T) {
 	}
 }
 
-// What the ring does not take waits in order; publishes are answered TakenFull until it is gone.
+// What the ring does not take waits in order; publishes are answered PublishWindowFull until it is gone.
 func TestOutbox(t *testing.T) {
 	g := newRig(t, mA, nil)
 	g.assign(2, 1, mA, 2, mA, mB)
 	g.attach(1)
-	g.publish(1, queue.TakenNew)
+	g.publish(1, queue.PublishStored)
 	g.sync()
 	g.full = true
-	g.publish(2, queue.TakenFull)
+	g.publish(2, queue.PublishWindowFull)
 	op, err := g.rep.Backing().Remove([]backingqueue.Range{{First: 1, Last: 1}}, queue.ReasonAcked)
 	g.must(err)
 	sent := g.number
 	g.progress(sent, sent)
 	g.wants("the removal is not sent", "confirm 1")
 	g.full = false
-	g.publish(2, queue.TakenFull) // it must not overtake
+	g.publish(2, queue.PublishWindowFull) // it must not overtake
 	g.must(g.rep.Output(gm.Output{Kind: gm.WindowOpen}))
 	g.wants("sent", "open")
 	g.progress(g.number-1, g.number-1)
@@ -292,7 +292,7 @@ func TestOutbox(t *testing.T) {
 	if op != 1 || g.lastOf(opRemove).count != 1 {
 		t.Fatal("removal")
 	}
-	g.publish(2, queue.TakenNew)
+	g.publish(2, queue.PublishStored)
 }
 
 // A copy that lost what it vouched for says so, and does not act when it is named master while another is synchronised.
@@ -312,7 +312,7 @@ func TestDamagedDoesNotAct(t *testing.T) {
 	a := Assignment{Mirrored: true, Status: Running, View: gm.View{Version: 10, Members: []gm.Member{b2}}, Synchronised: []bool{true}, Master: b2, Epoch: 3, LastLossEpoch: 3}
 	h.must(h.rep.Assign(a))
 	h.closed(mC)
-	h.must(h.rep.GrantsClear(10))
+	h.must(h.rep.LeaseGrantsExpired(10))
 	h.role(Master)
 	if !h.terms[0].Lossy {
 		t.Fatal("the loss is not counted")
@@ -402,7 +402,7 @@ func TestEldersDied(t *testing.T) {
 			h.must(h.rep.Output(gm.Output{Kind: gm.Joined, Baselines: []gm.Baseline{{Sender: mC}, {Sender: b2}}}))
 		}
 		h.closed(mC)
-		h.must(h.rep.GrantsClear(10))
+		h.must(h.rep.LeaseGrantsExpired(10))
 		h.role(Master)
 		h.holds(name, 1, 2, 3)
 		if o := h.lastOf(opNewMaster); o.seq != 4 || o.flags != flagLossy {

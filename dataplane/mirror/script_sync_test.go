@@ -42,7 +42,7 @@ func alone(t *testing.T, n uint64) *pair {
 	p.a.assign(1, 1, mA, 1, mA)
 	p.a.attach(1)
 	for i := uint64(1); i <= n; i++ {
-		p.a.publish(i, queue.TakenNew)
+		p.a.publish(i, queue.PublishStored)
 	}
 	return p
 }
@@ -135,7 +135,7 @@ func TestLostMessageOfAnEmptyQueue(t *testing.T) {
 	for _, policy := range []SyncPolicy{{Automatic: true}, {}} {
 		p := alone(t, 3)
 		p.a.sync()
-		p.a.must(p.a.store.Rot(simQueue, 3))
+		p.a.must(p.a.store.Corrupt(simQueue, 3))
 		if _, held, err := p.a.rep.Backing().Get(3); held || err != nil {
 			t.Fatalf("held %v, %v", held, err)
 		}
@@ -158,7 +158,7 @@ func TestLostAfterTheComparison(t *testing.T) {
 	p.take(steps(p.a))
 	p.a.sync()
 	for _, lost := range []uint64{3, 1} { // the second while the mirror is asked for the first
-		p.a.must(p.a.store.Rot(simQueue, lost))
+		p.a.must(p.a.store.Corrupt(simQueue, lost))
 		if _, held, err := p.a.rep.Backing().Get(lost); held || err != nil {
 			t.Fatalf("held %v, %v", held, err)
 		}
@@ -211,7 +211,7 @@ func TestBatchAfterRemove(t *testing.T) {
 func TestSyncEndAndTheMastersDisk(t *testing.T) {
 	p := newPair(t, 3, SyncPolicy{Automatic: true}, nil)
 	c := p.a.countSyncs()
-	p.a.publish(4, queue.TakenNew)
+	p.a.publish(4, queue.PublishStored)
 	publish := p.a.number
 	p.a.flush()
 	c.wants(t, "a publish", "now ")
@@ -303,7 +303,7 @@ func TestReturnerPromoted(t *testing.T) {
 		a.View, a.Master, a.Epoch, a.LastLossEpoch = gm.View{Version: 10, Members: []gm.Member{p.self, younger}}, p.self, 2, 2
 		p.b.must(p.b.rep.Assign(a))
 		p.b.closed(mA)
-		p.b.must(p.b.rep.GrantsClear(10))
+		p.b.must(p.b.rep.LeaseGrantsExpired(10))
 		p.b.role(Master)
 		if o := p.b.lastOf(opPosition); !slices.Equal(o.members, []gm.Member{younger}) || o.floor.epoch != 0 {
 			t.Fatalf("position %+v", o)
@@ -327,7 +327,7 @@ func TestManualAndCancel(t *testing.T) {
 	if sent := steps(p.a); len(sent) != 0 || p.a.rep.Blocked() {
 		t.Fatalf("copies without being asked: %d messages", len(sent))
 	}
-	if n, err := p.a.rep.SyncQueue(); n != 1 || err != nil || p.a.rep.Requested() != 1 {
+	if n, err := p.a.rep.SyncQueue(); n != 1 || err != nil || p.a.rep.PendingSyncRequests() != 1 {
 		t.Fatalf("%d mirrors, %v", n, err)
 	}
 	p.ring()
@@ -337,7 +337,7 @@ func TestManualAndCancel(t *testing.T) {
 	}
 	batches := steps(p.a)
 	p.take(batches[:1])
-	if was, err := p.a.rep.CancelSync(); !was || err != nil || p.a.rep.Blocked() || p.a.rep.Requested() != 0 {
+	if was, err := p.a.rep.CancelSync(); !was || err != nil || p.a.rep.Blocked() || p.a.rep.PendingSyncRequests() != 0 {
 		t.Fatalf("cancel: %v, %v", was, err)
 	}
 	p.ring()

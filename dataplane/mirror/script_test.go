@@ -22,7 +22,7 @@ func TestPromotionWaits(t *testing.T) {
 	if _, _, err := g.rep.Backing().Publish(chX, backingqueue.Entry{Number: 2}); !errors.Is(err, ErrNotActing) {
 		t.Fatalf("publish before acting: %v", err)
 	}
-	g.must(g.rep.GrantsClear(5))
+	g.must(g.rep.LeaseGrantsExpired(5))
 	g.role(Promoting) // mA is not closed
 	g.closed(mA)
 	g.role(Master)
@@ -32,9 +32,9 @@ func TestPromotionWaits(t *testing.T) {
 	h.must(h.rep.Assign(a))
 	h.closed(mA)
 	h.role(Promoting) // grants may be out
-	h.must(h.rep.GrantsClear(2))
+	h.must(h.rep.LeaseGrantsExpired(2))
 	h.role(Promoting) // of an older view
-	h.must(h.rep.GrantsClear(5))
+	h.must(h.rep.LeaseGrantsExpired(5))
 	h.role(Master)
 	if o := h.lastOf(opNewMaster); o.epoch != 2 || o.seq != 2 || o.flags != 0 {
 		t.Fatalf("NewMaster %+v", o)
@@ -77,12 +77,12 @@ func TestRepeatsAfterPromotion(t *testing.T) {
 	g.closed(mA)
 	g.attach(1)
 	newMaster := g.number
-	g.publish(1, queue.TakenRepeat)
-	if seq := g.publish(4, queue.TakenGap); seq != 0 {
+	g.publish(1, queue.PublishDuplicate)
+	if seq := g.publish(4, queue.PublishGap); seq != 0 {
 		t.Fatal("a gap was stored")
 	}
-	g.publish(2, queue.TakenRepeat)
-	if seq := g.publish(3, queue.TakenNew); seq != 3 {
+	g.publish(2, queue.PublishDuplicate)
+	if seq := g.publish(3, queue.PublishStored); seq != 3 {
 		t.Fatalf("number 3 at %d", seq)
 	}
 	g.progress(g.number, newMaster-1)
@@ -109,10 +109,10 @@ func TestRefusedSurvives(t *testing.T) {
 	g.assign(5, 2, mB, 1, mB)
 	g.closed(mA)
 	g.attach(1)
-	g.publish(1, queue.TakenRepeat)
-	g.publish(2, queue.TakenRefused)
-	g.publish(3, queue.TakenRepeat)
-	if taken, err := g.rep.Backing().Refuse(chX, 4); err != nil || taken != queue.TakenNew {
+	g.publish(1, queue.PublishDuplicate)
+	g.publish(2, queue.PublishRefused)
+	g.publish(3, queue.PublishDuplicate)
+	if taken, err := g.rep.Backing().Refuse(chX, 4); err != nil || taken != queue.PublishStored {
 		t.Fatalf("refuse: %d, %v", taken, err)
 	}
 	if o := g.lastOf(opRefused); o.number != 4 {
@@ -126,13 +126,13 @@ func TestRefusedSurvives(t *testing.T) {
 	h.assign(7, 3, b2, 1, b2)
 	h.role(Master)
 	h.attach(1)
-	h.publish(2, queue.TakenRefused)
-	h.publish(4, queue.TakenRefused)
+	h.publish(2, queue.PublishRefused)
+	h.publish(4, queue.PublishRefused)
 	h.attach(5) // what is below is settled
 	if n := len(h.rep.meta.refused); n != 0 {
 		t.Fatalf("%d refusals are remembered that cannot be repeated", n)
 	}
-	h.publish(5, queue.TakenNew)
+	h.publish(5, queue.PublishStored)
 }
 
 // Two epochs that used the same positions: a master that lost its tail in a power failure gives it again, and a returner
@@ -141,9 +141,9 @@ func TestTwoEpochsSameSeqs(t *testing.T) {
 	g := newRig(t, mA, nil)
 	g.assign(1, 1, mA, 1, mA)
 	g.attach(1)
-	g.publish(1, queue.TakenNew)
+	g.publish(1, queue.PublishStored)
 	g.sync()
-	if seq := g.publish(2, queue.TakenNew); seq != 2 {
+	if seq := g.publish(2, queue.PublishStored); seq != 2 {
 		t.Fatalf("at %d", seq)
 	}
 	g.store.Crash() // 2 was not durable
@@ -152,7 +152,7 @@ func TestTwoEpochsSameSeqs(t *testing.T) {
 	h := newRig(t, a2, g.store)
 	a := Assignment{Mirrored: true, Status: Running, View: gm.View{Version: 5, Members: []gm.Member{a2}}, Synchronised: []bool{true}, Master: a2, Epoch: 2, Recovering: true}
 	h.must(h.rep.Assign(a))
-	h.must(h.rep.GrantsClear(5))
+	h.must(h.rep.LeaseGrantsExpired(5))
 	h.role(Promoting)
 	if !reflect.DeepEqual(h.proposed, []state.Command{masterActing(2, a2)}) {
 		t.Fatalf("proposed %+v", h.proposed)
@@ -161,8 +161,8 @@ func TestTwoEpochsSameSeqs(t *testing.T) {
 	h.must(h.rep.Assign(a))
 	h.role(Master)
 	h.attach(1)
-	h.publish(1, queue.TakenRepeat)
-	if seq := h.publish(2, queue.TakenNew); seq != 2 {
+	h.publish(1, queue.PublishDuplicate)
+	if seq := h.publish(2, queue.PublishStored); seq != 2 {
 		t.Fatalf("at %d", seq)
 	}
 	b := h.rep.Backing()
@@ -232,13 +232,13 @@ func TestJoinerKnowsConsumed(t *testing.T) {
 	g := newRig(t, mA, nil)
 	g.assign(1, 1, mA, 1, mA)
 	g.attach(1)
-	g.publish(1, queue.TakenNew)
+	g.publish(1, queue.PublishStored)
 	op1, err := g.rep.Backing().Remove([]backingqueue.Range{{First: 1, Last: 1}}, queue.ReasonAcked)
 	g.must(err)
 	if op1 != 1 {
 		t.Fatalf("op %d", op1)
 	}
-	g.publish(2, queue.TakenNew)
+	g.publish(2, queue.PublishStored)
 	before := len(g.sent)
 	g.assign(2, 1, mA, 1, mA, mB)
 	h := newRig(t, mB, nil)
@@ -270,9 +270,9 @@ func TestJoinerKnowsConsumed(t *testing.T) {
 	h.closed(mA)
 	h.role(Master)
 	h.attach(1)
-	h.publish(1, queue.TakenRepeat)
-	h.publish(2, queue.TakenRepeat)
-	h.publish(3, queue.TakenNew)
+	h.publish(1, queue.PublishDuplicate)
+	h.publish(2, queue.PublishDuplicate)
+	h.publish(3, queue.PublishStored)
 }
 
 // A publish for which the disk has no room waits, is taken once there is some, and was not broadcast in between.
@@ -280,20 +280,20 @@ func TestPublishWaitsForRoom(t *testing.T) {
 	g := newRig(t, mA, nil)
 	g.assign(1, 1, mA, 1, mA)
 	g.attach(1)
-	g.publish(1, queue.TakenNew)
+	g.publish(1, queue.PublishStored)
 	sent := len(g.sent)
-	g.store.Full(true)
-	g.publish(2, queue.TakenFull)
-	if !g.rep.Starved() || len(g.sent) != sent {
-		t.Fatalf("starved %v, %d more messages on the ring", g.rep.Starved(), len(g.sent)-sent)
+	g.store.SetFull(true)
+	g.publish(2, queue.PublishWindowFull)
+	if !g.rep.IsWaitingForDisk() || len(g.sent) != sent {
+		t.Fatalf("starved %v, %d more messages on the ring", g.rep.IsWaitingForDisk(), len(g.sent)-sent)
 	}
-	g.store.Full(false)
+	g.store.SetFull(false)
 	g.events = nil
 	g.rep.Retry()
-	if !slices.Equal(g.events, []string{"open"}) || g.rep.Starved() {
-		t.Fatalf("events %v, starved %v", g.events, g.rep.Starved())
+	if !slices.Equal(g.events, []string{"open"}) || g.rep.IsWaitingForDisk() {
+		t.Fatalf("events %v, starved %v", g.events, g.rep.IsWaitingForDisk())
 	}
-	g.publish(2, queue.TakenNew)
+	g.publish(2, queue.PublishStored)
 }
 
 // A master that finds a message damaged gives it up only if no other copy is whole.
@@ -302,10 +302,10 @@ func TestDamagedMessage(t *testing.T) {
 	g.assign(2, 1, mA, 1, mA, mB)
 	g.attach(1)
 	for n := uint64(1); n <= 3; n++ {
-		g.publish(n, queue.TakenNew)
+		g.publish(n, queue.PublishStored)
 	}
 	g.sync()
-	g.must(g.store.Rot(simQueue, 2))
+	g.must(g.store.Corrupt(simQueue, 2))
 	if _, held, err := g.rep.Backing().Get(2); held || err != nil {
 		t.Fatalf("alone: held %v, %v", held, err)
 	}
@@ -313,7 +313,7 @@ func TestDamagedMessage(t *testing.T) {
 		t.Errorf("losses %d, %v, lost %v", n, more, g.rep.Store().Lost())
 	}
 	g.assign(2, 1, mA, 2, mA, mB)
-	g.must(g.store.Rot(simQueue, 3))
+	g.must(g.store.Corrupt(simQueue, 3))
 	if _, _, err := g.rep.Backing().Get(3); !errors.Is(err, backingqueue.ErrDamaged) {
 		t.Errorf("with a synchronised mirror: %v", err)
 	}

@@ -70,7 +70,7 @@ func longestTurn(t *testing.T, n uint64, store *memstore.Store) (most, turns int
 		carry(p.a, p.b, mA.Node, mA.Incarnation)
 		p.ring()
 		p.b.sync()
-		turn(func() error { p.b.rep.DurableMoved(); return p.b.rep.Flush() })
+		turn(func() error { p.b.rep.DurableAdvanced(); return p.b.rep.Flush() })
 		turn(p.a.rep.Flush)
 	}
 	if got := p.b.rep.q.Stats().Messages; got != int(n) {

@@ -315,7 +315,7 @@ func (t *simTerm) take(from *simNode) bool {
 
 func (t *simTerm) publish(b queue.Backing, from *simNode, m upMessage) bool {
 	s := t.n.s
-	var taken queue.Taken
+	var taken queue.PublishResult
 	var seq uint64
 	var err error
 	refuse := m.pub.void || s.chance(5)
@@ -326,23 +326,23 @@ func (t *simTerm) publish(b queue.Backing, from *simNode, m upMessage) bool {
 		taken, seq, err = b.Publish(m.origin, e)
 	}
 	s.tracef("%s epoch %d: publish id %d number %d of %v: taken %d seq %d refuse %v", t.n.name, t.epoch, m.pub.id, m.pub.number, m.origin, taken, seq, refuse)
-	if err != nil || taken == queue.TakenGap {
+	if err != nil || taken == queue.PublishGap {
 		s.fail("%s epoch %d: publish %+v: taken %d, %v", t.n.name, t.epoch, m, taken, err)
 	}
 	switch {
-	case taken == queue.TakenFull:
+	case taken == queue.PublishWindowFull:
 		return false
 	case m.pub.void:
-	case taken == queue.TakenRepeat:
+	case taken == queue.PublishDuplicate:
 		s.Repeats++
 		if s.refused[m.pub.id] {
 			s.fail("%s epoch %d: id %d was refused, its repeat is taken", t.n.name, t.epoch, m.pub.id)
 		}
-	case taken == queue.TakenLost || taken == queue.TakenRefused || refuse:
-		if refuse && taken == queue.TakenNew {
+	case taken == queue.PublishLost || taken == queue.PublishRefused || refuse:
+		if refuse && taken == queue.PublishStored {
 			s.Refused++
 		}
-		from.down = append(from.down, downMessage{origin: m.origin, number: m.pub.number, nack: true, refused: taken != queue.TakenLost})
+		from.down = append(from.down, downMessage{origin: m.origin, number: m.pub.number, nack: true, refused: taken != queue.PublishLost})
 	default:
 		s.placed[m.pub.id] = t.epoch
 		t.arrived(b, m, seq)

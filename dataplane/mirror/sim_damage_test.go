@@ -49,7 +49,7 @@ type simDisk struct {
 	misled         bool            // it is being given an operation that breaks the protocol
 }
 
-// unsureRef is the key of a record that stands for Recovery.More. As in the real store, it lasts until the meta is written.
+// unsureRef is the key of a record that stands for Recovery.MayHaveLostMore. As in the real store, it lasts until the meta is written.
 const unsureRef = 1 << 50
 
 // ruin harms the disk of a node that is down, whether or not another copy makes up for it.
@@ -110,14 +110,14 @@ func (n *simNode) forget(hit []backingqueue.Range) error {
 func (n *simNode) amend(q backingqueue.Queue, rec *backingqueue.Recovery) {
 	rec.Found = rec.Found && len(q.Meta()) > 0 // the real store keeps nothing of a copy that was only opened
 	if slices.ContainsFunc(q.Origins(), isUnsureMark) {
-		rec.Damaged, rec.More = true, true
+		rec.Damaged, rec.MayHaveLostMore = true, true
 	}
 }
 
 func isUnsureMark(o backingqueue.Origin) bool { return o.Ref == unsureRef }
 
 // whole tells whether an open copy has all that it ever stored.
-func (n *simNode) whole() bool { return n.found && n.rep.Intact() }
+func (n *simNode) whole() bool { return n.found && n.rep.IsIntact() }
 
 // rot has the scrubber of a running node find damaged messages. The copy is told some time later.
 func (n *simNode) rot() {
@@ -132,7 +132,7 @@ func (n *simNode) rot() {
 		e, _, _ := q.Get(seq)
 		s.tracef("the disk of %s loses position %d", n.name, seq)
 		s.ruined[decodeID(e.Message.Body)] = true
-		if err := n.store.Rot(simQueue, seq); err != nil {
+		if err := n.store.Corrupt(simQueue, seq); err != nil {
 			s.fail("damage %s: %v", n.name, err)
 		}
 		_, _, err := q.Get(seq)
@@ -167,7 +167,7 @@ func (s *sim) endFailed() (did bool) {
 
 // mislead gives a mirror a publish at a position where it is not.
 func (n *simNode) mislead() {
-	if n.rep == nil || !n.rep.Follows() || n.rep.stream.ended {
+	if n.rep == nil || !n.rep.IsFollowing() || n.rep.stream.ended {
 		return
 	}
 	n.misled = true

@@ -368,7 +368,7 @@ func (n *simNode) apply() {
 	}
 	maps.DeleteFunc(n.joiners, func(j int, _ bool) bool { return r.member(j).up })
 	m := r.member(n.id)
-	if r.status == Down && n.rep != nil && n.rep.Follows() {
+	if r.status == Down && n.rep != nil && n.rep.IsFollowing() {
 		n.sawEnd = r.epoch
 	}
 	wanted := m.inc == n.inc && (m.up || r.status == Running && r.mirrored)
@@ -380,7 +380,7 @@ func (n *simNode) apply() {
 		n.open()
 	}
 	a := s.assignment(r)
-	a.Absent = n.sawEnd+1 != r.epoch
+	a.MissedPreviousEpoch = n.sawEnd+1 != r.epoch
 	n.do("assign", func(rep *Replica) error { return rep.Assign(a) })
 	for _, d := range r.down {
 		n.do("node down", func(rep *Replica) error { return rep.NodeDown(s.nodes[d.node].name, d.inc) })
@@ -405,7 +405,7 @@ func (n *simNode) open() {
 	n.rep, err = New(Config{
 		Queue: simQueue, Name: "q", VHost: "/", Node: n.name, Incarnation: n.inc, Durable: true, Store: watchedStore{q, n}, Recovery: rec, Env: n,
 		Limits: &n.s.limits, Outdated: rec.Found && n.s.rec().member(n.id).join < n.outdatedBefore,
-		Release8: func() bool { return n.s.mode.release8 },
+		FeatureRelease8Enabled: func() bool { return n.s.mode.release8 },
 	})
 	if err != nil {
 		n.s.fail("%s: new: %v", n.name, err)
@@ -444,7 +444,7 @@ func (n *simNode) grantsClear() bool {
 	if n.rep == nil || n.rep.Role() != Promoting {
 		return false
 	}
-	view := n.rep.a.View
+	view := n.rep.assignment.View
 	for _, gmm := range view.Members {
 		o := s.nodes[int(gmm.Node[1]-'0')]
 		if !o.alive || o.paused || o.inc != gmm.Incarnation || s.log[o.applied-1].index < view.Version {
@@ -459,7 +459,7 @@ func (n *simNode) grantsClear() bool {
 	if n.rep.grants >= view.Version {
 		return false
 	}
-	n.do("grants", func(r *Replica) error { return r.GrantsClear(view.Version) })
+	n.do("grants", func(r *Replica) error { return r.LeaseGrantsExpired(view.Version) })
 	return true
 }
 
@@ -526,7 +526,7 @@ func (n *simNode) stand() {
 		s.recover(n.id)
 		return
 	}
-	s.withdraw(n.id, n.found && n.rep.KnowsItsDamage())
+	s.withdraw(n.id, n.found && n.rep.HasOnlyKnownLosses())
 }
 
 // withdraw takes a copy out of the last synchronised set. If none is left, one that can name its damage vouches again.

@@ -80,7 +80,7 @@ func (s *sim) interruptReturn() {
 	for range 1000 {
 		s.join(back)
 		s.work(s.nodes[s.rng.IntN(len(s.nodes))], s.rng.IntN(10))
-		if back.rep != nil && back.rep.Follows() && s.chance(10) {
+		if back.rep != nil && back.rep.IsFollowing() && s.chance(10) {
 			break
 		}
 	}
@@ -294,7 +294,7 @@ func (s *sim) work(n *simNode, kind int) bool {
 	case 6:
 		did = n.store.FlushSynced() || s.chance(20) && n.store.FlushOne(simQueue)
 		if did && n.rep != nil {
-			n.rep.DurableMoved()
+			n.rep.DurableAdvanced()
 		}
 	case 7:
 		did = n.connect() || n.expire() || n.grantsClear()

@@ -83,7 +83,7 @@ type copyState [3]string
 var closedState = copyState{"closed", "closed", "closed"}
 
 func stateOf(r *Replica) copyState {
-	return copyState{r.standing.Link().String(), r.standing.Content().String(), r.standing.Extent().String()}
+	return copyState{r.copyState.Link().String(), r.copyState.Content().String(), r.copyState.Extent().String()}
 }
 
 // transition is a change of one part of a copy's state.
@@ -133,7 +133,7 @@ func (s *sim) checkState(n *simNode, r *Replica, before copyState) {
 
 // checkTwoDisks: when a master calls an origin's publishes after from, up to to, confirmable, another node has them on its disk.
 func (s *sim) checkTwoDisks(master *simNode, origin backingqueue.OriginID, from, to uint64) {
-	if !master.rep.a.TwoDisks || s.mode.ruin || s.mode.damage {
+	if !master.rep.assignment.TwoDisks || s.mode.ruin || s.mode.damage {
 		return
 	}
 	elsewhere := maps.Clone(s.owed)

@@ -74,7 +74,7 @@ func (n *simNode) SetAsidePart(label Quarantine, entries iter.Seq2[backingqueue.
 		n.s.tracef("%s sets id %d aside", n.name, decodeID(e.Message.Body))
 		n.s.Aside++
 		n.aside[decodeID(e.Message.Body)] = true
-		n.s.owed[decodeID(e.Message.Body)] = label.Owed != nil || n.s.owed[decodeID(e.Message.Body)]
+		n.s.owed[decodeID(e.Message.Body)] = label.GiveBack != nil || n.s.owed[decodeID(e.Message.Body)]
 	}
 	return nil
 }

@@ -290,9 +290,9 @@ func (r simRing) Persisted(m gm.Member, number uint64) {
 	r.n.pump()
 }
 
-func (r simRing) Lazy(number uint64) { r.g.Lazy(number) }
+func (r simRing) MarkLazy(number uint64) { r.g.Lazy(number) }
 
-func (r simRing) Awaited(m gm.Member, number uint64) {
+func (r simRing) MarkAwaited(m gm.Member, number uint64) {
 	r.g.Awaited(m, number)
 	r.n.pump()
 }
@@ -352,7 +352,7 @@ func (n *simNode) IncarnationUp(node string, inc uint64) bool {
 // SetAside implements Env.
 func (n *simNode) SetAside(label Quarantine) (backingqueue.Queue, error) {
 	n.s.tracef("%s sets aside: %s", n.name, label.Why)
-	if label.Owed != nil {
+	if label.GiveBack != nil {
 		maps.Copy(n.s.owed, n.rep.ids())
 	}
 	if err := n.rep.q.Close(); err != nil {
@@ -365,8 +365,8 @@ func (n *simNode) SetAside(label Quarantine) (backingqueue.Queue, error) {
 	return watchedStore{q, n}, err
 }
 
-// Acting implements Env.
-func (n *simNode) Acting(t Term) queue.Events {
+// BecameMaster implements Env.
+func (n *simNode) BecameMaster(t Term) queue.Events {
 	n.s.tracef("%s acts: %+v", n.name, t)
 	n.s.checkCount(n)
 	return n.beginTerm(t)
@@ -388,7 +388,7 @@ func (n *simNode) Report(e Event) {
 		n.s.Interrupted++
 	case SyncCancelled:
 		n.s.Cancelled++
-	case Found:
+	case LostMessagesRecovered:
 		n.s.Found += e.Messages
 	}
 	if e.Kind == Defect && !n.misled {

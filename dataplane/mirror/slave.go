@@ -23,7 +23,7 @@ func (r *Replica) deliver(o gm.Output) error {
 	decoded := scratchOps.Get().(*op)
 	err := decodeOps(o.Payload, decoded, func(p *op) error {
 		if p.code == opMasterEnds {
-			r.ring.Awaited(o.Sender, o.Number) // a planned move waits only for the receipt, not for a disk
+			r.ring.MarkAwaited(o.Sender, o.Number) // a planned move waits only for the receipt, not for a disk
 		}
 		n, err := r.apply(o.Sender, p)
 		need = max(need, n)
@@ -44,12 +44,12 @@ func (r *Replica) deliver(o gm.Output) error {
 }
 
 // apply applies one operation, and returns how urgently its effect must be made durable.
-func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
+func (r *Replica) apply(sender gm.Member, p *op) (durabilityNeed, error) {
 	switch p.code {
 	case opNewMaster:
 		return needNow, r.applyNewMaster(sender, p)
 	case opMasterEnds:
-		if r.stream.master == sender || !r.standing.Follows() {
+		if r.stream.master == sender || !r.copyState.IsFollowing() {
 			r.stream = stream{p.epoch, sender, true} // true: the master's term has ended
 		}
 		r.incoming = nil // a synchronisation in progress ends with its master
@@ -68,7 +68,7 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 		r.resetJoiner(sender)
 		return needNothing, nil
 	}
-	if !r.standing.Follows() {
+	if !r.copyState.IsFollowing() {
 		return needNothing, nil // the operation precedes this copy's baseline
 	}
 	if sender != r.stream.master || r.stream.ended {
@@ -124,7 +124,7 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 func (r *Replica) applyNewMaster(sender gm.Member, p *op) error {
 	r.stream = stream{epoch: p.epoch, master: sender}
 	r.incoming, r.from = nil, 0 // the new master has compared nothing of this copy yet
-	if !r.standing.Follows() {
+	if !r.copyState.IsFollowing() {
 		return nil
 	}
 	if p.seq != r.next {
@@ -165,7 +165,7 @@ func (r *Replica) applyPublish(p *op) error {
 
 // applyRemove removes messages with their counts. During a synchronisation it remembers the positions, so that a batch that is
 // under way does not bring the messages back.
-func (r *Replica) applyRemove(p *op) (need, error) {
+func (r *Replica) applyRemove(p *op) (durabilityNeed, error) {
 	// unwanted says that the removal covers messages that were recorded as lost, so the account of losses has changed.
 	unwanted := r.unmarkLostIfRemoved(p)
 	if unwanted {
@@ -215,10 +215,10 @@ func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 	if named {
 		return r.adoptBaseline(sender, p, lines)
 	}
-	if r.standing.Follows() && p.seq != r.next {
+	if r.copyState.IsFollowing() && p.seq != r.next {
 		return r.defect(fmt.Sprintf("the master is at %d, this copy is at %d", p.seq, r.next))
 	}
-	if r.standing.Follows() && len(p.members) == 0 { // a new account of losses; see broadcastLoss
+	if r.copyState.IsFollowing() && len(p.members) == 0 { // a new account of losses; see broadcastLoss
 		r.applyLoss(p.lost)
 		return r.saveMeta()
 	}
@@ -268,7 +268,7 @@ func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) err
 	if err := r.awaitArrivals(); err != nil {
 		return err
 	}
-	r.standing.Follow()
+	r.copyState.Follow()
 	r.noteDamagedPositions()
 	if !r.meta.unreconciled {
 		if err := r.dropUnrepairedPositions(); err != nil {
@@ -278,7 +278,7 @@ func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) err
 	// these messages were removed meanwhile
 	r.returns.forgetIf(func(seq uint64) bool { return p.count == 0 || seq < p.oldest || seq >= p.seq })
 	r.stream = stream{epoch: p.epoch, master: sender}
-	missing, _ := r.Lacks()
+	missing, _ := r.MissingCount()
 	r.env.Report(r.event(BaselineKnown, sender, missing, fmt.Sprintf("from position %d on", p.seq)))
 	return r.saveMeta()
 }
@@ -305,18 +305,18 @@ func (r *Replica) setAside(n int, label Quarantine) error {
 // defect reports an operation that breaks the protocol. The copy then distrusts its whole content, and asks for a new baseline.
 func (r *Replica) defect(why string) error {
 	r.env.Report(r.event(Defect, r.self, 0, why))
-	return r.stopFollowing((*standing.Standing).Disown, why)
+	return r.stopFollowing((*standing.State).MarkForeign, why)
 }
 
 // requestNewBaseline is called when the copy has missed a part of the stream. It stops following, and asks the master for a new baseline.
 func (r *Replica) requestNewBaseline(why string) error {
-	return r.stopFollowing((*standing.Standing).AwaitBaseline, why)
+	return r.stopFollowing((*standing.State).AwaitBaseline, why)
 }
 
 // stopFollowing applies a transition that ends the state "following", and asks the master for a new baseline.
-func (r *Replica) stopFollowing(transition func(*standing.Standing), why string) error {
+func (r *Replica) stopFollowing(transition func(*standing.State), why string) error {
 	r.lackingUnlisted = shortfall{}
-	transition(&r.standing)
+	transition(&r.copyState)
 	r.incoming = nil
 	r.setSafe(0)
 	if err := r.awaitBaseline(); err != nil {
@@ -333,7 +333,7 @@ func (r *Replica) stopFollowing(transition func(*standing.Standing), why string)
 // from where on it had the queue's history.
 func (r *Replica) awaitBaseline() error {
 	switch {
-	case !r.standing.NamesItsHoles():
+	case !r.copyState.KnowsAllGaps():
 		r.meta.baseline = 0
 		r.addPossiblyLacking(span(1, r.next))
 	case !r.meta.unreconciled:

@@ -11,7 +11,7 @@ import (
 
 // storedReturns tracks which records of delivery counts the store has. On disk, the counts of consecutive positions are grouped into pages,
 // and a "single" is a record with one count. The doubt line is a single, and so is each count that a release before 0.5 has stored. The
-// doubt line is the position below which "delivered" marks may be in doubt. It is stored as the count of queue.DoubtLine, a position that
+// doubt line is the position below which "delivered" marks may be in doubt. It is stored as the count of queue.DoubtMarkerPosition, a position that
 // no message has.
 type storedReturns struct {
 	sizes map[countKey]int // the size of a page in bytes; 0 for a single count
@@ -32,20 +32,20 @@ func (d *storedReturns) note(rec countRecord) {
 	}
 	d.bytes += len(rec.page) - d.sizes[rec.key]
 	d.sizes[rec.key] = len(rec.page)
-	if !rec.key.isPage() && rec.key != singleKey(queue.DoubtLine) {
+	if !rec.key.isPage() && rec.key != singleKey(queue.DoubtMarkerPosition) {
 		d.singles = true
 	}
 }
 
 // full reports whether the stored counts have reached one of their limits.
 func (d *storedReturns) full(l *Limits) bool {
-	return l.Hit("CountRecords", len(d.sizes) >= l.CountRecords) || l.Hit("CountBytes", d.bytes >= l.CountBytes)
+	return l.NoteReached("CountRecords", len(d.sizes) >= l.CountRecords) || l.NoteReached("CountBytes", d.bytes >= l.CountBytes)
 }
 
 // put writes a record. A new record beyond the limits is skipped, so its counts stay in memory only. The doubt line is always
 // written.
 func (d *storedReturns) put(s recordStore, rec countRecord) error {
-	further := !d.has(rec.key) && rec.key != singleKey(queue.DoubtLine)
+	further := !d.has(rec.key) && rec.key != singleKey(queue.DoubtMarkerPosition)
 	if further && d.full(s.limits) {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (t *returns) storeSingly(s recordStore, number, slots uint64) (err error) {
 func (t *returns) storePage(s recordStore, number, slots uint64) (err error) {
 	// The doubt line lies on page 0, but has a record of its own.
 	if number == 0 {
-		if err := t.storeSingly(s, 0, slots&(1<<queue.DoubtLine)); err != nil {
+		if err := t.storeSingly(s, 0, slots&(1<<queue.DoubtMarkerPosition)); err != nil {
 			return err
 		}
 	}

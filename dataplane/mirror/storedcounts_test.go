@@ -35,7 +35,7 @@ func TestPagesReplaceSingleCounts(t *testing.T) {
 	messages := 2 * uint64(defaultLimits.CountRecords)
 	g := newRig(t, mB, nil)
 	of := func(seq uint64) returnCount { return returnCount{seq, int(1 + seq%5), clock.Even(seq%3) << 40} }
-	g.rep.returns.set(of(queue.DoubtLine))
+	g.rep.returns.set(of(queue.DoubtMarkerPosition))
 	g.rep.returns.set(returnCount{seq: 7, count: 99})
 	g.storeAsSingleCounts()
 

@@ -31,7 +31,7 @@ type wantedHead struct {
 // exactRecords returns the records that hold the exact list of lost positions. There are none if the meta has room for the list.
 func (r *Replica) exactRecords() (records wantedRecords) {
 	lost := &r.meta.lost
-	fits := !r.limits.Hit("WantedRanges", len(lost.wanted) > r.limits.WantedRanges)
+	fits := !r.limits.NoteReached("WantedRanges", len(lost.wanted) > r.limits.WantedRanges)
 	if fits {
 		return records
 	}

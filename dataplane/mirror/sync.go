@@ -182,7 +182,7 @@ func (r *Replica) SyncStep() (more bool, err error) {
 	if len(r.runs) == 0 {
 		return false, nil
 	}
-	for _, m := range r.a.View.Members {
+	for _, m := range r.assignment.View.Members {
 		if run := r.runs[m]; run != nil {
 			again, err := r.walk(run)
 			if err != nil {
@@ -280,7 +280,7 @@ func (r *Replica) SyncTick() error {
 	for _, v := range r.retrievals {
 		v.paused = false
 	}
-	for _, m := range r.a.View.Members {
+	for _, m := range r.assignment.View.Members {
 		run := r.runs[m]
 		if run == nil || !run.waits() {
 			continue
@@ -303,7 +303,7 @@ func (r *Replica) LinkDown(node string, incarnation uint64) error {
 	if len(r.runs) == 0 || r.role != Master {
 		return nil
 	}
-	for _, m := range r.a.View.Members {
+	for _, m := range r.assignment.View.Members {
 		if run := r.runs[m]; run != nil && m.Node == node && m.Incarnation == incarnation {
 			if err := r.postponeRun(run, "the link to it ended", retryTicks); err != nil {
 				return err

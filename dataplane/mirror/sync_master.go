@@ -61,9 +61,9 @@ func (n *syncRun) answered() bool { return n.finished && n.acked == n.sent }
 
 // full reports whether the mirror must take or store earlier batches before it is sent another.
 func (n *syncRun) full(l *Limits) bool {
-	return l.Hit("AheadBatches", len(n.unanswered) >= l.AheadBatches) ||
-		l.Hit("AheadBytes", n.ahead >= l.AheadBytes) ||
-		l.Hit("UnstoredBytes", n.unstored >= l.UnstoredBytes)
+	return l.NoteReached("AheadBatches", len(n.unanswered) >= l.AheadBatches) ||
+		l.NoteReached("AheadBytes", n.ahead >= l.AheadBytes) ||
+		l.NoteReached("UnstoredBytes", n.unstored >= l.UnstoredBytes)
 }
 
 // sending counts a batch as under way to the mirror.
@@ -100,10 +100,10 @@ func (r *Replica) needsRun(m gm.Member, j joiner) bool {
 
 // copiesBacklogTo reports whether the backlog is copied to a mirror even if the mirror holds nothing. That is so if an operator has asked,
 // if the policy synchronises automatically and the mirror is no temporary stand-in, or if the queue's assignment (r.a) lists the mirror's
-// node as one that is synchronised under any policy (Repaired).
+// node as one that is synchronised under any policy (AutoSyncNodes).
 func (r *Replica) copiesBacklogTo(m gm.Member, j joiner) bool {
-	automatic := r.a.Sync.Automatic && !slices.Contains(r.a.Temporary, m.Node)
-	return j.requested || automatic || slices.Contains(r.a.Repaired, m.Node)
+	automatic := r.assignment.Sync.Automatic && !slices.Contains(r.assignment.Temporary, m.Node)
+	return j.requested || automatic || slices.Contains(r.assignment.AutoSyncNodes, m.Node)
 }
 
 // needsRunForLostOnly reports whether a joiner needs a run only so that its offer shows whether it has the master's lost messages. The master holds
@@ -117,7 +117,7 @@ func (r *Replica) startRuns() error {
 	if r.ring == nil || len(r.joiners) == 0 {
 		return nil
 	}
-	for _, m := range r.a.View.Members {
+	for _, m := range r.assignment.View.Members {
 		j, ok := r.joiners[m]
 		if !ok || r.runs[m] != nil || j.paused > 0 || !r.needsRun(m, j) {
 			continue
@@ -245,7 +245,7 @@ func (r *Replica) messagesBelow(baseline uint64) int {
 // endFinishedRuns ends the runs that are finished, and those whose mirrors have gone or have begun anew. It follows every input.
 func (r *Replica) endFinishedRuns() error {
 	for m, run := range r.runs {
-		if j, ok := r.joiners[m]; !ok || j.whole || j.baseline != run.baseline || !holds(r.a.View, m) {
+		if j, ok := r.joiners[m]; !ok || j.whole || j.baseline != run.baseline || !holds(r.assignment.View, m) {
 			r.dropRun(m)
 		}
 	}
@@ -253,7 +253,7 @@ func (r *Replica) endFinishedRuns() error {
 	if len(r.runs) == 0 || r.hasUnannouncedRecoveries() {
 		return nil
 	}
-	for _, m := range r.a.View.Members {
+	for _, m := range r.assignment.View.Members {
 		run := r.runs[m]
 		if run == nil || !run.answered() {
 			continue
@@ -287,8 +287,8 @@ func (r *Replica) SyncQueue() (mirrors int, err error) {
 	return mirrors, r.settle()
 }
 
-// Requested returns how many of the mirrors that SyncQueue asked for are not synchronised yet.
-func (r *Replica) Requested() (n int) {
+// PendingSyncRequests returns how many of the mirrors that SyncQueue asked for are not synchronised yet.
+func (r *Replica) PendingSyncRequests() (n int) {
 	for _, j := range r.joiners {
 		if j.requested {
 			n++
@@ -305,7 +305,7 @@ func (r *Replica) CancelSync() (bool, error) {
 		return false, nil
 	}
 	r.env.Report(r.event(SyncCancelled, gm.Member{}, int(p.Sent), ""))
-	for _, m := range r.a.View.Members {
+	for _, m := range r.assignment.View.Members {
 		run := r.runs[m]
 		if j, ok := r.joiners[m]; ok && (run != nil || j.paused > 0) {
 			j.cancelled, j.requested = true, false
@@ -325,7 +325,7 @@ func (r *Replica) Syncing() (p Progress, ok bool) {
 	if r.role != Master || len(r.runs) == 0 {
 		return Progress{}, false
 	}
-	for _, m := range r.a.View.Members {
+	for _, m := range r.assignment.View.Members {
 		run := r.runs[m]
 		if run == nil || !run.copying {
 			continue
@@ -344,7 +344,7 @@ func (r *Replica) Syncing() (p Progress, ok bool) {
 // Blocked reports whether the queue must accept no operation now, because it synchronises and its policy says so. A queue whose
 // synchronisation awaits its turn goes on serving.
 func (r *Replica) Blocked() bool {
-	if !r.a.Sync.Blocking || r.role != Master {
+	if !r.assignment.Sync.Blocking || r.role != Master {
 		return false
 	}
 	for _, run := range r.runs {

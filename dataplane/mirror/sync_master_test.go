@@ -11,7 +11,7 @@ import (
 // A message that is published after a mirror has joined reaches that mirror through the ring.
 func TestProgressCountsOnlyMessagesFromBeforeTheMirrorJoined(t *testing.T) {
 	p := newPair(t, 3, SyncPolicy{Automatic: true}, nil)
-	p.a.publish(4, queue.TakenNew)
+	p.a.publish(4, queue.PublishStored)
 	p.offers()
 	steps(p.a)
 	if progress, ok := p.a.rep.Syncing(); !ok || progress.Done != 3 || progress.Sent != 3 {

@@ -74,7 +74,7 @@ func (r *Replica) applySyncStart(sender gm.Member, p *op) {
 // complete by clearing meta.unreconciled, which is set from joining a view until the first synchronisation. With flagDrained the master
 // holds nothing there, so the mirror drops its messages there. With flagOver, the SyncEnd aborts the synchronisation with its number. The
 // result says how urgently the operation must become durable.
-func (r *Replica) applySyncEnd(p *op) (need, error) {
+func (r *Replica) applySyncEnd(p *op) (durabilityNeed, error) {
 	if !named(p.members, r.self) {
 		if p.flags&flagOver != 0 && r.incoming != nil && r.incoming.id == p.number {
 			r.incoming = nil
@@ -106,8 +106,8 @@ func (r *Replica) offerStep() (more bool) {
 		return false
 	}
 	// After a refusal for lack of room, the mirror refuses again without an offer until the disk has room. Only masters with warren_0_8
-	// (release8) understand the refusal.
-	if r.refused && r.release8() && !r.hasRoom() {
+	// (featureRelease8Enabled) understand the refusal.
+	if r.refused && r.featureRelease8Enabled() && !r.hasRoom() {
 		r.refuseForRoom()
 		return false
 	}
@@ -118,7 +118,7 @@ func (r *Replica) offerStep() (more bool) {
 	n := 0
 	for seq, ok := r.q.Next(in.offered); ok && seq < r.meta.baseline; seq, ok = r.q.Next(seq + 1) {
 		n++
-		if r.limits.Hit("OfferMessages", n > r.limits.OfferMessages) {
+		if r.limits.NoteReached("OfferMessages", n > r.limits.OfferMessages) {
 			m.to = seq
 			break
 		}
@@ -164,7 +164,7 @@ var errNoRoom = errors.New("no room for a synchronisation")
 func (r *Replica) refuseForRoom() {
 	in := r.incoming
 	r.incoming, r.refused, r.refusedIn = nil, true, in.epoch
-	if r.release8() {
+	if r.featureRelease8Enabled() {
 		m := syncMessage{kind: syncNoRoom, epoch: in.epoch, id: in.id}
 		r.env.SendSync(in.master, m.encode(), nil)
 	}
@@ -181,7 +181,7 @@ func (r *Replica) hasRoom() bool {
 
 // mayFill reports whether a synchronisation may add so many bytes to this copy's disk.
 func (r *Replica) mayFill(bytes int) bool {
-	return r.cfg.MayFill == nil || !r.release8() || r.cfg.MayFill(bytes)
+	return r.cfg.MayFill == nil || !r.featureRelease8Enabled() || r.cfg.MayFill(bytes)
 }
 
 // storeBatchEntry stores an entry of a batch, unless it was removed since it was read.
@@ -252,7 +252,7 @@ func (r *Replica) endBatch(bytes int) {
 	in.storing = append(in.storing, storing{in.batch, r.q.Last()})
 	in.bytes += bytes
 	l := r.limits
-	if l.Hit("StoreBytes", in.bytes >= l.StoreBytes) || l.Hit("StoreBatches", in.batch-in.asked >= uint64(l.StoreBatches)) {
+	if l.NoteReached("StoreBytes", in.bytes >= l.StoreBytes) || l.NoteReached("StoreBatches", in.batch-in.asked >= uint64(l.StoreBatches)) {
 		in.bytes, in.asked = 0, in.batch
 		r.q.Sync()
 	} else {

@@ -126,21 +126,21 @@ func (w *window) add(seq uint64) (passed bool, err error) {
 	return true, nil
 }
 
-// full reports whether the window must end, after that many messages were looked at. Limits.Hit returns its condition, and reports the
+// full reports whether the window must end, after that many messages were looked at. Limits.NoteReached returns its condition, and reports the
 // limit's name if the condition holds.
 func (w *window) full(walked int) bool {
 	l := w.r.limits
-	if l.Hit("WalkMessages", walked > l.WalkMessages) || l.Hit("BatchBytes", len(w.entries) >= l.BatchBytes) {
+	if l.NoteReached("WalkMessages", walked > l.WalkMessages) || l.NoteReached("BatchBytes", len(w.entries) >= l.BatchBytes) {
 		return true
 	}
 	full := w.count >= w.mostMessages()
-	l.Hit("BatchMessages", full && w.r.a.Sync.Batch <= 1)
+	l.NoteReached("BatchMessages", full && w.r.assignment.Sync.Batch <= 1)
 	return full
 }
 
 // mostMessages is the limit on the number of messages in a batch: the batch size that is set for the queue, or else the node's default.
 func (w *window) mostMessages() int {
-	if batch := w.r.a.Sync.Batch; batch > 1 {
+	if batch := w.r.assignment.Sync.Batch; batch > 1 {
 		return batch
 	}
 	return w.r.limits.BatchMessages

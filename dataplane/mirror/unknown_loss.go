@@ -30,10 +30,10 @@ type unknownLoss struct {
 // end of its last epoch, and its disk has lost nothing since. p is the master's Position, which has the queue's account of losses. In such
 // an account, the flag more is the mark for unknown ones.
 func (r *Replica) reportIfComplete(master gm.Member, p *op) {
-	// The copy must not follow the present master yet, and its disk must still have everything that the copy stored (Trusted). The notice
+	// The copy must not follow the present master yet, and its disk must still have everything that the copy stored (IsTrusted). The notice
 	// is sent only if the master has the mark, and needs the feature flag warren_0_8.
-	complete := r.wasSynchronised() && r.standing.Link() != standing.Following && r.standing.Trusted() && len(r.q.Lost()) == 0
-	if !complete || !p.lost.more || r.meta.lost.more || r.meta.lost.missing() > 0 || !r.release8() {
+	complete := r.wasSynchronised() && r.copyState.Link() != standing.Following && r.copyState.IsTrusted() && len(r.q.Lost()) == 0
+	if !complete || !p.lost.more || r.meta.lost.more || r.meta.lost.missing() > 0 || !r.featureRelease8Enabled() {
 		return
 	}
 	m := syncMessage{kind: syncComplete, epoch: p.epoch, id: r.meta.lastEpoch()}
@@ -47,7 +47,7 @@ func (r *Replica) handleSyncComplete(node string, incarnation uint64, m *syncMes
 	if r.role != Master || node != before.Node || m.epoch != r.term.Epoch || m.id < before.LastLossEpoch || m.id >= r.term.Epoch {
 		return
 	}
-	for _, member := range r.a.View.Members {
+	for _, member := range r.assignment.View.Members {
 		if member.Node == node && member.Incarnation == incarnation {
 			r.term.unknown.complete = member
 		}

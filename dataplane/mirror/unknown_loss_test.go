@@ -22,7 +22,7 @@ func TestWhoseWordEndsAnUnknownLoss(t *testing.T) {
 	} {
 		g := newRig(t, mB, nil)
 		g.rep.role, g.rep.term.Epoch = Master, 3
-		g.rep.a.View = gm.View{Members: []gm.Member{mA, mB, mC}}
+		g.rep.assignment.View = gm.View{Members: []gm.Member{mA, mB, mC}}
 		g.rep.term.unknown.predecessor = Predecessor{Node: mA.Node, LastLossEpoch: c.lastLossEpoch}
 		g.rep.handleSyncComplete(c.from.Node, c.from.Incarnation, &syncMessage{kind: syncComplete, epoch: 3, id: c.stored})
 		if trusted := g.rep.term.unknown.complete == c.from; trusted != c.trusted {

@@ -23,7 +23,7 @@ func (r *Replica) SyncState() SyncState {
 		return s
 	}
 	s.NoRoom = r.mirrorWithoutRoom()
-	for _, m := range r.a.View.Members {
+	for _, m := range r.assignment.View.Members {
 		if j := r.joiners[m]; j.cancelled && !j.whole {
 			s.Cancelled = append(s.Cancelled, m.Node)
 		}
@@ -37,7 +37,7 @@ func (r *Replica) SyncState() SyncState {
 
 // mirrorWithoutRoom returns the node of a mirror that is to be synchronised and has said that its disk is full, or "".
 func (r *Replica) mirrorWithoutRoom() string {
-	for _, m := range r.a.View.Members {
+	for _, m := range r.assignment.View.Members {
 		if j, ok := r.joiners[m]; ok && j.interrupted == whyNoRoom && r.needsRun(m, j) {
 			return m.Node
 		}

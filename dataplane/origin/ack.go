@@ -10,9 +10,9 @@ import (
 // keptAck is an acknowledgement or rejection that the node keeps, to repeat it to a new master, until it is stable (on the disks of the
 // queue's copies). batch is the Number of the Ack that carried it in this session, or 0 before it was sent.
 type keptAck struct {
-	protocol.Named // identifies the message to any master
-	batch          uint64
-	outcome        protocol.Outcome
+	protocol.MessageRef // identifies the message to any master
+	batch               uint64
+	outcome             protocol.Outcome
 }
 
 // verdict holds the fields of a protocol.Ack that apply to all its deliveries. For a requeue, asked means that the client asked for it and
@@ -26,7 +26,7 @@ type verdict struct {
 
 // matches reports whether deliveries with this verdict can be added to ack.
 func (v verdict) matches(ack *protocol.Ack) bool {
-	return v.outcome == ack.Outcome && v.asked == ack.Asked && v.unseen == ack.Unseen && v.cause == ack.Cause &&
+	return v.outcome == ack.Outcome && v.asked == ack.ByClient && v.unseen == ack.Unseen && v.cause == ack.Cause &&
 		bytes.Equal(v.note, ack.Note)
 }
 
@@ -84,19 +84,19 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 		}
 		var batch uint64
 		if a.state == open {
-			batch = a.sendAck(d.Named, v, d.epoch == a.epoch)
+			batch = a.sendAck(d.MessageRef, v, d.epoch == a.epoch)
 		}
-		a.keptAcks.Push(keptAck{Named: d.Named, batch: batch, outcome: v.outcome})
+		a.keptAcks.Push(keptAck{MessageRef: d.MessageRef, batch: batch, outcome: v.outcome})
 		a.settled++
 	}
 }
 
 // sendAck adds a delivery to the Ack that is being batched, or to a new one if that is full or has another verdict. It returns the Ack's
 // number, which is 0 for requeues. bySeq says that the present master made the delivery, so that the position alone identifies it.
-func (a *Attachment) sendAck(n protocol.Named, v verdict, bySeq bool) uint64 {
+func (a *Attachment) sendAck(n protocol.MessageRef, v verdict, bySeq bool) uint64 {
 	ack := a.openAck
 	if ack == nil || !v.matches(ack) || a.batchFull(a.openAckItems) {
-		ack = &protocol.Ack{Header: a.head(), Outcome: v.outcome, Asked: v.asked, Unseen: v.unseen, Cause: v.cause, Note: v.note}
+		ack = &protocol.Ack{Header: a.head(), Outcome: v.outcome, ByClient: v.asked, Unseen: v.unseen, Cause: v.cause, Note: v.note}
 		if v.outcome != protocol.Requeued {
 			a.ackNumber++
 			ack.Number = a.ackNumber
@@ -108,7 +108,7 @@ func (a *Attachment) sendAck(n protocol.Named, v verdict, bySeq bool) uint64 {
 	}
 	a.openAckItems++
 	if !bySeq {
-		ack.Named = append(ack.Named, n)
+		ack.Refs = append(ack.Refs, n)
 		return ack.Number
 	}
 	if k := len(ack.Seqs); k > 0 && ack.Seqs[k-1].Last+1 == n.Seq {

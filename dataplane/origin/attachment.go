@@ -17,11 +17,11 @@ type Config struct {
 	// NextSession returns the number of a new session. The numbers must keep growing across the successive attachments that a node has for
 	// a queue. If it is nil, the attachment counts by itself, which is enough if it lives as long as the node.
 	NextSession func() uint64
-	// Turns limits how many messages with a large fan-out are in flight. If it is nil, there is no limit.
-	Turns Turns
-	// Short, if not nil, reports whether the node has no memory for small deliveries. A consumer that has read all its deliveries then
-	// returns its credit at once, which earns it another memory.Allowance.
-	Short func() bool
+	// FanOutPermits limits how many messages with a large fan-out are in flight. If it is nil, there is no limit.
+	FanOutPermits FanOutPermits
+	// MemoryShort, if not nil, reports whether the node has no memory for small deliveries. A consumer that has read all its deliveries then
+	// returns its credit at once, which earns it another memory.ConsumerAllowance.
+	MemoryShort func() bool
 	// Undeletions is how often the queue has been undeleted. See protocol.UndeletionMark.
 	Undeletions uint64
 }
@@ -126,12 +126,12 @@ type consumer struct {
 	args    Consume
 	active  bool   // the master has accepted the consumer
 	pending uint64 // the ID of its consume call, until that is answered
-	turn    protocol.Turn
+	turn    protocol.ConsumerRank
 	// untaken counts the deliveries that the channel has yet to pass on, and creditToGrant the credit that has yet to be granted to the
 	// master. Together with the master's own credit and the deliveries in flight they add up to the window. So creditToGrant is negative
 	// while untaken alone exceeds the window.
 	untaken, creditToGrant protocol.Credit
-	// receivedWhileShort is set if a delivery has come while the node was short of memory (Config.Short).
+	// receivedWhileShort is set if a delivery has come while the node was short of memory (Config.MemoryAlarm).
 	receivedWhileShort bool
 	// allowed is how many deliveries a credited consumer may have in all (see Allow), received how many it has had, and
 	// receivedBeforeSession how many it had when this session began.
@@ -140,7 +140,7 @@ type consumer struct {
 
 // outstanding is a delivery that its channel has not settled yet.
 type outstanding struct {
-	protocol.Named
+	protocol.MessageRef
 	consumer uint64
 	epoch    uint64 // the term in which it was delivered
 	unseen   bool   // see MarkUnseen
@@ -188,9 +188,9 @@ func (a *Attachment) Blocked() bool {
 // linkFull reports whether publishes wait because the link to the master has no room.
 func (a *Attachment) linkFull() bool { return a.state == open && a.room <= 0 }
 
-// Room says how many bytes the link to the queue process on node takes now. Publishes beyond that wait for the next
-// call. The owner calls Room after sending, and when a full link has room again. It may cause outputs.
-func (a *Attachment) Room(node protocol.NodeID, bytes int64) {
+// SetLinkRoom says how many bytes the link to the queue process on node takes now. Publishes beyond that wait for the next
+// call. The owner calls SetLinkRoom after sending, and when a full link has room again. It may cause outputs.
+func (a *Attachment) SetLinkRoom(node protocol.NodeID, bytes int64) {
 	if node != a.master || a.state == detached {
 		return
 	}
@@ -199,8 +199,8 @@ func (a *Attachment) Room(node protocol.NodeID, bytes int64) {
 	a.unblock()
 }
 
-// Kept returns how many publishes and acknowledgements are kept, and the publishes' size.
-func (a *Attachment) Kept() (publishes int, bytes int64, acks int) {
+// PendingCounts returns how many publishes and acknowledgements are kept, and the publishes' size.
+func (a *Attachment) PendingCounts() (publishes int, bytes int64, acks int) {
 	return a.keptCount, a.keptBytes, a.keptAcks.Len()
 }
 
@@ -405,6 +405,6 @@ func (o *originState) mustNotEvict() bool {
 type keptPublish struct {
 	message message.Message
 	size    int64
-	turn    Turn
+	turn    FanOutPermit
 	void    bool // nacked, and kept only so that the numbers have no gap
 }

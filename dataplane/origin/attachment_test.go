@@ -81,7 +81,7 @@ func TestBatches(t *testing.T) {
 	if want := fmt.Sprintf("%d:3-4 %d:1-2 %d:5-6 ", Nacked, Confirmed, Confirmed); got != want {
 		t.Errorf("answers %s, want %s", got, want)
 	}
-	if n, _, _ := a.Kept(); n != 3 {
+	if n, _, _ := a.PendingCounts(); n != 3 {
 		t.Errorf("keeps %d, want 3", n)
 	}
 }
@@ -114,7 +114,7 @@ func TestAckRanges(t *testing.T) {
 	}
 	for stable, want := range []int{4, 0} {
 		a.Handle(master, &protocol.Confirm{Header: a.head(), AckStable: uint64(stable)})
-		if _, _, n := a.Kept(); n != want {
+		if _, _, n := a.PendingCounts(); n != want {
 			t.Errorf("%d kept when %d is stable, want %d", n, stable, want)
 		}
 	}

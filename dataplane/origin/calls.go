@@ -50,8 +50,8 @@ func (a *Attachment) SetPrefetch(key Channel, tag string, n uint32) {
 	a.sendConsumerUpdate(c)
 }
 
-// Allow sets the total number of deliveries that a consumer with Consume.Credited may receive. Deliveries in flight arrive in any case.
-func (a *Attachment) Allow(key Channel, tag string, total uint64) {
+// SetCredit sets the total number of deliveries that a consumer with Consume.Credited may receive. Deliveries in flight arrive in any case.
+func (a *Attachment) SetCredit(key Channel, tag string, total uint64) {
 	if c := a.channel(key).tags[tag]; c != nil {
 		c.allowed = total
 		a.sendConsumerUpdate(c)
@@ -151,7 +151,7 @@ func (a *Attachment) newCall(ch *channel, c protocol.Call, tag string) *call {
 	a.nextCall++
 	c.ID = a.nextCall
 	if o := ch.origin; o != nil && o.kept.Len() > 0 {
-		c.After = protocol.Published{Ref: o.ref, Number: o.base + uint64(o.kept.Len()) - 1}
+		c.After = protocol.PublishRef{Ref: o.ref, Number: o.base + uint64(o.kept.Len()) - 1}
 	}
 	return &call{Call: c, ch: ch, tag: tag}
 }
@@ -214,7 +214,7 @@ func (a *Attachment) reply(c *call, r *Reply) {
 // get that nobody waits for any more is requeued.
 func (a *Attachment) handleReply(m *protocol.Reply) {
 	if k := a.consumers[m.Consumer]; k != nil {
-		k.turn = m.Turn
+		k.turn = m.Rank
 	}
 	c := a.removeCall(m.ID)
 	if c == nil { // abandoned, or its channel is closed
@@ -241,7 +241,7 @@ func (c *consumer) wire() protocol.Consumer {
 	return protocol.Consumer{
 		ID: c.id, Call: c.pending, Tag: c.args.Tag, Prefetch: c.args.Prefetch, NoAck: c.args.NoAck,
 		Exclusive: c.args.Exclusive, Priority: c.args.Priority, Args: c.args.Args, Connection: c.ch.key.Connection, Channel: c.ch.key.Channel,
-		Turn: c.turn, Credited: c.args.Credited, Quota: c.allowed - min(c.allowed, c.receivedBeforeSession),
+		Rank: c.turn, Credited: c.args.Credited, Quota: c.allowed - min(c.allowed, c.receivedBeforeSession),
 	}
 }
 
@@ -280,7 +280,7 @@ func (a *Attachment) handleCancelled(m *protocol.Cancelled) {
 // as outstanding and as not yet taken. Deliveries for consumers that have ended are given back.
 func (a *Attachment) deliver(m *protocol.Deliver) {
 	ds := make([]Delivery, 0, len(m.Items))
-	short := a.cfg.Short != nil && a.cfg.Short() // the node is short of memory
+	short := a.cfg.MemoryShort != nil && a.cfg.MemoryShort() // the node is short of memory
 	for i := range m.Items {
 		item := &m.Items[i]
 		c := a.consumers[item.Consumer]
@@ -318,7 +318,7 @@ func (a *Attachment) newDelivery(item *protocol.DeliverItem) Delivery {
 
 // outstandingOf makes the record by which any master can find the delivered message: its position, origin and number.
 func (a *Attachment) outstandingOf(m *protocol.Deliver, item *protocol.DeliverItem) outstanding {
-	d := outstanding{consumer: item.Consumer, epoch: a.epoch, Named: protocol.Named{
+	d := outstanding{consumer: item.Consumer, epoch: a.epoch, MessageRef: protocol.MessageRef{
 		Position: item.Position, Number: item.Number,
 	}}
 	if k := int(item.Origin); k > 0 && k <= len(m.Origins) { // an index into m.Origins, counted from 1; 0: none
@@ -331,6 +331,6 @@ func (a *Attachment) outstandingOf(m *protocol.Deliver, item *protocol.DeliverIt
 func (a *Attachment) requeueUnwanted(items []protocol.DeliverItem) {
 	for i := range items {
 		// True: the present master delivered it, so the position identifies it.
-		a.sendAck(protocol.Named{Position: items[i].Position}, neverSeen, true)
+		a.sendAck(protocol.MessageRef{Position: items[i].Position}, neverSeen, true)
 	}
 }

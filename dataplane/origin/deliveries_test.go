@@ -32,7 +32,7 @@ func TestCreditGoesBackAtHalfTheWindow(t *testing.T) {
 
 func TestConsumerThatHasReadEverythingSaysSoWhileMemoryIsShort(t *testing.T) {
 	short := true
-	r := newRig(t, Config{Short: func() bool { return short }})
+	r := newRig(t, Config{MemoryShort: func() bool { return short }})
 	r.windows.Consumer.Count = 100
 	r.relink()
 	consumer := r.consume(one, "t")

@@ -19,31 +19,31 @@ type letter struct {
 	ref          uint64 // the short number that stands for id in messages to the master
 	id           backingqueue.OriginID
 	message      message.Message
-	turn         Turn // its permit to be in flight, if the message goes to many queues; see turns.go
-	done         bool // answered; its origin stays open until CloseLetter
-	tried        bool // it may have been sent to a master before
-	kept         bool // its source keeps it if it is refused
-	mustNotEvict bool // a full queue is to refuse it rather than push another message out
-	waits        bool // it is in unsentLetters
-	named        bool // its origin was announced to the master in this session
+	turn         FanOutPermit // its permit to be in flight, if the message goes to many queues; see turns.go
+	done         bool         // answered; its origin stays open until CloseLetter
+	tried        bool         // it may have been sent to a master before
+	kept         bool         // its source keeps it if it is refused
+	mustNotEvict bool         // a full queue is to refuse it rather than push another message out
+	waits        bool         // it is in unsentLetters
+	named        bool         // its origin was announced to the master in this session
 }
 
-// PublishLetter takes a dead letter. Exactly one output Lettered answers it, however often the master changes. again says that an earlier
+// PublishLetter takes a dead letter. Exactly one output LetterAnswered answers it, however often the master changes. again says that an earlier
 // master of its source may have sent it. kept says that the source keeps it if it is refused.
 func (a *Attachment) PublishLetter(id backingqueue.OriginID, m message.Message, again, kept bool) {
-	a.keepLetter(Moved{ID: id, Message: m, Again: again}, kept)
+	a.keepLetter(MovedMessage{ID: id, Message: m, IsRetry: again}, kept)
 }
 
-// Moved is a message that an operator moves to this queue. It travels like a dead letter that its source keeps. Again says that the message
-// may have been sent before. With Spare, a full queue refuses it rather than push another message out.
-type Moved struct {
-	ID           backingqueue.OriginID
-	Message      message.Message
-	Again, Spare bool
+// MovedMessage is a message that an operator moves to this queue. It travels like a dead letter that its source keeps. IsRetry says that the message
+// may have been sent before. With NoEviction, a full queue refuses it rather than push another message out.
+type MovedMessage struct {
+	ID                  backingqueue.OriginID
+	Message             message.Message
+	IsRetry, NoEviction bool
 }
 
 // PublishMoved is PublishLetter for several moved messages.
-func (a *Attachment) PublishMoved(all []Moved) {
+func (a *Attachment) PublishMoved(all []MovedMessage) {
 	for _, m := range all {
 		a.keepLetter(m, true)
 	}
@@ -51,13 +51,13 @@ func (a *Attachment) PublishMoved(all []Moved) {
 
 // keepLetter keeps a letter, and has it sent if a session is open. A letter that is known already is sent again. If the
 // queue is down or deleted, the letter is answered at once.
-func (a *Attachment) keepLetter(m Moved, kept bool) {
+func (a *Attachment) keepLetter(m MovedMessage, kept bool) {
 	id, code := m.ID, a.downCode // downCode is why the queue cannot be used, or 0
 	if a.closed {
 		code = protocol.ErrDeleted
 	}
 	if code != 0 {
-		a.outs = append(a.outs, Output{Kind: Lettered, Letter: id, Code: code})
+		a.outs = append(a.outs, Output{Kind: LetterAnswered, Letter: id, Code: code})
 		return
 	}
 	l := a.letters[id]
@@ -67,7 +67,7 @@ func (a *Attachment) keepLetter(m Moved, kept bool) {
 		a.letters[id] = l
 		a.letterRefs[l.ref] = l
 	}
-	l.message, l.done, l.tried, l.kept, l.mustNotEvict = m.Message, false, l.tried || m.Again, kept, m.Spare
+	l.message, l.done, l.tried, l.kept, l.mustNotEvict = m.Message, false, l.tried || m.IsRetry, kept, m.NoEviction
 	if a.state == open {
 		a.queueLetter(l)
 		a.sendPending()
@@ -106,9 +106,9 @@ func (a *Attachment) ForgetLetter(id backingqueue.OriginID) {
 
 // origin describes the letter's origin for the master. The letter is its only publish, with the number 1.
 func (l *letter) origin() protocol.AttachOrigin {
-	o := protocol.AttachOrigin{Ref: l.ref, ID: l.id, Lowest: 1, Kept: l.kept, Spares: l.mustNotEvict}
+	o := protocol.AttachOrigin{Ref: l.ref, ID: l.id, Lowest: 1, SourceKeeps: l.kept, NoEviction: l.mustNotEvict}
 	if l.tried {
-		o.Tried = 1
+		o.HighestSent = 1
 	}
 	return o
 }
@@ -145,7 +145,7 @@ func (a *Attachment) sendLetter(l *letter) {
 		a.send(p)
 	}
 	l.tried = true
-	p.Items = append(p.Items, protocol.PublishItem{Ref: l.ref, Number: 1, Message: l.message.For(1)})
+	p.Items = append(p.Items, protocol.PublishItem{Ref: l.ref, Number: 1, Message: l.message.WithFanOut(1)})
 	size := protocol.Size(&l.message)
 	a.openLetterBytes += size
 	a.room -= size
@@ -160,7 +160,7 @@ func (a *Attachment) handleLetterResult(r protocol.Result) {
 	}
 	a.endTurn(&l.turn)
 	l.done, l.message = true, message.Message{}
-	answer := Output{Kind: Lettered, Letter: l.id}
+	answer := Output{Kind: LetterAnswered, Letter: l.id}
 	if r.Nack {
 		answer.Code = protocol.ErrRefused
 	}
@@ -206,7 +206,7 @@ func (a *Attachment) failLetters(code protocol.Code) {
 	for _, l := range a.sortedLetters() {
 		a.ForgetLetter(l.id)
 		if !l.done {
-			a.outs = append(a.outs, Output{Kind: Lettered, Letter: l.id, Code: code})
+			a.outs = append(a.outs, Output{Kind: LetterAnswered, Letter: l.id, Code: code})
 		}
 	}
 }

@@ -32,11 +32,11 @@ func TestLetterIsAnsweredOnceAndNamedUntilItIsClosed(t *testing.T) {
 
 func TestLetterThatIsForgottenWhileItWaitsIsNotSent(t *testing.T) {
 	r := newRig(t, Config{})
-	r.Room(master, 400)
+	r.SetLinkRoom(master, 400)
 	r.letters(1, 2, 3, 4, 4)
 	r.want("origin 1 origin 2", "publish 1.1 2.1")
 	r.ForgetLetter(letterAt(3))
-	r.Room(master, 9999)
+	r.SetLinkRoom(master, 9999)
 	r.want("origin 4", "publish 4.1")
 }
 
@@ -50,12 +50,12 @@ func TestLettersAreSplitIntoBatches(t *testing.T) {
 
 func TestMasterLearnsWhichLettersMayBeRepeats(t *testing.T) {
 	r := newRig(t, Config{})
-	r.PublishMoved([]Moved{{ID: letterAt(1), Spare: true}, {ID: letterAt(2), Again: true}})
+	r.PublishMoved([]MovedMessage{{ID: letterAt(1), NoEviction: true}, {ID: letterAt(2), IsRetry: true}})
 	for _, firstTried := range []uint64{0, 1} {
 		got := r.Outputs()[0].Message.(*protocol.Attach).Origins
 		want := [2]protocol.AttachOrigin{
-			{Ref: 1, ID: letterAt(1), Lowest: 1, Tried: firstTried, Kept: true, Spares: true},
-			{Ref: 2, ID: letterAt(2), Lowest: 1, Tried: 1, Kept: true},
+			{Ref: 1, ID: letterAt(1), Lowest: 1, HighestSent: firstTried, SourceKeeps: true, NoEviction: true},
+			{Ref: 2, ID: letterAt(2), Lowest: 1, HighestSent: 1, SourceKeeps: true},
 		}
 		if [2]protocol.AttachOrigin(got) != want {
 			t.Fatalf("the origins are %+v, want %+v", got, want)

@@ -37,9 +37,9 @@ const (
 	Unblocked
 	// Replied answers a call.
 	Replied
-	// Lettered answers the dead letter Letter. If Code is 0, the queue's copies have stored it. Otherwise the queue has refused it, is
+	// LetterAnswered answers the dead letter Letter. If Code is 0, the queue's copies have stored it. Otherwise the queue has refused it, is
 	// down, or is deleted.
-	Lettered
+	LetterAnswered
 	// Cancelled says that the Channel's consumer Tag has ended because of Code. Its deliveries stay valid.
 	Cancelled
 )
@@ -56,7 +56,7 @@ type Output struct {
 	Refused     []message.Message     // Nacked: the messages from First to Last
 	Reply       *Reply                // Replied
 	Tag         string                // Cancelled
-	Code        protocol.Code         // Cancelled, Lettered; for Confirmed, ErrDeleted if the queue was deleted before it answered
+	Code        protocol.Code         // Cancelled, LetterAnswered; for Confirmed, ErrDeleted if the queue was deleted before it answered
 	Letter      backingqueue.OriginID // Lettered
 }
 

@@ -47,10 +47,10 @@ func (a *Attachment) sendPending() {
 			a.openPublish, a.openBytes = &protocol.Publish{Header: a.head(), Items: make([]protocol.PublishItem, 0, a.openItems)}, 0
 			a.send(a.openPublish)
 		}
-		item := protocol.PublishItem{Ref: o.ref, Number: o.base + uint64(o.sent), Void: k.void}
+		item := protocol.PublishItem{Ref: o.ref, Number: o.base + uint64(o.sent), AlreadyNacked: k.void}
 		if !k.void {
 			// From here on the message goes to one queue only, which resets FansOut.
-			item.Message = k.message.For(1)
+			item.Message = k.message.WithFanOut(1)
 		}
 		o.tried = max(o.tried, item.Number)
 		a.openPublish.Items = append(a.openPublish.Items, item)
@@ -80,9 +80,9 @@ func (a *Attachment) announceOrigin(o *originState) {
 }
 
 // wire describes the origin for the master: the lowest number that it still keeps, the highest that it has sent to any master, and whether
-// a full queue is to refuse its publishes instead of dropping other messages (Spares).
+// a full queue is to refuse its publishes instead of dropping other messages (NoEviction).
 func (o *originState) wire() protocol.AttachOrigin {
-	return protocol.AttachOrigin{Ref: o.ref, ID: o.id, Lowest: o.base, Tried: o.tried, Spares: o.mustNotEvict()}
+	return protocol.AttachOrigin{Ref: o.ref, ID: o.id, Lowest: o.base, HighestSent: o.tried, NoEviction: o.mustNotEvict()}
 }
 
 // hasCredit reports whether the master's window has room for another publish.

@@ -47,15 +47,15 @@ func TestPublishersAreUnblockedAtThreeQuartersOfTheLimit(t *testing.T) {
 
 func TestFullLinkBlocksPublishersUntilHalfOfTheUnsentHasLeft(t *testing.T) {
 	r := newRig(t, Config{Limits: Limits{Unsent: 800}})
-	r.Room(master, 200)
+	r.SetLinkRoom(master, 200)
 	r.publish(one, 200, 200, 200, 200, 200)
 	r.wantBlocked(one)
 	r.want("origin 1", "publish 1.1")
-	r.Room(self, 9999)
+	r.SetLinkRoom(self, 9999)
 	r.want()
-	r.Room(master, 200)
+	r.SetLinkRoom(master, 200)
 	r.want("publish 1.2")
-	r.Room(master, 200)
+	r.SetLinkRoom(master, 200)
 	r.want("publish 1.3", "unblocked 1")
 }
 
@@ -91,7 +91,7 @@ func TestOnlyTheNodesOwnResendingChannelsSpareOtherMessages(t *testing.T) {
 	for key, want := range map[Channel]bool{{0, protocol.ResendMark | 1}: true, {1, protocol.ResendMark | 1}: false, {0, 1}: false} {
 		r := newRig(t, Config{})
 		r.publish(key, 200)
-		if got := r.Outputs()[0].Message.(*protocol.Attach).Origins[0].Spares; got != want {
+		if got := r.Outputs()[0].Message.(*protocol.Attach).Origins[0].NoEviction; got != want {
 			t.Errorf("channel %v spares: %t, want %t", key, got, want)
 		}
 	}
@@ -100,7 +100,7 @@ func TestOnlyTheNodesOwnResendingChannelsSpareOtherMessages(t *testing.T) {
 // oneTurn lets one message at a time be under way.
 type oneTurn struct{ taken bool }
 
-func (o *oneTurn) Take(int64) Turn {
+func (o *oneTurn) Take(int64) FanOutPermit {
 	if o.taken {
 		return 0
 	}
@@ -108,11 +108,11 @@ func (o *oneTurn) Take(int64) Turn {
 	return 1
 }
 
-func (o *oneTurn) End(Turn) { o.taken = false }
+func (o *oneTurn) End(FanOutPermit) { o.taken = false }
 
 func TestMessagesForManyQueuesTakeTurns(t *testing.T) {
 	turns := &oneTurn{}
-	r, wide := newRig(t, Config{Turns: turns}), sized(200)
+	r, wide := newRig(t, Config{FanOutPermits: turns}), sized(200)
 	wide.FansOut = true
 	r.must(r.Publish(one, wide))
 	r.publish(one, 200)

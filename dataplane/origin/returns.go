@@ -23,9 +23,9 @@ func (a *Attachment) sendReturn(r unsentReturn, bySeq bool) {
 		a.unsentReturns = append(a.unsentReturns, r)
 		return
 	}
-	a.sendAck(r.Named, r.verdict, bySeq)
-	// Deliveries to a shovel, a federation link or a migration worker (Carried) count as no attempts.
-	if isAttempt := !r.verdict.unseen && r.verdict.cause != protocol.NoPenalty && !r.Carried; isAttempt {
+	a.sendAck(r.MessageRef, r.verdict, bySeq)
+	// Deliveries to a shovel, a federation link or a migration worker (Forwarded) count as no attempts.
+	if isAttempt := !r.verdict.unseen && r.verdict.cause != protocol.NoPenalty && !r.Forwarded; isAttempt {
 		a.recent.add(r.Position, r.verdict.cause, &a.cfg.Limits)
 	}
 }
@@ -91,24 +91,24 @@ func (a *Attachment) repeatReturns(held []heldDelivery) {
 	}
 	for recent.list.Len() > 0 {
 		if r := recent.list.Pop(); !cameAgain[r.at] {
-			a.sendAck(protocol.Named{Position: r.at}, verdict{outcome: protocol.Requeued, cause: r.cause}, false)
+			a.sendAck(protocol.MessageRef{Position: r.at}, verdict{outcome: protocol.Requeued, cause: r.cause}, false)
 		}
 	}
 }
 
 // Return says how deliveries go back to their queue. See protocol.Ack.
 type Return struct {
-	Asked bool // the client has asked for the return, as with basic.nack
-	Cause protocol.Cause
+	ByClient bool // the client has asked for the return, as with basic.nack
+	Cause    protocol.Cause
 }
 
 // Return gives deliveries back to the queue; they come again as redelivered.
 func (a *Attachment) Return(key Channel, ids []uint64, how Return) {
-	a.settle(a.channels[key], ids, verdict{outcome: protocol.Requeued, asked: how.Asked, cause: how.Cause})
+	a.settle(a.channels[key], ids, verdict{outcome: protocol.Requeued, asked: how.ByClient, cause: how.Cause})
 }
 
 // Requeue is Return for a basic.nack.
-func (a *Attachment) Requeue(key Channel, ids []uint64) { a.Return(key, ids, Return{Asked: true}) }
+func (a *Attachment) Requeue(key Channel, ids []uint64) { a.Return(key, ids, Return{ByClient: true}) }
 
 // RequeueWithoutPenalty makes protocol.NoPenalty the cause of all further returns of the channel.
 func (a *Attachment) RequeueWithoutPenalty(key Channel) {

@@ -116,7 +116,7 @@ func (r *rig) want(want ...string) {
 
 func (r *rig) wantKept(publishes int, bytes int64) {
 	r.t.Helper()
-	if gotPublishes, gotBytes, _ := r.Kept(); gotPublishes != publishes || gotBytes != bytes {
+	if gotPublishes, gotBytes, _ := r.PendingCounts(); gotPublishes != publishes || gotBytes != bytes {
 		r.t.Fatalf("%d publishes of %d bytes are kept, want %d of %d", gotPublishes, gotBytes, publishes, bytes)
 	}
 }
@@ -137,7 +137,7 @@ func describeOutput(o Output) string {
 		return fmt.Sprint("unblocked ", o.Channel.Channel)
 	case Replied:
 		return "replied" + codeNames[o.Reply.Code]
-	case Lettered:
+	case LetterAnswered:
 		return fmt.Sprintf("lettered %d%s", o.Letter.Channel, codeNames[o.Code])
 	case Cancelled:
 		return "cancelled " + o.Tag + codeNames[o.Code]
@@ -169,7 +169,7 @@ func describeMessage(m protocol.Message) string {
 		add("publish")
 		for _, item := range m.Items {
 			add("%d.%d", item.Ref, item.Number)
-			if item.Void {
+			if item.AlreadyNacked {
 				add("void")
 			}
 		}
@@ -178,7 +178,7 @@ func describeMessage(m protocol.Message) string {
 		for _, r := range m.Seqs {
 			add("%d-%d", r.First, r.Last)
 		}
-		for _, n := range m.Named {
+		for _, n := range m.Refs {
 			add("%d", n.Seq)
 		}
 		if m.Unseen {
@@ -199,7 +199,7 @@ func describeMessage(m protocol.Message) string {
 			protocol.OpConsume: "consume", protocol.OpCancel: "cancel", protocol.OpGet: "get", protocol.OpPurge: "purge",
 			protocol.OpDepth: "depth", protocol.OpPrepareDelete: "prepare", protocol.OpAbortDelete: "abort",
 		}[m.Op])
-		if m.After != (protocol.Published{}) {
+		if m.After != (protocol.PublishRef{}) {
 			add("after %d.%d", m.After.Ref, m.After.Number)
 		}
 	}

@@ -215,7 +215,7 @@ func (a *Attachment) handleWelcome(w *protocol.Welcome) {
 	// (false).
 	for i := range a.keptAcks.Len() {
 		k := a.keptAcks.At(i)
-		k.batch = a.sendAck(k.Named, verdict{outcome: k.outcome}, false)
+		k.batch = a.sendAck(k.MessageRef, verdict{outcome: k.outcome}, false)
 	}
 	held := a.heldDeliveries()
 	a.repeatReturns(held)
@@ -300,7 +300,7 @@ func (a *Attachment) heldDeliveries() (all []heldDelivery) {
 func (ch *channel) held(id uint64, d *outstanding) heldDelivery {
 	// ResendMark flags the channel of a shovel, a federation link or a migration worker, whose deliveries count as no attempts.
 	carried := ch.key.Channel&protocol.ResendMark != 0
-	return heldDelivery{id, protocol.Outstanding{Consumer: d.consumer, Named: d.Named, Carried: carried}}
+	return heldDelivery{id, protocol.Outstanding{Consumer: d.consumer, MessageRef: d.MessageRef, Forwarded: carried}}
 }
 
 // attachOutstanding names the held deliveries in a new session, in batches.

@@ -8,16 +8,16 @@ import (
 // Each queue copies a message to each of its nodes, and holds it in memory until it is confirmed. To bound that memory, a message that goes
 // to many queues (message.Message.FansOut) is sent to only a few of them at a time.
 
-// Turns lets the attachments of a node take turns with such messages.
-type Turns interface {
+// FanOutPermits lets the attachments of a node take turns with such messages.
+type FanOutPermits interface {
 	// Take returns a turn for a message of that size, or 0 if the message has to wait. In that case Attachment.Resume is called later.
-	Take(size int64) Turn
+	Take(size int64) FanOutPermit
 	// End gives a turn back, because its message was answered.
-	End(Turn)
+	End(FanOutPermit)
 }
 
-// Turn is a permit to have one such message in flight to one queue.
-type Turn uint64
+// FanOutPermit is a permit to have one such message in flight to one queue.
+type FanOutPermit uint64
 
 // Resume sends the messages that have waited for a turn. It may cause outputs.
 func (a *Attachment) Resume() {
@@ -27,19 +27,19 @@ func (a *Attachment) Resume() {
 
 // acquireTurn reports whether a message may be sent now. A message that goes to many queues needs a turn, which is stored
 // in *turn.
-func (a *Attachment) acquireTurn(m *message.Message, turn *Turn) bool {
-	if !m.FansOut || a.cfg.Turns == nil {
+func (a *Attachment) acquireTurn(m *message.Message, turn *FanOutPermit) bool {
+	if !m.FansOut || a.cfg.FanOutPermits == nil {
 		return true
 	}
 	a.endTurn(turn) // a turn from an earlier session, if any
-	*turn = a.cfg.Turns.Take(protocol.Size(m))
+	*turn = a.cfg.FanOutPermits.Take(protocol.Size(m))
 	return *turn != 0
 }
 
 // endTurn gives back the turn in *turn, if there is one.
-func (a *Attachment) endTurn(turn *Turn) {
+func (a *Attachment) endTurn(turn *FanOutPermit) {
 	if *turn != 0 {
-		a.cfg.Turns.End(*turn)
+		a.cfg.FanOutPermits.End(*turn)
 		*turn = 0
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // This file applies the nodes' acknowledgements, rejections and requeues on the master. An Ack gives this term's deliveries by position
-// (Seqs), and earlier deliveries as Named: by old position, origin and number, because a failover may have changed the position. A node
+// (Seqs), and earlier deliveries as Refs: by old position, origin and number, because a failover may have changed the position. A node
 // keeps an acknowledgement or rejection, and repeats it to each new master, until it is stable.
 
 // missingKey identifies a message by its origin and its number there, which stay the same when it is published again.
@@ -44,7 +44,7 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 		n.acks.Push(ackBatch{})
 	}
 	var rs []backingqueue.Range
-	items := len(m.Named)
+	items := len(m.Refs)
 	for _, r := range m.Seqs {
 		for seq := r.First; seq <= r.Last && items <= 2*protocol.MaxItems; seq++ {
 			items++
@@ -53,8 +53,8 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 			}
 		}
 	}
-	for i := range m.Named {
-		rs = p.settleNamed(rs, n, m, &m.Named[i])
+	for i := range m.Refs {
+		rs = p.settleNamed(rs, n, m, &m.Refs[i])
 	}
 	if m.Outcome == protocol.Rejected {
 		p.letters.reject(rs, ackRef{n, n.session, m.Number})
@@ -98,7 +98,7 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 	p.notes.add(seq, m.Note, &p.opt)
 	if m.Outcome == protocol.Requeued {
 		// Count only the requeues that a client asked for after it had seen the message.
-		if m.Asked && !m.Unseen {
+		if m.ByClient && !m.Unseen {
 			p.stats.requeued++
 		}
 		p.requeue(seq, m, u.carried)
@@ -116,7 +116,7 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 // settleNamed is settle for a delivery that another master or an earlier session made. The message may be outstanding, ready, gone, or not
 // here yet. An acknowledgement or rejection takes effect no matter who holds the message now. A requeue takes effect only if it comes from
 // the node that holds the message.
-func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack, nm *protocol.Named) []backingqueue.Range {
+func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack, nm *protocol.MessageRef) []backingqueue.Range {
 	seq, ok := p.locate(nm)
 	if ok {
 		u, held := p.unacked[seq]
@@ -149,7 +149,7 @@ func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack,
 
 // locate finds the present position of a named message: by its old position if that still holds it, and otherwise by
 // its origin and number.
-func (p *Process) locate(nm *protocol.Named) (seq uint64, ok bool) {
+func (p *Process) locate(nm *protocol.MessageRef) (seq uint64, ok bool) {
 	if seq, ok = p.b.Next(nm.Seq); ok && seq == nm.Seq && p.b.EpochOf(seq) == nm.Epoch {
 		return seq, true
 	}
@@ -161,7 +161,7 @@ func (p *Process) locate(nm *protocol.Named) (seq uint64, ok bool) {
 
 // mayArriveAsRepeat reports whether a message that this master lacks may still arrive as a repeat, because its origin has not
 // attached yet or has not sent it again yet.
-func (p *Process) mayArriveAsRepeat(nm *protocol.Named) bool {
+func (p *Process) mayArriveAsRepeat(nm *protocol.MessageRef) bool {
 	if nm.Origin == (backingqueue.OriginID{}) {
 		return false
 	}
@@ -176,7 +176,7 @@ func (p *Process) mayArriveAsRepeat(nm *protocol.Named) bool {
 
 // noteMissing records the outcome to apply to a message that this master lacks, and replaces any earlier record. The message counts towards
 // its consumer's prefetch, and its Ack does not become stable until forgetMissing.
-func (p *Process) noteMissing(m missing, nm *protocol.Named) {
+func (p *Process) noteMissing(m missing, nm *protocol.MessageRef) {
 	k := missingKey{nm.Origin, nm.Number}
 	if old := p.missing[k]; old != nil {
 		p.forgetMissing(k, old)

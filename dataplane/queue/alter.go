@@ -9,7 +9,7 @@ package queue
 type alterable struct {
 	priorities   int
 	singleActive bool
-	attempts     Attempts
+	attempts     AttemptMarker
 }
 
 func (o *Options) alterable() alterable { return alterable{o.Priorities, o.SingleActive, o.Attempts} }

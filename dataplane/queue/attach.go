@@ -90,7 +90,7 @@ func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 		p.origins[a.ID] = o
 	}
 	o.node, o.ref, o.session, o.closing = n, a.Ref, n.session, false
-	o.tried, o.kept, o.spares = max(o.tried, a.Tried), a.Kept, a.Spares
+	o.tried, o.kept, o.noEviction = max(o.tried, a.HighestSent), a.SourceKeeps, a.NoEviction
 	// All numbers below Lowest count as arrived and handled, since the node will not repeat them.
 	o.taken, o.handledInSession, o.arrived = max(o.taken, a.Lowest-1), a.Lowest-1, a.Lowest-1
 	n.refs[a.Ref] = o
@@ -105,12 +105,12 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	n.sent.answers = true
 	c := n.consumers[d.Consumer]
 	if d.Consumer != 0 && p.opt.SingleActive {
-		c = p.turns.holder(c, n, d.Carried) // the consumer to charge, or a dummy if that consumer has ended
+		c = p.turns.holder(c, n, d.Forwarded) // the consumer to charge, or a dummy if that consumer has ended
 	}
-	seq, ok := p.locate(&d.Named)
+	seq, ok := p.locate(&d.MessageRef)
 	if !ok {
-		if p.mayArriveAsRepeat(&d.Named) { // the publisher's node may still send the message again
-			p.noteMissing(missing{ackRef: ackRef{node: n, session: n.session}, consumer: c, carried: d.Carried}, &d.Named)
+		if p.mayArriveAsRepeat(&d.MessageRef) { // the publisher's node may still send the message again
+			p.noteMissing(missing{ackRef: ackRef{node: n, session: n.session}, consumer: c, carried: d.Forwarded}, &d.MessageRef)
 		}
 		return
 	}
@@ -127,7 +127,7 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	if c != nil {
 		c.unacked++
 	}
-	now := unacked{node: n, consumer: c, session: n.session, size: p.b.BodySize(seq), carried: d.Carried}
+	now := unacked{node: n, consumer: c, session: n.session, size: p.b.BodySize(seq), carried: d.Forwarded}
 	// If the node knows the message under another position, only its origin identifies it, so a pin keeps that origin open.
 	if d.Position != (protocol.Position{Epoch: p.b.EpochOf(seq), Seq: seq}) {
 		now.pin = p.pin(d.Origin)
@@ -137,7 +137,7 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 		p.unpin(u.pin)
 		p.closeUnpinned()
 	} else {
-		p.attempts.mark(seq, d.Carried) // an earlier master has delivered the message
+		p.attempts.mark(seq, d.Forwarded) // an earlier master has delivered the message
 	}
 }
 

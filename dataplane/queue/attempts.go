@@ -12,7 +12,7 @@ import (
 //
 // An attempt is counted when it begins, so that the count survives a master that dies together with its consumer. The first attempt needs
 // no stored count: the message's "delivered" mark stands for it. For later attempts the Backing stores a count. A mark is "in doubt" if it
-// was set only because an earlier master may have delivered the message. Such a mark stands for no attempt, and DoubtLine separates the two
+// was set only because an earlier master may have delivered the message. Such a mark stands for no attempt, and DoubtMarkerPosition separates the two
 // kinds (mirroring.md, Delivery counts).
 //
 // A delivery to a shovel, a federation link or a migration worker is "carried". It is no attempt, because such a consumer processes nothing
@@ -21,17 +21,17 @@ import (
 // Without Settings.CountDeliveries an attempt is counted when the message comes back. In both cases the Backing's Returns and SetReturns
 // read and write the stored count. Counts are capped at DeathMark, because higher values mark a message that waits to be dead-lettered.
 
-// DoubtLine is a position that no message has, so its delivery count can store something else: the position below which "delivered" marks
+// DoubtMarkerPosition is a position that no message has, so its delivery count can store something else: the position below which "delivered" marks
 // may be in doubt.
-const DoubtLine = 0
+const DoubtMarkerPosition = 0
 
 // doubtAhead is how far the doubt line is set beyond a carried message. The line moves in large steps because each move is written to every
 // disk.
 const doubtAhead = 1024
 
-// Attempts writes the delivery count and the annotations of consumers into messages, whose format this package does not
+// AttemptMarker writes the delivery count and the annotations of consumers into messages, whose format this package does not
 // know.
-type Attempts interface {
+type AttemptMarker interface {
 	// Mark adds to a message how often it was given back.
 	Mark(m message.Message, attempts int) message.Message
 	// Annotate adds a protocol.Ack.Note to properties, or to an earlier note.
@@ -47,7 +47,7 @@ type try struct {
 // attempts keeps the marks and counts that say whether, and how often, a message was delivered.
 type attempts struct {
 	*term
-	// allMarksInDoubt is set by Doubt: any mark may be in doubt. repeatsInDoubt is set by Doubt and DoubtRepeats: messages that nodes publish again
+	// allMarksInDoubt is set by MarkPossiblyDelivered: any mark may be in doubt. repeatsInDoubt is set by MarkPossiblyDelivered and MarkRepeatsPossiblyDelivered: messages that nodes publish again
 	// are marked in doubt.
 	allMarksInDoubt, repeatsInDoubt bool
 	// The marks and counts of the deliveries of this Flush are gathered here, and stored at its end.
@@ -58,7 +58,7 @@ type attempts struct {
 
 // counter returns the queue's Attempts, from its options or its retry settings. It is nil unless the queue counts
 // attempts.
-func (t *term) counter() Attempts {
+func (t *term) counter() AttemptMarker {
 	if t.opt.Attempts != nil {
 		return t.opt.Attempts
 	}
@@ -70,7 +70,7 @@ func (t *term) counter() Attempts {
 func (t *term) beginCounting() {
 	alwaysCounted := t.opt.Attempts != nil && !t.opt.Altered
 	if t.active() && t.counter() != nil && !alwaysCounted {
-		t.b.SetReturns(DoubtLine, max(int(t.b.Stats().NextSeq), t.b.Returns(DoubtLine), 1))
+		t.b.SetReturns(DoubtMarkerPosition, max(int(t.b.Stats().NextSeq), t.b.Returns(DoubtMarkerPosition), 1))
 	}
 }
 
@@ -84,10 +84,10 @@ func (a *attempts) attemptsMade(e *backingqueue.Entry) int {
 	return n
 }
 
-// Doubt tells the process, right after Promote, that the previous master may have delivered messages without informing the other copies.
+// MarkPossiblyDelivered tells the process, right after Promote, that the previous master may have delivered messages without informing the other copies.
 // This concerns the messages that this copy holds, and those that nodes publish again in this term. They get the redelivered flag, but no
 // attempt is counted.
-func (p *Process) Doubt() error {
+func (p *Process) MarkPossiblyDelivered() error {
 	p.attempts.allMarksInDoubt, p.attempts.repeatsInDoubt = true, true
 	if next := p.b.Stats().NextSeq; next > 1 && p.opt.Log == nil { // Log is set only for a stream
 		p.attempts.markInDoubt([]backingqueue.Range{{First: 1, Last: next - 1}})
@@ -95,13 +95,13 @@ func (p *Process) Doubt() error {
 	return p.err
 }
 
-// DoubtRepeats is like Doubt, but only for the messages that nodes publish again. It is for a master whose predecessor has marked its own
+// MarkRepeatsPossiblyDelivered is like MarkPossiblyDelivered, but only for the messages that nodes publish again. It is for a master whose predecessor has marked its own
 // messages, but may have left before the repeats arrived.
-func (p *Process) DoubtRepeats() { p.attempts.repeatsInDoubt = true }
+func (p *Process) MarkRepeatsPossiblyDelivered() { p.attempts.repeatsInDoubt = true }
 
 // inDoubt reports whether the mark of a message may have been made without a delivery.
 func (a *attempts) inDoubt(seq uint64) bool {
-	line := uint64(a.b.Returns(DoubtLine))
+	line := uint64(a.b.Returns(DoubtMarkerPosition))
 	return seq < line || line == 0 && a.allMarksInDoubt // without Settings.CountDeliveries no doubt line is stored
 }
 
@@ -128,7 +128,7 @@ func (a *attempts) markCarried(rs []backingqueue.Range) {
 	for _, r := range rs {
 		last = max(last, r.Last)
 	}
-	if a.counter() != nil && a.set.CountDeliveries && last >= uint64(a.b.Returns(DoubtLine)) {
+	if a.counter() != nil && a.set.CountDeliveries && last >= uint64(a.b.Returns(DoubtMarkerPosition)) {
 		a.raiseDoubtLine(last + doubtAhead)
 	}
 	a.markDelivered(rs)
@@ -137,17 +137,17 @@ func (a *attempts) markCarried(rs []backingqueue.Range) {
 // raiseDoubtLine moves the doubt line up to end. The marks that it passes stood for one attempt each, so they are
 // turned into counts, up to Limits.DoubtMarks of them.
 func (a *attempts) raiseDoubtLine(end uint64) {
-	from := uint64(a.b.Returns(DoubtLine))
+	from := uint64(a.b.Returns(DoubtMarkerPosition))
 	if end <= from {
 		return
 	}
-	a.b.SetReturns(DoubtLine, int(end))
+	a.b.SetReturns(DoubtMarkerPosition, int(end))
 	for marks := 0; !a.opt.checkReached("DoubtMarks", marks == a.opt.DoubtMarks); marks++ {
 		seq, held := a.b.Next(from)
 		if !held || seq >= end {
 			return
 		}
-		marked := a.b.Marked(seq)
+		marked := a.b.IsMarkedDelivered(seq)
 		if !marked && a.opt.Priorities == 0 { // messages are delivered in order
 			return
 		}
@@ -218,7 +218,7 @@ func (a *attempts) withdraw(seq uint64) {
 	if a.counter() == nil || !a.set.CountDeliveries || !a.active() {
 		return
 	}
-	if seq >= uint64(a.b.Returns(DoubtLine)) { // its mark must stand for no attempt
+	if seq >= uint64(a.b.Returns(DoubtMarkerPosition)) { // its mark must stand for no attempt
 		a.raiseDoubtLine(seq + doubtAhead)
 	}
 	if n := a.b.Returns(seq); n > 0 && n < DeathMark {
@@ -252,7 +252,7 @@ func (p *Process) requeue(seq uint64, m *protocol.Ack, carried bool) {
 	case p.endAtDeliveryLimit(seq):
 	case p.set.Retry.delays(m.Cause):
 		p.scheduleRetry(seq)
-	case m.Asked && p.opt.Attempts != nil && !p.set.DeliveryLimit.Set:
+	case m.ByClient && p.opt.Attempts != nil && !p.set.DeliveryLimit.Set:
 		p.ready.requeueAtTail(seq)
 	default:
 		p.ready.giveBack(seq)

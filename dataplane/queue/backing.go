@@ -11,24 +11,24 @@ import (
 // that there is nothing to wait for.
 type Op uint64
 
-// Taken says what the Backing did with a publish.
-type Taken uint8
+// PublishResult says what the Backing did with a publish.
+type PublishResult uint8
 
 const (
-	// TakenNew means that the message was stored at the returned position. The Backing reports later when it may be confirmed.
-	TakenNew Taken = iota + 1
-	// TakenRepeat means that the queue had the message already. The returned position is the message's, if it is still stored. It is
+	// PublishStored means that the message was stored at the returned position. The Backing reports later when it may be confirmed.
+	PublishStored PublishResult = iota + 1
+	// PublishDuplicate means that the queue had the message already. The returned position is the message's, if it is still stored. It is
 	// confirmed once all copies have persisted NewMaster and everything that was broadcast before the repeat came (mirroring.md, origins).
-	TakenRepeat
-	// TakenLost means that the publish repeats a message which this master lacks, because it was promoted without being synchronised. The
+	PublishDuplicate
+	// PublishLost means that the publish repeats a message which this master lacks, because it was promoted without being synchronised. The
 	// caller nacks it.
-	TakenLost
-	// TakenGap means that the number is not the origin's next one, which is a bug in the caller. Nothing was stored.
-	TakenGap
-	// TakenFull means that the ring's window is full. Nothing was stored, and the caller tries again after Events.WindowOpen.
-	TakenFull
-	// TakenRefused means that the publish repeats one that was refused. The caller nacks it again.
-	TakenRefused
+	PublishLost
+	// PublishGap means that the number is not the origin's next one, which is a bug in the caller. Nothing was stored.
+	PublishGap
+	// PublishWindowFull means that the ring's window is full. Nothing was stored, and the caller tries again after Events.WindowOpen.
+	PublishWindowFull
+	// PublishRefused means that the publish repeats one that was refused. The caller nacks it again.
+	PublishRefused
 )
 
 // Backing is the store of a queue process: the master of a mirrored queue, or the plain backing queue. Messages are addressed by their
@@ -40,10 +40,10 @@ const (
 // once.
 type Backing interface {
 	// Publish stores the next message of an attached origin, and returns its position.
-	Publish(origin backingqueue.OriginID, e backingqueue.Entry) (Taken, uint64, error)
+	Publish(origin backingqueue.OriginID, e backingqueue.Entry) (PublishResult, uint64, error)
 	// Refuse uses up the origin's next number without storing a message (reject-publish, too few copies in sync). The number of a dead
 	// letter may stay unused.
-	Refuse(origin backingqueue.OriginID, number uint64) (Taken, error)
+	Refuse(origin backingqueue.OriginID, number uint64) (PublishResult, error)
 	// AttachOrigin says that the origin's node still keeps the publishes from lowest on, or will send lowest next.
 	AttachOrigin(origin backingqueue.OriginID, lowest uint64) error
 	// CloseOrigin forgets an origin whose channel is gone and whose publishes are all stable.
@@ -57,19 +57,19 @@ type Backing interface {
 	PurgeLost() (Op, error)
 	// Delivered marks messages as delivered, lazily. If the queue counts attempts, the other copies are told at once.
 	Delivered(rs []backingqueue.Range, counted bool) error
-	// Marked reports whether a message is marked as delivered. It reads nothing from the disk.
-	Marked(seq uint64) bool
+	// IsMarkedDelivered reports whether a message is marked as delivered. It reads nothing from the disk.
+	IsMarkedDelivered(seq uint64) bool
 	// Returns is the count of a message's delivery attempts. SetReturns changes the count, lazily. A count above DeathMark, which marks a
-	// message that waits to be dead-lettered, is stable with the next Remove. DoubtLine is a position without a message, whose count is the
+	// message that waits to be dead-lettered, is stable with the next Remove. DoubtMarkerPosition is a position without a message, whose count is the
 	// position below which delivered marks may be in doubt. That count reaches every copy before the marks that follow it. Remove forgets
 	// the counts of its messages.
 	Returns(seq uint64) int
 	SetReturns(seq uint64, count int)
-	// Due is when a message that was given back may be delivered again, or 0. SetDue changes it,
+	// RetryTime is when a message that was given back may be delivered again, or 0. SetRetryTime changes it,
 	// lazily, and SetReturns clears it. Dues yields all such times by position, in any order.
-	Due(seq uint64) clock.Even
-	SetDue(seq uint64, due clock.Even)
-	Dues() iter.Seq2[uint64, clock.Even]
+	RetryTime(seq uint64) clock.Even
+	SetRetryTime(seq uint64, due clock.Even)
+	RetryTimes() iter.Seq2[uint64, clock.Even]
 	// DeathMarks yields the positions whose count is above DeathMark, in any order.
 	DeathMarks() iter.Seq[uint64]
 	// Find looks a message up by origin and number. It is for acknowledgements whose position a new master does not know.
@@ -108,7 +108,7 @@ type Events interface {
 	Confirmable(origin backingqueue.OriginID, number uint64)
 	// OpStable says that every Remove up to op is on the disks of all present copies.
 	OpStable(op Op)
-	// WindowOpen says that the ring has room again after a publish was answered with TakenFull.
+	// WindowOpen says that the ring has room again after a publish was answered with PublishWindowFull.
 	WindowOpen()
 	// Restored says that lost messages are back in their old positions. They may have been delivered before.
 	Restored(rs []backingqueue.Range)

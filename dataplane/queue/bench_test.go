@@ -25,13 +25,13 @@ type thin struct {
 	number  uint64
 }
 
-func (b *thin) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.Taken, uint64, error) {
+func (b *thin) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.PublishResult, uint64, error) {
 	e.Seq, e.Ref = b.next, 1
 	b.ring[e.Seq%uint64(len(b.ring))] = e
 	b.removed[e.Seq%uint64(len(b.ring))] = false
 	b.next++
 	b.id, b.number = id, e.Number
-	return queue.TakenNew, e.Seq, nil
+	return queue.PublishStored, e.Seq, nil
 }
 
 func (b *thin) Remove(rs []backingqueue.Range, _ queue.Reason) (queue.Op, error) {
@@ -60,18 +60,20 @@ func (b *thin) Get(seq uint64) (backingqueue.Entry, bool, error) {
 	return b.ring[seq%uint64(len(b.ring))], true, nil
 }
 
-func (b *thin) Refuse(backingqueue.OriginID, uint64) (queue.Taken, error) {
-	return queue.TakenRefused, nil
+func (b *thin) Refuse(backingqueue.OriginID, uint64) (queue.PublishResult, error) {
+	return queue.PublishRefused, nil
 }
-func (b *thin) AttachOrigin(backingqueue.OriginID, uint64) error  { return nil }
-func (b *thin) CloseOrigin(backingqueue.OriginID) error           { return nil }
-func (b *thin) PurgeLost() (queue.Op, error)                      { return 0, nil }
-func (b *thin) Consumed(uint64) error                             { return nil }
-func (b *thin) Marked(uint64) bool                                { return false }
-func (b *thin) Returns(uint64) int                                { return 0 }
-func (b *thin) Due(uint64) clock.Even                             { return 0 }
-func (b *thin) SetDue(uint64, clock.Even)                         {}
-func (b *thin) Dues() iter.Seq2[uint64, clock.Even]               { return func(func(uint64, clock.Even) bool) {} }
+func (b *thin) AttachOrigin(backingqueue.OriginID, uint64) error { return nil }
+func (b *thin) CloseOrigin(backingqueue.OriginID) error          { return nil }
+func (b *thin) PurgeLost() (queue.Op, error)                     { return 0, nil }
+func (b *thin) Consumed(uint64) error                            { return nil }
+func (b *thin) IsMarkedDelivered(uint64) bool                    { return false }
+func (b *thin) Returns(uint64) int                               { return 0 }
+func (b *thin) RetryTime(uint64) clock.Even                      { return 0 }
+func (b *thin) SetRetryTime(uint64, clock.Even)                  {}
+func (b *thin) RetryTimes() iter.Seq2[uint64, clock.Even] {
+	return func(func(uint64, clock.Even) bool) {}
+}
 func (b *thin) DeathMarks() iter.Seq[uint64]                      { return func(func(uint64) bool) {} }
 func (b *thin) Priority(uint64) (uint8, bool)                     { return 0, false }
 func (b *thin) BodySize(uint64) int64                             { return 0 }

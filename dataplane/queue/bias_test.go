@@ -65,7 +65,7 @@ func TestFloodIsPaced(t *testing.T) {
 func TestPacedQueueAsksToBeWoken(t *testing.T) {
 	f := newFlood(t)
 	f.period(400, 60)
-	if at := f.proc.Wake(); at != f.now+100 {
+	if at := f.proc.NextWakeTime(); at != f.now+100 {
 		t.Errorf("it wakes at %d, want %d", at, f.now+100)
 	}
 }

@@ -2,17 +2,17 @@ package queue
 
 import "warren/dataplane/queue/protocol"
 
-// IfWhole is an argument of a passive queue.declare. If it is true, the declaration is refused while the queue has lost
+// ArgIfWhole is an argument of a passive queue.declare. If it is true, the declaration is refused while the queue has lost
 // messages that another copy may still bring back. Other brokers ignore it.
-const IfWhole = "x-if-whole"
+const ArgIfWhole = "x-if-whole"
 
-// marked reports whether the origin, a source of publishes, has a flag such as protocol.AdoptMark in its channel number. The flags identify
+// hasFlag reports whether the origin, a source of publishes, has a flag such as protocol.AdoptMark in its channel number. The flags identify
 // the broker's own publishers, such as shovels. The origin of a dead letter has no flags.
-func (o *originState) marked(mark uint64) bool { return o.id.Channel&mark != 0 && !IsLetter(o.id) }
+func (o *originState) hasFlag(mark uint64) bool { return o.id.Channel&mark != 0 && !IsLetter(o.id) }
 
 // returnsQuarantined reports whether the origin returns quarantined messages to their queue.
 func (o *originState) returnsQuarantined() bool {
-	return o.id.Connection == 0 && o.marked(protocol.GiveBackMark)
+	return o.id.Connection == 0 && o.hasFlag(protocol.GiveBackMark)
 }
 
 // isCarrier reports whether a consumer, or the caller of a get, only carries messages elsewhere: a shovel, a federation link or a migration

@@ -68,7 +68,7 @@ func (p *Process) serveCalls() (served bool) {
 	p.calls = nil
 	for _, c := range calls {
 		switch {
-		case !p.active() || !c.node.open || c.node.session != c.session || p.life.ending:
+		case !p.active() || !c.node.open || c.node.session != c.session || p.lifetime.ending:
 		case p.frozenBy != nil:
 			if c.node == p.frozenBy && c.call.Op == protocol.OpAbortDelete {
 				p.unfreeze()
@@ -163,7 +163,7 @@ func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 	r := &protocol.Reply{Header: n.head(), ID: m.ID}
 	var e backingqueue.Entry
 	ok := !p.set.Paused
-	t := taker{node: n}
+	t := recipient{node: n}
 	if ok {
 		e, ok = p.plain.next(&t)
 	}
@@ -171,7 +171,7 @@ func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 		return !t.waits
 	}
 	if ok {
-		p.stats.countDelivery(m.NoAck, info.Got, info.GotNoAck, e.Delivered)
+		p.stats.countDelivery(m.NoAck, info.GetOK, info.GetNoAck, e.Delivered)
 		n.sent.addDelivery(m.NoAck)
 		n.deliverRefs = n.deliverRefs[:0]
 		r.Get = &protocol.Deliver{Header: r.Header}
@@ -183,7 +183,7 @@ func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 		}
 	}
 	if !ok {
-		p.stats.tally[info.GotNothing]++
+		p.stats.tally[info.GetEmpty]++
 	}
 	p.nextExpiry = p.kind.expire() // so that the reply does not count expired messages at the head
 	r.Messages, r.Consumers = uint64(p.readyCount()), uint64(p.consumers.count)
@@ -195,7 +195,7 @@ func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 // is frozen until the metadata have deleted it or the node aborts.
 func (p *Process) prepareDelete(n *node, m *protocol.Call) {
 	switch count := p.length(); {
-	case m.IfUnused && p.consumers.count > 0, m.IfExpired() && !p.life.expiredUnused:
+	case m.IfUnused && p.consumers.count > 0, m.IfExpired() && !p.lifetime.expiredUnused:
 		p.reply(n, m.ID, protocol.ErrInUse, count)
 	case m.IfEmpty && (count > 0 || p.letters.count() > 0):
 		// serveCalls has already waited for dead letters that were merely in flight.
@@ -210,5 +210,5 @@ func (p *Process) prepareDelete(n *node, m *protocol.Call) {
 	}
 }
 
-// Frozen reports whether a node has prepared the queue's deletion.
-func (p *Process) Frozen() bool { return p.frozenBy != nil }
+// IsFrozen reports whether a node has prepared the queue's deletion.
+func (p *Process) IsFrozen() bool { return p.frozenBy != nil }

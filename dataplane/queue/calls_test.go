@@ -60,11 +60,11 @@ func TestCreditedConsumerGetsWhatItIsAllowedOverAllSessions(t *testing.T) {
 	r.fill("a b c d e")
 	r.consume("c", 1, origin.Consume{Credited: true})
 	r.want()
-	r.atts["c"].Allow(ch(1), "", 2)
+	r.atts["c"].SetCredit(ch(1), "", 2)
 	r.want("c1 a", "c1 b")
 	r.failover("b", len(r.b.log), true)
 	r.want()
-	r.atts["c"].Allow(ch(1), "", 3)
+	r.atts["c"].SetCredit(ch(1), "", 3)
 	r.want("c1 c")
 }
 
@@ -118,7 +118,7 @@ func TestDeletionWaitsForParkedLettersOnlyIfTheyMayArrive(t *testing.T) {
 			r.at(4999)
 			wantEqual(t, "the deletion waits", r.call == nil, c.waits)
 			if c.waits {
-				wantEqual(t, "wake", r.proc.Wake(), 5000)
+				wantEqual(t, "wake", r.proc.NextWakeTime(), 5000)
 			}
 			r.at(5000)
 			wantEqual(t, "answer", r.call.Code, protocol.ErrNotEmpty)
@@ -130,7 +130,7 @@ func TestQueueWakesForTheEarlierOfExpiryAndRetry(t *testing.T) {
 	for expiry, wake := range map[clock.Even]clock.Even{50: 50, 150: 100} {
 		r := withDelayed(t, queue.Options{}, "m")
 		r.send("b", 1, message.Message{Expiry: expiry})
-		wantEqual(t, "wake", r.proc.Wake(), wake)
+		wantEqual(t, "wake", r.proc.NextWakeTime(), wake)
 	}
 }
 
@@ -139,7 +139,7 @@ func TestQueueWakesForTheEarlierOfItsOwnExpiryAndAMessages(t *testing.T) {
 		r := newRig(t, queue.Options{})
 		r.set(queue.Settings{Expires: limit(100)})
 		r.send("b", 1, message.Message{Expiry: expiry})
-		wantEqual(t, "wake", r.proc.Wake(), wake)
+		wantEqual(t, "wake", r.proc.NextWakeTime(), wake)
 	}
 }
 
@@ -184,7 +184,7 @@ func TestMessageOnItsWayWithoutAcknowledgementLeavesRoomForAnother(t *testing.T)
 		r := newRig(t, queue.Options{})
 		r.set(queue.Settings{MaxBytes: limit(1), Overflow: overflow})
 		r.consume("c", 1, origin.Consume{NoAck: true, Credited: true})
-		r.atts["c"].Allow(ch(1), "", 1)
+		r.atts["c"].SetCredit(ch(1), "", 1)
 		r.run()
 		r.pub("b", 1, "a", "b")
 		r.wantHeld("b")

@@ -36,7 +36,7 @@ func (p *Process) awaitsConsumers(m *message.Message) bool {
 	}
 	shortLived := (p.set.TTL.Set && p.set.TTL.Value <= catchUpMillis) || (m.Expiry != 0 && m.Expiry <= p.now.Add(catchUpMillis))
 	if p.state == gathering { // nobody knows yet which messages are ready, and who consumes
-		return shortLived || p.limited()
+		return shortLived || p.hasLengthLimit()
 	}
 	endangered := shortLived || p.exceedsLimits(1, int64(len(m.Body)))
 	return endangered && p.consumers.count > 0 && !p.set.Paused && !p.consumers.canTake(p.readyCount()+1, protocol.Size(m))

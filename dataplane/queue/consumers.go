@@ -34,10 +34,10 @@ type consumer struct {
 
 	overdrawn bool // it has an unread message that was sent although the memory budget for deliveries (Permits) was used up
 
-	idleSince    clock.Even   // since when the consumer has held messages without settling one
-	reached      clock.Even   // delivery time of the messages that the consumer is working on
-	idleObserved bool         // idleSince was observed in this term, and is not just the time of attaching
-	acks         traffic.Pace // the rate of the consumer's acknowledgements
+	idleSince    clock.Even        // since when the consumer has held messages without settling one
+	reached      clock.Even        // delivery time of the messages that the consumer is working on
+	idleObserved bool              // idleSince was observed in this term, and is not just the time of attaching
+	acks         traffic.RateMeter // the rate of the consumer's acknowledgements
 }
 
 // consumers holds all consumers of the queue, grouped by priority. In each group, the consumers that have room for a message wait in a line
@@ -78,7 +78,7 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 			c.stale, c.credit, c.sent = false, p.opt.ConsumerWindow(), 0
 		}
 		c.args.Prefetch, c.args.Quota = args.Prefetch, args.Quota
-		if args.Turn != c.args.Turn { // the node's Turn is out of date, perhaps because a link broke
+		if args.Rank != c.args.Rank { // the node's Rank is out of date, perhaps because a link broke
 			c.sendTurn()
 		}
 		p.answerConsume(n, args.ID, call, 0)
@@ -101,13 +101,13 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 		p.consumers.exclusive = c
 	}
 	// The queue has now had a consumer, so an auto-delete queue ends with its last one.
-	p.life.had = true
+	p.lifetime.hadConsumer = true
 	// Note since when the queue has had consumers, to tell regular ones from brief visitors. Shovels and links do not count.
 	if v := &p.progress.consumerPresence; v.since == 0 && !isCarrier(args) {
 		v.since = p.now
 	}
-	if p.opt.AutoDelete && !p.life.hadConsumerReported {
-		p.life.hadConsumerReported = true
+	if p.opt.AutoDelete && !p.lifetime.hadConsumerReported {
+		p.lifetime.hadConsumerReported = true
 		p.outs = append(p.outs, Output{Kind: FirstConsumer})
 	}
 	p.answerConsume(n, args.ID, call, 0)
@@ -282,7 +282,7 @@ func (p *Process) dispatch() (more bool) {
 		}
 		// next sets t.waits if the next message cannot be read for this consumer now, and t.overdrawn if the message exceeds the memory
 		// budget.
-		t := taker{node: c.node, unacked: c.unacked, overdrawn: c.overdrawn}
+		t := recipient{node: c.node, unacked: c.unacked, overdrawn: c.overdrawn}
 		e, ok := p.plain.next(&t)
 		if t.waits {
 			p.consumers.passed = append(p.consumers.passed, c)
@@ -304,7 +304,7 @@ func (p *Process) dispatch() (more bool) {
 // returnToFront puts a consumer back at the head of its line, because it was taken out and given nothing.
 func (c *consumer) returnToFront() {
 	c.queued = true
-	c.group.line.Unpop(c)
+	c.group.line.PushFront(c)
 }
 
 // deliver appends a message for a consumer to the batch for the consumer's node, and charges the consumer's credit and the link's room. The
@@ -353,10 +353,10 @@ func (d *drops) add(e *backingqueue.Entry) {
 // trackNewDelivery records a message that is delivered now as outstanding at n, and counts the attempt. c is nil for a get. carried means
 // that a shovel, a federation link or a migration worker takes the message, which counts as no attempt.
 func (p *Process) trackNewDelivery(n *node, c *consumer, e *backingqueue.Entry, carried bool) {
-	// A consumer that holds more than info.Hoard messages probably starts on this one later, which matters for the statistics.
+	// A consumer that holds more than info.MaxAssumedInProgress messages probably starts on this one later, which matters for the statistics.
 	p.hold(e.Seq, unacked{
 		node: n, consumer: c, session: n.session, size: int64(len(e.Message.Body)), carried: carried,
-		again: e.Delivered, since: p.now, behind: c != nil && c.unacked > info.Hoard,
+		again: e.Delivered, since: p.now, behind: c != nil && c.unacked > info.MaxAssumedInProgress,
 		expiryKnown: true, expiry: e.Message.Expiry,
 	})
 	p.attempts.noteDelivery(e, carried)

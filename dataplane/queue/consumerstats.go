@@ -8,10 +8,10 @@ import (
 // ConsumerStats are the statistics about a queue's consumers that each master passes on to the next. A new master needs them, because it
 // cannot observe consumers that are gone or hang.
 type ConsumerStats struct {
-	// Served is set if the queue has had regular consumers, and not only brief visitors; see consumerPresence.
-	Served bool
-	// Usual and Longest are roughly the average and the longest time that a client needs for a message, in milliseconds (see info.Work).
-	Usual, Longest int64
+	// HadRegularConsumers is set if the queue has had regular consumers, and not only brief visitors; see consumerPresence.
+	HadRegularConsumers bool
+	// Typical and Longest are roughly the average and the longest time that a client needs for a message, in milliseconds (see info.ConsumerProgress).
+	Typical, Longest int64
 }
 
 // ConsumerStatsKeeper is a Backing that passes the statistics on to later masters, lazily.
@@ -47,9 +47,9 @@ func (p *Process) hasRegularConsumers() bool {
 		v.takenAt = p.now
 	}
 	stayed := v.since != 0 && p.now.Sub(v.since) >= stayMillis && (taken > 0 || left)
-	// A periodic job shows itself by taking further messages at least stayMillis after the first. A total of up to info.Hoard messages,
+	// A periodic job shows itself by taking further messages at least stayMillis after the first. A total of up to info.MaxAssumedInProgress messages,
 	// which one client may hold at once, is not enough.
-	cameBack := taken > max(v.taken, info.Hoard) && p.now.Sub(v.takenAt) >= stayMillis
+	cameBack := taken > max(v.taken, info.MaxAssumedInProgress) && p.now.Sub(v.takenAt) >= stayMillis
 	v.taken = taken
 	if left {
 		v.since = 0
@@ -61,7 +61,7 @@ func (p *Process) hasRegularConsumers() bool {
 func (p *Process) loadConsumerStats() {
 	if keeper, ok := p.b.(ConsumerStatsKeeper); ok {
 		g, stats := &p.progress, keeper.ConsumerStats()
-		g.kept, g.served, g.usual, g.longest, g.longestAt = stats, stats.Served, float64(stats.Usual), stats.Longest, p.now
+		g.kept, g.served, g.usual, g.longest, g.longestAt = stats, stats.HadRegularConsumers, float64(stats.Typical), stats.Longest, p.now
 	}
 }
 
@@ -78,9 +78,9 @@ func (p *Process) keepConsumerStats() {
 	// A change is stored at once if the queue has gained regular consumers, if no average was stored yet, or if the longest time has grown
 	// by a quarter and exceeds trendMillis, the shortest period over which a backlog's trend is measured. Any other change must be by more
 	// than a factor of two, and waits for consumerStatsMillis.
-	urgent := stats.Served != kept.Served || kept.Usual == 0 || stats.Longest > max(kept.Longest+kept.Longest/4, trendMillis)
+	urgent := stats.HadRegularConsumers != kept.HadRegularConsumers || kept.Typical == 0 || stats.Longest > max(kept.Longest+kept.Longest/4, trendMillis)
 	recent := p.now.Sub(g.keptAt) < consumerStatsMillis
-	similar := !far(stats.Usual, kept.Usual) && !far(stats.Longest, kept.Longest)
+	similar := !far(stats.Typical, kept.Typical) && !far(stats.Longest, kept.Longest)
 	if !urgent && (recent || similar) {
 		return
 	}

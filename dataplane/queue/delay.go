@@ -32,7 +32,7 @@ var byDueTime = minheap.Order[later]{Less: func(a, b later) bool { return a.at <
 
 // delayLine is the kind of queue that sends each message on when it is due.
 type delayLine struct {
-	defaults
+	defaultKind
 	*term
 	letters forwarder
 	later   []later // a heap
@@ -46,7 +46,7 @@ func (d *delayLine) stamp(m *message.Message) {
 }
 
 // stampRestored stamps a message from a backup, unless it has a due time already.
-func (d *delayLine) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
+func (d *delayLine) stampRestored(_ backingqueue.OriginID, m *RestoreMessage) error {
 	if m.Message.Expiry == 0 { // otherwise the message keeps its original due time
 		d.stamp(&m.Message)
 	}

@@ -35,7 +35,7 @@ func TestHeldBack(t *testing.T) {
 	r.at(1000)
 	r.pub("b", 1, "300", "100", "200", "50")
 	r.stable()
-	if at := r.proc.Wake(); at != 1050 {
+	if at := r.proc.NextWakeTime(); at != 1050 {
 		t.Errorf("wakes at %d", at)
 	}
 	r.get("c", 1)

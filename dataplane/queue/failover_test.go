@@ -23,7 +23,7 @@ func TestRepeatConfirmedWhenStable(t *testing.T) {
 	}
 	r.stable()
 	r.want("b1 confirmed 1-2")
-	if kept, _, _ := r.atts["b"].Kept(); kept != 0 {
+	if kept, _, _ := r.atts["b"].PendingCounts(); kept != 0 {
 		t.Errorf("b still keeps %d", kept)
 	}
 }

@@ -84,16 +84,16 @@ func (p *Process) noteOutcome(u *unacked, m *protocol.Ack) {
 	case u.carried:
 	case m.Outcome == protocol.Rejected:
 		p.noteFailed()
-	case m.Unseen || m.Cause == protocol.NoPenalty || (m.Asked && u.consumer == nil): // a basic.get with a requeue may only be an inspection
+	case m.Unseen || m.Cause == protocol.NoPenalty || (m.ByClient && u.consumer == nil): // a basic.get with a requeue may only be an inspection
 	// A message counts when a client first requeues it, or when it begins a new run.
-	case !u.again && m.Asked, u.again && r.over(p.now):
+	case !u.again && m.ByClient, u.again && r.over(p.now):
 		r.fail(p.now)
 		r.count(&r.returned)
 	case u.again: // also if the client never answered, as when a worker crashes on the message each time
 		r.fail(p.now)
 	}
 	// An inspection with basic.get, or a requeue by a shovel, says nothing about the consumers.
-	requeuedByConsumer := m.Outcome != protocol.Acked && m.Asked && u.consumer != nil
+	requeuedByConsumer := m.Outcome != protocol.Acked && m.ByClient && u.consumer != nil
 	if !u.carried && (m.Outcome == protocol.Rejected || requeuedByConsumer) {
 		r.answered = true
 	}
@@ -137,7 +137,7 @@ func (p *Process) Rejections() *info.Rejections {
 // Overflow describes a full queue for monitoring. It is nil unless a length limit has dropped or refused messages in this term, and the
 // queue is still full or was so a moment ago.
 func (p *Process) Overflow() *info.Overflow {
-	if !p.active() || !p.limited() || p.progress.lastOverflowAt == 0 {
+	if !p.active() || !p.hasLengthLimit() || p.progress.lastOverflowAt == 0 {
 		return nil
 	}
 	// The queue is still full if one more message of average size would exceed a limit.

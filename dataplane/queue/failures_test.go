@@ -134,11 +134,11 @@ func TestOnlyReturnsThatAConsumerAsksForCountAsFailures(t *testing.T) {
 		get      bool
 		reported bool
 	}{
-		"nack":           {channel: 1, how: origin.Return{Asked: true}, reported: true},
+		"nack":           {channel: 1, how: origin.Return{ByClient: true}, reported: true},
 		"not asked for":  {channel: 1, how: origin.Return{Cause: protocol.Failed}},
-		"no penalty":     {channel: 1, how: origin.Return{Asked: true, Cause: protocol.NoPenalty}},
-		"shovel":         {channel: protocol.ResendMark | 1, how: origin.Return{Asked: true}},
-		"a look at them": {channel: 1, how: origin.Return{Asked: true}, get: true},
+		"no penalty":     {channel: 1, how: origin.Return{ByClient: true, Cause: protocol.NoPenalty}},
+		"shovel":         {channel: protocol.ResendMark | 1, how: origin.Return{ByClient: true}},
+		"a look at them": {channel: 1, how: origin.Return{ByClient: true}, get: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorkshop(t)
@@ -181,9 +181,9 @@ func TestQueueIsNotSteadyWhileAFindingMayEnd(t *testing.T) {
 		for range 20 {
 			w.at(w.now + 60_000)
 		}
-		wantEqual(t, "steady", w.proc.Counters().Steady, count < 10)
+		wantEqual(t, "steady", w.proc.Counters().IsStable, count < 10)
 		w.at(w.now + 3600_000)
-		wantEqual(t, "steady after the run", w.proc.Counters().Steady, true)
+		wantEqual(t, "steady after the run", w.proc.Counters().IsStable, true)
 	}
 }
 
@@ -237,7 +237,7 @@ func TestRunWithoutAnAnswerIsNoRunOfRejections(t *testing.T) {
 	if r := w.proc.Rejections(); r == nil || !r.Unanswered {
 		t.Fatalf("after crashes the run is %+v, want it unanswered", r)
 	}
-	_, returns := w.proc.StateOf(w.proc.Work().PoisonSeq)
+	_, returns := w.proc.StateOf(w.proc.ConsumerProgress().PoisonSeq)
 	wantEqual(t, "returns of the poison message", returns, 15)
 	w.consume("c", 20, origin.Consume{Prefetch: 1})
 	w.reject("c", 20, "1")

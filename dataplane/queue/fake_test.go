@@ -178,46 +178,46 @@ func (f *fake) advance(n int) {
 	}
 }
 
-func (f *fake) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.Taken, uint64, error) {
+func (f *fake) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.PublishResult, uint64, error) {
 	o := f.table[id]
 	switch {
 	case o == nil || e.Number > o.Number+1:
-		return queue.TakenGap, 0, nil
+		return queue.PublishGap, 0, nil
 	case e.Number <= o.Number:
 		taken, seq := f.repeat(id, e.Number)
 		return taken, seq, nil
 	case f.publishes >= f.window:
 		f.full = true
-		return queue.TakenFull, 0, nil
+		return queue.PublishWindowFull, 0, nil
 	}
 	e.Seq, e.Ref = f.NextSeq, o.Ref
 	f.append(fakeOp{kind: 'p', origin: id, number: e.Number, entry: e})
-	return queue.TakenNew, e.Seq, nil
+	return queue.PublishStored, e.Seq, nil
 }
 
-func (f *fake) repeat(id backingqueue.OriginID, number uint64) (queue.Taken, uint64) {
+func (f *fake) repeat(id backingqueue.OriginID, number uint64) (queue.PublishResult, uint64) {
 	seq, ok := f.Find(id, number)
 	if f.refused[fakeKey{id, number}] {
-		return queue.TakenRefused, 0
+		return queue.PublishRefused, 0
 	}
 	if !ok && number <= f.lossyUpTo[id] {
-		return queue.TakenLost, 0
+		return queue.PublishLost, 0
 	}
 	f.repeats = append(f.repeats, fakeRepeat{id, number, len(f.log)})
-	return queue.TakenRepeat, seq
+	return queue.PublishDuplicate, seq
 }
 
-func (f *fake) Refuse(id backingqueue.OriginID, number uint64) (queue.Taken, error) {
+func (f *fake) Refuse(id backingqueue.OriginID, number uint64) (queue.PublishResult, error) {
 	o := f.table[id]
 	switch {
 	case o == nil || number > o.Number+1:
-		return queue.TakenGap, nil
+		return queue.PublishGap, nil
 	case number <= o.Number:
 		taken, _ := f.repeat(id, number)
 		return taken, nil
 	}
 	f.append(fakeOp{kind: 'f', origin: id, number: number})
-	return queue.TakenNew, nil
+	return queue.PublishStored, nil
 }
 
 func (f *fake) AttachOrigin(id backingqueue.OriginID, lowest uint64) error {

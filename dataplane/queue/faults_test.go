@@ -59,8 +59,8 @@ func TestUnreadableMessageEndsTheTermAndIsKept(t *testing.T) {
 			r.must(r.proc.SetNodes(nil))
 			r.must(r.proc.Promote(unreadable{r.b}, 2, false))
 			outs, _, err := r.proc.Flush(true, held)
-			if !errors.Is(err, errUnreadable) || len(outs) > 0 || r.proc.Acts() || r.proc.Lends() || r.proc.Work() != nil {
-				t.Errorf("the Flush gave %d outputs and the error %v; the master acts: %t", len(outs), err, r.proc.Acts())
+			if !errors.Is(err, errUnreadable) || len(outs) > 0 || r.proc.IsActingMaster() || r.proc.CanLend() || r.proc.ConsumerProgress() != nil {
+				t.Errorf("the Flush gave %d outputs and the error %v; the master acts: %t", len(outs), err, r.proc.IsActingMaster())
 			}
 			r.wantHeld("put a 1")
 		})

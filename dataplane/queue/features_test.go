@@ -24,7 +24,7 @@ func TestExpiry(t *testing.T) {
 	r.pub("b", 1, "m1")
 	r.send("b", 1, message.Message{Body: body("m2"), Expiry: 5000})
 	r.send("b", 1, message.Message{Body: body("m3"), Expiry: 1050})
-	if got := r.proc.Wake(); got != 1100 {
+	if got := r.proc.NextWakeTime(); got != 1100 {
 		t.Fatalf("wakes at %d", got)
 	}
 	r.at(1060)
@@ -36,7 +36,7 @@ func TestExpiry(t *testing.T) {
 	if op := r.b.log[len(r.b.log)-1]; op.kind != 'r' || op.reason != queue.ReasonExpired {
 		t.Errorf("the end was %c, reason %d", op.kind, op.reason)
 	}
-	if got := r.proc.Wake(); got != 0 {
+	if got := r.proc.NextWakeTime(); got != 0 {
 		t.Errorf("wakes at %d with nothing to expire", got)
 	}
 	r.set(queue.Settings{TTL: limit(0)})
@@ -111,11 +111,11 @@ func TestQueueExpires(t *testing.T) {
 	r.must(err)
 	r.run()
 	r.at(1600)
-	if got := r.proc.Wake(); got != 1900 {
+	if got := r.proc.NextWakeTime(); got != 1900 {
 		t.Fatalf("wakes at %d", got)
 	}
 	r.consume("b", 1, origin.Consume{Tag: "t "})
-	if got := r.proc.Wake(); got != 0 {
+	if got := r.proc.NextWakeTime(); got != 0 {
 		t.Fatalf("wakes at %d though there is a consumer", got)
 	}
 	r.at(9000)
@@ -426,7 +426,7 @@ func TestOnlyOtherSettingsCountAsAUse(t *testing.T) {
 		r.at(now)
 		r.set(queue.Settings{Expires: limit(500), MaxLength: limit(9)})
 	}
-	if got := r.proc.Wake(); got != 1700 {
+	if got := r.proc.NextWakeTime(); got != 1700 {
 		t.Fatalf("wakes at %d", got)
 	}
 }
@@ -451,10 +451,10 @@ func TestHeldQueueExpiresOnlyAfterItsHold(t *testing.T) {
 			}
 			r.at(1200)
 			r.set(queue.Settings{Expires: limit(500), Held: c.held})
-			during := r.proc.Wake()
+			during := r.proc.NextWakeTime()
 			r.at(1400)
 			r.set(queue.Settings{Expires: limit(500)})
-			if after := r.proc.Wake(); during != c.during || after != c.after {
+			if after := r.proc.NextWakeTime(); during != c.during || after != c.after {
 				t.Errorf("it is to expire at %d and then at %d, want %d and %d", during, after, c.during, c.after)
 			}
 		})

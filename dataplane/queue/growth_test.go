@@ -22,14 +22,14 @@ func TestGrowthFollowsTheLength(t *testing.T) {
 			r.pub("b", 1, "m")
 			r.stable()
 		}
-		if c := r.proc.Counters(); math.Abs(c.Messages.Growth.Ready-tc.want) > 0.5 || c.Steady {
-			t.Errorf("%s: growth %+v, steady %t; want %v a second, not steady", name, c.Messages.Growth, c.Steady, tc.want)
+		if c := r.proc.Counters(); math.Abs(c.Messages.Growth.Ready-tc.want) > 0.5 || c.IsStable {
+			t.Errorf("%s: growth %+v, steady %t; want %v a second, not steady", name, c.Messages.Growth, c.IsStable, tc.want)
 		}
 		for range 3 {
 			r.at(r.now + 5000)
 		}
-		if c := r.proc.Counters(); c.Messages.Growth.Ready != 0 || !c.Steady {
-			t.Errorf("%s, after a pause: growth %+v, steady %t; want 0, steady", name, c.Messages.Growth, c.Steady)
+		if c := r.proc.Counters(); c.Messages.Growth.Ready != 0 || !c.IsStable {
+			t.Errorf("%s, after a pause: growth %+v, steady %t; want 0, steady", name, c.Messages.Growth, c.IsStable)
 		}
 	}
 }

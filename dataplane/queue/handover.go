@@ -37,7 +37,7 @@ func (p *Process) stoppedForHandover() bool {
 // hasUnofferedExpiring reports whether messages that may expire have not been offered to the consumers yet.
 func (p *Process) hasUnofferedExpiring() bool {
 	// plain.tried is the position below which all messages have had their chance to be delivered.
-	return p.state == serving && p.frozenBy == nil && !p.life.ending && p.plain.expiring && p.plain.tried < p.b.Stats().NextSeq
+	return p.state == serving && p.frozenBy == nil && !p.lifetime.ending && p.plain.expiring && p.plain.tried < p.b.Stats().NextSeq
 }
 
 // pauseNodes asks each node that has something to lose for its receipt. The answer to a purge must travel ahead of that request.

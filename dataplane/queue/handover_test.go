@@ -199,7 +199,7 @@ func TestCatchingUpEnds(t *testing.T) {
 	r.move("b")
 	r.pub("a", 1, "m1", "m2", "m3")
 	r.wantHeld("m1 m2")
-	r.at(r.proc.Wake())
+	r.at(r.proc.NextWakeTime())
 	r.wantHeld("m1 m3")
 	r.move("a") // the queue is full, so its consumer does not keep up
 	r.pub("a", 1, "m4")

@@ -16,7 +16,7 @@ type kind interface {
 	admit(o *originState, m *message.Message) verdict
 	// stamp prepares a publish for the store, for example by setting its expiry. stampRestored does the same for a message from a backup.
 	stamp(m *message.Message)
-	stampRestored(restore backingqueue.OriginID, m *Restoring) error
+	stampRestored(restore backingqueue.OriginID, m *RestoreMessage) error
 	// stored is called for each newly stored message, and regained for lost messages that another copy has given back.
 	stored(seq uint64, m *message.Message)
 	regained(rs []backingqueue.Range)
@@ -81,13 +81,13 @@ func (p *Process) finishQuarantineReturn(seq uint64, m *message.Message) {
 	}
 }
 
-// defaults provides empty methods for the kinds to embed.
-type defaults struct{}
+// defaultKind provides empty methods for the kinds to embed.
+type defaultKind struct{}
 
-func (defaults) load() bool                                   { return false }
-func (defaults) admit(*originState, *message.Message) verdict { return accept }
-func (defaults) stamp(*message.Message)                       {}
-func (defaults) stored(uint64, *message.Message)              {}
-func (defaults) regained([]backingqueue.Range)                {}
-func (defaults) overdue() []uint64                            { return nil }
-func (defaults) purged()                                      {}
+func (defaultKind) load() bool                                   { return false }
+func (defaultKind) admit(*originState, *message.Message) verdict { return accept }
+func (defaultKind) stamp(*message.Message)                       {}
+func (defaultKind) stored(uint64, *message.Message)              {}
+func (defaultKind) regained([]backingqueue.Range)                {}
+func (defaultKind) overdue() []uint64                            { return nil }
+func (defaultKind) purged()                                      {}

@@ -17,16 +17,16 @@ import (
 // ErrIdle means that the process does not belong to an acting master.
 var ErrIdle = errors.New("the queue has no acting master here")
 
-// Acts reports whether this is the process of an acting master.
-func (p *Process) Acts() bool { return p.active() }
+// IsActingMaster reports whether this is the process of an acting master.
+func (p *Process) IsActingMaster() bool { return p.active() }
 
-// Lends reports whether Lend may be called: the master knows who holds which message, and may hand messages out.
-func (p *Process) Lends() bool {
-	return p.delivers()
+// CanLend reports whether Lend may be called: the master knows who holds which message, and may hand messages out.
+func (p *Process) CanLend() bool {
+	return p.mayDeliver()
 }
 
 // StateOf returns the state of the message at a position, and how often it was given back. It may be called only if
-// Acts is true.
+// IsActingMaster is true.
 func (p *Process) StateOf(seq uint64) (_ selection.State, returns int) {
 	if at, ok := p.b.Next(seq); !ok || at != seq {
 		return selection.Gone, 0
@@ -52,7 +52,7 @@ func (p *Process) StateOf(seq uint64) (_ selection.State, returns int) {
 }
 
 // Lend withholds a ready or delayed message from consumers until Discard, PutBack or the end of the term. size is that
-// of its body. It may be called only if Lends is true.
+// of its body. It may be called only if CanLend is true.
 func (p *Process) Lend(seq uint64, size int64) {
 	p.noteUse()
 	p.letters.pending[seq] = &pendingLetter{lent: true, delayed: p.retries.has(seq), size: size}
@@ -73,7 +73,7 @@ func (p *Process) endLoan(seq uint64) *pendingLetter {
 // that the ready list has not skipped meanwhile (see notReadyCheck), is still in its place.
 func (p *Process) PutBack(seq uint64) {
 	d := p.endLoan(seq)
-	if due := p.b.Due(seq); d.delayed && due != 0 {
+	if due := p.b.RetryTime(seq); d.delayed && due != 0 {
 		p.retries.add(seq, due)
 		return
 	}
@@ -81,7 +81,7 @@ func (p *Process) PutBack(seq uint64) {
 		return
 	}
 	// A message without the mark of a delivery is noted as unseen, so that it is not flagged as redelivered.
-	if !p.b.Marked(seq) {
+	if !p.b.IsMarkedDelivered(seq) {
 		if p.ready.unseen == nil {
 			p.ready.unseen = map[uint64]struct{}{}
 		}
@@ -133,9 +133,9 @@ func (a notReadyCheck) taken(seq uint64) bool {
 // which has levels, and while messages are requeued at the tail (behind).
 func (p *Process) Reorders() bool { return p.ready.levels != nil || p.ready.behind.Len() > 0 }
 
-// InTurn returns the positions of ready messages below end in the order of their delivery: at most count of them, after
+// DeliveryOrder returns the positions of ready messages below end in the order of their delivery: at most count of them, after
 // the first skip. known is false while the new master of a priority queue sorts its messages.
-func (p *Process) InTurn(end uint64, skip, count int) (seqs []uint64, known bool) {
+func (p *Process) DeliveryOrder(end uint64, skip, count int) (seqs []uint64, known bool) {
 	if p.ready.levels != nil && !p.ready.scanned {
 		return nil, false
 	}

@@ -128,7 +128,7 @@ func TestBarrierWaitsForTheCopiesThatCount(t *testing.T) {
 
 func (r *rig) wantInTurn(end uint64, skip, count int, want ...uint64) {
 	r.t.Helper()
-	got, known := r.proc.InTurn(end, skip, count)
+	got, known := r.proc.DeliveryOrder(end, skip, count)
 	wantEqual(r.t, "the order is known", known, true)
 	wantEqual(r.t, "positions in turn", got, want)
 }
@@ -169,6 +169,6 @@ func TestListOfAPriorityQueueBeginsWithTheHighestPriority(t *testing.T) {
 
 	r.cut["c"] = true
 	r.failover("b", len(r.b.log), true)
-	_, known := r.proc.InTurn(math.MaxUint64, 0, 10)
+	_, known := r.proc.DeliveryOrder(math.MaxUint64, 0, 10)
 	wantEqual(t, "the order is known before the messages are sorted", known, false)
 }

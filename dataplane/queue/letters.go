@@ -22,10 +22,10 @@ import (
 
 // Letter is a message that died and is to be published to the dead letter exchange.
 type Letter struct {
-	Position protocol.Position
-	Again    bool // an earlier master may have sent it
-	Reason   Reason
-	Message  message.Message
+	Position        protocol.Position
+	MaybeSentBefore bool // an earlier master may have sent it
+	Reason          Reason
+	Message         message.Message
 	// Restored is set if the message came from a restore that has not ended. The targets must then keep it on disk, even if it is
 	// transient.
 	Restored bool
@@ -161,11 +161,11 @@ func (l *letters) countDeaths(reason Reason, lettered bool, n uint64) {
 		ReasonExpired: info.Expired, ReasonDropped: info.OverLength, ReasonRejected: info.Rejected,
 		ReasonDeliveryLimit: info.OverDeliveryLimit,
 	}[reason]
-	fate := traffic.Lettered
+	fate := traffic.DeadLettered
 	if !lettered {
 		fate = traffic.Dropped
 	} else if l.set.KeepLetters {
-		fate = traffic.Kept
+		fate = traffic.DeadLetteredAtLeastOnce
 	}
 	l.opt.Deaths.Count(cause, l.opt.Attempts != nil, fate, n) // Attempts is set if the queue counts deliveries
 	l.stats.discards.Count(cause, lettered, n)
@@ -228,7 +228,7 @@ func (l *letters) send() {
 		l.out++
 		epoch := l.b.EpochOf(seq)
 		l.outs = append(l.outs, Output{Kind: DeadLetter, Letter: Letter{
-			Position: protocol.Position{Epoch: epoch, Seq: seq}, Again: epoch != l.epoch, Reason: d.reason,
+			Position: protocol.Position{Epoch: epoch, Seq: seq}, MaybeSentBefore: epoch != l.epoch, Reason: d.reason,
 			Message: l.notes.apply(&e, l.opt.Attempts), Restored: restore != nil,
 		}})
 	}
@@ -304,7 +304,7 @@ func (l *letters) reread(at protocol.Position) (Letter, bool) {
 	}
 	restored := l.restores.of(at.Seq) != nil
 	annotated := l.notes.apply(&e, l.opt.Attempts)
-	return Letter{Position: at, Again: true, Reason: d.reason, Message: annotated, Restored: restored}, true
+	return Letter{Position: at, MaybeSentBefore: true, Reason: d.reason, Message: annotated, Restored: restored}, true
 }
 
 // LettersDone says that letters of this term are stable in all their targets, or have none. LettersConfirmed follows
@@ -361,10 +361,10 @@ func (l *letters) confirm() {
 	}
 }
 
-// Forgotten answers a target that remembers the letters at these positions. It returns the positions whose messages
+// CompletedLetters answers a target that remembers the letters at these positions. It returns the positions whose messages
 // this queue no longer holds, and so never sends again. ok is false while the master does not serve, or has removals
 // that are not stable.
-func (p *Process) Forgotten(positions []protocol.Position) (gone []protocol.Position, ok bool) {
+func (p *Process) CompletedLetters(positions []protocol.Position) (gone []protocol.Position, ok bool) {
 	if p.state != serving || p.err != nil || p.stable < p.lastOp {
 		return nil, false
 	}

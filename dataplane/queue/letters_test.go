@@ -69,7 +69,7 @@ func TestLetterSweep(t *testing.T) {
 	held.Position.Epoch, held.Position.Seq = 1, 2
 	gone := held
 	gone.Position.Seq = 9
-	if got, ok := r.proc.Forgotten(positions(held, gone)); !ok || len(got) != 1 || got[0] != gone.Position {
+	if got, ok := r.proc.CompletedLetters(positions(held, gone)); !ok || len(got) != 1 || got[0] != gone.Position {
 		t.Errorf("forgotten: %v, %t", got, ok)
 	}
 }
@@ -95,15 +95,15 @@ func TestDue(t *testing.T) {
 	r.set(queue.Settings{DeadLetter: true, TTL: limit(100)})
 	r.pub("a", 1, "m1")
 	r.at(100)
-	if r.proc.Due() || len(r.letters) != 0 {
+	if r.proc.NeedsFlush() || len(r.letters) != 0 {
 		t.Fatalf("before anything is stable: %d letters", len(r.letters))
 	}
 	r.b.advance(1 << 20)
-	if !r.proc.Due() {
+	if !r.proc.NeedsFlush() {
 		t.Error("a letter may be sent, and nobody is told")
 	}
 	r.run()
-	if r.proc.Due() || len(r.letters) != 1 {
+	if r.proc.NeedsFlush() || len(r.letters) != 1 {
 		t.Errorf("after the Flush: %d letters", len(r.letters))
 	}
 }
@@ -128,13 +128,13 @@ func TestParkedLetterCanBeReadAgainAndIsForgottenOnlyWhenItsRemovalIsStable(t *t
 	r.proc.LettersParked(positions(sent))
 	again, ok := r.proc.LetterAt(sent.Position)
 	wantEqual(t, "the letter is there", ok, true)
-	sent.Again = true
+	sent.MaybeSentBefore = true
 	wantEqual(t, "letter", again, sent)
 
 	ofAnotherTerm := protocol.Position{Epoch: 9, Seq: sent.Position.Seq}
 	wantForgotten := func(when string, answers bool, want ...protocol.Position) {
 		t.Helper()
-		got, ok := r.proc.Forgotten([]protocol.Position{sent.Position, ofAnotherTerm})
+		got, ok := r.proc.CompletedLetters([]protocol.Position{sent.Position, ofAnotherTerm})
 		wantEqual(t, "the source answers "+when, ok, answers)
 		wantEqual(t, "forgotten "+when, got, want)
 	}
@@ -170,11 +170,11 @@ func TestLetterWhoseMessageIsLostIsGivenUp(t *testing.T) {
 func TestConfirmThatBecomesPossibleAfterAFlushAsksForTheNext(t *testing.T) {
 	r := newRig(t, queue.Options{})
 	r.pub("a", 1, "m")
-	wantEqual(t, "due before the message is stable", r.proc.Due(), false)
+	wantEqual(t, "due before the message is stable", r.proc.NeedsFlush(), false)
 	r.b.advance(1 << 20)
-	wantEqual(t, "due once the message is stable", r.proc.Due(), true)
+	wantEqual(t, "due once the message is stable", r.proc.NeedsFlush(), true)
 	r.want("a1 confirmed 1-1")
-	wantEqual(t, "due after the confirm", r.proc.Due(), false)
+	wantEqual(t, "due after the confirm", r.proc.NeedsFlush(), false)
 }
 
 func TestDeathMarkReplacesARejection(t *testing.T) {

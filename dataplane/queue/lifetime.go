@@ -10,9 +10,9 @@ import (
 // lifetime holds the state that decides when a queue is deleted by its own rules, auto-delete and x-expires. The process does not delete
 // the queue itself, but sends an Output to its owner.
 type lifetime struct {
-	// had is set once the queue has had a consumer, and hadConsumerReported once the metadata know that or FirstConsumer was
+	// hadConsumer is set once the queue has had a consumer, and hadConsumerReported once the metadata know that or FirstConsumer was
 	// output.
-	had                 bool
+	hadConsumer         bool
 	hadConsumerReported bool
 	ending              bool       // an auto-delete queue has lost its last consumer, and only waits for its deletion
 	expiredUnused       bool       // Unused was output, and nobody has used the queue since
@@ -31,14 +31,14 @@ const expiryRecheckMillis = 100
 
 // noteUse restarts the time after which an unused queue expires (x-expires).
 func (p *Process) noteUse() {
-	p.life.lastUse, p.life.expiredUnused, p.life.expiringBelow = p.now, false, 0
+	p.lifetime.lastUse, p.lifetime.expiredUnused, p.lifetime.expiringBelow = p.now, false, 0
 }
 
 // NoteOutage says that no client could use the queue until the given time. The x-expires period restarts at that time, as after a
 // promotion.
 func (p *Process) NoteOutage(until clock.Even) {
-	if until > p.life.lastUse {
-		p.life.lastUse, p.life.expiredUnused, p.life.expiringBelow = until, false, 0
+	if until > p.lifetime.lastUse {
+		p.lifetime.lastUse, p.lifetime.expiredUnused, p.lifetime.expiringBelow = until, false, 0
 	}
 }
 
@@ -59,14 +59,14 @@ func (p *Process) onHold() bool {
 // deleted the queue.
 func (p *Process) reportIfExpired() {
 	e := p.set.Expires
-	if !e.Set || p.inUse() || p.now < p.life.lastUse.Add(e.Value) {
+	if !e.Set || p.inUse() || p.now < p.lifetime.lastUse.Add(e.Value) {
 		return
 	}
 	if p.expiryAwaitsLetters() {
-		p.life.lastUse = p.now.Add(-e.Value) + expiryRecheckMillis
+		p.lifetime.lastUse = p.now.Add(-e.Value) + expiryRecheckMillis
 		return
 	}
-	p.life.lastUse, p.life.expiredUnused = p.now.Add(-e.Value)+deleteRetryMillis, true
+	p.lifetime.lastUse, p.lifetime.expiredUnused = p.now.Add(-e.Value)+deleteRetryMillis, true
 	p.outs = append(p.outs, Output{Kind: Unused})
 }
 
@@ -74,24 +74,24 @@ func (p *Process) reportIfExpired() {
 // queue ends. The queue does not end during a seal, in which the cluster itself has closed the consumers, nor during a handover or another
 // deletion (delivers), nor while it waits for dead letters.
 func (p *Process) endIfUnused() bool {
-	if p.opt.AutoDelete && p.life.had && p.consumers.count == 0 && p.set.Held != HeldBySeal && p.delivers() && !p.awaitsLetters() {
-		p.life.ending = true
+	if p.opt.AutoDelete && p.lifetime.hadConsumer && p.consumers.count == 0 && p.set.Held != HeldBySeal && p.mayDeliver() && !p.awaitsLetters() {
+		p.lifetime.ending = true
 		p.requestAutoDelete()
 	}
-	return p.life.ending
+	return p.lifetime.ending
 }
 
 // forgetConsumers makes an auto-delete queue wait for its first consumer again. It is called at the beginning and at the end of a seal, in
 // which the cluster closes its clients for a switch of sites. The metadata forget the consumers too, and refuse a deletion that was under
 // way.
 func (p *Process) forgetConsumers() {
-	p.life.had = p.consumers.count > 0
-	p.opt.HadConsumers, p.life.hadConsumerReported, p.life.ending = false, false, false
+	p.lifetime.hadConsumer = p.consumers.count > 0
+	p.opt.HadConsumers, p.lifetime.hadConsumerReported, p.lifetime.ending = false, false, false
 }
 
 // requestAutoDelete asks the owner to delete an auto-delete queue that has lost its last consumer.
 func (p *Process) requestAutoDelete() {
-	p.life.deleteRequestedAt = p.now
+	p.lifetime.deleteRequestedAt = p.now
 	p.outs = append(p.outs, Output{Kind: LastConsumerGone})
 }
 
@@ -109,18 +109,18 @@ func (p *Process) awaitsLetters() bool {
 	if !p.letters.underWay() {
 		return false
 	}
-	if p.life.letterWaitDeadline == 0 || p.now >= p.life.letterWaitDeadline+lettersTimeout {
+	if p.lifetime.letterWaitDeadline == 0 || p.now >= p.lifetime.letterWaitDeadline+lettersTimeout {
 		// No deletion has waited yet, or the last one that waited did not happen and is long past.
-		p.life.letterWaitDeadline = p.now + lettersTimeout
+		p.lifetime.letterWaitDeadline = p.now + lettersTimeout
 	}
-	return p.now < p.life.letterWaitDeadline
+	return p.now < p.lifetime.letterWaitDeadline
 }
 
 // expiryAwaitsLetters is awaitsLetters for a queue that is about to expire. No client waits for an expiry, so the timeout restarts whenever
 // a message that the queue holds now has been dead-lettered (see extendExpiryWait).
 func (p *Process) expiryAwaitsLetters() bool {
-	if p.life.expiringBelow == 0 {
-		p.life.expiringBelow = p.b.Stats().NextSeq
+	if p.lifetime.expiringBelow == 0 {
+		p.lifetime.expiringBelow = p.b.Stats().NextSeq
 	}
 	return p.awaitsLetters()
 }
@@ -128,8 +128,8 @@ func (p *Process) expiryAwaitsLetters() bool {
 // extendExpiryWait renews the timeout of a queue that waits to expire, when the letter of a message that it had at that
 // time has reached its targets. It does not while a call waits, which may be a client's deletion.
 func (p *Process) extendExpiryWait(seq uint64) {
-	if seq < p.life.expiringBelow && len(p.calls) == 0 {
-		p.life.letterWaitDeadline = p.now + lettersTimeout
+	if seq < p.lifetime.expiringBelow && len(p.calls) == 0 {
+		p.lifetime.letterWaitDeadline = p.now + lettersTimeout
 	}
 }
 
@@ -141,7 +141,7 @@ func (p *Process) endsQueue(m *protocol.Call) bool {
 // aboutToGo says whether an auto-delete queue's last consumer has left, or waits to leave. A declaration must not find
 // such a queue: it waits for the deletion, and then makes a new one.
 func (p *Process) aboutToGo() bool {
-	if !p.opt.AutoDelete || !p.life.had {
+	if !p.opt.AutoDelete || !p.lifetime.hadConsumer {
 		return false
 	}
 	return p.consumers.count == 0 || slices.ContainsFunc(p.calls, func(c pendingCall) bool {

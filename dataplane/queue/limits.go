@@ -7,9 +7,9 @@ import (
 
 // This file enforces a queue's length limits, and decides whether a publish is accepted.
 
-// limited reports whether the queue has a length limit, in messages or in bytes. As in RabbitMQ, the limits count the
+// hasLengthLimit reports whether the queue has a length limit, in messages or in bytes. As in RabbitMQ, the limits count the
 // ready and the delayed messages and their bodies, and not what is unacknowledged.
-func (p *Process) limited() bool { return p.set.MaxLength.Set || p.set.MaxBytes.Set }
+func (p *Process) hasLengthLimit() bool { return p.set.MaxLength.Set || p.set.MaxBytes.Set }
 
 // readyBytes is the size of the bodies of the messages that are ready or wait for a retry.
 func (p *Process) readyBytes() int64 {
@@ -42,7 +42,7 @@ func (p *Process) excess(messages int, bytes int64) (overLength int, overBytes i
 // mustTrim reports whether the queue has to drop messages from its head, because it exceeds its limits even as raised after a restore or a
 // switch of sites (surplus.go). It drops nothing while messages that were adopted from another cluster are exempt (spared.go).
 func (p *Process) mustTrim() bool {
-	return p.limited() && p.set.Overflow == DropHead && p.active() && p.exceedsRaisedLimits(0, 0) && p.spared.origin == nil
+	return p.hasLengthLimit() && p.set.Overflow == DropHead && p.active() && p.exceedsRaisedLimits(0, 0) && p.adoptionExemption.origin == nil
 }
 
 // pendingTrimCount is how many messages beyond its length limit the queue is going to drop, because one Flush could not drop them all.
@@ -57,7 +57,7 @@ func (p *Process) pendingTrimCount() int {
 // trim drops or dead-letters messages from the head until the queue is within its limits, or this Flush has made enough
 // dead letters.
 func (p *Process) trim() {
-	if p.spared.limits != p.limits() {
+	if p.adoptionExemption.limits != p.limits() {
 		p.endAdoptedExemption()
 	}
 	if !p.mustTrim() {
@@ -131,21 +131,21 @@ func (p *Process) decideAdmission(o *originState, item *protocol.PublishItem) ve
 	// Publishers also wait while they are paced in favour of consumers (bias), during a planned move, and while the queue catches up.
 	case p.ready.bias.holds() && !IsLetter(o.id), p.handingOver, p.awaitsConsumers(&item.Message):
 		return wait
-	case !p.limited():
+	case !p.hasLengthLimit():
 		return accept
 	// Messages that are adopted from another cluster are exempt from the length limits.
-	case o.marked(protocol.AdoptMark):
+	case o.hasFlag(protocol.AdoptMark):
 		p.exemptAdopted(o.id)
 		return accept
 	// During and shortly after a restore or a switch of sites, the queue shelters dead letters: it accepts them beyond its limits, and adds
 	// them to its surplus.
-	case p.shelters(o) && !o.spares && p.exceedsLimits(1, int64(len(item.Message.Body))):
+	case p.shelters(o) && !o.noEviction && p.exceedsLimits(1, int64(len(item.Message.Body))):
 		p.restores.exempt = true
 		return accept
 	}
 	p.endAdoptedExemption()
 	// An origin with spares set wants a refusal rather than to push other messages out.
-	if p.set.Overflow == DropHead && !o.spares {
+	if p.set.Overflow == DropHead && !o.noEviction {
 		// Dropped messages stay stored until their dead letters have left, so publishers wait if there are too many. Dead letters from
 		// other queues are still accepted, or two full queues might wait for each other for ever.
 		if p.set.DeadLetter && !IsLetter(o.id) && p.tooManyToDrop(item) {
@@ -162,7 +162,7 @@ func (p *Process) decideAdmission(o *originState, item *protocol.PublishItem) ve
 	case !p.mayDiscardNow():
 		return wait // the next Flush may find more messages that have expired
 	// A refused message is dead-lettered only if its sender does not keep it for another attempt, as a shovel (ResendMark) does.
-	case p.set.Overflow == RejectPublishDLX && p.set.DeadLetter && !o.marked(protocol.ResendMark) && !o.kept && !o.spares:
+	case p.set.Overflow == RejectPublishDLX && p.set.DeadLetter && !o.hasFlag(protocol.ResendMark) && !o.kept && !o.noEviction:
 		p.progress.lastOverflowAt = p.now
 		return deadLetter
 	}

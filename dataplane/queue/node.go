@@ -101,18 +101,18 @@ func (n *node) result(r protocol.Result) {
 
 // answer sends the result of a publish if it is known as soon as the Backing has seen the publish: a nack, or the confirm of a repeat that
 // is confirmable already. Other confirms follow in Confirmable. A void publish, which only fills a number, was answered before.
-func (n *node) answer(o *originState, item *protocol.PublishItem, taken Taken) {
+func (n *node) answer(o *originState, item *protocol.PublishItem, taken PublishResult) {
 	switch taken {
-	case TakenNew, TakenRepeat:
-		if item.Void {
+	case PublishStored, PublishDuplicate:
+		if item.AlreadyNacked {
 			return
 		}
 		o.stored = max(o.stored, item.Number)
 		if o.confirmed >= item.Number {
 			n.result(protocol.Result{Ref: o.ref, Last: item.Number})
 		}
-	case TakenLost, TakenGap, TakenRefused:
-		if !item.Void {
+	case PublishLost, PublishGap, PublishRefused:
+		if !item.AlreadyNacked {
 			n.result(protocol.Result{Ref: o.ref, First: item.Number, Last: item.Number, Nack: true})
 		}
 	}
@@ -122,7 +122,7 @@ func (n *node) answer(o *originState, item *protocol.PublishItem, taken Taken) {
 func (n *node) credit(item *protocol.PublishItem) {
 	c := n.openConfirm()
 	c.Credit.Count++
-	if item.Void {
+	if item.AlreadyNacked {
 		c.Credit.Bytes += protocol.Overhead
 	} else {
 		c.Credit.Bytes += protocol.Size(&item.Message)

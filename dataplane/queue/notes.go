@@ -34,7 +34,7 @@ func (n *notes) add(seq uint64, note []byte, opt *Options) {
 }
 
 // apply returns the message of e with the headers of its note, if it has one.
-func (n *notes) apply(e *backingqueue.Entry, with Attempts) message.Message {
+func (n *notes) apply(e *backingqueue.Entry, with AttemptMarker) message.Message {
 	m := e.Message
 	if note := n.bySeq[e.Seq]; note != nil {
 		m.Properties = with.Annotate(m.Properties, note)

@@ -102,11 +102,11 @@ func TestAutoDeleteEnds(t *testing.T) {
 	}
 	r.at(r.now + 10_000)
 	r.want("unused")
-	if r.proc.Wake() == 0 {
+	if r.proc.NextWakeTime() == 0 {
 		t.Error("its owner is not told again")
 	}
 	r.proc.Suspend()
-	if at := r.proc.Wake(); at != 0 {
+	if at := r.proc.NextWakeTime(); at != 0 {
 		t.Errorf("wants to be woken at %d, though a move of its master has stopped it", at)
 	}
 	r.atts["b"].Delete()

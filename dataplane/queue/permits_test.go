@@ -18,9 +18,9 @@ type scarceMemory struct {
 	bodyBytes int64
 }
 
-func (m *scarceMemory) Room(to protocol.NodeID, _ int64) bool  { return to.Name != m.full }
-func (m *scarceMemory) MayHoard(protocol.NodeID) bool          { return !m.noHoards }
-func (m *scarceMemory) Spend(_ protocol.NodeID, body, _ int64) { m.bodyBytes += body }
+func (m *scarceMemory) HasRoom(to protocol.NodeID, _ int64) bool   { return to.Name != m.full }
+func (m *scarceMemory) MayExceedUnackedLimit(protocol.NodeID) bool { return !m.noHoards }
+func (m *scarceMemory) Charge(_ protocol.NodeID, body, _ int64)    { m.bodyBytes += body }
 
 func TestConsumerWithoutMemoryGetsOneSmallMessageAtATime(t *testing.T) {
 	permits := &scarceMemory{full: "c"}
@@ -39,7 +39,7 @@ func TestLargeMessageStaysReadyAndUnreadWithoutMemory(t *testing.T) {
 	for _, priorities := range []int{0, 3} {
 		permits := &scarceMemory{full: "c"}
 		r := newRig(t, queue.Options{Permits: permits, Priorities: priorities})
-		r.send("b", 1, message.Message{Body: make([]byte, memory.Allowance+1)})
+		r.send("b", 1, message.Message{Body: make([]byte, memory.ConsumerAllowance+1)})
 		r.b.read = func() { t.Error("the message was read although there is no memory for it") }
 		r.consume("c", 1, origin.Consume{})
 		r.call = nil
@@ -55,7 +55,7 @@ func TestLargeMessageStaysReadyAndUnreadWithoutMemory(t *testing.T) {
 func TestAllowanceCoversTheWholeMessage(t *testing.T) {
 	for beyond := range 2 {
 		r := newRig(t, queue.Options{Permits: &scarceMemory{full: "c"}})
-		r.send("b", 1, message.Message{Body: make([]byte, memory.Allowance-protocol.Overhead+beyond)})
+		r.send("b", 1, message.Message{Body: make([]byte, memory.ConsumerAllowance-protocol.Overhead+beyond)})
 		r.consume("c", 1, origin.Consume{})
 		r.wantCounts(beyond, 1-beyond)
 	}
@@ -64,10 +64,10 @@ func TestAllowanceCoversTheWholeMessage(t *testing.T) {
 func TestConsumerThatHoldsManyNeedsAPermitForMore(t *testing.T) {
 	permits := &scarceMemory{noHoards: true}
 	r := newRig(t, queue.Options{Permits: permits})
-	r.fill(strings.Repeat("m ", memory.Hoard+2))
+	r.fill(strings.Repeat("m ", memory.UnackedLimit+2))
 	r.consume("c", 1, origin.Consume{})
-	r.wantCounts(2, memory.Hoard)
+	r.wantCounts(2, memory.UnackedLimit)
 	permits.noHoards = false
 	r.run()
-	r.wantCounts(0, memory.Hoard+2)
+	r.wantCounts(0, memory.UnackedLimit+2)
 }

@@ -9,9 +9,9 @@ import (
 // Messages expire at the head of the queue, as in RabbitMQ, and never before they had one chance to be delivered: a
 // message with a time to live of 0 reaches a consumer that has room.
 
-// plain is the kind of queue whose messages are ready for consumers until they expire.
-type plain struct {
-	defaults
+// plainKind is the kind of queue whose messages are ready for consumers until they expire.
+type plainKind struct {
+	defaultKind
 	*term
 	ready    *ready    // the order in which messages are delivered
 	letters  *letters  // the dead messages, until their targets have them
@@ -21,19 +21,19 @@ type plain struct {
 }
 
 // load sorts some more messages of a priority queue into their levels. Other queues have nothing to load.
-func (q *plain) load() (more bool) { return q.ready.scan() }
+func (q *plainKind) load() (more bool) { return q.ready.scan() }
 
 // stored makes a new message ready.
-func (q *plain) stored(seq uint64, m *message.Message) { q.ready.published(seq, m.Priority) }
+func (q *plainKind) stored(seq uint64, m *message.Message) { q.ready.published(seq, m.Priority) }
 
 // regained makes messages ready again that had been lost.
-func (q *plain) regained(rs []backingqueue.Range) {
+func (q *plainKind) regained(rs []backingqueue.Range) {
 	q.ready.regain(rs)
 	q.expiring = true // the messages may have a time to live; expire checks
 }
 
 // stampRestored gives a message from a backup the queue's time to live, unless it is to keep its expiry.
-func (q *plain) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
+func (q *plainKind) stampRestored(_ backingqueue.OriginID, m *RestoreMessage) error {
 	if !m.KeepExpiry {
 		q.stamp(&m.Message)
 	}
@@ -43,7 +43,7 @@ func (q *plain) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
 }
 
 // stamp sets the expiry of a publish from the queue's time to live, unless the message's own expiry is earlier.
-func (q *plain) stamp(m *message.Message) {
+func (q *plainKind) stamp(m *message.Message) {
 	if q.set.TTL.Set {
 		if at := q.now.Add(q.set.TTL.Value); m.Expiry == 0 || at < m.Expiry {
 			m.Expiry = at
@@ -53,13 +53,13 @@ func (q *plain) stamp(m *message.Message) {
 }
 
 // expired reports whether a message's time to live has run out, and the message has had its chance to be delivered.
-func (q *plain) expired(e *backingqueue.Entry) bool {
+func (q *plainKind) expired(e *backingqueue.Entry) bool {
 	return e.Message.Expiry != 0 && e.Message.Expiry <= q.now && e.Seq < q.tried
 }
 
 // expire drops or dead-letters the expired messages at the head of the queue, or of each level of a priority queue. It
 // returns the earliest expiry of the remaining heads, or 0.
-func (q *plain) expire() (next clock.Even) {
+func (q *plainKind) expire() (next clock.Even) {
 	if !q.expiring || !q.active() {
 		return 0
 	}
@@ -88,7 +88,7 @@ func (q *plain) expire() (next clock.Even) {
 
 // mustDie reports whether a message at the head must die instead of being delivered, and why. A message that already waits to be
 // dead-lettered has a death mark: DeathMark plus the Reason, stored in place of its delivery count (Returns).
-func (q *plain) mustDie(e *backingqueue.Entry) (Reason, bool) {
+func (q *plainKind) mustDie(e *backingqueue.Entry) (Reason, bool) {
 	if n := q.b.Returns(e.Seq); n > DeathMark { // a restore or another copy has brought the message back with its mark
 		return Reason(n - DeathMark), true
 	}
@@ -97,7 +97,7 @@ func (q *plain) mustDie(e *backingqueue.Entry) (Reason, bool) {
 
 // discard ends a message that was taken off the head. It becomes a dead letter if the queue has a dead letter exchange.
 // Otherwise it is added to rs, the ranges that the caller removes.
-func (q *plain) discard(rs []backingqueue.Range, e *backingqueue.Entry, reason Reason) []backingqueue.Range {
+func (q *plainKind) discard(rs []backingqueue.Range, e *backingqueue.Entry, reason Reason) []backingqueue.Range {
 	if !q.set.DeadLetter {
 		q.letters.countDeaths(reason, false, 1) // false: it does not become a dead letter
 		return addRange(rs, e.Seq)
@@ -114,7 +114,7 @@ func (q *plain) discard(rs []backingqueue.Range, e *backingqueue.Entry, reason R
 // next takes the ready message with the highest priority and the lowest position, and discards expired messages on the way. The taker, a
 // consumer or a basic.get, may have to wait for memory, or for the queue's next Flush, since each Flush makes only a limited number of dead
 // letters. Then t.waits is set and the message stays ready.
-func (q *plain) next(t *taker) (backingqueue.Entry, bool) {
+func (q *plainKind) next(t *recipient) (backingqueue.Entry, bool) {
 	var rs []backingqueue.Range
 	for q.active() && t.mayRead(q.ready) {
 		l, e, ok := q.ready.first()

@@ -25,8 +25,8 @@ type Options struct {
 	SingleActive bool
 	// Delays is not nil if the queue holds the waiting messages of a delayed-message exchange (delay.go).
 	Delays Delays
-	// Keys is not nil if the queue is a key-value table (table.go).
-	Keys Keys
+	// KeyDecoder is not nil if the queue is a key-value table (table.go).
+	Keys KeyDecoder
 	// Copies tells a table's master about the other copies. Purges records purges for the copies that are away. Permits is the node's
 	// memory budget for deliveries. Each may be nil.
 	Copies  Copies
@@ -34,8 +34,8 @@ type Options struct {
 	Permits Permits
 	// Log is not nil if the queue is a stream (stream.go). Its Backing is a LogBacking then.
 	Log Log
-	// Attempts is not nil if the queue counts how often a message was given back (attempts.go).
-	Attempts Attempts
+	// AttemptMarker is not nil if the queue counts how often a message was given back (attempts.go).
+	Attempts AttemptMarker
 	// Altered says that the queue may have had other options before.
 	Altered bool
 	// Deaths, if not nil, counts the messages that are dropped or dead-lettered.
@@ -79,14 +79,14 @@ type Output struct {
 // term every node attaches: it reports its consumers and outstanding deliveries.
 type Process struct {
 	term
-	kind      kind  // what differs between plain queues, tables, streams and delay queues
-	plain     plain // the kind of most queues
+	kind      kind      // what differs between plain queues, tables, streams and delay queues
+	plain     plainKind // the kind of most queues
 	ready     ready
 	attempts  attempts
 	letters   letters // the dead letters that this queue sends
 	consumers consumers
 	turns     turns    // the order of single active consumers
-	life      lifetime // auto-delete and x-expires
+	lifetime  lifetime // auto-delete and x-expires
 	stats     statistics
 	progress  progress // how well the consumers work off the queue
 
@@ -110,9 +110,9 @@ type Process struct {
 	waiting bool
 	// turn is the index of the sender whose waiting messages are stored next. heldRestore holds the waiting messages of a restore
 	// (sharing.go).
-	turn        int
-	heldRestore heldRestore
-	spared      spared // lets adopted messages exceed the length limits
+	turn              int
+	heldRestore       heldRestore
+	adoptionExemption adoptionExemption // lets adopted messages exceed the length limits
 
 	// unacked holds the outstanding messages by position. unackedBytes is the size of their bodies.
 	unacked      map[uint64]unacked
@@ -148,7 +148,7 @@ type unacked struct {
 	again   bool                   // it had been delivered before
 	// inherited is set if the message was delivered in an earlier term, so that the delivery is older than since says.
 	inherited bool
-	// behind is set if the consumer held more than info.Hoard messages at the delivery, so that this one probably
+	// behind is set if the consumer held more than info.MaxAssumedInProgress messages at the delivery, so that this one probably
 	// waited behind others.
 	behind      bool
 	expiryKnown bool       // expiry is known
@@ -175,10 +175,10 @@ func (p *Process) reset() {
 	}
 	p.attempts = attempts{term: t}
 	p.letters = letters{term: t, stats: &p.stats, pending: map[uint64]*pendingLetter{}}
-	p.plain = plain{term: t, ready: &p.ready, letters: &p.letters, attempts: &p.attempts}
+	p.plain = plainKind{term: t, ready: &p.ready, letters: &p.letters, attempts: &p.attempts}
 	p.kind = &p.plain
 	p.consumers, p.turns = consumers{}, turns{term: t, moments: p.turns.moments}
-	p.life, p.progress = lifetime{had: p.life.had}, progress{}
+	p.lifetime, p.progress = lifetime{hadConsumer: p.lifetime.hadConsumer}, progress{}
 
 	for _, n := range p.order {
 		n.gone = true
@@ -190,7 +190,7 @@ func (p *Process) reset() {
 	p.unacked, p.unackedBytes, p.drops = map[uint64]unacked{}, 0, drops{}
 	p.nextExpiry, p.stableWithheld, p.waiting = 0, 0, false
 	p.calls, p.purges, p.delayed, p.frozenBy = nil, nil, 0, nil
-	p.handingOver, p.catchUpUntil, p.heldRestore, p.spared = false, 0, heldRestore{}, spared{}
+	p.handingOver, p.catchUpUntil, p.heldRestore, p.adoptionExemption = false, 0, heldRestore{}, adoptionExemption{}
 }
 
 // SetNodes says which nodes (incarnations) the metadata count as up, including this node. Messages from other nodes are ignored. The
@@ -221,8 +221,8 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.reset()
 	p.b, p.epoch, p.state = b, epoch, gathering
 	p.originTable, _ = b.(OriginTable)
-	p.life.had = p.life.had || p.opt.HadConsumers
-	p.life.hadConsumerReported = p.opt.HadConsumers
+	p.lifetime.hadConsumer = p.lifetime.hadConsumer || p.opt.HadConsumers
+	p.lifetime.hadConsumerReported = p.opt.HadConsumers
 	p.noteUse()
 	// The messages that are stored already have had their chance of a delivery (tried). Unless the queue is fresh, some of them may expire.
 	p.plain.tried, p.plain.expiring = b.Stats().NextSeq, !fresh
@@ -233,8 +233,8 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.letters.loadMarked()
 	p.loadRetries()
 	p.loadConsumerStats()
-	// The count at DoubtLine is the position below which "delivered" marks stand for no attempt. 0 means that none is stored yet.
-	if beginsCounting || b.Returns(DoubtLine) == 0 {
+	// The count at DoubtMarkerPosition is the position below which "delivered" marks stand for no attempt. 0 means that none is stored yet.
+	if beginsCounting || b.Returns(DoubtMarkerPosition) == 0 {
 		p.beginCounting()
 	}
 	if !fresh { // a mirror may lack the previous term's last removals, so they count as stable only after this barrier
@@ -266,7 +266,7 @@ func (p *Process) restartTerm() error {
 }
 
 // HadConsumers says that the metadata remember a consumer of an auto-delete queue.
-func (p *Process) HadConsumers() { p.opt.HadConsumers, p.life.had = true, true }
+func (p *Process) HadConsumers() { p.opt.HadConsumers, p.lifetime.hadConsumer = true, true }
 
 // Suspend stops handling operations because a planned move of the master begins. Outputs and calls that are not flushed yet are dropped,
 // since the nodes keep their requests. Promote follows if the move fails (KeepMaster), and otherwise Resign.
@@ -303,7 +303,7 @@ func (p *Process) Handle(from protocol.NodeID, m protocol.Message) error {
 		n.takeReceipt()
 		return nil
 	}
-	if p.life.ending { // the queue's deletion answers the request
+	if p.lifetime.ending { // the queue's deletion answers the request
 		return nil
 	}
 	if ack, ok := m.(*protocol.Ack); ok && ack.Outcome == protocol.Requeued {
@@ -360,10 +360,10 @@ func (p *Process) LinkDown(id protocol.NodeID) {
 	}
 }
 
-// Room says how many bytes the link to a node takes now. Once those are used up, the node's consumers get nothing until
-// the next call, while others are served. The owner calls Room after sending to the node, and when a full link has room
-// again. If consumers were waiting for this room, Room returns true, and Flush must be called again.
-func (p *Process) Room(id protocol.NodeID, bytes int64) (waited bool) {
+// SetLinkRoom says how many bytes the link to a node takes now. Once those are used up, the node's consumers get nothing until
+// the next call, while others are served. The owner calls SetLinkRoom after sending to the node, and when a full link has room
+// again. If consumers were waiting for this room, SetLinkRoom returns true, and Flush must be called again.
+func (p *Process) SetLinkRoom(id protocol.NodeID, bytes int64) (waited bool) {
 	n := p.nodes[id]
 	if n == nil {
 		return false
@@ -385,7 +385,7 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 	if p.err != nil || !allowed {
 		return nil, false, p.err
 	}
-	if p.delivers() {
+	if p.mayDeliver() {
 		more = p.work()
 		if !p.active() { // a failed read has ended the term, so answers made since then are not backed by the store
 			p.outs = nil
@@ -400,7 +400,7 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 		p.keepConsumerStats()
 		p.remove(p.drops.ranges, ReasonAcked)
 		p.drops = drops{}
-	} else if p.life.ending && p.now >= p.life.deleteRequestedAt+deleteRetryMillis {
+	} else if p.lifetime.ending && p.now >= p.lifetime.deleteRequestedAt+deleteRetryMillis {
 		p.requestAutoDelete()
 	}
 	if p.active() && p.stoppedForHandover() {
@@ -414,9 +414,9 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 	return outs, more, nil
 }
 
-// Due reports whether an event of the Backing has created work since the last Flush. If so, Flush must be called again.
-func (p *Process) Due() bool {
-	return p.err == nil && (len(p.outs) > 0 || (p.delivers() && p.letters.due()))
+// NeedsFlush reports whether an event of the Backing has created work since the last Flush. If so, Flush must be called again.
+func (p *Process) NeedsFlush() bool {
+	return p.err == nil && (len(p.outs) > 0 || (p.mayDeliver() && p.letters.due()))
 }
 
 // work does the work of one Flush: it releases retries, delivers, serves calls, delivers again if the calls have made that possible, and
@@ -427,7 +427,7 @@ func (p *Process) work() (more bool) {
 	}
 	p.discarded = 0 // counts this Flush's dead letters, for mayDiscardNow
 	if !p.letters.underWay() {
-		p.life.letterWaitDeadline = 0
+		p.lifetime.letterWaitDeadline = 0
 	}
 	due := p.releaseRetries()
 	more = p.deliverAndTrim()
@@ -436,7 +436,7 @@ func (p *Process) work() (more bool) {
 		p.delayed++
 		if !more || p.opt.checkReached("CallDelay", p.delayed > p.opt.CallDelay) {
 			p.delayed = 0
-			if p.serveCalls() && p.delivers() {
+			if p.serveCalls() && p.mayDeliver() {
 				more = p.deliverAndTrim()
 			}
 		}
@@ -480,10 +480,10 @@ func (p *Process) heldCount() (held int) {
 // Serving reports whether every node has attached, so that messages are delivered.
 func (p *Process) Serving() bool { return p.state == serving }
 
-// delivers reports whether messages may be given to consumers. A deletion that is prepared or under way prevents that, and so does a
+// mayDeliver reports whether messages may be given to consumers. A deletion that is prepared or under way prevents that, and so does a
 // handover.
-func (p *Process) delivers() bool {
-	return p.active() && p.state == serving && p.frozenBy == nil && !p.life.ending && !p.stoppedForHandover()
+func (p *Process) mayDeliver() bool {
+	return p.active() && p.state == serving && p.frozenBy == nil && !p.lifetime.ending && !p.stoppedForHandover()
 }
 
 // node returns the state of a node, and creates it on first use.
@@ -520,28 +520,28 @@ func (p *Process) closeBatches() {
 	}
 }
 
-// Wake returns when the next Flush is due even if nothing else happens, or 0 for never. It is the earliest of the next expiry, the next
+// NextWakeTime returns when the next Flush is due even if nothing else happens, or 0 for never. It is the earliest of the next expiry, the next
 // retry, the end of a period in which publishers are slowed for the consumers' sake (bias.go), the end of the catching up after a move, the
 // queue's own expiry, and the end of a deletion's wait for dead letters. A queue that has asked for its deletion wakes only to ask again.
-func (p *Process) Wake() clock.Even {
-	if p.life.ending && p.active() {
-		return p.life.deleteRequestedAt + deleteRetryMillis
+func (p *Process) NextWakeTime() clock.Even {
+	if p.lifetime.ending && p.active() {
+		return p.lifetime.deleteRequestedAt + deleteRetryMillis
 	}
-	if !p.delivers() {
+	if !p.mayDeliver() {
 		return 0
 	}
 	at := p.ready.bias.wake(p.nextExpiry)
 	if next, ok := p.retries.first(); ok && (at == 0 || next.at < at) {
 		at = next.at
 	}
-	if e := p.set.Expires; e.Set && !p.inUse() && (at == 0 || p.life.lastUse.Add(e.Value) < at) {
-		at = p.life.lastUse.Add(e.Value)
+	if e := p.set.Expires; e.Set && !p.inUse() && (at == 0 || p.lifetime.lastUse.Add(e.Value) < at) {
+		at = p.lifetime.lastUse.Add(e.Value)
 	}
 	if p.waiting && p.catchUpUntil > p.now && (at == 0 || p.catchUpUntil < at) {
 		at = p.catchUpUntil
 	}
-	if p.life.letterWaitDeadline > p.now && (at == 0 || p.life.letterWaitDeadline < at) {
-		at = p.life.letterWaitDeadline
+	if p.lifetime.letterWaitDeadline > p.now && (at == 0 || p.lifetime.letterWaitDeadline < at) {
+		at = p.lifetime.letterWaitDeadline
 	}
 	return at
 }

@@ -20,8 +20,8 @@ const (
 	usualOf = 16
 )
 
-// progress holds this term's statistics on how well the consumers work off the queue. Work reports them
-// as an info.Work.
+// progress holds this term's statistics on how well the consumers work off the queue. ConsumerProgress reports them
+// as an info.ConsumerProgress.
 type progress struct {
 	// finished counts the messages that were acknowledged or rejected, and repeats the returns of messages that had
 	// been delivered before.
@@ -39,10 +39,10 @@ type progress struct {
 	// newerTasks is the value of finished when newer was taken.
 	newerTasks int64
 	// poison counts the returns of the message at poisonSeq, the oldest one that keeps coming back.
-	poison    info.Returns
+	poison    info.RequeueStats
 	poisonSeq uint64
 	// retried counts the repeated delayed retries since a message was last finished.
-	retried info.Returns
+	retried info.RequeueStats
 	taken   int64 // the number of finished messages at the last call of updateOutcomeStats
 	// attended is when the queue last had a consumer, or a client last finished a message.
 	attended clock.Even
@@ -68,11 +68,11 @@ type standing struct{ length, finished, repeats int64 }
 
 // standing returns the present figures. Deliveries without acknowledgement count as finished.
 func (p *Process) standing() standing {
-	taken := int64(p.stats.tally[info.DeliveredNoAck] + p.stats.tally[info.GotNoAck])
+	taken := int64(p.stats.tally[info.DeliveredNoAck] + p.stats.tally[info.GetNoAck])
 	return standing{int64(p.readyCount() + len(p.unacked)), p.progress.finished + taken, p.progress.repeats}
 }
 
-// sampleTrend takes a new sample whenever a period has passed, so that Work can report the change over at least one period. It is called
+// sampleTrend takes a new sample whenever a period has passed, so that ConsumerProgress can report the change over at least one period. It is called
 // before the time moves from p.now to now, and nothing has happened between those two times.
 func (p *Process) sampleTrend(now clock.Even) {
 	if !p.active() {
@@ -107,7 +107,7 @@ func (p *Process) sampleTrend(now clock.Even) {
 func (p *Process) updateOutcomeStats(now clock.Even) {
 	g, here := &p.progress, p.standing()
 	if here.finished != g.taken || (here.length == 0 && p.retries.count == 0) {
-		g.retried = info.Returns{}
+		g.retried = info.RequeueStats{}
 	}
 	// attended is now while the queue has a consumer. Without one, a message that was finished since the last call was finished at p.now.
 	switch {
@@ -175,9 +175,9 @@ func (p *Process) taskTime(u *unacked) int64 {
 		return 0
 	// The consumer settles in order, and this message has waited behind many others that the consumer held. c.reached is the latest
 	// delivery time among the messages that the consumer has settled, and c.idleSince is since when the consumer has held messages without
-	// settling one. u.behind says that the consumer held more than info.Hoard messages at the delivery. For a delivery by an earlier master
+	// settling one. u.behind says that the consumer held more than info.MaxAssumedInProgress messages at the delivery. For a delivery by an earlier master
 	// (u.inherited), the number that the consumer holds now is used instead.
-	case c != nil && u.since >= c.reached && (u.behind || (u.inherited && c.idleObserved && c.unacked > info.Hoard)):
+	case c != nil && u.since >= c.reached && (u.behind || (u.inherited && c.idleObserved && c.unacked > info.MaxAssumedInProgress)):
 		return p.now.Sub(max(u.since, c.idleSince))
 	case u.inherited:
 		return 0
@@ -192,15 +192,15 @@ func (p *Process) noteReturn(seq uint64, u *unacked, m *protocol.Ack) {
 	if u.again {
 		g.repeats++
 	}
-	if u.consumer == nil && m.Asked { // a client that gets a message and requeues it may only have inspected it
+	if u.consumer == nil && m.ByClient { // a client that gets a message and requeues it may only have inspected it
 		return
 	}
 	if seq < g.poisonSeq || (seq > g.poisonSeq && !p.holdsPoisonMessage()) {
-		g.poisonSeq, g.poison = seq, info.Returns{First: p.now}
+		g.poisonSeq, g.poison = seq, info.RequeueStats{First: p.now}
 	}
 	if seq == g.poisonSeq {
 		g.poison.Times++
-		g.poison.Last, g.poison.Abandoned = p.now, !m.Asked && m.Cause == protocol.Failed
+		g.poison.Last, g.poison.Abandoned = p.now, !m.ByClient && m.Cause == protocol.Failed
 	}
 }
 
@@ -214,15 +214,15 @@ func (p *Process) holdsPoisonMessage() bool {
 	return held && next == seq && !p.letters.has(seq)
 }
 
-// Work describes the consumers' progress, for the diagnosis of backlogs. It is nil outside a term. The owner, which reads the oldest
+// ConsumerProgress describes the consumers' progress, for the diagnosis of backlogs. It is nil outside a term. The owner, which reads the oldest
 // message, fills in Death and may clear Expiring.
-func (p *Process) Work() *info.Work {
+func (p *Process) ConsumerProgress() *info.ConsumerProgress {
 	if !p.active() {
 		return nil
 	}
 	p.sampleTrend(p.now)
 	g, now := &p.progress, p.standing()
-	w := &info.Work{
+	w := &info.ConsumerProgress{
 		Now: p.now, Dry: g.lastEmptyAt, Usual: int64(g.usual), Longest: g.longest, Consumed: g.served, Period: p.now.Sub(g.older.at),
 		Change: now.length - g.older.length, Finished: now.finished - g.older.finished, Repeats: now.repeats - g.older.repeats,
 		Expiring: p.set.DeadLetter, Retries: g.retried, Attended: g.attended, Expired: int64(p.stats.discards.Expired - g.expiredBefore),
@@ -241,7 +241,7 @@ func (p *Process) Work() *info.Work {
 	slices.SortFunc(holders, func(a, b *consumer) int {
 		return cmp.Or(cmp.Compare(a.idleSince, b.idleSince), compareNodes(a.node.id, b.node.id), cmp.Compare(a.args.ID, b.args.ID))
 	})
-	for _, c := range holders[:min(len(holders), info.MostQuiet)] {
+	for _, c := range holders[:min(len(holders), info.MaxStalledConsumers)] {
 		w.Quiet = append(w.Quiet, c.holder())
 	}
 	if len(holders) > 0 {
@@ -252,21 +252,21 @@ func (p *Process) Work() *info.Work {
 	return w
 }
 
-// holder describes a consumer that holds messages, for Work.
-func (c *consumer) holder() info.Holder {
-	return info.Holder{
+// holder describes a consumer that holds messages, for ConsumerProgress.
+func (c *consumer) holder() info.UnackedConsumer {
+	return info.UnackedConsumer{
 		Channel: info.PID{Node: c.node.id.Name, Creation: c.node.id.Incarnation, ID: c.args.Connection, Serial: c.args.Channel},
 		Tag:     c.args.Tag, Messages: int64(c.unacked), Since: c.idleSince, Earlier: !c.idleObserved, Reached: c.reached, Prefetch: c.args.Prefetch,
 	}
 }
 
-// Holdings returns how many messages each consumer holds, and for how long. It visits every unacknowledged message.
-func (p *Process) Holdings() (all []info.Holding) {
+// UnackedStats returns how many messages each consumer holds, and for how long. It visits every unacknowledged message.
+func (p *Process) UnackedStats() (all []info.UnackedStats) {
 	at := make(map[*consumer]int, p.consumers.count)
 	for _, n := range p.order {
 		for _, c := range sortedConsumers(n) {
 			at[c] = len(all)
-			all = append(all, info.Holding{
+			all = append(all, info.UnackedStats{
 				Consumer: info.ConsumerID{Node: n.id.Name, Incarnation: n.id.Incarnation, Number: c.args.ID},
 				Messages: int64(c.unacked), AckRate: c.acks.Rate(p.now),
 			})

@@ -29,9 +29,9 @@ type originState struct {
 	due   uint64
 	tried uint64 // highest number that the node had sent to any master when it attached
 	// closing is set when the channel is gone. The origin is closed once its publishes are stable.
-	closing bool
-	kept    bool // a dead letter that its source keeps if it is refused
-	spares  bool // its messages are to be refused rather than push others out
+	closing    bool
+	kept       bool // a dead letter that its source keeps if it is refused
+	noEviction bool // its messages are to be refused rather than push others out
 }
 
 // storeResult is the result of an attempt to store a publish.
@@ -103,7 +103,7 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) stor
 	}
 	ruling := accept
 	// A void publish was nacked before, and is repeated only to keep the origin's numbers free of gaps. It has no message.
-	if !item.Void {
+	if !item.AlreadyNacked {
 		ruling = p.decideAdmission(o, item)
 		if ruling == wait || ruling == waitIndefinitely {
 			p.waiting = true
@@ -113,13 +113,13 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) stor
 			return isWaiting
 		}
 	}
-	var taken Taken
+	var taken PublishResult
 	var seq uint64
 	var err error
-	if item.Void || ruling == refuse {
+	if item.AlreadyNacked || ruling == refuse {
 		taken, err = p.b.Refuse(o.id, item.Number)
-		if taken == TakenNew && !item.Void {
-			taken = TakenRefused
+		if taken == PublishStored && !item.AlreadyNacked {
+			taken = PublishRefused
 			p.stats.discards.Refused++
 		}
 	} else {
@@ -134,15 +134,15 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) stor
 		p.fail("store a publish", err)
 		return publishHandled
 	}
-	if taken == TakenFull {
+	if taken == PublishWindowFull {
 		return ringFull
 	}
-	if taken == TakenGap { // the number is not the origin's next; nothing was stored
+	if taken == PublishGap { // the number is not the origin's next; nothing was stored
 		p.stats.defects++
 	} else {
 		o.taken, o.handledInSession = max(o.taken, item.Number), item.Number
 	}
-	if taken == TakenNew && !item.Void {
+	if taken == PublishStored && !item.AlreadyNacked {
 		p.stats.tally[info.Published]++
 		p.ready.bias.countPublish(item.Message.Body) // for the pacing of publishers in favour of consumers
 		// An earlier master may have delivered a publish that the node had already sent to it.
@@ -156,7 +156,7 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) stor
 		if ruling == deadLetter {
 			p.letters.add(seq, pendingLetter{reason: ReasonDropped, size: int64(len(item.Message.Body))})
 			if !IsLetter(o.id) { // an incoming dead letter counts as accepted, or each retry of it would be dead-lettered here again
-				taken = TakenRefused
+				taken = PublishRefused
 				// A planned move has to wait until the node has the nack, or the next master would confirm the publish (handover.go).
 				n.sent.answers = true
 			}
@@ -165,7 +165,7 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) stor
 	n.answer(o, item, taken)
 	// missing holds the outcomes that nodes have reported for messages which this master lacked after a failover (ack.go).
 	if len(p.missing) > 0 {
-		p.arrived(o, item.Number, seq, taken == TakenNew && !item.Void)
+		p.arrived(o, item.Number, seq, taken == PublishStored && !item.AlreadyNacked)
 	}
 	return publishHandled
 }

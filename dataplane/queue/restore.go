@@ -23,8 +23,8 @@ func RestoreOrigin(run, source uint64) backingqueue.OriginID {
 // queue's ID.
 func IsRestore(id backingqueue.OriginID) bool { return id.Node == "" && id.Incarnation == 0 }
 
-// Restoring is a message from a backup that is to be restored.
-type Restoring struct {
+// RestoreMessage is a message from a backup that is to be restored.
+type RestoreMessage struct {
 	Position  uint64 // position in the queue that was backed up
 	Delivered bool
 	Returns   int
@@ -36,10 +36,10 @@ type Restoring struct {
 
 // RestoreState is the progress of a restore in one queue.
 type RestoreState struct {
-	Begun    bool
-	Number   uint64 // number of the last message that was stored or skipped
-	Messages int    // in the queue, from whatever source
-	Short    bool   // too few copies are in sync for a confirm
+	Begun        bool
+	Number       uint64 // number of the last message that was stored or skipped
+	Messages     int    // in the queue, from whatever source
+	TooFewCopies bool   // too few copies are in sync for a confirm
 }
 
 // Restore is one restore's handle on a queue. Its other methods may be called only after State has succeeded, and before the owner handles
@@ -54,10 +54,10 @@ func (p *Process) Restore(id backingqueue.OriginID) Restore { return Restore{p, 
 
 // State returns how far the restore has come in this queue. It fails with ErrIdle unless this is a master that serves.
 func (re Restore) State() (RestoreState, error) {
-	if !re.p.delivers() || re.p.handingOver || re.p.originTable == nil {
+	if !re.p.mayDeliver() || re.p.handingOver || re.p.originTable == nil {
 		return RestoreState{}, ErrIdle
 	}
-	s := RestoreState{Messages: re.p.b.Stats().Messages, Short: re.p.tooFewInSync}
+	s := RestoreState{Messages: re.p.b.Stats().Messages, TooFewCopies: re.p.tooFewInSync}
 	for _, line := range re.p.originTable.Origins() {
 		if line.ID == re.id {
 			s.Begun, s.Number = true, line.Number
@@ -91,7 +91,7 @@ func (re Restore) Begin(purge, hold bool) error {
 // State must have returned a lower number. Append returns how many messages it took, which is fewer than all while the
 // ring or the disk is full. The others then wait for their turn (sharing.go). A length limit that refuses publishes does not
 // refuse these.
-func (re Restore) Append(first uint64, messages []Restoring) (taken int, err error) {
+func (re Restore) Append(first uint64, messages []RestoreMessage) (taken int, err error) {
 	taken, err = re.store(first, messages)
 	held := &re.p.heldRestore
 	held.restore, held.first, held.messages = re, first+uint64(taken), messages[taken:]
@@ -102,10 +102,10 @@ func (re Restore) Append(first uint64, messages []Restoring) (taken int, err err
 }
 
 // store stores messages until the ring or the disk is full.
-func (re Restore) store(first uint64, messages []Restoring) (taken int, err error) {
+func (re Restore) store(first uint64, messages []RestoreMessage) (taken int, err error) {
 	re.p.noteUse()
 	re.p.fail("continue a restore", re.p.b.AttachOrigin(re.id, first))
-	var m Restoring // a copy, since messages that are not stored are offered again
+	var m RestoreMessage // a copy, since messages that are not stored are offered again
 	var delivered []backingqueue.Range
 	for ; taken < len(messages) && re.p.active(); taken++ {
 		m = messages[taken]
@@ -115,9 +115,9 @@ func (re Restore) store(first uint64, messages []Restoring) (taken int, err erro
 		}
 		result, seq, err := re.p.b.Publish(re.id, backingqueue.Entry{Number: number, Message: m.Message})
 		re.p.fail("store a restored message", err)
-		if result == TakenRefused {
+		if result == PublishRefused {
 			return taken, backingqueue.ErrTooLarge
-		} else if result != TakenNew {
+		} else if result != PublishStored {
 			break
 		}
 		re.p.stats.tally[info.Published]++
@@ -148,7 +148,7 @@ func (re Restore) store(first uint64, messages []Restoring) (taken int, err erro
 
 // RoomFor returns how many of the messages a restore can append before a limit would drop a message from another
 // source. The restore's own messages may be dropped, since the backup still has them.
-func (re Restore) RoomFor(messages []Restoring) int {
+func (re Restore) RoomFor(messages []RestoreMessage) int {
 	stats, bytes := re.p.b.Stats(), int64(0)
 	for i := range messages {
 		bytes += int64(len(messages[i].Message.Body))

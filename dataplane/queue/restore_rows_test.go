@@ -51,7 +51,7 @@ func TestHeldMessagesOfABackupMeetThoseOfATable(t *testing.T) {
 			r.must(r.proc.Restore(id).Begin(false, true))
 			for i, change := range strings.Split(c.changes, ",") {
 				if body, restored := strings.CutPrefix(change, "*"); restored {
-					_, err := r.proc.Restore(id).Append(uint64(i+1), []queue.Restoring{{Message: message.Message{Body: []byte(body)}}})
+					_, err := r.proc.Restore(id).Append(uint64(i+1), []queue.RestoreMessage{{Message: message.Message{Body: []byte(body)}}})
 					r.must(err)
 				} else {
 					r.pub("c", 1, body)

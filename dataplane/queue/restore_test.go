@@ -22,7 +22,7 @@ func (r *rig) beginRestore(holdLetters bool) queue.Restore {
 }
 
 // restore appends messages under the numbers from first on, and makes them stable.
-func (r *rig) restore(first uint64, messages ...queue.Restoring) {
+func (r *rig) restore(first uint64, messages ...queue.RestoreMessage) {
 	r.t.Helper()
 	taken, err := r.proc.Restore(restoreID).Append(first, messages)
 	r.must(err)
@@ -32,9 +32,9 @@ func (r *rig) restore(first uint64, messages ...queue.Restoring) {
 }
 
 // backup has a message for each word.
-func backup(bodies string) (messages []queue.Restoring) {
+func backup(bodies string) (messages []queue.RestoreMessage) {
 	for b := range strings.FieldsSeq(bodies) {
-		messages = append(messages, queue.Restoring{Message: message.Message{Body: body(b)}})
+		messages = append(messages, queue.RestoreMessage{Message: message.Message{Body: body(b)}})
 	}
 	return messages
 }

@@ -13,8 +13,8 @@ import (
 
 // Retry says which messages wait before they are delivered again, and for how long. With the zero value none does.
 type Retry struct {
-	// Attempts, if not nil, makes a queue without Options.Attempts count its deliveries.
-	Attempts Attempts
+	// AttemptMarker, if not nil, makes a queue without Options.Attempts count its deliveries.
+	Attempts AttemptMarker
 	// Failed and Returned select, by protocol.Cause, which requeued messages wait.
 	Failed, Returned bool
 	// Min and Max are milliseconds. Max is 0 if no message waits.
@@ -44,7 +44,7 @@ func (p *Process) scheduleRetry(seq uint64) {
 
 // scheduleRetryAt withholds a message until due, and stores that time for later masters.
 func (p *Process) scheduleRetryAt(seq uint64, due clock.Even) {
-	p.b.SetDue(seq, due)
+	p.b.SetRetryTime(seq, due)
 	p.retries.add(seq, due)
 }
 
@@ -53,7 +53,7 @@ func (p *Process) scheduleRetryAt(seq uint64, due clock.Even) {
 // followed, so the delivery limit is not applied.
 func (p *Process) postponeReplayedRequeue(seq uint64, m *protocol.Ack) {
 	// A count above DeathMark means that the message waits to be dead-lettered.
-	known := p.b.Due(seq) != 0 || p.taken(seq) || p.b.Returns(seq) > DeathMark
+	known := p.b.RetryTime(seq) != 0 || p.taken(seq) || p.b.Returns(seq) > DeathMark
 	// gathering is the state of a new master until all nodes have attached. An Unseen delivery has reached no client, so it is no attempt.
 	if p.state == gathering && !m.Unseen && p.set.Retry.delays(m.Cause) && !known {
 		p.attempts.countReturn(seq)
@@ -66,14 +66,14 @@ func (p *Process) postponeReplayedRequeue(seq uint64, m *protocol.Ack) {
 func (t *term) cancelRetry(seq uint64) {
 	if t.retries.has(seq) {
 		t.retries.drop(seq)
-		t.b.SetDue(seq, 0)
+		t.b.SetRetryTime(seq, 0)
 	}
 }
 
 // loadRetries finds the messages that earlier masters have left waiting.
 func (p *Process) loadRetries() {
 	p.retries.times = p.b
-	for seq, due := range p.b.Dues() {
+	for seq, due := range p.b.RetryTimes() {
 		if due > p.now {
 			p.retries.add(seq, due)
 		}
@@ -87,7 +87,7 @@ func (p *Process) releaseRetries() (more bool) {
 		return false
 	}
 	// The policy may have been shortened or removed, or the clock set back.
-	p.retries.shorten(p.now.Add(p.set.Retry.Max), p.b.SetDue)
+	p.retries.shorten(p.now.Add(p.set.Retry.Max), p.b.SetRetryTime)
 	p.noteUse() // a queue with waiting retries counts as used
 	for released := 0; !p.opt.checkReached("FlushRetries", released == p.opt.FlushRetries); released++ {
 		next, ok := p.retries.first()

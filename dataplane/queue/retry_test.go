@@ -48,8 +48,8 @@ func TestDelayGrowsAndHoldsUpNobody(t *testing.T) {
 		for i, due := range []clock.Even{100, 300, 550, 800} {
 			r.at(due - 1)
 			r.want()
-			if r.proc.Wake() != due {
-				t.Fatalf("the queue wakes at %d, want %d", r.proc.Wake(), due)
+			if r.proc.NextWakeTime() != due {
+				t.Fatalf("the queue wakes at %d, want %d", r.proc.NextWakeTime(), due)
 			}
 			r.at(due)
 			r.want(fmt.Sprintf("c1 m-%d again", i+1))
@@ -62,8 +62,8 @@ func TestPolicyShortensAndEndsDelays(t *testing.T) {
 	r, s := withDelayed(t, queue.Options{}, "m", "n"), retrying()
 	s.Retry.Max = 30
 	r.set(s)
-	if r.proc.Wake() != 30 {
-		t.Errorf("the queue wakes at %d, want 30", r.proc.Wake())
+	if r.proc.NextWakeTime() != 30 {
+		t.Errorf("the queue wakes at %d, want 30", r.proc.NextWakeTime())
 	}
 	r.set(queue.Settings{})
 	r.wantDelayed(0, 2)
@@ -139,7 +139,7 @@ func TestRestoredMessagesWaitUnderTheQueuesOwnRules(t *testing.T) {
 	r.at(1000)
 	restore := r.proc.Restore(queue.RestoreOrigin(7, 1))
 	fill := func() {
-		_, err := restore.Append(1, []queue.Restoring{{Returns: 1, Due: 900}, {Returns: 1, Due: 1100}, {Returns: 2, Due: 9000}})
+		_, err := restore.Append(1, []queue.RestoreMessage{{Returns: 1, Due: 900}, {Returns: 1, Due: 1100}, {Returns: 2, Due: 9000}})
 		r.must(err)
 		r.stable()
 		r.wantDelayed(2, 1)
@@ -162,7 +162,7 @@ func TestReturnThatMissedItsMasterIsDelayedOnlyIfThePolicySaysSo(t *testing.T) {
 	r.fill("m")
 	r.get("c", 1)
 	r.cut["c"] = true
-	r.atts["c"].Return(ch(1), r.idsOf("c", []string{"m-0"}), origin.Return{Asked: true, Cause: protocol.Returned})
+	r.atts["c"].Return(ch(1), r.idsOf("c", []string{"m-0"}), origin.Return{ByClient: true, Cause: protocol.Returned})
 	r.run()
 	r.cut["c"] = false
 	r.failover("b", len(r.b.log), true)

@@ -17,7 +17,7 @@ func (p *Process) ReturnLoss(route func() (routed bool, bounded []string)) *info
 	}
 	// plain.expiring says that the queue may have messages that expire. Dead letters that reach only queues without a length limit are
 	// safe.
-	if canDie := p.limited() || p.plain.expiring; canDie && p.set.DeadLetter {
+	if canDie := p.hasLengthLimit() || p.plain.expiring; canDie && p.set.DeadLetter {
 		routed, bounded := route()
 		if routed && len(bounded) == 0 {
 			return loss
@@ -53,9 +53,9 @@ func (p *Process) countExpired(loss *info.ReturnLoss) {
 		}
 		switch {
 		case u.expiryKnown && u.expiry == 0: // the message never expires
-		// A message that was delivered only a moment ago (info.PromptMillis) does not count yet. An inherited delivery is from an earlier
+		// A message that was delivered only a moment ago (info.FastConsumerMillis) does not count yet. An inherited delivery is from an earlier
 		// term, and so older than since says.
-		case u.expiryKnown && u.expiry <= p.now && (u.inherited || p.now.Sub(u.since) >= info.PromptMillis):
+		case u.expiryKnown && u.expiry <= p.now && (u.inherited || p.now.Sub(u.since) >= info.FastConsumerMillis):
 			loss.AddExpired(u.node.id.Name, 1)
 		default:
 			loss.Growing = true

@@ -19,7 +19,7 @@ func TestMultiplierMakesEachDelayLonger(t *testing.T) {
 	r.consume("c", 1, origin.Consume{})
 	for attempt, delay := range []clock.Even{100, 300, 900, 1000} {
 		r.requeue("c", 1, fmt.Sprint("m-", attempt))
-		wantEqual(t, "delay", r.proc.Wake()-r.now, delay)
+		wantEqual(t, "delay", r.proc.NextWakeTime()-r.now, delay)
 		r.at(r.now + delay)
 	}
 }
@@ -76,7 +76,7 @@ func TestShovelMovesTheDoubtLineOnlyWhenAllNodesKnowIt(t *testing.T) {
 		r.set(queue.Settings{CountDeliveries: allKnow})
 		r.fill("m")
 		r.get("c", protocol.ResendMark|1)
-		wantEqual(t, "the line is beyond the message", r.b.Returns(queue.DoubtLine) > 1, allKnow)
+		wantEqual(t, "the line is beyond the message", r.b.Returns(queue.DoubtMarkerPosition) > 1, allKnow)
 	}
 }
 

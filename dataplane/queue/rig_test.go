@@ -78,7 +78,7 @@ func (r *rig) begin(fresh bool) {
 	r.must(r.proc.SetNodes(r.ups()))
 	r.must(r.proc.Promote(r.b, r.epoch, fresh))
 	if r.doubt {
-		r.must(r.proc.Doubt())
+		r.must(r.proc.MarkPossiblyDelivered())
 	}
 	for _, n := range r.names() {
 		r.wires[n] = nil
@@ -213,7 +213,7 @@ func (r *rig) note(n string, o origin.Output) {
 		r.seen = append(r.seen, fmt.Sprintf("%snacked %d-%d", at, o.First, o.Last))
 	case origin.Unblocked:
 		r.seen = append(r.seen, at+"unblocked")
-	case origin.Lettered:
+	case origin.LetterAnswered:
 		r.seen = append(r.seen, fmt.Sprintf("%slettered: %v", at, o.Code))
 	case origin.Cancelled:
 		r.seen = append(r.seen, fmt.Sprintf("%scancelled %s: %v", at, o.Tag, o.Code))
@@ -373,7 +373,7 @@ func (r *rig) wantHeld(want string) {
 
 func (r *rig) wantKeptAcks(n string, want int) {
 	r.t.Helper()
-	if _, _, acks := r.atts[n].Kept(); acks != want {
+	if _, _, acks := r.atts[n].PendingCounts(); acks != want {
 		r.t.Fatalf("%s keeps %d acknowledgements, want %d", n, acks, want)
 	}
 }

@@ -55,7 +55,7 @@ func (n *lettersOf) takeNext(p *Process) (int64, storeResult) {
 type heldRestore struct {
 	restore  Restore
 	first    uint64 // the number of messages[0]
-	messages []Restoring
+	messages []RestoreMessage
 	balance  int64
 }
 
@@ -63,7 +63,7 @@ func (h *heldRestore) waits() bool { return len(h.messages) > 0 }
 
 func (h *heldRestore) takeNext(p *Process) (int64, storeResult) {
 	next := h.messages[:1]
-	if !p.delivers() || p.handingOver || p.tooFewInSync || h.restore.RoomFor(next) == 0 {
+	if !p.mayDeliver() || p.handingOver || p.tooFewInSync || h.restore.RoomFor(next) == 0 {
 		return 0, isWaiting
 	}
 	taken, err := h.restore.store(h.first, next)

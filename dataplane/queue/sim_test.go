@@ -228,11 +228,11 @@ func (s *sim) stepRoom() {
 	for _, n := range s.nodes {
 		if n.full.toMaster && s.crowd.IntN(8) == 0 {
 			n.full.toMaster = false
-			n.att.Room(s.master.id, 1+s.crowd.Int64N(500))
+			n.att.SetLinkRoom(s.master.id, 1+s.crowd.Int64N(500))
 		}
 		if n.full.toNode && s.crowd.IntN(8) == 0 {
 			n.full.toNode = false
-			s.proc.Room(n.id, 1+s.crowd.Int64N(500))
+			s.proc.SetLinkRoom(n.id, 1+s.crowd.Int64N(500))
 		}
 	}
 }
@@ -416,7 +416,7 @@ func (s *sim) flush(allowed bool) {
 			for _, n := range s.nodes {
 				if n.id == o.Node && n.up && n.linked {
 					n.toNode = append(n.toNode, o.Message)
-					s.proc.Room(n.id, s.room(&n.full.toNode))
+					s.proc.SetLinkRoom(n.id, s.room(&n.full.toNode))
 				}
 			}
 		}
@@ -435,7 +435,7 @@ func (s *sim) collect(n *simNode) {
 		if o.Kind == origin.Send {
 			if n.linked && o.To == s.master.id {
 				n.toMaster = append(n.toMaster, o.Message)
-				n.att.Room(s.master.id, s.room(&n.full.toMaster))
+				n.att.SetLinkRoom(s.master.id, s.room(&n.full.toMaster))
 			}
 			continue
 		}

@@ -5,10 +5,10 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// spared records that messages which were adopted from another cluster may exceed the queue's length limits, until those limits change or
+// adoptionExemption records that messages which were adopted from another cluster may exceed the queue's length limits, until those limits change or
 // anybody else publishes. Until then, the origin (the publisher) of those messages is pinned in the replicated table of origins, so that
 // each new master finds it there and continues the exemption.
-type spared struct {
+type adoptionExemption struct {
 	origin *backingqueue.OriginID // the pinned origin, or nil if no message is exempt
 	limits limits
 }
@@ -16,16 +16,16 @@ type spared struct {
 // exemptAdopted suspends the trimming of the queue for an adopted message, and pins its origin so that later masters do the
 // same.
 func (p *Process) exemptAdopted(id backingqueue.OriginID) {
-	if p.spared.origin == nil {
-		p.spared.origin = p.pin(id)
+	if p.adoptionExemption.origin == nil {
+		p.adoptionExemption.origin = p.pin(id)
 	}
-	p.spared.limits = p.limits()
+	p.adoptionExemption.limits = p.limits()
 }
 
 // endAdoptedExemption lets the length limits apply to adopted messages again, and lets their origin be closed.
 func (p *Process) endAdoptedExemption() {
-	if origin := p.spared.origin; origin != nil {
-		p.spared = spared{}
+	if origin := p.adoptionExemption.origin; origin != nil {
+		p.adoptionExemption = adoptionExemption{}
 		p.unpin(origin)
 		p.closeUnpinned()
 	}
@@ -33,7 +33,7 @@ func (p *Process) endAdoptedExemption() {
 
 // loadAdoptedExemption continues an exemption that an earlier master has begun.
 func (p *Process) loadAdoptedExemption() {
-	if p.originTable == nil || !p.limited() {
+	if p.originTable == nil || !p.hasLengthLimit() {
 		return
 	}
 	for _, line := range p.originTable.Origins() {

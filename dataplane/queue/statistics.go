@@ -11,7 +11,7 @@ import (
 
 // statistics counts what has happened to the queue's messages at this node, over all its terms.
 type statistics struct {
-	tally    traffic.Tally
+	tally    traffic.Counters
 	window   traffic.Window
 	growth   traffic.Growth
 	discards info.Discards
@@ -29,7 +29,7 @@ type Counters struct {
 	KeptLetters               int        // those of DeadLetters that count as messages of the queue (Settings.KeepLetters)
 	Held                      int        // publishes that wait for the ring's window
 	Waiting                   int        // nodes that have not attached since the promotion
-	Sole                      *Consumer  // the active consumer of a queue with a single active consumer, or nil
+	SingleActive              *Consumer  // the active consumer of a queue with a single active consumer, or nil
 	Exclusive                 *Consumer  // the exclusive consumer, or nil
 	Defects                   uint64     // protocol violations by nodes, such as gaps in numbers or exceeded windows
 	Messages                  info.Messages
@@ -37,7 +37,7 @@ type Counters struct {
 	Discards                  info.Discards
 	Rejected                  uint64  // messages that clients have rejected, with or without requeueing
 	Capacity                  float64 // the share of the last seconds in which a consumer had room
-	Steady                    bool    // rates and capacity stay the same if only time passes
+	IsStable                  bool    // rates and capacity stay the same if only time passes
 }
 
 // Consumer is a consumer of the queue, and its node.
@@ -57,13 +57,13 @@ func (p *Process) Counters() Counters {
 	if p.set.KeepLetters {
 		c.KeptLetters = c.DeadLetters
 	}
-	c.Capacity, c.Steady = p.consumers.capacity()
-	c.Steady = c.Steady && p.stats.window.Still(&p.stats.tally) && p.failuresSteady()
+	c.Capacity, c.IsStable = p.consumers.capacity()
+	c.IsStable = c.IsStable && p.stats.window.IsIdle(&p.stats.tally) && p.failuresSteady()
 	if e := p.consumers.exclusive; e != nil {
 		c.Exclusive = &Consumer{e.args, e.node.id}
 	}
 	if s := p.turns.activeConsumer; s != nil {
-		c.Sole = &Consumer{s.args, s.node.id}
+		c.SingleActive = &Consumer{s.args, s.node.id}
 	}
 	for _, n := range p.order {
 		if n.awaited {
@@ -75,7 +75,7 @@ func (p *Process) Counters() Counters {
 		next, _ := p.retries.first()
 		c.Delayed, c.NextRetry, c.LastRetry = p.retries.count, next.at, p.retries.latest
 		c.Messages.Growth = new(p.stats.growth.Rates())
-		c.Steady = c.Steady && p.stats.growth.Still(c.Ready, c.Unacked)
+		c.IsStable = c.IsStable && p.stats.growth.IsIdle(c.Ready, c.Unacked)
 	}
 	return c
 }
@@ -120,7 +120,7 @@ func (cs *consumers) capacity() (share float64, steady bool) {
 
 // countDelivery counts a delivery under the counter acked, or under free if it needs no acknowledgement. If again is true, it also counts a
 // redelivery.
-func (s *statistics) countDelivery(noAck bool, acked, free info.Deed, again bool) {
+func (s *statistics) countDelivery(noAck bool, acked, free info.Operation, again bool) {
 	if noAck {
 		acked = free
 	}

@@ -14,8 +14,8 @@ func TestConsumerCapacity(t *testing.T) {
 	r := newRig(t, queue.Options{})
 	want := func(when string, share float64, steady bool) {
 		t.Helper()
-		if c := r.proc.Counters(); math.Abs(c.Capacity-share) > 0.02 || c.Steady != steady {
-			t.Errorf("%s: capacity %.3f, steady: %t; want %.2f, %t", when, c.Capacity, c.Steady, share, steady)
+		if c := r.proc.Counters(); math.Abs(c.Capacity-share) > 0.02 || c.IsStable != steady {
+			t.Errorf("%s: capacity %.3f, steady: %t; want %.2f, %t", when, c.Capacity, c.IsStable, share, steady)
 		}
 	}
 	r.at(r.now + 1000)
@@ -58,11 +58,11 @@ func TestDeathsAreCounted(t *testing.T) {
 		r.stable()
 		r.must(r.proc.LettersDone(positions(r.letters...)))
 		for cause, n := range map[info.Cause]uint64{info.OverDeliveryLimit: 1, info.Rejected: 2, info.Expired: 3, info.OverLength: 4} {
-			want := info.Deaths{Cause: cause.String(), Quorum: true, Dropped: n}
+			want := info.DiscardCounts{Cause: cause.String(), Quorum: true, Dropped: n}
 			if letters {
 				want.Dropped, want.DeadLettered = 0, n
 			}
-			if got := deaths.All()[info.Causes+cause]; got != want {
+			if got := deaths.All()[info.NumCauses+cause]; got != want {
 				t.Errorf("%+v, want %+v", got, want)
 			}
 		}
@@ -81,7 +81,7 @@ func TestWaitingDeadLetterIsCountedOnce(t *testing.T) {
 	r.epoch++
 	r.begin(false)
 	r.stable()
-	if got := deaths.All()[info.Causes+info.OverDeliveryLimit]; got.AtLeastOnce != 1 || len(r.letters) != 2 {
+	if got := deaths.All()[info.NumCauses+info.OverDeliveryLimit]; got.AtLeastOnce != 1 || len(r.letters) != 2 {
 		t.Errorf("%+v after %d letters, want one of two", got, len(r.letters))
 	}
 }

@@ -45,7 +45,7 @@ const (
 
 // stream is the kind of queue that keeps its messages, in the order of their times, until its retention ends.
 type stream struct {
-	defaults
+	defaultKind
 	*term
 	log LogBacking
 	// persisted is the position before which the view has all messages on disk. safe is the position before which
@@ -91,7 +91,7 @@ func (s *stream) stamp(m *message.Message) { s.stampTime(m, s.now) }
 
 // stampRestored lets a message from the backup of a stream keep its time, and its position if the stream has not passed
 // that. A message without a time is stamped like a publish.
-func (s *stream) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
+func (s *stream) stampRestored(_ backingqueue.OriginID, m *RestoreMessage) error {
 	at := s.now
 	if m.Message.Expiry != 0 {
 		s.keepPosition(m.Position)
@@ -120,7 +120,7 @@ func (s *stream) keepPosition(position uint64) (kept bool) {
 // admit stores a message that is adopted from another cluster at its original offset, and refuses it if the stream has passed that offset
 // already.
 func (s *stream) admit(o *originState, m *message.Message) verdict {
-	if o.marked(protocol.AdoptMark) { // the publisher moves messages for an adoption
+	if o.hasFlag(protocol.AdoptMark) { // the publisher moves messages for an adoption
 		if position, has := s.opt.Log.PositionOf(m); has && !s.keepPosition(position) {
 			return refuse
 		}
@@ -189,7 +189,7 @@ func (s *stream) agedEnd(limit uint64) uint64 {
 	if !age.Set {
 		return 0
 	}
-	end, err := backingqueue.Since(s.b, limit, s.now.Add(-age.Value))
+	end, err := backingqueue.FirstPositionSince(s.b, limit, s.now.Add(-age.Value))
 	s.fail("find the messages that are too old", err)
 	if err != nil {
 		return 0

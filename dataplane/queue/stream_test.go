@@ -103,16 +103,16 @@ func TestStreamWakesUntilItsRetentionIsMet(t *testing.T) {
 	r := streamOf(t, queue.Limits{FlushRetention: 1}, "a", "b", "c", "d", "e", "f")
 	r.b.logPersisted(7)
 	r.set(queue.Settings{Retention: queue.Retention{MaxBytes: limit(0)}})
-	wantEqual(t, "wake", r.proc.Wake(), 2500)
+	wantEqual(t, "wake", r.proc.NextWakeTime(), 2500)
 	r.at(2500)
 	if len(r.b.Seqs) == 1 {
 		t.Fatal("one Flush has removed more than its limit allows")
 	}
-	for i := 0; i < 10 && r.proc.Wake() == r.now; i++ {
+	for i := 0; i < 10 && r.proc.NextWakeTime() == r.now; i++ {
 		r.run()
 	}
 	r.wantHeld("f")
-	wantEqual(t, "wake with one message", r.proc.Wake(), 0)
+	wantEqual(t, "wake with one message", r.proc.NextWakeTime(), 0)
 }
 
 func TestAdoptedMessagesKeepTheirOffsets(t *testing.T) {
@@ -128,10 +128,10 @@ func TestRestoredStreamKeepsItsTimesAndOffsets(t *testing.T) {
 	r.at(1000)
 	r.beginRestore(false)
 	r.restore(1,
-		queue.Restoring{Position: 4, Message: message.Message{Expiry: 300}},
-		queue.Restoring{Position: 2, Message: message.Message{Expiry: 400}},
-		queue.Restoring{Position: 8, Message: message.Message{Expiry: 5000}},
-		queue.Restoring{Position: 20})
+		queue.RestoreMessage{Position: 4, Message: message.Message{Expiry: 300}},
+		queue.RestoreMessage{Position: 2, Message: message.Message{Expiry: 400}},
+		queue.RestoreMessage{Position: 8, Message: message.Message{Expiry: 5000}},
+		queue.RestoreMessage{Position: 20})
 	wantEqual(t, "positions", r.b.Seqs, []uint64{4, 5, 8, 9})
 	wantEqual(t, "times", r.times(), []clock.Even{300, 400, 1000, 1000})
 }

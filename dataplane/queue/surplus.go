@@ -37,8 +37,8 @@ func surplusOf(counts map[backingqueue.OriginID]uint64) surplus {
 	return surplus{messages: int(count(surplusMessages)), bytes: int64(count(surplusBytes)), last: count(surplusLast)}
 }
 
-// Surplus is by how much the limits are raised.
-func (p *Process) Surplus() (by info.Surplus) {
+// LimitIncrease is by how much the limits are raised.
+func (p *Process) LimitIncrease() (by info.LimitIncrease) {
 	if p.set.MaxLength.Set {
 		by.Messages = int64(p.restores.surplus.messages)
 	}
@@ -62,7 +62,7 @@ func (p *Process) reviewSurplus() {
 	if unconcerned || !p.active() {
 		return
 	}
-	drops, over := p.limited() && p.set.Overflow == DropHead, p.exceedsLimits(len(p.unacked), p.unackedBytes)
+	drops, over := p.hasLengthLimit() && p.set.Overflow == DropHead, p.exceedsLimits(len(p.unacked), p.unackedBytes)
 	lowered := s.limits != limits{} && p.limits().below(s.limits)
 	switch stats := p.b.Stats(); {
 	// The first case raises the surplus. The second keeps it while surplus messages are still stored, or while the queue with its

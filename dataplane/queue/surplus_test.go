@@ -31,17 +31,17 @@ func (r *rig) finish(bodies ...string) {
 }
 
 func TestSurplusRaisesTheLimitsUntilItsMessagesHaveLeft(t *testing.T) {
-	for surplus, s := range map[info.Surplus]queue.Settings{{Messages: 4}: {MaxLength: limit(2)}, {Bytes: 4}: {MaxBytes: limit(2)}} {
+	for surplus, s := range map[info.LimitIncrease]queue.Settings{{Messages: 4}: {MaxLength: limit(2)}, {Bytes: 4}: {MaxBytes: limit(2)}} {
 		r := withSurplus(t, s)
 		r.failover("c", len(r.b.log), true)
 		r.fill("e f g")
 		r.wantHeld("b c d e f g")
 		r.finish("b", "c")
-		wantEqual(t, "with its last message", r.proc.Surplus(), surplus)
+		wantEqual(t, "with its last message", r.proc.LimitIncrease(), surplus)
 		r.finish("d")
-		wantEqual(t, "while the queue is beyond its own limit", r.proc.Surplus(), surplus)
+		wantEqual(t, "while the queue is beyond its own limit", r.proc.LimitIncrease(), surplus)
 		r.finish("e")
-		wantEqual(t, "within the limit", r.proc.Surplus(), info.Surplus{})
+		wantEqual(t, "within the limit", r.proc.LimitIncrease(), info.LimitIncrease{})
 		r.failover("b", len(r.b.log), false)
 		r.fill("h")
 		r.wantHeld("g h")
@@ -75,7 +75,7 @@ func TestOnlyAStricterLimitEndsASurplus(t *testing.T) {
 
 func TestQueueThatDropsNothingHasNoSurplus(t *testing.T) {
 	r := withSurplus(t, queue.Settings{MaxLength: limit(2), Overflow: queue.RejectPublish})
-	wantEqual(t, "surplus", r.proc.Surplus(), info.Surplus{})
+	wantEqual(t, "surplus", r.proc.LimitIncrease(), info.LimitIncrease{})
 }
 
 func TestSealKeepsWhatConsumersGiveBackToAFullQueue(t *testing.T) {
@@ -83,7 +83,7 @@ func TestSealKeepsWhatConsumersGiveBackToAFullQueue(t *testing.T) {
 	r.set(queue.Settings{MaxLength: limit(2), Held: queue.HeldBySeal})
 	r.consume("c", 1, origin.Consume{Prefetch: 2})
 	r.fill("a b")
-	wantEqual(t, "surplus of a queue within its limit", r.proc.Surplus(), info.Surplus{})
+	wantEqual(t, "surplus of a queue within its limit", r.proc.LimitIncrease(), info.LimitIncrease{})
 	r.fill("c")
 	r.atts["c"].CloseChannel(ch(1))
 	r.run()

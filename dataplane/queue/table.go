@@ -21,8 +21,8 @@ import (
 // A held row is a message that is to be published later, such as an MQTT will. Releasing it forwards it to its target queues as a "letter",
 // by the mechanism of dead letters.
 
-// Keys decodes the key and the change from a message of a table.
-type Keys interface {
+// KeyDecoder decodes the key and the change from a message of a table.
+type KeyDecoder interface {
 	Of(*message.Message) (key string, change Change)
 }
 
@@ -101,7 +101,7 @@ func newRows() *rows {
 // rowsByDueTime orders the heap of the rows that have a due time, with the earliest on top.
 var rowsByDueTime = minheap.Order[*row]{
 	Less:   func(a, b *row) bool { return a.due < b.due || (a.due == b.due && a.seq < b.seq) },
-	Placed: func(r *row, index int) { r.at = index },
+	OnMove: func(r *row, index int) { r.at = index },
 }
 
 // setDue changes when a row is due.
@@ -141,7 +141,7 @@ func (t *rows) drop(r *row) {
 
 // table is the kind of queue whose messages are changes of rows.
 type table struct {
-	defaults
+	defaultKind
 	*term
 	*rows
 	letters forwarder

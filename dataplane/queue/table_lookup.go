@@ -11,8 +11,8 @@ import (
 type Query struct {
 	Prefix string
 	From   string // the lowest key to return
-	// Most, unless it is 0, is how many bytes the messages of the page may have; see Page.Needs.
-	Most int64
+	// MaxBytes, unless it is 0, is how many bytes the messages of the page may have; see Page.NeededBytes.
+	MaxBytes int64
 	// Match selects among the keys with the prefix, and says whether the row's message is wanted, too.
 	Match func(key string, held bool) (selected, withMessage bool)
 }
@@ -31,17 +31,17 @@ type Page struct {
 	// Next is the Query.From of the next page, if there is More.
 	Next string
 	More bool
-	// Needs is the size of the page if it exceeds Query.Most. The page has no rows then.
-	Needs int64
-	// Leaving is set if released messages have not reached all their targets yet, and their keys share the prefix's part before the first
+	// NeededBytes is the size of the page if it exceeds Query.MaxBytes. The page has no rows then.
+	NeededBytes int64
+	// ReleasePending is set if released messages have not reached all their targets yet, and their keys share the prefix's part before the first
 	// KeySeparator.
-	Leaving bool
+	ReleasePending bool
 }
 
 // Lookup returns rows of a table in the order of their keys. After ErrIdle the caller should ask again in a moment, perhaps at another
 // node.
 func (p *Process) Lookup(q Query) (page Page, err error) {
-	if t, ok := p.kind.(*table); ok && p.delivers() && t.allChangesApplied() {
+	if t, ok := p.kind.(*table); ok && p.mayDeliver() && t.allChangesApplied() {
 		return t.lookup(q)
 	}
 	return page, ErrIdle
@@ -51,7 +51,7 @@ func (p *Process) Lookup(q Query) (page Page, err error) {
 // expired.
 func (t *table) lookup(q Query) (page Page, err error) {
 	owner, _, _ := strings.Cut(q.Prefix, KeySeparator)
-	page.Leaving = t.leaving[owner] > 0
+	page.ReleasePending = t.leaving[owner] > 0
 	keys, bytes := 0, int64(0)
 	var seqs []uint64 // the position of each row, or 0 if its message is not wanted
 	t.byKey.Ascend(max(q.Prefix, q.From), func(key string, r *row) bool {
@@ -74,8 +74,8 @@ func (t *table) lookup(q Query) (page Page, err error) {
 		}
 		return true
 	})
-	if q.Most > 0 && bytes > q.Most {
-		return Page{Needs: bytes}, nil
+	if q.MaxBytes > 0 && bytes > q.MaxBytes {
+		return Page{NeededBytes: bytes}, nil
 	}
 	page.Rows, err = withMessages(t.b, page.Rows, seqs)
 	return page, err

@@ -26,7 +26,7 @@ func (p *Process) NoteService(usable bool) {
 		return
 	}
 	r := &t.respite
-	serves := usable && p.delivers()
+	serves := usable && p.mayDeliver()
 	if !r.known || (r.serving && !serves) {
 		*r = respite{known: true, before: p.b.Stats().NextSeq}
 	}

@@ -15,7 +15,7 @@ import (
 // HoldingKeys are the Keys of a table that has held rows: messages that are kept until they are released, that is, forwarded to their
 // target queues (see Hold).
 type HoldingKeys interface {
-	Keys
+	KeyDecoder
 	// AsSend converts a Hold change into a Send change with the same key and message.
 	AsSend(hold message.Message) (message.Message, error)
 }
@@ -23,7 +23,7 @@ type HoldingKeys interface {
 // stampRestored decides what a table stores for a change from a backup. If the parent row of a held message exists but did not come from
 // this restore, that row has replaced the backup's parent. The held message must then be forwarded, as if its parent had ended, so it is
 // stored as a Send. The decision has to be in the stored message, because a later master cannot tell which rows came from a restore.
-func (t *table) stampRestored(id backingqueue.OriginID, m *Restoring) (err error) {
+func (t *table) stampRestored(id backingqueue.OriginID, m *RestoreMessage) (err error) {
 	for t.active() && !t.allChangesApplied() {
 		t.load()
 	}

@@ -154,9 +154,9 @@ func TestLookupReadsOnlyWhatIsWantedAndFits(t *testing.T) {
 	page, _ := r.lookup(queue.Query{Match: func(key string, held bool) (bool, bool) { return held, key == "b" }})
 	wantEqual(t, "held rows", page.Rows, []queue.Row{{Key: "b", Message: message.Message{Body: body("hold b 2")}}, {Key: "c", Releasing: true}})
 
-	page, _ = r.lookup(queue.Query{Most: 22})
-	wantEqual(t, "a page that is too large", page, queue.Page{Needs: 23})
-	page, _ = r.lookup(queue.Query{Most: 23})
+	page, _ = r.lookup(queue.Query{MaxBytes: 22})
+	wantEqual(t, "a page that is too large", page, queue.Page{NeededBytes: 23})
+	page, _ = r.lookup(queue.Query{MaxBytes: 23})
 	wantEqual(t, "rows of a page that just fits", len(page.Rows), 3)
 }
 
@@ -171,7 +171,7 @@ func TestLookupSaysWhoseMessagesAreLeaving(t *testing.T) {
 	r := newTable(t, queue.Limits{})
 	leaving := func(owner string) bool {
 		page, _ := r.lookup(queue.Query{Prefix: owner + queue.KeySeparator})
-		return page.Leaving
+		return page.ReleasePending
 	}
 	r.play("send a/x 1, send a/y 2")
 	wantEqual(t, "another owner", leaving("b"), false)
@@ -235,9 +235,9 @@ func TestReleaseWaitsForARespiteAfterAnInterruption(t *testing.T) {
 	r.set(queue.Settings{Respite: 2000})
 	r.proc.NoteService(true)
 	r.play("hold a 1, release a @10000")
-	wantEqual(t, "wake long before the release", r.proc.Wake(), 8000)
+	wantEqual(t, "wake long before the release", r.proc.NextWakeTime(), 8000)
 	r.at(8000)
-	wantEqual(t, "wake shortly before the release", r.proc.Wake(), 8500)
+	wantEqual(t, "wake shortly before the release", r.proc.NextWakeTime(), 8500)
 
 	r.proc.NoteService(false)
 	r.play("at 10000, at 11000")
@@ -253,11 +253,11 @@ func TestReleaseWaitsForARespiteAfterAnInterruption(t *testing.T) {
 func TestRestoredRowOutlivesItsExpiryWhileChildrenMayFollow(t *testing.T) {
 	r := newTable(t, queue.Limits{})
 	restore := r.beginRestore(true)
-	r.restore(1, queue.Restoring{Message: message.Message{Body: body("put a/s 1"), Expiry: 100}},
-		queue.Restoring{Message: message.Message{Body: body("put b 2"), Expiry: 100}})
+	r.restore(1, queue.RestoreMessage{Message: message.Message{Body: body("put a/s 1"), Expiry: 100}},
+		queue.RestoreMessage{Message: message.Message{Body: body("put b 2"), Expiry: 100}})
 	r.play("at 100")
 	r.wantHeld("put a/s 1")
-	r.restore(3, queue.Restoring{Message: message.Message{Body: body("hold a/s/x 3")}})
+	r.restore(3, queue.RestoreMessage{Message: message.Message{Body: body("hold a/s/x 3")}})
 	r.must(restore.End())
 	r.play("at 600")
 	r.wantSent([]string{"3"})

@@ -9,7 +9,7 @@ import (
 )
 
 // In a queue with a single active consumer, the consumers take turns (mirroring.md, Single active consumers). Each consumer's node keeps
-// the consumer's place in the order (protocol.Turn), and reports it when it attaches to a new master, so the order survives a failover. A
+// the consumer's place in the order (protocol.ConsumerRank), and reports it when it attaches to a new master, so the order survives a failover. A
 // consumer that becomes active is given nothing while an earlier one holds messages.
 
 // turns knows which consumer of a queue with a single active consumer is active, and which ones are next.
@@ -22,21 +22,21 @@ type turns struct {
 	former []*consumer
 }
 
-// moment returns a new Moment, which is later than all that any master of the queue has made before.
-func (t *turns) moment() protocol.Moment {
+// moment returns a new LogicalTime, which is later than all that any master of the queue has made before.
+func (t *turns) moment() protocol.LogicalTime {
 	t.moments++
-	return protocol.Moment{Epoch: t.epoch, Count: t.moments}
+	return protocol.LogicalTime{Epoch: t.epoch, Count: t.moments}
 }
 
 // sendTurn sends the consumer's place to its node, which keeps it for the next master.
 func (c *consumer) sendTurn() {
-	c.node.send(&protocol.Reply{Header: c.node.head(), Consumer: c.args.ID, Turn: c.args.Turn})
+	c.node.send(&protocol.Reply{Header: c.node.head(), Consumer: c.args.ID, Rank: c.args.Rank})
 }
 
 // join adds a consumer behind the others, or in the place that it had under the last master.
 func (t *turns) join(c *consumer) {
-	if c.args.Turn.Came == (protocol.Moment{}) {
-		c.args.Turn.Came = t.moment()
+	if c.args.Rank.Registered == (protocol.LogicalTime{}) {
+		c.args.Rank.Registered = t.moment()
 		c.sendTurn()
 	}
 	c.idle = true // it gets no deliveries until begin
@@ -70,7 +70,7 @@ func (t *turns) activateNextIfNone() {
 func (t *turns) makeActive(c *consumer) {
 	byTurn.Remove(&t.waiting, c.at)
 	t.activeConsumer = c
-	c.args.Turn.Active = t.moment()
+	c.args.Rank.Activated = t.moment()
 	c.sendTurn()
 }
 
@@ -81,7 +81,7 @@ func (t *turns) resume() {
 		return
 	}
 	last := slices.MaxFunc(t.waiting, func(a, b *consumer) int {
-		return cmp.Or(cmp.Compare(min(a.unacked, 1), min(b.unacked, 1)), a.args.Turn.Active.Compare(b.args.Turn.Active))
+		return cmp.Or(cmp.Compare(min(a.unacked, 1), min(b.unacked, 1)), a.args.Rank.Activated.Compare(b.args.Rank.Activated))
 	})
 	t.makeActive(last) // on a tie MaxFunc returns the first, whose turn is next
 }
@@ -131,7 +131,7 @@ func (t *turns) stepDown() bool {
 	if c.unacked > 0 {
 		return false
 	}
-	c.args.Turn.Active = protocol.Moment{}
+	c.args.Rank.Activated = protocol.LogicalTime{}
 	c.sendTurn()
 	byTurn.Push(&t.waiting, c)
 	t.makeActive(t.waiting[0])
@@ -168,7 +168,7 @@ func (c *consumer) replacesCarrier(former *consumer) bool {
 // highest priority.
 var byTurn = minheap.Order[*consumer]{
 	Less: func(a, b *consumer) bool {
-		return cmp.Or(cmp.Compare(b.args.Priority, a.args.Priority), a.args.Turn.Came.Compare(b.args.Turn.Came)) < 0
+		return cmp.Or(cmp.Compare(b.args.Priority, a.args.Priority), a.args.Rank.Registered.Compare(b.args.Rank.Registered)) < 0
 	},
-	Placed: func(c *consumer, index int) { c.at = index },
+	OnMove: func(c *consumer, index int) { c.at = index },
 }

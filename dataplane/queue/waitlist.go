@@ -18,7 +18,7 @@ type waitlist struct {
 	// latest is a time by which all messages are due.
 	latest clock.Even
 	// times gives the stored due times, by which stale entries are recognised.
-	times interface{ Due(seq uint64) clock.Even }
+	times interface{ RetryTime(seq uint64) clock.Even }
 }
 
 // has reports whether the message at seq waits for a retry.
@@ -84,7 +84,7 @@ func (w *waitlist) clearBits(word uint64, r backingqueue.Range) {
 }
 
 // stale reports whether an entry of byTime is outdated: its message no longer waits, or is due at another time.
-func (w *waitlist) stale(l later) bool { return !w.has(l.seq) || w.times.Due(l.seq) != l.at }
+func (w *waitlist) stale(l later) bool { return !w.has(l.seq) || w.times.RetryTime(l.seq) != l.at }
 
 // tidy removes stale entries from the top of byTime, and gives memory back when most of it is unused.
 func (w *waitlist) tidy() {

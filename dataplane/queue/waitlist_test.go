@@ -11,7 +11,7 @@ import (
 
 type dueTimes map[uint64]clock.Even
 
-func (d dueTimes) Due(seq uint64) clock.Even { return d[seq] }
+func (d dueTimes) RetryTime(seq uint64) clock.Even { return d[seq] }
 
 func TestWaitlistAgreesWithAMap(t *testing.T) {
 	rng, model := rand.New(rand.NewPCG(1, 2)), dueTimes{}

@@ -25,13 +25,13 @@ func (w *workshop) task(millis int64) {
 
 func (w *workshop) wantTaskTimes(usual, longest int64) {
 	w.t.Helper()
-	work := w.proc.Work()
+	work := w.proc.ConsumerProgress()
 	wantEqual(w.t, "usual and longest time", [2]int64{work.Usual, work.Longest}, [2]int64{usual, longest})
 }
 
 func (w *workshop) wantTrend(period, change, finished, repeats int64) {
 	w.t.Helper()
-	work := w.proc.Work()
+	work := w.proc.ConsumerProgress()
 	got := [4]int64{work.Period, work.Change, work.Finished, work.Repeats}
 	wantEqual(w.t, "period, change, finished and repeats", got, [4]int64{period, change, finished, repeats})
 }
@@ -54,7 +54,7 @@ func TestTrendCoversAtLeastFifteenSeconds(t *testing.T) {
 	w.wantTrend(15_000, 1, 0, 0)
 	w.at(morning + 100_000)
 	w.wantTrend(15_000, 0, 0, 0)
-	wantEqual(t, "last time without a ready message", w.proc.Work().Dry, morning)
+	wantEqual(t, "last time without a ready message", w.proc.ConsumerProgress().Dry, morning)
 	w.at(morning) // the clock is set back
 	w.wantTrend(0, 0, 0, 0)
 }
@@ -82,17 +82,17 @@ func TestTaskTimesAreAveragedAndTheLongestIsKeptForADay(t *testing.T) {
 func TestWaitingBehindALargePrefetchIsNoWork(t *testing.T) {
 	w := newWorkshop(t)
 	w.consume("c", 1, origin.Consume{})
-	for _, b := range w.publish(2 * info.Hoard) {
+	for _, b := range w.publish(2 * info.MaxAssumedInProgress) {
 		w.at(w.now + 100)
 		w.ack("c", 1, b)
 	}
-	wantEqual(t, "longest time", w.proc.Work().Longest, 100*info.Hoard)
+	wantEqual(t, "longest time", w.proc.ConsumerProgress().Longest, 100*info.MaxAssumedInProgress)
 }
 
 func TestNewMasterTimesOnlyTasksWhoseBeginningItKnows(t *testing.T) {
 	w := newWorkshop(t)
 	w.consume("c", 1, origin.Consume{})
-	w.publish(info.Hoard + 3)
+	w.publish(info.MaxAssumedInProgress + 3)
 	w.failover("b", len(w.b.log), true)
 	w.at(w.now + 700)
 	w.ack("c", 1, "1")
@@ -109,7 +109,7 @@ func TestWorkNamesTheConsumersThatHoldMessages(t *testing.T) {
 	w := newWorkshop(t)
 	w.consume("c", 1, origin.Consume{Tag: "slow", Prefetch: 1})
 	w.publish(1)
-	wantEqual(t, "the fullest while nobody holds several", w.proc.Work().Fullest, nil)
+	wantEqual(t, "the fullest while nobody holds several", w.proc.ConsumerProgress().Fullest, nil)
 	w.at(morning + 1000)
 	w.consume("b", 2, origin.Consume{Tag: "full", Prefetch: 3})
 	w.publish(3)
@@ -118,17 +118,17 @@ func TestWorkNamesTheConsumersThatHoldMessages(t *testing.T) {
 	w.at(morning + 2000)
 	w.ack("b", 2, "2")
 	w.consume("c", 4, origin.Consume{Tag: "idle"})
-	slow := info.Holder{
+	slow := info.UnackedConsumer{
 		Channel: info.PID{Node: "c", Creation: 1, ID: 1, Serial: 1}, Tag: "slow", Messages: 1, Since: morning, Reached: morning, Prefetch: 1,
 	}
-	full := info.Holder{
+	full := info.UnackedConsumer{
 		Channel: info.PID{Node: "b", Creation: 1, ID: 1, Serial: 2}, Tag: "full", Messages: 2,
 		Since: morning + 2000, Reached: morning + 1000, Prefetch: 3,
 	}
-	wantEqual(t, "quiet consumers", w.proc.Work().Quiet, []info.Holder{slow, full})
-	wantEqual(t, "the fullest", w.proc.Work().Fullest, &full)
+	wantEqual(t, "quiet consumers", w.proc.ConsumerProgress().Quiet, []info.UnackedConsumer{slow, full})
+	wantEqual(t, "the fullest", w.proc.ConsumerProgress().Fullest, &full)
 	w.failover("b", len(w.b.log), true)
-	wantEqual(t, "quiet since before this master", w.proc.Work().Quiet[0].Earlier, true)
+	wantEqual(t, "quiet since before this master", w.proc.ConsumerProgress().Quiet[0].Earlier, true)
 }
 
 func TestHoldingsTellTheAgeOfEachConsumersOldestMessage(t *testing.T) {
@@ -140,7 +140,7 @@ func TestHoldingsTellTheAgeOfEachConsumersOldestMessage(t *testing.T) {
 	w.publish(2)
 	w.consume("c", 2, origin.Consume{})
 	w.at(morning + 5000)
-	wantEqual(t, "holdings", w.proc.Holdings(), []info.Holding{
+	wantEqual(t, "holdings", w.proc.UnackedStats(), []info.UnackedStats{
 		{Consumer: info.ConsumerID{Node: "c", Incarnation: 1, Number: 1}, Messages: 2, Age: 5, AgeAtLeast: true},
 		{Consumer: info.ConsumerID{Node: "c", Incarnation: 1, Number: 2}, Messages: 1, Age: 3},
 	})
@@ -148,27 +148,27 @@ func TestHoldingsTellTheAgeOfEachConsumersOldestMessage(t *testing.T) {
 
 func TestOldestReturnedMessageIsFollowedWhileItStays(t *testing.T) {
 	w := newWorkshop(t)
-	want := func(when string, want info.Returns) {
+	want := func(when string, want info.RequeueStats) {
 		t.Helper()
-		wantEqual(t, when, w.proc.Work().Poison, want)
+		wantEqual(t, when, w.proc.ConsumerProgress().Poison, want)
 	}
 	w.publish(3)
 	w.get("c", 1)
 	w.requeue("c", 1, "1")
-	want("after a look", info.Returns{})
+	want("after a look", info.RequeueStats{})
 	w.consume("c", 1, origin.Consume{})
 	w.requeue("c", 1, "2")
 	w.at(morning + 10)
 	w.requeue("c", 1, "2", "3")
-	want("the older of two", info.Returns{Times: 2, First: morning, Last: morning + 10})
-	w.atts["c"].Return(ch(1), w.idsOf("c", []string{"1"}), origin.Return{Asked: true, Cause: protocol.Failed})
+	want("the older of two", info.RequeueStats{Times: 2, First: morning, Last: morning + 10})
+	w.atts["c"].Return(ch(1), w.idsOf("c", []string{"1"}), origin.Return{ByClient: true, Cause: protocol.Failed})
 	w.run()
-	want("a still older one", info.Returns{Times: 1, First: morning + 10, Last: morning + 10})
+	want("a still older one", info.RequeueStats{Times: 1, First: morning + 10, Last: morning + 10})
 	w.ack("c", 1, "1")
-	want("after it has left", info.Returns{})
+	want("after it has left", info.RequeueStats{})
 	w.atts["c"].CloseChannel(ch(1))
 	w.run()
-	want("after its worker has gone", info.Returns{Times: 1, First: morning + 10, Last: morning + 10, Abandoned: true})
+	want("after its worker has gone", info.RequeueStats{Times: 1, First: morning + 10, Last: morning + 10, Abandoned: true})
 }
 
 func TestGetAttendsToAQueue(t *testing.T) {
@@ -176,7 +176,7 @@ func TestGetAttendsToAQueue(t *testing.T) {
 	w.task(500)
 	attended := w.now
 	w.at(w.now + 1000)
-	wantEqual(t, "attended", w.proc.Work().Attended, attended)
+	wantEqual(t, "attended", w.proc.ConsumerProgress().Attended, attended)
 }
 
 func TestQueueHasConsumersOfItsOwnWhenTheyStayOrComeBack(t *testing.T) {
@@ -198,19 +198,19 @@ func TestQueueHasConsumersOfItsOwnWhenTheyStayOrComeBack(t *testing.T) {
 		"works for less":          {steps{stay(59_999, 1), leave, pause(60_000)}, false},
 		"only waits":              {steps{stay(60_000, 0)}, false},
 		"waits and leaves":        {steps{stay(60_000, 0), leave}, true},
-		"comes back":              {steps{stay(0, info.Hoard), leave, pause(60_000), stay(0, 1)}, true},
-		"comes back early":        {steps{stay(0, info.Hoard), leave, pause(59_999), stay(0, 1)}, false},
-		"comes back for a few":    {steps{stay(0, info.Hoard-1), leave, pause(60_000), stay(0, 1)}, false},
-		"takes many in one visit": {steps{stay(0, 2*info.Hoard), leave, pause(60_000)}, false},
+		"comes back":              {steps{stay(0, info.MaxAssumedInProgress), leave, pause(60_000), stay(0, 1)}, true},
+		"comes back early":        {steps{stay(0, info.MaxAssumedInProgress), leave, pause(59_999), stay(0, 1)}, false},
+		"comes back for a few":    {steps{stay(0, info.MaxAssumedInProgress-1), leave, pause(60_000), stay(0, 1)}, false},
+		"takes many in one visit": {steps{stay(0, 2*info.MaxAssumedInProgress), leave, pause(60_000)}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorkshop(t)
 			for _, step := range c.steps {
 				step(w)
 			}
-			wantEqual(t, "consumed", w.proc.Work().Consumed, c.consumed)
+			wantEqual(t, "consumed", w.proc.ConsumerProgress().Consumed, c.consumed)
 			w.failover("b", len(w.b.log), true)
-			wantEqual(t, "consumed, for the next master", w.proc.Work().Consumed, c.consumed)
+			wantEqual(t, "consumed, for the next master", w.proc.ConsumerProgress().Consumed, c.consumed)
 		})
 	}
 }
@@ -232,7 +232,7 @@ func TestTaskTimesAreStoredOnlyWhenTheyHaveChangedMuch(t *testing.T) {
 		w.task(step.task)
 		wantEqual(t, "stored longest time after task "+strconv.Itoa(i), w.b.consumerStats.Longest, step.storedLongest)
 	}
-	usual := w.proc.Work().Usual
+	usual := w.proc.ConsumerProgress().Usual
 	w.failover("b", len(w.b.log), true)
 	w.wantTaskTimes(usual, 20_001)
 }
@@ -248,6 +248,6 @@ func TestMessageIsNotBlamedForAReturnThatNoClientCaused(t *testing.T) {
 		excuse(w)
 		w.atts["c"].CloseChannel(ch(1))
 		w.run()
-		wantEqual(t, name, w.proc.Work().Poison, info.Returns{})
+		wantEqual(t, name, w.proc.ConsumerProgress().Poison, info.RequeueStats{})
 	}
 }

@@ -214,7 +214,7 @@ func (s *sim) drained() bool {
 		return false
 	}
 	for _, n := range s.nodes {
-		p, _, a := n.att.Kept()
+		p, _, a := n.att.PendingCounts()
 		if p > 0 || a > 0 || len(n.toMaster) > 0 || len(n.toNode) > 0 || len(n.meta) > 0 {
 			return false
 		}

@@ -67,9 +67,9 @@ func (r *Record) Message() message.Message {
 type Batch struct {
 	Records []Record `msgpack:"r"`
 	Next    uint64   `msgpack:"n"`
-	// Needs is the size of the body at Next, so that the reader can reserve memory for it. It is set if that body exceeded Limit.Body, or
+	// NeededBytes is the size of the body at Next, so that the reader can reserve memory for it. It is set if that body exceeded Limit.Body, or
 	// if it is large and follows a large one.
-	Needs int64 `msgpack:"l,omitempty"`
+	NeededBytes int64 `msgpack:"l,omitempty"`
 }
 
 // Read collects a batch of messages from the position from on. It stops at safe, the position up to which consumers may read, and at any
@@ -87,7 +87,7 @@ func Read(log backingqueue.Cursor, from, safe uint64, filter *Filter, limit Limi
 			if !memory.IsLarge(last) {
 				break
 			}
-			most = -1 // read only the next body's size, for Needs
+			most = -1 // read only the next body's size, for NeededBytes
 		}
 		// GetWithin does not read a body of more than most bytes, but returns the body's size as beyond.
 		e, beyond, held, err := log.GetWithin(b.Next, most)
@@ -96,7 +96,7 @@ func Read(log backingqueue.Cursor, from, safe uint64, filter *Filter, limit Limi
 		}
 		if !held || beyond > 0 || most < 0 {
 			if most >= 0 || memory.IsLarge(beyond) {
-				b.Needs = beyond
+				b.NeededBytes = beyond
 			}
 			break
 		}

@@ -44,9 +44,9 @@ func (s Start) Find(log backingqueue.Cursor, end uint64, now clock.Even, calenda
 	case AtOffset:
 		return Position(s.Value), nil
 	case AtTime:
-		return backingqueue.Since(log, end, calendar.Even(clock.Real(s.Value)))
+		return backingqueue.FirstPositionSince(log, end, calendar.Even(clock.Real(s.Value)))
 	case Ago:
-		return backingqueue.Since(log, end, now.Add(-s.Value))
+		return backingqueue.FirstPositionSince(log, end, now.Add(-s.Value))
 	}
 	return end, nil
 }

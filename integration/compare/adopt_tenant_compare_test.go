@@ -353,7 +353,7 @@ func withoutBrokerHeaders(properties []byte) []byte {
 	return out
 }
 
-func (v *tenant) arrived(queue string, d amqpclient.Received) {
+func (v *tenant) arrived(queue string, d amqpclient.Delivery) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	id, _, _ := bytes.Cut(d.Body, []byte("\n"))

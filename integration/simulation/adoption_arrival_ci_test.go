@@ -189,7 +189,7 @@ func TestStagedAccountOfAStreamThatIsAQueueNow(t *testing.T) {
 		sendTransient(t, ch, "", "s", nil)
 		c.fill(n, "s", 1)
 		must(t, n.askToMove(admin.AdoptionChange{}))
-		if all := n.completeAccount().Queues; !slices.ContainsFunc(all, func(q info.QueueAccount) bool { return q.Queue == "s" && q.Left == 3 }) {
+		if all := n.completeAccount().Queues; !slices.ContainsFunc(all, func(q info.QueueMoveCounts) bool { return q.Queue == "s" && q.Left == 3 }) {
 			t.Errorf("the account is %+v", all)
 		}
 	})

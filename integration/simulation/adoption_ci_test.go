@@ -86,7 +86,7 @@ func TestStagedUsersOfADeletedVHostAreStillFollowed(t *testing.T) {
 				c.adoptVHost("v")
 				c.adopt()
 				must(t, order(old, admin.DeleteVHost, admin.VHostDeletion{Name: "v"}))
-				must(t, order(old, admin.DeleteUser, admin.Named{Name: "deleted"}))
+				must(t, order(old, admin.DeleteUser, admin.ObjectName{Name: "deleted"}))
 				must(t, order(old, admin.SetUserTags, info.User{Name: "demoted"}))
 				if by == "start" {
 					c.adoptVHost("")
@@ -97,7 +97,7 @@ func TestStagedUsersOfADeletedVHostAreStillFollowed(t *testing.T) {
 					}))
 				}
 				n.hasUsers("demoted[] guest[administrator] later[administrator]")
-				must(t, order(old, admin.DeleteUser, admin.Named{Name: "later"}))
+				must(t, order(old, admin.DeleteUser, admin.ObjectName{Name: "later"}))
 				c.adopt()
 				n.hasUsers("demoted[] guest[administrator]")
 			})
@@ -116,7 +116,7 @@ func TestStagedMessagesOfTheOldClusterAreNotRestoredOverOrCalledPurged(t *testin
 		_, err := b.tryRestore(t.Context(), backup.RestoreOptions{})
 		says(t, []string{fmt.Sprint(err)}, "is served by the old cluster")
 		err = n.Ask(func(ctx context.Context, a admin.Node) error {
-			_, err := admin.PurgeQueue.Ask(ctx, a, admin.Named{VHost: "/", Name: "q"})
+			_, err := admin.PurgeQueue.Ask(ctx, a, admin.ObjectName{VHost: "/", Name: "q"})
 			return err
 		})
 		says(t, []string{fmt.Sprint(err)}, "purge the queue there")
@@ -155,7 +155,7 @@ func TestStagedRightsFollowTheOldClusterAfterTheWayBack(t *testing.T) {
 		}
 		must(t, n.askToMove(admin.AdoptionChange{Back: true}))
 		c.awaitHome()
-		must(t, order(old, admin.DeleteUser, admin.Named{Name: "new"}))
+		must(t, order(old, admin.DeleteUser, admin.ObjectName{Name: "new"}))
 		must(t, order(old, admin.SetUserTags, info.User{Name: "guest", Tags: []string{"administrator"}}))
 		must(t, order(n, admin.AddUser, admin.Credentials{Name: "own", Password: "secret"}))
 		must(t, order(n, admin.SetPermissions, info.Permission{User: "own", VHost: "/", Write: ".*"}))
@@ -195,7 +195,7 @@ func TestStagedUserOfAGivenUpAdoptionIsStillDeleted(t *testing.T) {
 		}
 		c.adoptVHost("")
 		must(t, order(n, admin.FinishAdoption, admin.AdoptionChange{VHost: "a"}))
-		must(t, order(old, admin.DeleteUser, admin.Named{Name: "leaver"}))
+		must(t, order(old, admin.DeleteUser, admin.ObjectName{Name: "leaver"}))
 		c.adoptVHost("")
 		n.hasUsers("guest[administrator]")
 	})

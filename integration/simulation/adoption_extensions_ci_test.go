@@ -46,7 +46,7 @@ func TestStagedWayBackTakesWhatIsPausedOrWaits(t *testing.T) {
 			c.awaitHome()
 			c.fill(n, "paused", messages)
 			declareQueue(t, n.channel(), "placed", rabbit.Table{"x-queue-leader-locator": "balanced"})
-			must(t, order(n, admin.PauseQueue, admin.Named{VHost: "/", Name: "paused"}))
+			must(t, order(n, admin.PauseQueue, admin.ObjectName{VHost: "/", Name: "paused"}))
 			ch := n.channel()
 			declareQueue(t, ch, "retried", rabbit.Table{"x-delayed-retry-type": "all", "x-delayed-retry-min": 86_400_000, "x-delivery-limit": 3})
 			publish(t, ch, "retried", 0, messages)
@@ -66,7 +66,7 @@ func TestStagedWayBackTakesWhatIsPausedOrWaits(t *testing.T) {
 			if home := c.awaitHome(); home != info.HomeOld {
 				t.Fatalf("the home is %s", home)
 			}
-			says(t, []string{fmt.Sprint(order(n, admin.PauseQueue, admin.Named{VHost: "/", Name: "retried"}))}, "cannot pause")
+			says(t, []string{fmt.Sprint(order(n, admin.PauseQueue, admin.ObjectName{VHost: "/", Name: "retried"}))}, "cannot pause")
 			says(t, []string{fmt.Sprint(n.Ask(func(ctx context.Context, a admin.Node) error {
 				_, err := admin.SearchMessages.All(ctx, a, selection.Search{VHost: "/", Queue: "paused"})
 				return err

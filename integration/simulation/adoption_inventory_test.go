@@ -79,7 +79,7 @@ func (b *backlogs) chore(home string) {
 	case 0:
 		_ = near.Ask(func(ctx context.Context, a admin.Node) error {
 			_, _ = admin.ListAdoptions.All(ctx, a, admin.AdoptionQuery{Census: true})
-			_, _ = admin.Unadopted.Ask(ctx, a, admin.AdoptionChange{})
+			_, _ = admin.FindUnadopted.Ask(ctx, a, admin.AdoptionChange{})
 			_, err := admin.AdoptionAccount.Ask(ctx, a, admin.AdoptionQuery{VHost: "/"})
 			return err
 		})
@@ -133,8 +133,8 @@ func (b *backlogs) changeOldCluster(near, old *Node) {
 		"queues":[{"vhost":"/","name":%[1]q,"durable":true}],
 		"bindings":[{"vhost":"/","source":%[1]q,"destination":%[1]q,"destination_type":"queue","routing_key":""}]}`, name))
 	follow()
-	_ = order(old, admin.DeleteUser, admin.Named{Name: name})
-	_ = order(old, admin.ClearPolicy, admin.Named{VHost: "/", Name: name})
+	_ = order(old, admin.DeleteUser, admin.ObjectName{Name: name})
+	_ = order(old, admin.ClearPolicy, admin.ObjectName{VHost: "/", Name: name})
 	_, _ = answer(old, 10*time.Second, admin.DeleteQueue, admin.QueueDeletion{VHost: "/", Name: name})
 	if b.rng.IntN(2) == 0 {
 		_ = order(old, admin.DeleteVHost, admin.VHostDeletion{Name: "annex"})
@@ -158,7 +158,7 @@ func (b *backlogs) finish() {
 				}
 				time.Sleep(time.Second)
 			}
-			if _, err := admin.Unadopted.Ask(ctx, a, admin.AdoptionChange{}); err != nil {
+			if _, err := admin.FindUnadopted.Ask(ctx, a, admin.AdoptionChange{}); err != nil {
 				return err
 			}
 			return admin.FinishAdoption.Do(ctx, a, admin.AdoptionChange{VHost: "/", Accept: risks})

@@ -94,7 +94,7 @@ func TestStagedDeletedUserIsNotPassedThroughAnyMore(t *testing.T) {
 		c.adopt()
 		c.awaitHome()
 		passed := n.Connect()
-		must(t, order(n, admin.DeleteUser, admin.Named{Name: "guest"}))
+		must(t, order(n, admin.DeleteUser, admin.ObjectName{Name: "guest"}))
 		c.Eventually(time.Second, "the connection is closed", passed.IsClosed)
 	})
 }

@@ -73,12 +73,12 @@ func (a *alterations) begin() {
 			return err
 		}
 		early := rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: []byte(a.name + "/early")}
-		return errors.Join(ch.Publish("", a.queue, false, false, early), a.request(a.errand, admin.Alteration{Durable: true}))
+		return errors.Join(ch.Publish("", a.queue, false, false, early), a.request(a.errand, admin.AlterRequest{Durable: true}))
 	})
 }
 
 // request asks any node for an alteration. A refusal is an error, since each of them ends when the faults are mended.
-func (a *alterations) request(e *errand, change admin.Alteration) error {
+func (a *alterations) request(e *errand, change admin.AlterRequest) error {
 	change.VHost, change.Name = "/", a.queue
 	return e.ask(e.c, func(ctx context.Context, node admin.Node) error {
 		if _, err := admin.PlanAlterations.All(ctx, node, change); err != nil {
@@ -93,11 +93,11 @@ func (a *alterations) request(e *errand, change admin.Alteration) error {
 // there is no place for another one.
 func (a *alterations) alterUnderLoad() {
 	if len(a.admitted) > 4 {
-		a.step("the former declarations have ended", func() error { return a.request(a.errand, admin.Alteration{Finish: true}) })
+		a.step("the former declarations have ended", func() error { return a.request(a.errand, admin.AlterRequest{Finish: true}) })
 		a.admitted = a.admitted[len(a.admitted)-1:]
 	}
 	// A history may leave a classic queue with fewer copies than the quorum queue had, which needs consent.
-	argument, change := oneOf(a.rng, alterableArguments...), admin.Alteration{Force: true}
+	argument, change := oneOf(a.rng, alterableArguments...), admin.AlterRequest{Force: true}
 	a.arguments = maps.Clone(a.arguments)
 	if _, isSet := a.arguments[argument.key]; isSet {
 		delete(a.arguments, argument.key)

@@ -118,7 +118,7 @@ func (w backlogWorker) connect(c *Cluster, queue string, i int) (*rabbit.Connect
 func (b backlogCase) start(ctx context.Context, t *testing.T, c *Cluster, queue string, running *sync.WaitGroup) {
 	declareQueue(t, c.Nodes[0].channel(), queue, b.args)
 	if queue == "paused" {
-		insist(c.Nodes[0], admin.PauseQueue, admin.Named{VHost: "/", Name: queue})
+		insist(c.Nodes[0], admin.PauseQueue, admin.ObjectName{VHost: "/", Name: queue})
 	}
 	for i, w := range b.workers {
 		conn, deliveries := w.connect(c, queue, i)
@@ -160,7 +160,7 @@ func (n *Node) backlogNotes() map[string]string {
 
 func (n *Node) says(t *testing.T, queue, pattern string) {
 	t.Helper()
-	var ring struct{ Backlog admin.Backlog }
+	var ring struct{ Backlog admin.BacklogDiagnosis }
 	n.requestJSON("GET", "queues/%2F/"+url.PathEscape(queue)+"/ring", "", &ring)
 	t.Log(queue, ": ", ring.Backlog.Text)
 	if !regexp.MustCompile(pattern).MatchString(ring.Backlog.Text) {

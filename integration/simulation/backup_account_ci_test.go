@@ -104,7 +104,7 @@ func TestRestoreNamesMinInSyncBeforeTheFirstMessage(t *testing.T) {
 			var obstacles []string
 			writes := func(r snap.RestoreRequest) bool { return r.Step == snap.StepWrite }
 			b := tool{n, dir, nth(1, writes, func(snap.RestoreRequest) { obstacles = append(obstacles, "a message moves") })}
-			b.restore(backup.RestoreOptions{DryRun: dryRun, Obstacle: func(text string) { obstacles = append(obstacles, text) }})
+			b.restore(backup.RestoreOptions{DryRun: dryRun, OnObstacle: func(text string) { obstacles = append(obstacles, text) }})
 			says(t, obstacles[:1], "lower ha-min-in-sync")
 		}
 		n.holdsNumbers("q", 0, 3)

@@ -204,12 +204,12 @@ func operate(t *testing.T, rng *rand.Rand, c *Cluster, a *application) {
 	declareQueue(t, ch, "log", rabbit.Table{"x-queue-type": "stream"})
 	publish(t, ch, "log", 0, 3)
 	c.await(mending, "a member leaves the quorum queue", func() error {
-		return order(n, admin.DeleteMember, admin.Membership{VHost: vhost, Name: "resized", Type: "quorum", Node: oneOf(rng, c.Nodes...).Name()})
+		return order(n, admin.DeleteMember, admin.MemberRequest{VHost: vhost, Name: "resized", Type: "quorum", Node: oneOf(rng, c.Nodes...).Name()})
 	})
 	c.await(mending, "a queue is altered", func() error {
 		return n.Ask(func(ctx context.Context, node admin.Node) error {
 			limit := door.Table{"x-max-length": int64(1_000_000)}
-			_, err := admin.AlterQueues.All(ctx, node, admin.Alteration{VHost: vhost, Name: observerQueue, Set: limit.Describe()})
+			_, err := admin.AlterQueues.All(ctx, node, admin.AlterRequest{VHost: vhost, Name: observerQueue, Set: limit.Describe()})
 			return err
 		})
 	})
@@ -232,7 +232,7 @@ func operate(t *testing.T, rng *rand.Rand, c *Cluster, a *application) {
 	})
 	must(t, order(n, admin.SetTopicPermissions, info.TopicPermission{User: "app", VHost: vhost, Exchange: "amq.topic", Write: "^a", Read: ".*"}))
 	must(t, order(n, admin.Protect, admin.Protection{VHost: vhost, Queue: "guarded", On: true}))
-	must(t, order(n, admin.PauseQueue, admin.Named{VHost: vhost, Name: "guarded"}))
+	must(t, order(n, admin.PauseQueue, admin.ObjectName{VHost: vhost, Name: "guarded"}))
 	must(t, order(n, admin.Protect, admin.Protection{VHost: vhost, On: true}))
 	must(t, order(n, admin.SetTracing, info.VHost{Name: vhost, Tracing: true}))
 	// The queues that exist are older than the default type, and more than the limit.

@@ -151,7 +151,7 @@ func TestHeldLettersGoWithTheirRestore(t *testing.T) {
 				b.stopAt(snap.StepCount)
 				for _, g := range b.node.metadataNow().Globals() {
 					if strings.HasPrefix(g.Name, admin.RestoreParameters) {
-						must(t, order(b.node, admin.ClearGlobalParameter, admin.Named{Name: g.Name}))
+						must(t, order(b.node, admin.ClearGlobalParameter, admin.ObjectName{Name: g.Name}))
 					}
 				}
 				publish(t, b.node.channel(), "source", 7, 8)
@@ -225,7 +225,7 @@ func TestRestoreForeseesTheClustersQueueLimit(t *testing.T) {
 		for _, dryRun := range []bool{true, false} {
 			r, err := b.tryRestore(t.Context(), backup.RestoreOptions{DryRun: dryRun})
 			must(t, err)
-			if r.Queues[0].Messages != 2 || r.Queues[1].Lacking() != 2 {
+			if r.Queues[0].Messages != 2 || r.Queues[1].Unaccounted() != 2 {
 				t.Errorf("the account is %+v", r.Queues)
 			}
 			says(t, r.Losses, "raise cluster_queue_limit")
@@ -248,7 +248,7 @@ func TestDryRunKnowsTheRulesOfExistingQueues(t *testing.T) {
 		declareQueue(t, ch, "at once", rabbit.Table{"x-message-ttl": 0})
 		declareQueue(t, ch, "full", rabbit.Table{"x-max-length": 2, "x-overflow": "reject-publish-dlx"})
 		var said []string
-		r := b.restore(backup.RestoreOptions{DryRun: true, Obstacle: func(text string) { said = append(said, text) }})
+		r := b.restore(backup.RestoreOptions{DryRun: true, OnObstacle: func(text string) { said = append(said, text) }})
 		if r.Queues[0].Dropped != 3 || r.Queues[1].Messages != 3 {
 			t.Errorf("the account is %+v", r.Queues)
 		}

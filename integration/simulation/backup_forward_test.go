@@ -82,7 +82,7 @@ func (b tool) finish(kind string) {
 	t := b.node.c.t
 	t.Helper()
 	r := b.restore(backup.RestoreOptions{})
-	if q := r.Queues[0]; kind != "shovelled" && q.PassedOn != 3 || q.Dropped+q.Waiting+q.Lacking() > 0 {
+	if q := r.Queues[0]; kind != "shovelled" && q.PassedOn != 3 || q.Dropped+q.Waiting+q.Unaccounted() > 0 {
 		t.Errorf("the account is %+v", q)
 	}
 	t.Logf("the restore notes %q", r.Notes)

@@ -56,7 +56,7 @@ func (b tool) from(p *process) backup.Dial {
 	}
 }
 
-func (b tool) tryCreate(ctx context.Context, o backup.CreateOptions) (*backup.Created, error) {
+func (b tool) tryCreate(ctx context.Context, o backup.CreateOptions) (*backup.CreateResult, error) {
 	dir, err := archive.OpenForWriting(b.dir, true)
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (b tool) tryCreate(ctx context.Context, o backup.CreateOptions) (*backup.Cr
 }
 
 // create makes a backup that must be complete.
-func (b tool) create() *backup.Created {
+func (b tool) create() *backup.CreateResult {
 	t := b.node.c.t
 	t.Helper()
 	created, err := b.tryCreate(context.Background(), backup.CreateOptions{})
@@ -80,7 +80,7 @@ func (b tool) create() *backup.Created {
 	return created
 }
 
-func (b tool) tryRestore(ctx context.Context, o backup.RestoreOptions) (*backup.Restored, error) {
+func (b tool) tryRestore(ctx context.Context, o backup.RestoreOptions) (*backup.RestoreResult, error) {
 	dir, err := archive.Open(b.dir)
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (b tool) tryRestore(ctx context.Context, o backup.RestoreOptions) (*backup.
 }
 
 // restore makes a restore that must succeed wholly.
-func (b tool) restore(o backup.RestoreOptions) *backup.Restored {
+func (b tool) restore(o backup.RestoreOptions) *backup.RestoreResult {
 	t := b.node.c.t
 	t.Helper()
 	restored, err := b.tryRestore(context.Background(), o)

@@ -110,7 +110,7 @@ func TestPruneKeepsTheLastBackupBeforeDamage(t *testing.T) {
 		defer dir.Close()
 		p, err := dir.Prune(1)
 		must(t, err)
-		if len(p.Spared) != 1 || p.Spared[0].ID != last {
+		if len(p.RetainedForQueues) != 1 || p.RetainedForQueues[0].ID != last {
 			t.Errorf("prune gives %+v, want %s spared", p, last)
 		}
 	})

@@ -74,7 +74,7 @@ func restoreLagging(t *testing.T, past, source, defined string) {
 			if source == "stream" && past != "catalog" {
 				says(t, r.Notes, "the shovel copies it again")
 			}
-			must(t, order(b.node, admin.ClearPolicy, admin.Named{VHost: "/", Name: "full"}))
+			must(t, order(b.node, admin.ClearPolicy, admin.ObjectName{VHost: "/", Name: "full"}))
 			time.Sleep(time.Minute)
 			fanOutNumbers(t, b.node, 5, 7)
 			time.Sleep(5 * time.Second)

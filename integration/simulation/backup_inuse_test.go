@@ -90,7 +90,7 @@ func (u *inUse) goOn() {
 		}
 	}
 	if u.rng.IntN(3) == 0 { // they may be gone already
-		_ = order(u.tool.node, admin.DeleteUser, admin.Named{Name: "app"})
+		_ = order(u.tool.node, admin.DeleteUser, admin.ObjectName{Name: "app"})
 		_ = order(u.tool.node, admin.ClearParameter, admin.ParameterName{VHost: "/", Component: "shovel", Name: oneOf(u.rng, "copy", "follow")})
 	}
 	time.Sleep(61 * time.Second)
@@ -143,7 +143,7 @@ func (u *inUse) restore(o backup.RestoreOptions) {
 			from = o.Queue
 		}
 		missing := absentFrom(after[[2]string{"/", q.Name.Name}], u.saved[[2]string{"/", from}])
-		if q.Lacking() > 0 || !r.Resumed && len(missing) > 0 && (from == "plain" || from == "voted") {
+		if q.Unaccounted() > 0 || !r.Resumed && len(missing) > 0 && (from == "plain" || from == "voted") {
 			n.c.t.Errorf("a restore reports no loss, and lacks messages\n%+v: %+v lacks %q", o, q, missing)
 		}
 	}

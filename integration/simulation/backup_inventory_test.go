@@ -24,14 +24,14 @@ var ofOneCluster = strings.Fields(`
 	snapshot.LastQueue snapshot.Forgotten snapshot.Calendar Vhost.PolicyVersion Vhost.ObjectVersion replay.Owner
 	Queue.ID Queue.Exclusive Queue.Owner Queue.HadConsumers Queue.Status Queue.Master Queue.Epoch Queue.ViewVersion
 	Queue.Members Queue.LastSynchronised Queue.Unwritten Queue.Written Queue.LastLossEpoch Queue.Voters Queue.Reserve
-	Queue.Late Queue.LateEnds Queue.LateSalvaged Queue.Missed Queue.GivenBack Queue.Giver Queue.Purge Queue.Vacancies
+	Queue.LateCopies Queue.LateEnds Queue.LateSalvaged Queue.Missed Queue.GivenBack Queue.GiveBackNode Queue.Purge Queue.PendingAutoSyncMirrors
 	Queue.Empty Queue.Recovered Queue.Sources Queue.Torn Queue.Fallbacks Queue.MasterForgotten Queue.Altered
-	Parameter.Version Parameter.Runner Parameter.Term Parameter.Doubt Parameter.Crashes Parameter.OnTrial
+	Parameter.Version Parameter.Runner Parameter.Term Parameter.PreviousRunnerMayRun Parameter.Crashes Parameter.OnTrial
 	Parameter.Sources Queue.Incomplete Parameter.Site Position.Source snapshot.Expired
 	Queue.Undeletions Queue.UndeletedEpoch snapshot.Destroyed snapshot.Tombstones`)
 
 // seldomSet are fields that are compared, but that random clusters do not set. Package catalog has a test of replays.
-var seldomSet = strings.Fields(`snapshot.Replays Exchange.OperatorPolicy Exchange.HasOperator Parameter.Former`)
+var seldomSet = strings.Fields(`snapshot.Replays Exchange.OperatorPolicy Exchange.HasOperator Parameter.FormerBindings`)
 
 // metadataNow replays the node's Raft log.
 func (n *Node) metadataNow() *state.State {

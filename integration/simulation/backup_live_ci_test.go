@@ -96,7 +96,7 @@ func TestRestoreNamesTheRightsThatComeBack(t *testing.T) {
 		must(t, order(n, admin.ClearPermissions, info.Permission{User: "guest", VHost: "/"}))
 		_, said := b.foretold(backup.RestoreOptions{})
 		says(t, said, `user "guest" gets permissions in vhost "/": configure ".*"`)
-		must(t, order(n, admin.DeleteUser, admin.Named{Name: "guest"}))
+		must(t, order(n, admin.DeleteUser, admin.ObjectName{Name: "guest"}))
 		_, said = b.foretold(backup.RestoreOptions{IfNotEmpty: backup.Skip})
 		says(t, said, `comes back with its old password and the tags ["administrator"]`)
 	})

@@ -17,12 +17,12 @@ import (
 // Restores into clusters that are in use: what they change there, and what they say first.
 
 // foretold runs a dry run and then the restore. It returns what both have said before they changed any definition.
-func (b tool) foretold(o backup.RestoreOptions) (r *backup.Restored, said []string) {
+func (b tool) foretold(o backup.RestoreOptions) (r *backup.RestoreResult, said []string) {
 	t := b.node.c.t
 	t.Helper()
 	var planned []string
-	o.DryRun, o.Obstacle = true, func(text string) { planned = append(planned, text) }
-	o.Change = o.Obstacle
+	o.DryRun, o.OnObstacle = true, func(text string) { planned = append(planned, text) }
+	o.OnChange = o.OnObstacle
 	_, err := b.tryRestore(context.Background(), o)
 	must(t, err)
 	defined := false
@@ -31,12 +31,12 @@ func (b tool) foretold(o backup.RestoreOptions) (r *backup.Restored, said []stri
 			defined = true
 		}
 	}
-	o.DryRun, o.Obstacle = false, func(text string) {
+	o.DryRun, o.OnObstacle = false, func(text string) {
 		if !defined && slices.Contains(planned, text) {
 			said = append(said, text)
 		}
 	}
-	o.Change = o.Obstacle
+	o.OnChange = o.OnObstacle
 	r, err = b.tryRestore(context.Background(), o)
 	must(t, err)
 	return r, said
@@ -71,7 +71,7 @@ func TestRestoreForeseesWhatRulesDrop(t *testing.T) {
 				}
 				for _, dryRun := range []bool{true, false} {
 					var said []string
-					b.restore(backup.RestoreOptions{DryRun: dryRun, AllowOverflow: strings.Contains(want, "bytes"), Obstacle: func(text string) { said = append(said, text) }})
+					b.restore(backup.RestoreOptions{DryRun: dryRun, AllowOverflow: strings.Contains(want, "bytes"), OnObstacle: func(text string) { said = append(said, text) }})
 					says(t, said, want)
 				}
 			})

@@ -44,7 +44,7 @@ func TestPruneKeepsTheLastBackupBeforeALoss(t *testing.T) {
 			p, err := dir.Prune(1)
 			must(t, err)
 			must(t, dir.Close())
-			if p.Kept != 2 || len(p.Spared) != 1 || p.Spared[0].ID != last {
+			if p.Kept != 2 || len(p.RetainedForQueues) != 1 || p.RetainedForQueues[0].ID != last {
 				t.Fatalf("prune gives %+v, want %s spared", p, last)
 			}
 		}
@@ -88,12 +88,12 @@ func TestReplaceThatDiesOverItsAccountIsContinued(t *testing.T) {
 		b.create()
 		ctx, kill := context.WithCancel(context.Background())
 		defer kill()
-		o.Report = func(*backup.Restored) { kill() }
+		o.Report = func(*backup.RestoreResult) { kill() }
 		if _, err := b.tryRestore(ctx, o); err == nil {
 			t.Fatal("the restore has ended after its death")
 		}
 		publish(t, n.channel(), "q", 7, 9)
-		o.Report = func(*backup.Restored) {}
+		o.Report = func(*backup.RestoreResult) {}
 		if !b.restore(o).Resumed || b.restore(backup.RestoreOptions{IfNotEmpty: backup.Skip}).Resumed {
 			t.Error("the repeat does not continue the restore, or does not end it")
 		}

@@ -90,7 +90,7 @@ func TestTwoRestoresAtOnceBringEachMessageOnce(t *testing.T) {
 					says(t, []string{err.Error()}, c.says)
 				} else {
 					says(t, r.Failures, c.says)
-					says(t, []string{r.Rival}, "--if-not-empty replace")
+					says(t, []string{r.TakeoverAdvice}, "--if-not-empty replace")
 				}
 				n.holdsNumbers("q", 0, 3)
 			})
@@ -166,7 +166,7 @@ func TestRestoreNamesALengthLimitFirst(t *testing.T) {
 		must(t, setPolicy(n, `{"max-length":1}`))
 		for _, dryRun := range []bool{true, false} {
 			var obstacles []string
-			r := b.restore(backup.RestoreOptions{DryRun: dryRun, AllowOverflow: true, Obstacle: func(text string) { obstacles = append(obstacles, text) }})
+			r := b.restore(backup.RestoreOptions{DryRun: dryRun, AllowOverflow: true, OnObstacle: func(text string) { obstacles = append(obstacles, text) }})
 			says(t, obstacles, "drops the oldest 2 of its 3")
 			if q := r.Queues[0]; q.Messages != 1 || q.Dropped != 2 {
 				t.Errorf("with dry run %t the account is %+v", dryRun, q)

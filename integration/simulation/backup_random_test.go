@@ -127,7 +127,7 @@ func restoreWithCrashes(t *testing.T, rng *rand.Rand, c *Cluster, dir string) (c
 				left.Store(0)
 			}
 		}}
-		var r *backup.Restored
+		var r *backup.RestoreResult
 		var err error
 		go func() {
 			defer close(done)
@@ -172,7 +172,7 @@ func strike(rng *rand.Rand, c *Cluster, killTool func(), struck chan<- struct{})
 	return true
 }
 
-func checkAccount(t *testing.T, r *backup.Restored) {
+func checkAccount(t *testing.T, r *backup.RestoreResult) {
 	t.Helper()
 	if len(r.Losses) > 0 {
 		t.Errorf("the restore reports %q", r.Losses)

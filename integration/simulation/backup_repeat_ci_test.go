@@ -156,7 +156,7 @@ func TestRepeatedRestoreNamesADeletedUser(t *testing.T) {
 		b.create()
 		b.node = serving(t, 2, 1).Nodes[0]
 		b.interrupt(1, backup.RestoreOptions{})
-		must(t, order(b.node, admin.DeleteUser, admin.Named{Name: "eve"}))
+		must(t, order(b.node, admin.DeleteUser, admin.ObjectName{Name: "eve"}))
 		_, said := b.foretold(backup.RestoreOptions{})
 		says(t, said, `user "eve" is created with its password of the backup`)
 	})

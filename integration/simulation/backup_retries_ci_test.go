@@ -19,18 +19,18 @@ func TestRestorePausesOnlyWhatItCreatesOrFills(t *testing.T) {
 		n, queues := c.Nodes[0], map[string]bool{"skipped": false, "filled": true, "created": true}
 		for name := range queues {
 			c.fill(n, name, 3)
-			must(t, order(n, admin.PauseQueue, admin.Named{VHost: "/", Name: name}))
+			must(t, order(n, admin.PauseQueue, admin.ObjectName{VHost: "/", Name: name}))
 		}
 		b := tool{node: n, dir: t.TempDir()}
 		b.create()
 		for name := range queues {
-			must(t, order(n, admin.ResumeQueue, admin.Named{VHost: "/", Name: name}))
+			must(t, order(n, admin.ResumeQueue, admin.ObjectName{VHost: "/", Name: name}))
 		}
 		n.purge("filled")
 		_, err := n.channel().QueueDelete("created", false, false, false)
 		must(t, err)
 		var changes []string
-		restored := b.restore(backup.RestoreOptions{IfNotEmpty: backup.Skip, Change: func(text string) { changes = append(changes, text) }})
+		restored := b.restore(backup.RestoreOptions{IfNotEmpty: backup.Skip, OnChange: func(text string) { changes = append(changes, text) }})
 		says(t, restored.Notes, `"skipped" in vhost "/" is paused in the backup`)
 		says(t, changes, `"filled" in vhost "/" is paused`)
 		for name, paused := range queues {
@@ -57,7 +57,7 @@ func TestRestoreDoesNotCallWaitingRetriesExpired(t *testing.T) {
 		var warnings []string
 		// The last two read the messages before they know the queue's rules.
 		for _, o := range []backup.RestoreOptions{{}, {IfNotEmpty: backup.Replace, DryRun: true}, {IfNotEmpty: backup.Replace}} {
-			warnings, o.Obstacle = nil, func(text string) { warnings = append(warnings, text) }
+			warnings, o.OnObstacle = nil, func(text string) { warnings = append(warnings, text) }
 			b.restore(o)
 			says(t, warnings, "2 of its 3 messages have expired")
 			n.holdsInAll("q", 1)

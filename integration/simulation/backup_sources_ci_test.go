@@ -168,7 +168,7 @@ func TestRestoredShovelEmptiesItsQueue(t *testing.T) {
 				n = serving(t, 2, 1, named("new")).Nodes[0]
 				b.node = n
 				b.restore(backup.RestoreOptions{})
-				must(t, order(n, admin.ClearPolicy, admin.Named{VHost: "/", Name: "full"}))
+				must(t, order(n, admin.ClearPolicy, admin.ObjectName{VHost: "/", Name: "full"}))
 				fanOutNumbers(t, n, 5, 7)
 				n.c.Eventually(time.Minute, "only the destination has messages", func() bool {
 					total := 0

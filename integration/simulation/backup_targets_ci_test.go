@@ -301,7 +301,7 @@ func TestRestoredPolicyDropsNoWaitingDeadLetter(t *testing.T) {
 			n.putPolicy("restored", pattern, 9, `{"max-length":100,"federation-upstream-set":"all"}`)
 			b := tool{node: n, dir: t.TempDir()}
 			b.create()
-			must(t, order(n, admin.ClearPolicy, admin.Named{VHost: "/", Name: "restored"}))
+			must(t, order(n, admin.ClearPolicy, admin.ObjectName{VHost: "/", Name: "restored"}))
 			n.putPolicy("own", "^(source|amq.direct)$", 0, `{"dead-letter-exchange":"amq.direct","alternate-exchange":"amq.fanout"}`)
 			ch := n.channel()
 			declareQueue(t, away.channel(), "q", nil)

@@ -85,7 +85,7 @@ func askPolicy(n *Node, c Change) Outcome {
 	if c.Verb == Set {
 		return outcome(n, admin.SetPolicy, info.Policy{VHost: "/", Name: c.Name, Pattern: "^$", ApplyTo: "queues", Definition: `{"max-length":1}`})
 	}
-	return outcome(n, admin.ClearPolicy, admin.Named{VHost: "/", Name: c.Name})
+	return outcome(n, admin.ClearPolicy, admin.ObjectName{VHost: "/", Name: c.Name})
 }
 
 func askQueue(n *Node, c Change) Outcome {
@@ -122,7 +122,7 @@ func askMember(n *Node, c Change) Outcome {
 	case Set:
 		_, err = membership.Enter(context.Background(), outsider{n.c.client}, at, name, c.Name+":25672")
 	case Find:
-		known, err = membership.Knows(context.Background(), outsider{n.c.client}, at, name)
+		known, err = membership.AskIsMember(context.Background(), outsider{n.c.client}, at, name)
 	default:
 		return outcome(n, admin.ForgetNode, admin.Removal{Force: true, Name: name})
 	}

@@ -22,11 +22,11 @@ func (n *Node) view() (text string, queues []info.Queue, err error) {
 		if err != nil {
 			return err
 		}
-		bindings, err := admin.ListBindings.All(ctx, a, admin.Named{VHost: "/"})
+		bindings, err := admin.ListBindings.All(ctx, a, admin.ObjectName{VHost: "/"})
 		if err != nil {
 			return err
 		}
-		policies, err := admin.ListPolicies.All(ctx, a, admin.Named{VHost: "/"})
+		policies, err := admin.ListPolicies.All(ctx, a, admin.ObjectName{VHost: "/"})
 		queues = qs
 		for i := range qs {
 			qs[i].Figures = info.Figures{}

@@ -227,10 +227,10 @@ func (h *copyHistory) purge(queue string) {
 }
 
 // command gives an order whose end nobody waits for.
-func (h *copyHistory) command(action admin.Action[admin.Named], queue string) {
+func (h *copyHistory) command(action admin.Action[admin.ObjectName], queue string) {
 	h.c.Note(fmt.Sprintf("an operator asks for %s of %s", action, queue))
 	_ = h.running().askWithin(100*time.Millisecond, func(ctx context.Context, n admin.Node) error {
-		return action.Do(ctx, n, admin.Named{VHost: "/", Name: queue})
+		return action.Do(ctx, n, admin.ObjectName{VHost: "/", Name: queue})
 	})
 }
 
@@ -332,7 +332,7 @@ func (h *copyHistory) promote(queue string) {
 func (h *copyHistory) awaitRefills() {
 	for _, queue := range copiedQueues {
 		if h.cancelled[queue] {
-			insist(h.running(), admin.SyncQueue, admin.Named{VHost: "/", Name: queue})
+			insist(h.running(), admin.SyncQueue, admin.ObjectName{VHost: "/", Name: queue})
 			h.cancelled[queue] = false
 		}
 		h.c.awaitRefills(queue)

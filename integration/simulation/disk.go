@@ -182,8 +182,8 @@ func (f files) open(open func(string) (vfs.File, error), path string) (vfs.File,
 	return file{opened, f, path}, nil
 }
 
-// Boot implements vfs.Booted.
-func (f files) Boot() string {
+// BootID implements vfs.BootIdentifier.
+func (f files) BootID() string {
 	f.d.mu.Lock()
 	defer f.d.mu.Unlock()
 	return fmt.Sprint("boot ", f.d.boots)

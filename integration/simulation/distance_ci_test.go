@@ -52,7 +52,7 @@ func TestStagedDistantNode(t *testing.T) {
 				ch := n.channel()
 				must(t, order(n, admin.AddUser, user))
 				must(t, order(n, admin.ChangePassword, user))
-				must(t, order(n, admin.DeleteUser, admin.Named{Name: user.Name}))
+				must(t, order(n, admin.DeleteUser, admin.ObjectName{Name: user.Name}))
 				declareTopology(t, ch, fmt.Sprint("q", round))
 				confirmOne(t, ch, fmt.Sprint("q", round))
 				_, err := ch.QueueDelete(fmt.Sprint("q", round), false, false, false)

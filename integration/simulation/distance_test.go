@@ -67,7 +67,7 @@ func (n *Node) spread() (masters map[string]int, stayed string) {
 	n.c.t.Helper()
 	masters = map[string]int{}
 	must(n.c.t, n.askWithin(2*time.Minute, func(ctx context.Context, a admin.Node) error {
-		counts, err := admin.Rebalance.All(ctx, a, admin.Rebalancing{})
+		counts, err := admin.Rebalance.All(ctx, a, admin.RebalanceRequest{})
 		for _, count := range counts {
 			masters[count.Node] = count.Masters
 			stayed += count.Stayed

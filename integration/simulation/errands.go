@@ -246,10 +246,10 @@ func (e *errand) removeAll(prefix string) {
 	})
 	e.step("the policies are cleared", func() error {
 		return e.ask(e.c, func(ctx context.Context, a admin.Node) error {
-			all, err := admin.ListPolicies.All(ctx, a, admin.Named{VHost: "/"})
+			all, err := admin.ListPolicies.All(ctx, a, admin.ObjectName{VHost: "/"})
 			for _, p := range all {
 				if strings.HasPrefix(p.Name, prefix) {
-					err = errors.Join(err, admin.ClearPolicy.Do(ctx, a, admin.Named{VHost: "/", Name: p.Name}))
+					err = errors.Join(err, admin.ClearPolicy.Do(ctx, a, admin.ObjectName{VHost: "/", Name: p.Name}))
 				}
 			}
 			return err

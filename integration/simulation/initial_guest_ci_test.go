@@ -22,7 +22,7 @@ func TestRestoreDeletesAnUntouchedGuest(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				b := tool{node: serving(t, 1, 1).Nodes[0], dir: t.TempDir()}
 				must(t, b.node.importDefinitions(onlyOperator))
-				must(t, order(b.node, admin.DeleteUser, admin.Named{Name: "guest"}))
+				must(t, order(b.node, admin.DeleteUser, admin.ObjectName{Name: "guest"}))
 				b.create()
 				b.node = serving(t, 2, 1).Nodes[0]
 				must(t, order(b.node, admin.ChangePassword, admin.Credentials{Name: "guest", Password: password}))
@@ -38,7 +38,7 @@ func TestRestoreDeletesAnUntouchedGuest(t *testing.T) {
 func TestRestoreKeepsAGuestWhoWasAddedSinceTheBackup(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		b := tool{node: serving(t, 1, 1).Nodes[0], dir: t.TempDir()}
-		must(t, order(b.node, admin.DeleteUser, admin.Named{Name: "guest"}))
+		must(t, order(b.node, admin.DeleteUser, admin.ObjectName{Name: "guest"}))
 		b.create()
 		must(t, b.node.importDefinitions(`{"users":[{"name":"guest","password":"guest","tags":["administrator"]}]}`))
 		says(t, b.restore(backup.RestoreOptions{}).Notes, "guest with its default password")
@@ -53,7 +53,7 @@ func TestStagedAdoptionDeletesAnUntouchedGuest(t *testing.T) {
 				n, old := c.Nodes[0], c.addFar(1).Nodes[0]
 				must(t, old.Connect().Close())
 				must(t, old.importDefinitions(onlyOperator))
-				must(t, order(old, admin.DeleteUser, admin.Named{Name: "guest"}))
+				must(t, order(old, admin.DeleteUser, admin.ObjectName{Name: "guest"}))
 				must(t, order(n, admin.ChangePassword, admin.Credentials{Name: "guest", Password: password}))
 				start := func(dryRun bool) {
 					must(t, n.Ask(func(ctx context.Context, a admin.Node) error {

@@ -286,7 +286,7 @@ func TestDryRunCountsWhatHasExpiredSinceTheBackup(t *testing.T) {
 				from.create()
 			}
 			foresees := func() (text string) {
-				o := backup.RestoreOptions{DryRun: true, Obstacle: func(one string) { text += one }}
+				o := backup.RestoreOptions{DryRun: true, OnObstacle: func(one string) { text += one }}
 				_, err := tool{node: s.target.Nodes[0], dir: s.dir}.tryRestore(t.Context(), o)
 				return fmt.Sprint(text, err)
 			}

@@ -26,9 +26,9 @@ func (c *Cluster) forgetDeleted() (destroyed []uint64) {
 	}
 	c.await(recovery, "all deletions are forgotten", func() error {
 		return n.Ask(func(ctx context.Context, node admin.Node) error {
-			all, err := admin.ListDeleted.All(ctx, node, admin.DeletedChoice{})
+			all, err := admin.ListDeleted.All(ctx, node, admin.DeletedSelector{})
 			for _, d := range all {
-				choice := admin.DeletedChoice{VHost: d.VHost, ID: d.ID}
+				choice := admin.DeletedSelector{VHost: d.VHost, ID: d.ID}
 				if d.Kind == info.DeletedQueue {
 					choice.Queue = d.Name
 				}
@@ -54,7 +54,7 @@ func (c *Cluster) holdNothingOf(queues []uint64) {
 				c.t.Errorf("a destroyed queue stays on a disk\n%s has queue %d", n.Name(), id)
 			}
 		}
-		sets, err := s.Asides()
+		sets, err := s.QuarantineSets()
 		for _, set := range sets {
 			id := uint64(set.Queue)
 			destroyed := set.Why == mirror.WhyDeleted && slices.Contains(queues, id)

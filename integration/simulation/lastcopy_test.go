@@ -57,7 +57,7 @@ func (n *Node) delivers(want ...string) {
 
 // why is what operators are told about the queue q.
 func (n *Node) why() (text string) {
-	q := admin.Named{VHost: "/", Name: "q"}
+	q := admin.ObjectName{VHost: "/", Name: "q"}
 	_ = n.Ask(func(ctx context.Context, a admin.Node) error { // no answer, no text
 		ring, err := admin.Ring.Ask(ctx, a, q)
 		if err == nil {

@@ -222,8 +222,8 @@ func (p *process) Usage() machine.Usage {
 // ReturnMemory implements machine.Machine.
 func (p *process) ReturnMemory() {}
 
-// CollectFrom implements machine.Machine.
-func (p *process) CollectFrom(int64, uint64) {}
+// SetGCThreshold implements machine.Machine.
+func (p *process) SetGCThreshold(int64, uint64) {}
 
 // Uncollected implements machine.Machine.
 func (p *process) Uncollected() uint64 { return 0 }

@@ -28,7 +28,7 @@ func (n *Node) allInSync(queues, mirrors int) {
 	time.Sleep(5 * time.Second) // lists cost more than waiting
 	n.c.await(time.Minute, "all queues have their mirrors", func() error {
 		return n.Ask(func(ctx context.Context, a admin.Node) error {
-			all, err := admin.ListCopies.All(ctx, a, admin.Named{VHost: "/"})
+			all, err := admin.ListCopies.All(ctx, a, admin.ObjectName{VHost: "/"})
 			for _, q := range all {
 				if len(q.Copies) <= mirrors || slices.ContainsFunc(q.Copies, func(c admin.Copy) bool { return !c.Synchronised }) {
 					return fmt.Errorf("%+v", q)

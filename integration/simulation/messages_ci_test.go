@@ -37,16 +37,16 @@ func (n *Node) ends(task selection.Task, want ...string) selection.Task {
 		return task.State != selection.Running
 	})
 	for _, text := range want {
-		if got := fmt.Sprint(task.State, ": ", task.Numbers(), task.Causes, task.Note); !strings.Contains(got, text) {
+		if got := fmt.Sprint(task.State, ": ", task.Summary(), task.Causes, task.Note); !strings.Contains(got, text) {
 			n.c.t.Fatalf("the task is %s, want %s", got, text)
 		}
 	}
 	return task
 }
 
-func (n *Node) lists(queue, conditions string) []messagefile.Shown {
+func (n *Node) lists(queue, conditions string) []messagefile.DisplayMessage {
 	n.c.t.Helper()
-	var answer struct{ Messages []messagefile.Shown }
+	var answer struct{ Messages []messagefile.DisplayMessage }
 	n.requestJSON("POST", "queues/%2F/"+queue+"/messages/list", `{"select":`+conditions+`}`, &answer)
 	return answer.Messages
 }
@@ -200,18 +200,18 @@ func TestStagedReplacedMasterAnswersNoSearch(t *testing.T) {
 		publish(t, other.channel(), "q", 3, 5)
 		four := selection.Selection{Body: "4"}
 		err := old.Ask(func(ctx context.Context, n admin.Node) error {
-			return admin.EachStep(ctx, n, selection.Search{VHost: "/", Queue: "q", Select: four}, func(*selection.Found) error { return nil })
+			return admin.EachStep(ctx, n, selection.Search{VHost: "/", Queue: "q", Select: four}, func(*selection.StepResult) error { return nil })
 		})
 		if err == nil || !strings.Contains(err.Error(), "may have been replaced") {
 			t.Errorf("a search at the replaced master gives the error %v", err)
 		}
 		var task selection.Task
 		must(t, old.Ask(func(ctx context.Context, n admin.Node) (err error) {
-			task, err = admin.StartMessageTask.Ask(ctx, n, selection.Order{VHost: "/", Queue: "q", Select: four})
+			task, err = admin.StartMessageTask.Ask(ctx, n, selection.TaskRequest{VHost: "/", Queue: "q", Select: four})
 			return err
 		}))
 		if task.State != selection.Running {
-			t.Errorf("a deletion at the replaced master is %s: %s", task.State, task.Numbers())
+			t.Errorf("a deletion at the replaced master is %s: %s", task.State, task.Summary())
 		}
 		mend()
 		other.seesInSync(2)
@@ -239,7 +239,7 @@ func TestStagedMoveWaitsInAnAlarmAndEndsWithItsRights(t *testing.T) {
 		n.holdsNumbers("to", 0, n.ends(task, "cancelled").Done)
 
 		n.begins("move", slowly)
-		must(t, order(n, admin.DeleteUser, admin.Named{Name: "guest"}))
+		must(t, order(n, admin.DeleteUser, admin.ObjectName{Name: "guest"}))
 		left := n.figuresOf("q").Messages
 		time.Sleep(time.Minute)
 		if n.figuresOf("q").Messages < left-1 || left < 10 {

@@ -150,7 +150,7 @@ func (m *moves) delete() {
 		_, err := ch.QueueDelete(name, false, false, false)
 		m.must("delete a queue", err)
 	}
-	insist(m.serving[0], admin.ClearPolicy, admin.Named{VHost: "/", Name: guardedQueue})
+	insist(m.serving[0], admin.ClearPolicy, admin.ObjectName{VHost: "/", Name: guardedQueue})
 }
 
 func (m *moves) describe(name string) (q info.Queue, err error) {

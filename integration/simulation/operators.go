@@ -54,7 +54,7 @@ func leave(n *Node, rng *rand.Rand) (mend func()) {
 	left := n.run
 	return func() {
 		if n.run == left { // a process that was started since has joined by its list of peers
-			insist(n, admin.JoinCluster, admin.Named{Name: n.other(rng).Name()})
+			insist(n, admin.JoinCluster, admin.ObjectName{Name: n.other(rng).Name()})
 			insist(n, admin.StartApp, admin.None{})
 		}
 	}
@@ -87,5 +87,5 @@ func (c *Cluster) operate(t *Topology, policies []string, rng *rand.Rand) {
 }
 
 func enableFeatures(via *Node) error {
-	return order(via, admin.EnableFeature, admin.Named{Name: "all"})
+	return order(via, admin.EnableFeature, admin.ObjectName{Name: "all"})
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // refills follows which copies the cluster must fill without an operator, even under manual synchronisation: each copy
-// that was once synchronised, and each stand-in for such a copy. It does not read Member.Filled, which is the product's
+// that was once synchronised, and each stand-in for such a copy. It does not read Member.AutoSync, which is the product's
 // own answer to that question.
 type refills struct {
 	mu   sync.Mutex
@@ -85,7 +85,7 @@ func (c *Cluster) syncNewMirrors(queue string) {
 		return
 	}
 	err := c.Nodes[0].askWithin(time.Second, func(ctx context.Context, n admin.Node) error {
-		return admin.SyncQueue.Do(ctx, n, admin.Named{VHost: "/", Name: queue})
+		return admin.SyncQueue.Do(ctx, n, admin.ObjectName{VHost: "/", Name: queue})
 	})
 	c.Note(fmt.Sprintf("an operator synchronises the new mirrors of %s: %v", queue, err))
 }

@@ -100,7 +100,7 @@ func TestStagedSettingAsideFails(t *testing.T) {
 func TestStagedStaleCopyStaysUntilItIsSetAside(t *testing.T) {
 	stageOn(t, 5, func(t *testing.T, c *Cluster) {
 		leader, master, stale := c.roles()
-		member := admin.Membership{VHost: "/", Name: "q", Type: "quorum", Node: stale.Name()}
+		member := admin.MemberRequest{VHost: "/", Name: "q", Type: "quorum", Node: stale.Name()}
 		declareQueue(t, master.channel(), "q", rabbit.Table{"x-queue-type": "quorum", "x-quorum-initial-group-size": 1})
 		must(t, order(leader, admin.AddMember, member))
 		leader.seesInSync(1)

@@ -8,9 +8,9 @@ import (
 )
 
 // salvageAll publishes all that the node has set aside to the queues that it came from.
-func (n *Node) salvageAll() { n.salvageAllAs(admin.Salvage{}) }
+func (n *Node) salvageAll() { n.salvageAllAs(admin.SalvageRequest{}) }
 
-func (n *Node) salvageAllAs(request admin.Salvage) {
+func (n *Node) salvageAllAs(request admin.SalvageRequest) {
 	n.c.t.Helper()
 	must(n.c.t, n.Connect().Close())
 	must(n.c.t, n.Ask(func(ctx context.Context, a admin.Node) error {

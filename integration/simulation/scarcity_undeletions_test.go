@@ -103,7 +103,7 @@ func (h *scarcityHistory) perhapsRestart() {
 func (h *scarcityHistory) undelete(queue string) (lossReported bool) {
 	var result info.Undeletion
 	must(h.c.t, h.steady.askWithin(mending, func(ctx context.Context, node admin.Node) (err error) {
-		result, err = admin.Undelete.Ask(ctx, node, admin.DeletedChoice{VHost: "/", Queue: queue})
+		result, err = admin.Undelete.Ask(ctx, node, admin.DeletedSelector{VHost: "/", Queue: queue})
 		return err
 	}))
 	h.c.Note("undelete " + queue + ": " + strings.Join(slices.Concat(result.Warnings, result.Down), "; "))

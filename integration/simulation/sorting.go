@@ -148,7 +148,7 @@ func (s *sorting) consumeOne(ctx context.Context, ch *rabbit.Channel, rng *rand.
 // order has any node deal with one kind of messages, of one lot or of all, and follows the task.
 func (s *sorting) order(rng *rand.Rand) {
 	kind, lot := oneOf(rng, "park", "park", "back", "drop", "pick"), 0
-	o := selection.Order{VHost: "/", Queue: sortedSource, Destination: sortedKinds[kind], Select: selection.Selection{Headers: map[string]string{"kind": kind}}}
+	o := selection.TaskRequest{VHost: "/", Queue: sortedSource, Destination: sortedKinds[kind], Select: selection.Selection{Headers: map[string]string{"kind": kind}}}
 	var meant []*sortedMessage
 	s.locked(func() {
 		if kind == "drop" || rng.IntN(2) == 0 {
@@ -186,10 +186,10 @@ func (s *sorting) order(rng *rand.Rand) {
 }
 
 // pick replaces an order's conditions with the id of the first message that meets them.
-func (s *sorting) pick(ctx context.Context, n admin.Node, o *selection.Order) (meant []*sortedMessage) {
+func (s *sorting) pick(ctx context.Context, n admin.Node, o *selection.TaskRequest) (meant []*sortedMessage) {
 	o.Select.Limit = 1
 	search := selection.Search{VHost: "/", Queue: sortedSource, Select: o.Select, Detail: selection.Contents, Truncate: 100}
-	_ = admin.EachStep(ctx, n, search, func(found *selection.Found) error { // a failure picks nothing
+	_ = admin.EachStep(ctx, n, search, func(found *selection.StepResult) error { // a failure picks nothing
 		for _, hit := range found.Hits {
 			o.Select = selection.Selection{IDs: []selection.ID{found.ID(&hit)}}
 			s.locked(func() {

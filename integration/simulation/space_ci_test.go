@@ -83,7 +83,7 @@ func TestStagedQuarantineOfASharedBacklogRaisesNoAlarm(t *testing.T) {
 		}
 		freeDisk()
 		c.fill(leader, "q", 0)
-		away.salvageAllAs(admin.Salvage{VHost: "/", Queue: "q"})
+		away.salvageAllAs(admin.SalvageRequest{VHost: "/", Queue: "q"})
 		leader.delivers(bodies...)
 	}, keepNothing)
 }

@@ -11,7 +11,7 @@ import (
 func (n *Node) purgeCopied() {
 	n.c.Eventually(recovery, "an operator purges some of the copied messages", func() bool {
 		err := n.Ask(func(ctx context.Context, a admin.Node) error {
-			_, err := admin.PurgeQueue.Ask(ctx, a, admin.Named{VHost: "/", Name: "q"})
+			_, err := admin.PurgeQueue.Ask(ctx, a, admin.ObjectName{VHost: "/", Name: "q"})
 			return err
 		})
 		return !strings.Contains(fmt.Sprint(err), "purged 0 ")

@@ -23,7 +23,7 @@ func TestStagedRepeatedRevocationWaitsForACutOffNode(t *testing.T) {
 			return n.importDefinitions(`{"permissions":[{"user":"guest","vhost":"/","configure":"","write":"","read":"^$"}]}`)
 		},
 		"deletion": func(n *Node) error {
-			if err := order(n, admin.DeleteUser, admin.Named{Name: "guest"}); admin.CodeOf(err) != admin.CodeNoSuchUser {
+			if err := order(n, admin.DeleteUser, admin.ObjectName{Name: "guest"}); admin.CodeOf(err) != admin.CodeNoSuchUser {
 				return err
 			}
 			return nil

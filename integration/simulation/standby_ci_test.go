@@ -52,7 +52,7 @@ func supersedes(_ string, args any) bool {
 
 func TestStandbySwitchOutlivesItsToolAtEachStep(t *testing.T) {
 	changes := []string{
-		string(admin.SwapSeal), string(admin.SealObeyed), string(admin.DeleteUser), string(admin.SetGlobalParameter),
+		string(admin.SwapSeal), string(admin.AwaitSealEnforced), string(admin.DeleteUser), string(admin.SetGlobalParameter),
 		string(admin.ClearGlobalParameter), string(admin.BackupRestore),
 	}
 	for step, finished := int64(1), false; !finished && !t.Failed(); step++ {
@@ -238,7 +238,7 @@ func TestStandbyAgeGrowsWhileTheFollowerIsDead(t *testing.T) {
 		kill()
 		n.Kill()
 		n.Start()
-		time.Sleep(admin.StandbyBehind)
+		time.Sleep(admin.StandbyLagThreshold)
 		finds("standby_behind")
 	})
 }

@@ -112,7 +112,7 @@ func TestPauseAndQuotaHoldInAnotherCluster(t *testing.T) {
 		ch := n.channel()
 		declareQueue(t, ch, "q", nil)
 		publishSized(t, ch, "q", 0, messages, size)
-		must(t, order(n, admin.PauseQueue, admin.Named{VHost: "/", Name: "q"}))
+		must(t, order(n, admin.PauseQueue, admin.ObjectName{VHost: "/", Name: "q"}))
 		must(t, order(n, admin.SetVHostLimits, admin.Limits{Owner: "/", Definition: `{"max-bytes":1000}`}))
 	}, func(t *testing.T, n *Node) {
 		n.holdsNumbers("q")
@@ -127,7 +127,7 @@ func TestPauseAndQuotaHoldInAnotherCluster(t *testing.T) {
 		if !confirm.Wait() {
 			t.Fatal("the publish was nacked")
 		}
-		must(t, order(n, admin.ResumeQueue, admin.Named{VHost: "/", Name: "q"}))
+		must(t, order(n, admin.ResumeQueue, admin.ObjectName{VHost: "/", Name: "q"}))
 		n.holdsNumbers("q", 0, messages+1)
 	})
 }
@@ -233,7 +233,7 @@ func TestStandbyExplainsARoundThatStalls(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s, kill := followed(t, 1)
 		delay := func() string {
-			status, err := standby.Look(s.dir)
+			status, err := standby.ReadStatus(s.dir)
 			must(t, err)
 			return status.Delay
 		}

@@ -36,7 +36,7 @@ func TestStandbyGetsThePrimarysUsers(t *testing.T) {
 		for password, c := range map[string]*Cluster{"later": s.primary, "first": s.target} {
 			must(t, c.Nodes[0].importFile(fmt.Appendf(nil, `{"users":[{"name":"shop","password":%q,"tags":[]}]}`, password)))
 		}
-		must(t, order(s.primary.Nodes[0], admin.DeleteUser, admin.Named{Name: "guest"}))
+		must(t, order(s.primary.Nodes[0], admin.DeleteUser, admin.ObjectName{Name: "guest"}))
 		s.mustPromote(standby.PromoteOptions{})
 		if users := s.target.Nodes[0].metadataNow().Users(); len(users) != 1 || !users[0].CheckPassword("later") {
 			t.Errorf("the new cluster has %d users, or its own password", len(users))

@@ -78,7 +78,7 @@ func (s *sites) dial(life context.Context, c *Cluster, before func(string, any))
 
 func (s *sites) tryFollow(ctx context.Context, c *Cluster) error {
 	return standby.Follow(ctx, s.dir, standby.FollowOptions{
-		CreateOptions: backup.CreateOptions{Dial: s.dial(ctx, c, s.before)}, Name: "second", Say: s.primary.Note,
+		CreateOptions: backup.CreateOptions{Dial: s.dial(ctx, c, s.before)}, Name: "second", Print: s.primary.Note,
 	})
 }
 
@@ -124,7 +124,7 @@ func (s *sites) promote(o standby.PromoteOptions, dies func(request string, args
 	}
 	var saying sync.Mutex
 	o.Primary, o.Target = s.dial(ctx, s.primary, before), s.dial(ctx, s.target, before)
-	o.Say = func(text string) {
+	o.Print = func(text string) {
 		saying.Lock()
 		defer saying.Unlock()
 		s.said = append(s.said, text)

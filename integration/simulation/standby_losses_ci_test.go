@@ -154,7 +154,7 @@ func TestStandbyAsksWhichCutToGiveUp(t *testing.T) {
 		publish(t, s.primary.Nodes[0].channel(), "q", 5, 7)
 		s.await("the new messages", func(r *standby.Record) bool { return r.Partial.Messages == 7 })
 		s.cutLine(true)
-		status, err := standby.Look(s.dir)
+		status, err := standby.ReadStatus(s.dir)
 		must(t, err)
 		says(t, status.Troubles, "gives up 2 newer messages")
 		s.refuses(standby.PromoteOptions{Force: true, DryRun: true}, "gives up 2 newer messages")
@@ -253,7 +253,7 @@ func TestStandbyNamesTheHeldMessagesThatWouldExpire(t *testing.T) {
 		s.mustPromote(standby.PromoteOptions{DryRun: true})
 		time.Sleep(time.Minute)
 		s.refuses(standby.PromoteOptions{DryRun: true}, "up to 3 messages are dropped")
-		status, err := standby.Look(s.dir)
+		status, err := standby.ReadStatus(s.dir)
 		must(t, err)
 		says(t, status.Notes, "a switch needs --discard-expired")
 		s.primary.Nodes[1].Kill() // the next master inherits the deliveries

@@ -23,7 +23,7 @@ const (
 	tenantRate    = 5    // messages a second
 )
 
-var tenantQueue = admin.Named{VHost: "tenant", Name: "flooded"}
+var tenantQueue = admin.ObjectName{VHost: "tenant", Name: "flooded"}
 
 type tenant struct {
 	*clients

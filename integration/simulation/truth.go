@@ -89,9 +89,9 @@ func (n *Node) predict(fault string) *prediction {
 	return p
 }
 
-func among(queue string, all ...admin.Fates) bool {
-	return slices.ContainsFunc(all, func(f admin.Fates) bool {
-		return slices.ContainsFunc(f.Queues, func(q admin.QueueFate) bool { return q.Name == queue })
+func among(queue string, all ...admin.QueueGroup) bool {
+	return slices.ContainsFunc(all, func(f admin.QueueGroup) bool {
+		return slices.ContainsFunc(f.Queues, func(q admin.AffectedQueue) bool { return q.Name == queue })
 	})
 }
 

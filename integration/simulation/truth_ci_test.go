@@ -40,7 +40,7 @@ func TestStagedFindings(t *testing.T) {
 		master.PowerOff()
 		leader.finds("no_majority", "node_down", "queues_down", "queues_unknown")
 		time.Sleep(time.Minute)
-		k, err := answer(leader, time.Second, admin.Freshness, admin.None{})
+		k, err := answer(leader, time.Second, admin.GetClusterVisibility, admin.None{})
 		if err != nil || !k.Stale || k.Age < time.Minute || k.Age > 90*time.Second || len(k.Unreachable) != 1 {
 			t.Errorf("a minute after its majority, the node says %+v, %v", k, err)
 		}
@@ -125,7 +125,7 @@ func TestStagedVacate(t *testing.T) {
 		c, followers, outside := slowQuorumQueue(t)
 		leader, leaving := c.Nodes[0], []string{followers[0].Name(), followers[1].Name()}
 		for _, node := range leaving {
-			must(t, order(leader, admin.Vacate, admin.Vacancy{Node: node, Leaving: leaving}))
+			must(t, order(leader, admin.Vacate, admin.VacateRequest{Node: node, Leaving: leaving}))
 		}
 		if got, want := leader.complete("quorum"), []string{leader.Name(), outside[0].Name(), outside[1].Name()}; !slices.Equal(got, want) {
 			t.Errorf("the complete copies are on %v, want %v", got, want)
@@ -138,7 +138,7 @@ func TestStagedVacateWithoutSuccessor(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, followers, outside := slowQuorumQueue(t)
-		leader, vacancy := c.Nodes[0], admin.Vacancy{Node: followers[0].Name()}
+		leader, vacancy := c.Nodes[0], admin.VacateRequest{Node: followers[0].Name()}
 		vacated := make(chan error)
 		go func() { vacated <- order(leader, admin.Vacate, vacancy) }()
 		time.Sleep(time.Second)
@@ -162,8 +162,8 @@ func TestStagedNewMemberDies(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, followers, outside := slowQuorumQueue(t)
-		member := func(n *Node) admin.Membership {
-			return admin.Membership{VHost: "/", Name: "quorum", Type: "quorum", Node: n.Name()}
+		member := func(n *Node) admin.MemberRequest {
+			return admin.MemberRequest{VHost: "/", Name: "quorum", Type: "quorum", Node: n.Name()}
 		}
 		must(t, order(c.Nodes[0], admin.AddMember, member(outside[0])))
 		deleted := make(chan error)
@@ -181,8 +181,8 @@ func TestStagedDeleteMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, followers, outside := slowQuorumQueue(t)
 		leader := c.Nodes[0]
-		member := func(n *Node, force bool) admin.Membership {
-			return admin.Membership{VHost: "/", Name: "quorum", Type: "quorum", Node: n.Name(), Force: force}
+		member := func(n *Node, force bool) admin.MemberRequest {
+			return admin.MemberRequest{VHost: "/", Name: "quorum", Type: "quorum", Node: n.Name(), Force: force}
 		}
 		must(t, order(leader, admin.AddMember, member(outside[0], false)))
 		must(t, order(leader, admin.DeleteMember, member(followers[0], false)))

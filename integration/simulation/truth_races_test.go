@@ -25,7 +25,7 @@ func TestStagedGateAsksItsPeers(t *testing.T) {
 		resume := b.suspend()
 		var deleting sync.WaitGroup
 		deleting.Go(func() {
-			err := order(leader, admin.DeleteMember, admin.Membership{VHost: "/", Name: "quorum", Type: "quorum", Node: a.Name()})
+			err := order(leader, admin.DeleteMember, admin.MemberRequest{VHost: "/", Name: "quorum", Type: "quorum", Node: a.Name()})
 			if admin.CodeOf(err) != admin.CodeUnsafe {
 				t.Errorf("deleting the member that the majority needs: %v", err)
 			}

@@ -149,7 +149,7 @@ func (n *Node) finds(kinds ...string) {
 
 func (n *Node) forbidsStop() (mirrors, quorum bool) {
 	n.c.t.Helper()
-	forbids := func(request admin.Query[admin.None, admin.Critical]) bool {
+	forbids := func(request admin.Query[admin.None, admin.CriticalReport]) bool {
 		critical, err := answer(n, 5*time.Second, request, admin.None{})
 		must(n.c.t, err)
 		return len(critical.Costs) > 0

@@ -203,26 +203,26 @@ func unlessGone(err error) error {
 // undeleteAll undeletes those of the errand's queues that a node lists as deleted. They return with their virtual host, or singly if the
 // name of the virtual host is taken again.
 func (u *undeletions) undeleteAll() error {
-	var deleted []info.Deleted
+	var deleted []info.DeletedObject
 	err := u.ask(u.c, func(ctx context.Context, node admin.Node) (err error) {
-		deleted, err = admin.ListDeleted.All(ctx, node, admin.DeletedChoice{VHost: u.vhost})
+		deleted, err = admin.ListDeleted.All(ctx, node, admin.DeletedSelector{VHost: u.vhost})
 		return err
 	})
-	deleted = slices.DeleteFunc(deleted, func(d info.Deleted) bool { return !strings.HasPrefix(d.Name, u.queue) })
-	if slices.ContainsFunc(deleted, func(d info.Deleted) bool { return d.OfDeletedVHost }) {
-		if err = u.undelete(admin.DeletedChoice{VHost: u.vhost}); admin.CodeOf(err) == admin.CodeRefused {
+	deleted = slices.DeleteFunc(deleted, func(d info.DeletedObject) bool { return !strings.HasPrefix(d.Name, u.queue) })
+	if slices.ContainsFunc(deleted, func(d info.DeletedObject) bool { return d.OfDeletedVHost }) {
+		if err = u.undelete(admin.DeletedSelector{VHost: u.vhost}); admin.CodeOf(err) == admin.CodeRefused {
 			err = u.addVHost() // the new virtual host may lack its policy and permissions
 		}
 	}
 	for _, d := range deleted {
 		if err == nil {
-			err = u.undelete(admin.DeletedChoice{VHost: u.vhost, Queue: d.Name, ID: d.ID})
+			err = u.undelete(admin.DeletedSelector{VHost: u.vhost, Queue: d.Name, ID: d.ID})
 		}
 	}
 	return err
 }
 
-func (u *undeletions) undelete(choice admin.DeletedChoice) error {
+func (u *undeletions) undelete(choice admin.DeletedSelector) error {
 	return unlessGone(u.ask(u.c, func(ctx context.Context, node admin.Node) error {
 		result, err := admin.Undelete.Ask(ctx, node, choice)
 		u.c.Note(fmt.Sprintf("%s: undelete %+v: %+v, %v", u.name, choice, result, err))
@@ -318,7 +318,7 @@ func (u *undeletions) destroy() {
 	if forGood {
 		return
 	}
-	choice := admin.DeletedChoice{VHost: u.vhost}
+	choice := admin.DeletedSelector{VHost: u.vhost}
 	if !wholeVHost {
 		choice.Queue = u.queue
 	}
@@ -327,7 +327,7 @@ func (u *undeletions) destroy() {
 }
 
 // forgetting returns the request forget_deleted, which succeeds also if nothing of that name is kept.
-func forgetting(choice admin.DeletedChoice) func(context.Context, admin.Node) error {
+func forgetting(choice admin.DeletedSelector) func(context.Context, admin.Node) error {
 	return func(ctx context.Context, node admin.Node) error {
 		_, err := admin.ForgetDeleted.All(ctx, node, choice)
 		return unlessGone(err)

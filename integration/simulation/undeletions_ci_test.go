@@ -32,7 +32,7 @@ func (n *Node) deleteQueue(queue string) {
 // undeleteAs undeletes a queue, which must return whole and under the given name.
 func (n *Node) undeleteAs(queue, name string) {
 	n.c.t.Helper()
-	result, err := answer(n, time.Minute, admin.Undelete, admin.DeletedChoice{VHost: "/", Queue: queue})
+	result, err := answer(n, time.Minute, admin.Undelete, admin.DeletedSelector{VHost: "/", Queue: queue})
 	if err != nil || result.Name != name || len(result.Warnings)+len(result.Down) > 0 {
 		n.c.t.Fatalf("the undeletion of %s gives %+v and the error %v", queue, result, err)
 	}

@@ -26,11 +26,11 @@ func matches(t *testing.T, what, text, pattern string) {
 
 // troubles are the sentences of a queue about its confirms, its work, and the mirrors that it has left out.
 func (n *Node) troubles(queue string) string {
-	name := admin.Named{VHost: "/", Name: queue}
+	name := admin.ObjectName{VHost: "/", Name: queue}
 	ring, err := answer(n, 30*time.Second, admin.Ring, name)
 	must(n.c.t, err)
 	var all []string
-	for _, trouble := range ring.Troubles {
+	for _, trouble := range ring.Problems {
 		all = append(all, trouble.Text)
 	}
 	for _, reason := range why.Explain(name, ring) {

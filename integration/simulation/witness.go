@@ -53,7 +53,7 @@ func (w *witness) observe(index uint64, changes []state.Change) {
 		w.deleted = map[uint64][]*state.Queue{}
 	}
 	for _, c := range changes {
-		if c.Queue == nil && c.OldQueue != nil && c.OldQueue.Keepable() {
+		if c.Queue == nil && c.OldQueue != nil && c.OldQueue.CanBeUndeleted() {
 			w.deleted[c.OldQueue.ID] = append(w.deleted[c.OldQueue.ID], c.OldQueue)
 		}
 		switch {

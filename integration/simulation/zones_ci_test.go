@@ -122,11 +122,11 @@ func TestZonesAreExplainedAndRepaired(t *testing.T) {
 		must(t, setPolicy(n, fewer))
 		if !n.explains("q", "Its copies are not spread over the zones as well as they could be.") ||
 			!n.explains("q", "If zone a fails: the cluster loses its majority, and all nodes pause until the zone is back.") {
-			t.Errorf("two copies in one zone are explained as %+v", why.Explain(admin.Named{}, n.ring("q")))
+			t.Errorf("two copies in one zone are explained as %+v", why.Explain(admin.ObjectName{}, n.ring("q")))
 		}
 		stops := func() (out admin.ZoneOutcome) {
 			must(t, n.Ask(func(ctx context.Context, a admin.Node) (err error) {
-				out, err = admin.TryZone.Ask(ctx, a, admin.Named{Name: "a"})
+				out, err = admin.TryZone.Ask(ctx, a, admin.ObjectName{Name: "a"})
 				return err
 			}))
 			return out

@@ -28,7 +28,7 @@ func inZones(t *testing.T, zones string, test func(*testing.T, *Cluster)) {
 func (n *Node) ring(queue string) (r admin.RingInfo) {
 	n.c.t.Helper()
 	must(n.c.t, n.Ask(func(ctx context.Context, a admin.Node) (err error) {
-		r, err = admin.Ring.Ask(ctx, a, admin.Named{VHost: "/", Name: queue})
+		r, err = admin.Ring.Ask(ctx, a, admin.ObjectName{VHost: "/", Name: queue})
 		return err
 	}))
 	return r
@@ -43,13 +43,13 @@ func (n *Node) ringZones(queue string) (zones string) {
 }
 
 func (n *Node) explains(queue, sentence string) bool {
-	return slices.ContainsFunc(why.Explain(admin.Named{VHost: "/", Name: queue}, n.ring(queue)), func(r why.Reason) bool { return r.Text == sentence })
+	return slices.ContainsFunc(why.Explain(admin.ObjectName{VHost: "/", Name: queue}, n.ring(queue)), func(r why.Reason) bool { return r.Text == sentence })
 }
 
 func (n *Node) rebalance() {
 	n.c.t.Helper()
 	must(n.c.t, n.Ask(func(ctx context.Context, a admin.Node) error {
-		_, err := admin.Rebalance.All(ctx, a, admin.Rebalancing{})
+		_, err := admin.Rebalance.All(ctx, a, admin.RebalanceRequest{})
 		return err
 	}))
 }

@@ -37,8 +37,8 @@ type core struct {
 	t           Timing
 	started     time.Duration
 	lastTick    time.Duration
-	// led is when this node last knew a leader, or its incarnation was not in the metadata yet.
-	led              time.Duration
+	// leaderSeenAt is when this node last knew a leader, or its incarnation was not in the metadata yet.
+	leaderSeenAt     time.Duration
 	pausedInMinority bool   // the node had paused for lack of contact as of the last tick
 	logLag           logLag // since when this node has been behind the leader without receiving an entry
 	disk             diskState
@@ -46,12 +46,12 @@ type core struct {
 	electedIn        uint64
 
 	// These are as of the last tick.
-	unsound, lossy []string            // peers with unsound or lossy links, as sent in heartbeats
-	own            report              // this node's evidence about the others and its own disk, as sent in heartbeats
-	outside        map[string]int      // for how many ticks each node has been in no sound majority
-	lossyOutsiders map[string]bool     // the nodes that lossy links keep out of every sound majority
-	distrust       map[string]distrust // the periods in which nodes get no masters because their links were lossy
-	// carried is the value of Links.Work up to which traffic has been counted.
+	unsound, lossy       []string            // peers with unsound or lossy links, as sent in heartbeats
+	own                  report              // this node's evidence about the others and its own disk, as sent in heartbeats
+	ticksOutsideMajority map[string]int      // for how many ticks each node has been in no sound majority
+	lossyOutsiders       map[string]bool     // the nodes that lossy links keep out of every sound majority
+	distrust             map[string]distrust // the periods in which nodes get no masters because their links were lossy
+	// carried is the value of Links.PayloadBytes up to which traffic has been counted.
 	carried int64
 	// busyUntil is the time until which this node's links count as busy because of that traffic.
 	busyUntil time.Duration
@@ -59,11 +59,11 @@ type core struct {
 	seq  uint64
 	sent [sendTimesKept]time.Duration // send times of the heartbeats, by seq modulo sendTimesKept
 
-	peers        map[string]*peer              // by node name; iterate through sortedPeers instead
-	nodes        map[string]*state.Node        // newest records
-	sortedPeers  []string                      // names of peers, ascending
-	grantedUntil map[state.Place]time.Duration // leases granted: until when this node honours each
-	endedUpTo    map[string]uint64             // incarnations of each node up to this one have ended for certain
+	peers        map[string]*peer                        // by node name; iterate through sortedPeers instead
+	nodes        map[string]*state.Node                  // newest records
+	sortedPeers  []string                                // names of peers, ascending
+	grantedUntil map[state.NodeIncarnation]time.Duration // leases granted: until when this node honours each
+	endedUpTo    map[string]uint64                       // incarnations of each node up to this one have ended for certain
 }
 
 // peer is this node's record of another node's heartbeats.
@@ -89,7 +89,7 @@ type peer struct {
 
 func newCore(self string, incarnation uint64, t Timing, now time.Duration) *core {
 	return &core{self: self, incarnation: incarnation, t: t, started: now, lastTick: now, distrust: map[string]distrust{},
-		peers: map[string]*peer{}, nodes: map[string]*state.Node{}, grantedUntil: map[state.Place]time.Duration{}, endedUpTo: map[string]uint64{}}
+		peers: map[string]*peer{}, nodes: map[string]*state.Node{}, grantedUntil: map[state.NodeIncarnation]time.Duration{}, endedUpTo: map[string]uint64{}}
 }
 
 // peer returns what is known of a node. It adds an unknown node, whose silence then counts from now.
@@ -116,9 +116,9 @@ func (c *core) composeHeartbeat(now time.Duration, to string, leader string, ter
 	if leader != "" && leader != c.self && c.isOverdue(now, c.peer(now, leader)) {
 		leader = "" // this node does not reach the leader either, so no peer should pause for not reaching it
 	}
-	h := heartbeat{Incarnation: c.incarnation, Over: c.before, Seq: c.seq, Leader: leader, Term: term, Applied: applied, Ask: ask}
+	h := heartbeat{Incarnation: c.incarnation, EndedIncarnation: c.before, Seq: c.seq, Leader: leader, Term: term, Applied: applied, Ask: ask}
 	h.Grant, h.Interval, h.Paused = c.t.Grant.Milliseconds(), c.t.Interval.Milliseconds(), c.pausedInMinority
-	h.Unsound, h.Lossy = c.unsound, c.lossy
+	h.DegradedLinks, h.Lossy = c.unsound, c.lossy
 	r := c.own
 	if age := now - c.disk.lastTestWrite; c.disk.lastTestWrite != 0 && age < c.stallLimit() {
 		r.ProofAge = max(age, 1) // the age of the last test write; 0 would mean none
@@ -133,7 +133,7 @@ func (c *core) composeHeartbeat(now time.Duration, to string, leader string, ter
 		h.Holder, h.Answers = p.incarnation, p.lastSeq
 		// The holder counts its lease from when it sent the heartbeat that is answered here, which was before that heartbeat arrived. So a
 		// node that has fallen silent cannot act beyond this time, however often it is granted a lease afterwards.
-		c.grantedUntil[state.Place{Node: to, Incarnation: p.incarnation}] = p.lastAt + c.grantDurationTo(to)
+		c.grantedUntil[state.NodeIncarnation{Node: to, Incarnation: p.incarnation}] = p.lastAt + c.grantDurationTo(to)
 	}
 	return h
 }
@@ -151,8 +151,8 @@ func (c *core) mayGrant(node string, incarnation uint64) bool {
 	return n != nil && incarnation == n.Incarnation && n.Status.Up()
 }
 
-// hear processes a heartbeat. reply says whether to send one back at once, because the sender has asked for it or is new to this node.
-func (c *core) hear(now time.Duration, from string, h heartbeat) (reply bool) {
+// handleHeartbeat processes a heartbeat. reply says whether to send one back at once, because the sender has asked for it or is new to this node.
+func (c *core) handleHeartbeat(now time.Duration, from string, h heartbeat) (reply bool) {
 	p := c.peer(now, from)
 	if h.Incarnation < p.incarnation {
 		return false // a straggler of an earlier incarnation
@@ -168,7 +168,7 @@ func (c *core) hear(now time.Duration, from string, h heartbeat) (reply bool) {
 	if h.Seq > p.lastSeq {
 		p.lastSeq, p.last, p.lastAt = h.Seq, h, now
 	}
-	c.end(from, h.Over) // Over is the sender's newest incarnation that has certainly ended
+	c.end(from, h.EndedIncarnation) // EndedIncarnation is the sender's newest incarnation that has certainly ended
 	c.recordGrant(now, p, h)
 	c.recordAnswer(now, p, h)
 	return reply
@@ -217,12 +217,12 @@ func (c *core) recordGrant(now time.Duration, p *peer, h heartbeat) {
 }
 
 // held says whether this node holds an unexpired lease from that incarnation.
-func (c *core) held(now time.Duration, of state.Place) bool {
+func (c *core) held(now time.Duration, of state.NodeIncarnation) bool {
 	return now < c.heldUntil(of)
 }
 
 // heldUntil returns when the lease that this node holds from an incarnation ends, or 0 if it holds none. The lease from this node itself never ends.
-func (c *core) heldUntil(of state.Place) time.Duration {
+func (c *core) heldUntil(of state.NodeIncarnation) time.Duration {
 	if of.Node == c.self {
 		return math.MaxInt64
 	}
@@ -234,7 +234,7 @@ func (c *core) heldUntil(of state.Place) time.Duration {
 
 // outstanding returns the remaining time of the lease that this node has granted to an incarnation, or 0. A process that has just started
 // cannot know its predecessor's grants, so it assumes that it granted a lease to every node at its start.
-func (c *core) outstanding(now time.Duration, to state.Place) time.Duration {
+func (c *core) outstanding(now time.Duration, to state.NodeIncarnation) time.Duration {
 	left := c.started + c.grantDurationTo(to.Node) - now
 	if until, ok := c.grantedUntil[to]; ok {
 		left = max(left, until-now)
@@ -245,17 +245,17 @@ func (c *core) outstanding(now time.Duration, to state.Place) time.Duration {
 // outstandingUnfenced returns the longest remaining time of any lease that this node has granted to an incarnation which was declared down
 // or replaced, but may still be running.
 func (c *core) outstandingUnfenced(now time.Duration) (left time.Duration) {
-	wait := func(of state.Place) {
+	wait := func(of state.NodeIncarnation) {
 		if of.Node != c.self && !c.ended(of) {
 			left = max(left, c.outstanding(now, of))
 		}
 	}
 	for name, n := range c.nodes {
 		if !n.Status.Up() && !n.Fenced {
-			wait(state.Place{Node: name, Incarnation: n.Incarnation})
+			wait(state.NodeIncarnation{Node: name, Incarnation: n.Incarnation})
 		}
 		if n.Replaced != 0 {
-			wait(state.Place{Node: name, Incarnation: n.Replaced})
+			wait(state.NodeIncarnation{Node: name, Incarnation: n.Replaced})
 		}
 	}
 	return left
@@ -269,7 +269,7 @@ func (c *core) end(node string, incarnation uint64) {
 }
 
 // ended reports whether an incarnation is known to have ended for certain.
-func (c *core) ended(of state.Place) bool { return of.Incarnation <= c.endedUpTo[of.Node] }
+func (c *core) ended(of state.NodeIncarnation) bool { return of.Incarnation <= c.endedUpTo[of.Node] }
 
 // renew begins a new incarnation: leases were granted to the old one, so none is held any more.
 func (c *core) renew(incarnation uint64) {

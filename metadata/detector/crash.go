@@ -41,7 +41,7 @@ var crashPauses = [...]time.Duration{0, 10 * time.Millisecond, 40 * time.Millise
 // refusal is the result of having the voters dial a node. voters counts the voters whose connections were refused. It is 0 if any voter
 // that was asked got a connection or no answer.
 type refusal struct {
-	of     state.Place
+	of     state.NodeIncarnation
 	at     time.Duration // when they began to dial
 	voters int
 }
@@ -49,7 +49,7 @@ type refusal struct {
 // LinkEnded tells the detector that this node's connection to another node has ended by a FIN or RST, and not by a local timeout. The
 // detector has the leader check whether that node has crashed, or checks that itself if the node is the leader.
 func (d *Detector) LinkEnded(node string, incarnation uint64) {
-	of := state.Place{Node: node, Incarnation: incarnation}
+	of := state.NodeIncarnation{Node: node, Incarnation: incarnation}
 	leader, _ := d.cfg.Raft.Leader()
 	switch {
 	case d.cfg.Raft.IsLeader():
@@ -67,7 +67,7 @@ func (d *Detector) LinkEnded(node string, incarnation uint64) {
 
 // HandleReport handles another node's Network.Report of a closed link. If this node leads, it checks whether the reported node has crashed,
 // and if so declares it down.
-func (d *Detector) HandleReport(of state.Place) {
+func (d *Detector) HandleReport(of state.NodeIncarnation) {
 	of.Incarnation = d.upIncarnation(of.Node)
 	if of.Incarnation == 0 || of.Node == d.cfg.Self || !d.cfg.Raft.IsLeader() {
 		return
@@ -94,7 +94,7 @@ func (d *Detector) crashed(r refusal) bool {
 
 // awaitRefusal has the voters dial a node, again after each of crashPauses, until the evidence of a crash is enough. It returns the last result. No
 // voter is asked if the incarnation is known to have ended.
-func (d *Detector) awaitRefusal(ctx context.Context, of state.Place) refusal {
+func (d *Detector) awaitRefusal(ctx context.Context, of state.NodeIncarnation) refusal {
 	r := refusal{of: of}
 	for _, pause := range crashPauses {
 		if d.crashed(r) || !retry.Sleep(ctx, pause) || d.knownEnded(of) {
@@ -107,7 +107,7 @@ func (d *Detector) awaitRefusal(ctx context.Context, of state.Place) refusal {
 
 // dialFromAll dials a node, and if the connection is refused, has all other voters dial it too. It counts the refusals, unless a voter reports
 // another outcome.
-func (d *Detector) dialFromAll(ctx context.Context, of state.Place) refusal {
+func (d *Detector) dialFromAll(ctx context.Context, of state.NodeIncarnation) refusal {
 	r := refusal{of: of, at: d.cfg.Clock()}
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timing.Dial+2*d.cfg.RoundTrip(of.Node))
 	defer cancel()
@@ -148,7 +148,7 @@ func (d *Detector) dialOthers(ctx context.Context, not string) []refusal {
 	refusals := make([]refusal, len(names))
 	var dialing sync.WaitGroup
 	for i, name := range names {
-		of := state.Place{Node: name, Incarnation: d.upIncarnation(name)}
+		of := state.NodeIncarnation{Node: name, Incarnation: d.upIncarnation(name)}
 		if of.Incarnation == 0 || name == not {
 			continue
 		}
@@ -180,7 +180,7 @@ func (d *Detector) noteRefusals(refusals ...refusal) {
 const proofWait = 250 * time.Millisecond
 
 // checkCrash is awaitRefusal, and looks for a proof of the end of an incarnation that seems to have crashed.
-func (d *Detector) checkCrash(ctx context.Context, of state.Place) refusal {
+func (d *Detector) checkCrash(ctx context.Context, of state.NodeIncarnation) refusal {
 	r := d.awaitRefusal(ctx, of)
 	if d.crashed(r) {
 		d.awaitProofOfEnd(ctx, of)
@@ -189,7 +189,7 @@ func (d *Detector) checkCrash(ctx context.Context, of state.Place) refusal {
 }
 
 // awaitProofOfEnd waits a moment until this node or another one knows for certain that an incarnation has ended.
-func (d *Detector) awaitProofOfEnd(ctx context.Context, of state.Place) {
+func (d *Detector) awaitProofOfEnd(ctx context.Context, of state.NodeIncarnation) {
 	if d.knownEnded(of) {
 		return
 	}
@@ -211,14 +211,14 @@ func (d *Detector) awaitProofOfEnd(ctx context.Context, of state.Place) {
 }
 
 // knownEnded reports whether this node knows for certain that an incarnation has ended.
-func (d *Detector) knownEnded(of state.Place) bool {
+func (d *Detector) knownEnded(of state.NodeIncarnation) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return d.core.ended(of)
 }
 
 // noteEnd records that an incarnation has ended for certain, and wakes the goroutines that wait for evidence.
-func (d *Detector) noteEnd(of state.Place) {
+func (d *Detector) noteEnd(of state.NodeIncarnation) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.core.end(of.Node, of.Incarnation)
@@ -226,7 +226,7 @@ func (d *Detector) noteEnd(of state.Place) {
 }
 
 // awaitEnd returns true as soon as this node knows that an incarnation has ended, false when ctx ends before.
-func (d *Detector) awaitEnd(ctx context.Context, of state.Place) bool {
+func (d *Detector) awaitEnd(ctx context.Context, of state.NodeIncarnation) bool {
 	for {
 		d.mu.RLock()
 		ended, news := d.core.ended(of), d.heard
@@ -243,13 +243,13 @@ func (d *Detector) awaitEnd(ctx context.Context, of state.Place) bool {
 }
 
 // HandleAskEnded answers another node's AskEnded; it waits for the end until ctx ends.
-func (d *Detector) HandleAskEnded(ctx context.Context, of state.Place) bool {
+func (d *Detector) HandleAskEnded(ctx context.Context, of state.NodeIncarnation) bool {
 	return d.awaitEnd(ctx, of)
 }
 
 // ProcessEnded tells the detector that another node's process has ended for certain, and with it that incarnation and all earlier ones.
 func (d *Detector) ProcessEnded(node string, incarnation uint64) {
-	of := state.Place{Node: node, Incarnation: incarnation}
+	of := state.NodeIncarnation{Node: node, Incarnation: incarnation}
 	d.noteEnd(of)
 	d.LinkEnded(node, incarnation)
 }

@@ -9,8 +9,8 @@ import (
 	"warren/metadata/state"
 )
 
-func (n downVerdict) place() state.Place {
-	return state.Place{Node: n.Node, Incarnation: n.Incarnation}
+func (n downVerdict) place() state.NodeIncarnation {
+	return state.NodeIncarnation{Node: n.Node, Incarnation: n.Incarnation}
 }
 
 // String formats the verdict for the log.

@@ -18,14 +18,14 @@ type Network interface {
 	// SendHeartbeat sends a payload to a node's HandleHeartbeat. It must not block, and drops a payload that it cannot send.
 	SendHeartbeat(node string, payload []byte)
 	// Report tells a node's HandleReport that this node's link to that incarnation ended. It must not block.
-	Report(to string, of state.Place)
+	Report(to string, of state.NodeIncarnation)
 	// Dial tries the inter-node listener of a node.
 	Dial(ctx context.Context, node string) DialResult
-	// Greet says whether a node's process completes the handshake of a new connection.
-	Greet(ctx context.Context, node string) bool
+	// TryHandshake says whether a node's process completes the handshake of a new connection.
+	TryHandshake(ctx context.Context, node string) bool
 	// AskEnded asks another node whether it knows that an incarnation has ended for certain (its HandleAskEnded); an error if that node
 	// cannot be asked.
-	AskEnded(ctx context.Context, via string, of state.Place) (bool, error)
+	AskEnded(ctx context.Context, via string, of state.NodeIncarnation) (bool, error)
 	// AskDial asks the node via to dial another node (HandleAskDial). It returns an error if via cannot be asked.
 	AskDial(ctx context.Context, via, node string) (DialResult, error)
 }
@@ -60,8 +60,8 @@ type Events interface {
 type Config struct {
 	Self        string
 	Incarnation uint64
-	// Before is the newest earlier incarnation of this node that has ended for certain; 0: none is known.
-	Before uint64
+	// EndedIncarnation is the newest earlier incarnation of this node that has ended for certain; 0: none is known.
+	EndedIncarnation uint64
 	// Clock is the time since some fixed moment, by CLOCK_BOOTTIME.
 	Clock func() time.Duration
 	// Wall reads the machine's clock. TimeAhead is how many milliseconds the cluster's time was ahead of that clock when the node last ran,
@@ -72,8 +72,8 @@ type Config struct {
 	// Members returns all nodes of the Raft group, whose clocks decide the cluster's time. Non-voters are included because nodes that stop
 	// cleanly give up their votes. If it is nil, the voters are used.
 	Members func() []string
-	// Cure, if not nil, may return more specific advice to the operator of a paused node than the usual one. It returns "" otherwise.
-	Cure    func() string
+	// Remedy, if not nil, may return more specific advice to the operator of a paused node than the usual one. It returns "" otherwise.
+	Remedy  func() string
 	Network Network
 	Raft    Raft
 	Events  Events
@@ -121,9 +121,9 @@ type Detector struct {
 	// These are results of the last tick. mute stops this node's heartbeats, so that the node is declared down. keepMirrors forbids its
 	// masters to drop mirrors, because the fault may be this node's or the whole cluster's. stalledAlone is how long its disk has stalled
 	// while the disks of a majority work.
-	mute, keepMirrors atomic.Bool
-	stalledAlone      atomic.Int64
-	diskStalls        retry.Stalls
+	heartbeatsMuted, keepMirrors atomic.Bool
+	stalledAlone                 atomic.Int64
+	diskStalls                   retry.StallTimer
 
 	stalls stalls     // detects long suspensions of this process
 	events sync.Mutex // one event at a time
@@ -144,8 +144,8 @@ func New(cfg Config) *Detector {
 		cfg.Members = func() []string { return cfg.Raft.Voters() }
 	}
 	core := newCore(cfg.Self, cfg.Incarnation, cfg.Timing, cfg.Clock())
-	core.before = cfg.Before
-	core.end(cfg.Self, cfg.Before)
+	core.before = cfg.EndedIncarnation
+	core.end(cfg.Self, cfg.EndedIncarnation)
 	d := &Detector{cfg: cfg, log: cfg.Logger, core: core,
 		work: make(chan func(context.Context), 64), heard: make(chan struct{}), appliedChanged: make(chan struct{})}
 	d.stalls.lastTickAt.Store(int64(cfg.Clock()))
@@ -231,7 +231,7 @@ func (d *Detector) sendHeartbeats() {
 // send sends a node one heartbeat, unless this node is mute (silent on purpose, so that it is declared down) or its disk has failed. With
 // ask, the receiver answers at once.
 func (d *Detector) send(node string, ask bool) {
-	if d.mute.Load() || d.cfg.Disk.Failure() != "" {
+	if d.heartbeatsMuted.Load() || d.cfg.Disk.Failure() != "" {
 		return
 	}
 	leader, term := d.cfg.Raft.Leader()
@@ -245,7 +245,7 @@ func (d *Detector) send(node string, ask bool) {
 	d.mu.Unlock()
 	h.Time, h.Wall = d.time.timeToSend(now), wall
 	if h.Time == 0 {
-		h.Guess = d.time.at(now)
+		h.EstimatedTime = d.time.at(now)
 	}
 	d.cfg.Network.SendHeartbeat(node, h.encode())
 }
@@ -273,9 +273,9 @@ func (d *Detector) HandleHeartbeat(from string, payload []byte) {
 	if (leads && answers || !d.time.has.Load()) && d.time.mayBeLate(now, h.Time, transit) {
 		ask = d.time.ignoreDelayed(now, d.cfg.Timing.Interval)
 	} else {
-		d.time.hear(now, h.Time, leads, transit <= timeTolerance)
+		d.time.adjustTo(now, h.Time, leads, transit <= timeTolerance)
 	}
-	reply := d.core.hear(now, from, h)
+	reply := d.core.handleHeartbeat(now, from, h)
 	d.wake()
 	d.mu.Unlock()
 	// The sender's disk has stalled. A test write shows whether this node's disk still works.
@@ -340,20 +340,20 @@ func (d *Detector) Renew(incarnation uint64) {
 	d.sendHeartbeats()
 }
 
-// Held reports whether this node holds an unexpired lease from an incarnation. A master on this node may act only while that is true for
+// HoldsLease reports whether this node holds an unexpired lease from an incarnation. A master on this node may act only while that is true for
 // every member of its view, and must check it for each batch. It is always true for this node itself.
-func (d *Detector) Held(node string, incarnation uint64) bool {
+func (d *Detector) HoldsLease(node string, incarnation uint64) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	return d.core.held(d.cfg.Clock(), state.Place{Node: node, Incarnation: incarnation})
+	return d.core.held(d.cfg.Clock(), state.NodeIncarnation{Node: node, Incarnation: incarnation})
 }
 
-// HeldUntil is the moment, by Config's clock, until which Held is true unless the lease is renewed; 0 if there is none. A caller
+// HeldUntil is the moment, by Config's clock, until which HoldsLease is true unless the lease is renewed; 0 if there is none. A caller
 // that asks about several members reads the clock once.
 func (d *Detector) HeldUntil(node string, incarnation uint64) time.Duration {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	return d.core.heldUntil(state.Place{Node: node, Incarnation: incarnation})
+	return d.core.heldUntil(state.NodeIncarnation{Node: node, Incarnation: incarnation})
 }
 
 // Now reads Config's clock, by which HeldUntil counts.
@@ -363,7 +363,7 @@ func (d *Detector) Now() time.Duration { return d.cfg.Clock() }
 func (d *Detector) OutstandingTo(node string, incarnation uint64) time.Duration {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	return d.core.outstanding(d.cfg.Clock(), state.Place{Node: node, Incarnation: incarnation})
+	return d.core.outstanding(d.cfg.Clock(), state.NodeIncarnation{Node: node, Incarnation: incarnation})
 }
 
 // OutstandingUnfenced returns the longest remaining time of any lease that this node has granted to an incarnation which was declared down

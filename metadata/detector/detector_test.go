@@ -19,7 +19,7 @@ func TestQuietCluster(t *testing.T) {
 		}
 		for _, n := range abc {
 			for _, o := range abc {
-				if !w.node(n).d.Held(o, 1) || n != o && w.node(n).d.Held(o, 2) {
+				if !w.node(n).d.HoldsLease(o, 1) || n != o && w.node(n).d.HoldsLease(o, 2) {
 					t.Errorf("%s: lease from %s", n, o)
 				}
 			}
@@ -58,7 +58,7 @@ func TestTwoCrashTogether(t *testing.T) {
 		for _, n := range []string{"b", "d"} {
 			w.with(func() { w.nodes[n].dead = true })
 		}
-		w.node("c").d.noteEnd(state.Place{Node: "d", Incarnation: 1}) // one that knows is enough
+		w.node("c").d.noteEnd(state.NodeIncarnation{Node: "d", Incarnation: 1}) // one that knows is enough
 		w.node("a").d.ProcessEnded("b", 1)
 		time.Sleep(10 * time.Second)
 		if got := fmt.Sprint(w.downs()); got != "[b/1 fenced=true d/1 fenced=true ]" {
@@ -87,7 +87,7 @@ func TestRefusalIsNoProof(t *testing.T) {
 		for a.OutstandingUnfenced() > 0 || c.OutstandingUnfenced() > 0 {
 			time.Sleep(time.Millisecond)
 		}
-		if b.Held("a", 1) || b.Held("c", 1) {
+		if b.HoldsLease("a", 1) || b.HoldsLease("c", 1) {
 			t.Error("b still acts when others may take its place")
 		}
 		if took := time.Since(began); took < 2*time.Second || took > 3*time.Second {
@@ -107,7 +107,7 @@ func TestUnfitNodeIsSilent(t *testing.T) {
 		if p := w.node("b").paused; len(p) != 1 || p[0] != "true" {
 			t.Errorf("b paused %v", p)
 		}
-		if w.node("b").d.Held("a", 1) {
+		if w.node("b").d.HoldsLease("a", 1) {
 			t.Error("b still holds a lease")
 		}
 		w.with(func() { w.nodes["b"].unfit = false })
@@ -167,8 +167,8 @@ func TestHolderKnowsFirst(t *testing.T) {
 		lapsed, free := time.Time{}, time.Time{}
 		for range 8000 {
 			time.Sleep(time.Millisecond)
-			held, out := b.Held("a", 1), a.OutstandingTo("b", 1)
-			if held && out == 0 || a.Held("b", 1) && b.OutstandingTo("a", 1) == 0 {
+			held, out := b.HoldsLease("a", 1), a.OutstandingTo("b", 1)
+			if held && out == 0 || a.HoldsLease("b", 1) && b.OutstandingTo("a", 1) == 0 {
 				t.Fatal("a lease is held that its granter thinks has run out")
 			}
 			if !held && lapsed.IsZero() {
@@ -192,13 +192,13 @@ func TestHolderKnowsFirst(t *testing.T) {
 		if p := w.node("b").paused; len(p) != 2 || p[1] != "false" {
 			t.Errorf("back, the minority paused %v", p)
 		}
-		if b.Held("a", 1) {
+		if b.HoldsLease("a", 1) {
 			t.Error("a grants to an incarnation that is down")
 		}
 		b.Renew(2)
 		w.propose(&state.NodeUp{Node: "b", Incarnation: 2})
 		time.Sleep(2 * time.Second)
-		if !b.Held("a", 1) || b.Held("b", 2) != true {
+		if !b.HoldsLease("a", 1) || b.HoldsLease("b", 2) != true {
 			t.Error("the new incarnation gets no lease")
 		}
 	})
@@ -219,7 +219,7 @@ func TestOutstandingUnfenced(t *testing.T) {
 				t.Fatal("a node goes on granting to an incarnation that is down")
 			}
 		}
-		if b.Held("a", 1) || b.Held("c", 1) {
+		if b.HoldsLease("a", 1) || b.HoldsLease("c", 1) {
 			t.Error("all grants have run out, but b still acts")
 		}
 	})
@@ -244,12 +244,12 @@ func TestFrozenLeader(t *testing.T) {
 		c := newCore("a", 1, DefaultTiming(), now)
 		c.setNode(now, &state.Node{Name: "b", Incarnation: 1, Status: state.NodeRunning})
 		h := c.composeHeartbeat(now, "b", "a", 1, 1, false)
-		c.hear(now, "b", heartbeat{Incarnation: 1, Seq: 1, Holder: 1, Answers: h.Seq})
-		if !c.held(now+time.Second, state.Place{Node: "b", Incarnation: 1}) {
+		c.handleHeartbeat(now, "b", heartbeat{Incarnation: 1, Seq: 1, Holder: 1, Answers: h.Seq})
+		if !c.held(now+time.Second, state.NodeIncarnation{Node: "b", Incarnation: 1}) {
 			t.Fatal("no lease")
 		}
 		later := now + 10*time.Second
-		if c.held(later, state.Place{Node: "b", Incarnation: 1}) {
+		if c.held(later, state.NodeIncarnation{Node: "b", Incarnation: 1}) {
 			t.Error("a lease outlived ten seconds")
 		}
 		c.wake(later)
@@ -257,8 +257,8 @@ func TestFrozenLeader(t *testing.T) {
 			t.Errorf("blames %v for its own sleep", down)
 		}
 		// a grant that waited in the socket's buffer all the time
-		c.hear(later, "b", heartbeat{Incarnation: 1, Seq: 2, Holder: 1, Answers: h.Seq})
-		if c.held(later, state.Place{Node: "b", Incarnation: 1}) {
+		c.handleHeartbeat(later, "b", heartbeat{Incarnation: 1, Seq: 2, Holder: 1, Answers: h.Seq})
+		if c.held(later, state.NodeIncarnation{Node: "b", Incarnation: 1}) {
 			t.Error("an old grant counts from when it is read")
 		}
 	})
@@ -284,16 +284,16 @@ func TestLeaderCrashes(t *testing.T) {
 		// b is elected; its first step finds a gone, at once
 		began := time.Now()
 		w.with(func() { w.leader, w.term = "b", 2 })
-		gone := w.node("b").d.Gone(context.Background(), places("a", "b", "c"))
+		gone := w.node("b").d.FindFailed(context.Background(), places("a", "b", "c"))
 		if fmt.Sprint(gone) != "[{a 1 failure true false}]" || time.Since(began) > 100*time.Millisecond {
 			t.Errorf("gone %v after %v", gone, time.Since(began))
 		}
 	})
 }
 
-func places(names ...string) (ps []state.Place) {
+func places(names ...string) (ps []state.NodeIncarnation) {
 	for _, n := range names {
-		ps = append(ps, state.Place{Node: n, Incarnation: 1})
+		ps = append(ps, state.NodeIncarnation{Node: n, Incarnation: 1})
 	}
 	return ps
 }
@@ -305,7 +305,7 @@ func TestGoneCountsSilenceBefore(t *testing.T) {
 		began := time.Now()
 		time.Sleep(1500 * time.Millisecond)
 		w.with(func() { w.leader, w.term = "b", 2 })
-		gone := w.node("b").d.Gone(t.Context(), places("a", "b", "c"))
+		gone := w.node("b").d.FindFailed(t.Context(), places("a", "b", "c"))
 		took := time.Since(began)
 		if fmt.Sprint(gone) != "[{a 1 failure false false}]" || took > 3*time.Second || took < 2500*time.Millisecond {
 			t.Errorf("gone %v after %v", gone, took)
@@ -323,7 +323,7 @@ func TestGoneAfterRestart(t *testing.T) {
 		w.start("b", 2)
 		w.with(func() { w.leader = "a" })
 		began := time.Now()
-		gone := w.node("a").d.Gone(t.Context(), places("a", "b", "c"))
+		gone := w.node("a").d.FindFailed(t.Context(), places("a", "b", "c"))
 		if fmt.Sprint(gone) != "[{a 1 failure true true} {b 1 failure true true} {c 1 failure false false}]" {
 			t.Errorf("gone %v", gone)
 		}
@@ -441,16 +441,16 @@ func TestGrantOutlivesLease(t *testing.T) {
 	const ms = time.Millisecond
 	timing := DefaultTiming()
 	holder, granter := newCore("a", 1, timing, 0), newCore("b", 1, timing, 0)
-	a, b := state.Place{Node: "a", Incarnation: 1}, state.Place{Node: "b", Incarnation: 1}
+	a, b := state.NodeIncarnation{Node: "a", Incarnation: 1}, state.NodeIncarnation{Node: "b", Incarnation: 1}
 	now := time.Hour
 	granter.setNode(now, &state.Node{Name: "a", Incarnation: 1, Status: state.NodeRunning})
-	granter.hear(now+ms, "a", holder.composeHeartbeat(now, "b", "", 0, 0, false))
+	granter.handleHeartbeat(now+ms, "a", holder.composeHeartbeat(now, "b", "", 0, 0, false))
 	answer := granter.composeHeartbeat(now+ms, "a", "", 0, 0, false)
 	granter.setNode(now+2*ms, &state.Node{Name: "a", Incarnation: 1, Status: state.NodeDown})
 	if h := granter.composeHeartbeat(now+3*ms, "a", "", 0, 0, false); h.Holder != 0 {
 		t.Error("a grant to one that is down")
 	}
-	holder.hear(now+40*ms, "b", answer)
+	holder.handleHeartbeat(now+40*ms, "b", answer)
 	held := time.Duration(0)
 	for at := now + 40*ms; at < now+5*time.Second; at += ms {
 		if holder.held(at, b) {
@@ -465,7 +465,7 @@ func TestGrantOutlivesLease(t *testing.T) {
 	}
 	suspended(t, timing)
 	holder.renew(2)
-	holder.hear(now+50*ms, "b", answer)
+	holder.handleHeartbeat(now+50*ms, "b", answer)
 	if holder.held(now+51*ms, b) {
 		t.Error("a new incarnation took a lease of the old one")
 	}
@@ -476,27 +476,27 @@ func TestGrantOutlivesLease(t *testing.T) {
 func suspended(t *testing.T, timing Timing) {
 	t.Helper()
 	holder, granter := newCore("a", 1, timing, 0), newCore("b", 1, timing, 0)
-	b := state.Place{Node: "b", Incarnation: 1}
+	b := state.NodeIncarnation{Node: "b", Incarnation: 1}
 	now := time.Hour
 	granter.setNode(now, &state.Node{Name: "a", Incarnation: 1, Status: state.NodeRunning})
-	granter.hear(now, "a", holder.composeHeartbeat(now, "b", "", 0, 0, false))
+	granter.handleHeartbeat(now, "a", holder.composeHeartbeat(now, "b", "", 0, 0, false))
 	var buffered []heartbeat
 	for range 10 {
 		now += timing.Interval
 		buffered = append(buffered, granter.composeHeartbeat(now, "a", "", 0, 0, false))
 	}
 	for i, h := range buffered {
-		holder.hear(now, "b", h)
+		holder.handleHeartbeat(now, "b", h)
 		if h.Holder != 1 || holder.held(now, b) {
 			t.Fatalf("the grant of %v ago, the %dth, was taken for a lease: %+v", now-time.Hour, i+1, h)
 		}
 	}
-	if left := granter.outstanding(now, state.Place{Node: "a", Incarnation: 1}); left != 0 {
+	if left := granter.outstanding(now, state.NodeIncarnation{Node: "a", Incarnation: 1}); left != 0 {
 		t.Errorf("the granter holds still for another %v, though its grants can be of no use any more", left)
 	}
 	holder.wake(now)
-	granter.hear(now, "a", holder.composeHeartbeat(now, "b", "", 0, 0, false))
-	holder.hear(now, "b", granter.composeHeartbeat(now, "a", "", 0, 0, false))
+	granter.handleHeartbeat(now, "a", holder.composeHeartbeat(now, "b", "", 0, 0, false))
+	holder.handleHeartbeat(now, "b", granter.composeHeartbeat(now, "a", "", 0, 0, false))
 	if !holder.held(now, b) {
 		t.Error("no lease by an answer to what was sent afterwards")
 	}

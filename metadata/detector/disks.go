@@ -18,8 +18,8 @@ type Disk interface {
 	Failure() string
 	// Stalled returns how long the oldest unanswered call to the disk has been waiting.
 	Stalled() time.Duration
-	// Answers makes a test write, and reports whether it succeeded.
-	Answers(context.Context) bool
+	// ProbeWrite makes a test write, and reports whether it succeeded.
+	ProbeWrite(context.Context) bool
 }
 
 // DiskStalls is the reason that a node gives for pausing when its disk leaves a call unanswered.
@@ -89,13 +89,13 @@ func (c *core) stallIsShared(now time.Duration, g group) bool {
 // StalledAlone is for how long this node's disk has stalled while a majority has proved its own, as of the last tick.
 func (d *Detector) StalledAlone() time.Duration { return time.Duration(d.stalledAlone.Load()) }
 
-// Stalls counts the time in which the cluster has waited for its disks.
-func (d *Detector) Stalls() *retry.Stalls { return &d.diskStalls }
+// StallTimer counts the time in which the cluster has waited for its disks.
+func (d *Detector) Stalls() *retry.StallTimer { return &d.diskStalls }
 
 // startTestWrite starts a test write, unless one is under way.
 func (d *Detector) startTestWrite() {
 	d.startOnce("prove the disk", func(ctx context.Context) {
-		if d.cfg.Disk.Answers(ctx) {
+		if d.cfg.Disk.ProbeWrite(ctx) {
 			d.mu.Lock()
 			defer d.mu.Unlock()
 			d.core.disk.lastTestWrite = d.cfg.Clock()

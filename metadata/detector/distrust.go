@@ -32,9 +32,9 @@ func (d distrust) renewed(now time.Duration) distrust {
 	return d
 }
 
-// Distrusted returns the nodes, possibly including this one, whose links are lossy or recently were, so that they were in no majority with
+// RecentlyLossyNodes returns the nodes, possibly including this one, whose links are lossy or recently were, so that they were in no majority with
 // sound links to each other.
-func (d *Detector) Distrusted() []string {
+func (d *Detector) RecentlyLossyNodes() []string {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return d.core.distrusted(d.cfg.Clock())

@@ -16,7 +16,7 @@
 // methods get the time, now, as a duration on Config.Clock. A tick is one run of the loop, once per heartbeat interval. The Detector
 // also keeps the time that the nodes share (time.go), and its translation to real time (calendar.go).
 //
-//   - An incarnation is one life of a node, and a state.Place names a node with its incarnation. An incarnation is fenced if its process
+//   - An incarnation is one life of a node, and a state.NodeIncarnation names a node with its incarnation. An incarnation is fenced if its process
 //     has ended for certain. Only then may a new master act before the old master's leases have run out.
 //   - A peer is fresh if one of its heartbeats has arrived within three intervals. It is quiet for as long as it was not heard, or has
 //     not heard this node, and it is reached while it has been quiet for less than Timing.Grant.

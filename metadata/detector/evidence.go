@@ -9,18 +9,18 @@ import (
 
 // observation is what a node measures of its own links and disk at a tick.
 type observation struct {
-	sound, lossy map[string]bool // the quality of its links, by peer
-	carried      int64           // bytes that the links have carried; see Links.Work
-	awaited      []string        // the nodes for which this node's clients are waiting
-	diskFailure  string
-	stalled      time.Duration // how long a call to the disk has been waiting
+	healthy, lossy map[string]bool // the quality of its links, by peer
+	carried        int64           // bytes that the links have carried; see Links.PayloadBytes
+	awaited        []string        // the nodes for which this node's clients are waiting
+	diskFailure    string
+	stalled        time.Duration // how long a call to the disk has been waiting
 }
 
 // observe stores the observations of a tick in the core, and builds the report that the next heartbeats carry. The reports of all nodes are
 // the evidence from which verdict.go decides who is down.
 func (c *core) observe(now time.Duration, g group, o observation) {
 	c.noteGroup(now, g)
-	c.noteLinks(now, o.sound, o.lossy)
+	c.noteLinks(now, o.healthy, o.lossy)
 	c.noteOutsiders(now, g.voters)
 	c.noteTraffic(now, o.carried)
 	c.own = report{Awaited: o.awaited, BusyFor: max(c.busyUntil-now, 0), Slow: o.stalled >= slowCall, Stalled: o.stalled >= stallNotice}
@@ -48,7 +48,7 @@ func (c *core) noteGroup(now time.Duration, g group) {
 		}
 	}
 	if own, known := c.nodes[c.self]; g.leader != "" || !known || own.Incarnation != c.incarnation {
-		c.led = now
+		c.leaderSeenAt = now
 	}
 	if g.leads && g.term != c.electedIn {
 		c.electedIn, c.elected = g.term, now
@@ -74,7 +74,7 @@ func (c *core) anyReports(now time.Duration, says func(report) bool) bool {
 // evidence gathers what is known of a peer's incarnation. The peer counts as silent after the time silence without two-way contact. A link
 // is sound if it is direct and loses no packets, and a peer is outside if it belongs to no majority whose links are sound. A peer is
 // awaited if clients have waited for it for seconds, and no busy link or slow disk explains that.
-func (c *core) evidence(now time.Duration, g group, of state.Place, silence time.Duration) evidence {
+func (c *core) evidence(now time.Duration, g group, of state.NodeIncarnation, silence time.Duration) evidence {
 	p := c.peers[of.Node]
 	justElected := g.leads && now-c.elected < 2*c.t.Interval // the network may have returned only now
 	serving := g.count(func(voter string) bool { return c.serves(now, voter) })
@@ -85,8 +85,8 @@ func (c *core) evidence(now time.Duration, g group, of state.Place, silence time
 		unheardBy:    c.unheardBy(now, g, of.Node),
 		pauseRelayed: c.anyReports(now, func(r report) bool { return slices.Contains(r.Paused, of.Node) }) && serving >= g.majority(),
 		pauseLasts:   p.last.Paused && c.heardRecently(now, of.Node) && p.lastAt-p.pausedSince >= c.t.Unreachable && serving >= g.majority(),
-		lossy:        c.lossyOutsiders[of.Node] && c.outside[of.Node] >= lossyTicks,
-		outside:      c.outside[of.Node] >= outsideTicks,
+		lossy:        c.lossyOutsiders[of.Node] && c.ticksOutsideMajority[of.Node] >= lossyTicks,
+		outside:      c.ticksOutsideMajority[of.Node] >= outsideTicks,
 		awaited:      p.standstills.persistent(),
 	}
 	// A refusal counts the voters whose connections the peer has refused. It is evidence only if it concerns this incarnation, is recent,
@@ -133,5 +133,5 @@ const detourIntervals = 3
 // it does not reach a leader that its peers reach.
 func (c *core) lacksContactWithoutReport(now time.Duration, g group, voter, node string) bool {
 	hasPaused := c.contactGap(now, c.peers[node]) >= c.t.Unreachable+detourIntervals*c.t.Interval
-	return slices.Contains(c.peers[voter].last.Unsound, node) || (g.leads && hasPaused)
+	return slices.Contains(c.peers[voter].last.DegradedLinks, node) || (g.leads && hasPaused)
 }

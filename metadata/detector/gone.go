@@ -13,9 +13,9 @@ import (
 // gonePoll is how often a new leader checks again on the nodes that have not answered.
 const gonePoll = 10 * time.Millisecond
 
-// Gone is called by a new leader, and returns those of the incarnations in up that are to be declared down. It waits until each of the
+// FindFailed is called by a new leader, and returns those of the incarnations in up that are to be declared down. It waits until each of the
 // remaining ones has answered a heartbeat, or ctx ends. It implements metadata/raftstore's Prober.
-func (d *Detector) Gone(ctx context.Context, up []state.Place) []state.DownNode {
+func (d *Detector) FindFailed(ctx context.Context, up []state.NodeIncarnation) []state.DownNode {
 	then := d.cfg.Clock()
 	ctx, cancel := context.WithCancel(ctx)
 	var checks sync.WaitGroup
@@ -39,9 +39,9 @@ func (d *Detector) Gone(ctx context.Context, up []state.Place) []state.DownNode 
 	}
 }
 
-// classify sorts the incarnations in up for Gone. down lists those that are to be declared down, including an earlier incarnation of this
+// classify sorts the incarnations in up for FindFailed. down lists those that are to be declared down, including an earlier incarnation of this
 // node. open is true while some other incarnation is not down and has not been heard since the time then.
-func (d *Detector) classify(then time.Duration, up []state.Place) (down []downVerdict, open bool) {
+func (d *Detector) classify(then time.Duration, up []state.NodeIncarnation) (down []downVerdict, open bool) {
 	all := d.absentVerdicts()
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -61,7 +61,7 @@ func (d *Detector) classify(then time.Duration, up []state.Place) (down []downVe
 }
 
 // heardSince says whether that incarnation was heard after then.
-func (c *core) heardSince(then time.Duration, of state.Place) bool {
+func (c *core) heardSince(then time.Duration, of state.NodeIncarnation) bool {
 	p := c.peers[of.Node]
 	return p != nil && p.everHeard && p.incarnation == of.Incarnation && p.heard > then
 }

@@ -6,11 +6,11 @@ import "time"
 type Links interface {
 	// Quality reports whether the link to a node is sound (direct and without packet loss), and whether it is lossy (loses many packets).
 	Quality(node string) (sound, lossy bool)
-	// Work returns roughly how many bytes all links have carried, not counting probes.
-	Work() int64
-	// Awaited returns the nodes for which clients are waiting without progress: the members of stuck rings of this node's masters, and
+	// PayloadBytes returns roughly how many bytes all links have carried, not counting probes.
+	PayloadBytes() int64
+	// AwaitedNodes returns the nodes for which clients are waiting without progress: the members of stuck rings of this node's masters, and
 	// those peers in lossy whose masters do not answer this node's publishers.
-	Awaited(lossy []string) []string
+	AwaitedNodes(lossy []string) []string
 	// BetterWithout says whether the queues gain if these nodes are declared down.
 	BetterWithout(nodes []string) bool
 }
@@ -28,15 +28,15 @@ const (
 // links are the cause. The count of a silent node is kept, because a link that flaps is silent half of the time. A node that limps at two
 // ticks in a row is distrusted: it gets no masters for a while.
 func (c *core) noteOutsiders(now time.Duration, voters []string) {
-	before, limped := c.outside, c.lossyOutsiders
-	c.outside, c.lossyOutsiders = map[string]int{}, map[string]bool{c.self: c.limps(now, voters)}
+	before, limped := c.ticksOutsideMajority, c.lossyOutsiders
+	c.ticksOutsideMajority, c.lossyOutsiders = map[string]int{}, map[string]bool{c.self: c.limps(now, voters)}
 	for name, ticks := range before {
 		if !c.heardRecently(now, name) {
-			c.outside[name] = ticks
+			c.ticksOutsideMajority[name] = ticks
 		}
 	}
 	for name, lossy := range c.outsiders(now, voters) {
-		c.outside[name], c.lossyOutsiders[name] = before[name]+1, lossy
+		c.ticksOutsideMajority[name], c.lossyOutsiders[name] = before[name]+1, lossy
 	}
 	for name, limps := range c.lossyOutsiders {
 		if limps && limped[name] { // a single tick may be chance
@@ -45,8 +45,8 @@ func (c *core) noteOutsiders(now time.Duration, voters []string) {
 	}
 }
 
-// Limping says whether lossy links keep a node, which may be this one, out of every sound majority.
-func (d *Detector) Limping(node string) bool {
+// HasLossyLinks says whether lossy links keep a node, which may be this one, out of every sound majority.
+func (d *Detector) HasLossyLinks(node string) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return d.core.lossyOutsiders[node]

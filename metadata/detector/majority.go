@@ -44,7 +44,7 @@ func (c *core) linksOf(node string) (unsound, lossy []string) {
 		return c.unsound, c.lossy
 	}
 	if p := c.peers[node]; p != nil {
-		return p.last.Unsound, p.last.Lossy
+		return p.last.DegradedLinks, p.last.Lossy
 	}
 	return nil, nil
 }

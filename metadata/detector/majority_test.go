@@ -15,16 +15,16 @@ func told(voters []string, links string) *core {
 		h := heartbeat{Incarnation: 1, Seq: 1}
 		for _, l := range strings.Fields(links) {
 			if l[:1] == v {
-				h.Unsound = append(h.Unsound, l[2:])
+				h.DegradedLinks = append(h.DegradedLinks, l[2:])
 				if l[1] == '~' {
 					h.Lossy = append(h.Lossy, l[2:])
 				}
 			}
 		}
 		if v == c.self {
-			c.unsound, c.lossy = h.Unsound, h.Lossy
+			c.unsound, c.lossy = h.DegradedLinks, h.Lossy
 		} else {
-			c.hear(0, v, h)
+			c.handleHeartbeat(0, v, h)
 		}
 	}
 	return c

@@ -28,23 +28,23 @@ type heartbeat struct {
 	// none yet, or if the sender's version does not report it.
 	HeardOf uint64 `msgpack:"o"`
 	Heard   uint64 `msgpack:"e"`
-	// Over is the newest of the sender's earlier incarnations that has certainly ended. The sender knows that because it now holds their
+	// EndedIncarnation is the newest of the sender's earlier incarnations that has certainly ended. The sender knows that because it now holds their
 	// data directory.
-	Over uint64 `msgpack:"v,omitempty"`
+	EndedIncarnation uint64 `msgpack:"v,omitempty"`
 	// Time is the sender's reading of the cluster's time; 0: it has none yet, or is of a version that does not say.
 	Time clock.Even `msgpack:"s,omitempty"`
-	// Guess is the sender's estimate of the cluster's time, until it has Time. Wall is the sender's wall clock.
-	Guess clock.Even `msgpack:"b,omitempty"`
-	Wall  clock.Real `msgpack:"c,omitempty"`
+	// EstimatedTime is the sender's estimate of the cluster's time, until it has Time. Wall is the sender's wall clock.
+	EstimatedTime clock.Even `msgpack:"b,omitempty"`
+	Wall          clock.Real `msgpack:"c,omitempty"`
 	// Grant and Interval are the sender's Timing in milliseconds; 0: it is of a version that does not say.
 	Grant    int64 `msgpack:"g,omitempty"`
 	Interval int64 `msgpack:"n,omitempty"`
 	// Paused: the sender serves no clients, and will catch up with the leader before it does.
 	Paused bool `msgpack:"p,omitempty"`
-	// Unsound lists the nodes to which the sender has no direct link without packet loss. Lossy lists those of them whose link loses many
+	// DegradedLinks lists the nodes to which the sender has no direct link without packet loss. Lossy lists those of them whose link loses many
 	// packets.
-	Unsound []string `msgpack:"u,omitempty"`
-	Lossy   []string `msgpack:"y,omitempty"`
+	DegradedLinks []string `msgpack:"u,omitempty"`
+	Lossy         []string `msgpack:"y,omitempty"`
 	// Report is nil from a node of 0.7.0 that has not read its metadata yet.
 	Report *report `msgpack:"r,omitempty"`
 	// Ask: send a heartbeat back at once.
@@ -57,7 +57,7 @@ type report struct {
 	// paused.
 	Unheard []string `msgpack:"u,omitempty"`
 	Paused  []string `msgpack:"p,omitempty"`
-	// Awaited lists the nodes for which the sender's clients are waiting (Links.Awaited).
+	// Awaited lists the nodes for which the sender's clients are waiting (Links.AwaitedNodes).
 	Awaited []string `msgpack:"a,omitempty"`
 	// BusyFor is how much longer the sender's links count as busy because of their recent traffic.
 	BusyFor time.Duration `msgpack:"f,omitempty"`

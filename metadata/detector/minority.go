@@ -43,7 +43,7 @@ func (c *core) leaderlessReason(now time.Duration, voters []string) (why string)
 			settled++
 		}
 	}
-	if now-c.led < electionWait || settled > len(voters)/2 { // c.led is when this node last knew a leader
+	if now-c.leaderSeenAt < electionWait || settled > len(voters)/2 { // c.led is when this node last knew a leader
 		return ""
 	}
 	return "cannot reach a majority of the voters: some are still starting, and elect no leader"

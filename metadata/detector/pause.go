@@ -2,8 +2,8 @@ package detector
 
 import "cmp"
 
-// MajorityCure is the advice to the operator of a node that has paused without a majority.
-const MajorityCure = "start the other nodes, or repair the network to them; only if their disks are lost for good, " +
+// MajorityRemedy is the advice to the operator of a node that has paused without a majority.
+const MajorityRemedy = "start the other nodes, or repair the network to them; only if their disks are lost for good, " +
 	"see 'warren recover --help'"
 
 // setPaused records why this node is paused (serves no clients); an empty reason ends the pause. cure is the advice to the operator. When a
@@ -26,10 +26,10 @@ func (d *Detector) setPaused(why, cure string) {
 	d.cfg.Events.Pause(why != "", why)
 }
 
-// adviceOr returns the advice of Config.Cure if there is any, and otherwise usual.
+// adviceOr returns the advice of Config.Remedy if there is any, and otherwise usual.
 func (d *Detector) adviceOr(usual string) string {
-	if d.cfg.Cure == nil {
+	if d.cfg.Remedy == nil {
 		return usual
 	}
-	return cmp.Or(d.cfg.Cure(), usual)
+	return cmp.Or(d.cfg.Remedy(), usual)
 }

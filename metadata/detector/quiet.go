@@ -2,9 +2,9 @@ package detector
 
 import "time"
 
-// Quiet returns for how long there has been no two-way contact with a node: it was not heard, or does not hear this node. For a node that
+// SilentFor returns for how long there has been no two-way contact with a node: it was not heard, or does not hear this node. For a node that
 // was never heard, that is the time since this process began.
-func (d *Detector) Quiet(node string) time.Duration {
+func (d *Detector) SilentFor(node string) time.Duration {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	now := d.cfg.Clock()

@@ -50,7 +50,7 @@ func (c *core) noteDown(now time.Duration, node string, p *peer) {
 }
 
 // Interval is the time between the heartbeats of an incarnation, in whole milliseconds; 0 if it has not said.
-func (d *Detector) Interval(of state.Place) time.Duration {
+func (d *Detector) Interval(of state.NodeIncarnation) time.Duration {
 	if of.Node == d.cfg.Self {
 		return d.cfg.Timing.Interval.Truncate(time.Millisecond)
 	}

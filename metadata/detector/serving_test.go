@@ -21,9 +21,9 @@ func TestPeerWithALongerLease(t *testing.T) {
 	} {
 		a := newCore("a", 1, short, 0)
 		a.setNode(now, record)
-		a.hear(now, "b", newCore("b", 1, c.peer, 0).composeHeartbeat(now, "a", "", 0, 0, false))
+		a.handleHeartbeat(now, "b", newCore("b", 1, c.peer, 0).composeHeartbeat(now, "a", "", 0, 0, false))
 		a.composeHeartbeat(now, "b", "", 0, 0, false)
-		if got := a.outstanding(now, state.Place{Node: "b", Incarnation: 1}); got != c.grant {
+		if got := a.outstanding(now, state.NodeIncarnation{Node: "b", Incarnation: 1}); got != c.grant {
 			t.Errorf("%s: the grant runs for %v", name, got)
 		}
 		if !a.mayServe(time.Hour, record) {

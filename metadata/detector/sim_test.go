@@ -72,7 +72,7 @@ func (w *world) startOn(name string, incarnation, before uint64) {
 	n := &simNode{w: w, name: name, cancel: cancel, done: make(chan struct{})}
 	skew := w.skew
 	wall := func() clock.Real { return clock.RealOf(time.Now().Add(skew)) }
-	n.d = New(Config{Self: name, Incarnation: incarnation, Before: before, Clock: bootTime, Wall: wall, Network: n, Raft: n, Events: n, Disk: n, Links: n})
+	n.d = New(Config{Self: name, Incarnation: incarnation, EndedIncarnation: before, Clock: bootTime, Wall: wall, Network: n, Raft: n, Events: n, Disk: n, Links: n})
 	w.mu.Lock()
 	w.nodes[name] = n
 	records := w.st.Nodes()
@@ -133,8 +133,8 @@ func (w *world) downs() []string {
 // Links.
 
 func (n *simNode) Quality(string) (sound, lossy bool) { return true, false }
-func (n *simNode) Work() int64                        { return 0 }
-func (n *simNode) Awaited([]string) []string          { return nil }
+func (n *simNode) PayloadBytes() int64                { return 0 }
+func (n *simNode) AwaitedNodes([]string) []string     { return nil }
 func (n *simNode) BetterWithout([]string) bool        { return true }
 
 // Disk.
@@ -148,7 +148,7 @@ func (n *simNode) Stalled() (d time.Duration) {
 	return d
 }
 
-func (n *simNode) Answers(context.Context) bool { return n.Stalled() == 0 }
+func (n *simNode) ProbeWrite(context.Context) bool { return n.Stalled() == 0 }
 
 func (n *simNode) Failure() string {
 	n.w.mu.Lock()
@@ -176,7 +176,7 @@ func (n *simNode) SendHeartbeat(to string, payload []byte) {
 	}()
 }
 
-func (n *simNode) Report(to string, of state.Place) {
+func (n *simNode) Report(to string, of state.NodeIncarnation) {
 	n.w.mu.Lock()
 	t := n.w.nodes[to]
 	lost := t == nil || t.dead || t.frozen || n.w.cut[[2]string{n.name, to}]
@@ -202,9 +202,9 @@ func (n *simNode) Dial(ctx context.Context, to string) DialResult {
 	return Accepted
 }
 
-func (n *simNode) Greet(context.Context, string) bool { return false }
+func (n *simNode) TryHandshake(context.Context, string) bool { return false }
 
-func (n *simNode) AskEnded(ctx context.Context, via string, of state.Place) (bool, error) {
+func (n *simNode) AskEnded(ctx context.Context, via string, of state.NodeIncarnation) (bool, error) {
 	n.w.mu.Lock()
 	v := n.w.nodes[via]
 	silent := v.dead || v.frozen || n.w.cut[[2]string{n.name, via}] || n.w.cut[[2]string{via, n.name}]

@@ -17,7 +17,7 @@ const (
 	busyWhileLossy = 6 * time.Second
 	// slowCall is the duration of a call at which a disk counts as slow. A ring can wait for a few such calls in a row.
 	slowCall = 100 * time.Millisecond
-	// maxProbeBytesInFlight is how far, in bytes, Links.Work may drop temporarily while probes are in flight. A larger drop means that probes were
+	// maxProbeBytesInFlight is how far, in bytes, Links.PayloadBytes may drop temporarily while probes are in flight. A larger drop means that probes were
 	// lost with their link.
 	maxProbeBytesInFlight = 512 << 10
 )
@@ -30,7 +30,7 @@ const (
 	standstillWindow = 30
 )
 
-// noteTraffic extends the time for which this node's links count as busy. carried is the present Links.Work. Each new byte adds as much time as it
+// noteTraffic extends the time for which this node's links count as busy. carried is the present Links.PayloadBytes. Each new byte adds as much time as it
 // would take at busyRate, up to a limit, so that a single burst does not pass for a flood.
 func (c *core) noteTraffic(now time.Duration, carried int64) {
 	earned := time.Duration(max(carried-c.carried, 0)) * (time.Second / busyRate)

@@ -26,7 +26,7 @@ func TestStandstillsThatHaveAnotherCauseDoNotCount(t *testing.T) {
 	} {
 		c := newCore("a", 1, DefaultTiming(), 0)
 		for i, tick := range ticks {
-			c.hear(0, "b", heartbeat{Incarnation: 1, Seq: uint64(i + 1), Report: reports[tick]})
+			c.handleHeartbeat(0, "b", heartbeat{Incarnation: 1, Seq: uint64(i + 1), Report: reports[tick]})
 			c.noteStandstills(0)
 		}
 		if got := c.peers["b"].standstills.persistent(); got != want {
@@ -38,7 +38,7 @@ func TestStandstillsThatHaveAnotherCauseDoNotCount(t *testing.T) {
 func TestSilenceDoesNotProlongAnExcuse(t *testing.T) {
 	for busyFor, want := range map[time.Duration]int{time.Second: 4, busyFor: 3} {
 		c := newCore("a", 1, DefaultTiming(), 0)
-		c.hear(0, "b", heartbeat{Incarnation: 1, Seq: 1, Report: &report{BusyFor: busyFor}})
+		c.handleHeartbeat(0, "b", heartbeat{Incarnation: 1, Seq: 1, Report: &report{BusyFor: busyFor}})
 		c.own.Awaited = []string{"b"}
 		for now := c.t.Interval; now <= 3*time.Second; now += c.t.Interval {
 			c.noteStandstills(now)

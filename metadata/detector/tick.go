@@ -27,7 +27,7 @@ func (d *Detector) tick() {
 	d.stalledAlone.Store(int64(c.disk.stalledAloneFor))
 	d.mu.Unlock()
 
-	d.mute.Store(decided.mute)
+	d.heartbeatsMuted.Store(decided.mute)
 	d.keepMirrors.Store(decided.keepMirrors) // the fault is this node's or the whole cluster's, so masters must drop no mirror
 	if late && d.cfg.Yield != nil {
 		d.cfg.Yield(d.cfg.Timing.Interval * 5 / 4) // until after the next tick
@@ -71,18 +71,18 @@ func (d *Detector) group() group {
 // observe reads the state of this node's links and disk for a tick.
 func (d *Detector) observe() observation {
 	o := observation{
-		sound: map[string]bool{}, lossy: map[string]bool{}, carried: d.cfg.Links.Work(),
+		healthy: map[string]bool{}, lossy: map[string]bool{}, carried: d.cfg.Links.PayloadBytes(),
 		diskFailure: d.cfg.Disk.Failure(), stalled: d.cfg.Disk.Stalled(),
 	}
 	// A link resets its loss statistics when it tries another route, so peers whose links were lossy recently count as lossy too.
-	lossy := slices.DeleteFunc(d.Distrusted(), func(node string) bool { return node == d.cfg.Self })
+	lossy := slices.DeleteFunc(d.RecentlyLossyNodes(), func(node string) bool { return node == d.cfg.Self })
 	for _, name := range d.peerNames() {
-		o.sound[name], o.lossy[name] = d.cfg.Links.Quality(name)
+		o.healthy[name], o.lossy[name] = d.cfg.Links.Quality(name)
 		if o.lossy[name] {
 			lossy = append(lossy, name)
 		}
 	}
-	o.awaited = d.cfg.Links.Awaited(lossy)
+	o.awaited = d.cfg.Links.AwaitedNodes(lossy)
 	return o
 }
 
@@ -96,7 +96,7 @@ func (d *Detector) probeHandshakes(unheard []string) {
 		d.startOnce("greet "+node, func(ctx context.Context) {
 			ctx, cancel := context.WithTimeout(ctx, d.cfg.Timing.Unreachable)
 			defer cancel()
-			if d.cfg.Network.Greet(ctx, node) {
+			if d.cfg.Network.TryHandshake(ctx, node) {
 				d.mu.Lock()
 				defer d.mu.Unlock()
 				d.core.peers[node].handshakeValidUntil = d.cfg.Clock() + d.cfg.Timing.Unreachable

@@ -35,7 +35,7 @@ type sharedTime struct {
 
 	mu           sync.Mutex
 	maybeDelayed bool          // the heartbeats from which the time was taken may all have been delayed
-	led          time.Duration // when this node first led; 0: never
+	firstLedAt   time.Duration // when this node first led; 0: never
 	asked        time.Duration // when a node that seemed to be behind was last asked for a prompt answer
 	behind       []int64       // by how much the leader's time seemed to be behind, newest last
 }
@@ -66,8 +66,8 @@ func (d *Detector) guessTime() {
 func (c *core) medianGuess(now time.Duration, members []string, own clock.Even) clock.Even {
 	ahead := []int64{0}
 	for _, member := range members {
-		if p := c.peers[member]; member != c.self && p != nil && p.last.Guess != 0 {
-			ahead = append(ahead, p.last.Guess.Sub(own)+(now-p.lastAt).Milliseconds())
+		if p := c.peers[member]; member != c.self && p != nil && p.last.EstimatedTime != 0 {
+			ahead = append(ahead, p.last.EstimatedTime.Sub(own)+(now-p.lastAt).Milliseconds())
 		}
 	}
 	median := clock.Median(ahead, math.MinInt64)
@@ -91,11 +91,11 @@ func (t *sharedTime) timeToSend(now time.Duration) clock.Even {
 func (t *sharedTime) lead(now, timeout time.Duration, allHeard bool, guess clock.Even) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.led == 0 {
-		t.led = now
+	if t.firstLedAt == 0 {
+		t.firstLedAt = now
 	}
 	memberMayKnow := !t.has.Load() && !allHeard
-	if (t.maybeDelayed || memberMayKnow) && now-t.led < timeout {
+	if (t.maybeDelayed || memberMayKnow) && now-t.firstLedAt < timeout {
 		return false
 	}
 	if !t.has.Load() && !t.known.Load() {
@@ -106,10 +106,10 @@ func (t *sharedTime) lead(now, timeout time.Duration, allHeard bool, guess clock
 	return true
 }
 
-// hear adjusts this node's time to the time theirs in a heartbeat. During the start any node's time is taken, and afterwards the leader's. A later
+// adjustTo adjusts this node's time to the time theirs in a heartbeat. During the start any node's time is taken, and afterwards the leader's. A later
 // time is taken at once, since no delay can make a sender seem ahead. An earlier time is taken only after timeSamples heartbeats agree, or from the
 // leader's first prompt answer. prompt means that the heartbeat was under way for at most timeTolerance.
-func (t *sharedTime) hear(now time.Duration, theirs clock.Even, leader, prompt bool) {
+func (t *sharedTime) adjustTo(now time.Duration, theirs clock.Even, leader, prompt bool) {
 	if leader && (prompt || theirs == 0) { // a leader that has no time yet sends 0
 		defer t.known.Store(true)
 	}

@@ -46,7 +46,7 @@ func TestTimeIsShared(t *testing.T) {
 func TestLateHeartbeatsDoNotCount(t *testing.T) {
 	var s sharedTime
 	now := 100 * time.Second
-	s.hear(now, 1_000_000, true, false)
+	s.adjustTo(now, 1_000_000, true, false)
 	for _, c := range []struct {
 		after  time.Duration
 		theirs clock.Even
@@ -59,14 +59,14 @@ func TestLateHeartbeatsDoNotCount(t *testing.T) {
 		{time.Second, 0, 1_006_000},         // of a sender that has no time yet
 	} {
 		now += c.after
-		s.hear(now, c.theirs, true, false)
+		s.adjustTo(now, c.theirs, true, false)
 		if got := s.at(now); got != c.want {
 			t.Errorf("heard %d: %d, want %d", c.theirs, got, c.want)
 		}
 	}
 	for i := range timeSamples {
 		now += time.Second
-		s.hear(now, s.at(now)-5000-clock.Even(i%3)*100, true, false)
+		s.adjustTo(now, s.at(now)-5000-clock.Even(i%3)*100, true, false)
 	}
 	if got := s.at(now); got != 1_006_000+10_000-5000 {
 		t.Errorf("after %d heartbeats that are five seconds behind: %d", timeSamples, got)
@@ -76,8 +76,8 @@ func TestLateHeartbeatsDoNotCount(t *testing.T) {
 // A node that took the time from a late heartbeat catches up with the next one: else what it stamps expires early elsewhere.
 func TestLateHeartbeatIsMadeUpFor(t *testing.T) {
 	var shared sharedTime
-	shared.hear(150*time.Millisecond, 1000, true, false)
-	shared.hear(500*time.Millisecond, 1500, true, false)
+	shared.adjustTo(150*time.Millisecond, 1000, true, false)
+	shared.adjustTo(500*time.Millisecond, 1500, true, false)
 	if got := shared.at(500 * time.Millisecond); got != 1500 {
 		t.Errorf("the time is %d, the leader's is 1500", got)
 	}
@@ -86,7 +86,7 @@ func TestLateHeartbeatIsMadeUpFor(t *testing.T) {
 func TestFormerLeaderKeepsItsTime(t *testing.T) {
 	var shared sharedTime
 	shared.lead(time.Second, time.Second, true, shared.at(time.Second))
-	shared.hear(5*time.Second, 3000, true, false)
+	shared.adjustTo(5*time.Second, 3000, true, false)
 	if shared.at(5*time.Second) != 5000 {
 		t.Error("one late heartbeat has set the time back")
 	}
@@ -136,9 +136,9 @@ func TestTimeBeginsAgainWithoutANode(t *testing.T) {
 // A follower may tell a time that is ahead. The leader's answer corrects that.
 func TestLeaderCorrectsAFollowersClock(t *testing.T) {
 	var shared sharedTime
-	shared.hear(time.Second, 3_601_000, false, false)
-	shared.hear(time.Second, 1000, true, true)
-	shared.hear(time.Second, 3_601_000, false, false)
+	shared.adjustTo(time.Second, 3_601_000, false, false)
+	shared.adjustTo(time.Second, 1000, true, true)
+	shared.adjustTo(time.Second, 3_601_000, false, false)
 	if got := shared.at(time.Second); got != 1000 {
 		t.Errorf("the time is %d, the leader's is 1000", got)
 	}
@@ -183,15 +183,15 @@ func TestSlowLineDoesNotSetTheTimeBack(t *testing.T) {
 // A node that starts is elected when it has only heartbeats that a cut has held up. Its time must not become the cluster's.
 func TestNewLeaderMakesUpForLateHeartbeats(t *testing.T) {
 	var shared sharedTime
-	shared.hear(4*time.Second, 1000, false, false)
+	shared.adjustTo(4*time.Second, 1000, false, false)
 	if shared.lead(4*time.Second, time.Second, true, shared.at(4*time.Second)) {
 		t.Error("it does not wait for a prompt heartbeat")
 	}
 	if !shared.lead(5*time.Second, time.Second, true, shared.at(5*time.Second)) {
 		t.Error("it waits for longer than its patience")
 	}
-	shared.hear(6*time.Second, 6000, false, true)
-	shared.hear(6*time.Second, 3_600_000, false, false) // from now on its own time counts
+	shared.adjustTo(6*time.Second, 6000, false, true)
+	shared.adjustTo(6*time.Second, 3_600_000, false, false) // from now on its own time counts
 	if got := shared.at(6 * time.Second); got != 6000 {
 		t.Errorf("the time is %d, the others' is 6000", got)
 	}

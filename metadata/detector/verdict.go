@@ -119,7 +119,7 @@ func (c *core) decide(now time.Duration, g group) (d decision) {
 	case starved != "":
 		d.pause, d.cure, d.mute = starved, starvedCure, true
 	default:
-		d.pause, d.cure = cmp.Or(c.minorityReason(now, g), c.leaderlessReason(now, g.voters)), MajorityCure
+		d.pause, d.cure = cmp.Or(c.minorityReason(now, g), c.leaderlessReason(now, g.voters)), MajorityRemedy
 	}
 	hears := func(voter string) bool { return !slices.Contains(c.own.Unheard, voter) }
 	// The fault is not a mirror's if this node pauses, stalled disks leave no working majority, lossy links keep this node out of every
@@ -145,7 +145,7 @@ func (c *core) downVerdictsAfter(now time.Duration, g group, silence time.Durati
 		if n == nil || !n.Status.Up() || name == c.self {
 			continue
 		}
-		of := state.Place{Node: name, Incarnation: n.Incarnation}
+		of := state.NodeIncarnation{Node: name, Incarnation: n.Incarnation}
 		if why := c.evidence(now, g, of, silence).verdict(g.majority()); why != causeNone {
 			down = append(down, c.down(now, of, why))
 		}
@@ -155,7 +155,7 @@ func (c *core) downVerdictsAfter(now time.Duration, g group, silence time.Durati
 
 // down builds the verdict on an incarnation. The incarnation is fenced only if its end is proved. Answers is set if the node seems to be running and
 // so will rejoin, because a queue may then wait for its copy.
-func (c *core) down(now time.Duration, of state.Place, why cause) downVerdict {
+func (c *core) down(now time.Duration, of state.NodeIncarnation, why cause) downVerdict {
 	answers := why != ended && why != refusesConnections
 	if why == unreachable {
 		// An unreachable node still seems to run if this node has heard it lately, or if it answers on new connections.
@@ -169,7 +169,7 @@ func (c *core) down(now time.Duration, of state.Place, why cause) downVerdict {
 // leaderFails reports whether a follower should have the leader replaced: a majority has no contact with the leader, or the leader is in no sound
 // majority. Raft alone would keep that leader as long as its own small packets pass.
 func (c *core) leaderFails(now time.Duration, g group, leader string) bool {
-	e := c.evidence(now, g, state.Place{Node: leader}, c.t.Unreachable)
+	e := c.evidence(now, g, state.NodeIncarnation{Node: leader}, c.t.Unreachable)
 	lostByMajority := e.silent && e.unheardBy >= g.majority()
 	return lostByMajority || e.lossy || e.outside
 }

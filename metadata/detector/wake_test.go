@@ -9,7 +9,7 @@ import (
 func TestHeartbeatBeforeFirstTickDoesNotOutlastItsNode(t *testing.T) {
 	timing := DefaultTiming()
 	c := newCore("a", 1, timing, 0)
-	c.hear(time.Hour, "b", heartbeat{Incarnation: 1, Seq: 1})
+	c.handleHeartbeat(time.Hour, "b", heartbeat{Incarnation: 1, Seq: 1})
 	c.wake(time.Hour)
 	later := time.Hour + timing.Unreachable
 	if contactGap := c.contactGap(later, c.peers["b"]); c.heardRecently(later, "b") || contactGap != timing.Unreachable {

@@ -9,11 +9,11 @@ import (
 // if the cluster would go on serving.
 func (o Outcome) ClusterCosts() []string {
 	switch {
-	case len(o.Cuts) > 0:
+	case len(o.BrokenLinks) > 0:
 		// This case and the next add a remark to the other costs. They clear their field in this copy of o, so that the recursive call
-		// finds those costs. A Cut says that one running node cannot reach another.
-		cost := o.Cuts[0].cost()
-		o.Cuts = nil
+		// finds those costs. A BrokenLink says that one running node cannot reach another.
+		cost := o.BrokenLinks[0].cost()
+		o.BrokenLinks = nil
 		return append(o.ClusterCosts(), cost)
 	case (o.NoMajority || o.NoService) && len(o.Unwritable) > 0:
 		note := " (the disk of " + strings.Join(o.Unwritable, " and of ") + " takes no writes)"
@@ -36,14 +36,14 @@ func (o Outcome) ClusterCosts() []string {
 	return nil
 }
 
-func (c Cut) String() string {
+func (c BrokenLink) String() string {
 	if c.OnlyNew {
 		return c.From + " cannot open new connections to " + c.To
 	}
 	return c.From + " cannot reach " + c.To
 }
 
-func (c Cut) cost() string {
+func (c BrokenLink) cost() string {
 	if c.OnlyNew {
 		return "an election might fail or a node be unable to rejoin, since " + c.String()
 	}
@@ -54,30 +54,30 @@ func (c Cut) cost() string {
 // they are meant to end with their connections.
 func (o Outcome) Costs() []string {
 	costs := o.ClusterCosts()
-	left := o.Only(func(f Fate) bool { return !f.Before.Exclusive })
+	left := o.Only(func(f QueueOutcome) bool { return !f.Before.Exclusive })
 	for _, harm := range []struct {
-		holds func(Fate) bool
+		holds func(QueueOutcome) bool
 		text  string
 	}{
-		{func(f Fate) bool { return f.Homeless && f.Deleted() }, "would be deleted, since its policy allows no other node"},
-		{Fate.Deleted, "would be deleted"},
-		{func(f Fate) bool { return f.LosesHolder }, "would not get back the confirmed messages that are missing since a promotion"},
-		{func(f Fate) bool { return f.Loses && !f.Returns }, "would lose confirmed messages"},
-		{func(f Fate) bool { return f.Returns }, "would lack confirmed messages until a node with a complete copy is back"},
-		{Fate.Stops, "would be down"},
-		{func(f Fate) bool { return f.TooFewNodes }, "would have fewer nodes than ha-min-in-sync demands, and refuse every publish"},
-		{Fate.Refuses, "would have too few synchronised copies to confirm a publish"},
+		{func(f QueueOutcome) bool { return f.NoPolicyNodeLeft && f.Deleted() }, "would be deleted, since its policy allows no other node"},
+		{QueueOutcome.Deleted, "would be deleted"},
+		{func(f QueueOutcome) bool { return f.LosesHolder }, "would not get back the confirmed messages that are missing since a promotion"},
+		{func(f QueueOutcome) bool { return f.LosesMessages && !f.LossIsTemporary }, "would lose confirmed messages"},
+		{func(f QueueOutcome) bool { return f.LossIsTemporary }, "would lack confirmed messages until a node with a complete copy is back"},
+		{QueueOutcome.GoesDown, "would be down"},
+		{func(f QueueOutcome) bool { return f.TooFewNodes }, "would have fewer nodes than ha-min-in-sync demands, and refuse every publish"},
+		{QueueOutcome.RefusesPublishes, "would have too few synchronised copies to confirm a publish"},
 	} {
 		if hit := left.Where(harm.holds); len(hit) > 0 {
 			costs = append(costs, subject(hit)+" "+harm.text)
-			left = left.Only(func(f Fate) bool { return !harm.holds(f) }) // each queue is named only under its worst harm
+			left = left.Only(func(f QueueOutcome) bool { return !harm.holds(f) }) // each queue is named only under its worst harm
 		}
 	}
 	return costs
 }
 
 // subject names the queues as the subject of a clause: one queue by its name, and several by their number and an example.
-func subject(fates []Fate) string {
+func subject(fates []QueueOutcome) string {
 	first := fates[0].Before
 	if len(fates) == 1 {
 		return fmt.Sprintf("queue '%s' in vhost '%s'", first.Name, first.Vhost)

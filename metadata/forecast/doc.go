@@ -1,8 +1,8 @@
 // Package forecast answers one question for every tool: what happens if these nodes stop, fail, lose their disks or are removed? The package is pure.
-// Start reading at [Of].
+// Start reading at [Simulate].
 //
 // The caller gives the events as a plan of steps. The real code of the state machine decides about each queue, on a private copy of the records
-// (state.Rehearsal), so the answer is what the cluster would do. After each step, the forecast counts Raft's votes. A node that stops cleanly may
+// (state.Simulation), so the answer is what the cluster would do. After each step, the forecast counts Raft's votes. A node that stops cleanly may
 // give up its vote, but a stop can end in a kill. So the forecast objects to a stop if a kill would cost the majority while another node is still
 // waiting to get its vote back.
 //

@@ -15,8 +15,8 @@ type Cluster struct {
 	Voters   []string
 	// VotersKnownTo maps each other node to the voters that it knows of. A change of the voters reaches the nodes at different times.
 	VotersKnownTo map[string][]string
-	// Open lists the nodes that say that they serve clients. They are running, even if their records in Nodes do not show their start yet.
-	Open []string
+	// Serving lists the nodes that say that they serve clients. They are running, even if their records in Nodes do not show their start yet.
+	Serving []string
 	// Silent are the nodes that the metadata count as up, but that do not answer. They count as failed.
 	Silent []string
 	// Unwritable lists the nodes whose disks accept no writes. They count as failed, except in a forecast about those nodes themselves:
@@ -32,14 +32,14 @@ type Cluster struct {
 	NoLogins map[string][]string
 	// Protocols maps a node to the protocols that it is configured for, and each protocol to whether a new client would be served.
 	Protocols map[string]map[string]bool
-	// Unasked are the nodes that could not say which protocols they are configured for. They may have any.
-	Unasked []string
-	// Cuts are the broken links between nodes that run. Which of their ends count as Silent is the caller's choice.
-	Cuts []Cut
+	// ProtocolsUnknown are the nodes that could not say which protocols they are configured for. They may have any.
+	ProtocolsUnknown []string
+	// BrokenLinks are the broken links between nodes that run. Which of their ends count as Silent is the caller's choice.
+	BrokenLinks []BrokenLink
 }
 
-// Cut says that one node cannot reach another, although both run.
-type Cut struct {
+// BrokenLink says that one node cannot reach another, although both run.
+type BrokenLink struct {
 	From, To string
 	// OnlyNew means that the existing link still works, but no new connection can be made, as with different cookies.
 	OnlyNew bool
@@ -58,7 +58,7 @@ func (c Cluster) Zone(zone string) (nodes []string) {
 // StoppedExcept reports whether all nodes except the given one have stopped cleanly, and none of them is back.
 func (c Cluster) StoppedExcept(node string) bool {
 	return !slices.ContainsFunc(c.Nodes, func(n *state.Node) bool {
-		stopped := n.Status == state.NodeStopped && !slices.Contains(c.Open, n.Name)
+		stopped := n.Status == state.NodeStopped && !slices.Contains(c.Serving, n.Name)
 		return n.Name != node && !stopped
 	})
 }
@@ -126,14 +126,14 @@ type Outcome struct {
 	LostProtocol string
 	// Unwritable are the nodes that were counted as failed because of their disks.
 	Unwritable []string
-	// Cuts lists the broken links that remain after the steps. Their effect depends on which node is elected, so each counts as a cost.
-	Cuts []Cut
+	// BrokenLinks lists the broken links that remain after the steps. Their effect depends on which node is elected, so each counts as a cost.
+	BrokenLinks []BrokenLink
 	// Queues holds the fates of the queues that have a copy on one of the steps' nodes.
-	Queues []Fate
+	Queues []QueueOutcome
 }
 
-// Of simulates the steps in order, and returns their outcome.
-func Of(c Cluster, steps ...Step) Outcome {
+// Simulate simulates the steps in order, and returns their outcome.
+func Simulate(c Cluster, steps ...Step) Outcome {
 	var touched []string
 	for _, step := range steps {
 		touched = append(touched, step.nodes...)
@@ -141,11 +141,11 @@ func Of(c Cluster, steps ...Step) Outcome {
 	queues := slices.DeleteFunc(slices.Clone(c.Queues), func(q *state.Queue) bool {
 		return !slices.ContainsFunc(q.Members, func(m state.Member) bool { return slices.Contains(touched, m.Node) })
 	})
-	r := &simulation{Rehearsal: state.NewRehearsal(c.Nodes, c.Features, queues), voters: slices.Clone(c.Voters), closed: c.Closed}
-	r.upNodesDisputed = len(c.Cuts) > 0
+	r := &simulation{Simulation: state.NewSimulation(c.Nodes, c.Features, queues), voters: slices.Clone(c.Voters), closed: c.Closed}
+	r.upNodesDisputed = len(c.BrokenLinks) > 0
 	r.voteless = c.voteless(touched) // running nodes that not every voter knows as voters
 	// A broken link no longer counts if the steps affect one of its ends, unless only new connections fail.
-	r.Cuts = slices.DeleteFunc(slices.Clone(c.Cuts), func(cut Cut) bool {
+	r.BrokenLinks = slices.DeleteFunc(slices.Clone(c.BrokenLinks), func(cut BrokenLink) bool {
 		return !cut.OnlyNew && (slices.Contains(touched, cut.From) || slices.Contains(touched, cut.To))
 	})
 	// First apply what has happened already, so that the steps are not blamed for it. Close declares nodes down.
@@ -159,7 +159,7 @@ func Of(c Cluster, steps ...Step) Outcome {
 	served := r.serving()
 	for _, q := range queues {
 		if before := r.Queue(q.ID); before != nil {
-			r.Queues = append(r.Queues, Fate{Before: before})
+			r.Queues = append(r.Queues, QueueOutcome{Before: before})
 		}
 	}
 	for _, step := range steps {
@@ -204,7 +204,7 @@ func (c Cluster) protocolLost(before, after []string) string {
 			serves := func(node string) bool { return c.Protocols[node][protocol] && !slices.Contains(c.Full, node) }
 			shares := func(other *state.Node) bool {
 				_, configured := c.Protocols[other.Name][protocol]
-				return other.Name != node && !other.Witness && (configured || slices.Contains(c.Unasked, other.Name))
+				return other.Name != node && !other.Witness && (configured || slices.Contains(c.ProtocolsUnknown, other.Name))
 			}
 			if serves(node) && !slices.ContainsFunc(after, serves) && slices.ContainsFunc(c.Nodes, shares) {
 				return protocol
@@ -214,10 +214,10 @@ func (c Cluster) protocolLost(before, after []string) string {
 	return ""
 }
 
-// simulation is the working state of one forecast. Its Rehearsal is a private copy of the metadata, which changes by the same code as the
+// simulation is the working state of one forecast. Its Simulation is a private copy of the metadata, which changes by the same code as the
 // real ones.
 type simulation struct {
-	*state.Rehearsal
+	*state.Simulation
 	Outcome
 	voters    []string
 	voteless  []string // see Cluster.voteless
@@ -246,7 +246,7 @@ func (r *simulation) serving() []string {
 	})
 }
 
-// stop simulates a clean stop of a node that is up. If the cluster can still decide, stopped nodes give up their votes as Yielding says.
+// stop simulates a clean stop of a node that is up. If the cluster can still decide, stopped nodes give up their votes as YieldingVoters says.
 func (r *simulation) stop(node string) {
 	if !slices.Contains(r.up(), node) {
 		return
@@ -255,7 +255,7 @@ func (r *simulation) stop(node string) {
 	r.Close(state.ReasonShutdown, node)
 	if decides && !r.upNodesDisputed {
 		stopped := r.nodesThat(func(n *state.Node) bool { return n.Status == state.NodeStopped })
-		r.dropVotes(Yielding(r.voters, stopped, r.up(), node)...)
+		r.dropVotes(YieldingVoters(r.voters, stopped, r.up(), node)...)
 	}
 }
 
@@ -277,21 +277,21 @@ func (r *simulation) countVotes() {
 // complete copy, or a holder (a copy that may have messages which the queue lacks).
 func (r *simulation) destroyCopies(nodes ...string) {
 	r.destroyed = append(r.destroyed, nodes...)
-	survives := func(p state.Place) bool { return !slices.Contains(r.destroyed, p.Node) }
+	survives := func(p state.NodeIncarnation) bool { return !slices.Contains(r.destroyed, p.Node) }
 	for i, f := range r.Queues {
 		q := r.Queue(f.Before.ID)
 		if q == nil {
 			continue
 		}
 		if slices.ContainsFunc(f.Before.Holders(), func(holder string) bool { return slices.Contains(nodes, holder) }) {
-			r.Queues[i].Loses, r.Queues[i].LosesHolder = true, true
+			r.Queues[i].LosesMessages, r.Queues[i].LosesHolder = true, true
 		}
 		if q.Status == state.QueueRunning {
 			continue // a running master has all other messages, or its promotion has already counted the loss
 		}
-		complete := slices.DeleteFunc(slices.Clone(q.LastSynchronised), func(p state.Place) bool { return !q.Vouches(p.Node) })
+		complete := slices.DeleteFunc(slices.Clone(q.LastSynchronised), func(p state.NodeIncarnation) bool { return !q.Vouches(p.Node) })
 		if len(complete) > 0 && !slices.ContainsFunc(complete, survives) {
-			r.Queues[i].Loses = true
+			r.Queues[i].LosesMessages = true
 		}
 	}
 }

@@ -38,7 +38,7 @@ func (c cluster) outlook() (o forecast.Cluster) {
 	return o
 }
 
-func names(o forecast.Outcome, holds func(forecast.Fate) bool) string {
+func names(o forecast.Outcome, holds func(forecast.QueueOutcome) bool) string {
 	var all []string
 	for _, f := range o.Where(holds) {
 		all = append(all, f.Before.Name)
@@ -80,7 +80,7 @@ func TestVotes(t *testing.T) {
 		if tc.before != nil {
 			tc.before(c, &outlook)
 		}
-		if o := forecast.Of(outlook, tc.steps...); o.NoMajority == tc.majority || o.NoService == tc.service {
+		if o := forecast.Simulate(outlook, tc.steps...); o.NoMajority == tc.majority || o.NoService == tc.service {
 			t.Errorf("%s: no majority %t, no service %t", name, o.NoMajority, o.NoService)
 		}
 	}
@@ -98,7 +98,7 @@ func TestStopWhileAVoteIsAwaited(t *testing.T) {
 		"it has its vote":                 {"b c", "", "b c", nil, ""},
 		"a voter does not know that yet":  {"b c", "", "b c", lagging, "c"},
 		"an older voter does not say":     {"b c", "", "b c", func(o outlook) { o.VotersKnownTo = map[string][]string{"b": nil} }, ""},
-		"its start is not known here yet": {"b c", "c", "b", func(o outlook) { o.Open = []string{"c"} }, "c"},
+		"its start is not known here yet": {"b c", "c", "b", func(o outlook) { o.Serving = []string{"c"} }, "c"},
 		"it has stopped":                  {"b c", "c", "b", nil, ""},
 		"it is stopping":                  {"b c", "", "b", func(o outlook) { o.Stopping = []string{"c"} }, ""},
 		"it is silent":                    {"b c", "", "b", func(o outlook) { o.Silent = []string{"c"} }, ""},
@@ -117,7 +117,7 @@ func TestStopWhileAVoteIsAwaited(t *testing.T) {
 		if tc.change != nil {
 			tc.change(&before)
 		}
-		costs := forecast.Of(before, forecast.Stop(a)).ClusterCosts()
+		costs := forecast.Simulate(before, forecast.Stop(a)).ClusterCosts()
 		if tc.awaited == "" && len(costs) > 0 || tc.awaited != "" && !strings.Contains(strings.Join(costs, ""), "vote of "+tc.awaited+" on") {
 			t.Errorf("%s: the stop costs %q", name, costs)
 		}
@@ -125,29 +125,29 @@ func TestStopWhileAVoteIsAwaited(t *testing.T) {
 }
 
 func TestFates(t *testing.T) {
-	loses := func(f forecast.Fate) bool { return f.Loses }
-	tooFew := func(f forecast.Fate) bool { return f.TooFewNodes }
+	loses := func(f forecast.QueueOutcome) bool { return f.LosesMessages }
+	tooFew := func(f forecast.QueueOutcome) bool { return f.TooFewNodes }
 	for _, tc := range []struct {
 		name  string
 		steps []forecast.Step
-		holds func(forecast.Fate) bool
+		holds func(forecast.QueueOutcome) bool
 		want  string
 	}{
-		{"move", []forecast.Step{forecast.Stop(a)}, forecast.Fate.Moves, "all pair strict"},
-		{"stop", []forecast.Step{forecast.Stop(a)}, forecast.Fate.Stops, "single"},
-		{"refuse", []forecast.Step{forecast.Stop("b")}, forecast.Fate.Refuses, "strict"},
-		{"are alone", []forecast.Step{forecast.Stop("b")}, forecast.Fate.Alone, "pair strict"},
-		{"are harmed", []forecast.Step{forecast.Stop(a)}, forecast.Fate.Harmed, "strict"},
+		{"move", []forecast.Step{forecast.Stop(a)}, forecast.QueueOutcome.ChangesMaster, "all pair strict"},
+		{"stop", []forecast.Step{forecast.Stop(a)}, forecast.QueueOutcome.GoesDown, "single"},
+		{"refuse", []forecast.Step{forecast.Stop("b")}, forecast.QueueOutcome.RefusesPublishes, "strict"},
+		{"are alone", []forecast.Step{forecast.Stop("b")}, forecast.QueueOutcome.LosesLastMirror, "pair strict"},
+		{"are harmed", []forecast.Step{forecast.Stop(a)}, forecast.QueueOutcome.IsHarmed, "strict"},
 		{"lose by a crash", []forecast.Step{forecast.Fail(a, "b")}, loses, ""},
 		{"lose with a disk", []forecast.Step{forecast.LoseDisks(a)}, loses, "single"},
 		{"lose with two disks", []forecast.Step{forecast.LoseDisks(a, "b")}, loses, "pair strict single"},
 		{"lose with the later disk", []forecast.Step{forecast.Fail("b"), forecast.LoseDisks(a)}, loses, "pair single"},
 		{"keep a copy that failed with it", []forecast.Step{forecast.Fail(a, "b"), forecast.LoseDisks(a)}, loses, "single"},
-		{"are deleted", []forecast.Step{forecast.Remove(a)}, forecast.Fate.Deleted, "single"},
-		{"have no home", []forecast.Step{forecast.Remove(a), forecast.Remove("b")}, func(f forecast.Fate) bool { return f.Homeless }, "pair strict"},
+		{"are deleted", []forecast.Step{forecast.Remove(a)}, forecast.QueueOutcome.Deleted, "single"},
+		{"have no home", []forecast.Step{forecast.Remove(a), forecast.Remove("b")}, func(f forecast.QueueOutcome) bool { return f.NoPolicyNodeLeft }, "pair strict"},
 		{"have too few nodes", []forecast.Step{forecast.Remove("b")}, tooFew, "strict"},
 	} {
-		if got := names(forecast.Of(newCluster(t).outlook(), tc.steps...), tc.holds); got != tc.want {
+		if got := names(forecast.Simulate(newCluster(t).outlook(), tc.steps...), tc.holds); got != tc.want {
 			t.Errorf("queues that %s: %q, want %q", tc.name, got, tc.want)
 		}
 	}
@@ -163,23 +163,23 @@ func TestForecastIsTheDecision(t *testing.T) {
 		for _, q := range c.outlook().Queues[:3] {
 			c.Must(&state.MirrorReady{Queue: q.ID, Node: "b", Incarnation: 2})
 		}
-		outcome := forecast.Of(c.outlook(), step)
+		outcome := forecast.Simulate(c.outlook(), step)
 		if q := c.outlook().Queues[0]; q.Master != a || len(outcome.Queues) != 4 {
 			t.Fatalf("%s: the master is %s after a forecast about %d queues", reason, q.Master, len(outcome.Queues))
 		}
 		c.down(reason, a)
 		for _, f := range outcome.Queues {
 			now := c.Queue(f.Before.ID)
-			if now.Status != f.After.Status || now.Master != f.After.Master || f.Loses != (now.LastLossEpoch > 0) {
+			if now.Status != f.After.Status || now.Master != f.After.Master || f.LosesMessages != (now.LastLossEpoch > 0) {
 				t.Errorf("%s: %s is %s on %s, but %s on %s was foretold, loss %t", reason, now.Name, now.Status, now.Master,
-					f.After.Status, f.After.Master, f.Loses)
+					f.After.Status, f.After.Master, f.LosesMessages)
 			}
 		}
 	}
 }
 
 func TestCosts(t *testing.T) {
-	got := forecast.Of(newCluster(t).outlook(), forecast.Fail("c"), forecast.Stop(a)).Costs()
+	got := forecast.Simulate(newCluster(t).outlook(), forecast.Fail("c"), forecast.Stop(a)).Costs()
 	want := []string{
 		"the cluster would be without its majority (1 of 3 voters up, 2 needed), so all nodes would pause",
 		"queue 'single' in vhost '/' would be down",
@@ -200,7 +200,7 @@ func TestYielding(t *testing.T) {
 		{"a b c d e", "b", "c d e", ""},
 		{"a b c d e", "b c", "d e", "b c a"},
 	} {
-		yielding := forecast.Yielding(strings.Fields(tc.voters), strings.Fields(tc.stopped), strings.Fields(tc.staying), "a")
+		yielding := forecast.YieldingVoters(strings.Fields(tc.voters), strings.Fields(tc.stopped), strings.Fields(tc.staying), "a")
 		if got := strings.Join(yielding, " "); got != tc.want {
 			t.Errorf("%+v: %q", tc, got)
 		}
@@ -211,7 +211,7 @@ func TestFullNodesTakeNoClientsOver(t *testing.T) {
 	for full, want := range map[string]bool{"b": false, "b c": true, a + " b c": true, a: false} {
 		outlook := newCluster(t).outlook()
 		outlook.Full = strings.Fields(full)
-		if got := forecast.Of(outlook, forecast.Stop(a)).NoService; got != want {
+		if got := forecast.Simulate(outlook, forecast.Stop(a)).NoService; got != want {
 			t.Errorf("with %s full, NoService is %t", full, got)
 		}
 	}
@@ -230,7 +230,7 @@ func TestLastNodeThatServesAProtocol(t *testing.T) {
 	} {
 		outlook := newCluster(t).outlook()
 		outlook.Protocols = map[string]map[string]bool{a: tc.a, "b": tc.b, "c": tc.c}
-		if o := forecast.Of(outlook, forecast.Stop(a)); o.LostProtocol != tc.lost || o.NoService != (tc.lost != "") {
+		if o := forecast.Simulate(outlook, forecast.Stop(a)); o.LostProtocol != tc.lost || o.NoService != (tc.lost != "") {
 			t.Errorf("%s: %q is lost, and NoService is %t", name, o.LostProtocol, o.NoService)
 		}
 	}
@@ -239,12 +239,12 @@ func TestLastNodeThatServesAProtocol(t *testing.T) {
 func TestProtocolOfANodeThatIsOutOfServiceOrUnasked(t *testing.T) {
 	for name, change := range map[string]func(*forecast.Cluster){
 		"out of service": func(c *forecast.Cluster) { c.Protocols["b"] = map[string]bool{"mqtt": false} },
-		"unasked":        func(c *forecast.Cluster) { c.Unasked = []string{"b"} },
+		"unasked":        func(c *forecast.Cluster) { c.ProtocolsUnknown = []string{"b"} },
 	} {
 		outlook := newCluster(t).outlook()
 		outlook.Closed, outlook.Protocols = []string{"b"}, map[string]map[string]bool{a: {"mqtt": true}}
 		change(&outlook)
-		if o := forecast.Of(outlook, forecast.Stop(a)); o.LostProtocol != "mqtt" {
+		if o := forecast.Simulate(outlook, forecast.Stop(a)); o.LostProtocol != "mqtt" {
 			t.Errorf("%s: %q is lost", name, o.LostProtocol)
 		}
 	}
@@ -258,7 +258,7 @@ func TestLastNodeOfAClusterThatStops(t *testing.T) {
 		if got := c.StoppedExcept("a"); got != want {
 			t.Errorf("beside a node that is %v, the node is the last: %t", status, got)
 		}
-		c.Open = []string{"b"}
+		c.Serving = []string{"b"}
 		if c.StoppedExcept("a") {
 			t.Error("the node is the last although another serves clients again")
 		}
@@ -273,8 +273,8 @@ func TestRemovalOfAHolderLosesMessages(t *testing.T) {
 		c.Must(&state.MirrorUnsynchronised{Queue: q.ID, Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex})
 	}
 	c.down(state.ReasonFailure, a)
-	harmed := func(f forecast.Fate) bool { return f.Before.ID == q.ID && f.Harmed() && !f.FailsOver() }
-	if got := names(forecast.Of(c.outlook(), forecast.Remove(a)), harmed); got != "all-behind" {
+	harmed := func(f forecast.QueueOutcome) bool { return f.Before.ID == q.ID && f.IsHarmed() && !f.FailsOver() }
+	if got := names(forecast.Simulate(c.outlook(), forecast.Remove(a)), harmed); got != "all-behind" {
 		t.Errorf("the removal harms %q", got)
 	}
 }
@@ -287,7 +287,7 @@ func TestBacklogReturnsUnlessItsDiskIsLost(t *testing.T) {
 	c.Must(&state.MirrorUnsynchronised{Queue: q.ID, Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex})
 	costs := func(step forecast.Step, want string) {
 		t.Helper()
-		if got := strings.Join(forecast.Of(c.outlook(), step).Costs(), "; "); !strings.Contains(got, want) {
+		if got := strings.Join(forecast.Simulate(c.outlook(), step).Costs(), "; "); !strings.Contains(got, want) {
 			t.Errorf("the costs are %q, want %q", got, want)
 		}
 	}
@@ -297,7 +297,7 @@ func TestBacklogReturnsUnlessItsDiskIsLost(t *testing.T) {
 	costs(forecast.Remove(a), "would not get back the confirmed messages")
 
 	c.SetPolicy("^q", `{"max-length":10}`)
-	if got := names(forecast.Of(c.outlook(), forecast.Stop("b")), forecast.Fate.Harmed); got != "" {
+	if got := names(forecast.Simulate(c.outlook(), forecast.Stop("b")), forecast.QueueOutcome.IsHarmed); got != "" {
 		t.Errorf("an absent holder makes a queue without mirrors hold up a stop: %q", got)
 	}
 }

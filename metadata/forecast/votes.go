@@ -24,9 +24,9 @@ func countVotes(voters, up []string) Votes {
 	return votes
 }
 
-// Yielding returns the voters that give up their votes when self stops cleanly, so that the staying nodes are a majority: first those that
+// YieldingVoters returns the voters that give up their votes when self stops cleanly, so that the staying nodes are a majority: first those that
 // have stopped before, and self last. It returns none if the staying nodes are a majority anyway, or cannot become one.
-func Yielding(voters, stopped, staying []string, self string) (names []string) {
+func YieldingVoters(voters, stopped, staying []string, self string) (names []string) {
 	stay := 0
 	for _, voter := range voters {
 		switch {
@@ -53,8 +53,8 @@ func (c Cluster) voteless(going []string) (names []string) {
 	// Silent nodes do not answer, and Unwritable nodes have disks that accept no writes.
 	gone := slices.Concat(going, c.Silent, c.Unwritable, c.Stopping)
 	for _, n := range c.Nodes {
-		// Open lists the nodes that say that they serve clients, even if the metadata do not show their start yet.
-		runs := (n.Status.Up() || slices.Contains(c.Open, n.Name)) && !slices.Contains(gone, n.Name)
+		// Serving lists the nodes that say that they serve clients, even if the metadata do not show their start yet.
+		runs := (n.Status.Up() || slices.Contains(c.Serving, n.Name)) && !slices.Contains(gone, n.Name)
 		unaware := func(voter string) bool {
 			known := c.VotersKnownTo[voter] // empty if it has not said
 			return len(known) > 0 && !slices.Contains(known, n.Name)

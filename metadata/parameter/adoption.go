@@ -81,8 +81,8 @@ func (a Adoption) JSON() string {
 	return string(text)
 }
 
-// Split says whether the messages of a queue may be in both clusters.
-func (a Adoption) Split() bool { return a.Phase == Copying || a.Phase == Cutting }
+// MayBeSplit says whether the messages of a queue may be in both clusters.
+func (a Adoption) MayBeSplit() bool { return a.Phase == Copying || a.Phase == Cutting }
 
 // SettledAt returns the record with no move in progress, and with this cluster (here) or the old one as the home.
 func (a Adoption) SettledAt(here bool) Adoption {

@@ -47,8 +47,8 @@ func (s Sections) Ineffective() (notes []string) {
 	return notes
 }
 
-// Ineffective is Sections.Ineffective for any parameter that Check has accepted.
-func Ineffective(component, value string) []string {
+// IneffectiveWarnings is Sections.Ineffective for any parameter that Check has accepted.
+func IneffectiveWarnings(component, value string) []string {
 	if component != ComponentShovel {
 		return nil
 	}

@@ -70,11 +70,11 @@ func TestPasswordsStayHidden(t *testing.T) {
 		}
 	}
 	u, err := ParseURI("amqps://u:secret@h:1/v%2fw?certfile=x")
-	if err != nil || u.Redacted() != "amqps://h:1/v%2fw" || u.VHost != "v/w" || !u.HasVHost || u.Local || u.User != "u" {
+	if err != nil || u.Redacted() != "amqps://h:1/v%2fw" || u.VHost != "v/w" || !u.HasVHost || u.IsLocal || u.User != "u" {
 		t.Errorf("%+v, %v, %s", u, err, u.Redacted())
 	}
 	for address, want := range map[string]URI{
-		"amqp://": {Local: true}, "amqp:///v": {Local: true, VHost: "v", HasVHost: true},
+		"amqp://": {IsLocal: true}, "amqp:///v": {IsLocal: true, VHost: "v", HasVHost: true},
 		"amqp://h/": {HasVHost: true, Host: "h"}, "amqp://h": {Host: "h"},
 	} {
 		want.text, want.Port = address, "5672"
@@ -95,7 +95,7 @@ func TestErrorsQuoteNoPassword(t *testing.T) {
 func TestUnknownPropertyHasNoEffect(t *testing.T) {
 	value, err := Check(ComponentShovel, "n", `{"src-uri":"amqp://","src-queue":"q","dest-protocol":"amqp10",
 		"dest-uri":"amqp://b","dest-address":"q","dest-properties":{"subject":"s","key":"value"}}`)
-	if notes := Ineffective(ComponentShovel, value); err != nil || len(notes) != 1 || !strings.Contains(notes[0], `"key"`) {
+	if notes := IneffectiveWarnings(ComponentShovel, value); err != nil || len(notes) != 1 || !strings.Contains(notes[0], `"key"`) {
 		t.Errorf("got %q, %v", notes, err)
 	}
 }

@@ -113,7 +113,7 @@ func checkURIs(name string, v any, ofAMQP10 bool) string {
 			return fmt.Sprintf(`"%s" not a valid URI: {%v,%q}`, hidden, err, hidden)
 		}
 		u.amqp10 = ofAMQP10
-		if ofAMQP10 && u.Local { // the URI names no host, and so means this cluster
+		if ofAMQP10 && u.IsLocal { // the URI names no host, and so means this cluster
 			return fmt.Sprintf(`"%s" not a valid URI: amqp10 needs a host; use amqp091 for this cluster`, hidden)
 		}
 		if err := u.CheckOptions(); err != nil {

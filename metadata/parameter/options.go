@@ -52,7 +52,7 @@ func (u URI) CheckOptions() error {
 	return err
 }
 
-// options parses the URI's query, and returns the first error together with all options that are valid. A URI without a host (Local) means
+// options parses the URI's query, and returns the first error together with all options that are valid. A URI without a host (IsLocal) means
 // this cluster, and takes no options.
 func (u URI) options() (o Options, err error) {
 	o = Options{Heartbeat: 10 * time.Second, ConnectTimeout: 10 * time.Second, ServerName: u.Host, Depth: 10}
@@ -71,7 +71,7 @@ func (u URI) options() (o Options, err error) {
 			fault = fmt.Errorf("it has an unknown option; the options are %s", strings.Join(slices.Concat(known, tlsOptions), ", "))
 		case (slices.Contains(tlsOptions, name) || name == "versions") && !u.Secure:
 			fault = fmt.Errorf("option %s needs the scheme amqps", name)
-		case u.Local:
+		case u.IsLocal:
 			fault = fmt.Errorf("option %s needs a host: without one, no network is used", name)
 		case fault != nil:
 			fault = fmt.Errorf("option %s is not URL-encoded", name)

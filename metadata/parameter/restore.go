@@ -68,13 +68,13 @@ func (hs Holds) HasQueue(vhost string, matches func(queue string) bool) bool {
 // ShovelVHost is the virtual host to which a shovel's address leads. Without a path that is "/", wherever the shovel is defined.
 func (u URI) ShovelVHost() string { return u.VHostOr("/", "/") }
 
-// VHostOr returns the virtual host that a URI names. For a URI with neither a path nor a host (Local, which means this cluster), the result
+// VHostOr returns the virtual host that a URI names. For a URI with neither a path nor a host (IsLocal, which means this cluster), the result
 // is own, unless own is empty. In all other cases, including an empty name in the path, the result is remote.
 func (u URI) VHostOr(own, remote string) string {
 	switch {
 	case u.HasVHost && u.VHost != "":
 		return u.VHost
-	case u.Local && !u.HasVHost && own != "":
+	case u.IsLocal && !u.HasVHost && own != "":
 		return own
 	}
 	return remote

@@ -13,8 +13,8 @@ import (
 // URI is the address of a broker: amqp://USER:PASSWORD@HOST:PORT/VHOST?OPTIONS. Print it with Redacted only.
 type URI struct {
 	text string
-	// Local: it names no host, and so means this cluster.
-	Local bool
+	// IsLocal: it names no host, and so means this cluster.
+	IsLocal bool
 	// User is the name in it, "" if there is none.
 	User     string
 	password string
@@ -51,13 +51,13 @@ func ParseURI(text string) (URI, error) {
 		}
 		return URI{}, fmt.Errorf("{unable_to_parse_uri,%q}", err)
 	}
-	out := URI{text: text, Local: u.Hostname() == "", User: u.User.Username()}
+	out := URI{text: text, IsLocal: u.Hostname() == "", User: u.User.Username()}
 	out.password, _ = u.User.Password()
 	out.Host, out.Port, out.Secure = u.Hostname(), cmp.Or(u.Port(), "5672"), scheme == "amqps"
 	if out.Secure {
 		out.Port = cmp.Or(u.Port(), "5671")
 	}
-	if out.Local && u.Port() != "" {
+	if out.IsLocal && u.Port() != "" {
 		return URI{}, errors.New(`{unable_to_parse_uri,"a port without a host"}`)
 	}
 	if path := strings.TrimPrefix(u.EscapedPath(), "/"); path != "" || strings.HasSuffix(strings.SplitN(rest, "?", 2)[0], "/") {
@@ -69,8 +69,8 @@ func ParseURI(text string) (URI, error) {
 	return out, nil
 }
 
-// Secret is the whole text, with the password.
-func (u URI) Secret() string { return u.text }
+// Unredacted is the whole text, with the password.
+func (u URI) Unredacted() string { return u.text }
 
 // Password returns the password in the URI, or "" if there is none.
 func (u URI) Password() string { return u.password }
@@ -94,7 +94,7 @@ func (u URI) Login(anonymous string) (user, password string) {
 	o := u.Options()
 	sendsPassword := slices.ContainsFunc(o.Mechanisms, func(m string) bool { return m != "EXTERNAL" })
 	switch {
-	case u.Local || o.SASL == "external" || !sendsPassword:
+	case u.IsLocal || o.SASL == "external" || !sendsPassword:
 		return "", ""
 	case o.SASL == "anon" || o.SASL == "none":
 		return anonymous, ""

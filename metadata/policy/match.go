@@ -71,7 +71,7 @@ func compilePattern(pattern string) (*Matcher, *pcre.Error) {
 // Match says whether the pattern is found in the name. ErrTimeout if that takes too long, or could take too much memory.
 func (m *Matcher) Match(name string) (bool, error) {
 	frames := m.translation.Frames(len(name)) // an estimate of the size of the backtracking stack
-	if !pcre.Fits(frames) {
+	if !pcre.FitsMemoryLimit(frames) {
 		return false, memoryError{m.pattern, len(name)}
 	}
 	re := m.re

@@ -57,13 +57,13 @@ func (c *cluster) stopNextAppend(name string) (end func(error)) {
 // proposeAhead stops the leader's next append, and proposes a command at a node. It returns when both followers have stored the entry.
 func (c *cluster) proposeAhead(leader, at string, cmd state.Command) (endAppend func(error), result <-chan error) {
 	endAppend = c.stopNextAppend(leader)
-	proposer, stored, done := c.at(at), c.at(leader).Stored(), make(chan error, 1)
+	proposer, stored, done := c.at(at), c.at(leader).LastLogIndex(), make(chan error, 1)
 	go func() {
 		r, err := proposer.Propose(c.t.Context(), cmd)
 		done <- errors.Join(err, r.Refusal())
 	}()
 	for _, p := range c.peers {
-		c.eventually(p.Name+" has the entry before the leader", func() bool { return p.Name == leader || c.at(p.Name).Stored() > stored })
+		c.eventually(p.Name+" has the entry before the leader", func() bool { return p.Name == leader || c.at(p.Name).LastLogIndex() > stored })
 	}
 	return endAppend, done
 }
@@ -200,7 +200,7 @@ func TestWhatIsNotSentAhead(t *testing.T) {
 	t.Parallel()
 	c := slowCluster(t)
 	leader := c.at(c.leader())
-	next, term := leader.Stored()+1, leader.raft.CurrentTerm()
+	next, term := leader.LastLogIndex()+1, leader.raft.CurrentTerm()
 	for name, entry := range map[string]*raft.Log{
 		"a change of members":       {Index: next, Term: term, Type: raft.LogConfiguration},
 		"a large command":           {Index: next, Term: term, Data: make([]byte, maxAheadBytes+1)},

@@ -51,14 +51,14 @@ func (c *clusterID) setForming(forming bool) {
 // Cluster is the id of the cluster that this node belongs to, "" if it belongs to none or does not know it yet.
 func (s *Store) Cluster() string { return s.cluster.get() }
 
-// Waiting says what an empty node waits for before it can be in a cluster; "" if it does not wait.
-func (s *Store) Waiting() string {
+// WaitReason says what an empty node waits for before it can be in a cluster; "" if it does not wait.
+func (s *Store) WaitReason() string {
 	s.cluster.mu.Lock()
 	defer s.cluster.mu.Unlock()
 	return s.cluster.waiting
 }
 
-// setWaitingReason records the text that Waiting returns.
+// setWaitingReason records the text that WaitReason returns.
 func (s *Store) setWaitingReason(what string) {
 	s.cluster.mu.Lock()
 	defer s.cluster.mu.Unlock()

@@ -18,5 +18,5 @@ func (s *Store) SinceLeader() (since time.Duration, ever bool) {
 	return time.Since(last), true
 }
 
-// Stored is the index of the last entry that this node has got, applied or not.
-func (s *Store) Stored() uint64 { return s.raft.LastIndex() }
+// LastLogIndex is the index of the last entry that this node has got, applied or not.
+func (s *Store) LastLogIndex() uint64 { return s.raft.LastIndex() }

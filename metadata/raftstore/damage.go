@@ -26,7 +26,7 @@ func (e *DamageError) Error() string {
 func (e *DamageError) Unwrap() error { return e.Err }
 
 // hasData reports whether the disk has a log entry or a snapshot. A stored term alone does not count.
-func (s *checked) hasData() (bool, error) {
+func (s *checksummedDisk) hasData() (bool, error) {
 	last, err := s.LastIndex()
 	if err != nil || last > 0 {
 		return last > 0, err
@@ -43,11 +43,11 @@ const maxVerifiedEntries = 100_000
 
 // verify reads the snapshots and the log, and checks them against their checksums. It may run while Raft uses the files. It returns a
 // *DamageError for damage, and another error if a file cannot be read.
-func (s *checked) verify() error { return s.verifyEntries(true) }
+func (s *checksummedDisk) verify() error { return s.verifyEntries(true) }
 
 // verifyEntries checks the snapshots, and the log from its end backwards. Every entry after the newest snapshot must be there. The entries that the
 // snapshot covers are read only if trailing is true.
-func (s *checked) verifyEntries(trailing bool) error {
+func (s *checksummedDisk) verifyEntries(trailing bool) error {
 	all, err := s.List()
 	if err != nil {
 		return fmt.Errorf("list the metadata snapshots: %w", err)
@@ -88,8 +88,8 @@ var damagedMarkerKey = []byte("Condemned")
 // check wraps a disk in checksums and verifies all that it holds. It repairs the term and the vote from their redundant copies where it
 // can. It returns a *DamageError for damage, including damage that an earlier run has recorded under damagedMarkerKey, and another error if the
 // disk cannot be read.
-func check(disk Disk, cfg Config) (*checked, error) {
-	s := &checked{Disk: disk, dir: cfg.Dir, checksummedOnly: cfg.Identified}
+func check(disk Disk, cfg Config) (*checksummedDisk, error) {
+	s := &checksummedDisk{Disk: disk, dir: cfg.Dir, checksummedOnly: cfg.HasChecksums}
 	why, err := disk.Get(damagedMarkerKey)
 	if err == nil {
 		return nil, &DamageError{Where: cfg.Dir, What: "something", Err: errors.New(string(why))}

@@ -53,8 +53,8 @@ func (s *Store) ElectNow(dead string) bool {
 	}
 	if rank > 0 {
 		s.wg.Go(func() {
-			// Each earlier voter is given the time for one election: StandPause, plus allowances for storing votes and for a round trip.
-			s.forceElectionAfter(dead, time.Duration(rank)*(s.cfg.StandPause+3*s.voteWriteTime()+s.roundTrip(nextVoter(ms, dead))))
+			// Each earlier voter is given the time for one election: ElectionStagger, plus allowances for storing votes and for a round trip.
+			s.forceElectionAfter(dead, time.Duration(rank)*(s.cfg.ElectionStagger+3*s.voteWriteTime()+s.roundTrip(nextVoter(ms, dead))))
 		})
 		return false
 	}

@@ -15,25 +15,25 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// Standing says whether a node belongs to a cluster, and whether it has the cluster's metadata.
-type Standing uint8
+// JoinState says whether a node belongs to a cluster, and whether it has the cluster's metadata.
+type JoinState uint8
 
 const (
 	// Empty: the node has no data and belongs to no cluster.
-	Empty Standing = iota + 1
-	// Begun: it took part in forming a cluster, and knows of no leader yet.
-	Begun
-	// Settled: it belongs to an established cluster, and has its metadata.
-	Settled
-	// Orphaned: it belongs to a cluster, but has none of its metadata: they were lost, or have not arrived yet.
-	Orphaned
+	Empty JoinState = iota + 1
+	// Forming: it took part in forming a cluster, and knows of no leader yet.
+	Forming
+	// Established: it belongs to an established cluster, and has its metadata.
+	Established
+	// MetadataMissing: it belongs to a cluster, but has none of its metadata: they were lost, or have not arrived yet.
+	MetadataMissing
 )
 
-// Answer describes a node to a peer that is looking for its cluster.
-type Answer struct {
-	Standing Standing
-	Cluster  string // id of its cluster; "" if it has none, or does not know it yet
-	// Members lists the founding members of the cluster. It is set only with Begun.
+// JoinStatus describes a node to a peer that is looking for its cluster.
+type JoinStatus struct {
+	JoinState JoinState
+	Cluster   string // id of its cluster; "" if it has none, or does not know it yet
+	// Members lists the founding members of the cluster. It is set only with Forming.
 	Members []string
 }
 
@@ -103,28 +103,28 @@ func (g *gate) admits(cmd any, configured func() bool) bool {
 	return true
 }
 
-// Answer returns this node's Standing and cluster, for a peer that is looking for its cluster.
-func (s *Store) Answer() Answer {
-	a := Answer{Cluster: s.cluster.get()}
+// JoinStatus returns this node's JoinState and cluster, for a peer that is looking for its cluster.
+func (s *Store) JoinStatus() JoinStatus {
+	a := JoinStatus{Cluster: s.cluster.get()}
 	switch last := s.raft.LastIndex(); {
 	case s.cluster.isForming(), last == 0 && a.Cluster == "":
-		return Answer{Standing: Empty}
+		return JoinStatus{JoinState: Empty}
 	case last == 0:
-		a.Standing = Orphaned
+		a.JoinState = MetadataMissing
 	case last == 1: // the only entry is the configuration that bootstrap wrote
 		a.Members = s.MemberNames()
-		a.Standing = Begun
+		a.JoinState = Forming
 		if len(a.Members) == 1 {
-			a.Standing = Settled // a sole member needs no peers, and admits others as soon as it leads
+			a.JoinState = Established // a sole member needs no peers, and admits others as soon as it leads
 		}
 	default:
-		a.Standing = Settled
+		a.JoinState = Established
 	}
 	return a
 }
 
-// Standing reports whether this node belongs to a cluster and has its metadata.
-func (s *Store) Standing() Standing { return s.Answer().Standing }
+// JoinState reports whether this node belongs to a cluster and has its metadata.
+func (s *Store) JoinState() JoinState { return s.JoinStatus().JoinState }
 
 // joinOrFormCluster finds a cluster for an empty node: the node joins a peer's cluster, or forms a new one with its peers. A new cluster is formed only
 // when every peer has answered that it is empty too, because a silent peer may have the data of an existing cluster.
@@ -266,7 +266,7 @@ func names(peers []Peer) (all []string) {
 	return all
 }
 
-// round sums up the peers' answers to one round of questions about their Standing.
+// round sums up the peers' answers to one round of questions about their JoinState.
 type round struct {
 	settled, begun *Peer // the first by name, if there is one
 	cluster        string
@@ -276,14 +276,14 @@ type round struct {
 	took           time.Duration
 }
 
-// askPeers asks all peers at once for their Standing, and sums up the answers. A peer that does not answer within timeout counts as silent.
+// askPeers asks all peers at once for their JoinState, and sums up the answers. A peer that does not answer within timeout counts as silent.
 func (s *Store) askPeers(peers []Peer, timeout time.Duration) (r round) {
 	began := time.Now()
-	answers := make([]Answer, len(peers))
+	answers := make([]JoinStatus, len(peers))
 	var wg sync.WaitGroup
 	for i, p := range peers {
 		if p.Name == s.cfg.Self || s.cfg.Ask == nil { // without Ask: tests that know their nodes to be new
-			answers[i].Standing = Empty
+			answers[i].JoinState = Empty
 			continue
 		}
 		wg.Go(func() {
@@ -297,17 +297,17 @@ func (s *Store) askPeers(peers []Peer, timeout time.Duration) (r round) {
 	wg.Wait()
 	r.took = time.Since(began)
 	for i, a := range answers {
-		switch a.Standing {
+		switch a.JoinState {
 		case Empty:
-		case Settled:
+		case Established:
 			if r.settled == nil {
 				r.settled, r.cluster = &peers[i], a.Cluster
 			}
-		case Begun:
+		case Forming:
 			if r.begun == nil && r.settled == nil {
 				r.begun, r.cluster, r.members = &peers[i], a.Cluster, a.Members
 			}
-		case Orphaned:
+		case MetadataMissing:
 			r.orphaned = append(r.orphaned, peers[i].Name)
 		default:
 			r.silent = append(r.silent, peers[i].Name)
@@ -331,9 +331,9 @@ func (s *Store) bootstrap(peers []Peer, id string) (done bool, _ delay) {
 	// This node answers that it is empty until the id is on disk. Otherwise a peer would bootstrap without the id.
 	s.cluster.setForming(true)
 	defer s.cluster.setForming(false)
-	// Founding tells the caller that from now on any earlier copy of the data directory is out of date.
-	if votes && s.cfg.Founding != nil {
-		if err := s.cfg.Founding(); err != nil {
+	// OnBootstrap tells the caller that from now on any earlier copy of the data directory is out of date.
+	if votes && s.cfg.OnBootstrap != nil {
+		if err := s.cfg.OnBootstrap(); err != nil {
 			return false, warningDelay("it cannot form a cluster: %v", err)
 		}
 	}

@@ -55,7 +55,7 @@ func (f *fsm) execute(l *raft.Log) (r state.Result, changes []state.Change) {
 	if at := l.Index - l.Index%markEvery; f.st.Index() < at && f.mark != nil {
 		f.mark(at, f.st.Image())
 	}
-	if !f.st.Lengthy(l.Data) {
+	if !f.st.IsSlowToApply(l.Data) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		r, changes = f.st.Apply(l.Index, l.Data)
@@ -71,7 +71,7 @@ func (f *fsm) execute(l *raft.Log) (r state.Result, changes []state.Change) {
 	return r, changes
 }
 
-// noteIndexes records that the entry at index has created or removed routes, or may have revoked permissions, for MadeAt and RightsChanged.
+// noteIndexes records that the entry at index has created or removed routes, or may have revoked permissions, for CreationIndex and RightsChanged.
 // mu is held, so that a reader that sees the change also sees its index.
 func (f *fsm) noteIndexes(index uint64, changes []state.Change) {
 	for _, c := range changes {
@@ -87,9 +87,9 @@ func (f *fsm) noteIndexes(index uint64, changes []state.Change) {
 	}
 }
 
-// MadeAt returns an index that a node must have applied to know an existing route. That is the index of the entry that created the route,
+// CreationIndex returns an index that a node must have applied to know an existing route. That is the index of the entry that created the route,
 // or of this node's snapshot if the route is older than the snapshot.
-func (s *Store) MadeAt(route state.Route) uint64 {
+func (s *Store) CreationIndex(route state.Route) uint64 {
 	s.fsm.mu.RLock()
 	defer s.fsm.mu.RUnlock()
 	return max(s.fsm.made[maphash.Comparable(s.fsm.seed, route)], s.fsm.restored)

@@ -2,9 +2,9 @@ package raftstore
 
 import "github.com/hashicorp/raft"
 
-// Guarded returns a Disk that refuses new snapshots while inPlace returns an error, as when the node's volume is no longer mounted.
+// GuardedDisk returns a Disk that refuses new snapshots while inPlace returns an error, as when the node's volume is no longer mounted.
 // Otherwise hashicorp/raft would create the snapshot directory and its parents under the empty mount point.
-func Guarded(d Disk, inPlace func() error) Disk { return guarded{d, inPlace} }
+func GuardedDisk(d Disk, inPlace func() error) Disk { return guarded{d, inPlace} }
 
 type guarded struct {
 	Disk

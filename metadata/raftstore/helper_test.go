@@ -340,11 +340,11 @@ func (c *cluster) snapshot(at string) string {
 type fakeProber struct {
 	mu    sync.Mutex
 	gone  map[string]bool
-	asked [][]state.Place
+	asked [][]state.NodeIncarnation
 	hold  chan struct{} // not nil: an answer waits for it
 }
 
-func (p *fakeProber) Gone(ctx context.Context, up []state.Place) (down []state.DownNode) {
+func (p *fakeProber) FindFailed(ctx context.Context, up []state.NodeIncarnation) (down []state.DownNode) {
 	p.mu.Lock()
 	p.asked = append(p.asked, up)
 	hold := p.hold

@@ -35,8 +35,8 @@ const (
 	timePerByte = 10 * time.Microsecond
 )
 
-// leading tracks whether this node is ready to serve as leader, and notifies listeners when the leader changes.
-type leading struct {
+// leaderReadiness tracks whether this node is ready to serve as leader, and notifies listeners when the leader changes.
+type leaderReadiness struct {
 	mu      sync.Mutex
 	ready   chan struct{} // closed once this node leads and has completed firstSteps
 	isReady bool
@@ -53,13 +53,13 @@ type leading struct {
 // exclusiveGateWeight is the weight of all of leading.gate. It exceeds any number of concurrent commands.
 const exclusiveGateWeight = 1 << 30
 
-func (l *leading) init() {
+func (l *leaderReadiness) init() {
 	l.ready = make(chan struct{})
 	l.listeners, l.gate = map[int]func(){}, semaphore.NewWeighted(exclusiveGateWeight)
 }
 
 // setReady records whether this node leads and has taken its first steps, and releases the requests that wait for that.
-func (l *leading) setReady(ready bool) {
+func (l *leaderReadiness) setReady(ready bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -72,7 +72,7 @@ func (l *leading) setReady(ready bool) {
 }
 
 // wait returns when this node leads and has taken its first steps, or with ctx's error.
-func (l *leading) wait(ctx context.Context) error {
+func (l *leaderReadiness) wait(ctx context.Context) error {
 	l.mu.Lock()
 	ready := l.ready
 	l.mu.Unlock()
@@ -85,7 +85,7 @@ func (l *leading) wait(ctx context.Context) error {
 }
 
 // onChange calls fn whenever the known leader changes, until stop is called.
-func (l *leading) onChange(fn func()) (stop func()) {
+func (l *leaderReadiness) onChange(fn func()) (stop func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id := l.next
@@ -99,7 +99,7 @@ func (l *leading) onChange(fn func()) (stop func()) {
 }
 
 // changed calls the listeners of onChange.
-func (l *leading) changed() {
+func (l *leaderReadiness) changed() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, fn := range l.listeners {
@@ -173,13 +173,13 @@ func (s *Store) firstSteps(ctx context.Context) error {
 		return fmt.Errorf("barrier: %w", err)
 	}
 	s.holders(nil) // starts waiting out the read leases (promises) of the previous leader
-	var up []state.Place
+	var up []state.NodeIncarnation
 	first := false
 	s.View(func(st *state.State) {
 		first = st.ClusterID() == ""
 		for _, n := range st.Nodes() {
 			if n.Status.Up() {
-				up = append(up, state.Place{Node: n.Name, Incarnation: n.Incarnation})
+				up = append(up, state.NodeIncarnation{Node: n.Name, Incarnation: n.Incarnation})
 			}
 		}
 	})
@@ -195,7 +195,7 @@ func (s *Store) firstSteps(ctx context.Context) error {
 	if len(up) == 0 || s.cfg.Prober == nil {
 		return nil
 	}
-	gone := s.cfg.Prober.Gone(ctx, up)
+	gone := s.cfg.Prober.FindFailed(ctx, up)
 	if ctx.Err() != nil || len(gone) == 0 {
 		return ctx.Err()
 	}
@@ -357,7 +357,7 @@ func (s *Store) tryPrepareAndCommit(ctx context.Context, cmd state.Command, req 
 		return rep, false
 	}
 	var p *state.Preparation
-	gather := func() { s.View(func(st *state.State) { p = state.Gather(cmd, st) }) }
+	gather := func() { s.View(func(st *state.State) { p = state.BeginPreparation(cmd, st) }) }
 	gather()
 	if p != nil {
 		part := int64(1)
@@ -402,7 +402,7 @@ func (s *Store) refuseUnsupported(cmd state.Command) (rep reply, refused bool) {
 	}
 	s.View(func(st *state.State) {
 		for _, f := range names {
-			switch node, missing := st.Unsupported(f); {
+			switch node, missing := st.NodeLackingFeature(f); {
 			case enabling && missing:
 				rep.Refused = &state.Error{Code: state.CodeFeature, Kind: state.KindFeature, Name: f, Detail: "not supported by node " + node}
 			case !enabling && !st.FeatureEnabled(f):

@@ -53,7 +53,7 @@ func (p puppet) send(term uint64, after position, entries, commit uint64) (accep
 
 func (p puppet) end() position {
 	var last raft.Log
-	if err := p.logs.GetLog(p.Stored(), &last); err != nil {
+	if err := p.logs.GetLog(p.LastLogIndex(), &last); err != nil {
 		p.t.Fatal(err)
 	}
 	return position{last.Index, last.Term}
@@ -105,7 +105,7 @@ func TestStaleTailIsNeitherCommittedNorInTheWayOfASnapshot(t *testing.T) {
 }
 
 func TestCrashWithinAVoteGivesThePreviousCandidateNone(t *testing.T) {
-	disk := &checked{Disk: memoryVotes{store: raft.NewInmemStore()}}
+	disk := &checksummedDisk{Disk: memoryVotes{store: raft.NewInmemStore()}}
 	votes := &orderedVotes{StableStore: disk}
 	for i, step := range []struct {
 		write func() error

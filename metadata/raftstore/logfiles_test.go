@@ -87,14 +87,14 @@ func TestDamagedSlotIsToldFromATornOne(t *testing.T) {
 		d, path := upgradedFiles(t, dir), filepath.Join(dir, recentName)
 		var err error
 		for i := range uint64(5) {
-			err = errors.Join(err, (&checked{Disk: d}).StoreLog(&raft.Log{Index: i + 1, Data: fmt.Append(nil, "entry ", i+1)}))
+			err = errors.Join(err, (&checksummedDisk{Disk: d}).StoreLog(&raft.Log{Index: i + 1, Data: fmt.Append(nil, "entry ", i+1)}))
 		}
 		content, _ := os.ReadFile(path)
 		content = bytes.ReplaceAll(content, []byte(tc.altered), []byte("altered"))
 		if err := errors.Join(err, d.Applied(tc.applied), d.crash(), os.WriteFile(path, content, 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		if n := len(ReadRemains(dir).Entries); n != 4 {
+		if n := len(SalvageMetadata(dir).Entries); n != 4 {
 			t.Errorf("a rescue finds %d of the 4 whole entries", n)
 		}
 		again, err := OpenFiles(dir, hclog.NewNullLogger())
@@ -109,7 +109,7 @@ func TestDamagedSlotIsToldFromATornOne(t *testing.T) {
 		}
 		var reused raft.Log
 		for _, index := range []uint64{4, 1, 4} {
-			if err := (&checked{Disk: again}).GetLog(index, &reused); err != nil {
+			if err := (&checksummedDisk{Disk: again}).GetLog(index, &reused); err != nil {
 				t.Error(err)
 			}
 		}

@@ -141,7 +141,7 @@ func (s *Store) hasMetadata(ctx context.Context, m Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, enterTimeout+tripsPerDial*s.cfg.RoundTrip(m.Name))
 	defer cancel()
 	a, err := s.cfg.Ask(ctx, Peer{m.Name, s.addressOf(m)})
-	return err == nil && a.Standing == Settled
+	return err == nil && a.JoinState == Established
 }
 
 // addressOf returns where a member is reached now: the address from Config.AddressOf, or else the one in Raft's configuration.
@@ -200,8 +200,8 @@ func (s *Store) admit(ctx context.Context, req request) reply {
 		return reply{Failed: "a node of that name leads the group"}
 	}
 	member := slices.ContainsFunc(ms, func(m Member) bool { return m.Name == req.Name })
-	// Shunned lists the nodes without which the cluster was recovered (Recover).
-	if !member && slices.Contains(s.cfg.Shunned, req.Name) && s.awaitsForgetting(req.Name) {
+	// ExcludedNodes lists the nodes without which the cluster was recovered (Recover).
+	if !member && slices.Contains(s.cfg.ExcludedNodes, req.Name) && s.awaitsForgetting(req.Name) {
 		return reply{Failed: "the cluster was recovered without it, and has not given up its copies yet"}
 	}
 	if slices.ContainsFunc(ms, func(m Member) bool { return m.Name == req.Name }) {
@@ -310,7 +310,7 @@ func (s *Store) Yield(ctx context.Context, staying []string) error {
 			}
 		}
 	})
-	for _, name := range forecast.Yielding(s.Voters(), stopped, staying, s.cfg.Self) {
+	for _, name := range forecast.YieldingVoters(s.Voters(), stopped, staying, s.cfg.Self) {
 		if _, err := s.ask(ctx, request{Kind: kindDemote, Name: name}); err != nil {
 			return fmt.Errorf("give up the vote of %s: %w", name, err)
 		}

@@ -15,14 +15,14 @@ import (
 // askEachOther has the nodes of a test ask one another as real nodes do.
 func (c *cluster) askEachOther() {
 	c.tune = func(cfg *Config) {
-		cfg.Ask = func(_ context.Context, p Peer) (Answer, error) {
+		cfg.Ask = func(_ context.Context, p Peer) (JoinStatus, error) {
 			c.mu.Lock()
 			s := c.nodes[p.Name].store
 			c.mu.Unlock()
 			if s == nil {
-				return Answer{}, errCut
+				return JoinStatus{}, errCut
 			}
-			return s.Answer(), nil
+			return s.JoinStatus(), nil
 		}
 		self := Peer{cfg.Self, cfg.Addr}
 		cfg.Enter = func(ctx context.Context, via Peer) (string, error) {
@@ -59,7 +59,7 @@ func TestFormsOnceAllAnswered(t *testing.T) {
 	c.askEachOther()
 	c.start("b", "a")
 	for _, n := range []string{"a", "b"} {
-		c.eventually(n+" says whom it waits for", func() bool { return strings.Contains(c.at(n).Waiting(), "c did not answer") })
+		c.eventually(n+" says whom it waits for", func() bool { return strings.Contains(c.at(n).WaitReason(), "c did not answer") })
 	}
 	c.start("c")
 	for i, n := range []string{"a", "b", "c"} {
@@ -68,8 +68,8 @@ func TestFormsOnceAllAnswered(t *testing.T) {
 	c.eventually("three vote", func() bool { return c.votes("a") == "a b c" })
 	c.sameEverywhere()
 	for _, n := range []string{"a", "b", "c"} {
-		if got := c.at(n).Cluster(); got != "id" || c.at(n).Waiting() != "" || c.nodes[n].cluster != got {
-			t.Errorf("%s is in cluster %q, stored %q, and waits for %q", n, got, c.nodes[n].cluster, c.at(n).Waiting())
+		if got := c.at(n).Cluster(); got != "id" || c.at(n).WaitReason() != "" || c.nodes[n].cluster != got {
+			t.Errorf("%s is in cluster %q, stored %q, and waits for %q", n, got, c.nodes[n].cluster, c.at(n).WaitReason())
 		}
 	}
 }
@@ -78,7 +78,7 @@ func TestSaysWhyItCannotForm(t *testing.T) {
 	c := newCluster(t, "a", "b")
 	c.peers[1].Addr = c.peers[0].Addr
 	c.start("a")
-	c.eventually("a names the cause", func() bool { return strings.Contains(c.at("a").Waiting(), "duplicate address") })
+	c.eventually("a names the cause", func() bool { return strings.Contains(c.at("a").WaitReason(), "duplicate address") })
 }
 
 // A node whose list of peers differs takes no part in the beginning, or it would form another group with the same id. It is let in
@@ -114,8 +114,8 @@ func TestNodeThatOnlyJoinsFormsNothing(t *testing.T) {
 		}
 	}
 	c.start("b", "a")
-	c.eventually("a waits for b", func() bool { return strings.Contains(c.at("a").Waiting(), "it is to join the cluster of b") })
-	if a := c.at("a").Answer(); a.Standing != Empty || a.Cluster != "" {
+	c.eventually("a waits for b", func() bool { return strings.Contains(c.at("a").WaitReason(), "it is to join the cluster of b") })
+	if a := c.at("a").JoinStatus(); a.JoinState != Empty || a.Cluster != "" {
 		t.Errorf("a is %+v", a)
 	}
 }
@@ -132,15 +132,15 @@ func TestLostMajorityFormsNothing(t *testing.T) {
 	c.nodes["a"].wipe(t)
 	c.nodes["b"].wipe(t)
 	c.start("a", "b")
-	c.eventually("a waits for c", func() bool { return strings.Contains(c.at("a").Waiting(), "c did not answer") })
+	c.eventually("a waits for c", func() bool { return strings.Contains(c.at("a").WaitReason(), "c did not answer") })
 	c.start("c")
-	c.eventually("a asks c to let it in", func() bool { return strings.Contains(c.at("a").Waiting(), "c belongs to a cluster") })
+	c.eventually("a asks c to let it in", func() bool { return strings.Contains(c.at("a").WaitReason(), "c belongs to a cluster") })
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if _, err := c.at("c").Propose(ctx, vhost(2)); err == nil {
 		t.Error("a member whose majority lost its disks goes on")
 	}
-	if a := c.at("a").Answer(); a.Standing != Empty || a.Cluster != "" {
+	if a := c.at("a").JoinStatus(); a.JoinState != Empty || a.Cluster != "" {
 		t.Errorf("a is %+v", a)
 	}
 }

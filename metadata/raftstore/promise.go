@@ -30,7 +30,7 @@ func holderDuration(kept time.Duration) time.Duration { return kept * 9 / 10 }
 // promiseDuration returns the length of a node's promises: two of its heartbeat intervals, within shortPromise and longestPromise. A new leader waits as
 // long for the answers of all nodes anyway (Prober), so the promises of its predecessor do not delay a failover.
 func (s *Store) promiseDuration(node string) time.Duration {
-	of := state.Place{Node: node}
+	of := state.NodeIncarnation{Node: node}
 	s.View(func(st *state.State) {
 		if n, known := st.Node(node); known {
 			of.Incarnation = n.Incarnation
@@ -41,7 +41,7 @@ func (s *Store) promiseDuration(node string) time.Duration {
 
 // heldPromise is a node's record of the promise that it holds. until is the end of that promise, by Config.Clock.
 type heldPromise struct {
-	question retry.Question // lets concurrent callers share one request to the leader
+	question retry.Coalescer // lets concurrent callers share one request to the leader
 
 	mu        sync.Mutex
 	begun     uint64 // number of catch-ups begun
@@ -68,8 +68,8 @@ func (s *Store) Refresh(ctx context.Context) error {
 	return t.question.Ask(ctx, func() bool { return s.isRefreshed(before) }, func() error { return s.askPromise(ctx) })
 }
 
-// Promised reports whether Refresh would return at once.
-func (s *Store) Promised() bool { return s.isRefreshed(math.MaxUint64) }
+// HasReadLease reports whether Refresh would return at once.
+func (s *Store) HasReadLease() bool { return s.isRefreshed(math.MaxUint64) }
 
 // askPromise catches up, and takes the promise that comes with the answer. One caller at a time may do so.
 func (s *Store) askPromise(ctx context.Context) error {
@@ -236,7 +236,7 @@ func (s *Store) withdrawFrom(node string, until time.Time) {
 	ctx, cancel := context.WithCancel(s.ctx) // cancelled by a timer, because a call would outlast a deadline
 	defer cancel()
 	defer time.AfterFunc(time.Until(until), cancel).Stop()
-	_ = retry.While(ctx, held, func(ctx context.Context) error {
+	_ = retry.WhileWanted(ctx, held, func(ctx context.Context) error {
 		if node == s.cfg.Self {
 			s.heldPromise.end()
 		} else if !s.forward(ctx, node, request{Kind: kindWithdraw}).Yes {

@@ -33,7 +33,7 @@ func TestNoPromiseDuringAnUpgrade(t *testing.T) {
 	c := promisingCluster(t, nil)
 	follower := c.follower()
 	c.refresh(follower)
-	if c.at(follower).Promised() {
+	if c.at(follower).HasReadLease() {
 		t.Error("it got a promise")
 	}
 }
@@ -43,13 +43,13 @@ func TestNewLeaderWithdrawsOldPromises(t *testing.T) {
 	for name := range c.nodes {
 		c.eventually("a promise", func() bool {
 			c.refresh(name)
-			return c.at(name).Promised()
+			return c.at(name).HasReadLease()
 		})
 	}
 	c.kill(c.leader())
 	next := c.leader()
 	c.propose(next, &state.DeleteVhost{Name: "/"})
-	if c.at(next).Promised() {
+	if c.at(next).HasReadLease() {
 		t.Error("it trusts the old leader's promise after a removal")
 	}
 }

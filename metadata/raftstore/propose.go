@@ -24,15 +24,15 @@ const retryPause = 10 * time.Millisecond
 // The error is ctx's if ctx ended first, in which case the command may still be executed later. Other errors are ErrClosed, a
 // *policy.ValidationError for a pattern that does not compile, and a *state.Error with CodePattern or CodeForgotten.
 func (s *Store) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
-	// twins merges concurrent proposals of which only the first can have an effect.
-	return s.twins.once(ctx, cmd, func() (state.Result, error) { return s.propose(ctx, cmd) })
+	// deduplicator merges concurrent proposals of which only the first can have an effect.
+	return s.deduplicator.once(ctx, cmd, func() (state.Result, error) { return s.propose(ctx, cmd) })
 }
 
 // propose waits for a free slot among the proposals in flight, checks the command's feature flags, and proposes it. If a retry is answered
 // with CodeRefusedBefore, which does not give the reason, it makes a new request to learn the reason.
 func (s *Store) propose(ctx context.Context, cmd state.Command) (state.Result, error) {
 	slots := s.slots
-	if state.Urgent(cmd) { // publishers wait for the command because a node has failed
+	if state.IsUrgent(cmd) { // publishers wait for the command because a node has failed
 		slots = s.urgentSlots
 	}
 	select {
@@ -86,7 +86,7 @@ func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, e
 // leader is silent.
 func onlyDropsMirrors(cmd state.Command) bool {
 	_, down := cmd.(*state.NodesDown)
-	return state.Urgent(cmd) && !down
+	return state.IsUrgent(cmd) && !down
 }
 
 // declaresOthersDown reports whether a command declares another node down. Only the leader may propose that, and the proposal is not forwarded to

@@ -14,7 +14,7 @@ import (
 
 // stored gives access to the Raft files of a stopped node.
 type stored struct {
-	*checked
+	*checksummedDisk
 	conf  *raft.Config
 	trans raft.Transport
 }
@@ -27,7 +27,7 @@ func openStored(dir, self, addr string) (*stored, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("%w (is the node still running?)", err)
 	}
-	log := &checked{Disk: disk, dir: dir}
+	log := &checksummedDisk{Disk: disk, dir: dir}
 	if err := log.verifyEntries(false); err != nil { // hashicorp/raft panics at an entry that it cannot read
 		return nil, errors.Join(err, disk.Close())
 	}
@@ -37,14 +37,14 @@ func openStored(dir, self, addr string) (*stored, error) {
 	return &stored{log, conf, trans}, nil
 }
 
-// Verify checks the files of a stopped node as Open would, and may repair them. Its arguments are Config.Dir, Cluster and Identified. It
+// Verify checks the files of a stopped node as Open would, and may repair them. Its arguments are Config.Dir, Cluster and HasChecksums. It
 // returns a *DamageError for damage, and another error if a file cannot be opened.
 func Verify(dir, cluster string, identified bool) error {
 	disk, err := OpenFiles(dir, hclog.NewNullLogger())
 	if err != nil {
 		return err
 	}
-	_, err = check(disk, Config{Dir: dir, Cluster: cluster, Identified: identified, Logger: slog.New(slog.DiscardHandler)})
+	_, err = check(disk, Config{Dir: dir, Cluster: cluster, HasChecksums: identified, Logger: slog.New(slog.DiscardHandler)})
 	return errors.Join(err, disk.Close())
 }
 
@@ -86,8 +86,8 @@ func RecoveredTerm(dir string) (uint64, error) {
 	return snapshots[0].Term, nil
 }
 
-// Found founds a new Raft group whose only member is a stopped node without data.
-func Found(dir, self, addr string) error {
+// Bootstrap founds a new Raft group whose only member is a stopped node without data.
+func Bootstrap(dir, self, addr string) error {
 	// The directory may hold a term that the node has heard of, with which Raft would refuse to bootstrap.
 	if err := os.RemoveAll(dir); err != nil {
 		return fmt.Errorf("create a metadata group: %w", err)
@@ -138,7 +138,7 @@ func (f *recoveringFSM) Snapshot() (raft.FSMSnapshot, error) {
 	image := f.st.Image().WithClusterID(f.clusterID)
 	// If the feature flags allow it, all queues are marked as recovered, because they may lack messages that the lost nodes had confirmed.
 	if f.st.NotesRecovery() {
-		image = image.Recovered()
+		image = image.MarkRecovered()
 	}
 	return &fsmSnapshot{image}, nil
 }

@@ -20,27 +20,27 @@ import (
 	"warren/metadata/state"
 )
 
-// Remains holds the metadata that can still be read from damaged files (backup.md, Damaged metadata). A node never runs on them.
-type Remains struct {
+// SalvagedMetadata holds the metadata that can still be read from damaged files (backup.md, Damaged metadata). A node never runs on them.
+type SalvagedMetadata struct {
 	// Base is the newest snapshot that can be read, or an empty state. Entries are the commands after it, in order.
 	Base    *state.State
-	Entries []RemainingEntry
+	Entries []SalvagedEntry
 	// Term is the term of the last entry. Lost counts the entries that are neither in Base nor in Entries.
 	Term, Lost uint64
 }
 
-// RemainingEntry is a command whose checksum matches.
-type RemainingEntry struct {
+// SalvagedEntry is a command whose checksum matches.
+type SalvagedEntry struct {
 	Index uint64
 	Data  []byte
 	// AfterGap: an earlier entry is lost.
 	AfterGap bool
 }
 
-// ReadRemains salvages the readable metadata in dir. It changes nothing, and does not rely on the structure of the log file. Entries that
+// SalvageMetadata salvages the readable metadata in dir. It changes nothing, and does not rely on the structure of the log file. Entries that
 // cannot be read count as lost.
-func ReadRemains(dir string) Remains {
-	r := Remains{Base: state.New()}
+func SalvageMetadata(dir string) SalvagedMetadata {
+	r := SalvagedMetadata{Base: state.New()}
 	at, end := r.readSnapshots(filepath.Join(dir, "snapshots"))
 	file, _ := os.ReadFile(filepath.Join(dir, "raft.db")) // after an error, the bytes read so far are used
 	recent, _ := os.ReadFile(filepath.Join(dir, recentName))
@@ -53,7 +53,7 @@ func ReadRemains(dir string) Remains {
 		r.Lost += index - at - 1
 		at, r.Term = index, l.Term
 		if l.Type == raft.LogCommand {
-			r.Entries = append(r.Entries, RemainingEntry{index, l.Data, r.Lost > 0})
+			r.Entries = append(r.Entries, SalvagedEntry{index, l.Data, r.Lost > 0})
 		}
 	}
 	// Entries are also lost at the end, if the newest snapshot or the watermark shows that the log once reached a higher index.
@@ -63,7 +63,7 @@ func ReadRemains(dir string) Remains {
 
 // readSnapshots sets Base and Term from the newest snapshot in dir that can be read. It returns the index of that snapshot, and the index of the
 // newest snapshot, readable or not.
-func (r *Remains) readSnapshots(dir string) (at, end uint64) {
+func (r *SalvagedMetadata) readSnapshots(dir string) (at, end uint64) {
 	ids, _, _ := (&snapshots{dir: dir}).names()
 	for _, id := range ids {
 		var term, index uint64

@@ -31,7 +31,7 @@ func TestRemainsMendOneBit(t *testing.T) {
 	sink, err := disk.Create(1, 1, 1, raft.Configuration{}, 0, transport)
 	check(err)
 	check((&fsmSnapshot{s.Image()}).Persist(sink))
-	check((&checked{Disk: disk}).StoreLogs([]*raft.Log{{Index: 2, Term: 1, Data: []byte("second"), Extensions: []byte("t1")}, {Index: 3, Term: 1, Data: []byte("third")}}))
+	check((&checksummedDisk{Disk: disk}).StoreLogs([]*raft.Log{{Index: 2, Term: 1, Data: []byte("second"), Extensions: []byte("t1")}, {Index: 3, Term: 1, Data: []byte("third")}}))
 	check(errors.Join(disk.Applied(3), disk.Close()))
 
 	snapshot := filepath.Join("snapshots", sink.ID())
@@ -49,7 +49,7 @@ func TestRemainsMendOneBit(t *testing.T) {
 		whole, err := os.ReadFile(path)
 		check(err)
 		check(os.WriteFile(path, bytes.ReplaceAll(whole, []byte(tc.was), []byte(tc.now)), 0o600))
-		r := ReadRemains(dir)
+		r := SalvageMetadata(dir)
 		got := r.Base.ClusterID()
 		for _, e := range r.Entries {
 			got += " " + string(e.Data)

@@ -14,14 +14,14 @@ import (
 // writeRetryPause is the pause before a failed disk write is retried.
 const writeRetryPause = 100 * time.Millisecond
 
-// Retrying returns a Disk that retries its writes while the disk is full or failing, because hashicorp/raft ends the process if it cannot
+// RetryingDisk returns a Disk that retries its writes while the disk is full or failing, because hashicorp/raft ends the process if it cannot
 // store its vote. A failing disk then looks like one that hangs (Store.Stalled), and the other nodes go on without this node. makeRoom
 // frees the space that is reserved for a full disk, and reports whether there was any.
-func Retrying(d Disk, makeRoom func() bool, log *slog.Logger) Disk {
+func RetryingDisk(d Disk, makeRoom func() bool, log *slog.Logger) Disk {
 	return &retrying{Disk: d, makeRoom: makeRoom, log: log, over: make(chan struct{})}
 }
 
-// retrying is the Disk that Retrying returns.
+// retrying is the Disk that RetryingDisk returns.
 type retrying struct {
 	Disk
 	makeRoom func() bool
@@ -115,6 +115,6 @@ func (s *Store) giveUpWrites(shutDown <-chan struct{}) {
 		case <-time.After(writeRetryPause):
 		}
 	}
-	s.mute.Store(true) // no Raft message leaves from now on, as giveUp requires
+	s.muted.Store(true) // no Raft message leaves from now on, as giveUp requires
 	d.giveUp()
 }

@@ -31,17 +31,17 @@ func (d *badDisk) Close() error { return nil }
 func TestWritesAreRetried(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	reserved := 1
-	disk := Retrying(&badDisk{why: unix.ENOSPC, refusals: 2}, func() bool { reserved--; return reserved >= 0 }, log)
+	disk := RetryingDisk(&badDisk{why: unix.ENOSPC, refusals: 2}, func() bool { reserved--; return reserved >= 0 }, log)
 	if err := disk.SetUint64(nil, 1); err != nil || reserved != -1 {
 		t.Errorf("%v; makeRoom was called %d times", err, 1-reserved)
 	}
 	for _, why := range []error{unix.EIO, errors.New("file sync error: input/output error"), bolterrors.ErrInvalidMapping} {
 		failing := &badDisk{why: why, refusals: 2}
-		if err := Retrying(failing, nil, log).SetUint64(nil, 1); err != nil || failing.refusals != -1 {
+		if err := RetryingDisk(failing, nil, log).SetUint64(nil, 1); err != nil || failing.refusals != -1 {
 			t.Errorf("%v; %d refusals are left", err, failing.refusals)
 		}
 	}
-	never := Retrying(&badDisk{why: unix.EIO, refusals: 1 << 30}, nil, log)
+	never := RetryingDisk(&badDisk{why: unix.EIO, refusals: 1 << 30}, nil, log)
 	done := make(chan error)
 	go func() { done <- never.SetUint64(nil, 1) }()
 	if err := never.Close(); err != nil {
@@ -59,7 +59,7 @@ func (d *badDisk) Applied(index uint64) error {
 
 func TestEntryThatWasGivenUpIsNotExpectedAtTheNextStart(t *testing.T) {
 	full := &badDisk{}
-	disk := Retrying(full, nil, slog.New(slog.DiscardHandler))
+	disk := RetryingDisk(full, nil, slog.New(slog.DiscardHandler))
 	before := disk.Applied(1)
 	disk.(*retrying).giveUp()
 	if err := errors.Join(before, disk.Applied(2)); err != nil || full.applied != 1 {

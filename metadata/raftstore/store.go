@@ -26,9 +26,9 @@ type Peer struct {
 // Prober asks nodes whether they are still the incarnation that counts as up. A new leader calls it before any other change
 // of a queue goes through (metadata.md, NodesDown).
 type Prober interface {
-	// Gone returns those of the incarnations in up that do not answer, for one NodesDown command. up may include the calling node itself.
+	// FindFailed returns those of the incarnations in up that do not answer, for one NodesDown command. up may include the calling node itself.
 	// ctx ends with the leadership.
-	Gone(ctx context.Context, up []state.Place) []state.DownNode
+	FindFailed(ctx context.Context, up []state.NodeIncarnation) []state.DownNode
 }
 
 // Config configures Open. A zero duration or count takes the default that its comment names.
@@ -44,24 +44,24 @@ type Config struct {
 	JoinOnly bool
 	// Cluster is the id of this node's cluster, if it is known. A node with an id and an empty Dir never forms a new cluster.
 	Cluster string
-	// Identified means that the first release, which writes no checksums, has not used Dir since this node was last up.
-	Identified bool
+	// HasChecksums means that the first release, which writes no checksums, has not used Dir since this node was last up.
+	HasChecksums bool
 	// SetCluster remembers the id for the next start; it must be on disk when SetCluster returns. May be nil.
 	SetCluster func(id string) error
-	// Founding is called before this node becomes a voter of a new cluster. From then on, an earlier copy of Dir is out of date. May be
+	// OnBootstrap is called before this node becomes a voter of a new cluster. From then on, an earlier copy of Dir is out of date. May be
 	// nil.
-	Founding func() error
+	OnBootstrap func() error
 	// Join: an empty node waits to be added to a cluster (AddVoter) and forms none of its own.
 	Join bool
 	// Hold keeps a node that has data from voting and from asking for votes until Release is called. Meanwhile the caller checks whether
 	// the disk is an old copy that lacks entries or votes which the node has acknowledged. An empty node is not held.
 	Hold bool
-	// Shunned lists the nodes without which the group was recovered (Recover). Their messages are refused while they are not members.
-	Shunned []string
-	// Barred reports whether a member's release is too old for this one. Raft exchanges no messages with such a member. May be nil.
-	Barred func(node string) bool
-	// Ask asks a peer for its Answer. May be nil where all nodes are known to be new.
-	Ask func(ctx context.Context, p Peer) (Answer, error)
+	// ExcludedNodes lists the nodes without which the group was recovered (Recover). Their messages are refused while they are not members.
+	ExcludedNodes []string
+	// IsTooOld reports whether a member's release is too old for this one. Raft exchanges no messages with such a member. May be nil.
+	IsTooOld func(node string) bool
+	// Ask asks a peer for its JoinStatus. May be nil where all nodes are known to be new.
+	Ask func(ctx context.Context, p Peer) (JoinStatus, error)
 	// Enter asks a peer that belongs to a cluster to admit this empty node (Admit), and returns the cluster's id. It is required if Ask is
 	// set.
 	Enter func(ctx context.Context, via Peer) (cluster string, err error)
@@ -72,9 +72,9 @@ type Config struct {
 	// Forward carries a request to the HandleForward of another node and brings back its answer.
 	Forward func(ctx context.Context, node string, req []byte) ([]byte, error)
 	Prober  Prober
-	// StandPause is the time between the elections that the voters start in turn after a leader has died (ElectNow). If a candidate needs
+	// ElectionStagger is the time between the elections that the voters start in turn after a leader has died (ElectNow). If a candidate needs
 	// longer to store its vote, the votes may split, and the next election waits for the timeout.
-	StandPause time.Duration
+	ElectionStagger time.Duration
 	// OpenDisk opens what Dir holds. Default: OpenFiles.
 	OpenDisk func(dir string, log hclog.Logger) (Disk, error)
 	// Stalled returns how long a write to the node's other files has been waiting, because a node that cannot write its messages must not
@@ -100,7 +100,7 @@ type Config struct {
 	Committed func(took time.Duration)
 	// Interval returns the failure detector's heartbeat interval for an incarnation of any node, or 0 if it is not known, which is the
 	// default. That node's read leases (promises) last for two intervals.
-	Interval func(state.Place) time.Duration
+	Interval func(state.NodeIncarnation) time.Duration
 
 	HeartbeatTimeout  time.Duration // a follower without news of the leader stands for election after 1 to 2 times this; 700 ms
 	LeaderLease       time.Duration // a leader that reaches no majority steps down after this; 500 ms
@@ -116,7 +116,7 @@ var ErrClosed = errors.New("raftstore: closed")
 // maxInFlight limits the unanswered proposals of one node. Further proposals wait for a free slot.
 const maxInFlight = 512
 
-// maxUrgent is the separate limit for urgent proposals (state.Urgent), which do not wait behind the others.
+// maxUrgent is the separate limit for urgent proposals (state.IsUrgent), which do not wait behind the others.
 const maxUrgent = 64
 
 // Store is one node's member of the Raft group that replicates the metadata. Its methods may be called from any goroutine.
@@ -127,7 +127,7 @@ type Store struct {
 	marks       marks // the newest hashes of the state, to compare between nodes
 	raft        *raft.Raft
 	trans       *transport
-	disk        *checked
+	disk        *checksummedDisk
 	openFutures openFutures
 	logs        *raft.LogCache
 	cluster     clusterID
@@ -141,20 +141,20 @@ type Store struct {
 
 	requests requestNumbers // numbers the proposals, so that repeats are recognised
 
-	capacity         capacity      // enforces the limits on the number of queues
-	heldPromise      heldPromise   // the read lease that this node holds
-	promises         promises      // the read leases that the leader has given or inherited
-	twins            twins         // merges concurrent proposals of which only one can take effect
-	verifications    verifications // the leader's checks that the voters are still in its term
+	capacity         capacity             // enforces the limits on the number of queues
+	heldPromise      heldPromise          // the read lease that this node holds
+	promises         promises             // the read leases that the leader has given or inherited
+	deduplicator     proposalDeduplicator // merges concurrent proposals of which only one can take effect
+	verifications    verifications        // the leader's checks that the voters are still in its term
 	lastLeaderAnswer atomic.Pointer[lastLeaderAnswer]
 
 	lastLeader atomic.Pointer[knownLeader]
 
-	leading   leading
+	leading   leaderReadiness
 	transfers sync.Map     // by member: the last term in which Raft was asked to hand it the leadership
 	nudges    chan nudge   // commits of which followers are to be told at once
 	over      *atomic.Bool // Close was called; see sink
-	mute      atomic.Bool  // writes were given up, so no Raft message may leave; see giveUpWrites
+	muted     atomic.Bool  // writes were given up, so no Raft message may leave; see giveUpWrites
 }
 
 // Open verifies the node's Raft files, starts Raft, and forms the cluster if Dir is empty and no peer has one. It returns before there is a
@@ -210,7 +210,7 @@ func (s *Store) start(hlog hclog.Logger) error {
 	}
 	empty := !has
 	s.trans = newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Logger: hlog, ServerAddressProvider: s,
-		Stream: layer{s.cfg.Stream, addr(s.cfg.Addr), s.diskHangs, s.mute.Load, s.cfg.Barred}, MaxPool: maxPooled, Timeout: raftTimeout}), s.configured)
+		Stream: layer{s.cfg.Stream, addr(s.cfg.Addr), s.diskHangs, s.muted.Load, s.cfg.IsTooOld}, MaxPool: maxPooled, Timeout: raftTimeout}), s.configured)
 	s.trans.refusesSender, s.trans.cluster = s.refusesSender, s.cluster.get
 	s.trans.distant.lease, s.trans.distant.roundTrip = s.cfg.LeaderLease, s.cfg.RoundTrip
 	// The gate lets Raft's messages pass if the node has data or waits to be added. An empty node refuses requests for votes until it has a
@@ -244,7 +244,7 @@ func (c Config) withDefaults() Config {
 	}
 	def(&c.HeartbeatTimeout, 700*time.Millisecond)
 	def(&c.LeaderLease, min(500*time.Millisecond, c.HeartbeatTimeout))
-	def(&c.StandPause, 150*time.Millisecond)
+	def(&c.ElectionStagger, 150*time.Millisecond)
 	def(&c.SnapshotInterval, 30*time.Second)
 	def(&c.CompareEvery, 10*time.Minute)
 	if c.SnapshotThreshold == 0 {
@@ -263,11 +263,11 @@ func (c Config) withDefaults() Config {
 	if c.RoundTrip == nil {
 		c.RoundTrip = func(string) time.Duration { return 0 }
 	}
-	if c.Barred == nil {
-		c.Barred = func(string) bool { return false }
+	if c.IsTooOld == nil {
+		c.IsTooOld = func(string) bool { return false }
 	}
 	if c.Interval == nil {
-		c.Interval = func(state.Place) time.Duration { return 0 }
+		c.Interval = func(state.NodeIncarnation) time.Duration { return 0 }
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -391,18 +391,18 @@ func (s *Store) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	return "", fmt.Errorf("%s is not a member", id)
 }
 
-// refusesSender reports whether a message must be refused, because its sender's release is too old (Config.Barred) or the group was recovered
-// without the sender (Config.Shunned).
+// refusesSender reports whether a message must be refused, because its sender's release is too old (Config.IsTooOld) or the group was recovered
+// without the sender (Config.ExcludedNodes).
 func (s *Store) refusesSender(cmd any) bool {
 	h, ok := cmd.(raft.WithRPCHeader)
 	if !ok {
 		return false
 	}
 	header := h.GetRPCHeader()
-	if s.cfg.Barred(string(header.ID)) {
+	if s.cfg.IsTooOld(string(header.ID)) {
 		return true
 	}
-	if !slices.Contains(s.cfg.Shunned, string(header.ID)) {
+	if !slices.Contains(s.cfg.ExcludedNodes, string(header.ID)) {
 		return false
 	}
 	ms, err := s.Members()

@@ -202,7 +202,7 @@ func TestNewLeaderProbesFirst(t *testing.T) {
 func TestElectNow(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.tune = func(cfg *Config) { // on a busy machine, neither a timeout nor the second candidate may overtake the first
-		cfg.HeartbeatTimeout, cfg.LeaderLease, cfg.StandPause = 4*time.Second, 2*time.Second, 4*time.Second
+		cfg.HeartbeatTimeout, cfg.LeaderLease, cfg.ElectionStagger = 4*time.Second, 2*time.Second, 4*time.Second
 	}
 	c.start("a", "b", "c")
 	c.propose("a", vhost(0))
@@ -235,7 +235,7 @@ func TestElectNow(t *testing.T) {
 func TestElectNowBehind(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.tune = func(cfg *Config) {
-		cfg.HeartbeatTimeout, cfg.LeaderLease, cfg.StandPause = 4*time.Second, 2*time.Second, time.Second
+		cfg.HeartbeatTimeout, cfg.LeaderLease, cfg.ElectionStagger = 4*time.Second, 2*time.Second, time.Second
 	}
 	c.start("a", "b", "c")
 	c.propose("a", vhost(0))
@@ -336,7 +336,9 @@ func TestEmptyNodeWaits(t *testing.T) {
 	c := newCluster(t, "a", "b")
 	asked := make(chan struct{}, 1000)
 	c.tune = func(cfg *Config) {
-		cfg.Ask = func(context.Context, Peer) (Answer, error) { return Answer{Standing: Settled, Cluster: "x"}, nil }
+		cfg.Ask = func(context.Context, Peer) (JoinStatus, error) {
+			return JoinStatus{JoinState: Established, Cluster: "x"}, nil
+		}
 		cfg.Enter = func(context.Context, Peer) (string, error) { asked <- struct{}{}; return "", errors.New("not now") }
 	}
 	c.start("a")

@@ -53,8 +53,8 @@ func splitSum(extensions []byte) (own, sum []byte) {
 	return extensions[:at:at], extensions[at+len(sumMark):]
 }
 
-// checked is a Disk with checksums.
-type checked struct {
+// checksummedDisk is a Disk with checksums.
+type checksummedDisk struct {
 	Disk
 	dir     string // for error messages
 	writes  writes
@@ -66,10 +66,10 @@ type checked struct {
 }
 
 // StoreLog implements raft.LogStore.
-func (s *checked) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
+func (s *checksummedDisk) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
 // StoreLogs implements raft.LogStore.
-func (s *checked) StoreLogs(logs []*raft.Log) error {
+func (s *checksummedDisk) StoreLogs(logs []*raft.Log) error {
 	out := make([]*raft.Log, len(logs))
 	for i, l := range logs {
 		with := *l
@@ -85,12 +85,12 @@ func (s *checked) StoreLogs(logs []*raft.Log) error {
 }
 
 // typicalWriteTime estimates how long a synced write takes. It is the shorter of the last two appends, so that a single stall does not count.
-func (s *checked) typicalWriteTime() time.Duration {
+func (s *checksummedDisk) typicalWriteTime() time.Duration {
 	return time.Duration(min(s.appends[0].Load(), s.appends[1].Load()))
 }
 
 // GetLog implements raft.LogStore. The error is raft.ErrLogNotFound, or a *DamageError.
-func (s *checked) GetLog(index uint64, l *raft.Log) error {
+func (s *checksummedDisk) GetLog(index uint64, l *raft.Log) error {
 	err := s.Disk.GetLog(index, l)
 	if errors.Is(err, raft.ErrLogNotFound) {
 		return err
@@ -118,7 +118,7 @@ func (s *checked) GetLog(index uint64, l *raft.Log) error {
 }
 
 // Set implements raft.StableStore. The copy with the checksum goes first, so that one of the two is right after a crash.
-func (s *checked) Set(key, value []byte) error {
+func (s *checksummedDisk) Set(key, value []byte) error {
 	return s.writes.run(func() error {
 		if err := s.Disk.Set(sumKey(key), append(bytes.Clone(value), checksum(value)...)); err != nil || s.checksummedOnly {
 			return err
@@ -128,12 +128,12 @@ func (s *checked) Set(key, value []byte) error {
 }
 
 // SetUint64 implements raft.StableStore.
-func (s *checked) SetUint64(key []byte, value uint64) error {
+func (s *checksummedDisk) SetUint64(key []byte, value uint64) error {
 	return s.Set(key, binary.BigEndian.AppendUint64(nil, value))
 }
 
 // Get implements raft.StableStore.
-func (s *checked) Get(key []byte) ([]byte, error) {
+func (s *checksummedDisk) Get(key []byte) ([]byte, error) {
 	if kept, err := s.Disk.Get(sumKey(key)); err == nil {
 		if value, good := splitCopy(kept); good {
 			return value, nil
@@ -143,7 +143,7 @@ func (s *checked) Get(key []byte) ([]byte, error) {
 }
 
 // GetUint64 implements raft.StableStore.
-func (s *checked) GetUint64(key []byte) (uint64, error) {
+func (s *checksummedDisk) GetUint64(key []byte) (uint64, error) {
 	b, err := s.Get(key)
 	if err != nil {
 		return 0, err
@@ -164,7 +164,7 @@ func splitCopy(kept []byte) (value []byte, good bool) {
 }
 
 // DeleteRange implements raft.LogStore.
-func (s *checked) DeleteRange(first, last uint64) error {
+func (s *checksummedDisk) DeleteRange(first, last uint64) error {
 	return s.writes.run(func() error { return s.Disk.DeleteRange(first, last) })
 }
 
@@ -177,7 +177,7 @@ var stableKeys = []string{"CurrentTerm", voteTermKey, voteCandidateKey}
 // repairStable compares the term and the vote with their checksummed copies, makes both agree, and returns the keys that it has restored from a
 // copy. If older is true, an earlier version may have changed the values without the copies, so the copies are renewed. Otherwise a copy with a
 // fitting checksum wins. With checksummedOnly, a damaged copy or a missing earlier key is a *DamageError.
-func (s *checked) repairStable(older bool) (repaired []string, err error) {
+func (s *checksummedDisk) repairStable(older bool) (repaired []string, err error) {
 	missing := ""
 	for _, name := range stableKeys {
 		key := []byte(name)

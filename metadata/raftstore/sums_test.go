@@ -18,7 +18,7 @@ import (
 )
 
 // contents is all that a node needs of a directory, as text: the snapshots, what came after them, term and vote.
-func contents(f *checked) (string, error) {
+func contents(f *checksummedDisk) (string, error) {
 	var b strings.Builder
 	all, err := f.List()
 	if err != nil {
@@ -46,13 +46,13 @@ func contents(f *checked) (string, error) {
 }
 
 // openDisk opens a directory without a look at what it holds.
-func openDisk(t *testing.T, dir string) *checked {
+func openDisk(t *testing.T, dir string) *checksummedDisk {
 	t.Helper()
 	disk, err := OpenFiles(dir, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &checked{Disk: disk, dir: dir}
+	return &checksummedDisk{Disk: disk, dir: dir}
 }
 
 // read opens a directory as a node does that starts.
@@ -197,7 +197,7 @@ func TestVoteWithoutItsTermIsDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	var damage *DamageError
-	if _, err := check(f.Disk, Config{Dir: dir, Cluster: "id", Identified: true}); !errors.As(err, &damage) || damage.What != "LastVoteTerm" {
+	if _, err := check(f.Disk, Config{Dir: dir, Cluster: "id", HasChecksums: true}); !errors.As(err, &damage) || damage.What != "LastVoteTerm" {
 		t.Errorf("error %v", err)
 	}
 }

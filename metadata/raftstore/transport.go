@@ -25,8 +25,8 @@ type layer struct {
 	Stream
 	addr      addr
 	diskHangs func() bool            // whether this node's disk hangs
-	mute      func() bool            // whether all sending must stop; see Store.mute
-	barred    func(node string) bool // whether that node's release is too old; see Config.Barred
+	muted     func() bool            // whether all sending must stop; see Store.muted
+	barred    func(node string) bool // whether that node's release is too old; see Config.IsTooOld
 }
 
 // Accept implements net.Listener.
@@ -35,7 +35,7 @@ func (l layer) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return silenceableConn{conn, l.mute}, nil
+	return silenceableConn{conn, l.muted}, nil
 }
 
 func (l layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
@@ -47,12 +47,12 @@ func (l layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 	if err != nil {
 		return nil, err
 	}
-	return barrableConn{silenceableConn{conn, func() bool { return l.diskHangs() || l.mute() }}, func() bool { return l.barred(node) }}, nil
+	return barrableConn{silenceableConn{conn, func() bool { return l.diskHangs() || l.muted() }}, func() bool { return l.barred(node) }}, nil
 }
 
 var errBarred = errors.New("that node's release is too old")
 
-// barrableConn is a connection to a member that carries nothing while Config.Barred names that member.
+// barrableConn is a connection to a member that carries nothing while Config.IsTooOld names that member.
 type barrableConn struct {
 	net.Conn
 	barred func() bool

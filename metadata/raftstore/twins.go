@@ -8,11 +8,11 @@ import (
 	"warren/metadata/state"
 )
 
-// twins merges this node's concurrent proposals of which only the first can have an effect (state.Twin), so that the log gets only one. For example,
+// proposalDeduplicator merges this node's concurrent proposals of which only the first can have an effect (state.DedupKey), so that the log gets only one. For example,
 // a queue and the connection that owns it may both propose its deletion.
-type twins struct {
+type proposalDeduplicator struct {
 	mu       sync.Mutex
-	underWay map[state.Twin]*firstTwin
+	underWay map[state.DedupKey]*firstTwin
 }
 
 // firstTwin is the proposal that its later twins wait for.
@@ -22,8 +22,8 @@ type firstTwin struct {
 }
 
 // once calls propose, unless a twin of cmd is under way. In that case it waits for the twin, and calls propose only if the twin has failed.
-func (t *twins) once(ctx context.Context, cmd state.Command, propose func() (state.Result, error)) (state.Result, error) {
-	twin, ok := state.TwinOf(cmd)
+func (t *proposalDeduplicator) once(ctx context.Context, cmd state.Command, propose func() (state.Result, error)) (state.Result, error) {
+	twin, ok := state.DedupKeyOf(cmd)
 	if !ok {
 		return propose()
 	}
@@ -44,12 +44,12 @@ func (t *twins) once(ctx context.Context, cmd state.Command, propose func() (sta
 	if first.executed == 0 {
 		return propose()
 	}
-	return state.AfterTwin(cmd, first.executed), nil
+	return state.DuplicateResult(cmd, first.executed), nil
 }
 
 // join returns the proposal that is under way for twin. If there is none, it registers one and own is true: the caller must propose, and then call
 // leave.
-func (t *twins) join(twin state.Twin) (first *firstTwin, own bool) {
+func (t *proposalDeduplicator) join(twin state.DedupKey) (first *firstTwin, own bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	first = t.underWay[twin]
@@ -57,7 +57,7 @@ func (t *twins) join(twin state.Twin) (first *firstTwin, own bool) {
 		return first, false
 	}
 	if t.underWay == nil {
-		t.underWay = map[state.Twin]*firstTwin{}
+		t.underWay = map[state.DedupKey]*firstTwin{}
 	}
 	first = &firstTwin{done: make(chan struct{})}
 	t.underWay[twin] = first
@@ -65,7 +65,7 @@ func (t *twins) join(twin state.Twin) (first *firstTwin, own bool) {
 }
 
 // leave ends a proposal that join has registered, and wakes the twins that wait for it.
-func (t *twins) leave(twin state.Twin, first *firstTwin) {
+func (t *proposalDeduplicator) leave(twin state.DedupKey, first *firstTwin) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.underWay, twin)

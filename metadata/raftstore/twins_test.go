@@ -24,7 +24,7 @@ func TestTwinsAreProposedOnce(t *testing.T) {
 		"the first fails": {7, ErrClosed, 2, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var all twins
+			var all proposalDeduplicator
 			var proposals atomic.Int32
 			remove := func(queue uint64, fails error) (state.Result, error) {
 				return all.once(t.Context(), &state.DeleteQueue{ID: queue}, func() (state.Result, error) {

@@ -25,7 +25,7 @@ type verifications struct {
 
 // confirmation is the newest answer of a voter.
 type confirmation struct {
-	question retry.Question
+	question retry.Coalescer
 	last     atomic.Pointer[confirmed]
 }
 

@@ -111,7 +111,7 @@ func (s *State) Policies(vhost string, operator bool) []*Policy {
 // policyTable returns the table of the operator policies, or of the ordinary ones.
 func (s *State) policyTable(operator bool) *table[string, *Policy] {
 	if operator {
-		return &s.operators
+		return &s.operatorPolicies
 	}
 	return &s.policies
 }

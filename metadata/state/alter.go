@@ -8,18 +8,18 @@ import (
 // numAlterQueue is the number of the command; see command.go.
 const numAlterQueue = 254
 
-// MaxFormer is the number of former declarations that a queue keeps at most. A client may still declare an altered queue in any of those
+// MaxFormerDeclarations is the number of former declarations that a queue keeps at most. A client may still declare an altered queue in any of those
 // ways.
-const MaxFormer = 4
+const MaxFormerDeclarations = 4
 
 // StreamStaysStream is the refusal to change a queue's type to or from a stream.
 const StreamStaysStream = "no queue can become a stream or stop being one; move the messages to a new queue with 'warren messages move'"
 
 // Declaration is the part of a queue's declaration that AlterQueue can change. The queue's type is among the arguments.
 type Declaration struct {
-	Durable   bool       `msgpack:"d"`
-	Arguments []byte     `msgpack:"g"`
-	Compared  []Argument `msgpack:"c"` // the arguments by which a second declaration is compared
+	Durable         bool       `msgpack:"d"`
+	Arguments       []byte     `msgpack:"g"`
+	EquivalenceArgs []Argument `msgpack:"c"` // the arguments by which a second declaration is compared
 }
 
 // Equal reports whether two declarations are the same, including the arguments that a second declaration is not compared by.
@@ -28,13 +28,15 @@ func (d Declaration) Equal(other Declaration) bool {
 }
 
 // Declaration returns the queue's present declaration.
-func (q *Queue) Declaration() Declaration { return Declaration{q.Durable, q.Arguments, q.Compared} }
+func (q *Queue) Declaration() Declaration {
+	return Declaration{q.Durable, q.Arguments, q.EquivalenceArgs}
+}
 
-// As returns the record that the queue would have with another declaration, for a comparison with a client's declaration.
-func (q *Queue) As(d Declaration) *Queue {
+// WithDeclaration returns the record that the queue would have with another declaration, for a comparison with a client's declaration.
+func (q *Queue) WithDeclaration(d Declaration) *Queue {
 	other := *q
-	other.Durable, other.Arguments, other.Compared, other.Former = d.Durable, d.Arguments, d.Compared, nil
-	other.Type = declaredType(d.Compared)
+	other.Durable, other.Arguments, other.EquivalenceArgs, other.FormerDeclarations = d.Durable, d.Arguments, d.EquivalenceArgs, nil
+	other.Type = declaredType(d.EquivalenceArgs)
 	return &other
 }
 
@@ -43,11 +45,11 @@ func (q *Queue) As(d Declaration) *Queue {
 // The command is refused with CodeInUse if the queue or its policies have changed since the proposer checked the change, with
 // CodeQueueDown if the queue has no master, and with CodeInvalid if the change is not possible.
 type AlterQueue struct {
-	Queue  uint64        `msgpack:"q"`
-	Vhost  string        `msgpack:"v"`
-	Name   string        `msgpack:"n"`
-	To     Declaration   `msgpack:"t"`
-	Former []Declaration `msgpack:"f"`
+	Queue              uint64        `msgpack:"q"`
+	Vhost              string        `msgpack:"v"`
+	Name               string        `msgpack:"n"`
+	To                 Declaration   `msgpack:"t"`
+	FormerDeclarations []Declaration `msgpack:"f"`
 	// SeenAltered and SeenPolicies are Queue.Altered and Vhost.PolicyVersion as the proposer has checked the change.
 	SeenAltered  uint64 `msgpack:"sa"`
 	SeenPolicies uint64 `msgpack:"sp"`
@@ -59,7 +61,7 @@ type AlterQueue struct {
 func (*AlterQueue) number() uint16 { return numAlterQueue }
 
 func (s *State) alterQueue(index uint64, c *AlterQueue) Result {
-	q, refusal := s.Altered(c)
+	q, refusal := s.PreviewAlter(c)
 	if refusal != nil {
 		return Result{Queue: c.Queue, Err: refusal}
 	}
@@ -78,8 +80,8 @@ func (s *State) alterQueue(index uint64, c *AlterQueue) Result {
 	return Result{Queue: q.ID}
 }
 
-// Altered returns the record that a queue would get from a command, or the command's refusal. It changes nothing.
-func (s *State) Altered(c *AlterQueue) (*Queue, *Error) {
+// PreviewAlter returns the record that a queue would get from a command, or the command's refusal. It changes nothing.
+func (s *State) PreviewAlter(c *AlterQueue) (*Queue, *Error) {
 	q, r, ok := s.cloneQueueByID(c.Queue)
 	if !ok {
 		return nil, r.Err
@@ -87,7 +89,7 @@ func (s *State) Altered(c *AlterQueue) (*Queue, *Error) {
 	if q.Altered != c.SeenAltered || s.policyVersion(q.Vhost) != c.SeenPolicies {
 		return nil, groupRefusal(q, CodeInUse, "the queue or a policy has changed meanwhile; try again").Err
 	}
-	q.Former = c.Former[:min(len(c.Former), MaxFormer)]
+	q.FormerDeclarations = c.FormerDeclarations[:min(len(c.FormerDeclarations), MaxFormerDeclarations)]
 	if c.To.Equal(q.Declaration()) { // only the former declarations end, which needs no master
 		return q, nil
 	}
@@ -97,7 +99,7 @@ func (s *State) Altered(c *AlterQueue) (*Queue, *Error) {
 	if obstacle := s.obstacleToAltering(q, c.To); obstacle != "" {
 		return nil, groupRefusal(q, CodeInvalid, "%s", obstacle).Err
 	}
-	q.Durable, q.Arguments, q.Compared = c.To.Durable, c.To.Arguments, c.To.Compared
+	q.Durable, q.Arguments, q.EquivalenceArgs = c.To.Durable, c.To.Arguments, c.To.EquivalenceArgs
 	if t := q.DeclaredType(); t != q.Type {
 		q.changeType(t)
 	}
@@ -110,7 +112,7 @@ func (s *State) Altered(c *AlterQueue) (*Queue, *Error) {
 
 // obstacleToAltering says why a running queue cannot get a declaration, or returns the empty string.
 func (s *State) obstacleToAltering(q *Queue, to Declaration) string {
-	newType := declaredType(to.Compared)
+	newType := declaredType(to.EquivalenceArgs)
 	switch changesType := newType != q.Type; {
 	case q.Exclusive:
 		return "it is exclusive, and ends with its connection; change its client's declaration"
@@ -118,7 +120,7 @@ func (s *State) obstacleToAltering(q *Queue, to Declaration) string {
 		return StreamStaysStream
 	case q.Durable && !to.Durable:
 		return "a durable queue cannot become transient"
-	case s.Seal().Set():
+	case s.Seal().IsSet():
 		return "the cluster is sealed for a switch of sites; alter the queue afterwards"
 	case len(q.Reserve) > 0 || (changesType && !q.HasMinCopies()):
 		return "too few of its copies are synchronised to confirm messages; bring the missing nodes back first"
@@ -133,13 +135,13 @@ func (s *State) obstacleToAltering(q *Queue, to Declaration) string {
 func (q *Queue) changeType(t QueueType) {
 	q.Type, q.GroupSize, q.Voters = t, 0, 0
 	if t.ByMajority() {
-		q.GroupSize, q.Voters, q.Vacancies = max(declaredSize(q.Compared), q.permanentMemberCount()), 1, 0
+		q.GroupSize, q.Voters, q.PendingAutoSyncMirrors = max(declaredSize(q.EquivalenceArgs), q.permanentMemberCount()), 1, 0
 	}
 }
 
 // restoreFormer gives a restored queue the former declarations that it had in the backup.
 func (s *State) restoreFormer(index uint64, q *Queue, former []Declaration) {
 	if len(former) > 0 && s.FeatureEnabled(FeatureRelease8) {
-		q.Former, q.Altered = slices.Clone(former[:min(len(former), MaxFormer)]), index
+		q.FormerDeclarations, q.Altered = slices.Clone(former[:min(len(former), MaxFormerDeclarations)]), index
 	}
 }

@@ -6,7 +6,7 @@ import (
 )
 
 func declarationWith(key, value string) Declaration {
-	return Declaration{Durable: true, Arguments: []byte(key + "=" + value), Compared: []Argument{{key, "longstr", value}}}
+	return Declaration{Durable: true, Arguments: []byte(key + "=" + value), EquivalenceArgs: []Argument{{key, "longstr", value}}}
 }
 
 var quorumDeclaration = declarationWith(ArgQueueType, "quorum")
@@ -15,7 +15,7 @@ var quorumDeclaration = declarationWith(ArgQueueType, "quorum")
 func (m *machine) alteration(id uint64, to Declaration) *AlterQueue {
 	q := m.queue(id)
 	return &AlterQueue{
-		Queue: id, Vhost: q.Vhost, Name: q.Name, To: to, Former: append(slices.Clone(q.Former), q.Declaration()),
+		Queue: id, Vhost: q.Vhost, Name: q.Name, To: to, FormerDeclarations: append(slices.Clone(q.FormerDeclarations), q.Declaration()),
 		SeenAltered: q.Altered, SeenPolicies: m.s.policyVersion(q.Vhost),
 	}
 }
@@ -26,18 +26,18 @@ func TestAlteredQueueAdmitsBothDeclarationsUntilTheFinish(t *testing.T) {
 	m.ok(m.alteration(id, ranked))
 	old := &DeclareQueue{Vhost: "/", Name: "q", Durable: true}
 	m.ok(old)
-	m.ok(&DeclareQueue{Vhost: "/", Name: "q", Durable: true, Compared: ranked.Compared})
-	m.refused(&DeclareQueue{Vhost: "/", Name: "q", Durable: true, Compared: quorumDeclaration.Compared}, ErrInequivalent)
+	m.ok(&DeclareQueue{Vhost: "/", Name: "q", Durable: true, EquivalenceArgs: ranked.EquivalenceArgs})
+	m.refused(&DeclareQueue{Vhost: "/", Name: "q", Durable: true, EquivalenceArgs: quorumDeclaration.EquivalenceArgs}, ErrInequivalent)
 	if q := m.queue(id); !q.Declaration().Equal(ranked) {
 		t.Errorf("an old client's declaration has changed the queue to %s", q.Arguments)
 	}
 
 	m.down(ReasonFailure, "a") // the finish needs no master
 	finish := m.alteration(id, ranked)
-	finish.Former = nil
+	finish.FormerDeclarations = nil
 	m.ok(finish)
-	if r := Redeclare(m.queue(id).As(ranked), old); len(m.queue(id).Former) > 0 || r.Err == nil {
-		t.Errorf("after the finish, the queue has the former declarations %v", m.queue(id).Former)
+	if r := Redeclare(m.queue(id).WithDeclaration(ranked), old); len(m.queue(id).FormerDeclarations) > 0 || r.Err == nil {
+		t.Errorf("after the finish, the queue has the former declarations %v", m.queue(id).FormerDeclarations)
 	}
 	m.refused(m.alteration(id, quorumDeclaration), ErrQueueDown)
 }
@@ -59,7 +59,7 @@ func TestImpossibleAlterationsAreRefused(t *testing.T) {
 	m.refused(m.alteration(id, Declaration{}), ErrInvalid)
 	m.refused(m.alteration(id, declarationWith(ArgQueueType, "stream")), ErrInvalid)
 
-	voted := m.ok(&DeclareQueue{Vhost: "/", Name: "voted", Durable: true, Node: "a", Arguments: []byte("quorum"), Compared: quorumDeclaration.Compared}).Queue
+	voted := m.ok(&DeclareQueue{Vhost: "/", Name: "voted", Durable: true, Node: "a", Arguments: []byte("quorum"), EquivalenceArgs: quorumDeclaration.EquivalenceArgs}).Queue
 	m.down(ReasonFailure, "b", "c")
 	m.refused(m.alteration(voted, Declaration{Durable: true}), ErrInvalid) // as a classic queue, it would confirm on one disk
 }
@@ -70,7 +70,7 @@ func TestChangeOfTypeKeepsTheMembersAndMatchesPoliciesAgain(t *testing.T) {
 	id := m.declare("q", "a").ID
 	m.down(ReasonFailure, "c")
 	before := m.queue(id)
-	stalePlan, err := Gather(&SetPolicy{Policy: Policy{Vhost: "/", Name: "other", Pattern: "^", ApplyTo: "all"}}, m.s).Complete(never)
+	stalePlan, err := BeginPreparation(&SetPolicy{Policy: Policy{Vhost: "/", Name: "other", Pattern: "^", ApplyTo: "all"}}, m.s).Complete(never)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,6 +121,6 @@ func TestQueueThatBecomesDurableGetsANewViewAndOutlivesItsNode(t *testing.T) {
 
 func TestRestoredQueueHasItsFormerDeclarations(t *testing.T) {
 	m := newMachine8(t, "a")
-	m.ok(&DeclareQueue{Vhost: "/", Name: "q", Durable: true, Node: "a", Compared: quorumDeclaration.Compared, Former: []Declaration{{}}})
+	m.ok(&DeclareQueue{Vhost: "/", Name: "q", Durable: true, Node: "a", EquivalenceArgs: quorumDeclaration.EquivalenceArgs, FormerDeclarations: []Declaration{{}}})
 	m.ok(&DeclareQueue{Vhost: "/", Name: "q"})
 }

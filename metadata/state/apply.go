@@ -269,8 +269,8 @@ func (s *State) evictSession() {
 	tableDel(&s.sessions, oldest.ID)
 }
 
-// stale returns a refusal with CodeStale and a formatted detail.
-func stale(kind Kind, vhost, name, format string, args ...any) Result {
+// staleError returns a refusal with CodeStale and a formatted detail.
+func staleError(kind Kind, vhost, name, format string, args ...any) Result {
 	return Result{Err: &Error{Code: CodeStale, Kind: kind, Vhost: vhost, Name: name, Detail: fmt.Sprintf(format, args...)}}
 }
 

@@ -12,8 +12,8 @@ import (
 // removed once enough others are synchronised, a Temporary one is beyond what the policy asks for, and a Filled one gets the backlog
 // without an operator's request. The feature flags keep the rules of older releases until all nodes can apply the new ones.
 
-// rule returns the queue's mirroring policy in the form that package placement takes.
-func (q *Queue) rule() placement.Rule {
+// placementRule returns the queue's mirroring policy in the form that package placement takes.
+func (q *Queue) placementRule() placement.Rule {
 	if q.Exclusive {
 		return placement.Rule{} // never mirrored, whatever matches (metadata.md, Effective policy)
 	}
@@ -26,19 +26,19 @@ func (q *Queue) copies() []placement.Copy {
 	out := make([]placement.Copy, len(q.Members))
 	for i, m := range q.Members {
 		out[i] = placement.Copy{Node: m.Node, InView: m.State == MemberUp, Away: m.State == MemberAway,
-			Synchronised: m.Synchronised, JoinIndex: m.JoinIndex, StandInFor: m.Replaces, Filled: m.Filled, Leaving: m.Leaving || m.Temporary}
+			Synchronised: m.Synchronised, JoinIndex: m.JoinIndex, StandInFor: m.Replaces, Filled: m.AutoSync, Leaving: m.Leaving || m.Temporary}
 	}
 	return out
 }
 
-// MoveTo returns the node to which the master should be moved because the policy does not list the master's present node (mirroring.md,
+// MasterMoveTarget returns the node to which the master should be moved because the policy does not list the master's present node (mirroring.md,
 // planned moves). ok is false if the master should stay. fit reports whether a node accepts masters.
-func (q *Queue) MoveTo(fit func(node string) bool) (node string, ok bool) {
+func (q *Queue) MasterMoveTarget(fit func(node string) bool) (node string, ok bool) {
 	if q.Status != QueueRunning {
 		return "", false
 	}
 	targets := slices.DeleteFunc(q.copies(), func(c placement.Copy) bool { return !fit(c.Node) })
-	return placement.MoveTo(q.rule(), q.Master, targets)
+	return placement.MoveTo(q.placementRule(), q.Master, targets)
 }
 
 // CopiesWanted returns how many copies the queue's policy asks for, including the master. The number is limited by the eligible nodes,
@@ -48,7 +48,7 @@ func (q *Queue) CopiesWanted(nodes []*Node) int {
 	for i, n := range nodes {
 		all[i] = placement.Node{Name: n.Name, Up: true, Witness: n.Witness}
 	}
-	return 1 + len(placement.Mirrors(q.rule(), q.Master, all))
+	return 1 + len(placement.Mirrors(q.placementRule(), q.Master, all))
 }
 
 // placementNodes returns the nodes, with their numbers of copies and masters, as package placement sees them.
@@ -68,7 +68,7 @@ func (s *State) assign(q *Queue) {
 		return
 	}
 	keepsCopies := s.keepsCopiesOfDownNodes()
-	rule := q.rule()
+	rule := q.placementRule()
 	rule.AsRelease6 = !keepsCopies
 	if keepsCopies && len(q.Members) <= rule.Count { // the policy was raised, and has a place for the mirror that was to leave
 		for i := range q.Members {
@@ -102,7 +102,7 @@ func (s *State) assign(q *Queue) {
 		// still fill another vacant place.
 		original := q.member(m.Replaces)
 		if m.Replaces != "" && (original == nil || release8 && original.State != MemberAway && q.permanentMemberCount() < rule.Count) {
-			q.Members[i].Replaces, q.Members[i].Filled = "", m.Filled && release8
+			q.Members[i].Replaces, q.Members[i].AutoSync = "", m.AutoSync && release8
 		}
 	}
 }
@@ -154,11 +154,11 @@ func (s *State) noteMembers(index uint64, q, was *Queue) {
 	for i := range q.Members {
 		m := &q.Members[i]
 		if !release8 {
-			m.Filled = m.Filled || (notesFilled && m.Replaces != "" && m.Synchronised)
+			m.AutoSync = m.AutoSync || (notesFilled && m.Replaces != "" && m.Synchronised)
 			continue
 		}
 		before, _ := was.Member(m.Node)
-		m.Filled = m.Filled || m.Synchronised || before.Synchronised
+		m.AutoSync = m.AutoSync || m.Synchronised || before.Synchronised
 		if m.State == MemberUp {
 			m.LeftIndex = 0
 		} else if before.State == MemberUp {
@@ -219,9 +219,9 @@ func candidates(ms []Member) []placement.Candidate {
 	return out
 }
 
-// always reports whether the policy lets an unsynchronised member be promoted when the master is lost for the given reason. As in RabbitMQ,
+// allowsUnsyncedPromotion reports whether the policy lets an unsynchronised member be promoted when the master is lost for the given reason. As in RabbitMQ,
 // ha-promote-on-failure: when-synced also forbids what ha-promote-on-shutdown: always would allow.
-func (q *Queue) always(reason Reason) bool {
+func (q *Queue) allowsUnsyncedPromotion(reason Reason) bool {
 	ha := q.Effective.HA()
 	if reason == ReasonShutdown && ha.PromoteOnShutdown != "always" {
 		return false
@@ -229,22 +229,22 @@ func (q *Queue) always(reason Reason) bool {
 	return ha.PromoteOnFailure == "always"
 }
 
-// LossUnchosen reports whether nobody has chosen to accept a loss for this queue: it is a durable queue that Warren has declared for itself, its
+// LossNotAccepted reports whether nobody has chosen to accept a loss for this queue: it is a durable queue that Warren has declared for itself, its
 // mirrors synchronise automatically, and no policy sets ha-promote-on-failure.
-func (q *Queue) LossUnchosen() bool {
-	_, holding := q.HoldsFor()
+func (q *Queue) LossNotAccepted() bool {
+	_, holding := q.HoldingExchange()
 	// The queue is Warren's own if it holds an exchange's waiting messages, or if its arguments have ArgMirrored or ArgCopies.
-	if own := holding || markedMirrored(q.Compared) || declaredCopies(q.Compared) > 0; !own || !q.Durable {
+	if own := holding || markedMirrored(q.EquivalenceArgs) || declaredCopies(q.EquivalenceArgs) > 0; !own || !q.Durable {
 		return false
 	}
 	_, chosen := q.Effective.Raw("ha-promote-on-failure")
 	return !chosen && q.Effective.HA().SyncMode == "automatic"
 }
 
-// awaitsFailedMaster reports whether a queue with LossUnchosen waits for a complete copy after its master has failed, instead of promoting an
+// awaitsFailedMaster reports whether a queue with LossNotAccepted waits for a complete copy after its master has failed, instead of promoting an
 // unsynchronised mirror. Unlike under when-synced, it continues without an operator once no complete copy is left.
 func (s *State) awaitsFailedMaster(q *Queue, reason Reason) bool {
-	return reason != ReasonShutdown && q.LossUnchosen() && s.awaitsCompleteCopy()
+	return reason != ReasonShutdown && q.LossNotAccepted() && s.awaitsCompleteCopy()
 }
 
 // promote makes a member of the view the master under a new epoch, and clears what was recorded while the queue was down. With loss, the epoch is

@@ -20,8 +20,8 @@ func (s *State) restoreGroupSize(q *Queue, size int) {
 // help.
 func (q *Queue) LacksMembers() bool { return !q.Type.ByMajority() && q.MinCopies() > len(q.Members) }
 
-// OwesHistory reports whether the stored messages of an x-recent-history exchange have yet to be replayed to this binding's destination.
-func (s *State) OwesHistory(b *Binding) bool {
+// HasPendingReplay reports whether the stored messages of an x-recent-history exchange have yet to be replayed to this binding's destination.
+func (s *State) HasPendingReplay(b *Binding) bool {
 	_, owed := tableGet(&s.replays, bindingKey(b))
 	return owed
 }

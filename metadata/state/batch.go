@@ -26,7 +26,7 @@ func NewBatch(cmds []Command) (*Batch, error) {
 		if err != nil {
 			return nil, err
 		}
-		b.Commands[i], b.Urgent = data, b.Urgent && Urgent(cmd)
+		b.Commands[i], b.Urgent = data, b.Urgent && IsUrgent(cmd)
 	}
 	return b, nil
 }
@@ -95,9 +95,9 @@ func (r Result) Part(i int, queue uint64) error {
 	return &Error{Code: Code(r.Parts[i]), Kind: KindQueue, Name: formatID(queue), Detail: "the command does not fit the queue's record"}
 }
 
-// Urgent reports whether publishers are waiting for a command because a node has failed. An urgent command does not queue behind other
+// IsUrgent reports whether publishers are waiting for a command because a node has failed. An urgent command does not queue behind other
 // proposals.
-func Urgent(cmd Command) bool {
+func IsUrgent(cmd Command) bool {
 	switch c := cmd.(type) {
 	case *NodesDown, *LeaveOutMirror:
 		return true
@@ -110,9 +110,9 @@ func Urgent(cmd Command) bool {
 // manyObjects is the number of queues and bindings at which a walk over all of them takes long enough to delay heartbeats.
 const manyObjects = 2000
 
-// Lengthy says whether applying an encoded command may take long, because it is large or concerns all objects of a large cluster. The
+// IsSlowToApply says whether applying an encoded command may take long, because it is large or concerns all objects of a large cluster. The
 // owner applies such a command to a Clone, so that readers need not wait.
-func (s *State) Lengthy(data []byte) bool {
+func (s *State) IsSlowToApply(data []byte) bool {
 	if len(data) < headerBytes {
 		return false
 	}

@@ -63,7 +63,7 @@ type InitialData struct {
 
 // NodeUp announces a new incarnation of a node. The node proposes it only when its stores are recovered, its links are up and it has
 // applied the log that it found. If an older incarnation still counts as up, it is first declared down as by NodesDown, with ReasonFailure.
-// It counts as fenced if Before says that it has ended (before FeatureIdentity, always). The command is refused with CodeStale if
+// It counts as fenced if EndedIncarnation says that it has ended (before FeatureIdentity, always). The command is refused with CodeStale if
 // Incarnation is not above the newest known one. Repeating it for an incarnation that is up changes nothing.
 type NodeUp struct {
 	Node        string    `msgpack:"n"`
@@ -71,9 +71,9 @@ type NodeUp struct {
 	Addresses   Addresses `msgpack:"a"`
 	Versions    Versions  `msgpack:"v"`
 	Witness     bool      `msgpack:"w"`
-	// Before is the newest earlier incarnation that has certainly ended. The node knows that because it now holds that incarnation's data
+	// EndedIncarnation is the newest earlier incarnation that has certainly ended. The node knows that because it now holds that incarnation's data
 	// directory.
-	Before uint64 `msgpack:"b,omitempty"`
+	EndedIncarnation uint64 `msgpack:"b,omitempty"`
 }
 
 // Reason is why a node is down.
@@ -170,8 +170,8 @@ type RecoverQueue struct {
 	// the end of this copy.
 	Compared []string `msgpack:"c,omitempty"`
 	Next     uint64   `msgpack:"x,omitempty"`
-	// Proven (FeatureRelease5) means that this copy or a compared one has not been through a power failure, and so has lost no writes.
-	Proven bool `msgpack:"p,omitempty"`
+	// NoPowerLoss (FeatureRelease5) means that this copy or a compared one has not been through a power failure, and so has lost no writes.
+	NoPowerLoss bool `msgpack:"p,omitempty"`
 }
 
 // MasterActing says that a master named by RecoverQueue is about to act: from now on only its own copy counts, and
@@ -241,24 +241,24 @@ type PromoteMirror struct {
 // is refused with CodeInequivalent if the existing queue differs, with CodeLocked if it is exclusive to another connection, and with
 // CodeQueueDown if it is down.
 type DeclareQueue struct {
-	Vhost          string     `msgpack:"v"`
-	Name           string     `msgpack:"n"`
-	Durable        bool       `msgpack:"d"`
-	AutoDelete     bool       `msgpack:"ad"`
-	Exclusive      bool       `msgpack:"x"`
-	Owner          Owner      `msgpack:"ow"` // the declaring connection, always set
-	Arguments      []byte     `msgpack:"g"`
-	Compared       []Argument `msgpack:"c"`  // the arguments that a redeclaration must match, sorted by key
-	Node           string     `msgpack:"nd"` // where the client is connected (client-local)
-	Locator        string     `msgpack:"l"`  // x-queue-master-locator; "" if absent
-	DefaultLocator string     `msgpack:"dl"` // configured; "" is client-local
-	Seed           uint64     `msgpack:"sd"` // for the locator random
+	Vhost           string     `msgpack:"v"`
+	Name            string     `msgpack:"n"`
+	Durable         bool       `msgpack:"d"`
+	AutoDelete      bool       `msgpack:"ad"`
+	Exclusive       bool       `msgpack:"x"`
+	Owner           Owner      `msgpack:"ow"` // the declaring connection, always set
+	Arguments       []byte     `msgpack:"g"`
+	EquivalenceArgs []Argument `msgpack:"c"`  // the arguments that a redeclaration must match, sorted by key
+	Node            string     `msgpack:"nd"` // where the client is connected (client-local)
+	Locator         string     `msgpack:"l"`  // x-queue-master-locator; "" if absent
+	DefaultLocator  string     `msgpack:"dl"` // configured; "" is client-local
+	Seed            uint64     `msgpack:"sd"` // for the locator random
 	// GroupSize (FeatureRelease3) is how many members a restored quorum queue or stream had; 0: its arguments and policies decide.
 	GroupSize int `msgpack:"gs,omitempty"`
 	// Sources (FeatureRelease3) are Queue.Sources of a restored queue.
 	Sources []string `msgpack:"so,omitempty"`
-	// Former (FeatureRelease8) are Queue.Former of a restored queue.
-	Former []Declaration `msgpack:"fd,omitempty"`
+	// FormerDeclarations (FeatureRelease8) are Queue.FormerDeclarations of a restored queue.
+	FormerDeclarations []Declaration `msgpack:"fd,omitempty"`
 
 	Match         Match  `msgpack:"m"`
 	PolicyVersion uint64 `msgpack:"pv"`
@@ -281,9 +281,9 @@ type DeleteQueue struct {
 	Owner Owner  `msgpack:"ow"` // the deleting connection; zero for the broker itself or an operator, who may delete exclusive queues too
 	// Expired means that the queue is deleted automatically, as by x-expires, and not at somebody's request.
 	Expired bool `msgpack:"x,omitempty"`
-	// Keep (FeatureRelease8) leaves a tombstone, if the queue is Keepable. ForGood adds the queue to DestroyedQueues instead.
-	Keep    *Deletion `msgpack:"k,omitempty"`
-	ForGood bool      `msgpack:"g,omitempty"`
+	// Keep (FeatureRelease8) leaves a tombstone, if the queue is Keepable. Permanent adds the queue to DestroyedQueues instead.
+	Keep      *Deletion `msgpack:"k,omitempty"`
+	Permanent bool      `msgpack:"g,omitempty"`
 }
 
 // SetHadConsumers remembers that an auto-delete queue had a consumer, so that a new master may delete it.
@@ -293,16 +293,16 @@ type SetHadConsumers struct {
 
 // DeclareExchange creates an exchange, or finds the same one. Match and PolicyVersion are filled in by Prepare.
 type DeclareExchange struct {
-	Vhost         string     `msgpack:"v"`
-	Name          string     `msgpack:"n"`
-	Type          string     `msgpack:"t"`
-	Durable       bool       `msgpack:"d"`
-	AutoDelete    bool       `msgpack:"ad"`
-	Internal      bool       `msgpack:"i"`
-	Arguments     []byte     `msgpack:"g"`
-	Compared      []Argument `msgpack:"c"`
-	Match         Match      `msgpack:"m"`
-	PolicyVersion uint64     `msgpack:"pv"`
+	Vhost           string     `msgpack:"v"`
+	Name            string     `msgpack:"n"`
+	Type            string     `msgpack:"t"`
+	Durable         bool       `msgpack:"d"`
+	AutoDelete      bool       `msgpack:"ad"`
+	Internal        bool       `msgpack:"i"`
+	Arguments       []byte     `msgpack:"g"`
+	EquivalenceArgs []Argument `msgpack:"c"`
+	Match           Match      `msgpack:"m"`
+	PolicyVersion   uint64     `msgpack:"pv"`
 }
 
 // DeleteExchange deletes an exchange and the bindings from and to it. With IfUnused it is refused with CodeInUse while
@@ -373,10 +373,10 @@ type AddVhost struct {
 // DeleteVhost deletes a virtual host with all that is in it.
 type DeleteVhost struct {
 	Name string `msgpack:"n"`
-	// Keep (FeatureRelease8) leaves a tombstone. Without it, the tombstones of the virtual host's queues end too. ForGood adds all those
+	// Keep (FeatureRelease8) leaves a tombstone. Without it, the tombstones of the virtual host's queues end too. Permanent adds all those
 	// queues to DestroyedQueues.
-	Keep    *Deletion `msgpack:"k,omitempty"`
-	ForGood bool      `msgpack:"g,omitempty"`
+	Keep      *Deletion `msgpack:"k,omitempty"`
+	Permanent bool      `msgpack:"g,omitempty"`
 }
 
 // PutUser creates a user or replaces it; with Create it is refused with CodeExists if there is one.

@@ -76,8 +76,8 @@ type VhostDefinitions struct {
 type ForgetDeleted struct {
 	Tombstones []uint64 `msgpack:"t"`
 	Queues     []uint64 `msgpack:"q"`
-	// ForGood makes the nodes that are away delete their copies when they return, instead of quarantining them.
-	ForGood bool `msgpack:"g"`
+	// Permanent makes the nodes that are away delete their copies when they return, instead of quarantining them.
+	Permanent bool `msgpack:"g"`
 }
 
 // DropKeptCopies (FeatureRelease8) reports that a node no longer has its copies of some deleted queues. Copies that are not known are ignored.
@@ -126,8 +126,8 @@ func (t *Tombstone) position(queue uint64) (int, bool) {
 	return slices.BinarySearchFunc(t.Queues, queue, func(d *DeletedQueue, id uint64) int { return cmp.Compare(d.Queue.ID, id) })
 }
 
-// Keepable reports whether a deletion of the queue can be kept. Other queues hold nothing on disk, or are meant to vanish.
-func (q *Queue) Keepable() bool { return q.Durable && !q.Exclusive && !q.AutoDelete }
+// CanBeUndeleted reports whether a deletion of the queue can be kept. Other queues hold nothing on disk, or are meant to vanish.
+func (q *Queue) CanBeUndeleted() bool { return q.Durable && !q.Exclusive && !q.AutoDelete }
 
 // keepQueue stores the tombstone of a queue that the present command is about to delete.
 func (s *State) keepQueue(index uint64, q *Queue, d Deletion) {
@@ -140,10 +140,10 @@ func (s *State) keepVhost(index uint64, v *Vhost, d Deletion) *Tombstone {
 	t := &Tombstone{Deletion: d, Vhost: v.Name, Definitions: &VhostDefinitions{
 		Vhost: v, Exchanges: s.Exchanges(v.Name), Policies: s.Policies(v.Name, false), Operators: s.Policies(v.Name, true),
 		Bindings:    largeUnder(&s.bindingsTo, key(v.Name, string(KindExchange))),
-		Permissions: s.Permissions(v.Name), Topics: tableUnder(&s.topics, key(v.Name)), Limits: limits, Parameters: s.Parameters(v.Name),
+		Permissions: s.Permissions(v.Name), Topics: tableUnder(&s.topicPermissions, key(v.Name)), Limits: limits, Parameters: s.Parameters(v.Name),
 	}}
 	for _, q := range s.VhostQueues(v.Name) {
-		if q.Keepable() {
+		if q.CanBeUndeleted() {
 			t.Queues = append(t.Queues, s.deletedForm(index, q))
 		}
 	}
@@ -173,7 +173,7 @@ func (s *State) deletedForm(index uint64, was *Queue) *DeletedQueue {
 		q.addReserveToVouchers()
 	}
 	q.Members = slices.DeleteFunc(q.Members, func(m Member) bool { return m.JoinIndex == 0 }) // never in the view, so without messages
-	q.Giver, q.Sources = nil, nil
+	q.GiveBackNode, q.Sources = nil, nil
 	if IsBuffer(q.Name) {
 		s.restoreSources(q, s.SourcesOf(q.Vhost, q.Name))
 	}
@@ -301,13 +301,13 @@ func (s *State) takeOutOfTombstone(t *Tombstone, queue uint64) {
 func (s *State) forgetDeleted(c *ForgetDeleted) Result {
 	for _, id := range c.Tombstones {
 		if t, ok := tableGet(&s.tombstones, id); ok {
-			s.endTombstone(t, c.ForGood)
+			s.endTombstone(t, c.Permanent)
 		}
 	}
 	for _, id := range c.Queues {
 		if t, ok := s.TombstoneOf(id); ok {
 			s.takeOutOfTombstone(t, id)
-			s.releaseKeptQueue(t.Queue(id).Queue, c.ForGood)
+			s.releaseKeptQueue(t.Queue(id).Queue, c.Permanent)
 		}
 	}
 	return Result{}

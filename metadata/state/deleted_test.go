@@ -171,11 +171,11 @@ func TestOnlyADeletionForGoodIsRememberedForAbsentNodes(t *testing.T) {
 	}
 	forgotten, direct := m.declare("q", "a").ID, m.declare("r", "a").ID
 	m.ok(&DeleteQueue{Vhost: "/", Name: "q", Keep: withMessages})
-	m.ok(&ForgetDeleted{Queues: []uint64{forgotten}, ForGood: true})
-	m.ok(&DeleteQueue{Vhost: "/", Name: "r", Keep: withMessages, ForGood: true})
+	m.ok(&ForgetDeleted{Queues: []uint64{forgotten}, Permanent: true})
+	m.ok(&DeleteQueue{Vhost: "/", Name: "r", Keep: withMessages, Permanent: true})
 	earlier, along := m.declare("q", "a").ID, m.declare("r", "a").ID
 	m.ok(&DeleteQueue{Vhost: "/", Name: "q", Keep: withMessages})
-	m.ok(&DeleteVhost{Name: "/", Keep: withMessages, ForGood: true})
+	m.ok(&DeleteVhost{Name: "/", Keep: withMessages, Permanent: true})
 	m.reload()
 	if got, want := m.s.DestroyedQueues(), []uint64{forgotten, direct, earlier, along}; !slices.Equal(got, want) || len(m.s.Tombstones()) > 0 {
 		t.Errorf("destroyed are %v, want %v; the tombstones are %v", got, want, m.s.Tombstones())
@@ -248,7 +248,7 @@ func TestDeletedQueuesFollowTheirVhost(t *testing.T) {
 		t.Error("the undeleted virtual host has not got its deleted queue back")
 	}
 	m.ok(&DeleteVhost{Name: "/", Keep: withMessages})
-	m.ok(&ForgetDeleted{Tombstones: []uint64{m.s.Tombstones()[1].ID}, ForGood: true})
+	m.ok(&ForgetDeleted{Tombstones: []uint64{m.s.Tombstones()[1].ID}, Permanent: true})
 	if len(m.s.Tombstones()) > 0 || !slices.Contains(m.s.DestroyedQueues(), id) {
 		t.Error("the deleted queue has outlived its destroyed virtual host")
 	}

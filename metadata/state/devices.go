@@ -45,7 +45,7 @@ const (
 func IsTable(name string) bool { return name == RetainedTable || name == SessionTable }
 
 // IsTable reports whether the queue is one of MQTT's tables. It needs both the name and ArgMirrored, which only versions with tables set.
-func (q *Queue) IsTable() bool { return IsTable(q.Name) && markedMirrored(q.Compared) }
+func (q *Queue) IsTable() bool { return IsTable(q.Name) && markedMirrored(q.EquivalenceArgs) }
 
 // IsSessionQueue says whether a queue of this name counts against SessionLimit, in place of ClusterQueueLimit.
 func IsSessionQueue(name string) bool { return strings.HasPrefix(name, SessionPrefix) }
@@ -83,9 +83,9 @@ func withCopies(d policy.Definition, copies int) policy.Definition {
 // SetArguments replaces the arguments of a queue. It exists because an MQTT client chooses its session's expiry anew with each connection.
 // It is refused with CodeNotFound, or with CodeInvalid if the queue's type would change.
 type SetArguments struct {
-	Queue     uint64     `msgpack:"q"`
-	Arguments []byte     `msgpack:"g"`
-	Compared  []Argument `msgpack:"c"` // the arguments that a redeclaration must match
+	Queue           uint64     `msgpack:"q"`
+	Arguments       []byte     `msgpack:"g"`
+	EquivalenceArgs []Argument `msgpack:"c"` // the arguments that a redeclaration must match
 	// OnlyLonger makes the command change nothing unless the queue would then expire later. The members of a shared subscription set their
 	// expiries concurrently.
 	OnlyLonger bool `msgpack:"l,omitempty"`
@@ -98,13 +98,13 @@ func (s *State) setArguments(index uint64, c *SetArguments) Result {
 	if !ok {
 		return r
 	}
-	if declaredType(c.Compared) != q.DeclaredType() {
+	if declaredType(c.EquivalenceArgs) != q.DeclaredType() {
 		return Result{Err: &Error{Code: CodeInvalid, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name, Detail: "its type cannot change"}}
 	}
-	if c.OnlyLonger && expiresAfter(c.Compared) <= expiresAfter(q.Compared) {
+	if c.OnlyLonger && expiresAfter(c.EquivalenceArgs) <= expiresAfter(q.EquivalenceArgs) {
 		return r
 	}
-	q.Arguments, q.Compared = c.Arguments, c.Compared
+	q.Arguments, q.EquivalenceArgs = c.Arguments, c.EquivalenceArgs
 	q.setEffective(s.effectiveOrNone(q.Vhost, q.match(), q.setMatch))
 	s.assign(q)
 	s.publish(index, q)

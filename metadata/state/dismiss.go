@@ -23,7 +23,7 @@ func (s *State) dismissReserve(c *DismissReserve) Result {
 		return staleForQueue(q, "the master of epoch %d does not run it", c.Epoch)
 	}
 	// A queue that has just been revived from disk still lists its reserve in LastSynchronised.
-	q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p Place) bool { return q.InReserve(p.Node) })
+	q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p NodeIncarnation) bool { return q.InReserve(p.Node) })
 	q.Reserve = nil
 	s.putQueue(q)
 	return r

@@ -19,7 +19,7 @@
 //
 // # Terms
 //
-//   - An incarnation is one life of a node; a [Place] names a node with its incarnation. To close an incarnation is to declare it down.
+//   - An incarnation is one life of a node; a [NodeIncarnation] names a node with its incarnation. To close an incarnation is to declare it down.
 //     It is fenced if its process has ended for certain.
 //   - A [Member] is a node that has a copy of a queue, or is to get one. The view is the members that are up, which form the queue's ring.
 //     The epoch counts the queue's masters. A member is synchronised if its copy has all of the master's messages.

@@ -103,8 +103,8 @@ func (s *State) FeatureEnabled(name string) bool { return slices.Contains(s.feat
 // Features are the enabled flags, sorted.
 func (s *State) Features() []string { return slices.Clone(s.features) }
 
-// Unsupported returns a node that does not support a feature flag; ok is false if all nodes support it.
-func (s *State) Unsupported(feature string) (node string, ok bool) {
+// NodeLackingFeature returns a node that does not support a feature flag; ok is false if all nodes support it.
+func (s *State) NodeLackingFeature(feature string) (node string, ok bool) {
 	for _, n := range tableAll(&s.nodes) {
 		if !slices.Contains(n.Versions.Features, feature) {
 			return n.Name, true
@@ -126,7 +126,7 @@ func FeatureOf(cmd Command) string {
 // enableFeature enables the flags if every node supports all of them.
 func (s *State) enableFeature(index uint64, c *EnableFeature) Result {
 	for _, name := range c.Names {
-		if node, missing := s.Unsupported(name); missing {
+		if node, missing := s.NodeLackingFeature(name); missing {
 			return Result{Err: &Error{Code: CodeFeature, Kind: KindFeature, Name: name, Detail: "not supported by node " + node}}
 		}
 	}

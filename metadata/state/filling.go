@@ -9,18 +9,18 @@ import (
 // This file decides which mirrors are filled with a queue's backlog without an operator's request. Under manual synchronisation, only a
 // mirror that a new policy or a new node adds waits for an operator. Any other copy is "owed the backlog", which means that the master
 // fills it automatically. That applies to a copy that was once synchronised, the successor of such a copy, a copy whose node was down when
-// the queue was declared, and a copy in whose absence the master has confirmed on a single disk. Member.Filled marks such a member.
-// Queue.Vacancies counts the places that are owed the backlog but have no member at present.
+// the queue was declared, and a copy in whose absence the master has confirmed on a single disk. Member.AutoSync marks such a member.
+// Queue.PendingAutoSyncMirrors counts the places that are owed the backlog but have no member at present.
 
-// FillsUnasked reports whether the master copies the queue's backlog to a member without an operator's request.
-func (q *Queue) FillsUnasked(m Member) bool {
-	return m.Holder || !m.Temporary && (m.Filled || q.Effective.HA().SyncMode == "automatic")
+// SyncsAutomatically reports whether the master copies the queue's backlog to a member without an operator's request.
+func (q *Queue) SyncsAutomatically(m Member) bool {
+	return m.Holder || !m.Temporary && (m.AutoSync || q.Effective.HA().SyncMode == "automatic")
 }
 
 // WaitsForSyncQueue reports whether a member stays unsynchronised until an operator runs sync_queue. A temporary stand-in does not wait, since it
 // needs no backlog.
 func (q *Queue) WaitsForSyncQueue(m Member) bool {
-	return !m.Synchronised && !m.Temporary && !q.FillsUnasked(m)
+	return !m.Synchronised && !m.Temporary && !q.SyncsAutomatically(m)
 }
 
 // StandsInTemporarily reports whether the member only gives new messages a second disk while another member is missing. A readmitted holder is
@@ -31,7 +31,7 @@ func (m Member) StandsInTemporarily() bool { return m.Temporary && !m.Holder }
 // by majority have no vacancies, and none are recorded before the feature flag of version 0.8 is enabled.
 func (s *State) noteVacancies(q *Queue) {
 	if q.Mirrored() && !q.Type.ByMajority() && q.permanentMemberCount() < len(s.nodes.vals) && s.FeatureEnabled(FeatureRelease8) {
-		q.Vacancies = max(q.Vacancies, q.CopiesWanted(s.nodes.vals)-q.permanentMemberCount())
+		q.PendingAutoSyncMirrors = max(q.PendingAutoSyncMirrors, q.CopiesWanted(s.nodes.vals)-q.permanentMemberCount())
 	}
 }
 
@@ -39,15 +39,15 @@ func (s *State) noteVacancies(q *Queue) {
 // ha-mode exactly is a successor certain to be added. Under other modes, a mirror that waits for sync_queue counts as the successor, since
 // new hosts often join before the old ones leave.
 func (s *State) recordVacancy(q *Queue, m Member) {
-	if !m.Filled || m.Temporary || q.Type.ByMajority() || !s.FeatureEnabled(FeatureRelease8) {
+	if !m.AutoSync || m.Temporary || q.Type.ByMajority() || !s.FeatureEnabled(FeatureRelease8) {
 		return
 	}
 	waits := func(o Member) bool { return o.Node != m.Node && q.WaitsForSyncQueue(o) }
-	if i := slices.IndexFunc(q.Members, waits); i >= 0 && q.rule().Mode != placement.ModeExactly {
-		q.Members[i].Filled = true
+	if i := slices.IndexFunc(q.Members, waits); i >= 0 && q.placementRule().Mode != placement.ModeExactly {
+		q.Members[i].AutoSync = true
 		return
 	}
-	q.Vacancies++
+	q.PendingAutoSyncMirrors++
 }
 
 // reviewFilling decides which members of q, an unpublished clone, are owed the backlog. before are the members before placement has changed them.
@@ -55,16 +55,16 @@ func (s *State) reviewFilling(q *Queue, before []Member) {
 	// Each member that has just become permanent takes one vacancy, and is then owed the backlog.
 	for i, m := range q.Members {
 		seated := func(o Member) bool { return o.Node == m.Node && !o.Temporary }
-		if q.Vacancies > 0 && !m.Temporary && !slices.ContainsFunc(before, seated) {
-			q.Members[i].Filled = true
-			q.Vacancies--
+		if q.PendingAutoSyncMirrors > 0 && !m.Temporary && !slices.ContainsFunc(before, seated) {
+			q.Members[i].AutoSync = true
+			q.PendingAutoSyncMirrors--
 		}
 	}
 	// Vacancies that the policy no longer asks for are dropped.
-	if rule := q.rule(); rule.Mode == placement.ModeExactly {
-		q.Vacancies = min(q.Vacancies, max(0, rule.Count-q.permanentMemberCount()))
+	if rule := q.placementRule(); rule.Mode == placement.ModeExactly {
+		q.PendingAutoSyncMirrors = min(q.PendingAutoSyncMirrors, max(0, rule.Count-q.permanentMemberCount()))
 	} else if !q.Mirrored() {
-		q.Vacancies = 0
+		q.PendingAutoSyncMirrors = 0
 	}
 	if !s.confirmsAlone(q) {
 		return
@@ -72,7 +72,7 @@ func (s *State) reviewFilling(q *Queue, before []Member) {
 	// The master confirms on a single disk, so all permanent members and all empty places are owed the backlog.
 	s.noteVacancies(q)
 	for i, m := range q.Members {
-		q.Members[i].Filled = m.Filled || !m.Temporary
+		q.Members[i].AutoSync = m.AutoSync || !m.Temporary
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 // A shovel that reads from an exchange binds a queue to it. When an edit changes the exchange or the key, the shovel must remove the old
 // binding. AMQP cannot list the bindings of a queue, so the cluster remembers these former bindings.
 
-// maxFormerBindings limits the length of Parameter.Former. The oldest entries are kept, because the list grows only while the shovel does not run,
+// maxFormerBindings limits the length of Parameter.FormerBindings. The oldest entries are kept, because the list grows only while the shovel does not run,
 // and so makes no new binding.
 const maxFormerBindings = 64
 
@@ -28,7 +28,7 @@ func SourceBindingOf(value string) (b SourceBinding) {
 // new definition is not among them.
 func formerBindings(was *Parameter, c *SetParameter) (former []SourceBinding) {
 	now := SourceBindingOf(c.Value)
-	for _, b := range slices.Concat(was.Former, c.Former, []SourceBinding{SourceBindingOf(was.Value)}) {
+	for _, b := range slices.Concat(was.FormerBindings, c.FormerBindings, []SourceBinding{SourceBindingOf(was.Value)}) {
 		if b.Exchange != "" && b != now && !slices.Contains(former, b) && len(former) < maxFormerBindings {
 			former = append(former, b)
 		}

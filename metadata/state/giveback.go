@@ -78,14 +78,14 @@ type NotePurge struct {
 	Purge Purge  `msgpack:"p"`
 }
 
-// GiveBack (FeatureRelease8) makes Giver the only node that may return quarantined messages to a queue, and records that the messages in
+// GiveBack (FeatureRelease8) makes GiveBackNode the only node that may return quarantined messages to a queue, and records that the messages in
 // Spans have returned. Done releases that role for another node. The command is refused with CodeInUse while another node that is up has
 // the role.
 type GiveBack struct {
-	Queue uint64 `msgpack:"q"`
-	Giver Place  `msgpack:"g"`
-	Spans []Span `msgpack:"s,omitempty"`
-	Done  bool   `msgpack:"d,omitempty"`
+	Queue        uint64          `msgpack:"q"`
+	GiveBackNode NodeIncarnation `msgpack:"g"`
+	Spans        []Span          `msgpack:"s,omitempty"`
+	Done         bool            `msgpack:"d,omitempty"`
 }
 
 func (*NotePurge) number() uint16 { return numNotePurge }
@@ -96,11 +96,11 @@ func (*GiveBack) number() uint16  { return numGiveBack }
 // from disk. After a loss (LastLossEpoch) the result stays true for good, since the messages may be on a volume that no node has mounted.
 func (q *Queue) MayGetMessagesBack() bool {
 	absent := slices.ContainsFunc(q.Members, func(m Member) bool { return m.JoinIndex > 0 && m.State != MemberUp })
-	return q.Durable && (absent || q.LastLossEpoch > 0 || len(q.Late) > 0 || q.LateMessages() > 0)
+	return q.Durable && (absent || q.LastLossEpoch > 0 || len(q.LateCopies) > 0 || q.LateMessages() > 0)
 }
 
-// Settled reports whether a quarantined message must not return to the queue, because it has returned already or was purged.
-func (q *Queue) Settled(epoch, position uint64) bool {
+// IsReturnedOrPurged reports whether a quarantined message must not return to the queue, because it has returned already or was purged.
+func (q *Queue) IsReturnedOrPurged(epoch, position uint64) bool {
 	if epoch == 0 { // the copy does not know which epoch assigned the position, so the message cannot be identified
 		return false
 	}
@@ -126,16 +126,16 @@ func (s *State) giveBack(c *GiveBack) Result {
 	if !ok {
 		return r
 	}
-	if other := q.Giver; other != nil && *other != c.Giver {
+	if other := q.GiveBackNode; other != nil && *other != c.GiveBackNode {
 		if n, known := tableGet(&s.nodes, other.Node); known && n.Status.Up() && n.Incarnation == other.Incarnation {
 			return Result{Queue: q.ID, Err: &Error{Code: CodeInUse, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name,
 				Detail: "node " + other.Node + " is giving messages back"}}
 		}
 	}
 	spans := JoinSpans(slices.Clone(q.GivenBack), c.Spans...)
-	q.GivenBack, q.Giver = spans[max(0, len(spans)-MaxSpans):], &c.Giver
+	q.GivenBack, q.GiveBackNode = spans[max(0, len(spans)-MaxSpans):], &c.GiveBackNode
 	if c.Done {
-		q.Giver = nil
+		q.GiveBackNode = nil
 	}
 	s.putQueue(q)
 	return r

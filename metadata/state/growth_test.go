@@ -5,7 +5,7 @@ import "testing"
 func TestGroupsFillAsTheClusterGrows(t *testing.T) {
 	m := supportingTypes(t, "a").enableTypes()
 	quorum := m.quorum("q")
-	stream := m.ok(&DeclareQueue{Vhost: "/", Name: "s", Durable: true, Node: "a", Compared: []Argument{{ArgQueueType, "longstr", "stream"}}}).Queue
+	stream := m.ok(&DeclareQueue{Vhost: "/", Name: "s", Durable: true, Node: "a", EquivalenceArgs: []Argument{{ArgQueueType, "longstr", "stream"}}}).Queue
 	for _, node := range []string{"b", "c", "d"} {
 		m.back(node)
 	}

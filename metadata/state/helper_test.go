@@ -27,7 +27,7 @@ func newMachine(t testing.TB, nodes ...string) *machine {
 
 func (m *machine) apply(cmd Command) (Result, []Change) {
 	m.t.Helper()
-	if p := Gather(cmd, m.s); p != nil {
+	if p := BeginPreparation(cmd, m.s); p != nil {
 		var err error
 		if cmd, err = p.Complete(never); err != nil {
 			m.t.Fatal(err)

@@ -55,7 +55,7 @@ func TestReadmittedCopyLeavesWhenItIsSynchronised(t *testing.T) {
 	m.expect(id, "running a e1: a+ b+")
 }
 
-// A late copy that stayed in Queue.Late after it has lost its place would ask for that place again and again.
+// A late copy that stayed in Queue.LateCopies after it has lost its place would ask for that place again and again.
 func TestLateCopyIsForgottenBeforeItLosesItsPlace(t *testing.T) {
 	m := newMachine8(t, "a", "b")
 	m.policy("ha", "^", haTwo)
@@ -69,22 +69,22 @@ func TestLateCopyIsForgottenBeforeItLosesItsPlace(t *testing.T) {
 	m.ok(&ReadmitCopy{Queue: id, Node: "b", Incarnation: 2})
 	m.ready(id, "b")
 	m.synchronised(id, "b")
-	if q := m.queue(id); len(q.Members) != 1 || len(q.Late) > 0 {
-		t.Errorf("%s has the late copies %v", show(q), q.Late)
+	if q := m.queue(id); len(q.Members) != 1 || len(q.LateCopies) > 0 {
+		t.Errorf("%s has the late copies %v", show(q), q.LateCopies)
 	}
 }
 
 func TestOneNodeGivesBackAtATime(t *testing.T) {
 	m, id := afterLoss(t)
-	b, c := Place{"b", 1}, Place{"c", 1}
-	m.ok(&GiveBack{Queue: id, Giver: c, Spans: []Span{{1, 3, 4}}})
-	m.refused(&GiveBack{Queue: id, Giver: b}, ErrInUse)
-	m.ok(&GiveBack{Queue: id, Giver: c, Spans: []Span{{1, 5, 6}}, Done: true})
-	m.ok(&GiveBack{Queue: id, Giver: b, Done: true})
-	m.ok(&GiveBack{Queue: id, Giver: c})
+	b, c := NodeIncarnation{"b", 1}, NodeIncarnation{"c", 1}
+	m.ok(&GiveBack{Queue: id, GiveBackNode: c, Spans: []Span{{1, 3, 4}}})
+	m.refused(&GiveBack{Queue: id, GiveBackNode: b}, ErrInUse)
+	m.ok(&GiveBack{Queue: id, GiveBackNode: c, Spans: []Span{{1, 5, 6}}, Done: true})
+	m.ok(&GiveBack{Queue: id, GiveBackNode: b, Done: true})
+	m.ok(&GiveBack{Queue: id, GiveBackNode: c})
 	m.down(ReasonFailure, "c")
-	m.ok(&GiveBack{Queue: id, Giver: b})
-	if q := m.queue(id); len(q.GivenBack) != 1 || !q.Settled(1, 3) || !q.Settled(1, 6) || q.Settled(1, 7) || q.Settled(2, 3) {
+	m.ok(&GiveBack{Queue: id, GiveBackNode: b})
+	if q := m.queue(id); len(q.GivenBack) != 1 || !q.IsReturnedOrPurged(1, 3) || !q.IsReturnedOrPurged(1, 6) || q.IsReturnedOrPurged(1, 7) || q.IsReturnedOrPurged(2, 3) {
 		t.Errorf("given back are %v", q.GivenBack)
 	}
 }
@@ -96,12 +96,12 @@ func TestGivenBackSpansAreLimitedAndEndWithALoss(t *testing.T) {
 	for i := range uint64(MaxSpans + 1) {
 		spans = append(spans, Span{1, 2*i + 1, 2*i + 1})
 	}
-	m.ok(&GiveBack{Queue: id, Giver: Place{"c", 1}, Spans: spans})
-	if q := m.queue(id); q.Settled(1, 1) || !q.Settled(1, 3) {
+	m.ok(&GiveBack{Queue: id, GiveBackNode: NodeIncarnation{"c", 1}, Spans: spans})
+	if q := m.queue(id); q.IsReturnedOrPurged(1, 1) || !q.IsReturnedOrPurged(1, 3) {
 		t.Errorf("%d spans are kept, from %v on", len(q.GivenBack), q.GivenBack[0])
 	}
 	m.down(ReasonFailure, "a")
-	if m.queue(id).Settled(1, 3) {
+	if m.queue(id).IsReturnedOrPurged(1, 3) {
 		t.Error("a message counts as given back, although the new master may lack it")
 	}
 }
@@ -110,11 +110,11 @@ func TestGivenBackSpansEndWhenTheQueueContinuesFromDisk(t *testing.T) {
 	m := newMachine8(t, "a", "b")
 	m.policy("ha", "^", haTwo)
 	id := m.declare("q", "a").ID
-	m.ok(&GiveBack{Queue: id, Giver: Place{"b", 1}, Spans: []Span{{1, 3, 6}}, Done: true})
+	m.ok(&GiveBack{Queue: id, GiveBackNode: NodeIncarnation{"b", 1}, Spans: []Span{{1, 3, 6}}, Done: true})
 	m.down(ReasonFailure, "a", "b")
 	m.up8("a", 2)
 	m.ok(&RecoverQueue{Queue: id, Epoch: 1, Node: "a", Incarnation: 2, Next: 5})
-	if m.queue(id).Settled(1, 3) {
+	if m.queue(id).IsReturnedOrPurged(1, 3) {
 		t.Error("a message counts as given back, although the new master's disk may have lost it")
 	}
 }
@@ -126,7 +126,7 @@ func TestPurgeSettlesAllEarlierMessagesButTheSpared(t *testing.T) {
 	for message, want := range map[[2]uint64]bool{
 		{1, 13}: true, {1, 900}: true, {3, 11}: true, {3, 12}: false, {3, 14}: false, {3, 19}: true, {3, 20}: false, {4, 1}: false, {0, 1}: false,
 	} {
-		if got := m.queue(id).Settled(message[0], message[1]); got != want {
+		if got := m.queue(id).IsReturnedOrPurged(message[0], message[1]); got != want {
 			t.Errorf("position %d of epoch %d is settled: %t", message[1], message[0], got)
 		}
 	}

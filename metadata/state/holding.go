@@ -20,7 +20,7 @@ const HistoryExchange = "x-recent-history"
 const (
 	historyPrefix = "amq.history."
 	holdingPrefix = "amq.delayed."
-	// ArgHolding is the argument that marks a holding queue and names its exchange. Only declare.HoldingQueue puts it into Queue.Compared,
+	// ArgHolding is the argument that marks a holding queue and names its exchange. Only declare.HoldingQueue puts it into Queue.EquivalenceArgs,
 	// the arguments with which later declarations are compared.
 	ArgHolding = "x-warren-holds-for"
 )
@@ -51,9 +51,9 @@ func OwnQueue(exchange, typ string) string {
 	return ""
 }
 
-// HoldsFor is the exchange whose messages wait in the queue; ok is false for any other queue.
-func (q *Queue) HoldsFor() (exchange string, ok bool) {
-	a, ok := argument(q.Compared, ArgHolding)
+// HoldingExchange is the exchange whose messages wait in the queue; ok is false for any other queue.
+func (q *Queue) HoldingExchange() (exchange string, ok bool) {
+	a, ok := argument(q.EquivalenceArgs, ArgHolding)
 	return a.Text, ok
 }
 
@@ -77,7 +77,7 @@ func (s *State) dropHoldingQueue(x *Exchange) {
 
 // isLiveHoldingQueue reports whether q is the holding queue of an exchange that still exists. Such a queue cannot be deleted by itself.
 func (s *State) isLiveHoldingQueue(q *Queue) bool {
-	exchange, ok := q.HoldsFor()
+	exchange, ok := q.HoldingExchange()
 	if ok {
 		_, ok = s.Exchange(q.Vhost, exchange)
 	}

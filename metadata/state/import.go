@@ -109,7 +109,7 @@ func (s *State) checkVhostUnchanged(v *VhostPlan) (Result, bool) {
 	}
 	objectsChanged := v.Rematch && now.ObjectVersion != v.Plan.ObjectVersion
 	if now.PolicyVersion != v.Plan.PolicyVersion || objectsChanged {
-		return stale(KindVhost, "", v.Name, "policies are at %d and objects at %d, not %d and %d",
+		return staleError(KindVhost, "", v.Name, "policies are at %d and objects at %d, not %d and %d",
 			now.PolicyVersion, now.ObjectVersion, v.Plan.PolicyVersion, v.Plan.ObjectVersion), false
 	}
 	return Result{}, true
@@ -285,7 +285,7 @@ func matchDeclared(cmds []Command, all map[string]rules, check func() error) (er
 		}
 		switch c := cmd.(type) {
 		case *DeclareQueue:
-			c.Match, err = all[c.Vhost].match(declaredType(c.Compared).PolicyKind(), c.Name)
+			c.Match, err = all[c.Vhost].match(declaredType(c.EquivalenceArgs).PolicyKind(), c.Name)
 		case *DeclareExchange:
 			c.Match, err = all[c.Vhost].match(policy.ApplyToExchanges, c.Name)
 		}

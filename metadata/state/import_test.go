@@ -75,7 +75,7 @@ func TestImportAllOrNothing(t *testing.T) {
 func TestImportFromOldMatches(t *testing.T) {
 	m := newMachine(t, "a")
 	for _, between := range []Command{mirrored(t, "/", "p", "^ha"), &DeclareQueue{Vhost: "/", Name: "q", Node: "a"}} {
-		cmd, err := Gather(importOf(t, mirrored(t, "/", "r", "q"), &DeclareQueue{Vhost: "/", Name: "ha.1", Node: "a"}), m.s).Complete(never)
+		cmd, err := BeginPreparation(importOf(t, mirrored(t, "/", "r", "q"), &DeclareQueue{Vhost: "/", Name: "ha.1", Node: "a"}), m.s).Complete(never)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +94,7 @@ func TestImportFromOldMatches(t *testing.T) {
 // The queue in which an exchange's messages wait has a mirror on every node, stays as long as the exchange, and goes with it.
 func TestHoldingQueue(t *testing.T) {
 	m := newMachine(t, "a", "b")
-	hold := &DeclareQueue{Vhost: "/", Name: HoldingQueue("x"), Durable: true, Node: "a", Compared: []Argument{{Key: ArgHolding, Type: "longstr", Text: "x"}}}
+	hold := &DeclareQueue{Vhost: "/", Name: HoldingQueue("x"), Durable: true, Node: "a", EquivalenceArgs: []Argument{{Key: ArgHolding, Type: "longstr", Text: "x"}}}
 	m.ok(importOf(t, &DeclareExchange{Vhost: "/", Name: "x", Type: DelayedExchange}, hold))
 	m.policy("short", ".", `{"max-length":1}`)
 	q, _ := m.s.Queue("/", HoldingQueue("x"))
@@ -136,7 +136,7 @@ func BenchmarkImport(b *testing.B) {
 		}
 		apply(&InitCluster{ID: "id"})
 		apply(&NodeUp{Node: "a", Incarnation: 1})
-		ready, err := Gather(c, s).Complete(never)
+		ready, err := BeginPreparation(c, s).Complete(never)
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -45,7 +45,7 @@ type NoteProgress struct {
 	// for long enough to be no danger to its node.
 	Began  bool `msgpack:"b,omitempty"`
 	Steady bool `msgpack:"s,omitempty"`
-	// Unbound: the shovel's queue has none of its Former bindings any more.
+	// Unbound: the shovel's queue has none of its FormerBindings any more.
 	Unbound bool `msgpack:"u,omitempty"`
 }
 
@@ -76,7 +76,7 @@ func (s *State) noteProgress(c *NoteProgress) Result {
 		now.Position = &advanced
 	}
 	if present && c.Unbound {
-		now.Former = nil
+		now.FormerBindings = nil
 	}
 	if present && c.Began {
 		now.OnTrial = true
@@ -117,10 +117,10 @@ func (s *State) OwnSite() string {
 	return TaggedSite(s.clusterName, s.clusterID)
 }
 
-// Recreation returns the command that recreates a parameter in another cluster, with the same queue names and the same position.
-func (s *State) Recreation(p *Parameter) *SetParameter {
+// RecreateCommand returns the command that recreates a parameter in another cluster, with the same queue names and the same position.
+func (s *State) RecreateCommand(p *Parameter) *SetParameter {
 	return &SetParameter{
-		Vhost: p.Vhost, Component: p.Component, Name: p.Name, Value: p.Value, Site: s.SiteOf(p), Position: p.Position, Former: p.Former,
+		Vhost: p.Vhost, Component: p.Component, Name: p.Name, Value: p.Value, Site: s.SiteOf(p), Position: p.Position, FormerBindings: p.FormerBindings,
 	}
 }
 
@@ -159,9 +159,11 @@ func markedMirrored(compared []Argument) bool {
 	return ok && a.Text == "true"
 }
 
-// StoresAll reports whether the queue keeps transient messages through a restart, too. A shovel's queue does: its
+// PersistsTransient reports whether the queue keeps transient messages through a restart, too. A shovel's queue does: its
 // messages were confirmed to publishers whose own queue, at the destination, may be a quorum queue.
-func (q *Queue) StoresAll() bool { return q.DeclaredType().ByMajority() || markedMirrored(q.Compared) }
+func (q *Queue) PersistsTransient() bool {
+	return q.DeclaredType().ByMajority() || markedMirrored(q.EquivalenceArgs)
+}
 
 // withMirrorsOnAllNodes adds the keys for a mirror on every node to a policy that has no ha-mode. They are the keys that the queue of a
 // delayed exchange gets (holdingQueuePolicy).

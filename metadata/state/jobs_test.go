@@ -28,7 +28,7 @@ func TestSiteAndPositionOutlastTheClustersName(t *testing.T) {
 	}
 	other, restored := withShovel(t, "b")
 	other.ok(&SetGlobalParameter{Name: ClusterNameParameter, Text: "elsewhere"})
-	other.ok(m.s.Recreation(shovel()))
+	other.ok(m.s.RecreateCommand(shovel()))
 	if p := restored(); other.s.SiteOf(p) != first || *p.Position != (Position{Source: "x", Next: 7, Last: 9, Moved: 2}) {
 		t.Errorf("site %q, want %q; position %+v", other.s.SiteOf(p), first, p.Position)
 	}
@@ -116,14 +116,14 @@ func TestFormerBindingsAreKeptUntilTheyAreRemoved(t *testing.T) {
 		m.ok(&SetParameter{Vhost: "/", Component: "shovel", Name: "s", Value: `{"src-exchange":"x","src-exchange-key":"` + key + `"}`})
 	}
 	other, restored := withShovel(t, "b")
-	other.ok(m.s.Recreation(shovel()))
-	if former := restored().Former; len(former) != 1 || former[0] != (SourceBinding{"x", "b"}) {
+	other.ok(m.s.RecreateCommand(shovel()))
+	if former := restored().FormerBindings; len(former) != 1 || former[0] != (SourceBinding{"x", "b"}) {
 		t.Errorf("the former bindings are %v", former)
 	}
 	note := noteOf(shovel(), nil)
 	note.Unbound = true
 	m.ok(note)
-	if shovel().Former != nil {
-		t.Errorf("%v are left", shovel().Former)
+	if shovel().FormerBindings != nil {
+		t.Errorf("%v are left", shovel().FormerBindings)
 	}
 }

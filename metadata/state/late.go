@@ -22,11 +22,11 @@ type LateCopy struct {
 	// Epoch is the epoch in which the queue continued. Next is the first position of that epoch, or 0 if it is not known.
 	Epoch uint64 `msgpack:"e"`
 	Next  uint64 `msgpack:"x,omitempty"`
-	// Proven is copied from RecoverQueue. It means that the copy which continued the queue, or one compared with it, has had no power
-	// failure since it was synchronised, and so has lost no writes. Alone means that only one copy was available. If Proven is set and
+	// NoPowerLoss is copied from RecoverQueue. It means that the copy which continued the queue, or one compared with it, has had no power
+	// failure since it was synchronised, and so has lost no writes. Alone means that only one copy was available. If NoPowerLoss is set and
 	// Alone is not, the late end was never confirmed, because the proven copy would have had those messages too.
-	Proven bool `msgpack:"p,omitempty"`
-	Alone  bool `msgpack:"a,omitempty"`
+	NoPowerLoss bool `msgpack:"p,omitempty"`
+	Alone       bool `msgpack:"a,omitempty"`
 	// Behind means that the late copy was not synchronised.
 	Behind bool `msgpack:"b,omitempty"`
 	// Again (FeatureRelease8) is set if the queue was revived once more without this copy while the entry existed. It is the epoch in which
@@ -83,9 +83,9 @@ func (q *Queue) hasCandidate() bool {
 	})
 }
 
-// LateCopy finds the node's entry in Late.
+// LateCopy finds the node's entry in LateCopies.
 func (q *Queue) LateCopy(node string) (late LateCopy, ok bool) {
-	for _, l := range q.Late {
+	for _, l := range q.LateCopies {
 		if l.Node == node {
 			return l, true
 		}
@@ -144,17 +144,17 @@ func (q *Queue) recordLateCopies(c *RecoverQueue, release8 bool) {
 		if compared || (!vouched && c.Next == 0) {
 			continue
 		}
-		i := slices.IndexFunc(q.Late, func(l LateCopy) bool { return l.Node == m.Node })
+		i := slices.IndexFunc(q.LateCopies, func(l LateCopy) bool { return l.Node == m.Node })
 		// The promotion has yet to raise the epoch.
-		late := LateCopy{Node: m.Node, Epoch: q.Epoch + 1, Next: c.Next, Proven: c.Proven, Alone: len(c.Compared) == 0, Behind: !vouched}
+		late := LateCopy{Node: m.Node, Epoch: q.Epoch + 1, Next: c.Next, NoPowerLoss: c.NoPowerLoss, Alone: len(c.Compared) == 0, Behind: !vouched}
 		if i < 0 {
-			q.Late = append(q.Late, late)
+			q.LateCopies = append(q.LateCopies, late)
 			continue
 		}
 		// One entry now stands for several recoveries, so it takes the more cautious value of each field. Without FeatureRelease8 only
-		// Proven is updated, since nodes of older versions must reach the same state from the same command.
-		earlier := &q.Late[i]
-		earlier.Proven = earlier.Proven && c.Proven
+		// NoPowerLoss is updated, since nodes of older versions must reach the same state from the same command.
+		earlier := &q.LateCopies[i]
+		earlier.NoPowerLoss = earlier.NoPowerLoss && c.NoPowerLoss
 		if release8 {
 			earlier.Again, earlier.Next, earlier.Alone = late.Epoch, min(earlier.Next, late.Next), earlier.Alone || late.Alone
 		}
@@ -164,7 +164,7 @@ func (q *Queue) recordLateCopies(c *RecoverQueue, release8 bool) {
 // pruneLateCopies drops the late copies that are synchronised again, or whose nodes were removed from the cluster. A copy whose node is
 // merely no member any more stays, because it is still on that node's disk.
 func (s *State) pruneLateCopies(q *Queue) {
-	q.Late = slices.DeleteFunc(q.Late, func(l LateCopy) bool {
+	q.LateCopies = slices.DeleteFunc(q.LateCopies, func(l LateCopy) bool {
 		_, known := s.Node(l.Node)
 		m := q.member(l.Node)
 		return !known || (m != nil && m.Synchronised)

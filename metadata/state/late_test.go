@@ -4,7 +4,7 @@ import "testing"
 
 // The copy on b returns after a recovery, follows the queue without becoming synchronised, and then misses a second recovery.
 func TestCopyThatMissesASecondRecoveryIsLateAgain(t *testing.T) {
-	q := &Queue{Epoch: 10, Members: []Member{{Node: "a"}, {Node: "b"}}, LastSynchronised: []Place{{Node: "a"}}}
+	q := &Queue{Epoch: 10, Members: []Member{{Node: "a"}, {Node: "b"}}, LastSynchronised: []NodeIncarnation{{Node: "a"}}}
 	q.recordLateCopies(&RecoverQueue{Node: "a", Next: 50}, true)
 	q.Epoch++
 	if late, _ := q.LateCopy("b"); !late.Concerns(10) || late.Concerns(11) {

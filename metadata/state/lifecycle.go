@@ -138,13 +138,13 @@ func (s *State) forgetNode(index uint64, c *ForgetNode) Result {
 // forgetInQueue takes a forgotten node out of one queue. If the queue is down and has waited for that node as its master, another member takes over,
 // or the queue waits for another member; it is deleted if no member has a copy.
 func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
-	if was.member(node) == nil && was.Master != node && !slices.ContainsFunc(was.LastSynchronised, func(p Place) bool { return p.Node == node }) {
+	if was.member(node) == nil && was.Master != node && !slices.ContainsFunc(was.LastSynchronised, func(p NodeIncarnation) bool { return p.Node == node }) {
 		s.reassignQueue(index, was)
 		return
 	}
 	q := was.clone()
 	q.Members = slices.DeleteFunc(q.Members, func(m Member) bool { return m.Node == node })
-	q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p Place) bool { return p.Node == node })
+	q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p NodeIncarnation) bool { return p.Node == node })
 	forgotten, _ := was.Member(node)
 	s.recordVacancy(q, forgotten) // a successor may be owed the backlog
 	q.promoteTornToVoucher()      // if no member vouches any more; see torn.go

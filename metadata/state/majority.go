@@ -51,7 +51,7 @@ func (q *Queue) MinCopies() int {
 // WantedMembers is how many members a quorum queue or stream is to have. A size of maxGroupSize stands for a member on every node that can
 // carry queues.
 func (q *Queue) WantedMembers(s *State) int {
-	if n := q.rule().Count; n < maxGroupSize {
+	if n := q.placementRule().Count; n < maxGroupSize {
 		return n
 	}
 	return s.dataNodeCount()
@@ -69,8 +69,8 @@ func (q *Queue) HasMinCopies() bool { return q.SynchronisedCopies() >= q.MinCopi
 // InReserve reports whether the node's copy is not synchronised and yet holds every message that was confirmed.
 func (q *Queue) InReserve(node string) bool { return hasPlace(q.Reserve, node) }
 
-func hasPlace(places []Place, node string) bool {
-	return slices.ContainsFunc(places, func(p Place) bool { return p.Node == node })
+func hasPlace(places []NodeIncarnation, node string) bool {
+	return slices.ContainsFunc(places, func(p NodeIncarnation) bool { return p.Node == node })
 }
 
 // permanentMemberCount counts the queue's members, without those that are leaving or temporary, and without the stand-ins for members that still have their places.
@@ -98,14 +98,14 @@ func (s *State) dataNodeCount() (n int) {
 func (q *Queue) admitVoters() {
 	if q.Type.ByMajority() {
 		// n synchronised members are a majority of at most 2n-1 voters. The rule's Count is the size of the group.
-		q.Voters = max(q.Voters, min(q.rule().Count, q.permanentMemberCount(), 2*countSynchronised(q)-1))
+		q.Voters = max(q.Voters, min(q.placementRule().Count, q.permanentMemberCount(), 2*countSynchronised(q)-1))
 	}
 }
 
 // limitVoters keeps the voters within the group's size and the cluster's.
 func (s *State) limitVoters(q *Queue) {
 	if q.Type.ByMajority() {
-		q.Voters = max(1, min(q.Voters, q.rule().Count, s.dataNodeCount()))
+		q.Voters = max(1, min(q.Voters, q.placementRule().Count, s.dataNodeCount()))
 	}
 }
 
@@ -122,10 +122,10 @@ func (s *State) updateReserve(q, was *Queue, damaged []string) {
 	for _, m := range was.Members {
 		now := q.member(m.Node)
 		if m.Synchronised && now != nil && now.State != MemberUp && !q.InReserve(m.Node) {
-			q.Reserve = append(q.Reserve, Place{m.Node, m.Incarnation})
+			q.Reserve = append(q.Reserve, NodeIncarnation{m.Node, m.Incarnation})
 		}
 	}
-	q.Reserve = slices.DeleteFunc(q.Reserve, func(p Place) bool {
+	q.Reserve = slices.DeleteFunc(q.Reserve, func(p NodeIncarnation) bool {
 		m := q.member(p.Node)
 		return m == nil || m.Synchronised || slices.Contains(damaged, p.Node)
 	})

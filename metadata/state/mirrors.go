@@ -23,7 +23,7 @@ func (s *State) cloneQueueByID(id uint64) (*Queue, Result, bool) {
 
 // staleForQueue refuses a command as stale, because it does not fit the queue's present record.
 func staleForQueue(q *Queue, what string, args ...any) Result {
-	r := stale(KindQueue, q.Vhost, q.Name, what, args...)
+	r := staleError(KindQueue, q.Vhost, q.Name, what, args...)
 	r.Queue = q.ID
 	return r
 }
@@ -118,7 +118,7 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 
 // forgetVoucher takes a node out of LastSynchronised.
 func (q *Queue) forgetVoucher(node string) {
-	q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p Place) bool { return p.Node == node })
+	q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p NodeIncarnation) bool { return p.Node == node })
 }
 
 // rechooseMaster handles the report of the named master m, which has not acted, that its copy is incomplete. If it was revived and other members still
@@ -134,9 +134,9 @@ func (s *State) rechooseMaster(q *Queue, m *Member) {
 			return
 		}
 	}
-	// always reports whether the policy lets an unsynchronised member be promoted. If the queue goes down instead, no member vouches for
+	// allowsUnsyncedPromotion reports whether the policy lets an unsynchronised member be promoted. If the queue goes down instead, no member vouches for
 	// it.
-	s.promoteSuccessor(q, q.always(ReasonFailure), func() []Place { return nil })
+	s.promoteSuccessor(q, q.allowsUnsyncedPromotion(ReasonFailure), func() []NodeIncarnation { return nil })
 	if old := q.member(node); q.Status == QueueRunning && q.Master != node {
 		old.State = MemberJoining
 	}
@@ -283,7 +283,7 @@ func (s *State) moveMirror(index uint64, c *MoveMirror) Result {
 		return r
 	}
 	m := q.member(c.From)
-	if q.Status != QueueRunning || q.rule().Mode != placement.ModeExactly || m == nil || m.State != MemberUp || c.From == q.Master ||
+	if q.Status != QueueRunning || q.placementRule().Mode != placement.ModeExactly || m == nil || m.State != MemberUp || c.From == q.Master ||
 		slices.ContainsFunc(q.Members, func(o Member) bool { return o.Leaving }) {
 		return staleForQueue(q, "%s is not a mirror that can leave", c.From)
 	}

@@ -18,14 +18,14 @@ func (s *State) nodeUp(index uint64, c *NodeUp) Result {
 		if c.Incarnation == old.Incarnation && old.Status.Up() {
 			return Result{}
 		}
-		return stale(KindNode, "", c.Node, "incarnation %d, but %d is known and %s", c.Incarnation, old.Incarnation, old.Status)
+		return staleError(KindNode, "", c.Node, "incarnation %d, but %d is known and %s", c.Incarnation, old.Incarnation, old.Status)
 	}
 	if lacking := s.unsupportedFeature(c.Versions); lacking != "" {
 		return Result{Err: &Error{Code: CodeFeature, Kind: KindFeature, Name: lacking,
 			Detail: "enabled in this cluster, but not supported by node " + c.Node + " (version " + c.Versions.Software + ")"}}
 	}
 	var replaced uint64 // the previous incarnation, if it may still be running
-	if known && s.mayStillRun(old, c.Before) {
+	if known && s.mayStillRun(old, c.EndedIncarnation) {
 		replaced = old.Incarnation
 	}
 	if known && old.Status.Up() {
@@ -72,7 +72,7 @@ func (s *State) nodesDown(index uint64, c *NodesDown) Result {
 		if len(c.Nodes) > 0 {
 			name = c.Nodes[0].Node
 		}
-		return stale(KindNode, "", name, "none of the %d incarnations is up", len(c.Nodes))
+		return staleError(KindNode, "", name, "none of the %d incarnations is up", len(c.Nodes))
 	}
 	s.markNodesDown(index, down)
 	return Result{}
@@ -119,7 +119,7 @@ func (s *State) applyNodesDownToQueue(index uint64, was *Queue, down []DownNode)
 			// unfilled is a stand-in that has not got the backlog, and so loses its place. With FeatureRelease8 it keeps its place, because
 			// a stand-in that was in the view may have the only second copy of confirmed messages. A JoinIndex of 0 means that a member was
 			// never in the view.
-			unfilled := m.Replaces != "" && !m.Synchronised && !m.Filled && !s.FeatureEnabled(FeatureRelease8)
+			unfilled := m.Replaces != "" && !m.Synchronised && !m.AutoSync && !s.FeatureEnabled(FeatureRelease8)
 			if m.Node == q.Master && q.Status == QueueRunning {
 				masterGone = d
 			} else if m.JoinIndex == 0 || unfilled {
@@ -132,9 +132,9 @@ func (s *State) applyNodesDownToQueue(index uint64, was *Queue, down []DownNode)
 	}
 	q.Members = kept
 	if masterGone != nil {
-		// always says that an unsynchronised mirror may be promoted, with a loss. Even then, the promotion is deferred if the node of a
+		// allowsUnsyncedPromotion says that an unsynchronised mirror may be promoted, with a loss. Even then, the promotion is deferred if the node of a
 		// complete copy is up, or still answers.
-		always := q.always(masterGone.Reason) && !s.awaitsFailedMaster(q, masterGone.Reason)
+		always := q.allowsUnsyncedPromotion(masterGone.Reason) && !s.awaitsFailedMaster(q, masterGone.Reason)
 		deferred := always && s.deferPromotion(q, was, down)
 		s.promoteSuccessor(q, always && !deferred, was.vouching)
 		if q.Status == QueueDown && !q.Durable && !slices.ContainsFunc(was.View(), func(v ViewMember) bool {
@@ -153,7 +153,7 @@ func (s *State) applyNodesDownToQueue(index uint64, was *Queue, down []DownNode)
 
 // promoteSuccessor promotes the next master by the promotion table. always allows an unsynchronised member to be promoted. If no member qualifies,
 // the queue goes down, and the members that vouching returns become its LastSynchronised.
-func (s *State) promoteSuccessor(q *Queue, always bool, vouching func() []Place) {
+func (s *State) promoteSuccessor(q *Queue, always bool, vouching func() []NodeIncarnation) {
 	node, loss, ok := placement.Promote(candidates(q.membersByAge(MemberUp)), always)
 	if ok {
 		q.promote(node, loss)
@@ -169,14 +169,14 @@ func (s *State) promoteSuccessor(q *Queue, always bool, vouching func() []Place)
 
 // vouching returns the members that hold everything that was confirmed. These are the synchronised members of the view, or LastSynchronised while
 // the queue is down or its revived master has not acted.
-func (q *Queue) vouching() []Place {
+func (q *Queue) vouching() []NodeIncarnation {
 	if len(q.LastSynchronised) > 0 {
 		return q.LastSynchronised
 	}
-	var out []Place
+	var out []NodeIncarnation
 	for _, m := range q.membersByAge(MemberUp) {
 		if m.Synchronised {
-			out = append(out, Place{m.Node, m.Incarnation})
+			out = append(out, NodeIncarnation{m.Node, m.Incarnation})
 		}
 	}
 	return out
@@ -196,7 +196,7 @@ func findDownNode(down []DownNode, node string, incarnation uint64) *DownNode {
 // before 0.7 could leave such entries.
 func (s *State) forgetFormerVouchers(q *Queue) {
 	if len(q.LastSynchronised) > 0 && s.forgetsFormerVouchers() {
-		q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p Place) bool { return q.member(p.Node) == nil })
+		q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p NodeIncarnation) bool { return q.member(p.Node) == nil })
 		q.promoteTornToVoucher()
 	}
 }
@@ -204,11 +204,11 @@ func (s *State) forgetFormerVouchers(q *Queue) {
 // reviveUnvouched revives a queue that is down and for which no member vouches any more, if its policy accepts a loss. Of the members whose nodes
 // are up, the one that was in the view last continues with what it has, and among equals the oldest. A member that is known to be empty continues only if no other member, up or away, may have messages.
 func (s *State) reviveUnvouched(index uint64, q *Queue) {
-	// Awaited names the nodes that are away and may have messages, while all copies on running nodes are empty.
-	if q.Status != QueueDown || len(q.LastSynchronised) > 0 || len(q.Awaited()) > 0 {
+	// AwaitedNodes names the nodes that are away and may have messages, while all copies on running nodes are empty.
+	if q.Status != QueueDown || len(q.LastSynchronised) > 0 || len(q.AwaitedNodes()) > 0 {
 		return
 	}
-	if !q.always(ReasonFailure) && !q.undeletedWithoutCopies() { // an undeleted queue without copies returns empty under any policy
+	if !q.allowsUnsyncedPromotion(ReasonFailure) && !q.undeletedWithoutCopies() { // an undeleted queue without copies returns empty under any policy
 		return
 	}
 	members := q.membersByAge(MemberJoining)

@@ -98,7 +98,7 @@ func (s *State) notesEmptyCopies() bool {
 // KeepsPositions reports whether shovels record their positions. It is for code that reads the data directory of a stopped node.
 func (s *State) KeepsPositions() bool { return s.FeatureEnabled(FeatureRelease3) }
 
-// NotesRecovery reports whether Image.Recovered applies. It is for code that rewrites the data directory of a stopped node.
+// NotesRecovery reports whether Image.MarkRecovered applies. It is for code that rewrites the data directory of a stopped node.
 func (s *State) NotesRecovery() bool { return s.FeatureEnabled(FeatureRelease3) }
 
 // The functions below convert the existing state when a flag is enabled and its rules begin to apply.
@@ -155,7 +155,7 @@ func (s *State) adoptTypes(index uint64, plans []VhostPlan) {
 	for _, was := range largeAll(&s.queues) {
 		if t := was.DeclaredType(); t.ByMajority() {
 			q := was.clone()
-			q.Type, q.GroupSize = t, max(declaredSize(q.Compared), q.permanentMemberCount())
+			q.Type, q.GroupSize = t, max(declaredSize(q.EquivalenceArgs), q.permanentMemberCount())
 			q.Voters = min(q.GroupSize, s.dataNodeCount(), max(q.permanentMemberCount(), 1))
 			s.putQueue(q)
 		}

@@ -273,7 +273,7 @@ func (s *State) setTopicPermission(c *SetTopicPermission) Result {
 	if r, ok := s.checkUserAndVhost(p.User, p.Vhost); !ok {
 		return r
 	}
-	tablePut(&s.topics, key(p.Vhost, p.User, p.Exchange), &p)
+	tablePut(&s.topicPermissions, key(p.Vhost, p.User, p.Exchange), &p)
 	s.changes = append(s.changes, Change{Kind: UsersChanged})
 	return Result{}
 }
@@ -283,11 +283,11 @@ func (s *State) clearTopicPermission(c *ClearTopicPermission) Result {
 		return r
 	}
 	if c.All {
-		for _, p := range tableUnder(&s.topics, key(c.Vhost, c.User)) {
-			tableDel(&s.topics, key(p.Vhost, p.User, p.Exchange))
+		for _, p := range tableUnder(&s.topicPermissions, key(c.Vhost, c.User)) {
+			tableDel(&s.topicPermissions, key(p.Vhost, p.User, p.Exchange))
 		}
 	} else {
-		tableDel(&s.topics, key(c.Vhost, c.User, c.Exchange))
+		tableDel(&s.topicPermissions, key(c.Vhost, c.User, c.Exchange))
 	}
 	s.changes = append(s.changes, Change{Kind: UsersChanged})
 	return Result{}
@@ -319,8 +319,8 @@ func (s *State) changeUser(name string, change func(*User)) Result {
 
 // forgetVhost removes the topic permissions, limits and parameters of a virtual host that is deleted.
 func (s *State) forgetVhost(vhost string) {
-	for _, p := range tableUnder(&s.topics, key(vhost)) {
-		tableDel(&s.topics, key(p.Vhost, p.User, p.Exchange))
+	for _, p := range tableUnder(&s.topicPermissions, key(vhost)) {
+		tableDel(&s.topicPermissions, key(p.Vhost, p.User, p.Exchange))
 	}
 	tableDel(&s.vhostLimits, vhost)
 	for _, p := range s.Parameters(vhost) {
@@ -331,9 +331,9 @@ func (s *State) forgetVhost(vhost string) {
 
 // forgetUser removes the topic permissions and limits of a user that is deleted.
 func (s *State) forgetUser(user string) {
-	for _, p := range tableAll(&s.topics) {
+	for _, p := range tableAll(&s.topicPermissions) {
 		if p.User == user {
-			tableDel(&s.topics, key(p.Vhost, p.User, p.Exchange))
+			tableDel(&s.topicPermissions, key(p.Vhost, p.User, p.Exchange))
 		}
 	}
 	tableDel(&s.userLimits, user)
@@ -371,16 +371,16 @@ func (s *State) AllUserLimits() []*Limits { return tableAll(&s.userLimits) }
 
 // TopicPermission is a user's topic permission for an exchange.
 func (s *State) TopicPermission(vhost, user, exchange string) (*TopicPermission, bool) {
-	return tableGet(&s.topics, key(vhost, user, exchange))
+	return tableGet(&s.topicPermissions, key(vhost, user, exchange))
 }
 
 // UserTopics are a user's topic permissions in a vhost by ascending exchange.
 func (s *State) UserTopics(vhost, user string) []*TopicPermission {
-	return tableUnder(&s.topics, key(vhost, user))
+	return tableUnder(&s.topicPermissions, key(vhost, user))
 }
 
 // TopicPermissions are all topic permissions by vhost, user and exchange.
-func (s *State) TopicPermissions() []*TopicPermission { return tableAll(&s.topics) }
+func (s *State) TopicPermissions() []*TopicPermission { return tableAll(&s.topicPermissions) }
 
 // AllPermissions are all permissions by vhost and user.
 func (s *State) AllPermissions() []*Permission { return largeAll(&s.permissions) }

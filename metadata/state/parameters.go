@@ -23,11 +23,11 @@ type Parameter struct {
 	// Version is the Raft index of the SetParameter that gave the value.
 	Version uint64 `msgpack:"x"`
 	// Runner is the one node that runs the job. It is zero while no node can.
-	Runner Place `msgpack:"r"`
+	Runner NodeIncarnation `msgpack:"r"`
 	// Term is the Raft index at which the runner was named.
 	Term uint64 `msgpack:"t"`
-	// Doubt means that the previous runner may still be at work until its leases have expired.
-	Doubt bool `msgpack:"d,omitempty"`
+	// PreviousRunnerMayRun means that the previous runner may still be at work until its leases have expired.
+	PreviousRunnerMayRun bool `msgpack:"d,omitempty"`
 	// Site stands for this cluster in the names of the job's queues at other brokers. It is the name that the cluster had when the
 	// parameter was first set, or its TaggedSite (FeatureRelease8). "" means the cluster's present name. See SiteOf.
 	Site string `msgpack:"s,omitempty"`
@@ -37,9 +37,9 @@ type Parameter struct {
 	Crashes int `msgpack:"k,omitempty"`
 	// OnTrial means that the present runner has started the job after those crashes.
 	OnTrial bool `msgpack:"o,omitempty"`
-	// Former (FeatureRelease3) lists the source bindings of a shovel's earlier definitions, until a runner has removed them from the
+	// FormerBindings (FeatureRelease3) lists the source bindings of a shovel's earlier definitions, until a runner has removed them from the
 	// shovel's queue.
-	Former []SourceBinding `msgpack:"f,omitempty"`
+	FormerBindings []SourceBinding `msgpack:"f,omitempty"`
 	// Sources (FeatureRelease5) lists the sources at which the job has, or may still have, a queue of its own.
 	Sources []JobSource `msgpack:"q,omitempty"`
 }
@@ -50,10 +50,10 @@ type SetParameter struct {
 	Component string `msgpack:"c"`
 	Name      string `msgpack:"n"`
 	Value     string `msgpack:"j"`
-	// Site, Position and Former, if set, are those that the parameter had in another cluster. See Recreation.
-	Site     string          `msgpack:"s,omitempty"`
-	Position *Position       `msgpack:"p,omitempty"`
-	Former   []SourceBinding `msgpack:"f,omitempty"`
+	// Site, Position and FormerBindings, if set, are those that the parameter had in another cluster. See Recreation.
+	Site           string          `msgpack:"s,omitempty"`
+	Position       *Position       `msgpack:"p,omitempty"`
+	FormerBindings []SourceBinding `msgpack:"f,omitempty"`
 }
 
 // ReplaceParameter is a conditional SetParameter. It is refused with CodeStale unless the parameter still has the given Version and Term.
@@ -119,7 +119,7 @@ func (s *State) setParameter(index uint64, c *SetParameter) Result {
 		now.Site = s.OwnSite()
 	}
 	if c.Component == "shovel" && s.keepsFormerBindings() {
-		now.Former = formerBindings(&now, c)
+		now.FormerBindings = formerBindings(&now, c)
 	}
 	now.Value, now.Version = c.Value, index
 	now.Crashes, now.OnTrial = 0, false
@@ -128,7 +128,7 @@ func (s *State) setParameter(index uint64, c *SetParameter) Result {
 		now.Position = &Position{Source: now.Position.Source, Next: now.Position.Next, Last: now.Position.Last}
 	}
 	now.Position = cmp.Or(c.Position, now.Position)
-	if now.Runner == (Place{}) {
+	if now.Runner == (NodeIncarnation{}) {
 		s.chooseRunner(index, &now, false) // false: no earlier runner is in doubt
 	}
 	s.putParameter(&now)
@@ -141,7 +141,7 @@ func (s *State) replaceParameter(index uint64, c *ReplaceParameter) Result {
 		now = *p
 	}
 	if c.Term != now.Term || c.Version != now.Version {
-		return stale(KindParameter, c.Set.Vhost, c.Set.Name, "version %d and term %d, but it has %d and %d", c.Version, c.Term, now.Version, now.Term)
+		return staleError(KindParameter, c.Set.Vhost, c.Set.Name, "version %d and term %d, but it has %d and %d", c.Version, c.Term, now.Version, now.Term)
 	}
 	return s.setParameter(index, &c.Set)
 }
@@ -152,7 +152,7 @@ func (s *State) clearParameter(c *ClearParameter) Result {
 	case !ok:
 		return refused(CodeNotFound, KindParameter, c.Vhost, c.Name)
 	case c.Term != 0 && (c.Term != p.Term || c.Version != p.Version):
-		return stale(KindParameter, c.Vhost, c.Name, "version %d and term %d, but it has %d and %d", c.Version, c.Term, p.Version, p.Term)
+		return staleError(KindParameter, c.Vhost, c.Name, "version %d and term %d, but it has %d and %d", c.Version, c.Term, p.Version, p.Term)
 	}
 	tableDel(&s.parameters, parameterKey(p))
 	s.parametersChanged(p.Vhost)
@@ -183,14 +183,14 @@ func (s *State) chooseRunner(index uint64, p *Parameter, doubt bool) {
 		runs[o.Runner.Node]++
 	}
 	was := p.Runner
-	p.Runner, p.Term = Place{}, index
+	p.Runner, p.Term = NodeIncarnation{}, index
 	for _, n := range s.nodes.vals {
 		if n.Status == NodeRunning && !n.Witness && (p.Runner.Node == "" || runs[n.Name] < runs[p.Runner.Node]) {
-			p.Runner = Place{n.Name, n.Incarnation}
+			p.Runner = NodeIncarnation{n.Name, n.Incarnation}
 		}
 	}
-	inherited := p.Doubt && was.Node == ""
-	p.Doubt = doubt || inherited
+	inherited := p.PreviousRunnerMayRun && was.Node == ""
+	p.PreviousRunnerMayRun = doubt || inherited
 }
 
 // reassignRunners names a new runner for each parameter that has none, or whose runner is down, draining or an old incarnation. It counts a crash of
@@ -211,7 +211,7 @@ func (s *State) reassignRunners(index uint64) {
 		}
 		now.OnTrial = false
 		s.chooseRunner(index, &now, !ended)
-		if now.Runner != was.Runner || now.Doubt != was.Doubt {
+		if now.Runner != was.Runner || now.PreviousRunnerMayRun != was.PreviousRunnerMayRun {
 			s.putParameter(&now)
 		}
 	}

@@ -40,8 +40,8 @@ func TestRunners(t *testing.T) {
 	runner := func(name, node string, doubt bool) *Parameter {
 		t.Helper()
 		p, _ := m.s.Parameter("/", "shovel", name)
-		if p.Runner.Node != node || p.Doubt != doubt {
-			t.Errorf("%s: runner %+v, doubt %t; want %s, %t", name, p.Runner, p.Doubt, node, doubt)
+		if p.Runner.Node != node || p.PreviousRunnerMayRun != doubt {
+			t.Errorf("%s: runner %+v, doubt %t; want %s, %t", name, p.Runner, p.PreviousRunnerMayRun, node, doubt)
 		}
 		return p
 	}

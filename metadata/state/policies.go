@@ -42,7 +42,7 @@ func (s *State) checkPlanCurrent(vhost, name string, p Plan) (Result, bool) {
 		return refused(CodeNotFound, KindVhost, "", vhost), false
 	}
 	if v.PolicyVersion != p.PolicyVersion || v.ObjectVersion != p.ObjectVersion {
-		return stale(KindPolicy, vhost, name, "policies are at %d and objects at %d, not %d and %d",
+		return staleError(KindPolicy, vhost, name, "policies are at %d and objects at %d, not %d and %d",
 			v.PolicyVersion, v.ObjectVersion, p.PolicyVersion, p.ObjectVersion), false
 	}
 	return Result{}, true

@@ -25,7 +25,7 @@ type Preparation struct {
 }
 
 // Rematches reports whether cmd may change the policies of existing objects. Such a command is refused as stale if an object is created
-// between Gather and its commit, so the leader holds declarations back meanwhile (metadata/raftstore).
+// between BeginPreparation and its commit, so the leader holds declarations back meanwhile (metadata/raftstore).
 func Rematches(cmd Command) bool {
 	switch cmd.(type) {
 	case *SetPolicy, *ClearPolicy, *Import, *EnableFeature, *RaiseFloor:
@@ -34,8 +34,8 @@ func Rematches(cmd Command) bool {
 	return false
 }
 
-// Gather captures the part of the state that is needed to prepare cmd. It returns nil if cmd needs no preparation.
-func Gather(cmd Command, s *State) *Preparation {
+// BeginPreparation captures the part of the state that is needed to prepare cmd. It returns nil if cmd needs no preparation.
+func BeginPreparation(cmd Command, s *State) *Preparation {
 	var vhost string
 	switch c := cmd.(type) {
 	case *AlterQueue:
@@ -71,7 +71,7 @@ func Gather(cmd Command, s *State) *Preparation {
 	return p
 }
 
-// gatherFeatures is Gather for a command that enables the named flags.
+// gatherFeatures is BeginPreparation for a command that enables the named flags.
 func gatherFeatures(cmd Command, names []string, s *State) *Preparation {
 	if !s.enablesTypes(names) {
 		return nil
@@ -114,15 +114,15 @@ func (p *Preparation) Complete(check func() error) (Command, error) {
 	case *DeclareQueue:
 		out := *c
 		out.PolicyVersion = p.vhost.PolicyVersion
-		out.Match, err = m.match(declaredType(c.Compared).PolicyKind(), c.Name)
+		out.Match, err = m.match(declaredType(c.EquivalenceArgs).PolicyKind(), c.Name)
 		return &out, err
 	case *AlterQueue:
 		out := *c
-		out.Match, err = m.match(declaredType(c.To.Compared).PolicyKind(), c.Name)
+		out.Match, err = m.match(declaredType(c.To.EquivalenceArgs).PolicyKind(), c.Name)
 		return &out, err
 	case *UndeleteQueue:
 		out := *c
-		out.Match, err = m.match(declaredType(c.As.Compared).PolicyKind(), c.Name)
+		out.Match, err = m.match(declaredType(c.As.EquivalenceArgs).PolicyKind(), c.Name)
 		return &out, err
 	case *DeclareExchange:
 		out := *c

@@ -22,23 +22,23 @@ func (s *State) declareQueue(index uint64, c *DeclareQueue) Result {
 		return r
 	}
 	if v.PolicyVersion != c.PolicyVersion {
-		return stale(KindQueue, c.Vhost, c.Name, "policies are at %d, not %d", v.PolicyVersion, c.PolicyVersion)
+		return staleError(KindQueue, c.Vhost, c.Name, "policies are at %d, not %d", v.PolicyVersion, c.PolicyVersion)
 	}
 	effective, ok := s.effective(c.Vhost, c.Match)
 	if !ok {
-		return stale(KindQueue, c.Vhost, c.Name, "its policies do not exist")
+		return staleError(KindQueue, c.Vhost, c.Name, "its policies do not exist")
 	}
 	q := &Queue{ID: s.newQueueID(index), Vhost: c.Vhost, Name: c.Name, Durable: c.Durable, AutoDelete: c.AutoDelete, Exclusive: c.Exclusive,
-		Arguments: c.Arguments, Compared: c.Compared, Status: QueueRunning, Epoch: 1}
+		Arguments: c.Arguments, EquivalenceArgs: c.EquivalenceArgs, Status: QueueRunning, Epoch: 1}
 	if s.hasQueueTypes() {
-		q.Type, q.GroupSize = q.DeclaredType(), declaredSize(c.Compared)
+		q.Type, q.GroupSize = q.DeclaredType(), declaredSize(c.EquivalenceArgs)
 		q.Voters = min(q.GroupSize, s.dataNodeCount()) // nodes that are down count: a confirm must not rest on fewer disks because of them
 	}
 	q.setEffective(effective)
 	// Only a queue that is restored from a backup brings a group size, sources and former declarations.
 	s.restoreGroupSize(q, c.GroupSize)
 	s.restoreSources(q, c.Sources)
-	s.restoreFormer(index, q, c.Former)
+	s.restoreFormer(index, q, c.FormerDeclarations)
 	q.setMatch(c.Match)
 	if c.Exclusive {
 		q.Owner = c.Owner
@@ -69,7 +69,7 @@ func (s *State) placeQueue(index uint64, q *Queue, c *DeclareQueue) *Error {
 	if c.Exclusive {
 		locator = placement.ClientLocal // an exclusive queue stays on its client's node
 	}
-	master, ok := placement.Master(q.rule(), locator, c.Node, c.Seed, nodes)
+	master, ok := placement.Master(q.placementRule(), locator, c.Node, c.Seed, nodes)
 	if !ok {
 		return &Error{Code: CodeNoNode, Kind: KindQueue, Vhost: c.Vhost, Name: c.Name, Detail: "no node can carry it"}
 	}
@@ -77,7 +77,7 @@ func (s *State) placeQueue(index uint64, q *Queue, c *DeclareQueue) *Error {
 		return &Error{Code: CodeStale, Kind: KindQueue, Vhost: c.Vhost, Name: c.Name, Detail: fmt.Sprintf("node %s is not up", c.Node)}
 	}
 	q.Master = master
-	for _, name := range append([]string{master}, placement.Mirrors(q.rule(), master, nodes)...) {
+	for _, name := range append([]string{master}, placement.Mirrors(q.placementRule(), master, nodes)...) {
 		n, _ := tableGet(&s.nodes, name)
 		q.Members = append(q.Members, Member{Node: name, Incarnation: n.Incarnation, JoinIndex: index, Synchronised: true, State: MemberUp})
 	}
@@ -90,7 +90,7 @@ func (s *State) placeQueue(index uint64, q *Queue, c *DeclareQueue) *Error {
 // present declaration or to a former one, and otherwise the first difference from the present one. It changes nothing.
 func Redeclare(q *Queue, c *DeclareQueue) Result {
 	r := redeclare(q, c)
-	if r.Err != nil && slices.ContainsFunc(q.Former, func(d Declaration) bool { return redeclare(q.As(d), c).Err == nil }) {
+	if r.Err != nil && slices.ContainsFunc(q.FormerDeclarations, func(d Declaration) bool { return redeclare(q.WithDeclaration(d), c).Err == nil }) {
 		return Result{Queue: q.ID}
 	}
 	return r
@@ -117,7 +117,7 @@ func redeclare(q *Queue, c *DeclareQueue) Result {
 			return inequivalent(KindQueue, c.Vhost, c.Name, f.key, fmt.Sprintf("'%t'", f.have), fmt.Sprintf("'%t'", f.want))
 		}
 	}
-	if r, ok := compareArguments(KindQueue, c.Vhost, c.Name, q.Compared, c.Compared); !ok {
+	if r, ok := compareArguments(KindQueue, c.Vhost, c.Name, q.EquivalenceArgs, c.EquivalenceArgs); !ok {
 		return r
 	}
 	return Result{Queue: q.ID}
@@ -196,16 +196,16 @@ func (s *State) deleteQueue(index uint64, c *DeleteQueue) Result {
 	if q.Protected {
 		return Result{Err: &Error{Code: CodeInvalid, Kind: KindQueue, Vhost: c.Vhost, Name: c.Name, Detail: ProtectedQueueText}}
 	}
-	expiredUnderSeal := c.Expired && q.Durable && s.Seal().Set() // the master proposed the expiry before it learnt that the cluster is sealed
+	expiredUnderSeal := c.Expired && q.Durable && s.Seal().IsSet() // the master proposed the expiry before it learnt that the cluster is sealed
 	if s.isLiveHoldingQueue(q) || expiredUnderSeal {
 		return refused(CodeInUse, KindQueue, c.Vhost, c.Name)
 	}
 	switch {
 	case c.Expired:
 		s.noteExpired(q)
-	case c.ForGood:
+	case c.Permanent:
 		s.noteDestroyed(q)
-	case c.Keep != nil && q.Keepable() && s.FeatureEnabled(FeatureRelease8):
+	case c.Keep != nil && q.CanBeUndeleted() && s.FeatureEnabled(FeatureRelease8):
 		s.keepQueue(index, q, *c.Keep)
 	}
 	s.dropQueue(q)
@@ -242,7 +242,7 @@ func (s *State) effective(vhost string, m Match) (d policy.Definition, ok bool) 
 		user = p.Definition
 	}
 	if m.HasOperator {
-		p, ok := tableGet(&s.operators, key(vhost, m.Operator))
+		p, ok := tableGet(&s.operatorPolicies, key(vhost, m.Operator))
 		if !ok {
 			return nil, false
 		}

@@ -34,7 +34,7 @@ var queueTypes = map[QueueType]queueTraits{
 	Stream:  {name: "stream", policies: policy.ApplyToStreams, sizeArgument: "x-initial-cluster-size", defaultSize: maxGroupSize},
 }
 
-// ArgQueueType is the argument that names a queue's type. It is in Queue.Compared unless it names the classic type.
+// ArgQueueType is the argument that names a queue's type. It is in Queue.EquivalenceArgs unless it names the classic type.
 const ArgQueueType = "x-queue-type"
 
 // maxGroupSize exceeds any number of nodes, so a group of this size has a member on every node.
@@ -61,7 +61,7 @@ func (t QueueType) PolicyKind() policy.ApplyTo { return queueTypes[t].policies }
 
 // DeclaredType is the type that the queue was declared with. It differs from Type only for a quorum queue of a cluster that has not enabled
 // FeatureQueueTypes yet: clients see a quorum queue, and the metadata treat it as a mirrored one.
-func (q *Queue) DeclaredType() QueueType { return declaredType(q.Compared) }
+func (q *Queue) DeclaredType() QueueType { return declaredType(q.EquivalenceArgs) }
 
 // declaredType returns the type that a queue's arguments name; Classic if they name none.
 func declaredType(compared []Argument) QueueType {
@@ -112,9 +112,9 @@ func withoutMirroring(d policy.Definition) policy.Definition {
 // setEffective sets the effective policy from d, the merged definition of the queue's policies. The replication that the queue's type
 // demands is written as mirroring keys, so that placement, promotion and synchronisation have one form of rule for all types.
 func (q *Queue) setEffective(d policy.Definition) {
-	_, holding := q.HoldsFor()
+	_, holding := q.HoldingExchange()
 	_, mirrored := d.Raw("ha-mode")
-	switch size := declaredSize(q.Compared); {
+	switch size := declaredSize(q.EquivalenceArgs); {
 	case q.IsTable(): // a catch-all policy must not reduce the copies of an MQTT table, which all sessions need
 		q.Effective = holdingQueuePolicy(nil)
 	case holding: // an exchange's internal queue, in which its messages wait
@@ -128,10 +128,10 @@ func (q *Queue) setEffective(d policy.Definition) {
 		q.Effective = withQuorumMirroring(withoutMirroring(d), max(q.GroupSize, int(min(target, maxGroupSize))))
 	case size > 0 && !mirrored: // before FeatureQueueTypes
 		q.Effective = withQuorumMirroring(d, size)
-	case markedMirrored(q.Compared) && !mirrored: // the queue has the argument ArgMirrored
+	case markedMirrored(q.EquivalenceArgs) && !mirrored: // the queue has the argument ArgMirrored
 		q.Effective = withMirrorsOnAllNodes(d)
-	case declaredCopies(q.Compared) > 0 && !mirrored: // the argument ArgCopies asks for a number of copies
-		q.Effective = withCopies(d, declaredCopies(q.Compared))
+	case declaredCopies(q.EquivalenceArgs) > 0 && !mirrored: // the argument ArgCopies asks for a number of copies
+		q.Effective = withCopies(d, declaredCopies(q.EquivalenceArgs))
 	default:
 		q.Effective = d
 	}
@@ -157,11 +157,11 @@ func withQuorumMirroring(d policy.Definition, size int) policy.Definition {
 // enabled: each says which policies match the objects of one virtual host.
 func (s *State) checkPlansCurrent(plans []VhostPlan) (Result, bool) {
 	if len(plans) != len(largeAll(&s.vhosts)) {
-		return stale(KindFeature, "", FeatureQueueTypes, "%d virtual hosts were matched, and there are %d", len(plans), len(largeAll(&s.vhosts))), false
+		return staleError(KindFeature, "", FeatureQueueTypes, "%d virtual hosts were matched, and there are %d", len(plans), len(largeAll(&s.vhosts))), false
 	}
 	for _, v := range plans {
 		if _, ok := largeGet(&s.vhosts, v.Name); !ok {
-			return stale(KindVhost, "", v.Name, "it was deleted"), false
+			return staleError(KindVhost, "", v.Name, "it was deleted"), false
 		}
 		if r, ok := s.checkVhostUnchanged(&v); !ok {
 			return r, false

@@ -9,8 +9,8 @@ import (
 func TestQuorumBecomesMirrored(t *testing.T) {
 	m := newMachine(t, "a", "b", "c", "d", "e")
 	quorum := Argument{ArgQueueType, "longstr", "quorum"}
-	q := DeclareQueue{Vhost: "/", Name: "q", Durable: true, Node: "a", Compared: []Argument{quorum}}
-	wide := DeclareQueue{Vhost: "/", Name: "wide", Durable: true, Node: "a", Compared: []Argument{quorum, {"x-quorum-initial-group-size", "signedint", "5"}}}
+	q := DeclareQueue{Vhost: "/", Name: "q", Durable: true, Node: "a", EquivalenceArgs: []Argument{quorum}}
+	wide := DeclareQueue{Vhost: "/", Name: "wide", Durable: true, Node: "a", EquivalenceArgs: []Argument{quorum, {"x-quorum-initial-group-size", "signedint", "5"}}}
 	plain := DeclareQueue{Vhost: "/", Name: "plain", Durable: true, Node: "a"}
 	for _, d := range []DeclareQueue{q, wide, plain} {
 		m.ok(&d)
@@ -59,7 +59,7 @@ func (m *machine) enableTypes() *machine {
 func (m *machine) quorum(name string, more ...Argument) uint64 {
 	m.t.Helper()
 	compared := append([]Argument{{ArgQueueType, "longstr", "quorum"}}, more...)
-	return m.ok(&DeclareQueue{Vhost: "/", Name: name, Durable: true, Node: "a", Compared: compared}).Queue
+	return m.ok(&DeclareQueue{Vhost: "/", Name: name, Durable: true, Node: "a", EquivalenceArgs: compared}).Queue
 }
 
 func (m *machine) needs(id uint64, copies int) {
@@ -86,7 +86,7 @@ func TestFlagGivesOldQueuesTheirTypes(t *testing.T) {
 	m.enableTypes()
 	m.expect(wide, "running a e1: a+ b+ c+ d+ e+")
 	m.needs(wide, 3)
-	if q := m.queue(wide); q.Type != Quorum || q.HasPolicy || q.always(ReasonFailure) || len(q.PolicyDefinition()) > 0 {
+	if q := m.queue(wide); q.Type != Quorum || q.HasPolicy || q.allowsUnsyncedPromotion(ReasonFailure) || len(q.PolicyDefinition()) > 0 {
 		t.Errorf("the wide queue is %+v", q)
 	}
 	m.expect(single, "running a e1: a+ b. c.")

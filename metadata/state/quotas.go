@@ -13,8 +13,8 @@ type Quotas struct {
 	Parameters map[string]int
 }
 
-// Limits reports whether a command may create an object whose number is limited.
-func (q Quotas) Limits(cmd Command) bool {
+// AppliesTo reports whether a command may create an object whose number is limited.
+func (q Quotas) AppliesTo(cmd Command) bool {
 	switch cmd.(type) {
 	case *AddVhost, *PutVhost:
 		return q.Vhosts != NoQuota

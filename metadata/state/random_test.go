@@ -20,7 +20,7 @@ func history(t testing.TB, seed uint64, n int) (log [][]byte, m *machine) {
 	g := &generator{r: r, m: m, incarnation: map[string]uint64{}}
 	for range n {
 		cmd := g.next()
-		if p := Gather(cmd, m.s); p != nil {
+		if p := BeginPreparation(cmd, m.s); p != nil {
 			var err error
 			if cmd, err = p.Complete(never); err != nil {
 				t.Fatal(err)

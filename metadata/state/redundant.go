@@ -1,8 +1,8 @@
 package state
 
-// Redundant reports whether a command would succeed without changing anything, and what its result would be. It recognises only the
+// IsRedundant reports whether a command would succeed without changing anything, and what its result would be. It recognises only the
 // commands that clients repeat frequently, and returns false for all others.
-func (s *State) Redundant(cmd Command) (r Result, redundant bool) {
+func (s *State) IsRedundant(cmd Command) (r Result, redundant bool) {
 	switch c := cmd.(type) {
 	case *DeclareQueue:
 		if q, exists := s.Queue(c.Vhost, c.Name); exists {
@@ -23,7 +23,7 @@ func (s *State) Redundant(cmd Command) (r Result, redundant bool) {
 	return r, redundant && r.Err == nil
 }
 
-// OnlyAdds reports whether every command that is Redundant before cmd is still redundant after it. It recognises only frequent or urgent
+// OnlyAdds reports whether every command that is IsRedundant before cmd is still redundant after it. It recognises only frequent or urgent
 // commands, and returns false for all others.
 func OnlyAdds(cmd Command) bool {
 	switch c := cmd.(type) {
@@ -40,25 +40,25 @@ func OnlyAdds(cmd Command) bool {
 	return false
 }
 
-// Twin is the key that twins share. Twins are commands of which only the first to succeed has an effect, however late the others arrive.
-type Twin struct {
+// DedupKey is the key that twins share. Twins are commands of which only the first to succeed has an effect, however late the others arrive.
+type DedupKey struct {
 	command uint16
 	queue   uint64
 }
 
-// TwinOf returns a command's Twin key, and reports whether the command can have twins.
-func TwinOf(cmd Command) (Twin, bool) {
+// DedupKeyOf returns a command's DedupKey key, and reports whether the command can have twins.
+func DedupKeyOf(cmd Command) (DedupKey, bool) {
 	switch c := cmd.(type) {
 	case *DeleteQueue:
-		return Twin{numDeleteQueue, c.ID}, c.ID != 0
+		return DedupKey{numDeleteQueue, c.ID}, c.ID != 0
 	case *SetHadConsumers:
-		return Twin{numSetHadConsumers, c.Queue}, true
+		return DedupKey{numSetHadConsumers, c.Queue}, true
 	}
-	return Twin{}, false
+	return DedupKey{}, false
 }
 
-// AfterTwin is the result of a command whose twin has succeeded at index.
-func AfterTwin(cmd Command, index uint64) (r Result) {
+// DuplicateResult is the result of a command whose twin has succeeded at index.
+func DuplicateResult(cmd Command, index uint64) (r Result) {
 	if c, deletes := cmd.(*DeleteQueue); deletes {
 		r = refused(CodeNotFound, KindQueue, c.Vhost, c.Name)
 	}

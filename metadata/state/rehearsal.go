@@ -2,12 +2,12 @@ package state
 
 import "warren/metadata/placement"
 
-// Rehearsal is a private copy of the records of all nodes and of some queues. It simulates failures and operators' commands with the same
+// Simulation is a private copy of the records of all nodes and of some queues. It simulates failures and operators' commands with the same
 // code as Apply. Package forecast is built on it.
-type Rehearsal struct{ s *State }
+type Simulation struct{ s *State }
 
-// NewRehearsal returns a Rehearsal that starts from the given records. It shares the records, and does not change them.
-func NewRehearsal(nodes []*Node, features []string, queues []*Queue) *Rehearsal {
+// NewSimulation returns a Simulation that starts from the given records. It shares the records, and does not change them.
+func NewSimulation(nodes []*Node, features []string, queues []*Queue) *Simulation {
 	s := New()
 	s.features = features
 	for _, n := range nodes {
@@ -18,17 +18,17 @@ func NewRehearsal(nodes []*Node, features []string, queues []*Queue) *Rehearsal 
 		s.putQueue(q)
 		s.index = max(s.index, q.ViewVersion) // view versions are Raft indexes, and must keep growing
 	}
-	return &Rehearsal{s}
+	return &Simulation{s}
 }
 
 // nextIndex returns the index for the next command that is tried out.
-func (r *Rehearsal) nextIndex() uint64 {
+func (r *Simulation) nextIndex() uint64 {
 	r.s.index++
 	return r.s.index
 }
 
 // Close declares the named nodes down, all at once. Nodes that are not up are ignored.
-func (r *Rehearsal) Close(reason Reason, names ...string) {
+func (r *Simulation) Close(reason Reason, names ...string) {
 	var down []DownNode
 	for _, name := range names {
 		if n, known := tableGet(&r.s.nodes, name); known && n.Status.Up() {
@@ -41,16 +41,16 @@ func (r *Rehearsal) Close(reason Reason, names ...string) {
 }
 
 // Drain puts a node into maintenance.
-func (r *Rehearsal) Drain(node string) {
+func (r *Simulation) Drain(node string) {
 	r.s.setDraining(r.nextIndex(), &SetDraining{Node: node, On: true})
 }
 
 // Forget removes a node that is not up.
-func (r *Rehearsal) Forget(node string) { r.s.forgetNode(r.nextIndex(), &ForgetNode{Node: node}) }
+func (r *Simulation) Forget(node string) { r.s.forgetNode(r.nextIndex(), &ForgetNode{Node: node}) }
 
 // DeleteMember removes a node's copy of a quorum queue or stream. If that copy is the master, the master is moved first. A step that Apply
 // would refuse changes nothing.
-func (r *Rehearsal) DeleteMember(queue uint64, node string) {
+func (r *Simulation) DeleteMember(queue uint64, node string) {
 	q, known := largeGet(&r.s.queues, queue)
 	if !known {
 		return
@@ -62,22 +62,22 @@ func (r *Rehearsal) DeleteMember(queue uint64, node string) {
 }
 
 // Nodes are the nodes as they are now, by name.
-func (r *Rehearsal) Nodes() []*Node { return tableAll(&r.s.nodes) }
+func (r *Simulation) Nodes() []*Node { return tableAll(&r.s.nodes) }
 
 // Queue is a queue as it is now; nil if it was deleted.
-func (r *Rehearsal) Queue(id uint64) *Queue {
+func (r *Simulation) Queue(id uint64) *Queue {
 	q, _ := largeGet(&r.s.queues, id)
 	return q
 }
 
-// NewHome is the node that should get a copy of the queue in place of one that leaves; ok is false if none can.
-func (q *Queue) NewHome(nodes []placement.Node) (node string, ok bool) {
+// ReplacementNode is the node that should get a copy of the queue in place of one that leaves; ok is false if none can.
+func (q *Queue) ReplacementNode(nodes []placement.Node) (node string, ok bool) {
 	return placement.StandIn(q.copies(), nodes)
 }
 
 // Recover simulates the recovery of the cluster from the node self alone: all nodes fail together, self starts again, and the other nodes
 // are forgotten. hasCopies is false if self starts on a different disk, without the copies that the records list for it.
-func (r *Rehearsal) Recover(self string, hasCopies bool) {
+func (r *Simulation) Recover(self string, hasCopies bool) {
 	s := r.s
 	var names []string
 	for _, n := range tableAll(&s.nodes) {
@@ -88,7 +88,7 @@ func (r *Rehearsal) Recover(self string, hasCopies bool) {
 	if !known {
 		return
 	}
-	up := &NodeUp{Node: self, Incarnation: n.Incarnation + 1, Before: n.Incarnation, Witness: n.Witness}
+	up := &NodeUp{Node: self, Incarnation: n.Incarnation + 1, EndedIncarnation: n.Incarnation, Witness: n.Witness}
 	up.Versions.Features = s.features
 	s.nodeUp(r.nextIndex(), up)
 	for _, was := range largeAll(&s.queues) {

@@ -14,7 +14,7 @@ func (s *State) deferPromotion(q, was *Queue, down []DownNode) (deferred bool) {
 	}
 	// returns reports whether the node of a complete copy is up, or still answers. The complete copies are those that vouched before the
 	// failure, and the reserve.
-	returns := func(complete Place) bool {
+	returns := func(complete NodeIncarnation) bool {
 		m := q.member(complete.Node)
 		if m == nil {
 			return false
@@ -35,9 +35,9 @@ func (s *State) deferPromotion(q, was *Queue, down []DownNode) (deferred bool) {
 // none, or if a complete copy is back.
 func (q *Queue) Fallback() string {
 	for _, node := range q.Fallbacks {
-		// A joining member's node is up. always says that the policy still allows a promotion with a loss, and hasCandidate that a complete
+		// A joining member's node is up. allowsUnsyncedPromotion says that the policy still allows a promotion with a loss, and hasCandidate that a complete
 		// copy is back.
-		if m := q.member(node); m != nil && m.State == MemberJoining && q.always(ReasonFailure) && !q.hasCandidate() {
+		if m := q.member(node); m != nil && m.State == MemberJoining && q.allowsUnsyncedPromotion(ReasonFailure) && !q.hasCandidate() {
 			return node
 		}
 	}

@@ -38,7 +38,7 @@ func TestEditsOfPoliciesAgreeWithAFullMatch(t *testing.T) {
 		} else {
 			m.ok(set)
 		}
-		full := Gather(set, m.s)
+		full := BeginPreparation(set, m.s)
 		full.check = never
 		if plan, err := full.plan(); err != nil || len(plan.Queues)+len(plan.Exchanges) > 0 {
 			t.Fatalf("after step %d, a full match changes %+v, %v", step, plan, err)

@@ -365,14 +365,14 @@ func TestNodesPolicyMovesMaster(t *testing.T) {
 	m.policy("ha", "^", `{"ha-mode":"nodes","ha-params":["b","c"]}`)
 	m.expect(q.ID, "running a e1: a+ b. c.")
 	m.ready(q.ID, "b")
-	if _, ok := m.queue(q.ID).MoveTo(anyNode); ok {
+	if _, ok := m.queue(q.ID).MasterMoveTarget(anyNode); ok {
 		t.Error("moves to one that is not synchronised")
 	}
 	m.synchronised(q.ID, "b")
-	if to, ok := m.queue(q.ID).MoveTo(func(node string) bool { return node != "b" }); ok {
+	if to, ok := m.queue(q.ID).MasterMoveTarget(func(node string) bool { return node != "b" }); ok {
 		t.Errorf("the master is to move to %s, although b takes no masters", to)
 	}
-	if to, ok := m.queue(q.ID).MoveTo(anyNode); to != "b" || !ok {
+	if to, ok := m.queue(q.ID).MasterMoveTarget(anyNode); to != "b" || !ok {
 		t.Errorf("MoveTo = %q, %v", to, ok)
 	}
 	m.ok(&TransferMaster{Queue: q.ID, Epoch: 1, To: "b"})

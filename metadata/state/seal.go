@@ -28,11 +28,11 @@ const (
 	SealSuperseded = "superseded"
 )
 
-// Set reports whether the cluster is sealed.
-func (s Seal) Set() bool { return s != Seal{} }
+// IsSet reports whether the cluster is sealed.
+func (s Seal) IsSet() bool { return s != Seal{} }
 
-// Why returns a clause for operators that says why the cluster is sealed.
-func (s Seal) Why() string {
+// Reason returns a clause for operators that says why the cluster is sealed.
+func (s Seal) Reason() string {
 	switch s.Role {
 	case SealFilling:
 		return fmt.Sprintf("it is taking over from the cluster of %s", s.PartnerNode)
@@ -65,8 +65,8 @@ func (s *State) swapSeal(c *SwapSeal) Result {
 	case now == c.Now:
 		return Result{}
 	case now != c.Was:
-		return stale(KindParameter, "", SealParameter, "somebody else has changed the seal")
-	case c.Now.Set():
+		return staleError(KindParameter, "", SealParameter, "somebody else has changed the seal")
+	case c.Now.IsSet():
 		value, _ := json.Marshal(c.Now) // marshalling strings cannot fail
 		tablePut(&s.globals, SealParameter, &Global{Name: SealParameter, Value: string(value)})
 	default:

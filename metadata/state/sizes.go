@@ -11,55 +11,55 @@ import (
 func CheckSizes(cmd Command) error {
 	switch c := cmd.(type) {
 	case *DeclareQueue:
-		return checkObject(KindQueue, c.Name, bounds.Bytes("the argument table", c.Arguments, bounds.Arguments))
+		return checkObject(KindQueue, c.Name, bounds.CheckLength("the argument table", c.Arguments, bounds.MaxArguments))
 	case *AlterQueue:
-		return checkObject(KindQueue, c.Name, bounds.Bytes("the argument table", c.To.Arguments, bounds.Arguments))
+		return checkObject(KindQueue, c.Name, bounds.CheckLength("the argument table", c.To.Arguments, bounds.MaxArguments))
 	case *DeclareExchange:
-		return checkObject(KindExchange, c.Name, bounds.Bytes("the argument table", c.Arguments, bounds.Arguments))
+		return checkObject(KindExchange, c.Name, bounds.CheckLength("the argument table", c.Arguments, bounds.MaxArguments))
 	case *Bind:
-		return checkObject(KindExchange, c.Binding.Source, bounds.Bytes("the routing key", c.Binding.RoutingKey, bounds.ShortName),
-			bounds.Bytes("the argument table", c.Binding.Arguments, bounds.Arguments))
+		return checkObject(KindExchange, c.Binding.Source, bounds.CheckLength("the routing key", c.Binding.RoutingKey, bounds.MaxShortName),
+			bounds.CheckLength("the argument table", c.Binding.Arguments, bounds.MaxArguments))
 	case *SetPolicy:
 		return checkObject(KindPolicy, c.Policy.Name, checkPatterns(c.Policy.Pattern))
 	case *AddVhost:
 		return checkObject(KindVhost, c.Name)
 	case *PutVhost:
-		return checkObject(KindVhost, c.Name, checkTags(c.Tags), bounds.Bytes("the description", c.Description, bounds.Text),
-			bounds.Bytes("the default queue type", c.DefaultQueueType, bounds.Name))
+		return checkObject(KindVhost, c.Name, checkTags(c.Tags), bounds.CheckLength("the description", c.Description, bounds.MaxText),
+			bounds.CheckLength("the default queue type", c.DefaultQueueType, bounds.Name))
 	case *PutUser:
-		return checkObject(KindUser, c.User.Name, checkTags(c.User.Tags), bounds.Bytes("the password hash", c.User.PasswordHash, bounds.Text))
+		return checkObject(KindUser, c.User.Name, checkTags(c.User.Tags), bounds.CheckLength("the password hash", c.User.PasswordHash, bounds.MaxText))
 	case *SetUserTags:
 		return checkObject(KindUser, c.Name, checkTags(c.Tags))
 	case *SetUserPassword:
-		return checkObject(KindUser, c.Name, bounds.Bytes("the password hash", c.PasswordHash, bounds.Text))
+		return checkObject(KindUser, c.Name, bounds.CheckLength("the password hash", c.PasswordHash, bounds.MaxText))
 	case *SetPermission:
 		return checkObject(KindUser, c.Permission.User, checkPatterns(c.Permission.Configure, c.Permission.Write, c.Permission.Read))
 	case *SetTopicPermission:
 		return checkObject(KindUser, c.Permission.User, checkPatterns(c.Permission.Write, c.Permission.Read),
-			bounds.Bytes("the name of the exchange", c.Permission.Exchange, bounds.ShortName))
+			bounds.CheckLength("the name of the exchange", c.Permission.Exchange, bounds.MaxShortName))
 	case *SetGlobalParameter:
 		if c.Name == ClusterNameParameter { // the name is sent to every client in the first frame
-			return checkObject(KindParameter, c.Name, bounds.Bytes("the cluster name", c.Text, bounds.Name))
+			return checkObject(KindParameter, c.Name, bounds.CheckLength("the cluster name", c.Text, bounds.Name))
 		}
-		return checkObject(KindParameter, c.Name, bounds.JSON("the value", c.Value))
+		return checkObject(KindParameter, c.Name, bounds.CheckJSON("the value", c.Value))
 	case *SetParameter:
-		return checkObject(KindParameter, c.Name, bounds.JSON("the value", c.Value))
+		return checkObject(KindParameter, c.Name, bounds.CheckJSON("the value", c.Value))
 	}
 	return nil
 }
 
 // checkObject checks an object's name, and turns the first error of its other checks into a refusal.
 func checkObject(kind Kind, name string, others ...error) error {
-	err := cmp.Or(bounds.Bytes("the name", name, bounds.Name), cmp.Or(others...))
+	err := cmp.Or(bounds.CheckLength("the name", name, bounds.Name), cmp.Or(others...))
 	if err == nil {
 		return nil
 	}
-	return &Error{Code: CodeInvalid, Kind: kind, Name: bounds.Clip(name, bounds.ShortName), Detail: err.Error()}
+	return &Error{Code: CodeInvalid, Kind: kind, Name: bounds.Clip(name, bounds.MaxShortName), Detail: err.Error()}
 }
 
 func checkPatterns(patterns ...string) error {
 	for _, p := range patterns {
-		if err := bounds.Bytes("the pattern", p, bounds.Pattern); err != nil {
+		if err := bounds.CheckLength("the pattern", p, bounds.MaxPattern); err != nil {
 			return err
 		}
 	}
@@ -67,11 +67,11 @@ func checkPatterns(patterns ...string) error {
 }
 
 func checkTags(tags []string) error {
-	if len(tags) > bounds.Tags {
-		return &bounds.Error{What: "the list of tags", Unit: "entries", Limit: bounds.Tags}
+	if len(tags) > bounds.MaxTags {
+		return &bounds.Error{What: "the list of tags", Unit: "entries", Limit: bounds.MaxTags}
 	}
 	for _, tag := range tags {
-		if err := bounds.Bytes("a tag", tag, bounds.Name); err != nil {
+		if err := bounds.CheckLength("a tag", tag, bounds.Name); err != nil {
 			return err
 		}
 	}

@@ -53,8 +53,8 @@ type Image struct{ snap snapshot }
 func (s *State) Image() *Image {
 	im := &Image{snapshot{Index: s.index, ClusterID: s.clusterID, ClusterName: s.clusterName,
 		Nodes: tableAll(&s.nodes), Vhosts: largeAll(&s.vhosts), Users: largeAll(&s.users), Permissions: largeAll(&s.permissions),
-		Exchanges: largeAll(&s.exchanges), Bindings: largeAll(&s.bindings), Policies: tableAll(&s.policies), Operators: tableAll(&s.operators),
-		Queues: largeAll(&s.queues), Topics: tableAll(&s.topics), VhostLimits: tableAll(&s.vhostLimits), UserLimits: tableAll(&s.userLimits),
+		Exchanges: largeAll(&s.exchanges), Bindings: largeAll(&s.bindings), Policies: tableAll(&s.policies), Operators: tableAll(&s.operatorPolicies),
+		Queues: largeAll(&s.queues), Topics: tableAll(&s.topicPermissions), VhostLimits: tableAll(&s.vhostLimits), UserLimits: tableAll(&s.userLimits),
 		Globals: tableAll(&s.globals), Parameters: tableAll(&s.parameters), Features: s.Features(), LastQueue: s.lastQueue, Forgotten: s.forgotten}}
 	im.snap.Replays, im.snap.Expired = tableAll(&s.replays), s.ExpiredQueues()
 	im.snap.Calendar, im.snap.Tombstones, im.snap.Destroyed = s.calendar, s.Tombstones(), s.DestroyedQueues()
@@ -72,9 +72,9 @@ func (im *Image) WithClusterID(id string) *Image {
 	return im
 }
 
-// Recovered sets Queue.Recovered on all of the image's queues, because they may lack messages after the cluster's recovery
+// MarkRecovered sets Queue.Recovered on all of the image's queues, because they may lack messages after the cluster's recovery
 // (raftstore.Recover).
-func (im *Image) Recovered() *Image {
+func (im *Image) MarkRecovered() *Image {
 	queues := make([]*Queue, len(im.snap.Queues))
 	for i, q := range im.snap.Queues {
 		queues[i] = q.clone()
@@ -139,7 +139,7 @@ func (snap *snapshot) state() *State {
 		tablePut(&s.policies, key(p.Vhost, p.Name), p)
 	}
 	for _, p := range snap.Operators {
-		tablePut(&s.operators, key(p.Vhost, p.Name), p)
+		tablePut(&s.operatorPolicies, key(p.Vhost, p.Name), p)
 	}
 	for _, q := range snap.Queues {
 		largePut(&s.queues, q.ID, q)
@@ -161,7 +161,7 @@ func (s *State) loadOptionalParts(snap *snapshot) {
 		s.putTombstone(t)
 	}
 	for _, p := range snap.Topics {
-		tablePut(&s.topics, key(p.Vhost, p.User, p.Exchange), p)
+		tablePut(&s.topicPermissions, key(p.Vhost, p.User, p.Exchange), p)
 	}
 	for _, l := range snap.VhostLimits {
 		tablePut(&s.vhostLimits, l.Owner, l)

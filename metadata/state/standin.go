@@ -29,7 +29,7 @@ func (q *Queue) ConfirmsOnTwoDisks() bool {
 
 // FreeNode returns the node that AddStandIn would choose. ok is false if there is none, or if the queue's policy allows no stand-in.
 func (s *State) FreeNode(q *Queue) (node string, ok bool) {
-	if rule := q.rule(); rule.Mode != placement.ModeExactly || rule.Count < 2 {
+	if rule := q.placementRule(); rule.Mode != placement.ModeExactly || rule.Count < 2 {
 		return "", false
 	}
 	return placement.StandIn(q.copies(), s.placementNodes())
@@ -55,7 +55,7 @@ func (s *State) addStandIn(index uint64, c *AddStandIn) Result {
 
 // NeedsReplacement reports whether ReplaceMirror would give the member a permanent stand-in, provided that a node is free.
 func (q *Queue) NeedsReplacement(m Member) bool {
-	rule := q.rule()
+	rule := q.placementRule()
 	if q.Status != QueueRunning || rule.Mode != placement.ModeExactly || m.State != MemberAway || m.Leaving || m.Temporary {
 		return false
 	}
@@ -71,7 +71,7 @@ func (q *Queue) HasAllCopiesUp() bool {
 			up++
 		}
 	}
-	return up >= q.rule().Count
+	return up >= q.placementRule().Count
 }
 
 // replaceMirror gives a member that is away a permanent stand-in. A temporary stand-in that is up becomes the permanent one; otherwise
@@ -86,11 +86,11 @@ func (s *State) replaceMirror(index uint64, c *ReplaceMirror) Result {
 	if !q.NeedsReplacement(away) || (release8 && q.HasAllCopiesUp()) {
 		return staleForQueue(q, "%s is not away without a stand-in", c.Node)
 	}
-	// If the absent member was to be filled with the backlog automatically (Filled), so is its stand-in. That rule needs the feature flag
+	// If the absent member was to be filled with the backlog automatically (AutoSync), so is its stand-in. That rule needs the feature flag
 	// of version 0.8.
-	filled := away.Filled && release8
+	filled := away.AutoSync && release8
 	if m := q.firstTemporaryMemberUp(); m != nil {
-		m.Temporary, m.Replaces, m.Filled = false, c.Node, m.Filled || filled
+		m.Temporary, m.Replaces, m.AutoSync = false, c.Node, m.AutoSync || filled
 		s.assign(q) // the stand-in may be synchronised already
 		s.publish(index, q)
 		return r
@@ -100,7 +100,7 @@ func (s *State) replaceMirror(index uint64, c *ReplaceMirror) Result {
 		return noNodeRefusal(q, "no node is left for a replacement of "+c.Node)
 	}
 	n, _ := tableGet(&s.nodes, name)
-	q.Members = append(q.Members, Member{Node: name, Incarnation: n.Incarnation, State: MemberJoining, Replaces: c.Node, Filled: filled})
+	q.Members = append(q.Members, Member{Node: name, Incarnation: n.Incarnation, State: MemberJoining, Replaces: c.Node, AutoSync: filled})
 	s.publish(index, q)
 	return r
 }
@@ -135,7 +135,7 @@ func (q *Queue) reviewStandIns() {
 			q.Members[i].Replaces, q.Members[i].Temporary = "", true
 		}
 	}
-	rule := q.rule()
+	rule := q.placementRule()
 	if rule.Mode != placement.ModeExactly {
 		for i := range q.Members {
 			q.Members[i].Temporary = false
@@ -144,10 +144,10 @@ func (q *Queue) reviewStandIns() {
 	for m := q.firstTemporaryMemberUp(); m != nil && q.permanentMemberCount() < rule.Count; m = q.firstTemporaryMemberUp() {
 		m.Temporary = false
 	}
-	// A member that is to be filled with the backlog automatically (Filled) takes a free place even while it is away. Otherwise placement
+	// A member that is to be filled with the backlog automatically (AutoSync) takes a free place even while it is away. Otherwise placement
 	// would give that place to a new mirror, which waits for sync_queue.
 	for i, m := range q.Members {
-		if m.Temporary && m.Filled && q.permanentMemberCount() < rule.Count {
+		if m.Temporary && m.AutoSync && q.permanentMemberCount() < rule.Count {
 			q.Members[i].Temporary = false
 		}
 	}

@@ -17,7 +17,7 @@ func newMachine8(t testing.TB, nodes ...string) *machine {
 
 func (m *machine) up8(node string, incarnation uint64) {
 	m.t.Helper()
-	m.ok(&NodeUp{Node: node, Incarnation: incarnation, Before: incarnation - 1, Versions: Versions{Features: SupportedFeatures()}})
+	m.ok(&NodeUp{Node: node, Incarnation: incarnation, EndedIncarnation: incarnation - 1, Versions: Versions{Features: SupportedFeatures()}})
 }
 
 // expectThat compares the nodes of the members that have a property.
@@ -34,7 +34,7 @@ func (m *machine) expectThat(id uint64, what string, has func(Member) bool, want
 	}
 }
 
-func isFilled(m Member) bool    { return m.Filled }
+func isFilled(m Member) bool    { return m.AutoSync }
 func isTemporary(m Member) bool { return m.Temporary }
 
 // withStandIn returns a queue with two copies whose mirror b is away, and for which c stands in.
@@ -101,8 +101,8 @@ func TestFilledReplacementKeepsAFreePlaceWhileItIsAway(t *testing.T) {
 	m.ok(&ReplaceMirror{Queue: id, Node: "b"})
 	q := m.queue(id).clone()
 	q.Members = []Member{
-		{Node: "b", State: MemberUp, Synchronised: true, Filled: true},
-		{Node: "c", State: MemberAway, Filled: true, Replaces: "b"},
+		{Node: "b", State: MemberUp, Synchronised: true, AutoSync: true},
+		{Node: "c", State: MemberAway, AutoSync: true, Replaces: "b"},
 	}
 	q.reviewStandIns()
 	if c := q.member("c"); c.Temporary || c.Replaces != "" {

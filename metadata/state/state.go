@@ -10,32 +10,32 @@ import (
 // State is the replicated metadata of a cluster. Only Apply changes it, and it is not safe for concurrent use. The trailing comment on a
 // table lists the parts of its key.
 type State struct {
-	index       uint64 // Raft index of the newest command applied
-	clusterID   string
-	clusterName string
-	nodes       table[string, *Node]
-	vhosts      largeTable[string, *Vhost]
-	users       largeTable[string, *User]
-	permissions largeTable[string, *Permission] // vhost, user
-	exchanges   largeTable[string, *Exchange]   // vhost, name
-	bindings    largeTable[string, *Binding]    // vhost, source, kind, destination, routing key, arguments
-	replays     table[string, *replay]          // bindings that are still owed their history; keyed like bindings
-	policies    table[string, *Policy]          // vhost, name
-	operators   table[string, *Policy]          // operator policies: vhost, name
-	queues      largeTable[uint64, *Queue]
-	sessions    table[uint64, *session]         // the remembered results of each proposing process
-	topics      table[string, *TopicPermission] // vhost, user, exchange
-	vhostLimits table[string, *Limits]
-	userLimits  table[string, *Limits]
-	globals     table[string, *Global]
-	parameters  table[string, *Parameter] // vhost, component, name
-	features    []string                  // enabled flags, sorted
-	lastQueue   uint64                    // newest queue ID that is not the index of its command (Import)
-	forgotten   uint64                    // see ForgottenIncarnation
-	expired     []uint64                  // see ExpiredQueues
-	calendar    clock.Calendar
-	tombstones  table[uint64, *Tombstone]
-	destroyed   []uint64 // see DestroyedQueues
+	index            uint64 // Raft index of the newest command applied
+	clusterID        string
+	clusterName      string
+	nodes            table[string, *Node]
+	vhosts           largeTable[string, *Vhost]
+	users            largeTable[string, *User]
+	permissions      largeTable[string, *Permission] // vhost, user
+	exchanges        largeTable[string, *Exchange]   // vhost, name
+	bindings         largeTable[string, *Binding]    // vhost, source, kind, destination, routing key, arguments
+	replays          table[string, *replay]          // bindings that are still owed their history; keyed like bindings
+	policies         table[string, *Policy]          // vhost, name
+	operatorPolicies table[string, *Policy]          // operator policies: vhost, name
+	queues           largeTable[uint64, *Queue]
+	sessions         table[uint64, *session]         // the remembered results of each proposing process
+	topicPermissions table[string, *TopicPermission] // vhost, user, exchange
+	vhostLimits      table[string, *Limits]
+	userLimits       table[string, *Limits]
+	globals          table[string, *Global]
+	parameters       table[string, *Parameter] // vhost, component, name
+	features         []string                  // enabled flags, sorted
+	lastQueue        uint64                    // newest queue ID that is not the index of its command (Import)
+	forgotten        uint64                    // see ForgottenIncarnation
+	expired          []uint64                  // see ExpiredQueues
+	calendar         clock.Calendar
+	tombstones       table[uint64, *Tombstone]
+	destroyed        []uint64 // see DestroyedQueues
 
 	// The fields below are derived from those above, and are not in snapshots.
 	bindingsTo largeTable[string, *Binding] // vhost, kind, destination, source, routing key, arguments
@@ -215,12 +215,12 @@ func (s *State) dropBindingAlone(b *Binding) {
 	s.changes = append(s.changes, Change{Kind: BindingRemoved, Vhost: b.Vhost, Binding: b})
 }
 
-// clone returns a copy of the record in which Members, LastSynchronised, Reserve and Late may be changed. The other slices are shared, and must be
+// clone returns a copy of the record in which Members, LastSynchronised, Reserve and LateCopies may be changed. The other slices are shared, and must be
 // copied before they are written to.
 func (q *Queue) clone() *Queue {
 	c := *q
 	c.Members = slices.Clone(q.Members)
 	c.LastSynchronised, c.Reserve = slices.Clone(q.LastSynchronised), slices.Clone(q.Reserve)
-	c.Late = slices.Clone(q.Late)
+	c.LateCopies = slices.Clone(q.LateCopies)
 	return &c
 }

@@ -58,14 +58,14 @@ func (s *State) deleteVhost(index uint64, c *DeleteVhost) Result {
 		return Result{Err: err}
 	}
 	var tombstone *Tombstone
-	if c.Keep != nil && !c.ForGood && s.FeatureEnabled(FeatureRelease8) {
+	if c.Keep != nil && !c.Permanent && s.FeatureEnabled(FeatureRelease8) {
 		tombstone = s.keepVhost(index, v, *c.Keep)
 	}
 	for _, t := range s.tombstonesIn(c.Name) { // none are left if the virtual host is kept
-		s.endTombstone(t, c.ForGood)
+		s.endTombstone(t, c.Permanent)
 	}
 	for _, q := range s.VhostQueues(c.Name) {
-		if c.ForGood {
+		if c.Permanent {
 			s.noteDestroyed(q)
 		}
 		s.dropQueue(q)
@@ -151,14 +151,14 @@ func (s *State) declareExchange(index uint64, c *DeclareExchange) Result {
 		return redeclareExchange(x, c)
 	}
 	if v.PolicyVersion != c.PolicyVersion {
-		return stale(KindExchange, c.Vhost, c.Name, "policies are at %d, not %d", v.PolicyVersion, c.PolicyVersion)
+		return staleError(KindExchange, c.Vhost, c.Name, "policies are at %d, not %d", v.PolicyVersion, c.PolicyVersion)
 	}
 	effective, ok := s.effective(c.Vhost, c.Match)
 	if !ok {
-		return stale(KindExchange, c.Vhost, c.Name, "its policies do not exist")
+		return staleError(KindExchange, c.Vhost, c.Name, "its policies do not exist")
 	}
 	x := &Exchange{Vhost: c.Vhost, Name: c.Name, Type: c.Type, Durable: c.Durable, AutoDelete: c.AutoDelete, Internal: c.Internal,
-		Arguments: c.Arguments, Compared: c.Compared, Effective: effective}
+		Arguments: c.Arguments, EquivalenceArgs: c.EquivalenceArgs, Effective: effective}
 	x.setMatch(c.Match)
 	s.objectCreated(index, v)
 	s.putExchange(x, ExchangeCreated)
@@ -175,7 +175,7 @@ func redeclareExchange(x *Exchange, c *DeclareExchange) Result {
 			return inequivalent(KindExchange, c.Vhost, c.Name, f.key, "'"+f.have+"'", "'"+f.want+"'")
 		}
 	}
-	r, _ := compareArguments(KindExchange, c.Vhost, c.Name, x.Compared, c.Compared)
+	r, _ := compareArguments(KindExchange, c.Vhost, c.Name, x.EquivalenceArgs, c.EquivalenceArgs)
 	return r
 }
 

@@ -36,7 +36,7 @@ func TestInitCluster(t *testing.T) {
 func TestInequivalent(t *testing.T) {
 	m := newMachine(t, "a")
 	ttl := func(typ, v string) []Argument { return []Argument{{"x-message-ttl", typ, v}} }
-	d := DeclareQueue{Vhost: "/", Name: "q", Durable: true, Node: "a", Compared: ttl("signedint", "1000")}
+	d := DeclareQueue{Vhost: "/", Name: "q", Durable: true, Node: "a", EquivalenceArgs: ttl("signedint", "1000")}
 	first := m.ok(&d)
 	if !first.Created {
 		t.Error("not created")
@@ -45,7 +45,7 @@ func TestInequivalent(t *testing.T) {
 		t.Errorf("declared again: %+v", again)
 	}
 	wide := d
-	wide.Compared = ttl("long", "1000")
+	wide.EquivalenceArgs = ttl("long", "1000")
 	m.ok(&wide)
 	for _, c := range []struct {
 		change func(*DeclareQueue)
@@ -53,13 +53,17 @@ func TestInequivalent(t *testing.T) {
 	}{
 		{func(d *DeclareQueue) { d.Durable = false }, "inequivalent arg 'durable' for queue 'q' in vhost '/': received 'false' but current is 'true'"},
 		{func(d *DeclareQueue) { d.AutoDelete = true }, "inequivalent arg 'auto_delete' for queue 'q' in vhost '/': received 'true' but current is 'false'"},
-		{func(d *DeclareQueue) { d.Compared = ttl("signedint", "5") }, "inequivalent arg 'x-message-ttl' for queue 'q' in vhost '/': received '5' but current is '1000'"},
-		{func(d *DeclareQueue) { d.Compared = nil }, "inequivalent arg 'x-message-ttl' for queue 'q' in vhost '/': received none but current is the value '1000' of type 'signedint'"},
-		{func(d *DeclareQueue) { d.Compared = append([]Argument{{"x-expires", "signedint", "9"}}, d.Compared...) },
+		{func(d *DeclareQueue) { d.EquivalenceArgs = ttl("signedint", "5") }, "inequivalent arg 'x-message-ttl' for queue 'q' in vhost '/': received '5' but current is '1000'"},
+		{func(d *DeclareQueue) { d.EquivalenceArgs = nil }, "inequivalent arg 'x-message-ttl' for queue 'q' in vhost '/': received none but current is the value '1000' of type 'signedint'"},
+		{func(d *DeclareQueue) {
+			d.EquivalenceArgs = append([]Argument{{"x-expires", "signedint", "9"}}, d.EquivalenceArgs...)
+		},
 			"inequivalent arg 'x-expires' for queue 'q' in vhost '/': received the value '9' of type 'signedint' but current is none"},
-		{func(d *DeclareQueue) { d.Compared = []Argument{{"x-max-length", "byte", "9"}} },
+		{func(d *DeclareQueue) { d.EquivalenceArgs = []Argument{{"x-max-length", "byte", "9"}} },
 			"inequivalent arg 'x-message-ttl' for queue 'q' in vhost '/': received none but current is the value '1000' of type 'signedint'"},
-		{func(d *DeclareQueue) { d.Compared = append([]Argument{{"x-max-length", "byte", "9"}}, d.Compared...) },
+		{func(d *DeclareQueue) {
+			d.EquivalenceArgs = append([]Argument{{"x-max-length", "byte", "9"}}, d.EquivalenceArgs...)
+		},
 			"inequivalent arg 'x-max-length' for queue 'q' in vhost '/': received the value '9' of type 'byte' but current is none"},
 	} {
 		other := d
@@ -140,11 +144,11 @@ func TestStaleMatches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	declare, err := Gather(&DeclareQueue{Vhost: "/", Name: "q", Durable: true, Node: "a"}, m.s).Complete(never)
+	declare, err := BeginPreparation(&DeclareQueue{Vhost: "/", Name: "q", Durable: true, Node: "a"}, m.s).Complete(never)
 	if err != nil {
 		t.Fatal(err)
 	}
-	set, err := Gather(&SetPolicy{Policy: Policy{Vhost: "/", Name: "p", Pattern: "^", ApplyTo: policy.ApplyToAll, Definition: d}}, m.s).Complete(never)
+	set, err := BeginPreparation(&SetPolicy{Policy: Policy{Vhost: "/", Name: "p", Pattern: "^", ApplyTo: policy.ApplyToAll, Definition: d}}, m.s).Complete(never)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +176,7 @@ func applyRaw(m *machine, cmd Command) Result {
 func TestPatternThatExplodes(t *testing.T) {
 	m := newMachine(t, "a")
 	m.policy("p", "^(a+)+$", `{"message-ttl":1}`)
-	p := Gather(&DeclareQueue{Vhost: "/", Name: strings.Repeat("a", 40) + "!", Node: "a"}, m.s)
+	p := BeginPreparation(&DeclareQueue{Vhost: "/", Name: strings.Repeat("a", 40) + "!", Node: "a"}, m.s)
 	if _, err := p.Complete(never); !errors.Is(err, ErrPattern) {
 		t.Errorf("got %v", err)
 	}
@@ -182,7 +186,7 @@ func TestPatternThatExplodes(t *testing.T) {
 func TestRepeatedRequest(t *testing.T) {
 	m := newMachine(t, "a")
 	apply := func(cmd Command, req Request) Result {
-		if p := Gather(cmd, m.s); p != nil {
+		if p := BeginPreparation(cmd, m.s); p != nil {
 			var err error
 			if cmd, err = p.Complete(never); err != nil {
 				t.Fatal(err)

@@ -28,6 +28,6 @@ func (q *Queue) promoteTornToVoucher() {
 	}
 	i := max(0, slices.IndexFunc(q.Torn, func(node string) bool { return q.member(node).State != MemberAway }))
 	m := q.member(q.Torn[i])
-	q.LastSynchronised = []Place{{m.Node, m.Incarnation}}
+	q.LastSynchronised = []NodeIncarnation{{m.Node, m.Incarnation}}
 	q.Torn = slices.Delete(q.Torn, i, i+1)
 }

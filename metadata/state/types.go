@@ -106,7 +106,7 @@ type Permission struct {
 }
 
 // Argument is a declaration argument that must be the same when the object is declared again. Queues and exchanges keep these in their
-// field Compared. The proposer renders the value as text, because this package does not know AMQP's field types.
+// field EquivalenceArgs. The proposer renders the value as text, because this package does not know AMQP's field types.
 type Argument struct {
 	Key  string `msgpack:"k"`
 	Type string `msgpack:"t"` // RabbitMQ's name of the type: longstr, signedint, long, bool, …
@@ -115,19 +115,19 @@ type Argument struct {
 
 // Exchange is an exchange. Immutable.
 type Exchange struct {
-	Vhost          string            `msgpack:"v"`
-	Name           string            `msgpack:"n"`
-	Type           string            `msgpack:"t"`
-	Durable        bool              `msgpack:"d"`
-	AutoDelete     bool              `msgpack:"a"`
-	Internal       bool              `msgpack:"i"`
-	Arguments      []byte            `msgpack:"g"` // opaque to this package
-	Compared       []Argument        `msgpack:"c"`
-	Policy         string            `msgpack:"p"`
-	OperatorPolicy string            `msgpack:"o"`
-	HasPolicy      bool              `msgpack:"hp"`
-	HasOperator    bool              `msgpack:"ho"`
-	Effective      policy.Definition `msgpack:"e"`
+	Vhost           string            `msgpack:"v"`
+	Name            string            `msgpack:"n"`
+	Type            string            `msgpack:"t"`
+	Durable         bool              `msgpack:"d"`
+	AutoDelete      bool              `msgpack:"a"`
+	Internal        bool              `msgpack:"i"`
+	Arguments       []byte            `msgpack:"g"` // opaque to this package
+	EquivalenceArgs []Argument        `msgpack:"c"`
+	Policy          string            `msgpack:"p"`
+	OperatorPolicy  string            `msgpack:"o"`
+	HasPolicy       bool              `msgpack:"hp"`
+	HasOperator     bool              `msgpack:"ho"`
+	Effective       policy.Definition `msgpack:"e"`
 }
 
 // Kind says what a binding leads to, or an error is about.
@@ -214,9 +214,9 @@ type Member struct {
 	State        MemberState `msgpack:"s"`
 	// Replaces names the away member that this one stands in for (ReplaceMirror).
 	Replaces string `msgpack:"r"`
-	// Filled means that the member has once been synchronised, or for another reason is filled with the backlog without an operator's
+	// AutoSync means that the member has once been synchronised, or for another reason is filled with the backlog without an operator's
 	// request (filling.go). Before FeatureRelease8 only stand-ins have this flag, which lets them keep their places.
-	Filled bool `msgpack:"f,omitempty"`
+	AutoSync bool `msgpack:"f,omitempty"`
 	// Temporary (FeatureRelease8): the member is a copy beyond those that the policy asks for. It is not filled with the backlog,
 	// and it leaves when the other members are synchronised (standin.go).
 	Temporary bool `msgpack:"tm,omitempty"`
@@ -229,8 +229,8 @@ type Member struct {
 	Leaving bool `msgpack:"l,omitempty"`
 }
 
-// Place identifies one incarnation (life) of a node.
-type Place struct {
+// NodeIncarnation identifies one incarnation (life) of a node.
+type NodeIncarnation struct {
 	Node        string `msgpack:"n"`
 	Incarnation uint64 `msgpack:"i"`
 }
@@ -257,16 +257,16 @@ func (s QueueStatus) String() string {
 // Queue is a queue and its replication. Immutable.
 type Queue struct {
 	// ID is the Raft index of the entry that created it. No other queue ever gets it, but a deleted queue may return with it (Undeletions).
-	ID           uint64     `msgpack:"id"`
-	Vhost        string     `msgpack:"v"`
-	Name         string     `msgpack:"n"`
-	Durable      bool       `msgpack:"d"`
-	AutoDelete   bool       `msgpack:"ad"`
-	Exclusive    bool       `msgpack:"x"`
-	Owner        Owner      `msgpack:"ow"`
-	Arguments    []byte     `msgpack:"g"` // opaque to this package
-	Compared     []Argument `msgpack:"c"`
-	HadConsumers bool       `msgpack:"hc"`
+	ID              uint64     `msgpack:"id"`
+	Vhost           string     `msgpack:"v"`
+	Name            string     `msgpack:"n"`
+	Durable         bool       `msgpack:"d"`
+	AutoDelete      bool       `msgpack:"ad"`
+	Exclusive       bool       `msgpack:"x"`
+	Owner           Owner      `msgpack:"ow"`
+	Arguments       []byte     `msgpack:"g"` // opaque to this package
+	EquivalenceArgs []Argument `msgpack:"c"`
+	HadConsumers    bool       `msgpack:"hc"`
 	// Incomplete (FeatureRelease5) means that the MQTT session of this queue has lost a subscription, and its client has not been told yet.
 	Incomplete bool `msgpack:"inc,omitempty"`
 
@@ -288,30 +288,30 @@ type Queue struct {
 	Members []Member `msgpack:"mb"`
 	// LastSynchronised lists the members that may recover the queue from their own disks; they are said to vouch for it. It is set when the
 	// queue goes down, and kept after RecoverQueue until the revived master acts (MasterActing).
-	LastSynchronised []Place `msgpack:"ls"`
+	LastSynchronised []NodeIncarnation `msgpack:"ls"`
 	// Unwritten lists the incarnations that have reported that their copies were never written. Written means that a damaged copy has
 	// reported that it has messages. Both apply only while the queue is down, and are cleared when it runs again.
-	Unwritten []Place `msgpack:"uw,omitempty"`
-	Written   bool    `msgpack:"wr,omitempty"`
+	Unwritten []NodeIncarnation `msgpack:"uw,omitempty"`
+	Written   bool              `msgpack:"wr,omitempty"`
 	// Empty (FeatureRelease3) are the members of a queue that is down which have returned without any message.
 	Empty []string `msgpack:"em,omitempty"`
 	// Torn (FeatureRelease3) are the nodes of a queue that is down whose copies have left LastSynchronised, and know exactly
 	// which messages they have lost.
 	Torn []string `msgpack:"torn,omitempty"`
-	// Late (FeatureRelease5) lists the copies that were absent when the queue was revived from disk. LateEnds counts the extra messages
+	// LateCopies (FeatureRelease5) lists the copies that were absent when the queue was revived from disk. LateEnds counts the extra messages
 	// that those copies turned out to have, and LateSalvaged counts how many of these were published again.
-	Late         []LateCopy `msgpack:"late,omitempty"`
+	LateCopies   []LateCopy `msgpack:"late,omitempty"`
 	LateEnds     []LateEnd  `msgpack:"ends,omitempty"`
 	LateSalvaged uint64     `msgpack:"salv,omitempty"`
 	// Missed is read only by nodes of 0.7.0 and older. It has the nodes that were in Empty when the queue last continued with a loss.
 	Missed []string `msgpack:"miss,omitempty"`
-	// GivenBack (FeatureRelease8) are the quarantined messages that have returned to the queue since its last loss, and Giver is the
+	// GivenBack (FeatureRelease8) are the quarantined messages that have returned to the queue since its last loss, and GiveBackNode is the
 	// node that is returning some now (giveback.go).
-	GivenBack []Span `msgpack:"gb,omitempty"`
-	Giver     *Place `msgpack:"gv,omitempty"`
-	// Vacancies (FeatureRelease8) counts the missing mirrors that, once added, are to be filled with the backlog without an operator's
+	GivenBack    []Span           `msgpack:"gb,omitempty"`
+	GiveBackNode *NodeIncarnation `msgpack:"gv,omitempty"`
+	// PendingAutoSyncMirrors (FeatureRelease8) counts the missing mirrors that, once added, are to be filled with the backlog without an operator's
 	// request (filling.go).
-	Vacancies int `msgpack:"vac,omitempty"`
+	PendingAutoSyncMirrors int `msgpack:"vac,omitempty"`
 	// Purge (FeatureRelease8) is the last purge that an absent copy may have missed.
 	Purge *Purge `msgpack:"pg,omitempty"`
 	// Fallbacks (FeatureRelease6) lists the unsynchronised mirrors, oldest first, whose promotion is deferred because a complete copy is
@@ -332,10 +332,10 @@ type Queue struct {
 	// Sources (FeatureRelease3) lists the exchanges to which the queue of a shovel or a federation link was once bound. Their permissions
 	// also apply to the queue, which may still hold their messages.
 	Sources []string `msgpack:"so,omitempty"`
-	// Former (FeatureRelease8) lists the declarations that the queue had before it was altered, oldest first. A client may still declare
+	// FormerDeclarations (FeatureRelease8) lists the declarations that the queue had before it was altered, oldest first. A client may still declare
 	// the queue in any of these ways. Altered is the Raft index of the last AlterQueue, or 0.
-	Former  []Declaration `msgpack:"fd,omitempty"`
-	Altered uint64        `msgpack:"al,omitempty"`
+	FormerDeclarations []Declaration `msgpack:"fd,omitempty"`
+	Altered            uint64        `msgpack:"al,omitempty"`
 	// Undeletions (FeatureRelease8) counts how often the queue has returned from a tombstone. UndeletedEpoch is the Epoch with which it
 	// has last returned, so the two epochs are equal until the queue gets a master again.
 	Undeletions    uint64 `msgpack:"ud,omitempty"`
@@ -350,7 +350,7 @@ type Queue struct {
 	Voters int `msgpack:"vo,omitempty"`
 	// Reserve lists the members that left the view when the queue fell below MinCopies, or later. They hold every confirmed message, since
 	// nothing was confirmed after they left. With FeatureRelease5, a durable classic queue has a reserve too.
-	Reserve []Place `msgpack:"rs,omitempty"`
+	Reserve []NodeIncarnation `msgpack:"rs,omitempty"`
 }
 
 // ViewMember is one member of a view.
@@ -390,7 +390,7 @@ func (q *Queue) MasterMember() (m Member, ok bool) {
 }
 
 // Mirrored says whether a mirroring policy applies, even if there is no mirror (such a queue has a ring, too).
-func (q *Queue) Mirrored() bool { return q.rule().Mode != "" }
+func (q *Queue) Mirrored() bool { return q.placementRule().Mode != "" }
 
 // Mirrors returns the nodes of the mirrors in the view, oldest first and without the master, and the synchronised ones among them.
 // list_queues shows these as slave_pids and synchronised_slave_pids.

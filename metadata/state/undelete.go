@@ -41,8 +41,8 @@ type UndeleteVhost struct {
 func (*UndeleteQueue) number() uint16 { return numUndeleteQueue }
 func (*UndeleteVhost) number() uint16 { return numUndeleteVhost }
 
-// Undeleted returns the record with which a command would bring a queue back, or the command's refusal. It changes nothing.
-func (s *State) Undeleted(c *UndeleteQueue) (*Queue, *Error) {
+// PreviewUndelete returns the record with which a command would bring a queue back, or the command's refusal. It changes nothing.
+func (s *State) PreviewUndelete(c *UndeleteQueue) (*Queue, *Error) {
 	t, kept := s.TombstoneOf(c.Deleted.Queue)
 	if !kept || t.ID != c.Deleted.Tombstone || t.Vhost != c.Vhost {
 		return nil, refused(CodeNotFound, KindDeletedQueue, c.Vhost, c.Name).Err
@@ -58,14 +58,14 @@ func (s *State) Undeleted(c *UndeleteQueue) (*Queue, *Error) {
 		return nil, r.Err
 	}
 	q := t.Queue(c.Deleted.Queue).Queue.clone()
-	q.Name, q.Arguments, q.Compared = c.Name, c.As.Arguments, c.As.Compared
+	q.Name, q.Arguments, q.EquivalenceArgs = c.Name, c.As.Arguments, c.As.EquivalenceArgs
 	q.setMatch(c.Match)
 	q.setEffective(s.effectiveOrNone(q.Vhost, q.match(), q.setMatch))
 	return q, nil
 }
 
 func (s *State) undeleteQueue(index uint64, c *UndeleteQueue) Result {
-	q, refusal := s.Undeleted(c)
+	q, refusal := s.PreviewUndelete(c)
 	if refusal != nil {
 		return Result{Err: refusal}
 	}
@@ -103,7 +103,7 @@ func (s *State) reviveDeleted(index uint64, q *Queue) Result {
 			m.Incarnation, m.State = n.Incarnation, MemberJoining
 		}
 	}
-	q.Reserve = slices.DeleteFunc(q.Reserve, func(p Place) bool { return q.member(p.Node) == nil })
+	q.Reserve = slices.DeleteFunc(q.Reserve, func(p NodeIncarnation) bool { return q.member(p.Node) == nil })
 	q.promoteTornToVoucher()
 	if q.member(q.Master) == nil {
 		q.Master, _ = q.nextMaster()
@@ -128,8 +128,8 @@ func (q *Queue) undeletedWithoutCopies() bool {
 // declareAnew creates an empty queue with the declaration of q, under a new ID.
 func (s *State) declareAnew(index uint64, q *Queue) Result {
 	r := s.declareQueue(index, &DeclareQueue{
-		Vhost: q.Vhost, Name: q.Name, Durable: true, Arguments: q.Arguments, Compared: q.Compared, DefaultLocator: placement.MinMasters,
-		GroupSize: q.GroupSize, Former: q.Former, Match: q.match(), PolicyVersion: s.policyVersion(q.Vhost),
+		Vhost: q.Vhost, Name: q.Name, Durable: true, Arguments: q.Arguments, EquivalenceArgs: q.EquivalenceArgs, DefaultLocator: placement.MinMasters,
+		GroupSize: q.GroupSize, FormerDeclarations: q.FormerDeclarations, Match: q.match(), PolicyVersion: s.policyVersion(q.Vhost),
 	})
 	if r.Created {
 		s.lastQueue = r.Queue // the queues of a virtual host share one index; see newQueueID
@@ -179,7 +179,7 @@ func (s *State) restoreDefinitions(index uint64, d *VhostDefinitions) {
 		tablePut(&s.policies, key(p.Vhost, p.Name), p)
 	}
 	for _, p := range d.Operators {
-		tablePut(&s.operators, key(p.Vhost, p.Name), p)
+		tablePut(&s.operatorPolicies, key(p.Vhost, p.Name), p)
 	}
 	for _, x := range d.Exchanges {
 		s.putExchange(x, ExchangeCreated)
@@ -189,7 +189,7 @@ func (s *State) restoreDefinitions(index uint64, d *VhostDefinitions) {
 		largePut(&s.permissions, key(p.Vhost, p.User), p)
 	}
 	for _, p := range d.Topics {
-		tablePut(&s.topics, key(p.Vhost, p.User, p.Exchange), p)
+		tablePut(&s.topicPermissions, key(p.Vhost, p.User, p.Exchange), p)
 	}
 	s.changes = append(s.changes, Change{Kind: PoliciesChanged, Vhost: v.Name}, Change{Kind: UsersChanged})
 	for _, was := range d.Parameters {

@@ -16,12 +16,12 @@ func (q *Queue) Vouches(node string) bool {
 // because it may then have another disk.
 func (q *Queue) IsUnwritten(node string) bool {
 	m := q.member(node)
-	return m != nil && slices.Contains(q.Unwritten, Place{node, m.Incarnation})
+	return m != nil && slices.Contains(q.Unwritten, NodeIncarnation{node, m.Incarnation})
 }
 
 // OthersUnwritten reports whether every copy in LastSynchronised, apart from the node's, was never written.
 func (q *Queue) OthersUnwritten(node string) bool {
-	return !slices.ContainsFunc(q.LastSynchronised, func(p Place) bool { return p.Node != node && !q.IsUnwritten(p.Node) })
+	return !slices.ContainsFunc(q.LastSynchronised, func(p NodeIncarnation) bool { return p.Node != node && !q.IsUnwritten(p.Node) })
 }
 
 // noteUnwritten records the report of a member that vouches for a queue which is down, and says that its copy was never written. The report is
@@ -30,8 +30,8 @@ func (s *State) noteUnwritten(index uint64, q *Queue, m Member) Result {
 	if q.Status != QueueDown || q.Written || !hasPlace(q.LastSynchronised, m.Node) || q.IsUnwritten(m.Node) {
 		return staleForQueue(q, "it does not wait for %s", m.Node)
 	}
-	others := slices.DeleteFunc(slices.Clone(q.Unwritten), func(p Place) bool { return p.Node == m.Node })
-	q.Unwritten = append(others, Place{m.Node, m.Incarnation})
+	others := slices.DeleteFunc(slices.Clone(q.Unwritten), func(p NodeIncarnation) bool { return p.Node == m.Node })
+	q.Unwritten = append(others, NodeIncarnation{m.Node, m.Incarnation})
 	s.publish(index, q)
 	return Result{Queue: q.ID}
 }
@@ -63,9 +63,9 @@ func (s *State) noteEmpty(q *Queue, report *MirrorUnsynchronised, withdrawn []st
 	q.Empty = append(q.Empty, withdrawn...)
 }
 
-// Awaited returns the nodes that are away with a copy that may have messages, provided that all copies on running nodes are empty. A queue
+// AwaitedNodes returns the nodes that are away with a copy that may have messages, provided that all copies on running nodes are empty. A queue
 // for which no member vouches waits for these nodes.
-func (q *Queue) Awaited() (nodes []string) {
+func (q *Queue) AwaitedNodes() (nodes []string) {
 	for _, m := range q.Members {
 		switch {
 		// No copy is known to be empty, or m never joined, or m is empty.

@@ -49,12 +49,12 @@ func (s *State) orderByZone(q *Queue) {
 // Placement is the cluster as package placement sees it.
 func (s *State) Placement() []placement.Node { return s.placementNodes() }
 
-// Misplaced applies placement.Misplaced to a running queue: it proposes the move of one mirror that spreads the copies over more zones.
-func (q *Queue) Misplaced(nodes []placement.Node) (from, to string, ok bool) {
+// ZoneRebalanceMove applies placement.Misplaced to a running queue: it proposes the move of one mirror that spreads the copies over more zones.
+func (q *Queue) ZoneRebalanceMove(nodes []placement.Node) (from, to string, ok bool) {
 	if q.Status != QueueRunning {
 		return "", "", false
 	}
-	return placement.Misplaced(q.rule(), q.Master, q.copies(), nodes)
+	return placement.Misplaced(q.placementRule(), q.Master, q.copies(), nodes)
 }
 
 // KeepsZones applies placement.KeepsZones to the queue: it reports whether a copy can move between the two nodes without worsening the
@@ -63,9 +63,9 @@ func (q *Queue) KeepsZones(from, to string, nodes []placement.Node) bool {
 	return placement.KeepsZones(q.copies(), from, to, nodes)
 }
 
-// Reseat applies placement.Reseat to the queue's view: it returns the mirrors that should rejoin the ring so that the ring crosses fewer
+// MirrorsToReorder applies placement.Reseat to the queue's view: it returns the mirrors that should rejoin the ring so that the ring crosses fewer
 // zone boundaries.
-func (q *Queue) Reseat(nodes []placement.Node) []string {
+func (q *Queue) MirrorsToReorder(nodes []placement.Node) []string {
 	var ring []string
 	for _, m := range q.View() {
 		ring = append(ring, m.Node)

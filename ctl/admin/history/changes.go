@@ -12,8 +12,8 @@ import (
 // maxSingleEvents is how many events of one kind a command may cause before they are replaced by summaries.
 const maxSingleEvents = 20
 
-// Of turns the changes that one command has made to the metadata into events for operators. The result is the same on every node.
-func Of(index uint64, at int64, changes []state.Change) []Event {
+// EventsFromChanges turns the changes that one command has made to the metadata into events for operators. The result is the same on every node.
+func EventsFromChanges(index uint64, at int64, changes []state.Change) []Event {
 	w := writer{index: index, at: at}
 	for _, c := range changes {
 		switch c.Kind {
@@ -73,9 +73,9 @@ func (w *writer) node(old, now *state.Node) {
 	case now.Status == state.NodeStopped:
 		w.ofNode(NodeDown, Stopped, now.Name, "was stopped")
 	case now.Status == state.NodeDraining:
-		w.ofNode(Maintenance, Begins, now.Name, "was put into maintenance")
+		w.ofNode(Maintenance, ConditionBegan, now.Name, "was put into maintenance")
 	case old.Status == state.NodeDraining:
-		w.ofNode(Maintenance, Ends, now.Name, "was taken out of maintenance")
+		w.ofNode(Maintenance, ConditionEnded, now.Name, "was taken out of maintenance")
 	}
 }
 

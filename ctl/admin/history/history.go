@@ -1,8 +1,8 @@
 // Package history keeps the log of what has happened to nodes, queues and policies, so that an operator can look it up later.
 //
-// Most events are derived from the changes of the metadata (Of), so every node has the same ones, and a restarted node derives those in its
+// Most events are derived from the changes of the metadata (EventsFromChanges), so every node has the same ones, and a restarted node derives those in its
 // Raft log again. Events that only one node knows, such as its alarms, are added by that node (Log.Add) and copied by the others
-// (Log.News). Incidents groups the events that have one cause.
+// (Log.EventsAfter). Incidents groups the events that have one cause.
 package history
 
 import (
@@ -41,9 +41,9 @@ const (
 	Restarted Reason = "restarted" // the node came back before the cluster had recorded it as down
 	// ByPolicy means that a master has moved because its policy names other nodes.
 	ByPolicy Reason = "policy"
-	// Begins and Ends mark the start and the end of a condition: maintenance, an alarm, a pause, a failing shovel or link.
-	Begins Reason = "begins"
-	Ends   Reason = "ends"
+	// ConditionBegan and ConditionEnded mark the start and the end of a condition: maintenance, an alarm, a pause, a failing shovel or link.
+	ConditionBegan Reason = "begins"
+	ConditionEnded Reason = "ends"
 )
 
 // identity returns the fields that are equal in all reports of one event, from any node and any version.
@@ -55,7 +55,7 @@ func (e Event) identity() Event {
 }
 
 // isLossOrDoubt says whether an event tells of messages that are lost or in doubt.
-func (e Event) isLossOrDoubt() bool { return e.Kind == Loss || e.Kind == Doubt }
+func (e Event) isLossOrDoubt() bool { return e.Kind == Loss || e.Kind == MessagesInDoubt }
 
 // Kind says what an event is about.
 type Kind string
@@ -67,7 +67,7 @@ const (
 	Maintenance        Kind = "maintenance" // a node entered or left maintenance
 	Promotion          Kind = "promotion"
 	Loss               Kind = "loss"
-	Doubt              Kind = "doubt" // a copy has brought back messages that were possibly confirmed
+	MessagesInDoubt    Kind = "doubt" // a copy has brought back messages that were possibly confirmed
 	QueueDown          Kind = "queue_down"
 	QueueUp            Kind = "queue_up"
 	MirrorJoined       Kind = "mirror_joined"
@@ -89,7 +89,7 @@ const (
 func Kinds() []Kind {
 	return []Kind{
 		NodeUp, NodeDown, Maintenance, Promotion, Loss, QueueDown, QueueUp, MirrorJoined, MirrorSynchronised, MirrorDropped, PolicyChange, Alarm,
-		QueueDeleted, Pause, Bridge, VHostDeleted, Certificate, Detour, Messages, Doubt, Heartbeats,
+		QueueDeleted, Pause, Bridge, VHostDeleted, Certificate, Detour, Messages, MessagesInDoubt, Heartbeats,
 	}
 }
 

@@ -43,7 +43,7 @@ func TestChanges(t *testing.T) {
 		{before, queueOf("q", "a", up("a", true), up("b", true), up("c", false), up("d", false)), []Kind{MirrorJoined}},
 		{before, before, nil},
 	} {
-		events := Of(7, 1000, []state.Change{{Kind: state.QueueChanged, Queue: c.now, OldQueue: c.old}})
+		events := EventsFromChanges(7, 1000, []state.Change{{Kind: state.QueueChanged, Queue: c.now, OldQueue: c.old}})
 		if !reflect.DeepEqual(kindsOf(events), c.want) {
 			t.Errorf("%+v, want %v", events, c.want)
 		}
@@ -58,7 +58,7 @@ func TestManyQueues(t *testing.T) {
 		name, to := fmt.Sprint("q", i), []string{"b", "c"}[i%2]
 		changes = append(changes, state.Change{Kind: state.QueueChanged, OldQueue: queueOf(name, "a", up("a", true), up(to, true)), Queue: queueOf(name, to, up(to, true))})
 	}
-	events := Of(7, 1000, changes)
+	events := EventsFromChanges(7, 1000, changes)
 	if len(events) != 4 || events[0].Text != "a failed or cannot be reached" || events[1].Kind != MirrorDropped ||
 		events[2].Text != "the masters of 500 queues moved to b" {
 		t.Errorf("%+v", events)
@@ -99,7 +99,7 @@ func TestTally(t *testing.T) {
 		{[]state.Change{queue(queueOf("q", "b", up("b", true), up("c", true)), queueOf("q", "b", up("b", true)))}, droppedPolicy},
 		{[]state.Change{queue(queueOf("q", "b", up("b", true), up("c", false)), queueOf("q", "b", up("b", true), up("c", true)))}, mirrorSynchronised},
 	} {
-		tally, other := NewTally(), NewTally()
+		tally, other := NewCounters(), NewCounters()
 		tally.Apply("b", c.changes)
 		other.Apply("c", c.changes)
 		for counter, n := range tally.Read() {
@@ -126,7 +126,7 @@ func TestACopyGetsEachEventOnce(t *testing.T) {
 	first, other := New(100, 1), New(100, 2)
 	var cursor Cursor
 	fetch := func(from *Log) {
-		for news := from.News(cursor, 2); len(news.Events) > 0; news = from.News(cursor, 2) {
+		for news := from.EventsAfter(cursor, 2); len(news.Events) > 0; news = from.EventsAfter(cursor, 2) {
 			other.Add(news.Events...)
 			cursor = news.Next
 		}

@@ -90,7 +90,9 @@ func (d *draft) away() []string {
 	})
 }
 
-func (e Event) endsAbsence() bool { return e.Reason == Ends || e.Kind == NodeUp || e.Reason == Removed }
+func (e Event) endsAbsence() bool {
+	return e.Reason == ConditionEnded || e.Kind == NodeUp || e.Reason == Removed
+}
 
 func (d *draft) ofNode() bool { return d.Kind == NodeDown || d.Kind == NodeUp || d.Kind == Maintenance }
 
@@ -198,7 +200,7 @@ func (g *grouping) begin(e Event) *draft {
 // addCause adds an event to an incident as a cause, and reports false for an event that is an effect on queues.
 func (g *grouping) addCause(e Event) (taken bool) {
 	// ends says whether the event ends its incident. gap is how long after an incident's end a similar event still reopens that incident.
-	key, ends, gap := cause{kind: e.Kind, node: e.Node, vhost: e.VHost, subject: e.Subject}, e.Reason == Ends, settlingTime
+	key, ends, gap := cause{kind: e.Kind, node: e.Node, vhost: e.VHost, subject: e.Subject}, e.Reason == ConditionEnded, settlingTime
 	switch e.Kind {
 	case NodeUp, NodeDown, Maintenance:
 		key, gap = cause{kind: NodeDown, node: e.Node}, 0

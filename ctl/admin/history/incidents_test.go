@@ -18,7 +18,7 @@ type night struct {
 
 func (n *night) at(seconds int64, changes ...[]state.Change) {
 	n.index++
-	n.events = append(n.events, Of(n.index, seconds*1000, slices.Concat(changes...))...)
+	n.events = append(n.events, EventsFromChanges(n.index, seconds*1000, slices.Concat(changes...))...)
 }
 
 func (n *night) tells(t *testing.T, want ...string) {
@@ -114,13 +114,13 @@ func TestNothingWasLostIsSaidOnlyIfItHolds(t *testing.T) {
 
 func TestConditions(t *testing.T) {
 	n := night{events: []Event{
-		{Time: 1000, Kind: Alarm, Node: "a", Subject: "memory", Reason: Begins, Text: "a is short of memory"},
-		{Time: 2000, Kind: Bridge, Node: "a", VHost: "/", Subject: "s", Reason: Begins, Text: "shovel 's' fails"},
-		{Time: 3000, Kind: Alarm, Node: "a", Subject: "memory", Reason: Ends},
-		{Time: 4000, Kind: Alarm, Node: "a", Subject: "memory", Reason: Begins},
-		{Time: 5000, Kind: Pause, Node: "b", Reason: Begins, Text: "b has no majority"},
-		{Time: 6000, Kind: Alarm, Node: "a", Subject: "memory", Reason: Ends},
-		{Time: 9000, Kind: Bridge, Node: "b", VHost: "/", Subject: "s", Reason: Ends},
+		{Time: 1000, Kind: Alarm, Node: "a", Subject: "memory", Reason: ConditionBegan, Text: "a is short of memory"},
+		{Time: 2000, Kind: Bridge, Node: "a", VHost: "/", Subject: "s", Reason: ConditionBegan, Text: "shovel 's' fails"},
+		{Time: 3000, Kind: Alarm, Node: "a", Subject: "memory", Reason: ConditionEnded},
+		{Time: 4000, Kind: Alarm, Node: "a", Subject: "memory", Reason: ConditionBegan},
+		{Time: 5000, Kind: Pause, Node: "b", Reason: ConditionBegan, Text: "b has no majority"},
+		{Time: 6000, Kind: Alarm, Node: "a", Subject: "memory", Reason: ConditionEnded},
+		{Time: 9000, Kind: Bridge, Node: "b", VHost: "/", Subject: "s", Reason: ConditionEnded},
 	}}
 	n.at(8, becomes("b", state.NodeStopped, state.NodeRunning))
 	n.tells(t, "1 critical: a is short of memory. This happened 2 times. It ended after 5 seconds.",
@@ -139,7 +139,7 @@ func TestACrashOfAllNodesIsOneIncident(t *testing.T) {
 
 func TestTheLengthOfAnAbsenceIsNotMadeUp(t *testing.T) {
 	n := night{events: []Event{
-		{Time: 10_000, Kind: Pause, Node: "b", Reason: Begins, Text: "b paused"}, {Time: 61_000, Kind: Pause, Node: "b", Reason: Ends},
+		{Time: 10_000, Kind: Pause, Node: "b", Reason: ConditionBegan, Text: "b paused"}, {Time: 61_000, Kind: Pause, Node: "b", Reason: ConditionEnded},
 	}}
 	n.at(60, becomes("a", state.NodeRunning, state.NodeDown))
 	n.at(61, becomes("a", state.NodeDown, state.NodeRunning))
@@ -172,8 +172,8 @@ func TestARecoveryIsToldOfTheRightNodes(t *testing.T) {
 
 func TestLaterTroubleLeavesEarlierIncidentsAsTheyWere(t *testing.T) {
 	n := night{events: []Event{
-		{Time: 10_000, Kind: Pause, Node: "c", Reason: Begins, Text: "c paused"}, {Time: 20_000, Kind: Pause, Node: "c", Reason: Ends},
-		{Time: 400_000, Kind: Pause, Node: "c", Reason: Begins, Text: "c paused"}, {Time: 410_000, Kind: Pause, Node: "c", Reason: Ends},
+		{Time: 10_000, Kind: Pause, Node: "c", Reason: ConditionBegan, Text: "c paused"}, {Time: 20_000, Kind: Pause, Node: "c", Reason: ConditionEnded},
+		{Time: 400_000, Kind: Pause, Node: "c", Reason: ConditionBegan, Text: "c paused"}, {Time: 410_000, Kind: Pause, Node: "c", Reason: ConditionEnded},
 	}}
 	n.at(100, becomes("b", state.NodeRunning, state.NodeDown))
 	n.at(110, becomes("b", state.NodeDown, state.NodeRunning))

@@ -110,8 +110,8 @@ func (l *Log) Read(q Query) []Event {
 	return out[:min(len(out), max(q.Limit, 0))]
 }
 
-// Lasts says whether the condition that an event is about has begun and not ended, on whichever node.
-func (l *Log) Lasts(about Event) bool {
+// IsOngoing says whether the condition that an event is about has begun and not ended, on whichever node.
+func (l *Log) IsOngoing(about Event) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var last Event
@@ -120,7 +120,7 @@ func (l *Log) Lasts(about Event) bool {
 			last = e.Event
 		}
 	}
-	return last.Reason == Begins
+	return last.Reason == ConditionBegan
 }
 
 // Cursor is a reader's position in a log. The zero value is the beginning.
@@ -129,21 +129,21 @@ type Cursor struct {
 	Number uint64 `msgpack:"number"`
 }
 
-// News are events that were added to a log.
-type News struct {
+// EventPage are events that were added to a log.
+type EventPage struct {
 	Events []Event `msgpack:"events"`
 	Next   Cursor  `msgpack:"next"`
 }
 
-// News returns at most limit events that a reader lacks.
-func (l *Log) News(after Cursor, limit int) News {
+// EventsAfter returns at most limit events that a reader lacks.
+func (l *Log) EventsAfter(after Cursor, limit int) EventPage {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if after.Began != l.began { // the cursor is from an earlier log of the node
 		after = Cursor{Began: l.began}
 	}
 	first, _ := slices.BinarySearchFunc(l.entries, after.Number+1, func(e entry, n uint64) int { return cmp.Compare(e.number, n) })
-	news := News{Next: after}
+	news := EventPage{Next: after}
 	for _, e := range l.entries[first:][:min(limit, len(l.entries)-first)] {
 		news.Events = append(news.Events, e.Event)
 		news.Next.Number = e.number

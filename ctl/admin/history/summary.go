@@ -61,7 +61,7 @@ func (d *draft) describeNodeIncident(lossNearby bool) []string {
 			d.raiseSeverity(Critical)
 		case e.Reason == Restarted:
 			d.raiseSeverity(Warning)
-		case i > 0 && (e.Kind == NodeUp || e.Reason == Ends): // describeAbsence reports the return
+		case i > 0 && (e.Kind == NodeUp || e.Reason == ConditionEnded): // describeAbsence reports the return
 			continue
 		case happening == "" && e.Kind == NodeUp:
 			happening = "started"
@@ -79,7 +79,7 @@ func (d *draft) describeNodeIncident(lossNearby bool) []string {
 	// Add a statement about losses, unless something was or may have been lost, or the incident begins with a node coming up. d.scope
 	// qualifies the statement if only some virtual hosts are shown.
 	switch {
-	case lossNearby, d.queues(Loss) > 0, d.queues(Doubt) > 0, d.queues(QueueDeleted) > 0, d.Kind == NodeUp:
+	case lossNearby, d.queues(Loss) > 0, d.queues(MessagesInDoubt) > 0, d.queues(QueueDeleted) > 0, d.Kind == NodeUp:
 	case d.queues(QueueDown) > 0 && slices.ContainsFunc(d.causes, func(e Event) bool { return e.Reason == Removed }):
 		effects = append(effects, "what only the removed nodes had is lost")
 	case d.queues(QueueDown) > 0, d.queues(QueueUp) > 0: // whether anything was lost depends on the node's disk and its transient messages
@@ -120,10 +120,10 @@ func joinWithAnd(names []string) string {
 // describeCondition returns the sentences for a condition that begins and ends, such as an alarm.
 func (d *draft) describeCondition() []string {
 	first := d.causes[0]
-	if first.Reason != Ends {
+	if first.Reason != ConditionEnded {
 		d.raiseSeverity(map[Kind]Severity{Alarm: Critical, Pause: Critical, Certificate: Critical, Bridge: Warning, Detour: Warning}[d.Kind])
 	}
-	story := []string{first.Text, d.describeRepeats(Begins)}
+	story := []string{first.Text, d.describeRepeats(ConditionBegan)}
 	if d.Ended > d.Time {
 		story = append(story, "it ended after "+d.durationText())
 	}
@@ -167,7 +167,7 @@ func (d *draft) effects() (clauses []string) {
 		{QueueUp, "came back", "came back", d.Severity},
 		{QueueDeleted, "was deleted with its messages", "were deleted with their messages", Critical},
 		{Loss, "lost messages or may have", "lost messages or may have", Critical},
-		{Doubt, "had possibly confirmed messages quarantined", "had possibly confirmed messages quarantined", Warning},
+		{MessagesInDoubt, "had possibly confirmed messages quarantined", "had possibly confirmed messages quarantined", Warning},
 		{MirrorDropped, "lost a mirror", "lost a mirror", Warning},
 	} {
 		n := d.queues(effect.kind)

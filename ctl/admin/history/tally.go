@@ -27,15 +27,15 @@ var (
 	MessagesLost = Counter{"messages_lost", ""}
 )
 
-// Tally holds a node's counters of promotions, dropped mirrors and losses, for monitoring. Its methods may be called from any goroutine.
-type Tally struct {
+// Counters holds a node's counters of promotions, dropped mirrors and losses, for monitoring. Its methods may be called from any goroutine.
+type Counters struct {
 	mu     sync.Mutex
 	counts map[Counter]uint64
 }
 
-// NewTally makes a Tally with all counters at zero, so that monitoring sees the first event as an increase.
-func NewTally() *Tally {
-	t := &Tally{counts: map[Counter]uint64{}}
+// NewCounters makes a Counters with all counters at zero, so that monitoring sees the first event as an increase.
+func NewCounters() *Counters {
+	t := &Counters{counts: map[Counter]uint64{}}
 	for _, c := range []Counter{
 		promotedFailure, promotedShutdown, promotedRequest, lossyPromotion, droppedSlow, droppedNodeDown, droppedPolicy, mirrorSynchronised, MessagesLost,
 	} {
@@ -45,21 +45,21 @@ func NewTally() *Tally {
 }
 
 // Add adds to a counter.
-func (t *Tally) Add(c Counter, n uint64) {
+func (t *Counters) Add(c Counter, n uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.counts[c] += n
 }
 
 // Read returns all counts.
-func (t *Tally) Read() map[Counter]uint64 {
+func (t *Counters) Read() map[Counter]uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return maps.Clone(t.counts)
 }
 
 // Apply counts the events in the changes of one command, for the queues whose masters are on node afterwards.
-func (t *Tally) Apply(node string, changes []state.Change) {
+func (t *Counters) Apply(node string, changes []state.Change) {
 	down := map[string]state.NodeStatus{}
 	for _, c := range changes {
 		if c.Kind == state.NodeChanged && !c.Node.Status.Up() {
@@ -75,7 +75,7 @@ func (t *Tally) Apply(node string, changes []state.Change) {
 
 // queue counts the promotion and the changes of mirrors in one change of a queue. down has the nodes that went down or stopped in the same
 // command.
-func (t *Tally) queue(old, now *state.Queue, down map[string]state.NodeStatus) {
+func (t *Counters) queue(old, now *state.Queue, down map[string]state.NodeStatus) {
 	if old.Master != now.Master || old.Status != now.Status {
 		switch down[old.Master] {
 		case state.NodeDown:

@@ -29,7 +29,7 @@ func order(t *testing.T, o convert.Options) *selection.Content {
 }
 
 func TestReceiversOfAMQP10GetTheEdits(t *testing.T) {
-	line := string(Append(nil, selection.ID{Queue: selection.Mark("c")}, order(t, convert.Options{})))
+	line := string(Append(nil, selection.ID{Queue: selection.ClusterTag("c")}, order(t, convert.Options{})))
 	for _, tc := range [][3]string{
 		{`"acme"`, `"other"`, `41 invoice [{tenant other}] kept one`},
 		{`"tenant":"acme",`, ``, `41 invoice [] kept one`},
@@ -57,7 +57,7 @@ func TestReceiversOfAMQP10GetTheEdits(t *testing.T) {
 
 func TestUneditedLinesOfAMQP10KeepTheirBytes(t *testing.T) {
 	for _, o := range []convert.Options{{}, {NoHeaders: true}} {
-		for _, queue := range []uint64{57, selection.Mark("c")} {
+		for _, queue := range []uint64{57, selection.ClusterTag("c")} {
 			was := order(t, o)
 			line := Append(nil, selection.ID{Queue: queue}, was)
 			if now, err := Parse(line); err != nil || !reflect.DeepEqual(&now, was) {
@@ -68,7 +68,7 @@ func TestUneditedLinesOfAMQP10KeepTheirBytes(t *testing.T) {
 }
 
 func TestValuesOfAMQP10AreShown(t *testing.T) {
-	s, err := Show(&selection.Found{}, &selection.Hit{Content: order(t, convert.Options{NoHeaders: true})})
+	s, err := Show(&selection.StepResult{}, &selection.Hit{Content: order(t, convert.Options{NoHeaders: true})})
 	if err != nil || s.Value == nil || *s.Value != "one" || fmt.Sprint(s.AMQP10) != `map[property tenant:"acme" subject:"invoice"]` {
 		t.Errorf("it is shown as %+v; %v", s, err)
 	}

@@ -92,7 +92,7 @@ func appendProperties(before, encoded []byte) []byte {
 	}
 	p, err := property.Decode(encoded)
 	scanned, _ := property.Scan(encoded) // Scan fails only if Decode does
-	w, named := writer{out: append(before, '{'), unrepresentable: err != nil}, p.Named()
+	w, named := writer{out: append(before, '{'), unrepresentable: err != nil}, p.ToMap()
 	for i, name := range slices.Sorted(maps.Keys(named)) {
 		if i > 0 {
 			w.out = append(w.out, ',')
@@ -153,11 +153,11 @@ func Parse(line []byte) (c selection.Content, err error) {
 }
 
 // exportedDifferences names the differences between a message's AMQP 0-9-1 and AMQP 1.0 forms that existed already when it was exported,
-// and so are not the user's edits. A file exported by a release before 0.6, whose IDs are not Marked, does not list them. For such a file,
+// and so are not the user's edits. A file exported by a release before 0.6, whose IDs are not HasClusterTag, does not list them. For such a file,
 // the application properties count as the differences if none of them has a header.
 func exportedDifferences(id string, named []text, properties []byte) (names []string) {
-	if headerless := convert.Headerless(properties); len(headerless) > 0 {
-		if parsed, err := selection.ParseID(id); err == nil && !parsed.Marked() {
+	if headerless := convert.PropertiesWithoutHeaders(properties); len(headerless) > 0 {
+		if parsed, err := selection.ParseID(id); err == nil && !parsed.HasClusterTag() {
 			return headerless
 		}
 	}
@@ -168,7 +168,7 @@ func exportedDifferences(id string, named []text, properties []byte) (names []st
 }
 
 // blankProperties maps each property's name to a value of its type.
-var blankProperties = property.List{Present: math.MaxUint16}.Named()
+var blankProperties = property.List{Present: math.MaxUint16}.ToMap()
 
 // parseProperties is the reverse of appendProperties: it returns the properties in AMQP's encoding.
 func parseProperties(given map[string]json.RawMessage) (encoded []byte, err error) {
@@ -202,7 +202,7 @@ func parseProperties(given map[string]json.RawMessage) (encoded []byte, err erro
 			return nil, fmt.Errorf("property %.40q: %w", name, err)
 		}
 	}
-	p, err := property.FromNamed(named)
+	p, err := property.FromMap(named)
 	if err != nil {
 		return nil, err
 	}

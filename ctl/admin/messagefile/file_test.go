@@ -67,7 +67,7 @@ func TestFaultyLines(t *testing.T) {
 	} {
 		c, err := Parse([]byte(line))
 		if err == nil {
-			_, err = c.Published(0, 5)
+			_, err = c.AsPublished(0, 5)
 		}
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", line, err, want)

@@ -16,8 +16,8 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Shown is a message as the HTTP API and the command line list it: as a consumer would see it, and perhaps cut short.
-type Shown struct {
+// DisplayMessage is a message as the HTTP API and the command line list it: as a consumer would see it, and perhaps cut short.
+type DisplayMessage struct {
 	ID           string    `json:"id"`
 	Position     uint64    `json:"position"`
 	State        string    `json:"state"`
@@ -43,17 +43,17 @@ type Shown struct {
 }
 
 // Show describes a message that a search has found. hit.Content must be set.
-func Show(found *selection.Found, hit *selection.Hit) (s Shown, err error) {
+func Show(found *selection.StepResult, hit *selection.Hit) (s DisplayMessage, err error) {
 	c := hit.Content
-	s = Shown{
+	s = DisplayMessage{
 		ID: found.ID(hit).String(), Position: hit.Seq, State: hit.State.String(), Arrived: timeText(c.Arrived), Age: c.Age, AtLeast: c.AtLeast,
 		Reason: hit.Death.Reason, Source: hit.Death.Queue, Redelivered: c.Redelivered, Returns: c.Returns, Exchange: c.Exchange,
-		RoutingKey: c.RoutingKey, PayloadBytes: hit.Size, Cut: int64(len(c.Body)) < hit.Size, AMQP10: convert.Unshared(c.Properties),
+		RoutingKey: c.RoutingKey, PayloadBytes: hit.Size, Cut: int64(len(c.Body)) < hit.Size, AMQP10: convert.AMQP10OnlyProperties(c.Properties),
 	}
 	if value, ok := amqp10text.Body(c.Properties, c.Body); ok {
 		s.Value = &value
 	}
-	if body := WholeCharacters(c.Body, hit.Size); utf8.Valid(body) {
+	if body := TrimPartialRune(c.Body, hit.Size); utf8.Valid(body) {
 		s.Payload, s.Encoding = string(body), "string"
 	} else {
 		s.Payload, s.Encoding = base64.StdEncoding.EncodeToString(body), "base64"
@@ -67,7 +67,7 @@ func Show(found *selection.Found, hit *selection.Hit) (s Shown, err error) {
 func timeText(at clock.Real) string { return at.Time().UTC().Format(time.RFC3339) }
 
 // Size estimates the bytes of the message without its payload.
-func (s *Shown) Size() int {
+func (s *DisplayMessage) Size() int {
 	size := len(s.Properties)
 	if s.Value != nil {
 		size += len(*s.Value)
@@ -78,8 +78,8 @@ func (s *Shown) Size() int {
 	return size
 }
 
-// WholeCharacters trims a partial UTF-8 character from the end of a truncated text body. size is the length of the whole body.
-func WholeCharacters(body []byte, size int64) []byte {
+// TrimPartialRune trims a partial UTF-8 character from the end of a truncated text body. size is the length of the whole body.
+func TrimPartialRune(body []byte, size int64) []byte {
 	for n := len(body); int64(len(body)) < size && n > 0 && n > len(body)-utf8.UTFMax; n-- {
 		if utf8.Valid(body[:n]) {
 			return body[:n]
@@ -97,9 +97,9 @@ func VisibleProperties(encoded []byte) (info.JSON, error) {
 	if err != nil {
 		return "", err
 	}
-	named := p.Named()
+	named := p.ToMap()
 	if p.Present&property.Headers != 0 {
-		named["headers"] = selection.Legible(p.Headers).(field.Table).Describe()
+		named["headers"] = selection.DisplayValue(p.Headers).(field.Table).Describe()
 	}
 	text, err := json.Marshal(named)
 	return info.JSON(text), err

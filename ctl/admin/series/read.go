@@ -57,20 +57,20 @@ func (s *Store) Read(r Range, kind string, keys []Key) []Sample {
 	for _, p := range s.parts {
 		counts := func(when round) bool {
 			span := p.spanAt(when)
-			return span != nil && (of.Home == Fixed || len(span.Serving) > 0)
+			return span != nil && (of.Scope == ScopeFixedNode || len(span.Serving) > 0)
 		}
 		for _, k := range keys {
 			p.addTo(all, k, of, counts)
 		}
 	}
-	// Home says which nodes measure an object. A Fixed object is always measured by the same node. A Moving one, such as a queue, is
+	// Scope says which nodes measure an object. A ScopeFixedNode object is always measured by the same node. A ScopeMovingNode one, such as a queue, is
 	// measured by one node at a time, so its sample counts only if exactly one part measured it. Otherwise the figures of all serving nodes
 	// are needed.
 	return newestFirst(all, func(m *moment) bool {
 		switch {
-		case of.Home == Fixed:
+		case of.Scope == ScopeFixedNode:
 			return m.measured > 0
-		case of.Home == Moving && m.seen:
+		case of.Scope == ScopeMovingNode && m.seen:
 			return m.measured == 1
 		}
 		return !m.incomplete && s.isRoundComplete(m.round)

@@ -13,7 +13,7 @@ const second = int64(1000)
 
 var (
 	kinds = map[string]Kind{
-		"queue": {Home: Moving, Levels: 1}, "vhost": {Levels: 1, Vital: true}, "node": {Home: Fixed, Levels: 1, Vital: true},
+		"queue": {Scope: ScopeMovingNode, Gauges: 1}, "vhost": {Gauges: 1, EvictLast: true}, "node": {Scope: ScopeFixedNode, Gauges: 1, EvictLast: true},
 	}
 	queue, unused, vhost = Key{"queue", "/", "q"}, Key{"queue", "/", "unused"}, Key{Kind: "vhost", Name: "/"}
 )
@@ -35,9 +35,9 @@ func (s *Store) measure(seconds int64, serving string, figures ...int64) {
 
 func (s *Store) copyFrom(t *testing.T, other *Store) {
 	t.Helper()
-	for _, o := range other.Offers(s.Holdings()) {
+	for _, o := range other.Offers(s.Cursors()) {
 		for page := range o.Pages {
-			news, _ := other.Page(PageQuery{o.Holding, page, o.Pages})
+			news, _ := other.Page(PageQuery{o.PartCursor, page, o.Pages})
 			if err := s.TakePage(o.Part, news); err != nil {
 				t.Fatal(err)
 			}
@@ -108,7 +108,7 @@ func TestAQueueThatNobodyOrTwoMeasureHasAGap(t *testing.T) {
 
 func TestASilenceIsAGap(t *testing.T) {
 	s := start("a", 0)
-	s.Miss(15*second, unused)
+	s.MarkUnmeasured(15*second, unused)
 	for _, now := range []int64{5, 15, 55} {
 		s.measure(now, "a", now)
 	}
@@ -220,10 +220,10 @@ func FuzzTakePage(f *testing.F) {
 	f.Add([]byte{0x80})
 	f.Fuzz(func(t *testing.T, log []byte) {
 		s, id := start("a", 0), PartID{Node: "b"}
-		if s.TakePage(id, []News{{queue, log}}) != nil {
+		if s.TakePage(id, []LogUpdate{{queue, log}}) != nil {
 			return
 		}
-		s.Take(Offer{Holding: Holding{Part: id}, Spans: []Span{{1, 9, []string{"b"}}}})
+		s.Take(Offer{PartCursor: PartCursor{Part: id}, Spans: []Span{{1, 9, []string{"b"}}}})
 		other := start("c", 0)
 		other.copyFrom(t, s)
 		if got, want := other.chart(45, queue, 0), s.chart(45, queue, 0); got != want {

@@ -6,57 +6,57 @@ import (
 	"time"
 )
 
-// Holding says up to which round a Store has a part, which is the measurements of one run of a node.
+// PartCursor says up to which round a Store has a part, which is the measurements of one run of a node.
 //
-// Nodes copy the parts from each other: a node sends its Holdings, gets Offers for what it lacks, fetches their pages, and finally takes
+// Nodes copy the parts from each other: a node sends its Cursors, gets Offers for what it lacks, fetches their pages, and finally takes
 // each Offer.
-type Holding struct {
+type PartCursor struct {
 	Part PartID `msgpack:"part"`
 	End  int64  `msgpack:"end"`
 }
 
-// Offer describes the data that a Store has of a part beyond another Store's Holding. The other Store calls TakePage for each page, and
+// Offer describes the data that a Store has of a part beyond another Store's PartCursor. The other Store calls TakePage for each page, and
 // then Take.
 type Offer struct {
-	Holding `msgpack:"after"`
-	Pages   int      `msgpack:"pages"`
-	Spans   []Span   `msgpack:"spans"`   // the periods in which the part's node has measured
-	Lacking []string `msgpack:"lacking"` // the kinds of objects of which some were dropped for lack of room
+	PartCursor `msgpack:"after"`
+	Pages      int      `msgpack:"pages"`
+	Spans      []Span   `msgpack:"spans"`   // the periods in which the part's node has measured
+	Lacking    []string `msgpack:"lacking"` // the kinds of objects of which some were dropped for lack of room
 }
 
 // PageQuery asks for one page of an Offer.
 type PageQuery struct {
-	Holding `msgpack:"after"`
-	Page    int `msgpack:"page"`
-	Pages   int `msgpack:"pages"`
+	PartCursor `msgpack:"after"`
+	Page       int `msgpack:"page"`
+	Pages      int `msgpack:"pages"`
 }
 
-// News holds the new entries in the log of one object's figures.
-type News struct {
+// LogUpdate holds the new entries in the log of one object's figures.
+type LogUpdate struct {
 	Key Key    `msgpack:"k"`
 	Log []byte `msgpack:"l"`
 }
 
 const (
 	pageBytes = 1 << 20
-	// recentLag is how far a Store may be behind for each object's News to count as small. A page then holds pageObjects objects, and
+	// recentLag is how far a Store may be behind for each object's LogUpdate to count as small. A page then holds pageObjects objects, and
 	// otherwise about pageBytes.
 	recentLag   = time.Minute
 	pageObjects = 5000
 )
 
-// Holdings returns how far the Store has each part.
-func (s *Store) Holdings() (all []Holding) {
+// Cursors returns how far the Store has each part.
+func (s *Store) Cursors() (all []PartCursor) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, p := range s.parts {
-		all = append(all, Holding{id, p.end()})
+		all = append(all, PartCursor{id, p.end()})
 	}
 	return all
 }
 
 // Offers returns an Offer for each part that the Store has beyond the given holdings.
-func (s *Store) Offers(beyond []Holding) (all []Offer) {
+func (s *Store) Offers(beyond []PartCursor) (all []Offer) {
 	ends := map[PartID]round{}
 	for _, h := range beyond {
 		ends[h.Part] = h.End
@@ -67,7 +67,7 @@ func (s *Store) Offers(beyond []Holding) (all []Offer) {
 		if p.end() <= ends[id] {
 			continue
 		}
-		o := Offer{Holding: Holding{id, ends[id]}, Pages: 1 + p.bytes/pageBytes, Lacking: slices.Clone(p.incomplete)}
+		o := Offer{PartCursor: PartCursor{id, ends[id]}, Pages: 1 + p.bytes/pageBytes, Lacking: slices.Clone(p.incomplete)}
 		if p.end()-o.End <= roundsIn(recentLag) {
 			o.Pages = 1 + p.changedAfter(o.End)/pageObjects
 		}
@@ -87,7 +87,7 @@ func (p *part) changedAfter(when round) (objects int) {
 }
 
 // Page returns one page of an Offer. ok is false if the Store has dropped the part meanwhile.
-func (s *Store) Page(q PageQuery) (news []News, ok bool) {
+func (s *Store) Page(q PageQuery) (news []LogUpdate, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.parts[q.Part]
@@ -97,14 +97,14 @@ func (s *Store) Page(q PageQuery) (news []News, ok bool) {
 	for k, c := range p.timelines {
 		// A hash of its name assigns each object to a page, so that the Store needs no state between two pages.
 		if c.latest > q.End && (q.Pages == 1 || int(crc32.ChecksumIEEE([]byte(k.Name))>>1)%q.Pages == q.Page) {
-			news = append(news, News{k, c.since(q.End)})
+			news = append(news, LogUpdate{k, c.since(q.End)})
 		}
 	}
 	return news, true
 }
 
 // TakePage adds a page to the copy of a part. It may be repeated.
-func (s *Store) TakePage(id PartID, page []News) error {
+func (s *Store) TakePage(id PartID, page []LogUpdate) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if id == s.own.id {

@@ -15,34 +15,36 @@ type Key struct {
 	Name  string `msgpack:"n"`
 }
 
-// Home says which nodes measure an object.
-type Home int
+// Scope says which nodes measure an object.
+type Scope int
 
-// The values of Home.
+// The values of Scope.
 const (
-	// Everywhere means that each node measures a share, such as what its clients publish.
-	Everywhere Home = iota
-	// Moving means that one node at a time measures the object, as with a queue.
-	Moving
-	// Fixed means that the same node always measures the object, even while it serves no clients.
-	Fixed
+	// ScopeAllNodes means that each node measures a share, such as what its clients publish.
+	ScopeAllNodes Scope = iota
+	// ScopeMovingNode means that one node at a time measures the object, as with a queue.
+	ScopeMovingNode
+	// ScopeFixedNode means that the same node always measures the object, even while it serves no clients.
+	ScopeFixedNode
 )
 
 // Kind describes the objects of one kind.
 type Kind struct {
-	Home Home
-	// Levels is how many of the figures are gauges, such as lengths. They come first, and the others are counters.
-	Levels int
-	// LateLevel, if not 0, is the index at which further gauges begin. They come after the counters, because stored samples rely on the
+	Scope Scope
+	// Gauges is how many of the figures are gauges, such as lengths. They come first, and the others are counters.
+	Gauges int
+	// LateGaugeIndex, if not 0, is the index at which further gauges begin. They come after the counters, because stored samples rely on the
 	// counters' positions.
-	LateLevel int
-	// Vital objects are the last to be dropped for want of room.
-	Vital bool
+	LateGaugeIndex int
+	// EvictLast objects are the last to be dropped for want of room.
+	EvictLast bool
 }
 
 // counts reports whether the i-th figure of an object's timeline is a counter. A timeline's figure 0 is 1 while the node measures the
 // object, so the object's own figures begin at index 1.
-func (k Kind) counts(i int) bool { return i > k.Levels && (k.LateLevel == 0 || i <= k.LateLevel) }
+func (k Kind) counts(i int) bool {
+	return i > k.Gauges && (k.LateGaugeIndex == 0 || i <= k.LateGaugeIndex)
+}
 
 // Store keeps the time series of objects' figures, in one part for each run of each node. A round is one measurement of all objects. Its
 // methods may be called from any goroutine.
@@ -83,8 +85,8 @@ func (s *Store) Add(now int64, k Key, figures []int64) {
 	})
 }
 
-// Miss records that an object exists but cannot be measured, so that it is not mistaken for an empty one.
-func (s *Store) Miss(now int64, k Key) {
+// MarkUnmeasured records that an object exists but cannot be measured, so that it is not mistaken for an empty one.
+func (s *Store) MarkUnmeasured(now int64, k Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.own.timelines[k] == nil {
@@ -232,7 +234,7 @@ func (s *Store) evictToLimit() {
 	for _, p := range s.parts {
 		for k, c := range p.timelines {
 			worth := c.previous // not latest: a dropped object comes back with one entry, which must not count as a change
-			if s.kinds[k.Kind].Vital {
+			if s.kinds[k.Kind].EvictLast {
 				worth += 1 << 40 // more than any round, so vital objects go last
 			}
 			all = append(all, candidate{p, k, worth})

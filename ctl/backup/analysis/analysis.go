@@ -31,7 +31,7 @@ type Cluster struct {
 // Analyse checks a request to define objects. It returns the answer, and the commands that create the objects which the cluster accepts.
 func (c Cluster) Analyse(
 	ctx context.Context, now *state.Image, d admin.BackupDefinitions,
-) (out admin.BackupDefined, _ []state.Command, _ error) {
+) (out admin.BackupDefineResult, _ []state.Command, _ error) {
 	objects, err := catalog.Unpack(d.Packed)
 	var origins []catalog.Object
 	if err == nil && d.Origins != nil {

@@ -42,7 +42,7 @@ func policyFor(queue, definition string) admin.Definition {
 }
 
 // analyse restores policies and the queue "from" into a cluster whose queue "to" has these figures.
-func analyse(t *testing.T, s *state.State, to info.Figures, policies ...admin.Definition) admin.BackupDefined {
+func analyse(t *testing.T, s *state.State, to info.Figures, policies ...admin.Definition) admin.BackupDefineResult {
 	vhost := admin.Definition{Section: admin.SectionVHosts, JSON: `{"name":"/"}`}
 	objects, _, err := catalog.FromDefinitions(append([]admin.Definition{vhost}, policies...), "old")
 	must(t, err)
@@ -107,7 +107,7 @@ func TestRoutesOfRestoredMessages(t *testing.T) {
 	} {
 		out := analyse(t, metadata(t, c.route), info.Figures{Known: true, Messages: 1},
 			policyFor("from", c.definition), policyFor("to", `"max-length":9`))
-		reached := append(out.Reached, admin.BackupReached{})[0]
+		reached := append(out.Reached, admin.BackupLimitedTarget{})[0]
 		isTarget := slices.ContainsFunc(out.Targets, func(q admin.BackupQueue) bool { return q.Name == "to" })
 		if len(reached.ByAll) != c.byAll || len(reached.ByLetters) != c.byLetters ||
 			isTarget != (len(out.Reached) > 0) {

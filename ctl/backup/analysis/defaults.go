@@ -10,8 +10,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Unused reports whether a cluster still has only its first virtual host, and no queue.
-func Unused(s *state.State) bool { return s.QueueCount() == 0 && len(s.Vhosts()) == 1 }
+// IsUnused reports whether a cluster still has only its first virtual host, and no queue.
+func IsUnused(s *state.State) bool { return s.QueueCount() == 0 && len(s.Vhosts()) == 1 }
 
 // UntouchedDefaults returns the default objects from the configuration (o.Defaults) that are still unchanged and unused, so that a restore
 // may replace them. A virtual host that has queues counts as used, and so does a user with permissions in such a virtual host.

@@ -25,7 +25,7 @@ func (c Cluster) checkRestore(ctx context.Context, objects []catalog.Object, now
 	var withheld []admin.ImportLine
 	t := policyTrial{before: now.State()}
 	for { // repeat, because holding back one policy may make another apply
-		r := check.Restore(catalog.Named(objects), now, c.Quotas, c.Options)
+		r := check.Restore(catalog.AsRestorables(objects), now, c.Quotas, c.Options)
 		t.begin(objects)
 		if len(t.policies) == 0 && len(withheld) == 0 || t.isEmpty() {
 			return r, nil
@@ -37,7 +37,7 @@ func (c Cluster) checkRestore(ctx context.Context, objects []catalog.Object, now
 			changes := t.changes()
 			named := min(len(changes), admin.MaxImportLines)
 			r.Report.Lines = slices.Concat(withheld, r.Report.Lines, changes[:named])
-			r.Report.More += len(changes) - named
+			r.Report.OmittedLines += len(changes) - named
 			r.Report.Refused += len(withheld)
 			for _, line := range withheld {
 				r.Refused = append(r.Refused, line.Subject)
@@ -52,7 +52,7 @@ func (c Cluster) checkRestore(ctx context.Context, objects []catalog.Object, now
 			}
 			withheld = append(withheld, admin.ImportLine{
 				Outcome: admin.ImportRefused, Subject: catalog.Describe(object), Reason: t.harms[i],
-				Cure: "consume or move those messages, and restore again with --if-not-empty skip; " +
+				Remedy: "consume or move those messages, and restore again with --if-not-empty skip; " +
 					"or set the policy yourself",
 			})
 		}
@@ -110,9 +110,9 @@ func (c Cluster) tryPolicies(ctx context.Context, t *policyTrial, r check.Result
 	t.findLostAlternates(waiting)
 	_, err = c.Figures(ctx, changed, func(was *state.Queue, figures info.Figures) error {
 		q, _ := t.after.QueueByID(was.ID)
-		if how := harm.OfPolicy(t.before, was, q, figures); how != "" {
+		if how := harm.PolicyEffects(t.before, was, q, figures); how != "" {
 			t.recordHarm(was, q, fmt.Sprintf("%s of queue %q, which is in the cluster already", how, q.Name))
-		} else if how := harm.OfPolicy(t.before, was, q, info.Figures{}); how != "" && waiting[q.Vhost] != "" {
+		} else if how := harm.PolicyEffects(t.before, was, q, info.Figures{}); how != "" && waiting[q.Vhost] != "" {
 			t.recordHarm(was, q, fmt.Sprintf("%s of queue %q, %s", how, q.Name, mayReachClause(waiting[q.Vhost])))
 		}
 		return nil
@@ -130,7 +130,7 @@ func (t *policyTrial) findFallbackHarms() {
 		if !exists {
 			continue
 		}
-		if how := harm.Drops(meant, q, info.Figures{}); how != "" {
+		if how := harm.DroppingSetting(meant, q, info.Figures{}); how != "" {
 			t.recordHarm(meant, q, fmt.Sprintf("%s of queue %q, in place of a policy that is held back", how, q.Name))
 		}
 	}
@@ -153,7 +153,7 @@ func (t *policyTrial) changes() (lines []admin.ImportLine) {
 		lines = append(lines, admin.ImportLine{
 			Outcome: admin.ImportChanged, Subject: fmt.Sprintf("%s %q in vhost %q", kind, name, vhost),
 			Reason: fmt.Sprintf("it is in the cluster already, and gets %s: %s", policies, difference(was, now)),
-			Cure:   "clear_policy or clear_operator_policy takes that back",
+			Remedy: "clear_policy or clear_operator_policy takes that back",
 		})
 	}
 	for _, was := range t.before.Queues() {

@@ -28,7 +28,7 @@ import (
 // origin is a restored queue, or an object that publishes by itself, such as a shovel.
 func (c Cluster) reached(
 	ctx context.Context, origins []catalog.Object, before, after *state.State,
-) (all []admin.BackupReached, _ error) {
+) (all []admin.BackupLimitedTarget, _ error) {
 	var limited []*state.Queue
 	for _, was := range before.Queues() {
 		if q, exists := after.QueueByID(was.ID); exists {
@@ -41,7 +41,7 @@ func (c Cluster) reached(
 	_, err := c.Figures(ctx, limited, func(was *state.Queue, f info.Figures) error {
 		if q, _ := after.QueueByID(was.ID); !f.Known || f.Messages > 0 {
 			places[queueKey(q.Vhost, q.Name)] = len(all)
-			all = append(all, admin.BackupReached{
+			all = append(all, admin.BackupLimitedTarget{
 				Queue: backupQueue(q), Known: f.Known, Messages: f.Messages, Bytes: f.MessageBytes,
 				Copies: map[int]int{},
 			})
@@ -76,7 +76,7 @@ func (c Cluster) reached(
 			}
 		}
 	}
-	return slices.DeleteFunc(all, func(q admin.BackupReached) bool { return len(q.ByAll)+len(q.ByLetters) == 0 }), nil
+	return slices.DeleteFunc(all, func(q admin.BackupLimitedTarget) bool { return len(q.ByAll)+len(q.ByLetters) == 0 }), nil
 }
 
 func queueKey(vhost, name string) loss.Name { return loss.Name{VHost: vhost, Name: name} }
@@ -149,10 +149,10 @@ func (r *routes) predict(origin loss.Name, first []loss.Address) map[loss.Name]i
 		}
 		set := declare.SettingsFromRecord(q)
 		passes := set.TTL.Set || set.MaxLength.Set || set.MaxBytes.Set
-		return &loss.Queue{Shovels: r.shovels[name], DeadLetters: deadletter.Facts(q.Vhost, set).DeadLetters, Expires: passes}
+		return &loss.Queue{Shovels: r.shovels[name], DeadLetters: deadletter.DescribeQueue(q.Vhost, set).DeadLetters, Expires: passes}
 	}}
 	copies := map[loss.Name]int{}
-	for _, v := range t.Predict(loss.Arrival{Queue: origin, Amount: loss.Amount{Messages: 1}}).Visits {
+	for _, v := range t.Predict(loss.Arrival{Queue: origin, Amount: loss.Amount{Messages: 1}}).Inflows {
 		copies[v.Queue] = int(min(v.Messages, maxCopies))
 	}
 	return copies
@@ -162,7 +162,7 @@ func (r *routes) predict(origin loss.Name, first []loss.Address) map[loss.Name]i
 // can reach every queue of its virtual host.
 func (r *routes) reach(to loss.Address) map[string]bool {
 	if r.reachCache[to] == nil {
-		r.reachCache[to] = routing.Reach(r.s, to)
+		r.reachCache[to] = routing.ReachableQueues(r.s, to)
 		if to.Exchange == "" && !to.HasKey {
 			for _, q := range r.s.VhostQueues(to.VHost) {
 				r.reachCache[to][q.Name] = false
@@ -190,7 +190,7 @@ func (r *routes) sourcesOf(p *state.Parameter, source parameter.End, vhost strin
 func (r *routes) vhostsOf(end parameter.End) (vhosts []string) {
 	for _, u := range end.URIs {
 		onHost := func(n *state.Node) bool { return strings.HasSuffix(n.Name, "@"+u.Host) }
-		if u.Local || u.Host == "localhost" || net.ParseIP(u.Host).IsLoopback() || slices.ContainsFunc(r.s.Nodes(), onHost) {
+		if u.IsLocal || u.Host == "localhost" || net.ParseIP(u.Host).IsLoopback() || slices.ContainsFunc(r.s.Nodes(), onHost) {
 			vhosts = append(vhosts, u.ShovelVHost())
 		}
 	}
@@ -277,7 +277,7 @@ func (r *routes) targets(senders []admin.QueueName) (targets []admin.BackupQueue
 
 // deadLetterAddresses returns the address to which a queue sends its dead letters, if it has one.
 func deadLetterAddresses(q *state.Queue) []loss.Address {
-	to := deadletter.Facts(q.Vhost, declare.SettingsFromRecord(q)).DeadLetters
+	to := deadletter.DescribeQueue(q.Vhost, declare.SettingsFromRecord(q)).DeadLetters
 	if to == nil || q.Name == state.RetainedTable { // unlike a will, a retained message is never published again
 		return nil
 	}

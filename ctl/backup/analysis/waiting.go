@@ -17,7 +17,7 @@ import (
 
 // waitingMessages maps each virtual host with waiting messages to one queue in which they wait.
 func (c Cluster) waitingMessages(ctx context.Context, s *state.State) (map[string]string, error) {
-	delays := func(q *state.Queue) bool { _, holds := q.HoldsFor(); return holds }
+	delays := func(q *state.Queue) bool { _, holds := q.HoldingExchange(); return holds }
 	senders := slices.DeleteFunc(slices.Clone(s.Queues()), func(q *state.Queue) bool {
 		return state.IsHistoryQueue(q.Name) || !delays(q) && !declare.SettingsFromRecord(q).DeadLetter
 	})

@@ -40,7 +40,7 @@ func write(t *testing.T, d *Dir, earlier ...Block) *Backup {
 	return &Backup{ID: id, Definitions: []byte(`{"a":"<b>"}`), Queues: []Queue{{Name: Name{"/", "q"}, Blocks: append(earlier, block)}}}
 }
 
-func verify(t *testing.T, d *Dir) Findings {
+func verify(t *testing.T, d *Dir) VerifyResult {
 	found, err := d.Verify(t.Context(), func(_, _ int64) {})
 	must(t, err)
 	return found
@@ -122,7 +122,7 @@ func TestPrune(t *testing.T) {
 		must(t, d.Commit(b))
 		return b
 	}
-	partial := func(b *Backup) { b.Missing = []Missing{{Reason: "down"}} }
+	partial := func(b *Backup) { b.Missing = []MissingQueue{{Reason: "down"}} }
 	ofVHost := add(func(b *Backup) { b.VHosts = []string{"shop"} })
 	old := add(func(*Backup) {})
 	write(t, d) // interrupted, and overtaken
@@ -142,7 +142,7 @@ func TestPrune(t *testing.T) {
 	if !slices.Equal(p.Removed, []string{old.ID}) || !slices.Equal(ids, []string{ofVHost.ID, complete.ID, retried.ID, newest.ID}) || p.Files != 1 {
 		t.Errorf("pruned %+v, left %v", p, ids)
 	}
-	unfinished, _ := d.Unfinished()
+	unfinished, _ := d.UnfinishedFiles()
 	if found := verify(t, d); len(found.Damaged) > 0 || len(unfinished) != 1 {
 		t.Errorf("after pruning: %+v, unfinished %v", found, unfinished)
 	}
@@ -202,7 +202,7 @@ func TestPruneKeepsTheLastBackupWithSomeMessagesOfAQueue(t *testing.T) {
 	var ids []string
 	for range 2 {
 		partial := write(t, d)
-		partial.Missing = []Missing{{Name: partial.Queues[0].Name, Reason: "one message is damaged"}}
+		partial.Missing = []MissingQueue{{Name: partial.Queues[0].Name, Reason: "one message is damaged"}}
 		must(t, d.Commit(partial))
 		ids = append(ids, partial.ID)
 	}
@@ -211,7 +211,7 @@ func TestPruneKeepsTheLastBackupWithSomeMessagesOfAQueue(t *testing.T) {
 	must(t, d.Commit(later))
 	p, err := d.Prune(1)
 	must(t, err)
-	if !slices.Equal(p.Removed, ids[:1]) || len(p.Spared) != 1 || p.Spared[0].ID != ids[1] {
+	if !slices.Equal(p.Removed, ids[:1]) || len(p.RetainedForQueues) != 1 || p.RetainedForQueues[0].ID != ids[1] {
 		t.Errorf("of the partial backups %v, prune has made %+v", ids, p)
 	}
 }

@@ -177,7 +177,7 @@ func (w *Writer) rewrite(ctx context.Context, q *Queue, leave map[string]bool) (
 			}
 			joined.Positions = snapshot.Union(joined.Positions, rest[0].Positions)
 			all.Redelivered = snapshot.Union(all.Redelivered, rest[0].Redelivered)
-			all.Counts, all.Dues = append(all.Counts, rest[0].Counts...), append(all.Dues, rest[0].Dues...)
+			all.Counts, all.RetryTimes = append(all.Counts, rest[0].Counts...), append(all.RetryTimes, rest[0].Dues...)
 		}
 		b, err := w.Add(q.ID, q.Term, joined)
 		if err != nil {

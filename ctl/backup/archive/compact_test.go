@@ -28,7 +28,7 @@ func TestCompactKeepsEpochsFlagsAndCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 		block.Positions, block.Redelivered = snapshot.Between(first, first+2), snapshot.Between(first, first+1)
-		block.Counts, block.Dues = snapshot.Counts{{first, 7}}, snapshot.Dues{{first, 1000 + i}}
+		block.Counts, block.Dues = snapshot.RequeueCounts{{first, 7}}, snapshot.RetryTimes{{first, 1000 + i}}
 		b.Queues[0].Blocks = append(b.Queues[0].Blocks, block)
 	}
 	if _, err := w.Close(); err != nil {

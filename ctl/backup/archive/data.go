@@ -41,12 +41,12 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Index is stored at the end of a data file and lists its blocks, so that an interrupted backup, which has no manifest, can resume from its
 // files.
 type Index struct {
-	Cluster string   `json:"cluster_id"`
-	Blocks  []Stored `json:"blocks"`
+	Cluster string         `json:"cluster_id"`
+	Blocks  []IndexedBlock `json:"blocks"`
 }
 
-// Stored is a block in an Index.
-type Stored struct {
+// IndexedBlock is a block in an Index.
+type IndexedBlock struct {
 	Queue uint64 `json:"queue"`
 	Term  string `json:"term,omitempty"` // the term of the queue's master; see admin.BackupQueue
 	Block
@@ -69,7 +69,7 @@ type Writer struct {
 	began   time.Time
 	size    int64
 	watch   watch // notices if another program writes to the open file
-	blocks  []Stored
+	blocks  []IndexedBlock
 	written int64 // bytes in all files
 	err     error
 }
@@ -94,7 +94,7 @@ func (w *Writer) Add(queue uint64, term string, b snapshot.Block) (Block, error)
 	if w.err != nil {
 		return Block{}, fmt.Errorf("write to %s: %w", w.dir.path, w.err)
 	}
-	w.blocks = append(w.blocks, Stored{queue, term, stored})
+	w.blocks = append(w.blocks, IndexedBlock{queue, term, stored})
 	stored.File = w.name
 	if w.size >= fileBytes || time.Since(w.began) >= fileTime {
 		w.finishFile()
@@ -211,8 +211,8 @@ func (d *Dir) DataFiles() (map[string]int64, error) {
 	return sizes, err
 }
 
-// Unfinished lists the data files of interrupted backups that began after the newest finished one.
-func (d *Dir) Unfinished() (files []string, _ error) {
+// UnfinishedFiles lists the data files of interrupted backups that began after the newest finished one.
+func (d *Dir) UnfinishedFiles() (files []string, _ error) {
 	ids, err := d.IDs()
 	if err != nil {
 		return nil, err
@@ -266,7 +266,7 @@ func readIndex(f *os.File) (index Index, _ error) {
 	if err == nil {
 		err = json.Unmarshal(text, &index)
 	}
-	if err == nil && slices.ContainsFunc(index.Blocks, func(s Stored) bool { return !s.plausible() }) {
+	if err == nil && slices.ContainsFunc(index.Blocks, func(s IndexedBlock) bool { return !s.plausible() }) {
 		err = errors.New("its index is malformed")
 	}
 	return index, err

@@ -36,11 +36,11 @@ var ErrNoBackups = errors.New("not a directory of backups")
 type Dir struct {
 	path  string
 	locks []*os.File
-	trust trust
+	trust verificationCache
 }
 
 func newDirAt(path string) *Dir {
-	return &Dir{path: path, trust: trust{stamps: map[string]Stamp{}, damaged: map[string]error{}}}
+	return &Dir{path: path, trust: verificationCache{stamps: map[string]VerificationStamp{}, damaged: map[string]error{}}}
 }
 
 // Path is where the directory is.
@@ -179,8 +179,8 @@ func (d *Dir) join(elem ...string) string {
 	return filepath.Join(append([]string{d.path}, elem...)...)
 }
 
-// Scratch makes a directory for temporary files. The caller removes it, or else the next writer does.
-func (d *Dir) Scratch() (string, error) { return os.MkdirTemp(d.join(tempDir), "scratch") }
+// MakeTempDir makes a directory for temporary files. The caller removes it, or else the next writer does.
+func (d *Dir) MakeTempDir() (string, error) { return os.MkdirTemp(d.join(tempDir), "scratch") }
 
 // writeFile writes a file atomically: it gets its name only when all of it is on disk.
 func (d *Dir) writeFile(name string, content []byte) error {

@@ -6,7 +6,7 @@
 // called living.
 //
 // A file gets its name when it is complete and on disk, and never changes afterwards. A backup exists once its manifest
-// does, so the manifest is written last and removed first. A [Stamp] says when a data file was last known to be whole.
+// does, so the manifest is written last and removed first. A [VerificationStamp] says when a data file was last known to be whole.
 //
 // A standby's directory is kept by a follower (warren standby follow), which adds a backup, called a cut, every few
 // seconds. A backup "from data" was made from the data directories of stopped nodes.

@@ -40,7 +40,7 @@ func sampleBlock() ([]byte, Block) {
 	return records, Block{
 		File: fuzzFile, Offset: int64(len(fmt.Sprintf(dataHeader, Format))), Size: len(records),
 		CRC: crc32.Checksum(records, castagnoli), Positions: snapshot.Between(1, 3), Redelivered: snapshot.Between(2, 3),
-		Counts: snapshot.Counts{{2, 1}}, Dues: snapshot.Dues{{2, 9}},
+		Counts: snapshot.RequeueCounts{{2, 1}}, Dues: snapshot.RetryTimes{{2, 9}},
 	}
 }
 
@@ -51,7 +51,7 @@ func dataFile(records, index []byte) []byte {
 }
 
 func indexOf(b Block) []byte {
-	text, _ := json.Marshal(Index{Cluster: "cluster", Blocks: []Stored{{Queue: 1, Block: b}}}) // it has no value that JSON lacks
+	text, _ := json.Marshal(Index{Cluster: "cluster", Blocks: []IndexedBlock{{Queue: 1, Block: b}}}) // it has no value that JSON lacks
 	return text
 }
 
@@ -84,7 +84,7 @@ func FuzzManifest(f *testing.F) {
 		body, err := json.Marshal(Backup{
 			ID: fuzzID, Definitions: []byte(`{}`), Catalog: packed, Clocks: &Clocks{Even: 5}, FromData: true,
 			Queues:  []Queue{{Name: Name{"/", "q"}, ID: 1, Term: "1 n", Next: 3, Blocks: []Block{b}}},
-			Missing: []Missing{{Raw: rawOf(Name{"/", "\xff"}), Reason: "it is down"}},
+			Missing: []MissingQueue{{Raw: rawOf(Name{"/", "\xff"}), Reason: "it is down"}},
 		})
 		if err != nil {
 			f.Fatal(err)
@@ -107,7 +107,7 @@ func FuzzManifest(f *testing.F) {
 		found := verify(t, d)
 		sizes, err := d.DataFiles()
 		must(t, err)
-		if lacks := b.Lacks(sizes); lacks != nil && len(found.Damaged) == 0 {
+		if lacks := b.CheckFileSizes(sizes); lacks != nil && len(found.Damaged) == 0 {
 			t.Errorf("%v, but Verify finds no damage", lacks)
 		}
 		must(t, d.Commit(b))

@@ -32,8 +32,8 @@ type Backup struct {
 	Clocks *Clocks `json:"clocks,omitempty"`
 	// Index is the highest ID that the metadata of a backup from data directories can have given to a queue.
 	Index uint64 `json:"index,omitempty"`
-	// Missing are the queues whose messages are not in the backup, or not all of them.
-	Missing     []Missing       `json:"missing,omitempty"`
+	// MissingQueue are the queues whose messages are not in the backup, or not all of them.
+	Missing     []MissingQueue  `json:"missing,omitempty"`
 	Queues      []Queue         `json:"queues"`
 	Definitions json.RawMessage `json:"definitions"`
 	// Catalog is the exact form of the definitions, as catalog.Pack compresses it. Releases before 0.3 wrote none.
@@ -47,7 +47,7 @@ type Backup struct {
 	// Expired are the IDs of queues in earlier backups that have since expired by their own rule, such as x-expires.
 	Expired []uint64 `json:"expired_queues,omitempty"`
 	// Verified records for each data file when it was last known to be intact. Commit fills it in.
-	Verified map[string]Stamp `json:"verified,omitempty"`
+	Verified map[string]VerificationStamp `json:"verified,omitempty"`
 }
 
 // files returns the names of the data files that the backup needs.
@@ -124,22 +124,22 @@ func (b *Backup) eachName(f func(*Name, *RawName)) {
 	}
 }
 
-// Missing is a queue that could not be read, or not all of it.
-type Missing struct {
+// MissingQueue is a queue that could not be read, or not all of it.
+type MissingQueue struct {
 	Name
 	Raw    RawName `json:"raw_name,omitempty"`
 	Reason string  `json:"reason"`
 }
 
-// Nameless reports whether m stands for queues that the metadata do not know. Its Name then has their IDs.
-func (m Missing) Nameless() bool { return m.VHost == "" }
+// IsUnknownToMetadata reports whether m stands for queues that the metadata do not know. Its Name then has their IDs.
+func (m MissingQueue) IsUnknownToMetadata() bool { return m.VHost == "" }
 
 // String names what is missing, and says why.
-func (m Missing) String() string {
+func (m MissingQueue) String() string {
 	if m.Name == (Name{}) {
 		return m.Reason
 	}
-	if m.Nameless() {
+	if m.IsUnknownToMetadata() {
 		return fmt.Sprintf("any queue that is newer than the backup's metadata (%s): %s", m.Name.Name, m.Reason)
 	}
 	return fmt.Sprintf("%s: %s", m.Name, m.Reason)
@@ -190,20 +190,20 @@ func (q *Queue) Messages() (n uint64) {
 
 // Block says where a snapshot.Block is stored. In a manifest, Positions are those of its messages that belong to the backup.
 type Block struct {
-	File        string          `json:"file,omitempty"`
-	Offset      int64           `json:"offset"`
-	Size        int             `json:"size"`
-	CRC         uint32          `json:"crc32c"`
-	Epoch       uint64          `json:"epoch"`
-	Positions   snapshot.Set    `json:"positions"`
-	Redelivered snapshot.Set    `json:"redelivered,omitempty"`
-	Counts      snapshot.Counts `json:"delivery_counts,omitempty"`
-	Dues        snapshot.Dues   `json:"retry_times,omitempty"`
+	File        string                 `json:"file,omitempty"`
+	Offset      int64                  `json:"offset"`
+	Size        int                    `json:"size"`
+	CRC         uint32                 `json:"crc32c"`
+	Epoch       uint64                 `json:"epoch"`
+	Positions   snapshot.Set           `json:"positions"`
+	Redelivered snapshot.Set           `json:"redelivered,omitempty"`
+	Counts      snapshot.RequeueCounts `json:"delivery_counts,omitempty"`
+	Dues        snapshot.RetryTimes    `json:"retry_times,omitempty"`
 }
 
 // NoteDeliveries copies the redelivered flags, delivery counts and retry times of the block's messages from a survey of their queue.
 func (b *Block) NoteDeliveries(s *snapshot.Survey) {
-	b.Redelivered, b.Counts, b.Dues = b.Positions.And(s.Redelivered), s.Counts.In(b.Positions), s.Dues.In(b.Positions)
+	b.Redelivered, b.Counts, b.Dues = b.Positions.Intersect(s.Redelivered), s.Counts.In(b.Positions), s.RetryTimes.In(b.Positions)
 }
 
 // envelope is the content of a manifest's file: the Backup with its format and checksum.

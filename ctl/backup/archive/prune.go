@@ -30,34 +30,34 @@ type Retention struct {
 // ErrNotDroppable refuses Retention.DropCluster.
 var ErrNotDroppable = errors.New("is not the ID of one of several clusters in the directory")
 
-// Pruned is the result of Prune.
-type Pruned struct {
+// PruneResult is the result of Prune.
+type PruneResult struct {
 	Removed []string // IDs, newest first
 	Kept    int
-	// Spared are the backups that stay only because of queues that later ones lack.
-	Spared []Spared
+	// RetainedForQueues are the backups that stay only because of queues that later ones lack.
+	RetainedForQueues []RetainedBackup
 	// Damaged names the backups that were complete but are damaged, and so do not count towards Keep.
 	Damaged []error
-	// Surpassed are the backups that do not count towards Keep, because an earlier backup has a later state of a queue.
-	Surpassed []*Surpassed
-	// Earlier has the name of each cluster, by its ID, that has backups and did not make the newest one.
-	Earlier map[string]string
-	Files   int // data files that were removed
-	Bytes   int64
+	// Regressed are the backups that do not count towards Keep, because an earlier backup has a later state of a queue.
+	Regressed []*RegressedBackup
+	// FormerClusters has the name of each cluster, by its ID, that has backups and did not make the newest one.
+	FormerClusters map[string]string
+	Files          int // data files that were removed
+	Bytes          int64
 }
 
-// Spared is the last backup that has the messages of some queues.
-type Spared struct {
+// RetainedBackup is the last backup that has the messages of some queues.
+type RetainedBackup struct {
 	ID     string
 	Queues []Name
 }
 
 // Prune calls PruneTo with only Keep set.
-func (d *Dir) Prune(keep int) (Pruned, error) { return d.PruneTo(Retention{Keep: keep}) }
+func (d *Dir) Prune(keep int) (PruneResult, error) { return d.PruneTo(Retention{Keep: keep}) }
 
 // PruneTo removes the backups that are not to stay, and the data files that neither a kept nor an interrupted backup
 // needs. The directory must be open for writing.
-func (d *Dir) PruneTo(r Retention) (p Pruned, _ error) {
+func (d *Dir) PruneTo(r Retention) (p PruneResult, _ error) {
 	if r.Keep < 1 {
 		return p, errors.New("at least one backup must be kept")
 	}
@@ -69,14 +69,14 @@ func (d *Dir) PruneTo(r Retention) (p Pruned, _ error) {
 	}
 	needed, err := d.chooseRemovals(r, &p)
 	if err != nil {
-		return Pruned{}, fmt.Errorf("nothing was removed: %w", err)
+		return PruneResult{}, fmt.Errorf("nothing was removed: %w", err)
 	}
 	err = d.remove(&p, needed)
 	return p, err
 }
 
 // remove deletes the backups p.Removed, and the data files that are not needed.
-func (d *Dir) remove(p *Pruned, needed map[string]bool) error {
+func (d *Dir) remove(p *PruneResult, needed map[string]bool) error {
 	sizes, err := d.DataFiles()
 	if err != nil {
 		return err
@@ -169,12 +169,12 @@ func (d *Dir) NoteExpired(b *Backup, remembered []uint64) error {
 }
 
 // chooseRemovals decides which backups go, and returns the data files that stay.
-func (d *Dir) chooseRemovals(r Retention, p *Pruned) (needed map[string]bool, _ error) {
+func (d *Dir) chooseRemovals(r Retention, p *PruneResult) (needed map[string]bool, _ error) {
 	ids, err := d.IDs()
 	if err != nil {
 		return nil, err
 	}
-	unfinished, err := d.Unfinished()
+	unfinished, err := d.UnfinishedFiles()
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +184,7 @@ func (d *Dir) chooseRemovals(r Retention, p *Pruned) (needed map[string]bool, _ 
 	}
 	all := map[string]*series{}
 	newest, dropped := "", false
-	p.Earlier = map[string]string{}
+	p.FormerClusters = map[string]string{}
 	for _, id := range slices.Backward(ids) {
 		b, _, err := d.Load(id)
 		if err != nil {
@@ -197,7 +197,7 @@ func (d *Dir) chooseRemovals(r Retention, p *Pruned) (needed map[string]bool, _ 
 		if p.Kept == 0 {
 			newest = b.Cluster
 		} else if b.Cluster != newest {
-			p.Earlier[b.Cluster] = b.ClusterName
+			p.FormerClusters[b.Cluster] = b.ClusterName
 		}
 		key := fmt.Sprintf("%s %q", b.Cluster, b.VHosts)
 		if all[key] == nil {
@@ -222,12 +222,12 @@ func (d *Dir) chooseRemovals(r Retention, p *Pruned) (needed map[string]bool, _ 
 
 // shouldKeep reports whether prune keeps b, which is older than the backups that s has seen. b stays if fewer than r.Keep complete backups
 // are newer, or if it is the last one with the messages of some queue. shouldKeep adds b's queues to s, and its findings to p.
-func (d *Dir) shouldKeep(b *Backup, s *series, r Retention, p *Pruned) bool {
-	d.Learn(b) // take over the checks that the manifest records, so that unchanged files are not read
+func (d *Dir) shouldKeep(b *Backup, s *series, r Retention, p *PruneResult) bool {
+	d.AdoptStamps(b) // take over the checks that the manifest records, so that unchanged files are not read
 	defer s.applyExpired(b)
 	recent := s.complete < r.Keep
 	missingNames := b.missingNames()
-	surpassed := d.Surpassing(b, nil)
+	surpassed := d.FindEarlierAhead(b, nil)
 	var damage error
 	var last []Name // the queues for which no newer backup can replace b
 	for i := range b.Queues {
@@ -255,7 +255,7 @@ func (d *Dir) shouldKeep(b *Backup, s *series, r Retention, p *Pruned) bool {
 	}
 	switch {
 	case recent && surpassed != nil:
-		p.Surpassed = append(p.Surpassed, surpassed)
+		p.Regressed = append(p.Regressed, surpassed)
 	case recent && b.Complete() && damage != nil:
 		p.Damaged = append(p.Damaged, fmt.Errorf("backup %s does not count: %w", b.ID, damage))
 	case recent && b.Complete():
@@ -264,7 +264,7 @@ func (d *Dir) shouldKeep(b *Backup, s *series, r Retention, p *Pruned) bool {
 	case len(last) == 0 || r.DropLostQueues:
 		return false
 	default:
-		p.Spared = append(p.Spared, Spared{b.ID, last})
+		p.RetainedForQueues = append(p.RetainedForQueues, RetainedBackup{b.ID, last})
 	}
 	return true
 }

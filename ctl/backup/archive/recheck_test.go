@@ -12,7 +12,7 @@ func TestRecheckFindsFilesThatChangeDuringABackup(t *testing.T) {
 	for _, event := range []string{"none", "earlier file removed", "open file cut", "finished file harmed"} {
 		d := newDir(t)
 		earlier := write(t, d).Queues[0].Blocks[0]
-		must(t, d.Check(earlier, TrustFor))
+		must(t, d.Check(earlier, VerificationTTL))
 		w := d.NewWriter("20260101T000000Z", "cluster")
 		blocks := []Block{earlier}
 		for i := range uint64(2) {

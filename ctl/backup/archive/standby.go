@@ -65,8 +65,8 @@ func (b *Backup) SameAs(other *Backup) bool {
 	return err == nil && otherErr == nil && bytes.Equal(one, two) && b.Clocks.agreeWith(other.Clocks)
 }
 
-// Outdates returns how many bytes of the blocks that the backup earlier has written are not used by b. earlier may be nil.
-func (b *Backup) Outdates(earlier *Backup) (bytes int64) {
+// ObsoletedBytes returns how many bytes of the blocks that the backup earlier has written are not used by b. earlier may be nil.
+func (b *Backup) ObsoletedBytes(earlier *Backup) (bytes int64) {
 	if earlier == nil {
 		return 0
 	}
@@ -100,12 +100,12 @@ func (d *Dir) Sweep(keep ...*Backup) error {
 		maps.Copy(needed, b.files())
 		ids = slices.DeleteFunc(ids, func(id string) bool { return id == b.ID })
 	}
-	return d.remove(&Pruned{Removed: ids}, needed)
+	return d.remove(&PruneResult{Removed: ids}, needed)
 }
 
 // DropUnfinished removes the files of interrupted backups, except the useful ones.
 func (d *Dir) DropUnfinished(useful map[string]bool) error {
-	files, err := d.Unfinished()
+	files, err := d.UnfinishedFiles()
 	for _, name := range files {
 		if !useful[name] {
 			err = errors.Join(err, os.Remove(d.join(dataDir, name)))

@@ -8,20 +8,20 @@ import (
 // A backup from data directories is made from the disks of stopped nodes. Its ID says when the disks were read, not how old their contents
 // are, so an earlier backup can hold a later state. This file detects that.
 
-// Surpassed says that the earlier backup By has more of Queue than the later backup ID, which is from data directories.
-type Surpassed struct {
+// RegressedBackup says that the earlier backup By has more of Queue than the later backup ID, which is from data directories.
+type RegressedBackup struct {
 	ID, By string
 	Queue  Name
 }
 
 // String is the note for the operator.
-func (s *Surpassed) String() string {
+func (s *RegressedBackup) String() string {
 	return fmt.Sprintf("backup %s is from data directories that are behind the earlier backup %s for %s", s.ID, s.By, s.Queue)
 }
 
-// Surpassing finds the newest backup before b that is ahead of it in one of the wanted queues, or in any if wanted is
+// FindEarlierAhead finds the newest backup before b that is ahead of it in one of the wanted queues, or in any if wanted is
 // nil. The result is nil if there is none that can be read, or b is not from data directories.
-func (d *Dir) Surpassing(b *Backup, wanted func(Name) bool) *Surpassed {
+func (d *Dir) FindEarlierAhead(b *Backup, wanted func(Name) bool) *RegressedBackup {
 	if !b.FromData {
 		return nil
 	}
@@ -52,7 +52,7 @@ func (d *Dir) Surpassing(b *Backup, wanted func(Name) bool) *Surpassed {
 			fuller := has && q.Next == reached && len(q.Blocks) > 0 && missingNames[q.Name] && !oldLacking[q.Name]
 			newer := !has && b.Index > 0 && q.ID > b.Index
 			if further || fuller || newer {
-				return &Surpassed{ID: b.ID, By: id, Queue: q.Name}
+				return &RegressedBackup{ID: b.ID, By: id, Queue: q.Name}
 			}
 		}
 		if !old.FromData && old.Complete() && len(old.VHosts) == 0 {

@@ -13,7 +13,7 @@ func TestOldDisksDisplaceNoBetterBackup(t *testing.T) {
 		"as far":               {func(*Backup) {}, false},
 		"further":              {func(b *Backup) { b.Queues[0].Next = 60 }, false},
 		"behind":               {func(b *Backup) { b.Queues[0].Next = 21 }, true},
-		"as far, with holes":   {func(b *Backup) { b.Missing = []Missing{{Name: b.Queues[0].Name}} }, true},
+		"as far, with holes":   {func(b *Backup) { b.Missing = []MissingQueue{{Name: b.Queues[0].Name}} }, true},
 		"older than the queue": {func(b *Backup) { b.Queues, b.Index = nil, 6 }, true},
 	} {
 		d := newDir(t)
@@ -28,7 +28,7 @@ func TestOldDisksDisplaceNoBetterBackup(t *testing.T) {
 			must(t, d.Commit(b))
 			all = append(all, b)
 		}
-		if got := d.Surpassing(all[2], nil); (got != nil) != c.surpassed {
+		if got := d.FindEarlierAhead(all[2], nil); (got != nil) != c.surpassed {
 			t.Errorf("%s: surpassed is %v", name, got)
 		}
 		p, err := d.PruneTo(Retention{Keep: 1, DropLostQueues: true})

@@ -11,14 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A backup reuses a data file only if the file was written, or read and found intact, within TrustFor, and the file system has recorded no
+// A backup reuses a data file only if the file was written, or read and found intact, within VerificationTTL, and the file system has recorded no
 // change of it since (backup.md, Verification).
 
-// TrustFor is how long an unchanged data file is assumed to be intact.
-const TrustFor = 72 * time.Hour
+// VerificationTTL is how long an unchanged data file is assumed to be intact.
+const VerificationTTL = 72 * time.Hour
 
-// Stamp records when a data file was known to be intact, and its state in the file system at that time.
-type Stamp struct {
+// VerificationStamp records when a data file was known to be intact, and its state in the file system at that time.
+type VerificationStamp struct {
 	At time.Time `json:"at"`
 	fileState
 }
@@ -30,10 +30,10 @@ type fileState struct {
 	Changed int64  `json:"ctime_ns"`
 }
 
-// trust caches which data files of an open directory are intact or damaged.
-type trust struct {
+// verificationCache caches which data files of an open directory are intact or damaged.
+type verificationCache struct {
 	mu      sync.Mutex
-	stamps  map[string]Stamp
+	stamps  map[string]VerificationStamp
 	damaged map[string]error
 	blocks  map[string]map[extent]bool // the blocks of each file that was read
 }
@@ -55,9 +55,9 @@ func fileStateOf(path string) (fileState, error) {
 	return fileState{Size: s.Size, Inode: s.Ino, Changed: s.Ctim.Nano()}, nil
 }
 
-// Learn adopts the stamps in a backup's manifest, unless the directory has newer ones. It ignores the stamp of a file that was changed in
+// AdoptStamps adopts the stamps in a backup's manifest, unless the directory has newer ones. It ignores the stamp of a file that was changed in
 // the same tick of the file system's clock as the manifest, because that file could have changed again unnoticed.
-func (d *Dir) Learn(b *Backup) {
+func (d *Dir) AdoptStamps(b *Backup) {
 	var written int64
 	for _, file := range manifestFiles(b.ID) {
 		if info, err := os.Stat(d.join(file)); err == nil {
@@ -110,7 +110,7 @@ func (d *Dir) checkFile(file string, maxAge time.Duration) error {
 		t.damaged[file] = err
 		return err
 	}
-	t.stamps[file] = Stamp{time.Now().UTC(), now}
+	t.stamps[file] = VerificationStamp{time.Now().UTC(), now}
 	return nil
 }
 
@@ -140,16 +140,16 @@ func (d *Dir) forceRecheck(file string) {
 }
 
 // stampsOf returns the stamps of a backup's data files: those that it has just written, and those that were checked.
-func (d *Dir) stampsOf(b *Backup) map[string]Stamp {
+func (d *Dir) stampsOf(b *Backup) map[string]VerificationStamp {
 	d.trust.mu.Lock()
 	defer d.trust.mu.Unlock()
-	stamps := map[string]Stamp{}
+	stamps := map[string]VerificationStamp{}
 	for file := range b.files() {
 		if stamp, ok := d.trust.stamps[file]; ok {
 			stamps[file] = stamp
 		} else if strings.HasPrefix(file, b.ID) {
 			if now, err := fileStateOf(d.join(dataDir, file)); err == nil {
-				stamps[file] = Stamp{time.Now().UTC(), now}
+				stamps[file] = VerificationStamp{time.Now().UTC(), now}
 			}
 		}
 	}
@@ -157,7 +157,7 @@ func (d *Dir) stampsOf(b *Backup) map[string]Stamp {
 }
 
 // forget drops all that is known of a data file that was removed.
-func (t *trust) forget(file string) {
+func (t *verificationCache) forget(file string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.stamps, file)

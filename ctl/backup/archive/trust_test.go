@@ -33,24 +33,24 @@ func TestAStampHoldsForAWhile(t *testing.T) {
 	later := time.Now().Add(time.Second)
 	must(t, os.Chtimes(d.join(manifestFiles(b.ID)[0]), later, later))
 	fresh := b.Verified[block.File]
-	check := func(stamp Stamp) error {
+	check := func(stamp VerificationStamp) error {
 		next := reopen(t, d)
 		b.Verified[block.File] = stamp
-		next.Learn(b)
-		return next.Check(block, TrustFor)
+		next.AdoptStamps(b)
+		return next.Check(block, VerificationTTL)
 	}
 	if err := check(fresh); err != nil {
 		t.Errorf("a file with a fresh stamp was read: %v", err)
 	}
-	for name, change := range map[string]func(*Stamp){
-		"old":             func(s *Stamp) { s.At = s.At.Add(-TrustFor) },
-		"from the future": func(s *Stamp) { s.At = s.At.Add(time.Hour) },
-		"of another file": func(s *Stamp) { s.Inode++ },
-		"before a write":  func(s *Stamp) { s.Changed-- },
+	for name, change := range map[string]func(*VerificationStamp){
+		"old":             func(s *VerificationStamp) { s.At = s.At.Add(-VerificationTTL) },
+		"from the future": func(s *VerificationStamp) { s.At = s.At.Add(time.Hour) },
+		"of another file": func(s *VerificationStamp) { s.Inode++ },
+		"before a write":  func(s *VerificationStamp) { s.Changed-- },
 	} {
 		now, err := fileStateOf(d.join(dataDir, block.File))
 		must(t, err)
-		stamp := Stamp{fresh.At, now}
+		stamp := VerificationStamp{fresh.At, now}
 		change(&stamp)
 		if !errors.As(check(stamp), new(*DamageError)) {
 			t.Errorf("a stamp that is %s is believed", name)
@@ -66,7 +66,7 @@ func TestAStampHoldsForAWhile(t *testing.T) {
 
 func TestPruneCountsOnlyWhatCanBeRestored(t *testing.T) {
 	down := func(_ *testing.T, _ *Dir, b *Backup) {
-		b.Queues, b.Missing = nil, []Missing{{Name: Name{"/", "q"}, Reason: "down"}}
+		b.Queues, b.Missing = nil, []MissingQueue{{Name: Name{"/", "q"}, Reason: "down"}}
 	}
 	anew := func(_ *testing.T, _ *Dir, b *Backup) { b.Queues[0].ID = 2 }
 	empty := func(_ *testing.T, _ *Dir, b *Backup) { b.Queues[0].Blocks = nil }
@@ -110,10 +110,10 @@ func TestPruneCountsOnlyWhatCanBeRestored(t *testing.T) {
 func TestAFileMustHaveTheBlocksOfTheManifest(t *testing.T) {
 	d := newDir(t)
 	block := write(t, d).Queues[0].Blocks[0]
-	must(t, reopen(t, d).Check(block, TrustFor))
+	must(t, reopen(t, d).Check(block, VerificationTTL))
 	block.CRC++
 	next := reopen(t, d)
-	if err := next.Check(block, TrustFor); !errors.Is(err, errOtherFile) || len(next.trust.stamps) > 0 {
+	if err := next.Check(block, VerificationTTL); !errors.Is(err, errOtherFile) || len(next.trust.stamps) > 0 {
 		t.Errorf("a file with other blocks is taken for whole: %v", err)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"slices"
 )
 
-// Findings is the result of Verify.
-type Findings struct {
+// VerifyResult is the result of Verify.
+type VerifyResult struct {
 	Backups, Files int
 	Bytes          int64
 	// Damaged has an error for each file that is damaged or missing.
@@ -55,7 +55,7 @@ type verifier struct {
 }
 
 // Verify reads every byte of every backup. progress is called with the numbers of bytes done and in total.
-func (d *Dir) Verify(ctx context.Context, progress func(done, total int64)) (found Findings, _ error) {
+func (d *Dir) Verify(ctx context.Context, progress func(done, total int64)) (found VerifyResult, _ error) {
 	ids, err := d.IDs() // list the backups first, or one that finishes meanwhile would have files that are not listed
 	if err != nil {
 		return found, err
@@ -165,9 +165,9 @@ func (v *verifier) note(err error) {
 	}
 }
 
-// Lacks returns why a backup cannot be restored, as far as the sizes of the data files show it; sizes are those of
+// CheckFileSizes returns why a backup cannot be restored, as far as the sizes of the data files show it; sizes are those of
 // DataFiles. It reads nothing.
-func (b *Backup) Lacks(sizes map[string]int64) error {
+func (b *Backup) CheckFileSizes(sizes map[string]int64) error {
 	for i := range b.Queues {
 		for _, block := range b.Queues[i].Blocks {
 			size, exists := sizes[block.File]

@@ -138,8 +138,8 @@ func Describe(o Object) string {
 	return fmt.Sprintf("%s %q in vhost %q", o.Kind, o.Name, o.VHost)
 }
 
-// Named returns objects in the form in which a cluster checks them.
-func Named(objects []Object) []check.Restorable {
+// AsRestorables returns objects in the form in which a cluster checks them.
+func AsRestorables(objects []Object) []check.Restorable {
 	named := make([]check.Restorable, len(objects))
 	for i, o := range objects {
 		named[i] = check.Restorable{Subject: Describe(o), Commands: o.Commands}

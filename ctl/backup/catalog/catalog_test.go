@@ -38,7 +38,7 @@ func restore(t *testing.T, from, to *state.State, quotas state.Quotas, extra ...
 	must(t, err)
 	objects, err = Unpack(packed)
 	must(t, err)
-	return check.Restore(Named(objects), to.Image(), quotas, check.Options{Node: declare.Node{Name: "n"}})
+	return check.Restore(AsRestorables(objects), to.Image(), quotas, check.Options{Node: declare.Node{Name: "n"}})
 }
 
 func TestOwedHistoryStaysOwed(t *testing.T) {
@@ -47,7 +47,7 @@ func TestOwedHistoryStaysOwed(t *testing.T) {
 	from := cluster(t, all, &state.DeclareExchange{Vhost: "/", Name: "h", Type: state.HistoryExchange}, &state.DeclareQueue{Vhost: "/", Name: "q"},
 		&state.ReplayHistory{Binding: b, Owner: state.Owner{Node: "n", Incarnation: 1}, Step: state.ReplayClaim})
 	r := restore(t, from, cluster(t, all), state.Quotas{Vhosts: state.NoQuota})
-	if to := cluster(t, all, r.Commands...); !to.OwesHistory(&b) || len(to.ReplayReleases("n", 1)) > 0 {
+	if to := cluster(t, all, r.Commands...); !to.HasPendingReplay(&b) || len(to.ReplayReleases("n", 1)) > 0 {
 		t.Error("the restored binding is not owed its history, or a connection of the old cluster has claimed it")
 	}
 }

@@ -96,7 +96,7 @@ func OfQueue(objects []Object, vhost, queue, newName string, hasVHost bool) (cho
 // original's targets a second time.
 func dropDeadLettering(q *state.DeclareQueue) error {
 	letters := func(key string) bool { return strings.HasPrefix(key, "x-dead-letter-") }
-	if !slices.ContainsFunc(q.Compared, func(a state.Argument) bool { return letters(a.Key) }) {
+	if !slices.ContainsFunc(q.EquivalenceArgs, func(a state.Argument) bool { return letters(a.Key) }) {
 		return nil
 	}
 	args, err := declare.Arguments(q.Arguments)
@@ -104,7 +104,7 @@ func dropDeadLettering(q *state.DeclareQueue) error {
 		return err
 	}
 	maps.DeleteFunc(args, func(key string, _ any) bool { return letters(key) })
-	q.Compared = slices.DeleteFunc(q.Compared, func(a state.Argument) bool { return letters(a.Key) })
+	q.EquivalenceArgs = slices.DeleteFunc(q.EquivalenceArgs, func(a state.Argument) bool { return letters(a.Key) })
 	q.Arguments, err = field.AppendTable(nil, args)
 	return err
 }
@@ -132,10 +132,10 @@ func Compare(wanted, present []Object, overDefaults bool) (absent, differing []O
 	return absent, differing
 }
 
-// AroundLimits surrounds the absent objects with objects that lift their virtual hosts' limits and then set them again, where an earlier
+// WithLimitsLifted surrounds the absent objects with objects that lift their virtual hosts' limits and then set them again, where an earlier
 // attempt has restored those limits. This is needed because a backup can have more queues than its limit allows, if the limit was set after
 // them.
-func AroundLimits(absent, wanted, present []Object) ([]Object, error) {
+func WithLimitsLifted(absent, wanted, present []Object) ([]Object, error) {
 	declares := map[string]bool{}
 	for _, o := range absent {
 		declares[o.VHost] = declares[o.VHost] || o.Kind == Queue || o.Kind == Exchange
@@ -235,10 +235,10 @@ func HasDefaultAdministrator(all []Object) bool {
 	return slices.ContainsFunc(all, func(o Object) bool { return o.Kind == User && isDefault(o) })
 }
 
-// SurplusPermission reports whether guest has a new cluster's default permission in "/" although the restore does not want it. That applies
+// HasExtraGuestPermission reports whether guest has a new cluster's default permission in "/" although the restore does not want it. That applies
 // only if the wanted objects include that virtual host, or whole says that they are a whole cluster's. known reports whether all, the
 // backup's objects, include the user guest.
-func SurplusPermission(all, wanted, present []Object, whole bool) (surplus, known bool) {
+func HasExtraGuestPermission(all, wanted, present []Object, whole bool) (surplus, known bool) {
 	permits := func(o Object) bool { return o.Kind == Permission && o.VHost == "/" && o.Name == defaultUser }
 	covered := whole || slices.ContainsFunc(wanted, func(o Object) bool { return o.Kind == VHost && o.VHost == "/" })
 	surplus = covered && !slices.ContainsFunc(wanted, permits) &&
@@ -290,17 +290,17 @@ func WithNodes(objects []Object, mapping map[string]string) (mapped []Object, un
 	return mapped, unused, nil
 }
 
-// Transfers reports whether an object is a shovel or a federation upstream.
-func Transfers(o Object) bool {
+// IsTransfer reports whether an object is a shovel or a federation upstream.
+func IsTransfer(o Object) bool {
 	return o.Kind == Parameter && (o.Detail == parameter.ComponentShovel || o.Detail == parameter.ComponentUpstream)
 }
 
-// Publishes reports whether the cluster itself begins to publish to queues once the object exists.
-func Publishes(o Object) bool {
+// StartsPublishing reports whether the cluster itself begins to publish to queues once the object exists.
+func StartsPublishing(o Object) bool {
 	if b, ok := bindingOf(o); ok {
 		return b.Source == state.EventExchange || b.Source == state.TraceExchange
 	}
-	return o.Kind == Tracing || Transfers(o)
+	return o.Kind == Tracing || IsTransfer(o)
 }
 
 // QueuesOf returns the names of the queues that a shovel reads from or writes to; none for another object.

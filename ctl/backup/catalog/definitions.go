@@ -36,13 +36,13 @@ func newConverter(clusterName string) (*converter, error) {
 	return c, nil
 }
 
-// Declared returns the queues of a catalog under their policies, as a single node would have them.
-func Declared(objects []Object) ([]*state.Queue, error) {
+// DeclaredQueues returns the queues of a catalog under their policies, as a single node would have them.
+func DeclaredQueues(objects []Object) ([]*state.Queue, error) {
 	c, err := newConverter("backup")
 	if err != nil {
 		return nil, err
 	}
-	checked := check.Restore(Named(objects), c.trial.State().Image(), state.Quotas{}, check.Options{Node: c.node})
+	checked := check.Restore(AsRestorables(objects), c.trial.State().Image(), state.Quotas{}, check.Options{Node: c.node})
 	err = c.do(checked.Commands...)
 	return c.trial.State().Queues(), err
 }
@@ -81,7 +81,7 @@ func FromDefinitions(all []admin.Definition, clusterName string) (objects []Obje
 // importAll applies definitions as an import would, and notes in lost what is refused.
 func (c *converter) importAll(all []admin.Definition) {
 	r := check.File(all, c.trial.State().Image(), check.Options{
-		Node: c.node, Skip: true,
+		Node: c.node, SkipRefused: true,
 		Hash: func(string) ([]byte, error) { return nil, errors.New("a backup has no password in clear text") },
 	})
 	for _, line := range r.Report.Lines {

@@ -116,7 +116,7 @@ func (e *exporter) exchanges(v *state.Vhost) {
 		}
 		e.add(Object{Kind: Exchange, VHost: v.Name, Name: x.Name}, append(cmds, &state.DeclareExchange{
 			Vhost: v.Name, Name: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal,
-			Arguments: x.Arguments, Compared: orNil(x.Compared),
+			Arguments: x.Arguments, EquivalenceArgs: orNil(x.EquivalenceArgs),
 		})...)
 	}
 }
@@ -134,10 +134,10 @@ func predeclared(exchange string) bool {
 func (e *exporter) declarationOf(q *state.Queue) *state.DeclareQueue {
 	cmd := &state.DeclareQueue{
 		Vhost: q.Vhost, Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: q.Arguments,
-		Compared: orNil(q.Compared),
+		EquivalenceArgs: orNil(q.EquivalenceArgs),
 	}
 	if !e.fromJSON {
-		cmd.GroupSize, cmd.Former = q.GroupSize, orNil(q.Former)
+		cmd.GroupSize, cmd.FormerDeclarations = q.GroupSize, orNil(q.FormerDeclarations)
 	}
 	if state.IsBuffer(q.Name) { // include the current source exchanges, because a restore may give the bindings to a queue of another name
 		cmd.Sources = e.s.SourcesOf(q.Vhost, q.Name)
@@ -146,10 +146,10 @@ func (e *exporter) declarationOf(q *state.Queue) *state.DeclareQueue {
 }
 
 // queues adds a virtual host's queues with their pauses and protections. It leaves out exclusive queues, and the declaration of a queue
-// that belongs to an exchange (HoldsFor).
+// that belongs to an exchange (HoldingExchange).
 func (e *exporter) queues(v *state.Vhost) {
 	for _, q := range e.s.VhostQueues(v.Name) {
-		if _, own := q.HoldsFor(); !own && !q.Exclusive {
+		if _, own := q.HoldingExchange(); !own && !q.Exclusive {
 			e.add(Object{Kind: Queue, VHost: v.Name, Name: q.Name}, e.declarationOf(q))
 		}
 		if q.Paused && !q.Exclusive {
@@ -171,7 +171,7 @@ func (e *exporter) bindings(v *state.Vhost) {
 		detail := fmt.Sprintf("%q %s %q %x", b.Source, b.Kind, b.RoutingKey, b.Arguments)
 		var cmd state.Command = &state.Bind{Binding: *b}
 		// The binding has yet to get the messages that its recent-history exchange has stored.
-		if e.s.OwesHistory(b) {
+		if e.s.HasPendingReplay(b) {
 			cmd = &state.ReplayHistory{Binding: *b, Step: state.ReplayClaim}
 		}
 		e.add(Object{Kind: Binding, VHost: v.Name, Name: b.Destination, Detail: detail}, cmd)
@@ -199,7 +199,7 @@ func (e *exporter) settings(v *state.Vhost) {
 // setParameterCommand returns the command that sets a parameter again. It marks a shovel's position as unknown if none is recorded and the source
 // may be a stream, because a shovel without a position would begin at the stream's end.
 func (e *exporter) setParameterCommand(p *state.Parameter) *state.SetParameter {
-	set := e.s.Recreation(p)
+	set := e.s.RecreateCommand(p)
 	// A site is the name that stands for the cluster in the names of a job's queues at other brokers.
 	if e.fromJSON { // the releases whose backups have only definitions had no tagged sites
 		set.Site = e.s.ClusterName()

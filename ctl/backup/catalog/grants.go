@@ -7,11 +7,11 @@ import (
 	"warren/metadata/state"
 )
 
-// Grants returns a sentence for the operator about each right that a restore gives or changes, in a cluster that already has the user or
+// GrantWarnings returns a sentence for the operator about each right that a restore gives or changes, in a cluster that already has the user or
 // the virtual host. absent are the objects that the restore creates, and present the cluster's. New users are named too, except users
 // without tags in a cluster that looks new. Users with tags are named even there, because a cluster from which one was deleted can look
 // new. related says that the cluster once had the backup's users, and resumed that it may have had them.
-func Grants(absent, present []Object, related, resumed bool) (sentences []string) {
+func GrantWarnings(absent, present []Object, related, resumed bool) (sentences []string) {
 	users, vhosts := map[string]Object{}, map[string]bool{}
 	used := related || resumed
 	for _, o := range present {
@@ -93,9 +93,9 @@ func permissionGrant(o Object) string {
 	return ""
 }
 
-// Strangers returns a sentence for each user that the cluster has (present) and the restore does not bring (wanted), except guest with the
+// ExtraUserWarnings returns a sentence for each user that the cluster has (present) and the restore does not bring (wanted), except guest with the
 // default password.
-func Strangers(wanted, present []Object) (sentences []string) {
+func ExtraUserWarnings(wanted, present []Object) (sentences []string) {
 	for _, o := range Without(slices.Clone(present), wanted) {
 		if o.Kind != User {
 			continue
@@ -109,9 +109,9 @@ func Strangers(wanted, present []Object) (sentences []string) {
 	return sentences
 }
 
-// WiderRights returns a sentence for each way in which a user of the backup has more access to the restored objects in this cluster than in
-// the backup. all are the backup's objects. It leaves out the case that SurplusPermission finds.
-func WiderRights(all, wanted, present []Object) (sentences []string) {
+// WiderRightsWarnings returns a sentence for each way in which a user of the backup has more access to the restored objects in this cluster than in
+// the backup. all are the backup's objects. It leaves out the case that HasExtraGuestPermission finds.
+func WiderRightsWarnings(all, wanted, present []Object) (sentences []string) {
 	// guards holds the requiredExchanges of the backup's queues, by virtual host and queue name.
 	users, vhosts, guards := map[string]bool{}, map[string]bool{}, map[[2]string][]string{}
 	for _, o := range all {

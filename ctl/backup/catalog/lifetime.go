@@ -10,8 +10,8 @@ import (
 
 // This file identifies the objects that can vanish during a restore without an operator deleting them.
 
-// Expiring returns the wanted queues that have x-expires, or whose virtual host has a policy with expires.
-func Expiring(wanted, present []Object) (queues []Object) {
+// ExpiringQueues returns the wanted queues that have x-expires, or whose virtual host has a policy with expires.
+func ExpiringQueues(wanted, present []Object) (queues []Object) {
 	byPolicy := map[string]bool{}
 	for _, o := range slices.Concat(wanted, present) {
 		if !IsPolicy(o) {
@@ -28,7 +28,7 @@ func Expiring(wanted, present []Object) (queues []Object) {
 		if o.Kind != Queue {
 			continue
 		}
-		if q, ok := command[*state.DeclareQueue](o); ok && slices.ContainsFunc(q.Compared, isExpires) {
+		if q, ok := command[*state.DeclareQueue](o); ok && slices.ContainsFunc(q.EquivalenceArgs, isExpires) {
 			byArgument[keyOf(o)] = true
 		}
 	}
@@ -40,9 +40,9 @@ func Expiring(wanted, present []Object) (queues []Object) {
 	return queues
 }
 
-// Retires reports whether a running shovel or link removes an object as part of its work: its own queues and exchanges
+// IsRemovedByTransfer reports whether a running shovel or link removes an object as part of its work: its own queues and exchanges
 // with their bindings, or a shovel that has moved what it was to move.
-func Retires(o Object) bool {
+func IsRemovedByTransfer(o Object) bool {
 	switch o.Kind {
 	case Queue, Exchange:
 		return state.IsBuffer(o.Name)

@@ -10,7 +10,7 @@ func TestOnlyAShovelThatEndsByItselfRetires(t *testing.T) {
 		`"src-queue":"q","src-delete-after":"queue-length"`: true,
 		`"src-queue":"q","src-delete-after":5`:              true,
 	} {
-		if got := Retires(shovelIn(t, "/", settings)); got != want {
+		if got := IsRemovedByTransfer(shovelIn(t, "/", settings)); got != want {
 			t.Errorf("a shovel with %s retires: %v", settings, got)
 		}
 	}

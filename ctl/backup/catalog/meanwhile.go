@@ -17,7 +17,7 @@ func StillAbsent(objects []Object, now *state.State, mapping map[string]string, 
 	if err != nil {
 		return nil, nil, err
 	}
-	last := map[[4]string]Object{} // AroundLimits lists a limit twice, and the last form counts
+	last := map[[4]string]Object{} // WithLimitsLifted lists a limit twice, and the last form counts
 	for _, o := range mapped {
 		last[keyOf(o)] = o
 	}

@@ -10,9 +10,9 @@ import (
 	"warren/metadata/state"
 )
 
-// Gaps returns the backup's objects (wanted) that routing depends on, and that the cluster (present) lacks or has in a form that routes
+// RoutingGaps returns the backup's objects (wanted) that routing depends on, and that the cluster (present) lacks or has in a form that routes
 // differently. Without them, a restored message could miss a queue.
-func Gaps(wanted, present []Object) (gaps []Object) {
+func RoutingGaps(wanted, present []Object) (gaps []Object) {
 	has := make(map[[4]string]Object, len(present))
 	for _, o := range present {
 		has[keyOf(o)] = o
@@ -31,7 +31,7 @@ func Gaps(wanted, present []Object) (gaps []Object) {
 // affectsRouting reports whether an object affects the routing of messages that move from one queue to another.
 func affectsRouting(o Object) bool {
 	if !IsPolicy(o) {
-		return o.Kind == Queue || o.Kind == Exchange || o.Kind == Binding && !Publishes(o)
+		return o.Kind == Queue || o.Kind == Exchange || o.Kind == Binding && !StartsPublishing(o)
 	}
 	set, ok := command[*state.SetPolicy](o)
 	if !ok {
@@ -65,7 +65,7 @@ func delayedType(x *state.DeclareExchange) (name string) {
 }
 
 func declaresStream(q *state.DeclareQueue) bool {
-	return (&state.Queue{Compared: q.Compared}).DeclaredType() == state.Stream
+	return (&state.Queue{EquivalenceArgs: q.EquivalenceArgs}).DeclaredType() == state.Stream
 }
 
 // DeclaredQueue returns the name of the queue that an object creates: the object itself, or the queue that an exchange owns.
@@ -84,10 +84,10 @@ type Transfer struct {
 	Object Object
 	// VHosts are the virtual hosts of both ends, and the one in which the transfer is defined.
 	VHosts []string
-	// Near are those of VHosts that are surely in the transfer's own cluster, or at least on its machine.
-	Near []string
-	// Local is true if a shovel reads a queue through addresses that name its own cluster.
-	Local bool
+	// LocalVHosts are those of VHosts that are surely in the transfer's own cluster, or at least on its machine.
+	LocalVHosts []string
+	// ReadsLocally is true if a shovel reads a queue through addresses that name its own cluster.
+	ReadsLocally bool
 
 	sourceVHosts []string
 	sourceQueue  *string
@@ -95,10 +95,10 @@ type Transfer struct {
 
 // TransferOf describes a shovel or an upstream. ok is false for another object, and for a shovel that cannot run.
 func TransferOf(o Object) (t Transfer, ok bool) {
-	if !Transfers(o) {
+	if !IsTransfer(o) {
 		return t, false
 	}
-	t = Transfer{Object: o, VHosts: []string{o.VHost}, Near: []string{o.VHost}}
+	t = Transfer{Object: o, VHosts: []string{o.VHost}, LocalVHosts: []string{o.VHost}}
 	set, ok := command[*state.SetParameter](o)
 	if !ok || o.Detail != parameter.ComponentShovel {
 		return t, ok
@@ -110,10 +110,10 @@ func TransferOf(o Object) (t Transfer, ok bool) {
 	t.sourceVHosts, t.sourceQueue = vhostsOf(s.Source), s.Source.Queue
 	t.VHosts = slices.Concat(t.VHosts, t.sourceVHosts, vhostsOf(s.Destination))
 	near := slices.DeleteFunc(slices.Concat(s.Source.URIs, s.Destination.URIs), func(u parameter.URI) bool {
-		return !u.Local && u.Host != "localhost" && !net.ParseIP(u.Host).IsLoopback()
+		return !u.IsLocal && u.Host != "localhost" && !net.ParseIP(u.Host).IsLoopback()
 	})
-	t.Near = append(t.Near, vhostsOf(parameter.End{URIs: near})...)
-	t.Local = s.Source.Queue != nil && !slices.ContainsFunc(s.Source.URIs, func(u parameter.URI) bool { return !u.Local })
+	t.LocalVHosts = append(t.LocalVHosts, vhostsOf(parameter.End{URIs: near})...)
+	t.ReadsLocally = s.Source.Queue != nil && !slices.ContainsFunc(s.Source.URIs, func(u parameter.URI) bool { return !u.IsLocal })
 	return t, true
 }
 

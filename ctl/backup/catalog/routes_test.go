@@ -18,7 +18,7 @@ func TestDelayedExchangeStandsInOnlyIfItRoutesAlike(t *testing.T) {
 		return objects
 	}
 	for arguments, want := range map[string]int{`{"x-delayed-type":"direct"}`: 1, `{"x-delayed-type":"topic","other":1}`: 0} {
-		if gaps := Gaps(with(`{"x-delayed-type":"topic"}`), with(arguments)); len(gaps) != want {
+		if gaps := RoutingGaps(with(`{"x-delayed-type":"topic"}`), with(arguments)); len(gaps) != want {
 			t.Errorf("%s leaves %d gaps", arguments, len(gaps))
 		}
 	}

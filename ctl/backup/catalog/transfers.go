@@ -12,14 +12,14 @@ import (
 // This file compares the shovels and federation upstreams of a backup with those of the cluster that is restored. A buffer is the queue
 // through which a shovel or link reads an exchange. A shovel's buffer has a name that begins with "shovel: NAME -> SITE:".
 
-// Feeds reports whether creating the object makes messages arrive in queues without any client publishing.
-func Feeds(o Object) bool {
+// FeedsQueues reports whether creating the object makes messages arrive in queues without any client publishing.
+func FeedsQueues(o Object) bool {
 	if o.Kind == Binding {
 		if _, replays := command[*state.ReplayHistory](o); replays {
 			return true
 		}
 	}
-	return Publishes(o)
+	return StartsPublishing(o)
 }
 
 // BindsExchange reports whether an object is a binding that leads to an exchange.
@@ -43,19 +43,19 @@ func Without(objects, others []Object) []Object {
 	return slices.DeleteFunc(objects, func(o Object) bool { return gone[keyOf(o)] })
 }
 
-// Twin is a shovel or an upstream that both a backup and a cluster have. A twin's site is the cluster name that it puts into the names of
+// TransferPair is a shovel or an upstream that both a backup and a cluster have. A twin's site is the cluster name that it puts into the names of
 // the queues that it declares.
-type Twin struct {
-	// Object and Saved are the backup's version. There is the cluster's.
-	Object       Object
-	Saved, There *state.SetParameter
+type TransferPair struct {
+	// Object and Saved are the backup's version. Current is the cluster's.
+	Object         Object
+	Saved, Current *state.SetParameter
 }
 
-// Twins returns the wanted shovels and upstreams that are present.
-func Twins(wanted, present []Object) (twins []Twin) {
+// PairTransfers returns the wanted shovels and upstreams that are present.
+func PairTransfers(wanted, present []Object) (twins []TransferPair) {
 	has := map[[4]string]Object{}
 	for _, o := range present {
-		if Transfers(o) {
+		if IsTransfer(o) {
 			has[keyOf(o)] = o
 		}
 	}
@@ -64,36 +64,36 @@ func Twins(wanted, present []Object) (twins []Twin) {
 			saved, ok := command[*state.SetParameter](o)
 			there, alsoOK := command[*state.SetParameter](now)
 			if ok && alsoOK {
-				twins = append(twins, Twin{o, saved, there})
+				twins = append(twins, TransferPair{o, saved, there})
 			}
 		}
 	}
 	return twins
 }
 
-// Orphans reports whether the cluster's twin does not use the queues that the backup's had at other brokers.
-func (t Twin) Orphans() bool {
-	if t.Saved.Site == "" || t.Saved.Site == t.There.Site {
+// OrphansRemoteQueues reports whether the cluster's twin does not use the queues that the backup's had at other brokers.
+func (t TransferPair) OrphansRemoteQueues() bool {
+	if t.Saved.Site == "" || t.Saved.Site == t.Current.Site {
 		return false
 	}
 	if t.Saved.Component == parameter.ComponentUpstream {
 		return true
 	}
 	s, err := parameter.ParseShovel(t.Saved.Value)
-	// A Local URI names no host, and so means the shovel's own cluster.
-	remote := func(u parameter.URI) bool { return !u.Local }
+	// An IsLocal URI names no host, and so means the shovel's own cluster.
+	remote := func(u parameter.URI) bool { return !u.IsLocal }
 	return err == nil && s.Source.Exchange != nil && slices.ContainsFunc(s.Source.URIs, remote)
 }
 
-// Continued returns the cluster's twin with the backup's site. If positioned, it also gets the backup's stream position, or an unknown
+// WithSavedProgress returns the cluster's twin with the backup's site. If positioned, it also gets the backup's stream position, or an unknown
 // position if the two definitions differ.
-func (t Twin) Continued(positioned bool) (Object, error) {
-	set := *t.There
+func (t TransferPair) WithSavedProgress(positioned bool) (Object, error) {
+	set := *t.Current
 	set.Site, set.Position = t.Saved.Site, nil
-	_, name, _ := check.ShovelSource(t.There)
+	_, name, _ := check.ShovelSource(t.Current)
 	switch {
 	case !positioned:
-	case t.Saved.Value == t.There.Value:
+	case t.Saved.Value == t.Current.Value:
 		set.Position = t.Saved.Position
 	case name != "" && t.Saved.Position != nil && t.Saved.Position.Source != "":
 		set.Position = new(state.UnknownPosition(name))
@@ -106,7 +106,7 @@ func (t Twin) Continued(positioned bool) (Object, error) {
 
 // Stream names the stream in which the backup's shovel has a position, even an unknown one. local is true if the shovel's address names its
 // own cluster.
-func (t Twin) Stream() (vhost, name string, local, ok bool) {
+func (t TransferPair) Stream() (vhost, name string, local, ok bool) {
 	vhost, name, local = check.ShovelSource(t.Saved)
 	return vhost, name, local, name != "" && t.Saved.Position != nil && t.Saved.Position.Source != ""
 }
@@ -134,7 +134,7 @@ func exchangeVHost(p *state.SetParameter) string {
 		return ""
 	}
 	s, err := parameter.ParseShovel(p.Value)
-	if err != nil || s.Source.Exchange == nil || len(s.Source.URIs) == 0 || !s.Source.URIs[0].Local {
+	if err != nil || s.Source.Exchange == nil || len(s.Source.URIs) == 0 || !s.Source.URIs[0].IsLocal {
 		return ""
 	}
 	return s.Source.URIs[0].ShovelVHost()
@@ -142,11 +142,11 @@ func exchangeVHost(p *state.SetParameter) string {
 
 // ReadsAsSaved reports whether both twins read a local exchange in the same virtual host, or neither does. Only then does the cluster's
 // twin find the queue that the backup's had.
-func (t Twin) ReadsAsSaved() bool { return exchangeVHost(t.Saved) == exchangeVHost(t.There) }
+func (t TransferPair) ReadsAsSaved() bool { return exchangeVHost(t.Saved) == exchangeVHost(t.Current) }
 
 // LocalBuffer returns the queue among objects through which the backup's shovel read an exchange of its own cluster. named is true if the
 // queue's name contains the cluster's name, as in releases before 0.3.
-func (t Twin) LocalBuffer(objects []Object) (queue string, named bool) {
+func (t TransferPair) LocalBuffer(objects []Object) (queue string, named bool) {
 	vhost := exchangeVHost(t.Saved)
 	if vhost == "" {
 		return "", false
@@ -166,10 +166,10 @@ func (t Twin) LocalBuffer(objects []Object) (queue string, named bool) {
 	return queue, false
 }
 
-// Superseded returns the backup's bindings that the cluster lacks, and that lead to the queue of a shovel or link which has other bindings
+// SupersededBindings returns the backup's bindings that the cluster lacks, and that lead to the queue of a shovel or link which has other bindings
 // now. Restoring them would make the shovel or link forward messages that it no longer should. resumed says that an earlier attempt may
 // have made only some of a link's bindings.
-func Superseded(wanted, present []Object, resumed bool) []Object {
+func SupersededBindings(wanted, present []Object, resumed bool) []Object {
 	// bound has the buffers whose present bindings supersede those of the backup.
 	bound := map[[2]string]bool{}
 	for _, o := range present {
@@ -178,11 +178,11 @@ func Superseded(wanted, present []Object, resumed bool) []Object {
 		}
 	}
 	// edited has the twins that now read another source. The bindings of their buffers are superseded too.
-	edited := slices.DeleteFunc(Twins(wanted, present), func(t Twin) bool {
-		return state.SourceBindingOf(t.Saved.Value) == state.SourceBindingOf(t.There.Value)
+	edited := slices.DeleteFunc(PairTransfers(wanted, present), func(t TransferPair) bool {
+		return state.SourceBindingOf(t.Saved.Value) == state.SourceBindingOf(t.Current.Value)
 	})
 	return slices.DeleteFunc(Without(slices.Clone(wanted), present), func(o Object) bool {
-		owns := func(t Twin) bool {
+		owns := func(t TransferPair) bool {
 			return exchangeVHost(t.Saved) == o.VHost && strings.HasPrefix(o.Name, state.ShovelBuffer+t.Saved.Name+" -> ") &&
 				strings.HasSuffix(o.Name, ":"+t.Saved.Vhost)
 		}
@@ -190,12 +190,12 @@ func Superseded(wanted, present []Object, resumed bool) []Object {
 	})
 }
 
-// ReachesOut reports whether an object is a shovel or an upstream that names a host.
-func ReachesOut(o Object) bool {
+// HasRemoteHost reports whether an object is a shovel or an upstream that names a host.
+func HasRemoteHost(o Object) bool {
 	set, ok := command[*state.SetParameter](o)
 	if !ok {
 		return false
 	}
 	uris, _ := parameter.Addresses(set.Component, set.Value) // an unreadable definition yields no URIs
-	return slices.ContainsFunc(uris, func(u parameter.URI) bool { return !u.Local })
+	return slices.ContainsFunc(uris, func(u parameter.URI) bool { return !u.IsLocal })
 }

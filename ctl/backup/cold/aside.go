@@ -14,15 +14,15 @@ import (
 const salvageCure = "keep that directory: 'rabbitmqctl salvage' publishes them on a node that runs on it"
 
 // unsalvaged returns the store's sets of quarantined messages that have not all been published again.
-func unsalvaged(s *store.Store) ([]store.AsideSet, error) {
-	all, err := s.Asides()
-	return slices.DeleteFunc(all, func(set store.AsideSet) bool { return set.Published >= set.Messages }), err
+func unsalvaged(s *store.Store) ([]store.QuarantineSet, error) {
+	all, err := s.QuarantineSets()
+	return slices.DeleteFunc(all, func(set store.QuarantineSet) bool { return set.Published >= set.Messages }), err
 }
 
 // setAsideReason returns a sentence that says where messages of a queue were set aside, or "" if none were.
 func setAsideReason(id uint64, dirs []*dataDir) string {
 	for _, d := range dirs {
-		if slices.ContainsFunc(d.aside, func(set store.AsideSet) bool { return uint64(set.Queue) == id }) {
+		if slices.ContainsFunc(d.aside, func(set store.QuarantineSet) bool { return uint64(set.Queue) == id }) {
 			return fmt.Sprintf("messages that it went on without are set aside in %s; %s", d.path, salvageCure)
 		}
 	}
@@ -52,7 +52,7 @@ func setAsideNotes(dirs []*dataDir) (notes []string) {
 func earlierLossNotes(b *archive.Backup) []string {
 	var lossy []archive.Name
 	for _, q := range b.Queues {
-		named := func(m archive.Missing) bool { return m.Name == q.Name }
+		named := func(m archive.MissingQueue) bool { return m.Name == q.Name }
 		if (q.Lost > 0 || q.LossEpoch > 0) && !slices.ContainsFunc(b.Missing, named) {
 			lossy = append(lossy, q.Name)
 		}

@@ -55,15 +55,15 @@ func choosePieces(copies []*queueCopy) (pieces []piece, doubt snapshot.Set) {
 			lossEpoch = c.lossEpoch
 		}
 		for _, epoch := range epochsOf(c) {
-			span := c.Epochs.Span(epoch).And(snapshot.Between(1, c.Next))
-			common := span.And(newest.Epochs.Span(epoch))
+			span := c.Epochs.Span(epoch).Intersect(snapshot.Between(1, c.Next))
+			common := span.Intersect(newest.Epochs.Span(epoch))
 			shared = snapshot.Union(shared, common)
 			// The newest copy from before a promotion with loss supplies all messages that it holds. Any other copy supplies only shared
 			// positions that are open.
 			if !beforeLoss {
-				span = common.And(open)
+				span = common.Intersect(open)
 			}
-			fresh := span.And(c.Held).Without(taken[epoch])
+			fresh := span.Intersect(c.Held).Without(taken[epoch])
 			taken[epoch] = snapshot.Union(taken[epoch], fresh)
 			for _, r := range fresh {
 				runs = append(runs, piece{c, epoch, snapshot.Set{r}})
@@ -71,7 +71,7 @@ func choosePieces(copies []*queueCopy) (pieces []piece, doubt snapshot.Set) {
 		}
 		// A shared position is no longer in doubt if this copy holds its message, or has no gap there and so knows that the message was
 		// removed.
-		doubt = doubt.Without(snapshot.Union(shared.Without(c.gaps), shared.And(c.Held)))
+		doubt = doubt.Without(snapshot.Union(shared.Without(c.gaps), shared.Intersect(c.Held)))
 	}
 	return sortAndJoin(runs), doubt
 }

@@ -43,11 +43,11 @@ type Options struct {
 }
 
 // Create adds a backup to a directory that is open for writing. It has the definitions of the newest data directory.
-func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created, err error) {
+func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.CreateResult, err error) {
 	if err := dir.RefuseStandby(); err != nil {
 		return nil, err
 	}
-	scratch, err := dir.Scratch()
+	scratch, err := dir.MakeTempDir()
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 			err = errors.Join(err, n.close())
 		}
 	}()
-	out := &backup.Created{}
+	out := &backup.CreateResult{}
 	for i, path := range o.DataDirs {
 		n, err := openDataDir(path, filepath.Join(scratch, strconv.Itoa(i)), len(o.DataDirs) == 1) // the only directory may have a damaged identity
 		if err != nil {
@@ -108,7 +108,7 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 		return nil, err
 	}
 	out.Written, out.Copied, out.Finished = written, out.Messages(), time.Now().UTC().Truncate(time.Second)
-	if better := dir.Surpassing(out.Backup, nil); better != nil { // an earlier backup that is ahead of this one in some queue
+	if better := dir.FindEarlierAhead(out.Backup, nil); better != nil { // an earlier backup that is ahead of this one in some queue
 		out.Notes = append(out.Notes, better.String())
 	}
 	if err := dir.NoteExpired(out.Backup, nodes[0].metadata.ExpiredQueues()); err != nil {
@@ -160,7 +160,7 @@ func describe(s *state.State, o Options) (b *archive.Backup, err error) {
 
 // copyQueues adds the messages of all selected queues to the backup, and lists what is missing. nodes are sorted newest
 // first.
-func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *backup.Created, progress func(done, total uint64)) error {
+func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *backup.CreateResult, progress func(done, total uint64)) error {
 	s := nodes[0].metadata
 	queues := slices.DeleteFunc(analysis.Queues(s.Queues(), s.AllParameters()), func(q admin.BackupQueue) bool {
 		return !out.Covers(q.VHost)
@@ -181,7 +181,7 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 		lacks = cmp.Or(lacks, setAsideReason(q.ID, nodes))
 		out.Queues = append(out.Queues, q)
 		if lacks != "" {
-			out.Missing = append(out.Missing, archive.Missing{Name: q.Name, Reason: lacks})
+			out.Missing = append(out.Missing, archive.MissingQueue{Name: q.Name, Reason: lacks})
 		}
 		if progress != nil {
 			progress(uint64(i+1), uint64(len(queues)))
@@ -226,7 +226,7 @@ func deletedQueueNotes(nodes []*dataDir) (notes []string) {
 }
 
 // queuesWithoutName lists the stored queues that were declared after the newest readable metadata, so that their names are unknown.
-func queuesWithoutName(nodes []*dataDir) (missing []archive.Missing) {
+func queuesWithoutName(nodes []*dataDir) (missing []archive.MissingQueue) {
 	where := map[backingqueue.ID]string{}
 	for _, n := range nodes {
 		for id := range n.queues {
@@ -236,7 +236,7 @@ func queuesWithoutName(nodes []*dataDir) (missing []archive.Missing) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(where)) {
-		missing = append(missing, archive.Missing{
+		missing = append(missing, archive.MissingQueue{
 			Name:   archive.Name{Name: fmt.Sprintf("number %d", id)},
 			Reason: fmt.Sprintf("%s has a copy of it, but it is newer than all metadata that can be read", where[id]),
 		})

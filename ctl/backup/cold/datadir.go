@@ -38,7 +38,7 @@ type dataDir struct {
 	// storeIsOlder is true if the message store is older than the rest of the directory.
 	storeIsOlder bool
 	// aside lists the messages that the node has quarantined. asideFault is the error if they cannot be read.
-	aside      []store.AsideSet
+	aside      []store.QuarantineSet
 	asideFault error
 }
 
@@ -65,7 +65,7 @@ func openDataDir(path, scratch string, only bool) (d *dataDir, err error) {
 	if err := linkTree(filepath.Join(path, "queues"), messages); err != nil {
 		return nil, err
 	}
-	d.storeIsOlder = d.identity.StoreSetBack(store.LastBegun(vfs.OS{}, messages))
+	d.storeIsOlder = d.identity.IsStoreRolledBack(store.LastRecordedIncarnation(vfs.OS{}, messages))
 	journals, _ := os.ReadDir(filepath.Join(messages, "journal")) // an error counts as none
 	// Open the store as passive: compacting it is pointless, because its messages are read only once.
 	if d.store, err = store.Open(store.Options{Dir: messages, FS: overlay{vfs.OS{}}, Passive: true}); err != nil {
@@ -75,7 +75,7 @@ func openDataDir(path, scratch string, only bool) (d *dataDir, err error) {
 	for _, id := range d.store.IDs() {
 		d.queues[id] = true
 	}
-	if files := d.store.Unvouched(); len(files) > 0 {
+	if files := d.store.PossiblyTruncatedFiles(); len(files) > 0 {
 		d.doubt = fmt.Sprintf("the journal files %q may be cut short, and no digest says how long they were", files)
 	} else if len(journals) == 0 && len(d.queues) > 0 {
 		d.doubt = "its journal is missing"
@@ -137,11 +137,11 @@ func (d *dataDir) openCopy(id uint64) (*queueCopy, error) {
 	if err != nil {
 		return nil, err
 	}
-	// openEnded means that the copy may have lost messages at its end. More is the store's report that it cannot name all of its losses.
-	c := &queueCopy{dir: d, store: q, openEnded: d.doubt != "" || recovery.More}
+	// openEnded means that the copy may have lost messages at its end. MayHaveLostMore is the store's report that it cannot name all of its losses.
+	c := &queueCopy{dir: d, store: q, openEnded: d.doubt != "" || recovery.MayHaveLostMore}
 	replica, err := mirror.New(mirror.Config{Queue: backingqueue.ID(id), Durable: true, Store: q, Recovery: recovery})
 	if err == nil {
-		c.Survey, err = snapshot.Look(replica)
+		c.Survey, err = snapshot.TakeSurvey(replica)
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%w; leave this directory out", err), q.Close())

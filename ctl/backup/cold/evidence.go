@@ -93,12 +93,12 @@ func (e *evidence) majorityMissingReason() string {
 }
 
 // unknownQueues returns an entry for the backup's Missing if a majority may have declared queues that no directory knows.
-func (e *evidence) unknownQueues() []archive.Missing {
+func (e *evidence) unknownQueues() []archive.MissingQueue {
 	if len(e.absentVoters) == 0 {
 		return nil
 	}
 	name := archive.Name{Name: fmt.Sprintf("number %d or higher", newestID(e.dirs[0].metadata)+1)}
-	return []archive.Missing{{Name: name, Reason: "there may be newer queues: " + e.majorityMissingReason()}}
+	return []archive.MissingQueue{{Name: name, Reason: "there may be newer queues: " + e.majorityMissingReason()}}
 }
 
 // doubt says why the copies may lack messages that the queue has confirmed. It returns "" if one of them has all.

@@ -12,7 +12,7 @@ import (
 
 func TestDoubt(t *testing.T) {
 	down := func(q *state.Queue, vouching string) {
-		q.Status, q.LastSynchronised = state.QueueDown, []state.Place{{Node: vouching, Incarnation: 5}}
+		q.Status, q.LastSynchronised = state.QueueDown, []state.NodeIncarnation{{Node: vouching, Incarnation: 5}}
 		q.Members[0].Synchronised, q.Members[0].Incarnation = false, 6
 	}
 	// a is the master, and b has dropped out. Both have a copy.

@@ -47,7 +47,7 @@ func linkTree(from, to string) error {
 	return err
 }
 
-// overlay is the file system of a tree made by linkTree. It does not implement vfs.Booted, so the store treats a torn end of its journal as
+// overlay is the file system of a tree made by linkTree. It does not implement vfs.BootIdentifier, so the store treats a torn end of its journal as
 // a power failure. A snapshot of a running node looks like that.
 type overlay struct{ vfs.FS }
 

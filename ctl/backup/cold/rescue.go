@@ -31,7 +31,7 @@ type rescued struct {
 // rescueMetadata gives the directory the metadata that can be put together from its damaged Raft files, and returns a note
 // for the operator.
 func (d *dataDir) rescueMetadata() string {
-	remains := raftstore.ReadRemains(filepath.Join(d.path, "raft"))
+	remains := raftstore.SalvageMetadata(filepath.Join(d.path, "raft"))
 	d.metadata, d.term = remains.Base, remains.Term
 	d.rescued = rescued{lost: remains.Lost, refused: map[uint64]*state.DeclareQueue{}}
 	for _, e := range remains.Entries {
@@ -54,7 +54,7 @@ func (d *dataDir) rescueMetadata() string {
 
 // replay applies a command of the log. After a gap in the log, the command is first prepared again, as its leader did. It names the
 // versions of the policies and objects that the leader saw, and would be refused now that they differ.
-func (d *dataDir) replay(e raftstore.RemainingEntry) {
+func (d *dataDir) replay(e raftstore.SalvagedEntry) {
 	cmd, request, _, err := state.Decode(e.Data)
 	if err != nil {
 		d.rescued.lost++
@@ -77,7 +77,7 @@ func (d *dataDir) replay(e raftstore.RemainingEntry) {
 
 // prepareAgain encodes a command anew against the state s, as the leader does before it proposes one.
 func prepareAgain(cmd state.Command, request state.Request, s *state.State) (_ []byte, err error) {
-	p := state.Gather(cmd, s)
+	p := state.BeginPreparation(cmd, s)
 	if p == nil {
 		return nil, errors.ErrUnsupported
 	}
@@ -89,7 +89,7 @@ func prepareAgain(cmd state.Command, request state.Request, s *state.State) (_ [
 
 // rescueOrphans adds to the backup the queues whose messages are on the disks, and whose records were lost with the metadata. proof holds
 // the data directories, newest first, and the queues that the newest metadata know.
-func rescueOrphans(ctx context.Context, w *archive.Writer, proof *evidence, out *backup.Created) error {
+func rescueOrphans(ctx context.Context, w *archive.Writer, proof *evidence, out *backup.CreateResult) error {
 	objects, err := catalog.Unpack(out.Catalog)
 	if err != nil {
 		return err
@@ -111,7 +111,7 @@ func rescueOrphans(ctx context.Context, w *archive.Writer, proof *evidence, out 
 		if !declaration.Durable || !out.Covers(declaration.Vhost) {
 			continue
 		}
-		record := state.Queue{Compared: declaration.Compared}
+		record := state.Queue{EquivalenceArgs: declaration.EquivalenceArgs}
 		q := archive.Queue{Name: archive.Name{VHost: declaration.Vhost, Name: declaration.Name}, Type: record.DeclaredType().String(), ID: id}
 		lacks, err := copyQueue(ctx, w, proof, &q, !named)
 		if err != nil {
@@ -125,7 +125,7 @@ func rescueOrphans(ctx context.Context, w *archive.Writer, proof *evidence, out 
 		}
 		out.Queues, out.Index = append(out.Queues, q), max(out.Index, id)
 		if lacks != "" {
-			out.Missing = append(out.Missing, archive.Missing{Name: q.Name, Reason: lacks})
+			out.Missing = append(out.Missing, archive.MissingQueue{Name: q.Name, Reason: lacks})
 		}
 		if named {
 			out.Notes = append(out.Notes, fmt.Sprintf("%s has lost its bindings", q.Name))
@@ -134,7 +134,7 @@ func rescueOrphans(ctx context.Context, w *archive.Writer, proof *evidence, out 
 				"after the restore, warren messages shows and exports them", q.Name, q.Messages()))
 		}
 	}
-	out.Missing = append(out.Missing, archive.Missing{
+	out.Missing = append(out.Missing, archive.MissingQueue{
 		Reason: "any queue on other disks than these that the damaged metadata have forgotten; definitions may be missing, too",
 	})
 	out.Catalog, err = catalog.Pack(objects)
@@ -148,7 +148,7 @@ func (d *dataDir) declarationOf(id uint64, b *archive.Backup) (_ *state.DeclareQ
 		_, taken := d.metadata.Queue(c.Vhost, c.Name)
 		if !taken && !slices.ContainsFunc(b.Queues, func(q archive.Queue) bool { return q.VHost == c.Vhost && q.Name.Name == c.Name }) {
 			return &state.DeclareQueue{
-				Vhost: c.Vhost, Name: c.Name, Durable: c.Durable && !c.Exclusive, AutoDelete: c.AutoDelete, Arguments: c.Arguments, Compared: c.Compared,
+				Vhost: c.Vhost, Name: c.Name, Durable: c.Durable && !c.Exclusive, AutoDelete: c.AutoDelete, Arguments: c.Arguments, EquivalenceArgs: c.EquivalenceArgs,
 			}, true
 		}
 	}

@@ -55,7 +55,7 @@ func onlyIn(b, other *archive.Backup) (byQueue map[archive.Name]uint64, all uint
 	byQueue = map[archive.Name]uint64{}
 	for _, q := range b.Queues {
 		for _, block := range q.Blocks {
-			n := block.Positions.Count() - block.Positions.And(has[term{q.ID, block.Epoch}]).Count()
+			n := block.Positions.Count() - block.Positions.Intersect(has[term{q.ID, block.Epoch}]).Count()
 			byQueue[q.Name] += n
 			all += n
 		}
@@ -78,7 +78,7 @@ func (v cutComparison) supersetCut() (*Cut, error) {
 	return nil, refuse("each of the two cuts has something that the other lacks, so a take-over needs one of these options:\n"+
 		"  --partial takes the cut that is %s old, and gives up the %d messages that the other has of %s\n"+
 		"  --complete takes the cut that is %s old, gives up %s, and brings back %d that have left their queues since",
-		admin.Span(v.partial.Age()), v.inMissing, strings.Join(firstFew(v.missing), ", "), admin.Span(v.complete.Age()), newer, v.onlyComplete-v.inMissing)
+		admin.FormatDuration(v.partial.Age()), v.inMissing, strings.Join(firstFew(v.missing), ", "), admin.FormatDuration(v.complete.Age()), newer, v.onlyComplete-v.inMissing)
 }
 
 // forcedCut returns the cut for a take-over without the primary, if the operator names none.

@@ -41,8 +41,8 @@ type FollowOptions struct {
 	Name             string
 	Source, MapNodes map[string]string
 	Interval         time.Duration
-	// Say is called with a line for the operator when the standby's state changes.
-	Say func(text string)
+	// Print is called with a line for the operator when the standby's state changes.
+	Print func(text string)
 }
 
 // Follow keeps a standby's directory up to date by making one backup (a cut) of the primary cluster after another, called rounds. It runs
@@ -146,7 +146,7 @@ func (f *follower) begin(ctx context.Context) (err error) {
 	if f.o.MapNodes != nil {
 		f.MapNodes = f.o.MapNodes
 	}
-	f.primary, err = backup.Reach(ctx, f.o.Dial, f.Primary.ID, nil)
+	f.primary, err = backup.ConnectSite(ctx, f.o.Dial, f.Primary.ID, nil)
 	switch {
 	case errors.Is(err, backup.ErrOtherCluster):
 		return fmt.Errorf("%w. %s keeps the cut of its own primary; follow another cluster into a new directory", err, f.dir.Path())
@@ -159,7 +159,7 @@ func (f *follower) begin(ctx context.Context) (err error) {
 	if err := f.save(); err != nil {
 		return err
 	}
-	f.o.Say(fmt.Sprintf("Following the cluster of %s into %s", f.Primary.Node, f.dir.Path()))
+	f.o.Print(fmt.Sprintf("Following the cluster of %s into %s", f.Primary.Node, f.dir.Path()))
 	_ = f.report(ctx) // the first round may be long, so report now; errors are ignored, because each round reports again
 	return nil
 }
@@ -250,7 +250,7 @@ func (f *follower) sayNew(lines ...string) {
 			return localPortPattern.ReplaceAllString(old, "") == localPortPattern.ReplaceAllString(line, "")
 		}
 		if !slices.ContainsFunc(f.printed, same) {
-			f.o.Say(line)
+			f.o.Print(line)
 		}
 	}
 	f.printed = lines

@@ -28,7 +28,7 @@ func TestFollowerRestsOnlyIfItsCopiesAreOutdatedAtOnce(t *testing.T) {
 		"backlog that turns over":    {cut("b", "a", "b"), cut("c", "a", "c"), slow, 2 * time.Second},
 		"larger one that turns over": {cut("b", "b", "b", "b"), cut("c", "c"), slow, DefaultInterval},
 	} {
-		if got := pauseAfter(c.took, DefaultInterval, c.now.Outdates(c.before)); got != c.want {
+		if got := pauseAfter(c.took, DefaultInterval, c.now.ObsoletedBytes(c.before)); got != c.want {
 			t.Errorf("%s: the pause is %v, want %v", name, got, c.want)
 		}
 	}
@@ -41,7 +41,7 @@ func TestFollowerLogsALastingFailureOnce(t *testing.T) {
 		"read tcp 10.0.1.1:58200->10.0.0.1:25672: connection reset by peer",
 	}
 	var printed []string
-	f := &follower{o: FollowOptions{Say: func(text string) { printed = append(printed, text) }}}
+	f := &follower{o: FollowOptions{Print: func(text string) { printed = append(printed, text) }}}
 	for _, line := range lines {
 		f.sayNew(line)
 	}

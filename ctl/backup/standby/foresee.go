@@ -51,7 +51,7 @@ func assessCut(b *archive.Backup, primary admin.BackupClusterInfo, mapNodes map[
 			primary.Version, b.Version))
 	}
 	if primary.Seal.Role == state.SealSuperseded {
-		problems = append(problems, "the primary is sealed: "+primary.Seal.Why()+"; follow that one, into a new directory")
+		problems = append(problems, "the primary is sealed: "+primary.Seal.Reason()+"; follow that one, into a new directory")
 	}
 	if t := primary.DefaultType; t != "" && t != state.Classic.String() {
 		notes = append(notes, "the second site's configuration needs default_queue_type = "+t)
@@ -98,8 +98,8 @@ type Status struct {
 	Chosen *Cut
 }
 
-// Look returns the status of a standby's directory, without asking any cluster. Its errors are those of Read.
-func Look(path string) (*Status, error) {
+// ReadStatus returns the status of a standby's directory, without asking any cluster. Its errors are those of Read.
+func ReadStatus(path string) (*Status, error) {
 	// The record is read twice: first for Read's error if the directory is no standby's, and again under the lock, when the cuts that it
 	// names can no longer be removed.
 	if _, err := Read(path); err != nil {
@@ -140,8 +140,8 @@ func Look(path string) (*Status, error) {
 	if s.Chosen, err = forcedCut(dir, r); err != nil {
 		s.Troubles = append(s.Troubles, admin.TextOf(err))
 	}
-	if r.Complete.Age() > admin.StandbyBehind {
-		s.Troubles = append(s.Troubles, "the last complete cut is older than "+admin.Span(admin.StandbyBehind))
+	if r.Complete.Age() > admin.StandbyLagThreshold {
+		s.Troubles = append(s.Troubles, "the last complete cut is older than "+admin.FormatDuration(admin.StandbyLagThreshold))
 	}
 	if err := checkFiles(dir, cmp.Or(s.Chosen, r.Complete).Backup); err != nil {
 		s.Troubles = append(s.Troubles, err.Error())
@@ -156,10 +156,10 @@ func checkFiles(dir *archive.Dir, id string) error {
 	if err != nil {
 		return err
 	}
-	dir.Learn(b)
+	dir.AdoptStamps(b)
 	for _, q := range b.Queues {
 		for _, block := range q.Blocks {
-			if err := dir.Check(block, archive.TrustFor); err != nil {
+			if err := dir.Check(block, archive.VerificationTTL); err != nil {
 				return err
 			}
 		}

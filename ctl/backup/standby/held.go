@@ -33,9 +33,9 @@ func unackedExpiryNotes(b *archive.Backup, pause time.Duration) (notes []string)
 // checkUnacked refuses a planned switch if closing the consumers would cost messages that they hold, unless the options accept
 // that loss. It returns how many of the cut's messages are then given up.
 func (p *promotion) checkUnacked(ctx context.Context, cut *Cut) (lost uint64, _ error) {
-	// The plan closes the consumers of all nodes for the estimated duration of the switch. Sheltered says that the cluster will be sealed,
+	// The plan closes the consumers of all nodes for the estimated duration of the switch. WillBeSealed says that the cluster will be sealed,
 	// so that durable queues accept dead letters beyond their length limits.
-	plan := consumerloss.Plan{Nodes: slices.Collect(maps.Keys(p.primary.Info().Addresses)), Sheltered: true, Pause: cut.Duration()}
+	plan := consumerloss.Plan{Nodes: slices.Collect(maps.Keys(p.primary.Info().Addresses)), WillBeSealed: true, Pause: cut.Duration()}
 	var losses consumerloss.Losses
 	err := p.primary.Ask(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		losses, err = plan.Losses(ctx, n)

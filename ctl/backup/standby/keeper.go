@@ -22,7 +22,7 @@ type cutWriter struct {
 	warn    func(text string)
 	// sweepBlocked is true if another command that reads the directory kept the last round from removing old files.
 	sweepBlocked bool
-	// outdated is how many of the bytes that the round before the last wrote were no longer needed by the last (backup.Round.Outdated).
+	// outdated is how many of the bytes that the round before the last wrote were no longer needed by the last (backup.Round.ObsoleteBytes).
 	outdated int64
 }
 
@@ -38,7 +38,7 @@ func (k *cutWriter) save() error {
 // connect reaches the primary through any of its known nodes, unless it is connected already.
 func (k *cutWriter) connect(ctx context.Context) (err error) {
 	if k.primary == nil {
-		k.primary, err = backup.Reach(ctx, k.options.Dial, k.Primary.ID, k.Primary.Addresses)
+		k.primary, err = backup.ConnectSite(ctx, k.options.Dial, k.Primary.ID, k.Primary.Addresses)
 	}
 	return err
 }
@@ -58,8 +58,8 @@ func (k *cutWriter) close() {
 // recordDelay records and says why the current round is slow.
 func (k *cutWriter) recordDelay(reason string) {
 	k.Delay = reason
-	_ = k.save()                                       // the round's own writes report a failing disk
-	if k.Complete != nil || reason != backup.Copying { // a long first round is normal, and shows its own progress
+	_ = k.save()                                            // the round's own writes report a failing disk
+	if k.Complete != nil || reason != backup.DelayCopying { // a long first round is normal, and shows its own progress
 		k.warn("the round is slow: " + reason)
 	}
 }
@@ -73,8 +73,8 @@ func (k *cutWriter) round(ctx context.Context, compactor *archive.Compactor) err
 		return err
 	}
 	before := *k.Record
-	k.outdated = r.Outdated
-	k.Partial = &Cut{Backup: r.ID, Moment: r.Moment, Queues: len(r.Queues), Messages: r.Messages(), Bytes: r.Bytes()}
+	k.outdated = r.ObsoleteBytes
+	k.Partial = &Cut{Backup: r.ID, Moment: r.CutTime, Queues: len(r.Queues), Messages: r.Messages(), Bytes: r.Bytes()}
 	pause := k.Partial.Duration() // how long a take-over would last
 	if r.Complete() {
 		k.Complete, k.Partial = k.Partial, nil

@@ -45,7 +45,7 @@ type PromoteOptions struct {
 	DryRun         bool
 	// Restore holds the callbacks of the restore, and MapNodes if that differs from the follower's.
 	Restore backup.RestoreOptions
-	Say     func(text string)
+	Print   func(text string)
 }
 
 // UnfinishedError is an error after which a cluster may still be sealed. Repeating the call resumes the take-over.
@@ -88,7 +88,7 @@ func Promote(ctx context.Context, path string, o PromoteOptions) (*Takeover, err
 	if p.Record, err = Read(path); err != nil {
 		return nil, err
 	}
-	if p.target, err = backup.Reach(ctx, o.Target, "", nil); err != nil {
+	if p.target, err = backup.ConnectSite(ctx, o.Target, "", nil); err != nil {
 		return nil, err
 	}
 	defer p.target.Close()
@@ -112,12 +112,12 @@ func takeFromFollower(ctx context.Context, path string) (*archive.Dir, error) {
 	}
 }
 
-func (p *promotion) say(format string, args ...any) { p.o.Say(fmt.Sprintf(format, args...)) }
+func (p *promotion) say(format string, args ...any) { p.o.Print(fmt.Sprintf(format, args...)) }
 
 // sayOnce says a text unless it has been said before.
 func (p *promotion) sayOnce(text string) {
 	if _, again := p.printed.LoadOrStore(text, true); !again {
-		p.o.Say(text)
+		p.o.Print(text)
 	}
 }
 
@@ -188,7 +188,7 @@ func (p *promotion) needsForceError() error {
 	}
 	return refuse("the primary does not answer: %v\nWith --force, %s takes over with the %d messages of a cut that is %s old. "+
 		"If the primary still runs, both sites then serve until it can be sealed, so keep the clients away from it",
-		p.primaryErr, p.target.Info().Node, cut.Messages, admin.Span(cut.Age()))
+		p.primaryErr, p.target.Info().Node, cut.Messages, admin.FormatDuration(cut.Age()))
 }
 
 // prepare makes the checks and the round that are possible while the primary still serves. It returns the cut that the take-over is
@@ -216,7 +216,7 @@ func (p *promotion) prepare(ctx context.Context) (*Cut, error) {
 		p.say("Note: %s", text)
 	}
 	if p.Partial != nil && p.requestedCut() == nil {
-		p.say("Note: of the two cuts, this takes the one that is %s old, since it has every message of the other", admin.Span(cut.Age()))
+		p.say("Note: of the two cuts, this takes the one that is %s old, since it has every message of the other", admin.FormatDuration(cut.Age()))
 	}
 	if err := p.dryRunRestore(ctx, cut); err != nil || p.primaryErr != nil {
 		return cut, err
@@ -269,7 +269,7 @@ func (p *promotion) begin(ctx context.Context) error {
 
 // sealAndCut seals the target and, if it answers, the primary. It then takes the last cut, and returns the cut to restore.
 func (p *promotion) sealAndCut(ctx context.Context) (*Cut, error) {
-	if err := shut(ctx, p.target, p.seal(state.SealFilling)); err != nil {
+	if err := sealAndWait(ctx, p.target, p.seal(state.SealFilling)); err != nil {
 		return nil, fmt.Errorf("seal the cluster of %s: %w", p.target.Info().Node, err)
 	}
 	if err := p.checkTarget(ctx); err != nil { // a client may have declared something before the seal
@@ -284,7 +284,7 @@ func (p *promotion) sealAndCut(ctx context.Context) (*Cut, error) {
 		}
 	}
 	p.say("Sealing the primary; its clients wait from now on")
-	if err := shut(ctx, p.primary, p.seal(state.SealLeaving)); err != nil {
+	if err := sealAndWait(ctx, p.primary, p.seal(state.SealLeaving)); err != nil {
 		return nil, fmt.Errorf("seal the primary: %w", err)
 	}
 	if err := p.round(ctx, nil); err != nil {
@@ -329,7 +329,7 @@ func (p *promotion) finish(ctx context.Context) error {
 	}
 	if !t.Accepted {
 		p.say("Filling the cluster of %s with %d messages in %d queues, from a cut that is %s old",
-			t.Target.Node, t.Cut.Messages, t.Cut.Queues, admin.Span(t.Cut.Age()))
+			t.Target.Node, t.Cut.Messages, t.Cut.Queues, admin.FormatDuration(t.Cut.Age()))
 		if err := p.restoreCut(ctx); errors.Is(err, errBlocked) {
 			return p.abandonSwitch(ctx, err)
 		} else if err != nil {
@@ -372,7 +372,7 @@ func (p *promotion) warnIfUnresponsive(ctx context.Context, s *backup.Site, text
 	ctx, cancel := context.WithCancel(ctx)
 	watching.Go(func() {
 		for retry.Sleep(ctx, noticeAfter) {
-			if !s.Answers(ctx, noticeAfter) && ctx.Err() == nil {
+			if !s.IsResponsive(ctx, noticeAfter) && ctx.Err() == nil {
 				p.say("Waiting: %s", text)
 				return
 			}

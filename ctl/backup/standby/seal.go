@@ -21,8 +21,8 @@ func swapSeal(ctx context.Context, s *backup.Site, was, now state.Seal) error {
 	})
 }
 
-// shut seals a cluster, unless another standby has sealed it, and waits until all its clients are closed.
-func shut(ctx context.Context, s *backup.Site, seal state.Seal) error {
+// sealAndWait seals a cluster, unless another standby has sealed it, and waits until all its clients are closed.
+func sealAndWait(ctx context.Context, s *backup.Site, seal state.Seal) error {
 	if err := checkSeal(s, seal.Standby); err != nil {
 		return err
 	}
@@ -30,29 +30,29 @@ func shut(ctx context.Context, s *backup.Site, seal state.Seal) error {
 		return err
 	}
 	return s.Ask(ctx, func(ctx context.Context, n admin.Node) error {
-		_, err := admin.SealObeyed.Ask(ctx, n, admin.None{})
+		_, err := admin.AwaitSealEnforced.Ask(ctx, n, admin.None{})
 		return err
 	})
 }
 
 // checkSeal refuses a cluster that has the seal of another standby than the one with this ID.
 func checkSeal(s *backup.Site, standby string) error {
-	if seal := s.Info().Seal; seal.Set() && seal.Standby != standby {
+	if seal := s.Info().Seal; seal.IsSet() && seal.Standby != standby {
 		return refuse("the cluster of %s was sealed by another standby: %s. If that no longer holds, run warren standby unseal there",
-			s.Info().Node, seal.Why())
+			s.Info().Node, seal.Reason())
 	}
 	return nil
 }
 
 // Unseal lets a cluster serve, and returns the seal that it had.
 func Unseal(ctx context.Context, dial backup.Dial) (state.Seal, error) {
-	s, err := backup.Reach(ctx, dial, "", nil)
+	s, err := backup.ConnectSite(ctx, dial, "", nil)
 	if err != nil {
 		return state.Seal{}, err
 	}
 	defer s.Close()
 	was := s.Info().Seal
-	if was.Set() {
+	if was.IsSet() {
 		err = swapSeal(ctx, s, was, state.Seal{})
 	}
 	return was, err

@@ -88,7 +88,7 @@ func (p *promotion) clearUsers(ctx context.Context) error {
 			continue
 		}
 		err := p.target.Ask(ctx, func(ctx context.Context, n admin.Node) error {
-			return admin.DeleteUser.Do(ctx, n, admin.Named{Name: o.Name})
+			return admin.DeleteUser.Do(ctx, n, admin.ObjectName{Name: o.Name})
 		})
 		if err != nil && admin.CodeOf(err) != admin.CodeNoSuchUser {
 			return fmt.Errorf("remove %s: %w", catalog.Describe(o), err)
@@ -101,7 +101,7 @@ func (p *promotion) clearUsers(ctx context.Context) error {
 func (p *promotion) restoreOptions(cut *Cut) backup.RestoreOptions {
 	o := p.o.Restore
 	o.Dial, o.ID, o.MapNodes = p.target.Dial, cut.Backup, p.MapNodes
-	o.Obstacle, o.Sealed = p.warn, true
+	o.OnObstacle, o.Sealed = p.warn, true
 	return o
 }
 
@@ -109,7 +109,7 @@ func (p *promotion) restoreOptions(cut *Cut) backup.RestoreOptions {
 func (p *promotion) dryRunRestore(ctx context.Context, cut *Cut) error {
 	o := p.restoreOptions(cut)
 	o.DryRun, o.Report = true, nil
-	o.Unverified = p.o.Force && !p.o.DryRun // the clients may be waiting, and damage would not stop a forced take-over
+	o.SkipVerify = p.o.Force && !p.o.DryRun // the clients may be waiting, and damage would not stop a forced take-over
 	r, err := backup.Restore(ctx, p.dir, o)
 	if err != nil {
 		return err
@@ -117,12 +117,12 @@ func (p *promotion) dryRunRestore(ctx context.Context, cut *Cut) error {
 	if len(r.NoRoom) > 0 { // the restore would never end, so --force cannot override this
 		return refuse("%s\nNothing was changed; enlarge the disks, or lower the limit with rabbitmqctl set_disk_free_limit", lines(r.NoRoom))
 	}
-	if o.Unverified {
+	if o.SkipVerify {
 		return p.requireForce(r.Overflows, "")
 	}
 	faults := slices.Concat(notRestored(r), r.Overflows)
 	if r.TooFewCopies {
-		faults = append(faults, "the new cluster has too few nodes, so queues would refuse publishes: "+admin.CureTooFewCopies)
+		faults = append(faults, "the new cluster has too few nodes, so queues would refuse publishes: "+admin.RemedyTooFewCopies)
 	}
 	if err := checkFiles(p.dir, cut.Backup); err != nil {
 		p.say("Warning: the take-over would lack messages: %v", err)
@@ -133,7 +133,7 @@ func (p *promotion) dryRunRestore(ctx context.Context, cut *Cut) error {
 
 // notRestored lists what the cut contains but the target does not get. It leaves out the messages that the cut never had (NotInBackup), and
 // those that were restored and passed on but reached no queue (Unrouted).
-func notRestored(r *backup.Restored) []string {
+func notRestored(r *backup.RestoreResult) []string {
 	return slices.DeleteFunc(slices.Concat(r.Losses, r.Failures), func(text string) bool {
 		return slices.Contains(r.NotInBackup, text) || slices.Contains(r.Unrouted, text)
 	})
@@ -158,7 +158,7 @@ func (p *promotion) restoreCut(ctx context.Context) error {
 	if t.Restored && !begun {
 		return nil
 	}
-	if err := shut(ctx, p.target, p.seal(state.SealFilling)); err != nil {
+	if err := sealAndWait(ctx, p.target, p.seal(state.SealFilling)); err != nil {
 		return err
 	}
 	if !begun {
@@ -173,7 +173,7 @@ func (p *promotion) restoreCut(ctx context.Context) error {
 		o.Reread = p.reread(stop)
 		defer p.watchAlarms(ctx, &o.Meter, stop)()
 	}
-	o.Report = func(r *backup.Restored) {
+	o.Report = func(r *backup.RestoreResult) {
 		if p.o.Restore.Report != nil {
 			p.o.Restore.Report(r)
 		}

@@ -256,7 +256,7 @@ func safePattern(pattern string) string {
 // applyRestricted sets a restricted version of a refused user or permission, if the import skips refused definitions. Otherwise skipping would grant
 // more than the file: a user would keep an older, wider permission, and a user without a topic permission may use every topic.
 func (c *checker) applyRestricted(rest state.Command) {
-	if c.o.Skip {
+	if c.o.SkipRefused {
 		_ = c.applyCommand(rest, true) // this fails only if the user or the virtual host is left out, and then nobody has the right
 	}
 }
@@ -272,7 +272,7 @@ func differenceIf(differs bool, what string) []string {
 // Patterns refuses the first regular expression that does not compile, with admin.CodePattern.
 func Patterns(patterns ...string) error {
 	for _, p := range patterns {
-		if err := bounds.Bytes("the pattern", p, bounds.Pattern); err != nil {
+		if err := bounds.CheckLength("the pattern", p, bounds.MaxPattern); err != nil {
 			return sizeError(err)
 		}
 		if text, offset, bad := policy.PatternFault(p); bad {

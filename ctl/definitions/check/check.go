@@ -22,23 +22,23 @@ type Options struct {
 	Node declare.Node
 	// MapNodes maps the node names in policies to the names in this cluster.
 	MapNodes map[string]string
-	// Skip leaves out what is refused, and takes the rest.
-	Skip bool
+	// SkipRefused leaves out what is refused, and takes the rest.
+	SkipRefused bool
 	// VHost is the virtual host for entries that name none, as in a file that was exported from a single virtual host. If it is empty, such
 	// entries are refused.
 	VHost string
-	// Single means that the entries are declarations of single objects, not a file. Queue types that Warren does not have are refused, and
+	// SingleObjects means that the entries are declarations of single objects, not a file. Queue types that Warren does not have are refused, and
 	// nothing is left out.
-	Single bool
+	SingleObjects bool
 	// Adopted means that the entries come from a RabbitMQ cluster that is being adopted. Its shovels do not run until the switch, and its
 	// users lose any limits that the entries do not list.
 	Adopted bool
 	// KeepProtected refuses changes to users with the tag protected, as the HTTP API must.
 	KeepProtected bool
-	// Alone means that the cluster's metadata are not known yet, so only faults that do not depend on them are refused.
-	Alone bool
-	// Tolerated lists the codes of refusals by the metadata that are ignored, because the real cluster may differ in that respect.
-	Tolerated []state.Code
+	// WithoutMetadata means that the cluster's metadata are not known yet, so only faults that do not depend on them are refused.
+	WithoutMetadata bool
+	// IgnoredCodes lists the codes of refusals by the metadata that are ignored, because the real cluster may differ in that respect.
+	IgnoredCodes []state.Code
 	// Memory is each node's memory watermark in bytes; 0: any number of objects may be created.
 	Memory uint64
 	// MaxQueues is how many queues the cluster may have after Restore; 0: any number.
@@ -85,7 +85,7 @@ func File(all []admin.Definition, now *state.Image, o Options) Result {
 	c.notePassedOver()
 	c.noteUnmet()
 	c.finishReport()
-	if c.out.Report.Refused > 0 && !o.Skip {
+	if c.out.Report.Refused > 0 && !o.SkipRefused {
 		c.out.Commands = nil
 	}
 	return c.out
@@ -119,7 +119,7 @@ type line struct {
 
 // entry checks one entry, and notes what becomes of it.
 func (c *checker) entry(d admin.Definition) {
-	if err := bounds.JSON("the entry", d.JSON); err != nil {
+	if err := bounds.CheckJSON("the entry", d.JSON); err != nil {
 		c.refuse(fmt.Sprintf("an entry of %q", d.Section), sizeError(err))
 		return
 	}
@@ -203,10 +203,10 @@ func (c *checker) applyCommand(cmd state.Command, was bool) error {
 
 func (c *checker) countUnchanged() { c.out.Report.Unchanged++ }
 
-// refuse reports an entry as refused, unless Options.Alone or Options.Tolerated excuses the error.
+// refuse reports an entry as refused, unless Options.WithoutMetadata or Options.IgnoredCodes excuses the error.
 func (c *checker) refuse(subject string, err error) {
 	var refused *state.Error
-	if errors.As(err, &refused) && (c.o.Alone || slices.Contains(c.o.Tolerated, refused.Code)) {
+	if errors.As(err, &refused) && (c.o.WithoutMetadata || slices.Contains(c.o.IgnoredCodes, refused.Code)) {
 		return
 	}
 	if c.out.Fault == nil {
@@ -226,7 +226,7 @@ func (c *checker) leaveOut(o object, err error, cure string) {
 	c.out.Report.Ignored++
 	c.leftOut[o] = 0
 	reason, _ := explain(err)
-	c.lines = append(c.lines, line{admin.ImportLine{Outcome: admin.ImportIgnored, Subject: o.String(), Reason: reason, Cure: cure}, o})
+	c.lines = append(c.lines, line{admin.ImportLine{Outcome: admin.ImportIgnored, Subject: o.String(), Reason: reason, Remedy: cure}, o})
 }
 
 func (c *checker) noteIgnored(subject, reason, cure string) {
@@ -241,7 +241,7 @@ func (c *checker) noteChange(subject, reason, cure string) {
 
 func (c *checker) note(outcome, subject, reason, cure string) {
 	subject, reason = bounds.Clip(subject, bounds.Name), bounds.Clip(reason, bounds.Name)
-	c.lines = append(c.lines, line{ImportLine: admin.ImportLine{Outcome: outcome, Subject: subject, Reason: reason, Cure: cure}})
+	c.lines = append(c.lines, line{ImportLine: admin.ImportLine{Outcome: outcome, Subject: subject, Reason: reason, Remedy: cure}})
 }
 
 // finishReport sorts the report's lines with the refusals first, and limits their number.
@@ -260,7 +260,7 @@ func (c *checker) finishReport() {
 			l.Reason += fmt.Sprintf(", nor do %s", pluralise(c.withoutVHost-1, "other entry", "other entries"))
 		}
 		if len(report.Lines) == admin.MaxImportLines {
-			report.More++
+			report.OmittedLines++
 			continue
 		}
 		report.Lines = append(report.Lines, l.ImportLine)

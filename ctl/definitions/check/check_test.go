@@ -28,7 +28,7 @@ func cluster(t *testing.T) *state.State {
 
 func apply(t *testing.T, s *state.State, cmd state.Command) {
 	t.Helper()
-	if p := state.Gather(cmd, s); p != nil {
+	if p := state.BeginPreparation(cmd, s); p != nil {
 		var err error
 		if cmd, err = p.Complete(func() error { return nil }); err != nil {
 			t.Fatal(err)
@@ -114,11 +114,11 @@ func TestTenFaults(t *testing.T) {
 		t.Errorf("%d refused, %d commands:\n%s", r.Report.Refused, len(r.Commands), strings.Join(printed(&r.Report), "\n"))
 	}
 	for _, l := range r.Report.Lines {
-		if l.Outcome != admin.ImportRefused || l.Cure == "" || strings.Contains(l.String(), "\n") {
+		if l.Outcome != admin.ImportRefused || l.Remedy == "" || strings.Contains(l.String(), "\n") {
 			t.Errorf("%+v", l)
 		}
 	}
-	r = file(t, s, tenFaults, Options{Skip: true})
+	r = file(t, s, tenFaults, Options{SkipRefused: true})
 	all, err := state.NewImport(r.Commands)
 	if err != nil {
 		t.Fatal(err)
@@ -200,7 +200,7 @@ func TestSkippingGrantsNoMoreThanTheFile(t *testing.T) {
 	apply(t, s, &state.SetVhostLimits{Vhost: "/", Limits: []state.Limit{{Name: state.LimitQueues, Value: 3}}})
 	r := file(t, s, `{"permissions":[{"user":"app","vhost":"/","configure":"^own","write":"(","read":"("}],
 		"topic_permissions":[{"user":"app","vhost":"/","exchange":"amq.topic","write":"(","read":"^own"}],
-		"parameters":[{"component":"vhost-limits","name":"limits","vhost":"/","value":[]}]}`, Options{Skip: true})
+		"parameters":[{"component":"vhost-limits","name":"limits","vhost":"/","value":[]}]}`, Options{SkipRefused: true})
 	for _, cmd := range r.Commands {
 		apply(t, s, cmd)
 	}
@@ -216,7 +216,7 @@ func TestSkippingGrantsNoMoreThanTheFile(t *testing.T) {
 
 func TestAdoptionLocksAUserWhoseHashIsSkipped(t *testing.T) {
 	s := cluster(t)
-	r := file(t, s, `{"users":[{"name":"guest","password_hash":"bG9ja2Vk","tags":[]}]}`, Options{Skip: true, Adopted: true})
+	r := file(t, s, `{"users":[{"name":"guest","password_hash":"bG9ja2Vk","tags":[]}]}`, Options{SkipRefused: true, Adopted: true})
 	for _, cmd := range r.Commands {
 		apply(t, s, cmd)
 	}

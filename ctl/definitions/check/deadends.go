@@ -12,9 +12,9 @@ import (
 	"warren/metadata/state"
 )
 
-// DeadEnds returns warnings about a policy whose queues' dead letters reach no queue, or may reach the wrong one. The policy must already
+// UnroutableDeadLetterWarnings returns warnings about a policy whose queues' dead letters reach no queue, or may reach the wrong one. The policy must already
 // be set in s. There is no warning where the route depends on each message's own key or headers.
-func DeadEnds(s *state.State, p *state.Policy) []string {
+func UnroutableDeadLetterWarnings(s *state.State, p *state.Policy) []string {
 	// own is the dead-letter address that the policy itself defines. A queue's arguments may override either part of it.
 	var own declare.DeadLetters
 	own.Exchange, own.On = p.Definition.String("dead-letter-exchange")
@@ -51,7 +51,7 @@ func DeadEnds(s *state.State, p *state.Policy) []string {
 
 // deadEnd says why dead letters sent to an address cannot reach any queue. It returns "" if they can.
 func deadEnd(s *state.State, vhost string, to declare.DeadLetters) string {
-	reached := routing.Reach(s, loss.Address{VHost: vhost, Exchange: to.Exchange, Key: to.Key, HasKey: to.HasKey})
+	reached := routing.ReachableQueues(s, loss.Address{VHost: vhost, Exchange: to.Exchange, Key: to.Key, HasKey: to.HasKey})
 	maps.DeleteFunc(reached, func(name string, _ bool) bool {
 		_, exists := s.Queue(vhost, name)
 		return !exists || state.IsHistoryQueue(name)

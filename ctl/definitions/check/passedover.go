@@ -8,9 +8,9 @@ import (
 	"warren/metadata/state"
 )
 
-// ForeignKey says why a policy is passed over (not applied) for queues of a type: it has a key that this type does not support. It returns
+// SkipReason says why a policy is passed over (not applied) for queues of a type: it has a key that this type does not support. It returns
 // "" if the policy applies.
-func ForeignKey(p *state.Policy, t state.QueueType) string {
+func SkipReason(p *state.Policy, t state.QueueType) string {
 	key := p.Definition.ForeignKey(t.PolicyKind())
 	if key == "" {
 		return ""
@@ -21,19 +21,19 @@ func ForeignKey(p *state.Policy, t state.QueueType) string {
 	return fmt.Sprintf("%s queues do not have the key '%s'", t, key)
 }
 
-// PassedOver returns, for each queue type, a sentence about the queues that a policy matches but does not apply to. If the policy can apply
+// SkipWarnings returns, for each queue type, a sentence about the queues that a policy matches but does not apply to. If the policy can apply
 // to no type at all, it says so even if no queue matches yet.
-func PassedOver(p *state.Policy, queues []*state.Queue) (sentences []string) {
+func SkipWarnings(p *state.Policy, queues []*state.Queue) (sentences []string) {
 	types := slices.DeleteFunc([]state.QueueType{state.Classic, state.Quorum, state.Stream}, func(t state.QueueType) bool {
 		return !p.ApplyTo.Covers(t.PolicyKind())
 	})
-	useless := !slices.ContainsFunc(types, func(t state.QueueType) bool { return ForeignKey(p, t) == "" })
+	useless := !slices.ContainsFunc(types, func(t state.QueueType) bool { return SkipReason(p, t) == "" })
 	matcher, err := policy.NewMatcher(p.Pattern)
 	if err != nil {
 		return nil // a policy with an invalid pattern is refused elsewhere
 	}
 	for _, t := range types {
-		reason := ForeignKey(p, t)
+		reason := SkipReason(p, t)
 		if reason == "" {
 			continue
 		}
@@ -60,7 +60,7 @@ func PassedOver(p *state.Policy, queues []*state.Queue) (sentences []string) {
 // notePassedOver reports the policies that match queues but do not apply to them, in the virtual hosts where the import sets a policy or
 // declares a queue.
 func (c *checker) notePassedOver() {
-	if c.o.Single { // declarations of single objects, not a file
+	if c.o.SingleObjects { // declarations of single objects, not a file
 		return
 	}
 	touched := map[string]bool{}
@@ -78,7 +78,7 @@ func (c *checker) notePassedOver() {
 		}
 		queues := c.s.VhostQueues(v.Name)
 		for _, p := range slices.Concat(c.s.Policies(v.Name, false), c.s.Policies(v.Name, true)) { // policies, then operator policies
-			for _, sentence := range PassedOver(p, queues) {
+			for _, sentence := range SkipWarnings(p, queues) {
 				c.noteChange(fmt.Sprintf("policy '%s' in vhost '%s'", p.Name, p.Vhost), sentence, "as in RabbitMQ; each type of queue needs a policy of its own")
 			}
 		}

@@ -109,7 +109,7 @@ func (c *checker) adaptToCluster(subject string, cmd state.Command) error {
 			}
 		}
 		cmd.Node, cmd.Locator = c.o.Node.Name, placement.MinMasters
-		if (&state.Queue{Compared: cmd.Compared}).DeclaredType() == state.Quorum && c.o.Node.Types.RefuseQuorum {
+		if (&state.Queue{EquivalenceArgs: cmd.EquivalenceArgs}).DeclaredType() == state.Quorum && c.o.Node.Types.RefuseQuorum {
 			return &obstacle{"quorum queues are switched off", "remove warren.quorum_queues_as_mirrored = false from the configuration"}
 		}
 	}
@@ -126,7 +126,7 @@ func ShovelSource(p *state.SetParameter) (vhost, name string, local bool) {
 	if err != nil || s.Source.Queue == nil || len(s.Source.URIs) == 0 {
 		return "", "", false
 	}
-	local = !slices.ContainsFunc(s.Source.URIs, func(u parameter.URI) bool { return !u.Local })
+	local = !slices.ContainsFunc(s.Source.URIs, func(u parameter.URI) bool { return !u.IsLocal })
 	return s.Source.URIs[0].ShovelVHost(), *s.Source.Queue, local
 }
 
@@ -140,7 +140,7 @@ func (c *checker) mapNodes(subject string, d policy.Definition) {
 	noted := len(c.lines)
 	mapped := c.nodes(subject, keys)
 	if len(c.lines) > noted { // repeating the restore would not change a policy that exists
-		c.lines[noted].Cure += "; once the policy is restored, change it with rabbitmqctl set_policy"
+		c.lines[noted].Remedy += "; once the policy is restored, change it with rabbitmqctl set_policy"
 	}
 	if !mapped {
 		return
@@ -173,8 +173,8 @@ func StateAfter(r Result, now *state.Image, interrupted func() error) (*state.St
 	if err != nil {
 		return nil, err
 	}
-	// Gather and Complete match the names in the commands against the policies, which must be done before the commands are applied.
-	matched, err := state.Gather(all, trial.State()).Complete(interrupted)
+	// BeginPreparation and Complete match the names in the commands against the policies, which must be done before the commands are applied.
+	matched, err := state.BeginPreparation(all, trial.State()).Complete(interrupted)
 	if err == nil {
 		_, err = trial.Do(matched)
 	}
@@ -206,7 +206,7 @@ func NoteShortQueues(r *Result, queues []*state.Queue) {
 			Outcome: admin.ImportChanged, Subject: subject,
 			Reason: fmt.Sprintf("it gets its messages, but will refuse publishes: policy %q has ha-min-in-sync %d, and the queue "+
 				"has %s here", key[1], q.MinCopies(), pluralise(len(q.Members), "copy", "copies")),
-			Cure: admin.CureTooFewCopies,
+			Remedy: admin.RemedyTooFewCopies,
 		})
 	}
 }

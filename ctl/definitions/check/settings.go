@@ -18,7 +18,7 @@ import (
 	"warren/metadata/state"
 )
 
-// This file checks the definitions of runtime parameters, global parameters and policies. Two options change the checks. Options.Single
+// This file checks the definitions of runtime parameters, global parameters and policies. Two options change the checks. Options.SingleObjects
 // means that single objects are declared, not a file imported, so nothing is left out. Options.Adopted means that the definitions come from
 // a RabbitMQ cluster that is being adopted, whose shovels do not run in Warren until the switch.
 
@@ -93,10 +93,10 @@ func (c *checker) parameter(d admin.Definition) error {
 	if err := c.createOrUpdate(set, subject(d), exists, differenceIf(exists && was.Value != set.Value, "value")); err != nil {
 		return err
 	}
-	for _, note := range parameter.Ineffective(p.Component, set.Value) {
+	for _, note := range parameter.IneffectiveWarnings(p.Component, set.Value) {
 		c.noteChange(subject(d), note, "correct the key, or remove it")
 	}
-	if p.Component == "shovel" && !exists && !c.o.Single && !c.o.Adopted {
+	if p.Component == "shovel" && !exists && !c.o.SingleObjects && !c.o.Adopted {
 		c.noteChange(subject(d), "it begins to run in this cluster, too", "clear it where it should not run")
 	}
 	return nil
@@ -104,7 +104,7 @@ func (c *checker) parameter(d admin.Definition) error {
 
 // Parameter checks a runtime parameter and returns the command that sets it. Errors: policy.ErrJSON, *policy.ValidationError.
 func Parameter(p info.Parameter) (*state.SetParameter, error) {
-	if err := bounds.JSON("the value", p.Value); err != nil {
+	if err := bounds.CheckJSON("the value", p.Value); err != nil {
 		return nil, sizeError(err)
 	}
 	value, err := parameter.Check(p.Component, p.Name, string(p.Value))
@@ -138,7 +138,7 @@ func pairsToObject(text json.RawMessage) json.RawMessage {
 
 // Limits reads a definition of limits. Errors: policy.ErrJSON, *policy.ValidationError.
 func Limits(text, what string, known ...string) ([]state.Limit, error) {
-	if err := bounds.JSON("the definition", text); err != nil {
+	if err := bounds.CheckJSON("the definition", text); err != nil {
 		return nil, sizeError(err)
 	}
 	values, err := policy.ParseLimits(text, what, known...)
@@ -158,7 +158,7 @@ func (c *checker) global(d admin.Definition) error {
 	if err != nil || p.Name == "internal_cluster_id" {
 		return err // internal_cluster_id is skipped, because this cluster has its own
 	}
-	if admin.OwnRecord(p.Name) {
+	if admin.IsInternalParameter(p.Name) {
 		c.noteIgnored(subject(d), "it is a record that a cluster keeps about itself", "remove it from the file")
 		return nil
 	}
@@ -178,7 +178,7 @@ func (c *checker) global(d admin.Definition) error {
 // Global returns the command that sets a global parameter. Errors: policy.ErrJSON, and an *admin.Error for an invalid value of a parameter
 // that Warren interprets.
 func Global(name, value string) (*state.SetGlobalParameter, error) {
-	if err := bounds.JSON("the value", value); err != nil {
+	if err := bounds.CheckJSON("the value", value); err != nil {
 		return nil, sizeError(err)
 	}
 	value, err := policy.CompactJSON(value)
@@ -222,8 +222,8 @@ func checkVHostMapping(name, value string) error {
 
 // Policy checks a policy, or an operator policy, and returns the command that sets it. Errors: policy.ErrJSON, *policy.ValidationError.
 func Policy(p info.Policy, operator bool) (*state.SetPolicy, error) {
-	if err := cmp.Or(bounds.Bytes("the pattern", p.Pattern, bounds.Pattern), bounds.Bytes("the definition", p.Definition, bounds.Text),
-		bounds.Shape("the definition", p.Definition)); err != nil {
+	if err := cmp.Or(bounds.CheckLength("the pattern", p.Pattern, bounds.MaxPattern), bounds.CheckLength("the definition", p.Definition, bounds.MaxText),
+		bounds.CheckJSONShape("the definition", p.Definition)); err != nil {
 		return nil, sizeError(err)
 	}
 	definition, err := policy.Parse(string(p.Definition), operator)
@@ -294,7 +294,7 @@ func (c *checker) setPolicy(subject string, p info.Policy, operator bool) error 
 // dropUnknownKeys refuses each key that Warren does not know and removes it from keys, so that the policy can still be set with the others. It
 // reports whether it removed any.
 func (c *checker) dropUnknownKeys(subject string, keys map[string]json.RawMessage, operator bool) (fewer bool) {
-	if c.o.Single {
+	if c.o.SingleObjects {
 		return false // a single policy is refused later, with all its unknown keys and in RabbitMQ's words
 	}
 	for _, key := range sortedKeys(keys) {
@@ -330,11 +330,11 @@ func (c *checker) nodes(subject string, keys map[string]json.RawMessage) (mapped
 	if text, err := json.Marshal(names); err == nil {
 		keys["ha-params"] = text
 	}
-	if len(missing) > 0 && !c.o.Single {
+	if len(missing) > 0 && !c.o.SingleObjects {
 		c.noteIgnored(subject, fmt.Sprintf("it puts mirrors on %s, which this cluster does not have", strings.Join(MapNodes(missing, nil), ", ")),
 			fmt.Sprintf("say which nodes take their place: --map-node %s=NAME", unplaced[0]))
 	}
-	if twice := listed - len(names); twice > 0 && !c.o.Single {
+	if twice := listed - len(names); twice > 0 && !c.o.SingleObjects {
 		c.noteChange(subject, fmt.Sprintf("--map-node leaves %d of its %d nodes, so its queues have fewer copies", len(names), listed),
 			"map each node to another one")
 	}

@@ -39,7 +39,7 @@ func checkSizes(cmd state.Command) error {
 	case *state.Bind:
 		arguments = c.Binding.Arguments
 	}
-	for _, err := range []error{bounds.Bytes("the name", name, bounds.ShortName), field.CheckArguments(arguments), state.CheckSizes(cmd)} {
+	for _, err := range []error{bounds.CheckLength("the name", name, bounds.MaxShortName), field.CheckArguments(arguments), state.CheckSizes(cmd)} {
 		if err != nil {
 			return sizeError(err)
 		}
@@ -75,12 +75,12 @@ func (c *checker) leastMemory(all []admin.Definition) uint64 {
 }
 
 // noRoomResult is the result of an import whose new objects would keep the nodes above their memory watermark even when empty. It is refused
-// whole, also with Options.Skip.
+// whole, also with Options.SkipRefused.
 func noRoomResult(memory uint64) Result {
 	line := admin.ImportLine{
 		Outcome: admin.ImportRefused, Subject: "the file",
 		Reason: fmt.Sprintf("its new queues and vhosts need more than %d MiB of memory on each node", memory>>20),
-		Cure:   "give the nodes more memory, or raise vm_memory_high_watermark",
+		Remedy: "give the nodes more memory, or raise vm_memory_high_watermark",
 	}
 	return Result{Report: admin.ImportReport{Refused: 1, Lines: []admin.ImportLine{line}}, NoRoom: true}
 }

@@ -109,14 +109,14 @@ func (c *checker) noteIfRefused(o object, err error) error {
 }
 
 // queue checks a queue's entry and declares it. Queues that the broker or a federation link declares for itself are left out, unless the
-// entry is a single declaration (Options.Single) and not part of a file.
+// entry is a single declaration (Options.SingleObjects) and not part of a file.
 func (c *checker) queue(d admin.Definition) error {
 	q, err := ReadQueue(d)
 	if err := cmp.Or(err, requireKeys(d, "name")); err != nil {
 		return err
 	}
 	o := object{q.VHost, state.KindQueue, q.Name}
-	if !c.o.Single && (state.IsTable(q.Name) || strings.HasPrefix(q.Name, state.FanOutPrefix)) { // it would collide with MQTT's own queues
+	if !c.o.SingleObjects && (state.IsTable(q.Name) || strings.HasPrefix(q.Name, state.FanOutPrefix)) { // it would collide with MQTT's own queues
 		c.leaveOut(o, errors.New("its name is reserved for MQTT"), "nothing: the broker declares it when a client needs it")
 		return nil
 	}
@@ -135,7 +135,7 @@ func (c *checker) queue(d admin.Definition) error {
 		c.noteExisting(o, err)
 		return nil
 	}
-	if !c.o.Single && isFederationName(q.Name) {
+	if !c.o.SingleObjects && isFederationName(q.Name) {
 		c.leaveOut(o, errors.New("a federation link created it for itself"), "nothing: a link that still runs creates it again")
 		return nil
 	}
@@ -143,7 +143,7 @@ func (c *checker) queue(d admin.Definition) error {
 		c.noteExisting(o, declare.SameQueue(was, declaration, state.Owner{}))
 		return nil
 	}
-	if !c.o.Single && state.IsHoldingQueue(q.Name) {
+	if !c.o.SingleObjects && state.IsHoldingQueue(q.Name) {
 		c.leaveOut(o, errors.New("its name is reserved for the queue of a delayed or history exchange"),
 			"nothing: such an exchange declares it for itself")
 		return nil
@@ -153,7 +153,7 @@ func (c *checker) queue(d admin.Definition) error {
 	_, _ = seed.Write([]byte(o.String())) // it never fails
 	cmd, err := declare.Queue(q.VHost, declaration, state.Owner{}, node, seed.Sum64())
 	if err == nil {
-		if !c.o.Single && cmd.Locator != placement.Random { // an import has no client connection whose node the queues could be placed on
+		if !c.o.SingleObjects && cmd.Locator != placement.Random { // an import has no client connection whose node the queues could be placed on
 			cmd.Locator = placement.MinMasters
 		}
 		err = c.applyCommand(cmd, false)
@@ -174,7 +174,7 @@ func (c *checker) binding(d admin.Definition) error {
 		return &state.Error{Code: state.CodeNotFound, Kind: state.KindVhost, Name: b.VHost}
 	}
 	source, to := object{b.VHost, state.KindExchange, b.Source}, object{b.VHost, state.Kind(b.DestinationKind), b.Destination}
-	if b.Source == state.EventExchange && !c.o.Single && !c.has(source) && c.has(to) { // exports leave out the event exchange
+	if b.Source == state.EventExchange && !c.o.SingleObjects && !c.has(source) && c.has(to) { // exports leave out the event exchange
 		if err := c.applyCommand(state.DeclareEventExchange(b.VHost), false); err != nil {
 			return err
 		}

@@ -9,9 +9,9 @@ import (
 	"warren/metadata/state"
 )
 
-// Unmet describes the mirroring that a policy demands and these nodes cannot provide, even when all of them are up. sentence is empty if
+// UnmetMirroring describes the mirroring that a policy demands and these nodes cannot provide, even when all of them are up. sentence is empty if
 // they can provide it. fatal means that the policy's queues refuse every publish.
-func Unmet(p *state.Policy, nodes []*state.Node) (sentence string, fatal bool) {
+func UnmetMirroring(p *state.Policy, nodes []*state.Node) (sentence string, fatal bool) {
 	var names []string
 	for _, n := range nodes {
 		if !n.Witness {
@@ -51,7 +51,7 @@ func Unmet(p *state.Policy, nodes []*state.Node) (sentence string, fatal bool) {
 
 // noteUnmet reports the policies of the import whose queues would refuse every publish.
 func (c *checker) noteUnmet() {
-	if c.o.Single { // declarations of single objects, not a file
+	if c.o.SingleObjects { // declarations of single objects, not a file
 		return
 	}
 	nodes := c.s.Nodes()
@@ -60,7 +60,7 @@ func (c *checker) noteUnmet() {
 		if !ok || len(nodes) == 0 { // a file may be checked without a cluster
 			continue
 		}
-		if sentence, fatal := Unmet(&set.Policy, nodes); fatal {
+		if sentence, fatal := UnmetMirroring(&set.Policy, nodes); fatal {
 			c.noteChange(fmt.Sprintf("policy '%s' in vhost '%s'", set.Policy.Name, set.Policy.Vhost), sentence,
 				"lower ha-min-in-sync, or give the queues more copies")
 		}

@@ -11,9 +11,9 @@ import (
 	"warren/metadata/state"
 )
 
-// Weakened returns warnings about the queues that lose copies or a guarantee through the change of a policy. Queues with the same losses
+// WeakeningWarnings returns warnings about the queues that lose copies or a guarantee through the change of a policy. Queues with the same losses
 // share a sentence. set is nil if the policy was cleared.
-func Weakened(set *state.SetPolicy, changes []state.Change, nodes []*state.Node) []string {
+func WeakeningWarnings(set *state.SetPolicy, changes []state.Change, nodes []*state.Node) []string {
 	var found queueFindings
 	for _, c := range changes {
 		if c.Kind != state.QueueChanged {

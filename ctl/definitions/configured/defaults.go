@@ -105,8 +105,8 @@ func checkDefaults(cfg *config.Config) (faults error) {
 	const vhost = "new"
 	try := func(key string, all ...admin.Definition) {
 		all = append([]admin.Definition{Definition(admin.SectionVHosts, jsonObject{"name": vhost})}, all...)
-		// Alone: only faults that do not depend on the cluster's metadata.
-		checked := check.File(all, state.New().Image(), check.Options{Alone: true, Hash: Hasher(cfg)})
+		// WithoutMetadata: only faults that do not depend on the cluster's metadata.
+		checked := check.File(all, state.New().Image(), check.Options{WithoutMetadata: true, Hash: Hasher(cfg)})
 		for _, l := range checked.Report.Lines {
 			if l.Outcome == admin.ImportRefused {
 				faults = errors.Join(faults, fmt.Errorf("%s: %s", key, l.Reason))

@@ -96,7 +96,7 @@ func (e *exporter) users(users []*state.User, limits map[string]*state.Limits, p
 		e.add(admin.SectionTopicPermissions, info.TopicPermission{User: p.User, VHost: p.Vhost, Exchange: p.Exchange, Write: p.Write, Read: p.Read})
 	}
 	for _, g := range globals {
-		if !admin.OwnRecord(g.Name) {
+		if !admin.IsInternalParameter(g.Name) {
 			e.add(admin.SectionGlobals, info.Parameter{Name: g.Name, Value: info.JSON(g.Value)})
 		}
 	}
@@ -144,7 +144,7 @@ func (e *exporter) topology(queues []*state.Queue, exchanges []*state.Exchange, 
 	exclusive := map[string]bool{}
 	for _, q := range queues {
 		exclusive[q.Name] = q.Exclusive
-		if _, holding := q.HoldsFor(); !holding && !q.Exclusive && !q.IsTable() { // a holding queue is created with its exchange
+		if _, holding := q.HoldingExchange(); !holding && !q.Exclusive && !q.IsTable() { // a holding queue is created with its exchange
 			e.add(admin.SectionQueues, check.QueueJSON{
 				Arguments: field.DescribeTable(q.Arguments), AutoDelete: q.AutoDelete, Durable: q.Durable, Name: q.Name, Type: q.DeclaredType().String(), VHost: q.Vhost,
 			})

@@ -61,9 +61,9 @@ func checkRedirect(r *http.Request, via []*http.Request) error {
 // Config returns the provider's settings.
 func (p *Provider) Config() config.SignOnProvider { return p.cfg }
 
-// Beginning is the start of a sign-in: the URL to which the browser goes, and the state and PKCE verifier that the page must keep until it
+// AuthRequest is the start of a sign-in: the URL to which the browser goes, and the state and PKCE verifier that the page must keep until it
 // returns.
-type Beginning struct {
+type AuthRequest struct {
 	URL      string `json:"url"`
 	State    string `json:"state"`
 	Verifier string `json:"verifier"`
@@ -91,12 +91,12 @@ func (p *Provider) flow(ctx context.Context, callback string) (*oauth2.Config, e
 }
 
 // Begin starts a sign-in after which the provider sends the browser to callback.
-func (p *Provider) Begin(ctx context.Context, callback string) (Beginning, error) {
+func (p *Provider) Begin(ctx context.Context, callback string) (AuthRequest, error) {
 	flow, err := p.flow(ctx, callback)
 	if err != nil {
-		return Beginning{}, err
+		return AuthRequest{}, err
 	}
-	b := Beginning{State: rand.Text(), Verifier: oauth2.GenerateVerifier()}
+	b := AuthRequest{State: rand.Text(), Verifier: oauth2.GenerateVerifier()}
 	// Auth0 issues a JWT only for an audience, and other providers ignore that parameter.
 	options := []oauth2.AuthCodeOption{oauth2.S256ChallengeOption(b.Verifier), oauth2.SetAuthURLParam("audience", p.cfg.Resource)}
 	if p.cfg.ResourceParameter != "" {

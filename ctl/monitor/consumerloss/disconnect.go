@@ -67,8 +67,8 @@ func HasBacklog(q *info.Queue) bool {
 // losses, since the consumers gather on the remaining nodes.
 type Plan struct {
 	Nodes []string
-	// Sheltered means that the cluster will be sealed, so that durable queues accept dead letters beyond their length limits.
-	Sheltered bool
+	// WillBeSealed means that the cluster will be sealed, so that durable queues accept dead letters beyond their length limits.
+	WillBeSealed bool
 	// Restarts means that the nodes stop and start, one after the other.
 	Restarts bool
 	// Pause is how long all consumers stay disconnected during a switch to the standby site.
@@ -87,7 +87,7 @@ func (p Plan) Losses(ctx context.Context, n admin.Node) (Losses, error) {
 		Exclusive: Loss{cause: "exclusive queues end with their connections", Remedy: "Let them get empty"},
 		Restart:   Loss{cause: "they or their queues are transient, and have no mirror", Remedy: "Mirror the queues by a policy, let them get empty"},
 		Pause: Loss{
-			cause: "their time to live is within the pause of about " + admin.Span(p.Pause), Remedy: "Let the queues get empty, add a dead letter exchange",
+			cause: "their time to live is within the pause of about " + admin.FormatDuration(p.Pause), Remedy: "Let the queues get empty, add a dead letter exchange",
 		},
 		Stranded: Loss{cause: "they expire into queues that are not durable", Remedy: "Let the queues get empty, route their dead letters to durable ones"},
 	}
@@ -141,7 +141,7 @@ func (p Plan) addRequeueLosses(ctx context.Context, n admin.Node, q *info.Queue,
 	if !q.AutoDelete && q.ReturnLoss.Overflow == 0 {
 		return nil
 	}
-	consumers, err := admin.ListConsumers.All(ctx, n, admin.Named{VHost: q.VHost, Name: q.Name})
+	consumers, err := admin.ListConsumers.All(ctx, n, admin.ObjectName{VHost: q.VHost, Name: q.Name})
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ import (
 
 // settingsOf reconstructs a queue's effective settings from the arguments and the policy in its listing.
 func settingsOf(q *info.Queue) declare.Settings {
-	record := &state.Queue{Name: q.Name, Compared: []state.Argument{{Key: state.ArgQueueType, Text: q.TypeName()}}}
+	record := &state.Queue{Name: q.Name, EquivalenceArgs: []state.Argument{{Key: state.ArgQueueType, Text: q.TypeName()}}}
 	record.Type, _ = state.ParseQueueType(q.TypeName())
 	var entries map[string]json.RawMessage
 	_ = q.EffectivePolicy.Read(&entries) // a queue without a policy has no definition
@@ -35,16 +35,16 @@ func settingsOf(q *info.Queue) declare.Settings {
 // topology fetches the exchanges, bindings and policies of a virtual host, and combines them with its queues into the model that predicts
 // where dead letters go.
 func (p Plan) topology(ctx context.Context, n admin.Node, vhost string, queues []*info.Queue) (t loss.Topology, _ error) {
-	exchanges, err := admin.ListExchanges.All(ctx, n, admin.Named{VHost: vhost})
+	exchanges, err := admin.ListExchanges.All(ctx, n, admin.ObjectName{VHost: vhost})
 	if err != nil {
 		return t, err
 	}
-	bindings, err := admin.ListBindings.All(ctx, n, admin.Named{VHost: vhost})
+	bindings, err := admin.ListBindings.All(ctx, n, admin.ObjectName{VHost: vhost})
 	if err != nil {
 		return t, err
 	}
 	alternates, facts := map[string]string{}, map[string]*loss.Queue{}
-	err = admin.ListPolicies.Each(ctx, n, admin.Named{VHost: vhost}, func(rule info.Policy) error {
+	err = admin.ListPolicies.Each(ctx, n, admin.ObjectName{VHost: vhost}, func(rule info.Policy) error {
 		definition, _ := policy.Parse(string(rule.Definition), false)
 		for _, x := range exchanges {
 			if x.Policy == rule.Name {
@@ -55,11 +55,11 @@ func (p Plan) topology(ctx context.Context, n admin.Node, vhost string, queues [
 	})
 	for _, q := range queues {
 		set := settingsOf(q)
-		f := deadletter.Facts(vhost, set)
-		f.Holds = loss.Amount{Messages: int64(q.Messages), Bytes: int64(q.MessageBytes)}
+		f := deadletter.DescribeQueue(vhost, set)
+		f.Current = loss.Amount{Messages: int64(q.Messages), Bytes: int64(q.MessageBytes)}
 		// Dead letters that arrive in this queue expire there during the pause if it has a short time to live and no consumers.
 		f.Expires = p.Pause > 0 && q.Consumers == 0 && set.TTL.Set && set.TTL.Value <= p.Pause.Milliseconds()
-		if p.Sheltered && q.Durable { // in a sealed cluster, durable queues accept dead letters beyond their limits
+		if p.WillBeSealed && q.Durable { // in a sealed cluster, durable queues accept dead letters beyond their limits
 			f.Limits = loss.Limits{}
 		}
 		facts[q.Name] = f
@@ -70,7 +70,7 @@ func (p Plan) topology(ctx context.Context, n admin.Node, vhost string, queues [
 // deadLetters describes messages that q is about to dead-letter, as input for the prediction.
 func deadLetters(q *info.Queue, messages, bytes uint64) loss.Arrival {
 	amount := loss.Amount{Messages: int64(messages), Bytes: int64(bytes)}
-	return loss.Arrival{Queue: loss.Name{VHost: q.VHost, Name: q.Name}, Amount: amount, Dying: true}
+	return loss.Arrival{Queue: loss.Name{VHost: q.VHost, Name: q.Name}, Amount: amount, DeadLettered: true}
 }
 
 // addDeadLetterLosses follows the messages that the plan causes to be dead-lettered in the queues of one virtual host. It clears the ReturnLoss of
@@ -103,14 +103,14 @@ func (p Plan) addDeadLetterLosses(ctx context.Context, n admin.Node, queues []*i
 		}
 	}
 	// Messages are stranded if they expire into a queue that is not durable, since such a queue stays behind in the switch.
-	staysBehind := func(v *loss.Visit) bool {
+	staysBehind := func(v *loss.Inflow) bool {
 		q := byName[v.Queue.Name]
 		return !q.Durable && !q.Exclusive && !q.AutoDelete
 	}
 	for _, q := range expiring {
 		ttl, outcome := settingsOf(q).TTL.Value, t.Predict(deadLetters(q, q.Messages, q.MessageBytes))
 		consumed := q.Consumers > 0 && !q.Paused // otherwise its messages would expire anyway
-		if ttl <= q.OldestAge*1000+p.Pause.Milliseconds() && slices.ContainsFunc(outcome.Visits, staysBehind) {
+		if ttl <= q.OldestAge*1000+p.Pause.Milliseconds() && slices.ContainsFunc(outcome.Inflows, staysBehind) {
 			all.Stranded.add(q, q.Messages)
 		} else if consumed && ttl <= p.Pause.Milliseconds() && len(outcome.Risks()) > 0 {
 			all.Pause.add(q, q.Messages-min(q.Messages, p.expired(q)))

@@ -19,8 +19,8 @@ func (e *examination) checkBacklogs() {
 		admin.BacklogStuck: &stuck, admin.BacklogReturning: &returning, admin.BacklogPaused: &paused,
 		admin.BacklogNoConsumer: &growing, admin.BacklogBusy: &growing, admin.BacklogBlocked: &blocked,
 	}
-	// Trouble means that the backlog has lasted long enough for an operator to look.
-	noted := func(q *state.Queue) bool { b := e.Backlogs[q.ID]; return b != nil && (b.Trouble || q.Paused) }
+	// NeedsAttention means that the backlog has lasted long enough for an operator to look.
+	noted := func(q *state.Queue) bool { b := e.Backlogs[q.ID]; return b != nil && (b.NeedsAttention || q.Paused) }
 	for _, q := range e.largest(noted, e.bytesOf) {
 		b := e.Backlogs[q.ID]
 		to := byCause[b.Cause]
@@ -36,31 +36,31 @@ func (e *examination) checkBacklogs() {
 	}
 	e.addAbout(stuck, one, many, admin.Finding{
 		Kind: "consumers_stuck", Severity: admin.SeverityNote,
-		Cause: "A consumer holds messages for far longer than is usual in its queue, and takes no further ones.",
-		Cure:  "Find out what that application is doing. If it hangs, close its connection, and its messages go to other consumers.",
+		Cause:  "A consumer holds messages for far longer than is usual in its queue, and takes no further ones.",
+		Remedy: "Find out what that application is doing. If it hangs, close its connection, and its messages go to other consumers.",
 	}, listConsumers)
 	e.addAbout(holding, one, many, admin.Finding{
 		Kind: "consumers_stuck", Severity: admin.SeverityNote, Mark: admin.MarkNeutral,
-		Cause: "A consumer holds messages for far longer than is usual in its queue. It has room for more, and no message is ready.",
-		Cure:  "Nothing is to be done if it acknowledges in batches, or holds scheduled tasks. Otherwise find out whether it hangs.",
+		Cause:  "A consumer holds messages for far longer than is usual in its queue. It has room for more, and no message is ready.",
+		Remedy: "Nothing is to be done if it acknowledges in batches, or holds scheduled tasks. Otherwise find out whether it hangs.",
 	}, listConsumers)
 	e.addAbout(blocked, "queue has a consumer that may wait to publish", "queues have consumers that may wait to publish", admin.Finding{
 		Kind: "consumers_blocked", Severity: admin.SeverityNote,
-		Cause: "An alarm or a quota blocks publishers, so a worker that publishes its results cannot finish a message.",
-		Cure:  "End the alarm, or make room in the quota. Restarting the worker helps only if it does not publish.",
+		Cause:  "An alarm or a quota blocks publishers, so a worker that publishes its results cannot finish a message.",
+		Remedy: "End the alarm, or make room in the quota. Restarting the worker helps only if it does not publish.",
 	}, e.whyCommand)
 	e.addAbout(returning, "queue gets the same messages back", "queues get the same messages back", admin.Finding{
 		Kind: "messages_returning", Severity: admin.SeverityNote,
-		Cause: "Consumers fail on some messages, and are given them again.",
-		Cure:  "Find out why they fail. The queue should have delayed retries, a delivery limit and a dead letter exchange.",
+		Cause:  "Consumers fail on some messages, and are given them again.",
+		Remedy: "Find out why they fail. The queue should have delayed retries, a delivery limit and a dead letter exchange.",
 	}, e.whyCommand)
 	e.addAbout(growing, "queue has a backlog that does not shrink", "queues have backlogs that do not shrink", admin.Finding{
 		Kind: "queues_growing", Severity: admin.SeverityNote,
-		Cause: "There are no consumers, or they are too slow.", Cure: "Start consumers and give each a prefetch, or delete a queue that nobody needs.",
+		Cause: "There are no consumers, or they are too slow.", Remedy: "Start consumers and give each a prefetch, or delete a queue that nobody needs.",
 	}, e.whyCommand)
 	e.addAbout(paused, "queue is paused", "queues are paused", admin.Finding{
 		Kind: "queues_paused", Severity: admin.SeverityNote,
-		Cause: "A paused queue takes publishes, and delivers nothing.", Cure: "Resume it when its consumers may go on.",
+		Cause: "A paused queue takes publishes, and delivers nothing.", Remedy: "Resume it when its consumers may go on.",
 	}, func(s admin.Subject) string { return e.ctlAbout("resume_queue", s) })
 }
 
@@ -68,13 +68,13 @@ func (e *examination) checkBacklogs() {
 func (e *examination) checkQuotas() {
 	for _, vhost := range slices.Sorted(maps.Keys(e.Quotas)) {
 		quota := e.Quotas[vhost]
-		if !quota.Near || !e.sees(vhost) {
+		if !quota.Near || !e.coversVHost(vhost) {
 			continue
 		}
 		f := admin.Finding{
 			Kind: "vhost_quota", Severity: admin.SeverityWarning, Summary: fmt.Sprintf("Vhost '%s' is near its quota", vhost),
-			Cause: fmt.Sprintf("Its queues hold %s, and its max-bytes is %s.", formatSize(uint64(quota.Used)), formatSize(uint64(quota.Limit))),
-			Cure:  "Consume or purge its largest queues, or raise the limit with set_vhost_limits.",
+			Cause:  fmt.Sprintf("Its queues hold %s, and its max-bytes is %s.", formatSize(uint64(quota.Used)), formatSize(uint64(quota.Limit))),
+			Remedy: "Consume or purge its largest queues, or raise the limit with set_vhost_limits.",
 		}
 		if quota.Blocked {
 			f.Severity, f.Summary = admin.SeverityCritical, fmt.Sprintf("Vhost '%s' is over its quota: its publishers wait", vhost)
@@ -112,7 +112,7 @@ func (e *examination) nameLargestQueues(f *admin.Finding, column string, among f
 		}
 	}
 	if streams && column == footprintColumn {
-		f.Cure += " A stream keeps what was read: shorten its retention with the policy key max-length-bytes or max-age."
+		f.Remedy += " A stream keeps what was read: shorten its retention with the policy key max-length-bytes or max-age."
 	}
 	lead := " Of the queues, most is in "
 	if e.Limited { // the examination covers only some virtual hosts

@@ -55,7 +55,7 @@ func TestQuotaAdvisesRetentionOnlyForAStream(t *testing.T) {
 		}
 		e.Quotas = map[string]info.Quota{"tenant": {Near: true}}
 		e.checkQuotas()
-		if cure := e.found[0].Cure; strings.Contains(cure, "max-length-bytes") != stream {
+		if cure := e.found[0].Remedy; strings.Contains(cure, "max-length-bytes") != stream {
 			t.Errorf("stream: %v, and the cure is %q", stream, cure)
 		}
 	}

@@ -58,7 +58,7 @@ func (e *examination) checkShovels() {
 		Cause: "The source or the destination cannot be reached, is gone, refuses the shovel or its messages, or blocks it. " +
 			"If the destination cannot route some messages, only those wait. " +
 			"Or the shovel is held back, because nodes have died while they ran it.",
-		Cure: "Fix what the error names; the shovel then goes on by itself, or after 'rabbitmqctl restart_shovel'.",
+		Remedy: "Fix what the error names; the shovel then goes on by itself, or after 'rabbitmqctl restart_shovel'.",
 	}, func(admin.Subject) string { return Command("rabbitmqctl", runner, "shovel_status") })
 }
 
@@ -76,8 +76,8 @@ func (e *examination) links() {
 	}
 	e.addAbout(failing, "federation link fails", "federation links fail", admin.Finding{
 		Kind: "links_failing", Severity: admin.SeverityWarning,
-		Cause: "The upstream cannot be reached or refuses the link, or a queue here refuses its messages.",
-		Cure:  "Fix what the error names; the link then goes on by itself.",
+		Cause:  "The upstream cannot be reached or refuses the link, or a queue here refuses its messages.",
+		Remedy: "Fix what the error names; the link then goes on by itself.",
 	}, func(admin.Subject) string { return Command("rabbitmqctl", runner, "federation_status") })
 }
 
@@ -94,8 +94,8 @@ func (e *examination) checkLinkQueues() {
 	e.addAbout(unread, "queue of a shovel or link has messages and no consumer",
 		"queues of shovels or links have messages and no consumer", admin.Finding{
 			Kind: "link_queues_unread", Severity: admin.SeverityWarning,
-			Cause: "The shovel or link is not connected, or uses another queue now. A shovel's queue expires, by default after 30 days.",
-			Cure:  "Look at it in the cluster that the queue's name gives. If it runs, empty this queue with a shovel and delete it.",
+			Cause:  "The shovel or link is not connected, or uses another queue now. A shovel's queue expires, by default after 30 days.",
+			Remedy: "Look at it in the cluster that the queue's name gives. If it runs, empty this queue with a shovel and delete it.",
 		}, func(s admin.Subject) string {
 			return Command("rabbitmqctl", e.Cluster.Node, "list_queues", "-p", s.VHost, "name", "messages", "consumers")
 		})
@@ -116,7 +116,7 @@ func (e *examination) missingUpstream(p *state.Policy) {
 		Kind: "policy_unmet", Severity: admin.SeverityWarning,
 		Summary: fmt.Sprintf("Policy '%s' in vhost '%s' federates nothing", p.Name, p.Vhost),
 		Cause:   fmt.Sprintf("The virtual host has no %s named '%s'.", component, name),
-		Cure:    "Define it with set_parameter, or correct the name in the policy.", Command: e.ctl("list_parameters", "-p", p.Vhost),
+		Remedy:  "Define it with set_parameter, or correct the name in the policy.", Command: e.ctl("list_parameters", "-p", p.Vhost),
 	})
 }
 
@@ -136,7 +136,7 @@ func (e *examination) checkKeyFiles() {
 		Kind: "key_files", Severity: admin.SeverityNote, Summary: "A policymaker can use the nodes' key files",
 		Cause: fmt.Sprintf("User '%s' is no administrator, but may define a shovel that logs in with any key that a node can read.",
 			e.Policymakers[0]),
-		Cure:    "Set warren.key_files = administrator on " + strings.Join(open, ", ") + ", and restart one node at a time.",
+		Remedy:  "Set warren.key_files = administrator on " + strings.Join(open, ", ") + ", and restart one node at a time.",
 		Command: e.ctl("list_users"),
 	})
 }

@@ -47,11 +47,11 @@ func (e *examination) checkProduction() {
 	unchecked := "The doctor cannot judge the hosts and their sizes, the cookie, firewalls, the applications and their users, " +
 		"load balancers, alert rules, or whether a backup can be restored."
 	if absent := e.absentNodes(); len(absent) > 0 {
-		unchecked += " The settings of " + why.Listed(absent) + " are unknown."
+		unchecked += " The settings of " + why.JoinNames(absent) + " are unknown."
 	}
 	e.add(admin.Finding{
 		Kind: "checklist_unchecked", Severity: admin.SeverityNote, Summary: "Some items of the checklist are left to you", Cause: unchecked,
-		Cure: "Go through the manual's checklist for production, and check the configuration on each host.", Command: "warren check-config",
+		Remedy: "Go through the manual's checklist for production, and check the configuration on each host.", Command: "warren check-config",
 	})
 }
 
@@ -61,8 +61,8 @@ func (e *examination) checkNodeCount() {
 	}
 	e.add(admin.Finding{
 		Kind: "few_nodes", Severity: admin.SeverityWarning, Summary: "The cluster has fewer than three nodes",
-		Cause: "It serves only while more than half of its nodes run, so it cannot spare one.",
-		Cure:  "Run three nodes on separate hosts, or two and a witness.", Command: e.ctl("cluster_status"),
+		Cause:  "It serves only while more than half of its nodes run, so it cannot spare one.",
+		Remedy: "Run three nodes on separate hosts, or two and a witness.", Command: e.ctl("cluster_status"),
 	})
 }
 
@@ -75,9 +75,9 @@ func (e *examination) checkDiskLimits() {
 		return
 	}
 	e.add(admin.Finding{
-		Kind: "low_disk_limit", Severity: admin.SeverityWarning, Summary: "The limit of free disk space is low on " + why.Listed(nodes),
+		Kind: "low_disk_limit", Severity: admin.SeverityWarning, Summary: "The limit of free disk space is low on " + why.JoinNames(nodes),
 		Cause:   fmt.Sprintf("Publishers are blocked only when %d MB or less are free, which leaves no time to react.", e.Checklist.DefaultDiskLimit/1e6),
-		Cure:    "Raise disk_free_limit.absolute in the configuration of each node. The command sets the limit until the node restarts.",
+		Remedy:  "Raise disk_free_limit.absolute in the configuration of each node. The command sets the limit until the node restarts.",
 		Command: Command("rabbitmqctl", nodes[0], "set_disk_free_limit", "2GB"),
 	})
 }
@@ -88,8 +88,8 @@ func (e *examination) checkGuest() {
 	}
 	e.add(admin.Finding{
 		Kind: "guest_user", Severity: admin.SeverityWarning, Summary: "The user guest has the password guest",
-		Cause: "Even if it may log in only from a node's own host, so may every client of a proxy there.",
-		Cure:  "Add an administrator of your own. Then delete guest, or change its password.", Command: e.ctl("delete_user", "guest"),
+		Cause:  "Even if it may log in only from a node's own host, so may every client of a proxy there.",
+		Remedy: "Add an administrator of your own. Then delete guest, or change its password.", Command: e.ctl("delete_user", "guest"),
 	})
 }
 
@@ -113,7 +113,7 @@ func (e *examination) checkPlainPorts() {
 			}
 		}
 		if len(open) > 0 {
-			nodes, ports = append(nodes, n.Name), append(ports, n.Name+" at "+why.Listed(slices.Compact(open)))
+			nodes, ports = append(nodes, n.Name), append(ports, n.Name+" at "+why.JoinNames(slices.Compact(open)))
 		}
 	}
 	if len(nodes) == 0 {
@@ -122,7 +122,7 @@ func (e *examination) checkPlainPorts() {
 	e.add(admin.Finding{
 		Kind: "no_tls", Severity: admin.SeverityWarning, Summary: "Clients can log in without TLS",
 		Cause:   "Passwords and messages travel in clear text to " + strings.Join(ports, "; ") + ".",
-		Cure:    "Turn on TLS for clients and for the console, and close these ports. If a proxy ends TLS for the nodes, use --ignore no_tls.",
+		Remedy:  "Turn on TLS for clients and for the console, and close these ports. If a proxy ends TLS for the nodes, use --ignore no_tls.",
 		Command: Command("rabbitmq-diagnostics", nodes[0], "listeners"),
 	})
 }
@@ -148,13 +148,13 @@ func (e *examination) checkWeakMirroring() {
 			lacks = append(lacks, "ha-min-in-sync: 2")
 		}
 		if len(lacks) > 0 {
-			weak.add(q.Vhost, q.Name, "its policy lacks "+why.Listed(lacks))
+			weak.add(q.Vhost, q.Name, "its policy lacks "+why.JoinNames(lacks))
 		}
 	}
 	e.addAbout(weak, "mirrored queue can come to rest on one disk", "mirrored queues can come to rest on one disk", admin.Finding{
 		Kind: "weak_mirroring", Severity: admin.SeverityWarning,
 		Cause: "Without these keys and without the feature flag " + state.FeatureRelease8 + ", a mirror that returns empty stays " +
 			"incomplete until somebody synchronises it, and a master confirms without a mirror although another node could take one.",
-		Cure: "Finish the upgrade, and enable that flag. Until then, set the policy with both keys.",
+		Remedy: "Finish the upgrade, and enable that flag. Until then, set the policy with both keys.",
 	}, func(admin.Subject) string { return e.ctl("list_feature_flags") })
 }

@@ -28,7 +28,7 @@ func (e *examination) checkClocks() {
 			Kind: "clock_wrong", Severity: admin.SeverityWarning,
 			Summary: fmt.Sprintf("The clock of %s is %s %s the cluster's", node, ahead.Abs().Round(time.Second), direction),
 			Cause:   "The cluster goes by the median of its nodes' clocks. This node still dates its log, and judges certificates and tokens, by its own.",
-			Cure:    "Run NTP on all hosts. Set a clock while its node runs: then no message expires for it.",
+			Remedy:  "Run NTP on all hosts. Set a clock while its node runs: then no message expires for it.",
 			Command: "timedatectl status",
 		})
 	}

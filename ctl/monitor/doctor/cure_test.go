@@ -22,7 +22,7 @@ func TestOnlyMissingNodesAreToBeStarted(t *testing.T) {
 		cure := ""
 		for _, f := range Examine(facts).Findings {
 			if f.Kind == "queues_short_of_copies" {
-				cure = f.Cure
+				cure = f.Remedy
 			}
 		}
 		if !strings.HasPrefix(cure, want) {
@@ -37,11 +37,11 @@ func TestMastersAreToLeaveASlowDiskIfAnotherIsQuick(t *testing.T) {
 		f := healthy()
 		for node := range strings.FieldsSeq(nodes) {
 			r := f.Reports[node]
-			r.Sections = map[admin.ReportSection]admin.Outcome{admin.ReportVitals: {State: admin.OutcomeFine}}
+			r.Sections = map[admin.ReportSection]admin.Outcome{admin.ReportVitals: {State: admin.OutcomeCompleted}}
 			r.Vitals.Disk, r.Vitals.DiskLatency = slow, slow
 			f.Reports[node] = r
 		}
-		if found := Examine(f).Findings[0]; found.Kind != "disk_slow" || strings.Contains(found.Cure, "rabbitmq-upgrade -n b drain") != moves {
+		if found := Examine(f).Findings[0]; found.Kind != "disk_slow" || strings.Contains(found.Remedy, "rabbitmq-upgrade -n b drain") != moves {
 			t.Errorf("with slow disks on %s, the finding is %+v", nodes, found)
 		}
 	}

@@ -25,9 +25,9 @@ func (e *examination) checkDeadLetters() {
 		if q.IsTable() { // checkStuckMQTT reports MQTT's tables
 			continue
 		}
-		before, now := e.Earlier[q.ID], e.Figures[q.ID]
-		// HoldsFor is true for the internal queue of an exchange, which checkDelayedMessages reports.
-		if _, delayed := q.HoldsFor(); !delayed && now.StalledLetters > 0 { // even if other targets accept their dead letters
+		before, now := e.EarlierFigures[q.ID], e.Figures[q.ID]
+		// HoldingExchange is true for the internal queue of an exchange, which checkDelayedMessages reports.
+		if _, delayed := q.HoldingExchange(); !delayed && now.StalledLetters > 0 { // even if other targets accept their dead letters
 			stuck.add(q.Vhost, q.Name, fmt.Sprintf("%d dead letters", now.StalledLetters))
 			continue
 		}
@@ -43,7 +43,7 @@ func (e *examination) checkDeadLetters() {
 		Kind: "dead_letters_stuck", Severity: admin.SeverityWarning,
 		Cause: "They wait for a target that is missing, full or down, or that would close a cycle. With at-least-once dead-lettering they count towards " +
 			"the length limit at which publishes are refused.",
-		Cure: "Declare the dead letter exchange and bind a queue to it, or make room in that queue or bring it back.",
+		Remedy: "Declare the dead letter exchange and bind a queue to it, or make room in that queue or bring it back.",
 	}, e.whyCommand)
 }
 
@@ -65,7 +65,7 @@ func (e *examination) checkDeadLetterCycles() {
 		Kind: "dead_letters_multiply", Severity: admin.SeverityNote,
 		Cause: "These queues get each other's dead letters, and pass them on when they expire or overflow. " +
 			"Warren drops the letters that would only repeat a message there, but other queues behind the exchange get a letter from each of them.",
-		Cure: "Unbind the queues from their dead letter exchange, or give them one that leads only to queues without a dead letter exchange.",
+		Remedy: "Unbind the queues from their dead letter exchange, or give them one that leads only to queues without a dead letter exchange.",
 	}, func(s admin.Subject) string { return e.ctl("list_bindings", "-p", s.VHost) })
 }
 
@@ -76,13 +76,13 @@ const namedInCycle = 5
 func (e *examination) checkDelayedMessages() {
 	var stuck subjects
 	for _, q := range e.Outlook.Queues {
-		if exchange, delayed := q.HoldsFor(); delayed && e.Figures[q.ID].StalledLetters > 0 {
+		if exchange, delayed := q.HoldingExchange(); delayed && e.Figures[q.ID].StalledLetters > 0 {
 			stuck.add(q.Vhost, exchange, fmt.Sprintf("%d overdue messages", e.Figures[q.ID].StalledLetters))
 		}
 	}
 	e.addAbout(stuck, "exchange cannot pass its delayed messages on", "exchanges cannot pass their delayed messages on", admin.Finding{
 		Kind: "delayed_messages_stuck", Severity: admin.SeverityWarning,
-		Cause: "They are due, and a queue that they go to is full, is down, or confirms nothing. They wait for as long as that queue is bound.",
-		Cure:  "Make room in that queue, or bring it back. The bindings of the exchange name it.",
+		Cause:  "They are due, and a queue that they go to is full, is down, or confirms nothing. They wait for as long as that queue is bound.",
+		Remedy: "Make room in that queue, or bring it back. The bindings of the exchange name it.",
 	}, func(s admin.Subject) string { return e.ctl("list_bindings", "-p", s.VHost) })
 }

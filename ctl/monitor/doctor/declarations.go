@@ -12,7 +12,7 @@ func (e *examination) refusedDeclarations() {
 	var queues subjects
 	var command string
 	for _, r := range why.RefusedDeclarations(e.Reports) {
-		if !e.sees(r.VHost) {
+		if !e.coversVHost(r.VHost) {
 			continue
 		}
 		if queues.count == 0 {
@@ -30,7 +30,7 @@ func (e *examination) refusedDeclarations() {
 	e.addAbout(queues, "client cannot declare its queue", "clients cannot declare their queues", admin.Finding{
 		Kind: "declarations_refused", Severity: admin.SeverityWarning,
 		Cause: "The queue exists with other arguments, so each declaration closes the client's channel with PRECONDITION_FAILED.",
-		Cure: "Correct the client. If the client is right and the difference can be altered, alter_queue makes the queue admit both " +
+		Remedy: "Correct the client. If the client is right and the difference can be altered, alter_queue makes the queue admit both " +
 			"declarations.",
 	}, func(admin.Subject) string { return command })
 }

@@ -27,14 +27,14 @@ type Facts struct {
 	Outlook forecast.Cluster
 	// Votes counts the Raft voters, and how many of them this node reaches.
 	Votes forecast.Votes
-	// Quiet is for how long each other node has not answered.
-	Quiet map[string]time.Duration
-	// Empty are the nodes that do not answer as members, but run with an empty disk.
-	Empty []string
-	// Apart are the members that are running, but now belong to another cluster.
-	Apart []string
-	// Rivals are the nodes of other clusters that try to connect to this node because they count it as their member.
-	Rivals []string
+	// SilentFor is for how long each other node has not answered.
+	SilentFor map[string]time.Duration
+	// EmptyNodes are the nodes that do not answer as members, but run with an empty disk.
+	EmptyNodes []string
+	// NodesInOtherCluster are the members that are running, but now belong to another cluster.
+	NodesInOtherCluster []string
+	// ForeignCallers are the nodes of other clusters that try to connect to this node because they count it as their member.
+	ForeignCallers []string
 
 	// Unlinked are the members that are running but have no link to this node. The value is the error of the handshake, if that fails.
 	Unlinked map[string]error
@@ -43,11 +43,11 @@ type Facts struct {
 	// Figures holds the statistics of each queue whose master has answered, by the queue's ID.
 	Figures map[uint64]info.Figures
 	// Backlogs holds the analysis of each queue's backlog, by the queue's ID. Quotas holds the use of each virtual host's quota.
-	Backlogs map[uint64]*admin.Backlog
+	Backlogs map[uint64]*admin.BacklogDiagnosis
 	Quotas   map[string]info.Quota
-	// Earlier holds a slightly older measurement of the queues that had dead letters waiting, which shows whether they make progress.
-	Earlier  map[uint64]info.Figures
-	Policies []*state.Policy
+	// EarlierFigures holds a slightly older measurement of the queues that had dead letters waiting, which shows whether they make progress.
+	EarlierFigures map[uint64]info.Figures
+	Policies       []*state.Policy
 	// LetterCycles are, by virtual host, the groups of queues that dead-letter into each other.
 	LetterCycles map[string][][]string
 	// Upstreams are the parameters of federation.
@@ -64,7 +64,7 @@ type Facts struct {
 	// ConnectionLimits are the max-connections of the virtual hosts that have one.
 	ConnectionLimits map[string]int64
 	// QueueLimits holds the number of queues and the max-queues of each virtual host that has that limit.
-	QueueLimits map[string]Fill
+	QueueLimits map[string]LimitUsage
 	UserLimits  []*state.Limits
 	// NoUsers means that the cluster has no user, and that this node uses no external login service.
 	NoUsers bool
@@ -105,8 +105,8 @@ var Kinds = []string{
 // FormerKinds are kinds that the doctor no longer reports. Scripts may still ask to ignore them.
 var FormerKinds = []string{"mqtt_disabled"}
 
-// PartOf maps a kind to the broader kind under which an earlier release reported it. Ignoring the broader kind ignores both.
-var PartOf = map[string]string{"next_start": "certificate", "messages_in_doubt": "messages_lost"}
+// BroaderKind maps a kind to the broader kind under which an earlier release reported it. Ignoring the broader kind ignores both.
+var BroaderKind = map[string]string{"next_start": "certificate", "messages_in_doubt": "messages_lost"}
 
 var severities = []string{admin.SeverityCritical, admin.SeverityWarning, admin.SeverityNote}
 
@@ -124,7 +124,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e.checkFillingDisks()
 	e.checkSpoolFaults()
 	e.checkRefusals()
-	e.ports()
+	e.checkPorts()
 	e.checkLoginServices()
 	e.checkUsersExist()
 	e.checkConnectionLimits()
@@ -158,7 +158,7 @@ func Examine(f Facts) admin.Diagnosis {
 		e.checkProduction()
 	}
 	e.foldUnderPause()
-	d := Conclude(f.Cluster.Node, f.Cluster.ClusterName, e.found)
+	d := Summarise(f.Cluster.Node, f.Cluster.ClusterName, e.found)
 	d.Production = f.Checklist != nil
 	return d
 }
@@ -180,8 +180,8 @@ func (e *examination) checkEachQueue() {
 	}
 }
 
-// Conclude sorts findings and gives the verdict.
-func Conclude(node, cluster string, findings []admin.Finding) admin.Diagnosis {
+// Summarise sorts findings and gives the verdict.
+func Summarise(node, cluster string, findings []admin.Finding) admin.Diagnosis {
 	d := admin.Diagnosis{Node: node, Cluster: cluster, Findings: append([]admin.Finding{}, findings...)}
 	rank := func(f admin.Finding) int {
 		return slices.Index(severities, f.Severity)*len(Kinds) + slices.Index(Kinds, f.Kind)
@@ -191,9 +191,9 @@ func Conclude(node, cluster string, findings []admin.Finding) admin.Diagnosis {
 		d.Findings[i].Mark = markOf(f)
 		// A finding is shown under its cause only if the cause is present and at least as severe. The cause may be absent because it is
 		// ignored.
-		cause := slices.IndexFunc(d.Findings, func(c admin.Finding) bool { return c.Kind == f.Follows && c.Follows == "" })
+		cause := slices.IndexFunc(d.Findings, func(c admin.Finding) bool { return c.Kind == f.CausedBy && c.CausedBy == "" })
 		if cause < 0 || slices.Index(severities, d.Findings[cause].Severity) > slices.Index(severities, f.Severity) {
-			d.Findings[i].Follows = ""
+			d.Findings[i].CausedBy = ""
 		}
 	}
 	d.Healthy = len(d.Findings) == 0 || d.Findings[0].Severity == admin.SeverityNote
@@ -202,9 +202,9 @@ func Conclude(node, cluster string, findings []admin.Finding) admin.Diagnosis {
 
 // Unavailable is the diagnosis of a node that cannot examine its cluster.
 func Unavailable(node, cause, cure, command string) admin.Diagnosis {
-	return Conclude(node, "", []admin.Finding{{
+	return Summarise(node, "", []admin.Finding{{
 		Kind: "node_unavailable", Severity: admin.SeverityCritical, Node: node,
-		Summary: node + " cannot be examined, so the state of its cluster is unknown", Cause: cause, Cure: cure, Command: command,
+		Summary: node + " cannot be examined, so the state of its cluster is unknown", Cause: cause, Remedy: cure, Command: command,
 	}})
 }
 
@@ -272,7 +272,7 @@ func (e *examination) addAbout(s subjects, one, many string, f admin.Finding, co
 	}
 	f.Count, f.Subjects, f.Command = s.count, s.first, command(s.first[0])
 	if s.dueToAbsence == s.count {
-		f.Follows = "node_down"
+		f.CausedBy = "node_down"
 	}
 	e.add(f)
 }

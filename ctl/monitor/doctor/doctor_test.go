@@ -62,7 +62,7 @@ func linkQueue(name string, figures info.Figures) func(*Facts) {
 
 func keptLetters(before, after, died uint64) func(*Facts) {
 	return func(f *Facts) {
-		f.Earlier = map[uint64]info.Figures{1: {Known: true, Messages: before, MessagesDLX: before}}
+		f.EarlierFigures = map[uint64]info.Figures{1: {Known: true, Messages: before, MessagesDLX: before}}
 		f.Figures[1] = info.Figures{Known: true, Messages: after, MessagesDLX: after, Discarded: info.Discards{DeadLettered: died}}
 	}
 }
@@ -72,9 +72,9 @@ func letterCycle(f *Facts) { f.LetterCycles = map[string][][]string{"/": {{"x", 
 
 func TestEmptyNodeIsNotTakenForAnElection(t *testing.T) {
 	f := healthy()
-	f.Cluster.HasLeader, f.Empty, f.Votes.Up = false, []string{"c"}, 2
+	f.Cluster.HasLeader, f.EmptyNodes, f.Votes.Up = false, []string{"c"}, 2
 	delete(f.Reports, "c")
-	if found := Examine(f).Findings[0]; !strings.Contains(found.Cause, "c is empty") || !strings.Contains(found.Cure, "warren recover") {
+	if found := Examine(f).Findings[0]; !strings.Contains(found.Cause, "c is empty") || !strings.Contains(found.Remedy, "warren recover") {
 		t.Errorf("%+v", found)
 	}
 }
@@ -107,7 +107,7 @@ func TestFindings(t *testing.T) {
 		}, "warning policy_unmet"},
 		{func(f *Facts) {
 			delete(f.Reports, "c")
-			f.Apart = []string{"c"}
+			f.NodesInOtherCluster = []string{"c"}
 		}, "critical node_paused"},
 		{func(f *Facts) { f.LastBackup = time.Time{} }, "note no_backup"},
 		{func(f *Facts) { f.LastBackup = now.Add(-27 * time.Hour) }, "warning backup_old"},
@@ -222,7 +222,7 @@ func TestNamesStayArguments(t *testing.T) {
 func TestDownQueueWaitsForItsLastMasterOnly(t *testing.T) {
 	f := healthy()
 	q := f.Outlook.Queues[0]
-	q.Status, q.Master, q.LastSynchronised = state.QueueDown, "c", []state.Place{{Node: "c"}, {Node: "b"}}
+	q.Status, q.Master, q.LastSynchronised = state.QueueDown, "c", []state.NodeIncarnation{{Node: "c"}, {Node: "b"}}
 	f.Cluster.Nodes[2].Status = "down"
 	got := Examine(f).Findings[0].Subjects[0].Detail
 	if !strings.Contains(got, "waits for its last master c;") || !strings.Contains(got, "the copy on b") {

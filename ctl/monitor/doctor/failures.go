@@ -18,36 +18,36 @@ func (e *examination) checkFailingWork() {
 	for _, q := range e.Outlook.Queues {
 		f := e.Figures[q.ID]
 		if r := f.Rejections; r != nil && r.Unanswered {
-			crashing.add(q.Vhost, q.Name, why.Rejecting(r, e.Now))
+			crashing.add(q.Vhost, q.Name, why.DescribeRejections(r, e.Now))
 		} else if r != nil {
-			rejecting.add(q.Vhost, q.Name, why.Rejecting(r, e.Now))
+			rejecting.add(q.Vhost, q.Name, why.DescribeRejections(r, e.Now))
 		}
 		if f.DroppedLetters != nil {
-			dropping.add(q.Vhost, q.Name, "its dead letters "+why.Dropping(f.DroppedLetters, e.Now))
+			dropping.add(q.Vhost, q.Name, "its dead letters "+why.DescribeDroppedLetters(f.DroppedLetters, e.Now))
 		}
-		if text := why.Expiring(q, f, e.Now); text != "" {
+		if text := why.DescribeExpiry(q, f, e.Now); text != "" {
 			expiring.add(q.Vhost, q.Name, text)
 		}
 	}
 	e.addAbout(expiring, "queue lets its messages expire unread", "queues let their messages expire unread", admin.Finding{
 		Kind: "messages_expiring", Severity: admin.SeverityNote,
-		Cause: "Nobody has consumed from the queue since its master began, and what expires there is destroyed.",
-		Cure:  "If the messages are needed, start a consumer, or give the queue a dead letter exchange.",
+		Cause:  "Nobody has consumed from the queue since its master began, and what expires there is destroyed.",
+		Remedy: "If the messages are needed, start a consumer, or give the queue a dead letter exchange.",
 	}, e.whyCommand)
 	e.addAbout(rejecting, "queue gets no work done", "queues get no work done", admin.Finding{
 		Kind: "consumers_failing", Severity: admin.SeverityWarning,
-		Cause: "The consumers reject at least nine messages in ten, as after a bad release, or while a service that they need is down.",
-		Cure:  "Read the consumers' logs. Until they are fixed, 'rabbitmqctl pause_queue' keeps the messages in their queue.",
+		Cause:  "The consumers reject at least nine messages in ten, as after a bad release, or while a service that they need is down.",
+		Remedy: "Read the consumers' logs. Until they are fixed, 'rabbitmqctl pause_queue' keeps the messages in their queue.",
 	}, e.whyCommand)
 	e.addAbout(crashing, "queue gets no work done", "queues get no work done", admin.Finding{
 		Kind: "consumers_failing", Severity: admin.SeverityWarning,
-		Cause: "The consumers end, or time out, before they answer. A single message on which they crash can cause that.",
-		Cure:  "Read the consumers' logs. If one message keeps coming back, 'rabbitmqctl why' names it, and prints the command that parks it.",
+		Cause:  "The consumers end, or time out, before they answer. A single message on which they crash can cause that.",
+		Remedy: "Read the consumers' logs. If one message keeps coming back, 'rabbitmqctl why' names it, and prints the command that parks it.",
 	}, e.whyCommand)
 	e.addAbout(dropping, "queue drops its dead letters", "queues drop their dead letters", admin.Finding{
 		Kind: "dead_letters_dropped", Severity: admin.SeverityWarning,
 		Cause: "The queue has a dead letter exchange, but no queue takes the messages from there, so they are destroyed.",
-		Cure: "Declare and bind the queue that is to take them, or make room in it. " +
+		Remedy: "Declare and bind the queue that is to take them, or make room in it. " +
 			"If they are not wanted, take the dead letter exchange away.",
 	}, e.whyCommand)
 }
@@ -59,20 +59,20 @@ func (e *examination) checkMessagesInDoubt() {
 	// first is the command to suggest, and untold are the nodes that have not reported their quarantine.
 	var owed, kept, gone subjects
 	var first string
-	untold := e.nodesThat(func(n info.Node) bool { return !e.Reports[n.Name].Fine(admin.ReportQuarantine) })
+	untold := e.nodesThat(func(n info.Node) bool { return !e.Reports[n.Name].HasResult(admin.ReportQuarantine) })
 	for _, q := range e.Outlook.Queues {
 		if q.LateMessages() == 0 {
 			continue
 		}
 		detail, command := fmt.Sprintf("%d possibly confirmed", q.LateMessages()), why.SalvageCommand(q, e.Reports)
-		switch owing := why.Owing(q, e.Reports, e.Outlook.Features); {
+		switch owing := why.DescribePendingGiveBack(q, e.Reports, e.Outlook.Features); {
 		case command != "":
 			first = cmp.Or(first, command)
 			kept.add(q.Vhost, q.Name, detail+"; "+command)
 		case owing != "":
 			owed.add(q.Vhost, q.Name, detail+"; "+owing)
 		case len(untold) > 0:
-			kept.add(q.Vhost, q.Name, detail+"; the quarantine of "+why.Listed(untold)+" is unknown")
+			kept.add(q.Vhost, q.Name, detail+"; the quarantine of "+why.JoinNames(untold)+" is unknown")
 		default:
 			gone.add(q.Vhost, q.Name, detail)
 		}
@@ -84,15 +84,15 @@ func (e *examination) checkMessagesInDoubt() {
 	const cause = "A copy has returned with messages that its queue had continued without, and its node has quarantined them."
 	e.addAbout(owed, one, many, admin.Finding{
 		Kind: "messages_in_doubt", Severity: admin.SeverityWarning, Cause: cause,
-		Cure: "The node gives them back by itself, so only end what it waits for. Consumers may then get some messages twice.",
+		Remedy: "The node gives them back by itself, so only end what it waits for. Consumers may then get some messages twice.",
 	}, e.whyCommand)
 	e.addAbout(kept, one, many, admin.Finding{
 		Kind: "messages_in_doubt", Severity: admin.SeverityWarning, Cause: cause,
-		Cure: "Publish them again, unless their node is away and has yet to give them back. Consumers may then get some twice.",
+		Remedy: "Publish them again, unless their node is away and has yet to give them back. Consumers may then get some twice.",
 	}, func(admin.Subject) string { return first })
 	e.addAbout(gone, one, many, admin.Finding{
 		Kind: "messages_in_doubt", Severity: admin.SeverityNote, Cause: cause,
-		Cure: "No node has them in quarantine any more. A queue keeps this note until it is deleted.",
+		Remedy: "No node has them in quarantine any more. A queue keeps this note until it is deleted.",
 	}, e.whyCommand)
 }
 
@@ -112,8 +112,8 @@ func (e *examination) checkUnconfirmed() {
 	}
 	e.addAbout(ends, "copy has messages that its queue went on without", "copies have messages that their queues went on without", admin.Finding{
 		Kind: "messages_in_doubt", Severity: admin.SeverityNote,
-		Cause: "The other copies lack them, so they were never confirmed, unless those disks were all set back.",
-		Cure:  "If disks were restored from snapshots, publish the messages again within seven days. Otherwise nothing is to be done.",
+		Cause:  "The other copies lack them, so they were never confirmed, unless those disks were all set back.",
+		Remedy: "If disks were restored from snapshots, publish the messages again within seven days. Otherwise nothing is to be done.",
 	}, func(admin.Subject) string { return first })
 }
 
@@ -130,6 +130,6 @@ func (e *examination) addQuarantineUse(f *admin.Finding) {
 		return
 	}
 	f.Cause += " The messages of deleted queues take " + formatSize(bytes) + " in its quarantine."
-	f.Cure = "First delete the folders that the command lists with the reason '" + mirror.WhyDeleted + "'. " + f.Cure
+	f.Remedy = "First delete the folders that the command lists with the reason '" + mirror.WhyDeleted + "'. " + f.Remedy
 	f.Command = Command("rabbitmqctl", f.Node, "salvage")
 }

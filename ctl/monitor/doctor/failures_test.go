@@ -8,7 +8,7 @@ import (
 )
 
 func TestUnconfirmedEndIsANoteForThoseWhoSeeItsVHost(t *testing.T) {
-	sets := []admin.AsideSet{{Name: "1-queue-7", VHost: "shop", Queue: "q", Messages: 222, Reason: mirror.WhyUnconfirmed}}
+	sets := []admin.QuarantineSet{{Name: "1-queue-7", VHost: "shop", Queue: "q", Messages: 222, Reason: mirror.WhyUnconfirmed}}
 	for _, limited := range []bool{false, true} {
 		e := &examination{Facts: Facts{Limited: limited, Reports: map[string]admin.NodeReport{"a": {Quarantine: sets}}}}
 		e.checkUnconfirmed()

@@ -18,10 +18,10 @@ func (e *examination) checkFillingDisks() {
 		}
 		f := admin.Finding{
 			Kind: "disk_filling", Severity: admin.SeverityWarning, Node: n.Name,
-			Summary: fmt.Sprintf("The disk of %s will be full in about %s, filled by %s", n.Name, admin.Span(filling.Left), filling.FilledBy()),
+			Summary: fmt.Sprintf("The disk of %s will be full in about %s, filled by %s", n.Name, admin.FormatDuration(filling.Left), filling.FilledBy()),
 			Cause: fmt.Sprintf("It has %d MiB free, and all publishers are blocked at %d MiB. In the last %s it has lost %s",
-				status.DiskFree>>20, status.DiskFreeLimit>>20, admin.Span(filling.Period), formatRate(filling.Rate)),
-			Cure: "Let consumers catch up, purge or limit the largest queues, or enlarge the disk.",
+				status.DiskFree>>20, status.DiskFreeLimit>>20, admin.FormatDuration(filling.Period), formatRate(filling.Rate)),
+			Remedy: "Let consumers catch up, purge or limit the largest queues, or enlarge the disk.",
 		}
 		if filling.OwnKnown {
 			f.Cause += fmt.Sprintf(", %.0f%% of that to the files of this node", 100*filling.OwnRate/filling.Rate)
@@ -31,13 +31,13 @@ func (e *examination) checkFillingDisks() {
 			e.nameLargestQueues(&f, footprintColumn, withCopyOn(n.Name))
 		}
 		if by := filling.FilledBy(); by == admin.FilledByOthers {
-			f.Cure = "On the node's host, find the program that writes to that file system, or enlarge the disk."
+			f.Remedy = "On the node's host, find the program that writes to that file system, or enlarge the disk."
 			f.Command = "df -h"
 			if !e.Limited {
 				f.Command = `du -xh -d 2 "$(df --output=target ` + why.Quote(status.DataDir) + ` | tail -n 1)" | sort -h | tail`
 			}
 		} else if by != admin.FilledByWarren {
-			f.Cure += " Also look at what else writes to that file system, such as another node."
+			f.Remedy += " Also look at what else writes to that file system, such as another node."
 		}
 		e.add(f)
 	}
@@ -56,7 +56,7 @@ func (e *examination) checkSpoolFaults() {
 			Summary: "Deliveries on " + n.Name + " wait for slow clients",
 			Cause: fmt.Sprintf("What those clients have not read fills a pool of memory, and cannot be moved to disk: %s. "+
 				"The disk has %d MiB free.", status.MemoryPlan.SpoolFault, status.DiskFree>>20),
-			Cure:    "Free space on the node's disk or enlarge it, or close the connections that do not read.",
+			Remedy:  "Free space on the node's disk or enlarge it, or close the connections that do not read.",
 			Command: e.ctl("list_connections", "pid", "name", "user", "send_pend"),
 		})
 	}

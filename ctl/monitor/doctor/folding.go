@@ -34,7 +34,7 @@ func (e *examination) foldUnderPause() {
 	for i, f := range e.found {
 		toBeStarted := f.Kind == "node_down" && f.Command == e.start(f.Node) && slices.Contains(e.toStart, f.Node)
 		if toBeStarted || slices.Contains(effectsOfPause, f.Kind) {
-			e.found[i].Follows = pause.Kind
+			e.found[i].CausedBy = pause.Kind
 		}
 	}
 }
@@ -95,12 +95,12 @@ func StartCommand(node string) string {
 	return "ssh " + why.Quote(host) + " " + start
 }
 
-// Followers returns the findings that are effects of all[index], and are shown under it. If several findings have that kind, only the first
+// Consequences returns the findings that are effects of all[index], and are shown under it. If several findings have that kind, only the first
 // has followers.
-func Followers(all []admin.Finding, index int) (some []admin.Finding) {
+func Consequences(all []admin.Finding, index int) (some []admin.Finding) {
 	kind := all[index].Kind
-	if slices.IndexFunc(all, func(f admin.Finding) bool { return f.Kind == kind && f.Follows == "" }) != index {
+	if slices.IndexFunc(all, func(f admin.Finding) bool { return f.Kind == kind && f.CausedBy == "" }) != index {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(f admin.Finding) bool { return f.Follows != kind })
+	return slices.DeleteFunc(slices.Clone(all), func(f admin.Finding) bool { return f.CausedBy != kind })
 }

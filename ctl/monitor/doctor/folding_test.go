@@ -28,11 +28,11 @@ func without(nodes ...int) Facts {
 func outline(d admin.Diagnosis) string {
 	var lines []string
 	for i, f := range d.Findings {
-		if f.Follows != "" {
+		if f.CausedBy != "" {
 			continue
 		}
 		line := f.Kind + ": " + f.Command
-		for _, follower := range Followers(d.Findings, i) {
+		for _, follower := range Consequences(d.Findings, i) {
 			line += " +" + follower.Kind
 		}
 		lines = append(lines, line)
@@ -47,7 +47,7 @@ func TestEffectsAreFoldedUnderTheirCause(t *testing.T) {
 		t.Errorf("without one node:\n%s", got)
 	}
 	one.Findings[0].Severity = admin.SeverityNote // as --ignore does
-	if d := Conclude("a", "", one.Findings); d.Findings[0].Kind != "majority_endangered" || d.Findings[0].Follows != "" {
+	if d := Summarise("a", "", one.Findings); d.Findings[0].Kind != "majority_endangered" || d.Findings[0].CausedBy != "" {
 		t.Errorf("a warning hides behind a note:\n%s", outline(d))
 	}
 
@@ -110,7 +110,7 @@ func TestFillingDisk(t *testing.T) {
 	for own, want := range map[float64]string{0: "filled by another program", 1 << 20: "filled by Warren"} {
 		f := healthy()
 		reporting(func(r *admin.NodeReport) {
-			r.Status.DiskFilling = &admin.DiskFilling{Left: 3 * time.Hour, Period: time.Hour, Rate: 1 << 20, OwnRate: own, OwnKnown: true}
+			r.Status.DiskFilling = &admin.DiskForecast{Left: 3 * time.Hour, Period: time.Hour, Rate: 1 << 20, OwnRate: own, OwnKnown: true}
 		})(&f)
 		if d := Examine(f); d.Healthy || !strings.HasSuffix(d.Findings[0].Summary, "3 hours, "+want) {
 			t.Errorf("%+v", d.Findings)

@@ -47,7 +47,7 @@ func TestMessagesOfAHolderAreNotCalledLost(t *testing.T) {
 }
 
 func TestStandInNeedsNoSyncQueue(t *testing.T) {
-	f := withoutNodeC(state.Member{Node: "b", State: state.MemberUp, Temporary: true}, state.Member{Node: "c", State: state.MemberAway, Filled: true})
+	f := withoutNodeC(state.Member{Node: "b", State: state.MemberUp, Temporary: true}, state.Member{Node: "c", State: state.MemberAway, AutoSync: true})
 	withPolicy(t, `{"ha-mode":"exactly","ha-params":2}`)(&f)
 	saysOf(t, f, "queues_one_disk", "new messages also go to a temporary stand-in on b", "sync_queue")
 	saysOf(t, f, "queues_one_disk", "Follows:node_down", "sync_queue")
@@ -58,7 +58,7 @@ func TestStandInNeedsNoSyncQueue(t *testing.T) {
 func TestOwedSetNeedsNoSalvage(t *testing.T) {
 	f := healthy()
 	f.Outlook.Queues[0].LateEnds = []state.LateEnd{{Epoch: 2, Messages: 3}}
-	sets := []admin.AsideSet{{Name: "set", VHost: "/", Queue: "-q", ID: 1, Messages: 3, Reason: mirror.WhyDiverged, Owed: true}}
+	sets := []admin.QuarantineSet{{Name: "set", VHost: "/", Queue: "-q", ID: 1, Messages: 3, Reason: mirror.WhyDiverged, Owed: true}}
 	reporting(func(r *admin.NodeReport) { r.Quarantine = sets })(&f)
 	saysOf(t, f, "messages_in_doubt", "they return from b by themselves once the feature flag warren_0_8 is enabled", "salvage")
 	f.Outlook.Features = []string{state.FeatureRelease8}

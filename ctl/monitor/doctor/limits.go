@@ -10,20 +10,20 @@ import (
 	"warren/metadata/state"
 )
 
-// Fill is the current count of a resource together with its limit.
-type Fill struct{ Count, Limit int64 }
+// LimitUsage is the current count of a resource together with its limit.
+type LimitUsage struct{ Count, Limit int64 }
 
 // checkVHostQueueLimits finds the virtual hosts that have reached max-queues.
 func (e *examination) checkVHostQueueLimits() {
 	for _, vhost := range slices.Sorted(maps.Keys(e.QueueLimits)) {
 		fill := e.QueueLimits[vhost]
-		if fill.Limit < 0 || fill.Count < fill.Limit || !e.sees(vhost) {
+		if fill.Limit < 0 || fill.Count < fill.Limit || !e.coversVHost(vhost) {
 			continue
 		}
 		f := admin.Finding{
 			Kind: "queue_limit", Severity: admin.SeverityCritical, Summary: fmt.Sprintf("Vhost '%s' refuses new queues", vhost),
-			Cause: fmt.Sprintf("It has %d queues, and its max-queues is %d.", fill.Count, fill.Limit),
-			Cure:  "Delete queues, or raise the limit with set_vhost_limits.", Command: e.ctl("list_vhost_limits", "-p", vhost),
+			Cause:  fmt.Sprintf("It has %d queues, and its max-queues is %d.", fill.Count, fill.Limit),
+			Remedy: "Delete queues, or raise the limit with set_vhost_limits.", Command: e.ctl("list_vhost_limits", "-p", vhost),
 		}
 		if fill.Limit == 0 { // an operator has forbidden new queues on purpose
 			f.Severity = admin.SeverityWarning
@@ -40,7 +40,7 @@ const namedUsers = 5
 func (e *examination) checkUserLimits() {
 	var full []string
 	for _, limits := range e.UserLimits {
-		var load admin.Load
+		var load admin.UserConnectionCounts
 		for _, report := range e.Reports {
 			load.Connections += report.Status.LimitedUsers[limits.Owner].Connections
 			load.Channels += report.Status.LimitedUsers[limits.Owner].Channels
@@ -56,8 +56,8 @@ func (e *examination) checkUserLimits() {
 	}
 	f := admin.Finding{
 		Kind: "user_full", Severity: admin.SeverityWarning, Summary: "A user is refused new connections or channels",
-		Cause: "User " + strings.Join(full[:min(len(full), namedUsers)], ", user ") + ".",
-		Cure:  "Close some, or raise the limit with set_user_limits.", Command: e.ctl("list_user_limits", "--global"),
+		Cause:  "User " + strings.Join(full[:min(len(full), namedUsers)], ", user ") + ".",
+		Remedy: "Close some, or raise the limit with set_user_limits.", Command: e.ctl("list_user_limits", "--global"),
 	}
 	if len(full) > 1 {
 		f.Summary = fmt.Sprintf("%d users are refused new connections or channels", len(full))

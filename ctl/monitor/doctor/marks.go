@@ -58,7 +58,7 @@ func ExamineQueues(f Facts) []admin.QueueDiagnosis {
 		e := &examination{Facts: f, vitals: why.VitalsOf(f.Reports)}
 		e.Outlook.Queues = queues
 		e.checkEachQueue()
-		found := byQueue(Conclude("", "", e.found).Findings)
+		found := byQueue(Summarise("", "", e.found).Findings)
 		for _, q := range queues {
 			name := admin.QueueName{VHost: q.Vhost, Name: q.Name}
 			all = append(all, admin.QueueDiagnosis{Queue: name, Findings: found[name]})

@@ -23,8 +23,8 @@ func withPolicy(t *testing.T, definition string) func(*Facts) {
 }
 
 // counts are the statistics of something that was last used some time ago.
-func counts(ago time.Duration, deeds map[info.Deed]uint64) info.Messages {
-	m := info.Messages{Counts: make([]uint64, info.Deeds), Rates: make([]float64, info.Deeds), Since: clock.Real(now.Add(-ago).UnixMilli())}
+func counts(ago time.Duration, deeds map[info.Operation]uint64) info.Messages {
+	m := info.Messages{Counts: make([]uint64, info.NumOperations), Rates: make([]float64, info.NumOperations), Since: clock.Real(now.Add(-ago).UnixMilli())}
 	for deed, n := range deeds {
 		m.Counts[deed] = n
 	}
@@ -44,7 +44,7 @@ func TestQueuesAreMarkedByTheDoctorsFindings(t *testing.T) {
 	}
 	stuck := func(hasRoom bool) func(*Facts) {
 		return func(f *Facts) {
-			f.Backlogs = map[uint64]*admin.Backlog{1: {Cause: admin.BacklogStuck, Trouble: true, Text: "It holds.", HasRoom: hasRoom}}
+			f.Backlogs = map[uint64]*admin.BacklogDiagnosis{1: {Cause: admin.BacklogStuck, NeedsAttention: true, Text: "It holds.", HasRoom: hasRoom}}
 		}
 	}
 	expired, recently := info.Discards{Expired: 3}, counts(time.Minute, nil)
@@ -65,9 +65,9 @@ func TestQueuesAreMarkedByTheDoctorsFindings(t *testing.T) {
 		"expiring":       {figures(info.Figures{Discarded: expired, MessageStats: recently}), "warn note messages_expiring"},
 		"expired once":   {figures(info.Figures{Discarded: expired, MessageStats: counts(2*time.Hour, nil)}), ""},
 		"has a consumer": {figures(info.Figures{Discarded: expired, MessageStats: recently, Consumers: 1}), ""},
-		"is polled":      {figures(info.Figures{Discarded: expired, MessageStats: counts(0, map[info.Deed]uint64{info.GotNoAck: 1})}), ""},
+		"is polled":      {figures(info.Figures{Discarded: expired, MessageStats: counts(0, map[info.Operation]uint64{info.GetNoAck: 1})}), ""},
 		"delays":         {figures(info.Figures{Discarded: info.Discards{Expired: 3, DeadLettered: 3}, MessageStats: recently}), ""},
-		"parks":          {figures(info.Figures{Discarded: expired, Messages: 1, Work: &info.Work{Death: "rejected"}}), ""},
+		"parks":          {figures(info.Figures{Discarded: expired, Messages: 1, ConsumerProgress: &info.ConsumerProgress{Death: "rejected"}}), ""},
 	} {
 		f := healthy()
 		tc.change(&f)
@@ -99,7 +99,7 @@ func TestMoreQueuesAreMarkedThanAFindingNames(t *testing.T) {
 }
 
 func TestUnroutableMessagesAreANote(t *testing.T) {
-	dropping := counts(0, map[info.Deed]uint64{info.Dropped: 5, info.Routed: 90})
+	dropping := counts(0, map[info.Operation]uint64{info.Dropped: 5, info.Routed: 90})
 	dropping.Rates[info.Dropped] = 1
 	for name, tc := range map[string]struct {
 		messages      info.Messages
@@ -107,9 +107,9 @@ func TestUnroutableMessagesAreANote(t *testing.T) {
 	}{
 		"at present":        {dropping, false, true},
 		"in a hidden vhost": {dropping, true, false},
-		"rare, but all":     {counts(time.Minute, map[info.Deed]uint64{info.Dropped: 5}), false, true},
-		"long ago":          {counts(time.Hour, map[info.Deed]uint64{info.Dropped: 5}), false, false},
-		"cured":             {counts(0, map[info.Deed]uint64{info.Dropped: 5, info.Routed: 1}), false, false},
+		"rare, but all":     {counts(time.Minute, map[info.Operation]uint64{info.Dropped: 5}), false, true},
+		"long ago":          {counts(time.Hour, map[info.Operation]uint64{info.Dropped: 5}), false, false},
+		"cured":             {counts(0, map[info.Operation]uint64{info.Dropped: 5, info.Routed: 1}), false, false},
 	} {
 		f := healthy()
 		f.Limited, f.Traffic = tc.limited, []info.Traffic{{VHost: "/", OfExchange: true, Exchange: "x", Messages: tc.messages}}

@@ -50,8 +50,8 @@ func (e *examination) retainedLimits() {
 	}
 	f := admin.Finding{
 		Kind: "mqtt_retained_limit", Severity: admin.SeverityCritical,
-		Cause: "Retained messages are limited by warren.mqtt_retained_limit and warren.mqtt_retained_bytes.",
-		Cure:  "Delete some with 'rabbitmqctl delete_retained_messages', or raise the limits on all nodes and restart them one by one.",
+		Cause:  "Retained messages are limited by warren.mqtt_retained_limit and warren.mqtt_retained_bytes.",
+		Remedy: "Delete some with 'rabbitmqctl delete_retained_messages', or raise the limits on all nodes and restart them one by one.",
 	}
 	list := func(s admin.Subject) string { return e.ctl("list_retained_messages", "-p", s.VHost) }
 	e.addAbout(full, "virtual host refuses new retained messages", "virtual hosts refuse new retained messages", f, list)
@@ -71,8 +71,8 @@ func (e *examination) checkStuckMQTT() {
 	e.addAbout(stuck, "virtual host cannot pass wills or messages with QoS 2 on", "virtual hosts cannot pass wills or messages with QoS 2 on",
 		admin.Finding{
 			Kind: "mqtt_messages_stuck", Severity: admin.SeverityWarning,
-			Cause: "A queue that they go to is full, is down, or confirms nothing. They wait for as long as that queue is bound.",
-			Cure:  "Make room in that queue, or bring it back.",
+			Cause:  "A queue that they go to is full, is down, or confirms nothing. They wait for as long as that queue is bound.",
+			Remedy: "Make room in that queue, or bring it back.",
 		}, func(s admin.Subject) string {
 			return e.ctl("list_queues", "-p", s.VHost, "name", "state", "messages", "policy")
 		})
@@ -90,8 +90,8 @@ func (e *examination) slowFanOuts() {
 	e.addAbout(slow, "queue for MQTT subscribers with QoS 0 has overflowed", "queues for MQTT subscribers with QoS 0 have overflowed",
 		admin.Finding{
 			Kind: "mqtt_messages_dropped", Severity: admin.SeverityWarning,
-			Cause: "Messages came faster than the node could hand them to its subscribers, and it is still behind.",
-			Cure:  "Spread the subscribers over more nodes, or narrow their filters.",
+			Cause:  "Messages came faster than the node could hand them to its subscribers, and it is still behind.",
+			Remedy: "Spread the subscribers over more nodes, or narrow their filters.",
 		}, func(s admin.Subject) string { return e.ctl("list_queues", "-p", s.VHost, "name", "messages") })
 }
 
@@ -106,7 +106,7 @@ func (e *examination) slowSubscribers() {
 			Kind: "mqtt_messages_dropped", Severity: admin.SeverityWarning, Node: n.Name,
 			Summary: "MQTT subscribers of " + n.Name + " are losing messages with QoS 0",
 			Cause:   fmt.Sprintf("They read more slowly than their messages come, and have lost %d since the node started.", s.Dropped),
-			Cure:    "Narrow their filters, let them subscribe with QoS 1, or raise mqtt.mailbox_soft_limit if the messages come in bursts.",
+			Remedy:  "Narrow their filters, let them subscribe with QoS 1, or raise mqtt.mailbox_soft_limit if the messages come in bursts.",
 			Command: e.ctl("list_mqtt_connections", "client_id", "vhost", "messages_dropped"),
 		})
 	}

@@ -34,7 +34,7 @@ func (t *queueTroubles) addLoss(q *state.Queue, number string, absent []string) 
 		t.lost.add(q.Vhost, q.Name, number)
 		return
 	}
-	t.held.add(q.Vhost, q.Name, number+"; expected from "+why.Listed(holders))
+	t.held.add(q.Vhost, q.Name, number+"; expected from "+why.JoinNames(holders))
 	for _, node := range holders {
 		if slices.Contains(absent, node) && !slices.Contains(t.absentHolders, node) {
 			t.absentHolders = append(t.absentHolders, node)
@@ -66,7 +66,7 @@ func (e *examination) queues() {
 				to.dueToAbsence++
 			}
 		}
-		switch hindrance := health.HeldUp(q, known); {
+		switch hindrance := health.ConfirmStallReason(q, known); {
 		case q.Status == state.QueueDown:
 			t.down.add(q.Vhost, q.Name, e.describeAwaited(q))
 		case !e.Cluster.Knowledge.Stale && hindrance != "":
@@ -100,11 +100,11 @@ func standInClause(q *state.Queue) string {
 }
 
 // knowledgeOfNodes returns each answering node's view of the cluster. Unreachable peers that do not answer this node either are omitted.
-func (e *examination) knowledgeOfNodes() map[string]admin.Knowledge {
-	known := map[string]admin.Knowledge{}
+func (e *examination) knowledgeOfNodes() map[string]admin.ClusterVisibility {
+	known := map[string]admin.ClusterVisibility{}
 	for node, report := range e.Reports {
 		k := report.Status.Knowledge
-		k.Unreachable = slices.DeleteFunc(slices.Clone(k.Unreachable), func(s admin.Silence) bool {
+		k.Unreachable = slices.DeleteFunc(slices.Clone(k.Unreachable), func(s admin.UnreachableNode) bool {
 			_, answers := e.Reports[s.Node]
 			return !answers
 		})
@@ -141,7 +141,7 @@ func (e *examination) describeAwaited(q *state.Queue) string {
 	}
 	running := e.nodesThat(info.Node.Running)
 	// Vouches means that the node's copy has all confirmed messages.
-	standsBy := func(p state.Place) bool { return slices.Contains(running, p.Node) && q.Vouches(p.Node) }
+	standsBy := func(p state.NodeIncarnation) bool { return slices.Contains(running, p.Node) && q.Vouches(p.Node) }
 	if i := slices.IndexFunc(q.LastSynchronised, standsBy); i >= 0 && !q.Type.ByMajority() && !slices.Contains(running, q.Master) {
 		return "waits for its last master " + q.Master + "; after warren.recovery_wait, the copy on " + q.LastSynchronised[i].Node +
 			" may go on instead"
@@ -157,7 +157,7 @@ func (e *examination) describeAwaited(q *state.Queue) string {
 		return "waits for a majority of its members"
 	}
 	if len(nodes) == 0 {
-		nodes = q.Awaited()
+		nodes = q.AwaitedNodes()
 	}
 	if len(nodes) == 0 {
 		return "waits for an operator to promote a copy"
@@ -172,36 +172,36 @@ func (e *examination) whyCommand(s admin.Subject) string { return e.ctlAbout("wh
 func (e *examination) reportOutages(t queueTroubles) {
 	e.addAbout(t.down, "queue is down", "queues are down", admin.Finding{
 		Kind: "queues_down", Severity: admin.SeverityCritical,
-		Cause: "No copy on a running node is known to have all messages, so nobody can publish or consume.",
-		Cure:  "Start the nodes that they wait for, with their volumes mounted. If those are lost, 'rabbitmqctl promote' goes on from another copy.",
+		Cause:  "No copy on a running node is known to have all messages, so nobody can publish or consume.",
+		Remedy: "Start the nodes that they wait for, with their volumes mounted. If those are lost, 'rabbitmqctl promote' goes on from another copy.",
 	}, e.whyCommand)
 	e.addAbout(t.refusing, "queue confirms no publishes", "queues confirm no publishes", admin.Finding{
 		Kind: "queues_not_confirming", Severity: admin.SeverityCritical,
-		Cause: "Fewer copies are synchronised than the queue's majority or its ha-min-in-sync demands.",
-		Cure:  "Start the missing nodes, synchronise the mirrors, or lower ha-min-in-sync.",
+		Cause:  "Fewer copies are synchronised than the queue's majority or its ha-min-in-sync demands.",
+		Remedy: "Start the missing nodes, synchronise the mirrors, or lower ha-min-in-sync.",
 	}, e.whyCommand)
 	e.addAbout(t.heldUp, "queue hangs", "queues hang", admin.Finding{
 		Kind: "queues_not_confirming", Severity: admin.SeverityCritical,
-		Cause: "The master's node is paused, or two nodes with copies cannot reach each other, so publishers wait.",
-		Cure:  "Fix the findings about nodes first.",
+		Cause:  "The master's node is paused, or two nodes with copies cannot reach each other, so publishers wait.",
+		Remedy: "Fix the findings about nodes first.",
 	}, e.whyCommand)
 	e.reportHeld(t)
 	e.addAbout(t.lost, "queue has lost messages", "queues have lost messages", admin.Finding{
 		Kind: "messages_lost", Severity: admin.SeverityCritical,
 		Cause: "A disk was damaged, or a mirror was promoted that was not synchronised, and no other copy has brought the messages back. " +
 			"An unknown number can stay unknown even if all messages have come back, so check that some are missing before you restore any.",
-		Cure: "Start any node that is away, and check 'rabbitmqctl salvage' on each node. If the messages stay lost, restore a backup. " +
+		Remedy: "Start any node that is away, and check 'rabbitmqctl salvage' on each node. If the messages stay lost, restore a backup. " +
 			"A queue keeps this count until it is deleted, so afterwards use --ignore messages_lost.",
 	}, e.whyCommand)
 	e.addAbout(t.recovered, "queue may lack messages since a recovery", "queues may lack messages since a recovery", admin.Finding{
 		Kind: "queues_recovered", Severity: admin.SeverityNote,
-		Cause: "'warren recover' gave up a majority. What those nodes had confirmed without the survivor is missing, and cannot be counted.",
-		Cure:  "Have the publishers send again what they sent shortly before the loss. A queue keeps this note until it is deleted.",
+		Cause:  "'warren recover' gave up a majority. What those nodes had confirmed without the survivor is missing, and cannot be counted.",
+		Remedy: "Have the publishers send again what they sent shortly before the loss. A queue keeps this note until it is deleted.",
 	}, e.whyCommand)
 	e.addAbout(t.unknown, "queue is in an unknown state", "queues are in an unknown state", admin.Finding{
 		Kind: "queues_unknown", Severity: admin.SeverityWarning,
-		Cause: "The master does not answer, or this node has no majority to tell who the master is.",
-		Cure:  "Fix the findings about nodes first. If there are none, the master is overloaded or is being replaced.",
+		Cause:  "The master does not answer, or this node has no majority to tell who the master is.",
+		Remedy: "Fix the findings about nodes first. If there are none, the master is overloaded or is being replaced.",
 	}, e.whyCommand)
 }
 
@@ -209,11 +209,11 @@ func (e *examination) reportOutages(t queueTroubles) {
 func (e *examination) reportHeld(t queueTroubles) {
 	cure, command := "The master is fetching them, so nothing is to be done.", e.whyCommand
 	if len(t.absentHolders) > 0 {
-		cure = "Start " + why.Listed(t.absentHolders) + " with the old data. The messages that are on disk there then return by themselves."
+		cure = "Start " + why.JoinNames(t.absentHolders) + " with the old data. The messages that are on disk there then return by themselves."
 		command = func(admin.Subject) string { return e.start(t.absentHolders...) }
 	}
 	e.addAbout(t.held, "queue waits for missing messages", "queues wait for missing messages", admin.Finding{
-		Kind: "messages_lost", Severity: admin.SeverityCritical, Cure: cure,
+		Kind: "messages_lost", Severity: admin.SeverityCritical, Remedy: cure,
 		Cause: "The queue has continued from a copy that lacks confirmed messages, and another copy may still have them.",
 	}, command)
 }
@@ -230,22 +230,22 @@ func (e *examination) reportRisks(t queueTroubles) {
 		fill += "A mirror that was synchronised before is filled again by itself."
 	}
 	e.addAbout(t.oneDisk, "replicated queue is complete on one disk only", "replicated queues are complete on one disk only", admin.Finding{
-		Kind: "queues_one_disk", Severity: admin.SeverityWarning, Cure: fill,
+		Kind: "queues_one_disk", Severity: admin.SeverityWarning, Remedy: fill,
 		Cause: "No mirror is synchronised, so one more fault stops the queue or takes its backlog away, for good if the disk is lost.",
 	}, e.whyCommand)
 	e.addAbout(t.short, "queue has fewer copies than it should", "queues have fewer copies than they should", admin.Finding{
-		Kind: "queues_short_of_copies", Severity: admin.SeverityWarning, Cure: fill,
+		Kind: "queues_short_of_copies", Severity: admin.SeverityWarning, Remedy: fill,
 		Cause: "Some mirrors are away, left out, or not synchronised.",
 	}, e.whyCommand)
 	e.addAbout(t.noSpare, "queue cannot spare a copy", "queues cannot spare a copy", admin.Finding{
 		Kind: "queues_without_spare", Severity: admin.SeverityNote,
-		Cause: "A confirm needs every copy, so publishes are not confirmed while one of their nodes is away.",
-		Cure:  "Give a quorum queue or stream a third member, and a classic queue more copies than its ha-min-in-sync.",
+		Cause:  "A confirm needs every copy, so publishes are not confirmed while one of their nodes is away.",
+		Remedy: "Give a quorum queue or stream a third member, and a classic queue more copies than its ha-min-in-sync.",
 	}, e.whyCommand)
 	e.addAbout(t.unmirrored, "durable queue is on one disk by choice", "durable queues are on one disk by choice", admin.Finding{
 		Kind: "queues_unmirrored", Severity: admin.SeverityNote,
-		Cause: "Nothing asks for a second copy, so the queue is down while its node is, and is lost with that disk.",
-		Cure:  "Give a classic queue a policy with ha-mode, a quorum queue add_member, and a stream add_replica.",
+		Cause:  "Nothing asks for a second copy, so the queue is down while its node is, and is lost with that disk.",
+		Remedy: "Give a classic queue a policy with ha-mode, a quorum queue add_member, and a stream add_replica.",
 	}, e.whyCommand)
 }
 
@@ -254,7 +254,7 @@ func (e *examination) checkPolicies() {
 	for _, p := range e.Policies {
 		e.uselessPolicy(p)
 		e.missingUpstream(p)
-		sentence, fatal := check.Unmet(p, e.Outlook.Nodes)
+		sentence, fatal := check.UnmetMirroring(p, e.Outlook.Nodes)
 		if sentence == "" {
 			continue
 		}
@@ -262,7 +262,7 @@ func (e *examination) checkPolicies() {
 			Kind: "policy_unmet", Severity: admin.SeverityWarning,
 			Summary: fmt.Sprintf("Policy '%s' in vhost '%s' cannot be met", p.Name, p.Vhost),
 			Cause:   strings.ToUpper(sentence[:1]) + sentence[1:] + ".",
-			Cure:    "Set the policy again with values that fit the cluster, or add nodes.", Command: e.ctl("list_policies", "-p", p.Vhost),
+			Remedy:  "Set the policy again with values that fit the cluster, or add nodes.", Command: e.ctl("list_policies", "-p", p.Vhost),
 		}
 		if fatal && slices.ContainsFunc(e.Outlook.Queues, func(q *state.Queue) bool { return q.Vhost == p.Vhost && q.Policy == p.Name }) {
 			f.Severity = admin.SeverityCritical
@@ -273,7 +273,7 @@ func (e *examination) checkPolicies() {
 
 // uselessPolicy reports a policy that applies to no queue, because no type of queue supports all of its keys.
 func (e *examination) uselessPolicy(p *state.Policy) {
-	reasons := check.PassedOver(p, nil)
+	reasons := check.SkipWarnings(p, nil)
 	if len(reasons) == 0 {
 		return
 	}
@@ -281,6 +281,6 @@ func (e *examination) uselessPolicy(p *state.Policy) {
 		Kind: "policy_unmet", Severity: admin.SeverityWarning,
 		Summary: fmt.Sprintf("Policy '%s' in vhost '%s' applies to no queue", p.Name, p.Vhost),
 		Cause:   "No type of queue has all of its keys: " + strings.Join(reasons, "; ") + ".",
-		Cure:    "Give each type of queue a policy of its own.", Command: e.ctl("list_policies", "-p", p.Vhost),
+		Remedy:  "Give each type of queue a policy of its own.", Command: e.ctl("list_policies", "-p", p.Vhost),
 	})
 }

@@ -11,6 +11,6 @@ func addReclaimable(f *admin.Finding, status admin.NodeStatus) {
 	f.Cause += " " + formatSize(status.DiskReclaimable) + " of removed messages are still to come back. The node copies their files if that ends the alarm."
 	belowLimit := status.DiskFree < status.DiskFreeLimit
 	if belowLimit && status.DiskFree+status.DiskReclaimable >= status.DiskFreeLimit {
-		f.Cure = "Wait, because that space is enough to reach the limit. If the figure does not fall: " + f.Cure
+		f.Remedy = "Wait, because that space is enough to reach the limit. If the figure does not fall: " + f.Remedy
 	}
 }

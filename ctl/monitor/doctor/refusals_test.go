@@ -11,8 +11,8 @@ import (
 )
 
 func TestFindingsOfPortsFilesAndLimits(t *testing.T) {
-	port := func(p admin.Prospect) func(*Facts) {
-		return reporting(func(r *admin.NodeReport) { r.Prospects = []admin.Prospect{p} })
+	port := func(p admin.PortReadiness) func(*Facts) {
+		return reporting(func(r *admin.NodeReport) { r.Prospects = []admin.PortReadiness{p} })
 	}
 	files := func(fault admin.TLSFault, checkCertificates ...admin.Certificate) func(*Facts) {
 		return reporting(func(r *admin.NodeReport) { r.TLSFaults, r.Certificates = []admin.TLSFault{fault}, checkCertificates })
@@ -23,26 +23,26 @@ func TestFindingsOfPortsFilesAndLimits(t *testing.T) {
 		change func(*Facts)
 		want   string
 	}{
-		{port(admin.Prospect{}), ""},
-		{port(admin.Prospect{Refusal: full}), "critical clients_refused"},
-		{port(admin.Prospect{Refusal: missing, Partly: true}), "warning clients_refused"},
+		{port(admin.PortReadiness{}), ""},
+		{port(admin.PortReadiness{Refusal: full}), "critical clients_refused"},
+		{port(admin.PortReadiness{Refusal: missing, Partly: true}), "warning clients_refused"},
 		{reporting(func(r *admin.NodeReport) {
-			r.Prospects, r.Refusals = []admin.Prospect{{Refusal: full}}, []admin.Refusal{full}
+			r.Prospects, r.Refusals = []admin.PortReadiness{{Refusal: full}}, []admin.Refusal{full}
 		}),
 			"critical clients_refused"},
 		{files(stops), "warning next_start"},
 		{files(stops, admin.Certificate{File: "ca.pem"}), "warning certificate"},
 		{files(stops, admin.Certificate{File: "other.pem"}), "warning certificate, warning next_start"},
 		{files(admin.TLSFault{Kind: admin.TLSUnchecked}), ""},
-		{files(admin.TLSFault{Kind: admin.TLSUntried}), "note next_start"},
-		{files(admin.TLSFault{Kind: admin.TLSUnlisted}), "warning certificate"},
-		{files(admin.TLSFault{Kind: admin.TLSUnlisted, All: true}), "critical certificate"},
+		{files(admin.TLSFault{Kind: admin.TLSCheckPending}), "note next_start"},
+		{files(admin.TLSFault{Kind: admin.TLSMissingCRL}), "warning certificate"},
+		{files(admin.TLSFault{Kind: admin.TLSMissingCRL, All: true}), "critical certificate"},
 		{reporting(func(r *admin.NodeReport) {
 			r.Certificates = []admin.Certificate{{NotAfter: now.Add(-time.Hour), Fault: "no key"}}
 		}),
 			"critical certificate, warning certificate"},
-		{func(f *Facts) { f.QueueLimits = map[string]Fill{"/": {Count: 1, Limit: 2}} }, ""},
-		{func(f *Facts) { f.QueueLimits = map[string]Fill{"/": {Count: 2, Limit: 2}} }, "critical queue_limit"},
+		{func(f *Facts) { f.QueueLimits = map[string]LimitUsage{"/": {Count: 1, Limit: 2}} }, ""},
+		{func(f *Facts) { f.QueueLimits = map[string]LimitUsage{"/": {Count: 2, Limit: 2}} }, "critical queue_limit"},
 		{reporting(func(r *admin.NodeReport) { r.Status.MemoryPlan = &admin.MemoryPlan{Spooled: 1} }), ""},
 		{reporting(func(r *admin.NodeReport) { r.Status.MemoryPlan = &admin.MemoryPlan{SpoolFault: "full"} }), "warning deliveries_waiting"},
 		{func(f *Facts) { f.NoUsers = true }, "critical no_users"},

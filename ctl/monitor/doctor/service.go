@@ -29,23 +29,25 @@ func (e *examination) refuses(node, kind string) bool {
 	return slices.ContainsFunc(e.Reports[node].Refusals, func(r admin.Refusal) bool { return r.Kind == kind })
 }
 
-// sees says whether the examination covers a virtual host. A Limited examination covers only VHosts, and its findings omit paths and
+// coversVHost says whether the examination covers a virtual host. A Limited examination covers only VHosts, and its findings omit paths and
 // addresses.
-func (e *examination) sees(vhost string) bool { return !e.Limited || slices.Contains(e.VHosts, vhost) }
+func (e *examination) coversVHost(vhost string) bool {
+	return !e.Limited || slices.Contains(e.VHosts, vhost)
+}
 
 // withOwnFinding are the kinds of refusals that ports and checkRefusals skip, because other findings report them.
 var withOwnFinding = []string{admin.RefusalState, admin.RefusalSealed, admin.RefusalDisk, admin.RefusalLoginService}
 
-// ports finds the ports that turn clients away, unless the same refusal is already reported for the whole node. A Prospect says whether a
-// new client would be served at one port. Refusals that are no fault (Trouble), such as a suspended listener, are skipped.
-func (e *examination) ports() {
+// checkPorts finds the ports that turn clients away, unless the same refusal is already reported for the whole node. A PortReadiness says whether a
+// new client would be served at one port. Refusals that are no fault (IsFault), such as a suspended listener, are skipped.
+func (e *examination) checkPorts() {
 	for _, n := range e.Cluster.Nodes {
 		report := e.Reports[n.Name]
 		for _, p := range report.Prospects {
-			told := slices.ContainsFunc(report.Prospects, func(other admin.Prospect) bool { // several ports may have the same refusal
+			told := slices.ContainsFunc(report.Prospects, func(other admin.PortReadiness) bool { // several ports may have the same refusal
 				return other.Refusal == p.Refusal && slices.Contains(report.Refusals, health.RefusalOfNode(other))
 			})
-			if r := p.Refusal; r.Kind == "" || told || !r.Trouble() || slices.Contains(withOwnFinding, r.Kind) {
+			if r := p.Refusal; r.Kind == "" || told || !r.IsFault() || slices.Contains(withOwnFinding, r.Kind) {
 				continue
 			}
 			f := e.refusal(n.Name, p.Refusal)
@@ -63,7 +65,7 @@ func (e *examination) checkRefusals() {
 	for _, n := range e.Cluster.Nodes {
 		report := e.Reports[n.Name]
 		for _, r := range report.Refusals {
-			if !slices.Contains(withOwnFinding, r.Kind) && (r.VHost == "" || e.sees(r.VHost)) {
+			if !slices.Contains(withOwnFinding, r.Kind) && (r.VHost == "" || e.coversVHost(r.VHost)) {
 				e.add(e.refusal(n.Name, r))
 			}
 		}
@@ -71,8 +73,8 @@ func (e *examination) checkRefusals() {
 		if s := report.Status; s.SocketsLimit > 0 && s.FilesUsed > s.SocketsLimit/5*4 && !e.refuses(n.Name, admin.RefusalDescriptors) {
 			e.add(admin.Finding{
 				Kind: "clients_refused", Severity: admin.SeverityWarning, Node: n.Name, Summary: n.Name + " will soon turn new clients away",
-				Cause: fmt.Sprintf("It uses %d file descriptors, and takes clients up to %d.", s.FilesUsed, s.SocketsLimit),
-				Cure:  descriptorsCure, Command: e.listConnections(),
+				Cause:  fmt.Sprintf("It uses %d file descriptors, and takes clients up to %d.", s.FilesUsed, s.SocketsLimit),
+				Remedy: descriptorsCure, Command: e.listConnections(),
 			})
 		}
 	}
@@ -86,7 +88,7 @@ func (e *examination) listConnections() string {
 func (e *examination) refusal(node string, r admin.Refusal) admin.Finding {
 	f := admin.Finding{
 		Kind: "clients_refused", Severity: admin.SeverityCritical, Node: node, Summary: node + " turns new clients away",
-		Cause: "The node runs, but " + r.Text + ".", Cure: refusalCures[r.Kind], Command: e.listConnections(),
+		Cause: "The node runs, but " + r.Text + ".", Remedy: refusalCures[r.Kind], Command: e.listConnections(),
 	}
 	switch r.Kind {
 	case admin.RefusalCertificate:
@@ -95,15 +97,15 @@ func (e *examination) refusal(node string, r admin.Refusal) admin.Finding {
 		f.Command = Command("rabbitmq-diagnostics", node, "environment")
 	case admin.RefusalAdoption:
 		f.Kind, f.Summary = "adoption_refusing", fmt.Sprintf("%s refuses the clients of vhost '%s'", node, r.VHost)
-		f.Cure = "Bring the old cluster back, name its nodes with 'warren adopt start', or switch with --force."
+		f.Remedy = "Bring the old cluster back, name its nodes with 'warren adopt start', or switch with --force."
 		f.Command = Command("rabbitmqctl", node, "adopt", "status")
 	case admin.RefusalNoListener:
 		f.Kind, f.Severity, f.Summary = "no_listener", admin.SeverityNote, node+" takes no clients"
-		f.Cure = "If it is meant to, set listeners.tcp or listeners.ssl and restart it."
+		f.Remedy = "If it is meant to, set listeners.tcp or listeners.ssl and restart it."
 		f.Command = Command("rabbitmq-diagnostics", node, "listeners")
 	case admin.RefusalClosed:
 		f.Kind, f.Severity, f.Summary = "node_suspended", admin.SeverityWarning, node+" takes no new connections"
-		f.Cure = "If an operator has run suspend_listeners, open its listeners again. Otherwise look at connection_max and at firewalls."
+		f.Remedy = "If an operator has run suspend_listeners, open its listeners again. Otherwise look at connection_max and at firewalls."
 		f.Command = Command("rabbitmqctl", node, "resume_listeners")
 	}
 	return f
@@ -116,13 +118,13 @@ func (e *examination) checkConnectionLimits() {
 		for _, report := range e.Reports {
 			open += report.Status.LimitedConnections[vhost]
 		}
-		if limit < 0 || open < limit || !e.sees(vhost) {
+		if limit < 0 || open < limit || !e.coversVHost(vhost) {
 			continue
 		}
 		f := admin.Finding{
 			Kind: "vhost_full", Severity: admin.SeverityCritical, Summary: fmt.Sprintf("Vhost '%s' takes no new connections", vhost),
-			Cause: fmt.Sprintf("It has %d connections, and its max-connections is %d.", open, limit),
-			Cure:  "Close connections, or raise the limit with set_vhost_limits.", Command: e.ctl("list_vhost_limits", "-p", vhost),
+			Cause:  fmt.Sprintf("It has %d connections, and its max-connections is %d.", open, limit),
+			Remedy: "Close connections, or raise the limit with set_vhost_limits.", Command: e.ctl("list_vhost_limits", "-p", vhost),
 		}
 		if limit == 0 { // an operator has closed it, as with suspend_listeners
 			f.Severity = admin.SeverityWarning
@@ -144,7 +146,7 @@ func (e *examination) checkLoginServices() {
 				Summary: n.Name + " cannot use its login service (" + fault.Service + ")",
 				Cause: "The users of that service can log in only from the cache. Connected ones keep their permissions " +
 					"for warren.auth_outage_grace.",
-				Cure:    "Bring the service back, or fix the network or the settings for it. The node notices that by itself.",
+				Remedy:  "Bring the service back, or fix the network or the settings for it. The node notices that by itself.",
 				Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
 			}
 			told[fault.Service] = e.allNodesHaveFault(fault)
@@ -176,8 +178,8 @@ func (e *examination) checkUsersExist() {
 	if e.NoUsers && !e.Cluster.Knowledge.Stale {
 		e.add(admin.Finding{
 			Kind: "no_users", Severity: admin.SeverityCritical, Summary: "Nobody can log in",
-			Cause: "The cluster has no user. With load_definitions, a new cluster has only the users that are defined there.",
-			Cure:  "Add a user, and give it permissions.", Command: e.ctl("add_user", "NAME"),
+			Cause:  "The cluster has no user. With load_definitions, a new cluster has only the users that are defined there.",
+			Remedy: "Add a user, and give it permissions.", Command: e.ctl("add_user", "NAME"),
 		})
 	}
 }
@@ -214,7 +216,7 @@ func (e *examination) checkQueueCeiling(c queueCeiling) {
 	f := admin.Finding{
 		Kind: c.kind, Severity: admin.SeverityNote, Summary: "The cluster will soon refuse new " + c.what,
 		Cause:   fmt.Sprintf("It has %d %s, and %s is %d.", c.count, c.what, c.key, lowest),
-		Cure:    c.cure + ", or raise " + c.key + " on all nodes and restart them one by one.",
+		Remedy:  c.cure + ", or raise " + c.key + " on all nodes and restart them one by one.",
 		Command: e.ctl("list_queues", "name", "consumers", "messages"),
 	}
 	switch refuses := "The cluster refuses new " + c.what; {

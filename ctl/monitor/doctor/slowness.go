@@ -20,7 +20,7 @@ const notableConfirmTime = 100 * time.Millisecond
 // slowQueue is a queue whose confirms keep being slow.
 type slowQueue struct {
 	queue *state.Queue
-	*why.Slowness
+	*why.SlowConfirms
 }
 
 // slowness is the part of an examination that finds slow disks, links and processors, and attributes the queues with slow confirms to them.
@@ -33,7 +33,7 @@ type slowness struct {
 func (e *examination) slowness() {
 	s := slowness{examination: e}
 	for _, q := range e.Outlook.Queues {
-		if found := e.vitals.Slowness(q); found != nil && found.Lasting() {
+		if found := e.vitals.ExplainSlowConfirms(q); found != nil && found.IsSustained() {
 			s.unexplained = append(s.unexplained, slowQueue{q, found})
 		}
 	}
@@ -50,8 +50,8 @@ func (e *examination) slowness() {
 	}
 	e.addAbout(rest, "queue confirms slowly", "queues confirm slowly", admin.Finding{
 		Kind: "confirms_slow", Severity: admin.SeverityNote,
-		Cause: "No disk, link or limit is faulty, so the load is probably as much as the machines can take.",
-		Cure:  "Let publishers keep fewer messages unconfirmed, or give the nodes more of what takes the time.",
+		Cause:  "No disk, link or limit is faulty, so the load is probably as much as the machines can take.",
+		Remedy: "Let publishers keep fewer messages unconfirmed, or give the nodes more of what takes the time.",
 	}, e.whyCommand)
 }
 
@@ -70,7 +70,7 @@ func (s *slowness) addSlow(f admin.Finding, step string, nodes []string) {
 	}
 	s.unexplained = slices.DeleteFunc(s.unexplained, waits)
 	for _, q := range s.Outlook.Queues {
-		leftOut := s.Figures[q.ID].LeftOut
+		leftOut := s.Figures[q.ID].ExcludedMirrors
 		if i := slices.IndexFunc(nodes, func(node string) bool { return leftOut[node] != "" }); i >= 0 && !named[q.ID] {
 			concerned.add(q.Vhost, q.Name, "Its mirror on "+nodes[i]+" was left out.")
 		}
@@ -90,24 +90,24 @@ func (s *slowness) slowDisks() {
 	}
 	var times []string
 	for _, node := range nodes {
-		times = append(times, why.Took(s.vitals[node].Disk.Took)+" on "+node)
+		times = append(times, why.FormatLatency(s.vitals[node].Disk.Took)+" on "+node)
 	}
 	f := admin.Finding{
 		Kind: "disk_slow", Severity: admin.SeverityWarning, Summary: "The disk of " + nodes[0] + " is slow",
-		Cause: "A commit takes " + why.Listed(times) + ". A confirm of a persistent message waits for the slowest disk of its queue.",
-		Cure: "On the host, see whether the volume has used up its IOPS, bandwidth or burst credit, or another program writes to it. " +
+		Cause: "A commit takes " + why.JoinNames(times) + ". A confirm of a persistent message waits for the slowest disk of its queue.",
+		Remedy: "On the host, see whether the volume has used up its IOPS, bandwidth or burst credit, or another program writes to it. " +
 			"Otherwise give the node a faster one.",
 		Command: "iostat -x 5 2",
 	}
 	if len(nodes) > 1 {
-		f.Summary = "The disks of " + why.Listed(nodes) + " are slow"
+		f.Summary = "The disks of " + why.JoinNames(nodes) + " are slow"
 	}
 	hasQuickDisk := func(n info.Node) bool { return s.serves(n) && !slices.Contains(nodes, n.Name) }
 	if len(s.nodesThat(hasQuickDisk)) > 0 {
-		f.Cure = "The quick cure is to move the masters away, since a queue can leave a slow mirror out, but not its master: '" +
-			Command("rabbitmq-upgrade", nodes[0], "drain") + "' moves all masters and clients of the node, and 'rabbitmqctl transfer' one master. " + f.Cure
+		f.Remedy = "The quick cure is to move the masters away, since a queue can leave a slow mirror out, but not its master: '" +
+			Command("rabbitmq-upgrade", nodes[0], "drain") + "' moves all masters and clients of the node, and 'rabbitmqctl transfer' one master. " + f.Remedy
 	}
-	s.addSlow(f, admin.TroubleDisk, nodes)
+	s.addSlow(f, admin.ProblemDisk, nodes)
 }
 
 // slowLinks warns of links that have become slow. A link that has always been slow is only a note, since the operator has chosen the
@@ -126,10 +126,10 @@ func (s *slowness) slowLinks() {
 		}
 	}
 	s.addLinks(faulty, admin.Finding{
-		Severity: admin.SeverityWarning, Cure: "Check the network for lost packets, a longer route, or traffic that uses up its bandwidth.",
+		Severity: admin.SeverityWarning, Remedy: "Check the network for lost packets, a longer route, or traffic that uses up its bandwidth.",
 	})
 	s.addLinks(distant, admin.Finding{
-		Severity: admin.SeverityNote, Cure: "If the nodes are that far apart, publish at a queue's master, and many messages at a time.",
+		Severity: admin.SeverityNote, Remedy: "If the nodes are that far apart, publish at a queue's master, and many messages at a time.",
 	})
 }
 
@@ -148,19 +148,19 @@ func (s *slowness) addLinks(links [][2]string, f admin.Finding) {
 		verb = " is slow"
 	}
 	f.Kind, f.Summary, f.Command = "link_slow", strings.ToUpper(name[:1])+name[1:]+verb, s.ctl("cluster_status")
-	f.Cause = fmt.Sprintf("A round trip between %s and %s takes %s, and has taken %s at best.", ends[0], ends[1], why.Took(worst.Took), why.Took(worst.Usual))
-	s.addSlow(f, admin.TroubleLink, nodes)
+	f.Cause = fmt.Sprintf("A round trip between %s and %s takes %s, and has taken %s at best.", ends[0], ends[1], why.FormatLatency(worst.Took), why.FormatLatency(worst.Usual))
+	s.addSlow(f, admin.ProblemLink, nodes)
 }
 
 // throttledNodes reports the nodes that the processor limit of their container or service keeps stopping.
 func (s *slowness) throttledNodes() {
-	for _, node := range s.nodesThat(func(n info.Node) bool { return s.vitals.Throttled(n.Name) }) {
+	for _, node := range s.nodesThat(func(n info.Node) bool { return s.vitals.IsThrottled(n.Name) }) {
 		s.addSlow(admin.Finding{
 			Kind: "processor_throttled", Severity: admin.SeverityWarning, Summary: node + " is slowed by its processor limit",
 			Cause:   "The limit of its container or service stops it " + s.vitals.ThrottledFor(node) + ".",
-			Cure:    "Raise or remove the limit: resources.limits.cpu in Kubernetes, --cpus in Docker, CPUQuota in systemd.",
+			Remedy:  "Raise or remove the limit: resources.limits.cpu in Kubernetes, --cpus in Docker, CPUQuota in systemd.",
 			Command: Command("rabbitmq-diagnostics", node, "status"),
-		}, admin.TroubleProcessor, []string{node})
+		}, admin.ProblemProcessor, []string{node})
 	}
 }
 
@@ -168,8 +168,8 @@ func (s *slowness) throttledNodes() {
 // can be appended to a text.
 func (e *examination) leftOut(q *state.Queue) (clauses string) {
 	for _, m := range q.Members {
-		if reason := e.Figures[q.ID].LeftOut[m.Node]; reason != "" {
-			clauses += "; " + m.Node + " was left out because " + e.vitals.LeftOut(reason, m.Node, q.Master)
+		if reason := e.Figures[q.ID].ExcludedMirrors[m.Node]; reason != "" {
+			clauses += "; " + m.Node + " was left out because " + e.vitals.ExplainExclusion(reason, m.Node, q.Master)
 		}
 	}
 	return clauses

@@ -16,12 +16,12 @@ const reportUnroutableFor = 10 * time.Minute
 
 // checkUnroutable finds the exchanges that are receiving unroutable messages now, or that have received only unroutable messages.
 func (e *examination) checkUnroutable() {
-	sums := map[admin.Named]*info.Messages{}
+	sums := map[admin.ObjectName]*info.Messages{}
 	for _, t := range e.Traffic {
-		if !t.OfExchange || !e.sees(t.VHost) {
+		if !t.OfExchange || !e.coversVHost(t.VHost) {
 			continue
 		}
-		name := admin.Named{VHost: t.VHost, Name: t.Exchange}
+		name := admin.ObjectName{VHost: t.VHost, Name: t.Exchange}
 		if sums[name] == nil {
 			sums[name] = &info.Messages{}
 		}
@@ -29,7 +29,9 @@ func (e *examination) checkUnroutable() {
 		sums[name].Since = max(sums[name].Since, t.Messages.Since)
 	}
 	var exchanges subjects
-	byName := func(a, b admin.Named) int { return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name, b.Name)) }
+	byName := func(a, b admin.ObjectName) int {
+		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name, b.Name))
+	}
 	for _, name := range slices.SortedFunc(maps.Keys(sums), byName) {
 		m := sums[name]
 		rate, all := m.Rate(info.Dropped, info.Returned), m.Count(info.Dropped, info.Returned)
@@ -48,7 +50,7 @@ func (e *examination) checkUnroutable() {
 	}
 	e.addAbout(exchanges, "exchange gets messages that reach no queue", "exchanges get messages that reach no queue", admin.Finding{
 		Kind: "messages_unroutable", Severity: admin.SeverityNote, Mark: admin.MarkAttention,
-		Cause: "No binding matches them, so they are dropped, or returned if they are mandatory.",
-		Cure:  "If they are needed, compare the publishers' routing keys with the bindings, or give the exchange an alternate exchange.",
+		Cause:  "No binding matches them, so they are dropped, or returned if they are mandatory.",
+		Remedy: "If they are needed, compare the publishers' routing keys with the bindings, or give the exchange an alternate exchange.",
 	}, func(s admin.Subject) string { return e.ctl("list_bindings", "-p", s.VHost) })
 }

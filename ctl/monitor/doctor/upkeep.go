@@ -44,12 +44,12 @@ func (e *examination) checkCertificates() {
 func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 	f := admin.Finding{
 		Kind: "certificate", Severity: admin.SeverityWarning, Node: node,
-		Summary: "A certificate of " + node + " expires in " + admin.Span(c.NotAfter.Sub(e.Now)),
+		Summary: "A certificate of " + node + " expires in " + admin.FormatDuration(c.NotAfter.Sub(e.Now)),
 		Cause:   fmt.Sprintf("%s in %s (%s) is valid until %s.", c.Subject, c.File, c.Protocol, c.NotAfter.UTC().Format(time.RFC3339)),
-		Cure:    "Replace the file. New connections use it without a restart.", Command: Command("rabbitmq-diagnostics", node, "certificates"),
+		Remedy:  "Replace the file. New connections use it without a restart.", Command: Command("rabbitmq-diagnostics", node, "certificates"),
 	}
 	if c.Protocol == "clustering" {
-		f.Cure = "Replace the file and restart the node, which reads it only at its start."
+		f.Remedy = "Replace the file and restart the node, which reads it only at its start."
 	}
 	switch {
 	case c.Part && c.Fault == "":
@@ -70,9 +70,9 @@ func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 	}
 	if c.Replaced {
 		f.Cause += " The file has changed, but the node still uses this certificate."
-		f.Cure = "Fix the listener's certificate, key and authorities. The log says which file cannot be used."
+		f.Remedy = "Fix the listener's certificate, key and authorities. The log says which file cannot be used."
 		if c.Protocol == "clustering" {
-			f.Cure = "Restart the node, which reads the file only at its start."
+			f.Remedy = "Restart the node, which reads the file only at its start."
 		}
 	}
 	return f
@@ -82,8 +82,8 @@ func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 func keyMismatchFinding(node string, c admin.Certificate) admin.Finding {
 	return admin.Finding{
 		Kind: "certificate", Severity: admin.SeverityWarning, Node: node, Summary: "A certificate of " + node + " cannot be used with its key",
-		Cause: c.File + ": " + c.Fault + ". The listener goes on with the pair that it had, and the next start fails.",
-		Cure:  "Install the certificate and its key together.", Command: Command("rabbitmq-diagnostics", node, "certificates"),
+		Cause:  c.File + ": " + c.Fault + ". The listener goes on with the pair that it had, and the next start fails.",
+		Remedy: "Install the certificate and its key together.", Command: Command("rabbitmq-diagnostics", node, "certificates"),
 	}
 }
 
@@ -116,7 +116,7 @@ func alreadyReported(r admin.NodeReport, fault admin.TLSFault, now time.Time) bo
 			}
 		}
 		return true
-	case admin.TLSUnlisted:
+	case admin.TLSMissingCRL:
 		return slices.ContainsFunc(r.Lists, func(l admin.RevocationList) bool {
 			return l.Issuer == fault.Text && !l.Until.IsZero() && !l.Until.After(now)
 		})
@@ -128,31 +128,31 @@ func alreadyReported(r admin.NodeReport, fault admin.TLSFault, now time.Time) bo
 func tlsFinding(node string, fault admin.TLSFault) admin.Finding {
 	f := admin.Finding{
 		Kind: "next_start", Severity: admin.SeverityWarning, Node: node, Summary: node + " would not start again",
-		Cause: strings.ReplaceAll(fault.Text, "\n", "; ") + ".", Cure: "Fix the file before the node stops, and check it on that host.",
+		Cause: strings.ReplaceAll(fault.Text, "\n", "; ") + ".", Remedy: "Fix the file before the node stops, and check it on that host.",
 		Command: "warren check-config",
 	}
 	switch fault.Kind {
-	case admin.TLSUntried: // the definitions for the next start are still being checked
+	case admin.TLSCheckPending: // the definitions for the next start are still being checked
 		f.Severity, f.Summary, f.Cause = admin.SeverityNote, "The next start of "+node+" is not fully checked", "It is unknown "+f.Cause
-		f.Cure = "Ask again in a few seconds."
-	case admin.TLSUnserving:
+		f.Remedy = "Ask again in a few seconds."
+	case admin.TLSRejectsClients:
 		f.Kind, f.Summary = "certificate", node+" would turn all clients away after its next start"
-	case admin.TLSDistrusted:
+	case admin.TLSRejectedByPeers:
 		f.Summary = "The other nodes would refuse " + node + " after its next start"
-		f.Cure = "Before it stops, give it a cookie and a certificate that the running nodes accept. " +
+		f.Remedy = "Before it stops, give it a cookie and a certificate that the running nodes accept. " +
 			"They learn of a new authority only when they restart."
-	case admin.TLSUnlisted:
+	case admin.TLSMissingCRL:
 		f.Kind = "certificate"
 		f.Summary, f.Cause = "A revocation list of "+node+" is missing", "It has no current list of "+fault.Text+", whose clients are refused."
-		f.Cure = "Put the authority's current list into warren.crl.directories, or take the authority out of cacertfile."
+		f.Remedy = "Put the authority's current list into warren.crl.directories, or take the authority out of cacertfile."
 		f.Command = Command("rabbitmq-diagnostics", node, "log_tail")
 		if fault.All {
 			f.Severity = admin.SeverityCritical
 		}
-	case admin.TLSLeftOut:
+	case admin.TLSUnusableTrustFile:
 		f.Kind = "certificate"
 		f.Summary, f.Cause = "A file in the trust store of "+node+" cannot be used", "The clients of "+fault.Text+" are refused."
-		f.Cure, f.Command = "Replace or remove the file. The node notices that by itself.", Command("rabbitmq-diagnostics", node, "log_tail")
+		f.Remedy, f.Command = "Replace or remove the file. The node notices that by itself.", Command("rabbitmq-diagnostics", node, "log_tail")
 	}
 	return f
 }
@@ -165,7 +165,7 @@ func (e *examination) checkRevocationLists() {
 			f := admin.Finding{
 				Kind: "certificate", Severity: admin.SeverityWarning, Node: n.Name,
 				Cause:   fmt.Sprintf("The list of %s in %s is valid until %s.", l.Issuer, l.File, l.Until.UTC().Format(time.RFC3339)),
-				Cure:    "Put the authority's current list there. New connections use it without a restart.",
+				Remedy:  "Put the authority's current list there. New connections use it without a restart.",
 				Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
 			}
 			switch left := l.Until.Sub(e.Now); {
@@ -174,7 +174,7 @@ func (e *examination) checkRevocationLists() {
 			case l.Until.IsZero() || left > l.Until.Sub(l.From)/10:
 				continue
 			case left > 0:
-				f.Summary = "A revocation list of " + n.Name + " expires in " + admin.Span(left)
+				f.Summary = "A revocation list of " + n.Name + " expires in " + admin.FormatDuration(left)
 			default:
 				f.Summary = "A revocation list of " + n.Name + " has expired"
 				if l.Needed {
@@ -192,7 +192,7 @@ func (e *examination) checkLogFiles() {
 		for _, fault := range e.Reports[n.Name].Status.LogFaults {
 			e.add(admin.Finding{
 				Kind: "log_file", Severity: admin.SeverityWarning, Node: n.Name, Summary: "A log file of " + n.Name + " takes no lines",
-				Cause: fault + ".", Cure: "Fix its disk, or make room there. The node goes on without the file meanwhile.",
+				Cause: fault + ".", Remedy: "Fix its disk, or make room there. The node goes on without the file meanwhile.",
 				Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
 			})
 		}
@@ -205,14 +205,14 @@ func (e *examination) checkStrayData() {
 		if cause := e.Reports[n.Name].Status.DataMisplaced; cause != "" {
 			e.add(admin.Finding{
 				Kind: "stray_data", Severity: admin.SeverityWarning, Node: n.Name, Summary: "The data of " + n.Name + " are outside its volume",
-				Cause: cause, Cure: "Stop the container, and move the directory from another one that has its volumes (--volumes-from).",
+				Cause: cause, Remedy: "Stop the container, and move the directory from another one that has its volumes (--volumes-from).",
 				Command: Command("rabbitmq-diagnostics", n.Name, "status"),
 			})
 		}
 		for _, note := range e.Reports[n.Name].Status.DataNotes {
 			e.add(admin.Finding{
 				Kind: "stray_data", Severity: admin.SeverityNote, Node: n.Name, Summary: n.Name + " has found data that it does not use",
-				Cause: note, Cure: "Delete them once nobody needs them. The node looks again at its next start.",
+				Cause: note, Remedy: "Delete them once nobody needs them. The node looks again at its next start.",
 				Command: Command("rabbitmq-diagnostics", n.Name, "status"),
 			})
 		}
@@ -227,10 +227,10 @@ func (e *examination) checkBackups() {
 		return
 	case e.LastBackup.IsZero():
 		f.Kind, f.Severity, f.Summary = "no_backup", admin.SeverityNote, "The cluster has no complete backup yet"
-		f.Cause, f.Cure = "Copies protect against a lost node, but not against a deleted queue or a lost site.", "Make one every night."
+		f.Cause, f.Remedy = "Copies protect against a lost node, but not against a deleted queue or a lost site.", "Make one every night."
 	case age > oldBackup:
-		f.Kind, f.Severity, f.Summary = "backup_old", admin.SeverityWarning, "The last complete backup is "+admin.Span(age)+" old"
-		f.Cause, f.Cure = "The job that makes backups has not run, or its backups were partial.", "Make one now, and read what it says."
+		f.Kind, f.Severity, f.Summary = "backup_old", admin.SeverityWarning, "The last complete backup is "+admin.FormatDuration(age)+" old"
+		f.Cause, f.Remedy = "The job that makes backups has not run, or its backups were partial.", "Make one now, and read what it says."
 	default:
 		return
 	}
@@ -249,7 +249,7 @@ func (e *examination) checkRestores() {
 			Summary: fmt.Sprintf("The restore of backup %q is not finished", r.Backup),
 			Cause: "It is still running, was interrupted, or has met an obstacle. Queues may lack messages, and the " +
 				"shovels, links and due or dead messages that it holds wait. Its targets take dead letters beyond their length limits.",
-			Cure:    "Unless it is running, repeat it. To give it up, clear the global parameter " + why.Quote(r.Name) + ".",
+			Remedy:  "Unless it is running, repeat it. To give it up, clear the global parameter " + why.Quote(r.Name) + ".",
 			Command: command,
 		})
 	}
@@ -280,13 +280,13 @@ func (e *examination) checkVersions() {
 		}
 		e.add(admin.Finding{
 			Kind: "mixed_versions", Severity: admin.SeverityWarning, Summary: "The nodes run different versions",
-			Cause: "Version " + strings.Join(parts, "; ") + ".", Cure: "Finish the upgrade, node by node.", Command: e.ctl("cluster_status"),
+			Cause: "Version " + strings.Join(parts, "; ") + ".", Remedy: "Finish the upgrade, node by node.", Command: e.ctl("cluster_status"),
 		})
 	case len(disabled) > 0 && e.Cluster.Knowledge.Age >= 0:
 		e.add(admin.Finding{
 			Kind: "flags_disabled", Severity: admin.SeverityWarning, Summary: "Some feature flags are disabled",
-			Cause: "All nodes support " + strings.Join(disabled, ", ") + ". The features and corrections behind a flag wait for it.",
-			Cure:  "Enable them once you no longer need to go back to the previous version.", Command: e.ctl("enable_feature_flag", "all"),
+			Cause:  "All nodes support " + strings.Join(disabled, ", ") + ". The features and corrections behind a flag wait for it.",
+			Remedy: "Enable them once you no longer need to go back to the previous version.", Command: e.ctl("enable_feature_flag", "all"),
 		})
 	}
 }

@@ -14,11 +14,11 @@ import (
 
 // Alarms returns the alarms of the node whose name is of, or of all nodes if of is empty. The Knowledge says how current the asked node's
 // view is, and which nodes it could not reach.
-func Alarms(ctx context.Context, node admin.Node, of string) ([]info.Alarm, admin.Knowledge, error) {
+func Alarms(ctx context.Context, node admin.Node, of string) ([]info.Alarm, admin.ClusterVisibility, error) {
 	began := time.Now()
-	short, err := admin.ShortOfDescriptors.All(ctx, node, admin.Named{Name: of})
+	short, err := admin.ShortOfDescriptors.All(ctx, node, admin.ObjectName{Name: of})
 	if err != nil {
-		return nil, admin.Knowledge{}, err
+		return nil, admin.ClusterVisibility{}, err
 	}
 	c, err := admin.ClusterStatus.Ask(ctx, node, admin.None{}) // asked after the wait for the peers, so that it is current
 	all := slices.DeleteFunc(c.Alarms, func(a info.Alarm) bool { return of != "" && a.Node != of })
@@ -32,8 +32,8 @@ func Alarms(ctx context.Context, node admin.Node, of string) ([]info.Alarm, admi
 		switch {
 		case !n.Silent:
 			all = append(all, info.Alarm{Node: n.Name, Text: "File descriptor limit alarm on node " + n.Name, Resource: info.ResourceDescriptors})
-		case !k.Misses(n.Name):
-			k.Unreachable = append(k.Unreachable, admin.Silence{Node: n.Name, For: time.Since(began)})
+		case !k.IsUnreachable(n.Name):
+			k.Unreachable = append(k.Unreachable, admin.UnreachableNode{Node: n.Name, For: time.Since(began)})
 		}
 	}
 	return all, k, err
@@ -94,44 +94,44 @@ func Deadline(now time.Time, count int, unit string) (until time.Time, ok bool) 
 	return until, ok
 }
 
-// Expiring returns the certificates that expire by until. It includes those that cannot be used, because the expiry of the certificate that
+// ExpiringCertificates returns the certificates that expire by until. It includes those that cannot be used, because the expiry of the certificate that
 // serves in their place is unknown.
-func Expiring(all []admin.Certificate, until time.Time) []admin.Certificate {
+func ExpiringCertificates(all []admin.Certificate, until time.Time) []admin.Certificate {
 	return slices.DeleteFunc(slices.Clone(all), func(c admin.Certificate) bool { return c.NotAfter.After(until) && c.Fault == "" })
 }
 
-// Endangered is a queue that forbids stopping a node, as RabbitMQ describes it.
-type Endangered struct {
+// CriticalQueue is a queue that forbids stopping a node, as RabbitMQ describes it.
+type CriticalQueue struct {
 	Name         string `json:"name"`
 	ReadableName string `json:"readable_name"`
 	Type         string `json:"type"`
 	VirtualHost  string `json:"virtual_host"`
 }
 
-// Verdict says whether a node may stop.
-type Verdict struct {
-	admin.Critical
-	Endangered []Endangered
+// StopVerdict says whether a node may stop.
+type StopVerdict struct {
+	admin.CriticalReport
+	CriticalQueues []CriticalQueue
 }
 
-// Safe reports whether nothing forbids the stop.
-func (v Verdict) Safe() bool { return len(v.Queues)+len(v.Cluster) == 0 }
+// IsSafe reports whether nothing forbids the stop.
+func (v StopVerdict) IsSafe() bool { return len(v.Queues)+len(v.Cluster) == 0 }
 
-// Critical asks a node what forbids stopping it. request is admin.CriticalQueues or admin.QuorumCritical. The only node of a cluster may
+// CheckStop asks a node what forbids stopping it. request is admin.CriticalQueues or admin.QuorumCritical. The only node of a cluster may
 // always stop.
-func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.None, admin.Critical]) (Verdict, error) {
+func CheckStop(ctx context.Context, node admin.Node, request admin.Query[admin.None, admin.CriticalReport]) (StopVerdict, error) {
 	critical, err := request.Ask(ctx, node, admin.None{})
 	if err != nil || critical.Alone {
-		return Verdict{Critical: admin.Critical{Alone: critical.Alone}}, err
+		return StopVerdict{CriticalReport: admin.CriticalReport{Alone: critical.Alone}}, err
 	}
-	v := Verdict{Critical: critical, Endangered: []Endangered{}}
+	v := StopVerdict{CriticalReport: critical, CriticalQueues: []CriticalQueue{}}
 	for i, q := range critical.Queues {
 		// The types are named as RabbitMQ names them. A classic queue is "classic", except in the answer to QuorumCritical.
 		kind := "classic"
 		if i < len(critical.Types) && (request == admin.QuorumCritical || critical.Types[i] != kind) {
 			kind = "rabbit_" + critical.Types[i] + "_queue"
 		}
-		v.Endangered = append(v.Endangered, Endangered{q.Name, "queue '" + q.Name + "' in vhost '" + q.VHost + "'", kind, q.VHost})
+		v.CriticalQueues = append(v.CriticalQueues, CriticalQueue{q.Name, "queue '" + q.Name + "' in vhost '" + q.VHost + "'", kind, q.VHost})
 	}
 	return v, nil
 }

@@ -12,8 +12,8 @@ import (
 func TestAlarmsOfAPeerThatDidNotAnswerAreUnknown(t *testing.T) {
 	node := admin.NewHandlers(nil, []admin.Handler{
 		admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (admin.Cluster, error) { return admin.Cluster{}, nil }),
-		admin.HandleList(admin.ShortOfDescriptors, func(context.Context, admin.Named) ([]admin.Shortage, error) {
-			return []admin.Shortage{{Name: "b", Silent: true}, {Name: "c"}}, nil
+		admin.HandleList(admin.ShortOfDescriptors, func(context.Context, admin.ObjectName) ([]admin.DescriptorShortage, error) {
+			return []admin.DescriptorShortage{{Name: "b", Silent: true}, {Name: "c"}}, nil
 		}),
 	})
 	alarms, k, err := Alarms(t.Context(), node, "")
@@ -24,7 +24,7 @@ func TestAlarmsOfAPeerThatDidNotAnswerAreUnknown(t *testing.T) {
 
 func TestAlarmOfANodeThatIsDownIsMarkedAsOld(t *testing.T) {
 	node := admin.NewHandlers(nil, []admin.Handler{
-		admin.HandleList(admin.ShortOfDescriptors, func(context.Context, admin.Named) ([]admin.Shortage, error) { return nil, nil }),
+		admin.HandleList(admin.ShortOfDescriptors, func(context.Context, admin.ObjectName) ([]admin.DescriptorShortage, error) { return nil, nil }),
 		admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (admin.Cluster, error) {
 			return admin.Cluster{
 				Nodes:  []info.Node{{Name: "a", Status: "running"}, {Name: "b", Status: "down"}},
@@ -40,12 +40,12 @@ func TestAlarmOfANodeThatIsDownIsMarkedAsOld(t *testing.T) {
 
 func TestEndangeredQueuesKeepTheirTypes(t *testing.T) {
 	node := admin.NewHandlers(nil, []admin.Handler{
-		admin.HandleQuery(admin.CriticalQueues, func(context.Context, admin.None) (admin.Critical, error) {
-			return admin.Critical{Counted: true, Queues: make([]admin.QueueName, 2), Types: []string{"classic", "quorum"}}, nil
+		admin.HandleQuery(admin.CriticalQueues, func(context.Context, admin.None) (admin.CriticalReport, error) {
+			return admin.CriticalReport{Counted: true, Queues: make([]admin.QueueName, 2), Types: []string{"classic", "quorum"}}, nil
 		}),
 	})
-	v, err := Critical(t.Context(), node, admin.CriticalQueues)
-	if err != nil || v.Endangered[0].Type != "classic" || v.Endangered[1].Type != "rabbit_quorum_queue" {
+	v, err := CheckStop(t.Context(), node, admin.CriticalQueues)
+	if err != nil || v.CriticalQueues[0].Type != "classic" || v.CriticalQueues[1].Type != "rabbit_quorum_queue" {
 		t.Errorf("%+v, %v", v, err)
 	}
 }

@@ -19,10 +19,10 @@ var obstacles = map[clients.Obstacle]string{
 }
 
 // DescribePorts translates the readiness of a node's listeners for its report.
-func DescribePorts(prospects []clients.Prospect) (all []admin.Prospect) {
+func DescribePorts(prospects []clients.PortReadiness) (all []admin.PortReadiness) {
 	for _, p := range prospects {
-		all = append(all, admin.Prospect{
-			Protocol: p.Protocol, Port: p.Port, AMQP: p.AMQP, Partly: p.Partly,
+		all = append(all, admin.PortReadiness{
+			Protocol: p.Protocol, Port: p.Port, AMQP: p.AMQP, Partly: p.OtherVHostsServed,
 			Refusal: admin.Refusal{Kind: obstacles[p.Obstacle], Text: p.Text},
 		})
 	}
@@ -32,8 +32,8 @@ func DescribePorts(prospects []clients.Prospect) (all []admin.Prospect) {
 // RefusalsOfPorts returns the reasons why none of a node's ports would serve a new client, or nil if one would. It considers only AMQP
 // ports, unless no node of the cluster serves AMQP, because a fault of another protocol must not take a node out of service for AMQP
 // clients.
-func RefusalsOfPorts(ports []admin.Prospect, amqpInCluster bool) (all []admin.Refusal) {
-	onlyAMQP := amqpInCluster || slices.ContainsFunc(ports, func(p admin.Prospect) bool { return p.AMQP })
+func RefusalsOfPorts(ports []admin.PortReadiness, amqpInCluster bool) (all []admin.Refusal) {
+	onlyAMQP := amqpInCluster || slices.ContainsFunc(ports, func(p admin.PortReadiness) bool { return p.AMQP })
 	for _, p := range ports {
 		switch {
 		case onlyAMQP && !p.AMQP, p.Refusal.Kind == admin.RefusalClosed:
@@ -52,7 +52,7 @@ func RefusalsOfPorts(ports []admin.Prospect, amqpInCluster bool) (all []admin.Re
 }
 
 // RefusalOfNode is the refusal of a port as its node reports it when no other port serves clients either.
-func RefusalOfNode(p admin.Prospect) admin.Refusal {
+func RefusalOfNode(p admin.PortReadiness) admin.Refusal {
 	r := p.Refusal
 	if r.Kind == admin.RefusalCertificate {
 		r.Text = "it needs TLS at its port for " + p.Protocol + ", and " + r.Text

@@ -7,21 +7,21 @@ import (
 )
 
 func TestWhichPortsCountForTheNode(t *testing.T) {
-	refusing := func(kind string, amqp bool) admin.Prospect {
-		return admin.Prospect{AMQP: amqp, Refusal: admin.Refusal{Kind: kind}}
+	refusing := func(kind string, amqp bool) admin.PortReadiness {
+		return admin.PortReadiness{AMQP: amqp, Refusal: admin.Refusal{Kind: kind}}
 	}
-	amqp, other, full := admin.Prospect{AMQP: true}, admin.Prospect{}, refusing(admin.RefusalPortFull, false)
+	amqp, other, full := admin.PortReadiness{AMQP: true}, admin.PortReadiness{}, refusing(admin.RefusalPortFull, false)
 	for i, tc := range []struct {
-		ports         []admin.Prospect
+		ports         []admin.PortReadiness
 		amqpInCluster bool
 		want          string
 	}{
-		{[]admin.Prospect{amqp, full}, true, ""},
-		{[]admin.Prospect{other, full}, false, ""},
-		{[]admin.Prospect{full}, false, admin.RefusalPortFull},
-		{[]admin.Prospect{other}, true, admin.RefusalNoListener},
-		{[]admin.Prospect{refusing(admin.RefusalClosed, false)}, false, admin.RefusalNoListener},
-		{[]admin.Prospect{refusing(admin.RefusalCertificate, true), other}, false, admin.RefusalCertificate},
+		{[]admin.PortReadiness{amqp, full}, true, ""},
+		{[]admin.PortReadiness{other, full}, false, ""},
+		{[]admin.PortReadiness{full}, false, admin.RefusalPortFull},
+		{[]admin.PortReadiness{other}, true, admin.RefusalNoListener},
+		{[]admin.PortReadiness{refusing(admin.RefusalClosed, false)}, false, admin.RefusalNoListener},
+		{[]admin.PortReadiness{refusing(admin.RefusalCertificate, true), other}, false, admin.RefusalCertificate},
 	} {
 		var got string
 		for _, r := range RefusalsOfPorts(tc.ports, tc.amqpInCluster) {

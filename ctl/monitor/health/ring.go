@@ -5,17 +5,17 @@ import (
 	"warren/metadata/state"
 )
 
-// HeldUp says why a queue confirms nothing although the metadata lists it as running. It returns "" if no reason is known. known holds, by
+// ConfirmStallReason says why a queue confirms nothing although the metadata lists it as running. It returns "" if no reason is known. known holds, by
 // node, which peers that node cannot reach. A master needs a link to each of its mirrors, and each message goes round the ring from
 // neighbour to neighbour.
-func HeldUp(q *state.Queue, known map[string]admin.Knowledge) string {
+func ConfirmStallReason(q *state.Queue, known map[string]admin.ClusterVisibility) string {
 	if q.Status != state.QueueRunning {
 		return ""
 	}
 	if k := known[q.Master]; k.Stale {
 		return "its master's node " + q.Master + " is paused"
 	}
-	apart := func(a, b string) bool { return known[a].Misses(b) || known[b].Misses(a) }
+	apart := func(a, b string) bool { return known[a].IsUnreachable(b) || known[b].IsUnreachable(a) }
 	var first, previous string
 	for _, m := range q.Members {
 		switch {

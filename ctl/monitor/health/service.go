@@ -7,7 +7,7 @@ import (
 	"warren/ctl/admin"
 )
 
-// This file decides whether a node counts as in service. A refusal is one reason why a node turns clients away. Refusal.Trouble is true for
+// This file decides whether a node counts as in service. A refusal is one reason why a node turns clients away. Refusal.IsFault is true for
 // a fault, and false for a refusal that comes from the node's state or configuration, such as maintenance or a seal.
 
 // RefusalsOfState derives from a node's status why it turns clients away. It works with the status of any version of Warren.
@@ -26,36 +26,36 @@ func RefusalsOfState(s admin.NodeStatus) []admin.Refusal {
 	return []admin.Refusal{{Kind: admin.RefusalState, Text: "it is " + state}}
 }
 
-// VHostTrouble says why some virtual host cannot be used on a node, or returns "" if all can. As in RabbitMQ, virtual hosts count as
+// VHostProblem says why some virtual host cannot be used on a node, or returns "" if all can. As in RabbitMQ, virtual hosts count as
 // running on a node that an operator has taken out of service.
-func VHostTrouble(ctx context.Context, node admin.Node, s admin.NodeStatus) (string, error) {
+func VHostProblem(ctx context.Context, node admin.Node, s admin.NodeStatus) (string, error) {
 	if !s.Running {
 		return "the node is " + s.State, nil
 	}
 	all, err := admin.Refusals.All(ctx, node, admin.None{})
-	if i := slices.IndexFunc(all, admin.Refusal.Trouble); i >= 0 {
+	if i := slices.IndexFunc(all, admin.Refusal.IsFault); i >= 0 {
 		return "the node turns clients away: " + all[i].Text, err
 	}
 	return "", err
 }
 
-// SharedTrouble describes a node that turns some clients away, but stays in service because no other node does better.
-func SharedTrouble(s admin.Service) string {
+// SharedRefusalWarning describes a node that turns some clients away, but stays in service because no other node does better.
+func SharedRefusalWarning(s admin.ServiceStatus) string {
 	return "no other node serves clients better, but " + s.Refusals[0].Text
 }
 
-// Unfit says whether a node's reasons for turning clients away take it out of service, whatever the state of the other nodes. That holds
+// IsOutOfService says whether a node's reasons for turning clients away take it out of service, whatever the state of the other nodes. That holds
 // for a refusal that is no fault, since the node is then not meant to serve, and for RefusalDisk, since the node then stores nothing that
 // clients send.
-func Unfit(refusals []admin.Refusal) bool {
-	return slices.ContainsFunc(refusals, func(r admin.Refusal) bool { return !r.Trouble() || r.Kind == admin.RefusalDisk })
+func IsOutOfService(refusals []admin.Refusal) bool {
+	return slices.ContainsFunc(refusals, func(r admin.Refusal) bool { return !r.IsFault() || r.Kind == admin.RefusalDisk })
 }
 
 // ServesBetter says whether a node with the refusals in other serves clients better than a node with those in own: its refusals reach fewer
-// clients or, with the same reach, are a proper subset. The relation has no cycle, so at least one of the nodes that are not Unfit stays in
+// clients or, with the same reach, are a proper subset. The relation has no cycle, so at least one of the nodes that are not IsOutOfService stays in
 // service.
 func ServesBetter(other, own []admin.Refusal) bool {
-	if Unfit(other) {
+	if IsOutOfService(other) {
 		return false
 	}
 	if theirs, ours := worstReach(other), worstReach(own); theirs != ours {

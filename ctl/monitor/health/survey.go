@@ -15,15 +15,15 @@ type Survey struct {
 	Nodes []*state.Node
 	// Reports holds the reports of Self and of the members that Self reaches.
 	Reports map[string]admin.NodeReport
-	// Missed are the nodes from which Self has not heard for a long time.
-	Missed []string
+	// SilentNodes are the nodes from which Self has not heard for a long time.
+	SilentNodes []string
 }
 
 // Sections returns the sections of a report that the survey requests from a member.
 func (s Survey) Sections(n *state.Node) []admin.ReportSection {
 	all := []admin.ReportSection{admin.ReportRefusals, admin.ReportLogins, admin.ReportProtocols, admin.ReportPorts}
 	if n.Name != s.Self {
-		all = append(all, admin.ReportKnowledge)
+		all = append(all, admin.ReportVisibility)
 	}
 	if n.Status.Up() {
 		all = append(all, admin.ReportDisk, admin.ReportNewLinks)
@@ -31,22 +31,22 @@ func (s Survey) Sections(n *state.Node) []admin.ReportSection {
 	return all
 }
 
-// failedToReport says whether a peer that is up according to the metadata has failed to report on its links (ReportKnowledge) or its disk.
+// failedToReport says whether a peer that is up according to the metadata has failed to report on its links (ReportVisibility) or its disk.
 func (s Survey) failedToReport(n *state.Node) bool {
 	missing := s.Reports[n.Name].Missing()
 	return n.Name != s.Self && n.Status.Up() &&
-		(slices.Contains(missing, admin.ReportKnowledge) || slices.Contains(missing, admin.ReportDisk))
+		(slices.Contains(missing, admin.ReportVisibility) || slices.Contains(missing, admin.ReportDisk))
 }
 
 // serviceOf says whether a node is open for clients, whether it nevertheless turns new ones away (full), and which login services it cannot
-// use. A refusal that is a fault (Trouble) leaves the node open, because the node keeps serving the clients that it has. A node that has
+// use. A refusal that is a fault (IsFault) leaves the node open, because the node keeps serving the clients that it has. A node that has
 // not reported on its refusals or logins counts as closed.
 func serviceOf(r admin.NodeReport) (open, full bool, noLogins []string) {
-	if !r.Fine(admin.ReportRefusals) || slices.Contains(r.Missing(), admin.ReportLogins) {
+	if !r.HasResult(admin.ReportRefusals) || slices.Contains(r.Missing(), admin.ReportLogins) {
 		return false, false, nil
 	}
 	refusals := WithoutLogins(r.Refusals)
-	full = slices.ContainsFunc(refusals, admin.Refusal.Trouble)
+	full = slices.ContainsFunc(refusals, admin.Refusal.IsFault)
 	open = len(refusals) == 0 || full
 	for _, f := range r.LoginFaults {
 		if f.Refuses && open {
@@ -65,7 +65,7 @@ func WithoutLogins(all []admin.Refusal) []admin.Refusal {
 // protocolsOf says, for each protocol that a node is configured for, whether a new client would be served. It returns nil if the report
 // does not say.
 func protocolsOf(r admin.NodeReport) map[string]bool {
-	if !r.Fine(admin.ReportProtocols) {
+	if !r.HasResult(admin.ReportProtocols) {
 		return nil
 	}
 	served := map[string]bool{}
@@ -79,33 +79,33 @@ func protocolsOf(r admin.NodeReport) map[string]bool {
 }
 
 // cuts lists the pairs of running nodes whose direct link is broken, or that cannot open new connections to each other.
-func (s Survey) cuts() (cuts []forecast.Cut) {
+func (s Survey) cuts() (cuts []forecast.BrokenLink) {
 	for _, from := range s.Nodes {
 		r := s.Reports[from.Name]
 		for _, to := range s.Nodes {
 			switch {
 			case !from.Status.Up() || !to.Status.Up():
 			// From does not reach To at all, or only by a detour.
-			case r.Knowledge.Misses(to.Name),
+			case r.Knowledge.IsUnreachable(to.Name),
 				slices.ContainsFunc(r.LinkFaults, func(f admin.LinkFault) bool { return f.Node == to.Name && f.Via != "" }):
-				cuts = append(cuts, forecast.Cut{From: from.Name, To: to.Name})
+				cuts = append(cuts, forecast.BrokenLink{From: from.Name, To: to.Name})
 			// Any other fault leaves the existing link working, and prevents only new connections.
 			case slices.ContainsFunc(r.LinkFaults, func(f admin.LinkFault) bool { return f.Node == to.Name }):
-				cuts = append(cuts, forecast.Cut{From: from.Name, To: to.Name, OnlyNew: true})
+				cuts = append(cuts, forecast.BrokenLink{From: from.Name, To: to.Name, OnlyNew: true})
 			}
 		}
 	}
 	return cuts
 }
 
-// ownCuts lists the broken links from Self to those nodes in Missed that another node still reaches.
-func (s Survey) ownCuts() (cuts []forecast.Cut) {
-	for _, missed := range s.Missed {
+// ownCuts lists the broken links from Self to those nodes in SilentNodes that another node still reaches.
+func (s Survey) ownCuts() (cuts []forecast.BrokenLink) {
+	for _, missed := range s.SilentNodes {
 		if slices.ContainsFunc(s.Nodes, func(n *state.Node) bool {
 			r := s.Reports[n.Name]
-			return r.Fine(admin.ReportKnowledge) && r.Fine(admin.ReportDisk) && !r.Knowledge.Misses(missed)
+			return r.HasResult(admin.ReportVisibility) && r.HasResult(admin.ReportDisk) && !r.Knowledge.IsUnreachable(missed)
 		}) {
-			cuts = append(cuts, forecast.Cut{From: s.Self, To: missed})
+			cuts = append(cuts, forecast.BrokenLink{From: s.Self, To: missed})
 		}
 	}
 	return cuts
@@ -114,7 +114,7 @@ func (s Survey) ownCuts() (cuts []forecast.Cut) {
 // Unchecked lists the assumptions that a forecast cannot verify. They do not forbid a stop.
 func (s Survey) Unchecked() (all []string) {
 	// NoLogins has only open nodes, so equal lengths mean that every open node lacks a login service.
-	if c := s.Complete(forecast.Cluster{}); len(c.Open) > 0 && len(c.NoLogins) == len(c.Open) {
+	if c := s.Complete(forecast.Cluster{}); len(c.Serving) > 0 && len(c.NoLogins) == len(c.Serving) {
 		all = append(all, "whether the clients of a node that stops can log in again: "+
 			"no node that is in service can use all login services")
 	}
@@ -123,9 +123,9 @@ func (s Survey) Unchecked() (all []string) {
 
 // restartCosts describes, by kind of fault, what would happen at a node's next start. Each text follows the node's name.
 var restartCosts = map[string]string{
-	admin.TLSStopsStart: " would not start again with its files as they are now",
-	admin.TLSDistrusted: " would not be let back into the cluster with its certificate and cookie",
-	admin.TLSUnserving:  " would turn all clients away after its start",
+	admin.TLSStopsStart:      " would not start again with its files as they are now",
+	admin.TLSRejectedByPeers: " would not be let back into the cluster with its certificate and cookie",
+	admin.TLSRejectsClients:  " would turn all clients away after its start",
 }
 
 // RestartCosts returns a clause for each surveyed node that would not come back after a stop, and in unchecked a clause for each node for
@@ -133,7 +133,7 @@ var restartCosts = map[string]string{
 func (s Survey) RestartCosts() (costs, unchecked []string) {
 	for _, n := range s.Nodes {
 		r := s.Reports[n.Name]
-		if _, asked := r.Sections[admin.ReportRestart]; asked && !r.Fine(admin.ReportRestart) {
+		if _, asked := r.Sections[admin.ReportRestart]; asked && !r.HasResult(admin.ReportRestart) {
 			unchecked = append(unchecked, "whether "+n.Name+" would start again, which it did not say")
 		}
 		for _, f := range r.RestartFaults {
@@ -142,7 +142,7 @@ func (s Survey) RestartCosts() (costs, unchecked []string) {
 			if ok && !slices.Contains(costs, cost) {
 				costs = append(costs, cost)
 			}
-			if f.Kind == admin.TLSUnchecked || f.Kind == admin.TLSUntried {
+			if f.Kind == admin.TLSUnchecked || f.Kind == admin.TLSCheckPending {
 				unchecked = append(unchecked, f.Text)
 			}
 		}
@@ -152,7 +152,7 @@ func (s Survey) RestartCosts() (costs, unchecked []string) {
 
 // Complete adds the reports to c, which is Self's own view of the cluster. going names the nodes whose stop is to be forecast.
 func (s Survey) Complete(c forecast.Cluster, going ...string) forecast.Cluster {
-	c.Open, c.Closed, c.Full, c.Unwritable, c.Unasked = nil, nil, nil, nil, nil
+	c.Serving, c.Closed, c.Full, c.Unwritable, c.ProtocolsUnknown = nil, nil, nil, nil, nil
 	c.Protocols = map[string]map[string]bool{}
 	c.VotersKnownTo, c.NoLogins = map[string][]string{}, map[string][]string{}
 	for _, n := range s.Nodes {
@@ -164,11 +164,11 @@ func (s Survey) Complete(c forecast.Cluster, going ...string) forecast.Cluster {
 		r := s.Reports[n.Name]
 		c.Protocols[n.Name], c.VotersKnownTo[n.Name] = protocolsOf(r), r.Knowledge.Voters
 		open, full, noLogins := serviceOf(r)
-		listIf(open, &c.Open)
+		listIf(open, &c.Serving)
 		listIf(!open, &c.Closed)
 		listIf(full, &c.Full)
 		listIf(r.DiskFault != "", &c.Unwritable)
-		listIf(!r.Fine(admin.ReportProtocols), &c.Unasked)
+		listIf(!r.HasResult(admin.ReportProtocols), &c.ProtocolsUnknown)
 		listIf(s.failedToReport(n), &c.Silent)
 		if len(noLogins) > 0 {
 			c.NoLogins[n.Name] = noLogins
@@ -184,13 +184,13 @@ func (s Survey) withCuts(c forecast.Cluster, going []string) forecast.Cluster {
 	broken := map[string]int{}
 	for _, cut := range s.cuts() {
 		if !slices.Contains(gone, cut.From) && !slices.Contains(gone, cut.To) {
-			c.Cuts = append(c.Cuts, cut)
+			c.BrokenLinks = append(c.BrokenLinks, cut)
 			broken[cut.From]++
 			broken[cut.To]++
 		}
 	}
 	settled := func(node string) bool { return slices.Contains(c.Silent, node) || slices.Contains(going, node) }
-	for _, cut := range c.Cuts {
+	for _, cut := range c.BrokenLinks {
 		switch {
 		case settled(cut.From) || settled(cut.To):
 		case broken[cut.To] > broken[cut.From]:
@@ -199,6 +199,6 @@ func (s Survey) withCuts(c forecast.Cluster, going []string) forecast.Cluster {
 			c.Silent = append(c.Silent, cut.From)
 		}
 	}
-	c.Cuts = append(c.Cuts, s.ownCuts()...)
+	c.BrokenLinks = append(c.BrokenLinks, s.ownCuts()...)
 	return c
 }

@@ -16,9 +16,9 @@ func TestSurveyCountsOnNothingUnknown(t *testing.T) {
 		outcome admin.Outcome
 		want    string // silent, closed, and the number of assumptions
 	}{
-		{admin.ReportDisk, admin.Outcome{State: admin.OutcomeFine}, "[] [] 0"},
+		{admin.ReportDisk, admin.Outcome{State: admin.OutcomeCompleted}, "[] [] 0"},
 		{admin.ReportDisk, admin.Outcome{}, "[b] [] 0"},
-		{admin.ReportKnowledge, admin.Outcome{}, "[b] [] 0"},
+		{admin.ReportVisibility, admin.Outcome{}, "[b] [] 0"},
 		{admin.ReportRefusals, failed, "[] [b] 0"},
 		{admin.ReportLogins, admin.Outcome{}, "[] [b] 0"},
 		{admin.ReportLogins, older, "[] [] 0"},
@@ -28,7 +28,7 @@ func TestSurveyCountsOnNothingUnknown(t *testing.T) {
 		for _, name := range []string{"a", "b"} {
 			n, sections := &state.Node{Name: name, Status: state.NodeRunning}, map[admin.ReportSection]admin.Outcome{}
 			for _, section := range s.Sections(n) {
-				sections[section] = admin.Outcome{State: admin.OutcomeFine}
+				sections[section] = admin.Outcome{State: admin.OutcomeCompleted}
 			}
 			s.Nodes, s.Reports[name] = append(s.Nodes, n), admin.NodeReport{Sections: sections}
 		}

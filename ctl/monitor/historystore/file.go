@@ -35,8 +35,8 @@ type content struct {
 // storedPart holds the samples of one run of one node, in the form in which nodes exchange them: Offer describes the part, and News has its
 // samples.
 type storedPart struct {
-	Offer series.Offer  `msgpack:"offer"`
-	News  []series.News `msgpack:"news"`
+	Offer series.Offer       `msgpack:"offer"`
+	News  []series.LogUpdate `msgpack:"news"`
 }
 
 // ErrUnreadable says that a file is damaged, or was written by a later version. Only the history is lost with it.
@@ -45,7 +45,7 @@ var ErrUnreadable = errors.New("the file is damaged, or has a format that this v
 func fileIn(dataDir, name string) string { return filepath.Join(dataDir, datadir.History, name) }
 
 // Open creates the history's directory if needed, and loads the events and samples that Save and SaveLosses have stored there.
-func (p *Past) Open(files vfs.FS, dataDir string) error {
+func (p *Store) Open(files vfs.FS, dataDir string) error {
 	if err := files.MkdirAll(filepath.Join(dataDir, datadir.History)); err != nil {
 		return fmt.Errorf("create the directory of the history: %w", err)
 	}
@@ -59,7 +59,7 @@ func (p *Past) Open(files vfs.FS, dataDir string) error {
 }
 
 // read adds the content of a history file to p. A missing file is no error.
-func (p *Past) read(files vfs.FS, path string) error {
+func (p *Store) read(files vfs.FS, path string) error {
 	b, err := vfs.ReadFile(files, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -74,7 +74,7 @@ func (p *Past) read(files vfs.FS, path string) error {
 }
 
 // decode checks a file's version and checksum, and adds its events and samples to p.
-func (p *Past) decode(b []byte) error {
+func (p *Store) decode(b []byte) error {
 	end := len(b) - crc32.Size
 	var c content
 	if end < 1 || b[0] != format || crc32.ChecksumIEEE(b[:end]) != binary.BigEndian.Uint32(b[end:]) ||
@@ -93,10 +93,10 @@ func (p *Past) decode(b []byte) error {
 
 // Save stores all events and samples. It fails with fs.ErrNotExist if the data directory was emptied since Open, because the history then
 // belongs to a cluster that the node has left.
-func (p *Past) Save(files vfs.FS, dataDir string) error {
-	c := content{Events: p.Events.News(history.Cursor{}, math.MaxInt).Events}
+func (p *Store) Save(files vfs.FS, dataDir string) error {
+	c := content{Events: p.Events.EventsAfter(history.Cursor{}, math.MaxInt).Events}
 	for _, o := range p.Series.Offers(nil) {
-		if news, kept := p.Series.Page(series.PageQuery{Holding: o.Holding, Pages: 1}); kept {
+		if news, kept := p.Series.Page(series.PageQuery{PartCursor: o.PartCursor, Pages: 1}); kept {
 			c.Parts = append(c.Parts, storedPart{o, news})
 		}
 	}
@@ -104,8 +104,8 @@ func (p *Past) Save(files vfs.FS, dataDir string) error {
 }
 
 // SaveLosses stores only the events that report lost messages. It fails as Save does.
-func (p *Past) SaveLosses(files vfs.FS, dataDir string) error {
-	losses := p.Events.Read(history.Query{Kinds: []history.Kind{history.Loss}, Everywhere: true, Limit: MostEvents})
+func (p *Store) SaveLosses(files vfs.FS, dataDir string) error {
+	losses := p.Events.Read(history.Query{Kinds: []history.Kind{history.Loss}, Everywhere: true, Limit: MaxEvents})
 	return content{Events: losses}.write(files, fileIn(dataDir, lossesFile))
 }
 

@@ -16,21 +16,21 @@ import (
 
 var queue = series.Key{Kind: "queue", VHost: "/", Name: "caf\xe9"}
 
-func newPast(node string, began int64) *Past {
-	return New(node, time.Unix(began, 0), map[string]series.Kind{"queue": {Home: series.Moving, Levels: 1}})
+func newPast(node string, began int64) *Store {
+	return New(node, time.Unix(began, 0), map[string]series.Kind{"queue": {Scope: series.ScopeMovingNode, Gauges: 1}})
 }
 
-func recorded() *Past {
+func recorded() *Store {
 	p := newPast("a", 0)
 	p.Series.Add(5000, queue, []int64{7})
 	p.Series.EndRound(5000, []string{"a"}, true)
-	p.Events.Add(history.Event{Time: 5000, Kind: history.Alarm, Reason: history.Begins})
+	p.Events.Add(history.Event{Time: 5000, Kind: history.Alarm, Reason: history.ConditionBegan})
 	return p
 }
 
-func hasAll(p *Past) bool {
+func hasAll(p *Store) bool {
 	samples := p.Series.Read(series.Range{Now: 5000, Step: 5 * time.Second}, "queue", []series.Key{queue})
-	return len(samples) == 1 && samples[0].Figures[0] == 7 && p.Events.Lasts(history.Event{Kind: history.Alarm})
+	return len(samples) == 1 && samples[0].Figures[0] == 7 && p.Events.IsOngoing(history.Event{Kind: history.Alarm})
 }
 
 func TestThePastTravelsThroughAPeerAndItsDisk(t *testing.T) {

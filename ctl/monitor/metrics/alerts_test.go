@@ -35,7 +35,7 @@ func scrapeOf(self, path string, queues ...info.Queue) string {
 		}),
 	})
 	w := httptest.NewRecorder()
-	New(config.Default().Prometheus, n, About{Node: self}, slog.New(slog.DiscardHandler)).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+	New(config.Default().Prometheus, n, NodeInfo{Node: self}, slog.New(slog.DiscardHandler)).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 	return w.Body.String()
 }
 

@@ -13,7 +13,7 @@ const backlogFamily = "queue_metrics"
 // analysedQueue is a queue together with the analysis of why its messages wait.
 type analysedQueue struct {
 	*info.Queue
-	backlog admin.Backlog
+	backlog admin.BacklogDiagnosis
 }
 
 var (
@@ -24,7 +24,7 @@ var (
 	}
 	backlogAgeMetric = metric[analysedQueue]{
 		backlogFamily, "queue_backlog_age_seconds", "Age of a backlog that is neither intended nor shrinking; without labels, the greatest",
-		func(q *analysedQueue) float64 { return oneIf(q.backlog.Trouble) * float64(q.backlog.Waiting) },
+		func(q *analysedQueue) float64 { return oneIf(q.backlog.NeedsAttention) * float64(q.backlog.Waiting) },
 	}
 )
 

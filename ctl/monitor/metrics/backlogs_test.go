@@ -23,7 +23,7 @@ func (n clogged) Call(ctx context.Context, request string, args any, row func(an
 			answer = a
 		case info.Queue:
 			a.Messages, a.MessagesReady, a.OldestAge = 2, 1, 1200
-			a.Work = &info.Work{Now: 1200_000, Usual: 40, Quiet: []info.Holder{{Messages: 1}}}
+			a.ConsumerProgress = &info.ConsumerProgress{Now: 1200_000, Usual: 40, Quiet: []info.UnackedConsumer{{Messages: 1}}}
 			answer = a
 		}
 		return row(answer)
@@ -33,7 +33,7 @@ func (n clogged) Call(ctx context.Context, request string, args any, row func(an
 func TestBacklogsAndQuotasAreAtBothPaths(t *testing.T) {
 	for _, path := range []string{"/metrics", "/metrics/per-object"} {
 		w := httptest.NewRecorder()
-		New(config.Default().Prometheus, clogged{node()}, About{}, slog.New(slog.DiscardHandler)).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+		New(config.Default().Prometheus, clogged{node()}, NodeInfo{}, slog.New(slog.DiscardHandler)).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 		for name, value := range map[string]string{
 			"queue_consumers_stuck": "[1-9]", "queue_backlog_age_seconds": "1200",
 			"vhost_quota_bytes": "8", "vhost_quota_used_bytes": "9", "vhost_quota_blocked": "1",

@@ -40,7 +40,7 @@ func (c *collector) sendBridges() {
 		c.sendAs("warren_bridge_messages_total", "Messages that the shovel or federation link has moved on this node", float64(l.moved), l.labels)
 	}
 	c.sendUnknownBridges()
-	adoptions, _ := admin.AdoptionsSeen.All(c.ctx, c.node, admin.None{})
+	adoptions, _ := admin.ListLocalAdoptions.All(c.ctx, c.node, admin.None{})
 	for _, seen := range adoptions {
 		a, vhost := seen.Adoption, label("vhost", seen.Adoption.VHost)
 		c.sendAs("warren_adoption_refusing_clients", "1 if this node cannot pass clients through to the old cluster", oneIf(seen.Refusing), vhost)
@@ -74,7 +74,7 @@ func (c *collector) sendRunning(value float64, l labels) {
 // sendUnknownBridges sends NaN for the shovels and federation links of other nodes while this node has no majority. It may be the last node
 // that is scraped, and their series would otherwise vanish.
 func (c *collector) sendUnknownBridges() {
-	if k, err := admin.Freshness.Ask(c.ctx, c.node, admin.None{}); err != nil || !k.Stale {
+	if k, err := admin.GetClusterVisibility.Ask(c.ctx, c.node, admin.None{}); err != nil || !k.Stale {
 		return
 	}
 	shovels, _ := admin.DefinedShovels.All(c.ctx, c.node, admin.None{})

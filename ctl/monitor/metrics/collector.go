@@ -33,7 +33,7 @@ type collector struct {
 	selection
 	ctx   context.Context
 	node  admin.Node
-	about About
+	about NodeInfo
 	found families
 	sizes *info.Sizes // histogram of message sizes; nil if not requested
 
@@ -54,7 +54,7 @@ func (c *collector) collect() error {
 	if f.NodeStatus, err = admin.Status.Ask(c.ctx, c.node, admin.None{}); err != nil {
 		return err
 	}
-	if f.prospects, err = admin.Prospects.All(c.ctx, c.node, admin.None{}); err != nil {
+	if f.prospects, err = admin.ListPortReadiness.All(c.ctx, c.node, admin.None{}); err != nil {
 		return err
 	}
 	if f.refusals, err = admin.Refusals.All(c.ctx, c.node, admin.None{}); err != nil {

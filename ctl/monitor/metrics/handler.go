@@ -21,26 +21,26 @@ const (
 	requestsGuaranteed = 2 // for each client address, however many requests other addresses make
 )
 
-// About describes the node whose metrics are served.
-type About struct {
+// NodeInfo describes the node whose metrics are served.
+type NodeInfo struct {
 	Node           string
 	Version        string // of RabbitMQ, as clients are told
 	ProductVersion string
-	// Answers is the node's memory pool for large responses. It may be nil.
-	Answers *memory.Pool
+	// ResponsePool is the node's memory pool for large responses. It may be nil.
+	ResponsePool *memory.Pool
 }
 
 type handler struct {
 	cfg     config.Prometheus
 	node    admin.Node
-	about   About
+	about   NodeInfo
 	log     *slog.Logger
 	running *connlimit.Shares
 }
 
 // New returns the HTTP handler for a node's metrics. The configured path serves sums, its subpath /per-object serves a series for each
 // object, and /detailed serves the families that the request names.
-func New(cfg config.Prometheus, node admin.Node, about About, log *slog.Logger) http.Handler {
+func New(cfg config.Prometheus, node admin.Node, about NodeInfo, log *slog.Logger) http.Handler {
 	h := &handler{cfg: cfg, node: node, about: about, log: log}
 	h.running = &connlimit.Shares{Total: requestsAtOnce, PerUser: requestsAtOnce, Guaranteed: requestsGuaranteed}
 	mux := http.NewServeMux()
@@ -74,7 +74,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, s selection) {
 	}
 	defer release()
 	c := &collector{selection: s, ctx: ctx, node: h.node, about: h.about, found: families{}}
-	c.listing = memory.Listing{Pool: h.about.Answers, Who: "metrics"}
+	c.listing = memory.Listing{Pool: h.about.ResponsePool, Requester: "metrics"}
 	defer c.listing.Release()
 	if err := c.collect(); err != nil {
 		h.log.Warn("could not collect metrics", "error", err)
@@ -100,5 +100,5 @@ func (h *handler) mayRead(ctx context.Context, r *http.Request) bool {
 		return false
 	}
 	user, err := admin.LogIn.Ask(ctx, h.node, admin.Login{Name: name, Password: password, Address: host})
-	return err == nil && rights.Monitoring.In(user.Tags)
+	return err == nil && rights.Monitoring.GrantedBy(user.Tags)
 }

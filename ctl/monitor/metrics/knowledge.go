@@ -19,8 +19,8 @@ var contactMetrics = []metric[figures]{
 			return f.cluster.Knowledge.Age.Seconds()
 		}},
 	{"warren", "refusing_clients", "1 if the node is in service and turns new clients away all the same", func(f *figures) float64 {
-		atPort := slices.ContainsFunc(f.prospects, func(p admin.Prospect) bool { return !p.Serves() })
-		return oneIf(atPort || slices.ContainsFunc(f.refusals, func(r admin.Refusal) bool { return r.Trouble() && r.VHost == "" }))
+		atPort := slices.ContainsFunc(f.prospects, func(p admin.PortReadiness) bool { return !p.Serves() })
+		return oneIf(atPort || slices.ContainsFunc(f.refusals, func(r admin.Refusal) bool { return r.IsFault() && r.VHost == "" }))
 	}},
 	{"warren", "cluster_nodes", "Members of the cluster", func(f *figures) float64 { return float64(len(f.cluster.Nodes)) }},
 	{"warren", "cluster_nodes_configured", "Nodes that this node's configuration lists; 0 if it lists none",

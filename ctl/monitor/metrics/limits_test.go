@@ -21,7 +21,7 @@ func TestScrapesAreLimited(t *testing.T) {
 			<-ctx.Done()
 			return admin.NodeActivity{}, ctx.Err()
 		})})
-		h, began := New(config.Default().Prometheus, hanging, About{}, slog.New(slog.DiscardHandler)), time.Now()
+		h, began := New(config.Default().Prometheus, hanging, NodeInfo{}, slog.New(slog.DiscardHandler)), time.Now()
 		var running sync.WaitGroup
 		for _, client := range []struct {
 			address string

@@ -20,10 +20,10 @@ import (
 
 // node answers with fixed facts. It knows the users "monitor" and "other", whose passwords are their names.
 func node() admin.Node {
-	counts := make([]uint64, info.Deeds)
+	counts := make([]uint64, info.NumOperations)
 	counts[info.Published], counts[info.Dropped], counts[info.Acked], counts[info.Enqueued] = 10, 3, 4, 7
 	messages := info.Messages{Counts: counts}
-	churn := make([]uint64, info.Deeds)
+	churn := make([]uint64, info.NumOperations)
 	churn[info.ConnectionCreated] = 9
 	clients := admin.NodeClients{
 		Connections: []info.Connection{{PID: info.PID{Node: "n", ID: 1}, Received: 100}, {PID: info.PID{Node: "n", ID: 2}, Received: 11}},
@@ -45,10 +45,10 @@ func node() admin.Node {
 			}, nil
 		}),
 		admin.HandleQuery(admin.Status, func(context.Context, admin.None) (admin.NodeStatus, error) {
-			return admin.NodeStatus{DiskFilling: &admin.DiskFilling{}, Name: "n", Connections: 2, AlarmResources: []string{"memory"},
+			return admin.NodeStatus{DiskFilling: &admin.DiskForecast{}, Name: "n", Connections: 2, AlarmResources: []string{"memory"},
 				MemoryPlan: &admin.MemoryPlan{Pools: []admin.MemoryPool{{Name: "incoming", Used: 1, Limit: 2}}}}, nil
 		}),
-		admin.HandleList(admin.Prospects, func(context.Context, admin.None) ([]admin.Prospect, error) { return nil, nil }),
+		admin.HandleList(admin.ListPortReadiness, func(context.Context, admin.None) ([]admin.PortReadiness, error) { return nil, nil }),
 		admin.HandleList(admin.Refusals, func(context.Context, admin.None) ([]admin.Refusal, error) { return nil, nil }),
 		admin.HandleList(admin.LoginFaults, func(context.Context, admin.None) ([]admin.LoginFault, error) { return make([]admin.LoginFault, 1), nil }),
 		admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (admin.Cluster, error) {
@@ -60,16 +60,16 @@ func node() admin.Node {
 		admin.HandleList(admin.ShovelsOfNode, func(context.Context, admin.None) ([]info.Shovel, error) {
 			return []info.Shovel{{Name: "s", VHost: "v", State: "blocked", Messages: 8}}, nil
 		}),
-		admin.HandleList(admin.AdoptionsSeen, func(context.Context, admin.None) ([]admin.SeenAdoption, error) {
-			return []admin.SeenAdoption{{Adoption: info.Adoption{VHost: "v", Phase: "copying", Left: 9}, Mover: true}}, nil
+		admin.HandleList(admin.ListLocalAdoptions, func(context.Context, admin.None) ([]admin.LocalAdoptionStatus, error) {
+			return []admin.LocalAdoptionStatus{{Adoption: info.Adoption{VHost: "v", Phase: "copying", Left: 9}, Mover: true}}, nil
 		}),
 		admin.HandleList(admin.Certificates, func(context.Context, admin.None) ([]admin.Certificate, error) {
 			return []admin.Certificate{{File: "chain", NotAfter: time.Unix(9, 0)}, {File: "chain", NotAfter: time.Unix(5, 0)}}, nil
 		}),
-		admin.HandleList(admin.ListExchanges, func(context.Context, admin.Named) ([]info.Exchange, error) {
+		admin.HandleList(admin.ListExchanges, func(context.Context, admin.ObjectName) ([]info.Exchange, error) {
 			return []info.Exchange{{Name: "x", Type: "topic"}}, nil
 		}),
-		admin.HandleList(admin.ListBindings, func(context.Context, admin.Named) ([]info.Binding, error) {
+		admin.HandleList(admin.ListBindings, func(context.Context, admin.ObjectName) ([]info.Binding, error) {
 			return []info.Binding{{Source: "x"}, {Source: "x"}, {}}, nil
 		}),
 		admin.HandleList(admin.Logins, func(context.Context, admin.Switch) ([]admin.LoginCount, error) {
@@ -109,7 +109,7 @@ func get(t *testing.T, change func(*config.Prometheus), path, user string) (int,
 		r.SetBasicAuth(user, user)
 	}
 	w := httptest.NewRecorder()
-	New(cfg, node(), About{Node: "n", Version: "3.13.7", ProductVersion: "1"}, slog.New(slog.DiscardHandler)).ServeHTTP(w, r)
+	New(cfg, node(), NodeInfo{Node: "n", Version: "3.13.7", ProductVersion: "1"}, slog.New(slog.DiscardHandler)).ServeHTTP(w, r)
 	return w.Code, w.Body.String()
 }
 
@@ -187,7 +187,7 @@ func TestNothingToCount(t *testing.T) {
 			admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) { return nil, nil }),
 		})
 		var log strings.Builder
-		New(config.Default().Prometheus, empty, About{Node: "n"}, slog.New(slog.NewTextHandler(&log, nil))).ServeHTTP(w, r)
+		New(config.Default().Prometheus, empty, NodeInfo{Node: "n"}, slog.New(slog.NewTextHandler(&log, nil))).ServeHTTP(w, r)
 		if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "\nrabbitmq_identity_info{") || log.Len() > 0 {
 			t.Errorf("%s: %d %s%s", path, w.Code, w.Body, log.String())
 		}
@@ -223,7 +223,7 @@ func TestAuthentication(t *testing.T) {
 // What packaging/prometheus asks for exists.
 func TestPackagedRulesFindTheirMetrics(t *testing.T) {
 	w := httptest.NewRecorder()
-	New(config.Default().Prometheus, everything{node()}, About{}, slog.New(slog.DiscardHandler)).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	New(config.Default().Prometheus, everything{node()}, NodeInfo{}, slog.New(slog.DiscardHandler)).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	text := w.Body.String()
 	files, err := filepath.Glob("../../../packaging/prometheus/*")
 	if err != nil || len(files) != 2 {
@@ -249,7 +249,7 @@ func TestPackagedRulesFindTheirMetrics(t *testing.T) {
 // withoutFaults answers for a node at whose ports, login services and certificates there is nothing to report.
 func withoutFaults() []admin.Handler {
 	return []admin.Handler{
-		noRows(admin.Prospects), noRows(admin.Refusals), noRows(admin.LoginFaults), noRows(admin.Certificates),
+		noRows(admin.ListPortReadiness), noRows(admin.Refusals), noRows(admin.LoginFaults), noRows(admin.Certificates),
 	}
 }
 

@@ -25,7 +25,7 @@ var mqttMetrics = []metric[figures]{
 func (f figures) servesMQTT() bool {
 	return slices.Contains(f.Plugins, info.PluginMQTT) || f.MQTT.SessionQueues > 0 ||
 		slices.ContainsFunc(f.Protocols, func(p info.ProtocolTraffic) bool {
-			return slices.Index(info.GlobalLabels(), p.Protocol) > 0 && p.Messages.Some() // the first label is AMQP's, and all others are MQTT's
+			return slices.Index(info.GlobalLabels(), p.Protocol) > 0 && p.Messages.Any() // the first label is AMQP's, and all others are MQTT's
 		})
 }
 

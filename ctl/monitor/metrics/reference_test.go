@@ -60,7 +60,7 @@ type described struct {
 func scrape(t *testing.T, path string) map[string]*described {
 	t.Helper()
 	w := httptest.NewRecorder()
-	New(config.Default().Prometheus, everything{node()}, About{}, slog.New(slog.DiscardHandler)).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+	New(config.Default().Prometheus, everything{node()}, NodeInfo{}, slog.New(slog.DiscardHandler)).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 	all, labelName := map[string]*described{}, regexp.MustCompile(`[{,](\w+)="`)
 	var last *described
 	for line := range strings.Lines(w.Body.String()) {

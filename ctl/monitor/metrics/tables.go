@@ -24,7 +24,7 @@ type figures struct {
 	clients   clientCounts
 	cluster   admin.Cluster
 	refusals  []admin.Refusal
-	prospects []admin.Prospect
+	prospects []admin.PortReadiness
 }
 
 // oneIf returns 1 for true and 0 for false.

@@ -38,11 +38,11 @@ func (c *collector) sendExchangesOf(vhost string) error {
 	bindings := map[string]float64{}
 	if c.wants("exchange_bindings") {
 		count := func(b info.Binding) error { bindings[b.Source]++; return nil }
-		if err := admin.ListBindings.Each(c.ctx, c.node, admin.Named{VHost: vhost}, count); err != nil {
+		if err := admin.ListBindings.Each(c.ctx, c.node, admin.ObjectName{VHost: vhost}, count); err != nil {
 			return err
 		}
 	}
-	return admin.ListExchanges.Each(c.ctx, c.node, admin.Named{VHost: vhost}, func(x info.Exchange) error {
+	return admin.ListExchanges.Each(c.ctx, c.node, admin.ObjectName{VHost: vhost}, func(x info.Exchange) error {
 		named := label("exchange", x.Name, "type", x.Type, "vhost", vhost)
 		if x.Name != "" && !x.Internal && c.wants("exchange_names") {
 			c.sendAs("rabbitmq_cluster_exchange_name", "1 for each exchange", 1, named)

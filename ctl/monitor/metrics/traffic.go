@@ -6,46 +6,46 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// operationCounter defines a counter of message operations, such as publishes or deliveries. An info.Deed is one kind of operation, and the
+// operationCounter defines a counter of message operations, such as publishes or deliveries. An info.Operation is one kind of operation, and the
 // counter's value is the sum over the kinds in the field of.
 type operationCounter struct {
 	name, help string
-	of         []info.Deed
+	of         []info.Operation
 }
 
 // published and consumed are counted for the whole node, by protocol and by type of queue.
 var (
 	published = []operationCounter{
-		{"received_total", "Messages published", []info.Deed{info.Published}},
-		{"received_confirm_total", "Messages published by clients that wait for confirms", []info.Deed{info.ToConfirm}},
-		{"routed_total", routedHelp, []info.Deed{info.Enqueued}},
-		{"confirmed_total", "Messages confirmed", []info.Deed{info.Confirmed}},
-		{"unroutable_dropped_total", "Unroutable messages", []info.Deed{info.Dropped}},
-		{"unroutable_returned_total", "Unroutable messages, returned to their publishers", []info.Deed{info.Returned}},
+		{"received_total", "Messages published", []info.Operation{info.Published}},
+		{"received_confirm_total", "Messages published by clients that wait for confirms", []info.Operation{info.ToConfirm}},
+		{"routed_total", routedHelp, []info.Operation{info.Enqueued}},
+		{"confirmed_total", "Messages confirmed", []info.Operation{info.Confirmed}},
+		{"unroutable_dropped_total", "Unroutable messages", []info.Operation{info.Dropped}},
+		{"unroutable_returned_total", "Unroutable messages, returned to their publishers", []info.Operation{info.Returned}},
 	}
 	consumed = []operationCounter{
-		{"acknowledged_total", "Messages acknowledged", []info.Deed{info.Acked}},
-		{"delivered_total", "Messages delivered", []info.Deed{info.Delivered, info.DeliveredNoAck, info.Got, info.GotNoAck}},
-		{"delivered_consume_auto_ack_total", "Messages delivered to consumers that do not acknowledge", []info.Deed{info.DeliveredNoAck}},
-		{"delivered_consume_manual_ack_total", "Messages delivered to consumers that acknowledge", []info.Deed{info.Delivered}},
-		{"delivered_get_auto_ack_total", "Messages fetched without acknowledgement", []info.Deed{info.GotNoAck}},
-		{"delivered_get_manual_ack_total", "Messages fetched with acknowledgement", []info.Deed{info.Got}},
-		{"get_empty_total", "Attempts to get a message from an empty queue", []info.Deed{info.GotNothing}},
-		{"redelivered_total", "Messages delivered again", []info.Deed{info.Redelivered}},
+		{"acknowledged_total", "Messages acknowledged", []info.Operation{info.Acked}},
+		{"delivered_total", "Messages delivered", []info.Operation{info.Delivered, info.DeliveredNoAck, info.GetOK, info.GetNoAck}},
+		{"delivered_consume_auto_ack_total", "Messages delivered to consumers that do not acknowledge", []info.Operation{info.DeliveredNoAck}},
+		{"delivered_consume_manual_ack_total", "Messages delivered to consumers that acknowledge", []info.Operation{info.Delivered}},
+		{"delivered_get_auto_ack_total", "Messages fetched without acknowledgement", []info.Operation{info.GetNoAck}},
+		{"delivered_get_manual_ack_total", "Messages fetched with acknowledgement", []info.Operation{info.GetOK}},
+		{"get_empty_total", "Attempts to get a message from an empty queue", []info.Operation{info.GetEmpty}},
+		{"redelivered_total", "Messages delivered again", []info.Operation{info.Redelivered}},
 	}
 	// vhostCounters are counted by virtual host, as RabbitMQ's plugin counts them by channel.
 	vhostCounters = []operationCounter{
-		{"channel_messages_published_total", "Messages published", []info.Deed{info.Published}},
-		{"channel_messages_confirmed_total", "Messages confirmed", []info.Deed{info.Confirmed}},
-		{"channel_messages_unroutable_returned_total", "Unroutable messages, returned to their publishers", []info.Deed{info.Returned}},
-		{"channel_messages_unroutable_dropped_total", "Unroutable messages", []info.Deed{info.Dropped}},
-		{"channel_get_ack_total", "Messages fetched with acknowledgement", []info.Deed{info.Got}},
-		{"channel_get_total", "Messages fetched without acknowledgement", []info.Deed{info.GotNoAck}},
-		{"channel_get_empty_total", "Attempts to get a message from an empty queue", []info.Deed{info.GotNothing}},
-		{"channel_messages_delivered_total", "Messages delivered to consumers that do not acknowledge", []info.Deed{info.DeliveredNoAck}},
-		{"channel_messages_delivered_ack_total", "Messages delivered to consumers that acknowledge", []info.Deed{info.Delivered}},
-		{"channel_messages_redelivered_total", "Messages delivered again", []info.Deed{info.Redelivered}},
-		{"channel_messages_acked_total", "Messages acknowledged", []info.Deed{info.Acked}},
+		{"channel_messages_published_total", "Messages published", []info.Operation{info.Published}},
+		{"channel_messages_confirmed_total", "Messages confirmed", []info.Operation{info.Confirmed}},
+		{"channel_messages_unroutable_returned_total", "Unroutable messages, returned to their publishers", []info.Operation{info.Returned}},
+		{"channel_messages_unroutable_dropped_total", "Unroutable messages", []info.Operation{info.Dropped}},
+		{"channel_get_ack_total", "Messages fetched with acknowledgement", []info.Operation{info.GetOK}},
+		{"channel_get_total", "Messages fetched without acknowledgement", []info.Operation{info.GetNoAck}},
+		{"channel_get_empty_total", "Attempts to get a message from an empty queue", []info.Operation{info.GetEmpty}},
+		{"channel_messages_delivered_total", "Messages delivered to consumers that do not acknowledge", []info.Operation{info.DeliveredNoAck}},
+		{"channel_messages_delivered_ack_total", "Messages delivered to consumers that acknowledge", []info.Operation{info.Delivered}},
+		{"channel_messages_redelivered_total", "Messages delivered again", []info.Operation{info.Redelivered}},
+		{"channel_messages_acked_total", "Messages acknowledged", []info.Operation{info.Acked}},
 	}
 	// publishing is how many leading entries of vhostCounters belong to the family channel_exchange_metrics. The rest belong to
 	// channel_queue_metrics.
@@ -117,12 +117,12 @@ func (c *collector) sendGlobalOf(f *figures, name string) {
 func (c *collector) sendProtocols(f figures) {
 	connections := f.clients.connections
 	for _, p := range f.Protocols {
-		protocol, count := label("protocol", p.Protocol), func(of ...info.Deed) float64 { return float64(p.Messages.Count(of...)) }
+		protocol, count := label("protocol", p.Protocol), func(of ...info.Operation) float64 { return float64(p.Messages.Count(of...)) }
 		c.sendAs("warren_protocol_connections", "Connections of clients of the protocol", connections[p.Protocol], protocol)
 		c.sendAs("warren_protocol_messages_received_total", "Messages that clients of the protocol have published",
 			count(info.Published), protocol)
 		c.sendAs("warren_protocol_messages_delivered_total", "Messages delivered to clients of the protocol",
-			count(info.Delivered, info.DeliveredNoAck, info.Got, info.GotNoAck), protocol)
+			count(info.Delivered, info.DeliveredNoAck, info.GetOK, info.GetNoAck), protocol)
 	}
 }
 
@@ -139,7 +139,7 @@ func (c *collector) traffic(traffic []info.Traffic) {
 	add("channel_exchange_metrics", vhostCounters[:publishing]...)
 	if !c.perObject { // otherwise they are sent by queue
 		add("channel_queue_metrics", vhostCounters[publishing:]...)
-		add("channel_queue_exchange_metrics", operationCounter{"queue_messages_published_total", routedHelp, []info.Deed{info.Enqueued}})
+		add("channel_queue_exchange_metrics", operationCounter{"queue_messages_published_total", routedHelp, []info.Operation{info.Enqueued}})
 	}
 	// The list has entries for exchanges too. Only those for whole virtual hosts are sent.
 	vhosts := slices.DeleteFunc(slices.Clone(traffic), func(t info.Traffic) bool { return t.OfExchange })

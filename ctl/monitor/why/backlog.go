@@ -17,8 +17,8 @@ import (
 // The thresholds of docs/reference/rules/backlogs.md.
 const (
 	leastGraceMillis  = 60_000 // the shortest grace period, and the age at which several causes become trouble
-	usualHoldFactor   = 10     // the grace period is at least this multiple of Work.Usual
-	longestHoldFactor = 2      // and at least this multiple of Work.Longest
+	usualHoldFactor   = 10     // the grace period is at least this multiple of ConsumerProgress.Usual
+	longestHoldFactor = 2      // and at least this multiple of ConsumerProgress.Longest
 	leastRepeats      = 3      // requeues or failed retries from which messages count as returning
 	// leastGrowth is by how many messages a queue must grow before consumers that have never finished a message count as stuck, and not as
 	// busy with a long first task.
@@ -31,8 +31,8 @@ const (
 	restartMillis = 600_000
 )
 
-// Queue holds the facts from which Backlog explains a queue's backlog. Most come from Figures.Work, the master's summary of its consumers'
-// progress. Each method that returns an *admin.Backlog tests one possible cause, and returns nil if that cause does not apply.
+// Queue holds the facts from which Backlog explains a queue's backlog. Most come from Figures.ConsumerProgress, the master's summary of its consumers'
+// progress. Each method that returns an *admin.BacklogDiagnosis tests one possible cause, and returns nil if that cause does not apply.
 type Queue struct {
 	Name           string
 	Stream, Paused bool
@@ -53,9 +53,9 @@ type Client struct {
 // Clients looks up the connection of a channel. It returns the zero Client if the channel is unknown.
 type Clients func(channel info.PID) Client
 
-// Backlog explains why messages wait in a queue. It returns nil if none waits, or if the master does not answer. A consumer whose
+// BacklogDiagnosis explains why messages wait in a queue. It returns nil if none waits, or if the master does not answer. A consumer whose
 // connection has no name is called by its tag.
-func Backlog(q Queue, clients Clients) *admin.Backlog {
+func Backlog(q Queue, clients Clients) *admin.BacklogDiagnosis {
 	switch {
 	case q.Paused && !q.Known:
 		return verdict(admin.BacklogPaused, false, "An operator has paused the queue.")
@@ -67,7 +67,7 @@ func Backlog(q Queue, clients Clients) *admin.Backlog {
 		return verdict(admin.BacklogIntended, false, "A stream keeps its messages after they are read, until its retention ends.")
 	case state.IsHoldingQueue(q.Name):
 		return verdict(admin.BacklogIntended, false, "The broker keeps %s here for its own use.", counted(q.Messages, "message"))
-	case q.Work == nil:
+	case q.ConsumerProgress == nil:
 		return verdict(admin.BacklogUnknown, false, "Its master cannot tell yet how the consumers get on.")
 	}
 	b := cmp.Or(q.stuck(clients), q.returning(), q.unconsumed(), q.retrying(), q.trend(clients), q.poisoned(), q.lingering(clients))
@@ -77,19 +77,19 @@ func Backlog(q Queue, clients Clients) *admin.Backlog {
 	b.Waiting = q.waitedMillis() / 1000
 	// MQTT devices may sleep, and shovels and federation links have their own findings
 	if state.IsSessionQueue(q.Name) || state.IsBuffer(q.Name) {
-		b.Trouble, b.Stuck = false, 0
+		b.NeedsAttention, b.Stuck = false, 0
 	}
 	return b
 }
 
 // NamePoison adds to the explanation b of a queue's backlog which message keeps coming back, and the command that parks it. It does nothing
 // for another cause. cluster is the cluster's ID, and node the node that the command asks.
-func NamePoison(b *admin.Backlog, q *state.Queue, f info.Figures, cluster, node string) {
+func NamePoison(b *admin.BacklogDiagnosis, q *state.Queue, f info.Figures, cluster, node string) {
 	facts := QueueOf(q, f)
-	if b == nil || b.Cause != admin.BacklogReturning || f.Work.PoisonSeq == 0 || facts.poisoned() == nil {
+	if b == nil || b.Cause != admin.BacklogReturning || f.ConsumerProgress.PoisonSeq == 0 || facts.poisoned() == nil {
 		return
 	}
-	b.Message = selection.ID{Queue: q.ID + selection.Mark(cluster), Epoch: f.Work.PoisonEpoch, Seq: f.Work.PoisonSeq}.String()
+	b.Message = selection.ID{Queue: q.ID + selection.ClusterTag(cluster), Epoch: f.ConsumerProgress.PoisonEpoch, Seq: f.ConsumerProgress.PoisonSeq}.String()
 	b.Text += fmt.Sprintf(" The oldest of them has the id %s.", b.Message)
 	b.Park = fmt.Sprintf("warren messages park -n %s -p %s --id %s --yes ", Quote(node), Quote(q.Vhost), b.Message)
 	if strings.HasPrefix(q.Name, "-") {
@@ -99,23 +99,23 @@ func NamePoison(b *admin.Backlog, q *state.Queue, f info.Figures, cluster, node 
 }
 
 // verdict builds a diagnosis. trouble says that an operator should look at the backlog.
-func verdict(cause string, trouble bool, format string, args ...any) *admin.Backlog {
-	return &admin.Backlog{Cause: cause, Trouble: trouble, Text: fmt.Sprintf(format, args...)}
+func verdict(cause string, trouble bool, format string, args ...any) *admin.BacklogDiagnosis {
+	return &admin.BacklogDiagnosis{Cause: cause, NeedsAttention: trouble, Text: fmt.Sprintf(format, args...)}
 }
 
 // gracePeriod is for how many milliseconds a consumer of this queue may settle nothing before it counts as stuck.
 func (q *Queue) gracePeriod() int64 {
 	// Usual and Longest are the usual and the longest time for which a consumer has held a message.
-	return max(leastGraceMillis, usualHoldFactor*q.Work.Usual, longestHoldFactor*q.Work.Longest)
+	return max(leastGraceMillis, usualHoldFactor*q.ConsumerProgress.Usual, longestHoldFactor*q.ConsumerProgress.Longest)
 }
 
 // hoarder returns the consumer that holds the backlog as unacknowledged messages, as happens without a prefetch limit. It returns nil if
 // there is none.
-func (q *Queue) hoarder() *info.Holder {
+func (q *Queue) hoarder() *info.UnackedConsumer {
 	// Fullest is the consumer with the most unacknowledged messages, and Reached is when the messages that it now works on were delivered.
-	// A consumer with a prefetch limit is assumed to process up to info.Hoard messages at once.
-	h := q.Work.Fullest
-	if h == nil || h.Messages <= info.Hoard && h.Prefetch > 0 || q.Work.Now.Sub(h.Reached) < hoardMillis {
+	// A consumer with a prefetch limit is assumed to process up to info.MaxAssumedInProgress messages at once.
+	h := q.ConsumerProgress.Fullest
+	if h == nil || h.Messages <= info.MaxAssumedInProgress && h.Prefetch > 0 || q.ConsumerProgress.Now.Sub(h.Reached) < hoardMillis {
 		return nil
 	}
 	return h
@@ -125,11 +125,11 @@ func (q *Queue) hoarder() *info.Holder {
 // an upper bound, since that message may have waited for a retry.
 func (q *Queue) waitedMillis() (millis int64) {
 	if h := q.hoarder(); h != nil {
-		millis = q.Work.Now.Sub(h.Reached)
+		millis = q.ConsumerProgress.Now.Sub(h.Reached)
 	}
 	// Work.Dry is when the queue last had no ready message.
 	if q.MessagesReady > 0 {
-		millis = max(millis, q.Work.Now.Sub(q.Work.Dry))
+		millis = max(millis, q.ConsumerProgress.Now.Sub(q.ConsumerProgress.Dry))
 	}
 	return min(1000*q.OldestAge, millis)
 }
@@ -155,9 +155,9 @@ func (q *Queue) heldSentence() string {
 }
 
 // quiet counts the consumers that, at the given time, had held messages without settling any for the grace period. Work.Quiet lists at most
-// info.MostQuiet consumers, the one that has settled nothing for longest first.
+// info.MaxStalledConsumers consumers, the one that has settled nothing for longest first.
 func (q *Queue) quiet(at clock.Even) (n int) {
-	for n < len(q.Work.Quiet) && at.Sub(q.Work.Quiet[n].Since) >= q.gracePeriod() {
+	for n < len(q.ConsumerProgress.Quiet) && at.Sub(q.ConsumerProgress.Quiet[n].Since) >= q.gracePeriod() {
 		n++
 	}
 	return n
@@ -165,7 +165,7 @@ func (q *Queue) quiet(at clock.Even) (n int) {
 
 // allSilentMillis is for how many milliseconds every consumer that is given messages has held some, and settled none.
 func (q *Queue) allSilentMillis() int64 {
-	w, working := q.Work, int(q.Consumers)
+	w, working := q.ConsumerProgress, int(q.Consumers)
 	if q.SingleActiveConsumerTag != "" {
 		working = 1
 	}
@@ -173,15 +173,15 @@ func (q *Queue) allSilentMillis() int64 {
 	case named == 0:
 	case named >= working:
 		return w.Now.Sub(w.Quiet[named-1].Since)
-	case named == info.MostQuiet && w.Finished == 0: // the other consumers are not listed, so only the queue's trend shows their progress
+	case named == info.MaxStalledConsumers && w.Finished == 0: // the other consumers are not listed, so only the queue's trend shows their progress
 		return min(w.Now.Sub(w.Quiet[named-1].Since), w.Period)
 	}
 	return 0
 }
 
 // stuck detects consumers that have settled nothing for the grace period, and distinguishes those that may only be blocked from publishing.
-func (q *Queue) stuck(clients Clients) *admin.Backlog {
-	w := q.Work
+func (q *Queue) stuck(clients Clients) *admin.BacklogDiagnosis {
+	w := q.ConsumerProgress
 	stuck := q.quiet(w.Now)
 	if stuck == 0 {
 		return nil
@@ -211,20 +211,20 @@ func (q *Queue) stuck(clients Clients) *admin.Backlog {
 	default:
 		contrast = "while a message used to take " + span(w.Usual)
 	}
-	if stuck == len(w.Quiet) && stuck == info.MostQuiet {
+	if stuck == len(w.Quiet) && stuck == info.MaxStalledConsumers {
 		contrast += fmt.Sprintf("; at least %d consumers are stuck", stuck)
 	} else if stuck > 1 {
 		contrast += fmt.Sprintf("; %d consumers are stuck", stuck)
 	}
 	b := verdict(admin.BacklogStuck, true, "%s, %s.", holds, contrast)
-	isFull := func(h info.Holder) bool { return h.Prefetch > 0 && h.Messages >= int64(h.Prefetch) }
+	isFull := func(h info.UnackedConsumer) bool { return h.Prefetch > 0 && h.Messages >= int64(h.Prefetch) }
 	b.Stuck, b.HasRoom = stuck, q.MessagesReady == 0 && !slices.ContainsFunc(w.Quiet[:stuck], isFull)
 	return b
 }
 
 // returning detects a backlog that consumers cause by requeueing the same messages again and again.
-func (q *Queue) returning() *admin.Backlog {
-	w := q.Work
+func (q *Queue) returning() *admin.BacklogDiagnosis {
+	w := q.ConsumerProgress
 	switch {
 	case w.Poison.Abandoned && q.poisoned() != nil: // a message that may crash its consumers is the cause, even if others are finished
 	case w.Repeats >= leastRepeats && w.Repeats > w.Finished:
@@ -239,8 +239,8 @@ func (q *Queue) returning() *admin.Backlog {
 
 // poisoned detects a single message that consumers keep returning, however slowly. The message stops counting when its last return is older
 // than both restartMillis and twice the average time between its returns.
-func (q *Queue) poisoned() *admin.Backlog {
-	w, p := q.Work, q.Work.Poison
+func (q *Queue) poisoned() *admin.BacklogDiagnosis {
+	w, p := q.ConsumerProgress, q.ConsumerProgress.Poison
 	if p.Times < leastRepeats || w.Now.Sub(p.Last) > max(restartMillis, 2*(p.Last.Sub(p.First))/(p.Times-1)) {
 		return nil
 	}
@@ -252,8 +252,8 @@ func (q *Queue) poisoned() *admin.Backlog {
 }
 
 // retrying detects a queue in which every delivery fails and only leads to a delayed retry.
-func (q *Queue) retrying() *admin.Backlog {
-	w, r := q.Work, q.Work.Retries
+func (q *Queue) retrying() *admin.BacklogDiagnosis {
+	w, r := q.ConsumerProgress, q.ConsumerProgress.Retries
 	over := q.MessagesDelayed == 0 && w.Now.Sub(r.Last) >= q.gracePeriod()
 	if r.Times < leastRepeats || r.Last.Sub(r.First) < leastGraceMillis || over {
 		return nil
@@ -264,16 +264,16 @@ func (q *Queue) retrying() *admin.Backlog {
 }
 
 // unconsumed detects ready messages without a consumer. That is intended in a queue that delays messages or parks dead letters.
-func (q *Queue) unconsumed() *admin.Backlog {
-	w := q.Work
+func (q *Queue) unconsumed() *admin.BacklogDiagnosis {
+	w := q.ConsumerProgress
 	switch polled := w.Finished > 0 || q.MessagesUnacknowledged > 0; {
 	// Clients that poll with basic.get count as consumers.
-	case q.Consumers > 0 || q.MessagesReady == 0 || polled && q.MessageStats.Count(info.Got, info.GotNoAck) > 0:
+	case q.Consumers > 0 || q.MessagesReady == 0 || polled && q.MessageStats.Count(info.GetOK, info.GetNoAck) > 0:
 		return nil
-	case w.Delays():
+	case w.IsDelayQueue():
 		return verdict(admin.BacklogIntended, false,
 			"The queue delays messages until they expire into its dead letter exchange; %s.", q.readyClause())
-	case w.Parks():
+	case w.IsParkingQueue():
 		return verdict(admin.BacklogIntended, false, "Dead letters are parked in this queue; %s.", q.readyClause())
 	case w.Consumed && w.Expired > 0 && w.Now.Sub(w.Attended) >= leastGraceMillis: // expiry keeps the backlog young
 		return verdict(admin.BacklogNoConsumer, true, "The queue has no consumer, and %s expired in the last %s; %s.",
@@ -283,8 +283,8 @@ func (q *Queue) unconsumed() *admin.Backlog {
 }
 
 // trend explains the backlog of a queue whose consumers work: either it is shrinking, or they are too busy.
-func (q *Queue) trend(clients Clients) *admin.Backlog {
-	w, hoarder, length := q.Work, q.hoarder(), q.MessagesReady
+func (q *Queue) trend(clients Clients) *admin.BacklogDiagnosis {
+	w, hoarder, length := q.ConsumerProgress, q.hoarder(), q.MessagesReady
 	if hoarder != nil {
 		length += q.MessagesUnacknowledged
 	}
@@ -304,7 +304,7 @@ func (q *Queue) trend(clients Clients) *admin.Backlog {
 	trouble := !firstTask && q.waitedMillis() >= q.gracePeriod()
 	if q.MessagesReady == 0 {
 		// A single batch that arrived within the measured period does not count as trouble.
-		return verdict(admin.BacklogBusy, trouble && hoarder.Messages > info.Hoard && q.waitedMillis() > w.Period,
+		return verdict(admin.BacklogBusy, trouble && hoarder.Messages > info.MaxAssumedInProgress && q.waitedMillis() > w.Period,
 			"%s%s.", q.describeHoarder(hoarder, clients), after("; ", growth))
 	}
 	who := fmt.Sprintf("All %d consumers are busy", q.Consumers)
@@ -325,8 +325,8 @@ func (q *Queue) trend(clients Clients) *admin.Backlog {
 }
 
 // lingering explains old messages in a queue that keeps up: one consumer is slow, or has forgotten to acknowledge some.
-func (q *Queue) lingering(clients Clients) *admin.Backlog {
-	if h := q.Work.Fullest; h != nil && q.Work.Now.Sub(h.Reached) >= leastGraceMillis {
+func (q *Queue) lingering(clients Clients) *admin.BacklogDiagnosis {
+	if h := q.ConsumerProgress.Fullest; h != nil && q.ConsumerProgress.Now.Sub(h.Reached) >= leastGraceMillis {
 		return verdict(admin.BacklogBusy, false, "%s.", q.describeHoarder(h, clients))
 	}
 	if q.MessagesUnacknowledged < q.Messages || 1000*q.OldestAge < q.gracePeriod() {
@@ -337,13 +337,13 @@ func (q *Queue) lingering(clients Clients) *admin.Backlog {
 }
 
 // describeHoarder describes a consumer that holds many unacknowledged messages.
-func (q *Queue) describeHoarder(h *info.Holder, clients Clients) string {
+func (q *Queue) describeHoarder(h *info.UnackedConsumer, clients Clients) string {
 	prefetch := "no prefetch"
 	if h.Prefetch > 0 {
 		prefetch = fmt.Sprintf("a prefetch of %d", h.Prefetch)
 	}
 	return fmt.Sprintf("Consumer '%s' is busy, and has %s: it holds %s, which stay there for %s",
-		cmp.Or(clients(h.Channel).Name, h.Tag), prefetch, counted(h.Messages, "message"), span(q.Work.Now.Sub(h.Reached)))
+		cmp.Or(clients(h.Channel).Name, h.Tag), prefetch, counted(h.Messages, "message"), span(q.ConsumerProgress.Now.Sub(h.Reached)))
 }
 
 // after returns separator followed by text, or "" if text is empty.
@@ -367,5 +367,5 @@ func span(millis int64) string {
 	if millis < 1000 {
 		return fmt.Sprintf("%d ms", max(millis, 1))
 	}
-	return admin.Span(time.Duration(min(millis, century)) * time.Millisecond)
+	return admin.FormatDuration(time.Duration(min(millis, century)) * time.Millisecond)
 }

@@ -14,26 +14,26 @@ const now = 10_000_000
 // judged checks the verdict on a queue. Without a cause there must be none.
 func judged(t *testing.T, name string, q Queue, cause string, trouble bool, text string) {
 	t.Helper()
-	var got admin.Backlog
+	var got admin.BacklogDiagnosis
 	if b := Backlog(q, func(info.PID) Client { return Client{} }); b != nil {
 		got = *b
 	}
-	if got.Cause != cause || got.Trouble != trouble || !strings.Contains(got.Text, text) {
+	if got.Cause != cause || got.NeedsAttention != trouble || !strings.Contains(got.Text, text) {
 		t.Errorf("%s: the verdict is %+v, want %q, trouble %v and %q", name, got, cause, trouble, text)
 	}
 }
 
 func TestRetriesThatAllFail(t *testing.T) {
-	delaying := func(messages uint64, r info.Returns) Queue {
+	delaying := func(messages uint64, r info.RequeueStats) Queue {
 		return Queue{Figures: info.Figures{
-			Messages: messages, MessagesDelayed: messages, Consumers: 1, OldestAge: 200, Work: &info.Work{Now: now, Dry: now, Retries: r},
+			Messages: messages, MessagesDelayed: messages, Consumers: 1, OldestAge: 200, ConsumerProgress: &info.ConsumerProgress{Now: now, Dry: now, Retries: r},
 		}}
 	}
-	long := info.Returns{Times: 90, First: now - 180_000, Last: now - 1000}
+	long := info.RequeueStats{Times: 90, First: now - 180_000, Last: now - 1000}
 	judged(t, "many", delaying(64, long), admin.BacklogReturning, true, "The same messages keep coming back: in the last 3 minutes, 90 delayed")
 	judged(t, "few", delaying(3, long), admin.BacklogReturning, false, "has 3 messages")
-	judged(t, "others are finished", delaying(64, info.Returns{}), "", false, "")
-	judged(t, "one burst", delaying(64, info.Returns{Times: 64, First: now - 180_000, Last: now - 179_000}), "", false, "")
+	judged(t, "others are finished", delaying(64, info.RequeueStats{}), "", false, "")
+	judged(t, "one burst", delaying(64, info.RequeueStats{Times: 64, First: now - 180_000, Last: now - 179_000}), "", false, "")
 	deserted := delaying(64, long)
 	deserted.Consumers, deserted.MessagesDelayed, deserted.MessagesReady = 0, 0, 64
 	judged(t, "deserted", deserted, admin.BacklogNoConsumer, false, "has no consumer")
@@ -41,7 +41,7 @@ func TestRetriesThatAllFail(t *testing.T) {
 
 func TestDesertedQueueWhoseMessagesExpireYoung(t *testing.T) {
 	expiring := func(consumed bool, alone, expired int64) Queue {
-		return Queue{Figures: info.Figures{Messages: 30, MessagesReady: 30, OldestAge: 30, Work: &info.Work{
+		return Queue{Figures: info.Figures{Messages: 30, MessagesReady: 30, OldestAge: 30, ConsumerProgress: &info.ConsumerProgress{
 			Now: now, Dry: now - 30_000, Expiring: true, Consumed: consumed, Attended: now - clock.Even(alone), Expired: expired,
 		}}}
 	}
@@ -53,11 +53,11 @@ func TestDesertedQueueWhoseMessagesExpireYoung(t *testing.T) {
 
 func TestFirstMinuteOfAHang(t *testing.T) {
 	holding := func(consumers uint64, millis ...clock.Even) Queue {
-		w := &info.Work{Now: now, Dry: now - 48_000, Usual: 23, Period: 20_000}
+		w := &info.ConsumerProgress{Now: now, Dry: now - 48_000, Usual: 23, Period: 20_000}
 		for _, m := range millis {
-			w.Quiet = append(w.Quiet, info.Holder{Messages: 1, Since: now - m})
+			w.Quiet = append(w.Quiet, info.UnackedConsumer{Messages: 1, Since: now - m})
 		}
-		return Queue{Figures: info.Figures{Messages: 50, MessagesReady: 40, Consumers: consumers, OldestAge: 48, Work: w}}
+		return Queue{Figures: info.Figures{Messages: 50, MessagesReady: 40, Consumers: consumers, OldestAge: 48, ConsumerProgress: w}}
 	}
 	const long = 48_000
 	judged(t, "all hang", holding(2, 49_000, long), admin.BacklogBusy, false, "no message was settled for 48 s, while one used to take 23 ms")
@@ -81,8 +81,8 @@ func TestQuietConsumerWithRoomHoldsUpNothingElse(t *testing.T) {
 	}{
 		"a batch is filling": {100, 0, true}, "no prefetch": {0, 0, true}, "its prefetch is used up": {5, 0, false}, "messages wait": {100, 1, false},
 	} {
-		work := &info.Work{Now: now, Usual: 20, Quiet: []info.Holder{{Messages: 5, Prefetch: tc.prefetch, Since: now - 300_000}}}
-		q := Queue{Figures: info.Figures{Messages: 5 + tc.ready, MessagesReady: tc.ready, Consumers: 1, Work: work}}
+		work := &info.ConsumerProgress{Now: now, Usual: 20, Quiet: []info.UnackedConsumer{{Messages: 5, Prefetch: tc.prefetch, Since: now - 300_000}}}
+		q := Queue{Figures: info.Figures{Messages: 5 + tc.ready, MessagesReady: tc.ready, Consumers: 1, ConsumerProgress: work}}
 		if b := Backlog(q, func(info.PID) Client { return Client{} }); b.Cause != admin.BacklogStuck || b.HasRoom != tc.hasRoom {
 			t.Errorf("%s: the verdict is %+v", name, b)
 		}

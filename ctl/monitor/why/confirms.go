@@ -7,7 +7,7 @@ import (
 )
 
 // majorityReasons says how many members a quorum queue or stream needs for a confirm, and warns if it has fewer members than it should.
-func majorityReasons(queue admin.Named, r admin.RingInfo) []Reason {
+func majorityReasons(queue admin.ObjectName, r admin.RingInfo) []Reason {
 	kind := map[string]string{"quorum": "a quorum queue", "stream": "a stream"}[r.Type]
 	all := []Reason{{Kind: OK, Text: fmt.Sprintf("Queue '%s' is %s: a confirm needs %d of %d members.", queue.Name, kind, r.MinCopies, r.Voters)}}
 	if n := len(r.Members); r.Status == "running" && n < r.Count {

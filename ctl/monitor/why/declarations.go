@@ -18,14 +18,14 @@ import (
 // Declarations returns sentences about a queue's former declarations, and about the clients whose declarations it refuses again and
 // again. nodes are the members of the cluster, whose reports may be missing.
 func Declarations(q *state.Queue, reports map[string]admin.NodeReport, nodes []string) (sentences []string) {
-	if len(q.Former) > 0 {
+	if len(q.FormerDeclarations) > 0 {
 		declarers := FormerDeclarersOf(reports, nodes)
-		text := fmt.Sprintf("It was altered, and also admits %s.", counted(int64(len(q.Former)), "former declaration"))
+		text := fmt.Sprintf("It was altered, and also admits %s.", counted(int64(len(q.FormerDeclarations)), "former declaration"))
 		if clients := declarers.describe(q, false); clients != "" {
 			text += " It was declared in a former way by " + clients + "."
 		} else if len(declarers.unknown) == 0 {
 			text += " No open connection has declared it in a former way. End the tolerance with: " +
-				ctl("alter_queue", admin.Named{VHost: q.Vhost, Name: q.Name}) + " --finish"
+				ctl("alter_queue", admin.ObjectName{VHost: q.Vhost, Name: q.Name}) + " --finish"
 		}
 		if len(declarers.unknown) > 0 {
 			text += " Nothing is known about the clients of " + strings.Join(declarers.unknown, ", ") + "."
@@ -64,7 +64,7 @@ func RefusedDeclarations(reports map[string]admin.NodeReport) (all []info.Refuse
 
 // AdmittingCommand is the command line that gives a queue the declaration of a refused client.
 func AdmittingCommand(r info.RefusedDeclaration) string {
-	line := ctl("alter_queue", admin.Named{VHost: r.VHost, Name: r.Queue})
+	line := ctl("alter_queue", admin.ObjectName{VHost: r.VHost, Name: r.Queue})
 	for _, option := range r.Options {
 		line += " " + Quote(option)
 	}
@@ -81,7 +81,7 @@ type FormerDeclarers struct {
 func FormerDeclarersOf(reports map[string]admin.NodeReport, nodes []string) FormerDeclarers {
 	all := FormerDeclarers{byQueue: map[uint64]info.FormerDeclarers{}}
 	for _, node := range nodes {
-		if !reports[node].Fine(admin.ReportFormer) {
+		if !reports[node].HasResult(admin.ReportFormerDeclarers) {
 			all.unknown = append(all.unknown, node)
 		}
 		for _, d := range reports[node].Former {
@@ -93,8 +93,8 @@ func FormerDeclarersOf(reports map[string]admin.NodeReport, nodes []string) Form
 	return all
 }
 
-// AtFinish returns the warnings for an operator who ends the former declarations of a queue.
-func (all FormerDeclarers) AtFinish(q *state.Queue, hideClients bool) (warnings []string) {
+// FinishWarnings returns the warnings for an operator who ends the former declarations of a queue.
+func (all FormerDeclarers) FinishWarnings(q *state.Queue, hideClients bool) (warnings []string) {
 	if clients := all.describe(q, hideClients); clients != "" {
 		warnings = append(warnings, "the next declaration is refused for "+clients)
 	}

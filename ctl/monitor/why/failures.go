@@ -12,30 +12,30 @@ import (
 	"warren/metadata/state"
 )
 
-// Troubles lists the problems of a queue that its length does not show: slow confirms, rejections, dropped dead letters, expiry and
+// Problems lists the problems of a queue that its length does not show: slow confirms, rejections, dropped dead letters, expiry and
 // overflow.
-func Troubles(q *state.Queue, f info.Figures, v Vitals, now time.Time) (all []admin.Trouble) {
-	if s := v.Slowness(q); s != nil {
-		all = append(all, s.Trouble)
+func Problems(q *state.Queue, f info.Figures, v Vitals, now time.Time) (all []admin.QueueProblem) {
+	if s := v.ExplainSlowConfirms(q); s != nil {
+		all = append(all, s.QueueProblem)
 	}
 	if f.Rejections != nil {
-		all = append(all, admin.Trouble{Cause: admin.TroubleRejecting, Text: fmt.Sprintf("Queue '%s' %s.", q.Name, Rejecting(f.Rejections, now))})
+		all = append(all, admin.QueueProblem{Cause: admin.ProblemRejecting, Text: fmt.Sprintf("Queue '%s' %s.", q.Name, DescribeRejections(f.Rejections, now))})
 	}
 	if f.DroppedLetters != nil {
-		text := fmt.Sprintf("The dead letters of '%s' %s.", q.Name, Dropping(f.DroppedLetters, now))
-		all = append(all, admin.Trouble{Cause: admin.TroubleDropped, Text: text})
+		text := fmt.Sprintf("The dead letters of '%s' %s.", q.Name, DescribeDroppedLetters(f.DroppedLetters, now))
+		all = append(all, admin.QueueProblem{Cause: admin.ProblemDropped, Text: text})
 	}
-	if expiring := Expiring(q, f, now); expiring != "" {
-		all = append(all, admin.Trouble{Cause: admin.TroubleExpiring, Text: fmt.Sprintf("Queue '%s' %s.", q.Name, expiring)})
+	if expiring := DescribeExpiry(q, f, now); expiring != "" {
+		all = append(all, admin.QueueProblem{Cause: admin.ProblemExpiring, Text: fmt.Sprintf("Queue '%s' %s.", q.Name, expiring)})
 	}
 	if f.Overflow != nil {
-		all = append(all, admin.Trouble{Cause: admin.TroubleFull, Text: describeOverflow(*f.Overflow, f.Discarded)})
+		all = append(all, admin.QueueProblem{Cause: admin.ProblemFull, Text: describeOverflow(*f.Overflow, f.Discarded)})
 	}
 	return all
 }
 
-// Rejecting describes a queue's rejections. The caller puts the queue's name before the text.
-func Rejecting(r *info.Rejections, now time.Time) string {
+// DescribeRejections describes a queue's rejections. The caller puts the queue's name before the text.
+func DescribeRejections(r *info.Rejections, now time.Time) string {
 	text := fmt.Sprintf("has rejected everything %s: %s", since(r.Run, now), counted(r.Messages, "message"))
 	switch {
 	case r.Unanswered:
@@ -52,14 +52,14 @@ func Rejecting(r *info.Rejections, now time.Time) string {
 // reportExpiryFor is for how long after its last use an empty queue is still reported for letting messages expire.
 const reportExpiryFor = time.Hour
 
-// Expiring describes a queue whose messages expire without being dead-lettered, and from which no client has ever consumed. The caller puts
+// DescribeExpiry describes a queue whose messages expire without being dead-lettered, and from which no client has ever consumed. The caller puts
 // the queue's name before the text. It returns "" for other queues, and for those where expiry is expected: an MQTT device may sleep, and a
 // queue of dead letters uses its time to live to clear them away.
-func Expiring(q *state.Queue, f info.Figures, now time.Time) string {
-	consumed := f.Consumers > 0 || f.MessageStats.Count(info.Acked, info.DeliveredNoAck, info.GotNoAck) > 0
+func DescribeExpiry(q *state.Queue, f info.Figures, now time.Time) string {
+	consumed := f.Consumers > 0 || f.MessageStats.Count(info.Acked, info.DeliveredNoAck, info.GetNoAck) > 0
 	destroys := f.Discarded.Expired > 0 && f.Discarded.DeadLettered == 0
 	inUse := f.Messages > 0 || now.Sub(f.MessageStats.Since.Time()) < reportExpiryFor
-	parks := f.Work != nil && f.Work.Parks()                                                         // the queue is meant to keep dead letters
+	parks := f.ConsumerProgress != nil && f.ConsumerProgress.IsParkingQueue()                        // the queue is meant to keep dead letters
 	ownUse := state.IsHoldingQueue(q.Name) || state.IsSessionQueue(q.Name) || state.IsBuffer(q.Name) // the broker's own queues
 	if consumed || !destroys || !inUse || parks || ownUse {
 		return ""
@@ -67,8 +67,8 @@ func Expiring(q *state.Queue, f info.Figures, now time.Time) string {
 	return fmt.Sprintf("has no consumer and no dead letter exchange: %s expired, and none was consumed", counted(f.Discarded.Expired, "message"))
 }
 
-// Dropping says why a queue's dead letters are dropped. The caller puts a subject such as "its dead letters" before the text.
-func Dropping(d *info.DroppedLetters, now time.Time) string {
+// DescribeDroppedLetters says why a queue's dead letters are dropped. The caller puts a subject such as "its dead letters" before the text.
+func DescribeDroppedLetters(d *info.DroppedLetters, now time.Time) string {
 	dropped := fmt.Sprintf(", and %s dropped %s", countWasWere(d.Messages), since(d.Run, now))
 	switch {
 	case d.Cause == info.LetterRefused:
@@ -121,16 +121,16 @@ func since(r info.Run, now time.Time) string {
 
 // inDoubt reports whether a quarantined set has messages that q may have confirmed and now lacks. Such messages are "in doubt". If the set
 // is Owed, its node returns them to the queue automatically; otherwise an operator has to salvage them.
-func inDoubt(q *state.Queue, set admin.AsideSet) bool {
+func inDoubt(q *state.Queue, set admin.QuarantineSet) bool {
 	return set.Reason != mirror.WhyUnconfirmed && set.ID == q.ID && set.VHost == q.Vhost && set.Queue == q.Name
 }
 
-// Owing says which nodes give the messages in doubt back to a queue without an operator, and what they wait for. It returns "" if no
+// DescribePendingGiveBack says which nodes give the messages in doubt back to a queue without an operator, and what they wait for. It returns "" if no
 // report has such messages. features are the enabled feature flags.
-func Owing(q *state.Queue, reports map[string]admin.NodeReport, features []string) string {
+func DescribePendingGiveBack(q *state.Queue, reports map[string]admin.NodeReport, features []string) string {
 	var nodes []string
 	for _, node := range slices.Sorted(maps.Keys(reports)) {
-		if slices.ContainsFunc(reports[node].Quarantine, func(set admin.AsideSet) bool { return set.Owed && inDoubt(q, set) }) {
+		if slices.ContainsFunc(reports[node].Quarantine, func(set admin.QuarantineSet) bool { return set.Owed && inDoubt(q, set) }) {
 			nodes = append(nodes, node)
 		}
 	}
@@ -141,7 +141,7 @@ func Owing(q *state.Queue, reports map[string]admin.NodeReport, features []strin
 	if !slices.Contains(features, state.FeatureRelease8) {
 		when = "once the feature flag " + state.FeatureRelease8 + " is enabled"
 	}
-	return "they return from " + Listed(nodes) + " by themselves " + when
+	return "they return from " + JoinNames(nodes) + " by themselves " + when
 }
 
 // SalvageCommand returns the command line that republishes a queue's messages in doubt if they do not return by themselves, or "" if no
@@ -160,13 +160,13 @@ func SalvageCommand(q *state.Queue, reports map[string]admin.NodeReport) (comman
 
 // quarantineReason describes the quarantined messages that the queue may lack, and how they come back.
 func quarantineReason(r admin.RingInfo) Reason {
-	text := fmt.Sprintf("A copy has returned with %s that the queue lacks, possibly confirmed", counted(r.Late, "message"))
-	if r.Salvage == "" && r.Owing != "" {
-		return Reason{Kind: Warn, Text: text + "; " + r.Owing + "."}
+	text := fmt.Sprintf("A copy has returned with %s that the queue lacks, possibly confirmed", counted(r.LateMessages, "message"))
+	if r.SalvageCommand == "" && r.PendingGiveBack != "" {
+		return Reason{Kind: Warn, Text: text + "; " + r.PendingGiveBack + "."}
 	}
 	text += "."
-	if r.Salvage == "" {
+	if r.SalvageCommand == "" {
 		return Reason{Kind: Warn, Text: text + " 'rabbitmqctl salvage' on its node lists what is still in quarantine."}
 	}
-	return Reason{Kind: Warn, Text: text + " This publishes what is in quarantine again: " + r.Salvage}
+	return Reason{Kind: Warn, Text: text + " This publishes what is in quarantine again: " + r.SalvageCommand}
 }

@@ -42,7 +42,7 @@ func TestSlownessBlamesTheRightStep(t *testing.T) {
 		if tc.older {
 			delete(v, "b")
 		}
-		if got := v.Slowness(q).Text; !strings.HasSuffix(got, tc.want) || v.SlowDisk("b") != tc.slowDisk {
+		if got := v.ExplainSlowConfirms(q).Text; !strings.HasSuffix(got, tc.want) || v.SlowDisk("b") != tc.slowDisk {
 			t.Errorf("%s: %q; the disk is slow: %t", name, got, v.SlowDisk("b"))
 		}
 	}

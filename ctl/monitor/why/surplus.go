@@ -8,7 +8,7 @@ import (
 
 // raisedLimits explains why a queue may be longer than its length limits: they are raised temporarily after a restore or a switch to the
 // standby site.
-func raisedLimits(s info.Surplus) (all []Reason) {
+func raisedLimits(s info.LimitIncrease) (all []Reason) {
 	add := func(key string, by int64) {
 		if by > 0 {
 			all = append(all, Reason{Kind: OK, Text: fmt.Sprintf("Its %s is raised by %d until its consumers have caught up, "+

@@ -32,7 +32,7 @@ type Vitals map[string]vitals.Readings
 func VitalsOf(reports map[string]admin.NodeReport) Vitals {
 	v := Vitals{}
 	for node, r := range reports {
-		if r.Fine(admin.ReportVitals) {
+		if r.HasResult(admin.ReportVitals) {
 			v[node] = r.Vitals
 		}
 	}
@@ -50,10 +50,10 @@ func (v Vitals) processorLag(node string) time.Duration {
 	return processorLag
 }
 
-// Throttled says whether the processor limit of its container or service keeps stopping a node.
-func (v Vitals) Throttled(node string) bool {
+// IsThrottled says whether the processor limit of its container or service keeps stopping a node.
+func (v Vitals) IsThrottled(node string) bool {
 	p := v[node].Processor
-	return p.Turn.Lasting() && p.Throttled >= throttledShare
+	return p.Turn.IsSustained() && p.Throttled >= throttledShare
 }
 
 // ThrottledFor says in words for what share of the time the processor limit stops a node. The share is an upper bound, since the node may
@@ -65,8 +65,8 @@ func (v Vitals) ThrottledFor(node string) string {
 	return "most of the time"
 }
 
-// Shortage says in a clause why a node lacks processor time; "" if it does not.
-func (v Vitals) Shortage(node string) string {
+// CPUShortage says in a clause why a node lacks processor time; "" if it does not.
+func (v Vitals) CPUShortage(node string) string {
 	switch p := v[node].Processor; {
 	case p.Throttled >= throttledShare:
 		return "its processor limit stops the node " + v.ThrottledFor(node)
@@ -81,7 +81,7 @@ func (v Vitals) Shortage(node string) string {
 // SlowDisk says whether a node's disk keeps being slow, and not just busy.
 func (v Vitals) SlowDisk(node string) bool {
 	latency := v[node].DiskLatency
-	return latency.Lasting() && latency.Took-v.processorLag(node) >= vitals.SlowDisk
+	return latency.IsSustained() && latency.Took-v.processorLag(node) >= vitals.SlowDisk
 }
 
 // Link returns the measurements of the link between two nodes. Both ends measure it, and the lower reading is used. Usual is the best
@@ -105,7 +105,7 @@ func (v Vitals) roundTrip(a, b string) time.Duration {
 // SlowLink says whether a link keeps being slow. faulty means that distance is unlikely to be the reason.
 func (v Vitals) SlowLink(a, b string) (slow, faulty bool) {
 	l, trip := v.Link(a, b), v.roundTrip(a, b)
-	slow = l.Lasting() && trip >= slowLink
+	slow = l.IsSustained() && trip >= slowLink
 	return slow, slow && (trip >= unusualFactor*l.Usual || trip >= hopelessLink)
 }
 
@@ -115,27 +115,27 @@ func (v Vitals) congested(a, b string) bool {
 	return usual > 0 && v.roundTrip(a, b) >= max(unusualFactor*usual, usual+leastCongestion)
 }
 
-// LeftOut takes the reason for which a master has left the mirror on node out of its ring, and adds that node's current measurements.
-func (v Vitals) LeftOut(reason, node, master string) string {
+// ExplainExclusion takes the reason for which a master has left the mirror on node out of its ring, and adds that node's current measurements.
+func (v Vitals) ExplainExclusion(reason, node, master string) string {
 	slow, _ := v.SlowLink(master, node)
 	disk, link := reason == string(mastership.CauseDisk), reason == string(mastership.CauseLink)
 	switch {
 	case reason == "":
 		return ""
 	case v.SlowDisk(node) && !link:
-		return fmt.Sprintf("%s (a commit of its disk takes %s)", reason, Took(v[node].Disk.Took))
-	case v.Throttled(node): // to the master, that looks like a slow disk or link
-		return fmt.Sprintf("it is slow (%s)", v.Shortage(node))
+		return fmt.Sprintf("%s (a commit of its disk takes %s)", reason, FormatLatency(v[node].Disk.Took))
+	case v.IsThrottled(node): // to the master, that looks like a slow disk or link
+		return fmt.Sprintf("it is slow (%s)", v.CPUShortage(node))
 	case slow && !disk:
-		return fmt.Sprintf("%s (a round trip to it takes %s)", reason, Took(v.Link(master, node).Took))
+		return fmt.Sprintf("%s (a round trip to it takes %s)", reason, FormatLatency(v.Link(master, node).Took))
 	case disk && v[node].Disk.Took > 0:
-		return fmt.Sprintf("its disk was slow (a commit of its disk now takes %s)", Took(v[node].Disk.Took))
+		return fmt.Sprintf("its disk was slow (a commit of its disk now takes %s)", FormatLatency(v[node].Disk.Took))
 	}
 	return reason
 }
 
-// Took formats a short duration for display.
-func Took(d time.Duration) string {
+// FormatLatency formats a short duration for display.
+func FormatLatency(d time.Duration) string {
 	switch {
 	case d < time.Millisecond:
 		return "under 1 ms"
@@ -145,8 +145,8 @@ func Took(d time.Duration) string {
 	return fmt.Sprintf("%.1f s", d.Seconds())
 }
 
-// Listed joins names as a sentence does.
-func Listed(names []string) string {
+// JoinNames joins names as a sentence does.
+func JoinNames(names []string) string {
 	if last := len(names) - 1; last > 0 {
 		return strings.Join(names[:last], ", ") + " and " + names[last]
 	}

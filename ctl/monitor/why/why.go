@@ -20,10 +20,10 @@ const (
 // Reason is one statement in the explanation of a queue's copies. Node names the node whose copy it is about, and is empty for a statement
 // about the whole queue.
 type Reason struct {
-	Kind string `json:"kind"`
-	Node string `json:"node"`
-	Text string `json:"text"`
-	Cure *Cure  `json:"cure"` // nil if no command is needed or can be offered
+	Kind string  `json:"kind"`
+	Node string  `json:"node"`
+	Text string  `json:"text"`
+	Cure *Remedy `json:"cure"` // nil if no command is needed or can be offered
 }
 
 // The values of Cure.Action.
@@ -34,23 +34,23 @@ const (
 	Examine     = "examine" // find out what is wrong with the cluster
 )
 
-// Cure is what an operator can do about a reason. Command is a line for the shell.
-type Cure struct {
+// Remedy is what an operator can do about a reason. Command is a line for the shell.
+type Remedy struct {
 	Action  string `json:"action"`
 	Command string `json:"command"`
 }
 
 // Explain explains a queue's copies: first its policy, then each copy, then what comes next.
-func Explain(queue admin.Named, r admin.RingInfo) []Reason {
+func Explain(queue admin.ObjectName, r admin.RingInfo) []Reason {
 	all := mirroringReasons(queue, r)
 	if r.Status == admin.StateUnknown {
-		all = slices.Insert(all, 0, Reason{Kind: Bad, Cure: &Cure{Examine, "warren doctor"}, Text: "The queue's state is unknown. " + r.Doubt})
+		all = slices.Insert(all, 0, Reason{Kind: Bad, Cure: &Remedy{Examine, "warren doctor"}, Text: "The queue's state is unknown. " + r.VisibilityWarning})
 	}
 	for _, text := range slices.Concat(r.Ineffective, r.Declarations) {
 		all = append(all, Reason{Kind: Warn, Text: text})
 	}
 	all = append(all, retryReasons(r)...)
-	all = append(all, raisedLimits(r.Surplus)...)
+	all = append(all, raisedLimits(r.LimitIncrease)...)
 	// behind is set once no further sync_queue need be offered: one such command covers all mirrors, and a synchronisation may be pending
 	// already.
 	behind := r.SyncWaitsFor != ""
@@ -59,17 +59,17 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 		if m.State != "up" || !m.Synchronised {
 			reason.Kind = Warn
 		}
-		if m.State == "up" && !m.Synchronised && !m.Temporary && !m.Holder && !Compared(m) && !behind && r.Status == "running" {
-			reason.Cure, behind = &Cure{Synchronise, ctl("sync_queue", queue)}, true
+		if m.State == "up" && !m.Synchronised && !m.Temporary && !m.Holder && !IsBeingCompared(m) && !behind && r.Status == "running" {
+			reason.Cure, behind = &Remedy{Synchronise, ctl("sync_queue", queue)}, true
 		}
 		all = append(all, reason)
 	}
 	if r.SyncWaitsFor != "" {
 		all = append(all, Reason{Kind: Warn, Text: "The synchronisation waits for " + r.SyncWaitsFor})
 	}
-	// Late counts the lost messages that have returned too late and were quarantined. They get a reason of their own.
-	if r.Late > 0 {
-		r.Lost -= min(r.Lost, r.Late)
+	// LateMessages counts the lost messages that have returned too late and were quarantined. They get a reason of their own.
+	if r.LateMessages > 0 {
+		r.Lost -= min(r.Lost, r.LateMessages)
 		all = append(all, quarantineReason(r))
 	}
 	if r.LossEpoch > 0 || r.Lost > 0 || r.LostMore {
@@ -86,7 +86,7 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 		return all
 	}
 	if r.Status != "running" {
-		return append(all, Reason{Kind: Bad, Cure: &Cure{Promote, ctl("promote", queue)}, Text: downPhrase(r)})
+		return append(all, Reason{Kind: Bad, Cure: &Remedy{Promote, ctl("promote", queue)}, Text: downPhrase(r)})
 	}
 	if r.Exclusive { // its client is connected to the master's node, and ends with it
 		return all
@@ -99,7 +99,7 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 }
 
 // mirroringReasons says how many copies the queue should have, and why.
-func mirroringReasons(queue admin.Named, r admin.RingInfo) []Reason {
+func mirroringReasons(queue admin.ObjectName, r admin.RingInfo) []Reason {
 	say := func(f string, args ...any) []Reason { return []Reason{{Kind: OK, Text: fmt.Sprintf(f, args...)}} }
 	if r.Exclusive {
 		return say("Queue '%s' is exclusive: it ends with its connection, so no policy mirrors it.", queue.Name)
@@ -112,7 +112,7 @@ func mirroringReasons(queue admin.Named, r admin.RingInfo) []Reason {
 		reason := Reason{Kind: Warn, Text: fmt.Sprintf("Queue '%s' is not mirrored: %s.", queue.Name,
 			policyPhrase(r, "no policy applies to it", "policy '%s' does not set ha-mode"))}
 		if r.Policy == "" {
-			reason.Cure = &Cure{Mirror, ctl("set_policy", admin.Named{VHost: queue.VHost, Name: "mirror-" + queue.Name}) + " " +
+			reason.Cure = &Remedy{Mirror, ctl("set_policy", admin.ObjectName{VHost: queue.VHost, Name: "mirror-" + queue.Name}) + " " +
 				Quote("^"+regexp.QuoteMeta(queue.Name)+"$") + ` '{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic"}' --apply-to queues`}
 		}
 		return []Reason{reason}
@@ -145,15 +145,15 @@ func kindOf(s admin.Successor) string {
 	return OK
 }
 
-// downPhrase says what a queue that is down waits for. Recoverers are the nodes whose copies may restart the queue. Awaited are those with
+// downPhrase says what a queue that is down waits for. Recoverers are the nodes whose copies may restart the queue. AwaitedNodes are those with
 // possibly incomplete copies, for which the queue waits because its other copies are empty.
 func downPhrase(r admin.RingInfo) string {
 	down := "The queue is down: its last master was " + r.Master + ". "
 	if slices.ContainsFunc(r.Members, func(m admin.RingMember) bool { return m.Node == r.Master && m.State == "joining" }) {
 		down = "The queue is down. " // r.Master names a successor once the last master has been removed
 	}
-	if len(r.Recoverers) == 0 && len(r.Awaited) > 0 {
-		return down + "The copies that are up are empty, so it waits for " + strings.Join(r.Awaited, " or ") +
+	if len(r.Recoverers) == 0 && len(r.AwaitedNodes) > 0 {
+		return down + "The copies that are up are empty, so it waits for " + strings.Join(r.AwaitedNodes, " or ") +
 			", or for an operator to promote an empty one."
 	}
 	if len(r.Recoverers) == 0 {
@@ -221,9 +221,9 @@ func returnPhrase(r admin.RingInfo) string {
 		}
 	}
 	if len(absent) > 0 {
-		return " Start " + Listed(absent) + ": the messages that are on disk there then return by themselves."
+		return " Start " + JoinNames(absent) + ": the messages that are on disk there then return by themselves."
 	}
-	return " The master is fetching those that are on " + Listed(present) + "."
+	return " The master is fetching those that are on " + JoinNames(present) + "."
 }
 
 // policyPhrase returns none for a queue without a policy, and otherwise the format some with the policy's name.
@@ -255,27 +255,27 @@ func memberPhrase(r admin.RingInfo, m admin.RingMember) string {
 		return "has returned without any message of this queue, or with an outdated disk" + stands
 	case m.State == "joining" && r.Status == "down" && m.Age > 0:
 		return "has a copy, and waits until the queue runs again" + stands
-	case m.State == "joining" && m.LeftOut != "":
-		return "was left out because " + m.LeftOut + "; the master tries it again by itself" + stands
+	case m.State == "joining" && m.ExclusionReason != "":
+		return "was left out because " + m.ExclusionReason + "; the master tries it again by itself" + stands
 	case m.State == "joining":
 		return "is assigned a mirror and is about to join" + stands
 	case m.Node == r.Master:
 		return "is the master" + stands
 	case m.Synchronised:
 		return "is a synchronised mirror" + stands
-	case Compared(m):
+	case IsBeingCompared(m):
 		return "is a mirror that is being compared with the master" + stands
 	}
 	cause := ""
 	switch {
 	case m.Cancelled:
 		cause = "; its synchronisation was cancelled, and sync_queue starts it again"
-	case m.Filled:
+	case m.AutoSync:
 		cause = "; the master copies them without being asked"
-	case r.ByHand:
+	case r.ManualSync:
 		cause = "; they are copied when someone asks for it, because ha-sync-mode is manual"
 	}
-	return "is a mirror that is not synchronised: it lacks" + Lacks(m, " %s") + " messages from before it joined" + stands + cause
+	return "is a mirror that is not synchronised: it lacks" + FormatMissing(m, " %s") + " messages from before it joined" + stands + cause
 }
 
 // standInPhrase describes a temporary stand-in.
@@ -292,16 +292,16 @@ func standInPhrase(m admin.RingMember) string {
 	return "is a temporary stand-in: it gives new messages a second disk, and gets no older ones" + leaves
 }
 
-// Compared reports whether a mirror is unsynchronised only because the master is still comparing their contents, and is not known to lack
-// any message. Missing counts the messages that the mirror lacks, and More means that it may lack others too.
-func Compared(m admin.RingMember) bool { return m.Answered && m.Missing == 0 && !m.More }
+// IsBeingCompared reports whether a mirror is unsynchronised only because the master is still comparing their contents, and is not known to lack
+// any message. Missing counts the messages that the mirror lacks, and MayLackMore means that it may lack others too.
+func IsBeingCompared(m admin.RingMember) bool { return m.Answered && m.Missing == 0 && !m.MayLackMore }
 
-// Lacks formats the number of messages that a mirror lacks with the format string text. It returns "" if the number is unknown.
-func Lacks(m admin.RingMember, text string) string {
+// FormatMissing formats the number of messages that a mirror lacks with the format string text. It returns "" if the number is unknown.
+func FormatMissing(m admin.RingMember, text string) string {
 	switch {
-	case !m.Answered || m.More && m.Missing == 0:
+	case !m.Answered || m.MayLackMore && m.Missing == 0:
 		return ""
-	case m.More:
+	case m.MayLackMore:
 		return fmt.Sprintf(text, fmt.Sprintf("at least %d", m.Missing))
 	}
 	return fmt.Sprintf(text, strconv.Itoa(m.Missing))
@@ -343,7 +343,7 @@ func lackPhrase(returns bool) string {
 }
 
 // ctl returns a rabbitmqctl command line about a queue or another object in a virtual host.
-func ctl(command string, of admin.Named) string {
+func ctl(command string, of admin.ObjectName) string {
 	line := "rabbitmqctl " + command
 	if of.VHost != "/" {
 		line += " -p " + Quote(of.VHost)

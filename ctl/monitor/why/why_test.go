@@ -53,7 +53,7 @@ func TestExplain(t *testing.T) {
 	back := ringOfThree()
 	back.Members[1].Missing = 0
 	byHand := ringOfThree()
-	byHand.ByHand = true
+	byHand.ManualSync = true
 	for _, tc := range []struct {
 		r    admin.RingInfo
 		want []string
@@ -76,7 +76,7 @@ func TestExplain(t *testing.T) {
 		{lostByDisk(0, ""), []string{"Messages may have been lost: a file was damaged"}},
 		{lost(0, false), []string{"No message is known to have been lost when"}},
 	} {
-		got := textOf(Explain(admin.Named{VHost: "/", Name: "orders"}, tc.r))
+		got := textOf(Explain(admin.ObjectName{VHost: "/", Name: "orders"}, tc.r))
 		for _, part := range tc.want {
 			if !strings.Contains(got, part) {
 				t.Errorf("%q is not in\n%s", part, got)
@@ -89,17 +89,17 @@ func TestCures(t *testing.T) {
 	down := ringOfThree()
 	down.Status = "down"
 	for _, tc := range []struct {
-		queue admin.Named
+		queue admin.ObjectName
 		r     admin.RingInfo
-		want  []Cure
+		want  []Remedy
 	}{
-		{admin.Named{VHost: "/", Name: "orders"}, ringOfThree(), []Cure{{Synchronise, "rabbitmqctl sync_queue orders"}}},
-		{admin.Named{VHost: "my shop", Name: "it's"}, ringOfThree(), []Cure{{Synchronise, `rabbitmqctl sync_queue -p 'my shop' 'it'\''s'`}}},
-		{admin.Named{VHost: "/", Name: "orders"}, down, []Cure{{Promote, "rabbitmqctl promote orders"}}},
-		{admin.Named{VHost: "/", Name: "a.b"}, admin.RingInfo{Status: "running", Master: "a@h"}, []Cure{{Mirror,
+		{admin.ObjectName{VHost: "/", Name: "orders"}, ringOfThree(), []Remedy{{Synchronise, "rabbitmqctl sync_queue orders"}}},
+		{admin.ObjectName{VHost: "my shop", Name: "it's"}, ringOfThree(), []Remedy{{Synchronise, `rabbitmqctl sync_queue -p 'my shop' 'it'\''s'`}}},
+		{admin.ObjectName{VHost: "/", Name: "orders"}, down, []Remedy{{Promote, "rabbitmqctl promote orders"}}},
+		{admin.ObjectName{VHost: "/", Name: "a.b"}, admin.RingInfo{Status: "running", Master: "a@h"}, []Remedy{{Mirror,
 			`rabbitmqctl set_policy mirror-a.b '^a\.b$' '{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic"}' --apply-to queues`}}},
 	} {
-		var got []Cure
+		var got []Remedy
 		for _, r := range Explain(tc.queue, tc.r) {
 			if r.Cure != nil {
 				got = append(got, *r.Cure)
@@ -112,7 +112,7 @@ func TestCures(t *testing.T) {
 }
 
 func TestNoPolicyIsBlamedForAMirrorThatIsAway(t *testing.T) {
-	reasons := Explain(admin.Named{VHost: "/", Name: "orders"}, admin.RingInfo{
+	reasons := Explain(admin.ObjectName{VHost: "/", Name: "orders"}, admin.RingInfo{
 		Status: "running", Master: "a@h", Mode: "exactly", Count: 2,
 		Members: []admin.RingMember{{Node: "a@h", State: "up", Synchronised: true}, {Node: "b@h", State: "away", NodeStatus: "stopped"}},
 	})
@@ -127,7 +127,7 @@ func TestCopiesByArgumentNameNoPolicy(t *testing.T) {
 	without, beside := ringOfThree(), ringOfThree()
 	without.Policy, beside.OwnMode = "", true
 	for _, r := range []admin.RingInfo{without, beside} {
-		if text := Explain(admin.Named{VHost: "/", Name: "q"}, r)[0].Text; !strings.Contains(text, "the argument x-warren-copies") {
+		if text := Explain(admin.ObjectName{VHost: "/", Name: "q"}, r)[0].Text; !strings.Contains(text, "the argument x-warren-copies") {
 			t.Error(text)
 		}
 	}
@@ -138,7 +138,7 @@ func TestExclusiveQueueNeedsNoMirror(t *testing.T) {
 		Exclusive: true, Policy: "ha", Mode: "exactly", Count: 2, Status: "running", Master: "a",
 		Members: []admin.RingMember{{Node: "a", State: "up", Synchronised: true}},
 	}
-	for _, reason := range Explain(admin.Named{VHost: "/", Name: "replies"}, ring) {
+	for _, reason := range Explain(admin.ObjectName{VHost: "/", Name: "replies"}, ring) {
 		if reason.Kind != OK {
 			t.Errorf("%s: %s", reason.Kind, reason.Text)
 		}
@@ -149,7 +149,7 @@ func TestWaitingSynchronisationIsExplained(t *testing.T) {
 	ring := ringOfThree()
 	ring.SyncWaitsFor = "room on the disk of c@h"
 	said := false
-	for _, reason := range Explain(admin.Named{VHost: "/", Name: "orders"}, ring) {
+	for _, reason := range Explain(admin.ObjectName{VHost: "/", Name: "orders"}, ring) {
 		said = said || reason.Text == "The synchronisation waits for room on the disk of c@h"
 		if reason.Cure != nil {
 			t.Errorf("%q is advised although the synchronisation has been started", reason.Cure.Command)

@@ -11,14 +11,14 @@ import (
 const Rebalance = "rebalance"
 
 // zoneReasons says what the failure of each availability zone would do to a queue, and warns if its copies could be spread better.
-func zoneReasons(queue admin.Named, r admin.RingInfo) (all []Reason) {
+func zoneReasons(queue admin.ObjectName, r admin.RingInfo) (all []Reason) {
 	for _, f := range r.Zones {
 		kind, text := zonePhrase(r, f)
 		all = append(all, Reason{Kind: kind, Text: fmt.Sprintf("If zone %s fails: %s.", f.Zone, text)})
 	}
 	if r.Misplaced {
 		exactly := func(name string) string { return Quote("^" + regexp.QuoteMeta(name) + "$") }
-		all = append(all, Reason{Kind: Warn, Text: "Its copies are not spread over the zones as well as they could be.", Cure: &Cure{
+		all = append(all, Reason{Kind: Warn, Text: "Its copies are not spread over the zones as well as they could be.", Cure: &Remedy{
 			Rebalance, "rabbitmq-queues rebalance all --vhost-pattern " + exactly(queue.VHost) + " --queue-pattern " + exactly(queue.Name),
 		}})
 	}
@@ -27,7 +27,7 @@ func zoneReasons(queue admin.Named, r admin.RingInfo) (all []Reason) {
 
 // zonePhrase rates and describes what the failure of one zone does to the queue. f.Master is the node that would then have the master, or
 // "" if there would be none, and r.Master is the node that has the master now.
-func zonePhrase(r admin.RingInfo, f admin.ZoneFate) (kind, text string) {
+func zonePhrase(r admin.RingInfo, f admin.ZoneFailureEffect) (kind, text string) {
 	switch {
 	case f.NoMajority:
 		return Warn, "the cluster loses its majority, and all nodes pause until the zone is back"

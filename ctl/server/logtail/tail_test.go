@@ -62,8 +62,8 @@ func TestFollow(t *testing.T) {
 		fmt.Fprint(tail, "c\n")
 		synctest.Wait()
 		cancel()
-		if err := <-done; err != nil || !slices.Equal(got, []string{"b", "c"}) || tail.feed.Followed() {
-			t.Errorf("%q, %v, a follower left: %v", got, err, tail.feed.Followed())
+		if err := <-done; err != nil || !slices.Equal(got, []string{"b", "c"}) || tail.feed.HasFollowers() {
+			t.Errorf("%q, %v, a follower left: %v", got, err, tail.feed.HasFollowers())
 		}
 	})
 }

@@ -26,8 +26,8 @@ func (d *Deque[T]) Push(v T) {
 	*d.At(d.n - 1) = v
 }
 
-// Unpop adds v at the front.
-func (d *Deque[T]) Unpop(v T) {
+// PushFront adds v at the front.
+func (d *Deque[T]) PushFront(v T) {
 	if d.n == len(d.buf) {
 		d.grow()
 	}

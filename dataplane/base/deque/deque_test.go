@@ -15,7 +15,7 @@ func TestDeque(t *testing.T) {
 		grow := (i/3000)%2 == 0 // long and short in turn
 		switch k := r.IntN(8); {
 		case k == 0:
-			d.Unpop(i)
+			d.PushFront(i)
 			want = append([]int{i}, want...)
 		case k < 3 || grow:
 			d.Push(i)

@@ -13,9 +13,9 @@ type Adoption struct {
 	// Withheld is the number of queues that deliver nothing to their consumers until the move has ended.
 	Withheld int `json:"queues_withheld"`
 	// Problem is why the last attempt failed, or why a census is missing.
-	Problem string `json:"problem"`
-	Old     Census `json:"old"`
-	Warren  Census `json:"warren"`
+	Problem string      `json:"problem"`
+	Old     VHostCounts `json:"old"`
+	Warren  VHostCounts `json:"warren"`
 	// Uses are the other virtual hosts that its shovels and upstreams use.
 	Uses []string `json:"uses_vhosts,omitempty"`
 }
@@ -26,8 +26,8 @@ const (
 	HomeWarren = "warren"
 )
 
-// Census counts the queues, messages and clients of a virtual host in one cluster. RabbitMQ's figures are up to five seconds old.
-type Census struct {
+// VHostCounts counts the queues, messages and clients of a virtual host in one cluster. RabbitMQ's figures are up to five seconds old.
+type VHostCounts struct {
 	Known    bool   `json:"known"` // the cluster has answered
 	Queues   int    `json:"queues"`
 	Messages uint64 `json:"messages"`
@@ -41,9 +41,9 @@ type Census struct {
 	Labels []string `json:"-" msgpack:"client_labels,omitempty"`
 }
 
-// QueueAccount counts a queue's messages in a move. Messages that were found, but are neither moved nor left, have expired or were
+// QueueMoveCounts counts a queue's messages in a move. Messages that were found, but are neither moved nor left, have expired or were
 // dead-lettered.
-type QueueAccount struct {
+type QueueMoveCounts struct {
 	Queue string `json:"queue"`
 	Found uint64 `json:"found"`
 	Moved uint64 `json:"moved"`

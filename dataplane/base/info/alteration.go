@@ -9,8 +9,8 @@ type AlterationPlan struct {
 	// Refusals are the reasons why the change is not made, each with its remedy.
 	Refusals []string `json:"refusals" msgpack:"refusals"`
 	Warnings []string `json:"warnings" msgpack:"warnings"`
-	// Former is the number of former declarations that the queue admits afterwards.
-	Former int `json:"former_declarations" msgpack:"former"`
+	// FormerDeclarations is the number of former declarations that the queue admits afterwards.
+	FormerDeclarations int `json:"former_declarations" msgpack:"former"`
 	// Protected is set if the queue is protected from deletion.
 	Protected bool `json:"-" msgpack:"protected"`
 	// DeadLetterExchange is the argument x-dead-letter-exchange of the new declaration, or nil. Declaring it needs permissions.

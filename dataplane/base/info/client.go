@@ -165,5 +165,5 @@ type Consumer struct {
 	User   string `json:"user"`
 	Client string `json:"connection_name"`
 	// Held describes the consumer's unacknowledged deliveries. It is nil if they are unknown.
-	Held *Holding `json:"-" msgpack:"held,omitempty"`
+	Held *UnackedStats `json:"-" msgpack:"held,omitempty"`
 }

@@ -3,22 +3,22 @@ package info
 // Cause is the reason why a queue dropped or dead-lettered a message.
 type Cause int
 
-// The causes. Causes is their number.
+// The causes. NumCauses is their number.
 const (
 	Expired Cause = iota
 	OverLength
 	Rejected
 	OverDeliveryLimit
-	Causes
+	NumCauses
 )
 
 // String returns RabbitMQ's name.
 func (c Cause) String() string {
-	return [Causes]string{"expired", "maxlen", "rejected", "delivery_limit"}[c]
+	return [NumCauses]string{"expired", "maxlen", "rejected", "delivery_limit"}[c]
 }
 
-// Deaths counts the messages that the queues of one type dropped or dead-lettered for one cause.
-type Deaths struct {
+// DiscardCounts counts the messages that the queues of one type dropped or dead-lettered for one cause.
+type DiscardCounts struct {
 	Cause        string `json:"cause"`
 	Dropped      uint64 `json:"dropped"` // because the queue has no dead letter exchange
 	DeadLettered uint64 `json:"dead_lettered"`

@@ -2,14 +2,14 @@ package info
 
 import "time"
 
-// The kinds of a Deleted.
+// The kinds of a DeletedObject.
 const (
 	DeletedQueue = "queue"
 	DeletedVHost = "vhost"
 )
 
-// Deleted is a deleted queue or virtual host that can be undeleted.
-type Deleted struct {
+// DeletedObject is a deleted queue or virtual host that can be undeleted.
+type DeletedObject struct {
 	// ID tells the deletions of one name apart. The queues that were deleted with a virtual host share its ID.
 	ID    uint64 `msgpack:"id" json:"id"`
 	Kind  string `msgpack:"kind" json:"kind"`

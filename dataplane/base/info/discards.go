@@ -27,7 +27,7 @@ type Discards struct {
 
 // Count adds n messages that left the queue for a cause. lettered says whether they were dead-lettered.
 func (d *Discards) Count(cause Cause, lettered bool, n uint64) {
-	*[Causes]*uint64{&d.Expired, &d.OverLength, &d.Rejected, &d.DeliveryLimit}[cause] += n
+	*[NumCauses]*uint64{&d.Expired, &d.OverLength, &d.Rejected, &d.DeliveryLimit}[cause] += n
 	if lettered {
 		d.DeadLettered += n
 	}

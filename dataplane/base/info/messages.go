@@ -10,21 +10,21 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Deed is a kind of event that a node counts: an operation on a message, or the creation or removal of a connection, channel or queue.
-type Deed int
+// Operation is a kind of event that a node counts: an operation on a message, or the creation or removal of a connection, channel or queue.
+type Operation int
 
-// The kinds of events. Nodes exchange their counts in this order, so new kinds must be added at the end. Deeds is their number.
+// The kinds of events. Nodes exchange their counts in this order, so new kinds must be added at the end. NumOperations is their number.
 const (
-	Published Deed = iota
+	Published Operation = iota
 	Confirmed
 	Returned // unroutable, and returned to the publisher
 	Dropped  // unroutable, and dropped
 	Acked
 	Delivered
 	DeliveredNoAck
-	Got
-	GotNothing
-	GotNoAck
+	GetOK
+	GetEmpty
+	GetNoAck
 	Redelivered // also counted as one of the deliveries or gets above
 	PublishedIn // to an exchange
 	Routed      // from an exchange to queues
@@ -38,41 +38,41 @@ const (
 	QueuePromoted
 	ToConfirm // published by a client that waits for the confirm
 	Enqueued  // the same as Routed, but counted for a channel
-	Deeds
+	NumOperations
 )
 
 // deedNames are the names of the events in RabbitMQ's message_stats and churn_rates.
-var deedNames = [Deeds]string{
+var deedNames = [NumOperations]string{
 	"publish", "confirm", "return_unroutable", "drop_unroutable", "ack", "deliver", "deliver_no_ack", "get", "get_empty", "get_no_ack",
 	"redeliver", "publish_in", "publish_out", "connection_created", "connection_closed", "channel_created", "channel_closed", "queue_declared",
 	"queue_created", "queue_deleted", "queue_promoted", "to_confirm", "enqueued",
 }
 
 // String returns RabbitMQ's name.
-func (d Deed) String() string { return deedNames[d] }
+func (d Operation) String() string { return deedNames[d] }
 
 // deliveries are the deeds that RabbitMQ sums up as deliver_get.
-var deliveries = []Deed{Delivered, DeliveredNoAck, Got, GotNoAck}
+var deliveries = []Operation{Delivered, DeliveredNoAck, GetOK, GetNoAck}
 
-// Messages holds the count and the recent rate per second of each kind of event. Both slices are indexed by Deed, and are empty if all
+// Messages holds the count and the recent rate per second of each kind of event. Both slices are indexed by Operation, and are empty if all
 // values are zero.
 type Messages struct {
 	Counts []uint64  `json:"counts"`
 	Rates  []float64 `json:"rates"`
 	// Since is the time of the last event or, without one, when counting began. It is accurate to a few seconds.
 	Since clock.Real `json:"since"`
-	// Growth is set only for a queue with a running master.
-	Growth *Growth `json:"growth,omitempty"`
+	// LengthRates is set only for a queue with a running master.
+	Growth *LengthRates `json:"growth,omitempty"`
 }
 
-// Growth is the recent change of a queue's lengths, in messages per second.
-type Growth struct {
+// LengthRates is the recent change of a queue's lengths, in messages per second.
+type LengthRates struct {
 	Ready          float64 `json:"ready"`
 	Unacknowledged float64 `json:"unacknowledged"`
 }
 
 // Count returns the sum of the counts of the given events.
-func (m Messages) Count(deeds ...Deed) (n uint64) {
+func (m Messages) Count(deeds ...Operation) (n uint64) {
 	for _, d := range deeds {
 		if int(d) < len(m.Counts) {
 			n += m.Counts[d]
@@ -82,7 +82,7 @@ func (m Messages) Count(deeds ...Deed) (n uint64) {
 }
 
 // Rate returns the sum of the recent rates of the given events, per second.
-func (m Messages) Rate(deeds ...Deed) (r float64) {
+func (m Messages) Rate(deeds ...Operation) (r float64) {
 	for _, d := range deeds {
 		if int(d) < len(m.Rates) {
 			r += m.Rates[d]
@@ -107,8 +107,8 @@ func (m *Messages) Add(other Messages) {
 	}
 }
 
-// Some reports whether anything was counted.
-func (m Messages) Some() bool { return len(m.Counts) > 0 }
+// Any reports whether anything was counted.
+func (m Messages) Any() bool { return len(m.Counts) > 0 }
 
 // Field returns a field of RabbitMQ's message_stats or churn_rates: a count, or a map with its rate.
 func (m Messages) Field(name string) (any, bool) {
@@ -119,7 +119,7 @@ func (m Messages) Field(name string) (any, bool) {
 		if d < 0 {
 			return nil, false
 		}
-		deeds = []Deed{Deed(d)}
+		deeds = []Operation{Operation(d)}
 	}
 	if isRate {
 		return map[string]float64{"rate": m.Rate(deeds...)}, true
@@ -131,7 +131,7 @@ func (m Messages) Field(name string) (any, bool) {
 // its counts are zero.
 func (m Messages) MarshalJSON() ([]byte, error) {
 	var b object
-	for _, group := range [][]Deed{{Published, Confirmed, Returned, Dropped}, {Acked, Delivered, DeliveredNoAck, Got, GotNothing, GotNoAck, Redelivered}, {PublishedIn, Routed}} {
+	for _, group := range [][]Operation{{Published, Confirmed, Returned, Dropped}, {Acked, Delivered, DeliveredNoAck, GetOK, GetEmpty, GetNoAck, Redelivered}, {PublishedIn, Routed}} {
 		if m.Count(group...) == 0 {
 			continue
 		}
@@ -185,7 +185,7 @@ func (c Churn) MarshalJSON() ([]byte, error) {
 type object struct{ bytes.Buffer }
 
 // add adds a count and its rate.
-func (o *object) add(m Messages, name string, deeds ...Deed) {
+func (o *object) add(m Messages, name string, deeds ...Operation) {
 	if o.Len() > 0 {
 		o.WriteByte(',')
 	}
@@ -214,8 +214,8 @@ type QueueTraffic struct {
 	Messages Messages `json:"messages"`
 }
 
-// Dated returns m with Since set to the wall-clock time that corresponds to since. If since is 0, m is unchanged.
-func (m Messages) Dated(since clock.Even, calendar clock.Calendar) Messages {
+// WithWallClock returns m with Since set to the wall-clock time that corresponds to since. If since is 0, m is unchanged.
+func (m Messages) WithWallClock(since clock.Even, calendar clock.Calendar) Messages {
 	if since != 0 {
 		m.Since = calendar.Real(since)
 	}

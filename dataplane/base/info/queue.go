@@ -31,9 +31,9 @@ type Queue struct {
 	Confirms  string `json:"confirms"`
 	Protected bool   `json:"protected_from_deletion"`
 	Paused    bool   `json:"paused" msgpack:"paused,omitempty"`
-	// Former is the number of former declarations that an altered queue still admits.
-	Former       int `json:"-" msgpack:"former_declarations,omitempty"`
-	CopiesWanted int `json:"copies_wanted"` // by the policy, including the master, and at most one per node; 0: not requested
+	// FormerDeclarations is the number of former declarations that an altered queue still admits.
+	FormerDeclarations int `json:"-" msgpack:"former_declarations,omitempty"`
+	CopiesWanted       int `json:"copies_wanted"` // by the policy, including the master, and at most one per node; 0: not requested
 
 	Figures
 }
@@ -72,9 +72,9 @@ type Figures struct {
 	//lint:ignore U1000 the encoder reads the tag
 	_msgpack struct{} `msgpack:",omitempty"`
 
-	ID    uint64 `json:"-" msgpack:"id"`    // the queue's ID, set in replies between nodes
-	Known bool   `json:"-" msgpack:"known"` // the master answered; if not, all other figures are zero
-	Late  bool   `json:"-" msgpack:"late"`  // the master is up, but did not answer in time
+	ID       uint64 `json:"-" msgpack:"id"`    // the queue's ID, set in replies between nodes
+	Known    bool   `json:"-" msgpack:"known"` // the master answered; if not, all other figures are zero
+	TimedOut bool   `json:"-" msgpack:"late"`  // the master is up, but did not answer in time
 
 	Messages                   uint64 `json:"messages"`
 	MessagesReady              uint64 `json:"messages_ready"`
@@ -119,10 +119,10 @@ type Figures struct {
 	OldestAge        int64      `json:"-" msgpack:"oldest_age"`
 	OldestAgeAtLeast bool       `json:"oldest_message_age_at_least,omitempty"`
 
-	// Work describes the consumers' progress, and is nil for an empty queue. Holdings describes each consumer's unacknowledged deliveries,
+	// ConsumerProgress describes the consumers' progress, and is nil for an empty queue. Holdings describes each consumer's unacknowledged deliveries,
 	// and is filled in only on request.
-	Work     *Work     `json:"-" msgpack:"work"`
-	Holdings []Holding `json:"-" msgpack:"holdings"`
+	ConsumerProgress *ConsumerProgress `json:"-" msgpack:"work"`
+	UnackedStats     []UnackedStats    `json:"-" msgpack:"holdings"`
 
 	// Active is the single active consumer of the queue, or zero if there is none.
 	Active ConsumerID `json:"-" msgpack:"active_consumer"`
@@ -140,12 +140,12 @@ type Figures struct {
 	// ReturnLoss predicts how many messages would be destroyed if the consumers requeued their deliveries. It is nil if no message is
 	// unacknowledged, or if the master's version does not report it.
 	ReturnLoss *ReturnLoss `json:"-" msgpack:"return_loss"`
-	// Surplus is by how much a switch of sites or a restore has raised the queue's length limits.
-	Surplus Surplus `json:"-" msgpack:"surplus"`
+	// LimitIncrease is by how much a switch of sites or a restore has raised the queue's length limits.
+	LimitIncrease LimitIncrease `json:"-" msgpack:"surplus"`
 	// SyncStall is nil unless a synchronisation has made no progress for a while.
 	SyncStall *SyncStall `json:"-" msgpack:"sync_stall,omitempty"`
-	// LeftOut maps the node of each mirror that the master has removed from the ring to the reason, worded as a clause.
-	LeftOut map[string]string `json:"-" msgpack:"left_out"`
+	// ExcludedMirrors maps the node of each mirror that the master has removed from the ring to the reason, worded as a clause.
+	ExcludedMirrors map[string]string `json:"-" msgpack:"left_out"`
 	// EndsWithMove is set if moving the master would delete the queue; see EndsWithMoveText. A master before 0.7.0 does not report it.
 	EndsWithMove bool `json:"-" msgpack:"ends_with_move,omitempty"`
 	// MoveAbandoned says why the master gave up its last planned move and continues in the same epoch.

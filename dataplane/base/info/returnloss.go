@@ -1,9 +1,9 @@
 package info
 
-// PromptMillis is the longest time for which a fast consumer holds a message. Messages held for less do not count in ReturnLoss.Expired:
+// FastConsumerMillis is the longest time for which a fast consumer holds a message. Messages held for less do not count in ReturnLoss.Expired:
 // under a very short time to live, even a fast consumer always has some expired ones, and that must not keep an operator from disconnecting
 // it.
-const PromptMillis = 1000
+const FastConsumerMillis = 1000
 
 // ReturnLoss predicts how many messages a queue would destroy if its consumers requeued their unacknowledged deliveries. Messages that
 // would be dead-lettered do not count.
@@ -36,8 +36,8 @@ func (l *ReturnLoss) AddExpired(node string, messages uint64) {
 	l.Expired[node] += messages
 }
 
-// Surplus is by how much a switch of sites or a restore has raised the length limits of a queue.
-type Surplus struct {
+// LimitIncrease is by how much a switch of sites or a restore has raised the length limits of a queue.
+type LimitIncrease struct {
 	Messages int64 `msgpack:"m"`
 	Bytes    int64 `msgpack:"b"`
 }

@@ -2,9 +2,9 @@ package info
 
 import "warren/metadata/base/clock"
 
-// Work describes the progress of a queue's consumers, as the master measures it. The tools use it to explain a backlog. Times are in
+// ConsumerProgress describes the progress of a queue's consumers, as the master measures it. The tools use it to explain a backlog. Times are in
 // milliseconds. A client finishes a message when it settles the message for good.
-type Work struct {
+type ConsumerProgress struct {
 	//lint:ignore U1000 the encoder reads the tag
 	_msgpack struct{} `msgpack:",omitempty"`
 
@@ -31,25 +31,25 @@ type Work struct {
 	Expiring bool   `msgpack:"e"`
 	Death    string `msgpack:"x"`
 	// Quiet lists the consumers that have held messages for longest without settling one, the longest first.
-	Quiet []Holder `msgpack:"q"`
+	Quiet []UnackedConsumer `msgpack:"q"`
 	// Fullest is the consumer with the most unacknowledged messages, if any has more than one.
-	Fullest *Holder `msgpack:"m"`
+	Fullest *UnackedConsumer `msgpack:"m"`
 	// Poison counts the requeues of the oldest requeued message, as long as that message is in the queue.
-	Poison Returns `msgpack:"o"`
+	Poison RequeueStats `msgpack:"o"`
 	// PoisonEpoch and PoisonSeq (state.FeatureRelease8) are the position of that message. They are 0 if it is not known.
 	PoisonEpoch uint64 `msgpack:"oe"`
 	PoisonSeq   uint64 `msgpack:"os"`
 	// Retries counts the repeated requeues after which a message had to wait for a retry, since a client last finished a message or the
 	// queue was empty.
-	Retries Returns `msgpack:"y"`
+	Retries RequeueStats `msgpack:"y"`
 	// Blocked is the reason why the publishers of the virtual host have been blocked since BlockedSince, or "" if they are not.
 	Blocked      string     `msgpack:"b"`
 	BlockedSince clock.Even `msgpack:"s"`
 }
 
-// Returns counts how many Times messages were requeued between First and Last. Abandoned is set if the last delivery came back without an
+// RequeueStats counts how many Times messages were requeued between First and Last. Abandoned is set if the last delivery came back without an
 // answer from the client.
-type Returns struct {
+type RequeueStats struct {
 	//lint:ignore U1000 the encoder reads the tag
 	_msgpack struct{} `msgpack:",omitempty"`
 
@@ -59,25 +59,29 @@ type Returns struct {
 	Abandoned bool       `msgpack:"a"`
 }
 
-// Still reports whether the description stays the same, apart from Now, while the queue is idle. w may be nil.
-func (w *Work) Still() bool { return w == nil || w.Change == 0 && w.Finished == 0 && w.Repeats == 0 }
+// IsStable reports whether the description stays the same, apart from Now, while the queue is idle. w may be nil.
+func (w *ConsumerProgress) IsStable() bool {
+	return w == nil || w.Change == 0 && w.Finished == 0 && w.Repeats == 0
+}
 
-// Delays reports whether a queue without consumers is a delay queue, which is meant to keep its messages until they expire.
-func (w *Work) Delays() bool { return w.Expiring && !w.Consumed }
+// IsDelayQueue reports whether a queue without consumers is a delay queue, which is meant to keep its messages until they expire.
+func (w *ConsumerProgress) IsDelayQueue() bool { return w.Expiring && !w.Consumed }
 
-// Parks reports whether a queue without consumers is a parking queue, which is meant to keep dead letters. A queue that has had consumers
+// IsParkingQueue reports whether a queue without consumers is a parking queue, which is meant to keep dead letters. A queue that has had consumers
 // and receives expired messages is not: it is fed by a delay queue.
-func (w *Work) Parks() bool { return w.Death != "" && (w.Death != "expired" || !w.Consumed) }
+func (w *ConsumerProgress) IsParkingQueue() bool {
+	return w.Death != "" && (w.Death != "expired" || !w.Consumed)
+}
 
-// Hoard is the largest number of unacknowledged messages that a consumer is assumed to process at once. Further messages are assumed to
+// MaxAssumedInProgress is the largest number of unacknowledged messages that a consumer is assumed to process at once. Further messages are assumed to
 // wait in the client's buffer.
-const Hoard = 10
+const MaxAssumedInProgress = 10
 
-// MostQuiet is the maximum length of Work.Quiet.
-const MostQuiet = 8
+// MaxStalledConsumers is the maximum length of ConsumerProgress.Quiet.
+const MaxStalledConsumers = 8
 
-// Holder describes a consumer with unacknowledged Messages. It has settled none since the time Since.
-type Holder struct {
+// UnackedConsumer describes a consumer with unacknowledged Messages. It has settled none since the time Since.
+type UnackedConsumer struct {
 	Channel  PID        `msgpack:"c"`
 	Tag      string     `msgpack:"t"`
 	Messages int64      `msgpack:"m"`
@@ -89,8 +93,8 @@ type Holder struct {
 	Prefetch uint32     `msgpack:"p"`
 }
 
-// Holding describes the unacknowledged deliveries of one consumer.
-type Holding struct {
+// UnackedStats describes the unacknowledged deliveries of one consumer.
+type UnackedStats struct {
 	Consumer ConsumerID `msgpack:"c"`
 	Messages int64      `msgpack:"m"`
 	// Age is the number of seconds since the oldest of them was delivered. AgeAtLeast means that Age is only a lower bound, because the

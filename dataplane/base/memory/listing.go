@@ -12,8 +12,8 @@ const (
 
 // Listing charges a pool for the rows that one request collects before it answers. It is not safe for concurrent use.
 type Listing struct {
-	Pool *Pool
-	Who  string
+	Pool      *Pool
+	Requester string
 
 	size, held int64
 }
@@ -30,7 +30,7 @@ func (l *Listing) Add(ctx context.Context, bytes int64) error {
 		return nil
 	}
 	room := max(l.size, min(listingRoom, l.Pool.Limit()))
-	err := l.Pool.Take(ctx, room, l.Who)
+	err := l.Pool.Take(ctx, room, l.Requester)
 	if err == nil {
 		l.held = room
 	}
@@ -40,7 +40,7 @@ func (l *Listing) Add(ctx context.Context, bytes int64) error {
 // Release gives the room back.
 func (l *Listing) Release() {
 	if l.held > 0 {
-		l.Pool.Give(l.held)
+		l.Pool.Release(l.held)
 	}
 	l.size, l.held = 0, 0
 }

@@ -102,8 +102,8 @@ func (p *Pool) Add(bytes int64) {
 	}
 }
 
-// Give releases bytes that were reserved or added.
-func (p *Pool) Give(bytes int64) {
+// Release releases bytes that were reserved or added.
+func (p *Pool) Release(bytes int64) {
 	if p != nil && bytes != 0 {
 		p.used.Add(-bytes)
 		p.grantWaiting()
@@ -189,7 +189,7 @@ func (p *Pool) Take(ctx context.Context, bytes int64, who string) error {
 	case <-ctx.Done():
 	}
 	if !t.Cancel() {
-		p.Give(bytes)
+		p.Release(bytes)
 	}
 	return context.Cause(ctx)
 }
@@ -200,10 +200,10 @@ func (p *Pool) Lease(ctx context.Context, bytes int64, who string, term time.Dur
 	if err := p.Take(ctx, bytes, who); err != nil {
 		return nil, err
 	}
-	expiry := time.AfterFunc(term, func() { p.Give(bytes) })
+	expiry := time.AfterFunc(term, func() { p.Release(bytes) })
 	return func() {
 		if expiry.Stop() {
-			p.Give(bytes)
+			p.Release(bytes)
 		}
 	}, nil
 }

@@ -25,11 +25,11 @@ func TestPoolServesInOrderAndTakesOneOfAnySize(t *testing.T) {
 	if u := p.Usage(); u.Waiting != 4 || !slices.Equal(u.Waiters, []string{"large", "gone", "small"}) {
 		t.Errorf("the pool stands at %+v", u)
 	}
-	p.Give(1000)
+	p.Release(1000)
 	if !slices.Equal(served, []string{"large"}) || !gone.Cancel() {
 		t.Errorf("served %q", served)
 	}
-	p.Give(599)
+	p.Release(599)
 	if !slices.Equal(served, []string{"large", "small", "small"}) || p.Used() != 2 || p.Full() {
 		t.Errorf("served %q, and the pool stands at %+v", served, p.Usage())
 	}
@@ -70,7 +70,7 @@ func TestLeaseReturnsItsRoomOnce(t *testing.T) {
 
 func TestRoomCostsNoAllocation(t *testing.T) {
 	p := NewPool(100)
-	if n := testing.AllocsPerRun(100, func() { _ = p.Take(t.Context(), 1, "x"); p.Add(1); p.Give(2) }); n != 0 {
+	if n := testing.AllocsPerRun(100, func() { _ = p.Take(t.Context(), 1, "x"); p.Add(1); p.Release(2) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

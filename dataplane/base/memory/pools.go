@@ -30,53 +30,53 @@ type Pools struct {
 	// HTTP counts the large responses of the HTTP API that contain messages.
 	HTTP *Pool
 
-	Brake Brake
+	Brake UnackedThrottle
 }
 
 const (
-	// LargestSmall is the size of the largest body that counts as small.
-	LargestSmall = 128 << 10
-	// Allowance is how many bytes a consumer that has read all its deliveries may receive although the pool is full. So stalled clients
+	// MaxSmallBody is the size of the largest body that counts as small.
+	MaxSmallBody = 128 << 10
+	// ConsumerAllowance is how many bytes a consumer that has read all its deliveries may receive although the pool is full. So stalled clients
 	// cannot stop small messages from reaching other clients.
-	Allowance = 16 << 10
-	// Hoard is the number of unacknowledged deliveries at which a consumer gets no more while the node's Brake is on.
-	Hoard = 128
+	ConsumerAllowance = 16 << 10
+	// UnackedLimit is the number of unacknowledged deliveries at which a consumer gets no more while the node's Brake is on.
+	UnackedLimit = 128
 )
 
 // Shortage is a set of flags for the kinds of delivery that a node has no room for. It is sent to other nodes as one byte.
 type Shortage byte
 
-// The flags: no room for small messages, for large messages, or for consumers with Hoard or more unacknowledged deliveries.
+// The flags: no room for small messages, for large messages, or for consumers with UnackedLimit or more unacknowledged deliveries.
 const (
-	NoSmall Shortage = 1 << iota
-	NoLarge
-	NoHoards
+	NoRoomForSmall Shortage = 1 << iota
+	NoRoomForLarge
+	NoMoreUnacked
 )
 
-// Brake stops deliveries to consumers with Hoard or more unacknowledged ones. The memory that tracks those deliveries holds no bodies and
+// UnackedThrottle stops deliveries to consumers with UnackedLimit or more unacknowledged ones. The memory that tracks those deliveries holds no bodies and
 // cannot be reclaimed, so it has no share of the watermark. The brake is implemented as a pool that is either empty (off) or full (on).
-type Brake struct{ *Pool }
+type UnackedThrottle struct{ *Pool }
 
 const brakeSize = 1 << 40
 
-// NewBrake makes a brake that is off.
-func NewBrake() Brake { return Brake{NewPool(brakeSize)} }
+// NewUnackedThrottle makes a brake that is off.
+func NewUnackedThrottle() UnackedThrottle { return UnackedThrottle{NewPool(brakeSize)} }
 
 // Set turns the brake on or off, and reports whether that changed it. Calls must not overlap.
-func (b Brake) Set(on bool) bool {
+func (b UnackedThrottle) Set(on bool) bool {
 	switch was := b.Used() >= brakeSize; {
 	case on == was:
 		return false
 	case on:
 		b.Add(brakeSize)
 	default:
-		b.Give(brakeSize)
+		b.Release(brakeSize)
 	}
 	return true
 }
 
 // IsLarge reports whether a body of that size counts as large. Large bodies wait in a separate pool.
-func IsLarge(body int64) bool { return body > LargestSmall }
+func IsLarge(body int64) bool { return body > MaxSmallBody }
 
 // Deliveries returns the pool for delivering a body of that size to a client of this node.
 func (p *Pools) Deliveries(body int64) *Pool {

@@ -9,8 +9,8 @@ const keptCapacity = 4096
 type Order[T any] struct {
 	// Less reports whether a comes before b.
 	Less func(a, b T) bool
-	// Placed, if set, is told each new index of an element, which the caller needs for Remove and Fix.
-	Placed func(element T, index int)
+	// OnMove, if set, is told each new index of an element, which the caller needs for Remove and Fix.
+	OnMove func(element T, index int)
 }
 
 // Init turns any slice into a heap.
@@ -82,7 +82,7 @@ func (o Order[T]) siftDown(heap []T, index int) int {
 
 func (o Order[T]) put(heap []T, index int, element T) {
 	heap[index] = element
-	if o.Placed != nil {
-		o.Placed(element, index)
+	if o.OnMove != nil {
+		o.OnMove(element, index)
 	}
 }

@@ -11,7 +11,7 @@ type item struct{ key, index int }
 
 var byKey = Order[*item]{
 	Less:   func(a, b *item) bool { return a.key < b.key },
-	Placed: func(element *item, index int) { element.index = index },
+	OnMove: func(element *item, index int) { element.index = index },
 }
 
 func TestRandomChangesKeepTheOrderAndTheIndexes(t *testing.T) {

@@ -2,9 +2,9 @@ package tasks
 
 import "sync"
 
-// Line is a work queue. It starts functions in the order of their submission, and runs at most Limit at a time. Its methods may be called
+// WorkQueue is a work queue. It starts functions in the order of their submission, and runs at most Limit at a time. Its methods may be called
 // from any goroutine.
-type Line struct {
+type WorkQueue struct {
 	Group *Group // owns the goroutines
 	Limit int
 
@@ -14,7 +14,7 @@ type Line struct {
 }
 
 // Go queues f and returns at once.
-func (l *Line) Go(f func()) {
+func (l *WorkQueue) Go(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.waiting = append(l.waiting, f)
@@ -29,7 +29,7 @@ func (l *Line) Go(f func()) {
 }
 
 // next removes the first waiting function. If there is none, it returns nil, and the calling worker must exit.
-func (l *Line) next() func() {
+func (l *WorkQueue) next() func() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.waiting) == 0 {

@@ -33,7 +33,7 @@ type timerEntry[K any] struct {
 func NewSchedule[K comparable](now func() clock.Even, wake func(K)) *Schedule[K] {
 	earliestFirst := minheap.Order[*timerEntry[K]]{
 		Less:   func(a, b *timerEntry[K]) bool { return a.at < b.at },
-		Placed: func(call *timerEntry[K], index int) { call.index = index },
+		OnMove: func(call *timerEntry[K], index int) { call.index = index },
 	}
 	return &Schedule[K]{now: now, wake: wake, order: earliestFirst, byKey: map[K]*timerEntry[K]{}, earliestChanged: make(chan struct{}, 1)}
 }

@@ -25,15 +25,15 @@ func (r *run) acknowledge() error {
 	}
 	moved += acked
 	r.ackedOrKept += int64(acked + kept)
-	if moved+kept > 0 && r.Passed != nil {
-		r.Passed(acked+kept, r.oldestKept())
+	if moved+kept > 0 && r.OnProgress != nil {
+		r.OnProgress(acked+kept, r.oldestKept())
 	}
 	if moved > 0 {
 		// In the other ack modes, Progress counts a message when the destination's answer arrives; see readObservedAnswers.
 		if r.Mode == transfer.OnConfirm {
 			r.Progress.Moved(moved)
 		}
-		r.Moved(moved)
+		r.OnMoved(moved)
 	}
 	r.reportKept()
 	return closed("source", err)

@@ -93,7 +93,7 @@ func (w *alarmWatch) report() (blocked bool) {
 	var alarm string
 	if reason := w.destination.Blocked(); reason != "" {
 		alarm = "the destination blocks publishers: " + reason
-	} else if w.source.Starved() {
+	} else if w.source.IsBlockedByAlarm() {
 		alarm = "this node is low on memory, and takes no messages from the source"
 	} else if !w.awaitingConfirmSince.IsZero() && time.Since(w.awaitingConfirmSince) >= confirmStallLimit {
 		alarm = "the destination has confirmed nothing for " + confirmStallLimit.String()

@@ -33,7 +33,7 @@ const (
 func (l *link10) open(ctx context.Context, d Dialer, name string, r role, a *amqp10wire.Attach) (err error) {
 	l.Mailbox, l.role, l.changed = amqpclient.NewMailbox(d.Budget), r, sync.NewCond(&l.mu)
 	l.pending, l.reportDue, l.readerDone = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{})
-	if l.socket, err = d.Network.Connect(ctx, l.URI.Secret()); err == nil {
+	if l.socket, err = d.Network.Connect(ctx, l.URI.Unredacted()); err == nil {
 		err = l.handshake(ctx, d, name, a)
 	}
 	if err != nil {

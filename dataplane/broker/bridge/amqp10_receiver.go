@@ -131,7 +131,7 @@ func (r *Receiver) transfer(t *amqp10wire.Transfer, payload []byte) error {
 	}
 	if !t.More {
 		r.unacked.Push(amqp10wire.Optional[uint32]{Value: a.id, Set: !a.settled})
-		r.deliver(amqpclient.Received{Tag: r.begun, Unreadable: a.unreadable}, a.encoded)
+		r.deliver(amqpclient.Delivery{Tag: r.begun, Unreadable: a.unreadable}, a.encoded)
 		r.arriving = nil
 	}
 	return nil
@@ -139,7 +139,7 @@ func (r *Receiver) transfer(t *amqp10wire.Transfer, payload []byte) error {
 
 // deliver converts a complete message and hands it to the run. It releases mu meanwhile, because it may wait for room in
 // the window.
-func (r *Receiver) deliver(d amqpclient.Received, encoded []byte) {
+func (r *Receiver) deliver(d amqpclient.Delivery, encoded []byte) {
 	r.mu.Unlock()
 	defer r.mu.Lock()
 	if d.Unreadable == nil {

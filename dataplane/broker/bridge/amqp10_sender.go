@@ -192,7 +192,7 @@ func (s *Sender) disposition(d *amqp10wire.Disposition) error {
 		}
 	}
 	for ; s.verdicts.Len() > 0 && *s.verdicts.At(0) != 0; s.oldest++ {
-		s.Decide(s.verdicts.Pop())
+		s.AddVerdict(s.verdicts.Pop())
 	}
 	return nil
 }

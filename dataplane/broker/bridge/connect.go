@@ -30,7 +30,7 @@ func (n Network) Dial(ctx context.Context, address string, timeout time.Duration
 // Connect opens the transport to the broker of a URI, with TLS for amqps. It does not begin the AMQP handshake.
 func (n Network) Connect(ctx context.Context, uri string) (net.Conn, error) {
 	u, err := parameter.ParseURI(uri)
-	if err != nil || u.Local { // a Local URI names this cluster, and has no host; the error's text may contain the password
+	if err != nil || u.IsLocal { // an IsLocal URI names this cluster, and has no host; the error's text may contain the password
 		return nil, fmt.Errorf("%s is not a valid AMQP URI", parameter.Redact(uri))
 	}
 	o := u.Options()

@@ -24,24 +24,24 @@ const (
 	forever = 1 << 62
 )
 
-// Note records in the cluster's metadata that a job has begun or runs steadily, so that the deaths of its nodes can be
+// ProgressRecorder records in the cluster's metadata that a job has begun or runs steadily, so that the deaths of its nodes can be
 // counted.
-type Note func(context.Context, *state.NoteProgress) error
+type ProgressRecorder func(context.Context, *state.NoteProgress) error
 
-// NoteOf returns an empty progress note for the job that a runtime parameter defines, in the parameter's current version and term.
-func NoteOf(p *state.Parameter) *state.NoteProgress {
+// NewProgressNote returns an empty progress note for the job that a runtime parameter defines, in the parameter's current version and term.
+func NewProgressNote(p *state.Parameter) *state.NoteProgress {
 	return &state.NoteProgress{Vhost: p.Vhost, Component: p.Component, Name: p.Name, Version: p.Version, Term: p.Term}
 }
 
-// After returns the job with the history of its earlier nodes from the metadata. If the last of them was declared down and may still be
+// WithHistory returns the job with the history of its earlier nodes from the metadata. If the last of them was declared down and may still be
 // running the job, the job first waits for the duration doubt. If nodes have died while they ran it, delayAfterCrashes delays it.
-func (j Job) After(p *state.Parameter, doubt time.Duration, note Note) Job {
-	if p.Doubt {
-		j.Wait = doubt
+func (j Job) WithHistory(p *state.Parameter, doubt time.Duration, note ProgressRecorder) Job {
+	if p.PreviousRunnerMayRun {
+		j.StartDelay = doubt
 	}
 	j.crashes = p.Crashes
 	j.report = func(ctx context.Context, steady bool) error {
-		n := NoteOf(p)
+		n := NewProgressNote(p)
 		n.Began, n.Steady = !steady, steady
 		return note(ctx, n)
 	}

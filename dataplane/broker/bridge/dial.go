@@ -54,11 +54,11 @@ func (d Dialer) Dial(ctx context.Context, to parameter.URI, vhost, name string) 
 
 // DialAny connects to the first of several addresses that answers, beginning with number first.
 func (d Dialer) DialAny(ctx context.Context, all []parameter.URI, first int, vhost, name string) (*Connection, error) {
-	return FirstOf(all, first, func(u parameter.URI) (*Connection, error) { return d.Dial(ctx, u, vhost, name) })
+	return DialFirst(all, first, func(u parameter.URI) (*Connection, error) { return d.Dial(ctx, u, vhost, name) })
 }
 
-// FirstOf is DialAny for any kind of connection.
-func FirstOf[C any](all []parameter.URI, first int, dial func(parameter.URI) (C, error)) (c C, err error) {
+// DialFirst is DialAny for any kind of connection.
+func DialFirst[C any](all []parameter.URI, first int, dial func(parameter.URI) (C, error)) (c C, err error) {
 	for i := range all {
 		if c, err = dial(all[(first+i)%len(all)]); err == nil {
 			break
@@ -108,16 +108,16 @@ func (c *Connection) open(ctx context.Context, d Dialer, name string) (err error
 	o := c.URI.Options()
 	login := amqpclient.Login{
 		VHost: c.VHost, Mechanisms: o.Mechanisms, Heartbeat: o.Heartbeat, FrameMax: uint32(o.FrameMax), ChannelMax: uint16(o.ChannelMax),
-		Properties: door.Table{"product": d.Product, "version": d.Version, "connection_name": name, door.Resends: true}, CallTimeout: d.CallTimeout,
+		Properties: door.Table{"product": d.Product, "version": d.Version, "connection_name": name, door.ResendsProperty: true}, CallTimeout: d.CallTimeout,
 		Budget: d.Budget,
 	}
 	maps.Copy(login.Properties, d.Properties)
 	var nc net.Conn
 	// A local URI names no host, and means this node, which is reached without a socket.
-	if c.URI.Local {
+	if c.URI.IsLocal {
 		login.Local, login.Mechanisms = true, []string{"EXTERNAL"}
 		nc, err = d.Local(ctx, c.URI.User, c.URI.Password())
-	} else if nc, err = d.Network.Connect(ctx, c.URI.Secret()); err == nil {
+	} else if nc, err = d.Network.Connect(ctx, c.URI.Unredacted()); err == nil {
 		login.User, login.Password = c.URI.Credentials()
 		login.CallTimeout = cmp.Or(d.CallTimeout, callTimeout)
 		if d.Opened != nil {
@@ -151,9 +151,9 @@ func (c *Connection) Close() {
 	c.release()
 }
 
-// Share is how many bytes each of several concurrent runs may hold: an equal part of the node's budget, but no more than
+// BudgetShare is how many bytes each of several concurrent runs may hold: an equal part of the node's budget, but no more than
 // most.
-func (c *Connection) Share(runs, most int) int {
+func (c *Connection) BudgetShare(runs, most int) int {
 	if c.budget == nil {
 		return most
 	}
@@ -162,13 +162,13 @@ func (c *Connection) Share(runs, most int) int {
 
 // Cluster is the name that the broker gives its cluster.
 func (c *Connection) Cluster() string {
-	name, _ := c.Server["cluster_name"].(string)
+	name, _ := c.ServerProperties["cluster_name"].(string)
 	return name
 }
 
 // Site returns the broker's state.OwnSite if it is a Warren whose cluster is named after its first node, and "" otherwise.
 func (c *Connection) Site() string {
-	site, _ := c.Server[door.SiteProperty].(string)
+	site, _ := c.ServerProperties[door.SiteProperty].(string)
 	return site
 }
 
@@ -189,15 +189,15 @@ func maskSecret(text, secret string) string {
 // explainDialError hides the password in an error, and says what to do where the protocol's text does not.
 func explainDialError(err error, to parameter.URI) error {
 	text, cause := err.Error(), err
-	for _, secret := range []string{to.Secret(), to.Password(), url.QueryEscape(to.Password())} {
+	for _, secret := range []string{to.Unredacted(), to.Password(), url.QueryEscape(to.Password())} {
 		if shown := maskSecret(text, secret); shown != text {
 			text, err = shown, errors.New(shown)
 		}
 	}
 	switch {
-	case amqpclient.Refused(cause, door.AccessRefused):
+	case amqpclient.HasReplyCode(cause, door.AccessRefused):
 		return fmt.Errorf("the user or the password in the URI is refused: %w", err)
-	case amqpclient.Refused(cause, door.NotAllowed):
+	case amqpclient.HasReplyCode(cause, door.NotAllowed):
 		return fmt.Errorf("the virtual host does not exist, or the user has no access to it: %w", err)
 	}
 	return err

@@ -74,7 +74,7 @@ func TestFailedDialsAreExplained(t *testing.T) {
 
 func TestPasswordIsHiddenInEveryForm(t *testing.T) {
 	u := uri(t, "amqp://u:top%2fsecret@h")
-	if err := explainDialError(errors.New(u.Secret()+" top/secret top%2Fsecret"), u); strings.Contains(err.Error(), "secret") {
+	if err := explainDialError(errors.New(u.Unredacted()+" top/secret top%2Fsecret"), u); strings.Contains(err.Error(), "secret") {
 		t.Error(err)
 	}
 }

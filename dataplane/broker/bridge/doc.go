@@ -16,7 +16,7 @@
 //   - A kept message is one that the destination cannot route. It stays unacknowledged while later messages are moved.
 //   - To clean a job is to empty and delete the queue that it has declared at its source. Until that has succeeded, the
 //     queue is a leftover.
-//   - amqpclient.TakesResends reports whether the other broker is a Warren.
+//   - amqpclient.SupportsResends reports whether the other broker is a Warren.
 //
 // Invariants: in the mode on-confirm, a delivery is acknowledged only after its publish was confirmed. Acknowledgements go
 // in the order of delivery, except for kept messages. A run avoids giving deliveries back, because a source with a delivery limit drops them in the

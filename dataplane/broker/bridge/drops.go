@@ -61,7 +61,7 @@ func (r *run) awaitObserved(ctx context.Context) {
 	late := time.After(finishTimeout)
 	for r.observed > 0 && r.to.Err() == nil {
 		select {
-		case <-r.to.News():
+		case <-r.to.Notifications():
 			r.readObservedAnswers()
 		case <-late:
 			return

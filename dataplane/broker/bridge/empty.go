@@ -29,7 +29,7 @@ var (
 type Backlog struct {
 	Source *amqpclient.Channel
 	Ready  int64
-	got    []amqpclient.Received // messages already fetched on Source
+	got    []amqpclient.Delivery // messages already fetched on Source
 }
 
 // Retire empties a queue that gets no more messages, and deletes it. It calls move for as long as the queue has messages.
@@ -62,8 +62,8 @@ func (c *Connection) Retire(name string, move func(Backlog) (more bool, err erro
 		if left.Ready > 0 {
 			continue
 		}
-		// The queue looked empty. Before the deletion, InspectWhole also makes sure that no mirror may bring messages back.
-		if q, err = c.InspectWhole(name); err != nil {
+		// The queue looked empty. Before the deletion, InspectComplete also makes sure that no mirror may bring messages back.
+		if q, err = c.InspectComplete(name); err != nil {
 			return err
 		}
 		if q.Messages == 0 {
@@ -73,8 +73,8 @@ func (c *Connection) Retire(name string, move func(Backlog) (more bool, err erro
 	return nil
 }
 
-// RetireWhole is a Retire that waits for the copies that may bring lost messages back.
-func (c *Connection) RetireWhole(ctx context.Context, name string, p *Progress, move func(Backlog) (bool, error)) error {
+// RetireAfterRecovery is a Retire that waits for the copies that may bring lost messages back.
+func (c *Connection) RetireAfterRecovery(ctx context.Context, name string, p *Progress, move func(Backlog) (bool, error)) error {
 	for {
 		if err := c.Retire(name, move); !errors.Is(err, ErrAwaitsCopy) {
 			return err
@@ -87,29 +87,29 @@ func (c *Connection) RetireWhole(ctx context.Context, name string, p *Progress, 
 
 // fetchStraggler fetches a message from a queue that was reported as empty, if it has one after all. Messages may still have been in flight to
 // it, and RabbitMQ reports the length 0 for a quorum queue that is slow to answer.
-func fetchStraggler(in *amqpclient.Channel, queue string) ([]amqpclient.Received, error) {
+func fetchStraggler(in *amqpclient.Channel, queue string) ([]amqpclient.Delivery, error) {
 	time.Sleep(stragglerTime)
 	d, ok, err := in.Get(queue)
 	if ok {
-		return []amqpclient.Received{d}, nil
+		return []amqpclient.Delivery{d}, nil
 	}
-	if amqpclient.Refused(err, door.ResourceLocked) { // a quorum queue with a single active consumer allows no get
+	if amqpclient.HasReplyCode(err, door.ResourceLocked) { // a quorum queue with a single active consumer allows no get
 		return nil, nil
 	}
 	return nil, err
 }
 
-// Empty runs the flow until the backlog has been moved, or the queue has delivered nothing for a second. The consumer stays attached until
+// Drain runs the flow until the backlog has been moved, or the queue has delivered nothing for a second. The consumer stays attached until
 // its messages have reached the destination. Without a consumer, the queue could expire, or look empty to the job's next node, while this
 // run holds the messages.
-func (f *Flow) Empty(ctx context.Context, left Backlog) error {
+func (f *Flow) Drain(ctx context.Context, left Backlog) error {
 	ready := left.Ready
-	f.Got, f.OwnQueue = left.got, true
+	f.Prefetched, f.OwnQueue = left.got, true
 	arrived := make(chan struct{})
-	end, moved := sync.OnceFunc(func() { close(arrived) }), f.Moved
+	end, moved := sync.OnceFunc(func() { close(arrived) }), f.OnMoved
 	// Closing Pause ends the run once the delivered messages have been moved. Idle ends it after a second without messages.
 	f.Pause, f.Idle, f.Drained = arrived, time.Second, nil
-	f.Moved = func(n int) {
+	f.OnMoved = func(n int) {
 		moved(n)
 		ready -= int64(n)
 		if ready <= 0 {
@@ -119,8 +119,8 @@ func (f *Flow) Empty(ctx context.Context, left Backlog) error {
 	return f.Run(ctx)
 }
 
-// Beside runs work and watch concurrently. When either returns, the other's context is cancelled. An error from watch takes precedence.
-func Beside(ctx context.Context, watch, work func(context.Context) error) error {
+// RunWithWatcher runs work and watch concurrently. When either returns, the other's context is cancelled. An error from watch takes precedence.
+func RunWithWatcher(ctx context.Context, watch, work func(context.Context) error) error {
 	run, stop := context.WithCancel(ctx)
 	defer stop()
 	observed := make(chan error, 1)
@@ -136,7 +136,7 @@ func Beside(ctx context.Context, watch, work func(context.Context) error) error 
 // EmptyUntil runs move, the part of a Job.Clean that moves messages. It ends with ErrEmptying as soon as the job has been edited again,
 // because the queue may then be in use again, or its messages may be unwanted.
 func EmptyUntil(ctx context.Context, edited func() bool, move func(context.Context) error) error {
-	err := Beside(ctx, func(ctx context.Context) error {
+	err := RunWithWatcher(ctx, func(ctx context.Context) error {
 		for retry.Sleep(ctx, settingsEvery) {
 			if edited() {
 				return ErrEmptying

@@ -17,7 +17,7 @@ import (
 // amqpclient.Channel.
 type end interface {
 	Connection() *amqpclient.Conn
-	News() <-chan struct{}
+	Notifications() <-chan struct{}
 	Err() error
 	Close()
 }
@@ -28,7 +28,7 @@ type Source interface {
 	OpenWindow() *amqpclient.Window
 	Consume(queue, tag string, prefetch int, args door.Table) (string, error)
 	Cancel(tag string) error
-	Deliveries() (all []amqpclient.Received, cancelled bool)
+	Deliveries() (all []amqpclient.Delivery, cancelled bool)
 	Ack(tag uint64, multiple bool) error
 }
 
@@ -59,7 +59,7 @@ func (f *Flow) openDestination() (destination, error) {
 		return nil, err
 	}
 	// Both ask for confirms. Observe keeps no copy of a published message, and is for a flow that never publishes one again.
-	ask := ch.Observe
+	ask := ch.ConfirmWithoutCopies
 	if f.Mode == transfer.OnConfirm {
 		ask = ch.Confirm
 	}

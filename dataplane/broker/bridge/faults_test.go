@@ -30,7 +30,7 @@ type history struct {
 func (h *history) attempt(ctx context.Context, p *Progress) error {
 	var ends []*Connection
 	for _, b := range []*bt.Broker{h.from, h.to} {
-		c, err := Dialer{Local: bt.Local(b)}.Dial(ctx, parameter.URI{Local: true}, "/", "")
+		c, err := Dialer{Local: bt.Local(b)}.Dial(ctx, parameter.URI{IsLocal: true}, "/", "")
 		if err != nil {
 			return err
 		}
@@ -38,10 +38,10 @@ func (h *history) attempt(ctx context.Context, p *Progress) error {
 		ends = append(ends, c)
 	}
 	f := Flow{
-		Queue: "q", Open: ends[1].Channel, Window: h.window, Count: -1, Moved: p.Moved, Refused: p.Refused,
-		Address: func(d *amqpclient.Received) Letter {
+		Queue: "q", Open: ends[1].Channel, Window: h.window, Count: -1, OnMoved: p.Moved, OnRefused: p.Refused,
+		Address: func(d *amqpclient.Delivery) OutgoingMessage {
 			d.Exchange = "x"
-			return Letter{Content: d.Content, Mandatory: true}
+			return OutgoingMessage{Content: d.Content, Mandatory: true}
 		},
 	}
 	var err error

@@ -8,7 +8,7 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// hold carries the current value of Job.Held, the reason why a job must not run, to the job's goroutine.
+// hold carries the current value of Job.HoldReason, the reason why a job must not run, to the job's goroutine.
 type hold struct {
 	changed    chan struct{} // has a buffer of one
 	mu         sync.Mutex

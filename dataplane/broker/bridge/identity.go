@@ -25,7 +25,7 @@ func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, 
 	}
 	_, err = other.Inspect(queue)
 	switch {
-	case amqpclient.Missing(err):
+	case amqpclient.IsNotFound(err):
 		return false, nil
 	case err != nil:
 		return false, err
@@ -34,7 +34,7 @@ func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, 
 	}
 	same, err := c.sharesVHostWith(other, queue)
 	// the probe was refused by a permission or a limit
-	if amqpclient.Refused(err, door.AccessRefused) || amqpclient.Refused(err, door.PreconditionFailed) {
+	if amqpclient.HasReplyCode(err, door.AccessRefused) || amqpclient.HasReplyCode(err, door.PreconditionFailed) {
 		return c.guessSameQueue(other, queue)
 	}
 	return same, err
@@ -44,7 +44,7 @@ func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, 
 // queue through c, and looks whether other is locked out of it. The probe's name begins with that of queue, so that the
 // users' permissions cover it.
 func (c *Connection) sharesVHostWith(other *Connection, queue string) (bool, error) {
-	name := FitName(fmt.Sprintf("%s (probe %s)", queue, rand.Text()))
+	name := ShortenName(fmt.Sprintf("%s (probe %s)", queue, rand.Text()))
 	probe := door.QueueDeclare{Name: name, Exclusive: true, Arguments: door.Table{state.ArgQueueType: "classic"}}
 	if _, err := c.Declare(probe); err != nil {
 		return false, fmt.Errorf("declare queue '%s': %w", name, err)
@@ -53,7 +53,7 @@ func (c *Connection) sharesVHostWith(other *Connection, queue string) (bool, err
 		_ = c.Do(func(ch *amqpclient.Channel) error { return ch.QueueDelete(door.QueueDelete{Name: name}) })
 	}()
 	_, err := other.Declare(probe)
-	if amqpclient.Refused(err, door.ResourceLocked) {
+	if amqpclient.HasReplyCode(err, door.ResourceLocked) {
 		return true, nil
 	}
 	if err == nil {

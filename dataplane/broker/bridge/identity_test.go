@@ -10,7 +10,7 @@ import (
 
 // withQueue connects to a broker, and declares "q" there.
 func withQueue(t *testing.T, b *bt.Broker) *Connection {
-	c, err := Dialer{Local: bt.Local(b)}.Dial(t.Context(), parameter.URI{Local: true}, "/", "test")
+	c, err := Dialer{Local: bt.Local(b)}.Dial(t.Context(), parameter.URI{IsLocal: true}, "/", "test")
 	bt.Check(t, err)
 	t.Cleanup(c.Close)
 	_, err = c.EnsureQueue("q", false, nil)

@@ -31,7 +31,7 @@ func (k *queueKeeper) renewQueue(ctx context.Context) {
 		return
 	}
 	window := k.consuming.Load()
-	deaf := window != nil && window.Starved() // the connection is not being read, so the end of the channel would go unnoticed
+	deaf := window != nil && window.IsBlockedByAlarm() // the connection is not being read, so the end of the channel would go unnoticed
 	if window != nil && !deaf && k.flow.Source.Err() == nil {
 		return
 	}

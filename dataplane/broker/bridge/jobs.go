@@ -32,12 +32,12 @@ type Job struct {
 	Key Key
 	// Version distinguishes a job from an earlier one with the same key, which it replaces.
 	Version string
-	// About is passed on unchanged in the job's Status.
-	About any
-	// Held, if not empty, is the reason why the job must make no attempts at present. A held job stays the same job, and keeps its state.
-	Held string
-	// Wait delays the first attempt, because another node may still be at work on the job.
-	Wait time.Duration
+	// Details is passed on unchanged in the job's Status.
+	Details any
+	// HoldReason, if not empty, is the reason why the job must make no attempts at present. A held job stays the same job, and keeps its state.
+	HoldReason string
+	// StartDelay delays the first attempt, because another node may still be at work on the job.
+	StartDelay time.Duration
 	// Retry is the wait after a failure; 0: the first failure ends the job.
 	Retry time.Duration
 	// Run makes one attempt. It returns nil when the job is finished for good.
@@ -68,7 +68,7 @@ type Status struct {
 	// From and To are the addresses in use, without passwords; empty while there is no connection.
 	From, To string
 	Moved    uint64 // messages since the job began on this node
-	About    any    // a copy of Job.About
+	Details  any    // a copy of Job.Details
 }
 
 // Progress is where an attempt reports its state and its counts, for the job's Status. Its methods may be called from any goroutine.
@@ -84,8 +84,8 @@ type Progress struct {
 	kept    map[*run]keptStatus // of the runs that keep unroutable messages
 }
 
-// Unwatched returns a Progress for work whose status is neither shown nor logged.
-func Unwatched() *Progress { return &Progress{log: slog.New(slog.DiscardHandler)} }
+// DiscardProgress returns a Progress for work whose status is neither shown nor logged.
+func DiscardProgress() *Progress { return &Progress{log: slog.New(slog.DiscardHandler)} }
 
 // Set changes the state.
 func (p *Progress) Set(state string) { p.change(func(s *Status) { s.State = state }) }
@@ -113,8 +113,8 @@ func (p *Progress) Refused(why error) {
 // Warn logs something that does not hold the job up.
 func (p *Progress) Warn(event string, cause error) { p.log.Warn(event, "error", cause) }
 
-// Recount resets the count of moved messages to zero.
-func (p *Progress) Recount() { p.change(func(s *Status) { s.Moved = 0 }) }
+// ResetCount resets the count of moved messages to zero.
+func (p *Progress) ResetCount() { p.change(func(s *Status) { s.Moved = 0 }) }
 
 // Moved adds n to the count of moved messages.
 func (p *Progress) Moved(n int) {
@@ -173,7 +173,7 @@ type running struct {
 	progress Progress
 	cancel   context.CancelFunc
 	again    chan struct{} // signals a restart; has a buffer of one
-	hold     *hold         // the current value of Job.Held
+	hold     *hold         // the current value of Job.HoldReason
 }
 
 // NewRunner makes a runner without jobs.
@@ -198,7 +198,7 @@ func (r *Runner) Set(jobs []Job) {
 		wanted[j.Key] = true
 		now, ok := r.jobs[j.Key]
 		if ok && now.Version == j.Version {
-			now.hold.set(j.Held)
+			now.hold.set(j.HoldReason)
 			continue
 		}
 		if ok {
@@ -216,8 +216,8 @@ func (r *Runner) Set(jobs []Job) {
 
 // newRunning makes the state of a job that starts. The caller holds mu. If the job has a Clean, the caller must later call Runner.clean.
 func (r *Runner) newRunning(j Job, cancel context.CancelFunc) *running {
-	now := &running{Job: j, cancel: cancel, again: make(chan struct{}, 1), hold: newHold(j.Held)}
-	now.progress.status = Status{Key: j.Key, State: Starting, Changed: time.Now(), About: j.About}
+	now := &running{Job: j, cancel: cancel, again: make(chan struct{}, 1), hold: newHold(j.HoldReason)}
+	now.progress.status = Status{Key: j.Key, State: Starting, Changed: time.Now(), Details: j.Details}
 	now.progress.log = r.log.With("component", j.Key.Kind, "vhost", j.Key.VHost, "name", j.Key.Name)
 	if strings.HasPrefix(j.Key.Kind, "federated ") {
 		now.progress.log = logcategory.Federation.Of(now.progress.log)
@@ -249,7 +249,7 @@ func (r *Runner) start(j Job) {
 		if before != nil {
 			<-before
 		}
-		if retry.Sleep(ctx, j.Wait) && r.delayAfterCrashes(ctx, now) {
+		if retry.Sleep(ctx, j.StartDelay) && r.delayAfterCrashes(ctx, now) {
 			r.work(ctx, now)
 		}
 		if j.Clean == nil {

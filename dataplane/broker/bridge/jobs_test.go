@@ -123,7 +123,7 @@ func TestNewVersionWaitsForTheOld(t *testing.T) {
 		started, atWork := time.Now(), 0
 		var log []string
 		job := func(version string, wait time.Duration) []Job {
-			return []Job{{Key: Key{Name: "s"}, Version: version, Wait: wait, Retry: time.Second, Run: func(ctx context.Context, _ *Progress) error {
+			return []Job{{Key: Key{Name: "s"}, Version: version, StartDelay: wait, Retry: time.Second, Run: func(ctx context.Context, _ *Progress) error {
 				atWork++
 				if atWork > 1 {
 					t.Error("two versions at work at once")
@@ -187,7 +187,7 @@ func TestWaitingJobsEnd(t *testing.T) {
 			r, s := NewRunner(slog.New(slog.DiscardHandler)), &script{ends: c.ends}
 			defer r.Close()
 			job := s.job("1", time.Hour)
-			job.Wait = c.wait
+			job.StartDelay = c.wait
 			r.Set([]Job{job})
 			synctest.Wait()
 			r.Set(nil)
@@ -236,7 +236,7 @@ func TestJobAfterCrashes(t *testing.T) {
 				return ctx.Err()
 			}}
 			note := func(_ context.Context, n *state.NoteProgress) error { notes <- n; return nil }
-			r.Set([]Job{j.After(&state.Parameter{Crashes: crashes}, time.Hour, note)})
+			r.Set([]Job{j.WithHistory(&state.Parameter{Crashes: crashes}, time.Hour, note)})
 			synctest.Wait()
 			if s := r.Statuses("k")[0]; (s.State == Terminated && strings.Contains(s.Reason, "in a row died")) != (wait > 0) {
 				t.Errorf("after %d crashes it is %s (%s)", crashes, s.State, s.Reason)

@@ -22,7 +22,7 @@ const leftoverWaits = "messages wait in the queue at an earlier source"
 
 // trackLeftover registers a leftover until forget is called.
 func (r *Runner) trackLeftover(key Key) (l leftover, forget func()) {
-	l = leftover{Unwatched(), make(chan struct{})}
+	l = leftover{DiscardProgress(), make(chan struct{})}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.leftovers[key] = append(r.leftovers[key], l)
@@ -90,8 +90,8 @@ func (r *Runner) clean(now *running, ended func()) {
 		if err == nil || r.life.Err() != nil {
 			return
 		}
-		ended()                           // lets the next job of the key start; may be called repeatedly
-		down := amqpclient.QueueDown(err) // a queue that is down may hold messages, so it is treated as if it did
+		ended()                             // lets the next job of the key start; may be called repeatedly
+		down := amqpclient.IsQueueDown(err) // a queue that is down may hold messages, so it is treated as if it did
 		firstDown := down && emptying == nil
 		if errors.Is(err, ErrEmptying) || firstDown {
 			if emptying == nil {

@@ -25,20 +25,20 @@ const (
 	maxPublishedKinds = 256
 )
 
-// Letter is an outgoing message: a delivery from the source, in the form in which it is published to the destination.
-type Letter struct {
+// OutgoingMessage is an outgoing message: a delivery from the source, in the form in which it is published to the destination.
+type OutgoingMessage struct {
 	amqpclient.Content
 	Drop      bool // acknowledge it, and do not publish it
 	Mandatory bool // it must reach a queue, even if it is published to an exchange
-	// StoredApart marks a letter that the destination stores separately from unmarked letters, so that a crash may keep one kind and lose
+	// StoredSeparately marks a letter that the destination stores separately from unmarked letters, so that a crash may keep one kind and lose
 	// the other. The lost letters would then be published again behind newer messages. The two kinds are therefore never unconfirmed at the
 	// same time.
-	StoredApart bool
+	StoredSeparately bool
 	// Via is a value that Flow.Address passes to Flow.Prepare.
 	Via string
 	// Err is why the message cannot be published.
 	Err error
-	// Resume is for Flow.Passed: the position from which a stream delivers this message again.
+	// Resume is for Flow.OnProgress: the position from which a stream delivers this message again.
 	Resume StreamPosition
 
 	size int64        // the bytes that its delivery takes in the run's window
@@ -60,13 +60,13 @@ type Flow struct {
 	Queue, Tag string
 	Arguments  door.Table
 	Window     int
-	// Sizes, if not nil, holds the sizes of the job's earlier messages. The bodies of such a job may be spooled to disk, so Address must
+	// SizeEstimator, if not nil, holds the sizes of the job's earlier messages. The bodies of such a job may be spooled to disk, so Address must
 	// leave them unchanged.
-	Sizes *Sizes
+	Sizes *SizeEstimator
 	// CaughtUp is set if the source is a stream that has no new messages.
 	CaughtUp bool
-	// Got holds messages that were fetched on Source before the run. They are moved first.
-	Got []amqpclient.Received
+	// Prefetched holds messages that were fetched on Source before the run. They are moved first.
+	Prefetched []amqpclient.Delivery
 	// Open opens the destination's channel: at the start, and again when the channel was closed or its queue was lost. The run closes the
 	// channel.
 	Open func() (*amqpclient.Channel, error)
@@ -76,7 +76,7 @@ type Flow struct {
 	Redial func(context.Context) (*Connection, error)
 	// RetryOpen makes the run keep its messages and try again while Open fails.
 	RetryOpen bool
-	// Attempts, if not 0, is how often a message may be refused before the run ends with a *Stuck.
+	// Attempts, if not 0, is how often a message may be refused before the run ends with a *StuckError.
 	Attempts int
 	// Depth, if not nil, returns the number of ready messages in the destination queue.
 	Depth func() (int, error)
@@ -104,22 +104,22 @@ type Flow struct {
 	Pause <-chan struct{}
 
 	// Address turns a delivery into the letter that is published. Prepare, if not nil, is called before each publish.
-	Address func(*amqpclient.Received) Letter
-	Prepare func(*amqpclient.Channel, *Letter) error
-	// Started, if not nil, is called when both ends are open.
-	Started func()
-	// Moved is called with the number of further messages that were acknowledged to the source.
-	Moved func(int)
-	// Passed, if not nil, is called before Moved with how many more deliveries have been moved or kept, in the order of their
-	// delivery. oldestKept is the Letter.Resume of the oldest message that the run still keeps, or nil.
-	Passed func(n int, oldestKept *StreamPosition)
-	// Kept, if not nil, is called when the run begins to keep unroutable messages.
-	Kept func()
+	Address func(*amqpclient.Delivery) OutgoingMessage
+	Prepare func(*amqpclient.Channel, *OutgoingMessage) error
+	// OnStarted, if not nil, is called when both ends are open.
+	OnStarted func()
+	// OnMoved is called with the number of further messages that were acknowledged to the source.
+	OnMoved func(int)
+	// OnProgress, if not nil, is called before OnMoved with how many more deliveries have been moved or kept, in the order of their
+	// delivery. oldestKept is the OutgoingMessage.Resume of the oldest message that the run still keeps, or nil.
+	OnProgress func(n int, oldestKept *StreamPosition)
+	// OnUnroutableKept, if not nil, is called when the run begins to keep unroutable messages.
+	OnUnroutableKept func()
 	// Progress, if not nil, counts the messages that have arrived, and those that were dropped.
 	Progress *Progress
-	// Refused is called with the reason whenever messages wait for the destination, and with nil when they move again.
+	// OnRefused is called with the reason whenever messages wait for the destination, and with nil when they move again.
 	// Two goroutines may call it at once.
-	Refused func(error)
+	OnRefused func(error)
 
 	maxKeptOverride int // replaces maxKept if it is not 0; only tests set it
 }
@@ -135,10 +135,10 @@ var (
 // A source may count how often it gets a message back, and finally drop it. The run therefore takes no more messages than it will move,
 // moves those it has received before it ends, and holds on to a message that the destination refuses.
 func (f *Flow) Run(ctx context.Context) error {
-	r := &run{Flow: f, transfer: transfer.New[Letter](f.Mode, f.Count, f.Window)}
-	r.alarm.refused, r.recount = f.Refused, time.Tick(f.Recount)
+	r := &run{Flow: f, transfer: transfer.New[OutgoingMessage](f.Mode, f.Count, f.Window)}
+	r.alarm.refused, r.recount = f.OnRefused, time.Tick(f.Recount)
 	if f.Progress == nil {
-		f.Progress = Unwatched()
+		f.Progress = DiscardProgress()
 	}
 	keep := &queueKeeper{flow: f}
 	defer keep.start(ctx)()
@@ -149,19 +149,19 @@ func (f *Flow) Run(ctx context.Context) error {
 	defer r.dropUnansweredObserved()
 	r.held = f.Source.OpenWindow()
 	defer r.held.Close()
-	r.kept.shelf = r.held.NewShelf()
+	r.kept.shelf = r.held.NewDiskBuffer()
 	defer r.forgetKept()
 	r.alarm.source, r.queueKeeper = r.held, keep
 	keep.consuming.Store(r.held) // from now on, a call on its connection would let deliveries past the window
 	defer keep.consuming.Store(nil)
-	r.take(f.Got, false)
+	r.take(f.Prefetched, false)
 	r.answered = r.prepareSource(ctx)
 	defer r.answered()
 	if err := r.subscribe(); err != nil {
 		return err
 	}
-	if f.Started != nil {
-		f.Started()
+	if f.OnStarted != nil {
+		f.OnStarted()
 	}
 	defer r.alarm.start()()
 
@@ -188,7 +188,7 @@ func (f *Flow) Run(ctx context.Context) error {
 type run struct {
 	*Flow
 	retries
-	transfer          *transfer.Transfer[Letter]
+	transfer          *transfer.Transfer[OutgoingMessage]
 	held              *amqpclient.Window
 	to                destination
 	consumer          string // the consumer's tag; "" if there is no consumer
@@ -232,7 +232,7 @@ func (r *run) open() error {
 // subscribe starts a consumer whose prefetch is at most the number of messages that are left to take. It cancels the
 // previous consumer only afterwards, because an auto-delete queue must never be without one.
 func (r *run) subscribe() error {
-	left := r.transfer.Left()
+	left := r.transfer.Remaining()
 	if left == 0 || r.overflowed {
 		return r.unsubscribe()
 	}
@@ -261,11 +261,11 @@ func (r *run) awaitFullPrefetch() {
 	for r.consumer != "" && !r.fromStream() {
 		deliveries, cancelled := r.Source.Deliveries()
 		r.take(deliveries, true)
-		if r.transfer.Left() <= 0 || r.transfer.UnderWay() >= r.prefetch || cancelled || r.Source.Err() != nil {
+		if r.transfer.Remaining() <= 0 || r.transfer.InFlight() >= r.prefetch || cancelled || r.Source.Err() != nil {
 			return
 		}
 		select {
-		case <-r.Source.News():
+		case <-r.Source.Notifications():
 		case <-timeout:
 			return
 		}
@@ -299,7 +299,7 @@ func (r *run) loop(ctx context.Context) error {
 		}
 		var err error
 		switch {
-		case r.consumer == "" && r.transfer.UnderWay() == 0 && !r.waitsForKeptMessages():
+		case r.consumer == "" && r.transfer.InFlight() == 0 && !r.waitsForKeptMessages():
 			r.awaitObserved(ctx)
 			if r.held.Overflowed() { // a later acknowledgement on the channel would include the discarded deliveries
 				return errOverflow
@@ -332,14 +332,14 @@ func (r *run) advance() error {
 		r.alarm.answered(left > 0)
 	}
 	r.overflowed = r.held.Overflowed()
-	var deliveries []amqpclient.Received
+	var deliveries []amqpclient.Delivery
 	var cancelled bool
 	if !r.fromStream() || !r.keptLimitReached() { // kept messages use up the prefetch of a queue, but not that of a stream
 		deliveries, cancelled = r.Source.Deliveries()
 	}
 	r.take(deliveries, true)
 	adjust := r.raisePrefetch
-	if r.transfer.Left() == 0 || r.overflowed {
+	if r.transfer.Remaining() == 0 || r.overflowed {
 		adjust = r.unsubscribe
 	}
 	if err := adjust(); err != nil {
@@ -357,11 +357,11 @@ func (r *run) advance() error {
 	if cancelled && !onlyCopy && r.failures == 0 && r.refusal == nil && r.transfer.Unanswered() == 0 {
 		return errCancelled
 	}
-	if err := r.to.Err(); err != nil && !r.destinationBroken && (r.Mode != transfer.OnConfirm || r.transfer.UnderWay()+r.kept.count == 0) {
+	if err := r.to.Err(); err != nil && !r.destinationBroken && (r.Mode != transfer.OnConfirm || r.transfer.InFlight()+r.kept.count == 0) {
 		return closed("destination", err)
 	}
 	if r.alarm.ended() && r.failures == 0 {
-		r.Refused(nil)
+		r.OnRefused(nil)
 	}
 	if r.needsNewConsumer() {
 		if err := r.subscribe(); err != nil {
@@ -378,8 +378,8 @@ func (r *run) advance() error {
 }
 
 // take turns deliveries into letters and adds them to the transfer. held says that the window has counted them, which it
-// has not for Flow.Got.
-func (r *run) take(deliveries []amqpclient.Received, held bool) {
+// has not for Flow.Prefetched.
+func (r *run) take(deliveries []amqpclient.Delivery, held bool) {
 	if r.consumerIgnored {
 		return
 	}
@@ -387,15 +387,15 @@ func (r *run) take(deliveries []amqpclient.Received, held bool) {
 		d := &deliveries[i]
 		r.Sizes.note(int64(len(d.Properties) + d.BodySize()))
 		// A source that is not a Warren gets single acknowledgements up to its last redelivery; see sendAcks.
-		if d.Redelivered && !amqpclient.TakesResends(r.Source.Connection().Server) {
+		if d.Redelivered && !amqpclient.SupportsResends(r.Source.Connection().ServerProperties) {
 			r.lastRedeliveryTag = d.Tag
 		}
-		l := Letter{Err: d.Unreadable}
+		l := OutgoingMessage{Err: d.Unreadable}
 		if l.Err == nil {
 			l = r.Address(d)
 		}
 		// Warren would close the whole connection, and the sources of all its runs would count their messages as returned.
-		if l.Err == nil && !utf8.ValidString(l.RoutingKey) && amqpclient.TakesResends(r.to.Connection().Server) {
+		if l.Err == nil && !utf8.ValidString(l.RoutingKey) && amqpclient.SupportsResends(r.to.Connection().ServerProperties) {
 			l.Err = errKeyNotUTF8
 		}
 		if held {
@@ -418,13 +418,13 @@ func (r *run) await(ctx context.Context) error {
 	pause, then := r.Pause, r.unsubscribe
 	var turn <-chan time.Time
 	if !r.awaitingMemorySince.IsZero() {
-		turn = time.After(amqpclient.LookAgain)
+		turn = time.After(amqpclient.WindowPollInterval)
 	}
 	switch {
 	case r.consumer == "":
 		if !r.waitsForKeptMessages() {
 			pause = nil
-		} else if r.transfer.UnderWay() == 0 {
+		} else if r.transfer.InFlight() == 0 {
 			r.queueKeeper.consuming.Store(nil) // the queue must not expire with the kept messages
 		}
 	case r.transfer.Unanswered() > 0 || turn != nil:
@@ -434,8 +434,8 @@ func (r *run) await(ctx context.Context) error {
 		quiet, then = time.After(ackDelay), r.subscribe
 	}
 	select {
-	case <-r.Source.News():
-	case <-r.to.News():
+	case <-r.Source.Notifications():
+	case <-r.to.Notifications():
 	case <-turn:
 	case <-r.roundDue():
 	case <-quiet:
@@ -470,7 +470,7 @@ func (r *run) endIfEmpty() error {
 // endIfCaughtUp stops consuming if the source queue has no ready messages. It asks the source only while the run has room
 // for more deliveries.
 func (r *run) endIfCaughtUp() error {
-	if r.consumer == "" || r.transfer.UnderWay() >= r.prefetch || r.held.Congested() {
+	if r.consumer == "" || r.transfer.InFlight() >= r.prefetch || r.held.IsCongested() {
 		return nil
 	}
 	q, err := r.inspectSource()
@@ -500,7 +500,7 @@ func (r *run) publish() error {
 		l, ok := r.transfer.Peek()
 		// A letter waits for the earlier confirms if it may close the channel, or if the destination stores it apart from the earlier
 		// letters.
-		awaitsConfirms := ok && (r.mayCloseChannel(l) || l.StoredApart != r.storedApart) && r.transfer.Unanswered() > 0
+		awaitsConfirms := ok && (r.mayCloseChannel(l) || l.StoredSeparately != r.storedApart) && r.transfer.Unanswered() > 0
 		if !ok || awaitsConfirms {
 			return nil
 		}
@@ -539,7 +539,7 @@ func (r *run) publish() error {
 
 // hidesMissingQueue reports whether the destination may confirm a letter although its queue is gone, because the header
 // CC routes it to another one.
-func (r *run) hidesMissingQueue(l Letter) bool {
+func (r *run) hidesMissingQueue(l OutgoingMessage) bool {
 	if r.Depth == nil || r.Mode != transfer.OnConfirm || l.Err != nil {
 		return false
 	}
@@ -550,7 +550,7 @@ func (r *run) hidesMissingQueue(l Letter) bool {
 // destinationQueueExists reports whether the destination queue may still exist. If it is gone and all publishes have their answers,
 // destinationQueueExists marks the destination as broken, so that the retry opens it again.
 func (r *run) destinationQueueExists() bool {
-	if _, err := r.Depth(); !amqpclient.Refused(err, door.NotFound) {
+	if _, err := r.Depth(); !amqpclient.HasReplyCode(err, door.NotFound) {
 		return true // the publish will report any other failure
 	}
 	if r.transfer.Unanswered() == 0 {
@@ -561,18 +561,18 @@ func (r *run) destinationQueueExists() bool {
 
 // mayCloseChannel reports whether a letter is larger than, or of another kind than, those published before, so that the destination might close the
 // channel because of it. Such a letter waits for the earlier confirms, which would be lost with the channel and cause duplicates.
-func (r *run) mayCloseChannel(l Letter) bool {
+func (r *run) mayCloseChannel(l OutgoingMessage) bool {
 	return l.Err != nil || l.BodySize() > r.largestBody || len(l.Properties) > r.largestProperties ||
 		len(r.kinds) < maxPublishedKinds && !r.kinds[exchangeAndUser(l)]
 }
 
 // exchangeAndUser returns a letter's exchange and user_id. A broker may close the channel for either of them.
-func exchangeAndUser(l Letter) [2]string {
+func exchangeAndUser(l OutgoingMessage) [2]string {
 	return [2]string{l.Exchange, property.Edit(l.Properties).Text(property.UserID)}
 }
 
 // send publishes one letter, and records its size and kind for mayCloseChannel.
-func (r *run) send(l *Letter) error {
+func (r *run) send(l *OutgoingMessage) error {
 	if l.Err != nil {
 		return fmt.Errorf("%w: %w", field.ErrUnsendable, l.Err)
 	}
@@ -586,7 +586,7 @@ func (r *run) send(l *Letter) error {
 		return err
 	}
 	r.largestBody, r.largestProperties = max(r.largestBody, l.BodySize()), max(r.largestProperties, len(l.Properties))
-	r.storedApart = l.StoredApart
+	r.storedApart = l.StoredSeparately
 	if len(r.kinds) < maxPublishedKinds {
 		r.kinds[exchangeAndUser(*l)] = true
 	}

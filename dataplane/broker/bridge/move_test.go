@@ -41,9 +41,11 @@ func withMoveTo(t *testing.T, broker func(*testing.T, string) *bt.Broker, destin
 		m.to.Declare("q", destination)
 		m.Flow = Flow{
 			Source: m.from.Outbound(), Queue: "q", Open: m.to.Outbound().Connection().Channel, Window: 4, Count: -1,
-			Address: func(d *amqpclient.Received) Letter { return Letter{Content: d.Content, Drop: string(d.Body) == "-"} },
-			Moved:   func(n int) { m.mu.Lock(); defer m.mu.Unlock(); m.moved += n },
-			Refused: func(why error) { m.mu.Lock(); defer m.mu.Unlock(); m.refusals = append(m.refusals, why) },
+			Address: func(d *amqpclient.Delivery) OutgoingMessage {
+				return OutgoingMessage{Content: d.Content, Drop: string(d.Body) == "-"}
+			},
+			OnMoved:   func(n int) { m.mu.Lock(); defer m.mu.Unlock(); m.moved += n },
+			OnRefused: func(why error) { m.mu.Lock(); defer m.mu.Unlock(); m.refusals = append(m.refusals, why) },
 		}
 		test(t, m)
 	})
@@ -78,7 +80,7 @@ func (m *move) end() error {
 	return <-m.ended
 }
 
-// told returns how often Refused was called, and with what last.
+// told returns how often OnRefused was called, and with what last.
 func (m *move) told() (int, error) {
 	m.t.Helper()
 	m.mu.Lock()
@@ -96,7 +98,10 @@ func (m *move) waitsFor(reason string) {
 }
 
 func (m *move) through(exchange string) {
-	m.Address = func(d *amqpclient.Received) Letter { d.Exchange = exchange; return Letter{Content: d.Content} }
+	m.Address = func(d *amqpclient.Delivery) OutgoingMessage {
+		d.Exchange = exchange
+		return OutgoingMessage{Content: d.Content}
+	}
 }
 
 func TestCountIsMovedInOrder(t *testing.T) {
@@ -133,7 +138,9 @@ func TestSourceWaitsForConfirms(t *testing.T) {
 func TestLettersThatAreStoredApartTakeTurns(t *testing.T) {
 	for _, bodies := range []string{"abCd", "ABcD"} {
 		withMove(t, nil, func(t *testing.T, m *move) {
-			m.Address = func(d *amqpclient.Received) Letter { return Letter{Content: d.Content, StoredApart: d.Body[0] < 'a'} }
+			m.Address = func(d *amqpclient.Delivery) OutgoingMessage {
+				return OutgoingMessage{Content: d.Content, StoredSeparately: d.Body[0] < 'a'}
+			}
 			m.to.Queues.Hold(m.to.ID("q"))
 			m.start(bodies)
 			if n := m.to.Queues.Len(m.to.ID("q")); n != 2 {
@@ -169,9 +176,9 @@ func TestFullDestination(t *testing.T) {
 // was taken behind it does not come twice.
 func TestRefusalUnderALaterConfirm(t *testing.T) {
 	withMove(t, rabbit.Table{"x-max-length-bytes": int64(4), "x-overflow": "reject-publish"}, func(t *testing.T, m *move) {
-		m.Address = func(d *amqpclient.Received) Letter {
+		m.Address = func(d *amqpclient.Delivery) OutgoingMessage {
 			d.Body = []byte(strings.NewReplacer("b", "bbbb", "0", "0000").Replace(string(d.Body)))
-			return Letter{Content: d.Content}
+			return OutgoingMessage{Content: d.Content}
 		}
 		m.start("0") // so that the size of b is not new
 		m.to.Get("q")
@@ -217,7 +224,7 @@ func TestRefusalThatClosesTheChannel(t *testing.T) {
 
 func TestMessageThatCannotBeSent(t *testing.T) {
 	withMove(t, nil, func(t *testing.T, m *move) {
-		m.Address = func(*amqpclient.Received) Letter { return Letter{Err: errors.New("odd")} }
+		m.Address = func(*amqpclient.Delivery) OutgoingMessage { return OutgoingMessage{Err: errors.New("odd")} }
 		m.start("ab")
 		bt.Pass(time.Minute)
 		m.waitsFor("odd")
@@ -353,11 +360,11 @@ func TestCountUsesUpNoDeliveries(t *testing.T) {
 func TestMessageInTheWay(t *testing.T) {
 	withMove(t, nil, func(t *testing.T, m *move) {
 		m.Attempts, m.Window = 3, 100
-		m.Address = func(d *amqpclient.Received) Letter {
+		m.Address = func(d *amqpclient.Delivery) OutgoingMessage {
 			if string(d.Body) == "X" {
 				d.Body = make([]byte, bt.MaxMessageSize+1)
 			}
-			return Letter{Content: d.Content}
+			return OutgoingMessage{Content: d.Content}
 		}
 		m.to.Queues.Hold(m.to.ID("q"))
 		m.start("abcXde")
@@ -431,9 +438,9 @@ func TestRetryingRunKeepsItsMessages(t *testing.T) {
 func TestAlarmIsReportedWhileAWriteWaits(t *testing.T) {
 	withMove(t, nil, func(t *testing.T, m *move) {
 		m.Mode = transfer.OnPublish
-		m.Address = func(d *amqpclient.Received) Letter {
+		m.Address = func(d *amqpclient.Delivery) OutgoingMessage {
 			d.Body = []byte(strings.Repeat("a", bt.MaxMessageSize))
-			return Letter{Content: d.Content}
+			return OutgoingMessage{Content: d.Content}
 		}
 		m.to.Block("low on disk")
 		m.start("aaaa")
@@ -478,11 +485,11 @@ func TestStoppedRunWaitsForOwedDeliveries(t *testing.T) {
 func TestKeyThatIsNotUTF8IsInTheWay(t *testing.T) {
 	withMove(t, nil, func(t *testing.T, m *move) {
 		m.Attempts = 3
-		m.Address = func(d *amqpclient.Received) Letter {
+		m.Address = func(d *amqpclient.Delivery) OutgoingMessage {
 			if string(d.Body) == "X" {
 				d.RoutingKey = "\xff"
 			}
-			return Letter{Content: d.Content}
+			return OutgoingMessage{Content: d.Content}
 		}
 		m.start("abXc")
 		err := m.end()

@@ -35,13 +35,13 @@ type Rebinder struct {
 	rivalsSeen int
 }
 
-// Due reports whether it is time to repeat the given number of bindings.
-func (r *Rebinder) Due(bindings int) bool {
+// RetryTime reports whether it is time to repeat the given number of bindings.
+func (r *Rebinder) RetryTime(bindings int) bool {
 	if r.last.IsZero() {
 		r.last = time.Now()
 	}
 	if bindings == 0 {
-		r.Bound()
+		r.MarkBound()
 	}
 	return bindings > 0 && time.Since(r.last) >= max(rebindEvery, time.Duration(bindings)*rebindEach)
 }
@@ -58,14 +58,14 @@ func (r *Rebinder) Rebind(ctx context.Context, bind func(*amqpclient.Channel) er
 	}
 	r.logged = fmt.Sprint(err)
 	if err == nil {
-		r.Bound()
-	} else if amqpclient.Refused(err, door.NotFound) { // any other failure leaves open whether the binding is there
+		r.MarkBound()
+	} else if amqpclient.HasReplyCode(err, door.NotFound) { // any other failure leaves open whether the binding is there
 		r.reportMissingBinding(err)
 	}
 }
 
-// Bound notes that no binding is missing.
-func (r *Rebinder) Bound() { r.reportMissingBinding(nil) }
+// MarkBound notes that no binding is missing.
+func (r *Rebinder) MarkBound() { r.reportMissingBinding(nil) }
 
 // reportMissingBinding puts the reason for a missing binding into the job's status, or with nil takes it out.
 func (r *Rebinder) reportMissingBinding(missing error) {
@@ -116,7 +116,7 @@ func (r *Rebinder) connection(ctx context.Context) (c *Connection, err error) {
 
 // Close closes the second connection, and clears the warnings in the job's status. The next Rebinder detects any problems anew.
 func (r *Rebinder) Close() {
-	r.Bound()
+	r.MarkBound()
 	r.forgetRivals()
 	r.closeSecond()
 }

@@ -45,7 +45,7 @@ func TestRedeliveriesOfRabbitMQAreAcknowledgedOneByOne(t *testing.T) {
 		bt.Check(t, err)
 		flow := Flow{
 			Source: source, Queue: "q", Open: to.Outbound().Connection().Channel, Window: len(bodies), Count: int64(len(bodies)),
-			Address: func(d *amqpclient.Received) Letter { return Letter{Content: d.Content} }, Moved: func(int) {}, Refused: func(error) {},
+			Address: func(d *amqpclient.Delivery) OutgoingMessage { return OutgoingMessage{Content: d.Content} }, OnMoved: func(int) {}, OnRefused: func(error) {},
 		}
 		bt.Check(t, flow.Run(t.Context()))
 		to.Holds("q", bodies)

@@ -27,32 +27,32 @@ const (
 var costlyRetries = []time.Duration{200 * time.Millisecond, 3 * time.Second, 15 * time.Second, time.Minute, 10 * time.Minute}
 
 var (
-	// ErrNacked is the cause of a *Stuck whose message the destination may accept later unchanged.
+	// ErrNacked is the cause of a *StuckError whose message the destination may accept later unchanged.
 	ErrNacked     = errors.New("the destination refused it: its queue is full or down, or too few of its mirrors are in sync")
 	errUnroutable = errors.New("the destination queue does not exist any more, or takes no messages from clients")
 )
 
-// Stuck is the error for a message that the destination refuses, and that blocks the messages behind it.
-type Stuck struct {
+// StuckError is the error for a message that the destination refuses, and that blocks the messages behind it.
+type StuckError struct {
 	Queue, Message string
 	Cause          error
 }
 
 // Error implements error.
-func (s *Stuck) Error() string {
+func (s *StuckError) Error() string {
 	return fmt.Sprintf("the oldest message of queue '%s' (%s) is in the way: %v", s.Queue, s.Message, s.Cause)
 }
 
 // Unwrap returns the cause.
-func (s *Stuck) Unwrap() error { return s.Cause }
+func (s *StuckError) Unwrap() error { return s.Cause }
 
 // stuck describes a letter that the destination does not take, so that an operator can find the message.
-func (r *run) stuck(l Letter, cause error) *Stuck {
+func (r *run) stuck(l OutgoingMessage, cause error) *StuckError {
 	about := fmt.Sprintf("%d bytes, routing key %q", l.BodySize(), l.RoutingKey)
 	if id := property.Edit(l.Properties).Text(property.MessageID); id != "" {
 		about += fmt.Sprintf(", message_id %q", id)
 	}
-	return &Stuck{Queue: r.Queue, Message: about, Cause: cause}
+	return &StuckError{Queue: r.Queue, Message: about, Cause: cause}
 }
 
 // retries is the state of a run while its destination refuses messages.
@@ -80,7 +80,7 @@ func (r *run) readVerdicts() {
 			if r.failures > 0 {
 				// The messages move again, so the reported refusal is cleared.
 				r.failures = 0
-				r.Refused(nil)
+				r.OnRefused(nil)
 			}
 		case v == amqpclient.Returned:
 			r.held.TakeBack(r.transfer.Refused().Spooled)
@@ -104,7 +104,7 @@ func (r *run) unsent(cause error) {
 	r.readVerdicts()
 }
 
-// retry waits until the oldest refused letter may be published again, and reopens a broken destination. It returns a *Stuck
+// retry waits until the oldest refused letter may be published again, and reopens a broken destination. It returns a *StuckError
 // if the flow has a limit of attempts and may make no further one.
 func (r *run) retry(ctx context.Context) error {
 	l, _ := r.transfer.Peek()
@@ -116,11 +116,11 @@ func (r *run) retry(ctx context.Context) error {
 	}
 	r.failures++
 	// At a broker that is not a Warren, each refused attempt may leave a dead letter or a copy in other queues.
-	costly := errors.Is(r.refusal, ErrNacked) && !amqpclient.TakesResends(r.to.Connection().Server)
+	costly := errors.Is(r.refusal, ErrNacked) && !amqpclient.SupportsResends(r.to.Connection().ServerProperties)
 	if r.Attempts > 0 && (r.failures >= r.Attempts || costly) { // Attempts of 0 means no limit
 		return stuck
 	}
-	r.Refused(stuck)
+	r.OnRefused(stuck)
 	if costly {
 		r.awaitRoom(ctx, stuck)
 	} else {
@@ -144,16 +144,16 @@ func (r *run) retry(ctx context.Context) error {
 }
 
 // awaitRoom waits for the next of costlyRetries, or until the destination queue has become shorter.
-func (r *run) awaitRoom(ctx context.Context, stuck *Stuck) {
+func (r *run) awaitRoom(ctx context.Context, stuck *StuckError) {
 	var due <-chan time.Time
 	if r.failures <= len(costlyRetries) {
 		wait := costlyRetries[r.failures-1]
 		due = time.After(wait)
 		if wait >= time.Minute {
-			r.Refused(fmt.Errorf("%w; the next attempt follows within %v, or when you restart the shovel or link", stuck, wait))
+			r.OnRefused(fmt.Errorf("%w; the next attempt follows within %v, or when you restart the shovel or link", stuck, wait))
 		}
 	} else {
-		r.Refused(fmt.Errorf("%w; stopped after %d attempts, which may each leave a copy: make room, and restart the link", stuck, r.failures))
+		r.OnRefused(fmt.Errorf("%w; stopped after %d attempts, which may each leave a copy: make room, and restart the link", stuck, r.failures))
 	}
 	longest := -1 // the queue's length at the last poll; -1 before the first
 	for backoff := (retry.Backoff{First: firstRetry, Max: time.Second}); r.to.Err() == nil; {

@@ -19,9 +19,9 @@ func sharedError(queue string) error {
 	return fmt.Errorf("queue '%s' has another consumer, such as a cluster of the same name or a restored copy", queue)
 }
 
-// FindRivals reports in the job's status if its queue has more consumers than this cluster's own. It needs two consecutive checks, because
+// CheckExtraConsumers reports in the job's status if its queue has more consumers than this cluster's own. It needs two consecutive checks, because
 // a job starts a new consumer before it cancels the old one.
-func (r *Rebinder) FindRivals(ctx context.Context, queue string, own int) {
+func (r *Rebinder) CheckExtraConsumers(ctx context.Context, queue string, own int) {
 	c, err := r.connection(ctx)
 	if err != nil {
 		return // Rebind reports it
@@ -50,7 +50,7 @@ func (r *Rebinder) forgetRivals() {
 // DeleteUnshared is DeleteQueue for a job that has ended. It fails while somebody else reads the queue at another broker.
 func (c *Connection) DeleteUnshared(ctx context.Context, queue string) error {
 	// A local URI means this cluster, whose own queue no other cluster shares by name.
-	if !c.URI.Local {
+	if !c.URI.IsLocal {
 		if err := c.AwaitUnused(ctx, queue); err != nil {
 			return err
 		}

@@ -27,7 +27,7 @@ type LostConnection struct {
 func (l LostConnection) ClosedBy(source ...parameter.URI) time.Time {
 	var longest time.Duration
 	for _, u := range source {
-		if !u.Local { // a node that is declared down loses its deliveries at once
+		if !u.IsLocal { // a node that is declared down loses its deliveries at once
 			longest = max(longest, l.Grace+cmp.Or(missedHeartbeats*max(u.Options().Heartbeat, 0), withoutHeartbeat))
 		}
 	}

@@ -31,19 +31,19 @@ func (s *Site) Name() string {
 	return s.name
 }
 
-// Plain returns the site without its tag; ok is false if the site has no tag. See state.TaggedSite.
-func (s *Site) Plain() (name string, ok bool) { return state.PlainSite(s.Name()) }
+// Untagged returns the site without its tag; ok is false if the site has no tag. See state.TaggedSite.
+func (s *Site) Untagged() (name string, ok bool) { return state.PlainSite(s.Name()) }
 
 // Declare calls declare with the site, to declare the job's queue at another broker. The user's permissions there may spell out the
 // cluster's name. So if a tagged site is refused and the plain name is not, the job uses the plain name from then on.
 func (s *Site) Declare(p *Progress, declare func(site string) error) error {
 	refusal := declare(s.Name())
-	plain, tagged := s.Plain()
-	if !tagged || !amqpclient.Refused(refusal, door.AccessRefused) {
+	plain, tagged := s.Untagged()
+	if !tagged || !amqpclient.HasReplyCode(refusal, door.AccessRefused) {
 		return refusal
 	}
 	err := declare(plain)
-	if amqpclient.Refused(err, door.AccessRefused) {
+	if amqpclient.HasReplyCode(err, door.AccessRefused) {
 		return refusal
 	}
 	if err == nil {

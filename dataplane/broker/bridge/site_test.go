@@ -16,7 +16,7 @@ func TestSiteDropsItsTagOnlyIfThePermissionsAllowThePlainNameAlone(t *testing.T)
 		want    string
 	}{{[]string{plain, tagged}, tagged}, {[]string{plain}, plain}, {nil, tagged}} {
 		s := NewSite(&state.Parameter{Site: tagged}, plain)
-		err := s.Declare(Unwatched(), func(site string) error {
+		err := s.Declare(DiscardProgress(), func(site string) error {
 			if slices.Contains(c.allowed, site) {
 				return nil
 			}

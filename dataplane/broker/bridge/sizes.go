@@ -17,16 +17,16 @@ import (
 
 var errOverflow = errors.New("the source has sent more large messages than may be held; it gets the rest back")
 
-// Sizes keeps the average size of a job's messages from one run to the next, so that a run can choose a prefetch that fits its memory
+// SizeEstimator keeps the average size of a job's messages from one run to the next, so that a run can choose a prefetch that fits its memory
 // window.
 //
 // RabbitMQ sends as many messages as the prefetch allows, and closes a connection that has not been read for 30 seconds. It then counts a
 // delivery attempt for each of those messages, as does any broker for messages that overflow a window. After the first run, a job therefore
 // asks for no more than its window holds.
-type Sizes struct{ mean int64 }
+type SizeEstimator struct{ mean int64 }
 
 // note adds the size of a message to the moving average. A nil Sizes ignores it.
-func (s *Sizes) note(size int64) {
+func (s *SizeEstimator) note(size int64) {
 	if s == nil {
 		return
 	}
@@ -73,14 +73,14 @@ func (r *run) prepareSource(ctx context.Context) (answered func()) {
 		return func() {}
 	}
 	r.held.UseSpool()
-	if !source.Local() || source.Budget() == nil || r.CaughtUp { // CaughtUp: the source is a stream without new messages
+	if !source.IsLocal() || source.Budget() == nil || r.CaughtUp { // CaughtUp: the source is a stream without new messages
 		return func() {}
 	}
 	q, err := r.inspectSource()
 	if err != nil || q.Messages == 0 { // the consumer will report the error
 		return func() {}
 	}
-	return source.Budget().Ask(ctx)
+	return source.Budget().AwaitFetchTurn(ctx)
 }
 
 // consumerArguments returns the arguments of the run's consumer. For a Warren it adds a prefetch in bytes, so that the
@@ -101,23 +101,23 @@ func (r *run) limitsBytes() bool {
 	// A run that moves a fixed number of messages and ends when it is idle, without a Drained function, withholds acknowledgements until
 	// the source has delivered everything.
 	holdsAcksBack := r.Count >= 0 && r.Idle > 0 && r.Drained == nil
-	return r.Sizes != nil && source.Budget() != nil && amqpclient.TakesResends(source.Server) && !holdsAcksBack // only a Warren takes resends
+	return r.Sizes != nil && source.Budget() != nil && amqpclient.SupportsResends(source.ServerProperties) && !holdsAcksBack // only a Warren takes resends
 }
 
 // hasMemory reports whether a letter may be published now. A spooled body must be read into memory if it goes to this node
 // or to a Sender, and borrows that memory from the budget. After memoryStallLimit the wait shows in the job's status.
-func (r *run) hasMemory(l Letter) bool {
+func (r *run) hasMemory(l OutgoingMessage) bool {
 	waited := !r.awaitingMemorySince.IsZero() && time.Since(r.awaitingMemorySince) > memoryStallLimit && r.failures == 0
-	needsMemory := l.Spooled != nil && (r.to.Connection().Local() || r.Attach != nil)
+	needsMemory := l.Spooled != nil && (r.to.Connection().IsLocal() || r.Attach != nil)
 	if !needsMemory || r.held.Lend(l.Spooled) {
 		if waited {
-			r.Refused(nil) // clears the wait from the job's status
+			r.OnRefused(nil) // clears the wait from the job's status
 		}
 		r.awaitingMemorySince = time.Time{}
 		return true
 	}
 	if waited {
-		r.Refused(errAwaitsMemory)
+		r.OnRefused(errAwaitsMemory)
 	}
 	if r.awaitingMemorySince.IsZero() {
 		r.awaitingMemorySince = time.Now()
@@ -126,7 +126,7 @@ func (r *run) hasMemory(l Letter) bool {
 }
 
 // release gives a letter's room in the window back.
-func (r *run) release(l Letter) {
+func (r *run) release(l OutgoingMessage) {
 	r.held.Unspool(l.Spooled)
 	r.held.Release(l.size)
 }

@@ -20,7 +20,7 @@ import (
 func withLargeMessages(t *testing.T, test func(t *testing.T, m *move, budget *amqpclient.Budget)) {
 	withMove(t, nil, func(t *testing.T, m *move) {
 		budget := &amqpclient.Budget{Pool: memory.NewPool(4 << 20)}
-		c, err := Dialer{Local: throughBuffer(t, m.from), Budget: budget}.Dial(t.Context(), parameter.URI{Local: true}, "/", "")
+		c, err := Dialer{Local: throughBuffer(t, m.from), Budget: budget}.Dial(t.Context(), parameter.URI{IsLocal: true}, "/", "")
 		bt.Check(t, err)
 		t.Cleanup(c.Close)
 		m.Source, err = c.Channel()
@@ -106,7 +106,7 @@ func TestOverflowGoesBackToTheSource(t *testing.T) {
 // A job that knows its messages to be large asks for no more than fit, and for more when they have become small.
 func TestPrefetchFollowsTheSizes(t *testing.T) {
 	withLargeMessages(t, func(t *testing.T, m *move, _ *amqpclient.Budget) {
-		m.Sizes = &Sizes{mean: 400 << 10}
+		m.Sizes = &SizeEstimator{mean: 400 << 10}
 		m.start("")
 		bt.Settle()
 		if q, err := m.from.Outbound().QueueDeclare(door.QueueDeclare{Name: "q", Passive: true}); err != nil || q.Messages != 18 {

@@ -78,13 +78,13 @@ type sourceKey struct {
 	source state.JobSource
 }
 
-// Inherit runs the Clean of jobs that have ended but whose sources are still recorded, for instance because their node has
+// CleanOrphans runs the Clean of jobs that have ended but whose sources are still recorded, for instance because their node has
 // died. It skips the sources that this node is cleaning already. Call it before the Set that starts the jobs' successors.
-func (r *Runner) Inherit(ended []Job) {
+func (r *Runner) CleanOrphans(ended []Job) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, j := range ended {
-		if r.end || j.Clean == nil || j.Held != "" || r.sources[sourceKey{j.Key, j.source}] > 0 {
+		if r.end || j.Clean == nil || j.HoldReason != "" || r.sources[sourceKey{j.Key, j.source}] > 0 {
 			continue
 		}
 		_, succeeded := r.jobs[j.Key] // a successor with the same key runs on this node
@@ -118,7 +118,7 @@ func (r *Runner) releaseSource(now *running) {
 	if now.noteSource != nil && r.life.Err() == nil {
 		ctx, cancel := context.WithTimeout(r.life, cleanTimeout)
 		defer cancel()
-		_ = now.noteSource(ctx, true) // if this fails, a later Inherit finds nothing to clean
+		_ = now.noteSource(ctx, true) // if this fails, a later CleanOrphans finds nothing to clean
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -20,7 +20,7 @@ const StreamTimeout = 5 * time.Second
 var ErrSilentStream = errors.New("the stream has messages, and does not deliver its last one")
 
 // Offset returns a delivery's offset in its stream. ok is false if the delivery has no offset header.
-func Offset(d *amqpclient.Received) (offset int64, ok bool) {
+func Offset(d *amqpclient.Delivery) (offset int64, ok bool) {
 	return field.Integer(property.Header(d.Properties, stream.OffsetHeader))
 }
 
@@ -35,7 +35,7 @@ func (c *Connection) IsStream(name string) (bool, error) {
 		_, err := ch.Consume(name, "", 1, door.Table{stream.OffsetHeader: "next"})
 		return err
 	})
-	if amqpclient.Refused(err, door.PreconditionFailed) {
+	if amqpclient.HasReplyCode(err, door.PreconditionFailed) {
 		return false, nil
 	}
 	if err != nil {
@@ -47,22 +47,22 @@ func (c *Connection) IsStream(name string) (bool, error) {
 // hasStreams reports whether the broker is a Warren, or a RabbitMQ from 3.9 on.
 func (c *Connection) hasStreams() bool {
 	var major, minor int
-	_, err := fmt.Sscanf(fmt.Sprint(c.Server["version"]), "%d.%d", &major, &minor)
+	_, err := fmt.Sscanf(fmt.Sprint(c.ServerProperties["version"]), "%d.%d", &major, &minor)
 	recent := err == nil && (major > 3 || major == 3 && minor >= 9)
-	return amqpclient.TakesResends(c.Server) || c.Server["product"] == "RabbitMQ" && recent
+	return amqpclient.SupportsResends(c.ServerProperties) || c.ServerProperties["product"] == "RabbitMQ" && recent
 }
 
 // StreamEnd returns the offset after a stream's last message. RabbitMQ's count of messages may be out of date, so even for a stream that it
 // reports as empty, StreamEnd waits for the duration doubt for a message.
 func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Duration) (end int64, err error) {
 	q, err := c.Inspect(name)
-	if err != nil || q.Messages == 0 && amqpclient.TakesResends(c.Server) { // the broker is a Warren, whose count can be trusted
+	if err != nil || q.Messages == 0 && amqpclient.SupportsResends(c.ServerProperties) { // the broker is a Warren, whose count can be trusted
 		return 0, err
 	}
 	if q.Messages > 0 {
 		doubt = StreamTimeout
 	}
-	var got []amqpclient.Received
+	var got []amqpclient.Delivery
 	err = c.Do(func(ch *amqpclient.Channel) (err error) {
 		got, err = messagesFrom(ctx, ch, name, "last", doubt)
 		return err
@@ -82,7 +82,7 @@ func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Dura
 // StreamStart returns the offset at which a consumer with the x-stream-offset start would begin now, or end if there is nothing to read
 // yet.
 func (c *Connection) StreamStart(ctx context.Context, name string, start any, end int64) (int64, error) {
-	var got []amqpclient.Received
+	var got []amqpclient.Delivery
 	err := c.Do(func(ch *amqpclient.Channel) (err error) {
 		got, err = messagesFrom(ctx, ch, name, start, StreamTimeout)
 		return err
@@ -95,8 +95,8 @@ func (c *Connection) StreamStart(ctx context.Context, name string, start any, en
 }
 
 // StreamMessage returns the message at an offset before a stream's end; nil if the stream has lost or removed it.
-func (c *Connection) StreamMessage(ctx context.Context, name string, offset int64) (*amqpclient.Received, error) {
-	var got []amqpclient.Received
+func (c *Connection) StreamMessage(ctx context.Context, name string, offset int64) (*amqpclient.Delivery, error) {
+	var got []amqpclient.Delivery
 	err := c.Do(func(ch *amqpclient.Channel) (err error) {
 		got, err = messagesFrom(ctx, ch, name, offset, StreamTimeout)
 		return err
@@ -112,18 +112,18 @@ func (c *Connection) StreamMessage(ctx context.Context, name string, offset int6
 // messagesFrom returns the first deliveries of a consumer that starts at an x-stream-offset.
 func messagesFrom(
 	ctx context.Context, ch *amqpclient.Channel, name string, start any, wait time.Duration,
-) ([]amqpclient.Received, error) {
+) ([]amqpclient.Delivery, error) {
 	// The consumer waits for its turn in the node's memory budget, and holds that turn until the function returns.
-	defer ch.Connection().Budget().Ask(ctx)()
+	defer ch.Connection().Budget().AwaitFetchTurn(ctx)()
 	tag, err := ch.Consume(name, "", 1, door.Table{stream.OffsetHeader: start})
 	if err != nil {
 		return nil, err
 	}
-	var got []amqpclient.Received
+	var got []amqpclient.Delivery
 	// Wait until something is delivered, the channel fails or the time is up, which sets late to nil.
 	for late := time.After(wait); late != nil && len(got) == 0 && ch.Err() == nil; got, _ = ch.Deliveries() {
 		select {
-		case <-ch.News():
+		case <-ch.Notifications():
 		case <-late:
 			late = nil
 		case <-ctx.Done():

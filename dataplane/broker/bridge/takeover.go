@@ -15,17 +15,17 @@ import (
 // name, which has no consumer whenever it reconnects. So a job decides only once whether to take the plain queue over, before it declares
 // its own. An empty queue at the source, the marker, records the decision until the plain queue has been emptied and deleted.
 
-func markerOf(own string) string { return FitName(own + " (takeover)") }
+func markerOf(own string) string { return ShortenName(own + " (takeover)") }
 
 // ClaimPlainQueue reports whether a job has to empty and delete the queue plain. own are the names that the job's own queue may have,
 // the usual one first. The caller has not declared that queue yet on this connection, and calls EndTakeover when plain is deleted.
 func (c *Connection) ClaimPlainQueue(ctx context.Context, plain string, own ...string) (bool, error) {
 	marker := markerOf(own[0])
-	marked, err := c.Existing(marker)
+	marked, err := c.ExistingQueues(marker)
 	if err != nil {
 		return false, err
 	}
-	found, err := c.Existing(plain)
+	found, err := c.ExistingQueues(plain)
 	switch {
 	case err != nil:
 		return false, err
@@ -39,7 +39,7 @@ func (c *Connection) ClaimPlainQueue(ctx context.Context, plain string, own ...s
 	}
 	// If the job's own queue exists without a marker, the decision has been made already. A plain queue that keeps a consumer is somebody
 	// else's.
-	if declared, err := c.Existing(own...); err != nil || declared != nil {
+	if declared, err := c.ExistingQueues(own...); err != nil || declared != nil {
 		return false, err
 	}
 	if c.AwaitUnused(ctx, plain) != nil {
@@ -47,7 +47,7 @@ func (c *Connection) ClaimPlainQueue(ctx context.Context, plain string, own ...s
 	}
 	args := door.Table{state.ArgQueueType: "classic", "x-expires": QueueExpiry.Milliseconds()}
 	_, err = c.Declare(door.QueueDeclare{Name: marker, Durable: true, Arguments: args})
-	if err != nil && !amqpclient.Refused(err, door.AccessRefused) && !amqpclient.Refused(err, door.PreconditionFailed) {
+	if err != nil && !amqpclient.HasReplyCode(err, door.AccessRefused) && !amqpclient.HasReplyCode(err, door.PreconditionFailed) {
 		return false, fmt.Errorf("declare queue '%s': %w", marker, err)
 	}
 	return true, nil // if a permission or a limit has refused the marker, only this attempt knows of the decision

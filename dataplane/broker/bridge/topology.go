@@ -18,7 +18,7 @@ import (
 )
 
 // This file inspects, declares and deletes queues at the broker at one end of a job, which is a shovel or a federation link. That broker
-// need not be a Warren: amqpclient.TakesResends tests for a capability that only Warren announces.
+// need not be a Warren: amqpclient.SupportsResends tests for a capability that only Warren announces.
 
 // copiesEvery is how often a job checks again whether its source queue still awaits lost messages from another copy.
 const copiesEvery = 2 * time.Second
@@ -28,7 +28,7 @@ const copiesEvery = 2 * time.Second
 const QueueExpiry = 30 * 24 * time.Hour
 
 // MayMirror reports whether the broker is a Warren, where the argument state.ArgMirrored gives a classic queue a mirror on every node.
-func (c *Connection) MayMirror() bool { return amqpclient.TakesResends(c.Server) }
+func (c *Connection) MayMirror() bool { return amqpclient.SupportsResends(c.ServerProperties) }
 
 // Do runs f on a new channel, so that a refusal closes only that channel.
 func (c *Connection) Do(f func(*amqpclient.Channel) error) error {
@@ -55,9 +55,9 @@ func (c *Connection) Inspect(name string) (door.QueueInfo, error) {
 	return q, nil
 }
 
-// Existing returns those of the named queues that exist at the broker, without duplicates. A queue that the user may not access counts as
+// ExistingQueues returns those of the named queues that exist at the broker, without duplicates. A queue that the user may not access counts as
 // never declared.
-func (c *Connection) Existing(names ...string) (found []string, err error) {
+func (c *Connection) ExistingQueues(names ...string) (found []string, err error) {
 	for _, name := range names {
 		if slices.Contains(found, name) {
 			continue
@@ -65,7 +65,7 @@ func (c *Connection) Existing(names ...string) (found []string, err error) {
 		switch _, err := c.Inspect(name); {
 		case err == nil:
 			found = append(found, name)
-		case !amqpclient.Missing(err) && !amqpclient.Refused(err, door.AccessRefused):
+		case !amqpclient.IsNotFound(err) && !amqpclient.HasReplyCode(err, door.AccessRefused):
 			return nil, err
 		}
 	}
@@ -76,16 +76,16 @@ func (c *Connection) Existing(names ...string) (found []string, err error) {
 var ErrAwaitsCopy = errors.New("it may get lost messages back from a copy that is away or not synchronised: " +
 	"start that copy's node, or give the copy up")
 
-// InspectWhole is Inspect for callers that rely on the length being all that the queue will deliver. It returns
+// InspectComplete is Inspect for callers that rely on the length being all that the queue will deliver. It returns
 // ErrAwaitsCopy if a mirror may still bring lost messages back.
-func (c *Connection) InspectWhole(name string) (door.QueueInfo, error) {
+func (c *Connection) InspectComplete(name string) (door.QueueInfo, error) {
 	q, err := c.Inspect(name) // unlike the declaration below, this waits for a master
-	if err != nil || !amqpclient.TakesResends(c.Server) {
+	if err != nil || !amqpclient.SupportsResends(c.ServerProperties) {
 		return q, err
 	}
-	// With queue.IfWhole, the declaration is refused while another copy may still bring lost messages back.
-	q, err = c.Declare(door.QueueDeclare{Name: name, Passive: true, Arguments: door.Table{queue.IfWhole: true}})
-	if amqpclient.Refused(err, door.PreconditionFailed) {
+	// With queue.ArgIfWhole, the declaration is refused while another copy may still bring lost messages back.
+	q, err = c.Declare(door.QueueDeclare{Name: name, Passive: true, Arguments: door.Table{queue.ArgIfWhole: true}})
+	if amqpclient.HasReplyCode(err, door.PreconditionFailed) {
 		err = ErrAwaitsCopy
 	}
 	if err != nil {
@@ -98,7 +98,7 @@ func (c *Connection) InspectWhole(name string) (door.QueueInfo, error) {
 // the reason for the wait.
 func (c *Connection) AwaitCopies(ctx context.Context, name string, progress *Progress) (waited bool, err error) {
 	for {
-		_, err := c.InspectWhole(name)
+		_, err := c.InspectComplete(name)
 		if !errors.Is(err, ErrAwaitsCopy) {
 			if waited {
 				progress.Refused(nil)
@@ -116,7 +116,7 @@ func (c *Connection) AwaitCopies(ctx context.Context, name string, progress *Pro
 // EnsureQueue inspects a queue, and declares it as durable if it is missing, unless predeclared is set.
 func (c *Connection) EnsureQueue(name string, predeclared bool, args map[string]any) (door.QueueInfo, error) {
 	q, err := c.Inspect(name)
-	if predeclared || !amqpclient.Refused(err, door.NotFound) {
+	if predeclared || !amqpclient.HasReplyCode(err, door.NotFound) {
 		return q, err
 	}
 	if q, err = c.Declare(door.QueueDeclare{Name: name, Durable: true, Arguments: Table(args)}); err != nil {
@@ -136,8 +136,8 @@ func (c *Connection) DeleteQueue(name string) error {
 	return nil
 }
 
-// FitName shortens a name that exceeds AMQP's limit of 255 bytes. A hash keeps different names different.
-func FitName(name string) string {
+// ShortenName shortens a name that exceeds AMQP's limit of 255 bytes. A hash keeps different names different.
+func ShortenName(name string) string {
 	if len(name) <= math.MaxUint8 {
 		return name
 	}

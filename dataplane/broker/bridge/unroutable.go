@@ -23,7 +23,7 @@ type Unroutable uint8
 
 const (
 	// AwaitQueue is for messages that all go to the same queue. A message that the destination returns is published again before any other.
-	// An exchange returns only messages marked Letter.Mandatory, and drops the others.
+	// An exchange returns only messages marked OutgoingMessage.Mandatory, and drops the others.
 	AwaitQueue Unroutable = iota
 	// KeepUnroutable keeps the message until the destination can route it, and moves other messages meanwhile.
 	KeepUnroutable
@@ -52,15 +52,15 @@ type keptMessage struct {
 	bodySum       uint32
 	exchange, key string
 	resume        StreamPosition
-	shelved       amqpclient.Shelved
+	shelved       amqpclient.BufferedMessage
 	// inWindow holds the message itself if it could not be put on the shelf. It then keeps its room in the run's memory window.
-	inWindow *Letter
+	inWindow *OutgoingMessage
 	arrived  bool
 }
 
 // keptMessages is the state of a run that keeps unroutable messages.
 type keptMessages struct {
-	shelf *amqpclient.Shelf
+	shelf *amqpclient.DiskBuffer
 	// all holds the kept messages in the order of their delivery. The first one has not reached the destination yet. Later ones that have
 	// are removed when their round ends.
 	all   []*keptMessage
@@ -88,14 +88,14 @@ type round struct {
 	returned map[uint64]bool
 	// underWay holds the messages that await the destination's answer, with their bodies if these are on disk. The allowed number starts at
 	// one and grows by one with each answer, so a round costs a single publish if all messages have the same route.
-	underWay      map[*keptMessage]*amqpclient.Spooled
+	underWay      map[*keptMessage]*amqpclient.SpooledBody
 	underWayBytes int64
 	answered      int
 	anyArrived    bool
 }
 
 // routeOf is a hash of what an exchange routes by: its name, the routing key and the headers.
-func routeOf(l Letter) uint64 {
+func routeOf(l OutgoingMessage) uint64 {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%q%q", l.Exchange, l.RoutingKey)
 	if scanned, err := property.Scan(l.Properties); err == nil {
@@ -105,7 +105,7 @@ func routeOf(l Letter) uint64 {
 }
 
 // mandatory reports whether the destination is asked to return a letter that reaches no queue.
-func (r *run) mandatory(l *Letter) bool {
+func (r *run) mandatory(l *OutgoingMessage) bool {
 	if l.Mandatory || l.Exchange == "" { // a message for the default exchange must reach the queue that it names
 		return true
 	}
@@ -116,13 +116,13 @@ func (r *run) mandatory(l *Letter) bool {
 	delay := property.Header(l.Properties, "x-delay")
 	ms, isInteger := field.Integer(delay)
 	delayed := delay != nil && (!isInteger || ms > 0)
-	return !delayed || amqpclient.TakesResends(r.to.Connection().Server) // TakesResends: the destination is a Warren, which has no such plugin
+	return !delayed || amqpclient.SupportsResends(r.to.Connection().ServerProperties) // SupportsResends: the destination is a Warren, which has no such plugin
 }
 
 // noteVerdict applies a confirm or a return to the oldest unanswered letter.
 func (r *run) noteVerdict(v amqpclient.Verdict) {
 	keep := v == amqpclient.Returned && r.Unroutable == KeepUnroutable
-	switch l := r.transfer.Awaited(); {
+	switch l := r.transfer.OldestUnanswered(); {
 	case l.kept != nil: // a kept message that a round has published again
 		r.transfer.Confirmed()
 		r.noteRepublished(l, !keep)
@@ -135,9 +135,9 @@ func (r *run) noteVerdict(v amqpclient.Verdict) {
 }
 
 // keep takes charge of a returned letter when all deliveries before it have been acknowledged or kept.
-func (r *run) keep(tag uint64, l Letter) error {
+func (r *run) keep(tag uint64, l OutgoingMessage) error {
 	k := &r.kept
-	m := &keptMessage{tag: tag, size: l.size, route: routeOf(l), bodySum: l.BodySum(), exchange: l.Exchange, key: l.RoutingKey, resume: l.Resume}
+	m := &keptMessage{tag: tag, size: l.size, route: routeOf(l), bodySum: l.BodyChecksum(), exchange: l.Exchange, key: l.RoutingKey, resume: l.Resume}
 	if l.Spooled != nil {
 		m.size += int64(l.BodySize())
 	}
@@ -156,8 +156,8 @@ func (r *run) keep(tag uint64, l Letter) error {
 	k.count++
 	if k.count == 1 {
 		k.idleRounds, k.nextRound = 0, time.Now().Add(firstRoundPause)
-		if r.Kept != nil {
-			r.Kept()
+		if r.OnUnroutableKept != nil {
+			r.OnUnroutableKept()
 		}
 	}
 	if r.fromStream() { // the stream keeps the message anyway, and an acknowledgement only grants credit
@@ -193,14 +193,14 @@ func (r *run) needsNewConsumer() bool {
 	// a large allowance.
 	byteLimitIsOff := k.shelvedBytes-k.allowedBytes >= step || k.allowedBytes >= step && k.shelvedBytes <= k.allowedBytes/2
 	due := 2*k.sinceSubscribe >= r.prefetch || byteLimitIsOff && r.limitsBytes()
-	return due && 2*r.transfer.UnderWay() <= r.prefetch && !r.keptLimitReached() && !r.held.Congested()
+	return due && 2*r.transfer.InFlight() <= r.prefetch && !r.keptLimitReached() && !r.held.IsCongested()
 }
 
 // republishKept begins and ends rounds, and adds the next messages of the present round to the transfer.
 func (r *run) republishKept() error {
 	k := &r.kept
 	if k.round == nil && r.waitsForKeptMessages() && !time.Now().Before(k.nextRound) {
-		k.round = &round{began: time.Now(), left: k.all, returned: map[uint64]bool{}, underWay: map[*keptMessage]*amqpclient.Spooled{}}
+		k.round = &round{began: time.Now(), left: k.all, returned: map[uint64]bool{}, underWay: map[*keptMessage]*amqpclient.SpooledBody{}}
 	}
 	now := k.round
 	if now == nil {
@@ -241,7 +241,7 @@ func (now *round) returnWouldBeAmbiguous(m *keptMessage) bool {
 }
 
 // letter returns a kept message as it is published again.
-func (m *keptMessage) letter() (l Letter, err error) {
+func (m *keptMessage) letter() (l OutgoingMessage, err error) {
 	if m.inWindow != nil {
 		l = *m.inWindow
 	} else {
@@ -274,7 +274,7 @@ func (r *run) roundDue() <-chan time.Time {
 }
 
 // noteRepublished records whether a kept message that was published again has arrived.
-func (r *run) noteRepublished(l Letter, arrived bool) {
+func (r *run) noteRepublished(l OutgoingMessage, arrived bool) {
 	k, m := &r.kept, l.kept
 	r.held.TakeBack(l.Spooled)
 	delete(k.round.underWay, m)

@@ -46,19 +46,19 @@ func (f testFile) Close() error {
 func (m *move) keepUnroutable() (*amqpclient.Budget, *testDisk, *atomic.Int64) {
 	disk, published := &testDisk{dir: m.t.TempDir()}, &atomic.Int64{}
 	budget := &amqpclient.Budget{Pool: memory.NewPool(4 << 20), Spool: disk}
-	c, err := Dialer{Local: bt.Local(m.from), Budget: budget}.Dial(m.t.Context(), parameter.URI{Local: true}, "/", "")
+	c, err := Dialer{Local: bt.Local(m.from), Budget: budget}.Dial(m.t.Context(), parameter.URI{IsLocal: true}, "/", "")
 	bt.Check(m.t, err)
 	m.t.Cleanup(c.Close)
 	m.Source, err = c.Channel()
 	bt.Check(m.t, err)
 	m.to.Bind("q", "amq.topic", "g")
-	m.Unroutable, m.Sizes, m.Progress = KeepUnroutable, &Sizes{}, Unwatched()
+	m.Unroutable, m.Sizes, m.Progress = KeepUnroutable, &SizeEstimator{}, DiscardProgress()
 	m.Progress.Set(Running)
-	m.Prepare = func(*amqpclient.Channel, *Letter) error { published.Add(1); return nil }
-	m.Address = func(d *amqpclient.Received) Letter {
+	m.Prepare = func(*amqpclient.Channel, *OutgoingMessage) error { published.Add(1); return nil }
+	m.Address = func(d *amqpclient.Delivery) OutgoingMessage {
 		body, err := d.ReadBody()
 		d.Exchange, d.RoutingKey = "amq.topic", string(body[:1])
-		return Letter{Content: d.Content, Err: err}
+		return OutgoingMessage{Content: d.Content, Err: err}
 	}
 	return budget, disk, published
 }

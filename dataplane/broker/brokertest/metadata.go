@@ -67,8 +67,8 @@ func (m *Metadata) Applied() uint64 {
 // CatchUp returns at once: these metadata are never behind.
 func (m *Metadata) CatchUp(context.Context) error { return nil }
 
-// MadeAt returns the index of the newest command, whatever the route.
-func (m *Metadata) MadeAt(state.Route) uint64 { return m.Applied() }
+// CreationIndex returns the index of the newest command, whatever the route.
+func (m *Metadata) CreationIndex(state.Route) uint64 { return m.Applied() }
 
 // RightsChanged returns the index of the newest command, as if every command revoked a permission.
 func (m *Metadata) RightsChanged() uint64 { return m.Applied() }
@@ -76,8 +76,8 @@ func (m *Metadata) RightsChanged() uint64 { return m.Applied() }
 // Refresh returns at once, as CatchUp does.
 func (m *Metadata) Refresh(context.Context) error { return nil }
 
-// Promised is false, so that Refresh is called.
-func (m *Metadata) Promised() bool { return false }
+// HasReadLease is false, so that Refresh is called.
+func (m *Metadata) HasReadLease() bool { return false }
 
 // Propose executes a command. The error is a *state.Error if it was refused.
 func (m *Metadata) Propose(_ context.Context, cmd state.Command) (state.Result, error) {
@@ -88,7 +88,7 @@ func (m *Metadata) Propose(_ context.Context, cmd state.Command) (state.Result, 
 			return state.Result{}, err
 		}
 	}
-	if p := state.Gather(cmd, m.state); p != nil {
+	if p := state.BeginPreparation(cmd, m.state); p != nil {
 		var err error
 		if cmd, err = p.Complete(func() error { return nil }); err != nil {
 			return state.Result{}, err

@@ -229,7 +229,7 @@ func (q *Queues) settle(m *master) {
 				}
 			}
 		}
-		again = more || m.process.Due() || m.store.due()
+		again = more || m.process.NeedsFlush() || m.store.due()
 	}
 }
 
@@ -239,8 +239,8 @@ func (q *Queues) Queue(id backingqueue.ID) (r *state.Queue, ok bool) {
 	return r, ok
 }
 
-// Had implements queueproxy.Node.
-func (q *Queues) Had(id backingqueue.ID) (had bool) {
+// QueueExisted implements queueproxy.Node.
+func (q *Queues) QueueExisted(id backingqueue.ID) (had bool) {
 	q.meta.View(func(s *state.State) { had = s.HadQueue(uint64(id)) })
 	return had
 }

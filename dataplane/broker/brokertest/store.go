@@ -41,24 +41,24 @@ func (s *store) persist() {
 	}
 }
 
-func (s *store) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.Taken, uint64, error) {
+func (s *store) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.PublishResult, uint64, error) {
 	last, attached := s.numbers[id]
 	if !attached || e.Number > last+1 {
-		return queue.TakenGap, 0, nil
+		return queue.PublishGap, 0, nil
 	}
 	s.changes = append(s.changes, func() { s.events.Confirmable(id, e.Number) })
 	if e.Number <= last {
-		return queue.TakenRepeat, 0, nil
+		return queue.PublishDuplicate, 0, nil
 	}
 	e.Seq = s.NextSeq
 	s.numbers[id] = e.Number
 	s.Add(e)
-	return queue.TakenNew, e.Seq, nil
+	return queue.PublishStored, e.Seq, nil
 }
 
-func (s *store) Refuse(id backingqueue.OriginID, number uint64) (queue.Taken, error) {
+func (s *store) Refuse(id backingqueue.OriginID, number uint64) (queue.PublishResult, error) {
 	s.numbers[id] = number
-	return queue.TakenNew, nil
+	return queue.PublishStored, nil
 }
 
 func (s *store) AttachOrigin(id backingqueue.OriginID, lowest uint64) error {

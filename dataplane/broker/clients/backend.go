@@ -40,12 +40,12 @@ func (b backend) authenticate(ctx context.Context, c door.Credentials) (door.Use
 	var user *accounts.Account
 	// A user whom a client's certificate names, or the configured anonymous user if that user has no password, is looked up by name alone.
 	if c.Mechanism == door.MechanismExternal || c.Mechanism == door.MechanismAnonymous && c.Password == "" {
-		user = b.s.cfg.Accounts.Certified(ctx, c.Username)
+		user = b.s.cfg.Accounts.LogInByCertificate(ctx, c.Username)
 	} else {
 		user = b.s.cfg.Accounts.LogInFrom(ctx, c.Username, c.Password, accounts.Device{ClientID: c.ClientID, VHost: c.VHost})
 	}
 	if user == nil {
-		return door.User{}, door.Errorf(door.AccessRefused, "user '%s' is not known or the password is wrong", bounds.LoginName(c.Username))
+		return door.User{}, door.Errorf(door.AccessRefused, "user '%s' is not known or the password is wrong", bounds.ClipLoginName(c.Username))
 	}
 	login := user.User()
 	login.Address = ipOf(c.Remote)
@@ -92,10 +92,10 @@ func (b backend) Open(ctx context.Context, info door.ConnectionInfo) (door.Sessi
 		s.Close(ctx)
 		return nil, door.Errorf(door.NotAllowed, "the login of user '%s' was ended by an operator; log in again", info.User.Name)
 	}
-	accounts.OnLoss(info.User, c.permissionLost)
+	accounts.OnPermissionLoss(info.User, c.permissionLost)
 	c.event("connection.created", "name", info.Name(), "node", b.s.cfg.Self.Name)
-	// A Pass is a login that expires, such as an access token.
-	if pass := info.User.Pass; pass != nil {
+	// A Credential is a login that expires, such as an access token.
+	if pass := info.User.Credential; pass != nil {
 		c.expiryTimer = time.AfterFunc(math.MaxInt64, c.expire) // expire reads c.expiryTimer, so the field is set before the timer can fire
 		c.expiryTimer.Reset(time.Until(pass.Expires()))
 	}
@@ -131,7 +131,7 @@ func (c *connection) CheckConsumers() {
 
 // permissionLost ends the consumers that needed a permission which an external authorisation service no longer grants. It checks in the
 // background, because the check waits for running operations, such as the one that has just been refused.
-func (c *connection) permissionLost(q door.Question) {
+func (c *connection) permissionLost(q door.PermissionQuery) {
 	if q.Permission != rights.Read {
 		return
 	}
@@ -154,7 +154,7 @@ func (c *connection) checkMQTTSubscriptions() {
 // expire closes the connection if nobody has renewed its login.
 func (c *connection) expire() {
 	about := c.Info()
-	if left := time.Until(about.User.Pass.Expires()); left > 0 {
+	if left := time.Until(about.User.Credential.Expires()); left > 0 {
 		c.expiryTimer.Reset(left)
 		return
 	}
@@ -172,14 +172,14 @@ func (c *connection) expire() {
 // UpdateSecret implements door.Session.
 func (c *connection) UpdateSecret(ctx context.Context, secret, reason string) error {
 	info := c.Info()
-	if info.User.Pass == nil { // passwords do not expire
+	if info.User.Credential == nil { // passwords do not expire
 		return nil
 	}
-	if err := info.User.Pass.Renew(ctx, secret); err != nil {
+	if err := info.User.Credential.Renew(ctx, secret); err != nil {
 		c.server.cfg.Log.Warn("new secret refused", "user", info.User.Name, "peer", addressText(info.Remote), "reason", reason, "error", err)
 		return door.Errorf(door.NotAllowed, "New secret was refused by one of the backends")
 	}
-	c.expiryTimer.Reset(time.Until(info.User.Pass.Expires()))
+	c.expiryTimer.Reset(time.Until(info.User.Credential.Expires()))
 	c.CheckConsumers() // the new token may allow less
 	return nil
 }

@@ -40,11 +40,11 @@ type Cluster struct {
 
 // Register installs the handlers for the calls of other nodes. It must be called before the links are started.
 func (c *Cluster) Register() {
-	c.Links.HandleCall(callList, link.Answer(func(_ context.Context, q listQuestion) ([]Client, error) { return c.here(q), nil }))
-	c.Links.HandleCall(callClose, link.Answer(func(ctx context.Context, which Selection) (uint64, error) {
+	c.Links.HandleCall(callList, link.TypedHandler(func(_ context.Context, q listQuestion) ([]Client, error) { return c.here(q), nil }))
+	c.Links.HandleCall(callClose, link.TypedHandler(func(ctx context.Context, which Selection) (uint64, error) {
 		return c.closeLocal(ctx, which)
 	}))
-	c.Links.HandleCall(callCount, link.Answer(func(_ context.Context, q countQuestion) (n counts, _ error) {
+	c.Links.HandleCall(callCount, link.TypedHandler(func(_ context.Context, q countQuestion) (n counts, _ error) {
 		if s := c.Server(); s != nil {
 			n = s.count(q)
 		}
@@ -154,7 +154,7 @@ func (c *Cluster) closeOn(ctx context.Context, node string, which Selection) (ui
 	if node == c.Self || !isUp() {
 		return link.Ask[uint64](ctx, c.Links, node, callClose, which)
 	}
-	ctx, stop := retry.Watch(ctx, isUp)
+	ctx, stop := retry.ContextWhile(ctx, isUp)
 	defer stop()
 	closed, err := link.Ask[uint64](ctx, c.Links, node, callClose, which)
 	if err != nil && !isUp() && slices.Contains(c.Nodes(), c.Self) {
@@ -174,7 +174,7 @@ func (c *Cluster) count(ctx context.Context, q countQuestion) (sum counts) {
 			continue
 		}
 		wg.Go(func() {
-			ctx, stop := retry.Watch(ctx, func() bool { return node == c.Self || c.Reachable(node) })
+			ctx, stop := retry.ContextWhile(ctx, func() bool { return node == c.Self || c.Reachable(node) })
 			defer stop()
 			n, err := link.Ask[counts](ctx, c.Links, node, callCount, q)
 			if err != nil {

@@ -24,7 +24,7 @@ func TestSharesOfTheFileDescriptors(t *testing.T) {
 		port           int
 	}{{1024, 768, 32}, {400, 272, 16}, {200, 100, 16}} {
 		limitTo(tc.limit)
-		if clients, port := Descriptors(), connlimit.Afford(1000); clients != tc.clients || port != tc.port {
+		if clients, port := Descriptors(), connlimit.CapToFileLimit(1000); clients != tc.clients || port != tc.port {
 			t.Errorf("of %d descriptors clients get %d and a port %d, want %d and %d", tc.limit, clients, port, tc.clients, tc.port)
 		}
 	}

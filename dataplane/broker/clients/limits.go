@@ -102,7 +102,7 @@ func (s *Server) count(q countQuestion) (n counts) {
 // limitsOwner returns the name under which a user's limits are stored. A user of a directory service cannot escape the limits by spelling
 // the name differently.
 func limitsOwner(st *state.State, user door.User) string {
-	if !accounts.OfDirectory(user) || st.UserLimits(user.Name) != nil {
+	if !accounts.IsLDAPUser(user) || st.UserLimits(user.Name) != nil {
 		return user.Name
 	}
 	for _, l := range st.AllUserLimits() {

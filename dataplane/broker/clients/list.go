@@ -28,7 +28,7 @@ func (s *Server) list(q listQuestion) (out []Client) {
 }
 
 // Clients describes all of this node's connections that have opened a virtual host, with their channels. Each description takes kilobytes;
-// Briefs is cheaper.
+// Summaries is cheaper.
 func (s *Server) Clients() (out []Client) {
 	for _, c := range s.openClients() {
 		out = append(out, s.client(c.Describe(), Channels))
@@ -36,10 +36,10 @@ func (s *Server) Clients() (out []Client) {
 	return out
 }
 
-// Briefs is like Clients, for frequent callers that need only names and figures; see door.Door.Briefs.
-func (s *Server) Briefs(each func(Client)) {
+// Summaries is like Clients, for frequent callers that need only names and figures; see door.Acceptor.Summaries.
+func (s *Server) Summaries(each func(Client)) {
 	if v := s.currentServing(); v != nil {
-		v.amqp.Briefs(func(d door.Description) { each(s.client(d, Channels)) })
+		v.amqp.Summaries(func(d door.Description) { each(s.client(d, Channels)) })
 	}
 }
 
@@ -105,11 +105,11 @@ func (s *Server) client(d door.Description, detail Detail) Client {
 // CloseSelected closes the selected connections of this node with reply code 320, and returns their number. It fails only if ctx ends.
 func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uint64, err error) {
 	// Closing all connections of a user also ends what openClients does not list: logins in their handshake or of HTTP requests
-	// (endLogins), and connections that are passed through to an old cluster (ClosePassed).
+	// (endLogins), and connections that are passed through to an old cluster (CloseProxied).
 	if which.User != "" && which.Number == 0 && which.Limit == 0 {
 		defer s.endLogins(which)
 		if v := s.currentServing(); v != nil {
-			closed = v.amqp.ClosePassed(which.selectsUser, which.Reason)
+			closed = v.amqp.CloseProxied(which.selectsUser, which.Reason)
 		}
 	}
 	for _, c := range s.openClients() {

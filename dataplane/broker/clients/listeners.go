@@ -78,8 +78,8 @@ func (l *Listeners) Addresses() (plain, secure string) {
 	return plain, secure
 }
 
-// Try checks that the addresses are free, by opening and closing the listeners.
-func (l *Listeners) Try() error {
+// CheckAddresses checks that the addresses are free, by opening and closing the listeners.
+func (l *Listeners) CheckAddresses() error {
 	open, err := l.open()
 	for _, ln := range open {
 		err = errors.Join(err, ln.Close())

@@ -31,12 +31,12 @@ func (p *pass) Renew(_ context.Context, secret string) error {
 func TestSecretsEndConnections(t *testing.T) {
 	r := newRig(t)
 	r.server.Start()
-	r.server.Follow()
+	r.server.Reconcile()
 	for secret, want := range map[string]string{"1ms": "the access token has expired", "forged": "New secret was refused"} {
 		p := &pass{}
 		p.until.Store(new(time.Now().Add(time.Hour)))
 		near, far := net.Pipe()
-		r.server.currentServing().amqp.ServeLocal(far, door.User{Name: "guest", Pass: p})
+		r.server.currentServing().amqp.ServeLocal(far, door.User{Name: "guest", Credential: p})
 		c, err := client.Open(near, client.Config{Vhost: "/", SASL: []client.Authentication{&client.ExternalAuth{}}})
 		if err != nil {
 			t.Fatal(err)

@@ -234,7 +234,7 @@ func (s *Server) setPorts(v *serving, wanted []config.Port) (faults error) {
 			continue
 		}
 		protocol := s.protocolAt(want, v)
-		v.accepting.Go(func() { _ = v.amqp.Door.Serve(ln, protocol) }) // it returns when the listener is closed
+		v.accepting.Go(func() { _ = v.amqp.Acceptor.Serve(ln, protocol) }) // it returns when the listener is closed
 		s.logPort(want)
 	}
 	v.ports.Store(&now)

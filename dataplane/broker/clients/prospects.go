@@ -21,33 +21,33 @@ const (
 	DefaultMissing // the clients' configured default virtual host or exchange does not exist
 )
 
-// Prospect predicts whether a client that connected to a port now would be served, and if not, why.
-type Prospect struct {
+// PortReadiness predicts whether a client that connected to a port now would be served, and if not, why.
+type PortReadiness struct {
 	Protocol string // RabbitMQ's name of the listener
 	Port     uint16
 	AMQP     bool
 	Obstacle Obstacle
 	// Text describes the obstacle in a clause about the node. It reveals nothing that only a logged-in user may see.
 	Text string
-	// Partly is set if clients that choose another virtual host are still served.
-	Partly bool
+	// OtherVHostsServed is set if clients that choose another virtual host are still served.
+	OtherVHostsServed bool
 
 	at config.Port // unset for a port of AMQP
 }
 
-// Prospects has one entry for each port of each protocol.
-func (s *Server) Prospects(now time.Time) []Prospect {
+// PortReadiness has one entry for each port of each protocol.
+func (s *Server) PortReadiness(now time.Time) []PortReadiness {
 	all := s.cfg.Listeners.prospects(s.Ports(), now)
 	for i := range all {
 		if p := &all[i]; !p.AMQP && p.Obstacle == NoObstacle {
-			p.Obstacle, p.Text, p.Partly = s.obstacleAfterLogin(p.at)
+			p.Obstacle, p.Text, p.OtherVHostsServed = s.obstacleAfterLogin(p.at)
 		}
 	}
 	return all
 }
 
-// Prospects is Server.Prospects for a node that is not running. It reports only problems with certificates.
-func (l *Listeners) Prospects(now time.Time) []Prospect {
+// PortReadiness is Server.PortReadiness for a node that is not running. It reports only problems with certificates.
+func (l *Listeners) PortReadiness(now time.Time) []PortReadiness {
 	var ports []Port
 	for _, p := range l.Ports() {
 		ports = append(ports, Port{Port: p})
@@ -56,12 +56,12 @@ func (l *Listeners) Prospects(now time.Time) []Prospect {
 }
 
 // prospects checks the ports of AMQP and the other given ports for obstacles that a client meets before its login.
-func (l *Listeners) prospects(others []Port, now time.Time) (all []Prospect) {
+func (l *Listeners) prospects(others []Port, now time.Time) (all []PortReadiness) {
 	for _, at := range l.plain {
-		all = append(all, Prospect{Protocol: "amqp", Port: at.Port, AMQP: true})
+		all = append(all, PortReadiness{Protocol: "amqp", Port: at.Port, AMQP: true})
 	}
 	for _, at := range l.secure {
-		p := Prospect{Protocol: "amqp/ssl", Port: at.Port, AMQP: true}
+		p := PortReadiness{Protocol: "amqp/ssl", Port: at.Port, AMQP: true}
 		p.Text = l.files.Refusal(now)
 		if p.Text != "" {
 			p.Obstacle = HandshakeFails
@@ -69,7 +69,7 @@ func (l *Listeners) prospects(others []Port, now time.Time) (all []Prospect) {
 		all = append(all, p)
 	}
 	for _, at := range others {
-		p := Prospect{Protocol: at.Protocol(), Port: at.Port.Port, at: at.Port}
+		p := PortReadiness{Protocol: at.Protocol(), Port: at.Port.Port, at: at.Port}
 		p.Obstacle, p.Text = l.obstacleBeforeLogin(at, now)
 		all = append(all, p)
 	}
@@ -149,8 +149,8 @@ func (s *Server) obstacleAfterLogin(p config.Port) (o Obstacle, text string, par
 	return o, text, partly
 }
 
-// Load returns how many connections and channels a user has open on this node. owner is the name under which the user's limits are stored.
-func (s *Server) Load(owner string) (connections, channels int64) {
+// UserCounts returns how many connections and channels a user has open on this node. owner is the name under which the user's limits are stored.
+func (s *Server) UserCounts(owner string) (connections, channels int64) {
 	n := s.count(countQuestion{User: owner})
 	return n.OfUser, n.Channels
 }

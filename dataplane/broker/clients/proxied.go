@@ -36,7 +36,7 @@ type proxiedListener struct {
 func newProxiedListener(ln net.Listener, timeout time.Duration, log *slog.Logger) *proxiedListener {
 	l := &proxiedListener{
 		Listener: ln, timeout: timeout, log: log,
-		ready: make(chan net.Conn), failed: make(chan error), headerSlots: connlimit.New(connlimit.Afford(maxPendingHeaders)),
+		ready: make(chan net.Conn), failed: make(chan error), headerSlots: connlimit.New(connlimit.CapToFileLimit(maxPendingHeaders)),
 	}
 	l.ctx, l.close = context.WithCancel(context.Background())
 	l.tasks.Go(l.run)
@@ -67,8 +67,8 @@ func (l *proxiedListener) run() {
 }
 
 // readProxyHeader reads a connection's PROXY header, and then hands the connection to Accept.
-func (l *proxiedListener) readProxyHeader(nc net.Conn, place *connlimit.Place) {
-	defer place.Leave()
+func (l *proxiedListener) readProxyHeader(nc net.Conn, place *connlimit.Slot) {
+	defer place.Release()
 	stop := context.AfterFunc(l.ctx, func() { _ = nc.Close() }) // ends the wait for the header
 	defer stop()
 	c := proxyproto.NewConn(nc, proxyproto.WithPolicy(proxyproto.REQUIRE), proxyproto.SetReadHeaderTimeout(l.timeout))
@@ -81,7 +81,7 @@ func (l *proxiedListener) readProxyHeader(nc net.Conn, place *connlimit.Place) {
 		_ = nc.Close() // nothing has been written to it
 		return
 	}
-	place.Keep() // the connection is no longer silent, and must not be evicted
+	place.MarkBusy() // the connection is no longer silent, and must not be evicted
 	select {
 	case l.ready <- &proxiedConn{c, nc}:
 	case <-l.ctx.Done():

@@ -206,7 +206,7 @@ func TestSystemClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.set(&r.closed, "paused")
-	r.server.Follow()
+	r.server.Reconcile()
 	brokertest.Until(t, "the end of the connection", c.IsClosed)
 	if _, err := r.server.DialSystem(); !errors.Is(err, ErrNotServing) {
 		t.Errorf("while paused: %v", err)

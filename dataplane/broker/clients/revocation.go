@@ -34,8 +34,8 @@ func (s *Server) revokeInBackground(f func()) {
 	})
 }
 
-// Settle waits until all rights that have been withdrawn in the metadata so far are enforced on this node's clients.
-func (s *Server) Settle(ctx context.Context) error {
+// AwaitRevocations waits until all rights that have been withdrawn in the metadata so far are enforced on this node's clients.
+func (s *Server) AwaitRevocations(ctx context.Context) error {
 	r := &s.revocations
 	r.mu.Lock()
 	underWay := slices.Collect(maps.Keys(r.underWay))
@@ -78,7 +78,7 @@ func (s *Server) closeInBackground(which Selection) {
 // endLogins ends the selected user's logins that no list of connections shows: those still in their handshake, and those of HTTP requests.
 func (s *Server) endLogins(which Selection) {
 	if which.asSpelled {
-		s.cfg.Accounts.EndLoginsSpelled(which.User)
+		s.cfg.Accounts.EndLoginsByExactName(which.User)
 	} else {
 		s.cfg.Accounts.EndLogins(which.User)
 	}

@@ -29,8 +29,8 @@ import (
 type Node interface {
 	// View reads the metadata.
 	View(func(*state.State))
-	// Closed says why the node serves no clients at present, "" if it does.
-	Closed() string
+	// ClosedReason says why the node serves no clients at present, "" if it does.
+	ClosedReason() string
 	// Alarm says why publishers are blocked, in RabbitMQ's words; "" if they are not.
 	Alarm() string
 	// Event reports an event to the operators who watch the node. fields alternates between names and values.
@@ -56,9 +56,9 @@ type Config struct {
 	PrivateGuest bool
 	// LoopbackPassword, unless it is empty, is a well-known password that is accepted only on the loopback interface.
 	LoopbackPassword string
-	// SpareJobs, if not nil, is asked during an alarm whether this node's own shovels and federation links may go on publishing; see
-	// door.Door.BlockAllButJobs.
-	SpareJobs func() bool
+	// ExemptJobs, if not nil, is asked during an alarm whether this node's own shovels and federation links may go on publishing; see
+	// door.Acceptor.BlockAllButJobs.
+	ExemptJobs func() bool
 	// BlockedVHosts, if not nil, returns the virtual hosts whose publishers are blocked, each with the reason.
 	BlockedVHosts func() map[string]string
 	// Sealed, if not nil, reports whether the cluster is sealed, which means that it admits no clients.
@@ -67,8 +67,8 @@ type Config struct {
 	Go func(func())
 	// Fail is called when a listener has failed. It ends the node's incarnation.
 	Fail func(error)
-	// Stalls measures how long the cluster has waited for its disks. It may be nil.
-	Stalls *retry.Stalls
+	// StallTimer measures how long the cluster has waited for its disks. It may be nil.
+	Stalls *retry.StallTimer
 }
 
 // closeTimeout is how long clients have to acknowledge the closing of their connections.
@@ -129,7 +129,7 @@ func (s *Server) set(started bool, v *serving) {
 	s.started, s.serving = started, v
 }
 
-// Start makes the server accept clients whenever Node.Closed allows it.
+// Start makes the server accept clients whenever Node.ClosedReason allows it.
 func (s *Server) Start() {
 	done := s.change()
 	s.set(true, s.serving)
@@ -198,14 +198,14 @@ func (s *Server) DialSystem() (net.Conn, error) {
 // ErrNotServing: the node serves no clients at present.
 var ErrNotServing = errors.New("the node serves no clients at present")
 
-// Update is Follow, but does not wait.
-func (s *Server) Update() { s.cfg.Go(s.Follow) }
+// Update is Reconcile, but does not wait.
+func (s *Server) Update() { s.cfg.Go(s.Reconcile) }
 
-// Follow brings the server in line with the current Node.Closed and Node.Alarm: it opens or closes the listeners, and blocks or unblocks
-// publishers. If the node no longer serves clients, their connections are closed by the time Follow returns.
-func (s *Server) Follow() {
+// Reconcile brings the server in line with the current Node.ClosedReason and Node.Alarm: it opens or closes the listeners, and blocks or unblocks
+// publishers. If the node no longer serves clients, their connections are closed by the time Reconcile returns.
+func (s *Server) Reconcile() {
 	defer s.change()()
-	why := s.cfg.Node.Closed()
+	why := s.cfg.Node.ClosedReason()
 	switch {
 	case !s.started || s.ctx.Err() != nil:
 	case why != "" && s.serving != nil:
@@ -230,7 +230,7 @@ func (s *Server) block(v *serving) {
 	switch alarm := s.cfg.Node.Alarm(); {
 	case alarm == "":
 		v.amqp.Unblock()
-	case s.cfg.SpareJobs != nil && s.cfg.SpareJobs():
+	case s.cfg.ExemptJobs != nil && s.cfg.ExemptJobs():
 		v.amqp.BlockAllButJobs(alarm)
 	default:
 		v.amqp.Block(alarm)
@@ -339,7 +339,7 @@ func AMQPConfig(cfg *config.Config) amqp.Config {
 		TLSTimeout: cfg.TLSHandshakeTimeout, Mechanisms: cfg.AuthMechanisms,
 		Prefetch: cfg.Prefetch, GlobalPrefetch: cfg.GlobalPrefetch, InitialFrameMax: cfg.InitialFrameMax,
 		CertUser:     func(cert *x509.Certificate) (string, error) { return clienttls.User(cert, cfg.CertLogin) },
-		Capabilities: []string{"consumer_priorities", "direct_reply_to", door.Resends},
+		Capabilities: []string{"consumer_priorities", "direct_reply_to", door.ResendsProperty},
 	}
 	if cfg.ReverseDNS {
 		c.HostName = hostName

@@ -97,7 +97,7 @@ func newRig(t *testing.T) *rig {
 	r.server = New(ctx, Config{
 		Self: self, Log: log, AMQP: server, Listeners: listeners, Cluster: r.cluster, Node: node{r}, Go: start,
 		Sessions: session.New(session.Config{
-			Log: log, Self: self, Node: node{r}, Routes: routes, Queues: proxies, Declare: declare.Node{Name: self.Name}, ConsumerWindow: 10, Traffic: traffic.NewRegister(),
+			Log: log, Self: self, Node: node{r}, Routes: routes, Queues: proxies, Declare: declare.Node{Name: self.Name}, ConsumerWindow: 10, Traffic: traffic.NewRegistry(),
 		}),
 		Accounts: checker, LoopbackUsers: []string{"local"},
 		Fail: func(err error) {
@@ -151,13 +151,13 @@ func (n node) Refresh(context.Context) error { return nil }
 
 func (n node) AwaitRoute(context.Context, state.Route) error { return nil }
 
-func (n node) Calm() <-chan struct{}   { return nil }
-func (n node) Up(protocol.NodeID) bool { return true }
+func (n node) Backpressure() <-chan struct{} { return nil }
+func (n node) Up(protocol.NodeID) bool       { return true }
 func (n node) SendReply(protocol.NodeID, *message.Message) (bool, <-chan struct{}) {
 	return false, nil
 }
 func (n node) AwaitsReplies(context.Context, protocol.NodeID, string) bool { return false }
-func (n node) Closed() string                                              { return n.get(&n.closed) }
+func (n node) ClosedReason() string                                        { return n.get(&n.closed) }
 func (n node) Alarm() string                                               { return n.get(&n.alarm) }
 func (r *rig) get(s *string) string                                        { r.mu.Lock(); defer r.mu.Unlock(); return *s }
 func (r *rig) set(s *string, to string)                                    { r.mu.Lock(); defer r.mu.Unlock(); *s = to }
@@ -198,7 +198,7 @@ func (r *rig) connect() *client.Connection {
 // start serves clients.
 func (r *rig) start() {
 	r.server.Start()
-	r.server.Follow()
+	r.server.Reconcile()
 }
 
 // A client's message to two queues is confirmed when both have it, and comes out of both.
@@ -259,7 +259,7 @@ func TestServe(t *testing.T) {
 // While the node serves no clients, for whatever reason, there are no listeners, and those that were connected are told why.
 func TestFollowsTheNode(t *testing.T) {
 	r := newRig(t)
-	r.server.Follow()
+	r.server.Reconcile()
 	if r.server.Serving() || r.server.Started() {
 		t.Error("serving before Start")
 	}
@@ -269,7 +269,7 @@ func TestFollowsTheNode(t *testing.T) {
 		t.Error("serving while the node does not")
 	}
 	r.set(&r.closed, "")
-	r.server.Follow()
+	r.server.Reconcile()
 	c := r.connect()
 	if _, err := c.Channel(); err != nil { // the connection counts by then
 		t.Fatal(err)
@@ -280,7 +280,7 @@ func TestFollowsTheNode(t *testing.T) {
 	}
 	at := r.address()
 	r.set(&r.closed, "the node is paused")
-	r.server.Follow()
+	r.server.Reconcile()
 	if e := <-reason; e == nil || e.Code != client.ConnectionForced || !strings.Contains(e.Reason, "the node is paused") {
 		t.Errorf("the client is told %v", e)
 	}
@@ -292,7 +292,7 @@ func TestFollowsTheNode(t *testing.T) {
 		t.Error("connections after the end")
 	}
 	r.set(&r.closed, "")
-	r.server.Follow()
+	r.server.Reconcile()
 	r.connect()
 }
 
@@ -357,7 +357,7 @@ func TestAddressInUse(t *testing.T) {
 	r.start()
 	r.server.Suspend()
 	r.server.cfg.Listeners.plain = append(r.server.cfg.Listeners.plain, at)
-	if err := r.server.cfg.Listeners.Try(); err == nil || !strings.Contains(err.Error(), at.Address()) {
+	if err := r.server.cfg.Listeners.CheckAddresses(); err == nil || !strings.Contains(err.Error(), at.Address()) {
 		t.Errorf("%v", err)
 	}
 	for range 2 { // it stays suspended

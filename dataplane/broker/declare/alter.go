@@ -42,7 +42,7 @@ func Alter(q *state.Queue, c Change, types TypeSettings) (to state.Declaration, 
 	}
 	changed := differingKeys(before, d.Arguments)
 	if len(changed) == 0 && d.Durable == q.Durable {
-		return q.Declaration(), q.Former, nil
+		return q.Declaration(), q.FormerDeclarations, nil
 	}
 	t, err := checkAltered(q, d, changed, types)
 	if err != nil {
@@ -53,14 +53,14 @@ func Alter(q *state.Queue, c Change, types TypeSettings) (to state.Declaration, 
 	if t == q.Type {
 		types.GroupSize = configuredSize(q)
 	}
-	to = state.Declaration{Durable: d.Durable, Compared: comparedArguments(withGroupSize(d, types.GroupSize).Arguments)}
+	to = state.Declaration{Durable: d.Durable, EquivalenceArgs: comparedArguments(withGroupSize(d, types.GroupSize).Arguments)}
 	if to.Arguments, err = field.AppendTable(nil, d.Arguments); err != nil {
 		return to, nil, err
 	}
 	// The present declaration becomes a former one. Those that the new declaration admits anyway need not be kept.
-	former = slices.DeleteFunc(append(slices.Clone(q.Former), q.Declaration()), func(f state.Declaration) bool { return Fits(q.As(to), f) })
-	if len(former) > state.MaxFormer {
-		return to, nil, fmt.Errorf("it has %d former declarations already; end them with --finish first", state.MaxFormer)
+	former = slices.DeleteFunc(append(slices.Clone(q.FormerDeclarations), q.Declaration()), func(f state.Declaration) bool { return Fits(q.WithDeclaration(to), f) })
+	if len(former) > state.MaxFormerDeclarations {
+		return to, nil, fmt.Errorf("it has %d former declarations already; end them with --finish first", state.MaxFormerDeclarations)
 	}
 	return to, former, nil
 }
@@ -166,7 +166,7 @@ func Fits(q *state.Queue, d state.Declaration) bool {
 
 // fits reports whether a resolved declaration is equivalent to the present declaration of q, whoever owns q and whatever its status is.
 func fits(q *state.Queue, d door.QueueDeclare) bool {
-	running := q.As(q.Declaration())
+	running := q.WithDeclaration(q.Declaration())
 	running.Status = state.QueueRunning
 	return sameAsPresent(running, d, q.Owner) == nil
 }
@@ -195,7 +195,7 @@ func Admitting(q *state.Queue, d door.QueueDeclare, types TypeSettings) (options
 		options = append(options, "--durable")
 	}
 	// The options are returned only if a trial shows that the altered queue would admit d.
-	if to, _, err := Alter(q, c, types); err != nil || !fits(q.As(to), d) {
+	if to, _, err := Alter(q, c, types); err != nil || !fits(q.WithDeclaration(to), d) {
 		return nil
 	}
 	return options

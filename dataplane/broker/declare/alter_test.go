@@ -33,7 +33,7 @@ func newAlterable(t *testing.T, types TypeSettings, d door.QueueDeclare) *altera
 }
 
 func (a *alterable) try(cmd state.Command) error {
-	if p := state.Gather(cmd, a.s); p != nil {
+	if p := state.BeginPreparation(cmd, a.s); p != nil {
 		cmd, _ = p.Complete(func() error { return nil }) // there are no policies that could fail
 	}
 	data, err := state.Encode(cmd, state.Request{})
@@ -82,7 +82,7 @@ func (a *alterable) alter(c Change) {
 		a.Fatal(err)
 	}
 	v, _ := a.s.Vhost("/")
-	a.apply(&state.AlterQueue{Queue: q.ID, Vhost: "/", Name: "q", To: to, Former: former, SeenAltered: q.Altered, SeenPolicies: v.PolicyVersion})
+	a.apply(&state.AlterQueue{Queue: q.ID, Vhost: "/", Name: "q", To: to, FormerDeclarations: former, SeenAltered: q.Altered, SeenPolicies: v.PolicyVersion})
 }
 
 func durableWith(args door.Table) door.QueueDeclare {
@@ -125,7 +125,7 @@ func TestOldAndNewClientsAreAdmittedUntilTheFinish(t *testing.T) {
 			if err, oldErr := a.declare(c.new), a.declare(c.old); err != nil || oldErr != nil {
 				t.Fatalf("the new client gets %v, and the old one %v", err, oldErr)
 			}
-			if q := a.queue(); !q.Declaration().Equal(altered.Declaration()) || len(q.Former) != 1 {
+			if q := a.queue(); !q.Declaration().Equal(altered.Declaration()) || len(q.FormerDeclarations) != 1 {
 				t.Errorf("the queue has become %+v", q)
 			}
 			a.alter(Change{Finish: true})
@@ -144,7 +144,7 @@ func TestFormerDeclarationsAreFewAndDistinct(t *testing.T) {
 		a.alter(limit(n))
 	}
 	if _, _, err := Alter(a.queue(), limit(5), TypeSettings{}); err == nil || !strings.Contains(err.Error(), "--finish") {
-		t.Errorf("with %d former declarations, a further change gets %v", len(a.queue().Former), err)
+		t.Errorf("with %d former declarations, a further change gets %v", len(a.queue().FormerDeclarations), err)
 	}
 	a.alter(limit(1)) // going back needs no further place
 }

@@ -211,7 +211,7 @@ func (m mergedSetting) text() (string, bool) {
 	return m.policies.String(m.policyKey())
 }
 
-// deliveryCount implements queue.Attempts.
+// deliveryCount implements queue.AttemptMarker.
 type deliveryCount struct{}
 
 func (deliveryCount) Annotate(properties, note []byte) []byte {

@@ -38,7 +38,7 @@ func SessionExpiry(q *state.Queue, expires int64) (*state.SetArguments, error) {
 	if args == nil {
 		args = door.Table{}
 	}
-	wanted, compared := SessionArguments(q.DeclaredType(), expires), slices.Clone(q.Compared)
+	wanted, compared := SessionArguments(q.DeclaredType(), expires), slices.Clone(q.EquivalenceArgs)
 	for _, key := range []string{"x-expires", state.ArgCopies} {
 		delete(args, key)
 		if value, set := wanted[key]; set {
@@ -48,11 +48,11 @@ func SessionExpiry(q *state.Queue, expires int64) (*state.SetArguments, error) {
 		compared = appendCompared(compared, args, key)
 	}
 	slices.SortFunc(compared, func(a, b state.Argument) int { return strings.Compare(a.Key, b.Key) })
-	if slices.Equal(compared, q.Compared) {
+	if slices.Equal(compared, q.EquivalenceArgs) {
 		return nil, nil
 	}
 	encoded, err := field.AppendTable(nil, args)
-	return &state.SetArguments{Queue: q.ID, Arguments: encoded, Compared: compared}, err
+	return &state.SetArguments{Queue: q.ID, Arguments: encoded, EquivalenceArgs: compared}, err
 }
 
 // TableDeclaration returns the declaration of an MQTT table: an internal queue that stores retained messages or sessions by key (see

@@ -30,7 +30,7 @@ func Exchange(vhost string, d door.ExchangeDeclare, exists bool) (*state.Declare
 	}
 	return &state.DeclareExchange{
 		Vhost: vhost, Name: d.Name, Type: d.Type, Durable: d.Durable, AutoDelete: d.AutoDelete, Internal: d.Internal,
-		Arguments: args, Compared: appendCompared(nil, d.Arguments, "alternate-exchange"),
+		Arguments: args, EquivalenceArgs: appendCompared(nil, d.Arguments, "alternate-exchange"),
 	}, nil
 }
 

@@ -60,8 +60,8 @@ func TestExchange(t *testing.T) {
 		got := ""
 		if err != nil {
 			got = err.Error()
-		} else if len(cmd.Compared) != len(c.args) && c.args["alternate-exchange"] != nil {
-			t.Errorf("%s %v: compared by %v", c.typ, c.args, cmd.Compared)
+		} else if len(cmd.EquivalenceArgs) != len(c.args) && c.args["alternate-exchange"] != nil {
+			t.Errorf("%s %v: compared by %v", c.typ, c.args, cmd.EquivalenceArgs)
 		}
 		if got != c.want {
 			t.Errorf("%s %v: %q, want %q", c.typ, c.args, got, c.want)

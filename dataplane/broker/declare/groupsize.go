@@ -8,7 +8,7 @@ import (
 	"warren/metadata/state"
 )
 
-// A quorum queue whose declaration names no group size gets the size from the node's configuration. That size is stored in Queue.Compared,
+// A quorum queue whose declaration names no group size gets the size from the node's configuration. That size is stored in Queue.EquivalenceArgs,
 // where the metadata look for it. It is not stored in Queue.Arguments, because tools compare those with what they declared.
 
 // withGroupSize adds a group size to the declaration of a quorum queue that names none. A size of 0 changes nothing.
@@ -23,7 +23,7 @@ func withGroupSize(d door.QueueDeclare, size int) door.QueueDeclare {
 
 // configuredSize returns the group size that q got from a node's configuration, or 0 if it got none.
 func configuredSize(q *state.Queue) (size int) {
-	for _, a := range q.Compared {
+	for _, a := range q.EquivalenceArgs {
 		if a.Key != initialSize {
 			continue
 		}

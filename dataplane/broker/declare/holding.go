@@ -57,7 +57,7 @@ func HoldingQueue(x *state.DeclareExchange, at Node, seed uint64) (*state.Declar
 		return nil, fmt.Errorf("arguments of the queue of exchange '%s': %w", name, err)
 	}
 	return &state.DeclareQueue{
-		Vhost: vhost, Name: state.OwnQueue(name, x.Type), Durable: true, Arguments: encoded, Compared: appendCompared(nil, args, state.ArgHolding),
+		Vhost: vhost, Name: state.OwnQueue(name, x.Type), Durable: true, Arguments: encoded, EquivalenceArgs: appendCompared(nil, args, state.ArgHolding),
 		Node: at.Name, DefaultLocator: at.Locator, Seed: seed,
 	}, nil
 }

@@ -39,7 +39,7 @@ func TestHoldingQueue(t *testing.T) {
 	if err != nil || !cmd.Durable {
 		t.Fatalf("%+v, %v", cmd, err)
 	}
-	q := &state.Queue{Compared: cmd.Compared, Effective: policy.Definition{
+	q := &state.Queue{EquivalenceArgs: cmd.EquivalenceArgs, Effective: policy.Definition{
 		{Key: "dead-letter-exchange", Value: `"other"`}, {Key: "expires", Value: "1"}, {Key: "max-length", Value: "1"},
 	}}
 	want := Settings{queue.Settings{DeadLetter: true}, DeadLetters{On: true, Exchange: "x", Due: true}}
@@ -64,7 +64,7 @@ func TestClientsMakeNoHoldingQueue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if q := (&state.Queue{Compared: cmd.Compared}); SettingsOf(q, args).DeadLetter || OptionsOf(q, args).Delays != nil {
+	if q := (&state.Queue{EquivalenceArgs: cmd.EquivalenceArgs}); SettingsOf(q, args).DeadLetter || OptionsOf(q, args).Delays != nil {
 		t.Error("its messages go on to the exchange")
 	}
 }
@@ -84,7 +84,7 @@ func TestHistoryQueue(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		q := &state.Queue{Name: cmd.Name, Compared: cmd.Compared}
+		q := &state.Queue{Name: cmd.Name, EquivalenceArgs: cmd.EquivalenceArgs}
 		s := SettingsOf(q, own)
 		if s.MaxLength.Value != want || s.MaxBytes.Value != historyBytes || s.DeadLetter || OptionsOf(q, own).Delays != nil {
 			t.Errorf("%v: %+v", args, s)

@@ -38,7 +38,7 @@ func Queue(vhost string, d door.QueueDeclare, owner state.Owner, at Node, seed u
 func queueCommand(vhost string, d door.QueueDeclare, owner state.Owner) *state.DeclareQueue {
 	return &state.DeclareQueue{
 		Vhost: vhost, Name: d.Name, Durable: d.Durable, AutoDelete: d.AutoDelete, Exclusive: d.Exclusive, Owner: owner,
-		Compared: comparedArguments(d.Arguments),
+		EquivalenceArgs: comparedArguments(d.Arguments),
 	}
 }
 
@@ -99,12 +99,12 @@ func comparedArguments(args door.Table) []state.Argument {
 // declaration or to a former one, and otherwise a *state.Error with the difference from the present one. As in RabbitMQ, a difference is
 // reported before the arguments are checked for validity.
 func SameQueue(q *state.Queue, d door.QueueDeclare, owner state.Owner) error {
-	if len(q.Former) == 0 {
+	if len(q.FormerDeclarations) == 0 {
 		return sameAsPresent(q, d, owner)
 	}
-	// As gives a record with just one declaration, so the present one and each former one are compared separately.
-	err := sameAsPresent(q.As(q.Declaration()), d, owner)
-	if err != nil && slices.ContainsFunc(q.Former, func(f state.Declaration) bool { return sameAsPresent(q.As(f), d, owner) == nil }) {
+	// WithDeclaration gives a record with just one declaration, so the present one and each former one are compared separately.
+	err := sameAsPresent(q.WithDeclaration(q.Declaration()), d, owner)
+	if err != nil && slices.ContainsFunc(q.FormerDeclarations, func(f state.Declaration) bool { return sameAsPresent(q.WithDeclaration(f), d, owner) == nil }) {
 		return nil
 	}
 	return err

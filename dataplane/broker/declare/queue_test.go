@@ -137,7 +137,7 @@ func TestQueueTypes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := fmt.Sprint(SettingsWithoutEffect(&state.Queue{Arguments: cmd.Arguments, Compared: cmd.Compared})); got != want {
+		if got := fmt.Sprint(SettingsWithoutEffect(&state.Queue{Arguments: cmd.Arguments, EquivalenceArgs: cmd.EquivalenceArgs})); got != want {
 			t.Errorf("without effect: %s, want %s", got, want)
 		}
 	}
@@ -160,8 +160,8 @@ func TestQueueCommand(t *testing.T) {
 		{Key: "x-dead-letter-exchange", Type: "longstr", Text: "classic"}, {Key: "x-expires", Type: "signedint", Text: "9"},
 		{Key: "x-message-ttl", Type: "signedint", Text: "5"},
 	}
-	if !slices.Equal(cmd.Compared, want) {
-		t.Errorf("compared arguments: %v", cmd.Compared)
+	if !slices.Equal(cmd.EquivalenceArgs, want) {
+		t.Errorf("compared arguments: %v", cmd.EquivalenceArgs)
 	}
 	if args, err := Arguments(cmd.Arguments); err != nil || args["x-own"] != "kept" {
 		t.Errorf("arguments: %v, %v", args, err)
@@ -200,7 +200,7 @@ func TestSameQueue(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		q := &state.Queue{Name: "q", Vhost: "/", Arguments: args, Compared: comparedArguments(c.have)}
+		q := &state.Queue{Name: "q", Vhost: "/", Arguments: args, EquivalenceArgs: comparedArguments(c.have)}
 		got := ""
 		if err := SameQueue(q, door.QueueDeclare{Name: "q", Durable: c.durable, Arguments: c.want}, state.Owner{}); err != nil {
 			got = strings.TrimPrefix(err.Error(), "inequivalent ")
@@ -290,7 +290,7 @@ func TestOptions(t *testing.T) {
 	if got := OptionsOf(&state.Queue{}, door.Table{"x-queue-type": "classic"}); got.Attempts != nil {
 		t.Error("a classic queue marks its messages")
 	}
-	attempts := OptionsOf(&state.Queue{Compared: comparedArguments(door.Table{"x-queue-type": "quorum"})}, nil).Attempts
+	attempts := OptionsOf(&state.Queue{EquivalenceArgs: comparedArguments(door.Table{"x-queue-type": "quorum"})}, nil).Attempts
 	if attempts == nil {
 		t.Fatal("a quorum queue does not mark its messages")
 	}
@@ -299,7 +299,7 @@ func TestOptions(t *testing.T) {
 		t.Errorf("marked with %v, %v", p.Headers, err)
 	}
 	for on, args := range map[bool]door.Table{true: args, false: nil} {
-		if got := SingleActive(&state.Queue{Compared: comparedArguments(args)}); got != on {
+		if got := SingleActive(&state.Queue{EquivalenceArgs: comparedArguments(args)}); got != on {
 			t.Errorf("single active: %t, want %t", got, on)
 		}
 	}

@@ -47,7 +47,7 @@ func TestRandomDeclarations(t *testing.T) {
 		}
 		taken++
 		q := &state.Queue{
-			Name: "q", Vhost: "/", Durable: cmd.Durable, AutoDelete: cmd.AutoDelete, Arguments: cmd.Arguments, Compared: cmd.Compared,
+			Name: "q", Vhost: "/", Durable: cmd.Durable, AutoDelete: cmd.AutoDelete, Arguments: cmd.Arguments, EquivalenceArgs: cmd.EquivalenceArgs,
 			Status: state.QueueRunning,
 		}
 		if err := SameQueue(q, d, state.Owner{}); err != nil {

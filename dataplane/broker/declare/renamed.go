@@ -30,5 +30,5 @@ func Renamed(q *state.Queue) (state.Declaration, error) {
 	}
 	sized := withGroupSize(door.QueueDeclare{Arguments: args}, configuredSize(q))
 	encoded, err := field.AppendTable(nil, args)
-	return state.Declaration{Durable: true, Arguments: encoded, Compared: comparedArguments(sized.Arguments)}, err
+	return state.Declaration{Durable: true, Arguments: encoded, EquivalenceArgs: comparedArguments(sized.Arguments)}, err
 }

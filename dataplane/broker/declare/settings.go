@@ -15,8 +15,8 @@ func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
 	if q.IsTable() {
 		return tableSettings()
 	}
-	// HoldsFor names the exchange whose internal queue this is. Only that of a delayed exchange has settings of its own.
-	if exchange, ok := q.HoldsFor(); ok && !state.IsHistoryQueue(q.Name) {
+	// HoldingExchange names the exchange whose internal queue this is. Only that of a delayed exchange has settings of its own.
+	if exchange, ok := q.HoldingExchange(); ok && !state.IsHistoryQueue(q.Name) {
 		return holdingSettings(exchange)
 	}
 	if q.Type == state.Stream {
@@ -50,7 +50,7 @@ func OptionsOf(q *state.Queue, args door.Table) queue.Options {
 	if q.IsTable() {
 		return tableOptions(q.Name)
 	}
-	if _, ok := q.HoldsFor(); ok && !state.IsHistoryQueue(q.Name) {
+	if _, ok := q.HoldingExchange(); ok && !state.IsHistoryQueue(q.Name) {
 		return queue.Options{Delays: headerDelay{}}
 	}
 	o := queue.Options{AutoDelete: q.AutoDelete, HadConsumers: q.HadConsumers, Altered: q.Altered != 0}
@@ -70,7 +70,7 @@ func OptionsOf(q *state.Queue, args door.Table) queue.Options {
 
 // SingleActive says whether only one consumer of the queue at a time is given messages.
 func SingleActive(q *state.Queue) bool {
-	for _, a := range q.Compared {
+	for _, a := range q.EquivalenceArgs {
 		if a.Key == singleActive {
 			return a.Text == "true"
 		}

@@ -59,13 +59,13 @@ type TypeSettings struct {
 func Resolve(s *state.State, vhost string, d door.QueueDeclare, at Node) (door.QueueDeclare, Node, error) {
 	existing, _ := s.Queue(vhost, d.Name)
 	resolved, node, err := resolveFor(s, vhost, existing, d, at)
-	if existing == nil || len(existing.Former) == 0 || (err == nil && fits(existing, resolved)) {
+	if existing == nil || len(existing.FormerDeclarations) == 0 || (err == nil && fits(existing, resolved)) {
 		return resolved, node, err
 	}
-	// An operator has altered the queue, and Former lists its earlier declarations, which clients may still use. The default type and the
+	// An operator has altered the queue, and FormerDeclarations lists its earlier declarations, which clients may still use. The default type and the
 	// unsupported arguments depend on the queue, so the declaration is resolved again for each earlier form of the queue.
-	for _, f := range existing.Former {
-		if old, node, err := resolveFor(s, vhost, existing.As(f), d, at); err == nil && fits(existing.As(f), old) {
+	for _, f := range existing.FormerDeclarations {
+		if old, node, err := resolveFor(s, vhost, existing.WithDeclaration(f), d, at); err == nil && fits(existing.WithDeclaration(f), old) {
 			return old, node, nil
 		}
 	}
@@ -261,8 +261,8 @@ func SettingsWithoutEffect(q *state.Queue) (notes []Note) {
 // WithoutEffect returns the arguments of a declaration that have no effect unless a policy gives them one.
 func WithoutEffect(d door.QueueDeclare) (keys []string) {
 	args, _ := field.AppendTable(nil, d.Arguments) // Queue refuses arguments that cannot be encoded
-	// The record stands for a queue with these arguments and no policies. Its declared type is read from Compared.
-	for _, note := range SettingsWithoutEffect(&state.Queue{Arguments: args, Compared: comparedArguments(d.Arguments)}) {
+	// The record stands for a queue with these arguments and no policies. Its declared type is read from EquivalenceArgs.
+	for _, note := range SettingsWithoutEffect(&state.Queue{Arguments: args, EquivalenceArgs: comparedArguments(d.Arguments)}) {
 		keys = append(keys, "x-"+strings.TrimPrefix(note.Argument, "x-"))
 	}
 	return keys

@@ -26,7 +26,7 @@ func TestWidthsOfIntegers(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%T: %v", first, err)
 		}
-		q := &state.Queue{Vhost: "/", Name: "q", Arguments: cmd.Arguments, Compared: cmd.Compared}
+		q := &state.Queue{Vhost: "/", Name: "q", Arguments: cmd.Arguments, EquivalenceArgs: cmd.EquivalenceArgs}
 		stored, err := Arguments(q.Arguments)
 		if err != nil || SettingsOf(q, stored).MaxLength.Value != 2 || OptionsOf(q, stored).Priorities != 3 {
 			t.Errorf("%T is stored as %v, %v", first, stored, err)

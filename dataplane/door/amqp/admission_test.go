@@ -45,7 +45,7 @@ func TestSilentConnectionsYield(t *testing.T) {
 	if before.IsClosed() {
 		t.Error("a connection that had logged in was closed")
 	}
-	if n := s.Pending(); n > 10 {
+	if n := s.PendingConnections(); n > 10 {
 		t.Errorf("%d connections are in their handshake, more than 10", n)
 	}
 }

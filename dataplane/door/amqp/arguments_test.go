@@ -13,7 +13,7 @@ import (
 )
 
 func TestArgumentLimits(t *testing.T) {
-	half := make([]any, bounds.ArgumentValues/2-1)
+	half := make([]any, bounds.MaxArgumentValues/2-1)
 	for name, tc := range map[string]struct {
 		table door.Table
 		want  string

@@ -59,7 +59,7 @@ func TestUnfinishedBodiesAreLimited(t *testing.T) {
 		}
 		_ = r.nc.Close()
 		synctest.Wait()
-		if used := s.Unfinished(); used != 0 {
+		if used := s.IncompleteBodyBytes(); used != 0 {
 			t.Errorf("%d bytes are still counted", used)
 		}
 	})
@@ -101,7 +101,7 @@ func TestLargeMessagesDoNotWaitForEachOther(t *testing.T) {
 	eventually(t, "all messages are there", func() bool {
 		return b.count(func() int { return len(b.queues["q"].messages) }) == connections*channels
 	})
-	if used := s.Unfinished(); used != 0 {
+	if used := s.IncompleteBodyBytes(); used != 0 {
 		t.Errorf("%d bytes are still counted", used)
 	}
 }

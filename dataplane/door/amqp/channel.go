@@ -29,12 +29,12 @@ type channel struct {
 	failed   chan struct{}
 
 	// Only the goroutine of run uses these fields.
-	confirming bool             // the client has sent confirm.select
-	tx         *tx              // nil unless the client has sent tx.select
-	prefetch   uint16           // for each consumer that starts from now on; 0: no limit
-	lastQueue  string           // the queue declared last, which an empty queue name stands for
-	tokens     []door.Token     // a buffer that settleNow reuses
-	entries    []door.Unsettled // a buffer that settle reuses
+	confirming bool                     // the client has sent confirm.select
+	tx         *tx                      // nil unless the client has sent tx.select
+	prefetch   uint16                   // for each consumer that starts from now on; 0: no limit
+	lastQueue  string                   // the queue declared last, which an empty queue name stands for
+	tokens     []door.Token             // a buffer that settleNow reuses
+	entries    []door.UnsettledDelivery // a buffer that settle reuses
 
 	stats channelStats
 }
@@ -119,7 +119,7 @@ func (ch *channel) loop(ctx context.Context) (closed bool, err error) {
 }
 
 // reportError tells the client of the error that has ended the channel. A soft error is sent as channel.close. A hard error (see
-// door.Error.Hard) closes the whole connection.
+// door.Error.IsConnectionError) closes the whole connection.
 func (ch *channel) reportError(err error) {
 	ch.ended.Store(true)
 	if errors.Is(err, door.ErrGone) || ch.conn.ctx.Err() != nil {
@@ -129,7 +129,7 @@ func (ch *channel) reportError(err error) {
 	if internal {
 		ch.log(slog.LevelError, "channel failed", "error", err)
 	}
-	if e.Hard() {
+	if e.IsConnectionError() {
 		ch.conn.Fail(e)
 		return
 	}

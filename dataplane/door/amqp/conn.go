@@ -36,13 +36,13 @@ type conn struct {
 	ctx    context.Context
 	limits *door.Config
 
-	fr    codec.FrameReader
-	names field.Interner // saves allocations for the names that the client repeats
-	caps  capabilities
-	w     *writer
-	ended chan struct{}           // signalled when a channel's goroutine ends
-	login codec.ConnectionStartOk // kept until the vhost is open, to log in at the old cluster with it
-	far   *far                    // nil unless the connection is passed through to the old cluster of an adoption
+	fr       codec.FrameReader
+	names    field.Interner // saves allocations for the names that the client repeats
+	caps     capabilities
+	w        *writer
+	ended    chan struct{}           // signalled when a channel's goroutine ends
+	login    codec.ConnectionStartOk // kept until the vhost is open, to log in at the old cluster with it
+	upstream *upstreamConn           // nil unless the connection is passed through to the old cluster of an adoption
 
 	// Only the goroutine of Serve uses these fields.
 	channels         map[uint16]*slot
@@ -50,7 +50,7 @@ type conn struct {
 	reapAt           int           // the length of running at which removeEndedChannels removes the ended channels
 	channelID        uint64        // the last door.ChannelInfo.ID that was given out
 	timeout          time.Duration // how long a read may wait for the client; 0: no limit
-	gathering        gathering     // decides when the reader pauses to let input gather
+	coalescer        readCoalescer // decides when the reader pauses to let input gather
 	refused          bool          // the client's login was refused
 	readFilledBuffer bool          // the last read filled the buffer that it was given
 	unread           []byte        // the bytes that were left in the small buffer when it was replaced
@@ -103,7 +103,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.client.Read(b)
 	c.readFilledBuffer = n == len(b)
 	if c.timeout > 0 && errors.Is(err, os.ErrDeadlineExceeded) && !c.Closing() {
-		c.client.NoteSilence(c.timeout)
+		c.client.ReportMissedHeartbeats(c.timeout)
 		err = errMissedHeartbeats
 	}
 	return n, err
@@ -137,14 +137,14 @@ func (c *conn) Fail(e *door.Error) {
 		return
 	}
 	if c.answered {
-		c.client.Cut()
+		c.client.Abort()
 	}
 	if c.answered || c.failure != nil {
 		return
 	}
 	c.failure = e
 	close(c.stopping)
-	c.linger = time.AfterFunc(c.limits.CloseTimeout, c.client.Cut)
+	c.linger = time.AfterFunc(c.limits.CloseTimeout, c.client.Abort)
 	c.client.Cancel()
 	if c.passedThrough {
 		return
@@ -208,7 +208,7 @@ func (c *conn) Serve() {
 		c.successor.Serve()
 		return
 	}
-	if c.far != nil {
+	if c.upstream != nil {
 		defer c.closeSession()
 		c.enlargeBuffer()
 		c.passThrough()
@@ -222,7 +222,7 @@ func (c *conn) Serve() {
 	_ = c.nc.SetWriteDeadline(time.Now().Add(c.limits.CloseTimeout)) // fails only if the socket is closed
 	writing.Wait()
 	c.client.ReturnTicket()
-	if errors.Is(err, errClosed) && c.client.Local == nil {
+	if errors.Is(err, errClosed) && c.client.LocalUser == nil {
 		c.awaitHangUp()
 	}
 }
@@ -259,7 +259,7 @@ func (c *conn) teardown(err error) {
 	}
 	c.client.Cancel()
 	if !orderly && failure == nil {
-		c.client.Cut() // the writer must not wait for a peer that is gone
+		c.client.Abort() // the writer must not wait for a peer that is gone
 	}
 	for _, ch := range c.running {
 		<-ch.done

@@ -24,7 +24,7 @@ func (s *channelStats) setTxCounts(t *tx) {
 	s.acks.Store(int64(acks))
 }
 
-// Describe implements door.Front.
+// Describe implements door.ChannelFrontend.
 func (ch *channel) Describe() info.Channel {
 	d := info.Channel{
 		Transactional: ch.stats.transactional.Load(),

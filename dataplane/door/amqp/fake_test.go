@@ -443,16 +443,16 @@ func (c *fakeChannel) cancel(tag string) {
 	cons.q.consumers = slices.DeleteFunc(cons.q.consumers, func(x *fakeConsumer) bool { return x == cons })
 }
 
-func (c *fakeChannel) Get(_ context.Context, name string, noAck bool) (door.Got, bool, error) {
+func (c *fakeChannel) Get(_ context.Context, name string, noAck bool) (door.GetResult, bool, error) {
 	c.s.b.mu.Lock()
 	defer c.s.b.mu.Unlock()
 	q, err := c.queue(name)
 	if err != nil || len(q.messages) == 0 {
-		return door.Got{}, false, err
+		return door.GetResult{}, false, err
 	}
 	m := q.messages[0]
 	q.messages = q.messages[1:]
-	g := door.Got{Redelivered: m.redelivered, Message: m.m, Messages: uint32(len(q.messages))}
+	g := door.GetResult{Redelivered: m.redelivered, Message: m.m, Messages: uint32(len(q.messages))}
 	if !noAck {
 		u := &fakeUnacked{q: q, m: m}
 		c.unacked[u] = struct{}{}

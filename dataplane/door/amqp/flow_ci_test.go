@@ -24,7 +24,7 @@ func TestChannelsOpenedWithoutReading(t *testing.T) {
 		t.Fatal(err)
 	}
 	watched := &lastConn{Server: s}
-	s.Enter(nc, watched, nil)
+	s.ServeConn(nc, watched, nil)
 	r.begin(usualTune, nil)
 	r.openChannel(2) // so the writer is there
 	if err := r.nc.(*net.TCPConn).SetReadBuffer(4096); err != nil {

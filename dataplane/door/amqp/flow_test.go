@@ -42,7 +42,7 @@ func pipe(t *testing.T, b *fakeBroker, cfg Config, tune codec.ConnectionTuneOk) 
 func piped(t *testing.T, s *Server) *rawClient {
 	t.Helper()
 	client, server := net.Pipe()
-	s.Enter(server, s, nil)
+	s.ServeConn(server, s, nil)
 	t.Cleanup(func() { _ = client.Close() })
 	return &rawClient{t: t, nc: client, fr: codec.FrameReader{In: bufio.NewReader(client), Max: 1 << 20}}
 }
@@ -52,7 +52,7 @@ func TestHeartbeats(t *testing.T) {
 		b := newFakeBroker()
 		var cfg Config
 		var reported atomic.Int64
-		cfg.Silent = func(_, _ string, silence time.Duration) { reported.Add(int64(silence)) }
+		cfg.OnMissedHeartbeats = func(_, _ string, silence time.Duration) { reported.Add(int64(silence)) }
 		_, r := pipe(t, b, cfg, codec.ConnectionTuneOk{ChannelMax: 1, FrameMax: 4096, Heartbeat: 10})
 		start := time.Now()
 		for i := range 5 { // sent while nothing else is, and received: the connection stays
@@ -102,7 +102,7 @@ func TestSilentHandshakeEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewServer(Config{Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}, newFakeBroker())
 		client, server := net.Pipe()
-		s.Enter(server, s, nil)
+		s.ServeConn(server, s, nil)
 		start := time.Now()
 		if b, err := io.ReadAll(client); len(b) > 0 || err != nil || time.Since(start) != 10*time.Second {
 			t.Errorf("% x, %v after %s", b, err, time.Since(start))

@@ -29,7 +29,7 @@ func FuzzConnection(f *testing.F) {
 		b := newFakeBroker()
 		s := NewServer(Config{Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), CloseTimeout: 5 * time.Second}, b)
 		client, server := net.Pipe()
-		s.Enter(server, s, nil)
+		s.ServeConn(server, s, nil)
 		r := &rawClient{t: t, nc: client, fr: codec.FrameReader{Max: 1 << 20, In: bufio.NewReader(client)}}
 		r.begin(usualTune, nil)
 		r.openChannel(1)

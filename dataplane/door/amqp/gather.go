@@ -26,8 +26,8 @@ type gatherer interface {
 	Gather(time.Duration)
 }
 
-// gathering decides when the reader pauses.
-type gathering struct {
+// readCoalescer decides when the reader pauses.
+type readCoalescer struct {
 	streak int  // consecutive commands whose channels had at least gatherDepth messages open
 	depth  int  // how many messages the channel of the last command had open
 	since  int  // commands since the last pause
@@ -36,9 +36,9 @@ type gathering struct {
 
 // countCommand counts a command whose channel has depth publishes or deliveries open. A small depth suggests that the client waits for
 // answers, and ends the streak.
-func (g *gathering) countCommand(depth int) {
+func (g *readCoalescer) countCommand(depth int) {
 	if depth < gatherDepth {
-		*g = gathering{}
+		*g = readCoalescer{}
 		return
 	}
 	g.streak, g.since, g.depth = g.streak+1, g.since+1, depth
@@ -47,9 +47,9 @@ func (g *gathering) countCommand(depth int) {
 // shouldPause reports whether the reader should pause now that it has read all input. The streak ends if the last pause brought too few
 // commands to be worth a timer, or more than half of what the client has open, because a further pause would leave the client
 // idle.
-func (g *gathering) shouldPause() bool {
+func (g *readCoalescer) shouldPause() bool {
 	if g.paused && (g.since < minGathered || g.since > g.depth/2) {
-		*g = gathering{}
+		*g = readCoalescer{}
 	}
 	if g.streak < gatherAfter {
 		return false
@@ -74,7 +74,7 @@ func (ch *channel) depth(id uint32) int {
 
 // gather pauses before a read from the client, if the socket has no more input and a pause is due.
 func (c *conn) gather() {
-	if g, ok := c.nc.Data().(gatherer); ok && g.Drained() && c.gathering.shouldPause() {
+	if g, ok := c.nc.Data().(gatherer); ok && g.Drained() && c.coalescer.shouldPause() {
 		g.Gather(gatherPause)
 	}
 }

@@ -16,7 +16,7 @@ func TestGathering(t *testing.T) {
 		"the stream ends":          {{gatherAfter, 1000, true}, {minGathered - 1, 1000, false}, {minGathered, 1000, false}},
 		"the pause fills a window": {{gatherAfter, 200, true}, {101, 200, false}},
 	} {
-		var g gathering
+		var g readCoalescer
 		for i, r := range runs {
 			for range r.commands {
 				g.countCommand(r.depth)

@@ -89,7 +89,7 @@ func (c *conn) handOver(header []byte) bool {
 func (c *conn) finishHandshake() error {
 	c.mu.Lock()
 	failure := c.failure
-	c.passedThrough = c.far != nil // the old cluster then handles the heartbeats
+	c.passedThrough = c.upstream != nil // the old cluster then handles the heartbeats
 	if failure == nil && !c.passedThrough {
 		c.timeout = door.MissedHeartbeats * time.Duration(c.info.HeartbeatSeconds) * time.Second
 		c.w = newWriter(c.client, c.info.FrameMax)
@@ -106,8 +106,8 @@ func (c *conn) finishHandshake() error {
 // closeSession undoes openVHost. It closes the connection to the old cluster if the client is passed through, and otherwise the backend's
 // session.
 func (c *conn) closeSession() {
-	if c.far != nil {
-		_ = c.far.Close() // nothing is left to send
+	if c.upstream != nil {
+		_ = c.upstream.Close() // nothing is left to send
 		return
 	}
 	c.client.Close()
@@ -198,7 +198,7 @@ func (c *conn) authenticate() error {
 		return nil
 	}
 	c.refused = true
-	c.log.Warn("login refused", "user", bounds.LoginName(cred.Username), "mechanism", ok.Mechanism, "error", err)
+	c.log.Warn("login refused", "user", bounds.ClipLoginName(cred.Username), "mechanism", ok.Mechanism, "error", err)
 	if e, internal := door.AsError(err); internal || e.Code != door.AccessRefused {
 		return e
 	}
@@ -244,7 +244,7 @@ func (c *conn) tune() error {
 	}
 	c.info.FrameMax, c.info.ChannelMax, c.info.HeartbeatSeconds = ok.FrameMax, ok.ChannelMax, ok.Heartbeat
 	c.fr.Max = ok.FrameMax
-	if c.client.Local != nil && c.info.Resends() { // a shovel or link may carry content headers that exceed frame_max
+	if c.client.LocalUser != nil && c.info.HasResendsProperty() { // a shovel or link may carry content headers that exceed frame_max
 		c.fr.Max = max(c.fr.Max, codec.LargestFrame)
 	}
 	return nil
@@ -278,7 +278,7 @@ func (c *conn) openVHost() error {
 // refuse logs a failed handshake and ends the connection. The client gets connection.close if the error is an AMQP exception.
 // After a refused login the connection is kept for RefusalDelay.
 func (c *conn) refuse(err error) {
-	if c.client.CrowdedOut() { // cut in favour of another connection, which is already logged
+	if c.client.WasEvicted() { // cut in favour of another connection, which is already logged
 		return
 	}
 	if failure := c.failed(); failure != nil {

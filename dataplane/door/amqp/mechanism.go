@@ -17,7 +17,7 @@ const (
 // mechanisms lists the login mechanisms that this client is offered. EXTERNAL needs TLS, except for a connection from within this
 // process, which is offered nothing else.
 func (c *conn) mechanisms() []string {
-	if c.client.Local != nil {
+	if c.client.LocalUser != nil {
 		return []string{external}
 	}
 	all := c.srv.cfg.Mechanisms
@@ -40,7 +40,7 @@ func (c *conn) credentials(ok *codec.ConnectionStartOk) (cred door.Credentials, 
 	case amqPlain:
 		cred.Username, cred.Password, err = parseAMQPlain(ok.Response)
 	default:
-		cred.Username, err = c.client.Certified()
+		cred.Username, err = c.client.CertificateUser()
 	}
 	return cred, err
 }

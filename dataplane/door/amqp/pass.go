@@ -67,9 +67,9 @@ type relay struct {
 // passThrough relays frames in both directions until either end closes, or the connection is failed. Unless the old cluster has stopped
 // answering, it has processed all relayed frames when passThrough returns.
 func (c *conn) passThrough() {
-	c.client.Note("connection passed through", "user", c.info.User.Name, "vhost", c.info.VHost, "to", c.far.RemoteAddr().String())
+	c.client.LogEvent("connection passed through", "user", c.info.User.Name, "vhost", c.info.VHost, "to", c.upstream.RemoteAddr().String())
 	p := &relay{conn: c, declared: map[uint16]string{}}
-	p.toClient.w, p.toOld.w = bufio.NewWriterSize(c.nc, readSize), bufio.NewWriterSize(c.far, readSize)
+	p.toClient.w, p.toOld.w = bufio.NewWriterSize(c.nc, readSize), bufio.NewWriterSize(c.upstream, readSize)
 	var both sync.WaitGroup
 	ended := make(chan struct{}, 2)
 	both.Go(func() { p.fromOld(); ended <- struct{}{} })
@@ -83,7 +83,7 @@ func (c *conn) passThrough() {
 	case <-c.stopping:
 	}
 	// These fail only on connections that are closed anyway.
-	_ = c.far.SetDeadline(time.Now().Add(c.limits.CloseTimeout))
+	_ = c.upstream.SetDeadline(time.Now().Add(c.limits.CloseTimeout))
 	_ = c.nc.SetWriteDeadline(time.Now().Add(c.limits.CloseTimeout))
 	_ = c.nc.SetReadDeadline(time.Now().Add(passGrace))
 	if failure := c.failed(); failure != nil {
@@ -114,7 +114,7 @@ func (p *relay) fromClient() {
 // close-ok proves that it is done with the connection. If the old cluster is lost, the client is closed with 320.
 func (p *relay) fromOld() {
 	for {
-		next, err := codec.ReadPacket(&p.far.fr)
+		next, err := codec.ReadPacket(&p.upstream.fr)
 		if err != nil {
 			_ = p.toClient.send(codec.PacketOf(0, closeMethod(door.Errorf(door.ConnectionForced, "the connection to the old cluster was lost"))), true)
 			return
@@ -123,7 +123,7 @@ func (p *relay) fromOld() {
 		if last && p.failed() != nil { // this node has closed the client itself, so the client expects no close-ok
 			return
 		}
-		_ = p.toClient.send(answerWithheld(next), p.far.fr.In.Buffered() == 0) // fromClient notices a failure
+		_ = p.toClient.send(answerWithheld(next), p.upstream.fr.In.Buffered() == 0) // fromClient notices a failure
 		if last {
 			return
 		}

@@ -16,8 +16,8 @@ import (
 // oldNodeTimeout is how long one node of the old cluster has to complete a client's login, before the next node is tried.
 const oldNodeTimeout = 3 * time.Second
 
-// far is the connection to the old cluster of an adoption, to which a client is passed through.
-type far struct {
+// upstreamConn is the connection to the old cluster of an adoption, to which a client is passed through.
+type upstreamConn struct {
 	net.Conn
 	fr codec.FrameReader
 }
@@ -26,18 +26,18 @@ type far struct {
 // until one accepts or refuses the client. The error is a *door.Error.
 func (c *conn) openOldCluster() (err error) {
 	switch vhost := c.info.VHost; {
-	case c.client.Local != nil:
+	case c.client.LocalUser != nil:
 		return door.Errorf(door.NotAllowed, "vhost '%s' is served by the old cluster: see warren adopt status", vhost)
 	case c.info.Mechanism == external:
 		return door.Errorf(door.NotAllowed, "vhost '%s' is served by the old cluster, and a login by certificate cannot be passed on", vhost)
 	}
-	// Ticket.Passed is told whether any node of the old cluster has answered. A refusal counts as an answer.
+	// Ticket.OnProxyResult is told whether any node of the old cluster has answered. A refusal counts as an answer.
 	answered := true
-	if c.client.Ticket.Passed != nil {
-		defer func() { c.client.Ticket.Passed(answered) }()
+	if c.client.Ticket.OnProxyResult != nil {
+		defer func() { c.client.Ticket.OnProxyResult(answered) }()
 	}
-	// Elsewhere has a dial function for each node of the old cluster.
-	for _, dial := range c.client.Ticket.Elsewhere {
+	// ProxyDialers has a dial function for each node of the old cluster.
+	for _, dial := range c.client.Ticket.ProxyDialers {
 		var refused *door.Error
 		err = c.tryOldNode(dial)
 		// InternalError and ConnectionForced concern one node and not the client, so the next node is tried.
@@ -60,20 +60,20 @@ func (c *conn) tryOldNode(dial func(context.Context) (net.Conn, error)) error {
 		return err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() }) // the deferred cancel also triggers this after a failure
-	f := &far{nc, codec.FrameReader{In: bufio.NewReaderSize(nc, readSize), Max: max(c.info.FrameMax, codec.InitialFrameMax)}}
+	f := &upstreamConn{nc, codec.FrameReader{In: bufio.NewReaderSize(nc, readSize), Max: max(c.info.FrameMax, codec.InitialFrameMax)}}
 	if err := f.logIn(c.login, c.info); err != nil {
 		return err
 	}
 	if !stop() {
 		return ctx.Err()
 	}
-	c.far = f
+	c.upstream = f
 	return nil
 }
 
 // logIn runs the handshake with the old cluster. It negotiates the frame size and the heartbeat that the client has negotiated
 // here, so that frames and heartbeats can pass unchanged.
-func (f *far) logIn(login codec.ConnectionStartOk, client *door.ConnectionInfo) error {
+func (f *upstreamConn) logIn(login codec.ConnectionStartOk, client *door.ConnectionInfo) error {
 	// ViaProperty tells the old cluster the client's real address, and lets Warren recognise a connection that leads back to itself.
 	login.ClientProperties = door.Table{door.ViaProperty: client.Remote.String()}
 	maps.Copy(login.ClientProperties, client.ClientProperties)
@@ -98,7 +98,7 @@ func (f *far) logIn(login codec.ConnectionStartOk, client *door.ConnectionInfo) 
 }
 
 // callMethod sends methods and reads the answer into want. A refusal is an *Error.
-func (f *far) callMethod(want codec.Method, send ...codec.Method) error {
+func (f *upstreamConn) callMethod(want codec.Method, send ...codec.Method) error {
 	err := codec.ExchangeMethods(f, &f.fr, want, send...)
 	if refusal, ok := err.(*door.Error); ok {
 		return door.Errorf(refusal.Code, "the old cluster says: %v", refusal)

@@ -22,7 +22,7 @@ func TestTickets(t *testing.T) {
 		valid, revoke := context.WithCancel(t.Context())
 		ticket := door.Ticket{Withheld: []string{"q"}, Revoked: valid, Return: func() { close(returned) }}
 		if passed {
-			broker, ticket.Elsewhere = newFakeBroker(), append(ticket.Elsewhere, dialerOf(&nobody), dialerOf(&home))
+			broker, ticket.ProxyDialers = newFakeBroker(), append(ticket.ProxyDialers, dialerOf(&nobody), dialerOf(&home))
 		}
 		_, front := serve(t, broker, Config{Admit: func(context.Context, string) (door.Ticket, error) { return ticket, nil }})
 		r := rawDial(t, front)
@@ -66,7 +66,7 @@ func TestTickets(t *testing.T) {
 func TestPassingInACircleIsRefused(t *testing.T) {
 	own := make(chan string, 2)
 	_, address := serve(t, newFakeBroker(), Config{Admit: func(context.Context, string) (ticket door.Ticket, _ error) {
-		ticket.Adopted, ticket.Elsewhere = true, append(ticket.Elsewhere, dialerOf(new(<-own)))
+		ticket.Adopted, ticket.ProxyDialers = true, append(ticket.ProxyDialers, dialerOf(new(<-own)))
 		return ticket, nil
 	}})
 	own <- address

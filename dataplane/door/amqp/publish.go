@@ -21,7 +21,7 @@ func (ch *channel) publish(ctx context.Context, c *command) error {
 	p := door.Publish{Mandatory: c.mandatory, Message: c.msg}
 	p.Message.Persistent = scan.DeliveryMode == 2
 	p.Message.Priority = scan.Priority
-	accepted, err := ch.backend.Accept(p, door.Claims{UserID: scan.UserID, Expiration: scan.Expiration})
+	accepted, err := ch.backend.Accept(p, door.CheckedProperties{UserID: scan.UserID, Expiration: scan.Expiration})
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func (ch *channel) publish(ctx context.Context, c *command) error {
 // publishNow gives a message to the backend, with a sequence number if a confirm or a commit will wait for it. It first waits until the
 // outbox has room and fewer than MaxUnconfirmed publishes are open. Afterwards, it waits while the backend applies back-pressure. The
 // message is published even if the connection has ended meanwhile.
-func (ch *channel) publishNow(ctx context.Context, accepted *door.Accepted) error {
+func (ch *channel) publishNow(ctx context.Context, accepted *door.AcceptedMessage) error {
 	limit := ch.conn.limits.MaxUnconfirmed
 	err := ch.wait(ctx, func(o *outbox) bool { return o.replyBytes <= maxReplyBytes && o.confirms.open < limit })
 	if err != nil && !errors.Is(err, door.ErrGone) {
@@ -92,7 +92,7 @@ func (ch *channel) settle(o door.Outcome, tag uint64, multiple bool) error {
 }
 
 // settleNow tells the backend the outcome of deliveries.
-func (ch *channel) settleNow(o door.Outcome, entries []door.Unsettled) {
+func (ch *channel) settleNow(o door.Outcome, entries []door.UnsettledDelivery) {
 	if len(entries) == 0 {
 		return
 	}

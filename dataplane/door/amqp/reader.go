@@ -140,7 +140,7 @@ func (c *conn) updateSecret(m *codec.ConnectionUpdateSecret) error {
 		c.log.Error("cannot update the secret", "error", err)
 	}
 	out := &door.Error{Code: e.Code, Text: e.Text}
-	if !out.Hard() {
+	if !out.IsConnectionError() {
 		out.Code = door.NotAllowed
 	}
 	return withMethod(out, m.ID())
@@ -470,7 +470,7 @@ func (c *conn) publish(s *slot) {
 func (c *conn) deliver(s *slot) {
 	// The number of the channel's open publishes or deliveries tells whether the client waits for answers, or sends a stream of commands
 	// that is worth reading in larger pieces.
-	c.gathering.countCommand(s.ch.depth(s.asm.cmd.id))
+	c.coalescer.countCommand(s.ch.depth(s.asm.cmd.id))
 	for !s.ch.in.offer(&s.asm.cmd) {
 		select {
 		case <-s.ch.in.room:

@@ -64,8 +64,8 @@ type Config struct {
 	Stamp func(properties []byte, now clock.Real) []byte
 	// AwaitAwake, if not nil, is called after each read from a client. It blocks while the node must not act on input.
 	AwaitAwake func(context.Context)
-	// Silent, if not nil, is called for each client that is disconnected because it missed its heartbeats.
-	Silent func(vhost, client string, silence time.Duration)
+	// OnMissedHeartbeats, if not nil, is called for each client that is disconnected because it missed its heartbeats.
+	OnMissedHeartbeats func(vhost, client string, silence time.Duration)
 	// CheckCertificate, if not nil, repeats the checks of a TLS handshake at the login; see door.Config.CheckCertificate.
 	CheckCertificate func(s *tls.ConnectionState, protocol string) error
 }
@@ -102,8 +102,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Door returns the part of the configuration that holds for all protocols.
-func (c Config) Door() door.Config {
+// AcceptorConfig returns the part of the configuration that holds for all protocols.
+func (c Config) AcceptorConfig() door.Config {
 	return door.Config{
 		MaxMessageSize: c.MaxMessageSize, Memory: c.Memory, ConsumerTimeout: c.ConsumerTimeout,
 		HandshakeTimeout: c.HandshakeTimeout, TLSTimeout: c.TLSTimeout, CloseTimeout: c.CloseTimeout,
@@ -111,22 +111,24 @@ func (c Config) Door() door.Config {
 		MaxConnections: c.MaxConnections, MaxConsumers: c.MaxConsumers, Prefetch: c.Prefetch, GlobalPrefetch: c.GlobalPrefetch,
 		MaxHandshakes: c.MaxHandshakes, EvictAfter: c.EvictAfter, MaxDescriptor: c.MaxDescriptor, RefusalDelay: c.RefusalDelay,
 		Logger: c.Logger, Clock: c.Clock, QueueTimeout: c.QueueTimeout, Admit: c.Admit, HostName: c.HostName, CertUser: c.CertUser,
-		CheckCertificate: c.CheckCertificate, AwaitAwake: c.AwaitAwake, Silent: c.Silent, Stamp: c.Stamp,
+		CheckCertificate: c.CheckCertificate, AwaitAwake: c.AwaitAwake, OnMissedHeartbeats: c.OnMissedHeartbeats, Stamp: c.Stamp,
 	}
 }
 
 // Server serves AMQP 0-9-1 at a door. Its methods may be called from any goroutine.
 type Server struct {
-	*door.Door
+	*door.Acceptor
 	cfg Config // only its settings for AMQP 0-9-1 are used; the door has the others
 }
 
 // NewServer makes a server with a door of its own; Serve gives it listeners.
-func NewServer(cfg Config, b door.Backend) *Server { return ServerAt(door.New(cfg.Door(), b), cfg) }
+func NewServer(cfg Config, b door.Backend) *Server {
+	return NewServerOn(door.New(cfg.AcceptorConfig(), b), cfg)
+}
 
-// ServerAt makes a server that uses an existing door, which other protocols may share.
-func ServerAt(d *door.Door, cfg Config) *Server {
-	return &Server{Door: d, cfg: cfg.withDefaults()}
+// NewServerOn makes a server that uses an existing door, which other protocols may share.
+func NewServerOn(d *door.Acceptor, cfg Config) *Server {
+	return &Server{Acceptor: d, cfg: cfg.withDefaults()}
 }
 
 // Product returns the name and version that are announced to clients.
@@ -135,12 +137,12 @@ func (s *Server) Product() Product { return s.cfg.Product }
 // Attach implements door.Protocol.
 func (s *Server) Attach(c *door.Client) door.Conn { return newConn(s, c) }
 
-// Serve is Door.Serve for AMQP 0-9-1.
-func (s *Server) Serve(l net.Listener) error { return s.Door.Serve(l, s) }
+// Serve is Acceptor.Serve for AMQP 0-9-1.
+func (s *Server) Serve(l net.Listener) error { return s.Acceptor.Serve(l, s) }
 
 // ServeLocal serves a connection from within this process that acts for a user who is logged in already. Its client offers the
 // mechanism EXTERNAL. Such connections are not listed, and are logged at the level debug only.
-func (s *Server) ServeLocal(nc net.Conn, user door.User) { s.Enter(nc, s, &user) }
+func (s *Server) ServeLocal(nc net.Conn, user door.User) { s.ServeConn(nc, s, &user) }
 
 // SystemUser is the user name of the broker's own connections.
 const SystemUser = "none"

@@ -9,8 +9,8 @@ import (
 	"warren/dataplane/message"
 )
 
-// The backend reports deliveries, confirms and failures to a channel through door.Front, which this file implements.
-var _ door.Front = (*channel)(nil)
+// The backend reports deliveries, confirms and failures to a channel through door.ChannelFrontend, which this file implements.
+var _ door.ChannelFrontend = (*channel)(nil)
 
 // Deliver implements door.Sink. It queues deliveries in the outbox, holds back those whose consumer has not got consume-ok yet,
 // and ignores those for consumers that are gone. A backend that exceeds a consumer's window fails the connection.
@@ -130,11 +130,11 @@ func (ch *channel) cancelled(c *consumer) {
 	}
 }
 
-// Waiting implements door.Front. It returns the ages of the unacknowledged deliveries, for the consumer timeout.
-func (ch *channel) Waiting(now time.Time) door.Ages {
+// UnsettledAges implements door.ChannelFrontend. It returns the ages of the unacknowledged deliveries, for the consumer timeout.
+func (ch *channel) UnsettledAges(now time.Time) door.Ages {
 	ch.out.mu.Lock()
 	defer ch.out.mu.Unlock()
-	return ch.out.unacked.Look(now, nil)
+	return ch.out.unacked.CollectAges(now, nil)
 }
 
 // Fail implements door.Sink. The channel's goroutine ends with the first error that is given.

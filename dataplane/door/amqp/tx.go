@@ -10,15 +10,15 @@ import (
 // tx is an open transaction of a channel. As in RabbitMQ, publishes, acknowledgements and rejections take effect only at the commit. The
 // commit is atomic for each publish, but not across queues. It is answered when all publishes are as safe as confirmed ones.
 type tx struct {
-	publishes door.Postponed // kept in memory or, if that is short, in the spool on disk
-	size      door.Uncommitted
+	publishes door.TxBuffer // kept in memory or, if that is short, in the spool on disk
+	size      door.TxSize
 	settled   []txSettlement
 }
 
 // txSettlement is an ack, nack or reject that takes effect at the commit.
 type txSettlement struct {
 	outcome door.Outcome
-	entries []door.Unsettled
+	entries []door.UnsettledDelivery
 }
 
 // txWait waits for the answers to a commit's publishes; it is used under the outbox's lock.
@@ -55,12 +55,12 @@ func (ch *channel) txSelect() error {
 
 // txBegin starts an empty transaction in place of the current one.
 func (ch *channel) txBegin() {
-	ch.tx = &tx{publishes: ch.backend.Postpone()}
+	ch.tx = &tx{publishes: ch.backend.NewTxBuffer()}
 	ch.stats.setTxCounts(ch.tx)
 }
 
 // txPublish keeps a publish for the commit. It fails now if the publish would fail, or if the transaction is too large.
-func (ch *channel) txPublish(accepted door.Accepted) error {
+func (ch *channel) txPublish(accepted door.AcceptedMessage) error {
 	if err := ch.backend.Check(&accepted); err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (ch *channel) txCommit(ctx context.Context) error {
 		return door.Errorf(door.PreconditionFailed, "channel is not transactional")
 	}
 	ch.txBegin()
-	err := t.publishes.Commit(func(a door.Accepted, _ []string) error { return ch.publishNow(ctx, &a) })
+	err := t.publishes.Commit(func(a door.AcceptedMessage, _ []string) error { return ch.publishNow(ctx, &a) })
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (ch *channel) txRollback() error {
 	}
 	ch.txBegin()
 	t.publishes.Drop()
-	var back []door.Unsettled
+	var back []door.UnsettledDelivery
 	for _, s := range t.settled {
 		back = append(back, s.entries...)
 	}

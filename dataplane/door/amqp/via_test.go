@@ -10,7 +10,7 @@ import (
 func TestOtherBrokerLearnsTheAddressOfAPassedClient(t *testing.T) {
 	old, home := serve(t, newFakeBroker(), Config{})
 	var ticket door.Ticket
-	ticket.Elsewhere = append(ticket.Elsewhere, dialerOf(&home))
+	ticket.ProxyDialers = append(ticket.ProxyDialers, dialerOf(&home))
 	_, front := serve(t, newFakeBroker(), Config{Admit: func(context.Context, string) (door.Ticket, error) { return ticket, nil }})
 	r := rawDial(t, front)
 	r.begin(usualTune, nil)

@@ -48,8 +48,8 @@ type writer struct {
 func newWriter(c *door.Client, frameMax uint32) *writer {
 	visible := property.Visible
 	// A shovel, federation link or mover also gets internal headers that must travel with the message.
-	if c.Info.Resends() {
-		visible = property.Carried
+	if c.Info.HasResendsProperty() {
+		visible = property.Forwardable
 	}
 	return &writer{
 		visible: visible,

@@ -137,7 +137,7 @@ func (c *conn) release(cause error) {
 	defer c.client.ReturnTicket()
 	if c.client.Session == nil {
 		level := slog.LevelWarn
-		if c.client.CrowdedOut() { // cut in favour of another connection, which is logged already
+		if c.client.WasEvicted() { // cut in favour of another connection, which is logged already
 			level = slog.LevelDebug
 		}
 		c.client.Log.Log(context.Background(), level, "handshake failed", "protocol", info.ProtocolAMQP10, "error", cause)
@@ -172,7 +172,7 @@ func (c *conn) sendClose(logged *door.Error, wireErr *amqp10wire.Error) {
 	if c.linger != nil {
 		return
 	}
-	c.failure, c.linger = logged, time.AfterFunc(c.client.Limits().CloseTimeout, c.client.Cut)
+	c.failure, c.linger = logged, time.AfterFunc(c.client.Limits().CloseTimeout, c.client.Abort)
 	last := batch{last: true}
 	if c.opened {
 		last.control(0, &amqp10wire.Close{Error: wireErr})

@@ -44,8 +44,8 @@ type consumer struct {
 type delivery struct {
 	receipt     // what is needed to settle the delivery
 	redelivered bool
-	message     message.Message  // empty while the delivery is parked
-	parked      *outgoing.Parked // nil unless the delivery is parked
+	message     message.Message         // empty while the delivery is parked
+	parked      *outgoing.ParkedMessage // nil unless the delivery is parked
 	id          uint32
 	// Once a delivery is partly sent, its encoded remainder is parked as a body. sent counts the bytes of that remainder that have been
 	// sent since.
@@ -221,7 +221,7 @@ func (l *consumer) load() (m message.Message, at int64, err error) {
 }
 
 // readSpool reads a parked delivery back from disk, and may wait for memory to do so.
-func (l *consumer) readSpool(parked *outgoing.Parked, sent int64) (shared *outgoing.Shared, at int64, err error) {
+func (l *consumer) readSpool(parked *outgoing.ParkedMessage, sent int64) (shared *outgoing.SharedMessage, at int64, err error) {
 	s, who := l.session, "connection "+l.session.client.Info.Name()
 	s.delivering.parkDuring(func() {
 		if l.begun {

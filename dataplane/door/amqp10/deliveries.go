@@ -29,7 +29,7 @@ type receipt struct {
 	link       *consumer
 	token      door.Token // zero if no queue waits for the outcome
 	timeoutTag uint64     // the tag from inbox.startTimeout; 0 if the consumer timeout does not apply
-	releases   int64      // earlier requeues that were no failed attempts; see property.Releases
+	releases   int64      // earlier requeues that were no failed attempts; see property.HeaderReleases
 }
 
 // markBusy schedules a link for the next sendAll.
@@ -241,7 +241,7 @@ func (d *delivering) annotate(r receipt, annotations amqp10wire.Map, released bo
 	headers, links := door.Table{}, d.session.channel.Links()
 	convert.AddAnnotations(headers, annotations)
 	if released {
-		headers[property.Releases] = r.releases + 1
+		headers[property.HeaderReleases] = r.releases + 1
 	}
 	delete(headers, "CC") // a consumer must not add routing keys
 	if len(annotations) > 0 {

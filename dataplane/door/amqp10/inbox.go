@@ -16,7 +16,7 @@ import (
 const maxInbox = 128 << 10
 
 // inbox holds all state that a session shares with other goroutines: the frames from the reader, the events from the broker, and the
-// statistics for operators. It is the channel's door.Front, so none of its methods blocks.
+// statistics for operators. It is the channel's door.ChannelFrontend, so none of its methods blocks.
 type inbox struct {
 	wake chan struct{}     // wakes the session
 	room chan<- struct{}   // wakes the reader when a full inbox is emptied
@@ -163,15 +163,15 @@ func (in *inbox) startTimeout(t door.Token) (tag uint64) {
 func (in *inbox) stopTimeout(tag uint64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	var one [1]door.Unsettled
+	var one [1]door.UnsettledDelivery
 	in.waiting.Take(tag, false, one[:0])
 }
 
-// Waiting implements door.Front.
-func (in *inbox) Waiting(now time.Time) door.Ages {
+// UnsettledAges implements door.ChannelFrontend.
+func (in *inbox) UnsettledAges(now time.Time) door.Ages {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.waiting.Look(now, nil)
+	return in.waiting.CollectAges(now, nil)
 }
 
 // setStats stores the statistics that Describe returns.
@@ -181,7 +181,7 @@ func (in *inbox) setStats(c info.Channel) {
 	in.stats = c
 }
 
-// Describe implements door.Front.
+// Describe implements door.ChannelFrontend.
 func (in *inbox) Describe() info.Channel {
 	in.mu.Lock()
 	defer in.mu.Unlock()

@@ -90,7 +90,7 @@ func (c *conn) negotiateSASL() error {
 	}
 	outcome := amqp10wire.SASLOK
 	if err != nil {
-		c.client.Log.Warn("login refused", "user", bounds.LoginName(cred.Username), "mechanism", cred.Mechanism,
+		c.client.Log.Warn("login refused", "user", bounds.ClipLoginName(cred.Username), "mechanism", cred.Mechanism,
 			"error", err)
 		outcome = amqp10wire.SASLRefused
 		if endsConnection(err) { // the node is at fault, not the credentials
@@ -111,7 +111,7 @@ func (c *conn) credentials(init *amqp10wire.SASLInit) (cred door.Credentials, er
 	case door.MechanismAnonymous:
 		return c.cfg.Anonymous, nil
 	case door.MechanismExternal:
-		cred.Username, err = c.client.Certified()
+		cred.Username, err = c.client.CertificateUser()
 		return cred, err
 	}
 	if len(init.Response) == 0 {
@@ -137,7 +137,7 @@ func (c *conn) open(o *amqp10wire.Open) error {
 	if err != nil {
 		return amqp10wire.Errorf(amqp10wire.InvalidField, "the properties of the connection: %v", err)
 	}
-	delete(properties, door.Resends) // it changes the meaning of refusals, which only the node's own client understands
+	delete(properties, door.ResendsProperty) // it changes the meaning of refusals, which only the node's own client understands
 	about := &c.client.Info
 	about.ClientProperties, about.Details = properties, door.Table{"container_id": o.ContainerID}
 	about.FrameMax = min(o.MaxFrameSize, c.cfg.FrameMax)

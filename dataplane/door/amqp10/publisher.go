@@ -94,7 +94,7 @@ func (l *publisher) parkBacklog() {
 		l.session.recheck = time.After(recheckInterval)
 	}
 	for i := range l.backlog.Len() {
-		if b := l.backlog.At(i).body; b != nil && !b.Park() {
+		if b := l.backlog.At(i).body; b != nil && !b.MoveToSpool() {
 			return
 		}
 	}
@@ -245,7 +245,7 @@ func (l *publisher) tryLoad(f *frame) bool {
 	switch {
 	case l.waiting.Load(), !l.management && len(s.publishing.unconfirmed) >= s.client.Limits().MaxUnconfirmed:
 		return false
-	case !l.management && !f.admitted && s.client.Alarmed(): // admitted: the message's first frame came before the alarm
+	case !l.management && !f.admitted && s.client.IsBlockedByAlarm(): // admitted: the message's first frame came before the alarm
 		err = incoming.ErrAlarm
 	case f.body != nil:
 		f.payload, err = f.body.TryTake()

@@ -75,7 +75,7 @@ func (r *reader) Read(b []byte) (int, error) {
 	case client.Context.Err() != nil:
 		return 0, door.ErrGone
 	case r.timeout > 0 && errors.Is(err, os.ErrDeadlineExceeded):
-		client.NoteSilence(r.timeout)
+		client.ReportMissedHeartbeats(r.timeout)
 		return 0, amqp10wire.Errorf(amqp10wire.ResourceLimitExceeded, "idle timeout: the client has sent nothing for %v", r.timeout)
 	}
 	return n, err
@@ -169,8 +169,8 @@ func (r *reader) joinTransfer(f *frame, t *amqp10wire.Transfer) (complete bool, 
 		return true, nil
 	}
 	if u == nil {
-		u = &frame{Performative: t, channel: f.channel, body: client.Bodies.Begin(incoming.Unknown)}
-		r.unfinished[id], u.admitted = u, !client.Alarmed()
+		u = &frame{Performative: t, channel: f.channel, body: client.Bodies.Begin(incoming.UnknownSize)}
+		r.unfinished[id], u.admitted = u, !client.IsBlockedByAlarm()
 	}
 	first := u.Performative.(*amqp10wire.Transfer)
 	if t.DeliveryID.Set && t.DeliveryID != first.DeliveryID {

@@ -121,7 +121,7 @@ func (w *writer) run() {
 		}
 	}
 	if err != nil || w.client.Socket.CloseWrite() != nil {
-		w.client.Cut()
+		w.client.Abort()
 		w.client.Cancel()
 	}
 }

@@ -26,8 +26,8 @@ const (
 type Config struct {
 	Pool  *memory.Pool
 	Spool *spool.Spool
-	// Largest is the size of the largest message, in bytes.
-	Largest int64
+	// MaxMessageSize is the size of the largest message, in bytes.
+	MaxMessageSize int64
 	// Measure, if not nil, checks the node's memory at once, and raises the memory alarm if necessary.
 	Measure func()
 }
@@ -51,11 +51,11 @@ func New(cfg Config) *Intake {
 type Publisher interface {
 	// Name is shown to operators.
 	Name() string
-	// Alarmed reports whether an alarm blocks the connection. AwaitAlarm waits until the alarm or the connection has ended.
-	Alarmed() bool
+	// IsBlockedByAlarm reports whether an alarm blocks the connection. AwaitAlarm waits until the alarm or the connection has ended.
+	IsBlockedByAlarm() bool
 	AwaitAlarm()
-	// Waits is called with true when the connection starts to wait for memory, and with false when it stops.
-	Waits(bool)
+	// SetWaiting is called with true when the connection starts to wait for memory, and with false when it stops.
+	SetWaiting(bool)
 	// Refuse closes the connection, and tells its client why.
 	Refuse(why error)
 }
@@ -91,7 +91,7 @@ func (a *Account) Close() {
 // largest message; the bytes are counted all the same. An eighth of the largest message is added for protocol overhead.
 func (a *Account) charge(bytes int64) error {
 	cfg := &a.intake.cfg
-	most := cfg.Pool.Limit() + cfg.Largest + cfg.Largest/8
+	most := cfg.Pool.Limit() + cfg.MaxMessageSize + cfg.MaxMessageSize/8
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.unfinished += bytes
@@ -124,7 +124,7 @@ func (a *Account) releaseMemory(bytes int64) {
 		a.exempt = false
 		<-a.intake.exemption
 	}
-	a.intake.cfg.Pool.Give(bytes)
+	a.intake.cfg.Pool.Release(bytes)
 }
 
 // awaitMemory waits until the pool has room for the bytes or the connection gets the exemption, and then reserves them. Meanwhile it calls
@@ -137,8 +137,8 @@ func (a *Account) awaitMemory(bytes int64, spooled func() bool) (taken bool) {
 	case a.intake.exemption <- struct{}{}:
 		exempt, taken = true, true
 	default:
-		a.from.Waits(true)
-		defer a.from.Waits(false)
+		a.from.SetWaiting(true)
+		defer a.from.SetWaiting(false)
 	}
 	for done := false; !taken && !done; {
 		select {
@@ -154,7 +154,7 @@ func (a *Account) awaitMemory(bytes int64, spooled func() bool) (taken bool) {
 	}
 	if !taken {
 		if !ticket.Cancel() { // the pool has granted the bytes meanwhile
-			a.intake.cfg.Pool.Give(bytes)
+			a.intake.cfg.Pool.Release(bytes)
 		}
 		return false
 	}

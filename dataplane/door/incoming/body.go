@@ -18,8 +18,8 @@ const (
 	maxRead = 32 << 10
 )
 
-// Unknown is the size of a body that its client has not announced.
-const Unknown = -1
+// UnknownSize is the size of a body that its client has not announced.
+const UnknownSize = -1
 
 // ErrAlarm says that a body stays in the spool, because an alarm blocks its publisher.
 var ErrAlarm = errors.New("an alarm blocks the publisher")
@@ -31,14 +31,14 @@ var ErrAlarm = errors.New("an alarm blocks the publisher")
 // been told why.
 type Body struct {
 	account *Account
-	size    int64          // the announced size, or Unknown
+	size    int64          // the announced size, or UnknownSize
 	spooled []spool.Extent // the beginning of the body
 	onDisk  int64          // the bytes of spooled
 	tail    []byte         // the rest of the body, in memory; the account counts its capacity
 	charged int64          // the bytes that count as unfinished; see Account.charge
 }
 
-// Begin starts a body whose announced size is given in bytes, or is Unknown. The body ends with Take, TryTake or Free, or with the
+// Begin starts a body whose announced size is given in bytes, or is UnknownSize. The body ends with Take, TryTake or Free, or with the
 // account.
 func (a *Account) Begin(size int64) *Body {
 	b := &Body{account: a, size: size, charged: overhead}
@@ -110,10 +110,10 @@ func (a *Account) Read(r io.Reader, size int64) ([]byte, error) {
 // growth returns by how much the tail's capacity has to grow for n more bytes, with a reserve for later ones.
 func (b *Body) growth(n int) int64 {
 	need := int64(len(b.tail) + n)
-	if b.size == Unknown {
-		return max(need, min(2*need, b.account.intake.cfg.Largest-b.onDisk)) - int64(cap(b.tail))
+	if b.size == UnknownSize {
+		return max(need, min(2*need, b.account.intake.cfg.MaxMessageSize-b.onDisk)) - int64(cap(b.tail))
 	}
-	return bigcopy.Room(need, b.size-b.onDisk) - int64(cap(b.tail))
+	return bigcopy.NextBufferSize(need, b.size-b.onDisk) - int64(cap(b.tail))
 }
 
 // grow enlarges the tail's capacity by bytes that the account has counted already.
@@ -190,9 +190,9 @@ func (b *Body) End() {
 	b.charged = 0
 }
 
-// Park moves the body to the spool before a long wait, because in memory it could prolong the very alarm that it waits for. It does nothing
+// MoveToSpool moves the body to the spool before a long wait, because in memory it could prolong the very alarm that it waits for. It does nothing
 // and returns false if the pool has room, or the disk has none.
-func (b *Body) Park() bool { return b.account.intake.cfg.Pool.Full() && b.spool(nil) }
+func (b *Body) MoveToSpool() bool { return b.account.intake.cfg.Pool.Full() && b.spool(nil) }
 
 // Take returns the whole body and frees what the Body has held. If a part is in the spool, Take waits while an alarm blocks the
 // publisher.
@@ -202,7 +202,7 @@ func (b *Body) Take() ([]byte, error) {
 		if !errors.Is(err, ErrAlarm) {
 			return whole, err
 		}
-		b.Park()
+		b.MoveToSpool()
 		b.account.from.AwaitAlarm()
 	}
 }
@@ -235,7 +235,7 @@ func (b *Body) load() ([]byte, error) {
 	if in.cfg.Measure != nil {
 		in.cfg.Measure()
 	}
-	if b.account.from.Alarmed() {
+	if b.account.from.IsBlockedByAlarm() {
 		return nil, ErrAlarm
 	}
 	whole := make([]byte, b.onDisk, b.length())

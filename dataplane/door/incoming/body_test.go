@@ -44,17 +44,17 @@ func (n *node) Create() (spool.File, error) {
 	return file{f, n}, err
 }
 
-func (n *node) HasRoom(int64) bool { return !n.full.Load() }
-func (n *node) Name() string       { return "test" }
-func (n *node) Alarmed() bool      { return n.alarm.Load() }
-func (n *node) AwaitAlarm()        { time.Sleep(time.Second) }
-func (n *node) Waits(bool)         {}
-func (n *node) Refuse(error)       { n.refusals.Add(1) }
+func (n *node) HasRoom(int64) bool     { return !n.full.Load() }
+func (n *node) Name() string           { return "test" }
+func (n *node) IsBlockedByAlarm() bool { return n.alarm.Load() }
+func (n *node) AwaitAlarm()            { time.Sleep(time.Second) }
+func (n *node) SetWaiting(bool)        {}
+func (n *node) Refuse(error)           { n.refusals.Add(1) }
 
 func withNode(t *testing.T, test func(*testing.T, *node)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &node{}
-		n.Intake = New(Config{Pool: memory.NewPool(limit), Spool: spool.New(n), Largest: largest})
+		n.Intake = New(Config{Pool: memory.NewPool(limit), Spool: spool.New(n), MaxMessageSize: largest})
 		test(t, n)
 		if n.cfg.Pool.Used() != 0 || n.cfg.Spool.Bytes() != 0 || len(n.exemption) != 0 {
 			t.Errorf("left: %d bytes in memory, %d on disk, %d exempt", n.cfg.Pool.Used(), n.cfg.Spool.Bytes(), len(n.exemption))
@@ -95,7 +95,7 @@ func TestBodiesStayWholeWhateverTheDiskDoes(t *testing.T) {
 				go func() {
 					defer left.Add(-1)
 					size := largest - i*1001
-					n.send(t, random(i, size), []int64{Unknown, int64(size)}[i%2], 4000+i*11000)
+					n.send(t, random(i, size), []int64{UnknownSize, int64(size)}[i%2], 4000+i*11000)
 				}()
 			}
 			most := int64(limit + largest + crowd*(allowance+overhead))
@@ -140,7 +140,7 @@ func TestSpooledBodyAwaitsTheAlarmAndIsChecked(t *testing.T) {
 		b := n.Open(t.Context(), n).Begin(largest)
 		defer b.Free()
 		err := b.Append(random(1, largest))
-		b.Park()
+		b.MoveToSpool()
 		if err != nil || n.cfg.Pool.Used() > overhead {
 			t.Errorf("a parked body holds %d bytes: %v", n.cfg.Pool.Used(), err)
 		}

@@ -2,7 +2,7 @@
 // transactions (docs/design/memory.md).
 //
 // A [Body] grows in memory while the pool has room, and otherwise in the spool, so no publisher waits for a slower one. Each connection has
-// an [Account], and all of them share one [Intake]. A [Shelf] does the accounting for one transaction.
+// an [Account], and all of them share one [Intake]. A [TxAccount] does the accounting for one transaction.
 //
 // Spooled data are read back one body or record at a time, and as a rule not during an alarm.
 //

@@ -10,49 +10,49 @@ const (
 	overdraft = 3
 )
 
-// Shelf accounts for the messages of one open transaction. It charges the memory pool for those that its owner keeps in memory, and stores
+// TxAccount accounts for the messages of one open transaction. It charges the memory pool for those that its owner keeps in memory, and stores
 // the others as records in the spool on disk. It never waits for room, because only commits free that room. One goroutine at a time uses
 // it, and ends it with Free.
-type Shelf struct {
+type TxAccount struct {
 	account *Account
 	memory  int64
 	spooled [][]spool.Extent
 }
 
-// Shelf makes an empty shelf.
-func (a *Account) Shelf() Shelf { return Shelf{account: a} }
+// NewTxAccount makes an empty shelf.
+func (a *Account) NewTxAccount() TxAccount { return TxAccount{account: a} }
 
 // Count adds bytes to the memory that the shelf's owner holds, or subtracts them if they are negative. The pool counts them even
 // if it is full.
-func (s *Shelf) Count(bytes int64) {
+func (s *TxAccount) Count(bytes int64) {
 	s.memory += bytes
 	s.account.txBytes.Add(bytes)
 	if pool := s.account.intake.cfg.Pool; bytes > 0 {
 		pool.Add(bytes)
 	} else {
-		pool.Give(-bytes)
+		pool.Release(-bytes)
 	}
 }
 
-// Crowded reports whether the owner should move its messages to the spool. A transaction may stay open for ever, so shelves leave half of
+// ShouldSpool reports whether the owner should move its messages to the spool. A transaction may stay open for ever, so shelves leave half of
 // the pool to the bodies that are still arriving.
-func (s *Shelf) Crowded() bool {
+func (s *TxAccount) ShouldSpool() bool {
 	pool := s.account.intake.cfg.Pool
 	return pool.Used() > pool.Limit()/2 && (s.memory > shelfAllowance || s.account.txBytes.Load() > allowanceWithoutDisk)
 }
 
-// Overdrawn reports whether the pool is so far beyond its limit, and this connection holds so much, that the transaction must be refused if
+// IsOverLimit reports whether the pool is so far beyond its limit, and this connection holds so much, that the transaction must be refused if
 // it cannot be spooled.
-func (s *Shelf) Overdrawn() bool {
+func (s *TxAccount) IsOverLimit() bool {
 	pool := s.account.intake.cfg.Pool
 	return pool.Used()/overdraft > pool.Limit() && s.account.txBytes.Load() > allowanceWithoutDisk
 }
 
-// HasDisk reports whether a Put of so many bytes is worth trying.
-func (s *Shelf) HasDisk(bytes int64) bool { return s.account.intake.cfg.Spool.HasRoom(bytes) }
+// HasSpoolRoom reports whether a Put of so many bytes is worth trying.
+func (s *TxAccount) HasSpoolRoom(bytes int64) bool { return s.account.intake.cfg.Spool.HasRoom(bytes) }
 
 // Put writes a record of several parts to the spool, and reports success.
-func (s *Shelf) Put(parts ...[]byte) bool {
+func (s *TxAccount) Put(parts ...[]byte) bool {
 	record := make([]spool.Extent, 0, len(parts))
 	for _, part := range parts {
 		e, err := s.account.intake.cfg.Spool.Put(part)
@@ -66,12 +66,12 @@ func (s *Shelf) Put(parts ...[]byte) bool {
 	return true
 }
 
-// Spooled reports whether the shelf has a record in the spool.
-func (s *Shelf) Spooled() bool { return len(s.spooled) > 0 }
+// HasSpooled reports whether the shelf has a record in the spool.
+func (s *TxAccount) HasSpooled() bool { return len(s.spooled) > 0 }
 
 // Take reads the oldest record back and removes it from the spool. If admit refuses the record's size, Take returns that error and
 // keeps the record. As for a Body, the node reads one record at a time, and measures its memory first.
-func (s *Shelf) Take(admit func(bytes int64) error) (parts [][]byte, err error) {
+func (s *TxAccount) Take(admit func(bytes int64) error) (parts [][]byte, err error) {
 	in, record := s.account.intake, s.spooled[0]
 	in.loading <- struct{}{}
 	defer func() { <-in.loading }()
@@ -98,14 +98,14 @@ func (s *Shelf) Take(admit func(bytes int64) error) (parts [][]byte, err error) 
 }
 
 // free gives the disk space of one record back.
-func (s *Shelf) free(record []spool.Extent) {
+func (s *TxAccount) free(record []spool.Extent) {
 	for _, e := range record {
 		s.account.intake.cfg.Spool.Free(e)
 	}
 }
 
 // Free drops the shelf's records, and gives its memory back to the pool.
-func (s *Shelf) Free() {
+func (s *TxAccount) Free() {
 	for _, record := range s.spooled {
 		s.free(record)
 	}

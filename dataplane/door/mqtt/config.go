@@ -35,8 +35,8 @@ type Config struct {
 
 	// Mapping looks up a key in a global parameter that maps ports or certificates to virtual hosts.
 	Mapping func(parameter, key string) (vhost string, ok bool)
-	// Stalls measures how long the cluster has waited for its disks, which extends LoginTimeout. It may be nil.
-	Stalls *retry.Stalls
+	// StallTimer measures how long the cluster has waited for its disks, which extends LoginTimeout. It may be nil.
+	Stalls *retry.StallTimer
 }
 
 // Subprotocols returns the names of MQTT in a WebSocket's handshake, in order of preference.

@@ -92,7 +92,7 @@ func (c *conn) toMQTTError(err error) *packet.Error {
 		reason = packet.BadCredentials
 	case e.Code == door.AccessRefused || e.Code == door.NotAllowed:
 		reason = packet.NotAuthorized
-	case e.Code == door.ConnectionForced && c.client.Leaving():
+	case e.Code == door.ConnectionForced && c.client.IsShuttingDown():
 		reason = packet.ShuttingDown
 	case e.Code == door.ConnectionForced:
 		reason = packet.AdministrativeAction
@@ -114,7 +114,7 @@ func (c *conn) end(failure *packet.Error) {
 		return
 	}
 	c.failure = failure
-	c.resetTimer(linger, c.client.Cut)
+	c.resetTimer(linger, c.client.Abort)
 	c.client.Cancel()
 	c.out.close(failure)
 }
@@ -180,7 +180,7 @@ func (c *conn) logEnd(err error) {
 	case failure == errHungUp:
 		c.client.LogEnd(nil, cmp.Or(err, door.ErrGone))
 	case forced:
-		c.client.Note("connection closed by the server", "client_id", c.id, "reason", failure.Text)
+		c.client.LogEvent("connection closed by the server", "client_id", c.id, "reason", failure.Text)
 	default:
 		c.client.Log.Warn("connection closed by the server", "client_id", c.id, "error", failure)
 	}
@@ -188,7 +188,7 @@ func (c *conn) logEnd(err error) {
 
 func (c *conn) logRefusal(err error) {
 	level := slog.LevelWarn
-	if errors.Is(err, io.EOF) || c.client.CrowdedOut() { // probably a health check that only connects, every few seconds
+	if errors.Is(err, io.EOF) || c.client.WasEvicted() { // probably a health check that only connects, every few seconds
 		level = slog.LevelDebug
 	}
 	c.client.Log.Log(c.ctx, level, "handshake failed", "protocol", c.protocol(), "client_id", c.id[:min(len(c.id), maxKey)], "error", err)
@@ -197,5 +197,5 @@ func (c *conn) logRefusal(err error) {
 // abandon ends a connection that cannot be written to.
 func (c *conn) abandon() {
 	c.end(errHungUp)
-	c.client.Cut()
+	c.client.Abort()
 }

@@ -19,22 +19,22 @@ const maxUnresumed = 4096
 
 // flight is the acknowledgement handshake of one delivery. Its packet identifier is not reused before the handshake is over.
 type flight struct {
-	door.Sent   // Message identifies the message; Received is set once the client has it
-	qos         byte
-	delivery    uint64 // its tag in outbox.unsettled; 0: the connection does not hold the message
-	resumed     bool   // an earlier connection started the handshake
-	inWindow    bool   // it counts towards the client's window
-	awaitsStore bool   // its PUBLISH waits until the handshake's state is stored
-	complete    bool   // the client has sent its final acknowledgement
-	settled     bool   // the queue can no longer redeliver the message
+	door.PendingQoS2 // Message identifies the message; Received is set once the client has it
+	qos              byte
+	delivery         uint64 // its tag in outbox.unsettled; 0: the connection does not hold the message
+	resumed          bool   // an earlier connection started the handshake
+	inWindow         bool   // it counts towards the client's window
+	awaitsStore      bool   // its PUBLISH waits until the handshake's state is stored
+	complete         bool   // the client has sent its final acknowledgement
+	settled          bool   // the queue can no longer redeliver the message
 }
 
 // flights holds a connection's unfinished handshakes. settling counts those whose acknowledgement to the queue is not yet safe.
 type flights struct {
-	byID     map[uint16]*flight
-	inWindow int
-	lastID   uint16
-	lasting  bool // the state of QoS 2 handshakes is stored
+	byID       map[uint16]*flight
+	inWindow   int
+	lastID     uint16
+	persistent bool // the state of QoS 2 handshakes is stored
 	// unresumed holds the handshakes of earlier connections whose messages the queue may redeliver.
 	unresumed []*flight
 	settling  int
@@ -53,11 +53,11 @@ type settlement struct {
 func (o *outbox) allSettled() bool { return o.flights.settling == 0 }
 
 // resume restores the handshakes that earlier connections have left. It locks the outbox.
-func (o *outbox) resume(lasting bool, left []door.Sent) {
+func (o *outbox) resume(lasting bool, left []door.PendingQoS2) {
 	o.update(func() {
-		o.flights.lasting = lasting
+		o.flights.persistent = lasting
 		for _, sent := range left {
-			f := &flight{Sent: sent, qos: 2, resumed: true, settled: sent.Message == ""}
+			f := &flight{PendingQoS2: sent, qos: 2, resumed: true, settled: sent.Message == ""}
 			o.flights.add(f)
 			if !f.settled {
 				o.flights.unresumed = append(o.flights.unresumed, f)
@@ -95,11 +95,11 @@ func (o *outbox) resendPubRels() {
 // storeFlight stores the progress of a QoS 2 handshake, and then runs the next step. State from an earlier connection is stored again too, because
 // it may have been read before all copies had it.
 func (o *outbox) storeFlight(f *flight, then func()) {
-	if !o.flights.lasting || f.qos < 2 {
+	if !o.flights.persistent || f.qos < 2 {
 		then()
 		return
 	}
-	o.conn.device.NoteSent(f.Sent, o.whenStored(then))
+	o.conn.device.NoteSent(f.PendingQoS2, o.whenStored(then))
 }
 
 // sendPubRel sends the PUBREL. After that, the client would treat a resent message as a new one.
@@ -149,10 +149,10 @@ const positionalIDs = 1<<15 - 1
 func (o *outbox) newFlight(qos byte, identity string, position uint64) *flight {
 	all := &o.flights
 	id := uint16(1 + (position-1)%positionalIDs)
-	if !all.lasting || position == 0 || all.byID[id] != nil {
+	if !all.persistent || position == 0 || all.byID[id] != nil {
 		id = all.nextID()
 	}
-	f := &flight{Sent: door.Sent{ID: id, Message: identity}, qos: qos}
+	f := &flight{PendingQoS2: door.PendingQoS2{ID: id, Message: identity}, qos: qos}
 	all.add(f)
 	return f
 }
@@ -160,10 +160,10 @@ func (o *outbox) newFlight(qos byte, identity string, position uint64) *flight {
 // nextID returns the next free identifier that is not reserved for positions. hasWindow guarantees that there is one.
 func (all *flights) nextID() uint16 {
 	lowest := uint16(1)
-	if all.lasting {
+	if all.persistent {
 		lowest = positionalIDs + 1
 	}
-	if all.lasting && all.lastID == 0 {
+	if all.persistent && all.lastID == 0 {
 		all.lastID = lowest + rand.N[uint16](positionalIDs)
 	}
 	for {
@@ -216,7 +216,7 @@ func (o *outbox) settleFlight(f *flight, outcome door.Outcome) settlement {
 	f.delivery = 0
 	switch {
 	case s.outcome == 0:
-	case !o.flights.lasting || f.qos < 2:
+	case !o.flights.persistent || f.qos < 2:
 		f.settled = true
 	default:
 		o.flights.settling++
@@ -234,7 +234,7 @@ func (o *outbox) settleFlight(f *flight, outcome door.Outcome) settlement {
 
 // settlementOf removes a delivery from the unsettled ones, and returns its settlement, which is empty for an unknown tag.
 func (o *outbox) settlementOf(delivery uint64, outcome door.Outcome) settlement {
-	var one [1]door.Unsettled
+	var one [1]door.UnsettledDelivery
 	taken, _ := o.unsettled.Take(delivery, false, one[:0]) // false: only this delivery
 	if len(taken) == 0 {
 		return settlement{}
@@ -258,7 +258,7 @@ func (o *outbox) removeIfFinished(f *flight) {
 		return
 	}
 	delete(o.flights.byID, f.ID)
-	if o.flights.lasting && f.qos == 2 {
+	if o.flights.persistent && f.qos == 2 {
 		o.conn.device.ForgetSent(f.ID)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/door/mqtt/packet"
 )
 
-// front receives the broker's callbacks for a connection. It implements door.Front and door.DeviceSink.
+// front receives the broker's callbacks for a connection. It implements door.ChannelFrontend and door.DeviceSink.
 type front struct{ *outbox }
 
 // Fail implements door.Sink.
@@ -43,14 +43,14 @@ func (f front) CheckSubscriptions(removed func(exchange, queue, key string) bool
 	}
 }
 
-// Waiting implements door.Front.
-func (f front) Waiting(now time.Time) door.Ages {
+// UnsettledAges implements door.ChannelFrontend.
+func (f front) UnsettledAges(now time.Time) door.Ages {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.unsettled.Look(now, nil)
+	return f.unsettled.CollectAges(now, nil)
 }
 
-// Describe implements door.Front.
+// Describe implements door.ChannelFrontend.
 func (f front) Describe() info.Channel {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 // parked.
 type held struct {
 	message *message.Message // nil while it is parked
-	shared  *outgoing.Shared
-	parked  *outgoing.Parked
+	shared  *outgoing.SharedMessage
+	parked  *outgoing.ParkedMessage
 }
 
 func (h *held) bytes() int {
@@ -57,7 +57,7 @@ func (o *outbox) parkWaitingMessages() {
 	// mailbox has the messages that need no acknowledgement, and arrivals those that need one.
 	for _, pending := range [...]*deque.Deque[arrival]{&o.mailbox, &o.arrivals} {
 		for i := range pending.Len() {
-			var k *outgoing.Parked
+			var k *outgoing.ParkedMessage
 			switch h := &pending.At(i).held; {
 			case h.parked != nil:
 				continue
@@ -77,8 +77,8 @@ func (o *outbox) parkWaitingMessages() {
 
 // loading pairs a parked message with the copy that the writer has just read from disk.
 type loading struct {
-	parked *outgoing.Parked
-	shared *outgoing.Shared
+	parked *outgoing.ParkedMessage
+	shared *outgoing.SharedMessage
 }
 
 // unpark takes a parked message back, and reports whether it is in memory now. If not, it sets o.toLoad, and the writer has to load the
@@ -107,7 +107,7 @@ func (o *outbox) unpark(h *held) bool {
 
 // load reads k, which is the outbox's toLoad, from disk, and lets the outbox prepare it for sending. unpark finds the message in o.loaded
 // during that call. load releases the reference that unpark has taken for toLoad.
-func (w *writer) load(k *outgoing.Parked) {
+func (w *writer) load(k *outgoing.ParkedMessage) {
 	s, err := k.Load(w.ctx, "connection "+w.client.Info.Name())
 	if err != nil {
 		w.end(w.toMQTTError(err))
@@ -123,7 +123,7 @@ func (w *writer) load(k *outgoing.Parked) {
 	o.loaded = loading{}
 }
 
-func releaseAll(page []*outgoing.Parked) {
+func releaseAll(page []*outgoing.ParkedMessage) {
 	for _, k := range page {
 		k.Release()
 	}

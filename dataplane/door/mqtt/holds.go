@@ -9,7 +9,7 @@ import (
 // storeRetryInterval is the time between two attempts to store a message with QoS 2.
 const storeRetryInterval = 100 * time.Millisecond
 
-// hold is a QoS 2 message from the client of a persistent session. It is stored in the replicated session state (door.DeviceMemory) until
+// hold is a QoS 2 message from the client of a persistent session. It is stored in the replicated session state (door.SessionStore) until
 // its PUBREL.
 type hold struct {
 	id      uint16

@@ -116,7 +116,7 @@ func (c *conn) logIn(l *packet.Login) error {
 		c.client.Info.VHost = cred.VHost
 		return nil
 	}
-	c.client.Log.Warn("login refused", "user", bounds.LoginName(cred.Username), "mechanism", cred.Mechanism, "error", err)
+	c.client.Log.Warn("login refused", "user", bounds.ClipLoginName(cred.Username), "mechanism", cred.Mechanism, "error", err)
 	retry.Sleep(c.ctx, c.client.Limits().RefusalDelay)
 	return packet.Errorf(packet.BadCredentials, "the login was refused; the broker's log says why")
 }
@@ -126,7 +126,7 @@ func (c *conn) logIn(l *packet.Login) error {
 // beats the port's mapping.
 func (c *conn) credentials(l *packet.Login) (cred door.Credentials, err error) {
 	cred = door.Credentials{Mechanism: "PLAIN", Username: l.User, Password: l.Password, ClientID: c.id}
-	certified, noCertificate := c.client.Certified()
+	certified, noCertificate := c.client.CertificateUser()
 	switch {
 	case l.HasUser && l.Password != "":
 	case l.HasUser || l.HasPassword:
@@ -221,7 +221,7 @@ func (c *conn) accept(p *packet.Packet, present bool) error {
 // describeLogin returns the details of the login that operators see.
 func (c *conn) describeLogin(p *packet.Packet) door.Table {
 	t := door.Table{"clean_sess": p.Login.Clean, "session_expiry": int64(c.session.expiry)}
-	if name, err := c.client.Certified(); err == nil {
+	if name, err := c.client.CertificateUser(); err == nil {
 		t["ssl_login_name"] = name
 	}
 	if p.Login.Will != nil {

@@ -84,11 +84,11 @@ func (e *extras) qos(m *message.Message) byte {
 	return 1
 }
 
-// publishOf converts a PUBLISH or a will to the stored form, with key as its routing key. The Claims are the properties that the broker
+// publishOf converts a PUBLISH or a will to the stored form, with key as its routing key. The CheckedProperties are the properties that the broker
 // still has to check.
-func (cfg *Config) publishOf(p *packet.Packet, key string, e extras) (door.Publish, door.Claims, error) {
+func (cfg *Config) publishOf(p *packet.Packet, key string, e extras) (door.Publish, door.CheckedProperties, error) {
 	stored := property.List{Present: property.DeliveryMode, DeliveryMode: 1 + min(p.QoS, 1)} // transient (1) for QoS 0, otherwise persistent (2)
-	var claims door.Claims
+	var claims door.CheckedProperties
 	if seconds, expires := p.Properties.Find(packet.MessageExpiry); expires {
 		stored.Expiration = strconv.FormatInt(min(1000*int64(seconds.Number), door.MaxExpiration), 10)
 		stored.Present |= property.Expiration

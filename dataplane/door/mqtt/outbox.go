@@ -50,12 +50,12 @@ type outbox struct {
 	dropped         int64
 	arrivals        deque.Deque[arrival] // messages that need an acknowledgement
 	unsettled       door.Deliveries
-	deliveries      uint64                // the last tag that was given out for unsettled
-	ready           deque.Deque[prepared] // messages that are ready for the writer
-	toLoad          *outgoing.Parked      // the next message, if it has to be loaded from disk first
-	loaded          loading               // the parked message that the writer has just read from disk
-	flights         flights               // the unfinished handshakes of QoS 1 and 2
-	settlements     []settlement          // for the writer to pass on to the channel
+	deliveries      uint64                  // the last tag that was given out for unsettled
+	ready           deque.Deque[prepared]   // messages that are ready for the writer
+	toLoad          *outgoing.ParkedMessage // the next message, if it has to be loaded from disk first
+	loaded          loading                 // the parked message that the writer has just read from disk
+	flights         flights                 // the unfinished handshakes of QoS 1 and 2
+	settlements     []settlement            // for the writer to pass on to the channel
 }
 
 // phase is the stage of a connection's life.
@@ -289,7 +289,7 @@ func (o *outbox) addToMailbox(a arrival) {
 }
 
 // Offer implements door.DeviceSink. It accepts a message for a subscriber without a queue, or drops it if the mailbox is full.
-func (o *outbox) Offer(s *outgoing.Shared) {
+func (o *outbox) Offer(s *outgoing.SharedMessage) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	soft := o.conn.cfg.MailboxLimit

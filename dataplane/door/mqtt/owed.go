@@ -30,7 +30,7 @@ func owedKeys(b door.Binding) (keys []string) {
 // needsAcks reports whether the run, the retained messages that one subscription has yet to receive, may contain a message that is sent
 // with QoS 1 or 2. Pages that have not been fetched yet may contain one.
 func (r *retainedRun) needsAcks() bool {
-	return r.subscription.qos > 0 && (!r.last || slices.ContainsFunc(r.page, func(p *outgoing.Parked) bool {
+	return r.subscription.qos > 0 && (!r.last || slices.ContainsFunc(r.page, func(p *outgoing.ParkedMessage) bool {
 		shared := p.Get()
 		if shared == nil {
 			return true

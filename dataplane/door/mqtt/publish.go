@@ -36,7 +36,7 @@ func (c *conn) publish(p *packet.Packet) error {
 	// A matching SUBSCRIBE that is in progress on this node must not miss the message.
 	c.device.AwaitSubscribers(c.ctx, key)
 	// Only a session that can be resumed needs the message to wait for its PUBREL.
-	held := p.QoS == 2 && c.session.lasting
+	held := p.QoS == 2 && c.session.persistent
 	accepted, err := c.acceptMessage(p, key, held)
 	if err != nil {
 		return err
@@ -97,7 +97,7 @@ func (c *conn) keyOfPublish(p *packet.Packet) (string, error) {
 
 // acceptMessage converts a PUBLISH or a will, and has the door check it. A deferred message is stored in the session's state, and reaches
 // its queues only when it is released.
-func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accepted door.Accepted, err error) {
+func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accepted door.AcceptedMessage, err error) {
 	if err := c.client.CheckSize(uint64(len(p.Payload))); err != nil {
 		return accepted, packet.Errorf(packet.TooLarge, "%v", err)
 	}
@@ -120,7 +120,7 @@ func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accep
 		return ch.Check(&accepted) // a user who may not publish must not trigger the creation of the retained store
 	})
 	if err == nil && publish.Retain {
-		err = c.device.ProvideRetained(c.ctx)
+		err = c.device.EnsureRetainedTable(c.ctx)
 	}
 	if err != nil {
 		return accepted, c.toMQTTError(err)
@@ -135,7 +135,7 @@ func checkVisibleTopic(ch *door.Channel, p door.Publish) error {
 		return nil
 	}
 	p.Message.RoutingKey = asTopic(p.Message.RoutingKey)
-	shown, err := ch.Accept(p, door.Claims{})
+	shown, err := ch.Accept(p, door.CheckedProperties{})
 	if err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (c *conn) releaseEarlier(id uint16) error {
 		return err
 	}
 	delete(c.received, id)
-	if c.session.lasting && !c.out.wasRefused(id) {
+	if c.session.persistent && !c.out.wasRefused(id) {
 		c.flush()
 		c.device.Release(id, nil)
 	}
@@ -193,7 +193,7 @@ func (c *conn) handlePubRel(id uint16) {
 	_, known := c.received[id]
 	delete(c.received, id)
 	complete := &packet.Packet{Type: packet.PubComp, ID: id}
-	if !c.session.lasting {
+	if !c.session.persistent {
 		if !known {
 			complete.Reason = packet.UnknownID
 		}

@@ -22,7 +22,7 @@ func (d *farDevice) AwaitRetained(context.Context) {
 	d.stored.Store(true)
 }
 
-func (d *farDevice) Retained(context.Context, string, string, bool) ([]*outgoing.Parked, string, error) {
+func (d *farDevice) Retained(context.Context, string, string, bool) ([]*outgoing.ParkedMessage, string, error) {
 	d.read.Store(d.stored.Load())
 	return nil, "", nil
 }

@@ -34,7 +34,7 @@ type prepared struct {
 // at which the following page starts.
 type retainedRun struct {
 	subscription *subscription
-	page         []*outgoing.Parked
+	page         []*outgoing.ParkedMessage
 	next         string
 	last         bool // page is the final page
 }
@@ -110,7 +110,7 @@ func (o *outbox) prepare() {
 }
 
 // setFetchedPage stores the page that the writer has fetched for a run, unless the subscription has ended meanwhile.
-func (o *outbox) setFetchedPage(of retainedRun, page []*outgoing.Parked, next string) {
+func (o *outbox) setFetchedPage(of retainedRun, page []*outgoing.ParkedMessage, next string) {
 	if len(o.retained) == 0 || o.retained[0].subscription != of.subscription {
 		releaseAll(page)
 		return

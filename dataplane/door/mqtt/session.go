@@ -20,8 +20,8 @@ const shortestExpiry = time.Second
 // fact about the session.
 type session struct {
 	expiry uint32 // seconds for which the session outlasts the connection, or Forever
-	// lasting is set if the session's queues and state are replicated. That includes a resumed session, even if its expiry is now 0.
-	lasting         bool
+	// persistent is set if the session's queues and state are replicated. That includes a resumed session, even if its expiry is now 0.
+	persistent      bool
 	queues          [2]*source // for QoS 0 and for higher QoS; nil if that queue does not exist
 	takeoverPending bool       // an unresponsive node may still have an older connection of the client
 	storedQueueless bool       // storeQueuelessSession has run
@@ -50,7 +50,7 @@ func (s *session) queueExpiry() time.Duration {
 func (s *session) hasQueues() bool { return s.queues != [2]*source{} }
 
 func (c *conn) checkQueueAccess(permission, name string) error {
-	return c.device.May(door.Question{Kind: door.KindQueue, Permission: permission, Name: name})
+	return c.device.May(door.PermissionQuery{Kind: door.KindQueue, Permission: permission, Name: name})
 }
 
 // beginSession takes the client's session over from any other connection, and resumes or discards it. clean is the CONNECT's Clean Start
@@ -73,8 +73,8 @@ func (c *conn) beginSession(clean, hasWill bool) (present bool, err error) {
 	if complete {
 		return c.resumeOrDiscardSession(clean)
 	}
-	c.session.takeoverPending, c.session.lasting = true, c.session.expiry > 0
-	c.out.resume(c.session.lasting, nil)
+	c.session.takeoverPending, c.session.persistent = true, c.session.expiry > 0
+	c.out.resume(c.session.persistent, nil)
 	return false, nil
 }
 
@@ -90,7 +90,7 @@ func (c *conn) hasStoredQueues() bool {
 // connection on an unresponsive node could disturb: subscriptions and changes of stored state. The client has been told that it has no
 // session, so any state that the older connection has left meanwhile is discarded.
 func (c *conn) finishPendingTakeover(p *packet.Packet) error {
-	stores := c.session.lasting && (p.Type == packet.PubRel || p.Type == packet.Publish && p.QoS == 2)
+	stores := c.session.persistent && (p.Type == packet.PubRel || p.Type == packet.Publish && p.QoS == 2)
 	if !c.session.takeoverPending || p.Type != packet.Subscribe && !stores && !c.device.Claimed() {
 		return nil
 	}
@@ -114,8 +114,8 @@ func (c *conn) resumeOrDiscardSession(clean bool) (present bool, err error) {
 	if err := c.device.Discard(c.ctx, WillPrefix+c.id); err != nil { // the client is back in time, so RabbitMQ's delayed will is cancelled
 		return false, err
 	}
-	// Recall loads the session's stored state, such as its unfinished QoS 2 handshakes.
-	memory, err := c.device.Recall(c.ctx, clean, c.checkOtherUser)
+	// LoadState loads the session's stored state, such as its unfinished QoS 2 handshakes.
+	memory, err := c.device.LoadState(c.ctx, clean, c.checkOtherUser)
 	if err != nil {
 		return false, err
 	}
@@ -137,12 +137,12 @@ func (c *conn) resumeOrDiscardSession(clean bool) (present bool, err error) {
 	resumed := present
 	present = present && c.isSessionIntact(kept) || !present && !clean && memory.Known && !memory.Subscribed
 	if memory.Known && !present {
-		c.device.Forget()
+		c.device.DeleteState()
 		memory.Sent = nil
 	}
-	c.session.lasting = present || resumed || c.session.expiry > 0
+	c.session.persistent = present || resumed || c.session.expiry > 0
 	c.device.Describe(c.session.lifetime(), kept != [2]*door.SessionQueue{})
-	c.out.resume(c.session.lasting, memory.Sent)
+	c.out.resume(c.session.persistent, memory.Sent)
 	for qos, q := range kept {
 		if q != nil && err == nil {
 			err = c.resumeQueue(byte(qos), q.Bindings)
@@ -162,8 +162,8 @@ func (c *conn) storeQueuelessSession() {
 	}
 	s.storedQueueless = true
 	// A user who may not publish must not trigger the creation of the session store.
-	if c.device.May(door.Question{Kind: door.KindExchange, Permission: "write", Name: c.cfg.Exchange}) == nil {
-		c.device.Remember(c.ctx)
+	if c.device.May(door.PermissionQuery{Kind: door.KindExchange, Permission: "write", Name: c.cfg.Exchange}) == nil {
+		c.device.RecordSession(c.ctx)
 	}
 }
 
@@ -198,7 +198,7 @@ func (c *conn) clearIncompleteFlags() error {
 		if !incomplete {
 			continue
 		}
-		if err := c.device.Mend(c.ctx, SessionQueue(c.id, byte(qos))); err != nil {
+		if err := c.device.ClearIncomplete(c.ctx, SessionQueue(c.id, byte(qos))); err != nil {
 			return c.toMQTTError(err)
 		}
 		c.session.incomplete[qos] = false
@@ -237,7 +237,7 @@ func (c *conn) checkTakeover(clean bool) (hasQueues bool, _ error) {
 			}
 		}
 		// Deleting the queue or shortening its expiry needs the configure permission.
-		if clean || q.Exclusive || q.Outlasts(c.session.queueExpiry()) || c.session.expiry == 0 {
+		if clean || q.Exclusive || q.ExpiresLaterThan(c.session.queueExpiry()) || c.session.expiry == 0 {
 			if err := c.checkQueueAccess("configure", name); err != nil {
 				return true, err
 			}
@@ -253,8 +253,8 @@ func (c *conn) resumeQueue(qos byte, bindings []door.Binding) error {
 		return err
 	}
 	c.session.queues[qos] = from
-	// The queue exists, so Provide only sets its expiry, and the argument for a quorum queue does not matter.
-	if err := c.device.Provide(c.ctx, from.queue, false, c.session.queueExpiry()); err != nil {
+	// The queue exists, so EnsureQueue only sets its expiry, and the argument for a quorum queue does not matter.
+	if err := c.device.EnsureQueue(c.ctx, from.queue, false, c.session.queueExpiry()); err != nil {
 		return err
 	}
 	for _, b := range bindings {
@@ -311,8 +311,8 @@ func (c *conn) ownQueue(qos byte) (*source, error) {
 	}
 	from := &source{queue: SessionQueue(c.id, qos), qos: qos, own: true}
 	var err error
-	if c.session.lasting {
-		err = c.device.Provide(c.ctx, from.queue, c.cfg.Quorum && qos > 0, c.session.queueExpiry())
+	if c.session.persistent {
+		err = c.device.EnsureQueue(c.ctx, from.queue, c.cfg.Quorum && qos > 0, c.session.queueExpiry())
 		// other exchange types may refuse the mark's binding key
 		if err == nil && c.session.queues[1-qos] != nil && c.device.RoutesByTopic(c.cfg.Exchange) {
 			err = cmp.Or(c.markPair(0, true), c.markPair(1, true))
@@ -358,7 +358,7 @@ func (c *conn) changeExpiry(seconds uint32) (err error) {
 	defer cancel()
 	for _, from := range s.queues {
 		if from != nil && seconds > 0 {
-			err = errors.Join(err, c.device.Provide(ctx, from.queue, c.cfg.Quorum && from.qos > 0, s.queueExpiry()))
+			err = errors.Join(err, c.device.EnsureQueue(ctx, from.queue, c.cfg.Quorum && from.qos > 0, s.queueExpiry()))
 		}
 	}
 	for _, queue := range c.out.sharedQueues() {
@@ -412,7 +412,7 @@ func (c *conn) awaitSettled() {
 
 // deleteEndedQueues deletes the queues of a resumed session that ends with its connection.
 func (c *conn) deleteEndedQueues() {
-	if !c.open || !c.session.lasting || c.session.expiry > 0 {
+	if !c.open || !c.session.persistent || c.session.expiry > 0 {
 		return
 	}
 	ctx, cancel := c.cleanupContext()

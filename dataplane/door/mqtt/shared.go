@@ -26,7 +26,7 @@ func (c *conn) subscribeShared(s, old *subscription) error {
 	if old != nil {
 		s.from = old.from // keep consuming from the group's queue
 	}
-	if err := c.joinGroup(s); err != nil || !c.session.lasting {
+	if err := c.joinGroup(s); err != nil || !c.session.persistent {
 		return err
 	}
 	// The mark's arguments record the group and the subscription's options. The mark is bound to the session's queue for QoS 1, which is
@@ -78,7 +78,7 @@ func (c *conn) ensureGroupQueue(ctx context.Context, queue string) error {
 	if expires != 0 {
 		expires = max(expires, groupExpiry)
 	}
-	return c.device.Prolong(ctx, queue, c.cfg.Quorum, expires)
+	return c.device.EnsureSharedQueue(ctx, queue, c.cfg.Quorum, expires)
 }
 
 func (c *conn) markOf(s *subscription) door.Binding {
@@ -104,7 +104,7 @@ func (c *conn) leaveGroup(s *subscription) error {
 	}
 	c.out.removeSource(s.from)
 	others := door.Binding{Source: c.cfg.Exchange, RoutingKey: markKey, Arguments: door.Table{argumentShared: s.shared}}
-	if c.device.Marked(others) {
+	if c.device.HasMark(others) {
 		return nil
 	}
 	// fails while other members are connected, or without the permission; the queue then expires later

@@ -156,13 +156,13 @@ func (c *conn) parseFilter(s *subscription, filter string) (err error) {
 // maySubscribe checks all permissions in advance, so that a refusal leaves no queue behind. A subscription without a queue needs the same
 // permissions. declares says that the queue has yet to be declared.
 func (c *conn) maySubscribe(queue string, declares bool, key string) error {
-	questions := []door.Question{
+	questions := []door.PermissionQuery{
 		{Kind: door.KindQueue, Permission: "write", Name: queue}, {Kind: door.KindQueue, Permission: "read", Name: queue},
 		{Kind: door.KindExchange, Permission: "read", Name: c.cfg.Exchange},
 		{Kind: door.KindTopic, Permission: "read", Name: c.cfg.Exchange, RoutingKey: key},
 	}
 	if declares {
-		questions = append(questions, door.Question{Kind: door.KindQueue, Permission: "configure", Name: queue})
+		questions = append(questions, door.PermissionQuery{Kind: door.KindQueue, Permission: "configure", Name: queue})
 	}
 	for _, q := range questions {
 		if err := c.device.May(q); err != nil {
@@ -179,7 +179,7 @@ func (c *conn) subscribeUnshared(s *subscription) (err error) {
 	if err := c.maySubscribe(queue, c.session.queues[min(s.qos, 1)] == nil, s.key); err != nil {
 		return err
 	}
-	if s.qos == 0 && !c.session.lasting && c.device.RoutesByTopic(c.cfg.Exchange) {
+	if s.qos == 0 && !c.session.persistent && c.device.RoutesByTopic(c.cfg.Exchange) {
 		return c.device.Listen(c.ctx, door.Binding{Source: c.cfg.Exchange, Destination: queue, RoutingKey: s.key})
 	}
 	if s.from, err = c.ownQueue(s.qos); err != nil {

@@ -197,8 +197,8 @@ func (all *subscriptions) describe(cfg *Config) []any {
 	return list
 }
 
-// IsNote reports whether a binding to a session's queue is only a mark, and represents no subscription.
-func IsNote(key string, arguments door.Table) bool {
+// IsMarkBinding reports whether a binding to a session's queue is only a mark, and represents no subscription.
+func IsMarkBinding(key string, arguments door.Table) bool {
 	return marksPair(key, arguments) || key == markKey && arguments[argumentRetained] != nil
 }
 

@@ -12,7 +12,7 @@ import (
 // will is the message that is published if the connection ends abnormally. It is stored in the replicated session state (door.Device), so
 // that it survives this node.
 type will struct {
-	message door.Accepted
+	message door.AcceptedMessage
 	delay   time.Duration
 	retain  bool
 }
@@ -56,7 +56,7 @@ func (c *conn) restampWill() {
 	if err == nil {
 		ctx, cancel := c.cleanupContext()
 		defer cancel()
-		m.Properties = c.channel.Stamped(unstamped)
+		m.Properties = c.channel.ApplyStamps(unstamped)
 		err = c.device.KeepWill(ctx, m, c.will.retain, c.willDelay())
 	}
 	if err != nil {
@@ -91,5 +91,5 @@ func (c *conn) sendWill() {
 		return
 	}
 	c.restampWill()
-	c.device.SendWill(c.willDelay(), c.client.Leaving())
+	c.device.SendWill(c.willDelay(), c.client.IsShuttingDown())
 }

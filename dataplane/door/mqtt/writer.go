@@ -45,7 +45,7 @@ func (w *writer) step() bool {
 	// Under the lock, the writer only notes what the next batch needs: a message that has to be read back from disk (load), or a page of
 	// retained messages (run). It fetches them after this batch is sent.
 	last, fetches := o.phase == closing, o.needsPage()
-	var load *outgoing.Parked
+	var load *outgoing.ParkedMessage
 	if o.needsLoad() {
 		load = o.toLoad
 	}
@@ -104,7 +104,7 @@ func (w *writer) hangUp() {
 	// The socket is closed at once after an error, if the client itself has ended the connection, or if nothing was written. Otherwise only
 	// the sending side is shut down, and the deadline interrupts the reader.
 	case w.buf.Err() != nil || w.failed() == errHungUp || w.buf.Writes() == 0 || w.client.Socket.CloseWrite() != nil:
-		w.client.Cut()
+		w.client.Abort()
 	default:
 		_ = w.client.Socket.SetReadDeadline(time.Now()) // on a closed socket the read fails too
 	}

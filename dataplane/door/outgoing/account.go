@@ -38,7 +38,7 @@ type Tally struct {
 func (t *Tally) Add(m *message.Message) { t.own[classOf(m)] += sizeOf(m) }
 
 // AddShared notes a message whose memory is counted already.
-func (t *Tally) AddShared(s *Shared) { t.shared[classOf(&s.Message)]++ }
+func (t *Tally) AddShared(s *SharedMessage) { t.shared[classOf(&s.Message)]++ }
 
 // Account charges the node's memory pools for the messages that one connection holds for its client. The Pager checks the accounts to find
 // stalled connections, and diverts their output to disk. The methods may be called from any goroutine. They never wait, and usually take no
@@ -97,7 +97,7 @@ func (a *Account) applyTally(t *Tally, sign int64) {
 			if sign > 0 {
 				pool.Add(bytes)
 			} else {
-				pool.Give(bytes)
+				pool.Release(bytes)
 			}
 		}
 	}
@@ -120,6 +120,6 @@ func (a *Account) Close() {
 // returnAllBytes sets the account's bytes to zero, and gives them back to the pools.
 func (a *Account) returnAllBytes() {
 	for class, pool := range a.pager.pools {
-		pool.Give(a.own[class].Swap(0))
+		pool.Release(a.own[class].Swap(0))
 	}
 }

@@ -30,13 +30,13 @@ type Config struct {
 	Pools memory.Pools
 	// Disk is the space for the spool. If it is nil, everything stays in memory.
 	Disk spool.Disk
-	// Short, if not nil, reports whether the node has a memory alarm. The owner must call Pager.Wake when an alarm begins.
-	Short func() bool
-	Log   *slog.Logger
+	// MemoryAlarm, if not nil, reports whether the node has a memory alarm. The owner must call Pager.Wake when an alarm begins.
+	MemoryAlarm func() bool
+	Log         *slog.Logger
 }
 
 // Pager frees memory while a pool of deliveries is full, by moving the messages that clients do not read to the spool on disk. It diverts
-// the output of stalled connections (see Conn), and pages out Parked messages. Its methods may be called from any goroutine.
+// the output of stalled connections (see Conn), and pages out parked messages. Its methods may be called from any goroutine.
 type Pager struct {
 	pools       [classes]*memory.Pool // one pool for each class of messages: small and large
 	spool       *spool.Spool
@@ -48,20 +48,20 @@ type Pager struct {
 	warned      atomic.Int64          // when that refusal was last logged, in nanoseconds since 1970
 
 	mu            sync.Mutex
-	accounts      list.List                  // of *Account: includes all that hold messages
-	places        map[*Account]*list.Element // each account's element in accounts
-	parked        [classes]list.List         // of *Parked that are in memory, the oldest first
-	byFingerprint map[fingerprint]*Parked    // the messages of ParkOnce
-	seeds         seeds                      // for the hashes of a fingerprint
-	unused        []spool.Extent             // the extents of released messages, which Run frees
+	accounts      list.List                      // of *Account: includes all that hold messages
+	places        map[*Account]*list.Element     // each account's element in accounts
+	parked        [classes]list.List             // of *ParkedMessage that are in memory, the oldest first
+	byFingerprint map[fingerprint]*ParkedMessage // the messages of ParkOnce
+	seeds         seeds                          // for the hashes of a fingerprint
+	unused        []spool.Extent                 // the extents of released messages, which Run frees
 }
 
 // NewPager makes a pager; Run does its work. The zero Config gives one that has no limits and need not run.
 func NewPager(cfg Config) *Pager {
 	p := &Pager{
 		pools: [classes]*memory.Pool{small: cfg.Pools.Small, large: cfg.Pools.Large}, spool: spool.New(cfg.Disk),
-		noDisk: cfg.Disk == nil, memoryAlarm: cfg.Short, log: cfg.Log, wake: make(chan struct{}, 1),
-		places: map[*Account]*list.Element{}, byFingerprint: map[fingerprint]*Parked{}, seeds: newSeeds(),
+		noDisk: cfg.Disk == nil, memoryAlarm: cfg.MemoryAlarm, log: cfg.Log, wake: make(chan struct{}, 1),
+		places: map[*Account]*list.Element{}, byFingerprint: map[fingerprint]*ParkedMessage{}, seeds: newSeeds(),
 	}
 	if p.log == nil {
 		p.log = slog.New(slog.DiscardHandler)
@@ -225,8 +225,8 @@ func (p *Pager) Reserve(ctx context.Context, bytes int64, who string) (release f
 	if err := p.pools[small].Take(ctx, 0, who); err != nil { // the bytes may turn out to be many small messages
 		return nil, err
 	}
-	return p.pools[large].Lease(ctx, bytes, who, ReadTerm)
+	return p.pools[large].Lease(ctx, bytes, who, ReservationTimeout)
 }
 
-// ReadTerm is how long reserved memory is kept while another node's answer is awaited.
-const ReadTerm = 5 * time.Second
+// ReservationTimeout is how long reserved memory is kept while another node's answer is awaited.
+const ReservationTimeout = 5 * time.Second

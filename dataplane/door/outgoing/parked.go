@@ -12,45 +12,45 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// This file has the two forms in which a node holds messages for its clients. A Shared message is in memory, and is charged to the memory
-// pool of its class, which is small or large by the size of the body. A Parked message may be moved by the Pager to the spool, a store on
+// This file has the two forms in which a node holds messages for its clients. A SharedMessage is in memory, and is charged to the memory
+// pool of its class, which is small or large by the size of the body. A ParkedMessage may be moved by the Pager to the spool, a store on
 // disk, and read back later.
 
-// Shared is a reference-counted message whose memory is charged once, however many connections hold it. A holder is the owner of one
+// SharedMessage is a reference-counted message whose memory is charged once, however many connections hold it. A holder is the owner of one
 // reference.
-type Shared struct {
+type SharedMessage struct {
 	Message message.Message
 	pager   *Pager
 	holders atomic.Int64
-	parked  *Parked // under the pager's lock
+	parked  *ParkedMessage // under the pager's lock
 }
 
 // Share charges a message to its memory pool. The caller is its first holder.
-func (p *Pager) Share(m message.Message) *Shared {
+func (p *Pager) Share(m message.Message) *SharedMessage {
 	p.pools[classOf(&m)].Add(sizeOf(&m))
 	return p.newShared(m)
 }
 
 // newShared wraps a message whose memory is counted in its pool already. The caller is its first holder.
-func (p *Pager) newShared(m message.Message) *Shared {
-	s := &Shared{Message: m, pager: p}
+func (p *Pager) newShared(m message.Message) *SharedMessage {
+	s := &SharedMessage{Message: m, pager: p}
 	s.holders.Store(1)
 	return s
 }
 
 // Retain adds a holder. Only a holder may call it.
-func (s *Shared) Retain() { s.holders.Add(1) }
+func (s *SharedMessage) Retain() { s.holders.Add(1) }
 
 // Release removes a holder. The last one gives the message's memory back to its pool.
-func (s *Shared) Release() {
+func (s *SharedMessage) Release() {
 	if s.holders.Add(-1) == 0 {
-		s.pager.pools[classOf(&s.Message)].Give(sizeOf(&s.Message))
+		s.pager.pools[classOf(&s.Message)].Release(sizeOf(&s.Message))
 	}
 }
 
-// Parked is a reference-counted message that waits for its client, and that the pager may move to the spool on disk meanwhile. Its fields
+// ParkedMessage is a reference-counted message that waits for its client, and that the pager may move to the spool on disk meanwhile. Its fields
 // are guarded by the pager's lock, or never change.
-type Parked struct {
+type ParkedMessage struct {
 	pager *Pager
 	head  message.Message // without properties and body
 	class int
@@ -58,17 +58,17 @@ type Parked struct {
 	key   fingerprint // zero unless ParkOnce has made it
 
 	holders int
-	shared  *Shared        // the copy in memory; nil if the message is only in the spool
+	shared  *SharedMessage // the copy in memory; nil if the message is only in the spool
 	place   *list.Element  // in Pager.parked
 	stored  []spool.Extent // the properties and the body in the spool; nil if never written
 }
 
 // Park registers a message that may have to wait for a long time. The caller is its first holder.
-func (p *Pager) Park(m message.Message) *Parked { return p.Share(m).Park() }
+func (p *Pager) Park(m message.Message) *ParkedMessage { return p.Share(m).Park() }
 
-// Park turns the caller's reference to s into a reference to a Parked message, which the pager may move to the spool. All callers that park
-// the same s get the same Parked.
-func (s *Shared) Park() *Parked {
+// Park turns the caller's reference to s into a reference to a ParkedMessage, which the pager may move to the spool. All callers that park
+// the same s get the same ParkedMessage.
+func (s *SharedMessage) Park() *ParkedMessage {
 	p := s.pager
 	p.mu.Lock()
 	k := s.parked
@@ -79,7 +79,7 @@ func (s *Shared) Park() *Parked {
 		return k
 	}
 	m := &s.Message
-	k = &Parked{pager: p, head: *m, class: classOf(m), size: sizeOf(m), holders: 1}
+	k = &ParkedMessage{pager: p, head: *m, class: classOf(m), size: sizeOf(m), holders: 1}
 	k.head.Properties, k.head.Body = nil, nil
 	// Without a copy, the names would keep alive the buffer in which the message arrived.
 	k.head.Exchange, k.head.RoutingKey = strings.Clone(m.Exchange), strings.Clone(m.RoutingKey)
@@ -90,7 +90,7 @@ func (s *Shared) Park() *Parked {
 
 // attachInMemory makes s the copy of k in memory, and puts k at the end of the pager's list. k takes over one hold on s. The caller holds
 // the pager's lock.
-func (k *Parked) attachInMemory(s *Shared) {
+func (k *ParkedMessage) attachInMemory(s *SharedMessage) {
 	k.shared, s.parked = s, k
 	k.place = k.pager.parked[k.class].PushBack(k)
 }
@@ -114,7 +114,7 @@ func (s seeds) sum(b []byte) [2]uint64 {
 }
 
 // ParkOnce is like Park, for a message that other clients may have read separately. Equal messages are stored only once.
-func (p *Pager) ParkOnce(m message.Message) *Parked {
+func (p *Pager) ParkOnce(m message.Message) *ParkedMessage {
 	key := fingerprint{m.Exchange, m.RoutingKey, m.Expiry, m.Persistent, p.seeds.sum(m.Properties), p.seeds.sum(m.Body)}
 	p.mu.Lock()
 	k := p.byFingerprint[key]
@@ -135,10 +135,10 @@ func (p *Pager) ParkOnce(m message.Message) *Parked {
 }
 
 // Bytes is the length of the message's properties and body.
-func (k *Parked) Bytes() int64 { return k.size - overhead }
+func (k *ParkedMessage) Bytes() int64 { return k.size - overhead }
 
 // Get returns the message if it is in memory, and otherwise nil. The caller becomes a holder of the result.
-func (k *Parked) Get() *Shared {
+func (k *ParkedMessage) Get() *SharedMessage {
 	k.pager.mu.Lock()
 	defer k.pager.mu.Unlock()
 	if k.shared != nil {
@@ -148,7 +148,7 @@ func (k *Parked) Get() *Shared {
 }
 
 // Load is Get, but waits for room and reads the spool if need be. It fails if ctx ends, or the disk has lost the message.
-func (k *Parked) Load(ctx context.Context, who string) (*Shared, error) {
+func (k *ParkedMessage) Load(ctx context.Context, who string) (*SharedMessage, error) {
 	if s := k.Get(); s != nil {
 		return s, nil
 	}
@@ -158,12 +158,12 @@ func (k *Parked) Load(ctx context.Context, who string) (*Shared, error) {
 		return nil, err
 	}
 	if s := k.Get(); s != nil { // another holder has loaded it meanwhile
-		pool.Give(k.size)
+		pool.Release(k.size)
 		return s, nil
 	}
 	m, err := k.read()
 	if err != nil {
-		pool.Give(k.size)
+		pool.Release(k.size)
 		return nil, err
 	}
 	s := p.newShared(m)
@@ -178,7 +178,7 @@ func (k *Parked) Load(ctx context.Context, who string) (*Shared, error) {
 
 // LoadPart reads a part of the body from the spool, once its pool has room: at least n bytes starting at from, or all the rest. The part is
 // rounded to whole pieces, and at is its position in the body. The result contains only a body. Get must have returned nil.
-func (k *Parked) LoadPart(ctx context.Context, from, n int64, who string) (s *Shared, at int64, err error) {
+func (k *ParkedMessage) LoadPart(ctx context.Context, from, n int64, who string) (s *SharedMessage, at int64, err error) {
 	p := k.pager
 	p.mu.Lock()
 	body := k.stored[1]
@@ -190,7 +190,7 @@ func (k *Parked) LoadPart(ctx context.Context, from, n int64, who string) (s *Sh
 	if err := pool.Take(ctx, size, who); err != nil {
 		return nil, 0, err
 	}
-	defer pool.Give(size) // this only reserved room for the read; Share charges the part anew
+	defer pool.Release(size) // this only reserved room for the read; Share charges the part anew
 	part, err := body.Read(int(first), make([]byte, size))
 	if err != nil {
 		return nil, 0, err
@@ -199,7 +199,7 @@ func (k *Parked) LoadPart(ctx context.Context, from, n int64, who string) (s *Sh
 }
 
 // read reads the whole message back from the spool, without counting its memory.
-func (k *Parked) read() (m message.Message, err error) {
+func (k *ParkedMessage) read() (m message.Message, err error) {
 	k.pager.mu.Lock()
 	stored := k.stored
 	k.pager.mu.Unlock()
@@ -213,7 +213,7 @@ func (k *Parked) read() (m message.Message, err error) {
 }
 
 // Retain adds a holder. Only a holder may call it.
-func (k *Parked) Retain() {
+func (k *ParkedMessage) Retain() {
 	k.pager.mu.Lock()
 	defer k.pager.mu.Unlock()
 	k.holders++
@@ -221,10 +221,10 @@ func (k *Parked) Retain() {
 
 // Release removes a holder. The last one frees the message's memory, and leaves its disk space for Pager.Run to free, so Release
 // never waits for the disk.
-func (k *Parked) Release() {
+func (k *ParkedMessage) Release() {
 	p := k.pager
 	p.mu.Lock()
-	var s *Shared
+	var s *SharedMessage
 	k.holders--
 	if k.holders == 0 {
 		s = k.detachInMemory()
@@ -244,7 +244,7 @@ func (k *Parked) Release() {
 
 // detachInMemory detaches k's copy in memory and returns it, or nil if there is none. The caller holds the pager's lock, and releases the
 // result.
-func (k *Parked) detachInMemory() *Shared {
+func (k *ParkedMessage) detachInMemory() *SharedMessage {
 	s := k.shared
 	if s != nil {
 		k.pager.parked[k.class].Remove(k.place)
@@ -262,7 +262,7 @@ func (p *Pager) pageOut(class int) bool {
 		p.mu.Unlock()
 		return false
 	}
-	k := oldest.Value.(*Parked)
+	k := oldest.Value.(*ParkedMessage)
 	k.holders++ // keeps k alive during the write, which is done without the lock
 	m, stored := &k.shared.Message, k.stored
 	p.mu.Unlock()

@@ -64,7 +64,7 @@ type conn struct {
 	prefetch     uint16
 	declared     map[string]*door.QueueDeclare // the /queue destinations that this connection has declared
 	transactions map[string]*transaction
-	uncommitted  door.Uncommitted
+	uncommitted  door.TxSize
 	last         struct { // caches the last parsed destination
 		text string
 		destination
@@ -190,7 +190,7 @@ func (c *conn) reportReadError(err error) error {
 			door.Errorf(door.FrameError, "the frame is larger than stomp.max_frame_size, %d bytes", c.cfg.MaxFrame)))
 	case errors.As(err, &timeout) && timeout.Timeout():
 		if c.timeout > 0 && !c.Closing() {
-			c.client.NoteSilence(c.timeout)
+			c.client.ReportMissedHeartbeats(c.timeout)
 		}
 		c.Fail(door.Errorf(door.ConnectionForced, "the client has sent no heart-beat for %v", c.timeout))
 	}

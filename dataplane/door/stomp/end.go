@@ -71,7 +71,7 @@ func (c *conn) end(failure *door.Error, last *frame) {
 	if canSendFrames {
 		c.stopWriter(last)
 	} else {
-		c.client.Cut()
+		c.client.Abort()
 	}
 	c.client.Cancel()
 }
@@ -82,7 +82,7 @@ func (c *conn) stopWriter(last *frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.linger == nil {
-		c.linger = time.AfterFunc(c.client.Limits().CloseTimeout, c.client.Cut)
+		c.linger = time.AfterFunc(c.client.Limits().CloseTimeout, c.client.Abort)
 		c.out.close(last)
 	}
 }
@@ -132,11 +132,11 @@ func (c *conn) closeChannel() {
 	}
 }
 
-// logRefusal logs the end of a connection that never got a channel. A connection that was cut in favour of another (CrowdedOut) gets no
+// logRefusal logs the end of a connection that never got a channel. A connection that was cut in favour of another (WasEvicted) gets no
 // warning, because the door has logged that already.
 func (c *conn) logRefusal(err error) {
 	level := slog.LevelWarn
-	if errors.Is(err, io.EOF) || c.client.CrowdedOut() { // probably a health check that only connects, every few seconds
+	if errors.Is(err, io.EOF) || c.client.WasEvicted() { // probably a health check that only connects, every few seconds
 		level = slog.LevelDebug
 	}
 	c.client.Log.Log(c.ctx, level, "handshake failed", "protocol", c.protocol(), "error", err)

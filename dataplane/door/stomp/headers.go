@@ -74,8 +74,8 @@ func propertiesOf(f *frame) (p property.List, err error) {
 }
 
 // publishOf builds the message of a SEND, and the claims that the door has to check.
-func publishOf(to destination, p property.List, body []byte) (door.Publish, door.Claims, error) {
-	var claims door.Claims
+func publishOf(to destination, p property.List, body []byte) (door.Publish, door.CheckedProperties, error) {
+	var claims door.CheckedProperties
 	if p.Present&property.UserID != 0 {
 		claims.UserID = []byte(p.UserID)
 	}

@@ -120,13 +120,13 @@ func (c *conn) authenticate(f *frame, vhost string) (source string, err error) {
 		cred.Username, source = strings.Clone(login), "stomp_headers"
 	case c.cfg.CertLogin && state != nil && len(state.PeerCertificates) > 0:
 		cred, source = door.Credentials{Mechanism: door.MechanismExternal}, "ssl"
-		cred.Username, err = c.client.Certified()
+		cred.Username, err = c.client.CertificateUser()
 	}
 	if err == nil {
 		err = c.client.LogIn(cred)
 	}
 	if err != nil {
-		c.client.Log.Warn("login refused", "user", bounds.LoginName(cred.Username), "mechanism", cred.Mechanism, "error", err)
+		c.client.Log.Warn("login refused", "user", bounds.ClipLoginName(cred.Username), "mechanism", cred.Mechanism, "error", err)
 		return "", softErrorf("Bad CONNECT", "Access refused for user '%.255s'", cred.Username)
 	}
 	return source, nil
@@ -157,7 +157,7 @@ func (c *conn) open(vhost string) error {
 	return nil
 }
 
-// front receives the callbacks of the broker's channel for a connection; see door.Front.
+// front receives the callbacks of the broker's channel for a connection; see door.ChannelFrontend.
 type front struct {
 	*outbox
 	conn *conn

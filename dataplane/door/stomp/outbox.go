@@ -344,7 +344,7 @@ func (o *outbox) takeSettled(tag string, delivery uint64) (tokens []door.Token) 
 	if h == nil {
 		return nil
 	}
-	var one [1]door.Unsettled
+	var one [1]door.UnsettledDelivery
 	settled, _ := h.Take(delivery, h.cumulative, one[:0])
 	for _, d := range settled {
 		tokens = append(tokens, d.Token)
@@ -371,12 +371,12 @@ func (o *outbox) checkSettlements(settlements []settlement) error {
 	return nil
 }
 
-// Waiting implements door.Front.
-func (o *outbox) Waiting(now time.Time) (ages door.Ages) {
+// UnsettledAges implements door.ChannelFrontend.
+func (o *outbox) UnsettledAges(now time.Time) (ages door.Ages) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for h := range o.unackedSets {
-		ages = h.Look(now, ages)
+		ages = h.CollectAges(now, ages)
 	}
 	return ages
 }
@@ -388,7 +388,7 @@ func (o *outbox) updateStats(change func(*info.Channel)) {
 	change(&o.stats)
 }
 
-// Describe implements door.Front.
+// Describe implements door.ChannelFrontend.
 func (o *outbox) Describe() info.Channel {
 	o.mu.Lock()
 	defer o.mu.Unlock()

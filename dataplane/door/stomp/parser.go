@@ -194,7 +194,7 @@ func (p *parser) readUntilNUL(most int64, keep bool) (body []byte, err error) {
 		}
 		// A body that is complete in the read buffer is simply copied. Any other is collected in unfinished, whose memory is accounted for.
 		if keep && end < 0 && unfinished == nil {
-			unfinished = p.bodies.Begin(incoming.Unknown)
+			unfinished = p.bodies.Begin(incoming.UnknownSize)
 		}
 		if unfinished != nil {
 			if err = unfinished.Append(part); err == nil && end >= 0 {

@@ -31,7 +31,7 @@ func parseAll(in io.Reader, maxFrame int64) (frames []frame, claimed int64, err 
 	pool := memory.NewPool(math.MaxInt32)
 	watched := readerFunc(func(b []byte) (int, error) { claimed = max(claimed, pool.Used()-bodyOverhead); return in.Read(b) })
 	p := parser{in: bufio.NewReaderSize(watched, 16), maxFrame: maxFrame, maxBody: maxFrame}
-	p.bodies = incoming.New(incoming.Config{Pool: pool, Largest: maxFrame}).Open(context.Background(), nil)
+	p.bodies = incoming.New(incoming.Config{Pool: pool, MaxMessageSize: maxFrame}).Open(context.Background(), nil)
 	for {
 		var f frame
 		if err = p.readHead(&f); err == nil {

@@ -109,7 +109,7 @@ func (c *conn) send(f *frame) error {
 
 // outboundMessage is a message on its way to the broker.
 type outboundMessage struct {
-	door.Accepted
+	door.AcceptedMessage
 	unconfirmed
 }
 
@@ -140,7 +140,7 @@ func (c *conn) offer(m *outboundMessage) error {
 	if err := c.await((*outbox).mayPublish, nil); err != nil {
 		return err
 	}
-	wait, err := c.channel.Publish(&m.Accepted, c.out.expect(m.unconfirmed))
+	wait, err := c.channel.Publish(&m.AcceptedMessage, c.out.expect(m.unconfirmed))
 	if err != nil || wait == nil {
 		return err
 	}

@@ -10,9 +10,9 @@ import (
 // transaction keeps messages and acknowledgements until its COMMIT. As in RabbitMQ, the commit is atomic for each
 // message, not for all together.
 type transaction struct {
-	messages    door.Postponed // each has as notes its destination, and its receipt if one is wanted
+	messages    door.TxBuffer // each has as notes its destination, and its receipt if one is wanted
 	settlements []settlement
-	size        door.Uncommitted
+	size        door.TxSize
 	refused     int // frames that got an ERROR
 }
 
@@ -50,7 +50,7 @@ func (c *conn) begin(f *frame) error {
 	if c.transactions == nil {
 		c.transactions = map[string]*transaction{}
 	}
-	tx := &transaction{messages: c.channel.Postpone()}
+	tx := &transaction{messages: c.channel.NewTxBuffer()}
 	c.transactions[strings.Clone(name)] = tx
 	return c.addTxEntry(tx, len(name))
 }
@@ -64,7 +64,7 @@ func (c *conn) addTxEntry(tx *transaction, bytes int) error {
 
 // postponeSend checks a message, and keeps it for the commit.
 func (c *conn) postponeSend(tx *transaction, m outboundMessage) error {
-	if err := c.channel.Check(&m.Accepted); err != nil {
+	if err := c.channel.Check(&m.AcceptedMessage); err != nil {
 		return err
 	}
 	if err := c.addTxEntry(tx, m.Size()+len(m.destination)); err != nil {
@@ -75,7 +75,7 @@ func (c *conn) postponeSend(tx *transaction, m outboundMessage) error {
 		notes = append(notes, m.receipt.id)
 	}
 	c.out.updateStats(func(stats *info.Channel) { stats.Uncommitted++ })
-	return tx.messages.Add(m.Accepted, notes...)
+	return tx.messages.Add(m.AcceptedMessage, notes...)
 }
 
 func (c *conn) postponeSettlement(tx *transaction, s settlement) error {
@@ -136,7 +136,7 @@ func (c *conn) commit(f *frame) error {
 		return err
 	}
 	var result outcome // counts the commit's unconfirmed (open) and refused messages
-	err = tx.messages.Commit(func(a door.Accepted, notes []string) error {
+	err = tx.messages.Commit(func(a door.AcceptedMessage, notes []string) error {
 		m := outboundMessage{a, unconfirmed{destination: notes[0], commit: &result}}
 		if len(notes) > 1 {
 			m.receipt = receipt{notes[1], true}

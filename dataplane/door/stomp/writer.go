@@ -43,7 +43,7 @@ func (c *conn) write() {
 		}
 	}
 	if w.buf.Err() != nil || c.client.Socket.CloseWrite() != nil {
-		c.client.Cut()
+		c.client.Abort()
 		c.client.Cancel()
 	}
 }

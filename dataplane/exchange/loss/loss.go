@@ -55,10 +55,10 @@ func (l Limits) excess(of Amount) (least, most Amount) {
 // Queue describes a queue for a prediction.
 type Queue struct {
 	Limits
-	// Refuses is set if the full queue refuses new messages. Otherwise it drops or dead-letters old ones to make room.
-	Refuses bool
-	// Holds is the amount that counts against the limits before the operation.
-	Holds Amount
+	// RejectsPublish is set if the full queue refuses new messages. Otherwise it drops or dead-letters old ones to make room.
+	RejectsPublish bool
+	// Current is the amount that counts against the limits before the operation.
+	Current Amount
 	// Expires is set if all arriving messages expire in the queue, within the period that the tool considers.
 	Expires bool
 	// DeadLetters is where dead letters are published, or nil without a dead letter exchange. With KeepsLetters, a dead letter waits until
@@ -91,12 +91,12 @@ type Topology struct {
 	Reach func(Address) map[string]bool
 }
 
-// Arrival is an operation's effect on one queue: messages are published or requeued to it or, if Dying is set, are dead-lettered from it. A
+// Arrival is an operation's effect on one queue: messages are published or requeued to it or, if DeadLettered is set, are dead-lettered from it. A
 // publish that the queue refuses is no loss, because the publisher still has the message.
 type Arrival struct {
 	Queue Name
 	Amount
-	Dying bool
+	DeadLettered bool
 }
 
 // Cause is the reason why messages are lost at a queue.
@@ -104,7 +104,7 @@ type Cause uint8
 
 // The causes. Expired and Overflow are losses only if no queue receives the dead letters.
 const (
-	Expired  Cause = iota // the messages expire, or are those of a Dying arrival
+	Expired  Cause = iota // the messages expire, or are those of a DeadLettered arrival
 	Overflow              // the queue is too long
 	Refused               // the full queue refuses the dead letters of another
 )
@@ -121,16 +121,16 @@ type Loss struct {
 	ByRouting bool
 }
 
-// Visit is the most that a queue receives from other queues. From is the first queue that passed messages to it.
-type Visit struct {
+// Inflow is the most that a queue receives from other queues. From is the first queue that passed messages to it.
+type Inflow struct {
 	Queue, From Name
 	Amount
 }
 
-// Outcome is the result of a prediction. In Visits, a queue comes after its From.
+// Outcome is the result of a prediction. In Inflows, a queue comes after its From.
 type Outcome struct {
-	Losses []Loss
-	Visits []*Visit
+	Losses  []Loss
+	Inflows []*Inflow
 }
 
 // Risks returns the losses for which a tool refuses the operation. It omits those with ByRouting, which nearly every dead letter exchange

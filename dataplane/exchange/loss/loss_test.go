@@ -45,7 +45,7 @@ func parse(t *testing.T, text string) (Topology, []Arrival) {
 				case "bytes":
 					q.MaxBytes = number(value)
 				case "holds":
-					q.Holds = Amount{*number(value), 10 * *number(value)}
+					q.Current = Amount{*number(value), 10 * *number(value)}
 				case "dlx":
 					q.DeadLetters = &Address{Exchange: x, Key: routingKey, HasKey: hasKey}
 				case "shovel":
@@ -53,7 +53,7 @@ func parse(t *testing.T, text string) (Topology, []Arrival) {
 				case "keyed":
 					q.Keys = []string{from}
 				}
-				q.Refuses, q.Expires, q.KeepsLetters = q.Refuses || key == "refuses", q.Expires || key == "expires", q.KeepsLetters || key == "keeps"
+				q.RejectsPublish, q.Expires, q.KeepsLetters = q.RejectsPublish || key == "refuses", q.Expires || key == "expires", q.KeepsLetters || key == "keeps"
 			}
 		}
 		if err != nil {
@@ -135,7 +135,7 @@ func TestVisits(t *testing.T) {
 	} {
 		topology, arrivals := parse(t, c.given)
 		var got int64
-		for _, v := range topology.Predict(arrivals...).Visits {
+		for _, v := range topology.Predict(arrivals...).Inflows {
 			if v.Queue.Name == c.queue {
 				got = v.Messages
 			}
@@ -157,7 +157,7 @@ func TestRetryLoopsOnSharedExchangesCostLittle(t *testing.T) {
 	var outcome Outcome
 	// Each search for a cycle allocates, so this number measures the searches without a clock.
 	allocations := testing.AllocsPerRun(1, func() { outcome = topology.Predict(arrivals...) })
-	if len(outcome.Visits) != 2*pairs || allocations > 480*pairs {
-		t.Errorf("%d queues were reached with %.0f allocations", len(outcome.Visits), allocations)
+	if len(outcome.Inflows) != 2*pairs || allocations > 480*pairs {
+		t.Errorf("%d queues were reached with %.0f allocations", len(outcome.Inflows), allocations)
 	}
 }

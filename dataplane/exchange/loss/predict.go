@@ -25,7 +25,7 @@ type simulatedQueue struct {
 	*Queue
 	name        Name
 	least, most Amount // bounds of the queue's initial content plus all that it has received
-	visit       *Visit
+	visit       *Inflow
 	feeds       map[*simulatedQueue]bool
 }
 
@@ -48,7 +48,7 @@ func (t Topology) Predict(arrivals ...Arrival) Outcome {
 		p.origin, p.paths = a.Queue, map[*simulatedQueue]int{}
 		switch s, f := p.simulatedQueue(a.Queue), (flow{least: a.Amount, most: a.Amount}); {
 		case s == nil:
-		case a.Dying: // the messages are in the queue already, and expire
+		case a.DeadLettered: // the messages are in the queue already, and expire
 			p.followDeadLetters(s, f, Expired)
 		default:
 			p.arrive(s, f, false)
@@ -65,7 +65,7 @@ func (p *prediction) simulatedQueue(name Name) *simulatedQueue {
 	if _, known := p.simulatedQueues[name]; !known {
 		p.simulatedQueues[name] = nil
 		if q := p.Queue(name); q != nil {
-			p.simulatedQueues[name] = &simulatedQueue{Queue: q, name: name, least: q.Holds, most: q.Holds, feeds: map[*simulatedQueue]bool{}}
+			p.simulatedQueues[name] = &simulatedQueue{Queue: q, name: name, least: q.Current, most: q.Current, feeds: map[*simulatedQueue]bool{}}
 		}
 	}
 	return p.simulatedQueues[name]
@@ -91,7 +91,7 @@ func (p *prediction) arrive(s *simulatedQueue, f flow, refusalLoses bool) {
 	if most.Messages < Unbounded/2 { // an amount that stands for Unbounded is not reduced
 		over.most.Messages -= mostBefore.Messages
 	}
-	if s.Refuses && over.most.Messages > 0 {
+	if s.RejectsPublish && over.most.Messages > 0 {
 		// The queue refuses at most the arriving messages, and none of them is sure to be taken.
 		over.most.Messages, f.least = min(over.most.Messages, f.most.Messages), Amount{}
 		if refusalLoses {
@@ -107,7 +107,7 @@ func (p *prediction) arrive(s *simulatedQueue, f flow, refusalLoses bool) {
 	}
 	if s.Expires {
 		p.followDeadLetters(s, f, Expired)
-	} else if !s.Refuses {
+	} else if !s.RejectsPublish {
 		p.followDeadLetters(s, over, Overflow)
 	}
 }
@@ -148,8 +148,8 @@ func (p *prediction) followDeadLetters(s *simulatedQueue, f flow, cause Cause) {
 func (p *prediction) forward(from, to *simulatedQueue, f flow, refusalLoses bool) {
 	from.feeds[to] = true
 	if to.visit == nil {
-		to.visit = &Visit{Queue: to.name, From: from.name}
-		p.Visits = append(p.Visits, to.visit)
+		to.visit = &Inflow{Queue: to.name, From: from.name}
+		p.Inflows = append(p.Inflows, to.visit)
 	}
 	p.paths[to]++
 	if p.paths[to] > maxPaths {

@@ -66,7 +66,7 @@ type Actor struct {
 	warm  bool // the grown buffers are kept, and count against maxWarm
 	quiet int  // times gone idle since the last burst
 
-	busyUntil atomic.Int64 // by Host.age
+	busyUntil atomic.Int64 // by Host.uptime
 	waiting   atomic.Bool  // the actor waits in workers.line
 	listed    atomic.Bool  // the actor is in audience.busy
 
@@ -124,9 +124,9 @@ func (a *Actor) PostAlways(ev any) error { return a.post(event{kind: evPosted, e
 // busyFor is for how long an actor counts as busy.
 const busyFor = 10 * time.Second
 
-// Busy says that clients use the actor: for the next ten seconds its events do not wait for those of idle actors. Call it from any
+// MarkBusy says that clients use the actor: for the next ten seconds its events do not wait for those of idle actors. Call it from any
 // goroutine, before posting. Bulk messages of the actor's ring make it busy, too.
-func (a *Actor) Busy() {
+func (a *Actor) MarkBusy() {
 	a.busyUntil.Store(a.host.age() + int64(busyFor))
 	if !a.listed.Load() {
 		a.host.audience.list(a)
@@ -390,7 +390,7 @@ func (a *Actor) carryOutOutputs(outputs func(*gm.Group) []gm.Output) bool {
 		}
 	}
 	if bulk {
-		a.Busy()
+		a.MarkBusy()
 	}
 	return seen
 }

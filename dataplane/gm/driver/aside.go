@@ -22,11 +22,11 @@ type asideFrame struct {
 // keep buffers a frame. It returns the links of all frames that had to be dropped, which may include this one. The caller notes those
 // links, because a group that joins later must reset them.
 func (a *asideFrames) keep(group uint64, from link.PeerID, frame []byte, cfg Config) (evicted []link.PeerID) {
-	if len(frame) > cfg.AsideBytes || len(a.groups[group]) >= asidePerGroup {
+	if len(frame) > cfg.EarlyBytes || len(a.groups[group]) >= asidePerGroup {
 		evicted = append(a.evict(group), from)
 		return evicted
 	}
-	for a.count >= cfg.AsideFrames || a.bytes+len(frame) > cfg.AsideBytes {
+	for a.count >= cfg.EarlyFrames || a.bytes+len(frame) > cfg.EarlyBytes {
 		evicted = append(evicted, a.evict(a.order[0])...)
 	}
 	if a.groups == nil {

@@ -3,7 +3,7 @@
 //
 // A [Host] owns the groups of a node and connects them to its link.Transport. Each queue is an [Actor]: a mailbox and a [Handler]. Posting
 // to an idle actor gives it a worker, which empties the mailbox in batches, so an idle actor has no goroutine and no timer (I8). When many
-// actors wake at once, the [Actor.Busy] ones go first. An event for all actors ([Host.Announce], a change of a link) is stored only once.
+// actors wake at once, the [Actor.MarkBusy] ones go first. An event for all actors ([Host.Announce], a change of a link) is stored only once.
 // An actor handles its events one at a time: those that its user posts, and those of the ring once [Host.Join] has made it a [Member] of a
 // group.
 //
@@ -37,8 +37,8 @@
 // share of the send buffer is full. That group's messages then stay in its log until there is room (gm.Group.Room). The link's readers
 // never wait for an actor. They post to its mailbox, and if that is full because a handler hangs, only that group's link is reset.
 //
-// Frames for a group that is not hosted yet, because this node's metadata lag, are buffered until Join, within [Config.AsideFrames] and
-// [Config.AsideBytes]. They are dropped when their link goes down (R5). If some had to be dropped for lack of space, Join resets that
+// Frames for a group that is not hosted yet, because this node's metadata lag, are buffered until Join, within [Config.EarlyFrames] and
+// [Config.EarlyBytes]. They are dropped when their link goes down (R5). If some had to be dropped for lack of space, Join resets that
 // group's link, and R7's Resume recovers the lost messages. Join also resets the links of a group that had a member here before, because
 // frames that were on their way to that member, perhaps including a Resume, were dropped with it. So gm.Group.Leftover is not needed.
 package driver

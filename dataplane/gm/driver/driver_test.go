@@ -167,7 +167,7 @@ func TestDeadMember(t *testing.T) {
 // One node learns late that it is in the group: what its neighbours sent meanwhile is kept, and nothing hangs; also if it
 // could not be kept.
 func TestFramesBeforeTheGroupIsHosted(t *testing.T) {
-	for name, cfg := range map[string]Config{"kept": {}, "dropped": {AsideFrames: 1, AsideBytes: 1}} {
+	for name, cfg := range map[string]Config{"kept": {}, "dropped": {EarlyFrames: 1, EarlyBytes: 1}} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 3, cfg, nil)
 			early := c.join(t, 7, 0, 1)
@@ -186,7 +186,7 @@ func TestFramesBeforeTheGroupIsHosted(t *testing.T) {
 			late.post(v)
 			late.joined.wait(t, "the late member", 1)
 			early[0].persisted.wait(t, "stability with the late member", 1)
-			if s := c.nodes[2].Stats(); s.AsideFrames != 0 || s.AsideBytes != 0 {
+			if s := c.nodes[2].Stats(); s.EarlyFrames != 0 || s.EarlyBytes != 0 {
 				t.Errorf("left aside: %v", s)
 			}
 		})

@@ -7,7 +7,7 @@ import (
 )
 
 func TestForgottenGroupLeavesNothing(t *testing.T) {
-	h := &Host{cfg: Config{AsideFrames: 8, AsideBytes: 64}}
+	h := &Host{cfg: Config{EarlyFrames: 8, EarlyBytes: 64}}
 	const group = 7
 	frame := []byte{group, 'x'}
 	h.noteLeft(group)

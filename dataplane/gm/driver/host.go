@@ -48,9 +48,9 @@ type Config struct {
 	// MailboxBytes limits the ring frames that wait in one actor. Default 640 MiB, above what credit allows (R10): a group's
 	// window and the largest message.
 	MailboxBytes int
-	// AsideFrames and AsideBytes limit the buffered frames of all groups that are not hosted yet. The defaults are 262144 frames and 32
+	// EarlyFrames and EarlyBytes limit the buffered frames of all groups that are not hosted yet. The defaults are 262144 frames and 32
 	// MiB, because a node may lag behind the others by one import of as many queues as a cluster holds.
-	AsideFrames, AsideBytes int
+	EarlyFrames, EarlyBytes int
 	// Log, default slog.Default.
 	Log *slog.Logger
 }
@@ -60,7 +60,7 @@ const maxLeft = 1 << 18
 
 func (c Config) withDefaults() Config {
 	for v, def := range map[*int]int{
-		&c.MailboxEvents: 65536, &c.MailboxBytes: 640 << 20, &c.AsideFrames: 1 << 18, &c.AsideBytes: 32 << 20,
+		&c.MailboxEvents: 65536, &c.MailboxBytes: 640 << 20, &c.EarlyFrames: 1 << 18, &c.EarlyBytes: 32 << 20,
 	} {
 		if *v <= 0 {
 			*v = def
@@ -358,8 +358,8 @@ func (h *Host) malformedReset(from link.PeerID) {
 // Stats counts what a Host holds.
 type Stats struct {
 	Groups      int
-	AsideFrames int
-	AsideBytes  int
+	EarlyFrames int
+	EarlyBytes  int
 	Overflows   uint64 // times that a group's link was given up because its mailbox was full
 }
 
@@ -372,5 +372,5 @@ func (h *Host) Stats() Stats {
 
 // String is for logs.
 func (s Stats) String() string {
-	return fmt.Sprintf("groups=%d aside=%d/%dB overflows=%d", s.Groups, s.AsideFrames, s.AsideBytes, s.Overflows)
+	return fmt.Sprintf("groups=%d aside=%d/%dB overflows=%d", s.Groups, s.EarlyFrames, s.EarlyBytes, s.Overflows)
 }

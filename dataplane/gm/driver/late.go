@@ -8,7 +8,7 @@ import (
 )
 
 // lateness is how long a lazy frame, which is not urgent (gm.Output.Lazy), may wait to leave together with another frame of its ring.
-const lateness = link.Lateness
+const lateness = link.MaxFlushDelay
 
 // maxLazy is how many lazy frames of a member may wait for one node.
 const maxLazy = 64

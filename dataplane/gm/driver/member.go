@@ -98,15 +98,15 @@ func (m *Member) Broadcast(class gm.Class, payload []byte) (uint64, error) {
 // Full says whether the window has no room for bulk now (gm.Group.Full).
 func (m *Member) Full() bool { return !m.left && m.group.Full() }
 
-// Lazy marks this member's newest message as not urgent (gm.Group.Lazy).
-func (m *Member) Lazy(number uint64) {
+// MarkLazy marks this member's newest message as not urgent (gm.Group.Lazy).
+func (m *Member) MarkLazy(number uint64) {
 	if !m.left {
 		m.group.Lazy(number)
 	}
 }
 
-// Awaited says that sender waits for the receipt of its message number, durable or not (gm.Group.Awaited).
-func (m *Member) Awaited(sender gm.Member, number uint64) {
+// MarkAwaited says that sender waits for the receipt of its message number, durable or not (gm.Group.Awaited).
+func (m *Member) MarkAwaited(sender gm.Member, number uint64) {
 	if !m.left {
 		m.group.Awaited(sender, number)
 	}

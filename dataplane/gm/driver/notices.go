@@ -10,7 +10,7 @@ import (
 
 const (
 	// manyActors is the number of actors at which a notice wakes only the busy ones at once. An actor is busy while clients use it
-	// (Actor.Busy).
+	// (Actor.MarkBusy).
 	manyActors = 2000
 	// headStart is how long the actors that are not busy are then delayed. It is about the time that the failover of a busy queue takes.
 	headStart = 400 * time.Millisecond

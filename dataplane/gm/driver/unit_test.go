@@ -90,23 +90,23 @@ func TestFullLinkHoldsMessagesBack(t *testing.T) {
 }
 
 func TestAsideIsBoundedAndEndsWithItsLink(t *testing.T) {
-	h, _ := fakeHost(t, Config{AsideFrames: 100, AsideBytes: 1000})
+	h, _ := fakeHost(t, Config{EarlyFrames: 100, EarlyBytes: 1000})
 	for g := range uint64(120) {
 		for range 3 {
 			h.onRingFrame(peerB, []byte{byte(g), 1, 2, 3, 4, 5, 6, 7, 8, 9, 10})
 		}
-		if s := h.Stats(); s.AsideFrames > 100 || s.AsideBytes > 1000 {
+		if s := h.Stats(); s.EarlyFrames > 100 || s.EarlyBytes > 1000 {
 			t.Fatalf("over the limits: %v", s)
 		}
 	}
-	if s := h.Stats(); s.AsideFrames < 90 || !h.nodes["b"].evicted {
+	if s := h.Stats(); s.EarlyFrames < 90 || !h.nodes["b"].evicted {
 		t.Errorf("%v, evicted %v", s, h.nodes["b"].evicted)
 	}
 	if len(h.aside.groups[119]) != 3 || len(h.aside.groups[0]) != 0 {
 		t.Error("not the oldest group's frames were dropped")
 	}
 	h.LinkDown(peerB, link.Cause{})
-	if s := h.Stats(); s.AsideFrames != 0 || s.AsideBytes != 0 || len(h.aside.order) != 0 {
+	if s := h.Stats(); s.EarlyFrames != 0 || s.EarlyBytes != 0 || len(h.aside.order) != 0 {
 		t.Errorf("outlived their link: %v", s)
 	}
 }

@@ -39,16 +39,16 @@ func TestBusyActorsGoFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, _ := fakeHost(t, Config{})
 		once, busy, waiting := h.NewActor(calls{}), h.NewActor(calls{}), h.NewActor(calls{})
-		once.Busy()
+		once.MarkBusy()
 		time.Sleep(busyFor)
-		busy.Busy()
+		busy.MarkBusy()
 		wake(t, h, 1000, func() { time.Sleep(time.Millisecond) })
 		if d := turn(t, busy); d > 0 {
 			t.Errorf("a busy actor waited for %v", d)
 		}
 		var runs atomic.Int32
 		_ = waiting.Post(func() { runs.Add(1) })
-		waiting.Busy()
+		waiting.MarkBusy()
 		synctest.Wait()
 		if runs.Load() != 1 {
 			t.Error("an actor that became busy stayed in the line")
@@ -113,7 +113,7 @@ func TestAnnouncementsReachBusyActorsFirstAndKeepTheirOrder(t *testing.T) {
 		busy, atBusy := listen()
 		posted, atPosted := listen()
 		_, atIdle := listen()
-		busy.Busy()
+		busy.MarkBusy()
 		h.Announce("first")
 		_ = posted.Post("second")
 		h.Announce("third")

@@ -4,8 +4,8 @@
 // queue that had nothing to send for a round goes first, so that its few frames do not wait for the backlog of others. Large
 // frames leave in pieces, between which other queues have their turns.
 //
-// A [Pace] measures how fast the link carries data and derives how much to write at a time: little on a slow link, so that
-// urgent frames never wait long behind what the kernel already has. A [Flight] does the same for the buffers of the network.
+// A [WriteSizer] measures how fast the link carries data and derives how much to write at a time: little on a slow link, so that
+// urgent frames never wait long behind what the kernel already has. An [InFlightLimiter] does the same for the buffers of the network.
 //
 // The package is deterministic: no I/O, goroutine, lock or clock.
 package fair

@@ -13,7 +13,7 @@ const (
 )
 
 // leastFlight lets two of the smallest writes be in flight.
-const leastFlight = 2 * LeastWrite
+const leastFlight = 2 * MinWrite
 
 // TCPStats is what the kernel knows of a connection.
 type TCPStats struct {
@@ -28,16 +28,16 @@ type TCPStats struct {
 	PacingRate uint64
 }
 
-// PacedTooSlowly reports whether TCP's own pacing would take more than twice the time that a Flight allows to send the bytes that wait.
+// PacedTooSlowly reports whether TCP's own pacing would take more than twice the time that an InFlightLimiter allows to send the bytes that wait.
 func (s TCPStats) PacedTooSlowly() bool {
 	seconds := float64(2*(flightTime+2*s.RoundTrip)) / 1e9
 	return s.PacingRate > 0 && float64(s.Unacknowledged) > float64(s.PacingRate)*seconds
 }
 
-// Flight limits the bytes in flight to what the link carries in flightTime. TCP alone fills every buffer of a slow link, and heartbeats
+// InFlightLimiter limits the bytes in flight to what the link carries in flightTime. TCP alone fills every buffer of a slow link, and heartbeats
 // would wait there for seconds. The limit grows with the bytes that arrive, and shrinks only when bytes arrive late. The zero value has the
 // lowest limit.
-type Flight struct {
+type InFlightLimiter struct {
 	limit, least     int64
 	written, arrived int64
 	// The present period of measurement began at this time and with these counts.
@@ -51,13 +51,13 @@ type Flight struct {
 }
 
 // Wrote counts bytes that the kernel has taken.
-func (f *Flight) Wrote(bytes int) { f.written += int64(bytes) }
+func (f *InFlightLimiter) Wrote(bytes int) { f.written += int64(bytes) }
 
 // Arrived is how many bytes have reached the other computer, as of the last sample.
-func (f *Flight) Arrived() int64 { return f.arrived }
+func (f *InFlightLimiter) Arrived() int64 { return f.arrived }
 
 // allowed is how many bytes may be in flight.
-func (f *Flight) allowed() int64 {
+func (f *InFlightLimiter) allowed() int64 {
 	limit := f.limit
 	if f.share > 0 {
 		limit = int64(float64(limit) * f.share)
@@ -66,15 +66,15 @@ func (f *Flight) allowed() int64 {
 }
 
 // Full reports whether so many bytes were in flight at the last sample, or were written since, that only urgent frames may be written.
-func (f *Flight) Full() bool { return f.written-f.arrived >= f.allowed() }
+func (f *InFlightLimiter) Full() bool { return f.written-f.arrived >= f.allowed() }
 
-// Due reports whether Observe must be called before the next write: the link seems full, or the period of measurement may be over.
-func (f *Flight) Due(now int64) bool { return f.Full() || now-f.began >= flightTime }
+// RetryTime reports whether Observe must be called before the next write: the link seems full, or the period of measurement may be over.
+func (f *InFlightLimiter) RetryTime(now int64) bool { return f.Full() || now-f.began >= flightTime }
 
-// Write is the most to write at a time, a power of two.
-func (f *Flight) Write() int {
-	write := LeastWrite
-	for write < MostWrite && int64(write)*4 <= f.allowed() {
+// WriteSize is the most to write at a time, a power of two.
+func (f *InFlightLimiter) WriteSize() int {
+	write := MinWrite
+	for write < MaxWrite && int64(write)*4 <= f.allowed() {
 		write *= 2
 	}
 	return write
@@ -83,7 +83,7 @@ func (f *Flight) Write() int {
 // Observe takes the kernel's figures at the time now, in nanoseconds. Within a period of measurement, the limit only grows, to the bytes that have
 // arrived in it. At the end of a period, the limit becomes what the link has carried, if that is more, or if bytes from before the period are still
 // in flight.
-func (f *Flight) Observe(now int64, s TCPStats) {
+func (f *InFlightLimiter) Observe(now int64, s TCPStats) {
 	f.least = 2 * int64(s.Segment) // the other computer delays its acknowledgement of a single packet
 	f.arrived = max(f.arrived, f.written-int64(s.Unacknowledged))
 	f.noteLosses(now, s)
@@ -102,7 +102,7 @@ func (f *Flight) Observe(now int64, s TCPStats) {
 
 // noteLosses sets the share of the limit that may be in flight. Only the allowance for waiting in buffers is reduced, not the bytes that a
 // long round trip needs.
-func (f *Flight) noteLosses(now int64, s TCPStats) {
+func (f *InFlightLimiter) noteLosses(now int64, s TCPStats) {
 	packets, lost := int32(s.Packets-f.packetsThen), int32(s.Lost-f.lostThen)
 	begins := lost >= lossyPackets && float64(lost) >= lossyShare*float64(packets)
 	continues := now < f.lossyUntil && s.Lost != f.lost

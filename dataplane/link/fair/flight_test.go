@@ -4,7 +4,7 @@ import "testing"
 
 // wire carries rate bytes in a millisecond, has a buffer without end, and acknowledges after roundTrip milliseconds.
 type wire struct {
-	Flight
+	InFlightLimiter
 	rate, roundTrip int
 	buffered        int
 	carried         []int // in each millisecond
@@ -21,15 +21,15 @@ func (w *wire) flood(milliseconds int) (used float64, wait int) {
 		if now > w.roundTrip {
 			w.unacknowledged -= w.carried[now-w.roundTrip-1]
 		}
-		if w.Due(int64(now) * 1e6) {
+		if w.RetryTime(int64(now) * 1e6) {
 			w.Observe(int64(now)*1e6, TCPStats{
 				Unacknowledged: w.unacknowledged, RoundTrip: int64(w.roundTrip) * 1e6, Segment: 1400, Packets: uint32(w.packets), Lost: uint32(w.lost),
 			})
 		}
 		for !w.Full() {
-			w.buffered += w.Write()
-			w.unacknowledged += w.Write()
-			w.Wrote(w.Write())
+			w.buffered += w.WriteSize()
+			w.unacknowledged += w.WriteSize()
+			w.Wrote(w.WriteSize())
 		}
 		wait = max(wait, w.buffered/w.rate)
 		sent := min(w.buffered, w.rate)
@@ -72,8 +72,8 @@ func TestFlightKeepsItsLimitWhileTheLinkIsIdle(t *testing.T) {
 		w.Observe(now, TCPStats{})
 	}
 	w.Wrote(10 << 20)
-	if w.Full() || w.Write() != MostWrite {
-		t.Errorf("a large message waits, or leaves in writes of %d bytes", w.Write())
+	if w.Full() || w.WriteSize() != MaxWrite {
+		t.Errorf("a large message waits, or leaves in writes of %d bytes", w.WriteSize())
 	}
 }
 

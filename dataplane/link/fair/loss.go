@@ -11,8 +11,8 @@ const (
 // busyBytes is how many bytes a sample must have carried for its losses to be explained by a rate limit.
 const busyBytes = 50_000
 
-// Loss follows how many packets a connection loses. The zero value has seen none.
-type Loss struct {
+// LossTracker follows how many packets a connection loses. The zero value has seen none.
+type LossTracker struct {
 	last    TCPStats
 	samples [lossSamples]struct {
 		packets, lost int32
@@ -23,7 +23,7 @@ type Loss struct {
 
 // Observe takes a sample, and is called about twice a second. It ignores a sample in which nothing has arrived, because such a link is
 // silent and not lossy.
-func (l *Loss) Observe(s TCPStats) {
+func (l *LossTracker) Observe(s TCPStats) {
 	if s.Arrived == l.last.Arrived {
 		return
 	}
@@ -35,16 +35,16 @@ func (l *Loss) Observe(s TCPStats) {
 }
 
 // Reconnect says that the next samples come from a new connection on the same route, whose counters begin at zero.
-func (l *Loss) Reconnect() { l.last = TCPStats{} }
+func (l *LossTracker) Reconnect() { l.last = TCPStats{} }
 
-// Lossy says whether TCP spends much of its time waiting to send packets again.
-func (l *Loss) Lossy() bool { return l.hasLossesIn(lossySamples) }
+// IsLossy says whether TCP spends much of its time waiting to send packets again.
+func (l *LossTracker) IsLossy() bool { return l.hasLossesIn(lossySamples) }
 
-// Doubtful reports the first sign of a lossy link: the share of lost packets is reached, if only with losses in a single sample.
-func (l *Loss) Doubtful() bool { return l.hasLossesIn(1) }
+// MayBeLossy reports the first sign of a lossy link: the share of lost packets is reached, if only with losses in a single sample.
+func (l *LossTracker) MayBeLossy() bool { return l.hasLossesIn(1) }
 
 // Busy reports whether the link has carried at least busyBytes in at least half of the samples with losses, as it does at a rate limit.
-func (l *Loss) Busy() bool {
+func (l *LossTracker) Busy() bool {
 	var lossy, busy int
 	for _, sample := range l.samples {
 		if sample.lost <= 0 {
@@ -60,7 +60,7 @@ func (l *Loss) Busy() bool {
 
 // hasLossesIn reports whether, for some number of the newest samples, at least least of them have losses, more than least packets were lost, and the lost
 // packets are at least lossyShare of all.
-func (l *Loss) hasLossesIn(least int32) bool {
+func (l *LossTracker) hasLossesIn(least int32) bool {
 	var packets, lost, samples int32
 	for i := range min(l.count, lossSamples) { // from the newest, so that a flood before the fault does not hide it
 		sample := l.samples[(l.count-1-i)%lossSamples]

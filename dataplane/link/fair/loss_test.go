@@ -15,13 +15,13 @@ func TestLoss(t *testing.T) {
 		"a little":      {[]sample{{500, 9, 1}, {500, 9, 1}, {500, 9, 1}, {500, 9, 1}}, false},
 		"mended":        {[]sample{bad, bad, bad, sound}, false},
 	} {
-		var l Loss
+		var l LossTracker
 		var s TCPStats
 		for _, one := range c.samples {
 			s.Packets, s.Lost, s.Arrived = s.Packets+one.packets, s.Lost+one.lost, s.Arrived+uint64(one.arrived)
 			l.Observe(s)
 		}
-		if l.Lossy() != c.lossy {
+		if l.IsLossy() != c.lossy {
 			t.Errorf("%s: lossy is %v", name, !c.lossy)
 		}
 	}
@@ -39,14 +39,14 @@ func TestBusy(t *testing.T) {
 		"a fault after a flood": {[]sample{flood, flood, bad, bad, bad}, false},
 		"a fault during one":    {[]sample{flood, {5000, 2}, bad, bad, bad}, false},
 	} {
-		var l Loss
+		var l LossTracker
 		var s TCPStats
 		for _, one := range c.samples {
 			s.Packets, s.Lost, s.Arrived = s.Packets+one.packets, s.Lost+one.lost, s.Arrived+1400*uint64(one.packets-one.lost)
 			l.Observe(s)
 		}
-		if !l.Lossy() || l.Busy() != c.busy {
-			t.Errorf("%s: lossy is %v, and busy %v", name, l.Lossy(), l.Busy())
+		if !l.IsLossy() || l.Busy() != c.busy {
+			t.Errorf("%s: lossy is %v, and busy %v", name, l.IsLossy(), l.Busy())
 		}
 	}
 }

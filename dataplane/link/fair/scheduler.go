@@ -108,19 +108,21 @@ func (s *Scheduler) Push(f Flow, fr Frame) (room int) {
 	l.bytes += size + overhead
 	q.bytes += size + overhead
 	s.bytes += size + overhead
-	room = s.Share() - l.bytes
+	room = s.FlowLimit() - l.bytes
 	l.full = l.full || room <= 0
 	return room
 }
 
-// Holds says whether frames of the flow wait.
-func (s *Scheduler) Holds(f Flow) bool {
+// HasFrames says whether frames of the flow wait.
+func (s *Scheduler) HasFrames(f Flow) bool {
 	q := s.queues[f.Queue]
 	return q != nil && q.lanes[f.Lane].frames.Len() > 0
 }
 
-// Share is how many bytes of one flow may wait.
-func (s *Scheduler) Share() int { return max(backlogTurns*s.turn/max(1, len(s.queues)), leastShare) }
+// FlowLimit is how many bytes of one flow may wait.
+func (s *Scheduler) FlowLimit() int {
+	return max(backlogTurns*s.turn/max(1, len(s.queues)), leastShare)
+}
 
 // Next takes out what is to be sent next. ok is false if nothing waits.
 func (s *Scheduler) Next() (p Piece, ok bool) {
@@ -175,7 +177,7 @@ func (s *Scheduler) take(q *queue) Piece {
 	l.bytes -= cost
 	q.bytes -= cost
 	s.bytes -= cost
-	if l.full && l.bytes <= s.Share()/2 {
+	if l.full && l.bytes <= s.FlowLimit()/2 {
 		l.full = false
 		s.drained = append(s.drained, Flow{q.id, q.lane})
 	}

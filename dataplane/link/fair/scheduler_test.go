@@ -91,7 +91,7 @@ func TestFullFlowIsToldOfRoom(t *testing.T) {
 	n := 1
 	for ; s.Push(f, frame(100)) > 0; n++ {
 	}
-	if most := s.Share() / 100; n > most {
+	if most := s.FlowLimit() / 100; n > most {
 		t.Fatalf("%d frames until the flow was full, at most %d fit", n, most)
 	}
 	s.Push(other, frame(100))
@@ -99,7 +99,7 @@ func TestFullFlowIsToldOfRoom(t *testing.T) {
 		t.Fatal("there is no room yet")
 	}
 	var drained []Flow
-	for s.Waiting() > s.Share()/3 {
+	for s.Waiting() > s.FlowLimit()/3 {
 		s.Next()
 		drained = append(drained, s.Drained()...)
 	}
@@ -115,12 +115,12 @@ func TestFullFlowIsToldOfRoom(t *testing.T) {
 func TestShareShrinks(t *testing.T) {
 	s := New(100_000)
 	s.Push(Flow{Queue: 1}, frame(1))
-	one := s.Share()
+	one := s.FlowLimit()
 	for q := range uint64(20) {
 		s.Push(Flow{Queue: q}, frame(1))
 	}
-	if s.Share() != one/20 {
-		t.Errorf("one alone may have %d bytes, each of 20 %d", one, s.Share())
+	if s.FlowLimit() != one/20 {
+		t.Errorf("one alone may have %d bytes, each of 20 %d", one, s.FlowLimit())
 	}
 }
 
@@ -186,34 +186,34 @@ func TestFramesAreWhole(t *testing.T) {
 }
 
 func TestPace(t *testing.T) {
-	var p Pace
-	wrote := func(p *Pace, nanoseconds int64, delivered uint64) {
-		if p.Wrote(p.Write(), nanoseconds) {
+	var p WriteSizer
+	wrote := func(p *WriteSizer, nanoseconds int64, delivered uint64) {
+		if p.Wrote(p.WriteSize(), nanoseconds) {
 			p.Adapt(delivered)
 		}
 	}
 	for _, c := range []struct{ mbit, want int }{{10, 16 << 10}, {50, 16 << 10}, {200, 32 << 10}, {1000, 128 << 10}, {20_000, 256 << 10}, {100, 16 << 10}} {
 		for _, delivered := range []uint64{0, uint64(c.mbit) * 1e6 / 8} {
 			for range 1000 {
-				wrote(&p, int64(p.Write())*8000/int64(c.mbit), delivered)
+				wrote(&p, int64(p.WriteSize())*8000/int64(c.mbit), delivered)
 			}
-			if p.Write() != c.want {
-				t.Errorf("%d Mbit/s: writes of %d bytes, want %d", c.mbit, p.Write(), c.want)
+			if p.WriteSize() != c.want {
+				t.Errorf("%d Mbit/s: writes of %d bytes, want %d", c.mbit, p.WriteSize(), c.want)
 			}
 		}
 	}
 	// Fast links to nodes that read slowly, or to a proxy in front of a slow link.
 	for _, c := range []struct{ mbit, want int }{{1, 16 << 10}, {10, 32 << 10}, {50, 128 << 10}, {100, 256 << 10}} {
 		for range 1000 {
-			wrote(&p, int64(p.Write())*8000/int64(c.mbit), 10e9)
+			wrote(&p, int64(p.WriteSize())*8000/int64(c.mbit), 10e9)
 		}
-		if p.Write() != c.want {
-			t.Errorf("a fast link, of which %d Mbit/s are read: writes of %d bytes, want %d", c.mbit, p.Write(), c.want)
+		if p.WriteSize() != c.want {
+			t.Errorf("a fast link, of which %d Mbit/s are read: writes of %d bytes, want %d", c.mbit, p.WriteSize(), c.want)
 		}
 	}
 	// Writes that are not full say nothing, however fast or slow, and neither do bursts that the kernel takes at once.
 	for _, took := range []int64{1000, 10e6} {
-		var q Pace
+		var q WriteSizer
 		for range 100 {
 			if q.Wrote(10_000, took) {
 				t.Error("writes that were not full measured the link")
@@ -223,8 +223,8 @@ func TestPace(t *testing.T) {
 			wrote(&q, 10e6, 0)
 			q.Idle()
 		}
-		if q.Write() != MostWrite {
-			t.Errorf("writes of %d bytes after some that were not full and took %d ns", q.Write(), took)
+		if q.WriteSize() != MaxWrite {
+			t.Errorf("writes of %d bytes after some that were not full and took %d ns", q.WriteSize(), took)
 		}
 	}
 }

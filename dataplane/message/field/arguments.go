@@ -26,8 +26,8 @@ func (d *Decoder) checkArgument(v any) any {
 		return v
 	}
 	d.values++
-	if d.values > bounds.ArgumentValues {
-		d.Fail(&bounds.Error{What: "the table", Unit: "values", Limit: bounds.ArgumentValues})
+	if d.values > bounds.MaxArgumentValues {
+		d.Fail(&bounds.Error{What: "the table", Unit: "values", Limit: bounds.MaxArgumentValues})
 	}
 	f, _ := v.(float64)
 	if short, ok := v.(float32); ok {

@@ -58,8 +58,8 @@ func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 		}
 	}
 	addToXDeath(p.Headers, entry)
-	// Releases is an internal count of requeues (format.go), which is never stored.
-	delete(p.Headers, Releases)
+	// HeaderReleases is an internal count of requeues (format.go), which is never stored.
+	delete(p.Headers, HeaderReleases)
 	out.Exchange, out.Expiry = d.Exchange, 0
 	if d.HasKey {
 		out.RoutingKey = d.Key
@@ -124,11 +124,11 @@ func sameDeath(e any, t field.Table) bool {
 	return true
 }
 
-// Cycles reports whether a dead letter would return to a queue without any client being involved: it has died in that queue before, and has
+// WouldCycle reports whether a dead letter would return to a queue without any client being involved: it has died in that queue before, and has
 // not been rejected since. hops is how often the broker has dead-lettered the message since a client last published or rejected it. Only
 // that many of the newest entries of x-death count, because older ones date from before a client republished the message. At
 // message.MaxHops the count has stopped, so all entries count.
-func Cycles(headers field.Table, hops uint8, queue string) bool {
+func WouldCycle(headers field.Table, hops uint8, queue string) bool {
 	deaths, _ := headers["x-death"].([]any)
 	if hops < message.MaxHops {
 		deaths = deaths[:min(len(deaths), int(hops))]
@@ -171,15 +171,15 @@ func DiedIn(headers field.Table, queue string) bool {
 	})
 }
 
-// Stay describes how a message was routed to a queue from which it was later dead-lettered.
-type Stay struct {
+// QueueVisit describes how a message was routed to a queue from which it was later dead-lettered.
+type QueueVisit struct {
 	Queue, Exchange, Key string
 	// After is a lower bound for the message's arrival time, or 0 if x-death gives none.
 	After field.Timestamp
 }
 
-// Path returns the queues in which a message has died since a client last published or rejected it, the newest first. hops is as in Cycles.
-func Path(headers field.Table, hops uint8) (path []Stay) {
+// DeathPath returns the queues in which a message has died since a client last published or rejected it, the newest first. hops is as in WouldCycle.
+func DeathPath(headers field.Table, hops uint8) (path []QueueVisit) {
 	deaths, _ := headers["x-death"].([]any)
 	for i, e := range deaths {
 		death, _ := e.(field.Table)
@@ -187,7 +187,7 @@ func Path(headers field.Table, hops uint8) (path []Stay) {
 		if hops < message.MaxHops && i == int(hops) || death["reason"] == "rejected" || len(keys) == 0 {
 			break
 		}
-		var stay Stay
+		var stay QueueVisit
 		stay.Queue, _ = death["queue"].(string)
 		stay.Exchange, _ = death["exchange"].(string)
 		stay.Key, _ = keys[0].(string)

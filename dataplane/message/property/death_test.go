@@ -96,7 +96,7 @@ func TestCycles(t *testing.T) {
 		{[]any{death("q", "rejected")}, false},
 		{[]any{"foo", death("q", "expired")}, false},
 	} {
-		if got := Cycles(field.Table{"x-death": c.deaths}, message.MaxHops, "q"); got != c.want {
+		if got := WouldCycle(field.Table{"x-death": c.deaths}, message.MaxHops, "q"); got != c.want {
 			t.Errorf("%d: %t", i, got)
 		}
 	}

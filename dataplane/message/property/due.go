@@ -9,10 +9,10 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// Due returns a message as it is released after an x-delayed-message exchange has held it for delay milliseconds. As in RabbitMQ's plugin,
+// ReleasedAfterDelay returns a message as it is released after an x-delayed-message exchange has held it for delay milliseconds. As in RabbitMQ's plugin,
 // x-delay becomes negative, so that no exchange delays the message again. Its time to live starts at the end of the delay, which m.Expiry
 // holds.
-func Due(m *message.Message, delay int64) (message.Message, error) {
+func ReleasedAfterDelay(m *message.Message, delay int64) (message.Message, error) {
 	p, err := Decode(m.Properties)
 	if err != nil {
 		return message.Message{}, fmt.Errorf("release a delayed message: %w", err)

@@ -177,8 +177,8 @@ var propertyNames = []string{
 	"timestamp", "type", "user_id", "app_id", "cluster_id",
 }
 
-// Named returns the properties that are present, by RabbitMQ's names for them.
-func (p List) Named() field.Table {
+// ToMap returns the properties that are present, by RabbitMQ's names for them.
+func (p List) ToMap() field.Table {
 	t := field.Table{}
 	for i, name := range propertyNames {
 		switch flag := ContentType >> i; flag & p.Present {
@@ -198,8 +198,8 @@ func (p List) Named() field.Table {
 	return t
 }
 
-// FromNamed is the inverse of List.Named. Numbers may have any integer type, and unknown names are ignored.
-func FromNamed(t field.Table) (p List, err error) {
+// FromMap is the inverse of List.ToMap. Numbers may have any integer type, and unknown names are ignored.
+func FromMap(t field.Table) (p List, err error) {
 	for i, name := range propertyNames {
 		v, given := t[name]
 		if !given {

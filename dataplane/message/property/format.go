@@ -15,8 +15,8 @@ const (
 	FormatTag = "x-warren-amqp10"
 	// SectionPrefix begins the names of the headers that store the other original sections.
 	SectionPrefix = "x-amqp-1.0-"
-	// Releases counts how many of a message's requeues to a quorum queue were not failed attempts. It is never stored.
-	Releases = FormatTag + "-releases"
+	// HeaderReleases counts how many of a message's requeues to a quorum queue were not failed attempts. It is never stored.
+	HeaderReleases = FormatTag + "-releases"
 	// AnnotationPrefix, followed by a header's name, stores the AMQP 1.0 encoding of the value that a consumer's outcome has given to that
 	// header. It is empty if the header itself preserves the type.
 	AnnotationPrefix = FormatTag + "-typed-"
@@ -35,7 +35,7 @@ func IsInternal(name string) bool {
 
 // Visible returns the properties as a client sees them: without BCC, and without the internal headers for AMQP 1.0.
 func Visible(properties []byte) []byte {
-	properties = Carried(properties)
+	properties = Forwardable(properties)
 	if !bytes.Contains(properties, []byte(FormatTag)) {
 		return properties
 	}
@@ -50,13 +50,13 @@ func Visible(properties []byte) []byte {
 	})
 }
 
-// Carried is like Visible, for a shovel, a federation link or a migration. Those forward the message, so it keeps its AMQP 1.0 headers.
-func Carried(properties []byte) []byte {
+// Forwardable is like Visible, for a shovel, a federation link or a migration. Those forward the message, so it keeps its AMQP 1.0 headers.
+func Forwardable(properties []byte) []byte {
 	properties = withoutBCC(properties)
-	if !bytes.Contains(properties, []byte(Releases)) {
+	if !bytes.Contains(properties, []byte(HeaderReleases)) {
 		return properties
 	}
-	return editHeaders(properties, func(headers field.Table) { delete(headers, Releases) })
+	return editHeaders(properties, func(headers field.Table) { delete(headers, HeaderReleases) })
 }
 
 // WithHeadersOf returns properties with the headers of other added.

@@ -15,10 +15,10 @@ type Salvage struct {
 	Time                            field.Timestamp // when the message was set aside
 }
 
-// Salvaged returns a quarantined message as it is republished to an exchange with a routing key. The header x-salvaged records its origin;
+// AsSalvaged returns a quarantined message as it is republished to an exchange with a routing key. The header x-salvaged records its origin;
 // set and position together identify the message, so that consumers can detect duplicates. Its expiration and its CC and BCC keys are
 // removed.
-func Salvaged(m *message.Message, s Salvage, exchange, key string) (message.Message, error) {
+func AsSalvaged(m *message.Message, s Salvage, exchange, key string) (message.Message, error) {
 	out, err := withSalvagedHeader(m, s, func(p *List) {
 		delete(p.Headers, "CC")
 		delete(p.Headers, "BCC")
@@ -28,9 +28,9 @@ func Salvaged(m *message.Message, s Salvage, exchange, key string) (message.Mess
 	return out, err
 }
 
-// GivenBack is a quarantined message as it returns to its own queue. It gets the header x-salvaged, and keeps everything else, its
+// AsGivenBack is a quarantined message as it returns to its own queue. It gets the header x-salvaged, and keeps everything else, its
 // expiry included.
-func GivenBack(m *message.Message, s Salvage) (message.Message, error) {
+func AsGivenBack(m *message.Message, s Salvage) (message.Message, error) {
 	return withSalvagedHeader(m, s, func(*List) {})
 }
 

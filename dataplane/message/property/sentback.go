@@ -9,18 +9,18 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// SentBack is a header of a dead letter that an operator has moved back to a queue from which it was dead-lettered. Its value is that
+// HeaderSentBack is a header of a dead letter that an operator has moved back to a queue from which it was dead-lettered. Its value is that
 // queue's name.
-const SentBack = "x-sent-back-to"
+const HeaderSentBack = "x-sent-back-to"
 
 // restoreKeys returns the routing key with which a message is dead-lettered from a queue, and may edit its headers. A message that was sent
 // back arrived with the queue's name as its key, which the dead letter exchange may not route. So it gets the keys of its last death in
 // that queue again.
 func restoreKeys(m *message.Message, headers field.Table, queue string) (key string) {
-	if to, _ := headers[SentBack].(string); to != queue || m.Exchange != "" || m.RoutingKey != queue {
+	if to, _ := headers[HeaderSentBack].(string); to != queue || m.Exchange != "" || m.RoutingKey != queue {
 		return m.RoutingKey
 	}
-	delete(headers, SentBack)
+	delete(headers, HeaderSentBack)
 	deaths, _ := headers["x-death"].([]any)
 	for _, d := range deaths {
 		death, _ := d.(field.Table)

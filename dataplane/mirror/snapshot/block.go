@@ -82,7 +82,7 @@ func Collect(get Getter, epochs Epochs, wanted Set) (Block, error) {
 	b := Block{Epoch: epochs.Of(wanted.First())}
 	b.entries = make([]backingqueue.Entry, 0, min(wanted.Count(), usualCount))
 	lookups := 0
-	for _, r := range wanted.And(epochs.Span(b.Epoch)) {
+	for _, r := range wanted.Intersect(epochs.Span(b.Epoch)) {
 		for position := r.First; position <= r.Last; position++ {
 			lookups++
 			if lookups > maxLookups || b.Size >= BlockBytes {
@@ -107,8 +107,8 @@ func Collect(get Getter, epochs Epochs, wanted Set) (Block, error) {
 // NoteLosses adds to Damaged the wanted positions that Collect has skipped because the queue has lost their messages. The store reports
 // damage only to the first reader that meets it. To all others the message looks as if it had been consumed.
 func (b *Block) NoteLosses(wanted Set, of *Losses) {
-	passed := wanted.And(Between(0, b.Next)).Without(b.Positions)
-	b.Damaged = Union(b.Damaged, passed.And(of.Positions))
+	passed := wanted.Intersect(Between(0, b.Next)).Without(b.Positions)
+	b.Damaged = Union(b.Damaged, passed.Intersect(of.Positions))
 }
 
 // Encode encodes the messages that Collect has gathered into Data.

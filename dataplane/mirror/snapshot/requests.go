@@ -24,8 +24,8 @@ type Target struct {
 	JoinIndex uint64 `msgpack:"join_index"`
 	// From is the lowest position that the backup has not read yet.
 	From uint64 `msgpack:"from"`
-	// Moves is set if the broker itself passes messages on from this queue to others.
-	Moves bool `msgpack:"moves"`
+	// ForwardsMessages is set if the broker itself passes messages on from this queue to others.
+	ForwardsMessages bool `msgpack:"moves"`
 }
 
 // SurveyRequest asks which messages the copies hold. With Watch, the copies keep the messages that are removed from then on, until the
@@ -47,8 +47,8 @@ type Mark struct {
 	Queue uint64 `msgpack:"queue"`
 	Next  uint64 `msgpack:"next"`
 	Fault string `msgpack:"fault"`
-	// Holds is how many messages the copy had then.
-	Holds *uint64 `msgpack:"holds,omitempty"`
+	// Messages is how many messages the copy had then.
+	Messages *uint64 `msgpack:"holds,omitempty"`
 	// DeletedIdle qualifies a Fault: the copy was deleted, and no message had left it while it was watched.
 	DeletedIdle bool `msgpack:"deleted_idle"`
 }
@@ -59,16 +59,16 @@ type ReadRequest struct {
 	Target    Target `msgpack:"target"`
 	Positions Set    `msgpack:"positions"`
 	Offset    int    `msgpack:"offset"`
-	// Most, unless it is 0, is how many bytes the connection to the tool can carry before the request times out.
-	Most int `msgpack:"most,omitempty"`
+	// MaxBytes, unless it is 0, is how many bytes the connection to the tool can carry before the request times out.
+	MaxBytes int `msgpack:"most,omitempty"`
 }
 
 // Piece returns the largest size of the data in the answer.
 func (r *ReadRequest) Piece() int {
-	if r.Most <= 0 {
+	if r.MaxBytes <= 0 {
 		return PieceBytes
 	}
-	return min(r.Most, PieceBytes)
+	return min(r.MaxBytes, PieceBytes)
 }
 
 // ReadRequests are up to MaxTargets requests to one node. Their own addresses are empty.
@@ -82,8 +82,8 @@ type Step string
 
 // The steps of a restore.
 const (
-	// StepLook only reports the Progress.
-	StepLook Step = "look"
+	// StepStatus only reports the Progress.
+	StepStatus Step = "look"
 	// StepBegin begins the restore only if the queue is empty. StepAppend and StepReplace also begin it in a queue that has messages.
 	StepBegin   Step = "begin"
 	StepAppend  Step = "append"
@@ -110,10 +110,10 @@ type RestoreRequest struct {
 	Step    Step   `msgpack:"step"`
 	Queue   uint64 `msgpack:"queue"`
 	Source  uint64 `msgpack:"source"` // the queue in the backup
-	// With Alone, StepAppend begins nothing if the queue's Progress.Turn is no longer Turn, that is, if another restore has begun or ended
+	// With IfTurnUnchanged, StepAppend begins nothing if the queue's Progress.Turn is no longer Turn, that is, if another restore has begun or ended
 	// meanwhile.
-	Alone bool   `msgpack:"alone"`
-	Turn  uint64 `msgpack:"turn"`
+	IfTurnUnchanged bool   `msgpack:"alone"`
+	Turn            uint64 `msgpack:"turn"`
 	// With Hold, a step that begins the restore makes the queue hold back the dead letters of the restored messages.
 	Hold bool `msgpack:"hold"`
 	// Unfinished are the runs of other restores that may still be resumed.
@@ -121,16 +121,16 @@ type RestoreRequest struct {
 
 	// The messages of a queue in a backup are numbered from 1. First is the number of the block's first one. After is the number that the
 	// queue must have reached: the one before First, or less if damaged blocks are skipped.
-	After       uint64 `msgpack:"after"`
-	First       uint64 `msgpack:"first"`
-	Positions   Set    `msgpack:"positions"`
-	Redelivered Set    `msgpack:"redelivered"`
-	Counts      Counts `msgpack:"counts"`         // how often each message was requeued
-	Dues        Dues   `msgpack:"dues,omitempty"` // when each message's delayed retry is due
-	// With Spare, the queue accepts no message that would make its length limit drop a message from another source.
-	Spare bool `msgpack:"spare"`
-	// With Exempt, the queue keeps the messages although they exceed its limit.
-	Exempt bool `msgpack:"exempt,omitempty"`
+	After       uint64        `msgpack:"after"`
+	First       uint64        `msgpack:"first"`
+	Positions   Set           `msgpack:"positions"`
+	Redelivered Set           `msgpack:"redelivered"`
+	Counts      RequeueCounts `msgpack:"counts"`         // how often each message was requeued
+	RetryTimes  RetryTimes    `msgpack:"dues,omitempty"` // when each message's delayed retry is due
+	// With NoEviction, the queue accepts no message that would make its length limit drop a message from another source.
+	NoEviction bool `msgpack:"spare"`
+	// With ExceedLimit, the queue keeps the messages although they exceed its limit.
+	ExceedLimit bool `msgpack:"exempt,omitempty"`
 	// With KeepExpiry, the queue's time to live does not apply to the messages.
 	KeepExpiry bool `msgpack:"keep_expiry,omitempty"`
 	// Data is the piece at Offset of a block of Size bytes.
@@ -154,14 +154,14 @@ type Progress struct {
 	Number   uint64 `msgpack:"number"`   // number of the last message that the queue has stored
 	Messages int    `msgpack:"messages"` // how many messages the queue holds
 	// Waiting says why the queue takes nothing at present.
-	Waiting string  `msgpack:"waiting"`
-	Account Account `msgpack:"account"`
+	Waiting string        `msgpack:"waiting"`
+	Account RestoreCounts `msgpack:"account"`
 	// Bytes is the size of the bodies that the queue holds. Turn changes whenever a restore begins or ends at this master. Both are answers
-	// to StepLook.
+	// to StepStatus.
 	Bytes int64  `msgpack:"bytes"`
 	Turn  uint64 `msgpack:"turn"`
 	// Others is how many of the Messages are not of this restore, and Next the position that the next message gets.
-	// They are answers to StepLook, as is Account.
+	// They are answers to StepStatus, as is Account.
 	Others uint64 `msgpack:"others"`
 	Next   uint64 `msgpack:"next"`
 	// Newest answers StepCount with the position of the restore's newest message in the queue, or 0.
@@ -171,8 +171,8 @@ type Progress struct {
 // WaitingForSync is the Progress.Waiting of a queue that has too few synchronised copies to confirm a publish.
 const WaitingForSync = "too few of its copies are in sync; start the nodes that have them"
 
-// Account is what has become of the messages that a restore has given a queue.
-type Account struct {
+// RestoreCounts is what has become of the messages that a restore has given a queue.
+type RestoreCounts struct {
 	Held     uint64 `msgpack:"held"`
 	Consumed uint64 `msgpack:"consumed"`
 	// Dropped counts the messages that have expired, exceeded a limit, or were delayed and have become due.
@@ -191,7 +191,7 @@ type Account struct {
 }
 
 // Total is how many messages are accounted for.
-func (a Account) Total() uint64 { return a.Held + a.Consumed + a.Dropped }
+func (a RestoreCounts) Total() uint64 { return a.Held + a.Consumed + a.Dropped }
 
-// WaitingForRoom is the Progress.Waiting of a queue that takes nothing because of RestoreRequest.Spare.
+// WaitingForRoom is the Progress.Waiting of a queue that takes nothing because of RestoreRequest.NoEviction.
 const WaitingForRoom = "it is full, and the rest of the backup would push other messages out; raise its length limit"

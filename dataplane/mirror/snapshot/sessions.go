@@ -33,7 +33,7 @@ var (
 // use by any goroutine.
 type Sessions struct {
 	// Pool is the memory budget for the removed messages that the node keeps for backups. One half is for queues that pass messages on to
-	// others (Target.Moves), and the other half for the rest. It is set before the first use.
+	// others (Target.ForwardsMessages), and the other half for the rest. It is set before the first use.
 	Pool *memory.Pool
 	// Spool, if not nil, stores the messages for which the pool has no room. It is set with Pool.
 	Spool *spool.Spool
@@ -106,7 +106,7 @@ func (s *Sessions) Watch(id uint64, t *Tap, target Target) error {
 		old.release()
 	}
 	w := &watch{sessions: s, tap: t, from: target.From, end: MaxPosition}
-	if target.Moves {
+	if target.ForwardsMessages {
 		w.half = 1
 	}
 	one.watches[target.Queue] = w
@@ -161,9 +161,9 @@ func (s *Sessions) Getter(id, queue uint64, store backingqueue.Cursor) Getter {
 	}
 }
 
-// Served says that a block is being sent to a backup, so its messages need not be kept any longer. If the block never arrives, the backup
+// MarkSent says that a block is being sent to a backup, so its messages need not be kept any longer. If the block never arrives, the backup
 // finds the messages gone, and takes another snapshot.
-func (s *Sessions) Served(id, queue uint64, b Block) {
+func (s *Sessions) MarkSent(id, queue uint64, b Block) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	w := s.findWatch(id, queue)

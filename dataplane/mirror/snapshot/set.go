@@ -60,8 +60,8 @@ func (s Set) Has(position uint64) bool {
 	return len(s) > 0 && s[0].First <= position
 }
 
-// And returns the positions that are in both sets. It is fastest if s is the smaller one.
-func (s Set) And(other Set) (both Set) {
+// Intersect returns the positions that are in both sets. It is fastest if s is the smaller one.
+func (s Set) Intersect(other Set) (both Set) {
 	for _, r := range s {
 		other = other.runsFrom(r.First)
 		for _, o := range other {

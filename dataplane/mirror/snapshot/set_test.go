@@ -30,7 +30,7 @@ func TestSetsAgainstBits(t *testing.T) {
 		n := 1 + rng.Uint64N(9)
 		parts := a.Split(n)
 		for name, c := range map[string][2]Set{
-			"and": {a.And(b), setOf(x & y)}, "without": {a.Without(b), setOf(x &^ y)}, "union": {Union(a, b), setOf(x | y)},
+			"and": {a.Intersect(b), setOf(x & y)}, "without": {a.Without(b), setOf(x &^ y)}, "union": {Union(a, b), setOf(x | y)},
 			"text": {fromText, a}, "wire": {fromWire, a}, "split": {Union(slices.Concat(parts...)), a},
 		} {
 			if !slices.Equal(c[0], c[1]) {

@@ -16,15 +16,15 @@ import (
 type Survey struct {
 	Queue uint64 `msgpack:"queue"`
 	// Fault is why the copy cannot be read; the other fields are empty then.
-	Fault       string `msgpack:"fault"`
-	Held        Set    `msgpack:"held"`
-	Redelivered Set    `msgpack:"redelivered"`
-	Counts      Counts `msgpack:"counts"`
-	Dues        Dues   `msgpack:"dues,omitempty"`
-	Epochs      Epochs `msgpack:"epochs"`
-	Next        uint64 `msgpack:"next"`  // the position that the next message gets
-	Bytes       int64  `msgpack:"bytes"` // total size of the bodies
-	Lost        uint64 `msgpack:"lost"`  // how many messages the queue has ever lost; see mirror.Replica.LostInAll
+	Fault       string        `msgpack:"fault"`
+	Held        Set           `msgpack:"held"`
+	Redelivered Set           `msgpack:"redelivered"`
+	Counts      RequeueCounts `msgpack:"counts"`
+	RetryTimes  RetryTimes    `msgpack:"dues,omitempty"`
+	Epochs      Epochs        `msgpack:"epochs"`
+	Next        uint64        `msgpack:"next"`  // the position that the next message gets
+	Bytes       int64         `msgpack:"bytes"` // total size of the bodies
+	Lost        uint64        `msgpack:"lost"`  // how many messages the queue has ever lost; see mirror.Replica.TotalLost
 	// Losses distinguish a message that was lost between two surveys from one that was consumed.
 	Losses *Losses `msgpack:"losses,omitempty"`
 }
@@ -43,11 +43,11 @@ func LossesOf(r *mirror.Replica) *Losses {
 	return &Losses{Count: count, Positions: Union(positions)}
 }
 
-// Counts are pairs of a position and how often its message was given back, by ascending position.
-type Counts [][2]uint64
+// RequeueCounts are pairs of a position and how often its message was given back, by ascending position.
+type RequeueCounts [][2]uint64
 
 // Of is the count at a position.
-func (c Counts) Of(position uint64) uint64 {
+func (c RequeueCounts) Of(position uint64) uint64 {
 	c = c.from(position)
 	if len(c) > 0 && c[0][0] == position {
 		return c[0][1]
@@ -55,12 +55,12 @@ func (c Counts) Of(position uint64) uint64 {
 	return 0
 }
 
-func (c Counts) from(position uint64) Counts {
+func (c RequeueCounts) from(position uint64) RequeueCounts {
 	return c[sort.Search(len(c), func(i int) bool { return c[i][0] >= position }):]
 }
 
 // In returns the counts at the positions of a set.
-func (c Counts) In(s Set) (in Counts) {
+func (c RequeueCounts) In(s Set) (in RequeueCounts) {
 	for _, r := range s {
 		for c = c.from(r.First); len(c) > 0 && c[0][0] <= r.Last; c = c[1:] {
 			in = append(in, c[0])
@@ -69,20 +69,20 @@ func (c Counts) In(s Set) (in Counts) {
 	return in
 }
 
-// Dues are pairs of a position and when its message's delayed retry is due, by ascending position.
-type Dues Counts
+// RetryTimes are pairs of a position and when its message's delayed retry is due, by ascending position.
+type RetryTimes RequeueCounts
 
 // Of is the time at a position, or 0.
-func (d Dues) Of(position uint64) clock.Even { return clock.Even(Counts(d).Of(position)) }
+func (d RetryTimes) Of(position uint64) clock.Even { return clock.Even(RequeueCounts(d).Of(position)) }
 
 // In returns the times at the positions of a set.
-func (d Dues) In(s Set) Dues { return Dues(Counts(d).In(s)) }
+func (d RetryTimes) In(s Set) RetryTimes { return RetryTimes(RequeueCounts(d).In(s)) }
 
 var errDues = errors.New("malformed times of retries")
 
 // MarshalBinary writes each pair as its difference from the one before, because a survey must fit into one frame even if a whole backlog
 // waits for retries.
-func (d Dues) MarshalBinary() (b []byte, _ error) {
+func (d RetryTimes) MarshalBinary() (b []byte, _ error) {
 	var last [2]uint64
 	for _, pair := range d {
 		b, last = binary.AppendVarint(binary.AppendUvarint(b, pair[0]-last[0]), int64(pair[1]-last[1])), pair
@@ -91,7 +91,7 @@ func (d Dues) MarshalBinary() (b []byte, _ error) {
 }
 
 // UnmarshalBinary implements encoding.BinaryUnmarshaler.
-func (d *Dues) UnmarshalBinary(b []byte) error {
+func (d *RetryTimes) UnmarshalBinary(b []byte) error {
 	*d = nil
 	for last := [2]uint64{}; len(b) > 0; *d = append(*d, last) {
 		gap, n := binary.Uvarint(b)
@@ -149,8 +149,8 @@ type indexed interface {
 	PublishedBy(ref uint64, within backingqueue.Range) []backingqueue.Range
 }
 
-// Look surveys a copy. It is called by the copy's owner.
-func Look(r *mirror.Replica) (Survey, error) {
+// TakeSurvey surveys a copy. It is called by the copy's owner.
+func TakeSurvey(r *mirror.Replica) (Survey, error) {
 	q := r.Store()
 	if t, tapped := q.(*Tap); tapped { // a Tap wraps the store that has the index
 		q = t.Queue
@@ -160,12 +160,12 @@ func Look(r *mirror.Replica) (Survey, error) {
 		return Survey{}, errors.New("the queue's store cannot list its positions")
 	}
 	stats := q.Stats()
-	s := Survey{Epochs: EpochsOf(r), Next: max(stats.NextSeq, 1), Bytes: stats.Bytes, Lost: r.LostInAll(), Losses: LossesOf(r)}
+	s := Survey{Epochs: EpochsOf(r), Next: max(stats.NextSeq, 1), Bytes: stats.Bytes, Lost: r.TotalLost(), Losses: LossesOf(r)}
 	s.Held, s.Redelivered = index.Positions()
 	r.Attempts(func(position uint64, count int, due clock.Even) {
 		s.Counts = append(s.Counts, [2]uint64{position, uint64(count)})
 		if due > 0 {
-			s.Dues = append(s.Dues, [2]uint64{position, uint64(due)})
+			s.RetryTimes = append(s.RetryTimes, [2]uint64{position, uint64(due)})
 		}
 	})
 	return s, nil

@@ -141,7 +141,7 @@ func (w *watch) noteRemoval(rs []backingqueue.Range) (wanted Set, active bool) {
 	w.sessions.mu.Lock()
 	defer w.sessions.mu.Unlock()
 	w.removed = true
-	return Union(rs).And(Between(w.from, w.end)).Without(w.served), !w.ended
+	return Union(rs).Intersect(Between(w.from, w.end)).Without(w.served), !w.ended
 }
 
 // hasRoom reports whether another message may be kept, and spills to files if necessary. Once it has found no room, the watch has
@@ -191,7 +191,7 @@ func (w *watch) charge(bytes int) {
 	if bytes > 0 {
 		w.sessions.Pool.Add(int64(bytes))
 	} else {
-		w.sessions.Pool.Give(int64(-bytes))
+		w.sessions.Pool.Release(int64(-bytes))
 	}
 }
 

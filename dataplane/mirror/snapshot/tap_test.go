@@ -88,12 +88,12 @@ func TestTapKeepsNothingThatWasServed(t *testing.T) {
 	defer s.End(7)
 	c.publish(9, []byte("x"))
 	must(t, s.Watch(7, c.Tap, Target{Queue: 1}))
-	s.Served(7, 1, Block{Positions: Between(4, 7), Next: 7})
+	s.MarkSent(7, 1, Block{Positions: Between(4, 7), Next: 7})
 	c.purge()
 	if !slices.Equal(c.found(s), Union(Between(1, 4), Between(7, 10))) {
 		t.Errorf("kept %v, want all but 4 to 6", c.found(s))
 	}
-	s.Served(7, 1, Block{Positions: c.found(s), Next: 10})
+	s.MarkSent(7, 1, Block{Positions: c.found(s), Next: 10})
 	if len(c.found(s)) > 0 || s.Pool.Used() != 0 {
 		t.Errorf("%v are still kept, in %d bytes", c.found(s), s.Pool.Used())
 	}
@@ -130,7 +130,7 @@ func (tempFiles) HasRoom(int64) bool            { return true }
 func (d tempFiles) Create() (spool.File, error) { return os.CreateTemp(string(d), "") }
 
 func TestDuesCrossTheNetwork(t *testing.T) {
-	sent, got := Dues{{1, 1_800_000_000_000}, {2, 1_800_000_000_000}, {1 << 40, 1_700_000_000_000}}, Dues{}
+	sent, got := RetryTimes{{1, 1_800_000_000_000}, {2, 1_800_000_000_000}, {1 << 40, 1_700_000_000_000}}, RetryTimes{}
 	b, _ := sent.MarshalBinary()
 	must(t, got.UnmarshalBinary(b))
 	if !slices.Equal(got, sent) {
@@ -147,7 +147,7 @@ func TestTapKeepsLimitedBytes(t *testing.T) {
 	const half = 8 << 20
 	c, s := newTapped(t), &Sessions{Pool: memory.NewPool(2 * half)}
 	defer s.End(7)
-	must(t, s.Watch(7, c.Tap, Target{Queue: 1, Moves: true}))
+	must(t, s.Watch(7, c.Tap, Target{Queue: 1, ForwardsMessages: true}))
 	c.publish(12, make([]byte, half/8))
 	c.purge()
 	if c.found(s).Count() != 8 {
@@ -182,7 +182,7 @@ func TestPositionsOfAStore(t *testing.T) {
 	_, err := c.Remove(removed)
 	must(t, errors.Join(errMark, err))
 	held, delivered := c.Queue.(indexed).Positions()
-	if want := Between(1, 901).Without(removed); !slices.Equal(held, want) || !slices.Equal(delivered, marked.And(want)) {
+	if want := Between(1, 901).Without(removed); !slices.Equal(held, want) || !slices.Equal(delivered, marked.Intersect(want)) {
 		t.Errorf("the store holds %v, of them delivered %v", held, delivered)
 	}
 }

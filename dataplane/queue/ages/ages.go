@@ -20,12 +20,12 @@ const (
 // Arrival is the interval within which a message arrived. From is 0 if it is only known that the message was there at To.
 type Arrival struct{ From, To clock.Even }
 
-// Vague reports whether the message may be older than Since says, by any amount.
-func (a Arrival) Vague() bool { return a.From == 0 }
+// IsLowerBound reports whether the message may be older than Since says, by any amount.
+func (a Arrival) IsLowerBound() bool { return a.From == 0 }
 
 // Since is the time from which the message's age is counted.
 func (a Arrival) Since() clock.Even {
-	if a.Vague() {
+	if a.IsLowerBound() {
 		return a.To
 	}
 	return a.From
@@ -65,7 +65,7 @@ func (t Table) Covers(now clock.Even) bool {
 		return false
 	}
 	last := &t[len(t)-1]
-	return !last.Vague() && last.From <= now && now < last.To
+	return !last.IsLowerBound() && last.From <= now && now < last.To
 }
 
 // Add adds a mark for the queue's newest message, which arrives now at the position seq.
@@ -73,9 +73,9 @@ func (t Table) Add(seq uint64, now clock.Even) Table {
 	return append(t.Before(seq), Mark{seq, Arrival{now, now + grain}})
 }
 
-// Thin drops the marks whose messages are gone, and merges neighbouring marks that are close together compared with their age. holds
+// Compact drops the marks whose messages are gone, and merges neighbouring marks that are close together compared with their age. holds
 // reports whether there is a message in [first, end). Thin reuses the table's memory.
-func (t Table) Thin(now clock.Even, holds func(first, end uint64) bool) Table {
+func (t Table) Compact(now clock.Even, holds func(first, end uint64) bool) Table {
 	kept := t[:0]
 	for i, m := range t {
 		end := uint64(math.MaxUint64)
@@ -85,7 +85,7 @@ func (t Table) Thin(now clock.Even, holds func(first, end uint64) bool) Table {
 		if !holds(m.Seq, end) {
 			continue
 		}
-		if n := len(kept); n > 0 && !kept[n-1].Vague() && !m.Vague() {
+		if n := len(kept); n > 0 && !kept[n-1].IsLowerBound() && !m.IsLowerBound() {
 			both := Arrival{min(kept[n-1].From, m.From), max(kept[n-1].To, m.To)}
 			if both.To.Sub(both.From) <= (now.Sub(both.To))/coarseness {
 				kept[n-1].Arrival = both

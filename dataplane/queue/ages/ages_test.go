@@ -15,7 +15,7 @@ func TestAgesOfAMonthAreRightWithinASecondOrTwoPercent(t *testing.T) {
 	now := start
 	for ; now < start+month; now = now.Add(random.Int64N(1 << random.IntN(19))) {
 		if len(arrived)%500 == 0 {
-			table = table.Thin(now, func(_, _ uint64) bool { return true })
+			table = table.Compact(now, func(_, _ uint64) bool { return true })
 		}
 		if !table.Covers(now) {
 			table = table.Add(uint64(len(arrived)), now)
@@ -34,11 +34,11 @@ func TestAgesOfAMonthAreRightWithinASecondOrTwoPercent(t *testing.T) {
 
 func TestMarksGoWithTheirMessages(t *testing.T) {
 	table := Table{}.Add(1, 10_000).Add(5, 20_000).Add(9, 30_000)
-	table = table.Thin(31_000, func(first, end uint64) bool { return first <= 6 && 6 < end })
+	table = table.Compact(31_000, func(first, end uint64) bool { return first <= 6 && 6 < end })
 	if len(table) != 1 || table.Of(6, 31_000).From != 20_000 {
 		t.Errorf("left: %+v", table)
 	}
-	if a := table.Of(2, 31_000); !a.Vague() || a.Since() != 20_000 {
+	if a := table.Of(2, 31_000); !a.IsLowerBound() || a.Since() != 20_000 {
 		t.Errorf("a message before the first mark: %+v", a)
 	}
 }

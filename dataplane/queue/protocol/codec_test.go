@@ -17,7 +17,7 @@ var rewrite = flag.Bool("rewrite", false, "write the golden file again (a new ve
 func samples() []Message {
 	h := Header{Epoch: 7, Session: 300}
 	id := backingqueue.OriginID{Node: "rabbit@a", Incarnation: 3, Connection: 4, Channel: 1}
-	named := Named{Position: Position{6, 1 << 40}, Origin: id, Number: 9}
+	named := MessageRef{Position: Position{6, 1 << 40}, Origin: id, Number: 9}
 	msg := message.Message{
 		Exchange: "x", RoutingKey: "key", Properties: []byte{1, 2}, Body: []byte("body"),
 		Persistent: true, Priority: 4, Expiry: 123456789,
@@ -32,7 +32,7 @@ func samples() []Message {
 		&Hello{h},
 		&Attach{h, []AttachOrigin{{Ref: 1, ID: id, Lowest: 9}}, []Consumer{cons}, []Outstanding{{5, named, false}}, true},
 		&Publish{h, []PublishItem{{1, 2, false, msg}, {1, 3, true, message.Message{Properties: []byte{}, Body: []byte{}}}}},
-		&Ack{h, 4, Rejected, []backingqueue.Range{{First: 1, Last: 3}, {First: 7, Last: 7}}, []Named{named}, false, false, nil, Returned},
+		&Ack{h, 4, Rejected, []backingqueue.Range{{First: 1, Last: 3}, {First: 7, Last: 7}}, []MessageRef{named}, false, false, nil, Returned},
 		&CreditGrant{h, []ConsumerCredit{{5, Credit{10, 1000}}}},
 		&Call{Header: h, ID: 11, Op: OpPrepareDelete, Consumer: cons, NoAck: true, IfUnused: true, IfEmpty: true},
 		&CloseOrigin{h, 1},
@@ -40,16 +40,16 @@ func samples() []Message {
 		&Welcome{h, Credit{1, 2}, Credit{3, 4}},
 		deliver,
 		&Confirm{h, []Result{{1, 0, 9, false}, {1, 10, 11, true}}, 5, Credit{2, 200}},
-		&Reply{h, 11, ErrNotEmpty, 12, 13, deliver, 0, Turn{}, 0},
-		&Reply{h, 12, 0, 0, 0, nil, 0, Turn{}, 0},
+		&Reply{h, 11, ErrNotEmpty, 12, 13, deliver, 0, ConsumerRank{}, 0},
+		&Reply{h, 12, 0, 0, 0, nil, 0, ConsumerRank{}, 0},
 		&Cancelled{h, 5, ErrFailover},
 	}
 }
 
 func TestCodec(t *testing.T) {
 	kinds := map[Kind]bool{}
-	later := &Call{Header: Header{Epoch: 1}, Op: OpGet, Consumer: Consumer{Args: []byte{}}, After: Published{3, 4}}
-	turn := &Reply{Header: Header{Epoch: 1}, Consumer: 5, Turn: Turn{Moment{1, 2}, Moment{3, 4}}}
+	later := &Call{Header: Header{Epoch: 1}, Op: OpGet, Consumer: Consumer{Args: []byte{}}, After: PublishRef{3, 4}}
+	turn := &Reply{Header: Header{Epoch: 1}, Consumer: 5, Rank: ConsumerRank{LogicalTime{1, 2}, LogicalTime{3, 4}}}
 	for _, m := range append(samples(), later, turn, &Ack{Outcome: Requeued, Cause: Failed}, &Pause{Header{1, 2}, 3}, &Resume{}, &Receipt{}) {
 		kinds[m.Kind()] = true
 		b := Append(nil, m)
@@ -116,7 +116,7 @@ func TestLater(t *testing.T) {
 
 // TestChannelOfConsumer: the fields that an earlier version does not write come last; the golden file is without them.
 func TestChannelOfConsumer(t *testing.T) {
-	c := Consumer{ID: 1, Tag: "t", Args: []byte{0}, Connection: 5, Channel: 6, Turn: Turn{Moment{1, 2}, Moment{3, 4}}}
+	c := Consumer{ID: 1, Tag: "t", Args: []byte{0}, Connection: 5, Channel: 6, Rank: ConsumerRank{LogicalTime{1, 2}, LogicalTime{3, 4}}}
 	now, err := Decode(Append(nil, &Attach{Header: Header{1, 1}, Consumers: []Consumer{c, c}}))
 	if err != nil || !reflect.DeepEqual(now.(*Attach).Consumers, []Consumer{c, c}) {
 		t.Errorf("%+v, %v", now, err)
@@ -125,7 +125,7 @@ func TestChannelOfConsumer(t *testing.T) {
 
 // TestTriedOfOrigin: the same for what an origin has sent to any master.
 func TestTriedOfOrigin(t *testing.T) {
-	o := AttachOrigin{Ref: 1, Lowest: 9, Tried: 12}
+	o := AttachOrigin{Ref: 1, Lowest: 9, HighestSent: 12}
 	now, err := Decode(Append(nil, &Attach{Header: Header{1, 1}, Origins: []AttachOrigin{o, o}}))
 	if err != nil || !reflect.DeepEqual(now.(*Attach).Origins, []AttachOrigin{o, o}) {
 		t.Errorf("%+v, %v", now, err)
@@ -133,7 +133,7 @@ func TestTriedOfOrigin(t *testing.T) {
 }
 
 func TestKeptOfOrigin(t *testing.T) {
-	origins := []AttachOrigin{{Ref: 1, Lowest: 1, Kept: true}, {Ref: 2, Lowest: 1}}
+	origins := []AttachOrigin{{Ref: 1, Lowest: 1, SourceKeeps: true}, {Ref: 2, Lowest: 1}}
 	now, err := Decode(Append(nil, &Attach{Header: Header{1, 1}, Origins: origins}))
 	if err != nil || !reflect.DeepEqual(now.(*Attach).Origins, origins) {
 		t.Errorf("%+v, %v", now, err)

@@ -148,11 +148,11 @@ func (d *decoder) body(k Kind, h Header) Message {
 func (d *decoder) later(m Message) {
 	switch m := m.(type) {
 	case *Call:
-		m.After = Published{Ref: d.Uint(), Number: d.Uint()}
+		m.After = PublishRef{Ref: d.Uint(), Number: d.Uint()}
 	case *Ack:
-		m.Asked = d.Bool()
+		m.ByClient = d.Bool()
 	case *Reply:
-		m.Consumer, m.Turn = d.Uint(), d.turn()
+		m.Consumer, m.Rank = d.Uint(), d.turn()
 	}
 }
 
@@ -193,7 +193,7 @@ func list[T any](d *decoder, known int, read func(*decoder) T) []T {
 }
 
 func (d *decoder) publishItem() PublishItem {
-	return PublishItem{Ref: d.Uint(), Number: d.Uint(), Void: d.Bool(), Message: d.message()}
+	return PublishItem{Ref: d.Uint(), Number: d.Uint(), AlreadyNacked: d.Bool(), Message: d.message()}
 }
 
 func (d *decoder) deliver(h Header) Deliver {
@@ -226,7 +226,7 @@ func (d *decoder) ack(h Header) *Ack {
 		}
 		covered += r.Last - r.First + 1
 	}
-	m.Named = list(d, namedFields, (*decoder).named)
+	m.Refs = list(d, namedFields, (*decoder).named)
 	if m.Outcome < Acked || m.Outcome > Requeued {
 		d.refuse("outcome %d", m.Outcome)
 	}
@@ -257,31 +257,31 @@ func (d *decoder) reply(h Header) *Reply {
 func (d *decoder) attachOrigin() AttachOrigin {
 	o := AttachOrigin{Ref: d.Uint(), ID: d.origin(), Lowest: d.Uint()}
 	if d.unreadFields > 0 {
-		o.Tried = d.Uint()
+		o.HighestSent = d.Uint()
 		d.unreadFields--
 	}
 	if d.unreadFields > 0 {
-		o.Kept = d.Bool()
+		o.SourceKeeps = d.Bool()
 		d.unreadFields--
 	}
 	if d.unreadFields > 0 {
-		o.Spares = d.Bool()
+		o.NoEviction = d.Bool()
 		d.unreadFields--
 	}
 	return o
 }
 
 func (d *decoder) outstanding() Outstanding {
-	o := Outstanding{Consumer: d.Uint(), Named: d.named()}
+	o := Outstanding{Consumer: d.Uint(), MessageRef: d.named()}
 	if d.unreadFields > 0 {
-		o.Carried = d.Bool()
+		o.Forwarded = d.Bool()
 		d.unreadFields--
 	}
 	return o
 }
 
-func (d *decoder) named() Named {
-	return Named{Position: Position{Epoch: d.Uint(), Seq: d.Uint()}, Origin: d.origin(), Number: d.Uint()}
+func (d *decoder) named() MessageRef {
+	return MessageRef{Position: Position{Epoch: d.Uint(), Seq: d.Uint()}, Origin: d.origin(), Number: d.Uint()}
 }
 
 func (d *decoder) origin() backingqueue.OriginID { return element(d, 4, (*decoder).originFields) }
@@ -307,7 +307,7 @@ func (d *decoder) consumer() Consumer {
 		d.unreadFields -= 2
 	}
 	if d.unreadFields >= turnFields {
-		c.Turn = d.turn()
+		c.Rank = d.turn()
 		d.unreadFields -= turnFields
 		if d.unreadFields > 0 {
 			c.Credited, c.Quota = true, d.Uint()
@@ -317,8 +317,8 @@ func (d *decoder) consumer() Consumer {
 	return c
 }
 
-func (d *decoder) turn() Turn {
-	return Turn{Came: Moment{d.Uint(), d.Uint()}, Active: Moment{d.Uint(), d.Uint()}}
+func (d *decoder) turn() ConsumerRank {
+	return ConsumerRank{Registered: LogicalTime{d.Uint(), d.Uint()}, Activated: LogicalTime{d.Uint(), d.Uint()}}
 }
 
 func (d *decoder) consumerCredit() ConsumerCredit {

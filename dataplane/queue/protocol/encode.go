@@ -80,7 +80,7 @@ func appendMessage(b []byte, m Message, p *parts) []byte {
 		return appendCredit(appendCredit(b, m.Publish), m.Consumer)
 	case *Reply:
 		b = appendReply(b, m, p)
-		b = appendTurn(fastmsgpack.AppendUint(b, m.Consumer), m.Turn)
+		b = appendTurn(fastmsgpack.AppendUint(b, m.Consumer), m.Rank)
 		if m.Unacked > 0 {
 			b = fastmsgpack.AppendUint(b, m.Unacked)
 		}
@@ -124,7 +124,7 @@ func measure(m Message) (size, bodies int) {
 		}
 		size += 96 * len(m.Origins)
 	case *Ack:
-		size += 20*len(m.Seqs) + 128*len(m.Named)
+		size += 20*len(m.Seqs) + 128*len(m.Refs)
 	case *Confirm:
 		size += 32 * len(m.Results)
 	}
@@ -138,7 +138,7 @@ func appendPublish(b []byte, m *Publish, p *parts) []byte {
 		b = fastmsgpack.AppendArray(b, 4)
 		b = fastmsgpack.AppendUint(b, it.Ref)
 		b = fastmsgpack.AppendUint(b, it.Number)
-		b = fastmsgpack.AppendBool(b, it.Void)
+		b = fastmsgpack.AppendBool(b, it.AlreadyNacked)
 		b = p.message(b, &it.Message)
 	}
 	return b
@@ -181,12 +181,12 @@ func appendAck(b []byte, m *Ack) []byte {
 	b = fastmsgpack.AppendUint(b, m.Number)
 	b = fastmsgpack.AppendUint(b, uint64(m.Outcome))
 	b = appendRanges(b, m.Seqs)
-	b = fastmsgpack.AppendArray(b, len(m.Named))
-	for i := range m.Named {
+	b = fastmsgpack.AppendArray(b, len(m.Refs))
+	for i := range m.Refs {
 		b = fastmsgpack.AppendArray(b, namedFields)
-		b = appendNamed(b, &m.Named[i])
+		b = appendNamed(b, &m.Refs[i])
 	}
-	b = fastmsgpack.AppendBool(b, m.Asked)
+	b = fastmsgpack.AppendBool(b, m.ByClient)
 	n := m.optionalFields()
 	if n > 0 {
 		b = fastmsgpack.AppendBool(b, m.Unseen)
@@ -229,23 +229,23 @@ func appendAttach(b []byte, m *Attach) []byte {
 	return fastmsgpack.AppendBool(b, m.Last)
 }
 
-// appendAttachOrigin writes the optional fields Kept and Spares only up to the last that is set.
+// appendAttachOrigin writes the optional fields SourceKeeps and NoEviction only up to the last that is set.
 func appendAttachOrigin(b []byte, o *AttachOrigin) []byte {
 	fields := 4
-	if o.Spares {
+	if o.NoEviction {
 		fields += 2
-	} else if o.Kept {
+	} else if o.SourceKeeps {
 		fields++
 	}
 	b = fastmsgpack.AppendArray(b, fields)
 	b = fastmsgpack.AppendUint(b, o.Ref)
 	b = appendOrigin(b, &o.ID)
 	b = fastmsgpack.AppendUint(b, o.Lowest)
-	b = fastmsgpack.AppendUint(b, o.Tried)
-	if o.Kept || o.Spares {
-		b = fastmsgpack.AppendBool(b, o.Kept)
+	b = fastmsgpack.AppendUint(b, o.HighestSent)
+	if o.SourceKeeps || o.NoEviction {
+		b = fastmsgpack.AppendBool(b, o.SourceKeeps)
 	}
-	if o.Spares {
+	if o.NoEviction {
 		b = fastmsgpack.AppendBool(b, true)
 	}
 	return b
@@ -253,13 +253,13 @@ func appendAttachOrigin(b []byte, o *AttachOrigin) []byte {
 
 func appendOutstanding(b []byte, o *Outstanding) []byte {
 	fields := 1 + namedFields
-	if o.Carried {
+	if o.Forwarded {
 		fields++
 	}
 	b = fastmsgpack.AppendArray(b, fields)
 	b = fastmsgpack.AppendUint(b, o.Consumer)
-	b = appendNamed(b, &o.Named)
-	if o.Carried {
+	b = appendNamed(b, &o.MessageRef)
+	if o.Forwarded {
 		b = fastmsgpack.AppendBool(b, true)
 	}
 	return b
@@ -323,7 +323,7 @@ func appendOrigin(b []byte, id *backingqueue.OriginID) []byte {
 // namedFields is the number of elements that appendNamed writes.
 const namedFields = 4
 
-func appendNamed(b []byte, n *Named) []byte {
+func appendNamed(b []byte, n *MessageRef) []byte {
 	b = fastmsgpack.AppendUint(b, n.Epoch)
 	b = fastmsgpack.AppendUint(b, n.Seq)
 	b = appendOrigin(b, &n.Origin)
@@ -331,7 +331,7 @@ func appendNamed(b []byte, n *Named) []byte {
 }
 
 func appendConsumer(b []byte, c *Consumer) []byte {
-	// Ten fields, from ID to Channel, precede the Turn.
+	// Ten fields, from ID to Channel, precede the Rank.
 	fields := 10 + turnFields
 	if c.Credited {
 		fields++
@@ -347,7 +347,7 @@ func appendConsumer(b []byte, c *Consumer) []byte {
 	b = fastmsgpack.AppendBytes(b, c.Args)
 	b = fastmsgpack.AppendUint(b, c.Connection)
 	b = fastmsgpack.AppendUint(b, c.Channel)
-	b = appendTurn(b, c.Turn)
+	b = appendTurn(b, c.Rank)
 	if c.Credited {
 		b = fastmsgpack.AppendUint(b, c.Quota)
 	}
@@ -357,7 +357,7 @@ func appendConsumer(b []byte, c *Consumer) []byte {
 // turnFields is the number of elements that appendTurn writes.
 const turnFields = 4
 
-func appendTurn(b []byte, t Turn) []byte {
-	b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, t.Came.Epoch), t.Came.Count)
-	return fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, t.Active.Epoch), t.Active.Count)
+func appendTurn(b []byte, t ConsumerRank) []byte {
+	b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, t.Registered.Epoch), t.Registered.Count)
+	return fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, t.Activated.Epoch), t.Activated.Count)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestPartsAreTheSameBytes(t *testing.T) {
-	big := message.Message{RoutingKey: "k", Body: bytes.Repeat([]byte{7}, message.InPlace)}
+	big := message.Message{RoutingKey: "k", Body: bytes.Repeat([]byte{7}, message.ZeroCopyThreshold)}
 	small := message.Message{Body: []byte("small")}
 	deliver := &Deliver{Items: []DeliverItem{{Message: small}, {Message: big}, {Message: small}}}
 	withBodies := []Message{&Publish{Items: []PublishItem{{Message: small}, {Message: big}}}, deliver, &Reply{Get: deliver}}

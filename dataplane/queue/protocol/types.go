@@ -92,14 +92,14 @@ type Attach struct {
 
 // AttachOrigin names an origin and the short Ref that stands for it in this session.
 type AttachOrigin struct {
-	Ref    uint64
-	ID     backingqueue.OriginID
-	Lowest uint64 // lowest publish number that the node still keeps, or else the next one
-	Tried  uint64 // highest number that was sent to any master
-	// Kept is set for a dead letter whose source queue keeps it if it is refused.
-	Kept bool
-	// Spares asks a full queue to refuse the origin's messages rather than push other messages out.
-	Spares bool
+	Ref         uint64
+	ID          backingqueue.OriginID
+	Lowest      uint64 // lowest publish number that the node still keeps, or else the next one
+	HighestSent uint64 // highest number that was sent to any master
+	// SourceKeeps is set for a dead letter whose source queue keeps it if it is refused.
+	SourceKeeps bool
+	// NoEviction asks a full queue to refuse the origin's messages rather than push other messages out.
+	NoEviction bool
 }
 
 // Consumer is a basic.consume. ID is given by the node and unique there.
@@ -115,25 +115,25 @@ type Consumer struct {
 
 	// Connection and Channel identify the consumer's channel on its node. They are for lists of consumers only.
 	Connection, Channel uint64
-	// Turn is the consumer's place, as a master last reported it to the node.
-	Turn Turn
+	// Rank is the consumer's place, as a master last reported it to the node.
+	Rank ConsumerRank
 	// If Credited is set, the consumer gets no more than Quota deliveries in this session. Only then are these fields encoded.
 	Credited bool
 	Quota    uint64
 }
 
-// Turn is a consumer's place in a queue with a single active consumer. Its node keeps it, and tells each new master.
+// ConsumerRank is a consumer's place in a queue with a single active consumer. Its node keeps it, and tells each new master.
 // It is zero in other queues.
-type Turn struct {
-	Came   Moment
-	Active Moment // when it became active; zero while it waits
+type ConsumerRank struct {
+	Registered LogicalTime
+	Activated  LogicalTime // when it became active; zero while it waits
 }
 
-// Moment is a logical time that orders the actions of a queue's masters: by their epochs, and by a count within each.
-type Moment struct{ Epoch, Count uint64 }
+// LogicalTime is a logical time that orders the actions of a queue's masters: by their epochs, and by a count within each.
+type LogicalTime struct{ Epoch, Count uint64 }
 
 // Compare orders the earlier moment first.
-func (m Moment) Compare(other Moment) int {
+func (m LogicalTime) Compare(other LogicalTime) int {
 	return cmp.Or(cmp.Compare(m.Epoch, other.Epoch), cmp.Compare(m.Count, other.Count))
 }
 
@@ -141,14 +141,14 @@ func (m Moment) Compare(other Moment) int {
 // that was cancelled.
 type Outstanding struct {
 	Consumer uint64
-	Named
-	// Carried is set if the channel has the ResendMark, and so only passes messages on.
-	Carried bool
+	MessageRef
+	// Forwarded is set if the channel has the ResendMark, and so only passes messages on.
+	Forwarded bool
 }
 
-// Named identifies a message for a master that may not know its position: by the position, and by the origin and number of its publish.
+// MessageRef identifies a message for a master that may not know its position: by the position, and by the origin and number of its publish.
 // Origin is zero if the delivering master no longer knew it, in which case every member has the message.
-type Named struct {
+type MessageRef struct {
 	Position
 	Origin backingqueue.OriginID
 	Number uint64
@@ -160,12 +160,12 @@ type Publish struct {
 	Items []PublishItem
 }
 
-// PublishItem is one publish. Void means that the number was nacked before, and is sent only to keep the numbers free of gaps.
+// PublishItem is one publish. AlreadyNacked means that the number was nacked before, and is sent only to keep the numbers free of gaps.
 type PublishItem struct {
-	Ref     uint64
-	Number  uint64
-	Void    bool
-	Message message.Message
+	Ref           uint64
+	Number        uint64
+	AlreadyNacked bool
+	Message       message.Message
 }
 
 // Outcome is what a channel did with deliveries.
@@ -191,7 +191,7 @@ const (
 	NoPenalty
 )
 
-// Ack settles deliveries (node to master). Seqs are deliveries of this master's term, and Named are earlier ones. The node keeps
+// Ack settles deliveries (node to master). Seqs are deliveries of this master's term, and Refs are earlier ones. The node keeps
 // acknowledgements and rejections until they are stable (on the copies' disks), and Number counts such Acks within a session. It is 0 for
 // Requeued.
 type Ack struct {
@@ -199,9 +199,9 @@ type Ack struct {
 	Number  uint64
 	Outcome Outcome
 	Seqs    []backingqueue.Range
-	Named   []Named
-	// Asked, with Requeued, means that the client asked for the requeue, and did not merely go away.
-	Asked bool
+	Refs    []MessageRef
+	// ByClient, with Requeued, means that the client asked for the requeue, and did not merely go away.
+	ByClient bool
 	// Unseen, with Requeued, means that no client has got the deliveries, so they do not count as attempts. It is written only if it is
 	// set.
 	Unseen bool
@@ -250,15 +250,15 @@ type Call struct {
 	NoAck    bool     // OpGet; OpPrepareDelete: see IfExpired
 	IfUnused bool     // OpPrepareDelete
 	IfEmpty  bool     // OpPrepareDelete
-	After    Published
+	After    PublishRef
 }
 
 // IfExpired reports whether the call prepares the deletion of an expired queue. Such a deletion fails if the queue has been used since. The
 // flag has no field of its own on the wire.
 func (m *Call) IfExpired() bool { return m.Op == OpPrepareDelete && m.NoAck }
 
-// Published identifies a publish of this session by its origin's Ref and its Number. The zero value means none.
-type Published struct{ Ref, Number uint64 }
+// PublishRef identifies a publish of this session by its origin's Ref and its Number. The zero value means none.
+type PublishRef struct{ Ref, Number uint64 }
 
 // CloseOrigin says that the channel is gone and all its publishes are stable (node to master).
 type CloseOrigin struct {
@@ -308,8 +308,8 @@ type Confirm struct {
 // smallCredit is the most bytes of credit whose return can be delayed without slowing a publisher down.
 const smallCredit = 64 << 10
 
-// Lazy reports whether no publisher waits for the Confirm: it answers no publish, and gives back the credit of one small message at most.
-func (c *Confirm) Lazy() bool {
+// CanBeDelayed reports whether no publisher waits for the Confirm: it answers no publish, and gives back the credit of one small message at most.
+func (c *Confirm) CanBeDelayed() bool {
 	return len(c.Results) == 0 && c.Credit.Count <= 1 && c.Credit.Bytes <= smallCredit
 }
 
@@ -321,7 +321,7 @@ type Result struct {
 	Nack        bool
 }
 
-// Reply answers a Call (master to node). With ID 0 it answers none, and tells a consumer its Turn.
+// Reply answers a Call (master to node). With ID 0 it answers none, and tells a consumer its Rank.
 type Reply struct {
 	Header
 	ID        uint64
@@ -330,8 +330,8 @@ type Reply struct {
 	Consumers uint64   // OpConsume, OpDepth
 	Get       *Deliver // OpGet: one item, or nil if the queue is empty
 
-	Consumer uint64 // the consumer that Turn belongs to
-	Turn     Turn
+	Consumer uint64 // the consumer that Rank belongs to
+	Rank     ConsumerRank
 
 	// Unacked (state.FeatureRelease8) is, for OpPrepareDelete, how many messages will be deleted besides Messages, because clients or
 	// operators hold them, or they wait as dead letters. It is written only if it is not 0.

@@ -78,8 +78,8 @@ func (c *Contents) Next(from uint64) (uint64, bool) {
 	return c.Seqs[i], true
 }
 
-// Marked implements queue.Backing.
-func (c *Contents) Marked(seq uint64) bool { return c.Entries[seq].Delivered }
+// IsMarkedDelivered implements queue.Backing.
+func (c *Contents) IsMarkedDelivered(seq uint64) bool { return c.Entries[seq].Delivered }
 
 // Priority implements queue.Backing.
 func (c *Contents) Priority(seq uint64) (uint8, bool) {
@@ -101,18 +101,18 @@ func (c *Contents) SetReturns(seq uint64, count int) {
 
 // DeathMarks implements queue.Backing.
 func (c *Contents) DeathMarks() iter.Seq[uint64] {
-	unmarked := func(seq uint64) bool { return seq == queue.DoubtLine || c.Counts[seq] <= queue.DeathMark }
+	unmarked := func(seq uint64) bool { return seq == queue.DoubtMarkerPosition || c.Counts[seq] <= queue.DeathMark }
 	return slices.Values(slices.DeleteFunc(slices.Collect(maps.Keys(c.Counts)), unmarked))
 }
 
-// Due implements queue.Backing.
-func (c *Contents) Due(seq uint64) clock.Even { return c.dues[seq] }
+// RetryTime implements queue.Backing.
+func (c *Contents) RetryTime(seq uint64) clock.Even { return c.dues[seq] }
 
-// SetDue implements queue.Backing.
-func (c *Contents) SetDue(seq uint64, due clock.Even) { c.dues[seq] = due }
+// SetRetryTime implements queue.Backing.
+func (c *Contents) SetRetryTime(seq uint64, due clock.Even) { c.dues[seq] = due }
 
-// Dues implements queue.Backing.
-func (c *Contents) Dues() iter.Seq2[uint64, clock.Even] {
+// RetryTimes implements queue.Backing.
+func (c *Contents) RetryTimes() iter.Seq2[uint64, clock.Even] {
 	maps.DeleteFunc(c.dues, func(seq uint64, _ clock.Even) bool { _, held := c.Entries[seq]; return !held })
 	return maps.All(c.dues)
 }

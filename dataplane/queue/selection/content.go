@@ -78,27 +78,27 @@ func (c *content) header(name string) (text string, present bool) {
 	case []byte:
 		return string(v), true
 	}
-	if b, err := json.Marshal(Legible(v)); err == nil {
+	if b, err := json.Marshal(DisplayValue(v)); err == nil {
 		return string(b), true
 	}
 	return fmt.Sprint(v), true
 }
 
-// Legible returns a header's value as operators see it and search for it, with AMQP decimals converted to ordinary numbers.
-func Legible(v any) any {
+// DisplayValue returns a header's value as operators see it and search for it, with AMQP decimals converted to ordinary numbers.
+func DisplayValue(v any) any {
 	switch v := v.(type) {
 	case field.Decimal:
 		return float64(int32(v.Value)) / math.Pow10(int(v.Scale))
 	case field.Table:
 		out := make(field.Table, len(v))
 		for name, e := range v {
-			out[name] = Legible(e)
+			out[name] = DisplayValue(e)
 		}
 		return out
 	case []any:
 		out := make([]any, len(v))
 		for i, e := range v {
-			out[i] = Legible(e)
+			out[i] = DisplayValue(e)
 		}
 		return out
 	}

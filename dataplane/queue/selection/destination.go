@@ -42,7 +42,7 @@ func (d Destination) Rewrite(m message.Message, cutDeaths bool, now clock.Even) 
 	}
 	if d.AsPublish {
 		// The properties become those that a consumer would have passed on.
-		m.Properties = property.Carried(m.Properties)
+		m.Properties = property.Forwardable(m.Properties)
 	}
 	p := property.Edit(m.Properties)
 	// The target's own dead letters must not look like a cycle.
@@ -53,9 +53,9 @@ func (d Destination) Rewrite(m message.Message, cutDeaths bool, now clock.Even) 
 	case d.AsPublish:
 		death, _ := lastDeath(p)
 		m.Exchange, m.RoutingKey = "", d.Target(death)
-		// The header SentBack marks a dead letter that returns to the queue in which it died.
+		// The header HeaderSentBack marks a dead letter that returns to the queue in which it died.
 		if death.Queue == m.RoutingKey {
-			p.SetHeader(property.SentBack, death.Queue)
+			p.SetHeader(property.HeaderSentBack, death.Queue)
 		}
 		p.DeleteHeader("CC") // the message was routed to the queues in CC when it was first published
 	case d.To == "":

@@ -60,12 +60,12 @@ func (h *Hit) DecodeMsgpack(d *msgpack.Decoder) error {
 	return err
 }
 
-// Numbers are encoded as one string of varints. That is faster than reflection, and a move of messages stands still while its next Batch is
+// VarintList are encoded as one string of varints. That is faster than reflection, and a move of messages stands still while its next Batch is
 // decoded.
-type Numbers []uint64
+type VarintList []uint64
 
 // EncodeMsgpack implements msgpack.CustomEncoder.
-func (n Numbers) EncodeMsgpack(e *msgpack.Encoder) error {
+func (n VarintList) EncodeMsgpack(e *msgpack.Encoder) error {
 	b := make([]byte, 0, len(n))
 	for _, v := range n {
 		b = binary.AppendUvarint(b, v)
@@ -74,7 +74,7 @@ func (n Numbers) EncodeMsgpack(e *msgpack.Encoder) error {
 }
 
 // DecodeMsgpack implements msgpack.CustomDecoder.
-func (n *Numbers) DecodeMsgpack(d *msgpack.Decoder) error {
+func (n *VarintList) DecodeMsgpack(d *msgpack.Decoder) error {
 	b, err := d.DecodeBytes()
 	for *n = nil; len(b) > 0 && err == nil; {
 		v, size := binary.Uvarint(b)

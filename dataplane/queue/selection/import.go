@@ -25,8 +25,8 @@ type Import struct {
 	AllowOverflow bool `msgpack:"allow_overflow,omitempty"`
 }
 
-// Imported answers an Import, which may have had no messages. If Blocked is not empty, it says why no message was accepted.
-type Imported struct {
+// ImportResult answers an Import, which may have had no messages. If Blocked is not empty, it says why no message was accepted.
+type ImportResult struct {
 	Refused        []int  `msgpack:"refused"` // indexes of the refused messages; all others are confirmed
 	Blocked        string `msgpack:"blocked"`
 	MaxMessageSize int64  `msgpack:"max_message_size"`
@@ -34,8 +34,8 @@ type Imported struct {
 	Room *Room `msgpack:"room,omitempty"`
 }
 
-// Published returns the message as if a client had published it now, or why that client would be refused.
-func (c *Content) Published(now clock.Even, maxSize int64) (message.Message, error) {
+// AsPublished returns the message as if a client had published it now, or why that client would be refused.
+func (c *Content) AsPublished(now clock.Even, maxSize int64) (message.Message, error) {
 	m := message.Message{Exchange: c.Exchange, RoutingKey: c.RoutingKey, Properties: c.Properties, Body: c.Body}
 	switch {
 	case int64(len(c.Body)) > maxSize:

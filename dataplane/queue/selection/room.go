@@ -7,16 +7,16 @@ import "time"
 type Room struct {
 	Messages int64 `msgpack:"messages"`
 	Bytes    int64 `msgpack:"bytes"`
-	// Drained is set if consumers may make more room. Delay is how long messages stay in delay queues before they reach those consumers.
-	Drained bool          `msgpack:"drained"`
-	Delay   time.Duration `msgpack:"delay,omitempty"`
+	// HasConsumers is set if consumers may make more room. Delay is how long messages stay in delay queues before they reach those consumers.
+	HasConsumers bool          `msgpack:"drained"`
+	Delay        time.Duration `msgpack:"delay,omitempty"`
 	// ReservedMessages and ReservedBytes are the part of the room that is left to other publishers, for as long as consumers make more.
 	ReservedMessages int64 `msgpack:"reserved_messages,omitempty"`
 	ReservedBytes    int64 `msgpack:"reserved_bytes,omitempty"`
 	// Refuses is set if the queue refuses messages beyond the room, and so loses none.
 	Refuses bool `msgpack:"refuses,omitempty"`
-	// Beyond is a clause that says what limits the room, unless that is the queue's own length limit.
-	Beyond string `msgpack:"beyond,omitempty"`
+	// LimitReason is a clause that says what limits the room, unless that is the queue's own length limit.
+	LimitReason string `msgpack:"beyond,omitempty"`
 }
 
 // RoomWait is how long a tool waits for consumers to make room.
@@ -34,13 +34,13 @@ func (r *Room) Take(size int64) bool {
 	return true
 }
 
-// Patience decides how long a move, an import or a salvage waits for consumers to make room in one queue. It remembers when the wait began.
-type Patience struct{ since time.Time }
+// RoomWaiter decides how long a move, an import or a salvage waits for consumers to make room in one queue. It remembers when the wait began.
+type RoomWaiter struct{ since time.Time }
 
 // Pause returns how long to wait before measuring the room again for a body of this size. 0 means not to wait, because there is enough
 // room, no consumer makes more, or the wait has timed out. The pause grows with the time already waited.
-func (p *Patience) Pause(r *Room, size int64, now time.Time) time.Duration {
-	if r == nil || !r.Drained || r.Messages > r.ReservedMessages && r.Bytes >= max(size, r.ReservedBytes) {
+func (p *RoomWaiter) Pause(r *Room, size int64, now time.Time) time.Duration {
+	if r == nil || !r.HasConsumers || r.Messages > r.ReservedMessages && r.Bytes >= max(size, r.ReservedBytes) {
 		p.since = time.Time{}
 		return 0
 	}

@@ -17,9 +17,9 @@ const (
 	contentOverhead = 256 // bytes counted towards StepBytes for each Content, besides its data
 )
 
-// Horizon limits a search to the messages that the queue had when the search began: those at positions (sequence numbers) below End that
+// SearchBound limits a search to the messages that the queue had when the search began: those at positions (sequence numbers) below End that
 // the master of Epoch, or an earlier one, assigned.
-type Horizon struct {
+type SearchBound struct {
 	Queue    uint64     `msgpack:"q"`
 	End      uint64     `msgpack:"e"`
 	Epoch    uint64     `msgpack:"p"`
@@ -41,15 +41,15 @@ const (
 // Step requests one page of an operator's search through a queue. It begins after Select.After, and ends after Select.Limit messages or
 // earlier.
 type Step struct {
-	Queue    uint64    `msgpack:"q"`
-	Select   Selection `msgpack:"s"`
-	Horizon  Horizon   `msgpack:"h"` // zero in the first step
-	Detail   Detail    `msgpack:"d"`
-	By       []Facet   `msgpack:"b"` // what a Tally is grouped by
-	Truncate int       `msgpack:"t"` // how many bytes of each body to return
-	Skip     int       `msgpack:"k"` // messages to pass over first
-	// InTurn asks for the ready messages in the order in which consumers would get them, after Skip of them.
-	InTurn bool `msgpack:"u"`
+	Queue    uint64      `msgpack:"q"`
+	Select   Selection   `msgpack:"s"`
+	Horizon  SearchBound `msgpack:"h"` // zero in the first step
+	Detail   Detail      `msgpack:"d"`
+	By       []Facet     `msgpack:"b"` // what a Tally is grouped by
+	Truncate int         `msgpack:"t"` // how many bytes of each body to return
+	Skip     int         `msgpack:"k"` // messages to pass over first
+	// InDeliveryOrder asks for the ready messages in the order in which consumers would get them, after Skip of them.
+	InDeliveryOrder bool `msgpack:"u"`
 }
 
 // State says whether a message is ready, or else why not.
@@ -92,27 +92,27 @@ type Content struct {
 	AtLeast     bool       `msgpack:"l"` // the message may be older than Age
 }
 
-// Found answers a Step. The next step begins after the position After, with the remaining Skip.
-type Found struct {
-	Horizon  Horizon `msgpack:"h"`
-	Hits     []Hit   `msgpack:"m"`
-	Tally    Tally   `msgpack:"t"`
-	Examined int     `msgpack:"x"`
-	After    uint64  `msgpack:"a"`
-	Skip     int     `msgpack:"k"`
-	Done     bool    `msgpack:"d"`
-	// InTurn is false if the order of delivery is simply that of the positions. The search then continues by position.
-	InTurn bool `msgpack:"u"`
+// StepResult answers a Step. The next step begins after the position After, with the remaining Skip.
+type StepResult struct {
+	Horizon  SearchBound `msgpack:"h"`
+	Hits     []Hit       `msgpack:"m"`
+	Tally    Tally       `msgpack:"t"`
+	Examined int         `msgpack:"x"`
+	After    uint64      `msgpack:"a"`
+	Skip     int         `msgpack:"k"`
+	Done     bool        `msgpack:"d"`
+	// InDeliveryOrder is false if the order of delivery is simply that of the positions. The search then continues by position.
+	InDeliveryOrder bool `msgpack:"u"`
 	// MoreAsText counts the messages that would also match with Selection.Decoded.
 	MoreAsText int `msgpack:"n,omitempty"`
-	// Regainable counts the queue's messages that a disk has lost, and that another copy may still bring back.
-	Regainable int `msgpack:"g,omitempty"`
-	// Later, if not empty, says why the master cannot answer now.
-	Later string `msgpack:"l"`
+	// Recoverable counts the queue's messages that a disk has lost, and that another copy may still bring back.
+	Recoverable int `msgpack:"g,omitempty"`
+	// RetryReason, if not empty, says why the master cannot answer now.
+	RetryReason string `msgpack:"l"`
 }
 
 // ID returns the ID of one of the hits.
-func (f *Found) ID(hit *Hit) ID { return ID{f.Horizon.Queue, hit.Epoch, hit.Seq} }
+func (f *StepResult) ID(hit *Hit) ID { return ID{f.Horizon.Queue, hit.Epoch, hit.Seq} }
 
 // Copy is a search's read-only access to a queue's copy. It shares no state with the queue's goroutine.
 type Copy struct {
@@ -132,13 +132,13 @@ func SameEpoch(ofID, ofPosition uint64) bool { return ofID == ofPosition || ofPo
 type scan struct {
 	Copy
 	step  *Step
-	found Found
+	found StepResult
 	bytes int
 }
 
 // Scan carries out a step. The caller fills in the State and the Returns of the hits.
-func (c Copy) Scan(step *Step) (Found, error) {
-	s := scan{Copy: c, step: step, found: Found{Horizon: step.Horizon, After: step.Select.After, Skip: step.Skip}}
+func (c Copy) Scan(step *Step) (StepResult, error) {
+	s := scan{Copy: c, step: step, found: StepResult{Horizon: step.Horizon, After: step.Select.After, Skip: step.Skip}}
 	for {
 		seq, ok := s.next(s.found.After + 1)
 		s.found.Done = !ok
@@ -150,18 +150,18 @@ func (c Copy) Scan(step *Step) (Found, error) {
 		if s.found.Skip > 0 {
 			s.found.Skip--
 		} else if err := s.examine(seq); err != nil {
-			return Found{}, err
+			return StepResult{}, err
 		}
 	}
 	return s.found, nil
 }
 
-// ScanInTurn is Scan for the given positions, which are in the order of delivery.
-func (c Copy) ScanInTurn(step *Step, turn []uint64) (Found, error) {
-	s := scan{Copy: c, step: step, found: Found{Horizon: step.Horizon, InTurn: true, Done: len(turn) == 0}}
+// ScanInDeliveryOrder is Scan for the given positions, which are in the order of delivery.
+func (c Copy) ScanInDeliveryOrder(step *Step, turn []uint64) (StepResult, error) {
+	s := scan{Copy: c, step: step, found: StepResult{Horizon: step.Horizon, InDeliveryOrder: true, Done: len(turn) == 0}}
 	for i := 0; i < len(turn) && !s.full(); i++ {
 		if err := s.examine(turn[i]); err != nil {
-			return Found{}, err
+			return StepResult{}, err
 		}
 	}
 	return s.found, nil
@@ -170,7 +170,7 @@ func (c Copy) ScanInTurn(step *Step, turn []uint64) (Found, error) {
 // full reports whether the step has reached one of its limits.
 func (s *scan) full() bool {
 	hits, limit := len(s.found.Hits), s.step.Select.Limit
-	return s.found.Examined >= StepMessages || s.bytes >= StepBytes || len(s.found.Tally.Groups) == MostGroups ||
+	return s.found.Examined >= StepMessages || s.bytes >= StepBytes || len(s.found.Tally.Groups) == MaxGroups ||
 		limit > 0 && hits+s.found.Tally.Messages >= limit
 }
 
@@ -240,7 +240,7 @@ func (s *scan) examine(seq uint64) error {
 		hit.Content = &Content{
 			Exchange: c.Exchange, RoutingKey: c.RoutingKey, Properties: bytes.Clone(c.Properties),
 			Body:        bytes.Clone(c.Body[:min(len(c.Body), max(step.Truncate, 0))]),
-			Redelivered: e.Delivered, Arrived: s.Calendar.Real(arrival.Since()), Age: age, AtLeast: arrival.Vague(),
+			Redelivered: e.Delivered, Arrived: s.Calendar.Real(arrival.Since()), Age: age, AtLeast: arrival.IsLowerBound(),
 		}
 	}
 	if len(s.found.Hits) == cap(s.found.Hits) { // append would grow it in many small steps

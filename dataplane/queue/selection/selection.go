@@ -22,13 +22,13 @@ import (
 
 // Limits of a Selection.
 const (
-	MostIDs     = 10_000
+	MaxIDs      = 10_000
 	mostHeaders = 32
 	longestText = 4096
 )
 
 // ID identifies one message for ever. A queue's number is never reused, and a position (Seq) only in another epoch (master's term).
-// Operators see the queue's number with the cluster's Mark added.
+// Operators see the queue's number with the cluster's ClusterTag added.
 type ID struct {
 	Queue uint64 `msgpack:"q"`
 	Epoch uint64 `msgpack:"e"`
@@ -38,18 +38,18 @@ type ID struct {
 // String implements fmt.Stringer.
 func (id ID) String() string { return fmt.Sprintf("%d-%d-%d", id.Queue, id.Epoch, id.Seq) }
 
-// leastMark is the lowest Mark. It is far above the numbers of a young cluster's queues.
+// leastMark is the lowest ClusterTag. It is far above the numbers of a young cluster's queues.
 const leastMark = 1_000_000_000
 
-// Mark returns a number derived from the cluster's ID. It distinguishes this cluster's message ids from those of another cluster, whose
+// ClusterTag returns a number derived from the cluster's ID. It distinguishes this cluster's message ids from those of another cluster, whose
 // queues have the same numbers.
-func Mark(clusterID string) uint64 {
+func ClusterTag(clusterID string) uint64 {
 	sum := sha256.Sum256([]byte(clusterID))
 	return leastMark + binary.BigEndian.Uint64(sum[:])%(8*leastMark)
 }
 
-// Marked reports whether the id includes a Mark. Ids from releases before 0.6 do not.
-func (id ID) Marked() bool { return id.Queue >= leastMark }
+// HasClusterTag reports whether the id includes a ClusterTag. Ids from releases before 0.6 do not.
+func (id ID) HasClusterTag() bool { return id.Queue >= leastMark }
 
 // ParseID reads what String has written.
 func ParseID(text string) (id ID, _ error) {
@@ -72,10 +72,10 @@ type Selection struct {
 	Body   string  `msgpack:"body,omitempty"` // the body contains this text
 	// Decoded also searches for Body in the decoded body, for example behind JSON escapes; see content.reads.
 	Decoded bool `msgpack:"decoded,omitempty"`
-	// Without names the conditions whose values are empty on purpose.
-	Without   []string      `msgpack:"without,omitempty"`
-	OlderThan time.Duration `msgpack:"older_than,omitempty"`
-	NewerThan time.Duration `msgpack:"newer_than,omitempty"`
+	// EmptyConditions names the conditions whose values are empty on purpose.
+	EmptyConditions []string      `msgpack:"without,omitempty"`
+	OlderThan       time.Duration `msgpack:"older_than,omitempty"`
+	NewerThan       time.Duration `msgpack:"newer_than,omitempty"`
 	// After and Before are positions. They continue a search, or restrict it to the messages that an earlier one has seen.
 	After  uint64 `msgpack:"after,omitempty"`
 	Before uint64 `msgpack:"before,omitempty"`
@@ -163,16 +163,16 @@ func (s *Selection) addWithout(name string) error {
 	if _, known := s.optional()[name]; !known {
 		return fmt.Errorf("it must be message-id, correlation-id, routing-key or reason, not %.80q", name)
 	}
-	s.Without = append(s.Without, name)
+	s.EmptyConditions = append(s.EmptyConditions, name)
 	return s.Set(name, "")
 }
 
-// Blank returns the name of a condition whose value is empty and that is not in Without, or "" if there is none. Such a value probably
+// EmptyCondition returns the name of a condition whose value is empty and that is not in EmptyConditions, or "" if there is none. Such a value probably
 // comes from a script's unset variable, and selects all messages that lack the property. So no move or deletion is carried out with it.
-func (s *Selection) Blank() string {
+func (s *Selection) EmptyCondition() string {
 	values := s.optional()
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if v := values[name]; v != nil && *v == "" && !slices.Contains(s.Without, name) {
+		if v := values[name]; v != nil && *v == "" && !slices.Contains(s.EmptyConditions, name) {
 			return name
 		}
 	}
@@ -192,8 +192,8 @@ func setOnce[T comparable](field *T, value T, err error) error {
 // addID adds an ID to s.IDs, which stay sorted and free of duplicates.
 func (s *Selection) addID(text string) error {
 	id, err := ParseID(text)
-	if len(s.IDs) == MostIDs {
-		return fmt.Errorf("a selection has at most %d ids", MostIDs)
+	if len(s.IDs) == MaxIDs {
+		return fmt.Errorf("a selection has at most %d ids", MaxIDs)
 	}
 	if at, known := slices.BinarySearchFunc(s.IDs, id, compareIDs); err == nil && !known {
 		s.IDs = slices.Insert(s.IDs, at, id)
@@ -248,9 +248,9 @@ func (s *Selection) needsContent() bool {
 }
 
 // matchesAge reports whether a message certainly meets the conditions on its age. Its arrival is only known to lie between a.From and a.To,
-// so each condition is tested against the less favourable end. A Vague arrival has no earliest time.
+// so each condition is tested against the less favourable end. An IsLowerBound arrival has no earliest time.
 func (s *Selection) matchesAge(a ages.Arrival, now clock.Even) bool {
-	return (s.OlderThan == 0 || now.Sub(a.To) >= s.OlderThan.Milliseconds()) && (s.NewerThan == 0 || !a.Vague() && now.Sub(a.From) < s.NewerThan.Milliseconds())
+	return (s.OlderThan == 0 || now.Sub(a.To) >= s.OlderThan.Milliseconds()) && (s.NewerThan == 0 || !a.IsLowerBound() && now.Sub(a.From) < s.NewerThan.Milliseconds())
 }
 
 // matchesContent reports whether a message meets the conditions on its body and properties. nearly says that it would if Decoded were set.

@@ -61,7 +61,7 @@ func TestConditions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		found, err := c.Scan(&Step{Queue: 7, Select: s, Detail: Positions, Horizon: Horizon{End: 10, Epoch: 1, Time: 100_000}})
+		found, err := c.Scan(&Step{Queue: 7, Select: s, Detail: Positions, Horizon: SearchBound{End: 10, Epoch: 1, Time: 100_000}})
 		got := ""
 		for _, hit := range found.Hits {
 			got += fmt.Sprint(hit.Seq)
@@ -86,11 +86,11 @@ func TestNoFaultyConditionMeansAll(t *testing.T) {
 func TestGroupsAndCausesAreBounded(t *testing.T) {
 	var tally Tally
 	var task Task
-	for i := range MostGroups + 5 {
+	for i := range MaxGroups + 5 {
 		tally.Add(Group{Values: Values{fmt.Sprint(i)}, Messages: 1})
-		task.Explain(1, fmt.Sprint(i))
+		task.AddCause(1, fmt.Sprint(i))
 	}
-	if len(tally.Groups) != MostGroups || tally.Others != 5 || task.Causes[mostCauses].Messages != tally.Messages-mostCauses {
+	if len(tally.Groups) != MaxGroups || tally.Others != 5 || task.Causes[mostCauses].Messages != tally.Messages-mostCauses {
 		t.Errorf("%d groups and %d others; causes %v", len(tally.Groups), tally.Others, task.Causes)
 	}
 }

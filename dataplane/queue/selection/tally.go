@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// MostGroups is the largest number of groups in a Tally.
-const MostGroups = 10_000
+// MaxGroups is the largest number of groups in a Tally.
+const MaxGroups = 10_000
 
 // Values has a message's value for each facet, a property by which messages are grouped. The unused elements are empty.
 type Values [mostFacets]string
@@ -21,7 +21,7 @@ type Group struct {
 }
 
 // Tally counts the messages that a search has selected, in groups. Others is how many of the Messages are in no group, because there were
-// MostGroups already.
+// MaxGroups already.
 type Tally struct {
 	Messages int     `msgpack:"n"`
 	Others   int     `msgpack:"o"`
@@ -38,7 +38,7 @@ func (t *Tally) Add(more Group) {
 		g.Messages, g.Bytes, g.OldestAge = g.Messages+more.Messages, g.Bytes+more.Bytes, max(g.OldestAge, more.OldestAge)
 		return
 	}
-	if len(t.Groups) == MostGroups {
+	if len(t.Groups) == MaxGroups {
 		t.Others += more.Messages
 		return
 	}

@@ -8,17 +8,17 @@ import (
 
 // Search is an operator's request to list or count the selected messages of a queue.
 type Search struct {
-	VHost    string    `msgpack:"vhost"`
-	Queue    string    `msgpack:"queue"`
-	Select   Selection `msgpack:"select"`
-	Detail   Detail    `msgpack:"detail"`   // how much to return about each message
-	By       []Facet   `msgpack:"by"`       // the properties by which counts are grouped
-	Truncate int       `msgpack:"truncate"` // the most bytes to return of each body
-	Horizon  Horizon   `msgpack:"horizon"`  // excludes newer messages; as the previous step has returned it
+	VHost    string      `msgpack:"vhost"`
+	Queue    string      `msgpack:"queue"`
+	Select   Selection   `msgpack:"select"`
+	Detail   Detail      `msgpack:"detail"`   // how much to return about each message
+	By       []Facet     `msgpack:"by"`       // the properties by which counts are grouped
+	Truncate int         `msgpack:"truncate"` // the most bytes to return of each body
+	Horizon  SearchBound `msgpack:"horizon"`  // excludes newer messages; as the previous step has returned it
 }
 
-// Order is an operator's request to move the selected messages of a queue, or to delete them if Destination is nil.
-type Order struct {
+// TaskRequest is an operator's request to move the selected messages of a queue, or to delete them if Destination is nil.
+type TaskRequest struct {
 	VHost       string       `msgpack:"vhost"`
 	Queue       string       `msgpack:"queue"`
 	Select      Selection    `msgpack:"select"`
@@ -41,7 +41,7 @@ const (
 	Aborted   = "aborted"
 )
 
-// Task is the progress of an Order. Each selected message counts as one of Done, Skipped, Failed and Uncertain.
+// Task is the progress of a TaskRequest. Each selected message counts as one of Done, Skipped, Failed and Uncertain.
 type Task struct {
 	ID     string `msgpack:"id" json:"id"`
 	Node   string `msgpack:"node" json:"node"`
@@ -65,8 +65,8 @@ type Task struct {
 	Failed    int     `msgpack:"failed" json:"failed"`       // they could not move, and have stayed
 	Uncertain int     `msgpack:"uncertain" json:"uncertain"` // their answers were lost with a master
 	Causes    []Cause `msgpack:"causes" json:"causes"`
-	// Spared is set if some messages have failed that Order.AllowOverflow would have moved.
-	Spared bool `msgpack:"spared,omitempty" json:"needs_allow_overflow,omitempty"`
+	// OverflowRefused is set if some messages have failed that TaskRequest.AllowOverflow would have moved.
+	OverflowRefused bool `msgpack:"spared,omitempty" json:"needs_allow_overflow,omitempty"`
 	// MoreAsText counts the unselected messages that would match with Selection.Decoded.
 	MoreAsText int `msgpack:"more_as_text,omitempty" json:"more_as_text,omitempty"`
 }
@@ -91,8 +91,8 @@ const HeldByConsumer = "held by a consumer"
 
 const mostCauses = 20
 
-// Explain counts messages under a cause. Beyond mostCauses, they are counted as "other causes".
-func (t *Task) Explain(messages int, text string) {
+// AddCause counts messages under a cause. Beyond mostCauses, they are counted as "other causes".
+func (t *Task) AddCause(messages int, text string) {
 	const others = "other causes"
 	switch i := slices.IndexFunc(t.Causes, func(c Cause) bool { return c.Text == text }); {
 	case i >= 0:
@@ -100,12 +100,12 @@ func (t *Task) Explain(messages int, text string) {
 	case len(t.Causes) < mostCauses || text == others:
 		t.Causes = append(t.Causes, Cause{text, messages})
 	default:
-		t.Explain(messages, others)
+		t.AddCause(messages, others)
 	}
 }
 
-// Numbers says what became of the messages: "3 moved, 0 skipped, 1 failed".
-func (t *Task) Numbers() string {
+// Summary says what became of the messages: "3 moved, 0 skipped, 1 failed".
+func (t *Task) Summary() string {
 	if t.DryRun {
 		return fmt.Sprintf("%d would be %sd, %d would be skipped, %d would fail", t.Done, t.Verb, t.Skipped, t.Failed)
 	}
@@ -119,34 +119,34 @@ func (t *Task) Numbers() string {
 // Batch asks a queue's master to move or delete messages. It may be repeated, also at another master. Seqs holds the messages' positions,
 // and Epochs the epoch in which each position was assigned, so that another message at the same position is not taken for the selected one.
 type Batch struct {
-	Queue  uint64  `msgpack:"q"`
-	Epochs Numbers `msgpack:"e"`
-	Seqs   Numbers `msgpack:"s"`
+	Queue  uint64     `msgpack:"q"`
+	Epochs VarintList `msgpack:"e"`
+	Seqs   VarintList `msgpack:"s"`
 
 	Destination *Destination `msgpack:"w"`
-	Targets     Numbers      `msgpack:"t"` // the target queue of each message
-	CutDeaths   bool         `msgpack:"d"` // see Destination.Rewrite
-	Spare       bool         `msgpack:"p"` // full targets refuse the messages instead of dropping others
-	Again       bool         `msgpack:"a"` // an earlier attempt has had no answer
+	Targets     VarintList   `msgpack:"t"` // the target queue of each message
+	TrimXDeath  bool         `msgpack:"d"` // see Destination.Rewrite
+	NoEviction  bool         `msgpack:"p"` // full targets refuse the messages instead of dropping others
+	IsRetry     bool         `msgpack:"a"` // an earlier attempt has had no answer
 }
 
-// Fate is what became of a message of a Batch.
-type Fate uint8
+// Outcome is what became of a message of a Batch.
+type Outcome uint8
 
 // These are the fates. With any but Removed, the message is still in its queue, or somebody else has removed it.
 const (
-	Removed    Fate = iota + 1
-	WasGone         // it was no longer in the queue
-	WasHeld         // a consumer holds it
-	WasLeaving      // it is on the way to another queue already
-	Malformed       // it could not be rewritten for its destination
-	Refused         // from here on, the target has not taken the message
+	Removed    Outcome = iota + 1
+	WasGone            // it was no longer in the queue
+	WasHeld            // a consumer holds it
+	WasLeaving         // it is on the way to another queue already
+	Malformed          // it could not be rewritten for its destination
+	Refused            // from here on, the target has not taken the message
 	TargetDeleted
 	Unanswered // the target may have it, too
 )
 
-// Settled answers a Batch with the fates of its first messages. If Later is not empty, it says why nothing was done.
-type Settled struct {
-	Fates []Fate `msgpack:"f"`
-	Later string `msgpack:"l"`
+// BatchResult answers a Batch with the fates of its first messages. If RetryReason is not empty, it says why nothing was done.
+type BatchResult struct {
+	Outcomes    []Outcome `msgpack:"f"`
+	RetryReason string    `msgpack:"l"`
 }

@@ -164,9 +164,9 @@ type Recovery struct {
 	Found   bool   // the queue existed on disk
 	Damaged bool   // More than a torn last write was lost, so the copy must count as unsynchronised.
 	Detail  string // describes the damage, for the log
-	// Lost is how many messages are lost (Queue.Lost). More says that others may be lost too, and that some removed messages may be back.
-	Lost uint64
-	More bool
+	// Lost is how many messages are lost (Queue.Lost). MayHaveLostMore says that others may be lost too, and that some removed messages may be back.
+	Lost            uint64
+	MayHaveLostMore bool
 }
 
 // Store is the store of one node. Its methods may be called from any goroutine.

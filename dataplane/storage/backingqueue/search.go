@@ -6,15 +6,15 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Log is the part of a Queue or a Cursor that Since needs.
+// Log is the part of a Queue or a Cursor that FirstPositionSince needs.
 type Log interface {
 	Get(seq uint64) (e Entry, ok bool, err error)
 	Next(from uint64) (seq uint64, ok bool)
 }
 
-// Since finds, by binary search, the first position whose Message.Expiry is at least from, a time on the cluster's steady clock. It returns
+// FirstPositionSince finds, by binary search, the first position whose Message.Expiry is at least from, a time on the cluster's steady clock. It returns
 // end if there is none below end. The times must not decrease from one message to the next, which is true of a stream queue.
-func Since(c Log, end uint64, from clock.Even) (position uint64, err error) {
+func FirstPositionSince(c Log, end uint64, from clock.Even) (position uint64, err error) {
 	first, ok := c.Next(0)
 	if !ok || first >= end {
 		return end, nil

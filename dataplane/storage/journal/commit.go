@@ -135,7 +135,7 @@ func (j *Journal) writeFile(chunks []chunk) error {
 		}
 	}
 	last := &chunks[len(chunks)-1]
-	end := (last.end() + vfs.Block - 1) &^ (vfs.Block - 1)
+	end := (last.end() + vfs.BlockSize - 1) &^ (vfs.BlockSize - 1)
 	zeroes := j.prepareBlocks(file, int64(bytes), end)
 	parts = j.appendZeroes(parts, zeroes)
 	began := time.Now()
@@ -166,13 +166,13 @@ func (j *Journal) Commits() (writes, bytes uint64, took time.Duration) {
 
 // padded fills the last block of b with zeroes.
 func padded(b []byte) []byte {
-	whole := b[:(len(b)+vfs.Block-1)&^(vfs.Block-1)]
+	whole := b[:(len(b)+vfs.BlockSize-1)&^(vfs.BlockSize-1)]
 	clear(whole[len(b):])
 	return whole
 }
 
 // keepInPageCache reports whether the next write should stay in the page cache, because its messages will soon be read.
-func (j *Journal) keepInPageCache() bool { return j.o.Keep != nil && j.o.Keep() }
+func (j *Journal) keepInPageCache() bool { return j.o.KeepCached != nil && j.o.KeepCached() }
 
 // trimPreallocated cuts a file that takes no more records to the size that was written, which frees the space that was allocated ahead. So only the
 // newest file of a journal ends in zeroes.

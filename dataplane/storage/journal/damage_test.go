@@ -92,7 +92,7 @@ func TestLargeDigestsAreSynced(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := errors.Join(j.Turn(), j.Close()); err != nil {
+	if err := errors.Join(j.RotateAndFlush(), j.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if want := []string{"0000000004.digest", "0000000004.digest2"}; !slices.Equal(synced, want) {

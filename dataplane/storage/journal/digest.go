@@ -189,8 +189,8 @@ func (j *Journal) endDigest() {
 	j.logDigestError(errors.Join(err, d.close()))
 }
 
-// Forget removes the digest of a journal file, so that the next Load does not report the file as missing.
-func (j *Journal) Forget(id uint32) error {
+// RemoveDigest removes the digest of a journal file, so that the next Load does not report the file as missing.
+func (j *Journal) RemoveDigest(id uint32) error {
 	if err := j.removeDigest(id); err != nil {
 		return fmt.Errorf("remove the digest of journal file %d: %w", id, err)
 	}
@@ -210,7 +210,7 @@ func (j *Journal) removeDigest(id uint32) (err error) {
 	}
 	d.mu.Unlock()
 	for _, path := range j.digestPaths(id) {
-		err = errors.Join(err, vfs.Forget(j.o.FS, path))
+		err = errors.Join(err, vfs.RemoveIfExists(j.o.FS, path))
 	}
 	return errors.Join(err, j.o.FS.SyncDir(j.o.Digests))
 }

@@ -31,10 +31,10 @@ func (j *Journal) file(id uint32) *File {
 
 // FileInfo describes a journal file.
 type FileInfo struct {
-	ID     uint32
-	Size   int64
-	Live   int64 // how many of its entries (records with a message) have not been freed
-	Wanted int64 // bytes of those entries
+	ID        uint32
+	Size      int64
+	Live      int64 // how many of its entries (records with a message) have not been freed
+	LiveBytes int64 // bytes of those entries
 
 	unfinished bool // The file is the empty stand-in for a lane (lane.go) that is still being written.
 }
@@ -42,14 +42,14 @@ type FileInfo struct {
 // minBytesWorthDropping is the size, in bytes, from which it is worth dropping files early.
 const minBytesWorthDropping = 1 << 20
 
-// Wasteful reports whether dropping some of the oldest files would free enough space to be worth the work. Files leave oldest first, so
+// WorthCompacting reports whether dropping some of the oldest files would free enough space to be worth the work. Files leave oldest first, so
 // every prefix of the files is considered. A prefix qualifies if half of it is dead, or if its dead bytes reach the parameter enough. The
 // dead bytes must also be at least twice the parameter again, which is how many bytes the caller would have to log once more.
-func (j *Journal) Wasteful(again, enough int64) bool {
+func (j *Journal) WorthCompacting(again, enough int64) bool {
 	var size, wanted int64
 	for _, f := range j.Files() {
 		size += f.Size
-		wanted += f.Wanted
+		wanted += f.LiveBytes
 		halfDead := size >= minBytesWorthDropping && wanted <= size/2
 		worthIt := halfDead || size-wanted >= enough
 		if worthIt && size-wanted >= 2*again {
@@ -65,28 +65,28 @@ func (j *Journal) Files() []FileInfo {
 	defer j.files.RUnlock()
 	is := make([]FileInfo, len(j.files.order))
 	for i, f := range j.files.order {
-		is[i] = FileInfo{ID: f.ID, unfinished: f.unfinished.Load(), Size: f.size.Load(), Live: f.live.Load(), Wanted: f.wanted.Load()}
+		is[i] = FileInfo{ID: f.ID, unfinished: f.unfinished.Load(), Size: f.size.Load(), Live: f.live.Load(), LiveBytes: f.wanted.Load()}
 	}
 	return is
 }
 
-// Hold adds n live entries, with the given total size, to the counts of a file. An unknown file is ignored.
-func (j *Journal) Hold(id uint32, n int, bytes int64) {
+// AddLive adds n live entries, with the given total size, to the counts of a file. An unknown file is ignored.
+func (j *Journal) AddLive(id uint32, n int, bytes int64) {
 	if f := j.file(id); f != nil {
 		f.live.Add(int64(n))
 		f.wanted.Add(bytes)
 	}
 }
 
-// Free is the opposite of Hold.
-func (j *Journal) Free(id uint32, n int, bytes int64) { j.Hold(id, -n, -bytes) }
+// RemoveLive is the opposite of AddLive.
+func (j *Journal) RemoveLive(id uint32, n int, bytes int64) { j.AddLive(id, -n, -bytes) }
 
-// Started says whether the journal has a file on disk. committed is the durable position as File<<32|Off, so 1<<32 is the beginning of file
+// HasFileOnDisk says whether the journal has a file on disk. committed is the durable position as File<<32|Off, so 1<<32 is the beginning of file
 // 1.
-func (j *Journal) Started() bool { return j.committed.Load() > 1<<32 }
+func (j *Journal) HasFileOnDisk() bool { return j.committed.Load() > 1<<32 }
 
-// Written reports whether the record at the offset off of the file id is durable.
-func (j *Journal) Written(id, off uint32) bool {
+// IsDurable reports whether the record at the offset off of the file id is durable.
+func (j *Journal) IsDurable(id, off uint32) bool {
 	return uint64(id)<<32|uint64(off) < j.committed.Load() && !j.unfinished(id)
 }
 
@@ -113,9 +113,9 @@ func (j *Journal) ReadAt(id uint32, b []byte, off int64) (int, record.Frames, er
 	return n, file.frames, err
 }
 
-// Complete returns the files that take no more records, oldest first. The list ends before the file that was written last, and before the
+// ClosedFiles returns the files that take no more records, oldest first. The list ends before the file that was written last, and before the
 // first unfinished lane.
-func (j *Journal) Complete() []FileInfo {
+func (j *Journal) ClosedFiles() []FileInfo {
 	current := uint32(j.committed.Load() >> 32)
 	files := j.Files()
 	for i, f := range files {
@@ -129,8 +129,8 @@ func (j *Journal) Complete() []FileInfo {
 // Has says whether a file is in the journal.
 func (j *Journal) Has(id uint32) bool { return j.file(id) != nil }
 
-// Missing reports whether a file is absent from the directory, for example because another program has removed it.
-func (j *Journal) Missing(id uint32) bool {
+// IsFileMissing reports whether a file is absent from the directory, for example because another program has removed it.
+func (j *Journal) IsFileMissing(id uint32) bool {
 	f, err := j.o.FS.Open(j.path(id))
 	if err == nil {
 		_ = f.Close() // nothing was written
@@ -138,9 +138,9 @@ func (j *Journal) Missing(id uint32) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// After returns the ID of the first file after the given one. If there is none yet, it returns the ID of the file that will be created
+// NextFileID returns the ID of the first file after the given one. If there is none yet, it returns the ID of the file that will be created
 // next.
-func (j *Journal) After(id uint32) uint32 {
+func (j *Journal) NextFileID(id uint32) uint32 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, f := range j.Files() {
@@ -156,11 +156,11 @@ func (j *Journal) After(id uint32) uint32 {
 // those files had added.
 func (j *Journal) prepareToRemoveOldest(id uint32) (*File, error) {
 	file := j.file(id)
-	if file == nil || j.After(0) != id {
+	if file == nil || j.NextFileID(0) != id {
 		return nil, fmt.Errorf("drop journal file %d: %w", id, backingqueue.ErrOrder)
 	}
 	for len(j.lost) > 0 && j.lost[0] < id {
-		if err := j.Forget(j.lost[0]); err != nil {
+		if err := j.RemoveDigest(j.lost[0]); err != nil {
 			return nil, err
 		}
 		j.lost = j.lost[1:]
@@ -168,7 +168,7 @@ func (j *Journal) prepareToRemoveOldest(id uint32) (*File, error) {
 	return file, nil
 }
 
-// Drop deletes the oldest file, which must have this ID and be one of Complete. With hurry, the space is freed at once instead of in steps.
+// Drop deletes the oldest file, which must have this ID and be one of ClosedFiles. With hurry, the space is freed at once instead of in steps.
 func (j *Journal) Drop(id uint32, hurry bool) error {
 	file, err := j.prepareToRemoveOldest(id)
 	if err != nil {
@@ -189,7 +189,7 @@ func (j *Journal) HandOver(id uint32, take func(path string, frames record.Frame
 	if err != nil {
 		return err
 	}
-	if err := j.Forget(id); err != nil { // removes the digest, so that Load does not miss the file
+	if err := j.RemoveDigest(id); err != nil { // removes the digest, so that Load does not miss the file
 		return err
 	}
 	if err := take(j.path(id), file.frames, file.damaged); err != nil {
@@ -201,7 +201,7 @@ func (j *Journal) HandOver(id uint32, take func(path string, frames record.Frame
 // listWithoutPacks lists a directory without the packs and indexes that share it.
 func listWithoutPacks(fsys vfs.FS, dir string) ([]string, error) {
 	names, err := fsys.ReadDir(dir)
-	return slices.DeleteFunc(names, pack.Owns), err
+	return slices.DeleteFunc(names, pack.IsPackFile), err
 }
 
 // A file system that frees 64 MiB at once delays every sync meanwhile, by up to a tenth of a second on ext4 with discard. So a file is
@@ -217,7 +217,7 @@ const (
 func (j *Journal) Discard(path string, size int64, hurry bool) error {
 	// The rename fails if the file is gone, or the disk is too full for a new name.
 	if size <= shrinkStep || hurry || j.o.FS.Rename(path, path+droppedSuffix) != nil {
-		return errors.Join(vfs.Forget(j.o.FS, path), j.o.FS.SyncDir(j.o.Dir))
+		return errors.Join(vfs.RemoveIfExists(j.o.FS, path), j.o.FS.SyncDir(j.o.Dir))
 	}
 	if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
 		return err

@@ -19,8 +19,8 @@ import (
 const (
 	// DefaultFileSize is the default limit on a file's size, in bytes. Only a single larger record can exceed it.
 	DefaultFileSize = 64 << 20
-	// DefaultLarge is the default size, in bytes, from which an entry is written to a file of its own, apart from the batches.
-	DefaultLarge = 16 << 20
+	// DefaultLargeEntrySize is the default size, in bytes, from which an entry is written to a file of its own, apart from the batches.
+	DefaultLargeEntrySize = 16 << 20
 	// syncSoonDelay bounds the wait of SyncSoon.
 	syncSoonDelay = 20 * time.Millisecond
 	// autoCommitBytes is how many unsynced bytes trigger a commit even if nobody has asked for one.
@@ -29,16 +29,16 @@ const (
 
 // Options configures a Journal.
 type Options struct {
-	FS       vfs.FS
-	Dir      string    // must exist
-	Digests  string    // directory of the digests (digest.go), which must exist; empty for no digests
-	By       Ownership // the store that the files belong to
-	FileSize int64     // 0 means DefaultFileSize
-	Large    int       // 0 means DefaultLarge
-	Version  int       // format version of new files (package record); 0 means the newest
-	Log      *slog.Logger
-	// Kept says that the machine has not failed since the last process ran, so everything that the process wrote is still there.
-	Kept bool
+	FS             vfs.FS
+	Dir            string    // must exist
+	Digests        string    // directory of the digests (digest.go), which must exist; empty for no digests
+	Ownership      Ownership // the store that the files belong to
+	FileSize       int64     // 0 means DefaultFileSize
+	LargeEntrySize int       // 0 means DefaultLargeEntrySize
+	Version        int       // format version of new files (package record); 0 means the newest
+	Log            *slog.Logger
+	// PageCacheIntact says that the machine has not failed since the last process ran, so everything that the process wrote is still there.
+	PageCacheIntact bool
 	// OnFatal is called once, from the committer, after a write or sync failed for another reason than a full disk. It must not
 	// block on the journal.
 	OnFatal func(error)
@@ -46,11 +46,11 @@ type Options struct {
 	OnCommit func(rotated bool)
 	// OnSynced is told how long each write of a batch took with its sync, if set. It must not block.
 	OnSynced func(took time.Duration, bytes int)
-	// Keep, if set, tells the committer whether the data being written will soon be read again, and should stay in the page cache
+	// KeepCached, if set, tells the committer whether the data being written will soon be read again, and should stay in the page cache
 	// (vfs.WriteSync).
-	Keep func() bool
-	// Spare, if set, tells the committer how many bytes of the disk are not needed otherwise. The journal preallocates no more than that.
-	Spare func() int64
+	KeepCached func() bool
+	// SpareBytes, if set, tells the committer how many bytes of the disk are not needed otherwise. The journal preallocates no more than that.
+	SpareBytes func() int64
 	// MakeRoom, if set, is called from the committer when the disk has no room for a write. It gets the number of bytes that the write
 	// lacks, or 0 if that is unknown. It returns true if it has freed some space, so that the write should be retried at once.
 	MakeRoom func(lacking int64) bool
@@ -110,7 +110,7 @@ type File struct {
 	prepared        int64 // Up to this offset the blocks have been written, with records or with zeroes.
 }
 
-// chunk is one buffer of a batch, which holds a contiguous piece of one file. Writes are aligned to blocks (vfs.Block), so the buffer
+// chunk is one buffer of a batch, which holds a contiguous piece of one file. Writes are aligned to blocks (vfs.BlockSize), so the buffer
 // begins at a block boundary, and its first bytes may repeat the end of the previous chunk.
 type chunk struct {
 	file          *File
@@ -128,7 +128,7 @@ func (c *chunk) end() int64 { return c.off + int64(len(c.buf)) }
 func (c *chunk) beginsFile() bool { return c.off == 0 && c.repeatedBytes == 0 }
 
 // rest returns the chunk's bytes in its last, incomplete block. The next chunk of the file begins with a copy of them.
-func (c *chunk) rest() []byte { return c.buf[len(c.buf)&^(vfs.Block-1):] }
+func (c *chunk) rest() []byte { return c.buf[len(c.buf)&^(vfs.BlockSize-1):] }
 
 // Metrics holds the journal's counters since Load.
 type Metrics struct {
@@ -198,8 +198,8 @@ func newJournal(o Options) *Journal {
 	if o.FileSize == 0 {
 		o.FileSize = DefaultFileSize
 	}
-	if o.Large == 0 {
-		o.Large = DefaultLarge
+	if o.LargeEntrySize == 0 {
+		o.LargeEntrySize = DefaultLargeEntrySize
 	}
 	if o.Version == 0 {
 		o.Version = record.Version2
@@ -224,7 +224,7 @@ func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos
 	if entry && j.full != nil {
 		return Pos{}, j.full
 	}
-	largeEntry := entry && length >= j.o.Large
+	largeEntry := entry && length >= j.o.LargeEntrySize
 	laneFull := s.lane != nil && s.lane.size > s.lane.limit
 	if largeEntry || laneFull {
 		j.beginLane(s, length)
@@ -317,7 +317,7 @@ func (j *Journal) room(size int) *chunk {
 	overflows := hasRecords && j.cur.size.Load()+int64(size) > j.o.FileSize
 	rotate := j.cur == nil || j.rotate || overflows
 	if rotate {
-		j.cur = &File{ID: j.nextFile, frames: record.NewFrames(j.o.Version, uint64(j.nextFile)).Owned(j.o.By.Owner)}
+		j.cur = &File{ID: j.nextFile, frames: record.NewFrames(j.o.Version, uint64(j.nextFile)).WithOwner(j.o.Ownership.Owner)}
 		j.rotate = false
 		j.nextFile++
 		j.addFile(j.cur)
@@ -417,8 +417,8 @@ func (j *Journal) Rotate(version int) {
 	}
 }
 
-// Turn begins a new file and calls Flush, so that all earlier files are Complete afterwards.
-func (j *Journal) Turn() error {
+// RotateAndFlush begins a new file and calls Flush, so that all earlier files are Complete afterwards.
+func (j *Journal) RotateAndFlush() error {
 	j.mu.Lock()
 	err := cmp.Or(j.checkWritable(), j.full)
 	if err == nil {
@@ -472,8 +472,8 @@ func (j *Journal) Pending() int64 {
 	return n
 }
 
-// Ahead is how many bytes of the disk the journal has allocated and not written yet.
-func (j *Journal) Ahead() int64 { return j.ahead.Load() }
+// PreallocatedBytes is how many bytes of the disk the journal has allocated and not written yet.
+func (j *Journal) PreallocatedBytes() int64 { return j.ahead.Load() }
 
 // Err returns the error that has ended the journal, or nil.
 func (j *Journal) Err() error {

@@ -169,10 +169,10 @@ func (j *Journal) closeLanes() (err error) {
 	return err
 }
 
-// Continue returns a stream that replaces old, for a queue that is opened again. The new stream numbers its changes from the start, and
+// ReopenStream returns a stream that replaces old, for a queue that is opened again. The new stream numbers its changes from the start, and
 // inherits an unfinished lane, so its records follow all records of old. The old stream must not be used again. For onDurable see
 // NewStream.
-func (j *Journal) Continue(old *Stream, onDurable func(uint64)) *Stream {
+func (j *Journal) ReopenStream(old *Stream, onDurable func(uint64)) *Stream {
 	s := NewStream(onDurable)
 	j.mu.Lock()
 	defer j.mu.Unlock()

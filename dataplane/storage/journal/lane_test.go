@@ -60,7 +60,7 @@ func laneJournal(t *testing.T, fsys vfs.FS) (j *Journal, large, small *numbered)
 	if err := errors.Join(fsys.MkdirAll("j"), fsys.MkdirAll("d"), fsys.SyncDir(".")); err != nil {
 		t.Fatal(err)
 	}
-	o := Options{FS: fsys, Dir: "j", Digests: "d", FileSize: 16 << 10, Large: vfs.BufferSize, Log: slog.New(slog.DiscardHandler)}
+	o := Options{FS: fsys, Dir: "j", Digests: "d", FileSize: 16 << 10, LargeEntrySize: vfs.BufferSize, Log: slog.New(slog.DiscardHandler)}
 	j, _, err := Load(o, visit(nil))
 	if err != nil {
 		t.Fatal(err)
@@ -93,12 +93,12 @@ func TestSmallEntriesPassALargeOne(t *testing.T) {
 			if small.Durable() != i+1 || large.Durable() != 0 {
 				t.Fatalf("step %d: %d small entries and %d of the lane are durable", i, small.Durable(), large.Durable())
 			}
-			if j.Written(pos.File, pos.Off) || len(j.Complete()) > 0 || j.Pending() < int64(3-i)*vfs.BufferSize {
-				t.Fatalf("step %d: the lane counts as written: %+v, %d bytes pending", i, j.Complete(), j.Pending())
+			if j.IsDurable(pos.File, pos.Off) || len(j.ClosedFiles()) > 0 || j.Pending() < int64(3-i)*vfs.BufferSize {
+				t.Fatalf("step %d: the lane counts as written: %+v, %d bytes pending", i, j.ClosedFiles(), j.Pending())
 			}
 		}
 		close(next)
-		if err := j.Flush(); err != nil || large.Durable() != 5 || !j.Written(pos.File, pos.Off) || j.Pending() != 0 {
+		if err := j.Flush(); err != nil || large.Durable() != 5 || !j.IsDurable(pos.File, pos.Off) || j.Pending() != 0 {
 			t.Fatalf("after Flush: %v, %d entries are durable, %d bytes pending", err, large.Durable(), j.Pending())
 		}
 		_ = j.Close()
@@ -151,7 +151,7 @@ func TestLaneOnAFullDisk(t *testing.T) {
 		if err := j.Flush(); !errors.Is(err, backingqueue.ErrFull) {
 			t.Fatal(err)
 		}
-		large.Stream = j.Continue(large.Stream, nil)
+		large.Stream = j.ReopenStream(large.Stream, nil)
 		_ = j.Touch(large.Stream, 1)
 		for durable, buffers := range []int64{2, 4} {
 			room.Store(buffers * vfs.BufferSize)

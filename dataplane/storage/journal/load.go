@@ -66,8 +66,8 @@ func Load(o Options, to Visitor) (*Journal, []Damage, error) {
 // Version returns the format version of new files: that of Options, or that of an existing file if it is newer. Call it only before Start.
 func (j *Journal) Version() int { return j.o.Version }
 
-// Unvouched returns the files for which Load could not rule out that they have lost records at their end.
-func (j *Journal) Unvouched() []uint32 { return j.maybeTruncated }
+// PossiblyTruncatedFiles returns the files for which Load could not rule out that they have lost records at their end.
+func (j *Journal) PossiblyTruncatedFiles() []uint32 { return j.maybeTruncated }
 
 // openFiles opens the journal files in the directory, oldest first, and deletes what is left of dropped files and unfinished lanes.
 func (j *Journal) openFiles() error {
@@ -152,7 +152,7 @@ func (j *Journal) inspect(digests map[uint32]*digests, to Visitor) error {
 // inspectMissing records that a file is gone, and shows the visitor what the file's digest says of it.
 func (j *Journal) inspectMissing(id uint32, all *digests, to Visitor) error {
 	d := Damage{File: id, What: "is missing"}
-	_, t := all.voteOnKey(j.o.By, id, nil)
+	_, t := all.voteOnKey(j.o.Ownership, id, nil)
 	d.applyDigest(t, []record.Hole{{To: unknownEnd}})
 	return j.damaged(d, digestMerger{}, to)
 }
@@ -237,9 +237,9 @@ func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (
 		k := file.frames.Key()
 		own = &k
 	}
-	key, t := all.voteOnKey(j.o.By, file.ID, own)
+	key, t := all.voteOnKey(j.o.Ownership, file.ID, own)
 	switch {
-	case key == nil && last && all == nil && !record.Marked(content, uint64(file.ID)): // nothing shows that a record was ever written to the file
+	case key == nil && last && all == nil && !record.HasVersion1Mark(content, uint64(file.ID)): // nothing shows that a record was ever written to the file
 		return j.removeHeaderless(file)
 	case key == nil && own == nil:
 		d.What = "has no readable header"
@@ -275,9 +275,9 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 		synced = max(synced, t.end)
 	}
 	holes, end, err := j.scanIntactRecords(file, content, synced)
-	// If the machine has not failed (Kept), a bad record that does not look like an unfinished write was damaged later. The scan is then
+	// If the machine has not failed (PageCacheIntact), a bad record that does not look like an unfinished write was damaged later. The scan is then
 	// repeated with all written bytes counted as durable.
-	if written := size - int64(zeroes(content)); err == nil && end < written && j.o.Kept && !file.frames.Unfinished(content, end) {
+	if written := size - int64(zeroes(content)); err == nil && end < written && j.o.PageCacheIntact && !file.frames.IsTornWrite(content, end) {
 		holes, end, err = j.scanIntactRecords(file, content, written)
 	}
 	if err != nil {
@@ -421,7 +421,7 @@ func (j *Journal) Scan(id uint32, visit func(pos Pos, payload []byte) error) ([]
 
 // readFileInto reads a whole file, into b if b is large enough. Sectors that cannot be read come back as zeroes.
 func (j *Journal) readFileInto(id uint32, b []byte) ([]byte, error) {
-	b, err := vfs.ReadAround(j.o.FS, j.path(id), b)
+	b, err := vfs.ReadSkippingBadSectors(j.o.FS, j.path(id), b)
 	if err != nil {
 		return nil, fmt.Errorf("read journal file: %w", err)
 	}

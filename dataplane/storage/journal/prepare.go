@@ -85,7 +85,7 @@ func (j *Journal) prepareBlocks(file *File, batch, end int64) int64 {
 	if file.preallocRefused {
 		return 0
 	}
-	return min(wanted, file.allocated-end) &^ (vfs.Block - 1)
+	return min(wanted, file.allocated-end) &^ (vfs.BlockSize - 1)
 }
 
 // preallocate allocates the file up to end. It allocates the wanted bytes behind end, too, as far as the file's bound and the disk's free space allow.
@@ -95,8 +95,8 @@ func (j *Journal) preallocate(file *File, end, wanted int64) {
 		return
 	}
 	more := max(minPreallocation, wanted)
-	if j.o.Spare != nil {
-		more = min(more, j.o.Spare())
+	if j.o.SpareBytes != nil {
+		more = min(more, j.o.SpareBytes())
 	}
 	ahead := max(end, min(end+more, j.o.FileSize))
 	if ahead <= file.allocated {

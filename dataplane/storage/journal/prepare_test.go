@@ -120,7 +120,7 @@ func TestBatchesFindPreparedBlocks(t *testing.T) {
 				if c.prepared && c.disk.writes > batches*11/10 {
 					t.Errorf("%d batches waited for %d writes", batches, c.disk.writes)
 				}
-				if withoutZeroes := batches * (c.size + 2*vfs.Block); !c.prepared && c.disk.bytes > withoutZeroes {
+				if withoutZeroes := batches * (c.size + 2*vfs.BlockSize); !c.prepared && c.disk.bytes > withoutZeroes {
 					t.Errorf("%d bytes were written for %d batches of %d", c.disk.bytes, batches, c.size)
 				}
 				written := c.disk.bytes
@@ -147,7 +147,7 @@ func TestSmallBatchAmongLargeOnesPreparesNothing(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if withoutZeroes := rounds * (small + large + 4*vfs.Block); disk.bytes > withoutZeroes {
+		if withoutZeroes := rounds * (small + large + 4*vfs.BlockSize); disk.bytes > withoutZeroes {
 			t.Errorf("%d bytes were written, of which the batches have at most %d", disk.bytes, withoutZeroes)
 		}
 	})
@@ -159,7 +159,7 @@ func TestPreparingKeepsToTheFreeSpaceAndTheFileSize(t *testing.T) {
 		options Options
 		most    int64
 	}{
-		"free space": {Options{Spare: func() int64 { return spare }}, size + spare + 2*vfs.Block},
+		"free space": {Options{SpareBytes: func() int64 { return spare }}, size + spare + 2*vfs.BlockSize},
 		"file size":  {Options{FileSize: fileSize}, fileSize},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -169,7 +169,7 @@ func TestPreparingKeepsToTheFreeSpaceAndTheFileSize(t *testing.T) {
 				if err := queue.confirm(j, 1, size); err != nil {
 					t.Fatal(err)
 				}
-				end, counted := disk.ends[j.Path(1)], j.Files()[0].Size+j.Ahead()
+				end, counted := disk.ends[j.Path(1)], j.Files()[0].Size+j.PreallocatedBytes()
 				if end > c.most || end != counted {
 					t.Errorf("the file has %d bytes, the journal counts %d, and %d are allowed", end, counted, c.most)
 				}
@@ -194,7 +194,7 @@ func TestRepeatedBatchAllocatesNothingNegative(t *testing.T) {
 			t.Fatalf("on the full disk: %v", err)
 		}
 		<-time.After(2 * diskFullRetryInterval)
-		if ahead := j.Ahead(); ahead < 0 {
+		if ahead := j.PreallocatedBytes(); ahead < 0 {
 			t.Errorf("%d bytes are allocated ahead", ahead)
 		}
 	})

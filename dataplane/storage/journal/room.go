@@ -22,7 +22,7 @@ func (e noRoomError) Unwrap() error { return e.error }
 
 // withBytesLacking returns the error of a write that was to end at end. If the disk is full, it adds how many bytes the write lacks.
 func withBytesLacking(err error, f vfs.File, end int64) error {
-	if !vfs.NoRoom(err) {
+	if !vfs.IsDiskFull(err) {
 		return err
 	}
 	size, sizeErr := f.Size()
@@ -44,7 +44,7 @@ func bytesLacking(err error) int64 {
 func (j *Journal) retryWhileDiskFull(write func() error) error {
 	for {
 		err := write()
-		if err == nil || !vfs.NoRoom(err) {
+		if err == nil || !vfs.IsDiskFull(err) {
 			j.setFull(nil)
 			return err
 		}

@@ -84,7 +84,7 @@ func (j *Journal) readDigests() (map[uint32]*digests, error) {
 // readDigest reads one copy of the digest of the file id. It returns nil if the copy has no valid header, which a crash or damage can
 // cause.
 func (j *Journal) readDigest(path string, id uint64) (*told, error) {
-	content, err := vfs.ReadAround(j.o.FS, path, nil)
+	content, err := vfs.ReadSkippingBadSectors(j.o.FS, path, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func (j *Journal) readDigest(path string, id uint64) (*told, error) {
 	// whole is the end of the digest's last intact record. A digest is closed if that record repeats the end offset of the record before.
 	whole, closed := t.frames.HeaderSize(), false
 	holes, _, err := t.frames.Scan(content, int64(len(content)), func(off int64, size int, payload []byte) error {
-		end, err := record.Digested(payload, nil)
+		end, err := record.DecodeDigest(payload, nil)
 		whole, closed, t.end = off+int64(size), end == t.end, end
 		return err
 	})
@@ -110,12 +110,12 @@ func (j *Journal) readDigest(path string, id uint64) (*told, error) {
 // eachItem calls f for each item of the digest, in order. The records that an item describes lie below the offset that f gets as before.
 func (t *told) eachItem(f func(before int64, op record.Op) error) error {
 	_, _, err := t.frames.Scan(t.content, int64(len(t.content)), func(_ int64, _ int, payload []byte) error {
-		before, err := record.Digested(payload, nil)
+		before, err := record.DecodeDigest(payload, nil)
 		if err != nil {
 			return err
 		}
 		var failed error
-		_, err = record.Digested(payload, func(op record.Op) {
+		_, err = record.DecodeDigest(payload, func(op record.Op) {
 			if failed == nil {
 				failed = f(before, op)
 			}
@@ -247,7 +247,7 @@ func (w *digestMerger) op(before int64, op record.Op) error {
 	for op.Count > 0 {
 		lost := op
 		if len(w.whole) > 0 && w.whole[0].off < before {
-			rec, err := record.DecodeSlim(w.payload())
+			rec, err := record.DecodeForIndex(w.payload())
 			if err != nil {
 				return err
 			}

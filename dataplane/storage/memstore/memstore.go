@@ -11,13 +11,13 @@ import (
 
 // Store is an in-memory model of a backingqueue.Store, for tests. A change becomes durable only when the test calls Flush, FlushQueue or
 // FlushOne. They call Options.OnDurable on the test's own goroutine, so that a simulation with one seed always runs the same way. Tests
-// that need no such control can call Auto.
+// that need no such control can call StartAutoFlush.
 type Store struct {
 	mu     sync.Mutex
 	queues map[backingqueue.ID]*memQueue
 	closed bool
 	full   bool
-	auto   chan struct{} // wakes the goroutine of Auto; nil if the test flushes
+	auto   chan struct{} // wakes the goroutine of StartAutoFlush; nil if the test flushes
 	done   chan struct{}
 }
 
@@ -50,9 +50,9 @@ func New() *Store {
 	return &Store{queues: map[backingqueue.ID]*memQueue{}}
 }
 
-// Auto starts a goroutine that makes changes durable as soon as Sync was called, and calls OnDurable from there, as a
+// StartAutoFlush starts a goroutine that makes changes durable as soon as Sync was called, and calls OnDurable from there, as a
 // real store does. Call it once, before the first Open; Close ends the goroutine and waits for it.
-func (m *Store) Auto() *Store {
+func (m *Store) StartAutoFlush() *Store {
 	m.auto, m.done = make(chan struct{}, 1), make(chan struct{})
 	go func() {
 		defer close(m.done)
@@ -147,8 +147,8 @@ func (m *Store) sorted() []*memQueue {
 	return qs
 }
 
-// Full sets whether the simulated disk is full, so that it refuses persistent messages.
-func (m *Store) Full(full bool) {
+// SetFull sets whether the simulated disk is full, so that it refuses persistent messages.
+func (m *Store) SetFull(full bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.full = full
@@ -225,8 +225,8 @@ func (m *Store) OnDisk(id backingqueue.ID) iter.Seq[backingqueue.Entry] {
 	}
 }
 
-// Rot damages the message at seq of an open queue. The next Get of that message detects the damage.
-func (m *Store) Rot(id backingqueue.ID, seq uint64) error {
+// Corrupt damages the message at seq of an open queue. The next Get of that message detects the damage.
+func (m *Store) Corrupt(id backingqueue.ID, seq uint64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	q := m.queues[id]

@@ -119,7 +119,7 @@ func TestMemoryErrors(t *testing.T) {
 }
 
 func TestMemoryAuto(t *testing.T) {
-	m := memstore.New().Auto()
+	m := memstore.New().StartAutoFlush()
 	durable := make(chan backingqueue.LSN, 1)
 	q, _ := open(t, m, 1, backingqueue.Options{Durable: true, OnDurable: func(l backingqueue.LSN) { durable <- l }})
 	lsn, err := q.Append(entry(1, true))

@@ -28,7 +28,7 @@ func (h *memHandle) change(what string, c change) (backingqueue.LSN, error) {
 	return h.q.last(), nil
 }
 
-// Admit implements backingqueue.Queue. It succeeds unless the test has called Store.Full(true).
+// Admit implements backingqueue.Queue. It succeeds unless the test has called Store.SetFull(true).
 func (h *memHandle) Admit(backingqueue.Entry) error {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()

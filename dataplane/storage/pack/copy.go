@@ -90,7 +90,7 @@ func (b *batch) memory() int64 {
 // count charges bytes to the memory pool until release is called. The pool has only one user at a time, so count need not wait.
 func (s *Set) count(bytes int64) (release func()) {
 	s.o.Pool.Add(bytes)
-	return func() { s.o.Pool.Give(bytes) }
+	return func() { s.o.Pool.Release(bytes) }
 }
 
 // run reads all messages of the sources, and visits them sorted by queue and position.

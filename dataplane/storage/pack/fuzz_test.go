@@ -14,12 +14,12 @@ import (
 )
 
 // fuzzPack is the pack that onePack writes. Its key is fixed, so that a seed can name the pack.
-var fuzzPack = record.Pack{ID: Bits + 1, Header: 1, Key: record.Key{1}}
+var fuzzPack = record.Pack{ID: IDBits + 1, Header: 1, Key: record.Key{1}}
 
 // onePack returns an empty Set whose directory holds a pack of five messages, without an index.
 func onePack(t testing.TB) (s *Set, p record.Pack, written []record.Location) {
 	fsys := memfs.New()
-	s = New(Options{FS: vfs.NewDescriptors(fsys, 8, func(error) {}), Dir: "j", Indexes: "d", Log: slog.New(slog.DiscardHandler)})
+	s = New(Options{FS: vfs.NewDescriptorLimitedFS(fsys, 8, func(error) {}), Dir: "j", Indexes: "d", Log: slog.New(slog.DiscardHandler)})
 	p = fuzzPack
 	content := p.Frames().AppendHeader(nil)
 	for seq := uint64(1); seq <= 5; seq++ {
@@ -66,7 +66,7 @@ func loadAndCopy(t *testing.T, s *Set, m record.Manifest, inputSize int) {
 				t.Fatalf("a pack of %d bytes lists %+v", p.Size, l)
 			}
 		}
-		s.Free(p.ID, 0, AtOnce)
+		s.RemoveLive(p.ID, 0, AtOnce)
 		w, damaged := s.Create(func(int64) {}), 0
 		if err := s.Copy(w, []Source{{p.Pack, listOf(found[p.ID]...)}}, func(uint32, record.Location) { damaged++ }); err != nil {
 			t.Fatal(err)

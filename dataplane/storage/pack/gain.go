@@ -38,11 +38,11 @@ func (p Info) Reclaimable() int64 {
 	return min(p.Removed, garbage)
 }
 
-// Gain returns how many of the pack's dead bytes justify a copy during a disk alarm at the time now.
+// ReclaimableAt returns how many of the pack's dead bytes justify a copy during a disk alarm at the time now.
 //
 // The bytes that a consumer has freed do not count while the consumer goes on, because the pack may become empty without any copy.
 // The bytes of a purge always count, so that a consumer of another queue does not delay the end of the alarm.
-func (p Info) Gain(now time.Time) int64 {
+func (p Info) ReclaimableAt(now time.Time) int64 {
 	if p.beingConsumed(now) {
 		return min(p.Removed-p.Consumed, p.Reclaimable()) // Consumed is the part of Removed that Gradual removals have freed
 	}

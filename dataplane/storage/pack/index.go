@@ -38,8 +38,8 @@ func (s *Set) writeIndex(of record.Pack, payload []byte, suffixes ...string) {
 	var failures error
 	for _, suffix := range suffixes {
 		path := s.indexPath(of.ID, suffix)
-		if err := errors.Join(vfs.Forget(s.o.FS, path), vfs.WriteFile(s.o.FS, path, b)); err != nil {
-			failures = errors.Join(failures, err, vfs.Forget(s.o.FS, path))
+		if err := errors.Join(vfs.RemoveIfExists(s.o.FS, path), vfs.WriteFile(s.o.FS, path, b)); err != nil {
+			failures = errors.Join(failures, err, vfs.RemoveIfExists(s.o.FS, path))
 		}
 	}
 	if err := errors.Join(failures, s.o.FS.SyncDir(s.o.Indexes)); err != nil {
@@ -113,14 +113,14 @@ func (s *Set) locations(p record.Pack, index []byte) (locations *record.Location
 // scanLocations lists a pack's messages by reading the whole pack, for a pack without a usable index. The list is sorted by queue and position, and
 // of two messages at one position the later one comes last. complete is false if parts of the pack are damaged.
 func (s *Set) scanLocations(p record.Pack) (locations *record.Locations, complete bool, err error) {
-	content, err := vfs.ReadAround(s.o.FS, s.Path(p.ID), nil)
+	content, err := vfs.ReadSkippingBadSectors(s.o.FS, s.Path(p.ID), nil)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, false, fmt.Errorf("read a pack: %w", err)
 	}
 	var found []record.Location
 	holes, err := p.Frames().ScanAll(content, p.Size, func(off int64, size int, payload []byte) error {
 		// Only TypeAppend and TypeInsert records hold messages. A pack that was a journal file has other records, too.
-		rec, err := record.DecodeSlim(payload)
+		rec, err := record.DecodeForIndex(payload)
 		if rec.Type == record.TypeAppend || rec.Type == record.TypeInsert {
 			found = append(found, record.Locate(&rec, off, size))
 		}

@@ -72,9 +72,9 @@ func (s *Set) eachUnlisted(dir, suffix string, visit func(id uint32) error) erro
 	}
 	for _, name := range names {
 		base, ok := strings.CutSuffix(name, suffix)
-		// A file's name has the low 30 bits of the ID as ten digits. Bits are the two high bits, which mark an ID as that of a pack.
+		// A file's name has the low 30 bits of the ID as ten digits. IDBits are the two high bits, which mark an ID as that of a pack.
 		number, err := strconv.ParseUint(base, 10, 30)
-		id := uint32(number) | Bits
+		id := uint32(number) | IDBits
 		if !ok || err != nil || base != fmt.Sprintf("%010d", number) || s.Has(id) {
 			continue
 		}

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// Near is how many bytes may lie between two messages of a queue that count as stored in sequence.
-	Near = 4 << 10
+	// MaxSequentialGap is how many bytes may lie between two messages of a queue that count as stored in sequence.
+	MaxSequentialGap = 4 << 10
 	// seekCost is about how many bytes a network volume reads in the time of one seek.
 	seekCost = 256 << 10
 )
@@ -22,7 +22,7 @@ func needsManySeeks(locations *record.Locations, size int64) bool {
 	for l := range locations.All {
 		gap := int64(l.Off) - before.End()
 		sameQueue := before.Size > 0 && l.Queue == before.Queue
-		if sameQueue && (gap < 0 || gap > Near) {
+		if sameQueue && (gap < 0 || gap > MaxSequentialGap) {
 			seeks++
 		}
 		before = l
@@ -33,15 +33,15 @@ func needsManySeeks(locations *record.Locations, size int64) bool {
 // Policy holds the store's settings and state on which Plan depends. Plan decides which packs are compacted, that is, have their live
 // messages copied to a new pack.
 type Policy struct {
-	// Most is how many bytes one step may copy, unless a single pack has more.
-	Most int64
+	// MaxStepBytes is how many bytes one step may copy, unless a single pack has more.
+	MaxStepBytes int64
 	// Slack is how many bytes the packs may take beyond twice the size of their live messages.
 	Slack int64
-	// Tight says that the disk has little room, so every pack that is half dead is copied.
-	Tight bool
-	// Blocked says that publishers are blocked by a disk alarm which copying can end, so every pack with a positive Gain is copied.
+	// LowSpace says that the disk has little room, so every pack that is half dead is copied.
+	LowSpace bool
+	// Blocked says that publishers are blocked by a disk alarm which copying can end, so every pack with a positive ReclaimableAt is copied.
 	Blocked bool
-	// Now is the time at which the packs' Gain is judged.
+	// Now is the time at which the packs' ReclaimableAt is judged.
 	Now time.Time
 	// SortBelow is the ID below which scattered packs are sorted. A pack is scattered if reading one queue's messages takes many seeks, and
 	// copying the pack sorts them. The newest packs are left alone, because they may be consumed soon.
@@ -71,21 +71,21 @@ func Plan(packs []Info, policy Policy) []Info {
 	var s compactionStep
 	slices.SortStableFunc(rest, func(a, b Info) int { return cmp.Compare(a.Live*b.Size, b.Live*a.Size) }) // by Live/Size, without a division
 	rest = s.selectWhere(rest, func(p Info) bool {
-		unblocks := policy.Blocked && p.Gain(policy.Now) > 0
+		unblocks := policy.Blocked && p.ReclaimableAt(policy.Now) > 0
 		sparse := p.Garbage() > p.Live
-		needed := policy.Tight || s.freed < excess
-		fits := s.copied == 0 || s.copied+p.Live <= policy.Most
+		needed := policy.LowSpace || s.freed < excess
+		fits := s.copied == 0 || s.copied+p.Live <= policy.MaxStepBytes
 		return (unblocks || (sparse && needed)) && fits
 	})
 	// If nothing is copied to free space, the step copies one pack that is damaged or scattered.
 	rest = s.selectWhere(rest, func(p Info) bool {
-		needsSorting := p.Scattered && p.ID < policy.SortBelow && !policy.Tight
+		needsSorting := p.Scattered && p.ID < policy.SortBelow && !policy.LowSpace
 		return s.copied == 0 && (p.Damaged || needsSorting)
 	})
 	// Small packs are merged in, or each step would leave one more of them. Each grows by at least half, so it is copied only a few times.
 	slices.SortStableFunc(rest, func(a, b Info) int { return cmp.Compare(a.Live, b.Live) })
 	s.selectWhere(rest, func(p Info) bool {
-		return p.Size < policy.Most/4 && p.Live <= 2*s.copied && s.copied+p.Live <= min(s.freed, policy.Most)
+		return p.Size < policy.MaxStepBytes/4 && p.Live <= 2*s.copied && s.copied+p.Live <= min(s.freed, policy.MaxStepBytes)
 	})
 	return s.packs
 }

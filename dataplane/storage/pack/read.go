@@ -24,7 +24,7 @@ type reader struct {
 }
 
 func (s *Set) reader(p record.Pack, buf []byte) reader {
-	return reader{frames: p.Frames(), readAt: vfs.ReaderAround(s.file(p.ID).content), buf: buf}
+	return reader{frames: p.Frames(), readAt: vfs.ReaderSkippingBadSectors(s.file(p.ID).content), buf: buf}
 }
 
 // read returns the bytes from one offset to another, which are valid until the next call. Missing or unreadable parts are returned as
@@ -104,7 +104,7 @@ func (s *Set) readIdentity(id uint32) (p record.Pack, err error) {
 		return p, err
 	}
 	header := make([]byte, record.MaxHeader)
-	if err := vfs.ReaderAround(f)(header, 0); err != nil {
+	if err := vfs.ReaderSkippingBadSectors(f)(header, 0); err != nil {
 		return p, err
 	}
 	frames, err := record.ReadAnyHeader(header)

@@ -17,8 +17,8 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// Bits are set in the ID of every pack, which distinguishes it from the IDs of journal files and segments.
-const Bits uint32 = 3 << 30
+// IDBits are set in the ID of every pack, which distinguishes it from the IDs of journal files and segments.
+const IDBits uint32 = 3 << 30
 
 const suffix = ".pack"
 
@@ -26,17 +26,17 @@ const suffix = ".pack"
 // a lost pack had superseded a message in an older one.
 var indexSuffixes = [...]string{".index", ".index2"}
 
-// Owns says whether a file's name is that of a pack or an index.
-func Owns(name string) bool {
+// IsPackFile says whether a file's name is that of a pack or an index.
+func IsPackFile(name string) bool {
 	return path.Ext(name) == suffix || slices.Contains(indexSuffixes[:], path.Ext(name))
 }
 
-// Is says whether a file's ID is that of a pack.
-func Is(id uint32) bool { return id&Bits == Bits }
+// IsPackID says whether a file's ID is that of a pack.
+func IsPackID(id uint32) bool { return id&IDBits == IDBits }
 
 // Options configures a Set.
 type Options struct {
-	FS *vfs.Descriptors
+	FS *vfs.DescriptorLimitedFS
 	// Dir is the journal's directory. Packs are kept there because a journal file becomes a pack by a rename, and only a rename within one
 	// directory is atomic on every file system.
 	Dir     string
@@ -77,13 +77,13 @@ type Set struct {
 }
 
 // New returns an empty Set.
-func New(o Options) *Set { return &Set{o: o, files: map[uint32]*file{}, next: Bits + 1} }
+func New(o Options) *Set { return &Set{o: o, files: map[uint32]*file{}, next: IDBits + 1} }
 
 // Path returns the path of a pack's file.
-func (s *Set) Path(id uint32) string { return fmt.Sprintf("%s/%010d%s", s.o.Dir, id&^Bits, suffix) }
+func (s *Set) Path(id uint32) string { return fmt.Sprintf("%s/%010d%s", s.o.Dir, id&^IDBits, suffix) }
 
 func (s *Set) indexPath(id uint32, suffix string) string {
-	return fmt.Sprintf("%s/%010d%s", s.o.Indexes, id&^Bits, suffix)
+	return fmt.Sprintf("%s/%010d%s", s.o.Indexes, id&^IDBits, suffix)
 }
 
 // Next is the ID of the next pack.
@@ -147,12 +147,12 @@ func (s *Set) Files() []Info {
 	return all
 }
 
-// Hold adds bytes to the size of a pack's live messages.
-func (s *Set) Hold(id uint32, bytes int64) { s.update(id, func(p *Info) { p.Live += bytes }) }
+// AddLive adds bytes to the size of a pack's live messages.
+func (s *Set) AddLive(id uint32, bytes int64) { s.update(id, func(p *Info) { p.Live += bytes }) }
 
-// Free is the opposite of Hold. It reports whether it is worth calling Plan again, because the pack has no live message left or has lost
+// RemoveLive is the opposite of AddLive. It reports whether it is worth calling Plan again, because the pack has no live message left or has lost
 // another eighth.
-func (s *Set) Free(id uint32, bytes int64, how Removal) (replan bool) {
+func (s *Set) RemoveLive(id uint32, bytes int64, how Removal) (replan bool) {
 	s.update(id, func(p *Info) {
 		before := p.Live
 		p.Live -= bytes
@@ -197,7 +197,7 @@ func (s *Set) Drop(id uint32) error {
 	s.mu.Unlock()
 	err := f.content.Close()
 	for _, suffix := range indexSuffixes {
-		err = errors.Join(err, vfs.Forget(s.o.FS, s.indexPath(id, suffix)))
+		err = errors.Join(err, vfs.RemoveIfExists(s.o.FS, s.indexPath(id, suffix)))
 	}
 	return err
 }

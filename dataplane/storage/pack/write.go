@@ -55,7 +55,7 @@ type Writer struct {
 
 // Create begins a new pack. wrote is called with the size of each step that has been written.
 func (s *Set) Create(wrote func(bytes int64)) *Writer {
-	frames := record.NewFrames(record.Version2, uint64(s.Next())).Owned(s.o.Owner)
+	frames := record.NewFrames(record.Version2, uint64(s.Next())).WithOwner(s.o.Owner)
 	return &Writer{set: s, path: s.Path(s.Next()) + unfinishedSuffix, frames: frames, wrote: wrote, buf: frames.AppendHeader(nil)}
 }
 

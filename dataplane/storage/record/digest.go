@@ -76,9 +76,9 @@ func (d *Digester) Take(spare []byte) (items []byte) {
 // of the journal file.
 func DigestHead(end int64) []byte { return binary.AppendUvarint([]byte{byte(TypeDigest)}, uint64(end)) }
 
-// Digested decodes a TypeDigest payload. It calls ops for each item, unless ops is nil, and returns the offset in the journal file at which
+// DecodeDigest decodes a TypeDigest payload. It calls ops for each item, unless ops is nil, and returns the offset in the journal file at which
 // the described records end. The payloads in the items alias the input.
-func Digested(payload []byte, ops func(Op)) (end int64, err error) {
+func DecodeDigest(payload []byte, ops func(Op)) (end int64, err error) {
 	r := reader{b: payload}
 	if t := Type(r.byte()); t != TypeDigest {
 		return 0, fmt.Errorf("digest begins with type %d: %w", t, backingqueue.ErrDamaged)

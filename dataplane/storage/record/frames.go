@@ -65,8 +65,8 @@ func NewFrames(version int, file uint64) Frames {
 	return f
 }
 
-// Owned returns the framing of a new file with the owner in the second half of its key. Version 1 has no key, and stays as it is.
-func (f Frames) Owned(by Owner) Frames {
+// WithOwner returns the framing of a new file with the owner in the second half of its key. Version 1 has no key, and stays as it is.
+func (f Frames) WithOwner(by Owner) Frames {
 	if f.version >= Version2 && by != (Owner{}) {
 		copy(f.key[8:], by[:])
 	}
@@ -199,8 +199,8 @@ func Checksum(head, body []byte) uint32 {
 // AddToSum continues a Checksum with more bytes. It works in pieces, because the runtime cannot preempt a goroutine during one long
 // checksum.
 func AddToSum(sum uint32, b []byte) uint32 {
-	for ; len(b) > bigcopy.Piece; b = b[bigcopy.Piece:] {
-		sum = crc32.Update(sum, castagnoli, b[:bigcopy.Piece])
+	for ; len(b) > bigcopy.ChunkSize; b = b[bigcopy.ChunkSize:] {
+		sum = crc32.Update(sum, castagnoli, b[:bigcopy.ChunkSize])
 	}
 	return crc32.Update(sum, castagnoli, b)
 }

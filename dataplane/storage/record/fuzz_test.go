@@ -35,7 +35,7 @@ func encodeRecord(rec Record) []byte {
 		return AppendRanges(b, rec.Ranges)
 	case TypeTruncate, TypeSkip, TypeCloseOrigin, TypeOldest:
 		return binary.AppendUvarint(b, rec.At)
-	case TypePassed:
+	case TypeTransientAppend:
 		return binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(b, rec.At), rec.Origin.Ref), rec.Origin.Number)
 	case TypeOrigin:
 		return AppendOrigin(b, rec.Origin)
@@ -57,7 +57,7 @@ func seedPayloads() (payloads [][]byte) {
 	}}
 	rec.State = State{
 		NextSeq: 301, NextSegment: 2, Segments: []Segment{{File: 1, Size: 99, Key: Key{1}}}, Origins: []backingqueue.Origin{origin},
-		Meta: rec.Meta, Damaged: "why", Lost: ranges, More: true, Held: ranges, Stated: true, Exact: true, Delivered: ranges, FirstPack: 3,
+		Meta: rec.Meta, Damaged: "why", Lost: ranges, MayHaveLostMore: true, Held: ranges, HeldValid: true, Exact: true, Delivered: ranges, FirstPack: 3,
 	}
 	for rec.Type = TypeAppend; rec.Type <= TypeDelete; rec.Type++ {
 		rec.Number++
@@ -75,7 +75,7 @@ func FuzzDecode(f *testing.F) {
 		var rec Record
 		var err error
 		checkAllocation(t, len(payload), func() { rec, err = Decode(payload) })
-		slim, slimErr := DecodeSlim(payload)
+		slim, slimErr := DecodeForIndex(payload)
 		if (err == nil) != (slimErr == nil) {
 			t.Fatalf("Decode says %v, and DecodeSlim says %v", err, slimErr)
 		}
@@ -85,10 +85,10 @@ func FuzzDecode(f *testing.F) {
 		if Locate(&slim, 0, 0) != Locate(&rec, 0, 0) {
 			t.Errorf("Decode returns %+v, and DecodeSlim returns %+v", rec, slim)
 		}
-		if entry, err := DecodeEntry(payload, &Names{}); err == nil && !reflect.DeepEqual(entry, rec) {
+		if entry, err := DecodeEntry(payload, &NameCache{}); err == nil && !reflect.DeepEqual(entry, rec) {
 			t.Errorf("Decode returns %+v, and DecodeEntry returns %+v", rec, entry)
 		}
-		if !rec.State.Stated { // the writer stores the fields of an exact State only together with Held
+		if !rec.State.HeldValid { // the writer stores the fields of an exact State only together with Held
 			rec.State.Exact, rec.State.Delivered, rec.State.FirstPack = false, nil, 0
 		}
 		if again, err := Decode(encodeRecord(rec)); err != nil || !reflect.DeepEqual(again, rec) {
@@ -154,7 +154,7 @@ func FuzzDigest(f *testing.F) {
 	}
 	f.Add(all.Take(nil))
 	f.Fuzz(func(t *testing.T, input []byte) {
-		checkAllocation(t, len(input), func() { _, _ = Digested(append(DigestHead(9), input...), func(Op) {}) })
+		checkAllocation(t, len(input), func() { _, _ = DecodeDigest(append(DigestHead(9), input...), func(Op) {}) })
 		rec, err := Decode(input)
 		if err != nil {
 			return
@@ -166,7 +166,7 @@ func FuzzDigest(f *testing.F) {
 		var digester Digester
 		digester.Add(input)
 		var got []Op
-		end, err := Digested(append(DigestHead(9), digester.Take(nil)...), func(op Op) { got = append(got, op) })
+		end, err := DecodeDigest(append(DigestHead(9), digester.Take(nil)...), func(op Op) { got = append(got, op) })
 		if err != nil || end != 9 || !reflect.DeepEqual(got, []Op{want}) {
 			t.Errorf("the digest says %+v up to %d, %v; want %+v", got, end, err, want)
 		}
@@ -195,7 +195,7 @@ func FuzzScan(f *testing.F) {
 		content, from := slices.Clone(written), int64(at)%int64(len(written))
 		copy(content[from:], damage)
 		_, _ = ReadHeader(content, 1)
-		_, _ = frames.Unfinished(content, from), Marked(content, 1)
+		_, _ = frames.IsTornWrite(content, from), HasVersion1Mark(content, 1)
 		found := map[int64]bool{}
 		holes, err := frames.ScanAll(content, int64(len(content)), func(off int64, size int, _ []byte) error {
 			if _, err := frames.Payload(content[off:][:size], off); err != nil {

@@ -25,9 +25,9 @@ const (
 	// TypeTruncate and TypeSkip hold a sequence number.
 	TypeTruncate
 	TypeSkip
-	// TypePassed stands for the append of a transient message, which is not stored. It holds the sequence number, the Ref of the origin
+	// TypeTransientAppend stands for the append of a transient message, which is not stored. It holds the sequence number, the Ref of the origin
 	// (the publishing channel), and the publish number.
-	TypePassed
+	TypeTransientAppend
 	// TypeOrigin adds or replaces an origin, and TypeCloseOrigin holds the Ref of an origin to remove.
 	TypeOrigin
 	TypeCloseOrigin
@@ -58,18 +58,18 @@ type Segment struct {
 // State describes a queue completely, except for the messages themselves. It is logged repeatedly, so that older journal files can be
 // dropped.
 type State struct {
-	NextSeq     uint64
-	NextSegment uint32
-	Segments    []Segment // sorted by File
-	Origins     []backingqueue.Origin
-	Meta        []byte
-	Damaged     string               // describes the damage, until the queue's owner has taken note
-	Lost        []backingqueue.Range // positions of messages that the disk lost
-	More        bool                 // More messages may be lost than Lost lists; set until the queue's owner has taken note.
-	// Held lists the positions of the queue's entries, ascending. It is valid only if Stated is set, because it is left out if it would
+	NextSeq         uint64
+	NextSegment     uint32
+	Segments        []Segment // sorted by File
+	Origins         []backingqueue.Origin
+	Meta            []byte
+	Damaged         string               // describes the damage, until the queue's owner has taken note
+	Lost            []backingqueue.Range // positions of messages that the disk lost
+	MayHaveLostMore bool                 // More messages may be lost than Lost lists; set until the queue's owner has taken note.
+	// Held lists the positions of the queue's entries, ascending. It is valid only if HeldValid is set, because it is left out if it would
 	// need too many ranges.
-	Held   []backingqueue.Range
-	Stated bool
+	Held      []backingqueue.Range
+	HeldValid bool
 	// Exact says that Held is valid however many ranges it needs, and that Delivered and FirstPack are valid too. The State then supersedes
 	// all earlier removals and delivered marks.
 	Exact     bool
@@ -165,7 +165,7 @@ func AppendState(b []byte, s State) []byte {
 	// Earlier builds read up to here.
 	b = AppendRanges(b, s.Lost)
 	b = append(b, 0)
-	if s.More {
+	if s.MayHaveLostMore {
 		b[len(b)-1] = 1
 	}
 	for _, g := range s.Segments {
@@ -173,7 +173,7 @@ func AppendState(b []byte, s State) []byte {
 		b = append(b, 1, 0) // An earlier build described the file's entries here. These bytes tell it that there are some, without saying which.
 	}
 	// Another earlier build reads up to here.
-	if !s.Stated {
+	if !s.HeldValid {
 		return append(b, 0)
 	}
 	b = AppendRanges(append(b, 1), s.Held)
@@ -252,12 +252,12 @@ func Decode(p []byte) (Record, error) {
 	rec.Queue, rec.Number = backingqueue.ID(r.uvarint()), r.uvarint()
 	switch rec.Type {
 	case TypeAppend, TypeInsert:
-		rec.Entry = r.entry(&Names{})
+		rec.Entry = r.entry(&NameCache{})
 	case TypeRemove, TypeDelivered:
 		rec.Ranges = r.ranges()
 	case TypeTruncate, TypeSkip, TypeCloseOrigin, TypeOldest:
 		rec.At = r.uvarint()
-	case TypePassed:
+	case TypeTransientAppend:
 		rec.At = r.uvarint()
 		rec.Origin.Ref, rec.Origin.Number = r.uvarint(), r.uvarint()
 	case TypeOrigin:
@@ -278,8 +278,8 @@ func Decode(p []byte) (Record, error) {
 	return rec, nil
 }
 
-// Names caches the exchange and the routing key of the last decoded entry, because the next entry mostly has the same.
-type Names struct{ exchange, key string }
+// NameCache caches the exchange and the routing key of the last decoded entry, because the next entry mostly has the same.
+type NameCache struct{ exchange, key string }
 
 // isEntry reports whether a payload has one of the types that hold a message.
 func isEntry(p []byte) bool {
@@ -287,7 +287,7 @@ func isEntry(p []byte) bool {
 }
 
 // DecodeEntry is Decode for an entry, with names to save allocations.
-func DecodeEntry(p []byte, names *Names) (Record, error) {
+func DecodeEntry(p []byte, names *NameCache) (Record, error) {
 	if !isEntry(p) {
 		return Record{}, fmt.Errorf("record is not an entry: %w", backingqueue.ErrDamaged)
 	}
@@ -300,9 +300,9 @@ func DecodeEntry(p []byte, names *Names) (Record, error) {
 	return rec, nil
 }
 
-// DecodeSlim is Decode for callers that only build an index. An entry's message gets only Persistent, Hops, Priority and the body, so no
+// DecodeForIndex is Decode for callers that only build an index. An entry's message gets only Persistent, Hops, Priority and the body, so no
 // strings are allocated.
-func DecodeSlim(p []byte) (Record, error) {
+func DecodeForIndex(p []byte) (Record, error) {
 	if !isEntry(p) {
 		return Decode(p)
 	}
@@ -317,7 +317,7 @@ func DecodeSlim(p []byte) (Record, error) {
 
 // entry reads an entry, whose body is the rest of the payload. If names is nil, the routing, the properties and the expiry
 // are left out.
-func (r *reader) entry(names *Names) (e backingqueue.Entry) {
+func (r *reader) entry(names *NameCache) (e backingqueue.Entry) {
 	e.Seq, e.Ref, e.Number = r.uvarint(), r.uvarint(), r.uvarint()
 	flags := r.byte()
 	prio := r.byte()
@@ -380,7 +380,7 @@ func (r *reader) state() (s State) {
 	if len(r.b) == 0 {
 		return s // an earlier build wrote it
 	}
-	s.Lost, s.More = r.ranges(), r.byte() != 0
+	s.Lost, s.MayHaveLostMore = r.ranges(), r.byte() != 0
 	for i := range s.Segments {
 		g := &s.Segments[i]
 		copy(g.Key[:], r.readBytes(uint64(len(g.Key))))
@@ -388,7 +388,7 @@ func (r *reader) state() (s State) {
 		_, _ = r.uvarint(), r.ranges()
 	}
 	if len(r.b) > 0 && r.byte() != 0 {
-		s.Held, s.Stated = r.ranges(), true
+		s.Held, s.HeldValid = r.ranges(), true
 	}
 	if len(r.b) > 0 && r.byte() != 0 {
 		s.Exact, s.Delivered, s.FirstPack = true, r.ranges(), uint32(r.uvarint())

@@ -28,8 +28,8 @@ func samples() []Record {
 		{Type: TypeState, Queue: 9, Number: 1, State: State{
 			NextSeq: 5, NextSegment: 3, Origins: []backingqueue.Origin{origin}, Meta: []byte("meta"), Damaged: "lost",
 			Segments: []Segment{{File: 1<<31 | 2, Size: 4096, Key: Key{1, 2, 3}}},
-			Lost:     []backingqueue.Range{{First: 3, Last: 3}}, More: true,
-			Held: []backingqueue.Range{{First: 1, Last: 2}, {First: 4, Last: 4}}, Stated: true,
+			Lost:     []backingqueue.Range{{First: 3, Last: 3}}, MayHaveLostMore: true,
+			Held: []backingqueue.Range{{First: 1, Last: 2}, {First: 4, Last: 4}}, HeldValid: true,
 		}},
 		{Type: TypeAppend, Queue: 9, Number: 2, Entry: backingqueue.Entry{
 			Seq: 1 << 40, Ref: 4, Number: 78, Delivered: true, Message: message.Message{
@@ -42,7 +42,7 @@ func samples() []Record {
 		{Type: TypeDelivered, Queue: 9, Number: 5, Ranges: []backingqueue.Range{{First: 3, Last: 8}}},
 		{Type: TypeTruncate, Queue: 9, Number: 6, At: 12},
 		{Type: TypeSkip, Queue: 9, Number: 7, At: 13},
-		{Type: TypePassed, Queue: 9, Number: 8, At: 14, Origin: backingqueue.Origin{Ref: 4, Number: 79}},
+		{Type: TypeTransientAppend, Queue: 9, Number: 8, At: 14, Origin: backingqueue.Origin{Ref: 4, Number: 79}},
 		{Type: TypeOrigin, Queue: 9, Number: 9, Origin: origin},
 		{Type: TypeCloseOrigin, Queue: 9, Number: 10, At: 4},
 		{Type: TypeMeta, Queue: 9, Number: 11, Meta: []byte("other")},
@@ -62,7 +62,7 @@ func encode(r Record) []byte {
 		return AppendRanges(b, r.Ranges)
 	case TypeTruncate, TypeSkip, TypeCloseOrigin:
 		return appendUvarint(b, r.At)
-	case TypePassed:
+	case TypeTransientAppend:
 		return appendUvarint(appendUvarint(appendUvarint(b, r.At), r.Origin.Ref), r.Origin.Number)
 	case TypeOrigin:
 		return AppendOrigin(b, r.Origin)
@@ -103,7 +103,7 @@ func TestRoundTrip(t *testing.T) {
 		p := encode(want)
 		for n := range len(p) - len(want.Entry.Message.Body) {
 			got, err := Decode(p[:n])
-			if earlier := want.Type == TypeState && got.State.Damaged != "" && (got.State.Lost == nil || !got.State.Stated); err == nil && !earlier {
+			if earlier := want.Type == TypeState && got.State.Damaged != "" && (got.State.Lost == nil || !got.State.HeldValid); err == nil && !earlier {
 				t.Errorf("type %d cut to %d of %d bytes is accepted", want.Type, n, len(p))
 			}
 		}
@@ -129,10 +129,10 @@ func TestGolden(t *testing.T) {
 			t.Fatalf("version %d: header %+v, %v", version, f, err)
 		}
 		want := samples()
-		want[0].State.Held, want[0].State.Stated = nil, false // both were written before States said so
-		if version == Version1 {                              // its State ended earlier still
+		want[0].State.Held, want[0].State.HeldValid = nil, false // both were written before States said so
+		if version == Version1 {                                 // its State ended earlier still
 			g := &want[0].State.Segments[0]
-			want[0].State.Lost, want[0].State.More, *g = nil, false, Segment{File: g.File, Size: g.Size}
+			want[0].State.Lost, want[0].State.MayHaveLostMore, *g = nil, false, Segment{File: g.File, Size: g.Size}
 		}
 		var got []Record
 		holes, end, err := f.Scan(golden, 0, func(_ int64, _ int, p []byte) error {
@@ -261,10 +261,10 @@ func TestDigest(t *testing.T) {
 	}
 	payload := append(DigestHead(1000), d.Take(nil)...)
 	var got []Op
-	if end, err := Digested(payload, func(op Op) { got = append(got, op) }); err != nil || end != 1000 || !reflect.DeepEqual(got, want) {
+	if end, err := DecodeDigest(payload, func(op Op) { got = append(got, op) }); err != nil || end != 1000 || !reflect.DeepEqual(got, want) {
 		t.Errorf("end %d, %v\ngot      %+v\nexpected %+v", end, err, got, want)
 	}
-	if _, err := Digested(payload[:len(payload)-1], func(Op) {}); err == nil {
+	if _, err := DecodeDigest(payload[:len(payload)-1], func(Op) {}); err == nil {
 		t.Error("a digest that is cut short is accepted")
 	}
 }
@@ -287,7 +287,7 @@ func TestDecodeGarbage(t *testing.T) {
 			}
 		}
 		_, _ = Decode(p)
-		_, _ = DecodeSlim(p)
+		_, _ = DecodeForIndex(p)
 	}
 }
 

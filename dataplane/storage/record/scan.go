@@ -60,10 +60,10 @@ func (f Frames) ScanAll(content []byte, end int64, visit func(off int64, size in
 // sector is the smallest number of bytes that a write leaves unwritten if it fails, or if its process is killed.
 const sector = 512
 
-// Unfinished reports whether the bad record at off can be the result of a write that failed or whose process was killed. That is so if the
+// IsTornWrite reports whether the bad record at off can be the result of a write that failed or whose process was killed. That is so if the
 // file ends within the record, or if the record's part of some sector still holds the zeroes that were allocated ahead. Otherwise, unless
 // the power has failed, the record had been written completely and was damaged later.
-func (f Frames) Unfinished(content []byte, off int64) bool {
+func (f Frames) IsTornWrite(content []byte, off int64) bool {
 	size, end := int64(len(content)), off+int64(f.FrameSize())
 	// The record's length is used if its frame is there and, in version 2, has a valid check value. Otherwise only the frame is examined.
 	if b := content[off:]; end <= size && (f.version < Version2 || f.frameCheckValue(b[:8], off) == binary.LittleEndian.Uint32(b[8:])) {

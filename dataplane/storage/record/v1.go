@@ -37,9 +37,9 @@ func isMark1(payload []byte, file uint64, off int64) bool {
 		binary.LittleEndian.Uint64(payload[9:]) == file && binary.LittleEndian.Uint64(payload[17:]) == uint64(off)
 }
 
-// Marked reports whether content has a version 1 mark of the given file. That shows that records had been written to a file whose header
+// HasVersion1Mark reports whether content has a version 1 mark of the given file. That shows that records had been written to a file whose header
 // cannot be read.
-func Marked(content []byte, file uint64) bool { return lastMark1(content, file, 0) >= 0 }
+func HasVersion1Mark(content []byte, file uint64) bool { return lastMark1(content, file, 0) >= 0 }
 
 // lastMark1 returns the offset of the last intact mark at or after off, or -1. A message body can imitate a mark, but the only effect is
 // that a torn write counts as damage.

@@ -11,5 +11,5 @@
 // The active file is the one that takes the next record. An entry is a record with a message, and is live while the queue still needs it.
 // A control record is a removal or a delivered mark. A mark without that adjective is the record that begins each batch (package record).
 //
-// IDs of files have the bit Bit set (VolatileBit for volatile ones), so that they differ from those of the journal.
+// IDs of files have the bit IDBit set (VolatileBit for volatile ones), so that they differ from those of the journal.
 package segment

@@ -52,7 +52,7 @@ func (s *Set) Load(state record.State, stated bool, to Loader) error {
 			known[id] = record.Segment{File: id}
 		}
 		ids = append(ids, id)
-		s.next = max(s.next, id&^Bit+1) // a segment's ID is the number in its file name, with Bit set
+		s.next = max(s.next, id&^IDBit+1) // a segment's ID is the number in its file name, with IDBit set
 	}
 	// Listed files that are absent are loaded too, so that they are reported as missing.
 	for _, g := range state.Segments {
@@ -77,7 +77,7 @@ func segmentToKeep(name string, known map[uint32]record.Segment, next uint32, st
 	if err != nil || !strings.HasSuffix(name, suffix) {
 		return 0, false
 	}
-	id = uint32(n) | Bit
+	id = uint32(n) | IDBit
 	_, isKnown := known[id]
 	return id, isKnown || !stated || uint32(n) >= next
 }
@@ -102,7 +102,7 @@ func (l *loadState) file(known record.Segment, last bool) error {
 	}
 	f := &file{Info: Info{ID: known.File}, f: h}
 	s.files = append(s.files, f)
-	if l.buf, err = vfs.ReadAround(s.o.FS, path, l.buf); err != nil {
+	if l.buf, err = vfs.ReadSkippingBadSectors(s.o.FS, path, l.buf); err != nil {
 		return fmt.Errorf("read segment: %w", err)
 	}
 	f.frames, err = record.ReadHeader(l.buf, uint64(f.ID))
@@ -126,7 +126,7 @@ func (l *loadState) rejectFile(f *file, known record.Segment) error {
 	if err := f.f.Close(); err != nil {
 		return fmt.Errorf("close segment: %w", err)
 	}
-	if known.Size == 0 && !record.Marked(l.buf, uint64(f.ID)) { // a crash interrupted its creation
+	if known.Size == 0 && !record.HasVersion1Mark(l.buf, uint64(f.ID)) { // a crash interrupted its creation
 		if err := s.o.FS.Remove(path); err != nil {
 			return fmt.Errorf("remove a segment without a header: %w", err)
 		}
@@ -147,7 +147,7 @@ func (l *loadState) read(f *file, known record.Segment, headless, last bool) err
 		synced = known.Size
 	}
 	holes, end, err := f.frames.Scan(l.buf, synced, func(off int64, size int, p []byte) error {
-		rec, err := record.DecodeSlim(p)
+		rec, err := record.DecodeForIndex(p)
 		if err != nil {
 			return fmt.Errorf("%s at %d: %w", s.path(f.ID), off, err)
 		}
@@ -158,7 +158,7 @@ func (l *loadState) read(f *file, known record.Segment, headless, last bool) err
 		if rec.Type == record.TypeAppend || rec.Type == record.TypeInsert {
 			f.noteEntry(rec.Entry.Seq)
 		} else {
-			f.Controls = true
+			f.HasControlRecords = true
 		}
 		return l.to.Record(f.ID, off, size, p)
 	})

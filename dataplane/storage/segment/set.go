@@ -11,18 +11,18 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// Bit is set in the ID of a segment file, and VolatileBit in that of a volatile one. They distinguish these files from each other and from
+// IDBit is set in the ID of a segment file, and VolatileBit in that of a volatile one. They distinguish these files from each other and from
 // journal files.
 const (
-	Bit         uint32 = 1 << 31
+	IDBit       uint32 = 1 << 31
 	VolatileBit uint32 = 1 << 30
 )
 
 const (
 	suffix         = ".segment"
 	volatileSuffix = ".transient"
-	// Buffered is how many bytes are gathered before they are written.
-	Buffered = 1 << 20
+	// WriteBufferSize is how many bytes are gathered before they are written.
+	WriteBufferSize = 1 << 20
 )
 
 // Options configures a Set.
@@ -38,12 +38,12 @@ type Options struct {
 
 // Info describes a file of a Set.
 type Info struct {
-	ID       uint32
-	Size     int64 // bytes written
-	Entries  int   // how many messages were ever written to it
-	Live     int   // how many of those the queue still needs
-	Controls bool  // it holds removals or delivered marks
-	Active   bool  // the next record goes here
+	ID                uint32
+	Size              int64 // bytes written
+	Entries           int   // how many messages were ever written to it
+	Live              int   // how many of those the queue still needs
+	HasControlRecords bool  // it holds removals or delivered marks
+	Active            bool  // the next record goes here
 }
 
 // file is one file of a Set; guarded by Set.mu.
@@ -63,14 +63,14 @@ func (f *file) noteEntry(seq uint64) {
 	f.Entries++
 }
 
-// Set is one queue's segments, a sequence of append-only files with its messages. Only one goroutine at a time may call Append, Control and
+// Set is one queue's segments, a sequence of append-only files with its messages. Only one goroutine at a time may call Append, AppendControl and
 // Commit. The other methods may be called from any goroutine.
 type Set struct {
 	o Options
 
 	mu     sync.RWMutex
 	files  []*file // ascending ID
-	next   uint32  // number of the next file, without Bit
+	next   uint32  // number of the next file, without IDBit
 	closed bool
 
 	// The following fields belong to the writing goroutine.
@@ -92,7 +92,7 @@ func (s *Set) idBit() uint32 {
 	if s.o.Volatile {
 		return VolatileBit
 	}
-	return Bit
+	return IDBit
 }
 
 func (s *Set) path(id uint32) string {
@@ -100,7 +100,7 @@ func (s *Set) path(id uint32) string {
 	if s.o.Volatile {
 		sfx = volatileSuffix
 	}
-	return fmt.Sprintf("%s/%010d%s", s.o.Dir, id&^(Bit|VolatileBit), sfx)
+	return fmt.Sprintf("%s/%010d%s", s.o.Dir, id&^(IDBit|VolatileBit), sfx)
 }
 
 // Path returns the path of a file.
@@ -119,14 +119,14 @@ func (s *Set) Append(head, body []byte, seq uint64) (id, off, size uint32, err e
 	return f.ID, uint32(at), uint32(f.frames.FrameSize() + len(head) + len(body)), nil
 }
 
-// Control adds a record without a message, such as a removal, given as its payload.
-func (s *Set) Control(payload []byte) error {
+// AppendControl adds a record without a message, such as a removal, given as its payload.
+func (s *Set) AppendControl(payload []byte) error {
 	f, _, err := s.put(payload, nil)
 	if err != nil {
 		return err
 	}
 	s.mu.Lock()
-	f.Controls = true
+	f.HasControlRecords = true
 	s.mu.Unlock()
 	return nil
 }
@@ -140,8 +140,8 @@ func (s *Set) put(head, body []byte) (f *file, off int64, err error) {
 	off = s.bufOff + int64(len(s.buf))
 	s.buf = f.frames.AppendFrame(s.buf, off, len(head)+len(body), record.Checksum(head, body))
 	for _, p := range [][]byte{head, body} {
-		for ; len(p) > 2*Buffered; p = p[Buffered:] {
-			s.buf = append(s.buf, p[:Buffered]...)
+		for ; len(p) > 2*WriteBufferSize; p = p[WriteBufferSize:] {
+			s.buf = append(s.buf, p[:WriteBufferSize]...)
 			if err := s.writeAndSync(f); err != nil {
 				return nil, 0, err
 			}
@@ -172,7 +172,7 @@ func (s *Set) fileForRecord(size int) (*file, error) {
 		s.Seal()
 		f = nil
 	}
-	if len(s.buf) >= Buffered {
+	if len(s.buf) >= WriteBufferSize {
 		if err := s.writeAndSync(f); err != nil {
 			return nil, err
 		}
@@ -191,7 +191,7 @@ func (s *Set) fileForRecord(size int) (*file, error) {
 	return f, nil
 }
 
-// Undo rolls back everything that was added since the last Commit, after Append, Control or Commit has failed. None of it was durable, and
+// Undo rolls back everything that was added since the last Commit, after Append, AppendControl or Commit has failed. None of it was durable, and
 // its disk space is freed.
 func (s *Set) Undo() error {
 	f, whole := s.forgetUncommitted()
@@ -228,7 +228,7 @@ func (s *Set) forgetUncommitted() (f *file, whole bool) {
 		s.bufOff = 0
 		return f, true
 	}
-	// Live is not rolled back, because Hold and Free change it independently of the writes.
+	// Live is not rolled back, because AddLive and RemoveLive change it independently of the writes.
 	live := f.Live
 	*f, s.before = *s.before, nil
 	f.Live, s.bufOff = live, f.Size
@@ -324,11 +324,11 @@ func (s *Set) Seal() {
 	s.buf, s.bufOff = s.buf[:0], 0
 }
 
-// Hold counts n more live entries in a file.
-func (s *Set) Hold(id uint32, n int) { s.Free(id, -n) }
+// AddLive counts n more live entries in a file.
+func (s *Set) AddLive(id uint32, n int) { s.RemoveLive(id, -n) }
 
-// Free counts n fewer live entries in a file. It reports whether the file has just become worth tidying, because it is dead or Sparse.
-func (s *Set) Free(id uint32, n int) (tidy bool) {
+// RemoveLive counts n fewer live entries in a file. It reports whether the file has just become worth tidying, because it is dead or IsSparse.
+func (s *Set) RemoveLive(id uint32, n int) (tidy bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := s.find(id)
@@ -338,12 +338,12 @@ func (s *Set) Free(id uint32, n int) (tidy bool) {
 	before := f.Live
 	f.Live -= n
 	becameDead := before > 0 && f.Live <= 0
-	becameSparse := !Sparse(before, f.Entries) && Sparse(f.Live, f.Entries)
+	becameSparse := !IsSparse(before, f.Entries) && IsSparse(f.Live, f.Entries)
 	return becameDead || becameSparse
 }
 
-// Sparse reports whether so few of a file's entries are live that it pays to copy them and delete the file.
-func Sparse(live, entries int) bool { return live*4 < entries }
+// IsSparse reports whether so few of a file's entries are live that it pays to copy them and delete the file.
+func IsSparse(live, entries int) bool { return live*4 < entries }
 
 func (s *Set) find(id uint32) *file {
 	for _, f := range s.files {
@@ -378,7 +378,7 @@ func (s *Set) Scan(id uint32, visit func(off int64, size int, payload []byte) er
 	if f == nil {
 		return nil, fmt.Errorf("read segment %d: %w", id, fs.ErrNotExist)
 	}
-	content, err := vfs.ReadAround(s.o.FS, s.path(id), nil)
+	content, err := vfs.ReadSkippingBadSectors(s.o.FS, s.path(id), nil)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // A file that another program has removed counts as empty.
 		return nil, fmt.Errorf("read segment: %w", err)
 	}
@@ -442,7 +442,7 @@ func (s *Set) Detach(id uint32) (release func(unlink bool) error) {
 	return func(unlink bool) error {
 		err := f.f.Close()
 		if unlink {
-			err = errors.Join(err, vfs.Forget(s.o.FS, s.path(id)))
+			err = errors.Join(err, vfs.RemoveIfExists(s.o.FS, s.path(id)))
 		}
 		if err != nil {
 			return fmt.Errorf("drop segment: %w", err)

@@ -27,7 +27,7 @@ func fill(t *testing.T, s *Set, first, last uint64) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.Hold(id, 1)
+		s.AddLive(id, 1)
 		if seq%5 == 0 {
 			if err := s.Commit(); err != nil {
 				t.Fatal(err)
@@ -91,7 +91,7 @@ func TestLoad(t *testing.T) {
 	}
 	fill(t, s, 21, 40)
 	first := s.Files()[0]
-	if tidy := s.Free(first.ID, first.Entries); tidy {
+	if tidy := s.RemoveLive(first.ID, first.Entries); tidy {
 		t.Errorf("what Load found is not held: %+v", first)
 	}
 	if got := fmt.Sprint(s.Spans(first.ID + 1)); got != fmt.Sprintf("[{1 %d}]", first.Entries) {

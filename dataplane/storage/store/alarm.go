@@ -48,8 +48,8 @@ const spareFloors = 4
 // writes. Nothing is reserved. Before the answer is no, the disk is measured again, so the call may wait for the disk.
 func (s *Store) CanSpare(n int64) bool {
 	d := &s.space
-	// left is how much messages may still take above the floor, and Ahead is what the journal has allocated and not written.
-	fits := func() bool { return d.left.Load()+d.floor-s.j.Ahead()-n >= d.alarm()+spareFloors*d.floor }
+	// left is how much messages may still take above the floor, and PreallocatedBytes is what the journal has allocated and not written.
+	fits := func() bool { return d.left.Load()+d.floor-s.j.PreallocatedBytes()-n >= d.alarm()+spareFloors*d.floor }
 	if fits() || (s.measure() == nil && fits()) {
 		return true
 	}

@@ -21,7 +21,7 @@ import (
 // operator can publish again.
 const asideRetention = 7 * 24 * time.Hour
 
-// asidePath returns a new path in aside/. The name begins with the current time, from which ExpireAsides tells its age.
+// asidePath returns a new path in aside/. The name begins with the current time, from which ExpireQuarantineSets tells its age.
 func (s *Store) asidePath(name string) string {
 	return s.dir("aside", strconv.FormatInt(time.Now().UnixNano(), 10)+"-"+name)
 }
@@ -37,15 +37,15 @@ func (s *Store) moveAside(file string) error {
 }
 
 // sweepAside deletes the old files in aside/ that belong to no known queue. Only the store's owner can tell whether a queue still
-// needs a set, so the other sets are left to ExpireAsides.
+// needs a set, so the other sets are left to ExpireQuarantineSets.
 func (s *Store) sweepAside() {
-	// Noted means that the set has its NOTE, the file with its label. A label without a name identifies no queue.
-	s.ExpireAsides(func(set *AsideSet) bool { return set.Noted && set.Label.Name == "" })
+	// HasNote means that the set has its NOTE, the file with its label. A label without a name identifies no queue.
+	s.ExpireQuarantineSets(func(set *QuarantineSet) bool { return set.HasNote && set.Label.Name == "" })
 }
 
-// ExpireAsides deletes data that was set aside at least seven days ago: the sets for which expires is true, and all files that are not
+// ExpireQuarantineSets deletes data that was set aside at least seven days ago: the sets for which expires is true, and all files that are not
 // sets. A failure is only logged, because nothing depends on the deletion.
-func (s *Store) ExpireAsides(expires func(*AsideSet) bool) {
+func (s *Store) ExpireQuarantineSets(expires func(*QuarantineSet) bool) {
 	names, err := s.fs.ReadDir(s.dir("aside"))
 	if err != nil {
 		s.log.Warn("cannot list set-aside messages", "error", err)
@@ -92,7 +92,7 @@ func (s *Store) HasBacklog(id backingqueue.ID) bool {
 		return false
 	}
 	size := q.storedBytes()
-	largeForATightDisk := size > s.smallCopy() && s.space.tight.Load()
+	largeForATightDisk := size > s.smallCopy() && s.space.nearAlarm.Load()
 	return size > s.o.JournalFileSize || largeForATightDisk
 }
 
@@ -253,7 +253,7 @@ func (s *Store) renameAside(from, to string) error {
 // copyJournalToSegments makes the queue's segments complete by themselves, because the journal does not go into the set. It copies the
 // messages that are in the journal to the segments, followed by the removals and the delivered marks.
 func (q *queue) copyJournalToSegments() error {
-	g := &moving{q: q}
+	g := &queueMove{q: q}
 	err := q.copyJournal(g)
 	if err == nil {
 		err = q.segs.Commit()
@@ -280,7 +280,7 @@ func (q *queue) payload(at slot) ([]byte, error) {
 }
 
 // copyJournal copies the queue's entries from the journal to its segments. The queue is not open, so the entries cannot change meanwhile.
-func (q *queue) copyJournal(g *moving) error {
+func (q *queue) copyJournal(g *queueMove) error {
 	entries, removed, delivered := q.journaled()
 	for _, it := range entries {
 		payload, err := q.payload(it.from)

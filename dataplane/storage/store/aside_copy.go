@@ -88,7 +88,7 @@ func (h *handle) readable(ctx context.Context) iter.Seq2[backingqueue.Entry, err
 	return func(yield func(backingqueue.Entry, error) bool) {
 		q := h.q
 		for seq, ok := h.Next(0); ok; seq, ok = h.Next(seq + 1) {
-			e, _, held, err := h.fetch(&h.reading, seq, backingqueue.MaxMessage, func(_ uint64, _ slot, why error) error { return why })
+			e, _, held, err := h.fetch(&h.readerState, seq, backingqueue.MaxMessage, func(_ uint64, _ slot, why error) error { return why })
 			switch {
 			case ctx.Err() != nil:
 				yield(e, ctx.Err())

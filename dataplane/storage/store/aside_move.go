@@ -107,7 +107,7 @@ func (m *asideMover) ensureSet() error {
 		return nil
 	}
 	m.end()
-	files := vfs.MakingRoom(s.fs, s.releaseReserve)
+	files := vfs.RetryingWhenFull(s.fs, s.releaseReserve)
 	dir := s.unfinishedPath(m.q.id) + "-set"
 	if err := files.MkdirAll(dir); err != nil {
 		return err
@@ -195,7 +195,7 @@ func (m *asideMover) nextSource() moveSource {
 	switch {
 	case !held || !it.persistent || !m.q.durable:
 		return moveSource{}
-	case pack.Is(it.file):
+	case pack.IsPackID(it.file):
 		return moveSource{file: it.file}
 	}
 	return moveSource{file: it.file, queue: m.q.id}
@@ -257,7 +257,7 @@ func (m *asideMover) addStepToSet() error {
 		if err := s.fs.Rename(from, m.path+"/"+path.Base(from)); err != nil {
 			return err
 		}
-		m.segments = f.ID &^ segment.Bit // the file's ID without the bit that marks a segment
+		m.segments = f.ID &^ segment.IDBit // the file's ID without the bit that marks a segment
 	}
 	count := asideCount{m.count.messages + step.count.messages, m.count.bytes + step.count.bytes}
 	if err := s.fs.SyncDir(m.path); err != nil {

@@ -16,7 +16,7 @@ import (
 // quarantined returns the positions in all sets, oldest set first.
 func (r *rig) quarantined() (seqs []uint64) {
 	r.t.Helper()
-	sets, err := r.s.Asides()
+	sets, err := r.s.QuarantineSets()
 	r.must(err)
 	for _, set := range sets {
 		a := r.aside(set.Name)
@@ -54,7 +54,7 @@ func TestQuarantineTakesNoRoomAndRaisesNoAlarm(t *testing.T) {
 			r.retireAll()
 			r.tended()
 			r.leave(5 << 20)
-			r.s.SetLow(r.tended() - 100_000) // less than a file
+			r.s.SetDiskFreeLimit(r.tended() - 100_000) // less than a file
 			disk.set(func() {
 				if r.alarmed() {
 					t.Errorf("%s: there is an alarm", name)
@@ -62,7 +62,7 @@ func TestQuarantineTakesNoRoomAndRaisesNoAlarm(t *testing.T) {
 			})
 			r.must(setAside(r, queues[0], last))
 			disk.set(nil)
-			if sets, _ := r.s.Asides(); len(sets) != 1 || sets[0].Messages != int(last) || !slices.Equal(r.quarantined(), run(1, last)) {
+			if sets, _ := r.s.QuarantineSets(); len(sets) != 1 || sets[0].Messages != int(last) || !slices.Equal(r.quarantined(), run(1, last)) {
 				t.Errorf("%s: the quarantine of %d messages has %+v", name, last, sets)
 			}
 			r.check(queues[1], 1, last)
@@ -89,11 +89,11 @@ func TestDeletedQueueWaitsForRoomInItsSet(t *testing.T) {
 				done <- err
 			}()
 			time.Sleep(time.Minute)
-			sets, err := r.s.Asides()
+			sets, err := r.s.QuarantineSets()
 			if err != nil || len(done) > 0 || len(sets) != 1 || sets[0].Messages != int(last) {
 				t.Fatalf("the quarantine of %d messages has %+v, %v", last, sets, err)
 			}
-			if _, err := r.s.OpenAside(sets[0].Name); !errors.Is(err, backingqueue.ErrOpen) {
+			if _, err := r.s.OpenQuarantineSet(sets[0].Name); !errors.Is(err, backingqueue.ErrOpen) {
 				t.Errorf("opening a set that is not complete: %v", err)
 			}
 			want := run(1, last)
@@ -119,7 +119,7 @@ func TestDeletedQueueWaitsForRoomInItsSet(t *testing.T) {
 func TestDeletedQueuesShareTheCopiesOfTheirPacks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFullDisk(t, 10, 2000, 0)
-		d.s.SetLow(d.free() - 100_000)
+		d.s.SetDiskFreeLimit(d.free() - 100_000)
 		live, _, _ := d.s.Size()
 		deleted := d.queues[1:]
 		done := make(chan error, len(deleted))

@@ -236,7 +236,7 @@ func (r *moveRound) deleteSources() error {
 	// A mover is refused if its whole copy ran out of space although the disk seemed to have enough.
 	refused := slices.ContainsFunc(r.movers, func(m *asideMover) bool { return m.refused })
 	for _, p := range packs {
-		if !s.space.tight.Load() && !refused {
+		if !s.space.nearAlarm.Load() && !refused {
 			break
 		}
 		if err := s.promisePack(copySize(p), true); err != nil {
@@ -255,12 +255,12 @@ func (r *moveRound) deleteSources() error {
 
 // retireThrough takes a journal file, and all older ones, out of the journal, and keeps their live messages. The caller holds Store.work.
 func (s *Store) retireThrough(file uint32) error {
-	if complete := s.j.Complete(); len(complete) == 0 || complete[len(complete)-1].ID < file {
-		if err := s.j.Turn(); err != nil {
+	if complete := s.j.ClosedFiles(); len(complete) == 0 || complete[len(complete)-1].ID < file {
+		if err := s.j.RotateAndFlush(); err != nil {
 			return err
 		}
 	}
-	for _, f := range s.j.Complete() {
+	for _, f := range s.j.ClosedFiles() {
 		if f.ID > file {
 			break
 		}

@@ -304,7 +304,7 @@ func testRemovalsOutlive(t *testing.T, insert bool) {
 	r.flush()
 	r.rotate()
 	before := r.s.lookup(1).segs.Files()
-	if len(before) < 3 || before[0].Controls || !before[1].Controls {
+	if len(before) < 3 || before[0].HasControlRecords || !before[1].HasControlRecords {
 		t.Fatalf("the removals are not in the second of %+v", before)
 	}
 	r.remove(q, 23, 60)

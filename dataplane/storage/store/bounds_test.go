@@ -181,7 +181,7 @@ func testBounds(t *testing.T, seed uint64) {
 		}
 		synctest.Wait()
 		if step < steps/3 {
-			syncsBefore, fileBefore = m.syncs.Load(), r.s.j.After(0)
+			syncsBefore, fileBefore = m.syncs.Load(), r.s.j.NextFileID(0)
 			continue
 		}
 		var live int64
@@ -192,7 +192,7 @@ func testBounds(t *testing.T, seed uint64) {
 			t.Fatalf("step %d: %d bytes on disk for %d that are alive", step, size, live)
 		}
 	}
-	if each := (m.syncs.Load() - syncsBefore) / int64(r.s.j.After(0)-fileBefore); each > 20 {
+	if each := (m.syncs.Load() - syncsBefore) / int64(r.s.j.NextFileID(0)-fileBefore); each > 20 {
 		t.Errorf("%d syncs for each journal file, compaction included", each)
 	}
 	if copied := m.copied.Load(); copied > 2*published {

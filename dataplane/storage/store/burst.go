@@ -35,10 +35,10 @@ func (s *Store) waitsForBurst() bool {
 	var size, wanted int64
 	files := s.j.Files()
 	for _, f := range files {
-		size, wanted = size+f.Size, wanted+f.Wanted
+		size, wanted = size+f.Size, wanted+f.LiveBytes
 	}
 	oldestIsDead := len(files) > 0 && files[0].Live == 0
-	// Wanted is the size of a file's live records.
+	// LiveBytes is the size of a file's live records.
 	frees := oldestIsDead || wanted <= size/2
 	return !frees && size <= s.o.Burst && s.space.free.Load()-s.space.alarm() >= burstRoom*size && s.inBurst()
 }

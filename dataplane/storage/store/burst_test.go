@@ -44,7 +44,7 @@ func TestBacklogMovesAfterItsBurst(t *testing.T) {
 					}
 				}
 				<-time.After(3 * burstPause) // what the janitor logs may begin another file
-				if n := len(r.s.j.Complete()); n > 2 {
+				if n := len(r.s.j.ClosedFiles()); n > 2 {
 					t.Errorf("%d journal files after the burst", n)
 				}
 				if !tc.consumed {

@@ -75,11 +75,11 @@ func (h *handle) addRoom(n int64) (coverDue bool) {
 		h.giveBackRoom()
 		return false
 	}
-	h.uncovered += n
-	if h.uncovered < coverEvery {
+	h.unreservedBytes += n
+	if h.unreservedBytes < coverEvery {
 		return false
 	}
-	h.uncovered = 0
+	h.unreservedBytes = 0
 	return true
 }
 
@@ -163,8 +163,8 @@ func (q *queue) store(e *backingqueue.Entry, t record.Type) error {
 			q.h.unclaimCover()
 		}
 	case t == record.TypeAppend:
-		// TypePassed records that a transient message has used up a position and a publish number.
-		b := binary.AppendUvarint(q.recordHead(record.TypePassed), e.Seq)
+		// TypeTransientAppend records that a transient message has used up a position and a publish number.
+		b := binary.AppendUvarint(q.recordHead(record.TypeTransientAppend), e.Seq)
 		b = binary.AppendUvarint(b, e.Ref)
 		_, err = q.put(binary.AppendUvarint(b, e.Number), nil, false)
 	default:

@@ -46,7 +46,7 @@ func (s *Store) dropDead() (worked bool, err error) {
 	}
 	// The removals that emptied the packs must be durable before the manifest is. restate takes each queue's lock, so it also waits
 	// for a removal that has freed its messages and is not logged yet.
-	if err := s.restate(s.all(), 0); err != nil {
+	if err := s.relogStates(s.all(), 0); err != nil {
 		return false, err
 	}
 	if err := s.j.Flush(); err != nil {
@@ -68,7 +68,7 @@ func (s *Store) dropDead() (worked bool, err error) {
 // deletePack deletes a pack that the manifest does not list any more.
 func (s *Store) deletePack(p pack.Info, hurry bool) error {
 	d := &s.space
-	if d.tight.Load() {
+	if d.nearAlarm.Load() {
 		d.mu.Lock() // a measurement between the next steps could raise the alarm
 		defer d.mu.Unlock()
 		empty(s.fs, s.packs.Path(p.ID))
@@ -81,7 +81,7 @@ func (s *Store) deletePack(p pack.Info, hurry bool) error {
 // measureIfTight measures the free space if the disk is near its alarm. It shows whether deleting a file has ended the alarm, so that the
 // janitor copies no more than is needed.
 func (s *Store) measureIfTight() error {
-	if !s.space.tight.Load() {
+	if !s.space.nearAlarm.Load() {
 		return nil
 	}
 	return s.measure()
@@ -93,11 +93,11 @@ func (s *Store) policy() pack.Policy {
 	// Most limits the bytes of one copy, and Slack is the dead space that the packs may have beyond the size of their live messages. Tight
 	// means that the disk is near its alarm, and Blocked that copying can end an alarm.
 	p := pack.Policy{
-		Most: s.o.JournalFileSize, Slack: int64(s.o.JournalFiles-s.keptFiles()) * s.o.JournalFileSize,
-		Tight: s.space.tight.Load(), Blocked: s.canEndAlarm(now), Now: now,
+		MaxStepBytes: s.o.JournalFileSize, Slack: int64(s.o.JournalFiles-s.keptFiles()) * s.o.JournalFileSize,
+		LowSpace: s.space.nearAlarm.Load(), Blocked: s.canEndAlarm(now), Now: now,
 	}
 	if p.Blocked {
-		p.Most = min(p.Most, s.space.floor/2)
+		p.MaxStepBytes = min(p.MaxStepBytes, s.space.floor/2)
 	}
 	if !s.inBurst() {
 		p.SortBelow = s.packs.Next() - uint32(s.o.JournalFiles) // The newest packs are not sorted, because they may well be consumed soon.
@@ -110,9 +110,9 @@ func (s *Store) compact() (worked bool, err error) {
 	packs, policy := s.packs.Files(), s.policy()
 	sources, err := s.plan(packs, policy)
 	if noRoom(err) { // Smaller packs may still fit, and compacting them makes room for the others.
-		// Ahead is the space that the journal has preallocated, which other files cannot use.
-		room := s.space.left.Load() - s.j.Ahead() + s.janitorHeadroom()
-		policy.Most = min(policy.Most, room)
+		// PreallocatedBytes is the space that the journal has preallocated, which other files cannot use.
+		room := s.space.left.Load() - s.j.PreallocatedBytes() + s.janitorHeadroom()
+		policy.MaxStepBytes = min(policy.MaxStepBytes, room)
 		fitting := slices.DeleteFunc(slices.Clone(packs), func(p pack.Info) bool { return copySize(p) > room })
 		if smaller, _ := s.plan(fitting, policy); len(smaller) > 0 {
 			sources, err = smaller, nil
@@ -153,7 +153,7 @@ func (s *Store) promisePack(size int64, gains bool) error {
 		return err // The old packs could not be deleted while the journal cannot write.
 	}
 	if !gains {
-		return s.promise(size, 0)
+		return s.reserveForJanitor(size, 0)
 	}
 	if err := s.promiseForFreeingCopy(size); err != nil {
 		s.stuckAt = cmp.Or(s.stuckAt, time.Now())
@@ -169,7 +169,7 @@ func (s *Store) copyPacks(packs []pack.Info) error {
 	var sources []pack.Source
 	isSource := map[uint32]bool{}
 	for _, p := range packs {
-		source, err := s.survivors(p.Pack)
+		source, err := s.liveMessages(p.Pack)
 		if err != nil {
 			return err
 		}

@@ -44,9 +44,9 @@ func parseComplete(b []byte) (since, last uint64, written, whole bool) {
 	return since, last, written, string(b) == string(completeText(since, last, written))
 }
 
-// LastBegun returns the newest incarnation that Begin has recorded for the store in dir, without opening the store. It returns 0 if
+// LastRecordedIncarnation returns the newest incarnation that Begin has recorded for the store in dir, without opening the store. It returns 0 if
 // COMPLETE is missing or damaged.
-func LastBegun(files vfs.FS, dir string) uint64 {
+func LastRecordedIncarnation(files vfs.FS, dir string) uint64 {
 	b, _ := vfs.ReadFile(files, path.Join(dir, completeFile)) // an unreadable file fails to parse
 	if _, last, _, whole := parseComplete(b); whole {
 		return last
@@ -54,9 +54,9 @@ func LastBegun(files vfs.FS, dir string) uint64 {
 	return 0
 }
 
-// Begun returns the newest incarnation that this process has durably recorded in COMPLETE, or 0. From now on, LastBegun returns either 0 or
+// RecordedIncarnation returns the newest incarnation that this process has durably recorded in COMPLETE, or 0. From now on, LastRecordedIncarnation returns either 0 or
 // at least that value.
-func (s *Store) Begun() uint64 { return s.complete.stored.Load() }
+func (s *Store) RecordedIncarnation() uint64 { return s.complete.stored.Load() }
 
 // checkComplete loads COMPLETE at a start. It removes the file if the file is damaged, or if the journal may have lost whole queues.
 func (r *recovery) checkComplete() error {
@@ -124,7 +124,7 @@ func (s *Store) Begin(incarnation, before uint64) {
 		c.since.Store(incarnation)
 	}
 	c.last = incarnation
-	s.writeComplete(c.written || s.j.Started())
+	s.writeComplete(c.written || s.j.HasFileOnDisk())
 }
 
 // CompleteSince says whether the store still has every queue that reached its disk in that incarnation of the node or later, unless the
@@ -140,7 +140,7 @@ func (s *Store) noteJournal() {
 	c := &s.complete
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.written && c.since.Load() != 0 && s.j.Started() {
+	if !c.written && c.since.Load() != 0 && s.j.HasFileOnDisk() {
 		s.writeComplete(true)
 	}
 }
@@ -156,10 +156,10 @@ func (s *Store) writeComplete(written bool) {
 	s.complete.stored.Store(s.complete.last)
 }
 
-// Unvouched returns the names of the journal files that may have been cut short before the store was opened, without a trace in their
+// PossiblyTruncatedFiles returns the names of the journal files that may have been cut short before the store was opened, without a trace in their
 // digests. A node can compare with its peers, but a tool that reads one disk cannot know what is missing.
-func (s *Store) Unvouched() (names []string) {
-	for _, id := range s.j.Unvouched() {
+func (s *Store) PossiblyTruncatedFiles() (names []string) {
+	for _, id := range s.j.PossiblyTruncatedFiles() {
 		names = append(names, path.Base(s.j.Path(id)))
 	}
 	return names

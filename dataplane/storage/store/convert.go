@@ -34,7 +34,7 @@ func (s *Store) convert() (worked bool, err error) {
 	}
 	// Segments also hold removals and delivered marks. Before the segments are deleted, each queue logs an exact State record in the
 	// journal (s.j), which supersedes those removals and marks.
-	if err := s.restate(queues, 0); err != nil {
+	if err := s.relogStates(queues, 0); err != nil {
 		return false, err
 	}
 	if err := s.j.Flush(); err != nil {
@@ -53,7 +53,7 @@ func (s *Store) convert() (worked bool, err error) {
 // one pack, and at least one.
 func (s *Store) nextSegments(queues []*queue) []oldSegment {
 	var dead, alive []oldSegment
-	room := s.policy().Most
+	room := s.policy().MaxStepBytes
 	for _, q := range queues {
 		for _, f := range q.segs.Files() {
 			switch {
@@ -108,7 +108,7 @@ func (s *Store) packSegments(batch []oldSegment) error {
 // copySegment adds the live messages of a segment to a pack. Damaged messages are dropped from their queue and recorded as lost.
 func (s *Store) copySegment(w *pack.Writer, g oldSegment) error {
 	holes, err := g.q.segs.Scan(g.ID, func(off int64, size int, payload []byte) error {
-		rec, err := record.DecodeSlim(payload)
+		rec, err := record.DecodeForIndex(payload)
 		isEntry := rec.Type == record.TypeAppend || rec.Type == record.TypeInsert
 		if err != nil || rec.Queue != g.q.id || !isEntry {
 			return err

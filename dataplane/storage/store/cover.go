@@ -24,8 +24,8 @@ const (
 	coverStep = 2 << 20
 )
 
-// cover is the file that holds disk space for accepted messages which the journal has yet to write. It changes under space.mu.
-type cover struct {
+// spaceReservation is the file that holds disk space for accepted messages which the journal has yet to write. It changes under space.mu.
+type spaceReservation struct {
 	file   vfs.File     // nil if the file does not exist
 	size   atomic.Int64 // bytes allocated to the file
 	claims atomic.Int64 // bytes of messages that are covered and not in the journal yet
@@ -36,14 +36,14 @@ type cover struct {
 
 // coverNeeded is how large the cover has to be now.
 func (s *Store) coverNeeded() int64 {
-	claims := s.cover.claims.Load()                     // Read claims first, because a claim ends only after its message counts as unwritten.
+	claims := s.spaceReservation.claims.Load()          // Read claims first, because a claim ends only after its message counts as unwritten.
 	return max(0, claims+s.unwritten()-s.space.floor/2) // the floor has the size of the reserve
 }
 
 // claimCover extends the cover for an admitted message of n bytes. It may wait for the disk, so the caller must not hold the queue's lock.
 func (h *handle) claimCover(n int64) error {
 	s := h.q.st
-	s.cover.claims.Add(n - h.claimed.Swap(n))
+	s.spaceReservation.claims.Add(n - h.claimed.Swap(n))
 	err := s.growCover()
 	if err == nil {
 		return nil
@@ -53,21 +53,21 @@ func (h *handle) claimCover(n int64) error {
 	h.q.mu.Lock()
 	defer h.q.mu.Unlock()
 	h.giveBackRoom()
-	h.uncovered = coverEvery // the next attempt checks the cover again
+	h.unreservedBytes = coverEvery // the next attempt checks the cover again
 	return fmt.Errorf("message of %d bytes: %w: %w", n, backingqueue.ErrFull, err)
 }
 
 // unclaimCover ends the handle's claim on the cover, when its message has been handed to the journal or will not be stored.
 func (h *handle) unclaimCover() {
 	if h.claimed.Load() != 0 {
-		h.q.st.cover.claims.Add(-h.claimed.Swap(0))
+		h.q.st.spaceReservation.claims.Add(-h.claimed.Swap(0))
 	}
 }
 
 // growCover enlarges the cover to the size that is needed now. It fails only if the disk has no room. A file system that cannot allocate
 // gets no cover.
 func (s *Store) growCover() (err error) {
-	c, need := &s.cover, s.coverNeeded()
+	c, need := &s.spaceReservation, s.coverNeeded()
 	if need == 0 {
 		return nil
 	}
@@ -97,7 +97,7 @@ func (s *Store) growCover() (err error) {
 
 // shrinkCover reduces the cover to size bytes, and deletes the file if size is 0. The caller holds space.mu.
 func (s *Store) shrinkCover(size int64) {
-	c := &s.cover
+	c := &s.spaceReservation
 	if c.file == nil || size > c.size.Load() {
 		return
 	}
@@ -115,7 +115,7 @@ func (s *Store) shrinkCover(size int64) {
 
 // trimCoverIfShort shrinks the cover to what is still needed after a commit, if the disk has less room left than the cover takes.
 func (s *Store) trimCoverIfShort() {
-	if size := s.cover.size.Load(); size > 0 && s.space.left.Load() < size {
+	if size := s.spaceReservation.size.Load(); size > 0 && s.space.left.Load() < size {
 		s.space.mu.Lock()
 		defer s.space.mu.Unlock()
 		s.shrinkCover(s.coverNeeded())
@@ -126,7 +126,7 @@ func (s *Store) trimCoverIfShort() {
 func (s *Store) releaseCover() bool {
 	s.space.mu.Lock()
 	defer s.space.mu.Unlock()
-	size := s.cover.size.Load()
+	size := s.spaceReservation.size.Load()
 	s.shrinkCover(max(0, size-coverStep))
 	return size > 0
 }

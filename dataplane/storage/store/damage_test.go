@@ -70,7 +70,7 @@ func TestDamageInJournal(t *testing.T) {
 	for restart := range 2 {
 		r.start()
 		q1, rec := r.open(1)
-		if !rec.Found || !rec.Damaged || rec.Lost != 1 || rec.More || rec.Detail == "" {
+		if !rec.Found || !rec.Damaged || rec.Lost != 1 || rec.MayHaveLostMore || rec.Detail == "" {
 			t.Fatalf("restart %d: %+v", restart, rec)
 		}
 		r.check(q1, 1, 10, 6)
@@ -126,7 +126,7 @@ type booted struct {
 	id string
 }
 
-func (b *booted) Boot() string { return b.id }
+func (b *booted) BootID() string { return b.id }
 
 // TestTornTail: what a power failure, or a kill during a write, left of the last batch is cut and logged, and is no damage. After any other
 // kill it is, even if nothing else says that the batch had been written.
@@ -180,7 +180,7 @@ func TestTornTail(t *testing.T) {
 			disk.id = c.boot
 			r.start()
 			q, rec := r.open(1)
-			if rec.More == c.torn || c.torn != strings.Contains(r.log.String(), "truncating the journal's torn end") {
+			if rec.MayHaveLostMore == c.torn || c.torn != strings.Contains(r.log.String(), "truncating the journal's torn end") {
 				t.Fatalf("%+v, log %s", rec, r.log)
 			}
 			if last := q.Stats().LastSeq; c.torn != (last < 20) || last < 14 {
@@ -225,7 +225,7 @@ func TestDamageOfTheNewest(t *testing.T) {
 			}
 			r.start()
 			q, rec := r.open(1)
-			if !rec.Damaged || rec.Lost != 1 || rec.More != (name != "flipped bit") || q.Stats().NextSeq != 21 {
+			if !rec.Damaged || rec.Lost != 1 || rec.MayHaveLostMore != (name != "flipped bit") || q.Stats().NextSeq != 21 {
 				t.Fatalf("%+v, %+v", rec, q.Stats())
 			}
 			r.check(q, 1, 20, 20)
@@ -255,7 +255,7 @@ func TestMissingJournal(t *testing.T) {
 	for range 2 {
 		r.start()
 		q1, rec := r.open(1)
-		if !rec.Damaged || rec.Lost != 8 || rec.More {
+		if !rec.Damaged || rec.Lost != 8 || rec.MayHaveLostMore {
 			t.Fatalf("%+v", rec)
 		}
 		r.check(q1, 13, 20, 13, 14, 15, 16, 17, 18, 19, 20)
@@ -265,7 +265,7 @@ func TestMissingJournal(t *testing.T) {
 		}
 		r.check(q2, 1, 10)
 		_, rec = r.open(3)
-		if !rec.Found || rec.Lost != 2 || rec.More {
+		if !rec.Found || rec.Lost != 2 || rec.MayHaveLostMore {
 			t.Fatalf("the queue that was in no other file: %+v", rec)
 		}
 		r.stop()
@@ -313,7 +313,7 @@ func TestDamageInSegment(t *testing.T) {
 			r.start()
 			q, rec := r.open(1)
 			st := q.Stats()
-			if !rec.Damaged || rec.More || !strings.Contains(rec.Detail, file) || st.Messages+int(rec.Lost) != 100 || rec.Lost == 0 || st.NextSeq != 101 {
+			if !rec.Damaged || rec.MayHaveLostMore || !strings.Contains(rec.Detail, file) || st.Messages+int(rec.Lost) != 100 || rec.Lost == 0 || st.NextSeq != 101 {
 				t.Fatalf("%+v, %+v", rec, st)
 			}
 			var lost []uint64

@@ -79,7 +79,7 @@
 //     the numbers of its records have no gap: each carries one.
 //
 // So a queue knows which messages it has lost (Queue.Lost, lost.go), keeps all others, and says Recovery.Damaged. A queue that stays in
-// doubt says Recovery.More. Then what is alive is moved out of the old journal, so that the next start does not meet the damage again.
+// doubt says Recovery.MayHaveLostMore. Then what is alive is moved out of the old journal, so that the next start does not meet the damage again.
 // TestHarm does all this to random stores.
 //
 // Damage that is met while the store runs costs the same: the messages are dropped from the queue, logged, and Options.OnDamage of the

@@ -11,7 +11,7 @@ import (
 func TestFlood(t *testing.T) {
 	const budget, size = 100_000, 1000
 	var told atomic.Int64
-	r := newRig(t, Options{Budget: budget, OnFlood: func() { told.Add(1) }})
+	r := newRig(t, Options{Budget: budget, OnOverload: func() { told.Add(1) }})
 	q, _ := r.open(1)
 	r.s.paging.Lock() // the pager is slow
 	seq := uint64(1)
@@ -21,17 +21,17 @@ func TestFlood(t *testing.T) {
 		}
 	}
 	add(budget)
-	if r.s.Calm() != nil || r.s.Flooded() {
+	if r.s.Backpressure() != nil || r.s.IsOverloaded() {
 		t.Error("a flood within the budget")
 	}
 	add(budget + budget/2)
-	calm := r.s.Calm()
-	if calm == nil || r.s.Flooded() || told.Load() != 0 {
-		t.Fatalf("at one and a half budgets: held %v, flooded %v, told %d times", calm != nil, r.s.Flooded(), told.Load())
+	calm := r.s.Backpressure()
+	if calm == nil || r.s.IsOverloaded() || told.Load() != 0 {
+		t.Fatalf("at one and a half budgets: held %v, flooded %v, told %d times", calm != nil, r.s.IsOverloaded(), told.Load())
 	}
 	add(2*budget + budget/2)
-	if !r.s.Flooded() || told.Load() != 1 {
-		t.Errorf("above two budgets: flooded %v, told %d times", r.s.Flooded(), told.Load())
+	if !r.s.IsOverloaded() || told.Load() != 1 {
+		t.Errorf("above two budgets: flooded %v, told %d times", r.s.IsOverloaded(), told.Load())
 	}
 	select {
 	case <-calm:
@@ -45,7 +45,7 @@ func TestFlood(t *testing.T) {
 	case <-time.After(30 * time.Second):
 		t.Fatal("the flood is not over")
 	}
-	if r.s.Calm() != nil || r.s.Flooded() {
+	if r.s.Backpressure() != nil || r.s.IsOverloaded() {
 		t.Error("the flood goes on after its end")
 	}
 	r.check(q, 1, seq-1)

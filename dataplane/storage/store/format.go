@@ -56,7 +56,7 @@ func parseFormat(b []byte) (version int, by journal.Ownership, ok bool) {
 // confirm the owner, and supply it if FORMAT is damaged. FORMAT is rewritten if it is missing, damaged, without an owner, or another
 // store's.
 func (s *Store) checkFormat() error {
-	b, err := vfs.ReadAround(s.fs, s.dir("FORMAT"), nil)
+	b, err := vfs.ReadSkippingBadSectors(s.fs, s.dir("FORMAT"), nil)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -46,7 +46,7 @@ func FuzzSmallFiles(f *testing.F) {
 func addRecordSeeds(add func(first, second []byte)) {
 	e, ranges := testEntry(4, 10), []backingqueue.Range{{First: 2, Last: 4}}
 	entry := append(record.AppendEntry(record.Head(nil, record.TypeAppend, 1, 5), &e), e.Message.Body...)
-	state := record.State{NextSeq: 9, Held: ranges, Stated: true, Exact: true, Delivered: ranges, Segments: []record.Segment{{File: segment.Bit | 1}}}
+	state := record.State{NextSeq: 9, Held: ranges, HeldValid: true, Exact: true, Delivered: ranges, Segments: []record.Segment{{File: segment.IDBit | 1}}}
 	add(entry, record.AppendRanges(record.Head(nil, record.TypeRemove, 1, 6), ranges))
 	add(entry, record.AppendRanges(record.Head(nil, record.TypeDelivered, 1, 6), ranges))
 	add(entry, record.AppendState(record.Head(nil, record.TypeState, 1, 6), state))
@@ -55,7 +55,7 @@ func addRecordSeeds(add func(first, second []byte)) {
 
 // segmentOf returns the content of a first segment with valid checksums.
 func segmentOf(payloads ...[]byte) []byte {
-	frames := record.KeyedFrames(uint64(segment.Bit|1), record.Key{1})
+	frames := record.KeyedFrames(uint64(segment.IDBit|1), record.Key{1})
 	b := frames.AppendHeader(nil)
 	for _, p := range payloads {
 		b = frames.Append(b, int64(len(b)), p, nil)
@@ -74,7 +74,7 @@ func FuzzAsideSet(f *testing.F) {
 		for name, content := range map[string][]byte{noteFile: note, progressFile: progress, "0000000001.segment": segmentOf(first, second)} {
 			r.must(vfs.ReplaceFile(r.fs, set.Path+"/"+name, content))
 		}
-		a, err := r.s.OpenAside(set.Name)
+		a, err := r.s.OpenQuarantineSet(set.Name)
 		if err != nil {
 			return
 		}

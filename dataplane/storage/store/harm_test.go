@@ -150,7 +150,7 @@ func (h *harmed) kill() {
 	h.s.work.Unlock()
 	h.stop()
 	h.fs, h.o.FS = left, left
-	h.newest = slices.Max(slices.DeleteFunc(h.stored("data/journal"), pack.Owns))
+	h.newest = slices.Max(slices.DeleteFunc(h.stored("data/journal"), pack.IsPackFile))
 }
 
 // harm does something to one file; other is the store of another node.
@@ -213,13 +213,13 @@ func (h *harmed) verdict(id backingqueue.ID) string {
 	switch {
 	case !rec.Found && len(live) > 0:
 		return "is not found"
-	case (rec.Lost > 0 || rec.More) != rec.Damaged || int(rec.Lost) != len(lost):
+	case (rec.Lost > 0 || rec.MayHaveLostMore) != rec.Damaged || int(rec.Lost) != len(lost):
 		return fmt.Sprintf("names %d lost messages, but says %+v", len(lost), rec)
-	case rec.More && h.hit[h.newest]: // of the last moments before the kill nothing else may tell
+	case rec.MayHaveLostMore && h.hit[h.newest]: // of the last moments before the kill nothing else may tell
 		return ""
-	case rec.More && h.hitWithBothDigests():
+	case rec.MayHaveLostMore && h.hitWithBothDigests():
 		return ""
-	case rec.More:
+	case rec.MayHaveLostMore:
 		return "does not know what is lost: " + rec.Detail
 	}
 	for seq, ok := q.Next(0); ok; seq, ok = q.Next(seq + 1) {

@@ -14,22 +14,22 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// chores is the to-do list of the janitor, the background goroutine that frees disk space. The janitor also compacts the journal and the
+// janitorTasks is the to-do list of the janitor, the background goroutine that frees disk space. The janitor also compacts the journal and the
 // packs, which needs no list.
-type chores struct {
-	mu        sync.Mutex
-	untidy    map[*queue]struct{}     // queues with files that are dead (without live messages) or sparse
-	deleted   []*queue                // deleted queues whose memory and files are yet to be freed
-	uncleared map[backingqueue.ID]int // for each ID, how many deleted queues are not freed yet
+type janitorTasks struct {
+	mu          sync.Mutex
+	needCleanup map[*queue]struct{}     // queues with files that are dead (without live messages) or sparse
+	deleted     []*queue                // deleted queues whose memory and files are yet to be freed
+	uncleared   map[backingqueue.ID]int // for each ID, how many deleted queues are not freed yet
 }
 
-// untidy asks the janitor to look for dead or sparse files among the queue's segments and spill files.
-func (s *Store) untidy(q *queue) {
+// requestCleanup asks the janitor to look for dead or sparse files among the queue's segments and spill files.
+func (s *Store) requestCleanup(q *queue) {
 	s.chores.mu.Lock()
-	if s.chores.untidy == nil {
-		s.chores.untidy = map[*queue]struct{}{}
+	if s.chores.needCleanup == nil {
+		s.chores.needCleanup = map[*queue]struct{}{}
 	}
-	s.chores.untidy[q] = struct{}{}
+	s.chores.needCleanup[q] = struct{}{}
 	s.chores.mu.Unlock()
 	s.signal(s.wakeJanitor)
 }
@@ -47,7 +47,7 @@ func (s *Store) discard(q *queue) {
 }
 
 // cleared records that the janitor has freed everything of one deleted queue with this ID.
-func (c *chores) cleared(id backingqueue.ID) {
+func (c *janitorTasks) cleared(id backingqueue.ID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.uncleared[id]--
@@ -57,14 +57,14 @@ func (c *chores) cleared(id backingqueue.ID) {
 }
 
 // hasUncleared reports whether a deleted queue with this ID has not been cleared yet, so that it may still have files.
-func (c *chores) hasUncleared(id backingqueue.ID) bool {
+func (c *janitorTasks) hasUncleared(id backingqueue.ID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.uncleared[id] > 0
 }
 
 // takeDeleted takes the deletions of one queue off the list.
-func (c *chores) takeDeleted(id backingqueue.ID) (mine []*queue) {
+func (c *janitorTasks) takeDeleted(id backingqueue.ID) (mine []*queue) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.deleted = slices.DeleteFunc(c.deleted, func(q *queue) bool {
@@ -109,22 +109,22 @@ func (s *Store) clearAll(deleted []*queue) error {
 }
 
 // take returns all chores, and empties the list.
-func (c *chores) take() (untidy map[*queue]struct{}, deleted []*queue) {
+func (c *janitorTasks) take() (untidy map[*queue]struct{}, deleted []*queue) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	untidy, deleted = c.untidy, c.deleted
-	c.untidy, c.deleted = nil, nil
+	untidy, deleted = c.needCleanup, c.deleted
+	c.needCleanup, c.deleted = nil, nil
 	return untidy, deleted
 }
 
 // giveBack puts chores that could not be done back on the list.
-func (c *chores) giveBack(untidy map[*queue]struct{}, deleted []*queue) {
+func (c *janitorTasks) giveBack(untidy map[*queue]struct{}, deleted []*queue) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.untidy == nil {
-		c.untidy = map[*queue]struct{}{}
+	if c.needCleanup == nil {
+		c.needCleanup = map[*queue]struct{}{}
 	}
-	maps.Copy(c.untidy, untidy)
+	maps.Copy(c.needCleanup, untidy)
 	c.deleted = append(deleted, c.deleted...)
 }
 
@@ -223,9 +223,9 @@ func (s *Store) runJanitor() error {
 	}
 }
 
-// wasteful reports whether retiring the oldest journal files would free enough disk space to be worth it. Less is enough during a disk
+// worthCompacting reports whether retiring the oldest journal files would free enough disk space to be worth it. Less is enough during a disk
 // alarm.
-func (s *Store) wasteful() bool {
+func (s *Store) worthCompacting() bool {
 	enough := int64(math.MaxInt64)
 	if s.space.told.Load() { // publishers are blocked
 		enough = s.space.floor
@@ -234,7 +234,7 @@ func (s *Store) wasteful() bool {
 	if s.canEndAlarm(time.Now()) {
 		enough = minJournalGain
 	}
-	return s.j.Wasteful(restated, enough)
+	return s.j.WorthCompacting(restated, enough)
 }
 
 // clear frees the memory and the files of a deleted queue.

@@ -17,12 +17,12 @@ const leastKeptIndexes = 64 << 20
 
 // keptQueues lists the kept queues. It is guarded by Store.mu.
 type keptQueues struct {
-	byID    map[backingqueue.ID]Kept // only those with messages, since the others take no space
-	givenUp []Kept
+	byID    map[backingqueue.ID]KeptQueue // only those with messages, since the others take no space
+	givenUp []KeptQueue
 }
 
-// Kept describes a kept queue.
-type Kept struct {
+// KeptQueue describes a kept queue.
+type KeptQueue struct {
 	ID backingqueue.ID
 	// Rank orders the kept queues. The lowest is deleted first.
 	Rank uint64
@@ -42,9 +42,9 @@ func (s *Store) Keep(id backingqueue.ID, rank uint64) bool {
 	defer q.mu.Unlock()
 	if q.h == nil && q.stored > 0 {
 		if s.keptQueues.byID == nil {
-			s.keptQueues.byID = map[backingqueue.ID]Kept{}
+			s.keptQueues.byID = map[backingqueue.ID]KeptQueue{}
 		}
-		s.keptQueues.byID[id] = Kept{ID: id, Rank: rank, Stored: q.stored, Index: int64(q.idx.bytes)}
+		s.keptQueues.byID[id] = KeptQueue{ID: id, Rank: rank, Stored: q.stored, Index: int64(q.idx.bytes)}
 		s.signal(s.wakeJanitor)
 	}
 	return true
@@ -74,8 +74,8 @@ func (s *Store) discardClosed(id backingqueue.ID) error {
 	return s.forget(q)
 }
 
-// TakeGivenUp returns the kept queues that the store has deleted by itself since the last call.
-func (s *Store) TakeGivenUp() []Kept {
+// TakeEvictedQueues returns the kept queues that the store has deleted by itself since the last call.
+func (s *Store) TakeEvictedQueues() []KeptQueue {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	givenUp := s.keptQueues.givenUp
@@ -114,13 +114,13 @@ func (s *Store) giveUpKept(room int64) {
 	if stored <= room && index <= memory {
 		return
 	}
-	order := func(k Kept) uint64 {
+	order := func(k KeptQueue) uint64 {
 		if k.Stored > room || k.Index > memory {
 			return 0
 		}
 		return k.Rank
 	}
-	for _, k := range slices.SortedFunc(maps.Values(s.keptQueues.byID), func(a, b Kept) int {
+	for _, k := range slices.SortedFunc(maps.Values(s.keptQueues.byID), func(a, b KeptQueue) int {
 		return cmp.Or(cmp.Compare(order(a), order(b)), cmp.Compare(a.ID, b.ID))
 	}) {
 		if stored <= room && index <= memory {

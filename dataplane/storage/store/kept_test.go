@@ -23,7 +23,7 @@ func (r *rig) wantGivenUp(when string, want ...backingqueue.ID) {
 	r.t.Helper()
 	r.free()
 	var got []backingqueue.ID
-	for _, k := range r.s.TakeGivenUp() {
+	for _, k := range r.s.TakeEvictedQueues() {
 		got = append(got, k.ID)
 	}
 	if !slices.Equal(got, want) || slices.ContainsFunc(r.s.IDs(), func(id backingqueue.ID) bool { return slices.Contains(want, id) }) {
@@ -66,11 +66,11 @@ func TestKeptQueuesGiveWayToOtherWorkButNotToALimitThatNoDiskMeets(t *testing.T)
 		for id := range backingqueue.ID(3) {
 			r.keep(id+1, 1)
 		}
-		r.s.SetLow(1 << 50)
+		r.s.SetDiskFreeLimit(1 << 50)
 		r.s.SetBudget(0)
 		r.s.CanSpare(1)
 		r.wantGivenUp("while an operator blocks the publishers")
-		r.s.SetLow(0)
+		r.s.SetDiskFreeLimit(0)
 		r.s.Unkeep(1)
 		r.open(2)
 		r.s.CanSpare(1 << 30)

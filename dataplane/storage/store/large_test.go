@@ -56,8 +56,8 @@ func (r *rig) retireAll() {
 	r.t.Helper()
 	r.s.work.Lock()
 	defer r.s.work.Unlock()
-	err := r.s.j.Turn()
-	for _, f := range r.s.j.Complete() {
+	err := r.s.j.RotateAndFlush()
+	for _, f := range r.s.j.ClosedFiles() {
 		err = errors.Join(err, r.s.retire(f))
 	}
 	if err != nil {
@@ -69,7 +69,7 @@ func (r *rig) retireAll() {
 func TestRemovedLaneComesBack(t *testing.T) {
 	for _, inFront := range []int{10, 3 << 19} {
 		onSmallDisk(t, func(t *testing.T, r *rig) {
-			r.s.SetLow(32 << 20)
+			r.s.SetDiskFreeLimit(32 << 20)
 			q, _ := r.open(1)
 			r.fill(q, 1, 1, inFront)
 			r.fill(q, 2, 1, 8<<20)
@@ -103,7 +103,7 @@ func TestRoomIsMadeForALargeMessage(t *testing.T) {
 // A file that found no room goes once there is some, although its message is still wanted.
 func TestStuckLaneIsTriedAgain(t *testing.T) {
 	onSmallDiskWith(t, record.Version2, func(t *testing.T, r *rig) {
-		r.s.SetLow(32 << 20)
+		r.s.SetDiskFreeLimit(32 << 20)
 		q, _ := r.open(1)
 		r.s.work.Lock()
 		r.fill(q, 1, 4, 2<<20)
@@ -123,7 +123,7 @@ func TestStuckLaneIsTriedAgain(t *testing.T) {
 func TestLastQueueIsDeletedOnATightDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Options{})
-		r.s.SetLow(1 << 50)
+		r.s.SetDiskFreeLimit(1 << 50)
 		q, _ := r.open(1)
 		r.fill(q, 1, 1, 1<<20)
 		if err := q.Delete(); err != nil {
@@ -296,7 +296,7 @@ func TestJanitorRestsOnATightDisk(t *testing.T) {
 			}
 			return nil
 		})
-		r.s.SetLow(40 << 20)
+		r.s.SetDiskFreeLimit(40 << 20)
 		r.tended()
 	})
 }

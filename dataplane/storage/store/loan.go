@@ -46,22 +46,22 @@ func (s *Store) mayBorrowReserve() bool {
 // floor, and after loanDelay also the reserve. The workspace comes before the floor, so that messages are not refused meanwhile.
 func (s *Store) promiseForFreeingCopy(n int64) error {
 	d := &s.space
-	err := s.promise(n, 0)
+	err := s.reserveForJanitor(n, 0)
 	if !errors.Is(err, backingqueue.ErrFull) {
 		return err
 	}
 	if d.aboveFloor() {
 		s.borrowWorkspace()
 	}
-	err = s.promise(n, d.janitorsFloor())
+	err = s.reserveForJanitor(n, d.janitorsFloor())
 	// The reserve is borrowed only after the wait, and only if the copy would then fit into the room for messages (left), less what the
-	// journal has allocated and not written (Ahead), plus the janitor's headroom.
-	if !errors.Is(err, backingqueue.ErrFull) || !s.mayBorrowReserve() || n > d.left.Load()-s.j.Ahead()+s.janitorHeadroom() {
+	// journal has allocated and not written (PreallocatedBytes), plus the janitor's headroom.
+	if !errors.Is(err, backingqueue.ErrFull) || !s.mayBorrowReserve() || n > d.left.Load()-s.j.PreallocatedBytes()+s.janitorHeadroom() {
 		return err
 	}
 	s.borrowWorkspace()
 	s.borrowReserve()
-	return s.promise(n, d.janitorsFloor())
+	return s.reserveForJanitor(n, d.janitorsFloor())
 }
 
 // borrowWorkspace deletes the workspace file, and counts its bytes as lent to the janitor.

@@ -29,7 +29,7 @@ func (s *Store) putManifest(without []pack.Info) error {
 // putOldest logs the ID of the first journal file above after, as the oldest file that is still needed. Without that record, a start could
 // not tell that the oldest files are lost.
 func (s *Store) putOldest(after uint32) error {
-	payload := binary.AppendUvarint(record.Head(nil, record.TypeOldest, 0, 0), uint64(s.j.After(after)))
+	payload := binary.AppendUvarint(record.Head(nil, record.TypeOldest, 0, 0), uint64(s.j.NextFileID(after)))
 	_, err := s.j.Put(&s.manifest.stream, 0, payload, nil, false)
 	return err
 }

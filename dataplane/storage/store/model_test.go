@@ -90,7 +90,7 @@ func (p *pair) invariants() {
 			it, _ := q.idx.get(seq)
 			if it.file&segmentBits == 0 {
 				live[it.file]++
-			} else if pack.Is(it.file) {
+			} else if pack.IsPackID(it.file) {
 				packed[it.file] += int64(it.size)
 			} else {
 				segs[it.file]++

@@ -17,12 +17,12 @@ import (
 type mover struct {
 	s      *Store
 	known  map[backingqueue.ID]*queue
-	queues []*moving // in order of first mention
-	byID   map[*queue]*moving
+	queues []*queueMove // in order of first mention
+	byID   map[*queue]*queueMove
 }
 
-// moving is one queue's part of a move.
-type moving struct {
+// queueMove is one queue's part of a move.
+type queueMove struct {
 	q *queue
 	// The records, in slices of at most relocateBatch. A file may have half a million, too many to copy whenever a single slice grows.
 	items   [][]moved
@@ -44,7 +44,7 @@ type control struct {
 }
 
 func newMover(s *Store) *mover {
-	return &mover{s: s, known: map[backingqueue.ID]*queue{}, byID: map[*queue]*moving{}}
+	return &mover{s: s, known: map[backingqueue.ID]*queue{}, byID: map[*queue]*queueMove{}}
 }
 
 // queue returns the queue with an ID, or nil if there is none. It caches the answer, to spare the store's lock.
@@ -61,7 +61,7 @@ func (m *mover) queue(id backingqueue.ID) *queue {
 func (m *mover) add(q *queue, it moved) {
 	g := m.byID[q]
 	if g == nil {
-		g = &moving{q: q}
+		g = &queueMove{q: q}
 		m.byID[q] = g
 		m.queues = append(m.queues, g)
 	}
@@ -69,7 +69,7 @@ func (m *mover) add(q *queue, it moved) {
 }
 
 // add appends a record to the list, which grows in slices of relocateBatch records.
-func (g *moving) add(it moved) {
+func (g *queueMove) add(it moved) {
 	if len(g.items) == 0 {
 		g.items = append(g.items, nil)
 	} else if len(g.items[len(g.items)-1]) == relocateBatch {
@@ -80,7 +80,7 @@ func (g *moving) add(it moved) {
 }
 
 // all yields the picked records in their order.
-func (g *moving) all(yield func(*moved) bool) {
+func (g *queueMove) all(yield func(*moved) bool) {
 	for _, step := range g.items {
 		for i := range step {
 			if !yield(&step[i]) {
@@ -94,7 +94,7 @@ func (g *moving) all(yield func(*moved) bool) {
 // file's holes.
 func (m *mover) pickJournal(id uint32) ([]record.Hole, error) {
 	holes, err := m.s.j.Scan(id, func(pos journal.Pos, p []byte) error {
-		rec, err := record.DecodeSlim(p)
+		rec, err := record.DecodeForIndex(p)
 		if err != nil {
 			return err
 		}
@@ -133,7 +133,7 @@ func (q *queue) holdsRecordAt(seq uint64, file, off uint32) (s slot, delivered, 
 // delivered marks that concern older files and are still true.
 func (m *mover) pickSegment(q *queue, id uint32) ([]record.Hole, error) {
 	holes, err := q.segs.Scan(id, func(off int64, _ int, p []byte) error {
-		rec, err := record.DecodeSlim(p)
+		rec, err := record.DecodeForIndex(p)
 		if err != nil || rec.Queue != q.id {
 			return err
 		}
@@ -231,9 +231,9 @@ func (q *queue) stillValidRanges(t record.Type, rs []backingqueue.Range) []backi
 // write is undone. gains says that the move frees more space than it takes, so it may use the space that is kept back from messages: nearly
 // all of the floor, and the reserve.
 func (m *mover) write(gains bool) error {
-	// A promise reserves disk space for the move, so that no message is admitted to that space meanwhile. space.moving is the promised part
+	// A reserveForJanitor reserves disk space for the move, so that no message is admitted to that space meanwhile. space.moving is the promised part
 	// that may not be written yet, and falls as the move proceeds.
-	size, promise := m.size(), func(n int64) error { return m.s.promise(n, 0) }
+	size, promise := m.size(), func(n int64) error { return m.s.reserveForJanitor(n, 0) }
 	if gains {
 		promise = m.s.promiseForFreeingCopy
 	}
@@ -245,7 +245,7 @@ func (m *mover) write(gains bool) error {
 	}
 	rest := size
 	appended := func(bytes int) {
-		m.s.space.moving.Store(min(size, rest+segment.Buffered))
+		m.s.space.moving.Store(min(size, rest+segment.WriteBufferSize))
 		rest -= int64(bytes)
 	}
 	for _, g := range m.queues {
@@ -270,8 +270,8 @@ func (m *mover) size() (n int64) {
 }
 
 // write appends one queue's picked records to its segments, joins consecutive removals, and commits. It calls appended with the size of
-// each entry. At that time, all earlier entries are on disk except for segment.Buffered bytes.
-func (g *moving) write(appended func(bytes int)) error {
+// each entry. At that time, all earlier entries are on disk except for segment.WriteBufferSize bytes.
+func (g *queueMove) write(appended func(bytes int)) error {
 	for it := range g.all {
 		if it.control != nil && it.control.kind == record.TypeRemove {
 			g.removed = backingqueue.JoinRanges(g.removed, it.control.ranges...)
@@ -300,7 +300,7 @@ func (g *moving) write(appended func(bytes int)) error {
 }
 
 // flushRemoved writes the removals that have been gathered, if there are any.
-func (g *moving) flushRemoved() error {
+func (g *queueMove) flushRemoved() error {
 	rs := g.removed
 	if len(rs) == 0 {
 		return nil
@@ -311,12 +311,12 @@ func (g *moving) flushRemoved() error {
 
 // control writes a removal or a delivered mark to the queue's segments. It leaves out positions that the segments have never held, and
 // splits a long list into several records.
-func (g *moving) control(t record.Type, rs []backingqueue.Range) error {
+func (g *queueMove) control(t record.Type, rs []backingqueue.Range) error {
 	const most = 4096 // ranges in one record
 	rs = clip(rs, backingqueue.JoinRanges(nil, g.q.segs.Spans(0)...))
 	for len(rs) > 0 {
 		n := min(len(rs), most)
-		if err := g.q.segs.Control(record.AppendRanges(record.Head(nil, t, g.q.id, 0), rs[:n])); err != nil {
+		if err := g.q.segs.AppendControl(record.AppendRanges(record.Head(nil, t, g.q.id, 0), rs[:n])); err != nil {
 			return err
 		}
 		rs = rs[n:]
@@ -328,7 +328,7 @@ func (g *moving) control(t record.Type, rs []backingqueue.Range) error {
 const relocateBatch = 1024
 
 // relocate points the queue's index to the new places of the moved entries. It skips entries that were removed meanwhile.
-func (g *moving) relocate() {
+func (g *queueMove) relocate() {
 	for _, items := range g.items {
 		g.relocateSome(items)
 	}
@@ -336,7 +336,7 @@ func (g *moving) relocate() {
 
 // relocateSome points the queue's index to the new places of some moved entries, under the queue's lock. An entry that was removed or
 // replaced meanwhile is skipped.
-func (g *moving) relocateSome(items []moved) {
+func (g *queueMove) relocateSome(items []moved) {
 	q := g.q
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -347,7 +347,7 @@ func (g *moving) relocateSome(items []moved) {
 		now, ok := q.idx.get(it.seq)
 		if ok && now.file == it.from.file && now.off == it.from.off {
 			q.move(it.seq, it.to)
-			q.segs.Hold(it.to.file, 1)
+			q.segs.AddLive(it.to.file, 1)
 			q.free(now.slot, pack.AtOnce)
 		}
 	}

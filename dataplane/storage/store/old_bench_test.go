@@ -64,7 +64,7 @@ func benchOldMessages(b *testing.B, queues, mebibytes int) {
 	b.ReportMetric(float64(journalPeak)/mib, "journal-MiB")
 	b.ReportMetric(float64(peak)/mib, "peak-MiB")
 	b.ReportMetric(float64(bytesBelow(vfs.OS{}, o.Dir))/mib, "rest-MiB")
-	b.ReportMetric(float64(m.syncs.Load())/float64(s.j.After(0)-1), "syncs/file")
+	b.ReportMetric(float64(m.syncs.Load())/float64(s.j.NextFileID(0)-1), "syncs/file")
 	b.ReportMetric(float64(m.copied.Load())/mib, "copied-MiB")
 
 	s.j.Fail(errors.New("killed")) // so that closing writes nothing

@@ -22,13 +22,13 @@ func TestPackedChunks(t *testing.T) {
 			body := rng.Uint32N(2000)
 			return slot{s.file, s.off + s.size, body + 50 + rng.Uint32N(50), body}
 		}, 1, 5},
-		"anything": {func(slot) slot { return slot{rng.Uint32() | segment.Bit, rng.Uint32(), rng.Uint32(), rng.Uint32()} }, 300, 40},
+		"anything": {func(slot) slot { return slot{rng.Uint32() | segment.IDBit, rng.Uint32(), rng.Uint32(), rng.Uint32()} }, 300, 40},
 	} {
 		const count = 8 * chunkSpan
 		var x index
 		var slots []slot
 		numbers, published := map[uint64]uint64{}, map[uint64][2]uint64{}
-		for seq, s := uint64(0), (slot{file: segment.Bit}); seq < count; seq++ {
+		for seq, s := uint64(0), (slot{file: segment.IDBit}); seq < count; seq++ {
 			ref := rng.Uint64N(tc.publishers)
 			numbers[ref]++
 			s, published[seq] = tc.next(s), [2]uint64{ref, numbers[ref]}

@@ -118,7 +118,7 @@ func TestDamageOfAPack(t *testing.T) {
 			for range 2 {
 				r.start()
 				q, rec := r.open(1)
-				if rec.More || rec.Lost == 0 || rec.Lost > 25 || !strings.Contains(rec.Detail, secondPack) {
+				if rec.MayHaveLostMore || rec.Lost == 0 || rec.Lost > 25 || !strings.Contains(rec.Detail, secondPack) {
 					t.Fatalf("%+v", rec)
 				}
 				r.check(q, 1, 100, positions(q.Lost())...)
@@ -160,7 +160,7 @@ func TestFormerMessageDoesNotReplaceALostOne(t *testing.T) {
 		r.fill(q, 1, 5, 60)
 		r.retireAll()
 		_, err := q.Truncate(5)
-		r.must(errors.Join(err, r.s.j.Turn()))
+		r.must(errors.Join(err, r.s.j.RotateAndFlush()))
 		r.fill(q, 5, 1, 70)
 		r.s.work.Lock()
 		r.must(r.s.retire(r.s.j.Files()[0]))
@@ -192,7 +192,7 @@ func TestPacksOutliveALostJournal(t *testing.T) {
 	for range 2 {
 		r.start()
 		q, rec := r.open(1)
-		if !rec.More {
+		if !rec.MayHaveLostMore {
 			t.Errorf("%+v", rec)
 		}
 		r.check(q, 1, 100)
@@ -314,7 +314,7 @@ func TestStartOnADiskThatKeepsFilling(t *testing.T) {
 	r.fill(q, 1, 10, 1000)
 	r.stop()
 	r.leave(0)
-	r.must(Release(r.fs, "data"))
+	r.must(ReleaseReserve(r.fs, "data"))
 	r.leave(0)
 	r.must(vfs.ReplaceFile(UsingReserve(r.fs, "data"), "identity", []byte("node")))
 	for seq := uint64(1); seq <= 10; seq++ {
@@ -340,11 +340,11 @@ func TestQueueThatFillsTheDiskIsSetAsideInParts(t *testing.T) {
 	}
 	_, err := r.s.SetAside(1)
 	r.must(err)
-	sets, err := r.s.Asides()
+	sets, err := r.s.QuarantineSets()
 	r.must(err)
 	var last uint64
 	for _, set := range sets {
-		aside, err := r.s.OpenAside(set.Name)
+		aside, err := r.s.OpenQuarantineSet(set.Name)
 		r.must(err)
 		for e, err := range aside.Messages() {
 			last++

@@ -15,7 +15,7 @@ const (
 	// pageStep is how many bytes of a queue are paged out at a time under its lock.
 	pageStep = 4 << 20
 	// segmentBits are the bits of a file ID of which at least one is set if the file is not a journal file.
-	segmentBits = segment.Bit | segment.VolatileBit
+	segmentBits = segment.IDBit | segment.VolatileBit
 )
 
 // SetBudget changes how many bytes of memory message bodies may take, from 0 up. Any excess is paged out soon.
@@ -131,7 +131,7 @@ func (q *queue) pageOut(want int64, cached bool) (int64, error) {
 			out = append(out, it.ram)
 			outBytes += c
 		// The message is on disk: in a spill file, a segment or a pack, whose IDs are that high, or in the written part of the journal.
-		case it.file >= segment.VolatileBit || q.st.j.Written(it.file, it.off):
+		case it.file >= segment.VolatileBit || q.st.j.IsDurable(it.file, it.off):
 			q.evict(seq, it)
 			freed += c
 		}
@@ -176,11 +176,11 @@ func (q *queue) spillOut(out []*backingqueue.Entry) (freed int64, err error) {
 		if it, ok := q.idx.get(e.Seq); ok && it.ram == e {
 			q.evict(e.Seq, it)
 			q.move(e.Seq, to[i])
-			q.spill.Hold(to[i].file, 1)
+			q.spill.AddLive(to[i].file, 1)
 			freed += cost(e)
 		}
 	}
-	q.st.untidy(q) // has the janitor look for spill files without live messages
+	q.st.requestCleanup(q) // has the janitor look for spill files without live messages
 	return freed, nil
 }
 
@@ -190,23 +190,23 @@ func (q *queue) undoSpill(err error) error {
 	if errors.Is(err, backingqueue.ErrClosed) {
 		return nil
 	}
-	defer q.st.untidy(q) // the failed write may have completed files, which are now dead
+	defer q.st.requestCleanup(q) // the failed write may have completed files, which are now dead
 	return errors.Join(err, q.spill.Undo())
 }
 
 // A flood is when message bodies arrive faster than they are paged out. From five quarters of the budget on, this node's own publishers
-// wait (Calm) until the bodies fit into the budget again. Messages from other nodes are still accepted. From twice the budget on, the flood
-// raises an alarm (Flooded).
+// wait (Backpressure) until the bodies fit into the budget again. Messages from other nodes are still accepted. From twice the budget on, the flood
+// raises an alarm (IsOverloaded).
 
-// Bodies is how many bytes the messages in memory take. It does not wait for the disk.
-func (s *Store) Bodies() int64 { return s.ram.Load() }
+// BodyBytes is how many bytes the messages in memory take. It does not wait for the disk.
+func (s *Store) BodyBytes() int64 { return s.ram.Load() }
 
-// Flooded reports whether message bodies take more than twice their budget. It is cheap to call.
-func (s *Store) Flooded() bool { return s.ram.Load() > 2*s.budget.Load() }
+// IsOverloaded reports whether message bodies take more than twice their budget. It is cheap to call.
+func (s *Store) IsOverloaded() bool { return s.ram.Load() > 2*s.budget.Load() }
 
-// Calm returns nil if publishers may go on, or else a channel that is closed when they may. Publishers must wait during a flood, and while
+// Backpressure returns nil if publishers may go on, or else a channel that is closed when they may. Publishers must wait during a flood, and while
 // they outrun the janitor (pace.go). It is cheap to call.
-func (s *Store) Calm() <-chan struct{} {
+func (s *Store) Backpressure() <-chan struct{} {
 	if c := s.calm.Load(); c != nil {
 		return *c
 	}
@@ -217,7 +217,7 @@ func (s *Store) Calm() <-chan struct{} {
 }
 
 // noteMemoryGrowth is called when the messages in memory have grown by bytes, to a total of ram. Above the budget it wakes the pager. Above five
-// quarters of the budget it makes publishers wait, and on crossing twice the budget it calls OnFlood.
+// quarters of the budget it makes publishers wait, and on crossing twice the budget it calls OnOverload.
 func (s *Store) noteMemoryGrowth(ram, bytes int64) {
 	budget := s.budget.Load()
 	if ram <= budget {
@@ -229,8 +229,8 @@ func (s *Store) noteMemoryGrowth(ram, bytes int64) {
 		s.calm.CompareAndSwap(nil, &c)
 		s.unblockIfWithinBudget() // the pager may have finished just before the channel was set
 	}
-	if 2*budget < ram && 2*budget >= ram-bytes && s.o.OnFlood != nil {
-		s.o.OnFlood()
+	if 2*budget < ram && 2*budget >= ram-bytes && s.o.OnOverload != nil {
+		s.o.OnOverload()
 	}
 }
 
@@ -249,9 +249,9 @@ type Usage struct {
 	Pending int64  // memory of the records that the journal has yet to write
 	Free    uint64 // free disk space, less Pending
 	Total   uint64 // size of the file system that holds the directory
-	// Least is the free space below which publishers must be blocked: messages will soon be refused, a message waits for room, a quota is
+	// MinFree is the free space below which publishers must be blocked: messages will soon be refused, a message waits for room, a quota is
 	// near, or an alarm has not ended yet (alarm.go).
-	Least uint64
+	MinFree uint64
 	// Reclaimable is how many bytes of removed messages the janitor can give back by copying files (reclaim.go). It is 0 without a disk
 	// alarm.
 	Reclaimable uint64
@@ -263,7 +263,7 @@ func (s *Store) Usage() (Usage, error) {
 	u := Usage{Bodies: s.ram.Load(), Budget: s.budget.Load(), Pending: s.j.Pending()}
 	err := s.measure()
 	s.giveUpKept(s.roomForKept())
-	if s.space.tight.Load() || s.workLeftUndone.Load() {
+	if s.space.nearAlarm.Load() || s.workLeftUndone.Load() {
 		s.signal(s.wakeJanitor)
 	}
 	if u.Bodies > u.Budget { // The pager may have found no disk space, and waiting publishers cause no commit that would wake it again.
@@ -274,16 +274,16 @@ func (s *Store) Usage() (Usage, error) {
 	// adds a margin: the floor once more, or the size of the largest refused message if that is greater.
 	free, toEnd := s.updateAlarm()
 	forMessages := s.space.floor + max(s.space.floor, s.space.wanted.Load())
-	u.Free, u.Total, u.Least = uint64(free), sp.Total, uint64(max(forMessages, toEnd))
+	u.Free, u.Total, u.MinFree = uint64(free), sp.Total, uint64(max(forMessages, toEnd))
 	if toEnd > 0 && s.packing.Load() {
 		u.Reclaimable = uint64(s.reclaimable())
 	}
 	if free >= forMessages {
 		s.space.wanted.Store(0) // the refused message fits now, and may be sent again
 	}
-	// Under a quota, Free stays what the file system reports, and Least is raised by the unusable part instead.
+	// Under a quota, Free stays what the file system reports, and MinFree is raised by the unusable part instead.
 	if hidden := uint64(s.space.quota.hidden.Load()); hidden > 0 {
-		u.Free, u.Least = u.Free+hidden, max(u.Least, uint64(s.space.alarm()))+hidden
+		u.Free, u.MinFree = u.Free+hidden, max(u.MinFree, uint64(s.space.alarm()))+hidden
 	}
 	return u, errors.Join(err, err2)
 }

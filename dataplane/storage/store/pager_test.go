@@ -29,15 +29,15 @@ func TestPagerTriesAgainAfterAFullDisk(t *testing.T) {
 		}
 		r.flush()
 		synctest.Wait()
-		if r.s.Calm() == nil || !r.s.Flooded() {
+		if r.s.Backpressure() == nil || !r.s.IsOverloaded() {
 			t.Fatal("publishers are not held while nothing can be paged out")
 		}
 		r.fs.Fault(nil)
 		_, err := r.s.Usage()
 		r.must(err)
 		synctest.Wait()
-		if r.s.Calm() != nil || r.s.Flooded() {
-			t.Errorf("the disk has room, but publishers are still held, with %d bytes in memory", r.s.Bodies())
+		if r.s.Backpressure() != nil || r.s.IsOverloaded() {
+			t.Errorf("the disk has room, but publishers are still held, with %d bytes in memory", r.s.BodyBytes())
 		}
 	})
 }

@@ -55,13 +55,13 @@ type queue struct {
 	stored                        int64 // the sizes of all slots
 	persistent, inRAM             int
 
-	freed   freed
+	freed   freedRecords
 	scratch []byte // the buffer for the head of the next record
 }
 
-// freed sums up the records that the queue has just freed in one file, so that the file's count of live records is updated once for each
+// freedRecords sums up the records that the queue has just freed in one file, so that the file's count of live records is updated once for each
 // run of records.
-type freed struct {
+type freedRecords struct {
 	file  uint32
 	n     int
 	bytes int64
@@ -74,11 +74,11 @@ type handle struct {
 	closed   bool // guarded by q.mu
 	stream   *journal.Stream
 	admitted int64 // disk space that Admit has reserved and no message has used yet
-	// uncovered is how many bytes were admitted since the cover (cover.go) was last checked. claimed is how many of the admitted bytes the
+	// unreservedBytes is how many bytes were admitted since the cover (cover.go) was last checked. claimed is how many of the admitted bytes the
 	// cover includes.
-	uncovered int64
-	claimed   atomic.Int64
-	reading
+	unreservedBytes int64
+	claimed         atomic.Int64
+	readerState
 }
 
 func newQueue(s *Store, id backingqueue.ID) *queue {
@@ -103,7 +103,7 @@ func (q *queue) open(o backingqueue.Options, fresh bool) (*handle, error) {
 		onDurable = func(lsn uint64) { f(backingqueue.LSN(lsn)) }
 	}
 	q.durable, q.lsn, q.onDamage = o.Durable, 0, o.OnDamage
-	q.stream = q.st.j.Continue(q.stream, onDurable)
+	q.stream = q.st.j.ReopenStream(q.stream, onDurable)
 	q.h = &handle{q: q, stream: q.stream}
 	if fresh && q.durable {
 		q.firstPack = q.st.packs.Next()
@@ -134,7 +134,7 @@ func (q *queue) putState() error {
 // maxStateRuns runs.
 func (q *queue) state() record.State {
 	st := record.State{
-		NextSeq: q.nextSeq, Origins: q.originList(), Meta: q.meta, Damaged: q.damaged, Lost: q.lostRanges(), More: q.more,
+		NextSeq: q.nextSeq, Origins: q.originList(), Meta: q.meta, Damaged: q.damaged, Lost: q.lostRanges(), MayHaveLostMore: q.more,
 	}
 	st.NextSegment, st.Segments = q.segs.State()
 	most := maxStateRuns
@@ -142,7 +142,7 @@ func (q *queue) state() record.State {
 		most = math.MaxInt
 		st.Exact, st.Delivered, st.FirstPack = true, q.idx.deliveredRuns(), q.firstPack
 	}
-	st.Held, st.Stated = q.idx.persistentRuns(most)
+	st.Held, st.HeldValid = q.idx.persistentRuns(most)
 	return st
 }
 
@@ -282,28 +282,28 @@ func (q *queue) flushFreed() {
 	if q.freed.n > 0 {
 		q.reportFreed(q.freed)
 	}
-	q.freed = freed{}
+	q.freed = freedRecords{}
 }
 
 // reportFreed tells a pack, segment, spill file or journal file that some of its records are dead. It wakes the janitor if a pack or a file
 // of the queue has become worth tidying.
-func (q *queue) reportFreed(f freed) {
+func (q *queue) reportFreed(f freedRecords) {
 	file, n, bytes := f.file, f.n, f.bytes
 	switch {
-	case pack.Is(file):
-		if q.st.packs.Free(file, bytes, f.how) {
+	case pack.IsPackID(file):
+		if q.st.packs.RemoveLive(file, bytes, f.how) {
 			q.st.signal(q.st.wakeJanitor)
 		}
-	case file&segment.Bit != 0:
-		if q.segs.Free(file, n) {
-			q.st.untidy(q)
+	case file&segment.IDBit != 0:
+		if q.segs.RemoveLive(file, n) {
+			q.st.requestCleanup(q)
 		}
 	case file&segment.VolatileBit != 0:
-		if q.spill.Free(file, n) {
-			q.st.untidy(q)
+		if q.spill.RemoveLive(file, n) {
+			q.st.requestCleanup(q)
 		}
 	default:
-		q.st.j.Free(file, n, bytes)
+		q.st.j.RemoveLive(file, n, bytes)
 	}
 }
 

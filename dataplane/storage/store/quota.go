@@ -56,7 +56,7 @@ func (s *Store) NoteNoRoom(bytes int64) {
 // noteIfNoRoom calls NoteNoRoom if err is the file system's refusal of a write. It ignores ErrFull, because the journal's failed write was
 // noted when it happened, and that error may be out of date.
 func (s *Store) noteIfNoRoom(err error) {
-	if vfs.NoRoom(err) && !errors.Is(err, backingqueue.ErrFull) {
+	if vfs.IsDiskFull(err) && !errors.Is(err, backingqueue.ErrFull) {
 		s.NoteNoRoom(0)
 	}
 }
@@ -91,7 +91,7 @@ func (s *Store) ampleRoom() int64 {
 func (s *Store) ownSize() int64 {
 	d := &s.space
 	// The workspace, cover, reserve and start files only hold disk space for later use.
-	size := d.quota.unlisted.Load() + d.workspace + s.cover.size.Load() + sizeOf(s.fs, s.dir(reserveFile)) + sizeOf(s.fs, s.dir(startFile))
+	size := d.quota.unlisted.Load() + d.workspace + s.spaceReservation.size.Load() + sizeOf(s.fs, s.dir(reserveFile)) + sizeOf(s.fs, s.dir(startFile))
 	if s.j == nil { // the store is being opened
 		return size
 	}
@@ -141,13 +141,13 @@ func (s *Store) probeQuota() {
 
 // probe finds out how many bytes can be allocated on the disk, up to most, and frees them again.
 func (s *Store) probe(most int64) (room int64) {
-	defer func() { _ = vfs.Forget(s.fs, s.dir(probeFile)) }() // after a failure, the next probe removes it
+	defer func() { _ = vfs.RemoveIfExists(s.fs, s.dir(probeFile)) }() // after a failure, the next probe removes it
 	f, err := s.fs.Create(s.dir(probeFile))
 	if err != nil {
 		return 0
 	}
 	defer f.Close()
-	if writeFiller(f, 0, vfs.Block) != nil {
+	if writeFiller(f, 0, vfs.BlockSize) != nil {
 		return 0
 	}
 	for room < most && !s.stopping.Load() {

@@ -61,16 +61,16 @@ func (w *window) reset(in *readAhead) {
 	*w = window{}
 }
 
-// reading is the state of one reader of a queue: its read-ahead window, and a cache of decoded names.
-type reading struct {
+// readerState is the state of one reader of a queue: its read-ahead window, and a cache of decoded names.
+type readerState struct {
 	read  window
-	names record.Names
+	names record.NameCache
 }
 
 // cursor is a reader with a read-ahead window of its own. It implements backingqueue.Cursor.
 type cursor struct {
 	h *handle
-	reading
+	readerState
 }
 
 // Cursor implements backingqueue.Queue.
@@ -80,22 +80,22 @@ func (c *cursor) Next(from uint64) (uint64, bool) { return c.h.Next(from) }
 func (c *cursor) Release()                        { c.read.reset(&c.h.q.st.ahead) }
 
 func (c *cursor) Get(seq uint64) (e backingqueue.Entry, ok bool, err error) {
-	e, _, ok, err = c.h.get(&c.reading, seq, math.MaxInt64)
+	e, _, ok, err = c.h.get(&c.readerState, seq, math.MaxInt64)
 	return e, ok, err
 }
 
 func (c *cursor) GetWithin(seq uint64, most int64) (backingqueue.Entry, int64, bool, error) {
-	return c.h.get(&c.reading, seq, most)
+	return c.h.get(&c.readerState, seq, most)
 }
 
 // Get implements backingqueue.Queue.
 func (h *handle) Get(seq uint64) (e backingqueue.Entry, ok bool, err error) {
-	e, _, ok, err = h.get(&h.reading, seq, math.MaxInt64)
+	e, _, ok, err = h.get(&h.readerState, seq, math.MaxInt64)
 	return e, ok, err
 }
 
 // get is fetch for ordinary readers: a message that cannot be read is dropped as lost.
-func (h *handle) get(by *reading, seq uint64, most int64) (_ backingqueue.Entry, beyond int64, ok bool, _ error) {
+func (h *handle) get(by *readerState, seq uint64, most int64) (_ backingqueue.Entry, beyond int64, ok bool, _ error) {
 	return h.fetch(by, seq, most, h.onUnreadable)
 }
 
@@ -103,7 +103,7 @@ func (h *handle) get(by *reading, seq uint64, most int64) (_ backingqueue.Entry,
 // read, and its length is returned as beyond. A failed read is repeated, since the janitor may have moved the record. If the same place
 // fails twice, onUnreadable decides: its error is returned, and nil means another attempt.
 func (h *handle) fetch(
-	by *reading, seq uint64, most int64, onUnreadable func(uint64, slot, error) error,
+	by *readerState, seq uint64, most int64, onUnreadable func(uint64, slot, error) error,
 ) (_ backingqueue.Entry, beyond int64, ok bool, _ error) {
 	var before slot
 	for {
@@ -165,12 +165,12 @@ func (h *handle) onUnreadable(seq uint64, at slot, why error) error {
 
 // load reads and checks the entry seq in the slot s. It uses the reader's window if that has the record, and refills the window otherwise.
 // The amount that is read ahead doubles while records follow each other closely.
-func (h *handle) load(by *reading, seq uint64, s slot) (backingqueue.Entry, error) {
+func (h *handle) load(by *readerState, seq uint64, s slot) (backingqueue.Entry, error) {
 	w := &by.read
 	b := w.bytes()
 	if w.file != s.file || s.off < w.off || int(s.off-w.off)+int(s.size) > len(b) {
 		switch {
-		case w.file != s.file || s.off < w.end || s.off-w.end > pack.Near:
+		case w.file != s.file || s.off < w.end || s.off-w.end > pack.MaxSequentialGap:
 			w.ahead = 0
 		case b == nil: // The buffer was evicted, because too many readers are reading ahead.
 			w.ahead /= 4
@@ -208,7 +208,7 @@ func (q *queue) readWindow(s slot, n int) ([]byte, record.Frames, error) {
 	if n > windowMax {
 		pool := q.st.o.Pools.DiskReads
 		_ = pool.Take(context.Background(), int64(n), "queues") // it fails only when its context ends
-		defer pool.Give(int64(n))
+		defer pool.Release(int64(n))
 	}
 	b := make([]byte, n)
 	got, frames, err := q.readAt(s.file, b, int64(s.off))
@@ -218,9 +218,9 @@ func (q *queue) readWindow(s slot, n int) ([]byte, record.Frames, error) {
 // readAt reads from the pack, segment, spill file or journal file that the ID names.
 func (q *queue) readAt(file uint32, b []byte, off int64) (int, record.Frames, error) {
 	switch {
-	case pack.Is(file):
+	case pack.IsPackID(file):
 		return q.st.packs.ReadAt(file, b, off)
-	case file&segment.Bit != 0:
+	case file&segment.IDBit != 0:
 		return q.segs.ReadAt(file, b, off)
 	case file&segment.VolatileBit != 0:
 		return q.spill.ReadAt(file, b, off)
@@ -231,9 +231,9 @@ func (q *queue) readAt(file uint32, b []byte, off int64) (int, record.Frames, er
 // path returns the path of the pack, segment, spill file or journal file that the ID names.
 func (q *queue) path(file uint32) string {
 	switch {
-	case pack.Is(file):
+	case pack.IsPackID(file):
 		return q.st.packs.Path(file)
-	case file&segment.Bit != 0:
+	case file&segment.IDBit != 0:
 		return q.segs.Path(file)
 	case file&segment.VolatileBit != 0:
 		return q.spill.Path(file)
@@ -283,7 +283,7 @@ func (h *handle) Files() int {
 	var last uint32
 	for _, r := range h.q.idx.dir {
 		for bit := r.c.present.next(0); bit < chunkSpan; bit = r.c.present.next(bit + 1) {
-			if file := r.c.item(bit).file; file != last && pack.Is(file) {
+			if file := r.c.item(bit).file; file != last && pack.IsPackID(file) {
 				packs[file], last = true, file
 			}
 			if r.c.packed != nil && r.c.packed.columns[fileColumn].width == 0 { // all messages of the chunk are in one file

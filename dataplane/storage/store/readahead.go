@@ -70,6 +70,6 @@ func (r *readAhead) remove(k *buffer) {
 	if b := k.get(); b != nil {
 		r.buffers.Remove(k.place)
 		k.bytes.Store(nil)
-		r.pool.Give(int64(cap(b)))
+		r.pool.Release(int64(cap(b)))
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 // During a disk alarm, the janitor, which frees disk space, also compacts packs (files shared by all queues) whose messages are mostly
 // still alive. The reason is that the purge of one queue may leave only a small part of each pack dead. Such a copy writes much more than
-// it frees. So the janitor makes it only if the copies together can end the alarm, and pack.Info.Gain decides which dead bytes count for
+// it frees. So the janitor makes it only if the copies together can end the alarm, and pack.Info.ReclaimableAt decides which dead bytes count for
 // that.
 
 // minJournalGain is how many bytes must be dead in the journal for its current file to be retired early.
@@ -29,7 +29,7 @@ func (s *Store) reclaimable() int64 {
 // It returns 0 if that is too little to be worth it.
 func (s *Store) deadInJournal() (dead int64) {
 	for _, f := range s.j.Files() {
-		dead += f.Size - f.Wanted // Wanted is the size of the file's entries that are still needed
+		dead += f.Size - f.LiveBytes // LiveBytes is the size of the file's entries that are still needed
 	}
 	// restated is the size of the queues' State records.
 	restated := s.space.restated.Load()
@@ -47,7 +47,7 @@ func (s *Store) canEndAlarm(now time.Time) bool {
 	}
 	gain := s.deadInJournal()
 	for _, p := range s.packs.Files() {
-		gain += p.Gain(now)
+		gain += p.ReclaimableAt(now)
 	}
 	return gain >= missing
 }

@@ -72,7 +72,7 @@ func testSpaceReturns(t *testing.T, seed uint64) {
 }
 
 func (m *mix) reopen() {
-	m.s.SetLow(8 << 20)
+	m.s.SetDiskFreeLimit(8 << 20)
 	m.queues = m.openMany(len(m.held))
 }
 
@@ -154,7 +154,7 @@ func (m *mix) deleteThroughQuarantine(id backingqueue.ID) {
 	}()
 	time.Sleep(time.Duration(1+m.rng.IntN(20)) * time.Second)
 	synctest.Wait()
-	sets, err := m.s.Asides()
+	sets, err := m.s.QuarantineSets()
 	if err != nil || len(sets) != 1 || sets[0].Messages != len(m.held[id-1]) {
 		m.t.Fatalf("the quarantine of %d messages: %+v, %v", len(m.held[id-1]), sets, err)
 	}
@@ -315,7 +315,7 @@ func TestFloodIsSlowedToThePaceOfTheJanitor(t *testing.T) {
 		q, _ := r.open(1)
 		var beyond []int64
 		for seq := uint64(1); seq <= 3000; seq++ {
-			if calm := r.s.Calm(); calm != nil {
+			if calm := r.s.Backpressure(); calm != nil {
 				<-calm
 			}
 			r.fill(q, seq, 1, 100_000)
@@ -350,7 +350,7 @@ func TestRemovalAloneSlowsNobody(t *testing.T) {
 			r.remove(q, 1, 300)
 		}
 		for seq := uint64(301); seq <= 400; seq++ {
-			if r.s.Calm() != nil {
+			if r.s.Backpressure() != nil {
 				t.Fatal("publishers are held")
 			}
 			r.fill(queues[0], seq, 1, 100_000)

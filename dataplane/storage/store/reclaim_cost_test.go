@@ -52,7 +52,7 @@ func newFullDisk(t *testing.T, queues, size int, missing uint64) fullDisk {
 	d.last = d.fillTogether(d.queues, size)
 	d.retireAll()
 	d.leave(5 << 20)
-	d.s.SetLow(d.tended() + missing)
+	d.s.SetDiskFreeLimit(d.tended() + missing)
 	d.copied.Store(0)
 	return d
 }
@@ -134,7 +134,7 @@ func TestSmallPurgeInTheJournalEndsTheAlarm(t *testing.T) {
 		r.fill(queues[1], 1, 2, 100_000)
 		r.flush()
 		r.leave(100 << 20)
-		r.s.SetLow(r.tended() + 100_000)
+		r.s.SetDiskFreeLimit(r.tended() + 100_000)
 		r.remove(queues[1], 1, 2)
 		if !r.alarmEnds(2 * alarmSettleTime) {
 			t.Error("the alarm lasts")
@@ -149,7 +149,7 @@ func TestQuotaLowersTheRoomThatEndsAnAlarm(t *testing.T) {
 		r := tinyDisk(t, 0)
 		r.o.FS = freeBeyondQuota{r.fs, 2 * limit}
 		r.restart()
-		r.s.SetLow(limit)
+		r.s.SetDiskFreeLimit(limit)
 		r.fillTogether(r.openMany(1), 20_000)
 		if missing := r.s.space.missing.Load(); missing == 0 || missing > r.s.ampleRoom() {
 			t.Errorf("the janitor copies only if it can free %d bytes, and %d would end the alarm", missing, r.s.ampleRoom())

@@ -28,7 +28,7 @@ func (r *rig) alarmed() bool {
 	r.t.Helper()
 	u, err := r.s.Usage()
 	r.must(err)
-	return u.Free < max(u.Least, uint64(r.s.space.low.Load()))
+	return u.Free < max(u.MinFree, uint64(r.s.space.low.Load()))
 }
 
 // alarmEnds looks at the disk as often as a node does, for so much simulated time at most.
@@ -81,7 +81,7 @@ func TestPurgeOfOneAmongManyBacklogsEndsTheAlarm(t *testing.T) {
 		last := r.fillTogether(queues, 2000)
 		r.tended()
 		r.s.work.Lock()
-		r.s.SetLow(r.free() + 100_000)
+		r.s.SetDiskFreeLimit(r.free() + 100_000)
 		purged := queues[0].Stats().Stored
 		r.remove(queues[0], 1, last)
 		if u, _ := r.s.Usage(); int64(u.Reclaimable) < purged*9/10 {

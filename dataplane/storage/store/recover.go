@@ -20,7 +20,7 @@ import (
 // journal.Visitor.
 type recovery struct {
 	s       *Store
-	queues  map[backingqueue.ID]*recovering
+	queues  map[backingqueue.ID]*queueRecovery
 	deleted map[backingqueue.ID]int // for each ID, how many deletion records the journal has
 	newest  uint32                  // ID of the newest journal file at the start
 	damages []journal.Damage
@@ -35,27 +35,27 @@ type recovery struct {
 	damaged bool // a segment or a pack is damaged, or files are missing that damages does not list
 }
 
-// recovering is one queue while it is rebuilt.
-type recovering struct {
-	r      *recovery
-	q      *queue
-	state  record.State // the queue's newest State in the journal
-	stated bool         // the journal has a State of the queue
-	dir    bool         // the queue has a directory in queues/
-	what   string       // what is damaged, for the log; empty: nothing
-	more   bool         // more may be lost than the positions that are known as lost
-	begun  bool         // a record was replayed
-	gap    string       // Like recovery.gap, until a record proves that the queue lost nothing in that file.
+// queueRecovery is one queue while it is rebuilt.
+type queueRecovery struct {
+	r        *recovery
+	q        *queue
+	state    record.State // the queue's newest State in the journal
+	hasState bool         // the journal has a State of the queue
+	dir      bool         // the queue has a directory in queues/
+	what     string       // what is damaged, for the log; empty: nothing
+	more     bool         // more may be lost than the positions that are known as lost
+	begun    bool         // a record was replayed
+	gap      string       // Like recovery.gap, until a record proves that the queue lost nothing in that file.
 }
 
 // start rebuilds the queues from the disk and starts the store's goroutines.
 func (s *Store) start() error {
-	r := &recovery{s: s, queues: map[backingqueue.ID]*recovering{}, deleted: map[backingqueue.ID]int{}}
+	r := &recovery{s: s, queues: map[backingqueue.ID]*queueRecovery{}, deleted: map[backingqueue.ID]int{}}
 	j, damages, err := journal.Load(journal.Options{
 		FS: s.fs, Dir: s.dir("journal"), Digests: s.dir("digests"), FileSize: s.o.JournalFileSize, Version: s.o.Format, Log: s.log,
-		By: s.owner, Kept: s.kept(), OnFatal: s.o.OnFatal, OnCommit: s.committed, MakeRoom: s.makeRoomFor, Spare: s.space.left.Load,
-		Large: s.o.LargeMessage, OnSynced: s.o.OnSynced,
-		Keep: s.keepInPageCache,
+		Ownership: s.owner, PageCacheIntact: s.kept(), OnFatal: s.o.OnFatal, OnCommit: s.committed, MakeRoom: s.makeRoomFor, SpareBytes: s.space.left.Load,
+		LargeEntrySize: s.o.LargeMessage, OnSynced: s.o.OnSynced,
+		KeepCached: s.keepInPageCache,
 	}, survey{r})
 	if err != nil {
 		return err
@@ -87,7 +87,7 @@ const bootFile = "BOOT"
 
 // kept reports whether the machine has not restarted since the store was last opened. If so, no power failure can have torn a write.
 func (s *Store) kept() bool {
-	boot := vfs.BootOf(s.fs)
+	boot := vfs.BootIDOf(s.fs)
 	was, err := vfs.ReadFile(s.fs, s.dir(bootFile))
 	return err == nil && boot != "" && string(was) == boot
 }
@@ -98,7 +98,7 @@ func (s *Store) noteBoot() {
 	if s.kept() {
 		return
 	}
-	if err := vfs.ReplaceFile(s.fs, s.dir(bootFile), []byte(vfs.BootOf(s.fs))); err != nil {
+	if err := vfs.ReplaceFile(s.fs, s.dir(bootFile), []byte(vfs.BootIDOf(s.fs))); err != nil {
 		s.log.Warn("could not record the boot ID", "error", err)
 	}
 }
@@ -143,7 +143,7 @@ func (r *recovery) run() error {
 			r.s.log.Error("copy of a queue is damaged", append([]any{"queue", uint64(id), "detail", rq.q.damaged}, rq.q.losses()...)...)
 		}
 		r.s.queues[id] = rq.q
-		r.s.untidy(rq.q)
+		r.s.requestCleanup(rq.q)
 	}
 	return nil
 }
@@ -211,7 +211,7 @@ func (r *recovery) retireDamaged() error {
 		}
 	}
 	for _, d := range r.damages {
-		if err := s.j.Forget(d.File); err != nil {
+		if err := s.j.RemoveDigest(d.File); err != nil {
 			return err
 		}
 	}
@@ -219,10 +219,10 @@ func (r *recovery) retireDamaged() error {
 }
 
 // get returns the queue that is being rebuilt under an ID, and creates it at the first call.
-func (r *recovery) get(id backingqueue.ID) *recovering {
+func (r *recovery) get(id backingqueue.ID) *queueRecovery {
 	rq := r.queues[id]
 	if rq == nil {
-		rq = &recovering{r: r, q: newQueue(r.s, id)}
+		rq = &queueRecovery{r: r, q: newQueue(r.s, id)}
 		rq.q.durable = true
 		r.queues[id] = rq
 	}
@@ -254,7 +254,7 @@ func (v survey) Record(pos journal.Pos, payload []byte) error {
 	default:
 		rq := r.get(rec.Queue)
 		rec.State.Meta = nil // it aliases a buffer, and is not needed here
-		rq.state, rq.stated = rec.State, true
+		rq.state, rq.hasState = rec.State, true
 	}
 	return nil
 }
@@ -301,7 +301,7 @@ func (r *recovery) loadSegments() error {
 			continue
 		}
 		g.Go(func() error {
-			if err := rq.q.segs.Load(rq.state, rq.stated, rq); err != nil {
+			if err := rq.q.segs.Load(rq.state, rq.hasState, rq); err != nil {
 				return fmt.Errorf("recover queue %d: %w", id, err)
 			}
 			return nil
@@ -311,7 +311,7 @@ func (r *recovery) loadSegments() error {
 		return err
 	}
 	for id, rq := range r.queues {
-		if !rq.stated && len(rq.q.segs.Files()) == 0 {
+		if !rq.hasState && len(rq.q.segs.Files()) == 0 {
 			delete(r.queues, id) // its directory had only transient messages
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // found, intact or damaged, with r.oldest, the oldest file that must exist (0 if unknown). After such a loss it is not known which records
 // are missing (r.unknown).
 func (r *recovery) checkOldest() {
-	first := r.s.j.After(0)
+	first := r.s.j.NextFileID(0)
 	if len(r.damages) > 0 {
 		first = min(first, r.damages[0].File)
 	}
@@ -68,11 +68,11 @@ func (p packLoader) Message(pack uint32, l record.Location, lost bool) {
 	if lost {
 		return
 	}
-	e := backingqueue.Entry{Seq: l.Seq, Ref: l.Ref, Number: l.Number, Delivered: !rq.stated}
+	e := backingqueue.Entry{Seq: l.Seq, Ref: l.Ref, Number: l.Number, Delivered: !rq.hasState}
 	e.Message.Persistent = true
-	r.s.packs.Hold(pack, int64(l.Size))
+	r.s.packs.AddLive(pack, int64(l.Size))
 	q.addToIndexAt(&e, slot{file: pack, off: l.Off, size: l.Size, body: l.Body}, l.Priority, nil)
-	if !rq.stated {
+	if !rq.hasState {
 		q.nextSeq = max(q.nextSeq, l.Seq+1)
 	}
 }

@@ -18,8 +18,8 @@ import (
 
 // Record implements segment.Loader. It applies one record of a segment to the queue. A message replaces an earlier one at the same
 // position.
-func (rq *recovering) Record(id uint32, off int64, size int, payload []byte) error {
-	rec, err := record.DecodeSlim(payload)
+func (rq *queueRecovery) Record(id uint32, off int64, size int, payload []byte) error {
+	rec, err := record.DecodeForIndex(payload)
 	if err != nil {
 		return err
 	}
@@ -27,10 +27,10 @@ func (rq *recovering) Record(id uint32, off int64, size int, payload []byte) err
 		if _, _, held := rq.q.idx.at(rec.Entry.Seq); held {
 			rq.q.release(rec.Entry.Seq, rec.Entry.Seq)
 		}
-		rq.q.segs.Hold(id, 1)
+		rq.q.segs.AddLive(id, 1)
 		rq.q.hold(&rec.Entry, slot{file: id, off: uint32(off), size: uint32(size)}, false) // false: the entry is not kept in memory
-		// stated says that the journal has a State of this queue. Without one, the next position must be derived from the messages.
-		if !rq.stated {
+		// hasState says that the journal has a State of this queue. Without one, the next position must be derived from the messages.
+		if !rq.hasState {
 			rq.q.nextSeq = max(rq.q.nextSeq, rec.Entry.Seq+1)
 		}
 		return nil
@@ -41,7 +41,7 @@ func (rq *recovering) Record(id uint32, off int64, size int, payload []byte) err
 
 // Damaged implements segment.Loader. It logs and notes the damage. The queue's next State record in the journal shows which messages were
 // lost with it.
-func (rq *recovering) Damaged(id uint32, what string) {
+func (rq *queueRecovery) Damaged(id uint32, what string) {
 	path := rq.q.segs.Path(id)
 	rq.r.s.log.Error("a segment file "+what, "file", path)
 	rq.note(path+" "+what, true)
@@ -51,13 +51,13 @@ func (rq *recovering) Damaged(id uint32, what string) {
 }
 
 // Foreign implements segment.Loader. It moves a file that has a segment's name, but is not that segment, to the directory aside/.
-func (rq *recovering) Foreign(path string) error {
+func (rq *queueRecovery) Foreign(path string) error {
 	return rq.r.s.moveAside(path)
 }
 
 // note adds the sentence what to the description of the queue's damage. more says that messages may be lost whose positions are unknown.
 // end decides whether the noted damage is reported.
-func (rq *recovering) note(what string, more bool) {
+func (rq *queueRecovery) note(what string, more bool) {
 	if rq.what != "" {
 		rq.what += "; "
 	}
@@ -68,7 +68,7 @@ func (rq *recovering) note(what string, more bool) {
 // life returns the queue to which the current journal record with that ID belongs. An ID can have several lives in the journal, each but
 // the last ended by a deletion, and only the last is rebuilt. So life returns nil if a deletion of that ID is still to come. A queue that
 // has had no record yet inherits the journal's last gap, which may have held its records.
-func (r *recovery) life(id backingqueue.ID) *recovering {
+func (r *recovery) life(id backingqueue.ID) *queueRecovery {
 	if r.deleted[id] > 0 { // the deletions of this ID that the replay has not reached yet
 		return nil
 	}
@@ -85,7 +85,7 @@ func (r *recovery) Record(pos journal.Pos, payload []byte) error {
 	if isStoreRecord(record.Type(payload[0])) {
 		return nil
 	}
-	rec, err := record.DecodeSlim(payload)
+	rec, err := record.DecodeForIndex(payload)
 	if err != nil {
 		return fmt.Errorf("%s at %d: %w", r.s.j.Path(pos.File), pos.Off, err)
 	}
@@ -102,9 +102,9 @@ func (r *recovery) Record(pos journal.Pos, payload []byte) error {
 		// The queue remembers its newest State, so that restate can tell when to log another. An Exact State lists all held positions and
 		// delivered marks, and so supersedes the earlier records of removals and deliveries.
 		rq.q.stateFile, rq.q.stateSize, rq.q.stateExact = pos.File, pos.Size, rec.State.Exact
-		// State.Stated, unlike rq.stated, says that this State lists the positions which the queue held. The list shows exactly which
+		// State.HeldValid, unlike rq.stated, says that this State lists the positions which the queue held. The list shows exactly which
 		// messages were lost before it, so no earlier loss remains unknown.
-		rq.more = rq.more && !rec.State.Stated
+		rq.more = rq.more && !rec.State.HeldValid
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func (r *recovery) Unknown(file uint32) {
 
 // checkRecordNumbers checks that the next count records of the queue, numbered from number on, continue its earlier records. If they do,
 // the queue lost nothing in a gap of the journal. Otherwise the damage is noted.
-func (rq *recovering) checkRecordNumbers(number, count uint64) {
+func (rq *queueRecovery) checkRecordNumbers(number, count uint64) {
 	q := rq.q
 	switch {
 	case number == 1, rq.begun && number == q.number+1: // the queue's first record, or the expected one
@@ -161,8 +161,8 @@ func (rq *recovering) checkRecordNumbers(number, count uint64) {
 
 // end decides after the journal's last record whether the queue reports damage. It does if messages are known to be lost, or if unknown
 // records may be.
-func (rq *recovering) end() {
-	if !rq.stated {
+func (rq *queueRecovery) end() {
+	if !rq.hasState {
 		rq.note("the journal does not hold the queue's state any more", true)
 	}
 	if rq.gap != "" {
@@ -190,14 +190,14 @@ func (q *queue) replay(rec record.Record, pos journal.Pos) {
 		}
 		// If the position counted as lost, it no longer does.
 		q.found(rec.Entry.Seq, rec.Entry.Seq)
-		q.st.j.Hold(pos.File, 1, int64(pos.Size))
+		q.st.j.AddLive(pos.File, 1, int64(pos.Size))
 		q.hold(&rec.Entry, slot{file: pos.File, off: pos.Off, size: pos.Size}, false)
 		if rec.Type == record.TypeAppend {
 			q.nextSeq = max(q.nextSeq, rec.Entry.Seq+1)
 			q.raisePublishNumber(rec.Entry.Ref, rec.Entry.Number)
 		}
 	// A transient message has used up a position and a publish number.
-	case record.TypePassed:
+	case record.TypeTransientAppend:
 		q.nextSeq = max(q.nextSeq, rec.At+1)
 		q.raisePublishNumber(rec.Origin.Ref, rec.Origin.Number)
 	case record.TypeRemove:
@@ -230,9 +230,9 @@ func (q *queue) replay(rec record.Record, pos journal.Pos) {
 			q.origins[o.Ref] = o
 		}
 		q.meta = append([]byte(nil), rec.State.Meta...)
-		q.damaged, q.more = rec.State.Damaged, rec.State.More
-		// Stated means that the State lists the positions which the queue held. A list that needs too many ranges may be left out.
-		if rec.State.Stated {
+		q.damaged, q.more = rec.State.Damaged, rec.State.MayHaveLostMore
+		// HeldValid means that the State lists the positions which the queue held. A list that needs too many ranges may be left out.
+		if rec.State.HeldValid {
 			q.applyHeldList(rec.State.Held)
 		}
 		for _, r := range rec.State.Delivered {

@@ -82,7 +82,7 @@ func TestSetAsideMessagesStayForSevenDays(t *testing.T) {
 				t.Fatal(err)
 			}
 			pass(r, 7*day-time.Minute)
-			sets, err := r.s.Asides()
+			sets, err := r.s.QuarantineSets()
 			if err != nil || len(sets) != 1 || sets[0].Messages != 10 {
 				t.Fatalf("%s, before seven days are over: %+v, %v", name, sets, err)
 			}

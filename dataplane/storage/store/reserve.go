@@ -30,9 +30,9 @@ func reserveOf(total uint64) int64 {
 	return min(max(int64(total/reserveShare), reserveLeast), reserveMost)
 }
 
-// Release frees half of the space that the store in dir has reserved, if the disk is full. It serves those writes of a start that cannot
+// ReleaseReserve frees half of the space that the store in dir has reserved, if the disk is full. It serves those writes of a start that cannot
 // ask for space themselves. The store reserves the space again once there is room. It is not an error if there is no store.
-func Release(files vfs.FS, dir string) error {
+func ReleaseReserve(files vfs.FS, dir string) error {
 	// The cover (cover.go) and the workspace (workspace.go) are further preallocated files. The files are halved in turn, until enough is
 	// free.
 	for _, name := range []string{coverFile, workspaceFile, reserveFile, startFile} {
@@ -55,7 +55,7 @@ func Release(files vfs.FS, dir string) error {
 // store in dir has reserved, whether the store is open or not.
 func UsingReserve(files vfs.FS, dir string) vfs.FS {
 	const step = reserveLeast / reserveSteps
-	return vfs.MakingRoom(files, func() bool {
+	return vfs.RetryingWhenFull(files, func() bool {
 		return shrink(files, path.Join(dir, startFile), step) || shrink(files, path.Join(dir, reserveFile), step)
 	})
 }
@@ -108,7 +108,7 @@ func (s *Store) reserve(name string, size int64) (taken int64, done bool) {
 		return 0, false
 	}
 	err = f.Allocate(size) // Allocate even if the file has its size, because an older release did not check that it occupies blocks.
-	if vfs.NoRoom(err) {
+	if vfs.IsDiskFull(err) {
 		err = writeFiller(f, before, size) // only a write proves that the disk has no room
 	}
 	switch {
@@ -119,7 +119,7 @@ func (s *Store) reserve(name string, size int64) (taken int64, done bool) {
 		return 0, true
 	}
 	s.log.Debug("could not reserve disk space", "error", errors.Join(err, f.Truncate(before)))
-	if vfs.NoRoom(err) {
+	if vfs.IsDiskFull(err) {
 		s.NoteNoRoom(size - before) // Otherwise new messages would take the space that is meant for removing them.
 	}
 	return 0, false

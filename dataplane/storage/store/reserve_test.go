@@ -30,7 +30,7 @@ func (d refusalCountingDisk) Create(path string) (vfs.File, error) {
 
 func (f refusalCountingFile) WriteAt(b []byte, off int64) (int, error) {
 	n, err := f.File.WriteAt(b, off)
-	if vfs.NoRoom(err) {
+	if vfs.IsDiskFull(err) {
 		f.refused.Add(1)
 	}
 	return n, err
@@ -56,7 +56,7 @@ func TestRefusedWriteGetsWhatItLacksFromTheReserve(t *testing.T) {
 			r.s.work.Lock()
 			defer r.s.work.Unlock()
 			r.s.space.left.Store(0) // so that the journal allocates nothing ahead in its next file
-			r.must(r.s.j.Turn())
+			r.must(r.s.j.RotateAndFlush())
 			r.must(r.s.measure())
 			synctest.Wait()
 			r.leave(c.free)

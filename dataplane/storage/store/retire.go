@@ -30,16 +30,16 @@ func (s *Store) keptFiles() int { return (s.o.JournalFiles-1)/4 + 1 }
 // retireDue retires the journal files that are too old. While the disk has little room, that can include the current one.
 func (s *Store) retireDue() (worked bool, err error) {
 	keep, share := s.keptFiles(), int64(restateShare)
-	if s.space.tight.Load() {
+	if s.space.nearAlarm.Load() {
 		keep, share = 0, restateShareTight
-		if len(s.j.Complete()) == 0 && s.wasteful() {
-			// Turn completes the current file, so that it can be retired.
-			if err := s.j.Turn(); err != nil {
+		if len(s.j.ClosedFiles()) == 0 && s.worthCompacting() {
+			// RotateAndFlush completes the current file, so that it can be retired.
+			if err := s.j.RotateAndFlush(); err != nil {
 				return false, err
 			}
 		}
 	}
-	complete := s.j.Complete()
+	complete := s.j.ClosedFiles()
 	for _, f := range complete[:max(0, len(complete)-keep)] {
 		if s.stopping.Load() || s.journalSize() < share*s.restatedSize() {
 			break
@@ -58,7 +58,7 @@ func (s *Store) retireDue() (worked bool, err error) {
 // deletesAtOnce reports whether files should be deleted at once instead of gradually, because their space is needed or the janitor has fallen
 // behind.
 func (s *Store) deletesAtOnce() bool {
-	return s.space.tight.Load() || len(s.j.Complete()) > s.keptFiles()+1
+	return s.space.nearAlarm.Load() || len(s.j.ClosedFiles()) > s.keptFiles()+1
 }
 
 func (s *Store) journalSize() (size int64) {
@@ -112,13 +112,13 @@ func (s *Store) retire(f journal.FileInfo) error {
 		s.relocate(id, alive, func(_ *queue, file uint32) bool { return file == f.ID })
 		// A purge that is meant to end a disk alarm may have removed messages from this file. During an alarm (space.missing is above 0),
 		// the file's dead bytes therefore justify copying the pack, if there are enough of them.
-		if s.space.missing.Load() > 0 && f.Size-f.Wanted >= minJournalGain {
+		if s.space.missing.Load() > 0 && f.Size-f.LiveBytes >= minJournalGain {
 			s.packs.CountGarbageAsRemoved(id)
 		}
 		return nil
 	})
 	// If the file has vanished, its messages are recorded as lost. The next attempt then finds nothing alive in the file.
-	if errors.Is(err, fs.ErrNotExist) && s.j.Missing(f.ID) {
+	if errors.Is(err, fs.ErrNotExist) && s.j.IsFileMissing(f.ID) {
 		return s.dropDamagedIn(f.ID, wholeFile, queues)
 	} else if err != nil {
 		return err
@@ -130,7 +130,7 @@ func (s *Store) retire(f journal.FileInfo) error {
 // records are in that file, and waits until they are durable. The wait also covers the removals of the messages that the caller has just
 // found dead.
 func (s *Store) relogNewestRecords(file uint32, queues []*queue) error {
-	if err := s.restate(queues, file); err != nil {
+	if err := s.relogStates(queues, file); err != nil {
 		return err
 	}
 	if s.manifest.at.File <= file {
@@ -144,8 +144,8 @@ func (s *Store) relogNewestRecords(file uint32, queues []*queue) error {
 	return s.j.Flush()
 }
 
-// restate logs a new State for each durable queue whose newest State is not exact, or stands in the given journal file or an older one.
-func (s *Store) restate(queues []*queue, file uint32) (err error) {
+// relogStates logs a new State for each durable queue whose newest State is not exact, or stands in the given journal file or an older one.
+func (s *Store) relogStates(queues []*queue, file uint32) (err error) {
 	for _, q := range queues {
 		q.mu.Lock()
 		if q.durable && !q.gone && (q.stateFile <= file || !q.stateExact) {
@@ -232,7 +232,7 @@ func (s *Store) eachLocked(locations *record.Locations, visit func(q *queue, l r
 func (s *Store) relocate(newPack uint32, locations *record.Locations, isOld func(q *queue, file uint32) bool) {
 	s.eachLocked(locations, func(q *queue, l record.Location) {
 		if it, ok := q.idx.get(l.Seq); ok && isOld(q, it.file) {
-			s.packs.Hold(newPack, int64(l.Size))
+			s.packs.AddLive(newPack, int64(l.Size))
 			q.move(l.Seq, slot{file: newPack, off: l.Off, size: l.Size, body: l.Body})
 			q.free(it.slot, pack.AtOnce)
 		}

@@ -22,12 +22,12 @@ import (
 type Label struct {
 	VHost, Name string // of the queue; empty if unknown
 	Why         string
-	// Owed is not nil if the messages are to return to their queue automatically, without an operator.
-	Owed *Owed
+	// GiveBack is not nil if the messages are to return to their queue automatically, without an operator.
+	GiveBack *GiveBackInfo
 }
 
-// Owed describes quarantined messages that their queue may lack, because it continued from another copy.
-type Owed struct {
+// GiveBackInfo describes quarantined messages that their queue may lack, because it continued from another copy.
+type GiveBackInfo struct {
 	// Since is the epoch (the term of a master) with which the queue continued without the messages.
 	Since uint64 `json:"since"`
 	// Messages is how many there were when they were set aside. The set gets smaller if it is published on a full disk.
@@ -43,7 +43,7 @@ type EpochStart struct {
 }
 
 // EpochOf returns the epoch that assigned a position, or 0 if that is not known.
-func (o *Owed) EpochOf(position uint64) (epoch uint64) {
+func (o *GiveBackInfo) EpochOf(position uint64) (epoch uint64) {
 	for _, e := range o.Epochs {
 		if e.First <= position {
 			epoch = e.Epoch
@@ -62,14 +62,14 @@ const (
 // asideNote is the content of a set's NOTE file, which is written once the messages that it counts are durable. A set without a NOTE was
 // either left by a version that wrote none, or is unfinished. In the second case the queue still has the messages.
 type asideNote struct {
-	Version  int    `json:"version"`
-	Queue    uint64 `json:"queue"`
-	VHost    string `json:"vhost,omitempty"`
-	Name     string `json:"name,omitempty"`
-	Why      string `json:"why,omitempty"`
-	Messages int    `json:"messages"`
-	Bytes    int64  `json:"bytes"`
-	Owed     *Owed  `json:"owed,omitempty"`
+	Version  int           `json:"version"`
+	Queue    uint64        `json:"queue"`
+	VHost    string        `json:"vhost,omitempty"`
+	Name     string        `json:"name,omitempty"`
+	Why      string        `json:"why,omitempty"`
+	Messages int           `json:"messages"`
+	Bytes    int64         `json:"bytes"`
+	Owed     *GiveBackInfo `json:"owed,omitempty"`
 }
 
 // asideProgress is the content of a set's PROGRESS file. It says that all messages up to the position Last have been published again.
@@ -80,39 +80,39 @@ type asideProgress struct {
 	Target   string `json:"target,omitempty"`
 }
 
-// AsideSet describes a set: the messages of one queue that were quarantined at one time.
-type AsideSet struct {
+// QuarantineSet describes a set: the messages of one queue that were quarantined at one time.
+type QuarantineSet struct {
 	Name  string // unique on this node
 	Path  string
 	When  time.Time
 	Queue backingqueue.ID
 	Label
-	Noted     bool // If false, the set has no NOTE: Label is unknown, and the queue may still have the messages.
+	HasNote   bool // If false, the set has no NOTE: Label is unknown, and the queue may still have the messages.
 	Messages  int
 	Bytes     int64  // of bodies
 	Published int    // how many of Messages have been published again
-	Target    string // Where the last of them was published, as Aside.Mark has recorded it; empty if unknown.
+	Target    string // Where the last of them was published, as QuarantineReader.Mark has recorded it; empty if unknown.
 	last      uint64 // position of the last published message
 	ignored   error  // why the set's NOTE or PROGRESS is treated as missing; nil if neither is damaged
 }
 
 // writeNote durably writes or replaces the NOTE of the set in dir.
 func writeNote(files vfs.FS, dir string, id backingqueue.ID, l Label, messages int, bytes int64) error {
-	b, err := json.Marshal(asideNote{asideVersion, uint64(id), l.VHost, l.Name, l.Why, messages, bytes, l.Owed})
+	b, err := json.Marshal(asideNote{asideVersion, uint64(id), l.VHost, l.Name, l.Why, messages, bytes, l.GiveBack})
 	if err != nil {
 		return fmt.Errorf("record set-aside messages: %w", err)
 	}
 	return vfs.ReplaceFile(files, dir+"/"+noteFile, b)
 }
 
-// Asides returns the sets of quarantined messages on this node, oldest first. A set without a NOTE is read completely, to count its
+// QuarantineSets returns the sets of quarantined messages on this node, oldest first. A set without a NOTE is read completely, to count its
 // messages.
-func (s *Store) Asides() ([]AsideSet, error) {
+func (s *Store) QuarantineSets() ([]QuarantineSet, error) {
 	names, err := s.fs.ReadDir(s.dir("aside"))
 	if err != nil {
 		return nil, fmt.Errorf("list set-aside messages: %w", err)
 	}
-	var all []AsideSet
+	var all []QuarantineSet
 	for _, name := range names {
 		set, ok, err := s.asideSet(name)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -124,7 +124,7 @@ func (s *Store) Asides() ([]AsideSet, error) {
 			all = append(all, set)
 		}
 	}
-	slices.SortFunc(all, func(a, b AsideSet) int { return cmp.Or(a.When.Compare(b.When), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(all, func(a, b QuarantineSet) int { return cmp.Or(a.When.Compare(b.When), cmp.Compare(a.Name, b.Name)) })
 	return all, nil
 }
 
@@ -139,14 +139,14 @@ func parseAsideName(name string) (when time.Time, queue backingqueue.ID, ok bool
 
 // asideSet describes the set with a name in aside/. ok is false if the name is not that of a set, as with a damaged file that was moved
 // there. A set without a usable NOTE is read completely, to count its messages.
-func (s *Store) asideSet(name string) (set AsideSet, ok bool, err error) {
+func (s *Store) asideSet(name string) (set QuarantineSet, ok bool, err error) {
 	when, queue, ok := parseAsideName(name)
 	if !ok {
 		return set, false, nil
 	}
-	set = AsideSet{Name: name, Path: s.dir("aside", name), When: when, Queue: queue}
+	set = QuarantineSet{Name: name, Path: s.dir("aside", name), When: when, Queue: queue}
 	var n asideNote
-	if set.Noted, err = s.readJSON(&set, noteFile, &n, &n.Version); err != nil {
+	if set.HasNote, err = s.readJSON(&set, noteFile, &n, &n.Version); err != nil {
 		return set, false, err
 	}
 	var p asideProgress
@@ -155,7 +155,7 @@ func (s *Store) asideSet(name string) (set AsideSet, ok bool, err error) {
 	} else if begun {
 		set.Published, set.last, set.Target = p.Messages, p.Last, p.Target
 	}
-	if set.Noted {
+	if set.HasNote {
 		set.Label, set.Messages, set.Bytes = Label{n.VHost, n.Name, n.Why, n.Owed}, n.Messages, n.Bytes
 		// A deleted queue may still be being moved into the set. The set is then described as it will be when it is complete.
 		if whole, growing := s.growingSets.Load(name); growing {
@@ -172,9 +172,9 @@ func (s *Store) asideSet(name string) (set AsideSet, ok bool, err error) {
 
 // readJSON decodes the NOTE or PROGRESS of a set into v, whose version field is given, too. usable is false if the file is missing or
 // damaged. Damage is recorded in set.ignored and is no error, because the messages can be read without either file.
-func (s *Store) readJSON(set *AsideSet, name string, v any, version *int) (usable bool, err error) {
+func (s *Store) readJSON(set *QuarantineSet, name string, v any, version *int) (usable bool, err error) {
 	path := set.Path + "/" + name
-	b, err := vfs.ReadAround(s.fs, path, nil)
+	b, err := vfs.ReadSkippingBadSectors(s.fs, path, nil)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	} else if err != nil {
@@ -214,11 +214,11 @@ func (s *Store) scanAside(dir string) (places []asidePlace, damage []string, err
 		if err != nil || !isSegment {
 			continue
 		}
-		content, err := vfs.ReadAround(s.fs, dir+"/"+name, nil)
+		content, err := vfs.ReadSkippingBadSectors(s.fs, dir+"/"+name, nil)
 		if err != nil {
 			return nil, nil, err
 		}
-		id := uint32(n) | segment.Bit
+		id := uint32(n) | segment.IDBit
 		frames, err := record.ReadHeader(content, uint64(id))
 		if err != nil {
 			damage = append(damage, fmt.Sprintf("%s: %v", name, err))

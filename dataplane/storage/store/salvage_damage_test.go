@@ -13,14 +13,14 @@ import (
 )
 
 // setOf sets the messages 1 to count aside, and returns the description of their set.
-func (r *rig) setOf(count uint64, size int) AsideSet {
+func (r *rig) setOf(count uint64, size int) QuarantineSet {
 	r.t.Helper()
 	_, err := r.s.SetPartAside(7, Label{VHost: "/", Name: "q", Why: "why"}, func(yield func(backingqueue.Entry, error) bool) {
 		for seq := uint64(1); seq <= count && yield(testEntry(seq, size), nil); seq++ {
 		}
 	})
 	r.must(err)
-	sets, err := r.s.Asides()
+	sets, err := r.s.QuarantineSets()
 	r.must(err)
 	return sets[len(sets)-1]
 }
@@ -32,7 +32,7 @@ func TestAsideWithADamagedDescription(t *testing.T) {
 			r := newRig(t, Options{})
 			set := r.setOf(10, 60)
 			r.must(vfs.ReplaceFile(r.fs, set.Path+"/"+file, []byte(content)))
-			sets, err := r.s.Asides()
+			sets, err := r.s.QuarantineSets()
 			if err != nil || len(sets) != 1 || sets[0].Messages != 10 || sets[0].Published != 0 {
 				t.Fatalf("%s holds %q, and the sets are %+v, %v", file, content, sets, err)
 			}

@@ -20,11 +20,11 @@ import (
 // A set's directory holds segments, which are the files with its messages, and two small files: the NOTE says which queue the messages come
 // from and how many there are, and the PROGRESS says how far they have been published again.
 
-// Aside is an open set: a directory of quarantined messages that is being read, so that they can be published again. While it is open,
+// QuarantineReader is an open set: a directory of quarantined messages that is being read, so that they can be published again. While it is open,
 // nobody else can read it and it does not expire. It is not safe for concurrent use. It takes 40 bytes of memory for each message of the
 // set.
-type Aside struct {
-	Set AsideSet
+type QuarantineReader struct {
+	Set QuarantineSet
 	// Damage describes the parts of the set that cannot be read, one line for each. The rest is readable.
 	Damage []string
 
@@ -36,9 +36,9 @@ type Aside struct {
 	opened uint32        // the number of that segment
 }
 
-// OpenAside opens a set by its name. It returns backingqueue.ErrNotFound if there is no such set, and backingqueue.ErrOpen if the set is
+// OpenQuarantineSet opens a set by its name. It returns backingqueue.ErrNotFound if there is no such set, and backingqueue.ErrOpen if the set is
 // already open or not complete yet.
-func (s *Store) OpenAside(name string) (*Aside, error) {
+func (s *Store) OpenQuarantineSet(name string) (*QuarantineReader, error) {
 	if _, growing := s.growingSets.Load(name); growing {
 		return nil, fmt.Errorf("open set-aside messages %s: they are still being moved into quarantine, so try again later: %w", name, backingqueue.ErrOpen)
 	}
@@ -76,7 +76,7 @@ func (s *Store) releaseSet(name string) {
 
 // openAside reads the description of a set, finds its messages, and lists what is damaged or missing. The caller has claimed the set with
 // claimSet.
-func (s *Store) openAside(name string) (*Aside, error) {
+func (s *Store) openAside(name string) (*QuarantineReader, error) {
 	set, ok, err := s.asideSet(name)
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && !ok) {
 		return nil, backingqueue.ErrNotFound
@@ -86,7 +86,7 @@ func (s *Store) openAside(name string) (*Aside, error) {
 	if set.ignored != nil {
 		s.log.Warn("ignoring a damaged file that describes set-aside messages; some of them may be published twice", "error", set.ignored)
 	}
-	a := &Aside{Set: set, s: s}
+	a := &QuarantineReader{Set: set, s: s}
 	if a.places, a.Damage, err = s.scanAside(set.Path); errors.Is(err, fs.ErrNotExist) {
 		return nil, backingqueue.ErrNotFound
 	}
@@ -97,7 +97,7 @@ func (s *Store) openAside(name string) (*Aside, error) {
 }
 
 // unpublished returns the places of the messages that Mark has not recorded as published, in order.
-func (a *Aside) unpublished() []asidePlace {
+func (a *QuarantineReader) unpublished() []asidePlace {
 	if a.Set.Published == 0 {
 		return a.places
 	}
@@ -105,10 +105,10 @@ func (a *Aside) unpublished() []asidePlace {
 }
 
 // Restart forgets which messages were published again, so that Messages begins with the first. The next Mark makes that durable.
-func (a *Aside) Restart() { a.Set.last, a.Set.Published = 0, 0 }
+func (a *QuarantineReader) Restart() { a.Set.last, a.Set.Published = 0, 0 }
 
 // Messages yields the messages that Mark has not recorded as published, in order. It ends after the first error.
-func (a *Aside) Messages() iter.Seq2[backingqueue.Entry, error] {
+func (a *QuarantineReader) Messages() iter.Seq2[backingqueue.Entry, error] {
 	return func(yield func(backingqueue.Entry, error) bool) {
 		for _, place := range a.unpublished() {
 			e, err := a.read(place)
@@ -119,12 +119,12 @@ func (a *Aside) Messages() iter.Seq2[backingqueue.Entry, error] {
 	}
 }
 
-func (a *Aside) segmentPath(file uint32) string {
-	return fmt.Sprintf("%s/%010d.segment", a.Set.Path, file&^segment.Bit)
+func (a *QuarantineReader) segmentPath(file uint32) string {
+	return fmt.Sprintf("%s/%010d.segment", a.Set.Path, file&^segment.IDBit)
 }
 
 // read reads and checks the message at a place. It keeps the segment open for the next call.
-func (a *Aside) read(p asidePlace) (backingqueue.Entry, error) {
+func (a *QuarantineReader) read(p asidePlace) (backingqueue.Entry, error) {
 	path := a.segmentPath(p.file)
 	if a.file == nil || a.opened != p.file {
 		if err := a.closeFile(); err != nil {
@@ -160,7 +160,7 @@ func (a *Aside) read(p asidePlace) (backingqueue.Entry, error) {
 }
 
 // Mark records that n more messages, up to position last, have been published again. It returns when that is durable.
-func (a *Aside) Mark(last uint64, n int) error {
+func (a *QuarantineReader) Mark(last uint64, n int) error {
 	a.Set.last, a.Set.Published = last, a.Set.Published+n
 	// The stored count leaves out the messages that FreePublished has deleted, because the set on disk no longer has them.
 	b, err := json.Marshal(asideProgress{asideVersion, a.Set.last, a.Set.Published - a.freed, a.Set.Target})
@@ -188,9 +188,9 @@ func (a *Aside) Mark(last uint64, n int) error {
 //
 // On disk, the set becomes a smaller one, while Set goes on counting the deleted messages. The NOTE changes before the segments go, and
 // the PROGRESS afterwards, so that a crash makes no message seem missing or unpublished.
-func (a *Aside) FreePublished() error {
+func (a *QuarantineReader) FreePublished() error {
 	rest := a.unpublished()
-	if !a.s.space.tight.Load() || len(a.Damage) > 0 || len(rest) == 0 {
+	if !a.s.space.nearAlarm.Load() || len(a.Damage) > 0 || len(rest) == 0 {
 		return nil
 	}
 	firstNeeded := slices.MinFunc(rest, func(p, q asidePlace) int { return cmp.Compare(p.file, q.file) }).file
@@ -205,7 +205,7 @@ func (a *Aside) FreePublished() error {
 		return nil
 	}
 	err := a.closeFile()
-	if err == nil && a.Set.Noted {
+	if err == nil && a.Set.HasNote {
 		err = writeNote(a.s.fs, a.Set.Path, a.Set.Queue, a.Set.Label, left.messages, left.bytes)
 	}
 	if err == nil {
@@ -219,7 +219,7 @@ func (a *Aside) FreePublished() error {
 }
 
 // removeSegmentsBefore durably deletes the segments with lower numbers than file, the oldest first.
-func (a *Aside) removeSegmentsBefore(file uint32) error {
+func (a *QuarantineReader) removeSegmentsBefore(file uint32) error {
 	names, err := a.s.fs.ReadDir(a.Set.Path)
 	slices.Sort(names)
 	for _, name := range names {
@@ -231,7 +231,7 @@ func (a *Aside) removeSegmentsBefore(file uint32) error {
 }
 
 // Remove deletes the set. The caller must still call Close.
-func (a *Aside) Remove() error {
+func (a *QuarantineReader) Remove() error {
 	err := a.closeFile()
 	if err == nil {
 		err = a.s.fs.RemoveAll(a.Set.Path)
@@ -245,7 +245,7 @@ func (a *Aside) Remove() error {
 	return nil
 }
 
-func (a *Aside) closeFile() error {
+func (a *QuarantineReader) closeFile() error {
 	f := a.file
 	a.file = nil
 	if f == nil {
@@ -255,7 +255,7 @@ func (a *Aside) closeFile() error {
 }
 
 // Close releases the set, so that others can open it.
-func (a *Aside) Close() error {
+func (a *QuarantineReader) Close() error {
 	a.s.releaseSet(a.Set.Name)
 	return a.closeFile()
 }

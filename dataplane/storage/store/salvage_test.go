@@ -11,7 +11,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-func seqsOf(t *testing.T, a *Aside) (seqs []uint64) {
+func seqsOf(t *testing.T, a *QuarantineReader) (seqs []uint64) {
 	t.Helper()
 	for e, err := range a.Messages() {
 		if err != nil {
@@ -25,9 +25,9 @@ func seqsOf(t *testing.T, a *Aside) (seqs []uint64) {
 	return seqs
 }
 
-func (r *rig) aside(name string) *Aside {
+func (r *rig) aside(name string) *QuarantineReader {
 	r.t.Helper()
-	a, err := r.s.OpenAside(name)
+	a, err := r.s.OpenQuarantineSet(name)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -51,25 +51,25 @@ func TestAsideHoldsWhatTheQueueHeld(t *testing.T) {
 	if _, err := r.s.SetAsideAs(1, Label{VHost: "v", Name: "orders", Why: "because"}); err != nil {
 		t.Fatal(err)
 	}
-	sets, err := r.s.Asides()
+	sets, err := r.s.QuarantineSets()
 	if err != nil || len(sets) != 1 {
 		t.Fatalf("sets: %+v, %v", sets, err)
 	}
 	set := sets[0]
-	if set.Label != (Label{VHost: "v", Name: "orders", Why: "because"}) || !set.Noted || set.Queue != 1 || set.Messages != len(want) || set.Bytes != 60*int64(len(want)) {
+	if set.Label != (Label{VHost: "v", Name: "orders", Why: "because"}) || !set.HasNote || set.Queue != 1 || set.Messages != len(want) || set.Bytes != 60*int64(len(want)) {
 		t.Errorf("it is described as %+v", set)
 	}
 	a := r.aside(set.Name)
 	if got := seqsOf(t, a); !slices.Equal(got, want) || len(a.Damage) > 0 {
 		t.Errorf("it holds %v, want %v; damage %v", got, want, a.Damage)
 	}
-	if _, err := r.s.OpenAside(set.Name); !errors.Is(err, backingqueue.ErrOpen) {
+	if _, err := r.s.OpenQuarantineSet(set.Name); !errors.Is(err, backingqueue.ErrOpen) {
 		t.Errorf("open it a second time: %v", err)
 	}
 	if err := a.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.s.OpenAside("nosuch"); !errors.Is(err, backingqueue.ErrNotFound) {
+	if _, err := r.s.OpenQuarantineSet("nosuch"); !errors.Is(err, backingqueue.ErrNotFound) {
 		t.Errorf("open what is not there: %v", err)
 	}
 }
@@ -93,7 +93,7 @@ func TestAsideGoesOnWhereItWas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sets, err := r.s.Asides()
+	sets, err := r.s.QuarantineSets()
 	if err != nil || len(sets) != 1 || sets[0].Path != path || sets[0].Messages != 100 || sets[0].Bytes != 6000 {
 		t.Fatalf("sets: %+v, %v", sets, err)
 	}
@@ -115,8 +115,8 @@ func TestAsideGoesOnWhereItWas(t *testing.T) {
 	if err := errors.Join(a.Close(), r.fs.Remove(path+"/NOTE"), r.fs.FlipBit(path+"/0000000002.segment", 900, 3)); err != nil {
 		t.Fatal(err)
 	}
-	sets, err = r.s.Asides()
-	if err != nil || len(sets) != 1 || sets[0].Noted || sets[0].Messages < 60 || sets[0].Messages > 99 || sets[0].Published != 41 {
+	sets, err = r.s.QuarantineSets()
+	if err != nil || len(sets) != 1 || sets[0].HasNote || sets[0].Messages < 60 || sets[0].Messages > 99 || sets[0].Published != 41 {
 		t.Fatalf("without a note, with damage: %+v, %v", sets, err)
 	}
 	a = r.aside(name)
@@ -127,7 +127,7 @@ func TestAsideGoesOnWhereItWas(t *testing.T) {
 	if err := errors.Join(a.Remove(), a.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if sets, err := r.s.Asides(); err != nil || len(sets) > 0 {
+	if sets, err := r.s.QuarantineSets(); err != nil || len(sets) > 0 {
 		t.Errorf("after removal: %+v, %v", sets, err)
 	}
 	if _, err := vfs.ReadFile(r.fs, path+"/PROGRESS"); err == nil {
@@ -151,7 +151,7 @@ func TestFreePublishedDeletesOnlyWhatIsPublishedOnATightDisk(t *testing.T) {
 		t.Errorf("a disk with room has %d of the set's %d files left", files(), before)
 	}
 
-	r.s.space.tight.Store(true)
+	r.s.space.nearAlarm.Store(true)
 	r.must(a.FreePublished())
 	r.must(a.Close())
 	a = r.aside(set.Name)

@@ -129,7 +129,7 @@ func (s *Store) checkPack(p record.Pack) error {
 		s.log.Error("a pack file "+fault, "file", s.packs.Path(p.ID))
 		s.packs.MarkDamaged(p.ID)
 	}
-	source, err := s.survivors(p)
+	source, err := s.liveMessages(p)
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func TestScrub(t *testing.T) {
 		r.check(q, 1, 20, 4)
 		r.restart()
 		q, rec := r.open(1)
-		if rec.Lost != 1 || rec.More {
+		if rec.Lost != 1 || rec.MayHaveLostMore {
 			t.Fatalf("after a restart: %+v", rec)
 		}
 		r.check(q, 1, 20, 4)
@@ -60,7 +60,7 @@ func TestUnreadableSector(t *testing.T) {
 	})
 	r.start()
 	q, rec := r.open(1)
-	if rec.More || rec.Lost < 4 || rec.Lost > 6 {
+	if rec.MayHaveLostMore || rec.Lost < 4 || rec.Lost > 6 {
 		t.Fatalf("lost %+v", rec)
 	}
 	lost := q.Lost()

@@ -23,16 +23,16 @@ func (s *Store) retireOneToSegments() (worked bool, err error) {
 }
 
 // oldest returns the journal file that should be retired next, if one is due. While the disk has little room (tight), files are retired as
-// long as that frees enough space (Store.wasteful), the current file included. Otherwise a burst of publishes may postpone the retirement.
+// long as that frees enough space (Store.worthCompacting), the current file included. Otherwise a burst of publishes may postpone the retirement.
 func (s *Store) oldest() (f journal.FileInfo, ok bool, err error) {
-	complete, tight := len(s.j.Complete()), s.space.tight.Load()
-	due := complete > s.o.JournalFiles || (tight && s.wasteful())
+	complete, tight := len(s.j.ClosedFiles()), s.space.nearAlarm.Load()
+	due := complete > s.o.JournalFiles || (tight && s.worthCompacting())
 	if !due || (!tight && s.waitsForBurst()) {
 		return f, false, nil
 	}
 	if complete == 0 {
-		// Turn completes the current file, so that it can be retired.
-		if err := s.j.Turn(); err != nil {
+		// RotateAndFlush completes the current file, so that it can be retired.
+		if err := s.j.RotateAndFlush(); err != nil {
 			return f, false, err
 		}
 	}
@@ -49,8 +49,8 @@ func (s *Store) retryIsPointless(f journal.FileInfo) bool {
 	}
 	// Space that the journal has allocated ahead is not available. A copy that frees space may also use some of the space that is kept back
 	// from messages.
-	room := s.space.left.Load() - s.j.Ahead()
-	if s.wasteful() {
+	room := s.space.left.Load() - s.j.PreallocatedBytes()
+	if s.worthCompacting() {
 		room += s.janitorHeadroom()
 	}
 	return room < s.stuck.Size
@@ -60,7 +60,7 @@ func (s *Store) retryIsPointless(f journal.FileInfo) bool {
 func (s *Store) tidySegments(q *queue) error {
 	var short error // After a sparse file has found no room, dead files are still deleted.
 	for {
-		f, ok := q.wasteful(short == nil)
+		f, ok := q.segmentToCompact(short == nil)
 		if !ok || s.stopping.Load() {
 			return short
 		}
@@ -72,9 +72,9 @@ func (s *Store) tidySegments(q *queue) error {
 	}
 }
 
-// wasteful returns the oldest segment that should be deleted or rewritten. A dead segment qualifies, but the active one only if no older
+// segmentToCompact returns the oldest segment that should be deleted or rewritten. A dead segment qualifies, but the active one only if no older
 // segment is left. If sparse is set, a sparse segment that takes no more records qualifies too.
-func (q *queue) wasteful(sparse bool) (segment.Info, bool) {
+func (q *queue) segmentToCompact(sparse bool) (segment.Info, bool) {
 	q.mu.Lock()
 	gone := q.gone
 	q.mu.Unlock()
@@ -84,7 +84,7 @@ func (q *queue) wasteful(sparse bool) (segment.Info, bool) {
 	files := q.segs.Files()
 	for i, f := range files {
 		droppable := f.Live == 0 && (!f.Active || i == 0)
-		rewritable := sparse && !f.Active && segment.Sparse(f.Live, f.Entries)
+		rewritable := sparse && !f.Active && segment.IsSparse(f.Live, f.Entries)
 		if droppable || rewritable {
 			return f, true
 		}
@@ -98,8 +98,8 @@ func (s *Store) rewrite(q *queue, f segment.Info) error {
 		return err // the file could be detached, but not deleted
 	}
 	m := newMover(s)
-	// Controls are removals and delivered marks, which may apply to messages in older segments.
-	concernsOlderFiles := f.Controls && len(q.segs.Spans(f.ID)) > 0
+	// HasControlRecords are removals and delivered marks, which may apply to messages in older segments.
+	concernsOlderFiles := f.HasControlRecords && len(q.segs.Spans(f.ID)) > 0
 	if f.Live > 0 || concernsOlderFiles {
 		holes, err := m.pickSegment(q, f.ID)
 		if err != nil {
@@ -152,7 +152,7 @@ func (s *Store) retireToSegments(f journal.FileInfo) error {
 				m.restate(q)
 			}
 		}
-		if err := m.write(s.wasteful()); err != nil {
+		if err := m.write(s.worthCompacting()); err != nil {
 			if noRoom(err) {
 				s.stuck, s.stuck.Size, s.stuckAt = f, m.size(), cmp.Or(s.stuckAt, time.Now())
 			}
@@ -161,9 +161,9 @@ func (s *Store) retireToSegments(f journal.FileInfo) error {
 		s.stuckAt = time.Time{}
 	}
 	for _, g := range m.queues {
-		stale.stated[g.q] = true
+		stale.withState[g.q] = true
 	}
-	for q := range stale.stated {
+	for q := range stale.withState {
 		q.mu.Lock()
 		var err error
 		if !q.gone {
@@ -177,26 +177,26 @@ func (s *Store) retireToSegments(f journal.FileInfo) error {
 	if err := s.j.Flush(); err != nil {
 		return err
 	}
-	return s.j.Drop(f.ID, s.space.tight.Load()) // on a tight disk, the space is freed at once
+	return s.j.Drop(f.ID, s.space.nearAlarm.Load()) // on a tight disk, the space is freed at once
 }
 
 // affectedQueues lists the queues that retiring a journal file affects.
 type affectedQueues struct {
 	all       []*queue
-	stated    map[*queue]bool // the queues whose newest State is in the file
+	withState map[*queue]bool // the queues whose newest State is in the file
 	segmented []*queue        // the queues with segments, to which the file's removals may apply
 }
 
 // affectedBy returns the queues that retiring the given journal file affects.
 func (s *Store) affectedBy(file uint32) affectedQueues {
-	c := affectedQueues{stated: map[*queue]bool{}}
+	c := affectedQueues{withState: map[*queue]bool{}}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, q := range s.queues {
 		c.all = append(c.all, q)
 		q.mu.Lock()
 		if q.durable && q.stateFile <= file {
-			c.stated[q] = true
+			c.withState[q] = true
 		}
 		if len(q.segs.Files()) > 0 {
 			c.segmented = append(c.segmented, q)

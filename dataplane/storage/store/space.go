@@ -44,7 +44,7 @@ type space struct {
 	startedFull      bool         // The disk has had no room since the start, so the reserve for a start may be used too.
 	workspace        int64        // size of the workspace file (workspace.go)
 	lent             int64        // bytes that the janitor has borrowed; see promiseForFreeingCopy
-	tight            atomic.Bool  // the disk is near its alarm, so the janitor frees space eagerly
+	nearAlarm        atomic.Bool  // the disk is near its alarm, so the janitor frees space eagerly
 }
 
 // fileSize returns the default size of a journal file on a disk of total bytes. The files that are kept must leave most of a small disk to
@@ -73,7 +73,7 @@ func (s *Store) measure() error {
 	d := &s.space
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !s.cover.used.Swap(false) {
+	if !s.spaceReservation.used.Swap(false) {
 		s.shrinkCover(s.coverNeeded())
 	}
 	pending, moving, moved := s.unwritten(), d.moving.Load(), d.moved.Load()
@@ -83,9 +83,9 @@ func (s *Store) measure() error {
 	}
 	d.total.Store(max(d.total.Load(), int64(sp.Total))) // A shared pool seems to shrink when others fill it, so keep the largest size seen.
 	usable := s.withinQuota(int64(sp.Free))
-	hidden := int64(sp.Free) - usable     // reported as free, but beyond the quota
-	free := usable + s.cover.size.Load()  // the cover's space is for the pending writes, which are subtracted below
-	pending = max(pending, s.unwritten()) // Meanwhile the journal may have allocated space that still counts as free.
+	hidden := int64(sp.Free) - usable               // reported as free, but beyond the quota
+	free := usable + s.spaceReservation.size.Load() // the cover's space is for the pending writes, which are subtracted below
+	pending = max(pending, s.unwritten())           // Meanwhile the journal may have allocated space that still counts as free.
 	if d.lent == 0 {
 		spare := free - max(0, pending) - moving - d.floor
 		if !d.reserved { // the reserve comes first
@@ -101,7 +101,7 @@ func (s *Store) measure() error {
 	d.quota.hidden.Store(hidden)
 	d.told.Store(d.free.Load() < d.alarm())
 	s.updateBytesToEndAlarm()
-	d.tight.Store(free < d.effectiveAlarmLimit()+int64(s.o.JournalFiles+1)*s.o.JournalFileSize)
+	d.nearAlarm.Store(free < d.effectiveAlarmLimit()+int64(s.o.JournalFiles+1)*s.o.JournalFileSize)
 	return nil
 }
 
@@ -111,7 +111,7 @@ func (s *Store) unwritten() int64 {
 	if s.j == nil {
 		return 0
 	}
-	return s.j.Pending() - s.j.Ahead()
+	return s.j.Pending() - s.j.PreallocatedBytes()
 }
 
 // alarm returns the free space below which publishers are blocked. It is at least twice the floor, because blocking takes the node some
@@ -152,9 +152,9 @@ func (s *Store) admit(n, fromFloor int64) error {
 	return fmt.Errorf("message of %d bytes: %w", n, backingqueue.ErrFull)
 }
 
-// promise reserves n bytes that the janitor is about to write, so that no message is admitted to that space meanwhile. Up to fromFloor
+// reserveForJanitor reserves n bytes that the janitor is about to write, so that no message is admitted to that space meanwhile. Up to fromFloor
 // bytes of the floor may be used, and so may space that the janitor has borrowed (loan.go). The janitor lowers space.moving as it writes.
-func (s *Store) promise(n, fromFloor int64) error {
+func (s *Store) reserveForJanitor(n, fromFloor int64) error {
 	s.space.moving.Store(0) // the previous promise has ended
 	if err := s.measure(); err != nil {
 		return err
@@ -164,7 +164,7 @@ func (s *Store) promise(n, fromFloor int64) error {
 	defer d.mu.Unlock()
 	loan := d.unspentLoan()
 	// Space that the journal has preallocated is available for messages, but not for other files.
-	if over := -d.left.Add(-n) + s.j.Ahead() - fromFloor - loan; over > 0 {
+	if over := -d.left.Add(-n) + s.j.PreallocatedBytes() - fromFloor - loan; over > 0 {
 		d.left.Add(n)
 		return fmt.Errorf("move %d bytes of messages, there is room for %d: %w", n, max(n-over, 0), backingqueue.ErrFull)
 	}
@@ -187,13 +187,13 @@ func (s *Store) endMove() {
 	s.space.moved.Store(0)
 }
 
-// SetLow sets the free space, in bytes, below which the node blocks publishers. The store calls Options.OnLow at that limit, and begins to
+// SetDiskFreeLimit sets the free space, in bytes, below which the node blocks publishers. The store calls Options.OnLow at that limit, and begins to
 // free space eagerly some time before.
-func (s *Store) SetLow(bytes uint64) { s.space.low.Store(int64(min(bytes, 1<<60))) }
+func (s *Store) SetDiskFreeLimit(bytes uint64) { s.space.low.Store(int64(min(bytes, 1<<60))) }
 
 // noRoom says whether something failed because the disk is full. It may be tried again later.
 func noRoom(err error) bool {
-	return errors.Is(err, backingqueue.ErrFull) || vfs.NoRoom(err)
+	return errors.Is(err, backingqueue.ErrFull) || vfs.IsDiskFull(err)
 }
 
 // Full returns the reason why accepted changes are waiting for disk space, or nil if none are.
@@ -203,7 +203,7 @@ func (s *Store) Full() error { return s.j.Full() }
 // for a store without packs.
 func (s *Store) Size() (live, dead int64, known bool) {
 	for _, f := range s.j.Files() {
-		live, dead = live+f.Wanted, dead+f.Size-f.Wanted
+		live, dead = live+f.LiveBytes, dead+f.Size-f.LiveBytes
 	}
 	for _, p := range s.packs.Files() {
 		live, dead = live+p.Live, dead+p.Size-p.Live

@@ -27,7 +27,7 @@ func smallDiskWith(t *testing.T, format int) (r *rig, low *atomic.Int32) {
 	}
 	r.o.Format = format
 	r.start()
-	r.s.SetLow(8 << 20)
+	r.s.SetDiskFreeLimit(8 << 20)
 	return r, low
 }
 
@@ -85,7 +85,7 @@ func TestRoomIsPromisedOnce(t *testing.T) {
 	r.s.work.Lock()
 	defer r.s.work.Unlock()
 	const promised = 30 << 20
-	if err := r.s.promise(promised, 0); err != nil {
+	if err := r.s.reserveForJanitor(promised, 0); err != nil {
 		t.Fatal(err)
 	}
 	r.fillUp(q, 10_000)
@@ -109,11 +109,11 @@ func startOnAFullDisk(t *testing.T, before func(*Store)) {
 	if _, err := filler.WriteAt(make([]byte, sp.Free), 0); err != nil {
 		t.Fatal(err)
 	}
-	if err := Release(r.fs, "data"); err != nil {
+	if err := ReleaseReserve(r.fs, "data"); err != nil {
 		t.Fatal(err)
 	}
 	r.start()
-	r.s.SetLow(8 << 20)
+	r.s.SetDiskFreeLimit(8 << 20)
 	q, rec := r.open(1)
 	if rec.Damaged {
 		t.Fatalf("%+v", rec)
@@ -142,8 +142,8 @@ func TestMessageWithoutRoom(t *testing.T) {
 	if _, err := q.Append(testEntry(2, 20<<20)); !errors.Is(err, backingqueue.ErrFull) {
 		t.Errorf("a message that does not fit: %v", err)
 	}
-	if u, err := r.s.Usage(); err != nil || u.Least < 20<<20 {
-		t.Errorf("%d bytes would do, %v", u.Least, err)
+	if u, err := r.s.Usage(); err != nil || u.MinFree < 20<<20 {
+		t.Errorf("%d bytes would do, %v", u.MinFree, err)
 	}
 	if _, err := q.Append(testEntry(2, 39<<20)); !errors.Is(err, backingqueue.ErrTooLarge) {
 		t.Errorf("a message as large as the disk: %v", err)

@@ -37,7 +37,7 @@ type Options struct {
 	// JournalFileSize bounds a journal file and a pack, in bytes; 0 means journal.DefaultFileSize, or less on a small disk.
 	JournalFileSize int64
 	// LargeMessage is the size, in bytes, from which a message is written separately, so that other queues do not wait for it; 0 means
-	// journal.DefaultLarge.
+	// journal.DefaultLargeEntrySize.
 	LargeMessage int
 	// Format is the version of the format that new files are written in (package record), unless there are files in a newer one; 0 means
 	// the newest, with packs. See Upgrade and UsePacks.
@@ -55,11 +55,11 @@ type Options struct {
 	// OnFatal is called once, from a goroutine of the store, after a write or sync failed: the node must stop. It must
 	// not block and must not call Close. Every change of every queue fails with backingqueue.ErrFatal from then on.
 	OnFatal func(error)
-	// OnLow, if set, is called when the free disk space is below the limit of SetLow, or a message was refused for lack of room. It may be
+	// OnLow, if set, is called when the free disk space is below the limit of SetDiskFreeLimit, or a message was refused for lack of room. It may be
 	// called repeatedly, and must not block.
 	OnLow func()
-	// OnFlood, if set, is called when Flooded becomes true. It may be called repeatedly, and must not block.
-	OnFlood func()
+	// OnOverload, if set, is called when Flooded becomes true. It may be called repeatedly, and must not block.
+	OnOverload func()
 	// OnSynced is passed on to journal.Options.OnSynced.
 	OnSynced func(took time.Duration, bytes int)
 }
@@ -77,7 +77,7 @@ var ErrFormat = errors.New("data directory has a newer format")
 // frees memory, and the scrubber checks files for damage.
 type Store struct {
 	o      Options
-	fs     *vfs.Descriptors
+	fs     *vfs.DescriptorLimitedFS
 	log    *slog.Logger
 	lock   io.Closer
 	j      *journal.Journal
@@ -94,23 +94,23 @@ type Store struct {
 	published atomic.Bool
 	ahead     readAhead
 
-	owner      journal.Ownership // distinguishes this store's files from those of other stores
-	format     atomic.Int32      // version of the format of new files
-	layout     int               // the layout version in the file FORMAT; guarded by work
-	mayPack    atomic.Bool       // UsePacks was called
-	packing    atomic.Bool       // the store uses packs; changed only under work
-	converted  bool              // no queue has segments any more; guarded by work
-	manifest   manifest          // records which packs and journal files must exist
-	space      space             // the account of the disk space
-	cover      cover             // holds space for accepted messages that are not written yet
-	complete   completeness      // the content of the file COMPLETE
-	budget     atomic.Int64      // the limit for message bodies in memory
-	work       vfs.DiskLock      // Held by whoever moves records between files: the janitor, SetAside or recovery.
-	paging     vfs.DiskLock      // Held while spill files of transient messages are written or deleted; taken after work.
-	chores     chores            // the janitor's list of jobs
-	keptQueues keptQueues        // the closed queues that give way to other uses of the disk
-	burst      burst             // tracks whether the journal is growing fast
-	pace       pace              // slows this node's publishers
+	owner            journal.Ownership // distinguishes this store's files from those of other stores
+	format           atomic.Int32      // version of the format of new files
+	layout           int               // the layout version in the file FORMAT; guarded by work
+	mayPack          atomic.Bool       // UsePacks was called
+	packing          atomic.Bool       // the store uses packs; changed only under work
+	converted        bool              // no queue has segments any more; guarded by work
+	manifest         manifest          // records which packs and journal files must exist
+	space            space             // the account of the disk space
+	spaceReservation spaceReservation  // holds space for accepted messages that are not written yet
+	complete         completeness      // the content of the file COMPLETE
+	budget           atomic.Int64      // the limit for message bodies in memory
+	work             vfs.DiskLock      // Held by whoever moves records between files: the janitor, SetAside or recovery.
+	paging           vfs.DiskLock      // Held while spill files of transient messages are written or deleted; taken after work.
+	chores           janitorTasks      // the janitor's list of jobs
+	keptQueues       keptQueues        // the closed queues that give way to other uses of the disk
+	burst            burst             // tracks whether the journal is growing fast
+	pace             pace              // slows this node's publishers
 	// The journal file that could not be retired for lack of disk space, with the size that it needed; guarded by work.
 	stuck          journal.FileInfo
 	stuckAt        time.Time                     // since when the janitor has lacked disk space; guarded by work
@@ -160,7 +160,7 @@ func Open(o Options) (*Store, error) {
 		wakeJanitor: make(chan struct{}, 1), wakePager: make(chan struct{}, 1), end: make(chan struct{}),
 		ahead: readAhead{pool: o.Pools.ReadAhead}, deletedMoves: newMoveGroup(),
 	}
-	s.fs = vfs.NewDescriptors(o.FS, cachedFiles, func(err error) {
+	s.fs = vfs.NewDescriptorLimitedFS(o.FS, cachedFiles, func(err error) {
 		s.log.Warn("the message store waits for a file descriptor; raise the limit of open files", "error", err)
 	})
 	s.mayPack.Store(newest && !o.Passive)
@@ -265,7 +265,7 @@ func (s *Store) open(id backingqueue.ID, o backingqueue.Options) (*handle, backi
 	}
 	fresh := !q.durable // the queue has nothing on disk to continue from
 	rec := backingqueue.Recovery{
-		Found: !fresh, Damaged: q.damaged != "" || q.lost != nil, Detail: q.damaged, Lost: q.lostCount(), More: q.more,
+		Found: !fresh, Damaged: q.damaged != "" || q.lost != nil, Detail: q.damaged, Lost: q.lostCount(), MayHaveLostMore: q.more,
 	}
 	h, err := q.open(o, fresh)
 	if err != nil {

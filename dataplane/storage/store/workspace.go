@@ -63,7 +63,7 @@ func (s *Store) releaseWorkspace() (freed int64) {
 		return 0
 	}
 	empty(s.fs, s.dir(workspaceFile)) // truncated first, so that the file system frees the blocks at once
-	if vfs.Forget(s.fs, s.dir(workspaceFile)) == nil {
+	if vfs.RemoveIfExists(s.fs, s.dir(workspaceFile)) == nil {
 		freed, s.space.workspace = s.space.workspace, 0
 	}
 	return freed

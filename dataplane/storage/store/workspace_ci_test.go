@@ -20,7 +20,7 @@ func TestPurgeMakesRoomOnADiskThatOthersHaveFilled(t *testing.T) {
 			r, _ := smallDisk(t)
 			r.fs.Limit(5 << 30)
 			r.restart()
-			r.s.SetLow(50e6)
+			r.s.SetDiskFreeLimit(50e6)
 			old, _ := r.open(1)
 			backlog, _ := r.open(2)
 			r.fill(old, 1, c.old, size)
@@ -29,7 +29,7 @@ func TestPurgeMakesRoomOnADiskThatOthersHaveFilled(t *testing.T) {
 			r.leave(c.left)
 			if c.restart {
 				r.restart()
-				r.s.SetLow(50e6)
+				r.s.SetDiskFreeLimit(50e6)
 				old, _ = r.open(1)
 				backlog, _ = r.open(2)
 			}

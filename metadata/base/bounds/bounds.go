@@ -13,26 +13,26 @@ import (
 
 // Sizes in bytes, and counts.
 const (
-	// ShortName is the longest name of a queue or an exchange, and the longest routing key: an AMQP short string.
-	ShortName = 255
+	// MaxShortName is the longest name of a queue or an exchange, and the longest routing key: an AMQP short string.
+	MaxShortName = 255
 	// Name is the longest name of anything else: a virtual host, user, tag, policy or parameter.
 	Name = 1024
-	// Tags is the most tags of a user or a virtual host.
-	Tags = 256
-	// Text is the longest description, password hash or policy definition.
-	Text = 64 << 10
-	// Pattern is the longest regular expression.
-	Pattern = 32 << 10
-	// Arguments is the largest encoded argument table: what fits into a frame of the default size.
-	Arguments = 128 << 10
-	// ArgumentValues is the most values in an argument table or in a client's properties, nested ones included.
-	ArgumentValues = 1024
-	// Document is the largest JSON text of one object: a request, a parameter's value, an entry in a file of definitions.
-	Document = 1 << 20
-	// DocumentValues is the most values in such a text.
-	DocumentValues = 20_000
-	// Depth is how deep JSON may nest. AMQP tables nest 32 deep, and a file of definitions puts them 3 levels down.
-	Depth = 40
+	// MaxTags is the most tags of a user or a virtual host.
+	MaxTags = 256
+	// MaxText is the longest description, password hash or policy definition.
+	MaxText = 64 << 10
+	// MaxPattern is the longest regular expression.
+	MaxPattern = 32 << 10
+	// MaxArguments is the largest encoded argument table: what fits into a frame of the default size.
+	MaxArguments = 128 << 10
+	// MaxArgumentValues is the most values in an argument table or in a client's properties, nested ones included.
+	MaxArgumentValues = 1024
+	// MaxDocument is the largest JSON text of one object: a request, a parameter's value, an entry in a file of definitions.
+	MaxDocument = 1 << 20
+	// MaxDocumentValues is the most values in such a text.
+	MaxDocumentValues = 20_000
+	// MaxDepth is how deep JSON may nest. AMQP tables nest 32 deep, and a file of definitions puts them 3 levels down.
+	MaxDepth = 40
 )
 
 // Error reports input beyond a limit.
@@ -47,8 +47,8 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s has more than %d %s, which is the limit", e.What, e.Limit, e.Unit)
 }
 
-// Bytes returns an *Error if text is longer than most bytes.
-func Bytes[T ~string | ~[]byte](what string, text T, most int) error {
+// CheckLength returns an *Error if text is longer than most bytes.
+func CheckLength[T ~string | ~[]byte](what string, text T, most int) error {
 	if len(text) > most {
 		return &Error{What: what, Unit: "bytes", Limit: most}
 	}
@@ -84,5 +84,5 @@ func ClipForLog(text string, most int) string {
 	return text
 }
 
-// LoginName shortens the name that a client has given in a login, for logs and errors. Anybody can send one.
-func LoginName(name string) string { return ClipForLog(name, ShortName) }
+// ClipLoginName shortens the name that a client has given in a login, for logs and errors. Anybody can send one.
+func ClipLoginName(name string) string { return ClipForLog(name, MaxShortName) }

@@ -6,27 +6,27 @@ import (
 	"strconv"
 )
 
-// JSON checks the text of one object against Document, DocumentValues and Depth. Call it before decoding: a decoded value takes up to a
+// CheckJSON checks the text of one object against MaxDocument, MaxDocumentValues and MaxDepth. Call it before decoding: a decoded value takes up to a
 // hundred times the memory of its text.
-func JSON[T ~string | ~[]byte](what string, text T) error {
-	if err := Bytes(what, text, Document); err != nil {
+func CheckJSON[T ~string | ~[]byte](what string, text T) error {
+	if err := CheckLength(what, text, MaxDocument); err != nil {
 		return err
 	}
-	return Shape(what, text)
+	return CheckJSONShape(what, text)
 }
 
-// Shape is like the function JSON without the limit on bytes, for a text that may carry a large string.
-func Shape[T ~string | ~[]byte](what string, text T) error {
-	values, err := Values(what, text)
-	if err == nil && values > DocumentValues {
-		err = &Error{What: what, Unit: "values", Limit: DocumentValues}
+// CheckJSONShape is like the function CheckJSON without the limit on bytes, for a text that may carry a large string.
+func CheckJSONShape[T ~string | ~[]byte](what string, text T) error {
+	values, err := CountValues(what, text)
+	if err == nil && values > MaxDocumentValues {
+		err = &Error{What: what, Unit: "values", Limit: MaxDocumentValues}
 	}
 	return err
 }
 
-// Values counts the values in a JSON text without decoding it. It fails if the text nests deeper than Depth, or has a number beyond the
+// CountValues counts the values in a JSON text without decoding it. It fails if the text nests deeper than MaxDepth, or has a number beyond the
 // range of a double. It leaves the syntax to the decoder.
-func Values[T ~string | ~[]byte](what string, text T) (values int, err error) {
+func CountValues[T ~string | ~[]byte](what string, text T) (values int, err error) {
 	depth := 0
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; c {
@@ -36,8 +36,8 @@ func Values[T ~string | ~[]byte](what string, text T) (values int, err error) {
 		case '{', '[':
 			values++
 			depth++
-			if depth > Depth {
-				return values, &Error{What: what, Unit: "levels of nesting", Limit: Depth}
+			if depth > MaxDepth {
+				return values, &Error{What: what, Unit: "levels of nesting", Limit: MaxDepth}
 			}
 		case '}', ']':
 			depth--

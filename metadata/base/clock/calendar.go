@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// MostEras is the maximum number of eras in a Calendar. Beyond it, the era with the smallest change of offset is dropped.
-const MostEras = 128
+// MaxEras is the maximum number of eras in a Calendar. Beyond it, the era with the smallest change of offset is dropped.
+const MaxEras = 128
 
 // Era is a period of even time in which the wall clocks were not set, so that one offset converts it to real time. Even time is the
 // cluster's shared time, which never jumps; real time is Unix time.
@@ -80,7 +80,7 @@ func (c Calendar) With(next Era) Calendar {
 	}
 	next.From = max(next.From, c[len(c)-1].From)
 	c = append(slices.Clone(c.withoutRelapse(next)), next)
-	if len(c) <= MostEras {
+	if len(c) <= MaxEras {
 		return c
 	}
 	smallest := 1

@@ -57,11 +57,11 @@ type Source interface {
 // Read is the present moment of a source.
 func Read(s Source) Reading { return s.Calendar().Read(s.Time()) }
 
-// Lone adapts a clock function as the Source of a process that is in no cluster.
-type Lone func() time.Time
+// Standalone adapts a clock function as the Source of a process that is in no cluster.
+type Standalone func() time.Time
 
 // Time implements Source.
-func (l Lone) Time() Even { return Exact(l()).Even }
+func (l Standalone) Time() Even { return Exact(l()).Even }
 
 // Calendar implements Source.
-func (Lone) Calendar() Calendar { return nil }
+func (Standalone) Calendar() Calendar { return nil }

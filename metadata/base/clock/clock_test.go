@@ -58,7 +58,7 @@ func TestFullCalendarKeepsItsLargeSteps(t *testing.T) {
 	for i := range int64(1000) {
 		c = c.With(Era{From: Even(20 + i), Offset: 9001 + i})
 	}
-	if len(c) != MostEras || c.Real(9) != 9 || c.Real(10) != 9010 || c.Offset() != 10000 {
+	if len(c) != MaxEras || c.Real(9) != 9 || c.Real(10) != 9010 || c.Offset() != 10000 {
 		t.Errorf("%d eras: %v", len(c), c)
 	}
 }

@@ -46,8 +46,8 @@ func (t Translation) Frames(length int) int64 {
 	return p.lastFrames.on(length)
 }
 
-// Fits reports whether a number of Frames is within the bound on memory.
-func Fits(frames int64) bool { return frames <= maxFrames }
+// FitsMemoryLimit reports whether a number of Frames is within the bound on memory.
+func FitsMemoryLimit(frames int64) bool { return frames <= maxFrames }
 
 // followedBy returns the estimate for two parts in sequence. Each byte is read by only one of them.
 func (f frames) followedBy(next frames) frames {

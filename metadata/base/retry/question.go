@@ -5,16 +5,16 @@ import (
 	"sync"
 )
 
-// Question merges concurrent requests: one caller at a time asks on behalf of all. Unlike with singleflight, each caller decides for itself
+// Coalescer merges concurrent requests: one caller at a time asks on behalf of all. Unlike with singleflight, each caller decides for itself
 // whether an answer is recent enough, since a request that began before its call may not be. The zero value is ready for use.
-type Question struct {
+type Coalescer struct {
 	once   sync.Once
 	permit chan struct{}
 }
 
 // Ask returns nil at once if answered returns true. Otherwise it waits for the caller that is asking, checks answered again, and calls ask
 // if it is still false. The error is that of ask or of ctx.
-func (q *Question) Ask(ctx context.Context, answered func() bool, ask func() error) error {
+func (q *Coalescer) Ask(ctx context.Context, answered func() bool, ask func() error) error {
 	if answered() {
 		return nil
 	}

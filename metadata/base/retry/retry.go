@@ -68,9 +68,9 @@ func Until(ctx context.Context, holds func() bool) bool {
 	return true
 }
 
-// Watch returns a context that ends soon after wanted has become false. wanted is polled on other goroutines, first
+// ContextWhile returns a context that ends soon after wanted has become false. wanted is polled on other goroutines, first
 // after 10 ms, and never after stop has returned.
-func Watch(ctx context.Context, wanted func() bool) (_ context.Context, stop func()) {
+func ContextWhile(ctx context.Context, wanted func() bool) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	began := time.Now()
 	var mu sync.Mutex
@@ -94,14 +94,14 @@ func Watch(ctx context.Context, wanted func() bool) (_ context.Context, stop fun
 	}
 }
 
-// While repeats an attempt until it succeeds or is no longer wanted, and returns nil then. An attempt has no timeout,
+// WhileWanted repeats an attempt until it succeeds or is no longer wanted, and returns nil then. An attempt has no timeout,
 // so a late answer counts; its context ends when wanted has become false. If ctx ends first, the last attempt's error
-// is returned. wanted is called as by Watch.
-func While(ctx context.Context, wanted func() bool, attempt func(context.Context) error) error {
+// is returned. wanted is called as by ContextWhile.
+func WhileWanted(ctx context.Context, wanted func() bool, attempt func(context.Context) error) error {
 	if !wanted() {
 		return nil
 	}
-	watched, stop := Watch(ctx, wanted)
+	watched, stop := ContextWhile(ctx, wanted)
 	defer stop()
 	for backoff := (Backoff{First: 5 * time.Millisecond, Max: 250 * time.Millisecond}); ; {
 		err := attempt(watched)

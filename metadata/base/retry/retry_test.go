@@ -66,7 +66,7 @@ func TestWhile(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			began := time.Now()
-			err := While(ctx, func() bool { return time.Since(began) < c.wantedFor }, c.attempt)
+			err := WhileWanted(ctx, func() bool { return time.Since(began) < c.wantedFor }, c.attempt)
 			if took := time.Since(began); err != c.want || took < c.ends || took > c.ends*9/8 {
 				t.Errorf("%s: %v after %v", name, err, took)
 			}
@@ -91,7 +91,7 @@ func TestUntil(t *testing.T) {
 // Callers that come while a question is under way share the next one.
 func TestQuestion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var q Question
+		var q Coalescer
 		var begun, finished atomic.Int64
 		var callers sync.WaitGroup
 		for range 10 {

@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// Stalls accumulates the time in which no work could be done, as while all disks stall, so that timeouts can exclude it. WithTimeout
-// accepts a nil *Stalls, which has no stalls.
-type Stalls struct{ total atomic.Int64 }
+// StallTimer accumulates the time in which no work could be done, as while all disks stall, so that timeouts can exclude it. WithTimeout
+// accepts a nil *StallTimer, which has no stalls.
+type StallTimer struct{ total atomic.Int64 }
 
 // Add adds d to the stalled time.
-func (s *Stalls) Add(d time.Duration) { s.total.Add(int64(d)) }
+func (s *StallTimer) Add(d time.Duration) { s.total.Add(int64(d)) }
 
 // WithTimeout is like context.WithTimeout, but stalled time does not count towards the timeout. The context has no deadline of its own.
-func (s *Stalls) WithTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+func (s *StallTimer) WithTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	if s == nil {
 		return context.WithTimeout(ctx, timeout)
 	}

@@ -10,7 +10,7 @@ import (
 
 func TestTimeoutLeavesStallsOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var stalls Stalls
+		var stalls StallTimer
 		stalls.Add(time.Hour) // it is over before the wait begins
 		began := time.Now()
 		ctx, cancel := stalls.WithTimeout(t.Context(), 5*time.Second)

@@ -85,8 +85,8 @@ func ValueInFile(variable, file string) (string, error) {
 	return value, nil
 }
 
-// Honours reports whether a variable is among those that an Environment from Read translates.
-func (e Environment) Honours(variable string) bool {
+// Translates reports whether a variable is among those that an Environment from Read translates.
+func (e Environment) Translates(variable string) bool {
 	name := strings.TrimPrefix(variable, prefix)
 	return e.getenv != nil && slices.ContainsFunc(variables(), func(line string) bool { return slices.Contains(strings.Fields(line), name) })
 }

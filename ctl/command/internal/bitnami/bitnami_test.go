@@ -34,7 +34,7 @@ func configuration(t *testing.T, variables, file string) (*config.Config, []stri
 	if err != nil {
 		return nil, nil, err
 	}
-	sources.Variables = append(settings, e.Access(c)...)
+	sources.Variables = append(settings, e.LoopbackUsersSetting(c)...)
 	if c, _, err = config.Read(sources); err != nil {
 		return nil, nil, err
 	}
@@ -143,7 +143,7 @@ func TestFilesAndNamesStandInForThoseOfRabbitMQ(t *testing.T) {
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
-	if texts := e.Omissions(false); len(texts) != 1 || !strings.Contains(texts[0], "a.sh is not run") {
+	if texts := e.UnsupportedWarnings(false); len(texts) != 1 || !strings.Contains(texts[0], "a.sh is not run") {
 		t.Errorf("the omissions are %q", texts)
 	}
 }

@@ -76,8 +76,8 @@ func (e Environment) whyIgnored(name string) string {
 	return ""
 }
 
-// Omissions returns warnings, in whole sentences, about things that Bitnami's image would do for this container and Warren does not.
-func (e Environment) Omissions(internodeTLS bool) (texts []string) {
+// UnsupportedWarnings returns warnings, in whole sentences, about things that Bitnami's image would do for this container and Warren does not.
+func (e Environment) UnsupportedWarnings(internodeTLS bool) (texts []string) {
 	if e.getenv == nil {
 		return nil
 	}

@@ -91,7 +91,7 @@ func (t *translation) translateFirstUser() {
 	for i, name := range strings.Fields(t.values["VHOSTS"]) {
 		t.add("warren.default_vhosts."+strconv.Itoa(i+1), name, "VHOSTS")
 	}
-	t.boolValue("MANAGEMENT_ALLOW_WEB_ACCESS", false) // only validated here; Access applies it
+	t.boolValue("MANAGEMENT_ALLOW_WEB_ACCESS", false) // only validated here; LoopbackUsersSetting applies it
 	if t.boolValue("LOAD_DEFINITIONS", false) {
 		t.addFrom("load_definitions", "DEFINITIONS_FILE", filepath.Join(t.root, "app/load_definition.json"))
 		if t.values["PASSWORD"] != "" {
@@ -100,8 +100,8 @@ func (t *translation) translateFirstUser() {
 	}
 }
 
-// Access returns the loopback_users setting for the first user of c, if RABBITMQ_MANAGEMENT_ALLOW_WEB_ACCESS is set.
-func (e Environment) Access(c *config.Config) []config.Variable {
+// LoopbackUsersSetting returns the loopback_users setting for the first user of c, if RABBITMQ_MANAGEMENT_ALLOW_WEB_ACCESS is set.
+func (e Environment) LoopbackUsersSetting(c *config.Config) []config.Variable {
 	const variable = "MANAGEMENT_ALLOW_WEB_ACCESS"
 	t := &translation{Environment: e}
 	if e.values[variable] != "" {

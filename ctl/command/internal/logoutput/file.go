@@ -16,7 +16,7 @@ import (
 // File is a log file that is rotated by size, by date, on request, or by another program. It is safe for concurrent use. Every call has a
 // timeout, so a hung disk cannot block the caller for long.
 type File struct {
-	*Outlet
+	*NonBlockingWriter
 	rotated *rotated
 }
 
@@ -38,7 +38,7 @@ type rotated struct {
 	size int64
 }
 
-// OpenFile opens a log file, and fails at once if it cannot be written. notice makes the line that reports dropped lines, as for NewOutlet.
+// OpenFile opens a log file, and fails at once if it cannot be written. notice makes the line that reports dropped lines, as for NewNonBlockingWriter.
 func OpenFile(path string, settings config.Log, notice func(dropped int) []byte) (*File, error) {
 	r := &rotated{path: path, settings: settings}
 	if err := r.reopen(); err != nil {
@@ -49,7 +49,7 @@ func OpenFile(path string, settings config.Log, notice func(dropped int) []byte)
 		last = r.open.ModTime()
 	}
 	r.nextRotation = settings.Date.After(last)
-	return &File{Outlet: NewOutlet(r, notice), rotated: r}, nil
+	return &File{NonBlockingWriter: NewNonBlockingWriter(r, notice), rotated: r}, nil
 }
 
 // reopen switches to the file that is now at the configured path, and creates it if necessary.

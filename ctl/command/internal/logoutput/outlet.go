@@ -13,10 +13,10 @@ import (
 // lineTimeout is how long Write waits for the console's reader or the file's disk to accept a line.
 const lineTimeout = time.Second
 
-// Outlet writes log lines to the console or to a file, and drops them while the destination hangs. The system journal, a container's log
+// NonBlockingWriter writes log lines to the console or to a file, and drops them while the destination hangs. The system journal, a container's log
 // driver or a disk may hang or go away, and the node must keep serving. Otherwise a line is written before Write returns, so that a crash
 // loses none.
-type Outlet struct {
+type NonBlockingWriter struct {
 	out    io.Writer
 	notice func(dropped int) []byte
 	guard  watchdog.Guard
@@ -26,13 +26,13 @@ type Outlet struct {
 	dropped int
 }
 
-// NewOutlet returns an Outlet that writes to out. notice makes the line that reports how many lines were dropped.
-func NewOutlet(out io.Writer, notice func(dropped int) []byte) *Outlet {
-	return &Outlet{out: out, notice: notice}
+// NewNonBlockingWriter returns a NonBlockingWriter that writes to out. notice makes the line that reports how many lines were dropped.
+func NewNonBlockingWriter(out io.Writer, notice func(dropped int) []byte) *NonBlockingWriter {
+	return &NonBlockingWriter{out: out, notice: notice}
 }
 
 // Write implements io.Writer. It drops the line while an earlier one is stuck.
-func (o *Outlet) Write(line []byte) (int, error) {
+func (o *NonBlockingWriter) Write(line []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.guard.Stuck("") {
@@ -57,7 +57,7 @@ func (o *Outlet) Write(line []byte) (int, error) {
 }
 
 // Fault returns the reason why lines are being lost, or nil if the last line was written.
-func (o *Outlet) Fault() error {
+func (o *NonBlockingWriter) Fault() error {
 	if o.guard.Stuck("") {
 		return watchdog.ErrNoAnswer
 	}

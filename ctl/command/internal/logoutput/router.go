@@ -11,8 +11,8 @@ import (
 
 // Router is a slog.Handler that hands each line to the handler of its category.
 type Router struct {
-	// Usual gets the lines without a category, and those whose category has no handler.
-	Usual      slog.Handler
+	// Default gets the lines without a category, and those whose category has no handler.
+	Default    slog.Handler
 	Categories [logcategory.Count]slog.Handler
 
 	marked   bool // whether WithAttrs has set category
@@ -26,19 +26,19 @@ func (r *Router) Enabled(ctx context.Context, level slog.Level) bool {
 			return true
 		}
 	}
-	return r.Usual.Enabled(ctx, level)
+	return r.Default.Enabled(ctx, level)
 }
 
 // Handle implements slog.Handler.
 func (r *Router) Handle(ctx context.Context, line slog.Record) error {
 	category, marked := r.category, r.marked
 	line.Attrs(func(a slog.Attr) bool {
-		if c, ok := logcategory.Marked(a); ok {
+		if c, ok := logcategory.FromAttr(a); ok {
 			category, marked = c, true
 		}
 		return true
 	})
-	h := r.Usual
+	h := r.Default
 	if marked && r.Categories[category] != nil {
 		h = r.Categories[category]
 	}
@@ -52,7 +52,7 @@ func (r *Router) Handle(ctx context.Context, line slog.Record) error {
 func (r *Router) WithAttrs(attrs []slog.Attr) slog.Handler {
 	next := r.derive(func(h slog.Handler) slog.Handler { return h.WithAttrs(attrs) })
 	for _, a := range attrs {
-		if c, ok := logcategory.Marked(a); ok {
+		if c, ok := logcategory.FromAttr(a); ok {
 			next.category, next.marked = c, true
 		}
 	}
@@ -66,7 +66,7 @@ func (r *Router) WithGroup(name string) slog.Handler {
 
 func (r *Router) derive(change func(slog.Handler) slog.Handler) *Router {
 	next := *r
-	next.Usual = change(r.Usual)
+	next.Default = change(r.Default)
 	for c, h := range r.Categories {
 		if h != nil {
 			next.Categories[c] = change(h)

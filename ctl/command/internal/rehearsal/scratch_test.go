@@ -30,7 +30,7 @@ func TestRehearsalProvesABackupAndCleansUp(t *testing.T) {
 	must(t, err)
 	defer owner.Close()
 
-	rehearse := func() *backup.Restored {
+	rehearse := func() *backup.RestoreResult {
 		dir, err := archive.Open(backups)
 		must(t, err)
 		defer dir.Close()

@@ -15,15 +15,15 @@ import (
 // IgnoreVariable, if it is "true", lets a new node start beside RabbitMQ's data.
 const IgnoreVariable = "WARREN_IGNORE_RABBITMQ_DATA"
 
-// ClosedError reports a directory that the node's user has no permission to use.
-type ClosedError struct{ Dir string }
+// PermissionError reports a directory that the node's user has no permission to use.
+type PermissionError struct{ Dir string }
 
 // Error implements error.
-func (e *ClosedError) Error() string {
+func (e *PermissionError) Error() string {
 	return fmt.Sprintf("user %d may not use the directory %s", os.Getuid(), e.Dir)
 }
 
-// Check refuses a start if the node cannot access its directories (*ClosedError). Unless ignoreRabbitMQ is set, it also refuses a new node
+// Check refuses a start if the node cannot access its directories (*PermissionError). Unless ignoreRabbitMQ is set, it also refuses a new node
 // on a volume with RabbitMQ's data, because the empty node would be mistaken for that RabbitMQ.
 func (l Layout) Check(node string, ignoreRabbitMQ bool) error {
 	own := l.DataDir(node)
@@ -43,7 +43,7 @@ func (l Layout) Check(node string, ignoreRabbitMQ bool) error {
 		existing = filepath.Dir(existing)
 	}
 	if accessDenied(existing, unix.W_OK) {
-		return &ClosedError{existing}
+		return &PermissionError{existing}
 	}
 	if hasWarrenData(own) {
 		return nil
@@ -57,7 +57,7 @@ func (l Layout) Check(node string, ignoreRabbitMQ bool) error {
 	named := slices.DeleteFunc(children(places...), func(dir string) bool { return !strings.Contains(filepath.Base(dir), "@") })
 	for _, dir := range append(places, named...) {
 		if accessDenied(dir, unix.R_OK) {
-			return &ClosedError{dir}
+			return &PermissionError{dir}
 		}
 	}
 	return nil
@@ -79,20 +79,20 @@ func RabbitMQNote(dirs ...string) string {
 		"and Warren on another volume, and use 'warren adopt' (docs/migrating/adopt.md)."
 }
 
-// Misplaced returns a warning, in whole sentences, if the node's data are not on the volume, or else "".
-func (l Layout) Misplaced(node string) string {
+// MisplacedWarning returns a warning, in whole sentences, if the node's data are not on the volume, or else "".
+func (l Layout) MisplacedWarning(node string) string {
 	own, base := l.DataDir(node), l.baseForNewNode(node)
 	// The data are in an expected place if they lie below the directory that a new node would choose (without Warren's own subdirectory),
 	// or directly in SystemDir with a volume mounted there. Even an expected place may lie on no volume.
 	if strings.HasPrefix(own, strings.TrimSuffix(base, "/"+ownDir)+"/") || filepath.Dir(own) == l.System && l.mounted(l.System) {
-		return l.OffVolume(own)
+		return l.OffVolumeWarning(own)
 	}
 	return fmt.Sprintf("The node's data are in %s, and may be lost with the container. They belong below %s.", own, base)
 }
 
-// OffVolume returns a warning, in whole sentences, if a data directory lies on no volume although one is mounted where an image of RabbitMQ
+// OffVolumeWarning returns a warning, in whole sentences, if a data directory lies on no volume although one is mounted where an image of RabbitMQ
 // keeps its data. Otherwise it returns "".
-func (l Layout) OffVolume(dir string) string {
+func (l Layout) OffVolumeWarning(dir string) string {
 	volumes, resolved := l.volumes(), resolve(dir)
 	onVolume := slices.ContainsFunc(l.Mounts, func(point string) bool { return point != "/" && point != "" && within(resolved, resolve(point)) })
 	if onVolume || len(volumes) == 0 {

@@ -37,8 +37,8 @@ type Layout struct {
 	Root   string   // prefix of the paths of Bitnami's image; empty: "/"
 }
 
-// Of returns the layout of this container. ok is false outside the image.
-func Of(getenv func(string) string) (l Layout, ok bool) {
+// DetectLayout returns the layout of this container. ok is false outside the image.
+func DetectLayout(getenv func(string) string) (l Layout, ok bool) {
 	l = Layout{Home: getenv(HomeVariable), Base: getenv("RABBITMQ_MNESIA_BASE"), Dir: getenv("RABBITMQ_MNESIA_DIR"), System: SystemDir}
 	if l.Home == "" {
 		return l, false

@@ -56,7 +56,7 @@ func TestPlaces(t *testing.T) {
 			if got := l.DataDir(node); got != in(c.want) {
 				t.Errorf("the data are in %s, want %s", got, c.want)
 			}
-			if notes := l.Misplaced(node) + strings.Join(l.Notes(node), " "); !strings.Contains(notes, c.note) || c.note == "" && notes != "" {
+			if notes := l.MisplacedWarning(node) + strings.Join(l.Notes(node), " "); !strings.Contains(notes, c.note) || c.note == "" && notes != "" {
 				t.Errorf("the notes are %q, want %q", notes, c.note)
 			}
 			if err := l.Check(node, false); (err != nil) != c.refused {
@@ -104,7 +104,7 @@ func TestPlacesOfBitnami(t *testing.T) {
 			if got := l.DataDir("r@mq"); got != filepath.Join(root, c.want) {
 				t.Errorf("the data are in %s, want %s", got, c.want)
 			}
-			if notes := l.Misplaced("r@mq") + strings.Join(l.Notes("r@mq"), " "); !strings.Contains(notes, c.note) || (c.note == "" && notes != "") {
+			if notes := l.MisplacedWarning("r@mq") + strings.Join(l.Notes("r@mq"), " "); !strings.Contains(notes, c.note) || (c.note == "" && notes != "") {
 				t.Errorf("the notes are %q, want %q", notes, c.note)
 			}
 			if err := l.Check("r@mq", false); (err != nil) != c.refused {

@@ -26,8 +26,8 @@ const (
 // Inventory lists the certificates and revocation lists that a node is configured with.
 type Inventory struct {
 	Config *config.Config
-	// InUse returns the certificates that the listener of a protocol has loaded. It is nil while the application does not run.
-	InUse func(protocol string) clienttls.InUse
+	// LoadedCertificates returns the certificates that the listener of a protocol has loaded. It is nil while the application does not run.
+	InUse func(protocol string) clienttls.LoadedCertificates
 }
 
 // List answers admin.Certificates.

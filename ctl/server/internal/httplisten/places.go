@@ -32,12 +32,12 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 
 type limitedConn struct {
 	net.Conn
-	place *connlimit.Place
+	place *connlimit.Slot
 }
 
 // Close implements net.Conn.
 func (c *limitedConn) Close() error {
-	defer c.place.Leave()
+	defer c.place.Release()
 	return c.Conn.Close()
 }
 
@@ -46,16 +46,16 @@ func withPlace(ctx context.Context, c net.Conn) context.Context {
 	if secure, ok := c.(*tls.Conn); ok {
 		c = secure.NetConn()
 	}
-	return connlimit.WithPlace(ctx, c.(*limitedConn).place)
+	return connlimit.WithSlot(ctx, c.(*limitedConn).place)
 }
 
-// protectFromEviction protects a connection from eviction while h runs: Keep begins the protection, and Offer ends it. Using
+// protectFromEviction protects a connection from eviction while h runs: Keep begins the protection, and MarkIdle ends it. Using
 // http.StateActive instead would protect the connection for too long, namely also while the server waits for the body of a refused request.
 func protectFromEviction(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		place := connlimit.From(r.Context())
-		place.Keep()
-		defer place.Offer()
+		place := connlimit.SlotFrom(r.Context())
+		place.MarkBusy()
+		defer place.MarkIdle()
 		h.ServeHTTP(w, r)
 	})
 }

@@ -160,7 +160,7 @@ func (w *Server) keepServing(l config.Listener, secure *tls.Config, handler http
 }
 
 func (w *Server) serveOn(ln net.Listener, secure *tls.Config, handler http.Handler) error {
-	ln = &limitedListener{Listener: ln, ctx: w.ctx, places: connlimit.New(connlimit.Afford(webConnections))}
+	ln = &limitedListener{Listener: ln, ctx: w.ctx, places: connlimit.New(connlimit.CapToFileLimit(webConnections))}
 	if secure != nil {
 		ln = tls.NewListener(ln, secure)
 	}

@@ -16,13 +16,13 @@ const comparisonTimeout = 1500 * time.Millisecond
 
 // inService tells a load balancer whether to send clients to this node. A node that turns some clients away stays in service unless another
 // node does better, so a fault that all nodes share takes none of them out of service.
-func (p *Prober) inService(ctx context.Context, _ admin.None) (admin.Service, error) {
+func (p *Prober) inService(ctx context.Context, _ admin.None) (admin.ServiceStatus, error) {
 	own, err := p.refusals(ctx, admin.None{})
-	// Unfit refusals take the node out of service whatever the state of the other nodes, so no comparison is needed.
-	if err != nil || len(own) == 0 || health.Unfit(own) {
-		return admin.Service{Refusals: own, InService: len(own) == 0}, err
+	// IsOutOfService refusals take the node out of service whatever the state of the other nodes, so no comparison is needed.
+	if err != nil || len(own) == 0 || health.IsOutOfService(own) {
+		return admin.ServiceStatus{Refusals: own, InService: len(own) == 0}, err
 	}
-	return admin.Service{Refusals: own, InService: !p.peerServesBetter(ctx, own)}, nil
+	return admin.ServiceStatus{Refusals: own, InService: !p.peerServesBetter(ctx, own)}, nil
 }
 
 // peerServesBetter says whether another node is known to serve clients better than this one, whose reasons for turning clients away are own. A node
@@ -31,16 +31,16 @@ func (p *Prober) peerServesBetter(ctx context.Context, own []admin.Refusal) bool
 	ctx, cancel := context.WithTimeout(ctx, comparisonTimeout)
 	defer cancel()
 	// Another node may just have noticed first that a login service is back, so this node tests the services again, at most once.
-	recovered := sync.OnceValue(func() bool { return p.n.Accounts.Proven(ctx) })
+	recovered := sync.OnceValue(func() bool { return p.n.Accounts.ProbeBackends(ctx) })
 	var better atomic.Bool
 	var asking sync.WaitGroup
-	for _, n := range p.n.Masters.OutlookOf().Nodes {
-		if n.Name == p.cfg.Node || !p.n.Hears(n.Name) {
+	for _, n := range p.n.Masters.ForecastInputFor().Nodes {
+		if n.Name == p.cfg.Node || !p.n.IsResponsive(n.Name) {
 			continue
 		}
 		asking.Go(func() {
 			other := p.reportOf(ctx, n.Name, admin.ReportRefusals)
-			if !other.Fine(admin.ReportRefusals) || !health.ServesBetter(other.Refusals, own) {
+			if !other.HasResult(admin.ReportRefusals) || !health.ServesBetter(other.Refusals, own) {
 				return
 			}
 			// onlyByLogins is true if the peer's only advantage is that this node's login services fail.
@@ -60,7 +60,7 @@ func (p *Prober) onlyPeerCanLogIn(ctx context.Context, peer string, recovered fu
 	var here bool
 	var trying sync.WaitGroup
 	trying.Go(func() { here = recovered() })
-	there, _ := admin.LoginsProven.Ask(ctx, p.peer(peer), admin.None{}) // a peer that does not answer has proved nothing
+	there, _ := admin.ProbeLogins.Ask(ctx, p.peer(peer), admin.None{}) // a peer that does not answer has proved nothing
 	trying.Wait()
 	return !here && there
 }
@@ -68,5 +68,5 @@ func (p *Prober) onlyPeerCanLogIn(ctx context.Context, peer string, recovered fu
 func (p *Prober) loginsProven(ctx context.Context, _ admin.None) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, comparisonTimeout)
 	defer cancel()
-	return p.n.Accounts.Proven(ctx), nil
+	return p.n.Accounts.ProbeBackends(ctx), nil
 }

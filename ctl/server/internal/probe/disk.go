@@ -109,17 +109,17 @@ func diskUsage(ctx context.Context, paths []string) (size int64, _ error) {
 }
 
 // diskFilling predicts when the free space will fall to limit. It returns nil unless that is soon.
-func (p *Prober) diskFilling(limit uint64) *admin.DiskFilling {
+func (p *Prober) diskFilling(limit uint64) *admin.DiskForecast {
 	f, soon := p.trend.Forecast(int64(limit))
 	if !soon {
 		return nil
 	}
-	return &admin.DiskFilling{Left: f.Left, Period: f.Period, Rate: f.Rate, OwnRate: f.OwnRate, OwnKnown: f.OwnKnown}
+	return &admin.DiskForecast{Left: f.Left, Period: f.Period, Rate: f.Rate, OwnRate: f.OwnRate, OwnKnown: f.OwnKnown}
 }
 
 // diskFault makes a test write, and returns why it failed, or "" if it succeeded.
 func (p *Prober) diskFault(ctx context.Context, _ admin.None) (string, error) {
-	err := p.n.ProveDisk(ctx)
+	err := p.n.ProbeDisk(ctx)
 	if err == nil || ctx.Err() != nil {
 		return "", ctx.Err()
 	}
@@ -138,15 +138,15 @@ func withoutPaths(err error) string {
 }
 
 // quarantine lists the quarantined sets of messages that a queue has continued without, and those of deleted queues.
-func (p *Prober) quarantine(context.Context, admin.None) (all []admin.AsideSet, _ error) {
+func (p *Prober) quarantine(context.Context, admin.None) (all []admin.QuarantineSet, _ error) {
 	sets, err := p.n.Salvage.Sets()
 	for _, s := range sets {
-		// Owed marks messages that are to return to their queue automatically. WhyLate and WhyUnconfirmed mean that the queue has continued
+		// GiveBack marks messages that are to return to their queue automatically. WhyLate and WhyUnconfirmed mean that the queue has continued
 		// from a shorter copy.
-		if s.Owed != nil || s.Why == mirror.WhyLate || s.Why == mirror.WhyUnconfirmed || s.Why == mirror.WhyDeleted {
-			all = append(all, admin.AsideSet{
+		if s.GiveBack != nil || s.Why == mirror.WhyLate || s.Why == mirror.WhyUnconfirmed || s.Why == mirror.WhyDeleted {
+			all = append(all, admin.QuarantineSet{
 				Name: s.Name, VHost: s.VHost, Queue: s.Label.Name, ID: uint64(s.Queue), Messages: s.Messages, Bytes: s.Bytes, Reason: s.Why,
-				Owed: p.n.Salvage.GoesBack(&s),
+				Owed: p.n.Salvage.IsAutoGivenBack(&s),
 			})
 		}
 	}

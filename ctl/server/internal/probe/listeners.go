@@ -100,8 +100,8 @@ func RecordedListeners(n *state.Node) []info.Listener {
 
 // certificatesInUse returns the function for certificates.Inventory.InUse, which looks up the certificates that a running listener has
 // loaded.
-func certificatesInUse(n *broker.Node, w *httplisten.Server) func(protocol string) clienttls.InUse {
-	return func(protocol string) clienttls.InUse {
+func certificatesInUse(n *broker.Node, w *httplisten.Server) func(protocol string) clienttls.LoadedCertificates {
+	return func(protocol string) clienttls.LoadedCertificates {
 		switch protocol {
 		case certificates.OfLinks:
 			return n.LinkCertificates()
@@ -129,12 +129,12 @@ func (p *Prober) tlsFaults(ctx context.Context, _ admin.None) ([]admin.TLSFault,
 		p.n.ClientFiles(""), p.n.ClientFiles(info.PluginWebSTOMP), p.n.ClientFiles(info.PluginWebMQTT),
 		p.web.FilesOf(certificates.OfAPI), p.web.FilesOf(certificates.OfMetrics),
 	} {
-		names, none := files.Unlisted(time.Now()) // none: no authority has a revocation list
+		names, none := files.AuthoritiesWithoutCRL(time.Now()) // none: no authority has a revocation list
 		for _, name := range names {
-			add(admin.TLSFault{Kind: admin.TLSUnlisted, Text: name, All: none})
+			add(admin.TLSFault{Kind: admin.TLSMissingCRL, Text: name, All: none})
 		}
-		for _, file := range files.LeftOut() {
-			add(admin.TLSFault{Kind: admin.TLSLeftOut, Text: file})
+		for _, file := range files.UnusableTrustFiles() {
+			add(admin.TLSFault{Kind: admin.TLSUnusableTrustFile, Text: file})
 		}
 	}
 	return all, nil

@@ -36,7 +36,7 @@ type Prober struct {
 type Jobs struct {
 	Shovels   func(context.Context, admin.None) ([]info.Shovel, error)
 	Links     func(context.Context, admin.None) ([]info.FederationLink, error)
-	Adoptions func(context.Context, admin.None) ([]admin.SeenAdoption, error)
+	Adoptions func(context.Context, admin.None) ([]admin.LocalAdoptionStatus, error)
 }
 
 // New returns the Prober of a node, which reaches the other members through peer.
@@ -57,12 +57,12 @@ func (p *Prober) Handlers() []admin.Handler {
 			return p.reportOf(ctx, p.cfg.Node, q.Sections...), nil
 		}),
 		admin.HandleQuery(admin.Status, p.Status),
-		admin.HandleQuery(admin.Freshness, asQueryHandler(p.Knowledge)),
+		admin.HandleQuery(admin.GetClusterVisibility, asQueryHandler(p.Visibility)),
 		admin.HandleList(admin.Refusals, p.refusals),
-		admin.HandleList(admin.Prospects, p.portProspects),
+		admin.HandleList(admin.ListPortReadiness, p.portProspects),
 		admin.HandleList(admin.LoginFaults, p.loginFaults),
 		admin.HandleQuery(admin.InService, p.inService),
-		admin.HandleQuery(admin.LoginsProven, p.loginsProven),
+		admin.HandleQuery(admin.ProbeLogins, p.loginsProven),
 		admin.HandleList(admin.ShortOfDescriptors, p.shortOfDescriptors),
 		admin.HandleQuery(admin.TryCredentials, p.restart.TryCredentials),
 	}
@@ -75,25 +75,25 @@ func asQueryHandler[T any](get func() T) func(context.Context, admin.None) (T, e
 // ownProbes returns, for each section of a report, the check that fills that section of r for this node.
 func (p *Prober) ownProbes(r *admin.NodeReport) probes {
 	return probes{
-		admin.ReportStatus:       probeInto(&r.Status, p.Status),
-		admin.ReportKnowledge:    probeInto(&r.Knowledge, asQueryHandler(p.Knowledge)),
-		admin.ReportListeners:    probeInto(&r.Listeners, asQueryHandler(p.Listeners)),
-		admin.ReportRefusals:     probeInto(&r.Refusals, p.refusals),
-		admin.ReportProtocols:    probeInto(&r.Protocols, p.protocols),
-		admin.ReportPorts:        probeInto(&r.Prospects, p.portProspects),
-		admin.ReportLogins:       probeInto(&r.LoginFaults, p.loginFaults),
-		admin.ReportDisk:         probeInto(&r.DiskFault, p.diskFault),
-		admin.ReportNewLinks:     probeInto(&r.LinkFaults, p.tryLinks),
-		admin.ReportRestart:      probeInto(&r.RestartFaults, p.restartFaults),
-		admin.ReportTLS:          probeInto(&r.TLSFaults, p.tlsFaults),
-		admin.ReportCertificates: probeInto(&r.Certificates, p.Certificates.List),
-		admin.ReportRevocation:   probeInto(&r.Lists, p.Certificates.RevocationLists),
-		admin.ReportShovels:      probeInto(&r.Shovels, p.jobs.Shovels),
-		admin.ReportFederation:   probeInto(&r.Links, p.jobs.Links),
-		admin.ReportVitals:       probeInto(&r.Vitals, asQueryHandler(p.n.Readings)),
-		admin.ReportQuarantine:   probeInto(&r.Quarantine, p.quarantine),
-		admin.ReportRefused:      probeInto(&r.Refused, sessionListProbe(p.n, (*session.Service).RefusedDeclarations)),
-		admin.ReportFormer:       probeInto(&r.Former, sessionListProbe(p.n, (*session.Service).FormerDeclarers)),
+		admin.ReportStatus:              probeInto(&r.Status, p.Status),
+		admin.ReportVisibility:          probeInto(&r.Knowledge, asQueryHandler(p.Visibility)),
+		admin.ReportListeners:           probeInto(&r.Listeners, asQueryHandler(p.Listeners)),
+		admin.ReportRefusals:            probeInto(&r.Refusals, p.refusals),
+		admin.ReportProtocols:           probeInto(&r.Protocols, p.protocols),
+		admin.ReportPorts:               probeInto(&r.Prospects, p.portProspects),
+		admin.ReportLogins:              probeInto(&r.LoginFaults, p.loginFaults),
+		admin.ReportDisk:                probeInto(&r.DiskFault, p.diskFault),
+		admin.ReportNewLinks:            probeInto(&r.LinkFaults, p.tryLinks),
+		admin.ReportRestart:             probeInto(&r.RestartFaults, p.restartFaults),
+		admin.ReportTLS:                 probeInto(&r.TLSFaults, p.tlsFaults),
+		admin.ReportCertificates:        probeInto(&r.Certificates, p.Certificates.List),
+		admin.ReportRevocation:          probeInto(&r.Lists, p.Certificates.RevocationLists),
+		admin.ReportShovels:             probeInto(&r.Shovels, p.jobs.Shovels),
+		admin.ReportFederation:          probeInto(&r.Links, p.jobs.Links),
+		admin.ReportVitals:              probeInto(&r.Vitals, asQueryHandler(p.n.Readings)),
+		admin.ReportQuarantine:          probeInto(&r.Quarantine, p.quarantine),
+		admin.ReportRefusedDeclarations: probeInto(&r.Refused, sessionListProbe(p.n, (*session.Service).RefusedDeclarations)),
+		admin.ReportFormerDeclarers:     probeInto(&r.Former, sessionListProbe(p.n, (*session.Service).FormerDeclarers)),
 	}
 }
 

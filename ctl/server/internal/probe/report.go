@@ -59,7 +59,7 @@ func (all probes) run(
 		switch {
 		case err == nil:
 			store()
-			return admin.Outcome{State: admin.OutcomeFine}
+			return admin.Outcome{State: admin.OutcomeCompleted}
 		case ctx.Err() != nil, errors.Is(err, watchdog.ErrNoAnswer), admin.CodeOf(err) == admin.CodeUnreachable:
 			return admin.Outcome{Reason: admin.TextOf(err)}
 		}
@@ -88,8 +88,8 @@ func concurrently[K comparable, V any](keys []K, get func(K) V) map[K]V {
 func (p *Prober) timeouts(sections []admin.ReportSection) map[admin.ReportSection]time.Duration {
 	special := map[admin.ReportSection]time.Duration{
 		admin.ReportNewLinks: p.n.DialLimit(),
-		admin.ReportRestart:  startup.Longest(fullRestartCheckTimeout),
-		admin.ReportTLS:      startup.Longest(briefRestartCheckTimeout),
+		admin.ReportRestart:  startup.MaxCheckDuration(fullRestartCheckTimeout),
+		admin.ReportTLS:      startup.MaxCheckDuration(briefRestartCheckTimeout),
 	}
 	all := map[admin.ReportSection]time.Duration{}
 	for _, s := range sections {
@@ -113,7 +113,7 @@ func (p *Prober) reportOf(ctx context.Context, node string, sections ...admin.Re
 	defer cancel()
 	watching.Go(func() { // give up early on a dead node; the long timeout is for slow disks
 		for retry.Sleep(ctx, peerSilencePollInterval) {
-			if !p.n.Hears(node) {
+			if !p.n.IsResponsive(node) {
 				cancel()
 			}
 		}
@@ -131,7 +131,7 @@ func (p *Prober) reportOf(ctx context.Context, node string, sections ...admin.Re
 
 // withoutSilentPeers returns nodes without the peers that are known to be silent.
 func (p *Prober) withoutSilentPeers(nodes []string) []string {
-	silent := func(node string) bool { return node != p.cfg.Node && !p.n.Hears(node) }
+	silent := func(node string) bool { return node != p.cfg.Node && !p.n.IsResponsive(node) }
 	return slices.DeleteFunc(slices.Clone(nodes), silent)
 }
 
@@ -156,7 +156,7 @@ func (p *Prober) Gather(
 
 // Survey gathers the reports that a forecast of stops or failures needs. The nodes in restarting also check whether they would start again.
 func (p *Prober) Survey(ctx context.Context, restarting ...string) health.Survey {
-	s := health.Survey{Self: p.cfg.Node, Nodes: p.n.Masters.OutlookOf().Nodes}
+	s := health.Survey{Self: p.cfg.Node, Nodes: p.n.Masters.ForecastInputFor().Nodes}
 	sections := map[string][]admin.ReportSection{}
 	for _, n := range s.Nodes {
 		sections[n.Name] = s.Sections(n)
@@ -167,6 +167,6 @@ func (p *Prober) Survey(ctx context.Context, restarting ...string) health.Survey
 	s.Reports = concurrently(p.withoutSilentPeers(slices.Sorted(maps.Keys(sections))), func(node string) admin.NodeReport {
 		return p.reportOf(ctx, node, sections[node]...)
 	})
-	s.Missed = p.withoutBriefSilences(p.Knowledge()).UnreachableNodes()
+	s.SilentNodes = p.withoutBriefSilences(p.Visibility()).UnreachableNodes()
 	return s
 }

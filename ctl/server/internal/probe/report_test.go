@@ -34,7 +34,7 @@ func TestSectionThatHangsHidesNoOther(t *testing.T) {
 		synctest.Wait()
 		want := admin.NodeReport{Protocols: []string{"amqp"}, Sections: map[admin.ReportSection]admin.Outcome{
 			admin.ReportDisk:      {Reason: watchdog.ErrNoAnswer.Error()},
-			admin.ReportProtocols: {State: admin.OutcomeFine},
+			admin.ReportProtocols: {State: admin.OutcomeCompleted},
 			admin.ReportStatus:    {State: admin.OutcomeFailed, Reason: "broken"},
 			"new":                 {Unsupported: true},
 		}}

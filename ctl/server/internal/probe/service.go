@@ -37,14 +37,14 @@ func (p *Prober) refusals(ctx context.Context, _ admin.None) ([]admin.Refusal, e
 	if len(all) > 0 || server == nil {
 		return all, nil
 	}
-	ofPorts := health.RefusalsOfPorts(health.DescribePorts(server.Prospects(time.Now())), p.servesAMQP())
+	ofPorts := health.RefusalsOfPorts(health.DescribePorts(server.PortReadiness(time.Now())), p.servesAMQP())
 	if slices.Contains(ofPorts, health.NoListener) {
 		return ofPorts, nil
 	}
 	if refusal, short := shortages[server.Shortage()]; short {
 		all = append(all, refusal)
 	}
-	if err := p.n.Unwritable(); err != nil {
+	if err := p.n.WriteError(); err != nil {
 		all = append(all, admin.Refusal{
 			Kind: admin.RefusalDisk, Text: "its disk takes no writes (" + withoutPaths(err) + ")",
 		})
@@ -71,15 +71,15 @@ func (p *Prober) refusals(ctx context.Context, _ admin.None) ([]admin.Refusal, e
 }
 
 // portProspects says for each client port whether a new client would be served there, which is that port's prospect.
-func (p *Prober) portProspects(context.Context, admin.None) ([]admin.Prospect, error) {
+func (p *Prober) portProspects(context.Context, admin.None) ([]admin.PortReadiness, error) {
 	if s := p.n.Clients.Server(); s != nil && s.Serving() && !p.serviceState().Suspended {
-		return health.DescribePorts(s.Prospects(time.Now())), nil
+		return health.DescribePorts(s.PortReadiness(time.Now())), nil
 	}
 	return nil, nil
 }
 
 func (p *Prober) protocols(context.Context, admin.None) (all []string, _ error) {
-	for _, port := range p.n.ListenerProspects() {
+	for _, port := range p.n.PortReadiness() {
 		all = append(all, port.Protocol)
 	}
 	return all, nil
@@ -102,8 +102,8 @@ func (p *Prober) loginFaults(ctx context.Context, _ admin.None) (all []admin.Log
 	}
 	faults, _ := p.n.Accounts.Faults(ctx)
 	for _, f := range faults {
-		// Reach: whose logins the fault refuses.
-		all = append(all, admin.LoginFault{Service: f.Service, Text: f.Reason, Refuses: f.Reach != accounts.Nobody})
+		// Scope: whose logins the fault refuses.
+		all = append(all, admin.LoginFault{Service: f.Service, Text: f.Reason, Refuses: f.Scope != accounts.Nobody})
 	}
 	return all, nil
 }
@@ -126,16 +126,16 @@ func (p *Prober) suspended() bool {
 }
 
 // shortOfDescriptors lists the nodes that have run out of file descriptors or do not answer. It skips a node that is already known to be
-// silent, since the caller's admin.Knowledge shows that.
-func (p *Prober) shortOfDescriptors(ctx context.Context, of admin.Named) (short []admin.Shortage, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, p.n.HearingLimit())
+// silent, since the caller's admin.ClusterVisibility shows that.
+func (p *Prober) shortOfDescriptors(ctx context.Context, of admin.ObjectName) (short []admin.DescriptorShortage, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, p.n.SilenceLimit())
 	defer cancel()
 	nodes := slices.DeleteFunc(p.Members(), func(node string) bool { return of.Name != "" && of.Name != node })
 	reports := p.Gather(ctx, nodes, admin.ReportRefusals)
 	for _, node := range slices.Sorted(maps.Keys(reports)) {
 		silent := reports[node].Sections[admin.ReportRefusals].State == admin.OutcomeUnknown
 		if silent || slices.Contains(reports[node].Refusals, shortages[door.ShortOfDescriptors]) {
-			short = append(short, admin.Shortage{Name: node, Silent: silent})
+			short = append(short, admin.DescriptorShortage{Name: node, Silent: silent})
 		}
 	}
 	return short, nil

@@ -26,7 +26,7 @@ func (p *Prober) Status(context.Context, admin.None) (admin.NodeStatus, error) {
 		Name: p.cfg.Node, Version: p.cfg.Version, RabbitMQ: p.RabbitVersion(), GoVersion: runtime.Version(),
 		OS: runtime.GOOS + "/" + runtime.GOARCH, PID: used.PID, Uptime: p.n.Uptime(),
 		Running: now.Running, State: now.State, Waiting: now.Waiting, Maintenance: now.Maintenance,
-		Suspended: now.Suspended, Witness: now.Witness, Forming: now.State == "starting" && p.n.BeganEmpty(),
+		Suspended: now.Suspended, Witness: now.Witness, Forming: now.State == "starting" && p.n.StartedEmpty(),
 		Plugins: p.n.Plugins(), ClosedPorts: p.closedPorts(), ClosedHTTPPorts: p.web.ClosedPorts(),
 		QueueLimit: p.cfg.Config.Replication.MaxQueues(),
 		DataDir:    p.cfg.DataDir, RaftDir: filepath.Join(p.cfg.DataDir, "raft"),
@@ -38,7 +38,7 @@ func (p *Prober) Status(context.Context, admin.None) (admin.NodeStatus, error) {
 		AuthMechanisms: p.cfg.Config.AuthMechanisms,
 		Goroutines:     used.Goroutines, Connections: p.connections(), Listeners: p.Listeners(),
 	}
-	s.ConfigFiles, s.Knowledge = p.cfg.ConfigFiles, p.Knowledge()
+	s.ConfigFiles, s.Knowledge = p.cfg.ConfigFiles, p.Visibility()
 	s.LogFiles, s.MQTT = p.cfg.LogFiles, p.mqttStatus()
 	s.GuardsKeyFiles = p.cfg.Config.Auth.GuardKeyFiles
 	s.DataNotes, s.DataMisplaced = p.cfg.DataNotes, p.cfg.DataMisplaced
@@ -92,14 +92,14 @@ func memoryPlan(p alarms.Plan) *admin.MemoryPlan {
 // paused. A node that waits for a step of an upgrade is shown as starting, not as paused.
 func (p *Prober) serviceState() admin.NodeStatus {
 	s := admin.NodeStatus{
-		Running: p.n.Ready() || p.n.Maintenance.Active() && p.n.Paused() == "", State: "running",
+		Running: p.n.Ready() || p.n.Maintenance.Active() && p.n.PauseReason() == "", State: "running",
 		Maintenance: p.n.Maintenance.Active(), Suspended: p.suspended(), Witness: p.cfg.Config.Witness,
 	}
 	switch {
-	case p.n.Paused() != "" && p.n.UpgradeStep() == "":
+	case p.n.PauseReason() != "" && p.n.UpgradeStep() == "":
 		s.State = "paused"
 	case !s.Running:
-		s.State, s.Waiting = "starting", p.n.Waiting()
+		s.State, s.Waiting = "starting", p.n.WaitReason()
 	}
 	return s
 }
@@ -148,17 +148,17 @@ func (p *Prober) mqttStatus() admin.MQTTStatus {
 }
 
 // limitedUsers counts the connections and channels on this node of each user who has limits.
-func (p *Prober) limitedUsers() map[string]admin.Load {
+func (p *Prober) limitedUsers() map[string]admin.UserConnectionCounts {
 	var limits []*state.Limits
 	p.n.View(func(s *state.State) { limits = s.AllUserLimits() })
 	server := p.n.Clients.Server()
 	if len(limits) == 0 || server == nil {
 		return nil
 	}
-	all := map[string]admin.Load{}
+	all := map[string]admin.UserConnectionCounts{}
 	for _, l := range limits {
-		if connections, channels := server.Load(l.Owner); connections > 0 {
-			all[l.Owner] = admin.Load{Connections: connections, Channels: channels}
+		if connections, channels := server.UserCounts(l.Owner); connections > 0 {
+			all[l.Owner] = admin.UserConnectionCounts{Connections: connections, Channels: channels}
 		}
 	}
 	return all

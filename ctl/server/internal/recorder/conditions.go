@@ -40,16 +40,16 @@ func (r *Recorder) followConditions() {
 
 // notePause adds an event if the node has paused or resumed since the last check, and returns whether it is paused now.
 func (r *Recorder) notePause(was bool) (paused bool) {
-	why := r.n.Paused()
+	why := r.n.PauseReason()
 	paused = why != "" && r.n.CaughtUp()
 	if paused == was {
 		return paused
 	}
 	e := history.Event{Time: r.n.Now().UnixMilli(), Kind: history.Pause, Node: r.cfg.Node}
-	e.Reason, e.Text = history.Ends, r.cfg.Node+" is not paused any more"
+	e.Reason, e.Text = history.ConditionEnded, r.cfg.Node+" is not paused any more"
 	if paused {
-		e.Reason, e.Text = history.Begins, fmt.Sprintf("%s paused, and served no clients: %s", r.cfg.Node, why)
-		if silent := r.n.Silent(); len(silent) > 0 {
+		e.Reason, e.Text = history.ConditionBegan, fmt.Sprintf("%s paused, and served no clients: %s", r.cfg.Node, why)
+		if silent := r.n.SilentNodes(); len(silent) > 0 {
 			e.Text += "; it did not hear " + strings.Join(silent, ", ")
 		}
 	}
@@ -79,8 +79,8 @@ func (r *Recorder) noteBridges(before map[bridgeName]bridgeState) map[bridgeName
 		case failure == "" && status != bridge.Running: // neither failing nor running, so there is nothing to record
 			return
 		case failure == "":
-			if (!known || s.failing != 0) && r.past.Events.Lasts(e) {
-				e.Reason, e.Text = history.Ends, subject+" runs again"
+			if (!known || s.failing != 0) && r.past.Events.IsOngoing(e) {
+				e.Reason, e.Text = history.ConditionEnded, subject+" runs again"
 				r.past.Events.Add(e)
 			}
 			s = bridgeState{}
@@ -88,8 +88,8 @@ func (r *Recorder) noteBridges(before map[bridgeName]bridgeState) map[bridgeName
 			s.failing = now
 		case !s.noted && now-s.failing >= bridgeGrace.Milliseconds():
 			s.noted = true
-			if !r.past.Events.Lasts(e) {
-				e.Time, e.Reason, e.Text = s.failing, history.Begins, subject+" failed: "+failure
+			if !r.past.Events.IsOngoing(e) {
+				e.Time, e.Reason, e.Text = s.failing, history.ConditionBegan, subject+" failed: "+failure
 				r.past.Events.Add(e)
 			}
 		}
@@ -121,12 +121,12 @@ func (r *Recorder) noteBridges(before map[bridgeName]bridgeState) map[bridgeName
 func (r *Recorder) noteDeletion(name bridgeName, s bridgeState, states map[bridgeName]bridgeState) {
 	e := history.Event{
 		Time: r.n.Now().UnixMilli(), Kind: history.Bridge, Node: r.cfg.Node, VHost: name.vhost, Subject: name.subject,
-		Reason: history.Ends, Text: name.subject + " was deleted",
+		Reason: history.ConditionEnded, Text: name.subject + " was deleted",
 	}
 	defined := false
 	r.n.View(func(st *state.State) { defined = s.defined(st) })
 	switch {
-	case !r.past.Events.Lasts(e):
+	case !r.past.Events.IsOngoing(e):
 	case defined:
 		states[name] = s
 	default:

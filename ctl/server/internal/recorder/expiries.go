@@ -52,15 +52,15 @@ func (r *Recorder) followExpiries() {
 func noteExpiries(events *history.Log, node string, expired map[string]bool, now time.Time) {
 	e := history.Event{Time: now.UnixMilli(), Kind: history.Certificate, Node: node}
 	for e.Subject = range expired {
-		if !events.Lasts(e) {
-			e.Reason, e.Text = history.Begins, e.Subject+" has expired"
+		if !events.IsOngoing(e) {
+			e.Reason, e.Text = history.ConditionBegan, e.Subject+" has expired"
 			events.Add(e)
 		}
 	}
-	for _, old := range events.Read(history.Query{Kinds: []history.Kind{history.Certificate}, Limit: historystore.MostEvents}) {
+	for _, old := range events.Read(history.Query{Kinds: []history.Kind{history.Certificate}, Limit: historystore.MaxEvents}) {
 		e.Subject = old.Subject
-		if old.Node == node && !expired[e.Subject] && events.Lasts(e) {
-			e.Reason, e.Text = history.Ends, e.Subject+" was replaced"
+		if old.Node == node && !expired[e.Subject] && events.IsOngoing(e) {
+			e.Reason, e.Text = history.ConditionEnded, e.Subject+" was replaced"
 			events.Add(e)
 		}
 	}

@@ -19,7 +19,7 @@ func (r *Recorder) Observe(index uint64, at time.Time, changes []state.Change) {
 	if at.IsZero() { // a Reset
 		return
 	}
-	r.past.Events.Add(history.Of(index, at.UnixMilli(), changes)...)
+	r.past.Events.Add(history.EventsFromChanges(index, at.UnixMilli(), changes)...)
 	if r.isAfterStart(at) {
 		r.tally.Apply(r.cfg.Node, changes)
 	}
@@ -64,15 +64,15 @@ func (r *Recorder) followEvents() {
 		case "alarm.set":
 			e.Kind, e.Text = history.Alarm, fmt.Sprintf("%s is short of %v: publishers are blocked", r.cfg.Node,
 				resourceOf(about))
-			e.Reason, e.Subject = history.Begins, resourceOf(about)
+			e.Reason, e.Subject = history.ConditionBegan, resourceOf(about)
 		case "alarm.cleared":
 			e.Kind, e.Text = history.Alarm, fmt.Sprintf("%s has enough %v again", r.cfg.Node, resourceOf(about))
-			e.Reason, e.Subject = history.Ends, resourceOf(about)
+			e.Reason, e.Subject = history.ConditionEnded, resourceOf(about)
 		case "node.link.rerouted":
 			e.Kind, e.Subject = history.Detour, about["peer"].(string)
-			e.Reason, e.Text = history.Ends, fmt.Sprintf("the link between %s and %s is direct again", e.Node, e.Subject)
+			e.Reason, e.Text = history.ConditionEnded, fmt.Sprintf("the link between %s and %s is direct again", e.Node, e.Subject)
 			if about["via"] != "" {
-				e.Reason = history.Begins
+				e.Reason = history.ConditionBegan
 				e.Text = fmt.Sprintf("the link between %s and %s is broken, and takes a detour through %s", e.Node, e.Subject, about["via"])
 			}
 		case "connection.heartbeats.missed":
@@ -84,9 +84,9 @@ func (r *Recorder) followEvents() {
 			}
 			silentClientNoted[e.VHost] = now
 			e.Text = fmt.Sprintf("client '%s' missed its heartbeats for %s, and %s closed its connection; %s",
-				about["client"], about["silence"], e.Node, door.SilenceRemedy)
+				about["client"], about["silence"], e.Node, door.MissedHeartbeatsRemedy)
 		case "queue.messages.doubted":
-			e.Kind, e.VHost, e.Queue = history.Doubt, about["vhost"].(string), about["name"].(string)
+			e.Kind, e.VHost, e.Queue = history.MessagesInDoubt, about["vhost"].(string), about["name"].(string)
 			e.Text = fmt.Sprintf("queue '%s' lacks messages that were possibly confirmed (%d); %s has quarantined them", e.Queue, about["messages"], e.Node)
 		case "queue.messages.lost":
 			e.Kind, e.VHost, e.Queue = history.Loss, about["vhost"].(string), about["name"].(string)

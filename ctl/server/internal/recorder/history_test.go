@@ -17,7 +17,7 @@ import (
 func TestLostMessagesAreCountedOnTheirNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := New(launch.Config{Node: "here"})
-		r.Attach(&broker.Node{Events: events.New("here", traffic.NewRegister())}, Sources{})
+		r.Attach(&broker.Node{Events: events.New("here", traffic.NewRegistry())}, Sources{})
 		defer r.Close()
 		r.wg.Go(r.followEvents)
 		synctest.Wait()
@@ -47,7 +47,7 @@ func TestHistoryNamesTheResourceOfAnAlarm(t *testing.T) {
 func TestHistoryNamesOneSilentClientAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := New(launch.Config{Node: "here"})
-		r.Attach(&broker.Node{Events: events.New("here", traffic.NewRegister())}, Sources{})
+		r.Attach(&broker.Node{Events: events.New("here", traffic.NewRegistry())}, Sources{})
 		defer r.Close()
 		r.wg.Go(r.followEvents)
 		synctest.Wait()

@@ -48,7 +48,7 @@ func (r *Recorder) fetchPeerHistory() {
 			r.n.View(func(s *state.State) { nodes = s.Nodes() })
 		}
 		for _, n := range nodes {
-			if n.Name == r.cfg.Node || !r.n.Hears(n.Name) {
+			if n.Name == r.cfg.Node || !r.n.IsResponsive(n.Name) {
 				continue
 			}
 			if err := r.past.Fetch(r.ctx, n.Name, r.from.Peer(n.Name)); err != nil {
@@ -88,11 +88,11 @@ func (r *Recorder) saveAtIntervals() {
 	var saved activityMark
 	for failed := false; r.ctx.Err() == nil; {
 		retry.Sleep(r.ctx, saveInterval+time.Duration(r.past.Series.Bytes()/saveRate)*time.Second)
-		if r.n.Alarms.Own()&alarms.Disk != 0 && r.past.Series.Bytes() > saveRate { // messages need the remaining space
+		if r.n.Alarms.Local()&alarms.Disk != 0 && r.past.Series.Bytes() > saveRate { // messages need the remaining space
 			continue
 		}
 		now := activityMark{
-			time.Now(), r.past.Events.News(saved.events, math.MaxInt).Next,
+			time.Now(), r.past.Events.EventsAfter(saved.events, math.MaxInt).Next,
 			r.n.Traffic.Messages(r.n.Traffic.Node).Counts,
 		}
 		if r.ctx.Err() == nil && !failed && now.idleSince(saved, r.past.Series.Bytes()) {

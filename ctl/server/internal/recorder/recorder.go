@@ -28,9 +28,9 @@ type Recorder struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	past         *historystore.Past
+	past         *historystore.Store
 	clientSeries *series.Store
-	tally        *history.Tally // counts of events since began
+	tally        *history.Counters // counts of events since began
 	began        time.Time
 }
 
@@ -45,7 +45,7 @@ type Sources struct {
 
 // New returns a Recorder on which Observe can be called while the node is still being opened. All other methods need Attach first.
 func New(cfg launch.Config) *Recorder {
-	r := &Recorder{cfg: cfg, tally: history.NewTally(), began: time.Now()}
+	r := &Recorder{cfg: cfg, tally: history.NewCounters(), began: time.Now()}
 	r.past = historystore.New(cfg.Node, r.began, seriesKinds())
 	r.clientSeries = series.New(series.PartID{Node: cfg.Node, Began: r.began.UnixMilli()}, nil, clientSeriesBytes)
 	r.ctx, r.cancel = context.WithCancel(context.Background())

@@ -20,7 +20,7 @@ const (
 )
 
 // gaugeColumns names the gauges of each kind of object. A sample for the console's charts is a row of numbers: first these gauges
-// ("levels"), then one counter for each message operation (info.Deed, such as a publish or an acknowledgement), and then extraColumns.
+// ("levels"), then one counter for each message operation (info.Operation, such as a publish or an acknowledgement), and then extraColumns.
 var gaugeColumns = map[string][]string{
 	admin.SeriesNode:  {"mem_used", "fd_used", "sockets_used", "proc_used", "disk_free"},
 	admin.SeriesQueue: {"messages_ready", "messages_unacknowledged"},
@@ -34,13 +34,13 @@ var extraColumns = map[string][]string{
 	admin.SeriesVHost: {admin.Delayed},
 }
 
-func extraStart(kind string) int { return len(gaugeColumns[kind]) + int(info.Deeds) }
+func extraStart(kind string) int { return len(gaugeColumns[kind]) + int(info.NumOperations) }
 
 // sampleOf puts an object's figures in the order of seriesColumns. levels are the values of its gaugeColumns, and late those of its
 // extraColumns.
 func sampleOf(levels []int64, m info.Messages, late ...int64) []int64 {
-	figures := append(make([]int64, 0, len(levels)+int(info.Deeds)+len(late)), levels...)
-	for d := range info.Deeds {
+	figures := append(make([]int64, 0, len(levels)+int(info.NumOperations)+len(late)), levels...)
+	for d := range info.NumOperations {
 		figures = append(figures, int64(m.Count(d)))
 	}
 	figures = append(figures, late...)
@@ -62,13 +62,13 @@ func vitalFigures(t vitals.Totals) (figures []int64) {
 	return figures
 }
 
-// seriesKinds tells the store, for each kind of object, which nodes sample it (Home) and which columns are gauges rather than counters: the
-// first Levels, and those from LateLevel on. Vital objects are the last to be dropped for want of room.
+// seriesKinds tells the store, for each kind of object, which nodes sample it (Scope) and which columns are gauges rather than counters: the
+// first Gauges, and those from LateGaugeIndex on. Vital objects are the last to be dropped for want of room.
 func seriesKinds() map[string]series.Kind {
 	return map[string]series.Kind{
-		admin.SeriesNode:  {Home: series.Fixed, Levels: len(gaugeColumns[admin.SeriesNode]), Vital: true, LateLevel: extraStart(admin.SeriesNode) + len(admin.VitalCounters)},
-		admin.SeriesQueue: {Home: series.Moving, Levels: len(gaugeColumns[admin.SeriesQueue]), LateLevel: arrivalColumn},
-		admin.SeriesVHost: {Home: series.Everywhere, Levels: len(gaugeColumns[admin.SeriesVHost]), Vital: true, LateLevel: extraStart(admin.SeriesVHost)},
+		admin.SeriesNode:  {Scope: series.ScopeFixedNode, Gauges: len(gaugeColumns[admin.SeriesNode]), EvictLast: true, LateGaugeIndex: extraStart(admin.SeriesNode) + len(admin.VitalCounters)},
+		admin.SeriesQueue: {Scope: series.ScopeMovingNode, Gauges: len(gaugeColumns[admin.SeriesQueue]), LateGaugeIndex: arrivalColumn},
+		admin.SeriesVHost: {Scope: series.ScopeAllNodes, Gauges: len(gaugeColumns[admin.SeriesVHost]), EvictLast: true, LateGaugeIndex: extraStart(admin.SeriesVHost)},
 	}
 }
 
@@ -78,7 +78,7 @@ func seriesColumns(kind string) []string {
 		return []string{"recv_oct", "send_oct"}
 	}
 	columns := slices.Clone(gaugeColumns[kind])
-	for d := range info.Deeds {
+	for d := range info.NumOperations {
 		columns = append(columns, d.String())
 	}
 	return append(columns, extraColumns[kind]...)
@@ -197,7 +197,7 @@ func (r *Recorder) exists(k series.Key) (found bool) {
 // serving returns the sorted names of the nodes that host queues and clients (series.Span.Serving). It returns nil if this node is not one
 // of them.
 func (r *Recorder) serving() (names []string) {
-	if !r.n.Up() || r.n.Paused() != "" || r.cfg.Config.Witness {
+	if !r.n.Up() || r.n.PauseReason() != "" || r.cfg.Config.Witness {
 		return nil
 	}
 	r.n.View(func(s *state.State) {
@@ -231,7 +231,7 @@ func (r *Recorder) sampleAll(now int64, sampler *queueSampler) {
 		add(admin.SeriesVHost, "", vhost, l.sample(info.Messages{}))
 	}
 	if s := r.n.Clients.Server(); s != nil {
-		s.Briefs(func(c clients.Client) {
+		s.Summaries(func(c clients.Client) {
 			add(admin.SeriesConnection, "", c.Connection.Name(), []int64{int64(c.Connection.Received), int64(c.Connection.Sent)})
 			for _, ch := range c.Channels {
 				ch.Connection = c.Connection

@@ -95,7 +95,7 @@ func (r *Recorder) recordQueues(
 
 // arrivalColumn is the column of a queue's sample that holds the arrival time of its oldest message, in seconds. It follows the two lengths
 // and the message counters. Unlike the age, the arrival time does not change while the queue is idle.
-const arrivalColumn = 2 + int(info.Deeds)
+const arrivalColumn = 2 + int(info.NumOperations)
 
 func queueSample(f *info.Figures) []int64 {
 	levels := []int64{int64(f.MessagesReady), int64(f.MessagesUnacknowledged)}
@@ -122,7 +122,7 @@ func keyOf(q *state.Queue) series.Key {
 
 // recordUnmeasured records that a queue could not be measured in this round.
 func (r *Recorder) recordUnmeasured(now int64, q *state.Queue, in backlogs) {
-	r.past.Series.Miss(now, keyOf(q))
+	r.past.Series.MarkUnmeasured(now, keyOf(q))
 	in.add(q.Vhost, backlog{unknown: 1})
 }
 

@@ -93,7 +93,7 @@ func changesOfUsers(s *state.State) (all []accessChange) {
 func mayHavePolicymaker(cfg *config.Config, s *state.State, vhost string) bool {
 	return !OnlyOwnUsers(cfg) || slices.ContainsFunc(s.Permissions(vhost), func(p *state.Permission) bool {
 		user, exists := s.User(p.User)
-		return exists && rights.Policymaker.In(user.Tags) && !rights.Administrator.In(user.Tags)
+		return exists && rights.Policymaker.GrantedBy(user.Tags) && !rights.Administrator.GrantedBy(user.Tags)
 	})
 }
 
@@ -122,8 +122,8 @@ func changesOfParameters(cfg *config.Config, s *state.State) (all []accessChange
 			}
 			addresses, _ := parameter.Addresses(p.Component, p.Value) // an unreadable parameter reports its error when it runs
 			for _, u := range addresses {
-				// CheckBorrowed refuses an address that would log in with the node's key files or its access to the loopback interface.
-				if err := accounts.CheckBorrowed(cfg, u); err != nil {
+				// CheckURICredentials refuses an address that would log in with the node's key files or its access to the loopback interface.
+				if err := accounts.CheckURICredentials(cfg, u); err != nil {
 					effect := fmt.Sprintf("%s '%s' in vhost '%s' goes on, but only an administrator can change it", p.Component, p.Name, v.Name)
 					all = append(all, accessChange{effect, fmt.Sprintf("see its address %s: %v", u.Redacted(), err)})
 				}

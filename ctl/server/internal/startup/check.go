@@ -64,8 +64,8 @@ func Check(ctx context.Context, settings broker.Config, cookieFile string) error
 	case err == nil:
 		faults = append(faults, id.BelongsTo(settings.Node, settings.DataDir))
 		// The store is older than the node's last start.
-		if messages := filepath.Join(settings.DataDir, "queues"); id.StoreSetBack(store.LastBegun(vfs.OS{}, messages)) {
-			settings.Log.Warn(datadir.StoreSetBackText, "path", messages)
+		if messages := filepath.Join(settings.DataDir, "queues"); id.IsStoreRolledBack(store.LastRecordedIncarnation(vfs.OS{}, messages)) {
+			settings.Log.Warn(datadir.StoreRolledBackText, "path", messages)
 		}
 	case !errors.Is(err, fs.ErrNotExist):
 		faults = append(faults, err)
@@ -104,12 +104,12 @@ func checkCookieNotLost(known bool, cookieFile string, members int) error {
 // checkHandshakes returns an error if the node would start but turn all clients away, for example because no TLS handshake can succeed. If
 // only some ports are affected, it logs warnings.
 func checkHandshakes(settings broker.Config) error {
-	listeners, unread := clients.NewListeners(settings.Config, machine.Or(settings.Machine),
+	listeners, unread := clients.NewListeners(settings.Config, machine.OrReal(settings.Machine),
 		slog.New(slog.DiscardHandler))
 	if unread != nil {
 		return nil // broker.Check reports it
 	}
-	ports := health.DescribePorts(listeners.Prospects(time.Now()))
+	ports := health.DescribePorts(listeners.PortReadiness(time.Now()))
 	if all := health.RefusalsOfPorts(ports, false); len(all) > 0 && all[0] != health.NoListener {
 		return errors.New("the node would turn all clients away: " + all[0].Text)
 	}

@@ -75,7 +75,7 @@ func checkMetadata(settings broker.Config, cfg offline.Config, stored *state.Sta
 	var damage *raftstore.DamageError
 	damaged := errors.As(unread, &damage)
 	switch {
-	case damaged && id.Unused(): // the node was never in a cluster, so its metadata hold nothing
+	case damaged && id.IsUnused(): // the node was never in a cluster, so its metadata hold nothing
 	case damaged && others && id.Cluster != "":
 		return fmt.Errorf("%w. So nothing could be checked against them. Start the node while the other members run: "+
 			"it quarantines the metadata and gets them from those", unread)

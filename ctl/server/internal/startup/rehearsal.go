@@ -162,8 +162,8 @@ func rehearseImport(
 	var image *state.Image
 	view(func(s *state.State) { image = s.Image() })
 	r := check.File(all, image, check.Options{
-		Node: settings.DeclareNode(), MapNodes: nodes, Skip: settings.DefinitionsSkip,
-		Hash: configured.Hasher(settings.Config), Tolerated: tolerated,
+		Node: settings.DeclareNode(), MapNodes: nodes, SkipRefused: settings.DefinitionsSkip,
+		Hash: configured.Hasher(settings.Config), IgnoredCodes: tolerated,
 		Defaults: configured.Defaults(settings.Config),
 	})
 	if r.Report.Refused > 0 && !settings.DefinitionsSkip {

@@ -43,13 +43,13 @@ func NewRestartCheck(cfg launch.Config, n *broker.Node, peer func(name string) a
 // Close waits for a dry run of the definitions that may still be running.
 func (r *RestartCheck) Close() { r.definitions.close() }
 
-// Longest returns the longest time that Faults can take with a timeout. It allows 3 s for reading the files, whose file system may hang.
-func Longest(timeout time.Duration) time.Duration { return 2*timeout + 3*time.Second }
+// MaxCheckDuration returns the longest time that Faults can take with a timeout. It allows 3 s for reading the files, whose file system may hang.
+func MaxCheckDuration(timeout time.Duration) time.Duration { return 2*timeout + 3*time.Second }
 
 // Faults lists what would go wrong at the node's next start. It reads the files as check-config does, and asks the running nodes whether
 // they would admit this one. timeout applies to each of these two steps.
 func (r *RestartCheck) Faults(ctx context.Context, timeout time.Duration) []admin.TLSFault {
-	all, err := watchdog.Get(&r.files, "", Longest(timeout), func() ([]admin.TLSFault, error) {
+	all, err := watchdog.Get(&r.files, "", MaxCheckDuration(timeout), func() ([]admin.TLSFault, error) {
 		return r.try(ctx, timeout), nil
 	})
 	if err != nil {
@@ -70,7 +70,7 @@ func (r *RestartCheck) try(ctx context.Context, timeout time.Duration) (all []ad
 	quiet := slog.New(slog.DiscardHandler)
 	if r.cfg.NextStart == nil { // the configuration cannot be read again, so only the TLS files are checked
 		add(admin.TLSStopsStart, errors.Join(r.n.CheckFiles(), httplisten.CheckFiles(r.cfg.Config, quiet)))
-		add(admin.TLSDistrusted, checkInternodeTrust(r.cfg.Config, r.n.InternodeAddress()))
+		add(admin.TLSRejectedByPeers, checkInternodeTrust(r.cfg.Config, r.n.InternodeAddress()))
 		return all
 	}
 	next, err := r.cfg.NextStart()
@@ -82,11 +82,11 @@ func (r *RestartCheck) try(ctx context.Context, timeout time.Duration) (all []ad
 	settings := Settings(next)
 	known, ofDefinitions := r.checkNextDefinitions(ctx, settings, next.ConfigFiles, timeout)
 	if !known {
-		all = append(all, admin.TLSFault{Kind: admin.TLSUntried, Text: "whether " + r.cfg.Node +
+		all = append(all, admin.TLSFault{Kind: admin.TLSCheckPending, Text: "whether " + r.cfg.Node +
 			" could load its definitions at its next start, which it has not finished trying"})
 	}
 	add(admin.TLSStopsStart, errors.Join(checkSettings(settings, next.CookieFile), ofDefinitions))
-	members := r.n.Masters.OutlookOf().Nodes
+	members := r.n.Masters.ForecastInputFor().Nodes
 	err = errors.Join(checkInternodeTrust(next.Config, settings.InternodeAddress()),
 		checkCookieNotLost(next.CookieKnown, next.CookieFile, len(members)))
 	if err == nil {
@@ -99,16 +99,16 @@ func (r *RestartCheck) try(ctx context.Context, timeout time.Duration) (all []ad
 				" would let " + r.cfg.Node + " in again, which a node that is slow does not say"})
 		}
 	}
-	add(admin.TLSDistrusted, err)
+	add(admin.TLSRejectedByPeers, err)
 	if !r.failsHandshakes() { // if handshakes already fail, a restart makes nothing worse
-		add(admin.TLSUnserving, checkHandshakes(settings))
+		add(admin.TLSRejectsClients, checkHandshakes(settings))
 	}
 	return all
 }
 
 // failsHandshakes reports whether the running node already turns all clients away because of a certificate.
 func (r *RestartCheck) failsHandshakes() bool {
-	all := health.RefusalsOfPorts(health.DescribePorts(r.n.ListenerProspects()), false)
+	all := health.RefusalsOfPorts(health.DescribePorts(r.n.PortReadiness()), false)
 	return slices.ContainsFunc(all, func(one admin.Refusal) bool { return one.Kind == admin.RefusalCertificate })
 }
 
@@ -185,7 +185,7 @@ func (r *RestartCheck) checkAdmission(
 	faults, silent := make([]error, len(members)), make([]bool, len(members))
 	var asking sync.WaitGroup
 	for i, n := range members {
-		if n.Name == r.cfg.Node || !r.n.Hears(n.Name) {
+		if n.Name == r.cfg.Node || !r.n.IsResponsive(n.Name) {
 			continue
 		}
 		asking.Go(func() {
@@ -206,7 +206,7 @@ func (r *RestartCheck) checkAdmission(
 }
 
 // admissionFault returns an error if the peer would refuse this node, or if the given authorities would refuse the peer's certificate.
-func admissionFault(peer string, answer admin.Admission, authorities *x509.CertPool) error {
+func admissionFault(peer string, answer admin.CredentialsVerdict, authorities *x509.CertPool) error {
 	if answer.Refusal != "" {
 		return errors.New(peer + " " + answer.Refusal)
 	}
@@ -220,8 +220,8 @@ func admissionFault(peer string, answer admin.Admission, authorities *x509.CertP
 }
 
 // TryCredentials answers another member's RestartCheck: it says whether this node would accept the cookie and the certificate shown.
-func (r *RestartCheck) TryCredentials(_ context.Context, shown admin.NodeCredentials) (admin.Admission, error) {
-	answer := admin.Admission{Chain: r.n.LinkCertificates().Chain}
+func (r *RestartCheck) TryCredentials(_ context.Context, shown admin.NodeCredentials) (admin.CredentialsVerdict, error) {
+	answer := admin.CredentialsVerdict{Chain: r.n.LinkCertificates().Chain}
 	cookies := [][]byte{r.cfg.Cookie}
 	if r.cfg.Cookies != nil {
 		cookies = r.cfg.Cookies()

@@ -33,8 +33,8 @@ type DisplacedError struct {
 	Missing bool // false if another entry has taken the name
 }
 
-// DisplacedCure is the advice to the operator that ends the text of every DisplacedError.
-const DisplacedCure = "mount or move the original back, or stop the node if that is lost for good"
+// DisplacedRemedy is the advice to the operator that ends the text of every DisplacedError.
+const DisplacedRemedy = "mount or move the original back, or stop the node if that is lost for good"
 
 // Error implements error.
 func (e *DisplacedError) Error() string {
@@ -42,12 +42,12 @@ func (e *DisplacedError) Error() string {
 	if e.Missing {
 		what = "has vanished under the running node"
 	}
-	return fmt.Sprintf("%s %s; %s", e.Path, what, DisplacedCure)
+	return fmt.Sprintf("%s %s; %s", e.Path, what, DisplacedRemedy)
 }
 
-// Anchored is a file system that refuses to work in a directory that has vanished or was replaced, as happens when a volume is unmounted.
+// AnchoredFS is a file system that refuses to work in a directory that has vanished or was replaced, as happens when a volume is unmounted.
 // Create one with Anchor. If the wrapped FS is not a Marker, nothing is checked.
-type Anchored struct {
+type AnchoredFS struct {
 	FS
 	root  string
 	mu    sync.Mutex
@@ -59,12 +59,12 @@ type namedMark struct {
 	Mark
 }
 
-// Anchor returns an Anchored for the tree at root. It checks nothing until Hold is called.
-func Anchor(fsys FS, root string) *Anchored { return &Anchored{FS: fsys, root: path.Clean(root)} }
+// Anchor returns an AnchoredFS for the tree at root. It checks nothing until Pin is called.
+func Anchor(fsys FS, root string) *AnchoredFS { return &AnchoredFS{FS: fsys, root: path.Clean(root)} }
 
-// Hold records the identities of the entries, so that later calls can check them. Missing entries are skipped. The paths are relative to
+// Pin records the identities of the entries, so that later calls can check them. Missing entries are skipped. The paths are relative to
 // the root, and parents must come first.
-func (a *Anchored) Hold(entries ...string) error {
+func (a *AnchoredFS) Pin(entries ...string) error {
 	marker, ok := a.FS.(Marker)
 	if !ok {
 		return nil
@@ -84,14 +84,14 @@ func (a *Anchored) Hold(entries ...string) error {
 	return nil
 }
 
-func (a *Anchored) held() []namedMark {
+func (a *AnchoredFS) held() []namedMark {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.marks
 }
 
-// Release forgets the identities that Hold has recorded.
-func (a *Anchored) Release() {
+// Unpin forgets the identities that Pin has recorded.
+func (a *AnchoredFS) Unpin() {
 	a.mu.Lock()
 	marks := a.marks
 	a.marks = nil
@@ -101,8 +101,8 @@ func (a *Anchored) Release() {
 	}
 }
 
-// Check verifies that all entries recorded by Hold are still in place. It returns a *DisplacedError, or an error of the disk.
-func (a *Anchored) Check() error {
+// Check verifies that all entries recorded by Pin are still in place. It returns a *DisplacedError, or an error of the disk.
+func (a *AnchoredFS) Check() error {
 	for _, m := range a.held() {
 		if err := m.check(); err != nil {
 			return err
@@ -123,7 +123,7 @@ func (m namedMark) check() error {
 }
 
 // checkEnclosing checks the innermost recorded entry that is the name or one of its parent directories.
-func (a *Anchored) checkEnclosing(name string) error {
+func (a *AnchoredFS) checkEnclosing(name string) error {
 	name = path.Clean(name)
 	for _, m := range slices.Backward(a.held()) {
 		if rest, ok := strings.CutPrefix(name, m.name); ok && (rest == "" || rest[0] == '/') {
@@ -133,49 +133,51 @@ func (a *Anchored) checkEnclosing(name string) error {
 	return nil
 }
 
-func checkThenGet[T any](a *Anchored, name string, do func(string) (T, error)) (result T, err error) {
+func checkThenGet[T any](a *AnchoredFS, name string, do func(string) (T, error)) (result T, err error) {
 	if err := a.checkEnclosing(name); err != nil {
 		return result, err
 	}
 	return do(name)
 }
 
-func (a *Anchored) checkThenDo(name string, do func(string) error) error {
+func (a *AnchoredFS) checkThenDo(name string, do func(string) error) error {
 	if err := a.checkEnclosing(name); err != nil {
 		return err
 	}
 	return do(name)
 }
 
-// Boot implements Booted.
-func (a *Anchored) Boot() string { return BootOf(a.FS) }
+// BootID implements BootIdentifier.
+func (a *AnchoredFS) BootID() string { return BootIDOf(a.FS) }
 
 // Create implements FS.
-func (a *Anchored) Create(name string) (File, error) { return checkThenGet(a, name, a.FS.Create) }
+func (a *AnchoredFS) Create(name string) (File, error) { return checkThenGet(a, name, a.FS.Create) }
 
 // Open implements FS.
-func (a *Anchored) Open(name string) (File, error) { return checkThenGet(a, name, a.FS.Open) }
+func (a *AnchoredFS) Open(name string) (File, error) { return checkThenGet(a, name, a.FS.Open) }
 
 // ReadDir implements FS.
-func (a *Anchored) ReadDir(name string) ([]string, error) { return checkThenGet(a, name, a.FS.ReadDir) }
+func (a *AnchoredFS) ReadDir(name string) ([]string, error) {
+	return checkThenGet(a, name, a.FS.ReadDir)
+}
 
 // Lock implements FS.
-func (a *Anchored) Lock(name string) (io.Closer, error) { return checkThenGet(a, name, a.FS.Lock) }
+func (a *AnchoredFS) Lock(name string) (io.Closer, error) { return checkThenGet(a, name, a.FS.Lock) }
 
 // Remove implements FS.
-func (a *Anchored) Remove(name string) error { return a.checkThenDo(name, a.FS.Remove) }
+func (a *AnchoredFS) Remove(name string) error { return a.checkThenDo(name, a.FS.Remove) }
 
 // RemoveAll implements FS.
-func (a *Anchored) RemoveAll(name string) error { return a.checkThenDo(name, a.FS.RemoveAll) }
+func (a *AnchoredFS) RemoveAll(name string) error { return a.checkThenDo(name, a.FS.RemoveAll) }
 
 // MkdirAll implements FS.
-func (a *Anchored) MkdirAll(name string) error { return a.checkThenDo(name, a.FS.MkdirAll) }
+func (a *AnchoredFS) MkdirAll(name string) error { return a.checkThenDo(name, a.FS.MkdirAll) }
 
 // SyncDir implements FS.
-func (a *Anchored) SyncDir(name string) error { return a.checkThenDo(name, a.FS.SyncDir) }
+func (a *AnchoredFS) SyncDir(name string) error { return a.checkThenDo(name, a.FS.SyncDir) }
 
 // Rename implements FS.
-func (a *Anchored) Rename(from, to string) error {
+func (a *AnchoredFS) Rename(from, to string) error {
 	if err := a.checkEnclosing(from); err != nil {
 		return err
 	}

@@ -17,8 +17,8 @@ func TestAnchoredKnowsItsDirectory(t *testing.T) {
 	root := t.TempDir() + "/data"
 	must(os.MkdirAll(root+"/part", 0o700))
 	a := Anchor(OS{}, root)
-	must(a.Hold(".", "part", "absent"))
-	defer a.Release()
+	must(a.Pin(".", "part", "absent"))
+	defer a.Unpin()
 	refuses := func(missing bool) {
 		t.Helper()
 		for _, err := range []error{a.Check(), a.MkdirAll(root + "/part/sub"), WriteFile(a, root+"/part/file", nil)} {

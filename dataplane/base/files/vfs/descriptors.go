@@ -17,10 +17,10 @@ const descriptorPause = 50 * time.Millisecond
 // ErrReopen says that a cached file could not be opened again. That says nothing about its content.
 var ErrReopen = errors.New("cannot open the file again")
 
-// Descriptors is a file system whose calls wait, instead of failing, while the process is out of file descriptors. It also limits how many
+// DescriptorLimitedFS is a file system whose calls wait, instead of failing, while the process is out of file descriptors. It also limits how many
 // files are open: a cached file (see Cached) loses its descriptor when it is the least recently used, and is reopened on demand. Create one
-// with NewDescriptors.
-type Descriptors struct {
+// with NewDescriptorLimitedFS.
+type DescriptorLimitedFS struct {
 	FS
 	limit  int
 	onWait func(error)
@@ -32,18 +32,18 @@ type Descriptors struct {
 	idle    list.List // of *cachedFile: those that may be closed, least recently used first
 }
 
-// NewDescriptors keeps at most limit cached files open. onWait is called when a call begins to wait.
-func NewDescriptors(fsys FS, limit int, onWait func(error)) *Descriptors {
-	d := &Descriptors{FS: fsys, limit: limit, onWait: onWait, ended: make(chan struct{})}
+// NewDescriptorLimitedFS keeps at most limit cached files open. onWait is called when a call begins to wait.
+func NewDescriptorLimitedFS(fsys FS, limit int, onWait func(error)) *DescriptorLimitedFS {
+	d := &DescriptorLimitedFS{FS: fsys, limit: limit, onWait: onWait, ended: make(chan struct{})}
 	d.changed.L = &d.mu
 	return d
 }
 
 // StopWaiting makes current and future calls fail if no descriptor is available. Call it only once.
-func (d *Descriptors) StopWaiting() { close(d.ended) }
+func (d *DescriptorLimitedFS) StopWaiting() { close(d.ended) }
 
 // retry repeats a call while it fails for lack of file descriptors. It closes idle files first, and waits if there are none.
-func (d *Descriptors) retry(call func() error) error {
+func (d *DescriptorLimitedFS) retry(call func() error) error {
 	for waited := false; ; {
 		err := call()
 		if !errors.Is(err, unix.EMFILE) && !errors.Is(err, unix.ENFILE) {
@@ -65,7 +65,7 @@ func (d *Descriptors) retry(call func() error) error {
 }
 
 // closeIdle closes the least recently used file, and reports whether there was one.
-func (d *Descriptors) closeIdle() bool {
+func (d *DescriptorLimitedFS) closeIdle() bool {
 	d.mu.Lock()
 	if d.idle.Len() == 0 {
 		d.mu.Unlock()
@@ -77,7 +77,7 @@ func (d *Descriptors) closeIdle() bool {
 	return true
 }
 
-func (d *Descriptors) closeCached(file File) error {
+func (d *DescriptorLimitedFS) closeCached(file File) error {
 	err := file.Close()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -86,31 +86,31 @@ func (d *Descriptors) closeCached(file File) error {
 	return err
 }
 
-// Boot implements Booted.
-func (d *Descriptors) Boot() string { return BootOf(d.FS) }
+// BootID implements BootIdentifier.
+func (d *DescriptorLimitedFS) BootID() string { return BootIDOf(d.FS) }
 
 // Create implements FS.
-func (d *Descriptors) Create(path string) (File, error) {
+func (d *DescriptorLimitedFS) Create(path string) (File, error) {
 	return retryWithResult(d.retry, d.FS.Create, path)
 }
 
 // Open implements FS.
-func (d *Descriptors) Open(path string) (File, error) {
+func (d *DescriptorLimitedFS) Open(path string) (File, error) {
 	return retryWithResult(d.retry, d.FS.Open, path)
 }
 
 // ReadDir implements FS.
-func (d *Descriptors) ReadDir(path string) ([]string, error) {
+func (d *DescriptorLimitedFS) ReadDir(path string) ([]string, error) {
 	return retryWithResult(d.retry, d.FS.ReadDir, path)
 }
 
 // SyncDir implements FS.
-func (d *Descriptors) SyncDir(path string) error {
+func (d *DescriptorLimitedFS) SyncDir(path string) error {
 	return d.retry(func() error { return d.FS.SyncDir(path) })
 }
 
 // RemoveAll implements FS.
-func (d *Descriptors) RemoveAll(path string) error {
+func (d *DescriptorLimitedFS) RemoveAll(path string) error {
 	return d.retry(func() error { return d.FS.RemoveAll(path) })
 }
 
@@ -124,25 +124,27 @@ func retryWithResult[T any](retry func(func() error) error, call func(string) (T
 
 // Cached returns a view of the file system whose files are all cached. They must not be renamed while in use. A file stays open from a
 // write until its Sync, because a new descriptor might not report a failed write.
-func (d *Descriptors) Cached() FS { return cachedFS{Descriptors: d} }
+func (d *DescriptorLimitedFS) Cached() FS { return cachedFS{DescriptorLimitedFS: d} }
 
 // Volatile is Cached for files that are never synced.
-func (d *Descriptors) Volatile() FS { return cachedFS{Descriptors: d, volatile: true} }
+func (d *DescriptorLimitedFS) Volatile() FS { return cachedFS{DescriptorLimitedFS: d, volatile: true} }
 
 // Lazy returns a cached file that is opened when it is first used.
-func (d *Descriptors) Lazy(path string) File { return &cachedFile{cache: d, path: path} }
+func (d *DescriptorLimitedFS) Lazy(path string) File { return &cachedFile{cache: d, path: path} }
 
 type cachedFS struct {
-	*Descriptors
+	*DescriptorLimitedFS
 	volatile bool
 }
 
-func (c cachedFS) Create(path string) (File, error) { return c.first(path, c.Descriptors.Create) }
-func (c cachedFS) Open(path string) (File, error)   { return c.first(path, c.Descriptors.Open) }
+func (c cachedFS) Create(path string) (File, error) {
+	return c.first(path, c.DescriptorLimitedFS.Create)
+}
+func (c cachedFS) Open(path string) (File, error) { return c.first(path, c.DescriptorLimitedFS.Open) }
 
 // first opens or creates a cached file at once, so that errors are reported now, and then leaves the file idle.
 func (c cachedFS) first(path string, open func(string) (File, error)) (File, error) {
-	f := &cachedFile{cache: c.Descriptors, path: path, volatile: c.volatile}
+	f := &cachedFile{cache: c.DescriptorLimitedFS, path: path, volatile: c.volatile}
 	if _, err := f.acquire(open); err != nil {
 		return nil, err
 	}
@@ -152,7 +154,7 @@ func (c cachedFS) first(path string, open func(string) (File, error)) (File, err
 
 // cachedFile is a File whose descriptor the cache may close between calls. The next call reopens the file by its path.
 type cachedFile struct {
-	cache    *Descriptors
+	cache    *DescriptorLimitedFS
 	path     string
 	volatile bool
 

@@ -12,8 +12,8 @@ import (
 // OS is the real file system.
 type OS struct{}
 
-// Boot implements Booted.
-func (OS) Boot() string {
+// BootID implements BootIdentifier.
+func (OS) BootID() string {
 	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // an empty ID means unknown
 	return string(id)
 }

@@ -6,12 +6,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// NoRoom says whether a call failed because the disk is full.
-func NoRoom(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
+// IsDiskFull says whether a call failed because the disk is full.
+func IsDiskFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
-// MakingRoom returns a file system that retries calls that fail on a full disk, as long as makeRoom reports that it has freed some space.
+// RetryingWhenFull returns a file system that retries calls that fail on a full disk, as long as makeRoom reports that it has freed some space.
 // It never retries a sync.
-func MakingRoom(fsys FS, makeRoom func() bool) FS { return &roomFS{fsys, makeRoom} }
+func RetryingWhenFull(fsys FS, makeRoom func() bool) FS { return &roomFS{fsys, makeRoom} }
 
 type roomFS struct {
 	FS
@@ -21,14 +21,14 @@ type roomFS struct {
 func (r *roomFS) retry(call func() error) error {
 	for {
 		err := call()
-		if !NoRoom(err) || !r.makeRoom() {
+		if !IsDiskFull(err) || !r.makeRoom() {
 			return err
 		}
 	}
 }
 
-// Boot implements Booted, by passing on the boot ID of the wrapped file system.
-func (r *roomFS) Boot() string { return BootOf(r.FS) }
+// BootID implements BootIdentifier, by passing on the boot ID of the wrapped file system.
+func (r *roomFS) BootID() string { return BootIDOf(r.FS) }
 
 func (r *roomFS) Create(path string) (File, error) {
 	f, err := retryWithResult(r.retry, r.FS.Create, path)

@@ -2,17 +2,17 @@ package vfs
 
 import "fmt"
 
-// Block is the alignment in bytes that WriteSync requires of its offset and buffers.
-const Block = 4 << 10
+// BlockSize is the alignment in bytes that WriteSync requires of its offset and buffers.
+const BlockSize = 4 << 10
 
 // Buffer returns an empty, aligned buffer for WriteSync with a capacity of at least size bytes.
 func Buffer(size int) []byte {
 	const page = 64 << 10 // Go aligns allocations above 32 KiB to whole pages
-	return make([]byte, 0, (max(size, page)+Block-1)&^(Block-1))
+	return make([]byte, 0, (max(size, page)+BlockSize-1)&^(BlockSize-1))
 }
 
 // WriteSync writes the parts consecutively at off and makes them durable. It equals WriteAt followed by Sync, but is cheaper if the file
-// supports direct I/O. off, and the address and length of each part, must be multiples of Block (see Buffer). Set keep if the data will
+// supports direct I/O. off, and the address and length of each part, must be multiples of BlockSize (see Buffer). Set keep if the data will
 // soon be read again and should stay in the page cache. Calls for one file must not overlap.
 func WriteSync(f File, off int64, keep bool, parts ...[]byte) error {
 	if w, ok := f.(syncWriter); ok {

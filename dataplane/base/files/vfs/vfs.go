@@ -57,17 +57,17 @@ type FS interface {
 	Space(path string) (Space, error)
 }
 
-// Booted is an FS that can identify the current boot of its machine. If the ID has changed, the machine has restarted, and unsynced writes
+// BootIdentifier is an FS that can identify the current boot of its machine. If the ID has changed, the machine has restarted, and unsynced writes
 // may be lost.
-type Booted interface {
-	// Boot returns the ID of the current boot, or "" if it is unknown.
-	Boot() string
+type BootIdentifier interface {
+	// BootID returns the ID of the current boot, or "" if it is unknown.
+	BootID() string
 }
 
-// BootOf returns the boot ID of a file system, or "" if it does not implement Booted. A wrapper of an FS has to forward Boot.
-func BootOf(fsys FS) string {
-	if booted, ok := fsys.(Booted); ok {
-		return booted.Boot()
+// BootIDOf returns the boot ID of a file system, or "" if it does not implement BootIdentifier. A wrapper of an FS has to forward BootID.
+func BootIDOf(fsys FS) string {
+	if booted, ok := fsys.(BootIdentifier); ok {
+		return booted.BootID()
 	}
 	return ""
 }
@@ -99,15 +99,15 @@ func ReadFileInto(fsys FS, path string, b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// A sector is the unit in which a disk fails to read. ReadAround gives up on a file after maxUnreadable unreadable bytes.
+// A sector is the unit in which a disk fails to read. ReadSkippingBadSectors gives up on a file after maxUnreadable unreadable bytes.
 const (
 	sector        = 4 << 10
 	maxUnreadable = 1 << 20
 )
 
-// ReadAround is like ReadFileInto, but returns zeroes for sectors that the disk cannot read. It is meant for files that have their own
+// ReadSkippingBadSectors is like ReadFileInto, but returns zeroes for sectors that the disk cannot read. It is meant for files that have their own
 // checksums.
-func ReadAround(fsys FS, path string, b []byte) ([]byte, error) {
+func ReadSkippingBadSectors(fsys FS, path string, b []byte) ([]byte, error) {
 	whole, err := ReadFileInto(fsys, path, b)
 	if !errors.Is(err, unix.EIO) {
 		return whole, err
@@ -125,8 +125,8 @@ func ReadAround(fsys FS, path string, b []byte) ([]byte, error) {
 	return b, readAround(f, b, 0, &left)
 }
 
-// ReaderAround returns a function that reads parts of a file as ReadAround does. Bytes of b beyond the end of the file stay unchanged.
-func ReaderAround(f File) func(b []byte, off int64) error {
+// ReaderSkippingBadSectors returns a function that reads parts of a file as ReadSkippingBadSectors does. Bytes of b beyond the end of the file stay unchanged.
+func ReaderSkippingBadSectors(f File) func(b []byte, off int64) error {
 	left := maxUnreadable
 	return func(b []byte, off int64) error { return readAround(f, b, off, &left) }
 }
@@ -187,8 +187,8 @@ func ReplaceFile(fsys FS, name string, b []byte) error {
 	return fsys.SyncDir(path.Dir(name))
 }
 
-// Forget is Remove for a file that may be gone already.
-func Forget(fsys FS, path string) error {
+// RemoveIfExists is Remove for a file that may be gone already.
+func RemoveIfExists(fsys FS, path string) error {
 	if err := fsys.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -10,8 +10,8 @@ import (
 // counts as stalled.
 const minThroughput = 10 << 20
 
-// Watched is a file system that measures how long its calls are overdue, so that a hanging disk is noticed. Create one with Watch.
-type Watched struct {
+// WatchedFS is a file system that measures how long its calls are overdue, so that a hanging disk is noticed. Create one with Watch.
+type WatchedFS struct {
 	FS
 	mu         sync.Mutex
 	lastCallID uint64
@@ -19,13 +19,13 @@ type Watched struct {
 }
 
 // Watch watches every call to fsys that may wait for its disk.
-func Watch(fsys FS) *Watched { return &Watched{FS: fsys, calls: map[uint64]time.Time{}} }
+func Watch(fsys FS) *WatchedFS { return &WatchedFS{FS: fsys, calls: map[uint64]time.Time{}} }
 
-// Boot implements Booted.
-func (w *Watched) Boot() string { return BootOf(w.FS) }
+// BootID implements BootIdentifier.
+func (w *WatchedFS) BootID() string { return BootIDOf(w.FS) }
 
 // Stalled returns by how much the most overdue call has exceeded the time allowed for its bytes. It returns 0 if no call is overdue.
-func (w *Watched) Stalled() (d time.Duration) {
+func (w *WatchedFS) Stalled() (d time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, due := range w.calls {
@@ -35,7 +35,7 @@ func (w *Watched) Stalled() (d time.Duration) {
 }
 
 // begin registers a call that transfers the given number of bytes. The caller invokes end when the call has returned.
-func (w *Watched) begin(bytes int64) (end func()) {
+func (w *WatchedFS) begin(bytes int64) (end func()) {
 	due := time.Now().Add(time.Duration(float64(bytes) / minThroughput * float64(time.Second)))
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -49,7 +49,7 @@ func (w *Watched) begin(bytes int64) (end func()) {
 	}
 }
 
-func (w *Watched) file(f File, err error) (File, error) {
+func (w *WatchedFS) file(f File, err error) (File, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -57,44 +57,44 @@ func (w *Watched) file(f File, err error) (File, error) {
 }
 
 // Create implements FS.
-func (w *Watched) Create(path string) (File, error) {
+func (w *WatchedFS) Create(path string) (File, error) {
 	defer w.begin(0)()
 	return w.file(w.FS.Create(path))
 }
 
 // Open implements FS.
-func (w *Watched) Open(path string) (File, error) {
+func (w *WatchedFS) Open(path string) (File, error) {
 	defer w.begin(0)()
 	return w.file(w.FS.Open(path))
 }
 
 // Remove implements FS.
-func (w *Watched) Remove(path string) error {
+func (w *WatchedFS) Remove(path string) error {
 	defer w.begin(0)()
 	return w.FS.Remove(path)
 }
 
 // Rename implements FS.
-func (w *Watched) Rename(from, to string) error {
+func (w *WatchedFS) Rename(from, to string) error {
 	defer w.begin(0)()
 	return w.FS.Rename(from, to)
 }
 
 // MkdirAll implements FS.
-func (w *Watched) MkdirAll(path string) error {
+func (w *WatchedFS) MkdirAll(path string) error {
 	defer w.begin(0)()
 	return w.FS.MkdirAll(path)
 }
 
 // SyncDir implements FS.
-func (w *Watched) SyncDir(path string) error {
+func (w *WatchedFS) SyncDir(path string) error {
 	defer w.begin(0)()
 	return w.FS.SyncDir(path)
 }
 
 type watchedFile struct {
 	File
-	w     *Watched
+	w     *WatchedFS
 	dirty atomic.Int64 // bytes that were written and not synced
 }
 

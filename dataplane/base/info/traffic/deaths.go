@@ -6,20 +6,20 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// Fate says whether a message that a queue discards is dropped or dead-lettered.
-type Fate int
+// DiscardOutcome says whether a message that a queue discards is dropped or dead-lettered.
+type DiscardOutcome int
 
 // All fates.
 const (
-	Dropped  Fate = iota
-	Lettered      // dead-lettered
-	Kept          // dead-lettered with the strategy at-least-once
+	Dropped                 DiscardOutcome = iota
+	DeadLettered                           // dead-lettered
+	DeadLetteredAtLeastOnce                // dead-lettered with the strategy at-least-once
 	fates
 )
 
 // Deaths counts the messages that the queues of a node drop or dead-letter. Its methods may be called from any goroutine.
 type Deaths struct {
-	classic, quorum [info.Causes][fates]atomic.Uint64
+	classic, quorum [info.NumCauses][fates]atomic.Uint64
 	abandoned       atomic.Uint64
 	withQueue       atomic.Uint64
 }
@@ -41,7 +41,7 @@ func (d *Deaths) ExpireWithQueue(n uint64) { d.withQueue.Add(n) }
 func (d *Deaths) ExpiredWithQueues() uint64 { return d.withQueue.Load() }
 
 // Count adds n messages of a classic or a quorum queue. It may be called on nil.
-func (d *Deaths) Count(cause info.Cause, quorum bool, fate Fate, n uint64) {
+func (d *Deaths) Count(cause info.Cause, quorum bool, fate DiscardOutcome, n uint64) {
 	switch {
 	case d == nil:
 	case quorum:
@@ -52,12 +52,12 @@ func (d *Deaths) Count(cause info.Cause, quorum bool, fate Fate, n uint64) {
 }
 
 // All returns the counts of every cause: those of classic queues, and then those of quorum queues.
-func (d *Deaths) All() (all []info.Deaths) {
-	for _, of := range []*[info.Causes][fates]atomic.Uint64{&d.classic, &d.quorum} {
-		for c := range info.Causes {
-			all = append(all, info.Deaths{
+func (d *Deaths) All() (all []info.DiscardCounts) {
+	for _, of := range []*[info.NumCauses][fates]atomic.Uint64{&d.classic, &d.quorum} {
+		for c := range info.NumCauses {
+			all = append(all, info.DiscardCounts{
 				Cause: c.String(), Quorum: of == &d.quorum,
-				Dropped: of[c][Dropped].Load(), DeadLettered: of[c][Lettered].Load(), AtLeastOnce: of[c][Kept].Load(),
+				Dropped: of[c][Dropped].Load(), DeadLettered: of[c][DeadLettered].Load(), AtLeastOnce: of[c][DeadLetteredAtLeastOnce].Load(),
 			})
 		}
 	}

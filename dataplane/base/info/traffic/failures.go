@@ -34,5 +34,5 @@ func (f *Failures) Measure(now clock.Even, rejected, dropped uint64) *info.Failu
 	return f.rates
 }
 
-// Still reports whether the rates are zero, and will stay zero as long as the counts do not change.
-func (f *Failures) Still() bool { return f.rates != nil && *f.rates == noFailures && !f.countsGrew }
+// IsIdle reports whether the rates are zero, and will stay zero as long as the counts do not change.
+func (f *Failures) IsIdle() bool { return f.rates != nil && *f.rates == noFailures && !f.countsGrew }

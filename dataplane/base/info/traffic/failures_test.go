@@ -25,7 +25,7 @@ func TestFailureRates(t *testing.T) {
 		{"a period later", 17_000, 50, 12, &info.FailureRates{Dropped: 2}, false},
 	} {
 		got := f.Measure(step.now, step.rejected, step.dropped)
-		if steady := f.Still(); !reflect.DeepEqual(got, step.want) || steady != step.steady {
+		if steady := f.IsIdle(); !reflect.DeepEqual(got, step.want) || steady != step.steady {
 			t.Errorf("%s: the rates are %+v, steady %v; want %+v, steady %v", step.name, got, steady, step.want, step.steady)
 		}
 	}

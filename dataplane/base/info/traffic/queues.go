@@ -26,12 +26,12 @@ func (b *ByQueueType) Of(queueType string) *Meter {
 }
 
 // QueueTypesOf returns the meters of a protocol; see info.ProtocolLabel.
-func (r *Register) QueueTypesOf(protocol string) *ByQueueType {
+func (r *Registry) QueueTypesOf(protocol string) *ByQueueType {
 	return r.queueTypes[info.GlobalLabel(protocol)]
 }
 
 // QueueTypes returns the counts, without rates, for each protocol of info.GlobalLabels and each queue type that the protocol supports.
-func (r *Register) QueueTypes() (all []info.QueueTraffic) {
+func (r *Registry) QueueTypes() (all []info.QueueTraffic) {
 	for i, protocol := range info.GlobalLabels() {
 		last := info.TypeQoS0
 		// The first label is AMQP 0-9-1, which has streams. The others are MQTT, which has subscribers without a queue instead.

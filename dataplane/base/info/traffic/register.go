@@ -15,48 +15,48 @@ import (
 // Meter counts the events of one channel, or of one channel on one exchange. Its methods may be called from any goroutine, and on nil.
 type Meter struct {
 	key    key
-	counts [info.Deeds]atomic.Uint64 // by kind of event (info.Deed)
-	sizes  sizes                     // the histogram of message sizes
-	summed Tally                     // the part of counts that was already added to the sum for key
-	window Window                    // measures the rates of summed
+	counts [info.NumOperations]atomic.Uint64 // by kind of event (info.Operation)
+	sizes  sizes                             // the histogram of message sizes
+	summed Counters                          // the part of counts that was already added to the sum for key
+	window Window                            // measures the rates of summed
 
 	forgotten atomic.Bool
-	protocol  *Tally // the sum for the meter's protocol, guarded by the register's lock; may be nil
+	protocol  *Counters // the sum for the meter's protocol, guarded by the register's lock; may be nil
 }
 
-// Forgotten reports whether the meter's exchange or virtual host was deleted. Such a meter counts in no sum.
-func (m *Meter) Forgotten() bool { return m.forgotten.Load() }
+// IsDetached reports whether the meter's exchange or virtual host was deleted. Such a meter counts in no sum.
+func (m *Meter) IsDetached() bool { return m.forgotten.Load() }
 
 // Count adds n.
-func (m *Meter) Count(d info.Deed, n int) {
+func (m *Meter) Count(d info.Operation, n int) {
 	if m != nil && n > 0 {
 		m.counts[d].Add(uint64(n))
 	}
 }
 
-func (m *Meter) tally() (t Tally) {
+func (m *Meter) tally() (t Counters) {
 	for i := range t {
 		t[i] = m.counts[i].Load()
 	}
 	return t
 }
 
-// key names a sum: of a virtual host, or of an exchange. The zero key is that of Register.Node.
+// key names a sum: of a virtual host, or of an exchange. The zero key is that of Registry.Node.
 type key struct {
 	vhost, exchange string
 	ofExchange      bool
 }
 
-// sum is the total of all meters with one key, including closed ones, and its rates. Meters count without a lock, and Register.add carries
+// sum is the total of all meters with one key, including closed ones, and its rates. Meters count without a lock, and Registry.add carries
 // their new counts over when the sum is needed.
 type sum struct {
-	tally  Tally
+	tally  Counters
 	window Window
 }
 
-// Register tracks all meters of a node, and sums them up by virtual host, exchange and protocol. Its methods may be called from any
+// Registry tracks all meters of a node, and sums them up by virtual host, exchange and protocol. Its methods may be called from any
 // goroutine.
-type Register struct {
+type Registry struct {
 	// Clock defaults to this machine's clock. It may be replaced before the register is used.
 	Clock clock.Source
 	// Node counts the connections, channels and queues that are created and removed on the node. Channel and Close count the channels;
@@ -75,18 +75,18 @@ type Register struct {
 	sums   map[key]*sum
 	closed info.Sizes // the message sizes that closed meters have counted
 
-	protocols map[string]*Tally
+	protocols map[string]*Counters
 
 	ofExchange map[key]map[*Meter]struct{} // the open meters of each exchange
 }
 
-// NewRegister makes a register.
-func NewRegister() *Register {
-	r := &Register{Clock: clock.Lone(time.Now), open: map[*Meter]struct{}{}, sums: map[key]*sum{}, ofExchange: map[key]map[*Meter]struct{}{}}
+// NewRegistry makes a register.
+func NewRegistry() *Registry {
+	r := &Registry{Clock: clock.Standalone(time.Now), open: map[*Meter]struct{}{}, sums: map[key]*sum{}, ofExchange: map[key]map[*Meter]struct{}{}}
 	r.Node = r.openMeter(key{})
-	r.protocols = map[string]*Tally{}
+	r.protocols = map[string]*Counters{}
 	for _, name := range info.ProtocolLabels() {
-		r.protocols[name] = &Tally{}
+		r.protocols[name] = &Counters{}
 	}
 	r.queueTypes = map[string]*ByQueueType{}
 	for _, name := range info.GlobalLabels() {
@@ -96,20 +96,20 @@ func NewRegister() *Register {
 }
 
 // Channel opens the meter of a channel. Every meter has to be closed.
-func (r *Register) Channel(vhost string) *Meter {
+func (r *Registry) Channel(vhost string) *Meter {
 	r.Node.Count(info.ChannelCreated, 1)
 	return r.openMeter(key{vhost: vhost})
 }
 
 // Attribute makes a channel's new meter also count towards a protocol; see info.ProtocolLabel.
-func (r *Register) Attribute(m *Meter, protocol string) {
+func (r *Registry) Attribute(m *Meter, protocol string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m.protocol = r.protocols[protocol]
 }
 
 // Protocols returns the counts of each protocol, without rates.
-func (r *Register) Protocols() (all []info.ProtocolTraffic) {
+func (r *Registry) Protocols() (all []info.ProtocolTraffic) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for m := range r.open {
@@ -122,11 +122,11 @@ func (r *Register) Protocols() (all []info.ProtocolTraffic) {
 }
 
 // Exchange opens a meter for the publishes of one channel to one exchange.
-func (r *Register) Exchange(vhost, exchange string) *Meter {
+func (r *Registry) Exchange(vhost, exchange string) *Meter {
 	return r.openMeter(key{vhost, exchange, true})
 }
 
-func (r *Register) openMeter(k key) *Meter {
+func (r *Registry) openMeter(k key) *Meter {
 	m := &Meter{key: k}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -141,7 +141,7 @@ func (r *Register) openMeter(k key) *Meter {
 }
 
 // Close unregisters a meter. Its counts remain in the sums.
-func (r *Register) Close(m *Meter) {
+func (r *Registry) Close(m *Meter) {
 	if !m.key.ofExchange {
 		r.Node.Count(info.ChannelClosed, 1)
 	}
@@ -159,7 +159,7 @@ func (r *Register) Close(m *Meter) {
 }
 
 // add brings a meter's sum up to date. It is called with mu held.
-func (r *Register) add(m *Meter) {
+func (r *Registry) add(m *Meter) {
 	t, summed := m.tally(), m.summed
 	if t == summed {
 		return
@@ -168,7 +168,7 @@ func (r *Register) add(m *Meter) {
 	if m.protocol != nil {
 		m.protocol.advance(&summed, &t)
 	}
-	if m.Forgotten() {
+	if m.IsDetached() {
 		return
 	}
 	s := r.sums[m.key]
@@ -181,20 +181,20 @@ func (r *Register) add(m *Meter) {
 }
 
 // advance adds what was counted between two tallies.
-func (t *Tally) advance(from, to *Tally) {
+func (t *Counters) advance(from, to *Counters) {
 	for i := range t {
 		t[i] += to[i] - from[i]
 	}
 }
 
 // Forget drops the sum of a deleted exchange. It also closes the exchange's meters, which would otherwise create the sum again.
-func (r *Register) Forget(vhost, exchange string) {
+func (r *Registry) Forget(vhost, exchange string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.forget(key{vhost, exchange, true})
 }
 
-func (r *Register) forget(k key) {
+func (r *Registry) forget(k key) {
 	delete(r.sums, k)
 	for m := range r.ofExchange[k] {
 		m.forgotten.Store(true)
@@ -204,13 +204,13 @@ func (r *Register) forget(k key) {
 }
 
 // ForgetVHost is Forget for a virtual host and all its exchanges.
-func (r *Register) ForgetVHost(vhost string) {
+func (r *Registry) ForgetVHost(vhost string) {
 	r.Keep(func(other, _ string) bool { return other != vhost })
 }
 
 // Keep forgets the meters and sums of all virtual hosts and exchanges for which exists returns false. For a virtual host, exists is called
 // with the empty name of the default exchange.
-func (r *Register) Keep(exists func(vhost, exchange string) bool) {
+func (r *Registry) Keep(exists func(vhost, exchange string) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	gone := func(k key) bool { return k != r.Node.key && !exists(k.vhost, k.exchange) }
@@ -228,7 +228,7 @@ func (r *Register) Keep(exists func(vhost, exchange string) bool) {
 }
 
 // Run measures rates until ctx ends.
-func (r *Register) Run(ctx context.Context) {
+func (r *Registry) Run(ctx context.Context) {
 	tick := time.NewTicker(windowMillis * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -242,7 +242,7 @@ func (r *Register) Run(ctx context.Context) {
 }
 
 // rollWindows brings all sums up to date, and computes new rates for the meters and sums whose periods are over.
-func (r *Register) rollWindows(now clock.Even) {
+func (r *Registry) rollWindows(now clock.Even) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for m := range r.open {
@@ -255,15 +255,15 @@ func (r *Register) rollWindows(now clock.Even) {
 }
 
 // Messages returns what a meter has counted.
-func (r *Register) Messages(m *Meter) info.Messages {
+func (r *Registry) Messages(m *Meter) info.Messages {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.add(m)
-	return m.window.Messages(&m.summed).Dated(m.window.Since(), r.Clock.Calendar())
+	return m.window.Messages(&m.summed).WithWallClock(m.window.Since(), r.Clock.Calendar())
 }
 
 // Sums returns the counts and rates of the node's clients, by virtual host and exchange.
-func (r *Register) Sums() []info.Traffic {
+func (r *Registry) Sums() []info.Traffic {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for m := range r.open {
@@ -274,7 +274,7 @@ func (r *Register) Sums() []info.Traffic {
 		if k == (key{}) {
 			continue
 		}
-		out = append(out, info.Traffic{VHost: k.vhost, OfExchange: k.ofExchange, Exchange: k.exchange, Messages: s.window.Messages(&s.tally).Dated(s.window.Since(), r.Clock.Calendar())})
+		out = append(out, info.Traffic{VHost: k.vhost, OfExchange: k.ofExchange, Exchange: k.exchange, Messages: s.window.Messages(&s.tally).WithWallClock(s.window.Since(), r.Clock.Calendar())})
 	}
 	slices.SortFunc(out, func(a, b info.Traffic) int {
 		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Exchange, b.Exchange))

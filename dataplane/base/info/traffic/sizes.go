@@ -33,7 +33,7 @@ func (m *Meter) CountSize(bytes int) {
 }
 
 // Sizes returns the message sizes that all meters have counted, including closed ones.
-func (r *Register) Sizes() info.Sizes {
+func (r *Registry) Sizes() info.Sizes {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	sum := r.closed

@@ -9,7 +9,7 @@ import (
 
 func TestRates(t *testing.T) {
 	var w Window
-	var tally Tally
+	var tally Counters
 	w.Roll(1000, &tally)
 	tally[info.Published] = 100
 	w.Roll(3000, &tally) // too early for a rate
@@ -27,7 +27,7 @@ func TestRates(t *testing.T) {
 }
 
 func TestSumsOutliveChannels(t *testing.T) {
-	r := NewRegister()
+	r := NewRegistry()
 	a, b, x := r.Channel("v"), r.Channel("v"), r.Exchange("v", "x")
 	a.Count(info.Published, 2)
 	b.Count(info.Published, 3)
@@ -53,7 +53,7 @@ func TestSumsOutliveChannels(t *testing.T) {
 }
 
 func TestOpenChannelDoesNotBringADeletedVHostBack(t *testing.T) {
-	r := NewRegister()
+	r := NewRegistry()
 	channel, exchange, other := r.Channel("gone"), r.Exchange("gone", ""), r.Channel("kept")
 	r.Attribute(channel, info.ProtocolLabels()[0])
 	r.ForgetVHost("gone")

@@ -10,10 +10,10 @@ import (
 // windowMillis is the shortest period over which a rate is measured.
 const windowMillis = 5000
 
-// Tally holds one counter for each kind of event, indexed by info.Deed.
-type Tally [info.Deeds]uint64
+// Counters holds one counter for each kind of event, indexed by info.Operation.
+type Counters [info.NumOperations]uint64
 
-// Window measures the rates of a Tally. It is not safe for concurrent use.
+// Window measures the rates of a Counters. It is not safe for concurrent use.
 type Window struct {
 	from  clock.Even // start of the current period; 0 before the first Roll
 	last  *measured  // nil while all counts are zero, which saves memory with many idle queues
@@ -21,8 +21,8 @@ type Window struct {
 }
 
 type measured struct {
-	base  Tally // the tally at the start of the current period
-	rates [info.Deeds]float64
+	base  Counters // the tally at the start of the current period
+	rates [info.NumOperations]float64
 }
 
 var nothingMeasured measured
@@ -30,7 +30,7 @@ var nothingMeasured measured
 func (w *Window) measured() *measured { return cmp.Or(w.last, &nothingMeasured) }
 
 // Roll computes new rates if the current period is over. Call it regularly, before the tally grows after a pause, and before Messages.
-func (w *Window) Roll(now clock.Even, t *Tally) {
+func (w *Window) Roll(now clock.Even, t *Counters) {
 	// On the first call, or after the clock has gone back, a new period begins and no rates are computed.
 	restart := w.from == 0 || now < w.from
 	if !restart && now.Sub(w.from) < windowMillis {
@@ -39,7 +39,7 @@ func (w *Window) Roll(now clock.Even, t *Tally) {
 	if restart || *t != w.measured().base {
 		w.since = now
 	}
-	if w.last == nil && *t != (Tally{}) {
+	if w.last == nil && *t != (Counters{}) {
 		w.last = new(measured)
 	}
 	if m := w.last; m != nil {
@@ -51,11 +51,11 @@ func (w *Window) Roll(now clock.Even, t *Tally) {
 	w.from = now
 }
 
-// Still says whether the rates are zero, and stay so unless the tally grows.
-func (w *Window) Still(t *Tally) bool { return *w.measured() == measured{base: *t} }
+// IsIdle says whether the rates are zero, and stay so unless the tally grows.
+func (w *Window) IsIdle(t *Counters) bool { return *w.measured() == measured{base: *t} }
 
 // Messages returns counts and rates.
-func (w *Window) Messages(t *Tally) info.Messages {
+func (w *Window) Messages(t *Counters) info.Messages {
 	return info.Messages{Counts: trimZeros(t[:]), Rates: trimZeros(w.measured().rates[:])}
 }
 

@@ -44,11 +44,11 @@ type processorMeter struct {
 	last                           ProcessorUse
 	at                             time.Time
 	totalThrottled                 time.Duration
-	throttled, waiting, busy, turn Recent
+	throttled, waiting, busy, turn RecentDurations
 }
 
-// Used records a sample of the system's counters. Call it once per Period.
-func (m *Meter) Used(u ProcessorUse) {
+// RecordProcessorUse records a sample of the system's counters. Call it once per Period.
+func (m *Meter) RecordProcessorUse(u ProcessorUse) {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -75,6 +75,6 @@ func (p *processorMeter) add(now time.Time, u ProcessorUse) {
 }
 
 func (p *processorMeter) read(now time.Time) Processor {
-	share := func(r *Recent) float64 { return r.Read(now).Took.Seconds() }
+	share := func(r *RecentDurations) float64 { return r.Read(now).Took.Seconds() }
 	return Processor{Throttled: share(&p.throttled), Waiting: share(&p.waiting), Busy: share(&p.busy), Turn: p.turn.Read(now)}
 }

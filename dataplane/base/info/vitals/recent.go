@@ -21,11 +21,11 @@ type Reading struct {
 	Periods int `msgpack:"p"`
 }
 
-// Lasting reports whether the reading covers enough periods to justify a warning.
-func (r Reading) Lasting() bool { return r.Periods >= lastingPeriods }
+// IsSustained reports whether the reading covers enough periods to justify a warning.
+func (r Reading) IsSustained() bool { return r.Periods >= lastingPeriods }
 
-// Recent collects durations and computes a Reading from them. The zero value is ready for use. It is not safe for concurrent use.
-type Recent struct {
+// RecentDurations collects durations and computes a Reading from them. The zero value is ready for use. It is not safe for concurrent use.
+type RecentDurations struct {
 	slots [periods]slot
 }
 
@@ -37,7 +37,7 @@ type slot struct {
 func periodOf(now time.Time) int64 { return max(now.Unix(), 0) / int64(Period/time.Second) }
 
 // Add records n operations that each lasted for took.
-func (r *Recent) Add(now time.Time, took time.Duration, n int) {
+func (r *RecentDurations) Add(now time.Time, took time.Duration, n int) {
 	period := periodOf(now)
 	s := &r.slots[period%periods]
 	if s.period != period {
@@ -48,7 +48,7 @@ func (r *Recent) Add(now time.Time, took time.Duration, n int) {
 }
 
 // Read returns the reading at a time.
-func (r *Recent) Read(now time.Time) Reading {
+func (r *RecentDurations) Read(now time.Time) Reading {
 	means := make([]time.Duration, 0, periods)
 	for _, s := range r.slots {
 		if age := periodOf(now) - s.period; s.count > 0 && age >= 0 && age < periods {

@@ -73,14 +73,14 @@ type Confirms struct {
 type Meter struct {
 	mu                sync.Mutex
 	totals            Totals
-	disk, diskLatency Recent
+	disk, diskLatency RecentDurations
 	links             map[string]*linkMeter
 	processor         processorMeter
 }
 
 type linkMeter struct {
 	total   Histogram
-	recent  Recent
+	recent  RecentDurations
 	usual   time.Duration
 	usualAt time.Time
 }
@@ -115,8 +115,8 @@ func (m *Meter) MetadataCommitted(took time.Duration) {
 	m.totals.MetadataCommits.Add(took, 1)
 }
 
-// Pinged notes a round trip to a peer.
-func (m *Meter) Pinged(peer string, took time.Duration) {
+// RecordRoundTrip notes a round trip to a peer.
+func (m *Meter) RecordRoundTrip(peer string, took time.Duration) {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -136,7 +136,7 @@ func (l *linkMeter) add(now time.Time, took time.Duration) {
 	l.total.Add(took, 1)
 	l.recent.Add(now, took, 1)
 	switch r := l.recent.Read(now); {
-	case !r.Lasting():
+	case !r.IsSustained():
 	case r.Took < l.usual || now.Sub(l.usualAt) > bestRoundTripTTL:
 		l.usual, l.usualAt = r.Took, now
 	case r.Took <= 2*l.usual:

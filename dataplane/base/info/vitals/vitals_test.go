@@ -10,7 +10,7 @@ func TestBusyDiskHasNoLatencyAndAnIdleOneNoReading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var m Meter
 		m.DiskCommitted(66*time.Millisecond, 8e6)
-		if r := m.Readings(); r.Disk.Took != 66*time.Millisecond || r.DiskLatency.Took >= SlowDisk || r.Disk.Lasting() {
+		if r := m.Readings(); r.Disk.Took != 66*time.Millisecond || r.DiskLatency.Took >= SlowDisk || r.Disk.IsSustained() {
 			t.Errorf("after one large write: %+v", r)
 		}
 		time.Sleep(periods * Period)
@@ -25,11 +25,11 @@ func TestProcessorCountsFromTheStartOfTheNode(t *testing.T) {
 		var m Meter
 		u := ProcessorUse{Processors: 2, Throttled: time.Hour}
 		for range 5 {
-			m.Used(u)
+			m.RecordProcessorUse(u)
 			time.Sleep(Period)
 			u.Throttled, u.Run = u.Throttled+Period/2, u.Run+Period/2
 		}
-		m.Used(ProcessorUse{Processors: 2}) // it was moved to another group
+		m.RecordProcessorUse(ProcessorUse{Processors: 2}) // it was moved to another group
 		if p := m.Readings().Processor; p.Throttled != 0.5 || p.Busy != 0.25 || m.Totals().Throttled != 2*Period {
 			t.Errorf("%+v, and %s in all", p, m.Totals().Throttled)
 		}

@@ -40,8 +40,8 @@ func (f *Feed[T]) Send(v T) {
 	}
 }
 
-// Followed reports whether the feed has followers, so that a sender can skip building values that nobody receives.
-func (f *Feed[T]) Followed() bool {
+// HasFollowers reports whether the feed has followers, so that a sender can skip building values that nobody receives.
+func (f *Feed[T]) HasFollowers() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.followers) > 0

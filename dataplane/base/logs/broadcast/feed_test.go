@@ -24,7 +24,7 @@ func TestFollow(t *testing.T) {
 		f.Send(2)
 		f.Send(3)
 		synctest.Wait()
-		if !f.Followed() {
+		if !f.HasFollowers() {
 			t.Error("nobody follows")
 		}
 		cancel()
@@ -32,7 +32,7 @@ func TestFollow(t *testing.T) {
 			t.Errorf("%v, %v", got, err)
 		}
 		synctest.Wait()
-		if f.Followed() {
+		if f.HasFollowers() {
 			t.Error("a closed follower is kept")
 		}
 	})

@@ -32,8 +32,8 @@ func (c Category) Of(log *slog.Logger) *slog.Logger { return log.With(c.Attr()) 
 // LogValue implements slog.LogValuer. Handlers omit an empty group, so the attribute is never printed.
 func (Category) LogValue() slog.Value { return slog.GroupValue() }
 
-// Marked returns the category of an attribute that Category.Attr has made. ok is false for any other attribute.
-func Marked(a slog.Attr) (c Category, ok bool) {
+// FromAttr returns the category of an attribute that Category.Attr has made. ok is false for any other attribute.
+func FromAttr(a slog.Attr) (c Category, ok bool) {
 	if a.Value.Kind() == slog.KindLogValuer {
 		c, ok = a.Value.LogValuer().(Category)
 	}

@@ -11,9 +11,9 @@ import (
 )
 
 func TestAppend(t *testing.T) {
-	all := make([]byte, 3*Piece+7)
+	all := make([]byte, 3*ChunkSize+7)
 	rand.Read(all)
-	for _, size := range []int{0, 9, Piece, Piece + 1, len(all)} {
+	for _, size := range []int{0, 9, ChunkSize, ChunkSize + 1, len(all)} {
 		for _, cut := range []int{0, size / 2, size} {
 			for _, room := range []int{cut, size} {
 				got := Append(append(make([]byte, 0, room), all[:cut]...), all[cut:size])
@@ -32,7 +32,7 @@ func halfCopied(b []byte) bool { return b[0] != b[len(b)-1] }
 // With one processor, a copy is seen half done only if it was interrupted.
 func TestAppendIsInterrupted(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	from, to := make([]byte, 16*Piece), make([]byte, 16*Piece)
+	from, to := make([]byte, 16*ChunkSize), make([]byte, 16*ChunkSize)
 	var done atomic.Bool
 	var copier sync.WaitGroup
 	defer copier.Wait()
@@ -56,7 +56,7 @@ func TestRoom(t *testing.T) {
 		sum := int64(0)
 		for have := int64(0); have < total; sum += have {
 			need := have + 1
-			have = Room(need, total)
+			have = NextBufferSize(need, total)
 			if have < need || have > min(total, 8*need) {
 				t.Fatalf("Room(%d, %d) = %d", need, total, have)
 			}

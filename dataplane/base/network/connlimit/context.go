@@ -4,24 +4,24 @@ import "context"
 
 type placeKey struct{}
 
-// WithPlace returns a context that carries a connection's place, its slot in the listener's limit, to the connection's requests.
-func WithPlace(ctx context.Context, p *Place) context.Context {
+// WithSlot returns a context that carries a connection's place, its slot in the listener's limit, to the connection's requests.
+func WithSlot(ctx context.Context, p *Slot) context.Context {
 	return context.WithValue(ctx, placeKey{}, p)
 }
 
-// From returns the place that WithPlace has put into ctx, or nil.
-func From(ctx context.Context) *Place {
-	p, _ := ctx.Value(placeKey{}).(*Place)
+// SlotFrom returns the place that WithSlot has put into ctx, or nil.
+func SlotFrom(ctx context.Context) *Slot {
+	p, _ := ctx.Value(placeKey{}).(*Slot)
 	return p
 }
 
-// Lend allows the request's connection to be closed in favour of a new one, until keep is called. A request calls it while it waits for its
+// AllowEviction allows the request's connection to be closed in favour of a new one, until keep is called. A request calls it while it waits for its
 // client or for its turn, so that waiting requests cannot keep others from connecting.
-func Lend(ctx context.Context) (keep func()) {
-	p := From(ctx)
+func AllowEviction(ctx context.Context) (keep func()) {
+	p := SlotFrom(ctx)
 	if p == nil {
 		return func() {}
 	}
-	p.Offer()
-	return p.Keep
+	p.MarkIdle()
+	return p.MarkBusy
 }

@@ -18,8 +18,8 @@ const (
 	minPlaces = 16
 )
 
-// Afford returns wanted, or a smaller number of places if the process may open only few files (ulimit -n).
-func Afford(wanted int) int {
+// CapToFileLimit returns wanted, or a smaller number of places if the process may open only few files (ulimit -n).
+func CapToFileLimit(wanted int) int {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		return wanted
@@ -28,18 +28,18 @@ func Afford(wanted int) int {
 }
 
 // Set limits the connections of one listener. Each connection occupies a place. A place is kept while its connection is being served, and
-// offered while the node waits for the client; an offered connection may be closed in favour of a new one. The methods of Set and Place may
+// offered while the node waits for the client; an offered connection may be closed in favour of a new one. The methods of Set and Slot may
 // be called from any goroutine.
 type Set struct {
 	size       int
 	placeFreed chan struct{} // signalled when a place becomes free
 
 	mu    sync.Mutex
-	taken map[*Place]struct{}
+	taken map[*Slot]struct{}
 }
 
-// Place is the slot of one connection in a Set.
-type Place struct {
+// Slot is the slot of one connection in a Set.
+type Slot struct {
 	set     *Set
 	conn    net.Conn
 	host    string
@@ -48,13 +48,13 @@ type Place struct {
 
 // New returns a Set with size places.
 func New(size int) *Set {
-	return &Set{size: size, placeFreed: make(chan struct{}, 1), taken: map[*Place]struct{}{}}
+	return &Set{size: size, placeFreed: make(chan struct{}, 1), taken: map[*Slot]struct{}{}}
 }
 
 // Take waits for a place for a newly accepted connection. The place starts as offered. If no place is free, Take closes the oldest offered
 // connection of the address that has the most offered ones. If ctx ends first, it closes conn and returns net.ErrClosed.
-func (s *Set) Take(ctx context.Context, conn net.Conn) (*Place, error) {
-	p := &Place{set: s, conn: conn}
+func (s *Set) Take(ctx context.Context, conn net.Conn) (*Slot, error) {
+	p := &Slot{set: s, conn: conn}
 	if tcp, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
 		p.host = tcp.IP.String()
 	}
@@ -78,7 +78,7 @@ func (s *Set) Take(ctx context.Context, conn net.Conn) (*Place, error) {
 
 // tryPlace gives p a place, and returns the connection that it has evicted for p, if any. If it cannot, it returns how long to wait before the
 // next attempt.
-func (s *Set) tryPlace(p *Place) (yielded *Place, wait time.Duration) {
+func (s *Set) tryPlace(p *Slot) (yielded *Slot, wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.taken) >= s.size {
@@ -97,7 +97,7 @@ func (s *Set) tryPlace(p *Place) (yielded *Place, wait time.Duration) {
 }
 
 // nextToEvict chooses the place to evict, or returns nil if all places are kept. The caller holds mu.
-func (s *Set) nextToEvict() (next *Place) {
+func (s *Set) nextToEvict() (next *Slot) {
 	offers, most := map[string]int{}, 0
 	for p := range s.taken {
 		if !p.offered.IsZero() {
@@ -113,20 +113,20 @@ func (s *Set) nextToEvict() (next *Place) {
 	return next
 }
 
-// Keep marks the connection as being served, so that it is not evicted.
-func (p *Place) Keep() { p.setOffered(time.Time{}) }
+// MarkBusy marks the connection as being served, so that it is not evicted.
+func (p *Slot) MarkBusy() { p.setOffered(time.Time{}) }
 
-// Offer marks the connection as waiting for its client, so that it may be closed in favour of another.
-func (p *Place) Offer() { p.setOffered(time.Now()) }
+// MarkIdle marks the connection as waiting for its client, so that it may be closed in favour of another.
+func (p *Slot) MarkIdle() { p.setOffered(time.Now()) }
 
-func (p *Place) setOffered(since time.Time) {
+func (p *Slot) setOffered(since time.Time) {
 	p.set.mu.Lock()
 	defer p.set.mu.Unlock()
 	p.offered = since
 }
 
-// Leave frees the place without closing the connection. It may be called more than once.
-func (p *Place) Leave() {
+// Release frees the place without closing the connection. It may be called more than once.
+func (p *Slot) Release() {
 	p.set.mu.Lock()
 	defer p.set.mu.Unlock()
 	delete(p.set.taken, p)

@@ -11,7 +11,7 @@ import (
 
 type conn struct {
 	net.Conn
-	*Place
+	*Slot
 	from   byte
 	closed bool
 }
@@ -24,7 +24,7 @@ func arrive(t *testing.T, s *Set, from byte, wait time.Duration) *conn {
 	t.Helper()
 	c, began := &conn{from: from}, time.Now()
 	var err error
-	if c.Place, err = s.Take(t.Context(), c); err != nil || time.Since(began) != wait {
+	if c.Slot, err = s.Take(t.Context(), c); err != nil || time.Since(began) != wait {
 		t.Fatalf("waited %v for a place, want %v; error: %v", time.Since(began), wait, err)
 	}
 	return c
@@ -49,16 +49,16 @@ func TestKeptPlacesAreWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(1)
 		served, late := arrive(t, s, 1, 0), &conn{}
-		served.Keep()
+		served.MarkBusy()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if _, err := s.Take(ctx, late); !errors.Is(err, net.ErrClosed) || !late.closed || served.closed {
 			t.Fatalf("error %v; closed: late %v, served %v", err, late.closed, served.closed)
 		}
-		served.Offer()
+		served.MarkIdle()
 		next := arrive(t, s, 1, minHold)
-		served.Leave() // it has no place any more, and frees none
-		time.AfterFunc(time.Millisecond, next.Leave)
+		served.Release() // it has no place any more, and frees none
+		time.AfterFunc(time.Millisecond, next.Release)
 		arrive(t, s, 1, time.Millisecond)
 		if next.closed || !served.closed {
 			t.Errorf("closed: the one that left %v, the offered one %v", next.closed, served.closed)

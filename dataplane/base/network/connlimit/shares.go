@@ -52,7 +52,7 @@ func (s *Shares) Take(ctx context.Context, user string, amount int64) (release f
 	s.waiting = append(s.waiting, w)
 	s.mu.Unlock()
 	// While the request waits, its connection may be closed in favour of a new one.
-	defer Lend(ctx)()
+	defer AllowEviction(ctx)()
 	select {
 	case <-w.granted:
 		return release, nil

@@ -21,17 +21,17 @@ type Account struct {
 	Tags []string
 	// Rights is set if an external service, and not the cluster's metadata, decides what the user may do; see door.User.
 	Rights door.Rights
-	// Pass is set if the user logged in with a credential that expires, such as a token.
-	Pass door.Pass
+	// ExpiringCredential is set if the user logged in with a credential that expires, such as a token.
+	Credential door.ExpiringCredential
 
-	sources []tagSource   // where the current Tags come from
-	login   door.Standing // reports changes to the user since the login
+	sources []tagSource     // where the current Tags come from
+	login   door.LoginState // reports changes to the user since the login
 }
 
 // User is the account as the AMQP server knows it.
 func (a *Account) User() door.User {
 	return door.User{
-		Name: a.Name, Impersonator: slices.Contains(a.Tags, door.TagImpersonator), Rights: a.Rights, Pass: a.Pass, Standing: a.login,
+		Name: a.Name, Impersonator: slices.Contains(a.Tags, door.TagImpersonator), Rights: a.Rights, Credential: a.Credential, LoginState: a.login,
 	}
 }
 
@@ -45,5 +45,5 @@ type service interface {
 	logIn(ctx context.Context, name, password string, from Device) (*Account, error)
 	// probe tests the service's health without a client. clients summarises how real clients' requests to the service have fared. Only one
 	// call runs at a time.
-	probe(ctx context.Context, clients history) (Reach, error)
+	probe(ctx context.Context, clients history) (FaultScope, error)
 }

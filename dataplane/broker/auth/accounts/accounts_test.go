@@ -195,7 +195,7 @@ func TestPermissionsOfAService(t *testing.T) {
 		if a == nil || !a.User().Impersonator || a.Rights == nil {
 			t.Fatalf("account %+v", a)
 		}
-		for _, q := range []door.Question{
+		for _, q := range []door.PermissionQuery{
 			{Kind: door.KindVHost, VHost: "/", Address: "10.0.0.1"}, {Kind: door.KindQueue, VHost: "/", Permission: "read", Name: "q"},
 			{Kind: door.KindTopic, VHost: "/", Permission: "write", Name: "x", RoutingKey: "k"},
 		} {
@@ -214,7 +214,7 @@ func TestPermissionsOfAService(t *testing.T) {
 	if !slices.Equal(askedService, want) {
 		t.Errorf("asked\n%s\nnot\n%s", strings.Join(askedService, "\n"), strings.Join(want, "\n"))
 	}
-	if c.LogIn(t.Context(), "a", "right").Rights.Allows(door.Question{Kind: door.KindQueue, VHost: "/", Permission: "read", Name: "closed"}) {
+	if c.LogIn(t.Context(), "a", "right").Rights.Allows(door.PermissionQuery{Kind: door.KindQueue, VHost: "/", Permission: "read", Name: "closed"}) {
 		t.Error("allowed what the service denies")
 	}
 

@@ -14,7 +14,7 @@ const maxAnswers = 1024
 // answers caches the permissions that one login was granted, because they are checked for every message.
 type answers struct {
 	mu  sync.Mutex
-	all map[door.Question]grant
+	all map[door.PermissionQuery]grant
 }
 
 // grant is a permission that a login was given.
@@ -25,28 +25,28 @@ type grant struct {
 	unanswered time.Time
 }
 
-func (a *answers) has(q door.Question) bool {
+func (a *answers) has(q door.PermissionQuery) bool {
 	g, _ := a.get(q)
 	return time.Now().Before(g.until)
 }
 
 // get returns the cached grant, even if it has expired and needs renewal.
-func (a *answers) get(q door.Question) (grant, bool) {
+func (a *answers) get(q door.PermissionQuery) (grant, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	g, ok := a.all[q]
 	return g, ok
 }
 
-func (a *answers) add(q door.Question, until time.Time) {
+func (a *answers) add(q door.PermissionQuery, until time.Time) {
 	a.put(q, grant{given: time.Now(), until: until})
 }
 
-func (a *answers) put(q door.Question, g grant) {
+func (a *answers) put(q door.PermissionQuery, g grant) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.all == nil {
-		a.all = map[door.Question]grant{}
+		a.all = map[door.PermissionQuery]grant{}
 	}
 	if _, known := a.all[q]; !known && len(a.all) >= maxAnswers {
 		a.evict()
@@ -57,7 +57,7 @@ func (a *answers) put(q door.Question, g grant) {
 // evict drops one grant, preferably that of a routing key, because the other keys still need the grant of their exchange. Grants to read
 // are dropped last, because their withdrawal must be noticed so that consumers can be ended.
 func (a *answers) evict() {
-	var victim door.Question
+	var victim door.PermissionQuery
 	for q := range a.all {
 		if victim.Kind == "" || q.Permission != rights.Read || q.Kind == door.KindTopic {
 			victim = q
@@ -69,7 +69,7 @@ func (a *answers) evict() {
 	delete(a.all, victim)
 }
 
-func (a *answers) drop(q door.Question) (had bool) {
+func (a *answers) drop(q door.PermissionQuery) (had bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	_, had = a.all[q]

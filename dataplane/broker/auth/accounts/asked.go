@@ -41,7 +41,7 @@ func (a *askedService) logIn(ctx context.Context, name, password string, from De
 	}
 	done, ok := a.acquireSlot(ctx)
 	if !ok {
-		a.log.Warn("login refused: too many requests are waiting for the authentication service", "service", a.name, "user", bounds.LoginName(name))
+		a.log.Warn("login refused: too many requests are waiting for the authentication service", "service", a.name, "user", bounds.ClipLoginName(name))
 		return nil
 	}
 	defer done()
@@ -50,10 +50,10 @@ func (a *askedService) logIn(ctx context.Context, name, password string, from De
 	who, err := a.service.logIn(ctx, name, password, from)
 	a.note(began, err)
 	if err != nil {
-		a.log.Warn("login refused by the authentication service", "service", a.name, "user", bounds.LoginName(name), "error", err)
+		a.log.Warn("login refused by the authentication service", "service", a.name, "user", bounds.ClipLoginName(name), "error", err)
 		return nil
 	}
-	if who != nil && who.Pass == nil { // tokens are not cached, because checking one needs no request
+	if who != nil && who.Credential == nil { // tokens are not cached, because checking one needs no request
 		a.approvals.put(key, who, era)
 	}
 	return who

@@ -11,21 +11,21 @@ import (
 	"warren/metadata/parameter"
 )
 
-// CheckBorrowed returns an error if the URI of a shovel or federation upstream would log in with a privilege of the node that the URI's
+// CheckURICredentials returns an error if the URI of a shovel or federation upstream would log in with a privilege of the node that the URI's
 // author lacks: the node's key files, or its access to the loopback interface. Only administrators may use such a URI. The URI's host makes
 // no difference, because any name or address may lead back to the node.
-func CheckBorrowed(cfg *config.Config, u parameter.URI) error {
+func CheckURICredentials(cfg *config.Config, u parameter.URI) error {
 	if cfg.Auth.GuardKeyFiles && u.Options().KeyFile != "" {
 		return errors.New("it names a certfile or keyfile of the node; to let policymakers use those, set warren.key_files = policymaker")
 	}
 	anonymous, _ := cfg.AMQP10.Anonymous()
 	user, password := u.Login(anonymous)
-	return CheckBorrowedUser(cfg, user, password)
+	return CheckURIUser(cfg, user, password)
 }
 
-// CheckBorrowedUser is the part of CheckBorrowed that concerns loopback_users. It compares names as an LDAP directory would, since a
+// CheckURIUser is the part of CheckURICredentials that concerns loopback_users. It compares names as an LDAP directory would, since a
 // directory may check the login.
-func CheckBorrowedUser(cfg *config.Config, user, password string) error {
+func CheckURIUser(cfg *config.Config, user, password string) error {
 	i := slices.IndexFunc(cfg.LoopbackUsers, func(name string) bool { return directoryName(name) == directoryName(user) })
 	if user == "" || i < 0 {
 		return nil

@@ -43,7 +43,7 @@ func TestAddressesThatBorrowFromTheNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = CheckBorrowed(cfg, all[0])
+		err = CheckURICredentials(cfg, all[0])
 		if (err == nil) != (tc.remedy == "") || err != nil && !strings.Contains(err.Error(), tc.remedy) {
 			t.Errorf("%+v: %v", tc, err)
 		}

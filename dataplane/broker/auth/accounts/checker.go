@@ -72,8 +72,8 @@ func (c *Checker) LogInFrom(ctx context.Context, name, password string, from Dev
 	return c.firstAccepting(ctx, name, password, from)
 }
 
-// Certified is LogIn for the user whom a client's certificate names. The services are asked without a password.
-func (c *Checker) Certified(ctx context.Context, name string) *Account {
+// LogInByCertificate is LogIn for the user whom a client's certificate names. The services are asked without a password.
+func (c *Checker) LogInByCertificate(ctx context.Context, name string) *Account {
 	return c.firstAccepting(ctx, name, "", Device{})
 }
 
@@ -114,8 +114,8 @@ func (c *Checker) logInWithEntry(ctx context.Context, b config.AuthBackend, name
 		}
 		return nil
 	}
-	// Pass is a credential that expires, such as a token. The sources say where the user's current tags are looked up later.
-	both := &Account{Name: who.Name, Tags: slices.Concat(who.Tags, granted.Tags), Rights: granted.Rights, Pass: cmp.Or(who.Pass, granted.Pass)}
+	// Credential is a credential that expires, such as a token. The sources say where the user's current tags are looked up later.
+	both := &Account{Name: who.Name, Tags: slices.Concat(who.Tags, granted.Tags), Rights: granted.Rights, Credential: cmp.Or(who.Credential, granted.Credential)}
 	both.sources = slices.Concat(who.sources, granted.sources)
 	if w, ok := c.serviceOf(b.Authz).(*httpBackend); ok {
 		both.Tags, both.sources, both.Rights = who.Tags, who.sources, w.rights(who.Name, who.Tags)

@@ -19,7 +19,7 @@ func TestServiceIsAskedAboutEachDevice(t *testing.T) {
 	for _, id := range []string{"one", "two", "one"} {
 		a := c.LogInFrom(t.Context(), "u", "p", Device{ClientID: id, VHost: "v"})
 		for _, kind := range []string{door.KindVHost, door.KindQueue, door.KindTopic} {
-			a.Rights.Allows(door.Question{Kind: kind, VHost: "v", ClientID: id})
+			a.Rights.Allows(door.PermissionQuery{Kind: kind, VHost: "v", ClientID: id})
 		}
 	}
 	c.LogInFrom(t.Context(), "u", "p", Device{ClientID: "one", VHost: "w"})
@@ -49,13 +49,13 @@ func TestDirectoryQueriesSeeTheClientIdentifier(t *testing.T) {
 	}}
 	for _, kind := range []string{door.KindQueue, door.KindTopic} {
 		for id, want := range map[string]bool{"a.b": true, "other": false, ".*": false} {
-			q := door.Question{Kind: kind, Name: "a.b", RoutingKey: "a.b", ClientID: id}
+			q := door.PermissionQuery{Kind: kind, Name: "a.b", RoutingKey: "a.b", ClientID: id}
 			if got, err := d.decider(directoryUser{name: "u"})(t.Context(), q); got != want || err != nil {
 				t.Errorf("%s, client %q: %v, %v", kind, id, got, err)
 			}
 		}
 	}
-	wildcard := door.Question{Kind: door.KindTopic, Permission: "read", RoutingKey: "#", ClientID: "#"}
+	wildcard := door.PermissionQuery{Kind: door.KindTopic, Permission: "read", RoutingKey: "#", ClientID: "#"}
 	if got, err := d.decider(directoryUser{name: "u"})(t.Context(), wildcard); got || err != nil {
 		t.Errorf("the client # may read all topics: %v, %v", got, err)
 	}

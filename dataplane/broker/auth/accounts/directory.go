@@ -122,7 +122,7 @@ func (d *directory) lookUp(s *ldapSession, as config.LDAPBind, vars variables) (
 	if len(entries) == 0 && s.userBind.DN == "" { // no password was accepted, and the user may belong to another backend
 		level = slog.LevelDebug
 	}
-	d.askedService.log.Log(s.ctx, level, "login refused: the LDAP lookup must find exactly one entry", "user", bounds.LoginName(vars["username"]),
+	d.askedService.log.Log(s.ctx, level, "login refused: the LDAP lookup must find exactly one entry", "user", bounds.ClipLoginName(vars["username"]),
 		"entries", len(entries), "remedy", "log in with the value of auth_ldap.dn_lookup_attribute, widen auth_ldap.dn_lookup_base, "+
 			"or set auth_ldap.dn_lookup_attribute = none to bind with the typed name")
 	return "", errWrongPassword
@@ -143,14 +143,14 @@ func (d *directory) rights(user directoryUser) *serviceRights {
 }
 
 // decider returns the function that checks a user's permissions by evaluating the configured LDAP queries.
-func (d *directory) decider(user directoryUser) func(context.Context, door.Question) (bool, error) {
+func (d *directory) decider(user directoryUser) func(context.Context, door.PermissionQuery) (bool, error) {
 	// If the queries run with the user's own password (OtherBind.AsUser), that password may have changed since the login. stale remembers
 	// its refusal, so that the bind is retried only rarely, because directories lock accounts after repeated failures.
 	var stale staleBind
-	return func(ctx context.Context, q door.Question) (bool, error) {
+	return func(ctx context.Context, q door.PermissionQuery) (bool, error) {
 		vars := userVariables(user.name, user.dn)
 		vars["vhost"] = q.VHost
-		if q.FillsClientID() {
+		if q.CanSubstituteClientID() {
 			vars[clientIDVariable(q)] = q.ClientID
 		}
 		query := d.cfg.VHostQuery

@@ -42,12 +42,12 @@ func TestSplitBackendsAndCertificates(t *testing.T) {
 	defer server.Close()
 	cfg := config.Auth{Backends: backends("internal/http"), HTTP: config.AuthHTTP{UserPath: server.URL, VHostPath: server.URL + "/vhost"}}
 	c, _ := newChecker(t, cfg, "a", "banned")
-	a := c.Certified(t.Context(), "a")
-	if a == nil || !slices.Equal(a.Tags, []string{"management"}) || a.Rights == nil || !a.Rights.Allows(door.Question{Kind: door.KindVHost}) {
+	a := c.LogInByCertificate(t.Context(), "a")
+	if a == nil || !slices.Equal(a.Tags, []string{"management"}) || a.Rights == nil || !a.Rights.Allows(door.PermissionQuery{Kind: door.KindVHost}) {
 		t.Errorf("got %+v, want the cluster's tag and the service's permissions", a)
 	}
 	for _, name := range []string{"banned", "stranger"} {
-		if a := c.Certified(t.Context(), name); a != nil {
+		if a := c.LogInByCertificate(t.Context(), name); a != nil {
 			t.Errorf("%s logs in with a certificate", name)
 		}
 	}
@@ -81,7 +81,7 @@ func TestHTTPServiceOverTLS(t *testing.T) {
 		if got := checker.LogIn(t.Context(), "a", "p") != nil; got != c.want {
 			t.Errorf("%s: logs in %v, want %v; log: %s", name, got, c.want, log)
 		}
-		if checker.serviceOf("http").(*httpBackend).client.Transport.(*clienttls.Transport).Pattern.Proxy != nil {
+		if checker.serviceOf("http").(*httpBackend).client.Transport.(*clienttls.Transport).Template.Proxy != nil {
 			t.Fatal("passwords may go to a proxy")
 		}
 	}

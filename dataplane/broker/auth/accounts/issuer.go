@@ -31,10 +31,10 @@ func (i *issuer) logIn(ctx context.Context, _, password string, _ Device) (*Acco
 	}
 	h := &tokenLogin{verifier: i.verifier}
 	h.token.Store(&heldToken{Token: token})
-	return &Account{Name: token.User, Tags: token.Tags, Rights: h, Pass: h}, nil
+	return &Account{Name: token.User, Tags: token.Tags, Rights: h, Credential: h}, nil
 }
 
-// tokenLogin is the login of a user with an access token. It implements door.Rights and door.Pass from the current token.
+// tokenLogin is the login of a user with an access token. It implements door.Rights and door.ExpiringCredential from the current token.
 type tokenLogin struct {
 	verifier *oauthtoken.Verifier
 	token    atomic.Pointer[heldToken]
@@ -47,7 +47,7 @@ type heldToken struct {
 }
 
 // Allows implements door.Rights.
-func (h *tokenLogin) Allows(q door.Question) bool {
+func (h *tokenLogin) Allows(q door.PermissionQuery) bool {
 	token := h.token.Load()
 	if token.answers.has(q) {
 		return true
@@ -59,10 +59,10 @@ func (h *tokenLogin) Allows(q door.Question) bool {
 	return true
 }
 
-// Expires implements door.Pass.
+// Expires implements door.ExpiringCredential.
 func (h *tokenLogin) Expires() time.Time { return h.token.Load().Expires }
 
-// Renew implements door.Pass.
+// Renew implements door.ExpiringCredential.
 func (h *tokenLogin) Renew(ctx context.Context, secret string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -52,8 +52,8 @@ func withIssuer(t *testing.T, entries ...string) (cfg config.Auth, issue func(us
 	}
 }
 
-func reading(queue string) door.Question {
-	return door.Question{Kind: door.KindQueue, VHost: "/", Permission: "read", Name: queue}
+func reading(queue string) door.PermissionQuery {
+	return door.PermissionQuery{Kind: door.KindQueue, VHost: "/", Permission: "read", Name: queue}
 }
 
 // A token names its user, and nothing that was remembered outlasts it.
@@ -88,7 +88,7 @@ func TestRenew(t *testing.T) {
 		a, other := c.LogIn(t.Context(), "", token), c.LogIn(t.Context(), "", token)
 		has := func(a *Account, want string) {
 			t.Helper()
-			if got := fmt.Sprint(a.Rights.Allows(reading("old")), a.Rights.Allows(reading("new")), time.Until(a.Pass.Expires())); got != want {
+			if got := fmt.Sprint(a.Rights.Allows(reading("old")), a.Rights.Allows(reading("new")), time.Until(a.Credential.Expires())); got != want {
 				t.Errorf("old queue, new queue, time left: %s, want %s", got, want)
 			}
 		}
@@ -96,12 +96,12 @@ func TestRenew(t *testing.T) {
 		for secret, want := range map[string]string{
 			"password": "not an access token", issue("admin", "read:*/*"): "another user", issue("app", "read:*/*") + "AA": "signature",
 		} {
-			if err := a.Pass.Renew(t.Context(), secret); err == nil || !strings.Contains(err.Error(), want) {
+			if err := a.Credential.Renew(t.Context(), secret); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%v, want %q", err, want)
 			}
 			has(a, "true false 20s")
 		}
-		if err := a.Pass.Renew(t.Context(), issue("app", "read:*/new")); err != nil {
+		if err := a.Credential.Renew(t.Context(), issue("app", "read:*/new")); err != nil {
 			t.Fatal(err)
 		}
 		has(a, "false true 1m0s")
@@ -113,7 +113,7 @@ func TestRenew(t *testing.T) {
 func TestTokenWithPermissionsOfTheCluster(t *testing.T) {
 	cfg, issue := withIssuer(t, "oauth2/internal")
 	c, log := newChecker(t, cfg, "app")
-	if a := c.LogIn(t.Context(), "", issue("app", "read:*/*")); a == nil || a.Rights != nil || a.Pass == nil {
+	if a := c.LogIn(t.Context(), "", issue("app", "read:*/*")); a == nil || a.Rights != nil || a.Credential == nil {
 		t.Errorf("account %+v", a)
 	}
 	if a := c.LogIn(t.Context(), "app", issue("stranger", "")); a != nil || !strings.Contains(log.String(), "add_user") {

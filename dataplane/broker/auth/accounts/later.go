@@ -24,9 +24,9 @@ func GrantorOf(user door.User) *Grantor {
 	return nil
 }
 
-// Remaining returns rights that allow everything which the service does not explicitly refuse now. Use them only to recheck a permission
+// UnrevokedRights returns rights that allow everything which the service does not explicitly refuse now. Use them only to recheck a permission
 // that the service has granted before, because they allow everything if the service cannot be asked.
-func (c *Checker) Remaining(by Grantor, name string) door.Rights {
+func (c *Checker) UnrevokedRights(by Grantor, name string) door.Rights {
 	switch s := c.serviceOf(by.Service).(type) {
 	case *httpBackend:
 		return remaining{s.rights(name, strings.Fields(by.Identity))}
@@ -41,7 +41,7 @@ func (c *Checker) Remaining(by Grantor, name string) door.Rights {
 type remaining struct{ of *serviceRights }
 
 // Allows implements door.Rights.
-func (r remaining) Allows(q door.Question) bool {
+func (r remaining) Allows(q door.PermissionQuery) bool {
 	if r.of == nil || r.of.askedService.watch.hangs() {
 		return true
 	}

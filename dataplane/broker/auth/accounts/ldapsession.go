@@ -124,7 +124,7 @@ func (s *ldapSession) authenticateAs(as config.LDAPBind) (err error) {
 	}
 	if err != nil {
 		s.bound = config.LDAPBind{}
-		return fmt.Errorf("bind as %q: %w", bounds.LoginName(as.DN), err)
+		return fmt.Errorf("bind as %q: %w", bounds.ClipLoginName(as.DN), err)
 	}
 	return nil
 }

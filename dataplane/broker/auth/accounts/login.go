@@ -44,10 +44,10 @@ func (e *revocations) mark() uint64 {
 // ForgetApprovals empties the cache, so that external services are asked again at each user's next login.
 func (c *Checker) ForgetApprovals() { c.approvals.forget(func(string) bool { return true }) }
 
-// EndLogins ends the logins that a user has made so far, and drops the user's cached approvals; see door.Standing. That includes the logins
+// EndLogins ends the logins that a user has made so far, and drops the user's cached approvals; see door.LoginState. That includes the logins
 // at an LDAP directory under another spelling of the name.
 func (c *Checker) EndLogins(user string) {
-	c.EndLoginsSpelled(user)
+	c.EndLoginsByExactName(user)
 	if name := directoryName(user); name != "" {
 		c.revocations.add(endedName{name: name, inDirectory: true})
 	}
@@ -64,8 +64,8 @@ func (c *Checker) EndAllLogins() {
 	e.all = e.count
 }
 
-// EndLoginsSpelled is EndLogins for the logins under exactly this name.
-func (c *Checker) EndLoginsSpelled(user string) {
+// EndLoginsByExactName is EndLogins for the logins under exactly this name.
+func (c *Checker) EndLoginsByExactName(user string) {
 	// The cache is cleared first, so that a login that begins after the ending cannot use a stale entry.
 	inDirectory := directoryName(user)
 	c.approvals.forget(func(name string) bool { return directoryName(name) == inDirectory })
@@ -102,14 +102,14 @@ func (c *Checker) storedTags(name string) tagSource {
 // externalTags returns the source of an external user's tags: the current token, which may be renewed, or the tags that the service gave at
 // login.
 func externalTags(a *Account) tagSource {
-	if h, ok := a.Pass.(*tokenLogin); ok {
+	if h, ok := a.Credential.(*tokenLogin); ok {
 		return func() []string { return h.token.Load().Tags }
 	}
 	tags := a.Tags
 	return func() []string { return tags }
 }
 
-// login implements door.Standing: it reports whether a login has been ended, and the user's current tags.
+// login implements door.LoginState: it reports whether a login has been ended, and the user's current tags.
 type login struct {
 	revocations *revocations
 	user        string
@@ -119,7 +119,7 @@ type login struct {
 	inDirectory string
 }
 
-// Ended implements door.Standing.
+// Ended implements door.LoginState.
 func (l *login) Ended() bool {
 	l.revocations.mu.Lock()
 	defer l.revocations.mu.Unlock()
@@ -128,7 +128,7 @@ func (l *login) Ended() bool {
 	return max(asTyped.number, inDirectory.number, l.revocations.all) > l.mark
 }
 
-// Tags implements door.Standing.
+// Tags implements door.LoginState.
 func (l *login) Tags() (all []string) {
 	for _, tags := range l.tags {
 		all = append(all, tags()...)

@@ -18,7 +18,7 @@ func TestLDAPLookupMustFindOneEntry(t *testing.T) {
 		l.DNPattern, l.LookupAttribute, l.LookupBase, l.LookupBind, l.OtherBind.Anonymous = "${username}", "uid", "ou=people", lookupBind, true
 		c, log := newChecker(t, cfg)
 		for name, want := range map[string]bool{"ann": true, "uid=ann": false, "twin": false} {
-			byPassword, byCertificate := c.LogIn(t.Context(), name, "secret") != nil, c.Certified(t.Context(), name) != nil
+			byPassword, byCertificate := c.LogIn(t.Context(), name, "secret") != nil, c.LogInByCertificate(t.Context(), name) != nil
 			if byPassword != want || byCertificate != want {
 				t.Errorf("%s, looked up as %+v: logs in by password %t, by certificate %t", name, lookupBind, byPassword, byCertificate)
 			}

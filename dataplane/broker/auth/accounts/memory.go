@@ -23,8 +23,8 @@ type approvals struct {
 	all map[[32]byte]cacheEntry
 	// refused records when each permission was last refused, so that no other login keeps that permission through an outage of the service.
 	refused map[[32]byte]time.Time
-	// era is incremented whenever entries are forgotten. The answer to a request from an earlier era is not cached.
-	era uint64
+	// generation is incremented whenever entries are forgotten. The answer to a request from an earlier era is not cached.
+	generation uint64
 }
 
 type cacheEntry struct {
@@ -81,14 +81,14 @@ func (m *approvals) refusedSince(key [32]byte, since time.Time) bool {
 func (m *approvals) currentEra() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.era
+	return m.generation
 }
 
 // forget drops the answers about some users.
 func (m *approvals) forget(about func(user string) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.era++
+	m.generation++
 	maps.DeleteFunc(m.all, func(_ [32]byte, r cacheEntry) bool { return about(r.account.Name) })
 }
 
@@ -100,7 +100,7 @@ func (m *approvals) put(key [32]byte, a *Account, era uint64) time.Time {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if era != m.era {
+	if era != m.generation {
 		return now
 	}
 	if len(m.all) >= maxCacheEntries {

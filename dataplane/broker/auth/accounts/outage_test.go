@@ -157,7 +157,7 @@ func TestManyRoutingKeysDoNotDisplaceTheGrantOfAQueue(t *testing.T) {
 		c, service := withFickleService(t, 0)
 		rights := holding(t, c, "q")
 		for i := range 3 * maxAnswers {
-			rights.Allows(door.Question{Kind: door.KindTopic, RoutingKey: fmt.Sprint(i)})
+			rights.Allows(door.PermissionQuery{Kind: door.KindTopic, RoutingKey: fmt.Sprint(i)})
 		}
 		service.manner.Store(hangingUp)
 		if !rights.Allows(reading("q")) {
@@ -172,7 +172,7 @@ func TestProvenNeedsAFreshProbe(t *testing.T) {
 		for _, manner := range []int32{allowing, hangingUp, allowing} {
 			time.Sleep(time.Millisecond)
 			service.manner.Store(manner)
-			if c.Proven(t.Context()) != (manner == allowing) {
+			if c.ProbeBackends(t.Context()) != (manner == allowing) {
 				t.Errorf("wrong about manner %d", manner)
 			}
 		}

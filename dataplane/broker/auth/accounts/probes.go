@@ -18,7 +18,7 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// This file has the health probes, which test each kind of external authentication service without a client. A probe returns a Reach, which
+// This file has the health probes, which test each kind of external authentication service without a client. A probe returns a FaultScope, which
 // says whose logins a fault prevents: Nobody, SomeUsers or AllUsers. Its argument of type history summarises how the requests of real
 // clients have fared.
 
@@ -34,7 +34,7 @@ const (
 
 // probe asks the issuers of OAuth 2 tokens for their keys. A failure affects only the resource servers that have no keys in a cache or in
 // files: usable means that all tokens can still be checked, and some that at least one resource server's can.
-func (i *issuer) probe(ctx context.Context, _ history) (Reach, error) {
+func (i *issuer) probe(ctx context.Context, _ history) (FaultScope, error) {
 	switch usable, some, err := i.verifier.Probe(ctx); {
 	case usable:
 		return Nobody, err
@@ -47,7 +47,7 @@ func (i *issuer) probe(ctx context.Context, _ history) (Reach, error) {
 
 // probe binds anonymously; even a refusal shows that the directory answers. It binds with the node's own accounts only in the first probe
 // and after a failure.
-func (d *directory) probe(ctx context.Context, clients history) (Reach, error) {
+func (d *directory) probe(ctx context.Context, clients history) (FaultScope, error) {
 	if d.refusal != nil && time.Since(d.refused) < refusedBindPause {
 		return AllUsers, d.refusal
 	}
@@ -173,7 +173,7 @@ func failedToConnect(err error) bool {
 // probeUser in. A working service may fail at either request, since real clients send neither. It therefore counts as down only if it has
 // handled that request before, or if there is no evidence that it works. Otherwise anybody could take the node out of service with a wrong
 // name.
-func (w *httpBackend) probe(ctx context.Context, clients history) (Reach, error) {
+func (w *httpBackend) probe(ctx context.Context, clients history) (FaultScope, error) {
 	if path := w.cfg.VHostPath; w.authorises {
 		if err := w.tryOptions(ctx, path); err != nil && (w.answersOptions[path] || failedToConnect(err)) {
 			return AllUsers, err

@@ -26,20 +26,20 @@ type serviceRights struct {
 	// identity is what else the service's answers depend on, besides the name.
 	identity string
 	// decide asks the service. It returns an error if the service has not answered, and false without an error for a refusal.
-	decide  func(context.Context, door.Question) (bool, error)
+	decide  func(context.Context, door.PermissionQuery) (bool, error)
 	answers answers
-	onLoss  atomic.Pointer[func(door.Question)]
+	onLoss  atomic.Pointer[func(door.PermissionQuery)]
 }
 
-// OnLoss has f called when a login loses a permission that a service had granted it. f must not wait.
-func OnLoss(user door.User, f func(door.Question)) {
+// OnPermissionLoss has f called when a login loses a permission that a service had granted it. f must not wait.
+func OnPermissionLoss(user door.User, f func(door.PermissionQuery)) {
 	if r, ok := user.Rights.(*serviceRights); ok {
 		r.onLoss.Store(&f)
 	}
 }
 
 // withdraw ends a grant, if there is one.
-func (r *serviceRights) withdraw(q door.Question) {
+func (r *serviceRights) withdraw(q door.PermissionQuery) {
 	if onLoss := r.onLoss.Load(); r.answers.drop(q) && onLoss != nil {
 		(*onLoss)(q)
 	}
@@ -51,7 +51,7 @@ func (r *serviceRights) forLogin() *serviceRights {
 }
 
 // Allows implements door.Rights.
-func (r *serviceRights) Allows(q door.Question) bool {
+func (r *serviceRights) Allows(q door.PermissionQuery) bool {
 	g, granted := r.answers.get(q)
 	if time.Now().Before(g.until) {
 		return true
@@ -95,7 +95,7 @@ func (r *serviceRights) Allows(q door.Question) bool {
 }
 
 // extendGrant keeps a grant that the service has failed to renew, and reports whether the grace period allows that.
-func (r *serviceRights) extendGrant(q door.Question, g grant, failure error, pause time.Duration) bool {
+func (r *serviceRights) extendGrant(q door.PermissionQuery, g grant, failure error, pause time.Duration) bool {
 	now := time.Now()
 	// The grace period counts from the beginning of the outage or, if the directory rejects the password of the login (staleBindError),
 	// from the first rejection.
@@ -111,7 +111,7 @@ func (r *serviceRights) extendGrant(q door.Question, g grant, failure error, pau
 
 // ask asks the service. The request is not cancelled if the client disconnects, because the service's connection would be waited for in any
 // case.
-func (r *serviceRights) ask(q door.Question) (bool, error) {
+func (r *serviceRights) ask(q door.PermissionQuery) (bool, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	done, ok := r.askedService.acquireSlot(ctx)
@@ -128,7 +128,7 @@ func (r *serviceRights) ask(q door.Question) (bool, error) {
 }
 
 // clientIDVariable is the name under which RabbitMQ gives a service the client identifier of a question.
-func clientIDVariable(q door.Question) string {
+func clientIDVariable(q door.PermissionQuery) string {
 	if q.Kind == door.KindTopic {
 		return "variable_map.client_id"
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // This file recognises a user under different spellings of the name. An LDAP directory ignores case and some characters, so one of its
-// users can log in under many names. The login, which door.User.Standing holds, keeps the canonical name of such a user in inDirectory.
+// users can log in under many names. The login, which door.User.LoginState holds, keeps the canonical name of such a user in inDirectory.
 
 // ignoresSpelling reports whether an entry of auth_backends treats several spellings of a name as one user, as LDAP does. If the cluster's
 // own users authorise the login, each spelling is a separate user.
@@ -71,7 +71,7 @@ func HasName(user door.User, name string) bool {
 	if user.Name == name {
 		return true
 	}
-	return OfDirectory(user) && user.Standing.(*login).inDirectory == directoryName(name)
+	return IsLDAPUser(user) && user.LoginState.(*login).inDirectory == directoryName(name)
 }
 
 // Identity is the same for all logins of a user, however they spell the name.
@@ -82,8 +82,8 @@ type Identity struct {
 
 // IdentityOf returns a user's Identity.
 func IdentityOf(user door.User) Identity {
-	if OfDirectory(user) {
-		return Identity{user.Standing.(*login).inDirectory, true}
+	if IsLDAPUser(user) {
+		return Identity{user.LoginState.(*login).inDirectory, true}
 	}
 	return Identity{name: user.Name}
 }
@@ -93,9 +93,9 @@ func IdentitiesNamed(name string) [2]Identity {
 	return [2]Identity{{name: name}, {directoryName(name), true}}
 }
 
-// OfDirectory says whether other spellings of the user's name mean the same user.
-func OfDirectory(user door.User) bool {
-	l, ok := user.Standing.(*login)
+// IsLDAPUser says whether other spellings of the user's name mean the same user.
+func IsLDAPUser(user door.User) bool {
+	l, ok := user.LoginState.(*login)
 	return ok && l.inDirectory != ""
 }
 

@@ -28,7 +28,7 @@ func TestOnlyUsersOfADirectoryHaveOtherSpellings(t *testing.T) {
 		if account == nil {
 			t.Fatalf("%s: %s", backend, log)
 		}
-		c.EndLoginsSpelled("ada")
+		c.EndLoginsByExactName("ada")
 		c.EndLogins("adam")
 		if account.User().Ended() || account.HasName("adam") || account.HasName("ada") != want {
 			t.Errorf("%s: the login is ended, or has the wrong names", backend)

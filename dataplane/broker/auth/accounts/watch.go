@@ -24,21 +24,21 @@ const (
 	hangingFrom = time.Second
 )
 
-// Reach says which users a service's fault prevents from logging in.
-type Reach int
+// FaultScope says which users a service's fault prevents from logging in.
+type FaultScope int
 
 // The reaches of faults.
 const (
-	Nobody    Reach = iota // the issuer does not answer, but its keys are cached
-	SomeUsers              // the users of one of several issuers
-	AllUsers               // all users of that service
+	Nobody    FaultScope = iota // the issuer does not answer, but its keys are cached
+	SomeUsers                   // the users of one of several issuers
+	AllUsers                    // all users of that service
 )
 
 // Fault is a service of auth_backends that cannot be used.
 type Fault struct {
 	Service string
 	Reason  string
-	Reach   Reach
+	Scope   FaultScope
 }
 
 // history summarises the outcomes of real clients' requests to a service.
@@ -83,7 +83,7 @@ func (w *watch) note(began time.Time, err error) {
 	} else {
 		w.clients.answered = time.Now()
 	}
-	if w.clients.failing != (w.fault != nil && w.fault.Reach == AllUsers) {
+	if w.clients.failing != (w.fault != nil && w.fault.Scope == AllUsers) {
 		w.want()
 	}
 }
@@ -169,7 +169,7 @@ func (a *askedService) probe(ctx context.Context) {
 	}
 	var fault *Fault
 	if err != nil {
-		fault = &Fault{Service: a.name, Reason: urlSecrets.ReplaceAllString(err.Error(), "$1$2"), Reach: reach}
+		fault = &Fault{Service: a.name, Reason: urlSecrets.ReplaceAllString(err.Error(), "$1$2"), Scope: reach}
 	}
 	switch {
 	case fault != nil && before == nil:
@@ -201,9 +201,9 @@ func (a *askedService) refresh() <-chan struct{} {
 	return w.ended
 }
 
-// Proven probes the services anew, and reports whether some entry of auth_backends works, so that somebody could log in. A service whose
+// ProbeBackends probes the services anew, and reports whether some entry of auth_backends works, so that somebody could log in. A service whose
 // probe has not ended when ctx ends counts as not working.
-func (c *Checker) Proven(ctx context.Context) bool {
+func (c *Checker) ProbeBackends(ctx context.Context) bool {
 	began, works := time.Now(), map[string]bool{config.BackendInternal: true}
 	for _, a := range c.services {
 		a.watch.want()
@@ -222,7 +222,7 @@ func (w *watch) worksAfter(ctx context.Context, began time.Time) bool {
 		probed, fault, ended := w.probed, w.fault, w.ended
 		w.mu.Unlock()
 		if !probed.Before(began) {
-			return fault == nil || fault.Reach != AllUsers
+			return fault == nil || fault.Scope != AllUsers
 		}
 		if ctx.Err() != nil {
 			return false
@@ -261,7 +261,7 @@ func (c *Checker) Faults(ctx context.Context) (faults []Fault, shut bool) {
 		w.mu.Lock()
 		if w.fault != nil {
 			faults = append(faults, *w.fault)
-			down[name] = w.fault.Reach == AllUsers
+			down[name] = w.fault.Scope == AllUsers
 		}
 		w.mu.Unlock()
 	}

@@ -71,7 +71,7 @@ func (w *httpBackend) logIn(ctx context.Context, name, password string, from Dev
 // rights returns the permissions of a user. The user's tags are sent to the service with each request.
 func (w *httpBackend) rights(name string, tags []string) *serviceRights {
 	joined := strings.Join(tags, " ")
-	return &serviceRights{askedService: w.askedService, name: name, identity: joined, decide: func(ctx context.Context, q door.Question) (bool, error) {
+	return &serviceRights{askedService: w.askedService, name: name, identity: joined, decide: func(ctx context.Context, q door.PermissionQuery) (bool, error) {
 		path, values := w.question(name, joined, q)
 		_, ok, err := w.ask(ctx, path, values)
 		if refusesByStatus(err) {
@@ -127,7 +127,7 @@ func (w *httpBackend) ask(ctx context.Context, path string, values url.Values) (
 }
 
 // question returns the URL and the parameters of the request for a permission.
-func (w *httpBackend) question(name, tags string, q door.Question) (path string, values url.Values) {
+func (w *httpBackend) question(name, tags string, q door.PermissionQuery) (path string, values url.Values) {
 	values = url.Values{"username": {name}, "vhost": {q.VHost}, "tags": {tags}}
 	if q.ClientID != "" {
 		values.Set(clientIDVariable(q), q.ClientID)

@@ -87,7 +87,7 @@ func TestAnswersAreNotMixedUp(t *testing.T) {
 	if c.LogIn(t.Context(), "a", "bc") != nil || c.LogIn(t.Context(), "ab", "d") != nil || other.Rights.Allows(reading("q")) {
 		t.Error("an answer counts for another user or password")
 	}
-	for i := range reflect.TypeFor[door.Question]().NumField() {
+	for i := range reflect.TypeFor[door.PermissionQuery]().NumField() {
 		q := reading("q")
 		field := reflect.ValueOf(&q).Elem().Field(i)
 		if field.Kind() != reflect.String { // Delayed, of which no service is told
@@ -193,7 +193,7 @@ func TestTokenOfTheSecondHalfExpires(t *testing.T) {
 	cfg.HTTP.UserPath = "http://s/user"
 	c, _ := newChecker(t, cfg)
 	c.services[config.BackendHTTP].service.(*httpBackend).client.Transport = answering(func(*http.Request) string { return "allow" })
-	if a := c.LogIn(t.Context(), "u", issue("u", "")); a == nil || a.Pass == nil {
+	if a := c.LogIn(t.Context(), "u", issue("u", "")); a == nil || a.Credential == nil {
 		t.Errorf("logged in as %+v", a)
 	}
 }

@@ -77,11 +77,11 @@ func (f *Files) ServerConfig() *tls.Config {
 // Check repeats the checks of a finished handshake with the current certificates and revocation lists.
 func (f *Files) Check(s *tls.ConnectionState) error { return f.newest(time.Now()).VerifyConnection(*s) }
 
-// InUse holds the certificates that a listener currently uses, as DER. They differ from the files' contents while the files are unusable.
-type InUse struct{ Chain, Authorities [][]byte }
+// LoadedCertificates holds the certificates that a listener currently uses, as DER. They differ from the files' contents while the files are unusable.
+type LoadedCertificates struct{ Chain, Authorities [][]byte }
 
-// InUse returns the certificates in use. The result is empty if f is nil, which stands for a listener without TLS.
-func (f *Files) InUse() (u InUse) {
+// LoadedCertificates returns the certificates in use. The result is empty if f is nil, which stands for a listener without TLS.
+func (f *Files) InUse() (u LoadedCertificates) {
 	if f == nil {
 		return u
 	}

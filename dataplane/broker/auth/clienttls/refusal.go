@@ -47,9 +47,9 @@ func (f *Files) Refusal(now time.Time) string {
 	return ""
 }
 
-// Unlisted returns the authorities whose clients are refused because a current revocation list is missing. An authority that has signed
+// AuthoritiesWithoutCRL returns the authorities whose clients are refused because a current revocation list is missing. An authority that has signed
 // another authority in the file is left out, since it usually signs no clients. all is true if no authority has a list.
-func (f *Files) Unlisted(now time.Time) (names []string, all bool) {
+func (f *Files) AuthoritiesWithoutCRL(now time.Time) (names []string, all bool) {
 	if f == nil {
 		return nil, false
 	}
@@ -64,8 +64,8 @@ func (f *Files) Unlisted(now time.Time) (names []string, all bool) {
 	return names, len(unlisted) == len(authorities)
 }
 
-// LeftOut names the files of the trust store that cannot be used, so that their clients are refused.
-func (f *Files) LeftOut() []string {
+// UnusableTrustFiles names the files of the trust store that cannot be used, so that their clients are refused.
+func (f *Files) UnusableTrustFiles() []string {
 	if f == nil || f.trusted == nil {
 		return nil
 	}

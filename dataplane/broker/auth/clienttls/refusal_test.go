@@ -30,7 +30,7 @@ func TestRefusalForetellsTheHandshake(t *testing.T) {
 				o.Revocation, o.RevocationLists.Directories = mode, []string{dir}
 			})
 			err, foretold := admits(t, f, client), f.Refusal(time.Now())
-			unlisted, _ := f.Unlisted(time.Now())
+			unlisted, _ := f.AuthoritiesWithoutCRL(time.Now())
 			if (err == nil) != (foretold == "") || (err == nil) != (len(unlisted) == 0) {
 				t.Errorf("%s, %s: the handshake gives %v, but %q and %v were foretold", name, mode, err, foretold, unlisted)
 			}
@@ -42,7 +42,7 @@ func TestTrustStoreWithoutAUsableFileRefusesAll(t *testing.T) {
 	dir := t.TempDir()
 	file := write(t, dir, "client", []byte("junk"))
 	f := verifyingListener(t, signer(t, "root"), func(o *config.ClientTLS) { o.CACertFile, o.TrustStore = "", dir })
-	if why, left := f.Refusal(time.Now()), f.LeftOut(); !strings.Contains(why, "trust store") || len(left) != 1 || left[0] != file {
+	if why, left := f.Refusal(time.Now()), f.UnusableTrustFiles(); !strings.Contains(why, "trust store") || len(left) != 1 || left[0] != file {
 		t.Errorf("the refusal is %q, and %v are left out", why, left)
 	}
 }

@@ -36,13 +36,13 @@ func (s *Service) Config() *tls.Config { return s.newest(time.Now()) }
 // Transport returns an HTTP transport that has the settings of pattern and always uses the newest TLS files.
 func (s *Service) Transport(pattern *http.Transport) *Transport {
 	pattern.TLSClientConfig = s.Config() // otherwise its first clone would enable HTTP/2
-	return &Transport{Pattern: pattern, service: s}
+	return &Transport{Template: pattern, service: s}
 }
 
-// Transport is an http.RoundTripper that makes a new clone of Pattern whenever the TLS files have changed.
+// Transport is an http.RoundTripper that makes a new clone of Template whenever the TLS files have changed.
 type Transport struct {
-	Pattern *http.Transport
-	service *Service
+	Template *http.Transport
+	service  *Service
 
 	mu      sync.Mutex
 	current *http.Transport
@@ -53,7 +53,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	secure := t.service.Config()
 	t.mu.Lock()
 	if t.current == nil || t.current.TLSClientConfig != secure { // idle connections of the old one time out
-		t.current = t.Pattern.Clone()
+		t.current = t.Template.Clone()
 		t.current.TLSClientConfig = secure
 	}
 	current := t.current

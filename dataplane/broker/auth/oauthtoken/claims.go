@@ -32,7 +32,7 @@ type Token struct {
 }
 
 // Allows says whether the token's scopes permit something.
-func (t *Token) Allows(q door.Question) bool {
+func (t *Token) Allows(q door.PermissionQuery) bool {
 	// A token needs no scope with routing keys for a delayed exchange, as in RabbitMQ. But if it has such scopes, they apply.
 	if q.Delayed && !slices.ContainsFunc(t.scopes, func(s scope) bool { return s.hasRoutingKeysFor(q, t.claims) }) {
 		q.Kind = door.KindExchange
@@ -163,4 +163,4 @@ func words(v any) (out []string) {
 }
 
 // clip shortens what a client sent, for logs.
-func clip(s string) string { return bounds.Clip(s, bounds.ShortName) }
+func clip(s string) string { return bounds.Clip(s, bounds.MaxShortName) }

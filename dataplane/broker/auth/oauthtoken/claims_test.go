@@ -63,7 +63,7 @@ func TestWhatGrants(t *testing.T) {
 			t.Fatal(err)
 		}
 		token, err := tokenFromClaims(&cfg, claims, time.Unix(0, 0))
-		if got := err == nil && token.Allows(door.Question{Kind: door.KindQueue, Permission: "read", VHost: "v", Name: "q"}); got != want {
+		if got := err == nil && token.Allows(door.PermissionQuery{Kind: door.KindQueue, Permission: "read", VHost: "v", Name: "q"}); got != want {
 			t.Errorf("%s: allowed %v, %v", text, got, err)
 		}
 	}

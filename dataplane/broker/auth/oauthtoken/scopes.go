@@ -67,7 +67,7 @@ func parseScope(text string) (s scope, ok bool) {
 
 // allows reports whether the scope permits the access in q. A topic needs a scope that names routing keys. As in RabbitMQ, variables are
 // replaced only for topics.
-func (s scope) allows(q door.Question, claims map[string]string) bool {
+func (s scope) allows(q door.PermissionQuery, claims map[string]string) bool {
 	if q.Kind == door.KindTopic {
 		return s.hasRoutingKeysFor(q, claims) && s.key.expand(q, claims).match(q.RoutingKey)
 	}
@@ -75,7 +75,7 @@ func (s scope) allows(q door.Question, claims map[string]string) bool {
 }
 
 // hasRoutingKeysFor reports whether the scope has routing keys for the exchange and the permission of a question.
-func (s scope) hasRoutingKeysFor(q door.Question, claims map[string]string) bool {
+func (s scope) hasRoutingKeysFor(q door.PermissionQuery, claims map[string]string) bool {
 	return s.hasKey && s.permission == q.Permission && s.vhost.expand(q, claims).match(q.VHost) && s.name.expand(q, claims).match(q.Name)
 }
 
@@ -83,7 +83,7 @@ var variable = regexp.MustCompile(`\{[^{}.*]+\}`)
 
 // expand replaces {vhost}, and {NAME} by that claim or, if the token has no such text, by NAME. An asterisk in a claim is no wildcard.
 // A variable stays as it is if its value would be a wildcard in a binding key.
-func (p pattern) expand(q door.Question, claims map[string]string) pattern {
+func (p pattern) expand(q door.PermissionQuery, claims map[string]string) pattern {
 	out := make(pattern, len(p))
 	for i, part := range p {
 		out[i] = variable.ReplaceAllStringFunc(part, func(braced string) string {
@@ -95,7 +95,7 @@ func (p pattern) expand(q door.Question, claims map[string]string) pattern {
 			switch {
 			case !known:
 				return name
-			case !q.Fills(value):
+			case !q.CanSubstitute(value):
 				return braced
 			}
 			return value

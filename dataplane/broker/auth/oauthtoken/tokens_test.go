@@ -27,13 +27,13 @@ import (
 )
 
 func TestScopes(t *testing.T) {
-	vhost := door.Question{Kind: door.KindVHost, VHost: "/"}
-	ask := func(kind, permission, vhost, name, key string) door.Question {
-		return door.Question{Kind: kind, Permission: permission, VHost: vhost, Name: name, RoutingKey: key}
+	vhost := door.PermissionQuery{Kind: door.KindVHost, VHost: "/"}
+	ask := func(kind, permission, vhost, name, key string) door.PermissionQuery {
+		return door.PermissionQuery{Kind: kind, Permission: permission, VHost: vhost, Name: name, RoutingKey: key}
 	}
 	for _, tc := range []struct {
 		scope string
-		q     door.Question
+		q     door.PermissionQuery
 		want  bool
 	}{
 		{"read:*/*", vhost, true},

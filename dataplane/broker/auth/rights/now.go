@@ -7,14 +7,14 @@ import (
 	"warren/metadata/state"
 )
 
-// Now returns the principal with its current permissions and tags, for a long-running request. The error says why the login has ended.
-func (p *Principal) Now() (*Principal, error) {
-	// Pass is set for a login with a credential that expires.
-	if pass := p.user.Pass; pass != nil && !time.Now().Before(pass.Expires()) {
+// Refreshed returns the principal with its current permissions and tags, for a long-running request. The error says why the login has ended.
+func (p *Principal) Refreshed() (*Principal, error) {
+	// Credential is set for a login with a credential that expires.
+	if pass := p.user.Credential; pass != nil && !time.Now().Before(pass.Expires()) {
 		return nil, fmt.Errorf("the access token of user '%s' has expired", p.user.Name)
 	}
 	exists := true
-	if p.Internal() {
+	if p.IsInternal() {
 		p.meta.View(func(s *state.State) { _, exists = s.User(p.user.Name) })
 	}
 	switch {
@@ -22,9 +22,9 @@ func (p *Principal) Now() (*Principal, error) {
 		return nil, fmt.Errorf("user '%s' is deleted", p.user.Name)
 	case p.user.Ended():
 		return nil, fmt.Errorf("the login of user '%s' was ended by an operator, or because the node was declared down; log in again", p.user.Name)
-	// Standing supplies a login's current tags. Without it, the tags cannot change.
-	case p.user.Standing == nil:
+	// LoginState supplies a login's current tags. Without it, the tags cannot change.
+	case p.user.LoginState == nil:
 		return p, nil
 	}
-	return New(p.user, p.user.Standing.Tags(), p.meta), nil
+	return New(p.user, p.user.LoginState.Tags(), p.meta), nil
 }

@@ -12,7 +12,7 @@ import (
 // checkInternalQueue guards the internal queues that the broker keeps for an exchange, a shovel or a federation link: the user also needs the
 // permissions for the exchanges behind such a queue. The broker chooses the names of these queues, so a permission pattern such as ^amq\.
 // may match them by accident.
-func (p *Principal) checkInternalQueue(q door.Question) error {
+func (p *Principal) checkInternalQueue(q door.PermissionQuery) error {
 	if q.Kind != door.KindQueue || p.user.System {
 		return nil
 	}
@@ -49,11 +49,11 @@ func (p *Principal) checkInternalQueue(q door.Question) error {
 
 // checkBoundKeys checks the topic permissions that the user would need to make the bindings of a queue.
 func (p *Principal) checkBoundKeys(vhost, queue string) error {
-	var questions []door.Question
+	var questions []door.PermissionQuery
 	p.meta.View(func(s *state.State) {
 		for _, b := range s.BindingsTo(vhost, state.KindQueue, queue) {
 			if x, ok := s.Exchange(vhost, b.Source); ok && declare.RoutesByTopic(x) {
-				questions = append(questions, door.Question{
+				questions = append(questions, door.PermissionQuery{
 					Kind: door.KindTopic, VHost: vhost, Permission: Read, Name: b.Source, RoutingKey: b.RoutingKey,
 					Delayed: x.Type == exchange.Delayed,
 				})

@@ -44,13 +44,13 @@ func (p *Principal) User() door.User { return p.user }
 // Tags are the user's tags.
 func (p *Principal) Tags() []string { return p.tags }
 
-// Internal reports whether the cluster's metadata hold the user's permissions. If not, a user of the cluster who has the same name is
+// IsInternal reports whether the cluster's metadata hold the user's permissions. If not, a user of the cluster who has the same name is
 // somebody else.
-func (p *Principal) Internal() bool { return p.user.Rights == nil && !p.user.System }
+func (p *Principal) IsInternal() bool { return p.user.Rights == nil && !p.user.System }
 
 // Check decides whether the principal may use a virtual host, a queue, an exchange, or a routing key with a topic exchange. The error is an
 // *door.Error in RabbitMQ's words.
-func (p *Principal) Check(q door.Question) error {
+func (p *Principal) Check(q door.PermissionQuery) error {
 	q.ClientID = p.user.ClientID
 	switch {
 	case q.Kind == door.KindVHost:
@@ -74,11 +74,11 @@ func (p *Principal) Check(q door.Question) error {
 
 // MayEnter is Check for a virtual host.
 func (p *Principal) MayEnter(vhost string) bool {
-	return p.Check(door.Question{Kind: door.KindVHost, VHost: vhost}) == nil
+	return p.Check(door.PermissionQuery{Kind: door.KindVHost, VHost: vhost}) == nil
 }
 
-func (p *Principal) allows(q door.Question) bool {
-	if !p.Internal() {
+func (p *Principal) allows(q door.PermissionQuery) bool {
+	if !p.IsInternal() {
 		return p.user.System || p.user.Rights.Allows(q) && !p.user.Ended() // the login may end while an external service is being asked
 	}
 	p.mu.Lock()
@@ -89,7 +89,7 @@ func (p *Principal) allows(q door.Question) bool {
 // RestrictsTopics reports whether Check could refuse any routing key for an exchange. If not, a publish need not decode its headers for
 // further keys.
 func (p *Principal) RestrictsTopics(vhost, exchange string) bool {
-	if !p.Internal() {
+	if !p.IsInternal() {
 		return !p.user.System
 	}
 	p.mu.Lock()

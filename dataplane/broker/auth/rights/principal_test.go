@@ -14,8 +14,8 @@ func permit(m *brokertest.Metadata, configure, write, read string) {
 	m.Must(&state.SetPermission{Permission: state.Permission{User: "guest", Vhost: "/", Configure: configure, Write: write, Read: read}})
 }
 
-func readQueue(name string) door.Question {
-	return door.Question{Kind: door.KindQueue, VHost: "/", Permission: Read, Name: name}
+func readQueue(name string) door.PermissionQuery {
+	return door.PermissionQuery{Kind: door.KindQueue, VHost: "/", Permission: Read, Name: name}
 }
 
 func TestStoredPermissions(t *testing.T) {
@@ -24,7 +24,7 @@ func TestStoredPermissions(t *testing.T) {
 	m.Must(&state.AddVhost{Name: "other"})
 	m.Must(&state.SetTopicPermission{Permission: state.TopicPermission{User: "guest", Vhost: "/", Exchange: "x", Write: "^{username}-{vhost}$"}})
 	p := New(door.User{Name: "guest"}, nil, Metadata{View: m.View})
-	for q, want := range map[door.Question]bool{
+	for q, want := range map[door.PermissionQuery]bool{
 		{Kind: door.KindVHost, VHost: "/"}:                                                      true,
 		{Kind: door.KindVHost, VHost: "other"}:                                                  false,
 		{Kind: door.KindQueue, VHost: "/", Permission: Read, Name: "r1"}:                        true,
@@ -72,7 +72,7 @@ func TestTags(t *testing.T) {
 	} {
 		var got []Tag
 		for _, need := range []Tag{Management, Policymaker, Monitoring, Administrator} {
-			if need.In([]string{has}) {
+			if need.GrantedBy([]string{has}) {
 				got = append(got, need)
 			}
 		}
@@ -96,7 +96,7 @@ func TestValuesInTopicPermissionsMatchOnlyThemselves(t *testing.T) {
 	} {
 		m.Must(&state.PutUser{User: state.User{Name: tc.user}})
 		m.Must(&state.SetTopicPermission{Permission: state.TopicPermission{User: tc.user, Vhost: "a.b", Exchange: "x", Write: pattern, Read: pattern}})
-		q := door.Question{Kind: door.KindTopic, VHost: "a.b", Permission: tc.permission, Name: "x", RoutingKey: tc.key}
+		q := door.PermissionQuery{Kind: door.KindTopic, VHost: "a.b", Permission: tc.permission, Name: "x", RoutingKey: tc.key}
 		if err := New(door.User{Name: tc.user}, nil, Metadata{View: m.View}).Check(q); (err == nil) != tc.want {
 			t.Errorf("%+v: %v", tc, err)
 		}

@@ -62,15 +62,15 @@ func loadPermissions(meta Metadata, login door.User, vhost string, version uint6
 // placeholderValues returns the values of the placeholders in a topic permission.
 func placeholderValues(login door.User, vhost, permission string) map[string]string {
 	values := map[string]string{"{username}": login.Name, "{vhost}": vhost, "{client_id}": login.ClientID}
-	q := door.Question{Kind: door.KindTopic, Permission: permission}
-	// A variable stays unfilled if its value is empty, or would act as a wildcard in a binding key (see Fills).
-	maps.DeleteFunc(values, func(_, value string) bool { return value == "" || !q.Fills(value) })
+	q := door.PermissionQuery{Kind: door.KindTopic, Permission: permission}
+	// A variable stays unfilled if its value is empty, or would act as a wildcard in a binding key (see CanSubstitute).
+	maps.DeleteFunc(values, func(_, value string) bool { return value == "" || !q.CanSubstitute(value) })
 	return values
 }
 
 // allows reports whether the permissions allow an access. An exchange without a topic permission allows every routing key. The results for
 // queues and exchanges are cached.
-func (s *storedPermissions) allows(q door.Question) bool {
+func (s *storedPermissions) allows(q door.PermissionQuery) bool {
 	switch q.Kind {
 	case door.KindVHost:
 		return s.resources != nil

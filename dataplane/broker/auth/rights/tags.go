@@ -17,10 +17,10 @@ const (
 const Protected = "protected"
 
 // Has reports whether the principal has a tag, or one that includes it.
-func (p *Principal) Has(need Tag) bool { return need.In(p.tags) }
+func (p *Principal) Has(need Tag) bool { return need.GrantedBy(p.tags) }
 
-// In reports whether tags grant this tag. Administrator includes all other tags, and policymaker and monitoring include management.
-func (need Tag) In(tags []string) bool {
+// GrantedBy reports whether tags grant this tag. Administrator includes all other tags, and policymaker and monitoring include management.
+func (need Tag) GrantedBy(tags []string) bool {
 	return slices.ContainsFunc(tags, func(text string) bool {
 		t := Tag(text)
 		return t == need || t == Administrator || need == Management && (t == Policymaker || t == Monitoring)

@@ -87,9 +87,9 @@ func (g *Gate) Follow() {
 	}
 }
 
-// Obeys reports whether all connections to a virtual host are routed according to the given version of its adoption's record, or a later
+// HasApplied reports whether all connections to a virtual host are routed according to the given version of its adoption's record, or a later
 // one.
-func (g *Gate) Obeys(name string, version uint64) bool {
+func (g *Gate) HasApplied(name string, version uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if p := g.record(name); p == nil || p.Version < version {
@@ -112,10 +112,10 @@ func (g *Gate) Admit(ctx context.Context, name string) (door.Ticket, error) {
 			return door.Ticket{}, door.Errorf(door.ConnectionForced, "%v", door.ErrSealed)
 		}
 		// Cutting is the phase of the switch, in which neither cluster serves. Here says that this cluster does. Otherwise the client is
-		// proxied: Elsewhere dials the old nodes, and Passed is told whether one of them has answered.
+		// proxied: Elsewhere dials the old nodes, and OnProxyResult is told whether one of them has answered.
 		if record.Phase != parameter.Cutting {
 			if !record.Here {
-				t.Elsewhere, t.Passed = g.dialers(record.URIs), func(answered bool) { g.reach.noteProxyResult(name, answered) }
+				t.ProxyDialers, t.OnProxyResult = g.dialers(record.URIs), func(answered bool) { g.reach.noteProxyResult(name, answered) }
 			}
 			return t, nil
 		}

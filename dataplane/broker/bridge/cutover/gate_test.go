@@ -21,28 +21,28 @@ func TestGateThroughAMove(t *testing.T) {
 		set(1, false, parameter.Settled)
 		passed, _ := g.Admit(t.Context(), "/")
 		set(2, false, parameter.Preparing)
-		if len(passed.Elsewhere) != 1 || passed.Revoked.Err() != nil || !g.Obeys("/", 2) {
+		if len(passed.ProxyDialers) != 1 || passed.Revoked.Err() != nil || !g.HasApplied("/", 2) {
 			t.Fatal("a client is not passed through in peace while a move is prepared")
 		}
-		if g.Obeys("/", 3) {
+		if g.HasApplied("/", 3) {
 			t.Fatal("the gate obeys a version that it has not seen")
 		}
 		set(3, false, parameter.Cutting)
-		if passed.Revoked.Err() == nil || g.Obeys("/", 3) {
+		if passed.Revoked.Err() == nil || g.HasApplied("/", 3) {
 			t.Fatal("a cut does not wait for a client")
 		}
 		admitted := make(chan door.Ticket, 1)
 		go func() { ticket, _ := g.Admit(t.Context(), "/"); admitted <- ticket }()
 		passed.Return()
 		synctest.Wait()
-		if len(admitted) > 0 || !g.Obeys("/", 3) {
+		if len(admitted) > 0 || !g.HasApplied("/", 3) {
 			t.Fatal("a client gets in during a cut, or holds it up by waiting")
 		}
 		set(4, true, parameter.Settled)
 		served := <-admitted
 		record.Store(nil)
 		g.Follow()
-		if len(served.Elsewhere) > 0 || served.Revoked.Err() != nil {
+		if len(served.ProxyDialers) > 0 || served.Revoked.Err() != nil {
 			t.Fatal("a client is not served here beyond the end of the adoption")
 		}
 		later, _ := g.Admit(t.Context(), "/")

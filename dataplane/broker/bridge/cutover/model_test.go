@@ -31,7 +31,7 @@ func TestGateAgainstAModel(t *testing.T) {
 		switch action := r.IntN(8); {
 		case action < 2:
 			ticket, err := g.Admit(t.Context(), "/")
-			if err != nil || (len(ticket.Elsewhere) == 0) != now.Here || !slices.Equal(ticket.Withheld, now.Withheld) {
+			if err != nil || (len(ticket.ProxyDialers) == 0) != now.Here || !slices.Equal(ticket.Withheld, now.Withheld) {
 				t.Fatalf("step %d: ticket %+v, %v under %+v", step, ticket, err, now)
 			}
 			tickets = append(tickets, &held{Ticket: ticket})
@@ -55,7 +55,7 @@ func TestGateAgainstAModel(t *testing.T) {
 			g.Follow()
 		}
 		stale := slices.ContainsFunc(tickets, func(h *held) bool { return h.stale })
-		if g.Obeys("/", record.Version) == stale {
+		if g.HasApplied("/", record.Version) == stale {
 			t.Fatalf("step %d: obeys is %v", step, stale)
 		}
 		for _, h := range tickets {
@@ -88,7 +88,7 @@ func TestUnreadableRecord(t *testing.T) {
 		if len(g.vhosts) != 1 {
 			t.Error("a client that gave up has kept its ticket")
 		}
-		if g.Obeys("other", 1) {
+		if g.HasApplied("other", 1) {
 			t.Error("the gate obeys a record that has not arrived")
 		}
 	})

@@ -44,9 +44,9 @@ func (r *reach) noteProxyResult(vhost string, answered bool) {
 	r.refused[vhost] = time.Now()
 }
 
-// Refuses reports whether the clients of a virtual host have to be proxied to the old cluster, and that cluster cannot be reached. It
+// CannotProxy reports whether the clients of a virtual host have to be proxied to the old cluster, and that cluster cannot be reached. It
 // probes the addresses itself, because a load balancer sends no more clients to a node that has reported this.
-func (g *Gate) Refuses(ctx context.Context, vhost string, a parameter.Adoption) bool {
+func (g *Gate) CannotProxy(ctx context.Context, vhost string, a parameter.Adoption) bool {
 	if a.Here { // Warren serves the virtual host itself
 		return false
 	}

@@ -57,11 +57,11 @@ func (l *link) bufferNames(site, upstreamVHost string) (names []string, legacy s
 	case l.Source() != l.Name:
 		name += ":" + l.Name
 	}
-	names = []string{bridge.FitName(name), bridge.FitName(name + " (interim)")}
+	names = []string{bridge.ShortenName(name), bridge.ShortenName(name + " (interim)")}
 	for i := 2; i <= maxInterimQueues; i++ {
-		names = append(names, bridge.FitName(fmt.Sprintf("%s (interim %d)", name, i)))
+		names = append(names, bridge.ShortenName(fmt.Sprintf("%s (interim %d)", name, i)))
 	}
-	return names, bridge.FitName(legacy)
+	return names, bridge.ShortenName(legacy)
 }
 
 // openBuffer declares and binds a buffer, and only then unbinds its predecessors. Each step can be repeated after a failure.
@@ -103,7 +103,7 @@ func (l *link) openBuffer(ctx context.Context, control *amqpclient.Channel) (*bu
 		}
 	}
 	candidates = slices.DeleteFunc(candidates, func(name string) bool { return name == b.name })
-	if b.earlier, err = l.up.Existing(candidates...); err != nil {
+	if b.earlier, err = l.up.ExistingQueues(candidates...); err != nil {
 		return nil, err
 	}
 	return b, l.unbind(b.earlier, control)
@@ -112,7 +112,7 @@ func (l *link) openBuffer(ctx context.Context, control *amqpclient.Channel) (*bu
 // claimPlainQueues returns the upstream's queues that are named after the cluster without the site's tag, if this link takes them over. own
 // holds the names of the link's own queues.
 func (l *link) claimPlainQueues(ctx context.Context, own []string) ([]string, error) {
-	site, tagged := l.site.Plain()
+	site, tagged := l.site.Untagged()
 	if !tagged {
 		return nil, nil
 	}
@@ -159,7 +159,7 @@ func (l *link) declareBuffer(name string) error {
 		mirrored := d
 		mirrored.Arguments = maps.Clone(d.Arguments)
 		mirrored.Arguments[state.ArgMirrored] = true
-		if _, err := l.up.Declare(mirrored); !amqpclient.Refused(err, door.PreconditionFailed) {
+		if _, err := l.up.Declare(mirrored); !amqpclient.HasReplyCode(err, door.PreconditionFailed) {
 			return err
 		}
 	}
@@ -205,7 +205,7 @@ func (l *link) linksOfThisExchange() (all []Link) {
 }
 
 func isInequivalent(err error) bool {
-	return amqpclient.Refused(err, door.PreconditionFailed) && strings.Contains(err.Error(), "inequivalent")
+	return amqpclient.HasReplyCode(err, door.PreconditionFailed) && strings.Contains(err.Error(), "inequivalent")
 }
 
 // unbind removes the bindings of queues that are to be retired, that is, emptied and deleted.
@@ -237,9 +237,9 @@ func (l *link) retireEarlier(ctx context.Context, b *buffer) error {
 		waiting := append([]string{b.name}, b.earlier[i+1:]...)
 		follow := func(ctx context.Context) error { return l.followBindings(ctx, b, waiting) }
 		read := func(ctx context.Context) error { return l.readBeforeExpiry(ctx, b, began) }
-		// Beside runs two functions concurrently until either returns. So read and follow last for as long as retire does.
-		keep := func(ctx context.Context) error { return bridge.Beside(ctx, read, follow) }
-		if err := bridge.Beside(ctx, keep, func(ctx context.Context) error { return l.retire(ctx, name) }); err != nil {
+		// RunWithWatcher runs two functions concurrently until either returns. So read and follow last for as long as retire does.
+		keep := func(ctx context.Context) error { return bridge.RunWithWatcher(ctx, read, follow) }
+		if err := bridge.RunWithWatcher(ctx, keep, func(ctx context.Context) error { return l.retire(ctx, name) }); err != nil {
 			return err
 		}
 	}
@@ -253,7 +253,7 @@ func (l *link) retireEarlier(ctx context.Context, b *buffer) error {
 // older ones. Only a consumer keeps RabbitMQ's quorum queues from expiring. It runs until ctx ends.
 func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time) error {
 	var due <-chan time.Time
-	if ms, expires := l.Upstream.QueueArgs["x-expires"].(int64); expires && !amqpclient.TakesResends(l.up.Server) { // only a Warren takes resends
+	if ms, expires := l.Upstream.QueueArgs["x-expires"].(int64); expires && !amqpclient.SupportsResends(l.up.ServerProperties) { // only a Warren takes resends
 		due = time.After(time.Duration(min(ms/2, time.Hour.Milliseconds()))*time.Millisecond - time.Since(since))
 	}
 	select {
@@ -263,7 +263,7 @@ func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time)
 	}
 	err := l.up.Do(func(in *amqpclient.Channel) error {
 		flow := l.flow(in, b.name, l.addressToExchange)
-		flow.Sizes = &bridge.Sizes{} // l.sizes is in use by the concurrent run
+		flow.Sizes = &bridge.SizeEstimator{} // l.sizes is in use by the concurrent run
 		flow.OwnQueue = true
 		return flow.Run(ctx)
 	})
@@ -275,7 +275,7 @@ func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time)
 
 // retire moves the messages of a queue that is unbound, and deletes it.
 func (l *link) retire(ctx context.Context, name string) error {
-	return l.up.RetireWhole(ctx, name, l.progress, l.backlogMover(ctx, name))
+	return l.up.RetireAfterRecovery(ctx, name, l.progress, l.backlogMover(ctx, name))
 }
 
 // backlogMover returns the function that moves the backlog of a queue that is being retired.
@@ -283,8 +283,8 @@ func (l *link) backlogMover(ctx context.Context, name string) func(bridge.Backlo
 	return func(left bridge.Backlog) (more bool, err error) {
 		l.progress.Warn("link empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, left.Ready))
 		flow := l.flow(left.Source, name, l.addressToExchange)
-		flow.Started = l.reportConnected
-		return true, flow.Empty(ctx, left)
+		flow.OnStarted = l.reportConnected
+		return true, flow.Drain(ctx, left)
 	}
 }
 

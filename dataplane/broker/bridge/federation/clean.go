@@ -66,7 +66,7 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 		return nil
 	}
 	l.up, err = l.Dialer.DialAny(ctx, l.Upstream.URIs, 0, l.VHost, l.name())
-	if amqpclient.Refused(err, door.NotAllowed) {
+	if amqpclient.HasReplyCode(err, door.NotAllowed) {
 		return nil // the virtual host is gone
 	}
 	if err != nil {
@@ -78,7 +78,7 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 	l.Dialer.Guard(ctx, l.up, edited)
 	// The buffer may consist of several queues: one with its name in earlier releases (legacy), the proper one, and interim ones.
 	names, legacy := l.bufferNames(l.site.Name(), l.up.VHost)
-	queues, err := l.up.Existing(append([]string{legacy}, names...)...)
+	queues, err := l.up.ExistingQueues(append([]string{legacy}, names...)...)
 	if err != nil || len(queues) == 0 {
 		return err
 	}
@@ -97,7 +97,7 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 		return err
 	}
 	err = l.up.Do(func(ch *amqpclient.Channel) error { return l.unbind(queues, ch) })
-	if err != nil && !amqpclient.Missing(err) { // the exchange may be gone
+	if err != nil && !amqpclient.IsNotFound(err) { // the exchange may be gone
 		return err
 	}
 	l.progress = emptying
@@ -125,7 +125,7 @@ func (l *cleaner) usedBySuccessor(ctx context.Context, successorURIs [][]paramet
 func (l *cleaner) delete(ctx context.Context, queues []string) error {
 	for _, name := range queues {
 		// a queue that the user may not access was never declared
-		if err := l.up.DeleteUnshared(ctx, name); err != nil && !amqpclient.Refused(err, door.AccessRefused) {
+		if err := l.up.DeleteUnshared(ctx, name); err != nil && !amqpclient.HasReplyCode(err, door.AccessRefused) {
 			return err
 		}
 	}
@@ -135,8 +135,8 @@ func (l *cleaner) delete(ctx context.Context, queues []string) error {
 // empty publishes the queues' messages to the local exchange, and deletes the queues. While it empties one queue, it keeps renewing the
 // later ones, so that they do not expire.
 func (l *cleaner) empty(ctx context.Context, queues []string) (err error) {
-	l.sizes = &bridge.Sizes{}
-	if l.here, err = l.Dialer.Dial(ctx, parameter.URI{Local: true}, l.VHost, l.name()); err != nil { // a connection to this node
+	l.sizes = &bridge.SizeEstimator{}
+	if l.here, err = l.Dialer.Dial(ctx, parameter.URI{IsLocal: true}, l.VHost, l.name()); err != nil { // a connection to this node
 		return err
 	}
 	defer l.here.Close()
@@ -146,7 +146,7 @@ func (l *cleaner) empty(ctx context.Context, queues []string) (err error) {
 			return nil
 		}
 		retire := func(ctx context.Context) error { return l.up.Retire(name, l.backlogMover(ctx, name)) }
-		if err := bridge.Beside(ctx, keep, retire); err != nil {
+		if err := bridge.RunWithWatcher(ctx, keep, retire); err != nil {
 			return err
 		}
 	}

@@ -52,15 +52,15 @@ func (l *link) followExchange(ctx context.Context) error {
 	}
 	flow := l.flow(in, b.name, l.addressToExchange)
 	flow.OwnQueue = true
-	flow.Started = l.reportConnected
-	return bridge.Beside(ctx, func(ctx context.Context) error { return l.followBindings(ctx, b, nil) }, flow.Run)
+	flow.OnStarted = l.reportConnected
+	return bridge.RunWithWatcher(ctx, func(ctx context.Context) error { return l.followBindings(ctx, b, nil) }, flow.Run)
 }
 
 func (l *link) reportConnected() { l.progress.Connected(l.up.URI.Redacted(), l.Name) }
 
 // addressToExchange addresses a message to the local exchange. It drops a message that has reached max-hops, or has passed through this exchange
 // before.
-func (l *link) addressToExchange(d *amqpclient.Received) bridge.Letter {
+func (l *link) addressToExchange(d *amqpclient.Delivery) bridge.OutgoingMessage {
 	p := property.Edit(d.Properties)
 	header, _ := p.Header(receivedFrom)
 	visits, _ := header.([]any)
@@ -71,7 +71,7 @@ func (l *link) addressToExchange(d *amqpclient.Received) bridge.Letter {
 		return sameCluster && visit["vhost"] == l.VHost && visit["exchange"] == l.Name
 	})
 	if returns || len(visits) >= l.Upstream.MaxHops {
-		return bridge.Letter{Drop: true}
+		return bridge.OutgoingMessage{Drop: true}
 	}
 	visit := door.Table{"exchange": l.Source(), "cluster-name": l.up.Cluster(), "vhost": l.up.VHost}
 	if site := l.up.Site(); site != "" {
@@ -91,7 +91,7 @@ func (l *link) ensureExchange() error {
 	})
 	send := func(ch *amqpclient.Channel) error { return ch.ExchangeDeclare(d) }
 	err := l.up.Do(send)
-	if !amqpclient.Refused(err, door.NotFound) {
+	if !amqpclient.HasReplyCode(err, door.NotFound) {
 		return err
 	}
 	d.Passive = false
@@ -127,11 +127,11 @@ func (l *link) followBindings(ctx context.Context, b *buffer, waiting []string) 
 		if err := cmp.Or(b.control.Err(), l.bind(b, l.bindings())); err != nil {
 			return err
 		}
-		if again.Due(len(b.bound)) {
+		if again.RetryTime(len(b.bound)) {
 			again.Rebind(ctx, func(ch *amqpclient.Channel) error { return l.bind(&buffer{name: b.name, control: ch}, b.bound) })
 			var links int // several upstreams may lead to one broker
 			l.View(func(s *state.State) { links = len(linksOfExchange(s, l.VHost, l.Name)) })
-			again.FindRivals(ctx, b.name, max(links, 1)) // reports consumers of the buffer beyond this cluster's own
+			again.CheckExtraConsumers(ctx, b.name, max(links, 1)) // reports consumers of the buffer beyond this cluster's own
 		}
 	}
 }

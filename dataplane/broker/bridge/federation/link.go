@@ -29,12 +29,12 @@ type Config struct {
 	Cluster string
 	// OwnSite is the cluster's state.OwnSite. A site is the name that stands for this cluster in the names of its queues at other brokers.
 	OwnSite string
-	// Doubt is how long a node that was declared down may still be running a link.
-	Doubt time.Duration
+	// TakeoverDelay is how long a node that was declared down may still be running a link.
+	TakeoverDelay time.Duration
 	// View reads the metadata.
 	View func(func(*state.State))
-	// Note replicates the progress of an upstream's links.
-	Note bridge.Note
+	// RecordProgress replicates the progress of an upstream's links.
+	RecordProgress bridge.ProgressRecorder
 	// Sources records in the metadata where links have declared queues, so that any node can clean up after them.
 	Sources bridge.Sources
 	// Demand reports whether a queue, whose master is on this node, has consumers that wait for messages.
@@ -68,12 +68,12 @@ func (l Link) Source() string {
 
 // Job returns the job that runs a link until the link is no longer defined.
 func (c Config) Job(l Link) bridge.Job {
-	j := bridge.Job{Key: l.Key(), Version: l.Version, Retry: max(l.Upstream.ReconnectDelay, time.Second), About: l}
+	j := bridge.Job{Key: l.Key(), Version: l.Version, Retry: max(l.Upstream.ReconnectDelay, time.Second), Details: l}
 	var site *bridge.Site
 	// The link of an exchange has a buffer, which is a queue of its own at the upstream. The link waits while its previous node may still
 	// be running it, and cleans the buffer up when it ends, unless the upstream's definition keeps the queue.
 	if l.Kind == state.KindExchange {
-		j = j.After(l.Record, c.Doubt, c.Note)
+		j = j.WithHistory(l.Record, c.TakeoverDelay, c.RecordProgress)
 		site = bridge.NewSite(l.Record, c.Cluster)
 	}
 	if l.Kind == state.KindExchange && !l.Upstream.KeepQueue {
@@ -81,7 +81,7 @@ func (c Config) Job(l Link) bridge.Job {
 	}
 	// Successive attempts take the upstream's URIs in turn. They share sizes, the average size of the messages, by which the prefetch is
 	// chosen.
-	attempts, sizes := 0, &bridge.Sizes{}
+	attempts, sizes := 0, &bridge.SizeEstimator{}
 	j.Run = func(ctx context.Context, p *bridge.Progress) error {
 		r := &link{Config: c, Link: l, progress: p, sizes: sizes, site: site}
 		uri := l.Upstream.URIs[attempts%len(l.Upstream.URIs)]
@@ -96,7 +96,7 @@ type link struct {
 	Config
 	Link
 	progress *bridge.Progress
-	sizes    *bridge.Sizes
+	sizes    *bridge.SizeEstimator
 	site     *bridge.Site // nil for the link of a queue
 	up, here *bridge.Connection
 }
@@ -115,7 +115,7 @@ func (l *link) run(ctx context.Context, uri parameter.URI) (err error) {
 		return err
 	}
 	defer l.up.Close()
-	if l.here, err = l.Dialer.Dial(ctx, parameter.URI{Local: true}, l.VHost, l.name()); err != nil {
+	if l.here, err = l.Dialer.Dial(ctx, parameter.URI{IsLocal: true}, l.VHost, l.name()); err != nil {
 		return err
 	}
 	defer l.here.Close()
@@ -131,11 +131,11 @@ func (l *link) run(ctx context.Context, uri parameter.URI) (err error) {
 
 // flow returns the bridge.Flow from the upstream's queue with the given name to this node, without a limit on the number of messages.
 // address turns each delivery into the message that is published here.
-func (l *link) flow(in *amqpclient.Channel, name string, address func(*amqpclient.Received) bridge.Letter) *bridge.Flow {
+func (l *link) flow(in *amqpclient.Channel, name string, address func(*amqpclient.Delivery) bridge.OutgoingMessage) *bridge.Flow {
 	return &bridge.Flow{
 		Source: in, Queue: name, Tag: l.Upstream.ConsumerTag, Window: l.Upstream.Prefetch, Sizes: l.sizes, Open: l.here.Channel,
-		Mode: transfer.ModeOf(l.Upstream.AckMode), Count: -1, Address: address, Moved: func(int) {},
-		Progress: l.progress, Refused: l.progress.Refused,
+		Mode: transfer.ModeOf(l.Upstream.AckMode), Count: -1, Address: address, OnMoved: func(int) {},
+		Progress: l.progress, OnRefused: l.progress.Refused,
 		Redial: func(ctx context.Context) (*bridge.Connection, error) {
 			return l.Dialer.DialAny(ctx, l.Upstream.URIs, 0, l.VHost, l.name())
 		},
@@ -145,13 +145,13 @@ func (l *link) flow(in *amqpclient.Channel, name string, address func(*amqpclien
 const receivedFrom = "x-received-from"
 
 // letter builds the outgoing message for a delivery, and adds visit to its header x-received-from, which records the message's path.
-func (l *link) letter(d *amqpclient.Received, p *property.Editor, exchange, key string, visit door.Table) bridge.Letter {
+func (l *link) letter(d *amqpclient.Delivery, p *property.Editor, exchange, key string, visit door.Table) bridge.OutgoingMessage {
 	if !l.Upstream.TrustUserID {
 		p.Delete(property.UserID)
 	}
 	visit["uri"], visit["redelivered"] = l.up.URI.Redacted(), d.Redelivered
 	p.PrependHeader(receivedFrom, visit)
-	out := bridge.Letter{Content: amqpclient.Content{Exchange: exchange, RoutingKey: key, Body: d.Body}}
+	out := bridge.OutgoingMessage{Content: amqpclient.Content{Exchange: exchange, RoutingKey: key, Body: d.Body}}
 	out.Properties, out.Err = p.Bytes()
 	return out
 }

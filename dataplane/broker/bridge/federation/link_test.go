@@ -34,7 +34,7 @@ func withSites(t *testing.T, test func(t *testing.T, here, up *site)) {
 
 func newSite(t *testing.T, name string, own, other *bt.Broker) *site {
 	s := &site{Broker: own, t: t, jobs: bridge.NewRunner(slog.New(slog.DiscardHandler))}
-	s.config = Config{Dialer: bridge.Dialer{Local: bt.Local(own, other)}, Cluster: name, View: own.Meta.View, Doubt: time.Minute}
+	s.config = Config{Dialer: bridge.Dialer{Local: bt.Local(own, other)}, Cluster: name, View: own.Meta.View, TakeoverDelay: time.Minute}
 	s.config.Demand = own.Queues.Demand
 	own.Meta.Must(&state.SetGlobalParameter{Name: state.ClusterNameParameter, Text: name})
 	s.Declare("q", nil)
@@ -49,7 +49,9 @@ func (s *site) plan(name, upstream, set string) (links []Link, faults []error) {
 	d, err := policy.Parse(`{"federation-upstream-set":"s"}`, false)
 	bt.Check(s.t, err)
 	s.Meta.Must(&state.SetPolicy{Policy: state.Policy{Vhost: "/", Name: "p", Pattern: "^" + name + "$", ApplyTo: policy.ApplyToAll, Definition: d}})
-	s.Meta.View(func(st *state.State) { links, faults = Plan(st, state.Place{Node: brokertest.Self, Incarnation: 1}) })
+	s.Meta.View(func(st *state.State) {
+		links, faults = Plan(st, state.NodeIncarnation{Node: brokertest.Self, Incarnation: 1})
+	})
 	return links, faults
 }
 
@@ -104,10 +106,10 @@ func TestWaitsForTheNodeBefore(t *testing.T) {
 	withSites(t, func(t *testing.T, here, _ *site) {
 		here.Bind("q", "x", "#")
 		links, faults := here.plan("x", `{"uri":"amqp://up@"}`, onlyU)
-		links[0].Record = &state.Parameter{Doubt: true}
+		links[0].Record = &state.Parameter{PreviousRunnerMayRun: true}
 		here.run(links, faults)
 		here.is(bridge.Starting, "")
-		bt.Pass(here.config.Doubt)
+		bt.Pass(here.config.TakeoverDelay)
 		here.is(bridge.Running, "")
 	})
 }

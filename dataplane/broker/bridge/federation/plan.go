@@ -36,9 +36,9 @@ func (l Link) inUse(s *state.State) bool {
 	})
 }
 
-// Ended returns the links that the upstream p once had and that are no longer defined with the same settings. Each may have left a queue at
+// EndedLinks returns the links that the upstream p once had and that are no longer defined with the same settings. Each may have left a queue at
 // the upstream.
-func Ended(s *state.State, p *state.Parameter) (links []Link) {
+func EndedLinks(s *state.State, p *state.Parameter) (links []Link) {
 	for _, source := range p.Sources {
 		up, err := parameter.ParseUpstream(p.Name, source.Value, source.Member)
 		l := Link{Kind: state.KindExchange, VHost: p.Vhost, Name: source.Exchange, Upstream: up, Record: p, source: source}
@@ -51,18 +51,18 @@ func Ended(s *state.State, p *state.Parameter) (links []Link) {
 
 // Plan returns the links that a node's incarnation runs: those of the queues whose master it has, and those of exchanges whose upstream it
 // is assigned. faults reports the definitions that cannot be read.
-func Plan(s *state.State, self state.Place) (links []Link, faults []error) {
-	return plan(s, func(runner state.Place) bool { return runner == self })
+func Plan(s *state.State, self state.NodeIncarnation) (links []Link, faults []error) {
+	return plan(s, func(runner state.NodeIncarnation) bool { return runner == self })
 }
 
-// Defined returns the links of the whole cluster, also those that no node can run.
-func Defined(s *state.State) []Link {
-	links, _ := plan(s, func(state.Place) bool { return true }) // the nodes that are to run them log the faults
+// DefinedLinks returns the links of the whole cluster, also those that no node can run.
+func DefinedLinks(s *state.State) []Link {
+	links, _ := plan(s, func(state.NodeIncarnation) bool { return true }) // the nodes that are to run them log the faults
 	return links
 }
 
 // plan returns the links whose runner, the node that is to run them, the given function selects.
-func plan(s *state.State, includesRunner func(runner state.Place) bool) (links []Link, faults []error) {
+func plan(s *state.State, includesRunner func(runner state.NodeIncarnation) bool) (links []Link, faults []error) {
 	for _, v := range s.Vhosts() {
 		p := newPlanner(s, v.Name, includesRunner)
 		if len(p.upstreams) == 0 {
@@ -72,9 +72,9 @@ func plan(s *state.State, includesRunner func(runner state.Place) bool) (links [
 			if state.IsBuffer(q.Name) { // the other cluster may have a queue of this name for its own shovel or link
 				continue
 			}
-			var runner state.Place
+			var runner state.NodeIncarnation
 			if m, ok := q.MasterMember(); ok {
-				runner = state.Place{Node: m.Node, Incarnation: m.Incarnation}
+				runner = state.NodeIncarnation{Node: m.Node, Incarnation: m.Incarnation}
 			}
 			if !q.Exclusive && includesRunner(runner) {
 				p.add(Link{Kind: state.KindQueue, VHost: v.Name, Name: q.Name, Runner: runner.Node}, q.Effective)
@@ -92,14 +92,14 @@ func plan(s *state.State, includesRunner func(runner state.Place) bool) (links [
 
 // linksOfExchange returns the links of an exchange on all nodes.
 func linksOfExchange(s *state.State, vhost, name string) []Link {
-	p := newPlanner(s, vhost, func(state.Place) bool { return true })
+	p := newPlanner(s, vhost, func(state.NodeIncarnation) bool { return true })
 	if x, ok := s.Exchange(vhost, name); ok && !x.Internal {
 		p.add(Link{Kind: state.KindExchange, VHost: vhost, Name: name}, x.Effective)
 	}
 	return p.links
 }
 
-func newPlanner(s *state.State, vhost string, includesRunner func(runner state.Place) bool) *planner {
+func newPlanner(s *state.State, vhost string, includesRunner func(runner state.NodeIncarnation) bool) *planner {
 	p := &planner{state: s, includesRunner: includesRunner, vhost: vhost}
 	for _, x := range s.Parameters(vhost) {
 		if x.Component == parameter.ComponentUpstream {
@@ -112,7 +112,7 @@ func newPlanner(s *state.State, vhost string, includesRunner func(runner state.P
 // planner collects the links of one virtual host.
 type planner struct {
 	state          *state.State
-	includesRunner func(runner state.Place) bool // selects the nodes whose links of exchanges are planned
+	includesRunner func(runner state.NodeIncarnation) bool // selects the nodes whose links of exchanges are planned
 	vhost          string
 	upstreams      []*state.Parameter
 	links          []Link

@@ -25,7 +25,7 @@ func testPlan(t *testing.T) {
 		t.Helper()
 		for _, node := range []string{brokertest.Self, "rabbit@b"} {
 			m.View(func(s *state.State) {
-				some, faults := Plan(s, state.Place{Node: node, Incarnation: 1})
+				some, faults := Plan(s, state.NodeIncarnation{Node: node, Incarnation: 1})
 				if len(faults) > 0 {
 					t.Error(faults)
 				}

@@ -74,7 +74,7 @@ func (l *link) followQueue(ctx context.Context) error {
 // own declaration is equivalent.
 func (l *link) ensureQueue(like *state.Queue) error {
 	_, err := l.up.Inspect(l.Source())
-	if !amqpclient.Refused(err, door.NotFound) {
+	if !amqpclient.HasReplyCode(err, door.NotFound) {
 		return err
 	}
 	d := door.QueueDeclare{Name: l.Source(), Durable: like.Durable, AutoDelete: like.AutoDelete}
@@ -121,7 +121,7 @@ func (l *link) pullWhileDemanded(ctx context.Context) error {
 		}
 		watched <- err
 	}()
-	flow := l.flow(in, l.Source(), func(d *amqpclient.Received) bridge.Letter {
+	flow := l.flow(in, l.Source(), func(d *amqpclient.Delivery) bridge.OutgoingMessage {
 		select {
 		case arrived <- struct{}{}:
 		default:
@@ -156,7 +156,7 @@ func (l *link) awaitEndOfDemand(ctx context.Context, arrived <-chan struct{}) er
 
 // addressToQueue addresses a message to the local queue. A message that crosses the same link several times has only one entry for it in
 // x-received-from, with a count.
-func (l *link) addressToQueue(d *amqpclient.Received) bridge.Letter {
+func (l *link) addressToQueue(d *amqpclient.Delivery) bridge.OutgoingMessage {
 	p := property.Edit(d.Properties)
 	if _, ok := p.Header("x-original-exchange"); !ok {
 		p.SetHeader("x-original-exchange", d.Exchange)

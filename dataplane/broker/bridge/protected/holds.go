@@ -67,7 +67,7 @@ func (set Set) Equal(other Set) bool {
 
 // globalHolds returns the hold of the cluster's seal if there is one, and otherwise those of the restores in progress.
 func globalHolds(s *state.State) (set Set) {
-	if s.Seal().Set() {
+	if s.Seal().IsSet() {
 		return Set{{vhost: global, seal: true}}
 	}
 	for _, g := range s.Globals() {
@@ -89,8 +89,8 @@ func adoptionHold(s *state.State, vhost string) Set {
 	}
 	h, all := hold{vhost: vhost, owner: "the adoption"}, parameter.Holds{vhost: {AllQueues: true}}
 	a, err := parameter.ParseAdoption(p.Value)
-	// Split means that the virtual host's messages may be in both clusters. Here, below, means that this cluster serves the clients.
-	if err != nil || a.Split() {
+	// MayBeSplit means that the virtual host's messages may be in both clusters. Here, below, means that this cluster serves the clients.
+	if err != nil || a.MayBeSplit() {
 		h.kept = all
 	}
 	// Messages have to leave this cluster in three cases: from the Withheld queues while a move away is copying, from all queues during
@@ -107,19 +107,19 @@ func adoptionHold(s *state.State, vhost string) Set {
 	return Set{h}
 }
 
-// Whereabouts says whether messages of a virtual host may be in the old cluster of its adoption, and whether they are moving.
-func Whereabouts(s *state.State, vhost string) (away, moving bool) {
+// MessageLocation says whether messages of a virtual host may be in the old cluster of its adoption, and whether they are moving.
+func MessageLocation(s *state.State, vhost string) (away, moving bool) {
 	p := s.Adoption(vhost)
 	if p == nil {
 		return false, false
 	}
 	a, err := parameter.ParseAdoption(p.Value)
-	moving = err != nil || a.Split()
+	moving = err != nil || a.MayBeSplit()
 	return moving || !a.Here, moving
 }
 
-// Empties reports whether an adoption moves all messages of a queue away. If so, neither a pause nor a delayed retry may hold them back.
-func (set Set) Empties(q *state.Queue) bool {
+// IsDrainedByAdoption reports whether an adoption moves all messages of a queue away. If so, neither a pause nor a delayed retry may hold them back.
+func (set Set) IsDrainedByAdoption(q *state.Queue) bool {
 	return slices.ContainsFunc(set, func(h hold) bool {
 		return h.beingEmptied.HasQueue(q.Vhost, func(name string) bool { return name == q.Name })
 	})
@@ -145,14 +145,14 @@ func (set Set) Of(q *state.Queue) (held queue.Held) {
 	return held
 }
 
-// Stop sets Held in each job that has to wait for a hold to end, whoever has defined the job.
-func (set Set) Stop(jobs []bridge.Job) {
+// HoldJobs sets HoldReason in each job that has to wait for a hold to end, whoever has defined the job.
+func (set Set) HoldJobs(jobs []bridge.Job) {
 	for _, h := range set {
 		for i, j := range jobs {
 			if h.seal {
-				jobs[i].Held = "the cluster is sealed"
+				jobs[i].HoldReason = "the cluster is sealed"
 			} else if h.stops(j) {
-				jobs[i].Held = "it waits until " + h.owner + " is finished"
+				jobs[i].HoldReason = "it waits until " + h.owner + " is finished"
 			}
 		}
 	}
@@ -162,7 +162,7 @@ func (set Set) Stop(jobs []bridge.Job) {
 // the job reads, which may be the job's own queue at the source. It assumes that every source address leads to this cluster, because
 // waiting in error costs only time.
 func (h hold) stops(j bridge.Job) bool {
-	switch about := j.About.(type) {
+	switch about := j.Details.(type) {
 	case shovel.Definition:
 		reads := func(queue string) bool {
 			if name := about.Source.Queue; name != nil {

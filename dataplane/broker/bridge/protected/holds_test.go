@@ -62,11 +62,11 @@ func TestShovelsWaitIfTheyAreNamedOrReadAHeldQueue(t *testing.T) {
 		{"v", "s", "q", true}, // an address without a path leads to "/", wherever the shovel is defined
 	} {
 		var d shovel.Definition
-		d.Source.Queue, d.Source.URIs = &c.source, []parameter.URI{{Local: true}}
-		jobs := []bridge.Job{{Key: bridge.Key{VHost: c.vhost, Name: c.name}, About: d}}
-		meta.View(func(s *state.State) { protected.Read(s).Stop(jobs) })
-		if waits := jobs[0].Held != ""; waits != c.waits {
-			t.Errorf("%+v: it is held with %q", c, jobs[0].Held)
+		d.Source.Queue, d.Source.URIs = &c.source, []parameter.URI{{IsLocal: true}}
+		jobs := []bridge.Job{{Key: bridge.Key{VHost: c.vhost, Name: c.name}, Details: d}}
+		meta.View(func(s *state.State) { protected.Read(s).HoldJobs(jobs) })
+		if waits := jobs[0].HoldReason != ""; waits != c.waits {
+			t.Errorf("%+v: it is held with %q", c, jobs[0].HoldReason)
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 )
 
 // address builds the outgoing message for a delivery, with the exchange, routing key and properties that the shovel's settings prescribe.
-func (s *shovel) address(d *amqpclient.Received) bridge.Letter {
-	l, to := bridge.Letter{Content: d.Content}, s.Destination
+func (s *shovel) address(d *amqpclient.Delivery) bridge.OutgoingMessage {
+	l, to := bridge.OutgoingMessage{Content: d.Content}, s.Destination
 	if to.Address != "" { // a destination of AMQP 1.0; see editSections
 		return l
 	}

@@ -23,19 +23,19 @@ func opened(t *testing.T, value string) *shovel {
 	}
 	s := &shovel{Config: Config{Cluster: "warren@here"}, Definition: Definition{settings, Dynamic}, key: bridge.Key{VHost: "/", Name: "s"}}
 	s.from, s.to = &bridge.Connection{URI: settings.Source.URIs[0]}, &bridge.Connection{URI: settings.Destination.URIs[1]}
-	s.properties, err = property.FromNamed(bridge.Table(s.Properties))
+	s.properties, err = property.FromMap(bridge.Table(s.Properties))
 	bt.Check(t, err)
 	return s
 }
 
 const ends = `"src-uri":"amqp://u:secret@old","dest-uri":["amqp://one","amqp://u:secret@two"]`
 
-func delivery(t *testing.T, named door.Table) *amqpclient.Received {
-	p, err := property.FromNamed(named)
+func delivery(t *testing.T, named door.Table) *amqpclient.Delivery {
+	p, err := property.FromMap(named)
 	bt.Check(t, err)
 	encoded, err := property.Append(nil, p)
 	bt.Check(t, err)
-	return &amqpclient.Received{Content: amqpclient.Content{Exchange: "orders", RoutingKey: "eu.new", Properties: encoded}}
+	return &amqpclient.Delivery{Content: amqpclient.Content{Exchange: "orders", RoutingKey: "eu.new", Properties: encoded}}
 }
 
 // A message keeps its exchange, its key and its properties as far as the shovel does not name others.
@@ -60,8 +60,8 @@ func TestAddress(t *testing.T) {
 		"content_type": "text/plain", "delivery_mode": uint8(2), "priority": uint8(0), "timestamp": door.Timestamp(7), "cluster_id": "c",
 		"headers": door.Table{"n": int64(1)},
 	}
-	if err != nil || !reflect.DeepEqual(got.Named(), want) {
-		t.Errorf("with other properties: %v, %v\nwant %v", got.Named(), err, want)
+	if err != nil || !reflect.DeepEqual(got.ToMap(), want) {
+		t.Errorf("with other properties: %v, %v\nwant %v", got.ToMap(), err, want)
 	}
 }
 

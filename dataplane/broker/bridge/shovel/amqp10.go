@@ -14,7 +14,7 @@ import (
 
 // followAddress moves the messages of a source of AMQP 1.0.
 func (s *shovel) followAddress(ctx context.Context) error {
-	in, err := bridge.FirstOf(s.Source.URIs, s.attempt, func(u parameter.URI) (*bridge.Receiver, error) {
+	in, err := bridge.DialFirst(s.Source.URIs, s.attempt, func(u parameter.URI) (*bridge.Receiver, error) {
 		return s.Dialer.Receive(ctx, u, s.Source.Address, "Shovel "+s.key.Name, transfer.ModeOf(s.AckMode))
 	})
 	if err != nil {
@@ -34,7 +34,7 @@ func (s *shovel) followAddress(ctx context.Context) error {
 
 // attachDestination connects to a destination of AMQP 1.0, and has the messages edited if the shovel's settings ask for that.
 func (s *shovel) attachDestination(ctx context.Context) (*bridge.Sender, error) {
-	out, err := bridge.FirstOf(s.Destination.URIs, s.attempt, func(u parameter.URI) (*bridge.Sender, error) {
+	out, err := bridge.DialFirst(s.Destination.URIs, s.attempt, func(u parameter.URI) (*bridge.Sender, error) {
 		return s.Dialer.Send(ctx, u, s.Destination.Address, "Shovel "+s.key.Name)
 	})
 	if err != nil {

@@ -12,20 +12,20 @@ import (
 	"warren/metadata/state"
 )
 
-// Bookmarks stores the stream offsets of a node's static shovels, which are those of its configuration file. Each node runs its own static
+// OffsetStore stores the stream offsets of a node's static shovels, which are those of its configuration file. Each node runs its own static
 // shovels, so the offsets are files in its data directory, and not in the metadata. A file holds a SHA-256 checksum followed by a
 // state.Position in msgpack.
-type Bookmarks struct {
+type OffsetStore struct {
 	Files vfs.FS
 	Dir   string
 }
 
-func (b *Bookmarks) file(shovel string) string {
+func (b *OffsetStore) file(shovel string) string {
 	return path.Join(b.Dir, fmt.Sprintf("shovel-%.8x.v1", sha256.Sum256([]byte(shovel))))
 }
 
 // write replaces the file of a shovel with its position.
-func (b *Bookmarks) write(shovel string, at state.Position) error {
+func (b *OffsetStore) write(shovel string, at state.Position) error {
 	if at.Source == "" { // the shovel reads no stream
 		return nil
 	}
@@ -39,7 +39,7 @@ func (b *Bookmarks) write(shovel string, at state.Position) error {
 }
 
 // read returns the zero position for a shovel that has none.
-func (b *Bookmarks) read(shovel string) (at state.Position, err error) {
+func (b *OffsetStore) read(shovel string) (at state.Position, err error) {
 	content, err := vfs.ReadFile(b.Files, b.file(shovel))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -55,10 +55,10 @@ func (b *Bookmarks) read(shovel string) (at state.Position, err error) {
 
 // openBookmark loads the position at which a static shovel stopped.
 func (s *shovel) openBookmark() {
-	if s.Bookmarks == nil {
+	if s.Offsets == nil {
 		return
 	}
-	at, err := s.Bookmarks.read(s.key.Name)
+	at, err := s.Offsets.read(s.key.Name)
 	if err != nil {
 		s.progress.Warn("shovel cannot read its offset", err)
 		at = state.UnknownPosition(*s.Source.Queue)

@@ -21,7 +21,7 @@ import (
 
 // This file runs a shovel whose source is an exchange. The shovel binds a queue, its buffer, to the exchange, and moves the messages from
 // there. When the site in the buffer's name changes, the shovel binds a new buffer, and retires (empties and deletes) the earlier ones.
-// s.from is the connection to the source, and its URI is Local if the source is in this cluster. s.count tracks how many messages are left
+// s.from is the connection to the source, and its URI is IsLocal if the source is in this cluster. s.count tracks how many messages are left
 // for a shovel that ends after a number of them.
 
 // BufferPrefix begins the name of a buffer: the queue that a shovel binds to its source exchange, and in which the messages wait to be
@@ -48,7 +48,7 @@ type buffer struct {
 }
 
 func (s *shovel) bufferName(site string) string {
-	return bridge.FitName(fmt.Sprintf("%s%s -> %s:%s", BufferPrefix, s.key.Name, site, s.key.VHost))
+	return bridge.ShortenName(fmt.Sprintf("%s%s -> %s:%s", BufferPrefix, s.key.Name, site, s.key.VHost))
 }
 
 func bindingOf(source parameter.End, queue string) door.Binding {
@@ -167,19 +167,19 @@ func (s *shovel) rebinder() *bridge.Rebinder {
 func (s *shovel) keepBound(ctx context.Context, b buffer, again *bridge.Rebinder) {
 	if want := bindingOf(s.Source, b.name); s.bindingMayBeMissing(want, again) {
 		again.Rebind(ctx, func(ch *amqpclient.Channel) error { return ch.QueueBind(want, false) })
-		if !s.from.URI.Local && s.Type == Dynamic && !b.exclusive {
-			again.FindRivals(ctx, b.name, 1) // one consumer is the shovel's own
+		if !s.from.URI.IsLocal && s.Type == Dynamic && !b.exclusive {
+			again.CheckExtraConsumers(ctx, b.name, 1) // one consumer is the shovel's own
 		}
-	} else if s.from.URI.Local {
-		again.Bound() // clears the report of a missing binding
+	} else if s.from.URI.IsLocal {
+		again.MarkBound() // clears the report of a missing binding
 	}
 }
 
 // bindingMayBeMissing reports whether the binding should be repeated. In this cluster it looks the binding up. Another broker cannot be asked, so there
 // the binding is repeated periodically.
 func (s *shovel) bindingMayBeMissing(want door.Binding, again *bridge.Rebinder) (lacks bool) {
-	if !s.from.URI.Local {
-		return again.Due(1) // the shovel has one binding
+	if !s.from.URI.IsLocal {
+		return again.RetryTime(1) // the shovel has one binding
 	}
 	s.View(func(st *state.State) {
 		lacks = !slices.ContainsFunc(st.BindingsTo(s.from.VHost, state.KindQueue, want.Destination), func(b *state.Binding) bool {
@@ -224,8 +224,8 @@ func (s *shovel) bindBuffer(ctx context.Context, present buffer) (b buffer, err 
 // claimPlainQueue returns the name of a buffer at another broker that is named after the cluster without the site's tag, if this shovel
 // takes it over. Otherwise it returns "".
 func (s *shovel) claimPlainQueue(ctx context.Context) (string, error) {
-	site, tagged := s.site.Plain()
-	if !tagged || s.from.URI.Local {
+	site, tagged := s.site.Untagged()
+	if !tagged || s.from.URI.IsLocal {
 		return "", nil
 	}
 	plain := s.bufferName(site)
@@ -243,7 +243,7 @@ func (s *shovel) declareBuffer(present buffer) (buffer, error) {
 		q, err = s.declareDurable(site)
 		return err
 	})
-	if !amqpclient.Refused(err, door.AccessRefused) {
+	if !amqpclient.HasReplyCode(err, door.AccessRefused) {
 		return buffer{name: q.Name}, err
 	}
 	s.progress.Warn("shovel may not declare a durable queue, and loses what waits when it is interrupted", err)
@@ -267,24 +267,24 @@ func (s *shovel) declareDurable(clusterSite string) (door.QueueInfo, error) {
 		}
 		return s.from.EnsureQueue(s.bufferName(site), false, args)
 	}
-	if !s.from.URI.Local {
+	if !s.from.URI.IsLocal {
 		if s.from.MayMirror() {
 			q, err := ensure(clusterSite, map[string]any{state.ArgMirrored: true})
-			if !amqpclient.Refused(err, door.PreconditionFailed) { // a queue of another type has copies of its own
+			if !amqpclient.HasReplyCode(err, door.PreconditionFailed) { // a queue of another type has copies of its own
 				return q, err
 			}
 		}
 		return ensure(clusterSite, nil)
 	}
 	q, err := ensure(localSite, map[string]any{state.ArgQueueType: "classic", state.ArgMirrored: true})
-	if amqpclient.Refused(err, door.PreconditionFailed) { // src-queue-args are those of another type
+	if amqpclient.HasReplyCode(err, door.PreconditionFailed) { // src-queue-args are those of another type
 		q, err = ensure(localSite, map[string]any{state.ArgQueueType: "quorum"})
 	}
-	if !amqpclient.Refused(err, door.AccessRefused) { // the user's permissions may name the buffer with the cluster's site
+	if !amqpclient.HasReplyCode(err, door.AccessRefused) { // the user's permissions may name the buffer with the cluster's site
 		return q, err
 	}
 	q, err = ensure(clusterSite, map[string]any{state.ArgQueueType: "quorum"})
-	if amqpclient.Refused(err, door.PreconditionFailed) { // quorum queues are switched off
+	if amqpclient.HasReplyCode(err, door.PreconditionFailed) { // quorum queues are switched off
 		return ensure(clusterSite, nil)
 	}
 	return q, err
@@ -293,7 +293,7 @@ func (s *shovel) declareDurable(clusterSite string) (door.QueueInfo, error) {
 // checkUnused refuses a local queue that somebody else has declared under the buffer's name, with arguments that may drop or divert the
 // shovel's messages. A queue that was once bound to the source exchange is the shovel's own, whatever has been edited since.
 func (s *shovel) checkUnused(name string, want door.Table) (err error) {
-	if !s.from.URI.Local {
+	if !s.from.URI.IsLocal {
 		return nil
 	}
 	s.View(func(st *state.State) {
@@ -317,24 +317,24 @@ func (s *shovel) checkUnused(name string, want door.Table) (err error) {
 
 // predecessors returns the buffers that the shovel used before the one with this name.
 func (s *shovel) predecessors(name string) (found []string) {
-	if s.from.URI.Local {
+	if s.from.URI.IsLocal {
 		s.View(func(st *state.State) { found = s.localBuffers(st, name) })
 	} else {
 		for _, site := range s.site.Others(s.Cluster, s.OwnSite) {
 			found = append(found, s.bufferName(site))
 		}
 	}
-	if !s.from.URI.Local && s.hasLocalBuffer(s.from) {
+	if !s.from.URI.IsLocal && s.hasLocalBuffer(s.from) {
 		found = append(found, s.bufferName(localSite))
 	}
 	// A local queue named after this cluster's site was certainly the shovel's. Any other queue that has consumers belongs to somebody
 	// else.
 	return slices.DeleteFunc(found, func(other string) bool {
-		if s.from.URI.Local && other == s.bufferName(s.site.Name()) {
+		if s.from.URI.IsLocal && other == s.bufferName(s.site.Name()) {
 			return false
 		}
 		q, err := s.from.Inspect(other)
-		return err != nil && !amqpclient.QueueDown(err) || q.Consumers > 0
+		return err != nil && !amqpclient.IsQueueDown(err) || q.Consumers > 0
 	})
 }
 

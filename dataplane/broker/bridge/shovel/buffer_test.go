@@ -90,7 +90,7 @@ func TestBufferIsNeverWithoutABindingWhenItsKeyChanges(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		s.start(fromTopic + `"eu.*"`)
 		s.record.Version++
-		s.record.Doubt = true // the next job does not begin yet
+		s.record.PreviousRunnerMayRun = true // the next job does not begin yet
 		s.start(fromTopic + `"#"`)
 		s.old.Publish("amq.topic", "eu.new", "x")
 		s.old.Holds("shovel: s -> (local):/", "x")

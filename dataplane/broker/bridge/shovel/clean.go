@@ -43,7 +43,7 @@ func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 		return nil
 	}
 	c, err := s.dial(ctx, s.Source.URIs)
-	if amqpclient.Refused(err, door.NotAllowed) {
+	if amqpclient.HasReplyCode(err, door.NotAllowed) {
 		return nil // the virtual host is gone
 	}
 	if err != nil {
@@ -53,13 +53,13 @@ func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 	s.Dialer.Guard(ctx, c, s.edited) // removals on c fail once the shovel has been edited again
 	// A buffer is named after this cluster (its site). There may be another buffer, for a src-uri that names or once named no host.
 	names := []string{s.bufferName(s.site.Name())}
-	if c.URI.Local || s.hasLocalBuffer(c) {
+	if c.URI.IsLocal || s.hasLocalBuffer(c) {
 		names = append(names, s.bufferName(localSite))
 	}
 	for _, name := range names {
 		err := s.cleanBuffer(ctx, c, name, now)
 		// these two errors mean that the buffer was never declared
-		if err != nil && !amqpclient.Refused(err, door.AccessRefused) && !amqpclient.Missing(err) {
+		if err != nil && !amqpclient.HasReplyCode(err, door.AccessRefused) && !amqpclient.IsNotFound(err) {
 			return fmt.Errorf("queue '%s' at %s: %w", name, c.URI.Redacted(), err)
 		}
 	}
@@ -88,7 +88,7 @@ func (s *cleaner) cleanBuffer(ctx context.Context, c *bridge.Connection, name st
 	}
 	err := c.Do(func(ch *amqpclient.Channel) error { return ch.QueueUnbind(was) })
 	// The buffer stays if the new definition reads it, as its buffer or as its source queue, or if it could not be unbound.
-	if used || now.Queue != nil && *now.Queue == name || err != nil && !amqpclient.Missing(err) { // the exchange may be gone
+	if used || now.Queue != nil && *now.Queue == name || err != nil && !amqpclient.IsNotFound(err) { // the exchange may be gone
 		return err
 	}
 	return s.empty(ctx, c, name)
@@ -119,7 +119,7 @@ func (s *cleaner) empty(ctx context.Context, c *bridge.Connection, name string) 
 	last := s.shovel
 	last.from, last.progress = c, s.emptying
 	last.count, last.position = &count{left: -1, known: true}, &position{}
-	if last.properties, err = property.FromNamed(bridge.Table(s.Properties)); err != nil {
+	if last.properties, err = property.FromMap(bridge.Table(s.Properties)); err != nil {
 		return err
 	}
 	defer last.closeDestination()

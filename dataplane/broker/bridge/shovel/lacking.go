@@ -23,12 +23,12 @@ func (s *shovel) noteAwaitedCopies(queue string) error {
 	if !s.awaitsCopies() {
 		return nil
 	}
-	// InspectWhole returns ErrAwaitsCopy while a mirror may still bring lost messages back. A missing queue is no error.
-	_, err := s.from.InspectWhole(queue)
+	// InspectComplete returns ErrAwaitsCopy while a mirror may still bring lost messages back. A missing queue is no error.
+	_, err := s.from.InspectComplete(queue)
 	switch {
 	case errors.Is(err, bridge.ErrAwaitsCopy):
 		s.count.awaitedCopies = true
-	case !amqpclient.Missing(err): // the shovel may be about to declare it
+	case !amqpclient.IsNotFound(err): // the shovel may be about to declare it
 		return err
 	}
 	return nil
@@ -42,7 +42,7 @@ func (s *shovel) awaitMissingMessages(ctx context.Context, queue string) error {
 	}
 	waited, err := s.from.AwaitCopies(ctx, queue, s.progress)
 	s.count.awaitedCopies = s.count.awaitedCopies || waited
-	if amqpclient.Missing(err) && !s.count.awaitedCopies { // an auto-delete queue has gone with the consumer
+	if amqpclient.IsNotFound(err) && !s.count.awaitedCopies { // an auto-delete queue has gone with the consumer
 		return nil
 	}
 	return s.wrapSourceError(err)

@@ -8,9 +8,9 @@ import (
 	"warren/metadata/state"
 )
 
-// Memory remembers which of a node's shovels with src-delete-after = queue-length have already begun to move messages. This knowledge
+// StartedShovels remembers which of a node's shovels with src-delete-after = queue-length have already begun to move messages. This knowledge
 // survives an edit of the shovel, and a period without a majority. Its methods may be called from any goroutine, and on nil.
-type Memory struct {
+type StartedShovels struct {
 	mu       sync.Mutex
 	counting map[assignment]bool // see hasCountedBefore
 }
@@ -28,7 +28,7 @@ func (t assignment) hasEnded(find func(vhost, name string) *state.Parameter) boo
 
 // hasCountedBefore records that a shovel begins to move as many messages as its queue holds. It reports whether the shovel has done so
 // before in this assignment, that is, before an edit or a period without a majority.
-func (m *Memory) hasCountedBefore(t assignment, find func(vhost, name string) *state.Parameter) bool {
+func (m *StartedShovels) hasCountedBefore(t assignment, find func(vhost, name string) *state.Parameter) bool {
 	if m == nil {
 		return false
 	}

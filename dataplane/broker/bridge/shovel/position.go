@@ -23,7 +23,7 @@ import (
 // This file tracks how far a shovel has read a source stream, and replicates that position so that another node can resume there. In a
 // state.Position, Source identifies the stream, Next is the first offset that has not been moved, and Last is a fingerprint of the message
 // before Next, or 0. The start is the configured x-stream-offset: a name such as "first" or "next", an interval, an offset or a time.
-// amqpclient.TakesResends tells a Warren source from a RabbitMQ one.
+// amqpclient.SupportsResends tells a Warren source from a RabbitMQ one.
 
 const (
 	// replicateEvery is how often a changed position is replicated. Messages moved since the last time are moved again after a crash.
@@ -40,7 +40,7 @@ const (
 type position struct {
 	// note replicates the position, or writes the bookmark of a static shovel. It may be nil.
 	note func(context.Context, state.Position) error
-	// assignment is the shovel's key in the node's Memory.
+	// assignment is the shovel's key in the node's StartedShovels.
 	assignment assignment
 	// loaded is set once the position left by earlier nodes has been read.
 	loaded bool
@@ -132,7 +132,7 @@ func (s *shovel) isStream(queue string) (is bool, err error) {
 	if _, named := s.ConsumerArgs[stream.OffsetHeader]; named {
 		return true, nil
 	}
-	if s.from.URI.Local { // the URI names no host, and so means this cluster
+	if s.from.URI.IsLocal { // the URI names no host, and so means this cluster
 		s.View(func(st *state.State) {
 			q, ok := st.Queue(s.from.VHost, queue)
 			is = ok && q.Type == state.Stream
@@ -199,9 +199,9 @@ type streamCursor struct {
 
 // fingerprint returns a checksum of a message's body and ID, which is never 0. It leaves out the headers, which a broker may encode
 // differently each time.
-func fingerprint(d *amqpclient.Received) uint64 {
+func fingerprint(d *amqpclient.Delivery) uint64 {
 	id := property.Edit(d.Properties).Text(property.MessageID)
-	return 1<<32 | uint64(crc32.Update(d.BodySum(), crc32.IEEETable, []byte(id)))
+	return 1<<32 | uint64(crc32.Update(d.BodyChecksum(), crc32.IEEETable, []byte(id)))
 }
 
 // checkPosition checks that a stored position still fits the stream, and otherwise resets it to the beginning. A stream that was deleted
@@ -268,12 +268,12 @@ func (s *shovel) adoptUncertainPosition(ctx context.Context, queue string, at st
 // messages.
 func (s *shovel) streamConsumerArgs(ctx context.Context, queue string) (door.Table, error) {
 	args := bridge.Table(s.ConsumerArgs)
-	if _, chosen := args[stream.AwaitCopies]; !chosen && amqpclient.TakesResends(s.from.Server) {
+	if _, chosen := args[stream.AwaitCopies]; !chosen && amqpclient.SupportsResends(s.from.ServerProperties) {
 		args[stream.AwaitCopies] = true // the shovel never returns to an offset that it has passed
 	}
 	s.cursor = &streamCursor{name: s.streamName(queue)}
 	end, err := s.from.StreamEnd(ctx, queue, emptyStreamDoubt)
-	if errors.Is(err, bridge.ErrSilentStream) && amqpclient.TakesResends(s.from.Server) {
+	if errors.Is(err, bridge.ErrSilentStream) && amqpclient.SupportsResends(s.from.ServerProperties) {
 		s.progress.Warn("shovel goes on without knowing where its stream ends", err)
 		end, err = unknownEnd, nil
 	}
@@ -353,7 +353,7 @@ func (s *shovel) streamDrained(ctx context.Context, queue string) (bool, error) 
 }
 
 // noteStreamDelivery notes the offset of a message from a stream, and returns the position just before that message.
-func (s *shovel) noteStreamDelivery(ctx context.Context, d *amqpclient.Received) (before bridge.StreamPosition) {
+func (s *shovel) noteStreamDelivery(ctx context.Context, d *amqpclient.Delivery) (before bridge.StreamPosition) {
 	if s.cursor == nil {
 		return before
 	}
@@ -377,7 +377,7 @@ func (s *shovel) noteGap(offset int64) {
 	expectedOffset := s.cursor.expectedOffset
 	s.cursor.expectedOffset = offset + 1
 	_, filtered := s.ConsumerArgs["x-stream-filter"]
-	if expectedOffset == 0 || offset <= expectedOffset || filtered || offset == expectedOffset+1 && !amqpclient.TakesResends(s.from.Server) {
+	if expectedOffset == 0 || offset <= expectedOffset || filtered || offset == expectedOffset+1 && !amqpclient.SupportsResends(s.from.ServerProperties) {
 		return
 	}
 	s.progress.Warn("shovel has missed messages of its stream",

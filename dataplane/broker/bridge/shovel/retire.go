@@ -32,7 +32,7 @@ func (s *shovel) retireEarlier(ctx context.Context, b buffer, background *retire
 				s.keepBound(ctx, b, again)
 			}
 		}
-		err := bridge.Beside(ctx, keep, func(waiting context.Context) error {
+		err := bridge.RunWithWatcher(ctx, keep, func(waiting context.Context) error {
 			// A shovel that ends after the queue's initial length (WholeQueue) or after a number of messages, or that keeps no unroutable
 			// messages, retires its buffers one after the other.
 			if s.WholeQueue || s.countsMessages() || s.unroutablePolicy() != bridge.KeepUnroutable {
@@ -52,7 +52,7 @@ func (s *shovel) retireEarlier(ctx context.Context, b buffer, background *retire
 func (s *shovel) retireUntilKept(ctx context.Context, b buffer, name string, background *retirements) error {
 	proceed := make(chan struct{})
 	own := *s
-	own.to, own.sender, own.sizes, own.position = nil, nil, &bridge.Sizes{}, &position{}
+	own.to, own.sender, own.sizes, own.position = nil, nil, &bridge.SizeEstimator{}, &position{}
 	own.kept = sync.OnceFunc(func() { close(proceed) }) // called when the run begins to keep an unroutable message
 	background.running.Go(func() {
 		defer own.kept()
@@ -68,7 +68,7 @@ func (s *shovel) retireUntilKept(ctx context.Context, b buffer, name string, bac
 // retire moves the messages of one of a buffer's predecessors, and deletes that queue. If that is the queue which the shovel has taken over
 // (b.claimed, named after the cluster without a tag), retire also deletes the marker of the take-over.
 func (s *shovel) retire(ctx context.Context, b buffer, name string) error {
-	err := s.from.RetireWhole(ctx, name, s.progress, s.backlogMover(ctx, name))
+	err := s.from.RetireAfterRecovery(ctx, name, s.progress, s.backlogMover(ctx, name))
 	if err == nil && name == b.claimed && !s.count.reached() { // a shovel that has reached its count may have left messages there
 		s.from.EndTakeover(b.name)
 	}
@@ -83,7 +83,7 @@ func (s *shovel) backlogMover(ctx context.Context, name string) func(bridge.Back
 		if !s.count.known { // the number to move has not been taken from the queue's length yet, so there is no limit
 			flow.Count = -1
 		}
-		err = flow.Empty(ctx, left)
+		err = flow.Drain(ctx, left)
 		return !s.count.reached(), err
 	}
 }

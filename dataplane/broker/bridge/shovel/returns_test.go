@@ -12,21 +12,21 @@ import (
 )
 
 // startRemote is start for a source that is reached over the network.
-func (s *site) startRemote(memory *Memory, options string) {
+func (s *site) startRemote(memory *StartedShovels, options string) {
 	record := s.record
 	record.Name, record.Vhost = "s", "/"
 	record.Value = `{"src-uri":"amqp://guest:` + bt.Password + `@old` + options +
 		`","dest-uri":"amqp://","src-queue":"q","dest-queue":"q","src-delete-after":"queue-length"}`
 	toOld := func(context.Context, string, string) (net.Conn, error) {
 		near, far := net.Pipe()
-		s.old.Enter(far, s.old.Server, nil)
+		s.old.ServeConn(far, s.old.Server, nil)
 		return near, nil
 	}
 	cfg := Config{
-		Dialer: bridge.Dialer{Local: bt.Local(s.here), Network: toOld}, Doubt: 5 * time.Second, View: s.old.Meta.View, Memory: memory,
-		Note:   func(context.Context, *state.NoteProgress) error { return nil },
-		Find:   func(string, string) *state.Parameter { return &record },
-		Remove: func(context.Context, *state.Parameter) error { s.removed.Store(true); return nil },
+		Dialer: bridge.Dialer{Local: bt.Local(s.here), Network: toOld}, TakeoverDelay: 5 * time.Second, View: s.old.Meta.View, Started: memory,
+		RecordProgress: func(context.Context, *state.NoteProgress) error { return nil },
+		Find:           func(string, string) *state.Parameter { return &record },
+		Remove:         func(context.Context, *state.Parameter) error { s.removed.Store(true); return nil },
 	}
 	s.jobs.Set([]bridge.Job{cfg.Job(&record)})
 	bt.Settle()
@@ -38,7 +38,7 @@ func TestQueueLengthIncludesWhatALostConnectionHolds(t *testing.T) {
 		held      time.Duration
 	}{
 		"a silent node": {func(s *site) {
-			s.record = state.Parameter{Version: 1, Term: 2, Doubt: true}
+			s.record = state.Parameter{Version: 1, Term: 2, PreviousRunnerMayRun: true}
 			s.startRemote(nil, "")
 		}, 34 * time.Second},
 		"a long heartbeat": {func(s *site) {
@@ -46,7 +46,7 @@ func TestQueueLengthIncludesWhatALostConnectionHolds(t *testing.T) {
 			s.startRemote(nil, "?heartbeat=60")
 		}, 179 * time.Second},
 		"a time without a majority": {func(s *site) {
-			memory := &Memory{}
+			memory := &StartedShovels{}
 			s.startRemote(memory, "/missing")
 			s.jobs.Set(nil)
 			bt.Settle()

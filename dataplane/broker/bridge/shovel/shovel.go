@@ -32,19 +32,19 @@ type Config struct {
 	OwnSite string
 	// Remove deletes the runtime parameter of a shovel that has finished.
 	Remove func(context.Context, *state.Parameter) error
-	// Doubt is how long a node that was declared down may still be running a shovel.
-	Doubt time.Duration
+	// TakeoverDelay is how long a node that was declared down may still be running a shovel.
+	TakeoverDelay time.Duration
 	// Find returns the present parameter of a shovel; nil if there is none.
 	Find func(vhost, name string) *state.Parameter
 	// View reads the metadata: sites, and the queues of sources in this cluster.
 	View func(func(*state.State))
-	// Note replicates a shovel's progress.
-	Note bridge.Note
-	// Memory holds the state that survives the replacement of a job.
-	Memory  *Memory
+	// RecordProgress replicates a shovel's progress.
+	RecordProgress bridge.ProgressRecorder
+	// Started holds the state that survives the replacement of a job.
+	Started *StartedShovels
 	Sources bridge.Sources
-	// Bookmarks keep the positions of static shovels. It may be nil.
-	Bookmarks *Bookmarks
+	// Offsets keep the positions of static shovels. It may be nil.
+	Offsets *OffsetStore
 	// Clock provides the timestamps for messages. If it is nil, the machine's clock is used.
 	Clock clock.Source
 }
@@ -69,7 +69,7 @@ const (
 	drainedAfterFailure = 2 * time.Minute
 )
 
-// Definition is a shovel's settings and type. It is the About of the shovel's bridge.Job, and so appears in its status.
+// Definition is a shovel's settings and type. It is the Details of the shovel's bridge.Job, and so appears in its status.
 type Definition struct {
 	parameter.Shovel
 	Type string
@@ -81,8 +81,8 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 		Key: bridge.Key{Kind: parameter.ComponentShovel, VHost: p.Vhost, Name: p.Name}, Version: fmt.Sprint(p.Version, " ", p.Term),
 		Done: func(ctx context.Context) error { return c.Remove(ctx, p) },
 	}
-	// The job first waits for Doubt if its last node was declared down and may still be running the shovel.
-	j = j.After(p, c.Doubt, c.Note)
+	// The job first waits for PreviousRunnerMayRun if its last node was declared down and may still be running the shovel.
+	j = j.WithHistory(p, c.TakeoverDelay, c.RecordProgress)
 	settings, err := parameter.ParseShovel(p.Value)
 	if err != nil { // a newer version may have accepted it
 		j.Run = func(context.Context, *bridge.Progress) error {
@@ -95,22 +95,22 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 		j.Clean = (&cleaner{shovel: s}).clean
 	}
 	s.position = &position{note: func(ctx context.Context, at state.Position) error {
-		n := bridge.NoteOf(p)
+		n := bridge.NewProgressNote(p)
 		n.Position = &at
-		return c.Note(ctx, n)
+		return c.RecordProgress(ctx, n)
 	}}
 	s.position.assignment = assignment{j.Key, p.Term}
 	// A term that began after the definition's version means that another node has run this shovel before.
-	j = withRunFunc(j, s, p.Term > p.Version || p.Doubt)
-	// The job records its source in the metadata before it runs, so that a queue that it leaves there can be cleaned up; see Ended.
+	j = withRunFunc(j, s, p.Term > p.Version || p.PreviousRunnerMayRun)
+	// The job records its source in the metadata before it runs, so that a queue that it leaves there can be cleaned up; see EndedJobs.
 	return c.Sources.Record(j, p, state.JobSource{Value: p.Value}, func(s *state.State) bool {
 		now, exists := s.Parameter(p.Vhost, p.Component, p.Name)
 		return exists && now.Value == p.Value
 	})
 }
 
-// Ended returns the jobs of a parameter's earlier values, which may have left a queue at their source.
-func (c Config) Ended(p *state.Parameter) (jobs []bridge.Job) {
+// EndedJobs returns the jobs of a parameter's earlier values, which may have left a queue at their source.
+func (c Config) EndedJobs(p *state.Parameter) (jobs []bridge.Job) {
 	for _, source := range p.Sources {
 		if earlier := *p; source.Value != p.Value {
 			earlier.Value = source.Value
@@ -125,8 +125,8 @@ func (c Config) StaticJob(s parameter.StaticShovel) bridge.Job {
 	j := bridge.Job{Key: bridge.Key{Kind: parameter.ComponentShovel, Name: s.Name}, Done: func(context.Context) error { return nil }}
 	first := shovel{Config: c, Definition: Definition{s.Shovel, Static}, key: j.Key, position: &position{}}
 	first.site = bridge.NewSite(&state.Parameter{}, "")
-	if c.Bookmarks != nil {
-		first.position.note = func(_ context.Context, at state.Position) error { return c.Bookmarks.write(s.Name, at) }
+	if c.Offsets != nil {
+		first.position.note = func(_ context.Context, at state.Position) error { return c.Offsets.write(s.Name, at) }
 	}
 	return withRunFunc(j, first, false)
 }
@@ -134,14 +134,14 @@ func (c Config) StaticJob(s parameter.StaticShovel) bridge.Job {
 // withRunFunc sets a job's Run, in which each attempt begins as a copy of first. takenOver says that another node has run the job before.
 func withRunFunc(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 	settings := first.Definition
-	j.Retry, j.About = settings.ReconnectDelay, settings
+	j.Retry, j.Details = settings.ReconnectDelay, settings
 	counted := &count{left: settings.Count, known: !settings.WholeQueue, most: math.MaxInt64, mayBeTooLow: takenOver}
-	first.count, first.sizes = counted, &bridge.Sizes{}
+	first.count, first.sizes = counted, &bridge.SizeEstimator{}
 	attempts := 0
 	// lost is the last connection that may still hold unacknowledged messages at the source. The queue's length leaves those messages out.
 	var lost bridge.LostConnection
 	if takenOver {
-		lost = bridge.LostConnection{At: time.Now(), Grace: j.Wait}
+		lost = bridge.LostConnection{At: time.Now(), Grace: j.StartDelay}
 	}
 	j.Run = func(ctx context.Context, progress *bridge.Progress) error {
 		s := first
@@ -154,7 +154,7 @@ func withRunFunc(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 				s.openBookmark()
 			}
 			// A shovel that has counted before, ahead of an edit or of a period without a majority, is treated as taken over.
-			if settings.WholeQueue && s.Type == Dynamic && s.Memory.hasCountedBefore(s.position.assignment, s.Find) {
+			if settings.WholeQueue && s.Type == Dynamic && s.Started.hasCountedBefore(s.position.assignment, s.Find) {
 				counted.mayBeTooLow, takenOver, lost.At = true, true, time.Now()
 			}
 		}
@@ -217,7 +217,7 @@ type shovel struct {
 	attempt    int
 	count      *count
 	position   *position
-	sizes      *bridge.Sizes
+	sizes      *bridge.SizeEstimator
 	cursor     *streamCursor // nil unless the source is a stream
 	from, to   *bridge.Connection
 	receiver   *bridge.Receiver // replaces from for a source of AMQP 1.0
@@ -228,7 +228,7 @@ type shovel struct {
 
 // run makes one attempt. It connects to the source, and moves the messages of its address (AMQP 1.0), exchange or queue.
 func (s *shovel) run(ctx context.Context) (err error) {
-	if s.properties, err = property.FromNamed(bridge.Table(s.Properties)); err != nil {
+	if s.properties, err = property.FromMap(bridge.Table(s.Properties)); err != nil {
 		return fmt.Errorf("dest-publish-properties: %w", err)
 	}
 	if s.Source.Address != "" {
@@ -281,8 +281,8 @@ func (s *shovel) followQueue(ctx context.Context) error {
 	isStream, err := s.isStream(q.Name)
 	start := s.ConsumerArgs[stream.OffsetHeader]
 	readsBacklog := isStream && s.WholeQueue && start != nil && start != "next"
-	// TakesResends is true for a Warren; RabbitMQ's count of a stream is seconds old.
-	if readsBacklog && !s.count.known && !amqpclient.TakesResends(s.from.Server) {
+	// SupportsResends is true for a Warren; RabbitMQ's count of a stream is seconds old.
+	if readsBacklog && !s.count.known && !amqpclient.SupportsResends(s.from.ServerProperties) {
 		q.Messages, err = s.streamLength(ctx, q.Name)
 	}
 	if err != nil {
@@ -328,22 +328,22 @@ func (s *shovel) flow(ctx context.Context, in bridge.Source, queue string) *brid
 	flow := &bridge.Flow{
 		Source: in, Queue: queue, Arguments: bridge.Table(s.ConsumerArgs), Window: s.Prefetch, Sizes: s.sizes,
 		Mode: transfer.ModeOf(s.AckMode), Count: s.count.left, RetryOpen: s.ReconnectDelay > 0,
-		Moved: s.countMoved, Progress: s.progress, Refused: s.progress.Refused,
+		OnMoved: s.countMoved, Progress: s.progress, OnRefused: s.progress.Refused,
 		Open:   func() (*amqpclient.Channel, error) { return s.openDestination(ctx) },
 		Redial: func(ctx context.Context) (*bridge.Connection, error) { return s.dial(ctx, s.Source.URIs) },
-		Started: func() {
+		OnStarted: func() {
 			s.position.knownNotStream = false
 			s.progress.Connected(s.uris())
 		},
-		Address: func(d *amqpclient.Received) bridge.Letter {
+		Address: func(d *amqpclient.Delivery) bridge.OutgoingMessage {
 			l := s.address(d)
 			l.Resume = s.noteStreamDelivery(ctx, d)
 			return l
 		},
-		Unroutable: s.unroutablePolicy(), Kept: s.kept,
+		Unroutable: s.unroutablePolicy(), OnUnroutableKept: s.kept,
 	}
 	if s.cursor != nil {
-		flow.Passed = s.passed
+		flow.OnProgress = s.passed
 	}
 	if s.WholeQueue && s.cursor == nil { // counted messages may expire, be lost, or go to another consumer
 		flow.Idle = drainedAfter

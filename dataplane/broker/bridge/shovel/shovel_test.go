@@ -53,10 +53,10 @@ func (s *site) start(settings string) {
 	record := s.record
 	s.present.Store(&record)
 	cfg := Config{
-		Dialer: bridge.Dialer{Local: bt.Local(s.here, s.old), Network: s.network}, Doubt: time.Minute, Cluster: cmp.Or(s.cluster, "here"), View: s.old.Meta.View,
-		Note:   func(context.Context, *state.NoteProgress) error { return nil },
-		Find:   func(string, string) *state.Parameter { return s.present.Load() },
-		Remove: func(context.Context, *state.Parameter) error { s.removed.Store(true); return nil },
+		Dialer: bridge.Dialer{Local: bt.Local(s.here, s.old), Network: s.network}, TakeoverDelay: time.Minute, Cluster: cmp.Or(s.cluster, "here"), View: s.old.Meta.View,
+		RecordProgress: func(context.Context, *state.NoteProgress) error { return nil },
+		Find:           func(string, string) *state.Parameter { return s.present.Load() },
+		Remove:         func(context.Context, *state.Parameter) error { s.removed.Store(true); return nil },
 	}
 	s.jobs.Set([]bridge.Job{cfg.Job(&record)})
 	bt.Settle()
@@ -163,7 +163,7 @@ func TestTakeOver(t *testing.T) {
 		bt.Check(t, err)
 		s.here.Declare("q", nil)
 		s.here.Queues.Hold(s.here.ID("q"))
-		s.record = state.Parameter{Version: 1, Term: 2, Doubt: true}
+		s.record = state.Parameter{Version: 1, Term: 2, PreviousRunnerMayRun: true}
 		s.start(queues + `,"src-delete-after":"queue-length"`)
 		s.is(bridge.Starting, "")
 		bt.Pass(time.Minute)

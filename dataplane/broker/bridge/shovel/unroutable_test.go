@@ -267,7 +267,7 @@ func TestStreamPositionStaysBeforeTheOldestKeptMessage(t *testing.T) {
 	s := &shovel{position: &position{}, cursor: &streamCursor{}}
 	var before []bridge.StreamPosition
 	for offset := range int64(4) {
-		d := &amqpclient.Received{}
+		d := &amqpclient.Delivery{}
 		d.Properties = property.WithIntegerHeader(message.Message{}, stream.OffsetHeader, 10+offset).Properties
 		d.Body = []byte{byte(offset)}
 		before = append(before, s.noteStreamDelivery(t.Context(), d))

@@ -74,8 +74,8 @@ func (t *Transfer[M]) Repeat(content M) {
 	t.under = append(t.under, &message[M]{content: content, repeat: true})
 }
 
-// Left is how many messages may still be taken; negative: no limit.
-func (t *Transfer[M]) Left() int64 { return t.left }
+// Remaining is how many messages may still be taken; negative: no limit.
+func (t *Transfer[M]) Remaining() int64 { return t.left }
 
 // Unanswered is how many publishes wait for Confirmed or Refused.
 func (t *Transfer[M]) Unanswered() int { return len(t.sent) }
@@ -106,8 +106,8 @@ func (t *Transfer[M]) Next() (content M, ok bool) {
 	return m.content, true
 }
 
-// Awaited returns the oldest publish that the destination has not answered.
-func (t *Transfer[M]) Awaited() M { return t.sent[0].content }
+// OldestUnanswered returns the oldest publish that the destination has not answered.
+func (t *Transfer[M]) OldestUnanswered() M { return t.sent[0].content }
 
 // Confirmed records that the destination has confirmed the oldest unanswered publish, and returns its message.
 func (t *Transfer[M]) Confirmed() (content M) {
@@ -168,8 +168,8 @@ func (t *Transfer[M]) Acknowledge(most int) (tag uint64, n int) {
 // Acknowledgeable says whether Acknowledge or TakeAside has anything to return.
 func (t *Transfer[M]) Acknowledgeable() bool { return len(t.under) > 0 && t.under[0].safe }
 
-// UnderWay is how many messages were taken and are not acknowledged.
-func (t *Transfer[M]) UnderWay() int { return len(t.under) }
+// InFlight is how many messages were taken and are not acknowledged.
+func (t *Transfer[M]) InFlight() int { return len(t.under) }
 
 // Done says whether the limit is reached and everything is acknowledged.
 func (t *Transfer[M]) Done() bool { return t.left == 0 && len(t.under) == 0 }

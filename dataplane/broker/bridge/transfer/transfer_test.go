@@ -97,7 +97,7 @@ func TestOtherModesDoNotWait(t *testing.T) {
 		run.Take(5, 5)
 		run.Take(6, 6)
 		published(run)
-		if tag, n := run.Acknowledge(100); tag != 6 || n != 2 || run.UnderWay() != 0 || run.Done() {
+		if tag, n := run.Acknowledge(100); tag != 6 || n != 2 || run.InFlight() != 0 || run.Done() {
 			t.Errorf("%s: acknowledged %d, up to %d", mode, n, tag)
 		}
 	}

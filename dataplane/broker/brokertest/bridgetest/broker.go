@@ -50,7 +50,7 @@ const Password = "s3cret"
 const MaxMessageSize = 1 << 20
 
 // New starts a cluster of that name.
-func New(t *testing.T, name string) *Broker { return start(t, name, door.Resends) }
+func New(t *testing.T, name string) *Broker { return start(t, name, door.ResendsProperty) }
 
 // NewForeign starts a cluster that, like RabbitMQ, does nothing special for publishers that repeat what is refused.
 func NewForeign(t *testing.T, name string) *Broker { return start(t, name) }
@@ -77,7 +77,7 @@ func start(t *testing.T, name string, capabilities ...string) *Broker {
 		}
 	})
 	sessions := session.New(session.Config{
-		Log: log, Self: self, Node: node{b.Meta}, Routes: routes, Queues: proxies, Traffic: traffic.NewRegister(),
+		Log: log, Self: self, Node: node{b.Meta}, Routes: routes, Queues: proxies, Traffic: traffic.NewRegistry(),
 		Declare: declare.Node{Name: self.Name},
 	})
 	b.Server = amqp.NewServer(amqp.Config{
@@ -151,7 +151,7 @@ func (connection) UpdateSecret(context.Context, string, string) error { return n
 // node implements session.Node for a single node that has no resource limits.
 type node struct{ *brokertest.Metadata }
 
-func (node) Calm() <-chan struct{}                                               { return nil }
+func (node) Backpressure() <-chan struct{}                                       { return nil }
 func (node) Up(protocol.NodeID) bool                                             { return true }
 func (node) SendReply(protocol.NodeID, *message.Message) (bool, <-chan struct{}) { return false, nil }
 func (node) AwaitsReplies(context.Context, protocol.NodeID, string) bool         { return false }

@@ -13,7 +13,7 @@ import (
 // Outbound opens a connection of the node's own client with one channel. It is closed with the test.
 func (b *Broker) Outbound() *amqpclient.Channel {
 	b.t.Helper()
-	c, err := amqpclient.Connect(b.pipe(), amqpclient.Login{VHost: "/", Mechanisms: []string{"EXTERNAL"}, Local: true, Properties: door.Table{door.Resends: true}})
+	c, err := amqpclient.Connect(b.pipe(), amqpclient.Login{VHost: "/", Mechanisms: []string{"EXTERNAL"}, Local: true, Properties: door.Table{door.ResendsProperty: true}})
 	Check(b.t, err)
 	b.t.Cleanup(func() { c.Close(time.Second) })
 	ch, err := c.Channel()

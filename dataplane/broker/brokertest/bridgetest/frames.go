@@ -24,7 +24,7 @@ func amqp10Config(name string) *amqp10.Config {
 // Connect opens a connection as from another machine, for either version of AMQP.
 func (b *Broker) Connect() net.Conn {
 	near, far := net.Pipe()
-	b.Enter(far, b.Server, nil)
+	b.ServeConn(far, b.Server, nil)
 	return near
 }
 

@@ -62,7 +62,7 @@ func fieldArray(lists ...[]string) []any {
 
 // WantsEvents implements events.Exchange.
 func (p *Publisher) WantsEvents(shared bool) bool {
-	return len(p.cfg.Routes.EventVhosts()) > 0 && (!shared || p.cfg.Leads())
+	return len(p.cfg.Routes.EventVhosts()) > 0 && (!shared || p.cfg.IsLeader())
 }
 
 // PublishEvent implements events.Exchange.

@@ -31,10 +31,10 @@ type Config struct {
 	Proxies *queueproxy.Table
 	// Pool limits the bytes that wait to be published. If it is nil, there is no limit.
 	Pool *memory.Pool
-	// Leads says whether this node leads the metadata group. The leader publishes the events that all nodes see.
-	Leads func() bool
-	// Calm returns a channel that is closed when the node's store can take more messages, or nil if it can now.
-	Calm func() <-chan struct{}
+	// IsLeader says whether this node leads the metadata group. The leader publishes the events that all nodes see.
+	IsLeader func() bool
+	// Backpressure returns a channel that is closed when the node's store can take more messages, or nil if it can now.
+	Backpressure func() <-chan struct{}
 }
 
 // Publisher publishes traced messages and events during one incarnation of the node. Its methods may be called from any goroutine,
@@ -72,7 +72,7 @@ func (p *Publisher) enqueue(m pending) {
 			}
 			return
 		default:
-			p.cfg.Pool.Give(m.size)
+			p.cfg.Pool.Release(m.size)
 		}
 	}
 	if p.dropped.Add(1) == 1 {
@@ -85,7 +85,7 @@ func (p *Publisher) discardBuffered() {
 	for p.ended.Store(true); ; {
 		select {
 		case m := <-p.buffer:
-			p.cfg.Pool.Give(m.size)
+			p.cfg.Pool.Release(m.size)
 		default:
 			return
 		}
@@ -102,7 +102,7 @@ func (p *Publisher) Run(ctx context.Context) {
 		select {
 		case m := <-p.buffer:
 			p.publish(ctx, m)
-			p.cfg.Pool.Give(m.size)
+			p.cfg.Pool.Release(m.size)
 			idle = false
 		case <-tick.C:
 			if n := p.dropped.Swap(0); n > 0 {
@@ -136,7 +136,7 @@ func (p *Publisher) publish(ctx context.Context, next pending) {
 	}
 	wait := p.channel.Publish(targets, 0, m)
 	if wait == nil {
-		wait = p.cfg.Calm()
+		wait = p.cfg.Backpressure()
 	}
 	// Publishes go out in batches: before a wait, when the buffer is empty, and about every 64 messages of a backlog.
 	if wait != nil || len(p.buffer) == 0 || len(p.buffer)%64 == 0 {

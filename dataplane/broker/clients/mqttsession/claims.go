@@ -155,7 +155,7 @@ const handOverWait = 250 * time.Millisecond
 // node is silent, it waits until the node is declared down, which ends all its connections.
 func (d *Device) askUntilEnded(node protocol.NodeID, q claimQuestion) (lastEnded time.Time, foreign bool, err error) {
 	s := d.service
-	err = retry.While(s.ctx, func() bool { return s.cfg.Node.Up(node) }, func(ctx context.Context) error {
+	err = retry.WhileWanted(s.ctx, func() bool { return s.cfg.Node.Up(node) }, func(ctx context.Context) error {
 		q.Applied = s.cfg.Node.Applied()
 		a, err := link.Ask[claimAnswer](ctx, s.cfg.Links, node.Name, callClaim, q)
 		if err != nil {
@@ -214,7 +214,7 @@ func (d *Device) awaitEvictions(ctx context.Context, spareSilent bool) (complete
 
 // await waits for the node's answer. It returns false without an error as soon as wanted becomes false.
 func (e *eviction) await(ctx context.Context, wanted func() bool) (ended bool, err error) {
-	watched, stop := retry.Watch(ctx, wanted)
+	watched, stop := retry.ContextWhile(ctx, wanted)
 	defer stop()
 	select {
 	case <-e.done:
@@ -231,7 +231,7 @@ func (d *Device) prereadRows(ctx context.Context) {
 	c.readAt, c.readAfter, c.noRows = time.Now(), s.lastNodeChangeIndex(), false
 	if table, exists := s.cfg.Routes.Queue(d.id.VHost, state.SessionTable); exists && table.Status == state.QueueRunning {
 		s.cfg.Node.AwaitReachable(ctx, c.readAfter)
-		ctx, stop := retry.Watch(ctx, func() bool { return !s.cfg.Links.Silent(table.Master) })
+		ctx, stop := retry.ContextWhile(ctx, func() bool { return !s.cfg.Links.Silent(table.Master) })
 		defer stop()
 		a, err := s.askMaster(ctx, table, d.rowsRequest())
 		// Leased means that the master held its leases, so that the answer reflects every confirmed change.
@@ -259,7 +259,7 @@ func (d *Device) hasNoRows(ctx context.Context) bool {
 	}
 	s := d.service
 	if table, exists := s.cfg.Routes.Queue(d.id.VHost, state.SessionTable); exists && s.cfg.Links.Silent(table.Master) {
-		mentioned, err := s.remote.Mentions(ctx, s.cfg.Self.Name, table.ID, d.id.ClientID)
+		mentioned, err := s.remote.MayMentionClient(ctx, s.cfg.Self.Name, table.ID, d.id.ClientID)
 		return err == nil && !mentioned
 	}
 	a, err := s.lookup(ctx, d.id.VHost, state.SessionTable, d.rowsRequest())

@@ -67,7 +67,7 @@ func ownerName(user door.User) string {
 }
 
 // May implements door.Device.
-func (d *Device) May(q door.Question) error { return d.session.May(q) }
+func (d *Device) May(q door.PermissionQuery) error { return d.session.May(q) }
 
 // CheckListening closes the connection if its user has lost the permission for its subscriptions with QoS 0.
 func (d *Device) CheckListening() {
@@ -84,7 +84,7 @@ func (d *Device) mayListen() error {
 	if queue == "" {
 		return nil
 	}
-	return d.May(door.Question{Kind: door.KindQueue, Permission: rights.Read, Name: queue})
+	return d.May(door.PermissionQuery{Kind: door.KindQueue, Permission: rights.Read, Name: queue})
 }
 
 // WhenSettled implements door.Device.

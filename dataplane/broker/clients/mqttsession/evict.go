@@ -80,13 +80,13 @@ func (c *claims) lastEndSlot(id identity) *time.Duration {
 // Register installs the handlers for the calls of other nodes. present returns the current service, or nil if there is none. The links must
 // not have been started yet.
 func Register(handle func(method string, h link.CallHandler), present func() *Service) {
-	handle(callClaim, link.Answer(func(ctx context.Context, q claimQuestion) (a claimAnswer, _ error) {
+	handle(callClaim, link.TypedHandler(func(ctx context.Context, q claimQuestion) (a claimAnswer, _ error) {
 		if s := present(); s != nil {
 			a = s.answerClaim(ctx, q)
 		}
 		return a, nil
 	}))
-	handle(callAwaitRetained, link.Answer(func(ctx context.Context, q awaitRetainedQuestion) (bool, error) {
+	handle(callAwaitRetained, link.TypedHandler(func(ctx context.Context, q awaitRetainedQuestion) (bool, error) {
 		if s := present(); s != nil {
 			s.answerAwaitRetained(ctx, q)
 		}

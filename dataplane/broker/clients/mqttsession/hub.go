@@ -270,7 +270,7 @@ func (h *hub) fanOut(scratch *exchange.Scratch) {
 }
 
 // offerToListeners hands a message to each device that has a matching filter, only once even if several match.
-func (h *hub) offerToListeners(s *outgoing.Shared, scratch *exchange.Scratch) {
+func (h *hub) offerToListeners(s *outgoing.SharedMessage, scratch *exchange.Scratch) {
 	m := &s.Message
 	cc, bcc, _ := property.ExtraKeys(m.Properties) // cannot fail: routing has already read them
 	h.mu.Lock()

@@ -42,8 +42,8 @@ const (
 	retriedWait = 3 * time.Second
 )
 
-// Recall implements door.Device.
-func (d *Device) Recall(ctx context.Context, clean bool, mayTakeOver func() error) (m door.Memory, err error) {
+// LoadState implements door.Device.
+func (d *Device) LoadState(ctx context.Context, clean bool, mayTakeOver func() error) (m door.SessionState, err error) {
 	s := d.service
 	if _, exists := s.cfg.Routes.Queue(d.id.VHost, state.SessionTable); !exists || d.claim.tableHasNoRows {
 		return m, nil
@@ -65,7 +65,7 @@ func (d *Device) Recall(ctx context.Context, clean bool, mayTakeOver func() erro
 			}
 		case strings.HasPrefix(part, sentPart) && len(r.Body) > 0:
 			id, _ := strconv.ParseUint(part[len(sentPart):], 10, 16)
-			m.Sent = append(m.Sent, door.Sent{ID: uint16(id), Received: isFlagSet(r.Body), Message: string(r.Body[1:])})
+			m.Sent = append(m.Sent, door.PendingQoS2{ID: uint16(id), Received: isFlagSet(r.Body), Message: string(r.Body[1:])})
 		case strings.HasPrefix(part, willPart):
 			wills = append(wills, r.Key)
 		}
@@ -142,8 +142,8 @@ func (d *Device) Describe(expiry time.Duration, subscribed bool) {
 	}
 }
 
-// Remember implements door.Device. The row names no user, because it protects no data.
-func (d *Device) Remember(ctx context.Context) {
+// RecordSession implements door.Device. The row names no user, because it protects no data.
+func (d *Device) RecordSession(ctx context.Context) {
 	answer := make(chan bool, 1)
 	d.mu.Lock()
 	if d.hasSessionRow {
@@ -231,8 +231,8 @@ func (d *Device) startRowExpiry() {
 	}
 }
 
-// Forget implements door.Device.
-func (d *Device) Forget() {
+// DeleteState implements door.Device.
+func (d *Device) DeleteState() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.deleteSessionRow()
@@ -259,7 +259,7 @@ func (d *Device) DropHeld(id uint16) {
 }
 
 // NoteSent implements door.Device.
-func (d *Device) NoteSent(s door.Sent, done func(bool)) {
+func (d *Device) NoteSent(s door.PendingQoS2, done func(bool)) {
 	m := message.Message{Body: append(flagByte(s.Received), s.Message...)}
 	d.changeChildRow(sentPart, s.ID, mqtttable.Change{Kind: queue.Put, Message: m}, done)
 }

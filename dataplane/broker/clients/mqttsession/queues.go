@@ -42,22 +42,22 @@ func expiryOf(q *state.Queue) time.Duration {
 }
 
 func (d *Device) mayQueue(permission, name string) error {
-	return d.May(door.Question{Kind: door.KindQueue, Permission: permission, Name: name})
+	return d.May(door.PermissionQuery{Kind: door.KindQueue, Permission: permission, Name: name})
 }
 
-// Provide implements door.Device. Lengthening the expiry of a session's queue needs only the permission to read. Shortening it can end the
+// EnsureQueue implements door.Device. Lengthening the expiry of a session's queue needs only the permission to read. Shortening it can end the
 // session, and needs the permission to configure.
-func (d *Device) Provide(ctx context.Context, name string, quorum bool, expires time.Duration) error {
-	return d.provide(ctx, name, quorum, expires, false)
+func (d *Device) EnsureQueue(ctx context.Context, name string, quorum bool, expires time.Duration) error {
+	return d.ensureQueue(ctx, name, quorum, expires, false)
 }
 
-// Prolong implements door.Device. It is Provide for a queue that several sessions share, and so never shortens the expiry.
-func (d *Device) Prolong(ctx context.Context, name string, quorum bool, expires time.Duration) error {
-	return d.provide(ctx, name, quorum, expires, true)
+// EnsureSharedQueue implements door.Device. It is EnsureQueue for a queue that several sessions share, and so never shortens the expiry.
+func (d *Device) EnsureSharedQueue(ctx context.Context, name string, quorum bool, expires time.Duration) error {
+	return d.ensureQueue(ctx, name, quorum, expires, true)
 }
 
-// provide declares a session's queue if it is missing, and otherwise sets its expiry. With onlyLonger, the expiry is never shortened.
-func (d *Device) provide(ctx context.Context, name string, quorum bool, expires time.Duration, onlyLonger bool) error {
+// ensureQueue declares a session's queue if it is missing, and otherwise sets its expiry. With onlyLonger, the expiry is never shortened.
+func (d *Device) ensureQueue(ctx context.Context, name string, quorum bool, expires time.Duration, onlyLonger bool) error {
 	routes := d.service.cfg.Routes
 	if _, exists := routes.Queue(d.id.VHost, name); !exists {
 		err := d.declare(ctx, name, quorum, expires)
@@ -77,7 +77,7 @@ func (d *Device) provide(ctx context.Context, name string, quorum bool, expires 
 		return err
 	}
 	cmd.OnlyLonger = onlyLonger
-	if (door.SessionQueue{Expires: expiryOf(q)}).Outlasts(expires) {
+	if (door.SessionQueue{Expires: expiryOf(q)}).ExpiresLaterThan(expires) {
 		if onlyLonger {
 			return nil
 		}
@@ -132,8 +132,8 @@ func (d *Device) Mark(ctx context.Context, b door.Binding, on bool) error {
 	return d.session.Propose(ctx, &state.Unbind{Binding: binding})
 }
 
-// Marked implements door.Device. It reports whether any queue has a binding with the source and the key of b, and at least its arguments.
-func (d *Device) Marked(b door.Binding) bool {
+// HasMark implements door.Device. It reports whether any queue has a binding with the source and the key of b, and at least its arguments.
+func (d *Device) HasMark(b door.Binding) bool {
 	var all []*state.Binding
 	d.service.cfg.Node.View(func(s *state.State) { all = s.BindingsFrom(d.id.VHost, b.Source) })
 	return slices.ContainsFunc(all, func(have *state.Binding) bool {

@@ -40,9 +40,9 @@ func (s *Service) checkRemovedSubscriptions() {
 	}
 }
 
-// Mend implements door.Device. It clears state.Queue.Incomplete, which says that the queue's session has lost a subscription and that its
+// ClearIncomplete implements door.Device. It clears state.Queue.Incomplete, which says that the queue's session has lost a subscription and that its
 // client has not been told yet.
-func (d *Device) Mend(ctx context.Context, queue string) error {
+func (d *Device) ClearIncomplete(ctx context.Context, queue string) error {
 	q, exists := d.service.cfg.Routes.Queue(d.id.VHost, queue)
 	if !exists {
 		return nil

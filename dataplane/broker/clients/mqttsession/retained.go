@@ -65,15 +65,15 @@ func (s *Service) answerAwaitRetained(ctx context.Context, q awaitRetainedQuesti
 
 var errNoRoom = errors.New("retained messages have no room in memory at present")
 
-// Retained implements door.Device. It reads one page of retained messages. A page within memory.Allowance is returned at once. For a larger
+// Retained implements door.Device. It reads one page of retained messages. A page within memory.ConsumerAllowance is returned at once. For a larger
 // page the table first reports the size, so that the memory is reserved before the page is read.
 func (d *Device) Retained(
 	ctx context.Context, pattern, from string, mayWait bool,
-) (page []*outgoing.Parked, next string, err error) {
+) (page []*outgoing.ParkedMessage, next string, err error) {
 	s, exact := d.service, !strings.ContainsAny(pattern, "*#")
 	r := retainedRequest(pattern)
 	r.From = from
-	r.Most = memory.Allowance
+	r.MaxBytes = memory.ConsumerAllowance
 	release := func() {}
 	defer func() { release() }()
 	var a queuehost.LookupAnswer
@@ -81,7 +81,7 @@ func (d *Device) Retained(
 		if a, err = s.lookup(ctx, d.id.VHost, state.RetainedTable, r); err != nil {
 			return nil, "", err
 		}
-		if a.Needs == 0 {
+		if a.NeededBytes == 0 {
 			break
 		}
 		release()
@@ -89,8 +89,8 @@ func (d *Device) Retained(
 		if !mayWait && s.cfg.Pager.Full() {
 			return nil, "", errNoRoom
 		}
-		r.Most = a.Needs + a.Needs/4 // the messages may change meanwhile
-		reserved, err := s.cfg.Pager.Reserve(ctx, r.Most, "retained messages of vhost '"+d.id.VHost+"'")
+		r.MaxBytes = a.NeededBytes + a.NeededBytes/4 // the messages may change meanwhile
+		reserved, err := s.cfg.Pager.Reserve(ctx, r.MaxBytes, "retained messages of vhost '"+d.id.VHost+"'")
 		if err != nil {
 			return nil, "", err
 		}

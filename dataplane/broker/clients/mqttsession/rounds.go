@@ -17,7 +17,7 @@ type rounds struct {
 
 // round is the state of one virtual host. begun and ended are the numbers of the last round that began and of the last that completed.
 type round struct {
-	question     retry.Question
+	question     retry.Coalescer
 	begun, ended atomic.Uint64
 	callers      int // guarded by rounds.mu
 }

@@ -61,8 +61,8 @@ type Config struct {
 	LastDropped *atomic.Int64
 	// Go runs a function on a goroutine that the owner waits for.
 	Go func(func())
-	// Stalls measures how long the cluster has waited for its disks. It may be nil.
-	Stalls *retry.Stalls
+	// StallTimer measures how long the cluster has waited for its disks. It may be nil.
+	Stalls *retry.StallTimer
 }
 
 // Service serves MQTT clients (devices) until its context ends. All methods may be called from any goroutine.

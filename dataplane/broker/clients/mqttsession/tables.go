@@ -21,8 +21,8 @@ import (
 // key.
 const lookupTimeout = 30 * time.Second
 
-// provide finds or declares a table.
-func (s *Service) provide(ctx context.Context, vhost, name string) (*state.Queue, error) {
+// ensureTable finds or declares a table.
+func (s *Service) ensureTable(ctx context.Context, vhost, name string) (*state.Queue, error) {
 	if _, exists := s.cfg.Routes.Queue(vhost, name); !exists {
 		cmd, err := s.cfg.Sessions.QueueCommand(vhost, declare.TableDeclaration(name), state.Owner{})
 		if err == nil {
@@ -84,7 +84,7 @@ func (s *Service) tryLookup(ctx context.Context, vhost, name string, r queuehost
 
 // askMaster sends a lookup to a table's master. It gives up if the table gets another master or stops running.
 func (s *Service) askMaster(ctx context.Context, table *state.Queue, r queuehost.LookupRequest) (queuehost.LookupAnswer, error) {
-	ctx, stop := retry.Watch(ctx, func() bool {
+	ctx, stop := retry.ContextWhile(ctx, func() bool {
 		now, exists := s.cfg.Routes.Queue(table.Vhost, table.Name)
 		return exists && now.ID == table.ID && now.Epoch == table.Epoch && now.Status == state.QueueRunning
 	})
@@ -118,9 +118,9 @@ func retainedRequest(pattern string) queuehost.LookupRequest {
 	return r
 }
 
-// ProvideRetained implements door.Device.
-func (d *Device) ProvideRetained(ctx context.Context) error {
-	if _, err := d.service.provide(ctx, d.id.VHost, state.RetainedTable); err != nil {
+// EnsureRetainedTable implements door.Device.
+func (d *Device) EnsureRetainedTable(ctx context.Context) error {
+	if _, err := d.service.ensureTable(ctx, d.id.VHost, state.RetainedTable); err != nil {
 		return err
 	}
 	return d.awaitEarlierWill(ctx)

@@ -57,17 +57,17 @@ func (s *Service) checkExternalWill(vhost, key string, will *message.Message) er
 	}
 	// Grantor identifies the login service, and Outsider is the user's name there. Remaining allows all that the service does not refuse
 	// now.
-	user := door.User{Name: t.Outsider, ClientID: clientID, Address: t.Grantor.Address, Rights: s.cfg.Accounts.Remaining(*t.Grantor, t.Outsider)}
+	user := door.User{Name: t.Outsider, ClientID: clientID, Address: t.Grantor.Address, Rights: s.cfg.Accounts.UnrevokedRights(*t.Grantor, t.Outsider)}
 	return checkWill(s.cfg.Node.View, user, vhost, will)
 }
 
 // checkWill checks the user's permissions for the will's virtual host, exchange and topic.
 func checkWill(view func(func(*state.State)), user door.User, vhost string, will *message.Message) error {
 	principal := rights.New(user, nil, rights.Metadata{View: view})
-	if err := principal.Check(door.Question{Kind: door.KindVHost, VHost: vhost}); err != nil {
+	if err := principal.Check(door.PermissionQuery{Kind: door.KindVHost, VHost: vhost}); err != nil {
 		return err
 	}
-	q := door.Question{Kind: door.KindExchange, VHost: vhost, Permission: rights.Write, Name: will.Exchange}
+	q := door.PermissionQuery{Kind: door.KindExchange, VHost: vhost, Permission: rights.Write, Name: will.Exchange}
 	if err := principal.Check(q); err != nil {
 		return err
 	}

@@ -186,7 +186,7 @@ func (s *Service) sweepAll(swept map[uint64]string) map[uint64]string {
 	var up []protocol.NodeID
 	permitted := map[uint64]uint64{}
 	s.cfg.Node.View(func(st *state.State) {
-		if st.Seal().Set() { // in a sealed cluster, no client could reconnect in time
+		if st.Seal().IsSet() { // in a sealed cluster, no client could reconnect in time
 			return
 		}
 		for _, v := range st.Vhosts() {

@@ -99,7 +99,7 @@ func (w *writer) send(channel *queueproxy.Channel) {
 	for _, change := range changes {
 		table, exists := s.cfg.Routes.Queue(w.vhost, w.name)
 		if !exists && change.creates && failure == nil {
-			table, failure = s.provide(s.ctx, w.vhost, w.name)
+			table, failure = s.ensureTable(s.ctx, w.vhost, w.name)
 			if failure != nil && s.ctx.Err() == nil {
 				s.cfg.Log.Warn("wills and messages with QoS 2 cannot be stored", "vhost", w.vhost, "error", failure)
 			}

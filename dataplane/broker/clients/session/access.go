@@ -23,7 +23,7 @@ type access struct {
 // of an external service, the decision made at login remains valid, unless the user has a token, which may have been renewed with fewer
 // scopes.
 func (a *access) checkVHost() error {
-	decidedAtLogin := !a.principal.Internal() && a.principal.User().Pass == nil // Pass is the user's token
+	decidedAtLogin := !a.principal.IsInternal() && a.principal.User().Credential == nil // Credential is the user's token
 	if decidedAtLogin || a.principal.MayEnter(a.vhost) {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (a *access) targets(kind state.Kind, name string, to any) error {
 
 // check checks the permission act on a queue or an exchange.
 func (a *access) check(act string, kind state.Kind, name string) error {
-	return a.principal.Check(door.Question{Kind: string(kind), VHost: a.vhost, Permission: act, Name: name})
+	return a.principal.Check(door.PermissionQuery{Kind: string(kind), VHost: a.vhost, Permission: act, Name: name})
 }
 
 // publish checks all permissions that publishing m needs: on its exchange, on a shovel's or link's queue, and on its topics.
@@ -146,12 +146,12 @@ func (a *access) checkTopic(act, name, key string) error {
 
 // topicQuestion returns the question about a routing key, if topic permissions may limit the user's keys on the exchange. Only
 // exchanges that route by topic have such limits.
-func (a *access) topicQuestion(act, name, key string) (_ door.Question, restricted bool) {
+func (a *access) topicQuestion(act, name, key string) (_ door.PermissionQuery, restricted bool) {
 	if name == "" || !a.principal.RestrictsTopics(a.vhost, name) {
-		return door.Question{}, false
+		return door.PermissionQuery{}, false
 	}
 	x, _ := a.service.cfg.Routes.Exchange(a.vhost, name)
-	return door.Question{
+	return door.PermissionQuery{
 		Kind: door.KindTopic, VHost: a.vhost, Permission: act, Name: name, RoutingKey: key, Delayed: x.Type == exchange.Delayed,
 	}, x.ByTopic
 }

@@ -71,10 +71,10 @@ func newChannel(s *Session, i door.ChannelInfo, sink door.Sink) *channel {
 	// The high bits of the channel's ID may carry marks, which tell the queues that the publisher resends refused messages, or is an
 	// adoption's mover.
 	c.queues = s.service.cfg.Queues.NewChannel(origin.Channel{Connection: s.number, Channel: i.ID | channelMarksOf(&s.info)}, c)
-	if s.info.ClientProperties[door.Inspects] == true { // the client takes messages only to show them
+	if s.info.ClientProperties[door.InspectProperty] == true { // the client takes messages only to show them
 		c.RequeueWithoutPenalty()
 	}
-	if s.info.Resends() { // a shovel, link or mover, which publishes refused messages again
+	if s.info.HasResendsProperty() { // a shovel, link or mover, which publishes refused messages again
 		c.queues.ExpectResends()
 		c.bytes = &byteLimit{Sink: sink}
 		c.sink = c.bytes
@@ -142,9 +142,9 @@ func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 	}
 }
 
-// Surrender implements queueproxy.Withholder. It drops the deliveries of a queue that wait for the global prefetch, for one
+// ReleaseWithheld implements queueproxy.Withholder. It drops the deliveries of a queue that wait for the global prefetch, for one
 // consumer or for all if tag is empty, and returns their IDs.
-func (c *channel) Surrender(from *queueproxy.Proxy, tag string) (ids []uint64) {
+func (c *channel) ReleaseWithheld(from *queueproxy.Proxy, tag string) (ids []uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, d := range c.global.drop(from, tag) {
@@ -254,7 +254,7 @@ func (c *channel) RetryRefusals(patience time.Duration) { c.queues.RetryRefusals
 var (
 	outcomes = map[door.Outcome]protocol.Outcome{door.Acked: protocol.Acked, door.Rejected: protocol.Rejected}
 	returns  = map[door.Outcome]origin.Return{
-		door.Requeued: {Asked: true}, door.Failed: {Asked: true, Cause: protocol.Failed},
+		door.Requeued: {ByClient: true}, door.Failed: {ByClient: true, Cause: protocol.Failed},
 		door.Released: {}, door.Unseen: {}, door.Abandoned: {Cause: protocol.Failed},
 	}
 )
@@ -341,7 +341,7 @@ func (c *channel) Publish(p door.Publish) (<-chan struct{}, error) {
 		wait = c.queues.Publish(targets, p.Seq, p.Message)
 	}
 	if wait == nil {
-		wait = c.service.cfg.Node.Calm() // nil unless the node's store needs publishers to wait
+		wait = c.service.cfg.Node.Backpressure() // nil unless the node's store needs publishers to wait
 	}
 	return wait, nil
 }

@@ -115,7 +115,7 @@ func (s *Service) FormerDeclarers() (out []info.FormerDeclarers) {
 	altered := map[uint64]*state.Queue{}
 	s.cfg.Node.View(func(st *state.State) {
 		for _, q := range st.Queues() {
-			if len(q.Former) > 0 {
+			if len(q.FormerDeclarations) > 0 {
 				altered[q.ID] = q
 			}
 		}

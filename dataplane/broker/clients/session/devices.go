@@ -33,7 +33,7 @@ func (c *channel) publishForDevice(targets []*queueproxy.Proxy, p *door.Publish)
 	} else if wait := c.queues.Publish(targets, p.Seq, p.Message); wait != nil {
 		return wait, nil
 	}
-	return c.service.cfg.Node.Calm(), nil // nil, or a channel to wait on while the node slows publishers down
+	return c.service.cfg.Node.Backpressure(), nil // nil, or a channel to wait on while the node slows publishers down
 }
 
 // AwaitRetained waits until the retained messages that this node has routed in a virtual host are stored, or until ctx ends.
@@ -49,7 +49,7 @@ func (s *Service) AwaitRetained(ctx context.Context, vhost string) {
 }
 
 // May refuses what the user may not do in the session's virtual host.
-func (s *Session) May(q door.Question) error {
+func (s *Session) May(q door.PermissionQuery) error {
 	if q.Kind == door.KindTopic {
 		return s.access.checkTopic(q.Permission, q.Name, q.RoutingKey)
 	}

@@ -115,7 +115,7 @@ func (c *channel) Allow(tag string, total uint64) {
 		k.stream.allowed.Store(int64(min(total, math.MaxInt64)))
 		k.stream.wake()
 	} else if k.queue != nil {
-		c.queues.Allow(k.queue, tag, total)
+		c.queues.SetCredit(k.queue, tag, total)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 // meters holds the statistics counters of one channel: its publishes, deliveries and acknowledgements.
 type meters struct {
-	register *traffic.Register
+	register *traffic.Registry
 	vhost    string
 	all      *traffic.Meter       // the channel's own totals
 	types    *traffic.ByQueueType // the totals of the channel's protocol, by the type of the queue
@@ -26,7 +26,7 @@ type meters struct {
 }
 
 // open registers the meters of a new channel.
-func (m *meters) open(r *traffic.Register, vhost, protocol string) {
+func (m *meters) open(r *traffic.Registry, vhost, protocol string) {
 	label := info.ProtocolLabel(protocol)
 	*m = meters{
 		register: r, vhost: vhost, all: r.Channel(vhost), exchanges: map[string]*traffic.Meter{},
@@ -47,7 +47,7 @@ func (m *meters) published(exchange string, size, targets int) {
 	m.all.Count(info.Published, 1)
 	m.all.Count(info.Enqueued, targets)
 	m.all.CountSize(size)
-	if m.lastMeter == nil || m.last != exchange || m.lastMeter.Forgotten() {
+	if m.lastMeter == nil || m.last != exchange || m.lastMeter.IsDetached() {
 		m.last, m.lastMeter = exchange, m.of(exchange)
 	}
 	m.lastMeter.Count(info.PublishedIn, 1)
@@ -57,11 +57,11 @@ func (m *meters) published(exchange string, size, targets int) {
 // of returns the channel's meter for an exchange, which it opens if necessary. Whenever the map has doubled, the meters of deleted
 // exchanges are removed.
 func (m *meters) of(exchange string) *traffic.Meter {
-	if x := m.exchanges[exchange]; x != nil && !x.Forgotten() {
+	if x := m.exchanges[exchange]; x != nil && !x.IsDetached() {
 		return x
 	}
 	if len(m.exchanges) > 2*m.kept {
-		maps.DeleteFunc(m.exchanges, func(_ string, x *traffic.Meter) bool { return x.Forgotten() })
+		maps.DeleteFunc(m.exchanges, func(_ string, x *traffic.Meter) bool { return x.IsDetached() })
 		m.kept = len(m.exchanges)
 	}
 	x := m.register.Exchange(m.vhost, exchange)
@@ -70,13 +70,13 @@ func (m *meters) of(exchange string) *traffic.Meter {
 }
 
 // unroutable counts the message that was published last, for the channel and for its exchange.
-func (m *meters) unroutable(how info.Deed) {
+func (m *meters) unroutable(how info.Operation) {
 	m.all.Count(how, 1)
 	m.lastMeter.Count(how, 1)
 }
 
 // consumed counts n events of the kind d on the messages of a classic or quorum queue.
-func (m *meters) consumed(from *queueproxy.Proxy, d info.Deed, n int) {
+func (m *meters) consumed(from *queueproxy.Proxy, d info.Operation, n int) {
 	queueType := state.Classic
 	if from.Quorum() {
 		queueType = state.Quorum
@@ -86,7 +86,7 @@ func (m *meters) consumed(from *queueproxy.Proxy, d info.Deed, n int) {
 }
 
 // read counts n events of the kind d on the messages of a stream.
-func (m *meters) read(s *streamConsumer, d info.Deed, n int) {
+func (m *meters) read(s *streamConsumer, d info.Operation, n int) {
 	m.all.Count(d, n)
 	m.types.Of(string(state.Stream)).Count(d, n)
 	s.meter.Count(d, n)
@@ -117,9 +117,9 @@ func (m *meters) delivered(from *queueproxy.Proxy, ds []origin.Delivery, selfAck
 // got counts a basic.get that has brought a message; again says that the message was redelivered.
 func (m *meters) got(from *queueproxy.Proxy, noAck, again bool) {
 	if noAck {
-		m.consumed(from, info.GotNoAck, 1)
+		m.consumed(from, info.GetNoAck, 1)
 	} else {
-		m.consumed(from, info.Got, 1)
+		m.consumed(from, info.GetOK, 1)
 	}
 	if again {
 		m.consumed(from, info.Redelivered, 1)

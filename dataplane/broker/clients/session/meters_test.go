@@ -12,9 +12,9 @@ import (
 )
 
 // counts are the deeds that were counted at least once.
-func counts(m info.Messages) map[info.Deed]uint64 {
-	all := map[info.Deed]uint64{}
-	for d := range info.Deeds {
+func counts(m info.Messages) map[info.Operation]uint64 {
+	all := map[info.Operation]uint64{}
+	for d := range info.NumOperations {
 		if n := m.Count(d); n > 0 {
 			all[d] = n
 		}
@@ -35,7 +35,7 @@ func busy(c *client) {
 	}
 	c.Flush()
 	c.expect("1 true", "2 true", "3 true", "4 true", "5 true", "returned 312 NO_ROUTE back")
-	get := func(queue string, noAck bool) door.Got {
+	get := func(queue string, noAck bool) door.GetResult {
 		c.t.Helper()
 		got, _, err := c.Get(ctx, queue, noAck)
 		if err != nil {
@@ -76,21 +76,21 @@ func TestMeters(t *testing.T) {
 			t.Fatal(err)
 		}
 		busy(c)
-		want := map[info.Deed]uint64{
+		want := map[info.Operation]uint64{
 			info.Published: 8, info.Confirmed: 5, info.ToConfirm: 5, info.Enqueued: 7, info.Returned: 1, info.Dropped: 1, info.Acked: 1, info.Delivered: 4, info.DeliveredNoAck: 1,
-			info.Got: 1, info.GotNothing: 1, info.GotNoAck: 2, info.Redelivered: 1,
+			info.GetOK: 1, info.GetEmpty: 1, info.GetNoAck: 2, info.Redelivered: 1,
 		}
 		if got := counts(c.sess.MessageStats(c.info.ID)); !maps.Equal(got, want) {
 			t.Errorf("the channel: %v, want %v", got, want)
 		}
 		c.Close(ctx)
-		if got := c.sess.MessageStats(c.info.ID); got.Some() {
+		if got := c.sess.MessageStats(c.info.ID); got.Any() {
 			t.Errorf("a channel that is closed: %v", counts(got))
 		}
 		for _, sum := range r.service.cfg.Traffic.Sums() {
 			wanted := want
 			if sum.OfExchange {
-				wanted = map[string]map[info.Deed]uint64{
+				wanted = map[string]map[info.Operation]uint64{
 					"":           {info.PublishedIn: 7, info.Routed: 5, info.Returned: 1, info.Dropped: 1},
 					"amq.fanout": {info.PublishedIn: 1, info.Routed: 2},
 				}[sum.Exchange]

@@ -16,10 +16,10 @@ import (
 // channelMarksOf returns the bits that are set in the IDs of a connection's channels to tell the queues that the publisher resends
 // refused messages, or is a mover.
 func channelMarksOf(c *door.ConnectionInfo) (marks uint64) {
-	if c.Resends() {
+	if c.HasResendsProperty() {
 		marks |= protocol.ResendMark
 	}
-	if c.Mover() {
+	if c.IsMover() {
 		marks |= protocol.AdoptMark
 	}
 	return marks

@@ -30,7 +30,7 @@ type globalPrefetch struct {
 type heldDelivery struct {
 	door.Delivery
 	noAck  bool
-	parked *outgoing.Parked
+	parked *outgoing.ParkedMessage
 }
 
 // share returns the prefetch that a consumer asks of its queue: its own, or the channel's if that is less. 0 means no limit.
@@ -123,7 +123,7 @@ func (c *channel) deliverWaiting() {
 }
 
 // deliverOldestWaiting hands the oldest waiting delivery to the client, and releases s, which holds its message. It is called under mu.
-func (c *channel) deliverOldestWaiting(s *outgoing.Shared) {
+func (c *channel) deliverOldestWaiting(s *outgoing.SharedMessage) {
 	g := &c.global
 	d := g.waiting[0]
 	g.waiting[0], g.waiting = heldDelivery{}, g.waiting[1:]

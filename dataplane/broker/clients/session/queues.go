@@ -44,9 +44,9 @@ func (c *channel) consume(ctx context.Context, r door.Consume) error {
 	if err != nil {
 		return err
 	}
-	// HoldsFor is true for the internal queue in which an exchange keeps messages. Unless the queue is a history, those messages are
+	// HoldingExchange is true for the internal queue in which an exchange keeps messages. Unless the queue is a history, those messages are
 	// delayed.
-	if _, holds := q.HoldsFor(); holds && !state.IsHistoryQueue(q.Name) {
+	if _, holds := q.HoldingExchange(); holds && !state.IsHistoryQueue(q.Name) {
 		c.service.cfg.Log.Warn("consumer has no effect", "queue", q.Name, "vhost", q.Vhost,
 			"reason", "delayed messages go only to the queues that are bound to their exchange")
 	}
@@ -112,7 +112,7 @@ func (c *channel) Cancel(ctx context.Context, tag string) error {
 }
 
 // Get implements door.ChannelBackend.
-func (c *channel) Get(ctx context.Context, name string, noAck bool) (door.Got, bool, error) {
+func (c *channel) Get(ctx context.Context, name string, noAck bool) (door.GetResult, bool, error) {
 	ctx, done := c.sess.whileAllowed(ctx, name, c.access.read)
 	defer done()
 	q, from, err := c.readableQueue(name)
@@ -120,20 +120,20 @@ func (c *channel) Get(ctx context.Context, name string, noAck bool) (door.Got, b
 		err = declare.NotForStreams("basic.get", q)
 	}
 	if err != nil {
-		return door.Got{}, false, err
+		return door.GetResult{}, false, err
 	}
 	d, remaining, err := c.queues.Get(ctx, from, noAck)
 	if err != nil || d == nil {
 		if err == nil {
-			c.meters.consumed(from, info.GotNothing, 1)
+			c.meters.consumed(from, info.GetEmpty, 1)
 		}
-		return door.Got{}, false, refusalOr(ctx, callError(q, err))
+		return door.GetResult{}, false, refusalOr(ctx, callError(q, err))
 	}
 	c.meters.got(from, noAck, d.Redelivered)
 	if c.traced() {
-		c.service.cfg.Tap.Delivered(c.tapChannel(), d.Message, name, d.Redelivered)
+		c.service.cfg.Tracer.Delivered(c.tapChannel(), d.Message, name, d.Redelivered)
 	}
-	return door.Got{
+	return door.GetResult{
 		Token: door.Token{Ref: from, Pos: d.ID}, Redelivered: d.Redelivered, Message: d.Message, Messages: uint32(remaining),
 	}, true, nil
 }

@@ -22,8 +22,8 @@ const ownQueueWait = 2 * time.Second
 type Deletion struct {
 	By                removals.Actor
 	IfUnused, IfEmpty bool
-	// ForGood destroys the queue at once, so that it cannot be undeleted.
-	ForGood bool
+	// Permanent destroys the queue at once, so that it cannot be undeleted.
+	Permanent bool
 
 	byApplication bool        // neither an operator's tool nor the HTTP API has asked
 	owner         state.Owner // the client's connection; zero for an operator, who may also delete exclusive queues
@@ -33,7 +33,7 @@ type Deletion struct {
 // broker deletes only what it no longer needs.
 func (d Deletion) mayBeMistake(count removals.Count) bool {
 	routine := d.byApplication && count == removals.Count{}
-	return !d.ForGood && !routine && d.By != removals.Broker
+	return !d.Permanent && !routine && d.By != removals.Broker
 }
 
 // actor names the session's user for the record of a removal.
@@ -105,9 +105,9 @@ func (s *Service) deleteQueue(ctx context.Context, c *queueproxy.Channel, q *sta
 		return 0, false, door.Errorf(door.PreconditionFailed,
 			"queue '%s' in vhost '%s' is down: cannot check whether it is empty", q.Name, q.Vhost)
 	}
-	end, removal := state.DeleteQueue{Owner: d.owner, ForGood: d.ForGood}, queueDeletion(q, d.By, s.countOf(contents, prepared))
-	if s.cfg.Keep != nil && q.Keepable() && d.mayBeMistake(removal.Count) {
-		end.Keep = s.cfg.Keep(&removal)
+	end, removal := state.DeleteQueue{Owner: d.owner, Permanent: d.Permanent}, queueDeletion(q, d.By, s.countOf(contents, prepared))
+	if s.cfg.DeletionRecord != nil && q.CanBeUndeleted() && d.mayBeMistake(removal.Count) {
+		end.Keep = s.cfg.DeletionRecord(&removal)
 	}
 	err = s.proposeDeletion(ctx, c, q, end, prepared)
 	s.cfg.Removals.RecordOutcome(removal, err)

@@ -51,7 +51,7 @@ func newRig(t *testing.T) *rig {
 	proxies = queueproxy.New(ctx, queueproxy.Config{Self: self, Node: r.queues, Go: func(f func()) { tasks.Go(f) }})
 	routes := routing.New(log)
 	r.meta.View(routes.Reload)
-	cfg := Config{Log: log, Self: self, Node: node{r}, Routes: routes, Queues: proxies, Declare: declare.Node{Name: self.Name}, ConsumerWindow: 2, Traffic: traffic.NewRegister()}
+	cfg := Config{Log: log, Self: self, Node: node{r}, Routes: routes, Queues: proxies, Declare: declare.Node{Name: self.Name}, ConsumerWindow: 2, Traffic: traffic.NewRegistry()}
 	r.service = New(cfg)
 	cfg.Self = protocol.NodeID{Name: "rabbit@b", Incarnation: 1}
 	r.other = New(cfg)
@@ -90,7 +90,7 @@ func (n node) AwaitRoute(context.Context, state.Route) error {
 	return nil
 }
 
-func (n node) Calm() <-chan struct{} { return n.calm }
+func (n node) Backpressure() <-chan struct{} { return n.calm }
 func (n node) Up(id protocol.NodeID) (up bool) {
 	n.meta.View(func(s *state.State) {
 		r, known := s.Node(id.Name)

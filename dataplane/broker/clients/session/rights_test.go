@@ -13,9 +13,9 @@ import (
 )
 
 // openRights allows everything whose name, virtual host and routing key do not say "secret", and notes the questions.
-type openRights struct{ asked []door.Question }
+type openRights struct{ asked []door.PermissionQuery }
 
-func (r *openRights) Allows(q door.Question) bool {
+func (r *openRights) Allows(q door.PermissionQuery) bool {
 	r.asked = append(r.asked, q)
 	return !strings.Contains(q.VHost+q.Name+q.RoutingKey, "secret")
 }
@@ -29,7 +29,7 @@ func TestRightsOfAnotherService(t *testing.T) {
 		info := door.ConnectionInfo{User: door.User{Name: "guest", Rights: service, Address: "::1"}, VHost: "secret"}
 		_, err := r.service.Open(info)
 		refused(t, "open", err, door.NotAllowed, "refused for user")
-		if want := []door.Question{{Kind: door.KindVHost, VHost: "secret", Address: "::1"}}; !slices.Equal(service.asked, want) {
+		if want := []door.PermissionQuery{{Kind: door.KindVHost, VHost: "secret", Address: "::1"}}; !slices.Equal(service.asked, want) {
 			t.Errorf("asked %+v", service.asked)
 		}
 		info.VHost = "/"

@@ -41,8 +41,8 @@ type Node interface {
 	Refresh(context.Context) error
 	// AwaitRoute returns when every node that serves knows a queue, exchange or binding.
 	AwaitRoute(context.Context, state.Route) error
-	// Calm returns a channel that is closed when the node's store can take more messages, or nil if it can now.
-	Calm() <-chan struct{}
+	// Backpressure returns a channel that is closed when the node's store can take more messages, or nil if it can now.
+	Backpressure() <-chan struct{}
 	// Up says whether the metadata count an incarnation of a node as up.
 	Up(protocol.NodeID) bool
 	// SendReply hands a message to TakeReply of another node. It does not wait; ok is false if the message cannot be sent. If wait is not
@@ -67,8 +67,8 @@ type Config struct {
 	ReadStream func(ctx context.Context, q *state.Queue, start stream.Start, filter *stream.Filter) (StreamReader, error)
 	// Removals records purges and deletions. It may be nil.
 	Removals *removals.Recorder
-	// Keep returns the description with which a queue's deletion is kept, or nil if deletions are not kept. It may be nil.
-	Keep func(*removals.Removal) *state.Deletion
+	// DeletionRecord returns the description with which a queue's deletion is kept, or nil if deletions are not kept. It may be nil.
+	DeletionRecord func(*removals.Removal) *state.Deletion
 	// Count asks the masters of queues how many messages they hold, and waits only briefly.
 	Count func(context.Context, []*state.Queue) removals.Count
 	// MayHoldMessages returns false if a queue is known to be empty without asking its master. If it is nil, no master is asked.
@@ -81,15 +81,15 @@ type Config struct {
 	Pools memory.Pools
 	Pager *outgoing.Pager
 	// Traffic counts what clients do with messages.
-	Traffic *traffic.Register
-	// Tap receives the messages of the virtual hosts that are traced.
-	Tap *firehose.Publisher
+	Traffic *traffic.Registry
+	// Tracer receives the messages of the virtual hosts that are traced.
+	Tracer *firehose.Publisher
 	// Event, if not nil, reports events of channels and consumers to observers. fields alternates between names and values.
 	Event func(name string, fields ...any)
 	// EventVhost is the virtual host in which an administrator's binding creates the event exchange.
 	EventVhost string
-	// Stalls measures how long the cluster has waited for its disks. It may be nil.
-	Stalls *retry.Stalls
+	// StallTimer measures how long the cluster has waited for its disks. It may be nil.
+	Stalls *retry.StallTimer
 }
 
 // Service carries out what clients ask for during one incarnation of the node. All methods may be called from any goroutine.

@@ -183,7 +183,7 @@ func (s *Service) Open(c door.ConnectionInfo) (*Session, error) {
 		return nil, door.Errorf(door.NotAllowed, "vhost %s not found", c.VHost).OfKind(door.NoSuchVHost)
 	}
 	principal := rights.New(c.User, nil, rights.Metadata{View: s.cfg.Node.View, Version: &s.users})
-	if err := principal.Check(door.Question{Kind: door.KindVHost, VHost: c.VHost}); err != nil {
+	if err := principal.Check(door.PermissionQuery{Kind: door.KindVHost, VHost: c.VHost}); err != nil {
 		return nil, err
 	}
 	number := s.connections.Add(1)

@@ -299,7 +299,7 @@ func queueOf(ref any) *queueproxy.Proxy {
 type readerProgress struct {
 	mu             sync.Mutex
 	lastProgressAt clock.Even // the last settlement, or the last delivery while nothing was unsettled
-	acks           traffic.Pace
+	acks           traffic.RateMeter
 }
 
 // note records progress at now, with so many acknowledgements.
@@ -312,11 +312,11 @@ func (p *readerProgress) note(now clock.Even, acked int) {
 
 // holding describes the consumer's unsettled messages for listings. Their age counts from the last progress and is only a lower
 // bound, since no time is kept for a single delivery.
-func (s *streamConsumer) holding() *info.Holding {
+func (s *streamConsumer) holding() *info.UnackedStats {
 	s.progress.mu.Lock()
 	defer s.progress.mu.Unlock()
 	now := s.now()
-	h := &info.Holding{Messages: s.unsettled.Load(), AckRate: s.progress.acks.Rate(now)}
+	h := &info.UnackedStats{Messages: s.unsettled.Load(), AckRate: s.progress.acks.Rate(now)}
 	if h.Messages > 0 && s.progress.lastProgressAt > 0 {
 		h.Age, h.AgeAtLeast = max(now.Sub(s.progress.lastProgressAt), 0)/1000, true
 	}

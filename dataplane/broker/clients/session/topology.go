@@ -200,7 +200,7 @@ func (c *topology) unbind(ctx context.Context, b door.Binding, kind state.Kind) 
 	}
 	by := c.sess.info
 	// A client ID marks an MQTT client, and ProtocolFanOut the node's own session for MQTT subscribers without a queue.
-	foreign := by.User.ClientID == "" && by.Protocol != info.ProtocolFanOut && !by.Mover()
+	foreign := by.User.ClientID == "" && by.Protocol != info.ProtocolFanOut && !by.IsMover()
 	_, err = c.propose(ctx, &state.Unbind{Binding: binding, Owner: c.sess.owner(), Foreign: foreign})
 	if errors.Is(err, state.ErrNotFound) {
 		return nil // as RabbitMQ since 3.2
@@ -238,7 +238,7 @@ func (c *topology) QueueDeclare(ctx context.Context, d door.QueueDeclare) (door.
 		about.Created = created
 		// The queue was created and deleted at once; declaring it again would undo the deletion. Only a mover needs the queue to exist for
 		// its next messages.
-		if gone && created && !c.sess.info.Mover() {
+		if gone && created && !c.sess.info.IsMover() {
 			return door.QueueInfo{Name: d.Name}, nil
 		}
 		if !gone || d.Passive || attempt == declareAttempts {
@@ -271,7 +271,7 @@ func (c *topology) describeQueue(ctx context.Context, d door.QueueDeclare) (_ do
 		var e *door.Error
 		return door.QueueInfo{}, errors.As(err, &e) && e.Code == door.NotFound, err
 	}
-	if c.sess.info.Mover() {
+	if c.sess.info.IsMover() {
 		c.moverQueue = q
 	}
 	if q.Status == state.QueueDown && !q.AwaitsRecovery() {
@@ -288,10 +288,10 @@ func (c *topology) describeQueue(ctx context.Context, d door.QueueDeclare) (_ do
 	return door.QueueInfo{Name: d.Name, Messages: uint32(messages), Consumers: uint32(consumers)}, false, nil
 }
 
-// refuseIfWholeRequired refuses a passive declaration with the argument queue.IfWhole while lost messages may still come back. That needs
+// refuseIfWholeRequired refuses a passive declaration with the argument queue.ArgIfWhole while lost messages may still come back. That needs
 // another copy, so a queue with one member is never refused.
 func (c *topology) refuseIfWholeRequired(ctx context.Context, q *state.Queue, d door.QueueDeclare) error {
-	if !d.Passive || d.Arguments[queue.IfWhole] != true || len(q.Members) < 2 {
+	if !d.Passive || d.Arguments[queue.ArgIfWhole] != true || len(q.Members) < 2 {
 		return nil
 	}
 	return c.service.refuseIfIncomplete(ctx, q)
@@ -356,8 +356,8 @@ func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (create
 	if err != nil {
 		return false, err
 	}
-	// Home, if set, is the node on whose behalf the connection declares its queues.
-	if home := c.sess.info.User.Home; home != "" {
+	// HomeNode, if set, is the node on whose behalf the connection declares its queues.
+	if home := c.sess.info.User.HomeNode; home != "" {
 		cmd.Node = home
 	}
 	var r state.Result

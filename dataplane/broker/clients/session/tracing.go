@@ -11,7 +11,7 @@ import (
 )
 
 // traced reports whether the firehose traces the messages of the channel's virtual host.
-func (c *channel) traced() bool { return c.service.cfg.Routes.Traced(c.vhost) }
+func (c *channel) traced() bool { return c.service.cfg.Routes.IsTraced(c.vhost) }
 
 // tapChannel describes the channel for the headers of traced messages.
 func (c *channel) tapChannel() firehose.Channel {
@@ -28,7 +28,7 @@ func (c *channel) tracePublish(m *message.Message) {
 			}
 		}
 	})
-	c.service.cfg.Tap.Published(c.tapChannel(), *m, queues)
+	c.service.cfg.Tracer.Published(c.tapChannel(), *m, queues)
 }
 
 // traceDeliveries copies deliveries to the firehose. It is called with mu held.
@@ -36,7 +36,7 @@ func (c *channel) traceDeliveries(ds []origin.Delivery) {
 	ch := c.tapChannel()
 	for _, d := range ds {
 		if k, consumes := c.consumers[d.Tag]; consumes {
-			c.service.cfg.Tap.Delivered(ch, d.Message, k.Queue, d.Redelivered)
+			c.service.cfg.Tracer.Delivered(ch, d.Message, k.Queue, d.Redelivered)
 		}
 	}
 }

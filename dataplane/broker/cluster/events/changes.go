@@ -9,7 +9,7 @@ import (
 
 // queueCounter returns the counter that a change of the metadata increments on the node self. ok is true only if a queue with its master on
 // that node was created, deleted or promoted.
-func queueCounter(c state.Change, self string) (d info.Deed, ok bool) {
+func queueCounter(c state.Change, self string) (d info.Operation, ok bool) {
 	if q := cmp.Or(c.Queue, c.OldQueue); q == nil || q.Master != self {
 		return 0, false
 	}

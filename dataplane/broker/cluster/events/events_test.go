@@ -126,7 +126,7 @@ func TestOneNodeLogs(t *testing.T) {
 
 // Who watches gets what happens from then on, and connections are counted whether anybody watches or not.
 func TestStream(t *testing.T) {
-	register := traffic.NewRegister()
+	register := traffic.NewRegistry()
 	s := New(self, register)
 	s.ClientEvent("connection.created", "name", "before")
 	full := errors.New("the watcher has enough")
@@ -144,7 +144,7 @@ func TestStream(t *testing.T) {
 			return nil
 		})
 	}()
-	brokertest.Until(t, "the watcher", s.feed.Followed)
+	brokertest.Until(t, "the watcher", s.feed.HasFollowers)
 	s.ClientEvent("connection.closed", "name", "c", "port", 7)
 	s.ClientEvent("user.authentication.success")
 	s.Apply(state.Change{Kind: state.QueueCreated, Queue: &state.Queue{Name: "q", Vhost: "/", Master: self}})
@@ -157,7 +157,7 @@ func TestStream(t *testing.T) {
 		t.Errorf("events %q, want %q", got, want)
 	}
 	counts := register.Messages(register.Node)
-	for _, d := range []info.Deed{info.ConnectionCreated, info.ConnectionClosed, info.QueueCreated} {
+	for _, d := range []info.Operation{info.ConnectionCreated, info.ConnectionClosed, info.QueueCreated} {
 		if n := counts.Count(d); n != 1 {
 			t.Errorf("%v counted %d times", d, n)
 		}

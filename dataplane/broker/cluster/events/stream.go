@@ -32,7 +32,7 @@ type Field struct {
 // Stream publishes the events of one node. Its methods may be called from any goroutine, and only Watch blocks.
 type Stream struct {
 	self    string
-	traffic *traffic.Register
+	traffic *traffic.Registry
 	feed    broadcast.Feed[Event]
 
 	exchange atomic.Pointer[Exchange]
@@ -55,11 +55,11 @@ func (s *Stream) Connect(x Exchange) (disconnect func()) {
 // hasAudience reports whether a watcher or the exchange would receive an event. shared says that every node sees the event.
 func (s *Stream) hasAudience(shared bool) bool {
 	x := s.exchange.Load()
-	return s.feed.Followed() || x != nil && (*x).WantsEvents(shared)
+	return s.feed.HasFollowers() || x != nil && (*x).WantsEvents(shared)
 }
 
 // New makes the stream of the node called self. It also counts the events of connections and queues in traffic.
-func New(self string, traffic *traffic.Register) *Stream {
+func New(self string, traffic *traffic.Registry) *Stream {
 	return &Stream{self: self, traffic: traffic}
 }
 

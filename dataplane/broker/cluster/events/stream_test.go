@@ -61,7 +61,7 @@ func TestOneNodeSpeaks(t *testing.T) {
 func TestSlowWatcher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const events = 20_000
-		s, reads := New(self, traffic.NewRegister()), make(chan struct{})
+		s, reads := New(self, traffic.NewRegistry()), make(chan struct{})
 		seen, missed := 0, 0
 		go func() {
 			_ = s.Watch(t.Context(), func(e Event) error {

@@ -14,8 +14,8 @@ import (
 type Release uint8
 
 const (
-	// Unheard is a member that does not answer.
-	Unheard Release = iota
+	// Unknown is a member that does not answer.
+	Unknown Release = iota
 	// TooOld is a release before state.FloorRelease.
 	TooOld
 	// Previous is state.FloorRelease.

@@ -18,12 +18,12 @@ func TestOnlyAStoppedClusterIsConverted(t *testing.T) {
 		want    bool
 	}{
 		"a single node":                  {voters(Current), true},
-		"two of three":                   {voters(Current, Current, Unheard), true},
-		"one of two":                     {voters(Current, Unheard), false},
+		"two of three":                   {voters(Current, Current, Unknown), true},
+		"one of two":                     {voters(Current, Unknown), false},
 		"the previous release is heard":  {voters(Current, Current, Previous), false},
 		"an older release is heard":      {voters(Current, Current, TooOld), false},
 		"a member without a vote is old": {append(voters(Current), Member{Name: "x", Release: Previous}), false},
-		"only voters make the majority":  {append(voters(Current, Unheard), Member{Name: "x", Release: Current}), false},
+		"only voters make the majority":  {append(voters(Current, Unknown), Member{Name: "x", Release: Current}), false},
 		"the members are unknown":        {nil, false},
 	} {
 		if got := tc.members.MayConvert(); got != tc.want {

@@ -21,7 +21,7 @@ func TestStrangeAnswers(t *testing.T) {
 			there.HandleCall(call, func(context.Context, link.PeerID, []byte) ([]byte, error) { return said, nil })
 		}
 		brokertest.Connect(t, here, there)
-		p, x := New(Config{Links: here}), state.Place{Node: "x", Incarnation: 1}
+		p, x := New(Config{Links: here}), state.NodeIncarnation{Node: "x", Incarnation: 1}
 		if verdict, err := p.AskDial(t.Context(), "b", "x"); verdict != detector.NoAnswer || err == nil {
 			t.Errorf("%v is the verdict %v, %v", said, verdict, err)
 		}
@@ -44,7 +44,7 @@ func TestUnreadableReports(t *testing.T) {
 
 // Whatever arrives is refused, or is a place that means the same when it is passed on.
 func FuzzPlace(f *testing.F) {
-	f.Add(appendPlace(state.Place{Node: "rabbit@a", Incarnation: math.MaxUint64}))
+	f.Add(appendPlace(state.NodeIncarnation{Node: "rabbit@a", Incarnation: math.MaxUint64}))
 	f.Add(bytes.Repeat([]byte{0xff}, 11))
 	f.Add([]byte{0x80})
 	f.Fuzz(func(t *testing.T, body []byte) {

@@ -20,7 +20,7 @@ import (
 // Kinds of frames on the links between nodes. Numbers are never reused.
 const (
 	FrameHeartbeat link.FrameKind = 32 // the detector's payload
-	FrameReport    link.FrameKind = 33 // a state.Place (node and incarnation) to which the sender's link has ended
+	FrameReport    link.FrameKind = 33 // a state.NodeIncarnation (node and incarnation) to which the sender's link has ended
 )
 
 const (
@@ -31,9 +31,9 @@ const (
 // Detector receives the other nodes' messages; see detector.Detector.
 type Detector interface {
 	HandleHeartbeat(from string, payload []byte)
-	HandleReport(of state.Place)
+	HandleReport(of state.NodeIncarnation)
 	HandleAskDial(ctx context.Context, node string) detector.DialResult
-	HandleAskEnded(ctx context.Context, of state.Place) bool
+	HandleAskEnded(ctx context.Context, of state.NodeIncarnation) bool
 	LinkEnded(node string, incarnation uint64)
 	ProcessEnded(node string, incarnation uint64)
 }
@@ -68,7 +68,7 @@ func (p *Peers) Serve(d Detector) {
 	p.exitWatch = exitwatch.New(exitwatch.Config{
 		Self: p.cfg.Self, Incarnation: p.cfg.Incarnation, Log: p.cfg.Log,
 		Dial: func(ctx context.Context, node, addr string) (net.Conn, error) {
-			return p.cfg.Links.DialNode(ctx, node, addr, link.ProtoLife)
+			return p.cfg.Links.DialNode(ctx, node, addr, link.ProtoLifeline)
 		},
 		Ended: func(node string, incarnation uint64) {
 			level := slog.LevelWarn // Without a majority, no other log line reports this death.
@@ -80,7 +80,7 @@ func (p *Peers) Serve(d Detector) {
 		},
 	})
 	links := p.cfg.Links
-	links.Handle(link.ProtoLife, p.exitWatch.Serve)
+	links.Handle(link.ProtoLifeline, p.exitWatch.Serve)
 	links.HandleFrame(FrameHeartbeat, func(from link.PeerID, body []byte) {
 		d.HandleHeartbeat(from.Node, body)
 	})
@@ -105,16 +105,16 @@ func (p *Peers) Serve(d Detector) {
 }
 
 // appendPlace encodes a place as its incarnation (uvarint) followed by the node's name.
-func appendPlace(of state.Place) []byte {
+func appendPlace(of state.NodeIncarnation) []byte {
 	return append(binary.AppendUvarint(nil, of.Incarnation), of.Node...)
 }
 
-func readPlace(body []byte) (state.Place, error) {
+func readPlace(body []byte) (state.NodeIncarnation, error) {
 	incarnation, size := binary.Uvarint(body)
 	if size <= 0 {
-		return state.Place{}, errors.New("the incarnation is missing")
+		return state.NodeIncarnation{}, errors.New("the incarnation is missing")
 	}
-	return state.Place{Node: string(body[size:]), Incarnation: incarnation}, nil
+	return state.NodeIncarnation{Node: string(body[size:]), Incarnation: incarnation}, nil
 }
 
 // LinkUp opens the connection that will prove the end of the peer's process; see link.Watcher.
@@ -147,7 +147,7 @@ func (p *Peers) SendHeartbeat(node string, payload []byte) {
 }
 
 // Report implements detector.Network. It ignores errors, because without the report the leader still notices the node's silence.
-func (p *Peers) Report(to string, of state.Place) {
+func (p *Peers) Report(to string, of state.NodeIncarnation) {
 	_ = p.cfg.Links.Send(to, FrameReport, appendPlace(of))
 }
 
@@ -167,9 +167,9 @@ func (p *Peers) Dial(ctx context.Context, node string) detector.DialResult {
 	return detector.NoAnswer
 }
 
-// Greet implements detector.Network. It connects to the node's Raft listener, which logs nothing for a connection that ends before its
+// TryHandshake implements detector.Network. It connects to the node's Raft listener, which logs nothing for a connection that ends before its
 // first message.
-func (p *Peers) Greet(ctx context.Context, node string) bool {
+func (p *Peers) TryHandshake(ctx context.Context, node string) bool {
 	conn, err := p.cfg.Links.DialNode(ctx, node, p.cfg.Address(node), link.ProtoRaft)
 	if err != nil {
 		return false
@@ -191,7 +191,7 @@ func (p *Peers) AskDial(ctx context.Context, via, node string) (detector.DialRes
 }
 
 // AskEnded implements detector.Network.
-func (p *Peers) AskEnded(ctx context.Context, via string, of state.Place) (bool, error) {
+func (p *Peers) AskEnded(ctx context.Context, via string, of state.NodeIncarnation) (bool, error) {
 	b, err := p.cfg.Links.Call(ctx, via, callEnded, appendPlace(of))
 	return len(b) == 1 && b[0] == 1, err
 }

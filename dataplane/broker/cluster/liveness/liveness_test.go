@@ -35,7 +35,7 @@ func (l lines) Write(line []byte) (int, error) {
 func (n *node) HandleHeartbeat(from string, payload []byte) {
 	n.told <- from + " says " + string(payload)
 }
-func (n *node) HandleReport(of state.Place) {
+func (n *node) HandleReport(of state.NodeIncarnation) {
 	n.told <- fmt.Sprintf("link to %s/%d ended", of.Node, of.Incarnation)
 }
 
@@ -48,8 +48,8 @@ func (n *node) ProcessEnded(node string, incarnation uint64) {
 func (n *node) HandleAskDial(ctx context.Context, node string) detector.DialResult {
 	return n.Dial(ctx, node)
 }
-func (n *node) HandleAskEnded(_ context.Context, of state.Place) bool {
-	return of == state.Place{Node: "x", Incarnation: 7}
+func (n *node) HandleAskEnded(_ context.Context, of state.NodeIncarnation) bool {
+	return of == state.NodeIncarnation{Node: "x", Incarnation: 7}
 }
 
 // watcher tells the node's part of its links.
@@ -95,7 +95,7 @@ func TestMessages(t *testing.T) {
 	a, b := nodes[0], nodes[1]
 	a.SendHeartbeat("b", []byte("hello"))
 	b.expect(t, "a says hello")
-	a.Report("b", state.Place{Node: "x", Incarnation: 300})
+	a.Report("b", state.NodeIncarnation{Node: "x", Incarnation: 300})
 	b.expect(t, "link to x/300 ended")
 	for node, want := range map[string]detector.DialResult{"b": detector.Accepted, "gone": detector.Refused, "unknown": detector.NoAnswer} {
 		if got := a.Dial(t.Context(), node); got != want {
@@ -105,7 +105,7 @@ func TestMessages(t *testing.T) {
 			t.Errorf("b dialled %s: %v, %v, want %v", node, got, err, want)
 		}
 	}
-	for place, want := range map[state.Place]bool{{Node: "x", Incarnation: 7}: true, {Node: "x", Incarnation: 8}: false} {
+	for place, want := range map[state.NodeIncarnation]bool{{Node: "x", Incarnation: 7}: true, {Node: "x", Incarnation: 8}: false} {
 		if ended, err := a.AskEnded(t.Context(), "b", place); ended != want || err != nil {
 			t.Errorf("%v has ended: %v, %v", place, ended, err)
 		}
@@ -113,7 +113,7 @@ func TestMessages(t *testing.T) {
 	if _, err := a.AskDial(t.Context(), "nobody", "b"); err == nil {
 		t.Error("a node that is not linked answers")
 	}
-	if _, err := a.AskEnded(t.Context(), "nobody", state.Place{}); err == nil {
+	if _, err := a.AskEnded(t.Context(), "nobody", state.NodeIncarnation{}); err == nil {
 		t.Error("a node that is not linked answers")
 	}
 	if _, err := a.links.Call(t.Context(), "b", callEnded, nil); err == nil || !strings.Contains(err.Error(), "incarnation is missing") {

@@ -38,15 +38,15 @@ type question struct {
 }
 
 type answer struct {
-	Standing uint8    `msgpack:"standing"` // a raftstore.Standing, for askStanding
-	Cluster  string   `msgpack:"cluster"`
-	Members  []string `msgpack:"members"` // see raftstore.Answer
-	Known    bool     `msgpack:"known"`   // the answer to askKnows
-	Newest   uint64   `msgpack:"newest"`  // the answer to askNewest
-	Shunned  bool     `msgpack:"shunned"` // the cluster was recovered without the node that asks
-	Error    string   `msgpack:"error"`
-	Behind   bool     `msgpack:"behind,omitempty"` // the receiver could not catch up with its leader
-	Runs     bool     `msgpack:"runs,omitempty"`   // the receiver is linked to the incarnation Newest
+	JoinState uint8    `msgpack:"standing"` // a raftstore.JoinState, for askStanding
+	Cluster   string   `msgpack:"cluster"`
+	Members   []string `msgpack:"members"` // see raftstore.JoinStatus
+	Known     bool     `msgpack:"known"`   // the answer to askKnows
+	Newest    uint64   `msgpack:"newest"`  // the answer to askNewest
+	Excluded  bool     `msgpack:"shunned"` // the cluster was recovered without the node that asks
+	Error     string   `msgpack:"error"`
+	Behind    bool     `msgpack:"behind,omitempty"` // the receiver could not catch up with its leader
+	Runs      bool     `msgpack:"runs,omitempty"`   // the receiver is linked to the incarnation Newest
 }
 
 // Dialer connects to other nodes; see link.Transport.
@@ -77,8 +77,8 @@ func ask(ctx context.Context, links Dialer, addr string, q question) (a answer, 
 	return a, nil
 }
 
-// Knows asks the node at addr whether its cluster has a member called node.
-func Knows(ctx context.Context, links Dialer, addr, node string) (bool, error) {
+// AskIsMember asks the node at addr whether its cluster has a member called node.
+func AskIsMember(ctx context.Context, links Dialer, addr, node string) (bool, error) {
 	a, err := ask(ctx, links, addr, question{Kind: askKnows, Node: node})
 	return a.Known, err
 }
@@ -89,10 +89,10 @@ func Enter(ctx context.Context, links Dialer, addr, node, own string) (cluster s
 	return a.Cluster, err
 }
 
-// Standing asks the node at addr how far it has got in forming or joining a cluster. own is the name of the asking node.
-func Standing(ctx context.Context, links Dialer, addr, own string) (raftstore.Answer, error) {
+// QueryJoinState asks the node at addr how far it has got in forming or joining a cluster. own is the name of the asking node.
+func QueryJoinState(ctx context.Context, links Dialer, addr, own string) (raftstore.JoinStatus, error) {
 	a, err := ask(ctx, links, addr, question{Kind: askStanding, Node: own})
-	return raftstore.Answer{Standing: raftstore.Standing(a.Standing), Cluster: a.Cluster, Members: a.Members}, err
+	return raftstore.JoinStatus{JoinState: raftstore.JoinState(a.JoinState), Cluster: a.Cluster, Members: a.Members}, err
 }
 
 // Leave asks the node at addr to remove node, which is not up, from its cluster.

@@ -25,8 +25,8 @@ const (
 	claimPoll    = time.Second
 )
 
-// Called records a node that has tried to link to this one; see link.Config.
-func (m *Members) Called(h link.Hello) {
+// RecordCaller records a node that has tried to link to this one; see link.Config.
+func (m *Members) RecordCaller(h link.Hello) {
 	m.contacted.Store(true)
 	m.noteRival(h)                                                                                   // records a caller of another cluster
 	listed := slices.ContainsFunc(m.cfg.Peers, func(p config.Peer) bool { return p.Node == h.Node }) // configured peers are asked anyway
@@ -90,7 +90,7 @@ func (m *Members) askCaller(ctx context.Context, c datadir.Caller) verdict {
 	switch a, err := put(askStanding); {
 	case err != nil:
 		return undecided
-	case a.Shunned: // the cluster was recovered without this node, and waits for it
+	case a.Excluded: // the cluster was recovered without this node, and waits for it
 		return stillMember
 	case a.Cluster != c.Cluster:
 		return callerMoved
@@ -165,16 +165,16 @@ func (m *Members) isOnlyMember() bool {
 	return err == nil && len(members) == 1 && members[0].Name == m.cfg.Self
 }
 
-// Claimed returns why this node must not serve clients, if it has formed a cluster of its own although another cluster claims it. Otherwise
+// ClaimConflict returns why this node must not serve clients, if it has formed a cluster of its own although another cluster claims it. Otherwise
 // it returns "".
-func (m *Members) Claimed() string {
+func (m *Members) ClaimConflict() string {
 	why, _ := m.claimReason.Load().(string)
 	return why
 }
 
-// setClaimed computes the result of Claimed from the callers that claim this node, and reports whether it has changed.
+// setClaimed computes the result of ClaimConflict from the callers that claim this node, and reports whether it has changed.
 func (m *Members) setClaimed(callers []datadir.Caller) (changed bool) {
-	why, before := "", m.Claimed()
+	why, before := "", m.ClaimConflict()
 	own := m.cfg.Data.Identity().Cluster // a node that is just joining this node's cluster calls too
 	callers = slices.DeleteFunc(slices.Clone(callers), func(c datadir.Caller) bool { return c.Cluster == own })
 	if len(callers) > 0 && m.isOnlyMember() {
@@ -187,15 +187,15 @@ func (m *Members) setClaimed(callers []datadir.Caller) (changed bool) {
 	return why != before
 }
 
-// WatchCallers keeps Claimed up to date until ctx ends or the node is not fresh any more. It calls changed at each change, and at once if
+// WatchCallers keeps ClaimConflict up to date until ctx ends or the node is not fresh any more. It calls changed at each change, and at once if
 // the node is claimed already.
 func (m *Members) WatchCallers(ctx context.Context, changed func()) {
-	if m.Claimed() != "" {
+	if m.ClaimConflict() != "" {
 		changed()
 	}
 	tick := time.NewTicker(claimPoll)
 	defer tick.Stop()
-	for m.cfg.Data.Identity().Fresh || m.Claimed() != "" {
+	for m.cfg.Data.Identity().Fresh || m.ClaimConflict() != "" {
 		select {
 		case <-ctx.Done():
 			return

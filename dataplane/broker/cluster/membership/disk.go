@@ -31,20 +31,20 @@ const RescueCommand = "'warren backup create BACKUP_DIR --from-data DATA_DIR...'
 // newestTimeout bounds how long a start waits for the other members' answers.
 const newestTimeout = time.Second
 
-// HoldsBack reports whether this node has to ask the other members before it votes. It has to if it was up before on this disk, or founded
+// MustVerifyDisk reports whether this node has to ask the other members before it votes. It has to if it was up before on this disk, or founded
 // a cluster. The incarnation numbers on any other disk come from its machine's clock, and say nothing about the disk's age.
-func (m *Members) HoldsBack() bool {
+func (m *Members) MustVerifyDisk() bool {
 	id := m.cfg.Data.Identity()
-	return m.cfg.Data.Found() > 0 && id.Up > 0 && !id.Joining
+	return m.cfg.Data.IncarnationAtOpen() > 0 && id.Up > 0 && !id.Joining
 }
 
 // MayVote reports whether the node has asked about its disk, or does not need to.
 func (m *Members) MayVote() bool { return m.asked.Load() }
 
 // AskAboutDisk asks the members whether they know a newer incarnation of this node than its disk does, or have recovered the cluster
-// without it. It returns ErrOutdated or an *UnwelcomeError if so.
+// without it. It returns ErrOutdated or a *RejectedError if so.
 func (m *Members) AskAboutDisk() error {
-	if !m.HoldsBack() {
+	if !m.MustVerifyDisk() {
 		m.asked.Store(true)
 		return nil
 	}
@@ -106,7 +106,7 @@ func (m *Members) askPeersAboutDisk(ctx context.Context, peers []link.Peer) (ans
 	for i, a := range answers {
 		switch {
 		case a == nil:
-		case a.Shunned: // the cluster was recovered without this node
+		case a.Excluded: // the cluster was recovered without this node
 			return true, m.recoveredWithoutError(peers[i].Node)
 		case a.Cluster == "" || own == "" || a.Cluster == own: // answers from other clusters are ignored
 			answered, newest, runs = true, max(newest, a.Newest), runs || a.Runs
@@ -120,11 +120,11 @@ func (m *Members) askPeersAboutDisk(ctx context.Context, peers []link.Peer) (ans
 // (runs), this process gives way instead, or the two would take the node's name from each other for ever.
 func (m *Members) compareIncarnations(known uint64, runs bool) error {
 	up := m.cfg.Data.Identity().Up
-	if !m.HoldsBack() || known <= up {
+	if !m.MustVerifyDisk() || known <= up {
 		return nil
 	}
 	if runs {
-		return &UnwelcomeError{fmt.Sprintf("the data directory %s is older than what the cluster knows of %s (the cluster has seen "+
+		return &RejectedError{fmt.Sprintf("the data directory %s is older than what the cluster knows of %s (the cluster has seen "+
 			"incarnation %d, the disk only %d), and that node still runs on another disk. To go on with this disk, stop the other node first",
 			m.cfg.DataDir, m.cfg.Self, known, up)}
 	}
@@ -150,7 +150,7 @@ func (m *Members) CheckDisk(incarnation uint64) error {
 	}
 	known = max(known, forgotten)
 	if known >= incarnation { // The node has lost its disk, and the clock from which it took the number is behind.
-		return errors.Join(fmt.Errorf("incarnation %d of this node is known already", known), m.cfg.Data.Skip(known))
+		return errors.Join(fmt.Errorf("incarnation %d of this node is known already", known), m.cfg.Data.SetIncarnationFloor(known))
 	}
 	return nil
 }
@@ -192,7 +192,7 @@ func RefuseWitness(s *state.State, self, dataDir string) error {
 	if places == 0 {
 		return nil
 	}
-	return &UnwelcomeError{fmt.Sprintf("warren.witness: %s has copies of %d queues, so it cannot become a witness. Start it without the key, "+
+	return &RejectedError{fmt.Sprintf("warren.witness: %s has copies of %d queues, so it cannot become a witness. Start it without the key, "+
 		"see that the queues have synchronised mirrors elsewhere, stop it, run forget_cluster_node %s on another node, move its data "+
 		"directory %s away, and start it as a witness", self, places, self, dataDir)}
 }

@@ -30,7 +30,7 @@ func three(t *testing.T, test func(t *testing.T, a, b, c *node)) {
 			t.Fatal(err)
 		}
 		first, err := d.NextIncarnation()
-		if err := errors.Join(err, d.SetUp(first), d.SetMembers([]datadir.Member{{Node: "b", Address: "b:1", Incarnation: 9}, {Node: "c", Address: "c:1"}})); err != nil {
+		if err := errors.Join(err, d.SetProposedIncarnation(first), d.SetMembers([]datadir.Member{{Node: "b", Address: "b:1", Incarnation: 9}, {Node: "c", Address: "c:1"}})); err != nil {
 			t.Fatal(err)
 		}
 		d.Close()
@@ -72,10 +72,10 @@ func TestSilentMember(t *testing.T) {
 				t.Errorf("after %v: %v", time.Since(began), err)
 			}
 		}
-		disowned := func() error { return a.Disowned(t.Context()) }
+		disowned := func() error { return a.CheckStillMember(t.Context()) }
 		asks(newestTimeout, false, a.AskAboutDisk)
 		asks(disownedTimeout, false, disowned)
-		c.group, c.shunned = c.group[1:], []string{"a"}
+		c.group, c.excludedNodes = c.group[1:], []string{"a"}
 		serve := c.serve
 		c.serve = func(conn net.Conn) { time.Sleep(time.Millisecond); serve(conn) }
 		asks(newestTimeout, true, a.AskAboutDisk)
@@ -88,18 +88,18 @@ func TestSilenceIsNoLoss(t *testing.T) {
 	three(t, func(t *testing.T, a, b, c *node) {
 		b.standing, c.serve = raftstore.Empty, silence
 		a.LostMajority(t.Context())
-		if a.Waiting() != "" {
-			t.Error(a.Waiting())
+		if a.WaitReason() != "" {
+			t.Error(a.WaitReason())
 		}
 		a.group = a.group[:2]
 		a.LostMajority(t.Context())
-		if !strings.HasPrefix(a.Waiting(), "1 of 2 voters") {
-			t.Errorf("half of the votes are lost: %q", a.Waiting())
+		if !strings.HasPrefix(a.WaitReason(), "1 of 2 voters") {
+			t.Errorf("half of the votes are lost: %q", a.WaitReason())
 		}
-		b.standing = raftstore.Settled
+		b.standing = raftstore.Established
 		a.LostMajority(t.Context())
-		if a.Waiting() != "" {
-			t.Errorf("b has its disk again: %s", a.Waiting())
+		if a.WaitReason() != "" {
+			t.Errorf("b has its disk again: %s", a.WaitReason())
 		}
 	})
 }
@@ -194,8 +194,8 @@ func TestLostMajorityOfFive(t *testing.T) {
 			advice = ""
 		}
 		a.LostMajority(t.Context())
-		if _, got, _ := strings.Cut(a.Waiting(), "of its own: "); got != advice {
-			t.Fatalf("%+v: %q, want %q", a.group, a.Waiting(), advice)
+		if _, got, _ := strings.Cut(a.WaitReason(), "of its own: "); got != advice {
+			t.Fatalf("%+v: %q, want %q", a.group, a.WaitReason(), advice)
 		}
 	}
 }
@@ -205,7 +205,7 @@ func TestLostMajorityIsLoggedOnce(t *testing.T) {
 	three(t, func(t *testing.T, a, b, c *node) {
 		var log strings.Builder
 		a.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
-		for _, s := range []raftstore.Standing{raftstore.Settled, raftstore.Empty, raftstore.Empty, raftstore.Settled} {
+		for _, s := range []raftstore.JoinState{raftstore.Established, raftstore.Empty, raftstore.Empty, raftstore.Established} {
 			b.standing, c.standing = s, s
 			a.LostMajority(t.Context())
 		}
@@ -223,7 +223,7 @@ func TestCheckMember(t *testing.T) {
 			t.Errorf("a member: %v", err)
 		}
 		a.group = a.group[1:]
-		var unwelcome *UnwelcomeError
+		var unwelcome *RejectedError
 		if err := a.CheckMember(t.Context()); !errors.As(err, &unwelcome) {
 			t.Errorf("a node that was removed: %v", err)
 		}
@@ -242,11 +242,11 @@ func (leaderless) KnowsMember(context.Context, string) (bool, error) { return fa
 func TestMemberWithoutALeader(t *testing.T) {
 	three(t, func(t *testing.T, a, b, _ *node) {
 		b.Open(leaderless{group{b}})
-		if err := a.Disowned(t.Context()); err != nil {
+		if err := a.CheckStillMember(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if _, err := Enter(t.Context(), links{a}, "b:1", "x", "x:1"); err == nil || b.Told("x") != "" {
-			t.Errorf("entered at %q: %v", b.Told("x"), err)
+		if _, err := Enter(t.Context(), links{a}, "b:1", "x", "x:1"); err == nil || b.AnnouncedAddress("x") != "" {
+			t.Errorf("entered at %q: %v", b.AnnouncedAddress("x"), err)
 		}
 	})
 }
@@ -264,7 +264,7 @@ func TestLeavingPeersThatHang(t *testing.T) {
 	three(t, func(t *testing.T, a, _, _ *node) {
 		a.cfg.Links, a.linked = deaf{links{a}}, map[string]bool{"b": true, "c": true}
 		began := time.Now()
-		a.TellLeaving()
+		a.AnnounceStop()
 		if time.Since(began) != leavingTimeout {
 			t.Errorf("took %v", time.Since(began))
 		}
@@ -276,7 +276,7 @@ func TestDisownedWithoutAClusterID(t *testing.T) {
 	three(t, func(t *testing.T, a, b, _ *node) {
 		a.Open(unidentified{group{a}})
 		b.group = b.group[1:]
-		if a.Disowned(t.Context()) == nil {
+		if a.CheckStillMember(t.Context()) == nil {
 			t.Error("it keeps waiting for a cluster that has forgotten it")
 		}
 	})
@@ -284,4 +284,6 @@ func TestDisownedWithoutAClusterID(t *testing.T) {
 
 type unidentified struct{ group }
 
-func (unidentified) Answer() raftstore.Answer { return raftstore.Answer{Standing: raftstore.Settled} }
+func (unidentified) JoinStatus() raftstore.JoinStatus {
+	return raftstore.JoinStatus{JoinState: raftstore.Established}
+}

@@ -33,9 +33,9 @@ func (m *Members) Leaving(node string, incarnation uint64) bool {
 	return m.leaving[node] == incarnation
 }
 
-// TellLeaving tells all peers that this incarnation is stopping, so that they hand it no masters and do not count on it. It waits for at
+// AnnounceStop tells all peers that this incarnation is stopping, so that they hand it no masters and do not count on it. It waits for at
 // most half a second.
-func (m *Members) TellLeaving() {
+func (m *Members) AnnounceStop() {
 	ctx, cancel := context.WithTimeout(context.Background(), leavingTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -49,8 +49,8 @@ func (m *Members) TellLeaving() {
 	wg.Wait()
 }
 
-// Staying returns the other nodes that are up, linked and not stopping themselves.
-func (m *Members) Staying() (nodes []string) {
+// StayingNodes returns the other nodes that are up, linked and not stopping themselves.
+func (m *Members) StayingNodes() (nodes []string) {
 	up := map[string]uint64{}
 	m.metadata.View(func(s *state.State) {
 		for _, n := range s.Nodes() {

@@ -10,9 +10,9 @@ import (
 	"warren/metadata/raftstore"
 )
 
-// Waiting returns a text for operators if this node cannot start because too many members have lost the cluster's data. Otherwise it
+// WaitReason returns a text for operators if this node cannot start because too many members have lost the cluster's data. Otherwise it
 // returns "".
-func (m *Members) Waiting() string {
+func (m *Members) WaitReason() string {
 	what, _ := m.waitReason.Load().(string)
 	return what
 }
@@ -24,10 +24,10 @@ func (m *Members) CaughtUp() {
 }
 
 // LostMajority asks the other voters whether they still have the cluster's metadata. It is called when no leader is found. If too many do
-// not, no leader can ever be elected, and Waiting says so. Only an operator can then decide what to do, because their disks may still exist
+// not, no leader can ever be elected, and WaitReason says so. Only an operator can then decide what to do, because their disks may still exist
 // elsewhere.
 func (m *Members) LostMajority(ctx context.Context) {
-	if m.metadata.Answer().Standing != raftstore.Settled {
+	if m.metadata.JoinStatus().JoinState != raftstore.Established {
 		return // this node has nothing that could be recovered
 	}
 	members, err := m.metadata.Members()
@@ -47,9 +47,9 @@ func (m *Members) LostMajority(ctx context.Context) {
 			continue
 		}
 		wg.Go(func() {
-			a, err := m.Standing(ctx, member.Peer)
-			// An Empty node has no data and no cluster. An Orphaned one belongs to a cluster, but has none of its metadata.
-			if err == nil && (a.Standing == raftstore.Empty || a.Standing == raftstore.Orphaned) {
+			a, err := m.QueryJoinState(ctx, member.Peer)
+			// An Empty node has no data and no cluster. A MetadataMissing one belongs to a cluster, but has none of its metadata.
+			if err == nil && (a.JoinState == raftstore.Empty || a.JoinState == raftstore.MetadataMissing) {
 				mu.Lock()
 				defer mu.Unlock()
 				lost = append(lost, member.Name)

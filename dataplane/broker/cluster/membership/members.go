@@ -18,17 +18,17 @@ import (
 	"warren/metadata/state"
 )
 
-// UnwelcomeError stops a node that its cluster does not accept.
-type UnwelcomeError struct{ Text string }
+// RejectedError stops a node that its cluster does not accept.
+type RejectedError struct{ Text string }
 
 // Error implements error.
-func (e *UnwelcomeError) Error() string { return e.Text }
+func (e *RejectedError) Error() string { return e.Text }
 
 // Metadata is this node's access to the Raft group of the metadata; see raftstore.Store.
 type Metadata interface {
 	View(func(*state.State))
 	Members() ([]raftstore.Member, error)
-	Answer() raftstore.Answer
+	JoinStatus() raftstore.JoinStatus
 	Admit(context.Context, raftstore.Peer) error
 	CatchUp(context.Context) error
 	KnowsMember(ctx context.Context, name string) (bool, error)
@@ -60,8 +60,8 @@ type Config struct {
 	// RecoverCommand is the command that an operator runs to recover this node when other nodes are lost. "--lost NODE" is appended for
 	// each of them.
 	RecoverCommand string
-	// Listen is how long a node that has started empty waits for its old cluster to connect to it, before it forms a new one.
-	Listen time.Duration
+	// ContactWait is how long a node that has started empty waits for its old cluster to connect to it, before it forms a new one.
+	ContactWait time.Duration
 	// Renew, if not nil, asks for a new incarnation (life) of the node, because the current one's number was already used with another
 	// disk.
 	Renew func()
@@ -72,10 +72,10 @@ type Config struct {
 // Members tracks the other members of this node's cluster. A caller is a node that has tried to link to this one while it was empty, and a
 // rival is a caller from another cluster. Its methods may be called from any goroutine, unless they say otherwise.
 type Members struct {
-	cfg        Config
-	metadata   Metadata
-	shunned    []string // nodes that the cluster was recovered without
-	beganEmpty bool     // see BeganEmpty
+	cfg           Config
+	metadata      Metadata
+	excludedNodes []string // nodes that the cluster was recovered without
+	beganEmpty    bool     // see StartedEmpty
 
 	addresses   addressBook
 	caughtUp    atomic.Bool
@@ -84,24 +84,24 @@ type Members struct {
 	waitReason  atomic.Value // a string; see Waiting
 	claimReason atomic.Value // a string; see Claimed
 
-	listenUntil  time.Time     // see Config.Listen
+	listenUntil  time.Time     // see Config.ContactWait
 	called       chan struct{} // signals a new caller
 	peersChanged chan struct{} // signals that the result of Peers has changed
 	// callerTimeouts counts the questions to callers that have timed out. It lengthens the timeout, because there is no link that could
 	// measure their round trip.
 	callerTimeouts atomic.Int32
 
-	mu      sync.Mutex
-	callers map[string]datadir.Caller
-	rivals  map[string]time.Time // when each rival last called
-	leaving map[string]uint64    // incarnations that are stopping
+	mu             sync.Mutex
+	callers        map[string]datadir.Caller
+	foreignCallers map[string]time.Time // when each rival last called
+	leaving        map[string]uint64    // incarnations that are stopping
 
 	storedMembers []datadir.Member // the members that the data directory holds; only storeMembers uses it
 }
 
-// Standing implements raftstore's Config.Ask.
-func (m *Members) Standing(ctx context.Context, p raftstore.Peer) (raftstore.Answer, error) {
-	return Standing(ctx, m.cfg.Links, p.Addr, m.cfg.Self)
+// QueryJoinState implements raftstore's Config.Ask.
+func (m *Members) QueryJoinState(ctx context.Context, p raftstore.Peer) (raftstore.JoinStatus, error) {
+	return QueryJoinState(ctx, m.cfg.Links, p.Addr, m.cfg.Self)
 }
 
 // Enter implements raftstore's Config.Enter. It first makes sure that this node's incarnation number is new to the cluster. An empty node
@@ -116,19 +116,19 @@ func (m *Members) Enter(ctx context.Context, via raftstore.Peer) (cluster string
 		if a.Behind { // After a restart of all nodes, the member may not have applied this node's last start yet.
 			return "", fmt.Errorf("%s reaches no leader yet", via.Name)
 		}
-		if err := m.cfg.Data.Skip(a.Newest); err != nil {
+		if err := m.cfg.Data.SetIncarnationFloor(a.Newest); err != nil {
 			return "", err
 		}
-		if m.NumberTaken() && m.cfg.Renew != nil {
+		if m.IncarnationTaken() && m.cfg.Renew != nil {
 			m.cfg.Renew()
 		}
 	}
 	return Enter(ctx, m.cfg.Links, via.Addr, m.cfg.Self, m.cfg.Address)
 }
 
-// NumberTaken reports whether the current incarnation's number is not above Identity.Above, a number that the cluster knows from another
+// IncarnationTaken reports whether the current incarnation's number is not above Identity.Above, a number that the cluster knows from another
 // disk.
-func (m *Members) NumberTaken() bool {
+func (m *Members) IncarnationTaken() bool {
 	id := m.cfg.Data.Identity()
 	return id.Above > 0 && id.Incarnation <= id.Above
 }

@@ -37,7 +37,7 @@ type node struct {
 	net      *network
 	name     string
 	group    []raftstore.Member
-	standing raftstore.Standing
+	standing raftstore.JoinState
 	cluster  string // "": c1
 	linked   map[string]bool
 	peers    []link.Peer
@@ -53,8 +53,8 @@ type group struct{ n *node }
 
 func (g group) View(f func(*state.State))            { g.n.View(f) }
 func (g group) Members() ([]raftstore.Member, error) { return g.n.group, nil }
-func (g group) Answer() raftstore.Answer {
-	return raftstore.Answer{Standing: g.n.standing, Cluster: cmp.Or(g.n.cluster, "c1")}
+func (g group) JoinStatus() raftstore.JoinStatus {
+	return raftstore.JoinStatus{JoinState: g.n.standing, Cluster: cmp.Or(g.n.cluster, "c1")}
 }
 func (g group) Admit(_ context.Context, p raftstore.Peer) error {
 	g.n.group = append(g.n.group, raftstore.Member{Peer: p})
@@ -118,7 +118,7 @@ func (l links) HandleFrame(kind link.FrameKind, h func(link.PeerID, []byte)) { l
 func (w *network) start(t *testing.T, name string, files vfs.FS, peers ...config.Peer) *node {
 	t.Helper()
 	n := &node{
-		Metadata: brokertest.NewMetadata(t, "b", "c"), net: w, name: name, standing: raftstore.Settled, linked: map[string]bool{},
+		Metadata: brokertest.NewMetadata(t, "b", "c"), net: w, name: name, standing: raftstore.Established, linked: map[string]bool{},
 		frames: map[link.FrameKind]func(link.PeerID, []byte){}, calls: map[string]link.CallHandler{},
 	}
 	d, err := datadir.Open(files, time.Now, "/data", name)
@@ -179,8 +179,8 @@ func TestPeers(t *testing.T) {
 	if tried := []string{first, second}; !slices.Contains(tried, "b:1") || !slices.Contains(tried, "b:2") {
 		t.Errorf("b is not linked, and only %v are tried", tried)
 	}
-	if a.Told("b") != "b:2" || a.Told("c") != "" || a.Address("nobody") != "" {
-		t.Errorf("told %q and %q", a.Told("b"), a.Told("c"))
+	if a.AnnouncedAddress("b") != "b:2" || a.AnnouncedAddress("c") != "" || a.Address("nobody") != "" {
+		t.Errorf("told %q and %q", a.AnnouncedAddress("b"), a.AnnouncedAddress("c"))
 	}
 }
 
@@ -191,16 +191,16 @@ func TestQuestions(t *testing.T) {
 	b.group = []raftstore.Member{member("b", "b:1")}
 	ctx := t.Context()
 	via := raftstore.Peer{Name: "b", Addr: "b:1"}
-	if s, err := a.Standing(ctx, via); s.Standing != raftstore.Settled || s.Cluster != "c1" || err != nil {
+	if s, err := a.QueryJoinState(ctx, via); s.JoinState != raftstore.Established || s.Cluster != "c1" || err != nil {
 		t.Errorf("standing %v, %v", s, err)
 	}
-	if known, err := Knows(ctx, links{a}, "b:1", "a"); known || err != nil {
+	if known, err := AskIsMember(ctx, links{a}, "b:1", "a"); known || err != nil {
 		t.Errorf("knows a before it enters: %v, %v", known, err)
 	}
 	if cluster, err := a.Enter(ctx, via); err != nil || cluster != "c1" || !slices.Equal(addresses(b.peers), []string{"a=a:1"}) {
 		t.Errorf("entered: %v; b connects to %v", err, b.peers)
 	}
-	if known, err := Knows(ctx, links{a}, "b:1", "a"); !known || err != nil {
+	if known, err := AskIsMember(ctx, links{a}, "b:1", "a"); !known || err != nil {
 		t.Errorf("knows a after it entered: %v, %v", known, err)
 	}
 	if err := Leave(ctx, links{a}, "b:1", "a"); err != nil || !slices.Equal(b.left, []string{"a"}) {
@@ -209,7 +209,7 @@ func TestQuestions(t *testing.T) {
 	if _, err := ask(ctx, links{a}, "b:1", question{Kind: "future"}); err == nil || !strings.Contains(err.Error(), `unknown membership request "future"`) {
 		t.Errorf("a question of a later version: %v", err)
 	}
-	if _, err := Knows(ctx, links{a}, "x:1", "a"); err == nil || !strings.Contains(err.Error(), "ask the node at x:1") {
+	if _, err := AskIsMember(ctx, links{a}, "x:1", "a"); err == nil || !strings.Contains(err.Error(), "ask the node at x:1") {
 		t.Errorf("nobody there: %v", err)
 	}
 }
@@ -226,22 +226,22 @@ func TestLostMajority(t *testing.T) {
 	a.group = append(a.group, raftstore.Member{Peer: raftstore.Peer{Name: "d", Addr: "c:1"}}) // without a vote
 	b.standing = raftstore.Empty
 	a.LostMajority(t.Context())
-	if a.Waiting() != "" {
-		t.Errorf("one of three is empty: %s", a.Waiting())
+	if a.WaitReason() != "" {
+		t.Errorf("one of three is empty: %s", a.WaitReason())
 	}
-	c.standing = raftstore.Orphaned
+	c.standing = raftstore.MetadataMissing
 	a.LostMajority(t.Context())
-	if !strings.Contains(a.Waiting(), "--lost b --lost c") {
-		t.Errorf("two of three have nothing: %q", a.Waiting())
+	if !strings.Contains(a.WaitReason(), "--lost b --lost c") {
+		t.Errorf("two of three have nothing: %q", a.WaitReason())
 	}
 	a.CaughtUp()
-	if a.Waiting() != "" {
-		t.Errorf("caught up, and still waits: %s", a.Waiting())
+	if a.WaitReason() != "" {
+		t.Errorf("caught up, and still waits: %s", a.WaitReason())
 	}
-	a.standing = raftstore.Orphaned
+	a.standing = raftstore.MetadataMissing
 	a.LostMajority(t.Context())
-	if a.Waiting() != "" {
-		t.Errorf("a node that has nothing itself: %s", a.Waiting())
+	if a.WaitReason() != "" {
+		t.Errorf("a node that has nothing itself: %s", a.WaitReason())
 	}
 }
 
@@ -252,31 +252,31 @@ func TestDisowned(t *testing.T) {
 	a, b := w.start(t, "a", memfs.New()), w.start(t, "b", files)
 	a.group = []raftstore.Member{member("a", "a:1"), member("b", "b:1"), member("c", "c:1")}
 	b.group = a.group
-	if err := a.Disowned(t.Context()); err != nil {
+	if err := a.CheckStillMember(t.Context()); err != nil {
 		t.Errorf("b knows a: %v", err)
 	}
 	b.group = []raftstore.Member{member("b", "b:1")}
-	var unwelcome *UnwelcomeError
-	if err := a.Disowned(t.Context()); !errors.As(err, &unwelcome) || !strings.Contains(err.Error(), "it was forgotten there, or reset") {
+	var unwelcome *RejectedError
+	if err := a.CheckStillMember(t.Context()); !errors.As(err, &unwelcome) || !strings.Contains(err.Error(), "it was forgotten there, or reset") {
 		t.Errorf("b has forgotten a: %v", err)
 	}
-	b.shunned = []string{"a"}
-	if err := a.Disowned(t.Context()); !errors.As(err, &unwelcome) || !strings.Contains(err.Error(), "was recovered without a") {
+	b.excludedNodes = []string{"a"}
+	if err := a.CheckStillMember(t.Context()); !errors.As(err, &unwelcome) || !strings.Contains(err.Error(), "was recovered without a") {
 		t.Errorf("b was recovered without a: %v", err)
 	}
 	b.group = append(b.group, member("a", "a:1"))
-	if err := a.Disowned(t.Context()); err != nil {
+	if err := a.CheckStillMember(t.Context()); err != nil {
 		t.Errorf("b was recovered without a, and has let it in anew: %v", err)
 	}
 	b.group = b.group[:1]
-	for _, waits := range []raftstore.Standing{raftstore.Empty, raftstore.Orphaned} {
+	for _, waits := range []raftstore.JoinState{raftstore.Empty, raftstore.MetadataMissing} {
 		a.standing = waits
-		if err := a.Disowned(t.Context()); err != nil {
+		if err := a.CheckStillMember(t.Context()); err != nil {
 			t.Errorf("a node that waits to be let in: %v", err)
 		}
 	}
-	a.standing, b.shunned, b.cluster = raftstore.Settled, nil, "c2"
-	if err := a.Disowned(t.Context()); err != nil {
+	a.standing, b.excludedNodes, b.cluster = raftstore.Established, nil, "c2"
+	if err := a.CheckStillMember(t.Context()); err != nil {
 		t.Errorf("b is in another cluster, and knows nothing of a: %v", err)
 	}
 }
@@ -290,13 +290,13 @@ func TestOldDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	first, err := d.NextIncarnation()
-	if err := errors.Join(err, d.SetUp(first), d.SetMembers([]datadir.Member{{Node: "a", Address: "a:1"}, {Node: "b", Address: "b:1"}, {Node: "c", Address: "c:1"}})); err != nil {
+	if err := errors.Join(err, d.SetProposedIncarnation(first), d.SetMembers([]datadir.Member{{Node: "a", Address: "a:1"}, {Node: "b", Address: "b:1"}, {Node: "c", Address: "c:1"}})); err != nil {
 		t.Fatal(err)
 	}
 	d.Close()
 	a, b := w.start(t, "a", files), w.start(t, "b", memfs.New())
-	if !a.HoldsBack() || b.HoldsBack() {
-		t.Errorf("holds back: a %v, which was up, b %v, which is new", a.HoldsBack(), b.HoldsBack())
+	if !a.MustVerifyDisk() || b.MustVerifyDisk() {
+		t.Errorf("holds back: a %v, which was up, b %v, which is new", a.MustVerifyDisk(), b.MustVerifyDisk())
 	}
 	if err := a.AskAboutDisk(); err != nil {
 		t.Errorf("nobody knows anything newer: %v", err)
@@ -305,7 +305,7 @@ func TestOldDisk(t *testing.T) {
 		n.Must(&state.NodeUp{Node: "a", Incarnation: incarnation, Versions: state.Versions{Features: state.SupportedFeatures()}})
 	}
 	up(b, first+5)
-	var unwelcome *UnwelcomeError
+	var unwelcome *RejectedError
 	if err := a.AskAboutDisk(); !errors.Is(err, ErrOutdated) || a.MayVote() || !a.cfg.Data.Identity().OldMetadata {
 		t.Errorf("b knows a newer incarnation: %v", err)
 	}
@@ -320,7 +320,7 @@ func TestOldDisk(t *testing.T) {
 	if err := b.CheckDisk(7); err != nil { // b's own record is another
 		t.Errorf("%v", err)
 	}
-	b.shunned = []string{"a"}
+	b.excludedNodes = []string{"a"}
 	if err := a.AskAboutDisk(); !errors.As(err, &unwelcome) || !strings.Contains(err.Error(), "was recovered without a") {
 		t.Errorf("b was recovered without a: %v", err)
 	}
@@ -359,7 +359,7 @@ func TestRunRemembers(t *testing.T) {
 		t.Errorf("remembered %+v, %v; want %+v", got, err, want)
 	}
 	a.LinkUp(link.PeerID{Node: "b"})
-	a.TellLeaving()
+	a.AnnounceStop()
 	if want := []string{"b a:1", "b node.leaving"}; !slices.Equal(a.sent, want) {
 		t.Errorf("told %q, want %q", a.sent, want)
 	}
@@ -375,14 +375,14 @@ func TestStaying(t *testing.T) {
 	a.Must(&state.NodeUp{Node: "d", Incarnation: 1, Versions: state.Versions{Features: state.SupportedFeatures()}})
 	a.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: "d", Incarnation: 1}}})
 	a.linked = map[string]bool{"b": true, "c": true, "d": true, "unknown": true}
-	if got := a.Staying(); !slices.Equal(got, []string{"b", "c"}) {
+	if got := a.StayingNodes(); !slices.Equal(got, []string{"b", "c"}) {
 		t.Errorf("%v stay", got)
 	}
 	if _, err := a.calls[callLeaving](t.Context(), link.PeerID{Node: "b", Incarnation: 1}, nil); err != nil {
 		t.Fatal(err)
 	}
 	a.Must(&state.NodeUp{Node: "c", Incarnation: 2, Versions: state.Versions{Features: state.SupportedFeatures()}})
-	if got := a.Staying(); len(got) > 0 {
+	if got := a.StayingNodes(); len(got) > 0 {
 		t.Errorf("b stops, and c is linked as an older incarnation, but %v stay", got)
 	}
 }
@@ -423,7 +423,7 @@ func TestCheckWitness(t *testing.T) {
 		t.Errorf("without queues: %v", err)
 	}
 	b.Declare("here", "b")
-	var unwelcome *UnwelcomeError
+	var unwelcome *RejectedError
 	if err := b.CheckWitness(); !errors.As(err, &unwelcome) || !strings.Contains(err.Error(), "b has copies of 1 queues") {
 		t.Errorf("with a queue: %v", err)
 	}
@@ -463,7 +463,7 @@ func TestJoiningNodeAsksNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.Close()
-	if a := (&network{nodes: map[string]*node{}}).start(t, "a", files); a.HoldsBack() {
+	if a := (&network{nodes: map[string]*node{}}).start(t, "a", files); a.MustVerifyDisk() {
 		t.Error("it holds back")
 	}
 }

@@ -15,8 +15,8 @@ import (
 // nodes' questions only after Open.
 func New(cfg Config) *Members {
 	m := &Members{
-		cfg: cfg, shunned: cfg.Data.Identity().Shunned, addresses: addressBook{told: map[string]string{cfg.Self: cfg.Address}}, leaving: map[string]uint64{},
-		listenUntil: time.Now().Add(cfg.Listen), callers: map[string]datadir.Caller{}, rivals: map[string]time.Time{},
+		cfg: cfg, excludedNodes: cfg.Data.Identity().Shunned, addresses: addressBook{told: map[string]string{cfg.Self: cfg.Address}}, leaving: map[string]uint64{},
+		listenUntil: time.Now().Add(cfg.ContactWait), callers: map[string]datadir.Caller{}, foreignCallers: map[string]time.Time{},
 		called: make(chan struct{}, 1), peersChanged: make(chan struct{}, 1),
 		beganEmpty: cfg.Data.Identity().Cluster == "" && len(cfg.Peers) > 1,
 	}
@@ -39,11 +39,11 @@ func (m *Members) Open(metadata Metadata) {
 
 // answer answers another node's question.
 func (m *Members) answer(ctx context.Context, q question) (a answer, err error) {
-	own := m.metadata.Answer()
-	a = answer{Cluster: own.Cluster, Shunned: m.wasRecoveredWithout(q.Node)}
+	own := m.metadata.JoinStatus()
+	a = answer{Cluster: own.Cluster, Excluded: m.wasRecoveredWithout(q.Node)}
 	switch q.Kind {
 	case askStanding: // how far this node has got in forming or joining a cluster
-		a.Standing, a.Members = uint8(own.Standing), own.Members
+		a.JoinState, a.Members = uint8(own.JoinState), own.Members
 	case askEnter: // admit q.Node, which is empty
 		if err = m.metadata.Admit(ctx, raftstore.Peer{Name: q.Node, Addr: q.Addr}); err == nil {
 			m.addresses.note(q.Node, q.Addr)

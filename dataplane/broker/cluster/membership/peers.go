@@ -42,8 +42,8 @@ func (m *Members) Refresh() { wake(m.peersChanged) }
 // Connect tells the links which peers to connect to, and moves on to the next address of each peer that is not linked. An empty node makes
 // no links until it is in a cluster and has an incarnation number that is new there.
 func (m *Members) Connect() {
-	// NumberTaken means that the cluster knows this incarnation's number, or a higher one, from another disk.
-	if m.NumberTaken() || m.metadata.Answer().Standing == raftstore.Empty && m.cfg.Data.Identity().Cluster == "" {
+	// IncarnationTaken means that the cluster knows this incarnation's number, or a higher one, from another disk.
+	if m.IncarnationTaken() || m.metadata.JoinStatus().JoinState == raftstore.Empty && m.cfg.Data.Identity().Cluster == "" {
 		m.cfg.Links.SetPeers(nil)
 		return
 	}
@@ -100,8 +100,8 @@ func (m *Members) Address(node string) string {
 	return ""
 }
 
-// Told returns the address that a node has announced itself, or "" if it has not.
-func (m *Members) Told(node string) string { return m.addresses.announcedBy(node) }
+// AnnouncedAddress returns the address that a node has announced itself, or "" if it has not.
+func (m *Members) AnnouncedAddress(node string) string { return m.addresses.announcedBy(node) }
 
 // LinkUp announces this node's address to a peer, so that a node that has moved is found again.
 func (m *Members) LinkUp(p link.PeerID) {
@@ -148,7 +148,7 @@ func (m *Members) storeMembers() {
 	}
 	if len(stored) > 1 {
 		// Now that it has other members, the node no longer counts as freshly started from an empty disk.
-		if err := m.cfg.Data.Settle(); err != nil {
+		if err := m.cfg.Data.ClearFresh(); err != nil {
 			m.cfg.Log.Warn("could not store that this node has found its cluster", "error", err)
 			return
 		}

@@ -51,8 +51,8 @@ func TestLookingUpTakesNoTurn(t *testing.T) {
 func TestEnteringReplacesAnOldAddress(t *testing.T) {
 	three(t, func(t *testing.T, a, _, c *node) {
 		a.frames[FrameAddress](link.PeerID{Node: "c"}, []byte("old:1"))
-		if _, err := c.Enter(t.Context(), member("a", "a:1").Peer); err != nil || a.Told("c") != "c:1" {
-			t.Errorf("c is at %s, %v", a.Told("c"), err)
+		if _, err := c.Enter(t.Context(), member("a", "a:1").Peer); err != nil || a.AnnouncedAddress("c") != "c:1" {
+			t.Errorf("c is at %s, %v", a.AnnouncedAddress("c"), err)
 		}
 	})
 }

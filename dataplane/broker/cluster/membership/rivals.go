@@ -20,20 +20,20 @@ func (m *Members) noteRival(h link.Hello) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.forgetSilentRivals()
-	if _, known := m.rivals[h.Node]; known || len(m.rivals) < maxCallers {
-		m.rivals[h.Node] = time.Now()
+	if _, known := m.foreignCallers[h.Node]; known || len(m.foreignCallers) < maxCallers {
+		m.foreignCallers[h.Node] = time.Now()
 	}
 }
 
 // forgetSilentRivals drops the rivals that have not called for rivalMemory. The caller holds mu.
 func (m *Members) forgetSilentRivals() {
-	maps.DeleteFunc(m.rivals, func(_ string, called time.Time) bool { return time.Since(called) > rivalMemory })
+	maps.DeleteFunc(m.foreignCallers, func(_ string, called time.Time) bool { return time.Since(called) > rivalMemory })
 }
 
-// Rivals returns the sorted names of the nodes of other clusters that keep calling this node as their member.
-func (m *Members) Rivals() []string {
+// ForeignCallers returns the sorted names of the nodes of other clusters that keep calling this node as their member.
+func (m *Members) ForeignCallers() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.forgetSilentRivals()
-	return slices.Sorted(maps.Keys(m.rivals))
+	return slices.Sorted(maps.Keys(m.foreignCallers))
 }

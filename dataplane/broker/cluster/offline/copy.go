@@ -120,7 +120,7 @@ func copyTree(to, from string) error {
 	err = errors.Join(err, os.Mkdir(to, 0o700))
 	for _, name := range names {
 		// Skip a volume's lost+found, which only root may read, and the test file of a running node, which may vanish.
-		if err == nil && name != "lost+found" && name != diskwatch.ProofFile {
+		if err == nil && name != "lost+found" && name != diskwatch.ProbeFile {
 			err = copyTree(filepath.Join(to, name), filepath.Join(from, name))
 		}
 	}

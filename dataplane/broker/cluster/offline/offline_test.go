@@ -33,8 +33,8 @@ type cluster struct {
 }
 
 func (c *cluster) Members() ([]raftstore.Member, error) { return c.members, nil }
-func (c *cluster) Answer() raftstore.Answer {
-	return raftstore.Answer{Standing: raftstore.Settled, Cluster: "cluster of " + c.peer.Name}
+func (c *cluster) JoinStatus() raftstore.JoinStatus {
+	return raftstore.JoinStatus{JoinState: raftstore.Established, Cluster: "cluster of " + c.peer.Name}
 }
 func (c *cluster) Admit(_ context.Context, p raftstore.Peer) error {
 	c.members = append(c.members, raftstore.Member{Peer: p})
@@ -79,9 +79,9 @@ func configOf(files vfs.FS, dir string) Config {
 }
 
 // run starts a stopped node, which ends with the test.
-func run(t *testing.T, cfg Config) *Stopped {
+func run(t *testing.T, cfg Config) *StoppedNode {
 	t.Helper()
-	s, err := Start(cfg, func(s *Stopped, conn net.Conn) { s.StartApp(); _ = conn.Close() })
+	s, err := Start(cfg, func(s *StoppedNode, conn net.Conn) { s.StartApp(); _ = conn.Close() })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +141,7 @@ func TestJoinAndReset(t *testing.T) {
 // A tool can start the application; what is asked for first counts, and the data directory is free afterwards.
 func TestRun(t *testing.T) {
 	files := memfs.New()
-	s, err := Start(configOf(files, "/data"), func(s *Stopped, conn net.Conn) { s.StartApp(); s.Stop(); _ = conn.Close() })
+	s, err := Start(configOf(files, "/data"), func(s *StoppedNode, conn net.Conn) { s.StartApp(); s.Stop(); _ = conn.Close() })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -259,7 +259,7 @@ func TestQueuesThatAreGivenUp(t *testing.T) {
 	m.Declare("here", brokertest.Self)
 	m.Must(&state.DeclareQueue{Vhost: "/", Name: "exclusive", Exclusive: true, Node: "b", Owner: state.Owner{Node: "b", Incarnation: 1, Connection: 1}})
 	var names []string
-	var r Recovered
+	var r RecoveryResult
 	m.View(func(s *state.State) { r.classifyQueues(s, brokertest.Self, true) })
 	for _, q := range r.Queues {
 		names = append(names, q.Name)
@@ -282,7 +282,7 @@ func TestCopiesThatAreNotComplete(t *testing.T) {
 	m.Must(&state.DeclareQueue{Vhost: "/", Name: "transient", Node: brokertest.Self})
 	m.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: "b", Incarnation: 1, Reason: state.ReasonFailure}}})
 	for wasUp, want := range map[bool]string{true: "[transient] [behind] 1", false: "[transient] [behind whole] 0"} {
-		var r Recovered
+		var r RecoveryResult
 		m.View(func(s *state.State) { r.classifyQueues(s, brokertest.Self, wasUp) })
 		if got := fmt.Sprint(namesOf(r.Queues), namesOf(r.Incomplete), r.Complete); got != want {
 			t.Errorf("up before: %v; deleted, incomplete and complete are %s, want %s", wasUp, got, want)
@@ -388,14 +388,14 @@ func TestPreviewSaysWhichQueuesStayDown(t *testing.T) {
 		m.SetPolicy("^classic", `{"ha-mode":"all"}`)
 		m.Declare("classic", "b", "c", self)
 		typed := []state.Argument{{Key: state.ArgQueueType, Type: "longstr", Text: "quorum"}}
-		id := m.Must(&state.DeclareQueue{Vhost: "/", Name: "quorum", Durable: true, Node: "b", Compared: typed}).Queue
+		id := m.Must(&state.DeclareQueue{Vhost: "/", Name: "quorum", Durable: true, Node: "b", EquivalenceArgs: typed}).Queue
 		m.Mirror(id, "c")
 		m.Mirror(id, self)
 		second := map[string]string{"c": self, self: "c"}[first]
 		for _, node := range []string{first, second} {
 			m.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: node, Incarnation: 1, Reason: state.ReasonShutdown}}})
 		}
-		var r Recovered
+		var r RecoveryResult
 		m.View(func(s *state.State) { r.classifyQueues(s, self, true) })
 		if got := fmt.Sprint(namesOf(r.Incomplete), namesOf(r.Down), r.Complete); got != want {
 			t.Errorf("%s stopped first; incomplete, down and complete are %s, want %s", first, got, want)
@@ -418,7 +418,7 @@ func TestNodeThatHasLostItsMetadataIsNotRecovered(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = errors.Join(b.links.Close(), data.SetRecovered("its cluster", nil), data.SetUp(1))
+	err = errors.Join(b.links.Close(), data.SetRecovered("its cluster", nil), data.SetProposedIncarnation(1))
 	data.Close()
 	if err != nil {
 		t.Fatal(err)

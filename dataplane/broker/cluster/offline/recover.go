@@ -32,8 +32,8 @@ func (e *RefusedError) Error() string { return e.Text }
 
 func refuse(format string, args ...any) error { return &RefusedError{fmt.Sprintf(format, args...)} }
 
-// Recovered is the result of Recover: what the node has given up in order to become a cluster of its own.
-type Recovered struct {
+// RecoveryResult is the result of Recover: what the node has given up in order to become a cluster of its own.
+type RecoveryResult struct {
 	Gone   []string       // the members that were given up
 	Queues []*state.Queue // Transient queues, and those with copies only on the lost members. They are deleted when the node starts.
 	// Incomplete are the queues whose copy here may lack confirmed messages.
@@ -49,12 +49,12 @@ type Recovered struct {
 //
 // Recover returns a *RefusedError if another member with data answers, or if the members that are not lost still form a majority. The
 // operator should then start those members instead.
-func Recover(ctx context.Context, cfg Config, lost []string) (Recovered, error) {
+func Recover(ctx context.Context, cfg Config, lost []string) (RecoveryResult, error) {
 	return recoverIn(ctx, cfg, cfg.DataDir, lost)
 }
 
 // recoverIn carries out Recover in dataDir, which is the node's data directory or, for Preview, a temporary copy.
-func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (r Recovered, err error) {
+func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (r RecoveryResult, err error) {
 	data, err := datadir.Open(cfg.Files, time.Now, dataDir, cfg.Node)
 	if err != nil {
 		return r, err
@@ -92,7 +92,7 @@ func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (
 	cluster := hex.EncodeToString(id[:])
 	r.Gone = gone
 	if err = data.SetRecovered(cluster, gone); err == nil && empty {
-		err = raftstore.Found(dir, cfg.Node, cfg.Address)
+		err = raftstore.Bootstrap(dir, cfg.Node, cfg.Address)
 	} else if err == nil {
 		var metadata *state.State
 		if metadata, err = raftstore.Recover(dir, cfg.Node, cfg.Address, cluster); err == nil {
@@ -111,9 +111,9 @@ func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (
 // classifyQueues classifies each queue by what becomes of it when only the node self is left. Exclusive queues are skipped, because they end
 // with their clients anyway. wasUp says whether the node has been up on this disk. If not, the metadata describe the copies on its previous
 // disk.
-func (r *Recovered) classifyQueues(s *state.State, self string, wasUp bool) {
+func (r *RecoveryResult) classifyQueues(s *state.State, self string, wasUp bool) {
 	// The rehearsal applies the recovery to the queues' records without changing s.
-	rehearsal := state.NewRehearsal(s.Nodes(), s.Features(), s.Queues())
+	rehearsal := state.NewSimulation(s.Nodes(), s.Features(), s.Queues())
 	rehearsal.Recover(self, wasUp)
 	for _, q := range s.Queues() {
 		after := rehearsal.Queue(q.ID)
@@ -149,7 +149,7 @@ func HoldsConfirmed(q *state.Queue, node string) bool {
 func PromotedWithLoss(q *state.Queue) bool { return q.LastLossEpoch > 0 && q.LastLossEpoch == q.Epoch }
 
 // Preview returns what Recover would do, without changing anything. It recovers a temporary copy of the node's metadata.
-func Preview(ctx context.Context, cfg Config, lost []string) (r Recovered, err error) {
+func Preview(ctx context.Context, cfg Config, lost []string) (r RecoveryResult, err error) {
 	if id, err := datadir.ReadIdentity(cfg.DataDir); err != nil {
 		return r, fmt.Errorf("%s is not the data directory of a node; name it with --data: %w", cfg.DataDir, err)
 	} else if err := id.BelongsTo(cfg.Node, cfg.DataDir); err != nil {
@@ -245,7 +245,7 @@ func askHasData(ctx context.Context, cfg Config, m raftstore.Member) (answers, h
 	if r, _ := link.Probe(ctx, m.Addr); r != link.Alive {
 		return false, false, nil
 	}
-	a, err := membership.Standing(ctx, toolDialer{cfg.Links.Cookie, cfg.Links.ClientTLS}, m.Addr, cfg.Node)
+	a, err := membership.QueryJoinState(ctx, toolDialer{cfg.Links.Cookie, cfg.Links.ClientTLS}, m.Addr, cfg.Node)
 	switch hungUp := errors.Is(err, errHungUp); {
 	case hungUp && cfg.BehindProxy:
 		return false, false, nil
@@ -255,7 +255,7 @@ func askHasData(ctx context.Context, cfg Config, m raftstore.Member) (answers, h
 	case err != nil:
 		return true, false, fmt.Errorf("%w; if the cluster's cookie is not %s, name it with --cookie-file", err, filepath.Join(cfg.DataDir, ".cookie"))
 	}
-	return true, a.Standing != raftstore.Empty && a.Standing != raftstore.Orphaned, nil // Orphaned: in a cluster, but without its metadata
+	return true, a.JoinState != raftstore.Empty && a.JoinState != raftstore.MetadataMissing, nil // Orphaned: in a cluster, but without its metadata
 }
 
 var errHungUp = errors.New("it closed the connection during the handshake")

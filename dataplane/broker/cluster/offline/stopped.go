@@ -37,9 +37,9 @@ type Config struct {
 	BehindProxy bool
 }
 
-// Stopped is a node whose application is stopped (rabbitmqctl stop_app). Its process, its data directory and its inter-node listener
+// StoppedNode is a node whose application is stopped (rabbitmqctl stop_app). Its process, its data directory and its inter-node listener
 // remain, only to serve operators' tools. Its methods may be called from any goroutine.
-type Stopped struct {
+type StoppedNode struct {
 	cfg   Config
 	data  *datadir.Dir
 	links *link.Transport
@@ -50,7 +50,7 @@ type Stopped struct {
 	start     bool          // stopAsked was closed by StartApp; written before it is closed
 }
 
-// The errors of Stopped.Join.
+// The errors of StoppedNode.Join.
 var (
 	ErrItself        = errors.New("cannot cluster node with itself")
 	ErrAlreadyMember = errors.New("the node is already a member of this cluster")
@@ -71,8 +71,8 @@ func (e *UnreachableError) Error() string {
 func (e *UnreachableError) Unwrap() error { return e.Err }
 
 // Start opens the data directory and the inter-node listener. admin serves operators' connections.
-func Start(cfg Config, admin func(*Stopped, net.Conn)) (s *Stopped, err error) {
-	s = &Stopped{cfg: cfg, stopAsked: make(chan struct{})}
+func Start(cfg Config, admin func(*StoppedNode, net.Conn)) (s *StoppedNode, err error) {
+	s = &StoppedNode{cfg: cfg, stopAsked: make(chan struct{})}
 	if s.data, err = datadir.Open(cfg.Files, time.Now, cfg.DataDir, cfg.Node); err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func Start(cfg Config, admin func(*Stopped, net.Conn)) (s *Stopped, err error) {
 }
 
 // Run serves until ctx ends, or Stop or StartApp is called. start says that the node should take part in its cluster again.
-func (s *Stopped) Run(ctx context.Context) (start bool, err error) {
+func (s *StoppedNode) Run(ctx context.Context) (start bool, err error) {
 	s.cfg.Log.Info("application stopped; the node takes no part in its cluster", "node", s.cfg.Node)
 	select {
 	case <-ctx.Done():
@@ -102,7 +102,7 @@ func (s *Stopped) Run(ctx context.Context) (start bool, err error) {
 	return start, err
 }
 
-func (s *Stopped) requestStop(start bool) {
+func (s *StoppedNode) requestStop(start bool) {
 	s.once.Do(func() {
 		s.start = start
 		close(s.stopAsked)
@@ -110,22 +110,22 @@ func (s *Stopped) requestStop(start bool) {
 }
 
 // Stop makes Run return, so that the process ends.
-func (s *Stopped) Stop() { s.requestStop(false) }
+func (s *StoppedNode) Stop() { s.requestStop(false) }
 
 // StartApp makes Run return, so that the node takes part in its cluster again.
-func (s *Stopped) StartApp() { s.requestStop(true) }
+func (s *StoppedNode) StartApp() { s.requestStop(true) }
 
 // Members returns the members that the node knew when it stopped, including itself. It returns none if the node belongs to no cluster.
-func (s *Stopped) Members() ([]datadir.Member, error) { return s.data.Members() }
+func (s *StoppedNode) Members() ([]datadir.Member, error) { return s.data.Members() }
 
-func (s *Stopped) otherMembers() ([]datadir.Member, error) {
+func (s *StoppedNode) otherMembers() ([]datadir.Member, error) {
 	members, err := s.data.Members()
 	return slices.DeleteFunc(members, func(m datadir.Member) bool { return m.Node == s.cfg.Node }), err
 }
 
 // Reset removes the node from its cluster and empties it. With force, no other member is asked. Otherwise one of them has to agree, and
 // Reset returns an *UnreachableError if none does.
-func (s *Stopped) Reset(ctx context.Context, force bool) error {
+func (s *StoppedNode) Reset(ctx context.Context, force bool) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	if !force {
@@ -136,7 +136,7 @@ func (s *Stopped) Reset(ctx context.Context, force bool) error {
 	return s.wipe()
 }
 
-func (s *Stopped) wipe() error {
+func (s *StoppedNode) wipe() error {
 	if path, kept := s.data.Quarantine(); kept {
 		s.cfg.Log.Warn("quarantined messages stay on this node, and are deleted seven days after their quarantine began unless their queue exists; "+
 			"'rabbitmqctl salvage' lists them", "path", path)
@@ -145,7 +145,7 @@ func (s *Stopped) wipe() error {
 }
 
 // leave asks another member to remove this node from the cluster.
-func (s *Stopped) leave(ctx context.Context) error {
+func (s *StoppedNode) leave(ctx context.Context) error {
 	otherMembers, err := s.otherMembers()
 	if err != nil || len(otherMembers) == 0 {
 		return err
@@ -161,13 +161,13 @@ func (s *Stopped) leave(ctx context.Context) error {
 
 // Join makes the node join another node's cluster. It leaves its own cluster, is emptied, and is admitted without a vote, which it gets
 // once it is up. Join returns ErrItself, ErrAlreadyMember or an *UnreachableError if it cannot.
-func (s *Stopped) Join(ctx context.Context, to raftstore.Peer) error {
+func (s *StoppedNode) Join(ctx context.Context, to raftstore.Peer) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	if to.Name == s.cfg.Node {
 		return fmt.Errorf("%w: %s", ErrItself, to.Name)
 	}
-	known, err := membership.Knows(ctx, s.links, to.Addr, s.cfg.Node)
+	known, err := membership.AskIsMember(ctx, s.links, to.Addr, s.cfg.Node)
 	if err != nil {
 		return &UnreachableError{to.Name, err}
 	}

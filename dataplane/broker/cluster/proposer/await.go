@@ -38,15 +38,15 @@ const (
 // progress is the log index that another node is known to have reached. It stays true across that node's restart, because a node serves
 // only when it has applied its own return, which is a later entry.
 type progress struct {
-	directQuestion   retry.Question // lets concurrent waiters share one request to the node
-	enforcedIndex    atomic.Uint64  // the index that the node itself has confirmed as applied and enforced
-	indirectQuestion retry.Question // likewise for a request to the other nodes about it
-	applied          atomic.Uint64  // the index that other nodes say it has applied (hearsay.go)
+	directQuestion   retry.Coalescer // lets concurrent waiters share one request to the node
+	enforcedIndex    atomic.Uint64   // the index that the node itself has confirmed as applied and enforced
+	indirectQuestion retry.Coalescer // likewise for a request to the other nodes about it
+	applied          atomic.Uint64   // the index that other nodes say it has applied (hearsay.go)
 }
 
 // Await waits until the other nodes have reached a level for the log entry at index, which this node has applied. All waits for other nodes
 // go through it. Level Reachable never fails. The other levels fail with a *LaggingError, and Enforced also with the error of
-// Config.Settle.
+// Config.EnforceRevocations.
 func (p *Proposer) Await(ctx context.Context, level Level, index uint64) error {
 	var lagging []string
 	if awaited := p.laggingNodes(level, index); len(awaited) > 0 {
@@ -58,7 +58,7 @@ func (p *Proposer) Await(ctx context.Context, level Level, index uint64) error {
 	case level != Enforced:
 		return nil
 	}
-	return p.cfg.Settle(ctx)
+	return p.cfg.EnforceRevocations(ctx)
 }
 
 // AwaitEverywhere returns when every node that can be reached has applied what this one has.
@@ -74,7 +74,7 @@ func (p *Proposer) AwaitRoutes(ctx context.Context) error {
 // AwaitRoute returns when every node that serves clients knows a queue, exchange or binding. A client that is told that the object exists
 // may publish through any node next, even while another client's declaration of it is still under way.
 func (p *Proposer) AwaitRoute(ctx context.Context, route state.Route) error {
-	return p.Await(ctx, Serving, p.cfg.Metadata.MadeAt(route))
+	return p.Await(ctx, Serving, p.cfg.Metadata.CreationIndex(route))
 }
 
 // AwaitPauses returns when the nodes that were declared down have paused, and so have closed their clients. It fails if
@@ -159,7 +159,7 @@ func (p *Proposer) awaitNode(ctx context.Context, node string, level Level, inde
 	if level == Serving {
 		defer p.askOthersIfSilent(ctx, node, index)()
 	}
-	return retry.While(ctx, lags, func(ctx context.Context) error {
+	return retry.WhileWanted(ctx, lags, func(ctx context.Context) error {
 		return of.directQuestion.Ask(ctx, func() bool { return of.enforcedIndex.Load() >= index }, func() error {
 			wanted := max(index, p.cfg.Metadata.Applied())
 			_, err := p.cfg.Links.Call(ctx, node, callApplied, binary.AppendUvarint(nil, wanted))

@@ -63,7 +63,7 @@ func (p *Proposer) askOthers(ctx context.Context, node string, index uint64) {
 			if n.Name == node || !n.Status.Up() || of.applied.Load() >= index {
 				continue
 			}
-			asking, stop := retry.Watch(ctx, func() bool { return !p.cfg.Links.Silent(n.Name) })
+			asking, stop := retry.ContextWhile(ctx, func() bool { return !p.cfg.Links.Silent(n.Name) })
 			body, _ := p.cfg.Links.Call(asking, n.Name, callProgress, []byte(node)) // a failed call counts as index 0
 			stop()
 			applied, _ := binary.Uvarint(body)

@@ -34,9 +34,9 @@ type Metadata interface {
 	Propose(context.Context, state.Command) (state.Result, error)
 	CatchUp(context.Context) error
 	Refresh(context.Context) error
-	Promised() bool
+	HasReadLease() bool
 	Applied() uint64
-	MadeAt(state.Route) uint64
+	CreationIndex(state.Route) uint64
 	RightsChanged() uint64
 	WaitApplied(ctx context.Context, index uint64) error
 }
@@ -67,10 +67,10 @@ type Config struct {
 	Links    Links
 	// Up returns the context of the node's current incarnation (life), or nil while the node takes no part in its cluster.
 	Up func() context.Context
-	// Settle returns when this node has enforced on its clients all revocations of permissions that it has applied so far.
-	Settle func(context.Context) error
-	// Stalls measures how long the cluster has waited for its disks, which extends timeouts. It may be nil.
-	Stalls *retry.Stalls
+	// EnforceRevocations returns when this node has enforced on its clients all revocations of permissions that it has applied so far.
+	EnforceRevocations func(context.Context) error
+	// StallTimer measures how long the cluster has waited for its disks, which extends timeouts. It may be nil.
+	Stalls *retry.StallTimer
 }
 
 // Proposer changes the metadata. Its methods may be called from any goroutine.
@@ -90,7 +90,7 @@ func New(cfg Config) *Proposer {
 		if err := cfg.Metadata.WaitApplied(ctx, index); err != nil {
 			return nil, err
 		}
-		return nil, cfg.Settle(ctx)
+		return nil, cfg.EnforceRevocations(ctx)
 	})
 	p := &Proposer{cfg: cfg, progress: map[string]*progress{}}
 	cfg.Links.HandleCall(callProgress, p.answerProgress)
@@ -128,8 +128,8 @@ func (p *Proposer) CatchUp(ctx context.Context) error {
 // Refresh returns when this node has applied every removal that any client can know of. It usually needs no call to another node. Its
 // errors are those of CatchUp.
 func (p *Proposer) Refresh(ctx context.Context) error {
-	// Promised says that this node's metadata are known to be recent enough without asking the leader.
-	if p.Up() && p.cfg.Metadata.Promised() {
+	// HasReadLease says that this node's metadata are known to be recent enough without asking the leader.
+	if p.Up() && p.cfg.Metadata.HasReadLease() {
 		return nil
 	}
 	ctx, cancel, err := p.boundedContext(ctx, proposeTimeout)
@@ -184,7 +184,7 @@ func (p *Proposer) awaitChange(ctx context.Context, cmd state.Command, index uin
 
 // answerRedundant answers a command that would change nothing from this node's metadata, so that no node writes or syncs for it.
 func (p *Proposer) answerRedundant(ctx context.Context, cmd state.Command) (r state.Result, answered bool, err error) {
-	look := func(s *state.State) { r, answered = s.Redundant(cmd) }
+	look := func(s *state.State) { r, answered = s.IsRedundant(cmd) }
 	p.View(look)
 	if !answered || state.CheckSizes(cmd) != nil {
 		return state.Result{}, false, nil

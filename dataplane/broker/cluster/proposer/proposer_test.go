@@ -79,7 +79,7 @@ func newProposer(t *testing.T, up func() context.Context, others ...string) (*Pr
 	c := &cluster{Metadata: brokertest.NewMetadata(t, others...)}
 	return New(Config{
 		Self: brokertest.Self, Log: slog.New(slog.DiscardHandler), Metadata: c, Nodes: c, Links: c, Up: up,
-		Settle: func(context.Context) error { return nil },
+		EnforceRevocations: func(context.Context) error { return nil },
 	}), c
 }
 

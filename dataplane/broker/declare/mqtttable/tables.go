@@ -22,10 +22,10 @@ const (
 	headLength   = 3
 )
 
-// Retained implements queue.Keys: a message replaces the last one of its topic, and an empty one deletes it.
+// Retained implements queue.KeyDecoder: a message replaces the last one of its topic, and an empty one deletes it.
 type Retained struct{}
 
-// Of implements queue.Keys.
+// Of implements queue.KeyDecoder.
 func (Retained) Of(m *message.Message) (string, queue.Change) {
 	if len(m.Body) == 0 {
 		return m.RoutingKey, queue.Delete
@@ -33,10 +33,10 @@ func (Retained) Of(m *message.Message) (string, queue.Change) {
 	return m.RoutingKey, queue.Put
 }
 
-// Sessions implements queue.Keys for the messages that Wrap makes.
+// Sessions implements queue.KeyDecoder for the messages that Wrap makes.
 type Sessions struct{}
 
-// Of implements queue.Keys. A message that Wrap did not make changes nothing.
+// Of implements queue.KeyDecoder. A message that Wrap did not make changes nothing.
 func (Sessions) Of(m *message.Message) (string, queue.Change) {
 	mark, _ := property.Header(m.Properties, header).([]byte)
 	if len(mark) < headLength || mark[0] != version {

@@ -61,9 +61,9 @@ type Config struct {
 	Up func(link.PeerID) bool
 	// Memory and DiskFree are the limits, until an operator sets others.
 	Memory, DiskFree config.Limit
-	// Flood is signalled when message bodies arrive faster than they are paged out, or the disk fills fast, so that the next regular
+	// CheckNow is signalled when message bodies arrive faster than they are paged out, or the disk fills fast, so that the next regular
 	// measurement would be too late.
-	Flood <-chan struct{}
+	CheckNow <-chan struct{}
 	// Pools come from NewPools, and follow the memory limit. Spool, which may be nil, holds the output that clients do not read on disk.
 	Pools memory.Pools
 	Spool spool.Disk
@@ -110,7 +110,7 @@ func New(cfg Config) *Alarms {
 	a.planned = a.MemoryLimit()
 	a.wakeBrake = make(chan struct{}, 1)
 	a.Pager = outgoing.NewPager(outgoing.Config{
-		Pools: cfg.Pools, Disk: cfg.Spool, Log: cfg.Log, Short: func() bool { return a.Own()&Memory != 0 },
+		Pools: cfg.Pools, Disk: cfg.Spool, Log: cfg.Log, MemoryAlarm: func() bool { return a.Local()&Memory != 0 },
 	})
 	cfg.Links.HandleFrame(FrameAlarm, a.handleAlarmFrame)
 	return a
@@ -130,7 +130,7 @@ func (a *Alarms) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
-		case <-a.cfg.Flood:
+		case <-a.cfg.CheckNow:
 		}
 		a.dropAlarmsOfGonePeers()
 		if hurry := a.measure(); hurry {
@@ -221,7 +221,7 @@ func (a *Alarms) usage(memoryLimit uint64) usage {
 		a.cfg.Log.Warn("cannot measure the memory in use", "error", err)
 	}
 	stored, err := a.cfg.Store.Usage()
-	u.free, u.needed, u.freeKnown = stored.Free, stored.Least, err == nil
+	u.free, u.needed, u.freeKnown = stored.Free, stored.MinFree, err == nil
 	if err != nil {
 		a.cfg.Log.Warn("cannot measure the free disk space", "error", err)
 	}
@@ -273,16 +273,16 @@ func (a *Alarms) All() (sum Set) {
 	return sum
 }
 
-// Block returns why all publishers are blocked, and since when. The reason is empty if they are not.
-func (a *Alarms) Block() (reason string, since time.Time) {
+// BlockReason returns why all publishers are blocked, and since when. The reason is empty if they are not.
+func (a *Alarms) BlockReason() (reason string, since time.Time) {
 	reason = a.All().Reason()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return reason, a.since
 }
 
-// Own returns the resources that this node is short of.
-func (a *Alarms) Own() Set {
+// Local returns the resources that this node is short of.
+func (a *Alarms) Local() Set {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.byNode[a.cfg.Self]

@@ -215,9 +215,9 @@ func (c *computer) MemoryUsed() (uint64, error) {
 	}
 	return uint64(c.used.Load() + c.free.Load()), nil
 }
-func (c *computer) ReturnMemory()                     { c.free.Store(0) }
-func (c *computer) Uncollected() uint64               { return min(uint64(c.free.Load()), c.tolerated) }
-func (c *computer) CollectFrom(bytes int64, _ uint64) { c.collectFrom.Store(bytes) }
+func (c *computer) ReturnMemory()                        { c.free.Store(0) }
+func (c *computer) Uncollected() uint64                  { return min(uint64(c.free.Load()), c.tolerated) }
+func (c *computer) SetGCThreshold(bytes int64, _ uint64) { c.collectFrom.Store(bytes) }
 
 // What an operator sets is in effect at once: for the collector, for the store, and for publishers.
 func TestLimits(t *testing.T) {
@@ -254,7 +254,7 @@ func TestLimits(t *testing.T) {
 func TestRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, c, flood := newNode("a"), &computer{}, make(chan struct{})
-		a.cfg.Machine, a.cfg.Flood = c, flood
+		a.cfg.Machine, a.cfg.CheckNow = c, flood
 		a.memory = config.Limit{Absolute: 100 << 20}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})

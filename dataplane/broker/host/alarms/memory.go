@@ -20,7 +20,7 @@ const (
 	leastPlanned = 128 << 20
 	// admissionShare is the part of all its memory up to which a node accepts new connections, channels and consumers.
 	admissionShare = 0.75
-	// admissionStep is how many bytes Afford may grant before it measures the memory again.
+	// admissionStep is how many bytes CheckHeadroom may grant before it measures the memory again.
 	admissionStep = 2 << 20
 	// collectShare is the part of the memory limit above which the garbage collector works harder.
 	collectShare = 0.8
@@ -73,7 +73,7 @@ func NewPools(watermark uint64) (pools memory.Pools) {
 	for _, p := range plan {
 		*p.pool(&pools) = memory.NewPool(p.bytes(watermark))
 	}
-	pools.Brake = memory.NewBrake()
+	pools.Brake = memory.NewUnackedThrottle()
 	return pools
 }
 
@@ -120,12 +120,12 @@ func admissionLimit(watermark, total uint64) uint64 {
 
 // runBrake keeps the brake on while the node's memory is more than halfway from the watermark to the admission limit. The brake stops
 // deliveries to consumers with many unacknowledged messages. Deliveries are quick, so runBrake measures often, but only during a memory
-// alarm of this node itself (Own).
+// alarm of this node itself (Local).
 func (a *Alarms) runBrake(ctx context.Context) {
 	for {
 		var again <-chan time.Time
 		on := false
-		if a.Own()&Memory != 0 {
+		if a.Local()&Memory != 0 {
 			watermark := a.MemoryLimit()
 			used, err := a.cfg.Machine.MemoryUsed()
 			on = err == nil && used > watermark/2+admissionLimit(watermark, a.total.Load())/2
@@ -133,7 +133,7 @@ func (a *Alarms) runBrake(ctx context.Context) {
 		}
 		if changed := a.Pools.Brake.Set(on); changed && on {
 			a.cfg.Log.Warn("memory is short: consumers with many unacknowledged messages get no more; give them a prefetch",
-				"limit", memory.Hoard)
+				"limit", memory.UnackedLimit)
 		} else if changed {
 			a.cfg.Log.Info("consumers with many unacknowledged messages go on")
 		}
@@ -146,9 +146,9 @@ func (a *Alarms) runBrake(ctx context.Context) {
 	}
 }
 
-// Afford returns an error if the node cannot spare the given bytes for a new connection, channel or consumer. Many clients can arrive
+// CheckHeadroom returns an error if the node cannot spare the given bytes for a new connection, channel or consumer. Many clients can arrive
 // between two measurements, so the granted bytes are counted until the next one. With 0 bytes it only checks.
-func (a *Alarms) Afford(bytes int64) error {
+func (a *Alarms) CheckHeadroom(bytes int64) error {
 	if a.headroom.Add(-bytes) > 0 {
 		return nil
 	}
@@ -170,7 +170,7 @@ func (a *Alarms) Afford(bytes int64) error {
 
 // MeasureMemory raises the memory alarm now if it is due.
 func (a *Alarms) MeasureMemory() {
-	if used, err := a.memoryWithoutGarbage(a.MemoryLimit()); err == nil && used > a.MemoryLimit() && a.Own()&Memory == 0 {
+	if used, err := a.memoryWithoutGarbage(a.MemoryLimit()); err == nil && used > a.MemoryLimit() && a.Local()&Memory == 0 {
 		a.measure()
 	}
 }
@@ -194,7 +194,7 @@ func BodiesBytes(memoryLimit uint64) int64 { return int64(bodiesShare * float64(
 func (a *Alarms) limitCollector(watermark uint64) {
 	// above is the distance from the watermark to the admission limit. The brake comes on at half of that distance.
 	above := max(admissionLimit(watermark, a.total.Load()), watermark) - watermark
-	a.cfg.Machine.CollectFrom(collectorLimit(watermark), min(watermark/4, above/2))
+	a.cfg.Machine.SetGCThreshold(collectorLimit(watermark), min(watermark/4, above/2))
 }
 
 // memoryWithoutGarbage returns the memory in use. Above the watermark it leaves out the garbage that the collector may let accumulate, because
@@ -202,7 +202,7 @@ func (a *Alarms) limitCollector(watermark uint64) {
 // watermark.
 func (a *Alarms) memoryWithoutGarbage(watermark uint64) (uint64, error) {
 	used, err := a.cfg.Machine.MemoryUsed()
-	if used > watermark && a.Own()&Memory == 0 {
+	if used > watermark && a.Local()&Memory == 0 {
 		used -= min(used-watermark, a.cfg.Machine.Uncollected())
 	}
 	return used, err

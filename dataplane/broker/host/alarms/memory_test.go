@@ -68,7 +68,7 @@ func TestAllLimitsFollowTheControlGroup(t *testing.T) {
 		if percent := int64(total / 100); !reflect.DeepEqual(got, []int64{75 * percent, 5 * percent, 15 * percent, 40 * percent}) {
 			t.Errorf("of %d bytes, admission, large deliveries, bodies and the collector have %v", total, got)
 		}
-		if err := a.Afford(1); (err != nil) != (total == 1000<<20) {
+		if err := a.CheckHeadroom(1); (err != nil) != (total == 1000<<20) {
 			t.Errorf("with %d bytes, a newcomer gets %v", total, err)
 		}
 	}

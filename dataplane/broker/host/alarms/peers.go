@@ -26,7 +26,7 @@ type linkLoss struct {
 func (a *Alarms) LinkUp(to link.PeerID) {
 	a.sendMu.Lock()
 	defer a.sendMu.Unlock()
-	_ = a.cfg.Links.SendTo(to, FrameAlarm, []byte{byte(a.Own())})
+	_ = a.cfg.Links.SendTo(to, FrameAlarm, []byte{byte(a.Local())})
 }
 
 // LinkDown records that the link to a peer has ended. The peer's alarm stays in effect for up to relinkTime, since a link also ends when it

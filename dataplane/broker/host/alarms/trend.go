@@ -29,8 +29,8 @@ type DiskSample struct {
 	OwnAt time.Time
 }
 
-// Filling is the forecast for a disk that will soon raise the alarm.
-type Filling struct {
+// DiskForecast is the forecast for a disk that will soon raise the alarm.
+type DiskForecast struct {
 	Left   time.Duration // time until the alarm
 	Period time.Duration // over which the rates were measured
 	// Rate is how many bytes a second the free space falls, and OwnRate how many the node's own files grow.
@@ -62,7 +62,7 @@ func (t *Trend) Add(s DiskSample) {
 }
 
 // Forecast predicts when the free space will fall to a limit. It returns false unless that is soon.
-func (t *Trend) Forecast(limit int64) (Filling, bool) {
+func (t *Trend) Forecast(limit int64) (DiskForecast, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, period := range trendPeriods {
@@ -76,11 +76,11 @@ func (t *Trend) Forecast(limit int64) (Filling, bool) {
 			return f, true
 		}
 	}
-	return Filling{}, false
+	return DiskForecast{}, false
 }
 
 // ratesOver measures the rates of the last period, if the free space has fallen throughout.
-func (t *Trend) ratesOver(period time.Duration) (f Filling, falls bool) {
+func (t *Trend) ratesOver(period time.Duration) (f DiskForecast, falls bool) {
 	if len(t.samples) == 0 {
 		return f, false
 	}
@@ -99,7 +99,7 @@ func (t *Trend) ratesOver(period time.Duration) (f Filling, falls bool) {
 		first = t.samples[i]
 	}
 	mean := fallRate(first, last)
-	f = Filling{Period: period, Rate: min(mean, 2*slowest)} // capped, so that a burst is not mistaken for the trend
+	f = DiskForecast{Period: period, Rate: min(mean, 2*slowest)} // capped, so that a burst is not mistaken for the trend
 	f.OwnKnown = !first.OwnAt.IsZero() && last.OwnAt.After(first.OwnAt)
 	if f.OwnKnown {
 		share := float64(last.Own-first.Own) / last.OwnAt.Sub(first.OwnAt).Seconds() / mean

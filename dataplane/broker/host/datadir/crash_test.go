@@ -27,10 +27,10 @@ func TestCrashIsRememberedUntilTheNodeIsUp(t *testing.T) {
 			t.Errorf("start %d: Crashed is %v", i, d.Crashed())
 		}
 		if start.up {
-			must(t, d.SetUp(incarnation))
+			must(t, d.SetProposedIncarnation(incarnation))
 		}
 		if start.closes {
-			must(t, d.SetClosed())
+			must(t, d.SetCleanShutdown())
 		}
 		d.Close()
 	}

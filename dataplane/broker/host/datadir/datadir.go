@@ -120,8 +120,8 @@ func (d *Dir) Identity() Identity {
 	return d.id
 }
 
-// Found returns the newest incarnation that was on the disk when the directory was opened, or 0 if the directory is new.
-func (d *Dir) Found() uint64 { return d.foundIncarnation }
+// IncarnationAtOpen returns the newest incarnation that was on the disk when the directory was opened, or 0 if the directory is new.
+func (d *Dir) IncarnationAtOpen() uint64 { return d.foundIncarnation }
 
 func (d *Dir) file() string { return filepath.Join(d.path, "node") }
 
@@ -170,7 +170,7 @@ func (d *Dir) update(change func(*Identity)) (Identity, error) {
 // number in RabbitMQ's process identifiers.
 func (d *Dir) NextIncarnation() (uint64, error) {
 	last := d.Identity()
-	crashed, boot := last.Incarnation != 0 && last.Incarnation == d.foundIncarnation && !last.Closed, vfs.BootOf(d.files)
+	crashed, boot := last.Incarnation != 0 && last.Incarnation == d.foundIncarnation && !last.Closed, vfs.BootIDOf(d.files)
 	id, err := d.update(func(id *Identity) {
 		id.Boot = boot
 		// After a crash, a new or unknown boot id means that the machine itself may have failed, and lost what was not synced.
@@ -191,17 +191,17 @@ func (d *Dir) NextIncarnation() (uint64, error) {
 	return id.Incarnation, nil
 }
 
-// Before returns the incarnation before the current one, or 0 if there was none. That incarnation has certainly ended, since it held this
+// PreviousIncarnation returns the incarnation before the current one, or 0 if there was none. That incarnation has certainly ended, since it held this
 // directory's lock.
-func (d *Dir) Before() uint64 { return d.before.Load() }
+func (d *Dir) PreviousIncarnation() uint64 { return d.before.Load() }
 
-// Crashed reports whether the previous process on this directory ended without SetClosed. Data that it wrote without waiting for the disk,
+// Crashed reports whether the previous process on this directory ended without SetCleanShutdown. Data that it wrote without waiting for the disk,
 // such as which messages were delivered, may then be missing. Crashed is false again once a further incarnation has begun.
 func (d *Dir) Crashed() bool { return d.crashed.Load() }
 
-// SetClosed records that the message store was closed cleanly, as the node's last action. It keeps the record of an earlier crash if the
+// SetCleanShutdown records that the message store was closed cleanly, as the node's last action. It keeps the record of an earlier crash if the
 // node has not been up since, because nothing has dealt with that crash yet.
-func (d *Dir) SetClosed() error {
+func (d *Dir) SetCleanShutdown() error {
 	if id := d.Identity(); d.Crashed() && id.Up != id.Incarnation {
 		return nil
 	}
@@ -209,20 +209,20 @@ func (d *Dir) SetClosed() error {
 	return err
 }
 
-// Skip remembers an incarnation that the cluster has seen on another disk, so that the next one is above it.
-func (d *Dir) Skip(incarnation uint64) error {
+// SetIncarnationFloor remembers an incarnation that the cluster has seen on another disk, so that the next one is above it.
+func (d *Dir) SetIncarnationFloor(incarnation uint64) error {
 	_, err := d.update(func(id *Identity) { id.Above = max(id.Above, incarnation) })
 	return err
 }
 
-// SetUp remembers that an incarnation is about to be proposed, or to vote in a new cluster.
-func (d *Dir) SetUp(incarnation uint64) error {
+// SetProposedIncarnation remembers that an incarnation is about to be proposed, or to vote in a new cluster.
+func (d *Dir) SetProposedIncarnation(incarnation uint64) error {
 	_, err := d.update(func(id *Identity) { id.Up = incarnation })
 	return err
 }
 
-// SetMessages remembers an incarnation that the message store has recorded on its own disk.
-func (d *Dir) SetMessages(incarnation uint64) error {
+// SetStoreIncarnation remembers an incarnation that the message store has recorded on its own disk.
+func (d *Dir) SetStoreIncarnation(incarnation uint64) error {
 	_, err := d.update(func(id *Identity) { id.Messages = max(id.Messages, incarnation) })
 	return err
 }

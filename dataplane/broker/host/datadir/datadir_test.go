@@ -41,12 +41,12 @@ func must(t *testing.T, errs ...error) {
 func TestRemembers(t *testing.T) {
 	files := memfs.New()
 	d := open(t, files)
-	if d.Found() != 0 || d.Identity().Node != name {
-		t.Errorf("a new directory: %+v, found %d", d.Identity(), d.Found())
+	if d.IncarnationAtOpen() != 0 || d.Identity().Node != name {
+		t.Errorf("a new directory: %+v, found %d", d.Identity(), d.IncarnationAtOpen())
 	}
 	first, err := d.NextIncarnation()
 	must(t, err)
-	must(t, d.SetUp(first), d.SetCluster("c0"))
+	must(t, d.SetProposedIncarnation(first), d.SetCluster("c0"))
 	if d.Identity().Cluster != "c0" {
 		t.Errorf("belongs to cluster %q", d.Identity().Cluster)
 	}
@@ -57,19 +57,19 @@ func TestRemembers(t *testing.T) {
 	d.Close()
 	files.Crash(rand.New(rand.NewPCG(1, 2)))
 	d = open(t, files)
-	if got := d.Identity(); !reflect.DeepEqual(got, want) || d.Found() != first {
-		t.Errorf("after a crash: %+v, found %d; want %+v", got, d.Found(), want)
+	if got := d.Identity(); !reflect.DeepEqual(got, want) || d.IncarnationAtOpen() != first {
+		t.Errorf("after a crash: %+v, found %d; want %+v", got, d.IncarnationAtOpen(), want)
 	}
 	if got, err := d.Members(); err != nil || !reflect.DeepEqual(got, members) {
 		t.Errorf("members %+v, %v", got, err)
 	}
 	second, err := d.NextIncarnation()
 	must(t, err)
-	must(t, d.Skip(second+1000))
+	must(t, d.SetIncarnationFloor(second+1000))
 	third, err := d.NextIncarnation()
 	must(t, err)
-	if second <= first || third != second+1001 || d.Before() != second {
-		t.Errorf("incarnations %d, %d, %d; %d before", first, second, third, d.Before())
+	if second <= first || third != second+1001 || d.PreviousIncarnation() != second {
+		t.Errorf("incarnations %d, %d, %d; %d before", first, second, third, d.PreviousIncarnation())
 	}
 }
 
@@ -101,7 +101,7 @@ func TestRefusedDirectories(t *testing.T) {
 		must(t, files.MkdirAll("/data"), vfs.ReplaceFile(files, "/data/node", []byte(tc.content)))
 		d, err := Open(files, time.Now, "/data", name)
 		if tc.want == "" {
-			if err != nil || d.Identity().Up != 0 || d.Found() != 5 {
+			if err != nil || d.Identity().Up != 0 || d.IncarnationAtOpen() != 5 {
 				t.Errorf("%s: %v, %v", what, d, err)
 			}
 			continue
@@ -133,7 +133,7 @@ func TestFailingDisk(t *testing.T) {
 	if _, err := d.NextIncarnation(); !errors.Is(err, broken) {
 		t.Errorf("a new incarnation: %v", err)
 	}
-	if err := d.SetUp(9); !errors.Is(err, broken) || !reflect.DeepEqual(d.Identity(), before) {
+	if err := d.SetProposedIncarnation(9); !errors.Is(err, broken) || !reflect.DeepEqual(d.Identity(), before) {
 		t.Errorf("%v; remembers %+v", err, d.Identity())
 	}
 }
@@ -157,7 +157,7 @@ func TestCrashed(t *testing.T) {
 			t.Errorf("%s: the incarnation after that counts as crashed", step.name)
 		}
 		if step.close {
-			must(t, d.SetClosed())
+			must(t, d.SetCleanShutdown())
 		}
 		d.Close()
 	}

@@ -10,8 +10,8 @@ type Caller struct {
 
 func (id *Identity) clearFresh() { id.Fresh, id.Callers = false, nil }
 
-// Settle remembers that the node has found its cluster, so that it is no longer fresh.
-func (d *Dir) Settle() error {
+// ClearFresh remembers that the node has found its cluster, so that it is no longer fresh.
+func (d *Dir) ClearFresh() error {
 	_, err := d.update((*Identity).clearFresh)
 	return err
 }
@@ -26,10 +26,10 @@ func (d *Dir) SetCallers(callers []Caller) error {
 	return err
 }
 
-// Abandon deletes the cluster that a fresh node has formed alone, and keeps its callers. Nothing else may be using the directory. The
+// DeleteSoloCluster deletes the cluster that a fresh node has formed alone, and keeps its callers. Nothing else may be using the directory. The
 // identity is changed before the data are deleted. After a crash in between, the node finds its cluster in the metadata and abandons it
 // again.
-func (d *Dir) Abandon() error {
+func (d *Dir) DeleteSoloCluster() error {
 	if _, err := d.update(func(id *Identity) { id.Identified, id.Cluster, id.Up = false, "", 0 }); err != nil {
 		return err
 	}

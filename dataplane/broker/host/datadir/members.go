@@ -73,8 +73,8 @@ func (d *Dir) Wipe() error {
 // History is the subdirectory with the cluster's charts and events. It is deleted with the cluster's other data.
 const History = "history"
 
-// Parts returns the entries of a data directory that a running node never replaces and cannot do without, parents first.
-func Parts() []string {
+// EssentialEntries returns the entries of a data directory that a running node never replaces and cannot do without, parents first.
+func EssentialEntries() []string {
 	return []string{
 		"raft", "raft/raft.db", "raft/snapshots", "queues", "queues/journal", "queues/digests", "queues/queues", "queues/aside",
 	}
@@ -121,8 +121,8 @@ func ReadMembers(files vfs.FS, path string) ([]Member, error) {
 	return (&Dir{files: files, path: path}).Members()
 }
 
-// Unused reports whether the directory was found empty (Fresh) and has never been in a cluster, so that its metadata hold nothing: the node
+// IsUnused reports whether the directory was found empty (Fresh) and has never been in a cluster, so that its metadata hold nothing: the node
 // has started on it, but has proposed no incarnation (Up). A crash during the first start may have left the metadata unfinished.
-func (id Identity) Unused() bool {
+func (id Identity) IsUnused() bool {
 	return id.Fresh && id.Up == 0 && id.Cluster == "" && id.Incarnation > 0
 }

@@ -17,13 +17,13 @@ const unknownIndex = math.MaxUint64
 // oldMetadataDir is the directory in which outdated metadata are kept.
 const oldMetadataDir = "raft.outdated"
 
-// StoreSetBackText tells operators the consequence when StoreSetBack is true.
-const StoreSetBackText = "the message store is older than the rest of the data directory; " +
+// StoreRolledBackText tells operators the consequence when IsStoreRolledBack is true.
+const StoreRolledBackText = "the message store is older than the rest of the data directory; " +
 	"its copies continue only the queues that have no other copy"
 
-// StoreSetBack reports whether the message store is from before the node's last start. begun is the newest incarnation that the store
-// itself has recorded (store.LastBegun), or 0 if that is unknown. Identity.Messages is the incarnation that the store should have.
-func (id Identity) StoreSetBack(begun uint64) bool { return begun != 0 && begun < id.Messages }
+// IsStoreRolledBack reports whether the message store is from before the node's last start. begun is the newest incarnation that the store
+// itself has recorded (store.LastRecordedIncarnation), or 0 if that is unknown. Identity.Messages is the incarnation that the store should have.
+func (id Identity) IsStoreRolledBack(begun uint64) bool { return begun != 0 && begun < id.Messages }
 
 // SetStoreOutdated remembers that no copy of a queue in the message store may count as complete.
 func (d *Dir) SetStoreOutdated() error {

@@ -14,31 +14,31 @@ import (
 )
 
 // A node that has nothing to write would not learn that its disk has failed until the other nodes need it. So it regularly makes a test
-// write, called a proof: it creates a small file, syncs it and removes it. Each proof costs the disk several blocks. So unless Prove is
+// write, called a proof: it creates a small file, syncs it and removes it. Each proof costs the disk several blocks. So unless Probe is
 // called or a failure has been seen, the node tests only one of its directories at a time, in turn.
 
 const (
-	// ProofFile is the name of the test file. It has the suffix of a dropped journal file, which a start of any version removes without a
+	// ProbeFile is the name of the test file. It has the suffix of a dropped journal file, which a start of any version removes without a
 	// warning.
-	ProofFile = "write-test.dropped"
+	ProbeFile = "write-test.dropped"
 	// proofSize is large enough that no file system keeps the content in the inode.
 	proofSize = 4 << 10
 
 	proofInterval = 15 * time.Second
 	proofRetry    = time.Second // after a proof that failed
-	// proofTimeout is how long Prove waits.
+	// proofTimeout is how long Probe waits.
 	proofTimeout = 3 * time.Second
 )
 
-// ErrSlow is the error of Prove on a disk that may be hanging.
+// ErrSlow is the error of Probe on a disk that may be hanging.
 var ErrSlow = errors.New("a small write has not finished after " + proofTimeout.String())
 
-// RunProofs tests the disk at intervals, and whenever Prove asks for it, until ctx ends. A disk that hangs shows in Stalled.
-func (s *Storage) RunProofs(ctx context.Context) {
+// RunProbes tests the disk at intervals, and whenever Probe asks for it, until ctx ends. A disk that hangs shows in Stalled.
+func (s *Storage) RunProbes(ctx context.Context) {
 	dirs := s.proofDirs()
 	for turn := 0; ; {
 		pause, tried := proofInterval, dirs
-		if s.Unwritable() != nil {
+		if s.WriteError() != nil {
 			pause = proofRetry
 		}
 		done := make(chan struct{})
@@ -46,12 +46,12 @@ func (s *Storage) RunProofs(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-time.After(pause):
-			if s.Unwritable() == nil {
+			if s.WriteError() == nil {
 				tried, turn = dirs[turn:turn+1], (turn+1)%len(dirs)
 			}
-		case s.proofRequests <- done: // a caller of Prove has received done, and waits for it
+		case s.proofRequests <- done: // a caller of Probe has received done, and waits for it
 		}
-		if len(tried) == len(dirs) { // only a test of all directories can answer Prove
+		if len(tried) == len(dirs) { // only a test of all directories can answer Probe
 			s.shareProof(done)
 		}
 		if s.failure.Load() == nil { // otherwise Recover tests the disk
@@ -67,7 +67,7 @@ func (s *Storage) proofDirs() []string {
 	return append([]string{s.cfg.Dir + "/journal", s.cfg.Dir}, s.cfg.OtherDirs...)
 }
 
-// shareProof lets all waiting callers of Prove share the proof that is about to begin.
+// shareProof lets all waiting callers of Probe share the proof that is about to begin.
 func (s *Storage) shareProof(done <-chan struct{}) {
 	for {
 		select {
@@ -78,9 +78,9 @@ func (s *Storage) shareProof(done <-chan struct{}) {
 	}
 }
 
-// Prove makes a test write that begins during the call, and then returns the result of Unwritable. It returns ErrSlow if the write takes
+// Probe makes a test write that begins during the call, and then returns the result of WriteError. It returns ErrSlow if the write takes
 // too long.
-func (s *Storage) Prove(ctx context.Context) error {
+func (s *Storage) Probe(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, proofTimeout, ErrSlow)
 	defer cancel()
 	select {
@@ -91,14 +91,14 @@ func (s *Storage) Prove(ctx context.Context) error {
 		}
 	case <-ctx.Done():
 	}
-	if err := s.Unwritable(); err != nil {
+	if err := s.WriteError(); err != nil {
 		return err
 	}
 	return context.Cause(ctx)
 }
 
-// Unwritable returns why the last write to the disk has failed, or nil if it succeeded.
-func (s *Storage) Unwritable() error {
+// WriteError returns why the last write to the disk has failed, or nil if it succeeded.
+func (s *Storage) WriteError() error {
 	if f := s.currentFailure(); f != nil {
 		return f.err
 	}
@@ -147,7 +147,7 @@ func (s *Storage) recordProofResult(err error) {
 			s.Store().NoteNoRoom(proofSize)
 		}
 	}
-	s.cfg.Low()
+	s.cfg.OnPressure()
 }
 
 func (s *Storage) testWriteAll() error { return s.testWriteDirs(s.proofDirs()) }
@@ -181,14 +181,14 @@ func (s *Storage) testWriteDirs(dirs []string) (worst error) {
 
 // testWriteDir writes, syncs and removes the test file in one directory.
 func (s *Storage) testWriteDir(dir string) error {
-	name := dir + "/" + ProofFile
+	name := dir + "/" + ProbeFile
 	err := vfs.WriteFile(s.cfg.Files, name, make([]byte, proofSize))
 	if errors.Is(err, fs.ErrExist) { // a crash has left the file
-		if err = vfs.Forget(s.cfg.Files, name); err == nil {
+		if err = vfs.RemoveIfExists(s.cfg.Files, name); err == nil {
 			err = vfs.WriteFile(s.cfg.Files, name, make([]byte, proofSize))
 		}
 	}
-	removal := vfs.Forget(s.cfg.Files, name)
+	removal := vfs.RemoveIfExists(s.cfg.Files, name)
 	if err != nil {
 		return err
 	}

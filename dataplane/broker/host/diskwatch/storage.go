@@ -30,19 +30,19 @@ const (
 // Config configures a Storage.
 type Config struct {
 	Dir   string // the directory of the messages
-	Files *vfs.Watched
+	Files *vfs.WatchedFS
 	Log   *slog.Logger
 	Pools memory.Pools
 	// JournalFileSize bounds the files of messages, in bytes. If it is 0, it follows from the size of the disk.
 	JournalFileSize int64
 	// OtherDirs are the other directories in which the node has to be able to write.
 	OtherDirs []string
-	// InPlace fails while the directories are not those that the node opened; see vfs.Anchored.Check. It may be nil.
-	InPlace func() error
-	// Low is called when message bodies arrive faster than they are paged out, or the free disk space changes fast. It must not block.
-	Low func()
-	// Synced is told how long each commit took. It must not wait, and may be nil unless RunTimings is used.
-	Synced func(took time.Duration, bytes int)
+	// CheckDirs fails while the directories are not those that the node opened; see vfs.AnchoredFS.Check. It may be nil.
+	CheckDirs func() error
+	// OnPressure is called when message bodies arrive faster than they are paged out, or the free disk space changes fast. It must not block.
+	OnPressure func()
+	// OnCommit is told how long each commit took. It must not wait, and may be nil unless RunTimings is used.
+	OnCommit func(took time.Duration, bytes int)
 }
 
 // Storage is a node's message store, which it reopens after a failure of the disk. Open, Failed, Recover and Close are only for the
@@ -75,8 +75,8 @@ func (e *DiskError) Error() string { return fmt.Sprintf("the disk failed: %v", e
 // Unwrap returns the cause.
 func (e *DiskError) Unwrap() error { return e.Err }
 
-// IsDisk says whether an incarnation has ended because of the disk.
-func IsDisk(err error) bool {
+// IsDiskError says whether an incarnation has ended because of the disk.
+func IsDiskError(err error) bool {
 	var disk *DiskError
 	return errors.As(err, &disk) || errors.Is(err, backingqueue.ErrFatal)
 }
@@ -91,8 +91,8 @@ func (s *Storage) Open(budget int64) error {
 	opening, fatal := time.Now(), make(chan error, 1)
 	opened, err := store.Open(store.Options{
 		Dir: s.cfg.Dir, FS: s.cfg.Files, Budget: budget, Burst: store.DefaultBurst, Log: s.cfg.Log,
-		OnFatal: func(err error) { fatal <- err }, OnSynced: s.cfg.Synced,
-		OnFlood: s.cfg.Low, OnLow: s.cfg.Low, Pools: s.cfg.Pools, JournalFileSize: s.cfg.JournalFileSize,
+		OnFatal: func(err error) { fatal <- err }, OnSynced: s.cfg.OnCommit,
+		OnOverload: s.cfg.OnPressure, OnLow: s.cfg.OnPressure, Pools: s.cfg.Pools, JournalFileSize: s.cfg.JournalFileSize,
 		Format: record.Version1, // the oldest format, until the cluster's feature flags allow a newer one
 	})
 	if err != nil {
@@ -110,8 +110,8 @@ func (s *Storage) Store() *store.Store { return s.store.Load() }
 // Failed returns a channel that receives the error when the current store fails.
 func (s *Storage) Failed() <-chan error { return s.fatal }
 
-// Note records that the disk does not work, so that the node stops sending heartbeats.
-func (s *Storage) Note(cause error) {
+// RecordFailure records that the disk does not work, so that the node stops sending heartbeats.
+func (s *Storage) RecordFailure(cause error) {
 	if disk := (*DiskError)(nil); errors.As(cause, &disk) {
 		cause = disk.Err
 	}
@@ -126,9 +126,9 @@ func (s *Storage) Failure() string {
 	return ""
 }
 
-// Hangs reports whether the disk hangs, so that closing the node's files could block indefinitely. stalled is for how long the disk has not
+// IsHanging reports whether the disk hangs, so that closing the node's files could block indefinitely. stalled is for how long the disk has not
 // answered. It is ignored after a failure, because a failed disk counts as stalled even if its calls return at once.
-func (s *Storage) Hangs(stalled time.Duration) bool {
+func (s *Storage) IsHanging(stalled time.Duration) bool {
 	return s.currentFailure() == nil && stalled > Timeout || s.cfg.Files.Stalled() > Timeout
 }
 
@@ -137,7 +137,7 @@ func (s *Storage) AwaitClosing(stalled func() time.Duration, closeAll func() err
 	closed := make(chan error, 1)
 	go func() { closed <- closeAll() }()
 	// A disk that has failed counts as stalled ever since. Whether it also hangs shows only in how long the closing takes.
-	for began := time.Now(); !s.Hangs(stalled()) && min(stalled(), time.Since(began)) <= Timeout; {
+	for began := time.Now(); !s.IsHanging(stalled()) && min(stalled(), time.Since(began)) <= Timeout; {
 		select {
 		case err := <-closed:
 			return err
@@ -183,7 +183,7 @@ func (s *Storage) Stalled() time.Duration {
 // Recover opens the store again after a failure, as after a crash, and then calls renew, which may fail as well. It retries until both
 // succeed, and returns false if ctx ends first.
 func (s *Storage) Recover(ctx context.Context, cause error, budget func() int64, renew func() error) bool {
-	s.Note(cause)
+	s.RecordFailure(cause)
 	s.cfg.Log.Error("this node's copies of queues are closed until its disk works again", "error", cause)
 	if err := s.Store().Close(); err != nil {
 		s.cfg.Log.Debug("closing the message store after a failure of its disk", "error", err)
@@ -232,10 +232,10 @@ func (s *Storage) awaitDirectory(ctx context.Context) bool {
 }
 
 func (s *Storage) checkDirsInPlace() error {
-	if s.cfg.InPlace == nil {
+	if s.cfg.CheckDirs == nil {
 		return nil
 	}
-	return s.cfg.InPlace()
+	return s.cfg.CheckDirs()
 }
 
 // Close closes the store. clean says that everything is on disk.
@@ -251,30 +251,34 @@ func (s *Storage) Close() (clean bool, err error) {
 // Usage implements alarms.Store.
 func (s *Storage) Usage() (store.Usage, error) { return s.Store().Usage() }
 
-// Bodies implements alarms.Store.
-func (s *Storage) Bodies() int64 { return s.Store().Bodies() }
+// BodyBytes implements alarms.Store.
+func (s *Storage) Bodies() int64 { return s.Store().BodyBytes() }
 
-// Flooded implements alarms.Store.
-func (s *Storage) Flooded() bool { return s.Store().Flooded() }
+// IsOverloaded implements alarms.Store.
+func (s *Storage) Flooded() bool { return s.Store().IsOverloaded() }
 
 // SetBudget implements alarms.Store.
 func (s *Storage) SetBudget(bytes int64) { s.Store().SetBudget(bytes) }
 
-// SetLow implements alarms.Store.
-func (s *Storage) SetLow(diskFree uint64) { s.Store().SetLow(diskFree) }
+// SetDiskFreeLimit implements alarms.Store.
+func (s *Storage) SetLow(diskFree uint64) { s.Store().SetDiskFreeLimit(diskFree) }
 
-// Asides implements quarantine.Store.
-func (s *Storage) Asides() ([]store.AsideSet, error) { return s.Store().Asides() }
+// QuarantineSets implements quarantine.Store.
+func (s *Storage) QuarantineSets() ([]store.QuarantineSet, error) { return s.Store().QuarantineSets() }
 
-// ExpireAsides implements quarantine.Store.
-func (s *Storage) ExpireAsides(expires func(*store.AsideSet) bool) { s.Store().ExpireAsides(expires) }
+// ExpireQuarantineSets implements quarantine.Store.
+func (s *Storage) ExpireQuarantineSets(expires func(*store.QuarantineSet) bool) {
+	s.Store().ExpireQuarantineSets(expires)
+}
 
-// OpenAside implements quarantine.Store.
-func (s *Storage) OpenAside(name string) (*store.Aside, error) { return s.Store().OpenAside(name) }
+// OpenQuarantineSet implements quarantine.Store.
+func (s *Storage) OpenQuarantineSet(name string) (*store.QuarantineReader, error) {
+	return s.Store().OpenQuarantineSet(name)
+}
 
-// While returns a context with a timeout of limit, towards which the time when the disk hangs does not count. Once running has ended, which
+// WithDiskTimeout returns a context with a timeout of limit, towards which the time when the disk hangs does not count. Once running has ended, which
 // means that the node is to stop, all time counts. stalled returns for how long the disk has not answered.
-func While(running context.Context, limit time.Duration, stalled func() time.Duration) (context.Context, context.CancelFunc) {
+func WithDiskTimeout(running context.Context, limit time.Duration, stalled func() time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		defer cancel()

@@ -20,7 +20,7 @@ import (
 
 func open(t *testing.T, files vfs.FS) *Storage {
 	t.Helper()
-	s := New(Config{Dir: "queues", Files: vfs.Watch(files), Log: slog.New(slog.DiscardHandler), Low: func() {}})
+	s := New(Config{Dir: "queues", Files: vfs.Watch(files), Log: slog.New(slog.DiscardHandler), OnPressure: func() {}})
 	if err := s.Open(1 << 20); err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestRecover(t *testing.T) {
 		if s.Failure() != "" || s.Stalled() != 0 {
 			t.Errorf("a disk that works: %q, stalled for %v", s.Failure(), s.Stalled())
 		}
-		if why := s.Failure(); why != "" || !s.Hangs(Timeout+1) || s.Hangs(Timeout) {
+		if why := s.Failure(); why != "" || !s.IsHanging(Timeout+1) || s.IsHanging(Timeout) {
 			t.Errorf("a disk that hangs: %q", why)
 		}
 		q, _, err := s.Store().Open(1, backingqueue.Options{Durable: true})
@@ -55,7 +55,7 @@ func TestRecover(t *testing.T) {
 		}
 		q.Sync()
 		cause := <-s.Failed()
-		if !errors.Is(cause, broken) || !IsDisk(cause) {
+		if !errors.Is(cause, broken) || !IsDiskError(cause) {
 			t.Errorf("failed with %v", cause)
 		}
 		began, renewed := time.Now(), 0
@@ -65,7 +65,7 @@ func TestRecover(t *testing.T) {
 			if renewed == 1 {
 				return broken
 			}
-			if why := s.Failure(); why != "its disk failed: "+cause.Error() || s.Stalled() < 10*time.Second || s.Hangs(time.Hour) {
+			if why := s.Failure(); why != "its disk failed: "+cause.Error() || s.Stalled() < 10*time.Second || s.IsHanging(time.Hour) {
 				t.Errorf("while it fails: %q, stalled for %v", why, s.Stalled())
 			}
 			return nil
@@ -103,7 +103,7 @@ func TestWhile(t *testing.T) {
 				}
 				return 0
 			}
-			ctx, cancel := While(running, 5*time.Second, stalled)
+			ctx, cancel := WithDiskTimeout(running, 5*time.Second, stalled)
 			defer cancel()
 			<-ctx.Done()
 			return fmt.Sprint(time.Since(began))
@@ -119,7 +119,7 @@ func TestWhile(t *testing.T) {
 }
 
 func TestErrors(t *testing.T) {
-	if !IsDisk(fmt.Errorf("close: %w", backingqueue.ErrFatal)) || IsDisk(errors.New("declared down")) || !IsDisk(&DiskError{errors.New("broken")}) {
+	if !IsDiskError(fmt.Errorf("close: %w", backingqueue.ErrFatal)) || IsDiskError(errors.New("declared down")) || !IsDiskError(&DiskError{errors.New("broken")}) {
 		t.Error("an end that is of the disk is taken for another, or the other way round")
 	}
 	if err := (&DiskError{errors.New("x")}).Error(); !strings.Contains(err, "the disk failed: x") {
@@ -132,7 +132,7 @@ func TestLongFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, began := open(t, memfs.New()), time.Now()
 		defer s.Close()
-		s.Note(errors.New("the cause"))
+		s.RecordFailure(errors.New("the cause"))
 		s.Recover(t.Context(), errors.New("a consequence"), func() int64 { return 1 << 20 }, func() error {
 			if why := s.Failure(); why != "its disk failed: the cause" || s.Stalled() != time.Since(began) {
 				t.Errorf("%q, for %v", why, s.Stalled())
@@ -200,7 +200,7 @@ func TestCloseWithoutAStore(t *testing.T) {
 
 func TestWrappedDiskError(t *testing.T) {
 	s := New(Config{})
-	s.Note(fmt.Errorf("start: %w", &DiskError{syscall.EIO}))
+	s.RecordFailure(fmt.Errorf("start: %w", &DiskError{syscall.EIO}))
 	if got := s.Failure(); got != "its disk failed: "+syscall.EIO.Error() {
 		t.Errorf("operators read %q", got)
 	}
@@ -211,7 +211,7 @@ func TestClosingGivesUpOnADiskThatFailsAndThenHangs(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := open(t, memfs.New())
 			defer s.Close()
-			s.Note(errors.New("broken"))
+			s.RecordFailure(errors.New("broken"))
 			time.Sleep(time.Minute)
 			if err := s.AwaitClosing(s.Stalled, func() error { time.Sleep(takes); return nil }); (err == nil) != closes {
 				t.Errorf("a closing that takes %v: %v", takes, err)

@@ -14,12 +14,12 @@ import (
 // know whether that disk is still slow. The regular test write (proof.go) cannot tell, since creating a file takes several commits. But a
 // slow test write triggers the timing of single commits.
 
-// timingFile is the name of the test file. Like ProofFile, it has a suffix that makes every start remove it.
+// timingFile is the name of the test file. Like ProbeFile, it has a suffix that makes every start remove it.
 const timingFile = "time-test.dropped"
 
 // signalIfSlow wakes RunTimings if a test write has succeeded, but slowly.
 func (s *Storage) signalIfSlow(took time.Duration) {
-	if took < vitals.SlowDisk || s.Unwritable() != nil {
+	if took < vitals.SlowDisk || s.WriteError() != nil {
 		return
 	}
 	select {
@@ -45,8 +45,8 @@ func (s *Storage) RunTimings(ctx context.Context) {
 
 // timeCommits overwrites a block as the journal does, once in each period, and reports each duration, until a write is quick.
 func (s *Storage) timeCommits(ctx context.Context) (err error) {
-	name, block := s.cfg.Dir+"/journal/"+timingFile, vfs.Buffer(0)[:vfs.Block]
-	defer func() { err = errors.Join(err, vfs.Forget(s.cfg.Files, name)) }()
+	name, block := s.cfg.Dir+"/journal/"+timingFile, vfs.Buffer(0)[:vfs.BlockSize]
+	defer func() { err = errors.Join(err, vfs.RemoveIfExists(s.cfg.Files, name)) }()
 	f, err := s.cfg.Files.Create(name)
 	if err != nil {
 		return err
@@ -62,7 +62,7 @@ func (s *Storage) timeCommits(ctx context.Context) (err error) {
 			return err
 		}
 		took := time.Since(began)
-		s.cfg.Synced(took, len(block))
+		s.cfg.OnCommit(took, len(block))
 		if took < vitals.SlowDisk || !retry.Sleep(ctx, vitals.Period) {
 			return nil
 		}

@@ -40,8 +40,8 @@ var memoryLimit struct {
 	slack  uint64
 }
 
-// CollectFrom implements Machine. It requests a soft memory limit of bytes; see memoryLimit.
-func (Real) CollectFrom(bytes int64, slack uint64) {
+// SetGCThreshold implements Machine. It requests a soft memory limit of bytes; see memoryLimit.
+func (Real) SetGCThreshold(bytes int64, slack uint64) {
 	memoryLimit.Lock()
 	memoryLimit.wanted, memoryLimit.slack = bytes, slack
 	memoryLimit.Unlock()
@@ -91,9 +91,9 @@ func measureHeap() heap {
 	return h
 }
 
-// PaceCollector tunes how often garbage is collected, for the rest of the process's life. A GOGC in the environment takes precedence. Call
+// TuneGC tunes how often garbage is collected, for the rest of the process's life. A GOGC in the environment takes precedence. Call
 // it once.
-func PaceCollector() { paceAfterCollection(time.Now()) }
+func TuneGC() { paceAfterCollection(time.Now()) }
 
 // paceAfterCollection runs after each collection. before is when the previous collection ended.
 func paceAfterCollection(before time.Time) {

@@ -24,7 +24,7 @@ func TestBodiesDoNotMultiplyTheHeap(t *testing.T) {
 		}
 		t.Fatalf("%d per cent of garbage may gather, want %d", s[0].Value.Uint64(), want)
 	}
-	PaceCollector()
+	TuneGC()
 	await(maxGCPercent)
 	bodies := make([]byte, 4*leastGarbage)
 	await(minGCPercent)
@@ -52,7 +52,7 @@ func TestCollectPercent(t *testing.T) {
 // An operator's GOGC stands. Pacing cannot be undone, so the test runs in a process of its own.
 func TestGOGCStands(t *testing.T) {
 	if os.Getenv("GOGC") == "77" {
-		PaceCollector()
+		TuneGC()
 		if got := debug.SetGCPercent(77); got != 77 {
 			t.Errorf("GOGC is now %d", got)
 		}
@@ -69,7 +69,7 @@ func TestGOGCStands(t *testing.T) {
 func TestCollectFrom(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
 	for _, limit := range []int64{1 << 40, math.MaxInt64} {
-		Real{}.CollectFrom(limit, 0)
+		Real{}.SetGCThreshold(limit, 0)
 		if got := debug.SetMemoryLimit(-1); got != limit {
 			t.Errorf("the limit is %d, want %d", got, limit)
 		}
@@ -77,10 +77,10 @@ func TestCollectFrom(t *testing.T) {
 }
 
 func TestLimitGivesWayToLiveData(t *testing.T) {
-	defer Real{}.CollectFrom(math.MaxInt64, 0)
+	defer Real{}.SetGCThreshold(math.MaxInt64, 0)
 	live := make([]*int, 24<<20/8)
 	runtime.GC()
-	Real{}.CollectFrom(16<<20, 5<<20)
+	Real{}.SetGCThreshold(16<<20, 5<<20)
 	if room := debug.SetMemoryLimit(-1) - int64(measureHeap().needed); room < 2<<20 || room > 8<<20 {
 		t.Errorf("24 MiB of pointers leave %d bytes for garbage", room)
 	}

@@ -36,14 +36,14 @@ type Machine interface {
 	Usage() Usage
 	// ReturnMemory returns free memory to the operating system.
 	ReturnMemory()
-	// CollectFrom sets the memory, in bytes, above which the garbage collector works harder. Where collections are expensive, it may still
+	// SetGCThreshold sets the memory, in bytes, above which the garbage collector works harder. Where collections are expensive, it may still
 	// let up to slack bytes of garbage accumulate. Uncollected returns how many of those bytes MemoryUsed includes.
-	CollectFrom(bytes int64, slack uint64)
+	SetGCThreshold(bytes int64, slack uint64)
 	Uncollected() uint64
 }
 
-// Or returns m, or this computer if m is nil.
-func Or(m Machine) Machine {
+// OrReal returns m, or this computer if m is nil.
+func OrReal(m Machine) Machine {
 	if m == nil {
 		return Real{}
 	}

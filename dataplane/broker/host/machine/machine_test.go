@@ -48,7 +48,7 @@ func TestMemoryRisesAndFalls(t *testing.T) {
 
 // The options of a listener reach its socket, and a closed port is told apart from silence: failure detection depends on that.
 func TestConnections(t *testing.T) {
-	m, controlled := Or(nil), false
+	m, controlled := OrReal(nil), false
 	options := net.ListenConfig{Control: func(string, string, syscall.RawConn) error {
 		controlled = true
 		return nil
@@ -101,7 +101,7 @@ func TestUntouchedMemoryDoesNotCount(t *testing.T) {
 // A node that is given a machine never reaches the real one.
 func TestOrKeepsAGivenMachine(t *testing.T) {
 	type simulated struct{ Machine }
-	if m := Or(simulated{}); m != (simulated{}) {
+	if m := OrReal(simulated{}); m != (simulated{}) {
 		t.Errorf("got %T", m)
 	}
 }

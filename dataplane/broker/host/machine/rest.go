@@ -39,8 +39,8 @@ func (r *restDetector) due(allocated, live, goroutines uint64) bool {
 	return true
 }
 
-// ReturnAtRest gives free memory back to the system whenever the process comes to rest after work, until ctx ends.
-func ReturnAtRest(ctx context.Context) {
+// ReturnMemoryWhenIdle gives free memory back to the system whenever the process comes to rest after work, until ctx ends.
+func ReturnMemoryWhenIdle(ctx context.Context) {
 	s := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}, {Name: "/sched/goroutines:goroutines"}}
 	var r restDetector
 	for pause := restInterval; ; {

@@ -18,14 +18,14 @@ import (
 type addressed struct {
 	message message.Message
 	targets []backingqueue.ID
-	misses  []miss
+	misses  []dropReason
 	// histories are the targets that are history queues, if the source must not drop the letter. Such a queue only remembers a message for
 	// a while, so reaching it does not count as an arrival.
 	histories []backingqueue.ID
 }
 
 // undeliverable is the result for a letter that goes to no queue.
-func undeliverable(why miss) addressed { return addressed{misses: []miss{why}} }
+func undeliverable(why dropReason) addressed { return addressed{misses: []dropReason{why}} }
 
 // reasons maps each queue.Reason to its name in the header x-death.
 var reasons = map[queue.Reason]string{
@@ -77,7 +77,7 @@ func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 		if m.Exchange == "" && routing.IsBridgeQueue(t.Name) { // a dead letter has no user whose permission for this queue could be checked
 			return
 		}
-		if property.Cycles(headers, m.Hops, t.Name) {
+		if property.WouldCycle(headers, m.Hops, t.Name) {
 			a.misses = append(a.misses, o.losses.cycle.miss("dead letter dropped: "+cycleCause, "reason", reason, "target", t.Name))
 			passed++
 			return
@@ -118,7 +118,7 @@ func (o *Outbox) addressDue(l *queue.Letter) (a addressed) {
 	name := o.to.Exchange
 	headers, err := property.HeadersOf(l.Message.Properties)
 	if err == nil {
-		a.message, err = property.Due(&l.Message, exchange.Delay(headers))
+		a.message, err = property.ReleasedAfterDelay(&l.Message, exchange.Delay(headers))
 	}
 	if err != nil {
 		return undeliverable(o.losses.malformed.miss("delayed message cannot be read and is dropped", "exchange", name, "error", err))

@@ -28,7 +28,7 @@ func MultiplyingCycles(view func(func(*state.State)), vhost string) (cycles [][]
 	for _, q := range queues {
 		if set := declare.SettingsFromRecord(q); forwardsByItself(set) {
 			// A full queue passes on one message for each that arrives, as if that one had expired.
-			c.forwarders[q.Name] = &loss.Queue{Expires: true, DeadLetters: Facts(vhost, set).DeadLetters}
+			c.forwarders[q.Name] = &loss.Queue{Expires: true, DeadLetters: DescribeQueue(vhost, set).DeadLetters}
 		}
 	}
 	named, trials := map[string]bool{}, 0 // named: the queues in the cycles found so far
@@ -66,7 +66,7 @@ type cycleSearch struct {
 // letter is certain to reach the queue.
 func (c *cycleSearch) reach(to loss.Address) map[string]bool {
 	if _, known := c.reached[to]; !known {
-		c.view(func(s *state.State) { c.reached[to] = routing.Reach(s, to) })
+		c.view(func(s *state.State) { c.reached[to] = routing.ReachableQueues(s, to) })
 		maps.DeleteFunc(c.reached[to], func(name string, _ bool) bool { return c.forwarders[name] == nil })
 	}
 	return c.reached[to]
@@ -116,10 +116,10 @@ func (c *cycleSearch) multiplyingCycleFrom(origin, key string) []string {
 		members[name.Name] = true
 		return c.forwarders[name.Name]
 	}}
-	// Dying means that the message is dead-lettered from the queue, instead of being published to the queue.
-	letter := loss.Arrival{Queue: loss.Name{VHost: c.vhost, Name: origin}, Amount: loss.Amount{Messages: 1}, Dying: true}
+	// DeadLettered means that the message is dead-lettered from the queue, instead of being published to the queue.
+	letter := loss.Arrival{Queue: loss.Name{VHost: c.vhost, Name: origin}, Amount: loss.Amount{Messages: 1}, DeadLettered: true}
 	var multiplies, returns bool
-	for _, visit := range t.Predict(letter).Visits {
+	for _, visit := range t.Predict(letter).Inflows {
 		multiplies = multiplies || visit.Messages > 1
 		returns = returns || surely(*c.forwarders[visit.Queue.Name].DeadLetters)[origin]
 	}

@@ -33,7 +33,7 @@ func (d *dropping) isStale(now clock.Even) bool {
 	return d.count == 0 || now.Sub(d.last) > unroutedFor.Milliseconds() || (d.unrouted == nil && now.Sub(d.last) > refusedFor.Milliseconds())
 }
 
-// noteDropped notes for Dropping that a letter has reached no queue. unrouted is the letter if it had no route, and nil if its
+// noteDropped notes for RecentDrops that a letter has reached no queue. unrouted is the letter if it had no route, and nil if its
 // targets refused it.
 func (o *Outbox) noteDropped(now clock.Reading, unrouted *queue.Letter) {
 	if o.to.Due { // an unroutable delayed message is like any other unroutable publish
@@ -53,9 +53,9 @@ func (o *Outbox) noteDropped(now clock.Reading, unrouted *queue.Letter) {
 	}
 }
 
-// Dropping describes the letters of q that have lately reached no queue. It routes the latest of them again to find the
+// RecentDrops describes the letters of q that have lately reached no queue. It routes the latest of them again to find the
 // cause, and returns nil if that letter would find a queue now, or if there were none.
-func (o *Outbox) Dropping(q *state.Queue, to declare.DeadLetters, now clock.Even) *info.DroppedLetters {
+func (o *Outbox) RecentDrops(q *state.Queue, to declare.DeadLetters, now clock.Even) *info.DroppedLetters {
 	d := &o.dropping
 	if d.isStale(now) || !to.On || to.Keep { // with Keep, letters wait instead of being dropped
 		*d = dropping{}

@@ -8,13 +8,13 @@ import (
 	"warren/metadata/state"
 )
 
-// Facts describes a queue with these settings for the predictions of package loss: its limits, its overflow, and where
+// DescribeQueue describes a queue with these settings for the predictions of package loss: its limits, its overflow, and where
 // its dead letters go.
-func Facts(vhost string, set declare.Settings) *loss.Queue {
+func DescribeQueue(vhost string, set declare.Settings) *loss.Queue {
 	to := set.DeadLetters
 	// reject-publish-dlx is modelled as drop-head, since it makes no difference to the counts whether the newest or the oldest message is
 	// dead-lettered.
-	q := &loss.Queue{Refuses: set.Overflow == queue.RejectPublish || (!to.On && set.Overflow != queue.DropHead), KeepsLetters: to.Keep}
+	q := &loss.Queue{RejectsPublish: set.Overflow == queue.RejectPublish || (!to.On && set.Overflow != queue.DropHead), KeepsLetters: to.Keep}
 	q.MaxLength, q.MaxBytes = set.MaxLength.OrNil(), set.MaxBytes.OrNil()
 	if to.On {
 		q.DeadLetters = &loss.Address{VHost: vhost, Exchange: to.Exchange, Key: to.Key, HasKey: to.HasKey}
@@ -29,20 +29,20 @@ func forwardsByItself(set declare.Settings) bool {
 	return set.DeadLetters.On && (overflows || set.TTL.Set)
 }
 
-// Prospect predicts what becomes of one dead letter of a queue, and names the targets that have a length limit. The outcome has no risks if
+// PredictOutcome predicts what becomes of one dead letter of a queue, and names the targets that have a length limit. The outcome has no risks if
 // the dead letter may reach another queue, and no losses at all if it surely does.
-func Prospect(s *state.State, source *state.Queue) (outcome loss.Outcome, bounded []string) {
+func PredictOutcome(s *state.State, source *state.Queue) (outcome loss.Outcome, bounded []string) {
 	t := TopologyOf(func(look func(*state.State)) { look(s) }, func(q *state.Queue) *loss.Queue {
 		if q.ID == source.ID { // source may be a record that is only planned
-			return Facts(source.Vhost, declare.SettingsFromRecord(source))
+			return DescribeQueue(source.Vhost, declare.SettingsFromRecord(source))
 		}
-		if Facts(q.Vhost, declare.SettingsFromRecord(q)).Limits != (loss.Limits{}) {
+		if DescribeQueue(q.Vhost, declare.SettingsFromRecord(q)).Limits != (loss.Limits{}) {
 			bounded = append(bounded, q.Name)
 		}
 		return &loss.Queue{} // modelled as unlimited, since only the operator's tools know whether it has room
 	})
-	// Dying: the message is dead-lettered from this queue.
-	letter := loss.Arrival{Queue: loss.Name{VHost: source.Vhost, Name: source.Name}, Amount: loss.Amount{Messages: 1}, Dying: true}
+	// DeadLettered: the message is dead-lettered from this queue.
+	letter := loss.Arrival{Queue: loss.Name{VHost: source.Vhost, Name: source.Name}, Amount: loss.Amount{Messages: 1}, DeadLettered: true}
 	outcome = t.Predict(letter)
 	return outcome, bounded
 }
@@ -51,7 +51,7 @@ func Prospect(s *state.State, source *state.Queue) (outcome loss.Outcome, bounde
 // and is called outside view. The routing keys that a queue's messages can have are added from its bindings.
 func TopologyOf(view func(func(*state.State)), describe func(*state.Queue) *loss.Queue) loss.Topology {
 	reach := func(to loss.Address) (reached map[string]bool) {
-		view(func(s *state.State) { reached = routing.Reach(s, to) })
+		view(func(s *state.State) { reached = routing.ReachableQueues(s, to) })
 		return reached
 	}
 	return loss.Topology{Reach: reach, Queue: func(name loss.Name) *loss.Queue {

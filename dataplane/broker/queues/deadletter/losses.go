@@ -23,19 +23,19 @@ type lossCount struct {
 // exchange was unset, and malformed those whose headers could not be read or extended.
 type losses struct{ cycle, noExchange, unroutable, refused, abandoned, malformed lossCount }
 
-// miss is a reason why a dead letter does not reach a queue: the counter to raise, and the text and fields for the log.
-type miss struct {
+// dropReason is a reason why a dead letter does not reach a queue: the counter to raise, and the text and fields for the log.
+type dropReason struct {
 	loss   *lossCount
 	text   string
 	fields []any
 }
 
-// miss returns a miss that is counted in l.
-func (l *lossCount) miss(text string, fields ...any) miss { return miss{l, text, fields} }
+// dropReason returns a miss that is counted in l.
+func (l *lossCount) miss(text string, fields ...any) dropReason { return dropReason{l, text, fields} }
 
 // countMisses counts the misses of a dead letter, and logs each kind at most once in warnInterval. It counts nothing for a queue that keeps its
 // dead letters instead of dropping them.
-func (o *Outbox) countMisses(now clock.Even, misses ...miss) {
+func (o *Outbox) countMisses(now clock.Even, misses ...dropReason) {
 	if o.to.Keep { // the letter is not lost, but waits for a route
 		return
 	}
@@ -51,7 +51,7 @@ func (o *Outbox) countMisses(now clock.Even, misses ...miss) {
 
 // unrouted returns the miss for a message that the exchange with this name has routed to no queue. what is the log's word for the kind of
 // message, and err is the error of the routing, if any.
-func (l *losses) unrouted(what, name, key string, err error) miss {
+func (l *losses) unrouted(what, name, key string, err error) dropReason {
 	if unknown := (*exchange.UnknownExchangeError)(nil); errors.As(err, &unknown) {
 		return l.noExchange.miss(what+" dropped: the "+what+" exchange does not exist", "exchange", name)
 	}

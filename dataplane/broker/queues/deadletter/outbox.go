@@ -110,7 +110,7 @@ func (o *Outbox) Send(q *state.Queue, to declare.DeadLetters, l *queue.Letter, n
 	sent := &letter{at: l.Position, died: now, queuedAt: l.Arrived, size: int64(len(l.Message.Body)), order: o.nextOrder(), missing: map[backingqueue.ID]bool{}}
 	sent.totalSize = int64(message.Size(&l.Message))
 	o.tracked[l.ID(o.queue)] = sent
-	o.dispatch(sent, a, l.Again)
+	o.dispatch(sent, a, l.MaybeSentBefore)
 	return true
 }
 
@@ -134,7 +134,7 @@ func (o *Outbox) dispatch(l *letter, a addressed, again bool) {
 		if o.lines[t] != nil {
 			o.parkInLine(l, t, l.order)
 		} else {
-			o.publish(l, t, a.message.For(len(a.targets)), again)
+			o.publish(l, t, a.message.WithFanOut(len(a.targets)), again)
 		}
 	}
 	o.awaitRouteIfKept(l, a.misses...)
@@ -142,11 +142,11 @@ func (o *Outbox) dispatch(l *letter, a addressed, again bool) {
 
 // awaitRouteIfKept makes a letter wait for a route if the queue must not drop its letters, and the letter has arrived nowhere and has no target
 // left. A warning is logged for the first letter that waits in this way.
-func (o *Outbox) awaitRouteIfKept(l *letter, misses ...miss) {
+func (o *Outbox) awaitRouteIfKept(l *letter, misses ...dropReason) {
 	if !o.to.Keep || l.arrived || len(l.missing) > 0 {
 		return
 	}
-	cycle := slices.IndexFunc(misses, func(m miss) bool { return m.loss == &o.losses.cycle })
+	cycle := slices.IndexFunc(misses, func(m dropReason) bool { return m.loss == &o.losses.cycle })
 	switch {
 	case o.lines[unrouted] != nil: // unrouted is the pseudo-target of letters without a route; its line exists, so the warning was logged
 	case cycle >= 0:

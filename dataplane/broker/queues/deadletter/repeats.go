@@ -52,7 +52,7 @@ type repeatSearch struct {
 
 // withoutRepeats removes the targets that have had the message and would pass it round again. It removes none unless there are at least
 // two, because a single one does not multiply the message. passed is the number of queues that the check for cycles has left out.
-func (s *repeatSearch) withoutRepeats(targets []*state.Queue, passed int) (kept []*state.Queue, misses []miss) {
+func (s *repeatSearch) withoutRepeats(targets []*state.Queue, passed int) (kept []*state.Queue, misses []dropReason) {
 	if s.hops == 0 || len(targets) < 2 { // after a rejection, every queue gets the letter
 		return targets, nil
 	}
@@ -86,7 +86,7 @@ func (s *repeatSearch) withoutRepeats(targets []*state.Queue, passed int) (kept 
 		return targets, nil
 	}
 	kept = slices.DeleteFunc(targets, func(t *state.Queue) bool { return skipped[t.ID] })
-	return kept, []miss{s.losses.cycle.miss(text, "exchange", s.message.Exchange)}
+	return kept, []dropReason{s.losses.cycle.miss(text, "exchange", s.message.Exchange)}
 }
 
 // tooManyPaths reports whether a message has taken more than mostPaths paths if its letter goes on to that many queues of a loop. Each
@@ -178,7 +178,7 @@ func (s *repeatSearch) reached(m *message.Message) (queues []*state.Queue) {
 func (s *repeatSearch) earlierTargets() map[uint64]bool {
 	had := map[uint64]bool{}
 	s.addEarlierTargets(&s.letter.Message, s.letter.Arrived, had)
-	path := property.Path(s.headers, s.hops)
+	path := property.DeathPath(s.headers, s.hops)
 	if len(path) < 2 {
 		return had
 	}

@@ -256,7 +256,7 @@ func (o *Outbox) resend(l *letter, target backingqueue.ID) {
 	stored.Arrived = l.queuedAt
 	a := o.address(&stored, l.died)
 	if slices.Contains(a.targets, target) {
-		o.publish(l, target, a.message.For(len(a.targets)), true)
+		o.publish(l, target, a.message.WithFanOut(len(a.targets)), true)
 		return
 	}
 	delete(l.missing, target)

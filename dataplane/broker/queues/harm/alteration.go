@@ -26,9 +26,9 @@ type Alteration struct {
 	Force, AllowOverflow bool
 }
 
-// Judge returns the reasons to refuse the alteration, each with its remedy, and the consequences that the operator should know.
+// Evaluate returns the reasons to refuse the alteration, each with its remedy, and the consequences that the operator should know.
 // A risk to which the operator has consented is a warning.
-func (a Alteration) Judge() (refusals, warnings []string) {
+func (a Alteration) Evaluate() (refusals, warnings []string) {
 	weigh := func(risks []risk, consent bool, option string) {
 		for _, r := range risks {
 			if consent {
@@ -63,7 +63,7 @@ func (a Alteration) Backlog() loss.Amount {
 // losses lists the messages that the new limits would drop.
 func (a Alteration) losses() (risks []risk) {
 	if a.After.Type == state.Stream {
-		if rule := Drops(a.Before, a.After, a.Figures); rule != "" {
+		if rule := DroppingSetting(a.Before, a.After, a.Figures); rule != "" {
 			risks = append(risks, risk{rule, "choose a longer retention"})
 		}
 		return risks
@@ -173,9 +173,9 @@ func (a Alteration) consequences() (notes []string) {
 	inMemory := f.Messages - min(f.Messages, f.MessagesPersistent)
 	note(!a.Before.Durable && a.After.Durable && f.Messages > 0,
 		"the %d messages that it holds are not written to disk, and would not survive a restart of all its nodes", f.Messages)
-	note(a.Before.Durable && !a.Before.StoresAll() && a.After.StoresAll() && inMemory > 0,
+	note(a.Before.Durable && !a.Before.PersistsTransient() && a.After.PersistsTransient() && inMemory > 0,
 		"the %d transient messages that it holds are not written to disk, and would not survive a restart of all its nodes", inMemory)
-	note(a.Before.StoresAll() && !a.After.StoresAll(), "transient messages will no longer be written to disk")
+	note(a.Before.PersistsTransient() && !a.After.PersistsTransient(), "transient messages will no longer be written to disk")
 	note(a.Before.Type != a.After.Type && !keepsRules(a.Before.Effective.HA(), a.After.Effective.HA()),
 		"its rules for synchronisation and promotion become those of a %s queue with its policy, which are less strict", a.After.Type)
 	note(a.After.CopiesWanted(a.Nodes) > a.Before.CopiesWanted(a.Nodes) && f.Messages > 0,
@@ -189,7 +189,7 @@ func (a Alteration) consequences() (notes []string) {
 	note(tighter(before.DeliveryLimit, after.DeliveryLimit) && !after.DeadLetter,
 		"a message that exceeds the delivery limit is dropped, because the queue has no dead letter exchange")
 	note(after.Expires.Set || a.After.AutoDelete, "if the queue is deleted automatically, the next client declares it again in its own way")
-	for _, v := range a.Overflow.Visits {
+	for _, v := range a.Overflow.Inflows {
 		note(v.From.Name == a.After.Name, "up to %d messages beyond its length limit go to queue '%s' as dead letters", v.Messages, v.Queue.Name)
 	}
 	note(after.Overflow != queue.DropHead && a.isFull(after), "it is full under its new limit, and refuses publishes until it is shorter")

@@ -29,10 +29,10 @@ func record(t *testing.T, definition string, args door.Table) *state.Queue {
 		t.Fatal(err)
 	}
 	if args["x-queue-type"] == "quorum" {
-		q.Type, q.Compared = state.Quorum, []state.Argument{{Key: state.ArgQueueType, Text: "quorum"}}
+		q.Type, q.EquivalenceArgs = state.Quorum, []state.Argument{{Key: state.ArgQueueType, Text: "quorum"}}
 	}
 	if args["x-single-active-consumer"] == true {
-		q.Compared = []state.Argument{{Key: "x-single-active-consumer", Text: "true"}}
+		q.EquivalenceArgs = []state.Argument{{Key: "x-single-active-consumer", Text: "true"}}
 	}
 	return q
 }
@@ -72,11 +72,11 @@ func TestRisksAreRefusedUntilTheOperatorConsents(t *testing.T) {
 	} {
 		a := c.Alteration
 		a.Nodes, a.Force, a.AllowOverflow = threeNodes, c.option != "--force", c.option != "--allow-overflow"
-		if refusals, _ := a.Judge(); len(refusals) != 1 || !mentions(refusals, want) || !mentions(refusals, c.option) {
+		if refusals, _ := a.Evaluate(); len(refusals) != 1 || !mentions(refusals, want) || !mentions(refusals, c.option) {
 			t.Errorf("without %s, the refusals are %q; want %q", c.option, refusals, want)
 		}
 		a.Force, a.AllowOverflow = true, true
-		if refusals, warnings := a.Judge(); len(refusals) > 0 || !mentions(warnings, want) {
+		if refusals, warnings := a.Evaluate(); len(refusals) > 0 || !mentions(warnings, want) {
 			t.Errorf("with %s, the refusals are %q and the warnings %q; want the warning %q", c.option, refusals, warnings, want)
 		}
 	}
@@ -84,7 +84,7 @@ func TestRisksAreRefusedUntilTheOperatorConsents(t *testing.T) {
 
 func TestPolicyKeyThatAnArgumentReplacesIsNoLoss(t *testing.T) {
 	a := Alteration{Before: record(t, `{"message-ttl":5,"queue-mode":"lazy"}`, nil), After: record(t, "", door.Table{"x-message-ttl": int64(5)}), Nodes: threeNodes}
-	if refusals, _ := a.Judge(); len(refusals) > 0 {
+	if refusals, _ := a.Evaluate(); len(refusals) > 0 {
 		t.Errorf("it is refused: %q", refusals)
 	}
 }
@@ -94,7 +94,7 @@ func TestSingleActiveConsumerIsRefusedBesideAnExclusiveOne(t *testing.T) {
 		Before: record(t, "", nil), After: record(t, "", door.Table{"x-single-active-consumer": true}), Nodes: threeNodes,
 		Figures: info.Figures{ExclusiveConsumerTag: "only"}, Force: true,
 	}
-	if refusals, _ := a.Judge(); !mentions(refusals, "exclusive consumer") {
+	if refusals, _ := a.Evaluate(); !mentions(refusals, "exclusive consumer") {
 		t.Errorf("the refusals are %q", refusals)
 	}
 }
@@ -107,7 +107,7 @@ func TestSettingsAreTheEffectiveOnes(t *testing.T) {
 			t.Errorf("%v lacks %v", a.Settings(), want)
 		}
 	}
-	if _, warnings := a.Judge(); !mentions(warnings, "max-length 10 wins") || !mentions(warnings, "x-max_length has no effect") {
+	if _, warnings := a.Evaluate(); !mentions(warnings, "max-length 10 wins") || !mentions(warnings, "x-max_length has no effect") {
 		t.Errorf("the warnings are %q", warnings)
 	}
 }
@@ -120,7 +120,7 @@ func TestMessagesThatStayInMemoryAreCounted(t *testing.T) {
 		"the 7 transient messages": {Before: record(t, "", nil), After: record(t, "", door.Table{"x-queue-type": "quorum"})},
 	} {
 		a.Figures, a.Nodes = figures, threeNodes
-		if _, warnings := a.Judge(); !mentions(warnings, want) {
+		if _, warnings := a.Evaluate(); !mentions(warnings, want) {
 			t.Errorf("the warnings are %q, want %q", warnings, want)
 		}
 	}

@@ -55,7 +55,7 @@ func Excess(all []*Alteration) (warnings []string) {
 		if len(risks) > 0 {
 			held += int64(a.Figures.MessagesUnacknowledged)
 		}
-		for _, v := range a.Overflow.Visits {
+		for _, v := range a.Overflow.Inflows {
 			if v.From.Name == a.After.Name {
 				deadLettered[v.Queue.Name] = min(deadLettered[v.Queue.Name]+v.Messages, backlog)
 			}

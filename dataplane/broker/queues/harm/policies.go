@@ -14,10 +14,10 @@ import (
 // its messages.
 func holdsNothing(f info.Figures) bool { return f.Known && f.Messages+f.MessagesDLX == 0 }
 
-// OfPolicy says how a change of policy, which turns the record was into q, would drop or endanger messages. It returns the empty string
+// PolicyEffects says how a change of policy, which turns the record was into q, would drop or endanger messages. It returns the empty string
 // if the change is harmless. f are the figures of the queue's master.
-func OfPolicy(s *state.State, was, q *state.Queue, f info.Figures) string {
-	if harm := Drops(was, q, f); harm != "" || (holdsNothing(f) && f.Consumers == 0) {
+func PolicyEffects(s *state.State, was, q *state.Queue, f info.Figures) string {
+	if harm := DroppingSetting(was, q, f); harm != "" || (holdsNothing(f) && f.Consumers == 0) {
 		return harm
 	}
 	letters := declare.SettingsFromRecord(was).DeadLetters
@@ -51,9 +51,9 @@ func keepsRules(before, now policy.HA) bool {
 		keeps(before.PromoteOnShutdown, now.PromoteOnShutdown, "when-synced")
 }
 
-// Drops names the setting by which the record q would drop messages that the record was keeps, or returns the empty string. A queue whose
+// DroppingSetting names the setting by which the record q would drop messages that the record was keeps, or returns the empty string. A queue whose
 // figures are not known may hold any number of messages, and the messages that consumers hold may come back.
-func Drops(was, q *state.Queue, f info.Figures) string {
+func DroppingSetting(was, q *state.Queue, f info.Figures) string {
 	before, after := declare.SettingsFromRecord(was), declare.SettingsFromRecord(q)
 	drops := after.Overflow == queue.DropHead
 	exceeds := func(was, now queue.Limit, amount uint64) bool {

@@ -10,23 +10,23 @@ import (
 // Capacity holds the measurements by which a master decides whether a mirror that was left out for slowing its queue may return. Rates are
 // in bytes a second.
 type Capacity struct {
-	// Theirs are the rates of the links of the mirror's node, and Own those of the master's node. Both are keyed by the node at the other
+	// MirrorRates are the rates of the links of the mirror's node, and MasterRates those of the master's node. Both are keyed by the node at the other
 	// end.
-	Theirs, Own map[string]float64
+	MirrorRates, MasterRates map[string]float64
 	// Load is the rate at which the master's node has sent recently.
 	Load float64
 }
 
-// Suffices reports whether each of the mirror's links to the members of the view is fast enough. A link is fast enough if it
+// IsSufficient reports whether each of the mirror's links to the members of the view is fast enough. A link is fast enough if it
 // carries twice the load, or is not slowFactor times slower than the master's own link to that member. The link to the master is
 // compared with the master's best link.
-func (c Capacity) Suffices(q *state.Queue) bool {
-	best := slices.Max(append(slices.Collect(maps.Values(c.Own)), 0))
+func (c Capacity) IsSufficient(q *state.Queue) bool {
+	best := slices.Max(append(slices.Collect(maps.Values(c.MasterRates)), 0))
 	return !slices.ContainsFunc(q.Members, func(m state.Member) bool {
-		usual := c.Own[m.Node] // if the master's own link to a member is slow too, the mirror is not to blame
+		usual := c.MasterRates[m.Node] // if the master's own link to a member is slow too, the mirror is not to blame
 		if m.Node == q.Master {
 			usual = best
 		}
-		return m.State == state.MemberUp && c.Theirs[m.Node] < min(2*c.Load, usual/slowFactor)
+		return m.State == state.MemberUp && c.MirrorRates[m.Node] < min(2*c.Load, usual/slowFactor)
 	})
 }

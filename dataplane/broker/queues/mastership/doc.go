@@ -4,7 +4,7 @@
 // It is pure: the time is an argument, and nothing here waits, reads or sends. Package queuehost asks it and carries out what
 // it decides.
 //
-// The main types are [Leases], [RingWatch] (a ring that stands still), [Pace] (silent and slow nodes), [Moves], [Recovery] and [Unseen].
+// The main types are [Leases], [RingWatch] (a ring that stands still), [PeerMonitor] (silent and slow nodes), [MovePacer], [Recovery] and [RedeliveryTracker].
 //
 // # Terms
 //

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// This file helps Pace, which judges whether a mirror's node is slow, to tell a busy link from a slow one. A node's intake is the rate at
+// This file helps PeerMonitor, which judges whether a mirror's node is slow, to tell a busy link from a slow one. A node's intake is the rate at
 // which the node receives data. It is compared with the intake of the queue's other mirrors (Comparison.LinkPeers).
 
 // intakeSamples is over how many periods a node's intake is judged. It is small, since a large message passes one link after the other.
@@ -48,7 +48,7 @@ func (in *intake) recent() float64 {
 // receivesMore reports whether the compared node receives more than twice as fast as each of its peers, as it does while a large message
 // comes to it. Probes are delayed on such a link, however good it is, so the link is busy and not slow. That excuse does not apply if a
 // peer has lately received slowFactor times as fast.
-func (p *Pace) receivesMore(c Comparison) bool {
+func (p *PeerMonitor) receivesMore(c Comparison) bool {
 	own := p.node(c.Node).intake.recent()
 	return !slices.ContainsFunc(c.LinkPeers, func(peer string) bool {
 		in := &p.node(peer).intake

@@ -9,12 +9,12 @@ type Lag struct {
 	waited, before time.Duration // the wait for timedSeq so far, and the wait for the previous one
 }
 
-// Look is called from time to time while the ring is busy. It times how long the newest operation takes to reach all members, and
+// Sample is called from time to time while the ring is busy. It times how long the newest operation takes to reach all members, and
 // then goes on with the operation that is newest by then.
-func (l *Lag) Look(now time.Time, p Progress) {
+func (l *Lag) Sample(now time.Time, p Progress) {
 	switch {
 	case p.Received >= p.Last:
-		l.Rest()
+		l.Reset()
 	case l.since.IsZero() || p.Received >= l.timedSeq:
 		*l = Lag{timedSeq: p.Last, since: now, before: l.waited}
 	default:
@@ -22,9 +22,9 @@ func (l *Lag) Look(now time.Time, p Progress) {
 	}
 }
 
-// Rest resets the lag, because all members have received everything.
-func (l *Lag) Rest() { *l = Lag{} }
+// Reset resets the lag, because all members have received everything.
+func (l *Lag) Reset() { *l = Lag{} }
 
 // Behind returns the lag: the longer of the present wait and the one before it. A lag that is shorter than the time between two calls of
-// Look counts as none.
+// Sample counts as none.
 func (l *Lag) Behind() time.Duration { return max(l.waited, l.before) }

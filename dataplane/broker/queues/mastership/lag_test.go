@@ -10,7 +10,7 @@ func TestLag(t *testing.T) {
 	now := time.Unix(1000, 0)
 	follow := func(behind uint64, looks int) (l Lag) {
 		for last := uint64(1000); looks > 0; looks-- { // ten operations a look, four looks a second
-			l.Look(now, Progress{Last: last, Received: last - behind})
+			l.Sample(now, Progress{Last: last, Received: last - behind})
 			now, last = now.Add(250*time.Millisecond), last+10
 		}
 		return l
@@ -23,7 +23,7 @@ func TestLag(t *testing.T) {
 		}
 	}
 	l := follow(400, 50)
-	l.Look(now, Progress{Last: 5000, Received: 5000})
+	l.Sample(now, Progress{Last: 5000, Received: 5000})
 	if l.Behind() != 0 {
 		t.Errorf("a mirror that has everything is %v behind", l.Behind())
 	}

@@ -91,9 +91,9 @@ func (l *Leases) Admit(q *state.Queue, c Candidate) (propose bool, err error) {
 	return true, nil
 }
 
-// Dismiss says that an admitted mirror will not enter: its MirrorReady was refused, or the node is down. A proposal without an answer
-// may still be committed; that is no reason to call Dismiss.
-func (l *Leases) Dismiss(n protocol.NodeID) { delete(l.admitted, n) }
+// CancelAdmission says that an admitted mirror will not enter: its MirrorReady was refused, or the node is down. A proposal without an answer
+// may still be committed; that is no reason to call CancelAdmission.
+func (l *Leases) CancelAdmission(n protocol.NodeID) { delete(l.admitted, n) }
 
 // Unanswered says that the outcome of a mirror's MirrorReady is unknown. Its lease stays needed, and the next Admit proposes it again.
 func (l *Leases) Unanswered(n protocol.NodeID) {

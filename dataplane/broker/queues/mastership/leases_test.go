@@ -135,7 +135,7 @@ func TestLeaseOfAnAdmittedMirror(t *testing.T) {
 	})
 	t.Run("it is refused", func(t *testing.T) {
 		l := admitted(t)
-		l.Dismiss(id("c", 1))
+		l.CancelAdmission(id("c", 1))
 		expect(t, l, 50)
 	})
 }

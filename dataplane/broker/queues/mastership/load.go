@@ -15,30 +15,30 @@ type Load struct {
 	Disk bool          // the master's own disk has worked for the queue, so the wait includes disks
 }
 
-// Rounds times the operations of a master on their way round the ring of copies, one at a time. A round lasts until all members have
+// RoundTimer times the operations of a master on their way round the ring of copies, one at a time. A round lasts until all members have
 // received and persisted the operation. The zero value is for an idle ring.
-type Rounds struct {
+type RoundTimer struct {
 	timedSeq uint64        // the operation that is being timed, or 0
 	since    time.Duration // when it was sent
 
 	lastLookAt time.Duration
-	busy       time.Duration // how long the ring has been busy since the last Look
-	total      time.Duration // total duration of the rounds that ended since the last Look
+	busy       time.Duration // how long the ring has been busy since the last SampleLoad
+	total      time.Duration // total duration of the rounds that ended since the last SampleLoad
 	count      int
 	load       Load
-	held       int // calls of Look in a row at which the ring had been busy for most of the time
+	held       int // calls of SampleLoad in a row at which the ring had been busy for most of the time
 }
 
-// Moved reports whether a round has begun or ended, so that Note must be called. The caller need not read the clock otherwise.
-func (r *Rounds) Moved(p Progress) bool {
+// Moved reports whether a round has begun or ended, so that Advance must be called. The caller need not read the clock otherwise.
+func (r *RoundTimer) Moved(p Progress) bool {
 	if r.timedSeq == 0 {
 		return !p.Idle()
 	}
 	return p.Idle() || min(p.Received, p.Persisted) >= r.timedSeq
 }
 
-// Note ends the round that was being timed, if any, and starts to time the newest operation unless the ring is idle.
-func (r *Rounds) Note(now time.Duration, p Progress) {
+// Advance ends the round that was being timed, if any, and starts to time the newest operation unless the ring is idle.
+func (r *RoundTimer) Advance(now time.Duration, p Progress) {
 	if r.timedSeq != 0 {
 		r.busy += now - max(r.since, r.lastLookAt)
 		r.total += now - r.since
@@ -51,12 +51,12 @@ func (r *Rounds) Note(now time.Duration, p Progress) {
 }
 
 // Since returns when the operation that the master waits for was sent, or 0 if it waits for none.
-func (r *Rounds) Since() time.Duration { return r.since }
+func (r *RoundTimer) Since() time.Duration { return r.since }
 
-// Look is called a few times a second, and returns the load since the last look. disk says whether the master's own disk has
+// SampleLoad is called a few times a second, and returns the load since the last look. disk says whether the master's own disk has
 // worked for the queue meanwhile. held reports that the ring was busy for at least half of that time, and lasting that this was so
 // at enough looks in a row to judge a node.
-func (r *Rounds) Look(now time.Duration, disk bool) (load Load, held, lasting bool) {
+func (r *RoundTimer) SampleLoad(now time.Duration, disk bool) (load Load, held, lasting bool) {
 	if r.timedSeq != 0 {
 		r.busy += now - max(r.since, r.lastLookAt)
 	}
@@ -82,10 +82,10 @@ func Witnesses(q *state.Queue, node string) (names []string) {
 	return names
 }
 
-// Compare returns the peers against which the mirror of q on a node is judged. A mirror in another zone than the master's has its
+// ComparisonFor returns the peers against which the mirror of q on a node is judged. A mirror in another zone than the master's has its
 // link compared only with other such mirrors. ok is false if the mirror must stay however slow it is: the queue cannot spare it,
 // or it has no such peer. zoneOf names a node's zone.
-func Compare(q *state.Queue, node string, zoneOf func(string) string) (c Comparison, ok bool) {
+func ComparisonFor(q *state.Queue, node string, zoneOf func(string) string) (c Comparison, ok bool) {
 	mirrors, home := Witnesses(q, node), zoneOf(q.Master)
 	c = Comparison{Node: node, DiskPeers: append([]string{q.Master}, mirrors...)}
 	remote := zoneOf(node) != home

@@ -21,16 +21,16 @@ const (
 // ErrNoMirror means that the master cannot move to a node, because it moves only to synchronised mirrors.
 var ErrNoMirror = errors.New("that node has no synchronised mirror of the queue")
 
-// Moves paces the moves that a policy asks for. The zero value has made none.
-type Moves struct {
+// MovePacer paces the moves that a policy asks for. The zero value has made none.
+type MovePacer struct {
 	pause time.Duration // the pause after the newest attempt
 	next  time.Time     // when another attempt may be made
 }
 
 // Due returns the node to which the policy wants the master of q moved, or "" if it may stay. wait is for how long the move is to be put
 // off. If it is 0, the move is to be made now, and counts as an attempt. fit says whether a node may have masters.
-func (m *Moves) Due(now time.Time, q *state.Queue, fit func(node string) bool) (to string, wait time.Duration) {
-	to, wanted := q.MoveTo(fit)
+func (m *MovePacer) Due(now time.Time, q *state.Queue, fit func(node string) bool) (to string, wait time.Duration) {
+	to, wanted := q.MasterMoveTarget(fit)
 	if !wanted {
 		return "", 0
 	}

@@ -44,7 +44,7 @@ func TestMoveTargets(t *testing.T) {
 // A move that a policy asks for is made as soon as there is a synchronised mirror, and repeated less and less often.
 func TestMovesOfAPolicy(t *testing.T) {
 	now := time.Unix(1000, 0)
-	var m Moves
+	var m MovePacer
 	q := record("a", synced("a"), up("b", 1))
 	q.Effective = effective(t, `{"ha-mode":"nodes","ha-params":["b"]}`)
 	if to, _ := m.Due(now, q, func(string) bool { return true }); to != "" {

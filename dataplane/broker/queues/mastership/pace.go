@@ -34,8 +34,8 @@ const (
 	rateDutyPart          = 20 // padding uses at most 1/rateDutyPart of a link's time
 )
 
-// DiskWork is what a node's journal has written since it was opened.
-type DiskWork struct {
+// DiskStats is what a node's journal has written since it was opened.
+type DiskStats struct {
 	Commits uint64        `msgpack:"c"`
 	Bytes   uint64        `msgpack:"b"`
 	Time    time.Duration `msgpack:"t"` // total time that the commits took
@@ -44,7 +44,7 @@ type DiskWork struct {
 // Echo is a node's answer to a probe.
 type Echo struct {
 	Sent time.Duration `msgpack:"s"` // when the probe was sent
-	Disk DiskWork      `msgpack:"d"`
+	Disk DiskStats     `msgpack:"d"`
 	// Silences says, for each node that the probe asked about, how long it has not answered the sender of the echo.
 	Silences map[string]time.Duration `msgpack:"i"`
 	// Padding is the size of a padded probe. Transfer is the time between its arrival and that of the preceding probe.
@@ -54,8 +54,8 @@ type Echo struct {
 	Received uint64 `msgpack:"r"`
 }
 
-// Pace tracks how fast the other nodes answer and write, and judges each against its peers. The zero value is ready for use.
-type Pace struct {
+// PeerMonitor tracks how fast the other nodes answer and write, and judges each against its peers. The zero value is ready for use.
+type PeerMonitor struct {
 	nodes         map[string]*nodePace
 	longestDelays [2]time.Duration // the longest delays in this period of delayMemory and in the one before
 	period        time.Duration
@@ -75,7 +75,7 @@ type nodePace struct {
 	periodStart time.Duration // when the present period began
 	heard       time.Duration // when sample was last called
 	quickest    time.Duration // shortest round trip in the present period
-	work        DiskWork      // its DiskWork at the last sample
+	work        DiskStats     // its DiskStats at the last sample
 	workAt      time.Duration
 	roundTrips  []time.Duration
 	commits     []time.Duration // mean duration of a commit in each period
@@ -95,7 +95,7 @@ type nodePace struct {
 type witnessReport struct{ at, trip, silence time.Duration }
 
 // node returns the state of a node, which it makes on first use.
-func (p *Pace) node(name string) *nodePace {
+func (p *PeerMonitor) node(name string) *nodePace {
 	n := p.nodes[name]
 	if n == nil {
 		if p.nodes == nil {
@@ -108,10 +108,10 @@ func (p *Pace) node(name string) *nodePace {
 }
 
 // Forget drops what is known of a node.
-func (p *Pace) Forget(node string) { delete(p.nodes, node) }
+func (p *PeerMonitor) Forget(node string) { delete(p.nodes, node) }
 
 // Probe says whether a node is to be probed now, because the last probe is an interval old, and counts the probe.
-func (p *Pace) Probe(now time.Duration, node string, interval time.Duration) bool {
+func (p *PeerMonitor) Probe(now time.Duration, node string, interval time.Duration) bool {
 	n := p.node(node)
 	if n.lastProbeAt != 0 && now-n.lastProbeAt < interval*3/4 {
 		return false
@@ -124,16 +124,16 @@ func (p *Pace) Probe(now time.Duration, node string, interval time.Duration) boo
 	return true
 }
 
-// Arrived notes how many bytes have come from a node in total. Any new byte ends its silence, because on a full link an echo waits behind
+// RecordReceived notes how many bytes have come from a node in total. Any new byte ends its silence, because on a full link an echo waits behind
 // other data.
-func (p *Pace) Arrived(node string, total uint64) {
+func (p *PeerMonitor) RecordReceived(node string, total uint64) {
 	if n := p.node(node); total != n.received {
 		n.received, n.unanswered = total, 0
 	}
 }
 
 // Silence is for how long a node has been probed without a byte in answer.
-func (p *Pace) Silence(now time.Duration, node string) time.Duration {
+func (p *PeerMonitor) Silence(now time.Duration, node string) time.Duration {
 	n := p.nodes[node]
 	if n == nil || n.unanswered == 0 || now-n.lastProbeAt > probeGap {
 		return 0
@@ -141,14 +141,14 @@ func (p *Pace) Silence(now time.Duration, node string) time.Duration {
 	return now - n.since
 }
 
-// Delayed notes that an answer, or this node's own timer, was late by the given time.
-func (p *Pace) Delayed(now, by time.Duration) {
+// RecordDelay notes that an answer, or this node's own timer, was late by the given time.
+func (p *PeerMonitor) RecordDelay(now, by time.Duration) {
 	p.rotateDelays(now)
 	p.longestDelays[0] = max(p.longestDelays[0], min(by, maxDelay))
 }
 
 // rotateDelays moves the two remembered delays on to the present period of delayMemory.
-func (p *Pace) rotateDelays(now time.Duration) {
+func (p *PeerMonitor) rotateDelays(now time.Duration) {
 	switch period := now / delayMemory; {
 	case period == p.period+1:
 		p.longestDelays, p.period = [2]time.Duration{0, p.longestDelays[0]}, period
@@ -158,14 +158,14 @@ func (p *Pace) rotateDelays(now time.Duration) {
 }
 
 // SilenceLimit is for how long a node may be silent. It grows with the delays of a loaded cluster.
-func (p *Pace) SilenceLimit(now time.Duration) time.Duration {
+func (p *PeerMonitor) SilenceLimit(now time.Duration) time.Duration {
 	p.rotateDelays(now)
 	return max(minSilenceLimit, silenceFactor*max(p.longestDelays[0], p.longestDelays[1]))
 }
 
-// Hear takes a node's echo, which ends that node's silence. The echo of a padded probe gives a rate of the link. Any other gives a
+// RecordEcho takes a node's echo, which ends that node's silence. The echo of a padded probe gives a rate of the link. Any other gives a
 // round trip, the node's word as a witness, and samples of its disk and its intake.
-func (p *Pace) Hear(now time.Duration, from string, e Echo) {
+func (p *PeerMonitor) RecordEcho(now time.Duration, from string, e Echo) {
 	n, trip := p.node(from), now-e.Sent
 	n.unanswered = 0
 	if e.Padding > 0 {
@@ -176,7 +176,7 @@ func (p *Pace) Hear(now time.Duration, from string, e Echo) {
 		n.absent, n.returnedAt = false, now
 	}
 	if e.Sent >= n.returnedAt { // late answers from a node that was suspended say nothing about the load
-		p.Delayed(now, trip)
+		p.RecordDelay(now, trip)
 	}
 	for node, silence := range e.Silences {
 		n.witnessReports[node] = witnessReport{at: now, trip: trip, silence: silence}
@@ -185,12 +185,14 @@ func (p *Pace) Hear(now time.Duration, from string, e Echo) {
 	n.intake.note(now, e.Received)
 }
 
-// Wrote takes a sample of this node's own journal.
-func (p *Pace) Wrote(now time.Duration, self string, w DiskWork) { p.node(self).sample(now, 0, w) }
+// RecordDiskWork takes a sample of this node's own journal.
+func (p *PeerMonitor) RecordDiskWork(now time.Duration, self string, w DiskStats) {
+	p.node(self).sample(now, 0, w)
+}
 
-// Silent reports whether a node has been silent for longer than the limit, and at least half of the witnesses confirm that while
+// IsSilent reports whether a node has been silent for longer than the limit, and at least half of the witnesses confirm that while
 // they answer promptly themselves. Fewer witnesses could be cut off together with this node.
-func (p *Pace) Silent(now time.Duration, node string, witnesses []string) bool {
+func (p *PeerMonitor) IsSilent(now time.Duration, node string, witnesses []string) bool {
 	limit := p.SilenceLimit(now)
 	if p.Silence(now, node) < limit {
 		return false
@@ -207,9 +209,9 @@ func (p *Pace) Silent(now time.Duration, node string, witnesses []string) bool {
 	return silent
 }
 
-// Testify returns Silence for a master that asks this node as a witness. It marks a node that is silent for long as absent, so
+// SilenceAsWitness returns Silence for a master that asks this node as a witness. It marks a node that is silent for long as absent, so
 // that its late echoes do not count as delays.
-func (p *Pace) Testify(now time.Duration, node string) time.Duration {
+func (p *PeerMonitor) SilenceAsWitness(now time.Duration, node string) time.Duration {
 	silence := p.Silence(now, node)
 	p.node(node).absent = p.node(node).absent || silence >= minSilenceLimit/2
 	return silence
@@ -217,7 +219,7 @@ func (p *Pace) Testify(now time.Duration, node string) time.Duration {
 
 // sample takes one round trip and the state of the node's journal. About once in each samplePeriod it records the period's
 // quickest round trip, mean time of a commit, and rate of writing. After a gap or a restart of the node it begins anew.
-func (n *nodePace) sample(now, trip time.Duration, w DiskWork) {
+func (n *nodePace) sample(now, trip time.Duration, w DiskStats) {
 	if n.heard == 0 || now-n.heard > sampleGap || w.Commits < n.work.Commits {
 		n.roundTrips, n.commits, n.writeRates, n.transfers, n.suspectedSince = nil, nil, nil, nil, 0
 		n.periodStart, n.quickest, n.work, n.workAt = now, trip, w, now
@@ -244,7 +246,7 @@ func keepLast[T any](list []T, v T, most int) []T {
 }
 
 // Padding is the size of the padded probe that is to measure the link to a node now; 0: none is due.
-func (p *Pace) Padding(now time.Duration, node string) int {
+func (p *PeerMonitor) Padding(now time.Duration, node string) int {
 	n := p.node(node)
 	if now < n.nextPaddedProbeAt {
 		return 0
@@ -291,9 +293,9 @@ type Comparison struct {
 	SendRate float64
 }
 
-// Slow returns why a mirror slows its queue down, or "" if it does not. A link counts as slow only after all compared links were measured
+// SlowCause returns why a mirror slows its queue down, or "" if it does not. A link counts as slow only after all compared links were measured
 // again since it was first suspected. measure reports that the caller should send padded probes to the mirror and to LinkPeers.
-func (p *Pace) Slow(now time.Duration, c Comparison) (cause Cause, measure bool) {
+func (p *PeerMonitor) SlowCause(now time.Duration, c Comparison) (cause Cause, measure bool) {
 	n := p.node(c.Node)
 	commit, known := p.typicalOfPeers(c.DiskPeers, samplesNeeded, func(n *nodePace) []time.Duration { return n.commits })
 	if c.Load.Disk && known && len(n.commits) == samplesNeeded && isMuchSlower(slices.Min(n.commits), commit, c.Load.Wait) && !p.writesMore(c) {
@@ -314,7 +316,7 @@ func (p *Pace) Slow(now time.Duration, c Comparison) (cause Cause, measure bool)
 // slowLink reports whether the link to a mirror is much slower than its peers' links: by its rate if the link is at least half
 // full, and otherwise by its round trips. commit is how long the peers' disks take. measure reports that the links' rates are
 // needed.
-func (p *Pace) slowLink(c Comparison, commit time.Duration) (slow, measure bool) {
+func (p *PeerMonitor) slowLink(c Comparison, commit time.Duration) (slow, measure bool) {
 	n := p.node(c.Node)
 	trip, known := p.typicalOfPeers(c.LinkPeers, samplesNeeded, func(n *nodePace) []time.Duration { return n.roundTrips })
 	if !known || len(n.roundTrips) < samplesNeeded || p.receivesMore(c) {
@@ -338,7 +340,7 @@ func (p *Pace) slowLink(c Comparison, commit time.Duration) (slow, measure bool)
 }
 
 // measuredSince says whether the rates of all links of a comparison were measured again after a time.
-func (p *Pace) measuredSince(t time.Duration, c Comparison) bool {
+func (p *PeerMonitor) measuredSince(t time.Duration, c Comparison) bool {
 	return !slices.ContainsFunc(append([]string{c.Node}, c.LinkPeers...), func(node string) bool { return p.node(node).lastTransferSentAt < t })
 }
 
@@ -349,7 +351,7 @@ func isMuchSlower(best, usual, wait time.Duration) bool {
 
 // typicalOfPeers returns the median of the peers' second worst samples; of two middle values, the upper. known is false while a peer lacks
 // samples.
-func (p *Pace) typicalOfPeers(peers []string, need int, of func(*nodePace) []time.Duration) (d time.Duration, known bool) {
+func (p *PeerMonitor) typicalOfPeers(peers []string, need int, of func(*nodePace) []time.Duration) (d time.Duration, known bool) {
 	var all []time.Duration
 	for _, peer := range peers {
 		own := slices.Sorted(slices.Values(of(p.node(peer))))
@@ -367,7 +369,7 @@ func (p *Pace) typicalOfPeers(peers []string, need int, of func(*nodePace) []tim
 
 // writesMore reports whether a node has much more to write than its peers, as it has while it is being synchronised. It is then busy, not
 // slow.
-func (p *Pace) writesMore(c Comparison) bool {
+func (p *PeerMonitor) writesMore(c Comparison) bool {
 	most := 0.0
 	for _, peer := range c.DiskPeers {
 		most = max(most, slices.Max(p.node(peer).writeRates))

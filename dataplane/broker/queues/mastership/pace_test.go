@@ -22,13 +22,13 @@ func TestSilence(t *testing.T) {
 		"a slow witness":              {witnessTrip: 200 * ms},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var p Pace
+			var p PeerMonitor
 			const began = time.Minute
-			p.Delayed(began, c.delayed)
+			p.RecordDelay(began, c.delayed)
 			got := time.Duration(0)
 			for now := began; got == 0 && now < began+time.Second; now += ProbeInterval {
 				if c.sendsBytes {
-					p.Arrived("b", uint64(now))
+					p.RecordReceived("b", uint64(now))
 				}
 				p.Probe(now, "b", ProbeInterval)
 				silence := now - began
@@ -36,9 +36,9 @@ func TestSilence(t *testing.T) {
 					silence = 0
 				}
 				if c.witnessTrip > 0 {
-					p.Hear(now, "c", Echo{Sent: now - c.witnessTrip, Silences: map[string]time.Duration{"b": silence}})
+					p.RecordEcho(now, "c", Echo{Sent: now - c.witnessTrip, Silences: map[string]time.Duration{"b": silence}})
 				}
-				if p.Silent(now, "b", []string{"c"}) {
+				if p.IsSilent(now, "b", []string{"c"}) {
 					got = now - began
 				}
 			}
@@ -51,7 +51,7 @@ func TestSilence(t *testing.T) {
 
 // A master that was suspended itself has probed nobody meanwhile.
 func TestOwnPauseIsNoSilence(t *testing.T) {
-	var p Pace
+	var p PeerMonitor
 	p.Probe(time.Minute, "b", ProbeInterval)
 	p.Probe(time.Minute+time.Second, "b", ProbeInterval)
 	if got := p.Silence(time.Minute+time.Second, "b"); got != 0 {
@@ -79,16 +79,16 @@ func TestSlowDisk(t *testing.T) {
 		"the ring waits elsewhere": {fast, slow, fast, Load{100 * ms, true}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var p Pace
+			var p PeerMonitor
 			for i := range uint64(samplesNeeded + 1) {
 				now := time.Minute + time.Duration(i)*samplePeriod
-				work := func(d disk) DiskWork {
-					return DiskWork{Commits: i, Bytes: i * d.bytes, Time: time.Duration(i) * d.commit}
+				work := func(d disk) DiskStats {
+					return DiskStats{Commits: i, Bytes: i * d.bytes, Time: time.Duration(i) * d.commit}
 				}
-				p.Wrote(now, "a", work(c.master))
-				p.Hear(now, "b", Echo{Sent: now, Disk: work(c.b)})
-				p.Hear(now, "c", Echo{Sent: now, Disk: work(c.peer)})
-				got, _ := p.Slow(now, Comparison{Node: "b", DiskPeers: []string{"a", "c"}, LinkPeers: []string{"c"}, Load: c.load})
+				p.RecordDiskWork(now, "a", work(c.master))
+				p.RecordEcho(now, "b", Echo{Sent: now, Disk: work(c.b)})
+				p.RecordEcho(now, "c", Echo{Sent: now, Disk: work(c.peer)})
+				got, _ := p.SlowCause(now, Comparison{Node: "b", DiskPeers: []string{"a", "c"}, LinkPeers: []string{"c"}, Load: c.load})
 				if i < samplesNeeded && got != "" || i == samplesNeeded && got != c.want {
 					t.Fatalf("after %d samples: %q, want %q after %d", i, got, c.want, samplesNeeded)
 				}
@@ -110,7 +110,7 @@ func TestSlowLink(t *testing.T) {
 		"an older version does not say":              {want: CauseLink},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var p Pace
+			var p PeerMonitor
 			var got Cause
 			var toPeer, toB uint64
 			for i := 0; i < 4*samplesNeeded && got == ""; i++ {
@@ -120,11 +120,11 @@ func TestSlowLink(t *testing.T) {
 				} else {
 					toPeer, toB, trip = toPeer+c.peer, toB+c.b, 100*ms
 				}
-				p.Hear(now, "c", Echo{Sent: now - ms, Received: toPeer})
-				p.Hear(now, "b", Echo{Sent: now - trip, Received: toB})
-				p.Hear(now, "c", Echo{Sent: now, Padding: maxPadding, Transfer: ms})
-				p.Hear(now, "b", Echo{Sent: now, Padding: maxPadding, Transfer: trip})
-				got, _ = p.Slow(now, Comparison{Node: "b", LinkPeers: []string{"c"}, Load: Load{Wait: 100 * ms}})
+				p.RecordEcho(now, "c", Echo{Sent: now - ms, Received: toPeer})
+				p.RecordEcho(now, "b", Echo{Sent: now - trip, Received: toB})
+				p.RecordEcho(now, "c", Echo{Sent: now, Padding: maxPadding, Transfer: ms})
+				p.RecordEcho(now, "b", Echo{Sent: now, Padding: maxPadding, Transfer: trip})
+				got, _ = p.SlowCause(now, Comparison{Node: "b", LinkPeers: []string{"c"}, Load: Load{Wait: 100 * ms}})
 			}
 			if got != c.want {
 				t.Errorf("b is left out because %q, want %q", got, c.want)

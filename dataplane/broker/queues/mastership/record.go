@@ -32,7 +32,7 @@ func RingMember(m state.Member) gm.Member {
 func Assignment(q *state.Queue) mirror.Assignment {
 	a := mirror.Assignment{
 		Mirrored: q.HasRing(), Status: mirror.Running, Epoch: q.Epoch, LastLossEpoch: q.LastLossEpoch, Purge: q.Purge,
-		Durable: q.Durable, StoreAll: q.StoresAll(),
+		Durable: q.Durable, StoreAll: q.PersistsTransient(),
 		// LastSynchronised is set when the queue goes down, and kept until the revived master acts. So a running queue that has it is still
 		// recovering.
 		Recovering: len(q.LastSynchronised) > 0, View: gm.View{Version: q.ViewVersion},
@@ -51,11 +51,11 @@ func Assignment(q *state.Queue) mirror.Assignment {
 		}
 		switch {
 		case m.Synchronised:
-		// Mirrors in Repaired are synchronised whatever the policy says, and those in Temporary never automatically. A Holder may have
-		// confirmed messages that the queue lacks, a Filled member is due the backlog, as after an earlier synchronisation, and a Temporary
+		// Mirrors in AutoSyncNodes are synchronised whatever the policy says, and those in Temporary never automatically. A Holder may have
+		// confirmed messages that the queue lacks, an AutoSync member is due the backlog, as after an earlier synchronisation, and a Temporary
 		// member is a stand-in that gets only new messages.
-		case m.Holder, m.Filled && !m.Temporary:
-			a.Repaired = append(a.Repaired, m.Node)
+		case m.Holder, m.AutoSync && !m.Temporary:
+			a.AutoSyncNodes = append(a.AutoSyncNodes, m.Node)
 		case m.Temporary:
 			a.Temporary = append(a.Temporary, m.Node)
 		}
@@ -63,10 +63,10 @@ func Assignment(q *state.Queue) mirror.Assignment {
 	return a
 }
 
-// UnwrittenTurn decides what a copy does that has nothing on disk while its queue is down. The disk may be an old snapshot, so the copy may
+// DecideUnwritten decides what a copy does that has nothing on disk while its queue is down. The disk may be an old snapshot, so the copy may
 // continue the queue only if all other copies that should hold the confirmed messages are unwritten too (last). Otherwise it waits if it
 // has already reported that it is unwritten (waits), or else has to report that.
-func UnwrittenTurn(q *state.Queue, node string) (last, waits bool) {
+func DecideUnwritten(q *state.Queue, node string) (last, waits bool) {
 	// q.Written says that some copy has messages, which proves that an unwritten copy is incomplete.
 	last = !q.Written && q.OthersUnwritten(node)
 	return last, !last && q.IsUnwritten(node)

@@ -21,9 +21,9 @@ type Candidacy struct {
 	// Down is the epoch of the queue's record.
 	Down    uint64         `msgpack:"d"`
 	History mirror.History `msgpack:"h"`
-	// Proven is set if the candidate's node has had no power failure since it was synchronised, so its disk cannot have lost anything
+	// NoPowerLoss is set if the candidate's node has had no power failure since it was synchronised, so its disk cannot have lost anything
 	// unnoticed.
-	Proven bool `msgpack:"p,omitempty"`
+	NoPowerLoss bool `msgpack:"p,omitempty"`
 }
 
 // Recovery decides whether a candidate continues its queue (docs/design/recovery.md).
@@ -39,9 +39,9 @@ type Recovery struct {
 	outrankedAt time.Duration // when the candidate last heard of a better one
 }
 
-// Rivals returns the other members that should hold all confirmed messages, whether they are up or away. The candidate's history is
+// OtherCandidates returns the other members that should hold all confirmed messages, whether they are up or away. The candidate's history is
 // compared with theirs.
-func (r *Recovery) Rivals() (rivals []state.Member) {
+func (r *Recovery) OtherCandidates() (rivals []state.Member) {
 	for _, m := range r.Queue.Members {
 		if m.Node != r.Self && r.Queue.Vouches(m.Node) {
 			rivals = append(rivals, m)
@@ -56,10 +56,10 @@ func (r *Recovery) Decide(now time.Duration, heard map[string]Candidacy, linked 
 	q := r.Queue
 	self, _ := q.Member(r.Self)
 	cmd := &state.RecoverQueue{Queue: q.ID, Epoch: q.Epoch, Node: r.Self, Incarnation: self.Incarnation}
-	cmd.Next, cmd.Proven = r.Own.History.Next, r.Own.Proven
+	cmd.Next, cmd.NoPowerLoss = r.Own.History.Next, r.Own.NoPowerLoss
 	// expected says that a rival has not answered for this epoch but may still do so, because it is not away or its process runs.
 	expected := false
-	for _, m := range r.Rivals() {
+	for _, m := range r.OtherCandidates() {
 		other, answered := heard[m.Node]
 		switch {
 		case !answered || other.Down != q.Epoch:
@@ -68,7 +68,7 @@ func (r *Recovery) Decide(now time.Duration, heard map[string]Candidacy, linked 
 			r.outrankedAt = now
 			return nil
 		default:
-			cmd.Compared, cmd.Proven = append(cmd.Compared, m.Node), cmd.Proven || other.Proven
+			cmd.Compared, cmd.NoPowerLoss = append(cmd.Compared, m.Node), cmd.NoPowerLoss || other.NoPowerLoss
 		}
 	}
 	alone, timeout := len(cmd.Compared) == 0, WaitCompared
@@ -95,7 +95,7 @@ func (r *Recovery) yieldsTo(node string, theirs mirror.History) bool {
 		if node == r.Queue.Master {
 			return -1
 		}
-		return slices.IndexFunc(r.Queue.LastSynchronised, func(p state.Place) bool { return p.Node == node })
+		return slices.IndexFunc(r.Queue.LastSynchronised, func(p state.NodeIncarnation) bool { return p.Node == node })
 	}
 	return rank(node) < rank(r.Self)
 }

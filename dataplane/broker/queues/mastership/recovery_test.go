@@ -42,7 +42,7 @@ func TestWhoContinuesFromDisk(t *testing.T) {
 			q.Members = append(q.Members, m)
 		}
 		for node := range strings.SplitSeq(tc.vouching, "") {
-			q.LastSynchronised = append(q.LastSynchronised, state.Place{Node: node, Incarnation: 1})
+			q.LastSynchronised = append(q.LastSynchronised, state.NodeIncarnation{Node: node, Incarnation: 1})
 		}
 		heard := map[string]Candidacy{}
 		for node, h := range tc.heard {

@@ -65,12 +65,12 @@ func (s *standstill) isUnchanged(p Progress, view uint64) bool {
 	return p.Received == s.Received && p.Persisted == s.Persisted && view == s.view
 }
 
-// Look is called from time to time. It returns true if operations are in flight, but the ring has made no progress for timeout. The caller
-// then asks the members for their Report, and calls Judge.
-func (w *RingWatch) Look(now time.Time, p Progress, view uint64, timeout time.Duration) (ask bool) {
+// CheckStalled is called from time to time. It returns true if operations are in flight, but the ring has made no progress for timeout. The caller
+// then asks the members for their Report, and calls Decide.
+func (w *RingWatch) CheckStalled(now time.Time, p Progress, view uint64, timeout time.Duration) (ask bool) {
 	switch {
 	case p.Idle():
-		w.Rest()
+		w.MarkIdle()
 	case w.since.IsZero() || !w.seen.isUnchanged(p, view):
 		w.seen, w.since, w.next = standstill{Progress: p, view: view}, now, now.Add(timeout)
 	case w.asked == nil && !now.Before(w.next):
@@ -82,8 +82,8 @@ func (w *RingWatch) Look(now time.Time, p Progress, view uint64, timeout time.Du
 	return false
 }
 
-// Rest says that nothing is in flight, so the next standstill is timed anew.
-func (w *RingWatch) Rest() { w.since = time.Time{} }
+// MarkIdle says that nothing is in flight, so the next standstill is timed anew.
+func (w *RingWatch) MarkIdle() { w.since = time.Time{} }
 
 // Verdict is what is to be done about a ring that makes no progress.
 type Verdict uint8
@@ -97,9 +97,9 @@ const (
 	MoveMaster
 )
 
-// Judge takes the reports of the other members, in the order in which the stream reaches them (Downstream), and this node's own.
+// Decide takes the reports of the other members, in the order in which the stream reaches them (Downstream), and this node's own.
 // With Drop, member is the index of a report. After Wait the members are asked again if the standstill lasts for another timeout.
-func (w *RingWatch) Judge(p Progress, view uint64, own Report, reports []Report) (v Verdict, member int) {
+func (w *RingWatch) Decide(p Progress, view uint64, own Report, reports []Report) (v Verdict, member int) {
 	asked := w.asked
 	w.asked = nil
 	if asked == nil || !asked.isUnchanged(p, view) {
@@ -108,7 +108,7 @@ func (w *RingWatch) Judge(p Progress, view uint64, own Report, reports []Report)
 	p.Last = min(p.Last, asked.Last) // operations that were sent during the standstill are not overdue yet
 	v, member = culprit(p, asked.extra, own, reports)
 	if v != Wait {
-		w.Rest()
+		w.MarkIdle()
 	}
 	return v, member
 }
@@ -226,9 +226,9 @@ func (w *RingWatch) LeaveOut(now time.Time, n protocol.NodeID, joined uint64, ca
 	return k.pause
 }
 
-// Recall ends the pause of the mirrors that LeaveOut keeps out and that q cannot spare any more. While q has too few copies to confirm, any
+// ReadmitNeeded ends the pause of the mirrors that LeaveOut keeps out and that q cannot spare any more. While q has too few copies to confirm, any
 // mirror may return once keepOutMin of its pause has passed.
-func (w *RingWatch) Recall(now time.Time, q *state.Queue) {
+func (w *RingWatch) ReadmitNeeded(now time.Time, q *state.Queue) {
 	for n, k := range w.keptOut {
 		noLongerSpare := k.spare && !q.CanSpare(n.Name)
 		blocksConfirms := !q.HasMinCopies() && k.pause-k.until.Sub(now) >= keepOutMin
@@ -240,8 +240,8 @@ func (w *RingWatch) Recall(now time.Time, q *state.Queue) {
 	}
 }
 
-// KeptOut says whether a mirror must not come back into the view yet.
-func (w *RingWatch) KeptOut(now time.Time, n protocol.NodeID) bool {
+// IsKeptOut says whether a mirror must not come back into the view yet.
+func (w *RingWatch) IsKeptOut(now time.Time, n protocol.NodeID) bool {
 	k, ok := w.keptOut[n]
 	return ok && now.Before(k.until)
 }

@@ -67,7 +67,7 @@ func TestRingWatch(t *testing.T) {
 	now := time.Unix(1000, 0)
 	look := func(w *RingWatch, after time.Duration, p Progress, view uint64) bool {
 		now = now.Add(after)
-		return w.Look(now, p, view, timeout)
+		return w.CheckStalled(now, p, view, timeout)
 	}
 	asked := func(t *testing.T) *RingWatch {
 		t.Helper()
@@ -85,7 +85,7 @@ func TestRingWatch(t *testing.T) {
 		if look(w, timeout, stuck, 1) {
 			t.Error("asked again before the answer")
 		}
-		if v, i := w.Judge(stuck, 1, at(9, 9), behind); v != Drop || i != 1 {
+		if v, i := w.Decide(stuck, 1, at(9, 9), behind); v != Drop || i != 1 {
 			t.Errorf("verdict %d about member %d", v, i)
 		}
 		if look(w, 0, stuck, 1) || !look(w, timeout, stuck, 1) {
@@ -95,7 +95,7 @@ func TestRingWatch(t *testing.T) {
 	t.Run("messages sent since are no standstill", func(t *testing.T) {
 		w := asked(t)
 		all := Progress{Last: 20, Received: 9, Persisted: 9}
-		if v, _ := w.Judge(all, 1, at(9, 9), []Report{at(9, 9), at(9, 9)}); v != Wait {
+		if v, _ := w.Decide(all, 1, at(9, 9), []Report{at(9, 9), at(9, 9)}); v != Wait {
 			t.Errorf("verdict %d about a ring that has passed on what was stuck", v)
 		}
 	})
@@ -103,14 +103,14 @@ func TestRingWatch(t *testing.T) {
 		w := asked(t)
 		moved := Progress{Last: 9, Received: 7, Persisted: 7}
 		look(w, time.Second, moved, 1) // stands still again, at another place
-		if v, _ := w.Judge(moved, 1, at(9, 9), behind); v != Wait {
+		if v, _ := w.Decide(moved, 1, at(9, 9), behind); v != Wait {
 			t.Errorf("verdict %d by reports from before the progress", v)
 		}
 	})
 	t.Run("another view during the question", func(t *testing.T) {
 		w := asked(t)
 		look(w, time.Second, stuck, 2)
-		if v, _ := w.Judge(stuck, 2, at(9, 9), behind); v != Wait {
+		if v, _ := w.Decide(stuck, 2, at(9, 9), behind); v != Wait {
 			t.Errorf("verdict %d by reports of an older view", v)
 		}
 	})
@@ -123,7 +123,7 @@ func TestRingWatch(t *testing.T) {
 			}
 		}
 		look(w, 0, stuck, 1)
-		w.Rest()
+		w.MarkIdle()
 		if look(w, timeout, stuck, 1) {
 			t.Error("the standstill was counted from before the rest")
 		}
@@ -143,14 +143,14 @@ func TestRingWatchSlowLink(t *testing.T) {
 		own   Report
 		want  Verdict
 	}{{timeout, sending, Wait}, {timeout, sending, Wait}, {timeout, at(9, 9), Drop}} {
-		if w.Look(now, stuck, 1, timeout) || w.Look(now.Add(tc.after-1), stuck, 1, timeout) {
+		if w.CheckStalled(now, stuck, 1, timeout) || w.CheckStalled(now.Add(tc.after-1), stuck, 1, timeout) {
 			t.Fatal("asked before the timeout")
 		}
 		now = now.Add(tc.after)
-		if !w.Look(now, stuck, 1, timeout) {
+		if !w.CheckStalled(now, stuck, 1, timeout) {
 			t.Fatal("not asked after the timeout")
 		}
-		if v, _ := w.Judge(stuck, 1, tc.own, []Report{at(5, 5)}); v != tc.want {
+		if v, _ := w.Decide(stuck, 1, tc.own, []Report{at(5, 5)}); v != tc.want {
 			t.Errorf("verdict %d, want %d", v, tc.want)
 		}
 	}
@@ -162,7 +162,7 @@ func TestKeepOut(t *testing.T) {
 	var w RingWatch
 	n := protocol.NodeID{Name: "b", Incarnation: 1}
 	now := time.Unix(1000, 0)
-	if w.KeptOut(now, n) {
+	if w.IsKeptOut(now, n) {
 		t.Error("kept out without a reason")
 	}
 	var got []time.Duration
@@ -170,7 +170,7 @@ func TestKeepOut(t *testing.T) {
 		w.KeepOut(now, n, joined) // an attempt that was not committed
 		pause := w.KeepOut(now, n, joined)
 		got = append(got, pause)
-		if !w.KeptOut(now.Add(pause-1), n) || w.KeptOut(now.Add(pause), n) {
+		if !w.IsKeptOut(now.Add(pause-1), n) || w.IsKeptOut(now.Add(pause), n) {
 			t.Errorf("not kept out for just %v", pause)
 		}
 		now = now.Add(pause + time.Minute)
@@ -183,7 +183,7 @@ func TestKeepOut(t *testing.T) {
 		t.Errorf("after five good minutes: %v", pause)
 	}
 	w.Forget(n)
-	if w.KeptOut(now.Add(keepOutMax), n) {
+	if w.IsKeptOut(now.Add(keepOutMax), n) {
 		t.Error("kept out after its incarnation was over")
 	}
 }
@@ -210,8 +210,8 @@ func TestQueueThatCannotConfirmKeepsNoMirrorOutForLong(t *testing.T) {
 	}
 	short := &state.Queue{Type: state.Quorum, Voters: 3}
 	for _, after := range []time.Duration{keepOutMin - 1, keepOutMin} {
-		w.Recall(now.Add(after), short)
-		if w.KeptOut(now.Add(after), mirror) != (after < keepOutMin) {
+		w.ReadmitNeeded(now.Add(after), short)
+		if w.IsKeptOut(now.Add(after), mirror) != (after < keepOutMin) {
 			t.Errorf("the pause is wrong after %v", after)
 		}
 	}

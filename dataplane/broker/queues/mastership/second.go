@@ -20,10 +20,10 @@ const (
 	ConfirmAlone
 )
 
-// SecondCopy decides for how long a master that is alone in its view holds confirms back (docs/design/mirroring.md, Confirms). It
+// SecondCopyWait decides for how long a master that is alone in its view holds confirms back (docs/design/mirroring.md, Confirms). It
 // waits once for each member that is joining, and once for the answer to each request for a stand-in, each time for at most
 // ha-mirror-timeout. The zero value is ready for use.
-type SecondCopy struct {
+type SecondCopyWait struct {
 	view    uint64            // the view that the other fields belong to; a new view resets them
 	until   time.Duration     // the end of the present wait, or 0 if there is none
 	asked   bool              // the present wait is for the answer to AddStandIn
@@ -32,8 +32,8 @@ type SecondCopy struct {
 	refused bool              // a request for a stand-in has had no effect in time
 }
 
-// Situation is what SecondCopy needs to know besides the queue's record.
-type Situation struct {
+// SecondCopyInputs is what SecondCopyWait needs to know besides the queue's record.
+type SecondCopyInputs struct {
 	Now time.Duration
 	// KeptOut reports whether the master itself keeps a mirror out of the view.
 	KeptOut func(protocol.NodeID) bool
@@ -42,9 +42,9 @@ type Situation struct {
 }
 
 // Decide is called while a confirm waits. With AwaitMirror and AskForStandIn, it has to be called again at the time until.
-func (s *SecondCopy) Decide(q *state.Queue, in Situation) (remedy Remedy, until time.Duration) {
+func (s *SecondCopyWait) Decide(q *state.Queue, in SecondCopyInputs) (remedy Remedy, until time.Duration) {
 	if s.view != q.ViewVersion {
-		*s = SecondCopy{view: q.ViewVersion}
+		*s = SecondCopyWait{view: q.ViewVersion}
 	}
 	timeout := time.Duration(q.Effective.HA().MirrorTimeout) * time.Millisecond
 	expected := false
@@ -72,7 +72,7 @@ func (s *SecondCopy) Decide(q *state.Queue, in Situation) (remedy Remedy, until 
 
 // Answered says that the request for a stand-in is over: the metadata have carried it out or refused it. If they did not answer
 // in time, the master has confirmed alone meanwhile, and may ask again now.
-func (s *SecondCopy) Answered(added bool) {
+func (s *SecondCopyWait) Answered(added bool) {
 	s.refused = false
 	if !added && s.asked {
 		s.asked, s.until = false, 0

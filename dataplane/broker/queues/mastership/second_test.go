@@ -10,7 +10,7 @@ import (
 
 // lone is a master that is alone in its view, and what it knows.
 type lone struct {
-	SecondCopy
+	SecondCopyWait
 	t       *testing.T
 	q       state.Queue
 	free    bool
@@ -24,7 +24,7 @@ func newLone(t *testing.T, mirror state.MemberState, free bool) *lone {
 
 func (l *lone) at(second time.Duration, want Remedy) {
 	l.t.Helper()
-	got, _ := l.Decide(&l.q, Situation{
+	got, _ := l.Decide(&l.q, SecondCopyInputs{
 		Now: second * time.Second, KeptOut: func(n protocol.NodeID) bool { return n.Name == l.keptOut }, NodeIsFree: func() bool { return l.free },
 	})
 	if got != want {

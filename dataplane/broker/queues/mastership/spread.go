@@ -6,13 +6,13 @@ import (
 	"warren/metadata/state"
 )
 
-// Spread counts the masters on each node that is allowed to have masters. A node whose masters have to leave has no entry. Spread.Place is
+// MasterCounts counts the masters on each node that is allowed to have masters. A node whose masters have to leave has no entry. Spread.Place is
 // the one rule that chooses the nodes for masters, in a rebalancing, in a drain, and when a node has lossy links.
-type Spread map[string]int
+type MasterCounts map[string]int
 
-// SpreadOf counts the masters of the mirrored queues on the given nodes.
-func SpreadOf(nodes []string, queues []*state.Queue) Spread {
-	s := make(Spread, len(nodes))
+// CountMasters counts the masters of the mirrored queues on the given nodes.
+func CountMasters(nodes []string, queues []*state.Queue) MasterCounts {
+	s := make(MasterCounts, len(nodes))
 	for _, node := range nodes {
 		s[node] = 0
 	}
@@ -27,7 +27,7 @@ func SpreadOf(nodes []string, queues []*state.Queue) Spread {
 // Place returns the node to which a master on the node from should move: the first of the candidates that have the fewest masters.
 // It returns "" if no candidate may have masters, or if the node from may keep the master and the move would not make the numbers
 // more even.
-func (s Spread) Place(from string, candidates ...string) (to string) {
+func (s MasterCounts) Place(from string, candidates ...string) (to string) {
 	for _, node := range candidates {
 		if masters, takes := s[node]; takes && (to == "" || masters < s[to]) {
 			to = node
@@ -40,7 +40,7 @@ func (s Spread) Place(from string, candidates ...string) (to string) {
 }
 
 // Move updates the counts for a master that moves from one node to another. Nodes without an entry are ignored.
-func (s Spread) Move(from, to string) {
+func (s MasterCounts) Move(from, to string) {
 	if _, counted := s[from]; counted {
 		s[from]--
 	}
@@ -57,9 +57,9 @@ func Candidates(q *state.Queue, fit func(node string) bool) (nodes []string) {
 	return nodes
 }
 
-// Heirs chooses a new node for each master that has to leave the node from, and returns the nodes by the queue's ID. fit says whether a
+// ChooseSuccessors chooses a new node for each master that has to leave the node from, and returns the nodes by the queue's ID. fit says whether a
 // node may have masters. The queues with the fewest candidates are placed first.
-func Heirs(queues []*state.Queue, from string, fit func(node string) bool) map[uint64]string {
+func ChooseSuccessors(queues []*state.Queue, from string, fit func(node string) bool) map[uint64]string {
 	type choice struct {
 		queue      uint64
 		candidates []string
@@ -76,7 +76,7 @@ func Heirs(queues []*state.Queue, from string, fit func(node string) bool) map[u
 	}
 	slices.SortStableFunc(choices, func(a, b choice) int { return len(a.candidates) - len(b.candidates) })
 	slices.Sort(nodes)
-	spread, heirs := SpreadOf(slices.Compact(nodes), queues), map[uint64]string{}
+	spread, heirs := CountMasters(slices.Compact(nodes), queues), map[uint64]string{}
 	for _, c := range choices {
 		heirs[c.queue] = spread.Place(from, c.candidates...)
 		spread.Move(from, heirs[c.queue])

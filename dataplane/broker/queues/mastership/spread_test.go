@@ -8,7 +8,7 @@ import (
 )
 
 func TestPlace(t *testing.T) {
-	s := Spread{"a": 2, "b": 1, "c": 0, "d": 0}
+	s := MasterCounts{"a": 2, "b": 1, "c": 0, "d": 0}
 	for name, tc := range map[string]struct {
 		from       string
 		candidates []string
@@ -35,7 +35,7 @@ func TestHeirsEvenOutTheOtherNodes(t *testing.T) {
 		return q
 	}
 	queues := []*state.Queue{queue(1, "b", "c"), queue(2, "a", "c", "b", "d"), queue(3, "a", "c", "b"), queue(4, "a", "c")}
-	heirs := Heirs(queues, "a", func(node string) bool { return node != "d" })
+	heirs := ChooseSuccessors(queues, "a", func(node string) bool { return node != "d" })
 	if want := map[uint64]string{2: "c", 3: "b", 4: "c"}; !maps.Equal(heirs, want) {
 		t.Errorf("the heirs are %v, want %v", heirs, want)
 	}

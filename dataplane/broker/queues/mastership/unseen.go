@@ -5,10 +5,10 @@ import (
 	"warren/metadata/state"
 )
 
-// Unseen tracks whether an earlier master may have delivered messages without this copy's knowledge. A master broadcasts each delivery to
+// RedeliveryTracker tracks whether an earlier master may have delivered messages without this copy's knowledge. A master broadcasts each delivery to
 // its mirrors, but does not wait until they have received that. So the mirrors know all deliveries only after an orderly handover. After
 // any other change of master, the new one gives all messages the redelivered flag.
-type Unseen struct {
+type RedeliveryTracker struct {
 	Self    string
 	Crashed bool // this node's last process crashed, so its disk may lack the last deliveries
 
@@ -19,7 +19,7 @@ type Unseen struct {
 
 // Note takes a change of the queue's record. It remembers whether another node has been master, whether a master has failed, and
 // whether this copy continues the queue after a crash of its own.
-func (u *Unseen) Note(was, now *state.Queue) {
+func (u *RedeliveryTracker) Note(was, now *state.Queue) {
 	// LastSynchronised is set when a queue goes down, and kept until its revived master acts. So this copy is just continuing a queue that
 	// was down.
 	if u.Crashed && now.Master == u.Self && now.Status == state.QueueRunning && len(now.LastSynchronised) > 0 {
@@ -43,8 +43,8 @@ func (u *Unseen) Note(was, now *state.Queue) {
 
 // Begin says which messages get the redelivered flag in a new term of this copy: those that it holds, and those that nodes publish again.
 // The latter may have been delivered several masters ago, since nothing limits when a node repeats them.
-func (u *Unseen) Begin(t mirror.Term) (held, repeated bool) {
-	incomplete := t.Lossy || t.Missed // this copy has missed operations of earlier masters
+func (u *RedeliveryTracker) Begin(t mirror.Term) (held, repeated bool) {
+	incomplete := t.Lossy || t.MissedEpochs // this copy has missed operations of earlier masters
 	untold := u.otherMaster && !t.HandedOver
 	held = u.ownCrash || incomplete || untold
 	u.failover = u.failover || incomplete

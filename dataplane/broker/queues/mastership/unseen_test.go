@@ -21,7 +21,7 @@ func TestWhatANewMasterFlags(t *testing.T) {
 		return &state.Queue{Epoch: 1, Master: master, Status: state.QueueDown, Members: []state.Member{{Node: master, State: state.MemberAway}}}
 	}
 	recovered := viewOf(2, "c")
-	recovered.LastSynchronised = []state.Place{{Node: "c"}}
+	recovered.LastSynchronised = []state.NodeIncarnation{{Node: "c"}}
 	inherited := down("c")
 	inherited.MasterForgotten = true
 	type records = []*state.Queue
@@ -43,7 +43,7 @@ func TestWhatANewMasterFlags(t *testing.T) {
 		"the master was forgotten before": {records: records{inherited, inherited, recovered}, held: true, repeated: true},
 		"another's queue that is down":    {records: records{down("a"), recovered}, held: true, repeated: true},
 	} {
-		u := Unseen{Self: "c", Crashed: c.crashed}
+		u := RedeliveryTracker{Self: "c", Crashed: c.crashed}
 		for i := 1; i < len(c.records); i++ {
 			u.Note(c.records[i-1], c.records[i])
 		}

@@ -8,9 +8,9 @@ func InView(q *state.Queue, m state.Member) bool {
 	return ok && n.State == state.MemberUp && n.Incarnation == m.Incarnation
 }
 
-// TakenOut reports whether m, a member that was up in an earlier record of the queue, has been taken out of the view although its node
+// WasRemovedFromView reports whether m, a member that was up in an earlier record of the queue, has been taken out of the view although its node
 // still runs. It is then joining again in q.
-func TakenOut(q *state.Queue, m state.Member) bool {
+func WasRemovedFromView(q *state.Queue, m state.Member) bool {
 	n, ok := q.Member(m.Node)
 	return ok && q.Status == state.QueueRunning && m.State == state.MemberUp && n.State == state.MemberJoining && n.Incarnation == m.Incarnation
 }

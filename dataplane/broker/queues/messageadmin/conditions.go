@@ -11,7 +11,7 @@ import (
 // publicQueueID returns the queue's number as it appears in the message IDs that operators see: the queue's ID plus a mark of this cluster.
 // Masters know only the plain ID.
 func (s *Service) publicQueueID(q *state.Queue) (number uint64) {
-	s.cfg.View(func(st *state.State) { number = q.ID + selection.Mark(st.ClusterID()) })
+	s.cfg.View(func(st *state.State) { number = q.ID + selection.ClusterTag(st.ClusterID()) })
 	return number
 }
 
@@ -30,7 +30,7 @@ func (s *Service) selectionForMaster(q *state.Queue, of selection.Selection) sel
 
 // refuseAmbiguousSelection refuses to move or delete by conditions that may select other messages than the operator meant.
 func (s *Service) refuseAmbiguousSelection(q *state.Queue, of *selection.Selection) error {
-	if name := of.Blank(); name != "" {
+	if name := of.EmptyCondition(); name != "" {
 		return door.Errorf(door.PreconditionFailed, `%s is empty, which would select every message that has none; if you mean those, select "without":%[1]q`, name)
 	}
 	// An ID with the plain queue ID lacks the cluster's mark, so it may name a message of another cluster.

@@ -37,7 +37,7 @@ type desk struct {
 	// measured gives the figures of each, if it is set.
 	measured func(queue uint64) info.Figures
 	// answer plays the master for the nth batch. Without it, all messages are removed.
-	answer  func(n int, b *selection.Batch) (selection.Settled, error)
+	answer  func(n int, b *selection.Batch) (selection.BatchResult, error)
 	batches []selection.Batch
 	history []string
 	mu      sync.Mutex // for batches and history, while several tasks run
@@ -55,11 +55,11 @@ func atDesk(t *testing.T, sizes []int64, test func(t *testing.T, d *desk)) {
 		}
 		var running sync.WaitGroup
 		up := Incarnation{Go: running.Go, MayPublish: func(by *rights.Principal, vhost string, m *message.Message) error {
-			return by.Check(door.Question{Kind: door.KindExchange, VHost: vhost, Permission: rights.Write, Name: m.Exchange})
+			return by.Check(door.PermissionQuery{Kind: door.KindExchange, VHost: vhost, Permission: rights.Write, Name: m.Exchange})
 		}}
 		up.Context, d.stop = context.WithCancel(t.Context())
 		d.Service = New(Config{
-			Clock: clock.Lone(time.Now),
+			Clock: clock.Standalone(time.Now),
 			Self:  brokertest.Self, Log: slog.New(slog.DiscardHandler), View: d.meta.View, Masters: master{d}, MaxMessageSize: 10,
 			Quota:   func(string) string { return "" },
 			Alarm:   func() string { return map[bool]string{true: "an alarm"}[d.blocked.Load()] },
@@ -72,26 +72,26 @@ func atDesk(t *testing.T, sizes []int64, test func(t *testing.T, d *desk)) {
 
 func some(messages int) []int64 { return slices.Repeat([]int64{1}, messages) }
 
-func fates(all ...selection.Fate) (selection.Settled, error) {
-	return selection.Settled{Fates: all}, nil
+func fates(all ...selection.Outcome) (selection.BatchResult, error) {
+	return selection.BatchResult{Outcomes: all}, nil
 }
 
-func allOf(b *selection.Batch, fate selection.Fate) (selection.Settled, error) {
-	return fates(slices.Repeat([]selection.Fate{fate}, len(b.Seqs))...)
+func allOf(b *selection.Batch, fate selection.Outcome) (selection.BatchResult, error) {
+	return fates(slices.Repeat([]selection.Outcome{fate}, len(b.Seqs))...)
 }
 
 type master struct{ *desk }
 
-func (m master) Search(_ context.Context, _ string, step *selection.Step) (selection.Found, error) {
+func (m master) Search(_ context.Context, _ string, step *selection.Step) (selection.StepResult, error) {
 	rest := m.hits[step.Select.After:]
 	n := min(len(rest), step.Select.Limit)
-	return selection.Found{
-		Horizon: selection.Horizon{Queue: step.Queue, End: uint64(len(m.hits) + 1), Messages: len(m.hits)},
+	return selection.StepResult{
+		Horizon: selection.SearchBound{Queue: step.Queue, End: uint64(len(m.hits) + 1), Messages: len(m.hits)},
 		Hits:    slices.Clone(rest[:n]), Examined: n, After: step.Select.After + uint64(n), Done: n == len(rest),
 	}, nil
 }
 
-func (m master) Settle(_ context.Context, _ string, b *selection.Batch) (selection.Settled, error) {
+func (m master) Settle(_ context.Context, _ string, b *selection.Batch) (selection.BatchResult, error) {
 	m.mu.Lock()
 	m.batches = append(m.batches, *b)
 	n := len(m.batches)
@@ -118,7 +118,7 @@ func (d *desk) permit(write, read string) {
 	}
 }
 
-func (d *desk) try(o selection.Order) (selection.Task, error) {
+func (d *desk) try(o selection.TaskRequest) (selection.Task, error) {
 	o.VHost, o.Queue = "/", cmp.Or(o.Queue, "q")
 	record := func(text string) {
 		d.mu.Lock()
@@ -128,7 +128,7 @@ func (d *desk) try(o selection.Order) (selection.Task, error) {
 	return d.Start(d.ctx, o, Operator{Name: "ada", Record: record, Deleted: func(r removals.Removal) { record(r.Detail) }}, 0)
 }
 
-func (d *desk) begin(o selection.Order) selection.Task {
+func (d *desk) begin(o selection.TaskRequest) selection.Task {
 	d.t.Helper()
 	task, err := d.try(o)
 	if err != nil {
@@ -143,7 +143,7 @@ func (d *desk) cancel() { d.Tasks(d.ctx, Query{VHost: "/", Queue: "q", Cancel: t
 func (d *desk) ends(task selection.Task, want string) {
 	d.t.Helper()
 	task = d.Tasks(d.ctx, Query{VHost: "/", Queue: "q", ID: task.ID, Wait: time.Hour})[0]
-	if got := fmt.Sprintf("%s: %s %v%s", task.State, task.Numbers(), task.Causes, task.Note); got != want {
+	if got := fmt.Sprintf("%s: %s %v%s", task.State, task.Summary(), task.Causes, task.Note); got != want {
 		d.t.Errorf("the task is\n%s\nwant\n%s", got, want)
 	}
 }
@@ -153,7 +153,7 @@ func (d *desk) asked(want string) {
 	d.t.Helper()
 	got := ""
 	for _, b := range d.batches {
-		got += fmt.Sprint(b.Seqs) + map[bool]string{true: "!"}[b.Again]
+		got += fmt.Sprint(b.Seqs) + map[bool]string{true: "!"}[b.IsRetry]
 	}
 	if got != want {
 		d.t.Errorf("the master was asked for %s, want %s", got, want)

@@ -28,7 +28,7 @@ type pieces struct {
 // Import publishes messages directly to a queue, in order, and waits for their confirms. Only command-line tools may use it. A request
 // without messages only asks whether publishes are blocked, and how much the queue can take without a loss (Room). A request with an Upload
 // carries one piece of a single large message, which is published with the last piece.
-func (s *Service) Import(ctx context.Context, r selection.Import) (out selection.Imported, _ error) {
+func (s *Service) Import(ctx context.Context, r selection.Import) (out selection.ImportResult, _ error) {
 	out.MaxMessageSize = s.cfg.MaxMessageSize
 	q, err := s.open(ctx, r.VHost, r.Queue)
 	if err != nil {
@@ -54,7 +54,7 @@ func (s *Service) Import(ctx context.Context, r selection.Import) (out selection
 	}
 	all, now := make([]message.Message, len(r.Messages)), s.cfg.Clock.Time()
 	for i := range all {
-		if all[i], err = r.Messages[i].Published(now, s.cfg.MaxMessageSize); err != nil {
+		if all[i], err = r.Messages[i].AsPublished(now, s.cfg.MaxMessageSize); err != nil {
 			return out, door.Errorf(door.PreconditionFailed, "%v", err)
 		}
 	}

@@ -41,7 +41,7 @@ func (s *Service) recordSample(queue uint64, now sample) sample {
 // consumableInTime estimates how many more messages a queue's consumers would receive within half of the time to live, ttl. Until they are seen to be
 // faster, they are assumed to take one message per selection.RoomWait, the slowest rate that a tool waits for.
 func (s *Service) consumableInTime(queue uint64, f *info.Figures, ttl time.Duration) int64 {
-	now := sample{time.Now(), f.MessageStats.Count(info.Acked, info.DeliveredNoAck, info.GotNoAck) + f.Discarded.Rejected, f.Discarded.Expired}
+	now := sample{time.Now(), f.MessageStats.Count(info.Acked, info.DeliveredNoAck, info.GetNoAck) + f.Discarded.Rejected, f.Discarded.Expired}
 	then := s.recordSample(queue, now)
 	rate := float64(now.finished-then.finished) / max(now.at.Sub(then.at), time.Second).Seconds()
 	backlog := int64(min(max(rate, 1/selection.RoomWait.Seconds())*ttl.Seconds()/2, math.MaxInt32))

@@ -77,14 +77,14 @@ func (s *Service) measureStage(ctx context.Context, q *state.Queue, all survey) 
 	if err != nil {
 		return nil, err
 	}
-	// Drained means that consumers take messages from the queue, and Refuses that the queue rejects messages when it is full.
-	st := &stage{own: selection.Room{Drained: f.Consumers > 0 && !q.Paused, Refuses: set.Overflow != queue.DropHead}}
+	// HasConsumers means that consumers take messages from the queue, and Refuses that the queue rejects messages when it is full.
+	st := &stage{own: selection.Room{HasConsumers: f.Consumers > 0 && !q.Paused, Refuses: set.Overflow != queue.DropHead}}
 	st.own.Messages, st.own.ReservedMessages = roomBelow(set.MaxLength, f.Messages-f.MessagesUnacknowledged)
 	st.own.Bytes, st.own.ReservedBytes = roomBelow(set.MaxBytes, f.MessageBytesReady)
 	if set.TTL.Set {
-		st.likelyToExpire = !st.own.Drained || set.TTL.Value == 0
+		st.likelyToExpire = !st.own.HasConsumers || set.TTL.Value == 0
 		st.consumableInTime = s.consumableInTime(q.ID, &f, ttlOf(q))
-		st.exits, err = s.exitsOf(ctx, q, st.own.Drained, all)
+		st.exits, err = s.exitsOf(ctx, q, st.own.HasConsumers, all)
 	}
 	// The messages that the queue has already may expire too, so they take room at each exit first.
 	for _, e := range st.exits {
@@ -124,10 +124,10 @@ func debit(r *selection.Room, messages, bytes int64) {
 func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed bool, all survey) (exits []exit, err error) {
 	origin, queues := loss.Name{VHost: source.Vhost, Name: source.Name}, map[loss.Name]*state.Queue{}
 	t := loss.Topology{Reach: func(to loss.Address) (reached map[string]bool) {
-		s.cfg.View(func(st *state.State) { reached = routing.Reach(st, to) })
+		s.cfg.View(func(st *state.State) { reached = routing.ReachableQueues(st, to) })
 		return reached
 	}}
-	direct, _ := t.Targets(deadletter.Facts(source.Vhost, declare.SettingsFromRecord(source)))
+	direct, _ := t.Targets(deadletter.DescribeQueue(source.Vhost, declare.SettingsFromRecord(source)))
 	// Predict calls t.Queue for each queue on the path, which is measured on that occasion. Measuring waits for the queue's master, so a
 	// queue that is down is skipped, unless it gets the dead letters of source directly and soon.
 	t.Queue = func(name loss.Name) *loss.Queue {
@@ -135,7 +135,7 @@ func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed boo
 		if missing != nil || state.IsHistoryQueue(q.Name) {
 			return nil
 		}
-		facts := deadletter.Facts(q.Vhost, declare.SettingsFromRecord(q))
+		facts := deadletter.DescribeQueue(q.Vhost, declare.SettingsFromRecord(q))
 		queues[name], facts.Limits = q, loss.Limits{} // the stages keep count of the room
 		_, isDirect := direct[q.Name]
 		if neededSoon := isDirect && ttlOf(source) <= briefTTL; err == nil && (neededSoon || q.Status != state.QueueDown) {
@@ -145,16 +145,16 @@ func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed boo
 		}
 		return facts
 	}
-	outcome := t.Predict(loss.Arrival{Queue: origin, Amount: loss.Amount{Messages: 1}, Dying: true})
+	outcome := t.Predict(loss.Arrival{Queue: origin, Amount: loss.Amount{Messages: 1}, DeadLettered: true})
 	// An exit does not count if the messages wait at least longTTL before it, and there are consumers neither at the source nor at the
 	// exit.
 	add := func(e exit) {
-		if consumed || e.delay < longTTL || e.room.Drained {
+		if consumed || e.delay < longTTL || e.room.HasConsumers {
 			exits = append(exits, e)
 		}
 	}
 	delays := map[loss.Name]time.Duration{}
-	for _, v := range outcome.Visits {
+	for _, v := range outcome.Inflows {
 		from, next := queues[v.From], all[queues[v.Queue].ID]
 		delays[v.Queue] = delays[v.From] + ttlOf(from)
 		// A full queue sets no limit if it refuses dead letters that their source then keeps, because nothing is lost.
@@ -166,7 +166,7 @@ func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed boo
 	for _, l := range outcome.Risks() {
 		const dropping = "queue '%s' drops what it gets, since its message-ttl is %d, %s, and no queue gets its dead letters"
 		q, why := queues[l.Queue], "nobody consumes"
-		hasConsumers := (l.Queue == origin && consumed) || (all[q.ID] != nil && all[q.ID].own.Drained)
+		hasConsumers := (l.Queue == origin && consumed) || (all[q.ID] != nil && all[q.ID].own.HasConsumers)
 		if hasConsumers {
 			why = "its consumers do not keep up"
 		}
@@ -186,7 +186,7 @@ func (st *stage) room() *selection.Room {
 	for _, e := range st.exits {
 		next := st.roomLeftBy(e)
 		if next.Messages < room.Messages || next.Bytes < room.Bytes {
-			room.Beyond, room.Drained, room.Delay, room.Refuses = e.beyond, next.Drained, next.Delay, false
+			room.LimitReason, room.HasConsumers, room.Delay, room.Refuses = e.beyond, next.HasConsumers, next.Delay, false
 		}
 		if next.Messages < room.Messages {
 			room.Messages, room.ReservedMessages = next.Messages, next.ReservedMessages
@@ -202,14 +202,14 @@ func (st *stage) room() *selection.Room {
 func (st *stage) roomLeftBy(e exit) selection.Room {
 	room := *e.room
 	switch {
-	case !st.own.Drained:
+	case !st.own.HasConsumers:
 		// Without consumers, all messages reach the exit. Consumers there count only if a tool can wait for the delay.
-		room.Drained, room.Delay = room.Drained && e.delay <= longestDelay, e.delay
+		room.HasConsumers, room.Delay = room.HasConsumers && e.delay <= longestDelay, e.delay
 		return room
 	case st.consumableInTime > 0 && (st.consumableInTime > room.Messages || room.Bytes != unlimited):
 		room.Messages, room.Bytes = st.consumableInTime, unlimited
 	}
-	return selection.Room{Messages: room.Messages, Bytes: room.Bytes, Drained: true}
+	return selection.Room{Messages: room.Messages, Bytes: room.Bytes, HasConsumers: true}
 }
 
 // takeMessage subtracts a message of this size from the room of the stage and its exits.

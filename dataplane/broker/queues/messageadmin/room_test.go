@@ -22,7 +22,7 @@ func (d *desk) withWorker(definition string, each time.Duration) *worked {
 	d.meta.SetPolicy("^a$", definition)
 	w := &worked{each: each}
 	d.measured = func(uint64) info.Figures { return w.figures() }
-	d.answer = func(_ int, b *selection.Batch) (selection.Settled, error) {
+	d.answer = func(_ int, b *selection.Batch) (selection.BatchResult, error) {
 		for range b.Seqs {
 			var wait time.Duration
 			if n := len(w.ends); n > 0 {
@@ -53,7 +53,7 @@ func TestMoveKeepsThePaceOfWorkersThatHaveATimeToLive(t *testing.T) {
 	for _, ttl := range []int64{0, 100, 2000, 60_000, 86_400_000} {
 		atDesk(t, some(500), func(t *testing.T, d *desk) {
 			w, began := d.withWorker(fmt.Sprintf(`{"message-ttl":%d}`, ttl), 200*time.Millisecond), time.Now()
-			d.ends(d.begin(selection.Order{Destination: toA.Destination, DryRun: true}), "finished: 500 would be moved, 0 would be skipped, 0 would fail []")
+			d.ends(d.begin(selection.TaskRequest{Destination: toA.Destination, DryRun: true}), "finished: 500 would be moved, 0 would be skipped, 0 would fail []")
 			d.ends(d.begin(toA), "finished: 500 moved, 0 skipped, 0 failed []")
 			if took := time.Since(began); w.longestWait.Milliseconds() > ttl || ttl > 60_000 && took > 0 {
 				t.Errorf("with a message-ttl of %d, the move took %v, and a message waited for %v", ttl, took, w.longestWait)
@@ -98,15 +98,15 @@ func TestDelayQueuesShareTheRoomBehindThem(t *testing.T) {
 			d.measured = func(q uint64) info.Figures {
 				return info.Figures{Known: true, Messages: lengths[q], MessagesReady: lengths[q]}
 			}
-			d.answer = func(_ int, b *selection.Batch) (selection.Settled, error) {
+			d.answer = func(_ int, b *selection.Batch) (selection.BatchResult, error) {
 				for _, q := range b.Targets {
 					lengths[q]++
 				}
 				return allOf(b, selection.Removed)
 			}
 			back := &selection.Destination{}
-			d.ends(d.begin(selection.Order{Destination: back, DryRun: true}), "finished: 10 would be moved, 0 would be skipped, 6 would fail"+causes)
-			d.ends(d.begin(selection.Order{Destination: back, Rate: rate}), "finished: 10 moved, 0 skipped, 6 failed"+causes)
+			d.ends(d.begin(selection.TaskRequest{Destination: back, DryRun: true}), "finished: 10 would be moved, 0 would be skipped, 6 would fail"+causes)
+			d.ends(d.begin(selection.TaskRequest{Destination: back, Rate: rate}), "finished: 10 moved, 0 skipped, 6 failed"+causes)
 		})
 	}
 }

@@ -28,7 +28,7 @@ type targetTrouble struct {
 	silent          bool
 	smallestRefused int64  // the size of the smallest body for which it had no room
 	beyond          string // names the full place if that is not the target itself, but a queue that gets its dead letters
-	patience        selection.Patience
+	patience        selection.RoomWaiter
 }
 
 func (r *run) troubleOf(target *state.Queue) *targetTrouble {
@@ -38,12 +38,12 @@ func (r *run) troubleOf(target *state.Queue) *targetTrouble {
 	return r.troubles[target.ID]
 }
 
-// recordNoRoom records that a target has no room for a body of this size. It also sets the task's Spared, which tells the operator that
+// recordNoRoom records that a target has no room for a body of this size. It also sets the task's OverflowRefused, which tells the operator that
 // AllowOverflow would have moved such messages, where that applies.
 func (r *run) recordNoRoom(q *state.Queue, size int64, beyond string) {
 	t := r.troubleOf(q)
 	t.smallestRefused, t.beyond = min(t.smallestRefused, size), beyond
-	r.status.Spared = r.status.Spared || beyond != "" || !r.order.AllowOverflow && dropsHead(q)
+	r.status.OverflowRefused = r.status.OverflowRefused || beyond != "" || !r.order.AllowOverflow && dropsHead(q)
 }
 
 // explainFull returns the explanation of why a target has no room.
@@ -52,7 +52,7 @@ func (r *run) explainFull(q *state.Queue) string {
 }
 
 // recordTargetFailure records a target's refusal or silence, and returns the explanation for the operator.
-func (r *run) recordTargetFailure(c chosen, fate selection.Fate) string {
+func (r *run) recordTargetFailure(c chosen, fate selection.Outcome) string {
 	switch t := r.troubleOf(c.to); fate {
 	case selection.Refused:
 		r.recordNoRoom(c.to, c.Size, "")
@@ -189,10 +189,10 @@ func (r *router) takeRoom(ctx context.Context, to *state.Queue, size int64) {
 	}
 	switch {
 	case r.pause > 0:
-	case room.Take(size), r.order.DryRun && room.Drained: // a dry run assumes that consumers make room
+	case room.Take(size), r.order.DryRun && room.HasConsumers: // a dry run assumes that consumers make room
 		st.takeMessage(size)
 	case r.order.DryRun || len(st.exits) > 0:
-		r.recordNoRoom(to, size, room.Beyond)
+		r.recordNoRoom(to, size, room.LimitReason)
 	default: // let the master decide: it may have this message from an interrupted move
 		st.takeMessage(size)
 	}
@@ -224,9 +224,9 @@ func (r *router) batch(all []chosen) *selection.Batch {
 	if r.order.Destination == nil {
 		return b
 	}
-	// Spare makes a full target refuse the moved messages instead of dropping its oldest ones.
-	b.Destination, b.Spare = new(*r.order.Destination), !r.order.AllowOverflow
-	b.CutDeaths = r.asPublish() && declare.SettingsFromRecord(all[0].to).DeadLetter
+	// NoEviction makes a full target refuse the moved messages instead of dropping its oldest ones.
+	b.Destination, b.NoEviction = new(*r.order.Destination), !r.order.AllowOverflow
+	b.TrimXDeath = r.asPublish() && declare.SettingsFromRecord(all[0].to).DeadLetter
 	if p := r.principal; p != nil && !p.User().MayImpersonate() {
 		b.Destination.User = p.User().Name
 	}

@@ -22,7 +22,7 @@ const fewestHits = 256
 type run struct {
 	s             *Service
 	up            Incarnation
-	order         selection.Order
+	order         selection.TaskRequest
 	q             *state.Queue
 	by            Operator
 	began         time.Time
@@ -53,7 +53,7 @@ func (r *run) asPublish() bool { return r.order.Destination != nil && r.order.De
 func (r *run) runToEnd(ctx context.Context) error {
 	err, t := r.searchAndApply(ctx), &r.status
 	if r.regainable > 0 {
-		t.Explain(r.regainable, "not examined: the queue lacks them, and another copy may still bring them back")
+		t.AddCause(r.regainable, "not examined: the queue lacks them, and another copy may still bring them back")
 	}
 	note := ""
 	switch refusal, refused := errors.AsType[*door.Error](err); {
@@ -68,7 +68,7 @@ func (r *run) runToEnd(ctx context.Context) error {
 	default:
 		t.State, note = selection.Aborted, err.Error()
 	}
-	changed, outcome := t.Done+t.Uncertain > 0, fmt.Sprintf("%s: %s", t.State, t.Numbers())
+	changed, outcome := t.Done+t.Uncertain > 0, fmt.Sprintf("%s: %s", t.State, t.Summary())
 	switch {
 	case t.DryRun:
 	case changed && r.order.Destination == nil:
@@ -130,7 +130,7 @@ func (r *run) nextBatchSize() int {
 
 // searchAndApply searches the queue step by step, and moves or deletes the hits of each step, until the search ends or the order's limit is reached.
 func (r *run) searchAndApply(ctx context.Context) error {
-	step := selection.Step{Queue: r.q.ID, Select: r.order.Select, Detail: selection.Positions, InTurn: r.asPublish()}
+	step := selection.Step{Queue: r.q.ID, Select: r.order.Select, Detail: selection.Positions, InDeliveryOrder: r.asPublish()}
 	// Without a named destination, messages go back to their sources, which their records of dead-lettering name.
 	if r.order.Destination != nil && r.order.Destination.To == "" {
 		step.Detail = selection.Deaths
@@ -138,11 +138,11 @@ func (r *run) searchAndApply(ctx context.Context) error {
 	t, matched := &r.status, 0
 	for r.nextBatchSize() > 0 {
 		step.Select.Limit, step.Skip = max(r.nextBatchSize(), fewestHits), 0
-		// A search in the order of delivery (InTurn) begins at the queue's head in each step. So it skips the messages that have stayed
+		// A search in the order of delivery (InDeliveryOrder) begins at the queue's head in each step. So it skips the messages that have stayed
 		// there: those that failed and, in a dry run, also those that count as done.
-		if step.InTurn && t.DryRun {
+		if step.InDeliveryOrder && t.DryRun {
 			step.Skip = t.Failed + t.Done
-		} else if step.InTurn {
+		} else if step.InDeliveryOrder {
 			step.Skip = t.Failed
 		}
 		found, err := r.s.step(ctx, r.q, &step, taskWait, r.reportProgress)
@@ -151,14 +151,14 @@ func (r *run) searchAndApply(ctx context.Context) error {
 		}
 		t.Total, matched = found.Horizon.Messages, matched+len(found.Hits)
 		t.MoreAsText += found.MoreAsText
-		r.regainable = max(r.regainable, found.Regainable)
+		r.regainable = max(r.regainable, found.Recoverable)
 		if err := r.applyToHits(ctx, &found); err != nil {
 			return err
 		}
 		if found.Done {
 			if missing := len(step.Select.IDs) - matched; missing > 0 {
 				t.Skipped += missing
-				t.Explain(missing, "not in the queue, or ruled out by another condition")
+				t.AddCause(missing, "not in the queue, or ruled out by another condition")
 			}
 			break
 		}
@@ -168,7 +168,7 @@ func (r *run) searchAndApply(ctx context.Context) error {
 
 // applyToHits moves or deletes the messages that a step has found, batch by batch. Messages that the master has not processed are chosen again,
 // because things may have changed meanwhile: their target may have turned out to be full or silent, or the user may have lost a permission.
-func (r *run) applyToHits(ctx context.Context, found *selection.Found) error {
+func (r *run) applyToHits(ctx context.Context, found *selection.StepResult) error {
 	before, open := r.status.Examined, make([]chosen, len(found.Hits))
 	for i := range open {
 		open[i].Hit = &found.Hits[i]
@@ -237,7 +237,7 @@ func (r *run) chooseTarget(ctx context.Context, hit *selection.Hit, router *rout
 	case r.asPublish() && hit.State != selection.Ready:
 		return c, false
 	case r.order.DryRun && hit.State > selection.Delayed: // in a real run, the master decides this when it processes the message
-		r.countFate(c, map[selection.State]selection.Fate{
+		r.countFate(c, map[selection.State]selection.Outcome{
 			selection.Held: selection.WasHeld, selection.Leaving: selection.WasLeaving, selection.Moving: selection.WasLeaving,
 			selection.Gone: selection.WasGone,
 		}[hit.State], false)
@@ -249,7 +249,7 @@ func (r *run) chooseTarget(ctx context.Context, hit *selection.Hit, router *rout
 	c.to, obstacle = router.route(ctx, hit)
 	if obstacle != "" {
 		r.status.Failed++
-		r.status.Explain(1, obstacle)
+		r.status.AddCause(1, obstacle)
 	}
 	return c, obstacle == ""
 }
@@ -260,29 +260,29 @@ func (r *run) settleAtMaster(ctx context.Context, all []chosen, router *router) 
 	r.nextBatchAt = time.Now()
 	for again := false; len(all) > 0; {
 		b := router.batch(all)
-		var settled selection.Settled
+		var settled selection.BatchResult
 		err := r.s.atMaster(ctx, r.q, taskWait, r.reportProgress, func(master string) (_ string, err error) {
 			ctx, cancel := context.WithTimeout(r.up.Context, stepTimeout)
 			defer cancel()
-			b.Again = again
+			b.IsRetry = again
 			settled, err = r.s.cfg.Masters.Settle(ctx, master, b)
 			again = again || err != nil
-			return settled.Later, err
+			return settled.RetryReason, err
 		})
 		if err != nil {
 			if again {
 				r.status.Uncertain += len(b.Seqs)
-				r.status.Explain(len(b.Seqs), "under way when the task ended")
+				r.status.AddCause(len(b.Seqs), "under way when the task ended")
 			}
 			return nil, err
 		}
-		for i, fate := range settled.Fates {
+		for i, fate := range settled.Outcomes {
 			r.countFate(all[i], fate, again)
 		}
 		if r.order.Rate > 0 {
-			r.nextBatchAt = r.nextBatchAt.Add(time.Duration(len(settled.Fates)) * time.Second / time.Duration(r.order.Rate))
+			r.nextBatchAt = r.nextBatchAt.Add(time.Duration(len(settled.Outcomes)) * time.Second / time.Duration(r.order.Rate))
 		}
-		all = all[len(settled.Fates):]
+		all = all[len(settled.Outcomes):]
 		if !again {
 			break
 		}
@@ -291,7 +291,7 @@ func (r *run) settleAtMaster(ctx context.Context, all []chosen, router *router) 
 }
 
 // countFate records a message's outcome in the status. again says that an earlier attempt got no answer.
-func (r *run) countFate(c chosen, fate selection.Fate, again bool) {
+func (r *run) countFate(c chosen, fate selection.Outcome, again bool) {
 	t := &r.status
 	counter, cause := &t.Failed, ""
 	switch {
@@ -314,5 +314,5 @@ func (r *run) countFate(c chosen, fate selection.Fate, again bool) {
 		cause = r.recordTargetFailure(c, fate)
 	}
 	*counter++
-	t.Explain(1, cause)
+	t.AddCause(1, cause)
 }

@@ -15,13 +15,13 @@ import (
 )
 
 var (
-	toA     = selection.Order{Destination: &selection.Destination{To: "a"}}
+	toA     = selection.TaskRequest{Destination: &selection.Destination{To: "a"}}
 	errLost = errors.New("the link is down")
 )
 
 func TestTargetThatHasRefusedGetsOnlySmallerMessages(t *testing.T) {
 	atDesk(t, []int64{5, 5, 9, 5, 4}, func(t *testing.T, d *desk) {
-		d.answer = func(n int, b *selection.Batch) (selection.Settled, error) {
+		d.answer = func(n int, b *selection.Batch) (selection.BatchResult, error) {
 			if n == 1 {
 				return fates(selection.Removed, selection.Refused)
 			}
@@ -37,13 +37,13 @@ func TestWhatCannotGoBackBlocksNothingAndUsesNoLimit(t *testing.T) {
 		for i, source := range []string{"gone", "", "q", "a", "a", "b", "b", "b"} {
 			d.hits[i].Death.Queue = source
 		}
-		d.answer = func(n int, b *selection.Batch) (selection.Settled, error) {
+		d.answer = func(n int, b *selection.Batch) (selection.BatchResult, error) {
 			if n == 1 {
 				return fates(selection.Unanswered)
 			}
 			return allOf(b, selection.Removed)
 		}
-		d.ends(d.begin(selection.Order{Destination: &selection.Destination{}, Select: selection.Selection{Limit: 2}}), "finished: 2 moved, 0 skipped, 5 failed "+
+		d.ends(d.begin(selection.TaskRequest{Destination: &selection.Destination{}, Select: selection.Selection{Limit: 2}}), "finished: 2 moved, 0 skipped, 5 failed "+
 			"[{queue 'gone' does not exist 1} {no dead letter, so there is no queue to go back to 1} {died in this same queue 1} "+
 			"{queue 'a' has not confirmed, but may have a copy; another move does not double that 1} {queue 'a' does not answer 1}]")
 		d.asked("[4 5][6 7]")
@@ -52,12 +52,12 @@ func TestWhatCannotGoBackBlocksNothingAndUsesNoLimit(t *testing.T) {
 
 func TestLostAnswerRepeatsTheWholeBatch(t *testing.T) {
 	atDesk(t, some(4), func(t *testing.T, d *desk) {
-		d.answer = func(n int, b *selection.Batch) (selection.Settled, error) {
+		d.answer = func(n int, b *selection.Batch) (selection.BatchResult, error) {
 			switch n {
 			case 1:
-				return selection.Settled{}, errLost
+				return selection.BatchResult{}, errLost
 			case 2:
-				return selection.Settled{Later: "no master yet"}, nil
+				return selection.BatchResult{RetryReason: "no master yet"}, nil
 			case 3: // the refusal must not keep back the others, of which the target may have copies
 				return fates(selection.WasGone, selection.WasHeld, selection.Refused)
 			}
@@ -75,9 +75,9 @@ func TestCancellationCountsWhatIsUnderWay(t *testing.T) {
 		"cancelled: 0 moved, 0 skipped, 0 failed, 3 uncertain [{under way when the task ended 3}]": errLost,
 	} {
 		atDesk(t, some(3), func(t *testing.T, d *desk) {
-			d.answer = func(int, *selection.Batch) (selection.Settled, error) {
+			d.answer = func(int, *selection.Batch) (selection.BatchResult, error) {
 				d.cancel()
-				return selection.Settled{Fates: []selection.Fate{selection.Removed}}, err
+				return selection.BatchResult{Outcomes: []selection.Outcome{selection.Removed}}, err
 			}
 			d.ends(d.begin(toA), want)
 			d.asked("[1 2 3]")
@@ -106,7 +106,7 @@ func TestWhatHappensDuringAWaitIsHeeded(t *testing.T) {
 	} {
 		atDesk(t, some(3), func(t *testing.T, d *desk) {
 			d.permit(".*", ".*")
-			d.answer = func(int, *selection.Batch) (selection.Settled, error) {
+			d.answer = func(int, *selection.Batch) (selection.BatchResult, error) {
 				d.blocked.Store(true)
 				return fates(selection.Removed)
 			}
@@ -124,10 +124,10 @@ func TestSendingBackNeedsTheRightToTheExchangeThatIsClaimed(t *testing.T) {
 	atDesk(t, some(2), func(t *testing.T, d *desk) {
 		d.permit(`^(amq\.default|mine)$`, ".*")
 		d.hits[0].Death, d.hits[1].Death = selection.Death{Queue: "a", Exchange: "theirs"}, selection.Death{Queue: "a", Exchange: "mine"}
-		d.ends(d.begin(selection.Order{Destination: &selection.Destination{}}),
+		d.ends(d.begin(selection.TaskRequest{Destination: &selection.Destination{}}),
 			"finished: 1 moved, 0 skipped, 1 failed [{write access to exchange 'theirs' in vhost '/' refused for user 'guest' 1}]")
 		d.asked("[2]")
-		if d.batches[0].Destination.User != "guest" || !d.batches[0].Spare {
+		if d.batches[0].Destination.User != "guest" || !d.batches[0].NoEviction {
 			t.Errorf("the batch is %+v, with %+v", d.batches[0], d.batches[0].Destination)
 		}
 	})
@@ -135,19 +135,19 @@ func TestSendingBackNeedsTheRightToTheExchangeThatIsClaimed(t *testing.T) {
 
 func TestTaskGivesUpOnAQueueWithoutAMaster(t *testing.T) {
 	atDesk(t, some(1), func(t *testing.T, d *desk) {
-		d.answer = func(int, *selection.Batch) (selection.Settled, error) {
-			return selection.Settled{Later: "no master yet"}, nil
+		d.answer = func(int, *selection.Batch) (selection.BatchResult, error) {
+			return selection.BatchResult{RetryReason: "no master yet"}, nil
 		}
-		d.ends(d.begin(selection.Order{}),
+		d.ends(d.begin(selection.TaskRequest{}),
 			"aborted: 0 deleted, 0 skipped, 0 failed []queue 'q' in vhost '/' has not answered for 2m0s: no master yet; try again later")
 	})
 }
 
 func TestRateCountsEachMessageOnce(t *testing.T) {
 	atDesk(t, some(1000), func(t *testing.T, d *desk) {
-		d.answer = func(int, *selection.Batch) (selection.Settled, error) { return fates(selection.Removed) }
+		d.answer = func(int, *selection.Batch) (selection.BatchResult, error) { return fates(selection.Removed) }
 		began := time.Now()
-		d.ends(d.begin(selection.Order{Rate: 100}), "finished: 1000 deleted, 0 skipped, 0 failed []")
+		d.ends(d.begin(selection.TaskRequest{Rate: 100}), "finished: 1000 deleted, 0 skipped, 0 failed []")
 		if took := time.Since(began); took != 9990*time.Millisecond {
 			t.Errorf("1000 messages at 100 a second took %v", took)
 		}
@@ -166,7 +166,7 @@ func TestDryRunChangesNothingAndForeseesAFullTarget(t *testing.T) {
 		owner := state.Owner{Node: brokertest.Self, Incarnation: 1, Connection: 1}
 		d.meta.Must(&state.DeclareQueue{Vhost: "/", Name: "narrow", Durable: true, Arguments: args, Node: brokertest.Self, Owner: owner})
 		d.figures.Messages, d.figures.MessagesUnacknowledged, d.hits[0].State = 4, 1, selection.Held
-		d.ends(d.begin(selection.Order{Destination: &selection.Destination{To: "narrow"}, DryRun: true}),
+		d.ends(d.begin(selection.TaskRequest{Destination: &selection.Destination{To: "narrow"}, DryRun: true}),
 			"finished: 2 would be moved, 1 would be skipped, 2 would fail [{held by a consumer 1} {queue 'narrow' is full 2}]")
 		d.asked("")
 		if len(d.history) > 0 {
@@ -177,20 +177,20 @@ func TestDryRunChangesNothingAndForeseesAFullTarget(t *testing.T) {
 
 func TestOrdersThatCanDoNothingAreRefused(t *testing.T) {
 	atDesk(t, some(1), func(t *testing.T, d *desk) {
-		refused := func(o selection.Order, want string) {
+		refused := func(o selection.TaskRequest, want string) {
 			t.Helper()
 			if _, err := d.try(o); !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("%+v: got %v, want %s", o, err, want)
 			}
 		}
-		refused(selection.Order{Queue: "gone"}, "no queue 'gone'")
-		refused(selection.Order{Destination: &selection.Destination{To: "gone"}}, "no queue 'gone'")
-		refused(selection.Order{Destination: &selection.Destination{To: "q"}}, "in queue 'q' already")
+		refused(selection.TaskRequest{Queue: "gone"}, "no queue 'gone'")
+		refused(selection.TaskRequest{Destination: &selection.Destination{To: "gone"}}, "no queue 'gone'")
+		refused(selection.TaskRequest{Destination: &selection.Destination{To: "q"}}, "in queue 'q' already")
 		d.permit("", "^q$")
-		refused(selection.Order{Queue: "a"}, "read access to queue 'a'")
+		refused(selection.TaskRequest{Queue: "a"}, "read access to queue 'a'")
 		refused(toA, "write access to exchange 'amq.default'")
 		d.stop()
-		refused(selection.Order{}, "is not up")
+		refused(selection.TaskRequest{}, "is not up")
 		d.asked("")
 	})
 }
@@ -207,7 +207,7 @@ func TestTasksAreBoundedAndForgotten(t *testing.T) {
 		}
 		d.permit(".*", ".*")
 		for range mostEnded {
-			d.ends(d.begin(selection.Order{}), "finished: 1 deleted, 0 skipped, 0 failed []")
+			d.ends(d.begin(selection.TaskRequest{}), "finished: 1 deleted, 0 skipped, 0 failed []")
 		}
 		if n := known(); n != mostEnded {
 			t.Errorf("the node knows %d tasks", n)

@@ -10,7 +10,7 @@ import (
 
 func (s *Service) refuseIfSealed() (err error) {
 	s.cfg.View(func(st *state.State) {
-		if st.Seal().Set() {
+		if st.Seal().IsSet() {
 			err = door.Errorf(door.PreconditionFailed, "%v", door.ErrSealed)
 		}
 	})

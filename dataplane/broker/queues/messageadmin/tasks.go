@@ -52,7 +52,7 @@ type Operator struct {
 }
 
 // prepare validates an order and returns its run. It refuses an order that cannot have any effect.
-func (s *Service) prepare(ctx context.Context, o selection.Order, by Operator) (*run, error) {
+func (s *Service) prepare(ctx context.Context, o selection.TaskRequest, by Operator) (*run, error) {
 	q, err := s.open(ctx, o.VHost, o.Queue)
 	switch {
 	case err != nil:
@@ -87,7 +87,7 @@ func (s *Service) prepare(ctx context.Context, o selection.Order, by Operator) (
 }
 
 // Do carries out an order while its caller waits. It begins no further step once the duration longest has passed.
-func (s *Service) Do(ctx context.Context, o selection.Order, by Operator, longest time.Duration) (selection.Task, error) {
+func (s *Service) Do(ctx context.Context, o selection.TaskRequest, by Operator, longest time.Duration) (selection.Task, error) {
 	r, err := s.prepare(ctx, o, by)
 	if err != nil {
 		return selection.Task{}, err
@@ -99,7 +99,7 @@ func (s *Service) Do(ctx context.Context, o selection.Order, by Operator, longes
 
 // Start begins an order in the background, where it continues after ctx has ended. It waits for up to wait, within which most tasks end,
 // and returns the task's status.
-func (s *Service) Start(ctx context.Context, o selection.Order, by Operator, wait time.Duration) (none selection.Task, _ error) {
+func (s *Service) Start(ctx context.Context, o selection.TaskRequest, by Operator, wait time.Duration) (none selection.Task, _ error) {
 	r, err := s.prepare(ctx, o, by)
 	if err != nil {
 		return none, err

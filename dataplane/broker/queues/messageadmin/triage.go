@@ -35,8 +35,8 @@ var ErrUnavailable = errors.New("try again later")
 
 // Masters asks the masters of queues; see queuehost.Remote.
 type Masters interface {
-	Search(ctx context.Context, node string, step *selection.Step) (selection.Found, error)
-	Settle(ctx context.Context, node string, b *selection.Batch) (selection.Settled, error)
+	Search(ctx context.Context, node string, step *selection.Step) (selection.StepResult, error)
+	Settle(ctx context.Context, node string, b *selection.Batch) (selection.BatchResult, error)
 	Figures(ctx context.Context, node string, queues []uint64) ([]info.Figures, error)
 }
 
@@ -108,14 +108,14 @@ func authoriseRead(ctx context.Context, vhost, queue string) (*rights.Principal,
 	if p == nil {
 		return nil, nil
 	}
-	p, err := p.Now()
+	p, err := p.Refreshed()
 	if err != nil {
 		return nil, door.Errorf(door.AccessRefused, "%v", err)
 	}
-	if err := p.Check(door.Question{Kind: door.KindVHost, VHost: vhost}); err != nil {
+	if err := p.Check(door.PermissionQuery{Kind: door.KindVHost, VHost: vhost}); err != nil {
 		return nil, err
 	}
-	return p, p.Check(door.Question{Kind: door.KindQueue, VHost: vhost, Permission: rights.Read, Name: queue})
+	return p, p.Check(door.PermissionQuery{Kind: door.KindQueue, VHost: vhost, Permission: rights.Read, Name: queue})
 }
 
 // open finds a queue whose messages the principal may see.
@@ -125,7 +125,7 @@ func (s *Service) open(ctx context.Context, vhost, name string) (*state.Queue, e
 		return nil, err
 	}
 	away := false
-	s.cfg.View(func(st *state.State) { away, _ = protected.Whereabouts(st, vhost) })
+	s.cfg.View(func(st *state.State) { away, _ = protected.MessageLocation(st, vhost) })
 	if away {
 		return nil, door.Errorf(door.PreconditionFailed, "the messages of vhost '%s' are in the old cluster, or are moving; "+
 			"try again when 'warren adopt status' says that Warren serves it", vhost)
@@ -177,25 +177,25 @@ func (s *Service) atMaster(
 }
 
 // step does the next step of a search, and prepares the one after it. The horizon limits the search to the messages that the queue had when
-// the search began. After is the position at which the next step continues, and InTurn asks for the order of delivery.
+// the search began. After is the position at which the next step continues, and InDeliveryOrder asks for the order of delivery.
 func (s *Service) step(
 	ctx context.Context, q *state.Queue, step *selection.Step, timeout time.Duration, waits func(string),
-) (found selection.Found, err error) {
+) (found selection.StepResult, err error) {
 	err = s.atMaster(ctx, q, timeout, waits, func(master string) (_ string, err error) {
 		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 		defer cancel()
 		found, err = s.cfg.Masters.Search(ctx, master, step)
-		return found.Later, err
+		return found.RetryReason, err
 	})
 	if err == nil { // check again, because the answer may have taken long
 		_, err = authoriseRead(ctx, q.Vhost, q.Name)
 	}
-	step.Horizon, step.Select.After, step.InTurn = found.Horizon, found.After, found.InTurn
+	step.Horizon, step.Select.After, step.InDeliveryOrder = found.Horizon, found.After, found.InDeliveryOrder
 	return found, err
 }
 
 // Search does one step of a search.
-func (s *Service) Search(ctx context.Context, r selection.Search) (none selection.Found, _ error) {
+func (s *Service) Search(ctx context.Context, r selection.Search) (none selection.StepResult, _ error) {
 	q, err := s.open(ctx, r.VHost, r.Queue)
 	if err != nil {
 		return none, err

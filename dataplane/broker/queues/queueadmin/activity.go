@@ -39,10 +39,10 @@ func (m *Masters) Activities(ctx context.Context, vhost string) (of func(info.Co
 	}, complete
 }
 
-// Holdings returns a function that gives the unsettled messages of a consumer, for one queue or, if name is empty, for all queues of a
+// UnackedStats returns a function that gives the unsettled messages of a consumer, for one queue or, if name is empty, for all queues of a
 // virtual host. The function returns nil if the master has not reported the consumer. Consumers of streams carry that information
 // themselves.
-func (m *Masters) Holdings(ctx context.Context, vhost, name string) (of func(info.Consumer) *info.Holding) {
+func (m *Masters) UnackedStats(ctx context.Context, vhost, name string) (of func(info.Consumer) *info.UnackedStats) {
 	var queues []*state.Queue
 	m.metadata.View(func(s *state.State) { queues = s.VhostQueues(vhost) })
 	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool { return q.Type == state.Stream || (name != "" && q.Name != name) })
@@ -50,14 +50,14 @@ func (m *Masters) Holdings(ctx context.Context, vhost, name string) (of func(inf
 		queue    string
 		consumer info.ConsumerID
 	}
-	all := map[key]*info.Holding{}
-	_, _ = m.gatherFigures(ctx, m.copies.Holdings, queues, func(q *state.Queue, f info.Figures) error { // only the callback could return an error
-		for i, h := range f.Holdings {
-			all[key{q.Name, h.Consumer}] = &f.Holdings[i]
+	all := map[key]*info.UnackedStats{}
+	_, _ = m.gatherFigures(ctx, m.copies.UnackedStats, queues, func(q *state.Queue, f info.Figures) error { // only the callback could return an error
+		for i, h := range f.UnackedStats {
+			all[key{q.Name, h.Consumer}] = &f.UnackedStats[i]
 		}
 		return nil
 	})
-	return func(k info.Consumer) *info.Holding {
+	return func(k info.Consumer) *info.UnackedStats {
 		id := info.ConsumerID{Node: k.Channel.Node, Incarnation: k.Channel.Creation, Number: k.Number}
 		return cmp.Or(k.Held, all[key{k.Queue, id}])
 	}

@@ -15,7 +15,7 @@ func TestActivities(t *testing.T) {
 		single := []state.Argument{{Key: "x-single-active-consumer", Type: "bool", Text: "true"}}
 		for name, master := range map[string]string{"single": "b", "silent": "c"} {
 			c.Must(&state.DeclareQueue{
-				Vhost: "/", Name: name, Durable: true, Compared: single, Node: master, Owner: state.Owner{Node: master, Incarnation: 1, Connection: 1},
+				Vhost: "/", Name: name, Durable: true, EquivalenceArgs: single, Node: master, Owner: state.Owner{Node: master, Incarnation: 1, Connection: 1},
 			})
 		}
 		c.active = info.ConsumerID{Node: "a", Incarnation: 1, Number: 7}

@@ -92,7 +92,7 @@ func (m *Masters) planAlterations(ctx context.Context, queues []*state.Queue, a 
 	}
 	m.predictOverflow(ctx, alterations)
 	for _, d := range changing {
-		refusals, warnings := d.facts.Judge()
+		refusals, warnings := d.facts.Evaluate()
 		d.plan.Refusals, d.plan.Warnings = append(d.plan.Refusals, refusals...), append(d.plan.Warnings, warnings...)
 	}
 	return drafts
@@ -106,7 +106,7 @@ func (m *Masters) draftAlteration(ctx context.Context, q *state.Queue, a Alterat
 		facts: harm.Alteration{Before: q, Force: a.Force, AllowOverflow: a.AllowOverflow},
 	}
 	var err error
-	if d.cmd.To, d.cmd.Former, err = declare.Alter(q, a.Change, a.Types); err == nil {
+	if d.cmd.To, d.cmd.FormerDeclarations, err = declare.Alter(q, a.Change, a.Types); err == nil {
 		err = m.preview(ctx, d.cmd, &d.facts)
 	}
 	if err == nil && d.redeclares() {
@@ -116,7 +116,7 @@ func (m *Masters) draftAlteration(ctx context.Context, q *state.Queue, a Alterat
 		d.cmd, d.plan.Refusals = nil, append(d.plan.Refusals, reasonOf(err))
 		return d
 	}
-	d.plan.Changes, d.plan.Former = d.redeclares() || len(d.cmd.Former) != len(q.Former), len(d.cmd.Former)
+	d.plan.Changes, d.plan.FormerDeclarations = d.redeclares() || len(d.cmd.FormerDeclarations) != len(q.FormerDeclarations), len(d.cmd.FormerDeclarations)
 	d.plan.Settings, d.plan.Warnings = d.facts.Settings(), append(d.plan.Warnings, a.UnknownKeys(q)...)
 	args, _ := declare.Arguments(d.cmd.To.Arguments) // declare.Alter has decoded them
 	if exchange, ok := args["x-dead-letter-exchange"].(string); ok {
@@ -143,7 +143,7 @@ func (m *Masters) preview(ctx context.Context, cmd *state.AlterQueue, facts *har
 	var matching *state.Preparation
 	m.metadata.View(func(s *state.State) {
 		if v, exists := s.Vhost(cmd.Vhost); exists {
-			cmd.SeenPolicies, matching = v.PolicyVersion, state.Gather(cmd, s)
+			cmd.SeenPolicies, matching = v.PolicyVersion, state.BeginPreparation(cmd, s)
 		}
 		err = obstacleInCluster(s, facts.Before, cmd)
 	})
@@ -156,7 +156,7 @@ func (m *Masters) preview(ctx context.Context, cmd *state.AlterQueue, facts *har
 	}
 	m.metadata.View(func(s *state.State) {
 		var refusal *state.Error
-		facts.After, refusal = s.Altered(matched.(*state.AlterQueue))
+		facts.After, refusal = s.PreviewAlter(matched.(*state.AlterQueue))
 		if refusal != nil {
 			err = refusal
 			return
@@ -173,15 +173,15 @@ func deadLetterRoutes(s *state.State, before, after *state.Queue) (had, has bool
 	if letters := declare.SettingsFromRecord(before).DeadLetters; letters == declare.SettingsFromRecord(after).DeadLetters {
 		return letters.On, letters.On
 	}
-	was, _ := deadletter.Prospect(s, before)
-	now, _ := deadletter.Prospect(s, after)
+	was, _ := deadletter.PredictOutcome(s, before)
+	now, _ := deadletter.PredictOutcome(s, after)
 	// Losses also includes the dead letters that only some keys or headers would leave unrouted, whereas Risks omits those.
 	return len(was.Risks()) == 0, len(now.Risks()) == 0 && (len(now.Losses) == 0 || len(was.Losses) > 0)
 }
 
 // obstacleInCluster refuses an alteration for which the cluster is not ready.
 func obstacleInCluster(s *state.State, q *state.Queue, cmd *state.AlterQueue) error {
-	away, moving := protected.Whereabouts(s, q.Vhost)
+	away, moving := protected.MessageLocation(s, q.Vhost)
 	switch _, exists := s.QueueByID(q.ID); {
 	case !exists:
 		return errors.New("it has been deleted")
@@ -214,15 +214,15 @@ func (m *Masters) predictOverflow(ctx context.Context, alterations []*harm.Alter
 	arrivals := make([]loss.Arrival, len(alterations))
 	for i, a := range alterations {
 		q := a.After
-		facts := deadletter.Facts(q.Vhost, declare.SettingsFromRecord(q))
+		facts := deadletter.DescribeQueue(q.Vhost, declare.SettingsFromRecord(q))
 		arrivals[i].Queue = loss.Name{VHost: q.Vhost, Name: q.Name}
 		if declare.SettingsFromRecord(q).Overflow == queue.DropHead {
 			arrivals[i].Amount = a.Backlog()
 		} else { // no stored message leaves the queue, but the backlog takes the room of other queues' dead letters
-			facts.Holds = readyIn(a.Figures)
+			facts.Current = readyIn(a.Figures)
 		}
 		if len(alterations) > 1 { // the other queues' dead letters may arrive before this queue's limits are raised
-			old := deadletter.Facts(q.Vhost, declare.SettingsFromRecord(a.Before))
+			old := deadletter.DescribeQueue(q.Vhost, declare.SettingsFromRecord(a.Before))
 			facts.MaxLength, facts.MaxBytes = lowerLimit(old.MaxLength, facts.MaxLength), lowerLimit(old.MaxBytes, facts.MaxBytes)
 		}
 		described[q.ID] = *facts
@@ -230,9 +230,9 @@ func (m *Masters) predictOverflow(ctx context.Context, alterations []*harm.Alter
 	topology := deadletter.TopologyOf(m.metadata.View, func(q *state.Queue) *loss.Queue {
 		facts, known := described[q.ID]
 		if !known {
-			facts = *deadletter.Facts(q.Vhost, declare.SettingsFromRecord(q))
+			facts = *deadletter.DescribeQueue(q.Vhost, declare.SettingsFromRecord(q))
 			if facts.Limits != (loss.Limits{}) {
-				facts.Holds = readyIn(m.figuresOf(ctx, q))
+				facts.Current = readyIn(m.figuresOf(ctx, q))
 			}
 			described[q.ID] = facts
 		}
@@ -243,7 +243,7 @@ func (m *Masters) predictOverflow(ctx context.Context, alterations []*harm.Alter
 		losses[l.Origin] = append(losses[l.Origin], l)
 	}
 	for i, a := range alterations {
-		a.Overflow = loss.Outcome{Losses: losses[arrivals[i].Queue], Visits: topology.Predict(arrivals[i]).Visits}
+		a.Overflow = loss.Outcome{Losses: losses[arrivals[i].Queue], Inflows: topology.Predict(arrivals[i]).Inflows}
 	}
 }
 

@@ -140,7 +140,7 @@ func (m *Masters) runStep(ctx context.Context, s step) error {
 
 // handledMessages returns how many messages a queue's master has accepted and delivered, added together.
 func handledMessages(f info.Figures) (n uint64) {
-	for _, d := range []info.Deed{info.Published, info.Delivered, info.DeliveredNoAck, info.Got, info.GotNoAck} {
+	for _, d := range []info.Operation{info.Published, info.Delivered, info.DeliveredNoAck, info.GetOK, info.GetNoAck} {
 		if int(d) < len(f.MessageStats.Counts) {
 			n += f.MessageStats.Counts[d]
 		}

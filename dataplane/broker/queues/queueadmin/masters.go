@@ -64,7 +64,7 @@ type Copies interface {
 	Messages(ctx context.Context, node string, queue uint64) (int, error)
 	Watermark(ctx context.Context, node string, queue uint64) (queuehost.Watermark, error)
 	Figures(ctx context.Context, node string, queues []uint64) ([]info.Figures, error)
-	Holdings(ctx context.Context, node string, queues []uint64) ([]info.Figures, error)
+	UnackedStats(ctx context.Context, node string, queues []uint64) ([]info.Figures, error)
 	Peek(ctx context.Context, node string, q queuehost.PeekRequest) (queuehost.PeekAnswer, error)
 }
 
@@ -214,7 +214,7 @@ func (m *Masters) Synchronise(ctx context.Context, q *state.Queue) error {
 			return ErrNotMirrored
 		}
 		// The master is told to begin once for each view, and after that only asked how many mirrors still wait.
-		verb := queuehost.SyncLook
+		verb := queuehost.SyncStatus
 		view, joining := viewFingerprint(q)
 		if begun != view {
 			verb = queuehost.SyncBegin
@@ -290,7 +290,7 @@ func (m *Masters) CancelSynchronisation(ctx context.Context, q *state.Queue) err
 		return ErrNotSyncing
 	}
 	a, err := m.askSync(ctx, q, queuehost.SyncCancel)
-	if err == nil && !a.Was { // no synchronisation was under way
+	if err == nil && !a.Cancelled { // no synchronisation was under way
 		return ErrNotSyncing
 	}
 	return err
@@ -335,7 +335,7 @@ type figuresCall func(ctx context.Context, node string, queues []uint64) ([]info
 func (m *Masters) gatherFigures(
 	ctx context.Context, ask figuresCall, queues []*state.Queue, row func(*state.Queue, info.Figures) error,
 ) (complete bool, err error) {
-	byNode, silent := map[string][]*state.Queue{}, m.peers.Silent()
+	byNode, silent := map[string][]*state.Queue{}, m.peers.SilentNodes()
 	for _, q := range queues {
 		node := q.Master
 		if q.Status == state.QueueDown || slices.Contains(silent, node) {
@@ -348,7 +348,7 @@ func (m *Masters) gatherFigures(
 	var wg sync.WaitGroup
 	for node, qs := range byNode {
 		wg.Go(func() {
-			for part := range slices.Chunk(qs, queuehost.FiguresAtOnce) {
+			for part := range slices.Chunk(qs, queuehost.MaxFiguresPerCall) {
 				figures, failed := askFigures(ctx, ask, node, part)
 				mu.Lock()
 				if failed != nil {
@@ -356,7 +356,7 @@ func (m *Masters) gatherFigures(
 					m.log.Warn("node did not return its queues' statistics", "peer", node, "error", failed)
 				}
 				for i, q := range part {
-					complete = complete && !figures[i].Late
+					complete = complete && !figures[i].TimedOut
 					if err == nil {
 						err = row(q, figures[i])
 					}

@@ -41,8 +41,8 @@ type cluster struct {
 func (c *cluster) Voters() []string                         { return []string{brokertest.Self, "b", "c"} }
 func (c *cluster) Timeout(work time.Duration) time.Duration { return work }
 func (c *cluster) Uptime() time.Duration                    { return time.Hour }
-func (c *cluster) Silent() []string                         { return c.silent }
-func (c *cluster) Stopping() []string                       { return nil }
+func (c *cluster) SilentNodes() []string                    { return c.silent }
+func (c *cluster) StoppingNodes() []string                  { return nil }
 func (c *cluster) Up() bool                                 { return !c.down }
 func (c *cluster) AwaitEverywhere(context.Context)          { c.note("await") }
 
@@ -89,7 +89,7 @@ func (c *cluster) Sync(_ context.Context, node string, queue uint64, verb queueh
 	return a, nil
 }
 
-func (c *cluster) Holdings(ctx context.Context, node string, queues []uint64) ([]info.Figures, error) {
+func (c *cluster) UnackedStats(ctx context.Context, node string, queues []uint64) ([]info.Figures, error) {
 	return c.Figures(ctx, node, queues)
 }
 
@@ -119,7 +119,7 @@ func (c *cluster) Figures(_ context.Context, node string, queues []uint64) (out 
 	}
 	for _, id := range queues {
 		if late := c.Queue(id).Name == c.late; late {
-			out = append(out, info.Figures{ID: id, Late: late})
+			out = append(out, info.Figures{ID: id, TimedOut: late})
 			continue
 		}
 		out = append(out, info.Figures{ID: id, Known: true, Messages: id, Active: c.active, MoveAbandoned: c.abandoned,
@@ -264,7 +264,7 @@ func TestCancelSynchronisation(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		m, c := newMasters(t)
 		q := c.Declare("m1", "b", "c")
-		c.syncs = []queuehost.SyncAnswer{{Was: true}, {}}
+		c.syncs = []queuehost.SyncAnswer{{Cancelled: true}, {}}
 		if err := m.CancelSynchronisation(t.Context(), q); err != nil {
 			t.Error(err)
 		}

@@ -106,10 +106,10 @@ func (m *Masters) awaitRemovable(ctx context.Context, q *state.Queue, node strin
 		q = now
 	}
 	// The forecast predicts the queue's fate without the member. Silent lists the nodes that it treats as failed.
-	outlook := m.OutlookOf(q)
+	outlook := m.ForecastInputFor(q)
 	outlook.Silent = append(outlook.Silent, doubtful...)
-	outcome := forecast.Of(outlook, forecast.DeleteMember(q.ID, node))
-	if costs := outcome.Only(forecast.Fate.Harmed).Costs(); len(costs) > 0 {
+	outcome := forecast.Simulate(outlook, forecast.DeleteMember(q.ID, node))
+	if costs := outcome.Only(forecast.QueueOutcome.IsHarmed).Costs(); len(costs) > 0 {
 		return nil, &UnsafeError{fmt.Sprintf("without its member on %s, %s; bring back or delete the members that are down first, "+
 			"or use --force", node, strings.Join(costs, ", and "))}
 	}

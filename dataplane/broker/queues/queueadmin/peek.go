@@ -33,14 +33,14 @@ var ErrPeekTooLarge = errors.New("the messages have more than 32 MiB, which is t
 
 // Peek returns messages of a queue, oldest first, without changing the queue. It skips the first skip messages and returns the next count,
 // with at most truncate bytes of each body. It returns ErrQueueDown, or an error if the master's node did not answer.
-func (m *Masters) Peek(ctx context.Context, q *state.Queue, skip, count, truncate int) ([]queuehost.Peeked, error) {
+func (m *Masters) Peek(ctx context.Context, q *state.Queue, skip, count, truncate int) ([]queuehost.PeekedMessage, error) {
 	return m.peekWithin(ctx, q, skip, count, truncate, mostPeekedBytes)
 }
 
 // ReadHistory returns the first count messages of the queue that holds an exchange's history, with their whole bodies. The caller may keep
 // them until ctx ends. ReadHistory waits for memory: first for as much as Peek may return, and for more only if the history turns out to be
 // larger.
-func (m *Masters) ReadHistory(ctx context.Context, q *state.Queue, count int) ([]queuehost.Peeked, error) {
+func (m *Masters) ReadHistory(ctx context.Context, q *state.Queue, count int) ([]queuehost.PeekedMessage, error) {
 	all, err := m.readHistory(ctx, q, count, mostPeekedBytes)
 	if errors.Is(err, ErrPeekTooLarge) {
 		all, err = m.readHistory(ctx, q, count, mostHistoryBytes)
@@ -53,7 +53,7 @@ func (m *Masters) ReadHistory(ctx context.Context, q *state.Queue, count int) ([
 
 // readHistory reads up to mostBytes of an exchange's history, under a lease of that much memory. The bytes that it returns stay
 // counted in the pool until ctx ends.
-func (m *Masters) readHistory(ctx context.Context, q *state.Queue, count, mostBytes int) ([]queuehost.Peeked, error) {
+func (m *Masters) readHistory(ctx context.Context, q *state.Queue, count, mostBytes int) ([]queuehost.PeekedMessage, error) {
 	// Reserve one more step, because a reader notices only after a step that it has passed its limit.
 	release, err := m.histories.Lease(ctx, int64(mostBytes+selection.StepBytes), nameOf(q), historyLeaseTime)
 	if err != nil {
@@ -63,7 +63,7 @@ func (m *Masters) readHistory(ctx context.Context, q *state.Queue, count, mostBy
 	all, err := m.peekWithin(ctx, m.latest(q), 0, count, math.MaxInt, mostBytes)
 	held := int64(sizeOf(all))
 	m.histories.Add(held)
-	context.AfterFunc(ctx, func() { m.histories.Give(held) })
+	context.AfterFunc(ctx, func() { m.histories.Release(held) })
 	return all, err
 }
 
@@ -75,7 +75,7 @@ func (m *Masters) latest(q *state.Queue) *state.Queue {
 	return q
 }
 
-func sizeOf(all []queuehost.Peeked) (bytes int) {
+func sizeOf(all []queuehost.PeekedMessage) (bytes int) {
 	for _, p := range all {
 		bytes += len(p.Body) + len(p.Properties)
 	}
@@ -84,11 +84,11 @@ func sizeOf(all []queuehost.Peeked) (bytes int) {
 
 // peekWithin is Peek with a limit in bytes, beyond which it returns ErrPeekTooLarge. It asks the master in steps, and follows a
 // successor if the master meets damage.
-func (m *Masters) peekWithin(ctx context.Context, q *state.Queue, skip, count, truncate, mostBytes int) ([]queuehost.Peeked, error) {
+func (m *Masters) peekWithin(ctx context.Context, q *state.Queue, skip, count, truncate, mostBytes int) ([]queuehost.PeekedMessage, error) {
 	if q.Status == state.QueueDown {
 		return nil, fmt.Errorf("peek into %s: %w", nameOf(q), ErrQueueDown)
 	}
-	var out []queuehost.Peeked
+	var out []queuehost.PeekedMessage
 	size := 0
 	next := uint64(0)           // the position at which the next step begins
 	if q.Type == state.Stream { // its messages are found by their offsets

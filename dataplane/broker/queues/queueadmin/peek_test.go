@@ -33,7 +33,7 @@ func (s *stepping) Peek(_ context.Context, _ string, r queuehost.PeekRequest) (q
 		case a.Skip > 0:
 			a.Skip--
 		default:
-			a.Messages = append(a.Messages, queuehost.Peeked{Position: a.Next})
+			a.Messages = append(a.Messages, queuehost.PeekedMessage{Position: a.Next})
 		}
 	}
 	return a, nil
@@ -76,7 +76,7 @@ type heavy struct {
 }
 
 func (h heavy) Peek(context.Context, string, queuehost.PeekRequest) (queuehost.PeekAnswer, error) {
-	return queuehost.PeekAnswer{Messages: []queuehost.Peeked{{Body: h.body}}}, nil
+	return queuehost.PeekAnswer{Messages: []queuehost.PeekedMessage{{Body: h.body}}}, nil
 }
 
 func TestSimultaneousReplaysShareTheirMemory(t *testing.T) {

@@ -32,7 +32,7 @@ type planner struct {
 	rates  map[uint64]float64 // messages per second
 
 	load    map[string]float64 // messages per second of each node's masters
-	masters mastership.Spread
+	masters mastership.MasterCounts
 	copies  map[string]int
 	steps   []step
 	most    int // the largest number of steps
@@ -42,7 +42,7 @@ type planner struct {
 // masters' load, the number of masters, and the number of copies. Only mirrored queues whose copies are all synchronised get a step, the
 // busiest first, and none for which stays is true.
 func plan(nodes []placement.Node, queues []*state.Queue, rates map[uint64]float64, stays func(*state.Queue) bool, most int) []step {
-	p := planner{nodes: nodes, rates: rates, load: map[string]float64{}, masters: mastership.Spread{}, copies: map[string]int{}, most: most}
+	p := planner{nodes: nodes, rates: rates, load: map[string]float64{}, masters: mastership.MasterCounts{}, copies: map[string]int{}, most: most}
 	for _, n := range nodes {
 		p.masters[n.Name], p.copies[n.Name] = n.Masters, n.Replicas
 	}
@@ -69,11 +69,11 @@ func plan(nodes []placement.Node, queues []*state.Queue, rates map[uint64]float6
 }
 
 // zoneRepairStep chooses a repair for a queue whose copies are badly spread over the zones, or whose ring crosses more zone boundaries than
-// it must. Reseat names the mirrors that would have to leave the ring and rejoin it, so the queue must have enough synchronised copies
+// it must. MirrorsToReorder names the mirrors that would have to leave the ring and rejoin it, so the queue must have enough synchronised copies
 // without the first of them.
 func (p *planner) zoneRepairStep(q *state.Queue) (step, bool) {
-	_, _, misplaced := q.Misplaced(p.nodes)
-	mirrors := q.Reseat(p.nodes)
+	_, _, misplaced := q.ZoneRebalanceMove(p.nodes)
+	mirrors := q.MirrorsToReorder(p.nodes)
 	return step{q: q}, misplaced || len(mirrors) > 0 && q.CanSpare(mirrors[0])
 }
 

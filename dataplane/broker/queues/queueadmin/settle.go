@@ -35,7 +35,7 @@ func (m *Masters) Refresh(ctx context.Context) {
 		// Peers.Timeout adds the links' round trips to a duration. The wait ends after twice that allowance, but not before the node has
 		// run for linkTimeout.
 		overdue := time.Since(began) >= 2*m.peers.Timeout(0) && m.peers.Uptime() >= linkTimeout
-		return overdue || len(m.peers.Silent()) == 0
+		return overdue || len(m.peers.SilentNodes()) == 0
 	})
 }
 

@@ -28,7 +28,7 @@ var ErrRebalancing = errors.New("a rebalancing is in progress on this node")
 
 // Rebalance spreads the masters of the mirrored queues that match over the nodes that may have masters. It first spreads the queues' copies
 // over the zones. It then moves masters away from each node that has more than the average, smallest queues first, to the synchronised
-// mirror that mastership.Spread chooses. Any remaining excess goes to nodes without a copy, which get a copy first (ha-mode exactly), so
+// mirror that mastership.MasterCounts chooses. Any remaining excess goes to nodes without a copy, which get a copy first (ha-mode exactly), so
 // that newly added nodes get their share. Queues that are deleted or change meanwhile are skipped.
 //
 // It returns each node's final number of masters, by name, or nil if no queue matches. stayed has a sentence for each node that keeps
@@ -124,7 +124,7 @@ func (m *Masters) spread(match func(*state.Queue) bool) (s spread) {
 type spread struct {
 	queues  []*state.Queue
 	nodes   []string
-	masters mastership.Spread
+	masters mastership.MasterCounts
 	zones   []placement.Node
 }
 
@@ -140,7 +140,7 @@ func spreadOf(nodes []*state.Node, queues []*state.Queue, match func(*state.Queu
 			s.queues = append(s.queues, q)
 		}
 	}
-	s.masters = mastership.SpreadOf(s.nodes, s.queues)
+	s.masters = mastership.CountMasters(s.nodes, s.queues)
 	return s
 }
 

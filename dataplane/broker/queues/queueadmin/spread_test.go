@@ -158,12 +158,12 @@ func TestCritical(t *testing.T) {
 		c.Declare("m2", "b")
 		expect := func(when string, want ...string) {
 			t.Helper()
-			danger := m.Critical(m.Outlook())
+			danger := m.StopRisks(m.ForecastInput())
 			var got []string
 			for _, f := range danger.Queues {
 				got = append(got, f.Before.Name)
 			}
-			if danger.Alone || !slices.Equal(got, want) {
+			if danger.SingleNode || !slices.Equal(got, want) {
 				t.Errorf("%s: %v are critical, want %v", when, got, want)
 			}
 		}
@@ -179,7 +179,7 @@ func TestCritical(t *testing.T) {
 		expect("both others are down", "m1", "n1", "m2")
 		c.Must(&state.ForgetNode{Node: "b"})
 		c.Must(&state.NodeUp{Node: "c", Incarnation: 2, Witness: true, Versions: state.Versions{Features: state.SupportedFeatures()}})
-		if !m.Critical(m.Outlook()).Alone {
+		if !m.StopRisks(m.ForecastInput()).SingleNode {
 			t.Error("a node with a witness is not alone")
 		}
 	})
@@ -247,9 +247,9 @@ func TestPlanPromotion(t *testing.T) {
 		expect("", "c", 30, false)
 		expect("b", "b", 10, false)
 		expect("d", "d", -1, false)
-		q.LastSynchronised = []state.Place{{Node: "a"}, {Node: "b"}}
+		q.LastSynchronised = []state.NodeIncarnation{{Node: "a"}, {Node: "b"}}
 		expect("", "b", 10, true)
-		q.LastSynchronised = append(q.LastSynchronised, state.Place{Node: "c"})
+		q.LastSynchronised = append(q.LastSynchronised, state.NodeIncarnation{Node: "c"})
 		expect("", "c", 30, true)
 		q.LastSynchronised = q.LastSynchronised[:2]
 		for node, want := range map[string]string{"a": "the node is not up", "e": "its copy was never part of the queue", "x": "has no copy on x"} {

@@ -46,7 +46,7 @@ func (m *Masters) PlanUndeletion(ctx context.Context, t *state.Tombstone, d *sta
 	var matching *state.Preparation
 	m.metadata.View(func(s *state.State) {
 		if v, exists := s.Vhost(q.Vhost); exists {
-			cmd.Name, cmd.SeenPolicies, matching = freeName(s, q), v.PolicyVersion, state.Gather(cmd, s)
+			cmd.Name, cmd.SeenPolicies, matching = freeName(s, q), v.PolicyVersion, state.BeginPreparation(cmd, s)
 		}
 	})
 	if matching == nil {
@@ -63,11 +63,11 @@ func (m *Masters) PlanUndeletion(ctx context.Context, t *state.Tombstone, d *sta
 	}
 	plan = QueueUndeletion{Deleted: d, cmd: matched.(*state.UndeleteQueue)}
 	var refusal *state.Error
-	m.metadata.View(func(s *state.State) { plan.After, refusal = s.Undeleted(plan.cmd) })
+	m.metadata.View(func(s *state.State) { plan.After, refusal = s.PreviewUndelete(plan.cmd) })
 	if refusal != nil {
 		return plan, refusal
 	}
-	if rule := harm.Drops(q, plan.After, figuresAtDeletion(t)); rule != "" {
+	if rule := harm.DroppingSetting(q, plan.After, figuresAtDeletion(t)); rule != "" {
 		return plan, cannotUndelete(q, fmt.Sprintf("as '%s', it would get a policy under which %s; "+
 			"set a policy of a higher priority without that key for this name, and try again", cmd.Name, rule))
 	}
@@ -91,8 +91,8 @@ func freeName(s *state.State, q *state.Queue) string {
 			suffix = fmt.Sprintf("%s.%d", undeletedSuffix, attempt)
 		}
 		name = q.Name + suffix
-		if len(name) > bounds.ShortName {
-			name = strings.ToValidUTF8(q.Name[:bounds.ShortName-len(suffix)], "") + suffix
+		if len(name) > bounds.MaxShortName {
+			name = strings.ToValidUTF8(q.Name[:bounds.MaxShortName-len(suffix)], "") + suffix
 		}
 	}
 }

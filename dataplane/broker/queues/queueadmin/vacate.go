@@ -68,7 +68,7 @@ func (m *Masters) checkSuccessors(q *state.Queue, node string, leaving []string)
 		}
 	}
 	// A node that leaves later counts for as long as it has a complete copy.
-	left := slices.DeleteFunc(slices.Clone(m.OutlookOf().Nodes), func(n *state.Node) bool {
+	left := slices.DeleteFunc(slices.Clone(m.ForecastInputFor().Nodes), func(n *state.Node) bool {
 		return slices.Contains(leaving, n.Name) && !slices.Contains(complete, n.Name)
 	})
 	needed := q.CopiesWanted(left)
@@ -96,5 +96,5 @@ func (m *Masters) replacementNode(q *state.Queue, node string, leaving []string)
 	for i, n := range nodes {
 		nodes[i].Draining = n.Draining || slices.Contains(leaving, n.Name)
 	}
-	return q.NewHome(nodes)
+	return q.ReplacementNode(nodes)
 }

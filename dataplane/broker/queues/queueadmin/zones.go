@@ -28,7 +28,7 @@ func complete(q *state.Queue) bool {
 // a time, so that the ring visits each zone once. It stops if the queue cannot spare such a mirror.
 func (m *Masters) repairZones(ctx context.Context, q *state.Queue) error {
 	for range q.Members { // at most one move for each member
-		from, to, misplaced := q.Misplaced(m.nodes())
+		from, to, misplaced := q.ZoneRebalanceMove(m.nodes())
 		if !misplaced {
 			break
 		}
@@ -39,9 +39,9 @@ func (m *Masters) repairZones(ctx context.Context, q *state.Queue) error {
 			return err
 		}
 	}
-	// The ring is ordered by age, so a mirror gets another place by leaving the view and joining again. Reseat names the mirrors that
+	// The ring is ordered by age, so a mirror gets another place by leaving the view and joining again. MirrorsToReorder names the mirrors that
 	// should do so.
-	for _, node := range q.Reseat(m.nodes()) {
+	for _, node := range q.MirrorsToReorder(m.nodes()) {
 		mirror, _ := q.Member(node)
 		if !complete(q) || !m.canSpare(q, node) {
 			return nil

@@ -26,7 +26,7 @@ type Backups struct {
 
 // withBackupTap wraps the store of a copy, so that backups can watch it.
 func (c *queueCopy) withBackupTap(q backingqueue.Queue) backingqueue.Queue {
-	return snapshot.NewTap(q, func() bool { return c.replica != nil && c.replica.Complete() })
+	return snapshot.NewTap(q, func() bool { return c.replica != nil && c.replica.IsComplete() })
 }
 
 // askCompleteCopy runs f in the actor of the copy that t names. It fails unless that copy holds the whole queue, and is still the same
@@ -38,7 +38,7 @@ func askCompleteCopy[T any](ctx context.Context, h *Host, t snapshot.Target, f f
 	}
 	return ask(ctx, c, func() (T, error) {
 		tap, ok := c.store.(*snapshot.Tap)
-		if !ok || c.replica == nil || c.replica.Self().JoinIndex != t.JoinIndex || !c.replica.Complete() {
+		if !ok || c.replica == nil || c.replica.Self().JoinIndex != t.JoinIndex || !c.replica.IsComplete() {
 			return none, errIncomplete
 		}
 		return f(c, tap)
@@ -58,7 +58,7 @@ func (b Backups) Survey(ctx context.Context, r snapshot.SurveyRequest) (all []sn
 					return snapshot.Survey{}, err
 				}
 			}
-			return snapshot.Look(c.replica)
+			return snapshot.TakeSurvey(c.replica)
 		})
 		s.Queue = t.Queue
 		if err != nil {
@@ -78,7 +78,7 @@ func (b Backups) Mark(ctx context.Context, r snapshot.MarkRequest) (all []snapsh
 	for _, t := range r.Targets {
 		m, err := askCompleteCopy(ctx, b.Host, t, func(_ *queueCopy, tap *snapshot.Tap) (snapshot.Mark, error) {
 			next, err := b.Sessions.Mark(r.Session, t.Queue, tap)
-			return snapshot.Mark{Next: next, Holds: new(uint64(tap.Stats().Messages))}, err
+			return snapshot.Mark{Next: next, Messages: new(uint64(tap.Stats().Messages))}, err
 		})
 		m.Queue = t.Queue
 		if err != nil {
@@ -104,7 +104,7 @@ func (b Backups) Read(ctx context.Context, r snapshot.ReadRequest) (block snapsh
 	if err != nil {
 		return block, err
 	}
-	b.Sessions.Served(r.Session, r.Target.Queue, block)
+	b.Sessions.MarkSent(r.Session, r.Target.Queue, block)
 	block.Encode()
 	if block.Size > r.Piece() {
 		err = b.Sessions.Offer(transfer, block.Data)
@@ -142,7 +142,7 @@ func (b Backups) ReadMany(ctx context.Context, many snapshot.ReadRequests) (bloc
 		if err != nil || size > r.Piece() {
 			break
 		}
-		b.Sessions.Served(r.Session, r.Target.Queue, block)
+		b.Sessions.MarkSent(r.Session, r.Target.Queue, block)
 		block.Encode()
 		blocks = append(blocks, block)
 	}

@@ -45,7 +45,7 @@ func TestBackupReadsTheQueueAsOfItsMark(t *testing.T) {
 			w.store(a, q, "before the mark")
 			marks, err := backups.Mark(t.Context(), snapshot.MarkRequest{Targets: targets})
 			w.must(err)
-			if m := marks[0]; m.Fault != "" || m.Queue != uint64(q) || m.Next != 5 || *m.Holds != 4 {
+			if m := marks[0]; m.Fault != "" || m.Queue != uint64(q) || m.Next != 5 || *m.Messages != 4 {
 				t.Errorf("mark: %+v", m)
 			}
 			a.get(q)
@@ -113,11 +113,11 @@ func TestBackupGetsNoMoreAtOnceThanItAsksFor(t *testing.T) {
 		body := strings.Repeat("0123456789", 25)
 		w.store(a, q, body)
 		backups := a.backups()
-		request := snapshot.ReadRequest{Target: a.target(q), Positions: snapshot.Between(1, 2), Most: 100}
+		request := snapshot.ReadRequest{Target: a.target(q), Positions: snapshot.Between(1, 2), MaxBytes: 100}
 		block, err := backups.Read(t.Context(), request)
 		w.must(err)
 		for piece := block; ; block.Data = append(block.Data, piece.Data...) {
-			if len(piece.Data) == 0 || len(piece.Data) > request.Most {
+			if len(piece.Data) == 0 || len(piece.Data) > request.MaxBytes {
 				t.Fatalf("a piece has %d bytes", len(piece.Data))
 			}
 			if request.Offset = len(block.Data); request.Offset >= block.Size {
@@ -131,9 +131,9 @@ func TestBackupGetsNoMoreAtOnceThanItAsksFor(t *testing.T) {
 		}
 
 		fits, behind, empty := snapshot.ReadRequest{Target: a.target(q), Positions: snapshot.Between(1, 2)}, request, request
-		behind.Positions, behind.Most, empty.Positions = snapshot.Between(2, 3), 0, nil
+		behind.Positions, behind.MaxBytes, empty.Positions = snapshot.Between(2, 3), 0, nil
 		tight := fits
-		tight.Most = 2 * len(body) // enough for one block, but not for this one and those before it
+		tight.MaxBytes = 2 * len(body) // enough for one block, but not for this one and those before it
 		for name, third := range map[string]snapshot.ReadRequest{"exceeds the piece": tight, "fails": behind, "is empty": empty} {
 			blocks, err := backups.ReadMany(t.Context(), snapshot.ReadRequests{Reads: []snapshot.ReadRequest{fits, fits, third, fits}})
 			if err != nil || len(blocks) != 2 || !slices.Equal(w.bodiesIn(blocks[1]), []string{body}) {

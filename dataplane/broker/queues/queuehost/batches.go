@@ -35,7 +35,7 @@ const (
 var errBeingMoved = errors.New("some of the messages are being moved already")
 
 // Settle asks a queue's master to move or delete messages. After an error, some of the messages may have been moved or deleted.
-func (r Remote) Settle(ctx context.Context, node string, b *selection.Batch) (s selection.Settled, err error) {
+func (r Remote) Settle(ctx context.Context, node string, b *selection.Batch) (s selection.BatchResult, err error) {
 	err = r.ask(ctx, node, callSettle, b, &s)
 	return s, err
 }
@@ -58,9 +58,9 @@ const (
 // changes the batch.
 type batch struct {
 	selection.Batch
-	messages []origin.Moved
+	messages []origin.MovedMessage
 	bytes    int
-	fates    []selection.Fate
+	fates    []selection.Outcome
 	open     map[uint64]int // maps the position of each borrowed message without a fate to its index
 	stage    stage
 	barrier  queue.Barrier
@@ -79,7 +79,7 @@ func (b *batch) target(i int) backingqueue.ID { return backingqueue.ID(b.Targets
 
 // settle moves or deletes the messages of a request at their master, and returns their fates in order. It keeps several batches in flight.
 // It begins no further batch after a refusal or after longestRequest, so the answer may cover only a part of the request.
-func (s Server) settle(ctx context.Context, request selection.Batch) (none selection.Settled, _ error) {
+func (s Server) settle(ctx context.Context, request selection.Batch) (none selection.BatchResult, _ error) {
 	n := len(request.Seqs)
 	lacksTargets := request.Destination != nil && len(request.Targets) != n
 	if n > selection.StepMessages || len(request.Epochs) != n || lacksTargets {
@@ -87,10 +87,10 @@ func (s Server) settle(ctx context.Context, request selection.Batch) (none selec
 	}
 	r, err := s.read(ctx, request.Queue)
 	if err != nil {
-		return selection.Settled{Later: err.Error()}, nil // Later tells the caller why to try again
+		return selection.BatchResult{RetryReason: err.Error()}, nil // RetryReason tells the caller why to try again
 	}
 	defer r.end()
-	var done selection.Settled
+	var done selection.BatchResult
 	var underWay []*batch
 	bytes, end, goesOn := 0, time.Now().Add(longestRequest), len(request.Seqs) > 0
 	for goesOn || len(underWay) > 0 {
@@ -100,8 +100,8 @@ func (s Server) settle(ctx context.Context, request selection.Batch) (none selec
 				underWay, bytes = append(underWay, b), bytes+b.bytes
 			} else if ctx.Err() != nil { // the actor may still start the batch
 				return none, err
-			} else if len(underWay)+len(done.Fates) == 0 {
-				done.Later = err.Error()
+			} else if len(underWay)+len(done.Outcomes) == 0 {
+				done.RetryReason = err.Error()
 			}
 			goesOn = err == nil && len(request.Seqs) > 0
 			continue
@@ -110,7 +110,7 @@ func (s Server) settle(ctx context.Context, request selection.Batch) (none selec
 		if err := b.await(ctx); err != nil {
 			return none, err
 		}
-		done.Fates, underWay, bytes = append(done.Fates, b.fates...), underWay[1:], bytes-b.bytes
+		done.Outcomes, underWay, bytes = append(done.Outcomes, b.fates...), underWay[1:], bytes-b.bytes
 		// The fates from Refused on mean that a target did not take a message.
 		goesOn = goesOn && slices.Max(b.fates) < selection.Refused && time.Now().Before(end)
 	}
@@ -143,10 +143,10 @@ func (b *batch) await(ctx context.Context) error {
 func (b *batch) read(r *storeReading) error {
 	most := min(len(b.Seqs), batchMessages)
 	if b.Destination != nil {
-		b.messages = make([]origin.Moved, 0, most)
+		b.messages = make([]origin.MovedMessage, 0, most)
 	}
 	for i := 0; i < most && b.bytes < batchBytes; i++ {
-		var fate selection.Fate
+		var fate selection.Outcome
 		if !selection.SameEpoch(b.Epochs[i], r.EpochOf(b.Seqs[i])) { // the position now belongs to another master's message
 			fate = selection.WasGone
 		}
@@ -155,14 +155,14 @@ func (b *batch) read(r *storeReading) error {
 			if err != nil {
 				return err
 			}
-			m, err := b.Destination.Rewrite(e.Message, b.CutDeaths, r.horizon.Time)
+			m, err := b.Destination.Rewrite(e.Message, b.TrimXDeath, r.horizon.Time)
 			if !held {
 				fate = selection.WasGone
 			} else if err != nil {
 				fate = selection.Malformed
 			}
-			// Again says that an earlier attempt got no answer. Spare makes a full target refuse the message instead of dropping others.
-			b.messages = append(b.messages, origin.Moved{ID: b.id(i), Message: m, Again: b.Again, Spare: b.Spare})
+			// IsRetry says that an earlier attempt got no answer. NoEviction makes a full target refuse the message instead of dropping others.
+			b.messages = append(b.messages, origin.MovedMessage{ID: b.id(i), Message: m, IsRetry: b.IsRetry, NoEviction: b.NoEviction})
 			b.bytes += message.Size(&m)
 		}
 		b.fates = append(b.fates, fate)
@@ -278,7 +278,7 @@ func (l *letters) handleMoveAnswer(target backingqueue.ID, id backingqueue.Origi
 // timeOutBatch ends the wait of a batch that has timed out. Its unanswered messages stay in this queue. A target that did get such a message
 // remembers it for as long as it stays here, so a second attempt does not duplicate it.
 func (l *letters) timeOutBatch(b *batch) {
-	if !slices.Contains(l.batches, b) || b.stage > sending || !l.c.process.Acts() {
+	if !slices.Contains(l.batches, b) || b.stage > sending || !l.c.process.IsActingMaster() {
 		return
 	}
 	open := slices.Sorted(maps.Values(b.open))
@@ -290,7 +290,7 @@ func (l *letters) timeOutBatch(b *batch) {
 		if b.stage == sending {
 			b.fates[i] = selection.Unanswered
 			l.c.host.cfg.Clients.Forget(b.target(i), b.id(i))
-		} else if l.c.process.Acts() {
+		} else if l.c.process.IsActingMaster() {
 			l.c.process.PutBack(b.Seqs[i])
 		}
 	}
@@ -308,7 +308,7 @@ func (l *letters) remove(b *batch) {
 			leaving = append(leaving, b.Seqs[i])
 		case selection.Refused, selection.TargetDeleted, selection.Unanswered:
 			p.PutBack(b.Seqs[i]) // A priority queue reads the message here, and may stop because of damage.
-			if !p.Acts() {
+			if !p.IsActingMaster() {
 				return
 			}
 		}

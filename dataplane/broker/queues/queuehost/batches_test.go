@@ -30,22 +30,22 @@ func move(id backingqueue.ID, targets ...backingqueue.ID) *selection.Batch {
 }
 
 // settle has a node carry out an operator's request.
-func (n *node) settle(b *selection.Batch) (selection.Settled, error) {
+func (n *node) settle(b *selection.Batch) (selection.BatchResult, error) {
 	return Remote{Caller: n.links}.Settle(n.w.t.Context(), n.id.Name, b)
 }
 
 // wantFates carries out a request, and fails unless its messages meet these fates.
-func (n *node) wantFates(b *selection.Batch, want ...selection.Fate) {
+func (n *node) wantFates(b *selection.Batch, want ...selection.Outcome) {
 	n.w.t.Helper()
-	if got, err := n.settle(b); err != nil || got.Later != "" || !slices.Equal(got.Fates, want) {
-		n.w.t.Errorf("fates %v, want %v (later: %q, error: %v)", got.Fates, want, got.Later, err)
+	if got, err := n.settle(b); err != nil || got.RetryReason != "" || !slices.Equal(got.Outcomes, want) {
+		n.w.t.Errorf("fates %v, want %v (later: %q, error: %v)", got.Outcomes, want, got.RetryReason, err)
 	}
 }
 
 // wantLater carries out a request, and fails unless it is put off for this reason.
 func (n *node) wantLater(b *selection.Batch, why error) {
 	n.w.t.Helper()
-	if got, err := n.settle(b); err != nil || len(got.Fates) > 0 || got.Later != why.Error() {
+	if got, err := n.settle(b); err != nil || len(got.Outcomes) > 0 || got.RetryReason != why.Error() {
 		n.w.t.Errorf("answer %+v, error %v, want later: %v", got, err, why)
 	}
 }
@@ -113,7 +113,7 @@ func TestMoveOfSeveralBatchesKeepsTheOrder(t *testing.T) {
 		q, first, last := w.declare(a, "q"), w.declare(a, "first"), w.declare(a, "last")
 		const n = batchMessages + 2
 		w.fill(a, q, n)
-		a.wantFates(move(q, append(slices.Repeat([]backingqueue.ID{first}, n-1), last)...), slices.Repeat([]selection.Fate{selection.Removed}, n)...)
+		a.wantFates(move(q, append(slices.Repeat([]backingqueue.ID{first}, n-1), last)...), slices.Repeat([]selection.Outcome{selection.Removed}, n)...)
 		var want []string
 		for i := range n {
 			want = append(want, fmt.Sprint(i))
@@ -160,7 +160,7 @@ func TestMoveToATargetThatDoesNotAnswer(t *testing.T) {
 		}
 		arrive()
 		again := move(q, target)
-		again.Again = true
+		again.IsRetry = true
 		a.wantFates(again, selection.Removed)
 		w.wantBodies(target, "old", "0")
 		w.wantBodies(q)
@@ -216,7 +216,7 @@ func TestOnlyAMasterWithItsLeasesSettlesMessages(t *testing.T) {
 		q := w.declare(a, "q")
 		w.synced(q, 2)
 		w.fill(a, q, 1)
-		if got, err := b.settle(deletion(q, 1)); err != nil || got.Later == "" {
+		if got, err := b.settle(deletion(q, 1)); err != nil || got.RetryReason == "" {
 			t.Errorf("a mirror answers %+v, %v", got, err)
 		}
 		a.wantLater(deletion(999, 1), errNoCopy)
@@ -296,7 +296,7 @@ func TestMasterChangesDuringAMove(t *testing.T) {
 		})
 		arrive()
 		again := move(q, target)
-		again.Again = true
+		again.IsRetry = true
 		b.wantFates(again, selection.Removed)
 		w.wantBodies(target, "old", "0")
 	})
@@ -311,6 +311,6 @@ func TestMoveHasOnlySoManyBytesUnderWay(t *testing.T) {
 			w.store(a, q, strings.Repeat("x", batchBytes))
 		}
 		a.attachment(target).slowDown()
-		a.wantFates(move(q, slices.Repeat([]backingqueue.ID{target}, fit+1)...), slices.Repeat([]selection.Fate{selection.Unanswered}, fit)...)
+		a.wantFates(move(q, slices.Repeat([]backingqueue.ID{target}, fit+1)...), slices.Repeat([]selection.Outcome{selection.Unanswered}, fit)...)
 	})
 }

@@ -31,8 +31,8 @@ const (
 	callPeek       = "queue.peek"
 )
 
-// FiguresAtOnce is the most queues whose figures (statistics) one call may request.
-const FiguresAtOnce = 1000
+// MaxFiguresPerCall is the most queues whose figures (statistics) one call may request.
+const MaxFiguresPerCall = 1000
 
 type moveRequest struct {
 	Queue uint64 `msgpack:"q"`
@@ -53,8 +53,8 @@ type lettersRequest struct {
 type SyncVerb uint8
 
 const (
-	// SyncLook only reports the state, and changes nothing.
-	SyncLook SyncVerb = iota
+	// SyncStatus only reports the state, and changes nothing.
+	SyncStatus SyncVerb = iota
 	// SyncBegin starts to synchronise all unsynchronised mirrors.
 	SyncBegin
 	// SyncCancel ends the synchronisation that is under way.
@@ -65,8 +65,8 @@ const (
 type SyncAnswer struct {
 	// Waiting is how many mirrors have a requested synchronisation pending.
 	Waiting int `msgpack:"w"`
-	// Was says whether a synchronisation was cancelled.
-	Was bool `msgpack:"s"`
+	// Cancelled says whether a synchronisation was cancelled.
+	Cancelled bool `msgpack:"s"`
 }
 
 // Caller calls a method of a node, its own one included; see link.Transport.
@@ -107,7 +107,7 @@ func (r Remote) Watermark(ctx context.Context, node string, queue uint64) (w Wat
 	return w, err
 }
 
-// Figures returns the statistics of up to FiguresAtOnce queues whose masters are on a node, in the order of queues.
+// Figures returns the statistics of up to MaxFiguresPerCall queues whose masters are on a node, in the order of queues.
 func (r Remote) Figures(ctx context.Context, node string, queues []uint64) (f []info.Figures, err error) {
 	if r.Host != nil && node == r.Self {
 		return figures(ctx, r.Host(), queues), nil
@@ -154,11 +154,11 @@ func (r Remote) exchange(ctx context.Context, node, method string, body []byte, 
 type Watermark struct {
 	Received  uint64 `msgpack:"r"`
 	Persisted uint64 `msgpack:"p"`
-	// Missing is how many messages from before its joining a mirror lacks. More says that it may lack others too.
-	Missing int   `msgpack:"m"`
-	More    bool  `msgpack:"o"`
-	Window  int64 `msgpack:"w"`
-	Limit   int64 `msgpack:"l"`
+	// Missing is how many messages from before its joining a mirror lacks. MayLackMore says that it may lack others too.
+	Missing     int   `msgpack:"m"`
+	MayLackMore bool  `msgpack:"o"`
+	Window      int64 `msgpack:"w"`
+	Limit       int64 `msgpack:"l"`
 	// Sending says that the link to the next member of the ring still has data to transmit.
 	Sending bool `msgpack:"s"`
 

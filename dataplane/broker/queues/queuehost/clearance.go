@@ -19,11 +19,11 @@ type clearances struct {
 	host *Host
 
 	mu    sync.Mutex
-	asked map[string]*clearance
+	asked map[string]*leaseExpiryQuery
 }
 
-// clearance is the question for one view and its members, with the masters that wait for the answer.
-type clearance struct {
+// leaseExpiryQuery is the question for one view and its members, with the masters that wait for the answer.
+type leaseExpiryQuery struct {
 	key     string
 	view    uint64
 	cancel  context.CancelFunc
@@ -32,7 +32,7 @@ type clearance struct {
 
 // await makes c wait until all members of its view have answered, after which leases.onGrantsCleared is called in c's actor. The parameter
 // before is c's earlier question or nil, and c stops waiting for that one. A question for which nobody waits is cancelled.
-func (cs *clearances) await(c *queueCopy, before *clearance) *clearance {
+func (cs *clearances) await(c *queueCopy, before *leaseExpiryQuery) *leaseExpiryQuery {
 	var members []protocol.NodeID
 	for _, m := range c.q.Members {
 		if m.State == state.MemberUp {
@@ -52,7 +52,7 @@ func (cs *clearances) await(c *queueCopy, before *clearance) *clearance {
 	a := cs.asked[key]
 	if a == nil {
 		ctx, cancel := context.WithCancel(cs.host.ctx)
-		a = &clearance{key: key, view: c.q.ViewVersion, cancel: cancel, waiting: map[*queueCopy]struct{}{}}
+		a = &leaseExpiryQuery{key: key, view: c.q.ViewVersion, cancel: cancel, waiting: map[*queueCopy]struct{}{}}
 		cs.asked[key] = a
 		cs.host.tasks.Go(func() { cs.ask(ctx, a, members) })
 	}
@@ -61,7 +61,7 @@ func (cs *clearances) await(c *queueCopy, before *clearance) *clearance {
 }
 
 // ask waits for the answer of each member, and then tells all masters that wait for the clearance.
-func (cs *clearances) ask(ctx context.Context, a *clearance, members []protocol.NodeID) {
+func (cs *clearances) ask(ctx context.Context, a *leaseExpiryQuery, members []protocol.NodeID) {
 	defer a.cancel()
 	for _, m := range members {
 		if !cs.host.grants.wait(ctx, m, a.view) {

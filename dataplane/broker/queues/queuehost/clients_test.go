@@ -164,7 +164,7 @@ func (a *attachment) do(f func(core *origin.Attachment)) {
 					n.host.Deliver(a.n.id, a.id, o.Message)
 				}
 			}
-		case origin.Lettered:
+		case origin.LetterAnswered:
 			a.letters++
 			a.n.host.LetterAnswered(a.id, o.Letter, o.Code)
 		case origin.Confirmed, origin.Nacked:
@@ -290,6 +290,6 @@ func (n *node) letters(id backingqueue.ID) int {
 	return a.letters
 }
 
-func (n *node) PublishMoved(target backingqueue.ID, all []origin.Moved) {
+func (n *node) PublishMoved(target backingqueue.ID, all []origin.MovedMessage) {
 	n.attachment(target).do(func(core *origin.Attachment) { core.PublishMoved(all) })
 }

@@ -64,14 +64,14 @@ type Peers interface {
 type Clients interface {
 	deadletter.Targets
 	// PublishMoved is Publish for the messages that an operator moves.
-	PublishMoved(target backingqueue.ID, all []origin.Moved)
+	PublishMoved(target backingqueue.ID, all []origin.MovedMessage)
 	// Send hands a message of the queue process to the clients' side on a node, without waiting. Messages keep their order. room is how
 	// many more bytes the link to that node accepts now. If room is not positive, Host.LinkRoom is called later, unless the link ends
 	// first.
 	Send(queue backingqueue.ID, to protocol.NodeID, m protocol.Message) (room int64)
 	// NoteConsumer records that an auto-delete queue had a consumer.
 	NoteConsumer(context.Context, *state.Queue) error
-	// DeleteUnused deletes an expired queue. It returns ErrKept if the queue stays, for example because it has been used meanwhile.
+	// DeleteUnused deletes an expired queue. It returns ErrNotDeleted if the queue stays, for example because it has been used meanwhile.
 	DeleteUnused(context.Context, *state.Queue) error
 }
 
@@ -89,10 +89,10 @@ type Config struct {
 	Clients  Clients
 	// PauseEnded returns when the node's last pause ended, by Clock, or 0 if it has had none. It may be nil.
 	PauseEnded func() clock.Even
-	// Leaving reports whether an incarnation of a node has announced that it is stopping.
-	Leaving func(node string, incarnation uint64) bool
-	// Block returns why the publishers of a virtual host are blocked, and since when. The reason is empty if they are not. It may be nil.
-	Block func(vhost string) (reason string, since time.Time)
+	// IsStopping reports whether an incarnation of a node has announced that it is stopping.
+	IsStopping func(node string, incarnation uint64) bool
+	// BlockReason returns why the publishers of a virtual host are blocked, and since when. The reason is empty if they are not. It may be nil.
+	BlockReason func(vhost string) (reason string, since time.Time)
 	// Crashed says that this node's last process crashed, so its record of which messages were delivered may be incomplete.
 	Crashed bool
 	// PowerLost is the last incarnation of this node that ended with a failure of its machine, or 0.
@@ -114,16 +114,16 @@ type Config struct {
 	Fail func(error)
 
 	Pools memory.Pools
-	// Limping, KeepsMirrors and Stalls come from the failure detector; see detector.Detector. They may be nil.
-	Limping      func(node string) bool
-	KeepsMirrors func() bool
-	Stalls       *retry.Stalls
-	// SoundWithout tests whether this node's links are good enough to take over the masters of the node lossy, whose links lose packets. It
+	// HasLossyLinks, KeepsMirrors and Stalls come from the failure detector; see detector.Detector. They may be nil.
+	HasLossyLinks func(node string) bool
+	KeepsMirrors  func() bool
+	Stalls        *retry.StallTimer
+	// LinksHealthyWithout tests whether this node's links are good enough to take over the masters of the node lossy, whose links lose packets. It
 	// may be nil.
-	SoundWithout func(ctx context.Context, lossy string) bool
-	// Held reports whether another node is short of a resource, so that the queue must hold back. Host.Resume is called when the shortage
+	LinksHealthyWithout func(ctx context.Context, lossy string) bool
+	// IsBackpressured reports whether another node is short of a resource, so that the queue must hold back. Host.Resume is called when the shortage
 	// ends. It may be nil.
-	Held func(node string, queue backingqueue.ID, s memory.Shortage) bool
+	IsBackpressured func(node string, queue backingqueue.ID, s memory.Shortage) bool
 
 	Deaths *traffic.Deaths // counts the messages that queues discard
 	// Defects counts the violations of the protocols' invariants that copies have seen. It may be nil.
@@ -148,10 +148,10 @@ type Config struct {
 	RetainedLimit, RetainedBytes int64
 	// WillGrace is how long MQTT clients have to reconnect, before their wills are published, once the table of sessions serves again.
 	WillGrace time.Duration
-	// Behind reports whether the other nodes may have changed the metadata without this node, because it is paused, or has not caught up
+	// MetadataStale reports whether the other nodes may have changed the metadata without this node, because it is paused, or has not caught up
 	// since it stalled. If it is nil, that is never so.
-	Behind func() bool
+	MetadataStale func() bool
 }
 
-// ErrKept means that an unused queue stays, because it is protected, or has just been used again.
-var ErrKept = errors.New("the queue is kept from expiring")
+// ErrNotDeleted means that an unused queue stays, because it is protected, or has just been used again.
+var ErrNotDeleted = errors.New("the queue is kept from expiring")

@@ -20,7 +20,7 @@ const onAAndB = `{"ha-mode":"nodes","ha-params":["rabbit@a","b"]`
 
 // quarantined is how many messages the node has set aside.
 func (n *node) quarantined() (total int) {
-	sets, err := n.store.Asides()
+	sets, err := n.store.QuarantineSets()
 	n.w.must(err)
 	for _, s := range sets {
 		total += s.Messages

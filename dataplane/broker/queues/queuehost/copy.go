@@ -88,16 +88,16 @@ type queueCopy struct {
 	salvage            bool           // The copy may have messages that the queue lacks; see leave.
 	ring               *driver.Member // the replica's membership in the ring, once it has joined
 	process            *queue.Process
-	scan               *scan             // the cached scan of an MQTT session table; see mentions
-	lackedLease        bool              // it is master, and lacked a lease in the last batch
-	timeSetInBatch     bool              // the process has been told the time in this batch
-	now                clock.Even        // that time
-	unseen             mastership.Unseen // whether an earlier master may have delivered without this copy's knowledge
-	followedToEndEpoch uint64            // the last epoch that this copy followed until the queue went down
-	wakeAt             clock.Even        // when the next evWake is scheduled
-	counted            int64             // bytes that this copy has added to Host.usage
-	holdsMessages      atomic.Bool       // counted is above 0; any goroutine may read this
-	flushAgain         bool              // something was done after the last Flush
+	scan               *scan                        // the cached scan of an MQTT session table; see mentions
+	lackedLease        bool                         // it is master, and lacked a lease in the last batch
+	timeSetInBatch     bool                         // the process has been told the time in this batch
+	now                clock.Even                   // that time
+	unseen             mastership.RedeliveryTracker // whether an earlier master may have delivered without this copy's knowledge
+	followedToEndEpoch uint64                       // the last epoch that this copy followed until the queue went down
+	wakeAt             clock.Even                   // when the next evWake is scheduled
+	counted            int64                        // bytes that this copy has added to Host.usage
+	holdsMessages      atomic.Bool                  // counted is above 0; any goroutine may read this
+	flushAgain         bool                         // something was done after the last Flush
 	// failed says that the copy takes no further event, because the incarnation ends or the node's whole store has failed.
 	failed     bool
 	dismissing bool // a proposal to end the queue's reserve is in flight
@@ -138,7 +138,7 @@ func (c *queueCopy) prepare() {
 	h, q := c.host, c.q
 	c.log = h.cfg.Log.With("queue", q.Name, "vhost", q.Vhost)
 	c.readArguments(q)
-	c.unseen = mastership.Unseen{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed}
+	c.unseen = mastership.RedeliveryTracker{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed}
 	options := declare.OptionsOf(q, c.args)
 	options.Limits, options.Deaths = h.cfg.QueueLimits, h.cfg.Deaths
 	options.Copies, options.Purges, options.Permits = c, c, &c.permits
@@ -208,7 +208,7 @@ func (c *queueCopy) HandleEvent(ev any) {
 		c.durable.Store(false)
 		c.stall.diskWritten = true
 		if c.replica != nil {
-			c.replica.DurableMoved()
+			c.replica.DurableAdvanced()
 		}
 	case evWake:
 		c.wakeAt = 0
@@ -321,7 +321,7 @@ func (c *queueCopy) EndBatch() {
 	} else {
 		c.setWake()
 	}
-	if more || c.flushAgain || (held && c.process.Due()) {
+	if more || c.flushAgain || (held && c.process.NeedsFlush()) {
 		c.flushAgain = false
 		c.post(evFlush{})
 	} else if c.asked {
@@ -332,11 +332,11 @@ func (c *queueCopy) EndBatch() {
 // setWake schedules the copy's next evWake: when the queue process wants it, or after starvedPause while publishes wait for room
 // on the disk.
 func (c *queueCopy) setWake() {
-	at := c.process.Wake()
+	at := c.process.NextWakeTime()
 	if at != 0 { // Work that is overdue is retried a moment later, not at once.
 		at = max(at, c.host.cfg.Clock.Time()+1)
 	}
-	if c.replica.Starved() { // publishes wait for room on the disk
+	if c.replica.IsWaitingForDisk() { // publishes wait for room on the disk
 		c.moves.leaveFullDisk()
 		soon := c.host.cfg.Clock.Time().Add(starvedPause.Milliseconds())
 		if c.wakeAt > 0 && c.wakeAt <= soon {
@@ -346,7 +346,7 @@ func (c *queueCopy) setWake() {
 	}
 	if at != c.wakeAt {
 		c.wakeAt = at
-		c.host.wakes.Set(c, at)
+		c.host.wakeTimers.Set(c, at)
 	}
 }
 
@@ -356,7 +356,7 @@ func (c *queueCopy) performOutput(o *queue.Output) {
 	case queue.ToNode:
 		room := c.host.cfg.Clients.Send(c.id, o.Node, o.Message)
 		c.permits.noteLink(o.Node, room)
-		if c.process.Room(o.Node, room) {
+		if c.process.SetLinkRoom(o.Node, room) {
 			c.flushAgain = true
 		}
 	case queue.FirstConsumer:
@@ -371,7 +371,7 @@ func (c *queueCopy) performOutput(o *queue.Output) {
 		q := c.q
 		c.proposeInBackground("delete an unused queue", func(ctx context.Context) error {
 			err := c.host.cfg.Clients.DeleteUnused(ctx, q)
-			if errors.Is(err, ErrKept) {
+			if errors.Is(err, ErrNotDeleted) {
 				return nil
 			}
 			return err

@@ -44,11 +44,11 @@ func (c *queueCopy) handleDamage() error {
 // awaitCopies there is no such time limit, unless retention has removed what follows the lost message.
 func (c *queueCopy) readerMaySkip(from, to uint64, awaitCopies bool) bool {
 	switch {
-	case !c.replica.Wants(from, to): // no lost message in the range may still be on another copy
+	case !c.replica.MayRecoverRange(from, to): // no lost message in the range may still be on another copy
 		return true
 	case !c.isActingMaster():
 		return false
-	case awaitCopies && c.replica.Wants(to-1, to): // the lost message directly precedes to, so nothing after it was removed
+	case awaitCopies && c.replica.MayRecoverRange(to-1, to): // the lost message directly precedes to, so nothing after it was removed
 		return c.allSearched(to - 1)
 	}
 	return !c.MayRegain() || time.Since(c.damage.lostAt) > searchWait
@@ -73,7 +73,7 @@ func (c *queueCopy) allSearched(position uint64) bool {
 // from a member that is not synchronised.
 func (c *queueCopy) MayRegain() bool {
 	unsearched := func(m state.Member) bool { return !m.Synchronised }
-	mayBeElsewhere := c.replica.Wants(0, math.MaxUint64) && slices.ContainsFunc(c.q.Members, unsearched)
+	mayBeElsewhere := c.replica.MayRecoverRange(0, math.MaxUint64) && slices.ContainsFunc(c.q.Members, unsearched)
 	return c.replica.Retrieving() || mayBeElsewhere
 }
 
@@ -82,5 +82,5 @@ func (c *queueCopy) regainable() int {
 	if !c.MayRegain() {
 		return 0
 	}
-	return c.replica.Wanted()
+	return c.replica.RecoverableCount()
 }

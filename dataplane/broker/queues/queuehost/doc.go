@@ -28,7 +28,7 @@
 //   - To set messages aside is to quarantine them on disk. A barrier marks a point in the master's operations, and is passed when all
 //     copies have stored everything before that point.
 //   - Release 8 is the feature flag state.FeatureRelease8. A clock.Even is a reading of the cluster's shared time, in milliseconds,
-//     which setting a clock does not move. Host.age is the local monotonic clock of the timeouts.
+//     which setting a clock does not move. Host.uptime is the local monotonic clock of the timeouts.
 //
 // # Invariants
 //

@@ -36,7 +36,7 @@ func (e *entry) start() error {
 	}
 	// The damage must be reported first. After joining, nothing on the copy's disk would show that it came back with less than the record
 	// vouches for.
-	if m, _ := q.Member(c.host.cfg.Self.Name); q.InReserve(m.Node) && !(c.found && c.replica.Intact()) {
+	if m, _ := q.Member(c.host.cfg.Self.Name); q.InReserve(m.Node) && !(c.found && c.replica.IsIntact()) {
 		e.proposeRecovery(0, damageReport(q, m))
 		return nil
 	}
@@ -87,7 +87,7 @@ func (e *entry) recover() error {
 	}
 	// An empty disk may be an old snapshot, so an unwritten copy may continue the queue only if all other vouching copies are unwritten too
 	// (last). waits means that this copy has already reported being unwritten.
-	last, waits := mastership.UnwrittenTurn(c.q, c.host.cfg.Self.Name)
+	last, waits := mastership.DecideUnwritten(c.q, c.host.cfg.Self.Name)
 	if c.unwritten && waits {
 		return nil
 	}
@@ -106,7 +106,7 @@ func (e *entry) recover() error {
 	report := damageReport(c.q, m)
 	report.Unwritten = c.unwritten && !last && !c.q.Written
 	report.Written = c.store.Stats().Messages > 0 && !c.outdated() // An outdated copy ranks last, like an empty one.
-	report.UnlessLast = c.found && c.replica.KnowsItsDamage()
+	report.UnlessLast = c.found && c.replica.HasOnlyKnownLosses()
 	e.proposeRecovery(0, report)
 	return nil
 }
@@ -116,12 +116,12 @@ func (e *entry) recover() error {
 func (e *entry) proposeFallbackPromotion() {
 	c, wait := e.c, e.c.host.cfg.RecoveryWait
 	if e.fallbackEpoch != c.q.Epoch { // a further record does not lengthen the wait
-		e.fallbackEpoch, e.fallbackAt = c.q.Epoch, c.host.age()+wait
+		e.fallbackEpoch, e.fallbackAt = c.q.Epoch, c.host.uptime()+wait
 		c.log.Warn("queue waits for a complete copy whose node answers; otherwise this unsynchronised mirror is promoted", "after", wait)
 	}
 	self := c.host.cfg.Self
 	cmd := &state.PromoteMirror{Queue: c.q.ID, Epoch: c.q.Epoch, Node: self.Name, Incarnation: self.Incarnation}
-	e.proposeRecovery(e.fallbackAt-c.host.age(), cmd)
+	e.proposeRecovery(e.fallbackAt-c.host.uptime(), cmd)
 }
 
 // becomeCandidate makes this copy a candidate to continue its queue, and proposes RecoverQueue if it is chosen. since is the incarnation of
@@ -129,9 +129,9 @@ func (e *entry) proposeFallbackPromotion() {
 func (e *entry) becomeCandidate(since uint64) {
 	c, h, attempt := e.c, e.c.host, e.attempt
 	recovery := mastership.Recovery{
-		Queue: c.q, Self: h.cfg.Self.Name, Wait: h.cfg.RecoveryWait, Since: h.age(),
-		// Proven means that the machine has not failed since the copy was complete, so the disk cannot have lost anything unnoticed.
-		Own: mastership.Candidacy{Down: c.q.Epoch, History: c.replica.History(), Proven: h.cfg.PowerLost < since},
+		Queue: c.q, Self: h.cfg.Self.Name, Wait: h.cfg.RecoveryWait, Since: h.uptime(),
+		// NoPowerLoss means that the machine has not failed since the copy was complete, so the disk cannot have lost anything unnoticed.
+		Own: mastership.Candidacy{Down: c.q.Epoch, History: c.replica.History(), NoPowerLoss: h.cfg.PowerLost < since},
 	}
 	if master, _ := c.q.Member(c.q.Master); recovery.AwaitsMaster() && master.State == state.MemberAway {
 		c.log.Warn("queue is down; this copy takes over unless the last master returns", "peer", c.q.Master, "after", recovery.Wait)

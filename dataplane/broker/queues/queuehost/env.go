@@ -79,8 +79,8 @@ func (e env) SendSync(to gm.Member, head, rest []byte) bool {
 		r := rest[:min(len(rest), limits.FrameBytes-len(h))]
 		head, rest = head[len(h):], rest[len(r):]
 		more := byte(0)
-		// Hit returns its condition, and lets the simulation note that the limit was reached.
-		if limits.Hit("FrameBytes", len(head)+len(rest) > 0) {
+		// NoteReached returns its condition, and lets the simulation note that the limit was reached.
+		if limits.NoteReached("FrameBytes", len(head)+len(rest) > 0) {
 			more = 1
 		}
 		name := append(binary.AppendUvarint(make([]byte, 0, 11), uint64(e.c.id)), more) // the frame's prefix: the queue's ID and the flag more
@@ -130,10 +130,10 @@ func (e env) SetAsidePart(about mirror.Quarantine, entries iter.Seq2[backingqueu
 // label returns the description that is stored with the messages that a copy quarantines.
 func (e env) label(about mirror.Quarantine) store.Label {
 	label := store.Label{VHost: e.c.q.Vhost, Name: e.c.q.Name, Why: about.Why}
-	if about.Owed != nil {
-		label.Owed = &store.Owed{Since: about.Owed.Since, Messages: about.Messages}
-		for _, s := range about.Owed.Epochs {
-			label.Owed.Epochs = append(label.Owed.Epochs, store.EpochStart{Epoch: s.Epoch, First: s.First})
+	if about.GiveBack != nil {
+		label.GiveBack = &store.GiveBackInfo{Since: about.GiveBack.Since, Messages: about.Messages}
+		for _, s := range about.GiveBack.Epochs {
+			label.GiveBack.Epochs = append(label.GiveBack.Epochs, store.EpochStart{Epoch: s.Epoch, First: s.First})
 		}
 	}
 	return label
@@ -143,30 +143,30 @@ func (e env) label(about mirror.Quarantine) store.Label {
 // asks the node to return the messages to the queue.
 func (e env) requestGiveBack(label store.Label) {
 	cfg := &e.c.host.cfg
-	if label.Owed == nil {
+	if label.GiveBack == nil {
 		return
 	}
 	if cfg.Event != nil {
-		cfg.Event("queue.messages.doubted", "name", label.Name, "vhost", label.VHost, "node", cfg.Self.Name, "messages", int64(label.Owed.Messages))
+		cfg.Event("queue.messages.doubted", "name", label.Name, "vhost", label.VHost, "node", cfg.Self.Name, "messages", int64(label.GiveBack.Messages))
 	}
 	if cfg.GiveBack != nil {
 		cfg.GiveBack()
 	}
 }
 
-// Acting implements mirror.Env. It starts the queue process as master. The process flags messages as redelivered if an earlier master may
+// BecameMaster implements mirror.Env. It starts the queue process as master. The process flags messages as redelivered if an earlier master may
 // have delivered them without this copy's knowledge.
-func (e env) Acting(t mirror.Term) queue.Events {
+func (e env) BecameMaster(t mirror.Term) queue.Events {
 	c := e.c
 	c.master.Store(true)
 	c.mayRememberLetters.Store(true) // so the sweeper of dead letters must ask this copy
 	c.letters.forget()               // drops the dead letters that an earlier term had in flight
 	c.check(c.process.Promote(c.replica.Backing(), t.Epoch, t.New))
-	// Doubt flags both the messages that this copy holds and those that nodes publish again. DoubtRepeats flags only the latter.
+	// Doubt flags both the messages that this copy holds and those that nodes publish again. MarkRepeatsPossiblyDelivered flags only the latter.
 	if held, repeated := c.unseen.Begin(t); held {
-		c.check(c.process.Doubt())
+		c.check(c.process.MarkPossiblyDelivered())
 	} else if repeated {
-		c.process.DoubtRepeats()
+		c.process.MarkRepeatsPossiblyDelivered()
 	}
 	// After a planned move, consumers catch up with the publishes that the move has held back. A move's timeout that is still set means
 	// that this master's own move was cancelled.
@@ -219,7 +219,7 @@ func (e env) Report(ev mirror.Event) {
 	case mirror.Lost:
 		log.Error("messages lost: this node's disk cannot read them, and no other copy has them", "messages_lost", ev.Messages, "detail", ev.Detail)
 		e.lost(ev)
-	case mirror.Found:
+	case mirror.LostMessagesRecovered:
 		log.Info("lost messages found in another copy", "peer", ev.Member.Node, "messages", ev.Messages)
 	case mirror.WasExpelled:
 		log.Info("this node's copy left the view", "detail", ev.Detail)

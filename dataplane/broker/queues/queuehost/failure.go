@@ -63,7 +63,7 @@ func (f *failure) begin(err error) {
 	f.on, f.again = true, now.Add(f.pause)
 	c.log.Error("this node's copy of the queue has failed; it leaves the queue and is repaired", "error", err, "again_in", f.pause)
 	c.entry.stop()
-	c.host.wakes.Set(c, 0)
+	c.host.wakeTimers.Set(c, 0)
 	c.wakeAt = 0
 	c.master.Store(false)
 	if err := c.closeStore(); err != nil {

@@ -141,7 +141,7 @@ func TestUnreadableCopy(t *testing.T) {
 			_, err := c.store.SetMeta([]byte{0x9d, 200})
 			return errors.Join(err, errBroken)
 		})
-		w.until("it is set aside", func() bool { sets, err := b.store.Asides(); w.must(err); return len(sets) == 1 })
+		w.until("it is set aside", func() bool { sets, err := b.store.QuarantineSets(); w.must(err); return len(sets) == 1 })
 		w.synced(q, 2)
 		if got := b.messages(q); got != 20 {
 			t.Errorf("it holds %d messages of 20", got)

@@ -39,9 +39,9 @@ func (c *queueCopy) cacheIdleFigures() {
 	if f.DroppedLetters != nil || losingReturns { // These figures can change with a new binding or with time, and neither wakes the queue.
 		return
 	}
-	// The figures are cached only if time alone cannot change them: the rates have settled (Steady, Still), no synchronisation runs or
+	// The figures are cached only if time alone cannot change them: the rates have settled (IsStable, IsIdle), no synchronisation runs or
 	// waits, and no mirror lags.
-	if f.Known && c.process.Counters().Steady && c.failures.Still() && f.Work.Still() && !f.Syncing && f.SyncWaitsFor == "" && f.MirrorLag == 0 && f.MirrorWindow == 0 {
+	if f.Known && c.process.Counters().IsStable && c.failures.IsIdle() && f.ConsumerProgress.IsStable() && !f.Syncing && f.SyncWaitsFor == "" && f.MirrorLag == 0 && f.MirrorWindow == 0 {
 		c.idle.Store(&idleFigures{f, time.Now()})
 	}
 }
@@ -53,8 +53,8 @@ func figures(ctx context.Context, h *Host, ids []uint64) []info.Figures {
 
 const callHoldings = "queue.holdings"
 
-// Holdings is like Figures, but also fills in info.Figures.Holdings, the unsettled messages of each consumer.
-func (r Remote) Holdings(ctx context.Context, node string, queues []uint64) ([]info.Figures, error) {
+// UnackedStats is like Figures, but also fills in info.Figures.UnackedStats, the unsettled messages of each consumer.
+func (r Remote) UnackedStats(ctx context.Context, node string, queues []uint64) ([]info.Figures, error) {
 	if r.Host != nil && node == r.Self {
 		return askCopies(ctx, r.Host(), queues, true), nil
 	}
@@ -101,7 +101,7 @@ func askCopies(ctx context.Context, h *Host, ids []uint64, holdings bool) []info
 			c.asked = true // makes the actor call cacheIdleFigures when it has nothing left to do
 			f := c.figures()
 			if holdings && f.Known {
-				f.Holdings = c.process.Holdings()
+				f.UnackedStats = c.process.UnackedStats()
 			}
 			answer <- c.withBlockReason(f)
 			return nil
@@ -113,18 +113,18 @@ func askCopies(ctx context.Context, h *Host, ids []uint64, holdings bool) []info
 // withBlockReason adds why the publishers of the queue's virtual host are blocked, which may explain consumers that hold messages and
 // are quiet. It is not cached, since it changes while the queue is idle.
 func (c *queueCopy) withBlockReason(f info.Figures) info.Figures {
-	if f.Work == nil || len(f.Work.Quiet) == 0 || c.host.cfg.Block == nil {
+	if f.ConsumerProgress == nil || len(f.ConsumerProgress.Quiet) == 0 || c.host.cfg.BlockReason == nil {
 		return f
 	}
-	if reason, since := c.host.cfg.Block(c.record.Load().Vhost); reason != "" {
-		f.Work = new(*f.Work) // a copy, because the cached figures share Work
-		f.Work.Blocked, f.Work.BlockedSince = reason, f.Work.Now.Add(-time.Since(since).Milliseconds())
+	if reason, since := c.host.cfg.BlockReason(c.record.Load().Vhost); reason != "" {
+		f.ConsumerProgress = new(*f.ConsumerProgress) // a copy, because the cached figures share ConsumerProgress
+		f.ConsumerProgress.Blocked, f.ConsumerProgress.BlockedSince = reason, f.ConsumerProgress.Now.Add(-time.Since(since).Milliseconds())
 	}
 	return f
 }
 
 // gatherFigures asks all queues at once and waits for at most figuresTimeout. ask reports whether an answer will come, and must not block.
-// Queues that do not answer in time are marked as Late.
+// Queues that do not answer in time are marked as TimedOut.
 func gatherFigures(ctx context.Context, ids []uint64, ask func(id uint64, answer chan<- info.Figures) bool) []info.Figures {
 	out := make([]info.Figures, len(ids))
 	answers := make(chan info.Figures, len(ids))
@@ -144,7 +144,7 @@ func gatherFigures(ctx context.Context, ids []uint64, ask func(id uint64, answer
 			delete(waiting, f.ID)
 		case <-ctx.Done():
 			for _, i := range waiting {
-				out[i].Late = true
+				out[i].TimedOut = true
 			}
 			return out
 		}
@@ -166,15 +166,15 @@ func (c *queueCopy) figures() info.Figures {
 		MessageBytesUnacknowledged: uint64(counters.UnackedBytes), MessageBytesPersistent: uint64(stats.PersistBytes),
 		MessageBytesRAM: uint64(stats.BytesRAM), Memory: uint64(stats.IndexBytes + stats.BytesRAM),
 		Consumers: uint64(counters.Consumers), ConsumerCapacity: counters.Capacity,
-		MessageStats: counters.Messages.Dated(counters.Active, c.calendar()),
+		MessageStats: counters.Messages.WithWallClock(counters.Active, c.calendar()),
 		Footprint:    uint64(footprint(stats)),
 	}
 	if counters.Delayed > 0 {
 		f.MessagesDelayed, f.NextRetry, f.LastRetry = uint64(counters.Delayed), counters.NextRetry, counters.LastRetry
 		f.Messages += f.MessagesDelayed
 	}
-	f.Discarded, f.ReturnLoss, f.Surplus = counters.Discards, c.process.ReturnLoss(c.routeOfLetters), c.process.Surplus()
-	f.Rejections, f.Overflow, f.LeftOut = c.process.Rejections(), c.process.Overflow(), c.stall.leftOut()
+	f.Discarded, f.ReturnLoss, f.LimitIncrease = counters.Discards, c.process.ReturnLoss(c.routeOfLetters), c.process.LimitIncrease()
+	f.Rejections, f.Overflow, f.ExcludedMirrors = c.process.Rejections(), c.process.Overflow(), c.stall.leftOut()
 	f.EndsWithMove, f.MoveAbandoned = c.endsWithMove(), c.moves.whyAbandoned()
 	// Altered identifies the last change of the queue's options, and is reported only once the master serves by those options.
 	if c.process.Serving() && !c.process.AwaitsRestart() {
@@ -182,15 +182,15 @@ func (c *queueCopy) figures() info.Figures {
 	}
 	if r := f.Rejections; r != nil {
 		r.Since = c.calendar().Real(c.now.Add(-r.First))
-		r.Unanswered = r.Unanswered && c.host.release8.Load()
+		r.Unanswered = r.Unanswered && c.host.featureRelease8Enabled.Load()
 	}
 	if c.letters.out != nil {
 		c.letters.out.AddLosses(&f.Discarded)
-		f.DroppedLetters = c.letters.out.Dropping(c.q, c.letters.to, c.host.cfg.Clock.Time())
+		f.DroppedLetters = c.letters.out.RecentDrops(c.q, c.letters.to, c.host.cfg.Clock.Time())
 		f.StalledLetters = min(c.letters.out.Stalled(), uint64(counters.DeadLetters))
 	}
 	f.FailureRates = c.failures.Measure(c.now, counters.Rejected, f.Discarded.Destroyed())
-	if s := counters.Sole; s != nil {
+	if s := counters.SingleActive; s != nil {
 		f.SingleActiveConsumerTag = s.Tag
 		f.Active = info.ConsumerID{Node: s.Node.Name, Incarnation: s.Node.Incarnation, Number: s.ID}
 	}
@@ -200,10 +200,10 @@ func (c *queueCopy) figures() info.Figures {
 	}
 	f.MessagesDLX, f.PublishesWaiting = uint64(counters.DeadLetters), uint64(counters.Held)
 	if f.Messages > 0 {
-		f.Work = c.process.Work()
+		f.ConsumerProgress = c.process.ConsumerProgress()
 	}
-	if f.Work != nil && !c.host.release8.Load() {
-		f.Work.PoisonEpoch, f.Work.PoisonSeq = 0, 0
+	if f.ConsumerProgress != nil && !c.host.featureRelease8Enabled.Load() {
+		f.ConsumerProgress.PoisonEpoch, f.ConsumerProgress.PoisonSeq = 0, 0
 	}
 	c.describeOldest(&f, stats.FirstSeq)
 	f.Lost, f.LostMore = c.replica.Losses()
@@ -227,7 +227,7 @@ func (c *queueCopy) figures() info.Figures {
 // routeOfLetters reports whether the queue's dead letters would reach any queue, and names the targets that are bounded.
 func (c *queueCopy) routeOfLetters() (routed bool, bounded []string) {
 	c.host.cfg.Metadata.View(func(s *state.State) {
-		outcome, targets := deadletter.Prospect(s, c.q)
+		outcome, targets := deadletter.PredictOutcome(s, c.q)
 		routed, bounded = len(outcome.Risks()) == 0, targets
 	})
 	return routed, bounded

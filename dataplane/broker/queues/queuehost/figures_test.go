@@ -19,7 +19,7 @@ func TestFiguresOfAHangingQueue(t *testing.T) {
 			}
 			return id != 4 // whose master is elsewhere
 		})
-		want := []info.Figures{{ID: 1, Late: true}, {ID: 2, Known: true, Messages: 7}, {ID: 3, Late: true}, {ID: 4}, {ID: 2}}
+		want := []info.Figures{{ID: 1, TimedOut: true}, {ID: 2, Known: true, Messages: 7}, {ID: 3, TimedOut: true}, {ID: 4}, {ID: 2}}
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v", got)
 		}

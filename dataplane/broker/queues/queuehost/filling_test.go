@@ -74,7 +74,7 @@ func TestSuccessorOfAForgottenNodeIsFilled(t *testing.T) {
 			w.restart(i)
 			w.synced(q, 3)
 		}
-		if vacancies := w.record(q).Vacancies; vacancies != 0 {
+		if vacancies := w.record(q).PendingAutoSyncMirrors; vacancies != 0 {
 			t.Errorf("%d further new nodes would be filled unasked", vacancies)
 		}
 	})

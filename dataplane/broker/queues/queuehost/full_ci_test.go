@@ -32,7 +32,7 @@ func TestFillAndDrainMirrors(t *testing.T) {
 			for _, n := range w.all() {
 				u, err := n.store.Usage()
 				w.must(err)
-				full = full || u.Free < u.Least
+				full = full || u.Free < u.MinFree
 			}
 			return full
 		}

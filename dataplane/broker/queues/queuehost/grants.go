@@ -27,7 +27,7 @@ type grants struct {
 
 // nodeGrants is what is known of one node's grants. question lets only one caller at a time ask that node.
 type nodeGrants struct {
-	question retry.Question
+	question retry.Coalescer
 	clear    atomic.Uint64 // the node has no such grant left as of this log index
 }
 

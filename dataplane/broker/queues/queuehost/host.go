@@ -26,27 +26,27 @@ import (
 // of the metadata, such as NodeChanged and QueueChanged, must be called from one goroutine, in the order of the Raft log. The other methods
 // may be called from any goroutine.
 type Host struct {
-	cfg                 Config
-	ctx                 context.Context
-	tasks               tasks.Group
-	grants              *grants                     // asks whether the leases given to nodes that are down have expired
-	wakes               *tasks.Schedule[*queueCopy] // the times at which copies are to be woken
-	scheduler           *scheduler.Scheduler
-	syncParts           syncParts     // reassembles synchronisation messages from frames
-	expired             expiredLeases // wakes the masters that lacked a lease
-	watch               watch         // the masters that wait for their rings
-	probes              probes        // finds silent and slow mirrors
-	offers              offers        // tells masters of copies that wait to enter their views
-	recoveries          recoveries    // chooses which copy continues a queue that is down
-	suspects            suspects      // the nodes whose mirrors have slowed or stalled a queue
-	lanes               lanes         // keeps urgent proposals apart from those of idle queues
-	clearanceWaits      clearances    // finds out when a promoted master may act
-	usage               usage         // sums the masters' footprints, for quotas
-	arguments           arguments     // caches the queue arguments that were decoded last
-	backgroundProposals tasks.Line    // runs the copies' background proposals, a limited number at a time
-	closings            tasks.Line    // closes the stores of kept copies
-	createdAt           time.Time
-	release8            atomic.Bool // state.FeatureRelease8 is enabled; see FollowFlags
+	cfg                    Config
+	ctx                    context.Context
+	tasks                  tasks.Group
+	grants                 *grants                     // asks whether the leases given to nodes that are down have expired
+	wakeTimers             *tasks.Schedule[*queueCopy] // the times at which copies are to be woken
+	scheduler              *scheduler.Scheduler
+	syncParts              syncParts       // reassembles synchronisation messages from frames
+	expired                expiredLeases   // wakes the masters that lacked a lease
+	watch                  watch           // the masters that wait for their rings
+	probes                 probes          // finds silent and slow mirrors
+	offers                 offers          // tells masters of copies that wait to enter their views
+	recoveries             recoveries      // chooses which copy continues a queue that is down
+	suspects               suspects        // the nodes whose mirrors have slowed or stalled a queue
+	lanes                  lanes           // keeps urgent proposals apart from those of idle queues
+	clearanceWaits         clearances      // finds out when a promoted master may act
+	usage                  usage           // sums the masters' footprints, for quotas
+	arguments              arguments       // caches the queue arguments that were decoded last
+	backgroundProposals    tasks.WorkQueue // runs the copies' background proposals, a limited number at a time
+	closings               tasks.WorkQueue // closes the stores of kept copies
+	createdAt              time.Time
+	featureRelease8Enabled atomic.Bool // state.FeatureRelease8 is enabled; see FollowFlags
 
 	mu     sync.RWMutex
 	ended  bool // Close was called, so no more copies are made
@@ -69,13 +69,13 @@ func New(ctx context.Context, cfg Config) *Host {
 	h.probes.init(h)
 	h.lanes.init(ctx, cfg.Metadata, &h.tasks)
 	h.offers.host, h.offers.to = h, map[string]*offerList{}
-	h.clearanceWaits.host, h.clearanceWaits.asked = h, map[string]*clearance{}
+	h.clearanceWaits.host, h.clearanceWaits.asked = h, map[string]*leaseExpiryQuery{}
 	h.backgroundProposals.Group, h.backgroundProposals.Limit = &h.tasks, backgroundProposalsAtOnce
 	h.closings.Group, h.closings.Limit = &h.tasks, closedAtOnce
 	h.kept = map[backingqueue.ID]uint64{}
 	h.grants = newGrants(&h.cfg)
-	h.wakes = tasks.NewSchedule(cfg.Clock.Time, func(c *queueCopy) { c.post(evWake{}) })
-	h.tasks.Go(func() { h.wakes.Run(ctx) })
+	h.wakeTimers = tasks.NewSchedule(cfg.Clock.Time, func(c *queueCopy) { c.post(evWake{}) })
+	h.tasks.Go(func() { h.wakeTimers.Run(ctx) })
 	h.expired.host, h.recoveries.host, h.suspects.host = h, h, h
 	return h
 }
@@ -85,7 +85,7 @@ func New(ctx context.Context, cfg Config) *Host {
 func (h *Host) Start() {
 	h.usage.started.Store(true)
 	h.tasks.Go(h.watchRings)
-	if h.cfg.Limping != nil { // without the failure detector, lossy links are unknown
+	if h.cfg.HasLossyLinks != nil { // without the failure detector, lossy links are unknown
 		h.tasks.Go(h.leaveLossyLinks)
 	}
 	h.tasks.Go(h.dropStaleCopies)
@@ -110,7 +110,7 @@ func (h *Host) Close(ctx context.Context) error {
 	copies := h.all()
 	errs := make([]error, len(copies))
 	var group tasks.Group
-	line := tasks.Line{Group: &group, Limit: closedAtOnce}
+	line := tasks.WorkQueue{Group: &group, Limit: closedAtOnce}
 	for i, c := range copies {
 		line.Go(func() { errs[i] = c.shutDown(ctx) })
 	}
@@ -182,7 +182,7 @@ func (h *Host) takesMasters(node string) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	n := h.nodes[node]
-	return n != nil && n.Status == state.NodeRunning && !h.cfg.Leaving(node, n.Incarnation)
+	return n != nil && n.Status == state.NodeRunning && !h.cfg.IsStopping(node, n.Incarnation)
 }
 
 // Holds returns the current holds, which keep queues from expiring or dropping messages during a restore or an adoption.
@@ -205,7 +205,7 @@ func (h *Host) SetHolds(set protected.Set) {
 
 // FollowFlags notifies the copies when a feature flag is enabled that changes what their arguments mean.
 func (h *Host) FollowFlags(s *state.State) {
-	if s.FeatureEnabled(state.FeatureRelease8) && !h.release8.Swap(true) {
+	if s.FeatureEnabled(state.FeatureRelease8) && !h.featureRelease8Enabled.Swap(true) {
 		h.cfg.Rings.Announce(evSettings{})
 		if h.cfg.GiveBack != nil {
 			h.cfg.GiveBack() // Messages that were quarantined before the flag was enabled can return now.
@@ -267,7 +267,7 @@ func (h *Host) forget(c *queueCopy) {
 	}
 	delete(h.copies, c.id)
 	switch {
-	case c.newest != nil && c.closedAsKept && !h.placed(c.newest): // undeleted, and this node has lost its place meanwhile
+	case c.newest != nil && c.closedAsKept && !h.isMember(c.newest): // undeleted, and this node has lost its place meanwhile
 		h.makeStale(c.newest, true)
 	case c.newest != nil:
 		h.assign(c.newest)
@@ -281,7 +281,7 @@ func (h *Host) forget(c *queueCopy) {
 func (h *Host) Deliver(from protocol.NodeID, id backingqueue.ID, m protocol.Message) {
 	if c := h.copy(id); c != nil {
 		if showsClientActivity(m) {
-			c.actor.Busy()
+			c.actor.MarkBusy()
 		}
 		c.post(evMessage{from, m})
 	}
@@ -321,7 +321,7 @@ func (h *Host) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64)
 	if c := h.copy(queue); c != nil {
 		c.do(func() error {
 			c.permits.noteLink(node, room)
-			c.process.Room(node, room)
+			c.process.SetLinkRoom(node, room)
 			return nil
 		})
 	}

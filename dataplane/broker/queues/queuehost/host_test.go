@@ -141,8 +141,8 @@ func TestSynchronisation(t *testing.T) {
 		if n := b.messages(q); n != 0 {
 			t.Errorf("%d messages were copied although all batches were lost", n)
 		}
-		if s, err := remote.Sync(t.Context(), brokertest.Self, uint64(q), SyncCancel); err != nil || !s.Was {
-			t.Errorf("cancelled %v: %v", s.Was, err)
+		if s, err := remote.Sync(t.Context(), brokertest.Self, uint64(q), SyncCancel); err != nil || !s.Cancelled {
+			t.Errorf("cancelled %v: %v", s.Cancelled, err)
 		}
 		a.muted.Store(false)
 		_, err := remote.Sync(t.Context(), brokertest.Self, uint64(q), SyncBegin)

@@ -20,7 +20,7 @@ const keptCheckPause = time.Second
 // deleted.
 func (h *Host) QueueKept(t *state.Tombstone, queue uint64) {
 	id := backingqueue.ID(queue)
-	if !h.placed(t.Queue(queue).Queue) {
+	if !h.isMember(t.Queue(queue).Queue) {
 		h.QueueDeleted(id)
 		return
 	}
@@ -116,7 +116,7 @@ func (h *Host) tendKept() {
 
 // reportLostKept tells the metadata of the kept copies that the store has given up or never had. After a failure, the next call tries again.
 func (h *Host) reportLostKept(ctx context.Context) {
-	givenUp := h.cfg.Store.TakeGivenUp()
+	givenUp := h.cfg.Store.TakeEvictedQueues()
 	h.mu.Lock()
 	for _, k := range givenUp {
 		h.unreported = append(h.unreported, state.KeptCopy{Tombstone: k.Rank, Queue: uint64(k.ID)})

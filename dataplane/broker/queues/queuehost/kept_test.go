@@ -99,7 +99,7 @@ func TestKeptCopiesAreDeletedWithTheirTombstone(t *testing.T) {
 		"while they are closing": func(w *world, q backingqueue.ID) { w.Must(&state.ForgetDeleted{Queues: []uint64{uint64(q)}}) },
 		"when the queue has returned, and is deleted for good": func(w *world, q backingqueue.ID) {
 			w.undelete(q)
-			w.Must(&state.DeleteQueue{Vhost: "/", Name: "q", ForGood: true})
+			w.Must(&state.DeleteQueue{Vhost: "/", Name: "q", Permanent: true})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

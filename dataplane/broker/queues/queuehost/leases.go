@@ -21,8 +21,8 @@ type leases struct {
 
 	batch, good bool // While batch is set, held returns good, the result of the last check.
 
-	granted          uint64     // the newest view for which awaitGrants has asked
-	pendingClearance *clearance // the pending question of awaitGrants; nil once it is answered
+	granted          uint64            // the newest view for which awaitGrants has asked
+	pendingClearance *leaseExpiryQuery // the pending question of awaitGrants; nil once it is answered
 }
 
 func (l *leases) init(c *queueCopy) {
@@ -43,7 +43,7 @@ func (l *leases) held() bool {
 func (l *leases) check() bool {
 	known := l.c.host.cfg.Leases
 	until := l.required.Until(known.HeldUntil)
-	behind := l.c.host.cfg.Behind
+	behind := l.c.host.cfg.MetadataStale
 	l.good = known.Now() < until && (behind == nil || !behind())
 	return l.good
 }
@@ -68,7 +68,7 @@ func (l *leases) awaitGrants() {
 }
 
 // onGrantsCleared handles the answer to awaitGrants.
-func (l *leases) onGrantsCleared(a *clearance) error {
+func (l *leases) onGrantsCleared(a *leaseExpiryQuery) error {
 	c := l.c
 	if l.pendingClearance == a {
 		l.pendingClearance = nil
@@ -76,7 +76,7 @@ func (l *leases) onGrantsCleared(a *clearance) error {
 	if c.replica == nil {
 		return nil
 	}
-	return c.replica.GrantsClear(a.view)
+	return c.replica.LeaseGrantsExpired(a.view)
 }
 
 // admit handles a mirror's offer to enter the view, and proposes MirrorReady if the mirror may enter. From then on this master
@@ -90,9 +90,9 @@ func (l *leases) admit(from protocol.NodeID) error {
 	known := c.host.cfg.Leases
 	// A mirror is kept out for a while if it has held the queue up, or if its node's links are suspect. Recall ends the former early if the
 	// queue cannot spare the mirror.
-	c.stall.ring.Recall(time.Now(), c.q)
+	c.stall.ring.ReadmitNeeded(time.Now(), c.q)
 	propose, err := l.required.Admit(c.q, mastership.Candidate{
-		Node: from, KeptOut: c.stall.ring.KeptOut(time.Now(), from) || c.host.suspects.keepOut(c.q, from.Name),
+		Node: from, KeptOut: c.stall.ring.IsKeptOut(time.Now(), from) || c.host.suspects.keepOut(c.q, from.Name),
 		Leased: known.Now() < known.HeldUntil(from.Name, from.Incarnation),
 	})
 	if err != nil {
@@ -111,7 +111,7 @@ func (l *leases) admit(from protocol.NodeID) error {
 		var refused *state.Error
 		note := l.required.Unanswered
 		if errors.As(err, &refused) {
-			note = l.required.Dismiss
+			note = l.required.CancelAdmission
 		}
 		c.do(func() error {
 			note(from)

@@ -139,7 +139,7 @@ func (l *letters) forget() {
 // forgotten returns those of the letters that this queue will never send again, so that their targets may forget them. It returns
 // none unless this copy is master and holds its leases.
 func (l *letters) forgotten(positions []protocol.Position) []protocol.Position {
-	gone, ok := l.c.process.Forgotten(positions)
+	gone, ok := l.c.process.CompletedLetters(positions)
 	if !ok || !l.c.master.Load() || !l.c.leases.held() {
 		return nil
 	}

@@ -31,19 +31,19 @@ type LookupRequest struct {
 	Held bool `msgpack:"h"`
 	// NoBodies leaves the bodies out.
 	NoBodies bool `msgpack:"n"`
-	// Most, unless it is 0, is how many bytes the messages of the page may have; see LookupAnswer.Needs.
-	Most int64 `msgpack:"z,omitempty"`
+	// MaxBytes, unless it is 0, is how many bytes the messages of the page may have; see LookupAnswer.NeededBytes.
+	MaxBytes int64 `msgpack:"z,omitempty"`
 }
 
 // LookupAnswer is a queue.Page on the wire. If there is More, Next is the From of the next page. Leaving says that released messages of
-// related keys have not reached all their targets yet. Needs is the size of a page that exceeds LookupRequest.Most; such a page has no
+// related keys have not reached all their targets yet. NeededBytes is the size of a page that exceeds LookupRequest.MaxBytes; such a page has no
 // rows.
 type LookupAnswer struct {
-	Rows    []Row  `msgpack:"r"`
-	Next    string `msgpack:"n"`
-	More    bool   `msgpack:"m"`
-	Leaving bool   `msgpack:"l"`
-	Needs   int64  `msgpack:"z,omitempty"`
+	Rows        []Row  `msgpack:"r"`
+	Next        string `msgpack:"n"`
+	More        bool   `msgpack:"m"`
+	Leaving     bool   `msgpack:"l"`
+	NeededBytes int64  `msgpack:"z,omitempty"`
 	// Leased says that the master held its leases, so the page reflects every confirmed change.
 	Leased bool `msgpack:"s"`
 }
@@ -89,11 +89,11 @@ func (s Server) lookup(ctx context.Context, r LookupRequest) (LookupAnswer, erro
 
 // lookup reads one page of a table's rows. It is called by the actor, and copies all bytes, since the answer outlives the event.
 func lookup(p *queue.Process, r LookupRequest) (LookupAnswer, error) {
-	page, err := p.Lookup(queue.Query{Prefix: r.Prefix, From: r.From, Most: r.Most, Match: func(key string, held bool) (bool, bool) {
+	page, err := p.Lookup(queue.Query{Prefix: r.Prefix, From: r.From, MaxBytes: r.MaxBytes, Match: func(key string, held bool) (bool, bool) {
 		// The first result selects the row, and the second says whether its message is wanted too.
 		return strings.Contains(key, r.Part) && (r.Pattern == "" || exchange.Matches(r.Pattern, key)), r.Held || !held
 	}})
-	a := LookupAnswer{Next: page.Next, More: page.More, Leaving: page.Leaving, Needs: page.Needs}
+	a := LookupAnswer{Next: page.Next, More: page.More, Leaving: page.ReleasePending, NeededBytes: page.NeededBytes}
 	for _, found := range page.Rows {
 		m := &found.Message
 		row := Row{

@@ -28,8 +28,8 @@ const (
 func (h *Host) leaveLossyLinks() {
 	pauses := retry.Backoff{First: lossyPoll, Max: lossyPauseMax}
 	for pause := lossyPoll; retry.Sleep(h.ctx, pause); {
-		// Limping is the failure detector's verdict that a node's links lose packets. The pause grows only while no master can be moved.
-		if h.cfg.Limping(h.cfg.Self.Name) && h.moveToSoundLinks() {
+		// HasLossyLinks is the failure detector's verdict that a node's links lose packets. The pause grows only while no master can be moved.
+		if h.cfg.HasLossyLinks(h.cfg.Self.Name) && h.moveToSoundLinks() {
 			pause = pauses.After(pause)
 		} else {
 			pause = lossyPoll
@@ -50,7 +50,7 @@ func (h *Host) moveToSoundLinks() (stuck bool) {
 	if len(leaving) == 0 {
 		return true
 	}
-	if !h.cfg.Limping(h.cfg.Self.Name) {
+	if !h.cfg.HasLossyLinks(h.cfg.Self.Name) {
 		return false // the links have recovered meanwhile, by a detour through another node
 	}
 	h.cfg.Log.Warn("the links of this node lose packets; moving its masters to nodes with sound links", "masters", len(leaving), "peers", sound)
@@ -97,5 +97,5 @@ func (s Server) soundLinks(ctx context.Context, from link.PeerID, _ []byte) ([]b
 	if h == nil {
 		return nil, errNoCopy
 	}
-	return link.Marshal(h.cfg.SoundWithout != nil && h.cfg.SoundWithout(ctx, from.Node))
+	return link.Marshal(h.cfg.LinksHealthyWithout != nil && h.cfg.LinksHealthyWithout(ctx, from.Node))
 }

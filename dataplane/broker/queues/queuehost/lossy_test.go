@@ -15,8 +15,8 @@ func TestMastersLeaveALossyNodeForSoundLinksOnly(t *testing.T) {
 	var trials atomic.Int64
 	judged := func(cfg *Config) {
 		self := cfg.Self.Name
-		cfg.Limping = func(node string) bool { return node == brokertest.Self && lossy.Load() }
-		cfg.SoundWithout = func(_ context.Context, asker string) bool {
+		cfg.HasLossyLinks = func(node string) bool { return node == brokertest.Self && lossy.Load() }
+		cfg.LinksHealthyWithout = func(_ context.Context, asker string) bool {
 			trials.Add(1)
 			return asker == brokertest.Self && self == "c" && sound.Load()
 		}
@@ -47,8 +47,8 @@ func TestSoundNodesShareTheMastersAlthoughOneAnswersLate(t *testing.T) {
 	var lossy atomic.Bool
 	judged := func(cfg *Config) {
 		self := cfg.Self.Name
-		cfg.Limping = func(node string) bool { return node == brokertest.Self && lossy.Load() }
-		cfg.SoundWithout = func(context.Context, string) bool {
+		cfg.HasLossyLinks = func(node string) bool { return node == brokertest.Self && lossy.Load() }
+		cfg.LinksHealthyWithout = func(context.Context, string) bool {
 			if self == "c" {
 				time.Sleep(time.Second)
 			}

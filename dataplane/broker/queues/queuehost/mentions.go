@@ -44,8 +44,8 @@ type scan struct {
 
 var errNoScan = errors.New("this copy of the table is not a synchronised mirror, or is too large to be read")
 
-// Mentions asks a mirror of the table of sessions whether any of its changes may be about a client.
-func (r Remote) Mentions(ctx context.Context, node string, table uint64, clientID string) (bool, error) {
+// MayMentionClient asks a mirror of the table of sessions whether any of its changes may be about a client.
+func (r Remote) MayMentionClient(ctx context.Context, node string, table uint64, clientID string) (bool, error) {
 	return link.Ask[bool](ctx, r.Caller, node, callMentions, mentionRequest{table, clientID})
 }
 

@@ -20,11 +20,11 @@ var errMoving = errors.New("a move of its master is under way")
 // moves carries out the planned moves of a queue's master from this node to a mirror's node (docs/design/mirroring.md, Planned moves).
 type moves struct {
 	c          *queueCopy
-	pace       mastership.Moves // says when a move that the policy wants is due, with a back-off
-	handover   handover         // the move's first part; its field to is "" unless that is under way
-	timeout    *time.Timer      // the timeout of the current move
-	later      *time.Timer      // calls reviewPlacement again
-	leftDiskAt time.Time        // when the master last tried to leave a full disk
+	pace       mastership.MovePacer // says when a move that the policy wants is due, with a back-off
+	handover   handover             // the move's first part; its field to is "" unless that is under way
+	timeout    *time.Timer          // the timeout of the current move
+	later      *time.Timer          // calls reviewPlacement again
+	leftDiskAt time.Time            // when the master last tried to leave a full disk
 
 	timeoutLoggedEpoch uint64 // the epoch of the last move whose timeout was logged
 }
@@ -200,7 +200,7 @@ func (h *Host) SpreadMasters(ctx context.Context) (left int) {
 func (h *Host) spreadMasters(ctx context.Context, fit func(node string) bool) (left int) {
 	var queues []*state.Queue
 	h.cfg.Metadata.View(func(s *state.State) { queues = s.Queues() })
-	return h.handOver(ctx, departure{fit: fit, preferredNodes: mastership.Heirs(queues, h.cfg.Self.Name, fit), skipIfMoveDeletes: true})
+	return h.handOver(ctx, departure{fit: fit, preferredNodes: mastership.ChooseSuccessors(queues, h.cfg.Self.Name, fit), skipIfMoveDeletes: true})
 }
 
 // departure says how the masters leave this node.

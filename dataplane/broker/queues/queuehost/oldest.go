@@ -26,7 +26,7 @@ func (c *queueCopy) describeOldest(f *info.Figures, seq uint64) {
 		return
 	}
 	arrival := c.replica.Arrivals().Of(seq, c.now)
-	f.OldestArrival, f.OldestAgeAtLeast = arrival.Since(), arrival.Vague()
+	f.OldestArrival, f.OldestAgeAtLeast = arrival.Since(), arrival.IsLowerBound()
 	*f = withCurrentAges(*f, c.now)
 	if c.oldest.seq != seq || c.oldest.epoch != c.q.Epoch {
 		cursor := c.replica.Store().Cursor() // A separate cursor leaves the consumers' read-ahead buffer alone.
@@ -39,9 +39,9 @@ func (c *queueCopy) describeOldest(f *info.Figures, seq uint64) {
 		c.oldest = oldest{c.q.Epoch, seq, int64(p.Timestamp), e.Message.Expiry != 0, property.DeathElsewhere(p.Headers, c.q.Name)}
 	}
 	f.HeadTimestamp = c.oldest.timestamp
-	if f.Work != nil {
-		// Work describes the consumers' progress. Its Expiring says that the oldest message will expire into a dead letter exchange.
-		f.Work.Expiring, f.Work.Death = f.Work.Expiring && c.oldest.expires, c.oldest.death
+	if f.ConsumerProgress != nil {
+		// ConsumerProgress describes the consumers' progress. Its Expiring says that the oldest message will expire into a dead letter exchange.
+		f.ConsumerProgress.Expiring, f.ConsumerProgress.Death = f.ConsumerProgress.Expiring && c.oldest.expires, c.oldest.death
 	}
 }
 
@@ -50,9 +50,9 @@ func withCurrentAges(f info.Figures, now clock.Even) info.Figures {
 	if f.OldestArrival != 0 {
 		f.OldestAge = ages.Seconds(f.OldestArrival, now)
 	}
-	if f.Work != nil && f.Work.Now != now {
-		f.Work = new(*f.Work) // a copy, so that the cached figures stay unchanged
-		f.Work.Now = now
+	if f.ConsumerProgress != nil && f.ConsumerProgress.Now != now {
+		f.ConsumerProgress = new(*f.ConsumerProgress) // a copy, so that the cached figures stay unchanged
+		f.ConsumerProgress.Now = now
 	}
 	return f
 }

@@ -27,16 +27,16 @@ func TestFiguresDescribeTheOldestMessage(t *testing.T) {
 		before := w.figures(q)
 		time.Sleep(10 * time.Second)
 		after := w.figures(q)
-		if after.OldestAge-before.OldestAge != 10 || after.Work.Now.Sub(before.Work.Now) != 10_000 || after.HeadTimestamp != 111 {
+		if after.OldestAge-before.OldestAge != 10 || after.ConsumerProgress.Now.Sub(before.ConsumerProgress.Now) != 10_000 || after.HeadTimestamp != 111 {
 			t.Errorf("in 10 s the age went from %d to %d, and the time from %d to %d; timestamp %d",
-				before.OldestAge, after.OldestAge, before.Work.Now, after.Work.Now, after.HeadTimestamp)
+				before.OldestAge, after.OldestAge, before.ConsumerProgress.Now, after.ConsumerProgress.Now, after.HeadTimestamp)
 		}
 		a.get(q)
 		if f := w.figures(q); f.HeadTimestamp != 222 {
 			t.Errorf("the next message has the timestamp %d", f.HeadTimestamp)
 		}
 		a.get(q)
-		if f := w.figures(q); f.HeadTimestamp != 0 || f.OldestAge != 0 || f.Work != nil {
+		if f := w.figures(q); f.HeadTimestamp != 0 || f.OldestAge != 0 || f.ConsumerProgress != nil {
 			t.Errorf("an empty queue: %+v", f)
 		}
 	})
@@ -53,18 +53,18 @@ func TestFiguresSayWhatAConsumerHoldsAndWhyItMayBeQuiet(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		f := w.figures(q)
 		if f.Messages != 3 || f.MessagesReady != 2 || f.MessageBytesReady != 10 || f.MessageBytesUnacknowledged != 4 ||
-			f.ExclusiveConsumerTag != "c" || f.Memory < f.MessageBytesRAM || len(f.Holdings) > 0 {
+			f.ExclusiveConsumerTag != "c" || f.Memory < f.MessageBytesRAM || len(f.UnackedStats) > 0 {
 			t.Errorf("figures: %+v", f)
 		}
-		if f.Work.Blocked != "disk alarm" || f.Work.Now.Sub(f.Work.BlockedSince) != 3000 {
-			t.Errorf("publishers are blocked by %q since %d ms", f.Work.Blocked, f.Work.Now.Sub(f.Work.BlockedSince))
+		if f.ConsumerProgress.Blocked != "disk alarm" || f.ConsumerProgress.Now.Sub(f.ConsumerProgress.BlockedSince) != 3000 {
+			t.Errorf("publishers are blocked by %q since %d ms", f.ConsumerProgress.Blocked, f.ConsumerProgress.Now.Sub(f.ConsumerProgress.BlockedSince))
 		}
 		for _, remote := range []Remote{{Caller: b.links}, {Self: a.id.Name, Host: func() *Host { return a.host }}} {
-			if got, err := remote.Holdings(t.Context(), a.id.Name, []uint64{uint64(q), 999}); err != nil || len(got[0].Holdings) != 1 || got[1].Known {
+			if got, err := remote.UnackedStats(t.Context(), a.id.Name, []uint64{uint64(q), 999}); err != nil || len(got[0].UnackedStats) != 1 || got[1].Known {
 				t.Errorf("holdings: %+v, %v", got, err)
 			}
 		}
 	}, func(c *Config) {
-		c.Block = func(string) (string, time.Time) { return "disk alarm", time.Now().Add(-3 * time.Second) }
+		c.BlockReason = func(string) (string, time.Time) { return "disk alarm", time.Now().Add(-3 * time.Second) }
 	})
 }

@@ -32,7 +32,7 @@ func TestPeek(t *testing.T) {
 		w.must(err)
 		var got []string
 		for _, m := range answer.Messages {
-			got = append(got, fmt.Sprintf("%s %d %v", m.Body, m.Size, m.Taken))
+			got = append(got, fmt.Sprintf("%s %d %v", m.Body, m.Size, m.Unacked))
 		}
 		if !slices.Equal(got, []string{"hel 4 true", "rea 5 false"}) || answer.Next != 3 {
 			t.Errorf("%q, next %d", got, answer.Next)
@@ -163,7 +163,7 @@ func TestThroughputIsLifted(t *testing.T) {
 func TestWhoTakesMasters(t *testing.T) {
 	h := &Host{
 		nodes: map[string]*state.Node{},
-		cfg:   Config{Leaving: func(_ string, incarnation uint64) bool { return incarnation == 2 }},
+		cfg:   Config{IsStopping: func(_ string, incarnation uint64) bool { return incarnation == 2 }},
 	}
 	for _, step := range []struct {
 		status      state.NodeStatus

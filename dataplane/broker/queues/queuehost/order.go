@@ -7,13 +7,13 @@ import (
 	"warren/metadata/state"
 )
 
-// manyChanges is the number of changes in one command from which BusyFirst reorders them. Fewer do not delay a failover.
+// manyChanges is the number of changes in one command from which PrioritiseBusyQueues reorders them. Fewer do not delay a failover.
 const manyChanges = 100
 
-// BusyFirst reorders the changes that one metadata command has caused, so that the queues that clients use on this node get their
+// PrioritiseBusyQueues reorders the changes that one metadata command has caused, so that the queues that clients use on this node get their
 // QueueChanged before idle queues do, and so fail over sooner. Changes of other kinds keep their places. A command changes each queue only
 // once, so the order among queues has no other meaning.
-func (h *Host) BusyFirst(changes []state.Change) []state.Change {
+func (h *Host) PrioritiseBusyQueues(changes []state.Change) []state.Change {
 	if len(changes) < manyChanges {
 		return changes
 	}

@@ -26,12 +26,12 @@ func TestQueuesInUseLearnOfAFailoverFirst(t *testing.T) {
 		}
 		given := order(changes)
 		time.Sleep(5 * time.Second)
-		if got := order(a.host.BusyFirst(changes)); !slices.Equal(got, given) {
+		if got := order(a.host.PrioritiseBusyQueues(changes)); !slices.Equal(got, given) {
 			t.Errorf("the changes of idle queues come as %v", got)
 		}
 		w.fill(a, first, 1)
 		w.fill(a, second, 1)
-		got := order(a.host.BusyFirst(changes))
+		got := order(a.host.PrioritiseBusyQueues(changes))
 		if want := []uint64{1000, uint64(first), 1002, 1003, uint64(second)}; !slices.Equal(got[:len(want)], want) {
 			t.Errorf("the changes begin with %v, want %v", got[:len(want)], want)
 		}

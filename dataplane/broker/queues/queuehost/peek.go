@@ -20,19 +20,19 @@ type PeekRequest struct {
 // PeekAnswer holds messages, and says where the next request should continue: at position Next, skipping Skip more messages. Next is 0 at
 // the end of the queue.
 type PeekAnswer struct {
-	Messages []Peeked `msgpack:"m"`
-	Next     uint64   `msgpack:"n"`
-	Skip     int      `msgpack:"s"`
+	Messages []PeekedMessage `msgpack:"m"`
+	Next     uint64          `msgpack:"n"`
+	Skip     int             `msgpack:"s"`
 	// Damaged says that the master has met a damaged message and is leaving the queue to another copy. The caller should ask the next
 	// master.
 	Damaged bool `msgpack:"d,omitempty"`
 }
 
-// Peeked is one message. Properties are those of message.Message. Size is that of the whole body.
-type Peeked struct {
+// PeekedMessage is one message. Properties are those of message.Message. Size is that of the whole body.
+type PeekedMessage struct {
 	Position   uint64 `msgpack:"p"`
 	Delivered  bool   `msgpack:"d"`
-	Taken      bool   `msgpack:"u"` // the message is delivered and not acknowledged yet
+	Unacked    bool   `msgpack:"u"` // the message is delivered and not acknowledged yet
 	Exchange   string `msgpack:"x"`
 	RoutingKey string `msgpack:"k"`
 	Properties []byte `msgpack:"h"`
@@ -72,8 +72,8 @@ func (s Server) peek(ctx context.Context, q PeekRequest) (a PeekAnswer, _ error)
 	for _, hit := range found.Hits {
 		c := hit.Content
 		// The states after Delayed are those of messages that are out of the queue's hands, such as with a consumer.
-		a.Messages = append(a.Messages, Peeked{
-			Position: hit.Seq, Delivered: c.Redelivered, Taken: hit.State > selection.Delayed, Exchange: c.Exchange, RoutingKey: c.RoutingKey,
+		a.Messages = append(a.Messages, PeekedMessage{
+			Position: hit.Seq, Delivered: c.Redelivered, Unacked: hit.State > selection.Delayed, Exchange: c.Exchange, RoutingKey: c.RoutingKey,
 			Properties: c.Properties, Body: c.Body, Size: int(hit.Size), Returns: c.Returns,
 		})
 	}

@@ -67,13 +67,13 @@ func (p *permits) purposeOf(to protocol.NodeID, body int64) (purpose int, counte
 	return forSmall, true
 }
 
-// Room implements queue.Permits. It reports whether there is memory for a delivery of that size to a node. If not, the copy is
+// HasRoom implements queue.Permits. It reports whether there is memory for a delivery of that size to a node. If not, the copy is
 // woken when there may be.
-func (p *permits) Room(to protocol.NodeID, body int64) bool {
+func (p *permits) HasRoom(to protocol.NodeID, body int64) bool {
 	purpose, counted := p.purposeOf(to, body)
-	shortage := memory.NoSmall
+	shortage := memory.NoRoomForSmall
 	if memory.IsLarge(body) {
-		shortage = memory.NoLarge
+		shortage = memory.NoRoomForLarge
 	}
 	if purpose == forForwarded && p.held(to, shortage) {
 		return false
@@ -81,15 +81,15 @@ func (p *permits) Room(to protocol.NodeID, body int64) bool {
 	return !counted || p.reserve(purpose, max(body, smallStep))
 }
 
-// MayHoard implements queue.Permits. It reports whether a consumer on a node may be given even more unacknowledged messages. Both that node
+// MayExceedUnackedLimit implements queue.Permits. It reports whether a consumer on a node may be given even more unacknowledged messages. Both that node
 // and the master's node keep state for each delivery, so neither may be short of memory for it.
-func (p *permits) MayHoard(to protocol.NodeID) bool {
-	return !p.held(to, memory.NoHoards) && (!p.pool(forUnackedState).Full() || p.reserve(forUnackedState, 1))
+func (p *permits) MayExceedUnackedLimit(to protocol.NodeID) bool {
+	return !p.held(to, memory.NoMoreUnacked) && (!p.pool(forUnackedState).Full() || p.reserve(forUnackedState, 1))
 }
 
 // held reports whether a node has asked for deliveries to be held back because of that shortage.
 func (p *permits) held(by protocol.NodeID, s memory.Shortage) bool {
-	held := p.c.host.cfg.Held
+	held := p.c.host.cfg.IsBackpressured
 	return held != nil && held(by.Name, p.c.id, s)
 }
 
@@ -111,7 +111,7 @@ func (p *permits) reserve(purpose int, bytes int64) bool {
 	r.ticket = pool.Enqueue(bytes, queueName(p.c.q.Vhost, p.c.q.Name), func() {
 		r.granted.Store(bytes)
 		if p.closed.Load() {
-			pool.Give(r.granted.Swap(0))
+			pool.Release(r.granted.Swap(0))
 			return
 		}
 		p.c.do(func() error {
@@ -135,9 +135,9 @@ func (r *reservation) collect() bool {
 	return bytes > 0
 }
 
-// Spend implements queue.Permits. It counts a delivery of size bytes, and overdraws the pool if the reserved room is too small.
+// Charge implements queue.Permits. It counts a delivery of size bytes, and overdraws the pool if the reserved room is too small.
 // The room of a large message to another node passes to that node's link.
-func (p *permits) Spend(to protocol.NodeID, body, size int64) {
+func (p *permits) Charge(to protocol.NodeID, body, size int64) {
 	purpose, counted := p.purposeOf(to, body)
 	if !counted {
 		return
@@ -173,7 +173,7 @@ func (p *permits) endBatch() {
 		if r := &p.room[purpose]; r.taken != 0 {
 			taken := r.taken
 			r.taken, r.spent = 0, 0
-			p.pool(purpose).Give(taken)
+			p.pool(purpose).Release(taken)
 		}
 	}
 	if len(p.links) == 0 {
@@ -182,7 +182,7 @@ func (p *permits) endBatch() {
 	for to, f := range p.links {
 		if !f.full || p.closed.Load() {
 			delete(p.links, to)
-			p.pool(forForwarded).Give(f.bytes)
+			p.pool(forForwarded).Release(f.bytes)
 		}
 	}
 }
@@ -199,7 +199,7 @@ func (p *permits) close() {
 	p.endBatch()
 }
 
-// Resume wakes a queue because Config.Held may give another answer for it now.
+// Resume wakes a queue because Config.IsBackpressured may give another answer for it now.
 func (h *Host) Resume(queue backingqueue.ID) {
 	if c := h.copy(queue); c != nil {
 		c.post(evFlush{})

@@ -15,7 +15,7 @@ import (
 const poolSize = 1 << 20
 
 func deliveryPools() memory.Pools {
-	return memory.Pools{Small: memory.NewPool(poolSize), Large: memory.NewPool(poolSize), Forwarded: memory.NewPool(poolSize), Brake: memory.NewBrake()}
+	return memory.Pools{Small: memory.NewPool(poolSize), Large: memory.NewPool(poolSize), Forwarded: memory.NewPool(poolSize), Brake: memory.NewUnackedThrottle()}
 }
 
 func (n *node) wantDeliveries(when string, id backingqueue.ID, want int) {
@@ -30,9 +30,9 @@ func TestDeliveryWaitsForRoomInItsPool(t *testing.T) {
 		consumer, size int
 		pool           func(memory.Pools) *memory.Pool
 	}{
-		"small":                  {0, memory.LargestSmall, func(p memory.Pools) *memory.Pool { return p.Small }},
-		"large":                  {0, memory.LargestSmall + 1, func(p memory.Pools) *memory.Pool { return p.Large }},
-		"large, to another node": {1, memory.LargestSmall + 1, func(p memory.Pools) *memory.Pool { return p.Forwarded }},
+		"small":                  {0, memory.MaxSmallBody, func(p memory.Pools) *memory.Pool { return p.Small }},
+		"large":                  {0, memory.MaxSmallBody + 1, func(p memory.Pools) *memory.Pool { return p.Large }},
+		"large, to another node": {1, memory.MaxSmallBody + 1, func(p memory.Pools) *memory.Pool { return p.Forwarded }},
 	} {
 		for _, deleted := range []bool{false, true} {
 			pools := deliveryPools()
@@ -48,7 +48,7 @@ func TestDeliveryWaitsForRoomInItsPool(t *testing.T) {
 					synctest.Wait()
 					want = 0
 				}
-				pool.Give(poolSize)
+				pool.Release(poolSize)
 				consumer.wantDeliveries(name+", with room", q, want)
 				if pool.Used() != 0 {
 					t.Errorf("%s: the queue keeps %d bytes (deleted: %t)", name, pool.Used(), deleted)
@@ -69,7 +69,7 @@ func TestLargeDeliveryCountsUntilTheLinkHasTakenIt(t *testing.T) {
 			a, b := w.nodes[0], w.nodes[1]
 			q := w.declare(a, "q")
 			b.consume(q, origin.Consume{Tag: "c"})
-			const size = 2 * memory.LargestSmall
+			const size = 2 * memory.MaxSmallBody
 			a.set(func(a *node) { a.full = true })
 			a.publish(q, strings.Repeat("x", size))
 			b.wantDeliveries("into a link that it fills", q, 1)
@@ -92,16 +92,16 @@ func TestNodeWithoutRoomIsSentNoLargeMessages(t *testing.T) {
 	inWorld(t, 2, func(t *testing.T, w *world) {
 		a, b := w.nodes[0], w.nodes[1]
 		q := w.declare(a, "q")
-		w.store(a, q, strings.Repeat("x", memory.LargestSmall))
-		w.store(a, q, strings.Repeat("x", memory.LargestSmall+1))
+		w.store(a, q, strings.Repeat("x", memory.MaxSmallBody))
+		w.store(a, q, strings.Repeat("x", memory.MaxSmallBody+1))
 		b.consume(q, origin.Consume{Tag: "c"})
 		b.wantDeliveries("during the shortage", q, 1)
 		short.Store(false)
 		a.host.Resume(q)
 		b.wantDeliveries("afterwards", q, 1)
 	}, func(c *Config) {
-		c.Held = func(node string, _ backingqueue.ID, s memory.Shortage) bool {
-			return node == "b" && s == memory.NoLarge && short.Load()
+		c.IsBackpressured = func(node string, _ backingqueue.ID, s memory.Shortage) bool {
+			return node == "b" && s == memory.NoRoomForLarge && short.Load()
 		}
 	})
 }
@@ -113,20 +113,20 @@ func TestBrakeOfEitherNodeStopsAConsumerThatHoards(t *testing.T) {
 		inWorld(t, 2, func(t *testing.T, w *world) {
 			a, b := w.nodes[0], w.nodes[1]
 			q := w.declare(a, "q")
-			w.fill(a, q, memory.Hoard+5)
+			w.fill(a, q, memory.UnackedLimit+5)
 			pools.Brake.Set(atMaster)
 			atConsumer.Store(!atMaster)
 			b.consume(q, origin.Consume{Tag: "c"})
-			b.wantDeliveries("with the brake on", q, memory.Hoard)
+			b.wantDeliveries("with the brake on", q, memory.UnackedLimit)
 			if !pools.Brake.Set(false) {
 				atConsumer.Store(false)
 				a.host.Resume(q)
 			}
 			b.wantDeliveries("with the brake off", q, 5)
 		}, func(c *Config) {
-			c.Pools, c.QueueLimits.ConsumerCount = pools, 2*memory.Hoard
-			c.Held = func(_ string, _ backingqueue.ID, s memory.Shortage) bool {
-				return s == memory.NoHoards && atConsumer.Load()
+			c.Pools, c.QueueLimits.ConsumerCount = pools, 2*memory.UnackedLimit
+			c.IsBackpressured = func(_ string, _ backingqueue.ID, s memory.Shortage) bool {
+				return s == memory.NoMoreUnacked && atConsumer.Load()
 			}
 		})
 	}

@@ -40,13 +40,13 @@ type probe struct {
 	Lead    bool   `msgpack:"l"`
 }
 
-// probes sends and answers the probes by which mastership.Pace finds silent and slow mirrors. It sends nothing while no client
+// probes sends and answers the probes by which mastership.PeerMonitor finds silent and slow mirrors. It sends nothing while no client
 // waits for a ring.
 type probes struct {
 	host *Host
 
 	mu              sync.Mutex
-	pace            mastership.Pace          // collects the measurements, and judges the nodes by them
+	pace            mastership.PeerMonitor   // collects the measurements, and judges the nodes by them
 	sampling        map[string]time.Duration // the nodes whose speed is being measured, and until when
 	leads           map[string]time.Duration // when the last probe with Lead came from each node
 	electionAskedAt time.Duration            // when an election was last asked for
@@ -91,11 +91,11 @@ func (p *probes) tick(now, late time.Duration, used []*queueCopy) {
 	mayDropSlowMirrors := len(stalled) > 0 && p.host.mayDropSlowMirrors()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.pace.Delayed(now, late)
+	p.pace.RecordDelay(now, late)
 	// quiet lists the nodes that have been silent for any time so far. Each probe asks its receiver to check on them too.
 	var quiet []string
 	for node := range waiting {
-		p.pace.Arrived(node, p.host.cfg.Peers.Received(node))
+		p.pace.RecordReceived(node, p.host.cfg.Peers.Received(node))
 		if p.pace.Silence(now, node) > 0 {
 			quiet = append(quiet, node)
 		}
@@ -122,7 +122,7 @@ func (p *probes) judgeSilence(now time.Duration, c *queueCopy, quiet []string) {
 		// A distant node answers late, which is no reason to drop it.
 		overdue := p.pace.Silence(now, node) - p.host.cfg.Peers.RoundTrip(node) - p.pace.SilenceLimit(now)
 		m, ok := q.Member(node)
-		if overdue < 0 || !ok || m.State != state.MemberUp || !q.CanSpare(node) || !p.pace.Silent(now, node, mastership.Witnesses(q, node)) {
+		if overdue < 0 || !ok || m.State != state.MemberUp || !q.CanSpare(node) || !p.pace.IsSilent(now, node, mastership.Witnesses(q, node)) {
 			continue
 		}
 		if !c.stall.leaving.Load() { // no proposal to drop a mirror is in flight yet
@@ -141,7 +141,7 @@ func (p *probes) sample(now time.Duration) {
 	if len(p.sampling) == 0 {
 		return
 	}
-	p.pace.Wrote(now, p.host.cfg.Self.Name, p.host.diskWork())
+	p.pace.RecordDiskWork(now, p.host.cfg.Self.Name, p.host.diskWork())
 	for node := range p.sampling {
 		if p.pace.Probe(now, node, mastership.SampleInterval) {
 			p.send(node, FrameProbe, &probe{Sent: now})
@@ -157,7 +157,7 @@ func (p *probes) sample(now time.Duration) {
 // lasting and a mirror is to blame, it returns that mirror and the cause. Otherwise the cause is empty.
 func (p *probes) slowMirror(q *state.Queue, load mastership.Load, lasting bool) (state.Member, mastership.Cause) {
 	for _, m := range q.Members {
-		c, ok := mastership.Compare(q, m.Node, p.host.zoneOf)
+		c, ok := mastership.ComparisonFor(q, m.Node, p.host.zoneOf)
 		if !ok || m.State != state.MemberUp {
 			continue
 		}
@@ -175,14 +175,14 @@ func (p *probes) slowMirror(q *state.Queue, load mastership.Load, lasting bool) 
 func (p *probes) judgeSpeed(c mastership.Comparison) mastership.Cause {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now := p.host.age()
+	now := p.host.uptime()
 	for _, node := range append([]string{c.Node}, c.DiskPeers...) {
 		if node != p.host.cfg.Self.Name {
 			p.sampling[node] = now + 2*watchInterval
 		}
 	}
 	c.SendRate = p.sendRate
-	cause, measure := p.pace.Slow(now, c)
+	cause, measure := p.pace.SlowCause(now, c)
 	if !measure {
 		return cause
 	}
@@ -208,7 +208,7 @@ func (p *probes) answer(from string, r probe) {
 	})
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now := h.age()
+	now := h.uptime()
 	if r.Lead {
 		p.leads[from] = now
 		return
@@ -219,11 +219,11 @@ func (p *probes) answer(from string, r probe) {
 		e.Padding, e.Transfer = len(r.Padding), now-p.leads[from]
 	}
 	for _, node := range about {
-		p.pace.Arrived(node, h.cfg.Peers.Received(node))
+		p.pace.RecordReceived(node, h.cfg.Peers.Received(node))
 		if p.pace.Probe(now, node, mastership.ProbeInterval) {
 			p.send(node, FrameProbe, &probe{Sent: now})
 		}
-		e.Silences[node] = p.pace.Testify(now, node)
+		e.Silences[node] = p.pace.SilenceAsWitness(now, node)
 	}
 	p.send(from, FrameEcho, &e)
 }
@@ -231,7 +231,7 @@ func (p *probes) answer(from string, r probe) {
 func (p *probes) receiveEcho(from string, e mastership.Echo) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.pace.Hear(p.host.age(), from, e)
+	p.pace.RecordEcho(p.host.uptime(), from, e)
 }
 
 // probeFrame returns a frame handler that decodes a probe or an echo, and passes it to take.
@@ -249,7 +249,7 @@ func probeFrame[T any](s Server, take func(*probes, string, T)) func(link.PeerID
 // mayDropSlowMirrors reports whether masters on this node may drop silent and slow mirrors from their rings.
 func (h *Host) mayDropSlowMirrors() bool { return h.cfg.ReplaceLeader != nil }
 
-func (h *Host) diskWork() (w mastership.DiskWork) {
+func (h *Host) diskWork() (w mastership.DiskStats) {
 	w.Commits, w.Bytes, w.Time = h.cfg.Store.Commits()
 	return w
 }

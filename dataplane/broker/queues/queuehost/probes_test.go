@@ -25,7 +25,7 @@ type troubles struct {
 
 func (tr *troubles) configure(c *Config) {
 	c.Peers = troubledPeers{c.Peers, tr, c.Self.Name}
-	c.Limping = func(node string) bool { return node == "c" && tr.lossy.Load() }
+	c.HasLossyLinks = func(node string) bool { return node == "c" && tr.lossy.Load() }
 	c.ReplaceLeader = func(node string) {
 		if node == "c" {
 			tr.elections.Add(1)
@@ -85,7 +85,7 @@ func (w *world) wantLeftOut(q backingqueue.ID, cause mastership.Cause) {
 		want["c"] = string(cause)
 	}
 	m, _ := w.record(q).Member("c")
-	if got := w.figures(q).LeftOut; !maps.Equal(got, want) || (m.State == state.MemberUp) != (cause == "") {
+	if got := w.figures(q).ExcludedMirrors; !maps.Equal(got, want) || (m.State == state.MemberUp) != (cause == "") {
 		w.t.Errorf("left out: %v, want %v; c is %v", got, want, m.State)
 	}
 }
@@ -226,7 +226,7 @@ func TestSilentMirrorIsLeftOutWhateverOtherNodesAreQuiet(t *testing.T) {
 		time.Sleep(300 * time.Millisecond)
 		w.wantLeftOut(q, "")
 		a.host.probes.mu.Lock()
-		a.host.probes.judgeSilence(a.host.age(), a.host.copy(q), []string{"no member", "b", "c"})
+		a.host.probes.judgeSilence(a.host.uptime(), a.host.copy(q), []string{"no member", "b", "c"})
 		a.host.probes.mu.Unlock()
 		time.Sleep(100 * time.Millisecond)
 		w.wantLeftOut(q, mastership.CauseSilent)

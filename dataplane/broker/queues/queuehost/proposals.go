@@ -51,7 +51,7 @@ func (l *lanes) init(ctx context.Context, meta Metadata, group *tasks.Group) {
 func (c *queueCopy) submit(cmd state.Command, done func(error)) {
 	l := &c.host.lanes.idle
 	switch {
-	case state.Urgent(cmd):
+	case state.IsUrgent(cmd):
 		l = &c.host.lanes.urgent
 	case c.actor.IsBusy():
 		l = &c.host.lanes.busy

@@ -10,11 +10,11 @@ import (
 // RecordPurge implements queue.PurgeRecorder. If a copy that is away could later bring the purged messages back, it has the purge noted in
 // the queue's record in the metadata, and returns the purge's number. Otherwise it returns 0.
 func (c *queueCopy) RecordPurge() (number uint64) {
-	if !c.host.release8.Load() || !c.q.MayGetMessagesBack() { // release8 is the feature flag FeatureRelease8
+	if !c.host.featureRelease8Enabled.Load() || !c.q.MayGetMessagesBack() { // featureRelease8Enabled is the feature flag FeatureRelease8
 		return 0
 	}
 	c.purges++
-	c.notePurge(c.purges, &state.NotePurge{Queue: c.q.ID, Purge: c.replica.Purged()})
+	c.notePurge(c.purges, &state.NotePurge{Queue: c.q.ID, Purge: c.replica.DescribePurge()})
 	return c.purges
 }
 

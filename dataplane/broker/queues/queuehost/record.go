@@ -42,12 +42,12 @@ func (c *queueCopy) configure() {
 	}
 	c.letters.to = settings.DeadLetters
 	settings.CountDeliveries = settings.Retry.Attempts != nil || c.q.DeclaredType().ByMajority()
-	settings.Receipts = c.host.release8.Load() // all nodes know protocol.Pause
-	settings.ReportsUnacked = c.host.release8.Load()
+	settings.Receipts = c.host.featureRelease8Enabled.Load() // all nodes know protocol.Pause
+	settings.ReportsUnacked = c.host.featureRelease8Enabled.Load()
 	settings.Reserve, settings.Paused = len(c.q.Reserve) > 0, c.q.Paused
 	settings.Dismissible = c.reserveIsDismissible()
 	// While an adoption moves all of the queue's messages away, neither a pause nor a delayed retry may hold them back.
-	if (settings.Paused || settings.Retry.Max > 0) && c.host.Holds().Empties(c.q) {
+	if (settings.Paused || settings.Retry.Max > 0) && c.host.Holds().IsDrainedByAdoption(c.q) {
 		settings.Paused, settings.Retry = false, queue.Retry{Attempts: settings.Retry.Attempts}
 	}
 	c.process.Configure(settings.Settings)
@@ -58,7 +58,7 @@ func (c *queueCopy) configure() {
 // view, the replica gets the record. If the record makes it master, it starts to wait until the old master's leases have expired.
 func (c *queueCopy) assign(q *state.Queue) error {
 	c.unseen.Note(c.q, q) // notes whether a master may have made deliveries unknown here
-	if c.q.Status == state.QueueRunning && q.Status == state.QueueDown && c.replica != nil && c.replica.Follows() {
+	if c.q.Status == state.QueueRunning && q.Status == state.QueueDown && c.replica != nil && c.replica.IsFollowing() {
 		c.followedToEndEpoch = c.q.Epoch
 	}
 	if !bytes.Equal(c.q.Arguments, q.Arguments) {
@@ -106,9 +106,9 @@ func (c *queueCopy) assign(q *state.Queue) error {
 		c.process.HadConsumers()
 	}
 	a := mastership.Assignment(q)
-	// Absent is set unless this copy followed the previous epoch's master until the queue went down.
-	a.Sync, a.Absent = c.syncing.policy(q), c.followedToEndEpoch+1 != q.Epoch
-	a.TwoDisks = q.ConfirmsOnTwoDisks() && c.host.release8.Load()
+	// MissedPreviousEpoch is set unless this copy followed the previous epoch's master until the queue went down.
+	a.Sync, a.MissedPreviousEpoch = c.syncing.policy(q), c.followedToEndEpoch+1 != q.Epoch
+	a.TwoDisks = q.ConfirmsOnTwoDisks() && c.host.featureRelease8Enabled.Load()
 	a.Predecessor = c.predecessor
 	a.Late, _ = q.LateCopy(self.Name)
 	c.reconsiderSecondCopy()
@@ -129,7 +129,7 @@ func (c *queueCopy) nodesChanged(ev evNodes) error {
 		return err
 	}
 	c.reconsiderSecondCopy()
-	c.leases.required.Dismiss(ev.gone)
+	c.leases.required.CancelAdmission(ev.gone)
 	c.stall.ring.Forget(ev.gone)
 	if c.replica != nil && ev.gone.Name != "" {
 		return c.replica.NodeDown(ev.gone.Name, ev.gone.Incarnation)
@@ -144,7 +144,7 @@ func (c *queueCopy) leave() error {
 	// A late copy is one that was away when its queue went on, and may have confirmed messages that the queue lacks.
 	late, isLate := c.q.LateCopy(c.host.cfg.Self.Name)
 	mayHoldLost := c.salvage || isLate || (c.replica != nil && c.replica.MayHoldLostMessages())
-	if mayHoldLost && c.q.KeepsHolders() && c.host.release8.Load() {
+	if mayHoldLost && c.q.KeepsHolders() && c.host.featureRelease8Enabled.Load() {
 		if asked, err := c.askForReadmission(); asked || err != nil {
 			return err
 		}
@@ -155,7 +155,7 @@ func (c *queueCopy) leave() error {
 		if err := c.open(); err != nil {
 			return err
 		}
-		if err := c.replica.KeepEnd(late); err != nil {
+		if err := c.replica.QuarantineLateEnd(late); err != nil {
 			return err
 		}
 	}
@@ -203,7 +203,7 @@ func (c *queueCopy) release() {
 	c.failure.stop()
 	c.stall.setWatchLevel(notWatched)
 	c.resign()
-	c.host.wakes.Set(c, 0)
+	c.host.wakeTimers.Set(c, 0)
 	c.master.Store(false)
 	c.replica = nil
 	c.countUsage()
@@ -230,13 +230,13 @@ func (c *queueCopy) open() error {
 	}
 	if recovery.Damaged {
 		c.log.Error("copy lost messages on disk; if another copy has them, they are sent from there", "messages_lost", recovery.Lost,
-			"perhaps_more", recovery.More, "detail", recovery.Detail)
+			"perhaps_more", recovery.MayHaveLostMore, "detail", recovery.Detail)
 	}
 	if c.replica, err = c.newReplica(recovery); err == nil {
 		return nil
 	}
 	// The messages may be intact, but the state that says where they belong is not, nor is the record of earlier losses.
-	recovery = backingqueue.Recovery{Found: true, Damaged: true, More: true, Lost: uint64(c.store.Stats().Messages)}
+	recovery = backingqueue.Recovery{Found: true, Damaged: true, MayHaveLostMore: true, Lost: uint64(c.store.Stats().Messages)}
 	c.log.Error("this node's copy of the queue cannot be read; it is set aside, and begins empty", "messages", recovery.Lost, "error", err)
 	if c.store, err = (env{c}).SetAside(mirror.Quarantine{Why: "its state cannot be read: " + err.Error()}); err != nil {
 		return err
@@ -253,7 +253,7 @@ func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error)
 		Queue:    c.id, VHost: c.q.Vhost, Name: c.q.Name, Node: self.Name, Incarnation: self.Incarnation,
 		Durable: c.q.Durable, Log: c.q.Type == state.Stream,
 		Store: c.store, Recovery: r, Outdated: r.Found && c.outdated(), Env: env{c}, Gate: &c.transfers, MayFill: c.transfers.mayFill,
-		Release8: c.host.release8.Load, Limits: &c.host.cfg.MirrorLimits,
+		FeatureRelease8Enabled: c.host.featureRelease8Enabled.Load, Limits: &c.host.cfg.MirrorLimits,
 	})
 }
 
@@ -308,7 +308,7 @@ func (c *queueCopy) shutDown(ctx context.Context) error {
 		c.failure.stop()
 		c.stall.setWatchLevel(notWatched)
 		c.failed = true
-		c.host.wakes.Set(c, 0)
+		c.host.wakeTimers.Set(c, 0)
 		c.permits.close()
 		closing = c.closeStore()
 	})

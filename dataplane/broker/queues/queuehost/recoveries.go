@@ -72,7 +72,7 @@ func (r *recoveries) remove(queue uint64) {
 func (r *recoveries) run() {
 	for {
 		due, more := r.due()
-		for round := range slices.Chunk(due, FiguresAtOnce) {
+		for round := range slices.Chunk(due, MaxFiguresPerCall) {
 			r.ask(round)
 			for _, c := range round {
 				r.decide(c)
@@ -86,7 +86,7 @@ func (r *recoveries) run() {
 
 // due returns the undecided candidates whose pause is over. If more is false, all are decided, and the calling goroutine must end.
 func (r *recoveries) due() (due []*candidate, more bool) {
-	now := r.host.age()
+	now := r.host.uptime()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range r.waiting {
@@ -102,7 +102,7 @@ func (r *recoveries) due() (due []*candidate, more bool) {
 // decide evaluates a candidate against the answers that its rivals have just given. It either calls chosen, or doubles the candidate's
 // pause.
 func (r *recoveries) decide(c *candidate) {
-	now := r.host.age()
+	now := r.host.uptime()
 	cmd := c.Decide(now, c.heard, func(node string) bool {
 		_, linked := r.host.cfg.Peers.Peer(node)
 		return linked
@@ -119,7 +119,7 @@ func (r *recoveries) ask(round []*candidate) {
 	queues := map[string][]uint64{}
 	for _, c := range round {
 		c.heard = map[string]mastership.Candidacy{}
-		for _, m := range c.Rivals() {
+		for _, m := range c.OtherCandidates() {
 			if m.State != state.MemberAway {
 				queues[m.Node] = append(queues[m.Node], c.Queue.ID)
 			}

@@ -113,10 +113,10 @@ func TestMalformedQuestions(t *testing.T) {
 			{callMove, []byte{0xc1}, "read a request to move a master"},
 			{callMove, encode(moveRequest{nobody, "b"}), "no copy of the queue"},
 			{callSync, []byte{0xc1}, "read a request about a synchronisation"},
-			{callSync, encode(syncRequest{nobody, SyncLook}), "no copy of the queue"},
+			{callSync, encode(syncRequest{nobody, SyncStatus}), "no copy of the queue"},
 			{callLetters, []byte{0xc1}, "read a dead-letter request"},
 			{callLetters, encode(lettersRequest{uint64(q), make([]protocol.Position, deadletter.MaxPositions+1)}), "the limit of 4096"},
-			{callQueues, encode(make([]uint64, FiguresAtOnce+1)), "the limit of 1000"},
+			{callQueues, encode(make([]uint64, MaxFiguresPerCall+1)), "the limit of 1000"},
 		} {
 			if _, err := a.links.Call(t.Context(), brokertest.Self, tc.method, tc.body); err == nil || !strings.Contains(err.Error(), tc.want) {
 				t.Errorf("%s with %d bytes: %v, want %q", tc.method, len(tc.body), err, tc.want)

@@ -45,7 +45,7 @@ func (c *queueCopy) autoDelete() {
 // recordEndWithExchange records the messages of an exchange's own queue that was deleted together with an auto-delete exchange. A client
 // that deletes the exchange has frozen the queue, and records the messages itself. So does an operator who deletes the virtual host.
 func (c *queueCopy) recordEndWithExchange() {
-	if !state.IsHoldingQueue(c.q.Name) || !c.isActingMaster() || c.process.Frozen() {
+	if !state.IsHoldingQueue(c.q.Name) || !c.isActingMaster() || c.process.IsFrozen() {
 		return
 	}
 	vhostRemains := false

@@ -45,17 +45,17 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 	}
 	re := restoreCall{b, c, queue.RestoreOrigin(r.Session, r.Source)}
 	switch r.Step {
-	case snapshot.StepLook:
-		return re.look(ctx)
+	case snapshot.StepStatus:
+		return re.inspect(ctx)
 	case snapshot.StepBegin, snapshot.StepAppend, snapshot.StepReplace:
 		return re.settle(ctx, func(s queue.RestoreState) error {
 			// A restore that has begun is not begun again, and StepBegin begins only in an empty queue.
 			if s.Begun || r.Step == snapshot.StepBegin && s.Messages > 0 {
 				return nil
 			}
-			// restoreTurn grows whenever a restore of the queue begins or ends. With Alone, nothing begins if another restore has done so
+			// restoreTurn grows whenever a restore of the queue begins or ends. With IfTurnUnchanged, nothing begins if another restore has done so
 			// since the tool saw Turn.
-			if r.Alone && c.restoreTurn != 0 && c.restoreTurn != r.Turn { // A turn of 0 means a new master, which has seen no restore yet.
+			if r.IfTurnUnchanged && c.restoreTurn != 0 && c.restoreTurn != r.Turn { // A turn of 0 means a new master, which has seen no restore yet.
 				return nil
 			}
 			return re.begin(r.Step == snapshot.StepReplace, r.Hold)
@@ -88,8 +88,8 @@ func (re restoreCall) begin(purge, hold bool) error {
 	return err
 }
 
-// look returns the progress with what a tool needs for its plan. It only reads, so a synchronisation does not stop it.
-func (re restoreCall) look(ctx context.Context) (snapshot.Progress, error) {
+// inspect returns the progress with what a tool needs for its plan. It only reads, so a synchronisation does not stop it.
+func (re restoreCall) inspect(ctx context.Context) (snapshot.Progress, error) {
 	return ask(ctx, re.c, func() (snapshot.Progress, error) {
 		if !re.c.isActingMaster() {
 			return snapshot.Progress{}, errNotMaster
@@ -102,7 +102,7 @@ func (re restoreCall) look(ctx context.Context) (snapshot.Progress, error) {
 		others, _ := re.restore().Locate()
 		return snapshot.Progress{
 			Begun: s.Begun, Number: s.Number, Messages: s.Messages, Others: others, Bytes: stats.Bytes,
-			Next: stats.NextSeq, Turn: re.c.restoreTurn, Account: snapshot.Account(re.restore().Count()),
+			Next: stats.NextSeq, Turn: re.c.restoreTurn, Account: snapshot.RestoreCounts(re.restore().Count()),
 		}, nil
 	})
 }
@@ -122,7 +122,7 @@ func (re restoreCall) count(ctx context.Context, end bool) (snapshot.Progress, e
 		return nil
 	})
 	if err == nil && p.Waiting == "" {
-		p.Begun, p.Account, p.Newest = begun, snapshot.Account(account), newest
+		p.Begun, p.Account, p.Newest = begun, snapshot.RestoreCounts(account), newest
 	}
 	return p, err
 }
@@ -130,7 +130,7 @@ func (re restoreCall) count(ctx context.Context, end bool) (snapshot.Progress, e
 // tooFewCopies reports whether the restore has to wait for more synchronised copies, as a confirm would. It does not wait for copies that
 // the queue cannot get. The tool then reports that queue, and the backup still has its messages.
 func (re restoreCall) tooFewCopies(s queue.RestoreState) bool {
-	return s.Short && !re.c.q.LacksMembers()
+	return s.TooFewCopies && !re.c.q.LacksMembers()
 }
 
 // change runs f in the master's actor, and returns the progress after it. During a blocking synchronisation it does not run f, and
@@ -190,10 +190,10 @@ func (re restoreCall) write(ctx context.Context, r snapshot.RestoreRequest) (p s
 	if err != nil || data == nil {
 		return p, err
 	}
-	messages := make([]queue.Restoring, 0, min(r.Positions.Count(), uint64(len(data))/16))
+	messages := make([]queue.RestoreMessage, 0, min(r.Positions.Count(), uint64(len(data))/16))
 	err = snapshot.Decode(data, r.Positions, func(at uint64, m message.Message) {
-		messages = append(messages, queue.Restoring{
-			Position: at, Delivered: r.Redelivered.Has(at), Returns: int(r.Counts.Of(at)), Due: r.Dues.Of(at), Message: m,
+		messages = append(messages, queue.RestoreMessage{
+			Position: at, Delivered: r.Redelivered.Has(at), Returns: int(r.Counts.Of(at)), Due: r.RetryTimes.Of(at), Message: m,
 			KeepExpiry: r.KeepExpiry,
 		})
 	})
@@ -219,13 +219,13 @@ func (re restoreCall) write(ctx context.Context, r snapshot.RestoreRequest) (p s
 				return nil
 			}
 			rest := messages[next-r.First:]
-			// With Spare, no message from another source may be pushed out by the length limit. With Exempt, the queue keeps the restored
+			// With NoEviction, no message from another source may be pushed out by the length limit. With Exempt, the queue keeps the restored
 			// messages although they exceed that limit.
-			if r.Spare {
+			if r.NoEviction {
 				rest = rest[:re.restore().RoomFor(rest)]
 			}
 			full = len(rest) == 0
-			if r.Exempt && !full {
+			if r.ExceedLimit && !full {
 				re.restore().Exempt()
 			}
 			return re.take(next, rest)
@@ -254,7 +254,7 @@ func (re restoreCall) write(ctx context.Context, r snapshot.RestoreRequest) (p s
 
 // take appends messages in steps of about restoreStep bytes, while fewer than restoreSteps are in flight to the disks. The caller offers
 // the rest again. The limit exists because a full ring would make each commit of the journals so long that other queues' confirms suffer.
-func (re restoreCall) take(first uint64, messages []queue.Restoring) error {
+func (re restoreCall) take(first uint64, messages []queue.RestoreMessage) error {
 	c := re.c
 	c.restoreBarriers = slices.DeleteFunc(c.restoreBarriers, func(b queue.Barrier) bool {
 		passed, err := c.process.Passed(b)

@@ -37,7 +37,7 @@ func (w *world) restoreInto(id backingqueue.ID, session uint64) *restoreRun {
 		if master == nil {
 			return false
 		}
-		_, err := master.backups().Restore(w.t.Context(), snapshot.RestoreRequest{Queue: uint64(id), Step: snapshot.StepLook})
+		_, err := master.backups().Restore(w.t.Context(), snapshot.RestoreRequest{Queue: uint64(id), Step: snapshot.StepStatus})
 		return err == nil
 	})
 	return &restoreRun{w.isActingMaster(id).backups(), w, id, session}
@@ -110,7 +110,7 @@ func TestRestoreContinuesAfterAFailover(t *testing.T) {
 		if p := run.step(snapshot.StepEnd); !p.Begun || p.Account.Held != 3 || p.Newest != 3 {
 			t.Errorf("at the end: %+v", p)
 		}
-		if p := run.step(snapshot.StepLook); p.Begun || p.Others != 3 {
+		if p := run.step(snapshot.StepStatus); p.Begun || p.Others != 3 {
 			t.Errorf("after the end: %+v", p)
 		}
 		w.wantBodies(q, "one", "two", "three")
@@ -142,7 +142,7 @@ func TestRestoreThatWasPlannedAloneKeepsItsTurn(t *testing.T) {
 		q := w.declare(w.nodes[0], "q")
 		first, second := w.restoreInto(q, 1), w.restoreInto(q, 2)
 		begins := func(run *restoreRun, turn uint64) bool {
-			return run.send(snapshot.RestoreRequest{Step: snapshot.StepAppend, Alone: true, Turn: turn}).Begun
+			return run.send(snapshot.RestoreRequest{Step: snapshot.StepAppend, IfTurnUnchanged: true, Turn: turn}).Begun
 		}
 		if !begins(first, 5) {
 			t.Error("a master that has seen no restore refuses the turn of its predecessor")
@@ -150,12 +150,12 @@ func TestRestoreThatWasPlannedAloneKeepsItsTurn(t *testing.T) {
 		if begins(second, 0) {
 			t.Error("a restore begins although another has begun since it looked")
 		}
-		turn := second.step(snapshot.StepLook).Turn
+		turn := second.step(snapshot.StepStatus).Turn
 		first.step(snapshot.StepEnd)
 		if begins(second, turn) {
 			t.Error("a restore begins although another has ended since it looked")
 		}
-		if !begins(second, second.step(snapshot.StepLook).Turn) {
+		if !begins(second, second.step(snapshot.StepStatus).Turn) {
 			t.Error("a restore does not begin in its turn")
 		}
 		if !first.step(snapshot.StepAppend).Begun {
@@ -215,7 +215,7 @@ func TestBadRequestsOfARestoreChangeNothing(t *testing.T) {
 			}
 		}
 		atMirror := &restoreRun{w.nodes[1].backups(), w, q, 7}
-		for _, request := range []snapshot.RestoreRequest{{Step: snapshot.StepLook}, {Step: snapshot.StepBegin}, {Step: snapshot.StepEnd}, blockOf(1, "one")} {
+		for _, request := range []snapshot.RestoreRequest{{Step: snapshot.StepStatus}, {Step: snapshot.StepBegin}, {Step: snapshot.StepEnd}, blockOf(1, "one")} {
 			if _, err := atMirror.try(request); !errors.Is(err, errNotMaster) {
 				t.Errorf("%s at a mirror: %v", request.Step, err)
 			}
@@ -237,8 +237,8 @@ func TestRestoreAccountsForItsMessagesAndRewindsOnlyThose(t *testing.T) {
 		run.send(blockOf(1, "a", "bb", "ccc"))
 		w.store(a, q, "other")
 		a.get(q)
-		account := snapshot.Account{Held: 2, Consumed: 1}
-		wantProgress(t, "look", run.step(snapshot.StepLook),
+		account := snapshot.RestoreCounts{Held: 2, Consumed: 1}
+		wantProgress(t, "look", run.step(snapshot.StepStatus),
 			snapshot.Progress{Begun: true, Number: 3, Messages: 3, Others: 1, Bytes: 10, Next: 5, Turn: 1, Account: account})
 		wantProgress(t, "count", run.step(snapshot.StepCount), snapshot.Progress{Begun: true, Number: 3, Messages: 3, Newest: 3, Account: account})
 		wantProgress(t, "rewind", run.step(snapshot.StepRewind), snapshot.Progress{Begun: true, Messages: 1})
@@ -341,7 +341,7 @@ func TestRestoreIntoABoundedQueue(t *testing.T) {
 				run := w.restoreInto(q, 7)
 				run.step(snapshot.StepAppend)
 				block := blockOf(1, "one", "two")
-				block.Spare, block.Exempt = c.spare, c.exempt
+				block.NoEviction, block.ExceedLimit = c.spare, c.exempt
 				if p := run.send(block); p.Waiting != c.waiting {
 					t.Errorf("the restore waits for %q, want %q", p.Waiting, c.waiting)
 				}
@@ -364,7 +364,7 @@ func TestRestoreWaitsForABlockingSynchronisation(t *testing.T) {
 		for _, request := range []snapshot.RestoreRequest{blockOf(21, "more"), {Step: snapshot.StepSettle}, {Step: snapshot.StepEnd}} {
 			wantProgress(t, string(request.Step), run.send(request), waiting)
 		}
-		if p := run.step(snapshot.StepLook); p.Waiting != "" || p.Account.Held != 20 {
+		if p := run.step(snapshot.StepStatus); p.Waiting != "" || p.Account.Held != 20 {
 			t.Errorf("look: %+v", p)
 		}
 	}, func(c *Config) { c.SyncMaxThroughput, c.SyncBatch = size, 1 })

@@ -26,7 +26,7 @@ var (
 )
 
 // Search performs one step of an operator's search for messages, at the node of the queue's master.
-func (r Remote) Search(ctx context.Context, node string, step *selection.Step) (found selection.Found, err error) {
+func (r Remote) Search(ctx context.Context, node string, step *selection.Step) (found selection.StepResult, err error) {
 	err = r.ask(ctx, node, callSearch, step, &found)
 	return found, err
 }
@@ -37,7 +37,7 @@ type storeReading struct {
 	selection.Copy
 	c       *queueCopy
 	store   backingqueue.Queue
-	horizon selection.Horizon
+	horizon selection.SearchBound
 	release func()
 	// leased says that the master held its leases when the horizon was fixed, so no successor can have confirmed a message.
 	leased bool
@@ -56,12 +56,12 @@ func (s Server) read(ctx context.Context, id uint64) (*storeReading, error) {
 	if err != nil {
 		return nil, err
 	}
-	release, err := c.host.cfg.Pools.Forwarded.Lease(ctx, selection.StepBytes, "peeks", outgoing.ReadTerm)
+	release, err := c.host.cfg.Pools.Forwarded.Lease(ctx, selection.StepBytes, "peeks", outgoing.ReservationTimeout)
 	if err != nil {
 		return nil, err
 	}
 	r, err := ask(ctx, c, func() (*storeReading, error) {
-		if c.replica == nil || !c.process.Acts() {
+		if c.replica == nil || !c.process.IsActingMaster() {
 			return nil, queue.ErrIdle
 		}
 		store := c.replica.Store()
@@ -72,7 +72,7 @@ func (s Server) read(ctx context.Context, id uint64) (*storeReading, error) {
 				Calendar: c.calendar(),
 			},
 			c: c, store: store, release: release, leased: c.leases.held(), regainable: c.regainable(),
-			horizon: selection.Horizon{Queue: id, End: max(stats.NextSeq, 1), Epoch: c.q.Epoch, Time: c.now, Messages: stats.Messages},
+			horizon: selection.SearchBound{Queue: id, End: max(stats.NextSeq, 1), Epoch: c.q.Epoch, Time: c.now, Messages: stats.Messages},
 		}, nil
 	})
 	if err != nil {
@@ -90,45 +90,45 @@ func (r *storeReading) end() {
 // look empty, or was damaged, which leaves gaps. It is called by the actor.
 func (r *storeReading) isStillValid() bool {
 	c := r.c
-	return c.replica != nil && c.replica.Store() == r.store && c.process.Acts() && c.q.Epoch == r.horizon.Epoch && !c.damage.reported.Load()
+	return c.replica != nil && c.replica.Store() == r.store && c.process.IsActingMaster() && c.q.Epoch == r.horizon.Epoch && !c.damage.reported.Load()
 }
 
-// masterServes reports whether the reading is valid and the process knows which messages consumers hold (Lends). It is called by the actor.
+// masterServes reports whether the reading is valid and the process knows which messages consumers hold (CanLend). It is called by the actor.
 func (r *storeReading) masterServes() bool {
-	return r.isStillValid() && r.c.process.Lends() && !r.c.replica.Blocked()
+	return r.isStillValid() && r.c.process.CanLend() && !r.c.replica.Blocked()
 }
 
-// search answers callSearch with one step of a search. If the master cannot do that now, the answer's Later says why, and the
+// search answers callSearch with one step of a search. If the master cannot do that now, the answer's RetryReason says why, and the
 // caller tries again.
-func (s Server) search(ctx context.Context, step selection.Step) (selection.Found, error) {
+func (s Server) search(ctx context.Context, step selection.Step) (selection.StepResult, error) {
 	r, err := s.read(ctx, step.Queue)
 	if err != nil {
-		return selection.Found{Later: err.Error()}, nil
+		return selection.StepResult{RetryReason: err.Error()}, nil
 	}
 	defer r.end()
 	if !r.leased {
-		return selection.Found{Later: errUnleased.Error()}, nil
+		return selection.StepResult{RetryReason: errUnleased.Error()}, nil
 	}
 	found, err := r.scan(ctx, &step)
 	if err != nil {
-		return selection.Found{Later: err.Error()}, nil
+		return selection.StepResult{RetryReason: err.Error()}, nil
 	}
 	return found, nil
 }
 
 // scan does one step of a search outside the actor, by position or in the order of delivery. The actor then adds the state of each
 // hit.
-func (r *storeReading) scan(ctx context.Context, step *selection.Step) (found selection.Found, err error) {
+func (r *storeReading) scan(ctx context.Context, step *selection.Step) (found selection.StepResult, err error) {
 	var turn []uint64
 	first := step.Horizon.End == 0
 	step.Horizon = cmp.Or(step.Horizon, r.horizon)
-	if step.InTurn { // InTurn asks for the order of delivery instead of that of positions
+	if step.InDeliveryOrder { // InDeliveryOrder asks for the order of delivery instead of that of positions
 		if turn, err = ask(ctx, r.c, func() ([]uint64, error) { return r.turn(step, first) }); err != nil {
 			return found, err
 		}
 	}
-	if step.InTurn {
-		found, err = r.ScanInTurn(step, turn)
+	if step.InDeliveryOrder {
+		found, err = r.ScanInDeliveryOrder(step, turn)
 	} else {
 		found, err = r.Scan(step)
 	}
@@ -139,17 +139,17 @@ func (r *storeReading) scan(ctx context.Context, step *selection.Step) (found se
 }
 
 // turn returns the positions of the step's next messages in the order of delivery. If the first step finds that the queue delivers in the
-// order of positions anyway, it clears step.InTurn instead. It is called by the actor.
+// order of positions anyway, it clears step.InDeliveryOrder instead. It is called by the actor.
 func (r *storeReading) turn(step *selection.Step, first bool) ([]uint64, error) {
 	p := r.c.process
 	if !r.masterServes() {
 		return nil, errUnsettled
 	}
-	step.InTurn = !first || p.Reorders()
-	if !step.InTurn {
+	step.InDeliveryOrder = !first || p.Reorders()
+	if !step.InDeliveryOrder {
 		return nil, nil
 	}
-	turn, known := p.InTurn(step.Horizon.End, step.Skip, min(step.Select.Limit, selection.StepMessages))
+	turn, known := p.DeliveryOrder(step.Horizon.End, step.Skip, min(step.Select.Limit, selection.StepMessages))
 	if !known {
 		return nil, errUnsettled
 	}
@@ -158,15 +158,15 @@ func (r *storeReading) turn(step *selection.Step, first bool) ([]uint64, error) 
 
 // withStates returns the function with which the actor completes a step that began at the position from. The function checks that
 // the reading is still valid, and adds each hit's state and count of returns.
-func (r *storeReading) withStates(found selection.Found, from uint64) func() (selection.Found, error) {
-	return func() (selection.Found, error) {
+func (r *storeReading) withStates(found selection.StepResult, from uint64) func() (selection.StepResult, error) {
+	return func() (selection.StepResult, error) {
 		// The reader of an exchange's history must wait while other copies are searched for a lost message, because a binding gets its
 		// replay only once.
 		// False: the wait for other copies has a time limit.
 		if c := r.c; !r.isStillValid() || (state.IsHistoryQueue(c.q.Name) && !c.readerMaySkip(from, math.MaxUint64, false)) {
 			return found, errUnsettled
 		}
-		found.Regainable = max(r.regainable, r.c.regainable())
+		found.Recoverable = max(r.regainable, r.c.regainable())
 		for i := range found.Hits {
 			hit, returns := &found.Hits[i], 0
 			hit.State, returns = r.c.process.StateOf(hit.Seq)

@@ -38,7 +38,7 @@ func (w *world) storeMessage(n *node, id backingqueue.ID, m message.Message) {
 }
 
 // search has a node do one step of a search, and also returns the body and the state of each hit.
-func (n *node) search(id backingqueue.ID, step selection.Step) (found selection.Found, hits []string) {
+func (n *node) search(id backingqueue.ID, step selection.Step) (found selection.StepResult, hits []string) {
 	n.w.t.Helper()
 	step.Queue, step.Detail, step.Truncate = uint64(id), selection.Contents, 100
 	found, err := Remote{Caller: n.links}.Search(n.w.t.Context(), n.id.Name, &step)
@@ -81,13 +81,13 @@ func TestSearchInTheOrderOfDelivery(t *testing.T) {
 			w.must(err)
 			w.storeMessage(a, ranked, message.Message{Priority: priority, Properties: properties, Body: fmt.Append(nil, priority)})
 		}
-		step := selection.Step{InTurn: true, Select: selection.Selection{Limit: 2}}
-		if found, hits := a.search(plain, step); found.InTurn || !slices.Equal(hits, []string{"0 ready", "1 ready"}) {
-			t.Errorf("a queue without priorities: %q, in turn: %t", hits, found.InTurn)
+		step := selection.Step{InDeliveryOrder: true, Select: selection.Selection{Limit: 2}}
+		if found, hits := a.search(plain, step); found.InDeliveryOrder || !slices.Equal(hits, []string{"0 ready", "1 ready"}) {
+			t.Errorf("a queue without priorities: %q, in turn: %t", hits, found.InDeliveryOrder)
 		}
 		found, hits := a.search(ranked, step)
-		if !found.InTurn || !slices.Equal(hits, []string{"3 ready", "2 ready"}) {
-			t.Errorf("a queue with priorities: %q, in turn: %t", hits, found.InTurn)
+		if !found.InDeliveryOrder || !slices.Equal(hits, []string{"3 ready", "2 ready"}) {
+			t.Errorf("a queue with priorities: %q, in turn: %t", hits, found.InDeliveryOrder)
 		}
 		step.Horizon, step.Skip = found.Horizon, 2
 		if _, hits := a.search(ranked, step); !slices.Equal(hits, []string{"1 ready"}) {
@@ -104,12 +104,12 @@ func TestOnlyAMasterWithItsLeasesIsSearched(t *testing.T) {
 		q := w.declare(a, "q")
 		w.synced(q, 2)
 		w.fill(a, q, 1)
-		if found, hits := b.search(q, selection.Step{}); found.Later == "" || len(hits) > 0 {
+		if found, hits := b.search(q, selection.Step{}); found.RetryReason == "" || len(hits) > 0 {
 			t.Errorf("a mirror answers %+v", found)
 		}
 		a.lease(b, false)
 		time.Sleep(2 * time.Second)
-		if found, hits := a.search(q, selection.Step{}); found.Later != errUnleased.Error() || len(hits) > 0 {
+		if found, hits := a.search(q, selection.Step{}); found.RetryReason != errUnleased.Error() || len(hits) > 0 {
 			t.Errorf("a master without its lease answers %+v", found)
 		}
 		if pool.Used() != 0 {
@@ -133,13 +133,13 @@ func TestSearchCountsMessagesThatMayReturn(t *testing.T) {
 		a = w.restart(0)
 		w.synced(q, 1)
 		time.Sleep(5 * time.Second)
-		if found, hits := a.search(q, selection.Step{}); len(hits) != 7 || found.Regainable != 1 {
-			t.Errorf("while the mirror is away: %q, %d may return", hits, found.Regainable)
+		if found, hits := a.search(q, selection.Step{}); len(hits) != 7 || found.Recoverable != 1 {
+			t.Errorf("while the mirror is away: %q, %d may return", hits, found.Recoverable)
 		}
 		w.restart(1)
 		w.synced(q, 2)
-		if found, hits := a.search(q, selection.Step{}); len(hits) != 8 || found.Regainable != 0 {
-			t.Errorf("after its return: %q, %d may return", hits, found.Regainable)
+		if found, hits := a.search(q, selection.Step{}); len(hits) != 8 || found.Recoverable != 0 {
+			t.Errorf("after its return: %q, %d may return", hits, found.Recoverable)
 		}
 	})
 }

@@ -14,9 +14,9 @@ import (
 // It may ask for a stand-in, a mirror in place of one that is away. A temporary stand-in gets only new messages, and a permanent one also
 // the backlog.
 type secondCopy struct {
-	mastership.SecondCopy
+	mastership.SecondCopyWait
 	timer *time.Timer   // wakes the copy when the present wait ends
-	until time.Duration // when timer fires, on the clock of Host.age
+	until time.Duration // when timer fires, on the clock of Host.uptime
 	// confirmedAlone is set from a confirm on one disk until a mirror is synchronised again.
 	confirmedAlone bool
 }
@@ -30,9 +30,9 @@ func (c *queueCopy) seekSecondCopy() {
 	if c.second == nil {
 		c.second = &secondCopy{}
 	}
-	remedy, until := c.second.Decide(c.q, mastership.Situation{
-		Now:        c.host.age(),
-		KeptOut:    func(n protocol.NodeID) bool { return c.stall.ring.KeptOut(time.Now(), n) },
+	remedy, until := c.second.Decide(c.q, mastership.SecondCopyInputs{
+		Now:        c.host.uptime(),
+		KeptOut:    func(n protocol.NodeID) bool { return c.stall.ring.IsKeptOut(time.Now(), n) },
 		NodeIsFree: c.nodeIsFree,
 	})
 	switch remedy {
@@ -47,7 +47,7 @@ func (c *queueCopy) seekSecondCopy() {
 		if s.timer != nil {
 			s.timer.Stop()
 		}
-		s.until, s.timer = until, time.AfterFunc(until-c.host.age(), func() { c.post(evFlush{}) })
+		s.until, s.timer = until, time.AfterFunc(until-c.host.uptime(), func() { c.post(evFlush{}) })
 	}
 }
 

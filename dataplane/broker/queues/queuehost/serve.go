@@ -48,12 +48,12 @@ func (s Server) Register() {
 	s.Links.HandleCall(callLetters, s.letters)
 	s.Links.HandleCall(callMove, s.move)
 	s.Links.HandleCall(callSync, s.sync)
-	s.Links.HandleCall(callPeek, link.Answer(s.peek))
-	s.Links.HandleCall(callSearch, link.Answer(s.search))
-	s.Links.HandleCall(callSettle, link.Answer(s.settle))
-	s.Links.HandleCall(callLookup, link.Answer(s.lookup))
-	s.Links.HandleCall(callMentions, link.Answer(s.mentions))
-	s.Links.HandleCall(callUsage, link.Answer(s.usage))
+	s.Links.HandleCall(callPeek, link.TypedHandler(s.peek))
+	s.Links.HandleCall(callSearch, link.TypedHandler(s.search))
+	s.Links.HandleCall(callSettle, link.TypedHandler(s.settle))
+	s.Links.HandleCall(callLookup, link.TypedHandler(s.lookup))
+	s.Links.HandleCall(callMentions, link.TypedHandler(s.mentions))
+	s.Links.HandleCall(callUsage, link.TypedHandler(s.usage))
 	s.Links.HandleCall(callHoldings, s.holdings)
 	s.registerStreams()
 	// The answer is how many messages the copy stores, or -1 if its replica is not open.
@@ -136,12 +136,12 @@ func (s Server) sync(ctx context.Context, _ link.PeerID, body []byte) ([]byte, e
 		case SyncBegin:
 			_, err = c.replica.SyncQueue()
 		case SyncCancel:
-			a.Was, err = c.replica.CancelSync()
+			a.Cancelled, err = c.replica.CancelSync()
 		}
 		if !c.check(err) { // the copy has failed, and its replica is closed
 			return a, err
 		}
-		a.Waiting = c.replica.Requested()
+		a.Waiting = c.replica.PendingSyncRequests()
 		return a, nil
 	})
 	if err != nil {
@@ -177,13 +177,13 @@ func (s Server) figures(ctx context.Context, _ link.PeerID, body []byte) ([]byte
 	return link.Marshal(figures(ctx, s.Host(), ids))
 }
 
-// decodeQueueIDs decodes the IDs of the queues that a request is about, at most FiguresAtOnce.
+// decodeQueueIDs decodes the IDs of the queues that a request is about, at most MaxFiguresPerCall.
 func decodeQueueIDs(body []byte) (ids []uint64, err error) {
 	if err := link.Unmarshal(body, &ids); err != nil {
 		return nil, fmt.Errorf("read a request for queues: %w", err)
 	}
-	if len(ids) > FiguresAtOnce {
-		return nil, fmt.Errorf("request for %d queues exceeds the limit of %d", len(ids), FiguresAtOnce)
+	if len(ids) > MaxFiguresPerCall {
+		return nil, fmt.Errorf("request for %d queues exceeds the limit of %d", len(ids), MaxFiguresPerCall)
 	}
 	return ids, nil
 }

@@ -23,7 +23,7 @@ const (
 func (h *Host) dropStaleCopies() {
 	var stale []*state.Queue
 	for _, id := range h.cfg.Store.IDs() {
-		if q, ok := h.queue(uint64(id)); ok && h.copy(id) == nil && !h.placed(q) {
+		if q, ok := h.queue(uint64(id)); ok && h.copy(id) == nil && !h.isMember(q) {
 			stale = append(stale, q)
 		}
 	}
@@ -41,8 +41,8 @@ func (h *Host) dropStaleCopies() {
 	}
 }
 
-// placed reports whether the queue's metadata list this node as a member.
-func (h *Host) placed(q *state.Queue) bool {
+// isMember reports whether the queue's metadata list this node as a member.
+func (h *Host) isMember(q *state.Queue) bool {
 	_, placed := q.Member(h.cfg.Self.Name)
 	return placed
 }
@@ -55,7 +55,7 @@ func (h *Host) dropWhereLossKnown(stale []*state.Queue) (unknown []*state.Queue)
 		switch q, exists := h.queue(was.ID); {
 		case !exists:
 			h.dropStale(was, false)
-		case h.placed(q): // The node is a member again, and its copy rejoins like any mirror.
+		case h.isMember(q): // The node is a member again, and its copy rejoins like any mirror.
 		case q.Status == state.QueueDown || q.LastLossEpoch > 0: // LastLossEpoch: a promotion has counted a loss
 			h.dropStale(q, true)
 		default:
@@ -63,7 +63,7 @@ func (h *Host) dropWhereLossKnown(stale []*state.Queue) (unknown []*state.Queue)
 		}
 	}
 	for master, all := range byMaster {
-		for queues := range slices.Chunk(all, FiguresAtOnce) {
+		for queues := range slices.Chunk(all, MaxFiguresPerCall) {
 			unknown = append(unknown, h.dropByMasterAnswers(master, queues)...)
 		}
 	}

@@ -23,15 +23,15 @@ type stall struct {
 	lag           mastership.Lag       // measures how far the slowest mirror is behind
 	namedMasterAt time.Time            // Since when the copy has been named master without acting, or when that was last logged.
 
-	watchLevel     watchLevel        // whether the host watches this copy, and whether clients use it
-	roundTimer     mastership.Rounds // times operations on their way round the ring
-	idleChecks     int               // looks since an operation was last in flight
-	diskWritten    bool              // this copy's disk has written for the queue since the last look
-	clientsWaiting bool              // Clients have sent or awaited something since the master last held its leases.
-	lapsed         time.Duration     // since when clients have been waiting for a lease; 0 if they are not
-	since          atomic.Int64      // roundTimer.Since or lapsed, for the host's probes
-	leaving        atomic.Bool       // a proposal to leave a mirror out is in flight
-	promoting      atomic.Bool       // the last result of isPromoting, for Host.Awaited
+	watchLevel     watchLevel            // whether the host watches this copy, and whether clients use it
+	roundTimer     mastership.RoundTimer // times operations on their way round the ring
+	idleChecks     int                   // looks since an operation was last in flight
+	diskWritten    bool                  // this copy's disk has written for the queue since the last look
+	clientsWaiting bool                  // Clients have sent or awaited something since the master last held its leases.
+	lapsed         time.Duration         // since when clients have been waiting for a lease; 0 if they are not
+	since          atomic.Int64          // roundTimer.Since or lapsed, for the host's probes
+	leaving        atomic.Bool           // a proposal to leave a mirror out is in flight
+	promoting      atomic.Bool           // the last result of isPromoting, for Host.AwaitedNodes
 }
 
 // idleChecksBeforeUnwatch is the number of looks at an idle ring after which its master is no longer watched. One is not enough, because a ring in use
@@ -51,7 +51,7 @@ func (s *stall) warnIfPromotionStalls() {
 	case time.Since(s.namedMasterAt) >= promotionWarnAfter+c.host.cfg.Lease:
 		s.namedMasterAt = time.Now()
 		c.log.Error("queue stalled: this node's copy was named master and cannot act; check the links between the queue's nodes",
-			"epoch", c.q.Epoch, "waits_for", c.replica.WaitsFor())
+			"epoch", c.q.Epoch, "waits_for", c.replica.WaitReason())
 	}
 }
 
@@ -76,7 +76,7 @@ func (s *stall) endBatch() {
 		p = mastership.Progress{}
 	}
 	if s.roundTimer.Moved(p) {
-		s.roundTimer.Note(s.c.host.age(), p) // age is the host's clock, and is never 0
+		s.roundTimer.Advance(s.c.host.uptime(), p) // age is the host's clock, and is never 0
 	}
 	// Clients that have waited for the ring go on waiting if a lease has run out meanwhile.
 	waited := s.watchLevel == watchedUsed && s.since.Load() != 0
@@ -86,7 +86,7 @@ func (s *stall) endBatch() {
 	if !s.clientsWaiting {
 		s.lapsed = 0
 	} else if s.lapsed == 0 {
-		s.lapsed = s.c.host.age()
+		s.lapsed = s.c.host.uptime()
 	}
 	if since := int64(cmp.Or(s.roundTimer.Since(), s.lapsed)); since != s.since.Load() {
 		s.since.Store(since)
@@ -101,8 +101,8 @@ func (s *stall) endBatch() {
 		s.setWatchLevel(notWatched)
 	}
 	if !busy {
-		s.ring.Rest()
-		s.lag.Rest()
+		s.ring.MarkIdle()
+		s.lag.Reset()
 	}
 }
 
@@ -124,10 +124,10 @@ func (s *stall) progress() (p mastership.Progress, ok bool) {
 	return p, ok
 }
 
-// look is called every watchInterval for a watched copy. It leaves out a slow mirror, and asks the members for their progress if the ring
+// check is called every watchInterval for a watched copy. It leaves out a slow mirror, and asks the members for their progress if the ring
 // has made none for ha-mirror-timeout. If judge is false, it only reports a master that does not act. keep says that the fault may lie
 // elsewhere, so the time does not count towards that timeout.
-func (s *stall) look(judge, keep bool) error {
+func (s *stall) check(judge, keep bool) error {
 	if s.isPromoting() {
 		s.warnIfPromotionStalls()
 		return nil
@@ -141,23 +141,23 @@ func (s *stall) look(judge, keep bool) error {
 		return nil
 	}
 	if !judge {
-		s.ring.Rest()
+		s.ring.MarkIdle()
 		return nil
 	}
 	if err := s.checkPace(); err != nil {
 		return err
 	}
 	now := time.Now()
-	s.lag.Look(now, p)
+	s.lag.Sample(now, p)
 	if keep {
-		s.ring.Rest()
+		s.ring.MarkIdle()
 		return nil
 	}
 	timeout := time.Duration(q.Effective.HA().MirrorTimeout) * time.Millisecond
 	if p.Idle() {
 		s.checkLeases(timeout)
 	}
-	if !s.ring.Look(now, p, q.ViewVersion, timeout) {
+	if !s.ring.CheckStalled(now, p, q.ViewVersion, timeout) {
 		return nil
 	}
 	members := mastership.Downstream(q)
@@ -172,12 +172,12 @@ func (s *stall) look(judge, keep bool) error {
 // not enter the ring, so the ring itself shows no stall.
 func (s *stall) checkLeases(timeout time.Duration) {
 	c, known := s.c, s.c.host.cfg.Leases
-	if s.lapsed == 0 || c.host.age()-s.lapsed < timeout {
+	if s.lapsed == 0 || c.host.uptime()-s.lapsed < timeout {
 		return
 	}
 	for _, m := range mastership.Downstream(c.q) {
 		if known.HeldUntil(m.Node, m.Incarnation) <= known.Now() {
-			s.lapsed = c.host.age()
+			s.lapsed = c.host.uptime()
 			s.drop(m)
 			return
 		}
@@ -195,7 +195,7 @@ func (s *stall) checkPace() error {
 	}
 	// held says that the ring was busy for at least half of the time since the last look, and lasting that this was so at enough looks in a
 	// row to blame a node.
-	load, held, lasting := s.roundTimer.Look(c.host.age(), s.diskWritten)
+	load, held, lasting := s.roundTimer.SampleLoad(c.host.uptime(), s.diskWritten)
 	s.diskWritten = false
 	if !held || s.watchLevel != watchedUsed || !c.host.mayDropSlowMirrors() {
 		return nil
@@ -230,7 +230,7 @@ func (s *stall) leaveOut(m state.Member, cause mastership.Cause) error {
 	return nil
 }
 
-// leftOut returns, by node, why mirrors that wait to enter the view were taken out of it. It fills info.Figures.LeftOut.
+// leftOut returns, by node, why mirrors that wait to enter the view were taken out of it. It fills info.Figures.ExcludedMirrors.
 func (s *stall) leftOut() (causes map[string]string) {
 	for _, m := range s.c.q.Members {
 		if m.State != state.MemberJoining {
@@ -275,7 +275,7 @@ func (s *stall) judge(members []state.Member, reports []mastership.Report) error
 	c := s.c
 	p, ok := s.progress()
 	own := c.watermark()
-	verdict, i := s.ring.Judge(p, c.q.ViewVersion, own.report(), reports)
+	verdict, i := s.ring.Decide(p, c.q.ViewVersion, own.report(), reports)
 	if !ok || c.host.keepsMirrors() {
 		return nil // The copy is not master any more, or the fault has turned out to lie elsewhere.
 	}
@@ -312,7 +312,7 @@ func (c *queueCopy) watermark() (w Watermark) {
 	if c.ring == nil || c.replica == nil || !ok {
 		return w
 	}
-	w.Missing, w.More = c.replica.Lacks()
+	w.Missing, w.MayLackMore = c.replica.MissingCount()
 	w.Received, w.Persisted = streamOf(c.ring.Group(), mastership.RingMember(m))
 	// For the master, Window is the bytes that not all members have received. For a mirror, it is the bytes that it has not both forwarded
 	// and persisted.

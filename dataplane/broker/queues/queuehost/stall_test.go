@@ -48,18 +48,18 @@ func TestClientsStillWaitIfALeaseEndsWhileTheRingStands(t *testing.T) {
 		w.synced(q, 2)
 		heal := b.disk.hang()
 		number := a.publish(q, "1")
-		time.Sleep(2 * Standstill)
+		time.Sleep(2 * StallThreshold)
 		a.lease(b, false)
 		heal()
-		time.Sleep(10 * Standstill)
-		if got := a.host.Awaited(); a.confirmed(q, number) || !slices.Equal(got, []string{"b", a.host.cfg.Self.Name}) {
+		time.Sleep(10 * StallThreshold)
+		if got := a.host.AwaitedNodes(); a.confirmed(q, number) || !slices.Equal(got, []string{"b", a.host.cfg.Self.Name}) {
 			t.Errorf("without the lease, clients wait for %v", got)
 		}
 		a.lease(b, true)
 		w.until("the message is confirmed", func() bool { return a.confirmed(q, number) })
 		a.lease(b, false)
-		time.Sleep(10 * Standstill)
-		if got := a.host.Awaited(); len(got) > 0 {
+		time.Sleep(10 * StallThreshold)
+		if got := a.host.AwaitedNodes(); len(got) > 0 {
 			t.Errorf("after the confirm, clients wait for %v", got)
 		}
 	})

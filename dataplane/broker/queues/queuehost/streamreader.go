@@ -109,7 +109,7 @@ func (r *StreamReader) read(ctx context.Context, wanted int, wait bool) ([]strea
 			if len(b.Records) > 0 {
 				return b.Records, nil
 			}
-		case err == nil && b.Needs > 0: // a large body is next: reserve its memory, and read again at once
+		case err == nil && b.NeededBytes > 0: // a large body is next: reserve its memory, and read again at once
 		case !wait:
 			return nil, nil
 		case changed != nil:
@@ -146,7 +146,7 @@ func (r *StreamReader) fetch(ctx context.Context, limit stream.Limit) (b stream.
 	}
 	if r.position < r.view.safe {
 		b, err = stream.Read(r.view.cursor, r.position, r.view.safe, r.filter, limit)
-		if err == nil && (b.Next > r.position || b.Needs > 0) {
+		if err == nil && (b.Next > r.position || b.NeededBytes > 0) {
 			return b, nil, nil
 		}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // streamRoom reserves the memory (room) for the batches of messages that one consumer reads from a stream. If the pools are full, the
-// reader does not wait, but reads only what its consumer takes at once, within the memory.Allowance. It waits only for a message that is
+// reader does not wait, but reads only what its consumer takes at once, within the memory.ConsumerAllowance. It waits only for a message that is
 // larger than that.
 type streamRoom struct {
 	pools *memory.Pools
@@ -29,31 +29,31 @@ func (s *streamRoom) take(ctx context.Context, wanted int) (stream.Limit, error)
 	// room in a pool. If the last batch stopped at a body that did not fit (needs), the reader waits for room for that message alone.
 	if !memory.IsLarge(s.needs) && !s.pools.Small.Full() && s.pools.Streams.TryTake(stream.BatchBytes) {
 		s.ahead = stream.BatchBytes
-		return stream.Limit{Messages: stream.BatchMessages, Bytes: stream.BatchBytes, Body: memory.LargestSmall}, nil
+		return stream.Limit{Messages: stream.BatchMessages, Bytes: stream.BatchBytes, Body: memory.MaxSmallBody}, nil
 	}
 	if s.needs == 0 {
-		return stream.Limit{Messages: wanted, Bytes: memory.Allowance, Body: memory.Allowance}, nil
+		return stream.Limit{Messages: wanted, Bytes: memory.ConsumerAllowance, Body: memory.ConsumerAllowance}, nil
 	}
 	var err error
-	s.release, err = s.pools.Deliveries(s.needs).Lease(ctx, s.needs, s.who, outgoing.ReadTerm)
+	s.release, err = s.pools.Deliveries(s.needs).Lease(ctx, s.needs, s.who, outgoing.ReservationTimeout)
 	return stream.Limit{Messages: 1, Bytes: s.needs, Body: s.needs}, err
 }
 
 // keep gives back the room that the batch b does not use, and notes the size of a message that did not fit.
 func (s *streamRoom) keep(b *stream.Batch) {
-	s.needs = b.Needs
+	s.needs = b.NeededBytes
 	if len(b.Records) == 0 {
 		s.releaseRoom()
 	} else if s.ahead > 0 {
 		bytes := b.Bytes()
-		s.pools.Streams.Give(s.ahead - bytes)
+		s.pools.Streams.Release(s.ahead - bytes)
 		s.ahead = bytes
 	}
 }
 
 // releaseRoom returns all of the reader's room to the pools.
 func (s *streamRoom) releaseRoom() {
-	s.pools.Streams.Give(s.ahead)
+	s.pools.Streams.Release(s.ahead)
 	if s.release != nil {
 		s.release()
 	}

@@ -72,14 +72,14 @@ func (c *queueCopy) openLogView(ctx context.Context, from uint64, awaitCopies bo
 			return v, errIncomplete
 		}
 		v.cursor, v.from = c.replica.Store().Cursor(), from
-		v.safe, v.changed = c.replica.Safe()
+		v.safe, v.changed = c.replica.SafePosition()
 		if next, held := v.cursor.Next(from); held && next < v.safe {
 			v.from = next
 		} else {
 			v.safe = min(v.safe, from) // nothing can be read yet, so the view is empty
 		}
 		// This check comes last, because another reader may meet damage at any time and leave a gap.
-		if !c.replica.Complete() || !c.readerMaySkip(from, v.from, awaitCopies) {
+		if !c.replica.IsComplete() || !c.readerMaySkip(from, v.from, awaitCopies) {
 			return logView{}, errIncomplete
 		}
 		return v, nil
@@ -162,6 +162,6 @@ func (c *queueCopy) streamCopy() *StreamCopy {
 	}
 	store := c.replica.Store()
 	stats := store.Stats()
-	safe, _ := c.replica.Safe()
+	safe, _ := c.replica.SafePosition()
 	return &StreamCopy{First: max(stats.FirstSeq, 1), End: max(stats.NextSeq, 1), Safe: max(safe, 1), Files: store.Files()}
 }

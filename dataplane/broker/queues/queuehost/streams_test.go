@@ -165,7 +165,7 @@ func TestReaderOfAStreamReadsAheadOnlyWithRoomInMemory(t *testing.T) {
 		inWorld(t, 2, func(t *testing.T, w *world) {
 			s := w.declareStream(1)
 			w.fill(w.nodes[0], s, 5)
-			large := strings.Repeat("x", memory.LargestSmall+1)
+			large := strings.Repeat("x", memory.MaxSmallBody+1)
 			w.store(w.nodes[0], s, large)
 			read := func(r *StreamReader, want int) {
 				t.Helper()
@@ -182,7 +182,7 @@ func TestReaderOfAStreamReadsAheadOnlyWithRoomInMemory(t *testing.T) {
 			for _, full := range []*memory.Pool{pools.Streams, pools.Small} {
 				full.Add(full.Limit())
 				read(w.nodes[at].readStream(s, fromTheBeginning), 2)
-				full.Give(full.Limit())
+				full.Release(full.Limit())
 			}
 
 			pools.Large.Add(pools.Large.Limit())
@@ -190,7 +190,7 @@ func TestReaderOfAStreamReadsAheadOnlyWithRoomInMemory(t *testing.T) {
 			if hasEnded(done) {
 				t.Error("a large message was read without room for it")
 			}
-			pools.Large.Give(pools.Large.Limit())
+			pools.Large.Release(pools.Large.Limit())
 			<-done
 			if used := pools.Large.Used(); used != int64(len(large)) {
 				t.Errorf("the large message counts as %d bytes", used)

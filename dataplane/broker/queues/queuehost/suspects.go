@@ -32,7 +32,7 @@ type suspects struct {
 // suspect holds the measurements of one such node.
 type suspect struct {
 	capacity mastership.Capacity
-	// measured and since are readings of Host.age, the time since the host was made.
+	// measured and since are readings of Host.uptime, the time since the host was made.
 	measured  time.Duration // when the links were last measured; 0 if not since the node became a suspect
 	measuring bool
 	refused   bool // the refusal of its mirrors has been logged
@@ -50,7 +50,7 @@ func (s *suspects) add(node string) {
 	if s.byNode == nil {
 		s.byNode = map[string]*suspect{}
 	}
-	s.byNode[node] = &suspect{since: s.host.age(), sent: sent}
+	s.byNode[node] = &suspect{since: s.host.uptime(), sent: sent}
 }
 
 func (s *suspects) forget(node string) {
@@ -59,10 +59,10 @@ func (s *suspects) forget(node string) {
 	delete(s.byNode, node)
 }
 
-// isSpareAndLossy reports whether a node's links lose packets (Config.Limping) and the queue can spare its mirror, which means that it has
+// isSpareAndLossy reports whether a node's links lose packets (Config.HasLossyLinks) and the queue can spare its mirror, which means that it has
 // enough synchronised copies without that mirror.
 func (s *suspects) isSpareAndLossy(q *state.Queue, node string) bool {
-	limping := s.host.cfg.Limping
+	limping := s.host.cfg.HasLossyLinks
 	return limping != nil && q.CanSpare(node) && limping(node)
 }
 
@@ -78,16 +78,16 @@ func (s *suspects) keepOut(q *state.Queue, node string) bool {
 	case one == nil || !q.CanSpare(node):
 		return false
 	case one.measuring:
-	case one.measured == 0 || s.host.age()-one.measured > capacityAge:
+	case one.measured == 0 || s.host.uptime()-one.measured > capacityAge:
 		one.measuring = true
 		s.host.tasks.Go(func() { s.measure(node, one) })
-	case one.capacity.Suffices(q):
+	case one.capacity.IsSufficient(q):
 		delete(s.byNode, node)
 		return false
 	case !one.refused:
 		one.refused = true
 		s.host.cfg.Log.Warn("mirrors stay out until the links of their node carry the load", "peer", node,
-			"load_bytes_per_second", int64(one.capacity.Load), "link_bytes_per_second", int64(one.capacity.Theirs[q.Master]))
+			"load_bytes_per_second", int64(one.capacity.Load), "link_bytes_per_second", int64(one.capacity.MirrorRates[q.Master]))
 	}
 	return true
 }
@@ -97,14 +97,14 @@ func (s *suspects) keepOut(q *state.Queue, node string) bool {
 func (s *suspects) measure(node string, one *suspect) {
 	h := s.host
 	sent, _ := h.cfg.Peers.Traffic()
-	capacity := mastership.Capacity{Load: float64(sent-one.sent) / max(h.age()-one.since, time.Second).Seconds()}
-	capacity.Own, _ = h.rates(h.ctx, node) // Use the lower estimate for this node, to give the mirror the benefit of the doubt.
+	capacity := mastership.Capacity{Load: float64(sent-one.sent) / max(h.uptime()-one.since, time.Second).Seconds()}
+	capacity.MasterRates, _ = h.rates(h.ctx, node) // Use the lower estimate for this node, to give the mirror the benefit of the doubt.
 	ctx, cancel := context.WithTimeout(h.ctx, 3*h.cfg.Peers.Timeout(rateTimeout))
 	defer cancel()
-	capacity.Theirs, _ = link.Ask[map[string]float64](ctx, h.cfg.Peers, node, callRates, nil) // without an answer there is no evidence
+	capacity.MirrorRates, _ = link.Ask[map[string]float64](ctx, h.cfg.Peers, node, callRates, nil) // without an answer there is no evidence
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	one.capacity, one.measured, one.measuring, one.since = capacity, h.age(), false, h.age()
+	one.capacity, one.measured, one.measuring, one.since = capacity, h.uptime(), false, h.uptime()
 	one.sent, _ = h.cfg.Peers.Traffic()
 }
 
@@ -127,7 +127,7 @@ func (h *Host) rates(ctx context.Context, except string) (least, most map[string
 			rate, _ := link.MeasureRate(ctx, h.cfg.Peers, n.Name)
 			noting.Lock()
 			defer noting.Unlock()
-			least[n.Name], most[n.Name] = rate.Least, rate.Most
+			least[n.Name], most[n.Name] = rate.Min, rate.Max
 		})
 	}
 	calls.Wait()

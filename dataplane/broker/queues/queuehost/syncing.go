@@ -170,7 +170,7 @@ func (s *syncing) figures(f *info.Figures) {
 	if now.NoRoom != "" {
 		f.SyncWaitsFor = "room on the disk of " + now.NoRoom
 	}
-	if s.c.host.release8.Load() {
+	if s.c.host.featureRelease8Enabled.Load() {
 		f.SyncCancelled = now.Cancelled
 	}
 	p, ok := s.c.replica.Syncing()

@@ -18,7 +18,7 @@ import (
 func (w *world) declareTable(name string) backingqueue.ID {
 	w.t.Helper()
 	mark := []state.Argument{{Key: state.ArgMirrored, Type: "bool", Text: "true"}}
-	id := backingqueue.ID(w.Must(&state.DeclareQueue{Vhost: "/", Name: name, Durable: true, Node: w.nodes[0].id.Name, Compared: mark}).Queue)
+	id := backingqueue.ID(w.Must(&state.DeclareQueue{Vhost: "/", Name: name, Durable: true, Node: w.nodes[0].id.Name, EquivalenceArgs: mark}).Queue)
 	w.synced(id, len(w.nodes))
 	return id
 }
@@ -113,7 +113,7 @@ func TestSynchronisedMirrorKnowsWhichClientsHaveRows(t *testing.T) {
 	inWorld(t, 2, func(t *testing.T, w *world) {
 		table := w.declareTable(state.SessionTable)
 		mentions := func(client string) (bool, error) {
-			return Remote{Caller: w.nodes[0].links}.Mentions(t.Context(), "b", uint64(table), client)
+			return Remote{Caller: w.nodes[0].links}.MayMentionClient(t.Context(), "b", uint64(table), client)
 		}
 		want := func(client string, want bool) {
 			t.Helper()

@@ -21,7 +21,7 @@ type transfers struct {
 	full map[protocol.NodeID]bool
 	// paces are the rate limiters for mirroring_sync_max_throughput, by the mirror's node. They outlast a transfer, so that restarting it
 	// does not evade the limit.
-	paces map[string]*scheduler.Pace
+	paces map[string]*scheduler.RateLimiter
 	large int64 // bytes of large messages in flight, counted in the pool for synchronisations
 }
 
@@ -33,7 +33,7 @@ type transfer struct {
 	sent   uint64 // bytes that the rate limiters have counted
 	// booked is the estimated size of the next batch, as booked with the node's rate limiter, and turn says when it may be sent.
 	booked int64
-	turn   scheduler.Turn
+	turn   scheduler.Reservation
 	timer  *time.Timer
 	// waitsFor tells operators what is holding the next batch back, and is empty if nothing is.
 	waitsFor string
@@ -61,7 +61,7 @@ func (ts *transfers) Admit(of mirror.Transfer, batchBytes int) mirror.Verdict {
 		t.waitsFor = "the limit mirroring_sync_max_throughput"
 		return mirror.Pause
 	}
-	running, before := c.host.scheduler.Ask(&t.job, ts.urgency(t), of.Bytes)
+	running, before := c.host.scheduler.RequestSlot(&t.job, ts.urgency(t), of.Bytes)
 	switch {
 	case !running:
 		t.queued, t.before = true, before
@@ -121,7 +121,7 @@ func (ts *transfers) exceedsQueueLimit(t *transfer) bool {
 	}
 	now, limit := time.Now(), ts.c.host.cfg.SyncMaxThroughput
 	// Booking 0 bytes yields the time at which the bytes already sent are within the limit.
-	return ts.wakeAfterWait(t, pace.Wait(now, limit, pace.Book(now, limit, 0)))
+	return ts.wakeAfterWait(t, pace.Wait(now, limit, pace.Reserve(now, limit, 0)))
 }
 
 // waitsForNodeLimit books the next batch with the node's rate limiter, and reports whether the batch has to wait.
@@ -129,7 +129,7 @@ func (ts *transfers) waitsForNodeLimit(t *transfer, batchBytes int) bool {
 	node, limit := ts.c.host.scheduler, ts.nodeLimit()
 	if t.booked == 0 {
 		t.booked = int64(batchBytes)
-		t.turn = node.Book(limit, t.booked)
+		t.turn = node.Reserve(limit, t.booked)
 	}
 	return ts.wakeAfterWait(t, node.Wait(limit, t.turn))
 }
@@ -158,19 +158,19 @@ func (ts *transfers) wakeAfterWait(t *transfer, wait time.Duration) bool {
 // charge counts the bytes that a transfer has sent since the last call against the rate limits, in place of its booking.
 func (ts *transfers) charge(t *transfer, sent uint64) {
 	bytes := int64(sent - t.sent)
-	ts.c.host.scheduler.Book(ts.nodeLimit(), bytes-t.booked)
+	ts.c.host.scheduler.Reserve(ts.nodeLimit(), bytes-t.booked)
 	t.sent, t.booked = sent, 0
 	limit := ts.c.host.cfg.SyncMaxThroughput
 	if limit == 0 {
 		return
 	}
 	if ts.paces == nil {
-		ts.paces = map[string]*scheduler.Pace{}
+		ts.paces = map[string]*scheduler.RateLimiter{}
 	}
 	if ts.paces[t.mirror.Node] == nil {
-		ts.paces[t.mirror.Node] = &scheduler.Pace{}
+		ts.paces[t.mirror.Node] = &scheduler.RateLimiter{}
 	}
-	ts.paces[t.mirror.Node].Book(time.Now(), limit, bytes)
+	ts.paces[t.mirror.Node].Reserve(time.Now(), limit, bytes)
 }
 
 // reconcile compares the list with the replica's transfers. It is called after every batch of events and when the replica is
@@ -200,7 +200,7 @@ func (ts *transfers) reconcile() {
 		return false
 	})
 	c.host.cfg.Pools.Sync.Add(max(0, ts.large-before))
-	c.host.cfg.Pools.Sync.Give(max(0, before-ts.large))
+	c.host.cfg.Pools.Sync.Release(max(0, before-ts.large))
 }
 
 // markLinkFull notes that the link to a node is full.

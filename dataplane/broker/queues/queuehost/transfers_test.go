@@ -147,7 +147,7 @@ func TestMirrorWithAFullDiskHoldsUpNoOther(t *testing.T) {
 
 func TestSynchronisationStopsShortOfTheDiskAlarm(t *testing.T) {
 	for name, cure := range map[string]func(*world){
-		"room is made": func(w *world) { w.nodes[1].store.SetLow(0) },
+		"room is made": func(w *world) { w.nodes[1].store.SetDiskFreeLimit(0) },
 		"the queue cannot confirm": func(w *world) {
 			w.SetPolicy("^q$", `{"ha-mode":"all","ha-sync-mode":"automatic","ha-min-in-sync":2}`)
 		},
@@ -159,7 +159,7 @@ func TestSynchronisationStopsShortOfTheDiskAlarm(t *testing.T) {
 				if err != nil {
 					w.t.Fatal(err)
 				}
-				b.store.SetLow(u.Free - 1<<20)
+				b.store.SetDiskFreeLimit(u.Free - 1<<20)
 				w.SetPolicy("^q$", mirrored)
 				w.awaitWaiting(q, "room on the disk of b")
 				time.Sleep(20 * syncTick)

@@ -127,13 +127,13 @@ func (h *Host) watchWhileWaiting() {
 	tick := time.NewTicker(mastership.ProbeInterval)
 	defer tick.Stop()
 	var used []*queueCopy
-	for last, lastCheckAt, lookedAtCrowd := h.age(), h.age(), h.age(); ; {
+	for last, lastCheckAt, lookedAtCrowd := h.uptime(), h.uptime(), h.uptime(); ; {
 		select {
 		case <-tick.C:
 		case <-h.ctx.Done():
 			return
 		}
-		now, empty := h.age(), false
+		now, empty := h.uptime(), false
 		used, empty = h.watch.clientUsedCopies(used[:0])
 		if empty {
 			return
@@ -151,10 +151,10 @@ func (h *Host) watchWhileWaiting() {
 		keep := h.keepsMirrors() // Evaluated now, because a copy that is waiting for the disk runs its check later.
 		// The first argument of look allows it to drop slow mirrors. Without that, look only reports a master that does not act.
 		for _, c := range unused {
-			c.do(func() error { return c.stall.look(!crowded, keep) })
+			c.do(func() error { return c.stall.check(!crowded, keep) })
 		}
 		for _, c := range used {
-			c.do(func() error { return c.stall.look(true, keep) })
+			c.do(func() error { return c.stall.check(true, keep) })
 		}
 	}
 }
@@ -162,18 +162,18 @@ func (h *Host) watchWhileWaiting() {
 // keepsMirrors reports whether the failure detector advises against dropping mirrors now, because the fault may lie elsewhere.
 func (h *Host) keepsMirrors() bool { return h.cfg.KeepsMirrors != nil && h.cfg.KeepsMirrors() }
 
-// Standstill is how long clients must have waited before their ring's nodes count as Awaited. It is longer than TCP takes to repair the
+// StallThreshold is how long clients must have waited before their ring's nodes count as AwaitedNodes. It is longer than TCP takes to repair the
 // loss of one packet.
-const Standstill = 300 * time.Millisecond
+const StallThreshold = 300 * time.Millisecond
 
-// Awaited returns the nodes in the rings of masters that cannot act yet, or whose clients have waited for at least Standstill. If there are
+// AwaitedNodes returns the nodes in the rings of masters that cannot act yet, or whose clients have waited for at least StallThreshold. If there are
 // any such nodes, this node is included too.
-func (h *Host) Awaited() (nodes []string) {
+func (h *Host) AwaitedNodes() (nodes []string) {
 	used, _ := h.watch.clientUsedCopies(nil)
-	now := h.age()
+	now := h.uptime()
 	for _, c := range append(used, h.watch.promotingCopies()...) {
 		since := time.Duration(c.stall.since.Load())
-		if (since == 0 || now-since < Standstill) && !c.stall.promoting.Load() {
+		if (since == 0 || now-since < StallThreshold) && !c.stall.promoting.Load() {
 			continue
 		}
 		for _, m := range mastership.Downstream(c.record.Load()) {
@@ -188,15 +188,15 @@ func (h *Host) Awaited() (nodes []string) {
 	return nodes
 }
 
-// age returns the time since the host was made, plus a second so that it is never 0. The watches of rings use it as their clock.
-func (h *Host) age() time.Duration { return time.Since(h.createdAt) + time.Second }
+// uptime returns the time since the host was made, plus a second so that it is never 0. The watches of rings use it as their clock.
+func (h *Host) uptime() time.Duration { return time.Since(h.createdAt) + time.Second }
 
 // prioritise gives priority to the copies of queues that clients use at another node. It returns the copies that did not have priority
 // yet.
 func (h *Host) prioritise(queues []uint64) (hurried []*queueCopy) {
 	for _, id := range queues {
 		if c := h.copy(backingqueue.ID(id)); c != nil && !c.actor.IsBusy() {
-			c.actor.Busy()
+			c.actor.MarkBusy()
 			hurried = append(hurried, c)
 		}
 	}

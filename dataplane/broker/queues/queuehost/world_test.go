@@ -194,8 +194,8 @@ func (w *world) newNode(id protocol.NodeID, disk *disk) *node {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.end = cancel
 	cfg := Config{
-		Self: n.id, Log: log, Store: n.store, Rings: n.rings, Metadata: metadata{w, n}, Leases: n, Clock: clock.Lone(time.Now), Peers: mutable{links, n}, Clients: n,
-		Leaving: func(string, uint64) bool { return false }, Fail: func(err error) { n.fails <- err },
+		Self: n.id, Log: log, Store: n.store, Rings: n.rings, Metadata: metadata{w, n}, Leases: n, Clock: clock.Standalone(time.Now), Peers: mutable{links, n}, Clients: n,
+		IsStopping: func(string, uint64) bool { return false }, Fail: func(err error) { n.fails <- err },
 		QueueLimits: queue.Limits{ConsumerCount: 100, ConsumerBytes: 1 << 20}, Lease: time.Second, RecoveryWait: time.Minute, ReplaceAfter: time.Minute,
 		SyncBatch: 100,
 	}
@@ -203,7 +203,7 @@ func (w *world) newNode(id protocol.NodeID, disk *disk) *node {
 		change(&cfg)
 	}
 	n.host = New(ctx, cfg)
-	n.host.release8.Store(!w.before8)
+	n.host.featureRelease8Enabled.Store(!w.before8)
 	Server{Links: links, Leases: n, Log: log, Host: func() *Host { return n.host }}.Register()
 	links.Watch(watcher{n})
 	var known []state.Change

@@ -45,11 +45,11 @@ type Channel struct {
 
 	mu        sync.Mutex
 	queueUses map[*Proxy]*queueUse // an entry stays until its queue is deleted
-	// votes gather the queues' answers to publishes that are mandatory or went to more than one queue, by sequence number.
-	votes   map[uint64]*vote
-	resends *resends // nil unless ExpectResends was called
-	retries *retries // nil unless RetryRefusals was called
-	closed  bool
+	// confirmTallies gather the queues' answers to publishes that are mandatory or went to more than one queue, by sequence number.
+	confirmTallies map[uint64]*confirmTally
+	resends        *resends // nil unless ExpectResends was called
+	retries        *retries // nil unless RetryRefusals was called
+	closed         bool
 	// held are the publishes that each proxy could not take yet.
 	held      map[*Proxy][]heldPublish
 	heldWaits map[uint64]*room // the waits for held publishes, by heldPublish.number
@@ -70,7 +70,7 @@ const requeueWaitTimeout = time.Second
 
 // NewChannel makes a channel. The key must never be used twice in an incarnation of the node.
 func (t *Table) NewChannel(key origin.Channel, to Receiver) *Channel {
-	return &Channel{table: t, key: key, to: to, queueUses: map[*Proxy]*queueUse{}, votes: map[uint64]*vote{}}
+	return &Channel{table: t, key: key, to: to, queueUses: map[*Proxy]*queueUse{}, confirmTallies: map[uint64]*confirmTally{}}
 }
 
 // registerQueue creates the channel's record of a queue when it first uses the queue. It is called under the proxy's lock.
@@ -129,7 +129,7 @@ func (c *Channel) PublishMandatory(targets []*Proxy, seq uint64, m message.Messa
 		return c.Publish(targets, seq, m)
 	}
 	c.mu.Lock()
-	c.votes[seq] = &vote{missing: len(targets), needsQueue: true}
+	c.confirmTallies[seq] = &confirmTally{missing: len(targets), needsQueue: true}
 	c.mu.Unlock()
 	return c.publishToAll(targets, seq, m)
 }
@@ -137,7 +137,7 @@ func (c *Channel) PublishMandatory(targets []*Proxy, seq uint64, m message.Messa
 // publishToAll gives a message to the proxy of each target. It returns a channel to wait for if any of them had no room,
 // and otherwise nil.
 func (c *Channel) publishToAll(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
-	m = m.For(len(targets))
+	m = m.WithFanOut(len(targets))
 	c.published++
 	arrivedAt := c.arrivalTime(seq)
 	for _, p := range targets {
@@ -191,9 +191,9 @@ func (c *Channel) Annotate(p *Proxy, id uint64, note []byte) {
 	p.core.Annotate(c.key, id, note)
 }
 
-// Allow sets how many deliveries a credited consumer may have had in all. See origin.Attachment.Allow.
-func (c *Channel) Allow(p *Proxy, tag string, total uint64) {
-	p.do(func(core *origin.Attachment) { core.Allow(c.key, tag, total) })
+// SetCredit sets how many deliveries a credited consumer may have had in all. See origin.Attachment.SetCredit.
+func (c *Channel) SetCredit(p *Proxy, tag string, total uint64) {
+	p.do(func(core *origin.Attachment) { core.SetCredit(c.key, tag, total) })
 }
 
 // Ack acknowledges deliveries at once. Unlike Settle it may be called from any goroutine.

@@ -440,10 +440,10 @@ func (n *slowNode) Queue(id backingqueue.ID) (*state.Queue, bool) {
 	return n.Queues.Queue(id)
 }
 
-func (n *slowNode) Had(id backingqueue.ID) bool {
+func (n *slowNode) QueueExisted(id backingqueue.ID) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.knows && n.Queues.Had(id)
+	return n.knows && n.Queues.QueueExisted(id)
 }
 
 func (n *slowNode) Send(_ protocol.NodeID, _ backingqueue.ID, m protocol.Message) int64 {
@@ -492,9 +492,9 @@ func TestReadyBeforeTheMetadata(t *testing.T) {
 // learningNode learns of the metadata as it is asked whether it had a queue.
 type learningNode struct{ *slowNode }
 
-func (n learningNode) Had(id backingqueue.ID) bool {
+func (n learningNode) QueueExisted(id backingqueue.ID) bool {
 	n.knows = true
-	return n.slowNode.Had(id)
+	return n.slowNode.QueueExisted(id)
 }
 
 // A queue that appears while its master's announcement is looked at is not taken for a deleted one.
@@ -552,7 +552,7 @@ func TestNothingIsLeftBehind(t *testing.T) {
 		})
 		r.meta.Must(&state.DeleteQueue{Vhost: "/", Name: name})
 	}
-	if len(ch.votes) > 0 || r.table.find(a.ID()) != nil {
-		t.Errorf("%d votes are left, or the proxy of a deleted queue", len(ch.votes))
+	if len(ch.confirmTallies) > 0 || r.table.find(a.ID()) != nil {
+		t.Errorf("%d votes are left, or the proxy of a deleted queue", len(ch.confirmTallies))
 	}
 }

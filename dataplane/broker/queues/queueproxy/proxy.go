@@ -45,7 +45,7 @@ func newProxy(t *Table, id backingqueue.ID, undeletions uint64) *Proxy {
 	p := &Proxy{table: t, id: id, channels: map[origin.Channel]*Channel{}, replies: map[uint64]chan *origin.Reply{}}
 	p.core = origin.New(origin.Config{
 		Self: t.cfg.Self, Limits: t.cfg.Limits, NextSession: func() uint64 { return t.sessions.Add(1) },
-		Turns: &turns{proxy: p}, Short: t.short, Undeletions: undeletions,
+		FanOutPermits: &turns{proxy: p}, MemoryShort: t.short, Undeletions: undeletions,
 	})
 	return p
 }
@@ -179,8 +179,8 @@ func (p *Proxy) processOutputs() {
 func (p *Proxy) output(o *origin.Output) {
 	switch o.Kind {
 	case origin.Send:
-		p.core.Room(o.To, p.table.cfg.Node.Send(o.To, p.id, o.Message))
-	case origin.Lettered: // the queue has answered a dead letter
+		p.core.SetLinkRoom(o.To, p.table.cfg.Node.Send(o.To, p.id, o.Message))
+	case origin.LetterAnswered: // the queue has answered a dead letter
 		p.table.cfg.Node.LetterAnswered(p.id, o.Letter, o.Code)
 	case origin.Replied:
 		if reply, ok := p.replies[o.Reply.Call]; ok {

@@ -35,7 +35,7 @@ func digest(m *message.Message) (sum [sha256.Size]byte) {
 
 // note remembers which queues have a message that others refused, unless maxPartial messages are remembered already. It
 // is called with the channel's mu held.
-func (r *resends) note(v *vote) {
+func (r *resends) note(v *confirmTally) {
 	if len(v.took) > 0 && r.count < maxPartial {
 		key := digest(v.message)
 		r.partial[key] = append(r.partial[key], v.took)
@@ -48,7 +48,7 @@ func (r *resends) note(v *vote) {
 func (c *Channel) openVote(targets []*Proxy, seq uint64, m message.Message) []*Proxy {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	v := &vote{}
+	v := &confirmTally{}
 	if r := c.resends; r != nil {
 		kept := m
 		v.message = &kept
@@ -59,7 +59,7 @@ func (c *Channel) openVote(targets []*Proxy, seq uint64, m message.Message) []*P
 	}
 	v.missing = len(targets)
 	if v.missing > 0 {
-		c.votes[seq] = v
+		c.confirmTallies[seq] = v
 	}
 	return targets
 }

@@ -21,8 +21,8 @@ import (
 type Node interface {
 	// Queue returns a queue's record in the metadata.
 	Queue(backingqueue.ID) (*state.Queue, bool)
-	// Had reports whether this node knows that a queue was created, even if it has been deleted since.
-	Had(backingqueue.ID) bool
+	// QueueExisted reports whether this node knows that a queue was created, even if it has been deleted since.
+	QueueExisted(backingqueue.ID) bool
 	// Send sends a message to the queue process on a node, which may be this one. Messages to one node keep their order. If the link has
 	// ended, the message is dropped; LinkDown and LinkUp follow, and the proxy begins a new session. room is how many more bytes the link
 	// can take now. If it is not positive, Table.LinkRoom follows, unless the link ends.
@@ -40,9 +40,9 @@ type Config struct {
 	// Limits bound the publishes that each proxy keeps. Zero fields have the defaults of package origin.
 	Limits origin.Limits
 	Pools  memory.Pools
-	// Calm, if not nil, returns a channel to wait for while messages come faster than this node can page them out, and otherwise nil. It
+	// Backpressure, if not nil, returns a channel to wait for while messages come faster than this node can page them out, and otherwise nil. It
 	// must not wait.
-	Calm func() <-chan struct{}
+	Backpressure func() <-chan struct{}
 	// Timeout, if not nil, adds the round trips between nodes to a timeout.
 	Timeout func(time.Duration) time.Duration
 	// Confirmed, if not nil, is called when n publishes were confirmed after the time took. It must not wait.
@@ -86,7 +86,7 @@ func New(ctx context.Context, cfg Config) *Table {
 	}
 	t.short = cfg.Pools.Small.Full
 	if cfg.Pools.FanOut == nil {
-		// unlimited, but publishes still wait in the pool's line while the node is flooded (Config.Calm)
+		// unlimited, but publishes still wait in the pool's line while the node is flooded (Config.Backpressure)
 		t.cfg.Pools.FanOut = memory.NewPool(math.MaxInt64)
 	}
 	return t
@@ -140,8 +140,8 @@ func (t *Table) all() []*Proxy {
 	return slices.Collect(maps.Values(t.proxies))
 }
 
-// Awaited says whether a call waits for the master of a queue.
-func (t *Table) Awaited(id backingqueue.ID) bool {
+// HasWaitingCall says whether a call waits for the master of a queue.
+func (t *Table) HasWaitingCall(id backingqueue.ID) bool {
 	p := t.find(id)
 	if p == nil {
 		return false
@@ -224,7 +224,7 @@ func (t *Table) LinkDown(node protocol.NodeID) {
 // LinkRoom says that the link to a node, which was full for a queue's messages, can take room bytes again. It does not wait.
 func (t *Table) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64) {
 	if p := t.find(queue); p != nil {
-		t.cfg.Go(func() { p.do(func(core *origin.Attachment) { core.Room(node, room) }) })
+		t.cfg.Go(func() { p.do(func(core *origin.Attachment) { core.SetLinkRoom(node, room) }) })
 	}
 }
 
@@ -273,7 +273,7 @@ func (t *Table) dropUnused(p *Proxy) {
 func (t *Table) keepEarlyReady(id backingqueue.ID, r pendingReady) (early bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.cfg.Node.Had(id) { // checked under the lock, so that a later record finds the announcement
+	if t.cfg.Node.QueueExisted(id) { // checked under the lock, so that a later record finds the announcement
 		return false
 	}
 	if len(t.pending) < maxPendingReady {
@@ -290,7 +290,7 @@ func (t *Table) PublishLetter(target backingqueue.ID, letter backingqueue.Origin
 }
 
 // PublishMoved is PublishLetter for the messages that an operator moves.
-func (t *Table) PublishMoved(target backingqueue.ID, all []origin.Moved) {
+func (t *Table) PublishMoved(target backingqueue.ID, all []origin.MovedMessage) {
 	t.Proxy(target).do(func(core *origin.Attachment) { core.PublishMoved(all) })
 }
 

@@ -23,7 +23,7 @@ const (
 
 // confirmTimes records how long this node's publishers wait for the confirms of one queue.
 type confirmTimes struct {
-	recent vitals.Recent
+	recent vitals.RecentDurations
 	// persistentUntil is until when confirms are assumed to wait for disks, and last is the time of the last confirm. Both count from the
 	// table's beginning.
 	persistentUntil, last time.Duration

@@ -10,11 +10,11 @@ import (
 const longestTurn = 10 * time.Second
 
 // turns is one proxy's use of the memory pool for messages that go to many queues. A turn is a permit to have one such message in flight;
-// see origin.Turns. The proxy's lock guards it.
+// see origin.FanOutPermits. The proxy's lock guards it.
 type turns struct {
 	proxy   *Proxy
-	running map[origin.Turn]runningTurn
-	newest  origin.Turn
+	running map[origin.FanOutPermit]runningTurn
+	newest  origin.FanOutPermit
 	// inLine is set while the proxy waits in the pool's line.
 	inLine bool
 	// granted is the bytes that the pool has granted, while resume lets the proxy's core (its origin.Attachment) use them.
@@ -28,9 +28,9 @@ type runningTurn struct {
 	expiry *time.Timer
 }
 
-// Take implements origin.Turns. It takes size bytes from the pool, or uses those that resume has brought. If the pool
+// Take implements origin.FanOutPermits. It takes size bytes from the pool, or uses those that resume has brought. If the pool
 // has no room or the node is flooded, the proxy joins the pool's line, and Take returns 0.
-func (k *turns) Take(size int64) origin.Turn {
+func (k *turns) Take(size int64) origin.FanOutPermit {
 	t := k.proxy.table
 	pool := t.cfg.Pools.FanOut
 	switch {
@@ -38,7 +38,7 @@ func (k *turns) Take(size int64) origin.Turn {
 		// The grant may have been for a message of another size, so the pool is charged the real size without waiting, and gets the grant
 		// back.
 		pool.Add(size)
-		pool.Give(k.granted)
+		pool.Release(k.granted)
 		k.granted = 0
 	case k.inLine:
 		return 0
@@ -49,10 +49,10 @@ func (k *turns) Take(size int64) origin.Turn {
 		return 0
 	}
 	if k.running == nil {
-		k.running = map[origin.Turn]runningTurn{}
+		k.running = map[origin.FanOutPermit]runningTurn{}
 	}
 	k.newest++
-	k.running[k.newest] = runningTurn{size, time.AfterFunc(longestTurn, func() { pool.Give(size) })}
+	k.running[k.newest] = runningTurn{size, time.AfterFunc(longestTurn, func() { pool.Release(size) })}
 	return k.newest
 }
 
@@ -62,7 +62,7 @@ func (k *turns) resume(size int64) {
 	t := k.proxy.table
 	pool := t.cfg.Pools.FanOut
 	if t.ctx.Err() != nil {
-		pool.Give(size)
+		pool.Release(size)
 		return
 	}
 	t.cfg.Go(func() {
@@ -75,25 +75,25 @@ func (k *turns) resume(size int64) {
 		k.proxy.do(func(core *origin.Attachment) {
 			k.inLine, k.granted = false, size
 			core.Resume()
-			pool.Give(k.granted)
+			pool.Release(k.granted)
 			k.granted = 0
 		})
 	})
 }
 
-// End implements origin.Turns. It gives the turn's bytes back, unless longestTurn has passed and done so.
-func (k *turns) End(turn origin.Turn) {
+// End implements origin.FanOutPermits. It gives the turn's bytes back, unless longestTurn has passed and done so.
+func (k *turns) End(turn origin.FanOutPermit) {
 	if r, ok := k.running[turn]; ok && r.expiry.Stop() {
-		k.proxy.table.cfg.Pools.FanOut.Give(r.size)
+		k.proxy.table.cfg.Pools.FanOut.Release(r.size)
 	}
 	delete(k.running, turn)
 }
 
-// floodEnd returns a channel to wait for while messages come faster than the node can page them out (Config.Calm), and otherwise nil. Turns
+// floodEnd returns a channel to wait for while messages come faster than the node can page them out (Config.Backpressure), and otherwise nil. Turns
 // alone do not prevent such a flood, because transient messages are answered while they are still in memory.
 func (t *Table) floodEnd() <-chan struct{} {
-	if t.cfg.Calm == nil {
+	if t.cfg.Backpressure == nil {
 		return nil
 	}
-	return t.cfg.Calm()
+	return t.cfg.Backpressure()
 }

@@ -46,8 +46,8 @@ const (
 	answerDeleted // the queue was deleted before it answered
 )
 
-// vote gathers the answers of all queues to one publish, which is confirmed if every queue has accepted it.
-type vote struct {
+// confirmTally gathers the answers of all queues to one publish, which is confirmed if every queue has accepted it.
+type confirmTally struct {
 	// missing counts the queues that have not answered yet.
 	missing int
 	refused bool
@@ -121,7 +121,7 @@ func (c *Channel) answered(p *Proxy, o *origin.Output, a answer) {
 func (c *Channel) count(p *Proxy, seq uint64, a answer) (complete, all bool) {
 	ok := a == answerTaken || (a == answerDeleted && c.confirmsDeleted(p))
 
-	v := c.votes[seq]
+	v := c.confirmTallies[seq]
 	// With the last answer, the publish needs no deadline for retries any more.
 	if c.retries != nil && (v == nil || v.missing == 1) {
 		delete(c.retries.deadlines, seq)
@@ -142,7 +142,7 @@ func (c *Channel) count(p *Proxy, seq uint64, a answer) (complete, all bool) {
 	if v.refused && v.message != nil {
 		c.resends.note(v)
 	}
-	delete(c.votes, seq)
+	delete(c.confirmTallies, seq)
 	return true, !v.refused && !v.needsQueue
 }
 

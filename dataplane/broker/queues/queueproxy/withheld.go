@@ -2,9 +2,9 @@ package queueproxy
 
 // Withholder is a Receiver that may keep deliveries from its client for a while.
 type Withholder interface {
-	// Surrender gives up the withheld deliveries from a queue to one consumer, or to all consumers if tag is empty, and returns their IDs.
+	// ReleaseWithheld gives up the withheld deliveries from a queue to one consumer, or to all consumers if tag is empty, and returns their IDs.
 	// The client never gets them.
-	Surrender(from *Proxy, tag string) []uint64
+	ReleaseWithheld(from *Proxy, tag string) []uint64
 }
 
 // reclaimWithheld takes back the deliveries that the receiver has withheld from its client, of one consumer or of all if tag is
@@ -15,7 +15,7 @@ func (c *Channel) reclaimWithheld(p *Proxy, tag string) []uint64 {
 	if !withholds {
 		return nil
 	}
-	ids := w.Surrender(p, tag)
+	ids := w.ReleaseWithheld(p, tag)
 	p.core.MarkUnseen(c.key, ids)
 	return ids
 }

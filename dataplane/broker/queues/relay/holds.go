@@ -17,7 +17,7 @@ const FrameHold link.FrameKind = 44
 // to hold theirs back. It also records the holds that other nodes have asked of this node.
 type holds struct {
 	links        *link.Transport
-	currentLocal func() *Local
+	currentLocal func() *Endpoint
 	holderCount  atomic.Int64 // the length of by, readable without the lock
 
 	mu             sync.Mutex
@@ -34,9 +34,9 @@ type holder struct {
 
 // holdIfFull is called after a node has sent deliveries. If a pool is full, it asks that node to hold back. The node then queues for the
 // pool like this node's own queues, and is released when its turn comes.
-func (h *holds) holdIfFull(from link.PeerID, l *Local) {
+func (h *holds) holdIfFull(from link.PeerID, l *Endpoint) {
 	for i, pool := range [...]*memory.Pool{l.Pools.Small, l.Pools.Large, l.Pools.Brake.Pool} { // in the order of the bits of memory.Shortage
-		if which := memory.NoSmall << i; pool.Full() && h.requestHold(from, which, true) {
+		if which := memory.NoRoomForSmall << i; pool.Full() && h.requestHold(from, which, true) {
 			// A request for 0 bytes only waits for its turn in the pool, and then lifts the hold.
 			pool.Enqueue(0, "queues on "+from.Node, func() { h.requestHold(from, which, false) })
 		}
@@ -89,9 +89,9 @@ func (h *holds) linkDown(p link.PeerID) {
 	h.take(p.Node, 0)
 }
 
-// Held implements queuehost.Config.Held. It reports whether a node has asked to hold back deliveries because of a shortage. If so, the
+// IsBackpressured implements queuehost.Config.IsBackpressured. It reports whether a node has asked to hold back deliveries because of a shortage. If so, the
 // queue is woken when the hold ends.
-func (r *Relay) Held(node string, queue backingqueue.ID, which memory.Shortage) bool {
+func (r *Relay) IsBackpressured(node string, queue backingqueue.ID, which memory.Shortage) bool {
 	h := &r.holds
 	if h.holderCount.Load() == 0 {
 		return false

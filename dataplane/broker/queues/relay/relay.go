@@ -55,9 +55,9 @@ type Replies interface {
 	AwaitsReplies(name string) bool
 }
 
-// Local is the relay's endpoint for one incarnation (life) of this node. It sends that incarnation's messages, and holds the receivers of
+// Endpoint is the relay's endpoint for one incarnation (life) of this node. It sends that incarnation's messages, and holds the receivers of
 // incoming ones. Its methods may be called from any goroutine.
-type Local struct {
+type Endpoint struct {
 	Self    protocol.NodeID
 	Masters Masters
 	Proxies Proxies
@@ -72,7 +72,7 @@ type Local struct {
 
 // ToMaster sends a message from a proxy on this node to a queue's master. room is how many more bytes may be sent before the sender must
 // wait for LinkRoom.
-func (l *Local) ToMaster(to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64) {
+func (l *Endpoint) ToMaster(to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64) {
 	if to == l.Self {
 		l.Masters.Deliver(l.Self, queue, m)
 		return math.MaxInt64
@@ -82,7 +82,7 @@ func (l *Local) ToMaster(to protocol.NodeID, queue backingqueue.ID, m protocol.M
 
 // ToProxy sends a message from a master on this node to the queue's proxy on a node. room is how many more bytes may be sent before the
 // sender must wait for LinkRoom.
-func (l *Local) ToProxy(to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64) {
+func (l *Endpoint) ToProxy(to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64) {
 	if to == l.Self {
 		l.Proxies.Receive(l.Self, queue, m)
 		return math.MaxInt64
@@ -94,7 +94,7 @@ func (l *Local) ToProxy(to protocol.NodeID, queue backingqueue.ID, m protocol.Me
 type Relay struct {
 	log          *slog.Logger
 	links        *link.Transport
-	currentLocal func() *Local
+	currentLocal func() *Endpoint
 	replies      replies // sends replies to the clients of other nodes
 	holds        holds   // back-pressure on deliveries between nodes
 }
@@ -102,7 +102,7 @@ type Relay struct {
 // New makes a relay, and registers its handlers with the links, which must not have been started yet. currentLocal returns the node's
 // current incarnation, or nil while the node takes no part in its cluster. Messages that arrive then are dropped, because both ends begin
 // anew with the next incarnation.
-func New(log *slog.Logger, links *link.Transport, currentLocal func() *Local) *Relay {
+func New(log *slog.Logger, links *link.Transport, currentLocal func() *Endpoint) *Relay {
 	r := &Relay{log: log, links: links, currentLocal: currentLocal, replies: replies{links: links}}
 	r.holds = holds{links: links, currentLocal: currentLocal, holdsRequested: map[link.PeerID]memory.Shortage{}, by: map[string]*holder{}}
 	links.HandleFrame(FrameHold, func(from link.PeerID, body []byte) {
@@ -111,12 +111,12 @@ func New(log *slog.Logger, links *link.Transport, currentLocal func() *Local) *R
 		}
 	})
 	links.HandleFrame(FrameToMaster, func(from link.PeerID, body []byte) {
-		r.take(from, body, func(l *Local, from protocol.NodeID, queue backingqueue.ID, m protocol.Message) {
+		r.take(from, body, func(l *Endpoint, from protocol.NodeID, queue backingqueue.ID, m protocol.Message) {
 			l.Masters.Deliver(from, queue, m)
 		})
 	})
 	links.HandleFrame(FrameToProxy, func(from link.PeerID, body []byte) {
-		r.take(from, body, func(l *Local, node protocol.NodeID, queue backingqueue.ID, m protocol.Message) {
+		r.take(from, body, func(l *Endpoint, node protocol.NodeID, queue backingqueue.ID, m protocol.Message) {
 			l.Proxies.Receive(node, queue, m)
 			// A delivery, or the answer to a basic.get, takes memory on this node. If that memory is used up, the sender is asked to hold
 			// further deliveries back.
@@ -144,7 +144,7 @@ func (r *Relay) send(kind link.FrameKind, lane uint8, to protocol.NodeID, queue 
 	if err != nil && !errors.Is(err, link.ErrNotConnected) { // A lost link is no error here: both ends are told of it, and resume later.
 		r.log.Error("queue frame not sent", "queue", queue, "peer", to.Name, "error", err)
 	}
-	if confirm, ok := m.(*protocol.Confirm); ok && confirm.Lazy() {
+	if confirm, ok := m.(*protocol.Confirm); ok && confirm.CanBeDelayed() {
 		r.links.FlushSoon(info.ID)
 	} else {
 		r.links.FlushNow(info.ID)
@@ -153,7 +153,7 @@ func (r *Relay) send(kind link.FrameKind, lane uint8, to protocol.NodeID, queue 
 }
 
 // take decodes a message of the queue protocol, and hands it to the current incarnation. A malformed frame resets the link.
-func (r *Relay) take(from link.PeerID, body []byte, to func(*Local, protocol.NodeID, backingqueue.ID, protocol.Message)) {
+func (r *Relay) take(from link.PeerID, body []byte, to func(*Endpoint, protocol.NodeID, backingqueue.ID, protocol.Message)) {
 	queue, size := binary.Uvarint(body)
 	if size <= 0 {
 		r.log.Error("queue frame without queue ID, closing peer link", "peer", from.Node)

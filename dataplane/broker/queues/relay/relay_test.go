@@ -21,7 +21,7 @@ import (
 
 // node is a node whose queues and clients note what they are told.
 type node struct {
-	*Local
+	*Endpoint
 	links          *link.Transport
 	holdsRequested chan string
 	absent         atomic.Bool
@@ -83,13 +83,13 @@ func (w watcher) LinkDown(p link.PeerID, _ link.Cause) { w.Relay.LinkDown(p) }
 func pair(t *testing.T) (a, b *node) {
 	newNode := func(name string) *node {
 		n := &node{links: brokertest.NewLink(t, name), holdsRequested: make(chan string, 100)}
-		r := New(slog.New(slog.DiscardHandler), n.links, func() *Local {
+		r := New(slog.New(slog.DiscardHandler), n.links, func() *Endpoint {
 			if n.absent.Load() {
 				return nil
 			}
-			return n.Local
+			return n.Endpoint
 		})
-		n.Local = &Local{Self: protocol.NodeID{Name: name, Incarnation: 1}, Masters: masters{n}, Proxies: proxies{n}, Replies: n, Relay: r}
+		n.Endpoint = &Endpoint{Self: protocol.NodeID{Name: name, Incarnation: 1}, Masters: masters{n}, Proxies: proxies{n}, Replies: n, Relay: r}
 		n.links.Watch(watcher{r})
 		return n
 	}
@@ -253,7 +253,7 @@ func TestRoomWithoutAnIncarnation(t *testing.T) {
 // Only a clear no makes a reply address count as gone.
 func TestUnclearAnswersAboutReplies(t *testing.T) {
 	here, there := brokertest.NewLink(t, "a"), brokertest.NewLink(t, "b")
-	r := New(slog.New(slog.DiscardHandler), here, func() *Local { return nil })
+	r := New(slog.New(slog.DiscardHandler), here, func() *Endpoint { return nil })
 	there.HandleCall(callReplies, func(_ context.Context, _ link.PeerID, name []byte) ([]byte, error) { return name, nil })
 	brokertest.Connect(t, here, there)
 	for _, answer := range []string{"", "\x00\x00"} {
@@ -266,7 +266,7 @@ func TestUnclearAnswersAboutReplies(t *testing.T) {
 // A queue ID that overflows ends the link, not the node.
 func TestOverlongQueueID(t *testing.T) {
 	a, _ := pair(t)
-	a.Relay.take(link.PeerID{Node: "b"}, bytes.Repeat([]byte{0xff}, 12), func(*Local, protocol.NodeID, backingqueue.ID, protocol.Message) {
+	a.Relay.take(link.PeerID{Node: "b"}, bytes.Repeat([]byte{0xff}, 12), func(*Endpoint, protocol.NodeID, backingqueue.ID, protocol.Message) {
 		t.Error("the frame was handed on")
 	})
 }

@@ -15,8 +15,8 @@ type listeners struct {
 	events []string
 }
 
-// Traced says whether tracing is on in a virtual host and anything is bound to its trace exchange.
-func (t *Table) Traced(vhost string) bool {
+// IsTraced says whether tracing is on in a virtual host and anything is bound to its trace exchange.
+func (t *Table) IsTraced(vhost string) bool {
 	l := t.listeners.Load()
 	return l != nil && l.traced[vhost]
 }

@@ -9,9 +9,9 @@ import (
 	"warren/metadata/state"
 )
 
-// Reach returns the queues that a message to an address could reach in the given metadata, as loss.Topology.Reach does. It builds
+// ReachableQueues returns the queues that a message to an address could reach in the given metadata, as loss.Topology.Reach does. It builds
 // a temporary table with only the exchanges and bindings that lie behind the address.
-func Reach(s *state.State, to loss.Address) map[string]bool {
+func ReachableQueues(s *state.State, to loss.Address) map[string]bool {
 	t, loaded := New(slog.New(slog.DiscardHandler)), map[string]bool{"": true}
 	table := t.vhost(to.VHost).table
 	for pending := []string{to.Exchange}; len(pending) > 0; pending = pending[1:] {

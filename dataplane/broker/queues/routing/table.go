@@ -112,8 +112,8 @@ func (t *Table) Apply(c state.Change) {
 			delete(queues, c.OldQueue.Name)
 			delete(t.vhost(c.OldQueue.Vhost).times, c.OldQueue.Name)
 		}
-		// HoldsFor names the exchange whose own queue this was. If that exchange still exists, it has lost its queue.
-		if name, own := c.OldQueue.HoldsFor(); own && t.vhost(c.OldQueue.Vhost).exchanges[name] != (Exchange{}) {
+		// HoldingExchange names the exchange whose own queue this was. If that exchange still exists, it has lost its queue.
+		if name, own := c.OldQueue.HoldingExchange(); own && t.vhost(c.OldQueue.Vhost).exchanges[name] != (Exchange{}) {
 			t.signalOwnQueueGone()
 		}
 	case state.ExchangeCreated, state.ExchangeChanged:
@@ -288,7 +288,7 @@ func mayRouteTo(exchange, queue string) bool {
 // their prefixes, which is all that state.IsBuffer checks. It also contains " -> ", unless it was so long that it was truncated before the
 // arrow.
 func IsBridgeQueue(name string) bool {
-	// bridge.FitName truncates a name of more than 255 bytes to about this many, and appends a hash that makes the result longer.
+	// bridge.ShortenName truncates a name of more than 255 bytes to about this many, and appends a hash that makes the result longer.
 	const shortestCut = 230
 	return state.IsBuffer(name) && (strings.Contains(name, " -> ") || len(name) > shortestCut)
 }

@@ -11,7 +11,7 @@ const ackHeadStart = 25 * time.Millisecond
 
 // noteAck records the time of an acknowledgement, so that Close can give it a head start of ackHeadStart.
 func (ch *Channel) noteAck() {
-	if TakesResends(ch.conn.Server) { // a Warren broker keeps them in order
+	if SupportsResends(ch.conn.ServerProperties) { // a Warren broker keeps them in order
 		return
 	}
 	ch.conn.mu.Lock()

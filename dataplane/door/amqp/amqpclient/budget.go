@@ -15,7 +15,7 @@ const (
 	maxTurns = 2
 	// maxYield is how long a message that its destination has refused lets other messages take their turns first.
 	maxYield = 30 * time.Second
-	// maxAskDelay is how long a source broker that has not answered delays the next caller of Ask.
+	// maxAskDelay is how long a source broker that has not answered delays the next caller of AwaitFetchTurn.
 	maxAskDelay = time.Second
 )
 
@@ -30,9 +30,9 @@ type Budget struct {
 	Spool Spool
 
 	mu         sync.Mutex
-	turns      map[any]time.Time // when each turn began, by its holder: a *Window or a *Spooled
+	turns      map[any]time.Time // when each turn began, by its holder: a *Window or a *SpooledBody
 	lastDenied time.Time         // when a message that does not yield was last denied a turn
-	asking     chan struct{}     // holds a token during Ask
+	asking     chan struct{}     // holds a token during AwaitFetchTurn
 }
 
 // takeTurn reports whether holder may keep a message in memory although the budget has no room, and if so begins its turn. Such messages go
@@ -41,8 +41,8 @@ type Budget struct {
 func (b *Budget) takeTurn(holder any, yields bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	// A waiting message asks again every LookAgain, so a denial within the last few such intervals shows that one still waits.
-	free := len(b.turns) < maxTurns && (!yields || time.Since(b.lastDenied) > 3*LookAgain)
+	// A waiting message asks again every WindowPollInterval, so a denial within the last few such intervals shows that one still waits.
+	free := len(b.turns) < maxTurns && (!yields || time.Since(b.lastDenied) > 3*WindowPollInterval)
 	for _, began := range b.turns {
 		free = free && time.Since(began) >= turnInterval
 	}
@@ -66,10 +66,10 @@ func (b *Budget) endTurn(holder any) {
 	delete(b.turns, holder)
 }
 
-// Ask waits until the caller may request a message of unknown size from a source broker. The caller calls answered when the message has
+// AwaitFetchTurn waits until the caller may request a message of unknown size from a source broker. The caller calls answered when the message has
 // arrived. Such a message takes memory before any window can count it, so shovels and links that start together ask one after the other.
 // Each delays the next for maxAskDelay at most. b may be nil.
-func (b *Budget) Ask(ctx context.Context) (answered func()) {
+func (b *Budget) AwaitFetchTurn(ctx context.Context) (answered func()) {
 	if b == nil {
 		return func() {}
 	}
@@ -94,5 +94,5 @@ func (b *Budget) Ask(ctx context.Context) (answered func()) {
 // Budget returns the memory budget of the connection's windows, or nil if there is none.
 func (c *Conn) Budget() *Budget { return c.budget }
 
-// Local reports whether the broker is this node.
-func (c *Conn) Local() bool { return c.local }
+// IsLocal reports whether the broker is this node.
+func (c *Conn) IsLocal() bool { return c.local }

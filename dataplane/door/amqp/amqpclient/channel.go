@@ -20,12 +20,12 @@ const maxOutboundBody = 2 << 30
 type Content struct {
 	Exchange, RoutingKey string
 	Properties, Body     []byte
-	// Spooled, if not nil, is the body in a temporary file, and replaces Body; see Window.UseSpool.
-	Spooled *Spooled
+	// SpooledBody, if not nil, is the body in a temporary file, and replaces Body; see Window.UseSpool.
+	Spooled *SpooledBody
 }
 
-// Received is a message that a broker has delivered.
-type Received struct {
+// Delivery is a message that a broker has delivered.
+type Delivery struct {
 	Content
 	Tag         uint64
 	Redelivered bool
@@ -57,13 +57,13 @@ type unconfirmed struct {
 // Channel is a channel of a Conn. Its methods may be called from any goroutine. It buffers deliveries and verdicts until they are read. So
 // its user must limit deliveries with a prefetch count and a Window, and verdicts by how much it publishes.
 type Channel struct {
-	conn     *Conn
-	id       uint16
-	news     chan struct{} // see News; has a capacity of one
-	done     chan struct{}
-	callLock chan struct{} // holds a token while a call waits for its answer
-	answers  chan answer
-	gate     atomic.Pointer[bodyGate] // set while a GetWithin waits for its message
+	conn          *Conn
+	id            uint16
+	notifications chan struct{} // see Notifications; has a capacity of one
+	done          chan struct{}
+	callLock      chan struct{} // holds a token while a call waits for its answer
+	answers       chan answer
+	gate          atomic.Pointer[bodyGate] // set while a GetWithin waits for its message
 
 	// Guarded by conn.mu.
 	err               error
@@ -71,7 +71,7 @@ type Channel struct {
 	lastAck           time.Time // when the last acknowledgement was sent
 	requests          requests  // the messages that were asked for; all others are refused
 	arriving          *arriving // nil unless a message's frames are coming
-	deliveries        []Received
+	deliveries        []Delivery
 	window            *Window
 	awaits            bool // a call waits for its answer, and is counted in conn.awaited
 	cancelled         bool // the broker has cancelled a consumer
@@ -86,7 +86,7 @@ type Channel struct {
 // answer is the broker's reply to a call. Only basic.get-ok has a message.
 type answer struct {
 	method  codec.Method
-	message Received
+	message Delivery
 }
 
 // arriving is a message whose frames have begun to come.
@@ -100,7 +100,7 @@ type arriving struct {
 // Channel opens a channel under the lowest free number.
 func (c *Conn) Channel() (*Channel, error) {
 	ch := &Channel{
-		conn: c, id: 1, news: make(chan struct{}, 1), done: make(chan struct{}), callLock: make(chan struct{}, 1), answers: make(chan answer, 1),
+		conn: c, id: 1, notifications: make(chan struct{}, 1), done: make(chan struct{}), callLock: make(chan struct{}, 1), answers: make(chan answer, 1),
 	}
 	c.mu.Lock()
 	for c.channels[ch.id] != nil && ch.id < c.tuned.ChannelMax {
@@ -126,9 +126,9 @@ func (c *Conn) Channel() (*Channel, error) {
 // Connection returns the connection that the channel belongs to.
 func (ch *Channel) Connection() *Conn { return ch.conn }
 
-// News returns a channel that is signalled when there may be a delivery or a verdict to read, or the channel's state has changed. Only one
+// Notifications returns a channel that is signalled when there may be a delivery or a verdict to read, or the channel's state has changed. Only one
 // goroutine may read it.
-func (ch *Channel) News() <-chan struct{} { return ch.news }
+func (ch *Channel) Notifications() <-chan struct{} { return ch.notifications }
 
 // Err returns why the channel has ended, or nil while it is open. If the broker closed it, the error is a *door.Error.
 func (ch *Channel) Err() error {
@@ -158,7 +158,7 @@ func (ch *Channel) beginClose() (first bool) {
 	}
 	ch.closing = true
 	ch.conn.send(ch.id, &codec.ChannelClose{ReplyCode: door.ReplySuccess})
-	notify(ch.news)
+	notify(ch.notifications)
 	return true
 }
 
@@ -175,7 +175,7 @@ func (ch *Channel) end(cause error) {
 	delete(ch.conn.channels, ch.id)
 	ch.err, ch.deliveries = cause, nil
 	close(ch.done)
-	notify(ch.news)
+	notify(ch.notifications)
 	ch.conn.changed.Broadcast()
 }
 
@@ -289,7 +289,7 @@ func (ch *Channel) receive(p codec.Packet) error {
 		ch.recordVerdict(m.DeliveryTag, m.Multiple, Nacked)
 	case *codec.BasicCancel:
 		ch.cancelled = true
-		notify(ch.news)
+		notify(ch.notifications)
 	case *codec.ChannelFlow:
 		ch.conn.send(ch.id, &codec.ChannelFlowOk{Active: m.Active})
 	case *codec.ChannelClose:
@@ -350,7 +350,7 @@ func (ch *Channel) receiveContent(p codec.Packet) error {
 			in.dropped = in.dropped || !ch.window.write(s, at, p.Body)
 		} else if !in.dropped {
 			if body := in.message.Body; in.got > uint64(cap(body)) {
-				in.message.Body = bigcopy.Append(make([]byte, 0, bigcopy.Room(int64(in.got), int64(in.size))), body)
+				in.message.Body = bigcopy.Append(make([]byte, 0, bigcopy.NextBufferSize(int64(in.got), int64(in.size))), body)
 			}
 			in.message.Body = append(in.message.Body, p.Body...)
 		}
@@ -369,7 +369,7 @@ func (ch *Channel) receiveContent(p codec.Packet) error {
 	case *codec.BasicDeliver:
 		d.Exchange, d.RoutingKey, d.Tag, d.Redelivered = m.Exchange, m.RoutingKey, m.DeliveryTag, m.Redelivered
 		ch.deliveries = append(ch.deliveries, *d)
-		notify(ch.news)
+		notify(ch.notifications)
 	case *codec.BasicGetOk:
 		d.Exchange, d.RoutingKey, d.Tag, d.Redelivered, d.Remaining = m.Exchange, m.RoutingKey, m.DeliveryTag, m.Redelivered, m.MessageCount
 		ch.answer(in.answer)
@@ -402,7 +402,7 @@ func (ch *Channel) recordVerdict(seq uint64, multiple bool, v Verdict) {
 	for ch.decided < len(ch.sent) && ch.sent[ch.decided].verdict != undecided {
 		ch.decided++
 	}
-	notify(ch.news)
+	notify(ch.notifications)
 }
 
 // NextVerdict returns the answer to the oldest publish whose answer has not been read, if it has come.
@@ -419,7 +419,7 @@ func (ch *Channel) NextVerdict() (v Verdict, ok bool) {
 
 // Deliveries returns the messages that have arrived for the channel's consumers since the last call. cancelled reports that the broker has
 // cancelled one of the consumers.
-func (ch *Channel) Deliveries() (all []Received, cancelled bool) {
+func (ch *Channel) Deliveries() (all []Delivery, cancelled bool) {
 	ch.conn.mu.Lock()
 	defer ch.conn.mu.Unlock()
 	all, ch.deliveries = ch.deliveries, nil

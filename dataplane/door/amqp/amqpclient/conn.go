@@ -38,7 +38,7 @@ type Login struct {
 	Heartbeat  time.Duration
 	FrameMax   uint32
 	ChannelMax uint16
-	// Local is set if the broker is this node, which accepts content headers of any size from a client with the property door.Resends.
+	// Local is set if the broker is this node, which accepts content headers of any size from a client with the property door.ResendsProperty.
 	Local bool
 	// CallTimeout, if not 0, is how long a channel waits for an answer before it closes itself.
 	CallTimeout time.Duration
@@ -49,8 +49,8 @@ type Login struct {
 
 // Conn is a connection to a broker. Its methods may be called from any goroutine.
 type Conn struct {
-	// Server holds the properties that the broker has announced.
-	Server door.Table
+	// ServerProperties holds the properties that the broker has announced.
+	ServerProperties door.Table
 
 	nc        net.Conn
 	fr        codec.FrameReader
@@ -106,7 +106,7 @@ func (c *Conn) logIn(l Login) error {
 	if err := codec.ExchangeMethods(c.nc, &c.fr, &start); err != nil {
 		return err
 	}
-	c.Server = start.ServerProperties
+	c.ServerProperties = start.ServerProperties
 	login, err := l.answer(strings.Fields(start.Mechanisms))
 	if err != nil {
 		return err
@@ -124,7 +124,7 @@ func (c *Conn) logIn(l Login) error {
 		return fmt.Errorf("frame_max is %d, and must be at least %d", c.tuned.FrameMax, codec.FrameMinSize)
 	}
 	c.maxHeader = int(c.tuned.FrameMax - codec.FrameOverhead)
-	if l.Local && l.Properties[door.Resends] == true {
+	if l.Local && l.Properties[door.ResendsProperty] == true {
 		c.maxHeader = codec.LargestFrame - codec.FrameOverhead
 	}
 	return codec.ExchangeMethods(c.nc, &c.fr, &codec.ConnectionOpenOk{}, &c.tuned, &codec.ConnectionOpen{VirtualHost: l.VHost})
@@ -150,8 +150,8 @@ func (l Login) answer(offered []string) (*codec.ConnectionStartOk, error) {
 	return m, nil
 }
 
-// Refused reports whether err is a broker's exception with that code.
-func Refused(err error, code uint16) bool {
+// HasReplyCode reports whether err is a broker's exception with that code.
+func HasReplyCode(err error, code uint16) bool {
 	var e *door.Error
 	return errors.As(err, &e) && e.Code == code
 }
@@ -303,7 +303,7 @@ func (c *Conn) dispatch(p codec.Packet) error {
 		return nil
 	}
 	for _, ch := range c.channels {
-		notify(ch.news)
+		notify(ch.notifications)
 	}
 	return nil
 }

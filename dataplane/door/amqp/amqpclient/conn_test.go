@@ -180,7 +180,7 @@ func TestARefusalEndsOneChannelAndFreesItsNumber(t *testing.T) {
 			t.Errorf("a third of two channels gives %v", err)
 		}
 		b.send(&codec.ChannelClose{ReplyCode: door.NotFound})
-		if err := b.ch.Ack(1, false); !Refused(err, door.NotFound) {
+		if err := b.ch.Ack(1, false); !HasReplyCode(err, door.NotFound) {
 			t.Errorf("the refused channel gives %v", err)
 		}
 		_, err = b.ch.conn.Channel()

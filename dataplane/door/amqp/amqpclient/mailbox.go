@@ -13,10 +13,10 @@ type Mailbox struct {
 type readable interface {
 	// Connection returns a Conn that supports only Server, Local, Blocked and Budget.
 	Connection() *Conn
-	News() <-chan struct{}
+	Notifications() <-chan struct{}
 	Err() error
 	OpenWindow() *Window
-	Deliveries() (all []Received, cancelled bool)
+	Deliveries() (all []Delivery, cancelled bool)
 	NextVerdict() (Verdict, bool)
 	TakeReturns() int
 }
@@ -25,13 +25,13 @@ type readable interface {
 func NewMailbox(budget *Budget) *Mailbox {
 	c := &Conn{budget: budget}
 	c.changed = sync.NewCond(&c.mu)
-	ch := &Channel{conn: c, news: make(chan struct{}, 1), done: make(chan struct{})}
+	ch := &Channel{conn: c, notifications: make(chan struct{}, 1), done: make(chan struct{})}
 	return &Mailbox{ch, ch}
 }
 
 // Deliver adds a message once the window has room for it, in memory or in the spool. If the window overflows instead, the message
 // is dropped. OpenWindow must have been called.
-func (m *Mailbox) Deliver(d Received) {
+func (m *Mailbox) Deliver(d Delivery) {
 	m.ch.conn.mu.Lock()
 	defer m.ch.conn.mu.Unlock()
 	spooled, keep := m.ch.window.admit(int64(len(d.Properties)), int64(len(d.Body)))
@@ -41,24 +41,24 @@ func (m *Mailbox) Deliver(d Received) {
 	}
 	if keep {
 		m.ch.deliveries = append(m.ch.deliveries, d)
-		notify(m.ch.news)
+		notify(m.ch.notifications)
 	}
 }
 
 // ExpectAnswer keeps Deliver from blocking until answered is called; see Window.
 func (m *Mailbox) ExpectAnswer() (answered func()) { return m.ch.conn.expectAnswer() }
 
-// Decide adds the verdict on the oldest publish that has none.
-func (m *Mailbox) Decide(v Verdict) {
+// AddVerdict adds the verdict on the oldest publish that has none.
+func (m *Mailbox) AddVerdict(v Verdict) {
 	m.ch.conn.mu.Lock()
 	defer m.ch.conn.mu.Unlock()
 	m.ch.sent = append(m.ch.sent, unconfirmed{verdict: v})
 	m.ch.decided++
-	notify(m.ch.news)
+	notify(m.ch.notifications)
 }
 
-// Wake signals the reader of News.
-func (m *Mailbox) Wake() { notify(m.ch.news) }
+// Wake signals the reader of Notifications.
+func (m *Mailbox) Wake() { notify(m.ch.notifications) }
 
 // End makes Err return cause, and drops the unread deliveries. Only the first call counts.
 func (m *Mailbox) End(cause error) {

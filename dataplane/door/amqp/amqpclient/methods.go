@@ -120,13 +120,13 @@ func (ch *Channel) Cancel(tag string) error {
 }
 
 // Get takes one message, which is to be acknowledged; ok is false if the queue is empty.
-func (ch *Channel) Get(queue string) (d Received, ok bool, err error) {
+func (ch *Channel) Get(queue string) (d Delivery, ok bool, err error) {
 	return ch.GetWithin(queue, nil)
 }
 
 // GetWithin is like Get, but calls room with the length of the body before reading the body. room may block. If it fails, the body is
 // discarded, and the caller must close the channel to requeue the message.
-func (ch *Channel) GetWithin(queue string, room func(body int64) error) (d Received, ok bool, err error) {
+func (ch *Channel) GetWithin(queue string, room func(body int64) error) (d Delivery, ok bool, err error) {
 	if err := field.CheckShort(nil, queue); err != nil {
 		return d, false, err
 	}
@@ -155,9 +155,9 @@ func (ch *Channel) Confirm() error {
 	return err
 }
 
-// Observe is like Confirm, for a user that never republishes. The channel then keeps no copy of a published message, so a returned message
+// ConfirmWithoutCopies is like Confirm, for a user that never republishes. The channel then keeps no copy of a published message, so a returned message
 // has the verdict Confirmed, and is only counted by TakeReturns.
-func (ch *Channel) Observe() error {
+func (ch *Channel) ConfirmWithoutCopies() error {
 	err := ch.Confirm()
 	ch.conn.mu.Lock()
 	defer ch.conn.mu.Unlock()
@@ -189,7 +189,7 @@ func (ch *Channel) Publish(m Content, mandatory bool) error {
 	if m.Properties == nil {
 		m.Properties = []byte{0, 0} // the encoding of no properties: all flags clear
 	}
-	if TakesResends(c.Server) { // a Warren broker would close the connection for malformed properties
+	if SupportsResends(c.ServerProperties) { // a Warren broker would close the connection for malformed properties
 		if _, err := property.Scan(m.Properties); err != nil {
 			return fmt.Errorf("%w: %w", field.ErrUnsendable, err)
 		}
@@ -234,7 +234,7 @@ func (ch *Channel) AwaitVerdict(ctx context.Context) (Verdict, error) {
 			return undecided, err
 		}
 		select {
-		case <-ch.news:
+		case <-ch.notifications:
 		case <-ctx.Done():
 			return undecided, ctx.Err()
 		}

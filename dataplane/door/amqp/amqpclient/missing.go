@@ -12,8 +12,8 @@ import (
 // the texts cannot be matched, because a long queue name truncates them.
 var downReasons = []string{"home node '", "failed to perform operation on ", "queue '"}
 
-// QueueDown reports whether a broker has refused because a queue does not run at present. The queue may still hold messages.
-func QueueDown(err error) bool {
+// IsQueueDown reports whether a broker has refused because a queue does not run at present. The queue may still hold messages.
+func IsQueueDown(err error) bool {
 	var e *door.Error
 	if !errors.As(err, &e) || e.Code != door.NotFound {
 		return false
@@ -21,7 +21,7 @@ func QueueDown(err error) bool {
 	return slices.ContainsFunc(downReasons, func(start string) bool { return strings.HasPrefix(e.Text, start) })
 }
 
-// Missing reports whether a broker has refused because a queue or an exchange does not exist.
-func Missing(err error) bool {
-	return Refused(err, door.NotFound) && !QueueDown(err)
+// IsNotFound reports whether a broker has refused because a queue or an exchange does not exist.
+func IsNotFound(err error) bool {
+	return HasReplyCode(err, door.NotFound) && !IsQueueDown(err)
 }

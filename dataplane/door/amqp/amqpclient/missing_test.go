@@ -19,11 +19,11 @@ func TestQueueThatIsDownIsNotMissing(t *testing.T) {
 		"queue 'q' in vhost '/' has crashed and failed to restart":                true,
 	} {
 		err := fmt.Errorf("inspect: %w", door.Errorf(door.NotFound, "%s", reason))
-		if QueueDown(err) != down || Missing(err) == down {
-			t.Errorf("%s: down %t, missing %t", reason, QueueDown(err), Missing(err))
+		if IsQueueDown(err) != down || IsNotFound(err) == down {
+			t.Errorf("%s: down %t, missing %t", reason, IsQueueDown(err), IsNotFound(err))
 		}
 	}
-	if err := door.Errorf(door.PreconditionFailed, "queue 'q' in vhost '/' in use"); QueueDown(err) || Missing(err) {
+	if err := door.Errorf(door.PreconditionFailed, "queue 'q' in vhost '/' in use"); IsQueueDown(err) || IsNotFound(err) {
 		t.Errorf("%v counts as NOT_FOUND", err)
 	}
 }

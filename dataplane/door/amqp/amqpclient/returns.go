@@ -26,7 +26,7 @@ func (ch *Channel) noteReturn(c Content) {
 		if s.content.Properties == nil || s.content.RoutingKey != c.RoutingKey || s.content.BodySize() != len(c.Body) {
 			continue
 		}
-		sameSpooledBody := s.content.Spooled != nil && s.content.BodySum() == c.BodySum()
+		sameSpooledBody := s.content.Spooled != nil && s.content.BodyChecksum() == c.BodyChecksum()
 		if !sameSpooledBody && !bytes.Equal(s.content.Body, c.Body) {
 			continue
 		}

@@ -6,39 +6,39 @@ import (
 	"io"
 )
 
-// Shelf stores the properties and bodies of messages in temporary files for as long as they have to wait. Unlike a Spooled body, a message
+// DiskBuffer stores the properties and bodies of messages in temporary files for as long as they have to wait. Unlike a Spooled body, a message
 // on a shelf does not count towards the limit of a Window. One goroutine uses a shelf, and must close it.
-type Shelf struct {
+type DiskBuffer struct {
 	disk    Spool // if nil, Put always fails
 	current *spoolFile
 	files   map[*spoolFile]struct{}
 }
 
-// Shelved is the place of a message on a Shelf. The properties come first, and the body follows them.
-type Shelved struct {
+// BufferedMessage is the place of a message on a DiskBuffer. The properties come first, and the body follows them.
+type BufferedMessage struct {
 	file                   *spoolFile
 	at, properties, body   int64
 	propertiesSum, bodySum uint32 // CRC-32
 }
 
-// NewShelf returns an empty shelf on the disk of the window's budget.
-func (w *Window) NewShelf() *Shelf {
-	return &Shelf{disk: w.budget.Spool, files: map[*spoolFile]struct{}{}}
+// NewDiskBuffer returns an empty shelf on the disk of the window's budget.
+func (w *Window) NewDiskBuffer() *DiskBuffer {
+	return &DiskBuffer{disk: w.budget.Spool, files: map[*spoolFile]struct{}{}}
 }
 
 // Put copies a message to disk. It reports false if the disk has no room or cannot be written.
-func (s *Shelf) Put(c Content) (Shelved, bool) {
-	m := Shelved{
+func (s *DiskBuffer) Put(c Content) (BufferedMessage, bool) {
+	m := BufferedMessage{
 		properties: int64(len(c.Properties)), body: int64(c.BodySize()),
-		propertiesSum: crc32.ChecksumIEEE(c.Properties), bodySum: c.BodySum(),
+		propertiesSum: crc32.ChecksumIEEE(c.Properties), bodySum: c.BodyChecksum(),
 	}
 	if s.disk == nil || !s.disk.HasRoom(m.properties+m.body) {
-		return Shelved{}, false
+		return BufferedMessage{}, false
 	}
 	if s.current == nil || s.current.end >= MaxWindow {
 		f, err := s.disk.Create()
 		if err != nil {
-			return Shelved{}, false
+			return BufferedMessage{}, false
 		}
 		s.current = &spoolFile{SpoolFile: f}
 		s.files[s.current] = struct{}{}
@@ -47,7 +47,7 @@ func (s *Shelf) Put(c Content) (Shelved, bool) {
 	m.file.bodies++
 	if err := writeContent(io.NewOffsetWriter(m.file, m.at), c); err != nil {
 		s.Remove(m)
-		return Shelved{}, false
+		return BufferedMessage{}, false
 	}
 	m.file.end += m.properties + m.body
 	return m, true
@@ -68,7 +68,7 @@ func writeContent(w io.Writer, c Content) error {
 
 // Read returns the properties and the body of a message. A large body stays on disk as Content.Spooled; if the caller borrows memory for it
 // with Window.Lend, Window.TakeBack returns that memory. The error matches ErrSpool.
-func (m Shelved) Read() (c Content, _ error) {
+func (m BufferedMessage) Read() (c Content, _ error) {
 	c.Properties = make([]byte, m.properties)
 	if _, err := m.file.ReadAt(c.Properties, m.at); err != nil || crc32.ChecksumIEEE(c.Properties) != m.propertiesSum {
 		return Content{}, errors.Join(ErrSpool, err)
@@ -76,7 +76,7 @@ func (m Shelved) Read() (c Content, _ error) {
 	if m.body == 0 {
 		return c, nil
 	}
-	c.Spooled = &Spooled{file: m.file, at: m.at + m.properties, size: m.body, sum: m.bodySum}
+	c.Spooled = &SpooledBody{file: m.file, at: m.at + m.properties, size: m.body, sum: m.bodySum}
 	if m.body >= minWindow {
 		return c, nil
 	}
@@ -85,7 +85,7 @@ func (m Shelved) Read() (c Content, _ error) {
 }
 
 // Remove forgets a message, and deletes its file if that holds no other message.
-func (s *Shelf) Remove(m Shelved) {
+func (s *DiskBuffer) Remove(m BufferedMessage) {
 	m.file.bodies--
 	if m.file.bodies > 0 {
 		return
@@ -98,7 +98,7 @@ func (s *Shelf) Remove(m Shelved) {
 }
 
 // Close deletes all files of the shelf.
-func (s *Shelf) Close() {
+func (s *DiskBuffer) Close() {
 	for f := range s.files {
 		_ = f.Close() // the source still has the messages
 	}

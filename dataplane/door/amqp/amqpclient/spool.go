@@ -32,8 +32,8 @@ type spoolFile struct {
 	bodies int // how many bodies in the file are still needed
 }
 
-// Spooled is a body in a file.
-type Spooled struct {
+// SpooledBody is a body in a file.
+type SpooledBody struct {
 	file     *spoolFile
 	at, size int64
 	sum      uint32 // the CRC-32 of what has been written
@@ -52,8 +52,8 @@ func (c *Content) BodySize() int {
 	return len(c.Body)
 }
 
-// BodySum is the body's CRC-32 (IEEE).
-func (c *Content) BodySum() uint32 {
+// BodyChecksum is the body's CRC-32 (IEEE).
+func (c *Content) BodyChecksum() uint32 {
 	if c.Spooled != nil {
 		return c.Spooled.sum
 	}
@@ -78,13 +78,13 @@ func (w *Window) UseSpool() {
 	w.ch.conn.mu.Lock()
 	defer w.ch.conn.mu.Unlock()
 	if w.budget.Spool != nil {
-		w.spooled = map[*Spooled]struct{}{}
+		w.spooled = map[*SpooledBody]struct{}{}
 	}
 }
 
 // spool reserves space on disk for a delivery's body, and counts the properties as being in memory. It returns nil if the window
 // does not spool, the disk has no room, or spooling would save too little memory. It is called with conn.mu held.
-func (w *Window) spool(properties, body int64) *Spooled {
+func (w *Window) spool(properties, body int64) *SpooledBody {
 	// Properties stay in memory, so a window that holds much already spools only large bodies.
 	savesLittle := w.held+properties > 2*minWindow && body < max(minWindow, properties)
 	if w.spooled == nil || body == 0 || savesLittle || !w.budget.Spool.HasRoom(body) {
@@ -97,7 +97,7 @@ func (w *Window) spool(properties, body int64) *Spooled {
 		}
 		w.file = &spoolFile{SpoolFile: f}
 	}
-	s := &Spooled{file: w.file, at: w.file.end, size: body}
+	s := &SpooledBody{file: w.file, at: w.file.end, size: body}
 	w.file.end += body
 	w.file.bodies++
 	w.spooled[s] = struct{}{}
@@ -108,7 +108,7 @@ func (w *Window) spool(properties, body int64) *Spooled {
 
 // write stores the next piece of a body. If it cannot, the window overflows, which means that it discards all further deliveries. It is
 // called with conn.mu held.
-func (w *Window) write(s *Spooled, offset int64, piece []byte) (ok bool) {
+func (w *Window) write(s *SpooledBody, offset int64, piece []byte) (ok bool) {
 	if _, open := w.spooled[s]; !open {
 		return false
 	}
@@ -121,8 +121,8 @@ func (w *Window) write(s *Spooled, offset int64, piece []byte) (ok bool) {
 }
 
 // Lend reports whether a spooled body may be published to this node now, where it takes memory until it is answered.
-// If not, the caller asks again after LookAgain. TakeBack or Unspool ends the loan.
-func (w *Window) Lend(s *Spooled) bool {
+// If not, the caller asks again after WindowPollInterval. TakeBack or Unspool ends the loan.
+func (w *Window) Lend(s *SpooledBody) bool {
 	w.ch.conn.mu.Lock()
 	defer w.ch.conn.mu.Unlock()
 	if s.lent {
@@ -145,7 +145,7 @@ func (w *Window) Lend(s *Spooled) bool {
 }
 
 // TakeBack ends the loan of a body that its destination has refused. The body stays in the spool. s may be nil.
-func (w *Window) TakeBack(s *Spooled) {
+func (w *Window) TakeBack(s *SpooledBody) {
 	if s == nil {
 		return
 	}
@@ -155,18 +155,18 @@ func (w *Window) TakeBack(s *Spooled) {
 }
 
 // endLoan returns the memory and the turn of a lent body to the budget. It is called with conn.mu held.
-func (w *Window) endLoan(s *Spooled) {
+func (w *Window) endLoan(s *SpooledBody) {
 	if !s.lent {
 		return
 	}
 	s.lent, s.refused = false, true
 	w.lent -= s.size
-	w.budget.Give(s.size)
+	w.budget.Release(s.size)
 	w.budget.endTurn(s)
 }
 
 // Unspool frees a spooled body that is not needed any more, which makes room in the window. s may be nil.
-func (w *Window) Unspool(s *Spooled) {
+func (w *Window) Unspool(s *SpooledBody) {
 	if s == nil {
 		return
 	}
@@ -177,7 +177,7 @@ func (w *Window) Unspool(s *Spooled) {
 }
 
 // unspool ends the body's loan, forgets the body, and closes its file if that holds no other. It is called with conn.mu held.
-func (w *Window) unspool(s *Spooled) {
+func (w *Window) unspool(s *SpooledBody) {
 	w.endLoan(s)
 	delete(w.spooled, s)
 	w.onDisk -= s.size
@@ -194,7 +194,7 @@ func (w *Window) unspool(s *Spooled) {
 // sendSpooled reads a body from the spool and queues it in frames of at most room bytes, as fast as the broker reads them. A read
 // error or a wrong checksum ends the connection before the last frame. It is called with conn.mu held, and releases that lock
 // while it reads or waits.
-func (ch *Channel) sendSpooled(s *Spooled, room int) error {
+func (ch *Channel) sendSpooled(s *SpooledBody, room int) error {
 	c := ch.conn
 	buffer := make([]byte, min(int64(room), s.size, maxOutboundBuffer))
 	var sum uint32

@@ -17,8 +17,8 @@ const (
 	minWindow = 256 << 10
 	// localCredit is how many bytes this node may deliver beyond door.PrefetchBytes, apart from one message.
 	localCredit = 4 << 20
-	// LookAgain is the polling interval of a window that waits for other windows or for memory.
-	LookAgain = 20 * time.Millisecond
+	// WindowPollInterval is the polling interval of a window that waits for other windows or for memory.
+	WindowPollInterval = 20 * time.Millisecond
 )
 
 // Window counts the bytes of a channel's deliveries until its user releases them. An empty window accepts one message of any size: into the
@@ -33,13 +33,13 @@ type Window struct {
 	size   int64
 
 	// Guarded by ch.conn.mu.
-	held       int64                 // bytes in memory
-	onDisk     int64                 // bytes in the spool
-	lent       int64                 // the part of onDisk that is also charged to memory; see Lend
-	spooled    map[*Spooled]struct{} // nil: the window does not spool
-	file       *spoolFile            // for the next body
-	overflowed bool                  // all further deliveries are thrown away
-	starved    bool                  // a delivery waits for the end of a memory alarm
+	held       int64                     // bytes in memory
+	onDisk     int64                     // bytes in the spool
+	lent       int64                     // the part of onDisk that is also charged to memory; see Lend
+	spooled    map[*SpooledBody]struct{} // nil: the window does not spool
+	file       *spoolFile                // for the next body
+	overflowed bool                      // all further deliveries are thrown away
+	starved    bool                      // a delivery waits for the end of a memory alarm
 }
 
 // Size returns the bytes that a message occupies in a Window's memory. A spooled body does not count.
@@ -84,16 +84,16 @@ func (w *Window) Overflowed() bool {
 	return w.overflowed
 }
 
-// Starved reports whether a delivery waits because the node has a memory alarm.
-func (w *Window) Starved() bool {
+// IsBlockedByAlarm reports whether a delivery waits because the node has a memory alarm.
+func (w *Window) IsBlockedByAlarm() bool {
 	w.ch.conn.mu.Lock()
 	defer w.ch.conn.mu.Unlock()
 	return w.starved
 }
 
-// Congested reports whether the connection's reader waits for room in any of its windows. A call on the connection could then make
+// IsCongested reports whether the connection's reader waits for room in any of its windows. A call on the connection could then make
 // that window overflow.
-func (w *Window) Congested() bool {
+func (w *Window) IsCongested() bool {
 	w.ch.conn.mu.Lock()
 	defer w.ch.conn.mu.Unlock()
 	return w.ch.conn.admitting
@@ -132,7 +132,7 @@ func (w *Window) fits(bytes, factor int64) bool {
 // admit waits until a delivery with properties and a body of these sizes has room. s is the body's place in the spool, or nil if
 // the body stays in memory. keep is false if the window has overflowed or the channel has ended. While an answer is awaited, the
 // window doubles its size and overflows rather than wait. The connection's reader calls admit with conn.mu held.
-func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
+func (w *Window) admit(properties, body int64) (s *SpooledBody, keep bool) {
 	c := w.ch.conn
 	c.admitting = true
 	defer func() { w.starved, c.admitting = false, false }()
@@ -161,7 +161,7 @@ func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
 			c.changed.Wait()
 		default: // the wait is for other windows or for memory, so poll
 			c.mu.Unlock()
-			time.Sleep(LookAgain)
+			time.Sleep(WindowPollInterval)
 			c.mu.Lock()
 		}
 	}
@@ -171,7 +171,7 @@ func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
 
 // findRoom finds room for a delivery in a window that is not full, and counts the delivery. It prefers memory within the ordinary
 // limits, then the spool, and then memory within the limits times factor. An empty window may also exceed its size.
-func (w *Window) findRoom(properties, body, factor int64) (s *Spooled, found bool) {
+func (w *Window) findRoom(properties, body, factor int64) (s *SpooledBody, found bool) {
 	bytes := properties + body
 	if !w.fits(bytes, 1) {
 		s = w.spool(properties, body)
@@ -194,7 +194,7 @@ func (w *Window) findRoom(properties, body, factor int64) (s *Spooled, found boo
 // overflow makes the window throw all further deliveries away, and wakes the channel's user. It is called with conn.mu held.
 func (w *Window) overflow() {
 	w.overflowed = true
-	notify(w.ch.news)
+	notify(w.ch.notifications)
 }
 
 // expectAnswer keeps the reader going, however full the windows are, until answered is called. The answer would otherwise be stuck

@@ -27,21 +27,21 @@ type consumer struct {
 func newConsumer(t *testing.T, b *Budget) consumer {
 	box := NewMailbox(b)
 	c := consumer{box.OpenWindow(), t, box}
-	t.Cleanup(func() { c.Close(); time.Sleep(2 * LookAgain) })
+	t.Cleanup(func() { c.Close(); time.Sleep(2 * WindowPollInterval) })
 	return c
 }
 
 func (c consumer) offer(count, size int) {
 	go func() { // the bubble waits for it
 		for range count {
-			c.box.Deliver(Received{Content: Content{Body: tooLarge[:size]}})
+			c.box.Deliver(Delivery{Content: Content{Body: tooLarge[:size]}})
 		}
 	}()
 }
 
-func (c consumer) gets(want int, when string) []Received {
+func (c consumer) gets(want int, when string) []Delivery {
 	c.t.Helper()
-	time.Sleep(2 * LookAgain)
+	time.Sleep(2 * WindowPollInterval)
 	got, _ := c.box.Deliveries()
 	if len(got) != want {
 		c.t.Fatalf("%s: %d deliveries, want %d", when, len(got), want)
@@ -57,8 +57,8 @@ func TestAFullWindowHoldsItsSourceBack(t *testing.T) {
 		c.gets(4, "at first")
 		c.Release(minWindow / 4)
 		c.gets(1, "after a release")
-		if c.Overflowed() || !c.Congested() || b.Used() != minWindow {
-			t.Errorf("overflowed: %t, congested: %t, with %d bytes", c.Overflowed(), c.Congested(), b.Used())
+		if c.Overflowed() || !c.IsCongested() || b.Used() != minWindow {
+			t.Errorf("overflowed: %t, congested: %t, with %d bytes", c.Overflowed(), c.IsCongested(), b.Used())
 		}
 		c.Close()
 		if b.Used() != 0 {
@@ -91,7 +91,7 @@ func TestAMemoryAlarmStarvesAWindow(t *testing.T) {
 		c := newConsumer(t, b)
 		c.offer(1, 1)
 		c.gets(0, "during the alarm")
-		if !c.Starved() {
+		if !c.IsBlockedByAlarm() {
 			t.Error("the window does not say why it waits")
 		}
 		over.Store(true)

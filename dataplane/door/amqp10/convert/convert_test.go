@@ -64,7 +64,7 @@ func FuzzBareMessageStays(f *testing.F) {
 		}
 		stored := Options{}.store(b)
 		for _, m := range []message.Message{stored, must(property.DeadLetter(&stored, property.Death{Queue: "q"}))} {
-			m.Properties = property.Carried(m.Properties)
+			m.Properties = property.Forwardable(m.Properties)
 			if got := bare(Options{}.receive(m)); !bytes.Equal(got, bare(sent)) {
 				t.Fatalf("%q arrives as %q", bare(sent), got)
 			}
@@ -97,7 +97,7 @@ func TestWhatOtherProtocolsSee(t *testing.T) {
 		"timestamp": door.Timestamp(1), "type": "t",
 		"headers": door.Table{"n": uint8(5), "x-note": int64(1), "CC": []any{"k"}, "x-correlation-id": []byte{0}},
 	}
-	if got := must(property.Decode(property.Visible(m.Properties))).Named(); !reflect.DeepEqual(got, want) || string(m.Body) != "onetwo" {
+	if got := must(property.Decode(property.Visible(m.Properties))).ToMap(); !reflect.DeepEqual(got, want) || string(m.Body) != "onetwo" {
 		t.Errorf("got %q with %#v", m.Body, got)
 	}
 	if got := (Options{}).receive(m).Annotations.Get("x-note"); got != uint64(1) {
@@ -110,7 +110,7 @@ func TestWhatOtherProtocolsSee(t *testing.T) {
 }
 
 func TestMessageOfAnotherProtocol(t *testing.T) {
-	p := must(property.FromNamed(door.Table{
+	p := must(property.FromMap(door.Table{
 		"delivery_mode": int8(2), "message_id": urn(amqp10wire.UUID{1}), "reply_to": "a b", "type": "t", "timestamp": int8(2),
 		"headers": door.Table{"k": "v", "raw": "\xff", "list": []any{}, "x-note": "n", "BCC": []any{"secret"}},
 	}))

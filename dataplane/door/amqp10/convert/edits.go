@@ -46,8 +46,8 @@ func Differences(properties []byte) (names []string) {
 	return slices.Compact(names)
 }
 
-// Headerless lists the application properties of a message if none of them has a corresponding header, and returns nil otherwise.
-func Headerless(properties []byte) (names []string) {
+// PropertiesWithoutHeaders lists the application properties of a message if none of them has a corresponding header, and returns nil otherwise.
+func PropertiesWithoutHeaders(properties []byte) (names []string) {
 	p, _ := decodeIfSectionsKept(properties)
 	for name := range Table(keptSection(&p, amqp10wire.KindApplicationProperties).ApplicationProperties) {
 		if _, has := p.Headers[name]; has {
@@ -75,8 +75,8 @@ func EditedBody(properties, body []byte) []byte {
 	return amqp10wire.Append(nil, amqp10wire.Described{Descriptor: uint64(amqp10wire.KindValue), Value: string(body)})
 }
 
-// Unshared returns the properties and application properties that only receivers of AMQP 1.0 see, in the notation of JSON.
-func Unshared(properties []byte) map[string]string {
+// AMQP10OnlyProperties returns the properties and application properties that only receivers of AMQP 1.0 see, in the notation of JSON.
+func AMQP10OnlyProperties(properties []byte) map[string]string {
 	p, ok := decodeIfSectionsKept(properties)
 	if !ok {
 		return nil
@@ -153,7 +153,7 @@ func (e *edits) properties(section amqp10wire.Properties) {
 // namedWithHeaderIDs returns the properties of p by name, including the IDs that were stored as headers at the publish because they are no short
 // strings.
 func namedWithHeaderIDs(p, published *property.List) field.Table {
-	named := p.Named()
+	named := p.ToMap()
 	for name, header := range map[string]string{"message_id": "x-message-id", "correlation_id": "x-correlation-id"} {
 		if named[name] == nil && published.Headers[header] != nil {
 			named[name] = p.Headers[header]

@@ -19,7 +19,7 @@ type Rendered struct {
 	// Parts are the encoded message. They alias the stored body.
 	Parts [][]byte
 	Size  int
-	// Releases is the header property.Releases: how many of the message's requeues were no failed attempts.
+	// Releases is the header property.HeaderReleases: how many of the message's requeues were no failed attempts.
 	Releases int64
 }
 
@@ -37,7 +37,7 @@ func (o Options) Render(m *message.Message, redelivered bool) Rendered {
 	p, _ := property.Decode(m.Properties) // validated when the message was published
 	tag, _ := p.Headers[property.FormatTag].(string)
 	r := Rendered{Parts: make([][]byte, 0, 4)}
-	r.Releases, _ = field.Integer(p.Headers[property.Releases])
+	r.Releases, _ = field.Integer(p.Headers[property.HeaderReleases])
 
 	properties, application := keptSection(&p, amqp10wire.KindProperties), keptSection(&p, amqp10wire.KindApplicationProperties)
 	// A native message was published with AMQP 1.0. Its original sections are kept in headers, and it may have a format tag. set holds the

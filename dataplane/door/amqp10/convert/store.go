@@ -20,9 +20,9 @@ var keptSections = map[amqp10wire.Kind]string{
 	amqp10wire.KindFooter:                property.SectionPrefix + "footer",
 }
 
-// Store returns the stored form of a message, without its exchange and routing key, and the properties that the door has to check (Claims).
+// Store returns the stored form of a message, without its exchange and routing key, and the properties that the door has to check (CheckedProperties).
 // The stored form has the properties and headers of AMQP 0-9-1, and keeps the original sections in further headers. Its body may alias m.
-func (o Options) Store(m *amqp10wire.Message) (message.Message, door.Claims, error) {
+func (o Options) Store(m *amqp10wire.Message) (message.Message, door.CheckedProperties, error) {
 	p := property.List{Present: property.Headers, Headers: door.Table{}}
 	if !o.NoHeaders && len(m.ApplicationProperties) > 0 {
 		p.Headers = Table(m.ApplicationProperties)
@@ -54,7 +54,7 @@ func (o Options) Store(m *amqp10wire.Message) (message.Message, door.Claims, err
 }
 
 // storeHeader translates the header section: durability, priority and time to live.
-func storeHeader(p *property.List, h amqp10wire.Header) (claims door.Claims) {
+func storeHeader(p *property.List, h amqp10wire.Header) (claims door.CheckedProperties) {
 	if h.Durable {
 		p.Present, p.DeliveryMode = p.Present|property.DeliveryMode, 2
 	}

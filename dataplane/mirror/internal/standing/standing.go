@@ -1,5 +1,5 @@
 // Package standing has the state that decides whether a copy of a queue is trusted (docs/design/mirroring.md, The states
-// of a copy). It is a package of its own so that only the methods of [Standing] can change that state.
+// of a copy). It is a package of its own so that only the methods of [State] can change that state.
 package standing
 
 // Link says whether a copy receives the master's operations. A copy's baseline is the position in the queue from which it receives all of
@@ -22,14 +22,14 @@ func (l Link) String() string { return [...]string{"detached", "waiting", "follo
 type Content uint8
 
 const (
-	// Sound means that the disk has lost nothing.
-	Sound Content = iota
-	// Holed means that the disk has lost messages, and the store knows the position of each.
-	Holed
-	// WrittenOff means that the copy was Holed, and has counted the missing messages as lost for the queue.
+	// Intact means that the disk has lost nothing.
+	Intact Content = iota
+	// KnownGaps means that the disk has lost messages, and the store knows the position of each.
+	KnownGaps
+	// WrittenOff means that the copy was KnownGaps, and has counted the missing messages as lost for the queue.
 	WrittenOff
-	// Unsure means that messages may be missing at unknown positions, and that removed ones may be back.
-	Unsure
+	// UnknownGaps means that messages may be missing at unknown positions, and that removed ones may be back.
+	UnknownGaps
 	// Foreign means that the content is not the queue's, or was lost as a whole.
 	Foreign
 )
@@ -55,8 +55,8 @@ const (
 // String implements fmt.Stringer.
 func (e Extent) String() string { return [...]string{"current", "outdated", "partial"}[e] }
 
-// Standing is the state of one copy. The zero value is that of a sound store that was just opened.
-type Standing struct {
+// State is the state of one copy. The zero value is that of a sound store that was just opened.
+type State struct {
 	link    Link
 	content Content
 	extent  Extent
@@ -64,18 +64,18 @@ type Standing struct {
 
 // Disk is what is known of a store when it is opened.
 type Disk struct {
-	Damaged  bool // the store has lost something
-	Unnamed  bool // the store does not know the positions of all that it has lost
-	Outdated bool // the node has run on another store since
+	Damaged          bool // the store has lost something
+	UnknownPositions bool // the store does not know the positions of all that it has lost
+	Outdated         bool // the node has run on another store since
 }
 
 // Open returns the state of a copy whose store was just opened.
-func Open(disk Disk) (s Standing) {
+func Open(disk Disk) (s State) {
 	switch {
-	case disk.Unnamed:
-		s.content = Unsure
+	case disk.UnknownPositions:
+		s.content = UnknownGaps
 	case disk.Damaged:
-		s.content = Holed
+		s.content = KnownGaps
 	}
 	if disk.Outdated {
 		s.extent = Outdated
@@ -84,66 +84,66 @@ func Open(disk Disk) (s Standing) {
 }
 
 // Link returns whether the copy receives the master's operations.
-func (s Standing) Link() Link { return s.link }
+func (s State) Link() Link { return s.link }
 
 // Content returns what the copy's disk has lost.
-func (s Standing) Content() Content { return s.content }
+func (s State) Content() Content { return s.content }
 
 // Extent returns how far the copy's history reaches.
-func (s Standing) Extent() Extent { return s.extent }
+func (s State) Extent() Extent { return s.extent }
 
-// Follows reports whether the copy applies every operation.
-func (s Standing) Follows() bool { return s.link == Following }
+// IsFollowing reports whether the copy applies every operation.
+func (s State) IsFollowing() bool { return s.link == Following }
 
-// Trusted reports whether the disk has everything that the copy stored, except messages that are written off.
-func (s Standing) Trusted() bool {
-	accounted := s.content == Sound || s.content == WrittenOff
+// IsTrusted reports whether the disk has everything that the copy stored, except messages that are written off.
+func (s State) IsTrusted() bool {
+	accounted := s.content == Intact || s.content == WrittenOff
 	return accounted && s.extent != Outdated
 }
 
-// NamesItsHoles reports whether the copy knows the position of every message that its disk has lost.
-func (s Standing) NamesItsHoles() bool { return s.content != Unsure && s.content != Foreign }
+// KnowsAllGaps reports whether the copy knows the position of every message that its disk has lost.
+func (s State) KnowsAllGaps() bool { return s.content != UnknownGaps && s.content != Foreign }
 
 // Follow is called when a copy gets a baseline, becomes master, or is a first member of a new queue. Messages that its disk has lost are
 // then either counted as lost, or will be sent by the master.
-func (s *Standing) Follow() { *s = Standing{link: Following} }
+func (s *State) Follow() { *s = State{link: Following} }
 
 // AwaitBaseline is called when a copy joins a ring without following it, or has missed operations. The queue may confirm messages from now
 // on, so a Partial copy no longer has every confirmed message.
-func (s *Standing) AwaitBaseline() {
+func (s *State) AwaitBaseline() {
 	s.link = Waiting
 	if s.extent == Partial {
 		s.extent = Current
 	}
 }
 
-// Detach is called for a Holed mirror that the metadata no longer count as synchronised. It has missed no operation so far.
-func (s *Standing) Detach() { s.link = Detached }
+// Detach is called for a KnownGaps mirror that the metadata no longer count as synchronised. It has missed no operation so far.
+func (s *State) Detach() { s.link = Detached }
 
-// Damage is called when the store reports the positions of lost messages.
-func (s *Standing) Damage() {
-	if s.NamesItsHoles() {
-		s.content = Holed
+// MarkDamaged is called when the store reports the positions of lost messages.
+func (s *State) MarkDamaged() {
+	if s.KnowsAllGaps() {
+		s.content = KnownGaps
 	}
 }
 
-// WriteOff is called for a Holed copy when no better copy of its queue exists.
-func (s *Standing) WriteOff() {
-	if s.content == Holed {
+// WriteOff is called for a KnownGaps copy when no better copy of its queue exists.
+func (s *State) WriteOff() {
+	if s.content == KnownGaps {
 		s.content = WrittenOff
 	}
 }
 
-// Disown is called when a copy gets an operation that breaks the protocol, or is named master and finds no store.
-func (s *Standing) Disown() {
+// MarkForeign is called when a copy gets an operation that breaks the protocol, or is named master and finds no store.
+func (s *State) MarkForeign() {
 	s.content = Foreign
 	if s.link == Following {
 		s.link = Waiting
 	}
 }
 
-// StandForReserve is called for an unsynchronised copy in the reserve of a queue that is down, so that it may continue the queue.
-func (s *Standing) StandForReserve() {
+// AcceptAsReserve is called for an unsynchronised copy in the reserve of a queue that is down, so that it may continue the queue.
+func (s *State) AcceptAsReserve() {
 	if s.link == Detached && s.extent == Current {
 		s.extent = Partial
 	}

@@ -33,17 +33,17 @@ func testWriteSync(t *testing.T, fsys vfs.FS, dir string) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if err := f.Allocate(8 * vfs.Block); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+	if err := f.Allocate(8 * vfs.BlockSize); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		t.Fatal(err)
 	}
-	want, r := make([]byte, 20*vfs.Block), rand.New(rand.NewPCG(1, 2))
+	want, r := make([]byte, 20*vfs.BlockSize), rand.New(rand.NewPCG(1, 2))
 	end := 0
 	for i := range 40 {
-		off, parts := r.IntN(10)*vfs.Block, make([][]byte, 1+r.IntN(3))
+		off, parts := r.IntN(10)*vfs.BlockSize, make([][]byte, 1+r.IntN(3))
 		at := off
 		for k := range parts {
 			b := vfs.Buffer(1)
-			b = b[:(1+r.IntN(3))*vfs.Block]
+			b = b[:(1+r.IntN(3))*vfs.BlockSize]
 			for j := range b {
 				b[j] = byte(i + 1)
 			}

@@ -39,7 +39,7 @@ func (s *Salvager) Wake() {
 // Run gives the owed sets back to their queues, and deletes the sets that have expired, until ctx ends.
 func (s *Salvager) Run(ctx context.Context) {
 	first := retry.Backoff{First: 250 * time.Millisecond, Max: longestPause}
-	s.cfg.Store.ExpireAsides(s.expires)
+	s.cfg.Store.ExpireQuarantineSets(s.expires)
 	for backoff := first; ctx.Err() == nil; {
 		pause := expiryInterval
 		if s.giveAllBack(ctx) {
@@ -48,7 +48,7 @@ func (s *Salvager) Run(ctx context.Context) {
 		select {
 		case <-time.After(pause):
 			if pause >= longestPause {
-				s.cfg.Store.ExpireAsides(s.expires)
+				s.cfg.Store.ExpireQuarantineSets(s.expires)
 			}
 		case <-s.wake:
 			backoff = first
@@ -59,7 +59,7 @@ func (s *Salvager) Run(ctx context.Context) {
 
 // expires reports whether a set may be deleted after seven days. A set is never deleted if it may hold confirmed messages that an existing
 // queue lacks.
-func (s *Salvager) expires(set *store.AsideSet) bool {
+func (s *Salvager) expires(set *store.QuarantineSet) bool {
 	s.name(set) // fills in the queue's name if the set lacks it
 	_, exists := s.queueThatMayLack(set)
 	// With either of these reasons, the queue lacks nothing: the messages were never confirmed, or the queue has lost none.
@@ -68,15 +68,15 @@ func (s *Salvager) expires(set *store.AsideSet) bool {
 
 // queueThatMayLack returns the queue of a set, and whether it exists and may lack the set's messages. An exchange's history queue lacks
 // nothing, since it only repeats the newest messages of other queues.
-func (s *Salvager) queueThatMayLack(set *store.AsideSet) (*state.Queue, bool) {
+func (s *Salvager) queueThatMayLack(set *store.QuarantineSet) (*state.Queue, bool) {
 	q, exists := s.queueOf(set)
 	return q, exists && !state.IsHistoryQueue(q.Name)
 }
 
-// GoesBack reports whether the node gives a set back without an operator, now or as soon as the feature flag is enabled.
-func (s *Salvager) GoesBack(set *store.AsideSet) bool {
+// IsAutoGivenBack reports whether the node gives a set back without an operator, now or as soon as the feature flag is enabled.
+func (s *Salvager) IsAutoGivenBack(set *store.QuarantineSet) bool {
 	q, exists := s.queueThatMayLack(set)
-	if set.Owed == nil || !exists {
+	if set.GiveBack == nil || !exists {
 		return false
 	}
 	// An operator may have published the whole set to its queue, and kept it.
@@ -102,9 +102,9 @@ func (s *Salvager) giveAllBack(ctx context.Context) (again bool) {
 
 // giveBack counts an owed set's messages as in doubt, and publishes them to their queue. Streams and MQTT's tables cannot append old
 // messages, so their sets are left to the operator. It returns errWaits if the set has to wait.
-func (s *Salvager) giveBack(ctx context.Context, set *store.AsideSet) error {
+func (s *Salvager) giveBack(ctx context.Context, set *store.QuarantineSet) error {
 	q, exists := s.queueThatMayLack(set)
-	if set.Owed == nil || !exists {
+	if set.GiveBack == nil || !exists {
 		return nil
 	}
 	up, ok := s.cfg.Present()
@@ -112,20 +112,20 @@ func (s *Salvager) giveBack(ctx context.Context, set *store.AsideSet) error {
 		return proposer.ErrNotUp
 	}
 	// The queue's record counts the set's messages as in doubt, once, until they are published.
-	end := state.LateEnd{Epoch: set.Owed.Since, Messages: uint64(set.Owed.Messages)}
+	end := state.LateEnd{Epoch: set.GiveBack.Since, Messages: uint64(set.GiveBack.Messages)}
 	if !q.HasCounted(end) {
 		if _, err := s.cfg.Propose(ctx, &state.CountLateEnd{Queue: q.ID, End: end}); err != nil {
 			return err
 		}
 	}
 	// GivesBack says that the feature flag is enabled. Of a damaged set, the readable messages have been given back already.
-	if !up.GivesBack || !s.GoesBack(set) || s.damaged[set.Name] {
+	if !up.GivesBack || !s.IsAutoGivenBack(set) || s.damaged[set.Name] {
 		return nil
 	}
 	if err := s.checkQueueAccepts(ctx, q); err != nil {
 		return err
 	}
-	return s.publishAsGiver(ctx, set, state.GiveBack{Queue: q.ID, Giver: state.Place{Node: s.cfg.Self, Incarnation: up.Number}})
+	return s.publishAsGiver(ctx, set, state.GiveBack{Queue: q.ID, GiveBackNode: state.NodeIncarnation{Node: s.cfg.Self, Incarnation: up.Number}})
 }
 
 // checkQueueAccepts returns errWaits if a queue accepts no messages now. The check saves reading the set in vain, and keeps one queue from holding
@@ -146,7 +146,7 @@ func (s *Salvager) checkQueueAccepts(ctx context.Context, q *state.Queue) error 
 
 // publishAsGiver publishes an owed set while the queue's record names this node as the giver. Other nodes may have the same
 // messages, and wait meanwhile.
-func (s *Salvager) publishAsGiver(ctx context.Context, set *store.AsideSet, claim state.GiveBack) error {
+func (s *Salvager) publishAsGiver(ctx context.Context, set *store.QuarantineSet, claim state.GiveBack) error {
 	if _, err := s.cfg.Propose(ctx, &claim); errors.Is(err, state.ErrInUse) {
 		return errWaits
 	} else if err != nil {
@@ -177,10 +177,10 @@ func (p *publisher) prepareGiveBack(e *backingqueue.Entry) (m message.Message, q
 	if !exists {
 		return m, nil, errWaits
 	}
-	if q.Settled(p.aside.Set.Owed.EpochOf(e.Seq), e.Seq) {
+	if q.IsReturnedOrPurged(p.aside.Set.GiveBack.EpochOf(e.Seq), e.Seq) {
 		return m, nil, nil
 	}
-	m, err = property.GivenBack(&e.Message, p.salvageHeader(e))
+	m, err = property.AsGivenBack(&e.Message, p.salvageHeader(e))
 	return m, []*state.Queue{q}, err
 }
 
@@ -189,9 +189,9 @@ func (p *publisher) noteGivenBack(ctx context.Context, confirmed []pending) erro
 	if p.to.owedTo == 0 { // an operator salvages the set
 		return nil
 	}
-	note := &state.GiveBack{Queue: uint64(p.to.owedTo), Giver: state.Place{Node: p.cfg.Self, Incarnation: p.up.Number}}
+	note := &state.GiveBack{Queue: uint64(p.to.owedTo), GiveBackNode: state.NodeIncarnation{Node: p.cfg.Self, Incarnation: p.up.Number}}
 	for _, one := range confirmed {
-		if epoch := p.aside.Set.Owed.EpochOf(one.position); one.seq != 0 && epoch != 0 { // seq is 0 for a skipped message
+		if epoch := p.aside.Set.GiveBack.EpochOf(one.position); one.seq != 0 && epoch != 0 { // seq is 0 for a skipped message
 			note.Spans = state.JoinSpans(note.Spans, state.Span{Epoch: epoch, First: one.position, Last: one.position})
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // owe sets n messages of an epoch aside that are owed to the queue "orders".
 func (r *rig) owe(id, epoch uint64, n int) {
 	label := ofOrders
-	label.Owed = &store.Owed{Since: 9, Messages: n, Epochs: []store.EpochStart{{Epoch: epoch, First: 1}}}
+	label.GiveBack = &store.GiveBackInfo{Since: 9, Messages: n, Epochs: []store.EpochStart{{Epoch: epoch, First: 1}}}
 	r.setAside(id, label, n)
 }
 
@@ -40,8 +40,8 @@ func (r *rig) wantLeft(id uint64, sets int, inDoubt uint64) {
 	r.t.Helper()
 	left, err := r.Sets()
 	r.must(err)
-	if q := r.meta.Queue(id); len(left) != sets || q.LateMessages() != inDoubt || q.Giver != nil {
-		r.t.Errorf("%d sets are left, %d messages are in doubt, and the giver is %v", len(left), q.LateMessages(), q.Giver)
+	if q := r.meta.Queue(id); len(left) != sets || q.LateMessages() != inDoubt || q.GiveBackNode != nil {
+		r.t.Errorf("%d sets are left, %d messages are in doubt, and the giver is %v", len(left), q.LateMessages(), q.GiveBackNode)
 	}
 }
 
@@ -143,8 +143,8 @@ func TestOnlyOwedSetsOfExistingQueuesGoBack(t *testing.T) {
 		sets, err := r.Sets()
 		r.must(err)
 		owed, older, orphan := sets[0], sets[0], sets[0]
-		older.Owed, orphan.Queue = nil, owed.Queue+100
-		if got := []bool{r.GoesBack(&owed), r.GoesBack(&older), r.GoesBack(&orphan)}; !slices.Equal(got, []bool{true, false, false}) {
+		older.GiveBack, orphan.Queue = nil, owed.Queue+100
+		if got := []bool{r.IsAutoGivenBack(&owed), r.IsAutoGivenBack(&older), r.IsAutoGivenBack(&orphan)}; !slices.Equal(got, []bool{true, false, false}) {
 			t.Errorf("an owed set, one of an older release, and one without a queue go back: %v", got)
 		}
 	})
@@ -155,7 +155,7 @@ func TestSetOfAHistoryIsNotOwed(t *testing.T) {
 		r := newRig(t)
 		r.up.GivesBack = true
 		label := ofOrders
-		label.Name, label.Owed = state.HistoryQueue("news"), &store.Owed{Since: 9, Messages: 2}
+		label.Name, label.GiveBack = state.HistoryQueue("news"), &store.GiveBackInfo{Since: 9, Messages: 2}
 		id := r.declare(label.Name)
 		r.setAside(id, label, 2)
 		r.run()

@@ -27,7 +27,7 @@ import (
 type publisher struct {
 	cfg     *Config
 	up      Incarnation
-	aside   *store.Aside
+	aside   *store.QuarantineReader
 	to      Request
 	target  string // names the destination in errors
 	out     *queueproxy.Publisher
@@ -40,15 +40,15 @@ type publisher struct {
 
 // remainingRoom is the room of a queue as last measured, less what was published since.
 type remainingRoom struct {
-	room               *selection.Room
-	selection.Patience // decides how long to wait for consumers to make room
+	room                 *selection.Room
+	selection.RoomWaiter // decides how long to wait for consumers to make room
 }
 
 // pending is a message that is not yet marked as published in the set. seq is the number of its publish, or 0 if the message was skipped.
 type pending struct{ seq, position uint64 }
 
 // newPublisher opens a channel for the set: a give-back channel for an owed set, and an operator's channel for a salvage.
-func newPublisher(cfg *Config, up Incarnation, aside *store.Aside, to Request, target string) *publisher {
+func newPublisher(cfg *Config, up Incarnation, aside *store.QuarantineReader, to Request, target string) *publisher {
 	open := up.Proxies.NewGiveBackChannel
 	if to.owedTo == 0 {
 		// With spare, a full queue refuses the messages instead of dropping its oldest. That is not asked of an exchange, which may route
@@ -96,7 +96,7 @@ func (p *publisher) awaitEndOfAlarms(ctx context.Context) error {
 	err := p.awaitAndMarkConfirmed(ctx)
 	// A set of late messages from before 0.8.0 must not shrink, because its whole count is later subtracted from its queue's messages in
 	// doubt.
-	counted := p.aside.Set.Why == mirror.WhyLate && p.aside.Set.Owed == nil
+	counted := p.aside.Set.Why == mirror.WhyLate && p.aside.Set.GiveBack == nil
 	if err == nil && !p.to.Keep && !counted {
 		err = p.aside.FreePublished()
 	}
@@ -146,7 +146,7 @@ func (p *publisher) prepareSalvage(e *backingqueue.Entry) (m message.Message, qu
 	} else if key == "" {
 		key = e.Message.RoutingKey
 	}
-	if m, err = property.Salvaged(&e.Message, p.salvageHeader(e), exchange, key); err == nil {
+	if m, err = property.AsSalvaged(&e.Message, p.salvageHeader(e), exchange, key); err == nil {
 		queues, err = p.route(&m)
 	}
 	return m, queues, err
@@ -169,7 +169,7 @@ type fullError struct {
 
 // Error implements error.
 func (e *fullError) Error() string {
-	return cmp.Or(e.room.Beyond, fmt.Sprintf("queue '%s' is full", e.queue))
+	return cmp.Or(e.room.LimitReason, fmt.Sprintf("queue '%s' is full", e.queue))
 }
 
 // takeRoom reserves room for a message in a queue, or fails with a *fullError. The salvage must stop before the first message that does not

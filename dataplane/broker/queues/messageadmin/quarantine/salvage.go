@@ -67,9 +67,9 @@ type Incarnation struct {
 
 // Store has the sets; see store.Store.
 type Store interface {
-	Asides() ([]store.AsideSet, error)
-	OpenAside(name string) (*store.Aside, error)
-	ExpireAsides(expires func(*store.AsideSet) bool)
+	QuarantineSets() ([]store.QuarantineSet, error)
+	OpenQuarantineSet(name string) (*store.QuarantineReader, error)
+	ExpireQuarantineSets(expires func(*store.QuarantineSet) bool)
 }
 
 // Config of a Salvager.
@@ -103,8 +103,8 @@ func New(cfg Config) *Salvager {
 }
 
 // Sets are the sets of messages that copies on this node had to set aside, oldest first.
-func (s *Salvager) Sets() ([]store.AsideSet, error) {
-	sets, err := s.cfg.Store.Asides()
+func (s *Salvager) Sets() ([]store.QuarantineSet, error) {
+	sets, err := s.cfg.Store.QuarantineSets()
 	for i := range sets {
 		s.name(&sets[i])
 	}
@@ -113,7 +113,7 @@ func (s *Salvager) Sets() ([]store.AsideSet, error) {
 
 // name fills in the queue's name and virtual host of a set that lacks them, if the queue still exists. A set with a reason but no name
 // belongs to a deleted queue, whose ID another queue may have after a reset.
-func (s *Salvager) name(set *store.AsideSet) {
+func (s *Salvager) name(set *store.QuarantineSet) {
 	if set.Label.Name != "" || set.Why != "" {
 		return
 	}
@@ -131,7 +131,7 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	if !ok {
 		return out, proposer.ErrNotUp
 	}
-	aside, err := s.cfg.Store.OpenAside(r.Set)
+	aside, err := s.cfg.Store.OpenQuarantineSet(r.Set)
 	if err != nil {
 		return out, err
 	}
@@ -178,18 +178,18 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 }
 
 // queueOf finds the queue of a set. It also compares the name, because after a reset another queue may have the same ID.
-func (s *Salvager) queueOf(set *store.AsideSet) (*state.Queue, bool) {
+func (s *Salvager) queueOf(set *store.QuarantineSet) (*state.Queue, bool) {
 	q, exists := s.cfg.Queue(set.Queue)
 	return q, exists && q.Vhost == set.VHost && q.Name == set.Label.Name
 }
 
 // reduceInDoubtCount subtracts a published set's messages from its queue's count of messages in doubt.
-func (s *Salvager) reduceInDoubtCount(ctx context.Context, set *store.AsideSet) error {
+func (s *Salvager) reduceInDoubtCount(ctx context.Context, set *store.QuarantineSet) error {
 	q, exists := s.queueOf(set)
 	doubted := 0
 	switch {
-	case set.Owed != nil:
-		doubted = set.Owed.Messages
+	case set.GiveBack != nil:
+		doubted = set.GiveBack.Messages
 	case set.Why == mirror.WhyLate: // a set from a release before 0.8.0
 		doubted = set.Messages
 	}
@@ -205,7 +205,7 @@ func (s *Salvager) reduceInDoubtCount(ctx context.Context, set *store.AsideSet) 
 // chooseStart chooses where in the set to start. If a kept set was published to another target before, for example to inspect it, it starts from
 // the beginning; otherwise the set would be removed although this target lacks some of its messages. Any other salvage may continue into
 // another target.
-func (r *Request) chooseStart(aside *store.Aside, target string) {
+func (r *Request) chooseStart(aside *store.QuarantineReader, target string) {
 	set := &aside.Set
 	if r.RoutingKey != "" {
 		target += fmt.Sprintf(" with key '%s'", r.RoutingKey)
@@ -221,7 +221,7 @@ func (r *Request) chooseStart(aside *store.Aside, target string) {
 }
 
 // fillDefaults fills in the request's defaults, and returns a description of the target.
-func (r *Request) fillDefaults(set *store.AsideSet, routes *routing.Table) (target string, err error) {
+func (r *Request) fillDefaults(set *store.QuarantineSet, routes *routing.Table) (target string, err error) {
 	r.VHost = cmp.Or(r.VHost, set.VHost, "/") // the set of a deleted queue has no virtual host
 	if r.Exchange != "" {
 		return fmt.Sprintf("exchange '%s' in vhost '%s'", r.Exchange, r.VHost), nil

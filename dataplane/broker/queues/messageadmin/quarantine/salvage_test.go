@@ -366,7 +366,7 @@ func TestUnfinishedLookCountsForNoOtherTarget(t *testing.T) {
 	for target, want := range map[string]int{"look": 5, "orders": 0} {
 		brokertest.Run(t, func(t *testing.T) {
 			r := newRig(t)
-			aside, err := r.cfg.Store.OpenAside(r.setAside(r.declare("orders"), ofOrders, 12))
+			aside, err := r.cfg.Store.OpenQuarantineSet(r.setAside(r.declare("orders"), ofOrders, 12))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -68,15 +68,15 @@ func (l *line) assignPlaces(limits *mirror.Limits) (started []*Job) {
 	var chosen []*Job
 	free, large := (limits.LargeTransfers+1)*sharesOfPlace, 0
 	for _, j := range l.jobs {
-		// Hit returns its condition, and lets the simulation note that the limit was reached.
-		if j.large && limits.Hit("LargeTransfers", large == limits.LargeTransfers) {
+		// NoteReached returns its condition, and lets the simulation note that the limit was reached.
+		if j.large && limits.NoteReached("LargeTransfers", large == limits.LargeTransfers) {
 			continue
 		}
 		if j.shares > free {
 			break
 		}
 		free -= j.shares
-		if limits.Hit("SmallTransferBytes", j.large) {
+		if limits.NoteReached("SmallTransferBytes", j.large) {
 			large++
 		}
 		if !j.running {

@@ -22,7 +22,7 @@ type Scheduler struct {
 	mu       sync.Mutex
 	lines    map[string]*line // by the other node
 	arrivals uint64
-	pace     Pace
+	pace     RateLimiter
 }
 
 // New returns a scheduler without transfers.
@@ -42,9 +42,9 @@ type Job struct {
 	inLine, running bool
 }
 
-// Ask puts a job in line, or updates its urgency and estimated size. It reports whether the job has a place, and otherwise how many
+// RequestSlot puts a job in line, or updates its urgency and estimated size. It reports whether the job has a place, and otherwise how many
 // jobs come before it. A job that has left keeps its rank when it asks again.
-func (s *Scheduler) Ask(j *Job, urgency Urgency, bytes uint64) (running bool, before int) {
+func (s *Scheduler) RequestSlot(j *Job, urgency Urgency, bytes uint64) (running bool, before int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.lines[j.Node]
@@ -92,15 +92,15 @@ func (s *Scheduler) start(l *line, asking *Job) {
 	}
 }
 
-// Book is Pace.Book for all transfers of the node together. It counts bytes against the limit of throughput, and returns their turn.
-func (s *Scheduler) Book(throughput uint64, bytes int64) Turn {
+// Reserve is RateLimiter.Reserve for all transfers of the node together. It counts bytes against the limit of throughput, and returns their turn.
+func (s *Scheduler) Reserve(throughput uint64, bytes int64) Reservation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.pace.Book(time.Now(), throughput, bytes)
+	return s.pace.Reserve(time.Now(), throughput, bytes)
 }
 
-// Wait is Pace.Wait for all transfers of the node together. It returns how long to wait for a turn from Book, or 0 if the turn has come.
-func (s *Scheduler) Wait(throughput uint64, turn Turn) time.Duration {
+// Wait is RateLimiter.Wait for all transfers of the node together. It returns how long to wait for a turn from Reserve, or 0 if the turn has come.
+func (s *Scheduler) Wait(throughput uint64, turn Reservation) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.pace.Wait(time.Now(), throughput, turn)

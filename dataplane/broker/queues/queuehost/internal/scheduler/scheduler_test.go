@@ -30,7 +30,7 @@ func (r *rig) ask(node, name string, urgency Urgency, bytes uint64) (before int)
 	if r.jobs[name] == nil {
 		r.jobs[name] = &Job{Node: node, Wake: func() { r.woken = append(r.woken, name) }}
 	}
-	_, before = r.Ask(r.jobs[name], urgency, bytes)
+	_, before = r.RequestSlot(r.jobs[name], urgency, bytes)
 	return before
 }
 

@@ -50,7 +50,7 @@ func TestStandInNeedsNoSyncQueue(t *testing.T) {
 	f := withoutNodeC(state.Member{Node: "b", State: state.MemberUp, Temporary: true}, state.Member{Node: "c", State: state.MemberAway, AutoSync: true})
 	withPolicy(t, `{"ha-mode":"exactly","ha-params":2}`)(&f)
 	saysOf(t, f, "queues_one_disk", "new messages also go to a temporary stand-in on b", "sync_queue")
-	saysOf(t, f, "queues_one_disk", "Follows:node_down", "sync_queue")
+	saysOf(t, f, "queues_one_disk", "CausedBy:node_down", "sync_queue")
 	f.Outlook.Queues[0].Members[1].Temporary = false
 	saysOf(t, f, "queues_one_disk", "sync_queue", "stand-in")
 }

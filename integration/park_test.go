@@ -74,3 +74,28 @@ func TestWhyPrintsTheCommandThatParksAPoisonMessage(t *testing.T) {
 		t.Errorf("the parked messages are:\n%s", parked)
 	}
 }
+
+// A parked message is as safe as it was in its queue, whatever policies match the name of the queue for parked messages.
+func TestParkedMessageIsAsSafeAsBefore(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 3)
+	c.Ctl(1, "set_policy", "ha", "^mirrored$", `{"ha-mode":"all"}`)
+	c.Ctl(1, "set_policy", "tidy", "^expiring", `{"expires":600000}`)
+	for queue, arguments := range map[string]string{"mirrored": `{}`, "quorum": `{"x-queue-type":"quorum"}`, "expiring": `{}`} {
+		harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/"+queue, `{"durable":true,"arguments":`+arguments+`}`)
+		harness.HTTPAPI(t, c, 1, "POST", "exchanges/%2F/amq.default/publish",
+			`{"properties":{"message_id":"poison"},"routing_key":"`+queue+`","payload":"p","payload_encoding":"string"}`)
+	}
+	park := func(queue string) cluster.Result {
+		return c.Session("warren", 1, "", "messages", "park", queue, "--message-id", "poison", "--yes")
+	}
+	for queue, want := range map[string]string{"mirrored": `"x-warren-copies":3`, "quorum": `"x-quorum-initial-group-size":3`} {
+		if r := park(queue); r.Code != 0 {
+			t.Fatalf("%s: %+v", queue, r)
+		}
+		_, record := harness.HTTPAPI(t, c, 1, "GET", "queues/%2F/"+queue+".parked", "")
+		harness.HasAll(t, record, want)
+	}
+	harness.HasAll(t, park("expiring").Stderr, "would expire with the parked messages")
+	harness.HasAll(t, c.Session("warren", 1, "", "messages", "list", "expiring").Stdout, "ready")
+}

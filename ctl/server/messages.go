@@ -14,6 +14,7 @@ import (
 	"warren/ctl/server/internal/recorder"
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/cluster/removals"
+	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/messageadmin"
 	"warren/dataplane/door"
 	"warren/dataplane/queue/selection"
@@ -104,24 +105,40 @@ func (a messageAdmin) operator(ctx context.Context, o selection.TaskRequest) mes
 // start begins a task in the background, and returns its status when it has ended, or else after a second.
 func (a messageAdmin) start(ctx context.Context, o selection.TaskRequest) (selection.Task, error) {
 	if o.DeclareTarget && o.Destination != nil && rights.FromContext(ctx) == nil {
-		if err := a.declareIfMissing(ctx, o.VHost, o.Destination.To); err != nil {
-			return selection.Task{}, refusal(err)
+		if err := a.prepareTarget(ctx, o.VHost, o.Queue, o.Destination.To); err != nil {
+			return selection.Task{}, err
 		}
 	}
 	t, err := a.n.Triage.Start(ctx, o, a.operator(ctx, o), time.Second)
 	return t, triageRefusal(err)
 }
 
-// declareIfMissing declares a durable queue without arguments, unless the virtual host has a queue of that name.
-func (a messageAdmin) declareIfMissing(ctx context.Context, vhost, name string) error {
-	if _, err := a.queue(vhost, name); err == nil {
-		return nil
+// prepareTarget declares the queue for the parked messages of source, with as many copies as source, unless that queue exists. It refuses a
+// target that expires, because no consumer keeps the target alive.
+func (a messageAdmin) prepareTarget(ctx context.Context, vhost, source, target string) error {
+	from, err := a.queue(vhost, source)
+	if err != nil {
+		return err
 	}
+	if _, missing := a.queue(vhost, target); missing != nil {
+		if err := a.declareQueue(ctx, vhost, door.QueueDeclare{Name: target, Durable: true, Arguments: declare.ReplicationArguments(from)}); err != nil {
+			return refusal(err)
+		}
+	}
+	to, err := a.queue(vhost, target)
+	if err == nil && declare.SettingsFromRecord(to).Expires.Set {
+		return admin.Errorf(admin.CodeRefused, "queue '%s' would expire with the parked messages; set a policy of a higher priority "+
+			"without the key expires for this name, and try again", target)
+	}
+	return err
+}
+
+func (a messageAdmin) declareQueue(ctx context.Context, vhost string, d door.QueueDeclare) error {
 	sessions, err := a.n.Sessions()
 	if err != nil {
 		return err
 	}
-	cmd, err := sessions.QueueCommand(vhost, door.QueueDeclare{Name: name, Durable: true}, state.Owner{})
+	cmd, err := sessions.QueueCommand(vhost, d, state.Owner{})
 	if err == nil {
 		_, err = a.n.Propose(ctx, cmd)
 	}

@@ -20,7 +20,7 @@ func Renamed(q *state.Queue) (state.Declaration, error) {
 	}
 	delete(args, "x-expires")
 	if q.Type == state.Classic && q.Mirrored() {
-		args[state.ArgCopies] = int64(max(len(q.Members), 2))
+		args[state.ArgCopies] = copiesOf(q)
 	}
 	if letters := SettingsFromRecord(q).DeadLetters; letters.On {
 		args["x-dead-letter-exchange"] = letters.Exchange
@@ -32,3 +32,17 @@ func Renamed(q *state.Queue) (state.Declaration, error) {
 	encoded, err := field.AppendTable(nil, args)
 	return state.Declaration{Durable: true, Arguments: encoded, EquivalenceArgs: comparedArguments(sized.Arguments)}, err
 }
+
+// ReplicationArguments returns the arguments that give a new queue as many copies as q has, whatever policies match the new name.
+func ReplicationArguments(q *state.Queue) door.Table {
+	switch {
+	case q.Type == state.Quorum:
+		return door.Table{queueType: state.Quorum.String(), initialSize: int64(max(q.GroupSize, len(q.Members)))}
+	case q.Type == state.Classic && q.Mirrored():
+		return door.Table{queueType: state.Classic.String(), state.ArgCopies: copiesOf(q)}
+	}
+	return nil
+}
+
+// copiesOf returns the number of copies of a mirrored queue. It is at least two, also while the queue lacks its mirror.
+func copiesOf(q *state.Queue) int64 { return int64(max(len(q.Members), 2)) }

@@ -27,7 +27,7 @@ type TaskRequest struct {
 	DryRun      bool         `msgpack:"dry_run"`
 	// AllowOverflow lets a move push messages out of its target.
 	AllowOverflow bool `msgpack:"allow_overflow,omitempty"`
-	// DeclareTarget has the node declare Destination.To as a durable queue, if it is missing. Only the tools may ask for that.
+	// DeclareTarget has the node declare Destination.To with as many copies as Queue, if it is missing. Only the tools may ask for that.
 	DeclareTarget bool `msgpack:"declare_target,omitempty"`
 	// Login is the user who runs the tool, as the tool itself reports it.
 	Login string `msgpack:"login"`

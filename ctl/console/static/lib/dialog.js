@@ -13,6 +13,12 @@ const mustBeSeenMark = 'data-must-be-seen';
 // mustBeSeen marks a preview that warns of a loss, so that a form which is submitted quickly stops to show it.
 export const mustBeSeen = (content) => h('div', { [mustBeSeenMark]: 'true' }, content);
 
+// failedPreview words the failure of a preview. If the server has not answered, a warning may be missing, so the failure must be seen.
+function failedPreview(error) {
+  const text = h('p', { class: 'second small' }, error.message);
+  return error.status === 0 || error.status >= 500 ? mustBeSeen(text) : text;
+}
+
 const screen = () => location.hash.split('?')[0];
 
 // dialog asks before something is done, and does it: run gets the values of the form. It stays open, with the reason, if that fails.
@@ -35,7 +41,7 @@ export function dialog({ title, text, action, danger = false, warns, fields, com
   const renewPreview = async () => {
     clearTimeout(typing);
     const asked = values();
-    const answer = await preview(asked).catch((error) => h('p', { class: 'second small' }, error.message));
+    const answer = await preview(asked).catch(failedPreview);
     if (JSON.stringify(asked) !== JSON.stringify(values())) return;
     [foreseen, outdated] = [answer, false];
     paint();

@@ -116,13 +116,13 @@ customElements.define('view-policies', Policies);
 // foresee says what a policy would do, before it is set. replaces: another one has its name. old: it exists, and may have an empty pattern.
 async function foresee(kind, v, replaces, old) {
   const replaced = replaces && h('strong', {}, `Replaces ${kinds[kind].one} ${v.name}`);
-  if (!v.pattern && !old) return replaced && notice('warn', replaced, '.');
+  if (!v.pattern && !old) return replaced && mustBeSeen(notice('warn', replaced, '.'));
   let outcome;
   try {
     outcome = await api.post(api.path`what-if/${singular(kind)}/${v.vhost}/${v.name || 'new'}`, bodyOf(kind, v));
   } catch (error) {
     if (!replaced) throw error;
-    return notice('warn', replaced, '. ', error.message);
+    return mustBeSeen(notice('warn', replaced, '. ', error.message));
   }
   const { changes, unmirrored } = outcome;
   const bare = unmirrored > 0 && `${plural('queue', unmirrored)} ${unmirrored === 1 ? 'loses its' : 'lose their'} spare`;
@@ -131,7 +131,7 @@ async function foresee(kind, v, replaces, old) {
   const said = notice(first || warnings.length > 0 ? 'warn' : changes > 0 ? 'busy' : 'off', first, warnings,
     v['apply-to'] !== 'exchanges' && queuesForeseen(kind, v.vhost, outcome),
     ['exchanges', 'all'].includes(v['apply-to']) && outcome.exchanges && exchangesForeseen(v.vhost, outcome.exchanges));
-  return outcome.warnings?.length > 0 ? mustBeSeen(said) : said;
+  return first || outcome.warnings?.length > 0 ? mustBeSeen(said) : said;
 }
 
 // foreseeRemoval warns of what queues would lose without a policy, also under another one that then applies.

@@ -161,6 +161,7 @@ func TestBackupFromDataNotesADeletedQueueThatADiskStillHas(t *testing.T) {
 	c.Kill(2)
 	out, _ := c.Shell(fmt.Sprint("bin/warren backup create ", p.root, "/rescue --from-data ", c.DataDir(1), " ", c.DataDir(3))).CombinedOutput()
 	p.says(string(out), "have their deletion")
+	p.says(string(out), "1 of the deleted queues")
 }
 
 func TestBackupFromDataTellsOfMessagesThatWereSetAside(t *testing.T) {

@@ -139,8 +139,8 @@ func (a deletedAdmin) undelete(ctx context.Context, c admin.DeletedSelector) (in
 				"'rabbitmqctl list_deleted' shows the others, and --id chooses one", len(found)))
 		}
 		if errors.Is(err, state.ErrExists) {
-			return out, admin.Errorf(admin.CodeRefused, "vhost '%s' exists again. Delete the new one with --for-good first, or undelete the old "+
-				"queues into it one by one; 'rabbitmqctl list_deleted --vhost' lists them", c.VHost)
+			return out, admin.Errorf(admin.CodeRefused, "vhost '%s' exists again. Delete the new one and then undelete with --id %d, or undelete the "+
+				"old queues into it one by one; 'rabbitmqctl list_deleted --vhost' lists them", c.VHost, found[0].tombstone.ID)
 		}
 		if !errors.Is(err, state.ErrInUse) || attempt == undeleteAttempts {
 			return out, refusal(err)

@@ -89,6 +89,23 @@ func TestBindingsGoToTheQueueThatHasTheName(t *testing.T) {
 	}
 }
 
+func TestNewMQTTSessionDoesNotGetTheSubscriptionsOfADeletedOne(t *testing.T) {
+	const session = SessionPrefix + "sensorqos1"
+	for returnsAs, bindings := range map[string]int{session: 1, session + ".undeleted": 0} {
+		m := newMachine8(t, "a")
+		id := m.declare(session, "a").ID
+		m.ok(&Bind{Binding: topicBinding("/", session)})
+		m.ok(&DeleteQueue{Vhost: "/", Name: session, Keep: withMessages})
+		if returnsAs != session {
+			m.declare(session, "a")
+		}
+		m.ok(m.undeletion(id, returnsAs))
+		if got := m.s.Bindings("/"); len(got) != bindings {
+			t.Errorf("after the undeletion as %s, the bindings are %v", returnsAs, got)
+		}
+	}
+}
+
 func TestUndeletionThatWasCheckedAgainstOlderPoliciesIsRefused(t *testing.T) {
 	m, id := keptQueue(t)
 	overtaken := m.undeletion(id, "q")

@@ -16,7 +16,7 @@ const (
 )
 
 // UndeleteQueue (FeatureRelease8) brings a deleted queue back under Name, and with the declaration As. Its bindings go to the queue that
-// then has the original name, unless that queue is exclusive. A binding whose exchange is gone is left out. Result.Queue is the queue's ID.
+// then has the original name, if Queue.TakesBindingsOf allows. A binding whose exchange is gone is left out. Result.Queue is the queue's ID.
 //
 // The command is refused with CodeNotFound if the tombstone or the virtual host is gone, with CodeInUse if the name is taken or the
 // policies have changed since the proposer checked them, and with CodeLimit if the virtual host has no room for another queue.
@@ -76,10 +76,16 @@ func (s *State) undeleteQueue(index uint64, c *UndeleteQueue) Result {
 		return r
 	}
 	s.takeOutOfTombstone(t, d.Queue.ID)
-	if heir, exists := s.Queue(c.Vhost, d.Queue.Name); exists && !heir.Exclusive {
+	if heir, exists := s.Queue(c.Vhost, d.Queue.Name); exists && heir.TakesBindingsOf(d.Queue) {
 		s.rebind(d.Bindings)
 	}
 	return r
+}
+
+// TakesBindingsOf reports whether q, which has the name of a deleted queue, gets that queue's bindings at the undeletion. An exclusive queue
+// and a new MQTT session do not, because they may belong to a user who may not read those messages.
+func (q *Queue) TakesBindingsOf(deleted *Queue) bool {
+	return !q.Exclusive && (q.ID == deleted.ID || !IsSessionQueue(q.Name))
 }
 
 // rebind adds those bindings of a tombstone whose two ends exist.

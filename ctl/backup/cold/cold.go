@@ -208,10 +208,13 @@ func deletedQueueNotes(nodes []*dataDir) (notes []string) {
 	}
 	newest := nodes[0].metadata
 	for _, n := range nodes {
-		gone := 0
+		gone, kept := 0, 0
 		for id := range n.queues {
 			if _, exists := newest.QueueByID(uint64(id)); !exists && newest.HadQueue(uint64(id)) {
 				gone++
+			}
+			if _, isKept := newest.TombstoneOf(uint64(id)); isKept {
+				kept++
 			}
 		}
 		if _, member := newest.Node(n.identity.Node); !member && gone > 0 {
@@ -220,6 +223,10 @@ func deletedQueueNotes(nodes []*dataDir) (notes []string) {
 		} else if gone > 0 {
 			notes = append(notes, fmt.Sprintf("this backup leaves out %d of the queues in %s, because the metadata in %s have their deletion, "+
 				"confirmed or not; directories with older metadata may give them", gone, n.path, nodes[0].path))
+		}
+		if kept > 0 {
+			notes = append(notes, fmt.Sprintf("%d of the deleted queues in %s are kept; start the cluster, or use 'warren recover', "+
+				"and 'rabbitmqctl undelete' brings them back", kept, n.path))
 		}
 	}
 	return notes

@@ -1,7 +1,7 @@
 // Package info describes what operators see: queues, connections, channels, consumers, exchanges, bindings, nodes, policies, virtual
 // hosts and users. Each thing is described once. The node fills it in; other nodes, the tools and the HTTP API read it.
 //
-// The package imports nothing of Warren, so that every layer may use it.
+// The package imports only the lowest layer of Warren, so that every layer may use it.
 //
 // # Names
 //

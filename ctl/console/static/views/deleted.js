@@ -59,9 +59,10 @@ function outcome({ deleted: d, undeleted: u }) {
   const messages = u.messages === null ? 'an unknown number of messages' : plural('message', u.messages);
   const movable = u.renamed && !u.stream;
   const move = `warren messages move --vhost ${shell(d.vhost)} --to ${shell(d.name)} --yes ${u.name.startsWith('-') ? '-- ' : ''}${shell(u.name)}`;
+  const whole = u.down.length === 0 && u.warnings.length === 0;
   return [
-    notice(u.down.length > 0 ? 'warn' : 'ok', name, ` is back with ${messages}.`,
-      u.messages !== null && u.messages < (d.messages ?? 0) && ' The others were transient, have expired, or have been consumed since.',
+    notice(whole ? 'ok' : 'warn', name, ` is back with ${messages}.`,
+      whole && u.messages !== null && u.messages < (d.messages ?? 0) && ' The others were transient, have expired, or have been consumed since.',
       u.down.length > 0 && ` ${plural('queue', u.down.length)} cannot serve yet: ${u.down.slice(0, 5).join(', ')}.`,
       u.renamed && ` ${d.name} had been declared again, and has got the bindings.`,
       movable && ' Move the messages over on the queue’s Messages tab, or with this command.'),

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/broker/queues/harm"
 	"warren/metadata/base/bounds"
 	"warren/metadata/base/retry"
+	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
 
@@ -130,11 +131,25 @@ func (m *Masters) UndeleteVhost(ctx context.Context, t *state.Tombstone) (info.U
 	}
 	out := m.reportUndeletion(ctx, t.Queues, func(d *state.DeletedQueue) string { return d.Queue.Name })
 	out.Name, out.Bindings = t.Vhost, out.Bindings+len(t.Definitions.Bindings)
-	if slices.ContainsFunc(t.Definitions.Parameters, func(p *state.Parameter) bool { return p.Component == "federation-upstream" }) {
+	if slices.ContainsFunc(t.Definitions.Parameters, func(p *state.Parameter) bool { return p.Component == parameter.ComponentUpstream }) {
 		out.Warnings = append(out.Warnings, "the federation links begin anew, and may have deleted their queues at the upstreams; "+
 			"if an upstream is a Warren, 'rabbitmqctl list_deleted' there shows those queues")
 	}
+	if slices.ContainsFunc(t.Definitions.Parameters, isShovelFromExchange) {
+		out.Warnings = append(out.Warnings, "the shovels from an exchange may have deleted their queues at the sources; "+
+			"if a source is a Warren, 'rabbitmqctl list_deleted' there shows those queues")
+	}
 	return out, nil
+}
+
+// isShovelFromExchange reports whether a parameter is a shovel from an exchange. Such a shovel has a queue at its source, which may be
+// outside the shovel's virtual host, and which the shovel deletes when it is deleted itself.
+func isShovelFromExchange(p *state.Parameter) bool {
+	if p.Component != parameter.ComponentShovel {
+		return false
+	}
+	shovel, err := parameter.ParseShovel(p.Value)
+	return err == nil && shovel.Source.Exchange != nil
 }
 
 // reportUndeletion waits for the recovery of queues that have returned under the names that nameOf gives, and says what they have got back.
@@ -147,8 +162,9 @@ func (m *Masters) reportUndeletion(ctx context.Context, deleted []*state.Deleted
 			for _, b := range d.Bindings {
 				if _, exists := s.Exchange(b.Vhost, b.Source); !exists {
 					warn("the binding of queue '%s' with the key '%s' has not returned, because exchange '%s' is gone", b.Destination, b.RoutingKey, b.Source)
-				} else if heir, exists := s.Queue(b.Vhost, b.Destination); !exists || heir.Exclusive {
-					warn("the binding from exchange '%s' has not returned, because queue '%s' is gone or exclusive", b.Source, b.Destination)
+				} else if heir, exists := s.Queue(b.Vhost, b.Destination); !exists || !heir.TakesBindingsOf(d.Queue) {
+					warn("the binding from exchange '%s' has not returned, because queue '%s' is gone, exclusive or a new MQTT session",
+						b.Source, b.Destination)
 				} else {
 					out.Bindings++
 				}

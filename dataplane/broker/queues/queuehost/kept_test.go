@@ -8,6 +8,7 @@ import (
 
 	"warren/dataplane/door"
 	"warren/dataplane/origin"
+	"warren/dataplane/queue/protocol"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/base/clock"
 	"warren/metadata/state"
@@ -67,6 +68,17 @@ func TestUndeletedQueueHasItsMessagesAndTakesNewOnes(t *testing.T) {
 		w.until("the queue confirms", func() bool { return w.nodes[0].confirmed(q, number) })
 		w.synced(q, 3)
 		w.wantBodies(q, "1", "2", "3")
+	})
+}
+
+// A target must remember the letters of a kept queue, which sends them again after its undeletion.
+func TestLettersOfAKeptQueueAreNotForgotten(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		q := w.withTwoMessages()
+		w.keep()
+		if gone, err := (letterQueues{w.nodes[0].host}).Forgotten(t.Context(), q, []protocol.Position{{Epoch: 1, Seq: 1}}); err != nil || len(gone) > 0 {
+			t.Errorf("the letters %v will not come again, %v", gone, err)
+		}
 	})
 }
 

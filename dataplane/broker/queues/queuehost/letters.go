@@ -181,13 +181,18 @@ func (l letterQueues) Forget(target backingqueue.ID, ids []backingqueue.OriginID
 	}
 }
 
-// Forgotten implements deadletter.Queues. A queue that does not exist never sends anything.
+// Forgotten implements deadletter.Queues. A deleted queue never sends anything, unless it is kept and can be undeleted.
 func (l letterQueues) Forgotten(ctx context.Context, source backingqueue.ID, letters []protocol.Position) (gone []protocol.Position, err error) {
-	q, ok := l.h.queue(uint64(source))
+	var q *state.Queue
+	var exists, kept bool
+	l.h.cfg.Metadata.View(func(s *state.State) {
+		q, exists = s.QueueByID(uint64(source))
+		_, kept = s.TombstoneOf(uint64(source))
+	})
 	switch {
-	case !ok:
+	case !exists && !kept:
 		return letters, nil
-	case q.Status == state.QueueDown:
+	case kept || q.Status == state.QueueDown:
 		return nil, nil
 	}
 	return Remote{Caller: l.h.cfg.Peers}.forgotten(ctx, q.Master, q.ID, letters)

@@ -11,8 +11,10 @@ import (
 )
 
 // This file applies the nodes' acknowledgements, rejections and requeues on the master. An Ack gives this term's deliveries by position
-// (Seqs), and earlier deliveries as Refs: by old position, origin and number, because a failover may have changed the position. A node
-// keeps an acknowledgement or rejection, and repeats it to each new master, until it is stable.
+// (Seqs), and earlier deliveries as Refs: by old position, origin and number, because a failover may have changed the position. For
+// example, a consumer may get a message that only the old master had. After the failover, the publisher's node sends the message again, and
+// the new master stores it at another position, perhaps after the acknowledgement has arrived (see missing). A node keeps an
+// acknowledgement or rejection, and repeats it to each new master, until it is stable.
 
 // missingKey identifies a message by its origin and its number there, which stay the same when it is published again.
 type missingKey struct {
@@ -113,16 +115,18 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 	return addRange(rs, seq)
 }
 
-// settleNamed is settle for a delivery that another master or an earlier session made. The message may be outstanding, ready, gone, or not
-// here yet. An acknowledgement or rejection takes effect no matter who holds the message now. A requeue takes effect only if it comes from
-// the node that holds the message.
+// settleNamed is settle for one of an Ack's Refs: a delivery that another master or an earlier session made. The message may be
+// outstanding, ready, gone, or not here yet. An acknowledgement or rejection takes effect no matter who holds the message now. A requeue
+// takes effect only if it comes from the node that holds the message.
 func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack, nm *protocol.MessageRef) []backingqueue.Range {
 	seq, ok := p.locate(nm)
 	if ok {
 		u, held := p.unacked[seq]
 		repeatedReturn := held && u.node == n && u.session != n.session && m.Outcome == protocol.Requeued
 		switch {
-		case repeatedReturn: // the requeue may concern an earlier delivery, if the present one was lost with the link
+		// The node repeats its latest requeues in a new session. Meanwhile the message may have been delivered to that node again, and lost
+		// with the link. The requeue may thus concern the earlier delivery, so the delivery limit is not applied.
+		case repeatedReturn:
 			p.takeBack(seq, u, !u.carried && p.set.Retry.delays(m.Cause))
 		case held && (u.node == n || m.Outcome != protocol.Requeued):
 			return p.settle(rs, seq, u, m)
@@ -138,6 +142,8 @@ func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack,
 		}
 		return rs
 	}
+	// The message is not here. If its position still belongs to the epoch of the delivery, the message was removed or lost by a disk. An
+	// acknowledged message must not count as lost.
 	if m.Outcome == protocol.Acked && p.b.EpochOf(nm.Seq) == nm.Epoch {
 		p.fail("note an acknowledgement", p.b.Consumed(nm.Seq))
 	}
@@ -275,8 +281,9 @@ func (p *Process) recordMissingLetters() {
 	}
 }
 
-// recordMissingLetter makes sure that later masters know the outcome of a dead letter which this master lacks, and which no node is
-// sending.
+// recordMissingLetter makes sure that later masters know the outcome of an incoming dead letter which this master lacks, and which no node
+// is sending. That happens when a consumer settles a letter that only the old master had, while the letter's source queue has no master
+// either. The source may repeat the letter much later, and the consumer must not get it again.
 //
 // An acknowledged letter is recorded as received in the table of origins, so that its repeat is not stored. A rejected letter is still
 // needed for this queue's own dead letter exchange. Its Ack stays unstable, so that the node repeats the Ack to each new master, until the
@@ -313,9 +320,9 @@ func compareMissing(a, b missingKey) int {
 }
 
 // withholdsAckRelease reports whether the nodes must keep their acknowledgements although all present copies have them on disk. That is so
-// while too few members are synchronised, and a member that has missed the acknowledgements may continue the queue: in a queue that needs a
-// majority, or one that has a reserve. A classic queue with a reserve releases them when a node is throttled, rather than stop its
-// consumers.
+// while too few members are synchronised, in a queue that needs a majority or has a reserve. An absent member may then continue the queue,
+// and would deliver the acknowledged messages again. A classic queue with a reserve releases the acknowledgements when a node is throttled,
+// rather than stop its consumers.
 func (p *Process) withholdsAckRelease() bool {
 	throttled := func(n *node) bool { return n.throttled }
 	return p.tooFewInSync && (p.set.Majority || (p.set.Reserve && !slices.ContainsFunc(p.order, throttled)))

@@ -1,9 +1,9 @@
 package queue
 
-// This file changes the options of a queue whose declaration has been altered. A term is one period in which the Process is master. The
-// ready messages, the consumers and the counts of attempts are arranged by the options at the start of a term, so an acting master keeps
-// its old options until its term starts again. For that, the owner first runs a handover, as for a planned move of the master, and collects
-// the nodes' receipts, so that no delivery is lost or repeated.
+// This file changes the options of a queue whose declaration an operator has altered, for example to add priorities. The ready messages,
+// the consumers and the counts of attempts are arranged by the options at the start of a term, so an acting master keeps its old options
+// until its term starts again. The owner calls Alter, then runs a handover as for a planned move (handover.go) so that no delivery is lost
+// or repeated, and then calls Restart.
 
 // alterable are the options that can differ between two declarations of a queue.
 type alterable struct {

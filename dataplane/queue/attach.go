@@ -75,9 +75,9 @@ func (p *Process) attachConsumer(n *node, c *protocol.Consumer) {
 }
 
 // attachOrigin binds an origin to the short reference that the node uses for it in this session. The node will not send numbers below
-// a.Lowest again, so missing messages with such numbers are forgotten. a.Tried is the highest number that was sent to any master. a.Kept
-// says that a dead letter's source keeps the letter after a refusal, and a.Spares that the origin's messages must not push others out of a
-// full queue.
+// a.Lowest again, so missing messages with such numbers are forgotten. a.HighestSent is the highest number that was sent to any master.
+// a.SourceKeeps says that a dead letter's source keeps the letter after a refusal, and a.NoEviction that the origin's messages must not
+// push others out of a full queue.
 func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 	if a.Lowest == 0 {
 		p.stats.defects++ // publish numbers begin at 1, so the report is faulty
@@ -193,8 +193,9 @@ func (p *Process) nodeDown(n *node) {
 	p.serveIfAttached()
 }
 
-// releaseMissingClaim is called when the node that reported a missing message has gone, or has not reported it again in a new session. If the node
-// held the message, the message counts as requeued. An acknowledgement or rejection stays in force.
+// releaseMissingClaim frees a missing message from its holder. It is called when the node that reported a missing message has gone, or has
+// not reported it again in a new session. If the node held the message, the message counts as requeued. An acknowledgement or rejection
+// stays in force.
 func (p *Process) releaseMissingClaim(m *missing) {
 	m.ack = 0
 	if m.outcome == 0 {
@@ -236,9 +237,8 @@ func (p *Process) takeBack(seq uint64, u unacked, delayed bool) {
 	}
 }
 
-// serveIfAttached lets a new master begin to serve once no node is awaited. Every message that no node has claimed is
-// then ready (mirroring.md, Failover, as a client sees it). At any time, it also closes the origins that have lost
-// their channels.
+// serveIfAttached lets a new master begin to serve once no node is awaited. Every message that no node has reported as outstanding is then
+// ready (mirroring.md, Failover, as a client sees it). At any time, it also closes the origins that have lost their channels.
 func (p *Process) serveIfAttached() {
 	if p.state != gathering {
 		p.closeOrphans()

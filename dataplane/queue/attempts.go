@@ -6,33 +6,38 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// This file counts the attempts to deliver a message. Quorum queues always count them, and classic queues do while Settings.Retry says so.
-// Clients see the earlier attempts in x-delivery-count, and a message that comes back more often than Settings.DeliveryLimit allows becomes
-// a dead letter.
+// This file counts the attempts to deliver a message. Quorum queues always count them, and classic queues do while they have delayed
+// retries (Settings.Retry). Clients see the earlier attempts in x-delivery-count, and a message that comes back more often than
+// Settings.DeliveryLimit allows becomes a dead letter (mirroring.md, Delivery counts).
 //
-// An attempt is counted when it begins, so that the count survives a master that dies together with its consumer. The first attempt needs
-// no stored count: the message's "delivered" mark stands for it. For later attempts the Backing stores a count. A mark is "in doubt" if it
-// was set only because an earlier master may have delivered the message. Such a mark stands for no attempt, and DoubtMarkerPosition separates the two
-// kinds (mirroring.md, Delivery counts).
+// The Backing stores two things for a message. Its mark is the flag that it was delivered, which clients see as redelivered. Its count
+// (Backing.Returns) is the number of its attempts. To save a write for most messages, a mark without a count stands for one attempt. Counts
+// are capped at DeathMark, because higher values encode why a message waits to be dead-lettered (letters_marks.go).
 //
-// A delivery to a shovel, a federation link or a migration worker is "carried". It is no attempt, because such a consumer processes nothing
-// and requeues only the messages that it could not pass on.
+// Three kinds of marks must stand for no attempt, and are called "in doubt":
+//   - A new master marks all messages that its failed predecessor may have delivered.
+//   - A carried delivery goes to a shovel, a federation link or a migration worker, which only passes the message on.
+//   - A withdrawn delivery has reached no client, or has come back through no fault of its consumer.
 //
-// Without Settings.CountDeliveries an attempt is counted when the message comes back. In both cases the Backing's Returns and SetReturns
-// read and write the stored count. Counts are capped at DeathMark, because higher values mark a message that waits to be dead-lettered.
+// The doubt line tells the marks apart. It is one stored position for the whole queue: below it, every mark is in doubt, and only counts
+// stand for attempts. The line only rises.
+//
+// With Settings.CountDeliveries, which the broker sets for quorum queues and for queues with delayed retries, an attempt is counted when it
+// begins. The count then survives a master that dies together with its consumer. Without that setting, an attempt is counted when the
+// message comes back.
 
-// DoubtMarkerPosition is a position that no message has, so its delivery count can store something else: the position below which "delivered" marks
-// may be in doubt.
+// DoubtMarkerPosition is where the doubt line is stored: no message has this position, so its count holds the line. A count of 0 means that
+// no line is stored.
 const DoubtMarkerPosition = 0
 
-// doubtAhead is how far the doubt line is set beyond a carried message. The line moves in large steps because each move is written to every
-// disk.
+// doubtAhead is how far the doubt line is raised above a carried or withdrawn message. The line rises in large steps because each change is
+// written to every disk.
 const doubtAhead = 1024
 
 // AttemptMarker writes the delivery count and the annotations of consumers into messages, whose format this package does not
 // know.
 type AttemptMarker interface {
-	// Mark adds to a message how often it was given back.
+	// Mark returns the message with the number of its earlier attempts in x-delivery-count. It does not concern the stored mark.
 	Mark(m message.Message, attempts int) message.Message
 	// Annotate adds a protocol.Ack.Note to properties, or to an earlier note.
 	Annotate(properties, note []byte) []byte
@@ -47,8 +52,8 @@ type try struct {
 // attempts keeps the marks and counts that say whether, and how often, a message was delivered.
 type attempts struct {
 	*term
-	// allMarksInDoubt is set by MarkPossiblyDelivered: any mark may be in doubt. repeatsInDoubt is set by MarkPossiblyDelivered and MarkRepeatsPossiblyDelivered: messages that nodes publish again
-	// are marked in doubt.
+	// allMarksInDoubt is set by MarkPossiblyDelivered, and puts every mark in doubt while no doubt line is stored. repeatsInDoubt is also
+	// set by MarkRepeatsPossiblyDelivered: a publish that its node had already sent to a master gets a mark in doubt when it is stored.
 	allMarksInDoubt, repeatsInDoubt bool
 	// The marks and counts of the deliveries of this Flush are gathered here, and stored at its end.
 	marks         []backingqueue.Range // to be marked delivered
@@ -65,8 +70,9 @@ func (t *term) counter() AttemptMarker {
 	return t.set.Retry.Attempts
 }
 
-// beginCounting moves the doubt line behind all present messages when a queue starts to count attempts that has not always done so: a
-// classic queue, or an altered one. Such a queue does not know which of its marks were made in doubt, so none of them costs an attempt.
+// beginCounting raises the doubt line above all present messages when a queue starts to count attempts and has not always done so. That is
+// a classic queue that gets delayed retries, or a queue whose declaration was altered and may have had another type before. Such a queue
+// has kept no doubt line, so none of its old marks may cost an attempt.
 func (t *term) beginCounting() {
 	alwaysCounted := t.opt.Attempts != nil && !t.opt.Altered
 	if t.active() && t.counter() != nil && !alwaysCounted {
@@ -95,14 +101,15 @@ func (p *Process) MarkPossiblyDelivered() error {
 	return p.err
 }
 
-// MarkRepeatsPossiblyDelivered is like MarkPossiblyDelivered, but only for the messages that nodes publish again. It is for a master whose predecessor has marked its own
-// messages, but may have left before the repeats arrived.
+// MarkRepeatsPossiblyDelivered is like MarkPossiblyDelivered, but only for the messages that nodes publish again. It is for a master that
+// can trust its stored marks, but has seen an earlier failover. For example, master A delivers a message that no mirror has received, and
+// fails. Its successor B hands over to C in a planned move before the publisher's node has repeated the publish, so C must flag it.
 func (p *Process) MarkRepeatsPossiblyDelivered() { p.attempts.repeatsInDoubt = true }
 
 // inDoubt reports whether the mark of a message may have been made without a delivery.
 func (a *attempts) inDoubt(seq uint64) bool {
 	line := uint64(a.b.Returns(DoubtMarkerPosition))
-	return seq < line || line == 0 && a.allMarksInDoubt // without Settings.CountDeliveries no doubt line is stored
+	return seq < line || line == 0 && a.allMarksInDoubt
 }
 
 // markDelivered has the Backing mark messages as delivered.
@@ -118,8 +125,7 @@ func (a *attempts) markInDoubt(rs []backingqueue.Range) {
 	a.markDelivered(rs)
 }
 
-// markCarried marks messages as delivered, and first moves the doubt line beyond them so that the marks stand for no
-// attempt.
+// markCarried marks messages as delivered, and first moves the doubt line above them so that the marks stand for no attempt.
 func (a *attempts) markCarried(rs []backingqueue.Range) {
 	if len(rs) == 0 || !a.active() {
 		return
@@ -148,7 +154,7 @@ func (a *attempts) raiseDoubtLine(end uint64) {
 			return
 		}
 		marked := a.b.IsMarkedDelivered(seq)
-		if !marked && a.opt.Priorities == 0 { // messages are delivered in order
+		if !marked && a.opt.Priorities == 0 { // without priorities, messages are delivered in order, so no later one has a mark
 			return
 		}
 		if marked && a.b.Returns(seq) == 0 {
@@ -171,12 +177,14 @@ func (a *attempts) counted(e *backingqueue.Entry) message.Message {
 func (a *attempts) attempt(e *backingqueue.Entry) {
 	switch n := a.attemptsMade(e); {
 	case !a.set.CountDeliveries:
-		if n > a.b.Returns(e.Seq) { // the message's consumer ended with the previous master
+		// The message has a mark and no count: its consumer ended with the previous master, so its return was never counted.
+		if n > a.b.Returns(e.Seq) {
 			a.pendingCounts = append(a.pendingCounts, try{e.Seq, n})
 		}
-	// A mark alone implies neither a second attempt nor, below the doubt line, a first one.
+	// A count is needed for every attempt after the first, and for a first attempt below the doubt line, where the mark stands for none.
+	// The exception is an already marked message below the line in a queue without a delivery limit. After a failover the whole backlog is
+	// like that, and a count for each message would not be worth its cost.
 	case n > 0, a.inDoubt(e.Seq) && (a.set.DeliveryLimit.Set || !e.Delivered):
-		// Without a delivery limit, it is not worth storing a count for each message of a backlog that was marked in doubt.
 		a.pendingCounts = append(a.pendingCounts, try{e.Seq, min(n+1, DeathMark)})
 	}
 }
@@ -227,7 +235,7 @@ func (a *attempts) withdraw(seq uint64) {
 }
 
 // returns reports how often a message was given back, as far as that was counted. An attempt that is still under way is left out, and the
-// result is 0 for a message that is marked as dead (see DeathMark).
+// result is 0 for a message that waits to be dead-lettered.
 func (p *Process) returns(seq uint64) int {
 	n := p.b.Returns(seq)
 	if n > DeathMark {
@@ -260,8 +268,8 @@ func (p *Process) requeue(seq uint64, m *protocol.Ack, carried bool) {
 }
 
 // waivesAttempt reports whether a return for which no consumer is to blame is left out of the message's attempts. It always is in a queue
-// with retries, and while a seal has closed the clients. A quorum queue without retries counts such a return, as in RabbitMQ, unless the
-// message would then exceed the delivery limit.
+// with retries, and while the cluster itself has disconnected all clients so that a standby cluster can take over (HeldBySeal). A quorum
+// queue without retries counts such a return, as in RabbitMQ, unless the message would then exceed the delivery limit.
 func (p *Process) waivesAttempt(seq uint64) bool {
 	if p.set.Retry.Attempts != nil || p.set.Held == HeldBySeal {
 		return true

@@ -18,7 +18,8 @@ const (
 	// PublishStored means that the message was stored at the returned position. The Backing reports later when it may be confirmed.
 	PublishStored PublishResult = iota + 1
 	// PublishDuplicate means that the queue had the message already. The returned position is the message's, if it is still stored. It is
-	// confirmed once all copies have persisted NewMaster and everything that was broadcast before the repeat came (mirroring.md, origins).
+	// confirmed once all copies have persisted the beginning of this master's term (NewMaster) and everything that was broadcast before the
+	// repeat came (mirroring.md, origins).
 	PublishDuplicate
 	// PublishLost means that the publish repeats a message which this master lacks, because it was promoted without being synchronised. The
 	// caller nacks it.
@@ -59,14 +60,14 @@ type Backing interface {
 	Delivered(rs []backingqueue.Range, counted bool) error
 	// IsMarkedDelivered reports whether a message is marked as delivered. It reads nothing from the disk.
 	IsMarkedDelivered(seq uint64) bool
-	// Returns is the count of a message's delivery attempts. SetReturns changes the count, lazily. A count above DeathMark, which marks a
-	// message that waits to be dead-lettered, is stable with the next Remove. DoubtMarkerPosition is a position without a message, whose count is the
-	// position below which delivered marks may be in doubt. That count reaches every copy before the marks that follow it. Remove forgets
-	// the counts of its messages.
+	// Returns is the count of a message's delivery attempts. SetReturns changes the count lazily, that is, without waiting for disks or
+	// mirrors. A count above DeathMark, which marks a message that waits to be dead-lettered, is stable with the next Remove. The count at
+	// DoubtMarkerPosition, which no message has, holds the doubt line: the position below which a delivery mark counts as no attempt. The
+	// line reaches every copy before the marks that follow it. Remove forgets the counts of its messages.
 	Returns(seq uint64) int
 	SetReturns(seq uint64, count int)
-	// RetryTime is when a message that was given back may be delivered again, or 0. SetRetryTime changes it,
-	// lazily, and SetReturns clears it. Dues yields all such times by position, in any order.
+	// RetryTime is when a message that was given back may be delivered again, or 0. SetRetryTime changes it, lazily, and SetReturns clears
+	// it. RetryTimes yields all such times by position, in any order.
 	RetryTime(seq uint64) clock.Even
 	SetRetryTime(seq uint64, due clock.Even)
 	RetryTimes() iter.Seq2[uint64, clock.Even]

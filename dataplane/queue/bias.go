@@ -10,8 +10,8 @@ const (
 	biasPeriod = 100
 	// leastDeliveries is the least number of deliveries in a period for pacing to begin. With fewer, the broker is not the bottleneck.
 	leastDeliveries = 50
-	// While pacing helps, pacedPeriods follow each unpaced period, so publishers keep at least a quarter of their rate. If pacing does not
-	// help, restPeriods pass before the next try.
+	// While pacing helps, each unpaced period is followed by pacedPeriods paced ones. One period in four is thus unpaced, so publishers
+	// keep at least a quarter of their rate. If pacing does not help, restPeriods pass before the next try.
 	pacedPeriods = 3
 	restPeriods  = 30
 )

@@ -22,13 +22,15 @@ type pendingCall struct {
 // the queue's limits, so that the actions of one channel take effect in their order.
 //
 // While the nodes attach to a new master, the master does not know which messages are ready or who consumes, and a new consumer could take
-// the place of an exclusive one. During that time, only known consumers are changed or cancelled at once. The consumers of a closed
-// channel, which wants no reply, are always cancelled at once, because nobody would take their deliveries.
+// the place of an exclusive one. During that time, only known consumers are changed or cancelled at once, and a cancel waits too if it
+// could delete an auto-delete queue. The consumers of a closed channel, which wants no reply, are always cancelled at once, because nobody
+// would take their deliveries.
 func (p *Process) call(n *node, m *protocol.Call) {
 	c := n.consumers[m.Consumer.ID]
 	keepsQueue := m.Op == protocol.OpConsume || (m.Op == protocol.OpCancel && !p.opt.AutoDelete)
 	knownWhileGathering := p.state == gathering && c != nil && keepsQueue
-	// A consume that wants no answer only updates the quota of a consumer that has one (Credited).
+	// A consume without an ID from a Credited consumer, which gets only as many messages as its AMQP 1.0 client allows, just updates that
+	// quota.
 	if m.Op == protocol.OpConsume && m.ID == 0 && m.Consumer.Credited {
 		if c != nil { // a new quota applies at once, also to messages that are requeued after this call
 			p.consume(n, &m.Consumer, 0)

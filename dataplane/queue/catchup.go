@@ -14,7 +14,8 @@ import (
 // catchUpMillis is how long the consumers have to work off the burst.
 const catchUpMillis = 2000
 
-// CatchUp says that the queue serves again after a planned move, under this master or the one before.
+// CatchUp says that the queue serves again after a planned move, under the new master, or under the old one if the move was postponed or
+// given up. It begins the catch-up period.
 func (p *Process) CatchUp() {
 	p.catchUpUntil = p.now.Add(catchUpMillis)
 	if p.state == serving {
@@ -29,7 +30,8 @@ func (p *Process) reviewCatchUp() {
 	}
 }
 
-// awaitsConsumers reports whether a publish has to wait while the queue catches up.
+// awaitsConsumers reports whether a publish has to wait while the queue catches up. That is so if storing it now could make it expire or
+// overflow the queue, and the consumers have no room yet for it and all ready messages.
 func (p *Process) awaitsConsumers(m *message.Message) bool {
 	if p.now >= p.catchUpUntil {
 		return false

@@ -11,6 +11,10 @@ import (
 	"warren/metadata/base/clock"
 )
 
+// This file keeps a queue's consumers, and hands ready messages to them (dispatch). A consumer has room if every limit allows it another
+// message: its prefetch; its credit, which the consumer's node returns as the client reads deliveries; its quota, if it is an AMQP 1.0 link
+// whose client grants deliveries (Credited); and the free bytes of the link to its node.
+
 // consumer is one basic.consume of one node.
 type consumer struct {
 	node *node
@@ -78,7 +82,7 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 			c.stale, c.credit, c.sent = false, p.opt.ConsumerWindow(), 0
 		}
 		c.args.Prefetch, c.args.Quota = args.Prefetch, args.Quota
-		if args.Rank != c.args.Rank { // the node's Rank is out of date, perhaps because a link broke
+		if args.Rank != c.args.Rank { // the node knows an outdated place among the single active consumers (turns.go)
 			c.sendTurn()
 		}
 		p.answerConsume(n, args.ID, call, 0)
@@ -199,9 +203,8 @@ func (cs *consumers) drop(g *group) {
 	}
 }
 
-// hasRoom reports whether the consumer may be given a message now: it is attached and has its turn, and its prefetch,
-// quota, credit and link allow another. If only the link is full, that is noted, so that Room puts the consumer in line
-// again.
+// hasRoom reports whether the consumer may be given a message now: it is attached and has its turn, and its prefetch, quota, credit and
+// link allow another. If only the link is full, that is noted, so that SetLinkRoom puts the consumer in line again.
 func (c *consumer) hasRoom() bool {
 	n := c.node
 	attends := !c.gone && !c.stale && !c.idle && n.attached && !n.throttled && !n.paused

@@ -5,6 +5,9 @@ import (
 	"warren/metadata/base/clock"
 )
 
+// This file stores a few statistics about a queue's consumers on all copies. Monitoring uses them to explain a backlog: whether the queue
+// has lost its workers or never had any, and whether a consumer takes unusually long for a message. The running figures are in progress.go.
+
 // ConsumerStats are the statistics about a queue's consumers that each master passes on to the next. A new master needs them, because it
 // cannot observe consumers that are gone or hang.
 type ConsumerStats struct {
@@ -47,8 +50,8 @@ func (p *Process) hasRegularConsumers() bool {
 		v.takenAt = p.now
 	}
 	stayed := v.since != 0 && p.now.Sub(v.since) >= stayMillis && (taken > 0 || left)
-	// A periodic job shows itself by taking further messages at least stayMillis after the first. A total of up to info.MaxAssumedInProgress messages,
-	// which one client may hold at once, is not enough.
+	// A periodic job connects, works and leaves, so it never stays for long. It is recognised by taking further messages at least
+	// stayMillis after the first. The total must exceed info.MaxAssumedInProgress, the few messages that a single visitor may hold at once.
 	cameBack := taken > max(v.taken, info.MaxAssumedInProgress) && p.now.Sub(v.takenAt) >= stayMillis
 	v.taken = taken
 	if left {

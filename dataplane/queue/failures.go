@@ -6,8 +6,9 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// This file detects two conditions for monitoring: consumers that fail on nearly all messages, and a full queue. A run is an unbroken
-// period of such failures. These are the thresholds of docs/reference/rules/vitals.md.
+// This file detects two conditions for monitoring: consumers that fail on nearly all messages, and a full queue. A consumer fails on a
+// message when it rejects or requeues it, or goes away with it. A run is an unbroken period of such failures, which is reported so that an
+// operator notices broken workers even if no backlog grows. These are the thresholds of docs/reference/rules/vitals.md.
 const (
 	// One acknowledgement outweighs ackWeight rejections, and endingAcks in a row outweigh any number.
 	ackWeight  = 9
@@ -75,7 +76,8 @@ func (r *rejections) succeed(n int64) {
 
 // noteOutcome updates the run of rejections when a client settles a message. Failures of shovels and federation links (u.carried) are left
 // out, because monitoring reports them separately. So are deliveries that no client has seen, and requeues for which no consumer is to
-// blame. u.again means that the message was delivered before, and m.Asked that the client asked for the requeue and did not merely go away.
+// blame. u.again means that the message was delivered before, and m.ByClient that the client asked for the requeue and did not merely go
+// away.
 func (p *Process) noteOutcome(u *unacked, m *protocol.Ack) {
 	r := &p.progress.rejections
 	switch {
@@ -109,8 +111,8 @@ func (p *Process) noteFailed() {
 	}
 }
 
-// FailedBefore says that a rejected message has been dead-lettered from this queue before, so it is not counted again. A few messages that
-// circle through delay queues for retries must not look like many.
+// FailedBefore takes the count of one failed message back. The owner calls it when a dead letter's x-death header shows that the message
+// has died in this queue before. A few messages that circle through delay queues for retries must not look like many.
 func (p *Process) FailedBefore() {
 	r := &p.progress.rejections
 	r.ended = max(r.ended-1, 0)
@@ -121,9 +123,10 @@ func (p *Process) FailedBefore() {
 func (p *Process) Rejections() *info.Rejections {
 	r := &p.progress.rejections
 	n := r.messages()
-	// A few messages that fail again and again, while others wait, block the queue.
+	// The queue is blocked if consumers acknowledge nothing and keep failing, perhaps on the same few messages, while others wait.
 	blocking := r.acked == 0 && r.seconds >= fewRejections && p.active() && p.readyCount() >= fewRejections
-	// A worker that stops gives its whole prefetch back at once, and an operator may discard many with a get.
+	// A burst counts only messages that are rejected for good, because a worker that stops requeues its whole prefetch at once. It also
+	// needs present or regular (served) consumers, because an operator may discard many messages with basic.get.
 	burst := r.ended >= manyRejections && (p.consumers.count > 0 || p.progress.served)
 	steady := (n >= fewRejections || blocking) && r.last.Sub(r.first) >= failingMillis
 	lasting := steady || (burst && p.now.Sub(r.first) >= failingMillis)

@@ -28,8 +28,9 @@ func (e *inFlightKinds) addDelivery(noAck bool) {
 // PostponeHandover or CancelHandover follows, unless the term ends.
 func (p *Process) BeginHandover() { p.handingOver = p.active() }
 
-// stoppedForHandover reports whether a handover keeps the queue from delivering. Messages with a time to live first get one chance to be delivered,
-// because the next master assumes that they have had it.
+// stoppedForHandover reports whether a handover keeps the queue from delivering. A message never expires before it was offered to the
+// consumers once (plain.go), and the next master assumes that all stored messages were. So deliveries go on until the messages with a time
+// to live have been offered.
 func (p *Process) stoppedForHandover() bool {
 	return p.handingOver && !p.hasUnofferedExpiring()
 }
@@ -40,7 +41,8 @@ func (p *Process) hasUnofferedExpiring() bool {
 	return p.state == serving && p.frozenBy == nil && !p.lifetime.ending && p.plain.expiring && p.plain.tried < p.b.Stats().NextSeq
 }
 
-// pauseNodes asks each node that has something to lose for its receipt. The answer to a purge must travel ahead of that request.
+// pauseNodes asks each node for its receipt, unless nothing that a move could lose was sent to the node (inFlightKinds). A node that awaits
+// the answer to a purge is asked only after that answer, so that the receipt covers it.
 func (p *Process) pauseNodes() {
 	for _, n := range p.order {
 		purges := slices.ContainsFunc(p.purges, func(a purgeAnswer) bool { return a.node == n })
@@ -49,8 +51,8 @@ func (p *Process) pauseNodes() {
 		}
 		n.paused = true
 		n.receiptsOwed++
-		// Receipts is set if all nodes know Pause. Otherwise the node is made to leave its session, and its next Hello serves as the
-		// receipt.
+		// Receipts is set once no node can run a version that lacks the message Pause. Otherwise the node is made to leave its session, and
+		// its next Hello serves as the receipt.
 		if p.set.Receipts {
 			n.send(&protocol.Pause{Header: n.head(), Returns: n.returnAcks})
 		} else {

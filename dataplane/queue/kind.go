@@ -55,20 +55,22 @@ func (p *Process) chooseKind() {
 // Restored implements Events. It takes back messages that had been lost, and marks them as possibly delivered.
 func (p *Process) Restored(rs []backingqueue.Range) {
 	if p.active() {
-		if p.opt.Log == nil { // only the copy that lost the messages knew of their latest deliveries
+		if p.opt.Log == nil { // the lost messages may have been delivered without this copy knowing; a stream has no delivery marks
 			p.attempts.markInDoubt(rs)
 		}
 		p.kind.regained(rs)
 	}
 }
 
-// finishQuarantineReturn finishes the publish of a message that a diverged copy has given back to the queue. The message may have been delivered
-// before, so it expires at once if its time to live has run out, without a further chance of delivery.
+// finishQuarantineReturn is called after a quarantined message was published again. Such a message comes from a returning copy, and the
+// queue had continued without it. The message may have been delivered before, so it expires at once if its time to live has run out,
+// without a further chance of delivery.
 func (p *Process) finishQuarantineReturn(seq uint64, m *message.Message) {
 	if p.ready.closed { // the queue is not plain, and delivers nothing
 		return
 	}
-	// The message is from an earlier term, so a purge in this term applies to it. Its node may have sent it before it knew of that purge.
+	// The message was first published in an earlier term, so a purge in this term would have removed it had it been here. Its node skips
+	// purged messages, but may have sent this one before it knew of that purge.
 	if p.purgedEpoch == p.epoch {
 		p.remove([]backingqueue.Range{{First: seq, Last: seq}}, ReasonPurged)
 		p.stats.discards.Purged++

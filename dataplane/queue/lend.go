@@ -11,8 +11,8 @@ import (
 )
 
 // This file lets operators inspect, move and delete single messages (see package messageadmin). A message that is being moved is "lent" to
-// the goroutine that owns the process, and is withheld from consumers. Its record is kept among the pending dead letters until the message
-// is removed, or is put back as if nothing had happened.
+// the goroutine that owns the process, and is withheld from consumers. Its record is kept among the pending dead letters, which are
+// withheld in the same way, until the message is removed, or is put back as if nothing had happened.
 
 // ErrIdle means that the process does not belong to an acting master.
 var ErrIdle = errors.New("the queue has no acting master here")
@@ -33,7 +33,8 @@ func (p *Process) StateOf(seq uint64) (_ selection.State, returns int) {
 	}
 	_, held := p.unacked[seq]
 	returns = p.returns(seq)
-	if seq == p.progress.poisonSeq && p.counter() == nil { // a queue that stores no counts still follows the oldest message that comes back
+	// A queue that counts no attempts still knows the returns of one message: the oldest that keeps coming back (progress.go).
+	if seq == p.progress.poisonSeq && p.counter() == nil {
 		returns = int(p.progress.poison.Times)
 	}
 	switch d := p.letters.pending[seq]; {
@@ -107,8 +108,8 @@ func (p *Process) Discard(seqs []uint64, moved bool) Barrier {
 	return p.Barrier()
 }
 
-// Stored reports whether the present copies have on disk all changes before b. Unlike Passed it does not wait for copies that are away,
-// unless the queue needs their majority.
+// Stored reports whether the present copies have on disk all changes before b. It differs from Passed only in a classic queue that has a
+// reserve and too few synchronised copies: Passed then waits until there are enough copies again, and Stored does not.
 func (p *Process) Stored(b Barrier) (bool, error) {
 	passed, err := p.Passed(b)
 	// stableWithheld is the latest removal that the Backing has reported as stable, but whose release the process holds back.

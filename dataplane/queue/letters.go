@@ -15,10 +15,10 @@ import (
 // Then it is removed, and once the removal is stable too, the targets may forget the letter's origin. After a failover of either side, the
 // letter or the death is repeated. The targets recognise a repeat by its origin, so nothing is lost or duplicated (mirroring.md, Origins).
 //
-// Only a limited window of letters is in flight. Further dead messages wait apart from the ready ones, so that a target that is down delays
-// no consumer. When very many wait, further ones get no record in memory (letters_overflow.go), and publishers that would push messages out
-// have to wait (field report B56). A letter that waits for long gets a death mark, which stores its reason on all copies
-// (letters_marks.go).
+// Only a limited window of letters is in flight. A sent letter that has to wait for its target is parked: it leaves the window, so that
+// letters for other targets can be sent. Further dead messages wait apart from the ready ones, so that a target that is down delays no
+// consumer. When very many wait, further ones get no record in memory (letters_overflow.go), and publishers that would push messages out
+// have to wait. A letter that waits for long gets a death mark, which stores its reason on all copies (letters_marks.go).
 
 // Letter is a message that died and is to be published to the dead letter exchange.
 type Letter struct {
@@ -194,8 +194,9 @@ func (l *letters) reject(rs []backingqueue.Range, by ackRef) {
 }
 
 // send outputs the waiting letters as far as the window allows. A letter is sent only when everything that was broadcast before its death
-// is stable. Otherwise this queue might lose the message in a failover while the target keeps the letter, and the publisher's repeat would
-// be dead-lettered a second time from another position. Letters that a restore holds back are put aside.
+// is stable. Otherwise the target could get the letter of a message that no mirror has yet. After a failover, the publisher's node would
+// repeat the publish, the message would die again at another position, and the target would not recognise the second letter as a repeat.
+// Letters that a restore holds back are put aside.
 func (l *letters) send() {
 	if l.behindBarrier == 0 && l.unsent.Len() > 0 {
 		l.behindBarrier = l.unsent.Len()
@@ -329,7 +330,8 @@ func (l *letters) finish(positions []protocol.Position) {
 	for _, at := range positions {
 		if d := l.pending[at.Seq]; d != nil && d.sent {
 			reason := d.reason
-			// A restored message that was rejected before its backup must not count as consumed since.
+			// A restore counts removals with ReasonRejected as consumed (restore_counts.go). A message that was already dead in the backup
+			// has had no consumer since the restore, so it is removed as dropped.
 			rejectedBeforeBackup := reason == ReasonRejected && !d.rejectedByConsumer() && l.restores.of(at.Seq) != nil
 			if reason == ReasonDeliveryLimit || rejectedBeforeBackup {
 				reason = ReasonDropped
@@ -361,9 +363,9 @@ func (l *letters) confirm() {
 	}
 }
 
-// CompletedLetters answers a target that remembers the letters at these positions. It returns the positions whose messages
-// this queue no longer holds, and so never sends again. ok is false while the master does not serve, or has removals
-// that are not stable.
+// CompletedLetters tells a target which letters it may forget. A target keeps the origin of each letter to recognise repeats, and asks
+// about those that it still has, since the notice to forget them can be lost in a failover. It returns the positions whose messages this
+// queue no longer holds, and so never sends again. ok is false while the master does not serve, or has removals that are not stable.
 func (p *Process) CompletedLetters(positions []protocol.Position) (gone []protocol.Position, ok bool) {
 	if p.state != serving || p.err != nil || p.stable < p.lastOp {
 		return nil, false

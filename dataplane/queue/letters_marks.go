@@ -54,9 +54,9 @@ func (l *letters) markWhere(chosen func(*pendingLetter) bool) {
 	l.markPending(seqs)
 }
 
-// holdRejection keeps the rejection of a pending letter, if there is one, from becoming stable, so that its node would
-// repeat it to a new master. If the node is throttled, the message gets a death mark instead, and holdRejection reports
-// that.
+// holdRejection keeps the rejection of a pending letter, if there is one, from becoming stable, so that its node would repeat it to a new
+// master. If the node is throttled, its consumers get nothing until its Acks are stable. The message then gets a death mark instead, and
+// holdRejection reports that.
 func (l *letters) holdRejection(seq uint64, d *pendingLetter) (marked bool) {
 	if d.rejection.current() && d.rejection.node.throttled {
 		d.rejection.ack = 0

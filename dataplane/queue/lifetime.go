@@ -42,9 +42,8 @@ func (p *Process) NoteOutage(until clock.Even) {
 	}
 }
 
-// inUse reports whether something keeps the queue from expiring: a consumer, a hold, or a message that waits for a
-// retry, which no client can take. As in RabbitMQ, a client that holds a message of a quorum queue counts as a
-// consumer.
+// inUse reports whether something keeps the queue from expiring: a consumer, a hold (onHold), or a message that waits for a retry, which no
+// client can take. As in RabbitMQ, a client that holds a message of a quorum queue (Settings.Majority) counts as a consumer.
 func (p *Process) inUse() bool {
 	return p.consumers.count > 0 || (p.set.Majority && len(p.unacked) > 0) || p.retries.count > 0 || p.onHold()
 }
@@ -72,7 +71,7 @@ func (p *Process) reportIfExpired() {
 
 // endIfUnused ends an auto-delete queue that has lost its last consumer: from then on it is as good as deleted. It reports whether the
 // queue ends. The queue does not end during a seal, in which the cluster itself has closed the consumers, nor during a handover or another
-// deletion (delivers), nor while it waits for dead letters.
+// deletion (mayDeliver), nor while it waits for dead letters.
 func (p *Process) endIfUnused() bool {
 	if p.opt.AutoDelete && p.lifetime.hadConsumer && p.consumers.count == 0 && p.set.Held != HeldBySeal && p.mayDeliver() && !p.awaitsLetters() {
 		p.lifetime.ending = true
@@ -82,8 +81,8 @@ func (p *Process) endIfUnused() bool {
 }
 
 // forgetConsumers makes an auto-delete queue wait for its first consumer again. It is called at the beginning and at the end of a seal, in
-// which the cluster closes its clients for a switch of sites. The metadata forget the consumers too, and refuse a deletion that was under
-// way.
+// which the cluster disconnects all clients for a switch of sites. Those consumers have not left by their own will, so the queue must still
+// be there when they come back. The metadata forget the consumers too, and refuse a deletion that was under way.
 func (p *Process) forgetConsumers() {
 	p.lifetime.hadConsumer = p.consumers.count > 0
 	p.opt.HadConsumers, p.lifetime.hadConsumerReported, p.lifetime.ending = false, false, false

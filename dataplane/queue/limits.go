@@ -5,7 +5,12 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// This file enforces a queue's length limits, and decides whether a publish is accepted.
+// This file enforces a queue's length limits (x-max-length and x-max-length-bytes), and decides whether a publish is accepted. By default,
+// a full queue accepts the publish, and is then trimmed: it drops messages from its head. So that moving data between clusters drops
+// nothing, there are three exemptions:
+//   - After a restore or a switch of sites, the limits are raised by a surplus (surplus.go).
+//   - During either, the queue accepts dead letters beyond its limits (shelter.go).
+//   - Messages that are adopted from another cluster are not trimmed (spared.go).
 
 // hasLengthLimit reports whether the queue has a length limit, in messages or in bytes. As in RabbitMQ, the limits count the
 // ready and the delayed messages and their bodies, and not what is unacknowledged.
@@ -144,7 +149,7 @@ func (p *Process) decideAdmission(o *originState, item *protocol.PublishItem) ve
 		return accept
 	}
 	p.endAdoptedExemption()
-	// An origin with spares set wants a refusal rather than to push other messages out.
+	// An origin with noEviction, such as an operator's move, wants a refusal rather than to push other messages out.
 	if p.set.Overflow == DropHead && !o.noEviction {
 		// Dropped messages stay stored until their dead letters have left, so publishers wait if there are too many. Dead letters from
 		// other queues are still accepted, or two full queues might wait for each other for ever.

@@ -100,7 +100,8 @@ func (n *node) result(r protocol.Result) {
 }
 
 // answer sends the result of a publish if it is known as soon as the Backing has seen the publish: a nack, or the confirm of a repeat that
-// is confirmable already. Other confirms follow in Confirmable. A void publish, which only fills a number, was answered before.
+// is confirmable already. Other confirms follow in Confirmable. A publish with AlreadyNacked, which only keeps the origin's numbers free of
+// gaps, gets no second answer.
 func (n *node) answer(o *originState, item *protocol.PublishItem, taken PublishResult) {
 	switch taken {
 	case PublishStored, PublishDuplicate:
@@ -199,8 +200,8 @@ func (a *ackRef) unblock() {
 	a.ack = 0
 }
 
-// askForHello replaces a Pause, which asks the node for a receipt during a planned move, as long as any node may run version 0.7.0. It
-// makes the node leave its session, and the node's next Hello serves as its receipt.
+// askForHello asks the node for its receipt during a planned move, while some node may still run version 0.7.0, which does not know the
+// message Pause. It makes the node leave its session, and the node's next Hello serves as its receipt.
 func (n *node) askForHello() {
 	n.owesHello = true
 	n.send(&protocol.Ready{Header: protocol.Header{Epoch: n.epoch}})

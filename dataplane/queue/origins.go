@@ -9,7 +9,8 @@ import (
 
 // This file decides when an origin, a source of numbered publishes such as a channel, may be closed. Its entry in the stored table of
 // origins has two purposes. First, the entry detects repeated publishes, which a channel that is gone no longer sends. Second, it finds a
-// message by origin and number when a node knows only the position that the message had under an earlier master. So the entry stays as long
+// message by origin and number when a node knows only the position that the message had under an earlier master. That happens when a
+// consumer holds a message that only the old master had, and the repeated publish is stored at another position. So the entry stays as long
 // as a node has such a message outstanding, which "pins" the origin. It also stays until every node has attached to a new master, because
 // until then the master does not know which node holds which message.
 
@@ -84,7 +85,9 @@ func (p *Process) originsWhere(which func(*originState) bool) []*originState {
 	return os
 }
 
-// Sources returns the origins of the dead letters that this queue has received and still remembers, and those of open restores.
+// Sources returns the origins of the dead letters that this queue has received and still remembers, and those of open restores. The owner
+// asks the letters' source queues which of them will never be sent again, and passes those to ForgetSources, so that the table of origins
+// does not grow for ever.
 func (p *Process) Sources() (ids []backingqueue.OriginID) {
 	if p.originTable == nil || p.state != serving || !p.sources {
 		return nil

@@ -6,6 +6,10 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file keeps deliveries within the node's memory budget, so that consumers that do not read cannot exhaust the node's memory. The
+// budget is checked before a message is read from the store (mayRead), and charged afterwards (take). A consumer that has read all its
+// deliveries may get one small message beyond the budget (memory.ConsumerAllowance), so that stalled clients do not stop all others.
+
 // Permits is the node's memory budget for deliveries (docs/design/memory.md). A message for which there is no room stays ready, so no
 // delivery attempt is counted for it.
 type Permits interface {
@@ -28,9 +32,9 @@ type recipient struct {
 	waits bool
 }
 
-// mayRead reports whether the next message may be read from the store for this taker, and sets waits if not. A consumer
-// that holds very many messages needs a permit to get more, and a large body needs room in memory. After a small
-// message the size is not looked up, since small messages mostly follow each other.
+// mayRead reports whether the next message may be read from the store for this recipient, and sets waits if not. A consumer that holds very
+// many messages needs a permit to get more, and a large body needs room in memory. After a small message the size is not looked up, since
+// small messages mostly follow each other.
 func (t *recipient) mayRead(r *ready) bool {
 	permits := r.opt.Permits
 	if permits == nil {
@@ -51,8 +55,8 @@ func (t *recipient) mayRead(r *ready) bool {
 	return !t.waits
 }
 
-// take charges a message that was read to the memory for deliveries, and reports whether it may be delivered. Without
-// room, a taker may still get one message within memory.ConsumerAllowance.
+// take charges a message that was read to the memory for deliveries, and reports whether it may be delivered. Without room, a recipient may
+// still get one message within memory.ConsumerAllowance.
 func (t *recipient) take(r *ready, e *backingqueue.Entry) bool {
 	permits := r.opt.Permits
 	if permits == nil {

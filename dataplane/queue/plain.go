@@ -104,7 +104,8 @@ func (q *plainKind) discard(rs []backingqueue.Range, e *backingqueue.Entry, reas
 	}
 	q.letters.add(e.Seq, pendingLetter{reason: reason, size: int64(len(e.Message.Body))})
 	if reason == ReasonDropped && !e.Delivered {
-		// The next master may have room for the message, and deliver it although its dead letter was sent, so it is marked as delivered.
+		// The next master may have room for the message, and deliver it although its dead letter was sent. The mark makes such a delivery
+		// carry the redelivered flag.
 		q.attempts.marks = addRange(q.attempts.marks, e.Seq)
 	}
 	q.discarded++

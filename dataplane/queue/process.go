@@ -25,7 +25,7 @@ type Options struct {
 	SingleActive bool
 	// Delays is not nil if the queue holds the waiting messages of a delayed-message exchange (delay.go).
 	Delays Delays
-	// KeyDecoder is not nil if the queue is a key-value table (table.go).
+	// Keys is not nil if the queue is a key-value table (table.go).
 	Keys KeyDecoder
 	// Copies tells a table's master about the other copies. Purges records purges for the copies that are away. Permits is the node's
 	// memory budget for deliveries. Each may be nil.
@@ -34,9 +34,9 @@ type Options struct {
 	Permits Permits
 	// Log is not nil if the queue is a stream (stream.go). Its Backing is a LogBacking then.
 	Log Log
-	// AttemptMarker is not nil if the queue counts how often a message was given back (attempts.go).
+	// Attempts is not nil if the queue counts how often a message was given back (attempts.go).
 	Attempts AttemptMarker
-	// Altered says that the queue may have had other options before.
+	// Altered says that the queue's declaration has been changed since its creation, so it may not always have counted attempts.
 	Altered bool
 	// Deaths, if not nil, counts the messages that are dropped or dead-lettered.
 	Deaths *traffic.Deaths
@@ -249,9 +249,9 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	return p.err
 }
 
-// restartTerm begins the present term again, so that all nodes attach anew. It keeps the flags that Doubt has set, and the progress of
-// removals, because earlier removals may not be stable yet. It also keeps the record of messages that may be in flight to each node, since
-// a planned move has to wait for them.
+// restartTerm begins the present term again, so that all nodes attach anew. It keeps the flags that MarkPossiblyDelivered has set, and the
+// progress of removals, because earlier removals may not be stable yet. It also keeps the record of messages that may be in flight to each
+// node, since a planned move has to wait for them.
 func (p *Process) restartTerm() error {
 	last, stable, due := p.lastOp, p.stable, p.stableWithheld
 	allMarksInDoubt, repeats := p.attempts.allMarksInDoubt, p.attempts.repeatsInDoubt
@@ -269,7 +269,7 @@ func (p *Process) restartTerm() error {
 func (p *Process) HadConsumers() { p.opt.HadConsumers, p.lifetime.hadConsumer = true, true }
 
 // Suspend stops handling operations because a planned move of the master begins. Outputs and calls that are not flushed yet are dropped,
-// since the nodes keep their requests. Promote follows if the move fails (KeepMaster), and otherwise Resign.
+// since the nodes keep their requests. Promote follows if the move fails and this node stays master, and otherwise Resign.
 func (p *Process) Suspend() {
 	if p.state != idle {
 		p.state, p.outs, p.calls = suspended, nil, nil
@@ -350,8 +350,8 @@ func (p *Process) LinkUp(id protocol.NodeID) {
 	}
 }
 
-// LinkDown says that the link to a node broke. Nothing is delivered to the node until it attaches again. The node's
-// next Hello would have the same effect later; this call only avoids deliveries that would be lost and come again as
+// LinkDown says that the link to a node broke. Nothing is delivered to the node until it attaches again. The node's next Hello would have
+// the same effect later; this call only keeps messages from being sent into the broken link, after which they would come again as
 // redelivered.
 func (p *Process) LinkDown(id protocol.NodeID) {
 	if n := p.nodes[id]; n != nil {

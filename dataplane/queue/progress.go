@@ -9,9 +9,13 @@ import (
 	"warren/metadata/base/clock"
 )
 
+// This file measures how well a queue's consumers keep up, so that monitoring can tell an operator why a backlog grows: the consumers are
+// too slow, hang or are gone, or a poison message keeps coming back. The figures never affect deliveries. A message is finished when it is
+// acknowledged or rejected, and the trend is how the backlog and the number of finished messages have changed over a recent period.
+
 const (
-	// trendMillis is the shortest period over which a backlog's trend is measured. A task is a client's work on one message. Long tasks
-	// lengthen the period, unless trendTasks of them have been finished.
+	// trendMillis is the shortest period over which a backlog's trend is measured. A task is a client's work on one message. If tasks take
+	// so long that fewer than trendTasks have been finished in a period, the period is lengthened to twice the usual time of a task.
 	trendMillis = 15_000
 	trendTasks  = 20
 	// longestMillis is how long the longest task is remembered.
@@ -173,10 +177,10 @@ func (p *Process) taskTime(u *unacked) int64 {
 	switch {
 	case u.carried:
 		return 0
-	// The consumer settles in order, and this message has waited behind many others that the consumer held. c.reached is the latest
-	// delivery time among the messages that the consumer has settled, and c.idleSince is since when the consumer has held messages without
-	// settling one. u.behind says that the consumer held more than info.MaxAssumedInProgress messages at the delivery. For a delivery by an earlier master
-	// (u.inherited), the number that the consumer holds now is used instead.
+	// A consumer with a large prefetch lets messages wait in its buffer, and that wait is no work. So the time is counted from the
+	// consumer's previous settlement (idleSince) if two things hold. First, the consumer settles in order: it has settled no message that
+	// was delivered later than this one (reached). Second, it held more than info.MaxAssumedInProgress messages at the delivery (behind).
+	// For a delivery by an earlier master (inherited), the number that the consumer holds now is used instead.
 	case c != nil && u.since >= c.reached && (u.behind || (u.inherited && c.idleObserved && c.unacked > info.MaxAssumedInProgress)):
 		return p.now.Sub(max(u.since, c.idleSince))
 	case u.inherited:
@@ -214,8 +218,8 @@ func (p *Process) holdsPoisonMessage() bool {
 	return held && next == seq && !p.letters.has(seq)
 }
 
-// ConsumerProgress describes the consumers' progress, for the diagnosis of backlogs. It is nil outside a term. The owner, which reads the oldest
-// message, fills in Death and may clear Expiring.
+// ConsumerProgress describes the consumers' progress, for the diagnosis of backlogs. It is nil outside a term. The owner, which reads the
+// oldest message, completes the fields that depend on that message (Death and Expiring).
 func (p *Process) ConsumerProgress() *info.ConsumerProgress {
 	if !p.active() {
 		return nil

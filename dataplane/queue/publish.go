@@ -6,6 +6,9 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file takes the nodes' publishes on the master: it stores, holds back or refuses each one, and sends the confirm once the Backing
+// reports that all copies have the message. limits.go decides whether a publish is accepted.
+
 // originState tracks, within one master's term, the publishes of one origin: a channel, or a dead letter from another queue. An origin
 // numbers its publishes, and its node repeats the unconfirmed ones in each new session.
 //
@@ -102,7 +105,7 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) stor
 		return publishHandled
 	}
 	ruling := accept
-	// A void publish was nacked before, and is repeated only to keep the origin's numbers free of gaps. It has no message.
+	// A publish with AlreadyNacked has no message. Its node repeats it only to keep the origin's numbers free of gaps.
 	if !item.AlreadyNacked {
 		ruling = p.decideAdmission(o, item)
 		if ruling == wait || ruling == waitIndefinitely {
@@ -123,8 +126,8 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) stor
 			p.stats.discards.Refused++
 		}
 	} else {
-		// stamp gives a stream's message its time, and a delayed message its due time. A delayed message that returns from quarantine keeps
-		// the due time that it has.
+		// stamp sets the message's Expiry: the end of its time to live, its time in a stream, or its due time in a delay queue. A delayed
+		// message that is published again from quarantine keeps the due time that it has.
 		if keepsDueTime := p.opt.Delays != nil && o.returnsQuarantined(); !keepsDueTime {
 			p.kind.stamp(&item.Message)
 		}

@@ -6,6 +6,10 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file carries out queue.purge. The messages are removed at once, but the client gets its answer only when no failure can bring them
+// back. That needs the removal on the disks of the present copies, and also covers absent copies, which still hold the messages: the purge
+// is recorded in the metadata (PurgeRecorder), and the owner dismisses the reserve, so that none of its members can continue the queue.
+
 // purgeAnswer is the pending reply to a purge. It waits until the removal op is on the disks of the present copies, so that no crash brings
 // back messages that were reported as purged.
 type purgeAnswer struct {
@@ -48,8 +52,8 @@ func (p *Process) PurgeRecorded(number uint64) {
 	p.answerPurges()
 }
 
-// PurgeStored reports whether the oldest purge that has had no answer is on the disks of the view. stableWithheld counts too: it is the
-// latest stable removal for which the release of acknowledgements is held back.
+// PurgeStored reports whether the oldest purge that has had no answer is on the disks of the view. A purge does not wait for more copies to
+// be synchronised, as acknowledgements do (withholdsAckRelease), so stableWithheld counts too.
 func (p *Process) PurgeStored() bool {
 	return len(p.purges) > 0 && p.active() && p.purges[0].op <= max(p.stable, p.stableWithheld)
 }

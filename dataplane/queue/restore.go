@@ -12,7 +12,9 @@ import (
 
 // This file fills a queue from a backup. A restore publishes under an origin (a source of numbered publishes) of its own, which belongs to
 // no node and so survives every crash. The origin's latest number is stored and replicated together with the messages, and therefore says
-// exactly how far the restore has come (backup.md, Restore).
+// exactly how far the restore has come (backup.md, Restore). A run is one execution of the restore tool, and keeps its number when it is
+// resumed. A restore is open in a queue from Begin until End. Meanwhile the queue counts what becomes of the restored messages
+// (restore_counts.go), and may hold their dead letters back until the target queues are restored too (restore_letters.go).
 
 // RestoreOrigin is the origin under which a run of a restore publishes the messages of the backed-up queue source.
 func RestoreOrigin(run, source uint64) backingqueue.OriginID {
@@ -124,8 +126,8 @@ func (re Restore) store(first uint64, messages []RestoreMessage) (taken int, err
 		if m.Delivered {
 			delivered = addRange(delivered, seq)
 		}
-		// A message that was waiting to be dead-lettered stays a dead letter only if this queue has KeepLetters too. Otherwise it is an
-		// ordinary message again.
+		// A count above DeathMark says that the message was waiting to be dead-lettered. It stays a dead letter only if this queue
+		// dead-letters at least once (KeepLetters). Otherwise it is an ordinary message again.
 		if dead := m.Returns > DeathMark; m.Returns > 0 && (!dead || re.p.set.KeepLetters) {
 			re.p.b.SetReturns(seq, m.Returns)
 		}
@@ -138,7 +140,7 @@ func (re Restore) store(first uint64, messages []RestoreMessage) (taken int, err
 		}
 	}
 	if len(delivered) > 0 && re.p.active() {
-		re.p.attempts.markInDoubt(delivered) // a backup does not say which marks stand for a delivery
+		re.p.attempts.markInDoubt(delivered) // a backup does not say which delivery marks stand for an attempt
 	}
 	if re.p.active() {
 		re.p.kind.load() // a table removes superseded rows now, while the restore is open and can count them
@@ -246,7 +248,8 @@ func (re Restore) Locate() (others, newest uint64) {
 	return others - min(others, held), newest
 }
 
-// Rewind removes the messages of a restore that are ready or wait for a retry, and begins it anew. Other messages stay.
+// Rewind removes the messages of a restore that are ready or wait for a retry, and begins it anew. Other messages stay. The restore tool
+// does this if Count shows that restored messages are unaccounted for.
 func (re Restore) Rewind(hold bool) error {
 	r, ok := re.p.restores.byID(re.id)
 	if !ok {

@@ -11,7 +11,7 @@ import (
 // While a restore from a backup is open, the queue counts how many of the restored messages consumers take, and how many its own rules
 // drop. Each count is stored as the publish number of an extra entry in the table of origins (the sources of publishes), so it is
 // replicated in order with the removals. A message that is neither in the queue nor counted in this way was purged or lost (backup.md, The
-// account).
+// account). The restore tool compares the counts with the backup, and fills the queue again if messages are missing.
 
 // OriginIndex is an optional interface of a Backing, by which a restore finds its own messages.
 type OriginIndex interface {
@@ -41,8 +41,8 @@ type openRestore struct {
 	holds bool
 }
 
-// counterOrigin returns the origin that stores one count of the restore id, or its hold. mark is one of
-// protocol.RestoreMarks.
+// counterOrigin returns the origin that stores one count of the restore id, or its hold. mark is one of protocol.RestoreMarks, the flag
+// bits that tell these origins apart.
 func counterOrigin(id backingqueue.OriginID, mark uint64) backingqueue.OriginID {
 	id.Channel |= mark
 	return id

@@ -8,11 +8,12 @@ import (
 )
 
 // A restore from a backup can make the queue hold back the dead letters of the restored messages until their target queues are restored.
-// That includes delayed messages that are due. The messages expire or are dropped as usual, so they reach no consumer and block no other
+// Otherwise a message that expires during the restore could go to a queue or through a binding that does not exist yet, and be lost. That
+// includes delayed messages that are due. The messages expire or are dropped as usual, so they reach no consumer and block no other
 // message. The hold is stored as an entry in the table of origins, and so survives every crash (backup.md, Messages that move on).
 
-// rejectedByConsumer reports whether a consumer has rejected the message under this master. The consumer's node then waits for the dead letter to
-// be sent.
+// rejectedByConsumer reports whether a consumer has rejected the message under this master. Such a letter is never held back, because the
+// consumer's node has to keep the rejection, and all its later acknowledgements, until the letter has left.
 func (d *pendingLetter) rejectedByConsumer() bool { return d.rejection.node != nil }
 
 // reviewHeld puts the letters that restores have held back in front of the unsent ones, so that send decides about them

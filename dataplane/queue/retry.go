@@ -13,7 +13,7 @@ import (
 
 // Retry says which messages wait before they are delivered again, and for how long. With the zero value none does.
 type Retry struct {
-	// AttemptMarker, if not nil, makes a queue without Options.Attempts count its deliveries.
+	// Attempts, if not nil, makes a queue without Options.Attempts count its deliveries.
 	Attempts AttemptMarker
 	// Failed and Returned select, by protocol.Cause, which requeued messages wait.
 	Failed, Returned bool
@@ -48,9 +48,10 @@ func (p *Process) scheduleRetryAt(seq uint64, due clock.Even) {
 	p.retries.add(seq, due)
 }
 
-// postponeReplayedRequeue starts the retry delay for a requeue that a node had sent to the previous master, which may not have received it. It does
-// nothing if the store shows that the requeue was handled, or once this master serves. The node cannot know whether another delivery has
-// followed, so the delivery limit is not applied.
+// postponeReplayedRequeue starts the retry delay for a requeue that a node had sent to the previous master, which may not have received it.
+// Without this, the message would be ready at once after the failover. It does nothing if the store shows that the requeue was handled, or
+// once this master serves. The requeue may be an old one that the previous master has handled already, so the delivery limit is not
+// applied.
 func (p *Process) postponeReplayedRequeue(seq uint64, m *protocol.Ack) {
 	// A count above DeathMark means that the message waits to be dead-lettered.
 	known := p.b.RetryTime(seq) != 0 || p.taken(seq) || p.b.Returns(seq) > DeathMark

@@ -2,9 +2,10 @@ package queue
 
 import "warren/dataplane/base/info"
 
-// ReturnLoss returns which messages the queue would destroy, by length limits or expiry, if its consumers requeued all that they hold. It
-// is nil if they hold nothing. route reports whether the queue's dead letters may reach a queue, and names those target queues that have a
-// length limit.
+// ReturnLoss returns which messages the queue would destroy, by length limits or expiry, if its consumers requeued all that they hold.
+// Unacknowledged messages neither count towards a length limit nor expire, so merely disconnecting consumers can destroy messages. The
+// owner reports the forecast with the queue's figures. It is nil if the consumers hold nothing. route reports whether the queue's dead
+// letters may reach a queue, and names those target queues that have a length limit.
 func (p *Process) ReturnLoss(route func() (routed bool, bounded []string)) *info.ReturnLoss {
 	if !p.active() || len(p.unacked) == 0 {
 		return nil
@@ -53,8 +54,8 @@ func (p *Process) countExpired(loss *info.ReturnLoss) {
 		}
 		switch {
 		case u.expiryKnown && u.expiry == 0: // the message never expires
-		// A message that was delivered only a moment ago (info.FastConsumerMillis) does not count yet. An inherited delivery is from an earlier
-		// term, and so older than since says.
+		// A message that was delivered less than info.FastConsumerMillis ago does not count yet, because under a very short time to live
+		// even a fast consumer always holds some expired ones. An inherited delivery is from an earlier term, and so older than since says.
 		case u.expiryKnown && u.expiry <= p.now && (u.inherited || p.now.Sub(u.since) >= info.FastConsumerMillis):
 			loss.AddExpired(u.node.id.Name, 1)
 		default:

@@ -56,7 +56,7 @@ type Settings struct {
 	Expires Limit
 	// Held keeps the queue from expiring. The full Expires period begins when the hold ends.
 	Held Held
-	// ReportsUnacked says that all nodes know protocol.Reply.Unacked.
+	// ReportsUnacked is set once no node can run a version that lacks protocol.Reply.Unacked, so that the field may be sent.
 	ReportsUnacked bool
 	// Paused stops all deliveries to consumers, and a get finds the queue empty.
 	Paused bool
@@ -69,16 +69,18 @@ type Settings struct {
 	DeliveryLimit Limit
 	// Retry configures delayed retries. It needs CountDeliveries.
 	Retry Retry
-	// CountDeliveries counts a delivery attempt when it begins, and not when the message comes back (attempts.go).
+	// CountDeliveries counts a delivery attempt when it begins, and not when the message comes back (attempts.go). The broker sets it for
+	// quorum queues and for queues with delayed retries.
 	CountDeliveries bool
 	// DeadLetter is set if the queue has a dead letter exchange. Rejected, expired and dropped messages are then output as Letters before
 	// they are removed.
 	DeadLetter bool
-	// DeathMarks has no effect. It stays because package declare, which is offered for import, shows it.
+	// DeathMarks has no effect. The field stays because it is part of the API that package declare offers to other programs.
 	DeathMarks bool
 	// Receipts is set if all nodes run a version that knows protocol.Pause.
 	Receipts bool
-	// KeepLetters is set if dead letters may wait for their targets for long. They then count towards the length limits.
+	// KeepLetters is set for at-least-once dead-lettering (x-dead-letter-strategy), in which a dead letter stays in this queue until its
+	// targets accept it. Waiting dead letters then count towards the length limits.
 	KeepLetters bool
 	// Majority is set if the queue needs a majority of its copies. While too few members are synchronised, publishes then wait instead of
 	// being refused, and no removal counts as stable.
@@ -86,7 +88,8 @@ type Settings struct {
 	// Reserve is set if the queue has a reserve: members that have left it, but may still continue it. While too few members are
 	// synchronised, no removal then counts as stable, as with Majority.
 	Reserve bool
-	// Dismissible is set if the queue has a reserve that the owner can dismiss. A purge is not answered until the owner has done so.
+	// Dismissible is set if the queue has a reserve that the owner can dismiss, that is, bar from continuing the queue. A purge is not
+	// answered until the owner has done so, because a copy from the reserve would bring the purged messages back.
 	Dismissible bool
 	// Retention limits the size and age of a stream. It needs Options.Log.
 	Retention Retention

@@ -6,11 +6,11 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Messages keep being dead-lettered during a switch of sites or a restore, when the consumers of the target queues cannot be connected. So
-// a target queue accepts dead letters beyond its length limits until its consumers are back. This period is its shelter (standby.md, Full
-// queues).
+// Messages keep being dead-lettered during a switch of sites or a restore, when the consumers of the target queues cannot be connected. For
+// example, a delay queue goes on expiring messages into a work queue, which would overflow and lose them. So a target queue accepts dead
+// letters beyond its length limits until its consumers are back. This period is its shelter (standby.md, Full queues).
 
-// shelterMillis is how long the shelter lasts after the hold (see Held) has ended, so that the consumers can come back.
+// shelterMillis is how long the shelter lasts after the seal or the restore (Settings.Held) has ended, so that the consumers can come back.
 const shelterMillis = 60_000
 
 // shelter is the time until which the queue takes dead letters beyond its length limits. Only the master knows it, so a

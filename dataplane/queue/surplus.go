@@ -8,11 +8,15 @@ import (
 
 // Length limits do not count unacknowledged messages. A switch of sites or a restore makes all of those ready at once, and a queue that
 // drops its head would lose them. So the queue's limits are raised by the messages that it has at that time, its surplus (standby.md, Full
-// queues). The surplus ends when a limit is lowered. Once the surplus messages have left, it also ends when the queue overflows the raised
-// limits, or fits its normal limits with the unacknowledged messages included.
+// queues). For example, a queue with a limit of 100 may have 100 ready and 30 unacknowledged messages when its consumers are disconnected.
+// Its surplus is then 130, and its raised limit 230.
+//
+// The surplus ends when a limit is lowered. Once the surplus messages have left, it also ends when the queue overflows the raised limits,
+// or fits its normal limits with the unacknowledged messages included.
 
-// surplusOrigin stores the surplus on all copies. The three fields are stored as counters of a restore that does not exist, and the
-// constants below choose the counter for each.
+// surplusOrigin stores the surplus on all copies, so that it survives failovers and restarts. A restore's counters are stored and
+// replicated in the table of origins (restore_counts.go), and the surplus reuses that mechanism as a restore that does not exist. The
+// constants below only choose a counter for each of the three fields; the counters' names mean nothing here.
 var surplusOrigin = RestoreOrigin(0, 0)
 
 const (
@@ -51,9 +55,9 @@ func (p *Process) LimitIncrease() (by info.LimitIncrease) {
 // Exempt adds the messages that a restore appends before the next Flush to the surplus.
 func (re Restore) Exempt() { re.p.restores.exempt = true }
 
-// reviewSurplus raises, keeps or ends the surplus before each trim. It raises the surplus to all stored messages after an exempt publish,
-// and during a switch of sites (a seal) if the queue would overflow with its unacknowledged messages. The rules for its end are at the top
-// of this file.
+// reviewSurplus raises, keeps or ends the surplus before each trim. It raises the surplus to all stored messages after a restore (Exempt)
+// or a sheltered dead letter (shelter.go) has been allowed beyond the limits, and during a switch of sites (a seal) if the queue would
+// overflow with its unacknowledged messages. The rules for its end are at the top of this file.
 func (p *Process) reviewSurplus() {
 	s := &p.restores.surplus
 	sealed, exempt := p.set.Held == HeldBySeal, p.restores.exempt

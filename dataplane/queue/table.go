@@ -18,8 +18,9 @@ import (
 // the table as an ordinary queue: a new master replays the remaining messages in order, and arrives at the same rows (docs/design/mqtt.md,
 // Tables).
 //
-// A held row is a message that is to be published later, such as an MQTT will. Releasing it forwards it to its target queues as a "letter",
-// by the mechanism of dead letters.
+// Tables hold MQTT's retained messages and sessions. A held row is a message that is to be published later, such as an MQTT will. Releasing
+// it forwards it to its target queues as a "letter", by the mechanism of dead letters. A message is spent once no master needs it to
+// rebuild the rows, and is then removed.
 
 // KeyDecoder decodes the key and the change from a message of a table.
 type KeyDecoder interface {
@@ -53,7 +54,8 @@ const (
 )
 
 // KeySeparator ends the part of a key that names its parent. A row's children are the rows whose keys begin with its key and the separator.
-// The part before the first separator is the row's owner.
+// The part before the first separator is the row's owner. In the table of MQTT sessions, for example, the owner is the client identifier,
+// and the children of a session's row are its QoS 2 messages in flight.
 const KeySeparator = "\x00"
 
 // row is the master's index entry for a row. The row's message is in the store.
@@ -236,8 +238,8 @@ func (t *table) stored(seq uint64, m *message.Message) {
 // mayRegain reports whether another copy may still give back messages that this disk has lost.
 func (t *table) mayRegain() bool { return t.opt.Copies != nil && t.opt.Copies.MayRegain() }
 
-// spendOrKeepTombstone disposes of a change that has ended rows. While lost messages may come back, the change stays as a
-// tombstone: a row that comes back takes its old position, and must then meet the change again.
+// spendOrKeepTombstone disposes of a change that has ended rows. While lost messages may come back, the change stays as a tombstone: a lost
+// Put that comes back takes its old position, and would revive its row unless the later Delete or End is still there to be replayed.
 func (t *table) spendOrKeepTombstone(seq uint64) {
 	if t.mayRegain() && !t.opt.checkReached("Tombstones", len(t.tombstones) >= t.opt.Tombstones) {
 		t.tombstones = append(t.tombstones, seq)
@@ -341,7 +343,8 @@ const (
 	mostWaitingInSilence = 50_000
 )
 
-// tooManyWaitingFor reports whether a row is a child of a session that has too many messages waiting.
+// tooManyWaitingFor reports whether a row is a child of an MQTT session, which its two separators show, and the row's owner has too many
+// released messages waiting for their targets.
 func (t *table) tooManyWaitingFor(key string) bool {
 	owner, rest, _ := strings.Cut(key, KeySeparator)
 	most := mostWaitingInSilence

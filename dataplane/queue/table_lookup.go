@@ -6,6 +6,9 @@ import (
 	"warren/dataplane/message"
 )
 
+// This file reads rows from a table (table.go), page by page. MQTT uses it to find a client's session and the retained messages that match
+// a subscription.
+
 // Query selects rows of a table, a queue that serves as a key-value store. A held row is a message that waits to be released, that is,
 // forwarded to its target queues.
 type Query struct {
@@ -33,8 +36,8 @@ type Page struct {
 	More bool
 	// NeededBytes is the size of the page if it exceeds Query.MaxBytes. The page has no rows then.
 	NeededBytes int64
-	// ReleasePending is set if released messages have not reached all their targets yet, and their keys share the prefix's part before the first
-	// KeySeparator.
+	// ReleasePending is set if released messages of the queried owner, such as an MQTT client's will, have not reached all their targets
+	// yet. The owner is the part of Query.Prefix before the first KeySeparator.
 	ReleasePending bool
 }
 

@@ -9,8 +9,9 @@ import (
 )
 
 // This file has the rules by which a table, a queue whose messages change keyed rows, takes changes from a backup. A row's parent is the
-// row whose key is the part of its key before the last KeySeparator. restores.of returns the open restore that has brought the message at a
-// position, or nil.
+// row whose key is the part of its key before the last KeySeparator. An MQTT client may connect before the restore has ended, so a restored
+// change can meet a newer row of the same client. The rules keep a held message, such as an accepted QoS 2 publish or a will, from being
+// lost then. restores.of returns the open restore that has brought the message at a position, or nil.
 
 // HoldingKeys are the Keys of a table that has held rows: messages that are kept until they are released, that is, forwarded to their
 // target queues (see Hold).
@@ -49,8 +50,9 @@ func (t *table) awaitsRestore(r *row) bool {
 }
 
 // displace removes the row old, which may be nil, because the message at the position by replaces it. next is that message if it is a Hold,
-// and otherwise nil. The old message is dropped, except that a held message is released in two cases. Either its Release may still come
-// from a backup, or next is a different message, which shows that the client has forgotten the old one.
+// and otherwise nil. The old message is dropped, except that a held message is released in two cases. In the first, old has come from a
+// restore that may still bring its Release, and a client now replaces the row, so that the Release would no longer find it. In the second,
+// next is a different message and no retransmission, which shows that the client has forgotten the old one and will never release it.
 func (t *table) displace(old *row, by uint64, next *message.Message) {
 	if old != nil && old.held &&
 		((t.awaitsRestore(old) && t.restores.of(by) == nil) || (next != nil && t.differs(old, next))) {

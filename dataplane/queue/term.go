@@ -34,7 +34,8 @@ type term struct {
 
 	// lastOp is the latest removal of this term, and stable the latest that counts as being on the disks of all copies.
 	lastOp, stable Op
-	// stableWithheld is the latest removal that the Backing has reported as stable while Process.withholdsAckRelease held it back.
+	// stableWithheld is the latest removal that all present copies have on disk, but that does not count as stable yet, because an absent
+	// copy without it may still continue the queue (Process.withholdsAckRelease).
 	stableWithheld Op
 	restores       restores // open restores, which count the removals of their messages
 	discarded      int      // dead letters made in this Flush; see Limits.FlushDiscards

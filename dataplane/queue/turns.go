@@ -9,8 +9,9 @@ import (
 )
 
 // In a queue with a single active consumer, the consumers take turns (mirroring.md, Single active consumers). Each consumer's node keeps
-// the consumer's place in the order (protocol.ConsumerRank), and reports it when it attaches to a new master, so the order survives a failover. A
-// consumer that becomes active is given nothing while an earlier one holds messages.
+// the consumer's place in the order (protocol.ConsumerRank), and reports it when it attaches to a new master, so the order survives a
+// failover. A consumer that becomes active stays idle, and is given nothing, while an earlier one holds messages. Otherwise two consumers
+// would work at the same time, and messages that the earlier one requeues would be overtaken.
 
 // turns knows which consumer of a queue with a single active consumer is active, and which ones are next.
 type turns struct {
@@ -86,10 +87,10 @@ func (t *turns) resume() {
 	t.makeActive(last) // on a tie MaxFunc returns the first, whose turn is next
 }
 
-// holder returns the consumer to which an outstanding message is charged when a node reports it while attaching. c is nil if the message's
-// consumer has ended, and a dummy is returned then. Any holder but the active consumer is added to former. A waiting consumer can hold
-// messages if its node has missed the answer to its cancel and has reported it again. carried says that n has given the message to a shovel
-// or federation link.
+// holder returns the consumer to which an outstanding message is charged when the node n reports it while attaching. c is nil if the
+// message's consumer has ended, and a dummy is returned then. carried says that n has given the message to a shovel or federation link. Any
+// holder but the active consumer is added to former, so that the active one waits for it. That includes a waiting consumer: the master may
+// have cancelled an active consumer while the link lost the answer, and the node then reports that consumer again with its messages.
 func (t *turns) holder(c *consumer, n *node, carried bool) *consumer {
 	if c == nil && carried {
 		return t.formerConsumer(n)

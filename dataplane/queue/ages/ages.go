@@ -74,7 +74,7 @@ func (t Table) Add(seq uint64, now clock.Even) Table {
 }
 
 // Compact drops the marks whose messages are gone, and merges neighbouring marks that are close together compared with their age. holds
-// reports whether there is a message in [first, end). Thin reuses the table's memory.
+// reports whether there is a message in [first, end). Compact reuses the table's memory.
 func (t Table) Compact(now clock.Even, holds func(first, end uint64) bool) Table {
 	kept := t[:0]
 	for i, m := range t {

@@ -14,7 +14,8 @@ import (
 
 // This file decodes the messages of the queue protocol. A message is a msgpack array of the header's fields, the fields that every version
 // writes for its kind (bodyFields), and optional fields that later versions have added (laterFields). Structs within a message are arrays
-// too. The number passed to list and element is how many fields such a struct has at least.
+// too. Such optional fields let nodes of different versions work together during an upgrade. The number passed to list and element is how
+// many fields such a struct has at least.
 
 // Decode returns these errors, wrapped.
 var (

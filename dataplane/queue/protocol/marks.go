@@ -24,8 +24,9 @@ const (
 	HoldMark = 1 << 57
 )
 
-// GiveBackMark (warren_0_8) flags a channel of the node itself, which returns quarantined messages to their queue. Its connection number is
-// 0 and its channel number is a small count, so this bit is free there.
+// GiveBackMark flags a channel of the node itself, which publishes quarantined messages again: messages that a returning copy held, and
+// that the queue had continued without. Its connection number is 0 and its channel number is a small count, so this bit is free there,
+// although it is not among the highest eight. It is used only once the feature flag warren_0_8 shows that all nodes know it.
 const GiveBackMark = 1 << 55
 
 // RestoreMarks are the flags of a restore's extra origins.
@@ -36,7 +37,7 @@ func HasRestoreMark(channel uint64) bool {
 	return slices.ContainsFunc(RestoreMarks[:], func(mark uint64) bool { return channel&mark != 0 })
 }
 
-// UndeletionMark returns the bits that are set in the channel number of each origin of a queue that has been undeleted so often. A channel
-// that outlives a deletion numbers its publishes from 1 again. It must be a new origin, or the queue would confirm them as repeats without
-// storing them.
+// UndeletionMark returns the bits that are set in the channel number of each origin of a queue that has been undeleted so often. An
+// undeleted queue comes back with its old table of origins, whereas a channel that has stayed open numbers its publishes from 1 again. The
+// channel must therefore be a new origin, or the queue would confirm its publishes as repeats without storing them.
 func UndeletionMark(undeletions uint64) uint64 { return undeletions % (1 << 15) << 40 }

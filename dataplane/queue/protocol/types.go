@@ -45,7 +45,7 @@ const (
 	KindConfirm
 	KindReply
 	KindCancelled
-	// The following kinds need the feature flag warren_0_8.
+	// The following kinds are sent only once the feature flag warren_0_8 is enabled, which shows that all nodes run version 0.8 or later.
 	KindPause
 	KindResume
 	KindReceipt
@@ -117,7 +117,8 @@ type Consumer struct {
 	Connection, Channel uint64
 	// Rank is the consumer's place, as a master last reported it to the node.
 	Rank ConsumerRank
-	// If Credited is set, the consumer gets no more than Quota deliveries in this session. Only then are these fields encoded.
+	// If Credited is set, as for an AMQP 1.0 link whose client grants credit, the consumer gets no more than Quota deliveries in this
+	// session. Only then are these fields encoded.
 	Credited bool
 	Quota    uint64
 }
@@ -142,7 +143,8 @@ func (m LogicalTime) Compare(other LogicalTime) int {
 type Outstanding struct {
 	Consumer uint64
 	MessageRef
-	// Forwarded is set if the channel has the ResendMark, and so only passes messages on.
+	// Forwarded is set if the channel belongs to a shovel, a federation link or a migration worker (ResendMark), and so only passes
+	// messages on.
 	Forwarded bool
 }
 
@@ -333,8 +335,8 @@ type Reply struct {
 	Consumer uint64 // the consumer that Rank belongs to
 	Rank     ConsumerRank
 
-	// Unacked (state.FeatureRelease8) is, for OpPrepareDelete, how many messages will be deleted besides Messages, because clients or
-	// operators hold them, or they wait as dead letters. It is written only if it is not 0.
+	// Unacked is, for OpPrepareDelete, how many messages will be deleted besides Messages, because clients or operators hold them, or they
+	// wait as dead letters. It is written only if it is not 0, and is set only once all nodes run version 0.8 (state.FeatureRelease8).
 	Unacked uint64
 }
 

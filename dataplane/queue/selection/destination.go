@@ -25,8 +25,8 @@ type Destination struct {
 // Target returns the queue to which a message with that last death goes, or "" if there is none.
 func (d Destination) Target(death Death) string { return cmp.Or(d.To, death.Queue) }
 
-// Rewrite returns a message as it is to arrive. cutDeaths shortens its x-death header, for a target whose dead letters would otherwise look
-// like a cycle.
+// Rewrite returns a message as it is to arrive. cutDeaths shortens its x-death header, so that the message is not dropped as part of a
+// dead-letter cycle if it dies in the target (see forgetLaterDeaths).
 func (d Destination) Rewrite(m message.Message, cutDeaths bool, now clock.Even) (message.Message, error) {
 	// Hops counts how often the message was dead-lettered, and restarts as after a client's publish.
 	m.Hops, m.Expiry = 0, 0 // the old queue's time to live no longer applies, and the message's own begins anew

@@ -60,8 +60,8 @@ func (h *Hit) DecodeMsgpack(d *msgpack.Decoder) error {
 	return err
 }
 
-// VarintList are encoded as one string of varints. That is faster than reflection, and a move of messages stands still while its next Batch is
-// decoded.
+// VarintList is a list of numbers that is encoded as one string of varints. That is faster than reflection, and a move of messages stands
+// still while its next Batch is decoded.
 type VarintList []uint64
 
 // EncodeMsgpack implements msgpack.CustomEncoder.

@@ -10,6 +10,9 @@ import (
 	"warren/metadata/base/clock"
 )
 
+// This file searches one copy of a queue for the messages that an operator has selected. A search runs in steps of limited size, so that it
+// can page through a large backlog while the queue goes on. Each step returns hits, one for each matching message, or only a tally of them.
+
 // These are the limits of one Step. A step may exceed StepBytes by one message.
 const (
 	StepMessages    = 1 << 14
@@ -17,8 +20,8 @@ const (
 	contentOverhead = 256 // bytes counted towards StepBytes for each Content, besides its data
 )
 
-// SearchBound limits a search to the messages that the queue had when the search began: those at positions (sequence numbers) below End that
-// the master of Epoch, or an earlier one, assigned.
+// SearchBound, the search's horizon, limits a search to the messages that the queue had when the search began: those at positions (sequence
+// numbers) below End that the master of Epoch, or an earlier one, assigned.
 type SearchBound struct {
 	Queue    uint64     `msgpack:"q"`
 	End      uint64     `msgpack:"e"`

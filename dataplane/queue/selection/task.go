@@ -133,19 +133,19 @@ type Batch struct {
 // Outcome is what became of a message of a Batch.
 type Outcome uint8
 
-// These are the fates. With any but Removed, the message is still in its queue, or somebody else has removed it.
+// These are the outcomes. With any but Removed, the message is still in its queue, or somebody else has removed it.
 const (
 	Removed    Outcome = iota + 1
 	WasGone            // it was no longer in the queue
 	WasHeld            // a consumer holds it
 	WasLeaving         // it is on the way to another queue already
 	Malformed          // it could not be rewritten for its destination
-	Refused            // from here on, the target has not taken the message
+	Refused            // with this and the following outcomes, the target has not confirmed the message
 	TargetDeleted
 	Unanswered // the target may have it, too
 )
 
-// BatchResult answers a Batch with the fates of its first messages. If RetryReason is not empty, it says why nothing was done.
+// BatchResult answers a Batch with the outcomes of its first messages. If RetryReason is not empty, it says why nothing was done.
 type BatchResult struct {
 	Outcomes    []Outcome `msgpack:"f"`
 	RetryReason string    `msgpack:"l"`

@@ -5,6 +5,10 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file keeps a queue's account of lost messages. Operators and backups read how many messages are lost. The master uses the positions
+// to tell a lost message from a consumed one, so that a returning copy supplies the lost message instead of deleting it (retrieve.go,
+// discard.go).
+
 // lostMessages is the queue's account of all messages that it has ever lost, to damaged disks or to promotions of unsynchronised copies.
 // Each master passes the account on to its mirrors. A position is a message's sequence number in the queue. The embedded shortfall counts
 // the lost messages, and its flag more says that an unknown number of others is lost too.
@@ -98,9 +102,9 @@ func (l *lostMessages) wantsBetween(from, to uint64) bool {
 	return from < to && len(rest) > 0 && rest[0].First < to
 }
 
-// withMergedRuns returns the account with at most the given number of runs of wanted positions, so that it fits into the copy's stored metadata.
-// The last run then covers all further runs and the gaps between them, so no copy drops a lost message. A consumed message in such a gap
-// may be mistaken for a found one, so the count is marked as unknown.
+// withMergedRuns returns the account with at most the given number of runs of wanted positions, so that it fits into the copy's stored
+// metadata. The last run then covers all further runs and the gaps between them, so no copy drops a lost message. A returning copy may then
+// supply a consumed message from such a gap, which would count as found. So more is set, to say that the count is not exact.
 func (l lostMessages) withMergedRuns(runs int) lostMessages {
 	l.more = l.more || len(l.wanted) > runs
 	l.wanted = mergeRuns(l.wanted, runs)

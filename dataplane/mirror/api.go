@@ -94,17 +94,19 @@ type Assignment struct {
 	LastLossEpoch uint64
 	// Predecessor is the master of the epoch before. It is zero if this node does not know that master.
 	Predecessor Predecessor
-	// Recovering is set if the master was named by RecoverQueue, and MasterActing is not committed yet.
+	// Recovering is set if the master continues a queue that was down (state.RecoverQueue). It may act only once its command MasterActing
+	// is committed.
 	Recovering bool
 	// MissedPreviousEpoch is set unless this node is known to have followed the previous epoch's master until the queue went down.
 	MissedPreviousEpoch bool
-	// Late is this node's entry in state.Queue.LateCopies, if it has one: the queue has continued after an outage without comparing this copy.
+	// Late is set if the queue has continued after an outage without comparing this copy, which may therefore hold confirmed messages that
+	// the queue lacks. It is this node's entry in state.Queue.LateCopies.
 	Late state.LateCopy
 	// Purge is the last purge that an absent copy may have missed, or nil.
 	Purge *state.Purge
 	Sync  SyncPolicy
-	// AutoSyncNodes are the nodes whose mirrors are synchronised without being asked, even if Sync is not Automatic. Temporary are the nodes to
-	// whose mirrors Sync.Automatic does not apply.
+	// AutoSyncNodes are the nodes whose mirrors are synchronised without being asked, even if Sync is not Automatic. Temporary are the
+	// nodes of stand-ins, mirrors that only give confirms a second disk for a while; Sync.Automatic does not apply to them.
 	AutoSyncNodes, Temporary []string
 	// With TwoDisks, a persistent message is confirmed only when a mirror has it too, unless Replica.ConfirmAlone says otherwise.
 	TwoDisks bool
@@ -261,7 +263,7 @@ type Config struct {
 	// FeatureRelease8Enabled, if not nil, reports whether the feature flag warren_0_8 is enabled. The lists of held and lacking positions need it
 	// (lacking.go).
 	FeatureRelease8Enabled func() bool
-	// Calendar may be nil. The copy then does not record when messages arrive.
+	// Calendar is the clock by which the copy records when messages arrive. If it is nil, the copy does not record that.
 	Calendar Calendar
 	// Limits has every field set (Limits.WithDefaults), and may be shared between copies. nil: the defaults.
 	Limits *Limits

@@ -10,6 +10,9 @@ import (
 	"warren/metadata/base/clock"
 )
 
+// This file records when a queue's messages arrived, so that operators can see the age of a backlog and select messages by age. No time is
+// stored with a message. The table of marks is thinned as it grows, by merging the marks of older messages (package ages).
+
 // Calendar is the clock by which a copy records when its messages arrive.
 type Calendar interface {
 	// Now returns the cluster's time. It is called for each message.
@@ -17,7 +20,7 @@ type Calendar interface {
 }
 
 // arrivals records when the queue's messages arrived (mirroring.md, Ages). A mark gives the time of arrival for the messages from its
-// position (sequence number) up to the next mark. Every copy notes the times by itself, so they need no replication.
+// position (sequence number) up to the next mark. Every copy notes the times by itself, so they are sent only to a mirror that joins.
 type arrivals struct {
 	table   ages.Table
 	stored  ages.Table // the marks as the store has them, by index

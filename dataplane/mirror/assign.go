@@ -19,7 +19,8 @@ func (r *Replica) Assign(a Assignment) error {
 		return nil
 	}
 	prev := r.assignment
-	// lastLoss records only the losses of earlier epochs, not one that the present promotion has counted; see missedLoss.
+	// A copy whose disk does not know the epoch lastLoss has missed a lossy promotion, and must not act as a synchronised master
+	// (missedLoss). A loss of the present epoch is left out, since no copy can have stored that epoch before its master acts.
 	if a.LastLossEpoch < a.Epoch {
 		r.lastLoss = max(r.lastLoss, a.LastLossEpoch)
 	}
@@ -31,7 +32,7 @@ func (r *Replica) Assign(a Assignment) error {
 		}
 		return nil
 	}
-	// A change of the policy lifts an operator's cancellations.
+	// A change of the policy lifts an operator's cancellations of synchronisations (CancelSync).
 	if a.Sync != prev.Sync {
 		for m, j := range r.joiners {
 			j.cancelled = false

@@ -12,8 +12,8 @@ import (
 
 // A confirm means that the message is on two disks, whenever a second copy is possible (mirroring.md, Confirms). A mirror receives through
 // the ring only the messages from its baseline on, the position at which it joined. A publish that awaits its confirm, and that no present
-// mirror has, is called single. Its confirm waits until a mirror has joined and the master has broadcast the message again, in a Backfill
-// operation.
+// mirror has, is called single. For example, a master whose only mirror has died stores a publish, and a new mirror joins a moment later
+// with a baseline above it. The confirm waits until the master has broadcast the message again, in a Backfill operation.
 
 // secondCopies is a master's state for its single publishes.
 type secondCopies struct {
@@ -159,8 +159,9 @@ func (r *Replica) applyBackfill(p *op) error {
 	return err
 }
 
-// onlyBackfilled reports whether a mirror holds no messages below its baseline, or only messages that this master has sent in a Backfill.
-// Those are no reason to copy the backlog to it.
+// onlyBackfilled reports whether a mirror holds no messages below its baseline, or only messages that this master has sent in a Backfill. A
+// mirror that offers old messages is normally taken for a returning copy, and is filled under any policy. Backfilled messages must not have
+// that effect.
 func (r *Replica) onlyBackfilled(offered *roaring64.Bitmap) bool {
 	lowest := r.term.second.lowest
 	return offered.IsEmpty() || (lowest > 0 && offered.Minimum() >= lowest)

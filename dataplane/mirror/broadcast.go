@@ -9,6 +9,9 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file sends the master's operations to the ring in order. A publish that finds the ring full is refused and tried again, but other
+// operations, such as removals, have already changed the local store. Those wait in the outbox until the ring has room.
+
 // broadcastApplied broadcasts to the queue's other copies an operation that this copy has already applied, and that uses none of the ring's
 // flow-control credit. n says how urgently the local store must make the operation durable. If the ring has no room, the operation waits in
 // the outbox, a FIFO of deferred broadcasts.

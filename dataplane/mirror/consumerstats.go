@@ -24,7 +24,7 @@ func (b backing) KeepConsumerStats(stats queue.ConsumerStats) {
 // resend has the statistics sent again, for a mirror that joins.
 func (s *consumerStats) resend() { s.unsent = s.ConsumerStats != queue.ConsumerStats{} }
 
-// servedFlag encodes stats.Served as a number, for the ring and the disk.
+// servedFlag encodes stats.HadRegularConsumers as a number, for the ring and the disk.
 func servedFlag(stats queue.ConsumerStats) uint64 {
 	if stats.HadRegularConsumers {
 		return 1

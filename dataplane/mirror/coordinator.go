@@ -8,6 +8,11 @@ import (
 	"warren/metadata/state"
 )
 
+// This file has the master's part in two changes of membership. A new mirror gets its baseline (sendPosition), and is proposed to the
+// metadata as synchronised once it has the older messages (proposeSynchronised). A planned move passes the master's role to such a mirror
+// without a failover (HandOver). MirrorSynchronised, TransferMaster and KeepMaster are commands of the metadata's Raft log; KeepMaster
+// withdraws a move.
+
 // sendPosition lets new mirrors join. Each unsynchronised mirror that has no baseline yet gets one: the position from which it applies the
 // master's operations. It becomes a joiner, and needs a synchronisation for the older messages. sendPosition broadcasts the table of
 // origins, a Position operation, and the delivery counts and arrival times. It does nothing if there is no such mirror.
@@ -85,7 +90,8 @@ func (r *Replica) resetJoiner(m gm.Member) {
 
 // proposeSynchronised proposes MirrorSynchronised for each joiner that has all of the master's messages below its baseline, once all disks
 // have stored that fact. So a mirror that the metadata count as synchronised also knows that it is complete after a power failure. A joiner
-// from which lost messages are being fetched has to wait, since placement may delete a synchronised copy.
+// from which lost messages are being fetched has to wait, because the cluster may delete a copy that counts as synchronised, and the lost
+// messages with it.
 func (r *Replica) proposeSynchronised() error {
 	r.resolveUnknownLoss()
 	if err := r.broadcastLoss(); err != nil {
@@ -126,7 +132,8 @@ func (r *Replica) completeDrainedJoiners() error {
 		if err != nil {
 			return err
 		}
-		// A declined mirror holds no old messages, so it has none of the lost ones to give back.
+		// While lost messages are wanted, removedAllBelow is false, because the joiner may have them. But a declined mirror has already
+		// said that it holds no old messages, so it is enough that the master holds none either.
 		holdsNothing := j.declined && r.retrievals[m] == nil && drained(r.q.Stats(), j.baseline)
 		if removed || holdsNothing {
 			done = append(done, m)
@@ -147,9 +154,9 @@ type move struct {
 }
 
 // HandOver starts a planned move of the master to a synchronised mirror. This copy accepts no more operations, and proposes TransferMaster
-// once all members have received its broadcasts. The move ends with Resigned(Deposed) or, after HandOverTimeout, with Acting under a new
-// epoch. HandOver fails without changing anything with ErrNoTarget if to is not fit, and with ErrNotActing if this copy is not an acting
-// master.
+// once all members have received its broadcasts. The move ends with Resigned(Deposed) or, after HandOverTimeout, with BecameMaster under a
+// new epoch. HandOver fails without changing anything with ErrNoTarget if to is not fit, and with ErrNotActing if this copy is not an
+// acting master.
 func (r *Replica) HandOver(to gm.Member) error {
 	if r.role != Master || r.ring == nil {
 		return fmt.Errorf("hand over queue %q, epoch %d: %w", r.cfg.Name, r.assignment.Epoch, ErrNotActing)

@@ -18,10 +18,10 @@ const pageSize = 64
 // in memory, at most one for each message of the queue, so that the next master can continue with them.
 type returns struct {
 	pages map[uint64][]tally // by position/pageSize; ascending, and never empty
-	line  int                // the value stored at the pseudo-position queue.DoubtMarkerPosition
+	line  int                // the doubt line; see get
 
-	// On the master, untold has the pages with tallies that the mirrors have not been sent, and marks the positions of urgent counts that
-	// they have not been sent.
+	// On the master, unsent has the pages with tallies that the mirrors have not been sent. marks has the positions of the unsent urgent
+	// counts: death marks and the doubt line (returns.go).
 	unsent map[uint64]struct{}
 	marks  []uint64
 

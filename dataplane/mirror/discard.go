@@ -8,15 +8,17 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// While it is being synchronised, a copy deletes a message that may have been confirmed only if the queue is known to have removed it
-// (mirroring.md, What a returning copy deletes). Every such decision is in this file, in two steps:
+// This file decides which of its old messages a returning copy keeps. The copy deletes a message that may have been confirmed only if the
+// queue is known to have removed it (mirroring.md, What a returning copy deletes). Otherwise the copy could destroy the last instance of a
+// message that the master has lost. There are two steps:
+//   - The copy keeps only the history that it shares with the master (keepSharedHistory), and quarantines other messages if the queue may
+//     have lost them. For example, if an epoch ends at position 120 in the copy and at 100 in the master, the copy's messages from 100 on
+//     were never part of the queue that went on.
+//   - Within that history the master knows the position of every message that it has lost. It fetches those from the copy, and treats all
+//     other messages that it lacks as removed (splitAbsent).
 //
-//   - The copy keeps only the history that it shares with the master (keepSharedHistory), and quarantines messages that the queue may have lost.
-//   - Within that history the master knows the position of every message that it has lost. It fetches those from the copy, and
-//     treats all other messages that it lacks as removed (splitAbsent).
-//
-// A position is a message's sequence number, and the epoch table says which master's term assigned which positions. A floor is left by the
-// promotion of a copy that could not name its losses: below it, an absent message may be lost or removed.
+// A floor limits the shared history from below. It is left by the promotion of a copy that could not name its losses: below it, a message
+// that the master lacks may have been either lost or removed.
 
 // splitAbsent divides positions at which this master holds no message: removed are those that the queue is known to have removed,
 // and wanted are those whose messages it has lost and wants back.
@@ -59,8 +61,9 @@ func (r *Replica) sharedHistory(p *op) (lo, hi uint64) {
 		return 0, 0
 	}
 	hi = min(commonEnd(r.meta.epochs, r.next, p.epochs, p.seq), p.seq)
-	// An epoch of 0 means that there is no floor. For a floor that this copy has not seen, lo is the first position of the floor's epoch or
-	// a later one, or the floor's own position if that is known and lower.
+	// A floor that this copy has not seen was set in its absence (an epoch of 0 means that there is no floor). The copy's messages from
+	// before that promotion cannot be judged, so the shared history begins with the floor's epoch, or the first later one in the master's
+	// table. If the floor's own position is known and lower, the history begins there.
 	if f := p.floor; f.epoch > 0 && f != r.meta.floor {
 		lo = p.seq
 		for _, e := range p.epochs {

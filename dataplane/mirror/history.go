@@ -10,6 +10,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file has what a copy does around a recovery, in which a queue that was down continues from one copy's disk. Beforehand, the copies
+// compare their histories, and the longest wins. A copy whose node was still down then is late. Its history may be longer than the one that
+// continued, so when it returns, it quarantines the extra messages instead of deleting them.
+
 // History says how far a copy has followed its queue, so that the best copy can be chosen after an outage (recovery.md, The longest
 // history). Epoch is the newest master's term that the copy knows, and a position is a message's sequence number.
 type History struct {
@@ -45,9 +49,9 @@ func (h History) Compare(other History) int {
 // outdated reports whether the node has run on another store since this copy was written.
 func (r *Replica) outdated() bool { return r.copyState.Extent() == standing.Outdated }
 
-// MayHoldLostMessages reports whether this copy may have messages that its queue lacks, although the metadata do not know that. If the copy
-// is outdated, the metadata describe another store than this one. Once such a copy follows the master, it knows exactly which messages the
-// queue has lost.
+// MayHoldLostMessages reports whether this copy may have messages that its queue lacks, although the metadata do not know that. The owner
+// asks before it deletes the copy. An outdated copy may have any such message, since the metadata describe another store. A copy that has
+// joined the master is no longer outdated, and knows the queue's lost positions, so it checks whether it holds one of those.
 func (r *Replica) MayHoldLostMessages() bool {
 	// wanted are the positions of the messages that the queue has lost.
 	holdsWanted := !r.Synchronised() && len(r.held(r.meta.lost.wanted)) > 0
@@ -65,8 +69,9 @@ func (r *Replica) QuarantineLateEnd(late state.LateCopy) error {
 }
 
 // isLate reports whether this copy may hold confirmed messages from parting on, the position at which its history diverges from the
-// queue's. That is possible even for a copy that left the queue several epochs before a recovery, since the disk that continued may have
-// lost those epochs entirely. The histories then diverge exactly where that disk ended.
+// queue's. Usually the record says so (Late.Concerns). But the record rules out an unsynchronised copy that left several epochs before the
+// recovery, and the disk that continued may have lost those epochs entirely. That case shows in the histories diverging exactly where that
+// disk ended (Late.Next).
 func (r *Replica) isLate(parting uint64) bool {
 	late, epoch := r.assignment.Late, r.meta.lastEpoch()
 	return late.Concerns(epoch) || (epoch < late.Epoch && late.Next > 0 && parting == late.Next)
@@ -97,17 +102,19 @@ func (r *Replica) quarantineDivergedTail(end []backingqueue.Range, parting uint6
 	if n == 0 {
 		return nil
 	}
-	// If the recovery compared several copies (not Alone), and one of them had had no power failure (NoPowerLoss), these messages were never
-	// confirmed. They are then quarantined without being given back.
+	// If the recovery compared several copies (not Alone), and one of them had had no power failure (NoPowerLoss), these messages were
+	// never confirmed. A confirmed message would be on that copy's disk, and so in the history that continued. They are quarantined without
+	// being given back.
 	if comparedAndProven := late && r.assignment.Late.NoPowerLoss && !r.assignment.Late.Alone; comparedAndProven {
 		return r.setAsidePart(unknown, n, Quarantine{Why: WhyUnconfirmed})
 	}
 	return r.setAsidePart(unknown, n, r.giveBackLabel(WhyLate))
 }
 
-// showsAnswered reports whether an entry of the master's table of origins, which may be nil, shows a publish as accepted or refused. A channel
-// that attaches raises the entry's number beyond all its confirmed publishes. So the number proves nothing unless proven says that the
-// master's disk has lost nothing.
+// showsAnswered reports whether an entry of the master's table of origins, which may be nil, shows a publish as accepted or refused. A
+// number at or below the entry's does not always show that. After a power failure, the master's disk may have forgotten a confirmed
+// publish, and the channel raises the entry beyond that publish when it attaches. So unless the publish is listed as refused, the number of
+// a channel counts only if proven says that the master's disk has lost nothing. A dead letter's number always counts.
 func (l *originLine) showsAnswered(number uint64, proven bool) bool {
 	if l == nil || number > l.origin.Number {
 		return false

@@ -14,8 +14,9 @@ import (
 // at which it joined.
 type lacking struct {
 	positions []backingqueue.Range
-	// surplus is how many of the positions may stand for no message. It is 0 unless the list was too long to be sent or stored
-	// exactly, or the master has sent no list (before warren_0_8).
+	// surplus is how many of the positions may stand for no message. For example, a master that holds 1-10 and 21-30 may name them as 1-30,
+	// which gives a surplus of 10. It is 0 unless the list was too long to be sent or stored exactly, or the master has sent no list
+	// (before warren_0_8).
 	surplus int
 }
 
@@ -68,7 +69,7 @@ func (r *Replica) missingCount() shortfall {
 	return lacks
 }
 
-// lacksIncludingDamage returns lacks, including the damaged positions that neither the list nor the account has yet.
+// lacksIncludingDamage returns missingCount plus the damaged positions that neither the list nor the account has yet.
 func (r *Replica) lacksIncludingDamage(damaged []backingqueue.Range) shortfall {
 	lacks := r.missingCount()
 	lacks.messages += r.meta.lost.countNotYetLost(subtract(damaged, r.lacking.positions))

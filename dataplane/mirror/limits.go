@@ -55,8 +55,8 @@ type Limits struct {
 	// Epochs is how many entries the epoch table keeps. It must be more than the number of masters' terms for which a consumer may hold a
 	// delivery, or the acknowledgement may not find its message. A copy that returns from an epoch older than all entries is quarantined.
 	Epochs int
-	// LossOrigins is for how many origins the meta stores that they published before a loss. After a restart, all older
-	// origins count as such.
+	// LossOrigins is for how many origins the meta stores up to which number their publishes may have been lost (meta.losses). If the list
+	// is full after a restart, all older origins are assumed to have lost publishes too.
 	LossOrigins int
 	// RefusedRanges is how many runs of refused publishes are remembered, for all origins together. Beyond them, a repeat
 	// is nacked unless its message is held.

@@ -11,6 +11,11 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file handles messages that a copy's disk has lost or damaged. If a synchronised mirror exists, a damaged master fails, so that the
+// mirror takes over and nothing is lost. Otherwise the master writes the messages off: it adds them to the queue's account of lost
+// messages, goes on serving the rest, and asks other copies for them (retrieve.go). A damaged mirror reports itself as unsynchronised, and
+// is repaired by a synchronisation.
+
 // Consumed implements queue.Backing. If a consumer acknowledges a message that the disk has lost since its delivery, the message is taken
 // off the queue's account of lost messages. The mirrors are sent an ordinary removal, so they neither count the message as lost nor keep
 // it.
@@ -65,8 +70,8 @@ func (r *Replica) DiskDamaged() error {
 		}
 		return r.writeOffDamage()
 	case Slave:
-		// The mirror keeps applying the master's operations while the metadata count it as synchronised, because it may be the last copy
-		// that does.
+		// The mirror keeps applying the master's operations while the metadata count it as synchronised, because the master may fail
+		// meanwhile, and this copy may then be the best that is left.
 		r.copyState.MarkDamaged()
 		return r.settle()
 	case Promoting, Ending, Idle:

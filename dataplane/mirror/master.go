@@ -9,6 +9,10 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file implements queue.Backing, through which the queue process changes the master's copy. Each change is applied to the local store
+// and broadcast to the mirrors. Publishes and removals then wait in order until they are stable, that is, until all members have received
+// them and, if they are persistent, have them on disk. Only then is the queue process told that it may confirm them (emitStableEvents).
+
 // term is a master's state during one epoch, its period in office. The fields received, persisted and last describe this node's ring
 // member, so they are carried over to the next term.
 type term struct {
@@ -317,8 +321,9 @@ func (b backing) Refuse(id backingqueue.OriginID, number uint64) (queue.PublishR
 	if taken, _ := r.known(s, number); taken != queue.PublishStored {
 		return taken, nil
 	}
-	// The refusal of a dead letter is not recorded. No later confirm covers its number, so its repeat can be judged anew, and thousands of
-	// refusals would not fit into the meta.
+	// A channel's refusal is recorded, because the confirm of a later number would otherwise cover the refused one after a failover. A dead
+	// letter is the only publish of its origin, so its repeat can simply be judged anew. Thousands of such refusals would not fit into the
+	// meta either.
 	if queue.IsLetter(id) && !queue.IsRestore(id) {
 		return queue.PublishStored, nil
 	}
@@ -381,8 +386,9 @@ func (r *Replica) broadcastOrigin(id backingqueue.OriginID, payload []byte, n du
 	return r.broadcastControl(payload)
 }
 
-// openedNeed says whether an OriginOpened must be durable. A channel repeats its numbers to each master, so its origin need not be. But the
-// origin is the only record that a dead letter was acknowledged before it arrived, and the only record of a restore's state.
+// openedNeed says whether an OriginOpened must be durable. A channel repeats its numbers to each master, so its origin need not be. But a
+// restore keeps its whole state in origins. And if a consumer has acknowledged a dead letter that only the old master had, the letter's
+// origin is opened with the number 1, which is all that keeps the letter's repeat from being stored.
 func openedNeed(id backingqueue.OriginID, number uint64) durabilityNeed {
 	takenLetter := queue.IsLetter(id) && number > 0
 	return needFor(takenLetter || queue.IsRestore(id), needSoon)

@@ -9,6 +9,10 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file defines and encodes the meta, the small state that a copy stores beside its messages. After a restart, the meta tells the copy
+// whether it is complete, which part of its history it shares with a master, which messages the queue has lost, and which repeated
+// publishes it must nack. A meta of an earlier version has fewer fields, and stays readable.
+
 const metaVersion = 1
 
 // metaFields is how many fields this version writes in every meta. The first version wrote 9, and the next 13. The optional list of lacking
@@ -19,8 +23,9 @@ const metaFields = 15
 // messages) from first on.
 type epochStart struct{ epoch, first uint64 }
 
-// floor records the promotion of a copy that could not name its losses (mirroring.md, delta). Below seq, the messages of epochs before
-// epoch do not count as history that another copy shares with the master. If seq is not known, none of them does.
+// floor records the promotion, in epoch, of a copy that could not name the messages that it lacked (mirroring.md, Delta). If the master
+// lacks a message from before that promotion, the message may have been lost and not consumed. So a returning copy quarantines such a
+// message instead of deleting it (discard.go). If known is set, that applies only to positions below seq.
 type floor struct {
 	epoch, seq uint64
 	known      bool
@@ -46,8 +51,8 @@ type meta struct {
 	// number is marked as unknown.
 	lacks shortfall
 	lost  lostMessages // the queue's account of all messages that it has lost
-	// lacking (warren_0_8) covers the positions of the messages that lacks counts. It is nil if no list is stored, and empty if the copy
-	// lacks none.
+	// lacking covers the positions of the messages that lacks counts. It is stored only once the feature flag warren_0_8 is enabled. It is
+	// nil if no list is stored, and empty if the copy lacks none.
 	lacking []backingqueue.Range
 }
 

@@ -35,7 +35,7 @@ const (
 	opDelivered
 	opOriginOpened
 	opOriginClosed
-	opOrigins      // a chunk of the table of origins, which follows a Position
+	opOrigins      // a chunk of the table of origins, which precedes a Position
 	opNeedPosition // a copy has missed operations, and asks for another Position
 	opSyncStart
 	opSyncEnd
@@ -45,7 +45,8 @@ const (
 	opSkip
 	opArrivals // when the messages before a Position arrived
 	opConsumerStats
-	// opBackfill is a publish for a position below a joining mirror's baseline. It needs state.FeatureRelease8.
+	// opBackfill is a publish for a position below a joining mirror's baseline. It is sent only once all nodes run version 0.8
+	// (state.FeatureRelease8).
 	opBackfill
 )
 

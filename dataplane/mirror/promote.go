@@ -9,11 +9,12 @@ import (
 	"warren/metadata/state"
 )
 
-// This file turns a copy that the metadata have named master into the acting master. In a Replica, a is the queue's newest record in the
-// metadata, q holds the messages, meta is the durable state beside them, and standing says how far the copy's content can be trusted.
-// stream says which master sends the operations on the ring, and whether that master has ended its epoch. A promotion is lossy if the copy
-// was not synchronised. The queue's account of losses (meta.lost) has the number of lost messages, the positions that the queue wants back
-// from other copies (wanted), and the mark more, which says that an unknown number of other messages is lost too.
+// This file turns a copy that the metadata have named master into the acting master. The copy first waits until no other copy can still
+// act, and until it has all operations of the old master (obstacle). In a Replica, assignment is the queue's newest record in the metadata,
+// q holds the messages, meta is the durable state beside them, and copyState says how far the copy's content can be trusted. stream says
+// which master sends the operations on the ring, and whether that master has ended its epoch. A promotion is lossy if the copy was not
+// synchronised. The queue's account of losses (meta.lost) has the number of lost messages, the positions that the queue wants back from
+// other copies (wanted), and the flag more, which says that an unknown number of other messages is lost too.
 
 // obstacle is a reason why a copy that the metadata have named master may not act yet.
 type obstacle uint8
@@ -130,7 +131,7 @@ func (r *Replica) closing() bool {
 // join, and starts the queue process.
 func (r *Replica) beginActing() error {
 	lossy := r.isLossyPromotion()
-	// fresh means here that the queue is new. It is unrelated to r.fresh, which concerns the ring.
+	// fresh means that the queue is new.
 	fresh := len(r.meta.epochs) == 0 && r.assignment.Epoch == 1
 	// The copy may have missed operations if whole epochs passed while it followed no master, or if its node has run on another store since
 	// this copy was written (outdated).
@@ -155,7 +156,7 @@ func (r *Replica) beginActing() error {
 		}
 		flags |= flagLossy
 	}
-	// If this promotion is what sets the mark more, the previous master can remove the mark again, by returning with a complete copy and
+	// If this promotion is what sets the flag more, the previous master can clear the flag again, by returning with a complete copy and
 	// supplying the lost messages (resolveUnknownLoss). The term remembers that master in order to recognise it.
 	if loss.more && !r.meta.lost.more {
 		r.term.unknown.predecessor = r.assignment.Predecessor

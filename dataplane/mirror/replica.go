@@ -12,6 +12,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file has the Replica's state, and the inputs that do not belong to one topic: the ring's outputs, progress of the disk, failed
+// proposals, and Flush. Most inputs only record a fact and then call settle, which takes whatever step the copy's role now allows.
+
 // Replica is one queue's copy on one node. See the package comment for who calls what; no method may be called from two
 // goroutines at once.
 type Replica struct {
@@ -181,6 +184,8 @@ func (r *Replica) settle() error {
 	case Ending:
 		r.tryTransfer()
 	case Slave:
+		// A damaged mirror goes on following while the record counts it as synchronised, since it may be the best copy that is left if the
+		// master fails. Once the record has changed, the mirror joins anew, so that a synchronisation repairs it.
 		if r.copyState.IsFollowing() && !r.copyState.IsTrusted() && !r.recordedAsSynchronised(r.self) {
 			return r.stopFollowing((*standing.State).Detach, "the disk has lost messages")
 		}
@@ -274,7 +279,8 @@ func (r *Replica) DurableAdvanced() {
 }
 
 // LeaseGrantsExpired says that every member of the view with that version has confirmed that all leases have expired which it granted to
-// incarnations that were declared down without being fenced (metadata.md). A promoted master waits for this.
+// incarnations that were declared down without being fenced (metadata.md). A promoted master waits for this, because an old master that is
+// only cut off may go on acting until those leases expire.
 func (r *Replica) LeaseGrantsExpired(version uint64) error {
 	r.grants = max(r.grants, version)
 	return r.settle()

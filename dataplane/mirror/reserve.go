@@ -7,10 +7,11 @@ import (
 // IsIntact reports whether this copy has everything that it ever stored and was not told to remove.
 func (r *Replica) IsIntact() bool { return r.copyState.IsTrusted() && len(r.q.Lost()) == 0 }
 
-// AcceptReserve prepares a reserve copy to continue a queue that is down (recovery.md, The reserve). A reserve copy left the queue when it
-// had too few copies to confirm without it, so it holds every confirmed message, even if its synchronisation was cut short. The messages
-// that it lacks are unconfirmed, so their repeats are nacked and no loss is counted. Its disk keeps the flag "unreconciled" until it acts
-// as master, so it is still known to be partial after a restart.
+// AcceptReserve prepares a reserve copy to continue a queue that is down (recovery.md, The reserve). When a reserve copy left, the queue
+// had too few other copies to go on confirming, so the copy holds every confirmed message. That stays true if the copy has since rejoined,
+// and the queue went down before the copy's synchronisation had ended. The messages that it lacks are unconfirmed, so their repeats are
+// nacked and no loss is counted. Its disk keeps the flag "unreconciled" until it acts as master, so it is still known to be partial after a
+// restart.
 func (r *Replica) AcceptReserve() error {
 	// There is nothing to prepare unless the copy is idle, intact, not synchronised since it joined (unreconciled), and not accepted
 	// already (Partial).
@@ -25,8 +26,9 @@ func (r *Replica) AcceptReserve() error {
 	return nil
 }
 
-// cutAtGap truncates a stream whose synchronisation was cut short. Such a copy has a gap before its baseline, the position at which it
-// joined, and no consumer was allowed to read the messages after the gap.
+// cutAtGap truncates a stream whose synchronisation was cut short. For example, the copy joined at position 100, its baseline, and had been
+// sent only 1 to 60 of the older messages. A stream must have no gap, so the messages from 100 on are dropped. They are unconfirmed like
+// those in the gap, so no consumer was allowed to read them.
 func (r *Replica) cutAtGap() error {
 	first, end := r.q.Stats().FirstSeq, r.meta.baseline
 	// Only a stream (Log) is cut, and only if it has messages before the baseline but lacks the last of them.

@@ -13,9 +13,10 @@ import (
 // This file replicates the master's delivery counts and retry times (counts.go) to the mirrors. Most are sent lazily, but urgent ones go
 // ahead of the master's next operation.
 
-// urgent reports whether a count must be on every disk before the master's next operation. That applies to two special values: the mark of
-// a message that waits to be dead-lettered (queue.DeathMark), and the value at the unused position queue.DoubtMarkerPosition, which is the position
-// below which "delivered" marks may be in doubt.
+// urgent reports whether a count must be on every disk before the master's next operation, because that operation relies on it. That
+// applies to two special values. A death mark (above queue.DeathMark) precedes the removal after which a node forgets its rejection of the
+// message. The doubt line, which is stored at the unused position queue.DoubtMarkerPosition, precedes the delivery marks that it keeps from
+// counting as attempts.
 func (c returnCount) urgent() bool {
 	return c.count > queue.DeathMark || c.seq == queue.DoubtMarkerPosition
 }
@@ -31,7 +32,7 @@ func (t *returns) resend() {
 }
 
 // markUnsent notes that the mirrors must be sent a count that has just been set. marks lists the positions of unsent urgent counts. The
-// other counts are kept in pages of pageSize positions, and untold flags both an unsent count and its page.
+// other counts are kept in pages of pageSize positions, where untold flags an unsent count, and unsent lists its page.
 func (t *returns) markUnsent(c returnCount) {
 	if c.urgent() {
 		t.marks = append(t.marks, c.seq)

@@ -6,6 +6,10 @@ import (
 	"warren/dataplane/queue"
 )
 
+// This file concerns queues of the type stream. Their consumers read from any copy, and must never see a message that a failover could take
+// back. So the master announces a safe position, below which all present copies have the messages on disk, and each copy lets its consumers
+// read only that far.
+
 // safety says how far consumers may read a copy of a stream (see package stream). It is not stored, because each master establishes
 // it anew.
 type safety struct {

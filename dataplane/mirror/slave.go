@@ -10,6 +10,10 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file is a mirror's side of replication: it applies the master's operations from the ring to the local copy. It also handles joining,
+// in which the mirror gets its baseline (adoptBaseline). A mirror that misses an operation, or gets one that does not fit its state, stops
+// following and asks for a new baseline (stopFollowing).
+
 // scratchOps pools decoded operations. That saves an allocation for each message, without every idle copy holding an op of its own.
 var scratchOps = sync.Pool{New: func() any { return new(op) }}
 
@@ -234,7 +238,9 @@ func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) err
 	if err != nil {
 		return err
 	}
-	if p.seq > r.next { // after a crash before the last write below, the disk must not claim the skipped positions as its history
+	// SkipTo below moves the store to the baseline, and the meta is written last. After a crash in between, the skipped positions would
+	// look like consumed ones, so the copy first stores that it may lack their messages.
+	if p.seq > r.next {
 		r.meta.baseline = 0
 		r.addPossiblyLacking(span(r.next, p.seq))
 		if err := r.noteUnreconciled(); err != nil {
@@ -275,7 +281,7 @@ func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) err
 			return err
 		}
 	}
-	// these messages were removed meanwhile
+	// Counts of positions outside the master's range belong to messages that were removed meanwhile.
 	r.returns.forgetIf(func(seq uint64) bool { return p.count == 0 || seq < p.oldest || seq >= p.seq })
 	r.stream = stream{epoch: p.epoch, master: sender}
 	missing, _ := r.MissingCount()
@@ -329,8 +335,9 @@ func (r *Replica) stopFollowing(transition func(*standing.State), why string) er
 	return r.broadcastControl(encodeNeedPosition())
 }
 
-// awaitBaseline notes on disk that this copy does not follow the stream. Until it gets a new baseline, the old one says
-// from where on it had the queue's history.
+// awaitBaseline notes on disk that this copy does not follow the stream. Until it gets a new baseline, meta.baseline says from which
+// position on it had every message: the old baseline if it was still unreconciled, wholeHistory if it was synchronised, and 0 if its disk
+// has lost messages at unknown positions.
 func (r *Replica) awaitBaseline() error {
 	switch {
 	case !r.copyState.KnowsAllGaps():

@@ -9,6 +9,9 @@ import (
 	"warren/dataplane/queue"
 )
 
+// This file stores the delivery counts and retry times (counts.go) on disk, so that they survive a restart of all copies. They are written
+// as small records (records.go), whose number and size are limited. Counts beyond the limits stay in memory only.
+
 // storedReturns tracks which records of delivery counts the store has. On disk, the counts of consecutive positions are grouped into pages,
 // and a "single" is a record with one count. The doubt line is a single, and so is each count that a release before 0.5 has stored. The
 // doubt line is the position below which "delivered" marks may be in doubt. It is stored as the count of queue.DoubtMarkerPosition, a position that

@@ -91,7 +91,8 @@ func (m *syncMessage) encode() []byte {
 		if err != nil {
 			panic(fmt.Sprintf("mirror: a bitmap cannot be written to memory: %v", err))
 		}
-		return fastmsgpack.AppendBool(fastmsgpack.AppendBytes(b, held), true) // a master of 0.7.0 sends Want only to a mirror that says this
+		// The last field says that this mirror can answer Want. A master of 0.7.0 asks only such mirrors.
+		return fastmsgpack.AppendBool(fastmsgpack.AppendBytes(b, held), true)
 	case syncBatch:
 		return appendRanges(fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, m.number), m.to), m.gone)
 	case syncWant, syncFound:

@@ -89,9 +89,9 @@ func (n *syncRun) took(number, stored uint64, gate Gate) {
 	n.ticks = 0
 }
 
-// needsRun reports whether a joiner is to be synchronised, now or after its pause. That is so unless it is complete, was
-// cancelled, or has nothing and nobody has asked for a copy. A cancelled mirror still takes part if it is only asked for lost
-// messages.
+// needsRun reports whether a joiner is to be synchronised, now or after its pause. That is so unless it is complete, an operator has
+// cancelled its synchronisation, or it is declined: it holds no old messages, and neither the policy nor an operator asks for the backlog
+// to be copied. A cancelled mirror still takes part if it is only asked for lost messages.
 func (r *Replica) needsRun(m gm.Member, j joiner) bool {
 	wanted := !j.declined || r.copiesBacklogTo(m, j)
 	repaired := wanted && !j.cancelled
@@ -99,8 +99,8 @@ func (r *Replica) needsRun(m gm.Member, j joiner) bool {
 }
 
 // copiesBacklogTo reports whether the backlog is copied to a mirror even if the mirror holds nothing. That is so if an operator has asked,
-// if the policy synchronises automatically and the mirror is no temporary stand-in, or if the queue's assignment (r.a) lists the mirror's
-// node as one that is synchronised under any policy (AutoSyncNodes).
+// if the policy synchronises automatically and the mirror is no temporary stand-in, or if the queue's assignment lists the mirror's node as
+// one that is synchronised under any policy (AutoSyncNodes).
 func (r *Replica) copiesBacklogTo(m gm.Member, j joiner) bool {
 	automatic := r.assignment.Sync.Automatic && !slices.Contains(r.assignment.Temporary, m.Node)
 	return j.requested || automatic || slices.Contains(r.assignment.AutoSyncNodes, m.Node)

@@ -5,9 +5,10 @@ import (
 	"warren/dataplane/mirror/internal/standing"
 )
 
-// An unsynchronised copy that is promoted may not know how many messages it lacks, so the queue's losses are marked as unknown. The
-// previous master has all those messages. If it returns with a complete copy, then once it is synchronised, every message has come back or
-// has been quarantined to be given back. The mark is then removed (mirroring.md, Counting losses).
+// An unsynchronised copy that is promoted may not know how many messages it lacks, so the queue's losses are marked as unknown
+// (lostMessages.more), and operators are told so. This file takes that mark back when nothing turns out to be lost. The previous master has
+// all the missing messages. If it returns with a complete copy, then once it is synchronised, every message has come back or has been
+// quarantined to be given back. The mark is then removed (mirroring.md, Counting losses).
 
 // Predecessor describes the master of the epoch before the current one.
 type Predecessor struct {
@@ -31,7 +32,7 @@ type unknownLoss struct {
 // an account, the flag more is the mark for unknown ones.
 func (r *Replica) reportIfComplete(master gm.Member, p *op) {
 	// The copy must not follow the present master yet, and its disk must still have everything that the copy stored (IsTrusted). The notice
-	// is sent only if the master has the mark, and needs the feature flag warren_0_8.
+	// is sent only if the master has the mark, if this copy's own account has no loss, and if all nodes know syncComplete (warren_0_8).
 	complete := r.wasSynchronised() && r.copyState.Link() != standing.Following && r.copyState.IsTrusted() && len(r.q.Lost()) == 0
 	if !complete || !p.lost.more || r.meta.lost.more || r.meta.lost.missing() > 0 || !r.featureRelease8Enabled() {
 		return
@@ -41,7 +42,8 @@ func (r *Replica) reportIfComplete(master gm.Member, p *op) {
 }
 
 // handleSyncComplete notes a mirror's syncComplete, if it comes from the master of the epoch before. m.id is the last epoch that the
-// mirror's copy has stored.
+// mirror's copy has stored. That epoch must be older than the present one, and not older than the last loss that the predecessor should
+// know of.
 func (r *Replica) handleSyncComplete(node string, incarnation uint64, m *syncMessage) {
 	before := r.term.unknown.predecessor
 	if r.role != Master || node != before.Node || m.epoch != r.term.Epoch || m.id < before.LastLossEpoch || m.id >= r.term.Epoch {

@@ -2,8 +2,9 @@ package mirror
 
 import "warren/dataplane/storage/backingqueue"
 
-// unsentDeliveredMarks spans the positions whose "delivered" marks were not broadcast, because the ring was full. After a planned move the next
-// master trusts its own marks, so it must be sent these before the move.
+// unsentDeliveredMarks spans the positions whose "delivered" marks were not broadcast, because the ring was full. After a planned move the
+// next master trusts its own marks, so it must be sent these before the move, or it would deliver those messages again without the
+// redelivered flag.
 type unsentDeliveredMarks struct{ first, last uint64 } // both are 0 if there are none
 
 // include widens the span so that it covers the ranges.

@@ -24,7 +24,8 @@ type Target struct {
 	JoinIndex uint64 `msgpack:"join_index"`
 	// From is the lowest position that the backup has not read yet.
 	From uint64 `msgpack:"from"`
-	// ForwardsMessages is set if the broker itself passes messages on from this queue to others.
+	// ForwardsMessages is set if the broker itself passes messages on from this queue to others, as dead letters, as delayed messages or
+	// through a shovel.
 	ForwardsMessages bool `msgpack:"moves"`
 }
 
@@ -110,11 +111,12 @@ type RestoreRequest struct {
 	Step    Step   `msgpack:"step"`
 	Queue   uint64 `msgpack:"queue"`
 	Source  uint64 `msgpack:"source"` // the queue in the backup
-	// With IfTurnUnchanged, StepAppend begins nothing if the queue's Progress.Turn is no longer Turn, that is, if another restore has begun or ended
-	// meanwhile.
+	// With IfTurnUnchanged, StepAppend begins nothing if another restore has begun or ended in the queue since the tool's StepStatus. Turn
+	// is the Progress.Turn of that answer, a counter of such events.
 	IfTurnUnchanged bool   `msgpack:"alone"`
 	Turn            uint64 `msgpack:"turn"`
-	// With Hold, a step that begins the restore makes the queue hold back the dead letters of the restored messages.
+	// With Hold, a step that begins the restore makes the queue hold back the dead letters of the restored messages until StepForward,
+	// because their target queues may not be restored yet.
 	Hold bool `msgpack:"hold"`
 	// Unfinished are the runs of other restores that may still be resumed.
 	Unfinished []uint64 `msgpack:"unfinished"`

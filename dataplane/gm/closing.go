@@ -5,6 +5,10 @@ import (
 	"warren/dataplane/gm/internal/mutation"
 )
 
+// This file closes senders that have left the view (R8). A master that dies may have got its last message to only some members. The
+// survivors go on forwarding that message, and SenderClosed tells their users when all have the same messages. A mirror waits for that
+// before it acts as the new master.
+
 // startTokens runs at the closer, the oldest member of a view, and sends a token round the ring for each sender that has left and is not
 // closed yet (stateClosing, R8). The token collects the lowest and the highest message number that the members have from that sender
 // (sender.recv). When both are equal, all members agree on the sender's last message, and the closer broadcasts SenderClosed. The sender is

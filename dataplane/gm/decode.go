@@ -34,7 +34,7 @@ func (r *reader) array(per int) int {
 // ref names a sender as a frame does: by index in the frame's view, or in full. The name aliases the frame.
 type ref struct {
 	index     int    // -1 if the sender is named in full
-	node      string // Member.Incarnation and Member.JoinIndex
+	node      string // with inc and join: the Member's Node, Incarnation and JoinIndex
 	inc, join uint64
 }
 

@@ -5,6 +5,24 @@
 //
 // The specification is design/gm.md; R1 to R11 and I1 to I7 in comments and test names are its rules and invariants.
 //
+// # Terms
+//
+//   - Every member is a sender, and numbers its messages from 1. A message travels from successor to successor, and ends at the member
+//     before its sender. To deliver a message is to hand it to the user, not to a consumer.
+//   - The last member reports to the sender how far all have received and persisted its messages (Progress). The sender then announces the
+//     received ones as stable (Stable). Until then, each member keeps a message in its log, to send it again after a failure.
+//   - A link between neighbours is started by a handshake: the successor says in a Resume what it has, and the predecessor answers with a
+//     Start and the missing messages. A Start with the flag again answers no Resume, and only passes on raised numbers.
+//   - A new member is fresh until its first Start. That Start gives it a baseline for each sender: the number after which it receives the
+//     sender's messages.
+//   - A sender that has left the view is closed: the survivors agree on its last message, so that either all of them deliver a message or
+//     none does. For that the oldest member, the closer, sends a token round the ring, which collects the members' numbers.
+//   - Bulk is the class of publishes. A member sends Bulk only while it has credit, a number of bytes that its successor grants.
+//   - Group.rule is zero in production. The simulator sets it to break one rule on purpose (package mutation).
+//
+// The rules are: R1 broadcast, R2 receiving, R3 Progress, R4 completion and Stable, R5 frames of other views, R6 a new view, R7 the
+// handshake, R8 closing, R9 joining, R10 flow control, and R11 fragments.
+//
 // # Where to start
 //
 // A Group is one member's state machine. Its inputs are Install, Receive, LinkUp, LinkDown, Broadcast and Persisted; its effects are

@@ -35,7 +35,7 @@ type Group struct {
 	spare           []Output // the buffer that Ready returned last, which it uses next
 	small           int      // consecutive calls of Take that used little of a large buffer
 	parsedFrame     parsed
-	copied          bool // see Copied
+	copied          bool // the frame of the last Receive is not referred to; see Copied
 	scratch         []byte
 	awaitsWindow    bool   // a caller found the window full, and waits for WindowOpen
 	progressPending bool   // a Progress output is pending

@@ -48,8 +48,9 @@ type outLink struct {
 	pending       resume // the successor's unanswered Resume; none if its session is 0
 }
 
-// mark is a queued frame that must not overtake the messages that were in the log when it was created (R8, R10). pos is the log position of
-// the last of them.
+// mark is a queued frame, with closing tokens or a Start with the flag again. It must not overtake the messages that were in the log when
+// it was created (R8, R10), or the successor would act on numbers whose messages are still on their way. pos is the log position of the
+// last of them.
 type mark struct {
 	pos   uint64
 	frame []byte
@@ -245,7 +246,8 @@ func (g *Group) answerResume() {
 	g.sendTokens(func(s *sender) bool { return s.token })
 }
 
-// sendLogBySender is mutation.ResumeUnordered: it sorts the log by sender.
+// sendLogBySender is used only by the simulator, to break causal order on purpose (mutation.ResumeUnordered). It sends the log sender by
+// sender.
 func (g *Group) sendLogBySender() {
 	room := int64(math.MaxInt64)
 	for _, s := range g.senders {
@@ -323,8 +325,9 @@ func (g *Group) adoptBaselines(p *parsed) {
 	g.reportedRecv, g.reportedPers = g.me.stable, g.me.persisted
 }
 
-// raiseBaselines applies any Start after the first. It raises the stable numbers, and the baselines where this member has missed messages (R7, R9).
-// It reports whether anything changed.
+// raiseBaselines applies any Start after the first. It raises the stable numbers, and the baselines where this member has missed messages
+// (R7, R9). A member misses messages that became stable in a view without it, since the others may have dropped those from their logs. Its
+// user is then told BaselineRaised, and has to get the content in another way. raiseBaselines reports whether anything changed.
 func (g *Group) raiseBaselines(p *parsed) bool {
 	changed := false
 	for _, s := range g.senders {

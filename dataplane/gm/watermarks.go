@@ -99,9 +99,10 @@ func (g *Group) flushProgress() {
 		if recv == 0 || s.progressSent && recv == s.sentRecv && pers == s.sentPers {
 			continue
 		}
-		// A mere receipt is not reported while an earlier message is not durable; it is reported together with that message's durability.
-		// Users learn of completed messages in order, so they could not use it sooner, unless the sender waits for this very receipt
-		// (Awaited). Control messages need only be received, so their report likewise waits for a later message that is not durable yet.
+		// While some received message is not durable (pers < recv), a report is sent only if a Bulk or Barrier message has become durable
+		// since the last one. That saves a frame for each mere receipt. For example, if 17 has arrived while 16 waits for the disk, the
+		// sender cannot confirm 17 before 16 anyway. A Control message raises pers without a disk, and is no reason for a report either.
+		// The exception is a receipt for which the sender waits (Awaited).
 		awaited := s.sentRecv < s.awaited && s.awaited <= recv
 		if s.progressSent && (pers == s.sentPers || s.lastDurable <= s.sentPers) && pers < recv && !awaited {
 			continue

@@ -27,7 +27,8 @@ const (
 // readyLimit is how many outputs may accumulate while ring frames are handed to the member.
 const readyLimit = 512
 
-// These constants decide when large output buffers are kept; see trimBuffers. More than burstOutputs outputs at once are a burst.
+// These constants decide when large output buffers are kept; see trimBuffers. More than burstOutputs outputs at once are a burst. An actor
+// that keeps its grown buffers for the next burst is warm.
 const (
 	burstOutputs = 64
 	quietRuns    = 16
@@ -59,14 +60,14 @@ type Actor struct {
 	handler Handler
 	member  *Member // touched on the actor's goroutine only
 
-	buffers *gm.Buffers // borrowed from the host when the member was woken; empty until trimBuffers refills it
+	buffers *gm.Buffers // taken from the host's pool while the actor runs, and returned by trimBuffers
 
 	grown bool // the member's output buffers have grown in a burst
 	burst bool // there was a burst since the actor last went idle
 	warm  bool // the grown buffers are kept, and count against maxWarm
 	quiet int  // times gone idle since the last burst
 
-	busyUntil atomic.Int64 // by Host.uptime
+	busyUntil atomic.Int64 // in terms of Host.age
 	waiting   atomic.Bool  // the actor waits in workers.line
 	listed    atomic.Bool  // the actor is in audience.busy
 

@@ -5,8 +5,10 @@ import "warren/dataplane/link"
 // asidePerGroup is the most frames that are kept for one group.
 const asidePerGroup = 256
 
-// asideFrames buffers the frames of groups that are not hosted on this node yet, in order of arrival (R5). When there are too many, the
-// frames of the group that has waited longest are dropped, because that group was most likely deleted.
+// asideFrames buffers the frames of groups that are not hosted on this node yet, in order of arrival (R5). A neighbour whose metadata are
+// ahead sends its Resume before this node knows the queue, and never repeats it, so the group would not start if that frame were simply
+// dropped. When there are too many, the frames of the group that has waited longest are dropped, because that group was most likely
+// deleted.
 type asideFrames struct {
 	groups map[uint64][]asideFrame
 	order  []uint64 // group ids in the order of their first frames; may include removed groups

@@ -2,7 +2,8 @@ package driver
 
 import "slices"
 
-// endedKept is how many groups are remembered after their end. Their last frames come within moments.
+// endedKept is how many groups are remembered after their end, which is the deletion of their queue. Frames that were still under way would
+// otherwise be buffered as if their group were yet to be hosted (aside.go). They come within moments, so a short list is enough.
 const endedKept = 512
 
 // endedGroups are the groups that have ended most recently.

@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// This file delivers notices: events that concern every actor, such as a link that goes down. A node may have a hundred thousand idle
+// queues, and waking them all at once would delay the failover of the few that clients use. So the busy actors get a head start.
+
 const (
 	// manyActors is the number of actors at which a notice wakes only the busy ones at once. An actor is busy while clients use it
 	// (Actor.MarkBusy).
@@ -144,10 +147,10 @@ func (s *audience) list(a *Actor) {
 	}
 }
 
-// clearBusyIfExpired reports whether the actor is no longer busy. In that case its next call of Busy adds it to audience.busy again.
+// clearBusyIfExpired reports whether the actor is no longer busy. In that case its next call of MarkBusy adds it to audience.busy again.
 func (a *Actor) clearBusyIfExpired() bool {
 	a.listed.Store(false)
-	if !a.IsBusy() { // in this order, so that a Busy in between is not missed
+	if !a.IsBusy() { // in this order, so that a MarkBusy in between is not missed
 		return true
 	}
 	a.listed.Store(true)

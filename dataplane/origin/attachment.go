@@ -15,14 +15,17 @@ type Config struct {
 	Self   protocol.NodeID
 	Limits Limits
 	// NextSession returns the number of a new session. The numbers must keep growing across the successive attachments that a node has for
-	// a queue. If it is nil, the attachment counts by itself, which is enough if it lives as long as the node.
+	// a queue, because the master ignores a Hello whose number is not higher than the last. If it is nil, the attachment counts by itself,
+	// which is enough if it lives as long as the node.
 	NextSession func() uint64
 	// FanOutPermits limits how many messages with a large fan-out are in flight. If it is nil, there is no limit.
 	FanOutPermits FanOutPermits
-	// MemoryShort, if not nil, reports whether the node has no memory for small deliveries. A consumer that has read all its deliveries then
-	// returns its credit at once, which earns it another memory.ConsumerAllowance.
+	// MemoryShort, if not nil, reports whether the node has no memory for small deliveries. A consumer that has read all its deliveries
+	// then returns its credit at once, because the master sends such a consumer only one small message (memory.ConsumerAllowance) until it
+	// hears that the message was read.
 	MemoryShort func() bool
-	// Undeletions is how often the queue has been undeleted. See protocol.UndeletionMark.
+	// Undeletions is how often the queue has been undeleted. It becomes part of each origin's ID, so that the undeleted queue does not take
+	// new publishes for repeats of old ones (protocol.UndeletionMark).
 	Undeletions uint64
 }
 
@@ -131,9 +134,9 @@ type consumer struct {
 	// master. Together with the master's own credit and the deliveries in flight they add up to the window. So creditToGrant is negative
 	// while untaken alone exceeds the window.
 	untaken, creditToGrant protocol.Credit
-	// receivedWhileShort is set if a delivery has come while the node was short of memory (Config.MemoryAlarm).
+	// receivedWhileShort is set if a delivery has come while the node was short of memory (Config.MemoryShort).
 	receivedWhileShort bool
-	// allowed is how many deliveries a credited consumer may have in all (see Allow), received how many it has had, and
+	// allowed is how many deliveries a consumer with Consume.Credited may have in all (see SetCredit), received how many it has had, and
 	// receivedBeforeSession how many it had when this session began.
 	allowed, received, receivedBeforeSession uint64
 }
@@ -396,7 +399,8 @@ type originState struct {
 }
 
 // mustNotEvict reports whether a full queue is to refuse this origin's publishes instead of dropping other messages for them. That applies
-// to the node's own channels (connection 0) that repeat refused publishes (ResendMark).
+// to the node's own channels (connection 0) that keep a refused message and try again (ResendMark), such as the one that publishes
+// quarantined messages back to their queue.
 func (o *originState) mustNotEvict() bool {
 	return o.id.Connection == 0 && o.id.Channel&protocol.ResendMark != 0
 }

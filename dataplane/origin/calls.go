@@ -158,7 +158,8 @@ func (a *Attachment) newCall(ch *channel, c protocol.Call, tag string) *call {
 
 // submit keeps a call until its reply, and sends it if a session is open. If the queue is down, the call fails at once.
 func (a *Attachment) submit(c *call) {
-	// A paused queue has no master. Publishes and consumers then wait for one, but calls do so only while awaited is set.
+	// A paused queue has no master, and publishes and consumers wait for one. Calls wait only if a master is expected soon (Await), and
+	// otherwise fail, so that a client does not hang in a get or a declaration.
 	if a.paused && !a.awaited {
 		a.reply(c, &Reply{Code: protocol.ErrDown})
 		return

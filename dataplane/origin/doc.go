@@ -25,4 +25,8 @@
 //     master takes now.
 //   - A letter is a dead letter of another queue on its way to this one.
 //   - An open batch is a message in the outputs to which further items may still be added.
+//   - A turn is a permit to send a message that goes to many queues (turns.go). The field consumer.turn is unrelated: it is the consumer's
+//     place among single active consumers.
+//   - In a planned move, the master passes its role on without a failure. It first sends the message Pause, and Resume if it stays after
+//     all. The methods Attachment.Pause and Attachment.Resume have nothing to do with these messages.
 package origin

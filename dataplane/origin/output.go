@@ -57,12 +57,13 @@ type Output struct {
 	Reply       *Reply                // Replied
 	Tag         string                // Cancelled
 	Code        protocol.Code         // Cancelled, LetterAnswered; for Confirmed, ErrDeleted if the queue was deleted before it answered
-	Letter      backingqueue.OriginID // Lettered
+	Letter      backingqueue.OriginID // LetterAnswered
 }
 
 // epochStride folds the epoch (master's term) of a message's position into its sequence number. Two epochs may have used the same sequence
-// numbers, and their messages must differ also in the low 15 bits, from which MQTT makes packet identifiers. The value is the golden
-// section of that range, which keeps successive epochs far apart.
+// numbers, and their messages must differ also in the low 15 bits, from which MQTT makes packet identifiers. Otherwise a client could take
+// a new message for the retransmission of an old one. The value is the golden section of that range, which keeps successive epochs far
+// apart.
 const epochStride = 20251
 
 // Delivery is one message for a channel. ID names it in Ack, Reject and Requeue; it grows with each delivery of the
@@ -101,6 +102,6 @@ type Consume struct {
 	// CancelOnFailover ends the consumer with ErrFailover when another node becomes master (x-cancel-on-ha-failover). It is set only if the
 	// client can be notified (capability consumer_cancel_notify).
 	CancelOnFailover bool
-	// Credited limits the consumer to the deliveries that Allow grants.
+	// Credited limits the consumer to the deliveries that SetCredit grants, as an AMQP 1.0 link needs.
 	Credited bool
 }

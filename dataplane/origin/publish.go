@@ -7,6 +7,9 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// This file sends the channels' publishes to the master, and turns its answers into outputs. Every publish is kept until it is answered, so
+// that it can be sent again to the next master.
+
 // newOrigin makes the origin of a channel, at its first publish to this queue. An origin numbers the channel's publishes, and keeps each
 // until the master answers it. A nacked publish is "void": it is kept without its message, so that the numbers have no gap.
 func (a *Attachment) newOrigin(ch *channel) *originState {
@@ -49,7 +52,7 @@ func (a *Attachment) sendPending() {
 		}
 		item := protocol.PublishItem{Ref: o.ref, Number: o.base + uint64(o.sent), AlreadyNacked: k.void}
 		if !k.void {
-			// From here on the message goes to one queue only, which resets FansOut.
+			// The fan-out has been dealt with by taking a turn, and the master gets the message for this queue alone.
 			item.Message = k.message.WithFanOut(1)
 		}
 		o.tried = max(o.tried, item.Number)

@@ -31,7 +31,8 @@ func (a *Attachment) sendReturn(r unsentReturn, bySeq bool) {
 }
 
 // pauseOrResume starts or stops holding returns back during a planned move. A Pause also says which returns the master has received, and
-// these are not repeated. The next master could mistake such a repeat for the return of a later delivery, and delay the message again.
+// these are not repeated. Otherwise, if a message had been returned, had waited for its retry and had been delivered again, the next master
+// could mistake the repeat for the return of that later delivery, and delay the message again.
 func (a *Attachment) pauseOrResume(m protocol.Message) {
 	pause, paused := m.(*protocol.Pause)
 	a.holdsReturnsBack = paused

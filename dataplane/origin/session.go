@@ -52,8 +52,8 @@ func (a *Attachment) LinkDown(node protocol.NodeID) {
 }
 
 // Down says that the queue has had no master since the master of epoch, and that none is expected soon. Publishes are nacked, calls fail
-// and consumers end. Acknowledgements and deliveries are kept for the next master (SetMaster with a higher epoch). That master's Ready may
-// arrive before this node's metadata report the time without a master; such a late Down is ignored.
+// and consumers end. Acknowledgements and deliveries are kept for the next master (SetMaster with a higher epoch). If this node's metadata
+// lag, the next master's Ready may arrive first. The Down then names an older epoch than the known one, and is ignored.
 func (a *Attachment) Down(epoch uint64) {
 	if a.noteNoMaster(epoch) {
 		a.fail(protocol.ErrDown)
@@ -143,7 +143,7 @@ func (a *Attachment) beginSession() {
 	} else {
 		a.session++
 	}
-	a.state, a.room = greeting, math.MaxInt64 // unlimited until the next call of Room
+	a.state, a.room = greeting, math.MaxInt64 // unlimited until the next call of SetLinkRoom
 	a.send(&protocol.Hello{Header: a.head()})
 }
 
@@ -211,8 +211,8 @@ func (a *Attachment) handleWelcome(w *protocol.Welcome) {
 	a.attachOrigins()
 	a.attachLetters()
 	a.ackNumber = 0
-	// Acknowledgements are kept until they are stable. The master may be another one now, so a position alone does not identify a delivery
-	// (false).
+	// Kept acknowledgements are sent again. The master may be another one now, so each names its message in full and not by position alone
+	// (bySeq is false).
 	for i := range a.keptAcks.Len() {
 		k := a.keptAcks.At(i)
 		k.batch = a.sendAck(k.MessageRef, verdict{outcome: k.outcome}, false)

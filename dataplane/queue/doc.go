@@ -11,7 +11,7 @@
 //
 // A Process is a deterministic core without goroutine, lock, clock or socket. Its owner, a goroutine, hands it messages
 // (Handle), the time (SetTime), what the metadata say (SetNodes, Promote, Suspend, Resign) and the Backing's [Events].
-// The owner takes the outputs with Flush, and Wake says when the next Flush is due. Only Flush delivers. So nothing is
+// The owner takes the outputs with Flush, and NextWakeTime says when the next Flush is due. Only Flush delivers. So nothing is
 // delivered, confirmed or released unless the owner has just seen that the master holds its leases (metadata.md, "Never
 // two masters"), and sees that again after the delivered messages have been read.
 //

@@ -26,7 +26,7 @@ type SyncPolicy struct {
 	Automatic bool
 	// Blocking stops all operations of the queue during a synchronisation (Replica.Blocked).
 	Blocking bool
-	// Batch is the largest number of messages in a batch. 0 stands for Limits.BatchMessages.
+	// Batch is the largest number of messages in a batch. 0 and 1 stand for Limits.BatchMessages.
 	Batch int
 }
 

@@ -35,7 +35,8 @@ func (n *Node) RefreshRights(ctx context.Context) error {
 	if err := n.meta.CatchUp(ctx); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotUp, err)
 	}
-	// A node that is down is not told whose logins have ended. So it forgets all cached approvals, and ends all logins.
+	// A node that is down may miss that a user was deleted or had its logins revoked. So the node forgets the cached answers of external
+	// authentication services (approvals), and invalidates all logins that it has granted.
 	if inc := n.current.Load(); inc == nil || !(sessionNode{inc}).Up(inc.self) { // A node that is down is not told whose logins have ended.
 		n.Accounts.ForgetApprovals()
 		if n.wasUp.Load() && !n.loginsEnded.Swap(true) { // Only once, or every request would end its own login.

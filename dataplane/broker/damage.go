@@ -13,6 +13,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file handles two kinds of damage on a disk: a damaged store of the metadata, which the other members can replace, and messages that
+// a queue has lost, which another copy may still have.
+
 // openStore opens the store of the metadata. If it is damaged and the data directory lists other members, it is set aside, and those
 // members send the metadata again.
 func openStore(cfg raftstore.Config, data *datadir.Dir, log *slog.Logger) (*raftstore.Store, error) {
@@ -31,8 +34,8 @@ func openStore(cfg raftstore.Config, data *datadir.Dir, log *slog.Logger) (*raft
 	if !errors.As(err, &damage) {
 		return store, err
 	}
-	// Damaged metadata may be set aside if the directory has never been in a cluster (IsUnused), so that they hold nothing, or if other
-	// members can send them again.
+	// Damaged metadata may be set aside in two cases: the directory has never been in a cluster (IsUnused), so nothing is lost, or other
+	// members exist that can send the metadata again. In any other case this disk has the only copy, and the start fails.
 	if !data.Identity().IsUnused() && (cfg.Cluster == "" || len(others) == 0) {
 		return nil, fmt.Errorf("%w. No other node has them: restore the data directory from a backup, or move it away to start empty. "+
 			"'warren backup create DIR --from-data DATA_DIRECTORY' saves its messages and definitions for the empty node", err)
@@ -61,7 +64,8 @@ func (inc *incarnation) awaitsCopy(ctx context.Context, q *state.Queue) (awaits 
 	})
 	unsearched := slices.ContainsFunc(q.Members, func(m state.Member) bool { return !m.Synchronised })
 	_, err = inc.node.Masters.Figures(ctx, []*state.Queue{q}, func(_ *state.Queue, f info.Figures) error {
-		// LostPositions is not empty if the master knows of lost messages. Known is false if the master has not answered.
+		// The queue waits in two cases. Either the master knows of lost messages (LostPositions), and some copy has not been searched or is
+		// being synchronised. Or the master has not answered (Known is false), and some copy has not been searched.
 		awaits = f.LostPositions != "" && (unsearched || f.Syncing) || !f.Known && unsearched
 		return nil
 	})

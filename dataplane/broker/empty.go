@@ -11,7 +11,9 @@ import (
 )
 
 // This file handles a node that starts with an empty disk, and finds that it was a member of a cluster before (metadata.md, An empty node
-// without peers). Such a node may already have formed a cluster of its own when the old cluster calls it, that is, connects to it.
+// without peers). Such a node may already have formed a cluster of its own when the old cluster calls it, that is, connects to it. The old
+// cluster claims the node if it still counts the node as a member. Without this handling, clients of the node would use a second, empty
+// cluster without noticing.
 
 // oldClusterWindow is how long an empty node waits for a call from an old cluster. It is longer than the pause between two attempts of a node to
 // connect to a member that is away.

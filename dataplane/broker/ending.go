@@ -9,6 +9,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file ends an incarnation. In an orderly stop, the node first gives away its Raft leadership and its masters, and then tells the
+// cluster that it is down, so that the other nodes need not wait for a failure to be detected.
+
 const (
 	handOverDeadline = 10 * time.Second // for handing over all masters of a node that stops
 	shutDeadline     = 30 * time.Second // for closing all copies, as long as the disk responds
@@ -116,8 +119,9 @@ func (inc *incarnation) stopFollowingMetadata() {
 	}
 }
 
-// recordOrderlyStop tells the cluster that this incarnation is over, as long as a majority is there to hear it. Its copies are closed, so nobody
-// has to wait for leases. The node then gives up its vote if the other nodes would otherwise lose their majority.
+// recordOrderlyStop tells the cluster that this incarnation is over, as long as a majority is there to hear it. Its copies are closed, so
+// the other nodes may take over its queues without waiting for the leases that they have granted to this node. The node then gives up its
+// vote if the other nodes would otherwise lose their majority.
 func (inc *incarnation) recordOrderlyStop() {
 	ctx, cancel := context.WithTimeout(context.Background(), inc.node.links.Timeout(announceTimeout))
 	defer cancel()

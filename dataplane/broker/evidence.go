@@ -9,13 +9,17 @@ import (
 	"warren/metadata/state"
 )
 
+// The failure detector also acts on nodes that still answer but hold up the cluster, because their links lose packets or their disk hangs.
+// This file gives the detector the facts for those decisions.
+
 // linkEvidence implements detector.Links. It gives the failure detector the evidence about this node's links to other nodes.
 type linkEvidence struct{ n *Node }
 
 // PayloadBytes implements detector.Links.
 func (l linkEvidence) PayloadBytes() int64 { return l.n.links.PayloadBytes() }
 
-// AwaitedNodes implements detector.Links.
+// AwaitedNodes implements detector.Links. It returns the nodes for which clients are waiting without progress: the members of this node's
+// stalled queues, and the nodes in lossy whose masters do not answer this node's publishers.
 func (l linkEvidence) AwaitedNodes(lossy []string) []string {
 	inc := l.n.current.Load()
 	if inc == nil {
@@ -27,9 +31,11 @@ func (l linkEvidence) AwaitedNodes(lossy []string) []string {
 // Quality implements detector.Links.
 func (l linkEvidence) Quality(node string) (sound, lossy bool) { return l.n.links.Quality(node) }
 
-// BetterWithout implements detector.Links. It reports whether the cluster would serve better if these nodes were declared down. That is
-// never so if it would promote an unsynchronised mirror, because the nodes still answer. A node that a queue needs would return at once, so
-// it is taken out only if that moves masters away from it.
+// BetterWithout implements detector.Links. It reports whether the queues would gain if these nodes, which still answer, were declared down.
+//
+// The answer is no if an unsynchronised mirror would be promoted, because that would lose messages which are still reachable. Otherwise the
+// answer is yes if a master would move away from the nodes, or if the cluster does not need them. A node that the cluster needs skips its
+// probation and returns at once, so declaring it down achieves nothing unless masters move.
 func (l linkEvidence) BetterWithout(nodes []string) bool {
 	c := forecast.Cluster{Voters: l.n.meta.Voters()}
 	l.n.meta.View(func(s *state.State) {

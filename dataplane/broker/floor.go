@@ -11,6 +11,11 @@ import (
 	"warren/metadata/state"
 )
 
+// This file makes a starting node wait until its cluster has been upgraded far enough for this release. This release lacks the behaviour of
+// older releases, so it cannot serve until the feature flags of state.FloorRelease, the previous release, are enabled. If the operator has
+// stopped all nodes and started them with this release, the leader enables those flags itself. Otherwise the node logs which step of the
+// upgrade is missing.
+
 const (
 	// The floor is the set of feature flags that this release needs. A cluster's metadata are below the floor until those flags are
 	// enabled, which is called converting the cluster. floorPoll is how often a node checks its cluster until then.
@@ -147,7 +152,9 @@ func (n *Node) logUpgradeStep() {
 	n.floorWait.logged = step
 }
 
-// enableStoreFormats lets the store of messages use the formats that the enabled flags allow. Below the floor, it writes what every release reads.
+// enableStoreFormats lets the store of messages use the formats that the enabled flags allow. Below the floor, the store writes what every
+// release reads. From the floor on it may keep old messages in packs, files that all queues share. With the flag of release 0.8, the packs'
+// indexes also hold the messages' priorities.
 func (n *Node) enableStoreFormats(s *state.State) {
 	if !s.AtFloor() {
 		return

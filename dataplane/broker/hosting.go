@@ -27,15 +27,18 @@ import (
 	"warren/metadata/state"
 )
 
+// This file has the configurations and adapters that connect the parts of an incarnation with each other. Each part declares what it needs
+// as an interface or a function, and the adapters here pass those calls on to the other parts. A letter is a dead letter on its way to a
+// target queue.
+
 // consumerWindow returns how much may be in flight to one consumer without its client having read it.
 func (n *Node) consumerWindow() protocol.Credit {
 	limits := n.cfg.Flow.Queue.WithDefaults()
 	return limits.ConsumerWindow()
 }
 
-// hostConfig returns the configuration of the queuehost.Host, which runs this node's copies of queues. This file has the configurations and
-// adapters that connect the parts of an incarnation (one life of the node) with each other. again says that an earlier incarnation has run
-// in this process.
+// hostConfig returns the configuration of the queuehost.Host, which runs this node's copies of queues. again says that an earlier
+// incarnation has run in this process. That incarnation ended without an orderly stop, so it counts as a crash.
 func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 	n := inc.node
 	return queuehost.Config{
@@ -54,7 +57,8 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		Stalls:              n.detector.Stalls(),
 		Deaths:              &n.Traffic.Deaths,
 		RetainedLimit:       n.cfg.MQTT.RetainedLimit, RetainedBytes: n.cfg.MQTT.RetainedBytes,
-		// The node is behind if the metadata may have changed without it: while it is paused, or has not caught up since it stalled.
+		// MetadataStale is true if the metadata may have changed without this node's knowledge: while it is paused, or has not caught up
+		// since it stalled.
 		WillGrace: n.cfg.MQTT.WillGrace, MetadataStale: func() bool { return n.PauseReason() != "" || !inc.stall.confirmedUp() },
 		PauseEnded:  func() clock.Even { return clock.Even(n.pauseEnded.Load()) },
 		QueueLimits: n.cfg.Flow.Queue, MirrorLimits: n.cfg.Flow.Mirror, RingLimits: n.cfg.Flow.Ring, Defects: &n.Traffic.Defects,
@@ -164,7 +168,8 @@ func (p proxyNode) LetterAnswered(target backingqueue.ID, letter backingqueue.Or
 	p.inc.queues.LetterAnswered(target, letter, code)
 }
 
-// inKeptVhost is queueproxy.Config.InKeptVhost.
+// inKeptVhost implements queueproxy.Config.InKeptVhost. It reports whether a queue was deleted together with a virtual host that can still
+// be undeleted. Only the tombstone of a virtual host has Definitions.
 func (n *Node) inKeptVhost(id backingqueue.ID) (kept bool) {
 	n.meta.View(func(s *state.State) {
 		t, ok := s.TombstoneOf(uint64(id))
@@ -190,7 +195,8 @@ func (inc *incarnation) readStream(ctx context.Context, q *state.Queue, start st
 	return inc.queues.ReadStream(ctx, q.ID, start, filter)
 }
 
-// peek reads the first messages of a queue that holds an exchange's history, and returns them as if they were published now.
+// peek reads the first messages of the queue in which an x-recent-history exchange keeps its recent messages, and returns them as if they
+// were published now.
 func (inc *incarnation) peek(ctx context.Context, q *state.Queue, count int) (out []message.Message, err error) {
 	all, err := inc.node.Masters.ReadHistory(ctx, q, count)
 	for _, p := range all {

@@ -20,7 +20,10 @@ import (
 )
 
 // Jobs are the shovels, federation links and adoptions (moves of a virtual host from an old cluster) that the metadata assign to a node.
-// jobStopGrace is how long jobs may go on after their node has learnt that it must stop; see bridge.Flow.
+// This file starts and stops this node's jobs when the metadata change, and provides their connections. Each job is defined by a runtime
+// parameter, whose Runner names the incarnation that runs it. During an adoption, the cutover gate passes the clients of a virtual host
+// through to the old cluster for as long as that cluster serves them. jobStopGrace is how long jobs may go on after their node has learnt
+// that it must stop; see bridge.Flow.
 const jobStopGrace = 6 * time.Second
 
 // Jobs returns the runner of this node's shovels and federation links, or nil while the node takes no part in its cluster.
@@ -96,7 +99,8 @@ func (inc *incarnation) assignedJobs(s *state.State) (all, ended []bridge.Job) {
 			all = append(all, adopt(inc.node, p).WithHistory(p, cfg.TakeoverDelay, cfg.RecordProgress))
 		}
 	}
-	// Mark the jobs that have to wait for the end of a hold, which a restore, an adoption or a seal sets; see package protected.
+	// A restore, an adoption or a seal puts a hold on virtual hosts or queues, during which their jobs do not run. HoldJobs marks those
+	// jobs; see package protected.
 	held := protected.Read(s)
 	held.HoldJobs(all)
 	held.HoldJobs(ended)
@@ -128,7 +132,8 @@ func (n *Node) CannotProxy(ctx context.Context, vhost string, a parameter.Adopti
 	return inc != nil && inc.cutoverGate.CannotProxy(ctx, vhost, a)
 }
 
-// MoverDialer is a Dialer whose connections are listed in Outgoing.
+// MoverDialer returns the dialer for the job that moves an adopted virtual host's messages. AdoptionConnections lists the connections that
+// this dialer opens.
 func (n *Node) MoverDialer() bridge.Dialer {
 	d := n.Dialer()
 	d.Opened = func(nc net.Conn) net.Conn {

@@ -41,6 +41,12 @@ import (
 	"warren/metadata/state"
 )
 
+// This file has the Node and its main loop, which runs one incarnation after the other.
+//
+// Several of its fields and tasks serve one mechanism (empty.go). A node that has lost its disk starts empty, and may form a cluster of its
+// own. The members of its old cluster still try to connect to it. They are its callers, and they claim the node if their cluster still
+// counts it as a member. A claimed node serves no clients, and returns to the old cluster if its own cluster is unused.
+
 // NextAction says what the process should do after a node's Run has returned.
 type NextAction uint8
 
@@ -87,14 +93,15 @@ type Node struct {
 	cfg     Config
 	machine machine.Machine
 	log     *slog.Logger
-	// wasUp says that an incarnation of this process has been up. loginsEnded says that the logins of the last one have been ended.
+	// wasUp says that an incarnation of this process has been up. A node that is down may miss that a user's logins were revoked, so it
+	// invalidates all logins that it has granted. loginsEnded says that RefreshRights has done so since the node was last up.
 	wasUp, loginsEnded atomic.Bool
 
 	files  *vfs.WatchedFS  // the machine's file system
 	anchor *vfs.AnchoredFS // the layer beneath files, which keeps hold of the data directory that was opened
 	data   *datadir.Dir
 	began  time.Time
-	// transfers is the memory for the messages that shovels, federation links, adoptions and traces hold.
+	// transfers is the memory for messages that are on their way between brokers (shovels, federation links and adoptions), and for traces.
 	transfers *amqpclient.Budget
 
 	// linkChain is the certificate chain for links to other nodes. Like linkAuthorities, it is read only at the start.
@@ -110,17 +117,17 @@ type Node struct {
 	relay     *relay.Relay
 	listeners *clients.Listeners
 	members   *membership.Members
-	backups   snapshot.Sessions
-	probation probation // delays the return of a node that is declared down repeatedly
+	backups   snapshot.Sessions // the state of the backups and restores that are using this node
+	probation probation         // delays the return of a node that is declared down repeatedly
 	vitals    vitals.Meter
 	floorWait floorWait // the wait for the feature flags that this release needs
 
-	caughtUp           atomic.Bool   // an incarnation has caught up with the metadata
-	admitted           atomic.Bool   // AdmitClients was called
-	abandonsOwnCluster atomic.Bool   // the node stops in order to return to its old cluster
-	next               atomic.Uint32 // a NextAction
-	shovelPositions    shovel.StartedShovels
-	stopAsked          chan struct{} // closed by Stop
+	caughtUp           atomic.Bool           // an incarnation has caught up with the metadata
+	admitted           atomic.Bool           // AdmitClients was called
+	abandonsOwnCluster atomic.Bool           // the node stops in order to return to its old cluster
+	next               atomic.Uint32         // a NextAction
+	shovelPositions    shovel.StartedShovels // which shovels with src-delete-after = queue-length have begun; outlasts incarnations
+	stopAsked          chan struct{}         // closed by Stop
 	stopOnce           sync.Once
 
 	// applyMu orders the changes of the metadata with the beginning and the end of incarnations.
@@ -168,8 +175,10 @@ func (n *Node) Run(ctx context.Context) error {
 	detecting, stopDetecting := context.WithCancel(context.Background())
 	background.Go(func() { n.detector.Run(detecting) })
 	background.Go(func() { n.members.Run(detecting) })
+	// WatchCallers reports when an old cluster begins or ceases to claim this node.
 	background.Go(func() { n.members.WatchCallers(detecting, func() { n.onClaimChanged(detecting) }) })
 	background.Go(func() { n.data.FollowTime(detecting, n.detector.SharedTime, n.log) })
+	// keepCalendar updates the calendar, which translates the cluster's steady time into real time (time.go).
 	background.Go(func() { n.keepCalendar(detecting) })
 	background.Go(func() { n.Alarms.Run(detecting) })
 	background.Go(func() { n.Quotas.Run(detecting) })
@@ -296,7 +305,8 @@ func (n *Node) closeAll() error {
 		}
 		errs = append(errs, err)
 	}
-	// A node that formed a cluster of its own by mistake gives it up, unless clients have stored something meanwhile.
+	// A claimed node deletes the cluster that it has formed alone, so that its next start joins the old cluster. The node keeps its own
+	// cluster if clients have stored something there meanwhile.
 	if n.abandonsOwnCluster.Load() && errors.Join(errs...) == nil && n.unused() {
 		errs = append(errs, n.data.DeleteSoloCluster())
 	}
@@ -338,7 +348,7 @@ func (n *Node) onMetadataApplied(index uint64, at time.Time, changes []state.Cha
 	}
 }
 
-// Deposed implements detector.Events.
+// Deposed implements detector.Events. It ends an incarnation that the cluster has declared down, after which the next incarnation begins.
 func (n *Node) Deposed(incarnation uint64) {
 	// The detector calls this either from onMetadataApplied, which holds applyMu, or from its own goroutines. So it only requests the end
 	// of the incarnation, without waiting.
@@ -356,7 +366,8 @@ type declaredDownError struct{}
 func (declaredDownError) Error() string { return "this incarnation was declared down by the cluster" }
 func (declaredDownError) Unwrap() error { return ErrNotUp }
 
-// Pause implements detector.Events.
+// Pause implements detector.Events. The detector pauses a node that cannot serve safely, for example without a majority. The node's clients
+// and its jobs (shovels, federation links and adoptions) then stop until the pause ends.
 func (n *Node) Pause(paused bool, why string) {
 	n.pauseMu.Lock()
 	if n.paused != "" && !paused {

@@ -8,6 +8,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file connects the node with its observers, the stream of events and the firehose. It also has the methods with which the process
+// keeps clients out until its start is complete (Config.HoldClients).
+
 // Propose is like proposer.Proposer.Propose, but also publishes the events of a successful command. If ctx carries a user's rights, the
 // command goes through proposeForUser, so that the leader refuses it if this node has been declared down.
 func (n *Node) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {

@@ -39,14 +39,14 @@ import (
 )
 
 // This file starts a node, and connects its parts to each other. The parts that are made here outlive the node's incarnations, and reach
-// the current incarnation through currentInc. The anchor (vfs.AnchoredFS) records the identity of the data directory's entries at each Hold,
-// so that later calls can check that the entries are still the same.
+// the current incarnation through currentInc. The anchor (vfs.AnchoredFS) records the identity of the data directory's entries at each Pin.
+// Its Check then notices if an entry was removed or replaced while the node runs.
 
 // open opens the parts of the node that last as long as its process, each after those that it needs.
 func (n *Node) open() (err error) {
 	messages := filepath.Join(n.cfg.DataDir, "queues")
-	// A start has to write small files even if the disk is full. Release and UsingReserve give these writes some of the space that the
-	// store has reserved.
+	// A start has to write small files even if the disk is full. ReleaseReserve and UsingReserve give these writes some of the space that
+	// the store has reserved.
 	if err := store.ReleaseReserve(n.files, messages); err != nil {
 		return err
 	}
@@ -98,8 +98,9 @@ func (n *Node) open() (err error) {
 	n.openParts()
 	registerHandlers(n)
 	n.links.Start()
-	// The node asks the members whether its disk is outdated. A node that is held back from Raft (Config.Hold) takes part only once it has
-	// asked, or does not need to.
+	// A disk that was restored from an old copy lacks votes that the node has cast. So Raft is held back (raftstore's Config.Hold) until
+	// the node has asked the members whether its disk is outdated. Release lets the node take part. If no member has answered yet,
+	// askBeforeVoting asks later.
 	if err := n.members.AskAboutDisk(); err != nil {
 		return err
 	}

@@ -68,6 +68,7 @@ func (p currentInc) salvage() (quarantine.Incarnation, bool) {
 	}
 	up := quarantine.Incarnation{Context: inc.ctx, Number: inc.self.Incarnation, Routes: inc.routes, Proxies: inc.proxies}
 	p.meta.View(func(s *state.State) {
+		// Quarantined messages return to their queues automatically only when all nodes run release 0.8, which this flag shows.
 		up.GivesBack = s.FeatureEnabled(state.FeatureRelease8)
 	})
 	return up, true

@@ -60,8 +60,8 @@ func (n *Node) serveProbation(ctx context.Context) {
 	p.declaredDown, p.returned = false, time.Now()
 }
 
-// linksAreSteady reports whether this node and the nodes whose links pass the trial form a majority. The nodes in without do not count. It
-// is false while this node is limping, which means that lossy links keep it out of every sound majority.
+// linksAreSteady reports whether this node and the nodes whose links pass the trial form a majority. The nodes in without do not count. The
+// result is also false while the failure detector finds that this node's own links lose too many packets.
 func (n *Node) linksAreSteady(ctx context.Context, trial func(ctx context.Context, node string) bool, without ...string) bool {
 	var nodes []*state.Node
 	n.meta.View(func(s *state.State) { nodes = s.Nodes() })

@@ -9,6 +9,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file records what a deletion removes, and decides whether the deletion is kept. A kept deletion leaves a tombstone, from which an
+// operator can undelete the queue or virtual host with its messages.
+
 // countWait is how long a deletion waits for the masters to count the messages that it will remove, in addition to the round trip.
 const countWait = time.Second
 
@@ -23,7 +26,8 @@ func (n *Node) countMessages(ctx context.Context, queues []*state.Queue) (count 
 	return count
 }
 
-// DeletionRetention returns for how long a deletion that this node carries out now can be undone, or 0 if it cannot.
+// DeletionRetention returns for how long a deletion that this node carries out now can be undone, or 0 if it cannot. Tombstones need the
+// feature flag of release 0.8.
 func (n *Node) DeletionRetention() (keep time.Duration) {
 	n.meta.View(func(s *state.State) {
 		if s.FeatureEnabled(state.FeatureRelease8) {

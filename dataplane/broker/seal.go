@@ -9,8 +9,9 @@ func (n *Node) Sealed() (sealed bool) {
 	return sealed
 }
 
-// HasEnforcedSeal reports whether this node knows of a seal, and has neither clients left nor an operator who changes messages. The gate counts
-// shovels and federation links as clients, but not the job that moves an adopted virtual host's messages, so that is checked separately.
+// HasEnforcedSeal reports whether this node knows of a seal, and has neither clients left nor an operator who changes messages. A planned
+// switch to the standby waits for this on every node. The cutover gate, which admits all clients, counts shovels and federation links as
+// clients, but not the job that moves an adopted virtual host's messages, so that is checked separately.
 func (n *Node) HasEnforcedSeal() bool {
 	inc := n.current.Load()
 	return inc != nil && inc.cutoverGate.IsSealEnforced() && n.Triage.Idle() && inc.jobs.AllHeld(state.ComponentAdoption)

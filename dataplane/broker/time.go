@@ -9,6 +9,10 @@ import (
 	"warren/metadata/state"
 )
 
+// The cluster measures durations, such as a message's time to live, in even time, which never jumps. So setting the machines' clocks makes
+// no message expire early. The calendar, a part of the metadata, translates even time into real time for timestamps. This file keeps the
+// calendar up to date (docs/design/time.md).
+
 const (
 	// calendarPoll is how often the leader checks whether the machines' clocks were set.
 	calendarPoll = 500 * time.Millisecond

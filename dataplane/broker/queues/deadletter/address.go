@@ -19,8 +19,8 @@ type addressed struct {
 	message message.Message
 	targets []backingqueue.ID
 	misses  []dropReason
-	// histories are the targets that are history queues, if the source must not drop the letter. Such a queue only remembers a message for
-	// a while, so reaching it does not count as an arrival.
+	// histories are the targets that are history queues, if the source must not drop the letter. Such a queue belongs to an
+	// x-recent-history exchange and only remembers a message for a while, so reaching it does not count as an arrival.
 	histories []backingqueue.ID
 }
 
@@ -36,8 +36,8 @@ var reasons = map[queue.Reason]string{
 // address makes the message of a letter that died at the given time, and finds the queues to which it is routed now.
 func (o *Outbox) address(l *queue.Letter, died clock.Reading) addressed {
 	a := o.route(l, died)
-	// A restored letter is made persistent, because the restore counts it as passed on, and would not notice if a crash of the target lost
-	// it.
+	// Restored marks a letter whose message came from a restore of a backup that has not ended. The restore counts such a message as passed
+	// on, and would not notice if a crash of the target lost it. So the letter is made persistent.
 	a.message.Persistent = a.message.Persistent || l.Restored
 	return a
 }
@@ -54,7 +54,8 @@ func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 		o.scratch = new(exchange.Scratch)
 	}
 	o.scratch.Pick = l.Position.Epoch<<32 ^ l.Position.Seq // so that an exchange that picks one queue picks the same for the next master
-	// Released marks the messages of an MQTT table, and Due those of a delayed exchange. Released implies Due, so it is tested first.
+	// Released marks the messages of an MQTT table (the internal queue that holds wills and messages with QoS 2), and Due those of a
+	// delayed exchange. Released implies Due, so it is tested first.
 	if to.Released {
 		return o.addressReleased(l, died)
 	}

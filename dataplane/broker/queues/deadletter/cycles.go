@@ -10,6 +10,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file finds dead letter settings that multiply messages, so that the doctor command can warn of them. For example, three queues with
+// a time to live are bound to a fanout exchange that is also their dead letter exchange. Each expired message then goes to the other two
+// queues, and expires there again. A forwarder is a queue that dead-letters messages without a consumer. Package loss predicts the paths.
+
 // The search for cycles is bounded, since the number of paths through a cycle grows with the factorial of its queues.
 const (
 	// mostTrials is how many dead letters are followed in one virtual host.

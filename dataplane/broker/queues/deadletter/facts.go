@@ -8,6 +8,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file translates the metadata into the input of package loss, which predicts where messages would be dead-lettered or dropped.
+// Operators' commands use those predictions to warn before an action would lose messages.
+
 // DescribeQueue describes a queue with these settings for the predictions of package loss: its limits, its overflow, and where
 // its dead letters go.
 func DescribeQueue(vhost string, set declare.Settings) *loss.Queue {
@@ -29,8 +32,9 @@ func forwardsByItself(set declare.Settings) bool {
 	return set.DeadLetters.On && (overflows || set.TTL.Set)
 }
 
-// PredictOutcome predicts what becomes of one dead letter of a queue, and names the targets that have a length limit. The outcome has no risks if
-// the dead letter may reach another queue, and no losses at all if it surely does.
+// PredictOutcome predicts what becomes of one dead letter of a queue, and names the targets that have a length limit. outcome.Losses is
+// empty if the dead letter surely reaches another queue. outcome.Risks is empty already if the dead letter may reach one, depending on its
+// routing key or headers.
 func PredictOutcome(s *state.State, source *state.Queue) (outcome loss.Outcome, bounded []string) {
 	t := TopologyOf(func(look func(*state.State)) { look(s) }, func(q *state.Queue) *loss.Queue {
 		if q.ID == source.ID { // source may be a record that is only planned

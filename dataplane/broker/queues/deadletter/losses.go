@@ -23,14 +23,15 @@ type lossCount struct {
 // exchange was unset, and malformed those whose headers could not be read or extended.
 type losses struct{ cycle, noExchange, unroutable, refused, abandoned, malformed lossCount }
 
-// dropReason is a reason why a dead letter does not reach a queue: the counter to raise, and the text and fields for the log.
+// dropReason describes a miss, a reason why a dead letter does not reach a queue. It has the counter to raise, and the text and fields for
+// the log.
 type dropReason struct {
 	loss   *lossCount
 	text   string
 	fields []any
 }
 
-// dropReason returns a miss that is counted in l.
+// miss returns a dropReason that is counted in l.
 func (l *lossCount) miss(text string, fields ...any) dropReason { return dropReason{l, text, fields} }
 
 // countMisses counts the misses of a dead letter, and logs each kind at most once in warnInterval. It counts nothing for a queue that keeps its

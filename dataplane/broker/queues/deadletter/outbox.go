@@ -220,7 +220,8 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 	}
 	unretained := code == protocol.ErrRefused && o.isRetainedTable(target)
 	refused := code == protocol.ErrRefused && o.keepsRefused() && !unretained
-	// A queue without a majority does not answer until it is deleted, and another queue may have been bound in its place by then.
+	// A delayed message may wait for a target that has lost its majority and so never answers. An operator may then delete that target and
+	// bind a new queue in its place. So the message is routed again instead of being dropped.
 	replaced := code == protocol.ErrDeleted && o.to.Due && l.parked
 	if refused || replaced || code == protocol.ErrDown {
 		if refused { // the target would refuse a repeat for as long as it remembers the letter

@@ -89,8 +89,9 @@ func (s *repeatSearch) withoutRepeats(targets []*state.Queue, passed int) (kept 
 	return kept, []dropReason{s.losses.cycle.miss(text, "exchange", s.message.Exchange)}
 }
 
-// tooManyPaths reports whether a message has taken more than mostPaths paths if its letter goes on to that many queues of a loop. Each
-// of the passed queues had one more queue to choose from.
+// tooManyPaths estimates whether a loop multiplies one message into more than mostPaths letters. onward is the number of the loop's queues
+// that the letter would still go to, and passed the number that it has been in. At each earlier death the letter had one more queue to go
+// to, so the estimate is onward * (onward+1) * ... * (onward+passed).
 func tooManyPaths(onward, passed int) bool {
 	if onward < 2 || passed < 2 {
 		return false

@@ -31,7 +31,7 @@ func expiresSooner(was, now *state.Queue) bool {
 }
 
 // Excess warns of the messages that a change of policy pushes out of its queues at once, and gives their numbers. It takes an Alteration
-// for each queue that the change Shortens. Unlike for Judge, the Figures may be unknown.
+// for each queue that the change Shortens. Unlike for Alteration.Evaluate, the Figures may be unknown.
 func Excess(all []*Alteration) (warnings []string) {
 	dropped, deadLettered := map[string]int64{}, map[string]int64{}
 	var unknown, streams, expiring []string

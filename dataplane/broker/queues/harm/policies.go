@@ -32,8 +32,9 @@ func PolicyEffects(s *state.State, was, q *state.Queue, f info.Figures) string {
 	return ""
 }
 
-// asSafe reports whether the mirroring policy now is known to keep messages as safe as before did, in a cluster of the given number of
-// nodes.
+// asSafe reports whether the mirroring policy now is known to keep messages as safe as the policy before, in a cluster of the given number
+// of nodes. The new policy must mirror to all nodes, to at least as many nodes, or to all the nodes that were named before. Its rules must
+// not be weaker either.
 func asSafe(before, now policy.HA, nodes int) bool {
 	copies := map[string]int{"all": nodes, "exactly": min(before.Count, nodes),
 		"nodes": min(len(before.Nodes), nodes)}[before.Mode]

@@ -5,9 +5,11 @@ import (
 	"time"
 )
 
-// This file detects mirrors that are silent or slow, by the rule in docs/design/metadata.md, Silent and slow mirrors. A probe is a small
-// frame that a node answers at once with an Echo. A padded probe is larger, and measures the rate of the link. A witness is another mirror
-// that is asked whether it finds a node silent too. All times are by one clock of this node.
+// This file detects mirrors that are silent or slow, by the rule in docs/design/metadata.md, Silent and slow mirrors. A confirm waits for
+// every mirror in the view, so one such mirror delays all publishers of its queue until the master leaves it out. A mirror is judged
+// against the queue's other copies, so that load which slows all nodes removes none. A probe is a small frame that a node answers at once
+// with an Echo. A padded probe is larger, and measures the rate of the link. A witness is another mirror that is asked whether it finds a
+// node silent too. All times are by one clock of this node.
 const (
 	// ProbeInterval is the time between two probes of a node that may be silent.
 	ProbeInterval = 20 * time.Millisecond

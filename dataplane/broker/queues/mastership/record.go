@@ -8,6 +8,8 @@ import (
 	"warren/metadata/state"
 )
 
+// This file interprets a queue's record, its entry in the metadata, for the copy of the queue on this node.
+
 // InSync says whether as many members are synchronised as a confirm of q needs.
 func InSync(q *state.Queue) bool { return q.MinCopies() <= 1 || q.HasMinCopies() }
 
@@ -51,9 +53,10 @@ func Assignment(q *state.Queue) mirror.Assignment {
 		}
 		switch {
 		case m.Synchronised:
-		// Mirrors in AutoSyncNodes are synchronised whatever the policy says, and those in Temporary never automatically. A Holder may have
-		// confirmed messages that the queue lacks, an AutoSync member is due the backlog, as after an earlier synchronisation, and a Temporary
-		// member is a stand-in that gets only new messages.
+		// The remaining cases override the policy's ha-sync-mode for unsynchronised mirrors. AutoSyncNodes are always synchronised: a
+		// Holder, which may have confirmed messages that the queue lacks, and a member with AutoSync, which is due the backlog, for example
+		// because it was synchronised before. A Temporary member stands in for a mirror that is away and gets only new messages, so it is
+		// never synchronised automatically.
 		case m.Holder, m.AutoSync && !m.Temporary:
 			a.AutoSyncNodes = append(a.AutoSyncNodes, m.Node)
 		case m.Temporary:
@@ -63,9 +66,12 @@ func Assignment(q *state.Queue) mirror.Assignment {
 	return a
 }
 
-// DecideUnwritten decides what a copy does that has nothing on disk while its queue is down. The disk may be an old snapshot, so the copy may
-// continue the queue only if all other copies that should hold the confirmed messages are unwritten too (last). Otherwise it waits if it
-// has already reported that it is unwritten (waits), or else has to report that.
+// DecideUnwritten decides what an unwritten copy, one with nothing on disk, does while its queue is down. Either the queue never stored a
+// message, or the disk is an old snapshot, and continuing from it would lose messages. The copy cannot tell which, so:
+//
+//   - If last is true, all other copies that should hold the confirmed messages are unwritten too, and this copy may continue the queue.
+//   - If waits is true, the record says already that this copy is unwritten, and the copy waits for the others.
+//   - Otherwise the copy has to report that it is unwritten.
 func DecideUnwritten(q *state.Queue, node string) (last, waits bool) {
 	// q.Written says that some copy has messages, which proves that an unwritten copy is incomplete.
 	last = !q.Written && q.OthersUnwritten(node)

@@ -8,6 +8,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file chooses the copy that continues a queue which is down, for example after all its nodes have crashed. Several copies may have
+// every confirmed message and still differ in their last operations. So these candidates compare their histories (mirror.History, how far
+// each copy has followed the masters), and the candidate with the longest history proposes itself. A rival is another candidate.
+
 // These timeouts say how long a copy waits to learn the history of another copy whose node runs or is starting.
 const (
 	// WaitAlone applies while the copy knows no history but its own.

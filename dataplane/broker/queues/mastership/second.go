@@ -8,6 +8,10 @@ import (
 	"warren/metadata/state"
 )
 
+// A confirm for a mirrored queue should mean that two disks have the message. This file decides what a master does when all its mirrors
+// have left the view: it holds confirms back while a mirror may still come, and otherwise confirms with one copy rather than block its
+// publishers for ever.
+
 // Remedy is what a master does about a confirm that waits for a second copy. A stand-in is a new mirror in place of one that is away.
 type Remedy uint8
 

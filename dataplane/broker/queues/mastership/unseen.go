@@ -25,8 +25,9 @@ func (u *RedeliveryTracker) Note(was, now *state.Queue) {
 	if u.Crashed && now.Master == u.Self && now.Status == state.QueueRunning && len(now.LastSynchronised) > 0 {
 		u.ownCrash, u.failover = true, true
 	}
-	// A queue that is down may name as Master the member for which it waits, without a new epoch. MasterForgotten says that this is so
-	// because the last master was removed from the cluster.
+	// While a queue is down, the record's Master can change without a new epoch, and then names the member that the queue waits for. For
+	// example, an operator removes the last master's node from the cluster (MasterForgotten), and the record names this node. The removed
+	// master may still have delivered messages, so the change counts as a failover.
 	waitsForHeir := now.Status == state.QueueDown && now.Epoch == was.Epoch && now.Master != was.Master
 	if now.MasterForgotten || waitsForHeir { // the record may name this node although it was not the last master
 		u.otherMaster, u.failover = true, true
@@ -41,8 +42,9 @@ func (u *RedeliveryTracker) Note(was, now *state.Queue) {
 	}
 }
 
-// Begin says which messages get the redelivered flag in a new term of this copy: those that it holds, and those that nodes publish again.
-// The latter may have been delivered several masters ago, since nothing limits when a node repeats them.
+// Begin is called when this copy becomes master, and says which messages get the redelivered flag. held covers the messages that the copy
+// has. repeated covers the unconfirmed publishes that the publishers' nodes send again after a change of master. An earlier master may have
+// delivered such a publish, even several masters ago, so any past failover sets repeated.
 func (u *RedeliveryTracker) Begin(t mirror.Term) (held, repeated bool) {
 	incomplete := t.Lossy || t.MissedEpochs // this copy has missed operations of earlier masters
 	untold := u.otherMaster && !t.HandedOver

@@ -8,6 +8,10 @@ import (
 	"warren/metadata/state"
 )
 
+// A message ID consists of the queue's number and the message's position. Two clusters can have the same queue numbers, so an ID that an
+// operator has copied from one cluster could delete an unrelated message in another. This file prevents that by making the IDs specific to
+// the cluster, and refuses selections that are ambiguous.
+
 // publicQueueID returns the queue's number as it appears in the message IDs that operators see: the queue's ID plus a mark of this cluster.
 // Masters know only the plain ID.
 func (s *Service) publicQueueID(q *state.Queue) (number uint64) {

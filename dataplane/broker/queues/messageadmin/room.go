@@ -17,12 +17,15 @@ import (
 	"warren/metadata/state"
 )
 
+// This file measures how many messages an operator's move or import can add to a queue without a loss, either there or in the queues that
+// receive its expired messages as dead letters. For example, a retry queue with a time to live of 30 seconds and no length limit
+// dead-letters into a work queue with max-length 1000. Moving 5000 messages into the retry queue would make the work queue drop most of
+// them half a minute later. The retry queue is a stage, and the limit of the work queue is an exit of that stage.
+
 const (
-	// This file measures how many messages an operator's move or import can add to a queue without a loss, either there or in the queues
-	// that receive its expired messages as dead letters.
-	//
-	// A queue without consumers may just be waiting for them. It counts as dropping its messages if their time to live is at most
-	// briefTTL. It counts as a delay queue if that is less than longTTL, or if they go on to a queue with consumers.
+	// A queue with a time to live and without consumers may be meant to drop its messages or to delay them, or may just be waiting for its
+	// consumers. The time to live tells these apart. Up to briefTTL, a queue whose dead letters go nowhere counts as dropping its messages.
+	// Below longTTL, or if the dead letters go to a queue with consumers, the queue counts as a delay queue, and its exits limit the room.
 	briefTTL = 5 * time.Second
 	longTTL  = time.Hour
 	// longestDelay is how long a tool waits for messages to pass through delay queues.

@@ -14,6 +14,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file carries out one order in a loop: a step of the search finds hits, router.go chooses their targets, and the queue's master moves
+// or deletes them in batches. The status counts each message as Done, Skipped (gone, or held by somebody else), Failed (it stays in the
+// queue) or Uncertain (an attempt got no answer, so the outcome is unknown).
+
 // fewestHits is the minimum number of messages that a step searches for, even if fewer are wanted, because the first ones may be unable to
 // move.
 const fewestHits = 256

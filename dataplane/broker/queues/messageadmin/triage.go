@@ -22,6 +22,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file has the Service, and what all its commands share: finding the queue, checking the user's permissions, and repeating a request
+// until the queue's current master answers it.
+
 const (
 	stepTimeout = queuehost.TargetTimeout + 10*time.Second
 	// searchWait and taskWait are how long a search and a task wait for a master that answers.

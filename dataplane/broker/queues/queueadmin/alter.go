@@ -175,11 +175,13 @@ func deadLetterRoutes(s *state.State, before, after *state.Queue) (had, has bool
 	}
 	was, _ := deadletter.PredictOutcome(s, before)
 	now, _ := deadletter.PredictOutcome(s, after)
-	// Losses also includes the dead letters that only some keys or headers would leave unrouted, whereas Risks omits those.
+	// Risks is empty if the dead letters may reach a queue, and Losses is empty if all of them surely do. So the queue has a route
+	// afterwards if its dead letters may reach a queue, unless a route that was sure has become one that depends on keys or headers.
 	return len(was.Risks()) == 0, len(now.Risks()) == 0 && (len(now.Losses) == 0 || len(was.Losses) > 0)
 }
 
-// obstacleInCluster refuses an alteration for which the cluster is not ready.
+// obstacleInCluster refuses an alteration for which the cluster is not ready. Nodes before release 0.8 do not know the command, so the
+// feature flag of that release must be enabled.
 func obstacleInCluster(s *state.State, q *state.Queue, cmd *state.AlterQueue) error {
 	away, moving := protected.MessageLocation(s, q.Vhost)
 	switch _, exists := s.QueueByID(q.ID); {

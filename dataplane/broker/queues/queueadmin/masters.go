@@ -7,8 +7,9 @@
 //
 // A queue's view is the list of its members that are up, and its epoch grows with each new master. A copy vouches for a queue that is down
 // if the record counts on it to have every confirmed message. A node is unavailable if it counts as up, but is silent or stopping. A node's
-// share is the number of masters that it has when they are spread evenly. A forecast (package forecast) predicts what the loss of a node or
-// a member would cost.
+// share is the number of masters that it has when they are spread evenly. An alteration changes the declaration of an existing queue. A
+// tombstone keeps a deleted queue or virtual host, so that it can be undeleted. A zone is an availability zone. A forecast (package
+// forecast) predicts what the loss of a node or a member would cost.
 package queueadmin
 
 import (

@@ -8,6 +8,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file answers whether a node can stop, or a copy can be removed, without harm to the queues. An outlook is the state of the cluster
+// from which package forecast simulates that loss.
+
 // Peers is what this node knows about the other nodes, apart from the metadata; see broker.Node.
 type Peers interface {
 	Voters() []string                         // the nodes that vote in the Raft group
@@ -54,7 +57,7 @@ func (m *Masters) StopRisks(outlook forecast.Cluster) StopRisks {
 // majority. It also lists those that have no majority even with this node as a member.
 func (m *Masters) QuorumStopRisks(outlook forecast.Cluster) StopRisks {
 	danger := m.danger(outlook, forecast.QueueOutcome.WithoutQuorum)
-	danger.Unmirrored = forecast.Outcome{} // Critical checks the classic queues
+	danger.Unmirrored = forecast.Outcome{} // StopRisks checks the classic queues
 	return danger
 }
 

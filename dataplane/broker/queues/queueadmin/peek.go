@@ -14,6 +14,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file reads a queue's messages without consuming them, for an operator's peek and for the history of an x-recent-history exchange.
+// Such an exchange keeps its recent messages in an internal queue, and replays them to newly bound queues. A master that finds a message
+// damaged on its disk gives way to an intact copy, its successor.
+
 // mostPeekedBytes limits the total size of the bodies and properties in one answer.
 const mostPeekedBytes = 32 << 20
 

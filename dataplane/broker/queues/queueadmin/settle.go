@@ -10,6 +10,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file helps a rebalancing shortly after a restart of a node. It waits until the node's links and mirrors are back, since the node
+// could get no masters before that. Afterwards it explains to the operator why some masters have not moved.
+
 // A node that has just started serves before its links to distant nodes are up, and before its copies have rejoined their queues. An
 // operator's command at that moment waits for both, with the following timeouts. The links' round trips are added to them.
 const (
@@ -78,8 +81,9 @@ func (s spread) unsynchronisedTarget(q *state.Queue) (mirror state.Member, found
 	return mirror, false
 }
 
-// stayed returns, by node, a sentence on why a node keeps more masters than the average, given the moves that have failed. A node has no
-// sentence if only the policies keep its masters there. The unavailable nodes are named in the sentence of the first node.
+// stayed returns, by node, a sentence for the operator on why a rebalancing has left the node with more masters than the average. failed
+// has the errors of the failed moves by queue ID. A node has no sentence if only the policies keep its masters there. A remark on the
+// unavailable nodes, which concerns no node in particular, is appended to the entry of the first node.
 func (s spread) stayed(failed map[uint64]error, unavailableNodes []string) map[string]string {
 	reasons := map[string]string{}
 	for _, q := range s.queues {

@@ -9,6 +9,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file spreads a queue's copies over the availability zones, so that the queue survives the loss of a zone. Messages travel from copy
+// to copy along a ring, so it also orders the ring to cross zone boundaries as seldom as possible.
+
 // nodes returns the nodes as package placement needs them. Nodes that are silent or stopping do not count as up.
 func (m *Masters) nodes() (nodes []placement.Node) {
 	m.metadata.View(func(s *state.State) { nodes = s.Placement() })

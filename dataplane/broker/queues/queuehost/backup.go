@@ -15,8 +15,11 @@ var (
 	errBehind     = errors.New("this node's copy of the queue has not reached these positions")
 )
 
-// Backups serves backups and restores from this node's copies of queues (docs/design/backup.md). A backup has a session, which watches the
-// copies through their snapshot.Tap. Each copy is accessed through its actor, the event loop that owns the copy's state.
+// Backups serves backups and restores from this node's copies of queues (docs/design/backup.md). A backup runs while clients go on using
+// the queues. So the backup's session watches each copy through a snapshot.Tap, a wrapper of the copy's store that keeps the messages which
+// the queue removes before the backup has read them. The backup tool calls Survey to learn what the copies hold, Mark to fix where each
+// copy ends, and Read to fetch the messages in blocks. A large block travels in several pieces. Each copy is accessed through its actor,
+// the event loop that owns the copy's state.
 type Backups struct {
 	Host     *Host
 	Sessions *snapshot.Sessions

@@ -22,6 +22,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file has the event loop of one copy of a queue. HandleEvent passes each event to the queue process or the replica, and EndBatch then
+// sends what the whole batch of events has produced. The other files of the package add the parts that queueCopy lists at its end.
+
 // Timeouts and retry intervals of a copy's requests to other nodes and to the metadata.
 const (
 	callTimeout    = 2 * time.Second
@@ -84,7 +87,8 @@ type queueCopy struct {
 	// found says that the store had something of this queue when it was opened.
 	found bool
 	// unwritten says that the store had nothing of this queue, and shows no sign of having lost anything.
-	unwritten          bool
+	unwritten bool
+	// salvage says that the copy has lost its place in the queue, and may have messages that the queue lacks; see leave.
 	salvage            bool           // The copy may have messages that the queue lacks; see leave.
 	ring               *driver.Member // the replica's membership in the ring, once it has joined
 	process            *queue.Process

@@ -39,9 +39,10 @@ func (c *queueCopy) handleDamage() error {
 	return c.replica.DiskDamaged()
 }
 
-// readerMaySkip reports whether a reader of a stream may skip the positions [from, to), which this copy does not hold. If a lost message
-// is among them, only the master lets the reader pass: when no other copy can have the message, or after searchWait. With
-// awaitCopies there is no such time limit, unless retention has removed what follows the lost message.
+// readerMaySkip reports whether a reader of a stream may skip the positions [from, to), which this copy does not hold. A reader that skips
+// a lost message never gets it, even if another copy supplies it a moment later. So only the master lets a reader pass such a message: when
+// no other copy can have it, or after searchWait. A reader with awaitCopies prefers to wait without a time limit. The limit still applies
+// to that reader if retention has removed the messages that follow the lost one.
 func (c *queueCopy) readerMaySkip(from, to uint64, awaitCopies bool) bool {
 	switch {
 	case !c.replica.MayRecoverRange(from, to): // no lost message in the range may still be on another copy

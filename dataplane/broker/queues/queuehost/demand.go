@@ -7,7 +7,8 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Demand returns the queue.Demand of a queue whose master is on this node, and the zero value for any other queue.
+// Demand tells a federation link whether the queue that it feeds has consumers that could take more messages. It returns the zero value
+// unless the queue's master is on this node.
 func (h *Host) Demand(ctx context.Context, id uint64) (queue.Demand, error) {
 	c := h.copy(backingqueue.ID(id))
 	if c == nil || !c.master.Load() {

@@ -74,8 +74,8 @@ func (e *entry) recover() error {
 			return err
 		}
 	}
-	// found means that the store had something of the queue. A reserve copy may continue the queue although its synchronisation was cut
-	// short.
+	// found means that the store had something of the queue. A copy in the reserve has every confirmed message, so it may continue the
+	// queue although it does not count as synchronised.
 	if c.found && c.q.InReserve(c.host.cfg.Self.Name) {
 		if err := c.replica.AcceptReserve(); err != nil {
 			return err
@@ -100,9 +100,11 @@ func (e *entry) recover() error {
 		e.becomeCandidate(since)
 		return nil
 	}
-	// The flags tell the metadata how to rank this copy. Unwritten keeps it vouching, but behind the others. Written proves that all
-	// unwritten copies are incomplete. UnlessLast has the report refused if no other copy vouches, since this one can continue without its
-	// lost messages.
+	// This copy cannot continue the queue now, and reports that. Three flags qualify the report:
+	//   - Unwritten: the copy is empty, perhaps rightly. It still vouches for the queue, but ranks behind the other copies.
+	//   - Written: the copy has messages, which proves that every unwritten copy of the queue is incomplete.
+	//   - UnlessLast: the copy knows exactly which messages it has lost, so it can continue without them. The metadata refuse the report if
+	//     no other copy vouches.
 	report := damageReport(c.q, m)
 	report.Unwritten = c.unwritten && !last && !c.q.Written
 	report.Written = c.store.Stats().Messages > 0 && !c.outdated() // An outdated copy ranks last, like an empty one.

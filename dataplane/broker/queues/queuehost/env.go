@@ -139,8 +139,8 @@ func (e env) label(about mirror.Quarantine) store.Label {
 	return label
 }
 
-// requestGiveBack acts if newly quarantined messages are ones that their queue may lack (label.Owed). It publishes an event for operators, and
-// asks the node to return the messages to the queue.
+// requestGiveBack acts if newly quarantined messages are ones that their queue may lack (label.GiveBack is set). It publishes an event for
+// operators, and asks the node to return the messages to the queue.
 func (e env) requestGiveBack(label store.Label) {
 	cfg := &e.c.host.cfg
 	if label.GiveBack == nil {
@@ -162,14 +162,15 @@ func (e env) BecameMaster(t mirror.Term) queue.Events {
 	c.mayRememberLetters.Store(true) // so the sweeper of dead letters must ask this copy
 	c.letters.forget()               // drops the dead letters that an earlier term had in flight
 	c.check(c.process.Promote(c.replica.Backing(), t.Epoch, t.New))
-	// Doubt flags both the messages that this copy holds and those that nodes publish again. MarkRepeatsPossiblyDelivered flags only the latter.
+	// MarkPossiblyDelivered flags both the messages that this copy holds and those that nodes publish again. MarkRepeatsPossiblyDelivered
+	// flags only the latter.
 	if held, repeated := c.unseen.Begin(t); held {
 		c.check(c.process.MarkPossiblyDelivered())
 	} else if repeated {
 		c.process.MarkRepeatsPossiblyDelivered()
 	}
 	// After a planned move, consumers catch up with the publishes that the move has held back. A move's timeout that is still set means
-	// that this master's own move was cancelled.
+	// that this master's own move was cancelled, so that it takes the queue back.
 	if takenBack := c.moves.timeout != nil; t.HandedOver || takenBack {
 		c.process.CatchUp()
 	}

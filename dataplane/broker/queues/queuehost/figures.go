@@ -12,6 +12,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file collects the statistics (figures) of the queues whose masters are on this node, for operators' listings, the HTTP API and the
+// metrics. The holdings are the unsettled messages of each consumer. Some fields stay empty until the feature flag of release 0.8 is
+// enabled.
+
 // Figures are a queue's statistics. figuresTimeout is how long a node waits for the figures of all its queues together. So a queue that
 // hangs on its disk delays a listing by no more than that, and only its own figures are missing. figuresCallTimeout is how long another
 // node waits for the answer.

@@ -10,6 +10,10 @@ import (
 	"warren/dataplane/broker/queues/mastership"
 )
 
+// A move of a master must not lose deliveries that are still on their way to the consumers' nodes. With automatic acknowledgement the queue
+// has already removed those messages, so the next master could not deliver them again. This file makes the old master wait for them before
+// it gives the queue away. A restart is a handover of a master to itself, by which an altered queue takes on its new options.
+
 // receiptTimeout is how long a move of the master is postponed while deliveries with automatic acknowledgement are in flight. After that
 // the move is abandoned. For other deliveries the move waits only for Host.moveTimeout and then goes on, since the next master redelivers
 // them.

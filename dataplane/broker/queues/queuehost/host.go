@@ -203,7 +203,7 @@ func (h *Host) SetHolds(set protected.Set) {
 	h.cfg.Rings.Announce(evSettings{})
 }
 
-// FollowFlags notifies the copies when a feature flag is enabled that changes what their arguments mean.
+// FollowFlags notifies the copies when the feature flag of release 0.8 is enabled, so that they begin to use what that release adds.
 func (h *Host) FollowFlags(s *state.State) {
 	if s.FeatureEnabled(state.FeatureRelease8) && !h.featureRelease8Enabled.Swap(true) {
 		h.cfg.Rings.Announce(evSettings{})

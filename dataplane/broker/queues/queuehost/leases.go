@@ -88,8 +88,8 @@ func (l *leases) admit(from protocol.NodeID) error {
 		return c.wrap(errNotMaster)
 	}
 	known := c.host.cfg.Leases
-	// A mirror is kept out for a while if it has held the queue up, or if its node's links are suspect. Recall ends the former early if the
-	// queue cannot spare the mirror.
+	// A mirror is kept out for a while if it has held the queue up, or if its node's links are suspect. ReadmitNeeded lets a mirror of the
+	// first kind return early if the queue cannot spare it.
 	c.stall.ring.ReadmitNeeded(time.Now(), c.q)
 	propose, err := l.required.Admit(c.q, mastership.Candidate{
 		Node: from, KeptOut: c.stall.ring.IsKeptOut(time.Now(), from) || c.host.suspects.keepOut(c.q, from.Name),
@@ -172,8 +172,9 @@ func (e *expiredLeases) watch() {
 	}
 }
 
-// noteOutage is called in each batch, with whether the master holds its leases. It restarts the queue's x-expires time after a
-// lack of leases or a pause of the node, in which no client could use the queue.
+// noteOutage is called in each batch, with whether the master holds its leases. No client can use a queue while its master lacks leases or
+// its node is paused, and the queue must not expire for that reason. So noteOutage restarts the queue's x-expires time at the end of such
+// an outage.
 func (c *queueCopy) noteOutage(leased bool) {
 	switch {
 	case leased && c.lackedLease:

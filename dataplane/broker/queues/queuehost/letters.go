@@ -28,9 +28,10 @@ type letters struct {
 	batches []*batch // the messages that operators are moving or deleting
 }
 
-// send publishes one dead letter to its targets. If a consumer has failed the message, and the message was dead-lettered from this queue
-// before, send tells the queue process not to count the failure again: a few messages that circle for retries must not look like many. A
-// letter that is routed to no queue is noted for report.
+// send publishes one dead letter to its targets. A letter that is routed to no queue is noted for report.
+//
+// Applications often retry a rejected message by dead-lettering it to a delay queue and back. In the statistics, one such message must not
+// look like many failed ones. So if a rejected message has died in this queue before, send tells the queue process not to count it again.
 func (l *letters) send(letter *queue.Letter) {
 	if c := l.c; l.out == nil {
 		l.out = new(deadletter.NewOutbox(c.id, c.host.cfg.Clients, c.process, c.log))

@@ -12,6 +12,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file lets any node read the rows of an MQTT table from the table's master, for package mqttsession. A row is a message with a key. A
+// held row, such as a will, stays in the table until it is released, and is then published to its target queues.
+
 const callLookup = "table.lookup"
 
 // maxSessionRows is the most rows in one virtual host's table of MQTT sessions.

@@ -7,10 +7,12 @@ import (
 	"warren/metadata/state"
 )
 
-// RecordPurge implements queue.PurgeRecorder. If a copy that is away could later bring the purged messages back, it has the purge noted in
-// the queue's record in the metadata, and returns the purge's number. Otherwise it returns 0.
+// RecordPurge implements queue.PurgeRecorder. A copy that is away during a purge still has the purged messages, and could later give them
+// back as messages that the queue has lost. If such a copy may exist, RecordPurge has the purge noted in the queue's record, so that those
+// messages stay purged. It then returns a number for the purge, which the queue process gets back through PurgeRecorded once the note is
+// committed. It returns 0 if no note is needed, or if some nodes may not know the command yet.
 func (c *queueCopy) RecordPurge() (number uint64) {
-	if !c.host.featureRelease8Enabled.Load() || !c.q.MayGetMessagesBack() { // featureRelease8Enabled is the feature flag FeatureRelease8
+	if !c.host.featureRelease8Enabled.Load() || !c.q.MayGetMessagesBack() {
 		return 0
 	}
 	c.purges++

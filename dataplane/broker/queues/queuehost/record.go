@@ -36,7 +36,8 @@ func (c *queueCopy) configure() {
 		c.host.limitTable(c.q.Name, &settings.Settings)
 	}
 	bounded := (settings.MaxLength.Set || settings.MaxBytes.Set) && !state.IsHoldingQueue(c.q.Name)
-	// A quorum queue needs its hold too, so that a seal of the cluster costs its messages no delivery attempt.
+	// A hold matters only to a queue that can drop messages or be deleted by its own rules, and to a quorum queue. Sealing a cluster for a
+	// switch to its standby closes all consumers, and the hold keeps a quorum queue from counting that as a failed delivery attempt.
 	if bounded || settings.Expires.Set || c.q.AutoDelete || c.q.DeclaredType() == state.Quorum {
 		settings.Held = c.host.Holds().Of(c.q)
 	}
@@ -108,6 +109,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	a := mastership.Assignment(q)
 	// MissedPreviousEpoch is set unless this copy followed the previous epoch's master until the queue went down.
 	a.Sync, a.MissedPreviousEpoch = c.syncing.policy(q), c.followedToEndEpoch+1 != q.Epoch
+	// With TwoDisks, a persistent message is confirmed only when a mirror has it too, as long as some node can take a mirror (second.go).
 	a.TwoDisks = q.ConfirmsOnTwoDisks() && c.host.featureRelease8Enabled.Load()
 	a.Predecessor = c.predecessor
 	a.Late, _ = q.LateCopy(self.Name)
@@ -272,8 +274,10 @@ func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 	if err != nil {
 		return recovery, fmt.Errorf("open this node's copy of queue '%s' in vhost '%s': %w", c.q.Name, c.q.Vhost, err)
 	}
-	// No persistent message is confirmed before it is on this disk. So a copy that was never written is complete, if the disk has lost
-	// nothing. But the store may have given up its copy of a queue that has been undeleted since.
+	// No persistent message is confirmed before it is on this disk. So an empty store is a complete copy of a queue that never stored
+	// anything, provided that nothing else explains why the store is empty. The conditions below rule out the other explanations: damage, a
+	// store that has lost data since the copy was trusted, quarantined messages, an outdated disk, and a copy that the store gave up while
+	// its queue was deleted (mayBeGivenUp).
 	mayBeGivenUp := c.q.Undeletions > 0 && !recovery.Found
 	since, vouches := mastership.VouchesSince(c.q, c.host.cfg.Self.Name)
 	c.unwritten = vouches && c.q.Durable && !recovery.Damaged && isBlankStore(opened) && c.host.cfg.Store.CompleteSince(since) &&

@@ -42,8 +42,9 @@ func (c *queueCopy) autoDelete() {
 	})
 }
 
-// recordEndWithExchange records the messages of an exchange's own queue that was deleted together with an auto-delete exchange. A client
-// that deletes the exchange has frozen the queue, and records the messages itself. So does an operator who deletes the virtual host.
+// recordEndWithExchange records the messages that are lost when an auto-delete exchange takes its own queue with it. A delayed or history
+// exchange keeps its messages in such a queue. Two other deletions are recorded by whoever asks for them, and are skipped here: that of the
+// exchange by a client, which first freezes the queue to count its messages, and that of the whole virtual host.
 func (c *queueCopy) recordEndWithExchange() {
 	if !state.IsHoldingQueue(c.q.Name) || !c.isActingMaster() || c.process.IsFrozen() {
 		return

@@ -14,6 +14,11 @@ import (
 	"warren/metadata/base/retry"
 )
 
+// This file is the master's side of restoring a backup into a queue (docs/design/backup.md). The restoring tool sends a series of steps
+// (snapshot.Step): it begins the restore, writes the messages in blocks, waits until all copies have them on disk (settle), and ends the
+// restore. The queue remembers how many of the backup's messages it has taken (Number), so the tool can repeat a step after a failover
+// without duplicates. A step that cannot go on returns the reason in Progress.Waiting, and the tool repeats it later.
+
 const (
 	// restorePoll is the initial interval at which a restore checks whether its queue has room, or has its messages on disk.
 	restorePoll = time.Millisecond
@@ -219,8 +224,8 @@ func (re restoreCall) write(ctx context.Context, r snapshot.RestoreRequest) (p s
 				return nil
 			}
 			rest := messages[next-r.First:]
-			// With NoEviction, no message from another source may be pushed out by the length limit. With Exempt, the queue keeps the restored
-			// messages although they exceed that limit.
+			// With NoEviction, no message from another source may be pushed out by the length limit. With ExceedLimit, the queue keeps the
+			// restored messages although they exceed that limit.
 			if r.NoEviction {
 				rest = rest[:re.restore().RoomFor(rest)]
 			}

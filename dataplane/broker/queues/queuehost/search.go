@@ -15,6 +15,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file is the master's side of an operator's search for messages (package messageadmin). A search proceeds in steps, each of which
+// reads a part of the queue and returns the matching messages, its hits. The horizon is the end of the queue at the first step, so that a
+// search ends even while publishers go on.
+
 const (
 	callSearch = "queue.search"
 	callSettle = "queue.settle"
@@ -160,9 +164,8 @@ func (r *storeReading) turn(step *selection.Step, first bool) ([]uint64, error) 
 // the reading is still valid, and adds each hit's state and count of returns.
 func (r *storeReading) withStates(found selection.StepResult, from uint64) func() (selection.StepResult, error) {
 	return func() (selection.StepResult, error) {
-		// The reader of an exchange's history must wait while other copies are searched for a lost message, because a binding gets its
-		// replay only once.
-		// False: the wait for other copies has a time limit.
+		// The reader of an exchange's history must wait while other copies are searched for a lost message, because a new binding gets the
+		// history only once. The argument false limits that wait to searchWait.
 		if c := r.c; !r.isStillValid() || (state.IsHistoryQueue(c.q.Name) && !c.readerMaySkip(from, math.MaxUint64, false)) {
 			return found, errUnsettled
 		}

@@ -10,8 +10,11 @@ import (
 	"warren/metadata/state"
 )
 
-// A stale copy is one on this node's disk whose queue no longer lists the node as a member. The queue's master is asked up to staleAttempts
-// times, with stalePause in between, whether the queue has lost messages.
+// A queue may replace a mirror whose node stays away. When that node returns, its disk has a stale copy that belongs to no member of the
+// queue. This file frees that disk space, but first makes sure that the copy has no messages which the queue has lost meanwhile. If it may
+// have some, the copy is salvaged: it rejoins the queue as a holder, or its messages are quarantined.
+
+// The master of a stale copy's queue is asked up to staleAttempts times, with stalePause in between, whether the queue has lost messages.
 const (
 	staleAttempts = 10
 	stalePause    = time.Second

@@ -15,8 +15,8 @@ import (
 )
 
 // stall detects when a master's ring, the chain of mirrors through which it replicates, stops or slows down, and has the mirror that is to
-// blame dropped from the view (the members that are up). A look is one periodic check of the ring. The record is the queue's entry in the
-// metadata.
+// blame dropped from the view (the members that are up). A look is one periodic check of the ring. There are two ways to remove a mirror:
+// leaveOut acts quickly, but only if the queue can spare the mirror, and drop acts after ha-mirror-timeout in any case.
 type stall struct {
 	c             *queueCopy
 	ring          mastership.RingWatch // notices that the ring makes no progress, and finds the cause
@@ -76,7 +76,7 @@ func (s *stall) endBatch() {
 		p = mastership.Progress{}
 	}
 	if s.roundTimer.Moved(p) {
-		s.roundTimer.Advance(s.c.host.uptime(), p) // age is the host's clock, and is never 0
+		s.roundTimer.Advance(s.c.host.uptime(), p) // uptime is never 0, which the timer takes for an idle ring
 	}
 	// Clients that have waited for the ring go on waiting if a lease has run out meanwhile.
 	waited := s.watchLevel == watchedUsed && s.since.Load() != 0
@@ -124,9 +124,10 @@ func (s *stall) progress() (p mastership.Progress, ok bool) {
 	return p, ok
 }
 
-// check is called every watchInterval for a watched copy. It leaves out a slow mirror, and asks the members for their progress if the ring
-// has made none for ha-mirror-timeout. If judge is false, it only reports a master that does not act. keep says that the fault may lie
-// elsewhere, so the time does not count towards that timeout.
+// check is one look, and is called every watchInterval for a watched copy. It leaves out a slow mirror, and asks the members for their
+// progress if the ring has made none for ha-mirror-timeout. judge is false while so many rings wait that the nodes are merely overloaded;
+// check then only reports a master that does not act. keep is the failure detector's advice that the mirrors may not be to blame, so the
+// time does not count towards that timeout.
 func (s *stall) check(judge, keep bool) error {
 	if s.isPromoting() {
 		s.warnIfPromotionStalls()

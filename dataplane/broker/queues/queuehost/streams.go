@@ -13,6 +13,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file serves the readers of streams (streamreader.go). Unlike a queue's consumer, a reader fetches its messages itself: from the copy
+// on its own node if that is complete, and otherwise from the master by the calls here.
+
 // The names of the remote calls with which readers of streams ask the master. A position of a stream is safe once consumers may read it.
 const (
 	callStreamStart = "stream.start"

@@ -149,7 +149,7 @@ func (h *Host) watchWhileWaiting() {
 			lookedAtCrowd = now
 		}
 		keep := h.keepsMirrors() // Evaluated now, because a copy that is waiting for the disk runs its check later.
-		// The first argument of look allows it to drop slow mirrors. Without that, look only reports a master that does not act.
+		// The first argument of check allows it to drop slow mirrors. Without that, check only reports a master that does not act.
 		for _, c := range unused {
 			c.do(func() error { return c.stall.check(!crowded, keep) })
 		}
@@ -166,8 +166,8 @@ func (h *Host) keepsMirrors() bool { return h.cfg.KeepsMirrors != nil && h.cfg.K
 // loss of one packet.
 const StallThreshold = 300 * time.Millisecond
 
-// AwaitedNodes returns the nodes in the rings of masters that cannot act yet, or whose clients have waited for at least StallThreshold. If there are
-// any such nodes, this node is included too.
+// AwaitedNodes tells the failure detector which nodes hold up clients. It returns the nodes in the rings of masters that cannot act yet, or
+// whose clients have waited for at least StallThreshold. If there are any such nodes, this node is included too.
 func (h *Host) AwaitedNodes() (nodes []string) {
 	used, _ := h.watch.clientUsedCopies(nil)
 	now := h.uptime()

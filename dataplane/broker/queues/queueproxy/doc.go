@@ -11,10 +11,10 @@
 //	channel ── Publish, Consume, … ──> Channel ──> Proxy (queue 1) ──> Node.Send ──> queue process on the master's node
 //	                                          └──> Proxy (queue 2) ──> …
 //
-// Each publish that wants a confirm has a sequence number (seq) on its channel, and gets exactly one answer. A vote gathers the answers of
-// its queues. A publish is held while a proxy has no room for it. A proxy is corked while it gathers a channel's publishes and settlements
-// into batches, until the channel flushes. To settle a delivery is to acknowledge, reject or return it. A letter is a dead letter on its
-// way to a target queue.
+// Each publish that wants a confirm has a sequence number (seq) on its channel, and gets exactly one answer. A vote (confirmTally) gathers
+// the answers of its queues. A publish is held while a proxy has no room for it. A proxy is corked while it gathers a channel's publishes
+// and settlements into batches, until the channel flushes. To settle a delivery is to acknowledge, reject or return it. A letter is a dead
+// letter on its way to a target queue.
 //
 // The lock order is Table.mu, Proxy.mu, Channel.mu. A Proxy holds its lock while it calls its Channel, the Channel's Receiver and the Node,
 // so these must not wait, and must not call the Proxy back.

@@ -9,6 +9,9 @@ import (
 	"warren/dataplane/message"
 )
 
+// A shovel or federation link publishes a message again until it is confirmed. If the message is routed to queues A and B, and B is full
+// and refuses it, each repeat would add another copy to A. This file remembers that A has the message, and sends the repeat only to B.
+
 // maxPartial is how many partly refused messages a channel remembers: the largest prefetch count of a shovel.
 const maxPartial = math.MaxUint16
 

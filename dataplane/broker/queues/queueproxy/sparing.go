@@ -5,8 +5,9 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// NewGiveBackChannel makes an internal channel that publishes quarantined messages back to their queue. It needs state.FeatureRelease8. A
-// full queue refuses these messages, and otherwise flags them as redelivered.
+// NewGiveBackChannel makes an internal channel that publishes quarantined messages back to their queue. A full queue refuses these
+// messages. Otherwise the queue flags them as redelivered, since a consumer may have had them before. The marks in the channel's number
+// tell the master so, and all nodes must run release 0.8 (state.FeatureRelease8) to understand them.
 func (t *Table) NewGiveBackChannel(to Receiver) *Channel {
 	return t.NewChannel(origin.Channel{Channel: t.lastInternalChannel.Add(1) | protocol.ResendMark | protocol.GiveBackMark}, to)
 }

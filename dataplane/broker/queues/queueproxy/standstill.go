@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// This file gives the failure detector evidence against a node whose links lose packets. Such a node still answers heartbeats, but its
+// masters may confirm nothing. Declaring the node down then lets the mirrors take over.
+
 // AwaitedMasters returns those of the nodes in among that have a stalled master. A master is stalled if it has confirmed nothing for the
 // duration long, a publisher has waited for it all that time, and a mirror could take over. AwaitedMasters visits every proxy, unless among
 // is empty.

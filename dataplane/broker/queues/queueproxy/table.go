@@ -17,6 +17,11 @@ import (
 	"warren/metadata/state"
 )
 
+// When a queue gets a new master, that master announces itself to every node (protocol.Ready). Each node answers by attaching: its proxy
+// begins a session, and reports the node's consumers and unconfirmed publishes. The master needs that answer even from a node that does not
+// use the queue, so the table makes a short-lived proxy there. A proxy is "handed out" once a channel or a dead letter uses it, and then
+// stays until its queue is deleted.
+
 // Node is the interface through which the proxies use their node. No method waits for other nodes.
 type Node interface {
 	// Queue returns a queue's record in the metadata.
@@ -233,7 +238,8 @@ func (t *Table) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64
 func (t *Table) Receive(from protocol.NodeID, id backingqueue.ID, m protocol.Message) {
 	p := t.find(id)
 	if p == nil {
-		// A Pause or a Resume needs a receipt even if there is no proxy.
+		// A master that is about to move sends a Pause, and waits for a receipt from every node. So a Pause or a Resume is answered even if
+		// there is no proxy.
 		if receipt := protocol.ReceiptFor(m); receipt != nil { // this node's clients hold nothing of the queue
 			t.cfg.Node.Send(from, id, receipt)
 			return

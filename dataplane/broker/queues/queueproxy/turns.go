@@ -6,6 +6,10 @@ import (
 	"warren/dataplane/origin"
 )
 
+// Each queue copies a message to each of its nodes, and holds it in memory until it is confirmed. One large message that is routed to
+// thousands of queues could thus use up the memory. So the proxies take turns, and such a message is in flight to only a few queues at a
+// time. A flood is a period in which messages arrive faster than the node can page them out to disk.
+
 // longestTurn is the time after which a turn's memory is given back anyway, so that queues that do not answer cannot stop the others.
 const longestTurn = 10 * time.Second
 

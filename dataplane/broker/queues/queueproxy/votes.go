@@ -146,9 +146,12 @@ func (c *Channel) count(p *Proxy, seq uint64, a answer) (complete, all bool) {
 	return true, !v.refused && !v.needsQueue
 }
 
-// confirmsDeleted reports whether a publish to a queue that is deleted before it answers is confirmed, as if it had gone to no queue. A
-// shovel or federation link gets a refusal instead. It would take a confirm to mean that the message has arrived, whereas its repeat is
-// routed anew. A client whose virtual host may be undeleted gets a refusal too, so that the virtual host returns with all that was confirmed.
+// confirmsDeleted reports whether a publish is confirmed if its queue is deleted before it answers. Normally it is, like a publish that is
+// routed to no queue. It is refused in two cases:
+//
+//   - The publisher is a shovel or federation link (resends). After a confirm it would remove the message from its source, whereas after a
+//     refusal it publishes the message again, which may find another queue.
+//   - The queue was deleted with a virtual host that can be undeleted. That virtual host must return with every confirmed message.
 func (c *Channel) confirmsDeleted(p *Proxy) bool { return c.resends == nil && !p.inKeptVhost }
 
 // countDeletedQueue counts the answer of a queue that was deleted after the publish seq had been routed, and tells the Receiver

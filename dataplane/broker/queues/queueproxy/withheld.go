@@ -1,6 +1,7 @@
 package queueproxy
 
-// Withholder is a Receiver that may keep deliveries from its client for a while.
+// Withholder is a Receiver that may keep deliveries from its client for a while, as a channel does whose global prefetch limit is reached.
+// If the consumer ends meanwhile, those deliveries must return to their queue without counting as a delivery attempt.
 type Withholder interface {
 	// ReleaseWithheld gives up the withheld deliveries from a queue to one consumer, or to all consumers if tag is empty, and returns their IDs.
 	// The client never gets them.

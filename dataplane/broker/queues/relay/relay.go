@@ -1,5 +1,8 @@
 // Package relay carries messages between nodes for their clients: those of the queue protocol, between a queue's master and the proxies of
 // the queue on all nodes, and replies to a client of another node (direct reply-to).
+//
+// A queue's master is the copy that serves clients, and a proxy represents the queue on a client's node. A link is the connection between
+// two nodes. It carries many flows, each with its own flow control, and a queue has one flow for each lane (kind of traffic).
 package relay
 
 import (

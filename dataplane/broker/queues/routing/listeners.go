@@ -2,6 +2,9 @@ package routing
 
 import "warren/metadata/state"
 
+// This file tracks whether anything is bound to the trace exchange (the firehose) or the event exchange of a virtual host, so that the
+// broker need not build traces and events that no queue would get.
+
 // taps records whether tracing is on in a virtual host, and how many bindings its trace exchange and its event exchange have.
 type taps struct {
 	tracing                      bool

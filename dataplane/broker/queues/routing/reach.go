@@ -9,8 +9,9 @@ import (
 	"warren/metadata/state"
 )
 
-// ReachableQueues returns the queues that a message to an address could reach in the given metadata, as loss.Topology.Reach does. It builds
-// a temporary table with only the exchanges and bindings that lie behind the address.
+// ReachableQueues returns the queues that a message to an address could reach in the given metadata, for the predictions of package loss.
+// The value is true if the message surely reaches the queue, and false if that depends on its routing key or headers. It builds a temporary
+// table with only the exchanges and bindings that lie behind the address.
 func ReachableQueues(s *state.State, to loss.Address) map[string]bool {
 	t, loaded := New(slog.New(slog.DiscardHandler)), map[string]bool{"": true}
 	table := t.vhost(to.VHost).table

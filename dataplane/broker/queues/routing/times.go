@@ -5,8 +5,9 @@ import (
 	"warren/metadata/state"
 )
 
-// BindingTimes say when the routes to a queue were created, so that a caller can tell whether an earlier message could have taken them. A
-// time is 0 if it lies before the table was loaded.
+// BindingTimes say when the routes to a queue were created, so that a caller can tell whether an earlier message could have taken them.
+// Package deadletter uses that to keep a dead letter out of queues that have had the message already, without skipping a queue that was
+// bound only later. A time is 0 if it lies before the table was loaded.
 type BindingTimes struct {
 	// First is when the queue got its first binding, and Last when the queue was last declared or bound.
 	First, Last clock.Even

@@ -94,8 +94,8 @@ func (p *publisher) awaitEndOfAlarms(ctx context.Context) error {
 		return nil
 	}
 	err := p.awaitAndMarkConfirmed(ctx)
-	// A set of late messages from before 0.8.0 must not shrink, because its whole count is later subtracted from its queue's messages in
-	// doubt.
+	// A set of late messages that a release before 0.8.0 has written (no GiveBack) does not record how many messages it has added to its
+	// queue's count of messages in doubt. reduceInDoubtCount subtracts the size of such a set instead, so the set must not shrink.
 	counted := p.aside.Set.Why == mirror.WhyLate && p.aside.Set.GiveBack == nil
 	if err == nil && !p.to.Keep && !counted {
 		err = p.aside.FreePublished()

@@ -1,6 +1,10 @@
 // Package quarantine publishes quarantined messages again. These are messages that copies of queues on this node had to set aside on disk,
 // in groups called sets. An operator can salvage a set. A set whose queue may lack its messages is "owed", and the node gives it back by
 // itself.
+//
+// For example, all nodes of a queue crash, and the queue continues from the first copy that returns. A copy that returns later has further
+// messages at its end. It cannot insert them into the running queue, so it sets them aside, and they are published again from there. Until
+// then the queue's metadata count these late messages as "in doubt", so that operators see that the queue may lack them.
 package quarantine
 
 import (
@@ -61,7 +65,7 @@ type Incarnation struct {
 	Number  uint64
 	Routes  *routing.Table
 	Proxies *queueproxy.Table
-	// GivesBack is set if the feature flag is enabled with which owed sets return to their queues.
+	// GivesBack says that the feature flag of release 0.8 is enabled. Without the flag, owed sets wait for an operator.
 	GivesBack bool
 }
 

@@ -1,6 +1,10 @@
 // Package events tells operators what happens in a cluster, both live (consume_event_stream) and in the log.
 //
 // Events that RabbitMQ has too keep its names and fields. Events are not stored, so a watcher sees only those after it began.
+//
+// The metadata are the cluster's definitions and state, which the nodes replicate by Raft. Every node applies each change of them, so the
+// events of such a change are "shared": every node sees them. A queue's master is the copy that serves clients, and a promotion makes a
+// mirror the master.
 package events
 
 import (

@@ -46,8 +46,8 @@ func (all Members) Running(r Release) (names []string) {
 	return names
 }
 
-// MayConvert reports whether a cluster below the floor counts as stopped for an upgrade: a majority of its voters runs this release, and no older
-// member is heard.
+// MayConvert reports whether the leader may enable the floor's flags without an operator. That is so if a majority of the voters runs this
+// release and no older member is heard, which shows that the operator has stopped the whole cluster to upgrade it.
 func (all Members) MayConvert() bool {
 	voters, current := 0, 0
 	for _, m := range all {

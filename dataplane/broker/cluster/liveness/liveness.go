@@ -104,7 +104,7 @@ func (p *Peers) Serve(d Detector) {
 	})
 }
 
-// appendPlace encodes a place as its incarnation (uvarint) followed by the node's name.
+// appendPlace encodes one incarnation of a node: the incarnation's number (uvarint), followed by the node's name. readPlace decodes it.
 func appendPlace(of state.NodeIncarnation) []byte {
 	return append(binary.AppendUvarint(nil, of.Incarnation), of.Node...)
 }

@@ -11,6 +11,9 @@ import (
 	"warren/metadata/raftstore"
 )
 
+// This file stops a node that its cluster has removed while the node was away. Such a node would otherwise wait for a leader for ever,
+// without telling the operator why.
+
 // disownedTimeout bounds CheckStillMember, because without a leader no member can answer.
 const disownedTimeout = 3 * time.Second
 

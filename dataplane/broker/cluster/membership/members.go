@@ -1,5 +1,15 @@
 // Package membership tracks a node's membership of its cluster: where the other nodes are, which of them are stopping, whether the cluster
 // has removed this node, and whether its disk is as new as the cluster remembers.
+//
+// # Terms
+//
+//   - The metadata are the cluster's state, which its members replicate by Raft. A link is the connection between two nodes.
+//   - An incarnation is one life of a node, until it stops or is declared down. Its number grows with each life.
+//   - A node is empty if its data directory holds no cluster. It stays fresh from an empty start until it has found other members.
+//   - To call a node is to try to link to it. Members keep calling a member that is away, so a node that has lost its disk learns of its
+//     old cluster from its callers. A caller claims the node if the caller's cluster still counts the node as a member.
+//   - A cluster is recovered without some nodes when an operator has declared them lost and has rebuilt the cluster from one survivor
+//     ('warren recover'). Those nodes are excluded until they join again with an empty disk.
 package membership
 
 import (
@@ -69,8 +79,9 @@ type Config struct {
 	Forget func(ctx context.Context, node string) error
 }
 
-// Members tracks the other members of this node's cluster. A caller is a node that has tried to link to this one while it was empty, and a
-// rival is a caller from another cluster. Its methods may be called from any goroutine, unless they say otherwise.
+// Members tracks the other members of this node's cluster. It remembers the callers while this node is fresh (claim.go), and at any time
+// the rivals, which are callers from another cluster than this node's own (rivals.go). Its methods may be called from any goroutine, unless
+// they say otherwise.
 type Members struct {
 	cfg           Config
 	metadata      Metadata
@@ -81,8 +92,8 @@ type Members struct {
 	caughtUp    atomic.Bool
 	asked       atomic.Bool  // see MayVote
 	contacted   atomic.Bool  // another node has asked for a link
-	waitReason  atomic.Value // a string; see Waiting
-	claimReason atomic.Value // a string; see Claimed
+	waitReason  atomic.Value // a string; see WaitReason
+	claimReason atomic.Value // a string; see ClaimConflict
 
 	listenUntil  time.Time     // see Config.ContactWait
 	called       chan struct{} // signals a new caller
@@ -110,8 +121,8 @@ func (m *Members) QueryJoinState(ctx context.Context, p raftstore.Peer) (raftsto
 func (m *Members) Enter(ctx context.Context, via raftstore.Peer) (cluster string, err error) {
 	// If the question fails, CheckDisk finds a number that was used.
 	newest := question{Kind: askNewest, Node: m.cfg.Self, Current: true}
-	// Identity.Up is 0 if this disk has never proposed an incarnation. Skip then makes the next number higher than the newest that the
-	// cluster knows.
+	// Identity.Up is 0 if this disk has never proposed an incarnation. SetIncarnationFloor then makes the next number higher than the
+	// newest that the cluster knows.
 	if a, err := ask(ctx, m.cfg.Links, via.Addr, newest); err == nil && m.cfg.Data.Identity().Up == 0 {
 		if a.Behind { // After a restart of all nodes, the member may not have applied this node's last start yet.
 			return "", fmt.Errorf("%s reaches no leader yet", via.Name)

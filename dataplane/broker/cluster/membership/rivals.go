@@ -8,6 +8,8 @@ import (
 	"warren/dataplane/link"
 )
 
+// This file remembers the nodes of other clusters that count this node as their member, so that operators can be told of the conflict.
+
 // rivalMemory is how long a rival is remembered after its last call. A rival is a node of another cluster that tries to link to this node
 // (calls it) as if it were a member there. A member calls the others at least once a second.
 const rivalMemory = 5 * time.Second

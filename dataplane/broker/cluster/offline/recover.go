@@ -255,7 +255,8 @@ func askHasData(ctx context.Context, cfg Config, m raftstore.Member) (answers, h
 	case err != nil:
 		return true, false, fmt.Errorf("%w; if the cluster's cookie is not %s, name it with --cookie-file", err, filepath.Join(cfg.DataDir, ".cookie"))
 	}
-	return true, a.JoinState != raftstore.Empty && a.JoinState != raftstore.MetadataMissing, nil // Orphaned: in a cluster, but without its metadata
+	// A node in the state MetadataMissing belongs to a cluster, but lacks that cluster's metadata.
+	return true, a.JoinState != raftstore.Empty && a.JoinState != raftstore.MetadataMissing, nil
 }
 
 var errHungUp = errors.New("it closed the connection during the handshake")

@@ -1,5 +1,9 @@
 // Package proposer changes the metadata for clients and operators. A change is visible on every reachable node before its author gets the
 // answer, so a client that continues through another node finds what it has created (docs/design/metadata.md, Reads and writes).
+//
+// The metadata are the cluster's definitions and state, which the nodes replicate by Raft, and an index names an entry of the Raft log. A
+// node that has lost contact with the majority pauses after a short time: it closes its clients. Until then it serves them by outdated
+// metadata.
 package proposer
 
 import (

@@ -1,8 +1,13 @@
 // Package clients serves the clients of all protocols on a node: listeners, logins, limits on connections and channels, and what operators see of them.
 //
 // A [Server] belongs to one incarnation of the node. It opens the listeners while the node serves clients, and closes them and all
-// connections while it does not: paused, in maintenance, or a witness. It logs clients in and hands each connection to package session.
-// A [Cluster] asks the servers of all nodes.
+// connections while it does not: paused, in maintenance, or a witness. It logs clients in and hands each connection to package session. A
+// [Cluster] asks the servers of all nodes.
+//
+// An incarnation is one life of the node, until it stops or the cluster declares it down. A node is paused while it cannot serve safely,
+// for example without a majority, and a witness is a node that only votes. Package door has what all protocols share, and calls this
+// package through door.Backend. A device is an MQTT client. A sealed cluster admits no clients, because its standby cluster serves them or
+// is about to.
 //
 //	server.go      when listeners are open, and when publishers are blocked
 //	listeners.go   addresses, TLS and socket options

@@ -105,7 +105,7 @@ func (s *Server) client(d door.Description, detail Detail) Client {
 // CloseSelected closes the selected connections of this node with reply code 320, and returns their number. It fails only if ctx ends.
 func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uint64, err error) {
 	// Closing all connections of a user also ends what openClients does not list: logins in their handshake or of HTTP requests
-	// (endLogins), and connections that are passed through to an old cluster (CloseProxied).
+	// (endLogins), and connections that this node passes through to the old broker while a virtual host is being migrated (CloseProxied).
 	if which.User != "" && which.Number == 0 && which.Limit == 0 {
 		defer s.endLogins(which)
 		if v := s.currentServing(); v != nil {

@@ -9,6 +9,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file predicts for the health checks whether a new client would be served at each port. An open port does not prove that: the
+// certificate may have expired, or the default virtual host of MQTT may have been deleted.
+
 // Obstacle is what keeps new clients from being served at a port.
 type Obstacle int
 

@@ -9,6 +9,10 @@ import (
 	"warren/dataplane/door"
 )
 
+// This file applies the withdrawal of a user, a virtual host or a permission to the clients that are already connected. The operator's
+// command waits in AwaitRevocations, so that no client still uses the old rights when the command returns. To end a login is to invalidate
+// an authentication that has already succeeded.
+
 // revocations tracks the unfinished background tasks that close connections or check consumers after the metadata have withdrawn a user, a
 // virtual host or a permission.
 type revocations struct {
@@ -16,7 +20,8 @@ type revocations struct {
 	underWay map[chan struct{}]bool
 }
 
-// revokeInBackground runs f in the background, because the caller applies changes of the metadata and must not block. Settle waits for f.
+// revokeInBackground runs f in the background, because the caller applies changes of the metadata and must not block. AwaitRevocations
+// waits for f.
 func (s *Server) revokeInBackground(f func()) {
 	r, done := &s.revocations, make(chan struct{})
 	r.mu.Lock()

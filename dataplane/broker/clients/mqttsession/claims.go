@@ -59,6 +59,8 @@ func (d *Device) Claim(ctx context.Context, isNew func() bool, mayTakeOver func(
 	if complete, err = d.awaitEvictions(ctx, true); err != nil { // true: without waiting for silent nodes
 		return false, err
 	}
+	// A silent node would delay every new client until that node is declared down. A client without a stored session need not wait, because
+	// an older connection on the silent node has left it nothing to take over. The eviction there goes on in the background.
 	if !complete && isNew() && s.hearsMajority() && d.hasNoRows(ctx) {
 		return false, nil
 	}
@@ -124,6 +126,7 @@ func (d *Device) beginEvictions(ctx context.Context) (begun bool, err error) {
 func (d *Device) evictAt(node protocol.NodeID) (lastEnded time.Time, err error) {
 	q := claimQuestion{Identity: d.id, Stamp: d.stamp}
 	d.service.cfg.Node.View(func(st *state.State) {
+		// Older nodes do not know User. Without that field, the request closes the older connections of any user.
 		if st.FeatureEnabled(state.FeatureRelease8) {
 			q.User = d.user
 		}

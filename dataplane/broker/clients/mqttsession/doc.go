@@ -4,5 +4,17 @@
 //
 // A [Service] belongs to one incarnation of the node, and a [Device] to one connection.
 //
+// # Terms
+//
+//   - An incarnation is one life of a node, until it stops or the cluster declares it down. A node is silent if it counts as up but does
+//     not answer.
+//   - A claim is a connection's registration for its client identifier. To evict is to close the older connections with that identifier.
+//   - A row is a message of a table with its key. A held row, such as a will, is published to its subscribers when it is released. A
+//     released message is leaving until all its target queues have it.
+//   - A table's master is the copy that serves requests. Its answers are current only while it holds its leases, the other copies' promises
+//     not to take over.
+//   - state.FeatureRelease8 is the feature flag that is enabled only when all nodes run release 0.8 or later. Calls and fields that older
+//     nodes do not know are used only then.
+//
 // Lock order: the locks of queueproxy, a hub's, the protocol's, Device.mu, Service.mu, a writer's.
 package mqttsession

@@ -26,8 +26,8 @@ const (
 )
 
 const (
-	// A connection renews its session's row at an interval within these bounds. If the connection's node fails, the row then lasts for at
-	// least the session's expiry.
+	// A session's row has an expiry, because a node that fails cannot start the session's expiry when its connections end. A connection
+	// therefore renews its row at an interval within these bounds, and each renewal lasts for the session's expiry plus two intervals.
 	soonestRenewal = 10 * time.Second
 	latestRenewal  = time.Hour
 	// queueMargin is how much longer the row lasts if the session has queues, because a failover restarts the expiry of those queues.

@@ -13,6 +13,9 @@ import (
 	"warren/metadata/state"
 )
 
+// A persistent MQTT session consists of ordinary queues, whose bindings are the session's subscriptions and whose x-expires is the
+// session's expiry. This file declares, inspects and deletes those queues with the permissions of the client's user.
+
 // SessionQueue implements door.Device.
 func (d *Device) SessionQueue(name string) (out door.SessionQueue, exists bool) {
 	var q *state.Queue

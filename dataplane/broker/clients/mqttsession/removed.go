@@ -6,6 +6,9 @@ import (
 	"warren/metadata/state"
 )
 
+// An MQTT subscription is a binding, which an operator or an AMQP client can remove, for example by deleting its exchange. The subscriber
+// would then receive nothing without noticing. This file closes its connection, so that the client connects and subscribes again.
+
 // subscription identifies a binding. queue is "" if the binding belongs to this node's hub, which feeds the subscribers with QoS 0.
 type subscription struct{ vhost, exchange, queue, key string }
 

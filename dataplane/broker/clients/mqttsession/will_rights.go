@@ -55,8 +55,8 @@ func (s *Service) checkExternalWill(vhost, key string, will *message.Message) er
 	if t.Grantor == nil {
 		return nil
 	}
-	// Grantor identifies the login service, and Outsider is the user's name there. Remaining allows all that the service does not refuse
-	// now.
+	// Grantor identifies the login service, and Outsider is the user's name there. UnrevokedRights allows all that the service does not
+	// refuse now.
 	user := door.User{Name: t.Outsider, ClientID: clientID, Address: t.Grantor.Address, Rights: s.cfg.Accounts.UnrevokedRights(*t.Grantor, t.Outsider)}
 	return checkWill(s.cfg.Node.View, user, vhost, will)
 }

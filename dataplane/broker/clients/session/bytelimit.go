@@ -8,9 +8,9 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// byteLimit enforces door.PrefetchBytes on the channel of a shovel or link, by wrapping the channel's sink. While that many bytes
-// are unsettled, written deliveries are not reported to the queues. The queues then run out of credit, and read no further message
-// from their disks.
+// byteLimit enforces door.PrefetchBytes on the channel of a shovel or federation link, by wrapping the channel's sink. A prefetch count
+// alone would let large messages fill the memory while the destination is slow. While that many bytes are unsettled, written deliveries are
+// not reported to the queues. The queues then run out of credit, and read no further message from their disks.
 type byteLimit struct {
 	door.Sink
 	limit atomic.Int64 // 0: none

@@ -17,6 +17,10 @@ import (
 	"warren/metadata/state"
 )
 
+// An x-recent-history exchange keeps its newest messages, and replays them to each newly bound destination. A replay can fail after the
+// binding was made, and the client's next bind must then repeat it although the binding exists. So the metadata record which connection has
+// claimed the replay of a binding, until that connection finishes or releases the replay, or another connection seizes it after a timeout.
+
 const (
 	// replayTimeout limits a replay, in which a new binding's destination receives the messages that an x-recent-history exchange
 	// remembers. It also limits the wait for another connection's replay.

@@ -41,8 +41,9 @@ func (c *channel) ExchangeDeclare(ctx context.Context, d door.ExchangeDeclare) e
 	return c.topology.ExchangeDeclare(ctx, d)
 }
 
-// routeMoved is route for a mover. The message keeps the name of its original exchange, but is not routed by it. It goes where the hash
-// exchange c.moverExchange sends it, or else to the queue c.moverQueue.
+// routeMoved is route for a mover. A moved message was already routed in the old cluster, so it keeps the name of its original exchange,
+// but is not routed by that exchange again. It goes to c.moverQueue, the queue that the mover has declared last. If the mover has declared
+// a hash exchange since (c.moverExchange), that exchange chooses the queue instead, and c.moverQueue is only the fallback.
 func (c *channel) routeMoved(m *message.Message) ([]*queueproxy.Proxy, error) {
 	c.targets = c.targets[:0]
 	if c.moverExchange != "" {

@@ -29,8 +29,8 @@ type Deletion struct {
 	owner         state.Owner // the client's connection; zero for an operator, who may also delete exclusive queues
 }
 
-// mayBeMistake reports whether the deletion is worth keeping. Applications delete their empty queues as a matter of routine, and the
-// broker deletes only what it no longer needs.
+// mayBeMistake reports whether the deleted queue should be kept for a while, so that an operator can undelete it. Applications delete their
+// empty queues as a matter of routine, and the broker deletes only what it no longer needs.
 func (d Deletion) mayBeMistake(count removals.Count) bool {
 	routine := d.byApplication && count == removals.Count{}
 	return !d.Permanent && !routine && d.By != removals.Broker
@@ -194,7 +194,8 @@ func queueDeletion(q *state.Queue, by removals.Actor, count removals.Count) remo
 	return removals.Removal{Kind: removals.QueueDeleted, VHost: q.Vhost, Queue: q.Name, By: by, Count: count}
 }
 
-// countOf returns how many messages go with a queue. answered says whether the queue's master has reported its contents.
+// countOf returns how many messages go with a queue. answered says whether the queue's master has reported its contents. Masters report
+// unacknowledged messages only once all nodes run release 0.8, so until then the count of a queue with consumers is incomplete.
 func (s *Service) countOf(contents queueproxy.Contents, answered bool) removals.Count {
 	count := removals.Count{Messages: contents.Ready + contents.Unacked, Incomplete: !answered}
 	if contents.Consumers > 0 { // a master reports the messages that its consumers hold only with the feature flag

@@ -6,6 +6,9 @@ import (
 	"warren/dataplane/door"
 )
 
+// This file lets the broker check a user's permissions after the user's connection has ended. MQTT needs that for a will, which may be
+// published much later and by another node, and must be dropped if its user has lost the permission meanwhile.
+
 // Grantor identifies the external service that granted a user's permissions, so that any node can ask it again after the login has ended.
 // It contains no secret.
 type Grantor struct {
@@ -38,6 +41,7 @@ func (c *Checker) UnrevokedRights(by Grantor, name string) door.Rights {
 	return remaining{}
 }
 
+// remaining is the result of UnrevokedRights. of is nil if the service cannot be asked without the user's password or token.
 type remaining struct{ of *serviceRights }
 
 // Allows implements door.Rights.

@@ -41,7 +41,8 @@ func (e *revocations) mark() uint64 {
 	return e.count
 }
 
-// ForgetApprovals empties the cache, so that external services are asked again at each user's next login.
+// ForgetApprovals empties the node's cache of what the external services have allowed, so that they are asked again at each user's next
+// login.
 func (c *Checker) ForgetApprovals() { c.approvals.forget(func(string) bool { return true }) }
 
 // EndLogins ends the logins that a user has made so far, and drops the user's cached approvals; see door.LoginState. That includes the logins

@@ -23,7 +23,8 @@ type approvals struct {
 	all map[[32]byte]cacheEntry
 	// refused records when each permission was last refused, so that no other login keeps that permission through an outage of the service.
 	refused map[[32]byte]time.Time
-	// generation is incremented whenever entries are forgotten. The answer to a request from an earlier era is not cached.
+	// generation is incremented whenever entries are forgotten. Its value is the current era. The answer to a request that began in an
+	// earlier era is not cached, because that answer may predate a revocation.
 	generation uint64
 }
 

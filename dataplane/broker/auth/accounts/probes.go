@@ -189,9 +189,10 @@ func (w *httpBackend) probe(ctx context.Context, clients history) (FaultScope, e
 	switch {
 	case err == nil || refusesByStatus(err) || isRateLimited(err):
 		w.handlesProbeLogin = true
-	// The service counts as down if it has handled the probe's login before, or cannot be connected to. It also counts as down if OPTIONS
-	// has failed too, and either worked before or no client was answered since the last failure; or if no client was ever answered and one
-	// has failed recently.
+	// The probe's login has failed. The service counts as down if any of these holds:
+	//   - It has handled that login before, or cannot be connected to.
+	//   - OPTIONS has failed too, and either OPTIONS worked before or no client was answered since the last failure.
+	//   - No client was ever answered, and a client's request has failed recently.
 	case w.handlesProbeLogin, failedToConnect(err),
 		noOptions && (w.answersOptions[w.cfg.UserPath] || !clients.answered.After(clients.failed)),
 		clients.answered.IsZero() && time.Since(clients.failed) < failureEvidenceTTL:

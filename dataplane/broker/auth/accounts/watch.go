@@ -12,6 +12,10 @@ import (
 	"warren/metadata/base/retry"
 )
 
+// This file tracks whether the external services work, by probing each of them periodically. The health checks report the result, so that a
+// node through which nobody can log in is taken out of service. The permission checks use it to time the grace period, and to avoid
+// requests that would hang.
+
 const (
 	// probeEvery is how often an external service is probed. probeIssuerEvery applies to an issuer of tokens while it works.
 	probeEvery       = 10 * time.Second
@@ -27,14 +31,15 @@ const (
 // FaultScope says which users a service's fault prevents from logging in.
 type FaultScope int
 
-// The reaches of faults.
+// The scopes of faults.
 const (
 	Nobody    FaultScope = iota // the issuer does not answer, but its keys are cached
 	SomeUsers                   // the users of one of several issuers
 	AllUsers                    // all users of that service
 )
 
-// Fault is a service of auth_backends that cannot be used.
+// Fault describes a service of auth_backends whose last probe has failed. Scope says whose logins fail as a result. That can be Nobody,
+// because the node checks tokens with the keys that it has cached.
 type Fault struct {
 	Service string
 	Reason  string
@@ -104,8 +109,9 @@ func (w *watch) hangs() bool {
 	return time.Now().Before(w.hanging)
 }
 
-// unansweredSince returns the time from which a request that has just failed counts as unanswered. first is the request's first failure since its
-// last answer, or zero. An outage counts from its beginning, even for a client that was idle then.
+// unansweredSince returns when the grace period began for a cached permission that the service has just failed to renew. first is the
+// previous result for that permission, or zero if this is its first failure. If the probes have found a fault, the grace period counts from
+// the beginning of that fault, so a client that was idle then gets no more time than the others.
 func (w *watch) unansweredSince(first time.Time) time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -191,6 +197,8 @@ func (a *askedService) probe(ctx context.Context) {
 // refresh asks for a probe unless the last one is recent. A recent probe that found no fault does not count if a client's request has
 // failed since. refresh returns a channel that is closed when the probe ends, or nil if none is needed.
 func (a *askedService) refresh() <-chan struct{} {
+	// A probe counts as recent for a fifth of the interval. So a health check gets a fresher result than the periodic probes give, and
+	// frequent checks still share one probe.
 	w, recent := a.watch, a.interval()/5
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -234,11 +242,12 @@ func (w *watch) worksAfter(ctx context.Context, began time.Time) bool {
 	}
 }
 
-// Faults lists the services that cannot be used. It needs Watch to be running. shut is true if no entry of auth_backends is left with which
-// anybody could log in.
+// Faults lists the services whose last probe has failed, after a short wait for fresh probes. It needs Watch to be running. shut is true if
+// no entry of auth_backends is left with which anybody could log in.
 func (c *Checker) Faults(ctx context.Context) (faults []Fault, shut bool) {
 	timeout := probeWait
 	if end, ok := ctx.Deadline(); ok {
+		// The wait takes at most a quarter of the caller's time, so that a hanging service does not make the health check itself time out.
 		timeout = min(timeout, time.Until(end)/4)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)

@@ -80,7 +80,7 @@ func (f *Files) Check(s *tls.ConnectionState) error { return f.newest(time.Now()
 // LoadedCertificates holds the certificates that a listener currently uses, as DER. They differ from the files' contents while the files are unusable.
 type LoadedCertificates struct{ Chain, Authorities [][]byte }
 
-// LoadedCertificates returns the certificates in use. The result is empty if f is nil, which stands for a listener without TLS.
+// InUse returns the certificates in use. The result is empty if f is nil, which stands for a listener without TLS.
 func (f *Files) InUse() (u LoadedCertificates) {
 	if f == nil {
 		return u

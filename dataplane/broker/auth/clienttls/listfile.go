@@ -12,6 +12,10 @@ import (
 	"strings"
 )
 
+// This file parses files of revocation lists. Skipping a damaged list silently could admit a client that the list revokes. So the parser
+// returns the bytes that are left of such a list, its remains, and the revocation check searches the remains for a certificate's issuer and
+// serial number.
+
 const (
 	pemBegin, pemEnd, pemDashes = "-----BEGIN ", "-----END ", "-----"
 	// dumpTitle and dumpSerial occur in the text that `openssl crl -text` prints before a list.

@@ -11,8 +11,8 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// This file predicts whether TLS handshakes would succeed. It uses the certificates that the listener has loaded, which differ from the
-// files' contents while the files are unusable.
+// This file predicts whether TLS handshakes would succeed, so that the node can report a listener that is open but refuses every client. It
+// uses the certificates that the listener has loaded, which differ from the files' contents while the files are unusable.
 
 // Refusal returns why every client's handshake would fail, as a clause about the node, or "" if some may succeed. The text names no file. A
 // nil Files, which stands for a listener without TLS, refuses nobody.

@@ -33,8 +33,9 @@ func NewProgressNote(p *state.Parameter) *state.NoteProgress {
 	return &state.NoteProgress{Vhost: p.Vhost, Component: p.Component, Name: p.Name, Version: p.Version, Term: p.Term}
 }
 
-// WithHistory returns the job with the history of its earlier nodes from the metadata. If the last of them was declared down and may still be
-// running the job, the job first waits for the duration doubt. If nodes have died while they ran it, delayAfterCrashes delays it.
+// WithHistory returns the job with the history of its earlier nodes from the metadata. If the last of them was declared down and may still
+// be running the job, the job first waits for the duration doubt, so that two nodes do not run it at once. If nodes have died while they
+// ran it, delayAfterCrashes delays it.
 func (j Job) WithHistory(p *state.Parameter, doubt time.Duration, note ProgressRecorder) Job {
 	if p.PreviousRunnerMayRun {
 		j.StartDelay = doubt

@@ -166,7 +166,8 @@ func (c *Connection) Cluster() string {
 	return name
 }
 
-// Site returns the broker's state.OwnSite if it is a Warren whose cluster is named after its first node, and "" otherwise.
+// Site returns the name, with a tag, that distinguishes the other broker's cluster from others of the same name (state.OwnSite). It is ""
+// unless that broker is a Warren whose cluster is named after its first node.
 func (c *Connection) Site() string {
 	site, _ := c.ServerProperties[door.SiteProperty].(string)
 	return site

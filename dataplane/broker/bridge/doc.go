@@ -9,14 +9,17 @@
 //   - A [Dialer] opens a [Connection] for AMQP 0-9-1, and a [Sender] or [Receiver] for AMQP 1.0.
 //
 // Terms:
-//   - A letter is a delivery in the form in which the run publishes it.
+//   - A link is a federation link, except in the files on AMQP 1.0. An adoption is the migration of a virtual host between this cluster and
+//     another (warren adopt).
+//   - A letter (OutgoingMessage) is a delivery in the form in which the run publishes it.
 //   - A verdict is the destination's answer to a publish: confirmed, nacked or returned.
 //   - A run's window (amqpclient.Window) bounds the bytes of the deliveries that it holds. All windows of a node share one
 //     budget of memory. A body that does not fit may be spooled, that is, kept in a temporary file.
 //   - A kept message is one that the destination cannot route. It stays unacknowledged while later messages are moved.
 //   - To clean a job is to empty and delete the queue that it has declared at its source. Until that has succeeded, the
 //     queue is a leftover.
-//   - amqpclient.SupportsResends reports whether the other broker is a Warren.
+//   - A job's site is the name that stands for this cluster in the name of that queue; see [Site].
+//   - "A Warren" is a broker that runs Warren, as opposed to RabbitMQ. amqpclient.SupportsResends reports whether the other broker is one.
 //
 // Invariants: in the mode on-confirm, a delivery is acknowledged only after its publish was confirmed. Acknowledgements go
 // in the order of delivery, except for kept messages. A run avoids giving deliveries back, because a source with a delivery limit drops them in the

@@ -13,6 +13,9 @@ import (
 	"warren/metadata/base/retry"
 )
 
+// This file retires a queue that a job has declared at its source and no longer needs, for example after an edit. The queue may still hold
+// messages, so the job moves them to the destination before it deletes the queue.
+
 // stragglerTime is how long to wait for messages that were routed to a queue just before it was unbound.
 const stragglerTime = 200 * time.Millisecond
 

@@ -58,7 +58,8 @@ func (f *Flow) openDestination() (destination, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Both ask for confirms. Observe keeps no copy of a published message, and is for a flow that never publishes one again.
+	// Both methods turn on publisher confirms. ConfirmWithoutCopies keeps no copy of a published message, and is for a flow that never
+	// publishes one again.
 	ask := ch.ConfirmWithoutCopies
 	if f.Mode == transfer.OnConfirm {
 		ask = ch.Confirm

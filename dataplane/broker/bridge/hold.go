@@ -8,6 +8,10 @@ import (
 	"warren/metadata/base/retry"
 )
 
+// A job is held while it must not move messages: while a restore or an adoption fills the queues that the job reads, or while an operator
+// has sealed the cluster, which closes it to clients. Package protected decides which jobs are held. A held job is shown as terminated,
+// with the reason, and starts again when the hold ends.
+
 // hold carries the current value of Job.HoldReason, the reason why a job must not run, to the job's goroutine.
 type hold struct {
 	changed    chan struct{} // has a buffer of one
@@ -58,7 +62,8 @@ func (now *running) awaitRelease(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// AllHeld reports whether all jobs of a kind have ended their attempts, and wait for a hold to end.
+// AllHeld reports whether all jobs of a kind have ended their attempts, and wait for a hold to end. The node asks before it reports that a
+// seal is enforced.
 func (r *Runner) AllHeld(kind string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

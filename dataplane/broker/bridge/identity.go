@@ -12,6 +12,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file finds out whether two sets of addresses lead to the same queue. For example, an operator edits a shovel's source address from a
+// node's name to that of a load balancer. If both lead to one cluster, the shovel still uses its queue there, and the clean-up of the old
+// definition must not delete that queue.
+
 // LeadsTo reports whether the addresses in all lead to the same queue that c reaches under this name. Comparing cluster names is not
 // enough: two clusters may share a name, and each node of an unnamed RabbitMQ cluster announces its own.
 func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, c *Connection, queue string) (bool, error) {

@@ -50,8 +50,8 @@ type Job struct {
 	// called with a non-nil emptying, and has no time limit.
 	Clean func(ctx context.Context, emptying *Progress) error
 
-	// After sets crashes, the number of nodes in a row that have died while they ran the job, and report, which records in the metadata
-	// that the job has begun or is steady.
+	// WithHistory sets crashes, the number of nodes in a row that have died while they ran the job, and report, which records in the
+	// metadata that the job has begun or is steady.
 	crashes int
 	report  func(ctx context.Context, steady bool) error
 	// Sources.Record sets source, at which the job has a queue of its own, and noteSource, which records that in the metadata.

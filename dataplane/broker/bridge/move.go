@@ -60,7 +60,7 @@ type Flow struct {
 	Queue, Tag string
 	Arguments  door.Table
 	Window     int
-	// SizeEstimator, if not nil, holds the sizes of the job's earlier messages. The bodies of such a job may be spooled to disk, so Address must
+	// Sizes, if not nil, holds the sizes of the job's earlier messages. The bodies of such a job may be spooled to disk, so Address must
 	// leave them unchanged.
 	Sizes *SizeEstimator
 	// CaughtUp is set if the source is a stream that has no new messages.

@@ -11,8 +11,9 @@ import (
 )
 
 // Site is the name that stands for this cluster in the names of the queues that a job (a shovel or federation link) declares at other
-// brokers. It is the cluster's name, usually with a tag that distinguishes clusters of the same name. The metadata record it with the job.
-// Its methods may be called from any goroutine.
+// brokers. It is the cluster's name, usually with a tag that distinguishes clusters of the same name. Without the tag, two such clusters
+// would share one queue at the source, and each would get only part of the messages. A site without a tag is called plain. The metadata
+// record the site with the job. Its methods may be called from any goroutine.
 type Site struct {
 	record *state.Parameter
 	mu     sync.Mutex
@@ -55,9 +56,9 @@ func (s *Site) Declare(p *Progress, declare func(site string) error) error {
 	return err
 }
 
-// Others returns the other sites under which the job may have a queue, given the cluster's present name and its state.OwnSite. The
-// cluster may have been renamed, or a restore may have given the job another site. The plain form of the job's own site is not
-// among them; see Connection.ClaimPlainQueue.
+// Others returns the other sites under which the job may have a queue, given the cluster's present name and own, the site that a new job
+// would get (state.OwnSite). The cluster may have been renamed, or a restore may have given the job another site. The plain form of the
+// job's own site is not among them; see Connection.ClaimPlainQueue.
 func (s *Site) Others(cluster, own string) []string {
 	name := s.Name()
 	plain, _ := state.PlainSite(name)

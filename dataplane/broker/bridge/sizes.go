@@ -25,7 +25,7 @@ var errOverflow = errors.New("the source has sent more large messages than may b
 // asks for no more than its window holds.
 type SizeEstimator struct{ mean int64 }
 
-// note adds the size of a message to the moving average. A nil Sizes ignores it.
+// note adds the size of a message to the moving average. A nil SizeEstimator ignores it.
 func (s *SizeEstimator) note(size int64) {
 	if s == nil {
 		return

@@ -107,12 +107,12 @@ func (g *Gate) HasApplied(name string, version uint64) bool {
 func (g *Gate) Admit(ctx context.Context, name string) (door.Ticket, error) {
 	for {
 		t, record := g.issueTicket(name)
-		if g.sealed() { // checked after the ticket is issued, so that Empty misses no connection
+		if g.sealed() { // checked after the ticket is issued, so that IsSealEnforced misses no connection
 			t.Return()
 			return door.Ticket{}, door.Errorf(door.ConnectionForced, "%v", door.ErrSealed)
 		}
 		// Cutting is the phase of the switch, in which neither cluster serves. Here says that this cluster does. Otherwise the client is
-		// proxied: Elsewhere dials the old nodes, and OnProxyResult is told whether one of them has answered.
+		// proxied: ProxyDialers dial the old nodes, and OnProxyResult is told whether one of them has answered.
 		if record.Phase != parameter.Cutting {
 			if !record.Here {
 				t.ProxyDialers, t.OnProxyResult = g.dialers(record.URIs), func(answered bool) { g.reach.noteProxyResult(name, answered) }

@@ -27,7 +27,7 @@ type Config struct {
 	Dialer bridge.Dialer
 	// Cluster is the cluster's name, which upstreams see.
 	Cluster string
-	// OwnSite is the cluster's state.OwnSite. A site is the name that stands for this cluster in the names of its queues at other brokers.
+	// OwnSite is the site that a new link gets (state.OwnSite). An existing link may have another.
 	OwnSite string
 	// TakeoverDelay is how long a node that was declared down may still be running a link.
 	TakeoverDelay time.Duration

@@ -1,5 +1,9 @@
 // Package protected says which queues are protected because a restore or an adoption fills them, or because the cluster is sealed
-// (backup.md, Holds). Such a protection is called a hold.
+// (backup.md, Holds). Such a protection is called a hold. A queue that is being filled has no consumers yet, so without the hold it could
+// expire, or a shovel could take its messages too early.
+//
+// A restore loads a backup. An adoption migrates a virtual host between this cluster and another (warren adopt). A sealed cluster is one
+// that an operator has closed to clients.
 //
 // A hold is derived from the record of its restore or adoption in the metadata, so it begins and ends with that record on every node.
 package protected
@@ -125,7 +129,11 @@ func (set Set) IsDrainedByAdoption(q *state.Queue) bool {
 	})
 }
 
-// Of says how a queue is held.
+// Of returns how a queue is held. The first of these that applies is the result:
+//   - HeldAsTarget: restored messages may be dead-lettered to the queue, so its length limit must not drop them.
+//   - HeldBySeal: the queue is durable and the cluster is sealed.
+//   - HeldByName: a hold keeps the queue from expiring.
+//   - HeldIfRestoring: a restore is unfinished, and protects the queue if it has begun to fill it.
 func (set Set) Of(q *state.Queue) (held queue.Held) {
 	named := func(name string) bool { return name == q.Name }
 	if slices.ContainsFunc(set, func(h hold) bool { return h.targets.HasQueue(q.Vhost, named) }) {

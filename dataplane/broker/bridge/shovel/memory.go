@@ -8,8 +8,9 @@ import (
 	"warren/metadata/state"
 )
 
-// StartedShovels remembers which of a node's shovels with src-delete-after = queue-length have already begun to move messages. This knowledge
-// survives an edit of the shovel, and a period without a majority. Its methods may be called from any goroutine, and on nil.
+// StartedShovels remembers which of a node's shovels with src-delete-after = queue-length have already begun to move messages. When such a
+// shovel starts again, its queue's length may not yet include the messages that the earlier run held, so the new count may be too low. This
+// knowledge survives an edit of the shovel, and a period without a majority. Its methods may be called from any goroutine, and on nil.
 type StartedShovels struct {
 	mu       sync.Mutex
 	counting map[assignment]bool // see hasCountedBefore

@@ -28,7 +28,7 @@ type Config struct {
 	Dialer bridge.Dialer
 	// Cluster is the cluster's name, for the header x-shovelled.
 	Cluster string
-	// OwnSite is the cluster's state.OwnSite.
+	// OwnSite is the site that a new shovel gets (state.OwnSite). An existing shovel may have another.
 	OwnSite string
 	// Remove deletes the runtime parameter of a shovel that has finished.
 	Remove func(context.Context, *state.Parameter) error
@@ -81,7 +81,7 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 		Key: bridge.Key{Kind: parameter.ComponentShovel, VHost: p.Vhost, Name: p.Name}, Version: fmt.Sprint(p.Version, " ", p.Term),
 		Done: func(ctx context.Context) error { return c.Remove(ctx, p) },
 	}
-	// The job first waits for PreviousRunnerMayRun if its last node was declared down and may still be running the shovel.
+	// The job first waits for TakeoverDelay if its last node was declared down and may still be running the shovel.
 	j = j.WithHistory(p, c.TakeoverDelay, c.RecordProgress)
 	settings, err := parameter.ParseShovel(p.Value)
 	if err != nil { // a newer version may have accepted it

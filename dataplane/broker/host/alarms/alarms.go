@@ -83,8 +83,8 @@ type Alarms struct {
 	measureTotal func() uint64 // measures the value for total
 	total        atomic.Uint64 // bytes of memory that the node may use
 	planned      uint64        // the memory limit for which the pools are sized; guarded by measuring
-	headroom     atomic.Int64  // bytes that new clients may still take; see Afford
-	refused      atomic.Uint64 // how many requests Afford has refused
+	headroom     atomic.Int64  // bytes that new clients may still take; see CheckHeadroom
+	refused      atomic.Uint64 // how many requests CheckHeadroom has refused
 	wakeBrake    chan struct{} // wakes runBrake, which slows deliveries during a memory alarm
 
 	mu               sync.Mutex

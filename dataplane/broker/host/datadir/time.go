@@ -9,6 +9,9 @@ import (
 	"warren/metadata/base/retry"
 )
 
+// The cluster's time is the clock on which the nodes agree, and by which messages expire. It may differ from this machine's clock. The node
+// stores the difference and the last time reached, so that after a restart the cluster's time neither jumps nor goes back.
+
 const (
 	// minOffsetChange is the smallest change in the offset between the cluster's time and this machine's clock that is stored. It is less than
 	// nodes may differ by, so that a restart adds little to that difference.

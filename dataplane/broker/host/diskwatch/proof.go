@@ -14,8 +14,8 @@ import (
 )
 
 // A node that has nothing to write would not learn that its disk has failed until the other nodes need it. So it regularly makes a test
-// write, called a proof: it creates a small file, syncs it and removes it. Each proof costs the disk several blocks. So unless Probe is
-// called or a failure has been seen, the node tests only one of its directories at a time, in turn.
+// write, called a proof or probe: it creates a small file, syncs it and removes it. Each proof costs the disk several blocks. So unless
+// Probe is called or a failure has been seen, the node tests only one of its directories at a time, in turn.
 
 const (
 	// ProbeFile is the name of the test file. It has the suffix of a dropped journal file, which a start of any version removes without a

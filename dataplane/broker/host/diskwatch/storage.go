@@ -251,16 +251,16 @@ func (s *Storage) Close() (clean bool, err error) {
 // Usage implements alarms.Store.
 func (s *Storage) Usage() (store.Usage, error) { return s.Store().Usage() }
 
-// BodyBytes implements alarms.Store.
+// Bodies implements alarms.Store.
 func (s *Storage) Bodies() int64 { return s.Store().BodyBytes() }
 
-// IsOverloaded implements alarms.Store.
+// Flooded implements alarms.Store.
 func (s *Storage) Flooded() bool { return s.Store().IsOverloaded() }
 
 // SetBudget implements alarms.Store.
 func (s *Storage) SetBudget(bytes int64) { s.Store().SetBudget(bytes) }
 
-// SetDiskFreeLimit implements alarms.Store.
+// SetLow implements alarms.Store.
 func (s *Storage) SetLow(diskFree uint64) { s.Store().SetDiskFreeLimit(diskFree) }
 
 // QuarantineSets implements quarantine.Store.

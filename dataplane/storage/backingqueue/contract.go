@@ -66,9 +66,9 @@ type Stats struct {
 // which they were made. An error from a change is fatal for the copy.
 type Queue interface {
 	// Admit reserves disk space for an entry that will be appended, perhaps after other entries. It returns ErrFull if there is no room
-	// now, and ErrTooLarge if there never will be. Insert and Append reserve the space themselves if Admit was not called. Append may then
-	// use the space that the store keeps back, because other copies already have the message, and the removals that follow it must be
-	// reached.
+	// now, and ErrTooLarge if there never will be. Insert and Append reserve the space themselves if Admit was not called. Without Admit,
+	// Append may also use the free space that the store keeps back from publishers. A mirror cannot refuse a message that its master has
+	// accepted, and the removals that would free space arrive behind that message.
 	Admit(e Entry) error
 	// Append adds an entry at e.Seq ≥ Stats().NextSeq, and returns ErrOrder if e.Seq is lower. Skipped positions form a gap that Insert
 	// may fill later. Append also raises the number of the origin e.Ref to e.Number if that is higher.
@@ -87,7 +87,8 @@ type Queue interface {
 	// SetOrigin adds or replaces the origin with o.Ref, and CloseOrigin removes one.
 	SetOrigin(o Origin) (LSN, error)
 	CloseOrigin(ref uint64) (LSN, error)
-	// SetMeta replaces the owner's small opaque state (epoch table, floor, baseline, marks), at most 64 KiB.
+	// SetMeta replaces the state that the owner keeps with the copy, such as its table of epochs. The store does not interpret those bytes,
+	// which may be at most MaxMeta.
 	SetMeta(meta []byte) (LSN, error)
 	// MakeDurable turns a transient queue into a durable one, as if it had been opened with Options.Durable. The messages that it holds are
 	// not written, and count as transient from then on. It must not be called for a durable queue.

@@ -12,8 +12,11 @@ type Log interface {
 	Next(from uint64) (seq uint64, ok bool)
 }
 
-// FirstPositionSince finds, by binary search, the first position whose Message.Expiry is at least from, a time on the cluster's steady clock. It returns
-// end if there is none below end. The times must not decrease from one message to the next, which is true of a stream queue.
+// FirstPositionSince finds, by binary search, the first position of a stream whose message arrived at the time from or later. A stream uses
+// it to start a consumer at a given time, and to drop messages that exceed its maximum age. It returns end if there is no such position
+// below end.
+//
+// In a stream, Message.Expiry holds the time of arrival on the cluster's steady clock, so it never decreases from one message to the next.
 func FirstPositionSince(c Log, end uint64, from clock.Even) (position uint64, err error) {
 	first, ok := c.Next(0)
 	if !ok || first >= end {

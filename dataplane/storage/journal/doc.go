@@ -10,14 +10,17 @@
 //
 // When the current file is full the next record begins a new one. Files are dropped oldest first by Drop, after the caller has moved what
 // is still alive in them elsewhere, renamed to NAME.dropped and given back to the file system in steps. Load reads the files at start, and
-// removes what is left of dropped ones. A file that becomes a pack leaves by HandOver instead.
+// removes what is left of dropped ones. A file that becomes a pack, an immutable file of long-lived messages (package pack), leaves by
+// HandOver instead.
 //
 // # Terms
 //
-//   - An entry is a record that holds a message. It is live, or wanted, until the caller calls Free for it.
-//   - A batch is what one commit writes, and a chunk is one buffer of a batch. A mark is the empty record that begins a batch, and
-//     proves that everything before it was durable.
-//   - A lane is the separate file of a large entry, and a step is the part of a lane that one commit writes.
+//   - An entry is a record that holds a message. It is live, or wanted, until the caller takes it off its file's count with RemoveLive.
+//   - A stream is one queue's sequence of changes, which are numbered by log sequence numbers (LSNs). A batch is what one commit writes,
+//     and a chunk is one buffer of a batch. A mark is the empty record that begins a batch, and proves that everything before it was
+//     durable.
+//   - A key is a random value in a file's header that enters the checksums of the file's records, and names the store that wrote the file.
+//     A lane is the separate file of a large entry, and a step is the part of a lane that one commit writes.
 //   - A record is whole if its checksums match. A hole is a part of a file that had been durable and holds no whole record. A torn end is
 //     what a crash left of a batch that never became durable.
 //

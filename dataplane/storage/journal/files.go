@@ -13,6 +13,9 @@ import (
 	"warren/dataplane/storage/record"
 )
 
+// This file manages the journal's list of files for the store's compaction. It counts the live messages of each file, reads messages back,
+// and takes the oldest file out of the journal, either to delete the file (Drop) or to keep it as a pack (HandOver).
+
 const suffix = ".journal"
 
 func (j *Journal) path(id uint32) string { return fmt.Sprintf("%s/%010d%s", j.o.Dir, id, suffix) }
@@ -43,8 +46,9 @@ type FileInfo struct {
 const minBytesWorthDropping = 1 << 20
 
 // WorthCompacting reports whether dropping some of the oldest files would free enough space to be worth the work. Files leave oldest first, so
-// every prefix of the files is considered. A prefix qualifies if half of it is dead, or if its dead bytes reach the parameter enough. The
-// dead bytes must also be at least twice the parameter again, which is how many bytes the caller would have to log once more.
+// every prefix of the files is considered. A prefix qualifies if half of it is dead, or if its dead bytes reach the parameter enough. A
+// byte is dead unless it belongs to a live entry. The dead bytes must also be at least twice the parameter again, which is the size of the
+// records that the caller would have to log once more: the descriptions of its queues, and its list of packs.
 func (j *Journal) WorthCompacting(again, enough int64) bool {
 	var size, wanted int64
 	for _, f := range j.Files() {
@@ -152,8 +156,9 @@ func (j *Journal) NextFileID(id uint32) uint32 {
 }
 
 // prepareToRemoveOldest prepares the removal of the file id and returns the file, or ErrOrder if it is not the oldest. The digests of older files that
-// were lost are removed first. A start would otherwise replay their State records without the files in between, and remove messages that
-// those files had added.
+// were lost are removed first. Suppose that file 1 is lost, and that file 2 has added messages, which are now in a pack. If the digest of
+// file 1 outlasted file 2, a start would replay its old list of a queue's messages (record.State) without file 2, and would remove those
+// messages.
 func (j *Journal) prepareToRemoveOldest(id uint32) (*File, error) {
 	file := j.file(id)
 	if file == nil || j.NextFileID(0) != id {

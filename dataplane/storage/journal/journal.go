@@ -211,8 +211,8 @@ func newJournal(o Options) *Journal {
 }
 
 // Put adds a record, made of head and body, as part of the stream's change lsn, and returns the record's place. It never waits for the
-// disk. The body must not change afterwards. entry says that the record holds a message, which counts as live until Free is called. While
-// the disk is full, such a record is refused with backingqueue.ErrFull.
+// disk. The body must not change afterwards. entry says that the record holds a message, which counts as live until RemoveLive is called.
+// While the disk is full, such a record is refused with backingqueue.ErrFull.
 func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos, error) {
 	sum := record.Checksum(head, body)
 	length := len(head) + len(body)
@@ -417,7 +417,7 @@ func (j *Journal) Rotate(version int) {
 	}
 }
 
-// RotateAndFlush begins a new file and calls Flush, so that all earlier files are Complete afterwards.
+// RotateAndFlush begins a new file and calls Flush, so that ClosedFiles lists all earlier files afterwards.
 func (j *Journal) RotateAndFlush() error {
 	j.mu.Lock()
 	err := cmp.Or(j.checkWritable(), j.full)

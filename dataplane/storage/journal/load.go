@@ -14,6 +14,10 @@ import (
 	"warren/dataplane/storage/record"
 )
 
+// This file reads the journal when a node starts, and decides for each unreadable part what has happened to it. A torn end was never
+// confirmed to a publisher, and is cut off. A hole had been durable, so its messages may have been confirmed. The Visitor is told of them,
+// so that their queues do not pass for complete copies.
+
 // unknownEnd stands for the end of a hole whose real end is unknown. A hole is a part of a file that had been durable and is now damaged or
 // missing.
 const unknownEnd = 1 << 62
@@ -284,8 +288,9 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 		return err
 	}
 	file.size.Store(end)
-	// Decide whether the file may have lost its end unnoticed. A torn write is followed by preallocated zeroes, whereas a file that was cut
-	// short has none. Records beyond the end of an unclosed digest may have been confirmed, and nothing says where they ended.
+	// The file may have lost records at its end unnoticed in three cases. With noDigest, nothing says how long the file was. With cutShort,
+	// the file ends in a bad record without the preallocated zeroes that follow a torn write. With ahead, the newest file reaches beyond a
+	// digest that was never closed, so later records may have been confirmed without a trace in the digest.
 	ahead := last && t != nil && t.mayBeIncomplete && max(end, size-int64(zeroes(content))) > t.end
 	noDigest := t == nil || t.damagedInside || t.end == 0
 	cutShort := end < size && zeroes(content) == 0

@@ -252,6 +252,8 @@ func (w *digestMerger) op(before int64, op record.Op) error {
 				return err
 			}
 			entry := rec.Type == record.TypeAppend || rec.Type == record.TypeInsert
+			// n is the record's index in the run. The record belongs to the run if it is a message of that queue, with the position that n
+			// implies.
 			if n := rec.Number - op.Number; entry && rec.Queue == op.Queue && n < op.Count && rec.Entry.Seq == op.Seq+n {
 				lost.Count = n
 			}
@@ -279,9 +281,9 @@ type Ownership struct {
 	From  uint32
 }
 
-// FindOwner finds out which store the journal in dir belongs to, by a vote among the keys of its files and digests. said is the ownership
-// that is recorded elsewhere, which may be damaged or another store's. It has one vote and wins a tie. If the vote does not confirm said,
-// the result's From lies above all existing files.
+// FindOwner lets Load reject a file that was copied here from another node. It finds out which store the journal in dir belongs to, by a
+// vote among the keys of its files and digests. said is the ownership that is recorded elsewhere, which may be damaged or another store's.
+// It has one vote and wins a tie. If the vote does not confirm said, the result's From lies above all existing files.
 func FindOwner(fsys vfs.FS, dir, digests string, said Ownership) (Ownership, error) {
 	votes, next := map[record.Owner]int{}, uint32(1)
 	if said.From != 0 {

@@ -1,8 +1,8 @@
 // Package pack stores the messages that outlive the journal, in immutable files that all queues share.
 //
-// A pack is a journal file that was renamed ([Set.Adopt]), or the survivors of other files, sorted by queue ([Set.Create]). It gets its
-// name only when it is complete and synced, so no crash can tear it. Its index, in two copies, says which messages are where. A start
-// reads only the index and the pack's header. An index that cannot be used is rebuilt from its copy or its pack.
+// A pack is a journal file that was renamed ([Set.Adopt]), or a copy of the live messages of other files, sorted by queue ([Set.Create]).
+// It gets its name only when it is complete and synced, so no crash can tear it. Its index, in two copies, says which messages are where. A
+// start reads only the index and the pack's header. An index that cannot be used is rebuilt from its copy or its pack.
 //
 // Packs know nothing of removals: the journal says which positions a queue holds. Only messages that are alive enter an index, and IDs
 // grow. So if several packs have a message for one position, the one with the highest ID counts.
@@ -13,5 +13,9 @@
 // A message is alive, or wanted, while its queue holds it in this pack, and dead afterwards. A record is whole if its checksums match.
 // A pack is scattered if reading one queue's messages takes many seeks.
 //
-// [Plan] decides which packs are worth writing again.
+// To compact packs is to copy their live messages to a new pack, so that the old files can be deleted. [Plan] decides which packs are worth
+// compacting. A disk alarm blocks publishers while the disk has too little free space, and makes more packs worth it.
+//
+// A position is a message's sequence number in its queue. A key is a random value in a file's header that enters the checksums of the
+// file's records (package record).
 package pack

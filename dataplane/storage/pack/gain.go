@@ -6,6 +6,9 @@ import (
 	"warren/dataplane/storage/record"
 )
 
+// This file decides which dead bytes of a pack are worth a compaction during a disk alarm. An operator who purges one queue expects the
+// alarm to end. But the purge may leave only a small part of each shared pack dead, which ordinary compaction would never free.
+
 // Removal says how messages were removed from a pack. The kind of removal indicates whether more of the pack's messages are likely to be
 // removed soon, in which case compacting the pack (copying its live messages to a new one) should wait.
 type Removal int
@@ -18,8 +21,9 @@ const (
 )
 
 const (
-	// A copy pays off if at least 1/minDeadShareDivisor of a pack is dead, even if no message was removed from it. Less does not count, because
-	// every journal file has some dead bytes from the beginning, such as the records of removals and the queues' states.
+	// A copy pays off if at least 1/minDeadShareDivisor of a pack is dead, even if no message was removed from it. A smaller share does not
+	// count by itself, because every journal file has some dead bytes from the beginning, such as the records of removals and the queues'
+	// states.
 	minDeadShareDivisor = 8
 	// longestConsumerPause is the longest time without a removal for which a pack still counts as being consumed.
 	longestConsumerPause = 30 * time.Second

@@ -82,7 +82,9 @@ func Plan(packs []Info, policy Policy) []Info {
 		needsSorting := p.Scattered && p.ID < policy.SortBelow && !policy.LowSpace
 		return s.copied == 0 && (p.Damaged || needsSorting)
 	})
-	// Small packs are merged in, or each step would leave one more of them. Each grows by at least half, so it is copied only a few times.
+	// Small packs are merged in, or each step would leave one more small pack. A pack is merged only with at least half as many other live
+	// bytes as its own, so its messages are copied only a few times before their pack is large. Merging must not make the step copy more
+	// than it frees.
 	slices.SortStableFunc(rest, func(a, b Info) int { return cmp.Compare(a.Live, b.Live) })
 	s.selectWhere(rest, func(p Info) bool {
 		return p.Size < policy.MaxStepBytes/4 && p.Live <= 2*s.copied && s.copied+p.Live <= min(s.freed, policy.MaxStepBytes)

@@ -22,8 +22,9 @@ const IDBits uint32 = 3 << 30
 
 const suffix = ".pack"
 
-// indexSuffixes are the file name suffixes of the two copies of an index. There are two because, without an index, nothing would show that
-// a lost pack had superseded a message in an older one.
+// indexSuffixes are the file name suffixes of the two copies of an index. There are two because a pack may be lost together with one of
+// them. Without an index, a start would not know which positions the pack held, and could take an older pack's outdated message at such a
+// position for the present one.
 var indexSuffixes = [...]string{".index", ".index2"}
 
 // IsPackFile says whether a file's name is that of a pack or an index.
@@ -150,8 +151,8 @@ func (s *Set) Files() []Info {
 // AddLive adds bytes to the size of a pack's live messages.
 func (s *Set) AddLive(id uint32, bytes int64) { s.update(id, func(p *Info) { p.Live += bytes }) }
 
-// RemoveLive is the opposite of AddLive. It reports whether it is worth calling Plan again, because the pack has no live message left or has lost
-// another eighth.
+// RemoveLive is the opposite of AddLive. It reports whether it is worth calling Plan again, because the pack has no live message left or
+// its live bytes have fallen below another multiple of an eighth of its size.
 func (s *Set) RemoveLive(id uint32, bytes int64, how Removal) (replan bool) {
 	s.update(id, func(p *Info) {
 		before := p.Live

@@ -48,7 +48,8 @@ const (
 	TypePriorityIndex
 )
 
-// Segment describes one of a queue's segment files in a State. At least Size bytes of the file are durable.
+// Segment describes, in a State, one of the files that hold messages of that queue alone (package segment). At least Size bytes of the file
+// are durable.
 type Segment struct {
 	File uint32
 	Size int64

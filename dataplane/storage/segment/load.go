@@ -13,6 +13,10 @@ import (
 	"warren/dataplane/storage/record"
 )
 
+// This file reads a queue's segments at a start. A State is the journal's record that describes the queue, and lists each segment with its
+// durable size and its key, the random value in the file's header. Comparing the files with that list reveals a segment that is missing,
+// cut short or replaced.
+
 func parent(dir string) string { return path.Dir(dir) }
 
 // Loader receives the records and the damage that Load finds in a queue's segment files, file after file. A payload is valid only during

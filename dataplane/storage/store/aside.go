@@ -15,10 +15,11 @@ import (
 	"warren/metadata/base/retry"
 )
 
+// This file quarantines a whole queue. A node does that instead of deleting messages that may still be wanted, as when its disk has a queue
+// that the cluster does not know. To set aside is to quarantine: to move data to the directory aside/. A set is a directory there with
+// messages of one queue, which an operator can publish again. The set's file NOTE has its Label, which says whose messages they are.
+
 // asideRetention is how long quarantined data is kept at least (design/storage.md).
-//
-// To set aside is to quarantine: to move data to the directory aside/. A set is a directory there with messages of one queue, which an
-// operator can publish again.
 const asideRetention = 7 * 24 * time.Hour
 
 // asidePath returns a new path in aside/. The name begins with the current time, from which ExpireQuarantineSets tells its age.
@@ -36,7 +37,7 @@ func (s *Store) moveAside(file string) error {
 	return nil
 }
 
-// sweepAside deletes the old files in aside/ that belong to no known queue. Only the store's owner can tell whether a queue still
+// sweepAside deletes the old files in aside/ that belong to no known queue. Only the store's caller can tell whether a queue still
 // needs a set, so the other sets are left to ExpireQuarantineSets.
 func (s *Store) sweepAside() {
 	// HasNote means that the set has its NOTE, the file with its label. A label without a name identifies no queue.
@@ -84,8 +85,9 @@ func (s *Store) SetAsideAs(id backingqueue.ID, l Label) (string, error) {
 	return s.SetAsideContext(context.Background(), id, l)
 }
 
-// HasBacklog says whether setting a queue aside may take long: the queue holds more than fits into one file, or the files that it
-// shares with others may have to be copied as well.
+// HasBacklog reports whether setting a queue aside may take long. That is so if the queue holds more than fits into one file. On a tight
+// disk it is also so if the queue is too large to be copied at once, because moving it in steps also copies the other queues' messages out
+// of the packs that it shares with them.
 func (s *Store) HasBacklog(id backingqueue.ID) bool {
 	q := s.lookup(id)
 	if q == nil {

@@ -44,8 +44,9 @@ func (s *Store) setAsideByCopy(ctx context.Context, m *asideMover) (to string, e
 // whole pack. The size is a fraction of space.floor, the free space below which the store refuses messages.
 func (s *Store) smallCopy() int64 { return s.space.floor / 16 }
 
-// tryAtOnce calls copyAll to copy size bytes in one go, if the copy is small or if all concurrent copies together take at most half of the
-// space left until the disk alarm. copied is false if there is no room for the copy, which may also turn out during copyAll.
+// tryAtOnce calls copyAll to copy size bytes in one go, if the copy is small and fits above the floor, or if all concurrent copies together
+// take at most half of the space left until the disk alarm. copied is false if there is no room for the copy, which may also turn out
+// during copyAll.
 func (m *asideMover) tryAtOnce(size int64, copyAll func() error) (copied bool, err error) {
 	d := &m.s.space
 	if err := m.s.measure(); err != nil {

@@ -6,8 +6,8 @@ import (
 	"warren/dataplane/base/memory/cgroup"
 )
 
-// DefaultBudget is 40 % of the memory of the machine, or of the control group if that has less (RabbitMQ's
-// vm_memory_high_watermark.relative), in bytes.
+// DefaultBudget is the default for Options.Budget, the memory that message bodies may take before they are paged out. It is 40 % of the
+// memory of the machine, or of the control group if that has less (RabbitMQ's vm_memory_high_watermark.relative), in bytes.
 func DefaultBudget() int64 { return MemoryTotal() / 5 * 2 }
 
 // MemoryTotal is the memory of the machine, or of the control group if that has less, in bytes.

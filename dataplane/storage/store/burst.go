@@ -6,12 +6,12 @@ import (
 )
 
 // A burst is a period in which the journal grows fast, because a backlog is being published, restored or synchronised. Sorting those
-// messages or moving them to segments would take half of the disk's bandwidth from the writers, and would free nothing. So the janitor,
-// which frees disk space, waits until the burst is over. Messages that are consumed by then are never moved.
+// messages by queue into new packs, or moving them to segments, would take half of the disk's bandwidth from the writers, and would free
+// nothing. So the janitor, which frees disk space, waits until the burst is over. Messages that are consumed by then are never moved.
 
 const (
-	// DefaultBurst is a node's Options.Burst, the size in bytes to which the journal may grow during a burst. A start during a burst reads
-	// that much twice.
+	// DefaultBurst is a node's Options.Burst, the size in bytes to which the journal may grow during a burst. A start reads the whole
+	// journal twice, so the limit also bounds the time of a start after a crash during a burst.
 	DefaultBurst = 8 << 30
 	// burstPause is how long the journal must go without beginning a file for a burst to count as over.
 	burstPause = 5 * time.Second

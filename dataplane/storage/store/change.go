@@ -303,6 +303,7 @@ func (h *handle) SetMeta(meta []byte) (backingqueue.LSN, error) {
 		if _, err := q.put(append(b, meta...), nil, false); err != nil {
 			return err
 		}
+		// The owner was told of any damage when it opened the queue, so its new state counts as its acknowledgement of the report.
 		q.meta, q.damaged, q.more = slices.Clone(meta), "", false
 		return nil
 	})

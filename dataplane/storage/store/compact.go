@@ -44,7 +44,7 @@ func (s *Store) dropDead() (worked bool, err error) {
 	if len(dead) == 0 && !unlisted {
 		return false, nil
 	}
-	// The removals that emptied the packs must be durable before the manifest is. restate takes each queue's lock, so it also waits
+	// The removals that emptied the packs must be durable before the manifest is. relogStates takes each queue's lock, so it also waits
 	// for a removal that has freed its messages and is not logged yet.
 	if err := s.relogStates(s.all(), 0); err != nil {
 		return false, err
@@ -90,8 +90,8 @@ func (s *Store) measureIfTight() error {
 // policy returns the settings for pack.Plan that follow from the store's options and the state of the disk.
 func (s *Store) policy() pack.Policy {
 	now := time.Now()
-	// Most limits the bytes of one copy, and Slack is the dead space that the packs may have beyond the size of their live messages. Tight
-	// means that the disk is near its alarm, and Blocked that copying can end an alarm.
+	// MaxStepBytes limits the bytes of one copy, and Slack is the dead space that the packs may have beyond the size of their live
+	// messages. LowSpace means that the disk is near its alarm, and Blocked that copying can end an alarm.
 	p := pack.Policy{
 		MaxStepBytes: s.o.JournalFileSize, Slack: int64(s.o.JournalFiles-s.keptFiles()) * s.o.JournalFileSize,
 		LowSpace: s.space.nearAlarm.Load(), Blocked: s.canEndAlarm(now), Now: now,

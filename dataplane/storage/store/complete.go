@@ -14,8 +14,12 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// A queue that is missing from the store was either lost or never written. The file COMPLETE distinguishes the two cases: it names the
-// incarnation (one life of the node) since which no queue can have vanished. Recovery removes the file before it repairs a damaged journal.
+// A queue that is missing from the store was either lost or never written. The difference matters after a crash. If a queue was declared
+// just before the crash and never reached the disk, no persistent message of it was confirmed, so an empty copy is complete. If its files
+// were lost, an empty copy lacks confirmed messages.
+//
+// The file COMPLETE distinguishes the two cases: it names the incarnation (one life of the node, from a start or rejoin) since which no
+// queue can have vanished. Recovery removes the file before it repairs a damaged journal.
 const (
 	completeFile = "COMPLETE"
 	completeLine = "version 1, since incarnation %d, until %d, journal written %t\n"
@@ -44,8 +48,9 @@ func parseComplete(b []byte) (since, last uint64, written, whole bool) {
 	return since, last, written, string(b) == string(completeText(since, last, written))
 }
 
-// LastRecordedIncarnation returns the newest incarnation that Begin has recorded for the store in dir, without opening the store. It returns 0 if
-// COMPLETE is missing or damaged.
+// LastRecordedIncarnation returns the newest incarnation that Begin has recorded for the store in dir, without opening the store. It
+// returns 0 if COMPLETE is missing or damaged. A starting node uses the number to notice a store that was replaced by an older copy of
+// itself.
 func LastRecordedIncarnation(files vfs.FS, dir string) uint64 {
 	b, _ := vfs.ReadFile(files, path.Join(dir, completeFile)) // an unreadable file fails to parse
 	if _, last, _, whole := parseComplete(b); whole {
@@ -114,8 +119,8 @@ func (s *Store) removeComplete() error {
 }
 
 // Begin records the node's incarnation, and must be called before that incarnation opens any queue. Incarnations must grow. before is the
-// node's previous incarnation that was up. If Begin was never called for it, it ran an older version, which repairs a journal without
-// removing COMPLETE. The store then counts as complete only from now on.
+// node's previous incarnation that was up in the cluster. If COMPLETE does not record that incarnation, it ran an older release, which may
+// have repaired the journal without removing COMPLETE. The store then counts as complete only from now on.
 func (s *Store) Begin(incarnation, before uint64) {
 	c := &s.complete
 	c.mu.Lock()

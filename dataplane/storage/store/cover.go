@@ -10,8 +10,8 @@ import (
 )
 
 // The cover is a preallocated file that holds disk space for messages which the store has accepted and the journal has yet to write. The
-// journal writes in order. If another program filled the disk while more such messages were waiting than the reserve file can make room
-// for, the removals behind them could never be written.
+// journal writes in order, so a removal that would free space waits behind those messages. If another program fills the disk, the store
+// releases the reserve (reserve.go) to write them. Were they larger than the reserve, the removal could never be written.
 //
 // So the cover holds space for all unwritten bytes beyond half the reserve, and grows before a message is accepted. The store counts the
 // cover's space as free, and releases it when a write needs it.
@@ -24,7 +24,8 @@ const (
 	coverStep = 2 << 20
 )
 
-// spaceReservation is the file that holds disk space for accepted messages which the journal has yet to write. It changes under space.mu.
+// spaceReservation is the state of the cover, which changes under space.mu. A claim is the size of a message that a queue has admitted and
+// has not handed to the journal yet. The cover must include such a message although the journal does not count it.
 type spaceReservation struct {
 	file   vfs.File     // nil if the file does not exist
 	size   atomic.Int64 // bytes allocated to the file

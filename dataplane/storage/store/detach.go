@@ -12,9 +12,12 @@ import (
 // sparseBelow is the number of messages in memory below which a chunk of a queue's index counts as sparse.
 const sparseBelow = chunkSpan / 8
 
-// detach frees network buffers that a few leftover messages keep alive. A message in memory shares the buffer in which it arrived, so the
-// messages of a chunk that has become sparse are copied. The chunks x.dir[i:j] have just had a removal. They are only remembered now, and
-// are copied when a later removal touches other chunks. So a queue that is consumed in order copies nothing.
+// detach frees buffers that a few leftover messages keep alive. A message in memory shares the buffer in which it arrived with its
+// neighbours. If those are consumed and one message stays, for example unacknowledged, the whole buffer stays in memory. So the messages of
+// a chunk that has become sparse are copied, and the chunk is marked as own.
+//
+// The chunks x.dir[i:j] have just had a removal. They are only remembered now, and are copied when a later removal touches other chunks. So
+// a queue that is consumed in order copies nothing.
 func (x *index) detach(i, j int) {
 	waiting := x.sparse
 	x.sparse = nil

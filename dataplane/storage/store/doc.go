@@ -7,9 +7,12 @@
 // # Terms
 //
 //   - A record is alive, or wanted, while a queue's index points to it, and dead afterwards. A hole is a damaged part of a file.
-//   - To condemn a message is to drop it because it cannot be read, and to record its position as lost.
-//   - A State is the record that describes a queue without its messages, and to restate is to log it again. An exact State lists all
-//     held and delivered positions, so it supersedes earlier removals.
+//   - A position is lost if its message cannot be read any more. The queue drops the message, and lists the position for its owner, which
+//     is the queue's master or mirror on this node.
+//   - The journal (Store.j) is the write-ahead log of all queues. Messages that outlive it are kept in packs, files that all queues share,
+//     or in the older layout in segments, files of one queue. The manifest lists the packs.
+//   - A State is the record that describes a queue without its messages, and to restate is to log it again. An exact State lists all held
+//     and delivered positions, so it supersedes earlier removals.
 //   - The janitor is the goroutine that frees disk space. To retire a journal file is to take it out of the journal and keep its live messages.
 //   - The pager is the goroutine that frees memory. It writes transient messages to spill files. A flood is when it cannot keep up.
 //   - The scrubber is the goroutine that reads all files regularly to find damage.
@@ -18,8 +21,10 @@
 //
 // These terms concern disk space:
 //
-//   - The floor is the free space below which messages are refused. The disk is tight when it is near the alarm that blocks publishers.
-//   - To admit is to take space for a message, and to promise is to take space for a copy that the janitor makes (space.go).
+//   - The floor is the free space below which messages are refused. The disk alarm blocks publishers earlier, at twice the floor or more.
+//     The disk is tight when it is near that alarm (space.nearAlarm).
+//   - To admit is to take space for a message, and to promise is to take space for a move, which is a copy that the janitor makes in order
+//     to delete an old file (space.go).
 //   - The reserve is a file whose space is released when another program has filled the disk (reserve.go).
 //   - The workspace is a file that holds space for the janitor's copies (workspace.go). A loan is the janitor's use of the workspace or the reserve.
 //   - The cover is a file that holds space for accepted messages which the journal has yet to write (cover.go).

@@ -14,8 +14,9 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// janitorTasks is the to-do list of the janitor, the background goroutine that frees disk space. The janitor also compacts the journal and the
-// packs, which needs no list.
+// janitorTasks is the list of chores of the janitor, the background goroutine that frees disk space. There are two kinds of chores: to
+// clear a deleted queue is to free its memory and files, and to tidy a queue is to delete or rewrite those of its own files that are dead
+// or sparse. The janitor also compacts the journal and the packs, which needs no list.
 type janitorTasks struct {
 	mu          sync.Mutex
 	needCleanup map[*queue]struct{}     // queues with files that are dead (without live messages) or sparse

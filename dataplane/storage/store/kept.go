@@ -8,8 +8,9 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// A kept queue is a closed queue whose deletion can still be undone. It must never cause or prolong a disk alarm, so the store deletes kept
-// queues by itself, well before the space is needed. The margin gives the janitor time, since freeing shared files takes copying.
+// A kept queue is the closed copy of a queue that a user has deleted. The node keeps its messages, so that an operator can undelete the
+// queue. A kept queue must never cause or prolong a disk alarm, so the store deletes kept queues by itself, well before the space is
+// needed. The margin gives the janitor time, since freeing shared files takes copying.
 
 // leastKeptIndexes is how many bytes of memory the indexes of kept queues may always take. A memory limit that an operator has set to zero,
 // to block publishers, thus deletes nothing.
@@ -87,7 +88,7 @@ func (s *Store) TakeEvictedQueues() []KeptQueue {
 func (d *space) limitExceedsDisk() bool { return d.low.Load() >= d.total.Load() }
 
 // roomForKept returns how many bytes the kept queues may take: as many as are still free above the disk alarm, and none once the disk is
-// near that alarm.
+// near that alarm. A limit that no deletion can meet is ignored.
 func (s *Store) roomForKept() int64 {
 	d := &s.space
 	limit := d.effectiveAlarmLimit()
@@ -102,7 +103,8 @@ func (s *Store) roomForKept() int64 {
 }
 
 // giveUpKept deletes kept queues until the rest take at most room bytes of the disk, and their indexes at most half as much memory as the
-// message bodies may. A queue that is too large by itself goes first, so that it does not take the older ones along.
+// message bodies may. A queue that is too large by itself goes first, because otherwise all queues of a lower rank would be deleted before
+// it, in vain.
 func (s *Store) giveUpKept(room int64) {
 	memory := max(s.budget.Load()/2, leastKeptIndexes)
 	s.mu.Lock()

@@ -12,6 +12,9 @@ import (
 	"warren/dataplane/storage/record"
 )
 
+// This file keeps the list of a queue's lost positions: those whose messages the disk has destroyed. The queue goes on with its other
+// messages. Its owner reads the list (Lost), so that the copy does not pass for complete and the messages can be fetched from another copy.
+
 // markLost records the positions in the ranges as lost, which means that the queue should have messages there and the disk no longer has them.
 // Positions that the queue holds are left out, because another record of those messages was found.
 func (q *queue) markLost(rs []backingqueue.Range) {

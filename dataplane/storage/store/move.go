@@ -12,6 +12,10 @@ import (
 	"warren/dataplane/storage/segment"
 )
 
+// This file copies live messages to segments, for a store that does not use packs yet (segments.go). A start replays a queue's segments in
+// order. So the removals and delivered marks of an old file must be copied too, if they concern messages in segments that stay. Otherwise
+// consumed messages would return after a restart.
+
 // mover copies the live records of one journal file or segment to the segments (per-queue files) of their queues, so that the old file can
 // be deleted. It first picks the records (pickJournal or pickSegment), and then writes them.
 type mover struct {
@@ -231,8 +235,8 @@ func (q *queue) stillValidRanges(t record.Type, rs []backingqueue.Range) []backi
 // write is undone. gains says that the move frees more space than it takes, so it may use the space that is kept back from messages: nearly
 // all of the floor, and the reserve.
 func (m *mover) write(gains bool) error {
-	// A reserveForJanitor reserves disk space for the move, so that no message is admitted to that space meanwhile. space.moving is the promised part
-	// that may not be written yet, and falls as the move proceeds.
+	// The promise reserves disk space for the move, so that no message is admitted to that space meanwhile. space.moving is the promised
+	// part that may not be written yet, and falls as the move proceeds.
 	size, promise := m.size(), func(n int64) error { return m.s.reserveForJanitor(n, 0) }
 	if gains {
 		promise = m.s.promiseForFreeingCopy

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// origins records who published each message of a chunk of the index: the Ref of the origin (a publishing channel), and the number of the
+// origins lets a queue find a message by its publish without reading the disk (Queue.Find), as a master does when a publish is sent again.
+// It records who published each message of a chunk of the index: the Ref of the origin (a publishing channel), and the number of the
 // publish within that origin. A chunk covers chunkSpan consecutive positions, and its bitmap present has a bit for each position that holds
 // a message.
 //
@@ -19,7 +20,8 @@ type origins struct {
 	of                 []uint32 // The codes, parallel to the chunk's slots: line<<lineShift | (number - the line's base).
 }
 
-// originLine is an origin's Ref with a publish number, from which the codes of that line count.
+// originLine is an origin's Ref with a publish number, the line's base. A message's code names a line, and says by how much the message's
+// publish number exceeds that base.
 type originLine struct{ ref, base uint64 }
 
 // lineShift is the bit at which the line's index begins in a code. Eight bits suffice, because a chunk has at most chunkSpan lines.

@@ -9,6 +9,10 @@ import (
 	"warren/dataplane/storage/segment"
 )
 
+// This file bounds the memory that messages take, by two limits. The budget (Options.Budget) is for all messages in memory. The cache
+// (Options.Cache) is for those of them that are also on disk, and is not the kernel's page cache. To page a message out is to drop it from
+// memory, after which Get reads it from disk.
+
 const (
 	// DefaultCache is the default limit, in bytes, on the memory of messages that are also on disk.
 	DefaultCache = 16 << 20

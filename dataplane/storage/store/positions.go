@@ -5,8 +5,9 @@ import "warren/dataplane/storage/backingqueue"
 // The index of a queue is a directory (dir) of chunks. Each chunk covers chunkSpan positions from its base, and has bitmaps that say which
 // of them are present, delivered and persistent. This file turns those bitmaps into ranges of positions.
 
-// Positions returns the positions that the queue holds, and those of them that are marked as delivered, as ascending runs. It reads only
-// the index, and takes about a millisecond for five million messages without gaps.
+// Positions returns the positions that the queue holds, and those of them that are marked as delivered, as ascending runs. The
+// synchronisation of a mirror uses them to compare two copies without reading messages. Positions reads only the index, and takes about a
+// millisecond for five million messages without gaps.
 func (h *handle) Positions() (held, delivered []backingqueue.Range) {
 	h.q.mu.Lock()
 	defer h.q.mu.Unlock()

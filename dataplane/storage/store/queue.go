@@ -17,6 +17,10 @@ import (
 	"warren/dataplane/storage/segment"
 )
 
+// This file has the store's record of one queue, and keeps the queue's index, its counts of bytes, and the files' counts of live records in
+// step. hold adds a message to all three, and release takes it out of all three. A file ID in a slot says by its high bits whether the file
+// is a pack, a segment, a spill file or a journal file.
+
 // queue is one queue of the store, open or not. Its lock is never held while the disk is read or written.
 //
 // The queue logs each change as a record in the journal. A State is the record that describes the whole queue except for its messages. An

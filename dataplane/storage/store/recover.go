@@ -45,7 +45,7 @@ type queueRecovery struct {
 	what     string       // what is damaged, for the log; empty: nothing
 	more     bool         // more may be lost than the positions that are known as lost
 	begun    bool         // a record was replayed
-	gap      string       // Like recovery.gap, until a record proves that the queue lost nothing in that file.
+	gap      string       // A journal file that has lost unknown records, perhaps of this queue; see replay.go.
 }
 
 // start rebuilds the queues from the disk and starts the store's goroutines.
@@ -85,7 +85,8 @@ func (s *Store) start() error {
 // bootFile names the file that records the machine's boot ID at the time the store was last opened.
 const bootFile = "BOOT"
 
-// kept reports whether the machine has not restarted since the store was last opened. If so, no power failure can have torn a write.
+// kept reports whether the kernel has kept all that the last process wrote, because the machine has not restarted since the store was last
+// opened. It has nothing to do with kept queues. If so, no power failure can have torn a write.
 func (s *Store) kept() bool {
 	boot := vfs.BootIDOf(s.fs)
 	was, err := vfs.ReadFile(s.fs, s.dir(bootFile))

@@ -28,7 +28,7 @@ func (r *recovery) loadPacks() error {
 	if err := s.packs.Load(r.manifest, packLoader{r}); err != nil {
 		return fmt.Errorf("load the packs: %w", err)
 	}
-	// A queue ignores packs below its firstPack, so no new pack may get a lower number.
+	// A queue ignores the packs from before its creation, whose IDs are below its firstPack. So no new pack may get a lower number.
 	for _, rq := range r.queues {
 		rq.q.firstPack = rq.state.FirstPack
 		s.packs.SkipTo(rq.q.firstPack)
@@ -45,7 +45,8 @@ type packLoader struct{ r *recovery }
 
 // Message implements pack.Loader. It adds a message to its queue, in place of one at the same position from an older file. If the message
 // is known to be damaged or missing (lost), the older one is only removed. Messages of a deleted queue, and of an earlier queue with the
-// same ID, are skipped. If the queue's State record is lost (stated is false), the message counts as delivered.
+// same ID, are skipped. If the queue's State record is lost (hasState is false), its delivered marks are lost too, so the message counts as
+// delivered.
 func (p packLoader) Message(pack uint32, l record.Location, lost bool) {
 	r := p.r
 	rq := r.queues[l.Queue]

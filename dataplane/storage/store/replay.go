@@ -13,8 +13,8 @@ import (
 // queue's next record shows whether the gap has cost it any.
 //
 // Messages that have outlived their journal file are in packs, which all queues share, or, from before the store used packs, in segments,
-// which belong to one queue. Both are loaded before the journal is replayed. A recovering collects the damage of one queue in two fields:
-// what is its description, and more says that messages may be lost whose positions are unknown.
+// which belong to one queue. Both are loaded before the journal is replayed. A queueRecovery collects the damage of one queue in two
+// fields: what is its description, and more says that messages may be lost whose positions are unknown.
 
 // Record implements segment.Loader. It applies one record of a segment to the queue. A message replaces an earlier one at the same
 // position.
@@ -99,10 +99,10 @@ func (r *recovery) Record(pos journal.Pos, payload []byte) error {
 	rq.checkRecordNumbers(rec.Number, 1)
 	rq.q.replay(rec, pos)
 	if rec.Type == record.TypeState {
-		// The queue remembers its newest State, so that restate can tell when to log another. An Exact State lists all held positions and
-		// delivered marks, and so supersedes the earlier records of removals and deliveries.
+		// The queue remembers its newest State, so that relogStates can tell when to log another. An Exact State lists all held positions
+		// and delivered marks, and so supersedes the earlier records of removals and deliveries.
 		rq.q.stateFile, rq.q.stateSize, rq.q.stateExact = pos.File, pos.Size, rec.State.Exact
-		// State.HeldValid, unlike rq.stated, says that this State lists the positions which the queue held. The list shows exactly which
+		// State.HeldValid says that this State lists the positions which the queue held. The list shows exactly which
 		// messages were lost before it, so no earlier loss remains unknown.
 		rq.more = rq.more && !rec.State.HeldValid
 	}

@@ -17,6 +17,10 @@ import (
 	"warren/dataplane/storage/segment"
 )
 
+// This file describes and lists the sets in quarantine. A set holds messages that a node has taken out of a queue and has not deleted, so
+// that they can be published again (salvaged; see salvage_read.go). Besides its segments, a set has a NOTE, which says what the messages
+// are, and a PROGRESS, which says how far they have been published.
+
 // Label describes a set, which is a directory in aside/ with quarantined messages of one queue. It holds what only the store's caller
 // knows: the queue's name, and why its messages were set aside.
 type Label struct {
@@ -26,7 +30,9 @@ type Label struct {
 	GiveBack *GiveBackInfo
 }
 
-// GiveBackInfo describes quarantined messages that their queue may lack, because it continued from another copy.
+// GiveBackInfo describes quarantined messages that their queue may lack, because it continued from another copy. For example, a master
+// fails and an unsynchronised mirror is promoted. When the old master's node returns, it quarantines the messages that only its copy has,
+// and they are given back to the queue.
 type GiveBackInfo struct {
 	// Since is the epoch (the term of a master) with which the queue continued without the messages.
 	Since uint64 `json:"since"`

@@ -105,7 +105,7 @@ func (s *Store) rewrite(q *queue, f segment.Info) error {
 		if err != nil {
 			return err
 		}
-		// Holes are damaged parts of the file. They may have held removals, so restate writes the queue's removals again.
+		// Holes are damaged parts of the file. They may have held removals, so m.restate writes the queue's removals again.
 		if len(holes) > 0 {
 			if err := s.dropDamagedIn(f.ID, holes, []*queue{q}); err != nil {
 				return err

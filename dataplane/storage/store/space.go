@@ -13,7 +13,7 @@ import (
 // This file accounts for disk space. The disk must never run full, because then no message could be removed either, and no node could
 // start. So the store refuses messages while the free space is below the floor, which is left for removals, for the metadata, and for the
 // janitor, which frees space by copying live messages out of old files. To admit is to reserve space for a message, and to promise is to
-// reserve space for a copy by the janitor (a move).
+// reserve space for a copy by the janitor (a move). The disk is measured only now and then, and space.left counts down in between.
 //
 // A mirror cannot refuse a message that its master has accepted, because the removals that would make room arrive behind that message. Such
 // messages may use three quarters of the floor.

@@ -58,7 +58,7 @@ type Options struct {
 	// OnLow, if set, is called when the free disk space is below the limit of SetDiskFreeLimit, or a message was refused for lack of room. It may be
 	// called repeatedly, and must not block.
 	OnLow func()
-	// OnOverload, if set, is called when Flooded becomes true. It may be called repeatedly, and must not block.
+	// OnOverload, if set, is called when IsOverloaded becomes true. It may be called repeatedly, and must not block.
 	OnOverload func()
 	// OnSynced is passed on to journal.Options.OnSynced.
 	OnSynced func(took time.Duration, bytes int)

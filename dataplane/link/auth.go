@@ -22,6 +22,10 @@ import (
 	"warren/dataplane/base/network/certhint"
 )
 
+// This file is the handshake that begins every connection: both ends prove that they know the cookie, the cluster's shared secret, and say
+// who they are. The package comment has the bytes. Without the handshake, anybody who reaches the port could act as a node or as an admin
+// tool.
+
 const (
 	// authVersion is the version of the handshake that both sides speak. Only the first release has spoken version 1.
 	authVersion = 2

@@ -112,7 +112,8 @@ type Config struct {
 	// Cookies is called in every handshake, and returns the secrets that are valid now: at least one, with the preferred one first.
 	// Default: Cookie.
 	Cookies func() [][]byte
-	// Hello is called in every handshake. The Node of its result is overwritten with Config.Node. Call Rehello when the result changes.
+	// Hello is called in every handshake. The Node of its result is overwritten with Config.Node. Call ReconnectAll when the result
+	// changes.
 	Hello func() Hello
 	// OnLinkRequest, if not nil, is called for each node that has proved the cookie and asks for a link, even if the link is refused. It must not
 	// block.

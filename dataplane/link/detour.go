@@ -31,8 +31,8 @@ const (
 	// searchTimeout bounds one search, beyond the round trips that it takes.
 	searchTimeout = time.Second
 
-	// The direct route must work without a gap for a probation period before it replaces a detour. The period doubles with each relapse,
-	// and is reset once the direct route has lasted for probationMax.
+	// The direct route must work without a gap for a probation period before it replaces a detour. The period doubles each time that the
+	// direct route fails again, and is reset once the direct route has lasted for probationMax.
 	probationMin = 10 * time.Second
 	probationMax = 10 * time.Minute
 	// During its probation, the direct route echoes trialBytes at each trialPause. That fills several packets, because some faults spare
@@ -117,8 +117,9 @@ func (p *peer) brokenFor(span time.Duration) bool {
 	return declared && quiet > span+2*time.Duration(p.trips.least.Load())
 }
 
-// needsOtherRoute reports whether the link needs another route: it is broken, or it loses many packets while it carries little. A busy link that loses
-// packets may just be at its node's rate limit. A detour would meet that limit too, and heartbeats would wait in its carrier.
+// needsOtherRoute reports whether the link needs another route: it is broken, or it loses many packets while it carries little. A link that
+// loses packets while it carries much may just be at a rate limit that the provider has set for one of its two nodes. A detour would meet
+// that limit too, and heartbeats would wait in the carrier's buffers.
 func (p *peer) needsOtherRoute() bool {
 	_, lossy := p.t.Quality(p.node)
 	return p.brokenFor(detourAfter) || (lossy && !p.losses.busy())

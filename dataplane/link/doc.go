@@ -1,6 +1,6 @@
 // Package link connects the nodes of a cluster, and carries their frames and remote calls. A node has one TCP listener for every protocol that nodes
-// and tools speak to each other. Each pair of nodes has exactly one framed connection, the peer link, which carries the ring frames of all queues,
-// heartbeats and small calls.
+// and tools speak to each other. Each pair of nodes has exactly one framed connection, the peer link, which carries the frames by which all
+// queues replicate to their mirrors, heartbeats and small calls.
 //
 // Start with [New], register what you serve ([Transport.Handle], [Transport.HandleCall], [Transport.HandleFrame],
 // [Transport.Watch]), then [Transport.Start], then declare the neighbours with [Transport.SetPeers]. A tool that has no
@@ -15,7 +15,11 @@
 // The cookie is the cluster's shared secret. An incarnation numbers the lives of a node: it grows with each start or rejoin. A route is how
 // a peer is reached: directly, or by a detour through other nodes, the carriers. A string named via lists the carriers, and is empty for
 // the direct route. A tunnel is one connection on a detour. Probation is the time for which the direct route must work before it
-// replaces a detour. A link is lossy if TCP sends many of its packets again, and sound if it is direct and shows no sign of that.
+// replaces a detour. A link is lossy if TCP sends many of its packets again, and sound if it is direct and shows no sign of that. A lossy
+// link takes a detour if one is better, and the failure detector (metadata/detector) moves masters away from a node whose links stay lossy.
+//
+// A frame is one unit that a link carries. A flow is an ordered series of frames of one queue. A hello is what a node says of itself when a
+// link is made.
 //
 // # Connections
 //

@@ -56,7 +56,7 @@ const (
 	CauseTimeout
 	// CauseGoodbye: the peer closed the link cleanly; its process is alive, or is stopping.
 	CauseGoodbye
-	// CauseLocal: this side closed the link: Close, Rehello, or a peer no longer declared.
+	// CauseLocal: this side closed the link: Close, ReconnectAll, or a peer no longer declared.
 	CauseLocal
 	// CauseReplaced: a newer connection or a newer incarnation of the same node took its place.
 	CauseReplaced

@@ -17,7 +17,9 @@ const (
 	maxPollInterval = 32 * time.Millisecond
 )
 
-// flight tracks the bytes that were written to a link and have not reached the other computer. It feeds a fair.InFlightLimiter with the kernel's figures.
+// flight tracks the bytes that were written to a link and have not reached the other computer. A heartbeat cannot overtake those bytes. So
+// the link counts as full when there are too many, and its writer then sends only urgent frames. It feeds a fair.InFlightLimiter with the
+// kernel's figures.
 type flight struct {
 	fair.InFlightLimiter
 	tcpStats func() (fair.TCPStats, bool) // nil if the system has no such figures

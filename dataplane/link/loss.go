@@ -8,6 +8,10 @@ import (
 	"warren/dataplane/link/fair"
 )
 
+// This file measures the packet loss of each direct link from the kernel's TCP statistics. A lossy link is never silent, but it delays
+// every queue that uses it. The results make the link look for a detour (detour.go), and tell the failure detector which node has the bad
+// network.
+
 // lossPause is the least time between two samples of a link's losses.
 const lossPause = 400 * time.Millisecond
 
@@ -54,7 +58,8 @@ func (t *Transport) quality(node string, maxAge time.Duration) (sound, lossy boo
 	return !l.loss.MayBeLossy(), l.loss.IsLossy()
 }
 
-// busy reports whether the link carried much data while it lost packets, as it does at a rate limit.
+// busy reports whether the link carried much data while it lost packets. That suggests a provider's rate limit on a node, which drops the
+// excess packets and which a detour would not avoid.
 func (l *losses) busy() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -64,8 +69,9 @@ func (l *losses) busy() bool {
 // fullPacket is a size that exceeds the payload of one Ethernet packet.
 const fullPacket = 1500
 
-// probeOtherLinks sends test packets on this node's other direct links when the link to p fails. The fault may be this node's own, and an idle link
-// would show that too late. One full packet reveals a wrong MTU. With series, a train of small calls also reveals packet loss.
+// probeOtherLinks sends test packets on this node's other direct links when the link to p fails. The fault may be this node's own, and an
+// idle link would show that too late. If all links of this node show the fault together, the cluster blames this node and not the healthy
+// peer. One full packet reveals a wrong MTU. With series, a train of small calls also reveals packet loss.
 func (p *peer) probeOtherLinks(series bool) {
 	for _, c := range p.t.Connected() {
 		if other := p.t.peer(c.ID.Node); other != nil && other != p && c.Via == "" && !other.probing.Swap(true) {

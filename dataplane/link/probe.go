@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// ProbeResult is what a connection attempt reveals about a process (design/metadata.md, failure detection).
+// ProbeResult is what a bare TCP connection attempt reveals about a node's process (design/metadata.md, failure detection). A refusal
+// suggests that the process has ended, whereas silence may be a fault of the network.
 type ProbeResult uint8
 
 // The results. The zero value is none of them.

@@ -12,6 +12,10 @@ import (
 	"warren/metadata/base/retry"
 )
 
+// This file tests a link on demand, with calls that the peer echoes. MeasureRate estimates the link's bandwidth. ProbeLossFree and
+// ProbeLossFreeUnderLoad look for packet loss on a link that may be idle. A node uses them before it returns to the cluster after it was
+// declared down, and before it takes over the masters of a node with lossy links.
+
 // callEcho is the method that returns its body unchanged.
 const callEcho = "link.echo"
 
@@ -34,8 +38,8 @@ func MeasureRate(ctx context.Context, c Caller, node string) (Rate, error) {
 		}
 		took[i] = time.Since(began)
 	}
-	// The lower bound takes the call's whole time as transfer time. The upper bound first subtracts the latency, which the empty call has
-	// measured.
+	// The lower bound takes the call's whole time as transfer time. The upper bound first subtracts the round trips that TCP may need for
+	// that many bytes, each as long as the empty call took.
 	const trips = 3 // round trips that distance alone may cost
 	in := func(d time.Duration) float64 { return rateBytes / max(d, time.Millisecond).Seconds() }
 	return Rate{Min: in(took[2]), Max: in(took[2] - trips*took[0])}, nil
@@ -55,7 +59,7 @@ func (t *Transport) ProbeLossFree(ctx context.Context, node string) bool {
 	return err == nil && haveEvenDelays(took) && sound
 }
 
-// burstBytes is the size of the call that looks for a rate limit. A limit that drops packets lets only smaller bursts through.
+// burstBytes is the size of the call that looks for a rate limit. A provider's limit that drops packets lets only smaller bursts through.
 const burstBytes = 128 << 10
 
 // ProbeLossFreeUnderLoad is ProbeLossFree after a burst of data in both directions, because a rate limit does not show on an idle link.

@@ -2,8 +2,9 @@ package link
 
 import "sync"
 
-// A large message crosses a ring in frames of a little more than 128 KiB, which their receiver copies and drops. Allocating each frame
-// would double the memory that the message takes, so bodies from leastRecycled to mostRecycled bytes are read into recycled buffers.
+// A large message travels from a master to its mirrors in frames of a little more than 128 KiB, which their receiver copies and drops.
+// Allocating each frame would double the memory that the message takes, so bodies from leastRecycled to mostRecycled bytes are read into
+// recycled buffers.
 const (
 	leastRecycled = 120 << 10
 	mostRecycled  = 136 << 10

@@ -15,7 +15,8 @@ const (
 )
 
 const (
-	// maxRoundTrip caps the samples of the round trip. A node that is farther away cannot keep its leases.
+	// maxRoundTrip caps the samples of the round trip. A node that is farther away cannot renew its leases (metadata/detector) in time, and
+	// so cannot work in the cluster anyway.
 	maxRoundTrip = 2 * time.Second
 	keptSamples  = 16
 	// minSilence is for how long a node nearby may send nothing in answer to a ping before it counts as silent.
@@ -91,7 +92,7 @@ func (r *roundTrips) answered(s *session) {
 }
 
 // Measure takes the next sample of the round trip to a node, and maintains the link to it: it undoes a needless slowdown of TCP, and starts
-// a search for a detour if the link is broken. It does not wait.
+// a search for a detour if the link is broken. It does not wait. The node calls it with each heartbeat that it sends.
 func (t *Transport) Measure(node string) {
 	if p := t.peer(node); p != nil {
 		p.restartSlowPacing()

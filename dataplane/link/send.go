@@ -13,7 +13,7 @@ func (t *Transport) Send(node string, kind FrameKind, parts ...[]byte) error {
 	s, err := t.sessionForKind(node, kind)
 	if err == nil {
 		if err = s.send(kind, parts...); err == nil {
-			t.countProbe(kind, parts...) // keeps the bytes of probes out of Work
+			t.countProbe(kind, parts...) // keeps the bytes of probes out of PayloadBytes
 			s.wakeWriter()
 		}
 	}

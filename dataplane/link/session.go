@@ -26,7 +26,7 @@ type session struct {
 	records *recordConn // below data, if the handshake has added TLS
 	id      PeerID
 	info    PeerInfo
-	// helloGen is the value of Transport.helloGen when the handshake began. A later Rehello outdates the session.
+	// helloGen is the value of Transport.helloGen when the handshake began. A later ReconnectAll outdates the session.
 	helloGen uint64
 	ctx      context.Context // the context of the handlers of the peer's calls
 	cancel   context.CancelFunc

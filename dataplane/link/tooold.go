@@ -9,7 +9,8 @@ import (
 // ErrTooOld means that the other node runs a release that cannot share a cluster with this one.
 var ErrTooOld = errors.New("link: the other node's release is too old")
 
-// refuseOldRelease refuses a node that lacks Config.RequiredFeature. The older node logs the text, too.
+// refuseOldRelease refuses a node that lacks Config.RequiredFeature. A node announces the feature flags that its release supports, so a
+// missing flag identifies a release that is too old. The older node logs the refusal's text, too.
 func (t *Transport) refuseOldRelease(other wireHello) *RefusedError {
 	required := t.cfg.RequiredFeature
 	if required == "" || slices.Contains(other.Features, required) {

@@ -33,7 +33,7 @@ type Transport struct {
 	wg           sync.WaitGroup
 	admit        *connlimit.Set // limits the connections in handshake
 	session      atomic.Uint64
-	helloGen     atomic.Uint64 // raised by Rehello
+	helloGen     atomic.Uint64 // raised by ReconnectAll
 	refused      logLimiter
 	auth         acceptor
 	names        names     // a dialer that remembers the last IP address of each host name
@@ -41,8 +41,8 @@ type Transport struct {
 	bodies       bodyPool
 	sent         atomic.Uint64
 	received     atomic.Uint64
-	probeBytes   atomic.Int64 // see Work
-	relayedBytes atomic.Int64 // see Work
+	probeBytes   atomic.Int64 // see PayloadBytes
+	relayedBytes atomic.Int64 // see PayloadBytes
 	probeKinds   []FrameKind
 
 	encryption atomic.Uint32 // an Encryption

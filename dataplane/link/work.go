@@ -5,6 +5,10 @@ import (
 	"slices"
 )
 
+// This file counts the bytes of real traffic, for the failure detector. Clients that wait for a node whose links carry much traffic may
+// just be behind a rate limit, so the detector does not declare that node down. Test traffic must not count, or the probes of a failing
+// link would make that link look busy.
+
 // CountAsProbes excludes the frames of the given kinds from PayloadBytes. Call it before Start.
 func (t *Transport) CountAsProbes(kinds ...FrameKind) { t.probeKinds = kinds }
 
@@ -16,7 +20,8 @@ func (t *Transport) PayloadBytes() int64 {
 	return int64(sent+received) + t.relayedBytes.Load() - t.probeBytes.Load()
 }
 
-// trialAllowance is how many bytes at the beginning of a tunnel do not count as work: the tunnel may be only the trial of a route.
+// trialAllowance is how many bytes at the beginning of a tunnel do not count as real traffic, because the tunnel may only be testing a
+// route.
 const trialAllowance = 16 * trialBytes
 
 // relayMeter adds one direction of a tunnel to the PayloadBytes of the carrier, which is the node that relays a detour between two other nodes.

@@ -1,5 +1,6 @@
 // Package exitwatch proves that a peer's process has ended, by an idle TCP connection that its kernel closes, and so tells a crash from a
-// network fault.
+// network fault. With that proof, a mirror takes over a queue at once. Without it, the mirror must wait some seconds for the old master's
+// leases to expire, because that master may still be running.
 //
 // A link that breaks and a port that refuses connections look like a dead process. A firewall that answers in the place of a living one
 // produces both, by TCP resets. So each pair of nodes keeps one more connection, a lifeline, on which nothing is said. When a process ends,
@@ -21,4 +22,6 @@
 //	greeting     'h' incarnation:8  name, own address, the other's address, each as length:1 and text
 //	incarnation  'i' incarnation:8  this process goes on as a new incarnation
 //	goodbye      'b'                the line ends, the process may not
+//
+// An incarnation is the number of one life of a node. A process begins a new incarnation when it rejoins its cluster.
 package exitwatch

@@ -8,4 +8,9 @@
 // urgent frames never wait long behind what the kernel already has. An [InFlightLimiter] does the same for the buffers of the network.
 //
 // The package is deterministic: no I/O, goroutine, lock or clock.
+//
+// A [LossTracker] tells from the kernel's figures whether a link loses so many packets that it should take another route.
+//
+// A queue here is a queue of the broker, and a [Flow] is one ordered series of its frames. Urgent frames, such as heartbeats, bypass the
+// Scheduler. If they wait for seconds behind other bytes, a healthy node is taken for dead.
 package fair

@@ -1,5 +1,8 @@
 package fair
 
+// This file limits the bytes in flight: those that were written to a link and have not arrived. A byte has arrived when the other
+// computer's TCP has acknowledged it. The limit is measured over periods of flightTime plus two round trips.
+
 // flightTime is how many nanoseconds data may wait in the network's buffers, in addition to the round trips.
 const flightTime = 250e6
 
@@ -68,7 +71,8 @@ func (f *InFlightLimiter) allowed() int64 {
 // Full reports whether so many bytes were in flight at the last sample, or were written since, that only urgent frames may be written.
 func (f *InFlightLimiter) Full() bool { return f.written-f.arrived >= f.allowed() }
 
-// RetryTime reports whether Observe must be called before the next write: the link seems full, or the period of measurement may be over.
+// RetryTime reports whether the caller must take a new sample and call Observe before the next write: the link seems full, or the period of
+// measurement may be over.
 func (f *InFlightLimiter) RetryTime(now int64) bool { return f.Full() || now-f.began >= flightTime }
 
 // WriteSize is the most to write at a time, a power of two.

@@ -1,14 +1,18 @@
 package fair
 
-// A link is lossy if it has lost at least lossyShare of its packets within the last lossSamples samples, with losses in at least
-// lossySamples of them. A busy or distant peer loses no packets, and a brief outage shows in only one sample.
+// A link is lossy if TCP has to send many of its packets again, which delays every queue that uses the link. Package link then looks for a
+// route through another node, and reports the link to the failure detector. Latency could not show that fault, since an overloaded or
+// distant peer is slow too, but loses no packets.
+//
+// The test looks at every run of the newest samples, up to lossSamples of them. The link is lossy if in one such run at least lossyShare of
+// the packets were lost, with losses in at least lossySamples samples. A brief outage shows in only one sample, and so does not count.
 const (
 	lossSamples  = 10
 	lossySamples = 3
 	lossyShare   = 0.08
 )
 
-// busyBytes is how many bytes a sample must have carried for its losses to be explained by a rate limit.
+// busyBytes is how many sent bytes the peer must have acknowledged within a sample for the link to count as busy; see Busy.
 const busyBytes = 50_000
 
 // LossTracker follows how many packets a connection loses. The zero value has seen none.
@@ -21,8 +25,8 @@ type LossTracker struct {
 	count int
 }
 
-// Observe takes a sample, and is called about twice a second. It ignores a sample in which nothing has arrived, because such a link is
-// silent and not lossy.
+// Observe takes a sample, and is called about twice a second. It ignores a sample in which the peer has acknowledged no bytes
+// (TCPStats.Arrived), because such a link is silent and not lossy.
 func (l *LossTracker) Observe(s TCPStats) {
 	if s.Arrived == l.last.Arrived {
 		return
@@ -43,7 +47,9 @@ func (l *LossTracker) IsLossy() bool { return l.hasLossesIn(lossySamples) }
 // MayBeLossy reports the first sign of a lossy link: the share of lost packets is reached, if only with losses in a single sample.
 func (l *LossTracker) MayBeLossy() bool { return l.hasLossesIn(1) }
 
-// Busy reports whether the link has carried at least busyBytes in at least half of the samples with losses, as it does at a rate limit.
+// Busy reports whether the link has carried at least busyBytes in at least half of the samples with losses. The losses are then probably
+// those of a rate limit that the network's provider has set for one of the two nodes. Any other route would meet the same limit, so package
+// link keeps such a link direct.
 func (l *LossTracker) Busy() bool {
 	var lossy, busy int
 	for _, sample := range l.samples {
@@ -62,7 +68,7 @@ func (l *LossTracker) Busy() bool {
 // packets are at least lossyShare of all.
 func (l *LossTracker) hasLossesIn(least int32) bool {
 	var packets, lost, samples int32
-	for i := range min(l.count, lossSamples) { // from the newest, so that a flood before the fault does not hide it
+	for i := range min(l.count, lossSamples) { // from the newest, so that heavy traffic before the fault does not hide it
 		sample := l.samples[(l.count-1-i)%lossSamples]
 		packets, lost = packets+sample.packets, lost+sample.lost
 		if sample.lost > 0 {

@@ -2,7 +2,8 @@ package fair
 
 import "warren/dataplane/base/deque"
 
-// Lanes is the number of lanes that a queue has.
+// Lanes is the number of lanes that a queue has. Each lane is one flow, so that the queue's frames in one lane need not wait for those in
+// another.
 const Lanes = 4
 
 // Flow names a stream of frames. The frames of one flow keep their order; frames of different flows may overtake each other. The flows of
@@ -137,7 +138,7 @@ func (s *Scheduler) Next() (p Piece, ok bool) {
 		q := *line.At(0)
 		switch {
 		case q.bytes == 0 && line == &s.newQueues:
-			s.oldQueues.Push(line.Pop()) // it cannot become fresh again before the other queues have had a turn
+			s.oldQueues.Push(line.Pop()) // it cannot count as new again before the other queues have had a turn
 		case q.bytes == 0:
 			delete(s.queues, line.Pop().id)
 		case q.credit <= 0:

@@ -5,6 +5,10 @@ import (
 	"slices"
 )
 
+// This file lets an operator change the arguments, durability or type of an existing queue without deleting its messages. AMQP refuses a
+// declaration that differs from the queue's, so clients that still declare the queue in the old way would fail after the change. The queue
+// therefore keeps its former declarations, and accepts those too.
+
 // numAlterQueue is the number of the command; see command.go.
 const numAlterQueue = 254
 
@@ -72,8 +76,8 @@ func (s *State) alterQueue(index uint64, c *AlterQueue) Result {
 		s.objectCreated(index, v)
 	}
 	if q.Durable != was.Durable {
-		// A mirror takes no frame of a view before it has that view (R5 in design/gm.md). So the master's first persistent message reaches only
-		// copies that have become durable.
+		// A new view version makes the mirrors wait for this record, since a mirror takes no frame of a view before it has that view (R5 in
+		// design/gm.md). So the master's first persistent message reaches only copies that have become durable.
 		q.ViewVersion = index
 	}
 	s.publish(index, q)

@@ -15,8 +15,8 @@ const (
 // Beyond that, the oldest request is answered with CodeForgotten.
 const RequestWindow = maxRemembered
 
-// session holds the results of one proposing process's requests, so that a retried request gets the result of its first application instead
-// of being executed twice.
+// session has nothing to do with MQTT. It holds the results of one proposing process's requests, so that a retried request gets the result
+// of its first application instead of being executed twice.
 type session struct {
 	ID    uint64   `msgpack:"i"`
 	Used  uint64   `msgpack:"u"` // index of its newest command
@@ -32,7 +32,7 @@ type answer struct {
 
 // Apply executes the command that Raft committed at index. The result and the changes are the same on every node. A refusal (Result.Err) is
 // a normal result and changes nothing. Apply panics on a command that this version cannot read, because continuing would make the replicas
-// differ. An unknown command that carries the skip bit is ignored instead.
+// differ. An unknown command that carries the skip bit, which marks it as safe to ignore (codec.go), is ignored instead.
 func (s *State) Apply(index uint64, data []byte) (Result, []Change) {
 	cmd, req, skip, err := Decode(data)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 
 // This file keeps a queue's members in line with its policy, and stores the changed record. Records are immutable, so changes are made to
 // an unpublished clone, which publish then stores. A stand-in is a mirror in place of a member that is away (Replaces). A Leaving mirror is
-// removed once enough others are synchronised, a Temporary one is beyond what the policy asks for, and a Filled one gets the backlog
+// removed once enough others are synchronised, a Temporary one is beyond what the policy asks for, and one with AutoSync gets the backlog
 // without an operator's request. The feature flags keep the rules of older releases until all nodes can apply the new ones.
 
 // placementRule returns the queue's mirroring policy in the form that package placement takes.
@@ -98,8 +98,8 @@ func (s *State) assign(q *Queue) {
 		if rule.Mode != placement.ModeExactly {
 			q.Members[i].Leaving = false
 		}
-		// A stand-in becomes an ordinary member when the member that it replaces is gone. If that member has returned, the stand-in may
-		// still fill another vacant place.
+		// A stand-in becomes an ordinary member when the member that it replaces is gone. With FeatureRelease8 it also does so if that
+		// member has returned and the queue still has fewer permanent members than its policy asks for.
 		original := q.member(m.Replaces)
 		if m.Replaces != "" && (original == nil || release8 && original.State != MemberAway && q.permanentMemberCount() < rule.Count) {
 			q.Members[i].Replaces, q.Members[i].AutoSync = "", m.AutoSync && release8

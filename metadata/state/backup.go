@@ -1,7 +1,7 @@
 package state
 
-// FeatureBackup is the feature flag for restoring backups. A queue records the progress of a restore in its table of origins (the sources
-// of its publishes).
+// FeatureBackup is the feature flag for restoring backups. A restore needs it because a queue records the restore's progress in its table
+// of origins (the sources of its publishes).
 const FeatureBackup = "warren_backup"
 
 // restoreGroupSize gives a quorum queue or stream that is being restored from a backup the number of members that it had in the original
@@ -16,11 +16,12 @@ func (s *State) restoreGroupSize(q *Queue, size int) {
 	q.Effective = withQuorumMirroring(withoutMirroring(q.Effective), max(q.GroupSize, int(min(target, maxGroupSize))))
 }
 
-// LacksMembers reports whether ha-min-in-sync asks for more copies than the queue has members, so that waiting does not
-// help.
+// LacksMembers reports whether ha-min-in-sync asks for more copies than the queue has members, so that the queue can confirm nothing
+// however long a publisher waits. A restore uses it to report such a queue instead of waiting.
 func (q *Queue) LacksMembers() bool { return !q.Type.ByMajority() && q.MinCopies() > len(q.Members) }
 
-// HasPendingReplay reports whether the stored messages of an x-recent-history exchange have yet to be replayed to this binding's destination.
+// HasPendingReplay reports whether the stored messages of an x-recent-history exchange have yet to be replayed to this binding's
+// destination. A backup records that with the binding.
 func (s *State) HasPendingReplay(b *Binding) bool {
 	_, owed := tableGet(&s.replays, bindingKey(b))
 	return owed

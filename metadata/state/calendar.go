@@ -5,7 +5,11 @@ import "warren/metadata/base/clock"
 const numBeginEra = 210
 
 // BeginEra (FeatureRelease6) records the offset between the nodes' wall clocks and the cluster's even time, a time that does not jump when
-// a clock is set (docs/design/time.md). An era is a period in which one offset applies. This one begins at From.
+// a clock is set (docs/design/time.md). Messages store only even times, so that setting a clock makes nothing expire early. To show such a
+// time as a date, every node needs the same offset.
+//
+// An era is a period in which one offset applies, and the calendar is the list of eras. The leader proposes a new era when the nodes'
+// clocks have moved. This one begins at From, and Offset is real time minus even time, in milliseconds.
 type BeginEra struct {
 	From   clock.Even `msgpack:"f"`
 	Offset int64      `msgpack:"o"`

@@ -6,7 +6,8 @@ import "strconv"
 const ClusterQueueLimit = "cluster_queue_limit"
 
 // Declarations returns the declarations of the queues that a command may create: the command itself if it is a DeclareQueue, or those
-// inside an Import. The declarations of the queues that an undeletion brings back have only their names.
+// inside an Import. The declarations of the queues that an undeletion brings back have only their names. The leader counts the declarations
+// against ClusterQueueLimit before it proposes the command; Apply does not check that limit.
 func (s *State) Declarations(cmd Command) (queues []*DeclareQueue) {
 	switch c := cmd.(type) {
 	case *UndeleteQueue:

@@ -65,7 +65,8 @@ type Change struct {
 }
 
 // Route identifies a queue, an exchange or a binding. A node that has not yet learnt of such an object would drop the messages that are
-// routed through it.
+// routed through it. So before a node answers a repeated declaration, it looks up by the Route which entry has created the object, and
+// waits for the other nodes to apply that entry.
 type Route struct {
 	vhost, name            string
 	kind                   Kind

@@ -129,8 +129,8 @@ type MirrorSynchronised struct {
 	View        uint64 `msgpack:"v"` // the queue's ViewVersion
 }
 
-// MirrorUnsynchronised reports that a member's copy is incomplete after all, because of damage, an empty disk or a raised baseline. The
-// effect depends on the member:
+// MirrorUnsynchronised reports that a member's copy is incomplete after all, because of damage or an empty disk, or because the mirror has
+// missed a part of what its master has sent. The effect depends on the member:
 //
 // A mirror is marked as unsynchronised.
 //
@@ -192,8 +192,8 @@ type TransferMaster struct {
 	To    string `msgpack:"t"`
 }
 
-// KeepMaster makes a pending TransferMaster stale and lets the old master resume under Epoch, which must be one above
-// the present one.
+// KeepMaster calls off a planned move of the master. It makes a pending TransferMaster stale and lets the old master resume under Epoch,
+// which must be one above the present one.
 type KeepMaster struct {
 	Queue uint64 `msgpack:"q"`
 	Epoch uint64 `msgpack:"e"` // the new epoch
@@ -237,9 +237,9 @@ type PromoteMirror struct {
 	Incarnation uint64 `msgpack:"i"`
 }
 
-// DeclareQueue creates a queue, or finds an equivalent one (Result.Created is false). Prepare fills in Match and PolicyVersion. The command
-// is refused with CodeInequivalent if the existing queue differs, with CodeLocked if it is exclusive to another connection, and with
-// CodeQueueDown if it is down.
+// DeclareQueue creates a queue, or finds an equivalent one (Result.Created is false). A Preparation fills in Match and PolicyVersion. The
+// command is refused with CodeInequivalent if the existing queue differs, with CodeLocked if it is exclusive to another connection, and
+// with CodeQueueDown if it is down.
 type DeclareQueue struct {
 	Vhost           string     `msgpack:"v"`
 	Name            string     `msgpack:"n"`
@@ -281,7 +281,8 @@ type DeleteQueue struct {
 	Owner Owner  `msgpack:"ow"` // the deleting connection; zero for the broker itself or an operator, who may delete exclusive queues too
 	// Expired means that the queue is deleted automatically, as by x-expires, and not at somebody's request.
 	Expired bool `msgpack:"x,omitempty"`
-	// Keep (FeatureRelease8) leaves a tombstone, if the queue is Keepable. Permanent adds the queue to DestroyedQueues instead.
+	// Keep (FeatureRelease8) leaves a tombstone, from which the queue can be undeleted, if Queue.CanBeUndeleted. Permanent overrides Keep:
+	// it leaves no tombstone, and adds the queue to DestroyedQueues.
 	Keep      *Deletion `msgpack:"k,omitempty"`
 	Permanent bool      `msgpack:"g,omitempty"`
 }
@@ -291,7 +292,7 @@ type SetHadConsumers struct {
 	Queue uint64 `msgpack:"q"`
 }
 
-// DeclareExchange creates an exchange, or finds the same one. Match and PolicyVersion are filled in by Prepare.
+// DeclareExchange creates an exchange, or finds the same one. A Preparation fills in Match and PolicyVersion.
 type DeclareExchange struct {
 	Vhost           string     `msgpack:"v"`
 	Name            string     `msgpack:"n"`
@@ -313,7 +314,8 @@ type DeleteExchange struct {
 	IfUnused bool   `msgpack:"u"`
 }
 
-// Bind adds a binding; one that exists already is no error. Owner is the binding connection (exclusive queues), or zero.
+// Bind adds a binding; one that exists already is no error. Owner is the connection that binds, which must own the queue if that is
+// exclusive. A zero Owner, as in an import, skips that check.
 type Bind struct {
 	Binding Binding `msgpack:"b"`
 	Owner   Owner   `msgpack:"ow"`
@@ -328,7 +330,7 @@ type Unbind struct {
 	Foreign bool `msgpack:"f,omitempty"`
 }
 
-// SetPolicy sets or replaces a policy (Operator: an operator policy). The Plan is filled in by Prepare; the definition must
+// SetPolicy sets or replaces a policy (Operator: an operator policy). A Preparation fills in the Plan; the definition must
 // have passed policy.Check.
 type SetPolicy struct {
 	Policy   Policy `msgpack:"p"`
@@ -336,7 +338,7 @@ type SetPolicy struct {
 	Plan     Plan   `msgpack:"pl"`
 }
 
-// ClearPolicy removes a policy; CodeNotFound if there is none. The Plan is filled in by Prepare.
+// ClearPolicy removes a policy; CodeNotFound if there is none. A Preparation fills in the Plan.
 type ClearPolicy struct {
 	Vhost    string `msgpack:"v"`
 	Name     string `msgpack:"n"`
@@ -373,8 +375,8 @@ type AddVhost struct {
 // DeleteVhost deletes a virtual host with all that is in it.
 type DeleteVhost struct {
 	Name string `msgpack:"n"`
-	// Keep (FeatureRelease8) leaves a tombstone. Without it, the tombstones of the virtual host's queues end too. Permanent adds all those
-	// queues to DestroyedQueues.
+	// Keep (FeatureRelease8) leaves a tombstone, from which the virtual host can be undeleted. Without one, the tombstones of the virtual
+	// host's queues end too. Permanent overrides Keep: it leaves no tombstone, and adds all those queues to DestroyedQueues.
 	Keep      *Deletion `msgpack:"k,omitempty"`
 	Permanent bool      `msgpack:"g,omitempty"`
 }

@@ -45,7 +45,8 @@ type Tombstone struct {
 	Queues []*DeletedQueue `msgpack:"q"`
 	// Definitions is nil unless the whole virtual host was deleted.
 	Definitions *VhostDefinitions `msgpack:"x,omitempty"`
-	// Within is the ID of the virtual host's tombstone, if the virtual host was deleted after this queue.
+	// Within is set only in the tombstone of a queue. It is the ID of the virtual host's tombstone, if the virtual host was deleted after
+	// this queue.
 	Within uint64 `msgpack:"w,omitempty"`
 	// Objects is how many records the tombstone held at first.
 	Objects int `msgpack:"n"`
@@ -107,7 +108,8 @@ func (s *State) TombstoneOf(queue uint64) (*Tombstone, bool) {
 	return tableGet(&s.tombstones, id)
 }
 
-// DestroyedQueues returns the IDs of the most recent queues that were deleted for good. The caller must not change the result.
+// DestroyedQueues returns the IDs of the most recent queues that were deleted for good. A node that was away deletes its copies of these,
+// whereas it quarantines the copies of other queues that it does not know. The caller must not change the result.
 func (s *State) DestroyedQueues() []uint64 { return slices.Clip(s.destroyed) }
 
 // OfDeletedVhost reports whether the tombstone's virtual host was deleted. A later virtual host of the same name has no claim to it.
@@ -221,6 +223,8 @@ func (s *State) surplusTombstone(next *Tombstone) *Tombstone {
 	if !tooMany && objects-largest.Objects <= MaxTombstoneObjects {
 		return nil
 	}
+	// The tombstones are grouped by virtual host. A group's weight is its number of tombstones if there are too many tombstones, and
+	// otherwise its number of objects, without those of the largest tombstone.
 	type group struct {
 		weight        int
 		oldest, empty *Tombstone

@@ -5,9 +5,10 @@ import "fmt"
 // numMarkDeparting is the number of MarkDeparting; see command.go.
 const numMarkDeparting = 140
 
-// MarkDeparting (FeatureRelease3) marks a node that is not up as about to be removed, or clears the mark. The Raft log orders the marks, so
-// the later of two concurrent removals sees the earlier one. The mark is also cleared when the node starts. The command is refused with
-// CodeNotFound for an unknown node, and with CodeInUse while the node is up.
+// MarkDeparting (FeatureRelease3) marks a node that is not up as about to be removed, or clears the mark. Two operators may each remove a
+// node at the same time. If the two nodes have the only copies of a queue, each removal looks safe by itself. The Raft log orders the
+// marks, so the later removal sees the earlier one, and does not count on that node's copies. The mark is also cleared when the node
+// starts. The command is refused with CodeNotFound for an unknown node, and with CodeInUse while the node is up.
 type MarkDeparting struct {
 	Node string `msgpack:"n"`
 	On   bool   `msgpack:"o"`

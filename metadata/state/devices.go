@@ -9,6 +9,10 @@ import (
 	"warren/metadata/policy"
 )
 
+// MQTT keeps all its state in ordinary queues and bindings, so that the state is replicated like any other. A client's session is a queue,
+// and its subscriptions are bindings to that queue. This file names and recognises those objects, and has the command by which a session
+// changes its expiry.
+
 // Names of the queues, bindings and arguments in which MQTT keeps its state (docs/design/mqtt.md).
 
 const (

@@ -5,8 +5,9 @@ import "slices"
 const numDismissReserve = 220
 
 // DismissReserve (FeatureRelease6) empties a queue's reserve: the members that have left the view but still hold every confirmed message
-// (recovery.md, The reserve). The master proposes it when those members have missed a purge or an operator's removal of messages, which a
-// recovery from their copies would undo. It is refused with CodeStale if the queue is down or is in another epoch.
+// (recovery.md, The reserve). The master proposes it when those members have missed a purge or an operator's removal of messages, because
+// the removed messages would return if the queue later continued from one of their copies. It is refused with CodeStale if the queue is
+// down or is in another epoch.
 type DismissReserve struct {
 	Queue uint64 `msgpack:"q"`
 	Epoch uint64 `msgpack:"e"` // of the master that proposes it

@@ -6,7 +6,8 @@ import "slices"
 const MaxExpired = 100_000
 
 // ExpiredQueues returns the IDs of the most recent durable queues that were deleted automatically: by x-expires, with their last consumer,
-// or with their MQTT session. Backups need not be kept for such queues. The caller must not change the result.
+// or with their MQTT session. The backup tool reads the list to tell these queues, whose backups need not be kept, from queues that were
+// lost or deleted by mistake. The caller must not change the result.
 func (s *State) ExpiredQueues() []uint64 { return slices.Clip(s.expired) }
 
 // noteExpired adds a durable queue that is being deleted automatically to ExpiredQueues. A queue that is down is left out, because it may

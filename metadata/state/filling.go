@@ -6,14 +6,18 @@ import (
 	"warren/metadata/placement"
 )
 
-// This file decides which mirrors are filled with a queue's backlog without an operator's request. Under manual synchronisation, only a
-// mirror that a new policy or a new node adds waits for an operator. Any other copy is "owed the backlog", which means that the master
-// fills it automatically. That applies to a copy that was once synchronised, the successor of such a copy, a copy whose node was down when
-// the queue was declared, and a copy in whose absence the master has confirmed on a single disk. Member.AutoSync marks such a member.
-// Queue.PendingAutoSyncMirrors counts the places that are owed the backlog but have no member at present.
+// This file decides which mirrors are filled with a queue's backlog, the messages from before the mirror joined, without an operator's
+// request. Otherwise each failure of a node would leave a queue with one complete copy fewer, until an operator noticed. Under manual
+// synchronisation (ha-sync-mode), only a mirror that a new policy or a new node adds waits for an operator. Any other copy is "owed the
+// backlog", which means that the master fills it automatically. That applies to a copy that was once synchronised, the successor of such a
+// copy, a copy whose node was down when the queue was declared, and a copy in whose absence the master has confirmed on a single disk.
+// Member.AutoSync marks such a member. Queue.PendingAutoSyncMirrors counts the vacancies: the places that are owed the backlog but have no
+// member at present.
 
 // SyncsAutomatically reports whether the master copies the queue's backlog to a member without an operator's request.
 func (q *Queue) SyncsAutomatically(m Member) bool {
+	// The master always synchronises a holder, because that is how it fetches the holder's extra messages. It fills no other temporary
+	// member.
 	return m.Holder || !m.Temporary && (m.AutoSync || q.Effective.HA().SyncMode == "automatic")
 }
 

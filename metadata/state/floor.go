@@ -2,7 +2,8 @@ package state
 
 import "slices"
 
-// The floor is the set of feature flags that all code outside this package takes for granted (upgrades.md, The floor).
+// The floor is the set of feature flags of the previous release (upgrades.md, The floor). All code outside this package takes these flags
+// for granted, and so needs no branches for older releases. That is safe because no node comes up before the flags are enabled.
 const (
 	// FloorRelease is the oldest release that may share a cluster with this one.
 	FloorRelease = "0.7.0"
@@ -31,7 +32,7 @@ func SupportsFloor(features []string) bool {
 type RaiseFloor struct {
 	// Names are the flags of the floor. They are in the command so that it keeps its meaning when a later release has a higher floor.
 	Names []string `msgpack:"n"`
-	// Vhosts is filled in by Prepare, as for EnableFeature.
+	// Vhosts is filled in by a Preparation, as for EnableFeature.
 	Vhosts []VhostPlan `msgpack:"v,omitempty"`
 }
 

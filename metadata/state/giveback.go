@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// A copy whose history has diverged from its queue's quarantines the messages that the queue may lack, and its node then publishes them
+// Suppose that a master fails, and the queue continues from a mirror that lacks some confirmed messages. The old master's copy has then
+// diverged from the queue. When its node returns, the copy quarantines the messages that the queue may lack, and the node publishes them
 // again, or gives them back (docs/design/recovery.md, Diverged copies). The queue's record lists the messages that must not be given back:
 // those that another node has already given back, and those that were purged.
 

@@ -2,14 +2,16 @@ package state
 
 import "slices"
 
-// A holder is a member whose copy may hold confirmed messages that its queue lacks (docs/design/recovery.md, Messages that return). Placement
+// A holder is a member whose copy may hold confirmed messages that its queue lacks (docs/design/recovery.md, Messages that return). For
+// example, a master fails and an unsynchronised mirror is promoted, so that only the old master's disk has the older messages. Placement
 // deletes no holder. A holder becomes an ordinary member when it is synchronised, because the master has fetched its messages by then.
 
 // numReadmitCopy is the number of ReadmitCopy; see command.go.
 const numReadmitCopy = 251
 
-// ReadmitCopy (FeatureRelease8) makes a copy that has lost its place a holder. The copy's node proposes it instead of deleting the copy, if the
-// queue may lack messages. CodeStale if the node is a member, is not up with that incarnation, or if the queue keeps no holders.
+// ReadmitCopy (FeatureRelease8) makes a copy whose node is no longer a member of the queue a holder. The copy's node proposes it instead of
+// deleting the copy, if the queue may lack messages. CodeStale if the node is a member, is not up with that incarnation, or if the queue
+// keeps no holders.
 type ReadmitCopy struct {
 	Queue       uint64 `msgpack:"q"`
 	Node        string `msgpack:"n"`

@@ -6,15 +6,16 @@ import (
 	"warren/metadata/policy"
 )
 
-// An import runs in two steps. Before it is proposed, Prepare computes which policies match each queue and exchange, its matches
-// (gatherImport, completeImport). Each node then applies the import with those matches (importAll), and refuses it if the versions of a
-// virtual host show that they are out of date.
+// An import applies a set of definitions, such as a file of queues and policies, as one command. It runs in two steps. Before it is
+// proposed, a Preparation computes which policies match each queue and exchange, its matches (gatherImport, completeImport). Each node then
+// applies the import with those matches (importAll), and refuses it if the versions of a virtual host show that they are out of date.
 
 // numImport is the number of Import; see command.go.
 const numImport = 81
 
 // Import executes many commands atomically: if one is refused, nothing changes, and that refusal is the Result. Policies must come before
-// the exchanges and queues that they may match. Prepare fills in Vhosts, and the matching policies of the declared queues and exchanges.
+// the exchanges and queues that they may match. A Preparation fills in Vhosts, and the matching policies of the declared queues and
+// exchanges.
 type Import struct {
 	Commands [][]byte    `msgpack:"c"` // each encoded by Encode, with a zero Request
 	Vhosts   []VhostPlan `msgpack:"v"`

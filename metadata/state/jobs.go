@@ -89,7 +89,8 @@ func (s *State) noteProgress(c *NoteProgress) Result {
 }
 
 // SiteOf returns the site of a parameter: the name that stands for this cluster in the names of the queues that the parameter's job
-// declares at other brokers.
+// declares at other brokers. Two clusters with the same site would consume from the same queue there, and a job whose site changed would
+// leave its queue behind.
 func (s *State) SiteOf(p *Parameter) string { return cmp.Or(p.Site, s.clusterName) }
 
 // TaggedSite returns the site of a cluster that is named after its first node. Clusters that were set up from the same files share such a
@@ -141,8 +142,9 @@ func (s *State) rename(name string) {
 }
 
 // runnerCrashed reports whether the end of a parameter's runner counts as a crash of its job, which requires that the runner's process has
-// certainly ended without an orderly stop. After the first crash, it counts only if the runner had begun the job. The reason is that when
-// all nodes restart, each is made the runner in turn before its death is known.
+// certainly ended without an orderly stop. After the first crash, it counts only if the runner had reported that it began the job
+// (OnTrial). When all nodes fail together, they are declared down one by one, and the job passes to each dead node in turn. Those nodes
+// never ran the job, so they must not count.
 func (s *State) runnerCrashed(p *Parameter) bool {
 	n, known := tableGet(&s.nodes, p.Runner.Node)
 	died := known && n.Status == NodeDown && n.Fenced && n.Incarnation == p.Runner.Incarnation

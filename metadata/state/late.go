@@ -3,7 +3,8 @@ package state
 import "slices"
 
 // When a queue that is down is revived from one member's disk, the copies of absent nodes cannot be compared with it, and may hold further
-// messages. This file records these late copies in the queue's record, and counts the extra messages that they turn out to have
+// messages. For example, after a power failure A and B return, and the queue continues from A at position 100. C returns later with
+// messages up to 105. This file records these late copies in the queue's record, and counts the extra messages that they turn out to have
 // (docs/design/recovery.md). Those extra messages are a copy's late end. The copy quarantines them when it returns, and if they may have
 // been confirmed, its node gives them back: it publishes them to the queue again.
 //
@@ -24,7 +25,7 @@ type LateCopy struct {
 	Next  uint64 `msgpack:"x,omitempty"`
 	// NoPowerLoss is copied from RecoverQueue. It means that the copy which continued the queue, or one compared with it, has had no power
 	// failure since it was synchronised, and so has lost no writes. Alone means that only one copy was available. If NoPowerLoss is set and
-	// Alone is not, the late end was never confirmed, because the proven copy would have had those messages too.
+	// Alone is not, the late end was never confirmed, because the copy without a power failure would have had those messages too.
 	NoPowerLoss bool `msgpack:"p,omitempty"`
 	Alone       bool `msgpack:"a,omitempty"`
 	// Behind means that the late copy was not synchronised.
@@ -133,8 +134,9 @@ func (s *State) continueWithLoss(index uint64, q *Queue, node string) {
 	s.noteHolders(q)
 }
 
-// recordLateCopies adds to q.Late the members whose copies were not compared when c revived the queue, since they may hold more messages.
-// Unsynchronised copies are added only if c says where the queue continues. A copy that has missed an earlier recovery keeps its entry.
+// recordLateCopies adds to q.LateCopies the members whose copies were not compared when c revived the queue, since they may hold more
+// messages. Unsynchronised copies are added only if c says where the queue continues. A copy that has missed an earlier recovery keeps its
+// entry.
 func (q *Queue) recordLateCopies(c *RecoverQueue, release8 bool) {
 	for _, m := range q.Members {
 		// vouched means that the copy was synchronised when the queue went down. That includes a torn copy, which has left LastSynchronised

@@ -4,8 +4,9 @@ package state
 const numLeaveOutMirror = 101
 
 // LeaveOutMirror takes a silent or slow mirror out of the view, as DropMirror does, but only if the queue keeps enough synchronised
-// copies (metadata.md, Silent and slow mirrors). CodeStale if the member is not in the view with that join index, or the epoch is
-// another; CodeLastSynchronised if too few copies would be left.
+// copies (metadata.md, Silent and slow mirrors). A confirm waits for every member of the view, so the master proposes the command to let
+// its publishers go on. It is refused with CodeStale if the member is not in the view with that join index, or if the epoch is another, and
+// with CodeLastSynchronised if too few copies would be left.
 type LeaveOutMirror struct {
 	Queue     uint64 `msgpack:"q"`
 	Epoch     uint64 `msgpack:"e"` // of the master that proposes it

@@ -31,7 +31,7 @@ type ForgetNode struct {
 // refusal names the flag and the node.
 type EnableFeature struct {
 	Names []string `msgpack:"n"`
-	// Vhosts is filled in by Prepare if FeatureQueueTypes is among the names: it changes which policies apply.
+	// Vhosts is filled in by a Preparation if FeatureQueueTypes is among the names: it changes which policies apply.
 	Vhosts []VhostPlan `msgpack:"v,omitempty"`
 }
 

@@ -7,7 +7,7 @@ import (
 
 // This file manages the members of quorum queues and streams, which confirm only while a majority of their voters is synchronised
 // (docs/design/metadata.md, Quorum queues). A queue's members are called its group, and Queue.Voters is the number of which the majority is
-// taken.
+// taken. These voters have nothing to do with those of the metadata's Raft group.
 
 // Numbers of the commands; see command.go.
 const (

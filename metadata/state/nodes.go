@@ -132,7 +132,7 @@ func (s *State) applyNodesDownToQueue(index uint64, was *Queue, down []DownNode)
 	}
 	q.Members = kept
 	if masterGone != nil {
-		// allowsUnsyncedPromotion says that an unsynchronised mirror may be promoted, with a loss. Even then, the promotion is deferred if the node of a
+		// always says that an unsynchronised mirror may be promoted, with a loss. Even then, the promotion is deferred if the node of a
 		// complete copy is up, or still answers.
 		always := q.allowsUnsyncedPromotion(masterGone.Reason) && !s.awaitsFailedMaster(q, masterGone.Reason)
 		deferred := always && s.deferPromotion(q, was, down)

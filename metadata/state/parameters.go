@@ -50,7 +50,7 @@ type SetParameter struct {
 	Component string `msgpack:"c"`
 	Name      string `msgpack:"n"`
 	Value     string `msgpack:"j"`
-	// Site, Position and FormerBindings, if set, are those that the parameter had in another cluster. See Recreation.
+	// Site, Position and FormerBindings, if set, are those that the parameter had in another cluster. See RecreateCommand.
 	Site           string          `msgpack:"s,omitempty"`
 	Position       *Position       `msgpack:"p,omitempty"`
 	FormerBindings []SourceBinding `msgpack:"f,omitempty"`

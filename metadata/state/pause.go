@@ -2,8 +2,8 @@ package state
 
 const numPauseQueue = 180
 
-// PauseQueue (FeatureRelease5) stops a queue's deliveries, or resumes them if On is false. It is refused with CodeNotFound if the vhost or
-// the queue does not exist, and with CodeInvalid for a stream or one of the broker's own queues.
+// PauseQueue (FeatureRelease5) stops a queue's deliveries at an operator's request, or resumes them if On is false. It is refused with
+// CodeNotFound if the vhost or the queue does not exist, and with CodeInvalid for a stream or one of the broker's own queues.
 type PauseQueue struct {
 	Vhost string `msgpack:"v"`
 	Queue string `msgpack:"q"`

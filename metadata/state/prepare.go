@@ -9,8 +9,8 @@ import (
 )
 
 // Preparation matches the names of queues and exchanges against the patterns of policies before the leader proposes a command, because
-// Apply runs no regular expressions. Gather captures the necessary state under the lock of the State's owner, and Complete does the
-// matching without that lock.
+// Apply runs no regular expressions. BeginPreparation captures the necessary state under the lock of the State's owner, and Complete does
+// the matching without that lock.
 type Preparation struct {
 	cmd       Command
 	policies  []*Policy
@@ -170,6 +170,7 @@ func (e *policyEdit) rematch(r rules, kind policy.ApplyTo, name string, m Match)
 	var err error
 	for i := 0; i < len(sorted) && !*has && err == nil; i++ {
 		rule := sorted[i]
+		// The previous match had won against all rules above it, so those do not match. The rules below it were never tried.
 		untried := had && (rule.Priority < priority || (rule.Priority == priority && rule.Name > was))
 		if rule.Name == e.name || untried {
 			*chosen, *has, err = policy.Choose(sorted[i:i+1], kind, name)

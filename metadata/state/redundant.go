@@ -1,5 +1,8 @@
 package state
 
+// This file spares the Raft log commands that would change nothing. Clients declare the same queues and bindings on every connection, and
+// each such entry would cost every node a write and a sync.
+
 // IsRedundant reports whether a command would succeed without changing anything, and what its result would be. It recognises only the
 // commands that clients repeat frequently, and returns false for all others.
 func (s *State) IsRedundant(cmd Command) (r Result, redundant bool) {
@@ -23,8 +26,9 @@ func (s *State) IsRedundant(cmd Command) (r Result, redundant bool) {
 	return r, redundant && r.Err == nil
 }
 
-// OnlyAdds reports whether every command that is IsRedundant before cmd is still redundant after it. It recognises only frequent or urgent
-// commands, and returns false for all others.
+// OnlyAdds reports whether every command that is IsRedundant before cmd is still redundant after it. The leader commits such a command
+// without first withdrawing the read leases under which the nodes answer redundant commands from their own metadata. OnlyAdds recognises
+// only frequent or urgent commands, and returns false for all others.
 func OnlyAdds(cmd Command) bool {
 	switch c := cmd.(type) {
 	case *DeclareQueue, *DeclareExchange, *Bind, *SetHadConsumers, *LeaveOutMirror, *MirrorReady, *MirrorSynchronised:
@@ -40,13 +44,14 @@ func OnlyAdds(cmd Command) bool {
 	return false
 }
 
-// DedupKey is the key that twins share. Twins are commands of which only the first to succeed has an effect, however late the others arrive.
+// DedupKey is the key that twins share. Twins are commands of which only the first to succeed has an effect, however late the others
+// arrive, such as two deletions of the queue with one ID. A node proposes only one twin at a time (metadata/raftstore).
 type DedupKey struct {
 	command uint16
 	queue   uint64
 }
 
-// DedupKeyOf returns a command's DedupKey key, and reports whether the command can have twins.
+// DedupKeyOf returns a command's DedupKey, and reports whether the command can have twins.
 func DedupKeyOf(cmd Command) (DedupKey, bool) {
 	switch c := cmd.(type) {
 	case *DeleteQueue:

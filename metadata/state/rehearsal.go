@@ -3,7 +3,7 @@ package state
 import "warren/metadata/placement"
 
 // Simulation is a private copy of the records of all nodes and of some queues. It simulates failures and operators' commands with the same
-// code as Apply. Package forecast is built on it.
+// code as Apply. Package forecast uses it to tell what a failure or an operator's step would cost before it happens.
 type Simulation struct{ s *State }
 
 // NewSimulation returns a Simulation that starts from the given records. It shares the records, and does not change them.

@@ -3,7 +3,9 @@ package state
 import "slices"
 
 // A policy may allow the promotion of an unsynchronised mirror, which loses messages. That promotion is deferred while a copy with all
-// confirmed messages is about to return (docs/design/verdicts.md, A complete copy that returns).
+// confirmed messages is about to return (docs/design/verdicts.md, A complete copy that returns). For example, a master's node is declared
+// down because its network has faltered, but its process runs and will rejoin within seconds. The queue then stays down for that time
+// instead of losing its backlog. The mirrors that would have been promoted are its fallbacks.
 
 // deferPromotion decides whether a durable queue without a synchronised mirror waits instead of promoting a mirror with a loss. It waits if
 // the node of a complete copy is up, or was declared down but still answers. The mirrors of the view are then recorded as Fallbacks. down

@@ -57,7 +57,8 @@ func (s *State) restoreSources(q *Queue, sources []string) {
 	}
 }
 
-// MayRevoke reports whether a command can take away access that a user has now.
+// MayRevoke reports whether a command can take away access that a user has now. The proposer of such a command answers only when the nodes
+// have stopped what their clients may no longer do.
 func (s *State) MayRevoke(cmd Command) bool {
 	switch c := cmd.(type) {
 	case *DeleteUser, *DeleteVhost, *ClearPermission:

@@ -5,6 +5,9 @@ import (
 	"fmt"
 )
 
+// A standby cluster at another site can take over from this one. The two must never serve clients at the same time, or their queues would
+// diverge. So a cluster is sealed while it takes over or hands over, and after it was replaced. Its nodes then admit no clients.
+
 const numSwapSeal = 190
 
 // SealParameter is the global parameter that holds the Seal. Its prefix keeps it out of exports and backups.
@@ -14,7 +17,7 @@ const SealParameter = "warren_backup_seal"
 // that the cluster is not sealed.
 type Seal struct {
 	Role string `json:"role" msgpack:"r"`
-	// Standby is the ID of the standby directory whose take-over has set the seal.
+	// Standby is the ID of the directory of backups from which the take-over that has set the seal fills its cluster.
 	Standby string `json:"standby" msgpack:"s"`
 	// Partner is the ID of the other cluster, and PartnerNode one of its nodes.
 	Partner     string `json:"partner" msgpack:"p"`

@@ -2,6 +2,10 @@ package state
 
 import "slices"
 
+// A shovel or a federation link may declare a queue at its source broker, in which messages wait for it. An edit of the parameter may point
+// the job to another broker or exchange, and the old queue would be forgotten with its messages. So the parameter lists such sources until
+// the job has cleaned them up.
+
 const numNoteSource = 176
 
 // maxJobSources bounds Parameter.Sources. An upstream has one for each federated exchange.

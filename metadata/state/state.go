@@ -76,8 +76,8 @@ func (s *State) putQueue(now *Queue) {
 	s.addQueueChange(now.ID, Change{Kind: kind, Vhost: now.Vhost, Queue: now, OldQueue: was})
 }
 
-// wentAlong reports whether a holding queue was deleted earlier in the present command's walk over all queues. That happens when the
-// deletion of another queue removes an auto-delete exchange, and with it the exchange's holding queue.
+// wentAlong reports whether q is a holding queue that was deleted earlier in the present command's walk over all queues. That happens when
+// the deletion of another queue removes an auto-delete exchange, and with it the exchange's holding queue.
 func (s *State) wentAlong(q *Queue) bool {
 	if !IsHoldingQueue(q.Name) {
 		return false

@@ -7,7 +7,9 @@ import "strings"
 
 const numMendSession = 175
 
-// MendSession (FeatureRelease5) clears Queue.Incomplete. It is refused with CodeNotFound if the queue does not exist.
+// MendSession (FeatureRelease5) clears Queue.Incomplete, the mark of such a removal. While the mark is set, a client that connects is told
+// that it has no session, so that it subscribes again. Its first successful SUBSCRIBE proposes the command. It is refused with CodeNotFound
+// if the queue does not exist.
 type MendSession struct {
 	Queue uint64 `msgpack:"q"`
 }

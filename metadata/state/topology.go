@@ -57,11 +57,13 @@ func (s *State) deleteVhost(index uint64, c *DeleteVhost) Result {
 	if err := s.protectedVhostRefusal(v); err != nil {
 		return Result{Err: err}
 	}
+	// Keep asks for a tombstone, the record from which an operator can undelete the virtual host. Permanent overrides Keep, and also makes
+	// nodes that are away delete their copies of the queues when they return, instead of quarantining them.
 	var tombstone *Tombstone
 	if c.Keep != nil && !c.Permanent && s.FeatureEnabled(FeatureRelease8) {
 		tombstone = s.keepVhost(index, v, *c.Keep)
 	}
-	for _, t := range s.tombstonesIn(c.Name) { // none are left if the virtual host is kept
+	for _, t := range s.tombstonesIn(c.Name) { // those of queues deleted earlier; keepVhost has taken them over if it ran
 		s.endTombstone(t, c.Permanent)
 	}
 	for _, q := range s.VhostQueues(c.Name) {
@@ -197,8 +199,9 @@ func (s *State) deleteExchange(c *DeleteExchange) Result {
 	return Result{}
 }
 
-// checkBindable returns a refusal and false unless both ends of a binding exist, and owner may use the destination. A zero owner may bind an exclusive
-// queue.
+// checkBindable returns a refusal and false unless both ends of a binding exist, and owner may use the destination. owner is the client
+// connection that asks. It is zero for a binding that comes from elsewhere, such as an import or an undeletion, and may then bind any
+// exclusive queue.
 func (s *State) checkBindable(b Binding, owner Owner) (Result, bool) {
 	if _, ok := largeGet(&s.vhosts, b.Vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", b.Vhost), false

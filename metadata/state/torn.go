@@ -6,8 +6,9 @@ import "slices"
 // not vouch for the queue (is not in LastSynchronised), because a complete copy may still return. If none does, the queue continues from
 // the torn copy, and the other copies are asked for the missing messages.
 
-// noteTorn updates q.Torn when a copy stops vouching for a queue that is down. The copy is torn if it has vouched, and its report says that
-// it could continue as the last copy. The same report may come twice, because a copy repeats the report until it has seen it applied.
+// noteTorn updates q.Torn when a copy stops vouching for a queue that is down. The copy is torn if it has vouched, and its report has
+// UnlessLast, which says that the copy could continue without its lost messages if no better copy is left. The same report may come twice,
+// because a copy repeats the report until it has seen it applied.
 func (q *Queue) noteTorn(report *MirrorUnsynchronised) {
 	vouched := hasPlace(q.LastSynchronised, report.Node) || slices.Contains(q.Torn, report.Node)
 	q.Torn = slices.DeleteFunc(slices.Clone(q.Torn), func(node string) bool { return node == report.Node })

@@ -2,9 +2,10 @@ package state
 
 import "slices"
 
-// When a queue is down, a member may report that its copy was never written to disk. Such a copy is complete if the queue never confirmed
-// anything, but useless if its disk was restored from an old snapshot, and the member cannot tell which is the case. So it ranks behind
-// every other copy in LastSynchronised. It stays in that list, because all of those copies may turn out to be lost.
+// When a queue is down, a member may report that its copy was never written to disk: the node has restarted and finds nothing of the queue.
+// Such a copy is complete if the queue never confirmed anything, but useless if its disk was restored from an old snapshot, and the member
+// cannot tell which is the case. So it ranks behind every other copy in LastSynchronised. It stays in that list, because all of those
+// copies may turn out to be lost.
 
 // Vouches reports whether the node's copy holds every message that the queue, which is down, has confirmed. A copy that was never written
 // vouches only if all other copies in LastSynchronised were never written either.

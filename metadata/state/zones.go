@@ -63,8 +63,8 @@ func (q *Queue) KeepsZones(from, to string, nodes []placement.Node) bool {
 	return placement.KeepsZones(q.copies(), from, to, nodes)
 }
 
-// MirrorsToReorder applies placement.Reseat to the queue's view: it returns the mirrors that should rejoin the ring so that the ring crosses fewer
-// zone boundaries.
+// MirrorsToReorder applies placement.Reseat to the queue's view. Each message travels once round the ring, and a mirror that rejoins takes
+// the last place. MirrorsToReorder returns the mirrors that should rejoin the ring so that the ring crosses fewer zone boundaries.
 func (q *Queue) MirrorsToReorder(nodes []placement.Node) []string {
 	var ring []string
 	for _, m := range q.View() {

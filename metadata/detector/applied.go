@@ -13,8 +13,9 @@ func (d *Detector) Applied(index uint64) {
 	d.applied, d.appliedChanged = index, make(chan struct{})
 }
 
-// WaitApplied waits until Applied was called with index or a later one. A node's death changes all its queues, and the detector learns of
-// the death long before the last queue does. A failover waits here so that it need not wait for all queues.
+// WaitApplied waits until Applied was called with index or a later one. One entry that declares a node down may change thousands of queues,
+// and the node hands those changes to the detector before it has handed them to all queues. A failover needs only the detector to know of
+// the entry, so that the answer about outstanding leases is right. It waits here instead of waiting for all queues.
 func (d *Detector) WaitApplied(ctx context.Context, index uint64) error {
 	for {
 		d.mu.RLock()

@@ -10,6 +10,11 @@ import (
 	"warren/metadata/state"
 )
 
+// This file detects a crashed node at once, without waiting for its heartbeats to time out. When a link is closed, the leader has the
+// voters dial that node. If a majority is refused and no voter gets another result, the node is declared down. A refusal does not prove
+// that the process has ended, because a firewall can refuse too. So the detector also waits briefly for a proof (ProcessEnded), with which
+// the new masters need not wait for the old masters' leases.
+
 // DialResult is the outcome of a dial to a node's inter-node listener.
 type DialResult uint8
 

@@ -9,6 +9,7 @@ import (
 	"warren/metadata/state"
 )
 
+// place returns the incarnation that the verdict declares down.
 func (n downVerdict) place() state.NodeIncarnation {
 	return state.NodeIncarnation{Node: n.Node, Incarnation: n.Incarnation}
 }
@@ -24,8 +25,9 @@ func records(down []downVerdict) (all []state.DownNode) {
 	return all
 }
 
-// declare proposes NodesDown in the background, for those of the incarnations for which no such proposal is under way. A failure is logged, and the
-// next tick decides anew.
+// declare carries out the leader's verdicts. It proposes the Raft command NodesDown in the background, which promotes new masters for the
+// queues of those nodes. It first claims each incarnation (claimTask), and skips those for which such a proposal is under way. A failure is
+// logged, and the next tick decides anew.
 func (d *Detector) declare(down []downVerdict) {
 	down = slices.DeleteFunc(down, func(n downVerdict) bool { return !d.claimTask(n.place()) })
 	if len(down) == 0 {

@@ -115,12 +115,12 @@ type Detector struct {
 
 	// Only Run's goroutine uses these.
 	resumption resumption    // the catch-up with the leader before a pause ends
-	backoff    int           // ticks until another election or forecast may be tried
+	backoff    int           // ticks until another forced election or Links.BetterWithout may be tried
 	diskWait   time.Duration // how long the cluster has waited for its disks in the present stall
 
-	// These are results of the last tick. mute stops this node's heartbeats, so that the node is declared down. keepMirrors forbids its
-	// masters to drop mirrors, because the fault may be this node's or the whole cluster's. stalledAlone is how long its disk has stalled
-	// while the disks of a majority work.
+	// These are results of the last tick. heartbeatsMuted stops this node's heartbeats, so that the node is declared down. keepMirrors
+	// forbids its masters to drop mirrors, because the fault may be this node's or the whole cluster's. stalledAlone is how long its disk
+	// has stalled while the disks of a majority work.
 	heartbeatsMuted, keepMirrors atomic.Bool
 	stalledAlone                 atomic.Int64
 	diskStalls                   retry.StallTimer

@@ -47,7 +47,7 @@ func (c *core) stallLimit() time.Duration { return max(5*time.Second, 10*c.t.Int
 func (c *core) proofValidity() time.Duration { return 750*time.Millisecond + 2*c.t.Interval }
 
 // noteDisk updates, at a tick, for how long this node's disk has stalled alone. The count begins anew while no majority proves its disks.
-// Once the node is mute (has stopped its heartbeats), the whole stall counts.
+// Once the node is mute (has stopped its heartbeats), the whole stall counts, so that the node stays mute until its disk answers.
 func (c *core) noteDisk(now time.Duration, g group, o observation) {
 	d := &c.disk
 	d.failure = o.diskFailure
@@ -89,7 +89,8 @@ func (c *core) stallIsShared(now time.Duration, g group) bool {
 // StalledAlone is for how long this node's disk has stalled while a majority has proved its own, as of the last tick.
 func (d *Detector) StalledAlone() time.Duration { return time.Duration(d.stalledAlone.Load()) }
 
-// StallTimer counts the time in which the cluster has waited for its disks.
+// Stalls returns the timer that counts the time in which the cluster has waited for its disks. That time does not count against the
+// timeouts of clients' requests.
 func (d *Detector) Stalls() *retry.StallTimer { return &d.diskStalls }
 
 // startTestWrite starts a test write, unless one is under way.

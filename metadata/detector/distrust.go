@@ -6,8 +6,8 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// A node whose links were lossy gets no masters for a while. That time doubles with each relapse, so masters move ever more
-// rarely if the losses follow their traffic from node to node.
+// A node whose links were lossy is distrusted: it gets no masters for a while. That time doubles whenever the losses return. If all nodes
+// have a rate limit, the losses appear wherever the masters are. The doubling keeps the masters from moving from node to node for ever.
 const (
 	distrustMin = time.Minute
 	distrustMax = time.Hour

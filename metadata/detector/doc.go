@@ -8,7 +8,7 @@
 //
 // Heartbeats also carry what each node sees of the others, of its links and of its disk. From that evidence, verdict.go decides
 // who is down, whether the leader is replaced, and whether this node pauses. Only the Raft leader declares nodes down. A new
-// leader judges all nodes before it lets a change through (Gone, which is metadata/raftstore's Prober).
+// leader judges all nodes before it lets a change through (FindFailed, which implements metadata/raftstore's Prober).
 //
 // # Types and terms
 //
@@ -18,10 +18,13 @@
 //
 //   - An incarnation is one life of a node, and a state.NodeIncarnation names a node with its incarnation. An incarnation is fenced if its process
 //     has ended for certain. Only then may a new master act before the old master's leases have run out.
-//   - A peer is fresh if one of its heartbeats has arrived within three intervals. It is quiet for as long as it was not heard, or has
-//     not heard this node, and it is reached while it has been quiet for less than Timing.Grant.
-//   - A link is sound if it is direct, heard and without packet loss, and lossy if it loses many packets. A sound majority is a majority
-//     of the voters whose links to each other are all sound. A node in none is an outsider, and it limps if lossy links are the cause.
+//   - A verdict is a decision that a node is down, that the leader is replaced, or that this node pauses. A node that is declared down
+//     loses its clients and its masters, so a wrong verdict is expensive. The voters are the nodes that vote in the metadata's Raft group.
+//   - A peer is fresh if one of its heartbeats has arrived within three intervals (heardRecently). Its contact gap is the time for which it
+//     was not heard, or has not heard this node. It is reached while that gap is below Timing.Grant.
+//   - A link is sound if it is direct (no detour through another node), heard and without packet loss, and lossy if it loses many packets.
+//     A sound majority is a majority of the voters whose links to each other are all sound. A node in none is an outsider, and it limps if
+//     lossy links are the cause.
 //   - A standstill is a tick at which clients wait for a node, and neither busy links nor a slow disk explain that.
 //   - A node proves its disk by a test write. A stall of a node's disk counts against it only while a majority proves theirs.
 //   - A node that pauses closes its clients. A mute node also sends no heartbeats, so that the others declare it down.

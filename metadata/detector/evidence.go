@@ -71,9 +71,10 @@ func (c *core) anyReports(now time.Duration, says func(report) bool) bool {
 	return says(c.own) || slices.ContainsFunc(c.sortedPeers, func(name string) bool { return c.heardRecently(now, name) && says(c.reportOf(name)) })
 }
 
-// evidence gathers what is known of a peer's incarnation. The peer counts as silent after the time silence without two-way contact. A link
-// is sound if it is direct and loses no packets, and a peer is outside if it belongs to no majority whose links are sound. A peer is
-// awaited if clients have waited for it for seconds, and no busy link or slow disk explains that.
+// evidence gathers what is known of a peer's incarnation; the type evidence in verdict.go explains each field. The peer counts as silent
+// after the time silence without two-way contact. A link is sound if it is direct and loses no packets, and a peer is outside if it belongs
+// to no majority whose links are sound. A peer is awaited if clients have waited for it for seconds, and no busy link or slow disk explains
+// that.
 func (c *core) evidence(now time.Duration, g group, of state.NodeIncarnation, silence time.Duration) evidence {
 	p := c.peers[of.Node]
 	justElected := g.leads && now-c.elected < 2*c.t.Interval // the network may have returned only now

@@ -13,8 +13,9 @@ import (
 // gonePoll is how often a new leader checks again on the nodes that have not answered.
 const gonePoll = 10 * time.Millisecond
 
-// FindFailed is called by a new leader, and returns those of the incarnations in up that are to be declared down. It waits until each of the
-// remaining ones has answered a heartbeat, or ctx ends. It implements metadata/raftstore's Prober.
+// FindFailed is called by a new leader before it accepts changes, so that no command places a master on a node that has died with the old
+// leader. It returns those of the incarnations in up that are to be declared down. It waits until each of the remaining ones has answered a
+// heartbeat, or ctx ends. It implements metadata/raftstore's Prober.
 func (d *Detector) FindFailed(ctx context.Context, up []state.NodeIncarnation) []state.DownNode {
 	then := d.cfg.Clock()
 	ctx, cancel := context.WithCancel(ctx)

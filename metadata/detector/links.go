@@ -20,7 +20,8 @@ type Links interface {
 const (
 	// lossyTicks applies to a node with lossy links. It leaves a link the time to find a detour.
 	lossyTicks = 2
-	// outsideTicks applies to a node whose links are broken in other ways. It is also the pause between two forced elections or forecasts.
+	// outsideTicks applies to a node whose links are broken in other ways. It is also the pause between two forced elections, and between
+	// two calls of Links.BetterWithout.
 	outsideTicks = 4
 )
 

@@ -2,6 +2,9 @@ package detector
 
 import "time"
 
+// This file decides when a node that is cut off pauses, which means that it closes its clients. The other nodes may declare such a node
+// down and move its queues, and it would not learn of that. Its clients are better off if they reconnect to another node.
+
 // minorityReason returns why this node has to pause for lack of contact, or "". Either it has not reached a majority of the voters for Timing.Grant, or a
 // peer reaches a current leader that this node does not reach. That leader may declare this node down.
 func (c *core) minorityReason(now time.Duration, g group) (why string) {
@@ -43,7 +46,7 @@ func (c *core) leaderlessReason(now time.Duration, voters []string) (why string)
 			settled++
 		}
 	}
-	if now-c.leaderSeenAt < electionWait || settled > len(voters)/2 { // c.led is when this node last knew a leader
+	if now-c.leaderSeenAt < electionWait || settled > len(voters)/2 { // leaderSeenAt is when this node last knew a leader
 		return ""
 	}
 	return "cannot reach a majority of the voters: some are still starting, and elect no leader"

@@ -18,7 +18,8 @@ func (d *Detector) SilentFor(node string) time.Duration {
 const maxLateIntervals = 12
 
 // late reports whether the heartbeats of a node that is up, or its answers to this node's heartbeats, are overdue. Heartbeats share a link
-// with the frames of all queues, so lateness shows either end that the other has a backlog of frames.
+// with the frames of all queues, so they are late if one end has more frames than it can handle. The node then suspends its background work
+// (Config.Yield), before the delay grows into a verdict.
 func (c *core) late(now time.Duration) bool {
 	for name, n := range c.nodes {
 		if p := c.peers[name]; p != nil && p.everHeard && n.Status.Up() {

@@ -7,9 +7,9 @@ import (
 	"warren/metadata/state"
 )
 
-// MayServe reports whether another node may still have clients. A node that is up may, unless it says that it is paused; its silence proves
-// nothing, because it can be silent to this node alone. A node that was declared down may have clients until it must have noticed that it
-// is cut off.
+// MayServe reports whether another node may still have clients. A change that must reach all clients, such as a revoked permission, has to
+// wait for every such node. A node that is up may, unless it says that it is paused; its silence proves nothing, because it can be silent
+// to this node alone. A node that was declared down may have clients until it must have noticed that it is cut off.
 func (d *Detector) MayServe(n *state.Node) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()

@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// This file gathers the evidence that a node with bad links holds up clients. Packet loss alone takes no node down, because the verdict
+// would cost more than the fault. The leader declares such a node down only if clients keep waiting for it, and nothing else explains their
+// wait.
+
 const (
 	// busyRate is the traffic, in bytes a second, at which a node's links count as busy. Clients that wait for busy links may just be
 	// behind a rate limit.

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// stalls detects that this process was suspended for so long that it may have been declared down. lastTickAt is the time of the last tick,
-// and ended the time at which the last such suspension ended.
+// stalls detects that this process was suspended, as by SIGSTOP or a paused virtual machine, for so long that it may have been declared
+// down. Such a process wakes with metadata that may be outdated. The type has nothing to do with stalled disks. lastTickAt is the time of
+// the last tick, and ended the time at which the last such suspension ended.
 type stalls struct{ lastTickAt, ended atomic.Int64 }
 
 // suspendedAt reports whether the last tick is so long before now that this process must have been suspended.

@@ -27,7 +27,10 @@ const (
 	guessDelay = 1500 * time.Millisecond
 )
 
-// sharedTime is this node's reading of the cluster's time. Readers need no lock.
+// sharedTime is this node's reading of the cluster's time. Readers need no lock. A reading passes three stages. It is a guess until has is
+// set by the first time that another node sends, or by this node becoming the leader. Until known is set, any node may still advance it,
+// and a prompt answer of the leader may set it back at once. From then on it follows the leader, and goes back only after timeSamples
+// heartbeats agree (adjustTo).
 type sharedTime struct {
 	ahead atomic.Int64 // the cluster's time minus the local elapsed time, in milliseconds
 	has   atomic.Bool  // the reading is the cluster's time, and no longer a guess from this machine's clock
@@ -118,7 +121,8 @@ func (t *sharedTime) adjustTo(now time.Duration, theirs clock.Even, leader, prom
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	// ahead is by how much the sender's time is ahead of this node's. Each case below that does not return moves this node's time by ahead.
+	// ahead is by how much the sender's time is ahead of this node's. doubted says that this node's time came only from heartbeats that may
+	// have been delayed. Each case below that does not return moves this node's time by ahead.
 	ahead, doubted := theirs.Sub(t.at(now)), t.maybeDelayed
 	t.maybeDelayed = !prompt && (doubted || !t.has.Load())
 	switch {

@@ -9,7 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader sends new entries to its followers before it stores them, so that all disks write at the same time.
+// A leader sends new entries to its followers before it stores them, so that all disks write at the same time. hashicorp/raft alone stores
+// first and sends afterwards, so that each declaration of a queue would wait for two disk writes in a row.
 // docs/decisions/0010-sending-ahead.md explains why that is safe.
 
 const (

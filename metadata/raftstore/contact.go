@@ -2,8 +2,8 @@ package raftstore
 
 import "time"
 
-// SinceLeader returns how long ago this node last heard from a leader, or 0 if it leads. ever is false if it has heard from none since it
-// started.
+// SinceLeader shows how old this node's metadata may be. It returns how long ago this node last heard from a leader, or 0 if it leads. ever
+// is false if it has heard from none since it started.
 func (s *Store) SinceLeader() (since time.Duration, ever bool) {
 	if s.IsLeader() {
 		return 0, true

@@ -100,7 +100,8 @@ func check(disk Disk, cfg Config) (*checksummedDisk, error) {
 	if err := s.verify(); err != nil {
 		return nil, err
 	}
-	// If no cluster id is stored, an earlier version, which does not update the copies, may have used the disk since.
+	// The term and the vote each have a copy with a checksum (sums.go). If no cluster id is stored, an earlier release, which does not
+	// update those copies, may have used the disk last. The copies are then renewed instead of trusted.
 	repaired, err := s.repairStable(cfg.Cluster == "")
 	if len(repaired) > 0 {
 		cfg.Logger.Error("corrupt data on disk repaired from its copy", "path", cfg.Dir, "what", repaired)

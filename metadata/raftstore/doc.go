@@ -9,15 +9,19 @@
 // # Types and terms
 //
 // A [Store] is one node's part of the Raft group, and a [Disk] holds its log, votes and snapshots. The private type fsm guards the state,
-// transport filters and amends Raft's messages, and checked adds checksums to a Disk. A member is a node in Raft's configuration, and a
-// voter is a member with a vote. A node is up while the replicated state says so.
+// transport filters and amends Raft's messages, and checksummedDisk adds checksums to a Disk. A member is a node in Raft's configuration,
+// and a voter is a member with a vote. A node is up while the replicated state says so.
 //
 //   - A catch-up asks the leader for its newest applied index, and waits until this node has applied that index.
-//   - A promise is a read lease: for a short time, the leader commits no removal without first telling the node that holds the promise.
+//   - A promise is a read lease: for a short time, the leader commits no removal of an object without first telling the node that holds the
+//     promise.
 //   - A mark is a hash of the state at an index, by which the leader finds a node whose state differs.
 //   - The watermark is a file with the newest applied index, which shows whether the log has lost its end.
 //   - Twins are concurrent proposals of one node of which only the first can have an effect.
 //   - The first steps of a new leader apply the old entries and declare the dead nodes down. Ordinary proposals wait for them.
+//   - The floor is the set of feature flags of the previous release, which this release takes for granted. Metadata that an older release
+//     has written are below the floor until those flags are enabled (atFloor).
+//   - An incarnation is one life of a node. It is fenced if its process has ended for certain. An empty node has no Raft log or snapshot.
 //   - The transport's gate keeps Raft's messages from a node that must not take part yet.
 //
 // # Invariants

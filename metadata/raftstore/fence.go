@@ -12,8 +12,9 @@ var ErrDeclaredDown = errors.New("the proposing node has been declared down")
 
 type whileUpKey struct{}
 
-// WhileUp returns a context whose proposals the leader accepts only while it counts the given node as up. A revocation of permissions does
-// not wait for a node that is down, so such a node may have authorised a command with permissions that no longer exist.
+// WhileUp returns a context whose proposals the leader accepts only while it counts the given node as up. Suppose that a node is cut off
+// and declared down, and an operator then revokes a user's permissions. The revocation does not wait for that node. When the network
+// returns, the node could still propose a command that it has authorised for that user with the old permissions.
 func WhileUp(ctx context.Context, node string) context.Context {
 	return context.WithValue(ctx, whileUpKey{}, node)
 }

@@ -6,8 +6,9 @@ import (
 	"warren/metadata/state"
 )
 
-// atFloor reports whether the metadata have reached the floor, the set of feature flags that this release takes for granted. Until then,
-// the Store writes nothing that the older release of its files would not understand, and grants no read leases (promises).
+// atFloor reports whether the metadata have reached the floor: all feature flags of the previous release are enabled, which this release
+// takes for granted. Until then, an older release may still use these files, or run on other members. So the Store writes nothing that such
+// a release would not understand, and grants no read leases (promises).
 func (s *Store) atFloor() (reached bool) {
 	s.View(func(st *state.State) { reached = st.AtFloor() })
 	return reached

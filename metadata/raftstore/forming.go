@@ -15,6 +15,10 @@ import (
 	"warren/metadata/base/retry"
 )
 
+// This file finds a cluster for a node that starts without metadata. The node may be new, or may have lost its disk. It asks its configured
+// peers in rounds, joins the cluster of any peer that has one, and forms a new cluster only if no peer can have data. A mistake would split
+// the nodes into two clusters.
+
 // JoinState says whether a node belongs to a cluster, and whether it has the cluster's metadata.
 type JoinState uint8
 
@@ -167,7 +171,7 @@ func warningDelay(format string, args ...any) delay {
 	return delay{reason: fmt.Sprintf(format, args...)}
 }
 
-// logDelay logs why this node is not in a cluster yet, and makes that the answer of Waiting.
+// logDelay logs why this node is not in a cluster yet, and makes that the answer of WaitReason.
 func (s *Store) logDelay(d delay) {
 	if d.ordinary != "" {
 		s.log.Info("this node has no data and waits for its peers", "reason", d.ordinary)
@@ -204,7 +208,7 @@ func (s *Store) formOnce(peers []Peer, r round) (done bool, _ delay) {
 		return false, warningDelay("it lost the metadata of its cluster %q, and no peer that answers has them: start the other members. "+
 			"If there are none, restore the data directory from a backup, or move it away to start empty. "+
 			"'warren backup create DIR --from-data DATA_DIRECTORY' saves its messages for the empty node", own)
-	// Such a node never forms a cluster with its peers.
+	// With JoinOnly, a node that is not among its configured peers never forms a cluster with them.
 	case s.cfg.JoinOnly && len(s.cfg.Peers) > 0 && !slices.Contains(names(s.cfg.Peers), s.cfg.Self):
 		reason := "it is to join the cluster of " + strings.Join(names(s.cfg.Peers), ", ") + ", which does not answer or has none yet"
 		return false, delay{reason + ": start that node, with the same cookie", reason}
@@ -266,7 +270,9 @@ func names(peers []Peer) (all []string) {
 	return all
 }
 
-// round sums up the peers' answers to one round of questions about their JoinState.
+// round sums up the peers' answers to one round of questions about their JoinState. settled is a peer that is Established, and begun one
+// that is Forming. cluster is the id of the cluster of settled, or else of begun. orphaned lists the peers with MetadataMissing, and silent
+// those that did not answer.
 type round struct {
 	settled, begun *Peer // the first by name, if there is one
 	cluster        string

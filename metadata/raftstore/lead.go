@@ -45,12 +45,12 @@ type leaderReadiness struct {
 	listeners map[int]func()
 	next      int
 
-	// gate orders the commands that are matched against policies. Each acquires one unit. A change of policies that is being retried
-	// acquires all units, so that no object is created while it is matched.
+	// gate, which is not the transport's gate, orders the commands that are matched against policies. Each acquires one unit. A change of
+	// policies that is being retried acquires all units, so that no object is created while it is matched.
 	gate *semaphore.Weighted
 }
 
-// exclusiveGateWeight is the weight of all of leading.gate. It exceeds any number of concurrent commands.
+// exclusiveGateWeight is the weight of all of leaderReadiness.gate. It exceeds any number of concurrent commands.
 const exclusiveGateWeight = 1 << 30
 
 func (l *leaderReadiness) init() {

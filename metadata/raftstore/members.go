@@ -154,8 +154,9 @@ func (s *Store) addressOf(m Member) string {
 	return m.Addr
 }
 
-// forgetDeparted proposes ForgetNode for nodes that are in the state but no longer in Raft's configuration. Such a node has left, because
-// the configuration changes before the state both when a node leaves and when it joins.
+// forgetDeparted proposes ForgetNode, which removes a node from the state and from all its queues, for nodes that are in the state but no
+// longer in Raft's configuration. Such a node has left, because the configuration changes before the state both when a node leaves and when
+// it joins.
 func (s *Store) forgetDeparted(ctx context.Context, members []Member, nodes []*state.Node) error {
 	for _, n := range nodes {
 		if n.Status.Up() || slices.ContainsFunc(members, func(m Member) bool { return m.Name == n.Name }) {
@@ -299,8 +300,8 @@ func (s *Store) requestElection(ctx context.Context, to Member) error {
 }
 
 // Yield is a node's last step before a clean stop while other nodes stay up. If the staying nodes would lose their majority by the stop,
-// this node gives up its vote, and so do the members that have stopped cleanly before it. They get their votes back when they are up again.
-// This node must not lead (StepDown).
+// this node gives up its vote, and so do the members that have stopped cleanly before it. So the last running node of three can go on alone
+// after the other two were stopped cleanly. They get their votes back when they are up again. This node must not lead (StepDown).
 func (s *Store) Yield(ctx context.Context, staying []string) error {
 	var stopped []string
 	s.View(func(st *state.State) {

@@ -16,6 +16,8 @@ import (
 // A promise is a read lease. A node catches up by asking the leader for its newest applied index. With the answer, the leader may promise
 // that for a short time it will commit no removal (see state.OnlyAdds) without first telling that node. While the promise lasts, every
 // object in the node's state still exists, so the node need not ask again (docs/design/metadata.md, Declarations that change nothing).
+// Clients declare the same queues on every connection. With a promise, a node answers such a declaration from its own state, without a
+// message to the leader.
 const (
 	// longestPromise is how long a node that falls silent can delay a removal.
 	longestPromise = time.Second

@@ -28,8 +28,9 @@ func (s *Store) Propose(ctx context.Context, cmd state.Command) (state.Result, e
 	return s.deduplicator.once(ctx, cmd, func() (state.Result, error) { return s.propose(ctx, cmd) })
 }
 
-// propose waits for a free slot among the proposals in flight, checks the command's feature flags, and proposes it. If a retry is answered
-// with CodeRefusedBefore, which does not give the reason, it makes a new request to learn the reason.
+// propose waits for a free slot among the proposals in flight, checks the command's feature flags, and proposes it. If the answer to a
+// refused proposal was lost, the retry is answered with CodeRefusedBefore, which does not give the reason. propose then makes a new request
+// to learn the reason.
 func (s *Store) propose(ctx context.Context, cmd state.Command) (state.Result, error) {
 	slots := s.slots
 	if state.IsUrgent(cmd) { // publishers wait for the command because a node has failed

@@ -20,7 +20,8 @@ import (
 	"warren/metadata/state"
 )
 
-// SalvagedMetadata holds the metadata that can still be read from damaged files (backup.md, Damaged metadata). A node never runs on them.
+// SalvagedMetadata holds the metadata that can still be read from damaged files (backup.md, Damaged metadata). The backup tool uses them to
+// save the messages of a node whose metadata no other node can replace. A node never runs on them.
 type SalvagedMetadata struct {
 	// Base is the newest snapshot that can be read, or an empty state. Entries are the commands after it, in order.
 	Base    *state.State

@@ -13,8 +13,9 @@ import (
 type position struct{ index, term uint64 }
 
 // guardAgainstStaleTail changes a leader's request before Raft sees it, because this node's log may end in stale entries of a deposed
-// leader. It limits the commit index to the entries that the request itself covers. If the request follows directly on the last snapshot
-// that was sent, and that is applied, it turns off the comparison with the previous entry. Only run calls it.
+// leader. It limits the commit index to the entries that the request itself covers, so that no stale entry behind them is applied. If the
+// request follows directly on the last snapshot that was sent, and that snapshot is applied, it turns off the comparison with the previous
+// entry. Raft would compare with a stale entry and refuse, and the leader would send the snapshot again without end. Only run calls it.
 func (t *transport) guardAgainstStaleTail(cmd any) {
 	switch req := cmd.(type) {
 	case *raft.InstallSnapshotRequest:

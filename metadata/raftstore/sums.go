@@ -13,7 +13,8 @@ import (
 )
 
 // The log's entries, the term, the vote and the snapshots carry checksums, so that a node notices when its disk returns something other
-// than what was written. An earlier version can read all of this, but writes without checksums, so data without a checksum are trusted.
+// than what was written. An earlier version of Warren can read all of this, but writes without checksums, so data without a checksum are
+// trusted.
 //
 //	log entry     Extensions end in sumMark and a CRC-32C of index, term, type, data and the extensions before
 //	term, vote    beside each key K, in the same bucket, K+".sum": the value and its CRC-32C, written first; K itself is for earlier versions

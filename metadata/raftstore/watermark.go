@@ -14,8 +14,11 @@ import (
 
 // No checksum shows that a log has lost its end: after damage to a header, bbolt silently opens the previous transaction. So a file beside
 // the log, the watermark, names the newest entry that has changed the state. That entry is committed and on disk, so the log or a snapshot
-// must reach it. The file is written only once no older release will use the directory (atFloor). It is not synced, because an old or
-// unreadable watermark only proves less. Its content:
+// must reach it. Without that check, the node could vote for a leader that lacks a committed entry. The file is not synced, because an old
+// or unreadable watermark only proves less.
+//
+// The file is written only once the metadata have reached the floor (atFloor), which means that the previous release's feature flags are
+// enabled. Until then a release that does not maintain the file may still use the directory. Its content:
 //
 //	watermarkVersion, the index in 8 bytes, a CRC-32C of both
 

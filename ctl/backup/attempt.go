@@ -66,7 +66,8 @@ func (a *attempt) refuseQueue(q *destination, format string, args ...any) {
 }
 
 // ifNotEmptyFor returns what to do if the queue already has messages. It is the option IfNotEmpty, except that a spared queue is appended
-// to. A queue is spared from a purge (noPurge) if its messages came after the first attempt.
+// to. A queue is spared from a purge (noPurge) if its messages came after the first attempt. Those messages are in no backup, and the
+// operator who asked for replace had not seen them.
 func (a *attempt) ifNotEmptyFor(q *destination) IfNotEmpty {
 	if q.noPurge {
 		return Append

@@ -61,9 +61,9 @@ func (s *batchSize) limit() uint64 {
 	return cmp.Or(s.bytes, snapshot.BlockBytes)
 }
 
-// piece returns how many bytes of a block one request carries, from an offset on. A batch ends only after the message that exceeds the
-// limit, so a piece is an eighth larger and usually holds the whole batch. Later pieces are large only if the first has shown that the
-// network is fast.
+// piece returns how many bytes of a block one request carries, from an offset on. The positions for a request are chosen so that their
+// messages just exceed the limit (first). So a piece is an eighth larger and usually holds the whole batch. Later pieces are large only if
+// the first has shown that the network is fast.
 func (s *batchSize) piece(offset int) int {
 	limit := int(s.limit())
 	if offset > 0 && limit == snapshot.BlockBytes {

@@ -40,7 +40,7 @@ type source struct {
 	earlier earlier // the queue's blocks in earlier backups, for reuse
 	// masterFirst makes a standby read from the master, because only the master is sure to have seen every acknowledgement.
 	masterFirst bool
-	// survey.Held is the set of positions that the backup needs. All those below from have been read.
+	// survey.Held is the set of positions that the backup needs. All those below from have been read, so the node need not keep them.
 	survey snapshot.Survey
 	from   uint64
 	left   uint64 // how many of survey.Held had left the queue when the cut marked its end
@@ -241,7 +241,7 @@ type part struct {
 func (c *backupJob) copy(ctx context.Context, queues []*source, throttled bool) (bytes int64, _ error) {
 	queues = slices.DeleteFunc(slices.Clone(queues), (*source).failed)
 	reuse := func(ctx context.Context, q *source) error { return c.reuse(ctx, q, throttled) }
-	// atOnce returns its argument for a standby's round, and otherwise readers.
+	// atOnce returns its argument for a standby's round, and otherwise parallelReads.
 	if err := forEachParallel(ctx, c.atOnce(queuesAtOnce), queues, reuse); err != nil {
 		return 0, err
 	}

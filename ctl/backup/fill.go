@@ -28,7 +28,7 @@ type queueWriter struct {
 	queues  *queueSet
 	objects *objectSet
 
-	emptiedMu sync.Mutex // guards emptied within a round
+	emptiedMu sync.Mutex // guards lossByVHost within a round
 	// lossByVHost are the virtual hosts in which a queue has lost messages since resendPassedOn last ran.
 	lossByVHost map[string]lossKind
 }
@@ -88,8 +88,9 @@ func (f *queueWriter) claim(ctx context.Context, q *destination) error {
 	case q.unknown && f.IfNotEmpty != Append: // the plan could not tell whether the queue is empty; StepBegin requires that
 		step = snapshot.StepBegin
 	}
-	// With IfTurnUnchanged, the master refuses if another restore has begun or ended since it reported Turn. With Hold, the master holds back the
-	// dead letters of the restored messages.
+	// alone says that the plan found the queue empty, and the operator did not ask to append. With IfTurnUnchanged, the master then refuses
+	// if another restore has begun or ended since it reported Turn, so that two restores do not fill the queue twice. With Hold, the master
+	// holds back the dead letters of the restored messages.
 	alone := step == snapshot.StepAppend && f.IfNotEmpty != Append
 	p, err := f.queues.sendRequest(ctx, q, snapshot.RestoreRequest{
 		Step: step, IfTurnUnchanged: alone, Turn: q.turn, Hold: f.queues.current(q).Moves,
@@ -119,8 +120,8 @@ func (f *queueWriter) claim(ctx context.Context, q *destination) error {
 	return nil
 }
 
-// fillQueue writes the queue's blocks, and returns when all its copies have them on disk. It writes again if the queue
-// reports fewer, as a new master may after a failover.
+// fillQueue writes the queue's blocks, and returns when all its copies have them on disk. It writes again if the queue then reports fewer
+// messages than were sent, as a new master may after a failover.
 func (f *queueWriter) fillQueue(ctx context.Context, q *destination) error {
 	for !q.filled {
 		last, err := f.writeBlocks(ctx, q)

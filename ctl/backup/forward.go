@@ -58,7 +58,7 @@ func (g gaps) in(vhosts ...string) (text string) {
 func withShovelRoutes(all, wanted []catalog.Object, vhosts []string) []catalog.Object {
 	var others []string
 	for _, t := range transfersOf(wanted) {
-		others = append(others, t.LocalVHosts...) // Near: the virtual hosts that are surely in the shovel's own cluster
+		others = append(others, t.LocalVHosts...) // the virtual hosts that are surely in the shovel's own cluster
 	}
 	others = slices.DeleteFunc(others, func(vhost string) bool { return len(vhosts) == 0 || slices.Contains(vhosts, vhost) })
 	if len(others) == 0 {
@@ -208,7 +208,8 @@ func (f *forwarder) describeGapWaits(ctx context.Context) (waits []string, _ err
 // messages.
 func (f *forwarder) sendsDeadLetters(ctx context.Context, q *destination) (bool, error) {
 	switch {
-	// Such a queue holds no letters back, or has no dead letter exchange (Moves), or is a stream.
+	// The queue sends nothing if its master has begun the restore (claimed) and holds no letters back, if it passes no messages on (Moves)
+	// either in the backup or in the cluster, or if it is a stream.
 	case q.claimed && !q.account.Holding, !q.claimed && !q.rules.Moves && !q.source.Moves, isStream(q.source.Type):
 		return false, nil
 	// Of the broker's internal queues, only those of delayed exchanges and MQTT's session table, with its wills, send messages.

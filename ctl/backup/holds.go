@@ -13,7 +13,8 @@ import (
 )
 
 // A hold is an entry in a restore's record (a global parameter) that keeps shovels and federation links from running while the restore is
-// unfinished. The nodes enforce it, so it also applies to a shovel that somebody else defines meanwhile.
+// unfinished. A running shovel would take restored messages out of their queue before they are counted, and could publish them to routes
+// that do not exist yet. The nodes enforce it, so it also applies to a shovel that somebody else defines meanwhile.
 
 // A record lists at most maxHeldNames queues, whose names have at most maxHeldNameBytes bytes together. For further queues, it holds all queues
 // of their virtual hosts.
@@ -86,7 +87,7 @@ func (r *run) mustStillCreate(o catalog.Object) bool {
 
 // readers returns the cluster's shovels that read a restored queue, except those that the restore creates itself.
 func (f *forwarder) readers(present []catalog.Object) []catalog.Transfer {
-	// Late: the objects that the restore creates after filling the queues.
+	// The late objects are those that the restore creates after filling the queues.
 	all := transfersOf(catalog.Without(slices.Clone(present), f.objects.late))
 	return slices.DeleteFunc(all, func(t catalog.Transfer) bool { return len(readBy(t, f.queues.toBeFilled())) == 0 })
 }

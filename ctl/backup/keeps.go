@@ -7,8 +7,9 @@ import (
 	"warren/ctl/backup/catalog"
 )
 
-// The objects that a restore has created must still exist when it ends. The restore's record therefore lists "keeps", queues that the nodes
-// must not let expire, and the restore checks all its objects once more at the end.
+// The objects that a restore has created must still exist when it ends. A queue with x-expires has no consumers during a long restore, and
+// would delete itself with its restored messages. The restore's record therefore lists "keeps", queues that the nodes must not let expire,
+// and the restore checks all its objects once more at the end.
 
 // planKeeps lists the selected queues that can expire as keeps of the record. A resumed restore also treats all objects of the backup that
 // the cluster has already as created by itself.

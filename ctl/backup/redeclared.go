@@ -14,8 +14,8 @@ import (
 // usually declares a deleted queue again at once, but not the bindings that operators have made.
 
 // completes reports whether an existing queue gets the backup's bindings and protection, as a missing queue would. That is so if the queue
-// is not the one that was backed up. The original may have lost a binding on purpose, and the queue of a shovel, link or MQTT session gets
-// its bindings from its owner.
+// is not the one that was backed up, but has been declared again. The original queue is left alone, because somebody may have removed a
+// binding on purpose. So is the queue of a shovel, link or MQTT session, which gets its bindings from its owner.
 func (r *restoreJob) completes(existing admin.BackupQueue) bool {
 	name := archive.Name{VHost: r.VHosts[0], Name: r.Queue}
 	skipped := slices.ContainsFunc(r.queues.all, func(q *destination) bool { return q.skipped })

@@ -13,7 +13,8 @@ import (
 )
 
 // earlier holds a queue's blocks from earlier backups in the directory, which a new backup can reuse instead of copying their messages.
-// They are keyed by the queue's term in which they were last known to be valid.
+// They are keyed by the queue's term in which they were last known to be valid. A term names one master's time in office: its epoch, node
+// and incarnation.
 type earlier map[string][]archive.Block
 
 // loadEarlier finds the blocks that b may use again: for each queue those of its newest backup, and those of interrupted backups.

@@ -13,8 +13,8 @@ import (
 	"warren/metadata/state"
 )
 
-// A restore works on its queues in rounds. A queue that fails or has to wait is retried in the next round, so that it does not delay the
-// others.
+// A restore works on its queues in rounds, which have nothing to do with the rounds of a standby. A queue that fails or has to wait is
+// retried in the next round, so that it does not delay the others.
 
 const (
 	// waitTimeout is how long a queue may wait for an alarm, a synchronisation or a slow disk without taking a message.

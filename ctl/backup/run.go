@@ -208,7 +208,8 @@ func (r *restoreJob) begin(ctx context.Context) error {
 
 // recordCounted records that all queues were counted, unless a queue was skipped, had damaged blocks, or was to pass on messages that
 // reached no queue (Unrouted). Once a whole backup of another cluster has come back with nothing left out, this cluster is that one's
-// successor.
+// successor, which recordCounted records too. A later restore from a directory with backups of both clusters then need not ask which one is
+// meant.
 func (r *restoreJob) recordCounted(ctx context.Context) error {
 	b, own := r.out.Backup, r.cluster.info
 	counted := !slices.ContainsFunc(r.queues.all, func(q *destination) bool {

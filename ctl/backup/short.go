@@ -16,7 +16,7 @@ import (
 // distantReaders is how many blocks a follower reads at a time.
 const distantReaders = 4
 
-// atOnce is how many requests may be under way at a time: ofFollower for a follower, and otherwise readers.
+// atOnce is how many requests may be under way at a time: ofFollower for a follower, and otherwise parallelReads.
 func (c *backupJob) atOnce(ofFollower int) int {
 	if c.forStandby {
 		return ofFollower

@@ -11,6 +11,10 @@ import (
 	"warren/metadata/state"
 )
 
+// A queue can hold more messages than its length limit, because those that consumers hold unacknowledged do not count towards the limit. A
+// backup has them all. A restore puts them all back as ready messages, so the limit would drop some that the original queue never lost.
+// This file decides when the restored queue may keep that surplus.
+
 // planLimitExemption decides whether a restored queue may exceed its length limit, and sets q.limitExempt if so. A queue is exempt if the
 // original held the messages under a limit that was no higher, or if the excess consists of messages that consumers held. In a sealed
 // cluster (one without clients) a queue over its limit is always exempt, and so is a queue within its limit whose consumers held messages.

@@ -71,7 +71,7 @@ type targetWatch struct {
 	*attempt
 	queues  *queueSet
 	objects *objectSet
-	// warnOfTarget, if not nil, gets the warnings in place of Obstacle.
+	// warnOfTarget, if not nil, gets the warnings in place of OnObstacle.
 	warnOfTarget func(text string)
 	// The targets: the queues that restored messages can reach.
 	reachable []admin.BackupQueue

@@ -47,7 +47,7 @@ func presentObjects(ctx context.Context, c *cluster, b *archive.Backup) ([]catal
 // lists the cluster's objects again, because the form that compares with JSON lacks sites and positions.
 func (k *twinPlanner) findTwins(ctx context.Context) (err error) {
 	present := k.objects.present
-	if k.out.Backup.Catalog == nil && slices.ContainsFunc(present, catalog.IsTransfer) { // Transfers: a shovel or an upstream
+	if k.out.Backup.Catalog == nil && slices.ContainsFunc(present, catalog.IsTransfer) { // a shovel or an upstream
 		if present, err = exportCatalog(ctx, k.cluster); err != nil {
 			return err
 		}

@@ -10,6 +10,10 @@ import (
 	"warren/metadata/state"
 )
 
+// A new cluster gets a default user, permissions, policies and limits from its configuration. A restore changes no object that exists, so
+// those defaults would win over the backup's, and an initial password would outlive a later one. This file finds the defaults that a
+// restore may remove first.
+
 // IsUnused reports whether a cluster still has only its first virtual host, and no queue.
 func IsUnused(s *state.State) bool { return s.QueueCount() == 0 && len(s.Vhosts()) == 1 }
 

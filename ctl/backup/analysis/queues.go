@@ -35,7 +35,9 @@ func Queues(queues []*state.Queue, parameters []*state.Parameter) (all []admin.B
 	return all
 }
 
-// backupQueue describes a queue for the backup tool: its limits, its master, and its synchronised mirrors.
+// backupQueue describes a queue for the backup tool: its limits, its master, and its synchronised mirrors. MaxLength and MaxBytes are
+// limits that drop the oldest messages, and FullLength and FullBytes are limits that refuse new ones. Moves says that the queue passes
+// messages on to other queues, and Behind counts the running mirrors that are not synchronised.
 func backupQueue(q *state.Queue) admin.BackupQueue {
 	b := admin.BackupQueue{
 		ID: q.ID, VHost: q.Vhost, Name: q.Name, Type: q.DeclaredType().String(),

@@ -3,7 +3,7 @@
 // A [Dir] is an open directory. A [Backup] is a manifest: definitions, and for each queue the blocks that hold its
 // messages. A [Block] is about a megabyte of one queue's messages, which are known by their positions in the queue. A
 // [Writer] puts blocks into data files, which later backups share. The messages of a block that a backup still needs are
-// called living.
+// called live.
 //
 // A file gets its name when it is complete and on disk, and never changes afterwards. A backup exists once its manifest
 // does, so the manifest is written last and removed first. A [VerificationStamp] says when a data file was last known to be whole.

@@ -32,7 +32,7 @@ type Backup struct {
 	Clocks *Clocks `json:"clocks,omitempty"`
 	// Index is the highest ID that the metadata of a backup from data directories can have given to a queue.
 	Index uint64 `json:"index,omitempty"`
-	// MissingQueue are the queues whose messages are not in the backup, or not all of them.
+	// Missing lists the queues whose messages are not in the backup, or not all of them.
 	Missing     []MissingQueue  `json:"missing,omitempty"`
 	Queues      []Queue         `json:"queues"`
 	Definitions json.RawMessage `json:"definitions"`

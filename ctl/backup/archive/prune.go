@@ -14,8 +14,8 @@ import (
 )
 
 // This file prunes a backup directory. It goes through the backups from the newest to the oldest, and keeps the newest complete ones. An
-// older backup is "spared" if it is the last one with the messages of some queue. A backup is "surpassed" if it was made from data
-// directories that were behind an earlier backup (surpass.go).
+// older backup is retained all the same if it is the last one with the messages of some queue. A backup is "surpassed" if it was made from
+// data directories that were behind an earlier backup (surpass.go).
 
 // Retention says which backups are kept. It applies separately to each cluster and each selection of virtual hosts.
 type Retention struct {

@@ -12,7 +12,8 @@ import (
 )
 
 // A backup reuses a data file only if the file was written, or read and found intact, within VerificationTTL, and the file system has recorded no
-// change of it since (backup.md, Verification).
+// change of it since (backup.md, Verification). Otherwise a file that has decayed on its disk would pass the damage on to every later
+// backup.
 
 // VerificationTTL is how long an unchanged data file is assumed to be intact.
 const VerificationTTL = 72 * time.Hour

@@ -7,7 +7,8 @@ import (
 )
 
 // StillAbsent filters the objects that a cluster lacked when a restore was planned. It leaves out those that somebody has set to another
-// value since, and describes them in kept. mapping is as in WithNodes, and overDefaults as in Compare.
+// value since, so that the restore does not overwrite that value, and describes them in kept. mapping is as in WithNodes, and overDefaults
+// as in Compare.
 func StillAbsent(objects []Object, now *state.State, mapping map[string]string, overDefaults bool) (absent []Object, kept []string, _ error) {
 	present, err := Export(now)
 	if err != nil {

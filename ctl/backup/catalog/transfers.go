@@ -43,8 +43,8 @@ func Without(objects, others []Object) []Object {
 	return slices.DeleteFunc(objects, func(o Object) bool { return gone[keyOf(o)] })
 }
 
-// TransferPair is a shovel or an upstream that both a backup and a cluster have. A twin's site is the cluster name that it puts into the names of
-// the queues that it declares.
+// TransferPair is a shovel or an upstream that both a backup and a cluster have under one name. The two versions are called twins. A twin's
+// site is the cluster name that it puts into the names of the queues that it declares.
 type TransferPair struct {
 	// Object and Saved are the backup's version. Current is the cluster's.
 	Object         Object

@@ -34,6 +34,9 @@ type piece struct {
 // choosePieces sorts the copies, newest first, and returns which messages are taken from which copy, in the order of the queue. The newest copy
 // decides wherever it has no gap. Older copies fill its gaps, and supply the messages that the queue has lost since; they may also bring
 // back messages that were consumed. doubt holds the positions that are in a gap of every copy.
+//
+// For example, if disk damage has cost the newest copy the positions 10 to 20, the messages that an older copy holds at those positions are
+// taken. All other messages come from the newest copy.
 func choosePieces(copies []*queueCopy) (pieces []piece, doubt snapshot.Set) {
 	slices.SortStableFunc(copies, func(a, b *queueCopy) int {
 		return cmp.Or(cmp.Compare(b.Epochs.Newest(), a.Epochs.Newest()), cmp.Compare(b.Next, a.Next), cmp.Compare(len(a.gaps), len(b.gaps)),

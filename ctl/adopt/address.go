@@ -21,6 +21,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file decides how a moved message is published at the destination. Publishing it to its original exchange could put it into other
+// queues a second time, so it must reach only the queue that it came from, and still keep its routing key. Warren routes a mover's messages
+// in that way itself. RabbitMQ does not, so the way back goes through inlets.
+
 const (
 	// inletPrefix begins the name of each inlet. An inlet is a fanout exchange that the mover declares in the old (RabbitMQ) cluster, so
 	// that a message which moves back there reaches exactly one queue and keeps its routing key.
@@ -192,7 +196,7 @@ func addTimestampIfExpiring(properties []byte, p *property.Editor, now time.Time
 	}
 }
 
-// prepare readies the destination's channel for a letter. In the old cluster it declares and binds the letter's inlet.
+// prepare readies the destination's channel for a message. In the old cluster it declares and binds the message's inlet.
 // Warren routes a mover's messages to the queue or hash exchange that its channel has declared last, so there it declares
 // that one.
 func (a *addresser) prepare(ch *amqpclient.Channel, l *bridge.OutgoingMessage) (err error) {

@@ -12,6 +12,10 @@ import (
 	"warren/dataplane/exchange"
 )
 
+// This file aligns the topology: it gives the other cluster the home's exchanges, queues and bindings, and removes the bindings that the
+// home has dropped. Otherwise moved messages would find no queue, and publishes after the cutover would be routed differently. In this
+// file, want is the topology that the other cluster should have, and have is its present one.
+
 // alignTopology makes the exchanges, queues and bindings of the other cluster match those of home, the cluster that serves the clients. It returns
 // the part of the home's topology that moves. It deletes no queue.
 func alignTopology(ctx context.Context, home, other side) (want topology, err error) {
@@ -29,10 +33,11 @@ func alignTopology(ctx context.Context, home, other side) (want topology, err er
 		return want, err
 	}
 	atHome := want.objects()
-	// The own objects are the exchanges that only the other cluster has. No deletion may harm them, and own.of returns one that a deletion
-	// would harm, or the zero object.
+	// An exchange that only the other cluster has could not be copied again, so no deletion may remove it or its bindings. own.of returns
+	// such an exchange that the deletion of an object would affect, or the zero object.
 	own := have.dependents(func(o object) bool { return o.kind == kindExchange && !atHome[o] })
-	// Deleting a delayed exchange would delete its messages, and not all of them can be counted.
+	// An exchange is precious, and is not deleted, if its deletion would affect such an exchange, or if it delays messages. Deleting a
+	// delayed exchange would delete its messages, and not all of them can be counted.
 	precious := func(x info.Exchange) bool {
 		return x.Type == exchange.Delayed || own.of(object{kindExchange, x.Name}) != object{}
 	}
@@ -56,11 +61,11 @@ func alignTopology(ctx context.Context, home, other side) (want topology, err er
 	return want, nil
 }
 
-// alignDuringMove calls align, and also replaces Warren's empty queues whose properties differ from the home's. No such queue exists when a
-// switch begins, so a client has redeclared it since, and the outdated limits could drop its messages.
+// alignDuringMove calls alignTopology, and also replaces Warren's empty queues whose properties differ from the home's. No such queue
+// exists when a switch begins, so a client has redeclared it since, and the outdated limits could drop its messages.
 func alignDuringMove(ctx context.Context, home, other side) (topology, error) {
 	t, err := alignTopology(ctx, home, other)
-	warren, isHere := other.(warrenSide) // the type here is Warren's side
+	warren, isHere := other.(warrenSide) // only Warren's queues are replaced
 	if err != nil || !isHere {
 		return t, err
 	}

@@ -11,10 +11,10 @@ import (
 )
 
 // The destination of a move can confirm a message and still drop it, because of limits that the source does not have. This file compares
-// the limits before a move, and afterwards counts the messages that remain (adoption.md, The destination's limits). A carrier moves the
-// messages, and its ledger has a tally for each queue. The carrier is sweeping after the cutover, when the destination serves the clients
-// and only late messages are moved. A queue is sharded if it is behind a hash exchange. record.Here means that Warren is the home, so that
-// a move leads back to the old cluster.
+// the limits before a move, and afterwards counts the messages that remain (adoption.md, The destination's limits). A messageMover moves
+// the messages, and its ledger has a tally for each queue. It is sweeping after the cutover, when the destination serves the clients and
+// only late messages are moved. A queue is sharded if it is behind a hash exchange. record.Here means that Warren is the home, so that a
+// move leads back to the old cluster.
 
 const deadLetterKey, deadLetterRoutingKey = "dead-letter-exchange", "dead-letter-routing-key"
 
@@ -41,9 +41,9 @@ func (q queue) maxAge() (millis int64, text string) {
 	return millis, text
 }
 
-// lossySettings names the destination's settings by which it can drop messages that the source would have kept. now is the
-// queue's expected load, and most its largest. A length limit that the source has too is compared with now, and any other
-// with most.
+// lossySettings names the destination's settings by which it can drop messages that the source would have kept. now is the queue's expected
+// load, and most the largest load that it may reach. If the source drops its oldest messages at the same or a lower length limit, growth
+// would cost messages without a move too, so that limit is compared with now. Any other length limit is compared with most.
 func (p queuePair) lossySettings(now, most load) (all []string) {
 	name := func(key string) {
 		n, _ := p.to.limit(key)

@@ -94,8 +94,8 @@ func (c *messageMover) auditCopies(ctx context.Context, queues []string) error {
 	})
 }
 
-// whole returns bridge.ErrAwaitsCopy if a queue may still get lost messages back from a mirror. Only Warren does that, so
-// RabbitMQ is not asked.
+// whole returns bridge.ErrAwaitsCopy if a queue may still get lost messages back from a mirror. Only Warren does that, so RabbitMQ is not
+// asked. SupportsResends is true only for a Warren.
 func whole(conn *bridge.Connection, name string) (err error) {
 	if amqpclient.SupportsResends(conn.ServerProperties) {
 		_, err = conn.InspectComplete(name)

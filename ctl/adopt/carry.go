@@ -95,6 +95,9 @@ func (c *messageMover) moveBatch(ctx context.Context, source *amqpclient.Channel
 			flow.Count = int64(min(count, flow.Window*windowsPerRun))
 		}
 		err := flow.Run(ctx)
+		// A run that fails may leave deliveries that the mover has never seen. The source requeues them, which counts against their
+		// delivery limit. orderly means that this cannot have happened, and leftSome that the mover has seen fewer deliveries than it
+		// requested.
 		asked := min(int(flow.Count), moved+flow.Window) // the most deliveries that the source can have sent
 		orderly := !started || errors.Is(err, ctx.Err()) // a cancelled run still reads the deliveries that it has requested
 		leftSome := !orderly && len(deliveries.counts) < asked

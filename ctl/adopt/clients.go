@@ -16,6 +16,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file lists the clients and consumers of the old cluster, and tells applications from the connections of Warren and of links. An
+// application that still connects directly would go on publishing to, or consuming from, the cluster that the messages are leaving. So a
+// move and the end of an adoption check for such applications first.
+
 // viaLink marks a connection of one of the old cluster's own shovels or federation links, which the switch ends.
 const viaLink = "link"
 

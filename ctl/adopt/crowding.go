@@ -1,8 +1,9 @@
 package adopt
 
 // An interrupted move copies its messages in flight twice, and the duplicates count against the destination's length limit. Warren exempts
-// its mover from that limit, so the oldest messages are still there when they are counted, and the next publish drops them. This file keeps
-// the window of messages in flight small for such queues, and detects the overflow.
+// its mover from that limit, so the oldest messages are still there when they are counted, and the next publish drops them. For example, a
+// queue with max-length 100 and 90 messages arrives with 122 if 32 were copied twice, and then loses its oldest ones. This file keeps the
+// window of messages in flight small for such queues, and detects the overflow.
 
 // narrowestWindow is the smallest window used. It still moves a short queue within the time that clients may wait.
 const narrowestWindow = 32

@@ -12,6 +12,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file counts the messages that wait in the old cluster's delayed-message exchanges. They are in no queue, so the mover cannot take
+// them before they are due. The operator's account lists them, and an adoption is not finished while any is known to wait.
+
 // delays are the delayed-message exchanges of a RabbitMQ, each with the least number of messages that wait in it. Its
 // plugin keeps them on the node that received them, and the HTTP API counts only those of the node that answers.
 type delays map[string]uint64

@@ -15,7 +15,8 @@ import (
 
 // This file handles a virtual host that was deleted in the old cluster while it was being adopted. Deleting it in Warren also deletes its
 // adoption record, which lists the users that were imported for it. So those users are updated first, and are then added to the records of
-// the other virtual hosts, whose imports keep them up to date.
+// the other virtual hosts, whose imports keep them up to date. Otherwise a user whom the old cluster deletes later would keep a login in
+// Warren.
 
 // recordsOfOldCluster returns the adoption records of the virtual hosts that are served by the old cluster at one of uris. living are those that
 // still appear in settings, the old cluster's definitions. deleted are those that no longer appear and are not moving.

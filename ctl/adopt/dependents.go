@@ -11,7 +11,9 @@ import (
 // exchange does. This file finds the deletions that would also remove such an object or one of its bindings, so that the adoption can avoid
 // them.
 
-// dependents finds the objects that a deletion would harm. An object is "own" if only this cluster has it.
+// dependents finds the objects that a deletion would harm. An object is "own" if only the cluster in which the deletion happens has it. For
+// example, the old cluster deletes a queue that an operator has bound, in Warren, to an exchange that only Warren has. Deleting the queue
+// in Warren too would remove that binding for good.
 type dependents struct {
 	own        func(object) bool
 	autoDelete map[object]bool

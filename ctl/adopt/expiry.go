@@ -106,8 +106,8 @@ func (l *Ledger) noteMissing(t topology, withheld []string) {
 	for _, name := range except(withheld, func(name string) bool { return has[object{kindQueue, name}] }) {
 		l.update(name, func(t *tally) { t.expired = t.expired || t.has("expires") })
 	}
-	// whole is false if another node began the move, so that this ledger may not know of all moved messages. t.there are the queues that
-	// the destination had when t was aligned with it.
+	// whole is false if another node began the move, so that this ledger may not know of all moved messages. t.destinationQueues are the
+	// queues that the destination had when t was aligned with it.
 	_, whole := l.partlyMoved()
 	for _, q := range t.without(topology{Queues: t.destinationQueues}).Queues {
 		l.update(q.Name, func(t *tally) {

@@ -79,7 +79,8 @@ func (o rabbitSide) withoutExtensions(ctx context.Context, all []queue) ([]queue
 }
 
 // extensionFindings adds the findings about paused queues, delayed retries and arguments that only Warren has. e.back is set for a move
-// back to RabbitMQ. e.queues are the queues at the source of the move, and e.there the queues as the destination will have them.
+// back to RabbitMQ. e.queues are the queues at the source of the move, and e.destinationQueues the queues as the destination will have
+// them.
 func (e inventory) extensionFindings(add func(risk, text string, about []string)) {
 	if !e.back {
 		add("paused", "these queues are paused in Warren, so their consumers get nothing after the switch; run rabbitmqctl resume_queue",

@@ -19,7 +19,7 @@ import (
 	"warren/metadata/state"
 )
 
-// warrenSide is Warren's side of a virtual host that is being adopted. It implements side; old is its counterpart for RabbitMQ.
+// warrenSide is Warren's side of a virtual host that is being adopted. It implements side; rabbitSide is its counterpart for RabbitMQ.
 type warrenSide struct {
 	*Service
 	vhost string

@@ -21,7 +21,7 @@ import (
 )
 
 // This file checks that all addresses of an adoption lead to the same old cluster, the RabbitMQ from which Warren adopts a virtual host.
-// The type old reaches that cluster by AMQP (record.URIs) and by its HTTP API (record.Management). A probe is an exchange with a random
+// A rabbitSide reaches that cluster by AMQP (record.URIs) and by its HTTP API (record.Management). A probe is an exchange with a random
 // name that is declared by AMQP, and that the HTTP API of the same cluster must then list.
 
 // probeWait is how long a new exchange may take to be listed by every node of its cluster.

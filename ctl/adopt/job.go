@@ -33,7 +33,8 @@ const (
 	// attempt may take.
 	cutoverTimeout    = 5 * time.Second
 	cutAttemptTimeout = 30 * time.Second
-	// stallTimeout is how long a cancelled move may make no progress before it is abandoned, which costs the order of its messages.
+	// stallTimeout is how long a move that was called off may make no progress before it is abandoned, which costs the order of its
+	// messages.
 	stallTimeout = 15 * time.Second
 	// closeClientsTimeout is how long nodes have to close their clients' connections.
 	closeClientsTimeout = 10 * time.Second
@@ -99,7 +100,7 @@ var (
 )
 
 // step carries out the phase of one version of the record, and writes the next phase. A change of the record cancels the step. If the
-// cutover keeps failing, the move returns to copying. If a cancelled move stalls, it is abandoned.
+// cutover keeps failing, the move returns to copying. If a move that was called off stalls, it is abandoned.
 func (j *job) step(ctx context.Context, r record) error {
 	repeats := r.version == j.version
 	if !repeats {
@@ -226,7 +227,7 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		j.ledger.note("these queues have other arguments at the destination, so a client's declaration can fail: " + listNames(differingQueues))
 	}
 	c.shards = t.shards() // the queues behind consistent-hash exchanges
-	// Return means that the operator has cancelled the move. If no message has moved, nothing has to be brought back.
+	// Return means that the operator has called the move off. If no message has moved, nothing has to be brought back.
 	if r.Return && c.nothingArrived(ctx, names(t.Queues, queue.isMovable)) {
 		return r.SettledAt(r.Here), nil
 	}
@@ -246,6 +247,7 @@ func (j *job) moveMessages(ctx context.Context, c *messageMover, r record, t top
 		}
 	}
 	c.avoidLimitedNewcomers(t.Queues, r.Withheld)
+	// left is how many messages of a stream may remain to be copied after this phase.
 	left := int64(cutMessages)
 	if r.Phase == parameter.Cutting {
 		left = 0
@@ -292,7 +294,7 @@ func (c *messageMover) listWithFigures(ctx context.Context, from side) ([]queue,
 	return all, err
 }
 
-// connect opens a connection to each side, and returns the carrier between them.
+// connect opens a connection to each side, and returns the messageMover between them.
 func (j *job) connect(ctx context.Context, from, to side) (c *messageMover, err error) {
 	c = &messageMover{ledger: j.ledger, moved: j.progress.Moved, refused: j.progress.Refused, now: j.Now}
 	if o, back := to.(rabbitSide); back {

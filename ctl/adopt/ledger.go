@@ -50,7 +50,8 @@ type Ledger struct {
 
 	sweeping bool // the destination serves the clients
 	reported bool // an operator has received the complete report
-	// earlier are the results of the workers before this one, and of the moves before former.
+	// earlier holds the results that the record had when this worker began, and those of the moves that are older than the ledger in
+	// former.
 	earlier   []result
 	former    *Ledger // the previous move's ledger, if no operator has received its report
 	uncounted bool    // former was dropped before its cutover, and its destination has yet to be counted

@@ -9,7 +9,8 @@ import (
 	"warren/dataplane/exchange/loss"
 )
 
-// This file predicts where a move would lose dead letters: expired messages whose target queue is full or missing.
+// This file predicts where a move would lose dead letters: expired messages whose target queue is full or missing. Consumers wait during a
+// move, so messages can expire that would have been consumed otherwise. The predictions become findings, and package loss computes them.
 //
 // A move is assumed to take at most leastMoveMillis plus millisPerMessage for each message. Both are far above real durations.
 const (
@@ -105,7 +106,7 @@ func (e inventory) waitingLosses(ahead []string) []string {
 	expiring := filterMap(e.queues, func(q queue) (loss.Arrival, bool) {
 		return q.deadLetterArrival(2 * q.Messages), slices.Contains(ahead, q.Name) && (e.expiresSoon(q) || !q.has("message-ttl"))
 	})
-	// e.there holds the queues as the other cluster will have them. Each is taken to hold the source's messages too.
+	// e.destinationQueues holds the queues as the other cluster will have them. Each is taken to hold the source's messages too.
 	there := filterMap(queuePairs(e.queues, e.destinationQueues), func(p queuePair) (queue, bool) { // the limits of both clusters apply
 		p.to.Messages, p.to.Bytes = p.to.Messages+p.from.Messages, p.to.Bytes+p.from.Bytes
 		return p.to, true

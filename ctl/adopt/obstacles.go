@@ -9,6 +9,10 @@ import (
 	"warren/metadata/parameter"
 )
 
+// This file gathers the reasons to refuse a move before it begins: addresses of different clusters, clients that still use the old cluster,
+// queues that cannot exist at the destination, unsupported definitions, and risks that the operator has not accepted. They are reported
+// together, so that the operator can remove all of them before the next attempt.
+
 // CheckMove answers admin.CheckAdoptionMove. It returns the reasons for which a switch to Warren, or the move back, would be refused.
 func (s *Service) CheckMove(ctx context.Context, c admin.AdoptionChange) error {
 	r, err := s.record(c.VHost)

@@ -12,11 +12,11 @@ import (
 	"warren/dataplane/base/info"
 )
 
+// This file finds messages in the old cluster that are older than their queue's message-ttl, and so are affected by a move. An overdue
+// message is held by a consumer, and expires when the move closes that consumer's connection and the message is requeued. A message that
+// predates the TTL arrived before the policy was set, and would get the time to live by moving. Both become findings.
+
 const (
-	// This file finds messages in the old cluster that are older than their queue's message-ttl, and so are affected by a move. An overdue
-	// message is held by a consumer, and expires when it is requeued. A message that predates the TTL arrived before the policy was set,
-	// and would get the time to live by moving.
-	//
 	// RabbitMQ samples a queue every sampleSeconds. With its default consumer_timeout, no consumer holds a message for more than
 	// longestHold seconds.
 	sampleSeconds = 5

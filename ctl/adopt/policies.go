@@ -16,6 +16,9 @@ import (
 	"warren/metadata/policy"
 )
 
+// This file predicts which policy a queue will get in a cluster, before the queue exists there. The checks before a move need that, because
+// a policy of the destination can give a queue a limit that drops the arriving messages.
+
 // listedPolicy is a policy as the HTTP API lists it.
 type listedPolicy struct {
 	Name, Pattern string

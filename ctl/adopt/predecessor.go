@@ -15,7 +15,8 @@ import (
 // No consumer shows that, because the mover cancels its consumer before it ends. The messages are requeued only when its connection closes,
 // so the next mover waits for that, to keep their order.
 
-// predecessorGrace is how long after the takeover the previous mover may still run, or wake up, before its connection's timeout begins to count.
+// predecessorGrace is how long after the takeover the previous mover is assumed to be able to use its connection, for example after a pause
+// of its process. The old cluster's timeout for a silent connection is counted from then.
 const predecessorGrace = 20 * time.Second
 
 var errPredecessor = errors.New("the previous worker fell silent, and the old cluster still has its connection")

@@ -39,7 +39,7 @@ func (r release) deliveryLimit(q queue) (n int, limited bool) {
 }
 
 // releaseFindings adds the findings about behaviour in which the old cluster's release differs from Warren. Their risk is empty, so they
-// are warnings that the operator need not accept. add ignores a finding that is about nothing.
+// are warnings that the operator need not accept. add ignores a finding whose list of queues or links is empty.
 func (e inventory) releaseFindings(add func(risk, text string, about []string)) {
 	if !e.release.since(4, 2) {
 		add("", "RabbitMQ's shovels to AMQP 1.0 send the routing key, the exchange and x- headers as application properties, and Warren's "+

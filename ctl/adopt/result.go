@@ -64,8 +64,8 @@ func (t *tally) result() (r result, verified bool) {
 	return r, r.Short == 0 && r.Risks == "" && !t.unverifiable
 }
 
-// lossByLimits says why a queue needs the risk "limits"; "" if it does not. t.threats names the destination's settings that can drop the
-// queue's messages.
+// lossByLimits says why a queue needs the risk "limits"; "" if it does not. t.lossySettings names the destination's settings that can drop
+// the queue's messages.
 func (t *tally) lossByLimits() string {
 	lacks := func() string {
 		return fmt.Sprintf("the other cluster lacks %d of the %d that it had confirmed", t.missing, t.moved)

@@ -15,7 +15,7 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// This file moves messages in rounds. The carrier moves them from the source cluster (c.from) to the queues of the same name in the
+// This file moves messages in rounds. The messageMover moves them from the source cluster (c.from) to the queues of the same name in the
 // destination (c.to), and the ledger keeps a tally for each queue. A queue is given up (skipped) if the move no longer waits for it, and
 // halted if it is not retried either until the operator asks or its destination has room. A sweep moves late messages after the cutover,
 // when the destination already serves the clients.

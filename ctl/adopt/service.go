@@ -296,6 +296,7 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 		return s.reimport(ctx, r, settings)
 	}
 	// Before a move back, Warren's present exchanges, queues, shovels and upstreams are added to the definitions that count as imported.
+	// The move gives them to the old cluster, and a later import must notice if they are deleted there.
 	known := e.topology.withExchangeTypes(e.types).keys()
 	for _, l := range e.links {
 		known[keyOf(l.Component, l.Name)] = ""

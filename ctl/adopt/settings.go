@@ -8,10 +8,10 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// rejectPublish is the value of "overflow" with which a full queue refuses messages.
-//
-// This file works out a queue's effective settings from its arguments and policies, for either cluster.
+// This file works out a queue's effective settings from its arguments and policies, for either cluster. The checks of a move use them
+// to predict whether a queue can drop messages.
 
+// rejectPublish is the value of "overflow" with which a full queue refuses messages.
 const rejectPublish = "reject-publish"
 
 // policyOverrides reports whether a policy overrides the queue's argument for a key. Otherwise the smaller of two limits applies, and of two

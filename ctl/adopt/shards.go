@@ -10,8 +10,9 @@ import (
 )
 
 // shards records which queues are behind consistent-hash exchanges. The two clusters map keys to such queues differently, and RabbitMQ's
-// mapping depends on the order of its bindings, which it does not report. So a message that came through a hash exchange is published
-// through that exchange again in the other cluster, and waits in the queue that later messages with its key will reach.
+// mapping depends on the order of its bindings, which it does not report. If waiting messages kept their queue, later ones with the same
+// key could reach another queue and overtake them. So a message that came through a hash exchange is published through that exchange again
+// in the other cluster, and waits in the queue that later messages with its key will reach.
 type shards struct {
 	topology topology
 	hashes   map[string]bool     // all hash exchanges; true if one leads only and directly to moving queues, so that a backlog can pass through it
@@ -120,8 +121,9 @@ func (s shards) withSiblings(queues, candidates []string) []string {
 }
 
 // avoidLimitedNewcomers stops publishing the backlog through a hash exchange if a queue with a limit has been bound to it since the risks
-// were checked. withheld names, sorted, the queues that are being moved. Such a newcomer is recognised by not being among them, because all
-// earlier shards of a long queue, the queues behind the same hash exchange, were withheld with it.
+// were checked. The newcomer could otherwise receive part of the backlog and drop it. withheld names, sorted, the queues that are being
+// moved. When a long queue was withheld, all queues behind the same hash exchange were withheld with it, so a queue behind that exchange
+// which is not in withheld is a newcomer.
 func (c *messageMover) avoidLimitedNewcomers(queues []queue, withheld []string) {
 	limited := func(q queue) bool {
 		return q.has("max-length", "max-length-bytes", "message-ttl", "expires")

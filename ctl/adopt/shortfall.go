@@ -10,8 +10,8 @@ import (
 	"warren/dataplane/exchange/loss"
 )
 
-// This file checks that the messages of a move have arrived, by counting the queues at the destination. A carrier moves the messages, and
-// its ledger has a tally for each queue. In this file, held maps a queue's name to its length at the destination.
+// This file checks that the messages of a move have arrived, by counting the queues at the destination. A messageMover moves the messages,
+// and its ledger has a tally for each queue. In this file, held maps a queue's name to its length at the destination.
 
 // arrivals is the part of a queue's tally that compares the messages moved with those that the destination holds.
 type arrivals struct {

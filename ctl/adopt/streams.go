@@ -17,8 +17,12 @@ import (
 	"warren/dataplane/stream"
 )
 
-// isStream reports whether the queue is a stream. A move copies a stream and leaves the source as it is. It copies only the messages that
-// the destination lacks, so it can be repeated at any time (adoption.md, Streams).
+// This file copies streams. A stream is not emptied like a queue: the source keeps its messages, and the destination gets those that it
+// lacks, if possible at the same offsets, so that consumers can resume at the offsets that they have stored. compare.go finds the lacking
+// messages, and a checkpoint spares the next round that comparison.
+
+// isStream reports whether the queue is a stream. A move copies only the messages that the destination's stream lacks, so the copy can be
+// repeated at any time (adoption.md, Streams).
 
 func (q queue) isStream() bool { return q.Type == "stream" }
 

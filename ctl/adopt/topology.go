@@ -13,6 +13,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file describes the exchanges, queues and bindings of either cluster in one form, says which of them move, and computes the
+// differences between two clusters, which align.go then removes.
+
 // queue is a queue as the HTTP API lists it, and as a file of definitions has it.
 type queue struct {
 	Name       string         `json:"name"`

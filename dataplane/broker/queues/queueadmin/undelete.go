@@ -23,6 +23,8 @@ const (
 	undeletedSuffix = ".undeleted"
 	// recoveryPatience is how long an undeletion waits for its queues to get masters. It outlasts the default warren.recovery_wait.
 	recoveryPatience = 45 * time.Second
+	// recoveryPoll is how often an undeletion asks for the figures that are still unknown.
+	recoveryPoll = 100 * time.Millisecond
 	// mostWarnings is how many warnings an undeletion lists. The rest are counted.
 	mostWarnings = 50
 )
@@ -181,14 +183,13 @@ func (m *Masters) reportUndeletion(ctx context.Context, deleted []*state.Deleted
 	})
 	var messages uint64
 	counted := true
-	_, _ = m.Figures(ctx, m.awaitRecovery(ctx, queues), func(q *state.Queue, f info.Figures) error { // each queue gets a row, also without an answer
+	m.figuresAfterRecovery(ctx, queues, func(q *state.Queue, f info.Figures) {
 		messages, counted = messages+f.Messages, counted && f.Known
 		if q.Status == state.QueueDown {
 			out.Down = append(out.Down, q.Name)
 		} else if q.LastLossEpoch > before[q.ID].LastLossEpoch {
 			warn("queue '%s' may lack messages, because no complete copy of it was left", q.Name)
 		}
-		return nil
 	})
 	if counted {
 		out.Messages = &messages
@@ -200,23 +201,30 @@ func (m *Masters) reportUndeletion(ctx context.Context, deleted []*state.Deleted
 	return out
 }
 
-// awaitRecovery waits until none of the queues is about to get a master, and returns their records.
-func (m *Masters) awaitRecovery(ctx context.Context, queues []*state.Queue) (now []*state.Queue) {
+// figuresAfterRecovery calls row once for each queue. It waits for the figures of the queues that are about to get a master, or whose new
+// master has not begun to serve. After recoveryPatience, such queues get unknown figures.
+func (m *Masters) figuresAfterRecovery(ctx context.Context, queues []*state.Queue, row func(*state.Queue, info.Figures)) {
 	ctx, cancel := context.WithTimeout(ctx, recoveryPatience)
 	defer cancel()
-	// LastSynchronised stays set until the new master acts.
-	isRecovering := func(q *state.Queue) bool {
-		return q.AwaitsRecovery() || (q.Status == state.QueueRunning && len(q.LastSynchronised) > 0)
+	for patient := true; patient && len(queues) > 0; {
+		var asked []*state.Queue
+		for _, q := range queues {
+			asked = append(asked, m.latest(q))
+		}
+		queues = nil
+		_, _ = m.Figures(ctx, asked, func(q *state.Queue, f info.Figures) error { // each queue gets a call, also without an answer
+			_, exists := m.record(q.ID)
+			if exists && !f.Known && (q.AwaitsRecovery() || q.Status != state.QueueDown) {
+				queues = append(queues, q)
+			} else {
+				row(q, f)
+			}
+			return nil
+		})
+		patient = len(queues) > 0 && retry.Sleep(ctx, recoveryPoll)
 	}
 	for _, q := range queues {
-		latest, exists := m.record(q.ID)
-		for exists && isRecovering(latest) && retry.Sleep(ctx, movePoll) {
-			latest, exists = m.record(q.ID)
-		}
+		row(q, info.Figures{ID: q.ID})
 	}
 	m.metadata.AwaitEverywhere(ctx)
-	for _, q := range queues {
-		now = append(now, m.latest(q))
-	}
-	return now
 }

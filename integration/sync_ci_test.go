@@ -91,7 +91,7 @@ func TestSyncByHand(t *testing.T) {
 		t.Errorf("cancelling took %v", took)
 	}
 	held := clients.End(t, 4000)
-	if r := <-done; r.Code != 0 || r.Stderr != "" {
+	if r := <-done; r.Code != 0 || !strings.HasPrefix(r.Stderr, "Warning: the synchronisation was cancelled") {
 		t.Errorf("the cancelled sync_queue: %+v", r)
 	}
 	if k := harness.CopiesOf(c, 1, "orders"); k.Synced != 0 {

@@ -53,7 +53,7 @@ func (inc *incarnation) assignedJobs(s *state.State) (all, ended []bridge.Job) {
 	// that.
 	cfg := shovel.Config{
 		Dialer: dialerAfter(inc.node, s.Index()), Cluster: s.ClusterName(), Remove: inc.removeParameter, TakeoverDelay: inc.node.cfg.Timing.Lease + jobStopGrace,
-		Find: inc.shovel, View: inc.node.meta.View, RecordProgress: inc.noteProgress, Started: &inc.node.shovelPositions, Clock: inc.node,
+		Find: inc.shovel, View: inc.node.meta.View, RecordProgress: inc.noteProgress, Started: &inc.node.startedShovels, Clock: inc.node,
 		OwnSite: s.OwnSite(),
 		Sources: bridge.Sources{View: inc.node.meta.View, Propose: inc.node.Propose},
 		Offsets: &shovel.OffsetStore{Files: inc.node.machine.Files(), Dir: inc.node.cfg.DataDir},

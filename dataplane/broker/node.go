@@ -126,7 +126,7 @@ type Node struct {
 	admitted           atomic.Bool           // AdmitClients was called
 	abandonsOwnCluster atomic.Bool           // the node stops in order to return to its old cluster
 	next               atomic.Uint32         // a NextAction
-	shovelPositions    shovel.StartedShovels // which shovels with src-delete-after = queue-length have begun; outlasts incarnations
+	startedShovels     shovel.StartedShovels // which shovels with src-delete-after = queue-length have begun; outlasts incarnations
 	stopAsked          chan struct{}         // closed by Stop
 	stopOnce           sync.Once
 

@@ -58,7 +58,7 @@ func (f *flight) updateFlight() (write int, full bool, err error) {
 		return fair.MaxWrite, false, nil
 	}
 	now, before := time.Now(), f.Arrived()
-	if clock := now.Sub(f.began).Nanoseconds(); f.RetryTime(clock) {
+	if clock := now.Sub(f.began).Nanoseconds(); f.Due(clock) {
 		s, known := f.tcpStats()
 		if !known {
 			f.tcpStats = nil

@@ -125,7 +125,7 @@ func (p *Process) SetTime(now clock.Even) {
 	p.now = now
 	p.ready.bias.advance(now)
 	p.stats.window.Roll(now, &p.stats.tally)
-	if p.stats.growth.RetryTime(now) && p.active() {
+	if p.stats.growth.Due(now) && p.active() {
 		p.stats.growth.Measure(now, p.readyCount(), len(p.unacked))
 	}
 }

@@ -35,8 +35,8 @@ type Rebinder struct {
 	rivalsSeen int
 }
 
-// RetryTime reports whether it is time to repeat the given number of bindings.
-func (r *Rebinder) RetryTime(bindings int) bool {
+// Due reports whether it is time to repeat the given number of bindings.
+func (r *Rebinder) Due(bindings int) bool {
 	if r.last.IsZero() {
 		r.last = time.Now()
 	}

@@ -71,9 +71,9 @@ func (f *InFlightLimiter) allowed() int64 {
 // Full reports whether so many bytes were in flight at the last sample, or were written since, that only urgent frames may be written.
 func (f *InFlightLimiter) Full() bool { return f.written-f.arrived >= f.allowed() }
 
-// RetryTime reports whether the caller must take a new sample and call Observe before the next write: the link seems full, or the period of
+// Due reports whether the caller must take a new sample and call Observe before the next write: the link seems full, or the period of
 // measurement may be over.
-func (f *InFlightLimiter) RetryTime(now int64) bool { return f.Full() || now-f.began >= flightTime }
+func (f *InFlightLimiter) Due(now int64) bool { return f.Full() || now-f.began >= flightTime }
 
 // WriteSize is the most to write at a time, a power of two.
 func (f *InFlightLimiter) WriteSize() int {

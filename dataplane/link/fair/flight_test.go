@@ -21,7 +21,7 @@ func (w *wire) flood(milliseconds int) (used float64, wait int) {
 		if now > w.roundTrip {
 			w.unacknowledged -= w.carried[now-w.roundTrip-1]
 		}
-		if w.RetryTime(int64(now) * 1e6) {
+		if w.Due(int64(now) * 1e6) {
 			w.Observe(int64(now)*1e6, TCPStats{
 				Unacknowledged: w.unacknowledged, RoundTrip: int64(w.roundTrip) * 1e6, Segment: 1400, Packets: uint32(w.packets), Lost: uint32(w.lost),
 			})

@@ -53,7 +53,7 @@ func (s *Store) start() error {
 	r := &recovery{s: s, queues: map[backingqueue.ID]*queueRecovery{}, deleted: map[backingqueue.ID]int{}}
 	j, damages, err := journal.Load(journal.Options{
 		FS: s.fs, Dir: s.dir("journal"), Digests: s.dir("digests"), FileSize: s.o.JournalFileSize, Version: s.o.Format, Log: s.log,
-		Ownership: s.owner, PageCacheIntact: s.kept(), OnFatal: s.o.OnFatal, OnCommit: s.committed, MakeRoom: s.makeRoomFor, SpareBytes: s.space.left.Load,
+		Ownership: s.owner, PageCacheIntact: s.pageCacheIntact(), OnFatal: s.o.OnFatal, OnCommit: s.committed, MakeRoom: s.makeRoomFor, SpareBytes: s.space.left.Load,
 		LargeEntrySize: s.o.LargeMessage, OnSynced: s.o.OnSynced,
 		KeepCached: s.keepInPageCache,
 	}, survey{r})
@@ -85,9 +85,9 @@ func (s *Store) start() error {
 // bootFile names the file that records the machine's boot ID at the time the store was last opened.
 const bootFile = "BOOT"
 
-// kept reports whether the kernel has kept all that the last process wrote, because the machine has not restarted since the store was last
-// opened. It has nothing to do with kept queues. If so, no power failure can have torn a write.
-func (s *Store) kept() bool {
+// pageCacheIntact reports whether the kernel has kept all that the last process wrote, because the machine has not restarted since the
+// store was last opened. If so, no power failure can have torn a write.
+func (s *Store) pageCacheIntact() bool {
 	boot := vfs.BootIDOf(s.fs)
 	was, err := vfs.ReadFile(s.fs, s.dir(bootFile))
 	return err == nil && boot != "" && string(was) == boot
@@ -96,7 +96,7 @@ func (s *Store) kept() bool {
 // noteBoot records the machine's boot ID, after recovery has cut whatever a power failure had torn. A failure is only logged: the next
 // start then assumes that the power may have failed.
 func (s *Store) noteBoot() {
-	if s.kept() {
+	if s.pageCacheIntact() {
 		return
 	}
 	if err := vfs.ReplaceFile(s.fs, s.dir(bootFile), []byte(vfs.BootIDOf(s.fs))); err != nil {

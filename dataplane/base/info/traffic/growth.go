@@ -13,8 +13,8 @@ type Growth struct {
 	rates          info.LengthRates
 }
 
-// RetryTime reports whether it is time to call Measure.
-func (g *Growth) RetryTime(now clock.Even) bool {
+// Due reports whether it is time to call Measure.
+func (g *Growth) Due(now clock.Even) bool {
 	return now < g.from || now.Sub(g.from) >= windowMillis
 }
 

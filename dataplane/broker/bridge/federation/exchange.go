@@ -127,7 +127,7 @@ func (l *link) followBindings(ctx context.Context, b *buffer, waiting []string) 
 		if err := cmp.Or(b.control.Err(), l.bind(b, l.bindings())); err != nil {
 			return err
 		}
-		if again.RetryTime(len(b.bound)) {
+		if again.Due(len(b.bound)) {
 			again.Rebind(ctx, func(ch *amqpclient.Channel) error { return l.bind(&buffer{name: b.name, control: ch}, b.bound) })
 			var links int // several upstreams may lead to one broker
 			l.View(func(s *state.State) { links = len(linksOfExchange(s, l.VHost, l.Name)) })

@@ -179,7 +179,7 @@ func (s *shovel) keepBound(ctx context.Context, b buffer, again *bridge.Rebinder
 // the binding is repeated periodically.
 func (s *shovel) bindingMayBeMissing(want door.Binding, again *bridge.Rebinder) (lacks bool) {
 	if !s.from.URI.IsLocal {
-		return again.RetryTime(1) // the shovel has one binding
+		return again.Due(1) // the shovel has one binding
 	}
 	s.View(func(st *state.State) {
 		lacks = !slices.ContainsFunc(st.BindingsTo(s.from.VHost, state.KindQueue, want.Destination), func(b *state.Binding) bool {

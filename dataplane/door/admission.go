@@ -42,7 +42,7 @@ func (l *pendingLogins) enter(c *Client) {
 	l.byHost[host]++
 }
 
-// leave removes a connection that has logged in or ended, if it is still there, and wakes admit.
+// leave removes a connection that has logged in or ended, if it is still there, and wakes Acceptor.admit, which may be waiting for a place.
 func (l *pendingLogins) leave(c *Client) {
 	l.mu.Lock()
 	host, there := l.conns[c]

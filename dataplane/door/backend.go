@@ -121,7 +121,7 @@ func (q PermissionQuery) CanSubstituteClientID() bool {
 	return q.ClientID != "" && q.CanSubstitute(q.ClientID)
 }
 
-// Kinds of questions.
+// The values of PermissionQuery.Kind.
 const (
 	KindVHost    = "vhost" // whether the virtual host may be used at all
 	KindQueue    = "queue"
@@ -260,7 +260,7 @@ type Sink interface {
 	// ConsumerCancelled reports that the server has detached the consumer (queue deleted, failover). Clients that announced
 	// consumer_cancel_notify get a basic.cancel. No Deliver for the tag may follow.
 	ConsumerCancelled(tag string)
-	// Fail closes the channel, or the connection if the error is hard, with the error; Close is called as usual.
+	// Fail closes the channel, or the connection if Error.IsConnectionError says so, with the error; Close is called as usual.
 	Fail(err error)
 }
 

@@ -100,8 +100,8 @@ func (c *Client) Abort() { _ = c.Socket.Close() } // an error does not matter: r
 // WasEvicted reports whether the connection was cut in favour of another. The door has logged that.
 func (c *Client) WasEvicted() bool { return c.evicted.Load() }
 
-// Read reads from the socket. Before the login, it records since when the client has been silent. After a read, it waits while
-// Config.AwaitAwake says that the node may not act on input.
+// Read reads from the socket. Before the login, it records since when the client has been silent. After a read, it calls Config.AwaitAwake,
+// which holds the input back if the node has just resumed from a stall.
 func (c *Client) Read(b []byte) (int, error) {
 	if !c.open.Load() {
 		c.waiting.Store(time.Now().UnixMilli())
@@ -193,7 +193,8 @@ func (c *Client) LogIn(cred Credentials) (err error) {
 		cred.ForeignOrigin, cred.OriginsKey = web.ForeignOrigin()
 	}
 	c.Info.User, err = c.door.backend.Authenticate(c.Context, cred)
-	// Open refuses the client later, because client libraries take any failed login for a wrong password, and may give up
+	// In a sealed cluster the login succeeds and Open refuses the client, because client libraries take any failed login for a wrong
+	// password, and may give up.
 	if errors.Is(err, ErrSealed) {
 		c.Info.User, c.loggedInWhileSealed = User{}, true
 		return nil
@@ -233,7 +234,8 @@ func (c *Client) Open(vhost string, passThrough func() error) *Error {
 	err := c.takeTicket()
 	switch _, again := c.Info.ClientProperties[ViaProperty]; {
 	case err != nil:
-	// the connection came from Warren itself: a client would loop, and a mover would move each queue into itself
+	// Warren sets ViaProperty on its connections to the old cluster, so here the old cluster's address has led back to Warren. A client
+	// would be passed through in a loop, and a mover would move each queue into itself.
 	case again && c.Ticket.Adopted:
 		err = Errorf(NotAllowed,
 			"the address of the old cluster of vhost '%s' leads back to Warren: name its own nodes with warren adopt start", vhost)
@@ -292,8 +294,8 @@ func (c *Client) Close() {
 	c.open.Store(false)
 }
 
-// ReturnTicket tells an adoption or a seal that the connection can no longer affect any queue. The door also calls it when
-// Conn.Serve returns.
+// ReturnTicket tells an adoption or a seal that the connection can no longer affect any queue. Both wait for that before they move on. The
+// door also calls it when Conn.Serve returns.
 func (c *Client) ReturnTicket() { c.returnTicket() }
 
 // LogEvent logs an ordinary event of the connection: at the level info, or debug for a local connection.

@@ -45,7 +45,8 @@ type Config struct {
 	CertUser func(*x509.Certificate) (string, error)
 	// Stamp, if not nil, returns a published message's properties with the broker's additions, such as a timestamp.
 	Stamp func(properties []byte, now clock.Real) []byte
-	// AwaitAwake, if not nil, is called after each read from a client. It blocks while the node must not act on input.
+	// AwaitAwake, if not nil, is called after each read from a client. After the node has stalled, it blocks until the node knows that the
+	// cluster has not declared it down meanwhile. Otherwise the node could act on permissions that were revoked during the stall.
 	AwaitAwake func(context.Context)
 	// OnMissedHeartbeats, if not nil, is called for each client that is disconnected because it missed its heartbeats.
 	OnMissedHeartbeats func(vhost, client string, silence time.Duration)

@@ -8,22 +8,28 @@ import (
 	"warren/dataplane/message"
 )
 
+// This file declares what the MQTT server (package mqtt) needs from the broker besides a channel. An MQTT session outlasts its connections,
+// and its client may reconnect to any node. So the session's subscriptions are stored as bindings of its queues, and the rest of its state
+// in a replicated SessionStore. A will is the message that is published when a client's connection ends abnormally.
+
 // DeviceSession is a Session that can serve a device: a client with a lasting identity (User.ClientID), as in MQTT.
 type DeviceSession interface {
 	Device(DeviceSink) Device
 }
 
-// Device provides the broker's services to one connection of a device, beyond those of its channel (docs/design/mqtt.md). "The memory"
-// below is the session's replicated state; see SessionStore.
+// Device provides the broker's services to one connection of a device, beyond those of its channel (docs/design/mqtt.md). "The stored
+// state" below is the content of the SessionStore.
 type Device interface {
 	DeviceQueues
 	SessionStore
 	// Claim closes the client's other connections in the cluster, and returns when they can no longer change anything.
 	//
-	// It returns early, with complete false, if only unresponsive nodes remain, isNew returns true and the memory has no record of the
-	// client. The caller must then call AwaitClaim before it uses the session's queues or memory.
+	// A new client need not wait for a node that does not answer. So Claim returns early, with complete false, if only such nodes remain,
+	// isNew returns true and the client has no stored state. The caller must then call AwaitClaim before it uses the session's queues or
+	// stored state.
 	//
-	// A connection of another user is closed only if seize returns nil; otherwise the claim fails. seize may be called from any goroutine.
+	// A connection of another user is closed only if seize returns nil; otherwise the claim fails. seize checks this user's permissions,
+	// and may be called from any goroutine.
 	Claim(ctx context.Context, isNew func() bool, seize func() error) (complete bool, err error)
 	// AwaitClaim waits for the nodes that had not answered when Claim returned early.
 	AwaitClaim(ctx context.Context) error
@@ -44,7 +50,7 @@ type Device interface {
 	WhenSettled(t Token, then func())
 	// Count records how many messages from Listen were sent to the client, and how many were dropped because it was slow.
 	Count(sent, dropped int)
-	// Close must be called before Session.Close. Changes to the memory that have begun are completed, and later ones fail.
+	// Close must be called before Session.Close. Changes to the stored state that have begun are completed, and later ones fail.
 	Close()
 }
 
@@ -53,7 +59,7 @@ type DeviceQueues interface {
 	// SessionQueue describes a queue as this node knows it.
 	SessionQueue(name string) (q SessionQueue, exists bool)
 	// EnsureQueue declares a replicated queue that is deleted when it has been unused for the time expires (0: never). If the queue exists,
-	// Provide sets its expiry.
+	// EnsureQueue only sets its expiry.
 	EnsureQueue(ctx context.Context, queue string, quorum bool, expires time.Duration) error
 	// EnsureSharedQueue is EnsureQueue for a queue that several sessions share. It never shortens the expiry.
 	EnsureSharedQueue(ctx context.Context, queue string, quorum bool, expires time.Duration) error
@@ -74,7 +80,8 @@ type DeviceQueues interface {
 	// Unlisten ends the subscription that Listen has made with this binding key.
 	Unlisten(key string)
 	// Subscribing announces that a subscription with a binding key is being set up, until done is called. AwaitSubscribers waits briefly
-	// for the announced subscriptions on this node that match a routing key.
+	// for the announced subscriptions on this node that match a routing key. Together they keep a subscriber from missing a message that is
+	// published just after its SUBSCRIBE.
 	Subscribing(pattern string) (done func())
 	AwaitSubscribers(ctx context.Context, key string)
 }
@@ -101,8 +108,8 @@ type SessionStore interface {
 	// session of another user that has no queues to protect it is taken over only if seize returns nil. The same applies to another user's
 	// will, which otherwise stays untouched.
 	LoadState(ctx context.Context, clean bool, seize func() error) (SessionState, error)
-	// Describe sets how long the memory outlasts the connection, and whether the session has queues. An expiry of 0 deletes the memory at
-	// Close.
+	// Describe sets how long the stored state outlasts the connection, and whether the session has queues. An expiry of 0 deletes the
+	// stored state at Close.
 	Describe(expiry time.Duration, subscribed bool)
 	// RecordSession records a session without queues, so that its next connection finds it. It waits briefly for the record to be stored; a
 	// failure does not end the connection.
@@ -114,7 +121,7 @@ type SessionStore interface {
 	Release(id uint16, done func(ok bool))
 	// DropHeld deletes a held message without publishing it.
 	DropHeld(id uint16)
-	// NoteSent remembers a delivery with QoS 2 until ForgetSent.
+	// NoteSent remembers a delivery with QoS 2 until ForgetSent, so that a later connection can finish its handshake.
 	NoteSent(s PendingQoS2, done func(ok bool))
 	ForgetSent(id uint16)
 	// KeepWill stores a will. If the node dies, the will is published, at the earliest after the delay, unless the client reconnects in
@@ -132,7 +139,7 @@ const NeverExpires = time.Duration(1<<63 - 1)
 
 // SessionState is the session state that earlier connections of a device have left.
 type SessionState struct {
-	Known      bool // a session has used QoS 2 or was remembered, and has not ended
+	Known      bool // a session has used QoS 2 or was recorded by RecordSession, and has not ended
 	Subscribed bool // the session had queues
 	Sent       []PendingQoS2
 }

@@ -33,11 +33,13 @@
 //
 // # Terms
 //
+//   - The door is this package's layer between the protocols and the broker. A node has one Acceptor for all protocols.
 //   - A local connection comes from within this process. A job is a local shovel, federation link or mover.
-//   - An adoption takes a virtual host over from an old cluster. Its mover copies the messages. A [Ticket] says whether a
-//     client is served here or passed through to the old cluster, and which queues are withheld because they are being moved.
+//   - An adoption takes a virtual host over from a RabbitMQ cluster, the old cluster. Its mover copies the messages. A [Ticket] says
+//     whether a client is served here or passed through to the old cluster, and which queues are withheld because they are being moved.
 //   - A sealed cluster refuses all clients, because its work is being switched to another site.
-//   - An alarm blocks publishers: their connections are not read.
+//   - An alarm says that memory or disk space is short, or that a virtual host exceeds its quota. It blocks publishers: their connections
+//     are not read.
 //   - To settle a delivery is to acknowledge, reject or requeue it.
 //   - A consumer's window bounds its deliveries that are not written to the socket yet; see [Consume].
 //   - The spool is disk space for what clients have yet to read, to complete or to commit.

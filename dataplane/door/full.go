@@ -19,7 +19,8 @@ const (
 	ShortOfMemory
 )
 
-// Shortage says which limit a client would meet if it connected now. It predicts the decision of admit, and changes nothing.
+// Shortage says which limit a client would meet if it connected now. A node's probe uses it to report that the node would turn clients
+// away. It predicts the decisions of Acceptor.admit and of the memory check in Client.Open, and changes nothing.
 func (d *Acceptor) Shortage() Shortage {
 	if checkMemory := d.cfg.Memory.CheckHeadroom; checkMemory != nil && checkMemory(0) != nil {
 		return ShortOfMemory
@@ -28,6 +29,7 @@ func (d *Acceptor) Shortage() Shortage {
 	if d.cfg.MaxDescriptor > 0 {
 		next = nextDescriptor(d.cfg.MaxDescriptor)
 	}
+	// A limit that is reached is no shortage if a silent connection can be closed to make room.
 	switch why := d.limitReachedAt(next); {
 	case why == nil, d.pendingLogins.canEvict(d.cfg.EvictAfter):
 		return NoShortage

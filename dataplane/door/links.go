@@ -2,6 +2,9 @@ package door
 
 import "context"
 
+// This file declares what the AMQP 1.0 server (package amqp10) needs from the broker besides a ChannelBackend. A link's credit is the
+// number of messages that its receiver is prepared to take. The master is the copy of a queue that serves its clients.
+
 // DirectReplyTo is the name from which a client consumes replies that pass through no queue.
 const DirectReplyTo = "amq.rabbitmq.reply-to"
 
@@ -58,6 +61,7 @@ func (ch *Channel) AdmitLink() error {
 type Backlog struct {
 	Known bool // false if the queue did not answer, or is a stream
 	Ready uint64
-	// Due is set if the consumer is entitled to some of the ready messages. If it has credit, they are only waiting for memory.
+	// Due is set if the consumer is entitled to some of the ready messages. If the consumer has credit, those messages are only waiting for
+	// memory, so a drain of its link must not end yet.
 	Due bool
 }

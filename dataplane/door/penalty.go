@@ -1,5 +1,9 @@
 package door
 
+// A queue may treat a requeued message as a failed attempt, and delay its next delivery. That penalty is meant for messages that a consumer
+// could not process. This file covers the requeues that are no failures: a tool only looked at the message, or the node itself disconnected
+// the consumer.
+
 // InspectProperty is the client property of a connection that takes messages only to show them. Its channels requeue without penalty.
 const InspectProperty = "warren.inspects"
 

@@ -8,6 +8,10 @@ import (
 	"sync"
 )
 
+// This file ties a connection to the cluster that serves its virtual host. When an adoption switches the virtual host to the other cluster,
+// or the cluster is sealed, no client may go on using the queues. So each connection gets a Ticket when it opens the virtual host. Revoking
+// the ticket closes the connection, and returning the ticket reports that the connection is done with the queues.
+
 // ViaProperty is a client property on the connections that a node opens to another broker during an adoption, the move of a virtual host
 // between RabbitMQ and Warren. Its value is the address of the client that is passed through, or ViaMover for the mover, the connection
 // that transfers the messages.
@@ -21,7 +25,7 @@ const (
 // message the first time do not get it again.
 const ResendsProperty = "warren.resends"
 
-// HasResendsProperty reports whether the client has the property HasResendsProperty.
+// HasResendsProperty reports whether the client has the property ResendsProperty.
 func (c *ConnectionInfo) HasResendsProperty() bool {
 	return c.ClientProperties[ResendsProperty] == true
 }

@@ -26,7 +26,8 @@ type TxBuffer struct {
 	count   int
 }
 
-// postponed is an AcceptedMessage in a form that can be encoded. The spool does not outlast the process, so the encoding needs no version.
+// postponed is an AcceptedMessage that waits for its commit, in a form that can be encoded. The spool does not outlast the process, so the
+// encoding needs no version.
 type postponed struct {
 	Publish Publish
 	TTL     int64
@@ -124,6 +125,7 @@ func (p *TxBuffer) takeRecord() (run []postponed, err error) {
 func (p *TxBuffer) admit(bytes int64) error {
 	c := p.channel.client
 	switch checkMemory := c.door.cfg.Memory.CheckHeadroom; {
+	// The cases are: no alarm; an alarm while the connection is open; an alarm after the connection has ended.
 	case !c.IsBlockedByAlarm():
 	case c.Context.Err() == nil:
 		return incoming.ErrAlarm

@@ -26,7 +26,8 @@
 //   - A consumer's window bounds the deliveries that the backend has handed over and the writer has not written yet.
 //   - A hard error closes the connection, and a soft error only its channel.
 //   - The spool is the disk space that takes what a slow client does not read (package outgoing).
-//   - During an adoption, a client is passed through to the old cluster, which is its far end (pass.go).
+//   - An adoption moves a virtual host from a RabbitMQ cluster, the old cluster, to Warren. While the old cluster still serves the virtual
+//     host, its clients are passed through: this node relays their frames (pass.go).
 //
 // Frames and methods are in package codec, and the other side of the protocol is package amqpclient.
 package amqp

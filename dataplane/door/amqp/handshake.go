@@ -84,8 +84,8 @@ func (c *conn) handOver(header []byte) bool {
 }
 
 // finishHandshake ends a successful handshake. It sets the heartbeat timeout and makes the writer, unless the connection is passed through,
-// that is, relayed over c.far to the old cluster of an adoption. If Fail was called in the meantime, it closes the session and returns that
-// failure.
+// that is, relayed over c.upstream to the old cluster of an adoption. If Fail was called in the meantime, it closes the session and returns
+// that failure.
 func (c *conn) finishHandshake() error {
 	c.mu.Lock()
 	failure := c.failure

@@ -14,14 +14,15 @@ import (
 )
 
 // This file relays a client's frames to the old cluster during an adoption, the move of a virtual host from RabbitMQ to Warren, while the
-// old cluster still serves the virtual host (adoption.md, Passing through). "Far" is the old cluster's end. A withheld queue is one that is
-// being moved, and gives clients no messages.
+// old cluster still serves the virtual host (adoption.md, Passing through). conn.upstream is the connection to the old cluster. A withheld
+// queue is one that is being moved, and gives clients no messages.
 
 // passGrace is how long a client that is passed through has to answer connection.close. It is short because all other clients of the
 // virtual host may be waiting.
 const passGrace = 500 * time.Millisecond
 
-// Prefixes of the consumer tags in cancellations that stand in for a request to a withheld queue.
+// Prefixes of the consumer tags in cancellations that stand in for a request to a withheld queue. For example, withhold turns a basic.get
+// into a basic.cancel with the tag forGet, and answerWithheld turns the old cluster's cancel-ok with that tag into get-empty.
 const (
 	forConsume = "\x00c"
 	forGet     = "\x00g"

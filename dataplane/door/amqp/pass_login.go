@@ -22,8 +22,8 @@ type upstreamConn struct {
 	fr codec.FrameReader
 }
 
-// openOldCluster logs in at the old cluster with the client's own credentials, and sets c.far. It tries the old cluster's nodes in turn,
-// until one accepts or refuses the client. The error is a *door.Error.
+// openOldCluster logs in at the old cluster with the client's own credentials, and sets c.upstream. It tries the old cluster's nodes in
+// turn, until one accepts or refuses the client. The error is a *door.Error.
 func (c *conn) openOldCluster() (err error) {
 	switch vhost := c.info.VHost; {
 	case c.client.LocalUser != nil:
@@ -51,7 +51,7 @@ func (c *conn) openOldCluster() (err error) {
 	return door.Errorf(door.ConnectionForced, "vhost '%s' is served by the old cluster, which cannot be reached; connect again", c.info.VHost)
 }
 
-// tryOldNode connects to one node of the old cluster and logs in there within oldNodeTimeout. On success it sets c.far.
+// tryOldNode connects to one node of the old cluster and logs in there within oldNodeTimeout. On success it sets c.upstream.
 func (c *conn) tryOldNode(dial func(context.Context) (net.Conn, error)) error {
 	ctx, cancel := context.WithTimeout(c.ctx, oldNodeTimeout)
 	defer cancel()

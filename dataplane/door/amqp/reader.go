@@ -404,7 +404,8 @@ func (c *conn) bodyFrame(f codec.Frame, s *slot) error {
 	return nil
 }
 
-// ordinaryFrame is the size up to which a body in one frame is read without taking room in the pool of incoming bodies.
+// ordinaryFrame is the size up to which a body in one frame is read without taking room in the node's memory pool for unfinished bodies
+// (package incoming).
 const ordinaryFrame = 128 << 10
 
 // bodyPart adds a frame to a body that is collected in an incoming.Body, and publishes the message when the body is complete.

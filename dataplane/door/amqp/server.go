@@ -48,7 +48,8 @@ type Config struct {
 	// QueueTimeout, if not nil, returns the consumer timeout of the queue that a delivery's Token.Ref identifies. If ok is true, it
 	// overrides ConsumerTimeout.
 	QueueTimeout func(ref any) (timeout time.Duration, ok bool)
-	// Admit is called when an authenticated client opens a vhost, and may block. If it is nil, all clients get the zero Ticket.
+	// Admit is called when an authenticated client opens a vhost, and may block. The Ticket says whether an adoption passes the client
+	// through to the old cluster. If Admit is nil, all clients are served here.
 	Admit func(ctx context.Context, vhost string) (door.Ticket, error)
 	// InitialFrameMax bounds frames before FrameMax is agreed on; at least 8192.
 	InitialFrameMax uint32
@@ -62,7 +63,8 @@ type Config struct {
 	TakeOver func(c *door.Client, read []byte) door.Conn
 	// Stamp, if not nil, returns a published message's properties with the broker's additions, such as a timestamp.
 	Stamp func(properties []byte, now clock.Real) []byte
-	// AwaitAwake, if not nil, is called after each read from a client. It blocks while the node must not act on input.
+	// AwaitAwake, if not nil, is called after each read from a client. It holds the input back after the node has stalled; see
+	// door.Config.AwaitAwake.
 	AwaitAwake func(context.Context)
 	// OnMissedHeartbeats, if not nil, is called for each client that is disconnected because it missed its heartbeats.
 	OnMissedHeartbeats func(vhost, client string, silence time.Duration)

@@ -32,7 +32,7 @@ type consumer struct {
 	begun   bool // the first delivery of pending is partly sent
 	busy    bool // the link is in delivering.busy
 	// used counts the deliveries that were started or returned to the queue. allowed is the total that the queue was last permitted to
-	// deliver.
+	// deliver since the link began: used plus the client's credit. For example, a credit of 10 after 25 deliveries allows 35.
 	used, allowed uint64
 	echoRequested bool
 
@@ -183,6 +183,8 @@ func (l *consumer) send() {
 		}
 		s.out.held.Add(&m)
 		d := l.pending.At(0)
+		// The delivery is continued if it is partly sent, and begun otherwise. If it stays incomplete, the session's window is used up or
+		// the link was detached.
 		if l.begun && !l.resume(d, m.Body[d.sent-at:]) || !l.begun && !l.begin(d, &m) {
 			return
 		}

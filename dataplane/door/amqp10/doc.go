@@ -18,4 +18,15 @@
 // session's window is not lost when the connection ends.
 //
 // A publish that finds no room holds back only its own link, which gets no more credit. The session's window never closes.
+//
+// # Terms
+//
+//   - The broker is the rest of the node, behind the door. A queue's master is the copy of the queue that serves its clients.
+//   - A publisher is a link on which the client sends, and a consumer one on which it receives.
+//   - An alarm blocks publishers while memory or disk space is short. A blocked publisher's messages wait in its backlog.
+//   - The spool is temporary disk space. To park a delivery is to let the pager (package outgoing) move it there while it waits.
+//   - The session's window is the standard's limit on transfer frames. A consumer's window is the door's limit on the deliveries that are
+//     not written to the socket yet; door.Channel.Drained reopens it.
+//   - The management link is a pair of links over which RabbitMQ's clients send HTTP-like requests to declare queues, exchanges and
+//     bindings.
 package amqp10

@@ -31,7 +31,8 @@ type frame struct {
 	payload []byte
 	body    *incoming.Body
 	size    int64 // the size of the message, or of the frame if it is no transfer
-	// admitted is set if the message spans several frames, and no alarm was on when the first one arrived.
+	// admitted is set if the message spans several frames, and no alarm was on when the first one arrived. An alarm that has begun since
+	// does not hold such a message back, unless its body has to be read from the spool.
 	admitted bool
 }
 
@@ -151,6 +152,8 @@ func (r *reader) route(s *session, f frame) error {
 	if !s.inbox.push(f) {
 		f.body.Free()
 	}
+	// Reading pauses while the session is behind, the client does not read its control frames, or the backlogs of blocked links exceed half
+	// of the node's pool for incoming bodies.
 	for s.inbox.full() || r.conn.out.full() || r.backlogBytes.Load() > client.Limits().Memory.Incoming.Limit()/2 {
 		select {
 		case <-r.conn.room:

@@ -12,4 +12,5 @@
 //   - A connection's allowance is the memory that it may use even while the pool is full.
 //   - The exemption lets one connection at a time exceed the pool while the spool cannot be written.
 //   - A body's tail is its end, which is in memory. Its charge counts towards the connection's limit of unfinished bytes.
+//   - An alarm blocks publishers while the node is short of memory or disk space.
 package incoming

@@ -3,27 +3,27 @@ package incoming
 import "warren/dataplane/base/files/spool"
 
 const (
-	// A shelf may always keep shelfAllowance bytes in memory, as long as all shelves of its connection together stay within
+	// A transaction may always keep shelfAllowance bytes in memory, as long as all transactions of its connection together stay within
 	// allowanceWithoutDisk. So small transactions never go to disk.
 	shelfAllowance = 16 << 10
 	// overdraft is the factor by which transactions may push the pool over its limit while the spool cannot be written.
 	overdraft = 3
 )
 
-// TxAccount accounts for the messages of one open transaction. It charges the memory pool for those that its owner keeps in memory, and stores
-// the others as records in the spool on disk. It never waits for room, because only commits free that room. One goroutine at a time uses
-// it, and ends it with Free.
+// TxAccount accounts for the messages of one open transaction. It charges the memory pool for those that its owner, a door.TxBuffer, keeps
+// in memory, and stores the others as records in the spool on disk. It never waits for room, because only commits free that room. One
+// goroutine at a time uses it, and ends it with Free.
 type TxAccount struct {
 	account *Account
 	memory  int64
 	spooled [][]spool.Extent
 }
 
-// NewTxAccount makes an empty shelf.
+// NewTxAccount makes the account of a new transaction.
 func (a *Account) NewTxAccount() TxAccount { return TxAccount{account: a} }
 
-// Count adds bytes to the memory that the shelf's owner holds, or subtracts them if they are negative. The pool counts them even
-// if it is full.
+// Count adds bytes to the memory that the account's owner holds, or subtracts them if they are negative. The pool counts them even if it is
+// full.
 func (s *TxAccount) Count(bytes int64) {
 	s.memory += bytes
 	s.account.txBytes.Add(bytes)
@@ -34,8 +34,8 @@ func (s *TxAccount) Count(bytes int64) {
 	}
 }
 
-// ShouldSpool reports whether the owner should move its messages to the spool. A transaction may stay open for ever, so shelves leave half of
-// the pool to the bodies that are still arriving.
+// ShouldSpool reports whether the owner should move its messages to the spool. A transaction may stay open for ever, so transactions leave
+// half of the pool to the bodies that are still arriving.
 func (s *TxAccount) ShouldSpool() bool {
 	pool := s.account.intake.cfg.Pool
 	return pool.Used() > pool.Limit()/2 && (s.memory > shelfAllowance || s.account.txBytes.Load() > allowanceWithoutDisk)
@@ -66,7 +66,7 @@ func (s *TxAccount) Put(parts ...[]byte) bool {
 	return true
 }
 
-// HasSpooled reports whether the shelf has a record in the spool.
+// HasSpooled reports whether the transaction has a record in the spool.
 func (s *TxAccount) HasSpooled() bool { return len(s.spooled) > 0 }
 
 // Take reads the oldest record back and removes it from the spool. If admit refuses the record's size, Take returns that error and
@@ -104,7 +104,7 @@ func (s *TxAccount) free(record []spool.Extent) {
 	}
 }
 
-// Free drops the shelf's records, and gives its memory back to the pool.
+// Free drops the transaction's records, and gives its memory back to the pool.
 func (s *TxAccount) Free() {
 	for _, record := range s.spooled {
 		s.free(record)

@@ -6,7 +6,9 @@ import (
 	"warren/dataplane/door"
 )
 
-// This file exports the details of MQTT sessions that are needed to move them from RabbitMQ to Warren (docs/design/adoption.md, MQTT).
+// This file exports the details of MQTT sessions that are needed to move them from RabbitMQ to Warren (docs/design/adoption.md, MQTT). Such
+// a move is an adoption. Warren stores a subscription's options as arguments of its binding, and other facts about a session as marks, so
+// the adoption has to create those arguments and to tell them from RabbitMQ's.
 
 // WillPrefix begins the name of the queue in which RabbitMQ keeps a client's will during its delay. The message expires into the
 // exchange, unless the client comes back and the queue is deleted.

@@ -11,11 +11,15 @@ import (
 	"warren/dataplane/message"
 )
 
+// This file answers a client's publishes. A PUBACK (QoS 1) or PUBREC (QoS 2) is sent once the message's queues have confirmed it. A QoS 2
+// message of a persistent session is "held": it is stored in the session's state until the client's PUBREL releases it to its queues, so
+// that it is published exactly once even if the client reconnects to another node.
+
 // maxHeldBytes limits the bytes of a client's QoS 2 messages that wait to be stored in the replicated session state.
 const maxHeldBytes = 8 << 20
 
-// maxRetryBytes limits the bytes of a client's unanswered messages if the node has to keep them for a retry. It is twice the window of
-// one queue, so it does not slow down a client whose messages are accepted.
+// maxRetryBytes limits the bytes of a client's unanswered messages if the node has to keep them for a retry. It is twice what one queue
+// accepts before it applies back-pressure, so it does not slow down a client whose messages are accepted.
 const maxRetryBytes = 32 << 20
 
 // Before MQTT 5, a client cannot be told that a message was refused, and resends it only on a new connection. So the node itself retries

@@ -35,7 +35,7 @@ type Config struct {
 
 	// Mapping looks up a key in a global parameter that maps ports or certificates to virtual hosts.
 	Mapping func(parameter, key string) (vhost string, ok bool)
-	// StallTimer measures how long the cluster has waited for its disks, which extends LoginTimeout. It may be nil.
+	// Stalls measures how long the cluster has waited for its disks, which extends LoginTimeout. It may be nil.
 	Stalls *retry.StallTimer
 }
 

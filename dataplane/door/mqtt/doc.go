@@ -5,9 +5,14 @@
 // while there is something to write.
 //
 // Terms: the device (door.Device) is the broker's handle for one client identifier; it stores the session's QoS 2 state and will on several
-// nodes. A lasting session has replicated queues and state. A flight is the acknowledgement handshake of one delivery. A mark is a binding
-// that routes nothing, and only records a fact about a session. A session is owed the retained messages that its client has not
+// nodes. A persistent session has replicated queues and state. A flight is the acknowledgement handshake of one delivery. A mark is a
+// binding that routes nothing, and only records a fact about a session. A session is owed the retained messages that its client has not
 // acknowledged. A parked message is one that the node may move to disk until the client can take it.
+//
+// A client's session has up to two queues, one for QoS 0 and one for higher QoS, whose bindings are its subscriptions. A QoS 0 subscription
+// of a session that is not persistent usually needs no queue. The channel (door.Channel) is the connection's way to publish and consume. To
+// settle a delivery is to acknowledge or reject it at its queue. The client's window limits its unacknowledged messages, and a consumer's
+// window the deliveries that are not written to the socket yet.
 //
 // Lock order: conn.calls, the broker's locks, outbox.mu, the locks of the door.Device.
 package mqtt

@@ -10,8 +10,8 @@ import (
 )
 
 // This file tracks the deliveries with QoS 1 and 2 that are in flight to the client (docs/design/mqtt.md, QoS 2 to a subscriber). In a
-// lasting (persistent) session, the progress of a QoS 2 delivery is stored through door.Device, so that a later connection can resume it.
-// The caller of an outbox method holds the outbox's lock, unless the method locks it itself.
+// persistent session, the progress of a QoS 2 delivery is stored through door.Device, so that a later connection can resume it. The caller
+// of an outbox method holds the outbox's lock, unless the method locks it itself.
 
 // maxUnresumed is how many unfinished deliveries of earlier connections may wait for their messages to be redelivered. If there are more,
 // all are given up.
@@ -29,7 +29,8 @@ type flight struct {
 	settled          bool   // the queue can no longer redeliver the message
 }
 
-// flights holds a connection's unfinished handshakes. settling counts those whose acknowledgement to the queue is not yet safe.
+// flights holds a connection's unfinished handshakes. settling counts those whose messages were acknowledged to their queues, but could
+// still be redelivered after a failover.
 type flights struct {
 	byID       map[uint16]*flight
 	inWindow   int
@@ -108,8 +109,9 @@ func (o *outbox) sendPubRel(f *flight) {
 	o.storeFlight(f, func() { o.pushControl(&packet.Packet{Type: packet.PubRel, ID: f.ID}) })
 }
 
-// takeUnresumed removes and returns the handshake that an earlier connection has started for a message, if any. A stored handshake may name
-// the message by its identity alone, instead of its fingerprint.
+// takeUnresumed removes and returns the handshake that an earlier connection has started for a message, if any. identity is the random ID
+// that a QoS 2 message gets when it is published, and fingerprint is that ID with a checksum of the message. A stored handshake may name
+// the message by either.
 func (o *outbox) takeUnresumed(fingerprint, identity string) *flight {
 	all := &o.flights
 	at := slices.IndexFunc(all.unresumed, func(f *flight) bool { return f.Message == fingerprint || f.Message == identity })
@@ -140,9 +142,9 @@ func (o *outbox) hasWindow() bool {
 }
 
 // positionalIDs is the number of packet identifiers that are derived from queue positions. A client may acknowledge a message in a later
-// connection, which has no record of the identifiers with QoS 1. So in a lasting session, the identifier of a message from the session's
-// own queue follows from its position, and is the same in every connection. Other messages get higher identifiers, starting at a random
-// one.
+// connection, which has no record of the identifiers with QoS 1. So in a persistent session, the identifier of a message from the session's
+// own queue follows from its position, and is the same in every connection. A late PUBACK is therefore not taken for that of another
+// message. Other messages get higher identifiers, starting at a random one.
 const positionalIDs = 1<<15 - 1
 
 // newFlight starts a handshake with a free identifier. position is the message's position in the session's own queue, or 0.

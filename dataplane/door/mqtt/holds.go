@@ -26,7 +26,8 @@ type storeRetries struct {
 	warned  bool
 }
 
-// hold stores a message, and then confirms it. probe marks a single trial retry, whose success triggers the retry of all waiting messages.
+// hold stores a message, and then confirms it. While storing fails, the timer retries only one message at a time, with probe set. If that
+// one is stored, all waiting messages are retried.
 func (o *outbox) hold(h hold, probe bool) {
 	o.conn.device.Hold(h.id, h.message, func(stored bool) {
 		if !stored {

@@ -10,8 +10,9 @@ import (
 )
 
 // This file tracks the retained messages that a persistent session is still "owed". Retained messages pass through no queue that could
-// redeliver them. So the session has marks: bindings that route nothing, and name the subscriptions whose retained messages the client has
-// not acknowledged (docs/design/mqtt.md, Retained messages that are owed).
+// redeliver them. A client that subscribes, loses its connection before they arrive, and resumes its session does not subscribe again, and
+// would never get them. So the session has marks: bindings that route nothing, and name the subscriptions whose retained messages the
+// client has not acknowledged (docs/design/mqtt.md, Retained messages that are owed).
 
 // keysPerMark keeps a mark well within the limit of a binding's arguments.
 const keysPerMark = 128
@@ -98,6 +99,7 @@ func (c *conn) updateOwed() {
 	keys := c.out.owed()
 	var outdated []door.Binding
 	c.session.owed = slices.DeleteFunc(c.session.owed, func(mark door.Binding) bool {
+		// A mark is outdated as soon as one of its subscriptions is owed nothing. markOwed marks its other subscriptions anew.
 		paid := slices.ContainsFunc(owedKeys(mark), func(key string) bool { return !keys[key] })
 		if paid {
 			outdated = append(outdated, mark)

@@ -218,7 +218,9 @@ func isTopic(key string) bool {
 	return key != "" && packet.IsText(key) && !strings.ContainsAny(key, "+#")
 }
 
-// safeKey turns any non-empty key into a valid topic. If the client has subscribed to exactly that text, the key stays unchanged.
+// safeKey turns any non-empty key into a valid topic. If the client has subscribed to exactly that text, it evidently accepts the text, and
+// the key stays unchanged. That excludes a key with the word # or with a slash, which equals the name of a wildcard or a shared
+// subscription.
 func (o *outbox) safeKey(key string) string {
 	if isTopic(key) || o.subscriptions.byName[key] != nil && !slices.Contains(strings.Split(key, "."), "#") && !strings.Contains(key, "/") {
 		return key

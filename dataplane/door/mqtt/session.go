@@ -17,7 +17,8 @@ const shortestExpiry = time.Second
 
 // session is the reader's state of the client's MQTT session. The session's messages wait in up to two queues, whose bindings are its
 // subscriptions. Its QoS 2 state and its will are stored through door.Device. A mark is a binding that routes nothing, and only records a
-// fact about the session.
+// fact about the session. To take a session over is to close the client's older connections on all nodes (door.Device.Claim), because MQTT
+// allows only one connection for each client identifier.
 type session struct {
 	expiry uint32 // seconds for which the session outlasts the connection, or Forever
 	// persistent is set if the session's queues and state are replicated. That includes a resumed session, even if its expiry is now 0.
@@ -91,6 +92,7 @@ func (c *conn) hasStoredQueues() bool {
 // session, so any state that the older connection has left meanwhile is discarded.
 func (c *conn) finishPendingTakeover(p *packet.Packet) error {
 	stores := c.session.persistent && (p.Type == packet.PubRel || p.Type == packet.Publish && p.QoS == 2)
+	// A pending takeover is finished if this packet needs it, or if all nodes have answered by now (Claimed), so that there is no wait.
 	if !c.session.takeoverPending || p.Type != packet.Subscribe && !stores && !c.device.Claimed() {
 		return nil
 	}
@@ -206,7 +208,8 @@ func (c *conn) clearIncompleteFlags() error {
 	return nil
 }
 
-// markPair adds or removes the mark on one of the session's queues which says that the other queue exists.
+// markPair adds or removes the mark on one of the session's queues which says that the other queue exists. By that mark, isSessionIntact
+// notices when only one of the two has expired.
 func (c *conn) markPair(qos byte, paired bool) error {
 	b := door.Binding{
 		Source: c.cfg.Exchange, Destination: SessionQueue(c.id, qos), RoutingKey: markKey, Arguments: door.Table{argumentPaired: true},

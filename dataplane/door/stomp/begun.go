@@ -2,6 +2,9 @@ package stomp
 
 import "sync"
 
+// A subscription with ack:auto sends no ACK, so its message leaves the queue when the message is reported as written. When a connection
+// ends, each such message must be either both written and reported, or neither. Otherwise the client would get it twice, or not at all.
+
 // unreportedMessages counts the messages that the writer has started to send, and has not yet reported to the channel. The report reopens their
 // consumers' windows, and acknowledges those with ack:auto. The writer reports after each write. When the connection ends in an orderly
 // way, the reader reports the rest before it closes the channel, which requeues all other messages.

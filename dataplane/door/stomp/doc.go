@@ -10,4 +10,12 @@
 //
 // A connection has a reader, which carries out the frames in order, and a writer. While the reader waits for the
 // broker it reads nothing, so TCP carries the back-pressure to the client.
+//
+// # Terms
+//
+//   - The channel (door.Channel) is the connection's way to publish and consume, and the broker is what lies behind it.
+//   - A confirm is the broker's answer to a publish. A SEND gets its RECEIPT only after the confirm.
+//   - To settle a delivery is to ACK or NACK it.
+//   - A consumer's window limits the deliveries that are not written to the socket yet. door.Channel.Drained reopens it.
+//   - A soft error is answered with an ERROR frame, and leaves the connection open.
 package stomp

@@ -73,7 +73,7 @@ func propertiesOf(f *frame) (p property.List, err error) {
 	return p, err
 }
 
-// publishOf builds the message of a SEND, and the claims that the door has to check.
+// publishOf builds the message of a SEND, and the properties that the door has to check: user-id and expiration.
 func publishOf(to destination, p property.List, body []byte) (door.Publish, door.CheckedProperties, error) {
 	var claims door.CheckedProperties
 	if p.Present&property.UserID != 0 {

@@ -19,9 +19,10 @@ const (
 	maxAskDelay = time.Second
 )
 
-// Budget is the memory that all windows of a node share; a Window bounds the deliveries of one channel. A window never blocks in the pool,
-// because the answer to a pending request may follow the blocked delivery on the same connection. A message that finds no room goes to the
-// spool on disk, or takes a turn: the permission to be in memory beyond the limit, which only few messages have at a time.
+// Budget is the memory that all windows of a node share; a Window bounds the deliveries of one channel. A window polls for room and never
+// blocks in the pool, because the connection's reader must be able to go on when a call begins: the call's answer arrives behind the
+// waiting delivery. A message that finds no room goes to the spool on disk, or takes a turn: the permission to be in memory beyond the
+// limit, which only few messages have at a time.
 type Budget struct {
 	*memory.Pool
 	// Short, if not nil, reports whether the node has a memory alarm. Windows then accept nothing from other brokers.
@@ -36,8 +37,8 @@ type Budget struct {
 }
 
 // takeTurn reports whether holder may keep a message in memory although the budget has no room, and if so begins its turn. Such messages go
-// one after the other, because each costs several times its size while it is transferred. If yields is set, the turn is denied while other
-// messages are waiting for one.
+// one after the other, because each costs several times its size while it is transferred. yields is set for a message that its destination
+// has refused before: its turn is denied while other messages are waiting for one.
 func (b *Budget) takeTurn(holder any, yields bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

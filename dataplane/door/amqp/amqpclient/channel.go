@@ -20,7 +20,7 @@ const maxOutboundBody = 2 << 30
 type Content struct {
 	Exchange, RoutingKey string
 	Properties, Body     []byte
-	// SpooledBody, if not nil, is the body in a temporary file, and replaces Body; see Window.UseSpool.
+	// Spooled, if not nil, is the body in a temporary file, and replaces Body; see Window.UseSpool.
 	Spooled *SpooledBody
 }
 
@@ -76,7 +76,7 @@ type Channel struct {
 	awaits            bool // a call waits for its answer, and is counted in conn.awaited
 	cancelled         bool // the broker has cancelled a consumer
 	confirming        bool
-	countsReturnsOnly bool          // a return is only counted, and keeps the verdict Confirmed (Observe)
+	countsReturnsOnly bool          // see ConfirmWithoutCopies
 	returns           int           // the returns since the last TakeReturns
 	sent              []unconfirmed // the publishes whose verdicts have not been read, oldest first
 	read              uint64        // verdicts that were read: sent[0] has the sequence number read+1

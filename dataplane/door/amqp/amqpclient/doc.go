@@ -15,5 +15,6 @@
 //   - The [Budget] is the memory that all windows of a node share. A turn is the permission to hold one message beyond it.
 //   - The spool is disk space for the bodies that find no memory. A spooled body is lent while it is being published to this
 //     node, and then counts as being in memory.
-//   - A job is a shovel, a federation link or the mover of an adoption.
+//   - A job is a shovel, a federation link or the mover of an adoption. An adoption takes a virtual host over from a RabbitMQ cluster, and
+//     its mover transfers the messages.
 package amqpclient

@@ -2,8 +2,8 @@ package amqpclient
 
 import "sync"
 
-// Mailbox buffers deliveries and verdicts (answers to publishes) like a Channel, but the client of another protocol fills it, and it sends
-// nothing. So the users of both protocols share the memory limits of Window.
+// Mailbox buffers deliveries and verdicts (answers to publishes) like a Channel, but sends nothing. The AMQP 1.0 client of package bridge
+// fills it, so that shovels of both protocols read their messages in the same way, and share the memory limits of Window.
 type Mailbox struct {
 	readable
 	ch *Channel
@@ -11,7 +11,7 @@ type Mailbox struct {
 
 // readable are the methods of a Channel that send nothing.
 type readable interface {
-	// Connection returns a Conn that supports only Server, Local, Blocked and Budget.
+	// Connection returns a Conn that supports only ServerProperties, IsLocal, Blocked and Budget.
 	Connection() *Conn
 	Notifications() <-chan struct{}
 	Err() error
@@ -45,7 +45,8 @@ func (m *Mailbox) Deliver(d Delivery) {
 	}
 }
 
-// ExpectAnswer keeps Deliver from blocking until answered is called; see Window.
+// ExpectAnswer keeps Deliver from blocking until answered is called, so that the caller's reader can reach an answer that follows the
+// deliveries. Meanwhile a full window overflows instead of waiting.
 func (m *Mailbox) ExpectAnswer() (answered func()) { return m.ch.conn.expectAnswer() }
 
 // AddVerdict adds the verdict on the oldest publish that has none.

@@ -223,7 +223,7 @@ func (ch *Channel) Publish(m Content, mandatory bool) error {
 	return nil
 }
 
-// AwaitVerdict waits for the next verdict, the end of the channel, or the end of ctx. It reads News, so nobody else may.
+// AwaitVerdict waits for the next verdict, the end of the channel, or the end of ctx. It reads Notifications, so no other goroutine may.
 func (ch *Channel) AwaitVerdict(ctx context.Context) (Verdict, error) {
 	for {
 		err := ch.Err()

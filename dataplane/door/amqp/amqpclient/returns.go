@@ -10,11 +10,12 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// noteReturn marks the publish that the broker has returned. A return does not identify its publish, but comes before the confirm. So
-// noteReturn marks every unconfirmed mandatory publish with the same routing key, body and headersDigest. If none has that digest, the
-// routing key and the body decide. At worst, a message is published twice. It is called with conn.mu held.
+// noteReturn marks the publish that the broker has returned as unroutable, so that its confirm becomes the verdict Returned. A return does
+// not identify its publish, but comes before the confirm. So noteReturn marks every unconfirmed mandatory publish with the same routing
+// key, body and headersDigest. If none has that digest, the routing key and the body decide. At worst, a routed message is marked too, and
+// its user publishes it a second time. It is called with conn.mu held.
 func (ch *Channel) noteReturn(c Content) {
-	if ch.countsReturnsOnly { // see Observe
+	if ch.countsReturnsOnly { // see ConfirmWithoutCopies
 		ch.returns++
 		return
 	}

@@ -6,22 +6,23 @@ import (
 	"io"
 )
 
-// DiskBuffer stores the properties and bodies of messages in temporary files for as long as they have to wait. Unlike a Spooled body, a message
-// on a shelf does not count towards the limit of a Window. One goroutine uses a shelf, and must close it.
+// DiskBuffer stores the properties and bodies of messages in temporary files for as long as they have to wait. A job keeps unroutable
+// messages there until it can publish them again. Unlike a SpooledBody, a buffered message does not count towards the limit of a Window, so
+// it does not hold up later deliveries. One goroutine uses a DiskBuffer, and must close it.
 type DiskBuffer struct {
 	disk    Spool // if nil, Put always fails
 	current *spoolFile
 	files   map[*spoolFile]struct{}
 }
 
-// BufferedMessage is the place of a message on a DiskBuffer. The properties come first, and the body follows them.
+// BufferedMessage is the place of a message in a DiskBuffer. The properties come first, and the body follows them.
 type BufferedMessage struct {
 	file                   *spoolFile
 	at, properties, body   int64
 	propertiesSum, bodySum uint32 // CRC-32
 }
 
-// NewDiskBuffer returns an empty shelf on the disk of the window's budget.
+// NewDiskBuffer returns an empty buffer on the disk of the window's budget.
 func (w *Window) NewDiskBuffer() *DiskBuffer {
 	return &DiskBuffer{disk: w.budget.Spool, files: map[*spoolFile]struct{}{}}
 }
@@ -97,7 +98,7 @@ func (s *DiskBuffer) Remove(m BufferedMessage) {
 	}
 }
 
-// Close deletes all files of the shelf.
+// Close deletes all files of the buffer.
 func (s *DiskBuffer) Close() {
 	for f := range s.files {
 		_ = f.Close() // the source still has the messages

@@ -53,8 +53,9 @@ func mapsToHeader(name string) bool {
 		!property.IsInternal(name)
 }
 
-// KeepTypes adds headers that preserve the AMQP 1.0 types of annotations. Call it after AddAnnotations if the original section is not
-// stored; see [property.AnnotationPrefix].
+// KeepTypes adds headers that preserve the AMQP 1.0 types of annotations. Without them, a symbol would come back as a string, for example.
+// Call it after AddAnnotations if the original section is not stored, as for the annotations of a consumer's outcome; see
+// [property.AnnotationPrefix].
 func KeepTypes(headers door.Table, annotations amqp10wire.Map) {
 	for _, e := range annotations {
 		name, _ := amqp10wire.Text(e.Key)
@@ -81,8 +82,8 @@ func restoreTypes(headers door.Table, set map[string]any) {
 	}
 }
 
-// deliveryAnnotations returns the annotations for a delivery: the message's own, overridden by set and by the headers that were added or changed since
-// the publish. Unchanged annotations keep their original types.
+// deliveryAnnotations returns the annotations for a delivery: the message's own, overridden by set, which holds those that the broker adds,
+// and by the headers that were added or changed since the publish. Unchanged annotations keep their original types.
 func deliveryAnnotations(own, applicationProperties amqp10wire.Map, headers door.Table, set map[string]any) amqp10wire.Map {
 	// published has the headers that the original sections yield, so that later changes can be told from them.
 	var published door.Table

@@ -15,8 +15,8 @@ import (
 )
 
 // This file applies an operator's edits to a message that was published with AMQP 1.0. Such a message stores its properties and headers
-// twice: in the readable form of AMQP 0-9-1, and as the original encoded sections, which are "kept" in special headers. An operator edits
-// only the readable form, so the kept sections have to be updated.
+// twice: in the readable form of AMQP 0-9-1, and as the original encoded sections, which are "kept" in special headers. An operator who
+// exports a message to a file (package messagefile) edits only the readable form, so the kept sections have to be updated.
 
 // sharedProperties are the positions of the properties that both protocols have, by their names in AMQP 0-9-1.
 var sharedProperties = map[string]int{
@@ -46,7 +46,8 @@ func Differences(properties []byte) (names []string) {
 	return slices.Compact(names)
 }
 
-// PropertiesWithoutHeaders lists the application properties of a message if none of them has a corresponding header, and returns nil otherwise.
+// PropertiesWithoutHeaders lists the application properties of a message if none of them has a corresponding header, as under
+// Options.NoHeaders, and returns nil otherwise. The result replaces Differences for an exported file that does not record them.
 func PropertiesWithoutHeaders(properties []byte) (names []string) {
 	p, _ := decodeIfSectionsKept(properties)
 	for name := range Table(keptSection(&p, amqp10wire.KindApplicationProperties).ApplicationProperties) {

@@ -12,11 +12,11 @@ type Adoption struct {
 	Left uint64 `json:"messages_left"`
 	// Withheld is the number of queues that deliver nothing to their consumers until the move has ended.
 	Withheld int `json:"queues_withheld"`
-	// Problem is why the last attempt failed, or why a census is missing.
+	// Problem is why the last attempt failed, or why the counts of Old or Warren are missing.
 	Problem string      `json:"problem"`
 	Old     VHostCounts `json:"old"`
 	Warren  VHostCounts `json:"warren"`
-	// Uses are the other virtual hosts that its shovels and upstreams use.
+	// Uses are the other virtual hosts that this one's shovels and federation upstreams use.
 	Uses []string `json:"uses_vhosts,omitempty"`
 }
 

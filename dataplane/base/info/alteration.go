@@ -1,5 +1,9 @@
 package info
 
+// This file describes alterations. The command alter_queue changes the type, durability or arguments of an existing queue. Clients that
+// still declare the queue in the old way would then be refused, so the queue also admits its former declarations until alter_queue
+// --finish.
+
 // AlterationPlan says what alter_queue would do to one queue, or has done.
 type AlterationPlan struct {
 	Queue string `json:"queue" msgpack:"queue"`

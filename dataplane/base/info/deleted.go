@@ -2,6 +2,9 @@ package info
 
 import "time"
 
+// A deleted queue or virtual host is kept for a while, so that an operator can undo the deletion. This file describes what can be
+// undeleted, and the result of undeleting it.
+
 // The kinds of a DeletedObject.
 const (
 	DeletedQueue = "queue"

@@ -2,6 +2,8 @@ package info
 
 import "warren/metadata/base/clock"
 
+// This file describes the ongoing problems that a queue's master reports in Figures. The commands why and doctor explain them to operators.
+
 // Run is a series of similar failures that affected a number of a queue's messages. First and Last say how many milliseconds ago the first
 // and the last one happened.
 type Run struct {
@@ -18,7 +20,8 @@ type Rejections struct {
 	Acknowledged int64      `msgpack:"a"`
 	// Discarded counts the rejected messages that were dropped because the queue had no dead letter exchange.
 	Discarded int64 `msgpack:"d"`
-	// Unanswered (state.FeatureRelease8) means that no consumer has rejected a message: all of them came back without an answer.
+	// Unanswered means that no consumer has rejected a message: all the messages came back without an answer, as when their consumers
+	// crash. It is false until the feature flag of version 0.8 (state.FeatureRelease8) is enabled.
 	Unanswered bool `msgpack:"u,omitempty"`
 }
 

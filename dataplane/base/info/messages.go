@@ -51,7 +51,7 @@ var deedNames = [NumOperations]string{
 // String returns RabbitMQ's name.
 func (d Operation) String() string { return deedNames[d] }
 
-// deliveries are the deeds that RabbitMQ sums up as deliver_get.
+// deliveries are the events that RabbitMQ sums up as deliver_get.
 var deliveries = []Operation{Delivered, DeliveredNoAck, GetOK, GetNoAck}
 
 // Messages holds the count and the recent rate per second of each kind of event. Both slices are indexed by Operation, and are empty if all
@@ -61,7 +61,7 @@ type Messages struct {
 	Rates  []float64 `json:"rates"`
 	// Since is the time of the last event or, without one, when counting began. It is accurate to a few seconds.
 	Since clock.Real `json:"since"`
-	// LengthRates is set only for a queue with a running master.
+	// Growth is set only for a queue with a running master.
 	Growth *LengthRates `json:"growth,omitempty"`
 }
 

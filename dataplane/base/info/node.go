@@ -1,6 +1,7 @@
 package info
 
-// Node is one member of the cluster.
+// Node is one member of the cluster. A Voter votes in the Raft group that replicates the metadata. A Witness votes too, but stores no
+// messages.
 type Node struct {
 	Name        string `json:"name"`
 	Address     string `json:"address"` // inter-node, host:port

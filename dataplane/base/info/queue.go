@@ -20,7 +20,7 @@ type Queue struct {
 	Mirrored        bool      `json:"-" msgpack:"mirrored"`            // a policy mirrors the queue, though it may have no mirror
 	Mirrors         []PID     `json:"-" msgpack:"slaves"`              // the mirrors that are up, oldest first
 	InSync          []PID     `json:"-" msgpack:"synchronised_slaves"` // those of Mirrors that are synchronised, in the same order
-	StandIns        []string  `json:"-" msgpack:"stand_ins,omitempty"` // the nodes of the temporary stand-ins, which get no backlog
+	StandIns        []string  `json:"-" msgpack:"stand_ins,omitempty"` // nodes of temporary substitute mirrors, which get no backlog
 	Returning       []string  `json:"-" msgpack:"returning,omitempty"` // the nodes of a running queue's members that are not in its ring yet
 	Replicas        []string  `json:"-" msgpack:"replicas"`            // all nodes of a quorum queue or stream, up or not
 	Type            string    `json:"-" msgpack:"queue_type"`          // classic, quorum or stream
@@ -31,7 +31,7 @@ type Queue struct {
 	Confirms  string `json:"confirms"`
 	Protected bool   `json:"protected_from_deletion"`
 	Paused    bool   `json:"paused" msgpack:"paused,omitempty"`
-	// FormerDeclarations is the number of former declarations that an altered queue still admits.
+	// FormerDeclarations is the number of former declarations that the queue still admits from clients after alter_queue has changed it.
 	FormerDeclarations int `json:"-" msgpack:"former_declarations,omitempty"`
 	CopiesWanted       int `json:"copies_wanted"` // by the policy, including the master, and at most one per node; 0: not requested
 
@@ -119,8 +119,8 @@ type Figures struct {
 	OldestAge        int64      `json:"-" msgpack:"oldest_age"`
 	OldestAgeAtLeast bool       `json:"oldest_message_age_at_least,omitempty"`
 
-	// ConsumerProgress describes the consumers' progress, and is nil for an empty queue. Holdings describes each consumer's unacknowledged deliveries,
-	// and is filled in only on request.
+	// ConsumerProgress describes the consumers' progress, and is nil for an empty queue. UnackedStats describes each consumer's
+	// unacknowledged deliveries, and is filled in only on request.
 	ConsumerProgress *ConsumerProgress `json:"-" msgpack:"work"`
 	UnackedStats     []UnackedStats    `json:"-" msgpack:"holdings"`
 
@@ -140,7 +140,7 @@ type Figures struct {
 	// ReturnLoss predicts how many messages would be destroyed if the consumers requeued their deliveries. It is nil if no message is
 	// unacknowledged, or if the master's version does not report it.
 	ReturnLoss *ReturnLoss `json:"-" msgpack:"return_loss"`
-	// LimitIncrease is by how much a switch of sites or a restore has raised the queue's length limits.
+	// LimitIncrease is by how much a switch to a standby cluster or a restore from a backup has raised the queue's length limits.
 	LimitIncrease LimitIncrease `json:"-" msgpack:"surplus"`
 	// SyncStall is nil unless a synchronisation has made no progress for a while.
 	SyncStall *SyncStall `json:"-" msgpack:"sync_stall,omitempty"`
@@ -150,15 +150,15 @@ type Figures struct {
 	EndsWithMove bool `json:"-" msgpack:"ends_with_move,omitempty"`
 	// MoveAbandoned says why the master gave up its last planned move and continues in the same epoch.
 	MoveAbandoned string `json:"-" msgpack:"move_abandoned,omitempty"`
-	// Altered is the Raft index of the last alteration by which the master serves, or 0 while it has yet to start serving by it.
+	// Altered is the Raft index of the queue's last change by alter_queue. It is 0 until the master has put that change into effect.
 	Altered uint64 `json:"-" msgpack:"altered,omitempty"`
 
 	// Lost counts the messages that the queue is known to have lost through disk failures and promotions of unsynchronised mirrors.
 	// LostMore means that an unknown number of further messages were lost.
 	Lost     uint64 `json:"messages_lost" msgpack:"lost"`
 	LostMore bool   `json:"messages_lost_unknown" msgpack:"lost_more"`
-	// InDoubt counts the lost messages that a returning copy offered too late, and that may never have been confirmed. KnownLost excludes
-	// them.
+	// InDoubt counts the lost messages that a copy offered too late, when its node came back. They may never have been confirmed to a
+	// publisher. KnownLost excludes them.
 	InDoubt uint64 `json:"-" msgpack:"in_doubt"`
 	// LostPositions are where lost messages stood in the queue, as far as that is known: "13-20, 33".
 	LostPositions string `json:"messages_lost_positions" msgpack:"lost_positions"`

@@ -5,8 +5,9 @@ package info
 // it.
 const FastConsumerMillis = 1000
 
-// ReturnLoss predicts how many messages a queue would destroy if its consumers requeued their unacknowledged deliveries. Messages that
-// would be dead-lettered do not count.
+// ReturnLoss predicts how many messages a queue would destroy if its consumers requeued their unacknowledged deliveries. The tools consult
+// it before they disconnect consumers, because a requeued message may exceed a length limit or have expired. Messages that would be
+// dead-lettered do not count.
 type ReturnLoss struct {
 	// Overflow is the number of messages that the queue's length limits would drop.
 	Overflow uint64 `msgpack:"o"`
@@ -36,7 +37,7 @@ func (l *ReturnLoss) AddExpired(node string, messages uint64) {
 	l.Expired[node] += messages
 }
 
-// LimitIncrease is by how much a switch of sites or a restore has raised the length limits of a queue.
+// LimitIncrease is by how much a switch to a standby cluster or a restore from a backup has raised the length limits of a queue.
 type LimitIncrease struct {
 	Messages int64 `msgpack:"m"`
 	Bytes    int64 `msgpack:"b"`

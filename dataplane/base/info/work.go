@@ -34,9 +34,11 @@ type ConsumerProgress struct {
 	Quiet []UnackedConsumer `msgpack:"q"`
 	// Fullest is the consumer with the most unacknowledged messages, if any has more than one.
 	Fullest *UnackedConsumer `msgpack:"m"`
-	// Poison counts the requeues of the oldest requeued message, as long as that message is in the queue.
+	// Poison counts the requeues of the oldest requeued message, as long as that message is in the queue. A high count points to a poison
+	// message, one that no consumer can process.
 	Poison RequeueStats `msgpack:"o"`
-	// PoisonEpoch and PoisonSeq (state.FeatureRelease8) are the position of that message. They are 0 if it is not known.
+	// PoisonEpoch and PoisonSeq identify that message by its epoch and its position in the queue. They are 0 if the message is not known,
+	// and until the feature flag of version 0.8 (state.FeatureRelease8) is enabled.
 	PoisonEpoch uint64 `msgpack:"oe"`
 	PoisonSeq   uint64 `msgpack:"os"`
 	// Retries counts the repeated requeues after which a message had to wait for a retry, since a client last finished a message or the
@@ -67,8 +69,8 @@ func (w *ConsumerProgress) IsStable() bool {
 // IsDelayQueue reports whether a queue without consumers is a delay queue, which is meant to keep its messages until they expire.
 func (w *ConsumerProgress) IsDelayQueue() bool { return w.Expiring && !w.Consumed }
 
-// IsParkingQueue reports whether a queue without consumers is a parking queue, which is meant to keep dead letters. A queue that has had consumers
-// and receives expired messages is not: it is fed by a delay queue.
+// IsParkingQueue reports whether a queue without consumers is a parking queue, which is meant to keep dead letters. A queue that has had
+// consumers and receives expired messages is no parking queue, but a work queue behind a delay queue.
 func (w *ConsumerProgress) IsParkingQueue() bool {
 	return w.Death != "" && (w.Death != "expired" || !w.Consumed)
 }

@@ -10,7 +10,8 @@ const (
 	listingRoom = 16 << 20
 )
 
-// Listing charges a pool for the rows that one request collects before it answers. It is not safe for concurrent use.
+// Listing charges a pool for the rows that one request collects before it answers, such as the series of a metrics scrape. Many large
+// requests at once thus wait for each other instead of exhausting the node's memory. It is not safe for concurrent use.
 type Listing struct {
 	Pool      *Pool
 	Requester string

@@ -39,7 +39,7 @@ const (
 	// ConsumerAllowance is how many bytes a consumer that has read all its deliveries may receive although the pool is full. So stalled clients
 	// cannot stop small messages from reaching other clients.
 	ConsumerAllowance = 16 << 10
-	// UnackedLimit is the number of unacknowledged deliveries at which a consumer gets no more while the node's Brake is on.
+	// UnackedLimit is the number of unacknowledged deliveries at which a consumer gets no more while the node's UnackedThrottle is on.
 	UnackedLimit = 128
 )
 
@@ -53,8 +53,10 @@ const (
 	NoMoreUnacked
 )
 
-// UnackedThrottle stops deliveries to consumers with UnackedLimit or more unacknowledged ones. The memory that tracks those deliveries holds no bodies and
-// cannot be reclaimed, so it has no share of the watermark. The brake is implemented as a pool that is either empty (off) or full (on).
+// UnackedThrottle stops deliveries to consumers with UnackedLimit or more unacknowledged ones. The node turns this brake on when its memory
+// keeps growing during a memory alarm. A consumer without a prefetch limit could otherwise exhaust the memory, because the records of
+// unacknowledged deliveries cannot be moved to disk, and no other pool counts them. The brake is implemented as a pool that is either empty
+// (off) or full (on).
 type UnackedThrottle struct{ *Pool }
 
 const brakeSize = 1 << 40

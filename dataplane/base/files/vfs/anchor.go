@@ -46,7 +46,8 @@ func (e *DisplacedError) Error() string {
 }
 
 // AnchoredFS is a file system that refuses to work in a directory that has vanished or was replaced, as happens when a volume is unmounted.
-// Create one with Anchor. If the wrapped FS is not a Marker, nothing is checked.
+// The node would otherwise write new files into the empty mount point, apart from the rest of its data. Create one with Anchor. If the
+// wrapped FS is not a Marker, nothing is checked.
 type AnchoredFS struct {
 	FS
 	root  string

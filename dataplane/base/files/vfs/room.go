@@ -9,8 +9,9 @@ import (
 // IsDiskFull says whether a call failed because the disk is full.
 func IsDiskFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
-// RetryingWhenFull returns a file system that retries calls that fail on a full disk, as long as makeRoom reports that it has freed some space.
-// It never retries a sync.
+// RetryingWhenFull returns a file system that retries calls that fail on a full disk, as long as makeRoom reports that it has freed some
+// space. The store's makeRoom gives up disk space that the store has reserved for this case. Only Create, Rename, MkdirAll and the writes
+// to created files are retried. A sync never is, because a second sync proves nothing after a failed one.
 func RetryingWhenFull(fsys FS, makeRoom func() bool) FS { return &roomFS{fsys, makeRoom} }
 
 type roomFS struct {

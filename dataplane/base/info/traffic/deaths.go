@@ -9,7 +9,7 @@ import (
 // DiscardOutcome says whether a message that a queue discards is dropped or dead-lettered.
 type DiscardOutcome int
 
-// All fates.
+// The outcomes. fates is their number.
 const (
 	Dropped                 DiscardOutcome = iota
 	DeadLettered                           // dead-lettered

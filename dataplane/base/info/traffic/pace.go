@@ -2,7 +2,8 @@ package traffic
 
 import "warren/metadata/base/clock"
 
-// RateMeter measures the rate of one kind of event. It is a small alternative to Window, and is not safe for concurrent use.
+// RateMeter measures the rate of one kind of event. Time is divided into windows of windowMillis: window is the number of the current one,
+// count its events, and last those of the window before. A RateMeter is a small alternative to Window, and is not safe for concurrent use.
 type RateMeter struct {
 	window      int64
 	count, last int32

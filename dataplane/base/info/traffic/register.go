@@ -21,7 +21,7 @@ type Meter struct {
 	window Window                            // measures the rates of summed
 
 	forgotten atomic.Bool
-	protocol  *Counters // the sum for the meter's protocol, guarded by the register's lock; may be nil
+	protocol  *Counters // the sum for the meter's protocol, guarded by the registry's lock; may be nil
 }
 
 // IsDetached reports whether the meter's exchange or virtual host was deleted. Such a meter counts in no sum.
@@ -57,14 +57,14 @@ type sum struct {
 // Registry tracks all meters of a node, and sums them up by virtual host, exchange and protocol. Its methods may be called from any
 // goroutine.
 type Registry struct {
-	// Clock defaults to this machine's clock. It may be replaced before the register is used.
+	// Clock defaults to this machine's clock. It may be replaced before the registry is used.
 	Clock clock.Source
 	// Node counts the connections, channels and queues that are created and removed on the node. Channel and Close count the channels;
 	// callers count the rest.
 	Node *Meter
 	// Deaths counts for the queues whose masters are on this node.
 	Deaths Deaths
-	// Defects counts the violations of their protocols that queues and rings have detected.
+	// Defects counts the violations of Warren's internal protocols that the queues and their replication have detected.
 	Defects atomic.Uint64
 	// Streams and queueTypes count deliveries and acknowledgements a second time, by stream and by queue type.
 	Streams    Streams
@@ -80,7 +80,7 @@ type Registry struct {
 	ofExchange map[key]map[*Meter]struct{} // the open meters of each exchange
 }
 
-// NewRegistry makes a register.
+// NewRegistry makes an empty registry.
 func NewRegistry() *Registry {
 	r := &Registry{Clock: clock.Standalone(time.Now), open: map[*Meter]struct{}{}, sums: map[key]*sum{}, ofExchange: map[key]map[*Meter]struct{}{}}
 	r.Node = r.openMeter(key{})

@@ -29,7 +29,8 @@ type Totals struct {
 	AllRoundTrips Histogram     `msgpack:"all_links"`
 	Throttled     time.Duration `msgpack:"throttled"`
 
-	// The node fills in the remaining fields. Elections counts over the whole life of the cluster. Store is nil until the store uses packs.
+	// The node fills in the remaining fields. Elections counts over the whole life of the cluster. Store is nil until the store uses packs,
+	// the files that hold the messages of many queues.
 	Elections uint64     `msgpack:"elections"`
 	Store     *StoreSize `msgpack:"store"`
 	// ClockAhead is how far the node's clock is ahead of the median of all nodes' clocks. It is nil while the node is not in contact with a
@@ -56,7 +57,8 @@ type Readings struct {
 	ClockAhead *time.Duration `msgpack:"clock"`
 }
 
-// Link is the recent round trip to a peer. Usual is the best lasting reading of the last day, or 0 if there was none.
+// Link is the recent round trip to a peer. Usual is the best sustained reading (Reading.IsSustained) of the last day, or 0 if there was
+// none.
 type Link struct {
 	Reading `msgpack:"recent"`
 	Usual   time.Duration `msgpack:"usual"`
@@ -130,7 +132,7 @@ func (m *Meter) RecordRoundTrip(peer string, took time.Duration) {
 	m.totals.AllRoundTrips.Add(took, 1)
 }
 
-// add records a round trip. The usual round trip is the best lasting reading. It is replaced once no reading has been within twice its
+// add records a round trip. The usual round trip is the best sustained reading. It is replaced once no reading has been within twice its
 // value for a day.
 func (l *linkMeter) add(now time.Time, took time.Duration) {
 	l.total.Add(took, 1)

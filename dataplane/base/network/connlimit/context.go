@@ -4,12 +4,12 @@ import "context"
 
 type placeKey struct{}
 
-// WithSlot returns a context that carries a connection's place, its slot in the listener's limit, to the connection's requests.
+// WithSlot returns a context that carries a connection's slot in the listener's limit to the connection's requests.
 func WithSlot(ctx context.Context, p *Slot) context.Context {
 	return context.WithValue(ctx, placeKey{}, p)
 }
 
-// SlotFrom returns the place that WithSlot has put into ctx, or nil.
+// SlotFrom returns the slot that WithSlot has put into ctx, or nil.
 func SlotFrom(ctx context.Context) *Slot {
 	p, _ := ctx.Value(placeKey{}).(*Slot)
 	return p

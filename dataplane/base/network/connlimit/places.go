@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// minHold is how long a connection is safe from eviction after its place was offered. It is short because at most one Set of waiting
-	// connections is admitted in this time.
+	// minHold is how long a connection is safe from eviction after it became idle. It is short because a full Set admits at most as many
+	// new connections in this time as it has places.
 	minHold = 250 * time.Millisecond
 	// A listener gets 1/share of the file descriptors, so that all listeners together stay within the quarter that messaging clients may
 	// not use. It gets at least minPlaces.
@@ -27,9 +27,9 @@ func CapToFileLimit(wanted int) int {
 	return int(min(uint64(wanted), max(files.Cur/share, minPlaces)))
 }
 
-// Set limits the connections of one listener. Each connection occupies a place. A place is kept while its connection is being served, and
-// offered while the node waits for the client; an offered connection may be closed in favour of a new one. The methods of Set and Slot may
-// be called from any goroutine.
+// Set limits the connections of one listener. Each connection occupies a place, its Slot. A connection is busy while it is being served,
+// and idle while the node waits for its client. An idle connection may be evicted: closed in favour of a new one. The methods of Set and
+// Slot may be called from any goroutine.
 type Set struct {
 	size       int
 	placeFreed chan struct{} // signalled when a place becomes free
@@ -38,12 +38,12 @@ type Set struct {
 	taken map[*Slot]struct{}
 }
 
-// Slot is the slot of one connection in a Set.
+// Slot is the place of one connection in a Set.
 type Slot struct {
 	set     *Set
 	conn    net.Conn
 	host    string
-	offered time.Time // since when the connection may be evicted; zero while the place is kept
+	offered time.Time // since when the connection may be evicted; zero while it is busy
 }
 
 // New returns a Set with size places.
@@ -51,8 +51,8 @@ func New(size int) *Set {
 	return &Set{size: size, placeFreed: make(chan struct{}, 1), taken: map[*Slot]struct{}{}}
 }
 
-// Take waits for a place for a newly accepted connection. The place starts as offered. If no place is free, Take closes the oldest offered
-// connection of the address that has the most offered ones. If ctx ends first, it closes conn and returns net.ErrClosed.
+// Take waits for a place for a newly accepted connection. The connection starts as idle. If no place is free, Take closes the longest idle
+// connection of the address that has the most idle ones. If ctx ends first, it closes conn and returns net.ErrClosed.
 func (s *Set) Take(ctx context.Context, conn net.Conn) (*Slot, error) {
 	p := &Slot{set: s, conn: conn}
 	if tcp, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
@@ -96,7 +96,7 @@ func (s *Set) tryPlace(p *Slot) (yielded *Slot, wait time.Duration) {
 	return yielded, 0
 }
 
-// nextToEvict chooses the place to evict, or returns nil if all places are kept. The caller holds mu.
+// nextToEvict chooses the place to evict, or returns nil if all connections are busy. The caller holds mu.
 func (s *Set) nextToEvict() (next *Slot) {
 	offers, most := map[string]int{}, 0
 	for p := range s.taken {

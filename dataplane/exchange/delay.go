@@ -67,5 +67,6 @@ func (s *Scratch) holdsBack(e *exchangeEntry, m *Message) bool {
 	return true
 }
 
-// Held returns the exchanges that hold back the message that was routed last.
+// Held returns the exchanges that hold back the message that was routed last. Route does not follow their bindings. The caller puts the
+// message into each exchange's queue for delayed messages instead.
 func (s *Scratch) Held() []string { return s.held }

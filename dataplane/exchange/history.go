@@ -15,5 +15,6 @@ func (s *Scratch) noteHistory(e *exchangeEntry, m *Message) {
 	}
 }
 
-// Remembered returns the exchanges that add the most recently routed message to their history.
+// Remembered returns the exchanges that add the most recently routed message to their history. The caller stores the message in the queue
+// that holds each exchange's history.
 func (s *Scratch) Remembered() []string { return s.remembered }

@@ -1,7 +1,7 @@
 package exchange
 
-// Patterns finds the binding keys that match a routing key, as a topic exchange does. Each key is added under a name. It is not safe for
-// concurrent use. The zero value is ready.
+// Patterns finds the binding keys that match a routing key, as a topic exchange does. Each key is added under a name. An MQTT connection
+// uses it to find the subscriptions that a delivered message matches. It is not safe for concurrent use. The zero value is ready.
 type Patterns struct {
 	trie    trie
 	matcher matcher

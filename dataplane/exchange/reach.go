@@ -1,8 +1,8 @@
 package exchange
 
 // Reach is like Route, for messages of which only the exchange is known, and the routing key if hasKey is set. It returns the queues that
-// such a message may reach; a queue's value is true if every such message does. Delays are ignored. Without a key, the default exchange may
-// lead to any queue, and Reach returns none.
+// such a message may reach; a queue's value is true if every such message does. Package loss uses it to predict where dead letters would
+// go. Delays are ignored. Without a key, the default exchange may lead to any queue, and Reach returns none.
 func (t *Table) Reach(exchange, key string, hasKey bool) map[string]bool {
 	// visited records for each exchange whether it was reached for certain. An exchange is visited again only if a certain path is found
 	// after an uncertain one.

@@ -24,7 +24,8 @@ type Scratch struct {
 	picked     bool
 }
 
-// Picked reports whether the message that was routed last has passed an exchange that picks one of its bindings, by chance or by a hash.
+// Picked reports whether the message that was routed last has passed an exchange that picks one of its bindings, by chance or by a hash. An
+// earlier routing of the same message may then have chosen another queue.
 func (s *Scratch) Picked() bool { return s.picked }
 
 // Indirect reports whether the message that was routed last has passed more than one exchange.

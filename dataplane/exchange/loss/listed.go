@@ -20,6 +20,7 @@ func TopologyOf(queues map[string]*Queue, exchanges []info.Exchange, bindings []
 			_ = table.Declare(exchange.Exchange{Name: x.Name, Type: exchange.Headers, Args: args})
 		}
 	}
+	// Every queue can be reached through the default exchange, with its own name as the key.
 	for name, q := range queues {
 		q.Keys = []string{name}
 	}

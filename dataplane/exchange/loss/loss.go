@@ -1,6 +1,9 @@
 // Package loss predicts which messages an operation would lose. A tool describes the queues, and the messages that would arrive in them or
 // expire there. [Topology.Predict] follows the resulting dead letters, and reports where messages are lost. The package does no I/O: the
 // tool supplies the facts and words the result (docs/reference/rules/messages.md, What commands foresee).
+//
+// For example, disconnecting a consumer requeues its 1,000 messages into a queue with a length limit of 100. The queue dead-letters the
+// excess, which is lost if the dead letter exchange has no binding, or if its target is full and refuses publishes.
 package loss
 
 import (
@@ -61,8 +64,8 @@ type Queue struct {
 	Current Amount
 	// Expires is set if all arriving messages expire in the queue, within the period that the tool considers.
 	Expires bool
-	// DeadLetters is where dead letters are published, or nil without a dead letter exchange. With KeepsLetters, a dead letter waits until
-	// a queue accepts it.
+	// DeadLetters is where dead letters are published, or nil without a dead letter exchange. With KeepsLetters (at-least-once
+	// dead-lettering), a dead letter waits in this queue until another accepts it.
 	DeadLetters  *Address
 	KeepsLetters bool
 	// Keys are all routing keys that the queue's messages can have; nil if they can have any.

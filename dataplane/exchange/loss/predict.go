@@ -5,6 +5,11 @@ import (
 	"slices"
 )
 
+// This file simulates arrivals on amounts of messages, not on single ones. arrive adds an amount to a queue and computes what expires or
+// overflows there, followDeadLetters finds the queues that receive that part, and forward lets it arrive in each. Sizes and routes are only
+// partly known, so each amount has a lower and an upper bound. A loss is possible if its upper bound is above 0, and can be certain only if
+// its lower bound is too.
+
 // maxPaths is the number of paths along which the messages of one arrival are followed into a queue. Beyond that, the queue is assumed to
 // receive an Unbounded amount.
 const maxPaths = 64
@@ -139,6 +144,7 @@ func (p *prediction) followDeadLetters(s *simulatedQueue, f flow, cause Cause) {
 		}
 		p.forward(s, next, letters, !s.KeepsLetters)
 	}
+	// The dead letters may be lost unless a queue surely takes them, or their own queue keeps them until one does.
 	if byRouting := perhapsTaken || anywhere; !surelyTaken && !s.KeepsLetters {
 		p.recordLoss(s, cause, f, !byRouting, byRouting && !perhapsCycle)
 	}

@@ -12,12 +12,14 @@ type Message struct {
 	Body       []byte
 	Persistent bool  // delivery-mode 2
 	Priority   uint8 // from the properties
-	// Hops counts how often the broker has dead-lettered the message since a client last published or rejected it, up to MaxHops.
+	// Hops counts how often the broker has dead-lettered the message since a client last published or rejected it, up to MaxHops. It serves
+	// to detect cycles of dead letter exchanges; see property.WouldCycle.
 	Hops uint8
-	// FansOut is set if the message's copies for all its target queues take much memory on this node; see WithFanOut. The flag is neither sent nor
-	// stored.
+	// FansOut is set if the message's copies for all its target queues take much memory on this node; see WithFanOut. Package origin then
+	// sends the message to only a few of the queues at a time. The flag is neither sent nor stored.
 	FansOut bool
-	// Expiry is when the message expires, on the cluster's steady clock; 0 means never (mirroring.md: expiry travels as an absolute time).
+	// Expiry is when the message expires, on the cluster's steady clock, which does not jump when a machine's clock is set; 0 means never.
+	// It is an absolute time, so that all copies of a queue agree on it (docs/design/mirroring.md).
 	Expiry clock.Even
 }
 

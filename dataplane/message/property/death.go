@@ -10,6 +10,9 @@ import (
 	"warren/dataplane/message/field"
 )
 
+// This file maintains and reads x-death, the header in which a message records its deaths. A message dies in a queue when that queue
+// dead-letters it. x-death has one entry for each queue and reason, the newest first.
+
 // Death describes one dead-lettering of a message, for the header x-death.
 type Death struct {
 	Queue  string
@@ -37,8 +40,8 @@ func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 		p.Headers = field.Table{}
 	}
 	out := *m
-	// A message that was sent back to the queue arrived with the queue's name as its key, so it gets the keys of its last death there
-	// again.
+	// A message that an operator has sent back to the queue (HeaderSentBack) arrived with the queue's name as its key, so it gets the keys
+	// of its last death there again.
 	out.RoutingKey = restoreKeys(m, p.Headers, d.Queue)
 	keys := []any{out.RoutingKey}
 	if cc, ok := p.Headers["CC"].([]any); ok {
@@ -146,7 +149,7 @@ func WouldCycle(headers field.Table, hops uint8, queue string) bool {
 }
 
 // DeathElsewhere returns the reason of a message's last death. It returns "" if there is none, or if the message has ever died in the given
-// queue.
+// queue. That tells a queue that only collects dead letters from one that is part of a retry loop.
 func DeathElsewhere(headers field.Table, queue string) (reason string) {
 	const longest = 32 // a client may have put any text there
 	deaths, _ := headers["x-death"].([]any)

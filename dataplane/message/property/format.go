@@ -8,14 +8,16 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// A message that was published with AMQP 1.0 has these headers (see package door/amqp10/convert).
+// A message that was published with AMQP 1.0 has these headers (see package door/amqp10/convert). It is stored with the properties of AMQP
+// 0-9-1, which cannot express all of it, so the headers keep its original sections for receivers of AMQP 1.0.
 const (
 	// FormatTag is a string header. Its first byte is the format's version, one of the constants below. Any further bytes are the heads of
-	// the body's data sections.
+	// the body's data sections: the bytes that precede each section's content, with which the original encoding is rebuilt.
 	FormatTag = "x-warren-amqp10"
 	// SectionPrefix begins the names of the headers that store the other original sections.
 	SectionPrefix = "x-amqp-1.0-"
-	// HeaderReleases counts how many of a message's requeues to a quorum queue were not failed attempts. It is never stored.
+	// HeaderReleases counts how many of a message's requeues to a quorum queue were not failed attempts. The delivery-count of AMQP 1.0
+	// counts only failed attempts, and so is x-delivery-count minus this header. The header is never stored.
 	HeaderReleases = FormatTag + "-releases"
 	// AnnotationPrefix, followed by a header's name, stores the AMQP 1.0 encoding of the value that a consumer's outcome has given to that
 	// header. It is empty if the header itself preserves the type.

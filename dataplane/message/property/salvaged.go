@@ -7,8 +7,9 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// Salvage describes the origin of a quarantined message, one that was set aside on disk outside its queue and is now published again. Set
-// names the group of messages that were set aside together.
+// Salvage describes the origin of a quarantined message. A node quarantines messages by setting them aside on disk, outside their queue,
+// instead of deleting them. They can later be published anew (AsSalvaged) or returned to their queue (AsGivenBack). Set names the group of
+// messages that were set aside together.
 type Salvage struct {
 	Node, VHost, Queue, Set, Reason string
 	Position                        uint64

@@ -28,4 +28,10 @@
 // synchronised. Shovels and adoptions set that argument, because they never come back to an offset that they have skipped.
 //
 // Retention leaves a message for at least a second after it became safe, so that consumers at the end of the stream miss nothing.
+//
+// # Terms
+//
+//   - A copy is the stream on one node. The master is the copy that accepts publishes, and its term is its time in that role.
+//   - The ring is the chain of copies along which the master's operations travel. A copy's actor is the goroutine that owns it.
+//   - An adopted message was moved here from a RabbitMQ cluster.
 package stream

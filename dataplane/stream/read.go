@@ -72,8 +72,8 @@ type Batch struct {
 	NeededBytes int64 `msgpack:"l,omitempty"`
 }
 
-// Read collects a batch of messages from the position from on. It stops at safe, the position up to which consumers may read, and at any
-// position that the copy does not hold.
+// Read collects a batch of messages from the position from on. It stops before safe, the first position that consumers may not read yet,
+// and at any position that the copy does not hold.
 func Read(log backingqueue.Cursor, from, safe uint64, filter *Filter, limit Limit) (Batch, error) {
 	b := Batch{Next: from}
 	// taken and scanned count the bytes that the filter has accepted and that were read. last is the size of the last body that was read.
@@ -83,6 +83,7 @@ func Read(log backingqueue.Cursor, from, safe uint64, filter *Filter, limit Limi
 			break
 		}
 		most := limit.Body
+		// The batch is full. After a large body the next one is probably large too, so its size is looked up for the reader.
 		if len(b.Records) >= min(limit.Messages, BatchMessages) || taken >= min(limit.Bytes, BatchBytes) || scanned >= scanBytes {
 			if !memory.IsLarge(last) {
 				break
@@ -94,6 +95,7 @@ func Read(log backingqueue.Cursor, from, safe uint64, filter *Filter, limit Limi
 		if err != nil {
 			return Batch{Next: from}, err
 		}
+		// The batch ends at a missing message, at a body beyond the limit, or after the look-up of a size.
 		if !held || beyond > 0 || most < 0 {
 			if most >= 0 || memory.IsLarge(beyond) {
 				b.NeededBytes = beyond

@@ -12,7 +12,8 @@ import (
 )
 
 // adoptionAdmin answers the requests of "warren adopt" by connecting package adopt to this node. An adoption moves a virtual host from an
-// old cluster to this one.
+// old cluster to this one. Its state is a versioned record in the metadata, and one node, the mover, transfers the messages. The mover's
+// account (adopt.Ledger) says how many messages of each queue were found, moved and left.
 type adoptionAdmin struct {
 	*adapter
 	definitions definitionAdmin
@@ -87,7 +88,8 @@ func (a adoptionAdmin) adoptions() *adopt.Service {
 	}
 }
 
-// adoptionOfNode reports whether this node obeys a version of an adoption's record, and the progress of the move if this node runs it.
+// adoptionOfNode reports whether this node has closed the client connections that a version of an adoption's record does not allow (Obeys).
+// If this node is the mover, it also reports the progress of the move.
 func (a adoptionAdmin) adoptionOfNode(_ context.Context, v admin.AdoptionVersion) (admin.NodeAdoption, error) {
 	// Accounts is always true, because version 0.7.0 requires it.
 	out := admin.NodeAdoption{Obeys: a.n.HasAppliedAdoption(v.VHost, v.Version), Accounts: true}

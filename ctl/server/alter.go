@@ -21,7 +21,8 @@ import (
 // alterationsAtOnce is how many queues of a pattern are altered at the same time, so that their changes share the writes of the metadata.
 const alterationsAtOnce = 64
 
-// alterationAdmin answers alter_queue.
+// alterationAdmin answers alter_queue, which changes the arguments, the type or the durability of existing queues in place. The tool first
+// asks for a plan of each queue, with its refusals and warnings, and requests the alteration only if no plan has a refusal.
 type alterationAdmin struct{ *adapter }
 
 func (a alterationAdmin) handlers() []admin.Handler {
@@ -85,7 +86,7 @@ func (a alterationAdmin) alter(ctx context.Context, r admin.AlterRequest, row fu
 			if err == nil && len(plan.Refusals) > 0 {
 				err = admin.Errorf(admin.CodeRefused, "queue '%s' was not altered: %s", q.Name, strings.Join(plan.Refusals, ". "))
 			}
-			if err != nil && r.Matching != "" && a.wasDeleted(q) { // a pattern need not find the same queues twice
+			if err != nil && r.Matching != "" && a.wasDeleted(q) { // the pattern matched a queue that has been deleted since
 				return nil
 			}
 			if err != nil {

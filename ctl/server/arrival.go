@@ -8,7 +8,8 @@ import (
 	"warren/metadata/state"
 )
 
-// startupWaitAdmin answers what a node that has just started still waits for: first its peers, and then the synchronisation of its copies of queues.
+// startupWaitAdmin answers what a node that has just started still waits for: first its peers, and then the synchronisation of its copies
+// of queues. "rabbitmqctl wait" asks about the peers, and the readiness probe check_ready about the copies.
 type startupWaitAdmin struct {
 	*adapter
 

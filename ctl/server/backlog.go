@@ -13,6 +13,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file gathers the facts from which package why explains a backlog (the messages that wait in a queue), for "rabbitmqctl why" and the
+// doctor. It also has pause_queue. A consumer is stuck if it holds messages and does not finish them.
+
 // namesTimeout limits the lookup of the connection names of stuck consumers. After it, consumers are named by their tags.
 const namesTimeout = 3 * time.Second
 
@@ -31,6 +34,7 @@ func (a *adapter) backlogs(ctx context.Context, queues []*state.Queue, figures m
 			}
 			return names[q.Vhost][channel]
 		})
+		// If one message keeps coming back from consumers, add its ID and the command that moves it to another queue.
 		why.NamePoison(all[q.ID], q, figures[q.ID], cluster, a.cfg.Node)
 	}
 	return all

@@ -15,7 +15,9 @@ import (
 	"warren/metadata/state"
 )
 
-// backupAdmin serves the tool that creates and restores backups.
+// backupAdmin serves "warren backup", which drives a backup or a restore from outside the cluster. The tool surveys which messages a copy
+// of each queue holds, marks the positions at which the backup ends, and reads the messages in blocks. Requests about a copy name its node,
+// and any node forwards them there.
 type backupAdmin struct{ *adapter }
 
 func (a backupAdmin) handlers() []admin.Handler {
@@ -96,7 +98,8 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 		}
 		c = admin.BackupClusterInfo{
 			ID: s.ClusterID(), Name: s.ClusterName(), Node: a.cfg.Node, Addresses: map[string]string{},
-			// The five capabilities are always true, because the tools of 0.7.0 require them.
+			// These five flags announce features of backups. Every node of this release has the features, but the tools of 0.7.0 still
+			// check the flags.
 			Restores: true, Counts: true, Sites: true, Seals: true, KeepsSurplus: true,
 			DefaultType: a.cfg.Config.QueueTypes.Default, Predecessors: analysis.Predecessors(s), Seal: s.Seal(),
 			Version: a.cfg.Version, LoadsDefinitions: a.cfg.Config.LoadsDefinitions(), StaticShovels: len(a.cfg.Config.Shovels),

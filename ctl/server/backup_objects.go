@@ -23,7 +23,7 @@ func (a backupAdmin) currentImage(ctx context.Context) (now *state.Image, _ erro
 	return now, nil
 }
 
-// backupObjects exports the cluster's definitions for a backup.
+// backupObjects exports the cluster's definitions for a backup. An object is one definition, such as a user or a binding.
 func (a backupAdmin) backupObjects(ctx context.Context, _ admin.None) ([]admin.BackupObject, error) {
 	now, err := a.currentImage(ctx)
 	if err != nil {
@@ -66,8 +66,8 @@ func (a backupAdmin) backupDefine(ctx context.Context, d admin.BackupDefinitions
 	}
 }
 
-// measureDisks fills in the free disk space of each node in disks that answers. Room counts only the space above the node's
-// disk_free_limit.
+// measureDisks fills in the free disk space of each node in disks that answers, so that the tool can compare that space with the bytes that
+// a restore would add to the node. Room counts only the space above the node's disk_free_limit.
 func (a backupAdmin) measureDisks(ctx context.Context, disks map[string]admin.BackupDisk) {
 	for name, node := range standbyAdmin(a).nodesUp() {
 		disk, gets := disks[name]
@@ -82,7 +82,9 @@ func (a backupAdmin) measureDisks(ctx context.Context, disks map[string]admin.Ba
 	}
 }
 
-// backupDefaults lists the default objects that the cluster created at its first start, and that nobody has changed since.
+// backupDefaults lists the default objects that the cluster created at its first start, and that nobody has changed since. A restore may
+// replace such objects, whereas it keeps other existing ones. The list is empty unless the configuration makes a new cluster import its
+// default user and virtual host (ImportsFirstData).
 func (a backupAdmin) backupDefaults(ctx context.Context, _ admin.None) ([]admin.BackupObject, error) {
 	if !a.cfg.Config.ImportsFirstData() {
 		return nil, nil

@@ -82,7 +82,7 @@ func (a clusterAdmin) listListeners(ctx context.Context, _ admin.None) (out []in
 	reports := a.prober.Gather(ctx, a.prober.Members(), admin.ReportListeners)
 	for _, n := range cluster.Nodes {
 		listeners := cluster.Listeners
-		if r := reports[n.Name]; r.HasResult(admin.ReportListeners) && n.Running() { // Fine: the node has delivered that part of its report
+		if r := reports[n.Name]; r.HasResult(admin.ReportListeners) && n.Running() { // the node has answered, and runs
 			listeners = r.Listeners
 		}
 		for _, l := range listeners {

@@ -9,6 +9,7 @@ import (
 	"warren/metadata/state"
 )
 
+// copyHandlers returns the handlers that list, for many queues at once, where the copies are and which mirrors are not synchronised.
 func (a replicaAdmin) copyHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.HandleList(admin.ListCopies, a.listCopies),
@@ -67,8 +68,9 @@ func (a replicaAdmin) listSynchronisations(ctx context.Context, _ admin.None) (o
 	return out, err
 }
 
-// unsynchronisedMirrors returns the unsynchronised mirrors in the ring of a running queue, and whether any of them waits for sync_queue. Temporary
-// stand-ins count only during a synchronisation, since an operator may have asked for it.
+// unsynchronisedMirrors returns the unsynchronised mirrors in the ring of a running queue, and whether any of them waits for sync_queue. A
+// temporary stand-in normally gets only new messages, so being unsynchronised is no fault. It counts only while the queue is syncing, since
+// an operator may then have asked for its synchronisation.
 func unsynchronisedMirrors(q *state.Queue, syncing bool) (nodes []string, manual bool) {
 	if q.Status != state.QueueRunning {
 		return nil, false

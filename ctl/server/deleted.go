@@ -14,10 +14,13 @@ import (
 	"warren/metadata/state"
 )
 
-// undeleteAttempts is how often an undeletion is planned if a queue takes its name, or a policy changes, before it is committed.
+// undeleteAttempts limits the attempts at one undeletion. An attempt fails if, between its plan and its commit, another queue takes the
+// name or a policy changes.
 const undeleteAttempts = 3
 
-// deletedAdmin answers the requests about deleted queues and virtual hosts that are still kept.
+// deletedAdmin answers the requests about deleted queues and virtual hosts that are still kept. A deletion leaves a tombstone in the
+// metadata, and can be undone until warren.keep_deleted has passed. A tombstone holds the deleted queues, and has Definitions if it can
+// bring back a whole virtual host. To forget a deletion is to destroy what is kept.
 type deletedAdmin struct{ *adapter }
 
 func (a deletedAdmin) handlers() []admin.Handler {
@@ -58,6 +61,7 @@ func (a deletedAdmin) list(ctx context.Context, c admin.DeletedSelector) (rows [
 			continue
 		}
 		for _, d := range t.Queues {
+			// The internal queues of exchanges and of MQTT are not listed.
 			if !state.IsHoldingQueue(d.Queue.Name) {
 				rows = append(rows, a.describeDeletion(deletion{t, d}))
 			}
@@ -186,7 +190,7 @@ func (a deletedAdmin) forget(ctx context.Context, c admin.DeletedSelector) (rows
 		return nil, err
 	}
 	for _, row := range rows {
-		if row.OfDeletedVHost { // a later virtual host of that name would see the entry; the log has the request
+		if row.OfDeletedVHost { // the users of a new virtual host of that name would see the record
 			continue
 		}
 		removal := removals.Removal{Kind: removals.Destroyed, VHost: c.VHost, Queue: c.Queue, By: removalActor(ctx)}

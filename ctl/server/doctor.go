@@ -31,7 +31,8 @@ const (
 	deadLetterGrace = time.Second
 )
 
-// doctorAdmin gathers the facts for the doctor's findings and for a bug report.
+// doctorAdmin gathers the facts for "warren doctor" and for a bug report. It judges nothing itself: package doctor turns the facts into
+// findings. A node's report is the result of its own health checks, in sections that are requested separately.
 type doctorAdmin struct{ *adapter }
 
 func (a doctorAdmin) handlers() []admin.Handler {
@@ -48,7 +49,7 @@ func (a doctorAdmin) reports(ctx context.Context, nodes []string) map[string]adm
 		admin.ReportDisk, admin.ReportNewLinks, admin.ReportTLS, admin.ReportCertificates, admin.ReportRevocation,
 		admin.ReportShovels, admin.ReportFederation, admin.ReportVitals, admin.ReportQuarantine, admin.ReportRefusedDeclarations)
 	for node, r := range all {
-		if !r.Status.Running { // the doctor reports the node's state instead of its effects
+		if !r.Status.Running { // that the node does not run explains why it refuses clients
 			r.Refusals, r.Prospects, r.LoginFaults = nil, nil, nil
 		}
 		if r.Status.State == "paused" { // the cause of the pause says more, and other nodes may run its jobs by now
@@ -230,7 +231,7 @@ func (a doctorAdmin) remeasureDeadLetters(ctx context.Context, f *doctor.Facts) 
 	return err
 }
 
-// deadLetterCycles searches the virtual hosts of some queues for cycles of dead letters.
+// deadLetterCycles searches the virtual hosts of some queues for cycles of dead-letter routes in which messages multiply.
 func (a doctorAdmin) deadLetterCycles(queues []*state.Queue) map[string][][]string {
 	cycles := map[string][][]string{}
 	for _, q := range queues {

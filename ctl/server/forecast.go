@@ -85,8 +85,9 @@ func answerUnlessTimedOut[T any](ctx context.Context, answer T) (none T, _ error
 }
 
 // stopOutcome groups the queues of a forecast by what happens to them. gone are the nodes that stop or fail, and are expected to come back.
-// Unsafe has the costs for queues that are replicated or would lose messages. UnavoidableCosts has those that moving copies cannot avoid: too few
-// nodes for a confirm, or a loss in a queue whose policy lists no remaining node (NoPolicyNodeLeft).
+// A cost is a clause that describes one harm to the operator. Unsafe has the costs for queues that are replicated or would lose messages.
+// UnavoidableCosts has those that moving copies cannot avoid: too few nodes for a confirm, or a loss in a queue whose policy lists no
+// remaining node (NoPolicyNodeLeft).
 func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 	out := admin.StopOutcome{
 		NoMajority: o.NoMajority, NoService: o.NoService,
@@ -118,7 +119,7 @@ func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 		if f.RefusesPublishes() || f.TooFewNodes {
 			addAffectedQueue(&out.Refuse, f.Before, "")
 		}
-		// LosesLastMirror lists the queues that run on without a synchronised mirror, because they lose the last one, or a mirror on a node in gone
+		// Alone lists the queues that run on without a synchronised mirror, because they lose the last one, or a mirror on a node in gone
 		// is away already.
 		if f.LosesLastMirror() || forecast.LacksSynchronisedMirror(f.After) && slices.ContainsFunc(f.Before.Members, awaited) {
 			addAffectedQueue(&out.Alone, f.Before, "")
@@ -158,7 +159,8 @@ func (a forecaster) tryZone(ctx context.Context, zone admin.ObjectName) (admin.Z
 	return out, nil
 }
 
-// critical reports what makes a stop of this node unsafe. judge selects the queues that count as endangered.
+// critical reports what makes a stop of this node unsafe. judge selects the queues that count as endangered. The stop is also unsafe if the
+// node would not start again, for example because its configuration has become invalid (RestartCosts).
 func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) queueadmin.StopRisks) admin.CriticalReport {
 	asked := a.prober.Survey(ctx, a.cfg.Node)
 	outlook := asked.Complete(a.n.Masters.ForecastInput(), a.cfg.Node)
@@ -170,7 +172,7 @@ func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) q
 		out.Cluster = []string{"this node is paused (" + why + "), and does not know what its stop would cost"}
 		out.Costs = out.Cluster
 	}
-	if !danger.SingleNode { // Alone: the cluster has no other node for queues
+	if !danger.SingleNode { // the cluster has other nodes for queues
 		restarts, unchecked := asked.RestartCosts()
 		out.Unchecked = append(out.Unchecked, unchecked...)
 		out.Cluster, out.Costs = slices.Concat(out.Cluster, restarts), slices.Concat(out.Costs, restarts)
@@ -183,8 +185,8 @@ func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) q
 	return out
 }
 
-// markDeparting records in the metadata that a node's removal has begun, or clears that mark. It does nothing for a node that is up or no
-// longer a member.
+// markDeparting records in the metadata that a node's removal has begun, or clears that mark. The forecasts of later removals count a
+// marked node as gone (see claimRemoval). It does nothing for a node that is up or no longer a member.
 func (a forecaster) markDeparting(ctx context.Context, node string, on bool) error {
 	_, err := a.n.Propose(ctx, &state.MarkDeparting{Node: node, On: on})
 	if errors.Is(err, state.ErrNotFound) || errors.Is(err, state.ErrInUse) {

@@ -8,6 +8,10 @@ import (
 	"warren/metadata/state"
 )
 
+// The metadata can list a node as up and a queue as running although this node cannot reach them: a failure is recorded only after a delay,
+// and not at all without a majority. This file corrects listings by what this node observes itself, so that operators are not shown a
+// failed node or queue as healthy.
+
 // statusOf returns a node's status in the metadata, corrected by this node's own observations in k: a member that does not answer is shown
 // as unreachable.
 func (a *adapter) statusOf(n *state.Node, k admin.ClusterVisibility) string {

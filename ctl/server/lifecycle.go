@@ -22,8 +22,8 @@ import (
 )
 
 // This file has the operators' requests about a node's life in the cluster. As in RabbitMQ, the "application" is the broker within the
-// node's process, which stop_app stops while the process goes on. clusterAdmin serves the requests while the application runs, and the type
-// stopped serves them otherwise.
+// node's process, which stop_app stops while the process goes on. clusterAdmin serves the requests while the application runs, and
+// stoppedNodeAdmin serves them otherwise.
 
 // stoppedState is the State of a node whose application is stopped.
 const stoppedState = "stopped"

@@ -15,6 +15,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file imports the definitions that the configuration names (load_definitions) when a node starts. Every node does so at every start,
+// so an import stores hashes of the file in the metadata. From those hashes, configured.File works out which definitions are still pending.
+
 // logImport logs the definitions that an import has changed or ignored.
 func (a definitionAdmin) logImport(r *admin.ImportReport) {
 	const most = 100
@@ -81,7 +84,8 @@ var errImportedMeanwhile = errors.New("another node has imported the same defini
 
 // applyPending imports the part of the configured definitions that this start of the node still has to import.
 func (a definitionAdmin) applyPending(ctx context.Context, all []admin.Definition, o check.Options) (configured.Pending, check.Result, error) {
-	// The first data are a new cluster's default user and virtual hosts. An error from Interrupted aborts the import.
+	// With ImportsFirstData, the definitions are only a new cluster's default user and virtual hosts, which a cluster in use must not get
+	// again. apply calls Interrupted before it commits, and aborts the import on an error.
 	if a.cfg.Config.ImportsFirstData() {
 		o.Interrupted = a.requireEmpty
 		r, err := a.apply(ctx, all, false, o) // false: not a dry run

@@ -24,7 +24,9 @@ import (
 // taskListTimeout limits the wait for another node's list of tasks.
 const taskListTimeout = 3 * time.Second
 
-// messageAdmin searches, moves, deletes and imports messages.
+// messageAdmin searches, moves, deletes and imports messages, for "warren messages" and the HTTP API. The node's Triage service does the
+// work. A task is one move or deletion that runs in the background on a node. To park messages is to move them to a queue of their own, for
+// example because consumers keep crashing on them.
 type messageAdmin struct {
 	*adapter
 	recorder *recorder.Recorder

@@ -43,7 +43,8 @@ func (a replicaAdmin) transferQueue(ctx context.Context, t admin.QueueOnNode) er
 	return manualActionError(a.n.Masters.Transfer(ctx, q, t.Node))
 }
 
-// planPromotion says what making the copy on a node the queue's master would mean. The tool passes the plan back to promoteQueue.
+// planPromotion says what it would cost to restart a queue that is down from the copy on a node. The tool passes the plan back to
+// promoteQueue.
 func (a replicaAdmin) planPromotion(ctx context.Context, t admin.QueueOnNode) (admin.PromotionPlan, error) {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
@@ -51,7 +52,8 @@ func (a replicaAdmin) planPromotion(ctx context.Context, t admin.QueueOnNode) (a
 	}
 	p, err := a.n.Masters.PlanPromotion(ctx, q, t.Node)
 	// The plan's Returns promises that messages which only other copies hold will come back to the queue. That needs the feature flag of
-	// release 0.8, and a type of queue that keeps such copies (holders).
+	// release 0.8, and a queue that can keep such copies (holders): a durable classic queue that is not exclusive. Vouched means that the
+	// promotion loses no confirmed message.
 	var flagged bool
 	a.n.View(func(s *state.State) { flagged = s.FeatureEnabled(state.FeatureRelease8) })
 	return admin.PromotionPlan{

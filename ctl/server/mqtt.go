@@ -98,6 +98,7 @@ func (a mqttAdmin) storedSession(_ context.Context, client admin.ObjectName) (ou
 				continue
 			}
 			arguments, _ := declare.Arguments(b.Arguments) // unreadable arguments have no effect
+			// Some bindings only record a fact, such as that the session has two queues, and represent no subscription.
 			if mqtt.IsMarkBinding(b.RoutingKey, arguments) {
 				continue
 			}

@@ -70,7 +70,7 @@ func (a parameterAdmin) checkAddressAccess(ctx context.Context, by *rights.Princ
 		case p.Component == parameter.ComponentShovel:
 			vhost = "/"
 		}
-		if u.IsLocal && !by.MayEnter(vhost) { // Local: the address names no host, and so means this cluster
+		if u.IsLocal && !by.MayEnter(vhost) { // a local address names no host, and so means this cluster
 			return admin.Errorf(admin.CodeValidation, `user "%s" may not connect to vhost "%s"`, by.User().Name, vhost)
 		}
 	}

@@ -16,7 +16,9 @@ type plugins struct {
 }
 
 // next returns the configuration for the next start. enabled names the protocol plugins that were on at the stop. A plugin keeps that
-// state, even if it could not be written to the lists, unless its entry in the lists has changed since the last start.
+// state, even if it could not be written to the lists, unless its entry in the lists has changed since the last start. For example, MQTT
+// that was enabled while the lists were read-only stays on after stop_app and start_app, but MQTT that was removed from the lists meanwhile
+// goes off.
 func (p *plugins) next(c config.Config, enabled []string) *config.Config {
 	was := p.listed
 	if p.read != nil {

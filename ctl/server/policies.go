@@ -111,7 +111,7 @@ func (a policyAdmin) policyTies(ctx context.Context, t admin.PolicyTrial) (ties 
 		return nil, refusal(err)
 	}
 	applies := func(p *state.Policy, q *state.Queue) bool {
-		// A policy with a key foreign to the queue's type is passed over.
+		// A policy does not apply to a queue whose type does not support one of the policy's keys.
 		return p.ApplyTo.Covers(q.DeclaredType().PolicyKind()) && check.SkipReason(p, q.DeclaredType()) == ""
 	}
 	for _, o := range others {
@@ -204,8 +204,8 @@ func (a policyAdmin) warningsOf(ctx context.Context, set *state.SetPolicy, chang
 	return slices.Concat(a.excessWarnings(ctx, changes), warnings, check.UnroutableDeadLetterWarnings(after, &set.Policy))
 }
 
-// excessWarnings counts the messages that new length limits push out. A silent master must leave time to change the policy, so the count
-// gets at most half of the request's remaining time.
+// excessWarnings counts the messages that new length limits push out. A master that does not answer must not use up the time for changing
+// the policy, so the count gets at most half of the request's remaining time.
 func (a policyAdmin) excessWarnings(ctx context.Context, changes []state.Change) []string {
 	wait := countTimeout
 	if deadline, limited := ctx.Deadline(); limited {

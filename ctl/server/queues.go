@@ -37,8 +37,9 @@ func removalActor(ctx context.Context) removals.Actor {
 	return removals.Tool(admin.Actor(ctx))
 }
 
-// deleteQueue deletes a queue, and returns how many messages it had. While an adoption moves the virtual host, it refuses a deletion that
-// would have to take the old cluster's part of the queue into account.
+// deleteQueue deletes a queue, and returns how many messages it had. While an adoption moves the virtual host, the old cluster may have
+// messages and consumers of the queue that this node cannot see. deleteQueue then refuses a conditional deletion (IfEmpty, IfUnused), and
+// the deletion of a running queue whose messages are being transferred.
 func (a queueAdmin) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uint64, error) {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return 0, refusal(err)

@@ -10,6 +10,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file keeps the removal of a node from destroying the last complete copy of a replicated queue. Suppose a queue has copies on A and
+// B, and operators remove both nodes at once: each removal alone looks safe. So a removal is first claimed, which marks its node as
+// departing in the metadata, and the later claim counts the earlier one's node as gone.
+
 // claimRemoval marks a node as departing, and forecasts the effect of its removal. Removals that began earlier count as done, because two
 // concurrent removals would otherwise each rely on the other node's copy. The mark is cleared again if the removal would lose messages of
 // replicated queues.

@@ -25,8 +25,9 @@ func policySetsMode(s *state.State, q *state.Queue) bool {
 	return q.HasPolicy && sets(q.Policy, false) || q.HasOperator && sets(q.OperatorPolicy, true)
 }
 
-// ring gathers everything that package why needs to explain one queue: its mirroring settings, the state of each copy, lost messages, and
-// what failures of nodes would do. A queue's ring is the chain of copies through which its messages are replicated.
+// ring gathers everything that package why needs to explain one queue in "rabbitmqctl ring" and "rabbitmqctl why": its mirroring settings,
+// the state of each copy, lost messages, and what failures of nodes would do. A queue's ring is the chain of copies through which its
+// messages are replicated.
 func (a replicaAdmin) ring(ctx context.Context, t admin.ObjectName) (admin.RingInfo, error) {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
@@ -81,7 +82,8 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.ObjectName) (admin.RingI
 	a.addForecasts(ctx, &ring, q)
 	marks := a.n.Masters.Watermarks(ctx, q)
 	a.n.View(func(s *state.State) {
-		// FreeNode is the node that would get a temporary mirror as soon as a confirm waits for a second disk.
+		// FreeNode is the node that would get a temporary mirror as soon as a confirm waits for a second disk. Queues add such mirrors only
+		// once the feature flag of release 0.8 is enabled.
 		if s.FeatureEnabled(state.FeatureRelease8) && q.ConfirmsOnTwoDisks() {
 			ring.FreeNode, _ = s.FreeNode(q)
 		}
@@ -108,7 +110,8 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.ObjectName) (admin.RingI
 	return ring, nil
 }
 
-// addTroubles adds the analysis of the queue's backlog, its other problems, and the doctor's findings about it.
+// addTroubles adds the analysis of the queue's backlog, its other problems, and the doctor's findings about it. It returns the nodes' own
+// measurements (vitals), from which the caller explains why a mirror was excluded.
 func (a replicaAdmin) addTroubles(ctx context.Context, ring *admin.RingInfo, q *state.Queue, figures map[uint64]info.Figures) (why.Vitals, error) {
 	f := doctor.Facts{
 		Outlook: a.n.Masters.ForecastInputFor(q), Figures: figures, Backlogs: a.backlogs(ctx, []*state.Queue{q}, figures), Reports: a.reportsAbout(ctx, q),

@@ -59,7 +59,8 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	lists := plugins{
 		cfg.ListedPlugins, launch.Plugins{Protocols: cfg.Config.Plugins, EventExchange: cfg.Config.EventExchange},
 	}
-	// The anchor detects a data directory that is moved or replaced across stop_app, start_app and the node's own restarts.
+	// The anchor remembers the data directory that the node has opened (Pin). Its Check fails if that directory has been moved or replaced
+	// since, so that start_app or the node's own restart does not continue with other data.
 	anchor := vfs.Anchor(cfg.Machine.Files(), cfg.DataDir)
 	defer anchor.Unpin()
 	var last *broker.Node
@@ -132,7 +133,8 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.AnchoredF
 ) (broker.NextAction, error) {
 	settings.HoldClients = len(definitions) > 0 && !settings.Witness // clients wait until the definitions are loaded
 	n, err := startNode(ctx, *settings)
-	if errors.Is(err, membership.ErrOutdated) { // the data directory is older than the node's last incarnation
+	// The data directory is older than what the cluster knows of this node, so the node has to start again without its metadata.
+	if errors.Is(err, membership.ErrOutdated) {
 		return broker.NextNode, nil
 	} else if err != nil {
 		return broker.NextNothing, err

@@ -9,7 +9,9 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// listSalvage lists the sets of messages that this node has quarantined, which means that it keeps them on disk outside their queues.
+// listSalvage lists the sets of messages that this node has quarantined, which means that it keeps them on disk outside their queues. A
+// node does so when a copy of a queue has to give messages up, for example after the queue has continued from a shorter copy. "rabbitmqctl
+// salvage" lists the sets and publishes them again. A set is Owed if the node returns it to its queue automatically.
 func (a replicaAdmin) listSalvage(context.Context, admin.None) (out []admin.QuarantineSet, _ error) {
 	sets, err := a.n.Salvage.Sets()
 	for _, s := range sets {

@@ -22,7 +22,8 @@ const (
 type figuresFunc func(ctx context.Context, queues []*state.Queue, row func(*state.Queue, info.Figures) error) (complete bool, err error)
 
 // policySingleCopies counts the messages that still have only one copy in the queues to which a policy applies, so that set_policy can warn
-// of them.
+// of them. Under ha-sync-mode manual, a new mirror gets only new messages, so the older ones stay on one disk until an operator runs
+// sync_queue.
 func (a policyAdmin) policySingleCopies(ctx context.Context, t admin.PolicyTrial) (admin.SingleCopies, error) {
 	var queues []*state.Queue
 	a.n.View(func(s *state.State) { queues = s.VhostQueues(t.Policy.VHost) })

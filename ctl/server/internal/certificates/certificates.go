@@ -26,7 +26,7 @@ const (
 // Inventory lists the certificates and revocation lists that a node is configured with.
 type Inventory struct {
 	Config *config.Config
-	// LoadedCertificates returns the certificates that the listener of a protocol has loaded. It is nil while the application does not run.
+	// InUse returns the certificates that the listener of a protocol has loaded. It is nil while the application does not run.
 	InUse func(protocol string) clienttls.LoadedCertificates
 }
 

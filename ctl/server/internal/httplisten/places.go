@@ -49,7 +49,7 @@ func withPlace(ctx context.Context, c net.Conn) context.Context {
 	return connlimit.WithSlot(ctx, c.(*limitedConn).place)
 }
 
-// protectFromEviction protects a connection from eviction while h runs: Keep begins the protection, and MarkIdle ends it. Using
+// protectFromEviction protects a connection from eviction while h runs: MarkBusy begins the protection, and MarkIdle ends it. Using
 // http.StateActive instead would protect the connection for too long, namely also while the server waits for the body of a refused request.
 func protectFromEviction(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

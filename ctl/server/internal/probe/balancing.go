@@ -18,7 +18,7 @@ const comparisonTimeout = 1500 * time.Millisecond
 // node does better, so a fault that all nodes share takes none of them out of service.
 func (p *Prober) inService(ctx context.Context, _ admin.None) (admin.ServiceStatus, error) {
 	own, err := p.refusals(ctx, admin.None{})
-	// IsOutOfService refusals take the node out of service whatever the state of the other nodes, so no comparison is needed.
+	// No comparison is needed if the node has no refusal, or has one that takes it out of service whatever the state of the other nodes.
 	if err != nil || len(own) == 0 || health.IsOutOfService(own) {
 		return admin.ServiceStatus{Refusals: own, InService: len(own) == 0}, err
 	}

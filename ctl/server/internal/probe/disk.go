@@ -25,7 +25,8 @@ const (
 	walkStep        = 2000
 )
 
-// WatchDisk measures how fast the disk fills, and how much of that the node's own files cause, until ctx ends.
+// WatchDisk measures how fast the disk fills, and how much of that the node's own files cause, until ctx ends. The node's status uses these
+// samples to predict the disk alarm. A walk is one pass over the node's files that adds up their sizes.
 func (p *Prober) WatchDisk(ctx context.Context) {
 	own := append([]string{p.cfg.DataDir}, p.cfg.LogFiles...)
 	// s is the current sample, and walked the sample at the last walk. No walk begins before rested.
@@ -137,7 +138,8 @@ func withoutPaths(err error) string {
 	return "a write has failed"
 }
 
-// quarantine lists the quarantined sets of messages that a queue has continued without, and those of deleted queues.
+// quarantine lists the quarantined sets of messages that a queue has continued without, and those of deleted queues. Quarantined messages
+// are kept on this node's disk outside their queue. Owed marks a set that the node returns automatically.
 func (p *Prober) quarantine(context.Context, admin.None) (all []admin.QuarantineSet, _ error) {
 	sets, err := p.n.Salvage.Sets()
 	for _, s := range sets {

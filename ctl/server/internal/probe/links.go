@@ -36,7 +36,8 @@ func (p *Prober) Visibility() admin.ClusterVisibility {
 	return k
 }
 
-// withoutBriefSilences removes from k the peers that have been unreachable only briefly, since those may still be declared down.
+// withoutBriefSilences removes from k the peers that have been unreachable only briefly, since the cluster may be about to declare those
+// peers down, which is an ordinary failure and no broken link.
 func (p *Prober) withoutBriefSilences(k admin.ClusterVisibility) admin.ClusterVisibility {
 	k.Unreachable = slices.DeleteFunc(k.Unreachable, func(s admin.UnreachableNode) bool { return s.For < 2*p.n.SilenceLimit() })
 	return k
@@ -54,8 +55,8 @@ func (p *Prober) tryLinks(ctx context.Context, _ admin.None) (all []admin.LinkFa
 // mastersTimeout is how long a listing of queues waits to learn which peers the masters' nodes reach.
 const mastersTimeout = 500 * time.Millisecond
 
-// VisibilityOfMasters returns the Knowledge of this node and of the nodes with the masters of some queues, by node. Nodes that do not answer
-// are omitted.
+// VisibilityOfMasters returns the Visibility of this node and of the nodes with the masters of some queues, by node. Nodes that do not
+// answer are omitted.
 func (p *Prober) VisibilityOfMasters(ctx context.Context, queues []*state.Queue) map[string]admin.ClusterVisibility {
 	ctx, cancel := context.WithTimeout(ctx, mastersTimeout)
 	defer cancel()

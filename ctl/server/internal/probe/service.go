@@ -70,7 +70,7 @@ func (p *Prober) refusals(ctx context.Context, _ admin.None) ([]admin.Refusal, e
 	return all, err
 }
 
-// portProspects says for each client port whether a new client would be served there, which is that port's prospect.
+// portProspects says for each client port whether a new client would be served there.
 func (p *Prober) portProspects(context.Context, admin.None) ([]admin.PortReadiness, error) {
 	if s := p.n.Clients.Server(); s != nil && s.Serving() && !p.serviceState().Suspended {
 		return health.DescribePorts(s.PortReadiness(time.Now())), nil

@@ -69,8 +69,8 @@ type bridgeState struct {
 // failure is recorded by the node that sees the bridge run, which need not be the node on which the failure began.
 func (r *Recorder) noteBridges(before map[bridgeName]bridgeState) map[bridgeName]bridgeState {
 	now, states := r.n.Now().UnixMilli(), map[bridgeName]bridgeState{}
-	// note advances the state of one bridge. Events.Lasts reports whether the history has a failure of the bridge that has not ended, which
-	// another node may have recorded.
+	// note advances the state of one bridge. Events.IsOngoing reports whether the history has a failure of the bridge that has not ended,
+	// which another node may have recorded.
 	note := func(vhost, subject, status, failure string, defined func(*state.State) bool) {
 		name := bridgeName{vhost, subject}
 		s, known := before[name]

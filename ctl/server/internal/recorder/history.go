@@ -16,7 +16,7 @@ import (
 
 // Observe turns changes of the metadata into events of the history, and counts them for the metrics.
 func (r *Recorder) Observe(index uint64, at time.Time, changes []state.Change) {
-	if at.IsZero() { // a Reset
+	if at.IsZero() { // a snapshot of the metadata was installed (state.Reset)
 		return
 	}
 	r.past.Events.Add(history.EventsFromChanges(index, at.UnixMilli(), changes)...)

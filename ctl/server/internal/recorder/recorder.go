@@ -1,4 +1,8 @@
 // Package recorder fills a running node's charts and history. Package historystore explains how they are shared and stored.
+//
+// A "sample" is a row of numbers about one object, such as a queue, and a "series" is an object's samples over time. Each node samples its
+// own objects every few seconds, in a "round". The "history" is the log of events, such as a failover or an alarm. A node's "past" is its
+// copy of both, which includes what it has fetched from the other nodes, so that the charts outlive any node.
 package recorder
 
 import (

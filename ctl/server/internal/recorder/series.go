@@ -62,8 +62,8 @@ func vitalFigures(t vitals.Totals) (figures []int64) {
 	return figures
 }
 
-// seriesKinds tells the store, for each kind of object, which nodes sample it (Scope) and which columns are gauges rather than counters: the
-// first Gauges, and those from LateGaugeIndex on. Vital objects are the last to be dropped for want of room.
+// seriesKinds tells the store, for each kind of object, which nodes sample it (Scope) and which columns are gauges rather than counters:
+// the first Gauges, and those from LateGaugeIndex on. EvictLast objects are the last to be dropped for want of room.
 func seriesKinds() map[string]series.Kind {
 	return map[string]series.Kind{
 		admin.SeriesNode:  {Scope: series.ScopeFixedNode, Gauges: len(gaugeColumns[admin.SeriesNode]), EvictLast: true, LateGaugeIndex: extraStart(admin.SeriesNode) + len(admin.VitalCounters)},

@@ -1,5 +1,8 @@
 // Package startup makes a node's settings, and finds out whether a start with them would succeed: for check-config,
 // and for a running node that is about to be stopped.
+//
+// A "rehearsal" goes through the steps of a start without changing anything. The "definitions" are the users, queues and other objects that
+// the configuration tells a starting node to import. The "cookie" is the secret that a cluster's nodes and tools share.
 package startup
 
 import (
@@ -63,7 +66,7 @@ func Check(ctx context.Context, settings broker.Config, cookieFile string) error
 	switch id, err := datadir.ReadIdentity(settings.DataDir); {
 	case err == nil:
 		faults = append(faults, id.BelongsTo(settings.Node, settings.DataDir))
-		// The store is older than the node's last start.
+		// Warn if the message store is older than the node's last start, as after its volume was restored from a snapshot.
 		if messages := filepath.Join(settings.DataDir, "queues"); id.IsStoreRolledBack(store.LastRecordedIncarnation(vfs.OS{}, messages)) {
 			settings.Log.Warn(datadir.StoreRolledBackText, "path", messages)
 		}

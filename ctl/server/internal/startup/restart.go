@@ -26,7 +26,9 @@ import (
 	"warren/metadata/state"
 )
 
-// RestartCheck finds out whether a running node would come back after a stop.
+// RestartCheck finds out whether a running node would come back after a stop. Its configuration, cookie or certificates may have changed on
+// disk since its start, and an operator should learn of a fault before stopping the node. Every kind of fault is reported as an
+// admin.TLSFault, even one that has nothing to do with TLS.
 type RestartCheck struct {
 	cfg         launch.Config
 	n           *broker.Node

@@ -23,9 +23,10 @@ type AlterRequest struct {
 	Set     info.Arguments `msgpack:"set"`
 	Unset   []string       `msgpack:"unset"`
 	Durable bool           `msgpack:"durable"`
-	// Finish ends the tolerance of former declarations.
+	// An altered queue still accepts declarations with its former arguments, so that old clients keep working. Finish ends that.
 	Finish bool `msgpack:"finish"`
 
+	// Force accepts risks such as fewer copies, and AllowOverflow accepts that a new limit drops messages.
 	Force         bool `msgpack:"force"`
 	AllowOverflow bool `msgpack:"allow_overflow"`
 	// HideClients leaves the clients' names out of the warnings, for a user who may not see other users' connections.

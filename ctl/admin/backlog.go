@@ -37,7 +37,7 @@ type QueueProblem struct {
 	Text  string `msgpack:"text" json:"text"`
 }
 
-// Causes of a NeedsAttention. The first four are those of slow confirms.
+// Causes of a QueueProblem. The first four are those of slow confirms.
 const (
 	ProblemDisk      = "disk"
 	ProblemLink      = "link"

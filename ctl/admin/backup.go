@@ -68,12 +68,13 @@ type BackupClusterInfo struct {
 	// Addresses are the inter-node addresses, by node.
 	Addresses map[string]string `msgpack:"addresses"`
 	VHosts    []string          `msgpack:"vhosts"`
-	// Time and Calendar are the cluster's.
+	// Time is the cluster's monotonic clock, and Calendar converts that clock's values to real time.
 	Time     clock.Even     `msgpack:"time,omitempty"`
 	Calendar clock.Calendar `msgpack:"calendar,omitempty"`
 	// Away are the virtual hosts that are being adopted, and whose messages are in the old cluster or are moving.
 	Away []string `msgpack:"away,omitempty"`
-	// Restores, Counts, Sites, Seals and KeepsSurplus are always true, because the tools of 0.7.0 require them.
+	// Restores, Counts, Sites, Seals and KeepsSurplus announce features of backups. They are always true, and are sent because the tools of
+	// 0.7.0 check them.
 	Restores bool `msgpack:"restores"`
 	// Adopting is true if any adoption is unfinished, whichever cluster has its messages.
 	Adopting bool `msgpack:"adopting,omitempty"`
@@ -107,7 +108,8 @@ type BackupObject struct {
 	Commands [][]byte `msgpack:"commands"`
 }
 
-// BackupDefinitions are objects that are to be created.
+// BackupDefinitions are objects that a restore is to create. The fields from Survey on ask what the restore of messages would then do, so
+// that the tool can warn of full queues and disks before it sends a message.
 type BackupDefinitions struct {
 	// Packed are the objects, as catalog.Pack compresses them.
 	Packed []byte `msgpack:"packed"`
@@ -192,7 +194,8 @@ type BackupQueue struct {
 	MaxAge *int64 `msgpack:"max_age"`
 	// RetryMax is for how many milliseconds a message waits for a retry at most.
 	RetryMax int64 `msgpack:"retry_max,omitempty"`
-	// Term names the master's term. Unlike an epoch it is not used again when a cluster starts from old disks.
+	// Term identifies the period in which the present master has served. Unlike the queue's epoch number, it is not used again when a
+	// cluster starts from old disks. LossEpoch is the epoch that began with the last promotion that cost messages, or 0.
 	Term      string `msgpack:"term"`
 	LossEpoch uint64 `msgpack:"loss_epoch"`
 	// Master and Mirrors are the copies that hold the whole queue. Behind counts the other copies that are up or joining.

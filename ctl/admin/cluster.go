@@ -82,7 +82,7 @@ type NodeStatus struct {
 	PID         int           `msgpack:"pid"`
 	Uptime      time.Duration `msgpack:"uptime"`
 	Running     bool          `msgpack:"running"` // serves clients; false while it starts, pauses or stops
-	State       string        `msgpack:"state"`   // starting, running, paused, stopping
+	State       string        `msgpack:"state"`   // starting, running, paused, stopped (after stop_app)
 	Maintenance bool          `msgpack:"maintenance"`
 	Suspended   bool          `msgpack:"suspended"` // by SuspendListeners
 	Witness     bool          `msgpack:"witness"`
@@ -113,7 +113,8 @@ type NodeStatus struct {
 	ConfigFiles []string `msgpack:"config_files"`
 	LogFiles    []string `msgpack:"log_files"`
 	LogFaults   []string `msgpack:"log_faults,omitempty"` // the log files that cannot be written, with the cause
-	// DataNotes and DataMisplaced are the fields of launch.Config about the data directory.
+	// DataNotes describe data that the start has found but does not use. DataMisplaced warns that the node's own data are outside the
+	// container's volume.
 	DataNotes     []string `msgpack:"data_notes,omitempty"`
 	DataMisplaced string   `msgpack:"data_misplaced,omitempty"`
 	Alarms        []string `msgpack:"alarms"`

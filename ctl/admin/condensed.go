@@ -142,8 +142,8 @@ func (c *CondensedCache) EvictUnused() {
 	c.old, c.currentCache = c.currentCache, nil
 }
 
-// Call is Node.Call for a request that is IsCondensable. topic separates the cached answers to one request: those with the same topic are
-// expected to be alike.
+// Call is Node.Call for a request that IsCondensable accepts. topic separates the cached answers to one request: those with the same topic
+// are expected to be alike.
 func (c *CondensedCache) Call(ctx context.Context, node Node, topic, request string, args any, row func(any) error) error {
 	c.mu.Lock()
 	last, ok := c.currentCache[request+topic]

@@ -26,4 +26,16 @@
 // a command that the node does not know is answered with CodeUnsupported. The size of a frame is checked before anything is
 // allocated for it (MaxRequest, MaxAnswer), and its contents are decoded by link.Unmarshal, which never trusts a length prefix.
 // Each request carries a time limit of at most MaxTimeout. Closing the connection cancels the request that is running.
+//
+// # Terms
+//
+// The "metadata" are the cluster's state, which Raft replicates. A node without a majority is "paused", and a "witness" votes but hosts no
+// queues. The "application" is the broker within a node's process, which stop_app stops. An "incarnation" is one run of a node.
+//
+// A queue's copies are its master and its mirrors, which replicate through a "ring". A mirror is "synchronised" if it has all of the
+// queue's messages. A queue's "figures" are the statistics that its master reports. "Quarantined" messages are kept on a node's disk
+// outside their queue.
+//
+// An "adoption" moves a virtual host here from an old cluster. A "standby" is a continuous backup at a second site, and a "sealed" cluster
+// admits no clients, so that only one site serves. A "clause" is a text for the operator that a tool puts into a sentence of its own.
 package admin

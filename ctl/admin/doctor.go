@@ -76,8 +76,8 @@ type Finding struct {
 	// Count is how many queues, shovels or links the finding is about. Subjects are the first few of them.
 	Count    int       `msgpack:"count" json:"count,omitempty"`
 	Subjects []Subject `msgpack:"subjects" json:"subjects,omitempty"`
-	// CausedBy is the kind of another finding whose cure also cures this one. This finding is shown under the first finding of that kind
-	// that itself follows none.
+	// CausedBy is the kind of another finding whose remedy also fixes this one. This finding is shown under the first finding of that kind
+	// that has no CausedBy itself.
 	CausedBy string `msgpack:"follows,omitempty" json:"follows,omitempty"`
 }
 

@@ -1,6 +1,7 @@
 package admin
 
-// Requests that predict what would happen without some nodes, or that prepare their removal.
+// Requests that predict what would happen without some nodes, or that prepare their removal. The tools use them to warn of, or refuse, a
+// stop or removal that would lose messages or the majority.
 const (
 	// Forecast says what the cluster would decide if a plan were carried out now. It changes nothing. Error: CodeNotFound.
 	Forecast Query[Plan, StopOutcome] = "forecast"

@@ -147,9 +147,10 @@ type NodeMasters struct {
 	Stayed string `msgpack:"stayed,omitempty"`
 }
 
-// RingInfo is a queue's ring: its members, and what the metadata would decide if its master's node went down now.
+// RingInfo is everything that "rabbitmqctl ring" and "rabbitmqctl why" show of one queue: its problems, its members, and what the metadata
+// would decide if its master's node went down now.
 type RingInfo struct {
-	// BacklogDiagnosis explains why messages wait in the queue. It is nil if there is nothing to explain.
+	// Backlog explains why messages wait in the queue. It is nil if there is nothing to explain.
 	Backlog *BacklogDiagnosis `msgpack:"backlog,omitempty" json:"backlog,omitempty"`
 	// Problems are further problems, such as slow confirms or rejected messages.
 	Problems []QueueProblem `msgpack:"troubles,omitempty" json:"troubles,omitempty"`
@@ -159,7 +160,8 @@ type RingInfo struct {
 	Exclusive bool `msgpack:"exclusive,omitempty" json:"-"`
 	// Ineffective has a sentence for each argument, policy key and policy that has no effect on the queue.
 	Ineffective []string `msgpack:"ineffective" json:"-"`
-	// Declarations has sentences about the queue's former declarations, and about the clients whose declarations it refuses.
+	// Declarations has sentences about the queue's former declarations (those from before alter_queue, which it still accepts), and about
+	// the clients whose declarations it refuses.
 	Declarations []string `msgpack:"declarations" json:"-"`
 	// FormerDeclarations is the number of former declarations that the queue admits.
 	FormerDeclarations int `msgpack:"former" json:"former_declarations"`
@@ -193,9 +195,9 @@ type RingInfo struct {
 	Recovered bool `msgpack:"recovered" json:"recovered,omitempty"`
 	// LateMessages is how many of the Lost messages have returned too late, and were quarantined.
 	LateMessages uint64 `msgpack:"late,omitempty" json:"late,omitempty"`
-	// SalvageCommand is the command that publishes the LateMessages messages again. It is empty if no reachable node has them.
+	// SalvageCommand is the command that publishes the LateMessages again. It is empty if no reachable node has them.
 	SalvageCommand string `msgpack:"salvage,omitempty" json:"-"`
-	// PendingGiveBack is a clause about the nodes that will return the LateMessages messages automatically. It is empty if no reachable node will.
+	// PendingGiveBack is a clause about the nodes that will return the LateMessages automatically. It is empty if no reachable node will.
 	PendingGiveBack string `msgpack:"owing,omitempty" json:"-"`
 	// FreeNode is the node that gets a temporary mirror as soon as a confirm waits for a second disk. It is empty if there is none.
 	FreeNode string `msgpack:"free_node,omitempty" json:"-"`
@@ -238,7 +240,7 @@ type RingMember struct {
 	// Missing is how many messages from before its joining an unsynchronised mirror lacks. MayLackMore means that it may lack others too.
 	Missing     int   `msgpack:"missing" json:"missing"`
 	MayLackMore bool  `msgpack:"more" json:"more"`
-	Window      int64 `msgpack:"window" json:"window"` // bytes in flight at this member, out of WindowLimit; see broker.Watermark
+	Window      int64 `msgpack:"window" json:"window"` // bytes in flight at this member, out of WindowLimit; for flow control
 	WindowLimit int64 `msgpack:"window_limit" json:"window_limit"`
 
 	Zone string `msgpack:"zone" json:"zone,omitempty"`

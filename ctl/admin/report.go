@@ -42,7 +42,7 @@ const (
 	ReportFormerDeclarers     ReportSection = "former_declarations"  // looks at every declaration of every connection
 )
 
-// NodeReport is the result of a node's self-examination. A field is valid only if its section is HasResult.
+// NodeReport is the result of a node's self-examination. A field is valid only if HasResult is true for its section.
 type NodeReport struct {
 	Sections map[ReportSection]Outcome `msgpack:"sections"` // the outcomes of the sections that were asked for
 

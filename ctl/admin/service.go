@@ -25,8 +25,8 @@ type ServiceStatus struct {
 // ProbeLogins makes the node try its login services now, and reports whether anybody could log in.
 const ProbeLogins Query[None, bool] = "logins_proven"
 
-// ListPortReadiness lists the ports of a node that is in service, and whether a new client would be served at each. The refusal of a port is also
-// in Refusals only if it leaves the node without a relevant port.
+// ListPortReadiness lists the ports of a node that is in service, and whether a new client would be served at each. Refusals is about the
+// node as a whole, so it repeats the refusal of a port only if that leaves the node without a relevant port.
 const ListPortReadiness List[None, PortReadiness] = "prospects"
 
 // TryCredentials asks a running node whether it would accept another node with these credentials. It changes nothing.

@@ -8,7 +8,8 @@ import (
 
 // This file groups the events of the cluster's history into incidents. Events about nodes, conditions such as alarms, and policies are
 // causes, and events about queues are effects. Events that one command of the metadata has caused have the same Index, and an event that no
-// command has caused has the Index 0.
+// command has caused has the Index 0. A routine event is one that occurs by the thousand, such as a mirror joining. A pause is a period in
+// which a node has no majority.
 
 // Incident is a group of events with one cause, such as the death of a node and its effects on queues.
 type Incident struct {
@@ -164,7 +165,8 @@ type grouping struct {
 	byIndex            map[uint64]*draft
 	causeless          *draft // the newest draft without a cause
 	pauses             []*draft
-	// explained are the losses that belong to the incident of a node, and so cast no doubt on earlier ones.
+	// explained are the losses that belong to the incident of a node. Such a loss does not keep an earlier incident from saying that
+	// nothing was lost.
 	explained map[Event]bool
 	byQueue   map[[2]string]queueEvent // each queue's last event that was not routine
 }
@@ -178,7 +180,9 @@ type queueEvent struct {
 // recordLag is the longest time from a majority's return until failed nodes are recorded as down.
 const recordLag = int64(5 * time.Second / time.Millisecond)
 
-// waitedForMajority reports whether a node was recorded as down only when a pause ended, or when the whole cluster came back.
+// waitedForMajority reports whether a node was recorded as down only when a pause ended, or when the whole cluster came back. Recording a
+// failure needs a majority: if two of three nodes die at 10:00 and one returns at 10:30, the other is recorded as down at 10:30, and the
+// incident must not claim that it failed then.
 func (g *grouping) waitedForMajority(d *draft) bool {
 	// Nodes that are recorded as down and as up again within recordLag point to a restart of the whole cluster, if they are several or no
 	// other node has an incident.

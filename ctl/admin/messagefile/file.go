@@ -153,8 +153,8 @@ func Parse(line []byte) (c selection.Content, err error) {
 }
 
 // exportedDifferences names the differences between a message's AMQP 0-9-1 and AMQP 1.0 forms that existed already when it was exported,
-// and so are not the user's edits. A file exported by a release before 0.6, whose IDs are not HasClusterTag, does not list them. For such a file,
-// the application properties count as the differences if none of them has a header.
+// and so are not the user's edits. A file exported by a release before 0.6, which is recognised by IDs without a cluster tag, does not list
+// them. For such a file, the application properties count as the differences if none of them has a header.
 func exportedDifferences(id string, named []text, properties []byte) (names []string) {
 	if headerless := convert.PropertiesWithoutHeaders(properties); len(headerless) > 0 {
 		if parsed, err := selection.ParseID(id); err == nil && !parsed.HasClusterTag() {

@@ -55,7 +55,7 @@ func (s *Store) Cursors() (all []PartCursor) {
 	return all
 }
 
-// Offers returns an Offer for each part that the Store has beyond the given holdings.
+// Offers returns an Offer for each part that the Store has beyond the given cursors.
 func (s *Store) Offers(beyond []PartCursor) (all []Offer) {
 	ends := map[PartID]round{}
 	for _, h := range beyond {

@@ -235,7 +235,7 @@ func (s *Store) evictToLimit() {
 		for k, c := range p.timelines {
 			worth := c.previous // not latest: a dropped object comes back with one entry, which must not count as a change
 			if s.kinds[k.Kind].EvictLast {
-				worth += 1 << 40 // more than any round, so vital objects go last
+				worth += 1 << 40 // more than any round, so these objects go last
 			}
 			all = append(all, candidate{p, k, worth})
 		}

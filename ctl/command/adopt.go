@@ -17,8 +17,9 @@ import (
 )
 
 // This file implements "warren adopt", which migrates virtual hosts from a running RabbitMQ cluster (the old cluster) to Warren. The
-// cluster that serves a virtual host is its home, and a move takes its messages and clients to the other cluster. The nodes do the work, so
-// the command may be stopped at any moment.
+// cluster that serves a virtual host is its home, and a move takes its messages and clients to the other cluster. An adoption is settled
+// while no move is in progress. The account of a move lists how many messages of each queue were found, moved and left. The nodes do the
+// work, so the command may be stopped at any moment.
 
 func adoptCommand() command {
 	return command{

@@ -44,7 +44,7 @@ func recheckMoveAccount(ctx context.Context, node Client, change admin.AdoptionC
 	if movedAgain(all[0], change) {
 		return errMovedAgain
 	}
-	// A repeated request for a move that has ended makes the mover retry its stuck queues.
+	// A repeated request for a move that has ended makes the node that moves the messages retry the queues that it has given up.
 	if _, err := admin.MoveAdoption.Ask(ctx, node, change); err != nil {
 		return err
 	}

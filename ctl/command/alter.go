@@ -17,7 +17,11 @@ import (
 	"warren/metadata/state"
 )
 
-// progressInterval is how often a pattern's progress is printed where there is no terminal to draw it on.
+// This file implements alter_queue, which changes the arguments, the type or the durability of queues in place. The node first returns a
+// plan for each queue: its settings before and after, with warnings and refusals. An altered queue still accepts its former declarations,
+// so that old clients keep working, until alter_queue --finish.
+
+// progressInterval is how often the progress of altering many queues is printed where there is no terminal to draw it on.
 const progressInterval = 5 * time.Second
 
 func alterQueueCommand() command {

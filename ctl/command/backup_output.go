@@ -205,8 +205,8 @@ func (c *backupCall) sayPruned(p archive.PruneResult) {
 	for _, err := range p.Damaged {
 		c.printInfo("Note: %v", err)
 	}
-	// A backup is surpassed if an earlier backup has a later state of one of its queues. A backup is spared if it stays only because later
-	// backups lack some of its queues.
+	// A backup is Regressed if an earlier backup has a later state of one of its queues. RetainedForQueues are the backups that stay only
+	// because later backups lack some of their queues.
 	for _, s := range p.Regressed {
 		c.printInfo("Note: %s, so it does not count", s)
 	}

@@ -8,6 +8,9 @@ import (
 	"warren/dataplane/broker/config"
 )
 
+// Warren's container image can replace Bitnami's image of RabbitMQ, which has its own environment variables and paths. This file applies
+// them to the node's environment and configuration.
+
 // withBitnami returns an Env in which the variables and files of Bitnami's image replace RabbitMQ's where those are unset. This applies
 // only in Warren's container image, because elsewhere names such as RABBITMQ_PASSWORD belong to applications.
 func withBitnami(env Env) Env {

@@ -77,8 +77,8 @@ func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
 	return acceptLosses(env, "upgrade", losses, cc.Bool)
 }
 
-// firstReleaseWithFloor is the first release whose nodes join a running cluster only if it has reached the floor: the feature flags of
-// state.FloorRelease, the oldest supported release.
+// firstReleaseWithFloor is the first release, as major and minor number, whose nodes join a running cluster only if that cluster has
+// reached the floor. The floor is reached once all feature flags of state.FloorRelease, the oldest supported release, are enabled.
 var firstReleaseWithFloor = [2]int{0, 8}
 
 // checkFeatureFlags refuses a binary with which the first upgraded node would not come up. That is a binary older than a release whose feature

@@ -13,7 +13,7 @@ import (
 type column[R any] struct {
 	name   string
 	value  func(R) any
-	figure bool // the value may be unknown; see the function figure
+	figure bool // the value may be unknown; see optionalColumn
 }
 
 // knownColumn returns a column whose value is always known.

@@ -104,7 +104,7 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 			if local {
 				kind = "local alarms"
 			}
-			// A node that is unsure of the cluster's state can vouch only for its own alarms.
+			// A node that is unsure of the cluster's state knows only its own alarms for certain.
 			if doubt := knowledge.Warning(); doubt != "" && !local {
 				if check && len(all) == 0 {
 					return c.failCheck("Error:\nWhether the cluster has alarms is unknown. " + doubt)

@@ -16,6 +16,9 @@ import (
 	"warren/dataplane/link"
 )
 
+// This file chooses the cookie and the TLS files with which a tool authenticates to a node, and explains a failed connection to the
+// operator. The search for the node's address is in find.go; its result, a place, has the address and the registry entry, if one is known.
+
 // unreachableError reports that a tool could not talk to a node. Reasons holds the diagnosis, a line each.
 type unreachableError struct {
 	Node    string

@@ -14,4 +14,10 @@
 //
 // A node without a majority is "paused". A queue's "figures" are the statistics that its master reports. The "cookie" is the secret that a
 // cluster's nodes and tools share.
+//
+// A queue's copies are its master and its mirrors, and a mirror is "synchronised" if it has all of the queue's messages. To "drain" a node
+// is to move its masters away and close its clients. A "forecast" is a node's prediction of what stopping or removing nodes would cost.
+// "Quarantined" messages are kept on a node's disk outside their queue. A "witness" votes but hosts no queues. A "sealed" cluster admits no
+// clients, because its standby site takes over. The field Knowledge (admin.ClusterVisibility) says whether the answering node's view may be
+// stale. The "registry" records the nodes that this user runs on this machine.
 package command

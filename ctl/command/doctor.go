@@ -18,6 +18,10 @@ import (
 	"warren/ctl/monitor/doctor"
 )
 
+// This file implements "warren doctor". A node examines the cluster and returns a diagnosis, which is a list of findings. Each finding is
+// one problem or risk, with a kind that scripts can name, a severity, a cause and a remedy. Only findings that are worse than a note make
+// the command fail.
+
 // maxShownSubjects is how many of the queues, shovels or links that a finding concerns are printed as text. The JSON output lists more.
 const maxShownSubjects = 10
 
@@ -63,7 +67,7 @@ func runDoctor(ctx context.Context, c *call) error {
 		return err
 	}
 	for i, f := range diagnosis.Findings {
-		// Ignoring a broader kind covers its parts.
+		// Some kinds are special cases of a broader kind, and ignoring the broader kind ignores them too.
 		if slices.Contains(ignoredKinds(c), f.Kind) || slices.Contains(ignoredKinds(c), doctor.BroaderKind[f.Kind]) {
 			diagnosis.Findings[i].Severity = admin.SeverityNote
 		}

@@ -8,6 +8,9 @@ import (
 	"warren/ctl/admin"
 )
 
+// This file decides which commands a paused or stopped node may still answer, and warns when an answer may mislead: the node's view of the
+// cluster is outdated, or the node is out of service.
+
 // isReadOnlyCommand reports whether a command that needs a running node changes nothing. A paused node still answers such a command.
 func (c *call) isReadOnlyCommand() bool {
 	cmd := c.command

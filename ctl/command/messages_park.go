@@ -23,8 +23,9 @@ const (
 	parkSuffix = ".parked"
 )
 
-// park implements "warren messages park". A message on which consumers crash is with one of them most of the time, and cannot be moved
-// then. So the queue is paused until the message has come back and was moved.
+// park implements "warren messages park". It moves the selected messages to the queue QUEUE.parked. A message on which consumers crash is
+// redelivered at once, so some consumer holds it most of the time, and a held message cannot be moved. park therefore pauses the queue's
+// deliveries until the message has been requeued and moved.
 func (c *messagesCall) park(ctx context.Context) (err error) {
 	if !c.hasCondition() {
 		return &cliUsageError{"messages park needs a condition, such as --id ID; rabbitmqctl why names a message that keeps coming back"}

@@ -22,6 +22,10 @@ import (
 	"warren/dataplane/queue/selection"
 )
 
+// This file implements the subcommands of "warren messages" that only read a queue: count, list, show and export. A search proceeds in
+// steps, each of which is one request for the next part of the queue. A hit is a message that meets the command's conditions, and a facet
+// is a property by which count groups the hits.
+
 // listedBytes is how many bytes of each body "warren messages list" shows.
 const listedBytes = 60
 

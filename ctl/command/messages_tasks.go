@@ -14,10 +14,12 @@ import (
 	"warren/dataplane/queue/selection"
 )
 
+// This file implements the subcommands move, delete, tasks and cancel of "warren messages". A task is a move or deletion of messages that
+// runs on a node. The command starts the task and then polls it, so the task goes on if the command loses its connection.
+
 const (
 	taskPoll = 250 * time.Millisecond
-	// taskCallTimeout is how long a request about a task waits before the node counts as lost. A task is a move or deletion of messages
-	// that runs on a node, and that "warren messages" starts and then polls.
+	// taskCallTimeout is how long a request about a task waits before the node counts as lost.
 	taskCallTimeout = 30 * time.Second
 	cancelTimeout   = 5 * time.Second
 	// signalGrace is how long a cancellation may go on after a second signal. timeout(1) sends two at once.

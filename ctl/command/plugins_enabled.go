@@ -17,6 +17,9 @@ import (
 	"warren/dataplane/broker/config"
 )
 
+// Warren has no plugins, but a node that replaces RabbitMQ reads RabbitMQ's list of enabled plugins. This file turns on the built-in
+// features that the list names, and warns where the node will behave differently than the list suggests.
+
 // eventPlugin is built in, but off until it is enabled, because its events reveal the activity of all virtual hosts.
 const eventPlugin = "rabbitmq_event_exchange"
 

@@ -88,8 +88,8 @@ func listQueues(ctx context.Context, c *call, node Client) error {
 	return nil
 }
 
-// queueColumns returns the columns of RabbitMQ's list_queues, including the newer names for the columns about mirrors. A "figure" column
-// needs an answer from the queue's master, and a "fixed" one does not. Values that Warren does not measure are nil, which prints as
+// queueColumns returns the columns of RabbitMQ's list_queues, including the newer names for the columns about mirrors. An optionalColumn
+// needs an answer from the queue's master, and a knownColumn does not. Values that Warren does not measure are nil, which prints as
 // nothing.
 func queueColumns() []column[info.Queue] {
 	type q = info.Queue

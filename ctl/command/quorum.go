@@ -292,8 +292,8 @@ func awaitQuorumCommand() command {
 const nodeStillNeededText = "time is up, and the cluster still needs the node"
 
 // awaitSafeToStop returns a run function that waits until none of the requests finds the node indispensable, and then prints the last
-// request's warnings. The last running node of a cluster that is being stopped does not wait. timeUp is the first line of the error if
-// queues still need the node at the timeout.
+// request's warnings. The last running node of a cluster that is being stopped (Last) does not wait, and neither does a cluster's only node
+// (Alone). timeUp is the first line of the error if queues still need the node at the timeout.
 func awaitSafeToStop(timeUp string, requests ...admin.Query[admin.None, admin.CriticalReport]) func(context.Context, *call) error {
 	return withClient(func(ctx context.Context, c *call, node Client) error {
 		var last, refusal health.StopVerdict

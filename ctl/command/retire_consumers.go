@@ -11,6 +11,10 @@ import (
 	"warren/dataplane/base/info"
 )
 
+// This file has the part of retire_nodes that protects the messages which are lost when consumers are disconnected. An auto-delete queue is
+// deleted with its backlog when its last consumer goes (info.Queue.EndsWithMove), and requeued messages may expire or overflow a full
+// queue. Package consumerloss counts these losses, and the operator must accept each kind with an option.
+
 // checkConsumers refuses to retire nodes if disconnecting their consumers would lose messages, unless the operator has accepted that loss
 // with an option.
 func (r retirement) checkConsumers(ctx context.Context) error {

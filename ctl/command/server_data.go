@@ -14,6 +14,10 @@ import (
 	"warren/ctl/server/launch"
 )
 
+// This file decides a node's name and data directory, and guards against a start without its data. Warren's container image needs the most
+// care (inImage): a new container may get a new host name, and its volume may be missing. volume.Layout says where that image keeps the
+// data.
+
 // defaultNode is the name that the environment and the host give a node.
 func defaultNode(env Env) (string, error) {
 	return locate.NodeName(cmp.Or(env.Getenv("RABBITMQ_NODENAME"), locate.DefaultName), env.Hostname)

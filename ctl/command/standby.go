@@ -208,7 +208,8 @@ func (c standbyCall) promote(ctx context.Context) error {
 	return nil
 }
 
-// unseal removes a cluster's seal, and warns of the consequences, which depend on why it was sealed.
+// unseal removes a cluster's seal, and warns of the consequences, which depend on why it was sealed. SealLeaving marks the primary of a
+// planned switch, and SealFilling the new cluster while the take-over restores the messages into it.
 func (c standbyCall) unseal(ctx context.Context) error {
 	dial, err := c.dial()
 	if err != nil {

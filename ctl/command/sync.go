@@ -44,8 +44,8 @@ func syncQueueCommand() command {
 	}
 }
 
-// warnIfSyncCancelled warns of the mirrors that a synchronisation has left behind, which only a cancellation does. The command succeeds all
-// the same, as RabbitMQ's does.
+// warnIfSyncCancelled warns of mirrors that are still not synchronised after sync_queue, which means that the synchronisation was
+// cancelled. Temporary stand-ins do not count, since they get only new messages. The command succeeds all the same, as RabbitMQ's does.
 func (c *call) warnIfSyncCancelled(ctx context.Context, node Client) {
 	queues, err := admin.ListQueues.All(ctx, node, admin.QueueQuery{VHost: c.vhost, Name: c.args[0]})
 	if err != nil {

@@ -74,7 +74,8 @@ func waitForStart(ctx context.Context, c *call) error {
 	return c.awaitRunningWhile(ctx, pid)
 }
 
-// awaitRunningWhile waits until the node is running, and fails if the process pid exits first.
+// awaitRunningWhile waits until the node is running, and fails if the process pid exits first. A node is Forming while it has started empty
+// with a list of peers and is not up yet.
 func (c *call) awaitRunningWhile(ctx context.Context, pid int) error {
 	process, err := locate.ProcessOf(pid)
 	if err != nil {

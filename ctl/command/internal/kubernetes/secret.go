@@ -92,7 +92,8 @@ func (s Secret) Fill(ctx context.Context, values map[string][]byte) (added []str
 }
 
 // nextPatch returns the next patch for Fill, or nil when none is needed. The first patch adds the missing keys. The second gives up the
-// ownership of those fields, because a server-side apply of another cookie would otherwise be refused as a conflict.
+// ownership of those fields, by removing this client from managedFields. If an operator later set another cookie with a server-side apply,
+// Kubernetes would otherwise refuse that as a conflict with this client.
 func nextPatch(now object, values map[string][]byte) *object {
 	patch := &object{metadata{Version: now.Metadata.Version, Annotations: map[string]string{}}, map[string][]byte{}}
 	for key, value := range values {

@@ -102,8 +102,8 @@ func checkRoom(dir string, messages int64) error {
 	return nil
 }
 
-// makeDir creates the node's directory and locks its ownerFile. The file gets that name only once it is locked, so that another rehearsal's
-// sweep cannot remove the directory.
+// makeDir creates the node's directory and locks its ownerFile. The file gets that name only once it is locked, so that removeStaleDirs in
+// another rehearsal cannot remove the directory.
 func makeDir(parent string) (dir string, owner *os.File, err error) {
 	if parent, err = filepath.Abs(parent); err != nil {
 		return "", nil, err

@@ -27,8 +27,8 @@ func (e *PermissionError) Error() string {
 // on a volume with RabbitMQ's data, because the empty node would be mistaken for that RabbitMQ.
 func (l Layout) Check(node string, ignoreRabbitMQ bool) error {
 	own := l.DataDir(node)
-	// Data under another generated host name do not prevent the start, since a new RabbitMQ container would ignore them too. Notes reports
-	// them.
+	// Data under another host name that a container engine has generated do not prevent the start, since a new RabbitMQ container would
+	// ignore them too. Notes reports them.
 	found := slices.DeleteFunc(l.rabbitMQDataDirs(), func(dir string) bool {
 		_, host, _ := strings.Cut(filepath.Base(dir), "@")
 		return dir != l.rabbitDir(node) && generatedHost.MatchString(host)

@@ -137,7 +137,9 @@ func (g Guard) Check() error {
 			if !exists || n.describes(d.dir) {
 				continue
 			}
-			// Without the host's volume, a container sees the same path of the file system below, so the root has become longer.
+			// A container keeps its mount even if the host has not mounted the volume behind it, but the mount's root then gets a prefix.
+			// For example, with the volume at /mnt/disk, the host's /mnt/disk/data has the root /data. Without the volume, the root is
+			// /mnt/disk/data.
 			onHost := g.InContainer && n.Root != "" && root != n.Root && strings.HasSuffix(root, strings.TrimSuffix(n.Root, "/"))
 			if !mounted || onHost {
 				return &MissingError{MountPoint: d.point, Dir: d.dir, Note: file, OnHost: mounted}

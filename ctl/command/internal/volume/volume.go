@@ -3,6 +3,10 @@
 // A container's volume may be in any of the places that RabbitMQ's or Bitnami's image uses. New data go where the volume is, and a node
 // never silently starts empty beside data that look like its own. A [Layout] only reads, so that a node and its tools find the same
 // directories. A [Guard] records outside each volume that the node's data are on that volume.
+//
+// A node's data directory is named after the node, such as rabbit@host. "The image" is Warren's container image. Layout.Home is the
+// directory that the image declares as its volume, and "mnesia" is the subdirectory in which RabbitMQ's image keeps its nodes' directories.
+// Warren keeps its own in a subdirectory "warren" (ownDir).
 package volume
 
 import (

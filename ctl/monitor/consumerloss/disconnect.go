@@ -1,4 +1,10 @@
-// Package consumerloss finds out which messages are lost if a command closes the connections of consumers.
+// Package consumerloss finds out which messages are lost if a command closes the connections of consumers. A rolling upgrade, the
+// retirement of nodes and a planned switch to the standby site call [Plan.Losses] first, so that the operator must accept such a loss in
+// advance.
+//
+// Closing a consumer requeues its unacknowledged messages. They may then expire at once or overflow their queue, and an exclusive or
+// auto-delete queue may be deleted with its backlog. A queue's ReturnLoss is its master's prediction of what such a requeue would destroy.
+// A cluster is sealed when it admits no clients because of a switch to the standby site.
 package consumerloss
 
 import (

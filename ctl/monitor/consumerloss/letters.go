@@ -102,7 +102,8 @@ func (p Plan) addDeadLetterLosses(ctx context.Context, n admin.Node, queues []*i
 			byName[a.Queue.Name].ReturnLoss = &info.ReturnLoss{}
 		}
 	}
-	// Messages are stranded if they expire into a queue that is not durable, since such a queue stays behind in the switch.
+	// Messages are stranded if they expire into a queue that is not durable, since the standby site does not get the messages of such a
+	// queue.
 	staysBehind := func(v *loss.Inflow) bool {
 		q := byName[v.Queue.Name]
 		return !q.Durable && !q.Exclusive && !q.AutoDelete
@@ -110,6 +111,8 @@ func (p Plan) addDeadLetterLosses(ctx context.Context, n admin.Node, queues []*i
 	for _, q := range expiring {
 		ttl, outcome := settingsOf(q).TTL.Value, t.Predict(deadLetters(q, q.Messages, q.MessageBytes))
 		consumed := q.Consumers > 0 && !q.Paused // otherwise its messages would expire anyway
+		// The first case is that the oldest message expires before the pause ends, and is stranded. The second is that the whole time to
+		// live passes within the pause, and the dead letters may be lost.
 		if ttl <= q.OldestAge*1000+p.Pause.Milliseconds() && slices.ContainsFunc(outcome.Inflows, staysBehind) {
 			all.Stranded.add(q, q.Messages)
 		} else if consumed && ttl <= p.Pause.Milliseconds() && len(outcome.Risks()) > 0 {

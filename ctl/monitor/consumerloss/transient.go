@@ -17,6 +17,9 @@ func keepsUp(q *info.Queue) bool {
 // addTransientLosses counts the messages of q that the plan destroys because the queue is exclusive, or because they are transient and their
 // node restarts. It reports whether the whole queue disappears.
 func (p Plan) addTransientLosses(q *info.Queue, all *Losses) (whole bool) {
+	// The first case skips queues on other nodes, queues without a backlog, and the internal queues of history exchanges and MQTT. The
+	// third skips an exclusive queue without ready messages, and a queue that is not restarted or has other copies. A restart costs any
+	// other durable queue its transient messages, and a transient queue all messages.
 	switch {
 	case !slices.Contains(p.Nodes, q.Node), keepsUp(q), state.IsHistoryQueue(q.Name), state.IsTable(q.Name):
 	case q.Exclusive && q.MessagesReady > 0:

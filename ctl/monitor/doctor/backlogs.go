@@ -12,7 +12,8 @@ import (
 )
 
 // checkBacklogs reports the queues whose messages pile up, grouped by cause. These findings are only notes, because the fault lies with the
-// applications and the broker is healthy.
+// applications and the broker is healthy. e.Backlogs has the cause for each queue, from why.Backlog. To settle a message is to acknowledge,
+// reject or requeue it.
 func (e *examination) checkBacklogs() {
 	var stuck, holding, blocked, returning, growing, paused subjects
 	byCause := map[string]*subjects{

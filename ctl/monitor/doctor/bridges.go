@@ -81,8 +81,9 @@ func (e *examination) links() {
 	}, func(admin.Subject) string { return Command("rabbitmqctl", runner, "federation_status") })
 }
 
-// checkLinkQueues finds the internal queues of shovels and federation links that have messages but no consumer. The shovel or link may run in
-// another cluster.
+// checkLinkQueues finds the internal queues of shovels and federation links that have messages but no consumer. A shovel or link that reads
+// from an exchange collects the messages in such a queue, which keeps growing while the reader is away. The reader may run in another
+// cluster, so no other check would notice its absence.
 func (e *examination) checkLinkQueues() {
 	var unread subjects
 	for _, q := range e.Outlook.Queues {

@@ -128,8 +128,8 @@ func (e *examination) checkPlainPorts() {
 }
 
 // checkWeakMirroring finds the mirrored queues whose policies lack ha-sync-mode or ha-min-in-sync, which they need until the feature flag
-// warren_0_8 is enabled. It examines queues instead of policies, since a queue's keys may come from a policy and an operator policy
-// together.
+// of version 0.8 (state.FeatureRelease8) is enabled. Without both the keys and the flag, confirmed messages can end up on a single disk. It
+// examines queues instead of policies, since a queue's keys may come from a policy and an operator policy together.
 func (e *examination) checkWeakMirroring() {
 	if slices.Contains(e.Outlook.Features, state.FeatureRelease8) {
 		return

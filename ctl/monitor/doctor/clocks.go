@@ -9,8 +9,8 @@ import (
 	"warren/ctl/admin"
 )
 
-// clockTolerance is the deviation from the cluster's time at which a node's clock is reported. It is far more than the error that NTP
-// leaves, and more than the nodes' readings of their shared time (clock.Even) can differ by.
+// clockTolerance is the deviation from the cluster's time, the median of the nodes' clocks, at which a node's clock is reported. It is far
+// more than the error that NTP leaves, and more than the error of the comparison itself.
 const clockTolerance = 2 * time.Second
 
 // checkClocks warns of each node whose clock deviates from the cluster's time by clockTolerance or more.

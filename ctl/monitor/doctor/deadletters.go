@@ -10,6 +10,9 @@ import (
 	"warren/dataplane/base/info"
 )
 
+// This file has the checks for dead letters and delayed messages that do not reach their target queues. Both kinds wait in their source
+// queue while they are being forwarded. Figures.StalledLetters counts the waiting messages whose targets have accepted none for a second.
+
 // KeptLetters counts the dead letters that their source queue keeps until the target queues have confirmed them (at-least-once).
 // MessagesDLX counts all waiting dead letters, but only the kept ones are also part of Messages, beside the ready, delayed and
 // unacknowledged messages.
@@ -34,7 +37,8 @@ func (e *examination) checkDeadLetters() {
 		if KeptLetters(before) == 0 || now.Discarded.DeadLettered < before.Discarded.DeadLettered { // a lower count means a new master
 			continue
 		}
-		// No dead letter was forwarded if the kept ones have grown by all messages that died between the two measurements.
+		// died counts the messages that were dead-lettered between the two measurements. If the kept letters have grown by that many, none
+		// was forwarded.
 		if died := now.Discarded.DeadLettered - before.Discarded.DeadLettered; KeptLetters(now) >= KeptLetters(before)+died {
 			stuck.add(q.Vhost, q.Name, fmt.Sprintf("%d dead letters", KeptLetters(now)))
 		}

@@ -3,8 +3,20 @@
 //
 // An examination holds the [Facts], and its methods are the checks. The subjects of a finding are the queues or other objects that it is
 // about; addAbout adds a finding if it has any. Outlook is the metadata's view of nodes and queues, Reports are the nodes' own answers, and
-// Figures the queues' statistics. A Limited examination is for a user who may see only some virtual hosts. Knowledge is Stale while the
-// examining node has no majority.
+// Figures the queues' statistics. A Limited examination is for a user who may see only some virtual hosts.
+//
+// Knowledge says how current a node's view of the cluster is. It is Stale while the node is out of touch with a majority of the Raft
+// voters; the node is then paused, and serves no clients. Its Cause is set if the node is Stale although it can reach a majority. Its Age
+// is negative until the node has been in touch with a majority once since its start.
+//
+// The checks use these terms of docs/reference/glossary.md:
+//
+//   - A copy or member of a queue is its master or a mirror. The ring is the copies that are up, each passing messages to the next.
+//   - A copy is synchronised, or complete, if it has all the master's messages.
+//   - A temporary stand-in is a mirror that replaces an absent one, and gets only new messages.
+//   - A node's quarantine keeps sets of messages on disk outside their queues. The command salvage publishes such a set again.
+//   - A witness is a node that votes and stores no messages.
+//   - A sealed cluster admits no clients because of a switch to the standby site.
 package doctor
 
 import (

@@ -52,8 +52,9 @@ func (e *examination) checkFailingWork() {
 	}, e.whyCommand)
 }
 
-// checkMessagesInDoubt finds the queues that may lack messages which a returning copy has put in quarantine. These messages do not count as lost, since
-// they are on disk, and many were never confirmed.
+// checkMessagesInDoubt finds the queues that may lack messages which a node has put in quarantine. For example, all nodes of a queue stop,
+// and the queue continues from the first copy that is back. A copy that returns later may have further messages (LateMessages), which its
+// node quarantines. They do not count as lost, since they are on disk, and many were never confirmed.
 func (e *examination) checkMessagesInDoubt() {
 	// A queue's messages are owed if a node gives them back by itself, kept if an operator may have to, and gone if no quarantine has them.
 	// first is the command to suggest, and untold are the nodes that have not reported their quarantine.

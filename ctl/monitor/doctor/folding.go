@@ -12,6 +12,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file shows findings under their cause, so that one outage does not look like many unrelated faults. A finding's CausedBy names the
+// kind of the finding under which it is shown. The file also builds the commands that start absent nodes.
+
 // effectsOfPause are the kinds of findings that are shown under the pause of the examining node, because a paused node cannot judge them or
 // because they end with the pause.
 var effectsOfPause = []string{
@@ -43,8 +46,10 @@ func (e *examination) absentNodes() []string {
 	return e.nodesThat(func(n info.Node) bool { return !e.answers(n) })
 }
 
-// lacksOnlyAbsentNodes says whether the nodes that are away account for a queue's trouble and its missing copies. They do if the master is
-// away. They also do if copies are missing or away, no more are missing than nodes are away, and no member on another node is behind.
+// lacksOnlyAbsentNodes says whether absent nodes fully explain a queue's trouble, so that its finding is shown under the one about those
+// nodes. missing is how many of its wanted copies the queue lacks. The answer is yes if the master's node is absent. It is also yes if the
+// queue lacks a copy or has one on an absent node, lacks no more copies than nodes are absent, and has no unsynchronised mirror on a node
+// that answers, apart from a temporary stand-in.
 func (e *examination) lacksOnlyAbsentNodes(q *state.Queue, missing int) bool {
 	absent := e.absentNodes()
 	behind := func(m state.Member) bool {
@@ -95,8 +100,8 @@ func StartCommand(node string) string {
 	return "ssh " + why.Quote(host) + " " + start
 }
 
-// Consequences returns the findings that are effects of all[index], and are shown under it. If several findings have that kind, only the first
-// has followers.
+// Consequences returns the findings that are effects of all[index], and are shown under it. If several findings have that kind, only the
+// first has consequences.
 func Consequences(all []admin.Finding, index int) (some []admin.Finding) {
 	kind := all[index].Kind
 	if slices.IndexFunc(all, func(f admin.Finding) bool { return f.Kind == kind && f.CausedBy == "" }) != index {

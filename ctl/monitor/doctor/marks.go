@@ -8,6 +8,8 @@ import (
 	"warren/ctl/monitor/why"
 )
 
+// This file turns findings into the badges that the console's list of queues shows beside each queue.
+
 // marking is the badge that a kind of finding puts on each queue concerned in a listing: a mark (broken, attention or neutral) and a short
 // label.
 type marking struct{ mark, label string }

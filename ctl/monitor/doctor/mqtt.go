@@ -9,6 +9,10 @@ import (
 	"warren/metadata/state"
 )
 
+// Warren keeps MQTT's state in internal queues. A table is such a queue that holds the last message for each key: one table has a virtual
+// host's retained messages, and another its sessions with their wills and QoS 2 messages. A fan-out queue carries the messages for all of a
+// node's subscribers with QoS 0.
+
 // recentDrop is for how long after its last lost message a node's subscribers count as losing messages.
 const recentDrop = time.Minute
 

@@ -15,9 +15,9 @@ import (
 )
 
 // This file has the doctor's checks of nodes: the majority, absent and paused nodes, links, disks, alarms and ports. e.Reports has the
-// report of each node that answers. Of the other members, those in e.Empty run with an empty disk, those in e.Apart belong to another
-// cluster now, and those in e.Unlinked run without a link to the examining node. With e.Limited, findings omit paths and addresses. e.start
-// and e.ctl build the command lines that findings suggest.
+// report of each node that answers. Of the other members, e.EmptyNodes run with an empty disk, e.NodesInOtherCluster belong to another
+// cluster now, and e.Unlinked run without a link to the examining node. With e.Limited, findings omit paths and addresses. e.start and
+// e.ctl build the command lines that findings suggest.
 
 // askOthers is advice for a node without a majority, whose list of voters may be out of date.
 const askOthers = "If this lasts, run 'warren doctor' on each other node: one that stopped later knows more, and says whether 'warren recover' is needed."
@@ -89,7 +89,9 @@ func (e *examination) serves(n info.Node) bool {
 	})
 }
 
-// reportLostMajority reports that the examining node has no majority, with the cure that fits the most likely cause.
+// reportLostMajority reports that the examining node has no majority, with the remedy for the most likely cause. The usual remedy is to
+// start the missing voters. The last resort is a recovery, which makes this node a cluster of its own and gives up the data of all others,
+// so the finding suggests only its dry run.
 func (e *examination) reportLostMajority() {
 	missing := e.nodesThat(func(n info.Node) bool { return n.Voter && !e.answers(n) && !slices.Contains(e.EmptyNodes, n.Name) })
 	f := admin.Finding{
@@ -137,7 +139,7 @@ func (e *examination) reportLostMajority() {
 	e.add(f)
 }
 
-// endangeredMajority reports whether the failure of one node would pause the others.
+// endangeredMajority adds a finding if the failure of one more voter would cost the majority, and reports whether it has added one.
 func (e *examination) endangeredMajority(outlook forecast.Cluster) bool {
 	needed := e.nodesThat(func(n info.Node) bool {
 		return n.Voter && n.Running() && forecast.Simulate(outlook, forecast.Fail(n.Name)).NoMajority
@@ -210,7 +212,7 @@ func (e *examination) nodes() {
 		report, answers := e.Reports[n.Name]
 		status := report.Status
 		switch {
-		case !answers && e.Cluster.Knowledge.Cause != "": // this node is paused by its own fault, so it cannot judge n
+		case !answers && e.Cluster.Knowledge.Cause != "": // the examining node is paused by a fault of its own, so it cannot judge n
 		case !answers && slices.Contains(e.EmptyNodes, n.Name):
 			e.add(admin.Finding{
 				Kind: "node_starting", Severity: admin.SeverityWarning, Node: n.Name, Summary: n.Name + " runs with an empty disk",
@@ -473,7 +475,7 @@ func (e *examination) closedPorts(node string, status admin.NodeStatus) {
 				protocol = name
 			}
 		}
-		// The node's text may have a second sentence, which is then the cure.
+		// The node's text may have a second sentence, which is then the remedy.
 		why, cure, configured := strings.Cut(why, ". ")
 		command := Command("rabbitmq-diagnostics", node, "listeners")
 		if !configured {

@@ -15,10 +15,18 @@ import (
 
 // queueTroubles groups the queues by what is wrong with them. Each group becomes one finding in reportOutages or reportRisks.
 type queueTroubles struct {
-	// The queues in refusing have too few copies to confirm, and those in heldUp hang because of a paused node or a broken link. Those in
-	// lost and held lack messages, which in held another copy may still have. recovered may lack messages since a recovery of the cluster,
-	// and the state of unknown cannot be determined. oneDisk and short have one, or too few, of the wanted copies. unmirrored have no
-	// mirror by choice, and noSpare need all their copies for a confirm.
+	// Each field is a group of queues:
+	//
+	//   - down: no copy can serve.
+	//   - refusing: too few copies are synchronised for a confirm.
+	//   - heldUp: confirms hang because of a paused node or a broken link.
+	//   - lost: messages are missing, and no copy is expected to bring them back.
+	//   - held: messages are missing, but a holder, a copy that may still have them, can bring them back.
+	//   - recovered: messages may be missing since "warren recover" gave up other nodes.
+	//   - unknown: the state cannot be determined.
+	//   - oneDisk and short: only one, or too few, of the wanted copies are complete.
+	//   - unmirrored: the queue has one copy by choice.
+	//   - noSpare: a confirm needs all copies.
 	down, refusing, heldUp, lost, held, recovered, unknown, oneDisk, short, unmirrored, noSpare subjects
 	// absentHolders are the absent nodes that may have messages which the queues in held lack.
 	absentHolders []string
@@ -134,7 +142,8 @@ func lossOf(f info.Figures) string {
 	return fmt.Sprint(f.Lost)
 }
 
-// describeAwaited says what a queue that is down waits for.
+// describeAwaited says what a queue that is down waits for. LastSynchronised lists the copies that were synchronised when the queue went
+// down, and Fallback names an unsynchronised copy that takes over if none of them returns in time.
 func (e *examination) describeAwaited(q *state.Queue) string {
 	if node := q.Fallback(); node != "" {
 		return "waits for a complete copy; after warren.recovery_wait, the unsynchronised mirror on " + node + " is promoted instead"

@@ -35,11 +35,11 @@ func (e *examination) coversVHost(vhost string) bool {
 	return !e.Limited || slices.Contains(e.VHosts, vhost)
 }
 
-// withOwnFinding are the kinds of refusals that ports and checkRefusals skip, because other findings report them.
+// withOwnFinding are the kinds of refusals that checkPorts and checkRefusals skip, because other findings report them.
 var withOwnFinding = []string{admin.RefusalState, admin.RefusalSealed, admin.RefusalDisk, admin.RefusalLoginService}
 
-// checkPorts finds the ports that turn clients away, unless the same refusal is already reported for the whole node. A PortReadiness says whether a
-// new client would be served at one port. Refusals that are no fault (IsFault), such as a suspended listener, are skipped.
+// checkPorts finds the ports that turn clients away, unless the same refusal is already reported for the whole node. A report's Prospects
+// say for each port whether a new client would be served there. An intended refusal, such as that of a suspended listener, is skipped.
 func (e *examination) checkPorts() {
 	for _, n := range e.Cluster.Nodes {
 		report := e.Reports[n.Name]

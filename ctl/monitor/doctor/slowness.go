@@ -14,6 +14,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file attributes slow publisher confirms to a disk, a link between nodes or a processor limit, so that an operator gets one finding
+// about the cause instead of one for each queue. e.vitals holds the nodes' measurements, and package why estimates how much of a confirm's
+// time each step takes. A master may also leave a slow mirror out of its ring, and such a queue is listed under the same cause.
+
 // notableConfirmTime is the confirm latency from which a queue gets a note, even if no disk, link or processor is found to be slow.
 const notableConfirmTime = 100 * time.Millisecond
 

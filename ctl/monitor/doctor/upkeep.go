@@ -11,6 +11,9 @@ import (
 	"warren/ctl/monitor/why"
 )
 
+// This file has the doctor's checks of what needs regular maintenance: certificates and revocation lists, log files, stray data, backups,
+// restores and versions. Most of these faults do no harm yet, but would at the next restart or the next loss of data.
+
 // oldBackup is the age of the last backup at which a nightly one has been missed. The alert WarrenBackupOld uses the same threshold.
 const oldBackup = 26 * time.Hour
 
@@ -39,8 +42,8 @@ func (e *examination) checkCertificates() {
 }
 
 // expiring returns the finding for a certificate that expires soon, has expired, is not valid yet, or cannot be used. c.Fault says why the
-// file does not fit its key, c.Part stands for a damaged part of an otherwise readable file, and NotAfter is zero if the certificate could
-// not be read.
+// file does not fit its key, c.Part means that the entry stands for a damaged part of an otherwise readable file, c.Replaced that the file
+// has changed since the node loaded this certificate, and NotAfter is zero if the certificate could not be read.
 func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 	f := admin.Finding{
 		Kind: "certificate", Severity: admin.SeverityWarning, Node: node,

@@ -1,5 +1,10 @@
 // Package health has the health checks: it judges what nodes report, so that rabbitmq-diagnostics, the HTTP API and the forecast give the
 // same answer. Package probe makes and gathers the reports.
+//
+// A refusal is one reason why a node, or one of its ports, turns new clients away. A node's Knowledge (admin.ClusterVisibility) lists the
+// peers that it cannot reach. The Knowledge is Stale while the node is out of touch with a majority; the node is then paused, and serves no
+// clients. A forecast (package forecast) predicts what the stop of a node would cost. A login service is an external backend of
+// auth_backends, such as LDAP.
 package health
 
 import (
@@ -117,8 +122,9 @@ type StopVerdict struct {
 // IsSafe reports whether nothing forbids the stop.
 func (v StopVerdict) IsSafe() bool { return len(v.Queues)+len(v.Cluster) == 0 }
 
-// CheckStop asks a node what forbids stopping it. request is admin.CriticalQueues or admin.QuorumCritical. The only node of a cluster may
-// always stop.
+// CheckStop asks a node what forbids stopping it. request is admin.CriticalQueues, which asks for the mirrored queues that would have no
+// synchronised copy left, or admin.QuorumCritical, which asks for the quorum queues that would lose their majority. The only node of a
+// cluster may always stop.
 func CheckStop(ctx context.Context, node admin.Node, request admin.Query[admin.None, admin.CriticalReport]) (StopVerdict, error) {
 	critical, err := request.Ask(ctx, node, admin.None{})
 	if err != nil || critical.Alone {

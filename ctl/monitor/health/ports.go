@@ -7,7 +7,10 @@ import (
 	"warren/dataplane/broker/clients"
 )
 
-// NoListener is the reason for turning clients away of a node that has no open port that RefusalsOfPorts considers.
+// This file derives a node's refusals from those of its ports. A node whose ports all turn clients away must not look ready to a load
+// balancer.
+
+// NoListener is the refusal of a node that has no open port of the kind that RefusalsOfPorts considers.
 var NoListener = admin.Refusal{Kind: admin.RefusalNoListener, Text: "it has no listener for AMQP clients"}
 
 // obstacles maps the reason why a listener cannot serve a client to the kind of refusal in a node's report.

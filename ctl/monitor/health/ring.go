@@ -5,9 +5,12 @@ import (
 	"warren/metadata/state"
 )
 
-// ConfirmStallReason says why a queue confirms nothing although the metadata lists it as running. It returns "" if no reason is known. known holds, by
-// node, which peers that node cannot reach. A master needs a link to each of its mirrors, and each message goes round the ring from
-// neighbour to neighbour.
+// ConfirmStallReason says why a queue confirms nothing although the metadata list it as running. It returns "" if no reason is known. known
+// holds each node's view of the cluster.
+//
+// The copies of a queue that are up form a ring, in the order of q.Members, and each message passes from one copy to the next. Confirms
+// therefore stall if the master's node is paused, if the master cannot reach a mirror, or if two neighbours in the ring cannot reach each
+// other.
 func ConfirmStallReason(q *state.Queue, known map[string]admin.ClusterVisibility) string {
 	if q.Status != state.QueueRunning {
 		return ""

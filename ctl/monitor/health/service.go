@@ -7,8 +7,11 @@ import (
 	"warren/ctl/admin"
 )
 
-// This file decides whether a node counts as in service. A refusal is one reason why a node turns clients away. Refusal.IsFault is true for
-// a fault, and false for a refusal that comes from the node's state or configuration, such as maintenance or a seal.
+// This file decides whether a node counts as in service, which load balancers ask. Refusal.IsFault is true for a fault, and false for a
+// refusal that comes from the node's state or configuration, such as maintenance.
+//
+// A fault normally takes a node out of service only if another node serves clients better. If the LDAP server is down for all nodes, for
+// example, they all stay in service, because a load balancer would otherwise also turn away the users who do not need LDAP.
 
 // RefusalsOfState derives from a node's status why it turns clients away. It works with the status of any version of Warren.
 func RefusalsOfState(s admin.NodeStatus) []admin.Refusal {
@@ -52,8 +55,8 @@ func IsOutOfService(refusals []admin.Refusal) bool {
 }
 
 // ServesBetter says whether a node with the refusals in other serves clients better than a node with those in own: its refusals reach fewer
-// clients or, with the same reach, are a proper subset. The relation has no cycle, so at least one of the nodes that are not IsOutOfService stays in
-// service.
+// clients or, with the same reach, are a proper subset. Nodes cannot be better than each other in a cycle, so the comparison never takes
+// all of them out of service.
 func ServesBetter(other, own []admin.Refusal) bool {
 	if IsOutOfService(other) {
 		return false

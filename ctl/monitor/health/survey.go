@@ -8,6 +8,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file turns the nodes' reports into the input of a forecast. The metadata alone may list a node as running although it cannot write,
+// turns clients away or is cut off, and a stop that relies on that node would cause an outage. A cut is a broken link between two running
+// nodes.
+
 // Survey holds the reports that the node Self gathers from the members just before a forecast, which predicts the effect of stopping nodes.
 // The forecast relies on nothing that a report leaves unknown.
 type Survey struct {
@@ -98,7 +102,8 @@ func (s Survey) cuts() (cuts []forecast.BrokenLink) {
 	return cuts
 }
 
-// ownCuts lists the broken links from Self to those nodes in SilentNodes that another node still reaches.
+// ownCuts lists the broken links from Self to those nodes in SilentNodes that another node still reaches. Such a node is running, so its
+// silence shows a broken link.
 func (s Survey) ownCuts() (cuts []forecast.BrokenLink) {
 	for _, missed := range s.SilentNodes {
 		if slices.ContainsFunc(s.Nodes, func(n *state.Node) bool {
@@ -113,7 +118,7 @@ func (s Survey) ownCuts() (cuts []forecast.BrokenLink) {
 
 // Unchecked lists the assumptions that a forecast cannot verify. They do not forbid a stop.
 func (s Survey) Unchecked() (all []string) {
-	// NoLogins has only open nodes, so equal lengths mean that every open node lacks a login service.
+	// NoLogins has only nodes that are in Serving, so equal lengths mean that every serving node lacks a login service.
 	if c := s.Complete(forecast.Cluster{}); len(c.Serving) > 0 && len(c.NoLogins) == len(c.Serving) {
 		all = append(all, "whether the clients of a node that stops can log in again: "+
 			"no node that is in service can use all login services")

@@ -33,7 +33,7 @@ type content struct {
 }
 
 // storedPart holds the samples of one run of one node, in the form in which nodes exchange them: Offer describes the part, and News has its
-// samples.
+// samples. A run lasts from a start of the node to its stop.
 type storedPart struct {
 	Offer series.Offer       `msgpack:"offer"`
 	News  []series.LogUpdate `msgpack:"news"`

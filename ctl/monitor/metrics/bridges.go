@@ -10,8 +10,9 @@ import (
 	"warren/metadata/parameter"
 )
 
-// sendBridges sends the metrics of this node's bridges (shovels and federation links), and of adoptions (migrations of virtual hosts from an
-// old cluster). Whatever the node cannot list is omitted.
+// sendBridges sends the metrics of this node's bridges (shovels and federation links), and of adoptions (migrations of virtual hosts from
+// an old cluster). Whatever the node cannot list is omitted. During an adoption, one node, the Mover, moves the messages between the
+// clusters, and only that node reports the progress. The Home is the cluster that serves the virtual host's clients.
 func (c *collector) sendBridges() {
 	if !c.wants("warren") {
 		return

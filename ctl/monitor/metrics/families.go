@@ -42,8 +42,8 @@ func validText(name string) string {
 	return string(text)
 }
 
-// families holds the metrics of one response, by name. They do not go through the client library's registry
-// (docs/decisions/0005-metrics.md).
+// families holds the metrics of one response, by name. A family here is Prometheus's term for all series of one metric, not a group that
+// /metrics/detailed selects. The metrics do not go through the client library's registry (docs/decisions/0005-metrics.md).
 type families map[string]*dto.MetricFamily
 
 // series adds n series to the family called name. set returns the value and labels of each. The family is a counter if its name ends in

@@ -1,6 +1,7 @@
 package metrics
 
-// memory sends the use and limits of the node's memory pools, and related figures.
+// memory sends the use and limits of the node's memory pools, and related figures. A pool is a part of the node's memory budget that is set
+// aside for one purpose; whatever needs more than the pool has left must wait.
 func (c *collector) memory(f *figures) {
 	plan := f.MemoryPlan
 	if plan == nil || !c.wants("warren") {

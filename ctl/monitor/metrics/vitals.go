@@ -10,7 +10,8 @@ import (
 	"warren/dataplane/base/info/vitals"
 )
 
-// vitals sends the latency of confirms, and the figures of the disk, links and processor that explain it.
+// vitals sends the latency of confirms, and the figures of the disk, links and processor that explain it. It also sends the offset of the
+// node's clock, and the use of the message store.
 func (c *collector) vitals(t *vitals.Totals) {
 	if !c.wants("warren") {
 		return

@@ -31,8 +31,13 @@ const (
 	restartMillis = 600_000
 )
 
-// Queue holds the facts from which Backlog explains a queue's backlog. Most come from Figures.ConsumerProgress, the master's summary of its consumers'
-// progress. Each method that returns an *admin.BacklogDiagnosis tests one possible cause, and returns nil if that cause does not apply.
+// Queue holds the facts from which Backlog explains a queue's backlog. Most come from Figures.ConsumerProgress, the master's summary of its
+// consumers' progress. Each method that returns an *admin.BacklogDiagnosis tests one possible cause, and returns nil if that cause does not
+// apply.
+//
+// The summary's times are in milliseconds. Over the last Period, the queue has grown by Change messages, clients have Finished some, and
+// Repeats counts the requeues of messages that had been delivered before. Usual is the typical time to finish a message, or 0 if none was
+// finished. Poison counts the requeues of the oldest requeued message, and Retries the repeated requeues that led to a delayed retry.
 type Queue struct {
 	Name           string
 	Stream, Paused bool
@@ -53,7 +58,7 @@ type Client struct {
 // Clients looks up the connection of a channel. It returns the zero Client if the channel is unknown.
 type Clients func(channel info.PID) Client
 
-// BacklogDiagnosis explains why messages wait in a queue. It returns nil if none waits, or if the master does not answer. A consumer whose
+// Backlog explains why messages wait in a queue. It returns nil if none waits, or if the master does not answer. A consumer whose
 // connection has no name is called by its tag.
 func Backlog(q Queue, clients Clients) *admin.BacklogDiagnosis {
 	switch {
@@ -82,8 +87,8 @@ func Backlog(q Queue, clients Clients) *admin.BacklogDiagnosis {
 	return b
 }
 
-// NamePoison adds to the explanation b of a queue's backlog which message keeps coming back, and the command that parks it. It does nothing
-// for another cause. cluster is the cluster's ID, and node the node that the command asks.
+// NamePoison adds to the explanation b of a queue's backlog which message keeps coming back, and the command that parks it, which moves it
+// to another queue. It does nothing for another cause. cluster is the cluster's ID, and node the node that the command asks.
 func NamePoison(b *admin.BacklogDiagnosis, q *state.Queue, f info.Figures, cluster, node string) {
 	facts := QueueOf(q, f)
 	if b == nil || b.Cause != admin.BacklogReturning || f.ConsumerProgress.PoisonSeq == 0 || facts.poisoned() == nil {
@@ -127,7 +132,7 @@ func (q *Queue) waitedMillis() (millis int64) {
 	if h := q.hoarder(); h != nil {
 		millis = q.ConsumerProgress.Now.Sub(h.Reached)
 	}
-	// Work.Dry is when the queue last had no ready message.
+	// Dry is when the queue last had no ready message.
 	if q.MessagesReady > 0 {
 		millis = max(millis, q.ConsumerProgress.Now.Sub(q.ConsumerProgress.Dry))
 	}
@@ -154,8 +159,8 @@ func (q *Queue) heldSentence() string {
 	return fmt.Sprintf(" Consumers still hold %s.", counted(q.MessagesUnacknowledged, "message"))
 }
 
-// quiet counts the consumers that, at the given time, had held messages without settling any for the grace period. Work.Quiet lists at most
-// info.MaxStalledConsumers consumers, the one that has settled nothing for longest first.
+// quiet counts the consumers that, at the given time, had held messages without settling any for the grace period. ConsumerProgress.Quiet
+// lists at most info.MaxStalledConsumers consumers, the one that has settled nothing for longest first.
 func (q *Queue) quiet(at clock.Even) (n int) {
 	for n < len(q.ConsumerProgress.Quiet) && at.Sub(q.ConsumerProgress.Quiet[n].Since) >= q.gracePeriod() {
 		n++
@@ -275,6 +280,7 @@ func (q *Queue) unconsumed() *admin.BacklogDiagnosis {
 			"The queue delays messages until they expire into its dead letter exchange; %s.", q.readyClause())
 	case w.IsParkingQueue():
 		return verdict(admin.BacklogIntended, false, "Dead letters are parked in this queue; %s.", q.readyClause())
+	// The queue used to have regular consumers, and Expired messages have expired since it last had one (Attended).
 	case w.Consumed && w.Expired > 0 && w.Now.Sub(w.Attended) >= leastGraceMillis: // expiry keeps the backlog young
 		return verdict(admin.BacklogNoConsumer, true, "The queue has no consumer, and %s expired in the last %s; %s.",
 			counted(w.Expired, "message"), span(w.Now.Sub(w.Attended)), q.readyClause())

@@ -12,6 +12,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file describes the failures that do not show in the length of a queue, and the messages in doubt. Messages are in doubt if a copy
+// has returned with them after its queue had continued without them, so that its node has put them in quarantine.
+
 // Problems lists the problems of a queue that its length does not show: slow confirms, rejections, dropped dead letters, expiry and
 // overflow.
 func Problems(q *state.Queue, f info.Figures, v Vitals, now time.Time) (all []admin.QueueProblem) {
@@ -125,8 +128,9 @@ func inDoubt(q *state.Queue, set admin.QuarantineSet) bool {
 	return set.Reason != mirror.WhyUnconfirmed && set.ID == q.ID && set.VHost == q.Vhost && set.Queue == q.Name
 }
 
-// DescribePendingGiveBack says which nodes give the messages in doubt back to a queue without an operator, and what they wait for. It returns "" if no
-// report has such messages. features are the enabled feature flags.
+// DescribePendingGiveBack says which nodes give the messages in doubt back to a queue without an operator, and what they wait for. It
+// returns "" if no report has such messages. features are the enabled feature flags; nodes give messages back only with the flag of version
+// 0.8 (state.FeatureRelease8).
 func DescribePendingGiveBack(q *state.Queue, reports map[string]admin.NodeReport, features []string) string {
 	var nodes []string
 	for _, node := range slices.Sorted(maps.Keys(reports)) {

@@ -6,8 +6,9 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// raisedLimits explains why a queue may be longer than its length limits: they are raised temporarily after a restore or a switch to the
-// standby site.
+// raisedLimits explains why a queue may be longer than its length limits. A restore, or a switch to the standby site, can bring more
+// messages than the limits allow. The limits are then raised by s until the consumers have caught up, so that the queue does not drop those
+// messages.
 func raisedLimits(s info.LimitIncrease) (all []Reason) {
 	add := func(key string, by int64) {
 		if by > 0 {

@@ -10,6 +10,10 @@ import (
 	"warren/dataplane/broker/queues/mastership"
 )
 
+// This file judges whether a node's disk, its processor or a link between nodes is slow, for the doctor and for the explanation of slow
+// confirms. A reading's Took is the measured time, and Periods counts the recent 5-second periods that have measurements. A reading is
+// sustained if it has enough periods to justify a warning.
+
 // The thresholds of docs/reference/rules/vitals.md. The packaged alerts use the same values.
 const (
 	slowLink        = 20 * time.Millisecond

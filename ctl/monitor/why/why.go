@@ -26,7 +26,7 @@ type Reason struct {
 	Cure *Remedy `json:"cure"` // nil if no command is needed or can be offered
 }
 
-// The values of Cure.Action.
+// The values of Remedy.Action.
 const (
 	Synchronise = "sync"    // copy to the mirrors what they lack
 	Mirror      = "mirror"  // set a policy that mirrors the queue
@@ -59,6 +59,7 @@ func Explain(queue admin.ObjectName, r admin.RingInfo) []Reason {
 		if m.State != "up" || !m.Synchronised {
 			reason.Kind = Warn
 		}
+		// sync_queue is offered for an ordinary mirror in the ring that is known to lack messages, while the queue runs.
 		if m.State == "up" && !m.Synchronised && !m.Temporary && !m.Holder && !IsBeingCompared(m) && !behind && r.Status == "running" {
 			reason.Cure, behind = &Remedy{Synchronise, ctl("sync_queue", queue)}, true
 		}
@@ -67,7 +68,8 @@ func Explain(queue admin.ObjectName, r admin.RingInfo) []Reason {
 	if r.SyncWaitsFor != "" {
 		all = append(all, Reason{Kind: Warn, Text: "The synchronisation waits for " + r.SyncWaitsFor})
 	}
-	// LateMessages counts the lost messages that have returned too late and were quarantined. They get a reason of their own.
+	// LateMessages counts the messages that a copy has brought after the queue had continued without them, and that its node has
+	// quarantined. They get a reason of their own, and are not also reported as lost.
 	if r.LateMessages > 0 {
 		r.Lost -= min(r.Lost, r.LateMessages)
 		all = append(all, quarantineReason(r))

@@ -7,7 +7,7 @@ import (
 	"warren/ctl/admin"
 )
 
-// Rebalance is the action of the cure that spreads a queue's copies over the zones.
+// Rebalance is the action of the Remedy that spreads a queue's copies over the zones.
 const Rebalance = "rebalance"
 
 // zoneReasons says what the failure of each availability zone would do to a queue, and warns if its copies could be spread better.

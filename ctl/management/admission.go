@@ -184,7 +184,8 @@ func (r *request) readBody(w http.ResponseWriter, most int64) error {
 // tooLarge refuses an oversized body. It first discards the client's data for a moment, because many clients read the response only after
 // sending everything, and would otherwise report a reset connection.
 func (r *request) tooLarge(w http.ResponseWriter, most int64) error {
-	// A client that sent Expect waits for the response before it sends its body. Lend lets a new connection take this one's slot meanwhile.
+	// A client that sent Expect waits for the response before it sends its body. AllowEviction lets a new connection take this one's slot
+	// meanwhile.
 	if r.Header.Get("Expect") == "" {
 		defer connlimit.AllowEviction(r.Context())()
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(time.Second))

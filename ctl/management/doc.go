@@ -10,6 +10,11 @@
 // fault is an error with its HTTP status. An admin request is sent with Ask (one result), All or Each (many results), or Do (no result).
 //
 // Responses are computed from the node's current state. Only the samples for rates are collected in advance. Figures are an object's
-// statistics, such as a queue's length. A node's knowledge (admin.ClusterVisibility) says how current its view of the cluster is, and Doubt words
-// that as a warning. The console is the web UI that uses this API.
+// statistics, such as a queue's length. A node's knowledge (admin.ClusterVisibility) says how current its view of the cluster is, and its
+// method Warning puts any doubt into words. The knowledge is Stale while the node is out of touch with a majority. The console is the web
+// UI that uses this API.
+//
+// In a handler, r.path holds the parameters of the URL's path, r.principal is the user with the user's rights, and r.node() is this node.
+// Some resources, such as slots for running requests and memory for large bodies, are divided among users; a request holds its shares of
+// them until the response is sent (admission.go). Fields and query parameters that RabbitMQ does not have mostly begin with "warren_".
 package management

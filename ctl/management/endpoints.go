@@ -2,7 +2,7 @@ package management
 
 // endpoints returns the table of all paths below /api. Each method of a path names the right that it requires, a description for the
 // documentation, and its handler. docs/reference/http-api.md lists the paths too, and a test compares the two. The rights user, policies,
-// monitor and admins require the tags management, policymaker, monitoring and administrator, and anybody requires no login. inVHost and
+// monitor and admins require the tags management, policymaker, monitoring and administrator, and anyUser requires no login. inVHost and
 // policyInVHost are user and policies together with permissions in the path's virtual host. secret marks a response with passwords or their
 // hashes, which is sent only after the metadata leader has confirmed the user's rights.
 func (a *API) endpoints() []endpoint {

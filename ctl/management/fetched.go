@@ -7,6 +7,9 @@ import (
 	"warren/metadata/base/bounds"
 )
 
+// This file limits the memory of large responses, such as fetched messages and long lists of clients, so that a few requests cannot exhaust
+// the memory of a node.
+
 // mostFetchedBytes limits the size, as JSON, of the messages in one response.
 const mostFetchedBytes = 32 << 20
 
@@ -24,9 +27,9 @@ func jsonSize(text string) int {
 // answerFactor estimates the memory that a message needs until it has been sent as JSON, as a multiple of its size.
 const answerFactor = 4
 
-// fetchBudget accounts for the memory of the messages that a request collects for its response. Once they exceed bounds.MaxDocument, the size
-// limit of one JSON object, it reserves memory from the node's pool for large responses. The request gives its reservations back by the
-// functions in request.held.
+// fetchBudget accounts for the memory of the messages that a request collects for its response. A small response needs no reservation. Once
+// the messages exceed bounds.MaxDocument (1 MiB), the request reserves memory from the node's pool for large responses. It releases its
+// reservations when the response has been sent (request.held).
 type fetchBudget struct {
 	request *request
 	bytes   int

@@ -6,8 +6,9 @@ import (
 	"sync"
 )
 
-// fieldResolver is an object that resolves its JSON field names itself. This file looks up the fields of response objects by those names, for
-// ?columns= and ?sort=, and uses reflection for all other objects.
+// This file looks up the fields of response objects by their JSON names, for ?columns= and ?sort=.
+
+// fieldResolver is an object that resolves its JSON field names itself. The fields of all other objects are found by reflection.
 type fieldResolver interface {
 	// Field returns a field by its name in JSON.
 	Field(name string) (any, bool)

@@ -16,7 +16,8 @@ import (
 	"warren/dataplane/door/amqp/amqpclient"
 )
 
-// This file has the handlers of the health checks, which respond with 200, or with 503 and the reason.
+// This file has the handlers of the health checks, which respond with 200, or with 503 and the reason. A refusal is one reason why the node
+// turns new clients away.
 
 func healthy() (any, error) { return map[string]string{"status": "ok"}, nil }
 
@@ -242,7 +243,7 @@ func (r *request) checkConnections() (any, error) {
 	refusals, err := admin.Refusals.All(r.Context(), r.node(), admin.None{})
 	limit := uint64(r.api.cfg.ConnectionMax)
 	for _, refusal := range refusals {
-		// A refusal at connection_max itself is left to the last answer, which names that limit.
+		// If the node has reached connection_max itself, the answer at the end of this function reports that, and names the limit.
 		if refusal.Kind == admin.RefusalDescriptors || refusal.Kind == admin.RefusalConnections && s.Connections < limit {
 			return unhealthy("the node takes no more connections: "+refusal.Text, map[string]any{"connections": s.Connections})
 		}

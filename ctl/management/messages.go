@@ -60,7 +60,7 @@ func (r *request) getMessages() (any, error) {
 		return nil, badRequest("count and truncate must not be negative")
 	}
 	messages := []message{}
-	// With door.InspectProperty, a requeue does not count against a message.
+	// With door.InspectProperty, a requeue does not count as a failed delivery, so looking at a message does not use up its delivery limit.
 	err = r.withChannelAs(door.Table{door.InspectProperty: true}, func(ch *amqpclient.Channel) error {
 		var last uint64
 		answer := fetchBudget{request: r} // limits the memory that the response takes

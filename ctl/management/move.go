@@ -55,7 +55,8 @@ func (r *request) move() (any, error) {
 	case to == r.path["name"]:
 		return nil, badRequest("the messages are in queue '%s' already", to)
 	}
-	// With AsPublish, the messages move in the order of delivery, and get their target's name as their routing key.
+	// The node carries out the move. With AsPublish, the messages move in the order of delivery, and get their target's name as their
+	// routing key. AllowOverflow lets them move even if that overflows the target.
 	o := selection.TaskRequest{
 		VHost: r.path["vhost"], Queue: r.path["name"], Select: selection.Selection{Limit: int(count)}, Destination: &selection.Destination{To: to, AsPublish: true},
 	}

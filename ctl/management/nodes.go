@@ -177,7 +177,8 @@ func (r *request) findNode() (info.Node, map[string]admin.NodeStatus, error) {
 		return info.Node{}, nil, notFound()
 	}
 	statuses := r.api.statuses(r.Context(), cluster.Nodes[i:i+1])
-	// ask all nodes: a peer that answers here but is unreachable there means a partition
+	// If the node cannot reach some peers, all nodes are asked: a peer that answers this request is running, and so is partitioned from the
+	// node.
 	if len(statuses[r.path["node"]].Knowledge.Unreachable) > 0 {
 		statuses = r.api.statuses(r.Context(), cluster.Nodes)
 	}

@@ -39,7 +39,8 @@ type overview struct {
 	Contexts          []webContext     `json:"contexts"`
 	Version           string           `json:"warren_version"`
 	Alarms            []info.Alarm     `json:"warren_alarms"`
-	// vhosts being adopted whose clients cannot be passed through to the old RabbitMQ cluster
+	// Refusing lists the virtual hosts that Warren is taking over from a RabbitMQ cluster, and whose clients this node refuses because it
+	// cannot pass them through to that cluster.
 	Refusing      []string `json:"warren_refusing_vhosts,omitempty"`
 	LastBackup    int64    `json:"warren_last_backup"`           // in Unix seconds; 0: never
 	StandbyAge    float64  `json:"warren_standby_age,omitempty"` // in seconds

@@ -8,6 +8,9 @@ import (
 	"warren/ctl/admin"
 )
 
+// With ?warren_report=true, a purge, a drain, a revival or a rebalancing responds with how many messages it has removed or how many queue
+// masters it has moved.
+
 // reportWait is how long a request waits for the end of an operation on which it reports.
 const reportWait = 10 * time.Second
 
@@ -25,7 +28,8 @@ type mastersMoved struct {
 	Finished bool `json:"finished"`
 }
 
-// beginAndReportMoves is begin for an operation that moves masters. It counts the queues whose master has changed meanwhile.
+// beginAndReportMoves starts f, an operation that moves queue masters, in the background, and waits up to reportWait for its end. It
+// reports how many queues have changed their master meanwhile.
 func (r *request) beginAndReportMoves(what string, f func(context.Context) error) (any, error) {
 	before, err := r.masters()
 	if err != nil {

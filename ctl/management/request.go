@@ -41,7 +41,7 @@ func (r *request) node() admin.Node { return r.api.node.Self() }
 
 func (r *request) body() (body, error) { return readBody(r.raw) }
 
-// logIn checks the user's name and password.
+// logIn checks the user's name and password, or the bearer token.
 func (r *request) logIn(w http.ResponseWriter) error {
 	name, password, given := r.BasicAuth()
 	if given && r.api.cfg.TokensOnly {

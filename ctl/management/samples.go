@@ -15,8 +15,12 @@ import (
 )
 
 // This file adds time series to responses, as RabbitMQ's API does. For each class of figures, a request gives CLASS_age, how far back the
-// samples go, and CLASS_incr, their interval, both in seconds. A column is the series of one figure, newest sample first.
+// samples go, and CLASS_incr, their interval, both in seconds. A figure is one statistic, such as messages_ready, and a column is the
+// series of one figure, newest sample first. The samples of a figure X go into the response's field X_details.
 //
+// withSamplesAll does the work: readSeries fetches the columns, dropUnknownLengths and sumColumns complete them, and addSamples writes the
+// columns into the response.
+
 // mostSamples limits the length of one series.
 const mostSamples = 500
 

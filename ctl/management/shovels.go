@@ -8,8 +8,10 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// listOnAllNodes lists the shovels or federation links of all running nodes, with the request ask. It adds those that defined expects on a node
-// that did not answer, in an unknown state, unless another node has reported them. identify returns an item's node and its unique key.
+// listOnAllNodes lists the shovels or federation links of the whole cluster. The request ask gets those that a running node reports. The
+// request defined gets those that the metadata expect on each node. If a node does not answer, its expected items are listed in an unknown
+// state, so that they do not seem to have been deleted, unless another node has reported them. identify returns an item's node and its
+// unique key.
 func listOnAllNodes[T any](r *request, ask, defined admin.List[admin.None, T], identify func(T) (string, [2]string)) (all []T, err error) {
 	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
 	if err != nil {

@@ -14,6 +14,11 @@ import (
 	"warren/metadata/base/bounds"
 )
 
+// This file has the endpoints with which the console signs a user in at an OAuth 2 provider. The page asks begin for the provider's URL,
+// and sends the browser there. The browser returns with a code, which the page trades for tokens at the endpoint tokens; end signs the user
+// out. Package oauthlogin talks to the provider. A resource server is the audience for which a token is issued, and identifies the provider
+// in each step.
+
 // callbackPath is the OAuth redirect path of the console. It is the same as RabbitMQ's, so that existing client registrations keep working.
 const callbackPath = "js/oidc-oauth/login-callback.html"
 

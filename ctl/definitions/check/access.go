@@ -34,7 +34,7 @@ func (c *checker) user(d admin.Definition) error {
 	was, exists := c.s.User(u.Name)
 	now := state.User{Name: u.Name, Tags: u.Tags}
 	refused := func(err error) error {
-		if exists && c.o.Adopted { // operators lock a user out by spoiling the hash, so remove the old password
+		if exists && c.o.Adopted { // an operator may have spoilt the hash to lock the user out, so the old password must go
 			c.applyRestricted(&state.PutUser{User: now})
 		}
 		return err

@@ -12,8 +12,9 @@ import (
 	"warren/metadata/state"
 )
 
-// UnroutableDeadLetterWarnings returns warnings about a policy whose queues' dead letters reach no queue, or may reach the wrong one. The policy must already
-// be set in s. There is no warning where the route depends on each message's own key or headers.
+// UnroutableDeadLetterWarnings returns warnings about a policy whose queues' dead letters reach no queue, or may reach the wrong one. The
+// policy must already be set in s. There is no warning where the route depends on each message's own key or headers. An operator sees the
+// warnings when setting the policy, because the queues would later drop such dead letters without an error.
 func UnroutableDeadLetterWarnings(s *state.State, p *state.Policy) []string {
 	// own is the dead-letter address that the policy itself defines. A queue's arguments may override either part of it.
 	var own declare.DeadLetters

@@ -166,7 +166,8 @@ func explainRestore(err error) (reason, cure string) {
 	return reason, "delete what is in its way"
 }
 
-// StateAfter returns the metadata as they are once a result's commands are executed.
+// StateAfter returns the metadata as they are once a result's commands are executed. A restore uses that state to predict how the restored
+// policies and bindings will treat the messages.
 func StateAfter(r Result, now *state.Image, interrupted func() error) (*state.State, error) {
 	trial := state.NewTrial(now)
 	all, err := state.NewImport(r.Commands)
@@ -181,8 +182,8 @@ func StateAfter(r Result, now *state.Image, interrupted func() error) (*state.St
 	return trial.State(), err
 }
 
-// NoteShortQueues adds a line to a result's report for each policy whose queues have fewer members than ha-min-in-sync
-// asks for.
+// NoteShortQueues adds a line to a result's report for each policy whose queues have fewer copies than ha-min-in-sync asks for, as after a
+// restore into a smaller cluster.
 func NoteShortQueues(r *Result, queues []*state.Queue) {
 	var order [][2]string
 	short := map[[2]string][]*state.Queue{} // by virtual host and policy

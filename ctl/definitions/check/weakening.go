@@ -11,6 +11,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file warns an operator whose change of a policy makes queues less safe. Only one policy applies to a queue, so a new policy that
+// sets just a length limit, for example, can displace the policy that mirrored the queue.
+
 // WeakeningWarnings returns warnings about the queues that lose copies or a guarantee through the change of a policy. Queues with the same losses
 // share a sentence. set is nil if the policy was cleared.
 func WeakeningWarnings(set *state.SetPolicy, changes []state.Change, nodes []*state.Node) []string {

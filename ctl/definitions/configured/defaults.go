@@ -123,7 +123,7 @@ func checkDefaults(cfg *config.Config) (faults error) {
 }
 
 // firstDefinitions returns the default user, the virtual hosts and the user's permissions in them, for a new cluster that begins empty and
-// imports them (Config.ImportsFirstData).
+// imports them, so that its first virtual host gets the configured defaults too.
 func firstDefinitions(cfg *config.Config) []admin.Definition {
 	p := cfg.DefaultPermissions
 	vhosts := []admin.Definition{Definition(admin.SectionVHosts, jsonObject{"name": cfg.DefaultVHost, "description": "Default virtual host"})}

@@ -12,8 +12,9 @@ import (
 	"warren/metadata/state"
 )
 
-// This file decides what a starting node imports, given what was imported before. "Rights" are the users and permissions. A mark is a
-// global parameter with the hash of an imported file, or of its rights. Each mark exists once for the cluster and once for each node.
+// This file decides what a starting node imports, given what was imported before. Importing the whole file at each start would undo what
+// operators have changed since, such as the deletion of a user. "Rights" are the users and permissions. A mark is a global parameter with
+// the hash of an imported file, or of its rights. Each mark exists once for the cluster and once for each node.
 
 // File is the definitions that a node loads at its start.
 type File struct {
@@ -119,6 +120,7 @@ func (f File) Pending(s *state.State) Pending {
 	if !p.Unchanged {
 		mark(admin.ImportedParameter, f.hash, once)
 	}
+	// The remaining marks wait for the feature flag of version 0.8, because an older node does not know that they are internal.
 	if !s.FeatureEnabled(state.FeatureRelease8) { // a node of 0.7.0 would export the other marks
 		return p
 	}

@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// This file converts settings in Erlang's terms to the keys of rabbitmq.conf, so that one parser validates both formats and a RabbitMQ
+// installation can keep its advanced.config. For example, [{rabbit, [{tcp_listeners, [5672]}]}] becomes "listeners.tcp.1 = 5672".
+
 // termLines converts a file of Erlang terms, such as advanced.config, to the equivalent lines of rabbitmq.conf.
 func termLines(f File, p *parser) []line {
 	all, at, err := readTerms(f.Content)
@@ -194,7 +197,7 @@ func (c *termConverter) convertSpecial(key string, t term) bool {
 	case key == "default_consumer_prefetch" && isPair:
 		c.add("warren.default_prefetch.global", t, first)
 		c.add("warren.default_prefetch.count", t, second.text)
-	// RabbitMQ starts with such values
+	// RabbitMQ starts with these invalid values, so they only give a warning.
 	case key == "default_consumer_prefetch", key == "quorum_queue.initial_cluster_size" && !isGroupSize(t.text):
 		c.ignore(t.line, key)
 	case strings.HasSuffix(key, ".formatter") && formatters[first] != "":
@@ -211,7 +214,7 @@ func (c *termConverter) convertSpecial(key string, t term) bool {
 		c.replace(key)
 	case key == "default_pass" && empty: // Erlang's other way to write ""
 		c.add(key, t, "")
-	// safe to ignore: without them, tokens allow less
+	// These maps are safe to ignore: without their keys and aliases, tokens allow less, never more.
 	case t.kind == mapTerm && (key == "auth_oauth2.signing_keys" || key == "auth_oauth2.scope_aliases"):
 		c.ignore(t.line, key)
 	default:
@@ -254,7 +257,8 @@ func (c *termConverter) isList(name string) bool {
 	return slices.ContainsFunc(c.keys.table, func(k key) bool { return k.name == name+".*" })
 }
 
-// checkShape refuses a value that convertNested would ignore although its key matters: the default may allow more than the file does.
+// checkShape refuses a value of a shape that convertNested cannot convert, such as a tuple where a single value belongs, if its key
+// matters. Ignoring the value would leave the key's default in force, which may allow more than the file does.
 func (c *termConverter) checkShape(name string, t term) error {
 	// own says that Warren knows the key itself, and group that Warren knows keys below it. theirs describes a key that only RabbitMQ has.
 	_, _, own := c.keys.find(splitKey(name))
@@ -267,6 +271,7 @@ func (c *termConverter) checkShape(name string, t term) error {
 	switch {
 	case !own && t.kind != listTerm && c.isList(name):
 		return errors.New("expected a list in [ ]")
+	// convertNested can convert a scalar, and any list but a non-empty one for a key that takes a single value.
 	case t.kind == scalarTerm, t.kind == listTerm && (!own || group || len(t.list) == 0):
 		return nil
 	case strings.HasPrefix(name, "log."), name == "cluster_partition_handling": // their tuples are safe to ignore

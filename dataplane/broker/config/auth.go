@@ -80,6 +80,7 @@ func (p *parser) finishAuth() {
 	p.clearPlace()
 	p.finishOAuth2()
 	p.finishResourceServers()
+	// These three fields repeat settings that are stored elsewhere in the Config.
 	p.c.Auth.LDAP.CAFile, p.c.Auth.OAuth2.CAFile = p.c.Auth.LDAP.TLS.CACertFile, p.c.Auth.OAuth2.TLS.CACertFile
 	p.c.QuorumAsMirrored = p.c.QueueTypes.QuorumAsMirrored == "true"
 	p.checkAuth()

@@ -17,7 +17,8 @@ const (
 	MaxPeer = 64      // entries of a numbered list (listeners, peers)
 )
 
-// PauseMinority is the only way in which a cluster deals with a partition (metadata.md, "Never two masters").
+// PauseMinority is the only way in which a cluster deals with a partition (metadata.md, "Never two masters"): the nodes without a majority
+// stop serving clients.
 const PauseMinority = "pause_minority"
 
 // Config is a node's configuration. Default returns that of an empty file. All defaults are filled in, except where a comment says what the
@@ -187,7 +188,7 @@ type Peer struct {
 	Address string
 }
 
-// Internode says where Raft, rings and operators' tools reach this node.
+// Internode says where other nodes and operators' tools reach this node.
 type Internode struct {
 	Listen Listener
 	// Address is advertised to the other nodes, as host:port; empty: the host part of the node's name and the port of Listen.
@@ -205,7 +206,9 @@ type TLS struct{ CACertFile, CertFile, KeyFile string }
 // On tells whether the files are named.
 func (t TLS) On() bool { return t != TLS{} }
 
-// Timing holds the intervals of failure detection and recovery (metadata.md).
+// Timing holds the intervals of failure detection and recovery (metadata.md). A Lease is one node's promise to another not to take over
+// that node's queues. MirrorReplacementDelay is how long a mirror may be down before another node gets a copy in its place. RecoveryWait is
+// how long a queue that is down waits for a better copy before it continues from the one that is there.
 type Timing struct {
 	HeartbeatInterval      time.Duration
 	Lease                  time.Duration

@@ -37,7 +37,8 @@ func (p *parser) setSizeHint(_, value string) error {
 }
 
 // finishDiscovery adds the peers that have numbered names. It uses no DNS lookup, because all nodes must have the same list while the
-// cluster forms, and a missing node must be noticed instead of left out.
+// cluster forms, and a missing node must be noticed instead of left out. For the node rabbit@warren-1 and a size hint of 3, the peers are
+// rabbit@warren-0, rabbit@warren-1 and rabbit@warren-2.
 func (p *parser) finishDiscovery() {
 	if p.numberedPeers == nil {
 		return

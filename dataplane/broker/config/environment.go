@@ -8,6 +8,10 @@ import (
 	"strings"
 )
 
+// This file reads the settings that RabbitMQ takes from environment variables: the arguments of its Erlang runtime, the address of the
+// default listener, and variables that stand for one key each. Ignoring them could drop a restriction, such as a listener's address, from a
+// deployment that moves to Warren.
+
 // ArgumentVariables returns the environment variables that hold arguments of RabbitMQ's Erlang runtime. Those arguments may contain any
 // setting.
 func ArgumentVariables() []string {

@@ -111,8 +111,8 @@ func prefetchKey() key {
 	}, k.show}
 }
 
-// sessionExpiryKey returns a key that sets the lifetime of all sessions. It is shown only if it was set, because no value is equivalent to
-// the default.
+// sessionExpiryKey returns a key that sets the lifetime of all sessions. The key is shown only if it was set: by default SessionExpiry and
+// MaxSessionExpiry differ, which no value of the key can express.
 func sessionExpiryKey(name string, f form[uint32]) key {
 	k := value(name, func(c *Config) *uint32 { return &c.MQTT.SessionExpiry }, f)
 	set := func(p *parser, wild, text string) error {

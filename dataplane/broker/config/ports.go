@@ -8,7 +8,8 @@ import (
 )
 
 // SharedPorts returns an error for each pair of the node's listeners that cannot both be opened. Parse accepts such pairs, because a node
-// can run without an HTTP listener that has lost its port to an AMQP listener.
+// can still run if, for example, an AMQP listener has taken the port of an HTTP listener. The check of a configuration before a start calls
+// SharedPorts to report them.
 func (c *Config) SharedPorts() error {
 	type use struct {
 		key string

@@ -13,6 +13,9 @@ import (
 	"warren/metadata/state"
 )
 
+// This file checks the changes of alter_queue, which gives an existing queue other arguments, another type or durability without deleting
+// its messages. It also works out the change that would make a queue admit a client whose declaration it has refused.
+
 // Change is what an operator asks to change in the declaration of an existing queue. The queue's type is the argument x-queue-type.
 type Change struct {
 	Set     door.Table
@@ -65,8 +68,8 @@ func Alter(q *state.Queue, c Change, types TypeSettings) (to state.Declaration, 
 	return to, former, nil
 }
 
-// BelongsToBroker reports whether Warren declares the queue of this name for itself, so that an operator cannot alter it. These are the
-// same queues that keepsOrder exempts from delayed retries.
+// BelongsToBroker reports whether Warren declares the queue of this name for itself: for MQTT, an exchange, a shovel or a federation link.
+// An operator cannot alter such a queue.
 func BelongsToBroker(name string) bool { return keepsOrder(name) }
 
 // check refuses a change that contradicts itself, and any change of a queue that Warren has declared for itself.

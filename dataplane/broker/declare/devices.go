@@ -12,6 +12,8 @@ import (
 	"warren/metadata/state"
 )
 
+// This file declares the queues that MQTT needs: the queue of each persistent session, and the two tables.
+
 // sessionCopies is how many copies the classic queue of a persistent MQTT session has without a policy.
 const sessionCopies = 2
 
@@ -64,8 +66,8 @@ func TableDeclaration(name string) door.QueueDeclare {
 }
 
 // tableSettings returns the settings of an MQTT table, except for its limits, which come from the node. A full table refuses publishes. A
-// message that the table holds until some time leaves as a dead letter, and is routed unchanged through the exchange that it names (Due,
-// Released).
+// table also holds messages that are to be published later, such as a client's will. They leave through the dead-letter mechanism, but
+// unchanged (Due), and each through the exchange that it names itself (Released).
 func tableSettings() Settings {
 	return Settings{
 		Settings:    queue.Settings{DeadLetter: true, Overflow: queue.RejectPublish},

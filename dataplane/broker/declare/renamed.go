@@ -8,8 +8,9 @@ import (
 	"warren/metadata/state"
 )
 
-// Renamed returns the declaration with which a deleted queue returns under another name. The queue's policies may not match that name, so
-// arguments keep its number of copies and its dead letter exchange. The queue does not expire, because no consumer knows of it.
+// Renamed returns the declaration for a queue that is undeleted under another name, because its own name is taken. The queue's policies may
+// not match the new name, so its number of copies and its dead letter exchange become arguments. x-expires is dropped, because no consumer
+// knows the new name, and the unused queue would be deleted again.
 func Renamed(q *state.Queue) (state.Declaration, error) {
 	args, err := Arguments(q.Arguments)
 	if err != nil {

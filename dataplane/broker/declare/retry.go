@@ -13,6 +13,10 @@ import (
 	"warren/metadata/state"
 )
 
+// This file reads the settings of delayed retries, with which a requeued message waits before it is delivered again. The retry type says
+// which requeues wait: failed, returned, all, or none (disabled). The delay begins at the minimum, and grows by the multiplier up to the
+// maximum. The settings come from a queue's arguments and from its policies.
+
 const (
 	retryType        = "x-" + policy.RetryType
 	deliveryLimitKey = "x-delivery-limit"

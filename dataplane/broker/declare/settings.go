@@ -28,7 +28,7 @@ func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
 	}
 	for _, a := range queueArguments {
 		if a.set != nil {
-			// a quorum queue's policy overrides the argument for expires and overflow.
+			// A quorum queue's policy overrides the argument for expires and overflow.
 			a.set(&s, mergedSetting{key: a.key, args: args, policies: policies, policyFirst: q.Type == state.Quorum})
 		}
 	}
@@ -41,6 +41,7 @@ func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
 	s.KeepLetters = s.KeepLetters && s.DeadLetter && s.Overflow == queue.RejectPublish && q.DeclaredType() == state.Quorum
 	s.DeadLetters.Keep = s.KeepLetters
 	s.Majority = q.Type.ByMajority()
+	// In a quorum queue, a consumer with a higher priority takes over from the single active consumer.
 	s.PriorityTakesOver = q.DeclaredType() == state.Quorum && args["x-single-active-consumer"] == true
 	return s
 }

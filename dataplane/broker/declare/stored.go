@@ -7,8 +7,9 @@ import (
 	"warren/metadata/state"
 )
 
-// StoredBinding returns the stored binding that is equivalent to b, or b itself if there is none. The two can differ because bindings are
-// compared byte by byte, and earlier releases stored the field type L where Binding writes l.
+// StoredBinding returns the stored binding that is equivalent to b, or b itself if there is none. The metadata compare the encoded
+// arguments of bindings byte by byte. Earlier releases encoded a 64-bit integer with the AMQP field type 'L', where Binding writes 'l', so
+// a client's binding would otherwise not match the one that such a release has stored.
 func StoredBinding(s *state.State, b state.Binding) state.Binding {
 	if !bytes.ContainsRune(b.Arguments, 'l') {
 		return b

@@ -3,6 +3,10 @@
 //
 // A message in the table of retained messages is stored as it was published. One in the table of sessions has one more header,
 // whose bytes are the format's version, the queue.Change, flags, and the key.
+//
+// A table is an internal queue that keeps the last message for each key, its row. A message that is published to a table is a change of a
+// row: it may replace or delete the row, hold a message such as a client's will for later, or release a held message for routing
+// (queue.Change).
 package mqtttable
 
 import (
@@ -45,7 +49,7 @@ func (Sessions) Of(m *message.Message) (string, queue.Change) {
 	return string(mark[headLength:]), queue.Change(mark[1])
 }
 
-// AsSend implements queue.HoldingKeys.
+// AsSend implements queue.HoldingKeys. It turns a change that holds a message in its row into one that forwards the message at once.
 func (s Sessions) AsSend(hold message.Message) (message.Message, error) {
 	key, _ := s.Of(&hold)
 	mark, _ := property.Header(hold.Properties, header).([]byte)

@@ -15,7 +15,7 @@ func CheckJSON[T ~string | ~[]byte](what string, text T) error {
 	return CheckJSONShape(what, text)
 }
 
-// CheckJSONShape is like the function CheckJSON without the limit on bytes, for a text that may carry a large string.
+// CheckJSONShape is like CheckJSON without the limit on bytes, for a text that may carry a large string.
 func CheckJSONShape[T ~string | ~[]byte](what string, text T) error {
 	values, err := CountValues(what, text)
 	if err == nil && values > MaxDocumentValues {

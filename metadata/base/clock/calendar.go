@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// Warren measures durations, such as a message's time to live, in even time, so that setting the hosts' clocks makes no message expire
+// early. Clients and operators need dates, however. The calendar records each setting of the clocks as a new era, so that an even time from
+// before the setting still converts to the right date.
+
 // MaxEras is the maximum number of eras in a Calendar. Beyond it, the era with the smallest change of offset is dropped.
 const MaxEras = 128
 
@@ -92,9 +96,12 @@ func (c Calendar) With(next Era) Calendar {
 	return slices.Delete(c, smallest, smallest+1)
 }
 
-// withoutRelapse drops the last eras if the clocks were set into the past during them, and next corrects that. Otherwise a host that has
-// booted in 1970 would make Real date all earlier times to that year.
+// withoutRelapse drops the last eras if the clocks were set into the past during them, and next corrects that. For example, a host boots
+// with its clock in 1970, and NTP then sets the clock right. Real caps earlier times at the beginning of each later era, so keeping the era
+// of 1970 would date all earlier times to that year.
 func (c Calendar) withoutRelapse(next Era) Calendar {
+	// reached is the real time that the kept eras get to. The eras from i on are dropped if they never get back to the real time at which
+	// era i-1 ended, whereas next does.
 	kept, reached := len(c), c[len(c)-1].real(next.From)
 	for i := len(c) - 1; i > 0; i-- {
 		if ended := c[i-1].real(c[i].From); reached < ended && ended <= next.begins() {

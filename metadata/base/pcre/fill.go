@@ -7,7 +7,8 @@ import (
 
 // Fill replaces placeholders in a pattern with values that match only themselves. The keys of values are the placeholders with their
 // delimiters, such as {username}; none may be the beginning of another. Fill also works inside a class of characters, between \Q and \E,
-// and under the option x, where regexp.QuoteMeta would change the meaning of a value.
+// and under the option x, where regexp.QuoteMeta would change the meaning of a value. Topic permissions and LDAP queries use Fill, so that
+// a user's name such as ".*" cannot widen a permission.
 func Fill(pattern string, values map[string]string) string {
 	var out strings.Builder
 	quoted := false // between \Q and \E

@@ -1,5 +1,8 @@
 package pcre
 
+// This file estimates the memory that a match needs, so that a user's pattern cannot exhaust a node's memory. The parser builds the
+// estimate from those of the pattern's parts, with the methods of frames. The subject is the text that a pattern is matched against.
+
 const (
 	// maxFrames limits the backtracking stack of a match. A frame is one position to return to, and takes about a hundred bytes.
 	maxFrames = 5 << 17

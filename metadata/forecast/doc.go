@@ -24,4 +24,12 @@
 // A node can fail between the forecast and the command that relies on it. So state.DeleteMember names the view in which the deletion was found to be
 // safe, and is refused in any other view. The removal of a node first puts state.MarkDeparting into the log, and its forecast treats the nodes with
 // earlier marks as removed. Two removals at the same time therefore cannot each rely on a copy on the other's node.
+//
+// # Terms
+//
+//   - A copy or member of a queue is its master or a mirror. The view is the members that are up.
+//   - A copy is synchronised, or complete, if it has all the master's messages. A copy vouches for a queue that is down if it is known to
+//     have all confirmed messages.
+//   - A holder is a copy that may have confirmed messages which its queue lacks, as after the promotion of an unsynchronised mirror.
+//   - A cost is a harm that the forecast predicts, and for which a tool objects to the plan.
 package forecast

@@ -29,7 +29,7 @@ type QueueOutcome struct {
 	masterFailed bool // the node of its last master is down without a clean stop
 }
 
-// setOutcome fills in the fate from the queue's record after the steps. destroyed lists the nodes whose copies are gone for good.
+// setOutcome fills in the outcome from the queue's record after the steps. destroyed lists the nodes whose copies are gone for good.
 func (f *QueueOutcome) setOutcome(after *state.Queue, nodesBefore, nodesAfter []*state.Node, destroyed []string) {
 	f.After = after
 	// Holders do not count, since they are members only until their messages have returned.
@@ -46,6 +46,7 @@ func (f *QueueOutcome) setOutcome(after *state.Queue, nodesBefore, nodesAfter []
 		return
 	}
 	// LastLossEpoch rises when an unsynchronised copy is promoted. That loss is temporary if a copy that was complete survives as a holder.
+	// LosesMessages is already set here if destroyCopies has found a permanent loss.
 	f.LossIsTemporary = !f.LosesMessages && after.LastLossEpoch > f.Before.LastLossEpoch && slices.ContainsFunc(after.Holders(), func(node string) bool {
 		was, _ := f.Before.Member(node)
 		return (was.Synchronised || f.Before.Vouches(node)) && !slices.Contains(destroyed, node)
@@ -94,7 +95,7 @@ func (f QueueOutcome) WithoutQuorum() bool {
 		return false
 	case !runs(q):
 		return true
-	case q.Type != q.DeclaredType(): // it will need a majority once FeatureQueueTypes is enabled
+	case q.Type != q.DeclaredType(): // a quorum queue that runs as a mirrored one until the feature flag FeatureQueueTypes is enabled
 		return q.SynchronisedCopies() <= len(f.Before.Members)/2
 	default:
 		return !q.HasMinCopies()
@@ -113,12 +114,12 @@ func (f QueueOutcome) FailsOver() bool {
 		f.Before.Effective.HA().PromoteOnFailure == "always" && !f.Before.LossNotAccepted()
 }
 
-// Where returns the fates for which holds is true.
+// Where returns the outcomes of the queues for which holds is true.
 func (o Outcome) Where(holds func(QueueOutcome) bool) []QueueOutcome {
 	return slices.DeleteFunc(slices.Clone(o.Queues), func(f QueueOutcome) bool { return !holds(f) })
 }
 
-// Only returns the outcome with only those fates for which holds is true.
+// Only returns the outcome with only those queues for which holds is true.
 func (o Outcome) Only(holds func(QueueOutcome) bool) Outcome {
 	o.Queues = o.Where(holds)
 	return o

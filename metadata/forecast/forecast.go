@@ -115,8 +115,9 @@ type Outcome struct {
 	// NoMajority means that the remaining nodes pause, whatever Queues says. It is also set if the cluster had no majority before the
 	// steps.
 	NoMajority bool
-	// AwaitedVotes lists the running nodes that have no vote yet, if without their votes the majority depends on the stopping node giving
-	// up its own. A stop can end in a kill, and a moment's wait removes that risk, so this counts as a cost.
+	// AwaitedVotes lists the running nodes that have no vote yet. It is set only if the majority would survive the stop just because the
+	// stopping node gives up its vote. A stop can end in a kill before the node has done so, and a moment's wait for the missing votes
+	// removes that risk, so this counts as a cost.
 	AwaitedVotes []string
 	// NoService: a node that serves clients is gone afterwards, and no node that is left would take them.
 	NoService bool
@@ -128,7 +129,7 @@ type Outcome struct {
 	Unwritable []string
 	// BrokenLinks lists the broken links that remain after the steps. Their effect depends on which node is elected, so each counts as a cost.
 	BrokenLinks []BrokenLink
-	// Queues holds the fates of the queues that have a copy on one of the steps' nodes.
+	// Queues holds the outcomes of the queues that have a copy on one of the steps' nodes.
 	Queues []QueueOutcome
 }
 

@@ -2,6 +2,10 @@ package forecast
 
 import "slices"
 
+// This file counts the votes of the metadata's Raft group. A node that stops cleanly gives up its vote if the remaining nodes would
+// otherwise be no majority, and gets the vote back after its return. If A and B of three voters stop one after the other, for example, both
+// give up their votes, and C goes on as the only voter. A node that is killed keeps its vote, so killing A and B would pause C.
+
 // MaxVoters is the maximum number of voters. Further nodes are not waiting for a vote, since they get none until a voter leaves.
 const MaxVoters = 7
 

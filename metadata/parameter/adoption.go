@@ -5,11 +5,17 @@ import (
 	"fmt"
 )
 
+// An adoption takes over a virtual host from a running RabbitMQ cluster. A move brings the virtual host's messages and clients from one of
+// the two clusters to the other: to Warren, or back in a rollback. The record in this file holds the progress, so that another node can
+// continue a move if the node that performs it fails.
+
 // Phase is the stage that the move of a virtual host between two clusters has reached (adoption.md, Phases). The home is the cluster that
 // serves the virtual host's clients.
 type Phase string
 
-// The phases, in order. After Cutting, the other cluster becomes the home, and the phase is Settled again.
+// The phases, in order. In Settled, no move is under way. Preparing copies the exchanges, queues and bindings. Copying moves the messages
+// of the longest queues, which are withheld from their consumers. In Cutting, clients wait while all remaining messages move. The other
+// cluster then becomes the home, and the phase is Settled again.
 const (
 	Settled   Phase = "settled"
 	Preparing Phase = "preparing"

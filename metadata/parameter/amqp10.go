@@ -10,6 +10,9 @@ import (
 	"time"
 )
 
+// This file has what is particular to a shovel's end (its source or destination) that uses AMQP 1.0: its address, its URI options, the
+// values that it sets in messages, and the validation of its keys.
+
 const amqp10 = "amqp10"
 
 var amqp10Options = []string{

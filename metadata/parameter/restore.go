@@ -6,6 +6,10 @@ import (
 	"strings"
 )
 
+// This file reads the record of an unfinished restore of a backup. A restore verifies itself by counting the messages in each queue, so no
+// message may leave a queue before that count. The record therefore names the queues that must not expire or be read by a shovel or
+// federation link, and the shovels and upstreams (movers) that must not run yet.
+
 // RestoreRecords is the prefix of the global parameters that record unfinished restores of backups.
 const RestoreRecords = "warren_backup_restore_"
 
@@ -68,8 +72,8 @@ func (hs Holds) HasQueue(vhost string, matches func(queue string) bool) bool {
 // ShovelVHost is the virtual host to which a shovel's address leads. Without a path that is "/", wherever the shovel is defined.
 func (u URI) ShovelVHost() string { return u.VHostOr("/", "/") }
 
-// VHostOr returns the virtual host that a URI names. For a URI with neither a path nor a host (IsLocal, which means this cluster), the result
-// is own, unless own is empty. In all other cases, including an empty name in the path, the result is remote.
+// VHostOr returns the virtual host that a URI names in its path. A URI with neither a host nor a path, "amqp://", means this cluster, and
+// gives own unless own is empty. Any other URI without a name in its path gives remote.
 func (u URI) VHostOr(own, remote string) string {
 	switch {
 	case u.HasVHost && u.VHost != "":

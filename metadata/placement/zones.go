@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Zones are groups of nodes that may fail together. Nodes without a zone count as one zone, so nothing here has an effect in a cluster
-// that names none.
+// This file spreads a queue's copies, and the voters of the metadata's Raft group, over zones. Zones are groups of nodes that may fail
+// together. Nodes without a zone count as one zone, so nothing here has an effect in a cluster that names none.
 
 func zoneOf(node string, nodes []Node) string {
 	for _, n := range nodes {
@@ -72,8 +72,8 @@ func KeepsZones(copies []Copy, from, to string, nodes []Node) bool {
 }
 
 // Reseat returns the mirrors that have to leave a ring and rejoin it, in that order, so that the ring passes through each zone only once.
-// It returns none if the ring does so already. ring lists the members in their order. A member that joins comes last, and the master cannot
-// leave.
+// Each message travels round the ring, so every further crossing between zones adds traffic and latency. It returns none if the ring does
+// so already. ring lists the members in their order. A member that joins comes last, and the master cannot leave.
 func Reseat(ring []string, master string, nodes []Node) (mirrors []string) {
 	crossings, zones := 0, map[string]bool{}
 	for i, node := range ring {

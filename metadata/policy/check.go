@@ -12,8 +12,8 @@ import (
 // ErrJSON: the definition is not JSON. Its text is RabbitMQ's.
 var ErrJSON = errors.New("JSON decoding error. Reason: badarg")
 
-// ValidationError reports an invalid policy or parameter. Error returns RabbitMQ's whole text (recorded, 05-policies.txt). Text is the part
-// after the "Validation failed" heading.
+// ValidationError reports an invalid policy or parameter. Error returns RabbitMQ's whole text. Text is the part after the "Validation
+// failed" heading.
 type ValidationError struct{ Text string }
 
 // Error is what rabbitmqctl prints below "Error:".

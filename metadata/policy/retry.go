@@ -6,7 +6,9 @@ import (
 	"slices"
 )
 
-// The keys of delayed retries. As arguments of a queue they begin with "x-".
+// These are the keys of delayed retries, with which a requeued message waits before it is delivered again. The type says which requeues
+// wait. The first delay is RetryMin, and each further one grows by RetryMultiplier up to RetryMax. As arguments of a queue, the keys begin
+// with "x-".
 const (
 	RetryType       = "delayed-retry-type"
 	RetryMin        = "delayed-retry-min"

@@ -4,7 +4,8 @@ import (
 	"github.com/dlclark/regexp2"
 )
 
-// The first releases have stored patterns in regexp2's own dialect, which is .NET's.
+// This file keeps old policies working. The first releases compiled patterns in regexp2's own dialect, which is .NET's, and so accepted
+// some that PCRE refuses.
 
 // legacyMatcher compiles a pattern as those releases did, and returns nil if they would have refused it.
 func legacyMatcher(pattern string) *Matcher {

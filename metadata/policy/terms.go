@@ -1,5 +1,7 @@
 package policy
 
+// This file exports the JSON decoder and the formatting of Erlang terms, so that package parameter can word its errors as RabbitMQ does.
+
 // DecodeJSON reads exactly one JSON value: a string, json.Number, bool, nil, []any or map[string]any.
 func DecodeJSON(text string) (any, error) {
 	v, err := decode(text)

@@ -66,8 +66,11 @@ func lookup(v any, path []string) (any, bool) {
 			}
 			v = field.Interface()
 		case reflect.Map:
-			field := r.MapIndex(reflect.ValueOf(name))
-			if r.Type().Key().Kind() != reflect.String || !field.IsValid() {
+			if r.Type().Key().Kind() != reflect.String {
+				return nil, false
+			}
+			field := r.MapIndex(reflect.ValueOf(name).Convert(r.Type().Key()))
+			if !field.IsValid() {
 				return nil, false
 			}
 			v = field.Interface()

@@ -102,6 +102,8 @@ func (l *Ledger) locked(f func()) {
 // the other way. On its first call it takes over the results in the record's report.
 func (l *Ledger) begin(a parameter.Adoption) {
 	newMove, sweeping := a.Phase == parameter.Preparing, a.Phase == parameter.Settled
+	// Before the switch, messages flow away from the cluster that serves the clients. After it, the rest flow towards that cluster. Here
+	// says that Warren serves them.
 	toWarren := a.Here == sweeping
 	l.locked(func() {
 		if l.progress.IsZero() {

@@ -202,15 +202,15 @@ func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Option
 	if err = s.withdraw(ctx, p, false, &deletions); err == nil && len(trial.Differing) > 0 {
 		trial, err = s.Import(ctx, p.definitions, true, o)
 	}
-	var updates []state.Command
-	for _, r := range s.shareUsers(p, records) {
-		updates = append(updates, r.update())
-		if len(trial.Differing) > 0 && p.strict {
-			return deletions, trial.Differing, err
-		}
+	if len(trial.Differing) > 0 && p.strict {
+		return deletions, trial.Differing, err
 	}
 	if err != nil {
 		return deletions, nil, err
+	}
+	var updates []state.Command
+	for _, r := range s.shareUsers(p, records) {
+		updates = append(updates, r.update())
 	}
 	result, err := s.Import(ctx, p.definitions, false, o, updates...)
 	report := result.Report

@@ -34,7 +34,7 @@ func (p *Process) hello(n *node, h *protocol.Hello) {
 	n.blockedIndefinitely, n.returnAcks = false, 0
 	n.acks, n.firstAck, n.unstable, n.throttled = deque.Deque[ackBatch]{}, 1, 0, false
 	n.confirm, n.deliver = nil, nil
-	n.room = math.MaxInt64 // unlimited until the next call of Room, since the link may be a new one
+	n.room = math.MaxInt64 // unlimited until the next call of SetLinkRoom, since the link may be a new one
 	for _, c := range n.consumers {
 		c.stale = true
 	}

@@ -98,7 +98,7 @@ func brokerClientID(id string) string {
 	var b strings.Builder
 	for at := 0; at < len(id); {
 		r, size := utf8.DecodeRuneInString(id[at:])
-		if unicode.IsControl(r) || r == utf8.RuneError && size == 1 || at == 0 && strings.HasPrefix(id, sharePrefix) {
+		if unicode.IsControl(r) || (r == utf8.RuneError && size == 1) || (at == 0 && strings.HasPrefix(id, sharePrefix)) {
 			fmt.Fprintf(&b, "%%%02X", id[at:at+size])
 		} else {
 			b.WriteString(id[at : at+size])

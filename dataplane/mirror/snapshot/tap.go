@@ -29,7 +29,7 @@ func NewTap(q backingqueue.Queue, complete func() bool) *Tap {
 type watch struct {
 	sessions *Sessions
 	tap      *Tap
-	half     int // its half of Sessions.Pool; queues that pass messages on have their own
+	half     int // which half of the memory budget Sessions.Pool it uses: 1 if the queue passes messages on to others, else 0
 	// Removed messages are kept if their positions are in [from, end). end is MaxPosition until Sessions.Mark sets the end of the backup.
 	from, end  uint64
 	served     Set // the backup has read these positions, so they are not kept

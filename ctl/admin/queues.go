@@ -163,6 +163,8 @@ type RingInfo struct {
 	// Declarations has sentences about the queue's former declarations (those from before alter_queue, which it still accepts), and about
 	// the clients whose declarations it refuses.
 	Declarations []string `msgpack:"declarations" json:"-"`
+	// ConfirmWhen says what the policy key confirm-when does for the queue, or would do. It is empty if the key does not matter.
+	ConfirmWhen string `msgpack:"confirm_when,omitempty" json:"-"`
 	// FormerDeclarations is the number of former declarations that the queue admits.
 	FormerDeclarations int `msgpack:"former" json:"former_declarations"`
 	// LimitIncrease, Delayed, NextRetry and LastRetry are as in info.Figures.

@@ -119,6 +119,7 @@ func (a replicaAdmin) addTroubles(ctx context.Context, ring *admin.RingInfo, q *
 	vitals := why.VitalsOf(f.Reports)
 	ring.Backlog, ring.Problems, ring.SalvageCommand = f.Backlogs[q.ID], why.Problems(q, figures[q.ID], vitals, a.n.Now()), why.SalvageCommand(q, f.Reports)
 	ring.FormerDeclarations, ring.Declarations = len(q.FormerDeclarations), why.Declarations(q, f.Reports, a.prober.Members())
+	ring.ConfirmWhen = vitals.ExplainConfirmWhen(q, figures[q.ID])
 	ring.PendingGiveBack = why.DescribePendingGiveBack(q, f.Reports, f.Outlook.Features)
 	marked, err := a.diagnoseQueues(ctx, f)
 	if err != nil {

@@ -306,6 +306,8 @@ const (
 	Failed
 	// Abandoned is like Released, after a failed attempt.
 	Abandoned
+	// AutoAcked is like Acked, but the client has not said so: the delivery was sent pre-settled, or the client does not want it.
+	AutoAcked
 )
 
 // Publish is one message from a client.

@@ -114,6 +114,8 @@ type Assignment struct {
 	Durable bool
 	// StoreAll makes the master publish every message as persistent, whatever its delivery mode.
 	StoreAll bool
+	// With ConfirmConsumed, a message that a consumer has acknowledged is confirmed without waiting for the disks.
+	ConfirmConsumed bool
 }
 
 // Term describes one master's period in office.

@@ -49,6 +49,9 @@ type Limits struct {
 	// OutboxOperations is how many operations may wait while the ring is too full even for control messages. With one more, the copy fails
 	// and is repaired.
 	OutboxOperations int
+	// EarlyConfirms and EarlyConfirmBytes limit how many consumed messages, and how many bytes of their bodies, are confirmed ahead of the
+	// disks. Further confirms wait for the disks.
+	EarlyConfirms, EarlyConfirmBytes int
 
 	// The next five limits keep a copy's stored metadata (its meta) below backingqueue.MaxMeta, so none may be larger than its default.
 
@@ -100,6 +103,8 @@ func (l Limits) WithDefaults() Limits {
 		CountsPerMessage:   cmp.Or(l.CountsPerMessage, 1024),
 		GatherBytes:        cmp.Or(l.GatherBytes, 16<<10),
 		OutboxOperations:   cmp.Or(l.OutboxOperations, 1<<16),
+		EarlyConfirms:      cmp.Or(l.EarlyConfirms, 4096),
+		EarlyConfirmBytes:  cmp.Or(l.EarlyConfirmBytes, 4<<20),
 		Epochs:             cmp.Or(l.Epochs, 256),
 		LossOrigins:        cmp.Or(l.LossOrigins, 2500),
 		RefusedRanges:      cmp.Or(l.RefusedRanges, 1000),

@@ -19,6 +19,7 @@ type term struct {
 	Term
 	events  queue.Events
 	pending []waiting        // publishes and repeats that await their confirm, in order of arrival
+	early   earlyConfirms    // how many of pending are confirmed ahead of the disks; see consumed.go
 	removes []waiting        // removals that are not stable yet, in order
 	ops     queue.Op         // the number of the last removal
 	stored  func(end uint64) // callback for streams; see queue.LogBacking
@@ -44,14 +45,16 @@ type term struct {
 // have it on disk. number is the ring's number of the broadcast to wait for, and 0 means that only the local disk counts, up to
 // lsn. unsent says that the broadcast is still in the outbox.
 type waiting struct {
-	origin  *originState // the publisher; nil for a removal
-	n       uint64       // publish number, or queue.Op
-	end     uint64       // the position after a new message, or after all messages that a stream's master began with
-	number  uint64
-	lsn     backingqueue.LSN
-	persist bool
-	unsent  bool
-	single  bool // possibly no mirror has the message; see backfill.go
+	origin   *originState // the publisher; nil for a removal
+	n        uint64       // publish number, or queue.Op
+	end      uint64       // the position after a new message, or after all messages that a stream's master began with
+	number   uint64
+	lsn      backingqueue.LSN
+	size     int // the bytes of a new message's body
+	persist  bool
+	unsent   bool
+	single   bool // possibly no mirror has the message; see backfill.go
+	consumed bool // a consumer has acknowledged the message; see consumed.go
 }
 
 // waitForLocalDiskOnly is called when the queue stops being mirrored. Pending operations then wait only for the local disk. It returns the
@@ -109,21 +112,15 @@ func (r *Replica) stable(w *waiting) bool {
 // to the first entry that is not stable. Each origin gets one event, with its highest number.
 func (r *Replica) emitStableEvents() {
 	t := &r.term
-	var touched []*originState
 	var end uint64
 	n := 0
 	for ; n < len(t.pending) && r.stable(&t.pending[n]); n++ {
 		end = max(end, t.pending[n].end)
-		o := t.pending[n].origin
-		if o == nil {
-			continue
-		}
-		if o.due == 0 {
-			touched = append(touched, o)
-		}
-		o.due = max(o.due, t.pending[n].n)
 	}
+	touched := noteDue(nil, t.pending[:n])
+	t.early.drop(t.pending[:n])
 	t.pending = dropFirst(t.pending, n)
+	touched = noteDue(touched, r.advanceEarlyConfirms())
 	if end > 0 && t.stored != nil {
 		t.stored(end)
 	}
@@ -143,6 +140,21 @@ func (r *Replica) emitStableEvents() {
 		t.removes = dropFirst(t.removes, n)
 		t.events.OpStable(op)
 	}
+}
+
+// noteDue raises each origin's due to its highest number among the publishes, and appends the origins that had none due to touched.
+func noteDue(touched []*originState, publishes []waiting) []*originState {
+	for i := range publishes {
+		o := publishes[i].origin
+		if o == nil {
+			continue
+		}
+		if o.due == 0 {
+			touched = append(touched, o)
+		}
+		o.due = max(o.due, publishes[i].n)
+	}
+	return touched
 }
 
 // dropFirst drops the first n elements of s, and clears them so that their memory can be freed.
@@ -210,7 +222,7 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 	case err != nil:
 		return 0, 0, r.failed("find room for a publish", err)
 	}
-	w := waiting{origin: s, n: e.Number, end: e.Seq + 1, persist: e.Message.Persistent && r.cfg.Durable}
+	w := waiting{origin: s, n: e.Number, end: e.Seq + 1, size: len(e.Message.Body), persist: e.Message.Persistent && r.cfg.Durable}
 	if r.ring != nil {
 		if r.ring.Full() { // checked first, to save the encoding
 			return queue.PublishWindowFull, 0, nil

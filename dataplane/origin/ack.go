@@ -16,10 +16,12 @@ type keptAck struct {
 }
 
 // verdict holds the fields of a protocol.Ack that apply to all its deliveries. For a requeue, asked means that the client asked for it and
-// did not merely go away, and unseen that no client got the deliveries. note holds headers that are added to the messages.
+// did not merely go away, and unseen that no client got the deliveries. final is protocol.Ack.Final, and note holds headers that are added to
+// the messages.
 type verdict struct {
 	outcome       protocol.Outcome
 	asked, unseen bool
+	final         bool
 	cause         protocol.Cause
 	note          []byte
 }
@@ -27,7 +29,7 @@ type verdict struct {
 // matches reports whether deliveries with this verdict can be added to ack.
 func (v verdict) matches(ack *protocol.Ack) bool {
 	return v.outcome == ack.Outcome && v.asked == ack.ByClient && v.unseen == ack.Unseen && v.cause == ack.Cause &&
-		bytes.Equal(v.note, ack.Note)
+		v.final == ack.Final && bytes.Equal(v.note, ack.Note)
 }
 
 // neverSeen is the verdict for deliveries that go back without having reached a client.
@@ -96,7 +98,9 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 func (a *Attachment) sendAck(n protocol.MessageRef, v verdict, bySeq bool) uint64 {
 	ack := a.openAck
 	if ack == nil || !v.matches(ack) || a.batchFull(a.openAckItems) {
-		ack = &protocol.Ack{Header: a.head(), Outcome: v.outcome, ByClient: v.asked, Unseen: v.unseen, Cause: v.cause, Note: v.note}
+		ack = &protocol.Ack{
+			Header: a.head(), Outcome: v.outcome, ByClient: v.asked, Unseen: v.unseen, Cause: v.cause, Note: v.note, Final: v.final,
+		}
 		if v.outcome != protocol.Requeued {
 			a.ackNumber++
 			ack.Number = a.ackNumber

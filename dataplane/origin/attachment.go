@@ -365,6 +365,11 @@ func (a *Attachment) Ack(key Channel, ids []uint64) {
 	a.settle(a.channels[key], ids, verdict{outcome: protocol.Acked})
 }
 
+// AckFinal is Ack with protocol.Ack.Final set. A repeat to a later master lacks that mark.
+func (a *Attachment) AckFinal(key Channel, ids []uint64) {
+	a.settle(a.channels[key], ids, verdict{outcome: protocol.Acked, final: true})
+}
+
 // Reject rejects deliveries of the channel without requeueing, so the queue drops or dead-letters them. The rejection is kept like an Ack.
 func (a *Attachment) Reject(key Channel, ids []uint64) {
 	a.settle(a.channels[key], ids, verdict{outcome: protocol.Rejected})

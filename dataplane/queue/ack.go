@@ -111,6 +111,9 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 	if m.Outcome == protocol.Acked {
 		p.stats.tally[info.Acked]++
 		p.fail("note an acknowledgement", p.b.Consumed(seq))
+		if m.Final {
+			p.b.ConfirmConsumed(seq)
+		}
 	}
 	return addRange(rs, seq)
 }

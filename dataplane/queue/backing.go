@@ -54,6 +54,9 @@ type Backing interface {
 	// Consumed says that a consumer has acknowledged a message. If a disk has lost the message since its delivery, it does not count as
 	// lost.
 	Consumed(seq uint64) error
+	// ConfirmConsumed says that a message needs no disk any more, because a consumer has processed it. If the queue's policy allows that,
+	// Events.Confirmable follows without waiting for the disks.
+	ConfirmConsumed(seq uint64)
 	// PurgeLost gives up the lost messages that another copy might still bring back. The Op is that of Remove, or 0 if there are none.
 	PurgeLost() (Op, error)
 	// Delivered marks messages as delivered, lazily. If the queue counts attempts, the other copies are told at once.

@@ -236,6 +236,8 @@ func (f *fake) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op, e
 
 func (f *fake) Consumed(uint64) error { return nil }
 
+func (f *fake) ConfirmConsumed(uint64) {}
+
 func (f *fake) PurgeLost() (queue.Op, error) {
 	f.purgesOfLost++
 	return 0, nil

@@ -75,6 +75,7 @@ const (
 	failsBeyond   = "beyond it, a link is reset or a copy fails, which the histories count as a defect"
 	forgetsBeyond = "beyond it, a copy forgets something that the checks of a history require"
 	unusedHere    = "the clients of these histories do not use what it limits"
+	chosenApart   = "only the histories of workers reach it, and they choose its size themselves"
 )
 
 // realLimits are all other limits.
@@ -85,6 +86,8 @@ var realLimits = map[string]string{
 	"Mirror.OutboxOperations": failsBeyond, "Mirror.Epochs": forgetsBeyond, "Mirror.LossOrigins": forgetsBeyond,
 	"Mirror.RefusedRanges": forgetsBeyond, "Mirror.WantedRanges": forgetsBeyond, "Mirror.CountRecords": forgetsBeyond,
 	"Mirror.CountBytes": forgetsBeyond, "Mirror.HeldRanges": forgetsBeyond, "Mirror.LackingRanges": forgetsBeyond,
+
+	"Mirror.EarlyConfirms": chosenApart, "Mirror.EarlyConfirmBytes": chosenApart,
 
 	"Ring.KeepAside": failsBeyond, "Ring.MaxMessage": failsBeyond, "Ring.MaxFrame": failsBeyond,
 	"Ring.WaitingFrames": failsBeyond, "Ring.Views": failsBeyond,

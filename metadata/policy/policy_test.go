@@ -50,6 +50,8 @@ func TestParseTexts(t *testing.T) {
 		{`{"ha-mode":"all","ha-sync-batch-size":1}`, ""},
 		{`{"ha-mode":"all","ha-sync-strategy":"fast"}`, `ha-sync-strategy must be "online" or "blocking", got <<"fast">>`},
 		{`{"ha-mode":"all","ha-mirror-timeout":0}`, `ha-mirror-timeout takes an integer greater than 0, 0 given`},
+		{`{"confirm-when":"stored-or-consumed"}`, ""},
+		{`{"confirm-when":"consumed"}`, `<<"consumed">> is not a valid confirm-when value; use stored or stored-or-consumed`},
 		{`{"queue-master-locator":"nosuch"}`, `<<"nosuch">> invalid queue-master-locator value`},
 		{`{"queue-master-locator":1}`, `1 invalid queue-master-locator value`},
 		{`{"message-ttl":-1}`, "-1 is not a valid message TTL"},

@@ -1,6 +1,10 @@
 package state
 
-import "slices"
+import (
+	"slices"
+
+	"warren/metadata/policy"
+)
 
 // Feature flags (upgrades.md). Each comment says what the flag enables. A command that an older version does not know belongs to a flag,
 // and is proposed only once that flag is enabled. A flag can be enabled only if every node of the cluster supports it.
@@ -116,9 +120,20 @@ func (s *State) NodeLackingFeature(feature string) (node string, ok bool) {
 // FeatureOf returns the feature flag that must be enabled before the command may be proposed, or "" if there is none. It ignores the flags
 // of the floor (FloorFeatures), which are always enabled.
 func FeatureOf(cmd Command) string {
-	switch cmd.(type) {
+	switch c := cmd.(type) {
 	case *AddStandIn, *ReadmitCopy, *NotePurge, *GiveBack, *AlterQueue, *ForgetDeleted, *DropKeptCopies, *UndeleteQueue, *UndeleteVhost:
 		return FeatureRelease8
+	case *SetPolicy:
+		if _, has := c.Policy.Definition.Raw(policy.ConfirmWhen); has {
+			return FeatureRelease8
+		}
+	case *Import:
+		parts, _ := c.decode() // Preparation.Complete refuses an import that cannot be decoded
+		for _, part := range parts {
+			if flag := FeatureOf(part); flag != "" {
+				return flag
+			}
+		}
 	}
 	return ""
 }

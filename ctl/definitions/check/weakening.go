@@ -24,6 +24,10 @@ func WeakeningWarnings(set *state.SetPolicy, changes []state.Change, nodes []*st
 		}
 		was, now := c.OldQueue, c.Queue
 		losses := slices.Concat(lostCopies(was, now, nodes), lostSafeguards(declare.SettingsFromRecord(was), declare.SettingsFromRecord(now)))
+		if now.Durable && now.ConfirmsConsumed() && !was.ConfirmsConsumed() {
+			losses = append(losses, "a consumed message is confirmed before the disks have it, so a worker that publishes on another "+
+				"channel must await its own confirms before it acknowledges")
+		}
 		if len(losses) == 0 {
 			continue
 		}

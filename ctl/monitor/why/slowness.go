@@ -33,6 +33,11 @@ type step struct {
 // ExplainSlowConfirms explains the latency of a queue's confirms, as measured on the node where it is highest. It returns nil if the confirms are
 // quick, or if there are none.
 func (v Vitals) ExplainSlowConfirms(q *state.Queue) *SlowConfirms {
+	return v.explainConfirms(q, slowConfirm)
+}
+
+// explainConfirms is ExplainSlowConfirms for confirms that take at least the given time.
+func (v Vitals) explainConfirms(q *state.Queue, atLeast time.Duration) *SlowConfirms {
 	var confirms vitals.Confirms
 	var entry string // the node whose publishers see the slowest confirms; a tie goes to the first name
 	for node, r := range v {
@@ -40,7 +45,7 @@ func (v Vitals) ExplainSlowConfirms(q *state.Queue) *SlowConfirms {
 			confirms, entry = c, node
 		}
 	}
-	if confirms.Took < slowConfirm || q.Status != state.QueueRunning {
+	if confirms.Took < atLeast || q.Status != state.QueueRunning {
 		return nil
 	}
 	var ring []string

@@ -50,6 +50,9 @@ func Explain(queue admin.ObjectName, r admin.RingInfo) []Reason {
 		all = append(all, Reason{Kind: Warn, Text: text})
 	}
 	all = append(all, retryReasons(r)...)
+	if r.ConfirmWhen != "" {
+		all = append(all, Reason{Kind: OK, Text: r.ConfirmWhen})
+	}
 	all = append(all, raisedLimits(r.LimitIncrease)...)
 	// behind is set once no further sync_queue need be offered: one such command covers all mirrors, and a synchronisation may be pending
 	// already.

@@ -122,6 +122,12 @@ func (q *Queues) Bodies(id uint64) (bodies []string) {
 	return bodies
 }
 
+// FinalAcks returns how many messages of the queue were acknowledged with protocol.Ack.Final.
+func (q *Queues) FinalAcks(id uint64) (n int) {
+	q.do(id, func(m *master) { n = m.store.finalAcks })
+	return n
+}
+
 // do runs f on the master of a queue, and waits for it.
 func (q *Queues) do(id uint64, f func(*master)) {
 	q.t.Helper()

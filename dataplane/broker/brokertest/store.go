@@ -17,6 +17,8 @@ type store struct {
 	durable uint64 // the lowest position that is not durable
 	op      queue.Op
 	numbers map[backingqueue.OriginID]uint64 // the newest publish number of each origin
+
+	finalAcks int
 }
 
 func newStore(e queue.Events, epoch uint64) *store {
@@ -90,6 +92,9 @@ func (s *store) EpochOf(uint64) uint64 { return s.epoch }
 
 // Consumed implements queue.Backing.
 func (s *store) Consumed(uint64) error { return nil }
+
+// ConfirmConsumed implements queue.Backing. It only counts the calls.
+func (s *store) ConfirmConsumed(uint64) { s.finalAcks++ }
 
 // PurgeLost implements queue.Backing.
 func (s *store) PurgeLost() (queue.Op, error) { return 0, nil }

@@ -8,6 +8,7 @@ import (
 
 	"warren/dataplane/door"
 	"warren/dataplane/message/field"
+	"warren/metadata/policy"
 	"warren/metadata/state"
 )
 
@@ -229,6 +230,9 @@ func wrongTypeArgumentError(key, queue, vhost string, t state.QueueType) error {
 func SettingsWithoutEffect(q *state.Queue) (notes []Note) {
 	args, _ := Arguments(q.Arguments) // if they cannot be decoded, the policies still apply
 	_, notes = retryOf(q, args)
+	if q.Effective.ConfirmsConsumed() && !q.MayConfirmConsumed() {
+		notes = append(notes, Note{policy.ConfirmWhen, "quorum queues, streams and the queues of shovels confirm only from the disks"})
+	}
 	if q.DeclaredType() == state.Classic {
 		return notes
 	}

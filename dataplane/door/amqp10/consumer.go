@@ -189,7 +189,7 @@ func (l *consumer) send() {
 			return
 		}
 		if l.settled {
-			s.delivering.reportOutcome(door.Acked, d.receipt)
+			s.delivering.reportOutcome(door.AutoAcked, d.receipt)
 		}
 		s.delivering.release(d)
 		l.pending.Pop()

@@ -184,7 +184,7 @@ func (o *outbox) prepareArrival(a arrival) {
 		out.qos, out.redelivered = 2, true
 		o.startFlight(out.flight, a.delivery)
 	case !wanted: // redelivered is no reason to skip QoS 0, because a failover sets that flag on a whole backlog
-		o.skip(&out, door.Acked)
+		o.skip(&out, door.AutoAcked)
 	case out.key == "":
 		o.conn.client.Log.Debug("message rejected", "client_id", o.conn.id, "reason", "its routing key is empty")
 		o.skip(&out, door.Rejected)

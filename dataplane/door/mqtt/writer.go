@@ -188,7 +188,7 @@ func (w *writer) publish(out *prepared) {
 		return
 	}
 	if out.delivery != 0 && out.flight == nil { // QoS 0 is at most once, so acknowledge before the client can receive it
-		w.out.update(func() { w.out.skip(out, door.Acked) })
+		w.out.update(func() { w.out.skip(out, door.AutoAcked) })
 		w.passSettlements()
 	}
 	if isNew {

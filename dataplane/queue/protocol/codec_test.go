@@ -32,7 +32,7 @@ func samples() []Message {
 		&Hello{h},
 		&Attach{h, []AttachOrigin{{Ref: 1, ID: id, Lowest: 9}}, []Consumer{cons}, []Outstanding{{5, named, false}}, true},
 		&Publish{h, []PublishItem{{1, 2, false, msg}, {1, 3, true, message.Message{Properties: []byte{}, Body: []byte{}}}}},
-		&Ack{h, 4, Rejected, []backingqueue.Range{{First: 1, Last: 3}, {First: 7, Last: 7}}, []MessageRef{named}, false, false, nil, Returned},
+		&Ack{h, 4, Rejected, []backingqueue.Range{{First: 1, Last: 3}, {First: 7, Last: 7}}, []MessageRef{named}, false, false, nil, Returned, false},
 		&CreditGrant{h, []ConsumerCredit{{5, Credit{10, 1000}}}},
 		&Call{Header: h, ID: 11, Op: OpPrepareDelete, Consumer: cons, NoAck: true, IfUnused: true, IfEmpty: true},
 		&CloseOrigin{h, 1},
@@ -50,7 +50,8 @@ func TestCodec(t *testing.T) {
 	kinds := map[Kind]bool{}
 	later := &Call{Header: Header{Epoch: 1}, Op: OpGet, Consumer: Consumer{Args: []byte{}}, After: PublishRef{3, 4}}
 	turn := &Reply{Header: Header{Epoch: 1}, Consumer: 5, Rank: ConsumerRank{LogicalTime{1, 2}, LogicalTime{3, 4}}}
-	for _, m := range append(samples(), later, turn, &Ack{Outcome: Requeued, Cause: Failed}, &Pause{Header{1, 2}, 3}, &Resume{}, &Receipt{}) {
+	for _, m := range append(samples(), later, turn, &Ack{Outcome: Requeued, Cause: Failed}, &Ack{Outcome: Acked, Final: true},
+		&Pause{Header{1, 2}, 3}, &Resume{}, &Receipt{}) {
 		kinds[m.Kind()] = true
 		b := Append(nil, m)
 		got, err := Decode(b)

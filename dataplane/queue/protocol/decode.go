@@ -63,6 +63,10 @@ func Decode(b []byte) (Message, error) {
 			ack.Cause = Cause(d.small(255))
 			n--
 		}
+		if n > 0 {
+			ack.Final = d.Bool()
+			n--
+		}
 	}
 	if reply, is := m.(*Reply); is && n > 0 {
 		reply.Unacked = d.Uint()

@@ -197,12 +197,17 @@ func appendAck(b []byte, m *Ack) []byte {
 	if n > 2 {
 		b = fastmsgpack.AppendUint(b, uint64(m.Cause))
 	}
+	if n > 3 {
+		b = fastmsgpack.AppendBool(b, m.Final)
+	}
 	return b
 }
 
-// optionalFields is how many of Unseen, Note and Cause are written: all up to the last that is set.
+// optionalFields is how many of Unseen, Note, Cause and Final are written: all up to the last that is set.
 func (m *Ack) optionalFields() int {
 	switch {
+	case m.Final:
+		return 4
 	case m.Cause != Returned:
 		return 3
 	case len(m.Note) > 0:

@@ -211,6 +211,9 @@ type Ack struct {
 	Note []byte
 	// Cause comes with Requeued. It is written unless it is Returned.
 	Cause Cause
+	// Final, with Acked, means that a client has processed the messages, and has never published on that channel. So no publish that still
+	// waits for a disk takes the place of these messages. It is written only if it is set, which needs the policy key confirm-when.
+	Final bool
 }
 
 // CreditGrant returns credit to consumers, because their channels have passed that many deliveries on (node to master).

@@ -41,6 +41,12 @@ const overflow = {
 };
 
 /** @type {Kind} */
+const confirmWhen = {
+  ...text,
+  props: { options: [['', 'not set'], ['stored', 'the disks have it'], ['stored-or-consumed', 'the disks have it, or a consumer has acknowledged it']] },
+};
+
+/** @type {Kind} */
 const yes = { props: { options: [['', 'no'], ['yes', 'yes']] }, read: () => true, write: (value) => (value === true ? 'yes' : undefined) };
 
 /** @type {[key: string, label: string, kind: Kind, forms: Form[]][]} */
@@ -56,6 +62,7 @@ const keys = [
   ['max-priority', 'Highest priority', number, ['queue']],
   ['single-active-consumer', 'Single active consumer', yes, ['queue']],
   ['ha-min-in-sync', 'Copies that a confirm needs', number, ['policy']],
+  ['confirm-when', 'Confirm a message when', confirmWhen, ['policy']],
   ['alternate-exchange', 'Alternate exchange', text, ['policy']],
 ];
 

@@ -275,13 +275,16 @@ func (c *channel) Settle(o door.Outcome, tokens []door.Token) {
 			ids = append(ids, tokens[end].Pos)
 		}
 		acked := 0
-		if o == door.Acked {
+		if o == door.Acked || o == door.AutoAcked {
 			acked = len(ids)
 		}
 		if s, isStream := from.(*streamConsumer); isStream {
 			s.settled(len(ids))
 			s.progress.note(s.now(), acked)
 			c.meters.read(s, info.Acked, acked)
+		} else if o == door.AutoAcked {
+			c.queues.AutoAck(queueOf(from), ids)
+			c.meters.consumed(queueOf(from), info.Acked, acked)
 		} else if outcome, ends := outcomes[o]; !ends {
 			c.queues.Return(queueOf(from), ids, returns[o], o == door.Unseen)
 		} else {

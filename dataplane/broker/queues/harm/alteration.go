@@ -145,8 +145,10 @@ func (a Alteration) gainedPolicyLimits() (keys []string) {
 	return keys
 }
 
-// idlePolicyKeys have no effect on a running queue, so it is no loss if they go.
-var idlePolicyKeys = []string{"queue-mode", "queue-version", "queue-master-locator", "queue-leader-locator", "target-group-size"}
+// dispensablePolicyKeys protect no message of a running queue, so it is no loss if they go.
+var dispensablePolicyKeys = []string{
+	"confirm-when", "queue-mode", "queue-version", "queue-master-locator", "queue-leader-locator", "target-group-size",
+}
 
 // lostPolicyKeys lists the settings that the queue has from a policy, and would get neither from a policy nor from an argument. Mirroring
 // is judged by the number of copies instead.
@@ -155,7 +157,7 @@ func (a Alteration) lostPolicyKeys() (keys []string) {
 	for _, entry := range a.Before.Effective {
 		_, byArgument := args["x-"+entry.Key]
 		value, _ := a.After.Effective.Raw(entry.Key)
-		if !strings.HasPrefix(entry.Key, "ha-") && !slices.Contains(idlePolicyKeys, entry.Key) && !byArgument && value != entry.Value {
+		if !strings.HasPrefix(entry.Key, "ha-") && !slices.Contains(dispensablePolicyKeys, entry.Key) && !byArgument && value != entry.Value {
 			keys = append(keys, entry.Key+" "+entry.Value)
 		}
 	}

@@ -28,6 +28,8 @@ func PolicyEffects(s *state.State, was, q *state.Queue, f info.Figures) string {
 		return "it would remove members"
 	case !q.Type.ByMajority() && was.Mirrored() && !asSafe(was.Effective.HA(), q.Effective.HA(), len(s.Nodes())):
 		return "it would weaken the mirroring"
+	case q.ConfirmsConsumed() && !was.ConfirmsConsumed():
+		return "it would weaken the confirms"
 	}
 	return ""
 }

@@ -34,7 +34,7 @@ func RingMember(m state.Member) gm.Member {
 func Assignment(q *state.Queue) mirror.Assignment {
 	a := mirror.Assignment{
 		Mirrored: q.HasRing(), Status: mirror.Running, Epoch: q.Epoch, LastLossEpoch: q.LastLossEpoch, Purge: q.Purge,
-		Durable: q.Durable, StoreAll: q.PersistsTransient(),
+		Durable: q.Durable, StoreAll: q.PersistsTransient(), ConfirmConsumed: q.ConfirmsConsumed(),
 		// LastSynchronised is set when the queue goes down, and kept until the revived master acts. So a running queue that has it is still
 		// recovering.
 		Recovering: len(q.LastSynchronised) > 0, View: gm.View{Version: q.ViewVersion},

@@ -157,7 +157,16 @@ func (c *Channel) publishToAll(targets []*Proxy, seq uint64, m message.Message) 
 
 // Settle acknowledges or rejects deliveries of one queue; ids are origin.Delivery.ID. They are sent to the master by the next Flush.
 func (c *Channel) Settle(p *Proxy, o protocol.Outcome, ids []uint64) {
-	p.settle(c, o, ids)
+	// A channel that publishes may have passed the message on in a publish that is not on disk yet, so its acknowledgement is not final. A
+	// shovel or a link, which has resends, passes every message on.
+	final := c.published == 0 && c.resends == nil
+	p.settle(c, o, ids, final)
+	c.cork(p)
+}
+
+// AutoAck is Settle for deliveries that the node acknowledges in its client's place, without knowing that the client has processed them.
+func (c *Channel) AutoAck(p *Proxy, ids []uint64) {
+	p.settle(c, protocol.Acked, ids, false)
 	c.cork(p)
 }
 

@@ -22,16 +22,17 @@ type Proxy struct {
 	quorum    atomic.Bool
 	handedOut atomic.Bool // Table.Proxy has handed it out
 
-	mu              sync.Mutex
-	core            *origin.Attachment
-	channels        map[origin.Channel]*Channel
-	deleted         bool
-	inKeptVhost     bool   // the queue was deleted with a virtual host that can be undeleted
-	held            uint64 // publishes that channels hold because the core has no room
-	replies         map[uint64]chan *origin.Reply
-	settledCallback []settledCallback // callbacks of WhenSettled, in the order of their counts
-	recovery        *time.Timer       // timeout of the wait for a queue that is about to recover
-	confirms        *confirmTimes     // nil until a publisher waits for a confirm
+	mu               sync.Mutex
+	core             *origin.Attachment
+	channels         map[origin.Channel]*Channel
+	deleted          bool
+	inKeptVhost      bool   // the queue was deleted with a virtual host that can be undeleted
+	confirmsConsumed bool   // see state.Queue.ConfirmsConsumed
+	held             uint64 // publishes that channels hold because the core has no room
+	replies          map[uint64]chan *origin.Reply
+	settledCallback  []settledCallback // callbacks of WhenSettled, in the order of their counts
+	recovery         *time.Timer       // timeout of the wait for a queue that is about to recover
+	confirms         *confirmTimes     // nil until a publisher waits for a confirm
 }
 
 // ID returns the ID of the queue.
@@ -89,15 +90,18 @@ func (p *Proxy) registerChannel(c *Channel) {
 	}
 }
 
-// settle gives a channel's acknowledgements or rejections to the core. The outputs wait until flush.
-func (p *Proxy) settle(c *Channel, o protocol.Outcome, ids []uint64) {
+// settle gives a channel's acknowledgements or rejections to the core. The outputs wait until flush. final says that an acknowledgement
+// may stand in for the disks in a confirm, if the queue's policy asks for that.
+func (p *Proxy) settle(c *Channel, o protocol.Outcome, ids []uint64, final bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch o {
-	case protocol.Acked:
-		p.core.Ack(c.key, ids)
-	case protocol.Rejected:
+	switch {
+	case o == protocol.Rejected:
 		p.core.Reject(c.key, ids)
+	case final && p.confirmsConsumed:
+		p.core.AckFinal(c.key, ids)
+	default:
+		p.core.Ack(c.key, ids)
 	}
 }
 
@@ -202,6 +206,7 @@ const RecoveryTimeout = time.Minute
 func (p *Proxy) assign(q *state.Queue) {
 	p.quorum.Store(q.Type == state.Quorum)
 	p.do(func(core *origin.Attachment) {
+		p.confirmsConsumed = q.ConfirmsConsumed()
 		if q.AwaitsRecovery() {
 			p.awaitRecovery(q)
 			return

@@ -64,7 +64,7 @@ func (h *copyHistory) keepMajority(without *Node) {
 	for _, i := range h.rng.Perm(len(h.c.Nodes)) {
 		stopped := slices.DeleteFunc(slices.Clone(h.c.Nodes), (*Node).runs)
 		if n := h.c.Nodes[i]; 2*len(stopped) > len(h.c.Nodes) && n != without {
-			h.start(n)
+			n.startIfDown()
 		}
 	}
 }
@@ -103,7 +103,7 @@ func (h *copyHistory) mastersCrashInTurn(queue string) {
 		}
 	}
 	for range 1 + h.rng.IntN(3) {
-		h.start(oneOf(h.rng, h.members(queue)...))
+		oneOf(h.rng, h.members(queue)...).startIfDown()
 		time.Sleep(upTo(h.rng, 3*time.Second))
 		h.crashMaster(queue)
 	}
@@ -135,14 +135,14 @@ func (h *copyHistory) longestCopiesStartLast(queue string) {
 		})
 		for _, i := range h.rng.Perm(len(h.c.Nodes)) {
 			if n := h.c.Nodes[i]; !slices.Contains(late, n) {
-				h.start(n)
+				n.startIfDown()
 				time.Sleep(upTo(h.rng, 3*time.Second))
 			}
 		}
 		h.meanwhile(queue)
 	}
 	for _, n := range late[min(len(late), 1):] {
-		h.start(n)
+		n.startIfDown()
 		h.meanwhile(queue)
 	}
 }
@@ -167,7 +167,7 @@ func (h *copyHistory) volumesAreMountedLate(queue string) {
 	for _, n := range nodes {
 		mounts = append(mounts, h.takeVolume(n, dir))
 	}
-	h.awaitNodes()
+	h.c.awaitNodes()
 	h.meanwhile(queue)
 	for _, i := range h.rng.Perm(len(nodes)) {
 		if dir == dataDir {
@@ -177,7 +177,7 @@ func (h *copyHistory) volumesAreMountedLate(queue string) {
 			h.end(nodes[i])
 		}
 		mounts[i]()
-		h.awaitNodes()
+		h.c.awaitNodes()
 		if h.rng.IntN(2) == 0 {
 			h.meanwhile(queue)
 		}
@@ -192,7 +192,7 @@ func (h *copyHistory) masterLosesItsDisk(queue string) {
 	h.meanwhile(queue)
 	h.crash(master)
 	h.wipe(master)
-	h.start(mirror)
+	mirror.startIfDown()
 	h.meanwhile(queue)
 }
 
@@ -215,7 +215,7 @@ func (h *copyHistory) mirrorReturns(queue string) {
 	h.consume(queue, h.rng.IntN(60))
 	h.publish(queue)
 	h.publish(oneOf(h.rng, copiedQueues...))
-	h.start(mirror)
+	mirror.startIfDown()
 	h.interrupt(queue)
 }
 
@@ -239,10 +239,10 @@ func (h *copyHistory) masterIsDamaged(queue string) {
 	if len(h.owedBy(queue)) > len(earlier) {
 		h.spoil(master, slices.DeleteFunc(earlier, func(string) bool { return h.rng.IntN(4) > 0 }))
 	}
-	h.start(master)
+	master.startIfDown()
 	time.Sleep(upTo(h.rng, 15*time.Second))
 	h.consume(queue, h.rng.IntN(30))
-	h.start(mirror)
+	mirror.startIfDown()
 	h.interrupt(queue)
 }
 

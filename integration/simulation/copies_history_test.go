@@ -57,7 +57,7 @@ func playCopies(t *testing.T, sc *Scenario) {
 	for _, n := range c.Nodes {
 		n.Start()
 	}
-	h.awaitNodes()
+	h.c.awaitNodes()
 	for _, queue := range copiedQueues {
 		c.witness.follow(queue)
 		h.setPolicy(queue)
@@ -255,21 +255,21 @@ func (h *copyHistory) endBy(how string, n *Node) {
 	}
 }
 
-// start has a node run.
-func (h *copyHistory) start(n *Node) {
+// startIfDown has a node run.
+func (n *Node) startIfDown() {
 	if !n.runs() {
-		h.c.Note("start of " + n.Name())
+		n.c.Note("start of " + n.Name())
 		n.ensure()
 	}
 }
 
 // awaitNodes starts all nodes, and waits until they serve clients.
-func (h *copyHistory) awaitNodes() {
-	for _, n := range h.c.Nodes {
-		h.start(n)
+func (c *Cluster) awaitNodes() {
+	for _, n := range c.Nodes {
+		n.startIfDown()
 	}
-	for _, n := range h.c.Nodes {
-		h.c.await(mending, n.Name()+" serves clients", func() error {
+	for _, n := range c.Nodes {
+		c.await(mending, n.Name()+" serves clients", func() error {
 			conn, err := n.Dial()
 			if err != nil {
 				return err
@@ -298,7 +298,7 @@ func (h *copyHistory) throttle(bytesPerSecond int) {
 
 // heal mends all faults, and waits until all queues run. An operator promotes a copy only where the policy asks for that.
 func (h *copyHistory) heal() {
-	h.awaitNodes()
+	h.c.awaitNodes()
 	if h.throttled {
 		h.running().limitSync(0)
 		h.throttled = false

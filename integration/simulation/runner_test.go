@@ -27,7 +27,7 @@ var players = map[string]func(*testing.T, *Scenario){
 	queuesKind: play, livenessKind: play, harmlessKind: play,
 	devicesKind: playDevices, adoptionKind: playAdoption, restoreKind: restoreRandomCluster, copiesKind: playCopies,
 	scarcityKind: playScarcity,
-	outcomesKind: playOutcomes, sharingKind: playSharing,
+	outcomesKind: playOutcomes, sharingKind: playSharing, workersKind: playWorkers,
 }
 
 // playHere is the test of a history's own process.

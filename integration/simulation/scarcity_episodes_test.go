@@ -83,7 +83,7 @@ func (h *scarcityHistory) deleteBacklogsWhileANodeIsAway() {
 		h.deleteQueue(queue)
 	}
 	h.queues = nil
-	h.awaitNodes()
+	h.c.awaitNodes()
 	time.Sleep(30 * time.Second)
 	h.expenses.endStretch("the quarantine")
 	if h.failing.conf.KeepDeleted > 0 {
@@ -103,7 +103,7 @@ func (h *scarcityHistory) restartOnFullDisks() {
 	h.fillDisks(h.declare(1+h.rng.IntN(3), h.anyType()))
 	h.endFailingNode()
 	time.Sleep(upTo(h.rng, 10*time.Second))
-	h.awaitNodes()
+	h.c.awaitNodes()
 	time.Sleep(20 * time.Second)
 	h.expenses.endStretch("the restart")
 }
@@ -120,6 +120,6 @@ func (h *scarcityHistory) fillOneDisk() {
 	free := h.failing.disk.occupy(1 + h.rng.Int64N(3<<20))
 	time.Sleep(10*time.Second + upTo(h.rng, 30*time.Second))
 	free()
-	h.awaitNodes()
+	h.c.awaitNodes()
 	h.c.awaitVoters(func() *Node { return h.steady })
 }

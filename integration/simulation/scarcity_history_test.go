@@ -78,7 +78,7 @@ func playScarcity(t *testing.T, sc *Scenario) {
 	if sc.Witness {
 		c.Nodes, c.witnesses = c.Nodes[:sc.Nodes-1], c.Nodes[sc.Nodes-1:]
 	}
-	h.awaitNodes()
+	h.c.awaitNodes()
 	insist(c.Nodes[0], admin.SetPolicy, info.Policy{
 		VHost: "/", Name: "all", Pattern: "^classic", ApplyTo: "queues", Definition: info.JSON(`{"ha-mode":"all","ha-sync-mode":"automatic"}`),
 	})
@@ -99,29 +99,13 @@ func (h *scarcityHistory) play(episode scarcityEpisode) {
 	h.failing = h.steady.other(h.rng)
 	h.queues, h.publishers = nil, nil
 	episode.play(h)
-	h.awaitNodes()
+	h.c.awaitNodes()
 	h.awaitEndOfAlarms()
 	h.awaitCopies()
 	h.expenses.endStretch("the end of " + episode.name)
 	h.checkDeliveries()
 	for _, queue := range h.queues {
 		h.deleteQueue(queue)
-	}
-}
-
-// awaitNodes starts the nodes that do not run, and waits until all nodes serve clients.
-func (h *scarcityHistory) awaitNodes() {
-	for _, n := range h.c.Nodes {
-		n.ensure()
-	}
-	for _, n := range h.c.Nodes {
-		h.c.await(mending, n.Name()+" serves clients", func() error {
-			conn, err := n.Dial()
-			if err != nil {
-				return err
-			}
-			return conn.Close()
-		})
 	}
 }
 

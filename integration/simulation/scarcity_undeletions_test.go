@@ -95,7 +95,7 @@ func (h *scarcityHistory) perhapsRestart() {
 	if h.rng.IntN(2) == 0 {
 		h.endFailingNode()
 		time.Sleep(upTo(h.rng, 5*time.Second))
-		h.awaitNodes()
+		h.c.awaitNodes()
 	}
 }
 

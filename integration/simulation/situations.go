@@ -19,6 +19,7 @@ const (
 	manualRefill            = "a copy is filled again under manual synchronisation"
 	twoDisksDuringFault     = "a confirm has two disks while a node is unfit"
 	confirmOnOneDisk        = "a confirm has one disk"
+	faultAfterEarlyConfirm  = "a fault begins while no disk has a confirmed message"
 )
 
 // The situations in which an alarm might never end.

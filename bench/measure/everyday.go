@@ -23,6 +23,9 @@ func Mirror(ctx context.Context, t Target) error {
 	if !t.Kind.hasMirrors() {
 		return nil
 	}
+	if t.Kind == MirroredConsumed {
+		return t.Cluster.SetPolicy(ctx, policyName+"-consumed", consumedQueues, consumedMirrors)
+	}
 	return t.Cluster.SetPolicy(ctx, policyName, mirroredQueues, automaticMirrors)
 }
 

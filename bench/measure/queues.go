@@ -20,6 +20,8 @@ const (
 
 	mirroredQueues   = `^bench\.mirrored\.`
 	automaticMirrors = `{"ha-mode":"all","ha-sync-mode":"automatic"}`
+	consumedQueues   = `^bench\.mirrored-consumed\.`
+	consumedMirrors  = `{"ha-mode":"all","ha-sync-mode":"automatic","confirm-when":"stored-or-consumed"}`
 )
 
 // queue is one queue of a measurement and the node that it was declared on.

@@ -21,10 +21,12 @@ const (
 	// MirroredV1 is Mirrored with version 1 of RabbitMQ's storage, the default of 3.13, which syncs before it confirms. The other classic
 	// kinds have version 2, which does not. The name begins with that of Mirrored, so that the same policy matches its queues.
 	MirroredV1 Kind = "mirrored.v1"
+	// MirroredConsumed is Mirrored with Warren's policy key confirm-when: stored-or-consumed. The other kinds have the default, stored.
+	MirroredConsumed Kind = "mirrored-consumed"
 )
 
 // hasMirrors reports whether queues of the kind are classic mirrored queues.
-func (k Kind) hasMirrors() bool { return k == Mirrored || k == MirroredV1 }
+func (k Kind) hasMirrors() bool { return k == Mirrored || k == MirroredV1 || k == MirroredConsumed }
 
 // Target is a cluster and the kind of queue to measure there.
 type Target struct {

@@ -57,25 +57,38 @@ func everydayTable(results []*measure.Result) string {
 		if !slices.ContainsFunc(results, func(r *measure.Result) bool { return inEveryday(r) && r.Params.Load == l.Name }) {
 			continue
 		}
-		rate, spent := row{value: perSecond}, row{value: cpu}
-		warren := everydayRuns(results, l, warrenColumn)
-		out += fmt.Sprintf("| `%s` | %s | %s |", l.Name, l.What, rate.cell(warren))
-		var ratios []string
-		for _, column := range peers {
-			other := everydayRuns(results, l, column)
-			out += " " + rate.cell(other) + " |"
-			quotient := ratio(warren, other)
-			ratios = append(ratios, ratioText(quotient))
-			if quotient < least {
-				weakest, least = l.Name, quotient
-			}
+		line, lowest := everydayLine(results, l, warrenColumn, peers)
+		out += line
+		if lowest < least {
+			weakest, least = l.Name, lowest
 		}
-		out += fmt.Sprintf(" %s | %s |\n", strings.Join(ratios, "; "), spent.cell(warren))
+		if len(everydayRuns(results, l, consumedColumn)) > 0 {
+			line, _ = everydayLine(results, l, consumedColumn, peers)
+			out += line
+		}
 	}
 	if weakest != "" {
 		out += fmt.Sprintf("\nBeside the fastest RabbitMQ, Warren is weakest at `%s`.\n", weakest)
 	}
 	return out
+}
+
+// everydayLine returns the table's line for a load on one of Warren's columns, and the lowest of its ratios to the peers.
+func everydayLine(results []*measure.Result, l measure.Load, own int, peers []int) (line string, lowest float64) {
+	rate, spent := row{value: perSecond}, row{value: cpu}
+	warren, what := everydayRuns(results, l, own), l.What
+	if own == consumedColumn {
+		what = "the same with `stored-or-consumed`"
+	}
+	line, lowest = fmt.Sprintf("| `%s` | %s | %s |", l.Name, what, rate.cell(warren)), math.Inf(1)
+	var ratios []string
+	for _, column := range peers {
+		other := everydayRuns(results, l, column)
+		line += " " + rate.cell(other) + " |"
+		quotient := ratio(warren, other)
+		ratios, lowest = append(ratios, ratioText(quotient)), min(lowest, quotient)
+	}
+	return line + fmt.Sprintf(" %s | %s |\n", strings.Join(ratios, "; "), spent.cell(warren)), lowest
 }
 
 // everydayRuns are the longest runs of a load on the cluster of one of headlineColumns.

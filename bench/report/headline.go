@@ -27,6 +27,7 @@ const (
 	quorumColumn
 	chainColumn
 	versionOneColumn
+	consumedColumn
 )
 
 // headlineColumns are the clusters that the pages compare, by their labels.
@@ -36,6 +37,7 @@ var headlineColumns = []struct{ label, title string }{
 	quorumColumn:     {"rabbitmq4 quorum", "RabbitMQ 4, quorum"},
 	chainColumn:      {"bare chain", "bare chain"},
 	versionOneColumn: {"rabbitmq mirrored.v1", "RabbitMQ, mirrored, version 1"},
+	consumedColumn:   {"warren mirrored-consumed", "Warren, `stored-or-consumed`"},
 }
 
 const kib = 1024 // the size of the messages in the headline, unless a row names another
@@ -192,7 +194,8 @@ func columnOf(r *measure.Result) int {
 
 // inHeadline reports whether the headline has a figure from r.
 func inHeadline(r *measure.Result) bool {
-	return columnOf(r) >= 0 && columnOf(r) != versionOneColumn && slices.ContainsFunc(headlineRows, func(a row) bool { return a.of(r) })
+	shown := slices.Contains([]int{warrenColumn, mirroredColumn, quorumColumn, chainColumn}, columnOf(r))
+	return shown && slices.ContainsFunc(headlineRows, func(a row) bool { return a.of(r) })
 }
 
 // Headline writes the tables that compare the clusters. Each cell has the median with the smallest and the largest run, and each row has

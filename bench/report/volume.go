@@ -13,7 +13,9 @@ const aboutVolumes = "# Benchmarks on rented volumes\n\n" +
 	"Each of three nodes has [an imitated volume](../design/costs.md#waits-for-the-disk) of its own. The imitation and the client share the processors with\n" +
 	"the brokers, which take turns. A figure is the median of its runs, with the smallest and the largest in brackets. `make bench-volumes` writes this page.\n\n" +
 	"**Not every column syncs.** Warren, quorum queues, and RabbitMQ 3.13.7's classic queues of version 1, which are its default, confirm a message when the\n" +
-	"disks have it. Classic queues of version 2 confirm without syncing, so a power failure can cost them confirmed messages.\n\n" +
+	"disks have it. Classic queues of version 2 confirm without syncing, so a power failure can cost them confirmed messages. Figures marked\n" +
+	"[`stored-or-consumed`](../applications/queues.md#faster-confirms-on-slow-disks) have that value of the policy key `confirm-when`. All other figures of\n" +
+	"Warren have the default, `stored`.\n\n" +
 	"The everyday loads count units of work per second, with clients spread over the nodes. Their ratios are Warren's median divided by that of each\n" +
 	"RabbitMQ, and their processor time is that of Warren's nodes together.\n"
 
@@ -22,6 +24,7 @@ const aboutVolumes = "# Benchmarks on rented volumes\n\n" +
 var volumeRows = slices.Concat([]row{
 	{"1 KiB, one at a time: messages per second", 0, single, passed},
 	{"… p99 of the wait for a confirm, ms", 1, single, confirmP99},
+	{"… into a backlog that nobody consumes: confirms per second", 0, intoBacklog, func(r *measure.Result) float64 { return r.ConfirmedPerSec }},
 	{"20 KiB, one at a time: messages per second", 0, onePublisher(20*kib, 1), passed},
 	{"100 KiB, one at a time: messages per second", 0, onePublisher(100*kib, 1), passed},
 	{"1 KiB, several at a time: messages per second", 0, onePublisher(kib, 50), passed},
@@ -35,6 +38,13 @@ var volumeRows = slices.Concat([]row{
 // onePublisher selects the runs with messages of a size, and a window of unconfirmed messages.
 func onePublisher(size, window int) func(*measure.Result) bool {
 	return shape{queues: 1, size: size, window: window, prefetch: 500}.selects
+}
+
+// intoBacklog selects the runs that differ from single only in having no consumer.
+func intoBacklog(r *measure.Result) bool {
+	consumed := *r
+	consumed.Params.Consumers = 1
+	return r.Params.Consumers == 0 && single(&consumed)
 }
 
 const sectionMark = "\n## "
@@ -67,7 +77,7 @@ func VolumesPage(old, grade, section string) string {
 func Volume(w io.Writer, grade, machine string, results []*measure.Result, failures []string) error {
 	var page strings.Builder
 	fmt.Fprintf(&page, "%s\n%s\n", volumeHeading(grade), machine)
-	page.WriteString(comparison("", volumeRows, []int{warrenColumn, versionOneColumn, mirroredColumn, quorumColumn}, results))
+	page.WriteString(comparison("", volumeRows, []int{warrenColumn, consumedColumn, versionOneColumn, mirroredColumn, quorumColumn}, results))
 	if slices.ContainsFunc(results, inEveryday) {
 		page.WriteString(everydayTable(results))
 	}

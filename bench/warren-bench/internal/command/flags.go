@@ -148,7 +148,8 @@ func (o *options) set(stderr io.Writer) *flag.FlagSet {
 func (o *options) setClusters(fs *flag.FlagSet) {
 	fs.Var(&o.peers, "peer", "also measure these brokers, which the peer script starts: a list of rabbitmq (3.13.7) and rabbitmq4 (4.2.5)")
 	fs.BoolVar(&o.noWarren, "no-warren", false, "do not measure Warren")
-	fs.Var(&o.kinds, "kinds", "kinds of queues, a list of mirrored, mirrored.v1 (RabbitMQ's queue version 1), quorum, plain "+
+	fs.Var(&o.kinds, "kinds", "kinds of queues, a list of mirrored, mirrored.v1 (RabbitMQ's queue version 1), "+
+		"mirrored-consumed (Warren's confirm-when: stored-or-consumed), quorum, plain "+
 		"(default mirrored and quorum); rabbitmq4 has quorum for mirrored")
 	fs.Var(&o.uris, "uris", "measure the cluster at these amqp:// URIs instead of starting one")
 	fs.Var(&o.uris, "H", "short for --uris")

@@ -240,6 +240,9 @@ func (s *session) targets(clusters []peer.Cluster) []measure.Target {
 			if t.Kind == measure.MirroredV1 && !hasQueueVersions {
 				t.Kind = measure.Mirrored
 			}
+			if isPeer && t.Kind == measure.MirroredConsumed {
+				t.Kind = measure.Mirrored
+			}
 			if isPeer && !release.Mirrors && t.Kind == measure.Mirrored {
 				t.Kind = measure.Quorum
 			}

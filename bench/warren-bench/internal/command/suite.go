@@ -71,13 +71,16 @@ var fullSet = append(slices.Clone(shortSet),
 	"sync --depth 10k,100k,1000k --strategy delta --no-peer",
 )
 
-// onVolumes are the flags of volumeSet. RabbitMQ's two queue versions differ most where the disk is slow.
-const onVolumes = " --client amqp091 --kinds mirrored,mirrored.v1 --runs 3 --warmup 1 --connect split"
+// onVolumes are the flags of volumeSet. RabbitMQ's two queue versions, and Warren's two values of confirm-when, differ most where the disk
+// is slow.
+const onVolumes = " --client amqp091 --kinds mirrored,mirrored-consumed,mirrored.v1 --runs 3 --warmup 1 --connect split"
 
 // volumeSet is what `make bench-volumes` measures on each grade of volume.
 var volumeSet = []string{
-	"everyday --kinds mirrored,mirrored.v1 --runs 3 --warmup 0.5 -z 2 subscribe-alone subscribe transactions",
-	"latency -c 1 --rate 0 -q 500 -z 2 --peer-runs 1" + onVolumes,
+	"everyday --kinds mirrored,mirrored.v1 --runs 3 --warmup 0.5 -z 2 subscribe-alone subscribe",
+	"everyday --kinds mirrored,mirrored-consumed,mirrored.v1 --runs 3 --warmup 0.5 -z 2 transactions",
+	"latency -c 1 --rate 0 -q 500 -z 2" + onVolumes,
+	"latency -y 0 -c 1 --rate 0 -q 500 -z 2 --peer-runs 1" + onVolumes,
 	"latency -s 20480 -c 1 --rate 0 -q 500 -z 2 --peer-runs 1" + onVolumes,
 	"latency -s 102400 -c 1 --rate 0 -q 500 -z 2 --peer-runs 1" + onVolumes,
 	"throughput -c 50 -q 500 -z 2 --peer-runs 1" + onVolumes,

@@ -62,6 +62,26 @@ func TestFloodIsPaced(t *testing.T) {
 	}
 }
 
+// After a poor period, pacing is tried again at once as often as it has helped before, and then rests.
+func TestPacingOutlastsPoorPeriodsIfItHasHelped(t *testing.T) {
+	for helped := range 3 {
+		f := newFlood(t)
+		f.period(900, 60)
+		for range helped {
+			f.period(0, 100)
+		}
+		tries := 0
+		for f.proc.NextWakeTime() != 0 { // only a paced queue asks to be woken
+			tries++
+			f.period(0, 60)
+			f.period(100, 60)
+		}
+		if tries != helped+1 {
+			t.Errorf("after %d helpful periods, pacing fails %d times before it rests", helped, tries)
+		}
+	}
+}
+
 func TestPacedQueueAsksToBeWoken(t *testing.T) {
 	f := newFlood(t)
 	f.period(400, 60)

@@ -14,8 +14,10 @@ const (
 	// keep at least a quarter of their rate. If pacing does not help, restPeriods pass before the next try.
 	pacedPeriods = 3
 	restPeriods  = 30
-	// mostHelped limits consumerBias.helped, and so the number of vain tries after consumers have become slow by themselves.
-	mostHelped = 8
+	// A paced period that raises the delivery rate earns one credit, up to mostCredit. A period that does not costs failureCost, which is
+	// more, so that consumers whose rate merely varies do not earn endless tries.
+	mostCredit  = 8
+	failureCost = 2
 )
 
 // consumerBias favours consumers over publishers: it decides when publishes have to wait for deliveries.
@@ -24,14 +26,14 @@ type consumerBias struct {
 	published, delivered int        // weighted counts in the present period
 	freeRate             int        // deliveries of the last period that was not paced
 	paced, rest          int        // periods left of pacing, and of the rest after a failed try
-	helped               int        // how many more of the recent paced periods have raised the delivery rate than have not
+	credit               int        // what pacing has earned by helping, and may spend on failures without a rest
 	allowed              int        // publishes that may still be accepted during pacing
 	earned               int        // deliveries that have not been added to allowed
 }
 
 // advance ends the present period if its time is over, and decides about the next. Pacing begins when there are many deliveries and clearly
 // more publishes. It ends with a period in which it has not clearly raised the rate of deliveries. The rates of such short periods vary
-// much, so the rest of restPeriods follows only if pacing has not helped more often than it has failed.
+// much, so the rest of restPeriods follows only if pacing has no credit left from earlier periods in which it helped.
 func (b *consumerBias) advance(now clock.Even) {
 	elapsed := now.Sub(b.began)
 	if 0 <= elapsed && elapsed < biasPeriod {
@@ -40,11 +42,11 @@ func (b *consumerBias) advance(now clock.Even) {
 	rate := int(int64(b.delivered) * biasPeriod / max(elapsed, biasPeriod))
 	switch {
 	case b.paced > 0 && clearlyMore(rate, b.freeRate):
-		b.paced, b.helped = b.paced-1, min(b.helped+1, mostHelped)
-	case b.paced > 0 && b.helped > 0:
-		b.paced, b.helped = 0, b.helped-1
+		b.paced, b.credit = b.paced-1, min(b.credit+1, mostCredit)
+	case b.paced > 0 && b.credit >= failureCost:
+		b.paced, b.credit = 0, b.credit-failureCost
 	case b.paced > 0:
-		b.paced, b.rest = 0, restPeriods
+		b.paced, b.credit, b.rest = 0, 0, restPeriods
 	case b.rest > 0:
 		b.rest--
 	case rate >= leastDeliveries && clearlyMore(b.published, b.delivered):

@@ -62,7 +62,7 @@ func TestFloodIsPaced(t *testing.T) {
 	}
 }
 
-// After a poor period, pacing is tried again at once as often as it has helped before, and then rests.
+// After a poor period, pacing is tried again at once if it has helped twice before. Otherwise it rests.
 func TestPacingOutlastsPoorPeriodsIfItHasHelped(t *testing.T) {
 	for helped := range 3 {
 		f := newFlood(t)
@@ -76,7 +76,7 @@ func TestPacingOutlastsPoorPeriodsIfItHasHelped(t *testing.T) {
 			f.period(0, 60)
 			f.period(100, 60)
 		}
-		if tries != helped+1 {
+		if tries != helped/2+1 {
 			t.Errorf("after %d helpful periods, pacing fails %d times before it rests", helped, tries)
 		}
 	}

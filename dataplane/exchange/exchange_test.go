@@ -85,6 +85,42 @@ func TestRandom(t *testing.T) {
 	}
 }
 
+// An x-local-random exchange shares the messages evenly among the local queues, and looks at few bindings unless local queues are rare.
+func TestLocalRandom(t *testing.T) {
+	const queues, messages = 600, 6000
+	table := NewTable()
+	mustDeclare(t, table, "x", LocalRandom, nil)
+	for i := range queues {
+		mustBind(t, table, Binding{Source: "x", Destination: fmt.Sprint(i)})
+	}
+	for _, every := range []int{3, 300} {
+		local := map[string]bool{}
+		for i := 0; i < queues; i += every {
+			local[fmt.Sprint(i)] = true
+		}
+		looks, counts := 0, map[string]int{}
+		m := Message{Exchange: "x", Local: func(q string) bool { looks++; return local[q] }}
+		for pick := range uint64(messages) {
+			got, err := table.Route(&Scratch{Pick: pick}, m)
+			if err != nil || len(got) != 1 || !local[got[0]] {
+				t.Fatalf("one queue in %d is local: routed to %v, %v", every, got, err)
+			}
+			counts[got[0]]++
+		}
+		for q := range local {
+			if even := messages / len(local); counts[q] < even/3 || counts[q] > 2*even {
+				t.Errorf("one queue in %d is local: %s has %d messages, want about %d", every, q, counts[q], even)
+			}
+		}
+		if looks > 2*every*messages {
+			t.Errorf("one queue in %d is local: %d looks for each message", every, looks/messages)
+		}
+	}
+	if got := routed(t, table, Message{Exchange: "x", Local: func(string) bool { return false }}); got != "" {
+		t.Errorf("without a local queue, routed to %q", got)
+	}
+}
+
 func TestDefaultExchange(t *testing.T) {
 	tab := NewTable()
 	if got := routed(t, tab, Message{Key: "q", More: []string{"r", "q"}}); got != "q r" {

@@ -155,11 +155,22 @@ func (e *exchangeEntry) route(s *Scratch, m *Message) bool {
 	return found
 }
 
-// routeLocally adds one of the bound queues whose master is on this node, chosen by s.Pick, and reports whether there is one.
+// routeLocally adds one of the bound queues whose master is on this node, chosen by s.Pick, and reports whether there is one. It draws
+// bindings at random until one is local, which takes about as many draws as the cluster has nodes. Only if as many draws as there are
+// bindings have failed does it look at every binding.
 func (e *exchangeEntry) routeLocally(s *Scratch, m *Message) bool {
+	all := e.all.list
+	isLocal := func(to target) bool { return !to.toExchange && m.Local != nil && m.Local(to.name) }
+	seed := scrambleBits(s.Pick) // the same Pick gives the same draws
+	for i := range uint64(len(all)) {
+		if to := all[scrambleBits(seed+i)%uint64(len(all))].target; isLocal(to) {
+			s.add(to.name)
+			return true
+		}
+	}
 	local := make([]string, 0, maxLinearSearch)
-	for _, to := range e.all.list {
-		if !to.toExchange && m.Local != nil && m.Local(to.name) {
+	for _, to := range all {
+		if isLocal(to.target) {
 			local = append(local, to.name)
 		}
 	}

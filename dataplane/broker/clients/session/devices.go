@@ -20,6 +20,7 @@ func (c *channel) publishForDevice(targets []*queueproxy.Proxy, p *door.Publish)
 	}
 	if p.Deferred {
 		targets = targets[:0]
+		c.queues.NoteDeferredPublish()
 	}
 	if p.Retain {
 		table, exists := c.service.cfg.Routes.Queue(c.vhost, state.RetainedTable)

@@ -17,7 +17,7 @@ import (
 // Receiver is notified of the confirms, deliveries and cancellations of a channel. It is called with locks held, so it must not wait, nor
 // call the channel or a proxy.
 type Receiver interface {
-	// Confirm answers publishes. If ok is true, all their queues have stored them. Otherwise at least one queue of each publish has not.
+	// Confirm answers publishes. If ok is true, all their queues have confirmed them. Otherwise at least one queue of each publish has not.
 	Confirm(seqs []uint64, ok bool)
 	// Deliver hands over deliveries in their order; Proxy.Taken makes room for more.
 	Deliver(from *Proxy, ds []origin.Delivery)
@@ -154,6 +154,9 @@ func (c *Channel) publishToAll(targets []*Proxy, seq uint64, m message.Message) 
 	}
 	return nil
 }
+
+// NoteDeferredPublish records a publish that reaches its queues later and by another way, so that Settle treats the channel as a publisher.
+func (c *Channel) NoteDeferredPublish() { c.published++ }
 
 // Settle acknowledges or rejects deliveries of one queue; ids are origin.Delivery.ID. They are sent to the master by the next Flush.
 func (c *Channel) Settle(p *Proxy, o protocol.Outcome, ids []uint64) {

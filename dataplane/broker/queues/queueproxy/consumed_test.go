@@ -25,6 +25,10 @@ func TestWhichAcknowledgementsAreFinal(t *testing.T) {
 			ch.Publish([]*Proxy{p}, 0, text("result"))
 			ack(ch, p, ids)
 		}, 0},
+		"a channel with a deferred publish": {consumed, func(ch *Channel, p *Proxy, ids []uint64) {
+			ch.NoteDeferredPublish()
+			ack(ch, p, ids)
+		}, 0},
 		"a shovel": {consumed, func(ch *Channel, p *Proxy, ids []uint64) {
 			ch.ExpectResends()
 			ack(ch, p, ids)

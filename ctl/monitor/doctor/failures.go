@@ -113,7 +113,7 @@ func (e *examination) checkUnconfirmed() {
 	}
 	e.addAbout(ends, "copy has messages that its queue went on without", "copies have messages that their queues went on without", admin.Finding{
 		Kind: "messages_in_doubt", Severity: admin.SeverityNote,
-		Cause:  "The other copies lack them, so they were never confirmed, unless those disks were all set back.",
+		Cause:  "The other copies lack them, so they were never confirmed or are consumed already, unless those disks were all set back.",
 		Remedy: "If disks were restored from snapshots, publish the messages again within seven days. Otherwise nothing is to be done.",
 	}, func(admin.Subject) string { return first })
 }

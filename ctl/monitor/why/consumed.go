@@ -33,8 +33,9 @@ func (v Vitals) ExplainConfirmWhen(q *state.Queue, f info.Figures) string {
 	if !q.MayConfirmConsumed() || confirms == nil || confirms.Cause != admin.ProblemDisk || !consumersKeepUp(f, confirms.Took/2) {
 		return ""
 	}
-	return fmt.Sprintf("Confirms wait for the disks (%s), although the consumers keep up. With the policy key confirm-when set to "+
-		"stored-or-consumed, a message that is acknowledged sooner would be confirmed at once. The price: %s.",
+	return fmt.Sprintf("Confirms wait for the disks (%s), although the queue has no backlog. With the policy key confirm-when set to "+
+		"stored-or-consumed, a message that is acknowledged sooner, on a channel that never publishes, would be confirmed at once. "+
+		"The price: %s.",
 		FormatLatency(confirms.Took), confirmWhenPrice)
 }
 

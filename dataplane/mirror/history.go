@@ -103,8 +103,8 @@ func (r *Replica) quarantineDivergedTail(end []backingqueue.Range, parting uint6
 		return nil
 	}
 	// If the recovery compared several copies (not Alone), and one of them had had no power failure (NoPowerLoss), these messages were
-	// never confirmed. A confirmed message would be on that copy's disk, and so in the history that continued. They are quarantined without
-	// being given back.
+	// never confirmed, or were consumed already (confirm-when). Any other confirmed message would be on that copy's disk, and so in the
+	// history that continued. They are quarantined without being given back.
 	if comparedAndProven := late && r.assignment.Late.NoPowerLoss && !r.assignment.Late.Alone; comparedAndProven {
 		return r.setAsidePart(unknown, n, Quarantine{Why: WhyUnconfirmed})
 	}

@@ -12,6 +12,7 @@ import (
 // This file implements queue.Backing, through which the queue process changes the master's copy. Each change is applied to the local store
 // and broadcast to the mirrors. Publishes and removals then wait in order until they are stable, that is, until all members have received
 // them and, if they are persistent, have them on disk. Only then is the queue process told that it may confirm them (emitStableEvents).
+// consumed.go has the one exception, for messages that a consumer has already acknowledged.
 
 // term is a master's state during one epoch, its period in office. The fields received, persisted and last describe this node's ring
 // member, so they are carried over to the next term.

@@ -11,7 +11,7 @@ const (
 	WhyLate = "the queue continued from a shorter copy after an outage; these messages may have been confirmed"
 	// WhyForeign means that this copy has become master after an operation that broke the protocol.
 	WhyForeign = "this copy was promoted although the positions of its messages cannot be trusted"
-	// WhyUnconfirmed means that other copies show that the messages were never confirmed.
+	// WhyUnconfirmed means that other copies show that the messages were never confirmed, or were consumed already.
 	WhyUnconfirmed = "the queue continued from a shorter copy; these messages were not confirmed, unless a disk was set back"
 	// WhyIncomparable means that the histories cannot be compared, but the queue has lost nothing, so it holds or has delivered these
 	// messages.

@@ -51,7 +51,7 @@ func Decode(b []byte) (Message, error) {
 		d.later(m)
 		n -= laterFields[kind]
 	}
-	// An Ack ends with up to three fields that are written only if they are needed.
+	// An Ack ends with up to four fields that are written only if they are needed.
 	if ack, is := m.(*Ack); is && n > 0 {
 		ack.Unseen = d.Bool()
 		n--

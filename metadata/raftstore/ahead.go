@@ -11,7 +11,31 @@ import (
 
 // A leader sends new entries to its followers before it stores them, so that all disks write at the same time. hashicorp/raft alone stores
 // first and sends afterwards, so that each declaration of a queue would wait for two disk writes in a row.
-// docs/decisions/0010-sending-ahead.md explains why that is safe.
+// docs/decisions/0010-sending-ahead.md has the decision. Below, the library is hashicorp/raft.
+//
+// Sending ahead is safe. The only new state is a follower that has entries of the current term which their leader has not stored, and may
+// never store.
+//
+//  1. An index and a term still name one entry. Only one node is elected in a term, and that node gives each index to one entry. The leader
+//     could reuse an index only after a write that did not succeed. While the write hangs or is being repeated, the library's main loop
+//     waits, and assigns no index. If the write fails, the library becomes a follower. If the process ends, it restarts as a follower. In
+//     both cases the node can lead again only in a later term, because it stored its term before it asked for votes. A node that stops on a
+//     failed disk pretends to the library that the write has succeeded, but no message leaves that node any more.
+//  2. Logs still match. The request names the entry before the batch, so a follower appends the batch only to a log that matches the
+//     leader's up to there. Entries that the follower has already are skipped. A request that arrives late is therefore harmless within its
+//     term, and is refused in a later term.
+//  3. Nothing is committed earlier. The library counts a follower only for entries that the library itself has sent, and it sends only what
+//     the leader has stored. The request that is sent ahead carries the commit index 0, so it lets no follower apply anything.
+//  4. Elections need no change. Raft's proof that a new leader has all committed entries uses only the first three facts, and the rule that
+//     a voter refuses a candidate whose log is behind its own. It never assumes that an earlier leader has kept its own uncommitted
+//     entries.
+//  5. The outcome of a failed write is unknown. A follower may be elected with the entry, and commit it. The leader therefore reports such
+//     a failure as a lost leadership. The proposer repeats its request, and the state machine executes each request once.
+//  6. Promises hold. The leader withdraws its promises (docs/design/metadata.md, Declarations that change nothing) before it gives a
+//     removal to the library, and so before the removal is sent ahead. It gives no new promise while the write lasts, and a node repeats a
+//     failed write instead of giving up.
+//  7. A transfer of the leadership is an election. If the chosen follower lacks an entry that another follower has got ahead, it needs a
+//     majority without that follower's vote, like any candidate. At worst the transfer fails, and is repeated.
 
 const (
 	// slowWrite is the disk write time above which it pays to send entries ahead.

@@ -7,7 +7,8 @@ import (
 )
 
 // This file takes the nodes' publishes on the master: it stores, holds back or refuses each one, and sends the confirm once the Backing
-// reports that all copies have the message, or under confirm-when that the message is consumed. limits.go decides whether a publish is accepted.
+// reports that all copies have the message, or under confirm-when that the message is consumed. limits.go decides whether a publish is
+// accepted.
 
 // originState tracks, within one master's term, the publishes of one origin: a channel, or a dead letter from another queue. An origin
 // numbers its publishes, and its node repeats the unconfirmed ones in each new session.

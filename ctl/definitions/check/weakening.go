@@ -24,6 +24,7 @@ func WeakeningWarnings(set *state.SetPolicy, changes []state.Change, nodes []*st
 		}
 		was, now := c.OldQueue, c.Queue
 		losses := slices.Concat(lostCopies(was, now, nodes), lostSafeguards(declare.SettingsFromRecord(was), declare.SettingsFromRecord(now)))
+		lostKeys := len(losses) > 0
 		if now.Durable && now.ConfirmsConsumed() && !was.ConfirmsConsumed() {
 			losses = append(losses, "a consumed message is confirmed before the disks have it, so a worker that publishes on another "+
 				"channel must await its own confirms before it acknowledges")
@@ -32,7 +33,7 @@ func WeakeningWarnings(set *state.SetPolicy, changes []state.Change, nodes []*st
 			continue
 		}
 		text := ": " + strings.Join(losses, ", ")
-		if set != nil && was.HasPolicy && was.Policy != set.Policy.Name && !set.Operator {
+		if lostKeys && set != nil && was.HasPolicy && was.Policy != set.Policy.Name && !set.Operator {
 			text += fmt.Sprintf(". Only one policy applies to a queue, so repeat the keys of policy '%s'", was.Policy)
 		}
 		found.add("it weakens ", now, text)

@@ -21,3 +21,13 @@ func TestEarlyConfirmsAreReportedWithTheirPriceOnce(t *testing.T) {
 		t.Errorf("keeping or removing the key: %q", got)
 	}
 }
+
+func TestPolicyThatOnlyAddsEarlyConfirmsIsNotToldToRepeatKeys(t *testing.T) {
+	was := &state.Queue{Name: "jobs", Durable: true, HasPolicy: true, Policy: "old"}
+	now := &state.Queue{Name: "jobs", Durable: true, Effective: policy.Definition{{Key: policy.ConfirmWhen, Value: `"stored-or-consumed"`}}}
+	set := &state.SetPolicy{Policy: state.Policy{Name: "new"}}
+	got := WeakeningWarnings(set, []state.Change{{Kind: state.QueueChanged, OldQueue: was, Queue: now}}, nil)
+	if len(got) != 1 || strings.Contains(got[0], "repeat the keys") {
+		t.Errorf("warnings: %q", got)
+	}
+}

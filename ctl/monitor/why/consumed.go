@@ -26,8 +26,8 @@ const confirmWhenPrice = "a worker that publishes on another channel must await 
 // confirm's time, and the consumers acknowledge sooner than that. Otherwise it returns "". f are the figures of the queue's master.
 func (v Vitals) ExplainConfirmWhen(q *state.Queue, f info.Figures) string {
 	if q.ConfirmsConsumed() {
-		return fmt.Sprintf("Policy '%s' sets confirm-when to stored-or-consumed, so quick confirms do not prove quick disks. The price: %s.",
-			q.Policy, confirmWhenPrice)
+		return fmt.Sprintf("Policy '%s' sets confirm-when to stored-or-consumed, so quick confirms do not prove quick disks. "+
+			"Acknowledgements count only from channels that never publish. The price: %s.", q.Policy, confirmWhenPrice)
 	}
 	confirms := v.explainConfirms(q, noticeableConfirm)
 	if !q.MayConfirmConsumed() || confirms == nil || confirms.Cause != admin.ProblemDisk || !consumersKeepUp(f, confirms.Took/2) {

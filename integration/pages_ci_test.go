@@ -200,6 +200,7 @@ func TestExamplesOfThePages(t *testing.T) {
 	e.lists(e.here, "search\t10000000000", "list_vhosts", "name", "quota_bytes")
 	e.shell(e.take("reference/limits.md", 0), "Memory")
 	e.shell(e.take("applications/queues.md", 0, 1)+"rabbitmqctl list_policies", "ha-params", "message-ttl")
+	e.shell(e.take("applications/queues.md", 2)+"rabbitmqctl why tasks", "sets confirm-when to stored-or-consumed")
 	e.shell(e.take("migrating/by-hand.md", 0), "definitions.json")
 	e.shell(e.take("applications/mqtt.md", 3))
 	e.shell(e.take("operating/security.md", 0)+"rabbitmqctl list_permissions -p shop", "billing\t^billing")

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
-	"strings"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -270,11 +269,18 @@ func (s scene) deadLettersAreWhereThePageSays() {
 	s.c.Kill(2)
 	s.wait("the move has ended", `document.querySelector('.notice.progress button')?.innerText === 'Close'`)
 	said := fmt.Sprint(s.run(`document.querySelector('.notice.progress').innerText`))
-	number := regexp.MustCompile(`(\d+).messages moved`).FindStringSubmatch(said)
-	if number == nil || strings.Contains(said, "uncertain") {
+	count := func(words string) (n int) {
+		if number := regexp.MustCompile(`(\d+)` + words).FindStringSubmatch(said); number != nil {
+			n, _ = strconv.Atoi(number[1]) // the pattern has matched digits
+		}
+		return n
+	}
+	// If the kill takes the answer to a batch, the page cannot rule out a consumer. These queues have none, so that batch must have moved.
+	unanswered := count(`: gone after a failover: moved, unless a consumer was faster`)
+	moved := count(`.messages moved`) + unanswered
+	if moved == 0 || count(`.uncertain`) != unanswered {
 		s.t.Fatalf("the page does not say where the messages are: %s", said)
 	}
-	moved, _ := strconv.Atoi(number[1]) // the pattern has matched digits
 	s.t.Logf("the page says: %s", said)
 
 	ch, found := clientChannel(s.t, s.c, 1, "auditor"), map[string]string{}

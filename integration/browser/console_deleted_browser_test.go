@@ -60,7 +60,7 @@ func (s scene) quickSubmitStopsAtALoss() {
 	s.click("Cancel")
 	s.has("policies/%2F/shield", `"priority":9`)
 	s.click("Add a policy")
-	s.set("pattern", "^nothing$", "name", "shield")
+	s.set("pattern", "^nothing$", "mode", "all", "name", "shield")
 	s.run(`document.querySelector('dialog form').requestSubmit()`)
 	s.sees("Replaces policy shield")
 	s.click("Cancel")

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,7 +25,12 @@ type rig struct {
 
 func newRig() *rig {
 	r := &rig{}
-	r.Recorder = NewRecorder(slog.New(slog.NewTextHandler(&r.log, nil)), time.Now, func(e Entry) { r.history = append(r.history, e.Text) })
+	var writing sync.Mutex // summaries are written by timers
+	r.Recorder = NewRecorder(slog.New(slog.NewTextHandler(&r.log, nil)), time.Now, func(e Entry) {
+		writing.Lock()
+		defer writing.Unlock()
+		r.history = append(r.history, e.Text)
+	})
 	return r
 }
 

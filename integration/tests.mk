@@ -106,7 +106,7 @@ simulate-fixed: ## play the histories that CI plays, and some of them twice
 	$(MAKE) simulate SEED=1 HISTORIES=12 SIMULATE_TIMEOUT=20m
 	$(MAKE) simulate-copies SEED=1 HISTORIES=12 SIMULATE_TIMEOUT=20m
 	$(MAKE) simulate-scarcity SEED=1 HISTORIES=8 SIMULATE_TIMEOUT=20m
-	$(MAKE) simulate-limits SEED=101 SIMULATE_TIMEOUT=20m
+	$(MAKE) simulate-limits SEED=125 SIMULATE_TIMEOUT=20m
 	$(MAKE) simulate-processes SEED=1711100 FAULTS=20 SIMULATE_TIMEOUT=20m
 	$(MAKE) replay SEED=21 HISTORIES=3 FAULTS=20 SIMULATE_TIMEOUT=20m
 

@@ -225,7 +225,8 @@ func (u *undeletions) undeleteAll() error {
 func (u *undeletions) undelete(choice admin.DeletedSelector) error {
 	return unlessGone(u.ask(u.c, func(ctx context.Context, node admin.Node) error {
 		result, err := admin.Undelete.Ask(ctx, node, choice)
-		u.c.Note(fmt.Sprintf("%s: undelete %+v: %+v, %v", u.name, choice, result, err))
+		// The whole result has a pointer, whose address would differ between two runs of one history.
+		u.c.Note(fmt.Sprintf("%s: undelete %+v: %q with the warnings %q, %v", u.name, choice, result.Name, result.Warnings, err))
 		if admin.CodeOf(err) == admin.CodeNotFound {
 			return err
 		}

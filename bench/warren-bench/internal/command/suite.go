@@ -80,7 +80,7 @@ var volumeSet = []string{
 	"everyday --kinds mirrored,mirrored.v1 --runs 3 --warmup 0.5 -z 2 subscribe-alone subscribe",
 	"everyday --kinds mirrored,mirrored-consumed,mirrored.v1 --runs 3 --warmup 0.5 -z 2 transactions",
 	"latency -c 1 --rate 0 -q 500 -z 2" + onVolumes,
-	"latency -y 0 -c 1 --rate 0 -q 500 -z 2 --peer-runs 1" + onVolumes,
+	"throughput -y 0 -c 1 -q 500 -z 2 --peer-runs 1" + onVolumes,
 	"latency -s 20480 -c 1 --rate 0 -q 500 -z 2 --peer-runs 1" + onVolumes,
 	"latency -s 102400 -c 1 --rate 0 -q 500 -z 2 --peer-runs 1" + onVolumes,
 	"throughput -c 50 -q 500 -z 2 --peer-runs 1" + onVolumes,

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,9 +49,10 @@ func TestSuite(t *testing.T) {
 
 // The sets consist of commands that exist, with flags that they have.
 func TestSetsAreValid(t *testing.T) {
+	lines := slices.Concat(fullSet, volumeSet)
 	for _, s := range []suite{{json: "x"}, {json: "x", peer: "rabbitmq"}} {
 		n := 0
-		for _, line := range fullSet {
+		for _, line := range lines {
 			measurement, args, ok := s.call(line)
 			if !ok {
 				continue
@@ -63,7 +65,7 @@ func TestSetsAreValid(t *testing.T) {
 				t.Errorf("%s: peer %v", line, peer)
 			}
 		}
-		if want := len(fullSet) - 2; s.peer == "" && n != want {
+		if want := len(lines) - 2; s.peer == "" && n != want {
 			t.Errorf("%d commands without a peer, want %d", n, want)
 		}
 	}

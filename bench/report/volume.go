@@ -79,7 +79,7 @@ func Volume(w io.Writer, grade, machine string, results []*measure.Result, failu
 	fmt.Fprintf(&page, "%s\n%s\n", volumeHeading(grade), machine)
 	page.WriteString(comparison("", volumeRows, []int{warrenColumn, consumedColumn, versionOneColumn, mirroredColumn, quorumColumn}, results))
 	if slices.ContainsFunc(results, inEveryday) {
-		page.WriteString(everydayTable(results))
+		page.WriteString("\n### Everyday loads\n" + everydayTable(results))
 	}
 	page.WriteString("\n### Commands\n\n")
 	for i, command := range commands(results) {

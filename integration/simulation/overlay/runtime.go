@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
 
@@ -116,12 +117,30 @@ func Runtime(goroot, root string) (Files, error) {
 		if err != nil {
 			return nil, err
 		}
-		text = strings.ReplaceAll(text, "typ.Hasher(", "replayHash(typ, ")
-		if strings.Contains(text, ".Hasher(") {
-			return nil, fmt.Errorf("%s hashes keys in a way that is not known", path)
+		if files[path], err = withReplayHash(text); err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
 		}
-		// Whether a pool has to make a new map must not shift the random numbers of all others.
-		files[path] = strings.ReplaceAll(text, "m.seed = uintptr(rand())", "m.seed = 0")
 	}
 	return files, nil
+}
+
+// inlinedHash matches the calls with which maps hash keys that are integers, pointers or strings, without asking the key's type.
+var inlinedHash = regexp.MustCompile(`hash = memHash\w+\(.*\bm\.seed\b.*\)`)
+
+// withReplayHash changes a source file of Go's maps so that every key is hashed by replayHash. A map that hashed in two ways would lose
+// keys when it grows, so any other use of the map's seed is an error.
+func withReplayHash(text string) (string, error) {
+	text = strings.ReplaceAll(text, "typ.Hasher(", "replayHash(typ, ")
+	text = inlinedHash.ReplaceAllString(text, "k := key; hash = replayHash(typ, unsafe.Pointer(&k), m.seed)")
+	// Whether a pool has to make a new map must not shift the random numbers of all others.
+	text = strings.ReplaceAll(text, "m.seed = uintptr(rand())", "m.seed = 0")
+	for line := range strings.Lines(text) {
+		if strings.Contains(line, "replayHash(") || strings.Contains(line, "m.seed = 0") {
+			continue
+		}
+		if strings.Contains(line, "m.seed") || strings.Contains(line, ".Hasher(") {
+			return "", fmt.Errorf("keys are hashed in a way that is not known: %s", strings.TrimSpace(line))
+		}
+	}
+	return text, nil
 }

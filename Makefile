@@ -8,7 +8,7 @@ LDFLAGS  = -s -w -X warren/ctl/command.Version=$(VERSION) -X warren/ctl/command.
 TOOLS    = rabbitmqctl rabbitmq-queues rabbitmq-streams rabbitmq-diagnostics rabbitmq-upgrade rabbitmq-plugins rabbitmqadmin
 
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
-GOVULNCHECK = golang.org/x/vuln/cmd/govulncheck@v1.10.0
+GOVULNCHECK = golang.org/x/vuln/cmd/govulncheck@v1.11.0
 
 # Build tags of the tests that `make test` leaves out.
 TAGS = ci,soak,compare,upgrade,browser,replay

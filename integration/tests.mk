@@ -34,8 +34,7 @@ fuzz: ## fuzz each parser for FUZZTIME= (one minute); PACKAGES= and TARGETS= sel
 # The detector makes every process wait a second when it exits, and tests time the command line tools.
 race race-broker: export GORACE = atexit_sleep_ms=0
 race race-broker: export CGO_ENABLED = 1
-# In Go 1.26 all timers of a synctest bubble share one context of the detector, which crashes when two processors run them
-# at once (https://go.dev/issue/78156). It finds races by the order of events, so one processor is enough.
+# The detector finds races by the order of events, so one processor is enough. CI runs other tests on the rest.
 RACE = -race -cpu 1
 PACKAGES ?= ./...
 race: build ## the fast tests under the race detector (needs a C compiler; PACKAGES= selects some)

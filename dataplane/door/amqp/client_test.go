@@ -236,7 +236,6 @@ func TestConnectionErrors(t *testing.T) {
 			return ch.PublishWithContext(t.Context(), "", "q", false, true, rabbit.Publishing{})
 		},
 			540, "NOT_IMPLEMENTED - immediate=true"},
-		{"prefetch size", func(ch *rabbit.Channel) error { return ch.Qos(1, 5, false) }, 540, "NOT_IMPLEMENTED - prefetch_size!=0 (5)"},
 		{"flow", func(ch *rabbit.Channel) error { return ch.Flow(false) }, 540, "NOT_IMPLEMENTED - active=false"},
 		{"exchange type", func(ch *rabbit.Channel) error { return ch.ExchangeDeclare("x", "odd", false, false, false, false, nil) },
 			503, "COMMAND_INVALID - unknown exchange type 'odd'"},

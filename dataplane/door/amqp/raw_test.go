@@ -286,6 +286,7 @@ func TestBadFrames(t *testing.T) {
 		{"server's method", m(1, &codec.BasicDeliver{}), 503, "COMMAND_INVALID - unimplemented method"},
 		{"server's answer", m(1, &codec.QueueDeclareOk{}), 503, "COMMAND_INVALID - unimplemented method"},
 		{"connection's method on a channel", m(1, &codec.ConnectionOpen{}), 503, "COMMAND_INVALID - unimplemented method"},
+		{"prefetch size", m(1, &codec.BasicQos{PrefetchSize: 5, PrefetchCount: 1}), 540, "NOT_IMPLEMENTED - prefetch_size!=0 (5)"},
 		{"body first", body(1, 3), 505, "UNEXPECTED_FRAME - expected method frame, got non method frame instead"},
 		{"header first", header(60, 3), 505, "UNEXPECTED_FRAME - expected method frame, got non method frame instead"},
 		{"no header", m(1, pub, pub), 505, "UNEXPECTED_FRAME - expected content header for class 60, got non content header frame instead"},

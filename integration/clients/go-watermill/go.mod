@@ -1,6 +1,6 @@
 module clients
 
-go 1.25
+go 1.27.0
 
 require (
 	github.com/ThreeDotsLabs/watermill v1.5.1

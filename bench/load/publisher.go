@@ -124,8 +124,7 @@ func (p *Publisher) session(ctx context.Context, conn connection, pace *pacer) e
 		<-read
 		return closed
 	}
-	var failed *readError
-	if !errors.As(err, &failed) {
+	if _, ok := errors.AsType[*readError](err); !ok {
 		if other := <-read; other != nil && !conn.Closed() {
 			err = errors.Join(err, other)
 		}

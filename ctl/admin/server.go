@@ -30,12 +30,10 @@ func Serve(ctx context.Context, conn net.Conn, node Node) error {
 	requests := make(chan request)
 	readErr := make(chan error, 1)
 	var wg sync.WaitGroup
-	wg.Add(1)
-	go func() {
-		defer wg.Done()
+	wg.Go(func() {
 		defer cancel() // the client is gone, so its running request is cancelled
 		readErr <- s.readRequests(ctx, requests)
-	}()
+	})
 	for {
 		select {
 		case req := <-requests:
@@ -220,9 +218,7 @@ func (s *server) send(a answer, flush bool) error {
 func (s *server) flushPeriodically() (stop func()) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
-	wg.Add(1)
-	go func() {
-		defer wg.Done()
+	wg.Go(func() {
 		tick := time.NewTicker(flushAfter)
 		defer tick.Stop()
 		for {
@@ -239,7 +235,7 @@ func (s *server) flushPeriodically() (stop func()) {
 				s.mu.Unlock()
 			}
 		}
-	}()
+	})
 	return func() {
 		close(done)
 		wg.Wait()

@@ -47,8 +47,7 @@ func bracketed(words []string) string { return "[" + strings.Join(words, ", ") +
 
 // notFoundAsText rewords the error for a missing user or vhost as the plain sentence that RabbitMQ's permission commands print.
 func notFoundAsText(err error) error {
-	var refused *admin.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*admin.Error](err); ok {
 		switch refused.Code {
 		case admin.CodeNoSuchUser:
 			return errorf(exitNoUser, "User %s does not exist", refused.Text)

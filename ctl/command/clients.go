@@ -39,9 +39,8 @@ func printStreamedRows[R any](c *call, columns []column[R], standard []string, l
 		return err
 	}
 	if late {
-		var refused *admin.Error
 		text := err.Error()
-		if errors.As(err, &refused) {
+		if refused, ok := errors.AsType[*admin.Error](err); ok {
 			text = refused.Text
 		}
 		print(c.env.Stderr, "Warning: "+text+"\n")

@@ -84,15 +84,13 @@ func runAdmin(args []string, env Env) int {
 
 // report prints err to w and returns the exit status.
 func report(err error, w io.Writer) int {
-	var exit *exitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exitError](err); ok {
 		if exit.text != "" {
 			print(w, exit.text+"\n")
 		}
 		return exit.status
 	}
-	var usage *cliUsageError
-	if errors.As(err, &usage) {
+	if usage, ok := errors.AsType[*cliUsageError](err); ok {
 		print(w, "Error: "+usage.Error()+"\n")
 		return exitUsage
 	}

@@ -277,8 +277,7 @@ func forceBootCommand() command {
 		guides:  []string{"clustering"},
 		run: func(ctx context.Context, c *call) error {
 			err := requireStopped(ctx, c)
-			var usage *usageError
-			if errors.As(err, &usage) {
+			if _, ok := errors.AsType[*usageError](err); ok {
 				return err
 			}
 			return errorf(exitUnavailable, "A node cannot start without a majority: changes that the other nodes have made would be lost. "+

@@ -97,9 +97,8 @@ func (c *call) awaitNode(ctx context.Context) (node Client, last error) {
 		if node, err = c.client(ctx); err == nil {
 			return true, nil
 		}
-		var unreachable *unreachableError
 		last = err
-		if !errors.As(err, &unreachable) {
+		if _, ok := errors.AsType[*unreachableError](err); !ok {
 			return false, err
 		}
 		return false, nil

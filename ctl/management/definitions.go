@@ -176,8 +176,7 @@ func (r *request) definitionsFile() (f admin.DefinitionsFile, err error) {
 		return f, err
 	}
 	all, err := definitions.Parse(text)
-	var syntax *definitions.SyntaxError
-	if errors.As(err, &syntax) {
+	if _, ok := errors.AsType[*definitions.SyntaxError](err); ok {
 		return f, badRequest("failed_to_parse_json")
 	} else if err != nil {
 		return f, badRequest("%v", err)

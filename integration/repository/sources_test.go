@@ -24,8 +24,7 @@ func sources(t *testing.T) (names []string) {
 	list := exec.Command("git", "ls-files", "-z")
 	list.Dir = "../.."
 	out, err := list.Output()
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		t.Fatalf("the list of sources comes from git ls-files, which says: %v: %s", err, exit.Stderr)
 	} else if err != nil {
 		t.Fatalf("the list of sources comes from git, which must be installed: %v", err)

@@ -45,8 +45,7 @@ func ParseURI(text string) (URI, error) {
 		return URI{}, errors.New(`{unable_to_parse_uri,"it is malformed; characters such as / # ? % in a password must be URL-encoded"}`)
 	}
 	if err != nil {
-		var fault *url.Error
-		if errors.As(err, &fault) {
+		if fault, ok := errors.AsType[*url.Error](err); ok {
 			err = fault.Err // without the text, which may hold a password
 		}
 		return URI{}, fmt.Errorf("{unable_to_parse_uri,%q}", err)

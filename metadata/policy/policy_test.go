@@ -81,8 +81,7 @@ func TestParseTexts(t *testing.T) {
 }
 
 func text(err error) string {
-	var v *ValidationError
-	if errors.As(err, &v) {
+	if v, ok := errors.AsType[*ValidationError](err); ok {
 		return v.Text
 	}
 	if err != nil {

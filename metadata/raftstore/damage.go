@@ -141,8 +141,7 @@ func (s *Store) scrub() {
 			return
 		}
 		err := s.disk.verify()
-		var damage *DamageError
-		if errors.As(err, &damage) {
+		if _, ok := errors.AsType[*DamageError](err); ok {
 			s.noteDamage(err)
 		} else if err != nil && s.ctx.Err() == nil {
 			s.log.Warn("could not compare the metadata", "error", err)

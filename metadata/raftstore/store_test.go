@@ -416,8 +416,7 @@ func TestPoliciesAgainstDeclarations(t *testing.T) {
 	bad := &state.SetPolicy{Policy: state.Policy{Vhost: "/", Name: "bad", Pattern: "(", ApplyTo: policy.ApplyToAll, Definition: d}}
 	for _, n := range []string{"a", "b", "c"} {
 		_, err := c.at(n).Propose(context.Background(), bad)
-		var invalid *policy.ValidationError
-		if !errors.As(err, &invalid) {
+		if _, ok := errors.AsType[*policy.ValidationError](err); !ok {
 			t.Errorf("at %s: %v", n, err)
 		}
 	}

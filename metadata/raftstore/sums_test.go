@@ -176,8 +176,7 @@ func TestAlteredNamesAreNoticed(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := read(t, dir)
-		var damage *DamageError
-		if errors.As(err, &damage) {
+		if _, ok := errors.AsType[*DamageError](err); ok {
 			noticed++
 		} else if err != nil || got != want {
 			t.Errorf("byte %d of the bucket altered: %v, and this is read:\n%.300s", at, err, firstDifference(got, want))

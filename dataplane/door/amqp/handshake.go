@@ -326,8 +326,7 @@ func (c *conn) discardUntilCloseOk() {
 			b, err = c.fr.Payload(f)
 		}
 		if err != nil {
-			var e *door.Error
-			if errors.As(err, &e) { // the framing is broken, so discard raw octets
+			if _, ok := errors.AsType[*door.Error](err); ok { // the framing is broken, so discard raw octets
 				_, _ = io.Copy(io.Discard, c.fr.In) // how it ends does not matter
 			}
 			return

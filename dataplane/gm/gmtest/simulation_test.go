@@ -38,9 +38,7 @@ func TestSimulation(t *testing.T) {
 	var wg sync.WaitGroup
 	begin := time.Now()
 	for range runtime.GOMAXPROCS(0) {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			for seed := next.Add(1); seed <= seeds && !t.Failed(); seed = next.Add(1) {
 				res, err := Run(seed, Options{})
 				steps.Add(uint64(res.Steps))
@@ -53,7 +51,7 @@ func TestSimulation(t *testing.T) {
 				}
 				mu.Unlock()
 			}
-		}()
+		})
 	}
 	wg.Wait()
 	t.Logf("%d seeds, %d steps, %d messages, %v\n%+v", seeds, steps.Load(), messages.Load(), time.Since(begin).Round(time.Millisecond), total)

@@ -110,9 +110,9 @@ func distinguishedName(der []byte) (string, error) {
 		return "", fmt.Errorf("read a distinguished name: %w", err)
 	}
 	parts := make([]string, 0, len(sequence))
-	for i := len(sequence) - 1; i >= 0; i-- {
+	for _, attributes := range slices.Backward(sequence) {
 		var values []string
-		for _, a := range sequence[i] {
+		for _, a := range attributes {
 			name := a.Type.String()
 			if short, ok := attributeNames[name]; ok {
 				name = short

@@ -31,12 +31,10 @@ func down(q *state.Queue) error {
 
 // unroutable translates an error of routing.Table.Route into the error for the publisher.
 func unroutable(vhost string, m *message.Message, err error) error {
-	var unknown *exchange.UnknownExchangeError
-	if errors.As(err, &unknown) {
+	if _, ok := errors.AsType[*exchange.UnknownExchangeError](err); ok {
 		return door.Errorf(door.NotFound, "no exchange '%s' in vhost '%s'", m.Exchange, vhost)
 	}
-	var e *door.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*door.Error](err); ok {
 		return e
 	}
 	return fmt.Errorf("route a message to exchange %q: %w", m.Exchange, err)

@@ -108,9 +108,8 @@ func (l *leases) admit(from protocol.NodeID) error {
 		}
 		// After a refusal the mirror's lease is no longer needed. After any other error the proposal may still be committed, so the lease
 		// stays needed.
-		var refused *state.Error
 		note := l.required.Unanswered
-		if errors.As(err, &refused) {
+		if _, ok := errors.AsType[*state.Error](err); ok {
 			note = l.required.CancelAdmission
 		}
 		c.do(func() error {

@@ -215,8 +215,7 @@ func (p *publisher) takeRoom(ctx context.Context, q *state.Queue, size int64) er
 // route returns the queues that a message goes to. It fails if the exchange is missing or routes the message to no queue.
 func (p *publisher) route(m *message.Message) (targets []*state.Queue, err error) {
 	err = p.up.Routes.Route(p.to.VHost, m, &p.scratch, func(q *state.Queue) { targets = append(targets, q) })
-	var unknown *exchange.UnknownExchangeError
-	if errors.As(err, &unknown) {
+	if _, ok := errors.AsType[*exchange.UnknownExchangeError](err); ok {
 		return nil, door.Errorf(door.NotFound, "no %s", p.target)
 	}
 	// the exchange's history queue does not count as a destination

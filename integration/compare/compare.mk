@@ -39,7 +39,7 @@ compare-amqp: build ## compare what foreign AMQP clients see
 compare-frameworks: build ## run Celery and oslo.messaging on quorum queues and streams while a node is killed
 	$(GO) test -tags compare -timeout 20m -count=1 -v -run TestFrameworks ./integration/compare
 
-# Needs Java 17, Maven, Python with venv, and Cargo. With CLIENT=, only those ledgers run.
+# Needs Java 25, Maven, Python with venv, and Cargo. With CLIENT=, only those ledgers run.
 compare-ledgers: build ## run Spring Boot, Celery, FastStream, lapin and Qpid JMS through failovers; PerfTest's options; shovels with Artemis
 	CLIENT="$(CLIENT)" $(GO) test -tags compare -timeout 1h -count=1 -v \
 		-run 'TestLedgers$(if $(CLIENT),,|TestPerfTestOptions|TestShovelsWithArtemis)' ./integration/compare

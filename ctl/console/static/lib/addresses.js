@@ -76,9 +76,10 @@ export function restorePasswords(value, old) {
     const source = candidates.find((o) => masked(o.text) === text) ?? candidates[0];
     const secrets = [...source?.text.matchAll(passwords) ?? []];
     return text.replace(passwords, (typed, at) => {
+      if (typed !== mask) return typed;
       const secret = secrets.find((found) => found.input[found.index - 1] === text[at - 1]); // after ":" or after "="
-      if (typed === mask && !secret) throw api.refusal(400, `${key}: type the password again, since the user or the host has changed.`);
-      return typed === mask ? secret[0] : typed;
+      if (!secret) throw api.refusal(400, `${key}: type the password again, since the user or the host has changed.`);
+      return secret[0];
     });
   });
 }

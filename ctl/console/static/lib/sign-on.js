@@ -13,7 +13,7 @@ const shortLife = 60; // seconds of a token whose provider does not say how long
 /** @typedef {{id: string, label: string, oauth_provider_url: string, oauth_initiated_logon_type: string}} Provider */
 
 /** @param {string} key */
-const read = (key) => JSON.parse(sessionStorage.getItem(key));
+const read = (key) => JSON.parse(sessionStorage.getItem(key) ?? 'null');
 /** @type {(key: string, value: object) => void} */
 const write = (key, value) => sessionStorage.setItem(key, JSON.stringify(value));
 

@@ -98,7 +98,7 @@ function edit(kind, owner, rows, old) {
   /** @param {Permission} v */
   const whole = (v) => ({ [owner.kind]: owner.name, ...old, ...v });
   /** @param {Permission} v */
-  const replaced = (v) => !old && rows.find((p) => keyOf(p) === keyOf(whole(v)));
+  const replaced = (v) => (old ? undefined : rows.find((p) => keyOf(p) === keyOf(whole(v))));
   const names = Object.keys(kind.patterns);
   const unused = owner.others.find((name) => kind.topic || !rows.some((p) => p[other] === name)) ?? owner.others[0];
   const first = (other === 'vhost' && chosen('vhost')) || unused;

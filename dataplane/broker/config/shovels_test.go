@@ -55,7 +55,7 @@ func TestBadStaticShovelsAreReported(t *testing.T) {
 		`{source, [{protocol, amqp10}]}`:                                    "src-address",
 		`{source, [{declarations, ['queue.purge']}]}`:                       "a declaration is queue.declare",
 		`{source, [{declarations, [{'queue.declare', [{durable, 3}]}]}]}`:   "wrong kind",
-		`{source, nothing}`:                                                 "expected a list",
+		`{source, nothing}`: "expected a list",
 	} {
 		_, err := parseShovel(settings)
 		if got := fmt.Sprint(err); !strings.Contains(got, "shovel 'relay' has no effect") || !strings.Contains(got, want) || strings.Contains(got, "secret") {

@@ -1,10 +1,12 @@
 package admin
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
+	"strconv"
 	"strings"
 )
 
@@ -67,8 +69,8 @@ func CodeOf(err error) Code {
 
 // PlainJSON says in plain words what is wrong with JSON that could not be decoded; it returns any other error as it is.
 func PlainJSON(err error) error {
-	var wrong *json.UnmarshalTypeError
-	if !errors.As(err, &wrong) {
+	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	if !ok {
 		return err
 	}
 	kinds := map[reflect.Kind]string{
@@ -79,10 +81,19 @@ func PlainJSON(err error) error {
 	if !ok {
 		want = "a whole number"
 	}
-	if field := wrong.Field[strings.LastIndex(wrong.Field, ".")+1:]; field != "" {
-		return fmt.Errorf("%s must be %s, not a value of the type %s", field, want, wrong.Value)
+	return fmt.Errorf("%s must be %s, not a value of the type %s", nameOfPath(wrong.Field), want, wrong.Value)
+}
+
+// nameOfPath names the value at a path of keys and list indexes, such as "metadata.tags.0", by its last key.
+func nameOfPath(path string) string {
+	parent, last, nested := strings.CutLast(path, ".")
+	if !nested {
+		parent, last = "", path
 	}
-	return fmt.Errorf("it must be %s, not a value of the type %s", want, wrong.Value)
+	if _, err := strconv.Atoi(last); err == nil {
+		return "each element of " + nameOfPath(parent)
+	}
+	return cmp.Or(last, "it")
 }
 
 // TextOf returns the Text of an *Error, without its code, and the whole text of any other error.

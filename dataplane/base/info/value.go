@@ -3,6 +3,7 @@ package info
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -240,7 +241,12 @@ func (t Tags) MarshalJSON() ([]byte, error) { return json.Marshal(append([]strin
 func (t *Tags) UnmarshalJSON(b []byte) error {
 	var text string
 	if json.Unmarshal(b, &text) != nil {
-		return json.Unmarshal(b, (*[]string)(t))
+		err := json.Unmarshal(b, (*[]string)(t))
+		// The decoder does not add the key to an error that an UnmarshalJSON method returns.
+		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+			wrong.Field = strings.TrimSuffix("tags."+wrong.Field, ".")
+		}
+		return err
 	}
 	*t = nil
 	for tag := range strings.SplitSeq(text, ",") {

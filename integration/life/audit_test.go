@@ -8,9 +8,7 @@ func (l *life) audit() {
 	l.await("the clients have left", func() error {
 		return l.haveSums(map[string]int{"rabbitmq_connections": 0, "rabbitmq_queue_messages_unacked": 0})
 	})
-	if err := l.haveSums(map[string]int{"warren_queue_messages_lost": 0, "warren_last_loss_timestamp_seconds": 0}); err != nil {
-		l.t.Errorf("the cluster reports a loss: %v", err)
-	}
+	l.checkNoLoss()
 	for _, f := range l.load.flows {
 		if f == l.load.purged {
 			continue
@@ -22,6 +20,12 @@ func (l *life) audit() {
 		l.t.Errorf("the full queue has refused nothing")
 	}
 	l.t.figure("%d reply queues and %d virtual hosts have come and gone", l.load.visits.Load(), l.load.tenants.Load())
+}
+
+func (l *life) checkNoLoss() {
+	if err := l.haveSums(map[string]int{"warren_queue_messages_lost": 0, "warren_last_loss_timestamp_seconds": 0}); err != nil {
+		l.t.Errorf("the cluster reports a loss: %v", err)
+	}
 }
 
 func (l *life) closeLedger(f *flow) {

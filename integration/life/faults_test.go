@@ -19,7 +19,7 @@ type fault struct {
 
 // faults are one round. None ends the process of node 3, so that its leaks add up.
 var faults = []fault{
-	{"the masters are spread", nil, func(l *life, _ int) { l.tool("rabbitmq-queues", 3, "rebalance", "all") }},
+	spreadMasters,
 	{"all volumes stall", nil, func(l *life, _ int) { l.stall(nodes...) }},
 	{"a crash", node(1), (*life).crash},
 	{"a flood meets a rate limit of 10 Mbit/s", nil, (*life).flood},
@@ -31,6 +31,8 @@ var faults = []fault{
 	{"all disks fill up, and a backlog is purged", nil, (*life).fillAndPurge},
 	{"a crash", node(2), (*life).crash},
 }
+
+var spreadMasters = fault{"the masters are spread", nil, func(l *life, _ int) { l.tool("rabbitmq-queues", 3, "rebalance", "all") }}
 
 func node(i int) func(*life) int { return func(*life) int { return i } }
 

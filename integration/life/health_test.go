@@ -96,12 +96,21 @@ func (l *life) settle() {
 	l.await("all clients are served", func() error { return l.clients.servedSince(whole) })
 }
 
-func (l *life) askDoctor() {
-	r := l.c.Tool("rabbitmqctl", 3, "doctor", "--formatter", "json")
-	l.t.write(l.t.create("doctor.json"), r.Stdout)
-	var diagnosis admin.Diagnosis
+// diagnose runs the doctor on a node, and also returns what it has printed.
+func (l *life) diagnose(node int) (diagnosis admin.Diagnosis, printed string, err error) {
+	r := l.c.Tool("rabbitmqctl", node, "doctor", "--formatter", "json")
 	if err := json.Unmarshal([]byte(r.Stdout), &diagnosis); err != nil || diagnosis.Node == "" {
-		l.t.Errorf("the doctor gives no diagnosis (%v): %+v", err, r)
+		return diagnosis, r.Stdout, errors.Join(fmt.Errorf("the doctor gives no diagnosis: %+v", r), err)
+	}
+	return diagnosis, r.Stdout, nil
+}
+
+// askDoctor keeps the diagnosis in a file of the records, and accepts nothing critical.
+func (l *life) askDoctor(file string) {
+	diagnosis, printed, err := l.diagnose(3)
+	l.t.write(l.t.create(file), printed)
+	if err != nil {
+		l.t.Errorf("%v", err)
 		return
 	}
 	l.t.figure("the doctor has %d findings", len(diagnosis.Findings))

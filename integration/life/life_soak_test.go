@@ -49,7 +49,7 @@ type life struct {
 }
 
 // TestLife lasts LIFE minutes (90), with LIFE_QUEUES queues of old messages (5000), and keeps its records in LIFE_DIR (bin/life).
-// A short life takes as long as its steps need.
+// The replacement of the hosts and the audit follow after that time. A short life takes as long as its steps need.
 func TestLife(t *testing.T) {
 	l := prepare(t)
 	began := time.Now()
@@ -58,10 +58,14 @@ func TestLife(t *testing.T) {
 	l.roll(l.current)
 	l.roll(l.previous)
 	l.roll(l.current)
+	l.play(spreadMasters)
+	l.askDoctor("doctor-before-flag.json")
 	l.play(fault{"the feature flag, and a crash", node(2), (*life).crashAfterFlag})
 	l.play(fault{"the clock is corrected", nil, (*life).correctClock})
 	l.t.Logf("the upgrade is complete")
 	l.startBusyWorker()
+	l.play(fault{"a queue is altered", nil, (*life).alterQueue})
+	l.play(fault{"a queue is deleted and brought back", nil, (*life).deleteAndUndelete})
 
 	if left := l.length/2 - time.Since(began); left > 0 {
 		l.round("the rest of the first half", left)
@@ -70,7 +74,9 @@ func TestLife(t *testing.T) {
 	fourth := l.round("the fourth quarter", l.length/4)
 
 	l.compare(third, fourth)
-	l.askDoctor()
+	l.askDoctor("doctor.json")
+	l.replaceHosts()
+	l.askDoctor("doctor-after-replacements.json")
 	l.audit()
 	if l.limit.Dropped() == 0 {
 		l.t.Errorf("no node has ever met its rate limit")

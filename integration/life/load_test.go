@@ -15,12 +15,14 @@ import (
 )
 
 const (
-	// safePolicy is what the manual advises for messages that must not be lost.
-	safePolicy = `{"ha-mode":"all","ha-sync-mode":"automatic","ha-promote-on-failure":"when-synced","ha-min-in-sync":2}`
+	// safePolicy has no further key, because the defaults must keep every confirmed message.
+	safePolicy = `{"ha-mode":"all"}`
 
-	oldMessages = 3 // in each old queue
-	deepBacklog = 300_000
-	bound       = 50 // the length of a bounded queue
+	oldMessages  = 3 // in each old queue
+	deepBacklog  = 300_000
+	smallBacklog = 10_000
+	backlogBody  = 1024 // bytes of a message in either backlog
+	bound        = 50   // the length of a bounded queue
 )
 
 // load is what the cluster holds and carries.
@@ -29,6 +31,8 @@ type load struct {
 	latest          *flow // drops its oldest messages, and turns the journal over
 	full            *flow // refuses new ones
 	kept, purged    *flow // fill the disks together, and are empty otherwise
+	reshaped        *flow // is altered
+	undeleted       *flow // is deleted and brought back
 	visits, tenants atomic.Int64
 }
 
@@ -42,9 +46,17 @@ func (l *life) startLoad() {
 	}
 	l.fill(l.declare(old), oldMessages*l.oldQueues, 1000)
 
-	backlog := l.declare(&flow{name: "backlog", size: 1024})
+	backlog := l.declare(&flow{name: "backlog", size: backlogBody})
 	l.fill(backlog, deepBacklog, 4000) // below the rate limit
 	l.feed(backlog, 1, 1)              // leaves a few survivors in every journal file
+
+	l.load.undeleted = l.declare(&flow{name: "undeleted", size: backlogBody})
+	l.fill(l.load.undeleted, smallBacklog, 4000)
+
+	l.load.reshaped = l.declare(&flow{name: "reshaped", size: backlogBody})
+	l.fill(l.load.reshaped, smallBacklog, 4000)
+	l.feed(l.load.reshaped, 1, 10)
+	l.clients.stay("the consumer of reshaped", 2, l.load.reshaped.consumer(3, time.Second/8)) // slower, so that the backlog stays
 
 	l.load.latest = l.declare(&flow{name: "latest", size: 256 << 10, args: amqp.Table{"x-max-length": bound}})
 	l.feed(l.load.latest, 2, 2)

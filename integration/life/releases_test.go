@@ -4,6 +4,7 @@ package life
 
 import (
 	"fmt"
+	"strings"
 
 	"warren/integration/cluster"
 	"warren/integration/repository"
@@ -48,6 +49,7 @@ func (l *life) beginOnPreviousRelease() {
 	l.awaitPacks()
 	l.settle()
 	l.sample()
+	l.tool("rabbitmqctl", 1, "enable_feature_flag", "all") // the first step of docs/operating/upgrading.md
 }
 
 // roll takes one node after the other to a release.
@@ -70,8 +72,16 @@ func (l *life) checkRelease(node int, want release) {
 
 // crashAfterFlag kills a node as soon as the cluster has begun to use the new formats.
 func (l *life) crashAfterFlag(victim int) {
-	l.tool("rabbitmqctl", victim, "enable_feature_flag", featureFlag)
+	l.checkFlag(victim, "disabled")
+	l.tool("rabbitmqctl", victim, "enable_feature_flag", "all")
 	l.crash(victim)
+	l.checkFlag(victim, "enabled")
+}
+
+func (l *life) checkFlag(node int, want string) {
+	if r := l.c.Tool("rabbitmqctl", node, "list_feature_flags"); !strings.Contains(r.Stdout, featureFlag+"\t"+want) {
+		l.t.Errorf("%s is not %s on node %d: %+v", featureFlag, want, node, r)
+	}
 }
 
 // awaitPacks waits until each node has moved old messages out of its journal, so that the upgrade meets both kinds of files.

@@ -45,6 +45,14 @@ func mountVolume(t *record, slowVolume string) *volume {
 // data is the node's data directory.
 func (v *volume) data() string { return filepath.Join(v.dir, "data") }
 
+// empty leaves the volume as mountVolume has made it.
+func (v *volume) empty() error {
+	if err := os.RemoveAll(v.data()); err != nil {
+		return err
+	}
+	return os.Mkdir(v.data(), 0o700)
+}
+
 // stall has the volume answer nothing for a while, and proves that with a write.
 func (v *volume) stall(ctx context.Context, d time.Duration) error {
 	if err := v.server.Signal(syscall.SIGSTOP); err != nil {

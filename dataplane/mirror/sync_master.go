@@ -126,7 +126,7 @@ func (r *Replica) startRuns() error {
 			r.runs = map[gm.Member]*syncRun{}
 		}
 		r.lastRun++
-		r.runs[m] = &syncRun{id: r.lastRun, mirror: m, baseline: j.baseline, reader: r.q.Cursor()}
+		r.runs[m] = &syncRun{id: r.lastRun, mirror: m, baseline: j.baseline, reader: r.q.ReusingCursor()}
 		// needNothing means that the broadcast needs no sync of a disk.
 		if err := r.broadcastApplied(gm.Control, encodeSyncStart(r.lastRun, []gm.Member{m}), needNothing); err != nil {
 			return err

@@ -120,6 +120,9 @@ type Queue interface {
 	Files() int
 	// Cursor returns a reader that can be used by a goroutine other than the owner's.
 	Cursor() Cursor
+	// ReusingCursor is like Cursor, but the body and the properties of an entry are valid only until the cursor's next read. It saves a
+	// caller that copies each entry from allocating as many bytes as it reads.
+	ReusingCursor() Cursor
 
 	// Sync requests that all changes so far become durable soon (group commit). It does not wait.
 	Sync()

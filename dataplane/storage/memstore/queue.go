@@ -143,6 +143,9 @@ func (h *memHandle) Files() int { return 0 }
 // Cursor implements backingqueue.Queue.
 func (h *memHandle) Cursor() backingqueue.Cursor { return h }
 
+// ReusingCursor implements backingqueue.Queue.
+func (h *memHandle) ReusingCursor() backingqueue.Cursor { return h }
+
 // GetWithin implements backingqueue.Cursor.
 func (h *memHandle) GetWithin(seq uint64, most int64) (e backingqueue.Entry, beyond int64, ok bool, err error) {
 	e, ok, err = h.Get(seq)

@@ -85,8 +85,9 @@ func FuzzDecode(f *testing.F) {
 		if Locate(&slim, 0, 0) != Locate(&rec, 0, 0) {
 			t.Errorf("Decode returns %+v, and DecodeSlim returns %+v", rec, slim)
 		}
-		if entry, err := DecodeEntry(payload, &NameCache{}); err == nil && !reflect.DeepEqual(entry, rec) {
-			t.Errorf("Decode returns %+v, and DecodeEntry returns %+v", rec, entry)
+		var entry backingqueue.Entry
+		if queue, err := DecodeEntry(payload, &NameCache{}, &entry); err == nil && (queue != rec.Queue || !reflect.DeepEqual(entry, rec.Entry)) {
+			t.Errorf("Decode returns %+v, and DecodeEntry returns %+v of queue %d", rec, entry, queue)
 		}
 		if !rec.State.HeldValid { // the writer stores the fields of an exact State only together with Held
 			rec.State.Exact, rec.State.Delivered, rec.State.FirstPack = false, nil, 0

@@ -253,7 +253,7 @@ func Decode(p []byte) (Record, error) {
 	rec.Queue, rec.Number = backingqueue.ID(r.uvarint()), r.uvarint()
 	switch rec.Type {
 	case TypeAppend, TypeInsert:
-		rec.Entry = r.entry(&NameCache{})
+		r.entry(&NameCache{}, &rec.Entry)
 	case TypeRemove, TypeDelivered:
 		rec.Ranges = r.ranges()
 	case TypeTruncate, TypeSkip, TypeCloseOrigin, TypeOldest:
@@ -287,18 +287,20 @@ func isEntry(p []byte) bool {
 	return len(p) > 0 && (Type(p[0]) == TypeAppend || Type(p[0]) == TypeInsert)
 }
 
-// DecodeEntry is Decode for an entry, with names to save allocations.
-func DecodeEntry(p []byte, names *NameCache) (Record, error) {
+// DecodeEntry decodes the record of an entry into e, and returns the entry's queue. It runs for each message that is read from disk, so it
+// builds no Record, and names saves allocations.
+func DecodeEntry(p []byte, names *NameCache, e *backingqueue.Entry) (backingqueue.ID, error) {
 	if !isEntry(p) {
-		return Record{}, fmt.Errorf("record is not an entry: %w", backingqueue.ErrDamaged)
+		return 0, fmt.Errorf("record is not an entry: %w", backingqueue.ErrDamaged)
 	}
 	r := reader{b: p[1:]}
-	rec := Record{Type: Type(p[0]), Queue: backingqueue.ID(r.uvarint()), Number: r.uvarint()}
-	rec.Entry = r.entry(names)
+	queue := backingqueue.ID(r.uvarint())
+	r.uvarint() // the record's number
+	r.entry(names, e)
 	if r.bad {
-		return rec, fmt.Errorf("record of an entry is truncated: %w", backingqueue.ErrDamaged)
+		return 0, fmt.Errorf("record of an entry is truncated: %w", backingqueue.ErrDamaged)
 	}
-	return rec, nil
+	return queue, nil
 }
 
 // DecodeForIndex is Decode for callers that only build an index. An entry's message gets only Persistent, Hops, Priority and the body, so no
@@ -309,7 +311,7 @@ func DecodeForIndex(p []byte) (Record, error) {
 	}
 	r := reader{b: p[1:]}
 	rec := Record{Type: Type(p[0]), Queue: backingqueue.ID(r.uvarint()), Number: r.uvarint()}
-	rec.Entry = r.entry(nil)
+	r.entry(nil, &rec.Entry)
 	if r.bad {
 		return rec, fmt.Errorf("record of an entry is truncated: %w", backingqueue.ErrDamaged)
 	}
@@ -318,7 +320,7 @@ func DecodeForIndex(p []byte) (Record, error) {
 
 // entry reads an entry, whose body is the rest of the payload. If names is nil, the routing, the properties and the expiry
 // are left out.
-func (r *reader) entry(names *NameCache) (e backingqueue.Entry) {
+func (r *reader) entry(names *NameCache, e *backingqueue.Entry) {
 	e.Seq, e.Ref, e.Number = r.uvarint(), r.uvarint(), r.uvarint()
 	flags := r.byte()
 	prio := r.byte()
@@ -340,7 +342,6 @@ func (r *reader) entry(names *NameCache) (e backingqueue.Entry) {
 		e.Message.Exchange, e.Message.RoutingKey = names.exchange, names.key
 		e.Message.Properties, e.Message.Expiry = props, clock.Even(expiry)
 	}
-	return e
 }
 
 func (r *reader) ranges() []backingqueue.Range {

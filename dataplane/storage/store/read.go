@@ -65,6 +65,8 @@ func (w *window) reset(in *readAhead) {
 type readerState struct {
 	read  window
 	names record.NameCache
+	// reuses says that the reader keeps no entry beyond its next read, so that a refill may overwrite the window.
+	reuses bool
 }
 
 // cursor is a reader with a read-ahead window of its own. It implements backingqueue.Cursor.
@@ -75,6 +77,11 @@ type cursor struct {
 
 // Cursor implements backingqueue.Queue.
 func (h *handle) Cursor() backingqueue.Cursor { return &cursor{h: h} }
+
+// ReusingCursor implements backingqueue.Queue.
+func (h *handle) ReusingCursor() backingqueue.Cursor {
+	return &cursor{h: h, readerState: readerState{reuses: true}}
+}
 
 func (c *cursor) Next(from uint64) (uint64, bool) { return c.h.Next(from) }
 func (c *cursor) Release()                        { c.read.reset(&c.h.q.st.ahead) }
@@ -104,7 +111,7 @@ func (h *handle) get(by *readerState, seq uint64, most int64) (_ backingqueue.En
 // fails twice, onUnreadable decides: its error is returned, and nil means another attempt.
 func (h *handle) fetch(
 	by *readerState, seq uint64, most int64, onUnreadable func(uint64, slot, error) error,
-) (_ backingqueue.Entry, beyond int64, ok bool, _ error) {
+) (e backingqueue.Entry, beyond int64, ok bool, _ error) {
 	var before slot
 	for {
 		h.q.mu.Lock()
@@ -121,12 +128,12 @@ func (h *handle) fetch(
 			return backingqueue.Entry{}, int64(it.body), true, nil
 		}
 		if it.ram != nil {
-			e := *it.ram
+			e = *it.ram
 			e.Delivered = it.delivered
 			by.read.reset(&h.q.st.ahead)
 			return e, 0, true, nil
 		}
-		e, err := h.load(by, seq, it.slot)
+		err := h.load(by, seq, it.slot, &e)
 		if err == nil {
 			if _, known := it.priority.Get(); !known {
 				h.q.learnPriority(seq, it.slot, e.Message.Priority)
@@ -163,9 +170,9 @@ func (h *handle) onUnreadable(seq uint64, at slot, why error) error {
 	return errors.Join(err, q.dropAsLost([]uint64{seq}))
 }
 
-// load reads and checks the entry seq in the slot s. It uses the reader's window if that has the record, and refills the window otherwise.
-// The amount that is read ahead doubles while records follow each other closely.
-func (h *handle) load(by *readerState, seq uint64, s slot) (backingqueue.Entry, error) {
+// load reads the entry seq in the slot s into e, and checks it. It uses the reader's window if that has the record, and refills the window
+// otherwise. The amount that is read ahead doubles while records follow each other closely.
+func (h *handle) load(by *readerState, seq uint64, s slot, e *backingqueue.Entry) error {
 	w := &by.read
 	b := w.bytes()
 	if w.file != s.file || s.off < w.off || int(s.off-w.off)+int(s.size) > len(b) {
@@ -177,10 +184,14 @@ func (h *handle) load(by *readerState, seq uint64, s slot) (backingqueue.Entry, 
 		default:
 			w.ahead = min(max(2*w.ahead, windowMin), windowMax)
 		}
-		read, frames, err := h.q.readWindow(s, max(int(s.size), w.ahead))
+		var spare []byte
+		if by.reuses {
+			spare = w.buffer.get()
+		}
+		read, frames, err := h.q.readWindow(s, max(int(s.size), w.ahead), spare)
 		b = read
 		if len(b) < int(s.size) {
-			return backingqueue.Entry{}, errors.Join(io.ErrUnexpectedEOF, err)
+			return errors.Join(io.ErrUnexpectedEOF, err)
 		}
 		w.file, w.off, w.frames = s.file, s.off, frames
 		w.keep(&h.q.st.ahead, b)
@@ -189,30 +200,32 @@ func (h *handle) load(by *readerState, seq uint64, s slot) (backingqueue.Entry, 
 	w.end = s.off + s.size
 	p, err := w.frames.Payload(b[i:i+s.size:i+s.size], int64(s.off))
 	if err != nil {
-		return backingqueue.Entry{}, fmt.Errorf("%s at %d: %w", h.q.path(s.file), s.off, err)
+		return fmt.Errorf("%s at %d: %w", h.q.path(s.file), s.off, err)
 	}
-	r, err := record.DecodeEntry(p, &by.names)
+	queue, err := record.DecodeEntry(p, &by.names, e)
 	if err != nil {
-		return backingqueue.Entry{}, fmt.Errorf("%s at %d: %w", h.q.path(s.file), s.off, err)
+		return fmt.Errorf("%s at %d: %w", h.q.path(s.file), s.off, err)
 	}
-	if r.Queue != h.q.id || r.Entry.Seq != seq {
-		return backingqueue.Entry{}, fmt.Errorf("%s at %d holds message %d of queue %d: %w",
-			h.q.path(s.file), s.off, r.Entry.Seq, r.Queue, backingqueue.ErrDamaged)
+	if queue != h.q.id || e.Seq != seq {
+		return fmt.Errorf("%s at %d holds message %d of queue %d: %w",
+			h.q.path(s.file), s.off, e.Seq, queue, backingqueue.ErrDamaged)
 	}
-	return r.Entry, nil
+	return nil
 }
 
-// readWindow reads up to n bytes, beginning at a slot. Large reads first wait for their memory in a shared pool, because after a failover
-// every queue reads its head at the same moment.
-func (q *queue) readWindow(s slot, n int) ([]byte, record.Frames, error) {
+// readWindow reads up to n bytes, beginning at a slot, into spare if they fit there. Large reads first wait for their memory in a shared
+// pool, because after a failover every queue reads its head at the same moment.
+func (q *queue) readWindow(s slot, n int, spare []byte) ([]byte, record.Frames, error) {
 	if n > windowMax {
 		pool := q.st.o.Pools.DiskReads
 		_ = pool.Take(context.Background(), int64(n), "queues") // it fails only when its context ends
 		defer pool.Release(int64(n))
 	}
-	b := make([]byte, n)
-	got, frames, err := q.readAt(s.file, b, int64(s.off))
-	return b[:got], frames, err
+	if cap(spare) < n {
+		spare = make([]byte, n)
+	}
+	got, frames, err := q.readAt(s.file, spare[:n], int64(s.off))
+	return spare[:got], frames, err
 }
 
 // readAt reads from the pack, segment, spill file or journal file that the ID names.

@@ -17,7 +17,7 @@ type readAhead struct {
 	buffers list.List // of *buffer, the oldest first
 }
 
-// buffer holds the bytes that one reader has read ahead. They are never modified.
+// buffer holds the bytes that one reader has read ahead. Only a ReusingCursor overwrites them.
 type buffer struct {
 	bytes atomic.Pointer[[]byte] // nil once it was dropped
 	place *list.Element          // its element in readAhead.buffers; guarded by readAhead.mu

@@ -122,7 +122,7 @@ func (h *workerHistory) consumeLine(ctx context.Context, conn *rabbit.Connection
 
 // process does with one delivery what the line's consumer does. ch is the consuming channel, and second another one in confirm mode.
 func (h *workerHistory) process(ctx context.Context, ch, second *rabbit.Channel, line *workerLine, d *rabbit.Delivery) (err error) {
-	m := h.deliver(strings.TrimSuffix(nameIn(d.Body), ";"), d.Redelivered)
+	m := h.deliver(ctx, strings.TrimSuffix(nameIn(d.Body), ";"), d.Redelivered)
 	switch {
 	case line.awaitsResult:
 		err = h.publishConfirmed(ctx, second, resultLine, m, 1)

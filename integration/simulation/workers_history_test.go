@@ -21,7 +21,8 @@ import (
 //  1. At its confirm, a message is on a disk, or a client has acknowledged it on a channel that has never published.
 //  2. Every confirmed message is settled by a consumer.
 //  3. If a worker awaits its own confirm before it acknowledges, the result of every confirmed task is settled, too.
-//  4. A message that comes again has the redelivered flag.
+//  4. A message that comes again has the redelivered flag. As in all histories, the first delivery can arrive after its repetition, but only
+//     on a connection that is about to be lost (lateDelivery).
 
 // workerPolicies are the policies among which an operator changes. The last one has the default confirms.
 var workerPolicies = []string{
@@ -47,6 +48,7 @@ type workerMessage struct {
 	line                          *workerLine
 	confirmed, delivered, settled bool
 	final                         bool // a channel that has never published has acknowledged the message
+	unflagged                     bool // a delivery without the redelivered flag has arrived
 	resultSettled                 bool
 	task                          *workerMessage // the task from which a result was made
 }
@@ -156,16 +158,22 @@ func (h *workerHistory) confirm(name string) {
 	}
 }
 
-// deliver checks rule 4, and returns the entry of the delivered message.
-func (h *workerHistory) deliver(name string, redelivered bool) *workerMessage {
+// deliver checks rule 4, and returns the entry of the delivered message. connection ends when the consumer's connection does.
+func (h *workerHistory) deliver(connection context.Context, name string, redelivered bool) *workerMessage {
 	h.mu.Lock()
-	defer h.mu.Unlock()
 	m := h.messages[name]
-	if m.delivered && !redelivered {
+	again, firstUnflagged := m.delivered, !m.unflagged
+	m.delivered, m.unflagged = true, m.unflagged || !redelivered
+	h.mu.Unlock()
+	if again && !redelivered && !lateDelivery.allows(firstUnflagged && h.isLostSoon(connection)) {
 		h.h.complain("a message is delivered again without the redelivered flag\n%s", name)
 	}
-	m.delivered = true
 	return m
+}
+
+// isLostSoon waits for as long as a client may take to notice the loss of its connection, and reports whether the connection was lost.
+func (h *workerHistory) isLostSoon(connection context.Context) bool {
+	return sleep(connection, noticed) != nil && h.done.Err() == nil
 }
 
 // settle notes that a consumer is about to acknowledge or reject a message.

@@ -188,7 +188,7 @@ func forgetNodeCommand() command {
 		summary: "Removes a stopped or lost node from the cluster",
 		usage:   "[--offline] <existing_cluster_member_node>",
 		details: []string{
-			"--offline", "work on the data directory of a stopped node of this machine",
+			"--offline", "not supported; if the other nodes are lost for good, use 'warren recover'",
 		},
 		guides: []string{"clustering", "cluster-formation"},
 		flags:  []flag{{"offline", 0, flagBool}},

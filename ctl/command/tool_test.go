@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"warren/ctl/admin"
 	"warren/ctl/admin/locate"
@@ -146,6 +147,20 @@ func TestStopWaits(t *testing.T) {
 	s.run("rabbitmqctl", "stop").want(t, exitOK, "Stopping and halting node rmq1@localhost ...\n", "")
 	if !s.node.stopped {
 		t.Error("the node was not stopped")
+	}
+}
+
+// The node gives the PID of the test, which does not end. A tool that waits for that process therefore runs out of time.
+func TestShutdownWaitsOnlyForANodeOfThisMachine(t *testing.T) {
+	for node, waits := range map[string]bool{"rmq1@localhost": true, "rmq1@HOST": true, "rmq1@HOST.example.com": true, "rmq1@other": false} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSession(t)
+			s.node.status.PID = os.Getpid()
+			r := s.run("rabbitmqctl", "-n", node, "shutdown", "--timeout", "5")
+			if waited := strings.Contains(r.stdout, "Waiting for PID"); !s.node.stopped || waited != waits || (r.status == exitOK) == waits {
+				t.Errorf("%s: stopped %t, exit %d, stdout %q, stderr %q", node, s.node.stopped, r.status, r.stdout, r.stderr)
+			}
+		})
 	}
 }
 

@@ -3,6 +3,8 @@ package command
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"warren/ctl/admin"
@@ -199,8 +201,8 @@ func shutdownCommand() command {
 			}
 			process, err := locate.ProcessOf(status.PID)
 			wait, said := c.set["wait"]
-			// There is nothing to wait for if the process is not found on this machine, or with --no-wait.
-			if err != nil || said && !wait {
+			// There is nothing to wait for if the node's process is not on this machine, or with --no-wait.
+			if err != nil || !c.runsOnThisMachine(status.PID) || (said && !wait) {
 				return admin.Stop.Do(ctx, node, admin.None{})
 			}
 			if err := c.message(fmt.Sprintf("Shutting down RabbitMQ node %s running at PID %d", c.node, status.PID)); err != nil {
@@ -218,4 +220,16 @@ func shutdownCommand() command {
 			return c.message(fmt.Sprintf("RabbitMQ node %s running at PID %d successfully shut down", c.node, status.PID))
 		}),
 	}
+}
+
+// runsOnThisMachine reports whether pid, which the addressed node has given as its own, names a process of this machine. The PID of a node
+// elsewhere can belong to any process here, and in containers it is 1 on both sides.
+func (c *call) runsOnThisMachine(pid int) bool {
+	_, host, _ := strings.Cut(c.node, "@")
+	host, _, _ = strings.Cut(host, ".")
+	if own, err := c.env.Hostname(); host == "localhost" || (err == nil && host == own) {
+		return true
+	}
+	return c.env.LocalNodes != nil &&
+		slices.ContainsFunc(c.env.LocalNodes(), func(e locate.Entry) bool { return e.Node == c.node && e.Process.PID == pid })
 }
